@@ -21,9 +21,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 
-// directories cleans the host's dataDir. All paths are resolved below it: no link
+// cleanDirectories cleans the host's dataDir. All paths are resolved below it: no link
 // leads out.
-func (h Host) directories(ctx context.Context, req task.Request) []task.Item {
+func (h Host) cleanDirectories(ctx context.Context, req task.Request) []task.Item {
 	root, err := os.OpenRoot(h.Root)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -46,7 +46,7 @@ func (h Host) directories(ctx context.Context, req task.Request) []task.Item {
 	for _, e := range entries {
 		if id, ok := strings.CutPrefix(e.Name(), "mon-"); ok && id != "" && e.IsDir() {
 			there[id] = true
-			items = append(items, h.mon(ctx, root, req, id))
+			items = append(items, h.cleanMon(ctx, root, req, id))
 		}
 	}
 	for _, id := range req.Mons {
@@ -54,8 +54,8 @@ func (h Host) directories(ctx context.Context, req task.Request) []task.Item {
 			items = append(items, task.Item{What: "mon." + id, Outcome: task.Absent, Message: "it has no store on this host"})
 		}
 	}
-	items = append(items, namespace(root, req)...)
-	return append(items, sockets(root, h.Root, req)...)
+	items = append(items, cleanNamespaceDir(root, req)...)
+	return append(items, cleanSockets(root, h.Root, req)...)
 }
 
 // lockTimeout limits the wait for another cleanup's lock, which is normally held for seconds.
@@ -72,7 +72,7 @@ func lockDataDir(ctx context.Context, root *os.Root) (free func(), err error) {
 	err = flock(f, unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		// The goroutine owns the file, because it keeps waiting after a timeout.
-		return wait(ctx, f)
+		return awaitLock(ctx, f)
 	}
 	if err != nil {
 		_ = f.Close()
@@ -81,7 +81,7 @@ func lockDataDir(ctx context.Context, root *os.Root) (free func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-func wait(ctx context.Context, f *os.File) (func(), error) {
+func awaitLock(ctx context.Context, f *os.File) (func(), error) {
 	free := func() { _ = f.Close() }
 	_, err := inspect.WithTimeout(ctx, "waiting for another cleanup on this host", lockTimeout, func() (struct{}, error) {
 		err := flock(f, unix.LOCK_EX)
@@ -104,13 +104,14 @@ func flock(f *os.File, how int) error {
 	}
 }
 
-// mon removes the store of one mon if it is the cluster's.
-func (h Host) mon(ctx context.Context, root *os.Root, req task.Request, id string) task.Item {
+// cleanMon removes the store of one mon if it is the cluster's.
+func (h Host) cleanMon(ctx context.Context, root *os.Root, req task.Request, id string) task.Item {
 	dir := "mon-" + id
 	item := task.Item{What: "mon." + id, Where: path.Join(req.DataDir, dir), Outcome: task.Failed}
 	fsid, err := h.fsidOf(ctx, root, id)
 	switch {
 	case errors.Is(err, errEmpty):
+		return removeMonDir(root, dir, item) // it has no owner, and nothing to lose
 	case err != nil:
 		item.Message = "remove the directory by hand if it is not needed; verifying the store's owner: " + err.Error()
 		return item
@@ -119,7 +120,13 @@ func (h Host) mon(ctx context.Context, root *os.Root, req task.Request, id strin
 		item.Message = "it belongs to cluster " + fsid
 		return item
 	}
+	return removeMonDir(root, dir, item)
+}
+
+// removeMonDir removes dir and returns item with the outcome.
+func removeMonDir(root *os.Root, dir string, item task.Item) task.Item {
 	if err := remove(root, dir); err != nil {
+		item.Outcome = task.Failed
 		item.Message = err.Error()
 		return item
 	}
@@ -139,10 +146,11 @@ func (h Host) fsidOf(ctx context.Context, root *os.Root, id string) (string, err
 	data := path.Join("mon-"+id, "data")
 	_, err := root.Stat(path.Join(data, "store.db"))
 	if errors.Is(err, fs.ErrNotExist) {
-		switch empty, err := noFiles(root, "mon-"+id); {
-		case err != nil:
+		empty, err := noFiles(root, "mon-"+id)
+		if err != nil {
 			return "", err
-		case empty:
+		}
+		if empty {
 			return "", errEmpty
 		}
 		return "", errors.New("there are files but no store")
@@ -150,7 +158,7 @@ func (h Host) fsidOf(ctx context.Context, root *os.Root, id string) (string, err
 	if err != nil {
 		return "", err
 	}
-	if err := unlocked(root, path.Join(data, "store.db/LOCK")); err != nil {
+	if err := checkUnlocked(root, path.Join(data, "store.db/LOCK")); err != nil {
 		return "", err
 	}
 	copied, err := snapshot(root, data)
@@ -206,9 +214,9 @@ func snapshot(root *os.Root, data string) (dir string, err error) {
 			if err == nil {
 				return nil
 			}
-			err = duplicate(root, p, to) // on a file system of its own
+			err = copyFile(root, p, to) // on a file system of its own
 		default:
-			err = duplicate(root, p, to)
+			err = copyFile(root, p, to)
 		}
 		if sys, ok := info.Sys().(*syscall.Stat_t); ok && err == nil {
 			err = root.Chown(to, int(sys.Uid), int(sys.Gid)) // ceph-mon becomes the owner
@@ -221,7 +229,7 @@ func snapshot(root *os.Root, data string) (dir string, err error) {
 	return dir, err
 }
 
-func duplicate(root *os.Root, from, to string) error {
+func copyFile(root *os.Root, from, to string) error {
 	in, err := root.Open(from)
 	if err != nil {
 		return err
@@ -237,8 +245,8 @@ func duplicate(root *os.Root, from, to string) error {
 	return out.Close()
 }
 
-// unlocked refuses a store that a mon has open.
-func unlocked(root *os.Root, name string) error {
+// checkUnlocked refuses a store that a mon has open.
+func checkUnlocked(root *os.Root, name string) error {
 	f, err := root.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -284,9 +292,9 @@ func remove(root *os.Root, dir string) error {
 	return err
 }
 
-// namespace removes the cluster's own directory: the OSDs' directories, logs and
+// cleanNamespaceDir removes the cluster's own directory: the OSDs' directories, logs and
 // crash reports. OSDs of an earlier cluster in a namespace of this name stay.
-func namespace(root *os.Root, req task.Request) []task.Item {
+func cleanNamespaceDir(root *os.Root, req task.Request) []task.Item {
 	where := path.Join(req.DataDir, req.Namespace)
 	entries, err := fs.ReadDir(root.FS(), req.Namespace)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -311,7 +319,8 @@ func namespace(root *os.Root, req task.Request) []task.Item {
 		}
 	}
 	if len(items) == 0 && item.Outcome == task.Cleaned {
-		if err := root.Remove(req.Namespace); err != nil && !errors.Is(err, syscall.EBUSY) {
+		err := root.Remove(req.Namespace)
+		if err != nil && !errors.Is(err, syscall.EBUSY) {
 			item.Outcome = task.Failed
 			item.Message = err.Error()
 		}
@@ -319,8 +328,8 @@ func namespace(root *os.Root, req task.Request) []task.Item {
 	return append(items, item)
 }
 
-// sockets removes stale admin sockets. Other clusters with the same dataDir share the directory.
-func sockets(root *os.Root, host string, req task.Request) []task.Item {
+// cleanSockets removes stale admin sockets. Other clusters with the same dataDir share the directory.
+func cleanSockets(root *os.Root, host string, req task.Request) []task.Item {
 	const dir = "exporter"
 	entries, err := fs.ReadDir(root.FS(), dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -88,7 +88,8 @@ func TestNothingIsRemovedWithoutTheLock(t *testing.T) {
 	h.must(flock(other, unix.LOCK_EX))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if items := h.host().directories(ctx, request()); items[0].Outcome != task.Failed || !strings.Contains(items[0].Message, "another cleanup") || !there(table) {
+	items := h.host().cleanDirectories(ctx, request())
+	if items[0].Outcome != task.Failed || !strings.Contains(items[0].Message, "another cleanup") || !there(table) {
 		t.Errorf("%v", items)
 	}
 	// The abandoned wait gets the lock now, and must give it up.

@@ -37,14 +37,14 @@ func TestChoose(t *testing.T) {
 		"in a mapping of ceph-volume": {[]device.Found{on("crypt", "lvm", osd1, ours, 1, data)}, "osd.1 on /dev/crypt"},
 	} {
 		observed, req := inspect.Result{Devices: devices, Found: c.found}, request(task.OSD{ID: 1, UUID: osd1})
-		parts := choose(observed, req)
+		parts := findParts(observed, req)
 		var got []string
 		for _, p := range parts {
 			if got = append(got, p.item("", "").What+" on "+p.Path); p.problem != "" {
 				got[len(got)-1] += ", refused"
 			}
 		}
-		for _, item := range missing(observed, req, parts) {
+		for _, item := range reportMissing(observed, req, parts) {
 			got = append(got, fmt.Sprint(item.What, ": ", item.Outcome))
 		}
 		if text := strings.Join(got, "; "); text != c.want {

@@ -17,7 +17,7 @@ func (h Host) Foreign(ctx context.Context, observed inspect.Result, fsid string,
 		return err
 	}
 	req := task.Request{FSID: fsid}
-	parts := slices.DeleteFunc(choose(observed, req), func(p part) bool { return osds[p.UUID] != fsid })
+	parts := slices.DeleteFunc(findParts(observed, req), func(p part) bool { return osds[p.UUID] != fsid })
 	var errs []error
 	for _, i := range h.wipe(ctx, req, parts, method{iterations: 1}) {
 		if i.Outcome == task.Failed {

@@ -43,8 +43,9 @@ func (h Host) FindForeignVolumes(keep []string, isBlank func(pvc.Volume) bool) (
 		}
 		switch {
 		case v.FSID == "" && v.UUID == "" && isBlank(v.Volume):
+			continue // nothing to wipe
 		case v.FSID == "", slices.Contains(keep, v.FSID):
-			return nil, nil
+			return nil, nil // its content is unknown, or to be kept
 		case v.Role == device.RoleBlock:
 			data = append(data, v)
 		default:
@@ -90,7 +91,7 @@ func (h Host) WipeForeignVolumes(ctx context.Context, observed inspect.Result, v
 	for _, v := range volumes {
 		h.Volumes = []pvc.Volume{v.Volume}
 		req := task.Request{FSID: v.FSID, OSDs: []task.OSD{{UUID: v.UUID}}}
-		if item := h.volumes(ctx, req, method{iterations: 1})[0]; item.Outcome == task.Failed {
+		if item := h.cleanVolumes(ctx, req, method{iterations: 1})[0]; item.Outcome == task.Failed {
 			return fmt.Errorf("wiping %s: %s", v.Path, item.Message)
 		}
 	}

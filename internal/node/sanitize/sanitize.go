@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -60,15 +61,15 @@ func (h Host) Clean(ctx context.Context, req task.Request) (task.Report, error) 
 		return task.Report{}, fmt.Errorf("reading the request: fsid %q, namespace %q", req.FSID, req.Namespace)
 	}
 	if len(h.Volumes) > 0 { // the pod may run on a host whose cleanup is skipped
-		return task.Report{Items: h.volumes(ctx, req, m)}, nil
+		return task.Report{Items: h.cleanVolumes(ctx, req, m)}, nil
 	}
 	if h.Unconfirmed {
-		if err := h.stopped(ctx, req); err != nil {
+		if err := h.checkStopped(ctx, req); err != nil {
 			return task.Report{}, fmt.Errorf("nothing was cleaned: %w. Delete that cluster first, or remove its mons and OSDs from this host", err)
 		}
 	}
-	items := h.disks(ctx, req, m)
-	items = append(items, h.directories(ctx, req)...)
+	items := h.cleanDisks(ctx, req, m)
+	items = append(items, h.cleanDirectories(ctx, req)...)
 	return task.Report{Items: items}, nil
 }
 
@@ -90,14 +91,14 @@ func (p part) item(o task.Outcome, format string, args ...any) task.Item {
 	return task.Item{What: what, Where: p.Path, Outcome: o, Message: fmt.Sprintf(format, args...)}
 }
 
-// disks cleans all disks of the cluster.
-func (h Host) disks(ctx context.Context, req task.Request, m method) []task.Item {
+// cleanDisks cleans all disks of the cluster.
+func (h Host) cleanDisks(ctx context.Context, req task.Request, m method) []task.Item {
 	observed, err := h.Node.Scan(ctx)
 	if err != nil {
 		return []task.Item{{What: "disks", Outcome: task.Failed, Message: err.Error()}}
 	}
-	parts := choose(observed, req)
-	return append(h.wipe(ctx, req, parts, m), missing(observed, req, parts)...)
+	parts := findParts(observed, req)
+	return append(h.wipe(ctx, req, parts, m), reportMissing(observed, req, parts)...)
 }
 
 // wipe overwrites the parts, removes their volumes and returns one item for each.
@@ -113,32 +114,36 @@ func (h Host) wipe(ctx context.Context, req task.Request, parts []part, m method
 		})
 	}
 	wg.Wait()
-	h.zap(ctx, req, parts, items)
-	return items
+	return h.zap(ctx, req, parts, items)
 }
 
-// choose finds the parts of the cluster's OSDs. A label of a database names no
+// findParts finds the parts of the cluster's OSDs. A label of a database names no
 // cluster, but it has the uuid of its OSD.
-func choose(observed inspect.Result, req task.Request) []part {
+func findParts(observed inspect.Result, req task.Request) []part {
 	ours := map[string]int{}
-	volumes := map[string]bool{}
+	onLVM := map[string]bool{}
 	for _, o := range req.OSDs {
 		ours[o.UUID] = o.ID
 	}
 	for _, f := range observed.Found {
 		if f.FSID == req.FSID {
 			ours[f.UUID] = f.ID
-			volumes[f.UUID] = volumes[f.UUID] || f.Mode == "lvm"
+			onLVM[f.UUID] = onLVM[f.UUID] || f.Mode == "lvm"
 		}
 	}
 	var parts []part
 	for _, f := range observed.Found {
 		id, known := ours[f.UUID]
 		raw := f.Mode == "raw"
+		rawMetadata := raw && f.Role != device.RoleBlock
 		switch {
-		case f.UUID == "" || !known, f.FSID != "" && f.FSID != req.FSID, f.FSID == "" && (!raw || f.Role == device.RoleBlock):
-			continue // another cluster's, or of unknown owner
-		case raw && volumes[f.UUID]:
+		case f.UUID == "" || !known:
+			continue // not an OSD of the cluster
+		case f.FSID != "" && f.FSID != req.FSID:
+			continue // another cluster's
+		case f.FSID == "" && !rawMetadata:
+			continue // of unknown owner: only the label of a database or WAL names no cluster
+		case raw && onLVM[f.UUID]:
 			continue // the inside of an encrypted volume; the volume stands for it
 		}
 		if f.ID < 0 {
@@ -146,7 +151,7 @@ func choose(observed inspect.Result, req task.Request) []part {
 		}
 		p := part{Found: f}
 		if i := device.Find(observed.Devices, f.Path); raw && i >= 0 {
-			if multipath(observed.Devices, observed.Devices[i]) {
+			if isMultipathMember(observed.Devices, observed.Devices[i]) {
 				continue // one path of a multipath device, which is listed separately
 			}
 			if observed.Devices[i].Type == device.Crypt {
@@ -158,16 +163,16 @@ func choose(observed inspect.Result, req task.Request) []part {
 	return parts
 }
 
-func multipath(devices []device.Device, d device.Device) bool {
+func isMultipathMember(devices []device.Device, d device.Device) bool {
 	return slices.ContainsFunc(d.Children, func(child string) bool {
 		i := slices.IndexFunc(devices, func(c device.Device) bool { return c.Name == child })
 		return i >= 0 && devices[i].Type == device.Multipath
 	})
 }
 
-// missing reports expected OSDs that were not found. They count as failed if any disk was
+// reportMissing reports expected OSDs that were not found. They count as failed if any disk was
 // unreadable.
-func missing(observed inspect.Result, req task.Request, parts []part) []task.Item {
+func reportMissing(observed inspect.Result, req task.Request, parts []part) []task.Item {
 	unread := observed.Problems()
 	var items []task.Item
 	for _, o := range req.OSDs {
@@ -217,10 +222,12 @@ func (h Host) overwriteDisk(ctx context.Context, req task.Request, p part, m met
 // verifyLabel checks that an open disk still holds the expected OSD.
 func verifyLabel(d disk, req task.Request, p part) error {
 	l, err := label.Read(d.f)
-	switch {
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("verifying its owner: %w", err)
-	case l.UUID != p.UUID, l.Data() && l.FSID != req.FSID, l.Data() != (p.Role == device.RoleBlock):
+	}
+	otherCluster := l.Data() && l.FSID != req.FSID
+	otherRole := l.Data() != (p.Role == device.RoleBlock)
+	if l.UUID != p.UUID || otherCluster || otherRole {
 		return fmt.Errorf("it now holds something else: %s of OSD %s, cluster %s", l.Description, l.UUID, l.FSID)
 	}
 	return nil
@@ -241,18 +248,18 @@ func (h Host) overwriteVolume(ctx context.Context, req task.Request, p part, m m
 	if err != nil {
 		return err
 	}
-	inner := p.UUID
-	if p.Encrypted {
-		inner = "" // its label cannot be read any more
-	}
 	// An open LV cannot be removed, so its name cannot be reused during the wipe.
-	err = h.verifyTags(ctx, req, p)
-	switch {
-	case err != nil:
-	case m.complete || m.random || m.iterations > 1:
-		err = d.wipe(ctx, inner, m)
-	case inner != "":
-		err = d.wipeCopies(ctx, inner, min(int64(edge), d.size), d.size)
+	if err := h.verifyTags(ctx, req, p); err != nil {
+		return errors.Join(err, d.f.Close())
+	}
+	labelUUID := p.UUID
+	if p.Encrypted {
+		labelUUID = "" // its label cannot be read any more
+	}
+	if m.complete || m.random || m.iterations > 1 {
+		err = d.wipe(ctx, labelUUID, m)
+	} else if labelUUID != "" {
+		err = d.wipeCopies(ctx, labelUUID, min(int64(edge), d.size), d.size)
 	}
 	return errors.Join(err, d.f.Close())
 }
@@ -302,10 +309,11 @@ func (h Host) closeMapping(ctx context.Context, p part) error {
 		return errors.New("ceph-volume does not report the uuid of this encrypted volume")
 	}
 	path := h.Dev + "/dev/mapper/" + p.LVUUID
-	switch _, err := os.Stat(path); {
-	case errors.Is(err, fs.ErrNotExist):
+	_, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	case err != nil:
+	}
+	if err != nil {
 		return fmt.Errorf("looking for its open mapping: %w", err)
 	}
 	d, err := open(path)
@@ -322,49 +330,42 @@ func (h Host) closeMapping(ctx context.Context, p part) error {
 }
 
 // zap runs `ceph-volume lvm zap` for each OSD whose parts were all wiped, then verifies that the
-// LVs are gone. It runs sequentially, because OSDs can share a VG.
-func (h Host) zap(ctx context.Context, req task.Request, parts []part, items []task.Item) {
-	state := map[string]error{}
+// LVs are gone. It runs sequentially, because OSDs can share a VG. wiped has the result so far for each
+// part, and zap returns the final ones.
+func (h Host) zap(ctx context.Context, req task.Request, parts []part, wiped []task.Item) []task.Item {
+	onLVM := map[string]bool{}
+	failures := map[string]error{} // by the OSD's uuid
 	for i, p := range parts {
 		if p.Mode != "lvm" {
 			continue
 		}
-		if state[p.UUID] == nil {
-			state[p.UUID] = nil
-		}
-		if items[i].Outcome == task.Failed {
-			state[p.UUID] = errors.New("another part of this OSD could not be cleaned")
+		onLVM[p.UUID] = true
+		if wiped[i].Outcome == task.Failed {
+			failures[p.UUID] = errors.New("another part of this OSD could not be cleaned")
 		}
 	}
-	if len(state) == 0 {
-		return
+	if len(onLVM) == 0 {
+		return wiped
 	}
-	for _, uuid := range sorted(state) {
-		if state[uuid] == nil {
-			_, state[uuid] = h.Run.Run(ctx, "ceph-volume", "lvm", "zap", "--destroy", "--osd-fsid", uuid)
+	for _, uuid := range slices.Sorted(maps.Keys(onLVM)) {
+		if failures[uuid] == nil {
+			_, failures[uuid] = h.Run.Run(ctx, "ceph-volume", "lvm", "zap", "--destroy", "--osd-fsid", uuid)
 		}
 	}
-	after, err := h.Node.Scan(ctx)
+	after, scanErr := h.Node.Scan(ctx)
+	items := slices.Clone(wiped)
 	for i, p := range parts {
 		if p.Mode != "lvm" || items[i].Outcome == task.Failed {
 			continue
 		}
 		switch {
-		case state[p.UUID] != nil:
-			items[i] = p.item(task.Failed, "%v", state[p.UUID])
-		case err != nil:
-			items[i] = p.item(task.Failed, "checking whether the volume is gone: %v", err)
+		case failures[p.UUID] != nil:
+			items[i] = p.item(task.Failed, "%v", failures[p.UUID])
+		case scanErr != nil:
+			items[i] = p.item(task.Failed, "checking whether the volume is gone: %v", scanErr)
 		case slices.ContainsFunc(after.Found, func(f device.Found) bool { return f.UUID == p.UUID && f.FSID == req.FSID }):
 			items[i] = p.item(task.Failed, "ceph-volume has reported success, but the OSD is still there")
 		}
 	}
-}
-
-func sorted[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
+	return items
 }

@@ -634,7 +634,7 @@ func TestADeviceInUseIsNotTouched(t *testing.T) {
 	if _, err := label.Read(holder); err != nil {
 		t.Fatalf("the label of a disk in use is gone: %v", err)
 	}
-	if err := (Host{Root: h.dir, Node: h}).stopped(t.Context(), request()); !errors.Is(err, errHeld) {
+	if err := (Host{Root: h.dir, Node: h}).checkStopped(t.Context(), request()); !errors.Is(err, errHeld) {
 		t.Errorf("a disk in use does not show that its cluster runs: %v", err)
 	}
 	if err := holder.Close(); err != nil {

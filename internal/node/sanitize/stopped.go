@@ -12,18 +12,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 
-// stopped returns an error if a mon or OSD of the cluster may be running on the host.
-func (h Host) stopped(ctx context.Context, req task.Request) error {
+// checkStopped returns an error if a mon or OSD of the cluster may be running on the host.
+func (h Host) checkStopped(ctx context.Context, req task.Request) error {
 	for daemon, command := range map[string]string{"mon": "mon_status", "osd": "status"} {
 		sockets, err := filepath.Glob(filepath.Join(h.Root, "exporter", "ceph-"+daemon+".*.asok"))
 		if err != nil {
 			return err
 		}
 		for _, socket := range sockets {
-			switch reply, err := asok.Query(socket, command, 10*time.Second); {
-			case err != nil && isListening(socket):
+			reply, err := asok.Query(socket, command, 10*time.Second)
+			if err != nil && isListening(socket) {
 				return fmt.Errorf("a daemon may belong to cluster %s: %w", req.FSID, err)
-			case bytes.Contains(reply, []byte(req.FSID)):
+			}
+			if bytes.Contains(reply, []byte(req.FSID)) {
 				return fmt.Errorf("a daemon of cluster %s answers on %s", req.FSID, socket)
 			}
 		}
@@ -32,15 +33,17 @@ func (h Host) stopped(ctx context.Context, req task.Request) error {
 	if err != nil {
 		return err
 	}
-	for _, p := range choose(observed, req) {
+	for _, p := range findParts(observed, req) {
 		path := h.volumePath(p)
 		if p.Encrypted { // the volume is held by its mapping even after the OSD has stopped
 			path = h.Dev + "/dev/mapper/" + p.LVUUID
 		}
-		if d, err := open(path); err == nil {
-			_ = d.f.Close()
-		} else if errors.Is(err, errHeld) {
+		d, err := open(path)
+		if errors.Is(err, errHeld) {
 			return fmt.Errorf("%s of cluster %s %w", p.Path, req.FSID, err)
+		}
+		if err == nil {
+			_ = d.f.Close()
 		}
 	}
 	return nil

@@ -48,7 +48,7 @@ func TestUnconfirmedCleanupSparesARunningCluster(t *testing.T) {
 		_ = l.Close()
 	}
 	h := newHost(t)
-	if h.fails = "scan 1"; h.host().stopped(t.Context(), request()) == nil {
+	if h.fails = "scan 1"; h.host().checkStopped(t.Context(), request()) == nil {
 		t.Error("a host that cannot be scanned counts as stopped")
 	}
 }

@@ -57,7 +57,7 @@ func TestVolumeWhoseMappingStaysOpenIsNotWiped(t *testing.T) {
 	path, v := h.disk("pvc", 8192, map[int64][]byte{0: luksHeader(ours)}), crypt.Volume{PVC: "data", Role: "block", Path: "/dev/pvc"}
 	h.must(os.WriteFile(h.touch("../sys/block/dm-0/dm/name"), []byte(v.Mapping()), 0o600))
 	h.fails = "cryptsetup"
-	if outcome, err := h.host().encryptedVolume(t.Context(), request(), v, method{iterations: 1}); err == nil || zero(h.read(path, 0, 4)) {
+	if outcome, err := h.host().wipeEncryptedVolume(t.Context(), request(), v, method{iterations: 1}); err == nil || zero(h.read(path, 0, 4)) {
 		t.Errorf("%s, %v", outcome, err)
 	}
 }

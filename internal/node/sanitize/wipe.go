@@ -36,7 +36,9 @@ type method struct {
 
 func methodOf(req task.Request) (method, error) {
 	m := method{complete: req.Method == task.Complete, random: req.Source == task.Random, iterations: req.Iterations}
-	if (!m.complete && req.Method != task.Quick) || (!m.random && req.Source != task.Zero) || m.iterations < 1 {
+	knownMethod := m.complete || req.Method == task.Quick
+	knownSource := m.random || req.Source == task.Zero
+	if !knownMethod || !knownSource || m.iterations < 1 {
 		return method{}, fmt.Errorf("reading the request: method %q, source %q, iterations %d", req.Method, req.Source, req.Iterations)
 	}
 	return m, nil
@@ -100,7 +102,7 @@ func (d disk) overwrite(ctx context.Context, uuid string, m method) error {
 		}
 	}
 	for _, at := range append([]int64{0}, label.Copies()...) {
-		found, err := d.labelled(at, uuid)
+		found, err := d.hasLabelAt(at, uuid)
 		if err != nil {
 			return err
 		}
@@ -118,7 +120,7 @@ func (d disk) wipeCopies(ctx context.Context, uuid string, from, to int64) error
 		if at < from || at+label.Size > to {
 			continue
 		}
-		found, err := d.labelled(at, uuid)
+		found, err := d.hasLabelAt(at, uuid)
 		if err != nil {
 			return err
 		}
@@ -131,8 +133,8 @@ func (d disk) wipeCopies(ctx context.Context, uuid string, from, to int64) error
 	return nil
 }
 
-// labelled reports whether a label of the OSD is at an offset.
-func (d disk) labelled(at int64, uuid string) (bool, error) {
+// hasLabelAt reports whether a label of the OSD is at an offset.
+func (d disk) hasLabelAt(at int64, uuid string) (bool, error) {
 	if uuid == "" || at+label.Size > d.size {
 		return false, nil
 	}
@@ -184,7 +186,10 @@ func source(random bool) (write, again stream, err error) {
 	}
 	begin := func() stream {
 		c := cipher.NewCTR(block, seed[32:])
-		return func(buf []byte) { clear(buf); c.XORKeyStream(buf, buf) }
+		return func(buf []byte) {
+			clear(buf)
+			c.XORKeyStream(buf, buf)
+		}
 	}
 	return begin(), begin(), nil
 }

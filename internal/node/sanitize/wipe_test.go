@@ -62,7 +62,7 @@ func TestDamagedLabelIsDataUnlessItIsTheFirst(t *testing.T) {
 	damaged := block(osd1, "main", ours, 1)[:61]
 	d := newHost(t).open(2<<30, map[int64][]byte{0: damaged, 1 << 30: damaged})
 	for at, fails := range map[int64]bool{0: true, 1 << 30: false} {
-		if found, err := d.labelled(at, osd1); found || (err != nil) != fails {
+		if found, err := d.hasLabelAt(at, osd1); found || (err != nil) != fails {
 			t.Errorf("at %d: %t, %v", at, found, err)
 		}
 	}

@@ -87,25 +87,14 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 		if len(d.OSDs) > 0 {
 			v.Foreign = wipeable[d.OSDs[0].UUID]
 		}
-		switch why, bad := unusable(d, devices, facts); {
-		case bad:
-			v.Reason = why.Reason
-			v.Message = why.Message
-		case meta[i]:
-			v.Reason = wire.MetadataOnly
-			v.Message = "named as metadataDevice, so it holds databases and no data"
-		default:
-			v.Reason, v.Message, v.Use = decide(d, v, sel, facts)
-			if why, bad := metadataFor(v.Config, devices, facts, assigned); v.Use && bad {
-				v.Use = false
-				v.Reason = why.Reason
-				v.Message = why.Message
-			} else if i := device.Find(devices, v.Config.MetadataDevice); v.Use && i >= 0 {
-				assigned[devices[i].Name] = d.Path
-			}
-		}
-		if !v.Use {
+		why, use := decide(v, meta[i], devices, sel, facts, assigned)
+		v.Use = use
+		v.Reason = why.Reason
+		v.Message = why.Message
+		if !use {
 			v.Config = wire.Config{}
+		} else if m := device.Find(devices, v.Config.MetadataDevice); m >= 0 {
+			assigned[devices[m].Name] = d.Path
 		}
 		verdicts = append(verdicts, v)
 	}
@@ -114,16 +103,25 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 	return append(verdicts, missing...)
 }
 
-// decide returns the verdict for a device that passed the checks in unusable.
-func decide(d device.Device, v Verdict, sel Selection, facts Facts) (wire.DeviceReason, string, bool) {
-	chosen, ok := selects(d, v.Ref, sel, facts)
-	if !ok {
-		return chosen.Reason, chosen.Message, false
+// decide reports whether v.Device becomes an OSD with v.Config, and why. assigned is as for metadataFor.
+func decide(v Verdict, isMetadataDevice bool, devices []device.Device, sel Selection, facts Facts, assigned map[string]string) (explanation, bool) {
+	if why, bad := unusable(v.Device, devices, facts); bad {
+		return why, false
 	}
-	if why, bad := notBlank(d); bad {
-		return why.Reason, why.Message, false
+	if isMetadataDevice {
+		return explanation{wire.MetadataOnly, "named as metadataDevice, so it holds databases and no data"}, false
 	}
-	return wire.Selected, chosen.Message, true
+	selection, selected := selects(v.Device, v.Ref, sel, facts)
+	if !selected {
+		return selection, false
+	}
+	if why, bad := notBlank(v.Device); bad {
+		return why, false
+	}
+	if why, bad := metadataFor(v.Config, devices, facts, assigned); bad {
+		return why, false
+	}
+	return explanation{wire.Selected, selection.Message}, true
 }
 
 type explanation struct {
@@ -374,7 +372,8 @@ func unusableForDB(m device.Device, assigned string) (why string, bad bool) {
 	if assigned != "" {
 		return "it is for the database of " + assigned + ", and a volume or partition can hold only one database", true
 	}
-	for _, o := range m.OSDs {
+	if len(m.OSDs) > 0 {
+		o := m.OSDs[0]
 		return fmt.Sprintf("it holds the %s of osd.%d (%s), and a volume or partition can hold only one database", o.Role, o.ID, o.UUID), true
 	}
 	// The minimum OSD size does not apply to a DB.

@@ -38,7 +38,8 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 			_, bad := unusable(bare, devices, facts)
 			mixed := slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return osds[o.UUID] != osds[d.OSDs[0].UUID] })
 			shared := slices.ContainsFunc(devices, func(c device.Device) bool {
-				return slices.Contains(d.Children, c.Name) && (len(c.OSDs) == 0 || c.Type == device.Partition)
+				independent := len(c.OSDs) == 0 || c.Type == device.Partition
+				return independent && slices.Contains(d.Children, c.Name)
 			})
 			unselected := !selected && !meta[i]
 			if unselected || bad || mixed || shared || withheld[i] {

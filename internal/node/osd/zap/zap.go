@@ -51,55 +51,61 @@ func Run(ctx context.Context, node Node, runner run.Runner, live Live, req wire.
 	case live == nil:
 		return fmt.Errorf("removing the volumes of osd.%d: no Ceph connection is configured", req.OSD)
 	}
-	gone, err := z.find(ctx, req.LVs...)
-	if err != nil || len(gone) == 0 {
+	targets, err := z.findOwnLVs(ctx, req.LVs...)
+	if err != nil {
 		return err
+	}
+	if len(targets) == 0 {
+		return nil
 	}
 	// Use both recorded and current uuids: a recreated LV has a new uuid, which names its mapping.
 	mapped := slices.Clone(req.LVs)
-	for _, lv := range gone {
+	for _, lv := range targets {
 		mapped = append(mapped, lv.Named())
 	}
 	if _, err := node.Close(ctx, mapped); err != nil {
 		return err
 	}
-	for _, lv := range gone {
-		if err := z.free(ctx, lv); err != nil {
+	for _, lv := range targets {
+		if err := z.checkUnused(ctx, lv); err != nil {
 			return err
 		}
 	}
-	for _, lv := range gone {
+	for _, lv := range targets {
 		if err := z.checkHeader(ctx, lv); err != nil {
 			return err
 		}
 	}
 	var failures []error
-	for _, lv := range gone {
+	for _, lv := range targets {
 		failures = append(failures, z.remove(ctx, lv))
 	}
 	if err := errors.Join(failures...); err != nil {
 		return err
 	}
-	left, err := z.find(ctx, req.LVs...)
-	if len(left) > 0 {
-		err = fmt.Errorf("removing %s: it is still there", left[0].Full())
+	left, err := z.findOwnLVs(ctx, req.LVs...)
+	if err != nil {
+		return err
 	}
-	return err
+	if len(left) > 0 {
+		return fmt.Errorf("removing %s: it is still there", left[0].Full())
+	}
+	return nil
 }
 
-// free verifies that an LV is unused by deactivating it, then activates it. It may have been
+// checkUnused verifies that an LV is unused by deactivating it, then activates it. It may have been
 // inactive since boot.
-func (z zapper) free(ctx context.Context, lv volume.LV) error {
-	return z.steps(ctx, lv, step{"checking that nothing uses", "lvchange", "--activate n"}, step{"activating", "lvchange", "--activate y"})
+func (z zapper) checkUnused(ctx context.Context, lv volume.LV) error {
+	return z.runSteps(ctx, lv, step{"checking that nothing uses", "lvchange", "--activate n"}, step{"activating", "lvchange", "--activate y"})
 }
 
 // remove rechecks and removes an LV. It wipes the header first, so that the next LV on these
 // extents does not look like this OSD.
 func (z zapper) remove(ctx context.Context, lv volume.LV) error {
-	if err := z.free(ctx, lv); err != nil {
+	if err := z.checkUnused(ctx, lv); err != nil {
 		return err
 	}
-	now, err := z.find(ctx, lv.Named())
+	now, err := z.findOwnLVs(ctx, lv.Named())
 	if err != nil {
 		return err
 	}
@@ -109,12 +115,12 @@ func (z zapper) remove(ctx context.Context, lv volume.LV) error {
 	if err := z.checkHeader(ctx, lv); err != nil {
 		return err
 	}
-	return z.steps(ctx, lv, step{"wiping", "wipefs", "--all"}, step{"removing", "lvremove", "--yes"})
+	return z.runSteps(ctx, lv, step{"wiping", "wipefs", "--all"}, step{"removing", "lvremove", "--yes"})
 }
 
 type step struct{ doing, name, args string }
 
-func (z zapper) steps(ctx context.Context, lv volume.LV, steps ...step) error {
+func (z zapper) runSteps(ctx context.Context, lv volume.LV, steps ...step) error {
 	for _, s := range steps {
 		target := lv.Full()
 		if s.name == "wipefs" {
@@ -163,10 +169,10 @@ func (z zapper) checkPurged(ctx context.Context, lv volume.LV, relation, uuid st
 	return nil
 }
 
-// find returns the requested LVs that exist, or an error if one is not this OSD's. A failed
+// findOwnLVs returns the requested LVs that exist, or an error if one is not this OSD's. A failed
 // replacement may have retagged the recorded LV under the same id, or recreated it with RemadeTag.
 // Ceph allocates an id before the LV is tagged, so tags are read before the OSD map.
-func (z zapper) find(ctx context.Context, wanted ...wire.LV) ([]volume.LV, error) {
+func (z zapper) findOwnLVs(ctx context.Context, wanted ...wire.LV) ([]volume.LV, error) {
 	out, err := z.run.Run(ctx, "lvs", volume.LVsArgs()...)
 	if err != nil {
 		return nil, fmt.Errorf("listing volumes: %w", err)
@@ -185,6 +191,8 @@ func (z zapper) find(ctx context.Context, wanted ...wire.LV) ([]volume.LV, error
 		remade := lv.Tags[volume.RemadeTag] == req.UUID
 		recorded := want.UUID != "" && lv.UUID == want.UUID
 		cluster := lv.Tags["ceph.cluster_fsid"]
+		taggedWithID := lv.OSD() == req.OSD && lv.OSDUUID() != ""
+		identified := lv.OSDUUID() == req.UUID || recorded || remade
 		switch {
 		case want.UUID != "" && !recorded && !remade:
 			return nil, fmt.Errorf("%s has the uuid %s, the recorded one had %s: it is left alone", lv.Full(), lv.UUID, want.UUID)
@@ -193,7 +201,7 @@ func (z zapper) find(ctx context.Context, wanted ...wire.LV) ([]volume.LV, error
 		case remade && lv.OSDUUID() == "":
 			found = append(found, *lv)
 			continue
-		case lv.OSD() != req.OSD || lv.OSDUUID() == "" || (lv.OSDUUID() != req.UUID && !recorded && !remade):
+		case !taggedWithID || !identified:
 			return nil, fmt.Errorf("%s is tagged for osd.%d (uuid %q), not for osd.%d (%s): it is left alone", lv.Full(), lv.OSD(), lv.OSDUUID(), req.OSD, req.UUID)
 		}
 		if err := z.checkPurged(ctx, *lv, "is tagged for", lv.OSDUUID()); err != nil {
