@@ -75,14 +75,14 @@ func (p *planner) checkVolumes(k *key) kit.Action {
 		p.checks++
 		return kit.Create{Object: spec.KeyCheckJob(p.Cluster, k.OSD, name, k.Stored.Current, p.jobSettings())}
 	}
-	at := p.evaluate(job).EndedAt
+	at := p.evaluateJob(job).EndedAt
 	result := p.change(k, *k.Record, "recording the check of", nil)
 	setChecked(&result.secret.ObjectMeta, at)
 	if foundWrongKey(job) {
 		result.secret.Annotations[names.KeyRejectedAnnotation], result.secret.Labels[names.KeyStateLabel] = k.Stored.Current, reasonRejected
 		return result
 	}
-	if step, succeeded := p.await(k, job, reasonCheck); !succeeded {
+	if step, succeeded := p.awaitJob(k, job, reasonCheck); !succeeded {
 		return step
 	}
 	if k.Stored.Reason == "" {

@@ -1,0 +1,101 @@
+package encryption
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+func (k *key) since() time.Time { return cmp.Or(k.Record, &osdkey.Record{}).Since }
+
+// inUse reports whether the key's PVC or its OSD's Deployment exists.
+func (k *key) inUse() bool { return k.Claim != nil || k.OSD != nil }
+
+// unverified reports whether the Secret has no fingerprint to compare the stored key with.
+func (k *key) unverified() bool { return k.Secret.Annotations[names.KeyFingerprintAnnotation] == "" }
+
+// shared reports whether the key is in a KMS and its Secret is not the original. The original cluster
+// may then still depend on the key.
+func (k *key) shared() bool {
+	owner := k.Secret.Annotations[names.KeyOwnerAnnotation]
+	return k.Record.KMS.Provider() != kms.Secrets && owner != "" && owner != string(k.Secret.UID)
+}
+
+// inherited reports whether Rook ran the key's OSD for this very CephCluster. A restored CephCluster has
+// another UID. The Deployment is not adopted before its key is tracked.
+func (k *key) inherited(cl *cephv1.CephCluster) bool {
+	return k.rookPod() && slices.ContainsFunc(k.OSD.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == cl.UID })
+}
+
+// rotationJobName returns the name of the Job that the key's rotation needs now, or "".
+func (k *key) rotationJobName() string {
+	if k.Record == nil || k.OSD == nil || k.Record.NextFingerprint == "" || k.Record.NextInstalled {
+		return ""
+	}
+	return spec.RotationJobName(k.OSD, k.Record.NextFingerprint)
+}
+
+// testJobName returns the name of the Job that tests Proposed, or "".
+func (k *key) testJobName() string {
+	if k.Proposed == nil {
+		return ""
+	}
+	return spec.RotationJobName(k.OSD, "test-"+wire.Fingerprint(string(k.Proposed)))
+}
+
+// rookPod reports whether the OSD has Rook's pod template, which knows only the current key and its
+// original place.
+func (k *key) rookPod() bool { return k.OSD != nil && len(spec.Mappings(k.OSD)) == 0 }
+
+// hasPod reports whether the OSD has a pod that tries both keys.
+func (k *key) hasPod() bool {
+	d := k.OSD
+	return d != nil && !k.rookPod() && !kube.Skipped(d) && d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas > 0
+}
+
+func (k *key) running() bool { return k.hasPod() && k.OSD.Status.ReadyReplicas > 0 }
+
+// readable reports whether the key could be read from its recorded place.
+func (k *key) readable() bool { return k.Stored.Reason == "" }
+
+// state returns the value of the Secret's label names.KeyStateLabel.
+func (k *key) state() string {
+	switch {
+	case k.Record == nil:
+		return osdkey.Pending
+	case k.Record.New && k.inUse():
+		return osdkey.Pending
+	case !k.inUse():
+		return osdkey.Orphaned
+	case k.rejected():
+		return reasonRejected
+	case !k.readable():
+		return k.Stored.Reason
+	case k.Record.Next != nil:
+		return osdkey.Rotating
+	}
+	return osdkey.Ready
+}
+
+// needsKey reports whether no volume can depend on an earlier key. An adopted volume may hold an OSD
+// although none is recorded.
+func (k *key) needsKey() bool {
+	osd, ok := deviceset.RecordOf(k.Claim)
+	if !ok || k.Secret != nil || k.OSD != nil || osd.UUID != "" {
+		return false
+	}
+	createdByOperator := osd.Template != ""
+	unbound := k.Claim.Spec.VolumeName == ""
+	return createdByOperator || unbound
+}

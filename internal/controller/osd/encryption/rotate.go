@@ -1,0 +1,109 @@
+package encryption
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/robfig/cron/v3"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+const rotationInterval = osdkey.RotationInterval
+
+const sharedMessage = "its Secret was restored or recreated, so another cluster may use the same key"
+
+const rookPodMessage = "the OSD still runs Rook's pod; remove the annotation " + names.AdoptedAnnotation + " from its Deployment to have it restarted"
+
+// parseSchedule returns the rotation schedule. It is nil if rotation is off, or if invalid says what is wrong.
+func parseSchedule(cl *cephv1.CephCluster, now time.Time) (schedule cron.Schedule, invalid string) {
+	rotation := cl.Spec.Security.KeyRotation
+	if !rotation.Enabled {
+		return nil, ""
+	}
+	schedule, err := cron.ParseStandard("TZ=UTC " + rotation.EffectiveSchedule())
+	if err != nil || schedule.Next(now).IsZero() {
+		return nil, fmt.Sprintf("spec.security.keyRotation.schedule: %q is not a cron schedule that ever occurs, such as \"@weekly\" or \"0 3 * * 0\"",
+			rotation.Schedule)
+	}
+	return schedule, ""
+}
+
+// rotationUnderWay reports whether a key is being rotated. Keys rotate one at a time, but a stuck rotation
+// does not hold up the others.
+func (p *planner) rotationUnderWay() bool {
+	return slices.ContainsFunc(p.Keys, func(k *key) bool {
+		return k.Record != nil && k.Record.Next != nil && p.Now.Sub(k.since()) < spec.RotationDeadline
+	})
+}
+
+// rotate returns the next step of a rotation, or nil. A rotation names the next key, generates it, installs
+// it on the volumes and promotes it; the cases are in reverse order. One that has begun is finished even if
+// rotation is turned off.
+func (p *planner) rotate(k *key) kit.Action {
+	r := *k.Record
+	if k.shared() {
+		wanted := p.schedule != nil || r.Next != nil
+		if k.inUse() && wanted {
+			p.report(k, reasonRotation, sharedMessage+"; if none does, remove the annotation "+names.KeyOwnerAnnotation+" from the Secret")
+		}
+		return nil
+	}
+	switch {
+	case r.NextInstalled:
+		return kit.WithEvent{Event: kit.Event{Reason: "KeyRotated", Message: "rotated the key of PVC " + k.PVC}, Then: p.change(k, r, "replacing", promote)}
+	case k.OSD == nil:
+		return nil // the earlier steps lead to a Job, which is built from the OSD's Deployment
+	case r.NextFingerprint != "":
+		return p.installNextKey(k)
+	case r.Next != nil:
+		return p.change(k, r, "generating the successor of", storeNext)
+	}
+	return p.beginRotation(k)
+}
+
+// beginRotation returns the first step of a rotation if one is due and may start, or nil.
+func (p *planner) beginRotation(k *key) kit.Action {
+	r := *k.Record
+	switch {
+	case p.schedule == nil || p.schedule.Next(r.Since).After(p.Now):
+		return nil // it is not due
+	case p.Now.Sub(r.Rotated) < rotationInterval:
+		return nil // the last one is too recent
+	case k.rejected() || k.checkJobName(p.Now) != "":
+		return nil // the Job needs a key that works
+	case k.Secret.DeletionTimestamp != nil:
+		return nil // the Secret is about to be recreated from a copy
+	case k.rookPod():
+		p.report(k, reasonRotation, rookPodMessage)
+		return nil
+	case p.rotating || !k.running() || !p.followsSpec(k):
+		return nil // it waits for its turn, its OSD or the new KMS settings
+	}
+	p.rotating = true
+	return p.change(k, r, "rotating", nameNext)
+}
+
+// installNextKey runs the rotation Job until it succeeds.
+func (p *planner) installNextKey(k *key) kit.Action {
+	r := *k.Record
+	job := p.job(k.rotationJobName())
+	if job == nil && !k.running() {
+		p.report(k, reasonRotation, "its rotation continues when the OSD runs")
+		return nil
+	}
+	if job == nil {
+		return kit.Create{Object: spec.RotationJob(p.Cluster, k.OSD, r.NextFingerprint, p.jobSettings())}
+	}
+	step, succeeded := p.awaitJob(k, job, reasonRotation)
+	if !succeeded {
+		return step
+	}
+	r.NextInstalled = true
+	return p.change(k, r, "recording the installed successor of", nil)
+}
