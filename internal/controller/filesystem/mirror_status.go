@@ -27,8 +27,10 @@ const (
 	maxShown = 256
 )
 
+// shownDirectories returns the first maxShown mirrored directories, sorted by path.
 func (s *mirrorState) shownDirectories() []string {
-	return slices.Sorted(slices.Values(s.directories))[:min(len(s.directories), maxShown)]
+	sorted := slices.Sorted(slices.Values(s.directories))
+	return sorted[:min(len(sorted), maxShown)]
 }
 
 func (s *mirrorState) readProgress(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) error {
@@ -54,6 +56,7 @@ func (s *mirrorState) readProgress(ctx context.Context, f *cephv1.CephFilesystem
 	return err
 }
 
+// clearMirrorStatus removes everything about mirroring from the status, including its condition.
 func clearMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
 	updated := f.DeepCopy()
 	updated.Status.MirroringStatus = nil
@@ -62,8 +65,8 @@ func clearMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
 	return kit.Plan{Status: updated, Conditions: []kit.Condition{{Type: names.ConditionMirroringReady}}}
 }
 
-// planMirrorStatus reports the progress. The times move only when something else does, so an idle
-// filesystem causes no writes.
+// planMirrorStatus reports the progress. The timestamps change only together with the rest of their part
+// of the status, so an idle filesystem causes no writes.
 func (s *mirrorState) planMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
 	updated := f.DeepCopy()
 	check := f.Spec.StatusCheck.Mirror
@@ -76,82 +79,128 @@ func (s *mirrorState) planMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
 		return p
 	}
 	now := s.now.UTC().Format(time.RFC3339)
-	directories := s.directoryStatus()
-	schedules := s.scheduleStatus()
-	same := equality.Semantic.DeepEqual
-	if old := status.MirroringStatus; old == nil || !same(old.FilesystemMirroringAllInfo, s.daemons) || !same(old.Directories, directories) {
-		status.MirroringStatus = &cephv1.FilesystemMirroringInfoSpec{
-			FilesystemMirroringAllInfo: s.daemons, Directories: directories, LastChecked: now, LastChanged: now,
-		}
-	}
-	if old := status.SnapshotScheduleStatus; old == nil || !same(old.SnapshotSchedules, schedules) {
-		status.SnapshotScheduleStatus = &cephv1.FilesystemSnapshotScheduleStatusSpec{SnapshotSchedules: schedules, LastChecked: now, LastChanged: now}
-	}
-	p.Wait = s.notSyncing()
+	status.MirroringStatus = s.mirroringStatus(status.MirroringStatus, now)
+	status.SnapshotScheduleStatus = s.snapshotScheduleStatus(status.SnapshotScheduleStatus, now)
+	p.Wait = s.syncBlocker()
 	return p
 }
 
-// notSyncing returns why snapshots do not reach the peers, or nil. A filesystem without peers only receives.
-func (s *mirrorState) notSyncing() *kit.Wait {
-	var failed []string
-	for uuid := range peersOf(s.fs) {
-		for _, dir := range s.directories {
-			if p := s.progress[uuid][dir]; p.State == "failed" {
-				failed = append(failed, strings.TrimSuffix(dir+": "+p.Failure, ": "))
-			}
-		}
+// mirroringStatus returns status.mirroringStatus, which is old if nothing has changed.
+func (s *mirrorState) mirroringStatus(old *cephv1.FilesystemMirroringInfoSpec, now string) *cephv1.FilesystemMirroringInfoSpec {
+	directories := s.directoryStatus()
+	equal := equality.Semantic.DeepEqual
+	if old != nil && equal(old.FilesystemMirroringAllInfo, s.daemons) && equal(old.Directories, directories) {
+		return old
 	}
-	slices.Sort(failed)
-	switch {
-	case len(peersOf(s.fs)) == 0:
-	case len(s.directories) == 0:
+	return &cephv1.FilesystemMirroringInfoSpec{FilesystemMirroringAllInfo: s.daemons, Directories: directories, LastChecked: now, LastChanged: now}
+}
+
+// snapshotScheduleStatus returns status.snapshotScheduleStatus, which is old if nothing has changed.
+func (s *mirrorState) snapshotScheduleStatus(old *cephv1.FilesystemSnapshotScheduleStatusSpec, now string) *cephv1.FilesystemSnapshotScheduleStatusSpec {
+	schedules := s.scheduleStatus()
+	if old != nil && equality.Semantic.DeepEqual(old.SnapshotSchedules, schedules) {
+		return old
+	}
+	return &cephv1.FilesystemSnapshotScheduleStatusSpec{SnapshotSchedules: schedules, LastChecked: now, LastChanged: now}
+}
+
+// syncBlocker returns why snapshots do not reach the peers, or nil.
+func (s *mirrorState) syncBlocker() *kit.Wait {
+	if len(peersOf(s.fs)) == 0 {
+		return nil // the filesystem only receives snapshots
+	}
+	if len(s.directories) == 0 {
 		return child.Blocked(ReasonNoDirectories, "spec.mirroring.directories is empty, so nothing is sent to the peer", "add the directories to mirror")
-	case len(s.daemons) == 0:
+	}
+	if len(s.daemons) == 0 {
 		return child.Blocked(ReasonNoMirrorDaemon, "no mirror daemon serves the filesystem", "create a CephFilesystemMirror, or see its status")
-	case len(failed) > 0:
+	}
+	if failed := s.failedDirectories(); len(failed) > 0 {
 		return child.Blocked(ReasonSyncFailed, "cannot mirror "+kit.Few(failed), "check that the directories exist, and the log of Deployment "+mirrorApp)
 	}
 	return nil
 }
 
-func (s *mirrorState) directoryStatus() (all []cephv1.MirroredDirectoryStatus) {
-	for _, dir := range s.shownDirectories() {
-		for _, uuid := range slices.Sorted(maps.Keys(peersOf(s.fs))) {
-			p := s.progress[uuid][dir]
-			if p.State == "" || len(s.daemons) == 0 {
-				p.State = "unknown"
+// failedDirectories returns "directory: cause" for each directory and peer whose sync has failed, sorted.
+func (s *mirrorState) failedDirectories() []string {
+	var failed []string
+	for peer := range peersOf(s.fs) {
+		for _, dir := range s.directories {
+			progress := s.progress[peer][dir]
+			if progress.State == "failed" {
+				failed = append(failed, strings.TrimSuffix(dir+": "+progress.Failure, ": "))
 			}
-			all = append(all, cephv1.MirroredDirectoryStatus{
-				Path: dir, Peer: uuid, State: p.State, LastSyncedSnapshot: p.LastSynced.Name, LagSeconds: s.lag(dir, p.LastSynced.Name),
+		}
+	}
+	slices.Sort(failed)
+	return failed
+}
+
+// directoryStatus returns one entry for each shown directory and peer.
+func (s *mirrorState) directoryStatus() []cephv1.MirroredDirectoryStatus {
+	peers := slices.Sorted(maps.Keys(peersOf(s.fs)))
+	var entries []cephv1.MirroredDirectoryStatus
+	for _, dir := range s.shownDirectories() {
+		for _, peer := range peers {
+			progress := s.progress[peer][dir]
+			state := progress.State
+			if state == "" || len(s.daemons) == 0 {
+				state = "unknown" // without a daemon, the stored progress may be outdated
+			}
+			entries = append(entries, cephv1.MirroredDirectoryStatus{
+				Path:               dir,
+				Peer:               peer,
+				State:              state,
+				LastSyncedSnapshot: progress.LastSynced.Name,
+				LagSeconds:         s.lagSeconds(dir, progress.LastSynced.Name),
 			})
 		}
 	}
-	return all
+	return entries
 }
 
-// lag returns the seconds between a scheduled snapshot and the latest one of its directory, or nil.
-func (s *mirrorState) lag(dir, snapshot string) (seconds *int64) {
-	synced, err := time.Parse(fs.ScheduledName, snapshot)
+// lagSeconds returns how much older the last synced snapshot of dir is than its latest scheduled one. It is
+// nil if either time is unknown.
+func (s *mirrorState) lagSeconds(dir, syncedSnapshot string) *int64 {
+	synced, err := time.Parse(fs.ScheduledName, syncedSnapshot)
 	if err != nil {
-		return nil
+		return nil // only the name of a scheduled snapshot has its time
 	}
+	var lag *int64
 	for _, schedule := range s.schedules {
-		if last, err := time.Parse(fs.ScheduleTime, schedule.Last); err == nil && schedule.Path == dir {
-			seconds = new(max(ptr.Deref(seconds, 0), last.Unix()-synced.Unix()))
+		if schedule.Path != dir {
+			continue
 		}
+		latest, err := time.Parse(fs.ScheduleTime, schedule.Last)
+		if err != nil {
+			continue // the schedule has not taken a snapshot yet
+		}
+		behind := latest.Unix() - synced.Unix()
+		lag = new(max(ptr.Deref(lag, 0), behind))
 	}
-	return seconds
+	return lag
 }
 
-func (s *mirrorState) scheduleStatus() (all []cephv1.FilesystemSnapshotSchedulesSpec) {
-	for _, h := range s.schedules {
-		all = append(all, cephv1.FilesystemSnapshotSchedulesSpec{
-			Fs: h.FS, Path: h.Path, RelPath: h.Path, Schedule: h.Interval,
+// scheduleStatus returns Ceph's snapshot schedules in the format of the status.
+func (s *mirrorState) scheduleStatus() []cephv1.FilesystemSnapshotSchedulesSpec {
+	var entries []cephv1.FilesystemSnapshotSchedulesSpec
+	for _, schedule := range s.schedules {
+		entries = append(entries, cephv1.FilesystemSnapshotSchedulesSpec{
+			Fs:       schedule.FS,
+			Path:     schedule.Path,
+			RelPath:  schedule.Path,
+			Schedule: schedule.Interval,
 			Retention: &cephv1.FilesystemSnapshotScheduleStatusRetention{
-				Start: h.Start, Created: h.Created, First: h.First, Last: h.Last, LastPruned: h.LastPruned,
-				CreatedCount: h.CreatedCount, PrunedCount: h.PrunedCount, Active: h.Active,
+				Start:        schedule.Start,
+				Created:      schedule.Created,
+				First:        schedule.First,
+				Last:         schedule.Last,
+				LastPruned:   schedule.LastPruned,
+				CreatedCount: schedule.CreatedCount,
+				PrunedCount:  schedule.PrunedCount,
+				Active:       schedule.Active,
 			},
 		})
 	}
-	return all
+	return entries
 }

@@ -14,45 +14,45 @@ type fallback struct {
 	value string
 }
 
-// begun reports whether the record holds the option with this value.
+// begun reports whether the operator has set the option to this value, according to its record.
 func (f fallback) begun(record options.Record) bool {
 	return record[f.String()].Wants(f.value)
 }
 
-// is reports whether h is the option with this value.
-func (f fallback) is(h cephconfig.Option) bool {
-	return h.Name == f.Name && h.Who() == f.Who && options.Equal(h.Value, f.value)
+// matches reports whether an option in Ceph is this one, with this value.
+func (f fallback) matches(o cephconfig.Option) bool {
+	return o.Name == f.Name && o.Who() == f.Who && options.Equal(o.Value, f.value)
 }
 
-// add adds the option to the desired settings if it is needed, and returns the record to pass to Compare.
-// If someone else has changed the option, it is dropped from the record so that Compare leaves it alone.
+// add returns the desired options and the record to pass to Compare. want has the desired options so far,
+// and have those in Ceph. The option is added if it is needed and nobody else has set it.
 func (f fallback) add(
 	needed bool, want map[options.Option]options.Value, have []cephconfig.Option, record options.Record,
 ) (map[options.Option]options.Value, options.Record) {
 	for o := range want {
 		if o.Name == f.Name {
-			return want, record
+			return want, record // it has a desired value already
 		}
 	}
-	for _, h := range have {
-		switch {
-		case h.Name != f.Name:
-		case !f.begun(record):
-			return want, record
-		case h.Who() != f.Who:
-			needed = false // it could hide the user's value
-		case !options.Equal(h.Value, f.value):
-			record = maps.Clone(record)
-			delete(record, f.String())
-			return want, record
-		}
+	inCeph := slices.DeleteFunc(slices.Clone(have), func(o cephconfig.Option) bool { return o.Name != f.Name })
+	if len(inCeph) > 0 && !f.begun(record) {
+		return want, record // the user has set it first
 	}
-	if needed {
-		all := map[options.Option]options.Value{f.Option: options.Plain(f.value)}
-		maps.Copy(all, want)
-		want = all
+	changedByUser := slices.ContainsFunc(inCeph, func(o cephconfig.Option) bool { return o.Who() == f.Who && !options.Equal(o.Value, f.value) })
+	if changedByUser {
+		// Compare leaves an option alone that is not in the record.
+		record = maps.Clone(record)
+		delete(record, f.String())
+		return want, record
 	}
-	return want, record
+	// The option could hide a value that the user has set in another section.
+	setElsewhere := slices.ContainsFunc(inCeph, func(o cephconfig.Option) bool { return o.Who() != f.Who })
+	if !needed || setElsewhere {
+		return want, record
+	}
+	withOption := map[options.Option]options.Value{f.Option: options.Plain(f.value)}
+	maps.Copy(withOption, want)
+	return withOption, record
 }
 
 // addShutdownTimeouts lets a stopping OSD serve until the mons have marked it down. If a drain stops a mon too, that
@@ -61,10 +61,11 @@ func (f fallback) add(
 func addShutdownTimeouts(
 	want map[options.Option]options.Value, have []cephconfig.Option, record options.Record,
 ) (map[options.Option]options.Value, options.Record) {
-	limit := fallback{options.Option{Who: "osd", Name: "osd_fast_shutdown_timeout"}, "0"}
-	wait := fallback{options.Option{Who: "osd", Name: "osd_mon_shutdown_timeout"}, "20"}
-	// Equal values count as ours, so that a lost record is rebuilt.
-	have = slices.DeleteFunc(slices.Clone(have), func(h cephconfig.Option) bool { return limit.is(h) || wait.is(h) })
-	lifted, record := limit.add(true, want, have, record)
-	return wait.add(len(lifted) > len(want), lifted, have, record)
+	noLimit := fallback{Option: options.Option{Who: "osd", Name: "osd_fast_shutdown_timeout"}, value: "0"}
+	longerWait := fallback{Option: options.Option{Who: "osd", Name: "osd_mon_shutdown_timeout"}, value: "20"}
+	// Equal values count as the operator's, so that a lost record is rebuilt.
+	setByOthers := slices.DeleteFunc(slices.Clone(have), func(o cephconfig.Option) bool { return noLimit.matches(o) || longerWait.matches(o) })
+	withNoLimit, record := noLimit.add(true, want, setByOthers, record)
+	limitLifted := len(withNoLimit) > len(want)
+	return longerWait.add(limitLifted, withNoLimit, setByOthers, record)
 }
