@@ -262,14 +262,15 @@ func (u usage) teardown(subject string, force bool, remove []kit.Action, conditi
 		block(ReasonInUse, "holds the data or parent of "+outside, "delete, flatten or migrate them first")
 	}
 	const forceHint = "remove the data, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy it"
-	switch {
-	case contents == "" || force:
-	case len(u.Consumers) > 0 || u.InZone: // the data is theirs, and the annotation would not help
-		block(string(notEmpty), "holds "+contents, "")
-	case u.LeftByStore && len(u.Objects) > 0:
-		block(string(notEmpty), "holds "+contents+", which a deleted object store left", forceHint)
-	default:
-		block(string(notEmpty), "holds "+contents, forceHint)
+	if contents != "" && !force {
+		switch {
+		case len(u.Consumers) > 0 || u.InZone: // the data is theirs, and the annotation would not help
+			block(string(notEmpty), "holds "+contents, "")
+		case u.LeftByStore && len(u.Objects) > 0:
+			block(string(notEmpty), "holds "+contents+", which a deleted object store left", forceHint)
+		default:
+			block(string(notEmpty), "holds "+contents, forceHint)
+		}
 	}
 	for _, mirrored := range count(u.Mirrored, "mirrored image") {
 		block(ReasonInUse, "holds "+mirrored, "removing them would also remove the peer's copies, so they are never removed by force")

@@ -283,8 +283,10 @@ func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan)
 	if owns(next, s.Previous) {
 		p.Delete = []kit.Object{s.Previous}
 		p.Next = time.Second
-	} else if next.Status.Info[infoSecret] = next.SecretName(); next.Spec.RemoveSecret {
+	} else if next.Spec.RemoveSecret {
 		delete(next.Status.Info, infoSecret)
+	} else {
+		next.Status.Info[infoSecret] = next.SecretName()
 	}
 	if next.Spec.RemoveSecret {
 		if owns(next, s.Secret) {
@@ -311,8 +313,12 @@ func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan)
 // Teardown revokes the user that the object holds. Its Secret is garbage collected.
 func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, s state) kit.Plan {
 	name := held(obj)
-	if user, exists := s.user(name); exists && name != "" && !s.Shared && !reserved(name, cluster) {
-		return s.revoke(auth.Remove(user.Name))
+	user, exists := s.user(name)
+	if !exists || name == "" {
+		return kit.Plan{}
 	}
-	return kit.Plan{}
+	if s.Shared || reserved(name, cluster) {
+		return kit.Plan{} // others depend on the user
+	}
+	return s.revoke(auth.Remove(user.Name))
 }

@@ -29,12 +29,18 @@ type groupContents struct {
 
 func (c *groupController) readContents(ctx context.Context, g *group, cluster access.Cluster, s *groupState) (err error) {
 	s.consumers, err = child.Consumers(c.reader, cluster).Find(ctx, s.places(g)...)
-	if err != nil || s.info == nil {
+	if err != nil {
 		return err
 	}
+	if s.info == nil {
+		return nil // Ceph has no such group
+	}
 	s.subvolumes, err = groupOf(g).Subvolumes(ctx, cluster.Ceph)
-	if err != nil || !child.Forced(g) || len(s.consumers) > 0 {
+	if err != nil {
 		return err
+	}
+	if !child.Forced(g) || len(s.consumers) > 0 {
+		return nil // no subvolume is deleted
 	}
 	s.snapshots = map[string][]string{}
 	s.incomplete = map[string]bool{}
@@ -71,7 +77,8 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 	if s.foreignProfile(g) {
 		return kit.Plan{}
 	}
-	preserved := s.parent == nil || (deleting(s.parent) && s.parent.PreservedOnDelete())
+	parentPreserved := s.parent != nil && deleting(s.parent) && s.parent.PreservedOnDelete()
+	preserved := s.parent == nil || parentPreserved
 	leavesCephAlone := preserved || s.twin != nil || s.fs == nil || s.fs.MDSMap.NeverServed()
 	blockers := s.consumers.Blockers()
 	if !leavesCephAlone && !child.Forced(g) {
@@ -81,21 +88,21 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 	if !leavesCephAlone && !s.fs.MDSMap.Serving() {
 		p.Await(notServing(g))
 	}
+	if p.Wait != nil {
+		return p
+	}
 	ifUnused := func(a kit.Action) kit.Action { return kit.Confirmed{Check: groupUnused(s.places(g)), Then: a} }
-	switch {
-	case p.Wait != nil:
-		return p
-	case leavesCephAlone:
-	case len(s.subvolumes) > 0:
-		p.Do = []kit.Action{ifUnused(s.purge(g))}
-		p.Wait = waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(s.subvolumes))
-		return p
-	case s.info != nil && (g.GroupName() != defaultGroup || s.record.Created == s.info.Created):
-		// The filesystem recreates the default group. Only the one with our settings is removed.
-		hint := "delete the files and snapshots in /volumes/" + g.GroupName()
-		remove := child.Refusable{Change: groupOf(g).Remove(), Errno: syscall.ENOTEMPTY, Hint: hint}
-		return kit.Plan{Do: append([]kit.Action{ifUnused(remove)}, recordOf(g).RemoveAll(s.records)...)}
-	default:
+	if !leavesCephAlone {
+		if len(s.subvolumes) > 0 {
+			p.Do = []kit.Action{ifUnused(s.purge(g))}
+			p.Wait = waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(s.subvolumes))
+			return p
+		}
+		if s.removesGroup(g) {
+			hint := "delete the files and snapshots in /volumes/" + g.GroupName()
+			remove := child.Refusable{Change: groupOf(g).Remove(), Errno: syscall.ENOTEMPTY, Hint: hint}
+			return kit.Plan{Do: append([]kit.Action{ifUnused(remove)}, recordOf(g).RemoveAll(s.records)...)}
+		}
 		p.Do = recordOf(g).RemoveAll(s.records)
 	}
 	if s.removesProfile() {
@@ -104,8 +111,18 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 	return p
 }
 
+// removesGroup reports whether Ceph has a group to remove. The filesystem recreates the default group, so
+// only the one with this object's settings is removed.
+func (s *groupState) removesGroup(g *group) bool {
+	if s.info == nil {
+		return false
+	}
+	return g.GroupName() != defaultGroup || s.record.Created == s.info.Created
+}
+
 // purge deletes snapshots first and their subvolumes in a later reconcile.
-func (s *groupState) purge(g *group) (each kit.Each) {
+func (s *groupState) purge(g *group) kit.Each {
+	var each kit.Each
 	add := func(a kit.Action) { each = append(each, a) }
 	at := groupOf(g)
 	for _, name := range slices.Sorted(maps.Keys(s.snapshots)) {

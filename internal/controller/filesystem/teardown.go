@@ -42,13 +42,15 @@ func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesyst
 	}
 	for _, name := range sets.List(names) {
 		have, exists := s.pools.Pool(name)
-		if otherUser(f, have) != "" || (exists && users.Use(consumers.Pool(name))) {
+		hasConsumers := exists && users.Use(consumers.Pool(name))
+		if otherUser(f, have) != "" || hasConsumers {
 			continue
 		}
 		// Other pools are those of a failed creation, or of a filesystem that awaits recovery.
 		disposable := !exists || s.emptied(f, have)
 		if !disposable {
-			if disposable, err = poolIsEmpty(ctx, cluster, name); err != nil {
+			disposable, err = poolIsEmpty(ctx, cluster, name)
+			if err != nil {
 				s.blocker = checkFailed("pool "+name, err)
 				s.blocker.Hint = hintPreserve
 				return
@@ -60,6 +62,7 @@ func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesyst
 	}
 }
 
+// emptied reports whether p belonged to the filesystem when that was found empty and removed.
 func (s *state) emptied(f *cephv1.CephFilesystem, p pool.Detail) bool {
 	id, ok := s.record.Emptied[p.Name]
 	return ok && id == p.ID && s.record.EmptiedFor == f.UID
@@ -89,7 +92,7 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 	}
 	p := kit.Plan{Wait: found.Wait(hint)}
 	p.Await(mounts.Wait("stop the clients"))
-	if err = errors.Join(findErr, err); err != nil {
+	if err := errors.Join(findErr, err); err != nil {
 		failed := checkFailed("whether the filesystem is in use", err)
 		failed.BlocksDeletion = true
 		p.Await(failed)
@@ -99,8 +102,9 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 
 // findClients finds the mounts that would hang without the daemons.
 func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *kit.Blockers) error {
+	stopped := m.Offline() && len(m.Up) == 0
 	switch {
-	case m.NeverServed() || (m.Offline() && len(m.Up) == 0):
+	case m.NeverServed() || stopped:
 		return nil
 	case !m.Serving():
 		return fmt.Errorf("not all ranks are active; to remove the daemons anyway, run `ceph fs fail %s`", f.Name)
@@ -123,8 +127,11 @@ func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Clus
 	found.Add("subvolume", contents.Subvolumes...)
 	found.Add("snapshot", contents.Snapshots...)
 	found.Add("file", contents.Files...)
-	if err != nil || len(contents.Subvolumes)+len(contents.Snapshots)+len(contents.Files) > 0 {
-		return err // the search below would list the objects of every file
+	if err != nil {
+		return err
+	}
+	if len(contents.Subvolumes)+len(contents.Snapshots)+len(contents.Files) > 0 {
+		return nil // the search below would list the objects of every file
 	}
 	// The objects of deleted files may not be purged yet.
 	return findObjects(ctx, f, cluster, found, fileObject.MatchString)
@@ -150,13 +157,18 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 		return kit.Plan{}
 	case s.blocker != nil:
 		return kit.Plan{Wait: s.blocker}
-	case s.fs != nil && (!f.PreservedOnDelete() || !s.fs.MDSMap.Offline()):
-		return s.planStop(f)
+	}
+	if s.fs != nil {
+		preservedAndOffline := f.PreservedOnDelete() && s.fs.MDSMap.Offline()
+		if !preservedAndOffline {
+			return s.planStop(f)
+		}
 	}
 	s.IDs = nil
 	p := s.planLeftovers()
 	for _, id := range slices.Sorted(maps.Keys(s.Deployments)) {
-		p.Do = append(append(p.Do, s.dropAdoptedCacheLimit(f, id)...), kit.Delete{Object: s.Deployments[id]})
+		p.Do = append(p.Do, s.dropAdoptedCacheLimit(f, id)...)
+		p.Do = append(p.Do, kit.Delete{Object: s.Deployments[id]})
 	}
 	p.Delete = append(p.Delete, mdsBudget(cluster.Pods, f), tokenSecret(f))
 	if s.fs == nil {
@@ -168,8 +180,10 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 // planWhileBlocked keeps the daemons running while the deletion is blocked.
 func (s *state) planWhileBlocked(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
 	// The removal was interrupted. Its consumers need the filesystem, and so does the check for data.
-	if s.mustRejoin() && (!f.PreservedOnDelete() || s.blocker.Reason == kit.ReasonHasDependents) {
-		return rejoin(f)
+	if s.mustRejoin() {
+		if !f.PreservedOnDelete() || s.blocker.Reason == kit.ReasonHasDependents {
+			return rejoin(f)
+		}
 	}
 	p := s.planDaemons(f, cluster)
 	if p.Wait != nil {
@@ -229,16 +243,27 @@ type poolDisposable struct {
 func (p poolDisposable) String() string { return "pool " + p.Name + " holds no data" }
 
 func (p poolDisposable) confirm(ctx context.Context, resolver consumers.Resolver, cluster access.Cluster) (*kit.Wait, error) {
-	if users, err := resolver.Find(ctx, consumers.Pool(p.Name)); err != nil || len(users) > 0 {
+	users, err := resolver.Find(ctx, consumers.Pool(p.Name))
+	if err != nil || len(users) > 0 {
 		return users.Wait(), err
 	}
 	live, err := pool.New(cluster.Ceph).Dump(ctx)
-	ok := err == nil && live.Pools[p.Name].ID == p.ID
-	if ok && !p.Emptied {
-		ok, err = poolIsEmpty(ctx, cluster, p.Name)
-	}
-	if ok || err != nil {
+	if err != nil {
 		return nil, err
 	}
-	return waiting(ReasonCheckFailed, "pool %s has just changed", p.Name), nil
+	changed := waiting(ReasonCheckFailed, "pool %s has just changed", p.Name)
+	if live.Pools[p.Name].ID != p.ID {
+		return changed, nil
+	}
+	if p.Emptied {
+		return nil, nil
+	}
+	empty, err := poolIsEmpty(ctx, cluster, p.Name)
+	if err != nil {
+		return nil, err
+	}
+	if !empty {
+		return changed, nil
+	}
+	return nil, nil
 }

@@ -36,7 +36,8 @@ func (c *controller) observeDeletion(ctx context.Context, s *state, cluster acce
 	entities, authErr := auth.New(cluster.Ceph).List(ctx)
 	for _, e := range entities {
 		named := strings.HasPrefix(e.Name, s.User("").Entity) || strings.HasPrefix(e.Name, "client.nfs."+s.NFS.Name+".")
-		if named && strings.HasPrefix(e.Caps["osd"]+",", s.User("").Caps["osd"]+",") {
+		hasServerCaps := strings.HasPrefix(e.Caps["osd"]+",", s.User("").Caps["osd"]+",")
+		if named && hasServerCaps {
 			s.users = append(s.users, e.Name)
 		}
 	}
@@ -91,9 +92,10 @@ func (*controller) Teardown(n *cephv1.CephNFS, _ access.Cluster, s state) kit.Pl
 		p.Do = append(p.Do, kit.IfStillPlanned(auth.Remove(user)))
 	}
 	for _, object := range s.objects {
-		if object.Name != string(exportsRecord) || len(s.objects) == 1 { // without it, declared exports would block
-			p.Do = append(p.Do, kit.IfStillPlanned(s.Ganesha().Remove(object.Name)))
+		if object.Name == string(exportsRecord) && len(s.objects) > 1 {
+			continue // the record goes last: without it, declared exports would block
 		}
+		p.Do = append(p.Do, kit.IfStillPlanned(s.Ganesha().Remove(object.Name)))
 	}
 	return p
 }

@@ -63,7 +63,9 @@ func (c *controller) observeDeletion(ctx context.Context, s *state, store *objec
 	}
 	s.policy, err = readPolicy(ctx, store, s.bucket)
 	w, waits := errors.AsType[*kit.WaitError](err)
-	if s.generated() && (objectstore.HasCode(err, "AccessDenied") || (waits && w.Wait.Reason == objectstore.ReasonNoOwnerKey)) {
+	noOwnerKey := waits && w.Wait.Reason == objectstore.ReasonNoOwnerKey
+	policyInaccessible := objectstore.HasCode(err, "AccessDenied") || noOwnerKey
+	if s.generated() && policyInaccessible {
 		return nil // deleting the user revokes the grant
 	}
 	return err
@@ -75,11 +77,13 @@ func (s state) sharedWith(ob *objectBucket) bool {
 	if s.bucket == nil || ob.Name == s.ob.Name || b.User == "" || b.Bucket != s.Bucket || ob.Status.Phase != bucketv1alpha1.ObjectBucketBound {
 		return false
 	}
-	same := b.Store == s.Store || b.Store.Name == "" // early versions of Rook recorded no store
+	sameBucket := b.Store == s.Store || b.Store.Name == "" // early versions of Rook recorded no store
 	if marker := ob.Spec.AdditionalState[stateMarker]; marker != "" {
-		same = marker == s.bucket.Marker // all stores of a realm serve the bucket
+		sameBucket = marker == s.bucket.Marker // all stores of a realm serve the bucket
 	}
-	return same && (b.User == s.User || (b.Granted && !s.Granted))
+	grantOnOwnBucket := b.Granted && !s.Granted
+	depends := b.User == s.User || grantOnOwnBucket
+	return sameBucket && depends
 }
 
 // Teardown implements kit.Controller.
@@ -113,26 +117,29 @@ func (s state) deleteRecord() []kit.Action {
 }
 
 // reclaim plans the next step in the gateway, or nothing if none is left.
-func (s state) reclaim() (p kit.Plan) {
-	switch doomed := s.created() && reclaims(s.ob); {
+func (s state) reclaim() kit.Plan {
+	var p kit.Plan
+	deletesBucket := s.created() && reclaims(s.ob)
+	switch {
 	case s.stored.Status.Phase == bucketv1alpha1.ObjectBucketBound:
 		p.Do = s.setPhase(bucketv1alpha1.ObjectBucketReleased)
 	case s.created() && s.unused():
 		p.Do = append(p.Do, s.deleteBucket(false))
-	case doomed && len(s.sharers) > 0:
+	case deletesBucket && len(s.sharers) > 0:
 		p.Wait = &kit.Wait{Reason: kit.ReasonHasDependents, Blocked: true, For: 10 * time.Second,
 			Message: "bucket " + s.Bucket + " is also used by " + kit.Few(s.sharers),
 			Hint:    "delete them, or set spec.reclaimPolicy of " + kit.Name(s.ob) + " to Retain"}
-	case doomed && s.objects() > purgeBatch:
+	case deletesBucket && s.objects() > purgeBatch:
 		// One large bucket at a time leaves the store's other request slots free.
 		p.Do = append(p.Do, exclusive{s.purge(), "purge"})
 		p.Wait = &kit.Wait{Reason: ReasonPurging, Message: fmt.Sprintf("bucket %s has %d objects left", s.Bucket, s.objects()), For: time.Millisecond}
-	case doomed:
+	case deletesBucket:
 		p.Do = append(p.Do, s.purge())
 		p.Wait = &kit.Wait{Reason: ReasonPurging, Message: "deleting bucket " + s.Bucket, For: 10 * time.Millisecond}
 	case s.policy.has(s.User) && len(s.sharers) == 0:
 		p.Do = s.revokeGrant()
 	case s.user == nil || !s.generated():
+		return kit.Plan{} // the user is gone, or was not created for the claim
 	case len(s.userBuckets) > 0:
 		p.Do = rgwuser.Revoke(s.user)
 	default:
@@ -148,7 +155,10 @@ func (s state) revokeGrant() []kit.Action {
 // unused reports whether nobody can have used what was created for the claim.
 func (s state) unused() bool {
 	restored := s.User != generatedUser(s.claim)
-	return !s.bound() && !restored && (!s.created() || s.objects() == 0)
+	if s.bound() || restored {
+		return false
+	}
+	return !s.created() || s.objects() == 0
 }
 
 // rollBack removes what was created for a claim that cannot be bound.
@@ -166,10 +176,13 @@ func (s state) rollBack() []kit.Action {
 // confirmBucket checks that the name still means the observed bucket, with the same owner.
 func (s state) confirmBucket(ctx context.Context, store *objectstore.Store) error {
 	live, err := store.Bucket(ctx, s.Bucket)
-	if err == nil && (live == nil || live.Marker != s.bucket.Marker || live.Owner != s.bucket.Owner) {
+	if err != nil {
+		return err
+	}
+	if live == nil || live.Marker != s.bucket.Marker || live.Owner != s.bucket.Owner {
 		return kit.Waiting(kit.Wait{Reason: kit.ReasonInProgress, Message: "bucket " + s.Bucket + " changed during the reconcile", For: time.Second})
 	}
-	return err
+	return nil
 }
 
 func (s state) deleteBucket(withObjects bool) objectstore.Change {
@@ -198,8 +211,11 @@ func (s state) purge() objectstore.Change {
 		if err := s.confirmBucket(ctx, store); err != nil {
 			return err
 		}
-		if err := deleteVersions(ctx, api, s.Bucket, page); err != nil || aws.ToBool(page.IsTruncated) {
+		if err := deleteVersions(ctx, api, s.Bucket, page); err != nil {
 			return err
+		}
+		if aws.ToBool(page.IsTruncated) {
+			return nil // the next reconcile deletes the next batch
 		}
 		last := s.deleteBucket(true) // also aborts multipart uploads
 		return kit.Step(ctx, "deleting", last.What, func(ctx context.Context) error { return last.Run(ctx, store) })
@@ -230,11 +246,14 @@ func deleteVersions(ctx context.Context, api *s3.Client, bucket string, page *s3
 		return nil
 	}
 	out, err := api.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: &bucket, Delete: &s3types.Delete{Objects: batch}}, withContentMD5)
-	if err == nil && len(out.Errors) > 0 {
+	if err != nil {
+		return err
+	}
+	if len(out.Errors) > 0 {
 		return fmt.Errorf("the gateway answers %s; an object lock or the bucket's policy may protect them", aws.ToString(out.Errors[0].Code))
 	}
-	if err == nil && len(out.Deleted) < len(batch) {
+	if len(out.Deleted) < len(batch) {
 		return fmt.Errorf("the gateway confirms only %d of %d deletions", len(out.Deleted), len(batch))
 	}
-	return err
+	return nil
 }

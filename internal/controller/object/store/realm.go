@@ -214,7 +214,8 @@ func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster
 	}
 	if !s.inUse {
 		var step []kit.Action
-		for _, s.site.Group = range s.groups {
+		for _, group := range s.groups {
+			s.site.Group = group
 			step = append(step, s.site.Command("zonegroup delete"))
 		}
 		step = append(step, s.removeRealm(s.pools.Option("mon_allow_pool_delete") == "false")...)

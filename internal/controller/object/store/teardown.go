@@ -74,8 +74,10 @@ func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObje
 	if err != nil && !meta.IsNoMatchError(err) {
 		return nil, err
 	}
+	hasOwnRealm := !store.Spec.IsExternal() && !store.Spec.IsMultisite()
 	for _, z := range zones.Items {
-		if !store.Spec.IsExternal() && !store.Spec.IsMultisite() && (z.Name == store.Name || z.Spec.ZoneGroup == store.Name) {
+		usesStoreName := z.Name == store.Name || z.Spec.ZoneGroup == store.Name
+		if hasOwnRealm && usesStoreName {
 			inRealm = append(inRealm, z.Namespace+"/"+z.Name)
 		}
 	}
@@ -124,8 +126,11 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 	if err := s.listBuckets(ctx, c, s.record.DomainRoot); err != nil {
 		return err
 	}
-	if err := s.readRealm(ctx, c); err != nil || s.realm.Foreign() || s.nameTaken() {
+	if err := s.readRealm(ctx, c); err != nil {
 		return err
+	}
+	if s.realm.Foreign() || s.nameTaken() {
+		return nil // the realm is not the store's, so nothing in it is deleted
 	}
 	// The record may be lost or outdated, so only the zone itself can prove that there are no buckets.
 	if root := rgw.Location(s.realm.Zone.Text("domain_root")); root != s.record.DomainRoot {
@@ -137,8 +142,11 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 	if len(found.blockers) > 0 {
 		return nil
 	}
-	if err := s.observeUnlisted(ctx, c); err != nil || len(found.unknown) > 0 || !s.stopped() {
+	if err := s.observeUnlisted(ctx, c); err != nil {
 		return err
+	}
+	if len(found.unknown) > 0 || !s.stopped() {
+		return nil // nothing is deleted yet
 	}
 	return s.observeRemains(ctx, c)
 }
@@ -287,7 +295,8 @@ func (s storage) nextDeletion() (step []kit.Action) {
 	}
 	last := len(s.realm.Peers(s.site.Zone)) == 0
 	abandoned := s.periodGroup() == nil && len(rgw.State{Group: s.realm.Group}.Peers(s.site.Zone)) == 0
-	if s.realm.Group != nil && (last || abandoned) {
+	groupUnused := last || abandoned
+	if s.realm.Group != nil && groupUnused {
 		step = append(step, s.site.Command("zonegroup delete"))
 	}
 	if !last {

@@ -60,11 +60,14 @@ func (*groupController) Plan(group *cephv1.CephObjectZoneGroup, _ access.Cluster
 
 // Teardown implements child.Controller. A group with zones stays, wherever they live: the next commit
 // from this cluster would otherwise drop them.
-func (*groupController) Teardown(_ *cephv1.CephObjectZoneGroup, _ access.Cluster, s groupState) (p kit.Plan) {
-	if s.realm.Group != nil && !s.foreign() && len(s.realm.Group.List("zones")) == 0 && s.periodGroup() == nil {
-		p.Do = append(p.Do, kit.IfStillPlanned(s.site.Command("zonegroup delete")))
+func (*groupController) Teardown(_ *cephv1.CephObjectZoneGroup, _ access.Cluster, s groupState) kit.Plan {
+	if s.realm.Group == nil || s.foreign() {
+		return kit.Plan{}
 	}
-	return p
+	if len(s.realm.Group.List("zones")) > 0 || s.periodGroup() != nil {
+		return kit.Plan{}
+	}
+	return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(s.site.Command("zonegroup delete"))}}
 }
 
 // periodGroup returns the site's zone group in the current period, or nil.

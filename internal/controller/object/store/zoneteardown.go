@@ -25,9 +25,10 @@ func (s zoneState) untouched() bool { return !s.recorded && s.realm.Zone == nil 
 // without their zone group.
 func observeZoneBuckets(ctx context.Context, s *zoneState, c ceph.Commander) error {
 	s.contents.blockers = nil // those that keep a zone from joining
-	destroys := len(s.doomedPools())+len(s.doomedNamespaces()) > 0
-	last := len(s.realm.Committed().List("zones")) == 1
-	if s.untouched() || (!destroys && !last) || child.Forced(s.zone) {
+	destroysData := len(s.doomedPools())+len(s.doomedNamespaces()) > 0
+	lastZone := len(s.realm.Committed().List("zones")) == 1
+	losesBuckets := destroysData || lastZone
+	if s.untouched() || !losesBuckets || child.Forced(s.zone) {
 		return nil
 	}
 	return s.listBuckets(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))
