@@ -42,13 +42,15 @@ func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesyst
 	}
 	for _, name := range sets.List(names) {
 		have, exists := s.pools.Pool(name)
-		if otherUser(f, have) != "" || exists && users.Use(consumers.Pool(name)) {
+		hasConsumers := exists && users.Use(consumers.Pool(name))
+		if otherUser(f, have) != "" || hasConsumers {
 			continue
 		}
 		// Other pools are those of a failed creation, or of a filesystem that awaits recovery.
 		disposable := !exists || s.emptied(f, have)
 		if !disposable {
-			if disposable, err = poolIsEmpty(ctx, cluster, name); err != nil {
+			disposable, err = poolIsEmpty(ctx, cluster, name)
+			if err != nil {
 				s.blocker = checkFailed("pool "+name, err)
 				s.blocker.Hint = hintPreserve
 				return
@@ -60,6 +62,7 @@ func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesyst
 	}
 }
 
+// emptied reports whether p belonged to the filesystem when that was found empty and removed.
 func (s *state) emptied(f *cephv1.CephFilesystem, p pool.Detail) bool {
 	id, ok := s.record.Emptied[p.Name]
 	return ok && id == p.ID && s.record.EmptiedFor == f.UID
@@ -73,7 +76,8 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 		places = append(places, consumers.Pools(append(f.DataPoolNames(), f.MetadataPoolName())...)...)
 	}
 	users, findErr := child.Consumers(c.reader, cluster).Find(ctx, places...)
-	found, hint := users.Blockers(), "delete them; the data is preserved"
+	found := users.Blockers()
+	hint := "delete them; the data is preserved"
 	current, err := fs.New(cluster.Ceph).Get(ctx, f.Name)
 	if !f.PreservedOnDelete() {
 		hint = "delete them; instead of deleting data, you can " + hintPreserve
@@ -88,7 +92,7 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 	}
 	p := kit.Plan{Wait: found.Wait(hint)}
 	p.Await(mounts.Wait("stop the clients"))
-	if err = errors.Join(findErr, err); err != nil {
+	if err := errors.Join(findErr, err); err != nil {
 		failed := checkFailed("whether the filesystem is in use", err)
 		failed.BlocksDeletion = true
 		p.Await(failed)
@@ -98,8 +102,9 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 
 // findClients finds the mounts that would hang without the daemons.
 func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *kit.Blockers) error {
+	stopped := m.Offline() && len(m.Up) == 0
 	switch {
-	case m.NeverServed() || m.Offline() && len(m.Up) == 0:
+	case m.NeverServed() || stopped:
 		return nil
 	case !m.Serving():
 		return fmt.Errorf("not all ranks are active; to remove the daemons anyway, run `ceph fs fail %s`", f.Name)
@@ -122,8 +127,11 @@ func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Clus
 	found.Add("subvolume", contents.Subvolumes...)
 	found.Add("snapshot", contents.Snapshots...)
 	found.Add("file", contents.Files...)
-	if err != nil || len(contents.Subvolumes)+len(contents.Snapshots)+len(contents.Files) > 0 {
-		return err // the search below would list the objects of every file
+	if err != nil {
+		return err
+	}
+	if len(contents.Subvolumes)+len(contents.Snapshots)+len(contents.Files) > 0 {
+		return nil // the search below would list the objects of every file
 	}
 	// The objects of deleted files may not be purged yet.
 	return findObjects(ctx, f, cluster, found, fileObject.MatchString)
@@ -149,13 +157,18 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 		return kit.Plan{}
 	case s.blocker != nil:
 		return kit.Plan{Wait: s.blocker}
-	case s.fs != nil && (!f.PreservedOnDelete() || !s.fs.MDSMap.Offline()):
-		return s.planStop(f)
+	}
+	if s.fs != nil {
+		preservedAndOffline := f.PreservedOnDelete() && s.fs.MDSMap.Offline()
+		if !preservedAndOffline {
+			return s.planStop(f)
+		}
 	}
 	s.IDs = nil
 	p := s.planLeftovers()
 	for _, id := range slices.Sorted(maps.Keys(s.Deployments)) {
-		p.Do = append(append(p.Do, s.dropAdoptedCacheLimit(f, id)...), kit.Delete{Object: s.Deployments[id]})
+		p.Do = append(p.Do, s.dropAdoptedCacheLimit(f, id)...)
+		p.Do = append(p.Do, kit.Delete{Object: s.Deployments[id]})
 	}
 	p.Delete = append(p.Delete, mdsBudget(cluster.Pods, f), tokenSecret(f))
 	if s.fs == nil {
@@ -167,8 +180,10 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 // planWhileBlocked keeps the daemons running while the deletion is blocked.
 func (s *state) planWhileBlocked(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
 	// The removal was interrupted. Its consumers need the filesystem, and so does the check for data.
-	if s.mustRejoin() && (!f.PreservedOnDelete() || s.blocker.Reason == kit.ReasonHasDependents) {
-		return rejoin(f)
+	if s.mustRejoin() {
+		if !f.PreservedOnDelete() || s.blocker.Reason == kit.ReasonHasDependents {
+			return rejoin(f)
+		}
 	}
 	p := s.planDaemons(f, cluster)
 	if p.Wait != nil {
@@ -186,13 +201,15 @@ func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
 	next := filesystemChanges{ID: s.fs.ID, DataPools: s.record.DataPools, Stopped: true}
 	stop := kit.Sequence{What: "stopping filesystem " + f.Name, Steps: []kit.Action{fs.Fail(f.Name)}}
 	if !f.PreservedOnDelete() {
-		next.Emptied, next.EmptiedFor = map[string]int{}, f.UID
+		next.Emptied = map[string]int{}
+		next.EmptiedFor = f.UID
 		for _, d := range desiredPools(f) {
 			if have, exists := s.pools.Pool(d.Name); exists && s.attached(have) {
 				next.Emptied[d.Name] = have.ID
 			}
 		}
-		stop.What, stop.Steps = "stopping and removing filesystem "+f.Name, append(stop.Steps, fs.Remove(f.Name))
+		stop.What = "stopping and removing filesystem " + f.Name
+		stop.Steps = append(stop.Steps, fs.Remove(f.Name))
 	}
 	return kit.Plan{Do: append(filesystemRecord.Of(f.Name).Update(s.records, next), kit.IfStillPlanned(stop))}
 }
@@ -226,16 +243,27 @@ type poolDisposable struct {
 func (p poolDisposable) String() string { return "pool " + p.Name + " holds no data" }
 
 func (p poolDisposable) confirm(ctx context.Context, resolver consumers.Resolver, cluster access.Cluster) (*kit.Wait, error) {
-	if users, err := resolver.Find(ctx, consumers.Pool(p.Name)); err != nil || len(users) > 0 {
+	users, err := resolver.Find(ctx, consumers.Pool(p.Name))
+	if err != nil || len(users) > 0 {
 		return users.Wait(), err
 	}
 	live, err := pool.New(cluster.Ceph).Dump(ctx)
-	ok := err == nil && live.Pools[p.Name].ID == p.ID
-	if ok && !p.Emptied {
-		ok, err = poolIsEmpty(ctx, cluster, p.Name)
-	}
-	if ok || err != nil {
+	if err != nil {
 		return nil, err
 	}
-	return waiting(ReasonCheckFailed, "pool %s has just changed", p.Name), nil
+	changed := waiting(ReasonCheckFailed, "pool %s has just changed", p.Name)
+	if live.Pools[p.Name].ID != p.ID {
+		return changed, nil
+	}
+	if p.Emptied {
+		return nil, nil
+	}
+	empty, err := poolIsEmpty(ctx, cluster, p.Name)
+	if err != nil {
+		return nil, err
+	}
+	if !empty {
+		return changed, nil
+	}
+	return nil, nil
 }

@@ -34,11 +34,13 @@ func (*groupController) New() *cephv1.CephObjectZoneGroup { return &cephv1.CephO
 // Observe implements child.Controller.
 func (c *groupController) Observe(ctx context.Context, group *cephv1.CephObjectZoneGroup, cluster access.Cluster) (s groupState, err error) {
 	s.site = rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: group.Name}
-	if s.parent, err = lookup[cephv1.CephObjectRealm](ctx, c.reader, group, group.Spec.Realm); s.parent == nil {
+	s.parent, err = lookup[cephv1.CephObjectRealm](ctx, c.reader, group, group.Spec.Realm)
+	if s.parent == nil {
 		s.realm = &rgw.State{}
 		return s, err
 	}
-	if err = s.observePools(ctx, c.reader.Cache, group, cluster); err == nil {
+	err = s.observePools(ctx, c.reader.Cache, group, cluster)
+	if err == nil {
 		err = s.readRealm(ctx, cluster.Ceph)
 	}
 	return s, err
@@ -58,11 +60,14 @@ func (*groupController) Plan(group *cephv1.CephObjectZoneGroup, _ access.Cluster
 
 // Teardown implements child.Controller. A group with zones stays, wherever they live: the next commit
 // from this cluster would otherwise drop them.
-func (*groupController) Teardown(_ *cephv1.CephObjectZoneGroup, _ access.Cluster, s groupState) (p kit.Plan) {
-	if s.realm.Group != nil && !s.foreign() && len(s.realm.Group.List("zones")) == 0 && s.periodGroup() == nil {
-		p.Do = append(p.Do, kit.IfStillPlanned(s.site.Command("zonegroup delete")))
+func (*groupController) Teardown(_ *cephv1.CephObjectZoneGroup, _ access.Cluster, s groupState) kit.Plan {
+	if s.realm.Group == nil || s.foreign() {
+		return kit.Plan{}
 	}
-	return p
+	if len(s.realm.Group.List("zones")) > 0 || s.periodGroup() != nil {
+		return kit.Plan{}
+	}
+	return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(s.site.Command("zonegroup delete"))}}
 }
 
 // periodGroup returns the site's zone group in the current period, or nil.

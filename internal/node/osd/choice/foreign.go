@@ -10,7 +10,8 @@ import (
 // Wipeable maps the uuids of the OSDs that wipeDevicesFromOtherClusters applies to, to the fsid of
 // their cluster. Every disk of such an OSD is selected and holds nothing but such OSDs of one cluster.
 func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]string {
-	osds, ours := map[string]string{}, map[string]bool{}
+	osds := map[string]string{}
+	ours := map[string]bool{}
 	for _, d := range devices {
 		for _, o := range d.OSDs {
 			if o.FSID == facts.FSID || facts.FSID == "" {
@@ -37,7 +38,8 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 			_, bad := unusable(bare, devices, facts)
 			mixed := slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return osds[o.UUID] != osds[d.OSDs[0].UUID] })
 			shared := slices.ContainsFunc(devices, func(c device.Device) bool {
-				return slices.Contains(d.Children, c.Name) && (len(c.OSDs) == 0 || c.Type == device.Partition)
+				independent := len(c.OSDs) == 0 || c.Type == device.Partition
+				return independent && slices.Contains(d.Children, c.Name)
 			})
 			unselected := !selected && !meta[i]
 			if unselected || bad || mixed || shared || withheld[i] {
