@@ -101,7 +101,10 @@ func (k *key) checkable() bool {
 	}
 	// An OSD may need a restart to become ready, and gets none before its key is accepted.
 	doubted := k.Stored.Reason != "" || k.rejected()
-	return k.running() || k.hasPod() && doubted
+	if k.running() {
+		return true
+	}
+	return k.hasPod() && doubted
 }
 
 // runningChecks counts the check Jobs that have not ended.

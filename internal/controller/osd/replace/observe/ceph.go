@@ -27,11 +27,25 @@ import (
 // They do so briefly after every `osd out`.
 const stuckAfter = time.Minute
 
+// endsInRemoval reports whether an accepted request removes the OSD: a removal, or a replacement on PVCs whose
+// OSD is purged or has a successor.
+func (s *facts) endsInRemoval() bool {
+	switch {
+	case s.Saved == nil:
+		return false
+	case s.Operation == spec.Remove:
+		return true
+	case s.Saved.Record.Volumes == nil:
+		return false
+	}
+	return !s.Exists || s.Saved.Replaced != ""
+}
+
 // ask runs the Ceph queries that the next step may depend on.
 func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
 	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
-	if s.Saved != nil && (s.Operation == spec.Remove || (s.Saved.Record.Volumes != nil && (!s.Exists || s.Saved.Replaced != ""))) {
+	if s.endsInRemoval() {
 		if err := s.removal(ctx, cl, v); err != nil {
 			s.Answered = false
 			s.Unreachable = err.Error()
@@ -48,7 +62,9 @@ func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephClus
 		return nil
 	case s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID:
 		return s.draining(ctx, v)
-	case s.Exists && (s.Abandon == plan.ConfirmedAbandon || s.New || s.Operation == spec.Remove):
+	}
+	mayBePurged := s.Abandon == plan.ConfirmedAbandon || s.New || s.Operation == spec.Remove
+	if s.Exists && mayBePurged {
 		s.safety(ctx, v)
 	}
 	return nil

@@ -31,7 +31,8 @@ const refusalTTL = 24 * time.Hour
 // fresh validates a new request and builds its initial saved state.
 func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
 	uuid := s.UUID
-	gone := s.Destroyed || (s.Operation == spec.Remove && !s.Exists)
+	purged := s.Operation == spec.Remove && !s.Exists
+	gone := s.Destroyed || purged
 	rec, known := v.Record(s.ID, d, uuid, gone)
 	if s.Operation == spec.Remove {
 		rec, known = v.AnyRecord(s.ID, d, uuid, gone)
@@ -185,7 +186,9 @@ func diskSize(v *view.View, n plan.SavedState) uint64 {
 		if d.Type != device.Disk && d.Type != device.Loop {
 			continue
 		}
-		if (pull.Serial != "" && d.Serial == pull.Serial && d.WWN == pull.WWN) || (pull.Serial == "" && pull.Disk != "" && d.Path == "/dev/"+pull.Disk) {
+		sameSerial := pull.Serial != "" && d.Serial == pull.Serial && d.WWN == pull.WWN
+		sameName := pull.Serial == "" && pull.Disk != "" && d.Path == "/dev/"+pull.Disk
+		if sameSerial || sameName {
 			return d.Size
 		}
 	}

@@ -42,7 +42,8 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	// These come from a run that was interrupted, such as by a reboot, or that could not reach Ceph.
 	transient := report != nil && (report.Reason == wire.OSDIDClaimed || report.Reason == wire.NodeUnreadable)
 	s.Final = report != nil && report.Result != wire.Done && !transient
-	final := s.Final || (saved.Attempt != nil && saved.Attempt.Final)
+	savedAsFinal := saved.Attempt != nil && saved.Attempt.Final
+	final := s.Final || savedAsFinal
 
 	current := func(j *batchv1.Job, status jobs.Status) jobs.Status {
 		if j != nil && v.JobSettings.ChangedSince(v.Cluster, j) {
@@ -128,7 +129,9 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	saved := s.Saved
 	slots := observed.New.Pending
 	observed.New.Named = slices.ContainsFunc(slots, func(p wire.Pending) bool {
-		return p.With != "" && (p.OSD == s.ID || (saved.Set != nil && saved.Set.Has(p.OSD, p.UUID)))
+		inSameSet := saved.Set != nil && saved.Set.Has(p.OSD, p.UUID)
+		concernsThisOSD := p.OSD == s.ID || inSameSet
+		return p.With != "" && concernsThisOSD
 	})
 	if observed.New.Named && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
 		s.MinSize = 0 // the user has seen how large it is
@@ -216,16 +219,19 @@ func foreign(uuid string, n plan.SavedState, fsid string, first bool) bool {
 
 // verdict reads the new OSD's verification result from the report or the saved state.
 func (s *facts) verdict(r *wire.Replaced, a *plan.Attempt) {
-	no := Incomplete(r) == s.UUID
-	s.Incomplete = no && a != nil && a.Incomplete != s.UUID
-	if no || (a != nil && a.Incomplete == s.UUID) {
+	reportedIncomplete := Incomplete(r) == s.UUID
+	savedIncomplete := a != nil && a.Incomplete == s.UUID
+	s.Incomplete = reportedIncomplete && a != nil && !savedIncomplete
+	if reportedIncomplete || savedIncomplete {
 		s.Found = false
 	}
 	s.Verified = a != nil && a.Verified != "" && a.Verified == s.UUID
 	if r == nil {
 		return
 	}
-	if (r.Result == wire.Done && r.UUID == s.UUID) || (r.Reason == wire.SiblingChanged && r.SlotUUID == s.UUID) {
+	done := r.Result == wire.Done && r.UUID == s.UUID
+	onlySiblingChanged := r.Reason == wire.SiblingChanged && r.SlotUUID == s.UUID
+	if done || onlySiblingChanged {
 		s.Verified = true
 	}
 }

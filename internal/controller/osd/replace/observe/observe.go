@@ -190,10 +190,15 @@ func (s *facts) pods(v *view.View) {
 			continue
 		}
 		s.Pods = append(s.Pods, p.Name)
-		if n := v.Nodes[p.Spec.NodeName]; p.DeletionTimestamp != nil && (n == nil || !kube.NodeReady(n)) {
+		if p.DeletionTimestamp != nil && !nodeReady(v, p.Spec.NodeName) {
 			s.PodsHint = fmt.Sprintf("node %s is unreachable, so the pod may still be running: "+
 				"switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back", p.Spec.NodeName)
 		}
 	}
 	slices.Sort(s.Pods)
+}
+
+func nodeReady(v *view.View, name string) bool {
+	n := v.Nodes[name]
+	return n != nil && kube.NodeReady(n)
 }

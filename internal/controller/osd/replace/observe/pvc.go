@@ -7,7 +7,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 )
 
@@ -16,7 +15,7 @@ func (s *facts) pvcs(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	old := s.Saved.Record
 	s.PVCs.Preserve = spec.Preserved(d)
 	s.PodProblem = diagnose.Deployment(d, v.Pods)
-	if n := v.Nodes[s.Saved.Node]; !old.Volumes.Portable && (n == nil || !kube.NodeReady(n)) {
+	if !old.Volumes.Portable && !nodeReady(v, s.Saved.Node) {
 		s.NodeProblem = "node " + s.Saved.Node + " is missing or not ready"
 	}
 	if left := v.Sets.Remaining(old); len(left) > 0 {

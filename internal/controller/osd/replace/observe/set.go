@@ -50,7 +50,9 @@ func on(r wire.OSD, a plan.Attempt) bool {
 		case a.Serial != "" && p.Serial != "":
 			return a.Serial == p.Serial
 		}
-		return a.Device != "" && (a.Device == p.ByID || a.Device == p.ByPath || (p.Disk != "" && a.Device == "/dev/"+p.Disk))
+		byKernelName := p.Disk != "" && a.Device == "/dev/"+p.Disk
+		named := a.Device == p.ByID || a.Device == p.ByPath || byKernelName
+		return a.Device != "" && named
 	})
 }
 
