@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -31,7 +32,15 @@ func (s *supervisor) bringUp(ctx context.Context) error {
 		return fmt.Errorf("creating the log directory: %w", err)
 	}
 	s.step("starting etcd and the API server")
-	for _, c := range []component{etcd(s.dir), apiServer(s.dir, s.Port, s.serviceCIDR(), s.Options.DualStack)} {
+	server := apiServer(s.dir, s.Port, s.serviceCIDR(), s.Options.DualStack)
+	if s.Options.Hardened {
+		file := filepath.Join(s.dir, "admission.yaml")
+		if err := os.WriteFile(file, []byte(podSecurity), 0o644); err != nil {
+			return fmt.Errorf("configuring Pod Security: %w", err)
+		}
+		server.args = append(server.args, "--admission-control-config-file="+file)
+	}
+	for _, c := range []component{etcd(s.dir), server} {
 		if err := s.startComponent(c); err != nil {
 			return err
 		}

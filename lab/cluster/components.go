@@ -54,6 +54,18 @@ func apiServer(dir string, port int, services string, dualStack bool) component 
 	}}
 }
 
+// podSecurity has the defaults of Talos Linux, from the page "Pod Security" of its documentation.
+const podSecurity = `apiVersion: apiserver.config.k8s.io/v1
+kind: AdmissionConfiguration
+plugins:
+  - name: PodSecurity
+    configuration:
+      apiVersion: pod-security.admission.config.k8s.io/v1
+      kind: PodSecurityConfiguration
+      defaults: {enforce: baseline, audit: restricted, warn: restricted}
+      exemptions: {namespaces: [kube-system]}
+`
+
 // controllerManager must start after the API server is ready; it exits if RBAC is not
 // bootstrapped.
 func controllerManager(dir string) component {

@@ -36,6 +36,9 @@ type Options struct {
 	Paths    Paths  `json:"paths"`
 	// DualStack gives nodes, pods and Services a second, IPv6 address.
 	DualStack bool `json:"dualStack"`
+	// Hardened imitates Talos Linux. Nodes have a read-only root without a shell, pods get the
+	// runtime's seccomp profile, and Pod Security enforces the level "baseline".
+	Hardened bool `json:"hardened"`
 	// Serving, if set, is called with the admin kubeconfig once the API server is ready, while
 	// nodes are still starting. Up waits for it and returns its error.
 	Serving func(ctx context.Context, kubeconfig string) error `json:"-"`

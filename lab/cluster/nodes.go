@@ -79,7 +79,7 @@ func (s *supervisor) startNode(n *labNode) error {
 		Addr: n.plan.Addr, PodCIDR: n.plan.PodCIDR, Routes: network.NodeRoutes(n.plan, all), Server: nodeServerURL(s.Port),
 		Bin: s.Options.Paths.Bin, CNI: s.Options.Paths.CNI, Pause: s.Options.Paths.Pause,
 		CA: s.ids.ca.Cert, Kubelet: n.kubelet, Proxy: s.ids.proxy,
-		Disks: s.disksOf(n), Cgroups: s.hierarchies, DualStack: s.Options.DualStack,
+		Disks: s.disksOf(n), Cgroups: s.hierarchies, DualStack: s.Options.DualStack, Hardened: s.Options.Hardened,
 	}
 	child, reports, err := node.Start(s.group, spec, s.cgroup(n.plan.Name), func(pid int) error { return network.Plug(n.plan, pid) })
 	if err != nil {

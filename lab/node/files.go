@@ -37,6 +37,10 @@ func files(s Spec) []file {
 	if s.DualStack {
 		ipv6Range, ipv6Route = fmt.Sprintf(`, [{"subnet": "%s"}]`, network.IPv6(s.PodCIDR)), `, {"dst": "::/0"}`
 	}
+	kubelet := kubeletFormat
+	if s.Hardened {
+		kubelet += "seccompDefault: true\n"
+	}
 	return []file{
 		text("/etc/hostname", "%s\n", s.Name),
 		text("/etc/hosts", "127.0.0.1 localhost\n%s %s\n", ip, s.Name),
@@ -53,7 +57,7 @@ func files(s Spec) []file {
 		text("/etc/kubernetes/kubelet.crt", "%s", s.Kubelet.Cert),
 		secret("/etc/kubernetes/kubelet.key", s.Kubelet.Key),
 		secret(kubeletKubeconfig, pki.Kubeconfig("lab", s.Server, s.CA, s.Kubelet)),
-		text(kubeletConfig, kubeletFormat, network.DNSIP, containerdSocket),
+		text(kubeletConfig, kubelet, network.DNSIP, containerdSocket),
 		secret(proxyKubeconfig, pki.Kubeconfig("lab", s.Server, s.CA, s.Proxy)),
 		text(proxyConfig, proxyFormat, network.Families(network.PodCIDR, s.DualStack), s.Name, proxyKubeconfig),
 	}

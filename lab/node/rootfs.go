@@ -83,6 +83,9 @@ func makeRoot(s Spec) error {
 	if err := maskTunables(root); err != nil {
 		return err
 	}
+	if s.Hardened {
+		return enterHardened(root)
+	}
 	return enter(root)
 }
 

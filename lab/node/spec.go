@@ -33,6 +33,7 @@ type Spec struct {
 	Addr      netip.Prefix       `json:"addr"`
 	PodCIDR   netip.Prefix       `json:"podCIDR"`
 	DualStack bool               `json:"dualStack"`
+	Hardened  bool               `json:"hardened"` // see enterHardened
 	Routes    []network.Route    `json:"routes"`
 	Server    string             `json:"server"` // URL of the API server, as nodes reach it
 	Bin       string             `json:"bin"`    // Kubernetes and containerd, on the machine

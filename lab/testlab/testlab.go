@@ -89,6 +89,7 @@ type Options struct {
 	Disks     int    // per node
 	DiskSize  string // "" means 10Gi
 	DualStack bool   // IPv6 beside IPv4
+	Hardened  bool   // like Talos Linux; see cluster.Options
 }
 
 // Lab is a running lab.
@@ -162,7 +163,7 @@ func start(t testing.TB, name string, o Options) state.Lab {
 		unavailable(t, err)
 	}
 	l, err := cluster.Up(t.Context(), cluster.Options{
-		Name: name, Nodes: o.Nodes, Disks: o.Disks, DiskSize: size, DualStack: o.DualStack,
+		Name: name, Nodes: o.Nodes, Disks: o.Disks, DiskSize: size, DualStack: o.DualStack, Hardened: o.Hardened,
 		Paths: cluster.Paths{Bin: p.Bin, CNI: p.CNI, Golden: p.Golden, Pause: build.ImagePause},
 	}, func(step string) { t.Logf("lab %s: %s", name, step) })
 	if errors.Is(err, disk.ErrNoLoop) {
