@@ -35,6 +35,10 @@ nav:
       - getting-started/quickstart.md
       - getting-started/install.md
       - getting-started/migrate-from-rook.md
+  - Platforms:
+      - platforms/talos.md
+      - platforms/k3s-rke2.md
+      - platforms/openshift.md
   - Guides:
       - guides/block-storage.md
       - guides/file-storage.md

@@ -1,0 +1,2 @@
+# Values of the chart rook-ceph for hosts that enforce SELinux.
+hostpathRequiresPrivileged: true
