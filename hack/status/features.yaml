@@ -64,6 +64,13 @@
       tests: TestRelease
       since: 2026-12-30T00:00:00Z
       readme: Helm charts with Rook's values
+    - name: The charts' default limits, mgr modules and autoscaler, on nodes like those of [Talos](platforms/talos.md)
+      tests: TestDefaults
+      limits: Without CPU and memory requests, and never on Talos itself
+    - name: Values for [k3s and RKE2](platforms/k3s-rke2.md), and for [OpenShift and SELinux hosts](platforms/openshift.md)
+      tests: test/chart/TestPlatformValues
+      unproven: true
+      limits: Only rendered
     - name: "[GitOps](guides/gitops.md): health, no drift, pruning"
       tests: TestGitOps
       limits: Flux's libraries; never Flux or Argo CD themselves

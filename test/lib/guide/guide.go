@@ -21,6 +21,7 @@ const (
 	Adoption    Page = "reference/migration.md"
 	Quickstart  Page = "getting-started/quickstart.md"
 	Install     Page = "getting-started/install.md"
+	Talos       Page = "platforms/talos.md"
 	Replacement Page = "operations/osd-replacement.md"
 	Upgrade     Page = "operations/upgrading.md"
 	Backup      Page = "operations/backup.md"
