@@ -46,6 +46,7 @@ func TestDefaults(t *testing.T) {
 		{"without the label", d.installWithoutLabel},
 		{"with the label", d.addLabel},
 		{"nothing is removed", d.checkNothingRemoved},
+		{"too many PGs", d.raisePGLimit},
 		{"a crash is reported", d.reportCrash},
 		{"data survives a drain", d.drainWithData},
 	} {
@@ -178,7 +179,7 @@ func (d defaults) installWithoutLabel(t *testing.T) {
 	d.shell.run(t, guide.Talos.Command(t, "kubectl create namespace"))
 	d.shell.run(t, guide.Talos.Command(t, "operator-values.yaml")+" -f requests-rook-ceph.yaml")
 	d.shell.run(t, guide.Talos.Command(t, "values-rook.yaml"))
-	// The page's file comes after the chart's values in the first, so that it takes effect.
+	// The requests come first, because their file repeats defaults that the page's file changes.
 	d.shell.run(t, guide.Talos.Command(t, "talos-cluster.yaml", " -f ", " -f requests-rook-ceph-cluster.yaml -f ")+" -f lab-cluster.yaml")
 
 	const remedy = "label the namespace pod-security.kubernetes.io/enforce=privileged"
@@ -210,7 +211,7 @@ func (d defaults) addLabel(t *testing.T) {
 func (d defaults) checkNothingRemoved(t *testing.T) {
 	d.checkPods(t)
 	d.shell.expect(t, "kubectl -n rook-ceph exec deploy/rook-ceph-mgr-a -c mgr -- "+
-		"sh -c 'id -u; cat /sys/fs/cgroup/memory.max /sys/fs/cgroup/memory/memory.limit_in_bytes 2>/dev/null; true'", 0, "^167\n1073741824\n$")
+		"sh -c 'cat /sys/fs/cgroup/memory.max /sys/fs/cgroup/memory/memory.limit_in_bytes 2>/dev/null; true'", 0, "^1073741824\n$")
 
 	var mgr struct {
 		Enabled   []string                `json:"modules"`
@@ -260,6 +261,7 @@ func (d defaults) checkPods(t *testing.T) {
 	pods, err := d.lab.Kube().CoreV1().Pods(ceph.Namespace).List(t.Context(), metav1.ListOptions{})
 	noError(t, err)
 	for _, pod := range pods.Items {
+		checkDaemonUser(t, &pod)
 		hidden := map[string]bool{}
 		for _, v := range pod.Spec.Volumes {
 			if v.HostPath == nil || strings.HasPrefix(v.HostPath.Path, "/var/lib/kubelet/") {
@@ -290,6 +292,37 @@ func (d defaults) checkPods(t *testing.T) {
 	if len(unseen) > 0 {
 		t.Errorf("no pod has the containers %v", unseen)
 	}
+}
+
+// checkDaemonUser looks at the process, because daemons start as root and then change their user.
+func checkDaemonUser(t *testing.T, pod *corev1.Pod) {
+	t.Helper()
+	program := map[string]string{
+		"rook-ceph-mon": "ceph-mon", "rook-ceph-mgr": "ceph-mgr", "rook-ceph-osd": "ceph-osd", "rook-ceph-mds": "ceph-mds", "rook-ceph-rgw": "radosgw",
+	}[pod.Labels["app"]]
+	if program == "" {
+		return
+	}
+	pid, err := pidIn(pod, program)
+	noError(t, err)
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	noError(t, err)
+	if got, want := regexp.MustCompile(`Uid:\t\d+`).Find(status), fmt.Sprint("Uid:\t", upstreamUID); string(got) != want {
+		t.Errorf("%s in pod %s has %q, want %q", program, pod.Name, got, want)
+	}
+}
+
+// raisePGLimit follows the install guide's advice for three OSDs. If the warning stays away, remove that advice.
+func (d defaults) raisePGLimit(t *testing.T) {
+	testlab.Until(t, stepTimeout, "Ceph warns about the default pools", func(ctx context.Context) error {
+		warnings, err := d.warnings(ctx)
+		if err == nil && !slices.Contains(warnings, "TOO_MANY_PGS") {
+			err = fmt.Errorf("it reports %v", warnings)
+		}
+		return err
+	})
+	d.shell.run(t, guide.Install.Command(t, "mon_max_pg_per_osd"))
+	testlab.Until(t, stepTimeout, "Ceph is healthy", d.healthyEnough)
 }
 
 // reportCrash makes the crash collector run Ceph's CLI, within the smallest limit of the chart.
@@ -339,7 +372,7 @@ func (d defaults) drainWithData(t *testing.T) {
 		d.verify(t, pvc, others[1], r)
 		measured(t, "defaults/drain/"+pvc.Name+"/longest-pause", r.LongestPause)
 	}
-	testlab.Until(t, stepTimeout, "Ceph has recovered", d.recovered)
+	testlab.Until(t, stepTimeout, "Ceph has recovered", d.healthyEnough)
 	testlab.Until(t, stepTimeout, "the cluster is Ready", d.ready)
 }
 
@@ -369,17 +402,22 @@ func (d defaults) runOnBucket(t *testing.T, namespace, node, script string) stri
 	return out
 }
 
-// recovered accepts the warnings about key types, which the install guide announces, and the one about this machine's free space.
-func (d defaults) recovered(ctx context.Context) error {
+// warnings returns Ceph's health checks, without those about key types, which the install guide
+// announces, and the one about this machine's free space.
+func (d defaults) warnings(ctx context.Context) ([]string, error) {
 	var health struct{ Checks map[string]any }
 	if err := d.cephJSON(ctx, &health, "health"); err != nil {
-		return err
+		return nil, err
 	}
-	maps.DeleteFunc(health.Checks, func(code string, _ any) bool {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(health.Checks)), func(code string) bool {
 		return strings.HasPrefix(code, "AUTH_INSECURE_") || code == "MON_DISK_LOW"
-	})
-	if len(health.Checks) > 0 {
-		return fmt.Errorf("Ceph reports %v", health.Checks)
+	}), nil
+}
+
+func (d defaults) healthyEnough(ctx context.Context) error {
+	warnings, err := d.warnings(ctx)
+	if err == nil && len(warnings) > 0 {
+		err = fmt.Errorf("the health checks %v are raised", warnings)
 	}
-	return nil
+	return err
 }
