@@ -70,7 +70,7 @@
     - name: Values for [k3s and RKE2](platforms/k3s-rke2.md), and for [OpenShift and SELinux hosts](platforms/openshift.md)
       tests: test/chart/TestPlatformValues
       unproven: true
-      limits: Only rendered
+      limits: Rendered, but never installed on those platforms
     - name: "[GitOps](guides/gitops.md): health, no drift, pruning"
       tests: TestGitOps
       limits: Flux's libraries; never Flux or Argo CD themselves

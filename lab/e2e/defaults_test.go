@@ -49,6 +49,7 @@ func TestDefaults(t *testing.T) {
 		{"too many PGs", d.raisePGLimit},
 		{"a crash is reported", d.reportCrash},
 		{"data survives a drain", d.drainWithData},
+		{"privileged for SELinux", d.becomePrivileged},
 	} {
 		ok := t.Run(step.name, func(t *testing.T) {
 			c.ceph.Out = lineWriter{t}
@@ -374,6 +375,27 @@ func (d defaults) drainWithData(t *testing.T) {
 	}
 	testlab.Until(t, stepTimeout, "Ceph has recovered", d.healthyEnough)
 	testlab.Until(t, stepTimeout, "the cluster is Ready", d.ready)
+}
+
+// becomePrivileged switches to the only mode that OpenShift has. The lab has no SELinux.
+func (d defaults) becomePrivileged(t *testing.T) {
+	d.shell.run(t, "helm upgrade -n rook-ceph rook-ceph deploy/charts/rook-ceph --reuse-values -f deploy/examples/values/selinux-operator.yaml")
+	daemons := metav1.ListOptions{LabelSelector: "app in (rook-ceph-mon,rook-ceph-mgr,rook-ceph-osd,rook-ceph-mds,rook-ceph-rgw,rook-ceph-crashcollector)"}
+	testlab.Until(t, 2*stepTimeout, "all daemons are privileged", func(ctx context.Context) error {
+		pods, err := d.lab.Kube().CoreV1().Pods(ceph.Namespace).List(ctx, daemons)
+		if err != nil {
+			return err
+		}
+		for _, pod := range pods.Items {
+			for _, container := range pod.Spec.Containers {
+				if privileged := container.SecurityContext.Privileged; privileged == nil || !*privileged {
+					return fmt.Errorf("container %s of pod %s is not", container.Name, pod.Name)
+				}
+			}
+		}
+		return d.ready(ctx)
+	})
+	testlab.Until(t, stepTimeout, "Ceph is healthy", d.healthyEnough)
 }
 
 const defaultClassClaim = `apiVersion: objectbucket.io/v1alpha1
