@@ -55,6 +55,10 @@ nav:
       - getting-started/install.md
       - getting-started/migrate-from-rook.md
       - operations/verify.md
+      - Platforms:
+          - platforms/talos.md
+          - platforms/k3s-rke2.md
+          - platforms/openshift.md
   - Storage:
       - Volumes:
           - guides/block-storage.md
