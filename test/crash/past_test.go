@@ -12,6 +12,10 @@ var pastFailures = map[string]history{
 		{"rotate cephx keys", 59, 1}, {"revert", 14, 4}, {"break", 45, 1}, {"break", 15, 1}, {"revert", 25, 4},
 		{"remove", 13, 8}, {"drain", 50, 0}, {"wait", 15, 0},
 	}},
+	"a mon dies as an edit follows a key rotation": {shape{4, "raw, zones, host network", "filesystem"}, 0, 231, []event{
+		{"rotate cephx keys", 1, 4}, {"prune", 15, 1}, {"slow starts", 9, 1}, {"dead mon", 54, 1}, {"uncordon", 41, 1}, {"edit", 3, 1},
+		{"slow mgr", 21, 1}, {"uncordon", 38, 1}, {"schedule backups", 58, 8}, {"dead mon", 31, 0}, {"edit", 30, 1}, {"expect progress", 0, 0},
+	}},
 	"a drain during a start": {shape{4, "shared metadata device", "erasure coded"}, 20, 135, []event{
 		{"remove", 52, 8}, {"prune", 52, 0}, {"power off", 9, 0}, {"write", 9, 1}, {"replace", 58, 2}, {"confirm cleanup", 42, 1}, {"prune", 56, 2},
 		{"boot", 23, 4}, {"replace", 19, 8}, {"stop", 19, 0}, {"edit", 27, 1}, {"stop", 16, 2}, {"power off", 9, 12}, {"write", 3, 3},

@@ -183,7 +183,11 @@ func (v survey) findDeadCanaries() (map[string]bool, error) {
 	err := v.c.List(v.ctx, &list, client.UnsafeDisableDeepCopy)
 	updated := map[string][]string{}
 	for i := range list.Items {
-		if d := &list.Items[i]; d.Annotations[names.RolloutStoppedAnnotation] != "" {
+		d := &list.Items[i]
+		// A daemon that was restarted for an earlier change says nothing about the newest edit.
+		daemonType := cephv1.KeyType(strings.TrimPrefix(d.Labels["app"], "rook-ceph-"))
+		hasNewestEdit := d.Spec.Template.Annotations[editAnnotation] == v.cluster.Spec.Annotations[daemonType][editAnnotation]
+		if d.Annotations[names.RolloutStoppedAnnotation] != "" && hasNewestEdit {
 			updated[d.Labels["app"]] = append(updated[d.Labels["app"]], d.Spec.Template.Labels["ceph_daemon_id"])
 		}
 	}
