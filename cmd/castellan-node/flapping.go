@@ -46,6 +46,9 @@ func holdFlapping(ctx context.Context, delay time.Duration, marker string, argv 
 
 // runChild runs a program until it exits. When ctx ends it sends SIGTERM, after which a clean exit is no error.
 func runChild(ctx context.Context, argv []string) error {
+	if err := setDaemonLimits(); err != nil {
+		return err
+	}
 	child := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the command of the pod
 	child.Stdout, child.Stderr = os.Stdout, os.Stderr
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }

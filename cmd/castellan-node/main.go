@@ -51,7 +51,7 @@ func root() *cobra.Command {
 		Use: "castellan-node", Short: "Node-level commands for Ceph pods",
 		SilenceUsage: true, SilenceErrors: true,
 	}
-	cmd.AddCommand(copyCmd(), versionCmd(), probeCmd(), chownCmd(), provisionCmd(), preparePVCCmd(), activateCmd(), cleanupCmd())
+	cmd.AddCommand(copyCmd(), versionCmd(), probeCmd(), execCmd(), chownCmd(), provisionCmd(), preparePVCCmd(), activateCmd(), cleanupCmd())
 	cmd.AddCommand(pauseCmd(), rotateLogsCmd(), toolboxCmd(), rotate.Command(), substituteCmd(), socketCmd())
 	cmd.AddCommand(holdFlappingCmd(), networkCmd(), closeCmd(), watchCmd(), replaceCmd(), zapCmd())
 	cmd.AddCommand(collectCrashesCmd(), imageFactsCmd(), discoverCmd(), makeMonCmd(), monStoreCmd(), surveyCmd())

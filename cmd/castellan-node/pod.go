@@ -159,6 +159,9 @@ func execProgram(command []string) error {
 	if err != nil {
 		return fmt.Errorf("finding %s: %w", command[0], err)
 	}
+	if err := setDaemonLimits(); err != nil {
+		return err
+	}
 	if err := syscall.Exec(path, command, daemonEnv(command, os.Environ())); err != nil { //nolint:gosec // fixed by the pod's spec, no shell
 		return fmt.Errorf("starting %s: %w", path, err)
 	}

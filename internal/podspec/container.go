@@ -109,6 +109,10 @@ func CopyBin(c Cluster) corev1.Container {
 // user.
 func SharedDirs() []string { return []string{logDir, "/var/lib/ceph/crash", "/run/ceph"} }
 
+// ExecCommand returns the command of a daemon that needs no preparation. Every daemon starts through
+// castellan-node, which raises its limit of open files.
+func ExecCommand(program string) []string { return []string{Bin, "exec", program} }
+
 // ChownCommand returns a command line that chowns the daemon's directories to the ceph user and
 // then execs command, if any. It needs ChownSecurityContext.
 func ChownCommand(d Daemon, command ...string) (name, args []string) {

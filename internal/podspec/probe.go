@@ -49,5 +49,6 @@ func Override(probe *corev1.Probe, spec *cephv1.ProbeSpec) *corev1.Probe {
 	p.PeriodSeconds = cmp.Or(p.PeriodSeconds, probe.PeriodSeconds)
 	p.FailureThreshold = cmp.Or(p.FailureThreshold, probe.FailureThreshold)
 	p.SuccessThreshold = cmp.Or(p.SuccessThreshold, probe.SuccessThreshold)
+	p.TerminationGracePeriodSeconds = cmp.Or(p.TerminationGracePeriodSeconds, probe.TerminationGracePeriodSeconds)
 	return p
 }

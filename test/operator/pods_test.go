@@ -8,8 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
@@ -76,6 +78,32 @@ func TestEveryPodGetsUserSettings(t *testing.T) {
 			if k.Resources.Requests.Cpu().MilliValue() != 7 || k.TerminationMessagePolicy != corev1.TerminationMessageFallbackToLogsOnError {
 				t.Errorf("%s/%s: resources %v, policy %q", name, k.Name, k.Resources, k.TerminationMessagePolicy)
 			}
+		}
+	}
+}
+
+// castellan-node raises the limit of open files.
+func TestDaemonsStartThroughCastellanNode(t *testing.T) {
+	c, u := podspec.Cluster{}, podspec.User{}
+	for _, d := range []*appsv1.Deployment{
+		monspec.Deployment(c, monspec.Mon{ID: "a"}, u),
+		mgrspec.Deployment(c, mgrspec.Mgr{ID: "a"}, u),
+		osdspec.Deployment(c, osdspec.OSD{}, u),
+		filesystem.MDSDeployment(c, &cephv1.CephFilesystem{}, "myfs-a", ""),
+	} {
+		if got := d.Spec.Template.Spec.Containers[0].Command; got[0] != podspec.Bin {
+			t.Errorf("%s runs %q, want %s", d.Name, got, podspec.Bin)
+		}
+	}
+}
+
+func TestOSDHasTimeToStopUnlessItHangs(t *testing.T) {
+	for _, own := range []*cephv1.ProbeSpec{nil, {Probe: &corev1.Probe{FailureThreshold: 9}}} {
+		pod := osdspec.Deployment(podspec.Cluster{}, osdspec.OSD{Liveness: own}, podspec.User{}).Spec.Template.Spec
+		stop := ptr.Deref(pod.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)
+		hung := ptr.Deref(pod.Containers[0].LivenessProbe.TerminationGracePeriodSeconds, stop)
+		if stop != 300 || hung != 30 {
+			t.Errorf("an OSD has %d s to stop, and %d s if it hangs; want 300 and 30", stop, hung)
 		}
 	}
 }

@@ -114,8 +114,9 @@ func (b Builder) Deployment(id, keyVersion string) *appsv1.Deployment {
 	}
 	pod := corev1.PodSpec{Hostname: hostname(b.NFS), Containers: []corev1.Container{b.container(u)}, Volumes: []corev1.Volume{
 		config(configVolume), config("ceph-config", corev1.KeyToPath{Key: "ceph.conf", Path: "ceph.conf"}),
-		podspec.KeyringVolume(b.User(id).Secret), emptyDir("run"),
+		podspec.KeyringVolume(b.User(id).Secret), emptyDir("run"), emptyDir(podspec.VolumeBin),
 	}}
+	pod.InitContainers = []corev1.Container{podspec.CopyBin(c)}
 	b.addSecurity(&pod)
 	podspec.Place(&pod, u.Placement)
 	podspec.AddAntiAffinity(&pod, b.Labels(), corev1.LabelHostname, false)
@@ -151,13 +152,14 @@ func (b Builder) container(u podspec.User) corev1.Container {
 	}
 	c := corev1.Container{
 		Name: "nfs-ganesha", Image: cmp.Or(server.Image, b.Cluster.CephImage), ImagePullPolicy: cmp.Or(server.ImagePullPolicy, b.Cluster.PullPolicy),
-		Command: []string{"ganesha.nfsd"}, Args: []string{"-F", "-L", "STDERR", "-p", "/run/ganesha/ganesha.pid", "-N", logLevel(server)},
+		Command: podspec.ExecCommand("ganesha.nfsd"), Args: []string{"-F", "-L", "STDERR", "-p", "/run/ganesha/ganesha.pid", "-N", logLevel(server)},
 		Ports: []corev1.ContainerPort{{Name: "nfs", Protocol: corev1.ProtocolTCP, ContainerPort: port}},
 		VolumeMounts: []corev1.VolumeMount{
 			configFile("config", "/etc/ganesha/ganesha.conf"),
 			{Name: "ceph-config", MountPath: "/etc/ceph", ReadOnly: true},
 			{Name: podspec.VolumeKeyring, MountPath: "/etc/ceph/keyring-store", ReadOnly: true},
 			{Name: "run", MountPath: "/run/ganesha"},
+			{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
 		},
 		// A server listens only once it has mounted all exports, which may wait for an MDS.
 		StartupProbe: probe(1, 600), ReadinessProbe: probe(10, 3), LivenessProbe: podspec.Override(probe(10, 10), u.Liveness),

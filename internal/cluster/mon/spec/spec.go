@@ -212,7 +212,7 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev
 	}
 	startup, liveness := podspec.Probes(d, startupSeconds)
 	return corev1.Container{
-		Name: "mon", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{"ceph-mon"}, Args: args,
+		Name: "mon", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: podspec.ExecCommand("ceph-mon"), Args: args,
 		Env:           append(podspec.Env(c), podspec.FieldEnv("ROOK_POD_IP", "status.podIP")),
 		Ports:         ports(m),
 		VolumeMounts:  podspec.Mounts(d),

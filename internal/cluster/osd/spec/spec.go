@@ -223,6 +223,14 @@ func Daemon(c podspec.Cluster, o OSD) podspec.Daemon {
 	return d
 }
 
+const (
+	// stopSeconds lets an OSD wait 20 s for the mons and then save its allocation map. One that is killed before
+	// rebuilds the map from all objects at its next start, which can take 20 minutes.
+	stopSeconds = 300
+	// hungStopSeconds applies after a failed liveness probe, when waiting only prolongs the outage.
+	hungStopSeconds = 30
+)
+
 // Deployment builds an OSD's Deployment.
 func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 	d := Daemon(c, o)
@@ -254,6 +262,7 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 		Containers:     []corev1.Container{container(c, d, o, env, mounts, u)},
 		Volumes:        append(podspec.Volumes(c, d), DeviceVolumes()...),
 	}
+	pod.TerminationGracePeriodSeconds = ptr.To[int64](stopSeconds)
 	podspec.Place(&pod, cephv1.Placement{Tolerations: u.Placement.Tolerations})
 	if o.Record.Volumes != nil {
 		onPVCs(c, &pod, o)
@@ -319,7 +328,8 @@ func container(c podspec.Cluster, d podspec.Daemon, o OSD, env []corev1.EnvVar, 
 	args = append(args, addressFlags(c, d, o)...)
 	args = append(args, podspec.BindFlags(c)...)
 	startup, liveness := podspec.Probes(d, 7200)
-	command := []string{"ceph-osd"}
+	liveness.TerminationGracePeriodSeconds = ptr.To[int64](hungStopSeconds)
+	command := podspec.ExecCommand("ceph-osd")
 	var readiness *corev1.Probe
 	if o.FlappingHours > 0 {
 		// Disruption budgets count ready pods, and would let a drain stop a second copy.
