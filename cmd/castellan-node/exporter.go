@@ -1,10 +1,11 @@
 package main
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,6 +19,8 @@ const (
 	linksInterval = 5 * time.Second
 	// maxSockets limits what is read of a directory. A gateway can fill its own.
 	maxSockets = 4096
+	// gatewayPrefix begins the name of a gateway's socket.
+	gatewayPrefix = "ceph-client.rgw."
 )
 
 func exporterCmd() *cobra.Command {
@@ -38,17 +41,24 @@ func exporterCmd() *cobra.Command {
 }
 
 // linkSockets makes links hold a link to each socket in daemons and in the subdirectories of gateways.
-// A gateway's socket cannot take the name of another type of daemon.
+// A gateway's socket cannot take the name of another daemon.
 func linkSockets(daemons, gateways, links string) error {
 	want := map[string]string{}
 	stores, err := os.ReadDir(gateways)
 	for _, store := range stores {
-		found, e := socketsIn(filepath.Join(gateways, store.Name()), "ceph-client.rgw.")
-		maps.Copy(want, found)
+		found, e := socketsIn(filepath.Join(gateways, store.Name()), gatewayPrefix)
+		for name, path := range found {
+			want[gatewayLink(store.Name(), name)] = path
+		}
 		err = errors.Join(err, e)
 	}
 	found, e := socketsIn(daemons, "")
-	maps.Copy(want, found)
+	for name, path := range found {
+		if strings.HasPrefix(name, gatewayPrefix) { // a pod of Rook's
+			name = gatewayLink("adopted", name)
+		}
+		want[name] = path
+	}
 	have, readErr := os.ReadDir(links)
 	err = errors.Join(err, e, readErr)
 	for _, entry := range have {
@@ -63,6 +73,13 @@ func linkSockets(daemons, gateways, links string) error {
 		err = errors.Join(err, os.Symlink(target, filepath.Join(links, name)))
 	}
 	return err
+}
+
+// gatewayLink names the link to a gateway's socket. ceph-exporter takes a gateway's only label, instance_id,
+// from the fourth part of the name. The store is shortened, because a socket's path has at most 107 bytes.
+func gatewayLink(store, socket string) string {
+	id := sha256.Sum256([]byte(store + "/" + socket))
+	return fmt.Sprintf("%sstore.gateway.%.40s-%x.asok", gatewayPrefix, strings.ReplaceAll(store, ".", "-"), id[:4])
 }
 
 // socketsIn returns the paths of a directory's sockets by name.

@@ -32,7 +32,7 @@ func TestLinkSockets(t *testing.T) {
 		var got []string
 		links, _ := filepath.Glob("links/*")
 		for _, link := range links {
-			if target, _ := os.Readlink(link); strings.HasSuffix(target, filepath.Base(link)) {
+			if target, _ := os.Readlink(link); strings.HasSuffix(target, filepath.Base(link)) || strings.HasPrefix(link, "links/ceph-client.rgw.") {
 				got = append(got, target)
 			}
 		}
@@ -46,4 +46,34 @@ func TestLinkSockets(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(osd)
+}
+
+func TestGatewaysGetDistinctInstanceIDs(t *testing.T) {
+	t.Chdir(t.TempDir())
+	sockets := map[string]string{ // by the beginning of their label
+		"gateways/my-store/ceph-client.rgw.my.store.a.7.100.asok":       "my-store-",
+		"gateways/my-store/ceph-client.rgw.my.store.a.7.200.asok":       "my-store-",
+		"gateways/other.store/ceph-client.rgw.other.store.a.7.100.asok": "other-store-",
+		"daemons/ceph-client.rgw.old.store.a.1.100.asok":                "adopted-",
+	}
+	err := os.Mkdir("links", 0o700)
+	for socket := range sockets {
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(socket), 0o700), syscall.Mknod(socket, syscall.S_IFSOCK|0o600, 0))
+	}
+	if err = errors.Join(err, linkSockets("daemons", "gateways", "links")); err != nil {
+		t.Fatal(err)
+	}
+	ids := map[string]bool{}
+	links, _ := filepath.Glob("links/*")
+	for _, link := range links {
+		target, _ := os.Readlink(link)
+		id := strings.Split(strings.TrimPrefix(link, "links/ceph-client."), ".")[3] // as ceph-exporter does
+		if !strings.HasPrefix(id, sockets[target]) {
+			t.Errorf("%s has the instance_id %q, want it to begin with %q", target, id, sockets[target])
+		}
+		ids[id] = true
+	}
+	if len(ids) != len(sockets) {
+		t.Errorf("the instance_ids are %v, want %d different ones", ids, len(sockets))
+	}
 }
