@@ -78,7 +78,7 @@ type Config struct {
 	// Store changes when the mons get a new store. Its maps start again at epoch 1, so an existing
 	// connection would ignore them.
 	Store string
-	// Isolated runs librados in a child process. Set it for a cluster that someone else controls.
+	// Isolated runs librados in a child process, and allows for distance. Set it for a cluster that someone else controls.
 	Isolated bool
 	// ConnectTimeout and OpTimeout are the defaults above when 0.
 	ConnectTimeout, OpTimeout time.Duration

@@ -71,16 +71,17 @@ type login struct {
 	FSID, MonHost, User, Key  string
 	Options                   map[string]string
 	ConnectTimeout, OpTimeout time.Duration
+	Isolated                  bool
 }
 
 func loginOf(c Config) login {
-	return login{c.FSID, c.MonHost, c.User, c.Key.Reveal(), c.Options, c.ConnectTimeout, c.OpTimeout}
+	return login{c.FSID, c.MonHost, c.User, c.Key.Reveal(), c.Options, c.ConnectTimeout, c.OpTimeout, c.Isolated}
 }
 
 func (l login) config() Config {
 	return Config{
 		FSID: l.FSID, MonHost: l.MonHost, User: l.User, Key: ceph.NewSecret(l.Key), Options: l.Options,
-		ConnectTimeout: l.ConnectTimeout, OpTimeout: l.OpTimeout,
+		ConnectTimeout: l.ConnectTimeout, OpTimeout: l.OpTimeout, Isolated: l.Isolated,
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/ceph/go-ceph/rados"
 
@@ -18,12 +19,34 @@ import (
 
 type radosHandle struct{ c *rados.Conn }
 
+// librados drops its logins in progress at each mon_client_hunt_interval, and starts new ones.
+const (
+	// cephHunt is Ceph's default. A login takes about seven round trips.
+	cephHunt = 3 * time.Second
+	// quickHunt connects as soon as starting mons have a quorum. It is tried for quickFor, which outlasts an election.
+	quickHunt = 500 * time.Millisecond
+	quickFor  = 6 * time.Second
+)
+
+// dialRados first tries quick logins, unless the cluster may be far away. Overloaded mons get the rest of the time.
 func dialRados(cfg Config, unbounded bool) (handle, error) {
+	timeout := cfg.connectTimeout()
+	if !cfg.Isolated && timeout > quickFor {
+		h, err := connectRados(cfg, unbounded, quickHunt, quickFor)
+		if errno, _ := errnoOf(err); errno != syscall.ETIMEDOUT {
+			return h, err
+		}
+		timeout -= quickFor
+	}
+	return connectRados(cfg, unbounded, cephHunt, timeout)
+}
+
+func connectRados(cfg Config, unbounded bool, hunt, timeout time.Duration) (handle, error) {
 	c, err := rados.NewConnWithClusterAndUser("ceph", cfg.User)
 	if err != nil {
 		return nil, fmt.Errorf("creating a librados handle for %s: %w", cfg.User, err)
 	}
-	connect, op := cfg.connectTimeout(), cfg.OpTimeout
+	op := cfg.OpTimeout
 	if op <= 0 {
 		op = DefaultOpTimeout
 	}
@@ -33,7 +56,8 @@ func dialRados(cfg Config, unbounded bool) (handle, error) {
 	seconds := func(d float64) string { return strconv.Itoa(int(math.Ceil(d))) }
 	opts := [][2]string{
 		{"mon_host", cfg.MonHost},
-		{"client_mount_timeout", seconds(connect.Seconds())},
+		{"client_mount_timeout", seconds(timeout.Seconds())},
+		{"mon_client_hunt_interval", fmt.Sprint(hunt.Seconds())},
 		{"rados_mon_op_timeout", seconds(op.Seconds())},
 		{"rados_osd_op_timeout", seconds(op.Seconds())},
 		// Ignore local configuration and keyrings.
@@ -43,10 +67,6 @@ func dialRados(cfg Config, unbounded bool) (handle, error) {
 		{"log_to_file", "false"},
 		{"log_to_stderr", "false"},
 		{"err_to_stderr", "false"},
-		// Retry unreachable mons at a fixed interval (seconds) without backoff, to connect as soon
-		// as starting mons are up.
-		{"mon_client_hunt_interval", "0.5"},
-		{"mon_client_hunt_interval_backoff", "1"},
 		// For mounts, which cannot set these later. The operator is not root, but must see every
 		// directory.
 		{"client_permissions", "false"},
@@ -72,6 +92,10 @@ func dialRados(cfg Config, unbounded bool) (handle, error) {
 			err = fmt.Errorf("%w: %w", ErrKeyRejected, err)
 		}
 		return nil, fmt.Errorf("connecting to %s as %s: %w", cfg.MonHost, cfg.User, err)
+	}
+	if err := c.SetConfigOption("client_mount_timeout", seconds(cfg.connectTimeout().Seconds())); err != nil { // for mounts
+		c.Shutdown()
+		return nil, fmt.Errorf("setting option client_mount_timeout: %w", err)
 	}
 	return radosHandle{c}, nil
 }

@@ -41,8 +41,10 @@ const (
 )
 
 const (
-	// ProviderTimeout bounds a reconcile's queries to a provider. It covers one mon election.
-	ProviderTimeout = 5 * time.Second
+	// ProviderTimeout bounds a reconcile's queries to a provider. With a new connection they take about 25 round trips.
+	ProviderTimeout = 15 * time.Second
+	// ProviderRetry is the time between attempts to reach a provider.
+	ProviderRetry = 5 * time.Second
 	// ImportPoll is the period for noticing new CSI Secrets, which are not watched.
 	ImportPoll = 30 * time.Second
 
@@ -161,7 +163,7 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 	if err == nil || c.Import.Problem != nil {
 		return c.Import.Problem
 	}
-	w := &kit.Wait{Reason: ReasonImportInvalid, Hint: importHint, Blocked: true, For: ProviderTimeout}
+	w := &kit.Wait{Reason: ReasonImportInvalid, Hint: importHint, Blocked: true, For: ProviderRetry}
 	switch unreachable, ok := errors.AsType[*ceph.UnreachableError](err); {
 	case ceph.Errno(err) == syscall.EACCES:
 		w.Reason, w.Message, w.Hint = ReasonPermissions, c.Identity.User+" lacks a capability: "+err.Error(),

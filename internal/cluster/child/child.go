@@ -209,8 +209,12 @@ func gone(c access.Cluster) bool {
 // do not each wait for their own timeout.
 func probe(ctx context.Context, c access.Cluster) error {
 	type result struct{ err error }
+	timeout := probeTimeout
+	if c.External() {
+		timeout = access.ProviderTimeout
+	}
 	r, err := ceph.Shared(ctx, c.Recent(), "fsid", func(ctx context.Context, c ceph.Commander) (result, error) {
-		err := status.New(ceph.WithTimeout(c, probeTimeout)).Ping(ctx)
+		err := status.New(ceph.WithTimeout(c, timeout)).Ping(ctx)
 		return result{err}, ctx.Err()
 	})
 	return cmp.Or(err, r.err)

@@ -15,9 +15,12 @@ import (
 )
 
 const (
-	// peerTimeout limits the reads from a peer, and peerRetry is the time between attempts to reach it.
-	peerTimeout = 8 * time.Second
-	peerRetry   = 20 * time.Second
+	// loginTimeout is how long a peer that is down holds a reconcile, and peerRetry is the time between attempts to reach it.
+	loginTimeout = 8 * time.Second
+	peerRetry    = 20 * time.Second
+	// peerTimeout limits all reads from a peer. The first ones take about 60 round trips, because they
+	// connect twice to the mons and then to the OSDs.
+	peerTimeout = 40 * time.Second
 	// peerIdle closes a connection whose users are deleted or no longer mirrored. It exceeds the longest poll.
 	peerIdle = 2 * slowPoll
 )
@@ -142,7 +145,7 @@ func (p *Peers) acquire(user linkUser, t rbd.Token, now time.Time) (*link, ceph.
 		l.failed = now
 	}
 	if l.ceph == nil {
-		l.ceph, l.done = p.Dial(conn.Config{MonHost: t.MonHost, User: t.User(), Key: t.Key, ConnectTimeout: peerTimeout, Isolated: true})
+		l.ceph, l.done = p.Dial(conn.Config{MonHost: t.MonHost, User: t.User(), Key: t.Key, ConnectTimeout: loginTimeout, Isolated: true})
 	}
 	return l, l.ceph
 }

@@ -30,7 +30,7 @@ func (c *Controller) planExternal(cl *cephv1.CephCluster, observed Observed) kit
 		return kit.Plan{Wait: &kit.Wait{
 			Reason:  ReasonMonsNotReady,
 			Message: "the external Ceph cluster cannot be queried, so the CSI drivers keep their mon endpoints (see status.components.lifecycle)",
-			For:     access.ProviderTimeout,
+			For:     access.ProviderRetry,
 		}}
 	}
 	p := kit.Plan{Next: access.ImportPoll}
