@@ -310,8 +310,8 @@ func (s state) advisories() []kit.Condition {
 	if s.Store.Spec.Gateway.ReadAffinity != nil && !spec.ReadAffinityWorks(s.Version()) {
 		ignored = append(ignored, "spec.gateway.readAffinity needs Ceph 20.2.1 or later")
 	}
-	if security := s.Store.Spec.Security; security != nil && len(security.CipherSuites) > 0 && s.Version().Major < 19 {
-		ignored = append(ignored, "spec.security.cipherSuites has no effect in Ceph 18; upgrade to Ceph 20")
+	if security := s.Store.Spec.Security; security != nil && len(security.CipherSuites) > 0 && !spec.CipherSuitesWork(s.Version()) {
+		ignored = append(ignored, "spec.security.cipherSuites has no effect before Ceph 19.2.5 or 20.2.3")
 	}
 	for _, field := range unhandled.OfChild(s.Store) {
 		ignored = append(ignored, field.String())

@@ -59,6 +59,16 @@ func TestStoreOnCeph18(t *testing.T) {
 		shows(stored(s), "cipherSuites has no effect"))
 }
 
+func TestCipherSuitesNeedAPointRelease(t *testing.T) {
+	for version, ignored := range map[string]bool{"19.2.4-0": true, "19.2.5-0": false, "20.2.2-0": true, "20.2.3-0": false} {
+		var s state
+		s.Store, s.Cluster.CephVersion = newStore("my-store", dedicated+`, security: {cipherSuites: [TLS_AES_128_GCM_SHA256]}`), version
+		if got := s.advisories()[0].Message; strings.Contains(got, "cipherSuites") != ignored {
+			t.Errorf("%s: SettingsIgnored says %q, want it to name cipherSuites: %t", version, got, ignored)
+		}
+	}
+}
+
 func TestLifecycleSharedPools(t *testing.T) {
 	layout := func(placements string) string {
 		return `sharedPools: {metadataPoolName: meta, dataPoolName: data, poolPlacements: [` + placements + `]}`

@@ -48,7 +48,7 @@ func TestWhatCeph18Lacks(t *testing.T) {
 	refused := childtest.Together(patch(u, `spec: {capabilities: {accounts: read}}`), childtest.ReconcileFor(3))
 	refused.ReadOnly = true // it is retried
 	fixture(t).OnReef(t).Play(t, create(a), expect(a, "Ready", kit.ReasonCephTooOld, "needs Ceph 19"), remove(a), gone(a),
-		create(u), ready(u), refused, expect(u, "Ready", kit.ReasonCephTooOld, "spec.capabilities"), remove(u), gone(u))
+		create(u), ready(u), refused, expect(u, "Ready", kit.ReasonCephTooOld, "spec.capabilities", "19.2.3"), remove(u), gone(u))
 }
 
 func TestAccountLifecycle(t *testing.T) {

@@ -42,7 +42,7 @@ func (base[T]) Standalone(T) bool { return true }
 func (b base[T]) Do(ctx context.Context, obj T, _ access.Cluster, action kit.Action) error {
 	err := b.stores.Do(ctx, b.storeOf(obj), action)
 	if objectstore.HasCode(err, "InvalidCapability") {
-		return kit.Waiting(*kit.NeedsCeph("spec.capabilities: accounts or userInfoWithoutKeys", "19"))
+		return kit.Waiting(*kit.NeedsCeph("spec.capabilities: accounts or userInfoWithoutKeys", "19.2.3"))
 	}
 	return err
 }

@@ -220,6 +220,14 @@ func (r *resolver) hosting() {
 // with 20.2.0 such reads corrupt data (rook#16839).
 func ReadAffinityWorks(version release.Version) bool { return version.AtLeast(release.V(20, 2, 1)) }
 
+// CipherSuitesWork reports whether gateways know ssl_ciphersuites (ceph#69179 and its backports).
+func CipherSuitesWork(version release.Version) bool {
+	if version.Major == 19 {
+		return version.AtLeast(release.V(19, 2, 5))
+	}
+	return version.AtLeast(release.V(20, 2, 3))
+}
+
 func (r *resolver) readAffinity() {
 	if a := r.store.Spec.Gateway.ReadAffinity; a != nil && ReadAffinityWorks(r.version) {
 		r.flag("rados-replica-read-policy", a.Type)
