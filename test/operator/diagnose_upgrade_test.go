@@ -58,6 +58,20 @@ func (w *world) watch() string {
 	return out.text
 }
 
+func TestPlanWarnsOfSignaturesBetweenZones(t *testing.T) {
+	w := worldOf(t, "18.2.7")
+	warns := func(tag string, want bool) {
+		t.Helper()
+		if _, _, text := w.plan("CephCluster", ns, image(tag)); strings.Contains(text, "rgw_sigv4_insecure") != want {
+			t.Errorf("the plan for %s should name rgw_sigv4_insecure: %t\n%s", tag, want, text)
+		}
+	}
+	warns(":v20.2.4", false)
+	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephObjectZone, metadata: {name: east, namespace: rook-ceph}, spec: {zoneGroup: eu}}`)
+	warns(":v20.2.4", true)
+	warns(":v19.2.5", false)
+}
+
 func TestPlanAndStatusShowTheWholeUpgrade(t *testing.T) {
 	w := worldOf(t, "18.2.7")
 	w.create(`

@@ -8,11 +8,13 @@ import (
 	"strings"
 
 	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/release"
 )
@@ -64,9 +66,25 @@ func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 	}
 	if !from.Has(release.AES256K) && to.Has(release.AES256K) && !cl.Spec.IsExternal() {
 		u.Afterwards = append(u.Afterwards, "Ceph reports HEALTH_ERR until you rotate the daemons' keys to aes256k, which restarts them once more")
+		if err := r.warnOfSignatures(ctx, cl); err != nil {
+			return err
+		}
 	}
 	r.out.Upgrades = append(r.out.Upgrades, u)
 	accepted.Image, accepted.Version = image, to.Label()
 	note(&r.out.Unforeseen, "image %s has not been run: the operator first checks that it starts, and which version it really has", image)
+	return nil
+}
+
+// warnOfSignatures is for an upgrade to 19.2.6, 20.2.4 or later, whose gateways reject the requests of older ones.
+func (r *run) warnOfSignatures(ctx context.Context, cl *cephv1.CephCluster) error {
+	zones, err := kube.List(ctx, r.deps.Access.Live, &cephv1.CephObjectZoneList{}, client.InNamespace(cl.Namespace))
+	if err != nil {
+		return fmt.Errorf("listing the zones of %s: %w", kit.Name(cl), err)
+	}
+	if len(zones.Items) > 0 {
+		note(&r.out.Warnings, "%s: upgraded gateways reject the requests of other zones unless rgw_sigv4_insecure is set before the upgrade; "+
+			"see docs/guides/object-multisite.md", kit.Name(cl))
+	}
 	return nil
 }
