@@ -145,6 +145,9 @@
       tests: TestDisasterRecovery
       limits: Never with ceph-csi or csi-addons. Other modes only in simulation.
       readme: RBD mirroring; never with csi-addons
+    - name: An RBD mirroring peer and an external cluster across a round trip of 300 ms
+      tests: TestDistantPeer
+      limits: One image, and no packet loss. Never with CephFS mirroring or multisite.
     - name: "[ClientProfileReplication](guides/csi-replication.md)"
       tests: lab/csi/TestCSI
       limits: Only a stand-in has read the destination. ceph-csi v3.17, the default, [ignores it](guides/csi-replication.md#driver-versions).

@@ -97,6 +97,7 @@ func TestNFS(t *testing.T) {
 		}
 	}
 	write("part[01]*")
+	n.c.checkOpenFiles(t, "ceph-mds", "ganesha.nfsd")
 	n.killServer(t)
 	write("part[23]*")
 	verify(a, "/shared", "")

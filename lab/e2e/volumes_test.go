@@ -25,6 +25,7 @@ import (
 func TestSmoke(t *testing.T) {
 	c := start(t, "e2esmoke", 3)
 	c.up(t)
+	c.checkOpenFiles(t, "ceph-mon", "ceph-mgr", "ceph-osd")
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
 	noError(t, c.ceph.FirstVolume(stepContext(t)))
 

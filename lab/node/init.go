@@ -143,11 +143,31 @@ func start(group *proc.Group, args []string) (*proc.Child, error) {
 	environment := env()
 	if name == "containerd" {
 		environment = append(environment, "NOTIFY_SOCKET="+notifySocket)
+		restore, err := limitOpenFiles(containerdOpenFiles)
+		if err != nil {
+			return nil, err
+		}
+		defer restore()
 	}
 	return group.Start(proc.Command{
 		Name: name, Path: filepath.Join("/opt/k8s", name), Args: args, Env: environment,
 		Files: []*os.File{nil, out, out},
 	})
+}
+
+// containerdOpenFiles is the soft limit that containerd 2 and its containers get from systemd.
+const containerdOpenFiles = 1024
+
+// limitOpenFiles sets the soft limit of the programs that start until restore is called.
+func limitOpenFiles(soft uint64) (restore func(), err error) {
+	var own unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &own); err != nil {
+		return nil, fmt.Errorf("reading the limit of open files: %w", err)
+	}
+	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: soft, Max: own.Max}); err != nil {
+		return nil, fmt.Errorf("setting the limit of open files: %w", err)
+	}
+	return func() { _ = unix.Setrlimit(unix.RLIMIT_NOFILE, &own) }, nil // it was valid before
 }
 
 // waitContainerd waits until containerd reports readiness, as systemd does. Its socket accepts

@@ -313,6 +313,31 @@ func (l *Lab) Split(t testing.TB, a, b []string) (heal func()) {
 	return func() { set(true) }
 }
 
+// Delay puts a round trip between the running node far and each other node, until the test ends.
+// The control plane stays close to all.
+func (l *Lab) Delay(t testing.TB, far string, roundTrip time.Duration) {
+	t.Helper()
+	status := l.Status(t).Nodes
+	plan, err := network.Plan(len(status))
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes := map[string]network.Running{}
+	for i, n := range status {
+		nodes[n.Name] = network.Running{Node: plan[i], Pid: n.Pid}
+	}
+	for name, near := range nodes {
+		if name == far {
+			continue
+		}
+		stop, err := network.Delay(near, nodes[far], roundTrip)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(stop)
+	}
+}
+
 func must(t testing.TB) func(disk.Disk, error) disk.Disk {
 	return func(d disk.Disk, err error) disk.Disk {
 		t.Helper()
