@@ -46,7 +46,7 @@ spec:
           topologyKey: kubernetes.io/hostname
   resources:
     requests:
-      cpu: "1"
+      cpu: "4"             # SPDK polls on four CPUs, unless spdk.tgt_cmd_extra_args has a mask
       memory: 5Gi          # SPDK alone takes spdk.mem_size, by default 4 GiB
     limits:
       memory: 8Gi

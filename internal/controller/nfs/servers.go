@@ -198,6 +198,7 @@ func (c *controller) awaitMDSs(ctx context.Context, s *state) (*kit.Wait, error)
 }
 
 // observeSessionIDs finds the servers that need oldSessionIDs: those that are upgraded to Ceph 20, or once were.
+// The image's Ganesha is unknown. Debian pairs Ceph 20 with Ganesha 9; version 5.9 logs the option as unknown, and starts.
 func (c *controller) observeSessionIDs(ctx context.Context, s *state, _ access.Cluster) error {
 	s.OldSessionIDs = map[string]bool{}
 	accepted, _ := release.ParseLabel(s.Cluster.CephVersion)
