@@ -42,7 +42,7 @@ func TestDistantPeer(t *testing.T) {
 		rbac, err := os.ReadFile(filepath.Join(c.ceph.Deploy, "common-second-cluster.yaml"))
 		noError(t, err)
 		external.apply(t, strings.ReplaceAll(string(rbac), "rook-ceph-secondary", consumerNamespace))
-		external.apply(t, far.toolboxScript(t, "castellan external export --namespace "+consumerNamespace+" --rbd-data-pool-name "+drPool))
+		external.apply(t, far.toolboxScript(t, "castellan external export --k8s-cluster-name near --namespace "+consumerNamespace+" --rbd-data-pool-name "+drPool))
 		begun := time.Now()
 		external.apply(t, `{"apiVersion": "ceph.rook.io/v1", "kind": "CephCluster", "metadata": {"name": "far", "namespace": "`+consumerNamespace+`"},
 			"spec": {"external": {"enable": true}}}`)
