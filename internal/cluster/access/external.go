@@ -41,7 +41,7 @@ const (
 )
 
 const (
-	// ProviderTimeout bounds a reconcile's queries to a provider. With a new connection they take about 25 round trips.
+	// ProviderTimeout bounds a reconcile's queries to a provider. With a new connection they take up to 12 s across 300 ms.
 	ProviderTimeout = 15 * time.Second
 	// ProviderRetry is the time between attempts to reach a provider.
 	ProviderRetry = 5 * time.Second

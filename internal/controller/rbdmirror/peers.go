@@ -18,7 +18,7 @@ const (
 	// loginTimeout is how long a peer that is down holds a reconcile, and peerRetry is the time between attempts to reach it.
 	loginTimeout = 8 * time.Second
 	peerRetry    = 20 * time.Second
-	// peerTimeout limits all reads from a peer. The first ones take about 60 round trips, because they
+	// peerTimeout limits all reads from a peer. The first ones take up to 27 s across 300 ms, because they
 	// connect twice to the mons and then to the OSDs.
 	peerTimeout = 40 * time.Second
 	// peerIdle closes a connection whose users are deleted or no longer mirrored. It exceeds the longest poll.
