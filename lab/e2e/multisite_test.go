@@ -56,6 +56,7 @@ func TestMultisite(t *testing.T) {
 	second := &cluster{lab: c.lab, dyn: c.dyn, ceph: *c.addSite(t)}
 	west := c.newZone(t, "west", "", "port: 80")
 	west[store].ready()
+	c.checkOpenFiles(t, "radosgw")
 
 	c.lab.Apply(t, `apiVersion: storage.k8s.io/v1
 kind: StorageClass
