@@ -77,6 +77,8 @@ type fixture struct {
 type options struct {
 	nodes, disks int
 	labels       func(i int) []string
+	// release is the Ceph version in oldImage, if it is not that of its tag.
+	release string
 	// setupKey is shared by scenarios with identical setup steps; "" disables sharing.
 	setupKey string
 	// lag is the maximum number of writes the controllers' cache may be behind, randomized by
@@ -96,7 +98,8 @@ type fixtures struct{}
 func (fixtures) world(t testing.TB, o options) *kittest.World {
 	t.Helper()
 	b := &fixture{t: t, ns: "rook-ceph", op: pods.Operator{Image: "castellan:one", Version: "one"}}
-	b.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Release("20.2.4"))
+	version := cmp.Or(o.release, "20.2.4")
+	b.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Release(version))
 	store, err := kittest.NewStore(operator.Scheme(t))
 	if err != nil {
 		t.Fatal(err)
@@ -104,7 +107,7 @@ func (fixtures) world(t testing.TB, o options) *kittest.World {
 	b.store, b.c = store, store.Client()
 	b.sim = sim.InMemory(t, b.c, b.ns, b.ceph)
 	b.op.Namespace = b.ns
-	b.sim.Versions = map[string]string{oldImage: "20.2.4", newImage: "20.2.5"}
+	b.sim.Versions = map[string]string{oldImage: version, newImage: "20.2.5"}
 	b.inv = newInvariants(b)
 	for i := range o.nodes {
 		b.addNode(i+1, o)

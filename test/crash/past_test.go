@@ -8,6 +8,9 @@ import (
 
 // pastFailures are shrunk histories, each of which fails without its fix.
 var pastFailures = map[string]history{
+	"an OSD map with a bare inf": {shape{3, "raw, Ceph 19", "filesystem"}, 0, 0, []event{
+		{"replace", 0, 8}, {"upgrade", 0, 8},
+	}},
 	"a drain meets the stop of a drained OSD": {shape{5, "PVCs", "size 3"}, 20, 232, []event{
 		{"rotate cephx keys", 59, 1}, {"revert", 14, 4}, {"break", 45, 1}, {"break", 15, 1}, {"revert", 25, 4},
 		{"remove", 13, 8}, {"drain", 50, 0}, {"wait", 15, 0},

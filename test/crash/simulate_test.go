@@ -56,6 +56,8 @@ const (
 	onHostNetwork = "host network"
 	// mixedDomains adds a pool with the failure domain osd, and enough copies to spare a node.
 	mixedDomains = "mixed domains"
+	// onSquid starts with Ceph 19.2.3, so that the upgrade is one to another major release.
+	onSquid = "Ceph 19"
 )
 
 // has reports whether the shape has a layout or trait.
@@ -180,6 +182,14 @@ func historyOf(seed int) history {
 	return among(seed, routines, storms).Example(seed)
 }
 
+// sometimesOnSquid gives every third seed Ceph 19. It draws nothing, so the rest of each seed's history is unaffected.
+func (h history) sometimesOnSquid(seed int) history {
+	if seed%3 == 0 {
+		h.OSDs += ", " + onSquid
+	}
+	return h
+}
+
 // TestSimulate runs SEEDS random histories, beginning with the seed SEED, and shrinks those that fail.
 // It goes on to further seeds until SEARCH_SECONDS have passed or one has failed.
 func TestSimulate(t *testing.T) {
@@ -201,7 +211,7 @@ func TestSimulate(t *testing.T) {
 }
 
 func simulate(t *testing.T, seed int) {
-	h := historyOf(seed).sometimesRestored(seed)
+	h := historyOf(seed).sometimesRestored(seed).sometimesOnSquid(seed)
 	defer created.Delete(h.shape) // there are too many shapes to keep
 	log, err := h.play(t)
 	if err != nil && os.Getenv("SHRINK") != "false" {
@@ -291,6 +301,9 @@ func (h history) begin(t testing.TB) (*simulation, error) {
 // create creates a cluster whose spec has a change, and its pools.
 func (s shape) create(t testing.TB, change func(*cephv1.ClusterSpec)) (*simulation, error) {
 	o := options{nodes: s.Nodes, ownedOnly: true}
+	if s.has(onSquid) {
+		o.release = "19.2.3"
+	}
 	if s.has(inZones) {
 		o.labels = func(i int) []string { return []string{corev1.LabelTopologyZone, fmt.Sprint("z", i%3)} }
 	}

@@ -94,7 +94,15 @@ func pv(clusterID string) *corev1.PersistentVolume {
 // newFixture runs a filesystem's controllers and the MDS pods. A scenario fails if a pod stops while it holds a
 // rank, or if a filesystem's ranks and followers ever run different versions.
 func newFixture(t testing.TB) *fixture {
-	f := childtest.New(t, Define, DefineGroups, DefineMirroring)
+	return runMDSs(t, childtest.New(t, Define, DefineGroups, DefineMirroring))
+}
+
+// newFixtureOn is newFixture with a version of Ceph.
+func newFixtureOn(t testing.TB, version string) *fixture {
+	return runMDSs(t, childtest.New(t, Define, DefineGroups, DefineMirroring).RunRelease(t, version))
+}
+
+func runMDSs(t testing.TB, f *fixture) *fixture {
 	if err := config.Set("mon", "mon_allow_pool_delete", "true", false).Do(t.Context(), f.Ceph); err != nil {
 		t.Fatal(err)
 	}

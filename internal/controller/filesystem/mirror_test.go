@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http/httptest"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -64,7 +67,13 @@ func unmirror(f *filesystem) { f.Spec.Mirroring = nil }
 func mirrorHas(words ...string) kittest.Act {
 	return shows(func(ctx context.Context, f *fixture) string {
 		current, _ := fs.New(f.Ceph).Get(ctx, "myfs")
-		dirs, _ := mirror.Directories(ctx, f.Ceph)
+		var dirs []string
+		stored, _ := f.Ceph.Omap(ctx, ceph.Object{Pool: "myfs-metadata", Name: "cephfs_mirror"}) // not every release can list them
+		for _, key := range slices.Sorted(maps.Keys(stored)) {
+			if dir, ok := strings.CutPrefix(key, "dir_map_"); ok {
+				dirs = append(dirs, dir)
+			}
+		}
 		connections, _ := mirror.Connections(ctx, f.Ceph)
 		_, err := auth.New(f.Ceph).Get(ctx, "client.fs-peer-myfs")
 		var schedules []string
@@ -113,7 +122,41 @@ func TestMirroringLifecycle(t *testing.T) {
 	)
 }
 
+// playOn is play on a release of Ceph.
+func playOn(t *testing.T, version string, list ...kittest.Act) {
+	t.Helper()
+	s := scenario(list)
+	s.World = func(t testing.TB) *kittest.World { return newFixtureOn(t, version).World }
+	if _, err := kittest.Play(t, s, 0, kittest.Before); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Ceph 19.2.3 has no `fs snapshot mirror ls`.
+func TestMirroringOnSquid(t *testing.T) {
+	f := myfs(mirrors("/a", "1h", "24h", "b"))
+	unreadable := inCeph(func(c *cephtest.Cluster) { c.Inject(cephtest.Fault{Prefix: "rados omap", Errno: syscall.EIO}) })
+	enable := acts{
+		childtest.Create(secretOf("b", token("b", listen(t, true)))), childtest.Create(f), daemonRuns(), mirroringIs(kit.ReasonSucceeded),
+		mirrorHas("enabled=true user=true peers=[backup@b] keys=1 dirs=[/a] schedules=[/a:1h:24h]"),
+	}
+	playOn(t, "19.2.3", slices.Concat(enable, acts{
+		statusHas(`"directories":[{"path":"/a"`, true), childtest.Steady(),
+		childtest.Edit(f, mirrors("/b", "1d", "7d", "b")), mirrorHas("dirs=[/b] schedules=[/b:1d:7d]"),
+		childtest.Edit(f, unmirror), mirrorHas("enabled=false user=false peers=[] keys=0 dirs=[] schedules=[]"), statusHas("irror", false),
+		sent("fs snapshot mirror ls", 0),
+	})...)
+	// A list that cannot be read is not an empty one.
+	playOn(t, "19.2.3", slices.Concat(enable, acts{unreadable, childtest.Edit(f, unmirror), mirrorHas("enabled=true user=true peers=[backup@b]")})...)
+}
+
 func TestMirroringAdoption(t *testing.T) {
+	for _, version := range []string{"19.2.3", "20.2.4"} {
+		t.Run(version, func(t *testing.T) { adoptMirror(t, version) })
+	}
+}
+
+func adoptMirror(t *testing.T, version string) {
 	f, b := myfs(), token("b", listen(t, true))
 	c := token("c", b.MonHost)
 	publish := step("publish", func(ctx context.Context, f *fixture) error {
@@ -132,9 +175,9 @@ func TestMirroringAdoption(t *testing.T) {
 		former = append(former, byHand(change))
 	}
 	unchanged := mirrorHas("user=false peers=[backup@b backup@c] keys=2 dirs=[/a /b] schedules=[/a:1h:30d /a:1w:30d]")
-	play(t, childtest.Create(f), together(former...), unchanged,
+	playOn(t, version, childtest.Create(f), together(former...), unchanged,
 		childtest.Edit(f, mirrors("/a", "1h", "24h", "b")), mirroringIs(child.ReasonConflict, "spec.mirroring.snapshotRetention", "30d"),
-		unchanged, sent("fs snapshot mirror peer", 2),
+		unchanged, sent("fs snapshot mirror peer", 2), statusHas(`{"path":"/b","peer"`, true),
 		childtest.Edit(f, unmirror), mirroringIs(ReasonManualPeers, "spec.mirroring.enabled", "backup@c"), mirrorHas("peers=[backup@c] keys=1 dirs=[/b] schedules=[/a:1w:30d]"),
 	)
 }

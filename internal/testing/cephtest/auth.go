@@ -35,7 +35,7 @@ func (c *Cluster) initAuth() {
 
 // newKey creates a key of the best cipher that the release has: 60 characters for aes256k, 40 for aes.
 func (c *Cluster) newKey() string {
-	if c.reef() {
+	if c.beforeTentacle() {
 		return c.encodeKey(1, 16)
 	}
 	return c.encodeKey(2, 32)
@@ -45,7 +45,7 @@ const insecureKey = `creating key with insecure key type ("aes") not allowed`
 
 // requestedKey creates a key of the type that a command asks for, unless the mons forbid it.
 func (c *Cluster) requestedKey(a args) (key string, allowed bool) {
-	if c.reef() || cmp.Or(a.str("key_type"), c.mon.preferredCipher) != "aes" {
+	if c.beforeTentacle() || cmp.Or(a.str("key_type"), c.mon.preferredCipher) != "aes" {
 		return c.newKey(), true
 	}
 	if !slices.Contains(strings.Split(c.mon.allowedCiphers, ","), "aes") {

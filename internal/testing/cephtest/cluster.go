@@ -46,7 +46,7 @@ func AutoTick() Option { return func(c *Cluster) { c.autoTick = true } }
 // Recovery sets how many PG copies a tick completes; the default is 8.
 func Recovery(copies int) Option { return func(c *Cluster) { c.recovery = copies } }
 
-// Release sets the default daemon version, e.g. "19.2.3". With "18.2.7", the cluster answers as that release.
+// Release sets the default daemon version, which is otherwise "20.2.4". With "18.2.7" or "19.2.3", the cluster answers as that release.
 func Release(version string) Option { return func(c *Cluster) { c.version = version } }
 
 // Sent is one command that was sent, without its input.
@@ -136,7 +136,7 @@ func New(t testing.TB, opts ...Option) *Cluster {
 	for _, o := range opts {
 		o(c)
 	}
-	if c.reef() { // these show after an upgrade
+	if c.beforeTentacle() { // these show after an upgrade
 		c.mon.allowedCiphers, c.mon.preferredCipher, c.mon.serviceCipher = "aes,aes256k", "aes", "aes"
 	}
 	if c.fsid == "" {
@@ -440,6 +440,9 @@ func (c *Cluster) run(to ceph.Target, sp *spec, cmd ceph.Command, wire []byte) r
 		return fail(syscall.EINVAL, "%v", err)
 	}
 	a.in, a.to = cmd.In, string(to)
+	if c.squid() {
+		return withBareInfinity(sp.run(c, a))
+	}
 	return sp.run(c, a)
 }
 

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 )
 
@@ -38,7 +39,20 @@ func (run mirrorCommand) of(c *Cluster, a args) reply {
 	if f == nil {
 		return fail(syscall.EINVAL, "no such file system")
 	}
-	return run(c, &f.mirror, a)
+	r := run(c, &f.mirror, a)
+	if f.mirror.peers != nil {
+		c.storeMirroredDirs(f)
+	}
+	return r
+}
+
+// storeMirroredDirs writes the object in which the mgr keeps the directories. The mirror daemons list themselves there too.
+func (c *Cluster) storeMirroredDirs(f *filesystem) {
+	omap := map[string][]byte{"instance_4184": nil}
+	for _, dir := range f.mirror.dirs {
+		omap["dir_map_"+dir] = nil
+	}
+	c.objects[ceph.Object{Pool: f.metadata, Name: "cephfs_mirror"}] = &object{omap: omap}
 }
 
 func fsMirrorCommands() map[string]*spec {

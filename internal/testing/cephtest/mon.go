@@ -205,6 +205,9 @@ func (c *Cluster) monmap() obj {
 		"election_strategy": c.mon.strategy, "disallowed_leaders": strings.Join(c.mon.disallowed, ","),
 		"stretch_mode": c.mon.stretch, "tiebreaker_mon": c.mon.tiebreaker, "removed_ranks": "",
 		"features": obj{"persistent": []string{}, "optional": []string{}}, "mons": mons}
+	if c.beforeTentacle() {
+		removeCiphers(m)
+	}
 	if c.reef() {
 		asReefMonmap(m)
 	}

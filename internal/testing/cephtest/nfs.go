@@ -23,10 +23,14 @@ func nfsCommands() map[string]*spec {
 		"nfs export ls": command(0, "detailed:bool?", func(c *Cluster, id ganesha.Cluster, a args) reply {
 			list := []any{}
 			for _, e := range c.exports {
-				if e.Cluster == id && a.yes("detailed") {
-					list = append(list, e)
-				} else if e.Cluster == id {
+				switch {
+				case e.Cluster != id:
+				case !a.yes("detailed"):
 					list = append(list, e.Pseudo)
+				case c.reef():
+					list = append(list, asReefExport(e))
+				default:
+					list = append(list, e)
 				}
 			}
 			return jsonReply(list)

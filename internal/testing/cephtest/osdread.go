@@ -352,7 +352,7 @@ func (c *Cluster) osdNew(a args) reply {
 	if (s.DmcryptKey == "") != (s.CephxLockboxSecret == "") {
 		return fail(syscall.EINVAL, "requires both cephx_lockbox_secret and dmcrypt_key")
 	}
-	if c.reef() && len(s.CephxSecret) > len(c.newKey()) {
+	if c.beforeTentacle() && len(s.CephxSecret) > len(c.newKey()) {
 		return fail(syscall.EINVAL, "invalid cephx secret.")
 	}
 	id := -1

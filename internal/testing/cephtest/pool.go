@@ -104,13 +104,17 @@ func (c *Cluster) poolJSON(p *poolInfo, idKey string) obj {
 	}
 	flags := slices.Sorted(maps.Keys(p.flags))
 	flags = slices.DeleteFunc(flags, func(f string) bool { return !p.flags[f] })
-	return obj{idKey: p.id, "pool_name": p.name, "type": kind, "size": p.size, "min_size": c.minSize(p),
+	fields := obj{idKey: p.id, "pool_name": p.name, "type": kind, "size": p.size, "min_size": c.minSize(p),
 		"crush_rule": c.ruleID(p.rule), "pg_num": p.pgNum, "pg_num_target": p.pgNum, "pg_placement_num": p.pgNum,
 		"pg_placement_num_target": p.pgNum, "pg_autoscale_mode": p.autoscale, "flags_names": strings.Join(flags, ","),
 		"quota_max_bytes": p.quotaBytes, "quota_max_objects": p.quotaObjects, "erasure_code_profile": p.profile,
 		"options": p.options, "application_metadata": p.apps,
 		"peering_crush_bucket_count": 2*bit(c.mon.stretch) - bit(c.stretchDegraded()), "object_hash": 2,
 		"create_time": p.created, "stripe_width": p.k * p.stripeUnit, "fast_read": p.fastRead}
+	if c.squid() && !p.erasure {
+		fields["read_balance"] = squidReadBalance()
+	}
+	return fields
 }
 
 func poolCommands() map[string]*spec {

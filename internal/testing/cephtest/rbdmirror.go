@@ -99,9 +99,9 @@ func (l rbdLocation) mirror(words []string, opt map[string]string, input string)
 func (l rbdLocation) setMirrorMode(mode, remote string) reply {
 	was, kv, on := l.mirrorMode(), l.omap(rbdMirroring), mode == "image" || mode == "pool"
 	switch {
-	case l.c.reef() && mode == "init-only":
+	case l.c.beforeTentacle() && mode == "init-only":
 		return fail(syscall.EINVAL, "failed to set mirror mode")
-	case l.c.reef() && remote != l.namespace:
+	case l.c.beforeTentacle() && remote != l.namespace:
 		return fail(syscall.EOPNOTSUPP, "failed to set the remote namespace")
 	case on && (was == "image" || was == "pool") && !bytes.Equal(kv["remote_namespace"], rbdString(remote)):
 		return fail(syscall.EINVAL, "failed to set the remote namespace")

@@ -15,7 +15,7 @@ func (s *suite) ciphers(t *testing.T) {
 		return mon.SetCiphers(mon.AllowedCiphers, list).Command
 	}
 	create := auth.Create("client.aes", auth.Caps{"mon": "allow r"}, "aes").Command
-	if s.reef { // it has only aes, and ignores the request for a type
+	if s.reef || s.squid { // it has only aes, and ignores the request for a type
 		s.refused(t, syscall.EINVAL, allow("aes,aes256k"))
 		monmap, err := mon.New(s.c).Dump(t.Context())
 		prints(t, "[]")(monmap.AllowedCiphers, err)

@@ -49,8 +49,16 @@ type Options struct {
 type suite struct {
 	c ceph.Commander
 	o Options
-	// reef is true for Ceph 18, and false for 20.
-	reef bool
+	// reef is true for Ceph 18, and squid for 19.2.3, which has only run as the fake. Otherwise the release is 20.
+	reef, squid bool
+}
+
+// since20 is pick for what neither 18.2.7 nor 19.2.3 has.
+func since20[T any](s *suite, before, tentacle T) T {
+	if s.reef || s.squid {
+		return before
+	}
+	return tentacle
 }
 
 // pick returns what the suite's release is expected to answer.
@@ -69,7 +77,9 @@ func (s *suite) disallowedLeaders() string {
 // Run runs the whole script.
 func Run(t *testing.T, c ceph.Commander, o Options) {
 	s := &suite{c: c, o: o}
-	s.reef = s.read(t, ceph.ToMon, ceph.Cmd("mon dump")).at("min_mon_release_name") == "reef"
+	release := s.read(t, ceph.ToMon, ceph.Cmd("mon dump")).at("min_mon_release_name")
+	s.reef = release == "reef"
+	s.squid = release == "squid"
 	s.clean(t)
 	for _, part := range []struct {
 		name string

@@ -52,6 +52,8 @@ func runOnFake(t *testing.T, version string) *recorder {
 
 func TestCephtestAsReef(t *testing.T) { runOnFake(t, "18.2.7") }
 
+func TestCephtestAsSquid(t *testing.T) { runOnFake(t, "19.2.3") }
+
 func TestCephtest(t *testing.T) {
 	c := runOnFake(t, "20.2.4")
 	t.Run("every command has a case", func(t *testing.T) {

@@ -245,7 +245,7 @@ func (s *suite) auth(t *testing.T) {
 	made.is("0.entity", e)
 	made.is("0.caps", map[string]string{"mon": "allow r", "osd": "allow rw pool=x"})
 	key, _ := made.at("0.key").(string)
-	if len(key) != pick(s, 40, 60) {
+	if len(key) != since20(s, 40, 60) {
 		t.Errorf("a new key has %d characters", len(key))
 	}
 	again := s.read(t, ceph.ToMon, ceph.Cmd("auth get-or-create", "entity", e, "caps", caps))

@@ -12,7 +12,7 @@ import (
 
 func (s *suite) nvmeof(t *testing.T) {
 	g := nvmegw.Group{Pool: ".nvmeof", Name: "contract"}
-	if s.reef {
+	if s.reef || s.squid {
 		s.apply(t, syscall.EINVAL, g.Register("a"))
 		return
 	}

@@ -44,16 +44,16 @@ func (s *suite) rbdMirror(t *testing.T) {
 		return m
 	}
 	for _, mode := range []string{images.ModeDisabled, images.ModeInitOnly, images.ModePool, images.ModeImage, images.ModeImage} {
-		if s.reef && mode == images.ModeInitOnly {
+		if (s.reef || s.squid) && mode == images.ModeInitOnly {
 			do(syscall.EINVAL, rbd.SetMirroring(top, mode, ""))
 			continue
 		}
 		do(nil, rbd.SetMirroring(top, mode, ""))
 		has(top, mode, "", 0)
 	}
-	for _, remote := range pick(s, []string{"ns"}, []string{"", "other", "ns"}) {
+	for _, remote := range since20(s, []string{"ns"}, []string{"", "other", "ns"}) {
 		do(nil, rbd.SetMirroring(nested, images.ModeDisabled, ""), rbd.SetMirroring(nested, images.ModeImage, remote))
-		do(pick(s, syscall.EOPNOTSUPP, syscall.EINVAL), rbd.SetMirroring(nested, images.ModeImage, "third"))
+		do(since20(s, syscall.EOPNOTSUPP, syscall.EINVAL), rbd.SetMirroring(nested, images.ModeImage, "third"))
 		has(nested, images.ModeImage, remote, 0)
 	}
 

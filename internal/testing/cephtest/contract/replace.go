@@ -22,7 +22,7 @@ var aes256kKeys = [2]string{
 
 // keys returns two keys of a cipher that the cluster accepts.
 func (s *suite) keys() [2]string {
-	return pick(s, [2]string{"AQARvAxrAAAAABAAAAECAwQFBgcICQoLDA0ODw==", "AQARvAxrAAAAABAAEBESExQVFhcYGRobHB0eHw=="}, aes256kKeys)
+	return since20(s, [2]string{"AQARvAxrAAAAABAAAAECAwQFBgcICQoLDA0ODw==", "AQARvAxrAAAAABAAEBESExQVFhcYGRobHB0eHw=="}, aes256kKeys)
 }
 
 func secrets(key, class string) []byte {

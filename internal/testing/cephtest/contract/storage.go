@@ -124,7 +124,9 @@ func (s *suite) flags(t *testing.T, ids []int) {
 
 	rel, _ := s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).at("require_osd_release").(string)
 	s.apply(t, 0, osd.RequireRelease(rel))
-	s.apply(t, pick(s, syscall.EINVAL, syscall.EPERM), osd.RequireRelease("squid"))
+	if !s.squid {
+		s.apply(t, pick(s, syscall.EINVAL, syscall.EPERM), osd.RequireRelease("squid"))
+	}
 
 	s.apply(t, syscall.EINVAL, osd.RequireClient("contract"))
 	s.apply(t, 0, osd.RequireClient("reef"), osd.RequireClient("reef"))
