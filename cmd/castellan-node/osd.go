@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/release"
 )
 
 const (
@@ -56,14 +58,32 @@ func provisionCmd() *cobra.Command {
 }
 
 // setUpCephTools writes the ceph.conf, lvm.conf and directories needed to create OSDs in this pod.
-func setUpCephTools(node inspect.Node, fsid, monHost string) error {
-	if err := writeConf(fsid, monHost); err != nil {
+func setUpCephTools(ctx context.Context, node inspect.Node, fsid, monHost string) error {
+	options, err := mkfsOptions(ctx, run.Exec{Log: os.Stderr})
+	if err != nil {
+		return err
+	}
+	if err := writeConf(fsid, monHost, options); err != nil {
 		return err
 	}
 	if err := writeLVMConf(node); err != nil {
 		return err
 	}
 	return makeDirs("/run/ceph", "/var/log/ceph", "/var/lib/ceph/osd", "/var/lib/ceph/crash")
+}
+
+// mkfsOptions returns the part of ceph.conf that new OSDs need with this image's release. BlueStore records
+// these options when it formats a disk, so they concern no existing OSD and no daemon.
+func mkfsOptions(ctx context.Context, runner run.Runner) (string, error) {
+	out, err := runner.Run(ctx, "ceph-osd", "--version")
+	version, unknown := release.Parse(string(out))
+	if err := cmp.Or(err, unknown); err != nil {
+		return "", fmt.Errorf("asking for the Ceph version: %w", err)
+	}
+	if version.Has(release.UnsafeElasticSharedBlobs) {
+		return "[osd]\nbluestore_elastic_shared_blobs = false\n", nil
+	}
+	return "", nil
 }
 
 func provisionNode(ctx context.Context, req wire.Provision) error {
@@ -76,7 +96,7 @@ func provisionNode(ctx context.Context, req wire.Provision) error {
 	if err != nil {
 		return err
 	}
-	if err := setUpCephTools(node, req.FSID, req.MonHost); err != nil {
+	if err := setUpCephTools(ctx, node, req.FSID, req.MonHost); err != nil {
 		return err
 	}
 	client, err := statusmap.InCluster()
@@ -195,13 +215,13 @@ func makeDirs(dirs ...string) error {
 	return nil
 }
 
-// writeConf writes the ceph.conf that ceph-volume and its children read.
-func writeConf(fsid, monHost string) error {
+// writeConf writes the ceph.conf that ceph-volume and its children read. It ends with the sections in more.
+func writeConf(fsid, monHost, more string) error {
 	conf, err := composeConf(overrideFile, fsid, monHost)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(confFile, conf, 0o644)
+	return os.WriteFile(confFile, append(conf, more...), 0o644)
 }
 
 // composeConf returns a ceph.conf that includes the user's override, if that file exists.

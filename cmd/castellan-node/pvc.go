@@ -37,7 +37,7 @@ func preparePVCCmd() *cobra.Command {
 
 func preparePVC(ctx context.Context, req wire.PreparePVC) (report string, err error) {
 	// The pod may have waited long for its volumes, so the request has no mon addresses.
-	if err := setUpCephTools(wholeNode(), req.FSID, os.Getenv("ROOK_CEPH_MON_HOST")); err != nil {
+	if err := setUpCephTools(ctx, wholeNode(), req.FSID, os.Getenv("ROOK_CEPH_MON_HOST")); err != nil {
 		return "", err
 	}
 	key, err := os.ReadFile(wire.KeyDir + "/" + wire.KeyFile)

@@ -104,7 +104,7 @@ func replaceOSD(ctx context.Context, req wire.Replace) error {
 	if err != nil {
 		return err
 	}
-	if err := setUpCephTools(scanner, req.FSID, req.MonHost); err != nil {
+	if err := setUpCephTools(ctx, scanner, req.FSID, req.MonHost); err != nil {
 		return err
 	}
 	client, err := statusmap.InCluster()
@@ -156,7 +156,7 @@ func zapVolumes(ctx context.Context, req wire.Zap) error {
 	h := cryptHost()
 	var live zap.Live
 	if req.FSID != "" {
-		if err := writeConf(req.FSID, req.MonHost); err != nil {
+		if err := writeConf(req.FSID, req.MonHost, ""); err != nil {
 			return err
 		}
 		live = func(ctx context.Context) (map[string]bool, error) { return renew.Live(ctx, h.Run, req.OSD) }

@@ -23,6 +23,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
@@ -276,7 +277,7 @@ func (p *Plugin) Status(ctx context.Context, w Target) (View, error) {
 	if err != nil {
 		return View{}, err
 	}
-	v := View{Cluster: c, Now: p.Now()}
+	v := View{Cluster: c, KnownDefects: pods.KnownDefects(c), Now: p.Now()}
 	// A user who may not read the operator's Deployment still gets the status.
 	if d, err := p.operator(ctx, Target{Namespace: c.Namespace, Explicit: true}); err == nil {
 		v.OperatorDown = d.Status.ReadyReplicas == 0

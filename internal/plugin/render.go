@@ -33,6 +33,8 @@ type View struct {
 	Drivers []csiv1.Driver      `json:"drivers"`
 	// Upgrade is set while daemons are yet to get the accepted Ceph image.
 	Upgrade []rollout.Stage `json:"upgrade,omitempty"`
+	// KnownDefects are those of the Ceph versions in use.
+	KnownDefects []string `json:"knownDefects,omitempty"`
 	// Diagnosis sums up "why cluster". It is "" if that finds nothing but Ceph's warnings.
 	Diagnosis string `json:"diagnosis,omitempty"`
 	// Unknown says why Ceph could not be asked.
@@ -187,6 +189,9 @@ func (v View) clusterRows() (rows [][]string) {
 	rows = append(rows, capacityRows(v.Pools)...)
 	if s.CephVersion != nil {
 		row("Ceph", strings.TrimSpace(s.CephVersion.Version+" "+s.CephVersion.Image))
+	}
+	for _, defect := range v.KnownDefects {
+		row("Defect", defect)
 	}
 	if v.Upgrade != nil {
 		progress, left := upgradeLine(v.Upgrade)

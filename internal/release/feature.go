@@ -1,5 +1,7 @@
 package release
 
+import "slices"
+
 // Feature is a capability that only some supported releases have.
 type Feature string
 
@@ -23,10 +25,18 @@ const (
 	// ScheduleUnits is the meaning of m (minutes), M (months) and y in snapshot schedules and their
 	// retention. M once meant minutes, so the same spec would prune other snapshots.
 	ScheduleUnits Feature = "schedule-units"
+	// MirrorDirectoryList is the command "fs snapshot mirror ls".
+	MirrorDirectoryList Feature = "mirror-directory-list"
+	// UnsafeElasticSharedBlobs is the bug for which new OSDs need bluestore_elastic_shared_blobs=false.
+	UnsafeElasticSharedBlobs Feature = "unsafe-elastic-shared-blobs"
 )
 
 // span is the half-open version range [first, end).
 type span struct{ first, end Version }
+
+func (s span) contains(v Version) bool {
+	return !v.IsZero() && v.AtLeast(s.first) && (s.end.IsZero() || v.Compare(s.end) < 0)
+}
 
 // supportedSpans returns the version ranges that have f. A zero end means no upper limit.
 func supportedSpans(f Feature) []span {
@@ -45,6 +55,10 @@ func supportedSpans(f Feature) []span {
 		return []span{{first: V(19, 0, 0)}}
 	case ScheduleUnits: // release notes of 18.2.5, pull request 57446
 		return []span{{first: V(18, 2, 5)}}
+	case MirrorDirectoryList: // pull requests 60178 and 60177
+		return []span{{first: V(18, 2, 5), end: V(19, 0, 0)}, {first: V(19, 2, 4)}}
+	case UnsafeElasticSharedBlobs: // tracker 70390
+		return []span{{first: V(19, 0, 0), end: V(19, 2, 4)}}
 	}
 	return nil
 }
@@ -52,13 +66,5 @@ func supportedSpans(f Feature) []span {
 // Has reports whether v has the feature. An unknown version has none. During an upgrade, check the
 // oldest daemon's version (see Running.Oldest).
 func (v Version) Has(f Feature) bool {
-	if v.IsZero() {
-		return false
-	}
-	for _, s := range supportedSpans(f) {
-		if v.AtLeast(s.first) && (s.end.IsZero() || v.Compare(s.end) < 0) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(supportedSpans(f), func(s span) bool { return s.contains(v) })
 }

@@ -60,9 +60,6 @@ func Supported(v Version, allowUnsupported bool) Verdict {
 	case 1:
 		out.warn("Ceph %s is a release candidate: use a release of %d.2 in production", v, v.Major)
 	}
-	if v.Same(V(20, 2, 0)) {
-		out.warn("Ceph 20.2.0 has known bugs: use the newest release of 20.2")
-	}
 	return out
 }
 

@@ -16,7 +16,7 @@ func TestSupported(t *testing.T) {
 		{v: V(19, 2, 3)},
 		{v: V(20, 2, 4)},
 		{v: V(20, 2, 1)},
-		{v: V(20, 2, 0), warning: "known bugs"},
+		{v: V(20, 2, 0)}, // see TestKnownDefects
 		{v: V(20, 1, 0), warning: "release candidate"},
 		{v: V(20, 0, 1), warning: "development build"},
 		{v: Version{19, 2, 3, 45, ""}},
@@ -88,6 +88,7 @@ func TestHas(t *testing.T) {
 		{StretchWeightTolerance, []Version{V(20, 2, 2)}, []Version{{}, V(20, 2, 1), V(19, 2, 3)}},
 		{ReadBalancer, []Version{V(19, 2, 0)}, []Version{{}, V(18, 2, 8)}},
 		{ScheduleUnits, []Version{V(18, 2, 5), V(19, 2, 0)}, []Version{{}, V(18, 2, 4)}},
+		{MirrorDirectoryList, []Version{V(18, 2, 5), V(19, 2, 4), V(20, 2, 0)}, []Version{{}, V(18, 2, 4), V(19, 2, 0), V(19, 2, 3)}},
 		{"no such feature", nil, []Version{{}, V(20, 2, 4)}},
 	} {
 		for _, v := range tc.have {

@@ -62,6 +62,7 @@ func TestCheck(t *testing.T) {
 		{respec(`security: {cephx: {csi: {keyType: aes256k}}}`), false, "new mounts fail"},
 		{respec(`mon: {count: 5}`), false, "lists 3 mons"},
 		{patch(cluster(), `status: {version: {version: 18.2.7-0}}`), true, "Ceph 18.2.7 is old"},
+		{patch(cluster(), `status: {version: {version: 19.2.1-0}}`), true, "Ceph 19.2.1 loses the data"},
 		{patch(cluster(), `status: {version: {version: 17.2.7-0}}`), false, "spec.cephVersion.image"},
 		{patch(cluster(), `status: {ceph: {versions: {overall: {old: 1, new: 2}}}}`), false, "2 Ceph versions"},
 		{patch(cluster(), `status: {ceph: {health: HEALTH_WARN, details: {OSD_NEARFULL: {}}}}`), true, "OSD_NEARFULL"},

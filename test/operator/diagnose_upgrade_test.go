@@ -3,6 +3,7 @@ package operator_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -15,8 +16,10 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/bundle"
 	"github.com/castellan-storage/castellan/internal/plugin/preview"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/test/lib/operator"
 )
@@ -146,6 +149,33 @@ func TestWatchEndsWhenTheClusterIsGone(t *testing.T) {
 	}
 }
 
+// A cluster on a release with defects runs as any other. Its OSD map has a bare inf.
+func TestPluginOnSquid(t *testing.T) {
+	w := worldOf(t, "19.2.1")
+	const defect = "Ceph 19.2.1 loses the data of an S3 object"
+	v, err := why.Status(t.Context(), w.plugin, plugin.Target{Namespace: ns})
+	w.must(err)
+	var screen strings.Builder
+	w.must(v.Render(&screen))
+	w.contains(screen.String(), "Ready", "Capacity", defect)
+	if len(v.Problems) > 0 {
+		t.Errorf("the status could not read %q", v.Problems)
+	}
+
+	_, p, text := w.plan("CephCluster", ns, `{mgr: {count: 1}, annotations: {mgr: {edited: "true"}}}`)
+	if w.contains(text, defect); len(p.Refused)+len(p.Failed) > 0 {
+		t.Errorf("an edit is not planned:\n%s", text)
+	}
+	_, _, text = w.plan("CephCluster", ns, image(":v20.2.4"))
+	w.contains(text, "19.2.1 to 20.2.4 is allowed")
+
+	summary, err := bundle.Write(t.Context(), w.plugin, w.cluster(), io.Discard, bundle.Options{})
+	w.must(err)
+	if missing := strings.Join(summary.Missing, "\n"); strings.Contains(missing, "invalid character") {
+		t.Errorf("the support bundle lacks:\n%s", missing)
+	}
+}
+
 func TestPlanChecksAnImage(t *testing.T) {
 	w := worldOf(t, "18.2.7")
 	const digest = "@sha256:2026aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -157,6 +187,8 @@ func TestPlanChecksAnImage(t *testing.T) {
 		digest:              "Version: not checked",
 		":latest":           "Point of no return: unknown",
 		":2026.1.1":         "Version: not checked",
+		":v19.2.1":          "judging by the image's tag: spec.cephVersion.image: Ceph 19.2.1 loses the data",
+		":v19.2.3":          "Ceph 19.2.3 creates OSDs that can crash",
 		":v17":              "Ceph 17.2.x is older than",
 	} {
 		_, p, text := w.plan("CephCluster", ns, image(reference))

@@ -35,6 +35,9 @@ func guessVersion(image string) (v release.Version) {
 func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 	accepted, image := cl.Status.CephVersion, pods.DesiredImage(cl)
 	if accepted == nil || accepted.Image == image {
+		for _, defect := range pods.KnownDefects(cl) {
+			note(&r.out.Warnings, "%s: %s", kit.Name(cl), defect)
+		}
 		return nil
 	}
 	from, _ := release.ParseLabel(accepted.Version)

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -165,6 +166,9 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		} else if old := release.Outdated(v); old != "" {
 			f.add(cl, false, "spec.cephVersion.image: %s after the migration", old)
 		}
+	}
+	for _, defect := range pods.KnownDefects(cl) {
+		f.add(cl, false, "spec.cephVersion.image: %s", defect)
 	}
 	if cm := named[*corev1.ConfigMap](in, cl.Namespace, "rook-ceph-osd-env-override"); cm != nil && len(cm.Data) > 0 {
 		f.add(cm, false, "OSDs lose these environment variables at their next update")

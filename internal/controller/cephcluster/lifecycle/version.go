@@ -75,6 +75,10 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 		refuseVersion(observed, from, detected, verdict.Refusal, p)
 		return accepted, false
 	}
+	if damage := newDamage(observed, from, detected); damage != "" && !cl.Spec.CephVersion.AllowUnsupported {
+		p.Err = kit.Terminal("spec.cephVersion.image", "%s", damage)
+		return accepted, false
+	}
 	if w := healthGate(cl, observed, accepted, detected); w != nil {
 		p.Await(w)
 		return accepted, true
@@ -86,13 +90,22 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 	status := cl.DeepCopy()
 	status.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}
 	p.Status = status
-	for _, w := range verdict.Warnings {
+	for _, w := range slices.Concat(verdict.Warnings, release.KnownDefects(detected)) {
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "CephVersion", Message: w})
 	}
 	if !accepted.IsZero() {
 		p.Events = append(p.Events, kit.Event{Reason: "UpgradeStarted", Message: fmt.Sprintf("upgrading Ceph from %s to %s", accepted, detected)})
 	}
 	return detected, true
+}
+
+// newDamage returns why a change of the version would endanger data, or "". A cluster without an earlier version is only
+// warned: it is new, or is being adopted or restored with the release that it has always had.
+func newDamage(observed Observed, from, to release.Version) string {
+	if from.IsZero() {
+		return ""
+	}
+	return release.NewDamage(to, slices.Concat([]release.Version{from}, observed.MonVersions, observed.Running.Versions())...)
 }
 
 // imageHeld returns the condition that explains why the cluster does not run the image in its spec.

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -73,6 +74,54 @@ func TestVersionChangeOfAnUnhealthyCluster(t *testing.T) {
 		var p kit.Plan
 		if version(cl, observed, &p); (p.Status != nil) != (c.refusal == "") || !strings.Contains(p.String(), c.refusal) {
 			t.Errorf("%s: %s", name, p)
+		}
+	}
+}
+
+func TestReleasesThatDamageData(t *testing.T) {
+	for name, c := range map[string]struct {
+		// accepted, mon and osd are the versions in the status, in a mon's Deployment and of the running OSDs, if any.
+		accepted, mon, osd, to string
+		allow, refused         bool
+	}{
+		"an upgrade to it":               {accepted: "19.2.0", mon: "19.2.0", osd: "19.2.0", to: "19.2.1", refused: true},
+		"an upgrade to a broken Reef":    {accepted: "18.2.4", osd: "18.2.4", to: "18.2.6", refused: true},
+		"a downgrade to it":              {accepted: "19.2.2", osd: "19.2.2", to: "19.2.1", refused: true},
+		"from another defect":            {accepted: "18.2.6", osd: "18.2.6", to: "19.2.1", refused: true},
+		"with allowUnsupported":          {accepted: "19.2.0", osd: "19.2.0", to: "19.2.1", allow: true},
+		"a new cluster":                  {to: "19.2.1"},
+		"an adoption":                    {osd: "19.2.1", to: "19.2.1"},
+		"another image of the release":   {accepted: "19.2.1", to: "19.2.1"},
+		"within the defect":              {accepted: "18.2.5", osd: "18.2.5", to: "18.2.6"},
+		"leaving it":                     {accepted: "19.2.1", osd: "19.2.1", to: "19.2.2"},
+		"a revert while OSDs run it":     {accepted: "19.2.2", mon: "19.2.2", osd: "19.2.1", to: "19.2.1"},
+		"a revert without a quorum":      {accepted: "19.2.2", mon: "19.2.1", to: "19.2.1"},
+		"an upgrade that Rook has begun": {mon: "19.2.1", osd: "18.2.7", to: "19.2.1"},
+	} {
+		cl := &cephv1.CephCluster{}
+		cl.Spec.CephVersion = cephv1.CephVersionSpec{Image: "desired", AllowUnsupported: c.allow}
+		observed := Observed{JobOutput: "ceph version " + c.to, Health: status.Health{Status: status.HealthOK}, Running: release.Running{}}
+		observed.Stored.Bootstrapped = true
+		if c.accepted != "" {
+			cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "accepted", Version: c.accepted + "-0"}
+		}
+		if v, err := release.ParseLabel(c.mon + "-0"); err == nil {
+			observed.MonVersions = []release.Version{v}
+		}
+		if v, err := release.ParseLabel(c.osd + "-0"); err == nil {
+			observed.Running[names.OSD] = map[release.Version]int{v: 3}
+		}
+		if c.mon != "" && c.osd != "" {
+			observed.Running[names.Mon] = map[release.Version]int{observed.MonVersions[0]: 3}
+		}
+		var p kit.Plan
+		version(cl, observed, &p)
+		refused := p.Err != nil && strings.Contains(p.Err.Error(), "allowUnsupported to accept the risk")
+		if refused != c.refused || (p.Status == nil) != c.refused {
+			t.Errorf("%s: want refused=%t, got %s", name, c.refused, p)
+		}
+		if warned := slices.ContainsFunc(p.Events, func(e kit.Event) bool { return strings.Contains(e.Message, "CVEs") }); warned == c.refused {
+			t.Errorf("%s: the events are %v, want the known defects of each accepted version", name, p.Events)
 		}
 	}
 }

@@ -1,0 +1,78 @@
+package release
+
+import (
+	"fmt"
+	"slices"
+)
+
+// defect is a known fault of some releases of Ceph.
+type defect struct {
+	in []span
+	// problem completes the sentence "Ceph 19.2.1 ...".
+	problem, remedy string
+	// damagesData is set if the fault harms existing data and the operator cannot avoid it.
+	damagesData bool
+	// source is where Ceph describes it.
+	source string
+}
+
+// defects returns the known defects. docs/reference/ceph-versions.md shows them, which TestDefectsAreDocumented checks.
+func defects() []defect {
+	return []defect{{
+		in:          []span{{V(18, 2, 5), V(18, 2, 7)}},
+		problem:     "has a critical regression in BlueStore",
+		remedy:      "use 18.2.7 or newer",
+		damagesData: true,
+		source:      "Release notes of 18.2.7",
+	}, {
+		in:          []span{{V(19, 2, 1), V(19, 2, 2)}},
+		problem:     "loses the data of an S3 object that is copied onto itself",
+		remedy:      "use 19.2.2 or newer",
+		damagesData: true,
+		source:      "Release notes of 19.2.2",
+	}, {
+		in:      supportedSpans(UnsafeElasticSharedBlobs),
+		problem: "creates OSDs that can crash, mostly with erasure coding, unless `bluestore_elastic_shared_blobs` is off, as Castellan sets it",
+		remedy:  "use 19.2.4 or newer, and replace any OSD that crashes in this way",
+		source:  "Tracker 70390",
+	}, {
+		in:      []span{{V(20, 2, 0), V(20, 2, 1)}},
+		problem: "can corrupt data with read affinity, which Castellan therefore leaves off in the CSI drivers",
+		remedy:  "use 20.2.1 or newer",
+		source:  "Rook's issue 16839",
+	}, {
+		in:      []span{{V(18, 0, 0), V(19, 2, 6)}, {V(20, 0, 0), V(20, 2, 4)}},
+		problem: "lets any key with `mon allow r` read the config-key store, which holds the dm-crypt keys, and has three more CVEs",
+		remedy:  "use 19.2.6, 20.2.4 or newer",
+		source:  "Release notes of 19.2.6 and 20.2.4",
+	}}
+}
+
+func (d defect) affects(v Version) bool {
+	return slices.ContainsFunc(d.in, func(s span) bool { return s.contains(v) })
+}
+
+func (d defect) describe(v Version) string {
+	return fmt.Sprintf("Ceph %s %s: %s", v, d.problem, d.remedy)
+}
+
+// KnownDefects returns a warning for each defect that one of the versions has. It names the first such version.
+func KnownDefects(versions ...Version) (warnings []string) {
+	for _, d := range defects() {
+		if i := slices.IndexFunc(versions, d.affects); i >= 0 {
+			warnings = append(warnings, d.describe(versions[i]))
+		}
+	}
+	return warnings
+}
+
+// NewDamage returns a refusal if to has a defect that damages data, and none of the versions in use has it. Otherwise
+// it returns "". So a cluster may always stay on its release, finish an upgrade to it, or revert one from it.
+func NewDamage(to Version, inUse ...Version) string {
+	for _, d := range defects() {
+		if d.damagesData && d.affects(to) && !slices.ContainsFunc(inUse, d.affects) {
+			return d.describe(to) + ", or set cephVersion.allowUnsupported to accept the risk"
+		}
+	}
+	return ""
+}
