@@ -83,8 +83,26 @@ func (m Mirror) Disable() ceph.Change {
 }
 
 // Directories lists the mirrored directories, including those whose removal has not finished.
+// Not every release has the command: see StoredDirectories.
 func (m Mirror) Directories(ctx context.Context, c ceph.Commander) ([]string, error) {
 	return ceph.MgrJSON[[]string](ctx, c, ceph.Query("fs snapshot mirror ls", "fs_name", string(m)))
+}
+
+// StoredDirectories is Directories for releases without that command. It reads the object in which the mgr keeps
+// them, which the mgr creates before it enables mirroring. The result is sorted.
+func StoredDirectories(ctx context.Context, objects ceph.Objects, metadataPool string) ([]string, error) {
+	omap, err := objects.Omap(ctx, ceph.Object{Pool: metadataPool, Name: "cephfs_mirror"})
+	if err != nil && !ceph.NotFound(err) {
+		return nil, err
+	}
+	var dirs []string
+	for key := range omap {
+		if dir, ok := strings.CutPrefix(key, "dir_map_"); ok {
+			dirs = append(dirs, dir)
+		}
+	}
+	slices.Sort(dirs)
+	return dirs, nil
 }
 
 // AddDirectory mirrors a directory, which need not exist. EEXIST: it is mirrored; EINVAL: one above or

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -124,7 +125,7 @@ func (s *mirrorState) readModules(ctx context.Context, f *cephv1.CephFilesystem,
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, time.Minute))
 	defer cancel()
 	if s.fs.Mirror != nil && s.modules.On(fs.MirrorModule) {
-		if s.directories, err = s.mirror.Directories(ctx, cluster.Ceph); err != nil {
+		if s.directories, err = s.readDirectories(ctx, cluster); err != nil {
 			return err
 		}
 		if err := s.readProgress(ctx, f, cluster); err != nil {
@@ -146,6 +147,34 @@ func (s *mirrorState) readModules(ctx context.Context, f *cephv1.CephFilesystem,
 		s.schedules = append(s.schedules, list...)
 	}
 	return nil
+}
+
+// readDirectories asks the mgr if it can list the directories. During an upgrade, it may run either release.
+func (s *mirrorState) readDirectories(ctx context.Context, cluster access.Cluster) ([]string, error) {
+	accepted, _ := release.ParseLabel(cluster.Pods.CephVersion) // an unknown version has no features
+	oldest := pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion)
+	if accepted.Has(release.MirrorDirectoryList) && oldest.Has(release.MirrorDirectoryList) {
+		return s.mirror.Directories(ctx, cluster.Ceph)
+	}
+	metadataPool, err := s.metadataPool(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	return fs.StoredDirectories(ctx, cluster.Objects, metadataPool)
+}
+
+// metadataPool returns the name of the pool whose ID is in the FS map.
+func (s *mirrorState) metadataPool(ctx context.Context, cluster access.Cluster) (string, error) {
+	osdmap, err := pool.Recent(ctx, cluster.Recent())
+	if err != nil {
+		return "", err
+	}
+	for name, p := range osdmap.Pools {
+		if p.ID == s.fs.MDSMap.MetadataPool {
+			return name, nil
+		}
+	}
+	return "", fmt.Errorf("the metadata pool %d is not in the OSD map yet", s.fs.MDSMap.MetadataPool)
 }
 
 func (*mirroring) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s mirrorState) kit.Plan {

@@ -13,7 +13,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
-	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -44,12 +43,11 @@ func (s *mirrorState) readProgress(ctx context.Context, f *cephv1.CephFilesystem
 	if err != nil {
 		return err
 	}
-	osdmap, err := pool.Recent(ctx, cluster.Recent())
-	for name, p := range osdmap.Pools {
-		if p.ID == s.fs.MDSMap.MetadataPool {
-			s.progress, err = fs.ReadProgress(ctx, cluster.Objects, name)
-		}
+	metadataPool, err := s.metadataPool(ctx, cluster)
+	if err != nil {
+		return err
 	}
+	s.progress, err = fs.ReadProgress(ctx, cluster.Objects, metadataPool)
 	return err
 }
 

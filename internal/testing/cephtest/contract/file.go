@@ -103,6 +103,10 @@ func (s *suite) fsMirror(t *testing.T) {
 	lists := func(want string) {
 		s.eventually(t, "the directories are "+want, func() bool {
 			dirs, err := m.Directories(ctx, s.c)
+			return s.squid && ceph.Errno(err) == syscall.EINVAL || err == nil && fmt.Sprint(dirs) == want
+		})
+		s.eventually(t, "the stored directories are "+want, func() bool {
+			dirs, err := fs.StoredDirectories(ctx, ceph.ObjectsOf(s.c), mdsFS+"-meta")
 			return err == nil && fmt.Sprint(dirs) == want
 		})
 	}
