@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/node/pod/asok"
 )
 
@@ -44,7 +45,7 @@ func mdsActive(socket string) bool {
 		State string `json:"state"`
 	}
 	reply, err := asok.Query(socket, "status", 2*time.Second)
-	return err == nil && json.Unmarshal(reply, &status) == nil && status.State == "up:active"
+	return err == nil && json.Unmarshal(ceph.StandardJSON(reply), &status) == nil && status.State == "up:active"
 }
 
 // waitWhile polls often: an MDS that has lost its rank restarts itself, and would then displace its successor.

@@ -231,8 +231,16 @@ func decoded[T any](prefix string, r Reply, err error) (T, error) {
 }
 
 // Decode parses exactly one JSON value, ignoring the blank lines that Ceph puts around replies.
-// Trailing data and empty input are errors.
+// Trailing data and empty input are errors. Numbers that are not finite count as null: see StandardJSON.
 func Decode[T any](prefix string, out []byte) (T, error) {
+	v, err := decodeStrictly[T](prefix, out)
+	if errors.As(err, new(*json.SyntaxError)) {
+		return decodeStrictly[T](prefix, StandardJSON(out))
+	}
+	return v, err
+}
+
+func decodeStrictly[T any](prefix string, out []byte) (T, error) {
 	var v, zero T
 	d := json.NewDecoder(bytes.NewReader(out))
 	if err := d.Decode(&v); err != nil {

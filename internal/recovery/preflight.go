@@ -137,7 +137,7 @@ func (r *monRepair) needed(ctx context.Context) error {
 		}
 		id := d.Labels["mon"]
 		out, err := r.ToolOutput(asking, r.namespace, "ceph", "daemon", "mon."+id, "mon_status")
-		switch err = cmp.Or(err, json.Unmarshal(out, &status)); {
+		switch err = cmp.Or(err, json.Unmarshal(ceph.StandardJSON(out), &status)); {
 		case err != nil:
 			return fmt.Errorf("the pod of mon %s is ready, but its state is unknown; try again: %w", id, err)
 		case status.State == "leader" || status.State == "peon":

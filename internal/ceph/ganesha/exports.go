@@ -1,6 +1,7 @@
 package ganesha
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -25,9 +26,23 @@ type Export struct {
 	Access    string    `json:"access_type"`
 	Squash    string    `json:"squash"`
 	Protocols []int     `json:"protocols"`
-	SecType   []string  `json:"sectype,omitempty"`
+	SecType   SecTypes  `json:"sectype,omitempty"`
 	Clients   []Clients `json:"clients"`
 	FSAL      FSAL      `json:"fsal"`
+}
+
+// SecTypes are the security flavors of an export, such as sys and krb5.
+type SecTypes []string
+
+// UnmarshalJSON also accepts a string, which Ceph 18 can print for a single flavor.
+func (s *SecTypes) UnmarshalJSON(b []byte) error {
+	if !bytes.HasPrefix(b, []byte(`"`)) {
+		return json.Unmarshal(b, (*[]string)(s))
+	}
+	var text string
+	err := json.Unmarshal(b, &text)
+	*s = strings.Fields(strings.ReplaceAll(text, ",", " "))
+	return err
 }
 
 // Overlaps reports whether the pseudo paths are equal or nested. A server cannot attach the inner export

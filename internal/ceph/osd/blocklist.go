@@ -36,7 +36,7 @@ func (c Client) BlockedRanges(ctx context.Context) ([]BlockedRange, error) {
 // decodeRanges reads two arrays in a row: the clients, and then the ranges.
 func decodeRanges(out []byte) ([]BlockedRange, error) {
 	var entries []struct{ Range, Until string }
-	decoder := json.NewDecoder(bytes.NewReader(out))
+	decoder := json.NewDecoder(bytes.NewReader(ceph.StandardJSON(out)))
 	if err := decoder.Decode(new([]json.RawMessage)); err != nil {
 		return nil, err
 	}

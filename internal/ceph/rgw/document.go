@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"strconv"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
 // Document is a JSON object of radosgw-admin. It is untyped so that an edit preserves the fields of
@@ -12,7 +14,7 @@ import (
 type Document map[string]any
 
 func decode(data []byte, v any) error {
-	d := json.NewDecoder(bytes.NewReader(data))
+	d := json.NewDecoder(bytes.NewReader(ceph.StandardJSON(data)))
 	d.UseNumber()
 	return d.Decode(v)
 }

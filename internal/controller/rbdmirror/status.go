@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
@@ -184,7 +185,7 @@ func (s state) replay(image images.MirroredImage) (worst images.ReplayState, lat
 			worst = images.Unknown
 		}
 		var p progress
-		if _, details, _ := strings.Cut(r.Description, ", "); json.Unmarshal([]byte(details), &p) == nil && p.Copied > latest.Copied {
+		if _, details, _ := strings.Cut(r.Description, ", "); json.Unmarshal(ceph.StandardJSON([]byte(details)), &p) == nil && p.Copied > latest.Copied {
 			latest = p
 		}
 		splitBrain = splitBrain || strings.Contains(r.Description, "split-brain")

@@ -230,7 +230,7 @@ func (c *collector) ceph(ctx context.Context, namespace string) {
 	query := func(to ceph.Target, cmd ceph.Command) bool {
 		name := "ceph/" + strings.ReplaceAll(cmd.Prefix, " ", "-") + ".json"
 		reply, err := ceph.Do(ctx, operator.Ceph(namespace), to, cmd)
-		if c.document(name, json.RawMessage(reply.Out), err); ceph.Unreachable(err) {
+		if c.document(name, json.RawMessage(ceph.StandardJSON(reply.Out)), err); ceph.Unreachable(err) {
 			c.missing("ceph", fmt.Errorf("the remaining commands were skipped because no %s answers", to))
 			return false
 		}

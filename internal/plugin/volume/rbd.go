@@ -17,6 +17,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -26,7 +27,7 @@ import (
 func rbd[T any](ctx context.Context, p *plugin.Plugin, namespace string, args ...string) (v T, _ error) {
 	out, err := p.ToolOutput(ctx, namespace, append(append([]string{"rbd"}, args...), "--format=json")...)
 	if err == nil {
-		err = json.Unmarshal(out, &v)
+		err = json.Unmarshal(ceph.StandardJSON(out), &v)
 	}
 	return v, err
 }

@@ -23,6 +23,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/monhost"
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 	"github.com/castellan-storage/castellan/internal/node/run"
@@ -63,7 +64,7 @@ func (o OSD) tool(ctx context.Context, args ...string) ([]byte, error) {
 func (o OSD) Inspect(ctx context.Context) (s wire.StoppedOSD, _ error) {
 	out, err := o.tool(ctx, "dump-super")
 	// On success, 20.2.4 exits with an arbitrary code.
-	if invalid := json.Unmarshal(out, &s); invalid != nil {
+	if invalid := json.Unmarshal(ceph.StandardJSON(out), &s); invalid != nil {
 		return s, fmt.Errorf("reading the superblock: %w", cmp.Or(err, invalid))
 	}
 	keyring, err := os.ReadFile(filepath.Join(o.Dir, "keyring"))
@@ -82,7 +83,8 @@ func (o OSD) Map(ctx context.Context) (json.RawMessage, error) {
 	if _, err := o.tool(ctx, "get-osdmap", "--file", file); err != nil {
 		return nil, err
 	}
-	return o.Run(ctx, "osdmaptool", file, "--dump", "json")
+	dump, err := o.Run(ctx, "osdmaptool", file, "--dump", "json")
+	return ceph.StandardJSON(dump), err
 }
 
 // endMark is the last file of an archive. A tar reader cannot tell that whole files are missing.

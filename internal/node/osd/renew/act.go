@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/disk/label"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
@@ -72,7 +73,7 @@ func parseSlot(dump []byte, id int) (wire.Slot, string, map[string]bool, error) 
 			State []string `json:"state"`
 		} `json:"osds"`
 	}
-	if err := json.Unmarshal(dump, &doc); err != nil {
+	if err := json.Unmarshal(ceph.StandardJSON(dump), &doc); err != nil {
 		return wire.SlotUnknown, "", nil, fmt.Errorf("reading `ceph osd dump`: %w", err)
 	}
 	slot, uuid, live := wire.SlotGone, "", map[string]bool{}

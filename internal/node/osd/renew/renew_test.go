@@ -526,6 +526,7 @@ func TestParseSlot(t *testing.T) {
 		`{"osds":[{"osd":5,"uuid":"u","state":["exists","up"]}]}`:                       wire.SlotUsed,
 		`{"osds":[{"osd":5,"uuid":"u","state":["exists"]}]}`:                            wire.SlotUsed,
 		`{"osds":[{"osd":6,"uuid":"u","state":["exists","up"]}]}`:                       wire.SlotGone,
+		`{"pools":[{"score_acting":inf}],"osds":[{"osd":5,"uuid":"u"}]}`:                wire.SlotUsed,
 		`{"osds":[{"uuid":"u"}]}`:                                                       wire.SlotUnknown,
 		`{"osds":[`:                                                                     wire.SlotUnknown,
 	} {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
 // maxReply limits a reply, in bytes. mon_status of a large cluster is around 100 KiB.
@@ -70,7 +72,7 @@ func Probe(daemonType, id string, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if !json.Valid(out) {
+	if !json.Valid(ceph.StandardJSON(out)) {
 		return fmt.Errorf("%s.%s answers %q with something that is not JSON", daemonType, id, prefix)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
@@ -69,7 +70,7 @@ func (r *Reporter) read() (map[string]fs.Progress, error) {
 
 func (r *Reporter) query(socket, command string, into any) error {
 	out, err := r.Query(socket, command)
-	return cmp.Or(err, json.Unmarshal(out, into))
+	return cmp.Or(err, json.Unmarshal(ceph.StandardJSON(out), into))
 }
 
 func (r *Reporter) publish(ctx context.Context, filesystem string, progress fs.Progress) error {
@@ -93,7 +94,7 @@ func (r *Reporter) publish(ctx context.Context, filesystem string, progress fs.P
 func (r *Reporter) metadataPool(ctx context.Context, name string) (string, error) {
 	var pools []pool.Detail
 	out, err := r.Run(ctx, nil, "ceph", "osd", "pool", "ls", "detail", "--format=json")
-	if err = cmp.Or(err, json.Unmarshal(out, &pools)); err != nil {
+	if err = cmp.Or(err, json.Unmarshal(ceph.StandardJSON(out), &pools)); err != nil {
 		return "", err
 	}
 	for _, p := range slices.Backward(pools) { // the pool of a removed filesystem keeps its tag

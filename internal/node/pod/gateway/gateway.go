@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/node/pod/asok"
 )
 
@@ -101,7 +102,7 @@ func AwaitIdle(ctx context.Context, dir, bound string) error {
 			} `json:"rgw"`
 		}
 		reply, err := asok.Query(sockets[own], "perf dump", 10*time.Second)
-		if err = cmp.Or(err, json.Unmarshal(reply, &counters)); err != nil || counters.RGW.Active <= 0 {
+		if err = cmp.Or(err, json.Unmarshal(ceph.StandardJSON(reply), &counters)); err != nil || counters.RGW.Active <= 0 {
 			return err
 		}
 	}
