@@ -25,12 +25,21 @@ help: ## list the targets
 
 ## --- a real cluster on this machine (needs root)
 
+# Other images than the lab's own: a reference to a registry, or oci-archive:FILE. See docs/development/lab.md.
+ifdef CEPH_IMAGE
+export CASTELLAN_LAB_CEPH_IMAGE := $(CEPH_IMAGE)
+endif
+ifdef CSI_IMAGE
+export CASTELLAN_LAB_CSI_IMAGE := $(CSI_IMAGE)
+endif
+LAB_BUILD = $(if $(CASTELLAN_LAB_CEPH_IMAGE)$(CASTELLAN_LAB_CSI_IMAGE),hack/packages skopeo && )$(LAB) build
+
 $(LAB): FORCE
 	@test -x $@ || echo "compiling castellan-lab (a few minutes with an empty Go build cache)"
 	@cd lab && go build -ldflags '-s -w' -o $(LAB) ./cmd/castellan-lab
 
 lab: $(LAB) ## build bin/castellan-lab and install Kubernetes, containerd and the Ceph image
-	$(LAB) build
+	$(LAB_BUILD)
 
 packages: ## install missing build dependencies from Debian
 	@hack/packages
@@ -38,11 +47,11 @@ packages: ## install missing build dependencies from Debian
 # GOGC trades memory for CPU in the compiler. The stand-in is compiled while the new API server discovers
 # the CRDs: for up to 30 seconds, it refuses the operator's owner references.
 up: export GOGC ?= 300
-up: ## start three Kubernetes nodes, Ceph and a first volume on this machine
+up: ## start three Kubernetes nodes, Ceph and a first volume on this machine (CEPH_IMAGE, CSI_IMAGE)
 	@hack/preflight
 	@hack/progress "checking Debian packages" $(MAKE) -s packages
 	@hack/progress "compiling castellan-lab; downloading Helm and Go modules" $(MAKE) -s -j2 $(LAB) downloads
-	$(LAB) build
+	$(LAB_BUILD)
 	@hack/progress "compiling the operator" $(MAKE) -s binaries
 	$(LAB) up --quiet --nodes 3 --disks 2 --disk-size 10Gi --bin bin --deploy deploy
 	@hack/progress "compiling the CSI stand-in" $(MAKE) -s csi-standin
@@ -63,7 +72,7 @@ qualify-deps: packages lab binaries csi-standin kubectl-plugin $(TOOLS)/gotestsu
 QUALIFY = hack/qualify $(TOOLS)/gotestsum
 SHARDS  = $(shell grep -oE '^[0-9]+' hack/suites.txt | uniq)
 
-gate: qualify-deps ## the release gate: race, a sample of crashes, and the main paths on real Ceph; resumes (SINCE=commit)
+gate: qualify-deps ## the release gate: race, a sample of crashes, and the main paths on real Ceph; resumes (SINCE=commit, CEPH_IMAGE, CSI_IMAGE)
 	@$(QUALIFY) gate
 
 qualify: qualify-deps ## the other lab tests: all, one SHARD of hack/suites.txt, or TESTS; resumes
@@ -95,6 +104,19 @@ e2e-csi: lab binaries csi-standin kubectl-plugin ## CSI driver deployment tests 
 
 deploy: ## install the operator into kubectl's current context (IMAGE=name:tag)
 	@hack/deploy
+
+DIST ?= dist
+RELEASED_PLUGIN := bin/released/kubectl-castellan
+$(RELEASED_PLUGIN): FORCE
+	@mkdir -p $(@D)
+	tar xf $(DIST)/kubectl-castellan_*_linux_$$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/').tar.gz -C $(@D) $(@F)
+
+.PHONY: install-release verify-storage
+install-release: $(RELEASED_PLUGIN) ## install the release in dist/ into an empty test cluster, and format DISKS (IMAGE, CEPH_IMAGE, CSI_IMAGE)
+	hack/install-release $(DIST) $(RELEASED_PLUGIN)
+
+verify-storage: $(RELEASED_PLUGIN) ## run the release's kubectl castellan verify in kubectl's current context
+	$(RELEASED_PLUGIN) verify --all-nodes --timeout 10m
 
 ## --- build
 

@@ -19,7 +19,7 @@ func TestQualifyResumes(t *testing.T) {
 		"hack/qualify":      string(script),
 		"hack/suites.txt":   "gate make/a\ngate make/b\n",
 		"hack/lab-tests":    "#!/bin/sh\necho e2e/TestUnlisted\n",
-		"bin/castellan-lab": "#!/bin/sh\n",
+		"bin/castellan-lab": "#!/bin/sh\necho $CASTELLAN_LAB_CEPH_IMAGE $DIGEST\n",
 		"Makefile":          "a:\n\t$(A)\nb:\n\ttrue\n",
 		".gitignore":        "/qualify/\n",
 	} {
@@ -33,6 +33,7 @@ func TestQualifyResumes(t *testing.T) {
 	const (
 		commit = "git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m test && "
 		gate   = "hack/qualify gotestsum gate"
+		other  = "CASTELLAN_LAB_CEPH_IMAGE=ceph:v19 "
 	)
 	env := []string{"PATH=" + os.Getenv("PATH"), "CASTELLAN_LAB_STATE=" + filepath.Join(t.TempDir(), "state")}
 	known := 1 // lines of the results file
@@ -44,6 +45,10 @@ func TestQualifyResumes(t *testing.T) {
 		{"only the failure is repeated", gate, "make/a pass", "make/a (EARLIER FAILURES: 1)", false},
 		{"earlier commits on request", commit + "SINCE=HEAD^ " + gate, "", "2 passed, 0 failed", false},
 		{"a new commit starts over", gate, "make/a pass, make/b pass", "2 passed, 0 failed", false},
+		{"other images start over", other + "A=false SINCE=HEAD^ " + gate, "make/a fail, make/b pass", "+images-", true},
+		{"their failure is not one of the lab's own", gate, "", "2 passed, 0 failed", false},
+		{"they are resumed", other + gate, "make/a pass", "ceph:v19", false},
+		{"unless their tag has moved", other + "DIGEST=2 " + gate, "make/a pass, make/b pass", "2 passed, 0 failed", false},
 		{"a failure after a pass", "RERUN=1 A=false " + gate, "make/a fail, make/b pass", "1 passed, 1 failed", true},
 		{"the run is killed", `A="kill -9 $$" exec ` + gate, "", "", true},
 		{"and resumed", gate, "make/a interrupted, make/a pass", "2 passed, 0 failed", false},

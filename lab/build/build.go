@@ -119,11 +119,19 @@ func newBuilder() (*builder, error) {
 	if err != nil {
 		return nil, err
 	}
-	loaded, err := Loaded(dir)
+	others, err := OtherImages(dir)
 	if err != nil {
 		return nil, err
 	}
-	parts, err := labParts(src, loaded)
+	store, err := Store()
+	if err != nil {
+		return nil, err
+	}
+	loaded, err := Loaded(store)
+	if err != nil {
+		return nil, err
+	}
+	parts, err := labParts(src, loaded, others...)
 	if err != nil {
 		return nil, err
 	}

@@ -76,24 +76,28 @@ func makeImages(ctx context.Context, j *job) (err error) {
 	return addCephImage(j, l, ImageCeph, root)
 }
 
-func addCephImage(j *job, l *image.Layout, name, root string) error {
+func addCephImage(j *job, l *image.Layout, name, root string, env ...string) error {
 	j.note("compressing the Ceph image")
-	ceph := image.Config{Env: []string{imagePath, "LANG=C.UTF-8"}, Cmd: []string{"/bin/bash"}}
+	ceph := image.Config{Env: append([]string{imagePath, "LANG=C.UTF-8"}, env...), Cmd: []string{"/bin/bash"}}
 	_, err := l.AddImage(name, ceph, []image.Add{{Source: root, Destination: "/", Keep: true}})
 	return err
 }
 
 // reefImagePart is separate from the golden root, because few labs need it.
 func reefImagePart() *part {
+	var env []string
+	if OtherCeph() { // ceph.conf then lacks the repair
+		env = []string{ClassDirArgs}
+	}
 	return &part{
 		name: partReefImage, title: "image: Ceph 18", lane: packages,
-		recipe: []string{"reef image 1", ImageReef, imagePath}, needs: []string{partReef}, space: 300 << 20,
+		recipe: append([]string{"reef image 1", ImageReef, imagePath}, env...), needs: []string{partReef}, space: 300 << 20,
 		make: func(_ context.Context, j *job) error {
 			l, err := image.CreateLayout(j.dir)
 			if err != nil {
 				return err
 			}
-			return addCephImage(j, l, ImageReef, filepath.Join(j.deps[partReef], cephRoot))
+			return addCephImage(j, l, ImageReef, filepath.Join(j.deps[partReef], cephRoot), env...)
 		},
 	}
 }
@@ -244,18 +248,18 @@ func basePart() *part {
 	}
 }
 
-// goldenPart is the base containerd root plus the loaded images.
-func goldenPart(loaded []LoadedImage) *part {
+// goldenPart is the containerd root of the part base, plus the loaded images.
+func goldenPart(base string, loaded []LoadedImage) *part {
 	recipe := []string{"loaded 1"}
 	for _, l := range loaded {
 		recipe = append(recipe, l.Name, l.Digest)
 	}
 	return &part{
 		name: partGolden, title: "containerd root that nodes start from", lane: packages,
-		recipe: recipe, needs: []string{partContainerd, partBase}, space: 100 << 20,
+		recipe: recipe, needs: []string{partContainerd, base}, space: 100 << 20,
 		make: func(ctx context.Context, j *job) error {
 			root := filepath.Join(j.dir, goldenRoot)
-			if err := image.SeedRoot(filepath.Join(j.deps[partBase], goldenRoot), root); err != nil {
+			if err := image.SeedRoot(filepath.Join(j.deps[base], goldenRoot), root); err != nil {
 				return err
 			}
 			if len(loaded) == 0 {

@@ -55,9 +55,13 @@ func Loaded(cacheDir string) ([]LoadedImage, error) {
 	return out, nil
 }
 
+// BaseCluster is the base image that the cluster's daemons run: that of EnvCephImage, if it is set. The base "ceph" is
+// always Debian's.
+const BaseCluster = "cluster"
+
 // BaseImages maps the short names accepted by --base to image names.
 func BaseImages() map[string]string {
-	return map[string]string{"ceph": ImageCeph, "test": ImageTest, "coredns": ImageCoreDNS, "pause": ImagePause}
+	return map[string]string{"ceph": ImageCeph, BaseCluster: ImageCeph, "test": ImageTest, "coredns": ImageCoreDNS, "pause": ImagePause}
 }
 
 // Load builds an image from base (a key of BaseImages) plus one layer of adds, and imports it into
@@ -66,7 +70,7 @@ func BaseImages() map[string]string {
 func Load(ctx context.Context, name, base string, cfg image.Config, adds []image.Add, o Options) (*image.Layout, LoadedImage, error) {
 	baseName, ok := BaseImages()[base]
 	if !ok {
-		return nil, LoadedImage{}, fmt.Errorf("unknown base image %q: use ceph, coredns, pause or test", base)
+		return nil, LoadedImage{}, fmt.Errorf("unknown base image %q: use ceph, cluster, coredns, pause or test", base)
 	}
 	if err := checkName(name); err != nil {
 		return nil, LoadedImage{}, err
@@ -80,11 +84,21 @@ func Load(ctx context.Context, name, base string, cfg image.Config, adds []image
 	if err != nil {
 		return nil, LoadedImage{}, err
 	}
-	dir, err := cache.Dir()
+	cacheDir, err := cache.Dir()
 	if err != nil {
 		return nil, LoadedImage{}, err
 	}
-	li, err := writeLoaded(ctx, dir, p.Images, name, baseName, cfg, adds)
+	images := p.Images
+	for _, other := range requestedImages(cacheDir) {
+		if base == BaseCluster && other.Name == ImageCeph {
+			images = other.dir
+		}
+	}
+	store, err := Store()
+	if err != nil {
+		return nil, LoadedImage{}, err
+	}
+	li, err := writeLoaded(ctx, store, images, name, baseName, cfg, adds)
 	if err != nil {
 		return nil, LoadedImage{}, err
 	}
@@ -100,7 +114,7 @@ func Load(ctx context.Context, name, base string, cfg image.Config, adds []image
 
 // Unload removes a loaded image from the golden root.
 func Unload(ctx context.Context, name string) error {
-	dir, err := cache.Dir()
+	dir, err := Store()
 	if err != nil {
 		return err
 	}

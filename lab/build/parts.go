@@ -20,6 +20,7 @@ const (
 	partKerberos   = "kerberos"
 	partImages     = "images"
 	partBase       = "base"
+	partOther      = "other"
 	partGolden     = "golden"
 )
 
@@ -49,7 +50,7 @@ func PartsPolicies() []string { return []string{partKubeRouter} }
 
 // labParts returns all parts in dependency order. Within a lane, quick parts come first so that
 // failures show early.
-func labParts(src string, loaded []LoadedImage) ([]*part, error) {
+func labParts(src string, loaded []LoadedImage, others ...OtherImage) ([]*part, error) {
 	var out []*part
 	for _, f := range []func(string) (*part, error){
 		containerdPart, runcPart, cniPart, multusPart, kubeRouterPart, corednsPart, sidecarsPart, kubernetesPart,
@@ -60,9 +61,15 @@ func labParts(src string, loaded []LoadedImage) ([]*part, error) {
 		}
 		out = append(out, p)
 	}
-	return append(out, binPart(), cephPart(partCeph, suite, extraPackages[:]...), guestPart(),
+	roots := []*part{basePart(), goldenPart(partBase, loaded)}
+	if len(others) > 0 {
+		roots = []*part{basePart(), otherPart(others), goldenPart(partOther, loaded)}
+	}
+	out = append(out, binPart(), cephPart(partCeph, suite, extraPackages[:]...), guestPart(),
 		addOnPart(partMultipath, "multipath-tools"), addOnPart(partKerberos, "krb5-kdc", "krb5-admin-server", "krb5-user"),
-		imagesPart(), basePart(), goldenPart(loaded), cephPart(partReef, reefSuite), reefImagePart(), goImagePart()), nil
+		imagesPart())
+	out = append(out, roots...)
+	return append(out, cephPart(partReef, reefSuite), reefImagePart(), goImagePart()), nil
 }
 
 // PartNames returns the names of all parts.

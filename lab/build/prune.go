@@ -72,8 +72,11 @@ func prune(ctx context.Context, b *builder, list func() ([]cache.Entry, error)) 
 }
 
 // pruneGolden removes the golden roots of earlier sets of loaded images. Nodes are unaffected
-// because they hold hard links.
+// because they hold hard links. With other images it removes none, because that of the lab's own would be among them.
 func pruneGolden(ctx context.Context) error {
+	if OtherCeph() || OtherCSI() {
+		return nil
+	}
 	b, err := newBuilder()
 	if err != nil {
 		return err

@@ -387,7 +387,7 @@ func (l *Lab) settings() ([]byte, error) {
 	for _, line := range l.Config { // the file ends with that section
 		settings = append(settings, "    "+line+"\n"...)
 	}
-	return settings, err
+	return ForCephImage(settings), err
 }
 
 // applyCommon applies the namespace, RBAC, lab settings and toolbox.
@@ -417,7 +417,7 @@ func (l *Lab) apply(ctx context.Context, manifests []byte) error {
 	if err != nil {
 		return err
 	}
-	objects, err := decode(manifests)
+	objects, err := decode(forCSIImage(manifests))
 	if err != nil {
 		return err
 	}

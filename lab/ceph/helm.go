@@ -11,6 +11,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
+
+	"github.com/castellan-storage/castellan/lab/build"
 )
 
 // The charts in deploy/charts, in installation order. Each release is named after its chart.
@@ -45,6 +47,10 @@ func (l *Lab) helm(ctx context.Context, chart string, values []string, args ...s
 	dir := filepath.Join(l.Deploy, "charts", chart)
 	args = append(args, chart, dir, "--namespace", Namespace)
 	switch chart {
+	case OperatorChart:
+		if build.OtherCSI() {
+			layers = append(layers, otherCSIValues())
+		}
 	case DriversChart:
 		args = append(args, "--values", filepath.Join(dir, "values-rook.yaml"))
 	case ClusterChart:

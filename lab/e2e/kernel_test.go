@@ -95,7 +95,7 @@ func startKernelCluster(t *testing.T, slots ...int) *kernelCluster {
 		k.g, err = kernelnode.Join(t.Context(), k.lab.Name, kernelnode.Name)
 	} else if err == nil && os.Getenv(envAttach) == "" {
 		config := ceph.OperatorConfig()
-		_, _, err = load.Image(t.Context(), ceph.OperatorImage, "ceph", config, binaries(t), build.Options{NoInstall: true})
+		_, _, err = load.Image(t.Context(), ceph.OperatorImage, build.BaseCluster, config, binaries(t), build.Options{NoInstall: true})
 		if err == nil && k.preexisting {
 			k.restartOperator(t, true)
 		}

@@ -308,7 +308,7 @@ func (c *cluster) loadNext(t *testing.T) {
 		t.Fatal(err)
 	}
 	adds := append(binaries(t), add)
-	if _, _, err := load.Image(t.Context(), nextImage, "ceph", ceph.OperatorConfig(), adds, build.Options{NoInstall: true}); err != nil {
+	if _, _, err := load.Image(t.Context(), nextImage, build.BaseCluster, ceph.OperatorConfig(), adds, build.Options{NoInstall: true}); err != nil {
 		t.Fatal(err)
 	}
 }

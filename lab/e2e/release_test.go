@@ -69,7 +69,10 @@ func TestRelease(t *testing.T) {
 	t.Run("manifests", func(t *testing.T) {
 		r := followInstallGuide(t, release(t), 1)
 		r.run(t, guide.Install.Section(t, "With manifests")...)
-		r.run(t, "kubectl apply -f "+inRepository(t, "lab/ceph/files/settings.yaml"), "kubectl -n rook-ceph rollout restart deploy/rook-ceph-operator",
+		settings, err := os.ReadFile(inRepository(t, "lab/ceph/files/settings.yaml"))
+		noError(t, err)
+		noError(t, os.WriteFile(r.shell.dir+"/settings.yaml", ceph.ForCephImage(settings), 0o644))
+		r.run(t, "kubectl apply -f settings.yaml", "kubectl -n rook-ceph rollout restart deploy/rook-ceph-operator",
 			"kubectl -n rook-ceph rollout status deploy/rook-ceph-operator",
 			"sed 's#quay.io/ceph/ceph:.*#"+build.ImageCeph+"#' deploy/examples/cluster-minimal.yaml >cluster.yaml")
 		r.run(t, guide.Install.Section(t, "Create a cluster")...)
@@ -106,7 +109,8 @@ func buildRelease(t *testing.T, dir, umask string) string {
 	begun := time.Now()
 	out, err := shell.command(t.Context(), "umask "+umask, "git clone -q --shared --no-checkout . "+dir+"/source",
 		"git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -xm --no-same-permissions -C "+dir+"/source",
-		"cd "+dir+"/source", "git reset -q", "make release VERSION=v$(sed -n 's/^version: //p' deploy/charts/rook-ceph/Chart.yaml)-test").CombinedOutput()
+		"cd "+dir+"/source", "git reset -q",
+		"make release CEPH_IMAGE=$CEPH_IMAGE VERSION=v$(sed -n 's/^version: //p' deploy/charts/rook-ceph/Chart.yaml)-test").CombinedOutput()
 	if err != nil {
 		t.Fatalf("building the release: %v\n%s", err, out)
 	}
@@ -175,34 +179,44 @@ const registryConfig = `version: 0.1
 log: {level: error, accesslog: {disabled: true}}
 storage: {filesystem: {rootdirectory: registry}}
 auth: {htpasswd: {realm: lab, path: htpasswd}}
-http: {addr: "` + registryHost + `", tls: {certificate: registry.crt, key: registry.key}}
+http: {addr: "%s", tls: {certificate: registry.crt, key: registry.key}}
 `
 
-// startRegistry serves Debian's docker-registry with TLS and a password, and makes the nodes trust its CA.
+// startRegistry serves a registry on the lab's network, and makes the nodes trust its CA.
 func (r installation) startRegistry(t *testing.T) {
 	t.Helper()
-	ca, err := pki.NewCA("registry", time.Now())
-	noError(t, err)
-	pair, err := ca.Issue(pki.Subject{CommonName: network.ControlIP, Hosts: []string{network.ControlIP}})
-	noError(t, err)
-	for name, data := range map[string][]byte{"ca.crt": ca.Cert, "registry.crt": pair.Cert, "registry.key": pair.Key, "registry.yaml": []byte(registryConfig)} {
-		noError(t, os.WriteFile(filepath.Join(r.shell.dir, name), data, 0o600))
-	}
+	ca := serveRegistry(t, r.shell, registryHost)
 	for _, n := range r.lab.Status(t).Nodes {
 		dir := "/proc/" + strconv.Itoa(n.Pid) + "/root/etc/ssl/certs"
 		noError(t, os.MkdirAll(dir, 0o755))
-		noError(t, os.WriteFile(dir+"/ca-certificates.crt", ca.Cert, 0o644))
+		noError(t, os.WriteFile(dir+"/ca-certificates.crt", ca, 0o644))
 	}
-	r.run(t, `htpasswd -Bci htpasswd "$REGISTRY_USER" <<<"$REGISTRY_PASSWORD"`)
+}
+
+// serveRegistry runs Debian's docker-registry with TLS, and the shell's REGISTRY_USER and REGISTRY_PASSWORD. It returns the CA's
+// certificate, which is also in the shell's directory as ca.crt.
+func serveRegistry(t *testing.T, shell terminal, address string) []byte {
+	t.Helper()
+	ip, port, _ := strings.Cut(address, ":")
+	ca, err := pki.NewCA("registry", time.Now())
+	noError(t, err)
+	pair, err := ca.Issue(pki.Subject{CommonName: ip, Hosts: []string{ip}})
+	noError(t, err)
+	config := fmt.Appendf(nil, registryConfig, address)
+	for name, data := range map[string][]byte{"ca.crt": ca.Cert, "registry.crt": pair.Cert, "registry.key": pair.Key, "registry.yaml": config} {
+		noError(t, os.WriteFile(filepath.Join(shell.dir, name), data, 0o600))
+	}
+	shell.run(t, `htpasswd -Bci htpasswd "$REGISTRY_USER" <<<"$REGISTRY_PASSWORD"`)
 	// The registry would read variables that begin with REGISTRY_ as settings.
-	registry, log := r.shell.start(t, "env -i /usr/bin/docker-registry serve registry.yaml")
+	registry, log := shell.start(t, "env -i /usr/bin/docker-registry serve registry.yaml")
 	t.Cleanup(func() { _ = registry.Wait() })
 	testlab.Until(t, time.Minute, "the registry listens", func(ctx context.Context) error {
-		if err := r.shell.command(ctx, ": </dev/tcp/"+strings.Replace(registryHost, ":", "/", 1)).Run(); err != nil {
+		if err := shell.command(ctx, ": </dev/tcp/"+ip+"/"+port).Run(); err != nil {
 			return fmt.Errorf("%w: %s", err, log)
 		}
 		return nil
 	})
+	return ca.Cert
 }
 
 // writeLabValues writes the values that a lab needs: its images of Ceph and the CSI drivers, its ceph.conf, and no
@@ -223,7 +237,7 @@ func (r installation) writeLabValues(t *testing.T) {
 
 	var settings corev1.ConfigMap
 	_, override, _ := strings.Cut(read("settings.yaml"), "\n---\n")
-	noError(t, yaml.Unmarshal([]byte(override), &settings))
+	noError(t, yaml.Unmarshal(ceph.ForCephImage([]byte(override)), &settings))
 	name, tag, _ := strings.Cut(build.ImageCeph, ":")
 	write("lab-cluster.yaml", object{
 		"cephImage":       object{"repository": name, "tag": tag},

@@ -100,7 +100,7 @@ func (c *cluster) retagCephImage(t *testing.T) {
 	if c.lab.MustKubectl(t, "get", "cephclusters", "-A", "-o", "jsonpath={.items[0].spec.cephVersion.image}") == name {
 		name = build.ImageCeph // a reused lab
 	} else {
-		_, _, err := load.Image(t.Context(), name, "ceph", image.Config{}, nil, build.Options{NoInstall: true})
+		_, _, err := load.Image(t.Context(), name, build.BaseCluster, image.Config{}, nil, build.Options{NoInstall: true})
 		noError(t, err)
 	}
 	c.patch(t, `{"spec":{"cephVersion":{"image":"`+name+`"}}}`)

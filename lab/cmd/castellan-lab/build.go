@@ -25,10 +25,16 @@ packages. The storage guest is built on first use.
 If micromamba is installed, Kubernetes and CoreDNS come from conda-forge. Without
 it, or with CASTELLAN_LAB_FROM_SOURCE=1, newer versions are compiled from source.
 
+With ` + build.EnvCephImage + ` or ` + build.EnvCSIImage + `, it also fetches
+those images with skopeo: a reference to a registry, or oci-archive:FILE.
+
 The parts are ` + strings.Join(build.PartNames(), ", ") + `.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.Out, o.Progress = os.Stdout, progress.Terminal(os.Stdout)
+			if err := build.FetchOtherImages(cmd.Context(), o.Out); err != nil {
+				return err
+			}
 			_, err := build.Build(cmd.Context(), o)
 			return err
 		},

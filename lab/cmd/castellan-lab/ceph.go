@@ -65,6 +65,12 @@ func newCephUpCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if volume && build.OtherCSI() {
+			volume = false
+			if err := lab.FirstClaim(ctx, bin); err != nil {
+				return err
+			}
+		}
 		if volume {
 			if err := ceph.LoadDriver(ctx, bin); err != nil {
 				return err
@@ -104,7 +110,7 @@ func loadOperator(ctx context.Context, bin string, lab *ceph.Lab) error {
 	if err != nil {
 		return err
 	}
-	layout, loaded, err := build.Load(ctx, ceph.OperatorImage, "ceph", ceph.OperatorConfig(), adds, build.Options{})
+	layout, loaded, err := build.Load(ctx, ceph.OperatorImage, build.BaseCluster, ceph.OperatorConfig(), adds, build.Options{})
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 
 func newImageCmd() *cobra.Command {
 	c := &cobra.Command{Use: "image", Short: "Manage custom images", Args: cobra.NoArgs}
-	c.AddCommand(newImageLoadCmd(), newImageListCmd(), newImageRemoveCmd())
+	c.AddCommand(newImageLoadCmd(), newImageListCmd(), newImageRemoveCmd(), newImageOthersCmd())
 	return c
 }
 
@@ -79,7 +79,7 @@ func newImageListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "ls", Short: "List the images that were loaded", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			dir, err := cache.Dir()
+			dir, err := build.Store()
 			if err != nil {
 				return err
 			}
@@ -105,5 +105,22 @@ func newImageRemoveCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "rm NAME", Short: "Remove a loaded image; existing nodes keep it", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return build.Unload(cmd.Context(), args[0]) },
+	}
+}
+
+func newImageOthersCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: "others", Short: "Print the images of " + build.EnvCephImage + " and " + build.EnvCSIImage + ", with their digests", Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			dir, err := cache.Dir()
+			if err != nil {
+				return err
+			}
+			others, err := build.OtherImages(dir)
+			for _, o := range others {
+				fmt.Printf("%s is %s (%s)\n", o.Name, o.Source, o.Digest)
+			}
+			return err
+		},
 	}
 }

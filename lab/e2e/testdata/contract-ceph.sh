@@ -34,7 +34,7 @@ osd_pool_default_size = $((osds < 3 ? 1 : 3))
 osd_pool_default_pg_num = 8
 osd_pool_default_pg_autoscale_mode = off
 # Debian's default is relative to the working directory.
-osd_class_dir = /usr/lib/x86_64-linux-gnu/rados-classes
+osd_class_dir = $(ls -d /usr/lib/x86_64-linux-gnu/rados-classes 2>/dev/null || echo /usr/lib64/rados-classes)
 osd_mclock_skip_benchmark = true
 osd_objectstore = $objectstore
 bluestore_block_size = 10G
