@@ -27,6 +27,9 @@
     - name: "[Ceph 18.2](reference/ceph-versions.md), also as an external provider"
       tests: TestContractOnReef TestExternalClusterOnReef
       limits: Ceph 19.2 is accepted, but has never run
+    - name: Ceph 19.2, and [releases with known defects](reference/ceph-versions.md#releases-with-known-defects)
+      tests: test/operator/TestPluginOnSquid internal/controller/filesystem/TestMirroringOnSquid test/crash/TestSimulate
+      limits: A fake of 19.2.3, written from Ceph's changelogs
     - name: "[Deletion](operations/deletion.md), with data destroyed or retained"
       tests: TestDeletion
     - name: "[A lost node](operations/lost-node.md): fencing, moving its kernel RBD and CephFS volumes, and its return"
@@ -60,6 +63,9 @@
     - name: "A [release](development/release.md), [installed](getting-started/install.md) from a registry with a password"
       tests: TestRelease
       limits: Only amd64, and on the lab's base images. The GitHub workflows have never run.
+    - name: "[Other Ceph and CSI images](development/lab.md#other-images) in the lab"
+      tests: TestOtherImages
+      limits: Only with copies of the lab's own images. The [workflow for the upstream images](development/testing.md#upstream-images) has never run.
     - name: "[Helm charts](reference/charts.md): install, upgrade under load, uninstall"
       tests: TestRelease
       since: 2026-12-30T00:00:00Z
@@ -69,7 +75,7 @@
       limits: Flux's libraries; never Flux or Argo CD themselves
     - name: "[Migration from Rook](getting-started/migrate-from-rook.md) 1.14 to 1.21, and back"
       tests: test/migrate/TestGuide test/migrate/TestAdoptEveryKind test/migrate/TestAdoptReleases
-      limits: Rook runs in no test. An earlier version was tried once by hand.
+      limits: Rook runs in no test. An earlier version was tried [once by hand](#run-once-by-hand).
       readme: Adopting a running Rook cluster; an earlier version once by hand
     - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent
       tests: test/migrate/TestAdoptionTakesNoDisk
@@ -136,15 +142,15 @@
       readme: Block pools, RADOS namespaces, clients
     - name: "[CSI drivers](guides/csi-drivers.md), and RBD and CephFS volumes: expand, snapshot, restore, clone"
       tests: TestBlockVolumes TestSharedVolumes TestKernelMount TestDriverLeftovers
-      limits: "**Never with ceph-csi:** upstream sidecars around a [stand-in](development/lab-csi.md)"
-      readme: CSI drivers and volumes; never with ceph-csi itself
+      limits: "**No test has ceph-csi:** upstream sidecars around a [stand-in](development/lab-csi.md). It has run [once by hand](#run-once-by-hand)."
+      readme: CSI drivers and volumes; with ceph-csi itself only once by hand
     - name: "[Undeleting a PVC](guides/undelete.md), [space and load by PVC](guides/volume-usage.md)"
       tests: TestUndelete TestVolumeUsage
-      limits: Never with ceph-csi. No load for CephFS volumes.
+      limits: With ceph-csi, only undelete and the list of volumes, [once by hand](#run-once-by-hand). No load for CephFS volumes.
     - name: "[RBD mirroring](guides/disaster-recovery.md) by snapshots, failover and failback"
       tests: TestDisasterRecovery
-      limits: Never with ceph-csi or csi-addons. Other modes only in simulation.
-      readme: RBD mirroring; never with csi-addons
+      limits: With ceph-csi and csi-addons only [once by hand](#run-once-by-hand), without a peer. Other modes only in simulation.
+      readme: RBD mirroring; never between two clusters with csi-addons
     - name: "[ClientProfileReplication](guides/csi-replication.md)"
       tests: lab/csi/TestCSI
       limits: Only a stand-in has read the destination. ceph-csi v3.17, the default, [ignores it](guides/csi-replication.md#driver-versions).
@@ -200,8 +206,8 @@
       tests: TestObjectTenants internal/controller/object/cosi/TestLifecycle
       since: 2026-12-30T00:00:00Z
       unproven: true
-      limits: Stand-ins for the driver and its sidecar. **No bucket was ever provisioned.**
-      readme: COSI; no bucket was ever provisioned
+      limits: Stand-ins for the driver and its sidecar. **No test provisions a bucket.** The real ones did so [once by hand](#run-once-by-hand).
+      readme: COSI; a bucket was provisioned only once by hand
 
 - title: Security
   rows:
