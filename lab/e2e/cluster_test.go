@@ -154,7 +154,8 @@ func (c *cluster) up(t testing.TB) {
 		c.writeCanary(t)
 		return
 	}
-	if _, _, err := load.Image(t.Context(), ceph.OperatorImage, build.BaseCluster, ceph.OperatorConfig(), binaries(t), build.Options{NoInstall: true}); err != nil {
+	if _, _, err := load.Image(t.Context(), ceph.OperatorImage, build.BaseCluster, ceph.OperatorConfig(), binaries(t),
+		build.Options{NoInstall: true}); err != nil {
 		t.Fatal(err)
 	}
 	c.restartOperator(t, true)
@@ -193,7 +194,8 @@ func loadOperator(t testing.TB) {
 	if _, err := build.Lookup("bin", "cni", "golden", "images"); err != nil {
 		unavailable(t, err)
 	}
-	if _, _, err := build.Load(t.Context(), ceph.OperatorImage, build.BaseCluster, ceph.OperatorConfig(), binaries(t), build.Options{NoInstall: true}); err != nil {
+	if _, _, err := build.Load(t.Context(), ceph.OperatorImage, build.BaseCluster, ceph.OperatorConfig(), binaries(t),
+		build.Options{NoInstall: true}); err != nil {
 		t.Fatal(err)
 	}
 }

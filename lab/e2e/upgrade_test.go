@@ -77,7 +77,8 @@ func loadCeph(t *testing.T, name, path, content string) {
 	t.Helper()
 	source := filepath.Join(t.TempDir(), "file")
 	noError(t, os.WriteFile(source, []byte(content), 0o755))
-	_, _, err := load.Image(t.Context(), name, build.BaseCluster, image.Config{}, []image.Add{{Source: source, Destination: path}}, build.Options{NoInstall: true})
+	_, _, err := load.Image(t.Context(), name, build.BaseCluster, image.Config{}, []image.Add{{Source: source, Destination: path}},
+		build.Options{NoInstall: true})
 	noError(t, err)
 }
 
