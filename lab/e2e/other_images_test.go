@@ -40,7 +40,7 @@ func TestOtherImages(t *testing.T) {
 	standIn := image.Add{Source: filepath.Join(binDir(), "csi-standin"), Destination: "/usr/local/bin/cephcsi"}
 	csiLayout := markedImage(t, own.Images, "other-csi", image.Config{Entrypoint: []string{standIn.Destination, "plugin"}}, standIn)
 	sh.run(t, `skopeo login -u admin --password-stdin `+registry+` <<<"$REGISTRY_PASSWORD"`,
-		"skopeo copy --quiet --format v2s2 oci:"+cephLayout+" docker://"+registry+"/ceph:1",
+		"skopeo copy --quiet oci:"+cephLayout+" docker://"+registry+"/ceph:1",
 		"tar -chf csi.tar -C "+csiLayout+" .")
 
 	sh.dir = repository
