@@ -51,7 +51,7 @@ linters:
             - "**/internal/**/plan/*.go"
             - "**/internal/**/layout/*.go"
             - "**/internal/controller/osd/replace/check/*.go"
-            - "**/internal/cluster/capacity/*.go"
+            - "**/internal/storage/capacity/*.go"
             - "**/internal/controller/{discover,filesystem,nfs}/spec.go"
             - "**/internal/**/choice/*.go"
             - "**/internal/**/selection/*.go"
@@ -59,7 +59,7 @@ linters:
             - "**/internal/ceph/monhost/*.go"
             - "**/internal/podspec/*.go"
             - "**/internal/release/*.go"
-            - "**/internal/cluster/rollout/{plan,deployment}.go"
+            - "**/internal/daemons/rollout/{plan,deployment}.go"
             - "**/internal/**/identity/*.go"
             - "!$test"
           deny:

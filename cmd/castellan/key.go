@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/kms/provider"
+	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 )
 
 // fetchKeyCmd is here and not in castellan-node, which every probe starts, because the KMS clients

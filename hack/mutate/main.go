@@ -1,7 +1,7 @@
 // Command mutate disables the guards in scope.txt one at a time, and fails if a package's own tests
 // notice less than 95 % of them. Arguments limit it to some of the packages.
 //
-//	go run ./hack/mutate internal/cluster/rollout
+//	go run ./hack/mutate internal/daemons/rollout
 //
 // Each package is compiled once, with a switch in every guard. A mutant runs only the tests in which
 // its guard takes effect.

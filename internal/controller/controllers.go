@@ -9,9 +9,8 @@ import (
 	"slices"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/cephwatch"
-	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/access/cephwatch"
 	"github.com/castellan-storage/castellan/internal/controller/block"
 	"github.com/castellan-storage/castellan/internal/controller/cephclient"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/backups"
@@ -50,6 +49,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/castellan-storage/castellan/internal/cluster/capacity"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
 // capacityRows sums up any number of pools in two lines.

@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
 // CephKinds returns the kinds of ceph.rook.io.

@@ -15,11 +15,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
-	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // recordOf returns the OSD that a Deployment of either operator runs.

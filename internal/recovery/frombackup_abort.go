@@ -12,9 +12,9 @@ import (
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
-	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
+	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 	"github.com/castellan-storage/castellan/internal/recovery/restore"
 )

@@ -24,7 +24,7 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
-	"github.com/castellan-storage/castellan/internal/cluster/record"
+	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 

@@ -31,7 +31,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi"
 	csistore "github.com/castellan-storage/castellan/internal/controller/csi/store"
@@ -40,6 +39,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/lenient"
 	"github.com/castellan-storage/castellan/internal/node/pod/netcheck"
+	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"

@@ -14,14 +14,14 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
-	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem"
 	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
+	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
+	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 

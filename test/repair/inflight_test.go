@@ -7,7 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/budget"
 )
 
 // For about 15 seconds after a mon has stopped, Ceph still counts it in ok-to-stop. The rollout

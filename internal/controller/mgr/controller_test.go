@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/daemons"
+	"github.com/castellan-storage/castellan/internal/daemons"
 )
 
 func deployment(id string, ready int32) *appsv1.Deployment {

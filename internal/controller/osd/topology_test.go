@@ -13,8 +13,8 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
 func nodeAt(name, zone, rack string) *corev1.Node {

@@ -14,11 +14,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
-	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/storage/pools"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
 

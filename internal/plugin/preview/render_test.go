@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/cluster/rollout"
+	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 

@@ -20,9 +20,9 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // parallel limits both the classes that are checked at once, and the nodes of each.

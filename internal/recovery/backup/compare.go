@@ -10,9 +10,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
+	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 )
 
 // facets are what a restore depends on. Each maps a name to a value, which may be a key.

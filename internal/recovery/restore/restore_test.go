@@ -14,11 +14,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
-	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
 // found returns a plan in which mons a to c and OSDs 0 to 2 were on old0 to old2, and are now on new0 to new2.

@@ -16,20 +16,20 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
-	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/deviceset"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
-	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/cluster/recreate"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/recreate"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/osd/osdkey"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // Retained objects are those that cannot be recreated: the identity, the mon endpoints with their

@@ -7,10 +7,10 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // role is how a component affects the readiness of its cluster.

@@ -14,8 +14,8 @@ import (
 	"github.com/ceph/go-ceph/rgw/admin"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
 

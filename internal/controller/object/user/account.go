@@ -16,13 +16,13 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/access/child"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
 const forceHint = "delete them, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy the account with its data"

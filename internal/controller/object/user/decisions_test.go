@@ -10,10 +10,10 @@ import (
 	"github.com/ceph/go-ceph/rgw/admin"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 

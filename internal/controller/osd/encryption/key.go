@@ -8,13 +8,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/deviceset"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/osd/osdkey"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 func (k *key) since() time.Time { return cmp.Or(k.Record, &osdkey.Record{}).Since }

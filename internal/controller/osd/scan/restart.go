@@ -4,9 +4,9 @@ import (
 	"strconv"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
 // maxRestartScans limits the prepare Jobs that run at once because the operator has restarted.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // Set returns the OSDs that must be replaced together for r. It returns nil if the OSD can be

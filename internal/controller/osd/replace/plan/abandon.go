@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // planAbandon purges a destroyed OSD at the user's request.

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // planCancel undoes the completed steps in reverse order.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // planStoppedOSD plans for an OSD that is scaled down but not destroyed yet.

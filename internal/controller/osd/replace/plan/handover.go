@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // planRecreatedOSD plans for an id whose uuid differs from that of the destroyed OSD.

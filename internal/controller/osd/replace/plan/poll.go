@@ -3,7 +3,7 @@ package plan
 import (
 	"time"
 
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // Poll is what a wait depends on.

@@ -3,8 +3,8 @@ package plan
 import (
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 func TestOnlyDrainedPVCsAreDeleted(t *testing.T) {

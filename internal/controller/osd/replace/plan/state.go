@@ -16,8 +16,8 @@ package plan
 import (
 	"time"
 
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // JobState is the state of a replacement Job.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // planDestroyedOSD plans for an OSD that is marked destroyed in the OSD map.

@@ -7,11 +7,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // NeedsEncryption reports whether an OSD is unencrypted although spec.storage would encrypt a new

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/inventory"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
 )
 
 func TestVolumeOfRemovedOSDBlocksMigration(t *testing.T) {

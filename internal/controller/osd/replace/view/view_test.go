@@ -6,9 +6,9 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/inventory"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
 )
 
 func TestAnotherNodeCannotClaimAReplacement(t *testing.T) {

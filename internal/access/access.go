@@ -1,0 +1,297 @@
+// Package access opens a CephCluster for a controller: its identity, mon endpoints, Ceph connection,
+// pod settings and the operator settings. Every controller that needs a cluster starts here.
+//
+// It never writes to Kubernetes. Only the API server's NotFound means that an object is absent; any
+// other failure is an error.
+package access
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/budget"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/inventory"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/settings"
+)
+
+// Dial returns a cluster's Commander: from conn.Pool in production, or a fake in tests.
+type Dial func(name string, cfg conn.Config) ceph.Commander
+
+// When accepts changes to a CephCluster's spec and to its accepted Ceph version and network, which
+// all controllers except the lifecycle controller wait for.
+func When() predicate.Predicate {
+	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		a, okA := e.ObjectOld.(*cephv1.CephCluster)
+		b, okB := e.ObjectNew.(*cephv1.CephCluster)
+		return okA && okB && (!reflect.DeepEqual(a.Status.CephVersion, b.Status.CephVersion) || !reflect.DeepEqual(a.Status.Network, b.Status.Network))
+	}})
+}
+
+// Named is kube.Named plus the identity Secret, for controllers that connect to Ceph and own
+// Secrets. Nothing else would trigger them when the identity is restored manually.
+func Named(names ...string) func(name string) bool {
+	return kube.Named(append([]string{identity.Secret}, names...)...)
+}
+
+// IsCluster reports whether an owner is a CephCluster.
+func IsCluster(r metav1.OwnerReference) bool { return r.Kind == "CephCluster" }
+
+// Reader opens clusters. Controllers embed it.
+type Reader struct {
+	// Cache may be stale and omits objects that the operator does not own. Live is the API server.
+	Cache, Live client.Reader
+	Dial        Dial
+	Operator    pods.Operator
+	// Settings returns the current operator settings.
+	Settings func(ctx context.Context) (settings.Settings, error)
+	// Inventory joins the rows of OSDs. With nil, every reconcile parses all records again.
+	Inventory *inventory.Parser
+
+	providers   providerAccess
+	ignorePause bool
+}
+
+// Cluster is an opened cluster.
+type Cluster struct {
+	// Object is nil if the namespace has no CephCluster.
+	Object *cephv1.CephCluster
+	// Pods holds what the cluster's pods share. Its Ceph image is the accepted one, if there is one.
+	Pods     podspec.Cluster
+	Settings settings.Settings
+
+	// Bootstrapped is true if the identity Secret exists, in which case Identity is valid.
+	Bootstrapped bool
+	Identity     identity.Identity
+	// Owners are the UIDs of the CephClusters that own the Secret; there are none unless another
+	// operator created it. Protected is true if it has the finalizer.
+	Owners    []types.UID
+	Protected bool
+	// Deleted is true if the Secret is terminating and only a finalizer keeps it.
+	Deleted bool
+	// BootstrappedFor is the UID of the CephCluster the identity was created for, or "" if
+	// unknown.
+	BootstrappedFor types.UID
+	// HasEndpoints is true if the mon endpoints ConfigMap exists, in which case List is valid.
+	HasEndpoints bool
+	List         endpoints.List
+	// ListVersion is the ConfigMap's resourceVersion, the precondition for updates derived from
+	// List.
+	ListVersion string
+	// CSI is the ConfigMap's legacy CSI configuration, which is preserved.
+	CSI string
+	// Sources identifies the versions of the Secret and the ConfigMap that were read. A controller
+	// that writes either must set it as Plan.IfUnchanged.
+	Sources []kit.Object
+	// Ceph is never nil. Without mons, every command fails with a *ceph.UnreachableError.
+	Ceph ceph.Commander
+	// Objects reads and writes RADOS objects. It is nil without mons.
+	Objects ceph.Objects
+	// Import is set only for an external cluster.
+	Import Import
+
+	store string
+}
+
+// HasMons reports whether the identity and at least one mon endpoint exist.
+func (c Cluster) HasMons() bool { return c.Bootstrapped && len(c.List.Mons) > 0 }
+
+// Recent returns the reads that are shared with other reconciles. Use it in Observe.
+func (c Cluster) Recent() ceph.Recent { return ceph.Recently(c.Ceph) }
+
+var errNoMons = errors.New("the cluster has no mons yet")
+
+func noMons(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
+	return ceph.Reply{}, &ceph.UnreachableError{Err: errNoMons}
+}
+
+// Open opens a cluster for Observe. It reads the cache, and the API server only on a miss.
+func (r Reader) Open(ctx context.Context, cl *cephv1.CephCluster) (Cluster, error) {
+	return r.open(ctx, kube.CacheFirst(r.Cache, r.Live), cl)
+}
+
+// OpenLive is Open without the cache.
+func (r Reader) OpenLive(ctx context.Context, cl *cephv1.CephCluster) (Cluster, error) {
+	return r.open(ctx, r.Live, cl)
+}
+
+// OpenFor is Open for the active CephCluster of a namespace. It is not an error if there is none;
+// check Cluster.Blocked.
+func (r Reader) OpenFor(ctx context.Context, namespace string) (Cluster, error) {
+	cl, err := Active(ctx, r.Cache, namespace)
+	if err != nil || cl == nil {
+		return Cluster{Pods: podspec.Cluster{Namespace: namespace}, Ceph: ceph.Func(noMons)}, err
+	}
+	return r.Open(ctx, cl)
+}
+
+// Uncached returns a Reader that sends every read to the API server.
+func (r Reader) Uncached() Reader {
+	r.Cache = r.Live
+	return r
+}
+
+// IgnoringPause returns a Reader that also opens a cluster that is stopped, or whose mons are being repaired.
+func (r Reader) IgnoringPause() Reader {
+	r.ignorePause = true
+	return r
+}
+
+func (r Reader) open(ctx context.Context, from client.Reader, cl *cephv1.CephCluster) (Cluster, error) {
+	if w := cmp.Or(UnderRepair(cl), downtime.Paused(cl)); w != nil && !r.ignorePause {
+		return Cluster{}, kit.Waiting(*w)
+	}
+	c, err := r.read(ctx, from, cl.Namespace, cl)
+	if err != nil {
+		return Cluster{}, err
+	}
+	if c.Settings, err = r.Settings(ctx); err != nil {
+		return Cluster{}, err
+	}
+	accepted := ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{})
+	c.Object, c.Pods = cl, pods.Cluster(cl, r.Operator, c.Settings, c.Identity.FSID, accepted.Version)
+	c.Pods.CephImage = cmp.Or(accepted.Image, c.Pods.CephImage)
+	return c, nil
+}
+
+// Budget returns the disruption budget of a cluster for the current reconcile.
+func (r Reader) Budget(ctx context.Context, cl *cephv1.CephCluster, c ceph.Commander) budget.Budget {
+	return budget.Budget{Cluster: cl, Cache: r.Cache, Live: r.Live, Ceph: c, Now: kit.Now(ctx)}
+}
+
+// Active returns the CephCluster that owns a namespace, or nil if there is none.
+func Active(ctx context.Context, from client.Reader, namespace string) (*cephv1.CephCluster, error) {
+	list, err := kube.List(ctx, from, &cephv1.CephClusterList{}, client.InNamespace(namespace))
+	if err != nil {
+		return nil, err
+	}
+	var active *cephv1.CephCluster
+	for i := range list.Items {
+		if cl := &list.Items[i]; active == nil || Precedes(cl, active) {
+			active = cl
+		}
+	}
+	if active != nil {
+		if err := kube.CheckReadable(ctx, active); err != nil {
+			return nil, err
+		}
+	}
+	return active, nil
+}
+
+// Precedes reports whether a takes precedence over b: the older wins, with ties broken by name.
+func Precedes(a, b *cephv1.CephCluster) bool {
+	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name)) < 0
+}
+
+// Action is an action that needs only a Ceph connection, such as ceph.Change.
+type Action interface {
+	kit.Action
+	Do(ctx context.Context, c ceph.Commander) error
+}
+
+// Do implements kit.Doer for every Action.
+func (r Reader) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
+	a, ok := action.(Action)
+	if !ok {
+		return fmt.Errorf("unknown action %T", action)
+	}
+	c, err := r.Read(ctx, cl.Namespace)
+	if err != nil {
+		return err
+	}
+	return a.Do(ctx, c.Ceph)
+}
+
+// Ceph returns the Commander of the cluster in namespace. If the mons are unknown it returns an
+// error prefixed with doing.
+func (r Reader) Ceph(ctx context.Context, namespace, doing string) (ceph.Commander, error) {
+	c, err := r.Read(ctx, namespace)
+	if err != nil {
+		return nil, err
+	}
+	if !c.HasMons() {
+		return nil, fmt.Errorf("%s: the cluster's mons are not known", doing)
+	}
+	return c.Ceph, nil
+}
+
+// Read reads the identity and mon endpoints live, for Do and Confirm. It leaves Object, Pods and
+// Settings empty.
+func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
+	return r.read(ctx, r.Live, namespace, nil)
+}
+
+// read is the only way to a Ceph connection. cl is nil if the caller does not have it.
+func (r Reader) read(ctx context.Context, from client.Reader, namespace string, cl *cephv1.CephCluster) (Cluster, error) {
+	c := Cluster{List: endpoints.Empty(), Ceph: ceph.Func(noMons)}
+	secret, err := kube.Lookup[corev1.Secret](ctx, from, types.NamespacedName{Namespace: namespace, Name: identity.Secret})
+	if err != nil {
+		return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
+	}
+	found := secret != nil
+	if cl != nil && cl.Spec.IsExternal() || found && identity.Imported(secret.Annotations, secret.Data) {
+		return r.readProvider(ctx, from, namespace, cl, secret)
+	}
+	if c.Bootstrapped = found; found {
+		c.Sources = append(c.Sources, &corev1.Secret{ObjectMeta: secret.ObjectMeta})
+		for _, r := range secret.OwnerReferences {
+			if IsCluster(r) {
+				c.Owners = append(c.Owners, r.UID)
+			}
+		}
+		c.Protected = slices.Contains(secret.Finalizers, names.DisasterProtectionFinalizer)
+		c.Deleted = !secret.DeletionTimestamp.IsZero()
+		c.BootstrappedFor = types.UID(secret.Annotations[names.BootstrappedForAnnotation])
+		if c.Identity, err = identity.Parse(secret.Data); err != nil {
+			return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
+		}
+	}
+	var cm corev1.ConfigMap
+	found, err = kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: endpoints.ConfigMap}, &cm)
+	if err != nil {
+		return Cluster{}, fmt.Errorf("reading the mon endpoints: %w", err)
+	}
+	if c.HasEndpoints = found; found {
+		if c.List, err = endpoints.Parse(cm.Data); err != nil {
+			return Cluster{}, fmt.Errorf("reading the mon endpoints from ConfigMap %s: %w", endpoints.ConfigMap, err)
+		}
+		c.Sources = append(c.Sources, &corev1.ConfigMap{ObjectMeta: cm.ObjectMeta})
+		c.CSI, c.ListVersion = cm.Data["csi-cluster-config-json"], cm.ResourceVersion
+		c.store = cm.Annotations[names.MonStoreAnnotation]
+	}
+	r.connect(namespace, &c)
+	return c, nil
+}
+
+func (r Reader) connect(namespace string, c *Cluster) {
+	if c.HasMons() {
+		c.Ceph = r.Dial(namespace, conn.Config{
+			FSID: c.Identity.FSID, MonHost: c.List.MonHost(), User: c.Identity.User, Key: c.Identity.Key, Store: c.store,
+			Isolated: c.Import.Secret != nil,
+		})
+		c.Objects = ceph.ObjectsOf(c.Ceph)
+	}
+}

@@ -1,0 +1,328 @@
+// Package child is the base of controllers for kinds that live in a CephCluster, such as pools and
+// filesystems. It opens the cluster, waits until Ceph is reachable, executes Ceph changes, and
+// releases objects whose cluster is gone. A kind supplies only its reads and its plans.
+package child
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/validate/refusal"
+	"github.com/castellan-storage/castellan/internal/validate/unhandled"
+)
+
+// Controller is kit.Controller with the opened cluster as an additional argument. Its methods are
+// called only while the cluster exists and its mons respond.
+type Controller[T kit.Object, S any] interface {
+	New() T
+	Observe(ctx context.Context, obj T, cluster access.Cluster) (S, error)
+	Plan(obj T, cluster access.Cluster, observed S) kit.Plan
+	Teardown(obj T, cluster access.Cluster, observed S) kit.Plan
+}
+
+// Doer executes the actions that are not an access.Action.
+type Doer[T kit.Object] interface {
+	Do(ctx context.Context, obj T, cluster access.Cluster, action kit.Action) error
+}
+
+// Confirmer evaluates the checks that are not an access.Check.
+type Confirmer[T kit.Object] interface {
+	Confirm(ctx context.Context, obj T, cluster access.Cluster, check kit.Check) (*kit.Wait, error)
+}
+
+// Releaser replaces Teardown when the cluster is absent or being destroyed. It deletes the
+// Kubernetes objects that garbage collection would miss.
+type Releaser[T kit.Object] interface {
+	Release(obj T) kit.Plan
+}
+
+// Standalone is implemented if some objects of a kind need no Ceph connection. They are reconciled
+// whatever the state of the cluster, which may be absent.
+type Standalone[T kit.Object] interface {
+	Standalone(obj T) bool
+}
+
+// ProfileOnly marks a kind that, in an external cluster, only tells CSI about storage that the provider
+// has created. It is reconciled there with any credentials, and cannot change Ceph.
+type ProfileOnly interface{ ProfileOnlyIfExternal() }
+
+// ReasonUnreachable is the reason of the wait for a Ceph cluster that does not respond.
+const ReasonUnreachable = "CephUnreachable"
+
+const (
+	// resync is the default interval for detecting manual changes in Ceph.
+	resync = 5 * time.Minute
+	// probeTimeout covers one mon election (mon_election_timeout).
+	probeTimeout = 5 * time.Second
+	// workers is the default concurrency per cluster. The mons commit concurrent changes together.
+	workers = 12
+)
+
+// Define returns the definition of a child controller. It adds the watches of the cluster to opt, and
+// defaults the name (the lowercase kind), finalizer, phases, conditions, adoption and concurrency.
+func Define[T kit.Object, S any](r access.Reader, ctl Controller[T, S], opt kit.Options) kit.Definition {
+	kind := strings.ToLower(kit.KindOf(ctl.New()))
+	opt.Name = cmp.Or(opt.Name, kind)
+	opt.Phases = cmp.Or(opt.Phases, kit.RookPhases(ctl.New()))
+	opt.Report = cmp.Or(opt.Report, kit.DefaultReport())
+	if !opt.Report.Shared { // a second controller of the kind leaves the deletion to the first
+		opt.Finalizer = cmp.Or(opt.Finalizer, kind+"."+cephv1.SchemeGroupVersion.Group)
+		opt.Report.Teardown = true
+		opt.When = predicate.Or(cmp.Or(opt.When, kube.SpecChanged()), mirroringChanged())
+	}
+	opt.AdoptFrom = pods.FormerOperators().Union(opt.AdoptFrom)
+	opt.PerNamespace = cmp.Or(opt.PerNamespace, workers)
+	opt.Concurrency = cmp.Or(opt.Concurrency, 4*opt.PerNamespace)
+	children := toChildren(ctl.New())
+	opt.Watches = append(slices.Clone(opt.Watches),
+		kit.Watch{Object: &cephv1.CephCluster{}, Map: children, When: predicate.Or(access.When(), becameReady(), peerKeyRotated())},
+		kit.Watch{Object: &corev1.Secret{}, Map: kube.OnlyNamed(identity.Secret, children), When: kube.Changed()},
+		kit.Watch{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(endpoints.ConfigMap, children), When: kube.Changed()},
+	)
+	if _, ok := ctl.(ProfileOnly); ok {
+		r = r.ReadingProviders()
+	} else {
+		r = r.ChangingProviders()
+	}
+	return kit.Define(base[T, S]{r, ctl, opt.Report.Shared}, opt)
+}
+
+func peerKeyRotated() predicate.Predicate {
+	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		a, okA := e.ObjectOld.(*cephv1.CephCluster)
+		b, okB := e.ObjectNew.(*cephv1.CephCluster)
+		return okA && okB && access.PeerKeyStatus(a) != access.PeerKeyStatus(b)
+	}}
+}
+
+func becameReady() predicate.Predicate {
+	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		a, okA := e.ObjectOld.(*cephv1.CephCluster)
+		b, okB := e.ObjectNew.(*cephv1.CephCluster)
+		return okA && okB && a.Status.Phase != cephv1.ConditionReady && b.Status.Phase == cephv1.ConditionReady
+	}}
+}
+
+// base adapts a Controller to kit.
+type base[T kit.Object, S any] struct {
+	reader access.Reader
+	ctl    Controller[T, S]
+	// second is true for a controller that shares its kind with the one that reports Ready.
+	second bool
+}
+
+type state[S any] struct {
+	cluster  access.Cluster
+	observed S
+}
+
+// New implements kit.Controller.
+func (b base[T, S]) New() T { return b.ctl.New() }
+
+// Observe implements kit.Controller.
+func (b base[T, S]) Observe(ctx context.Context, obj T) (s state[S], err error) {
+	if refusal.Names(obj) != nil {
+		return s, nil
+	}
+	s.cluster, err = b.open(ctx, obj)
+	if err == nil && b.standalone(obj, s.cluster) {
+		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
+		return s, err
+	}
+	if err != nil || (deleting(obj) && gone(s.cluster)) {
+		return s, err
+	}
+	if err := usable(obj, s.cluster); err != nil {
+		return s, err
+	}
+	err = probe(ctx, s.cluster)
+	if err == nil {
+		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
+	}
+	return s, awaitCeph(s.cluster, err)
+}
+
+func (b base[T, S]) standalone(obj T, c access.Cluster) bool {
+	if _, ok := b.ctl.(ProfileOnly); ok && c.External() {
+		return deleting(obj) || c.Starting() == nil
+	}
+	s, ok := b.ctl.(Standalone[T])
+	return ok && s.Standalone(obj)
+}
+
+// open reads live during a deletion, where a stale "no cluster" would drop the finalizer.
+func (b base[T, S]) open(ctx context.Context, obj T) (access.Cluster, error) {
+	if deleting(obj) {
+		return b.reader.Uncached().OpenFor(ctx, ClusterNamespace(obj))
+	}
+	return b.reader.OpenFor(ctx, ClusterNamespace(obj))
+}
+
+func deleting(obj kit.Object) bool { return !obj.GetDeletionTimestamp().IsZero() }
+
+// usable returns a wait if obj cannot be reconciled in the cluster. Teardown continues in a cluster
+// that is being deleted, because that deletion waits for it.
+func usable(obj kit.Object, c access.Cluster) error {
+	w := c.Blocked()
+	if deleting(obj) && !gone(c) {
+		w = c.Starting()
+	}
+	if w != nil {
+		return kit.Waiting(*w)
+	}
+	return nil
+}
+
+// gone reports whether there is nothing to tear down in Ceph: the cluster is absent, being
+// destroyed, has never run, or is external and is being deleted or may not be changed.
+func gone(c access.Cluster) bool {
+	cl := c.Object
+	if cl == nil || c.External() {
+		return cl == nil || deleting(cl) || c.ProviderReadOnly() != nil
+	}
+	neverRan := access.NeverRan(cl)
+	if deleting(cl) {
+		return neverRan || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()
+	}
+	return neverRan && !c.HasMons()
+}
+
+// probe checks that the mons respond. A failure is shared like a value, so that a thousand objects
+// do not each wait for their own timeout.
+func probe(ctx context.Context, c access.Cluster) error {
+	type result struct{ err error }
+	timeout := probeTimeout
+	if c.External() {
+		timeout = access.ProviderTimeout
+	}
+	r, err := ceph.Shared(ctx, c.Recent(), "fsid", func(ctx context.Context, c ceph.Commander) (result, error) {
+		err := status.New(ceph.WithTimeout(c, timeout)).Ping(ctx)
+		return result{err}, ctx.Err()
+	})
+	return cmp.Or(err, r.err)
+}
+
+// awaitCeph turns a missing reply, or a provider's denial, into a wait.
+func awaitCeph(c access.Cluster, err error) error {
+	if c.External() && ceph.Errno(err) == syscall.EACCES {
+		return kit.Waiting(*c.ProviderFailed(err))
+	}
+	if !ceph.Unreachable(err) {
+		return err
+	}
+	return kit.Waiting(kit.Wait{Reason: ReasonUnreachable, Message: "Ceph does not answer: " + err.Error(), For: 5 * time.Second,
+		Hint: "run kubectl castellan -n " + c.Pods.Namespace + " why cluster if this lasts"})
+}
+
+// Plan implements kit.Controller.
+func (b base[T, S]) Plan(obj T, s state[S]) kit.Plan {
+	if err := refusal.Names(obj); err != nil {
+		return kit.Plan{Err: Refuse(err)}
+	}
+	if deleting(obj) && gone(s.cluster) && !b.standalone(obj, s.cluster) {
+		return kit.Plan{} // with PlanWhileBlocked
+	}
+	p := b.ctl.Plan(obj, s.cluster, s.observed)
+	if _, ok := b.ctl.(ProfileOnly); ok && s.cluster.External() {
+		p.Next = access.ImportPoll
+	}
+	if !b.second && !slices.ContainsFunc(p.Conditions, func(c kit.Condition) bool { return c.Type == names.ConditionSettingsIgnored }) {
+		p.Conditions = append(p.Conditions, ignored(obj))
+	}
+	if !b.second && !deleting(obj) && p.Wait == nil {
+		p.Wait = awaitMirroring(obj)
+	}
+	p.Next = cmp.Or(p.Next, resync)
+	return p
+}
+
+// ignored returns the condition that lists the fields without effect, which is absent if there are none.
+func ignored(obj kit.Object) kit.Condition {
+	c := kit.Condition{Type: names.ConditionSettingsIgnored}
+	if fields := unhandled.OfChild(obj); len(fields) > 0 {
+		c.Status = metav1.ConditionTrue
+		c.Reason = "NoEffect"
+		c.Message = unhandled.Join(fields)
+	}
+	return c
+}
+
+// Teardown implements kit.Controller.
+func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
+	if refusal.Names(obj) != nil {
+		return kit.Plan{} // whatever Ceph has under that name stays
+	}
+	if !gone(s.cluster) || b.standalone(obj, s.cluster) {
+		return b.ctl.Teardown(obj, s.cluster, s.observed)
+	}
+	var p kit.Plan
+	if r, ok := b.ctl.(Releaser[T]); ok {
+		p = r.Release(obj)
+	}
+	if cl := s.cluster.Object; cl != nil && cl.Namespace == obj.GetNamespace() {
+		// Volumes may still block the deletion of the cluster, and need the object's daemons.
+		p.Heir = new(names.CoOwner(cl, cephv1.SchemeGroupVersion.WithKind("CephCluster")))
+	}
+	return p
+}
+
+// Do implements kit.Doer.
+func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
+	cluster, err := b.open(ctx, obj)
+	_, needsCeph := action.(access.Action)
+	if d, ok := b.ctl.(Doer[T]); ok && err == nil && !needsCeph && b.standalone(obj, cluster) {
+		return d.Do(ctx, obj, cluster, action)
+	}
+	if err = cmp.Or(err, usable(obj, cluster)); err != nil {
+		return err
+	}
+	// The action may change Ceph through RADOS or a tool, which the Commander does not see.
+	defer cluster.Recent().Invalidate()
+	if a, ok := action.(access.Action); ok {
+		return awaitCeph(cluster, a.Do(ctx, cluster.Ceph))
+	}
+	if d, ok := b.ctl.(Doer[T]); ok {
+		return awaitCeph(cluster, d.Do(ctx, obj, cluster, action))
+	}
+	return fmt.Errorf("unknown action %T", action)
+}
+
+// Confirm implements kit.Confirmer.
+func (b base[T, S]) Confirm(ctx context.Context, obj T, check kit.Check) (*kit.Wait, error) {
+	cluster, err := b.reader.Uncached().OpenFor(ctx, ClusterNamespace(obj))
+	if err == nil && !b.standalone(obj, cluster) {
+		err = usable(obj, cluster)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var w *kit.Wait
+	if k, ok := check.(access.Check); ok {
+		w, err = k.Confirm(ctx, cluster.Ceph)
+	} else if c, ok := b.ctl.(Confirmer[T]); ok {
+		w, err = c.Confirm(ctx, obj, cluster, check)
+	} else {
+		err = fmt.Errorf("unknown check %T", check)
+	}
+	return w, awaitCeph(cluster, err)
+}

@@ -1,0 +1,514 @@
+package budget
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/osdkey"
+)
+
+// State is everything that a decision about the daemons of one type depends on. It is valid for one
+// reconcile.
+type State struct {
+	budget  Budget
+	kind    names.DaemonType
+	daemons []daemon
+	ledger  Grants
+	// deployments is keyed by name and shared with the cache.
+	deployments map[string]*appsv1.Deployment
+	// locked names those of OSDs that could not open their volumes again, untested those that might not.
+	locked, untested sets.Set[string]
+	// pdb is nil if the type has none, and covers is its selector. evicting means that it counts an
+	// eviction which daemons may not show yet.
+	pdb      *policyv1.PodDisruptionBudget
+	covers   labels.Selector
+	evicting bool
+
+	// OSDs only.
+	osdMap cephosd.Map
+	tree   cephosd.Tree
+	rules  []crush.Rule
+	// protected holds the IDs of the OSDs that ProtectedPDB covers instead of pdb.
+	protected sets.Set[string]
+	// pgs is valid once readPGs has run. located means that it has set daemon.needed.
+	pgs     *pg.Stat
+	located bool
+	// healthy is spec.disruptionManagement.pgHealthyRegex, or nil.
+	healthy *regexp.Regexp
+
+	// switching names an NVMe-oF gateway in a failover or failback, or is "".
+	switching string
+}
+
+// daemon is one daemon as Ceph and Kubernetes see it.
+type daemon struct {
+	// domain is an OSD's failure domain. Other daemons are their own.
+	name, domain string
+	// up is Ceph's view: up, in quorum or AVAILABLE. recovered means that an OSD is down, and that Ceph
+	// has made up for it since. out means that it is marked out.
+	up, recovered, out bool
+	// unready means that its Deployment lacks a ready pod with the current template. skipped means
+	// that it has no Deployment, or one that the operator leaves alone.
+	unready, skipped bool
+	// longGone means that a mon has no ready pod, and has been out of quorum for monReturnLimit.
+	longGone bool
+	// leaving means that its Deployment is about to be scaled down, or has been and still has a ready pod.
+	leaving bool
+	// holder is who stops or has stopped it, or "". granted means that the stop is yet to happen.
+	holder  string
+	granted bool
+	// exempt means that no PDB covers its pod.
+	exempt bool
+
+	// cordoned names its node if that is being drained. locked means that Ceph needs it, and that it
+	// could not open its volumes again. unreported means that the PG statistics are older than its last
+	// start or stop.
+	cordoned           string
+	locked, unreported bool
+	// node identifies an OSD's node, or is "". needed means that PGs which lack copies depend on the OSD.
+	node   string
+	needed bool
+}
+
+// doubtful reports whether an OSD must not stop, for a reason that need not concern the others.
+func (d daemon) doubtful() bool { return d.locked || d.needed }
+
+// awaited reports whether Ceph waits for a missing OSD to return, instead of recovering its data.
+func (d daemon) awaited() bool { return d.missing() && !d.out }
+
+// stopping reports whether Ceph still counts on a daemon that is about to stop, or has stopped.
+func (d daemon) stopping() bool {
+	if !d.up {
+		return false
+	}
+	return d.granted || d.unready
+}
+
+// missing reports whether a daemon is down and Ceph has not made up for it. Marking an OSD out does not.
+func (d daemon) missing() bool { return !d.up && !d.recovered }
+
+// idle reports whether both Ceph and Kubernetes have the daemon down, so that its eviction is harmless.
+// The pod of a locked OSD may still hold its volumes open.
+func (d daemon) idle() bool { return !d.up && d.unready && !d.locked }
+
+// released reports whether the PDB leaves a daemon out. Kubernetes counts the pod of a Deployment that has
+// just been scaled down as a spare one, and would allow another eviction for it.
+func (d daemon) released() bool { return d.idle() || d.leaving }
+
+func (d daemon) String() string {
+	switch {
+	case d.holder != "":
+		return d.name + " (stopped by " + d.holder + ")"
+	case d.cordoned != "":
+		return d.name + " (on cordoned node " + d.cordoned + ")"
+	}
+	return d.name
+}
+
+// question is a Request with the daemons sorted by their relation to it.
+type question struct {
+	*State
+	Request
+	// asked are the daemons of the request, domain all of their failure domains, and elsewhere the rest.
+	asked, domain, elsewhere []daemon
+	// okToStop is Ceph's answer for OSDs, or nil before it is asked.
+	okToStop *cephosd.StopAnswer
+}
+
+// check returns why the daemons must not stop, or nil.
+type check func(question) *kit.Wait
+
+func checksOf(k names.DaemonType, r Request) []check {
+	switch {
+	case k == names.Mon:
+		return []check{noStopElsewhere, noEvictionElsewhere, otherMonsInQuorum, majorityRemains}
+	case k == names.Mgr:
+		return []check{noStopElsewhere, anotherMgrRuns}
+	case k == names.NVMeOF:
+		return []check{anotherPathRemains, noPathSwitches, noStopElsewhere}
+	case r.IgnorePGs:
+		return []check{keysOpenVolumes, noStopElsewhere, noEvictionElsewhere, noDrainElsewhere}
+	}
+	return []check{
+		keysOpenVolumes, noStopElsewhere, noEvictionElsewhere, noDrainElsewhere,
+		bothZonesServe, cleanIfRequired, redundancyRestored, statisticsCurrent, pgsStayActive, noRecoveryFromOutage,
+	}
+}
+
+// decide returns the first refusal, or nil. A request without daemons asks whether any one may stop.
+func (s *State) decide(r Request, okToStop *cephosd.StopAnswer) *kit.Wait {
+	q := s.question(r)
+	q.okToStop = okToStop
+	if q.servesNothing() {
+		return nil
+	}
+	for _, check := range checksOf(s.kind, r) {
+		if w := check(q); w != nil {
+			w.For = Poll
+			if len(r.Daemons) > 0 {
+				w.Message = "cannot stop " + kit.Few(r.Daemons) + ": " + w.Message
+			}
+			return w
+		}
+	}
+	return nil
+}
+
+func (s *State) question(r Request) question {
+	asked := map[string]bool{}
+	for _, name := range r.Daemons {
+		asked[name] = true
+	}
+	q := question{State: s, Request: r, asked: where(s.daemons, func(d daemon) bool { return asked[d.name] })}
+	domains := domainsOf(q.asked[:min(len(q.asked), 1)])
+	if r.eviction { // a node can have several
+		domains = domainsOf(q.asked)
+	}
+	for _, d := range s.daemons {
+		if domains.Has(d.domain) {
+			q.domain = append(q.domain, d)
+		} else {
+			q.elsewhere = append(q.elsewhere, d)
+		}
+	}
+	return q
+}
+
+// servesNothing reports whether stopping the daemons changes nothing. A mon or OSD that is down but runs
+// may be back at any moment. A gateway may need the restart to serve at all.
+func (q question) servesNothing() bool {
+	if q.kind == names.NVMeOF {
+		return !slices.ContainsFunc(q.asked, isUp)
+	}
+	harmless := func(d daemon) bool {
+		stoppedForGood := q.Permanent && !d.up && d.unready // its key no longer matters
+		return d.idle() || stoppedForGood
+	}
+	return len(q.asked) > 0 && len(where(q.asked, harmless)) == len(q.asked)
+}
+
+func noStopElsewhere(q question) *kit.Wait {
+	stopping := where(q.elsewhere, daemon.stopping)
+	switch {
+	case len(stopping) == 0:
+		return nil
+	case stopping[0].granted:
+		return &kit.Wait{Reason: ReasonHeld, Object: stopping[0].name, Message: stopping[0].holder + " is about to stop " + stopping[0].name}
+	}
+	return &kit.Wait{Reason: ReasonHeld, Object: stopping[0].name, Message: "Ceph still counts on " + describe(stopping) + ", whose pod is not ready"}
+}
+
+// noEvictionElsewhere covers the stops that Kubernetes can make without asking.
+func noEvictionElsewhere(q question) *kit.Wait {
+	if q.pdb == nil {
+		return nil
+	}
+	w := &kit.Wait{Reason: ReasonHeld, Object: "PodDisruptionBudget " + q.pdb.Name}
+	exempt := where(q.elsewhere, func(d daemon) bool { return d.exempt && d.up })
+	switch {
+	case foreignEdit(q.pdb) != "":
+		w.Message = w.Object + " has " + foreignEdit(q.pdb) + ", so the operator cannot hold back evictions"
+		w.Hint = "remove it"
+		w.Blocked = true
+	case len(exempt) > 0:
+		w.Message = w.Object + " allows the eviction of " + describe(exempt)
+	case q.evicting && !q.eviction:
+		w.Message = w.Object + " has just changed, or allowed an eviction"
+	default:
+		return nil
+	}
+	return w
+}
+
+func keysOpenVolumes(q question) *kit.Wait {
+	candidates := q.asked
+	if len(q.Daemons) == 0 {
+		candidates = q.daemons
+	}
+	locked := where(candidates, func(d daemon) bool { return d.locked })
+	if len(locked) == 0 || q.Permanent || q.exceptDoubtful {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonKey, Object: locked[0].name, Blocked: true, Message: describe(locked) + " could not start again: " + osdkey.Unavailable}
+}
+
+// noDrainElsewhere also holds for a caller that ignores the PGs.
+func noDrainElsewhere(q question) *kit.Wait {
+	drained := where(q.elsewhere, func(d daemon) bool { return d.missing() && d.cordoned != "" })
+	madeUpFor := !q.IgnorePGs && q.unaffected()
+	if len(drained) == 0 || madeUpFor {
+		return nil
+	}
+	node := drained[0].cordoned
+	return &kit.Wait{
+		Reason: ReasonHeld, Object: "Node " + node, Message: fmt.Sprintf("the drain of node %s has stopped %s", node, kit.Few(namesOf(drained))),
+		Hint: "uncordon " + node + " when its maintenance is over",
+	}
+}
+
+// bothZonesServe is needed because Ceph lowers min_size to 1 without a zone, so ok-to-stop would agree.
+func bothZonesServe(q question) *kit.Wait {
+	if q.osdMap.StretchMode.Degraded == 0 {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonZoneLost, Message: "writes would go to a single replica until both zones have recovered"}
+}
+
+// cleanIfRequired protects an OSD that is out. Ceph calls it safe to destroy as soon as no PG maps to
+// it, which is before the PGs have copied their objects if they recover from their logs.
+func cleanIfRequired(q question) *kit.Wait {
+	unclean := q.pgs.Except(pg.Clean)
+	required := q.Permanent || q.RequireClean
+	if unclean == "" || !required {
+		return nil
+	}
+	w := &kit.Wait{Reason: ReasonNotClean, Message: "not all PGs are active and clean (" + unclean + ")"}
+	if q.RequireClean {
+		w.Hint = "spec.upgradeOSDRequiresHealthyPGs is set"
+	}
+	return w
+}
+
+// noRecoveryFromOutage waits while a recovery is making inactive PGs active again. ok-to-stop ignores the
+// OSDs that they are recovering to.
+func noRecoveryFromOutage(q question) *kit.Wait {
+	inactive := q.pgs.Except(func(state string) bool { return !pg.AwaitsRecovery(state) })
+	if inactive == "" || q.unaffected() || q.okToStop == nil { // Ceph's refusal, which names the PGs, comes first
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonOSD, Message: "inactive PGs wait for a recovery (" + inactive + ")"}
+}
+
+// redundancyRestored opens no further failure domain while copies are missing. The one domain that
+// already has an OSD down may continue.
+func redundancyRestored(q question) *kit.Wait {
+	down := where(q.elsewhere, daemon.missing)
+	alreadyOpen := len(down) == 0 && slices.ContainsFunc(q.domain, daemon.missing)
+	// The first eviction does not ask ok-to-stop, so pgHealthyRegex must not excuse a missing OSD.
+	unguarded := len(q.Daemons) == 0 && len(down) > 0 && q.pgs.Except(pg.Redundant) != ""
+	restored := q.redundant() && !unguarded
+	if restored || alreadyOpen || q.unaffected() {
+		return nil
+	}
+	states := cmp.Or(q.pgs.Except(pg.Redundant), q.pgs.Except(q.isHealthy))
+	w := &kit.Wait{Reason: ReasonOSD, Message: "PGs are not healthy (" + states + ")"}
+	if len(down) > 0 {
+		w.Object = down[0].name
+		w.Message += " while Ceph has " + describe(down) + " down"
+		w.Hint = "if " + down[0].name + " does not start, repair or replace it, or wait until Ceph has marked it out and recovered its data"
+	} else {
+		w.Hint = "wait for the recovery; if `ceph status` shows none, add OSDs until every pool has enough failure domains"
+	}
+	return w
+}
+
+// unaffected reports whether the PGs that lack copies can do without the requested OSDs.
+func (q question) unaffected() bool {
+	userDecides := q.eviction && q.healthy != nil
+	if !q.located || userDecides || slices.ContainsFunc(q.elsewhere, daemon.awaited) {
+		return false
+	}
+	if len(q.Daemons) == 0 {
+		return q.exceptDoubtful
+	}
+	return !slices.ContainsFunc(q.asked, func(d daemon) bool { return d.needed })
+}
+
+// statisticsCurrent is needed because OSDs report their PGs only every five seconds.
+func statisticsCurrent(q question) *kit.Wait {
+	unreported := where(q.elsewhere, isUnreported)
+	if len(unreported) == 0 {
+		return nil
+	}
+	return &kit.Wait{
+		Reason: ReasonOSD, Object: unreported[0].name, Hint: "if this lasts, restart the active mgr with `ceph mgr fail`",
+		Message: "Ceph's PG statistics are older than the last start or stop of " + describe(unreported),
+	}
+}
+
+func pgsStayActive(q question) *kit.Wait {
+	if q.okToStop == nil || q.okToStop.OK {
+		return nil
+	}
+	bad := slices.Concat(q.okToStop.BadInactive, q.okToStop.BadAlready, q.okToStop.Unknown)
+	if len(bad) == 0 {
+		return &kit.Wait{Reason: ReasonOSD, Message: "ok-to-stop refuses without naming a PG"}
+	}
+	tinyCluster := len(q.osdMap.OSDs) < 3 && len(where(q.daemons, isUp)) == len(q.osdMap.OSDs) && q.pgs.AllClean()
+	if q.AcceptOutage && tinyCluster && len(q.asked) == 1 {
+		return nil
+	}
+	if q.eviction { // such a pool would otherwise block every drain forever
+		bad = slices.DeleteFunc(bad, q.toleratesNoFailure)
+	}
+	if len(bad) == 0 {
+		return nil
+	}
+	slices.Sort(bad)
+	w := &kit.Wait{Reason: ReasonOSD, Message: "pgs " + kit.Few(slices.Compact(bad)) + " would be inactive"}
+	if pool, ok := q.poolOf(bad[0]); ok && len(domainsOf(q.asked)) > 1 {
+		w.Hint = fmt.Sprintf("if pool %q keeps several copies on one node, give it a larger failureDomain", pool.Name)
+	}
+	return w
+}
+
+// toleratesNoFailure reports whether a PG's pool needs all of its copies to be active.
+func (s *State) toleratesNoFailure(pgID string) bool {
+	pool, ok := s.poolOf(pgID)
+	return ok && pool.Size <= pool.MinSize
+}
+
+func (s *State) poolOf(pgID string) (cephosd.Pool, bool) {
+	id, _, _ := strings.Cut(pgID, ".")
+	for _, p := range s.osdMap.Pools {
+		if strconv.Itoa(p.ID) == id {
+			return p, true
+		}
+	}
+	return cephosd.Pool{}, false
+}
+
+func (q question) redundant() bool { return q.pgs.Except(q.isHealthy) == "" }
+
+// isHealthy follows pgHealthyRegex for evictions. For other stops it can only accept further states.
+func (q question) isHealthy(state string) bool {
+	if q.healthy == nil {
+		return pg.Redundant(state)
+	}
+	if q.eviction {
+		return q.healthy.MatchString(state)
+	}
+	return q.healthy.MatchString(state) || pg.Redundant(state)
+}
+
+// lastInZone returns the PGs that would have no running replica left in a zone without the OSDs. In
+// stretch mode they would be inactive, but ok-to-stop only counts replicas.
+func lastInZone(tree cephosd.Tree, zoneType int, pgs []pg.PG, ids []int) []string {
+	var zone map[string]string
+	if i := slices.IndexFunc(tree.Nodes, func(n cephosd.Node) bool { return n.TypeID == zoneType }); i >= 0 {
+		zone = tree.Buckets(tree.Nodes[i].Type)
+	}
+	stays := map[int]bool{}
+	for _, n := range tree.Nodes {
+		stays[n.ID] = n.Status == "up" && !slices.Contains(ids, n.ID)
+	}
+	var bad []string
+	for _, p := range pgs {
+		stopsLastReplica := func(id int) bool {
+			staysInZone := func(other int) bool { return stays[other] && zone[ceph.OSDName(other)] == zone[ceph.OSDName(id)] }
+			return slices.Contains(ids, id) && !slices.ContainsFunc(p.Acting, staysInZone)
+		}
+		if slices.ContainsFunc(p.Acting, stopsLastReplica) {
+			bad = append(bad, p.ID)
+		}
+	}
+	return bad
+}
+
+// monReturnLimit is longer than a default failover takes, so a mon that is still missing has found no node.
+const monReturnLimit = 30 * time.Minute
+
+// otherMonsInQuorum ignores the mons that the operator cannot bring back.
+func otherMonsInQuorum(q question) *kit.Wait {
+	out := where(q.elsewhere, func(d daemon) bool { return !d.up && !d.skipped && !d.longGone })
+	if len(out) == 0 || q.Permanent {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonMon, Object: out[0].name, Message: describe(out) + " is not in quorum"}
+}
+
+func majorityRemains(q question) *kit.Wait {
+	members := len(q.daemons)
+	left := len(where(q.elsewhere, isUp))
+	if q.Permanent {
+		members -= len(q.asked)
+	}
+	tinyCluster := len(q.daemons) < 3
+	outageAccepted := q.AcceptOutage && tinyCluster
+	if 2*left > members || outageAccepted {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonMon, Message: fmt.Sprintf("only %d of %d mons would be left, which is no quorum", left, members)}
+}
+
+func anotherMgrRuns(q question) *kit.Wait {
+	if len(q.elsewhere) == 0 || slices.ContainsFunc(q.elsewhere, isUp) {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonMgr, Object: q.elsewhere[0].name, Message: describe(q.elsewhere) + " is not running"}
+}
+
+// anotherPathRemains lets a single gateway interrupt I/O.
+func anotherPathRemains(q question) *kit.Wait {
+	if len(q.elsewhere) == 0 || slices.ContainsFunc(q.elsewhere, isUp) {
+		return nil
+	}
+	return LastPath("")
+}
+
+// LastPath returns the refusal to stop the last NVMe-oF gateways that serve. prefix begins its message.
+func LastPath(prefix string) *kit.Wait {
+	return &kit.Wait{
+		Reason: ReasonLastPath, Message: prefix + "no other gateway is AVAILABLE, so I/O would stop",
+		Hint: "repair the other gateways, and give each a listener", Blocked: true, For: 5 * time.Second,
+	}
+}
+
+func noPathSwitches(q question) *kit.Wait {
+	if q.switching == "" || len(q.elsewhere) == 0 {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonSwitching, Message: "waiting for the failover or failback of " + q.switching}
+}
+
+func isUp(d daemon) bool         { return d.up }
+func isUnreported(d daemon) bool { return d.unreported }
+
+func where(list []daemon, keep func(daemon) bool) []daemon {
+	var kept []daemon
+	for _, d := range list {
+		if keep(d) {
+			kept = append(kept, d)
+		}
+	}
+	return kept
+}
+
+func domainsOf(list []daemon) sets.Set[string] {
+	domains := sets.New[string]()
+	for _, d := range list {
+		domains.Insert(d.domain)
+	}
+	return domains
+}
+
+func namesOf(list []daemon) []string {
+	var out []string
+	for _, d := range list {
+		out = append(out, d.name)
+	}
+	return out
+}
+
+// describe names daemons, with the cause of the first one's stop.
+func describe(list []daemon) string {
+	out := namesOf(list)
+	out[0] = list[0].String()
+	return kit.Few(out)
+}

@@ -1,0 +1,385 @@
+// Package daemons runs a set of daemons, such as the mgrs or the servers of a CephNFS. Each has a Ceph
+// user, a keyring Secret, a Deployment that package rollout adopts and updates, and any further objects.
+//
+// Most controllers need only Observe and State.Plan. Those that decide for themselves when their daemons
+// are ready or may go, as for mgrs and MDSs, call the steps that these two consist of.
+//
+// A daemon is removed in this order: Deployment, pods, registration in Ceph, user, further objects,
+// Secret. The Secret goes last, because it shows that the rest may still exist.
+package daemons
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/budget"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/daemons/rollout"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// Wait reasons, in addition to those of package rollout.
+const (
+	ReasonNotReady = "DaemonsNotReady"
+	ReasonStopping = "StoppingDaemons"
+)
+
+// Set describes the daemons of one resource. Its functions take a daemon's ID, and all but Up and
+// MayStop are pure. The package adds owner references and Labels to the objects that they return.
+type Set struct {
+	Type  names.DaemonType
+	Owner kit.Object
+	// Labels select the Deployments and pods of the set, including those of a former operator. The label
+	// app is implied. IDLabel is their label with the daemon's ID, by default ceph_daemon_id.
+	Labels  map[string]string
+	IDLabel string
+	// IDs are the daemons of the spec, in restart order. Others are removed.
+	IDs []string
+	// Prefix optionally precedes an ID in the rollout's messages and callbacks: "mgr.".
+	Prefix string
+	// Registered optionally lists the IDs that Ceph knows, so that leftover ones are unregistered.
+	Registered []string
+	// Remove removes all daemons. Set it once nothing blocks the deletion of Owner.
+	Remove bool
+	// DeleteLostPods makes ObserveRollout set State.Lost. See ObserveLostPods for when that is safe.
+	DeleteLostPods bool
+
+	// User returns the daemon's own Ceph user. Its Secret has the name of the Deployment and "-keyring".
+	User func(id string) cephx.User
+	// Deployment must pass keyVersion to podspec.Daemon.KeyringVersion. A former operator's pods are
+	// kept if they have a container with the name, image and resources of its first one.
+	Deployment func(id, keyVersion string) *appsv1.Deployment
+	// Objects optionally returns further objects, such as a Service.
+	Objects func(id string) []kit.Object
+	// Register and Unregister optionally return the actions that remain before the daemon may start
+	// and after its last pod is gone.
+	Register, Unregister func(id string) []kit.Action
+	// Deferred optionally reports that a daemon is not to be created yet.
+	Deferred func(id string) bool
+	// Running optionally reports whether a removed daemon still runs. By default, it does while it has a pod.
+	Running func(id string) bool
+	// Up and MayStop are optional. They are those of rollout.Group.
+	Up      func(ctx context.Context) (map[string]bool, error)
+	MayStop func(ctx context.Context, r budget.Request) (budget.Answer, error)
+}
+
+// State is the observed state of a Set. The zero State plans nothing.
+type State struct {
+	// IDs are the desired daemons, in restart order. They may be changed before ObserveRollout.
+	IDs []string
+	// Note is rollout.Group.Note. Set it before ObserveRollout.
+	Note func() string
+	// Deployments and Pods are keyed by ID and shared with the cache.
+	Deployments map[string]*appsv1.Deployment
+	Pods        map[string][]corev1.Pod
+	// Rollout tells which daemons are outdated.
+	Rollout rollout.State
+	// Lost are the pods on lost nodes, which Plan deletes.
+	Lost LostPods
+
+	set     Set
+	cluster podspec.Cluster
+	keys    cephx.Keys
+	secrets sets.Set[string]
+}
+
+// Watches returns the watches of the Deployments, pods and Secrets of a type, of the kinds of
+// Set.Objects, and of key rotations. owners is an empty list of the owner's kind.
+func Watches(t names.DaemonType, owners client.ObjectList, toOwner kube.MapFunc, further ...kit.Object) []kit.Watch {
+	watches := []kit.Watch{access.WatchKeys(owners)}
+	for _, kind := range append([]kit.Object{&appsv1.Deployment{}, &corev1.Pod{}, &corev1.Secret{}}, further...) {
+		watches = append(watches, kit.Watch{Object: kind, Map: kube.OnlyApp(t.App(), toOwner), When: kube.Changed()})
+	}
+	return watches
+}
+
+// Letters returns the first n IDs of a, b, ..., z, aa, ...
+func Letters(n int) (ids []string) {
+	for i := range n {
+		ids = append(ids, endpoints.ID(i))
+	}
+	return ids
+}
+
+// Observe reads the daemons. Call it last, as rollout.Observe. In steady state it reads only the cache
+// and the shared list of Ceph users.
+func Observe(ctx context.Context, r access.Reader, cluster access.Cluster, set Set) (State, error) {
+	keys, err := r.DaemonKeys(ctx, cluster.Object, cluster.Recent())
+	if err != nil {
+		return State{}, err
+	}
+	s := New(cluster, set, keys)
+	if err := s.Read(ctx, r); err != nil {
+		return s, err
+	}
+	err = s.ObserveRollout(ctx, r, cluster)
+	return s, err
+}
+
+// New returns the state of a set before its objects are read. keys is from access.Reader.DaemonKeys.
+func New(cluster access.Cluster, set Set, keys cephx.Keys) State {
+	set.Labels = labels.Merge(set.Labels, labels.Set{"app": set.Type.App()})
+	set.IDLabel = cmp.Or(set.IDLabel, "ceph_daemon_id")
+	s := State{set: set, cluster: cluster.Pods, keys: keys}
+	if !set.Remove {
+		s.IDs = set.IDs
+	}
+	return s
+}
+
+// Read reads the objects. It reads them live before a daemon is created or removed, because the cache lags,
+// and lacks the objects of a former operator.
+func (s *State) Read(ctx context.Context, r access.Reader) error {
+	if err := s.ReadFrom(ctx, r.Cache); err != nil {
+		return err
+	}
+	missing := func(id string) bool { return s.Deployments[id] == nil }
+	removable := func(id string) bool { return missing(id) || !kube.Skipped(s.Deployments[id]) }
+	if s.set.Remove || slices.ContainsFunc(s.IDs, missing) || slices.ContainsFunc(s.Excess(), removable) {
+		return s.ReadFrom(ctx, r.Live)
+	}
+	return nil
+}
+
+// ObserveRollout sets Rollout and Lost. Call it last, as rollout.Observe.
+func (s *State) ObserveRollout(ctx context.Context, r access.Reader, cluster access.Cluster) (err error) {
+	if s.set.DeleteLostPods {
+		s.Lost, err = ObserveLostPods(ctx, r, s.AllPods(), ForceDeleteAfter)
+		if err != nil {
+			return err
+		}
+	}
+	group := rollout.Group{
+		Type: s.set.Type, Cluster: cluster.Object, NodeImage: cluster.Pods.NodeImage, Cache: r.Cache, Live: r.Live, Ceph: cluster.Ceph,
+		Up: s.set.Up, MayStop: s.set.MayStop, Note: s.Note,
+	}
+	for _, id := range s.IDs {
+		if live := s.Deployments[id]; !s.key(id).IsZero() && (live != nil || s.mayCreate(id)) {
+			desired := s.set.Deployment(id, cephx.Version(s.secret(id)))
+			s.own(id, desired)
+			group.Daemons = append(group.Daemons, rollout.Daemon{Name: s.set.Prefix + id, Live: live, Desired: desired})
+		}
+	}
+	s.Rollout, err = rollout.Observe(ctx, group)
+	return err
+}
+
+func (s State) mayCreate(id string) bool {
+	deferred := s.set.Deferred != nil && s.set.Deferred(id)
+	return !deferred && len(optional(s.set.Register, id)) == 0
+}
+
+func optional[T any](f func(string) []T, id string) []T {
+	if f == nil {
+		return nil
+	}
+	return f(id)
+}
+
+// ReadFrom is Read for a caller that decides when to read live. It must do so before it removes a daemon.
+func (s *State) ReadFrom(ctx context.Context, from client.Reader) error {
+	own := []client.ListOption{client.InNamespace(s.cluster.Namespace), client.MatchingLabels(s.set.Labels)}
+	deployments, pods, secrets := &appsv1.DeploymentList{}, &corev1.PodList{}, &corev1.SecretList{}
+	for _, list := range []client.ObjectList{deployments, pods, secrets} {
+		if _, err := kube.List(ctx, from, list, own...); err != nil {
+			return err
+		}
+	}
+	s.Deployments, s.Pods, s.secrets = map[string]*appsv1.Deployment{}, map[string][]corev1.Pod{}, sets.New[string]()
+	// Names are compared too, because users copy labels to objects of their own.
+	for i, d := range deployments.Items {
+		if id := d.Labels[s.set.IDLabel]; id != "" && d.Name+"-keyring" == s.set.User(id).Secret {
+			s.Deployments[id] = &deployments.Items[i]
+		}
+	}
+	for _, secret := range secrets.Items {
+		if id := secret.Labels[s.set.IDLabel]; id != "" && secret.Name == s.set.User(id).Secret {
+			s.secrets.Insert(id)
+		}
+	}
+	for _, pod := range pods.Items {
+		id := pod.Labels[s.set.IDLabel]
+		s.Pods[id] = append(s.Pods[id], pod)
+	}
+	return nil
+}
+
+// AllPods returns the pods of all daemons, in the order of their IDs.
+func (s State) AllPods() (all []corev1.Pod) {
+	for _, id := range slices.Sorted(maps.Keys(s.Pods)) {
+		all = append(all, s.Pods[id]...)
+	}
+	return all
+}
+
+// Excess returns the daemons that are not in IDs and of which something may be left.
+func (s State) Excess() []string {
+	return sets.List(sets.KeySet(s.Deployments).Union(s.secrets).Insert(s.set.IDs...).Insert(s.set.Registered...).Delete(s.IDs...))
+}
+
+func (s State) key(id string) ceph.Secret {
+	name := s.set.User(id).Entity
+	if i := slices.IndexFunc(s.keys.Entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
+		return s.keys.Entities[i].Key
+	}
+	return ceph.Secret{}
+}
+
+func (s State) secret(id string) *corev1.Secret {
+	secret := cephx.Secret(s.cluster, s.set.User(id), s.key(id))
+	s.own(id, secret)
+	return secret
+}
+
+func (s State) own(id string, obj kit.Object) kit.Object {
+	obj.SetNamespace(s.cluster.Namespace)
+	obj.SetLabels(labels.Merge(labels.Merge(obj.GetLabels(), s.set.Labels), labels.Set{s.set.IDLabel: id}))
+	if _, ofCluster := s.set.Owner.(*cephv1.CephCluster); !ofCluster { // those objects come with their owner
+		obj.SetOwnerReferences(podspec.ChildOwners(kit.KindOf(s.set.Owner), s.set.Owner))
+	}
+	return obj
+}
+
+// Plan returns the next step, for both Plan and Teardown of a controller. It has no wait once all
+// daemons are up to date and ready, and the removed ones are gone.
+func (s State) Plan() kit.Plan {
+	p := s.PlanUpdate()
+	p.Await(s.notReady())
+	return kit.Join(s.Lost.PlanInBackground(), p, s.PlanRemoval(s.Excess()))
+}
+
+// PlanKeys plans the Ceph users and Secrets of the desired daemons.
+func (s State) PlanKeys() (p kit.Plan) {
+	var users []cephx.User
+	for _, id := range s.IDs {
+		if users = append(users, s.set.User(id)); !s.key(id).IsZero() {
+			p.Apply = append(p.Apply, s.secret(id))
+		}
+	}
+	_, p.Do = cephx.Plan(s.cluster, s.keys.Entities, users)
+	return p
+}
+
+// PlanUpdate plans all that belongs to the desired daemons, keys included. Its wait is the rollout's.
+func (s State) PlanUpdate() kit.Plan {
+	step := s.Rollout.Plan()
+	p := kit.Join(kit.Plan{Apply: step.Apply, Wait: step.Wait}, s.PlanKeys())
+	for _, id := range s.IDs {
+		if s.key(id).IsZero() {
+			continue
+		}
+		p.Do = append(p.Do, optional(s.set.Register, id)...)
+		awaitsRestart := s.Outdated(id) && !slices.Contains(step.Restart, s.set.Prefix+id)
+		if live := s.Deployments[id]; live != nil && (kube.Skipped(live) || awaitsRestart) {
+			continue // its Service and configuration must match the running pod
+		}
+		for _, obj := range optional(s.set.Objects, id) {
+			p.Apply = append(p.Apply, s.own(id, obj))
+		}
+	}
+	return p
+}
+
+// PlanRemoval plans the next step for each of the given excess daemons. It has a wait until the last one.
+func (s State) PlanRemoval(ids []string) (p kit.Plan) {
+	for _, id := range ids {
+		p = kit.Join(p, s.planRemoval(id))
+		p.IfUnchanged = []kit.Object{s.set.Owner}
+	}
+	return p
+}
+
+// Outdated reports whether a daemon still has to be restarted.
+func (s State) Outdated(id string) bool { return s.Rollout.Outdated(s.set.Prefix + id) }
+
+// Problem returns why a daemon's pod does not run, or "" if it runs or is starting.
+func (s State) Problem(id string) string {
+	if d := s.Deployments[id]; d != nil {
+		return diagnose.Deployment(d, s.Pods[id])
+	}
+	return ""
+}
+
+// running names what still runs of a removed daemon, or returns "".
+func (s State) running(id string) string {
+	if s.set.Running != nil {
+		if s.set.Running(id) {
+			return s.set.Prefix + id
+		}
+		return ""
+	}
+	for _, pod := range s.Pods[id] {
+		if pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded {
+			return "pod " + pod.Name
+		}
+	}
+	return ""
+}
+
+func (s State) notReady() *kit.Wait {
+	w := &kit.Wait{Reason: ReasonNotReady}
+	var problems []string
+	for _, id := range s.IDs {
+		if d := s.Deployments[id]; d == nil {
+			problems = append(problems, fmt.Sprintf("creating %s daemon %s", s.set.Type, id))
+		} else if !kube.RolledOut(d) {
+			cause := s.Problem(id)
+			problems, w.Blocked = append(problems, cmp.Or(cause, "Deployment "+d.Name+" is not ready")), w.Blocked || cause != ""
+		}
+	}
+	if w.Message = kit.FewOf(problems, "; "); w.Message == "" {
+		return nil
+	}
+	return w
+}
+
+func (s State) planRemoval(id string) kit.Plan {
+	p := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: fmt.Sprintf("removing %s daemon %s", s.set.Type, id), For: time.Second}}
+	deployment, running, unregister := s.Deployments[id], s.running(id), optional(s.set.Unregister, id)
+	switch {
+	case deployment != nil && kube.Skipped(deployment):
+		p.Wait.Hint, p.Wait.Blocked, p.Wait.For = "remove the label "+names.DoNotReconcileLabel+" from Deployment "+deployment.Name, true, 0
+	case deployment != nil:
+		p.Apply, p.Delete = []kit.Object{s.secret(id)}, []kit.Object{deployment}
+	case running != "":
+		p.Wait.Message, p.Wait.For = "waiting for "+running+" to stop", 5*time.Second
+	case len(unregister) > 0:
+		p.Do = unregister
+	case !s.key(id).IsZero():
+		p.Do = []kit.Action{auth.Remove(s.set.User(id).Entity)}
+	default:
+		for _, obj := range append(optional(s.set.Objects, id), s.secret(id)) {
+			p.Delete = append(p.Delete, s.own(id, obj))
+		}
+		p.Wait = nil
+	}
+	return p
+}
+
+// KeyStatus returns the new value of status.cephx.daemon.
+func (s State) KeyStatus(current cephv1.CephxStatus) cephv1.CephxStatus {
+	var users []string
+	for _, id := range s.IDs {
+		users = append(users, s.set.User(id).Entity)
+	}
+	return s.keys.Status(current, s.cluster.CephVersion, users...)
+}

@@ -1,0 +1,139 @@
+package daemons
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+)
+
+// ReasonNodeLost is the reason of the wait before a pod is deleted by force, and of the event afterwards.
+const ReasonNodeLost = "NodeLost"
+
+// ForceDeleteAfter is the delay of ObserveLostPods for a pod whose successor does not usually wait for it.
+const ForceDeleteAfter = time.Minute
+
+// LostPods are terminating pods whose nodes are unreachable or gone. They never finish terminating. A ReplicaSet
+// replaces them at once, but they hold up a successor with a required anti-affinity, a removal, and with the strategy
+// Recreate every later update.
+type LostPods []lostPod
+
+type lostPod struct {
+	pod *corev1.Pod
+	// node is nil if it is gone.
+	node *corev1.Node
+	// remaining is the time until the pod may be deleted by force.
+	remaining time.Duration
+	// pvc is the result of exclusivePVC.
+	pvc string
+}
+
+// ObserveLostPods finds the lost ones among pods. Each is due for deletion when delay has passed since the
+// end of its grace period. Such a pod may still run, so use it only for daemons whose successor fences them,
+// or that may run twice.
+func ObserveLostPods(ctx context.Context, r access.Reader, pods []corev1.Pod, delay time.Duration) (lost LostPods, err error) {
+	for i := range pods {
+		pod := &pods[i]
+		forced := ptr.Deref(pod.DeletionGracePeriodSeconds, 1) == 0
+		if pod.DeletionTimestamp == nil || pod.Spec.NodeName == "" || forced {
+			continue
+		}
+		node, err := kube.Lookup[corev1.Node](ctx, kube.CacheFirst(r.Cache, r.Live), kit.Key{Name: pod.Spec.NodeName})
+		if err != nil {
+			return nil, fmt.Errorf("checking whether node %s is reachable: %w", pod.Spec.NodeName, err)
+		}
+		if node != nil && !kube.NodeUnreachable(node) {
+			continue
+		}
+		pvc, err := exclusivePVC(ctx, r.Live, pod)
+		if err != nil {
+			return nil, fmt.Errorf("checking the volumes of pod %s: %w", pod.Name, err)
+		}
+		if pvc != "" && node == nil {
+			continue // Kubernetes removes it, and there is no node to taint
+		}
+		lost = append(lost, lostPod{pod: pod, node: node, remaining: pod.DeletionTimestamp.Add(delay).Sub(kit.Now(ctx)), pvc: pvc})
+	}
+	return lost, nil
+}
+
+// exclusivePVC returns a PVC of the pod that only one node may use, or "". Six minutes after a forced deletion,
+// Kubernetes would attach it to another node while the old one may still write.
+func exclusivePVC(ctx context.Context, live client.Reader, cached *corev1.Pod) (string, error) {
+	var pod corev1.Pod // the cache omits volumes
+	if _, err := kube.Get(ctx, live, client.ObjectKeyFromObject(cached), &pod); err != nil {
+		return "", err
+	}
+	for _, v := range pod.Spec.Volumes {
+		if v.PersistentVolumeClaim == nil {
+			continue
+		}
+		name := v.PersistentVolumeClaim.ClaimName
+		var pvc corev1.PersistentVolumeClaim
+		if _, err := kube.Get(ctx, live, kit.Key{Namespace: pod.Namespace, Name: name}, &pvc); err != nil {
+			return "", err
+		}
+		modes := pvc.Spec.AccessModes
+		if !slices.Contains(modes, corev1.ReadWriteMany) && !slices.Contains(modes, corev1.ReadOnlyMany) {
+			return name, nil
+		}
+	}
+	return "", nil
+}
+
+// Hint returns the step that ends the first pod, for a caller that must know it to have stopped. It may be "".
+func (lost LostPods) Hint() string {
+	for _, l := range lost {
+		if l.node != nil {
+			return "node " + l.node.Name + " is unreachable: " + diagnose.ReleaseVolumes(l.node.Name)
+		}
+	}
+	return ""
+}
+
+// PlanInBackground is Plan for pods whose successors run meanwhile: a pod that is not due yet is no reason to wait.
+func (lost LostPods) PlanInBackground() kit.Plan {
+	p := lost.Plan()
+	if p.Wait != nil && !p.Wait.Blocked {
+		p.Next = p.Wait.For
+		p.Wait = nil
+	}
+	return p
+}
+
+// Plan deletes the pods that are due by force, unless their node has reported since, and waits for the others.
+func (lost LostPods) Plan() (p kit.Plan) {
+	for _, l := range lost {
+		if l.pvc != "" {
+			p.Await(&kit.Wait{
+				Reason: ReasonNodeLost, Message: "pod " + l.pod.Name + " keeps PVC " + l.pvc + " on unreachable node " + l.node.Name,
+				Hint: diagnose.ReleaseVolumes(l.node.Name), Blocked: true, For: time.Minute,
+			})
+			continue
+		}
+		what := "pod " + l.pod.Name + " from unreachable node " + l.pod.Spec.NodeName
+		if l.remaining > 0 {
+			p.Await(&kit.Wait{Reason: ReasonNodeLost, Message: "waiting to delete " + what, For: l.remaining})
+			continue
+		}
+		if l.node != nil {
+			p.IfUnchanged = append(p.IfUnchanged, l.node)
+		}
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.pod.Namespace, Name: l.pod.Name, UID: l.pod.UID}}
+		p.Do = append(p.Do, kit.WithEvent{
+			Then:  kit.Delete{Object: pod, Force: true, IgnoreSkipLabel: true},
+			Event: kit.Event{Warning: true, Reason: ReasonNodeLost, Message: "deleting " + what},
+		})
+	}
+	return p
+}

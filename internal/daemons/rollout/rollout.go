@@ -1,0 +1,135 @@
+// Package rollout is the only writer of daemon pod templates. It restarts daemons one failure
+// domain at a time, starting with a single canary, and stops while a restarted daemon is not back.
+//
+// A controller describes its daemons as a Group, calls Observe at the end of its own Observe, and
+// adds the result of State.Plan, which is pure, to its plan. A daemon type supplies two answers:
+// Group.MayStop and Group.Up. Its state is kept on the Deployments.
+package rollout
+
+import (
+	"context"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/budget"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// Paused reports whether a cluster has names.PauseRolloutAnnotation.
+func Paused(cl *cephv1.CephCluster) bool {
+	return cl.Annotations[names.PauseRolloutAnnotation] == "true"
+}
+
+// Holder names a rollout in the disruption budget.
+const Holder = "the rollout"
+
+// Wait reasons, in addition to those of Group.MayStop.
+const (
+	ReasonRestarting   = "RollingOut"
+	ReasonNotRecovered = "DaemonNotRecovered"
+	ReasonDown         = "DaemonDown"
+	ReasonCordoned     = "NodeCordoned"
+	ReasonPaused       = "RolloutPaused"
+	ReasonOrder        = "UpgradeOrder"
+	ReasonHealth       = "UpgradeWaitsForHealth"
+	ReasonUnmanaged    = "DaemonsNotUpgraded"
+)
+
+// StuckAfter is how long a restarted daemon may take to come back before the wait is reported as
+// blocked. An OSD that replays a long log takes minutes.
+const StuckAfter = 10 * time.Minute
+
+// The mons' option that controller/cephcluster/config lowers while OSDs restart, and its value in seconds.
+const (
+	ProposeInterval     = "paxos_propose_interval"
+	FastProposeInterval = "0.1"
+)
+
+// Daemon is one Deployment of a Group.
+type Daemon struct {
+	// Name is the daemon's name in messages and callbacks: "osd.3".
+	Name string
+	// Live is the existing Deployment, or nil to create it. Confirm a cache miss with a live read.
+	// Desired is nil for a daemon that must be left alone; its first container is the daemon.
+	// Neither is modified. A change of replicas is applied at once, without a new template.
+	Live, Desired *appsv1.Deployment
+	// Recipe replaces Desired in groups that grow with the cluster.
+	Recipe *Recipe
+	// Version is the Ceph version that a daemon without Desired runs. It defaults to the
+	// ceph-version label of Live.
+	Version release.Version
+	// Retiring means that Live has the do-not-reconcile label from the operator, and not from the user.
+	Retiring bool
+}
+
+// Recipe is a desired Deployment that is built only when it must be compared or written.
+type Recipe struct {
+	// Inputs holds everything that Build depends on, other than Daemon.Live. See kit.Memo.
+	Inputs any
+	// Build is pure and returns a new object.
+	Build func() *appsv1.Deployment
+}
+
+// Group is a set of daemons that roll together: the mons, or the MDSs of one filesystem. The
+// callbacks run only during a rollout and must query live state.
+type Group struct {
+	// Type determines the group's turn in an upgrade: mon, mgr, OSD, then all others.
+	Type    names.DaemonType
+	Cluster *cephv1.CephCluster
+	// NodeImage is the image of castellan-node. A change of it alone restarts nothing.
+	NodeImage string
+	// Daemons are in the preferred restart order.
+	Daemons []Daemon
+
+	// Cache serves Deployments, pods and nodes; Live is the API server.
+	Cache, Live client.Reader
+	// Ceph answers the version and health checks of an upgrade. Nil skips them.
+	Ceph ceph.Commander
+	// NoQuorum means that Ceph cannot be asked. Only broken daemons are then updated.
+	NoQuorum bool
+
+	// Up returns the daemons that Ceph considers in service. A daemon is back when it is up and
+	// its new pod is ready. Nil relies on pod readiness alone.
+	Up func(ctx context.Context) (map[string]bool, error)
+	// MayStop asks the disruption budget about the named daemons. After a refusal it may be asked
+	// about others. Nil allows every restart.
+	MayStop func(ctx context.Context, r budget.Request) (budget.Answer, error)
+	// Domains returns each daemon's failure domain. After the canary, up to Limit daemons of one
+	// domain restart together. A daemon without a domain restarts alone.
+	Domains func(ctx context.Context) (map[string]string, error)
+	Limit   int
+	// Soak is the operator setting RolloutSoak, which applies to mons and OSDs. Zero means its default.
+	Soak time.Duration
+	// FailureRecord optionally names the ConfigMap that remembers a failed template: see failure.go.
+	FailureRecord string
+	// Note tells the reader of a Forecast what the controller does besides the restarts. It may be nil.
+	Note func() string
+}
+
+// Result is the next step of a rollout.
+type Result struct {
+	// Apply holds the Deployments to write: new ones, restarts, and changes that restart nothing. A
+	// restart comes with its budget.Answer.Claim. Add it to Plan.Apply. It is empty in steady state.
+	Apply []kit.Object
+	// Delete holds an obsolete Group.FailureRecord.
+	Delete []kit.Object
+	// Restart names the daemons that Apply restarts.
+	Restart []string
+	// Wait gives the progress and the blocker. It is nil when the rollout is complete.
+	Wait *kit.Wait
+	// Done of Total daemons have the desired template and are not awaited.
+	Done, Total int
+	// Upgrading means that daemons need another image and that it is the group's turn. A type that
+	// must prepare for an upgrade does so now, and refuses in MayStop until it is prepared.
+	Upgrading bool
+	// InFlight means that a daemon is restarting or is not back.
+	InFlight bool
+	// CanaryFailed means that a daemon fails with the desired template and none is up with it.
+	CanaryFailed bool
+}

@@ -1,0 +1,452 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/budget"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+)
+
+const (
+	sixOSDs  = "a0 a1 b0 b1 c0 c1"
+	byDomain = "a0 a1 b0+b1 c0+c1"
+)
+
+func TestCanaryThenOneDomainAtATime(t *testing.T) {
+	w := newWorld(t, names.OSD, "a0 a1 a2 b0 b1 b2")
+	w.Limit = 2
+	w.setImage("v2")
+	w.reconcile()
+	w.expect("a0", "0 of 6 osd daemons updated; restarting a0; on another image: a1, a2, b0, b1, b2")
+	clear(w.starting)
+	if r := w.expect("a1+a2 b0+b1 b2", ""); r.Done != 6 || r.Total != 6 || r.InFlight {
+		t.Errorf("%+v", r)
+	}
+	if d := w.get("a0"); d.Labels[names.RolloutStepLabel]+d.Annotations[names.RolloutStoppedAnnotation] != "" {
+		t.Errorf("rollout state is left: %v", d.ObjectMeta)
+	}
+}
+
+func TestForeignEditIsUndoneByARollout(t *testing.T) {
+	w := newWorld(t, names.OSD, sixOSDs)
+	for _, name := range w.names {
+		w.edit(name, func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Image = "mirror/v1" })
+	}
+	w.expect(byDomain, "")
+}
+
+func TestMetadataChangeRestartsNothing(t *testing.T) {
+	var ids []string
+	for i := range maxDryRuns + 5 {
+		ids = append(ids, fmt.Sprint("a", i))
+	}
+	w := newWorld(t, names.OSD, strings.Join(ids, " "))
+	w.writes, w.customize = 0, func(d *appsv1.Deployment) { d.Labels["rook-version"] = "two" }
+	if r := w.reconcile(); r.Wait == nil || w.writes != maxDryRuns {
+		t.Errorf("first reconcile: %d writes, wait %v", w.writes, r.Wait)
+	}
+	if w.expect("", ""); w.writes != len(ids) {
+		t.Errorf("%d writes", w.writes)
+	}
+}
+
+func TestOnePlanCreatesALimitedNumber(t *testing.T) {
+	w := newWorld(t, names.OSD, "a0")
+	var s State
+	for i := range maxCreations + 1 {
+		name := fmt.Sprint("b", i)
+		s.members = append(s.members, s.newMember(Daemon{Name: name, Desired: w.desired(name)}, "node"))
+	}
+	if r := s.Plan(); len(r.Apply) != maxCreations || r.Wait == nil {
+		t.Errorf("%d Deployments, wait %v", len(r.Apply), r.Wait)
+	}
+}
+
+func TestRebootDuringABadRollout(t *testing.T) {
+	for _, kind := range []names.DaemonType{names.Mon, names.Mgr, names.OSD} {
+		t.Run(string(kind), func(t *testing.T) {
+			w := newWorld(t, kind, "a b c")
+			w.Cluster.Spec.SkipUpgradeChecks = true
+			w.setImage("bad")
+			if r := w.expect("a", "manifest unknown"); !r.CanaryFailed || !r.Wait.Blocked {
+				t.Errorf("%+v", r)
+			}
+			w.now = w.now.Add(24 * time.Hour)
+			for _, state := range []map[string]bool{w.off, w.starting, w.dead} {
+				state["b"] = true
+				w.expect("", ReasonNotRecovered)
+				clear(state)
+			}
+			w.off["b"] = true // the mons have no quorum
+			w.setImage("v1")
+			w.expect("a", "")
+		})
+	}
+}
+
+func TestPowerFailureDuringARollout(t *testing.T) {
+	w := newWorld(t, names.OSD, sixOSDs)
+	w.setImage("v2")
+	for _, name := range w.names {
+		w.starting[name] = true
+	}
+	w.expect("", ReasonDown)
+	clear(w.starting)
+	w.expect(byDomain, "")
+}
+
+func TestAllMonsAreRepairedWithoutQuorum(t *testing.T) {
+	w := newWorld(t, names.Mon, "a b c")
+	for _, name := range w.names {
+		w.edit(name, func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Image = "bad" })
+	}
+	w.expect("a b c", "")
+}
+
+func TestReadyMonIsNotRestartedWithoutQuorum(t *testing.T) {
+	w := newWorld(t, names.Mon, "a b c")
+	w.refused["b"], w.refused["c"] = true, true
+	w.setImage("v2")
+	w.expect("a", "NotOkToStop")
+	w.off["b"], w.off["c"] = true, true
+	w.setImage("v3")
+	w.expect("", "without quorum")
+}
+
+func TestDeadDaemonsGoLast(t *testing.T) {
+	w := newWorld(t, names.OSD, sixOSDs)
+	w.dead["a0"], w.dead["b0"] = true, true
+	w.setImage("v2")
+	w.expect("a1 b1 c0+c1 a0", ReasonNotRecovered)
+	// A timestamp from a clock that was ahead does not prolong the wait.
+	w.now = w.now.AddDate(-1, 0, 0)
+	w.expect("b0", "")
+}
+
+func TestSeveralFailuresAfterComingBackHoldTheRollout(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b c d")
+	w.refused["d"] = true
+	w.setImage("v2")
+	w.expect("a b c", "3 of 4")
+	clear(w.refused)
+	w.dead["a"] = true
+	w.expect("", ReasonNotRecovered) // others may be about to fail too
+	w.dead["b"] = true
+	w.now = w.now.Add(time.Hour)
+	w.expect("", ReasonNotRecovered)
+	w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
+	w.expect("d", "")
+	if Stopped(w.get("b")) {
+		t.Error("b keeps its record, want it removed so that later daemon types are updated")
+	}
+}
+
+func TestSeveralFailedNodesHoldTheRollout(t *testing.T) {
+	w := newWorld(t, names.OSD, "a0 b0 b1 c0 d0")
+	w.refused["d0"] = true
+	w.setImage("v2")
+	w.expect("a0 b0+b1 c0", "4 of 5")
+	w.MayStop = nil // Ceph has recovered
+	w.off["b"] = true
+	w.off["c"] = true
+	w.now = w.now.Add(time.Hour)
+	w.expect("", ReasonNotRecovered)
+	w.off["c"] = false
+	w.expect("d0", "")
+}
+
+func TestSoakedCanaryIsDone(t *testing.T) {
+	for _, image := range []string{"v2", "v3"} {
+		w := newWorld(t, names.OSD, "a b")
+		w.FailureRecord = "failure"
+		w.refused["b"] = true
+		w.setImage("v2")
+		w.expect("a", "1 of 2")
+		w.dead["a"] = true
+		w.setImage(image)
+		w.settle()
+		w.batches = nil
+		clear(w.refused)
+		w.now = w.now.Add(StuckAfter)
+		w.expect("b", "")
+	}
+}
+
+func TestSoakedCanaryProvesTheTemplateForItsNode(t *testing.T) {
+	w := newWorld(t, names.OSD, "a0 a1 b0")
+	w.refused["a1"] = true
+	w.refused["b0"] = true
+	w.setImage("v2")
+	w.expect("a0", "1 of 3")
+	delete(w.refused, "a1")
+	w.expect("a1", "2 of 3")
+	w.MayStop = nil // Ceph has recovered
+	w.off["a"] = true
+	w.now = w.now.Add(time.Hour)
+	w.expect("b0", "")
+}
+
+func TestOneCanaryStandsInForALostNode(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b c")
+	w.MayStop = nil
+	w.setImage("v2")
+	for _, canary := range []string{"a", "b"} {
+		w.reconcile()
+		w.off[canary] = true
+		w.now = w.now.Add(StuckAfter)
+	}
+	w.expect("a b", ReasonNotRecovered)
+	clear(w.starting)
+	w.off["b"] = false
+	w.expect("c", "")
+}
+
+// A node that fails after its OSDs were updated may have been taken down by the template. A drained one was not.
+func TestRolloutGoesOnIfOneDrainTakesAllUpdatedOSDs(t *testing.T) {
+	for _, drained := range []bool{true, false} {
+		w := newWorld(t, names.OSD, "a0 a1 b0")
+		w.refused["b0"] = true
+		w.setImage("v2")
+		w.expect("a0 a1", "2 of 3")
+		w.MayStop = nil
+		w.off["a"] = true
+		w.now = w.now.Add(time.Hour)
+		if !drained {
+			w.expect("", ReasonNotRecovered)
+			continue
+		}
+		w.nodes = []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{corev1.LabelHostname: "a"}}, Spec: corev1.NodeSpec{Unschedulable: true}}}
+		w.expect("b0", "")
+	}
+}
+
+func TestBackMeansReadyAndUp(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b")
+	up := map[string]bool{"a": true, "b": true}
+	w.MayStop, w.Up = nil, func(context.Context) (map[string]bool, error) { return up, nil }
+	w.setImage("v2")
+	w.reconcile()
+	w.expect("a", "restarting a") // Ceph has not noticed the stop
+	up["a"], w.starting["a"] = false, false
+	w.expect("", "restarting a")
+	up["a"] = true
+	w.expect("b", "")
+}
+
+func TestEvictionThatCephHasNotNoticed(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b")
+	w.MayStop, w.Up = nil, func(context.Context) (map[string]bool, error) { return map[string]bool{"a": true, "b": true}, nil }
+	w.customize = func(d *appsv1.Deployment) { d.Spec.Template.Spec.HostNetwork = d.Name == "a" }
+	w.starting["b"] = true
+	w.expect("", "the pod of b")
+}
+
+func TestStaleCacheRestartsNoSecondDomain(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b")
+	w.MayStop, w.frozen = nil, w.deployments()
+	w.setImage("v2")
+	w.reconcile()
+	w.names = []string{"b", "a"}
+	w.expect("a", "has just begun")
+}
+
+func TestRefusedDomainDoesNotBlockOthers(t *testing.T) {
+	w := newWorld(t, names.OSD, sixOSDs)
+	w.refused["b1"] = true
+	w.setImage("v2")
+	w.expect("a0 a1 b0 c0+c1", "because of b1")
+	w.MayStop = func(context.Context, budget.Request) (budget.Answer, error) {
+		return budget.Answer{}, errors.New("no mgr")
+	}
+	w.expect("", "cannot check whether b1 may stop: no mgr")
+}
+
+func TestPauseAndWithdrawnImage(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b c")
+	w.setImage("v2")
+	w.reconcile()
+	clear(w.starting)
+	w.Cluster.Annotations = map[string]string{names.PauseRolloutAnnotation: "true"}
+	w.expect("a", "RolloutPaused: the rollout is paused; 1 of 3")
+	w.Cluster.Annotations, w.Cluster.Spec.CephVersion.Image = nil, "v1"
+	w.expect("", "no further daemon gets v2")
+	w.setImage("v2")
+	w.expect("b c", "")
+}
+
+func TestScalingKeepsTheTemplate(t *testing.T) {
+	w := newWorld(t, names.Mgr, "a b")
+	w.setImage("bad")
+	w.expect("a", ReasonNotRecovered)
+	w.edit("b", func(d *appsv1.Deployment) { d.Spec.Replicas = ptr.To[int32](0) })
+	if w.expect("", ReasonNotRecovered); replicas(w.get("b")) != 1 {
+		t.Error("b was not scaled up")
+	}
+}
+
+func TestChildrenWaitForOSDs(t *testing.T) {
+	osds := newWorld(t, names.OSD, "a b")
+	mds := worldOn(t, osds.api, "ns", names.MDS, "x y")
+	osds.setImage("v2")
+	mds.setImage("v2")
+	if mds.expect("", "a, b must run v2 first").Upgrading {
+		t.Error("upgrading before the OSDs")
+	}
+	osds.expect("a b", "")
+	if !mds.reconcile().Upgrading {
+		t.Error("not upgrading after the OSDs")
+	}
+	clear(mds.starting)
+	mds.expect("x y", "")
+}
+
+// gateCeph reports the mons' version and one health error.
+type gateCeph struct {
+	ceph.Commander
+	mon, code string
+	muted     bool
+}
+
+func (c gateCeph) Mon(_ context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	if cmd.Prefix == "versions" {
+		return ceph.Reply{Out: fmt.Appendf(nil, `{"mon":{"ceph version %s":3},"mgr":{"ceph version 20.2.4":1}}`, c.mon)}, nil
+	}
+	return ceph.Reply{Out: fmt.Appendf(nil, `{"checks":{"OSD_DOWN":{"severity":"HEALTH_WARN"},%q:{"severity":"HEALTH_ERR","muted":%t}}}`, c.code, c.muted)}, nil
+}
+
+func TestHealthGateInTheMiddleOfAnUpgrade(t *testing.T) {
+	for _, c := range []struct {
+		kind          names.DaemonType
+		code          string
+		muted, blocks bool
+	}{
+		{names.OSD, "AUTH_INSECURE_SERVICE_KEY_TYPE", false, false},
+		{names.OSD, "PG_DAMAGED", false, true},
+		{names.OSD, "PG_DAMAGED", true, false},
+		{names.Mgr, "MGR_MODULE_ERROR", false, false},
+		{names.OSD, "MGR_MODULE_ERROR", false, true},
+	} {
+		w := newWorld(t, c.kind, "a b")
+		w.setImage("v2")
+		w.reconcile()
+		clear(w.starting)
+		if w.Ceph = (gateCeph{mon: "20.2.4", code: c.code, muted: c.muted}); c.blocks {
+			w.expect("a", "blocked by "+c.code)
+		} else {
+			w.expect("a b", "")
+		}
+	}
+}
+
+func TestNewAndDownDaemonsWaitForTheMons(t *testing.T) {
+	w := newWorld(t, names.OSD, "a")
+	w.dead["a"], w.names, w.Ceph = true, []string{"a", "b"}, gateCeph{mon: "19.2.3"}
+	w.setImage("v2")
+	if w.expect("", "3 mon at 19.2.3"); w.get("b") != nil {
+		t.Error("b was created")
+	}
+	w.Ceph = gateCeph{mon: "20.2.4"}
+	if w.expect("a", ""); w.get("b") == nil {
+		t.Error("b was not created")
+	}
+}
+
+func TestSkippedDaemonOnAnotherVersionIsListed(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b")
+	w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
+	w.setImage("v2")
+	w.Cluster.Status.CephVersion.Version = "20.2.5-0"
+	w.expect("b", "not on Ceph 20.2.5: a (20.2.4)")
+}
+
+// Adoption restarts nothing, unless resources were edited after the former operator stopped.
+func TestAdoption(t *testing.T) {
+	w := newWorld(t, names.OSD, "")
+	w.names = []string{"a", "b"}
+	for _, name := range w.names {
+		d := w.desired(name)
+		d.Spec.Template.Spec.Containers[0].Args = []string{"--former"}
+		must(t, w.api.Create(t.Context(), d))
+	}
+	w.customize = func(d *appsv1.Deployment) {
+		if d.Name == "b" {
+			d.Spec.Template.Spec.Containers[0].Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("8Gi")}
+		}
+	}
+	w.expect("b", "")
+}
+
+// No sequence of edits, reboots and delays gets a broken template to a second daemon or stops a
+// running daemon while another domain is down.
+func TestRandomEditsAndReboots(t *testing.T) {
+	seeds := uint64(40)
+	if testlevel.Quick() {
+		seeds = 4
+	}
+	for seed := range seeds {
+		rnd := rand.New(rand.NewPCG(seed, 1))
+		w := newWorld(t, []names.DaemonType{names.OSD, names.Mon}[seed%2], []string{sixOSDs, "a b c"}[seed%2])
+		for range 80 {
+			switch rnd.IntN(8) {
+			case 0:
+				w.setImage([]string{"v1", "v2", "bad1", "bad2"}[rnd.IntN(4)])
+			case 1:
+				name := w.names[rnd.IntN(len(w.names))]
+				w.off[name[:1]], w.starting[name] = true, true
+			case 2, 3:
+				clear(w.off)
+			case 4:
+				w.now = w.now.Add(time.Hour)
+			default:
+				clear(w.starting)
+			}
+			before, _ := w.damage()
+			w.reconcile()
+			if down, broken := w.damage(); broken > 1 || down > max(before, 1) {
+				t.Fatalf("seed %d: %d domains down, %d daemons broken after %v", seed, down, broken, w.batches)
+			}
+		}
+		clear(w.off)
+		clear(w.starting)
+		w.setImage("v3")
+		if r := w.settle(); r.Wait != nil {
+			t.Fatalf("seed %d: %v", seed, r.Wait)
+		}
+	}
+}
+
+// damage counts the domains with a daemon down, and the daemons with a broken template.
+func (w *world) damage() (domains, broken int) {
+	down := map[byte]bool{}
+	for _, d := range w.deployments() {
+		if !kube.RolledOut(&d) {
+			down[d.Name[0]] = true
+		}
+		if w.crashes(&d) {
+			broken++
+		}
+	}
+	return len(down), broken
+}
+
+func TestUnknownTypeIsRefused(t *testing.T) {
+	if _, err := Observe(t.Context(), Group{Type: "unknown", Cluster: &cephv1.CephCluster{}}); err == nil {
+		t.Error("a daemon type without a row can be rolled out")
+	}
+}

@@ -1,0 +1,207 @@
+// Package objectstore opens a CephObjectStore for the controllers of its users, buckets and topics.
+//
+// The store's controller publishes a Connection in a Secret, for local and external gateways alike.
+// Opening a store therefore takes two cached reads and no request.
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/ceph/go-ceph/rgw/admin"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Internal RGW users, named as in Rook. No resource may claim them.
+const (
+	AdminUser     = "rgw-admin-ops-user"
+	DashboardUser = "dashboard-admin"
+)
+
+// Reasons of the waits that Open and requests return.
+const (
+	ReasonNotFound    = "ObjectStoreNotFound"
+	ReasonNotReady    = "ObjectStoreNotReady"
+	ReasonNoAdminAPI  = "AdminAPIDisabled"
+	ReasonUnreachable = "GatewayUnreachable"
+)
+
+const retryAfter = 5 * time.Second
+
+// Endpoint is an address of a store.
+type Endpoint struct {
+	Host string
+	Port int32
+	TLS  bool
+}
+
+// URL returns "http[s]://host:port".
+func (e Endpoint) URL() string {
+	address := net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+	if e.TLS {
+		return "https://" + address
+	}
+	return "http://" + address
+}
+
+// Direct returns the store's Service or its first external gateway, with HTTPS if it is offered.
+func Direct(store *cephv1.CephObjectStore) Endpoint {
+	g := &store.Spec.Gateway
+	e := Endpoint{Host: store.ServiceDomainName(), Port: g.EffectivePort()}
+	if store.Spec.IsExternal() {
+		e.Host = g.ExternalRgwEndpoints[0].Host()
+	}
+	if g.HasTLS() || e.Port == 0 {
+		e.Port, e.TLS = g.SecurePort, true
+	}
+	return e
+}
+
+// Advertised returns the address to give to applications.
+func Advertised(store *cephv1.CephObjectStore) Endpoint {
+	if h := store.Spec.Hosting; h != nil && h.AdvertiseEndpoint != nil {
+		return Endpoint{h.AdvertiseEndpoint.DnsName, h.AdvertiseEndpoint.Port, h.AdvertiseEndpoint.UseTls}
+	}
+	return Direct(store)
+}
+
+// Connection is how the operator reaches a store's gateways.
+type Connection struct {
+	// URL bypasses any ingress in front of local gateways, unless the store was adopted from Rook.
+	URL string
+	// AccessKey and SecretKey are those of AdminUser.
+	AccessKey, SecretKey ceph.Secret
+	// Trust holds PEM certificates. A gateway must present one of them, or a certificate for the
+	// advertised name that is signed by one of them or by a system CA.
+	Trust              string
+	InsecureSkipVerify bool
+}
+
+// SecretName returns the name of the Secret that holds a store's Connection.
+func SecretName(store string) string { return "rook-ceph-rgw-" + store + "-admin-ops" }
+
+// Data returns the content of the Secret.
+func (c Connection) Data() map[string][]byte {
+	data := map[string][]byte{"endpoint": []byte(c.URL), "accessKey": []byte(c.AccessKey.Reveal()), "secretKey": []byte(c.SecretKey.Reveal())}
+	if c.Trust != "" {
+		data["ca.crt"] = []byte(c.Trust)
+	}
+	if c.InsecureSkipVerify {
+		data["insecureSkipVerify"] = []byte("true")
+	}
+	return data
+}
+
+// ParseConnection is the inverse of Data.
+func ParseConnection(data map[string][]byte) Connection {
+	return Connection{
+		URL: string(data["endpoint"]), AccessKey: ceph.NewSecret(string(data["accessKey"])), SecretKey: ceph.NewSecret(string(data["secretKey"])),
+		Trust: string(data["ca.crt"]), InsecureSkipVerify: string(data["insecureSkipVerify"]) == "true",
+	}
+}
+
+// Store is an opened store. A request that gets no response fails with a kit.WaitError for
+// ReasonUnreachable, and may or may not have been executed.
+type Store struct {
+	Object *cephv1.CephObjectStore
+	// Admin holds keys: do not print it.
+	Admin *admin.API
+	// URL and HTTP reach the gateways. HTTP returns error responses as they are.
+	URL  string
+	HTTP admin.HTTPClient
+
+	connection Connection
+}
+
+// Destroyed reports whether nothing needs to be removed from the store, because its cluster is nil
+// or is being deleted with all data.
+func (s *Store) Destroyed(cl *cephv1.CephCluster) bool {
+	return !s.Object.Spec.IsExternal() && (cl == nil || !cl.DeletionTimestamp.IsZero() && cl.Spec.CleanupPolicy.HasDataDirCleanPolicy())
+}
+
+// Opener opens stores and keeps their HTTP connections. Controllers share one.
+type Opener struct {
+	// Cache may be stale. Live is the API server.
+	Cache, Live client.Reader
+	// Transport replaces the network if it is set.
+	Transport http.RoundTripper
+	// Wrap, if set, wraps the transport of every store.
+	Wrap func(http.RoundTripper) http.RoundTripper
+
+	mu      sync.Mutex
+	clients map[kit.Key]*httpClient
+}
+
+// Open opens a store, or returns a kit.WaitError that says why it cannot. It also opens a store that
+// is being deleted, because that deletion waits for its users and buckets.
+func (o *Opener) Open(ctx context.Context, key kit.Key) (*Store, error) {
+	store, err := kube.Lookup[cephv1.CephObjectStore](ctx, o.Cache, key)
+	if err == nil && store == nil {
+		store, err = kube.Lookup[cephv1.CephObjectStore](ctx, o.Live, key)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if store == nil {
+		return nil, waiting(key, ReasonNotFound, "does not exist (create it, or correct the name that refers to it)", true)
+	}
+	if !Serves(store, "admin") {
+		return nil, waiting(key, ReasonNoAdminAPI, "does not list admin in spec.protocols.enableAPIs", true)
+	}
+	// A failed read leaves it to the request to find out.
+	cl, _ := access.Active(ctx, o.Cache, key.Namespace)
+	if w := downtime.Paused(cl); w != nil && !store.Spec.IsExternal() {
+		return nil, kit.Waiting(*w)
+	}
+	var secret corev1.Secret
+	if _, err := kube.Get(ctx, o.Cache, kit.Key{Namespace: key.Namespace, Name: SecretName(key.Name)}, &secret); err != nil {
+		return nil, err
+	}
+	return o.Connect(store, ParseConnection(secret.Data))
+}
+
+// Connect opens a store with the given connection.
+func (o *Opener) Connect(store *cephv1.CephObjectStore, c Connection) (*Store, error) {
+	if c.URL == "" || c.AccessKey.IsZero() || c.SecretKey.IsZero() {
+		return nil, waiting(client.ObjectKeyFromObject(store), ReasonNotReady, "is not ready; see its status", false)
+	}
+	h := o.client(store, c)
+	api, err := admin.New(c.URL, c.AccessKey.Reveal(), c.SecretKey.Reveal(), checked{h})
+	return &Store{Object: store, Admin: api, URL: c.URL, HTTP: h, connection: c}, err
+}
+
+// NotFound reports whether Open failed because the API server says that the store does not exist.
+func NotFound(err error) bool {
+	w, ok := errors.AsType[*kit.WaitError](err)
+	return ok && w.Wait.Reason == ReasonNotFound
+}
+
+func waiting(key kit.Key, reason, problem string, blocked bool) error {
+	name := fmt.Sprintf("CephObjectStore %s", key)
+	return kit.Waiting(kit.Wait{Reason: reason, Message: name + " " + problem, Object: name, For: retryAfter, Blocked: blocked})
+}
+
+// Serves reports whether the store's gateways offer an API.
+func Serves(store *cephv1.CephObjectStore, api cephv1.ObjectStoreAPI) bool {
+	p := &store.Spec.Protocols
+	if api == "s3" {
+		swiftAtRoot := p.Swift != nil && p.Swift.UrlPrefix != nil && *p.Swift.UrlPrefix == "/"
+		return p.IsS3Enabled() && !swiftAtRoot
+	}
+	return len(p.EnableAPIs) == 0 || slices.Contains(p.EnableAPIs, api)
+}

@@ -1,0 +1,176 @@
+// Package deviceset plans the PVCs and prepare Jobs of spec.storage.storageClassDeviceSets. Only
+// client.go does I/O.
+//
+// An OSD's data PVC holds its Record: what the OSD was created with, and where. Everything that runs,
+// replaces or removes the OSD reads that record and not the set, so an edit never reinterprets a
+// volume. PVCs have no owner, and outlive the CephCluster. A finalizer holds those with data.
+package deviceset
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// Record is what is known of an OSD on PVCs.
+type Record struct {
+	// OSD always has Volumes. Its UUID is "" until it is prepared.
+	wire.OSD
+	// Replaces is the data PVC of the destroyed OSD whose id, OSD.ID, it takes.
+	Replaces string `json:"replaces,omitempty"`
+	// Template identifies the settings that its PVCs were created with. It is "" if they were adopted.
+	Template string `json:"template,omitempty"`
+	// CountedBy is the UID of the CephCluster whose count has included it.
+	CountedBy types.UID `json:"countedBy,omitempty"`
+}
+
+func (r Record) encode() string {
+	value, err := wire.Encode(r)
+	if err != nil {
+		panic(err) // it contains only plain values
+	}
+	return value
+}
+
+// RecordOf returns the record on a data PVC, or false if there is none or it describes another PVC.
+func RecordOf(pvc *corev1.PersistentVolumeClaim) (Record, bool) {
+	var r Record
+	ok := pvc != nil && pvc.Labels[names.DeviceSetPVCIDLabel] != "" && json.Unmarshal([]byte(pvc.Annotations[names.PVCRecordAnnotation]), &r) == nil
+	return r, ok && r.Volumes != nil && r.Volumes.Data == pvc.Name
+}
+
+// Member is an OSD of a device set, or one that is being created.
+type Member struct {
+	Record
+	// PVC is the data PVC. Either it or Deployment may be nil.
+	PVC        *corev1.PersistentVolumeClaim
+	Deployment *appsv1.Deployment
+}
+
+// newUUID returns the uuid of the OSD that a prepare Job creates on the member's PVC.
+func (m Member) newUUID() string { return volume.Named("pvc", string(m.PVC.UID)) }
+
+// Inventory holds the device set PVCs of a namespace.
+type Inventory struct {
+	// PVCs are those with names.DeviceSetPVCIDLabel, by name.
+	PVCs map[string]*corev1.PersistentVolumeClaim
+	// Members are sorted by set and index.
+	Members []Member
+	// deployments holds the OSD Deployments by data PVC.
+	deployments map[string]*appsv1.Deployment
+}
+
+// NewInventory relates PVCs to OSD Deployments. Both lists may include unrelated objects.
+func NewInventory(pvcs []corev1.PersistentVolumeClaim, deps []appsv1.Deployment) Inventory {
+	in := Inventory{PVCs: map[string]*corev1.PersistentVolumeClaim{}, deployments: map[string]*appsv1.Deployment{}}
+	for i := range deps {
+		if d := &deps[i]; d.Labels[names.PVCLabel] != "" && d.Name == spec.App+"-"+d.Labels[names.OSDIDLabel] {
+			in.deployments[d.Labels[names.PVCLabel]] = d
+		}
+	}
+	for i := range pvcs {
+		pvc, d := &pvcs[i], in.deployments[pvcs[i].Name]
+		if pvc.Labels[names.DeviceSetPVCIDLabel] != "" {
+			in.PVCs[pvc.Name] = pvc
+		}
+		if r, ok := RecordOf(pvc); ok && (pvc.DeletionTimestamp == nil || held(pvc) || d != nil) {
+			in.Members = append(in.Members, Member{r, pvc, d})
+		}
+	}
+	for name, d := range in.deployments {
+		if in.PVCs[name] != nil {
+			continue
+		}
+		if r, _ := reports.OnDeployment(d); r.Volumes != nil {
+			in.Members = append(in.Members, Member{Record: Record{OSD: r.OSD}, Deployment: d})
+		}
+	}
+	slices.SortFunc(in.Members, func(a, b Member) int {
+		return cmp.Or(cmp.Compare(a.Volumes.Set, b.Volumes.Set), a.Volumes.Index-b.Volumes.Index, cmp.Compare(a.Volumes.Data, b.Volumes.Data))
+	})
+	return in
+}
+
+// of returns the members that count towards a set. A replacement counts in place of the old OSD.
+func (in Inventory) of(set string) []Member {
+	replaced := sets.New[string]()
+	for _, m := range in.Members {
+		replaced.Insert(m.Replaces)
+	}
+	return slices.DeleteFunc(slices.Clone(in.Members), func(m Member) bool { return m.Volumes.Set != set || replaced.Has(m.Volumes.Data) })
+}
+
+// Records adds the prepared OSDs of cluster fsid to those that nodes have reported. A node also finds
+// the volumes that are attached to it; those reports are dropped.
+func (in Inventory) Records(fsid string, reported []reports.Record) []reports.Record {
+	var own []reports.Record
+	uuids := sets.New[string]()
+	for _, m := range in.Members {
+		if uuids.Insert(m.UUID); m.PVC == nil {
+			continue
+		}
+		if uuids.Insert(m.newUUID()); m.UUID != "" && m.FSID == fsid {
+			own = append(own, reports.OnHost(m.OSD, m.Volumes.Host))
+		}
+	}
+	return append(slices.DeleteFunc(reported, func(r reports.Record) bool { return uuids.Has(r.UUID) }), own...)
+}
+
+// Sizes lists the capacities of an OSD's PVCs. It fails if a new pod could not use them.
+func (in Inventory) Sizes(pvcs wire.PVCs) (string, error) {
+	var sizes []string
+	for role, name := range pvcs.All() {
+		switch pvc := in.PVCs[name]; {
+		case pvc == nil:
+			return "", fmt.Errorf("its PVC %s is missing, or has not been adopted yet; if it is lost, replace or remove the OSD", name)
+		case pvc.DeletionTimestamp != nil:
+			return "", fmt.Errorf("its PVC %s is being deleted; recreate it (see docs/guides/osds-on-pvcs.md), or replace or remove the OSD", name)
+		default:
+			sizes = append(sizes, string(role)+"="+pvc.Status.Capacity.Storage().String())
+		}
+	}
+	return strings.Join(sizes, ","), nil
+}
+
+// Remaining returns the PVCs of an OSD that are not deleted, or are still held, data last. It returns none
+// if they are recorded as another OSD's.
+func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
+	if r, ok := RecordOf(in.PVCs[osd.Volumes.Data]); in.PVCs[osd.Volumes.Data] != nil && (!ok || r.UUID != osd.UUID) {
+		return nil
+	}
+	var out []*corev1.PersistentVolumeClaim
+	for role, name := range osd.Volumes.All() {
+		pvc := in.PVCs[name]
+		if pvc == nil {
+			continue
+		}
+		remains := pvc.DeletionTimestamp == nil || held(pvc)
+		belongsToOSD := role == device.RoleBlock || pvc.Annotations[names.DataPVCAnnotation] == osd.Volumes.Data
+		if remains && belongsToOSD {
+			out = append(out, pvc)
+		}
+	}
+	return out
+}
+
+type claim = corev1.PersistentVolumeClaim
+
+// patch changes a PVC. PVCs are not applied, because most of their spec is immutable.
+func patch(what string, pvc *claim, change func(*claim)) kit.Patch {
+	return kit.Edit(what+" PVC "+pvc.Name, pvc, change)
+}

@@ -1,0 +1,68 @@
+package deviceset
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
+)
+
+// refusal names the nodes whose topology labels allow no OSD of a set.
+type refusal struct {
+	// hosts are sorted kubernetes.io/hostname labels, and why is the message for the first.
+	hosts []string
+	why   string
+	// all is true if no other node is left.
+	all bool
+}
+
+// refusedNodes returns the nodes that must not prepare a member. There are none for a replacement, which
+// keeps its location, or for an adopted PVC, which may hold an OSD already.
+func (p *planner) refusedNodes(set Set, m Member) refusal {
+	if p.AnyTopology || m.Template == "" || p.deployments[m.Replaces] != nil {
+		return refusal{}
+	}
+	if known, ok := p.refusals[set.Name]; ok {
+		return known
+	}
+	placed := map[string]selection.Location{}
+	for _, other := range p.Members {
+		if l := selection.ParseLocation(other.Volumes.Location); len(l) > 0 {
+			placed[l["host"]] = l
+		}
+	}
+	resolver := selection.NewResolver(&p.cl.Spec, p.Nodes, p.HostLabel)
+	hosts := resolver.HostsOf(set.DeviceSet)
+	reasons := resolver.Refusals(hosts, placed)
+	r := refusal{hosts: slices.Sorted(maps.Keys(reasons))}
+	if len(r.hosts) > 0 {
+		r.why = fmt.Sprintf("no OSD is created on %s: %s", kit.Few(r.hosts), reasons[r.hosts[0]])
+		r.all = len(r.hosts) == len(hosts)
+	}
+	if p.refusals == nil {
+		p.refusals = map[string]refusal{}
+	}
+	p.refusals[set.Name] = r
+	return r
+}
+
+// locate returns the CRUSH location of an OSD that a node has prepared on v.
+func (p *planner) locate(node *corev1.Node, v wire.Volumes) (location, warning string) {
+	resolver := selection.NewResolver(&p.cl.Spec, []corev1.Node{*node}, p.HostLabel)
+	bucket := v.Data
+	if v.Host != "" {
+		bucket = resolver.CRUSHHost(v.Host)
+		for _, other := range p.Members {
+			if other.Volumes.Host == v.Host && other.Volumes.Location != "" {
+				return other.Volumes.Location, "" // one machine is one CRUSH host, whatever its labels say now
+			}
+		}
+	}
+	l, warning := resolver.Location(node.Labels[corev1.LabelHostname], bucket)
+	return l.String(), warning
+}

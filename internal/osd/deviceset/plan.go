@@ -1,0 +1,291 @@
+package deviceset
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/jobs"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/osd/osdkey"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// maxUnprepared limits the members of a set that wait for their OSD, so that a mistyped count does not
+// create PVCs without end.
+const maxUnprepared = 100
+
+// Observed is the input to Plan.
+type Observed struct {
+	Inventory
+	Now     time.Time
+	Cluster podspec.Cluster
+	Nodes   []corev1.Node
+	// HostLabel names a node in the CRUSH map; "" means kubernetes.io/hostname.
+	HostLabel string
+	// AnyTopology allows node labels that contradict each other.
+	AnyTopology bool
+	// Jobs, Pods and Secrets are those for preparing PVCs.
+	Jobs    []batchv1.Job
+	Pods    []corev1.Pod
+	Secrets []corev1.Secret
+	// Expandable holds the names of the StorageClasses that allow volume expansion.
+	Expandable map[string]bool
+	// Unlockable is the result of osdkey.Available.
+	Unlockable sets.Set[string]
+	// WipeExcept is as in wire.PreparePVC. It is empty if WipeErr has kept it from being read.
+	WipeExcept []string
+	WipeErr    error
+	// Seed is random. Keys has a new cephx key for each unprepared member, by data PVC.
+	Seed string
+	Keys map[string]ceph.Secret
+}
+
+// Result holds the effects of a plan, and a message for everything that is unfinished.
+type Result struct {
+	kit.Plan
+	// Busy will finish by itself, Pending waits for a volume or node, and Broken for the user.
+	Busy, Pending, Broken []string
+}
+
+type planner struct {
+	Observed
+	Result
+	cl      *cephv1.CephCluster
+	actions kit.Each
+	differs []string
+	// protecting holds the members, by data PVC, for which a second patch would conflict.
+	protecting sets.Set[string]
+	// refusals remembers the results of refusedNodes, by set.
+	refusals map[string]refusal
+}
+
+func (p *planner) do(a kit.Action) { p.actions = append(p.actions, a) }
+
+func (p *planner) differ(format string, args ...any) {
+	p.differs = append(p.differs, fmt.Sprintf(format, args...))
+}
+
+// Plan creates, prepares and expands the members of all sets, independently of each other. It deletes
+// only PVCs that were never bound. Its effects require PVCs, Jobs and Deployments that were read live.
+func Plan(cl *cephv1.CephCluster, observed Observed) Result {
+	p := &planner{Observed: observed, cl: cl}
+	p.collect()
+	p.protect()
+	adopting, setNames := p.adopt(), sets.New[string]()
+	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
+		setNames.Insert(set.Name)
+	}
+	for _, name := range sets.List(setNames) {
+		if set, err := Resolve(&cl.Spec, name); err != nil {
+			p.Broken = append(p.Broken, err.Error())
+		} else if !adopting.Has(name) {
+			p.planSet(set)
+		}
+	}
+	for _, m := range p.Members {
+		if !setNames.Has(m.Volumes.Set) && !p.discard(m) {
+			p.differ("PVC %s belongs to the set %q, which is not in the spec: restore the set, or remove its OSD", m.Volumes.Data, m.Volumes.Set)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.PVCs)) {
+		if data := p.PVCs[name].Annotations[names.DataPVCAnnotation]; data != "" && p.PVCs[data] == nil && p.PVCs[name].DeletionTimestamp == nil {
+			p.differ("PVC %s has lost its data PVC %s", name, data)
+		}
+	}
+	if len(p.actions) > 0 {
+		p.Do = []kit.Action{p.actions}
+	}
+	p.Conditions = []kit.Condition{{Type: names.ConditionDeviceSetsApplied}}
+	if len(p.differs) > 0 {
+		p.Conditions[0] = kit.Condition{
+			Type: names.ConditionDeviceSetsApplied, Status: metav1.ConditionFalse, Reason: "OSDsDiffer", Message: kit.FewOf(p.differs, "; "),
+		}
+		p.Next = time.Minute // StorageClasses are not watched
+	}
+	return p.Result
+}
+
+// collect deletes the Jobs and keys that are no longer needed. Even a finished pod would keep its PVCs
+// from being deleted.
+func (p *planner) collect() {
+	done := func(obj kit.Object) bool {
+		name := obj.GetLabels()[names.PVCLabel]
+		r, _ := RecordOf(p.PVCs[name])
+		return obj.GetDeletionTimestamp() == nil && (p.PVCs[name] == nil || p.PVCs[name].DeletionTimestamp != nil || r.UUID != "" || p.deployments[name] != nil)
+	}
+	for i := range p.Jobs {
+		if done(&p.Jobs[i]) {
+			p.Delete = append(p.Delete, jobs.Ref(&p.Jobs[i]))
+		}
+	}
+	for i := range p.Secrets {
+		if done(&p.Secrets[i]) {
+			p.Delete = append(p.Delete, &p.Secrets[i])
+		}
+	}
+}
+
+func (p *planner) planSet(set Set) {
+	members, surplus := p.of(set.Name), p.Surplus(p.cl, set.Name)
+	next, unprepared, template := 0, 0, set.hash()
+	for _, m := range members {
+		next = max(next, m.Volumes.Index+1)
+		if m.UUID == "" {
+			unprepared++
+		}
+		unwanted := p.deployments[m.Replaces] == nil && slices.ContainsFunc(surplus, func(s Member) bool { return s.PVC == m.PVC })
+		switch {
+		case m.PVC == nil || m.PVC.DeletionTimestamp != nil: // the daemon controller reports it
+		case m.UUID != "" && m.FSID != p.Cluster.FSID:
+			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of another cluster, %s; if you need its data, restore that cluster's Secret rook-ceph-mon; "+
+				"to set it aside, remove its label %s", m.PVC.Name, m.FSID, names.DeviceSetPVCIDLabel))
+		case p.protecting.Has(m.Volumes.Data):
+		case (unwanted || m.Template != template) && p.discard(m):
+		case m.CountedBy != p.cl.UID && len(members) <= set.Count:
+			m.CountedBy = p.cl.UID
+			p.do(patch("counting", m.PVC, func(to *claim) { metav1.SetMetaDataAnnotation(&to.ObjectMeta, names.PVCRecordAnnotation, m.encode()) }))
+		case p.expand(set, m):
+		case m.UUID == "":
+			p.prepare(set, m)
+		default:
+			p.compare(set, m)
+		}
+	}
+	for i := range min(set.Count-len(members), maxUnprepared-unprepared) {
+		r := set.newRecord(next+i, p.Seed)
+		r.CountedBy = p.cl.UID
+		p.do(kit.Create{Object: set.pvc(p.Cluster, r, device.RoleBlock, r.Volumes.Data)})
+		p.Busy = append(p.Busy, fmt.Sprintf("set %s: creating the PVCs of index %d", set.Name, next+i))
+	}
+	for _, m := range surplus {
+		p.differ("%s.count: PVC %s is to be removed with its OSD", set.Field, m.Volumes.Data)
+	}
+	if len(members) > set.Count && len(surplus) == 0 {
+		p.differ("%s.count: the set had more OSDs than that when it was adopted, so none is removed; set it to %d, and lower it again if you want fewer",
+			set.Field, len(members))
+	}
+}
+
+// discard deletes a member's PVCs if this operator created them and none has a volume yet. It reports
+// whether it does.
+func (p *planner) discard(m Member) bool {
+	if m.UUID != "" || m.Template == "" {
+		return false
+	}
+	pvcs := p.Remaining(m.OSD)
+	if slices.ContainsFunc(pvcs, func(pvc *corev1.PersistentVolumeClaim) bool { return pvc.Spec.VolumeName != "" }) {
+		return false
+	}
+	for _, pvc := range pvcs {
+		// A replacement recreates its PVC under the same name, and uses the same key.
+		if osdkey.HasKey(pvc) && p.deployments[m.Replaces] == nil {
+			p.do(osdkey.DeletePVC(pvc))
+			continue
+		}
+		p.Delete = append(p.Delete, pvc) // its resourceVersion spares one that was bound since
+	}
+	return true
+}
+
+// expand raises the requests of a member's PVCs to those of the templates, and reports whether it does.
+func (p *planner) expand(set Set, m Member) (changed bool) {
+	for role, name := range m.Volumes.All() {
+		pvc, template := p.PVCs[name], set.Templates[role]
+		if pvc == nil || template == nil || pvc.Status.Phase != corev1.ClaimBound || kube.Skipped(pvc) {
+			continue
+		}
+		want, requested, have := template.Spec.Resources.Requests.Storage(), pvc.Spec.Resources.Requests.Storage(), pvc.Status.Capacity.Storage()
+		switch class := ptr.Deref(pvc.Spec.StorageClassName, ""); {
+		case want.Cmp(*requested) < 0:
+			p.differ("%s.volumeClaimTemplates: PVC %s cannot shrink from %s to %s; restore the size, or replace its OSD", set.Field, name, requested, want)
+		case want.Cmp(*have) <= 0:
+		case want.Equal(*requested):
+			p.differ("PVC %s is being expanded from %s to %s by its storage driver", name, have, want)
+		case !p.Expandable[class]:
+			p.differ("%s.volumeClaimTemplates: PVC %s cannot grow to %s; set allowVolumeExpansion in StorageClass %q, or replace its OSD", set.Field, name, want, class)
+		default:
+			p.do(patch("expanding", pvc, func(to *claim) { to.Spec.Resources.Requests[corev1.ResourceStorage] = *want }))
+			changed = true
+		}
+	}
+	return changed
+}
+
+// compare reports the settings of a set that do not apply to an existing OSD.
+func (p *planner) compare(set Set, m Member) {
+	var fields []string
+	if set.Encrypted != m.Encrypted {
+		fields = append(fields, "encrypted")
+	}
+	if set.Portable != m.Volumes.Portable {
+		fields = append(fields, "portable")
+	}
+	pvcs := maps.Collect(m.Volumes.All())
+	same := len(pvcs) == len(set.Templates)
+	for role, t := range set.Templates {
+		pvc := p.PVCs[pvcs[role]]
+		same = same && pvcs[role] != "" && (pvc == nil || followsTemplate(pvc, t.ToPVC()))
+	}
+	if !same {
+		fields = append(fields, "volumeClaimTemplates")
+	}
+	if len(fields) > 0 {
+		p.differ("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, m.ID, strings.Join(fields, " and "))
+		return
+	}
+	for role, name := range m.Volumes.All() {
+		pvc := p.PVCs[name]
+		if pvc == nil {
+			continue
+		}
+		if found := editableDifferences(pvc, set.Templates[role].ToPVC()); len(found) > 0 {
+			p.differ("%s.volumeClaimTemplates: PVC %s lacks the template's %s; use kubectl edit pvc", set.Field, name, kit.Few(found))
+		}
+	}
+}
+
+// followsTemplate reports whether a PVC has the immutable fields that its template sets.
+func followsTemplate(pvc, template *corev1.PersistentVolumeClaim) bool {
+	want := corev1.PersistentVolumeClaimSpec{
+		AccessModes:      template.Spec.AccessModes,
+		Selector:         template.Spec.Selector,
+		StorageClassName: template.Spec.StorageClassName,
+	}
+	return equality.Semantic.DeepDerivative(want, pvc.Spec) // ignores what want leaves unset
+}
+
+// editableDifferences names what a template sets, its PVC lacks, and the user can change in place.
+func editableDifferences(pvc, template *corev1.PersistentVolumeClaim) (found []string) {
+	for key, value := range template.Labels {
+		setByOperator := key == "encrypted" || strings.HasPrefix(key, "ceph.rook.io/")
+		if !setByOperator && pvc.Labels[key] != value {
+			found = append(found, "label "+key)
+		}
+	}
+	for key, value := range template.Annotations {
+		readFromTemplate := strings.HasPrefix(key, "crush")
+		if !readFromTemplate && pvc.Annotations[key] != value {
+			found = append(found, "annotation "+key)
+		}
+	}
+	if !equality.Semantic.DeepDerivative(template.Spec.VolumeAttributesClassName, pvc.Spec.VolumeAttributesClassName) {
+		found = append(found, "volumeAttributesClassName")
+	}
+	slices.Sort(found)
+	return found
+}

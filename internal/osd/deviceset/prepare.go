@@ -1,0 +1,200 @@
+package deviceset
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/jobs"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/osdkey"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+const (
+	// retryAfter is the delay before a failed prepare Job is repeated.
+	retryAfter = 5 * time.Minute
+	// pendingAfter is how long a volume may take to be provisioned before that counts as a problem.
+	pendingAfter = 30 * time.Second
+)
+
+// prepare takes the next step towards the OSD of an unprepared member.
+func (p *planner) prepare(set Set, m Member) {
+	name := m.PVC.Name
+	report := func(list *[]string, format string, args ...any) {
+		*list = append(*list, "PVC "+name+": "+fmt.Sprintf(format, args...))
+	}
+	var job *batchv1.Job
+	if i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Labels[names.PVCLabel] == name }); i >= 0 {
+		job = &p.Jobs[i]
+	}
+	active := false
+	running := false
+	for i := range p.Pods {
+		pod := &p.Pods[i]
+		if pod.Labels[names.PVCLabel] != name {
+			continue
+		}
+		node := slices.IndexFunc(p.Nodes, func(n corev1.Node) bool { return n.Name == pod.Spec.NodeName })
+		if found, ok := p.reported(m, pod); ok && node >= 0 {
+			p.record(m, found, &p.Nodes[node])
+			return
+		}
+		active = active || !kube.PodEnded(pod)
+		running = running || pod.Status.Phase == corev1.PodRunning
+	}
+	unbound, complete := p.createVolumes(set, m)
+	if !slices.ContainsFunc(p.Secrets, func(s corev1.Secret) bool { return s.Name == spec.JobName(name) }) {
+		// The key is kept until the OSD is recorded, so that every attempt registers the same OSD.
+		key := cephx.Opaque(p.Cluster, spec.JobName(name), map[string][]byte{wire.KeyFile: []byte(p.Keys[name].Reveal())})
+		key.Labels = map[string]string{"app": spec.PrepareApp, names.PVCLabel: name}
+		key.OwnerReferences = []metav1.OwnerReference{names.CoOwner(m.PVC, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))}
+		p.do(kit.Create{Object: key})
+	}
+	refused := p.refusedNodes(set, m)
+	want, err := p.job(set, m, refused.hosts)
+	if err != nil {
+		report(&p.Broken, "%v", err)
+		return
+	}
+	// A Job that succeeded has lost its pod, and with it the report.
+	_, reportLost, _ := kube.JobEnd(job)
+	outdated := job != nil && (reportLost && !active || !complete || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
+	policy := jobs.Policy{Retry: retryAfter, OtherRequest: outdated}
+	if outdated && !running && wipeWithdrawn(job, p.WipeExcept) {
+		policy.Access = jobs.Interruptible // its pod may wait long for its volumes, and would then wipe them
+	}
+	run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, policy)
+	failed := run.State == jobs.Failed || run.State == jobs.Due
+	if run.Problem != "" && refused.why != "" {
+		run.Problem += "; " + refused.why
+	}
+	switch {
+	case job == nil && refused.all:
+		report(&p.Broken, "%s", refused.why)
+	case run.State == jobs.Terminating, job == nil && (active || !complete):
+		report(&p.Busy, "waiting for its other PVCs, or for an earlier prepare pod to stop")
+	case job == nil && m.Encrypted && !p.Unlockable.Has(name):
+		report(&p.Busy, osdkey.Unavailable)
+	case job == nil:
+		p.do(kit.Create{Object: want})
+		report(&p.Busy, "its OSD is being prepared")
+	case failed && strings.HasPrefix(run.Error, wire.WipeFailed):
+		// Not retried: a retry could catch the OSDs of a running cluster while they restart.
+		report(&p.Broken, "%s; delete Job %s to try again", run.Error, job.Name)
+	case run.Delete != nil:
+		p.Delete = append(p.Delete, run.Delete)
+		report(&p.Busy, "its prepare Job is being recreated")
+	case len(unbound) > 0 && p.Now.Sub(m.PVC.CreationTimestamp.Time) < pendingAfter:
+		p.Busy = append(p.Busy, strings.Join(unbound, ", "))
+	case len(unbound) > 0:
+		p.Pending = append(p.Pending, strings.Join(unbound, ", ")+": "+cmp.Or(run.Problem, "see its events"))
+	case run.State == jobs.Failed:
+		report(&p.Broken, "%s; Job %s is repeated every %v, or when it is deleted", cmp.Or(run.Problem, "preparing its OSD failed"), job.Name, retryAfter)
+		if p.WipeErr != nil {
+			report(&p.Broken, "%sno volume is wiped: %v", wire.WipeFailed, p.WipeErr)
+		}
+	default:
+		report(&p.Busy, "%s", cmp.Or(run.Problem, "its OSD is being prepared"))
+	}
+}
+
+// wipeWithdrawn reports whether a Job may wipe volumes that the current wire.PreparePVC.WipeExcept spares.
+func wipeWithdrawn(job *batchv1.Job, wipeExcept []string) bool {
+	for _, c := range job.Spec.Template.Spec.Containers {
+		for _, e := range c.Env {
+			var req wire.PreparePVC
+			if e.Name == wire.Env && wire.Decode(e.Value, &req) == nil {
+				return len(req.WipeExcept) > 0 && !slices.Equal(req.WipeExcept, wipeExcept)
+			}
+		}
+	}
+	return false
+}
+
+// createVolumes creates a member's metadata and WAL PVCs. It describes the PVCs that are not bound, and
+// reports whether all exist.
+func (p *planner) createVolumes(set Set, m Member) (unbound []string, complete bool) {
+	complete = true
+	for role, name := range m.Volumes.All() {
+		pvc := p.PVCs[name]
+		switch complete = complete && pvc != nil && pvc.DeletionTimestamp == nil; {
+		case pvc == nil && set.Templates[role] == nil:
+			p.Broken = append(p.Broken, fmt.Sprintf("%s.volumeClaimTemplates: PVC %s still needs the template %s", set.Field, m.PVC.Name, templateName(role)))
+		case pvc == nil:
+			p.do(kit.Create{Object: set.pvc(p.Cluster, m.Record, role, name)})
+		case pvc.Status.Phase != corev1.ClaimBound:
+			unbound = append(unbound, fmt.Sprintf("PVC %s is waiting for a volume of StorageClass %q", name, ptr.Deref(pvc.Spec.StorageClassName, "")))
+		}
+	}
+	return unbound, complete
+}
+
+func (p *planner) job(set Set, m Member, refused []string) (*batchv1.Job, error) {
+	v := *m.Volumes
+	req := wire.PreparePVC{
+		PVCs:        v.PVCs,
+		FSID:        p.Cluster.FSID,
+		UUID:        m.newUUID(),
+		ID:          -1,
+		DeviceClass: set.Config.DeviceClass,
+		Encrypted:   m.Encrypted,
+		Adopt:       m.Template == "",
+	}
+	if !req.Adopt { // adoption wipes nothing
+		req.WipeExcept = p.WipeExcept
+	}
+	if p.deployments[m.Replaces] != nil {
+		req.ID, req.DeviceClass = m.ID, m.DeviceClass
+	} else {
+		v.Host, v.Topology = "", "" // the PVC of an abandoned replacement is like any other
+	}
+	if !slices.ContainsFunc(p.Nodes, func(n corev1.Node) bool { return n.Labels[corev1.LabelHostname] == v.Host }) {
+		v.Host = ""
+	}
+	return spec.PVCJob(p.Cluster, &p.cl.Spec, set.StorageClassDeviceSet, &v, req, refused...)
+}
+
+// reported returns the OSD that a prepare pod has reported for m.
+func (p *planner) reported(m Member, pod *corev1.Pod) (wire.OSD, bool) {
+	found, err := reports.OSD([]byte(jobs.Output(pod)))
+	return found, err == nil && found.FSID == p.Cluster.FSID && (found.UUID == m.newUUID() || m.Template == "")
+}
+
+// record stores a prepared OSD and its place, which follows from the node that prepared it.
+func (p *planner) record(m Member, found wire.OSD, node *corev1.Node) {
+	v := *m.Volumes
+	if v.Topology = selection.LowestLevel(node.Labels); !v.Portable {
+		v.Host = node.Labels[corev1.LabelHostname]
+	}
+	var warning string
+	if v.Location == "" || v.Host != m.Volumes.Host || v.Portable && v.Topology != m.Volumes.Topology {
+		v.Location, warning = p.locate(node, v)
+	}
+	found.Volumes, found.Data.Path = &v, spec.PVCPath(v.Data)
+	m.OSD = found
+	event := kit.Event{Reason: "OSDPrepared", Message: fmt.Sprintf("osd.%d is on PVC %s, at %s", m.ID, v.Data, v.Location)}
+	if v.Portable {
+		event.Warning = v.Topology == ""
+		event.Message += "; portable OSDs can share a node, so pools need a failure domain above host to survive its loss"
+	}
+	if warning != "" {
+		event.Warning = true
+		event.Message += "; " + warning
+	}
+	change := patch("recording the OSD of", m.PVC, func(to *claim) { describe(to, m.Record) })
+	p.do(kit.WithEvent{Event: event, Then: change})
+}

@@ -1,0 +1,67 @@
+package deviceset
+
+import (
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/osdkey"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// held reports whether a PVC has been deleted, and the operator's finalizer keeps it.
+func held(pvc *corev1.PersistentVolumeClaim) bool {
+	return pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer)
+}
+
+// protect adds the finalizer to the PVCs that may hold data, and reports those that it holds.
+func (p *planner) protect() {
+	p.protecting = sets.New[string]()
+	leaving := sets.New[string]()
+	for _, m := range p.Members {
+		if m.UUID == "" && m.Template != "" {
+			continue // created here, and still without an OSD
+		}
+		if m.Deployment != nil && spec.Replacing(m.Deployment.Annotations) {
+			leaving.Insert(m.Volumes.Data, m.Volumes.DB, m.Volumes.WAL)
+		}
+		for _, pvc := range p.Remaining(m.OSD) {
+			if !slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer) && !kube.Skipped(pvc) {
+				p.do(patch("protecting", pvc, func(to *claim) { controllerutil.AddFinalizer(to, names.DisasterProtectionFinalizer) }))
+				p.protecting.Insert(m.Volumes.Data)
+			}
+		}
+	}
+	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(p.PVCs)), func(name string) bool { return !held(p.PVCs[name]) || leaving.Has(name) })
+	if len(deleted) > 0 {
+		p.differ("the finalizer %s keeps the deleted PVC %s, which no new pod can use; "+
+			"replace or remove the OSD, or recreate the PVC as described in docs/guides/osds-on-pvcs.md",
+			names.DisasterProtectionFinalizer, kit.Few(deleted))
+	}
+}
+
+// Delete returns the next action that gets rid of one of the PVCs from Remaining, under the conditions
+// of osdkey.DeletePVC. The finalizer goes after the deletion, when it cannot be added again.
+func Delete(pvc *corev1.PersistentVolumeClaim) kit.Action {
+	if osdkey.HasKey(pvc) || !held(pvc) || kube.Skipped(pvc) {
+		return osdkey.DeletePVC(pvc)
+	}
+	return patch("removing the finalizer of", pvc, func(to *claim) { controllerutil.RemoveFinalizer(to, names.DisasterProtectionFinalizer) })
+}
+
+// Release returns the patch after which a PVC is no longer the operator's. Its data is to be kept, so a
+// deleted one keeps the finalizer.
+func Release(pvc *corev1.PersistentVolumeClaim) kit.Patch {
+	return patch("releasing", pvc, func(to *claim) {
+		delete(to.Labels, names.DeviceSetPVCIDLabel)
+		if !held(pvc) {
+			controllerutil.RemoveFinalizer(to, names.DisasterProtectionFinalizer)
+		}
+	})
+}

@@ -1,0 +1,94 @@
+package deviceset
+
+import (
+	"crypto/sha256"
+	"encoding/base32"
+	"fmt"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// Set is a valid storageClassDeviceSet, whose members it builds.
+type Set struct{ selection.DeviceSet }
+
+func templateName(role device.Role) string {
+	return map[device.Role]string{device.RoleBlock: "data", device.RoleDB: "metadata", device.RoleWAL: "wal"}[role]
+}
+
+// Resolve returns the named set. The error names the field that is invalid.
+func Resolve(cluster *cephv1.ClusterSpec, name string) (Set, error) {
+	set, err := selection.ResolveDeviceSet(cluster, name)
+	return Set{set}, err
+}
+
+// hash is the value of Record.Template.
+func (s Set) hash() string {
+	value, err := wire.Encode([]any{s.Templates, s.Portable, s.Encrypted})
+	if err != nil {
+		panic(err) // it was decoded from JSON
+	}
+	return names.Hash(value)[:16]
+}
+
+// newRecord returns the record of a new member. Its PVC names end with a hash of seed, so that no
+// later member gets the name, CRUSH bucket or encryption key of an earlier one.
+func (s Set) newRecord(index int, seed string) Record {
+	sum := sha256.Sum256(fmt.Appendln(nil, seed, s.Name, index))
+	name := func(role device.Role) string {
+		if s.Templates[role] == nil {
+			return ""
+		}
+		return s.PVCID(role, index) + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:])[:selection.PVCSuffixLength])
+	}
+	return Record{Template: s.hash(), OSD: wire.OSD{ID: -1, Encrypted: s.Encrypted, Volumes: &wire.Volumes{
+		PVCs: wire.PVCs{Data: name(device.RoleBlock), DB: name(device.RoleDB), WAL: name(device.RoleWAL)}, Set: s.Name, Index: index, Portable: s.Portable,
+	}}}
+}
+
+// pvc builds one PVC of a member. The operator's labels and annotations override the template's.
+func (s Set) pvc(c podspec.Cluster, r Record, role device.Role, name string) *corev1.PersistentVolumeClaim {
+	image := func(name string) string {
+		return names.LabelValue(strings.NewReplacer("/", "_", ":", "_").Replace(name))
+	}
+	pvc := s.Templates[role].ToPVC()
+	pvc.ObjectMeta = metav1.ObjectMeta{Namespace: c.Namespace, Name: name, Annotations: pvc.Annotations, Labels: labels.Merge(pvc.Labels, labels.Set{
+		names.DeviceSetLabel: s.Name, names.DeviceSetIndexLabel: strconv.Itoa(r.Volumes.Index), names.DeviceSetPVCIDLabel: s.PVCID(role, r.Volumes.Index),
+		"ceph.rook.io/cephImageAtCreation": image(c.CephImage), "ceph.rook.io/rookImageAtCreation": image(c.NodeImage),
+	})}
+	describe(pvc, r)
+	return pvc
+}
+
+// describe annotates one of r's PVCs.
+func describe(pvc *corev1.PersistentVolumeClaim, r Record) {
+	if pvc.Name != r.Volumes.Data {
+		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, names.DataPVCAnnotation, r.Volumes.Data)
+		return
+	}
+	metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, names.PVCRecordAnnotation, r.encode())
+	pvc.Labels["encrypted"] = strconv.FormatBool(r.Encrypted)
+}
+
+// Successor builds the data PVC that replaces that of old, from the set's current templates. The new
+// OSD keeps the id, class and failure domain, and is encrypted if old or the set is.
+func (s Set) Successor(c podspec.Cluster, in Inventory, old wire.OSD) *corev1.PersistentVolumeClaim {
+	r := s.newRecord(old.Volumes.Index, old.UUID)
+	r.ID, r.Replaces, r.DeviceClass, r.Encrypted = old.ID, old.Volumes.Data, old.DeviceClass, r.Encrypted || old.Encrypted
+	if r.Volumes.Topology = old.Volumes.Topology; s.Portable == old.Volumes.Portable {
+		r.Volumes.Host, r.Volumes.Location = old.Volumes.Host, old.Volumes.Location
+	}
+	before, _ := RecordOf(in.PVCs[old.Volumes.Data])
+	r.CountedBy = before.CountedBy
+	return s.pvc(c, r, device.RoleBlock, r.Volumes.Data)
+}

@@ -1,0 +1,83 @@
+package deviceset
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// Surplus returns the members of a set beyond its count, in the order in which they go: those that are
+// leaving anyway, those without a Deployment, those that are stopped or have names.RemoveFirstAnnotation, then
+// those of the zone and node with the most members, highest index first.
+//
+// It returns none for an invalid set, or one whose count has not included all members since this
+// CephCluster adopted them.
+func (in Inventory) Surplus(cl *cephv1.CephCluster, name string) []Member {
+	set, err := Resolve(&cl.Spec, name)
+	members := in.of(name)
+	if err != nil || !counted(cl, members) {
+		return nil
+	}
+	var surplus []Member
+	for len(members) > max(set.Count, 1) {
+		zones, hosts := map[string]int{}, map[string]int{}
+		for _, m := range members {
+			zones[m.zone()]++
+			hosts[m.Volumes.Host]++
+		}
+		next := slices.MaxFunc(members, func(a, b Member) int {
+			return cmp.Or(a.priority()-b.priority(), zones[a.zone()]-zones[b.zone()], hosts[a.Volumes.Host]-hosts[b.Volumes.Host], a.Volumes.Index-b.Volumes.Index)
+		})
+		surplus = append(surplus, next)
+		members = slices.DeleteFunc(members, func(m Member) bool { return m.Volumes == next.Volumes })
+	}
+	return surplus
+}
+
+// counted needs at least one PVC as evidence: the cache lacks those that are not adopted yet.
+func counted(cl *cephv1.CephCluster, members []Member) bool {
+	return slices.ContainsFunc(members, func(m Member) bool { return m.PVC != nil }) &&
+		!slices.ContainsFunc(members, func(m Member) bool { return m.PVC != nil && m.CountedBy != cl.UID })
+}
+
+// zone returns the CRUSH levels below the root and above the host.
+func (m Member) zone() string {
+	_, rest, _ := strings.Cut(m.Volumes.Location, " host=")
+	_, levels, _ := strings.Cut(rest, " ")
+	return levels
+}
+
+func (m Member) priority() int {
+	d := m.Deployment
+	switch {
+	case d == nil:
+		return 2
+	case d.Annotations[names.RemoveAnnotation] != "" && !spec.Shrinking(d):
+		return 4
+	case spec.Shrinking(d) && spec.Replacing(d.Annotations):
+		return 3
+	case m.PVC == nil || m.PVC.Annotations[names.RemoveFirstAnnotation] == "true" || ptr.Deref(d.Spec.Replicas, 1) == 0 && !spec.Replacing(d.Annotations):
+		return 1
+	}
+	return 0
+}
+
+// Requests returns the values of names.RemoveAnnotation that follow from the counts, by Deployment name.
+func (in Inventory) Requests(cl *cephv1.CephCluster) map[string]string {
+	out := map[string]string{}
+	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
+		surplus := in.Surplus(cl, set.Name)
+		for i, m := range surplus {
+			if m.Deployment != nil {
+				out[m.Deployment.Name] = spec.ShrinkRequest(set.Count + len(surplus) - i)
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,188 @@
+// Package reports parses the nodes' disk reports from status ConfigMaps and OSD Deployment
+// annotations. Choosing between records is left to internal/controller/osd/plan and
+// internal/controller/osd/replace/plan.
+//
+// A report is untrusted, and only its name says which node wrote it: the admission policy
+// castellan-node-reports ties that to the node in the writer's token.
+package reports
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// StatusMaps returns the nodes' status ConfigMaps by name.
+func StatusMaps(ctx context.Context, r client.Reader, ns string) (map[string]*corev1.ConfigMap, error) {
+	list, err := kube.List(ctx, r, &corev1.ConfigMapList{}, client.InNamespace(ns), client.MatchingLabels{"app": "rook-ceph-osd", "status": "provisioning"})
+	if err != nil {
+		return nil, fmt.Errorf("listing the nodes' reports: %w", err)
+	}
+	byName := map[string]*corev1.ConfigMap{}
+	for i := range list.Items {
+		if cm := &list.Items[i]; Node(cm) != "" {
+			byName[cm.Name] = cm
+		}
+	}
+	return byName, nil
+}
+
+// Node returns the name of the node that wrote a status ConfigMap, or "" if cm is none.
+func Node(cm *corev1.ConfigMap) string {
+	node := strings.TrimSuffix(strings.TrimPrefix(cm.Name, spec.App+"-"), "-status")
+	if spec.StatusMap(node) != cm.Name {
+		return ""
+	}
+	return node
+}
+
+const (
+	// maxEntries limits a list. A ConfigMap has no room for more real devices, but 1 MiB of "{}," would
+	// decode to over 100 MiB.
+	maxEntries = 4096
+	// maxOSDBytes limits an OSD's record, which is copied to annotations.
+	maxOSDBytes = 16 << 10
+)
+
+// decodeList decodes the JSON array in a key of cm, entry by entry. A missing key is an empty list.
+func decodeList[T any](cm *corev1.ConfigMap, key string, decode func([]byte) (T, error)) ([]T, error) {
+	text := cm.Data[key]
+	if text == "" || text == "null" {
+		return nil, nil
+	}
+	dec := json.NewDecoder(strings.NewReader(text))
+	if first, err := dec.Token(); err != nil || first != json.Delim('[') {
+		return nil, errors.New("not a list")
+	}
+	var all []T
+	for dec.More() {
+		if len(all) == maxEntries {
+			return nil, fmt.Errorf("more than %d entries", maxEntries)
+		}
+		var raw json.RawMessage
+		if err := dec.Decode(&raw); err != nil {
+			return nil, err
+		}
+		entry, err := decode(raw)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, entry)
+	}
+	_, err := dec.Token()
+	return all, err
+}
+
+// OSD decodes an OSD that a node has reported. It drops the PVCs, which only the operator records,
+// because they decide which volumes and which key a pod on that node gets.
+func OSD(text []byte) (o wire.OSD, err error) {
+	if len(text) > maxOSDBytes {
+		return o, fmt.Errorf("an entry is longer than %d bytes", maxOSDBytes)
+	}
+	err = json.Unmarshal(text, &o)
+	o.Volumes = nil
+	if len(validation.IsValidLabelValue(o.DeviceClass)) > 0 {
+		o.DeviceClass = "" // the API server would refuse the Deployment
+	}
+	return o, err
+}
+
+// Record is an OSD that a node has found on its disks.
+type Record struct {
+	wire.OSD
+	Node, Host string
+	// NodeGone is true if the Node no longer exists.
+	NodeGone bool
+	// Unscanned is true if the record comes from Rook's Deployment, and so names no disk.
+	Unscanned bool
+}
+
+// OnHost returns the record of an OSD whose node is known only by its hostname label. A portable OSD
+// has none, and its PVC stands in for the node, as it does in CRUSH.
+func OnHost(o wire.OSD, host string) Record {
+	if o.Volumes != nil && o.Volumes.Portable {
+		return Record{OSD: o, Node: o.Volumes.Data}
+	}
+	return Record{OSD: o, Node: host, Host: host}
+}
+
+// OSDsKey is the key of a status ConfigMap that lists the node's OSDs.
+const OSDsKey = "osds"
+
+// Records returns the OSDs in a node's status ConfigMap. There are none while its first scan runs.
+func Records(cm *corev1.ConfigMap) ([]Record, error) {
+	node := Node(cm)
+	records, err := decodeList(cm, OSDsKey, func(text []byte) (Record, error) {
+		o, err := OSD(text)
+		return Record{OSD: o, Node: node, Host: node}, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("ConfigMap %s: its list of OSDs cannot be read: %w", cm.Name, err)
+	}
+	return records, nil
+}
+
+// OnDeployment returns the record on an OSD's Deployment, or false if it is missing or unreadable.
+// The node name is unknown, so Node is set to the hostname label.
+func OnDeployment(d *appsv1.Deployment) (Record, bool) {
+	var r wire.OSD
+	if json.Unmarshal([]byte(d.Annotations[names.OSDRecordAnnotation]), &r) != nil || r.UUID == "" {
+		return Record{}, false
+	}
+	return OnHost(r, spec.HostOf(d)), true
+}
+
+// Swaps returns the node's scan result for pending replacements. A missing entry yields an empty
+// outcome; a malformed one is an error.
+func Swaps(cm *corev1.ConfigMap) (wire.Outcome, error) {
+	var o wire.Outcome
+	value := cm.Data["swaps"]
+	if value == "" {
+		return o, nil
+	}
+	if err := json.Unmarshal([]byte(value), &o); err != nil {
+		return wire.Outcome{}, fmt.Errorf("ConfigMap %s: its swaps cannot be read: %w", cm.Name, err)
+	}
+	return o, nil
+}
+
+// Devices returns the entries of a node's device report.
+func Devices(cm *corev1.ConfigMap) ([]wire.Device, error) {
+	d, err := decodeList(cm, "devices", func(text []byte) (d wire.Device, err error) {
+		err = json.Unmarshal(text, &d)
+		return d, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("ConfigMap %s: its devices cannot be read: %w", cm.Name, err)
+	}
+	return d, nil
+}
+
+// Replaced returns the node's latest replacement result for osd, followed by its latest result for
+// any OSD, skipping missing or malformed entries. Older castellan-node versions write only the
+// latter.
+func Replaced(cm *corev1.ConfigMap, osd int) []*wire.Replaced {
+	if cm == nil {
+		return nil
+	}
+	var all []*wire.Replaced
+	for _, key := range []string{wire.ReplacedKeyOf(osd), wire.ReplacedKey} {
+		var r wire.Replaced
+		if cm.Data[key] != "" && json.Unmarshal([]byte(cm.Data[key]), &r) == nil {
+			all = append(all, &r)
+		}
+	}
+	return all
+}

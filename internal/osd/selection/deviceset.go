@@ -1,0 +1,121 @@
+package selection
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
+)
+
+// DeviceSet is a valid storageClassDeviceSet.
+type DeviceSet struct {
+	*cephv1.StorageClassDeviceSet
+	// Config holds the CRUSH settings from the annotations of the data template, and the encryption.
+	Config wire.Config
+	// Field is the set's path in the CephCluster, for messages.
+	Field     string
+	Templates map[device.Role]*cephv1.VolumeClaimTemplate
+}
+
+// PVCSuffixLength is that of the random end of a PVC's name, as with generateName.
+const PVCSuffixLength = 5
+
+// ResolveDeviceSet returns the named set. The error names the field that is invalid.
+func ResolveDeviceSet(cluster *cephv1.ClusterSpec, name string) (DeviceSet, error) {
+	i := slices.IndexFunc(cluster.Storage.StorageClassDeviceSets, func(s cephv1.StorageClassDeviceSet) bool { return s.Name == name })
+	s := DeviceSet{
+		StorageClassDeviceSet: spec.SetOf(cluster, name),
+		Field:                 fmt.Sprintf("spec.storage.storageClassDeviceSets[%d]", i),
+		Templates:             map[device.Role]*cephv1.VolumeClaimTemplate{},
+	}
+	switch {
+	case i < 0:
+		return DeviceSet{}, fmt.Errorf("spec.storage.storageClassDeviceSets has no set %q", name)
+	case s.StorageClassDeviceSet == nil:
+		return DeviceSet{}, fmt.Errorf("%s.name: several sets are named %q; give each its own name", s.Field, name)
+	case len(validation.IsDNS1123Subdomain(name)) > 0:
+		return DeviceSet{}, fmt.Errorf("%s.name: %q cannot be part of a PVC's name; use lower-case letters, digits, '-' and '.'", s.Field, name)
+	}
+	if p := arbiterProblem(cluster); p != nil {
+		return DeviceSet{}, fmt.Errorf("%s: %s", p.Field, p.Message)
+	}
+	root := map[string]string{storageconfig.CrushRoot: cluster.Storage.Config[storageconfig.CrushRoot]}
+	if _, problems := overlay(wire.Config{}, root, storageField); len(problems) > 0 {
+		return DeviceSet{}, errors.New(problems[0].String())
+	}
+	for j := range s.VolumeClaimTemplates {
+		if err := s.addTemplate(&s.VolumeClaimTemplates[j], fmt.Sprintf("%s.volumeClaimTemplates[%d]", s.Field, j)); err != nil {
+			return DeviceSet{}, err
+		}
+	}
+	if s.Templates[device.RoleBlock] == nil {
+		return DeviceSet{}, fmt.Errorf("%s.volumeClaimTemplates: a template named data is required", s.Field)
+	}
+	return s, nil
+}
+
+func (s *DeviceSet) addTemplate(t *cephv1.VolumeClaimTemplate, field string) error {
+	role := map[string]device.Role{"": device.RoleBlock, "data": device.RoleBlock, "metadata": device.RoleDB, "wal": device.RoleWAL}[t.Name]
+	if len(s.VolumeClaimTemplates) == 1 {
+		role = device.RoleBlock
+	}
+	if role == "" || s.Templates[role] != nil {
+		return fmt.Errorf("%s.metadata.name: %q is unknown or repeated; use each of data, metadata and wal at most once", field, t.Name)
+	}
+	s.Templates[role] = t
+	switch excess := len(s.PVCID(role, 9999)) + PVCSuffixLength - names.MaxLabel; {
+	case excess > 0:
+		return fmt.Errorf("%s.name: %q is too long, because the names of its PVCs become labels; use at most %d characters",
+			s.Field, s.Name, len(s.Name)-excess)
+	case ptr.Deref(t.Spec.VolumeMode, "") != corev1.PersistentVolumeBlock:
+		return fmt.Errorf("%s.spec.volumeMode: an OSD needs a raw block volume; set it to Block", field)
+	case t.Spec.Resources.Requests.Storage().Sign() <= 0:
+		return fmt.Errorf("%s.spec.resources.requests.storage: a size is required", field)
+	case len(t.Spec.AccessModes) == 0, s.Portable && slices.Contains(t.Spec.AccessModes, corev1.ReadWriteMany):
+		return fmt.Errorf("%s.spec.accessModes: use ReadWriteOnce, so that an OSD cannot run on two nodes", field)
+	case role != device.RoleBlock:
+		return nil
+	}
+	for _, key := range [][2]string{
+		{"crushDeviceClass", storageconfig.DeviceClass}, {"crushInitialWeight", storageconfig.InitialWeight}, {"crushPrimaryAffinity", storageconfig.PrimaryAffinity},
+	} {
+		if value := t.Annotations[key[0]]; value != "" {
+			var problems []Problem
+			s.Config, problems = overlay(s.Config, map[string]string{key[1]: value}, "")
+			if len(problems) > 0 {
+				return fmt.Errorf("%s.metadata.annotations[%s]: %s", field, key[0], problems[0].Message)
+			}
+		}
+	}
+	s.Config.Encrypted = s.Encrypted
+	return nil
+}
+
+// PVCID returns the value of names.DeviceSetPVCIDLabel.
+func (s DeviceSet) PVCID(role device.Role, index int) string {
+	return strings.NewReplacer(".", "-", " ", "-").Replace(fmt.Sprintf("%s-%s-%d", s.Name, cmp.Or(s.Templates[role].Name, "data"), index))
+}
+
+// HostsOf returns the kubernetes.io/hostname labels of the nodes that may prepare a set's OSDs.
+func (r *Resolver) HostsOf(s DeviceSet) []string {
+	placement := spec.Placement(r.cluster, ptr.Deref(s.PreparePlacement, s.Placement))
+	var hosts []string
+	for i := range r.nodes {
+		if Unschedulable(&r.nodes[i], placement) == "" {
+			hosts = append(hosts, r.nodes[i].Labels[corev1.LabelHostname])
+		}
+	}
+	return hosts
+}

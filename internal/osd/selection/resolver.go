@@ -1,0 +1,207 @@
+package selection
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
+)
+
+// Resolver is a cluster's spec and nodes, indexed for one reconcile. It is not safe for concurrent use.
+type Resolver struct {
+	cluster   *cephv1.ClusterSpec
+	nodes     []corev1.Node
+	hostLabel string
+	// byHost is keyed by kubernetes.io/hostname, and bySpecName by what spec.storage.nodes may call a node.
+	byHost     map[string][]*corev1.Node
+	bySpecName map[string]*corev1.Node
+	// entries holds the first index of each name in spec.storage.nodes.
+	entries map[string]int
+	// config, root and problems are those of spec.storage.config.
+	config   wire.Config
+	root     string
+	problems []Problem
+	pod      podspec.User
+	// resolved remembers the results of resolveNode, by kubernetes.io/hostname.
+	resolved map[string]resolvedNode
+}
+
+// NewResolver indexes a spec and all nodes. hostLabel names a node in spec.storage.nodes and in the
+// CRUSH map; "" means kubernetes.io/hostname.
+func NewResolver(cluster *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel string) *Resolver {
+	r := &Resolver{
+		cluster:    cluster,
+		nodes:      nodes,
+		hostLabel:  cmp.Or(hostLabel, corev1.LabelHostname),
+		byHost:     map[string][]*corev1.Node{},
+		bySpecName: map[string]*corev1.Node{},
+		entries:    map[string]int{},
+		pod:        podspec.UserOf(cluster, cephv1.KeyOSD, cephv1.ResourcesKeyOSD),
+		resolved:   map[string]resolvedNode{},
+	}
+	r.pod.Placement = spec.Placement(cluster, cluster.Placement[cephv1.KeyOSD])
+	r.config, r.problems = overlay(wire.Config{}, cluster.Storage.Config, storageField)
+	given, _ := storageconfig.Parse(cluster.Storage.Config) // overlay has returned the problems
+	r.root = cmp.Or(given.CrushRoot, "default")
+	byName := map[string]*corev1.Node{}
+	for i := range nodes {
+		byName[nodes[i].Name] = &nodes[i]
+	}
+	maps.Copy(r.bySpecName, byName)
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		node := byName[name]
+		host := node.Labels[corev1.LabelHostname]
+		r.byHost[host] = append(r.byHost[host], node)
+		if label := node.Labels[r.hostLabel]; label != "" {
+			r.bySpecName[label] = node // it wins over the name of another node
+		}
+	}
+	if !cluster.Storage.UseAllNodes {
+		for i, entry := range slices.Backward(cluster.Storage.Nodes) {
+			r.entries[entry.Name] = i
+		}
+	}
+	return r
+}
+
+// nodeOf returns the node with a kubernetes.io/hostname label, or a stand-in if it no longer exists.
+func (r *Resolver) nodeOf(host string) *corev1.Node {
+	if nodes := r.byHost[host]; len(nodes) > 0 {
+		return nodes[0]
+	}
+	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: host, Labels: map[string]string{r.hostLabel: host}}}
+}
+
+// ListsNode reports whether useAllNodes or spec.storage.nodes covers the node with a kubernetes.io/hostname label.
+func (r *Resolver) ListsNode(host string) bool {
+	return r.cluster.Storage.UseAllNodes || r.entryOf(r.nodeOf(host)) >= 0
+}
+
+// entryOf returns the index of a node's first entry in spec.storage.nodes, or -1.
+func (r *Resolver) entryOf(node *corev1.Node) int {
+	var indexes []int
+	label := node.Labels[r.hostLabel]
+	if i, ok := r.entries[label]; ok && label != "" {
+		indexes = append(indexes, i)
+	}
+	if i, ok := r.entries[node.Name]; ok && r.bySpecName[node.Name] == node {
+		indexes = append(indexes, i)
+	}
+	if len(indexes) == 0 {
+		return -1
+	}
+	return slices.Min(indexes)
+}
+
+// OSD is an OSD whose settings are asked for.
+type OSD struct {
+	// Record has the names of its disk, or its device set.
+	Record wire.OSD
+	// Host is the kubernetes.io/hostname label of its node.
+	Host string
+	// Class is the device class that it has, if any. New is true if it has never booted, and so may still get one.
+	Class string
+	New   bool
+	// Live is its Deployment, or nil. An OSD whose device set has left the spec keeps those resources.
+	Live *appsv1.Deployment
+}
+
+// Settings is what the spec means for one OSD. Its maps and slices must not be modified.
+type Settings struct {
+	// Config holds only what the user has set, without a default class.
+	Config wire.Config
+	// Class is the device class that the OSD has or will get.
+	Class string
+	// Pod has no placement for an OSD of a device set; see spec.SetPodOf.
+	Pod podspec.User
+	// Unlisted is true if the node's list of devices lacks the disk, or the spec lacks the device set.
+	Unlisted bool
+	// Invalid names a field because of which Config may be incomplete, or is nil.
+	Invalid error
+}
+
+// Settings resolves the settings of an OSD from the cluster, its node or device set, and its disk.
+// A prepare Job gets the same result from Node.Selection, because both end in package choice.
+func (r *Resolver) Settings(o OSD) Settings {
+	var s Settings
+	if o.Record.Volumes != nil {
+		s = r.inDeviceSet(o)
+	} else {
+		s = r.onHost(o)
+	}
+	if o.New {
+		s.Class = cmp.Or(o.Class, o.Record.DeviceClass, s.Config.DeviceClass, s.Class, detectedClass(o.Record.Data))
+	} else {
+		s.Class = o.Class
+	}
+	if resources, ok := r.cluster.Resources[cephv1.ResourcesKeyOSDPrefix+s.Class]; ok {
+		s.Pod.Resources = resources
+	}
+	if setIsGone := o.Record.Volumes != nil && s.Unlisted; setIsGone && o.Live != nil {
+		s.Pod.Resources = o.Live.Spec.Template.Spec.Containers[0].Resources
+	}
+	return s
+}
+
+// onHost returns the settings of an OSD on a node's disk, with the selector's default as its class.
+func (r *Resolver) onHost(o OSD) Settings {
+	node, ok := r.resolved[o.Host]
+	if !ok {
+		node = r.resolveNode(r.nodeOf(o.Host))
+		r.resolved[o.Host] = node
+	}
+	disk := diskOf(o.Record.Data)
+	config, named := node.compiled.ConfigOf(disk)
+	s := Settings{Config: config, Class: node.compiled.DefaultClass(disk), Pod: r.pod, Unlisted: len(node.request.Named) > 0 && !named}
+	if len(node.resources.Requests) > 0 {
+		s.Pod.Resources.Requests = node.resources.Requests
+	}
+	if len(node.resources.Limits) > 0 {
+		s.Pod.Resources.Limits = node.resources.Limits
+	}
+	if problems := slices.Concat(r.problems, node.problems); len(problems) > 0 {
+		s.Invalid = errors.New(problems[0].String())
+	}
+	return s
+}
+
+func (r *Resolver) inDeviceSet(o OSD) Settings {
+	s := Settings{Pod: r.pod}
+	s.Pod.Placement = cephv1.Placement{}
+	set := spec.SetOf(r.cluster, o.Record.Volumes.Set)
+	if set == nil {
+		s.Unlisted = true
+		return s
+	}
+	if len(set.Resources.Requests)+len(set.Resources.Limits) > 0 {
+		s.Pod.Resources = set.Resources
+	}
+	resolved, err := ResolveDeviceSet(r.cluster, set.Name)
+	s.Config = resolved.Config
+	s.Invalid = err
+	return s
+}
+
+// diskOf returns a device with every name that an OSD's record has for its data.
+func diskOf(p wire.Part) device.Device {
+	return device.Device{Name: p.Disk, Path: p.Path, Rotational: p.Rotational, Links: append([]string{p.ByID, p.ByPath}, p.Links...)}
+}
+
+// detectedClass returns the class that an OSD without one gives itself when it boots.
+func detectedClass(p wire.Part) string {
+	if p.Rotational {
+		return "hdd"
+	}
+	return "ssd"
+}

@@ -1,0 +1,55 @@
+package consumers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
+)
+
+// Claims returns the PVCs of the cluster's volumes, by the name of the PersistentVolume. That of an unbound one is zero.
+func (r Resolver) Claims(ctx context.Context) (map[string]kit.Key, error) {
+	routes, err := r.routes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	claims := map[string]kit.Key{}
+	_, err = volumes.Find(ctx, r.Live, func(pv *corev1.PersistentVolume) bool {
+		if ref := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{}); (Consumer{places: routes.placesOf(pv)}).Uses(Cluster()) {
+			claims[pv.Name] = kit.Key{Namespace: ref.Namespace, Name: ref.Name}
+		}
+		return false
+	})
+	return claims, err
+}
+
+// Attached describes the cluster's volumes that are attached to a node, sorted. It misses those of a driver
+// without attachRequired.
+func (r Resolver) Attached(ctx context.Context) (found []string, err error) {
+	claims, err := r.Claims(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = kube.Each(ctx, r.Live, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
+		name := ptr.Deref(a.Spec.Source.PersistentVolumeName, "")
+		claim, ours := claims[name]
+		if claim.Name != "" {
+			name = "PVC " + claim.String()
+		}
+		if ours {
+			found = append(found, name+" on "+a.Spec.NodeName)
+		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("listing VolumeAttachments: %w", err)
+	}
+	slices.Sort(found)
+	return found, nil
+}

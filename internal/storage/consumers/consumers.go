@@ -1,0 +1,233 @@
+// Package consumers maps a place in Ceph, such as a pool or a filesystem, to everything that uses it:
+// PersistentVolumes, object stores, zones, servers and NFS exports. Every deletion asks it.
+//
+// Three rules apply to all kinds:
+//   - No annotation or preservation setting of a place overrides its consumers.
+//   - A consumer counts until it is gone, because its own teardown needs the place. No consumer waits
+//     for the deletion of a place that it uses, so deleting everything at once finishes.
+//   - Everything is read live, and a failed read is an error.
+package consumers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
+)
+
+type placeKind int
+
+const (
+	inCluster placeKind = iota + 1
+	inProfile
+	inPool
+	inRadosNamespace
+	inFilesystem
+	inGroup
+	inNFSCluster
+	inNFSHost
+	inGateway
+)
+
+// Place is something in a Ceph cluster that can be used.
+type Place struct {
+	kind placeKind
+	// storage is the pool or filesystem, if any. name identifies the place within it.
+	storage, name string
+}
+
+// Cluster is the whole cluster. Its consumers are volumes; resources are its kit.Dependents.
+func Cluster() Place { return Place{kind: inCluster} }
+
+// Profile is the ClientProfile through which volumes reach their storage.
+func Profile(clusterID string) Place { return Place{kind: inProfile, name: clusterID} }
+
+// Pool is a pool with all its RADOS namespaces.
+func Pool(name string) Place { return Place{kind: inPool, storage: name} }
+
+// Pools returns Pool for each name.
+func Pools(names ...string) (places []Place) {
+	for _, name := range names {
+		places = append(places, Pool(name))
+	}
+	return places
+}
+
+// RadosNamespace is an RBD namespace of a pool.
+func RadosNamespace(pool, name string) Place { return Place{inRadosNamespace, pool, name} }
+
+// Filesystem is a CephFS, without its pools.
+func Filesystem(name string) Place { return Place{kind: inFilesystem, storage: name} }
+
+// Group is a subvolume group.
+func Group(filesystem, name string) Place { return Place{inGroup, filesystem, name} }
+
+// NFSCluster is the servers of a CephNFS.
+func NFSCluster(name string) Place { return Place{kind: inNFSCluster, name: name} }
+
+// NFSHost is one NFS server, by IP address or as "<service>.<namespace>".
+func NFSHost(address string) Place { return Place{kind: inNFSHost, name: address} }
+
+// Gateway is an NVMe-oF gateway, by its name in Ceph.
+func Gateway(name string) Place { return Place{kind: inGateway, name: name} }
+
+func (p Place) inCephFS() bool { return p.kind == inFilesystem || p.kind == inGroup }
+
+// usedAs reports whether a consumer of used is one of p. One that names no filesystem mounts Ceph's
+// default, which can change, so it counts for all.
+func (p Place) usedAs(used Place) bool {
+	if used.inCephFS() && used.storage == "" {
+		used.storage = p.storage
+	}
+	return used == p
+}
+
+// directory returns the places that a directory of a filesystem is in.
+func directory(filesystem, dir string) []Place {
+	places := []Place{Filesystem(filesystem)}
+	if below, ok := strings.CutPrefix(path.Join("/", dir), "/volumes/"); ok {
+		group, _, _ := strings.Cut(below, "/")
+		places = append(places, Group(filesystem, group))
+	}
+	return places
+}
+
+// deletedPVC is the Kind of a volume that is kept for undelete. Deleting its PersistentVolume would leave its data.
+const deletedPVC = "deleted PVC"
+
+// Consumer is something that uses places. Name has the namespace of a namespaced object.
+type Consumer struct {
+	Kind, Name string
+	places     []Place
+}
+
+// Uses reports whether the consumer uses one of the places.
+func (c Consumer) Uses(places ...Place) bool {
+	return slices.ContainsFunc(places, func(p Place) bool { return slices.ContainsFunc(c.places, p.usedAs) })
+}
+
+// List holds consumers, sorted by kind and name.
+type List []Consumer
+
+// Use reports whether any consumer uses the place.
+func (l List) Use(place Place) bool {
+	return slices.ContainsFunc(l, func(c Consumer) bool { return c.Uses(place) })
+}
+
+// Without returns the consumers other than obj.
+func (l List) Without(obj kit.Object) List {
+	return slices.DeleteFunc(slices.Clone(l), func(c Consumer) bool { return c.Kind+" "+c.Name == kit.Name(obj) })
+}
+
+// Blockers returns the consumers as blockers of a deletion.
+func (l List) Blockers() (b kit.Blockers) {
+	var names []string
+	for i, c := range l {
+		if names = append(names, c.Name); i == len(l)-1 || l[i+1].Kind != c.Kind {
+			b.Add(c.Kind, names...)
+			if names = nil; c.Kind == deletedPVC {
+				b[len(b)-1] += " (kept for undelete: wait for the expiry, or run kubectl castellan -n NAMESPACE volume purge NAME)"
+			}
+		}
+	}
+	return b
+}
+
+// Wait returns the wait that blocks a deletion, or nil if there are no consumers.
+func (l List) Wait() *kit.Wait { return l.Blockers().Wait("delete them") }
+
+// Resolver finds consumers in one cluster.
+type Resolver struct {
+	// Live must not be a cache.
+	Live client.Reader
+	// Namespace is that of the CephCluster. ClientProfiles are in OperatorNamespace.
+	Namespace, OperatorNamespace string
+	// Objects reads the NFS exports of filesystems and groups. If it is nil, they are left out.
+	Objects ceph.Objects
+}
+
+// Find returns the consumers of any of the places.
+func (r Resolver) Find(ctx context.Context, places ...Place) (found List, err error) {
+	if len(places) == 0 {
+		return nil, nil
+	}
+	add := func(kind, name string, used ...Place) {
+		if c := (Consumer{kind, name, used}); c.Uses(places...) {
+			found = append(found, c)
+		}
+	}
+	addObject := func(obj kit.Object, used ...Place) {
+		add(kit.KindOf(obj), path.Join(obj.GetNamespace(), obj.GetName()), used...)
+	}
+	cephFS := slices.ContainsFunc(places, Place.inCephFS)
+	if cephFS || slices.ContainsFunc(places, func(p Place) bool { return p.kind == inPool }) {
+		if err := r.visitResources(ctx, addObject); err != nil {
+			return nil, err
+		}
+	}
+	if cephFS && r.Objects != nil {
+		exports, err := ganesha.StoredExports(ctx, r.Objects)
+		if err != nil {
+			return nil, fmt.Errorf("listing NFS exports: %w", err)
+		}
+		for _, e := range exports {
+			if e.FSAL.Filesystem != "" { // the others export buckets
+				add("NFS export", string(e.Cluster)+":"+e.Pseudo, directory(e.FSAL.Filesystem, e.Path)...)
+			}
+		}
+	}
+	routes, err := r.routes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := volumes.Find(ctx, r.Live, func(pv *corev1.PersistentVolume) bool {
+		if volumes.Temporary(pv) && volumes.Deleted(pv) {
+			add(deletedPVC, volumes.Claim(pv), routes.placesOf(pv)...)
+		} else {
+			addObject(pv, routes.placesOf(pv)...)
+		}
+		return false
+	}); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(found, func(a, b Consumer) int { return slices.Compare([]string{a.Kind, a.Name}, []string{b.Kind, b.Name}) })
+	return found, nil
+}
+
+// list returns the objects of a kind in a namespace, or none if the kind is not installed.
+func list[T kit.Object](ctx context.Context, live client.Reader, namespace string, kind T) ([]T, error) {
+	objs, err := kube.Objects(ctx, live, scheme(), kind, client.InNamespace(namespace))
+	if err != nil && !kit.Uninstalled(ctx, kind, err) {
+		return nil, fmt.Errorf("listing objects of kind %s: %w", kit.KindOf(kind), err)
+	}
+	typed := make([]T, len(objs))
+	for i, obj := range objs {
+		if err := kube.CheckReadable(ctx, obj); err != nil {
+			return nil, err // it may use any place
+		}
+		typed[i] = obj.(T)
+	}
+	return typed, nil
+}
+
+var scheme = sync.OnceValue(func() *runtime.Scheme {
+	s := runtime.NewScheme()
+	utilruntime.Must(errors.Join(cephv1.AddToScheme(s), csiv1.AddToScheme(s)))
+	return s
+})

@@ -1,0 +1,71 @@
+package consumers
+
+import (
+	"cmp"
+	"context"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/storage/pools"
+)
+
+// rootPool is rgw.RootPool. The plugin imports this package, and must not import that one.
+const rootPool = ".rgw.root"
+
+// visitResources passes each resource of the cluster that uses pools or filesystems to visit.
+func (r Resolver) visitResources(ctx context.Context, visit func(kit.Object, ...Place)) error {
+	return cmp.Or(
+		each(ctx, r, &cephv1.CephObjectStore{}, visit, storePlaces),
+		each(ctx, r, &cephv1.CephObjectZone{}, visit, func(z *cephv1.CephObjectZone) []Place {
+			return zonePlaces(z.Name, &z.Spec.SharedPools)
+		}),
+		each(ctx, r, &cephv1.CephObjectRealm{}, visit, func(*cephv1.CephObjectRealm) []Place { return []Place{Pool(rootPool)} }),
+		each(ctx, r, &cephv1.CephNFS{}, visit, nfsPlaces),
+		each(ctx, r, &cephv1.CephNVMeOFGateway{}, visit, func(gw *cephv1.CephNVMeOFGateway) []Place {
+			return []Place{Pool(gw.PoolName())}
+		}),
+		each(ctx, r, &cephv1.CephFilesystemSubVolumeGroup{}, visit, func(g *cephv1.CephFilesystemSubVolumeGroup) []Place {
+			return []Place{Filesystem(g.Spec.FilesystemName)}
+		}),
+	)
+}
+
+func each[T kit.Object](ctx context.Context, r Resolver, kind T, visit func(kit.Object, ...Place), placesOf func(T) []Place) error {
+	objs, err := list(ctx, r.Live, r.Namespace, kind)
+	for _, obj := range objs {
+		visit(obj, placesOf(obj)...)
+	}
+	return err
+}
+
+func storePlaces(s *cephv1.CephObjectStore) []Place {
+	switch {
+	case s.Spec.IsExternal():
+		return nil
+	case s.Spec.IsMultisite(): // its CephObjectZone uses the other pools, and outlives it
+		return []Place{Pool(rootPool)}
+	}
+	return zonePlaces(s.Name, &s.Spec.SharedPools)
+}
+
+// zonePlaces includes the pools that are named after the zone whatever the spec says, because a zone
+// never moves out of them.
+func zonePlaces(zone string, shared *cephv1.ObjectSharedPoolsSpec) []Place {
+	metadata, data := cephv1.PoolNames(zone)
+	places := Pools(append(metadata, data, rootPool)...)
+	for _, use := range pools.Shared(shared) {
+		places = append(places, Pool(use.Pool))
+	}
+	return places
+}
+
+func nfsPlaces(n *cephv1.CephNFS) []Place {
+	places := []Place{Pool(ganesha.Pool)}
+	for _, e := range n.Spec.Exports {
+		if e.FilesystemName != "" {
+			places = append(places, directory(e.FilesystemName, e.Path)...)
+		}
+	}
+	return places
+}

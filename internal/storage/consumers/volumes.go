@@ -1,0 +1,212 @@
+package consumers
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/journal"
+	"github.com/castellan-storage/castellan/internal/storage/blocknames"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
+)
+
+// DefaultGroup is where ceph-csi puts volumes unless their ClientProfile names a group.
+const DefaultGroup = "csi"
+
+// route is a ClientProfile of the cluster, and where it puts volumes.
+type route struct{ profile, radosNamespace, group, journalNamespace string }
+
+// routes holds the profiles that each clusterID leads to.
+type routes map[string][]route
+
+// ClusterIDs returns the clusterIDs that lead to the cluster.
+func (r Resolver) ClusterIDs(ctx context.Context) (sets.Set[string], error) {
+	all, err := r.routes(ctx)
+	return sets.KeySet(all), err
+}
+
+func (r Resolver) routes(ctx context.Context) (routes, error) {
+	namespaces, namespaceErr := list(ctx, r.Live, r.Namespace, &cephv1.CephBlockPoolRadosNamespace{})
+	groups, groupErr := list(ctx, r.Live, r.Namespace, &cephv1.CephFilesystemSubVolumeGroup{})
+	profiles, profileErr := list(ctx, r.Live, r.OperatorNamespace, &csiv1.ClientProfile{})
+	mappings, mappingErr := list(ctx, r.Live, r.OperatorNamespace, &csiv1.ClientProfileMapping{})
+	if err := cmp.Or(namespaceErr, groupErr, profileErr, mappingErr); err != nil {
+		return nil, err
+	}
+	// A deleted profile must not hide its volumes, so the resources stand in for those that they create.
+	own := routes{}
+	for _, n := range namespaces {
+		id := blocknames.ClusterID(n)
+		own[id] = append(own[id], route{profile: id, radosNamespace: blocknames.Namespace(n)})
+	}
+	for _, g := range groups {
+		id := g.ClusterID()
+		own[id] = append(own[id], route{profile: id, group: g.GroupName(), journalNamespace: g.Spec.CSIMetadataRadosNamespace})
+	}
+	own[r.Namespace] = []route{{profile: r.Namespace}}
+	for _, p := range profiles {
+		if p.Spec.CephConnectionRef.Name == r.Namespace {
+			rbd, cephFS := ptr.Deref(p.Spec.Rbd, csiv1.RbdConfigSpec{}), ptr.Deref(p.Spec.CephFs, csiv1.CephFsConfigSpec{})
+			own[p.Name] = []route{{p.Name, ptr.Deref(rbd.RadosNamespace, ""), cephFS.SubVolumeGroup, ptr.Deref(cephFS.RadosNamespace, "")}}
+		} else if p.Name != r.Namespace {
+			delete(own, p.Name)
+		}
+	}
+	// A volume keeps the peer's clusterID after a failover. Drivers apply a mapping both ways, but only once.
+	all := maps.Clone(own)
+	for _, mapping := range mappings {
+		for _, m := range mapping.Spec.Mappings {
+			for from, to := range map[string]string{m.LocalClientProfile: m.RemoteClientProfile, m.RemoteClientProfile: m.LocalClientProfile} {
+				if len(own[to]) > 0 {
+					all[from] = slices.Concat(all[from], own[to])
+				}
+			}
+		}
+	}
+	return all, nil
+}
+
+// Location is where a volume is stored: in an image or in a subvolume. Subvolume is "" for a static volume, which
+// mounts any directory.
+type Location struct {
+	Pool, RadosNamespace, Image  string
+	Filesystem, Group, Subvolume string
+	// JournalNamespace is the RADOS namespace of a subvolume's CSI journal, in the filesystem's metadata pool.
+	JournalNamespace string
+}
+
+// EachVolume calls visit for each PersistentVolume of the cluster, reading one page at a time.
+func (r Resolver) EachVolume(ctx context.Context, visit func(*corev1.PersistentVolume, Location)) error {
+	locate, err := r.Locator(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = volumes.Find(ctx, r.Live, func(pv *corev1.PersistentVolume) bool {
+		if at, ok := locate(pv); ok {
+			visit(pv, at)
+		}
+		return false
+	})
+	return err
+}
+
+// Locator returns a function that finds where a PersistentVolume is stored, and false for one of another cluster or driver.
+func (r Resolver) Locator(ctx context.Context) (func(*corev1.PersistentVolume) (Location, bool), error) {
+	all, err := r.routes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return func(pv *corev1.PersistentVolume) (Location, bool) {
+		v, ok := volumes.Of(pv)
+		if !ok || len(all[v.ClusterID]) == 0 {
+			return Location{}, false
+		}
+		return all[v.ClusterID][0].locate(v, pv.Spec.CSI.VolumeHandle), true
+	}, nil
+}
+
+func (to route) locate(v volumes.Volume, handle string) Location {
+	a := v.Attributes
+	if v.Driver == volumes.CephFS || v.Driver == volumes.NFS {
+		return Location{
+			Filesystem: a["fsName"], Group: cmp.Or(to.group, DefaultGroup), Subvolume: a["subvolumeName"],
+			JournalNamespace: cmp.Or(to.journalNamespace, journal.DefaultCephFSNamespace),
+		}
+	}
+	at := Location{Pool: a["pool"], RadosNamespace: cmp.Or(a["radosNamespace"], to.radosNamespace), Image: a["imageName"]}
+	if a["staticVolume"] == "true" {
+		at.Image = handle
+	}
+	return at
+}
+
+// placesOf returns the places that a volume uses.
+func (r routes) placesOf(pv *corev1.PersistentVolume) []Place {
+	places := nfsHost(pv)
+	v, ok := volumes.Of(pv)
+	if !ok || len(r[v.ClusterID]) == 0 {
+		return places
+	}
+	pools := poolsOf(v)
+	places = append(append(places, Cluster()), Pools(pools...)...)
+	for _, to := range r[v.ClusterID] {
+		places = append(places, Profile(to.profile))
+		if v.Driver == volumes.CephFS || v.Driver == volumes.NFS {
+			places = append(places, filePlaces(v, to)...)
+			continue
+		}
+		for _, pool := range pools {
+			places = append(places, RadosNamespace(pool, to.radosNamespace), RadosNamespace(pool, v.Attributes["radosNamespace"]))
+		}
+	}
+	switch v.Driver {
+	case volumes.NFS:
+		places = append(places, NFSCluster(v.Attributes["nfsCluster"]))
+	case volumes.NVMeoF:
+		places = append(places, gatewaysOf(v)...)
+	}
+	return places
+}
+
+// poolsOf returns the pools of a volume's metadata, data and CSI journal.
+func poolsOf(v volumes.Volume) []string {
+	pools := []string{v.Attributes["pool"], v.Attributes["dataPool"], v.Attributes["journalPool"]}
+	// The driver sets "pool" to the entry that it chose, but not always "dataPool".
+	var topology []struct{ PoolName, DataPool string }
+	_ = json.Unmarshal([]byte(v.Attributes["topologyConstrainedPools"]), &topology) // no volume is provisioned from an invalid list
+	for _, t := range topology {
+		if t.PoolName == v.Attributes["pool"] {
+			pools = append(pools, t.DataPool)
+		}
+	}
+	return slices.DeleteFunc(pools, func(name string) bool { return name == "" })
+}
+
+func filePlaces(v volumes.Volume, to route) []Place {
+	filesystem := v.Attributes["fsName"]
+	if filesystem == "" && v.Driver == volumes.NFS {
+		return nil // a static volume, which reaches its files through an export
+	}
+	if root := v.Attributes["rootPath"]; root != "" {
+		return directory(filesystem, root)
+	}
+	return append(directory(filesystem, v.Attributes["subvolumePath"]), Group(filesystem, cmp.Or(to.group, DefaultGroup)))
+}
+
+// nfsHost returns the NFS server that a volume of any driver mounts.
+func nfsHost(pv *corev1.PersistentVolume) []Place {
+	var server string
+	if pv.Spec.NFS != nil {
+		server = pv.Spec.NFS.Server
+	} else if pv.Spec.CSI != nil {
+		server = pv.Spec.CSI.VolumeAttributes["server"]
+	}
+	if ip, err := netip.ParseAddr(strings.Trim(server, "[]")); err == nil {
+		return []Place{NFSHost(ip.String())}
+	}
+	if labels := strings.Split(server, "."); len(labels) >= 2 {
+		return []Place{NFSHost(labels[0] + "." + labels[1])}
+	}
+	return nil
+}
+
+func gatewaysOf(v volumes.Volume) []Place {
+	service, _, _ := strings.Cut(v.Attributes["nvmeofGatewayAddress"], ".")
+	places := []Place{Gateway(service)}
+	var listeners []struct{ Hostname string }
+	_ = json.Unmarshal([]byte(v.Attributes["listeners"]), &listeners) // no volume is provisioned from an invalid list
+	for _, l := range listeners {
+		places = append(places, Gateway(l.Hostname))
+	}
+	return places
+}

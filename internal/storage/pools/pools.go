@@ -1,0 +1,215 @@
+// Package pools reconciles RADOS pools from a PoolSpec, for block pools, filesystems and object
+// stores alike. Observe reads, and the methods of State plan. Every action is an access.Action.
+//
+// It does not decide whether a pool may be deleted: only its owner knows what counts as data.
+package pools
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"syscall"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/kit/record"
+	"github.com/castellan-storage/castellan/internal/validate/poolparams"
+	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
+)
+
+// Desired is a pool that a resource asks for.
+type Desired struct {
+	// Name is the pool's name in Ceph.
+	Name string
+	// Field is the path of Spec in its resource, for messages: "spec.dataPools[0]".
+	Field string
+	// Application is the tag to use unless Spec names one.
+	Application string
+	// FixedApplication makes Application the tag whatever Spec names, which unhandled.OfChild reports.
+	FixedApplication bool
+	Spec             cephv1.PoolSpec
+
+	// ignored has the problem of each parameter that Plan has taken out of Spec. Its value in Ceph stays.
+	ignored map[string]string
+}
+
+// Tag returns the pool's application tag.
+func (d Desired) Tag() string {
+	if d.FixedApplication {
+		return d.Application
+	}
+	return cmp.Or(d.Spec.Application, d.Application)
+}
+
+// size returns the number of replicas or chunks.
+func (d Desired) size() int {
+	return int(d.Spec.Replicated.Size + d.Spec.ErasureCoded.DataChunks + d.Spec.ErasureCoded.CodingChunks)
+}
+
+// minSize returns Ceph's default for the number of replicas or chunks that I/O needs.
+func (d Desired) minSize() int {
+	if ec := d.Spec.ErasureCoded; d.Spec.IsErasureCoded() {
+		return int(ec.DataChunks + min(1, ec.CodingChunks-1))
+	}
+	return d.size() - d.size()/2
+}
+
+// number returns an integer parameter, or 0 if it is not set.
+func (d Desired) number(key string) int {
+	n, _ := strconv.Atoi(d.Spec.Parameters[key])
+	return n
+}
+
+// State is the observed state of a cluster's pools. It is shared between reconciles and must not
+// be modified.
+type State struct {
+	pool.Map
+	Crush   crush.Map
+	Usage   []status.PoolDF
+	Config  []config.Option
+	Records record.Keys
+	// UnknownParameters has the desired parameters that Ceph does not know.
+	UnknownParameters map[string]bool
+	// Root is the default CRUSH root.
+	Root string
+	// Stretch is true if the spec asks for stretch mode or Ceph is in it.
+	Stretch bool
+}
+
+// ObserveLayout is Observe without Usage and UnknownParameters, and so needs no mgr.
+func ObserveLayout(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec) (State, error) {
+	s := State{
+		Root: cmp.Or(cluster.Storage.Config[storageconfig.CrushRoot], "default"),
+	}
+	recent := ceph.Recently(c)
+	var err error
+	if s.Map, err = pool.Recent(ctx, recent); err != nil {
+		return s, err
+	}
+	s.Stretch = !cluster.External.Enable && (cluster.IsStretchCluster() || s.StretchMode.Enabled)
+	if s.Crush, err = crush.Recent(ctx, recent); err != nil {
+		return s, err
+	}
+	if s.Config, err = config.Recent(ctx, recent); err != nil {
+		return s, err
+	}
+	s.Records, err = record.ReadKeys(ctx, recent)
+	return s, err
+}
+
+// Observe reads the state of all pools with a fixed number of shared reads.
+func Observe(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec, desired ...Desired) (State, error) {
+	s, err := ObserveLayout(ctx, c, cluster)
+	if err != nil {
+		return s, err
+	}
+	df, err := status.RecentDF(ctx, ceph.Recently(c))
+	if err != nil {
+		return s, err
+	}
+	s.Usage = df.Pools
+	s.UnknownParameters, err = s.probeParameters(ctx, c, desired)
+	return s, err
+}
+
+// probeParameters asks Ceph about the parameters that the operator does not know, so
+// that a misspelled one is ignored and one of a newer release is not.
+func (s State) probeParameters(ctx context.Context, c ceph.Commander, desired []Desired) (map[string]bool, error) {
+	unknown := map[string]bool{}
+	for _, d := range desired {
+		for _, p := range poolparams.Check(d.Spec.Parameters) {
+			if !p.Unknown || len(s.Usage) == 0 {
+				continue
+			}
+			err := pool.New(c).Probe(ctx, s.Usage[0].Name, p.Key)
+			if ceph.Errno(err) == syscall.EINVAL {
+				unknown[p.Key] = true
+			} else if ceph.Unreachable(err) {
+				return nil, err
+			}
+		}
+	}
+	return unknown, nil
+}
+
+// Pool returns a pool by name.
+func (s State) Pool(name string) (pool.Detail, bool) {
+	p, ok := s.Pools[name]
+	return p, ok
+}
+
+// Stored returns a pool's objects and bytes before replication. The statistics lag and may be
+// missing, so they never prove that a pool is empty.
+func (s State) Stored(id int) (objects, bytes int64) {
+	for i := range s.Usage {
+		if u := &s.Usage[i]; u.ID == id {
+			return u.Stats.Objects, u.Stats.Stored
+		}
+	}
+	return 0, 0
+}
+
+// Option returns a setting of the mons from the configuration database, or "".
+func (s State) Option(name string) (value string) {
+	for _, o := range s.Config {
+		if o.Name == name && (o.Who() == "mon" || o.Who() == "global" && value == "") {
+			value = o.Value
+		}
+	}
+	return value
+}
+
+// poolRecord is kept in Ceph so that it lives as long as the pool.
+const poolRecord = record.InCeph[applied]("castellan/pools/<pool>")
+
+// applied is what the operator has applied to a pool.
+type applied struct {
+	PoolID int `json:"poolID"`
+	// Settings has an entry for each setting that came from the spec. The value is "", except for
+	// settings that are applied once per edit.
+	Settings map[string]string `json:"settings,omitempty"`
+	// Settled is the placement in the spec that is no longer a request to move data: it has been
+	// applied, or the previous operator had ignored it.
+	Settled string `json:"settledPlacement,omitempty"`
+}
+
+// recorded returns the record of a pool. One of an earlier pool of the same name does not count.
+func (s State) recorded(p pool.Detail) (r applied, found bool) {
+	key := poolRecord.Of(p.Name)
+	r, _ = key.Read(s.Records) // Plan has refused a damaged record
+	if !key.In(s.Records) || r.PoolID != p.ID {
+		return applied{PoolID: p.ID}, false
+	}
+	return r, true
+}
+
+// AddRule adds a CRUSH rule for which Ceph has no command.
+type AddRule struct{ Rule crush.Rule }
+
+// String implements kit.Action.
+func (a AddRule) String() string { return "creating CRUSH rule " + a.Rule.Name }
+
+// Do implements access.Action.
+func (a AddRule) Do(ctx context.Context, c ceph.Commander) error {
+	return crush.New(c).AddRule(ctx, a.Rule)
+}
+
+// Size formats bytes coarsely, so that a message does not change with every write to a pool.
+func Size(bytes int64) string {
+	if bytes < 1<<20 {
+		return "less than 1 MiB"
+	}
+	value, units := float64(bytes)/(1<<20), "MGTPE"
+	for value >= 1024 {
+		value, units = value/1024, units[1:]
+	}
+	if value < 10 {
+		return fmt.Sprintf("%.1f %ciB", value, units[0])
+	}
+	return fmt.Sprintf("%.0f %ciB", value, units[0])
+}
