@@ -95,7 +95,8 @@ func reopen(socket string) error {
 	if err != nil {
 		return err
 	}
-	if out = bytes.TrimSpace(out); bytes.HasPrefix(out, []byte("ERROR")) {
+	out = bytes.TrimSpace(out)
+	if bytes.HasPrefix(out, []byte("ERROR")) {
 		return fmt.Errorf("asking %s for \"log reopen\": %s", socket, out)
 	}
 	return nil
@@ -108,7 +109,8 @@ func toolboxCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "toolbox", Short: "Keep /etc/ceph/ceph.conf and /etc/ceph/keyring in sync with the cluster", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if t.User = os.Getenv("ROOK_CEPH_USERNAME"); once {
+			t.User = os.Getenv("ROOK_CEPH_USERNAME")
+			if once {
 				_, err := t.Sync()
 				return err
 			}

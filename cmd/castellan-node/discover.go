@@ -19,7 +19,8 @@ func discoverCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "discover", Short: "Publish this node's block devices in the ConfigMap local-device-<node>", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			namespace, node := os.Getenv("POD_NAMESPACE"), os.Getenv("NODE_NAME")
+			namespace := os.Getenv("POD_NAMESPACE")
+			node := os.Getenv("NODE_NAME")
 			if namespace == "" || node == "" {
 				return fmt.Errorf("POD_NAMESPACE and NODE_NAME must be set")
 			}

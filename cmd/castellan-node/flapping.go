@@ -50,7 +50,8 @@ func runChild(ctx context.Context, argv []string) error {
 		return err
 	}
 	child := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the command of the pod
-	child.Stdout, child.Stderr = os.Stdout, os.Stderr
+	child.Stdout = os.Stdout
+	child.Stderr = os.Stderr
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
 	if err := child.Run(); err != nil && !errors.Is(err, context.Canceled) {
 		return fmt.Errorf("%s: %w", argv[0], err)

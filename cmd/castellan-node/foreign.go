@@ -24,7 +24,8 @@ func wipeForeign(ctx context.Context, node inspect.Node, sel choice.Selection, f
 			return err
 		}
 		osds := choice.Wipeable(observed.Devices, sel, facts)
-		if err = checkNoPodVolume(ctx, node, observed.Devices, fsid); err == nil {
+		err = checkNoPodVolume(ctx, node, observed.Devices, fsid)
+		if err == nil {
 			err = sanitize.Host{Node: node, Run: node.Run}.Foreign(ctx, observed, fsid, osds)
 		}
 		if err != nil {

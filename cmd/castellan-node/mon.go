@@ -243,7 +243,8 @@ func readJoined(file string) ([]string, error) {
 	}
 	text, err := os.ReadFile(file) //nolint:gosec // a path of the pod's spec
 	if errors.Is(err, fs.ErrNotExist) {
-		if _, err = os.Stat(filepath.Dir(file)); err == nil {
+		_, err = os.Stat(filepath.Dir(file))
+		if err == nil {
 			return nil, nil
 		}
 	}

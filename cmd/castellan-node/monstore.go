@@ -24,8 +24,11 @@ func monStoreCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "mon-store inspect|osdmap|export|version|isolate|rebuild|commit|ranks DIR", Short: "Recover a mon's store", Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, out, runner := cmd.Context(), cmd.OutOrStdout(), run.Exec{Timeout: time.Hour}
-			osd, mon := monstore.OSD{Dir: args[1], Runner: runner}, monstore.Mon{Dir: args[1], Runner: runner}
+			ctx := cmd.Context()
+			out := cmd.OutOrStdout()
+			runner := run.Exec{Timeout: time.Hour}
+			osd := monstore.OSD{Dir: args[1], Runner: runner}
+			mon := monstore.Mon{Dir: args[1], Runner: runner}
 			in := json.NewDecoder(cmd.InOrStdin())
 			if err := in.Decode(&mon.MonStore); err != nil {
 				return fmt.Errorf("reading the request: %w", err)

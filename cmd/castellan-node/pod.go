@@ -121,9 +121,11 @@ func chownCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "chown DIR... [-- COMMAND...]", Short: "Create directories and chown them to the ceph user", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			dirs, command := args, []string(nil)
+			dirs := args
+			command := []string(nil)
 			if dash := cmd.ArgsLenAtDash(); dash >= 0 {
-				dirs, command = args[:dash], args[dash:]
+				dirs = args[:dash]
+				command = args[dash:]
 			}
 			uid, gid, err := cephUser()
 			if err != nil {

@@ -17,7 +17,8 @@ func surveyCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "survey DIR [FSID]", Short: "List the mon stores in DIR, and the OSDs of a cluster on this node's disks", Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			ctx, runner := cmd.Context(), run.Exec{Env: volumeEnv(true)}
+			ctx := cmd.Context()
+			runner := run.Exec{Env: volumeEnv(true)}
 			var found wire.Survey
 			if found.Stores, err = monstore.Survey(ctx, runner, args[0]); err != nil {
 				return err

@@ -49,7 +49,9 @@ func cleanCmd() *cobra.Command {
 				return err
 			}
 			node := exec.CommandContext(cmd.Context(), "castellan-node", "cleanup", "--unconfirmed", "--data-dir="+req.DataDir) //nolint:gosec // no shell
-			node.Env, node.Stdout, node.Stderr = append(os.Environ(), wire.Env+"="+encoded), cmd.OutOrStdout(), cmd.ErrOrStderr()
+			node.Env = append(os.Environ(), wire.Env+"="+encoded)
+			node.Stdout = cmd.OutOrStdout()
+			node.Stderr = cmd.ErrOrStderr()
 			return node.Run()
 		},
 	}

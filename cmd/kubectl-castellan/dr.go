@@ -54,7 +54,8 @@ func (c *connection) peerFlags(cmd *cobra.Command) func() (*plugin.Plugin, plugi
 	return func() (*plugin.Plugin, plugin.Target, error) {
 		peer := connection{rules: c.rules, overrides: c.overrides, operatorNamespace: c.operatorNamespace}
 		if *kubeContext != "" { // flags such as --token must not go to another server
-			peer.overrides, peer.operatorNamespace = clientcmd.ConfigOverrides{CurrentContext: *kubeContext}, ""
+			peer.overrides = clientcmd.ConfigOverrides{CurrentContext: *kubeContext}
+			peer.operatorNamespace = ""
 		}
 		peer.overrides.Context.Namespace = cmp.Or(*namespace, c.overrides.Context.Namespace)
 		return peer.open(cmd)

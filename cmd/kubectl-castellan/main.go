@@ -137,7 +137,10 @@ func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, er
 		return nil, plugin.Target{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
 	}
 	pods := podClient{cfg, core}
-	p.Exec, p.Logs, p.Err, p.OperatorNamespace = pods.exec, pods.logs, plugin.Printable(cmd.ErrOrStderr()), c.operatorNamespace
+	p.Exec = pods.exec
+	p.Logs = pods.logs
+	p.Err = plugin.Printable(cmd.ErrOrStderr())
+	p.OperatorNamespace = c.operatorNamespace
 	p.Interactive = isTerminal(p.In)
 	if f, ok := cmd.OutOrStdout().(*os.File); ok && isTerminal(f) {
 		p.Terminal = true

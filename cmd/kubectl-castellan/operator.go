@@ -64,7 +64,8 @@ func rookCmd(c *connection) *cobra.Command {
 }
 
 func purgeCmd(c *connection) *cobra.Command {
-	r, force := plugin.Removal{}, false
+	r := plugin.Removal{}
+	force := false
 	cmd := verb(c, &cobra.Command{Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does", Args: cobra.ExactArgs(1)},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 			for text := range strings.SplitSeq(args[0], ",") {

@@ -18,13 +18,18 @@ func nodeCmd(c *connection) *cobra.Command {
 // removeCmd returns "osd remove" or, if node is true, "node remove".
 func removeCmd(c *connection, node bool) *cobra.Command {
 	var r plugin.Removal
-	operand, what, args := "ID...", "OSDs", cobra.MinimumNArgs(1)
+	operand := "ID..."
+	what := "OSDs"
+	args := cobra.MinimumNArgs(1)
 	if node {
-		operand, what, args = "HOSTNAME", "all OSDs of a node", cobra.ExactArgs(1)
+		operand = "HOSTNAME"
+		what = "all OSDs of a node"
+		args = cobra.ExactArgs(1)
 	}
 	run := func(cancel bool) func(*cobra.Command, []string) error {
 		return c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			if r.Cancel = cancel; node {
+			r.Cancel = cancel
+			if node {
 				r.Host = args[0]
 				return p.Remove(ctx, w, r)
 			}

@@ -27,13 +27,15 @@ func monsCmd(c *connection) *cobra.Command {
 	restore := verb(c, &cobra.Command{
 		Use: "restore-quorum MON", Short: "Regain quorum from one surviving mon", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		opt.Mon, opt.Confirm = strings.TrimPrefix(args[0], "mon."), orSkipped(opt.Confirm, recovery.ConfirmRestore)
+		opt.Mon = strings.TrimPrefix(args[0], "mon.")
+		opt.Confirm = orSkipped(opt.Confirm, recovery.ConfirmRestore)
 		return recovery.RecoverMons(ctx, repair.Env(p, w), opt)
 	})
 	rebuild := verb(c, &cobra.Command{
 		Use: "rebuild [MON]", Short: "Rebuild the mons from the OSDs when all their stores are lost", Args: cobra.MaximumNArgs(1), ValidArgsFunction: complete,
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, err error) {
-		opt.Mon, opt.Rebuild = strings.TrimPrefix(append(args, "")[0], "mon."), true
+		opt.Mon = strings.TrimPrefix(append(args, "")[0], "mon.")
+		opt.Rebuild = true
 		if backupFile != "" {
 			if opt.Backup, err = plugin.OpenBackup(backupFile, keyFile); err != nil {
 				return none, err

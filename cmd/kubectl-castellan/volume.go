@@ -85,7 +85,8 @@ func listVolumesCmd(c *connection, q *volume.Query, cmd *cobra.Command) *cobra.C
 		if q.Consumers, err = c.openConsumers(cmd); err != nil {
 			return none, err
 		}
-		if q.Target = w; !q.Top { // which reports its own progress
+		q.Target = w
+		if !q.Top { // which reports its own progress
 			defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
 		}
 		return volume.List(ctx, p, *q)
@@ -96,7 +97,8 @@ const volumeFlagHelp = "the PersistentVolume, if several deleted PVCs had the na
 
 func undeleteCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "undelete PVC", Short: "Bring a deleted PVC back with its data", Args: cobra.ExactArgs(1)}
-	name, to := cmd.Flags().String("volume", "", volumeFlagHelp), cmd.Flags().String("to", "", "another NAME or NAMESPACE/NAME for the PVC")
+	name := cmd.Flags().String("volume", "", volumeFlagHelp)
+	to := cmd.Flags().String("to", "", "another NAME or NAMESPACE/NAME for the PVC")
 	return waiting(2*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 		return volume.Undelete(ctx, p, volume.Deletion{PVC: client.ObjectKey{Namespace: w.Namespace, Name: args[0]}, Volume: *name}, *to)
 	}))
@@ -161,7 +163,8 @@ func subvolumeCmd(c *connection) *cobra.Command {
 	cmd.AddCommand(list, confirmed(&confirm, cephfsVerb(c, &scope, &cobra.Command{
 		Use: "delete FILESYSTEM SUBVOLUME [GROUP]", Short: "Delete a stale subvolume; its snapshots remain", Args: cobra.RangeArgs(2, 3),
 		PreRun: func(_ *cobra.Command, args []string) {
-			scope.Filesystem, scope.Group = args[0], append(args, scope.Group)[2]
+			scope.Filesystem = args[0]
+			scope.Group = append(args, scope.Group)[2]
 		},
 	}, func(ctx context.Context, fs *volume.CephFS, args []string) (plugin.Outcome, error) {
 		return fs.Delete(ctx, args[1], "", confirm)

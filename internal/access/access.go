@@ -171,7 +171,8 @@ func (r Reader) open(ctx context.Context, from client.Reader, cl *cephv1.CephClu
 		return Cluster{}, err
 	}
 	accepted := ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{})
-	c.Object, c.Pods = cl, pods.Cluster(cl, r.Operator, c.Settings, c.Identity.FSID, accepted.Version)
+	c.Object = cl
+	c.Pods = pods.Cluster(cl, r.Operator, c.Settings, c.Identity.FSID, accepted.Version)
 	c.Pods.CephImage = cmp.Or(accepted.Image, c.Pods.CephImage)
 	return c, nil
 }
@@ -252,10 +253,11 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 		return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
 	}
 	found := secret != nil
-	if cl != nil && cl.Spec.IsExternal() || found && identity.Imported(secret.Annotations, secret.Data) {
+	if (cl != nil && cl.Spec.IsExternal()) || (found && identity.Imported(secret.Annotations, secret.Data)) {
 		return r.readProvider(ctx, from, namespace, cl, secret)
 	}
-	if c.Bootstrapped = found; found {
+	c.Bootstrapped = found
+	if found {
 		c.Sources = append(c.Sources, &corev1.Secret{ObjectMeta: secret.ObjectMeta})
 		for _, r := range secret.OwnerReferences {
 			if IsCluster(r) {
@@ -274,12 +276,14 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 	if err != nil {
 		return Cluster{}, fmt.Errorf("reading the mon endpoints: %w", err)
 	}
-	if c.HasEndpoints = found; found {
+	c.HasEndpoints = found
+	if found {
 		if c.List, err = endpoints.Parse(cm.Data); err != nil {
 			return Cluster{}, fmt.Errorf("reading the mon endpoints from ConfigMap %s: %w", endpoints.ConfigMap, err)
 		}
 		c.Sources = append(c.Sources, &corev1.ConfigMap{ObjectMeta: cm.ObjectMeta})
-		c.CSI, c.ListVersion = cm.Data["csi-cluster-config-json"], cm.ResourceVersion
+		c.CSI = cm.Data["csi-cluster-config-json"]
+		c.ListVersion = cm.ResourceVersion
 		c.store = cm.Annotations[names.MonStoreAnnotation]
 	}
 	r.connect(namespace, &c)

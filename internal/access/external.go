@@ -94,7 +94,7 @@ type Import struct {
 
 // readProvider is read for an external cluster. cl and secret may be nil.
 func (r Reader) readProvider(ctx context.Context, from client.Reader, namespace string, cl *cephv1.CephCluster, secret *corev1.Secret) (c Cluster, err error) {
-	if r.providers == refuseProviders || cl != nil && !cl.Spec.IsExternal() {
+	if r.providers == refuseProviders || (cl != nil && !cl.Spec.IsExternal()) {
 		return c, kit.Waiting(kit.Wait{
 			Reason: ReasonExternal, Blocked: true, For: time.Minute,
 			Message: "Secret " + identity.Secret + " describes an external cluster, which the operator does not manage",
@@ -111,12 +111,14 @@ func (r Reader) readProvider(ctx context.Context, from client.Reader, namespace 
 			return Cluster{}, err
 		}
 	}
-	if c.Import.Problem = c.parseImport(cl, credentials.Data); c.Import.Problem != nil {
+	c.Import.Problem = c.parseImport(cl, credentials.Data)
+	if c.Import.Problem != nil {
 		return c, nil
 	}
 	r.connect(namespace, &c)
 	if r.providers != changeProviders || c.Identity.User != identity.AdminUser {
-		c.Ceph, c.Objects = queriesOnly(c.Ceph), nil
+		c.Ceph = queriesOnly(c.Ceph)
+		c.Objects = nil
 	}
 	return c, nil
 }
@@ -126,7 +128,8 @@ func (c *Cluster) parseImport(cl *cephv1.CephCluster, credentials map[string][]b
 	problem := func(reason, format string, args ...any) *kit.Wait {
 		return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Hint: importHint, Blocked: true, For: time.Second}
 	}
-	secret, cm := c.Import.Secret, c.Import.Endpoints
+	secret := c.Import.Secret
+	cm := c.Import.Endpoints
 	if secret == nil {
 		return problem(ReasonImportMissing, "Secret %s does not exist", identity.Secret)
 	}
@@ -145,7 +148,10 @@ func (c *Cluster) parseImport(cl *cephv1.CephCluster, credentials map[string][]b
 		return problem(ReasonImportInvalid, "fsid in Secret %s is %s, but this CephCluster and its volumes belong to %s",
 			identity.Secret, id.FSID, cl.Status.CephStatus.FSID)
 	}
-	c.Bootstrapped, c.Identity, c.HasEndpoints, c.List = true, id, true, list
+	c.Bootstrapped = true
+	c.Identity = id
+	c.HasEndpoints = true
+	c.List = list
 	return nil
 }
 
@@ -166,10 +172,13 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 	w := &kit.Wait{Reason: ReasonImportInvalid, Hint: importHint, Blocked: true, For: ProviderRetry}
 	switch unreachable, ok := errors.AsType[*ceph.UnreachableError](err); {
 	case ceph.Errno(err) == syscall.EACCES:
-		w.Reason, w.Message, w.Hint = ReasonPermissions, c.Identity.User+" lacks a capability: "+err.Error(),
-			"see `ceph auth get "+c.Identity.User+"` on the provider"
+		w.Reason = ReasonPermissions
+		w.Message = c.Identity.User + " lacks a capability: " + err.Error()
+		w.Hint = "see `ceph auth get " + c.Identity.User + "` on the provider"
 	case !ok:
-		w.Reason, w.Message, w.Hint = kit.ReasonFailed, err.Error(), ""
+		w.Reason = kit.ReasonFailed
+		w.Message = err.Error()
+		w.Hint = ""
 	case errors.Is(unreachable.Err, conn.ErrKeyRejected):
 		secret := identity.Secret
 		if identity.NeedsCredentials(c.Import.Secret.Data) {
@@ -180,7 +189,8 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 		w.Message = fmt.Sprintf("fsid in Secret %s: %v", identity.Secret, unreachable.Err)
 	default:
 		// The cause alternates between timeouts and refused connections, which would rewrite the status.
-		w.Reason, w.Message = ReasonNoProvider, fmt.Sprintf("the mons in ConfigMap %s do not answer: %s", endpoints.ConfigMap, c.List.Pairs())
+		w.Reason = ReasonNoProvider
+		w.Message = fmt.Sprintf("the mons in ConfigMap %s do not answer: %s", endpoints.ConfigMap, c.List.Pairs())
 		w.Hint = "check their quorum and the route from the operator's pod; if all have moved, import again"
 	}
 	return w
@@ -196,10 +206,12 @@ func (c Cluster) ProviderReadOnly() *kit.Wait {
 	case starting != nil:
 		return starting
 	case c.Identity.User != identity.AdminUser:
-		w.Reason, w.Hint = ReasonPermissions, "create this on the provider, or put "+identity.AdminUser+" in Secret "+identity.Secret
+		w.Reason = ReasonPermissions
+		w.Hint = "create this on the provider, or put " + identity.AdminUser + " in Secret " + identity.Secret
 		w.Message += " is external and connects as " + c.Identity.User + ", which may not change it"
 	case c.Object.Status.CephVersion.Image == "":
-		w.Reason, w.Hint = ReasonExternal, "see its spec.cephVersion.image and its condition CephImageAccepted"
+		w.Reason = ReasonExternal
+		w.Hint = "see its spec.cephVersion.image and its condition CephImageAccepted"
 		w.Message += " is external and has no accepted Ceph image"
 	default:
 		return nil

@@ -34,7 +34,7 @@ const (
 // nothing, because it may stay blocked for weeks. A cluster that has never run is not started any more.
 func Stopping(cl *cephv1.CephCluster) bool {
 	started, recorded := cl.Annotations[names.TeardownAnnotation]
-	return !cl.DeletionTimestamp.IsZero() && (recorded && started == string(cl.UID) || NeverRan(cl))
+	return !cl.DeletionTimestamp.IsZero() && ((recorded && started == string(cl.UID)) || NeverRan(cl))
 }
 
 // NeverRan reports whether the cluster's mons have never answered.

@@ -20,7 +20,7 @@ type Optional struct{ Installed, Ours bool }
 func (r Reader) LookupOptional(ctx context.Context, obj kit.Object, wanted bool) (Optional, error) {
 	return kit.Unwatched(ctx, kit.Name(obj), func() (Optional, error) {
 		found, err := kube.Get(ctx, r.Live, client.ObjectKeyFromObject(obj), obj)
-		if meta.IsNoMatchError(err) || apierrors.IsForbidden(err) && !wanted {
+		if meta.IsNoMatchError(err) || (apierrors.IsForbidden(err) && !wanted) {
 			return Optional{}, nil
 		}
 		return Optional{true, found && obj.GetLabels()[names.OwnedLabel] == "true"}, err

@@ -107,7 +107,8 @@ func readOSDMap[T any](ctx context.Context, c Commander, cmd Command, mayLag boo
 		value, err := MonJSON[T](ctx, c, cmd)
 		return value, true, err
 	}
-	asked, before := s.Now(), s.osdMap.counts()
+	asked := s.Now()
+	before := s.osdMap.counts()
 	stat, err := MonJSON[struct{ Epoch int }](ctx, c, Query("osd stat"))
 	if err != nil {
 		return value, false, err

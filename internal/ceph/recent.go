@@ -163,7 +163,8 @@ func (s *Sharing) join(key sharedKey) (a *shared, first bool) {
 		s.swept = now
 		maps.DeleteFunc(s.answers, func(_ sharedKey, a *shared) bool { return a.expired(now) })
 	}
-	if a = s.answers[key]; a != nil && !a.expired(now) {
+	a = s.answers[key]
+	if a != nil && !a.expired(now) {
 		return a, false
 	}
 	a = &shared{done: make(chan struct{})}

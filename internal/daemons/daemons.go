@@ -198,13 +198,17 @@ func optional[T any](f func(string) []T, id string) []T {
 // ReadFrom is Read for a caller that decides when to read live. It must do so before it removes a daemon.
 func (s *State) ReadFrom(ctx context.Context, from client.Reader) error {
 	own := []client.ListOption{client.InNamespace(s.cluster.Namespace), client.MatchingLabels(s.set.Labels)}
-	deployments, pods, secrets := &appsv1.DeploymentList{}, &corev1.PodList{}, &corev1.SecretList{}
+	deployments := &appsv1.DeploymentList{}
+	pods := &corev1.PodList{}
+	secrets := &corev1.SecretList{}
 	for _, list := range []client.ObjectList{deployments, pods, secrets} {
 		if _, err := kube.List(ctx, from, list, own...); err != nil {
 			return err
 		}
 	}
-	s.Deployments, s.Pods, s.secrets = map[string]*appsv1.Deployment{}, map[string][]corev1.Pod{}, sets.New[string]()
+	s.Deployments = map[string]*appsv1.Deployment{}
+	s.Pods = map[string][]corev1.Pod{}
+	s.secrets = sets.New[string]()
 	// Names are compared too, because users copy labels to objects of their own.
 	for i, d := range deployments.Items {
 		if id := d.Labels[s.set.IDLabel]; id != "" && d.Name+"-keyring" == s.set.User(id).Secret {
@@ -271,7 +275,8 @@ func (s State) Plan() kit.Plan {
 func (s State) PlanKeys() (p kit.Plan) {
 	var users []cephx.User
 	for _, id := range s.IDs {
-		if users = append(users, s.set.User(id)); !s.key(id).IsZero() {
+		users = append(users, s.set.User(id))
+		if !s.key(id).IsZero() {
 			p.Apply = append(p.Apply, s.secret(id))
 		}
 	}
@@ -343,10 +348,12 @@ func (s State) notReady() *kit.Wait {
 			problems = append(problems, fmt.Sprintf("creating %s daemon %s", s.set.Type, id))
 		} else if !kube.RolledOut(d) {
 			cause := s.Problem(id)
-			problems, w.Blocked = append(problems, cmp.Or(cause, "Deployment "+d.Name+" is not ready")), w.Blocked || cause != ""
+			problems = append(problems, cmp.Or(cause, "Deployment "+d.Name+" is not ready"))
+			w.Blocked = w.Blocked || cause != ""
 		}
 	}
-	if w.Message = kit.FewOf(problems, "; "); w.Message == "" {
+	w.Message = kit.FewOf(problems, "; ")
+	if w.Message == "" {
 		return nil
 	}
 	return w
@@ -354,14 +361,20 @@ func (s State) notReady() *kit.Wait {
 
 func (s State) planRemoval(id string) kit.Plan {
 	p := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: fmt.Sprintf("removing %s daemon %s", s.set.Type, id), For: time.Second}}
-	deployment, running, unregister := s.Deployments[id], s.running(id), optional(s.set.Unregister, id)
+	deployment := s.Deployments[id]
+	running := s.running(id)
+	unregister := optional(s.set.Unregister, id)
 	switch {
 	case deployment != nil && kube.Skipped(deployment):
-		p.Wait.Hint, p.Wait.Blocked, p.Wait.For = "remove the label "+names.DoNotReconcileLabel+" from Deployment "+deployment.Name, true, 0
+		p.Wait.Hint = "remove the label " + names.DoNotReconcileLabel + " from Deployment " + deployment.Name
+		p.Wait.Blocked = true
+		p.Wait.For = 0
 	case deployment != nil:
-		p.Apply, p.Delete = []kit.Object{s.secret(id)}, []kit.Object{deployment}
+		p.Apply = []kit.Object{s.secret(id)}
+		p.Delete = []kit.Object{deployment}
 	case running != "":
-		p.Wait.Message, p.Wait.For = "waiting for "+running+" to stop", 5*time.Second
+		p.Wait.Message = "waiting for " + running + " to stop"
+		p.Wait.For = 5 * time.Second
 	case len(unregister) > 0:
 		p.Do = unregister
 	case !s.key(id).IsZero():

@@ -15,7 +15,9 @@ import (
 // data. d needs Type, ID, Name, KeyringVersion and PartOf.
 func Mirror(cluster access.Cluster, d podspec.Daemon, user cephx.User, u podspec.User, program string, flags ...string) *appsv1.Deployment {
 	c := cluster.Pods
-	d.Keyring, d.Stateless, d.LogName = user.Secret, true, "ceph-"+user.Entity+".log"
+	d.Keyring = user.Secret
+	d.Stateless = true
+	d.LogName = "ceph-" + user.Entity + ".log"
 	command, args := podspec.ChownCommand(d, slices.Concat([]string{program}, podspec.Flags(c, d), []string{"--foreground", "--name=" + user.Entity}, flags)...)
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},

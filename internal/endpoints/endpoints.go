@@ -125,7 +125,8 @@ func (l List) Allocate(id string) (List, error) {
 		return List{}, fmt.Errorf("mon id %s cannot be reused: ids up to %s are already allocated", id, ID(l.MaxID))
 	}
 	l = l.clone()
-	l.MaxID, l.Placing = i, id
+	l.MaxID = i
+	l.Placing = id
 	return l, nil
 }
 
@@ -135,7 +136,8 @@ func (l List) RecordJoined(joined, gone []string) List {
 	l = l.clone()
 	l.Joined = slices.DeleteFunc(append(l.Joined, joined...), func(id string) bool { return slices.Contains(gone, id) })
 	slices.SortFunc(l.Joined, byAge)
-	if l.Joined = slices.Compact(l.Joined); l.Joined == nil {
+	l.Joined = slices.Compact(l.Joined)
+	if l.Joined == nil {
 		l.Joined = []string{}
 	}
 	return l
@@ -293,7 +295,8 @@ func Parse(data map[string]string) (List, error) {
 			return List{}, fmt.Errorf("%s: %w", JoinedKey, err)
 		}
 	}
-	if l.Placing = data[PlacingKey]; l.Placing != "" {
+	l.Placing = data[PlacingKey]
+	if l.Placing != "" {
 		if _, err := Index(l.Placing); err != nil {
 			return List{}, fmt.Errorf("%s: %w", PlacingKey, err)
 		}
@@ -361,7 +364,8 @@ func ParseJoined(s string) ([]string, error) {
 func split(s string) []string {
 	var parts []string
 	for p := range strings.SplitSeq(s, ",") {
-		if p = strings.TrimSpace(p); p != "" {
+		p = strings.TrimSpace(p)
+		if p != "" {
 			parts = append(parts, p)
 		}
 	}

@@ -58,7 +58,8 @@ func FromMonmap(monmap cephmon.Map, preferV2 bool) (l List, v2 bool, err error) 
 		}
 	}
 	chosen := pairs["v1"]
-	if v2 = len(pairs["v2"]) > len(chosen) || preferV2 && len(pairs["v2"]) > 0; v2 {
+	v2 = len(pairs["v2"]) > len(chosen) || (preferV2 && len(pairs["v2"]) > 0)
+	if v2 {
 		chosen = pairs["v2"]
 	}
 	l, err = ParseImported(strings.Join(chosen, ","))

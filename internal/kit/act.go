@@ -354,7 +354,8 @@ func (p *run) apply(ctx context.Context, a Apply, ask confirm) error {
 		return err
 	}
 	if live != nil {
-		if difference, err = kube.Changes(scheme, live, u); err != nil || difference == "" || kube.Skipped(live) {
+		difference, err = kube.Changes(scheme, live, u)
+		if err != nil || difference == "" || kube.Skipped(live) {
 			return err
 		}
 		if !live.GetDeletionTimestamp().IsZero() && !heldByOwnFinalizers(u, live) {
@@ -365,7 +366,7 @@ func (p *run) apply(ctx context.Context, a Apply, ask confirm) error {
 	}
 	if rv := want.GetResourceVersion(); rv != "" {
 		// want was derived from this resourceVersion, so use it as a precondition.
-		if live == nil && rv != kube.Absent || live != nil && live.GetResourceVersion() != rv {
+		if (live == nil && rv != kube.Absent) || (live != nil && live.GetResourceVersion() != rv) {
 			return changedSinceRead(u)
 		}
 		u.SetResourceVersion(rv)
@@ -439,7 +440,7 @@ func (p *run) delete(ctx context.Context, d Delete, ask confirm) error {
 	want := d.Object
 	name := Name(want)
 	live, err := p.absentOrLive(ctx, want)
-	if err != nil || live == nil || kube.Skipped(live) && !d.IgnoreSkipLabel {
+	if err != nil || live == nil || (kube.Skipped(live) && !d.IgnoreSkipLabel) {
 		return err
 	}
 	if want.GetUID() != "" && want.GetUID() != live.GetUID() {

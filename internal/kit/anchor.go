@@ -70,7 +70,8 @@ func (p *run) owners(ctx context.Context, namespace string, refs []metav1.OwnerR
 	if err != nil || a.anchor == nil {
 		return refs, err
 	}
-	if refs = slices.Clone(refs); a.detaching {
+	refs = slices.Clone(refs)
+	if a.detaching {
 		refs = slices.Delete(refs, i, i+1)
 	}
 	if !slices.ContainsFunc(refs, func(r metav1.OwnerReference) bool { return r.UID == a.anchor.UID }) {
@@ -113,7 +114,8 @@ func isDeleting(obj Object) bool { return !obj.GetDeletionTimestamp().IsZero() }
 
 // anchoredOwner returns the object that ref names if it needs an anchor, or nil.
 func (p *run) anchoredOwner(ctx context.Context, namespace string, ref metav1.OwnerReference) (owner Object, err error) {
-	scheme, gvk := p.env.Client.Scheme(), schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
+	scheme := p.env.Client.Scheme()
+	gvk := schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
 	primary, err := apiutil.GVKForObject(p.obj, scheme)
 	switch {
 	case err != nil || namespace == "" || gvk.Group == "" || gvk.Group != primary.Group || !scheme.Recognizes(gvk):
@@ -131,7 +133,8 @@ func (p *run) anchoredOwner(ctx context.Context, namespace string, ref metav1.Ow
 		}
 		kind.SetNamespace(namespace)
 		kind.SetName(ref.Name)
-		if owner, err = p.read(ctx, p.env.Client, kind); err != nil || owner == nil || owner.GetUID() != ref.UID {
+		owner, err = p.read(ctx, p.env.Client, kind)
+		if err != nil || owner == nil || owner.GetUID() != ref.UID {
 			return nil, err
 		}
 	}
@@ -146,11 +149,12 @@ func (p *run) anchoredOwner(ctx context.Context, namespace string, ref metav1.Ow
 func (p *run) ensureAnchor(ctx context.Context, kind string, owner Object) (*metav1.OwnerReference, error) {
 	want := anchorOf(owner.GetNamespace(), kind, owner.GetName())
 	anchor, err := p.read(ctx, kube.CacheFirst(p.env.Client, p.env.Live), want)
-	if err != nil || anchor == nil && isDeleting(owner) || anchor != nil && isDeleting(anchor) {
+	if err != nil || (anchor == nil && isDeleting(owner)) || (anchor != nil && isDeleting(anchor)) {
 		return nil, err
 	}
 	if anchor == nil {
-		if anchor, err = p.createAnchor(ctx, want, owner); err != nil || p.dry != nil {
+		anchor, err = p.createAnchor(ctx, want, owner)
+		if err != nil || p.dry != nil {
 			return nil, err
 		}
 	}
@@ -283,9 +287,11 @@ func (p *run) mayStart(ctx context.Context, obj Object) error {
 	if rank(obj) < rankWorkloads || p.dry != nil || len(p.obj.GetFinalizers()) == 0 {
 		return nil
 	}
-	from, checked := p.env.Live, p.env.Clock.Now()
+	from := p.env.Live
+	checked := p.env.Clock.Now()
 	if KindOf(obj) == "Deployment" && checked.Sub(p.startChecked) < startCheckPeriod {
-		from, checked = p.env.Client, p.startChecked
+		from = p.env.Client
+		checked = p.startChecked
 	}
 	p.startChecked = time.Time{} // the next action of an Each runs even if this one fails
 	live, err := p.read(ctx, from, p.obj)

@@ -51,7 +51,8 @@ func (d Definition) Register(mgr ctrl.Manager, env Env, missing ...schema.GroupV
 // Options.Dependents, and Options.Watches. Each has a When.
 func (d Definition) Watches(scheme *runtime.Scheme) ([]Watch, error) {
 	var all []Watch
-	opt, primary := d.Options, d.ctl.New()
+	opt := d.Options
+	primary := d.ctl.New()
 	if d.ctl.Fetch == nil {
 		gvk, err := apiutil.GVKForObject(primary, scheme)
 		if err != nil {
@@ -61,7 +62,8 @@ func (d Definition) Watches(scheme *runtime.Scheme) ([]Watch, error) {
 		if err != nil {
 			return nil, err
 		}
-		toOwner, toAnchor := kube.ToOwner(gvk.GroupKind()), toAnchored(gvk.Kind)
+		toOwner := kube.ToOwner(gvk.GroupKind())
+		toAnchor := toAnchored(gvk.Kind)
 		toPrimary := func(ctx context.Context, cache client.Reader, obj Object) []Key {
 			return slices.Concat(toOwner(ctx, cache, obj), toAnchor(ctx, cache, obj), unowned(ctx, cache, obj))
 		}

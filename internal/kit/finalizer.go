@@ -129,7 +129,8 @@ func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, pla
 			upkeep.Err = nil
 			upkeep.Await(&Wait{Message: invalid.Error()})
 		}
-		report, err = Join(report, upkeep), p.act(ctx, upkeep)
+		report = Join(report, upkeep)
+		err = p.act(ctx, upkeep)
 	}
 	e := p.classify(report, err)
 	e.deletion = del
@@ -138,7 +139,8 @@ func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, pla
 
 // dependentsOf names the dependents of one kind. It reads live, because teardown is irreversible.
 func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error) {
-	scheme, parent := p.env.Client.Scheme(), client.ObjectKeyFromObject(p.obj)
+	scheme := p.env.Client.Scheme()
+	parent := client.ObjectKeyFromObject(p.obj)
 	objs, err := kube.Objects(ctx, p.env.Live, scheme, dep.Object, client.InNamespace(parent.Namespace))
 	if err != nil {
 		if Uninstalled(ctx, dep.Object, err) {

@@ -19,17 +19,19 @@ func (p *Plan) Await(w *Wait) {
 		p.Wait = cmp.Or(p.Wait, w)
 		return
 	}
-	kept, other := *p.Wait, *w
+	kept := *p.Wait
+	other := *w
 	if kept.BlocksDeletion && other.BlocksDeletion {
 		p.Wait = new(mergeBlockers(kept, other))
 		return
 	}
 	delay := sooner(kept.For, other.For)
-	moreUrgent := other.Blocked && !kept.Blocked || other.Blocked == kept.Blocked && delay != kept.For
-	if other.BlocksDeletion || moreUrgent && !kept.BlocksDeletion {
+	moreUrgent := (other.Blocked && !kept.Blocked) || (other.Blocked == kept.Blocked && delay != kept.For)
+	if other.BlocksDeletion || (moreUrgent && !kept.BlocksDeletion) {
 		kept, other = other, kept
 	}
-	kept.For, kept.Refused = delay, kept.Refused || other.refused()
+	kept.For = delay
+	kept.Refused = kept.Refused || other.refused()
 	if text := other.text(); !strings.Contains(kept.text(), text) {
 		kept.Also = Clip(strings.TrimPrefix(kept.Also+"; "+text, "; "), maxNote)
 	}
@@ -58,7 +60,8 @@ func Join(parts ...Plan) Plan {
 		p.IfUnchanged = append(p.IfUnchanged, part.IfUnchanged...)
 		p.Conditions = append(p.Conditions, part.Conditions...)
 		p.Events = append(p.Events, part.Events...)
-		p.Status, p.Phase = cmp.Or(part.Status, p.Status), cmp.Or(part.Phase, p.Phase)
+		p.Status = cmp.Or(part.Status, p.Status)
+		p.Phase = cmp.Or(part.Phase, p.Phase)
 		p.Heir = cmp.Or(part.Heir, p.Heir)
 		p.Next = sooner(p.Next, part.Next)
 		p.Await(part.Wait)

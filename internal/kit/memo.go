@@ -39,7 +39,9 @@ func Memo[T any](ctx context.Context, name string, inputs any, compute func() (T
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.entries[id], e.inputs, e.used = e, inputs, true
+	m.entries[id] = e
+	e.inputs = inputs
+	e.used = true
 	return *e.value.(*T), nil
 }
 

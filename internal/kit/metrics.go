@@ -24,7 +24,8 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	counter := func(m names.Metric) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: m.Name, Help: m.Help}, m.Labels)
 	}
-	step, buckets := names.MetricStepDuration, []float64{.0005, .002, .01, .05, .2, 1, 5, 30, 120}
+	step := names.MetricStepDuration
+	buckets := []float64{.0005, .002, .01, .05, .2, 1, 5, 30, 120}
 	m := &Metrics{
 		reconciles: counter(names.MetricReconciles),
 		step:       prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: step.Name, Help: step.Help, Buckets: buckets}, step.Labels),

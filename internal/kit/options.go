@@ -194,7 +194,8 @@ func RookPhases(obj Object) *Phases {
 	p := &Phases{Ready: "Ready", Waiting: "Progressing", Failed: "Failure", Deleting: "Deleting", OnlyWhenComplete: true}
 	switch KindOf(obj) {
 	case "CephObjectRealm", "CephObjectZoneGroup", "CephObjectZone":
-		p.Waiting, p.Failed = "Reconciling", "ReconcileFailed"
+		p.Waiting = "Reconciling"
+		p.Failed = "ReconcileFailed"
 	case "CephObjectStoreUser", "CephObjectStoreAccount", "CephBucketTopic", "CephBucketNotification":
 		p.Failed = "ReconcileFailed"
 	case "CephRBDMirror", "CephFilesystemMirror":

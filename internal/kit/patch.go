@@ -56,7 +56,8 @@ func Write(ctx context.Context, patch Patch) error {
 
 // patch sends a patch. If it changes the primary resource, the rest of the reconcile sees the result.
 func (p *run) patch(ctx context.Context, a Patch) error {
-	to, owner := a.To.DeepCopyObject().(Object), client.FieldOwner(cmp.Or(a.FieldOwner, kube.FieldOwner))
+	to := a.To.DeepCopyObject().(Object)
+	owner := client.FieldOwner(cmp.Or(a.FieldOwner, kube.FieldOwner))
 	if a.From == nil {
 		return p.env.Client.Create(ctx, to, owner)
 	}

@@ -89,7 +89,8 @@ func (q *fairQueue) AddRateLimited(req reconcile.Request) {
 // AddWithOpts implements priorityqueue.PriorityQueue. It knows two priorities: the default, and lower.
 func (q *fairQueue) AddWithOpts(o priorityqueue.AddOpts, reqs ...reconcile.Request) {
 	for _, req := range reqs {
-		after, changed := o.After, ptr.Deref(o.Priority, 0) >= 0
+		after := o.After
+		changed := ptr.Deref(o.Priority, 0) >= 0
 		if o.RateLimited {
 			after = q.When(req)
 		}
@@ -123,7 +124,8 @@ func (q *fairQueue) after(req reconcile.Request, after time.Duration, add func()
 // GetWithPriority implements priorityqueue.PriorityQueue. It cancels a pending requeue, because the result of
 // this reconcile replaces that of the last.
 func (q *fairQueue) GetWithPriority() (req reconcile.Request, priority int, shutdown bool) {
-	if req, shutdown = q.Get(); shutdown || q.ShuttingDown() { // Get would hand out the whole backlog first
+	req, shutdown = q.Get()
+	if shutdown || q.ShuttingDown() { // Get would hand out the whole backlog first
 		return req, 0, true
 	}
 	if !q.turns.takeChanged(req) {
@@ -226,7 +228,9 @@ func (t *turns) Push(req reconcile.Request) {
 func (t *turns) Touch(req reconcile.Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if q, b := t.requests[req], t.namespaces[req.Namespace]; q != nil && q.changed && q.element != nil {
+	q := t.requests[req]
+	b := t.namespaces[req.Namespace]
+	if q != nil && q.changed && q.element != nil {
 		b.changed.PushBack(b.unchanged.Remove(q.element))
 		q.element = nil
 	}
@@ -244,7 +248,8 @@ func (t *turns) Pop() reconcile.Request {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	b := t.due[0]
-	t.due, b.isDue = slices.Delete(t.due, 0, 1), false
+	t.due = slices.Delete(t.due, 0, 1)
+	b.isDue = false
 	from := &b.changed
 	if from.Len() == 0 {
 		from = &b.unchanged
@@ -259,7 +264,8 @@ func (t *turns) release(namespace string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	b := t.namespaces[namespace]
-	if b.running--; b.running == 0 && b.len() == 0 {
+	b.running--
+	if b.running == 0 && b.len() == 0 {
 		delete(t.namespaces, namespace)
 	}
 	t.schedule(b)
@@ -267,6 +273,7 @@ func (t *turns) release(namespace string) {
 
 func (t *turns) schedule(b *backlog) {
 	if !b.isDue && b.len() > 0 && b.running < t.limit {
-		t.due, b.isDue = append(t.due, b), true
+		t.due = append(t.due, b)
+		b.isDue = true
 	}
 }

@@ -253,7 +253,8 @@ func (p *run) work(ctx context.Context) (e runResult) {
 		return p.classify(Plan{}, err)
 	}
 	plan := planWith(p.ctl.Plan)
-	if err = p.act(ctx, plan); err == nil {
+	err = p.act(ctx, plan)
+	if err == nil {
 		err = p.anchorExisting(ctx)
 	}
 	return p.classify(plan, err)
@@ -295,7 +296,7 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 	if err == nil {
 		plan = planWith(p.ctl.Teardown)
 	}
-	if del != nil && del.blocker != nil || plan.Wait != nil && plan.Wait.BlocksDeletion {
+	if (del != nil && del.blocker != nil) || (plan.Wait != nil && plan.Wait.BlocksDeletion) {
 		return p.workBlocked(ctx, del, plan, planWith, err)
 	}
 	if err != nil && !p.opt.Report.Teardown {
@@ -306,7 +307,7 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 	}
 	e := p.classify(plan, err)
 	e.deletion = del
-	if e.outcome != done || p.opt.Finalizer == "" || p.dry != nil && len(*p.dry) > 0 {
+	if e.outcome != done || p.opt.Finalizer == "" || (p.dry != nil && len(*p.dry) > 0) {
 		return e
 	}
 	if p.effects > 0 {
@@ -363,7 +364,9 @@ func (p *run) classify(plan Plan, err error) runResult {
 	case isPanic:
 		e.outcome = panicked
 	case isWait:
-		e.outcome, e.wait, e.err = waiting, wait.Wait, nil
+		e.outcome = waiting
+		e.wait = wait.Wait
+		e.err = nil
 	case isTerminal:
 		e.outcome = terminal
 	case lostRace(err):
@@ -371,14 +374,17 @@ func (p *run) classify(plan Plan, err error) runResult {
 		e.outcome = again
 	case apierrors.IsForbidden(err) && strings.Contains(err.Error(), "cannot find RESTMapping"):
 		// Admission looks up an owner's kind in a cache that lags behind a new CRD. Only the text tells this from other refusals.
-		e.outcome, e.err = waiting, nil
+		e.outcome = waiting
+		e.err = nil
 		e.wait = Wait{Reason: ReasonInProgress, Message: "waiting for the API server to discover the newly installed CRDs", For: time.Second}
 	case err != nil:
 		e.outcome = failed
 	case plan.Wait != nil:
-		e.outcome, e.wait = waiting, *plan.Wait
+		e.outcome = waiting
+		e.wait = *plan.Wait
 	case p.terminating != "":
-		e.outcome, e.wait = waiting, Wait{
+		e.outcome = waiting
+		e.wait = Wait{
 			Reason:  ReasonTerminating,
 			Message: p.terminating + " is still terminating",
 			Object:  p.terminating,
@@ -434,7 +440,8 @@ func (p *run) notConverging(e runResult) runResult {
 	} else if n := len(e.plan.Do); n > 0 {
 		msg += ": " + e.plan.Do[n-1].String()
 	}
-	e.outcome, e.err = waiting, nil
+	e.outcome = waiting
+	e.err = nil
 	e.wait = Wait{Reason: ReasonNotConverging, Message: msg, Hint: "check whether a webhook or another controller undoes the change"}
 	return e
 }

@@ -54,9 +54,11 @@ func (p *run) conditions(e runResult, old []any) []Condition {
 	if !p.opt.Report.None && e.outcome != again {
 		ready, progressing := outcomeConditions(e)
 		if e.plan.NotApplicable {
-			ready, progressing = Condition{}, Condition{}
+			ready = Condition{}
+			progressing = Condition{}
 		}
-		if ready.Type = p.opt.Report.Ready; ready.Type != "" {
+		ready.Type = p.opt.Report.Ready
+		if ready.Type != "" {
 			out = append(out, ready)
 		}
 		_, was := findCondition(old, ready.Type)
@@ -70,7 +72,8 @@ func (p *run) conditions(e runResult, old []any) []Condition {
 				progressing = Condition{Status: metav1.ConditionFalse, Reason: ReasonStalled, Message: StalledMessage(since, progressing.Message)}
 			}
 		}
-		if progressing.Type = p.opt.Report.Progressing; progressing.Type != "" {
+		progressing.Type = p.opt.Report.Progressing
+		if progressing.Type != "" {
 			out = append(out, progressing)
 		}
 	}
@@ -78,7 +81,9 @@ func (p *run) conditions(e runResult, old []any) []Condition {
 		c := e.deletion.condition()
 		if p.opt.Report.Teardown && e.deletion.blocker == nil && e.outcome != done && e.outcome != again {
 			ready, _ := outcomeConditions(e)
-			c.Status, c.Reason, c.Message = metav1.ConditionTrue, ready.Reason, ready.Message
+			c.Status = metav1.ConditionTrue
+			c.Reason = ready.Reason
+			c.Message = ready.Message
 		}
 		out = append(out, c)
 	}
@@ -105,29 +110,40 @@ func StalledMessage(since time.Time, message string) string {
 // outcomeConditions implements the table documented on Report.
 func outcomeConditions(e runResult) (ready, progressing Condition) {
 	c := Condition{Reason: ReasonSucceeded, Message: "reconciled successfully"}
-	ready.Status, progressing.Status = metav1.ConditionTrue, metav1.ConditionFalse
+	ready.Status = metav1.ConditionTrue
+	progressing.Status = metav1.ConditionFalse
 	switch e.outcome {
 	case waiting:
-		ready.Status, progressing.Status = metav1.ConditionFalse, metav1.ConditionTrue
+		ready.Status = metav1.ConditionFalse
+		progressing.Status = metav1.ConditionTrue
 		if e.wait.Blocked {
 			progressing.Status = metav1.ConditionFalse
 		}
-		c.Reason, c.Message = e.wait.Reason, e.wait.text()
+		c.Reason = e.wait.Reason
+		c.Message = e.wait.text()
 	case terminal:
-		ready.Status, progressing.Status = metav1.ConditionFalse, metav1.ConditionFalse
-		c.Reason, c.Message = ReasonInvalidSpec, e.err.Error()
+		ready.Status = metav1.ConditionFalse
+		progressing.Status = metav1.ConditionFalse
+		c.Reason = ReasonInvalidSpec
+		c.Message = e.err.Error()
 		if t, ok := AsTerminal(e.err); ok && t.Reason != "" {
 			c.Reason = t.Reason
 		}
 	case failed:
-		ready.Status, progressing.Status = metav1.ConditionFalse, metav1.ConditionTrue
-		c.Reason, c.Message = ReasonFailed, e.err.Error()
+		ready.Status = metav1.ConditionFalse
+		progressing.Status = metav1.ConditionTrue
+		c.Reason = ReasonFailed
+		c.Message = e.err.Error()
 	case panicked:
-		ready.Status, progressing.Status = metav1.ConditionFalse, metav1.ConditionTrue
-		c.Reason, c.Message = ReasonPanic, e.err.Error()
+		ready.Status = metav1.ConditionFalse
+		progressing.Status = metav1.ConditionTrue
+		c.Reason = ReasonPanic
+		c.Message = e.err.Error()
 	}
-	ready.Reason, ready.Message = c.Reason, c.Message
-	progressing.Reason, progressing.Message = c.Reason, c.Message
+	ready.Reason = c.Reason
+	ready.Message = c.Message
+	progressing.Reason = c.Reason
+	progressing.Message = c.Message
 	return ready, progressing
 }
 
@@ -290,7 +306,7 @@ func (p *run) desiredStatus(was map[string]any, e runResult) (map[string]any, er
 	if phase := p.phase(e); phase != "" {
 		want["phase"] = phase
 	}
-	if whole := p.opt.Phases != nil && p.opt.Phases.OnlyWhenComplete; e.outcome == done || e.outcome != again && !whole {
+	if whole := p.opt.Phases != nil && p.opt.Phases.OnlyWhenComplete; e.outcome == done || (e.outcome != again && !whole) {
 		want["observedGeneration"] = p.obj.GetGeneration()
 	}
 	return want, nil
@@ -418,7 +434,8 @@ func statusOf(obj Object) (map[string]any, error) {
 }
 
 func sameStatus(a, b Object) bool {
-	x, y := reflect.ValueOf(a).Elem().FieldByName("Status"), reflect.ValueOf(b).Elem().FieldByName("Status")
+	x := reflect.ValueOf(a).Elem().FieldByName("Status")
+	y := reflect.ValueOf(b).Elem().FieldByName("Status")
 	return x.IsValid() && y.IsValid() && reflect.DeepEqual(x.Interface(), y.Interface())
 }
 
@@ -504,12 +521,12 @@ func (p *run) sendEvents(e runResult, transitioned bool) {
 		news := p.sent.first(p.key.String(), string(e.outcome)+" "+ready.Reason)
 		// A first reconcile with nothing to do needs no event.
 		idle := e.outcome == done && p.effects == 0
-		if transitioned || p.opt.Report.None && news && !idle {
-			warning := e.outcome == terminal || e.outcome == failed || e.outcome == panicked || e.outcome == waiting && e.wait.Blocked
+		if transitioned || (p.opt.Report.None && news && !idle) {
+			warning := e.outcome == terminal || e.outcome == failed || e.outcome == panicked || (e.outcome == waiting && e.wait.Blocked)
 			p.send(Event{Warning: warning, Reason: ready.Reason, Message: p.subject() + ready.Message})
 		}
 	}
-	if !transitioned && p.effects == 0 || e.err != nil {
+	if (!transitioned && p.effects == 0) || e.err != nil {
 		return // nothing happened, or not all of it
 	}
 	for _, ev := range e.plan.Events {

@@ -57,7 +57,8 @@ func (w *Writers) leave(uid types.UID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	o := w.open[uid]
-	if o.reconciles--; o.reconciles == 0 {
+	o.reconciles--
+	if o.reconciles == 0 {
 		delete(w.open, uid)
 	}
 }

@@ -67,7 +67,9 @@ func Resolve(details map[string]string, tokenSecret string, secret func(name str
 		} else {
 			c.Token = strings.TrimSpace(string(credential("token")))
 		}
-		c.CA, c.Cert, c.Key = r.named("VAULT_CACERT", "cert"), r.named("VAULT_CLIENT_CERT", "cert"), r.named("VAULT_CLIENT_KEY", "key")
+		c.CA = r.named("VAULT_CACERT", "cert")
+		c.Cert = r.named("VAULT_CLIENT_CERT", "cert")
+		c.Key = r.named("VAULT_CLIENT_KEY", "key")
 	case KMIP:
 		r.require("KMIP_ENDPOINT")
 		r.check("KMIP_ENDPOINT", "must be host:port", func(v string) bool { _, _, err := net.SplitHostPort(v); return err == nil })

@@ -180,7 +180,8 @@ func Changes(scheme *runtime.Scheme, live client.Object, want *unstructured.Unst
 		return "", fmt.Errorf("converting %T %s: %w", live, live.GetName(), err)
 	}
 	// A typed object read from the API server carries no kind.
-	m["kind"], m["apiVersion"] = want.GetKind(), want.GetAPIVersion()
+	m["kind"] = want.GetKind()
+	m["apiVersion"] = want.GetAPIVersion()
 	// Secret data etc. are base64 strings on both sides here.
 	return difference("", m, want.Object), nil
 }

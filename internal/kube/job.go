@@ -34,7 +34,8 @@ func PodEnded(p *corev1.Pod) bool {
 // DiskWriters names, by hostname label, the Job that may be writing to a node's disks, or the pod that
 // has outlived such a Job.
 func DiskWriters(jobs []batchv1.Job, pods []corev1.Pod) map[string]string {
-	writers, exists := map[string]string{}, map[types.UID]bool{}
+	writers := map[string]string{}
+	exists := map[types.UID]bool{}
 	for i := range jobs {
 		j := &jobs[i]
 		exists[j.UID] = true

@@ -57,7 +57,8 @@ func eachPage(read pages, visit func(runtime.Object) error) (runtime.Object, err
 		if err != nil {
 			return nil, err
 		}
-		if token = list.GetContinue(); token == "" {
+		token = list.GetContinue()
+		if token == "" {
 			return page, nil
 		}
 	}

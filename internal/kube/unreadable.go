@@ -32,7 +32,8 @@ func CheckReadable(ctx context.Context, obj client.Object) error {
 	if !Unreadable(obj) || ctx.Value(acceptKey{}) != nil {
 		return nil
 	}
-	kind, name := reflect.TypeOf(obj).Elem().Name(), path.Join(obj.GetNamespace(), obj.GetName())
+	kind := reflect.TypeOf(obj).Elem().Name()
+	name := path.Join(obj.GetNamespace(), obj.GetName())
 	return fmt.Errorf("%s %s is invalid: %s", kind, name, obj.GetAnnotations()[names.UnreadableAnnotation])
 }
 

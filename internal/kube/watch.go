@@ -118,7 +118,7 @@ func OnlyNamed(name string, next MapFunc) MapFunc {
 func Named(names ...string) func(name string) bool {
 	return func(name string) bool {
 		return slices.ContainsFunc(names, func(n string) bool {
-			return name == n || strings.HasSuffix(n, "-") && strings.HasPrefix(name, n)
+			return name == n || (strings.HasSuffix(n, "-") && strings.HasPrefix(name, n))
 		})
 	}
 }
@@ -130,7 +130,8 @@ func SpecChanged() predicate.Predicate {
 		if e.ObjectOld == nil || e.ObjectNew == nil {
 			return false
 		}
-		a, b := e.ObjectOld, e.ObjectNew
+		a := e.ObjectOld
+		b := e.ObjectNew
 		return a.GetUID() != b.GetUID() ||
 			a.GetGeneration() != b.GetGeneration() ||
 			a.GetDeletionTimestamp().IsZero() != b.GetDeletionTimestamp().IsZero() ||

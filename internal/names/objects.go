@@ -69,7 +69,8 @@ func Owner(obj metav1.Object, gvk schema.GroupVersionKind) metav1.OwnerReference
 // CoOwner returns a non-controller owner reference to obj, used only for garbage collection.
 func CoOwner(obj metav1.Object, gvk schema.GroupVersionKind) metav1.OwnerReference {
 	ref := *metav1.NewControllerRef(obj, gvk)
-	ref.Controller, ref.BlockOwnerDeletion = nil, nil
+	ref.Controller = nil
+	ref.BlockOwnerDeletion = nil
 	return ref
 }
 
@@ -83,6 +84,6 @@ func Anchor(kind, name string) string {
 // comparing UIDs: a foreground or orphan deletion removes the direct reference.
 func OwnedBy(obj metav1.Object, kind string, owner metav1.Object) bool {
 	return slices.ContainsFunc(obj.GetOwnerReferences(), func(r metav1.OwnerReference) bool {
-		return r.UID == owner.GetUID() || r.Kind == "ConfigMap" && r.Name == Anchor(kind, owner.GetName())
+		return r.UID == owner.GetUID() || (r.Kind == "ConfigMap" && r.Name == Anchor(kind, owner.GetName()))
 	})
 }

@@ -22,7 +22,7 @@ import (
 func ParseEndpoint(address string) (Endpoint, error) {
 	host, number, _ := net.SplitHostPort(address) // both are empty after an error
 	port, err := strconv.ParseUint(number, 10, 16)
-	if err != nil || port == 0 || net.ParseIP(host) == nil && len(validation.IsDNS1123Subdomain(strings.ToLower(strings.TrimSuffix(host, ".")))) > 0 {
+	if err != nil || port == 0 || (net.ParseIP(host) == nil && len(validation.IsDNS1123Subdomain(strings.ToLower(strings.TrimSuffix(host, ".")))) > 0) {
 		return Endpoint{}, fmt.Errorf("%q is not host:port", address)
 	}
 	return Endpoint{Host: host, Port: int32(port), TLS: port == 443}, nil
@@ -45,12 +45,14 @@ func (o *Opener) OpenAt(ctx context.Context, key kit.Key, endpoint string) (s *S
 	}
 	var c Connection
 	if key.Name != "" {
-		switch s, err = o.Open(ctx, key); {
+		s, err = o.Open(ctx, key)
+		switch {
 		case NotFound(err):
 		case err != nil || !s.Object.Spec.IsExternal():
 			return s, e, err
 		default:
-			c, e.TLS = s.connection, e.TLS || e.Port == s.Object.Spec.Gateway.SecurePort
+			c = s.connection
+			e.TLS = e.TLS || e.Port == s.Object.Spec.Gateway.SecurePort
 		}
 	}
 	if s == nil {
@@ -60,7 +62,8 @@ func (o *Opener) OpenAt(ctx context.Context, key kit.Key, endpoint string) (s *S
 	}
 	// No object can have this name, so the endpoint gets an HTTP client of its own.
 	at := &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name + "@" + endpoint}}
-	at.Spec.Gateway.ExternalRgwEndpoints, c.URL = []cephv1.EndpointAddress{{Hostname: e.Host}}, e.URL()
+	at.Spec.Gateway.ExternalRgwEndpoints = []cephv1.EndpointAddress{{Hostname: e.Host}}
+	c.URL = e.URL()
 	s, err = o.Connect(at, c)
 	return s, e, err
 }
@@ -72,7 +75,8 @@ func (o *Opener) externalKey(ctx context.Context, namespace, endpoint string) (c
 		return c, err
 	}
 	field := func(name string) ceph.Secret { return ceph.NewSecret(string(bytes.TrimSpace(secret.Data[name]))) }
-	if c.AccessKey, c.SecretKey = field("accessKey"), field("secretKey"); c.AccessKey.IsZero() || c.SecretKey.IsZero() {
+	c.AccessKey, c.SecretKey = field("accessKey"), field("secretKey")
+	if c.AccessKey.IsZero() || c.SecretKey.IsZero() {
 		return c, kit.Waiting(kit.Wait{Reason: ReasonNotReady, Blocked: true, For: retryAfter, Message: fmt.Sprintf(
 			"there is no key for the gateway at %s. Create Secret %s/%s with accessKey and secretKey, or the CephObjectStore that the StorageClass names",
 			endpoint, namespace, AdminUser)})

@@ -67,7 +67,8 @@ func Direct(store *cephv1.CephObjectStore) Endpoint {
 		e.Host = g.ExternalRgwEndpoints[0].Host()
 	}
 	if g.HasTLS() || e.Port == 0 {
-		e.Port, e.TLS = g.SecurePort, true
+		e.Port = g.SecurePort
+		e.TLS = true
 	}
 	return e
 }
@@ -131,7 +132,7 @@ type Store struct {
 // Destroyed reports whether nothing needs to be removed from the store, because its cluster is nil
 // or is being deleted with all data.
 func (s *Store) Destroyed(cl *cephv1.CephCluster) bool {
-	return !s.Object.Spec.IsExternal() && (cl == nil || !cl.DeletionTimestamp.IsZero() && cl.Spec.CleanupPolicy.HasDataDirCleanPolicy())
+	return !s.Object.Spec.IsExternal() && (cl == nil || (!cl.DeletionTimestamp.IsZero() && cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()))
 }
 
 // Opener opens stores and keeps their HTTP connections. Controllers share one.

@@ -87,7 +87,8 @@ func isCSI(e entry) bool { return e.group == groupCSI }
 func selectControllers(list []entry, words string) ([]entry, error) {
 	known := map[string]bool{"all": true}
 	for _, e := range list {
-		known[e.name], known[e.group] = true, true
+		known[e.name] = true
+		known[e.group] = true
 	}
 	want := map[string]bool{}
 	for _, w := range strings.Split(words, ",") {

@@ -40,7 +40,8 @@ func runnable(m mapper, s *runtime.Scheme, list []entry) (run []entry, missing [
 				return nil, nil, fmt.Errorf("controller %s: %w", e.name, err)
 			}
 			if !slices.Contains(missing, gvk) {
-				if _, err = m.RESTMapping(gvk.GroupKind(), gvk.Version); err == nil {
+				_, err = m.RESTMapping(gvk.GroupKind(), gvk.Version)
+				if err == nil {
 					continue
 				}
 				if !meta.IsNoMatchError(err) {
@@ -53,7 +54,7 @@ func runnable(m mapper, s *runtime.Scheme, list []entry) (run []entry, missing [
 		if complete {
 			run = append(run, e)
 		}
-		withoutCSI = withoutCSI || !complete && isCSI(e)
+		withoutCSI = withoutCSI || (!complete && isCSI(e))
 	}
 	if withoutCSI {
 		// The CSI controllers produce one configuration, so they run together or not at all.

@@ -182,7 +182,8 @@ func kubeConfig(file, version string) (*rest.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("loading the Kubernetes client configuration: %w", err)
 	}
-	cfg.QPS, cfg.Burst = -1, -1
+	cfg.QPS = -1
+	cfg.Burst = -1
 	// Compression costs about 80 KiB per watch here and more in the API server, and the responses
 	// are small.
 	cfg.DisableCompression = true
@@ -223,7 +224,8 @@ func self(ctx context.Context, live client.Reader, namespace, version string) (p
 		}
 	}
 	op.Image, op.FullImage = cmp.Or(os.Getenv("CASTELLAN_NODE_IMAGE"), own.Image), own.Image
-	op.PullPolicy, op.PullSecrets = own.ImagePullPolicy, pod.Spec.ImagePullSecrets
+	op.PullPolicy = own.ImagePullPolicy
+	op.PullSecrets = pod.Spec.ImagePullSecrets
 	op.Created = pod.CreationTimestamp.Unix()
 	return op, nil
 }
@@ -267,7 +269,8 @@ func (p *process) manage(ctx context.Context) error {
 	latest.Store(&wanted)
 	if err := p.setupManager(ctx, mgr, got, func(data map[string]string) {
 		next := scopeOf(p.operator.Namespace, data, os.Getenv)
-		if latest.Store(&next); p.scopeChanged(ctx, got, next) {
+		latest.Store(&next)
+		if p.scopeChanged(ctx, got, next) {
 			cancel(errScope)
 		}
 	}, cancel); err != nil {
@@ -377,7 +380,8 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 		Cache: env.Client, Live: env.Live, Operator: p.operator, Settings: set.Get,
 		Dial: p.dial, Inventory: &inventory.Parser{},
 	}}
-	deps.MemoryWarning, deps.RetainsVolumes = p.memory.Warning, s.volumes
+	deps.MemoryWarning = p.memory.Warning
+	deps.RetainsVolumes = s.volumes
 	deps.TaintsNodes = s.taints
 	if s.volumes {
 		if deps.PVCs, err = cachePVCs(mgr); err != nil {

@@ -77,7 +77,8 @@ func scopeOf(own string, data map[string]string, env func(string) string) scope 
 	}
 	list := []string{own}
 	for _, ns := range strings.Split(env(envWatch), ",") {
-		if ns = strings.TrimSpace(ns); ns != "" {
+		ns = strings.TrimSpace(ns)
+		if ns != "" {
 			list = append(list, ns)
 		}
 	}
@@ -99,7 +100,8 @@ func permitted(ctx context.Context, c client.Client, own string, want scope) (go
 		}
 		return ok
 	}
-	if narrowed = len(want.namespaces) == 0 && !may("", "", "secrets"); narrowed && err == nil {
+	narrowed = len(want.namespaces) == 0 && !may("", "", "secrets")
+	if narrowed && err == nil {
 		want, err = inUse(ctx, c, own)
 	}
 	for _, ns := range want.namespaces {
@@ -165,16 +167,18 @@ func (p *process) awaitScope(got scope, wanted func() *scope, changed func()) ma
 		var logged []string
 		var checked time.Time
 		err := wait.PollUntilContextCancel(ctx, scopePollInterval, true, func(ctx context.Context) (bool, error) {
-			next, err := *wanted(), error(nil)
+			next := *wanted()
+			err := error(nil)
 			if len(next.namespaces) == 0 {
 				next, err = inUse(ctx, p.live, got.withCSI()...)
 			}
 			// Permissions that are in use rarely change.
-			if err != nil || len(next.namespaces) == len(got.withCSI()) && time.Since(checked) < time.Minute {
+			if err != nil || (len(next.namespaces) == len(got.withCSI()) && time.Since(checked) < time.Minute) {
 				return false, nil //nolint:nilerr // retry on API errors
 			}
 			next, _, err = permitted(ctx, p.live, p.operator.Namespace, next)
-			if checked = time.Now(); err == nil && len(next.denied) > 0 && !slices.Equal(next.denied, logged) {
+			checked = time.Now()
+			if err == nil && len(next.denied) > 0 && !slices.Equal(next.denied, logged) {
 				logged = next.denied
 				p.log.Info("not watching namespaces in which the operator has no Role", "namespaces", logged, "hint", "see docs/guides/operator.md")
 			}
@@ -197,7 +201,8 @@ func cacheCSIOnly(opts *cache.Options, s scope, m mapper) error {
 		&csiv1.Driver{}, &csiv1.OperatorConfig{}, &csiv1.CephConnection{}, &csiv1.ClientProfile{}, &csiv1.ClientProfileMapping{}, &csiv1.ClientProfileReplication{},
 	} {
 		if _, err := m.RESTMapping(csiv1.SchemeGroupVersion.WithKind(kit.KindOf(obj)).GroupKind()); err == nil {
-			kinds, opts.ByObject[obj] = append(kinds, obj), cache.ByObject{}
+			kinds = append(kinds, obj)
+			opts.ByObject[obj] = cache.ByObject{}
 		} else if !meta.IsNoMatchError(err) {
 			return fmt.Errorf("looking for the kind %s: %w", kit.KindOf(obj), err)
 		}

@@ -83,7 +83,8 @@ func (s *operatorSettings) parsed(cm *corev1.ConfigMap) settings.Settings {
 	version := ""
 	var data map[string]string
 	if cm != nil {
-		version, data = string(cm.UID)+"/"+cm.ResourceVersion, cm.Data
+		version = string(cm.UID) + "/" + cm.ResourceVersion
+		data = cm.Data
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -37,8 +37,10 @@ func (p *Plugin) annotate(ctx context.Context, c *cephv1.CephCluster, key string
 		if err := p.refresh(ctx, c); err != nil {
 			return err
 		}
-		before, v := c.DeepCopy(), value()
-		if metav1.SetMetaDataAnnotation(&c.ObjectMeta, key, v); v == "" {
+		before := c.DeepCopy()
+		v := value()
+		metav1.SetMetaDataAnnotation(&c.ObjectMeta, key, v)
+		if v == "" {
 			delete(c.Annotations, key)
 		}
 		return p.Client.Patch(ctx, c, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
@@ -143,7 +145,8 @@ func (p *Plugin) podsWithVolumes(ctx context.Context, c *cephv1.CephCluster) (st
 	if err != nil {
 		return "", Explain(err, "listing the pods of all namespaces")
 	}
-	if slices.Sort(users); len(users) == 0 {
+	slices.Sort(users)
+	if len(users) == 0 {
 		return "", nil
 	}
 	return "you to stop the pods that use volumes: " + kit.Few(users), nil
@@ -186,7 +189,8 @@ func (p *Plugin) StartNodeMaintenance(ctx context.Context, w Target, node string
 	err = p.annotate(ctx, c, names.NodeMaintenanceAnnotation, func() string {
 		nodes := downtime.Nodes(c)
 		if !slices.Contains(nodes, node) {
-			nodes, outdated = append(nodes, node), conditionOf(c, names.ConditionNodeMaintenance).Message
+			nodes = append(nodes, node)
+			outdated = conditionOf(c, names.ConditionNodeMaintenance).Message
 		}
 		return strings.Join(nodes, ",")
 	})

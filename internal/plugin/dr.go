@@ -139,12 +139,15 @@ func (r *DRReport) Err() error {
 func (r *DRReport) Render(out io.Writer) error {
 	var mirrored, directories, mappings, problems [][]string
 	for _, m := range r.Mirrored {
-		synced, lag := "-", "-"
+		synced := "-"
+		lag := "-"
 		if at, err := time.Parse(time.RFC3339, m.Status.LastSyncedSnapshot); err == nil {
-			synced, lag = age(r.now, at)+" ago", (time.Duration(m.Status.LagSeconds) * time.Second).String()
+			synced = age(r.now, at) + " ago"
+			lag = (time.Duration(m.Status.LagSeconds) * time.Second).String()
 		}
 		health := ptr.Deref(m.Status.Summary, cephv1.PoolMirroringStatusSummary{}).Health
-		peers, unsynced := strings.Join(m.Peers, ","), strconv.Itoa(m.Status.UnsyncedImages)
+		peers := strings.Join(m.Peers, ",")
+		unsynced := strconv.Itoa(m.Status.UnsyncedImages)
 		mirrored = append(mirrored, []string{m.Name, dash(peers), m.Link, dash(health), synced, lag, unsynced})
 	}
 	for _, d := range r.Directories {
@@ -273,13 +276,15 @@ func (s storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, lo
 		return nil, ""
 	}
 	block := v.Driver == volumes.RBD || v.Driver == volumes.NVMeoF
-	candidates, poolID := []string{v.ClusterID, h.ClusterID}, strconv.FormatInt(h.Pool, 10)
+	candidates := []string{v.ClusterID, h.ClusterID}
+	poolID := strconv.FormatInt(h.Pool, 10)
 	for _, o := range s.mappings.Items {
 		for _, m := range o.Spec.Mappings {
 			pair := []string{m.LocalClientProfile, m.RemoteClientProfile}
 			hasPool := slices.ContainsFunc(m.BlockPoolIdMapping, func(ids csiv1.BlockPoolIDPair) bool { return slices.Contains(ids, poolID) })
-			if slices.Contains(pair, h.ClusterID) && (block && hasPool || !block && s.clusterOf(h.ClusterID) == "") {
-				mappings, candidates = append(mappings, o.Namespace+"/"+o.Name), append(candidates, pair...)
+			if slices.Contains(pair, h.ClusterID) && ((block && hasPool) || (!block && s.clusterOf(h.ClusterID) == "")) {
+				mappings = append(mappings, o.Namespace+"/"+o.Name)
+				candidates = append(candidates, pair...)
 			}
 		}
 	}
@@ -290,7 +295,7 @@ func (s storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, lo
 		i := slices.IndexFunc(s.pools.Items, func(p cephv1.CephBlockPool) bool {
 			return p.Namespace == cluster && blocknames.Pool(&p) == v.Attributes["pool"] && p.Status.PoolID != 0
 		})
-		if !block || i < 0 || s.clusterOf(keyFrom) == keyFrom && keyFrom != "" && keyFrom != cluster {
+		if !block || i < 0 || (s.clusterOf(keyFrom) == keyFrom && keyFrom != "" && keyFrom != cluster) {
 			continue
 		}
 		right := handle.Handle{Version: h.Version, ClusterID: profile, Pool: int64(s.pools.Items[i].Status.PoolID), UUID: h.UUID}

@@ -45,7 +45,8 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 		return missing(name, previous, now)
 	}
 	v := present(name, o, previous.Phase, begun, now)
-	v.abandoned, v.removed = previous.abandoned, previous.removed
+	v.abandoned = previous.abandoned
+	v.removed = previous.removed
 	if o.Deployment != nil {
 		v.removed = o.operation() == spec.Remove
 		v.abandoned = o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID)
@@ -56,7 +57,8 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 // missing evaluates an OSD without a Deployment or a status entry. The operator recreates the
 // Deployment promptly unless the OSD was purged.
 func missing(name string, previous Progress, now time.Time) Progress {
-	last, since := previous.Phase, cmp.Or(previous.missingSince, now)
+	last := previous.Phase
+	since := cmp.Or(previous.missingSince, now)
 	switch {
 	case previous.removed:
 		return Progress{Phase: last, Done: true, Line: name + ": removed"}
@@ -87,7 +89,7 @@ func present(name string, o OSD, last cephv1.OSDReplacementPhase, begun, now tim
 				duration.HumanDuration(waited.Round(time.Second)), o.Deployment.Namespace)
 		}
 		return ongoing(last, line, "operator")
-	case o.hasAnnotation(names.ReplacedAnnotation) || last != "" && o.Deployment.Status.AvailableReplicas == 0:
+	case o.hasAnnotation(names.ReplacedAnnotation) || (last != "" && o.Deployment.Status.AvailableReplicas == 0):
 		return ongoing(last, name+"  starting", "starting")
 	}
 	return ended(name, last)

@@ -58,11 +58,13 @@ func (p *Plugin) zones(ctx context.Context, w Target, match func(rgw.Site) bool)
 		return nil, Explain(err, "listing CephObjectZones")
 	}
 	for i := range list.Items {
-		z, group := &zone{p: p, object: &list.Items[i]}, &cephv1.CephObjectZoneGroup{}
+		z := &zone{p: p, object: &list.Items[i]}
+		group := &cephv1.CephObjectZoneGroup{}
 		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: z.object.Spec.ZoneGroup}, group); client.IgnoreNotFound(err) != nil {
 			return nil, Explain(err, "reading the zone group of "+z.object.Name)
 		}
-		if z.site = (rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: z.object.Name}); z.site.Realm == "" || !match(z.site) {
+		z.site = (rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: z.object.Name})
+		if z.site.Realm == "" || !match(z.site) {
 			continue
 		}
 		if z.State, err = z.site.Read(ctx, z); err != nil {
@@ -381,7 +383,8 @@ func (z *zone) runningGateways(ctx context.Context) (string, error) {
 // to the other cluster. The operators do the rest, and it waits until the previous key is invalid.
 func (p *Plugin) RotateRealmKeys(ctx context.Context, w Target, realm string, other *Plugin, otherTarget Target) (none Outcome, _ error) {
 	found, err := p.zones(ctx, w, func(s rgw.Site) bool { return s.Realm == realm })
-	if found = slices.DeleteFunc(found, func(z *zone) bool { return z.Secondary() }); err != nil || len(found) == 0 {
+	found = slices.DeleteFunc(found, func(z *zone) bool { return z.Secondary() })
+	if err != nil || len(found) == 0 {
 		return none, cmp.Or(err, fmt.Errorf("this cluster does not have the master zone of a realm %s; run the command against the one that does", realm))
 	}
 	master := found[0]
@@ -413,7 +416,8 @@ func (p *Plugin) RotateRealmKeys(ctx context.Context, w Target, realm string, ot
 			if rotating.Message != "" || err != nil {
 				return strings.TrimPrefix(rotating.Message, "waiting for "), err
 			}
-			if user, err = master.site.ReadSystemUser(ctx, master); err != nil || rgw.UserKey(user, keys.Previous).IsZero() {
+			user, err = master.site.ReadSystemUser(ctx, master)
+			if err != nil || rgw.UserKey(user, keys.Previous).IsZero() {
 				return "", err
 			}
 			return "the operator to read the Secret, which it does every minute", nil
@@ -434,7 +438,8 @@ func (p *Plugin) RotateRealmKeys(ctx context.Context, w Target, realm string, ot
 func (z *zone) editKeys(ctx context.Context, edit func(rgw.RealmKeys) rgw.RealmKeys) (keys rgw.RealmKeys, err error) {
 	var secret corev1.Secret
 	name := (&cephv1.CephObjectRealm{ObjectMeta: metav1.ObjectMeta{Name: z.site.Realm}}).KeysSecretName()
-	if err = z.p.Client.Get(ctx, client.ObjectKey{Namespace: z.object.Namespace, Name: name}, &secret); err == nil {
+	err = z.p.Client.Get(ctx, client.ObjectKey{Namespace: z.object.Namespace, Name: name}, &secret)
+	if err == nil {
 		keys = edit(rgw.ParseRealmKeys(secret.Data))
 		data := map[string][]byte{}
 		maps.Copy(data, secret.Data)

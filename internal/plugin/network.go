@@ -31,7 +31,8 @@ func (p *Plugin) CheckNetwork(ctx context.Context, w Target) (report NetworkRepo
 	if cl.Spec.External.Enable {
 		return nil, errors.New("the network of an external cluster is not checked")
 	}
-	patch, request := client.MergeFrom(cl.DeepCopy()), p.Now().UTC().Format(time.RFC3339Nano)
+	patch := client.MergeFrom(cl.DeepCopy())
+	request := p.Now().UTC().Format(time.RFC3339Nano)
 	metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.CheckNetworkAnnotation, request)
 	if err := p.Client.Patch(ctx, cl, patch); err != nil {
 		return nil, Explain(err, "requesting the network check")

@@ -35,9 +35,11 @@ func (p *Plugin) Namespace(ctx context.Context, w Target) (string, error) {
 }
 
 func (p *Plugin) operator(ctx context.Context, w Target) (*appsv1.Deployment, error) {
-	namespace, err := p.OperatorNamespace, error(nil)
+	namespace := p.OperatorNamespace
+	err := error(nil)
 	if namespace == "" {
-		if namespace, err = p.Namespace(ctx, w); err == nil {
+		namespace, err = p.Namespace(ctx, w)
+		if err == nil {
 			namespace, err = p.OperatorNamespaceOf(ctx, namespace)
 		}
 	}
@@ -110,7 +112,8 @@ func (p *Plugin) OperatorLogs(ctx context.Context, w Target, opt corev1.PodLogOp
 		return Explain(err, "reading the log of pod "+pod.Name)
 	}
 	defer func() { _ = log.Close() }()
-	if _, err = io.Copy(out, log); ctx.Err() != nil {
+	_, err = io.Copy(out, log)
+	if ctx.Err() != nil {
 		return nil // Ctrl-C is how --follow ends
 	}
 	return err

@@ -110,7 +110,9 @@ func (s site) edit(ctx context.Context, name string, change func(*cephv1.Mirrori
 func (s site) enable(ctx context.Context, _ site, name string) error {
 	return s.edit(ctx, name, func(m *cephv1.MirroringSpec) {
 		if !m.Enabled {
-			m.Enabled, m.Mode, m.Peers = true, cmp.Or(m.Mode, "image"), &cephv1.MirroringPeerSpec{SecretNames: []string{s.secrets[name]}}
+			m.Enabled = true
+			m.Mode = cmp.Or(m.Mode, "image")
+			m.Peers = &cephv1.MirroringPeerSpec{SecretNames: []string{s.secrets[name]}}
 		}
 	})
 }

@@ -109,7 +109,8 @@ func Explain(err error, doing string) error { return cli.Explain(err, doing) }
 // osd reads an OSD's replacement status and Deployment, which is nil if it does not exist.
 func (p *Plugin) osd(ctx context.Context, cluster *cephv1.CephCluster, id int) (o OSD, err error) {
 	o.ID = id
-	c, key := &cephv1.CephCluster{}, client.ObjectKeyFromObject(cluster)
+	c := &cephv1.CephCluster{}
+	key := client.ObjectKeyFromObject(cluster)
 	if err := p.Client.Get(ctx, key, c); err != nil {
 		return o, Explain(err, "reading the CephCluster "+key.String())
 	}

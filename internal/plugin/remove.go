@@ -133,8 +133,10 @@ func (p *Plugin) RemoveStopped(ctx context.Context, w Target, r Removal) (Outcom
 		return Outcome{}, err
 	}
 	progress := *p
-	progress.Out, progress.Terminal = cmp.Or(p.Err, io.Discard), false
-	r.Watch, r.OnlyStopped = true, true
+	progress.Out = cmp.Or(p.Err, io.Discard)
+	progress.Terminal = false
+	r.Watch = true
+	r.OnlyStopped = true
 	if err := cmp.Or(progress.Remove(ctx, w, r), ctx.Err()); err != nil {
 		return Outcome{}, err
 	}
@@ -199,7 +201,7 @@ func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, preser
 	err = p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, d)
 	uid, requested := waiting[id]
 	switch {
-	case requested && (apierrors.IsNotFound(err) || err == nil && d.UID != uid):
+	case requested && (apierrors.IsNotFound(err) || (err == nil && d.UID != uid)):
 		return "removed", true, nil
 	case err != nil:
 		return "", true, err

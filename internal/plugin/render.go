@@ -131,11 +131,13 @@ const maxReplacements = 8
 
 // Render writes the status for people.
 func (v View) Render(out io.Writer) error {
-	heading, devices := "Devices", deviceRows(v.Nodes, func(wire.Device) bool { return true })
+	heading := "Devices"
+	devices := deviceRows(v.Nodes, func(wire.Device) bool { return true })
 	if !v.AllDevices {
 		heading, devices = unusedDisks(v.Nodes)
 	}
-	operations, replacements := "Replacements", replacementRows(v.Cluster, v.Now)
+	operations := "Replacements"
+	replacements := replacementRows(v.Cluster, v.Now)
 	if len(replacements) > maxReplacements {
 		operations += fmt.Sprintf(" (%d of %d; osd replace status lists them)", maxReplacements, len(replacements))
 		replacements = replacements[:maxReplacements]
@@ -161,7 +163,8 @@ func (v View) Render(out io.Writer) error {
 }
 
 func (v View) clusterRows() (rows [][]string) {
-	c, s := v.Cluster, v.Cluster.Status
+	c := v.Cluster
+	s := v.Cluster.Status
 	row := func(name, value string) { rows = append(rows, []string{name, value}) }
 	row("Cluster", c.Namespace+"/"+c.Name)
 	phase := cmp.Or(string(s.Phase), "not reconciled yet: is the operator running?")
@@ -234,7 +237,8 @@ func (v View) healthRows(h *cephv1.CephStatus) [][]string {
 	} else if at, err := time.Parse(time.RFC3339, h.LastChanged); err == nil {
 		health += " for " + age(v.Now, at)
 	}
-	rows, codes := [][]string{{"Health", health}}, slices.Sorted(maps.Keys(h.Details))
+	rows := [][]string{{"Health", health}}
+	codes := slices.Sorted(maps.Keys(h.Details))
 	for _, code := range codes {
 		if !diagnose.AESKeyCheck(code) {
 			rows = append(rows, []string{"", code + ": " + h.Details[code].Message + note})
@@ -320,7 +324,7 @@ func used(d wire.Device) bool {
 
 // unusable reports whether a device could never become an OSD, such as the system's disk or an unbound loop device.
 func unusable(d wire.Device) bool {
-	return d.Size == 0 && d.Reason != wire.NoSuchDevice && d.Reason != wire.DuplicateEntry || slices.Contains([]wire.DeviceReason{
+	return (d.Size == 0 && d.Reason != wire.NoSuchDevice && d.Reason != wire.DuplicateEntry) || slices.Contains([]wire.DeviceReason{
 		wire.UnsupportedDeviceType, wire.NoDeviceNode, wire.NotADisk, wire.ReadOnly, wire.Mounted, wire.HasHolders, wire.TooSmall, wire.NotSelectedByName,
 	}, d.Reason)
 }

@@ -145,7 +145,8 @@ func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
 	if err := o.free(spec.MetadataRequested(o.Deployment.Annotations, o.ID)); err != nil {
 		return Request{}, err
 	}
-	r, want := Request{Set: map[string]string{}}, spec.MetadataConfirmation(o.ID)
+	r := Request{Set: map[string]string{}}
+	want := spec.MetadataConfirmation(o.ID)
 	if loss {
 		want = spec.LossConfirmation(o.ID)
 	}

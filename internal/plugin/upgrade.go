@@ -99,7 +99,8 @@ func (p *Plugin) rolloutProgress(ctx context.Context, key client.ObjectKey) (Pro
 	}
 	detail := cmp.Or(c.Status.Message, "waiting for the operator")
 	if stages := rollout.Upgrade(ctx, p.Client, c, all, p.Now()); stages != nil {
-		if detail = "; " + detail; settled(c) {
+		detail = "; " + detail
+		if settled(c) {
 			detail = "; if this lasts, see the status of its " + pending(stages).Type.Row().OwnerKind
 		}
 		progress, left := upgradeLine(stages)

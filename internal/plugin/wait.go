@@ -22,14 +22,17 @@ func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (strin
 	}
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
-	last, shown := "an answer", time.Time{}
+	last := "an answer"
+	shown := time.Time{}
 	for {
 		if what, err := pending(ctx); ctx.Err() == nil {
 			if what == "" || err != nil {
 				return err
 			}
-			if what = OneLine(what); what != last || time.Since(shown) > 30*time.Second {
-				last, shown = what, time.Now()
+			what = OneLine(what)
+			if what != last || time.Since(shown) > 30*time.Second {
+				last = what
+				shown = time.Now()
 				p.Progress("  waiting for %s", what)
 			}
 		}

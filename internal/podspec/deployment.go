@@ -31,7 +31,8 @@ func UserOf(spec *cephv1.ClusterSpec, key cephv1.KeyType, resources string) User
 		Placement: spec.Placement.ForDaemon(key), Resources: spec.Resources[resources],
 		Labels: spec.Labels.ForDaemon(key), Annotations: spec.Annotations.ForDaemon(key), PriorityClass: spec.PriorityClassNames.ForDaemon(key),
 	}
-	mon, osd := spec.Placement[cephv1.KeyMon], spec.Placement[cephv1.KeyOSD]
+	mon := spec.Placement[cephv1.KeyMon]
+	osd := spec.Placement[cephv1.KeyOSD]
 	var inherited []corev1.Toleration
 	switch key {
 	case cephv1.KeyCmdReporter:

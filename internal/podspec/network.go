@@ -37,7 +37,8 @@ type Link struct {
 // AddressFlags returns the flags that select the addresses of a mgr, MDS or OSD. Mgrs stay on the pod
 // network under Multus, so that the operator can always manage the cluster.
 func AddressFlags(c Cluster, d Daemon) (flags []string) {
-	n, osd := c.Network, d.Type == names.OSD
+	n := c.Network
+	osd := d.Type == names.OSD
 	if c.HostNetwork {
 		if n.Flags && n.Public.Attachment == "" && len(n.Public.Ranges) > 0 {
 			flags = append(flags, "--public-network="+strings.Join(n.Public.Ranges, ","))
@@ -48,7 +49,7 @@ func AddressFlags(c Cluster, d Daemon) (flags []string) {
 		return flags
 	}
 	switch {
-	case c.DualStack && !n.SelectPodIP && (osd || d.Type == names.MDS && n.Public.Attachment != ""):
+	case c.DualStack && !n.SelectPodIP && (osd || (d.Type == names.MDS && n.Public.Attachment != "")):
 		return nil // as under Rook: the family of the mons, or Multus' ranges, may not be that of c.IPv6
 	case osd && n.Public.Attachment+n.Cluster.Attachment != "":
 		return []string{"--public-addr=" + netcheck.PublicIP, "--cluster-addr=" + netcheck.ClusterIP}

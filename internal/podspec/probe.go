@@ -15,9 +15,11 @@ import (
 // Ceph itself reports when they are up. startup is the maximum startup time in seconds.
 func Probes(d Daemon, startup int32) (startupProbe, liveness *corev1.Probe) {
 	check := corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{Bin, "probe", d.Type.Label(), d.ID}}}
-	first, every := int32(1), int32(2)
+	first := int32(1)
+	every := int32(2)
 	if d.Type == names.OSD || d.Type == names.Mgr {
-		first, every = 4, 4
+		first = 4
+		every = 4
 	}
 	startupProbe = &corev1.Probe{ProbeHandler: check, InitialDelaySeconds: first, PeriodSeconds: every, TimeoutSeconds: 5, FailureThreshold: max(startup/every, 1)}
 	liveness = &corev1.Probe{ProbeHandler: check, PeriodSeconds: 10, TimeoutSeconds: 5, FailureThreshold: 3}

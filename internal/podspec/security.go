@@ -15,7 +15,9 @@ func RestrictedSecurityContext(c Cluster) *corev1.SecurityContext {
 		return &corev1.SecurityContext{Privileged: ptr.To(true)}
 	}
 	s := withCapabilities()
-	s.RunAsUser, s.RunAsGroup, s.RunAsNonRoot = ptr.To(nobody), ptr.To(nobody), ptr.To(true)
+	s.RunAsUser = ptr.To(nobody)
+	s.RunAsGroup = ptr.To(nobody)
+	s.RunAsNonRoot = ptr.To(true)
 	s.ReadOnlyRootFilesystem = ptr.To(true)
 	return s
 }
@@ -30,7 +32,9 @@ func DaemonSecurityContext(c Cluster) *corev1.SecurityContext {
 		return ChownSecurityContext(c)
 	}
 	s := withCapabilities()
-	s.RunAsUser, s.RunAsGroup, s.RunAsNonRoot = ptr.To(c.CephUID), ptr.To(c.CephUID), ptr.To(true)
+	s.RunAsUser = ptr.To(c.CephUID)
+	s.RunAsGroup = ptr.To(c.CephUID)
+	s.RunAsNonRoot = ptr.To(true)
 	return s
 }
 
@@ -41,7 +45,8 @@ func ChownSecurityContext(c Cluster) *corev1.SecurityContext {
 		return &corev1.SecurityContext{Privileged: ptr.To(true)}
 	}
 	s := withCapabilities("CHOWN", "DAC_OVERRIDE", "FOWNER", "SETGID", "SETUID")
-	s.RunAsUser, s.RunAsGroup = ptr.To[int64](0), ptr.To[int64](0)
+	s.RunAsUser = ptr.To[int64](0)
+	s.RunAsGroup = ptr.To[int64](0)
 	return s
 }
 

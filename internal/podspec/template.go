@@ -78,7 +78,8 @@ func Job(c Cluster, name string, labels map[string]string, pod corev1.PodSpec, u
 // runs beside another such Job.
 func WritesDisks(job *batchv1.Job) *batchv1.Job {
 	if host := job.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "" {
-		job.Labels[names.WritesDisksLabel], job.Spec.Template.Labels[names.WritesDisksLabel] = host, host
+		job.Labels[names.WritesDisksLabel] = host
+		job.Spec.Template.Labels[names.WritesDisksLabel] = host
 	}
 	return job
 }

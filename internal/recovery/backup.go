@@ -47,7 +47,8 @@ func (r *monRepair) luksKey(d *appsv1.Deployment) string {
 // backupUsers returns the backup's keyring by entity. The admin, the mons and the OSDs are left out: the store
 // has those that still exist, and the key of a removed OSD would keep a new one from getting its ID.
 func (r *monRepair) backupUsers() map[string]string {
-	users, name := map[string]string{}, ""
+	users := map[string]string{}
+	name := ""
 	if r.Backup == nil {
 		return users
 	}

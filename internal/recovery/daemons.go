@@ -122,7 +122,8 @@ func (c cluster) hold(ctx context.Context, daemons ...*appsv1.Deployment) error 
 			if !held(d) {
 				metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.StoppedForRepairAnnotation, strings.Join(was, ","))
 			}
-			d.Labels[names.DoNotReconcileLabel], d.Spec.Replicas = "true", new(int32(0))
+			d.Labels[names.DoNotReconcileLabel] = "true"
+			d.Spec.Replicas = new(int32(0))
 			return nil
 		})
 	})
@@ -196,7 +197,8 @@ func maintenanceCopy(d *appsv1.Deployment) *appsv1.Deployment {
 		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name + copySuffix, Labels: maps.Clone(d.Labels), OwnerReferences: d.OwnerReferences},
 		Spec:       *d.Spec.DeepCopy(),
 	}
-	m.Labels[names.DoNotReconcileLabel], m.Spec.Replicas = "true", new(int32(1))
+	m.Labels[names.DoNotReconcileLabel] = "true"
+	m.Spec.Replicas = new(int32(1))
 	pod := &m.Spec.Template.Spec
 	// A ready pod would count as a working daemon in the disruption budgets.
 	pod.ReadinessGates = []corev1.PodReadinessGate{{ConditionType: names.ServingReadinessGate}}
@@ -205,8 +207,11 @@ func maintenanceCopy(d *appsv1.Deployment) *appsv1.Deployment {
 	pod.InitContainers = slices.DeleteFunc(pod.InitContainers, func(c corev1.Container) bool { return c.Name == monspec.StoreContainer })
 	pod.Containers = pod.Containers[:1]
 	main := &pod.Containers[0]
-	main.Command, main.Args = []string{"sleep", "infinity"}, nil
-	main.StartupProbe, main.LivenessProbe, main.ReadinessProbe = nil, nil, nil
+	main.Command = []string{"sleep", "infinity"}
+	main.Args = nil
+	main.StartupProbe = nil
+	main.LivenessProbe = nil
+	main.ReadinessProbe = nil
 	main.Lifecycle = nil
 	return m
 }
@@ -234,7 +239,8 @@ func (c cluster) enter(ctx context.Context, adjust adjustPod, daemons ...*appsv1
 		for _, d := range daemons {
 			state := d.Name
 			for _, pod := range pods[d.Name+copySuffix] {
-				switch state = cmp.Or(diagnose.Pod(&pod), state); {
+				state = cmp.Or(diagnose.Pod(&pod), state)
+				switch {
 				case pod.DeletionTimestamp != nil:
 				case pod.Status.Phase == corev1.PodRunning:
 					running[d.Name] = &pod

@@ -45,7 +45,9 @@ func (r *monRepair) recoverFilesystems(ctx context.Context) error {
 		return err
 	}
 	slices.SortFunc(pools, func(a, b pool.Detail) int { return a.ID - b.ID })
-	taken, next, known := map[int64]bool{}, int64(1), map[string]bool{}
+	taken := map[int64]bool{}
+	next := int64(1)
+	known := map[string]bool{}
 	for _, f := range resources.Items {
 		known[f.Name] = true
 	}
@@ -53,7 +55,8 @@ func (r *monRepair) recoverFilesystems(ctx context.Context) error {
 		for _, f := range r.Backup.FSMap.Filesystems {
 			// Pool IDs are never reused, so this is not an earlier filesystem of the same name.
 			if name := f.MDSMap.FSName; slices.ContainsFunc(pools, func(p pool.Detail) bool { return p.ID == f.MDSMap.MetadataPool }) {
-				ids[name], known[name] = cmp.Or(ids[name], int64(f.ID)), true
+				ids[name] = cmp.Or(ids[name], int64(f.ID))
+				known[name] = true
 			}
 		}
 	}
@@ -87,7 +90,8 @@ func (r *monRepair) recoverFilesystems(ctx context.Context) error {
 
 // filesystemIDs returns the IDs by which the handles of CSI volumes refer to filesystems.
 func (r *monRepair) filesystemIDs(ctx context.Context) (map[string]int64, error) {
-	ids, newest := map[string]int64{}, map[string]time.Time{}
+	ids := map[string]int64{}
+	newest := map[string]time.Time{}
 	own, err := r.ClusterIDs(ctx, r.namespace)
 	if err != nil {
 		return nil, err
@@ -96,7 +100,8 @@ func (r *monRepair) filesystemIDs(ctx context.Context) (map[string]int64, error)
 		v, _ := volumes.Of(pv)
 		if name := v.Attributes["fsName"]; name != "" && own.Has(v.ClusterID) && !pv.CreationTimestamp.Time.Before(newest[name]) {
 			if h, err := handle.Parse(pv.Spec.CSI.VolumeHandle); err == nil {
-				ids[name], newest[name] = h.Pool, pv.CreationTimestamp.Time
+				ids[name] = h.Pool
+				newest[name] = pv.CreationTimestamp.Time
 			}
 		}
 		return false
@@ -108,7 +113,8 @@ func (r *monRepair) filesystemIDs(ctx context.Context) (map[string]int64, error)
 func (r *monRepair) rados(ctx context.Context, pool string, args ...string) (out []byte, found bool, _ error) {
 	err := r.Await(ctx, func(ctx context.Context) (_ string, err error) {
 		out, err = r.ToolOutput(ctx, r.namespace, append([]string{"rados", "--rados-osd-op-timeout=15", "--pool", pool}, args...)...)
-		if found = err == nil; found || r.ToolNotFound(err) {
+		found = err == nil
+		if found || r.ToolNotFound(err) {
 			return "", nil
 		}
 		return fmt.Sprintf("pool %s: %v", pool, err), nil

@@ -108,7 +108,8 @@ func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.
 		return none, err
 	}
 	defer disconnect()
-	if err = r.keep(); err == nil {
+	err = r.keep()
+	if err == nil {
 		err = r.run(ctx, r.restoreSteps())
 	}
 	if err != nil {
@@ -276,14 +277,16 @@ func (r *fromBackup) start(ctx context.Context) error {
 }
 
 func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) error {
-	a, hosts := r.plan.Archive, r.plan.Hosts()
+	a := r.plan.Archive
+	hosts := r.plan.Hosts()
 	groups, err := r.plan.Objects()
 	if err != nil {
 		return err
 	}
 	var started, renamed, others []string
 	for _, o := range osds {
-		if started = append(started, ceph.OSDName(o.ID)+" on "+cmp.Or(o.Host, "its PVC")); o.Host != "" && r.nodes[o.Host] == nil {
+		started = append(started, ceph.OSDName(o.ID)+" on "+cmp.Or(o.Host, "its PVC"))
+		if o.Host != "" && r.nodes[o.Host] == nil {
 			return fmt.Errorf("osd.%d needs node %s, which does not exist: add --node %[2]s=NEWNAME, or --skip osd.%[1]d", o.ID, o.Host)
 		}
 	}
@@ -295,9 +298,11 @@ func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) er
 	for _, old := range slices.Sorted(maps.Keys(hosts)) {
 		renamed = append(renamed, old+" is now "+hosts[old])
 	}
-	mons, word := "start from the newest of the stores on the nodes and PVCs", ConfirmRestore
+	mons := "start from the newest of the stores on the nodes and PVCs"
+	word := ConfirmRestore
 	if r.plan.Rebuild {
-		mons, word = "REBUILD from the OSDs and the backup; users and settings that are newer than the backup are lost", ConfirmRebuild
+		mons = "REBUILD from the OSDs and the backup; users and settings that are newer than the backup are lost"
+		word = ConfirmRebuild
 	} else if store != nil {
 		mons = fmt.Sprintf("start from the store of %s, at OSD map %d", store, store.Epoch)
 	}

@@ -44,7 +44,8 @@ import (
 // deleteDaemons removes the Deployments of an earlier run.
 func (r *fromBackup) deleteDaemons(ctx context.Context) error {
 	earlier, err := r.daemons(ctx, monspec.App, osdspec.App)
-	if err = cmp.Or(err, r.deleteCopies(ctx, earlier...)); err == nil {
+	err = cmp.Or(err, r.deleteCopies(ctx, earlier...))
+	if err == nil {
 		err = r.awaitGone(ctx, copySuffix, earlier...)
 	}
 	if err != nil {
@@ -70,7 +71,8 @@ func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, os
 	if err != nil {
 		return err
 	}
-	r.Mon, r.Rebuild = m.ID, store == nil
+	r.Mon = m.ID
+	r.Rebuild = store == nil
 	list := endpoints.List{
 		Joined: []string{m.ID}, Former: map[string]endpoints.Place{}, MaxID: r.plan.LastMon(), CephVersion: r.plan.Mons.CephVersion,
 	}
@@ -129,7 +131,8 @@ func (r *fromBackup) monUser() podspec.User {
 // monHost returns the node for a rebuilt mon: one that had a mon, or else any that may run it.
 func (r *fromBackup) monHost() (string, error) {
 	var candidates []string
-	hosts, tolerations := r.plan.Hosts(), r.monUser().Placement.Tolerations
+	hosts := r.plan.Hosts()
+	tolerations := r.monUser().Placement.Tolerations
 	for _, id := range r.plan.Mons.IDs() {
 		if place := r.plan.Mons.Mons[id].Place; place != nil {
 			candidates = append(candidates, cmp.Or(hosts[place.Hostname], place.Hostname))
@@ -156,13 +159,16 @@ func (r *fromBackup) placeMon(ctx context.Context, c podspec.Cluster, store *res
 			return m, err
 		}
 	}
-	node, old := r.nodes[store.Host], r.plan.Mons.Mons[store.ID].Addr
+	node := r.nodes[store.Host]
+	old := r.plan.Mons.Mons[store.ID].Addr
 	m = monspec.Mon{
 		ID: store.ID, HostNetwork: c.HostNetwork, AllowMultiplePerNode: spec.Mon.AllowMultiplePerNode, ZoneLabel: spec.Mon.EffectiveFailureDomainLabel(),
 		Place: &endpoints.Place{Name: node.Name, Hostname: store.Host, Address: monspec.NodeIP(node, c.IPv6)},
 	}
 	if len(spec.Mon.EffectiveZones()) > 0 {
-		if m.Zone, m.Place.Zone = node.Labels[m.ZoneLabel], node.Labels[m.ZoneLabel]; m.Zone == "" {
+		m.Zone = node.Labels[m.ZoneLabel]
+		m.Place.Zone = node.Labels[m.ZoneLabel]
+		if m.Zone == "" {
 			return m, fmt.Errorf("node %s has no label %s: give the nodes their old zones", node.Name, m.ZoneLabel)
 		}
 	}
@@ -175,7 +181,7 @@ func (r *fromBackup) placeMon(ctx context.Context, c podspec.Cluster, store *res
 		m.Claim = spec.Mon.ClaimFor(m.Zone)
 	}
 	port := uint16(endpoints.PortV1)
-	if old.Port() == endpoints.PortV2 || !old.IsValid() && network.Effective(r.object).RequiresMsgr2() {
+	if old.Port() == endpoints.PortV2 || (!old.IsValid() && network.Effective(r.object).RequiresMsgr2()) {
 		port = endpoints.PortV2
 	}
 	addr := monspec.HostAddress(node, c.IPv6)
@@ -293,7 +299,8 @@ func (r *fromBackup) logIn(ctx context.Context) error {
 		}
 		asking, cancel := context.WithTimeout(ctx, quorumTimeout)
 		defer cancel()
-		if _, err = mon.New(r.ceph).QuorumStatus(asking); err == nil || r.Rebuild || !cli.PodReady(pod) {
+		_, err = mon.New(r.ceph).QuorumStatus(asking)
+		if err == nil || r.Rebuild || !cli.PodReady(pod) {
 			return pending("a quorum", problems(err)), nil
 		}
 		stored, secret, readErr := r.readIdentity(ctx)

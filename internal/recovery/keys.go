@@ -131,7 +131,9 @@ func (c cluster) keysFrom(ctx context.Context, mon, monHost string, id identity.
 		if err != nil {
 			continue
 		}
-		if id.Key, id.Mon = key, ceph.NewSecret(strings.TrimSpace(out.String())); cephx.TypeOf(id.Mon) == "" {
+		id.Key = key
+		id.Mon = ceph.NewSecret(strings.TrimSpace(out.String()))
+		if cephx.TypeOf(id.Mon) == "" {
 			return id, errors.New("`ceph auth get-key mon.` returned no key")
 		}
 		break
@@ -158,7 +160,8 @@ const (
 
 func newKeyScanner(user string) *keyScanner {
 	const clientType = 8 // CEPH_ENTITY_TYPE_CLIENT
-	id, le := strings.TrimPrefix(user, "client."), binary.LittleEndian
+	id := strings.TrimPrefix(user, "client.")
+	le := binary.LittleEndian
 	return &keyScanner{name: append(le.AppendUint32(le.AppendUint32(nil, clientType), uint32(len(id))), id...), keys: map[string]bool{}}
 }
 

@@ -97,14 +97,16 @@ func StartMaintenance(ctx context.Context, env Env, name string, opt Maintenance
 		}
 	}
 	adjust := func(_ *appsv1.Deployment, pod *corev1.PodSpec) {
-		if pod.Containers[0].Image = cmp.Or(opt.Image, pod.Containers[0].Image); opt.SkipInit {
+		pod.Containers[0].Image = cmp.Or(opt.Image, pod.Containers[0].Image)
+		if opt.SkipInit {
 			pod.InitContainers = nil
 		}
 	}
 	env.Progress("Stopping %s", d.Name)
 	err = m.hold(ctx, d)
 	if err == nil && m.outdated(opt) {
-		if err = m.deleteCopies(ctx, d); err == nil {
+		err = m.deleteCopies(ctx, d)
+		if err == nil {
 			err = m.awaitGone(ctx, copySuffix, d)
 		}
 	}
@@ -128,7 +130,7 @@ func (m maintained) outdated(opt Maintenance) bool {
 		return true
 	}
 	pod := m.copied.Spec.Template.Spec
-	return opt.SkipInit && len(pod.InitContainers) > 0 || opt.Image != "" && opt.Image != pod.Containers[0].Image
+	return (opt.SkipInit && len(pod.InitContainers) > 0) || (opt.Image != "" && opt.Image != pod.Containers[0].Image)
 }
 
 // claimBudget takes the disruption budget for a daemon that is not stopped, or returns why it cannot.
@@ -146,9 +148,11 @@ func (m maintained) claimBudget(ctx context.Context) error {
 	lostRace := func(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
 	return retry.OnError(retry.DefaultBackoff, lostRace, func() error {
 		b := budget.Budget{Cluster: m.object, Cache: m.Client, Live: m.Client, Ceph: commander, Now: m.Now()}
-		ask, name := b.AskOSDs, ceph.OSDName(osdID(m.daemon))
+		ask := b.AskOSDs
+		name := ceph.OSDName(osdID(m.daemon))
 		if id, isMon := strings.CutPrefix(m.daemon.Name, monspec.App+"-"); isMon {
-			ask, name = b.AskMons, "mon."+id
+			ask = b.AskMons
+			name = "mon." + id
 		}
 		answer, err := ask(ctx, budget.Request{Holder: "the maintenance of " + name, Daemons: []string{name}, ScaleDown: true})
 		if err != nil {

@@ -233,7 +233,8 @@ func (r *monRepair) connect(ctx context.Context) (disconnect func(), _ error) {
 	}
 	for _, c := range pod.Spec.Containers {
 		if c.Name == cli.OperatorName {
-			r.tools.NodeImage, r.tools.OwnPullPolicy = c.Image, c.ImagePullPolicy
+			r.tools.NodeImage = c.Image
+			r.tools.OwnPullPolicy = c.ImagePullPolicy
 		}
 	}
 	r.ceph, disconnect, err = r.Connect(ctx, r.namespace)
@@ -245,7 +246,8 @@ func (r *monRepair) resume(ctx context.Context, want MonRepair) error {
 		return fmt.Errorf("the repair `mons %s` of mon %s is unfinished: run it again, or run `mons abort`", r.command(), r.Mon)
 	}
 	r.Skip = slices.Compact(slices.Sorted(slices.Values(append(r.Skip, want.Skip...))))
-	switch r.Backup = want.Backup; {
+	r.Backup = want.Backup
+	switch {
 	case r.NeedsBackup && r.Backup == nil:
 		return errors.New("the unfinished rebuild began with a backup: add --backup and --identity, or run `mons abort`")
 	case !r.NeedsBackup && r.Backup != nil && r.Step == stepStage:
@@ -294,9 +296,12 @@ func (r *monRepair) addTools(d *appsv1.Deployment, pod *corev1.PodSpec) {
 	if r.luksKey(d) != "" {
 		pod.InitContainers = nil // they would ask the mons for the key; see inspect
 	}
-	main, provide, mount := &pod.Containers[0], podspec.CopyBin(r.tools), corev1.VolumeMount{Name: "repair", MountPath: toolsDir}
+	main := &pod.Containers[0]
+	provide := podspec.CopyBin(r.tools)
+	mount := corev1.VolumeMount{Name: "repair", MountPath: toolsDir}
 	provide.Name, provide.VolumeMounts[0].Name, provide.Resources = "copy-repair-tool", mount.Name, main.Resources
-	pod.InitContainers, main.VolumeMounts = append(pod.InitContainers, provide), append(main.VolumeMounts, mount)
+	pod.InitContainers = append(pod.InitContainers, provide)
+	main.VolumeMounts = append(main.VolumeMounts, mount)
 	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: mount.Name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
 	if s := main.SecurityContext; s != nil && s.RunAsNonRoot != nil {
 		main.SecurityContext = podspec.ChownSecurityContext(r.tools) // a new volume belongs to root
@@ -335,7 +340,8 @@ func (r *monRepair) readdressed(m endpoints.Mon) endpoints.Mon {
 
 // stream runs a step of castellan-node mon-store in a maintenance pod.
 func (r *monRepair) stream(ctx context.Context, pod *corev1.Pod, verb string, req wire.MonStore, in io.Reader, out io.Writer) error {
-	kind, id := strings.TrimPrefix(pod.Labels["app"], "rook-ceph-"), pod.Labels["ceph_daemon_id"]
+	kind := strings.TrimPrefix(pod.Labels["app"], "rook-ceph-")
+	id := pod.Labels["ceph_daemon_id"]
 	head, err := json.Marshal(req)
 	if err == nil {
 		err = r.Run(ctx, pod, io.MultiReader(bytes.NewReader(head), in), out, toolsDir+"/castellan-node", "mon-store", verb, "/var/lib/ceph/"+kind+"/ceph-"+id)
@@ -392,11 +398,14 @@ func (r *monRepair) keepNewest(ctx context.Context) error {
 		return err
 	}
 	pods, err := r.enter(ctx, r.addTools, candidates...)
-	best, newest := r.Mon, uint64(0)
+	best := r.Mon
+	newest := uint64(0)
 	for i := 0; err == nil && i < len(candidates); i++ {
 		var version uint64
-		if err = r.call(ctx, pods[candidates[i].Name], "version", r.request(), &version); version > newest {
-			best, newest = candidates[i].Labels["mon"], version
+		err = r.call(ctx, pods[candidates[i].Name], "version", r.request(), &version)
+		if version > newest {
+			best = candidates[i].Labels["mon"]
+			newest = version
 		}
 	}
 	if err != nil {
@@ -404,7 +413,8 @@ func (r *monRepair) keepNewest(ctx context.Context) error {
 	}
 	if best != r.Mon {
 		r.note("Mon %s was kept instead of mon %s, because its store is newer.", best, r.Mon)
-		r.Mon, r.others = best, all
+		r.Mon = best
+		r.others = all
 		if err := r.choose(ctx); err != nil {
 			return err
 		}
@@ -439,10 +449,13 @@ func (r *monRepair) discard(ctx context.Context) error {
 			return err
 		}
 		kept := r.readdressed(list.Mons[r.Mon])
-		if kept.OutOfQuorum = false; r.Node != "" {
+		kept.OutOfQuorum = false
+		if r.Node != "" {
 			kept.Place = &endpoints.Place{Name: r.Node, Hostname: r.Node}
 		}
-		list.Mons[r.Mon], list.Joined, list.External = kept, []string{r.Mon}, nil
+		list.Mons[r.Mon] = kept
+		list.Joined = []string{r.Mon}
+		list.External = nil
 		r.list = list
 		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, names.MonStoreAnnotation, strconv.FormatInt(r.Stamp, 10))
 		cm.Data, err = list.Data(cm.Data["csi-cluster-config-json"])
@@ -511,14 +524,16 @@ func AbortMons(ctx context.Context, env Env) (none cli.Outcome, _ error) {
 	if r.Restoring != "" {
 		return none, errRestoring
 	}
-	done, daemons := cli.Done("The repair is aborted."), slices.Concat(r.others, r.osds)
+	done := cli.Done("The repair is aborted.")
+	daemons := slices.Concat(r.others, r.osds)
 	if r.Step == stepDaemons { // the operator has resumed, so any other mons are new members of the quorum
 		r.note("Only the last step was left: restart the gateways and all other daemons except mons, mgrs, OSDs and MDSs.")
 		done.Notes = r.Notes
 		return done, r.save(ctx, "")
 	}
 	if r.Step != stepStage && r.Step != stepAbort {
-		if err = r.keep(); err == nil {
+		err = r.keep()
+		if err == nil {
 			err = r.discard(ctx)
 		}
 		daemons = append(r.osds, r.kept)
@@ -539,7 +554,7 @@ func AbortMons(ctx context.Context, env Env) (none cli.Outcome, _ error) {
 	if err == nil {
 		// restore-quorum holds no OSD: those are in a maintenance of their own.
 		start := func(d *appsv1.Deployment) bool { return asBefore(d) && r.used(d) }
-		err = r.release(ctx, start, slices.DeleteFunc(daemons, func(d *appsv1.Deployment) bool { return !held(d) || !r.Rebuild && osdID(d) >= 0 })...)
+		err = r.release(ctx, start, slices.DeleteFunc(daemons, func(d *appsv1.Deployment) bool { return !held(d) || (!r.Rebuild && osdID(d) >= 0) })...)
 	}
 	if err != nil {
 		return none, err

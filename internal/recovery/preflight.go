@@ -100,7 +100,8 @@ func (r *monRepair) choose(ctx context.Context) error {
 	if err := r.keep(); err != nil {
 		return err
 	}
-	host, hostNetwork := pinnedHost(r.kept), r.kept.Spec.Template.Spec.HostNetwork
+	host := pinnedHost(r.kept)
+	hostNetwork := r.kept.Spec.Template.Spec.HostNetwork
 	switch on := cmp.Or(r.Node, host); {
 	case r.Node != "" && (hostNetwork || host == ""):
 		return fmt.Errorf("--node: mon %s cannot be moved, because it uses the host network or a PVC", r.Mon)
@@ -137,7 +138,8 @@ func (r *monRepair) needed(ctx context.Context) error {
 		}
 		id := d.Labels["mon"]
 		out, err := r.ToolOutput(asking, r.namespace, "ceph", "daemon", "mon."+id, "mon_status")
-		switch err = cmp.Or(err, json.Unmarshal(ceph.StandardJSON(out), &status)); {
+		err = cmp.Or(err, json.Unmarshal(ceph.StandardJSON(out), &status))
+		switch {
 		case err != nil:
 			return fmt.Errorf("the pod of mon %s is ready, but its state is unknown; try again: %w", id, err)
 		case status.State == "leader" || status.State == "peon":

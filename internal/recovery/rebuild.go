@@ -87,7 +87,8 @@ func (r *monRepair) stageRebuilt(ctx context.Context) error {
 // recreatePVC gives the mon an empty volume if its own was deleted.
 func (r *monRepair) recreatePVC(ctx context.Context) error {
 	m := monspec.Mon{ID: r.Mon, Claim: r.object.Spec.Mon.ClaimFor(ptr.Deref(r.list.Mons[r.Mon].Place, endpoints.Place{}).Zone)}
-	if m.Preserve(r.kept); m.Claim == nil {
+	m.Preserve(r.kept)
+	if m.Claim == nil {
 		return nil
 	}
 	return client.IgnoreAlreadyExists(r.Client.Create(ctx, monspec.Claim(podspec.Cluster{Namespace: r.namespace, Name: r.object.Name}, m)))
@@ -96,11 +97,13 @@ func (r *monRepair) recreatePVC(ctx context.Context) error {
 // inspect adds the OSDs' keys to keys, and returns the pod of the OSD with the newest map.
 func (r *monRepair) inspect(ctx context.Context, pods map[string]*corev1.Pod, keys, keyrings map[string]string) (newest *corev1.Pod, err error) {
 	var mu sync.Mutex
-	sources, done := r.sources(), 0
+	sources := r.sources()
+	done := 0
 	r.Epoch = 0
 	err = cli.Each(sources, func(d *appsv1.Deployment) error {
 		var found wire.StoppedOSD
-		req, o := r.request(), recordOf(d)
+		req := r.request()
+		o := recordOf(d)
 		if key := r.luksKey(d); key != "" {
 			req.Unlock = &wire.Unlock{
 				Activate: wire.Activate{ID: o.ID, UUID: o.UUID, FSID: r.identity.FSID, Mode: o.Mode}, Key: key,
@@ -120,8 +123,10 @@ func (r *monRepair) inspect(ctx context.Context, pods map[string]*corev1.Pod, ke
 		if lockbox := cephconf.Keys(found.Keyring)[cephconf.Lockbox(o.UUID)]; cephx.TypeOf(ceph.NewSecret(lockbox)) != "" {
 			keys[cephconf.Lockbox(o.UUID)] = lockbox
 		}
-		if keys[name] = key; found.Epoch > r.Epoch {
-			r.Epoch, newest = found.Epoch, pods[d.Name]
+		keys[name] = key
+		if found.Epoch > r.Epoch {
+			r.Epoch = found.Epoch
+			newest = pods[d.Name]
 		}
 		done++
 		r.Progress("  %s is at epoch %d (%d of %d)", name, found.Epoch, done, len(sources))
@@ -139,9 +144,12 @@ func (r *monRepair) checkNewestMap(ctx context.Context, newest *corev1.Pod) erro
 	if err := r.call(ctx, newest, "osdmap", r.request(), &m); err != nil {
 		return err
 	}
-	uuids, sites, layout := sets.New[string](), sets.New[string](), zones.Of(&r.object.Spec)
+	uuids := sets.New[string]()
+	sites := sets.New[string]()
+	layout := zones.Of(&r.object.Spec)
 	for _, d := range r.sources() {
-		if uuids.Insert(recordOf(d).UUID); layout != nil {
+		uuids.Insert(recordOf(d).UUID)
+		if layout != nil {
 			sites.Insert(d.Labels["topology-location-"+layout.Type])
 		}
 	}
@@ -169,7 +177,8 @@ func (r *monRepair) secretKeys(ctx context.Context) (keys, keyrings map[string]s
 	if err := r.Client.List(ctx, &secrets, client.InNamespace(r.namespace)); err != nil {
 		return nil, nil, err
 	}
-	keys, keyrings = map[string]string{}, map[string]string{}
+	keys = map[string]string{}
+	keyrings = map[string]string{}
 	for _, s := range secrets.Items {
 		keyrings[s.Name] = string(s.Data["keyring"])
 		if s.Type == identity.SecretType && len(s.OwnerReferences) > 0 {
@@ -182,7 +191,8 @@ func (r *monRepair) secretKeys(ctx context.Context) (keys, keyrings map[string]s
 		kind, id, _ := strings.Cut(name, ".")
 		return id == "" || !slices.Contains([]string{"client", "mgr", "mds", "osd"}, kind) || cephx.TypeOf(ceph.NewSecret(key)) == ""
 	})
-	keys["mon."], keys[r.identity.User] = r.identity.Mon.Reveal(), r.identity.Key.Reveal()
+	keys["mon."] = r.identity.Mon.Reveal()
+	keys[r.identity.User] = r.identity.Key.Reveal()
 	return keys, keyrings, nil
 }
 
@@ -206,15 +216,19 @@ func (r *monRepair) caps(entity string) auth.Caps {
 }
 
 func (r *monRepair) rebuildRequest(keys map[string]string) wire.MonStore {
-	req, allowed, service := r.request(), sets.New[string](), cephv1.CephxKeyTypeAES256K
+	req := r.request()
+	allowed := sets.New[string]()
+	service := cephv1.CephxKeyTypeAES256K
 	var keyring strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(keys)) {
 		e := auth.Entity{Name: name, Key: ceph.NewSecret(keys[name]), Caps: r.caps(name)}
-		if keyring.WriteString(e.Keyring().Reveal()); name == "mon." {
+		keyring.WriteString(e.Keyring().Reveal())
+		if name == "mon." {
 			req.MonKeyring = e.Keyring().Reveal()
 		}
 		cipher := cephx.TypeOf(e.Key)
-		if allowed.Insert(string(cipher)); cipher == cephv1.CephxKeyTypeAES && !strings.HasPrefix(name, "client.") {
+		allowed.Insert(string(cipher))
+		if cipher == cephv1.CephxKeyTypeAES && !strings.HasPrefix(name, "client.") {
 			service = cipher // that daemon's Ceph may know no other
 		}
 	}

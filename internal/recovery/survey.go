@@ -79,7 +79,8 @@ func (r *fromBackup) surveyPod(subject, mountPath string, source corev1.VolumeSo
 		}},
 		Volumes: []corev1.Volume{{Name: "stores", VolumeSource: source}},
 	}}
-	pod.Labels, pod.Spec.ImagePullSecrets = map[string]string{"app": surveyApp}, r.operator.PullSecrets
+	pod.Labels = map[string]string{"app": surveyApp}
+	pod.Spec.ImagePullSecrets = r.operator.PullSecrets
 	return pod
 }
 

@@ -72,10 +72,12 @@ func UnknownKey(key string, known []string) Problem {
 func nearest(key string, known []string) string {
 	plain := strings.NewReplacer("-", "", "_", "", " ", "")
 	fold := func(s string) string { return strings.ToLower(plain.Replace(s)) }
-	best, bestDistance := "", 3
+	best := ""
+	bestDistance := 3
 	for _, k := range known {
 		if d := distance(fold(key), fold(k)); d < bestDistance {
-			best, bestDistance = k, d
+			best = k
+			bestDistance = d
 		}
 	}
 	return best

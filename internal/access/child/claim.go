@@ -32,7 +32,8 @@ func Rival(ctx context.Context, from client.Reader, obj kit.Object) (name string
 	all, err := kube.Objects(ctx, from, scheme(), obj, client.InNamespace(obj.GetNamespace()))
 	for _, other := range all {
 		if Precedes(other, obj, false, false) {
-			obj, name = other, other.GetName()
+			obj = other
+			name = other.GetName()
 		}
 	}
 	return name, err

@@ -26,11 +26,14 @@ func mirroringOf(obj kit.Object) (enabled bool, c *cephv1.Condition) {
 	switch o := obj.(type) {
 	case *cephv1.CephBlockPool:
 		// The setting is ignored on an erasure coded pool, which therefore gets no condition.
-		enabled, conditions = o.Spec.Mirroring.Enabled && !o.Spec.IsErasureCoded(), o.Status.Conditions
+		enabled = o.Spec.Mirroring.Enabled && !o.Spec.IsErasureCoded()
+		conditions = o.Status.Conditions
 	case *cephv1.CephBlockPoolRadosNamespace:
-		enabled, conditions = o.Spec.Mirroring != nil, o.Status.Conditions
+		enabled = o.Spec.Mirroring != nil
+		conditions = o.Status.Conditions
 	case *cephv1.CephFilesystem:
-		enabled, conditions = o.Spec.Mirroring != nil && o.Spec.Mirroring.Enabled, o.Status.Conditions
+		enabled = o.Spec.Mirroring != nil && o.Spec.Mirroring.Enabled
+		conditions = o.Status.Conditions
 	}
 	return enabled, cephv1.FindCondition(conditions, names.ConditionMirroringReady)
 }
@@ -51,7 +54,8 @@ func awaitMirroring(obj kit.Object) *kit.Wait {
 
 func mirroringChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, b := awaitMirroring(e.ObjectOld), awaitMirroring(e.ObjectNew)
-		return (a == nil) != (b == nil) || a != nil && *a != *b
+		a := awaitMirroring(e.ObjectOld)
+		b := awaitMirroring(e.ObjectNew)
+		return (a == nil) != (b == nil) || (a != nil && *a != *b)
 	}}
 }

@@ -24,7 +24,8 @@ func CheckPods(s settings.Children, spec any) error {
 
 func checkField(allowed []string, path string, v reflect.Value) error {
 	const refused = "is refused by the operator setting CASTELLAN_RESTRICT_CHILD_PODS; remove it"
-	switch v = reflect.Indirect(v); v.Kind() {
+	v = reflect.Indirect(v)
+	switch v.Kind() {
 	case reflect.String:
 		isImage := strings.HasSuffix(strings.ToLower(path), "image")
 		if isImage && v.String() != "" && !slices.Contains(allowed, v.String()) {

@@ -97,7 +97,8 @@ func (c Client) ExportKeys(ctx context.Context) (map[string][]byte, error) {
 			continue
 		}
 		if strings.HasPrefix(value.Reveal(), binaryBlob) {
-			if value, err = c.GetKey(ctx, key); ceph.NotFound(err) {
+			value, err = c.GetKey(ctx, key)
+			if ceph.NotFound(err) {
 				continue // removed since
 			} else if err != nil {
 				return nil, err

@@ -91,8 +91,10 @@ func startChild(ctx context.Context, flag string) (*child, error) {
 	if err := cmp.Or(inErr, outErr); err != nil {
 		return nil, err
 	}
-	c.stdin, c.stdout.R = in, out
-	c.requests, c.replies = gob.NewEncoder(in), gob.NewDecoder(&c.stdout)
+	c.stdin = in
+	c.stdout.R = out
+	c.requests = gob.NewEncoder(in)
+	c.replies = gob.NewDecoder(&c.stdout)
 	return c, c.cmd.Start()
 }
 

@@ -363,7 +363,8 @@ func (c *Cluster) enter(ctx context.Context, which int) (*link, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err = l.enter(); err == nil {
+		err = l.enter()
+		if err == nil {
 			return l, nil
 		}
 		if !errors.Is(err, errHang) || !l.hung() || !c.dropHung(l) {
@@ -410,7 +411,8 @@ func (c *Cluster) connect(a *attempt, which int) {
 	h, err := c.dial(c.cfg, which == mgrSlot)
 	if err == nil && c.cfg.FSID != "" {
 		var got string
-		if got, err = h.fsid(); err == nil && got != c.cfg.FSID {
+		got, err = h.fsid()
+		if err == nil && got != c.cfg.FSID {
 			err = fmt.Errorf("%w: cluster %s answered instead of %s", ErrWrongCluster, got, c.cfg.FSID)
 		}
 		if err != nil {
@@ -422,14 +424,16 @@ func (c *Cluster) connect(a *attempt, which int) {
 	c.slots[which].dialing = nil
 	switch {
 	case err != nil:
-		a.err, c.lastErr = err, err
+		a.err = err
+		c.lastErr = err
 		c.failures++
 	case c.closed:
 		a.err = errClosed
 		go h.close()
 	default:
 		a.link = &link{h: h}
-		c.slots[which].live, c.failures = a.link, 0
+		c.slots[which].live = a.link
+		c.failures = 0
 	}
 	close(a.done)
 }

@@ -142,7 +142,8 @@ func (p *process) dispatch() {
 // call sends a request and returns its response, which is ECONNRESET if the child ends. A child that
 // takes longer than limit is killed. resume answers callbacks.
 func (p *process) call(q request, limit time.Duration, resume func(response) request) (response, error) {
-	id, responses := p.lastID.Add(1), make(chan response, 1)
+	id := p.lastID.Add(1)
+	responses := make(chan response, 1)
 	p.calls.Store(id, responses)
 	defer p.calls.Delete(id)
 	defer time.AfterFunc(limit, func() { p.kill(fmt.Errorf("it has not answered for %v", limit)) }).Stop()
@@ -183,7 +184,8 @@ func (i *isolator) acquire() (p *process, err error) {
 func (i *isolator) release(p *process) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if p.handles--; p.handles == 0 {
+	p.handles--
+	if p.handles == 0 {
 		p.kill(errClosed)
 	}
 }
@@ -300,7 +302,8 @@ func (s *server) answer(q request) {
 	stored, _ := s.handles.Load(q.Handle)
 	switch h, _ := stored.(handle); q.Kind {
 	case callOpen:
-		if h, err = s.dial(q.Login.config(), q.Unbounded); err == nil {
+		h, err = s.dial(q.Login.config(), q.Unbounded)
+		if err == nil {
 			s.handles.Store(q.Handle, h)
 			r.Text, _ = h.fsid() // an empty one matches no cluster
 		}
@@ -318,11 +321,15 @@ func (s *server) answer(q request) {
 				return s.callback(q.ID, response{Data: data, KV: kv}).Data
 			},
 		})
-		r.Data, r.KV, r.List, r.Errno = reply.data, reply.kv, reply.list, reply.errno
+		r.Data = reply.data
+		r.KV = reply.kv
+		r.List = reply.list
+		r.Errno = reply.errno
 	case callResume: // goes to the paused call
 	}
 	if err != nil {
-		r.Err, r.KeyRejected = err.Error(), errors.Is(err, ErrKeyRejected)
+		r.Err = err.Error()
+		r.KeyRejected = errors.Is(err, ErrKeyRejected)
 	}
 	s.send(q.ID, r)
 }

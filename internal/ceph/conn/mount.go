@@ -87,7 +87,8 @@ func (c *Cluster) Mount(ctx context.Context, name string, read func(ceph.Tree) e
 	if err != nil {
 		return fmt.Errorf("mounting filesystem %s: %w", name, err)
 	}
-	if err = child.requests.Encode(mountTarget{name, loginOf(c.cfg)}); err == nil {
+	err = child.requests.Encode(mountTarget{name, loginOf(c.cfg)})
+	if err == nil {
 		err = read(remoteTree{child})
 	}
 	switch exit := child.wait(); {
@@ -103,7 +104,8 @@ func (c *Cluster) Mount(ctx context.Context, name string, read func(ceph.Tree) e
 type remoteTree struct{ *child }
 
 func (t remoteTree) call(q treeRequest) (r treeReply, err error) {
-	if err = t.requests.Encode(q); err == nil {
+	err = t.requests.Encode(q)
+	if err == nil {
 		err = t.receive(&r)
 	}
 	if r.Err != "" {

@@ -51,12 +51,16 @@ const maxOmap = 64 << 20
 // readOmap collects the pages of an omap. page returns the entries that follow a key.
 func readOmap(page func(after string) (map[string][]byte, error)) (map[string][]byte, error) {
 	const perEntry = 64 // what a map entry costs in memory
-	all, last, size := map[string][]byte{}, "", 0
+	all := map[string][]byte{}
+	last := ""
+	size := 0
 	for {
 		kv, err := page(last)
 		before := len(all)
 		for key, value := range kv {
-			all[key], last, size = value, max(last, key), size+len(key)+len(value)+perEntry
+			all[key] = value
+			last = max(last, key)
+			size = size + len(key) + len(value) + perEntry
 		}
 		if size > maxOmap {
 			return nil, fmt.Errorf("the omap has more than %d MiB", maxOmap>>20)

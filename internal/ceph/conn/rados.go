@@ -217,7 +217,8 @@ func removeOmapKey(io *rados.IOContext, op objectOp) error {
 	defer write.Release()
 	write.AssertVersion(version)
 	write.RmOmapKeys([]string{op.key})
-	if data = op.rewrite(data[:n], omap); len(data) > 0 {
+	data = op.rewrite(data[:n], omap)
+	if len(data) > 0 {
 		write.WriteFull(data)
 	}
 	err = write.Operate(io, op.at.Name, rados.OperationNoFlag)

@@ -20,6 +20,7 @@ func (c *Cluster) Run(ctx context.Context, call tool.Call) (tool.Output, error) 
 	for name, value := range c.cfg.Options {
 		args = append(args, "--"+name+"="+value)
 	}
-	call.Args, call.Stdin = append(args, call.Args...), c.cfg.Key
+	call.Args = append(args, call.Args...)
+	call.Stdin = c.cfg.Key
 	return tool.OS{}.Run(ctx, call)
 }

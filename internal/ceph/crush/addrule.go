@@ -53,23 +53,30 @@ func insertRule(raw []byte, rule Rule) ([]byte, error) {
 	if d.word() != magic {
 		d.invalid = true
 	}
-	buckets, rules := d.word(), d.word()
+	buckets := d.word()
+	rules := d.word()
 	d.word() // max_devices
 	for i := 0; i < buckets && !d.invalid; i++ {
 		d.skipBucket()
 	}
-	id, start, end := rules, 0, 0 // the first free slot
+	id := rules
+	start := 0
+	end := 0 // the first free slot
 	for i := 0; i < rules && !d.invalid; i++ {
 		if d.word() != 0 {
 			d.bytes(4 + 12*d.word())
 		} else if id == rules {
-			id, start, end = i, d.at-4, d.at
+			id = i
+			start = d.at - 4
+			end = d.at
 		}
 	}
 	if id == rules {
-		start, end = d.at, d.at
+		start = d.at
+		end = d.at
 	}
-	types, items := d.names(), d.names()
+	types := d.names()
+	items := d.names()
 	namesAt := d.at
 	names := d.names()
 	switch _, exists := names[rule.Name]; {
@@ -85,7 +92,9 @@ func insertRule(raw []byte, rule Rule) ([]byte, error) {
 	for _, s := range rule.Steps {
 		op := map[string]int{"take": 1, "choose_firstn": 2, "choose_indep": 3, "emit": 4, "chooseleaf_firstn": 6,
 			"chooseleaf_indep": 7, "set_choose_tries": 8, "set_chooseleaf_tries": 9, "choosemsr": 16}[s.Op]
-		first, second, known := s.Num, 0, true
+		first := s.Num
+		second := 0
+		known := true
 		if s.Op == "take" {
 			first, known = items[s.ItemName]
 		} else if s.Type != "" {
@@ -152,7 +161,8 @@ func (d *decoder) skipBucket() {
 
 // names reads a table of names and returns the IDs by name.
 func (d *decoder) names() map[string]int {
-	ids, n := map[string]int{}, d.word()
+	ids := map[string]int{}
+	n := d.word()
 	for i := 0; i < n && !d.invalid; i++ {
 		id := d.word()
 		ids[string(d.bytes(d.word()))] = id

@@ -58,7 +58,8 @@ func (c *Contents) addDir(t ceph.Tree, dir string) error {
 		case e.Dir && (p == volumesDir || dir == volumesDir):
 			err = c.addDir(t, p)
 		case e.Dir && dir != "/":
-			if c.Subvolumes = append(c.Subvolumes, p); len(c.Subvolumes) <= snapshotSample {
+			c.Subvolumes = append(c.Subvolumes, p)
+			if len(c.Subvolumes) <= snapshotSample {
 				err = c.addSnapshots(t, p)
 			}
 		default:

@@ -131,7 +131,9 @@ func Create(name, metadataPool, dataPool string) ceph.Change {
 // the first MDS does not write an empty file system over the metadata.
 func Recover(name, metadataPool, dataPool string, id int64) ceph.Change {
 	cmd := Create(name, metadataPool, dataPool).Command
-	cmd.Args["recover"], cmd.Args["force"], cmd.Args["fscid"] = true, true, id
+	cmd.Args["recover"] = true
+	cmd.Args["force"] = true
+	cmd.Args["fscid"] = id
 	return ceph.Change{What: "recovering filesystem " + name, Command: cmd}
 }
 
@@ -241,7 +243,7 @@ func (m MDSMap) StandbyReplay() bool { return m.FlagsState["allow_standby_replay
 // NeverServed reports whether no rank has ever been active.
 func (m MDSMap) NeverServed() bool {
 	first, _ := m.Rank(0)
-	return len(m.Stopped)+len(m.Damaged) == 0 && (len(m.In) == 0 || len(m.In) == 1 && first.State == "up:creating")
+	return len(m.Stopped)+len(m.Damaged) == 0 && (len(m.In) == 0 || (len(m.In) == 1 && first.State == "up:creating"))
 }
 
 // Rank returns the daemon that holds a rank.

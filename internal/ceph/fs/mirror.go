@@ -61,7 +61,9 @@ func (t Token) connection() map[string]string {
 // Encode is the inverse of ParseToken.
 func (t Token) Encode() ceph.Secret {
 	fields := t.connection()
-	fields["filesystem"], fields["user"], fields["site_name"] = t.Filesystem, t.User, t.Site
+	fields["filesystem"] = t.Filesystem
+	fields["user"] = t.User
+	fields["site_name"] = t.Site
 	raw, _ := json.Marshal(fields) // strings always encode
 	return ceph.NewSecret(base64.StdEncoding.EncodeToString(raw))
 }
@@ -183,7 +185,7 @@ func ProgressObject(metadataPool string) ceph.Object {
 // ReadProgress returns the latest Progress, or nil if there is none or it is being written.
 func ReadProgress(ctx context.Context, objects ceph.Objects, metadataPool string) (p Progress, err error) {
 	raw, err := objects.ReadObject(ctx, ProgressObject(metadataPool), 16<<20)
-	if ceph.NotFound(err) || err == nil && json.Unmarshal(raw, &p) != nil {
+	if ceph.NotFound(err) || (err == nil && json.Unmarshal(raw, &p) != nil) {
 		return nil, nil
 	}
 	return p, err

@@ -102,7 +102,8 @@ func (r Reader) Mirroring(ctx context.Context, at Location) (Mirroring, error) {
 			m.Peers = append(m.Peers, d.peer())
 		case strings.HasPrefix(key, keyImage) && !strings.HasPrefix(key, "image_map_"):
 			image := d.image(strings.TrimPrefix(key, keyImage))
-			m.Images, reports[image.GlobalID] = append(m.Images, image), image.Reports
+			m.Images = append(m.Images, image)
+			reports[image.GlobalID] = image.Reports
 		case isReport:
 			if id, site, _ := strings.Cut(subject, "_"); reports[id] != nil {
 				reports[id][site] = d.report()
@@ -178,7 +179,8 @@ type decoder struct {
 }
 
 func (d *decoder) take(n uint32) []byte {
-	if d.failed = d.failed || uint64(n) > uint64(len(d.rest)); d.failed {
+	d.failed = d.failed || uint64(n) > uint64(len(d.rest))
+	if d.failed {
 		return make([]byte, min(n, 8))
 	}
 	b := d.rest[:n]
@@ -192,7 +194,8 @@ func (d *decoder) text() string { return string(d.take(d.number())) }
 
 func (d *decoder) enum(names ...string) string {
 	i := int(d.take(1)[0])
-	if d.failed = d.failed || i >= len(names); d.failed {
+	d.failed = d.failed || i >= len(names)
+	if d.failed {
 		return ""
 	}
 	return names[i]
@@ -211,7 +214,8 @@ func (d *decoder) peer() Peer {
 	p := Peer{UUID: d.text(), SiteName: d.text(), ClientName: d.text(), Direction: ReceiveOnly}
 	if version >= 2 {
 		d.take(8) // an unused pool ID
-		p.Direction, p.MirrorUUID = d.enum(ReceiveOnly, SendOnly, BothWays), d.text()
+		p.Direction = d.enum(ReceiveOnly, SendOnly, BothWays)
+		p.MirrorUUID = d.text()
 	}
 	return p
 }

@@ -120,7 +120,8 @@ func (r Reader) readObjectMap(ctx context.Context, u *Usage, objectSize uint64) 
 	if len(raw) < start || number(raw[10:])/4 >= uint64(len(raw)-start) {
 		return nil // gone, too large or damaged
 	}
-	count, objects := number(raw[10:]), 0
+	count := number(raw[10:])
+	objects := 0
 	for i, b := range raw[start : start+(count+3)/4] {
 		if uint64(i) == count/4 {
 			b >>= 8 - 2*(count%4)

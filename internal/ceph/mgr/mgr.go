@@ -52,7 +52,7 @@ type Map struct {
 
 // Runs reports whether a mgr is active and available, or stands by.
 func (m Map) Runs(id string) bool {
-	return m.Active == id && m.Available || slices.ContainsFunc(m.Standbys, func(s Standby) bool { return s.Name == id })
+	return (m.Active == id && m.Available) || slices.ContainsFunc(m.Standbys, func(s Standby) bool { return s.Name == id })
 }
 
 // Dump reads the mgrmap.

@@ -39,7 +39,8 @@ func Parse(list string) ([][]Addr, error) {
 // Split returns one unparsed entry per mon, splitting at commas outside brackets.
 func Split(list string) []string {
 	var entries []string
-	depth, from := 0, 0
+	depth := 0
+	from := 0
 	cut := func(to int) {
 		if e := strings.TrimSpace(list[from:to]); e != "" {
 			entries = append(entries, e)
@@ -75,7 +76,8 @@ func Addrs(entry string) ([]Addr, error) {
 		text := strings.TrimSpace(word)
 		for _, proto := range []string{V1, V2} {
 			if rest, ok := strings.CutPrefix(text, proto+":"); ok {
-				a.Proto, text = proto, rest
+				a.Proto = proto
+				text = rest
 				break
 			}
 		}

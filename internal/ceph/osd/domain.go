@@ -63,7 +63,8 @@ func (t Tree) Buckets(bucketType string) map[string]string {
 		for queue := []int{bucket.ID}; len(queue) > 0; queue = queue[1:] {
 			n := unvisited[queue[0]]
 			delete(unvisited, queue[0])
-			if queue = append(queue, n.Children...); n.Type == "osd" {
+			queue = append(queue, n.Children...)
+			if n.Type == "osd" {
 				out[n.Name] = bucket.Name
 			}
 		}

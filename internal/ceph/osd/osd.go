@@ -139,7 +139,8 @@ func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
 	var e *ceph.Error
 	switch {
 	case errors.As(err, &e) && e.Errno == syscall.EAGAIN:
-		s.Why, s.Unreported = e.Status, true
+		s.Why = e.Status
+		s.Unreported = true
 	case err != nil:
 		return Safety{}, err
 	case a.IsSafe(id):
@@ -149,7 +150,8 @@ func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
 	case slices.Contains(a.StoredPGs, id):
 		s.Why = "it stores PG data and not all PGs are active+clean"
 	case slices.Contains(a.MissingStats, id):
-		s.Why, s.Unreported = "it is down, and not all PGs are active+clean", true
+		s.Why = "it is down, and not all PGs are active+clean"
+		s.Unreported = true
 	default:
 		s.Why = "Ceph's answer does not mention it"
 	}

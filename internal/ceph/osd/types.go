@@ -144,7 +144,8 @@ func (t Tree) Location(id int) map[string]string { return location(t.parents(), 
 
 // Locations returns the Location of every OSD in the tree, by ID.
 func (t Tree) Locations() map[int]map[string]string {
-	parents, all := t.parents(), map[int]map[string]string{}
+	parents := t.parents()
+	all := map[int]map[string]string{}
 	for _, n := range t.Nodes {
 		if n.Type == "osd" {
 			all[n.ID] = location(parents, n.ID)

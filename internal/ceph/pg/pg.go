@@ -97,7 +97,8 @@ func (s Stat) Except(good func(state string) bool) string {
 	var bad []string
 	unreported := s.NumPGs
 	for _, c := range s.ByState {
-		if unreported -= c.Num; !good(c.Name) {
+		unreported -= c.Num
+		if !good(c.Name) {
 			bad = append(bad, c.Name)
 		}
 	}

@@ -99,7 +99,7 @@ func Create(s Spec) ceph.Change {
 		"pg_num", s.PGNum, "pg_num_min", s.PGNumMin, "pg_num_max", s.PGNumMax, "autoscale_mode", s.AutoscaleMode)
 	maps.DeleteFunc(cmd.Args, func(_ string, value any) bool {
 		n, isNumber := value.(int)
-		return value == "" || isNumber && n <= 0
+		return value == "" || (isNumber && n <= 0)
 	})
 	if strings.HasPrefix(s.Name, ".") { // Ceph reserves these names
 		cmd.Args["yes_i_really_mean_it"] = true

@@ -154,7 +154,8 @@ func RecentSite(ctx context.Context, r ceph.Recent) (Site, error) {
 		if err != nil && !ceph.NotFound(err) {
 			return s, err
 		}
-		s.Name, s.Pools = cmp.Or(name.Reveal(), s.FSID), map[string]int{}
+		s.Name = cmp.Or(name.Reveal(), s.FSID)
+		s.Pools = map[string]int{}
 		list, err := pool.New(c).List(ctx)
 		for _, p := range list {
 			s.Pools[p.Name] = p.ID
@@ -181,7 +182,8 @@ func MirrorServices(ctx context.Context, c ceph.Commander) (map[int]PoolService,
 	if err != nil {
 		return nil, err
 	}
-	services, daemons := map[int]PoolService{}, all["rbd-mirror"]
+	services := map[int]PoolService{}
+	daemons := all["rbd-mirror"]
 	for _, id := range slices.Sorted(maps.Keys(daemons)) {
 		pools, err := ceph.Decode[map[int]struct {
 			Leader   bool

@@ -37,7 +37,8 @@ func (c Client) call(ctx context.Context, at images.Location, call tool.Call) ([
 	if c.runner == nil {
 		return nil, errors.New("this connection cannot run rbd")
 	}
-	call.Program, call.Args = "rbd", append(slices.Clone(call.Args), "--pool="+at.Pool)
+	call.Program = "rbd"
+	call.Args = append(slices.Clone(call.Args), "--pool="+at.Pool)
 	if at.Namespace != "" {
 		call.Args = append(call.Args, "--namespace="+at.Namespace)
 	}

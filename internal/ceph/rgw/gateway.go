@@ -41,9 +41,11 @@ func (c Command) relay(ctx context.Context, r tool.Runner) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	via, token, failures := c.Via, rand.Text(), make(chan error, 1)
+	via := c.Via
+	token := rand.Text()
+	failures := make(chan error, 1)
 	server := &http.Server{ReadTimeout: toolTimeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !strings.Contains(r.Header.Get("Authorization"), token) || r.URL.Path != "/admin/realm" && r.URL.Path != "/admin/realm/period" {
+		if !strings.Contains(r.Header.Get("Authorization"), token) || (r.URL.Path != "/admin/realm" && r.URL.Path != "/admin/realm/period") {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
@@ -67,7 +69,8 @@ func (c Command) relay(ctx context.Context, r tool.Runner) ([]byte, error) {
 	defer func() { _ = server.Close() }()
 
 	// Without --uid, the tool looks up the key's user in the local zone and fails.
-	c.Via, c.Flags = nil, slices.Concat(c.Flags, []string{
+	c.Via = nil
+	c.Flags = slices.Concat(c.Flags, []string{
 		"--url=http://" + listener.Addr().String(), "--access-key=" + token, "--secret=unused", "--uid=" + token,
 	})
 	out, err := c.run(ctx, r, toolTimeout)

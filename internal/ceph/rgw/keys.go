@@ -101,7 +101,8 @@ func (s Site) PutSystemUser(key Key) Command {
 // AddSystemKey returns the command that stores the system user with one more key.
 func (s Site) AddSystemKey(user Document, key Key) Command {
 	pair := key.Document()
-	pair["user"], pair["active"] = s.SystemUser(), true
+	pair["user"] = s.SystemUser()
+	pair["active"] = true
 	return s.putSystemKeys(user, append(user.List("keys"), pair))
 }
 
@@ -112,7 +113,8 @@ func (s Site) RemoveSystemKey(user Document, access ceph.Secret) Command {
 
 // putSystemKeys replaces the whole user, because `key create` and `key rm` take keys as arguments.
 func (s Site) putSystemKeys(user Document, keys []Document) Command {
-	name, user := "user:"+s.SystemUser(), user.Clone()
+	name := "user:" + s.SystemUser()
+	user = user.Clone()
 	user["keys"] = keys
 	return s.Command("metadata put", "--metadata-key="+name).withInput(Document{"key": name, "data": user})
 }

@@ -137,7 +137,8 @@ func ReadRoot(ctx context.Context, c ceph.Commander, realmID string) (root Root,
 			if err != nil {
 				return root, err
 			}
-			if root.InUse = true; bytes.Contains(data, []byte(realmID)) {
+			root.InUse = true
+			if bytes.Contains(data, []byte(realmID)) {
 				root.Zones++
 			}
 		case kind != "periods" && kind != "period_config" && kind != "default":

@@ -58,7 +58,8 @@ func (s State) MasterOf(period string) bool {
 
 // Followers returns the names of the zones whose master this zone is, in the realm or in its group.
 func (s State) Followers() (names []string) {
-	id, zones := s.Zone.Text("id"), s.Committed().List("zones")
+	id := s.Zone.Text("id")
+	zones := s.Committed().List("zones")
 	if id == "" || s.Committed().Text("master_zone") != id {
 		return nil
 	}
@@ -75,9 +76,12 @@ func (s State) Followers() (names []string) {
 
 // Promoted returns the zone's group with this zone as its master, which takes writes and forwarded requests.
 func (s State) Promoted() Document {
-	group, id := s.Committed().Clone(), s.Zone.Text("id")
+	group := s.Committed().Clone()
+	id := s.Zone.Text("id")
 	if zone := group.Find("zones", "id", id); group.Text("master_zone") != id {
-		group["master_zone"], group["endpoints"], zone["read_only"] = id, zone["endpoints"], false
+		group["master_zone"] = id
+		group["endpoints"] = zone["endpoints"]
+		zone["read_only"] = false
 	}
 	return group
 }
@@ -143,7 +147,7 @@ func (c Commit) Run(ctx context.Context, r tool.Runner) error {
 // cluster. Unlike Site.Read, it runs no subprocess. RootPool must exist.
 func Version(ctx context.Context, c ceph.Commander) (string, error) {
 	objects, err := Location(RootPool).list(ctx, c, math.MaxInt, func(name string) bool {
-		return strings.Contains(name, ":staging") || strings.HasPrefix(name, "periods.") && !strings.HasSuffix(name, ".latest_epoch")
+		return strings.Contains(name, ":staging") || (strings.HasPrefix(name, "periods.") && !strings.HasSuffix(name, ".latest_epoch"))
 	})
 	if err != nil {
 		return "", err

@@ -99,7 +99,8 @@ func (s Site) SetAccountQuota(account string, bytes, objects int64) Command {
 }
 
 func (c Command) withInput(d Document) Command {
-	c.Flags, c.Input = append(c.Flags, "--infile="+tool.InputPath), ceph.NewSecret(d.JSON())
+	c.Flags = append(c.Flags, "--infile="+tool.InputPath)
+	c.Input = ceph.NewSecret(d.JSON())
 	return c
 }
 
@@ -174,7 +175,8 @@ func (s Site) Read(ctx context.Context, r tool.Runner) (st State, err error) {
 			*into, err = s.Get(ctx, r, kind)
 		}
 	}
-	if get("realm", &st.Realm); st.Realm != nil {
+	get("realm", &st.Realm)
+	if st.Realm != nil {
 		get("period", &st.Period)
 	}
 	get("zonegroup", &st.Group)

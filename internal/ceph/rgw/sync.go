@@ -69,7 +69,7 @@ func (s State) progress(ctx context.Context, local, source Gateway, log url.Valu
 	}
 	p.Initial = status.Info.Status != "sync" || len(status.Markers) == 0
 	for _, shard := range status.Markers {
-		p.Initial = p.Initial || shard.Val.State != 1 && shard.Val.Status != "incremental-sync"
+		p.Initial = p.Initial || (shard.Val.State != 1 && shard.Val.Status != "incremental-sync")
 	}
 	if p.Initial {
 		return p, nil
@@ -95,7 +95,8 @@ func (s State) progress(ctx context.Context, local, source Gateway, log url.Valu
 			failed, err := retries(ctx, shard.Key)
 			mu.Lock()
 			defer mu.Unlock()
-			if p.Retrying += failed; len(next.Entries) > 0 {
+			p.Retrying += failed
+			if len(next.Entries) > 0 {
 				p.Behind++
 				if at := cmp.Or(next.Entries[0].Data, next.Entries[0].Metadata); p.Oldest.IsZero() || at.Before(p.Oldest) {
 					p.Oldest = at
@@ -113,7 +114,8 @@ type LogHead []struct{ Marker string }
 
 // MetadataLog reads the head of a master zone's log for a period. It needs no gateway.
 func (s Site) MetadataLog(ctx context.Context, r tool.Runner, period Document) (head LogHead, err error) {
-	if err = s.Command("mdlog status", "--period="+period.Text("id")).read(ctx, r, &head, 0, ""); err == nil && len(head) == 0 {
+	err = s.Command("mdlog status", "--period="+period.Text("id")).read(ctx, r, &head, 0, "")
+	if err == nil && len(head) == 0 {
 		err = fmt.Errorf("the metadata log of zone %s has no shards", s.Zone)
 	}
 	return head, err
@@ -125,7 +127,8 @@ func (s Site) MetadataBehind(ctx context.Context, r tool.Runner, period Document
 	var out struct {
 		Status syncStatus `json:"sync_status"`
 	}
-	behind, err := len(head), s.Command("metadata sync status").read(ctx, r, &out, 0, "")
+	behind := len(head)
+	err := s.Command("metadata sync status").read(ctx, r, &out, 0, "")
 	if info := out.Status.Info; err != nil || info.Status != "sync" || info.Period != period.Text("id") {
 		return behind, err
 	}

@@ -132,7 +132,8 @@ func (p PGMap) Except(good func(state string) bool) (bad string, all bool) {
 	var parts []string
 	n := 0
 	for _, s := range p.ByState {
-		if n += s.Count; !good(s.State) {
+		n += s.Count
+		if !good(s.State) {
 			parts = append(parts, fmt.Sprintf("%d %s", s.Count, s.State))
 		}
 	}

@@ -118,7 +118,8 @@ type OS struct {
 
 // Run runs a program to its end.
 func (o OS) Run(ctx context.Context, c Call) (Output, error) {
-	timeout, limit := c.Timeout, c.MaxOutput
+	timeout := c.Timeout
+	limit := c.MaxOutput
 	if timeout <= 0 {
 		timeout = DefaultTimeout
 	}
@@ -147,8 +148,10 @@ func (o OS) Run(ctx context.Context, c Call) (Output, error) {
 		}()
 		cmd.ExtraFiles = []*os.File{r}
 	}
-	out, errs := &limited{max: limit, over: cancel}, &limited{max: limit, over: cancel}
-	cmd.Stdout, cmd.Stderr = out, errs
+	out := &limited{max: limit, over: cancel}
+	errs := &limited{max: limit, over: cancel}
+	cmd.Stdout = out
+	cmd.Stderr = errs
 	err := cmd.Run()
 	res := Output{Stdout: out.b.Bytes(), Stderr: errs.b.Bytes()}
 	var exit *exec.ExitError

@@ -56,7 +56,7 @@ func Enabled(spec cephv1.CephxConfig) bool {
 // or another type than the spec asks for.
 func ClientRotationWanted(cl *cephv1.CephCluster, spec cephv1.CephxConfig, current cephv1.CephxStatus, key ceph.Secret) bool {
 	t := TypeOf(key)
-	return spec.RotationWanted(current) || Enabled(spec) && Selectable(cl) && t != "" && spec.KeyType != "" && t != spec.KeyType
+	return spec.RotationWanted(current) || (Enabled(spec) && Selectable(cl) && t != "" && spec.KeyType != "" && t != spec.KeyType)
 }
 
 // DaemonKeyType returns the type of new daemon keys, or "" to keep Ceph's default.
@@ -102,7 +102,7 @@ func CSIKeyType(spec cephv1.ClusterCephxConfig, entities []auth.Entity) cephv1.C
 			inUse[TypeOf(e.Key)] = true
 		}
 	}
-	if !Permitted(spec, cephv1.CephxKeyTypeAES) || inUse[cephv1.CephxKeyTypeAES256K] && !inUse[cephv1.CephxKeyTypeAES] {
+	if !Permitted(spec, cephv1.CephxKeyTypeAES) || (inUse[cephv1.CephxKeyTypeAES256K] && !inUse[cephv1.CephxKeyTypeAES]) {
 		return cephv1.CephxKeyTypeAES256K
 	}
 	return cephv1.CephxKeyTypeAES

@@ -90,7 +90,8 @@ func (k Keys) Status(current cephv1.CephxStatus, cephVersion string, names ...st
 	rotated := generation > current.KeyGeneration
 	for _, e := range k.Entities {
 		if slices.Contains(names, e.Name) {
-			key, rotated = e.Key, rotated && e.PendingKey.IsZero() && !k.Rotation.Retired.Has(e.Key)
+			key = e.Key
+			rotated = rotated && e.PendingKey.IsZero() && !k.Rotation.Retired.Has(e.Key)
 		}
 	}
 	if rotated && !key.IsZero() {

@@ -65,7 +65,10 @@ func Paused(cl *cephv1.CephCluster) *kit.Wait {
 	}
 	w := &kit.Wait{Reason: ReasonStopped, Message: "paused until CephCluster " + cl.Name + " has started", For: 15 * time.Second}
 	if Requested(cl) {
-		w.Message, w.Hint, w.Blocked, w.For = "paused because CephCluster "+cl.Name+" is stopped on request", StartHint(cl), true, time.Minute
+		w.Message = "paused because CephCluster " + cl.Name + " is stopped on request"
+		w.Hint = StartHint(cl)
+		w.Blocked = true
+		w.For = time.Minute
 	}
 	return w
 }

@@ -80,9 +80,11 @@ func (o Operator) HasRights(ctx context.Context, c client.Writer, namespaces []s
 	if slices.Contains(namespaces, own) {
 		return true, nil
 	}
-	group, resource := cephv1.SchemeGroupVersion.Group, "cephclusters"
+	group := cephv1.SchemeGroupVersion.Group
+	resource := "cephclusters"
 	if o.Product == CSI {
-		group, resource = csiv1.SchemeGroupVersion.Group, "drivers"
+		group = csiv1.SchemeGroupVersion.Group
+		resource = "drivers"
 	}
 	for _, namespace := range namespaces {
 		review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{

@@ -38,15 +38,21 @@ func value(data map[string][]byte, key string) string {
 // ParseImported parses the Secret of an external cluster. credentials is the content of Secret
 // OperatorCredentials, or nil. Errors name the Secret and the key, never a value.
 func ParseImported(data, credentials map[string][]byte) (Identity, error) {
-	fsid, user := strings.ToLower(value(data, "fsid")), value(data, "ceph-username")
-	secret, field := Secret, "ceph-secret"
+	fsid := strings.ToLower(value(data, "fsid"))
+	user := value(data, "ceph-username")
+	secret := Secret
+	field := "ceph-secret"
 	switch {
 	case fsid == "":
 		return Identity{}, fmt.Errorf("there is no fsid in Secret %s", Secret)
 	case NeedsCredentials(data):
-		data, user, secret, field = credentials, value(credentials, "userID"), OperatorCredentials, "userKey"
+		data = credentials
+		user = value(credentials, "userID")
+		secret = OperatorCredentials
+		field = "userKey"
 	case user == "":
-		user, field = AdminUser, "admin-secret"
+		user = AdminUser
+		field = "admin-secret"
 	}
 	if user == "" {
 		return Identity{}, fmt.Errorf("there is no ceph-username in Secret %s, and no userID in Secret %s", Secret, OperatorCredentials)

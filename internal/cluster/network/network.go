@@ -68,9 +68,10 @@ func Inherited(cl *cephv1.CephCluster) bool {
 
 // Pending reports whether the spec has a change that must be checked first.
 func Pending(cl *cephv1.CephCluster) bool {
-	from, to := Accepted(cl), Desired(cl)
-	return Readdresses(from, to) || to.IsEncrypted() && !from.IsEncrypted() ||
-		from.MultiClusterService != to.MultiClusterService || to.MultiClusterService.Enabled && from.Provider != to.Provider
+	from := Accepted(cl)
+	to := Desired(cl)
+	return Readdresses(from, to) || (to.IsEncrypted() && !from.IsEncrypted()) ||
+		from.MultiClusterService != to.MultiClusterService || (to.MultiClusterService.Enabled && from.Provider != to.Provider)
 }
 
 // Readdresses reports whether a change gives daemons addresses that may not exist or be routed.
@@ -84,7 +85,7 @@ func Readdresses(from, to *cephv1.NetworkSpec) bool {
 		return out
 	}
 	return !reflect.DeepEqual(addressing(from), addressing(to)) ||
-		from.Provider != to.Provider && (Dedicated(to) || to.IPFamily == cephv1.IPv6)
+		(from.Provider != to.Provider && (Dedicated(to) || to.IPFamily == cephv1.IPv6))
 }
 
 // Dedicated reports whether daemons use networks that Kubernetes does not manage.
@@ -94,7 +95,7 @@ func Dedicated(n *cephv1.NetworkSpec) bool { return n.IsMultus() || n.AddressRan
 func AwaitFirst(cl *cephv1.CephCluster) *kit.Wait {
 	result := cl.Status.Components[names.ComponentNetwork]
 	reported := result.Unfinished()
-	if cl.Status.Network != nil || cl.Spec.External.Enable || !reported && !Pending(cl) {
+	if cl.Status.Network != nil || cl.Spec.External.Enable || (!reported && !Pending(cl)) {
 		return nil
 	}
 	w := &kit.Wait{Reason: "NetworkNotAccepted", Message: "spec.network is being checked", For: time.Second}
@@ -129,7 +130,9 @@ func Links(n *cephv1.NetworkSpec, namespace string) (public, cluster podspec.Lin
 	attachments, _ := Attachments(n, namespace)
 	link := func(t cephv1.CephNetworkType) (l podspec.Link) {
 		if a, ok := attachments[t]; ok || n.IsHost() {
-			l.Attachment, l.Interface, l.Ranges = a.element, a.Interface, ranges(n, t)
+			l.Attachment = a.element
+			l.Interface = a.Interface
+			l.Ranges = ranges(n, t)
 		}
 		return l
 	}

@@ -59,17 +59,21 @@ func parseSelector(selector, namespace, device string) (Attachment, error) {
 	} else {
 		a.Name, a.Interface, _ = strings.Cut(selector, "@")
 		if ns, name, ok := strings.Cut(a.Name, "/"); ok {
-			a.Namespace, a.Name = ns, name
+			a.Namespace = ns
+			a.Name = name
 		}
 	}
-	a.Namespace, a.Interface = cmp.Or(a.Namespace, namespace), cmp.Or(a.Interface, device)
+	a.Namespace = cmp.Or(a.Namespace, namespace)
+	a.Interface = cmp.Or(a.Interface, device)
 	if len(validation.IsDNS1123Subdomain(a.Name))+len(validation.IsDNS1123Label(a.Namespace)) > 0 || !interfaceName.MatchString(a.Interface) {
 		return a, invalid
 	}
 	if fields["ips"] != nil || fields["mac"] != nil {
 		return a, errors.New("all pods would get the same address; remove ips and mac")
 	}
-	fields["namespace"], fields["name"], fields["interface"] = a.Namespace, a.Name, a.Interface
+	fields["namespace"] = a.Namespace
+	fields["name"] = a.Name
+	fields["interface"] = a.Interface
 	element, err := json.Marshal(fields)
 	a.element = string(element)
 	return a, err
@@ -78,13 +82,16 @@ func parseSelector(selector, namespace, device string) (Attachment, error) {
 // Validate returns a terminal error for the first invalid field of spec.network. enforceHost is the
 // operator setting ROOK_ENFORCE_HOST_NETWORK.
 func Validate(cl *cephv1.CephCluster, mons endpoints.List, enforceHost bool) error {
-	from, to := Accepted(cl), Desired(cl)
+	from := Accepted(cl)
+	to := Desired(cl)
 	for _, id := range mons.IDs() {
 		if addr := mons.Mons[id].Addr.Addr(); Readdresses(from, to) && addr.Is6() != (to.IPFamily == cephv1.IPv6) {
 			return kit.Terminal("spec.network.ipFamily", "it cannot be %s, because mon %s has the address %s; set it to the family of the mons", to.IPFamily, id, addr)
 		}
 	}
-	if was, now := from.MultiClusterService, to.MultiClusterService; was.Enabled && now.Enabled && was != now && len(mons.Mons) > 0 {
+	was := from.MultiClusterService
+	now := to.MultiClusterService
+	if was.Enabled && now.Enabled && was != now && len(mons.Mons) > 0 {
 		return kit.Terminal("spec.network.multiClusterService.clusterID", "it cannot change from %q while the Services are exported; disable the export first",
 			was.ClusterID)
 	}
@@ -109,7 +116,8 @@ func validateFields(cl *cephv1.CephCluster, enforceHost bool) error {
 			export.ClusterID)
 	}
 	for _, t := range Types() {
-		field, list := "spec.network.addressRanges."+string(t), ranges(n, t)
+		field := "spec.network.addressRanges." + string(t)
+		list := ranges(n, t)
 		if _, attached := attachments[t]; len(list) > 0 && !attached && !n.IsHost() {
 			return kit.Terminal(field, "it needs provider host, or provider multus with spec.network.selectors.%s", t)
 		}

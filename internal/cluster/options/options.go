@@ -177,7 +177,7 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 		now, present := shown[o]
 		e := Entry{Want: hash(v), Have: old.Have}
 		switch {
-		case present && (Equal(now, v) || known && old.Want == e.Want && (old.Have == hash(now) || old.Have == isSet)):
+		case present && (Equal(now, v) || (known && old.Want == e.Want && (old.Have == hash(now) || old.Have == isSet))):
 			e.Have = hash(now)
 		case !present && v == "" && known && old.Want == e.Want && old.Have != "":
 			// Ceph may omit an empty value.

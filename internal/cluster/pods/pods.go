@@ -52,7 +52,8 @@ func Cluster(cl *cephv1.CephCluster, op Operator, s settings.Settings, fsid, ver
 		Owner: Owner(cl), Metadata: cl.Spec.Annotations[cephv1.KeyClusterMetadata],
 	}
 	c.Network.Public, c.Network.Cluster = network.Links(net, cl.Namespace)
-	c.Network.Flags, c.Network.SelectPodIP = !network.Inherited(cl), cl.Status.Network != nil && cl.Status.Network.SelectPodIP
+	c.Network.Flags = !network.Inherited(cl)
+	c.Network.SelectPodIP = cl.Status.Network != nil && cl.Status.Network.SelectPodIP
 	if k := net.Connections; k != nil {
 		c.Connections = &podspec.Connections{Msgr2: k.RequireMsgr2, Encryption: on(k.Encryption), Compression: compressed(k.Compression)}
 	}
@@ -91,13 +92,14 @@ func Owner(cl *cephv1.CephCluster) metav1.OwnerReference {
 
 // helper reports whether a container runs one of the operator's images.
 func helper(c corev1.Container, nodeImage string) bool {
-	return c.Image == nodeImage || len(c.Command) > 0 && c.Command[0] == "castellan"
+	return c.Image == nodeImage || (len(c.Command) > 0 && c.Command[0] == "castellan")
 }
 
 // Hash of a pod template. The operator's images and their pull policy are left out: a new
 // operator must not restart every daemon because its helper has a new name.
 func Hash(t corev1.PodTemplateSpec, nodeImage string) string {
-	t.Spec.InitContainers, t.Spec.Containers = slices.Clone(t.Spec.InitContainers), slices.Clone(t.Spec.Containers)
+	t.Spec.InitContainers = slices.Clone(t.Spec.InitContainers)
+	t.Spec.Containers = slices.Clone(t.Spec.Containers)
 	// Existing hashes were made with helpers that had the policy of the other containers.
 	var policy corev1.PullPolicy
 	all := slices.Concat(t.Spec.InitContainers, t.Spec.Containers)
@@ -107,7 +109,8 @@ func Hash(t corev1.PodTemplateSpec, nodeImage string) string {
 	for _, list := range [][]corev1.Container{t.Spec.InitContainers, t.Spec.Containers} {
 		for i := range list {
 			if helper(list[i], nodeImage) {
-				list[i].Image, list[i].ImagePullPolicy = "", policy
+				list[i].Image = ""
+				list[i].ImagePullPolicy = policy
 			}
 		}
 	}
@@ -127,7 +130,8 @@ func KeepNodeImage(want, live *corev1.PodSpec, nodeImage string) {
 		for i := range list {
 			j := slices.IndexFunc(old, func(c corev1.Container) bool { return c.Name == list[i].Name })
 			if j >= 0 && helper(list[i], nodeImage) {
-				list[i].Image, list[i].ImagePullPolicy = old[j].Image, old[j].ImagePullPolicy
+				list[i].Image = old[j].Image
+				list[i].ImagePullPolicy = old[j].ImagePullPolicy
 				want.ImagePullSecrets = slices.Clone(live.ImagePullSecrets)
 			}
 		}

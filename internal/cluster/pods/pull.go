@@ -33,7 +33,8 @@ func podPath(kind string) []string {
 // images. Running pods keep theirs until their template changes for another reason.
 func AddPullSecrets(op Operator, accounts client.Reader) func(context.Context, *unstructured.Unstructured, kit.Object) error {
 	return func(ctx context.Context, want *unstructured.Unstructured, live kit.Object) error {
-		path, hash := podPath(want.GetKind()), want.GetAnnotations()[names.TemplateHashAnnotation]
+		path := podPath(want.GetKind())
+		hash := want.GetAnnotations()[names.TemplateHashAnnotation]
 		samePods := live != nil && hash != "" && live.GetAnnotations()[names.TemplateHashAnnotation] == hash
 		if len(op.PullSecrets) == 0 || path == nil || samePods {
 			return nil

@@ -41,7 +41,8 @@ func Of(spec *cephv1.ClusterSpec) *Layout {
 	if !spec.IsStretchCluster() {
 		return nil
 	}
-	label, stretch := spec.Mon.EffectiveFailureDomainLabel(), spec.Mon.StretchCluster
+	label := spec.Mon.EffectiveFailureDomainLabel()
+	stretch := spec.Mon.StretchCluster
 	l := &Layout{Label: label, Type: path.Base(label), SubType: cmp.Or(stretch.SubFailureDomain, "host"), Arbiter: spec.Mon.ArbiterZone()}
 	for _, z := range stretch.Zones {
 		if !z.Arbiter {
@@ -79,7 +80,9 @@ func Validate(spec *cephv1.ClusterSpec) error {
 	}
 	// The CRUSH types that OSDs are placed by, smallest first.
 	types := []string{"osd", "host", "chassis", "rack", "row", "pdu", "pod", "room", "datacenter", "zone", "region"}
-	switch level, count := slices.Index(types, l.Type), spec.Mon.EffectiveCount(); {
+	level := slices.Index(types, l.Type)
+	count := spec.Mon.EffectiveCount()
+	switch {
 	case len(spec.Mon.StretchCluster.Zones) != 3 || len(distinct) != 3 || distinct[""]:
 		return kit.Terminal(Field+".zones",
 			"name two data zones and a different arbiter zone; with only two sites, losing the one that has the arbiter would stop the cluster")

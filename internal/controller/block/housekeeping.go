@@ -84,7 +84,8 @@ func (h *housekeeping) Observe(ctx context.Context, cl *cephv1.CephCluster) (s h
 		}
 	}
 	list, err := kube.List(ctx, h.Cache, &cephv1.CephBlockPoolList{}, client.InNamespace(cl.Namespace), client.UnsafeDisableDeepCopy)
-	if s.Objects = list.Items; err == nil && cluster.Settings.DeleteUnusedCrushRules {
+	s.Objects = list.Items
+	if err == nil && cluster.Settings.DeleteUnusedCrushRules {
 		s.Unused, s.Adopted, err = h.sweep(ctx, cluster)
 	}
 	return s, err
@@ -94,7 +95,8 @@ func (h *housekeeping) Observe(ctx context.Context, cl *cephv1.CephCluster) (s h
 // adopted cluster returns the names of all rules instead.
 func (h *housekeeping) sweep(ctx context.Context, cluster access.Cluster) (unused []crush.Rule, adopted []string, err error) {
 	stored, _ := h.sweeps.LoadOrStore(cluster.Object.Namespace, sweep{at: kit.Now(ctx)})
-	last, next := stored.(sweep), sweep{kit.Now(ctx), sets.New[string]()}
+	last := stored.(sweep)
+	next := sweep{kit.Now(ctx), sets.New[string]()}
 	if next.at.Sub(last.at) < sweepInterval {
 		return nil, nil, nil
 	}
@@ -120,7 +122,8 @@ func (h *housekeeping) sweep(ctx context.Context, cluster access.Cluster) (unuse
 		if slices.Contains(kept, r.Name) {
 			continue
 		}
-		if next.unused.Insert(r.Name); last.unused.Has(r.Name) {
+		next.unused.Insert(r.Name)
+		if last.unused.Has(r.Name) {
 			unused = append(unused, r)
 		}
 	}
@@ -133,7 +136,8 @@ func (*housekeeping) Plan(cl *cephv1.CephCluster, s housekeepingState) kit.Plan 
 		return kit.Plan{Next: 30 * time.Second}
 	}
 	p := kit.Plan{Next: sweepInterval}
-	want, named := sets.New[string](), sets.New[string]()
+	want := sets.New[string]()
+	named := sets.New[string]()
 	for entry := range s.Stats {
 		if _, exists := s.Pools.Pools[entry]; exists || strings.ContainsAny(entry, "/*") {
 			want.Insert(entry)

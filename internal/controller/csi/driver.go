@@ -146,7 +146,7 @@ func driversOfConfigMap(ctx context.Context, cache client.Reader, cm *corev1.Con
 		d := &list.Items[i]
 		own := d.Namespace == cm.Namespace && d.Spec.ImageSet != nil && d.Spec.ImageSet.Name == cm.Name
 		// Which ConfigMap the OperatorConfig names is looked up by the reconcile.
-		if own || cm.Namespace == opt.OperatorNamespace && imageSetOf(ctx, cache, opt) == cm.Name {
+		if own || (cm.Namespace == opt.OperatorNamespace && imageSetOf(ctx, cache, opt) == cm.Name) {
 			keys = append(keys, client.ObjectKeyFromObject(d))
 		}
 	}
@@ -200,7 +200,8 @@ func (c *driverController) observePods(ctx context.Context, d *csiv1.Driver, s *
 	controllerStuck := stuck(countDeployment(s.deployment), d.Status.ControllerPlugin)
 	switch {
 	case controllerStuck:
-		selector, s.diagnosis = s.deployment.Spec.Selector, diagnose.Deployment(s.deployment, nil)
+		selector = s.deployment.Spec.Selector
+		s.diagnosis = diagnose.Deployment(s.deployment, nil)
 	case stuck(countDaemonSet(s.daemonSet), d.Status.NodePlugin):
 		selector = s.daemonSet.Spec.Selector
 	case stuck(countDaemonSet(s.addons), d.Status.NodePluginAddons):
@@ -310,11 +311,12 @@ func (c *driverController) observeObjects(ctx context.Context, d *csiv1.Driver, 
 	if s.addons, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin-csi-addons")); err != nil {
 		return err
 	}
-	if s.csiDriver, err = kube.Lookup[storagev1.CSIDriver](ctx, c.client, types.NamespacedName{Name: d.Name}); err != nil || s.csiDriver == nil {
+	s.csiDriver, err = kube.Lookup[storagev1.CSIDriver](ctx, c.client, types.NamespacedName{Name: d.Name})
+	if err != nil || s.csiDriver == nil {
 		return err
 	}
 	ns, name, ok := layout.OwnerOf(s.csiDriver.Annotations)
-	if !ok || ns == d.Namespace && name == d.Name {
+	if !ok || (ns == d.Namespace && name == d.Name) {
 		return nil
 	}
 	// The other Driver may be gone, and its CSIDriver left behind.
@@ -336,7 +338,8 @@ func (s driverState) input(d *csiv1.Driver) layout.Input {
 		ServiceAccountPrefix: s.opt.ServiceAccountPrefix, OperatorImage: s.opt.OperatorImage, OperatorPullPolicy: s.opt.OperatorPullPolicy,
 	}
 	if s.controllerAccount != "" {
-		in.Spec.ControllerPlugin.ServiceAccountName, in.Spec.NodePlugin.ServiceAccountName = &s.controllerAccount, &s.nodeAccount
+		in.Spec.ControllerPlugin.ServiceAccountName = &s.controllerAccount
+		in.Spec.NodePlugin.ServiceAccountName = &s.nodeAccount
 	}
 	return in
 }
@@ -362,9 +365,11 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 		p.Err = err
 		return p
 	}
-	if p.Wait = s.unmet(d.Namespace); p.Wait != nil {
+	p.Wait = s.unmet(d.Namespace)
+	if p.Wait != nil {
 		s.count(&status.Status)
-		p.Phase, status.Status.Message = "Failed", p.Wait.Message
+		p.Phase = "Failed"
+		status.Status.Message = p.Wait.Message
 		return p
 	}
 	p.Do, p.Wait = s.planTakeover()
@@ -404,7 +409,8 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 func (s driverState) build(d *csiv1.Driver, in *layout.Input) (*layout.Objects, error) {
 	var err error
 	var objects *layout.Objects
-	if in.VolumeCondition, err = layout.VolumeCondition(d.Annotations); err == nil {
+	in.VolumeCondition, err = layout.VolumeCondition(d.Annotations)
+	if err == nil {
 		objects, err = layout.Build(*in)
 	}
 	if f, ok := errors.AsType[*layout.FieldError](err); ok {
@@ -417,8 +423,10 @@ func (s driverState) build(d *csiv1.Driver, in *layout.Input) (*layout.Objects, 
 // that no Driver field sets. ceph-csi-operator 1.0.4 leaves podInfoOnMount off.
 func (s driverState) keepMountSettings(o *layout.Objects) {
 	if s.csiDriver != nil {
-		have, want := s.csiDriver.Spec.DeepCopy(), &o.CSIDriver.Spec
-		want.PodInfoOnMount, want.SELinuxMount = cmp.Or(have.PodInfoOnMount, want.PodInfoOnMount), cmp.Or(have.SELinuxMount, want.SELinuxMount)
+		have := s.csiDriver.Spec.DeepCopy()
+		want := &o.CSIDriver.Spec
+		want.PodInfoOnMount = cmp.Or(have.PodInfoOnMount, want.PodInfoOnMount)
+		want.SELinuxMount = cmp.Or(have.SELinuxMount, want.SELinuxMount)
 	}
 }
 
@@ -468,13 +476,16 @@ func warning(texts []string) kit.Condition {
 
 // blocked completes the plan of a Driver that needs user action.
 func blocked(p kit.Plan, status *csiv1.Driver, reason, message, hint string) kit.Plan {
-	p.Phase, status.Status.Message = "Failed", message
+	p.Phase = "Failed"
+	status.Status.Message = message
 	p.Await(&kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: time.Minute})
 	return p
 }
 
 func (s driverState) count(st *csiv1.DriverStatus) {
-	st.ControllerPlugin, st.NodePlugin, st.NodePluginAddons = countDeployment(s.deployment), countDaemonSet(s.daemonSet), countDaemonSet(s.addons)
+	st.ControllerPlugin = countDeployment(s.deployment)
+	st.NodePlugin = countDaemonSet(s.daemonSet)
+	st.NodePluginAddons = countDaemonSet(s.addons)
 }
 
 // report sets the pod counts and describes what is not ready.

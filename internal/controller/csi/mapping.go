@@ -156,12 +156,14 @@ func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, s mappingState) ki
 	status := obj.DeepCopy()
 	p := kit.Plan{Status: status, Conditions: []kit.Condition{consistent(obj.Name, bad)}}
 	if s.files.HasMapping && s.files.Mapping == text {
-		p.Phase, status.Status.Message = "Ready", "in "+clusterconfig.MappingKey
+		p.Phase = "Ready"
+		status.Status.Message = "in " + clusterconfig.MappingKey
 		p.Conditions = append(p.Conditions, kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished,
 			Message: clusterconfig.MappingKey + " holds the mapping; drivers see it within about two minutes"})
 		return p
 	}
-	p.Phase, status.Status.Message = "Pending", "being written to "+clusterconfig.MappingKey
+	p.Phase = "Pending"
+	status.Status.Message = "being written to " + clusterconfig.MappingKey
 	p.Await(&kit.Wait{Reason: ReasonPublishing, Message: status.Status.Message, Object: "ConfigMap " + clusterconfig.ConfigMapName})
 	p.Conditions = append(p.Conditions, kit.Condition{
 		Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: p.Wait.Message,

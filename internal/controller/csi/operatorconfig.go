@@ -75,11 +75,15 @@ func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, s operatorConfi
 	status.Status.Drivers = 0
 	switch {
 	case client.ObjectKeyFromObject(obj) != s.inUse:
-		p.Phase, ready.Status, ready.Reason = "Ignored", metav1.ConditionFalse, "NotInUse"
+		p.Phase = "Ignored"
+		ready.Status = metav1.ConditionFalse
+		ready.Reason = "NotInUse"
 		status.Status.Message = fmt.Sprintf("not in use: the operator reads %s", s.inUse)
 	case !s.imageSet:
 		name := obj.Spec.DriverSpecDefaults.ImageSet.Name
-		p.Phase, ready.Status, ready.Reason = "Failed", metav1.ConditionFalse, ReasonImageSetNotFound
+		p.Phase = "Failed"
+		ready.Status = metav1.ConditionFalse
+		ready.Reason = ReasonImageSetNotFound
 		status.Status.Message = fmt.Sprintf("image set ConfigMap %s/%s not found", obj.Namespace, name)
 		p.Await(&kit.Wait{
 			Reason:  ReasonImageSetNotFound,
@@ -95,7 +99,8 @@ func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, s operatorConfi
 	ready.Message = status.Status.Message
 	ignored := kit.Condition{Type: names.ConditionSettingsIgnored}
 	if log := obj.Spec.Log; log != nil && log.Verbosity > 0 {
-		ignored.Status, ignored.Reason = metav1.ConditionTrue, "Unsupported"
+		ignored.Status = metav1.ConditionTrue
+		ignored.Reason = "Unsupported"
 		ignored.Message = "spec.log.verbosity has no effect: set ROOK_LOG_LEVEL for the operator, or spec.driverSpecDefaults.log for drivers"
 	}
 	p.Conditions = []kit.Condition{ready, ignored}

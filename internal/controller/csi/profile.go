@@ -107,7 +107,8 @@ func (c *profileController) Observe(ctx context.Context, p *csiv1.ClientProfile)
 	if err != nil {
 		return s, err
 	}
-	if s.replications = list.Items; !p.DeletionTimestamp.IsZero() && len(list.Items) == 0 {
+	s.replications = list.Items
+	if !p.DeletionTimestamp.IsZero() && len(list.Items) == 0 {
 		// Deletion is irreversible, so read live instead of from the cache.
 		if list, err = kube.List(ctx, c.live, &csiv1.ClientProfileReplicationList{}, client.InNamespace(p.Namespace)); err != nil {
 			return s, err
@@ -147,12 +148,14 @@ func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan 
 	}
 	record := plan.Record(p, s.connection, s.replications)
 	if !s.files.Config.Holds(record) {
-		out.Phase, status.Status.Message = csiv1.ClientProfilePhasePending, messagePublishing
+		out.Phase = csiv1.ClientProfilePhasePending
+		status.Status.Message = messagePublishing
 		out.Wait = &kit.Wait{Reason: ReasonPublishing, Message: messagePublishing, Object: "ConfigMap " + clusterconfig.ConfigMapName}
 		out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: messagePublishing}}
 		return out
 	}
-	out.Phase, status.Status.Message = csiv1.ClientProfilePhaseReady, messageProfileReady
+	out.Phase = csiv1.ClientProfilePhaseReady
+	status.Status.Message = messageProfileReady
 	status.Status.Published = store.Since(p.Status.Published, record, s.now)
 	out.Conditions = []kit.Condition{
 		{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished, Message: store.Message(status.Status.Published)},
@@ -162,7 +165,8 @@ func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan 
 
 // failed completes the plan of a profile that cannot be published.
 func failed(out kit.Plan, status *csiv1.ClientProfile, reason, message, hint string) kit.Plan {
-	out.Phase, status.Status.Message = csiv1.ClientProfilePhaseFailed, message
+	out.Phase = csiv1.ClientProfilePhaseFailed
+	status.Status.Message = message
 	out.Wait = &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: 10 * time.Minute}
 	out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: reason, Message: message + " (" + hint + ")"}}
 	return out
@@ -177,7 +181,8 @@ func (*profileController) Teardown(p *csiv1.ClientProfile, s profileState) kit.P
 		return failed(out, status, ReasonReferenced, plan.BlockedMessage(names), "delete them first")
 	}
 	if _, there, err := s.files.Config.Get(p.Name); there || err != nil {
-		out.Phase, status.Status.Message = csiv1.ClientProfilePhasePending, messageRemovingEntry
+		out.Phase = csiv1.ClientProfilePhasePending
+		status.Status.Message = messageRemovingEntry
 		out.Wait = &kit.Wait{Reason: ReasonRemoving, Message: messageRemovingEntry, Object: "ConfigMap " + clusterconfig.ConfigMapName}
 		out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonRemoving, Message: messageRemovingEntry}}
 		return out

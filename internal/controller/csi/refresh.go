@@ -39,7 +39,8 @@ func (w *configWriter) refreshPods(ctx context.Context, namespace, config string
 			}
 			for i := range pods.Items {
 				patch := kit.Edit("", &pods.Items[i], func(pod *corev1.Pod) { metav1.SetMetaDataAnnotation(&pod.ObjectMeta, names.ConfigHashAnnotation, hash) })
-				patch.Unconditional, patch.IfExists = true, true
+				patch.Unconditional = true
+				patch.IfExists = true
 				if err := kit.Write(ctx, patch); err != nil {
 					return err
 				}

@@ -31,7 +31,8 @@ func (c *driverController) observePrerequisites(ctx context.Context, d *csiv1.Dr
 	if s.controllerAccount, err = c.findAccount(ctx, d.Namespace, controller, s); err != nil {
 		return err
 	}
-	if s.nodeAccount, err = c.findAccount(ctx, d.Namespace, node, s); err != nil || in.Spec.Encryption == nil {
+	s.nodeAccount, err = c.findAccount(ctx, d.Namespace, node, s)
+	if err != nil || in.Spec.Encryption == nil {
 		return err
 	}
 	name := in.Spec.Encryption.ConfigMapName.Name
@@ -60,10 +61,12 @@ func (s driverState) unmet(namespace string) *kit.Wait {
 	w := &kit.Wait{Blocked: true, For: prerequisitePoll}
 	switch {
 	case len(s.accounts) > 0:
-		w.Reason, w.Hint = ReasonServiceAccountNotFound, "apply the RBAC manifests of the driver, or set serviceAccountName"
+		w.Reason = ReasonServiceAccountNotFound
+		w.Hint = "apply the RBAC manifests of the driver, or set serviceAccountName"
 		w.Message = fmt.Sprintf("ServiceAccount %s not found in namespace %s", strings.Join(s.accounts, " and "), namespace)
 	case s.missingKMS != "":
-		w.Reason, w.Hint = ReasonKMSConfigNotFound, "create it, or change spec.encryption.configMapName"
+		w.Reason = ReasonKMSConfigNotFound
+		w.Hint = "create it, or change spec.encryption.configMapName"
 		w.Message = fmt.Sprintf("ConfigMap %s with key %s not found in namespace %s", s.missingKMS, layout.KMSKey, namespace)
 	default:
 		return nil

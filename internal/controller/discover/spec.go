@@ -84,7 +84,8 @@ func DaemonSet(op Operator, s settings.Settings) (*appsv1.DaemonSet, error) {
 		},
 	}
 	if s.EnforceHostNetwork {
-		pod.HostNetwork, pod.DNSPolicy = true, corev1.DNSClusterFirstWithHostNet
+		pod.HostNetwork = true
+		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
 	}
 	labels := map[string]string{"app": App}
 	if err := place(&pod, labels, s.Discover); err != nil {
@@ -193,11 +194,13 @@ func affinity(s string) (*corev1.NodeAffinity, error) {
 func podLabels(s string) (map[string]string, error) {
 	out := map[string]string{}
 	for _, part := range strings.Split(s, ",") {
-		if part = strings.TrimSpace(part); part == "" {
+		part = strings.TrimSpace(part)
+		if part == "" {
 			continue
 		}
 		k, v, _ := strings.Cut(part, "=")
-		k, v = strings.TrimSpace(k), strings.TrimSpace(v)
+		k = strings.TrimSpace(k)
+		v = strings.TrimSpace(v)
 		if msgs := append(validation.IsQualifiedName(k), validation.IsValidLabelValue(v)...); len(msgs) > 0 {
 			return nil, fmt.Errorf("%q is not a valid label: %s", part, msgs[0])
 		}

@@ -117,7 +117,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, err
 	}
-	observed.Holders, observed.Ledger = grants.Holders(), b.Save(grants)
+	observed.Holders = grants.Holders()
+	observed.Ledger = b.Save(grants)
 	if err := c.objects(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
@@ -132,7 +133,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()
 	var open bool
-	if observed.Evictions.Plan, open = b.StaysOpen(ctx); !open || draining {
+	observed.Evictions.Plan, open = b.StaysOpen(ctx)
+	if !open || draining {
 		observed.Evictions = b.Evictions(ctx)
 	}
 	return observed, nil
@@ -160,7 +162,8 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 		return fmt.Errorf("reading the drain state: %w", err)
 	}
 	if cm != nil {
-		observed.HasStateMap, observed.Drain = true, parseDrain(cm.Data, observed.Now)
+		observed.HasStateMap = true
+		observed.Drain = parseDrain(cm.Data, observed.Now)
 	}
 	return nil
 }

@@ -42,7 +42,8 @@ func parseDrain(data map[string]string, now time.Time) drain {
 		return drain{}
 	}
 	var err error
-	if d.Since, err = time.Parse(time.RFC3339, data[keySince]); err != nil || d.Since.After(now) {
+	d.Since, err = time.Parse(time.RFC3339, data[keySince])
+	if err != nil || d.Since.After(now) {
 		d.Since = now
 	}
 	return d
@@ -50,7 +51,8 @@ func parseDrain(data map[string]string, now time.Time) drain {
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	settings, e := cl.Spec.DisruptionManagement, observed.Evictions
+	settings := cl.Spec.DisruptionManagement
+	e := observed.Evictions
 	var p kit.Plan
 	if settings.ManagePodBudgets {
 		p = kit.Join(e.Plan, kit.Plan{Next: pollIdle})
@@ -148,7 +150,8 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, e budget.Evictions) (p
 
 // report says who holds the budget and who waits for it. It returns nil at rest.
 func report(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.Wait {
-	w, waiting := kit.Wait{Reason: budget.ReasonHeld, For: budget.Poll}, waiters(cl, e)
+	w := kit.Wait{Reason: budget.ReasonHeld, For: budget.Poll}
+	waiting := waiters(cl, e)
 	if len(e.Draining) > 0 {
 		holders = append(slices.Clip(holders), "the drain of "+kit.Few(e.Draining))
 		w.Reason = "Draining"

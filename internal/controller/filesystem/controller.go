@@ -122,7 +122,8 @@ func (c *controller) Observe(ctx context.Context, f *cephv1.CephFilesystem, clus
 		return s, err
 	}
 	if deleting(f) {
-		if c.observeDeletion(ctx, f, cluster, &s); s.blocker == nil {
+		c.observeDeletion(ctx, f, cluster, &s)
+		if s.blocker == nil {
 			return s, nil
 		}
 	}
@@ -140,7 +141,8 @@ func (c *controller) Observe(ctx context.Context, f *cephv1.CephFilesystem, clus
 	// A slow mgr must not come between the approval of a restart and the restart.
 	if s.fs.MDSMap.Serving() && !deleting(f) && len(s.asked) == 0 {
 		info, err := fs.Group{FS: f.Name, Name: defaultGroup}.Info(ctx, cluster.Ceph)
-		s.noDefaultGroup, s.groupErr = info == nil && err == nil, err
+		s.noDefaultGroup = info == nil && err == nil
+		s.groupErr = err
 	}
 	return s, nil
 }
@@ -157,7 +159,8 @@ func (s *state) withImpliedStandbys(f *cephv1.CephFilesystem) *cephv1.CephFilesy
 
 func (s *state) readMap(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) (err error) {
 	s.fsmap, err = fs.New(cluster.Ceph).Dump(ctx)
-	s.fs, s.mds = s.fsmap.Find(f.Name), s.fsmap.Daemons()
+	s.fs = s.fsmap.Find(f.Name)
+	s.mds = s.fsmap.Daemons()
 	return err
 }
 
@@ -218,7 +221,7 @@ func (s *state) planStatus(f *cephv1.CephFilesystem) kit.Plan {
 // One that an administrator stopped may be under repair and stays offline.
 func (s *state) mustRejoin() bool {
 	m := s.fs.MDSMap
-	return m.Offline() && m.MaxMDS > 0 && (s.record.Stopped || s.record.ID == 0 && len(s.Deployments) == 0)
+	return m.Offline() && m.MaxMDS > 0 && (s.record.Stopped || (s.record.ID == 0 && len(s.Deployments) == 0))
 }
 
 func rejoin(f *cephv1.CephFilesystem) kit.Plan {

@@ -85,7 +85,8 @@ func (s *state) set(f *cephv1.CephFilesystem, cluster access.Cluster) daemons.Se
 		MayStop: func(ctx context.Context, r budget.Request) (a budget.Answer, err error) {
 			id := strings.TrimPrefix(r.Daemons[0], "mds.")
 			s.asked = append(s.asked, id)
-			if a.Refusal = s.mayStop(id); a.Refusal == nil {
+			a.Refusal = s.mayStop(id)
+			if a.Refusal == nil {
 				a.Refusal, err = sameMap(s.fsmap.Epoch).Confirm(ctx, cluster.Ceph)
 			}
 			return a, err
@@ -154,9 +155,10 @@ func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) ki
 
 // surplus returns the next daemon to remove, or "". It never holds a rank.
 func (s *state) surplus(f *cephv1.CephFilesystem) string {
-	mds, m := &f.Spec.MetadataServer, s.fs.MDSMap
+	mds := &f.Spec.MetadataServer
+	m := s.fs.MDSMap
 	spares, holders := s.byRole()
-	if len(s.IDs) <= mds.DaemonCount() || len(spares) == 1 && slices.ContainsFunc(holders, s.Outdated) {
+	if len(s.IDs) <= mds.DaemonCount() || (len(spares) == 1 && slices.ContainsFunc(holders, s.Outdated)) {
 		return ""
 	}
 	settled := m.Serving() && len(m.In) <= int(mds.ActiveCount)
@@ -179,7 +181,8 @@ func (s *state) surplus(f *cephv1.CephFilesystem) string {
 func (s *state) planLeftovers() kit.Plan {
 	p := s.PlanRemoval(slices.DeleteFunc(s.Excess(), func(id string) bool { return s.Deployments[id] != nil }))
 	if p.Wait != nil {
-		p.Wait.Reason, p.Wait.For = ReasonMDSNotReady, pollWaiting
+		p.Wait.Reason = ReasonMDSNotReady
+		p.Wait.For = pollWaiting
 	}
 	return p
 }
@@ -217,13 +220,15 @@ func (s *state) notReady(f *cephv1.CephFilesystem, ranks int) *kit.Wait {
 	w := &kit.Wait{Reason: ReasonMDSNotReady, For: pollWaiting, Blocked: len(m.Damaged) > 0}
 	var missing []string
 	for _, id := range s.IDs {
-		dep, d := s.Deployments[id], s.mds[id]
+		dep := s.Deployments[id]
+		d := s.mds[id]
 		if dep != nil && s.now.Sub(dep.CreationTimestamp.Time) < pollBlocked {
 			w.For = pollStarting
 		}
 		switch problem := s.Problem(id); {
 		case problem != "":
-			missing, w.Blocked = slices.Insert(missing, 0, "mds."+id+": "+problem), true
+			missing = slices.Insert(missing, 0, "mds."+id+": "+problem)
+			w.Blocked = true
 		case !d.Up():
 			missing = append(missing, "mds."+id+" is not up")
 		case d.FS != "" && d.FS != f.Name:
@@ -242,7 +247,8 @@ func (s *state) notReady(f *cephv1.CephFilesystem, ranks int) *kit.Wait {
 	if len(s.health) > 0 {
 		parts = append(parts, "Ceph reports "+strings.Join(s.health, ", "))
 	}
-	if w.Message = strings.Join(parts, "; "); w.Blocked {
+	w.Message = strings.Join(parts, "; ")
+	if w.Blocked {
 		w.For = pollBlocked
 	}
 	return w

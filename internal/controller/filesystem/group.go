@@ -112,7 +112,8 @@ func (c *groupController) Observe(ctx context.Context, g *group, cluster access.
 		return s, err
 	}
 	if cluster.External() {
-		if s.imported, err = c.reader.SecretNames(ctx, cluster); err == nil && deleting(g) {
+		s.imported, err = c.reader.SecretNames(ctx, cluster)
+		if err == nil && deleting(g) {
 			err = c.readContents(ctx, g, cluster, &s)
 		}
 		return s, err
@@ -132,7 +133,8 @@ func (c *groupController) Observe(ctx context.Context, g *group, cluster access.
 		if err != nil {
 			return s, err
 		}
-		s.poolNames, s.fs = list[i], &current
+		s.poolNames = list[i]
+		s.fs = &current
 	}
 	if s.fs != nil && s.fs.MDSMap.Serving() && !reserved(g) {
 		if s.info, err = groupOf(g).Info(ctx, cluster.Ceph); err != nil {
@@ -212,7 +214,7 @@ func validateIdentity(g *group) error {
 func (s *groupState) foreignProfile(g *group) bool {
 	p := s.profile
 	return g.ClusterID() == g.Namespace ||
-		p != nil && (p.Spec.CephConnectionRef.Name != g.Namespace || p.Spec.CephFs == nil || p.Spec.CephFs.SubVolumeGroup != g.GroupName())
+		(p != nil && (p.Spec.CephConnectionRef.Name != g.Namespace || p.Spec.CephFs == nil || p.Spec.CephFs.SubVolumeGroup != g.GroupName()))
 }
 
 func journalNamespace(g *group) string {
@@ -281,7 +283,8 @@ func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) k
 		infoClusterID: g.ClusterID(), infoName: g.GroupName(), infoPinning: cmp.Or(s.record.Pin, g.Status.Info[infoPinning]),
 		"bytesUsed": fmt.Sprint(s.info.Used), "quota": fmt.Sprint(s.info.Quota), "dataPoolName": s.info.DataPool,
 	}
-	p.Status, p.Next = updated, pollUsage
+	p.Status = updated
+	p.Next = pollUsage
 	return p
 }
 
@@ -303,12 +306,14 @@ func (s *groupState) desiredProfile(g *group, ref clientprofile.Cluster) []kit.O
 }
 
 func (s *groupState) planSettings(g *group) (p kit.Plan) {
-	at, have := groupOf(g), *s.info
+	at := groupOf(g)
+	have := *s.info
 	next := groupSettings{Created: have.Created, Pin: pins(g)[0], Quota: g.Spec.Quota != nil, DataPool: g.Spec.DataPoolName != ""}
 	switch want := quota(g); {
-	case want == have.Quota || !next.Quota && !s.record.Quota:
+	case want == have.Quota || (!next.Quota && !s.record.Quota):
 	case want > 0 && int64(want) < have.Used:
-		p, next.Quota = child.Invalid(kit.Terminal("spec.quota", "%d bytes is less than the %s in use", want, pools.Size(have.Used))), s.record.Quota
+		p = child.Invalid(kit.Terminal("spec.quota", "%d bytes is less than the %s in use", want, pools.Size(have.Used)))
+		next.Quota = s.record.Quota
 	default:
 		p.Do = append(p.Do, child.Refusable{Change: at.SetQuota(want), Errno: syscall.EINVAL, Hint: "check spec.quota"})
 	}

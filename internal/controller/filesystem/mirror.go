@@ -89,10 +89,12 @@ type mirrorState struct {
 func (*mirroring) New() *cephv1.CephFilesystem { return &cephv1.CephFilesystem{} }
 
 func (c *mirroring) Observe(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) (s mirrorState, err error) {
-	s.now, s.mirror = kit.Now(ctx), fs.Mirror(f.Name)
+	s.now = kit.Now(ctx)
+	s.mirror = fs.Mirror(f.Name)
 	s.desired, s.invalid = parseMirroring(f)
 	fsmap, err := fs.New(cluster.Ceph).Dump(ctx)
-	if s.fs = fsmap.Find(f.Name); err != nil || s.fs == nil || s.invalid != nil {
+	s.fs = fsmap.Find(f.Name)
+	if err != nil || s.fs == nil || s.invalid != nil {
 		return s, err
 	}
 	if s.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
@@ -101,7 +103,8 @@ func (c *mirroring) Observe(ctx context.Context, f *cephv1.CephFilesystem, clust
 	if s.record, err = mirrorRecord.Of(f.Name).Read(s.records); err != nil {
 		return s, err
 	}
-	if s.desired.ID = s.fs.ID; s.record.ID != s.fs.ID {
+	s.desired.ID = s.fs.ID
+	if s.record.ID != s.fs.ID {
 		s.record = mirrorSettings{}
 	}
 	if s.modules, err = mgr.RecentModules(ctx, cluster.Recent()); err != nil {
@@ -209,7 +212,7 @@ func (*mirroring) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s mirro
 
 // Teardown keeps mirroring while the deletion is blocked. The filesystem's controller removes the rest.
 func (c *mirroring) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s mirrorState) kit.Plan {
-	if s.invalid == nil && (s.fs == nil || s.fs.MDSMap.Offline() || mirrored(f) && s.record.ID == 0) {
+	if s.invalid == nil && (s.fs == nil || s.fs.MDSMap.Offline() || (mirrored(f) && s.record.ID == 0)) {
 		return kit.Plan{Wait: waiting(ReasonOffline, "filesystem %s is being deleted", f.Name)}
 	}
 	return c.Plan(f, cluster, s)
@@ -219,7 +222,8 @@ func (c *mirroring) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s
 // and until it is removed.
 func (s *mirrorState) planChanges(f *cephv1.CephFilesystem) kit.Plan {
 	next := s.desired
-	retention, peers := s.planRetention(&next), s.planPeers(f, &next)
+	retention := s.planRetention(&next)
+	peers := s.planPeers(f, &next)
 	p := kit.Join(retention, s.planSchedules(), s.planDirectories(), peers)
 	if len(p.Do) == 0 {
 		p.Do = mirrorRecord.Of(f.Name).Update(s.records, next)
@@ -244,7 +248,8 @@ func (s *mirrorState) planDisable(f *cephv1.CephFilesystem) kit.Plan {
 	case s.fs.Mirror != nil:
 		p.Do = append(p.Do, s.mirror.Disable())
 	}
-	p.Delete, p.IfUnchanged = []kit.Object{tokenSecret(f)}, []kit.Object{f}
+	p.Delete = []kit.Object{tokenSecret(f)}
+	p.IfUnchanged = []kit.Object{f}
 	p.Do = append(append(p.Do, auth.Remove(tokenUser(f).Entity)), mirrorRecord.Of(f.Name).RemoveAll(s.records)...)
 	return p
 }
@@ -303,7 +308,9 @@ func (s *mirrorState) planRetention(next *mirrorSettings) (p kit.Plan) {
 	next.Retention = maps.Clone(next.Retention)
 	for _, dir := range slices.Sorted(maps.Keys(s.desired.with(s.record).Retention)) {
 		have, scheduled := current[dir]
-		switch want, ours := s.desired.Retention[dir], s.record.Retention[dir] != nil; {
+		want := s.desired.Retention[dir]
+		ours := s.record.Retention[dir] != nil
+		switch {
 		case !scheduled && !ours:
 			delete(next.Retention, dir)
 		case !scheduled || maps.Equal(have, want):

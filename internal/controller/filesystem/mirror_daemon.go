@@ -41,7 +41,8 @@ type mirrorDaemonState struct {
 func (*mirrorDaemon) New() *cephv1.CephFilesystemMirror { return &cephv1.CephFilesystemMirror{} }
 
 func (c *mirrorDaemon) Observe(ctx context.Context, m *cephv1.CephFilesystemMirror, cluster access.Cluster) (s mirrorDaemonState, err error) {
-	if s.rival, err = child.Rival(ctx, c.reader.Live, m); err != nil || s.rival != "" {
+	s.rival, err = child.Rival(ctx, c.reader.Live, m)
+	if err != nil || s.rival != "" {
 		return s, err
 	}
 	s.daemon, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
@@ -66,7 +67,8 @@ func mirrorDeployment(m *cephv1.CephFilesystemMirror, cluster access.Cluster, id
 		"cephfs-mirror")
 	pod := &d.Spec.Template.Spec
 	sidecar := pod.Containers[0].DeepCopy()
-	sidecar.Name, sidecar.Env = "progress", podspec.MonEnv()
+	sidecar.Name = "progress"
+	sidecar.Env = podspec.MonEnv()
 	sidecar.Args = []string{"mirror-progress", id, "--", "--mon-host=$(ROOK_CEPH_MON_HOST)", "--keyring=/etc/ceph/keyring-store/keyring"}
 	// It keeps the daemon's limits, which a ResourceQuota may require, and reserves little.
 	sidecar.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("5m"), corev1.ResourceMemory: resource.MustParse("32Mi")}
@@ -78,7 +80,8 @@ func (*mirrorDaemon) Plan(m *cephv1.CephFilesystemMirror, _ access.Cluster, s mi
 	if s.rival != "" {
 		return child.Conflict("metadata.name", "CephFilesystemMirror %s already runs the daemon, which serves all filesystems", s.rival)
 	}
-	p, updated := s.daemon.Plan(), m.DeepCopy()
+	p := s.daemon.Plan()
+	updated := m.DeepCopy()
 	updated.Status.Cephx.Daemon = s.daemon.KeyStatus(m.Status.Cephx.Daemon)
 	p.Status = updated
 	return p

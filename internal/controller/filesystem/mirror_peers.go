@@ -76,12 +76,15 @@ func peerNames(f *fs.Filesystem) (names []string) {
 
 func readToken(ctx context.Context, from client.Reader, namespace, name string) (p declaredPeer, err error) {
 	var secret *corev1.Secret
-	if p.secret = name; len(validation.IsDNS1123Subdomain(name)) > 0 {
+	p.secret = name
+	if len(validation.IsDNS1123Subdomain(name)) > 0 {
 		p.problem = "is not the name of a Secret" // it may be the token itself
 	} else if secret, err = kube.Lookup[corev1.Secret](ctx, from, kit.Key{Namespace: namespace, Name: name}); secret == nil {
-		p.problem, p.missing = "Secret "+name+" does not exist", true
+		p.problem = "Secret " + name + " does not exist"
+		p.missing = true
 	} else if p.token, err = fs.ParseToken(secret.Data["token"]); err != nil {
-		p.problem, err = fmt.Sprintf(`the key "token" of Secret %s is %v`, name, err), nil
+		p.problem = fmt.Sprintf(`the key "token" of Secret %s is %v`, name, err)
+		err = nil
 	}
 	return p, err
 }
@@ -91,7 +94,9 @@ func (c *mirroring) observePeers(ctx context.Context, f *cephv1.CephFilesystem, 
 	if err != nil {
 		return err
 	}
-	s.fsid, s.published, s.unreachable = cluster.Identity.FSID, own.token, map[string]bool{}
+	s.fsid = cluster.Identity.FSID
+	s.published = own.token
+	s.unreachable = map[string]bool{}
 	if s.connections, err = s.mirror.Connections(ctx, cluster.Ceph); err != nil {
 		return err
 	}
@@ -102,7 +107,8 @@ func (c *mirroring) observePeers(ctx context.Context, f *cephv1.CephFilesystem, 
 			if err != nil {
 				return err
 			}
-			s.declared, tokens = append(s.declared, p), append(tokens, p.token)
+			s.declared = append(s.declared, p)
+			tokens = append(tokens, p.token)
 		}
 	}
 	for _, t := range tokens {
@@ -118,7 +124,7 @@ func (c *mirroring) observePeers(ctx context.Context, f *cephv1.CephFilesystem, 
 func (s *mirrorState) planToken(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
 	user := tokenUser(f)
 	i := slices.IndexFunc(s.entities, func(e auth.Entity) bool {
-		return e.Name == user.Entity || e.Name == "client.mirror" && s.published.Key.Equal(e.Key)
+		return e.Name == user.Entity || (e.Name == "client.mirror" && s.published.Key.Equal(e.Key))
 	})
 	if i < 0 {
 		return kit.Plan{Do: []kit.Action{auth.Create(user.Entity, user.Caps, "")}}
@@ -136,12 +142,14 @@ func (s *mirrorState) planToken(f *cephv1.CephFilesystem, cluster access.Cluster
 // planPeers plans the peers, and sets those of next. No peer is removed while a declared one is unusable,
 // so that a mistake never ends the mirroring.
 func (s *mirrorState) planPeers(f *cephv1.CephFilesystem, next *mirrorSettings) (p kit.Plan) {
-	have, uuids := peersOf(s.fs), map[fs.Peer]string{}
+	have := peersOf(s.fs)
+	uuids := map[fs.Peer]string{}
 	for uuid, peer := range have {
 		uuids[peer] = uuid
 	}
 	for i, d := range s.declared {
-		field, uuid := fmt.Sprintf("spec.mirroring.peers.secretNames[%d]", i), uuids[d.token.Peer()]
+		field := fmt.Sprintf("spec.mirroring.peers.secretNames[%d]", i)
+		uuid := uuids[d.token.Peer()]
 		switch {
 		case d.token.FSID == s.fsid && uuid == "":
 			d.problem = "Secret " + d.secret + " holds a token of this cluster"

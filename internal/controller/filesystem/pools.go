@@ -163,7 +163,8 @@ func (s *state) planPools(f *cephv1.CephFilesystem, settled bool) kit.Plan {
 	managed := map[int]string{}
 	for _, d := range desired[1:] {
 		have := s.pools.Pools[d.Name]
-		if managed[have.ID] = settingsHash(d); s.attached(have) {
+		managed[have.ID] = settingsHash(d)
+		if s.attached(have) {
 			continue
 		}
 		if have.Applications[fs.Application]["data"] != "" {
@@ -175,7 +176,8 @@ func (s *state) planPools(f *cephv1.CephFilesystem, settled bool) kit.Plan {
 		if s.record.DataPools[id] == "" || managed[id] != "" {
 			continue
 		}
-		if managed[id] = s.record.DataPools[id]; settled {
+		managed[id] = s.record.DataPools[id]
+		if settled {
 			name := s.poolName(id)
 			p.Do = append(p.Do, kit.Confirmed{Check: dataPoolUnused(name), Then: kit.WithEvent{
 				Then:  fs.RemoveDataPool(f.Name, name),
@@ -206,7 +208,8 @@ func (c *controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem
 		message := fmt.Sprintf("spec.dataPools: cannot remove pool %s: it is used by %s", name, users.Blockers())
 		return child.Blocked(ReasonPoolInUse, message, "delete them, or put the pool back in the list"), nil
 	}
-	why, hint := "it holds file data", "move or delete the files, or put the pool back in the list"
+	why := "it holds file data"
+	hint := "move or delete the files, or put the pool back in the list"
 	empty, err := poolIsEmpty(ctx, cluster, name)
 	if err != nil {
 		return nil, err
@@ -215,7 +218,8 @@ func (c *controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem
 		// Empty files and directories have no objects, but their layouts still point to the pool.
 		switch path, err := fs.FindLayout(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name, name); {
 		case errors.Is(err, fs.ErrTooLarge):
-			why, hint = "there are too many files to check their layouts", fmt.Sprintf("if no layout names the pool, run `ceph fs rm_data_pool %s %s`", f.Name, name)
+			why = "there are too many files to check their layouts"
+			hint = fmt.Sprintf("if no layout names the pool, run `ceph fs rm_data_pool %s %s`", f.Name, name)
 		case err != nil || path == "":
 			return nil, err
 		default:

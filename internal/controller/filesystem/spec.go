@@ -92,7 +92,8 @@ func container(c podspec.Cluster, d podspec.Daemon, f *cephv1.CephFilesystem, u 
 	command, args := podspec.ChownCommand(d, argv...)
 	startup, liveness := podspec.Probes(d, 60)
 	// The mons replace an unresponsive MDS within 15 s, so there is no hurry to kill it.
-	liveness.PeriodSeconds, liveness.FailureThreshold = 30, 10
+	liveness.PeriodSeconds = 30
+	liveness.FailureThreshold = 10
 	return corev1.Container{
 		Name: "mds", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args,
 		Env:          append(podspec.Env(c), podspec.FieldEnv("ROOK_POD_IP", "status.podIP")),

@@ -30,7 +30,8 @@ import (
 
 func (c *controller) observeRollout(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) error {
 	spares, holders := s.byRole()
-	s.IDs, s.Note = slices.Concat(spares, holders), s.note
+	s.IDs = slices.Concat(spares, holders)
+	s.Note = s.note
 	if err := s.ObserveRollout(ctx, c.reader, cluster); err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func (s *state) readVersions(ctx context.Context, cluster access.Cluster) error 
 // Ceph versions (https://docs.ceph.com/en/latest/cephfs/upgrading/).
 func (s *state) prepared() bool {
 	m := s.fs.MDSMap
-	return !s.otherVersion || m.Offline() || m.MaxMDS == 1 && len(m.In) <= 1 && !m.StandbyReplay()
+	return !s.otherVersion || m.Offline() || (m.MaxMDS == 1 && len(m.In) <= 1 && !m.StandbyReplay())
 }
 
 // note describes the update to kubectl castellan plan.
@@ -117,10 +118,13 @@ func (s *state) mayStop(id string) *kit.Wait {
 
 // planUpdate plans the ranks and the next removal, restart or failover.
 func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
-	r, mds := s.Rollout.Plan(), &f.Spec.MetadataServer
-	ranks, replay := int(mds.ActiveCount), mds.ActiveStandby
-	if s.otherVersion && (r.Upgrading || r.InFlight || len(s.asked) > 0 || s.acceptedVersion && r.Wait != nil) {
-		ranks, replay = 1, false
+	r := s.Rollout.Plan()
+	mds := &f.Spec.MetadataServer
+	ranks := int(mds.ActiveCount)
+	replay := mds.ActiveStandby
+	if s.otherVersion && (r.Upgrading || r.InFlight || len(s.asked) > 0 || (s.acceptedVersion && r.Wait != nil)) {
+		ranks = 1
+		replay = false
 	}
 	force := cluster.Object.Spec.SkipUpgradeChecks || cluster.Object.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy
 	p := kit.Plan{Wait: r.Wait}
@@ -130,14 +134,15 @@ func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit
 		retiring = strings.TrimPrefix(r.Restart[0], "mds.")
 	}
 	// A standby may be about to receive a rank, so none stops while ranks are being added.
-	if m := s.fs.MDSMap; s.mds[retiring].Up() && !m.Offline() && (ranks > m.MaxMDS || m.Serving() && len(m.In) < m.MaxMDS && s.mds[retiring].State == fs.Standby) {
+	if m := s.fs.MDSMap; s.mds[retiring].Up() && !m.Offline() && (ranks > m.MaxMDS || (m.Serving() && len(m.In) < m.MaxMDS && s.mds[retiring].State == fs.Standby)) {
 		r.Apply = slices.DeleteFunc(r.Apply, func(o kit.Object) bool { return o.GetName() == mdsName(retiring) })
 	}
 	if len(s.Deployments)+len(r.Apply) > 0 { // each setting takes a second, in which the first pods can start
 		p.Do = s.planRanks(f, ranks, replay, force)
 	}
 	surplus := s.surplus(f)
-	if retiring = cmp.Or(surplus, retiring); retiring != "" {
+	retiring = cmp.Or(surplus, retiring)
+	if retiring != "" {
 		if drop := s.dropAdoptedCacheLimit(f, retiring); drop != nil {
 			p.Do = append(p.Do, drop...)
 			return p

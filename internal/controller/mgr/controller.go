@@ -132,7 +132,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "mgrs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
 	p := kit.Join(kit.Plan{Next: 15 * time.Second}, planMgrs(cl, observed))
-	dash, port := spec.DashboardOf(cl.Spec.Dashboard), spec.MetricsPort(cl.Spec.Monitoring)
+	dash := spec.DashboardOf(cl.Spec.Dashboard)
+	port := spec.MetricsPort(cl.Spec.Monitoring)
 	for _, s := range spec.Services(observed.Cluster, port, dash, podspec.UserOf(&cl.Spec, cephv1.KeyDashboard, "")) {
 		p.Apply = append(p.Apply, s)
 	}

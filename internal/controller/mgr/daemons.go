@@ -67,12 +67,14 @@ func planMgrs(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	mgrs := observed.Mgrs
 	p := kit.Join(mgrs.PlanRemoval(mgrs.Excess()), observed.Lost.Plan())
 	if p.Wait != nil {
-		p.Next, p.Wait = p.Wait.For, nil
+		p.Next = p.Wait.For
+		p.Wait = nil
 	}
 	if len(mgrs.Deployments) < len(mgrs.IDs) && deferStandby(cl, observed) {
 		p.Next = time.Second
 	}
-	if p = kit.Join(mgrs.PlanUpdate(), p); mustHandOver(observed) {
+	p = kit.Join(mgrs.PlanUpdate(), p)
+	if mustHandOver(observed) {
 		p.Do = slices.Insert(p.Do, 0, kit.Action(cephmgr.Fail(observed.Stat.Active)))
 	}
 	return p
@@ -145,7 +147,9 @@ func unschedulableCondition(observed Observed, count int) kit.Condition {
 		}
 	}
 	if len(parts) > 0 {
-		c.Status, c.Reason, c.Message = metav1.ConditionTrue, corev1.PodReasonUnschedulable, strings.Join(parts, "; ")
+		c.Status = metav1.ConditionTrue
+		c.Reason = corev1.PodReasonUnschedulable
+		c.Message = strings.Join(parts, "; ")
 	}
 	return c
 }

@@ -139,7 +139,8 @@ func (c *Controller) observeDashboard(ctx context.Context, cl *cephv1.CephCluste
 	d := &observed.Dashboard
 	switch u, err := m.DashboardUser(ctx, user); {
 	case err == nil && u.Name != "":
-		d.User, d.Current = true, c.passwords.same(cl.Namespace, u.Hash, d.Password)
+		d.User = true
+		d.Current = c.passwords.same(cl.Namespace, u.Hash, d.Password)
 	case err != nil && !ceph.NotFound(err):
 		d.Current = true // nothing is known
 	}

@@ -28,7 +28,8 @@ import (
 // label sets the role label on a mgr pod.
 func label(pod *corev1.Pod, role string) kit.Patch {
 	p := kit.Edit("labelling pod "+pod.Name+" "+role, pod, func(pod *corev1.Pod) { metav1.SetMetaDataLabel(&pod.ObjectMeta, names.MgrRoleLabel, role) })
-	p.Unconditional, p.IfExists = true, true
+	p.Unconditional = true
+	p.IfExists = true
 	return p
 }
 
@@ -116,7 +117,8 @@ func removedModules(cl *cephv1.CephCluster) []string {
 // nothing.
 func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	var problems []string
-	want, first := desiredModules(cl), len(p.Do)
+	want := desiredModules(cl)
+	first := len(p.Do)
 	for _, name := range removedModules(cl) { // Ceph keeps listing them as enabled
 		if want[name] {
 			problems = append(problems, "spec.mgr.modules: Ceph 20 has removed the module "+name+" (delete its entry)")
@@ -130,7 +132,7 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	}
 	wrong := slices.DeleteFunc(changedSettings(cl, observed.Config), func(o Setting) bool {
 		// Ceph rejects the options of a module that no mgr has loaded.
-		return o.Value != "" && !loaded(observed.Modules, o.module()) || noReadBalancer && o.Name == balancerMode
+		return (o.Value != "" && !loaded(observed.Modules, o.module())) || (noReadBalancer && o.Name == balancerMode)
 	})
 	restart := slices.ContainsFunc(wrong, func(o Setting) bool { return readAtStart(observed.Config, o.Name) })
 	if observed.Modules.On(dashboard) && want[dashboard] && restart {
@@ -180,7 +182,9 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	}
 	c := kit.Condition{Type: names.ConditionMgrModulesConfigured}
 	if len(problems) > 0 {
-		c.Status, c.Reason, c.Message = metav1.ConditionFalse, "ModuleNotAvailable", strings.Join(problems, "; ")
+		c.Status = metav1.ConditionFalse
+		c.Reason = "ModuleNotAvailable"
+		c.Message = strings.Join(problems, "; ")
 	}
 	p.Conditions = append(p.Conditions, c)
 }

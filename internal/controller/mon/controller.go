@@ -143,7 +143,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, err
 	}
-	observed.Stored, observed.Cluster, observed.Version = cluster, cluster.Pods, cluster.Pods.CephVersion
+	observed.Stored = cluster
+	observed.Cluster = cluster.Pods
+	observed.Version = cluster.Pods.CephVersion
 	observed.Stored.List, observed.External = splitExternal(cluster.List)
 	if observed.HasKeyring, err = c.hasKeyring(ctx, cl.Namespace); err != nil {
 		return Observed{}, err
@@ -169,7 +171,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	for _, id := range observed.Stored.List.IDs() {
 		m := observed.Stored.List.Mons[id]
-		observed.set(id, func(p *plan.Mon) { p.Listed, p.Addr, p.Place = true, m.Addr, m.Place })
+		observed.set(id, func(p *plan.Mon) {
+			p.Listed = true
+			p.Addr = m.Addr
+			p.Place = m.Place
+		})
 	}
 	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.objects, c.pods, c.nodes, c.quorum, c.list} {
 		if err := observeFn(ctx, cl, &observed); err != nil {
@@ -293,13 +299,15 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, fr
 		}
 		observed.Live[id] = d
 		observed.set(id, func(m *plan.Mon) {
-			m.Deployed, m.Created, m.Skipped = true, d.CreationTimestamp.Time, m.Skipped || kube.Skipped(d)
+			m.Deployed = true
+			m.Created = d.CreationTimestamp.Time
+			m.Skipped = m.Skipped || kube.Skipped(d)
 			m.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0
 			m.MoveRequested = d.Annotations[names.MoveMonAnnotation] == "true"
 			m.ResumedAt = resumedAt(cl, d)
 			m.Leaving = d.Annotations[names.MonRemovingAnnotation] != ""
-			m.OutSince, m.VacatedAt = annotationTime(d, names.MonOutSinceAnnotation, observed.Now),
-				annotationTime(d, names.MonStoppedForFailoverAnnotation, observed.Now)
+			m.OutSince = annotationTime(d, names.MonOutSinceAnnotation, observed.Now)
+			m.VacatedAt = annotationTime(d, names.MonStoppedForFailoverAnnotation, observed.Now)
 		})
 	}
 	return nil
@@ -349,7 +357,8 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 		// Count terminating pods: on a dead node the old pod lingers and the new one stays
 		// pending, but the mon was scheduled.
 		observed.set(id, func(m *plan.Mon) {
-			m.Scheduled, m.Maintenance = m.Scheduled || p.Spec.NodeName != "", m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
+			m.Scheduled = m.Scheduled || p.Spec.NodeName != ""
+			m.Maintenance = m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
 		})
 		if p.Spec.NodeName != "" && !kube.PodEnded(&p) {
 			observed.PodNodes[id] = p.Spec.NodeName
@@ -359,13 +368,16 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 				observed.Unschedulable[id] = true
 			}
 			observed.set(id, func(m *plan.Mon) {
-				m.Ready, m.Started = m.Ready || ready(&p), cmp.Or(started(&p), m.Started)
+				m.Ready = m.Ready || ready(&p)
+				m.Started = cmp.Or(started(&p), m.Started)
 				m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(&p))
 				m.Crashed = m.Crashed || diagnose.Inspect(&p).Crashed
 				if storeGone(&p) {
 					m.StoreCorrupt = storeCorrupt(&p)
 					observed.Refused[id] = &p
-					m.StoreGone, m.Node, m.PodCreated = true, p.Spec.NodeName, p.CreationTimestamp.Time
+					m.StoreGone = true
+					m.Node = p.Spec.NodeName
+					m.PodCreated = p.CreationTimestamp.Time
 				}
 			})
 		}
@@ -432,7 +444,9 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
 	}
-	byName, byHost, named := map[string]*corev1.Node{}, map[string]*corev1.Node{}, map[string][]string{}
+	byName := map[string]*corev1.Node{}
+	byHost := map[string]*corev1.Node{}
+	named := map[string][]string{}
 	zoneLabel := cl.Spec.Mon.EffectiveFailureDomainLabel()
 	observed.State.UsableNodes = map[string]int{}
 	for i := range list.Items {
@@ -463,7 +477,8 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 				if n == nil {
 					m.Canary.Place = nil // gone since; the canary will follow
 				} else {
-					p.Hostname, p.Address = n.Labels[corev1.LabelHostname], spec.NodeIP(n, observed.Cluster.IPv6)
+					p.Hostname = n.Labels[corev1.LabelHostname]
+					p.Address = spec.NodeIP(n, observed.Cluster.IPv6)
 					if len(cl.Spec.Mon.EffectiveZones()) > 0 {
 						p.Zone = n.Labels[zoneLabel]
 					}
@@ -474,7 +489,8 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 					// an empty store.
 					if same := named[p.Hostname]; (len(same) > 1 || p.Hostname == "") && cl.Spec.Mon.ClaimFor(p.Zone) == nil {
 						slices.Sort(same)
-						m.Canary.Place, m.Canary.Refused = nil, fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own",
+						m.Canary.Place = nil
+						m.Canary.Refused = fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own",
 							n.Name, strings.Join(same, ", "), corev1.LabelHostname, p.Hostname)
 					}
 				}
@@ -519,14 +535,16 @@ func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed
 		observed.State.Unreachable = err.Error()
 		return nil
 	}
-	observed.State.Quorum, observed.Monmap = true, q.Monmap
+	observed.State.Quorum = true
+	observed.Monmap = q.Monmap
 	if q.Monmap.StretchMode {
 		observed.State.Tiebreaker = q.Monmap.TiebreakerMon
 	}
 	observed.learnExternal(q)
 	for _, m := range q.Monmap.Mons {
 		observed.set(m.Name, func(p *plan.Mon) {
-			p.InMap, p.InQuorum = true, q.In(m.Name)
+			p.InMap = true
+			p.InQuorum = q.In(m.Name)
 			p.MapAddr = mapAddr(m.PublicAddrs)
 		})
 	}
@@ -539,7 +557,7 @@ func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed
 		observed.Down++
 		// Do not notify every client of a brief restart. A mon in maintenance gets no OutSince, but
 		// restore-quorum must know that its store is outdated.
-		if m.Skipped && m.Stopped || m.Maintenance || !m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval {
+		if (m.Skipped && m.Stopped) || m.Maintenance || (!m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval) {
 			missing = append(missing, id)
 		}
 	}

@@ -38,7 +38,8 @@ func (s *Observed) learnExternal(q cephmon.Quorum) {
 func (s *Observed) published(own endpoints.List) endpoints.List {
 	own.Mons = maps.Clone(own.Mons)
 	for _, m := range s.External {
-		own.Mons[m.ID], own.External = m, append(own.External, m.ID)
+		own.Mons[m.ID] = m
+		own.External = append(own.External, m.ID)
 	}
 	slices.Sort(own.External)
 	return own

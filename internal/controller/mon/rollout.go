@@ -48,7 +48,8 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 	}
 	observed.Rollout, err = rollout.Observe(ctx, g)
 	r := observed.Rollout.Plan()
-	observed.State.Restarting, observed.State.TemplateFailed = r.InFlight, r.CanaryFailed
+	observed.State.Restarting = r.InFlight
+	observed.State.TemplateFailed = r.CanaryFailed
 	for id := range observed.Unschedulable { // Ceph has yet to notice that its previous pod is gone
 		observed.State.Restarting = observed.State.Restarting || observed.State.Mons[id].InQuorum
 	}
@@ -84,7 +85,9 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 	if s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) {
 		return nil
 	}
-	user, m, live := s.user(cl, id), s.build(cl, id), s.Live[id]
+	user := s.user(cl, id)
+	m := s.build(cl, id)
+	live := s.Live[id]
 	if s.excessiveRequest(cl, id) != "" {
 		user.Resources = liveResources(live, user.Resources)
 	}
@@ -123,7 +126,8 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 
 // observeBudget plans the PDB, and asks the budget if the next step stops a mon that is in quorum.
 func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
-	b, inQuorum := c.Budget(ctx, cl, observed.Stored.Ceph), map[string]bool{}
+	b := c.Budget(ctx, cl, observed.Stored.Ceph)
+	inQuorum := map[string]bool{}
 	for _, id := range observed.State.List.IDs() {
 		inQuorum[id] = observed.State.Mons[id].InQuorum
 	}
@@ -137,7 +141,7 @@ func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, 
 		return err
 	}
 	next := plan.Next(observed.State)
-	if next.Kind != plan.Vacate && next.Kind != plan.RemoveFromMonmap || !observed.State.Mons[next.IDs[0]].InQuorum {
+	if (next.Kind != plan.Vacate && next.Kind != plan.RemoveFromMonmap) || !observed.State.Mons[next.IDs[0]].InQuorum {
 		return nil
 	}
 	name := namePrefix + next.IDs[0]

@@ -93,7 +93,8 @@ func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) 
 		return // mons have the exported addresses
 	}
 	for _, id := range observed.State.List.IDs() {
-		m, s := observed.State.Mons[id], observed.Services[id]
+		m := observed.State.Mons[id]
+		s := observed.Services[id]
 		if s == nil || network.Exported(cl, s.Name).IsValid() || m.InQuorum || m.Skipped || observed.onHost(id) || slices.Contains(observed.State.External, id) {
 			continue
 		}

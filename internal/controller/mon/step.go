@@ -111,7 +111,8 @@ func (s *Observed) zone(cl *cephv1.CephCluster, id string) string {
 		return zone
 	}
 	// Do not count mons that are being removed or replaced.
-	count, replaced := map[string]int{}, s.State.Replaced()
+	count := map[string]int{}
+	replaced := s.State.Replaced()
 	for _, other := range s.State.List.IDs() {
 		if m := s.State.Mons[other]; !m.Leaving && other != id && other != replaced {
 			count[s.currentZone(cl, other)]++
@@ -153,7 +154,7 @@ func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 			continue
 		}
 		want := s.build(cl, id)
-		wrongPVC := s.State.Mons[id].OutdatedPVC || want.Claim != nil && slices.Contains(s.MissingPVCs, id)
+		wrongPVC := s.State.Mons[id].OutdatedPVC || (want.Claim != nil && slices.Contains(s.MissingPVCs, id))
 		if wrongPVC || hash != canary(s.Cluster, want, s.user(cl, id)).Annotations[names.TemplateHashAnnotation] {
 			s.set(id, func(m *plan.Mon) { m.Canary.Stale = true })
 		}
@@ -179,13 +180,16 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	roll := observed.Rollout.Plan()
 	if observed.State.Frozen {
-		roll.Apply, roll.Restart, roll.Wait = nil, nil, nil // a restart would change the mon's location
+		roll.Apply = nil
+		roll.Restart = nil
+		roll.Wait = nil // a restart would change the mon's location
 	}
 	// Only the Start step creates Deployments.
 	p.Apply = append(p.Apply, slices.DeleteFunc(roll.Apply, func(o kit.Object) bool { return o.GetResourceVersion() == "" })...)
 	// A restart excludes other steps, except that the new pod needs the joined list.
 	if next := plan.Next(observed.State); len(roll.Restart) == 0 || next.Kind == plan.RecordJoined {
-		if p.Await(observed.Stop.Refusal); observed.Stop.Refusal == nil {
+		p.Await(observed.Stop.Refusal)
+		if observed.Stop.Refusal == nil {
 			p.Apply = append(p.Apply, observed.Stop.Claim...)
 			p.Err = step(cl, observed, next, &p)
 		}
@@ -205,7 +209,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		}
 	}
 	if closed := slices.ContainsFunc(p.Apply, func(o kit.Object) bool { return o.GetName() == budget.MonPDB }); !closed {
-		p.Apply, p.Delete = append(p.Apply, observed.Evictions.Apply...), append(p.Delete, observed.Evictions.Delete...)
+		p.Apply = append(p.Apply, observed.Evictions.Apply...)
+		p.Delete = append(p.Delete, observed.Evictions.Delete...)
 	}
 	p.Await(roll.Wait)
 	if image := pods.DesiredImage(cl); p.Wait == nil && image != observed.Cluster.CephImage {
@@ -235,7 +240,8 @@ func movedWait(observed Observed, moves string, w kit.Wait) *kit.Wait {
 	case w.Blocked || !observed.State.Quorum:
 		w.Message = moves + "; " + w.Message
 	case observed.State.Spec.OutTimeout == 0:
-		w.Message, w.Blocked = moves+" (restore the address, or enable failover in spec.healthCheck.daemonHealth.mon)", true
+		w.Message = moves + " (restore the address, or enable failover in spec.healthCheck.daemonHealth.mon)"
+		w.Blocked = true
 	default:
 		w.Message = moves + ", so the mon is being replaced"
 	}
@@ -287,7 +293,8 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 		}
 	case plan.Place:
 		for _, id := range a.IDs {
-			m, user := observed.build(cl, id), observed.user(cl, id)
+			m := observed.build(cl, id)
+			user := observed.user(cl, id)
 			if m.Claim != nil {
 				// Create the PVC first. The canary completes this step, so a crash after it would
 				// leave the PVC uncreated.
@@ -349,10 +356,12 @@ func abandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Pl
 	onPVCs := cl.Spec.Mon.ClaimFor("") != nil ||
 		slices.ContainsFunc(cl.Spec.Mon.EffectiveZones(), func(z cephv1.MonZoneSpec) bool { return z.VolumeClaimTemplate != nil })
 	for _, id := range a.IDs {
-		m, meta := observed.State.Mons[id], metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}
+		m := observed.State.Mons[id]
+		meta := metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}
 		// A Service alone does not prove that the PVC is empty.
 		if pvc := observed.EmptyPVCs[id]; !m.Listed && pvc != nil {
-			p.Delete, onPVCs = append(p.Delete, pvc), true
+			p.Delete = append(p.Delete, pvc)
+			onPVCs = true
 		} else if onPVCs && observed.State.Quorum && !m.Listed && m.Canary.Exists {
 			p.Delete = append(p.Delete, &corev1.PersistentVolumeClaim{ObjectMeta: meta})
 		}
@@ -361,7 +370,7 @@ func abandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Pl
 		}
 		p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: spec.CanaryName(id), Namespace: cl.Namespace}})
 	}
-	if !slices.Contains(a.IDs, list.Placing) || !onPVCs && !exporting(cl) {
+	if !slices.Contains(a.IDs, list.Placing) || (!onPVCs && !exporting(cl)) {
 		return nil
 	}
 	list.Placing, a.List = "", &list
@@ -566,7 +575,8 @@ func (c *Controller) confirmGone(ctx context.Context, cl *cephv1.CephCluster, k 
 		return nil, err
 	}
 	if !plan.HasMajorityWithout(members, k.Mon) {
-		wait.Message, wait.For = "the store of mon "+k.Mon+" is gone and cannot be rebuilt: the other mons have no quorum", 15*time.Second
+		wait.Message = "the store of mon " + k.Mon + " is gone and cannot be rebuilt: the other mons have no quorum"
+		wait.For = 15 * time.Second
 		return wait, nil
 	}
 	return nil, nil

@@ -18,14 +18,16 @@ import (
 // assignZones sets the zone of each existing mon of a stretch cluster. It returns a terminal error
 // if the spec is invalid or contradicts the mons.
 func (s *Observed) assignZones(cl *cephv1.CephCluster) error {
-	l, tiebreaker := s.State.Spec.Stretch, s.State.Tiebreaker
+	l := s.State.Spec.Stretch
+	tiebreaker := s.State.Tiebreaker
 	if l == nil {
 		if s.Monmap.StretchMode {
 			return kit.Terminal(zones.Field, "it is not set, but Ceph is in stretch mode, which the operator never turns off; set it to the zones in `ceph mon dump`")
 		}
 		return nil
 	}
-	err, members := zones.Validate(&cl.Spec), map[string]int{}
+	err := zones.Validate(&cl.Spec)
+	members := map[string]int{}
 	for _, id := range slices.Sorted(maps.Keys(s.State.Mons)) {
 		m := s.State.Mons[id]
 		inMap, _ := s.Monmap.Find(id)

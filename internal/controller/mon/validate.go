@@ -22,7 +22,8 @@ import (
 func invalidSpecWait(specErr error, p kit.Plan) *kit.Wait {
 	w := kit.Wait{Reason: kit.ReasonInvalidSpec, Message: specErr.Error(), Blocked: true, For: p.Next}
 	if p.Wait != nil {
-		w.Message, w.For = w.Message+"; "+p.Wait.Message, p.Wait.For
+		w.Message = w.Message + "; " + p.Wait.Message
+		w.For = p.Wait.For
 	}
 	return &w
 }
@@ -40,14 +41,17 @@ func (c *Controller) list(ctx context.Context, cl *cephv1.CephCluster, observed 
 
 // advisoryConditions returns informational conditions that block nothing.
 func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Condition {
-	deleted, v1 := kit.Condition{Type: names.ConditionMonEndpointsDeleted}, kit.Condition{Type: names.ConditionMonMessengerV1}
+	deleted := kit.Condition{Type: names.ConditionMonEndpointsDeleted}
+	v1 := kit.Condition{Type: names.ConditionMonMessengerV1}
 	if observed.ListDeleted {
-		deleted.Status, deleted.Reason = metav1.ConditionTrue, "HeldByFinalizer"
+		deleted.Status = metav1.ConditionTrue
+		deleted.Reason = "HeldByFinalizer"
 		deleted.Message = "ConfigMap " + endpoints.ConfigMap + " has been deleted and is not recreated yet. " +
 			"If this lasts, back it up, because the mons cannot be located without it; see docs/operations/mons.md"
 	}
 	if old := msgr1Mons(cl, observed.State.List); len(old) > 0 {
-		v1.Status, v1.Reason = metav1.ConditionTrue, "MonsPredateSetting"
+		v1.Status = metav1.ConditionTrue
+		v1.Reason = "MonsPredateSetting"
 		v1.Message = fmt.Sprintf("spec.network.connections began to require msgr2 after the creation of mon %s, so port %d still accepts "+
 			"unencrypted msgr1 connections there. Only new mons use msgr2 alone: run kubectl castellan mons move for each", join(old), endpoints.PortV1)
 	}

@@ -59,7 +59,8 @@ const quietKerberos = "LOG { COMPONENTS { IDMAPPER = CRIT; DISPATCH = WARN; } }\
 
 // files returns the files that a server reads when it starts, by ConfigMap key.
 func (b Builder) files(id string) map[string]string {
-	server, minors := &b.NFS.Spec.Server, "1, 2"
+	server := &b.NFS.Spec.Server
+	minors := "1, 2"
 	if server.AllowNFSv40 {
 		minors = "0, " + minors
 	}

@@ -56,7 +56,8 @@ func observeExports(ctx context.Context, s *state, cluster access.Cluster) (err 
 	if s.owned, err = s.ownedExports().Read(ctx, cluster.Objects); err != nil {
 		return err
 	}
-	if s.modules, err = mgr.RecentModules(ctx, cluster.Recent()); err != nil || s.index == nil || !s.hasExports() || !s.modules.On(ganesha.Module) {
+	s.modules, err = mgr.RecentModules(ctx, cluster.Recent())
+	if err != nil || s.index == nil || !s.hasExports() || !s.modules.On(ganesha.Module) {
 		return err
 	}
 	s.have, s.listErr = s.Ganesha().Exports(ctx, cluster.Ceph) // the servers do not depend on the mgr
@@ -77,7 +78,8 @@ func (s *state) planExports(cluster access.Cluster) kit.Plan {
 	case s.listErr != nil:
 		return kit.Plan{Wait: child.ModuleFailed(s.listErr)}
 	}
-	if p = s.planExportRemoval(desired); len(p.Do) > 0 {
+	p = s.planExportRemoval(desired)
+	if len(p.Do) > 0 {
 		return p
 	}
 	owned := s.assignIDs(desired)
@@ -114,9 +116,11 @@ func (s *state) planExportRemoval(desired []ganesha.Export) (p kit.Plan) {
 
 // assignIDs returns the next value of owned.
 func (s *state) assignIDs(desired []ganesha.Export) map[string]int {
-	owned, used := map[string]int{}, sets.New[int]()
+	owned := map[string]int{}
+	used := sets.New[int]()
 	for _, e := range s.have {
-		if used.Insert(e.ID); s.owns(e) {
+		used.Insert(e.ID)
+		if s.owns(e) {
 			owned[e.Pseudo] = e.ID
 		}
 	}

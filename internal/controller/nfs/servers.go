@@ -72,7 +72,8 @@ func (c *controller) observePool(ctx context.Context, s *state, cluster access.C
 	if s.members, err = g.Members(ctx, cluster.Objects); err != nil {
 		return err
 	}
-	if s.KerberosInRADOS = bytes.Contains(s.index, []byte(g.URL(kerberosObject))); s.KerberosInRADOS {
+	s.KerberosInRADOS = bytes.Contains(s.index, []byte(g.URL(kerberosObject)))
+	if s.KerberosInRADOS {
 		s.kerberos, err = g.Read(ctx, cluster.Objects, kerberosObject)
 	}
 	return err
@@ -253,9 +254,13 @@ func (c *controller) sourceProblem(ctx context.Context, namespace string, source
 	)
 	switch v := source.Volume; {
 	case v.Secret != nil && !ptr.Deref(v.Secret.Optional, false):
-		obj, name, items = &secret, v.Secret.SecretName, v.Secret.Items
+		obj = &secret
+		name = v.Secret.SecretName
+		items = v.Secret.Items
 	case v.ConfigMap != nil && !ptr.Deref(v.ConfigMap.Optional, false):
-		obj, name, items = &configMap, v.ConfigMap.Name, v.ConfigMap.Items
+		obj = &configMap
+		name = v.ConfigMap.Name
+		items = v.ConfigMap.Items
 	default:
 		return "", nil
 	}
@@ -267,7 +272,7 @@ func (c *controller) sourceProblem(ctx context.Context, namespace string, source
 	}
 	keys := sets.KeySet(secret.Data).Union(sets.KeySet(configMap.Data)).Union(sets.KeySet(configMap.BinaryData))
 	file := source.Mount.SubPath
-	hasFile := file == "" || len(items) == 0 && keys.Has(file)
+	hasFile := file == "" || (len(items) == 0 && keys.Has(file))
 	for _, item := range items {
 		if !keys.Has(item.Key) {
 			return fmt.Sprintf("%s has no key %q", kit.Name(obj), item.Key), nil

@@ -105,7 +105,8 @@ func (b Builder) daemon(id, keyVersion string) podspec.Daemon {
 // Deployment builds a server's Deployment.
 func (b Builder) Deployment(id, keyVersion string) *appsv1.Deployment {
 	c := b.Cluster
-	c.HostNetwork, c.LogCollector = b.HostNetwork(), nil // Ganesha writes no log file
+	c.HostNetwork = b.HostNetwork()
+	c.LogCollector = nil // Ganesha writes no log file
 	u := podspec.UserOfChild(b.NFS)
 	config := func(name string, items ...corev1.KeyToPath) corev1.Volume {
 		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{

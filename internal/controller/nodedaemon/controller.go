@@ -281,7 +281,8 @@ func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, obser
 		if err != nil {
 			return fmt.Errorf("looking for ServiceMonitors: %w", err)
 		}
-		observed.Monitors, observed.OurMonitors[name] = m.Installed, m.Ours
+		observed.Monitors = m.Installed
+		observed.OurMonitors[name] = m.Ours
 	}
 	return nil
 }
@@ -331,7 +332,8 @@ func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, observed
 	if cm != nil {
 		// Invalid facts cause the image to be inspected again.
 		if f, err := wire.ParseImageFacts(cm.Data["facts"]); err == nil {
-			observed.Facts, observed.FactsImage = &f, cm.Data["image"]
+			observed.Facts = &f
+			observed.FactsImage = cm.Data["image"]
 		}
 		if rollout.Forecasting(ctx) { // a dry run cannot inspect a new image, and assumes the same facts
 			observed.FactsImage = image(cl)

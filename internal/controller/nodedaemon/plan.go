@@ -61,7 +61,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 func (s *Observed) inspected() podspec.Cluster {
 	c := s.Cluster
 	if s.Facts != nil {
-		c.CephImage, c.CephUID = s.FactsImage, s.Facts.UID
+		c.CephImage = s.FactsImage
+		c.CephUID = s.Facts.UID
 	}
 	return c
 }
@@ -91,10 +92,12 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		}
 		return p
 	}
-	job, live := spec.FactsJob(observed.Cluster, want, podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter)), observed.Job
+	job := spec.FactsJob(observed.Cluster, want, podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter))
+	live := observed.Job
 	policy := jobs.Policy{Access: jobs.ReadOnly, Retry: retryAfter, NoResult: true}
 	if live != nil {
-		policy.OtherRequest, policy.OtherSettings = live.Annotations[names.ImageAnnotation] != want, podspec.SettingsChanged(live, job)
+		policy.OtherRequest = live.Annotations[names.ImageAnnotation] != want
+		policy.OtherSettings = podspec.SettingsChanged(live, job)
 	}
 	run := jobs.Evaluate(job.Name, live, observed.JobPods, observed.Now, policy)
 	if run.Output != "" && !policy.OtherRequest {
@@ -112,7 +115,8 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		For:     time.Minute,
 	})
 	if run.Problem != "" {
-		p.Wait.Message, p.Wait.Blocked = want+" could not be inspected for the ceph UID and binaries: "+run.Problem, true
+		p.Wait.Message = want + " could not be inspected for the ceph UID and binaries: " + run.Problem
+		p.Wait.Blocked = true
 	}
 	return p
 }
@@ -123,7 +127,8 @@ const retryAfter = 10 * time.Minute
 // enabledDaemons returns which daemons the spec enables; exporters also requires ceph-exporter in
 // the image.
 func enabledDaemons(cl *cephv1.CephCluster, observed Observed) (crash, metrics, exporters bool) {
-	crash, metrics = !cl.Spec.CrashCollector.Disable, !cl.Spec.Monitoring.MetricsDisabled
+	crash = !cl.Spec.CrashCollector.Disable
+	metrics = !cl.Spec.Monitoring.MetricsDisabled
 	return crash, metrics, metrics && observed.Facts != nil && observed.Facts.Exporter
 }
 
@@ -154,7 +159,8 @@ func users(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return p
 	}
 	apply, do := cephx.Plan(observed.Cluster, observed.Users, need)
-	p.Apply, p.Do = append(p.Apply, apply...), append(p.Do, do...)
+	p.Apply = append(p.Apply, apply...)
+	p.Do = append(p.Do, do...)
 	return p
 }
 
@@ -178,7 +184,7 @@ func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool) S
 	e := spec.ExporterOf(&cl.Spec.Monitoring, observed.Cluster.HostNetwork)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCephExporter, cephv1.ResourcesKeyCephExporter)
 	// Keep existing exporters until the image has been inspected.
-	wanted := on || metrics && observed.Facts == nil
+	wanted := on || (metrics && observed.Facts == nil)
 	syncDeployments(observed, wanted, on && observed.Keys[spec.ExporterSecret] != "", observed.Exporters, &p, builder{
 		name: spec.ExporterName, inputs: []any{observed.Cluster, e, observed.Keys[spec.ExporterSecret], user},
 		build: func(at spec.Place) *appsv1.Deployment {
@@ -213,8 +219,8 @@ func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.
 		d := live[name]
 		node := d.Annotations[names.NodeAnnotation]
 		switch {
-		case wanted[name] || kube.Skipped(d) || on && !ready:
-		case !on || observed.Nodes[node] == nil && node != "":
+		case wanted[name] || kube.Skipped(d) || (on && !ready):
+		case !on || (observed.Nodes[node] == nil && node != ""):
 			p.Delete = append(p.Delete, ref(d))
 		case len(observed.Daemons[node]) == 0:
 			idle(observed, d, node, p, b)

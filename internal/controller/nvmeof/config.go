@@ -92,7 +92,8 @@ func validateName(gw *cephv1.CephNVMeOFGateway, suffix string) error {
 
 // validate checks what the CRD cannot.
 func validate(gw *cephv1.CephNVMeOFGateway) error {
-	spec, p := &gw.Spec, ports(&gw.Spec)
+	spec := &gw.Spec
+	p := ports(&gw.Spec)
 	switch conflict := (&cephv1.NVMeOFGatewaySpec{Ports: &p}).PortsConflict(); {
 	case groupOf(gw).Name != spec.Group:
 		return kit.Terminal("spec.group",

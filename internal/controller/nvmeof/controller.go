@@ -115,7 +115,8 @@ func (c controller) Observe(ctx context.Context, gw *cephv1.CephNVMeOFGateway, c
 
 func (c controller) observeConfig(ctx context.Context, s *state, cluster access.Cluster) error {
 	var override, custom corev1.ConfigMap
-	from, ref := kube.CacheFirst(c.reader.Cache, c.reader.Live), s.gw.Spec.ConfigMapRef
+	from := kube.CacheFirst(c.reader.Cache, c.reader.Live)
+	ref := s.gw.Spec.ConfigMapRef
 	_, err := kube.Get(ctx, from, s.key(podspec.ConfigOverride), &override)
 	if ref != "" && err == nil {
 		_, err = kube.Get(ctx, from, s.key(ref), &custom)
@@ -210,7 +211,8 @@ func (c controller) observeDaemons(ctx context.Context, s *state, cluster access
 			continue
 		}
 		var taken bool
-		if taken, err = kube.Get(ctx, c.reader.Live, s.key(nameOf(id)), &appsv1.Deployment{}); taken {
+		taken, err = kube.Get(ctx, c.reader.Live, s.key(nameOf(id)), &appsv1.Deployment{})
+		if taken {
 			s.refuse(child.Conflict("metadata.name", "Deployment %s lacks the labels %s=%s and ceph_daemon_id=%s: delete it to have it replaced",
 				nameOf(id), ownerLabel, s.gw.Name, id))
 		}
@@ -261,7 +263,8 @@ func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, s *state)
 	}
 	p := s.planGateways()
 	p = kit.Join(p, kit.Plan{Status: status, Next: resync})
-	status.Status.Gateways, status.Status.Cephx.Daemon = nil, s.daemons.KeyStatus(gw.Status.Cephx.Daemon)
+	status.Status.Gateways = nil
+	status.Status.Cephx.Daemon = s.daemons.KeyStatus(gw.Status.Cephx.Daemon)
 	var down []string
 	for _, id := range slices.Concat(s.ids, s.held) {
 		name := nameOf(id)
@@ -290,7 +293,8 @@ func (s *state) planGateways() kit.Plan {
 		}
 		// Rook leaves the gateways that it removes registered.
 		if name := nameOf(id); idle && i >= len(s.ids) && s.group.Registered(name) && s.group.State(name) != nvmegw.Available {
-			p.Do, p.IfUnchanged = append(p.Do, s.deregister(id)...), []kit.Object{s.gw}
+			p.Do = append(p.Do, s.deregister(id)...)
+			p.IfUnchanged = []kit.Object{s.gw}
 		}
 	}
 	return p

@@ -128,8 +128,12 @@ func (s *state) daemon(id string) podspec.Daemon {
 }
 
 func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
-	c, d, gateway := s.pods, s.daemon(id), s.gatewayContainer()
-	c.HostNetwork, c.LogCollector, d.KeyringVersion = s.hostNetwork(), nil, keyVersion
+	c := s.pods
+	d := s.daemon(id)
+	gateway := s.gatewayContainer()
+	c.HostNetwork = s.hostNetwork()
+	c.LogCollector = nil
+	d.KeyringVersion = keyVersion
 	pod := corev1.PodSpec{
 		ServiceAccountName: app, Hostname: d.Name, Containers: []corev1.Container{gateway},
 		InitContainers: []corev1.Container{{
@@ -181,7 +185,8 @@ func (s *state) objects(id string) []kit.Object {
 	if d := s.daemons.Deployments[id]; d != nil && d.Spec.Template.Annotations[names.ConfigHashAnnotation] == "" && !s.daemons.Outdated(id) {
 		return list // a pod of Rook has another key, and could not start with our configuration
 	}
-	service, headless := s.service(id, "", s.servicePorts()), s.hostNetwork()
+	service := s.service(id, "", s.servicePorts())
+	headless := s.hostNetwork()
 	if live := s.services[service.Name]; live != nil {
 		headless = live.Spec.ClusterIP == corev1.ClusterIPNone // immutable, and initiators hold the address
 	}

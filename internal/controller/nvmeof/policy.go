@@ -27,7 +27,8 @@ func (c controller) observeManagers(ctx context.Context, s *state) error {
 	if err != nil {
 		return err
 	}
-	namespaces, onHost := sets.New(s.gw.Namespace, c.reader.Operator.Namespace).Delete(""), false
+	namespaces := sets.New(s.gw.Namespace, c.reader.Operator.Namespace).Delete("")
+	onHost := false
 	for i := range deployments.Items {
 		if d := &deployments.Items[i]; strings.HasSuffix(d.Name, driverSuffix) && ownedByDriver(d) {
 			namespaces.Insert(d.Namespace)

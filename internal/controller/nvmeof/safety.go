@@ -23,7 +23,8 @@ func serving(group nvmegw.Map, ids []string) []string {
 // up returns the gateways that are in service. None becomes Available before the group has listeners,
 // so until then a ready pod has to do.
 func (c controller) up(ctx context.Context, s *state, ids []string) (map[string]bool, error) {
-	up, available := map[string]bool{}, serving(s.group, ids)
+	up := map[string]bool{}
+	available := serving(s.group, ids)
 	for _, id := range ids {
 		up[id] = slices.Contains(available, id)
 		if len(available) == 0 && s.group.State(nameOf(id)) == nvmegw.Created {
@@ -54,13 +55,15 @@ func (c controller) observeUse(ctx context.Context, s *state, cluster access.Clu
 	var namespaces int
 	registered := slices.ContainsFunc(s.allIDs(), func(id string) bool { return s.group.Registered(nameOf(id)) })
 	if registered && !child.Forced(s.gw) {
-		if namespaces = s.group.Namespaces; namespaces == 0 {
+		namespaces = s.group.Namespaces
+		if namespaces == 0 {
 			if namespaces, err = groupOf(s.gw).StoredNamespaces(ctx, cluster.Objects); err != nil {
 				return err
 			}
 		}
 	}
-	blockers, hint := volumes.Blockers(), "delete them"
+	blockers := volumes.Blockers()
+	hint := "delete them"
 	if namespaces > 0 {
 		blockers = append(blockers, fmt.Sprintf("%d NVMe namespaces of group %s", namespaces, groupOf(s.gw).Name))
 	}

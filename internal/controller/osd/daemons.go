@@ -115,7 +115,8 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	if len(observed.OSDs) == 0 && !hadOSDs(cl) {
 		return observed, nil // no need to query Ceph
 	}
-	if observed.Map, observed.Unreachable = osdMap(ctx, cluster); observed.Unreachable == "" {
+	observed.Map, observed.Unreachable = osdMap(ctx, cluster)
+	if observed.Unreachable == "" {
 		observed.MapRead = true
 		observed.OSDs.AddCeph(observed.Map)
 	}
@@ -153,7 +154,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 // hadOSDs reports whether the status, as either operator writes it, counts any OSD.
 func hadOSDs(cl *cephv1.CephCluster) bool {
 	s := &cl.Status
-	return s.OSD != nil && s.OSD.Total > 0 || s.CephStorage != nil && len(s.CephStorage.OSD.StoreType) > 0
+	return (s.OSD != nil && s.OSD.Total > 0) || (s.CephStorage != nil && len(s.CephStorage.OSD.StoreType) > 0)
 }
 
 // join sets the rows from the objects and the OSD map, and starts the list of problems.
@@ -242,7 +243,7 @@ func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 	classes := deviceClasses(s.Tree)
 	cluster := s.Cluster
 	for _, d := range s.Decisions {
-		if d.Action != plan.Create && d.Action != plan.Keep && d.Action != plan.Rebuild || d.Record.UUID == "" {
+		if (d.Action != plan.Create && d.Action != plan.Keep && d.Action != plan.Rebuild) || d.Record.UUID == "" {
 			continue
 		}
 		if live := s.OSDs[d.ID].Workload; d.Record.NodeGone && live.Host != "" {
@@ -268,7 +269,8 @@ func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 		if d.Action == plan.Rebuild {
 			live = nil
 		}
-		want.cluster, want.keys = &cluster, s.Keys[d.ID]
+		want.cluster = &cluster
+		want.keys = s.Keys[d.ID]
 		s.Desired[d.ID] = &rollout.Recipe{Inputs: want, Build: func() *appsv1.Deployment { return want.deployment(live) }}
 	}
 }
@@ -404,7 +406,8 @@ func starting(observed DaemonObserved) *kit.Wait {
 // Replacements set this label too; if their annotations were removed manually, nothing else would
 // report the blocker.
 func (s *DaemonObserved) fenced(id int) string {
-	live, known := s.OSDs[id].Workload, s.OSDs[id].Ceph
+	live := s.OSDs[id].Workload
+	known := s.OSDs[id].Ceph
 	if !live.Skipped {
 		return ""
 	}

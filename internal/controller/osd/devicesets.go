@@ -38,7 +38,7 @@ func (c *Provisioner) deviceSets(ctx context.Context, cl *cephv1.CephCluster, cl
 	}
 	inUse := len(cl.Spec.Storage.StorageClassDeviceSets)+len(observed.PVCs)+len(observed.Jobs)+len(observed.Secrets) > 0
 	uncached, err := c.hasUncachedPVCs(ctx, cl.Namespace, inUse)
-	if err != nil || !inUse && !uncached {
+	if err != nil || (!inUse && !uncached) {
 		return observed, err
 	}
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
@@ -94,17 +94,22 @@ func readSets(ctx context.Context, from client.Reader, namespace string, observe
 	pods, podErr := kube.List(ctx, from, &corev1.PodList{}, preparing...)
 	keys, keyErr := kube.List(ctx, from, &corev1.SecretList{}, preparing...)
 	inventory, err := deviceset.Read(ctx, from, namespace)
-	observed.Jobs, observed.Pods, observed.Secrets, observed.Inventory = jobs.Items, pods.Items, keys.Items, inventory
+	observed.Jobs = jobs.Items
+	observed.Pods = pods.Items
+	observed.Secrets = keys.Items
+	observed.Inventory = inventory
 	return cmp.Or(jobErr, podErr, keyErr, err)
 }
 
 // generate adds the random inputs. Keys have the cipher that Ceph chose for the bootstrap key.
 func (c *Provisioner) generate(observed *deviceset.Observed, bootstrap *corev1.Secret) error {
-	random, seed := cmp.Or(c.Random, rand.Reader), make([]byte, 8)
+	random := cmp.Or(c.Random, rand.Reader)
+	seed := make([]byte, 8)
 	if _, err := io.ReadFull(random, seed); err != nil {
 		return fmt.Errorf("generating PVC names: %w", err)
 	}
-	observed.Seed, observed.Keys = hex.EncodeToString(seed), map[string]ceph.Secret{}
+	observed.Seed = hex.EncodeToString(seed)
+	observed.Keys = map[string]ceph.Secret{}
 	cipher := identity.AES
 	if _, key, _ := strings.Cut(string(bootstrap.Data["keyring"]), "key = "); cephx.TypeOf(ceph.NewSecret(strings.TrimSpace(key))) == cephv1.CephxKeyTypeAES256K {
 		cipher = identity.AES256K

@@ -38,7 +38,8 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 	versions := s.keyrings(list.Items)
 	everRotated := cl.Spec.Security.CephX.Daemon.KeyGeneration > 0
 	hasKeyring := func(d plan.Decision) bool {
-		name, live := spec.KeyringName(d.Record.UUID), s.Deployments[d.ID]
+		name := spec.KeyringName(d.Record.UUID)
+		live := s.Deployments[d.ID]
 		switch {
 		case versions[name] != "", s.KeyRejected[d.ID]:
 			return true
@@ -62,9 +63,11 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 	}
 	s.Keys = map[int]spec.Keys{}
 	for _, d := range s.Decisions {
-		uuid, verified := d.Record.UUID, keys.Rotation.Verified
-		osd, lockbox := users[ceph.OSDName(d.ID)], users[cephconf.Lockbox(uuid)]
-		if known := s.OSDs[d.ID].Ceph; known.UUID != uuid || known.Destroyed || !hasKeyring(d) && !verified.Has(osd.Key) && !verified.Has(lockbox.Key) {
+		uuid := d.Record.UUID
+		verified := keys.Rotation.Verified
+		osd := users[ceph.OSDName(d.ID)]
+		lockbox := users[cephconf.Lockbox(uuid)]
+		if known := s.OSDs[d.ID].Ceph; known.UUID != uuid || known.Destroyed || (!hasKeyring(d) && !verified.Has(osd.Key) && !verified.Has(lockbox.Key)) {
 			continue
 		}
 		if osd.Key.IsZero() && s.KeyRejected[d.ID] {
@@ -73,9 +76,11 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 		}
 		k := spec.Keys{Secret: spec.KeyringName(uuid)}
 		// If the user was removed from Ceph, the Secret keeps the last good key.
-		if k.Version = versions[k.Secret]; !osd.Key.IsZero() {
+		k.Version = versions[k.Secret]
+		if !osd.Key.IsZero() {
 			secret := spec.Keyring(s.Cluster, d.ID, uuid, osd.Key, lockbox.Key)
-			if k.Version = cephx.Version(secret); k.Version != versions[k.Secret] {
+			k.Version = cephx.Version(secret)
+			if k.Version != versions[k.Secret] {
 				s.Keyrings.Apply = append(s.Keyrings.Apply, secret)
 			}
 		}

@@ -31,7 +31,8 @@ func (c *Provisioner) leftovers(
 	if err != nil {
 		return err
 	}
-	keptMaps, keptJobs := sets.New[string](), sets.New[string]()
+	keptMaps := sets.New[string]()
+	keptJobs := sets.New[string]()
 	for _, node := range kept {
 		keptMaps.Insert(spec.StatusMap(node))
 		keptJobs.Insert(spec.JobName(node))
@@ -71,7 +72,8 @@ func (c *Provisioner) nodesInUse(ctx context.Context, cl *cephv1.CephCluster, ho
 	if err != nil {
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
-	names, listed := slices.Concat(sortedKeys(observed.Hosts), sortedKeys(observed.Slots)), sets.New[string]()
+	names := slices.Concat(sortedKeys(observed.Hosts), sortedKeys(observed.Slots))
+	listed := sets.New[string]()
 	for _, n := range cl.Spec.Storage.Nodes {
 		listed.Insert(n.Name)
 	}

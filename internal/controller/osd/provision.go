@@ -118,7 +118,9 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	if cluster.Pods, err = rollout.ForNewOSDs(ctx, c.Cache, cluster.Pods); err != nil {
 		return scan.Observed{}, err
 	}
-	observed.Cluster, observed.Loop, observed.MonHost = cluster.Pods, cluster.Settings.AllowLoopDevices, cluster.List.MonHost()
+	observed.Cluster = cluster.Pods
+	observed.Loop = cluster.Settings.AllowLoopDevices
+	observed.MonHost = cluster.List.MonHost()
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return scan.Observed{}, fmt.Errorf("listing nodes: %w", err)
@@ -190,7 +192,8 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, clust
 	}
 	for _, n := range observed.Resolved.Nodes {
 		if j := byName[spec.JobName(n.Name)]; j != nil && j.DeletionTimestamp == nil {
-			observed.Jobs[n.Name], observed.Pods[n.Name] = j, podsOf[j.UID]
+			observed.Jobs[n.Name] = j
+			observed.Pods[n.Name] = podsOf[j.UID]
 		}
 		if cm, ok := maps[spec.StatusMap(n.Name)]; ok {
 			observed.Reports[n.Name], _ = kit.Memo(ctx, cm.Name, cm.ResourceVersion, func() (scan.Report, error) { return scan.ReadReport(cm), nil })

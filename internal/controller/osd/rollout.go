@@ -96,10 +96,12 @@ func domains(ctx context.Context, commander ceph.Commander, m cephosd.Map) (map[
 // mayStop adds the spec's upgrade settings to a request. It records in Unchecked a refusal that they
 // override.
 func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, state *budget.State, r budget.Request) (budget.Answer, error) {
-	r.IgnorePGs, r.RequireClean = cl.Spec.SkipUpgradeChecks, cl.Spec.UpgradeOSDRequiresHealthyPGs
+	r.IgnorePGs = cl.Spec.SkipUpgradeChecks
+	r.RequireClean = cl.Spec.UpgradeOSDRequiresHealthyPGs
 	answer, err := state.Ask(ctx, r)
 	if w := answer.Refusal; w != nil && w.Reason == budget.ReasonOSD && len(r.Daemons) == 1 && continueAfterTimeout(cl, s.Now) {
-		s.Unchecked, r.IgnorePGs = w.Message, true
+		s.Unchecked = w.Message
+		r.IgnorePGs = true
 		return state.Ask(ctx, r)
 	}
 	return answer, err
@@ -117,13 +119,15 @@ func continueAfterTimeout(cl *cephv1.CephCluster, now time.Time) bool {
 // depends on the reason.
 func roll(observed DaemonObserved, p *kit.Plan) {
 	r := observed.Rollout.Plan()
-	p.Apply, p.Delete = append(p.Apply, r.Apply...), append(p.Delete, r.Delete...)
+	p.Apply = append(p.Apply, r.Apply...)
+	p.Delete = append(p.Delete, r.Delete...)
 	if observed.Unchecked != "" && len(r.Restart) > 0 {
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDUpdatedUnchecked",
 			Message: observed.Unchecked + "; restarting it anyway because spec.continueUpgradeAfterChecksEvenIfNotHealthy is set"})
 	}
 	if r.Wait != nil && p.Wait != nil {
-		r.Wait.Also, r.Wait.For = p.Wait.String(), min(r.Wait.For, p.Wait.For)
+		r.Wait.Also = p.Wait.String()
+		r.Wait.For = min(r.Wait.For, p.Wait.For)
 	}
 	p.Wait = cmp.Or(r.Wait, p.Wait)
 }

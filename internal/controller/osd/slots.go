@@ -37,7 +37,8 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 		return err
 	}
 	observed.Slots = replaceplan.PendingByNode(deps)
-	observed.Hosts, observed.Unlabelled = map[string]bool{}, map[string]bool{}
+	observed.Hosts = map[string]bool{}
+	observed.Unlabelled = map[string]bool{}
 	for _, d := range deps {
 		host := spec.HostOf(d)
 		observed.Hosts[host] = true
@@ -46,7 +47,8 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 		}
 	}
 	observed.UnknownSlots = unknownSlots(ctx, stored, deps, scan.IDs(slices.Concat(slices.Collect(maps.Values(observed.Slots))...)))
-	observed.Triggers, observed.Preparing = map[string]scan.Triggers{}, map[string]bool{}
+	observed.Triggers = map[string]scan.Triggers{}
+	observed.Preparing = map[string]bool{}
 	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return fmt.Errorf("listing the Jobs of replacements: %w", err)
@@ -56,7 +58,8 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 		return err
 	}
 	observed.Writers = kube.DiskWriters(jobs.Items, writing.Items)
-	watches, attempts := map[string]string{}, map[string][]string{}
+	watches := map[string]string{}
+	attempts := map[string][]string{}
 	for i := range jobs.Items {
 		j := &jobs.Items[i]
 		host := j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
@@ -110,7 +113,7 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps map[int]*apps
 		if !exists && d.Annotations[names.ReplaceRefusedAnnotation] != "" && !spec.Replacing(d.Annotations) {
 			continue // it was purged by hand, and its replacement is refused: no slot waits for a disk
 		}
-		if !exists || o.Destroyed() || recorded && o.UUID != rec.UUID {
+		if !exists || o.Destroyed() || (recorded && o.UUID != rec.UUID) {
 			out[spec.HostOf(d)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; "+
 				"to replace it manually, remove the annotation %s, or purge the OSD", id, names.ReplaceAnnotation)
 			// A migrating OSD's own disk is blank for a moment, so it must not be scanned either.

@@ -72,7 +72,8 @@ func cannotStart(p *corev1.Pod) bool {
 			since[c.Type] = c.LastTransitionTime
 		}
 	}
-	unready, begun := since[corev1.PodReady], since[corev1.PodInitialized]
+	unready := since[corev1.PodReady]
+	begun := since[corev1.PodInitialized]
 	i := slices.IndexFunc(p.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == "osd" })
 	if p.DeletionTimestamp != nil || i < 0 || begun.IsZero() || !unready.After(begun.Time) {
 		return false

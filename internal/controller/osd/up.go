@@ -18,7 +18,8 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 	c := kit.Condition{Type: names.ConditionOSDsUp}
 	var parts []string
 	add := func(reason, format string, args ...any) {
-		c.Status, c.Reason = metav1.ConditionFalse, cmp.Or(c.Reason, reason)
+		c.Status = metav1.ConditionFalse
+		c.Reason = cmp.Or(c.Reason, reason)
 		parts = append(parts, fmt.Sprintf(format, args...))
 	}
 	if _, down := notUp(observed); len(down) > 0 {

@@ -18,7 +18,9 @@ func (c *Provisioner) volumes(ctx context.Context, due []string, nodes []corev1.
 	if len(due) == 0 {
 		return nil, nil
 	}
-	isDue, attached, attachedNames := sets.New(due...), map[string][]storagev1.VolumeAttachment{}, sets.New[string]()
+	isDue := sets.New(due...)
+	attached := map[string][]storagev1.VolumeAttachment{}
+	attachedNames := sets.New[string]()
 	err := kube.Each(ctx, c.Live, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
 		if isDue.Has(a.Spec.NodeName) {
 			attached[a.Spec.NodeName] = append(attached[a.Spec.NodeName], *a)

@@ -134,7 +134,8 @@ func (t target) secretNames() []string {
 }
 
 func (t *target) setMode(n *radosNamespace) {
-	t.Mode, t.RemoteNamespace = cmp.Or(string(n.Spec.Mirroring.Mode), images.ModeImage), ptr.Deref(n.Spec.Mirroring.RemoteNamespace, t.At.Namespace)
+	t.Mode = cmp.Or(string(n.Spec.Mirroring.Mode), images.ModeImage)
+	t.RemoteNamespace = ptr.Deref(n.Spec.Mirroring.RemoteNamespace, t.At.Namespace)
 	if t.RemoteNamespace == cephv1.ImplicitRadosNamespace {
 		t.RemoteNamespace = ""
 	}
@@ -169,7 +170,8 @@ func poolTarget(ctx context.Context, from client.Reader, p *cephv1.CephBlockPool
 	if !p.Spec.Mirroring.Enabled {
 		return t, nil
 	}
-	t.Mode, t.Want = p.Spec.Mirroring.Mode, managed{Profile: p.Namespace, Schedules: schedulesOf(p.Spec.Mirroring.SnapshotSchedules)}
+	t.Mode = p.Spec.Mirroring.Mode
+	t.Want = managed{Profile: p.Namespace, Schedules: schedulesOf(p.Spec.Mirroring.SnapshotSchedules)}
 	implicit, err := ownerOf(ctx, from, p, "")
 	if implicit != nil {
 		t.setMode(implicit)
@@ -188,7 +190,8 @@ func namespaceTarget(ctx context.Context, from client.Reader, n *radosNamespace)
 		t.setMode(n)
 		t.Want = managed{Profile: blocknames.ClusterID(n), Schedules: schedulesOf(n.Spec.Mirroring.SnapshotSchedules)}
 	}
-	if t.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, from, kit.Key{Namespace: n.Namespace, Name: n.Spec.BlockPoolName}); err != nil || t.Pool == nil {
+	t.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, from, kit.Key{Namespace: n.Namespace, Name: n.Spec.BlockPoolName})
+	if err != nil || t.Pool == nil {
 		return t, err
 	}
 	t.At.Pool = blocknames.Pool(t.Pool)
@@ -219,6 +222,8 @@ func (controller[T]) Plan(obj T, cluster access.Cluster, s state) kit.Plan {
 // pool or namespace and goes with it.
 func (controller[T]) Teardown(obj T, cluster access.Cluster, s state) kit.Plan {
 	p := s.plan(obj, cluster)
-	p.Apply, p.Delete, p.Do = nil, nil, nil
+	p.Apply = nil
+	p.Delete = nil
+	p.Do = nil
 	return p
 }

@@ -37,7 +37,8 @@ type daemonState struct {
 func (daemonController) New() *cephv1.CephRBDMirror { return &cephv1.CephRBDMirror{} }
 
 func (c daemonController) Observe(ctx context.Context, obj *cephv1.CephRBDMirror, cluster access.Cluster) (s daemonState, err error) {
-	if s.Rival, err = child.Rival(ctx, c.reader.Cache, obj); err != nil || s.Rival != "" {
+	s.Rival, err = child.Rival(ctx, c.reader.Cache, obj)
+	if err != nil || s.Rival != "" {
 		return s, err
 	}
 	s.State, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
@@ -70,7 +71,8 @@ func (daemonController) Plan(obj *cephv1.CephRBDMirror, _ access.Cluster, s daem
 	if s.Rival != "" {
 		return child.Conflict("metadata.name", "CephRBDMirror %s already runs this cluster's daemons; delete this one and raise spec.count there", s.Rival)
 	}
-	p, status := s.Plan(), obj.DeepCopy()
+	p := s.Plan()
+	status := obj.DeepCopy()
 	status.Status.Cephx.Daemon = s.KeyStatus(obj.Status.Cephx.Daemon)
 	p.Status = status
 	return p

@@ -39,7 +39,8 @@ func (Metrics) Describe(out chan<- *prometheus.Desc) {
 func (m Metrics) Collect(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	pools, namespaces := &cephv1.CephBlockPoolList{}, &cephv1.CephBlockPoolRadosNamespaceList{}
+	pools := &cephv1.CephBlockPoolList{}
+	namespaces := &cephv1.CephBlockPoolRadosNamespaceList{}
 	if m.Cache.List(ctx, pools, client.UnsafeDisableDeepCopy) != nil || m.Cache.List(ctx, namespaces, client.UnsafeDisableDeepCopy) != nil {
 		return
 	}

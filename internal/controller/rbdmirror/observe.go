@@ -73,14 +73,15 @@ func (o observer) observe(ctx context.Context, obj kit.Object) (s state, err err
 		s.target, err = namespaceTarget(ctx, o.reader.Cache, obj.(*radosNamespace))
 	}
 	// Reads from a pool that has never been ready may hang.
-	if err != nil || s.Pool == nil || s.Pool.Spec.IsErasureCoded() || s.Rival != "" || !s.Ready && !fieldsOf(obj).managed() {
+	if err != nil || s.Pool == nil || s.Pool.Spec.IsErasureCoded() || s.Rival != "" || (!s.Ready && !fieldsOf(obj).managed()) {
 		return s, err
 	}
 	site, err := rbd.RecentSite(ctx, o.cluster.Recent())
 	if err != nil {
 		return s, err
 	}
-	if s.Local, err = readSide(ctx, o.cluster.Objects, site, s.At, s.Level); err != nil || s.Local.PoolID == 0 {
+	s.Local, err = readSide(ctx, o.cluster.Objects, site, s.At, s.Level)
+	if err != nil || s.Local.PoolID == 0 {
 		return s, err
 	}
 	for _, read := range []func(context.Context, *state) error{o.readImages, o.readPool, o.readSecret, o.readPeer} {
@@ -92,11 +93,14 @@ func (o observer) observe(ctx context.Context, obj kit.Object) (s state, err err
 }
 
 func readSide(ctx context.Context, objects ceph.Objects, site rbd.Site, at images.Location, level rbd.Level) (s side, err error) {
-	if s.Site, s.PoolID = site, site.Pools[at.Pool]; s.PoolID == 0 {
+	s.Site = site
+	s.PoolID = site.Pools[at.Pool]
+	if s.PoolID == 0 {
 		return s, nil
 	}
 	s.Pool, err = images.New(objects).Mirroring(ctx, images.Location{Pool: at.Pool})
-	if s.Own = s.Pool; err == nil && at.Namespace != "" {
+	s.Own = s.Pool
+	if err == nil && at.Namespace != "" {
 		s.Own, err = images.New(objects).Mirroring(ctx, at)
 	}
 	if err == nil {
@@ -110,7 +114,8 @@ func (o observer) readImages(ctx context.Context, s *state) (err error) {
 	if s.Copied, err = readCopied(ctx, o.cluster.Recent(), s.At); err != nil {
 		return err
 	}
-	if s.Schedules, err = rbd.Schedules(ctx, o.cluster.Objects, s.At.Pool); err == nil && len(s.Local.Own.Images) > 0 {
+	s.Schedules, err = rbd.Schedules(ctx, o.cluster.Objects, s.At.Pool)
+	if err == nil && len(s.Local.Own.Images) > 0 {
 		s.Names, err = images.New(o.cluster.Objects).Names(ctx, s.At)
 	}
 	if err != nil || s.Pool.Spec.StatusCheck.Mirror.Disabled {
@@ -140,7 +145,8 @@ func (o observer) readPool(ctx context.Context, s *state) (err error) {
 	if !s.Level.WholePool {
 		return nil
 	}
-	if s.Entities, err = auth.Recent(ctx, o.cluster.Recent()); err != nil || s.Mode != images.ModeDisabled {
+	s.Entities, err = auth.Recent(ctx, o.cluster.Recent())
+	if err != nil || s.Mode != images.ModeDisabled {
 		return err
 	}
 	r := images.New(o.cluster.Objects)
@@ -208,7 +214,7 @@ func (o observer) readPeer(ctx context.Context, s *state) (err error) {
 		return err
 	}
 	peer := o.readRemote(ctx, s, token)
-	if s.Remote == nil || !s.starting() && len(s.peerChanges()) == 0 {
+	if s.Remote == nil || (!s.starting() && len(s.peerChanges()) == 0) {
 		return nil
 	}
 	local := images.New(o.cluster.Objects)

@@ -84,12 +84,15 @@ func (p *Peers) open(ctx context.Context, user linkUser, t rbd.Token) (ceph.Comm
 	}
 	site, err := rbd.RecentSite(ctx, ceph.Recently(c))
 	if err == nil && max(len(site.Name), len(site.FSID)) > maxText {
-		site, err = rbd.Site{}, fmt.Errorf("the peer's site name or fsid has more than %d bytes", maxText)
+		site = rbd.Site{}
+		err = fmt.Errorf("the peer's site name or fsid has more than %d bytes", maxText)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l.failed = (time.Time{}); err != nil {
-		l.failed, l.err = kit.Now(ctx), err
+	l.failed = (time.Time{})
+	if err != nil {
+		l.failed = kit.Now(ctx)
+		l.err = err
 		l.close()
 	}
 	return c, site, err

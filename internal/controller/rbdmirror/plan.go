@@ -56,7 +56,8 @@ func (s state) plan(obj kit.Object, cluster access.Cluster) kit.Plan {
 		return child.Record(report.Status, "enabling mirroring")
 	}
 	mode := s.planMode(s.Copied || f.lastInfo().Remote != nil)
-	peer, site := kit.Plan{}, s.Local.Record.Peer
+	peer := kit.Plan{}
+	site := s.Local.Record.Peer
 	if s.Local.Pool.Mode != images.ModeDisabled {
 		peer, site = s.planPeer()
 	}
@@ -66,7 +67,8 @@ func (s state) plan(obj kit.Object, cluster access.Cluster) kit.Plan {
 	}
 	p := kit.Join(report, s.planToken(cluster), kit.Plan{Do: save, Wait: cmp.Or(mode.Wait, peer.Wait)})
 	// A namespace must lose its schedules before it leaves mode image. Peers must not wait for the mgr.
-	if p.Do = append(p.Do, peer.Do...); s.Level.WholePool {
+	p.Do = append(p.Do, peer.Do...)
+	if s.Level.WholePool {
 		p.Do = slices.Concat(p.Do, mode.Do, schedules)
 	} else {
 		p.Do = slices.Concat(p.Do, schedules, mode.Do)
@@ -120,7 +122,8 @@ func (s state) inUse(field string) *kit.Wait {
 	for _, image := range s.Local.Own.Images {
 		names = append(names, s.name(image.ID))
 	}
-	if slices.Sort(names); len(names) == 0 {
+	slices.Sort(names)
+	if len(names) == 0 {
 		return nil
 	}
 	return child.Blocked(ReasonInUse, fmt.Sprintf("%s: cannot stop mirroring %s, which has mirrored images: %s", field, s.At, kit.Few(names)),
@@ -129,12 +132,13 @@ func (s state) inUse(field string) *kit.Wait {
 
 // planMode plans the next step to the desired mode. wasPaired means that a peer may hold copies.
 func (s state) planMode(wasPaired bool) (p kit.Plan) {
-	have, set := s.Local.Own, rbd.SetMirroring(s.At, s.Mode, s.RemoteNamespace)
+	have := s.Local.Own
+	set := rbd.SetMirroring(s.At, s.Mode, s.RemoteNamespace)
 	moved := have.MirrorsImages() && have.RemoteNamespace != s.RemoteNamespace
 	switch {
 	case have.Mode == s.Mode && !moved:
 		return p
-	case !s.ownsMode() || !s.Level.WholePool && s.Local.Pool.Mode == images.ModeDisabled:
+	case !s.ownsMode() || (!s.Level.WholePool && s.Local.Pool.Mode == images.ModeDisabled):
 		p.Wait = &kit.Wait{
 			Reason:  ReasonNotReady,
 			Message: "see the condition " + names.ConditionMirroringReady + " of CephBlockPool " + s.Pool.Name,
@@ -155,7 +159,8 @@ func (s state) planMode(wasPaired bool) (p kit.Plan) {
 		if s.Level.WholePool {
 			off = images.ModeInitOnly
 		}
-		p.Wait, set = s.inUse("spec.mirroring.remoteNamespace"), rbd.SetMirroring(s.At, off, "")
+		p.Wait = s.inUse("spec.mirroring.remoteNamespace")
+		set = rbd.SetMirroring(s.At, off, "")
 	}
 	if p.Wait == nil {
 		p.Do = []kit.Action{kit.IfStillPlanned(set)}
@@ -209,7 +214,9 @@ func (s state) peerChanges() (do []kit.Action) {
 // Secret's token has proved to work.
 func (s state) planPeer() (p kit.Plan, site string) {
 	site = s.Local.Record.Peer
-	source, entry, listed := s.Local.Pool.Source(), s.entry(), len(s.secretNames()) > 0
+	source := s.Local.Pool.Source()
+	entry := s.entry()
+	listed := len(s.secretNames()) > 0
 	ours := source != nil && source.SiteName == site
 	other := source != nil && (entry == nil || entry.UUID != source.UUID)
 	if !listed && !ours {
@@ -233,7 +240,8 @@ func (s state) planPeer() (p kit.Plan, site string) {
 		p.Wait = peerWait(ReasonPeerConflict, s.removalHint(source), "pool %s already has the peer %s, which did not come from this field",
 			s.At.Pool, source.SiteName)
 	default:
-		if p.Do = s.peerChanges(); !s.Token.Key.IsZero() {
+		p.Do = s.peerChanges()
+		if !s.Token.Key.IsZero() {
 			site = cmp.Or(entry, &images.Peer{SiteName: s.Remote.Site.Name}).SiteName
 		}
 		if s.Mode != images.ModeInitOnly && !s.mirroredBack() {
@@ -257,8 +265,10 @@ func (s state) mirroredBack() bool {
 // planSchedules returns the update of the record, which must come first, and the changes of the
 // schedules. They are added before others are removed, so that there is no gap.
 func (s state) planSchedules(peer string) (save, do []kit.Action) {
-	have, next := s.Schedules[s.Level], s.Want
-	next.Peer, next.Schedules = peer, slices.Clone(s.Want.Schedules)
+	have := s.Schedules[s.Level]
+	next := s.Want
+	next.Peer = peer
+	next.Schedules = slices.Clone(s.Want.Schedules)
 	for _, schedule := range s.Want.Schedules {
 		if !schedule.In(have) {
 			do = append(do, rbd.AddSchedule(s.At.Pool, s.Level, schedule))
@@ -266,7 +276,8 @@ func (s state) planSchedules(peer string) (save, do []kit.Action) {
 	}
 	for _, schedule := range have {
 		if schedule.In(s.Local.Record.Schedules) && !schedule.In(s.Want.Schedules) {
-			do, next.Schedules = append(do, rbd.RemoveSchedule(s.At.Pool, s.Level, schedule)), append(next.Schedules, schedule)
+			do = append(do, rbd.RemoveSchedule(s.At.Pool, s.Level, schedule))
+			next.Schedules = append(next.Schedules, schedule)
 		}
 	}
 	if !reflect.DeepEqual(next, s.Local.Record) {
@@ -297,7 +308,8 @@ func (s state) planToken(cluster access.Cluster) (p kit.Plan) {
 	if cephx.Selectable(cluster.Object) {
 		user.KeyType = string(cluster.Object.Spec.Security.CephX.RBDMirrorPeer.KeyType)
 	}
-	if _, p.Do = cephx.Plan(cluster.Pods, s.Entities, []cephx.User{user}); s.peerKey().IsZero() {
+	_, p.Do = cephx.Plan(cluster.Pods, s.Entities, []cephx.User{user})
+	if s.peerKey().IsZero() {
 		return p
 	}
 	token := rbd.Token{FSID: s.Local.Site.FSID, ClientID: peerClient, Key: s.peerKey(), MonHost: cluster.List.MonHost(), Namespace: s.Pool.Namespace}
@@ -339,7 +351,8 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 		}
 		do = append(do, kit.IfStillPlanned(rbd.SetMirroring(s.At, images.ModeDisabled, "")))
 	}
-	if report.Do = slices.Concat(do, save, s.planCopied()); len(report.Do) > 0 {
+	report.Do = slices.Concat(do, save, s.planCopied())
+	if len(report.Do) > 0 {
 		return report
 	}
 	p := forget(obj)

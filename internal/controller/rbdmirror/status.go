@@ -58,7 +58,9 @@ const (
 func forget(obj kit.Object) kit.Plan {
 	next := obj.DeepCopyObject().(kit.Object)
 	f := fieldsOf(next)
-	*f.info, *f.status, *f.schedules = nil, nil, nil
+	*f.info = nil
+	*f.status = nil
+	*f.schedules = nil
 	if pool, ok := next.(*cephv1.CephBlockPool); ok {
 		delete(pool.Status.Info, blocknames.InfoToken)
 		pool.Status.Cephx = cephv1.PeerTokenCephxStatus{}
@@ -69,7 +71,8 @@ func forget(obj kit.Object) kit.Plan {
 // report returns the status. Its timestamps move only with the results, so polling writes nothing.
 func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
 	next := obj.DeepCopyObject().(kit.Object)
-	f, check := fieldsOf(next), s.Pool.Spec.StatusCheck.Mirror
+	f := fieldsOf(next)
+	check := s.Pool.Spec.StatusCheck.Mirror
 	if pool, ok := next.(*cephv1.CephBlockPool); ok && !s.peerKey().IsZero() && f.managed() {
 		pool.Status.Info = labels.Merge(pool.Status.Info, labels.Set{blocknames.InfoToken: s.tokenSecret()})
 		if shared := access.PeerKeyStatus(cluster.Object); shared.KeyGeneration > pool.Status.Cephx.PeerToken.KeyGeneration {
@@ -78,14 +81,24 @@ func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
 		}
 		pool.Status.Cephx.PeerToken = cephx.FirstStatus(pool.Status.Cephx.PeerToken, s.peerKey(), cluster.Pods.CephVersion)
 	}
-	update(f.info, s.info(f.lastInfo().Remote), s.Now, func(v *cephv1.MirroringInfoSpec, t string) { v.LastChecked, v.LastChanged = t, t })
+	update(f.info, s.info(f.lastInfo().Remote), s.Now, func(v *cephv1.MirroringInfoSpec, t string) {
+		v.LastChecked = t
+		v.LastChanged = t
+	})
 	if check.Disabled {
-		*f.status, *f.schedules = nil, nil
+		*f.status = nil
+		*f.schedules = nil
 		return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: names.ConditionMirroringHealthy}}, Next: slowPoll}
 	}
 	status, condition := s.health(ptr.Deref(*f.status, cephv1.MirroringStatusSpec{}))
-	update(f.status, status, s.Now, func(v *cephv1.MirroringStatusSpec, t string) { v.LastChecked, v.LastChanged = t, t })
-	update(f.schedules, s.scheduleStatus(), s.Now, func(v *cephv1.SnapshotScheduleStatusSpec, t string) { v.LastChecked, v.LastChanged = t, t })
+	update(f.status, status, s.Now, func(v *cephv1.MirroringStatusSpec, t string) {
+		v.LastChecked = t
+		v.LastChanged = t
+	})
+	update(f.schedules, s.scheduleStatus(), s.Now, func(v *cephv1.SnapshotScheduleStatusSpec, t string) {
+		v.LastChecked = t
+		v.LastChanged = t
+	})
 	interval := check.EffectiveInterval(time.Minute)
 	return kit.Plan{Status: next, Conditions: []kit.Condition{condition}, Next: min(max(interval, time.Second), slowPoll)}
 }
@@ -94,7 +107,8 @@ func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
 func update[T any](field **T, value T, now time.Time, stamp func(*T, string)) {
 	if *field != nil {
 		old := **field
-		if stamp(&old, ""); reflect.DeepEqual(old, value) {
+		stamp(&old, "")
+		if reflect.DeepEqual(old, value) {
 			return
 		}
 	}
@@ -107,7 +121,8 @@ func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), 
 func (s state) name(imageID string) string { return clip(cmp.Or(s.Names[imageID], imageID)) }
 
 func (s state) info(last *cephv1.MirroringRemote) (info cephv1.MirroringInfoSpec) {
-	info.Mode, info.SiteName = s.Local.Own.Mode, s.Local.Site.Name
+	info.Mode = s.Local.Own.Mode
+	info.SiteName = s.Local.Site.Name
 	for _, p := range s.Local.Pool.Peers[:min(len(s.Local.Pool.Peers), maxListed)] { // a peer's daemon writes its own entry
 		info.Peers = append(info.Peers, cephv1.PeersSpec{
 			UUID: clip(p.UUID), Direction: p.Direction, SiteName: clip(p.SiteName), MirrorUUID: clip(p.MirrorUUID), ClientName: clip(p.ClientName),
@@ -181,7 +196,8 @@ func (s state) replay(image images.MirroredImage) (worst images.ReplayState, lat
 	}
 	worst = images.Stopped
 	for _, r := range reports {
-		if worst = min(worst, r.State); s.Now.Sub(r.Time) > reportLifetime {
+		worst = min(worst, r.State)
+		if s.Now.Sub(r.Time) > reportLifetime {
 			worst = images.Unknown
 		}
 		var p progress
@@ -198,7 +214,8 @@ func (s state) replay(image images.MirroredImage) (worst images.ReplayState, lat
 
 // imageStatus also returns the images that no daemon is replaying.
 func (s state) imageStatus() (status cephv1.MirroringStatusSpec, worst health, idle []string) {
-	counts, oldest := map[images.ReplayState]int{}, int64(0)
+	counts := map[images.ReplayState]int{}
+	oldest := int64(0)
 	for _, image := range s.Local.Own.Images {
 		state, p, splitBrain := s.replay(image)
 		name := s.name(image.ID)
@@ -214,12 +231,15 @@ func (s state) imageStatus() (status cephv1.MirroringStatusSpec, worst health, i
 		if splitBrain {
 			status.SplitBrain = append(status.SplitBrain, name)
 		}
-		switch status.LagSeconds = max(status.LagSeconds, p.Newest-p.Copied); {
+		status.LagSeconds = max(status.LagSeconds, p.Newest-p.Copied)
+		switch {
 		case !image.BySnapshots:
 		case p.Copied == 0:
 			status.UnsyncedImages++
 		case oldest == 0 || p.Copied < oldest:
-			oldest, status.OldestImage, status.LastSyncedSnapshot = p.Copied, name, time.Unix(p.Copied, 0).UTC().Format(time.RFC3339)
+			oldest = p.Copied
+			status.OldestImage = name
+			status.LastSyncedSnapshot = time.Unix(p.Copied, 0).UTC().Format(time.RFC3339)
 		}
 	}
 	slices.Sort(idle)
@@ -242,7 +262,8 @@ func (s state) daemonHealth() (worst health, problem string) {
 	default:
 		for _, c := range service.Callouts {
 			if h := map[string]health{"warning": healthWarning, "error": healthError}[c.Level]; h > worst {
-				worst, problem = h, "rbd-mirror reports: "+clip(c.Text)
+				worst = h
+				problem = "rbd-mirror reports: " + clip(c.Text)
 			}
 		}
 		if worst == healthOK && !service.Leader {
@@ -255,23 +276,30 @@ func (s state) daemonHealth() (worst health, problem string) {
 func (s state) health(last cephv1.MirroringStatusSpec) (cephv1.MirroringStatusSpec, kit.Condition) {
 	status, ofImages, idle := s.imageStatus()
 	ofDaemons, problem := s.daemonHealth()
-	status.Summary.DaemonHealth, status.Summary.Health = ofDaemons.String(), max(ofImages, ofDaemons).String()
+	status.Summary.DaemonHealth = ofDaemons.String()
+	status.Summary.Health = max(ofImages, ofDaemons).String()
 	if status.LastSyncedSnapshot == "" && status.UnsyncedImages > 0 {
 		// A daemon that loses its peer may drop the time from its reports, just when it matters.
-		status.LastSyncedSnapshot, status.OldestImage = last.LastSyncedSnapshot, last.OldestImage
+		status.LastSyncedSnapshot = last.LastSyncedSnapshot
+		status.OldestImage = last.OldestImage
 	}
 	c := kit.Condition{Type: names.ConditionMirroringHealthy, Status: metav1.ConditionFalse}
 	switch {
 	case len(s.Local.Pool.Peers) == 0:
 		c.Status = ""
 	case len(status.SplitBrain) > 0:
-		c.Reason, c.Message = ReasonSplitBrain, "the copies of "+kit.Few(status.SplitBrain)+" have diverged; demote and resync the copy whose changes may be lost"
+		c.Reason = ReasonSplitBrain
+		c.Message = "the copies of " + kit.Few(status.SplitBrain) + " have diverged; demote and resync the copy whose changes may be lost"
 	case ofDaemons != healthOK:
-		c.Reason, c.Message = ReasonDaemons, problem
+		c.Reason = ReasonDaemons
+		c.Message = problem
 	case len(idle) > 0:
-		c.Reason, c.Message = ReasonImages, fmt.Sprintf("not replaying: %s; see `rbd mirror pool status --verbose %s`", kit.Few(idle), s.At)
+		c.Reason = ReasonImages
+		c.Message = fmt.Sprintf("not replaying: %s; see `rbd mirror pool status --verbose %s`", kit.Few(idle), s.At)
 	default:
-		c.Status, c.Reason, c.Message = metav1.ConditionTrue, ReasonHealthy, fmt.Sprintf("%d images are mirrored", len(s.Local.Own.Images))
+		c.Status = metav1.ConditionTrue
+		c.Reason = ReasonHealthy
+		c.Message = fmt.Sprintf("%d images are mirrored", len(s.Local.Own.Images))
 	}
 	return status, c
 }

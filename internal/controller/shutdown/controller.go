@@ -85,7 +85,8 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	observed, phase := Observed{Now: kit.Now(ctx)}, downtime.StateOf(cl).Phase
+	observed := Observed{Now: kit.Now(ctx)}
+	phase := downtime.StateOf(cl).Phase
 	if w := access.UnderRepair(cl); w != nil && (phase != downtime.Running || downtime.Requested(cl)) {
 		return observed, kit.Waiting(*w)
 	}

@@ -109,13 +109,15 @@ func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (Main
 
 // Plan implements kit.Controller.
 func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.Plan {
-	p, nodes := absent(names.ConditionNodeMaintenance), downtime.Nodes(cl)
+	p := absent(names.ConditionNodeMaintenance)
+	nodes := downtime.Nodes(cl)
 	if observed.Ceph == nil {
 		p.Next = pollIdle
 		return p
 	}
 	flags := observed.Ceph.planFlags(cl, observed.OSDs, observed.Now)
-	p.Do, p.Wait = append(observed.Ceph.save(maintenanceRecord, changes{NoOut: flags.Holds}), flags.Do...), flags.Wait
+	p.Do = append(observed.Ceph.save(maintenanceRecord, changes{NoOut: flags.Holds}), flags.Do...)
+	p.Wait = flags.Wait
 	if observed.Restarting {
 		p.Next = pollIdle
 	}
@@ -123,10 +125,11 @@ func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.
 	if len(nodes) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(observed.Ceph.Changes.NoOut)), forNode) {
 		return p // the rollout reports slow starts
 	}
-	if len(p.Do) > 0 || len(nodes) == 0 && p.Wait != nil {
+	if len(p.Do) > 0 || (len(nodes) == 0 && p.Wait != nil) {
 		p.Conditions = nil // kit reports the wait or a failure
 	} else if len(nodes) > 0 {
-		p.Next, p.Conditions[0] = pollIdle, kit.Condition{
+		p.Next = pollIdle
+		p.Conditions[0] = kit.Condition{
 			Type: names.ConditionNodeMaintenance, Status: metav1.ConditionTrue, Reason: "InMaintenance",
 			Message: fmt.Sprintf("the mons of %s are not replaced, and noout is set on %s (run kubectl castellan -n %s node maintenance stop NODE to end it)",
 				kit.Few(nodes), cmp.Or(kit.Few(slices.Sorted(maps.Keys(observed.OSDs))), "no OSD"), cl.Namespace),

@@ -57,7 +57,8 @@ func readCeph(ctx context.Context, cluster access.Cluster, key record.InCeph[cha
 	if s.Keys, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
 		return s, err
 	}
-	if s.Changes, err = key.Read(s.Keys); err == nil && (needed || !s.Changes.empty()) {
+	s.Changes, err = key.Read(s.Keys)
+	if err == nil && (needed || !s.Changes.empty()) {
 		s.OSDs, err = cephosd.Recent(ctx, cluster.Recent())
 	}
 	return s, err
@@ -82,11 +83,14 @@ type flagPlan struct {
 // planFlags sets the wanted flags that are missing. It clears the recorded ones that are no longer wanted once their
 // OSDs are up, or after osdMaintenanceTimeout: Ceph would mark an OSD that has been down for long out at once.
 func (s cephState) planFlags(cl *cephv1.CephCluster, want map[string]hold, now time.Time) flagPlan {
-	p, timeout := flagPlan{Holds: map[string]hold{}}, cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
-	flagged, down := map[string]bool{wholeCluster: slices.Contains(s.OSDs.FlagsSet, noOut)}, map[string][]string{}
+	p := flagPlan{Holds: map[string]hold{}}
+	timeout := cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
+	flagged := map[string]bool{wholeCluster: slices.Contains(s.OSDs.FlagsSet, noOut)}
+	down := map[string][]string{}
 	for _, o := range s.OSDs.OSDs {
 		name := ceph.OSDName(o.ID)
-		if flagged[name] = o.Is(noOut); bool(o.In && !o.Up) {
+		flagged[name] = o.Is(noOut)
+		if bool(o.In && !o.Up) {
 			down[name] = []string{name}
 		}
 		if !flagged[name] {

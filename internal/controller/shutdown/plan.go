@@ -103,7 +103,8 @@ func (o Observed) flushIsNext() bool {
 
 // stopping returns the first stage that still runs, with its Deployments or, once those are at zero, their pods.
 func (o Observed) stopping() (stage, []string) {
-	left, pods := map[stage][]string{}, map[stage][]string{}
+	left := map[stage][]string{}
+	pods := map[stage][]string{}
 	for _, d := range o.Daemons {
 		if replicas(d) > 0 || d.Status.Replicas > 0 || d.Status.ObservedGeneration < d.Generation {
 			left[stageOf(d)] = append(left[stageOf(d)], d.Name)
@@ -132,19 +133,21 @@ func (o Observed) overdue(pod metav1.ObjectMeta) bool {
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 	p := o.next(cl)
-	p.Apply, p.Delete = o.NoEvictions.Apply, o.NoEvictions.Delete
+	p.Apply = o.NoEvictions.Apply
+	p.Delete = o.NoEvictions.Delete
 	return p
 }
 
 func (o Observed) next(cl *cephv1.CephCluster) kit.Plan {
-	state, value := downtime.StateOf(cl), cl.Annotations[names.StopAnnotation]
+	state := downtime.StateOf(cl)
+	value := cl.Annotations[names.StopAnnotation]
 	active := state.Phase != downtime.Running || slices.ContainsFunc(o.Daemons, held)
 	switch requested := downtime.Requested(cl); {
 	case state.Phase == downtime.Stopping && len(o.Mounted) > 0 && !slices.ContainsFunc(o.Daemons, held):
 		return o.enter(cl, downtime.Starting, "Starting", "postponing the stop, because a filesystem is mounted")
 	case requested && state.Phase == downtime.Stopping:
 		return o.stop(cl, o.Now.Sub(state.Since).Abs(), value == downtime.Force)
-	case requested && (!o.inUse() || active && state.Phase != downtime.Starting):
+	case requested && (!o.inUse() || (active && state.Phase != downtime.Starting)):
 		return o.enter(cl, downtime.Stopping, "Stopping", "stopping all daemons")
 	case state.Phase == downtime.Starting:
 		return o.start(cl, o.Now.Sub(state.Since).Abs() >= startTimeout)
@@ -216,7 +219,8 @@ func (o Observed) stop(cl *cephv1.CephCluster, elapsed time.Duration, force bool
 
 // prepare sets noout. With flush, it takes the filesystems down that serve, and returns those that still have a rank.
 func (o Observed) prepare(cl *cephv1.CephCluster, flush bool) (do []kit.Action, flushing []string) {
-	flags, ours := o.Ceph.planFlags(cl, map[string]hold{wholeCluster: {}}, o.Now), sets.New(o.Ceph.Changes.Filesystems...)
+	flags := o.Ceph.planFlags(cl, map[string]hold{wholeCluster: {}}, o.Now)
+	ours := sets.New(o.Ceph.Changes.Filesystems...)
 	do = flags.Do
 	for _, f := range o.Filesystems.Filesystems {
 		switch m := f.MDSMap; {
@@ -264,10 +268,12 @@ func (o Observed) start(cl *cephv1.CephCluster, late bool) kit.Plan {
 		case o.Ceph == nil:
 		case current == osds:
 			if down := o.missingOSDs(); len(down) > 0 {
-				awaited, p = kit.Few(down), o.undo(cl, true)
+				awaited = kit.Few(down)
+				p = o.undo(cl, true)
 			}
 		case current == metadataServers:
-			if p = o.undo(cl, false); len(o.resuming()) > 0 {
+			p = o.undo(cl, false)
+			if len(o.resuming()) > 0 {
 				awaited = "filesystem " + kit.Few(o.resuming())
 			}
 		}
@@ -299,7 +305,7 @@ func (o Observed) missingOSDs() (missing []string) {
 func (o Observed) resuming() []string {
 	return slices.DeleteFunc(slices.Clone(o.Ceph.Changes.Filesystems), func(name string) bool {
 		f := o.Filesystems.Find(name)
-		return f == nil || f.MDSMap.MaxMDS > 0 && (f.MDSMap.Serving() || f.MDSMap.Offline())
+		return f == nil || (f.MDSMap.MaxMDS > 0 && (f.MDSMap.Serving() || f.MDSMap.Offline()))
 	})
 }
 

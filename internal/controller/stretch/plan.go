@@ -47,7 +47,8 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 		if s.Version.Has(release.StretchWeightTolerance) {
 			allowed = tolerance
 		}
-		if p.Wait = cmp.Or(s.externalMon(cl), s.monsMissing(), topology, zoneDown(sites), s.unbalanced(sites, allowed), s.poolBlocker()); p.Wait != nil {
+		p.Wait = cmp.Or(s.externalMon(cl), s.monsMissing(), topology, zoneDown(sites), s.unbalanced(sites, allowed), s.poolBlocker())
+		if p.Wait != nil {
 			p.Wait.Message = "stretch mode is not on yet: " + p.Wait.Message
 		} else {
 			p.Do = []kit.Action{s.enable()}
@@ -88,7 +89,10 @@ func blocked(reason, format string, args ...any) *kit.Wait {
 func (s Observed) mons(zone string) []string { return s.Quorum.InBucket(s.Type, zones.Bucket(zone)) }
 
 func (s Observed) monsMissing() *kit.Wait {
-	a, b, arbiters, all := len(s.mons(s.Data[0])), len(s.mons(s.Data[1])), len(s.mons(s.Arbiter)), len(s.Quorum.Monmap.Mons)
+	a := len(s.mons(s.Data[0]))
+	b := len(s.mons(s.Data[1]))
+	arbiters := len(s.mons(s.Arbiter))
+	all := len(s.Quorum.Monmap.Mons)
 	if a > 0 && a == b && arbiters == 1 && a+b+arbiters == all {
 		return nil
 	}
@@ -121,14 +125,16 @@ type site struct {
 }
 
 func (s Observed) sites() (sites []site) {
-	zoneOf, domainOf := s.Tree.Buckets(s.Type), s.Tree.Buckets(s.SubType)
+	zoneOf := s.Tree.Buckets(s.Type)
+	domainOf := s.Tree.Buckets(s.SubType)
 	for _, zone := range s.Data {
 		z := site{name: zone, domains: map[string]bool{}}
 		for _, n := range s.Tree.Nodes {
 			if zoneOf[n.Name] != zones.Bucket(zone) {
 				continue
 			}
-			z.osds, z.weight = z.osds+1, z.weight+n.CrushWeight
+			z.osds = z.osds + 1
+			z.weight = z.weight + n.CrushWeight
 			if n.Status == "up" {
 				z.up++
 			}
@@ -144,7 +150,8 @@ func (s Observed) sites() (sites []site) {
 // misplaced reports OSDs and zone buckets outside the data zones.
 func (s Observed) misplaced() *kit.Wait {
 	var osds, buckets []string
-	zoneOf, hostOf := s.Tree.Buckets(s.Type), s.Tree.Buckets("host")
+	zoneOf := s.Tree.Buckets(s.Type)
+	hostOf := s.Tree.Buckets("host")
 	for _, n := range s.Tree.Nodes {
 		switch {
 		case n.Type == "osd" && !slices.Contains(s.Data, s.Zone(zoneOf[n.Name])):
@@ -165,7 +172,8 @@ func (s Observed) misplaced() *kit.Wait {
 }
 
 func (s Observed) tooSmall(sites []site) *kit.Wait {
-	a, b := sites[0], sites[1]
+	a := sites[0]
+	b := sites[1]
 	if min(len(a.domains), len(b.domains)) >= zones.ReplicasPerZone {
 		return nil
 	}
@@ -179,7 +187,8 @@ const tolerance = 0.1
 
 func (s Observed) unbalanced(sites []site, allowed float64) *kit.Wait {
 	const resolution = 1.0 / (1 << 16) // of CRUSH weights
-	a, b := sites[0], sites[1]
+	a := sites[0]
+	b := sites[1]
 	if math.Abs(a.weight-b.weight) < allowed*min(a.weight, b.weight)+resolution/2 {
 		return nil
 	}

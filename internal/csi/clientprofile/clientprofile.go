@@ -78,7 +78,8 @@ func Options(text string) map[string]string {
 	options := map[string]string{}
 	for _, item := range strings.Split(text, ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(item), "=")
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			options[name] = value
 		}
 	}

@@ -44,7 +44,8 @@ func (s Secrets) Annotated(annotation, scope string) (name string) {
 
 // Imported adapts the settings to the mons and Secrets of an external cluster.
 func (c Cluster) Imported(mons endpoints.List, secrets Secrets) Cluster {
-	if c.imported = secrets; mons.OnPortV2() {
+	c.imported = secrets
+	if mons.OnPortV2() {
 		kernel := map[string]string{"ms_mode": "prefer-crc"}
 		maps.Copy(kernel, c.Kernel)
 		c.Kernel = kernel

@@ -44,7 +44,8 @@ func BuildMappings(objects []csiv1.ClientProfileMapping) ([]Mapping, []Contradic
 			i, known := at[profiles]
 			if !known {
 				i = len(records)
-				at[profiles], seen[profiles] = i, map[pair]string{}
+				at[profiles] = i
+				seen[profiles] = map[pair]string{}
 				records = append(records, Mapping{ClusterIDMapping: map[string]string{profiles.local: profiles.remote}})
 			}
 			for _, ids := range m.BlockPoolIdMapping {

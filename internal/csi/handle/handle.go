@@ -83,16 +83,19 @@ func Parse(s string) (Handle, error) {
 	if err != nil {
 		return Handle{}, fmt.Errorf("parsing handle %q: length of the cluster id: %w", s, err)
 	}
-	n, rest := int(length), s[header:]
+	n := int(length)
+	rest := s[header:]
 	if len(rest) < n+location {
 		return Handle{}, fmt.Errorf("parsing handle %q: a cluster id of %d bytes: %w", s, n, ErrSize)
 	}
-	cluster, rest := rest[:n], rest[n:]
+	cluster := rest[:n]
+	rest = rest[n:]
 	pool, err := number(rest[1:location])
 	if err != nil {
 		return Handle{}, fmt.Errorf("parsing handle %q: pool id: %w", s, err)
 	}
-	if rest = rest[location:]; len(rest) != 1+UUIDLen {
+	rest = rest[location:]
+	if len(rest) != 1+UUIDLen {
 		return Handle{}, fmt.Errorf("parsing handle %q: %d bytes after the pool id: %w", s, len(rest), ErrSize)
 	}
 	return Handle{

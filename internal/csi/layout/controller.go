@@ -43,7 +43,8 @@ func (d driver) snapshotMetadata() (corev1.VolumeMount, bool) {
 
 // deployment is the controller plugin.
 func (d driver) deployment() *appsv1.Deployment {
-	c, name := d.Spec.ControllerPlugin, d.controllerName()
+	c := d.Spec.ControllerPlugin
+	name := d.controllerName()
 	volumes, mounts := d.controllerVolumes()
 	more := map[string]string{}
 	if d.controllerLiveness() {
@@ -129,12 +130,15 @@ func (d driver) controllerVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
 		mount("keys-tmp-dir", "/tmp/csi/keys"), mount("ceph-csi-config", "/etc/ceph-csi-config"),
 	}
 	kmsVolumes, kmsMounts := d.kms()
-	volumes, mounts = append(volumes, kmsVolumes...), append(mounts, kmsMounts...)
+	volumes = append(volumes, kmsVolumes...)
+	mounts = append(mounts, kmsMounts...)
 	if d.kind == csiv1.RBDDriver {
-		volumes, mounts = append(volumes, oidcToken()), append(mounts, readOnly("oidc-token", "/run/secrets/tokens"))
+		volumes = append(volumes, oidcToken())
+		mounts = append(mounts, readOnly("oidc-token", "/run/secrets/tokens"))
 	}
 	if d.rotates() {
-		volumes, mounts = append(volumes, d.rotateVolumes(d.controllerName())...), append(mounts, mount("logs-dir", "/csi-logs"))
+		volumes = append(volumes, d.rotateVolumes(d.controllerName())...)
+		mounts = append(mounts, mount("logs-dir", "/csi-logs"))
 	}
 	return withUser(volumes, mounts, d.Spec.ControllerPlugin.Volumes)
 }
@@ -177,7 +181,8 @@ func (d driver) controllerContainers(mounts []corev1.VolumeMount) []corev1.Conta
 }
 
 func (d driver) controllerPlugin(mounts []corev1.VolumeMount) corev1.Container {
-	c, name := d.Spec.ControllerPlugin, d.pluginName()
+	c := d.Spec.ControllerPlugin
+	name := d.pluginName()
 	clusterName := ptr.Deref(d.Spec.ClusterName, "")
 	list := []string{
 		"--type=" + string(d.kind), d.verbosity(), "--endpoint=" + csiSocket, "--nodeid=$(NODE_ID)", "--controllerserver=true",

@@ -15,7 +15,9 @@ import (
 // what users configure, and ignores what operators and their versions merely render differently.
 // That includes the defaults for leaving a lost node, which are not worth a restart.
 func Difference(want, live corev1.PodTemplateSpec) string {
-	w, l, same := want.Spec, live.Spec, equality.Semantic.DeepEqual
+	w := want.Spec
+	l := live.Spec
+	same := equality.Semantic.DeepEqual
 	sameTolerations := same(w.Tolerations, l.Tolerations) || same(w.Tolerations, withUnreachable(l.Tolerations))
 	switch {
 	case w.ServiceAccountName != l.ServiceAccountName:
@@ -60,7 +62,8 @@ func hasElection(args []string, e csiv1.LeaderElectionSpec) bool {
 
 // changedFlag returns the first flag that both lists have, with different values.
 func changedFlag(want, live []string) string {
-	desired, observed := flagValues(want), flagValues(live)
+	desired := flagValues(want)
+	observed := flagValues(live)
 	for _, arg := range want {
 		name, _, _ := strings.Cut(arg, "=")
 		if have, ok := observed[name]; ok && !slices.Equal(have, desired[name]) && name != "--csi-address" && name != "--feature-gates" {

@@ -96,7 +96,7 @@ func (d driver) addonsName() string     { return d.Name + "-nodeplugin-csi-addon
 // livenessName is a DNS label, which a driver's name with its dots is not.
 func (d driver) livenessName() string {
 	return strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '-' {
+		if (r >= 'a' && r <= 'z') || (r >= '0' && r <= '9') || r == '-' {
 			return r
 		}
 		return '-'
@@ -136,12 +136,15 @@ func newDriver(in Input) (driver, error) {
 
 // checkName refuses names that do not fit into the labels of pods.
 func (d driver) checkName() error {
-	longest, why := len("-ctrlplugin"), ""
+	longest := len("-ctrlplugin")
+	why := ""
 	if d.liveness() {
-		longest, why = len("-nodeplugin-metrics"), " with liveness"
+		longest = len("-nodeplugin-metrics")
+		why = " with liveness"
 	}
 	if d.addons() {
-		longest, why = len("-nodeplugin-csi-addons"), " with deployCsiAddons"
+		longest = len("-nodeplugin-csi-addons")
+		why = " with deployCsiAddons"
 	}
 	if limit := maxLabel - longest; len(d.Name) > limit {
 		return fieldError("metadata.name", "%q has %d characters; it becomes part of pod labels, which leaves %d%s: use a shorter prefix",

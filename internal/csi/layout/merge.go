@@ -65,13 +65,15 @@ func mergeLog(s, d *csiv1.LogSpec) *csiv1.LogSpec {
 	m := orEmpty(first(s, d))
 	m.Verbosity = min(max(m.Verbosity, 0), 5)
 	if r := m.Rotation; r != nil {
-		r.MaxFiles, r.LogHostPath = nonZero(r.MaxFiles, defaultMaxFiles), nonZero(r.LogHostPath, defaultLogHostPath)
+		r.MaxFiles = nonZero(r.MaxFiles, defaultMaxFiles)
+		r.LogHostPath = nonZero(r.LogHostPath, defaultLogHostPath)
 	}
 	return m
 }
 
 func mergeElection(s, d *csiv1.LeaderElectionSpec) *csiv1.LeaderElectionSpec {
-	s, d = orEmpty(s), orEmpty(d)
+	s = orEmpty(s)
+	d = orEmpty(d)
 	if unset := (csiv1.LeaderElectionSpec{}); *s == unset && *d == unset {
 		return new(defaultElection)
 	}
@@ -97,7 +99,8 @@ func mergePod(s, d csiv1.PodCommonSpec) csiv1.PodCommonSpec {
 }
 
 func mergeNode(s, d *csiv1.NodePluginSpec) *csiv1.NodePluginSpec {
-	s, d = orEmpty(s), orEmpty(d)
+	s = orEmpty(s)
+	d = orEmpty(d)
 	return &csiv1.NodePluginSpec{
 		PodCommonSpec:          mergePod(s.PodCommonSpec, d.PodCommonSpec),
 		UpdateStrategy:         first(s.UpdateStrategy, d.UpdateStrategy),
@@ -115,7 +118,8 @@ func mergeNode(s, d *csiv1.NodePluginSpec) *csiv1.NodePluginSpec {
 }
 
 func mergeController(s, d *csiv1.ControllerPluginSpec) *csiv1.ControllerPluginSpec {
-	s, d = orEmpty(s), orEmpty(d)
+	s = orEmpty(s)
+	d = orEmpty(d)
 	return &csiv1.ControllerPluginSpec{
 		PodCommonSpec:      mergePod(s.PodCommonSpec, d.PodCommonSpec),
 		DeploymentStrategy: first(s.DeploymentStrategy, d.DeploymentStrategy),

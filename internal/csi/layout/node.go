@@ -37,7 +37,8 @@ func (d driver) updateStrategy() appsv1.DaemonSetUpdateStrategy {
 
 // daemonSet is the node plugin.
 func (d driver) daemonSet() *appsv1.DaemonSet {
-	n, name := d.Spec.NodePlugin, d.nodeName()
+	n := d.Spec.NodePlugin
+	name := d.nodeName()
 	volumes, mounts := d.nodeVolumes()
 	more := map[string]string{}
 	if d.liveness() {
@@ -87,32 +88,38 @@ func (d driver) nodeVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
 		bidirectional("plugin-mount-dir", d.kubelet("/plugins")), bidirectional("pods-mount-dir", d.kubelet("/pods")),
 	}
 	if *d.Spec.NodePlugin.EnableSeLinuxHostMount {
-		volumes, mounts = append(volumes, hostPath("etc-selinux", "/etc/selinux", "")), append(mounts, readOnly("etc-selinux", "/etc/selinux"))
+		volumes = append(volumes, hostPath("etc-selinux", "/etc/selinux", ""))
+		mounts = append(mounts, readOnly("etc-selinux", "/etc/selinux"))
 	}
 	kmsVolumes, kmsMounts := d.kms()
-	volumes, mounts = append(volumes, kmsVolumes...), append(mounts, kmsMounts...)
+	volumes = append(volumes, kmsVolumes...)
+	mounts = append(mounts, kmsMounts...)
 	if d.kind == csiv1.CephFSDriver {
 		volumes = append(volumes, hostPath("ceph-csi-mountinfo", plugin+"/mountinfo", corev1.HostPathDirectoryOrCreate))
 		mounts = append(mounts, mount("ceph-csi-mountinfo", "/csi/mountinfo"))
 	}
 	if d.is(csiv1.RBDDriver, csiv1.NVMeoFDriver) {
-		volumes, mounts = append(volumes, oidcToken()), append(mounts, readOnly("oidc-token", "/run/secrets/tokens"))
+		volumes = append(volumes, oidcToken())
+		mounts = append(mounts, readOnly("oidc-token", "/run/secrets/tokens"))
 	}
 	if d.rotates() {
-		volumes, mounts = append(volumes, d.rotateVolumes(d.nodeName())...), append(mounts, mount("logs-dir", "/csi-logs"))
+		volumes = append(volumes, d.rotateVolumes(d.nodeName())...)
+		mounts = append(mounts, mount("logs-dir", "/csi-logs"))
 	}
 	return withUser(volumes, mounts, d.Spec.NodePlugin.Volumes)
 }
 
 func (d driver) nodePlugin(mounts []corev1.VolumeMount) corev1.Container {
-	n, name := d.Spec.NodePlugin, d.pluginName()
+	n := d.Spec.NodePlugin
+	name := d.pluginName()
 	list := []string{
 		d.verbosity(), "--type=" + string(d.kind), "--nodeserver=true", "--nodeid=$(NODE_ID)", "--drivername=" + d.Name, d.fencing(),
 		"--endpoint=" + csiSocket, "--pidlimit=-1", when(d.kernelClient(), "--forcecephkernelclient=true"),
 		when(d.addons(), "--csi-addons-endpoint="+addonsSocket), when(d.is(csiv1.RBDDriver, csiv1.NVMeoFDriver), d.stagingPath()),
 	}
 	if d.kind == csiv1.CephFSDriver {
-		kernel, fuse := clusterconfig.MountOptions(d.Spec.KernelMountOptions), clusterconfig.MountOptions(d.Spec.FuseMountOptions)
+		kernel := clusterconfig.MountOptions(d.Spec.KernelMountOptions)
+		fuse := clusterconfig.MountOptions(d.Spec.FuseMountOptions)
 		list = append(list, when(kernel != "", "--kernelmountoptions="+kernel), when(fuse != "", "--fusemountoptions="+fuse))
 	}
 	if d.kind == csiv1.RBDDriver && n.Topology != nil {
@@ -146,7 +153,8 @@ func (d driver) registrar() corev1.Container {
 // addonsDaemonSet runs the csi-addons sidecar on every node. It is apart from the
 // node plugin since it does not need the host's network.
 func (d driver) addonsDaemonSet() *appsv1.DaemonSet {
-	n, name := d.Spec.NodePlugin, d.addonsName()
+	n := d.Spec.NodePlugin
+	name := d.addonsName()
 	volumes := []corev1.Volume{hostPath("plugin-dir", d.kubelet("/plugins/"+d.Name), corev1.HostPathDirectoryOrCreate)}
 	mounts := []corev1.VolumeMount{mount("plugin-dir", "/csi")}
 	if d.VolumeCondition {
@@ -155,7 +163,8 @@ func (d driver) addonsDaemonSet() *appsv1.DaemonSet {
 		mounts = append(mounts, bidirectional("plugin-mount-dir", d.kubelet("/plugins")), bidirectional("pods-mount-dir", d.kubelet("/pods")))
 	}
 	if d.rotates() {
-		volumes, mounts = append(volumes, d.rotateVolumes(name)...), append(mounts, mount("logs-dir", "/csi-logs"))
+		volumes = append(volumes, d.rotateVolumes(name)...)
+		mounts = append(mounts, mount("logs-dir", "/csi-logs"))
 	}
 	const container = "csi-addons"
 	sidecar := corev1.Container{

@@ -49,7 +49,8 @@ func Build(in Input) (*Objects, error) {
 		o.Liveness = d.livenessService()
 	}
 	if d.addons() {
-		o.AddonsDaemonSet, o.AddonsPolicy = d.addonsDaemonSet(), d.addonsPolicy()
+		o.AddonsDaemonSet = d.addonsDaemonSet()
+		o.AddonsPolicy = d.addonsPolicy()
 	}
 	return o, nil
 }

@@ -119,7 +119,7 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 		s.RetryAt = at.Add(policy.Retry)
 	}
 	// Its pods were denied, have failed, or cannot start.
-	notWorking := s.Stuck || !active && live.Status.Active+live.Status.Succeeded == 0
+	notWorking := s.Stuck || (!active && live.Status.Active+live.Status.Succeeded == 0)
 	switch {
 	case ended && policy.OtherRequest:
 		s.State = Outdated
@@ -135,7 +135,7 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 		s.State = Outdated
 	case notWorking && (policy.OtherRequest || policy.OtherSettings || lostSandbox):
 		s.State = Outdated
-	case policy.Access != Writes && (policy.OtherRequest || policy.OtherSettings && s.Problem != ""):
+	case policy.Access != Writes && (policy.OtherRequest || (policy.OtherSettings && s.Problem != "")):
 		s.State = Outdated
 	default:
 		s.State = Running
@@ -246,17 +246,21 @@ func read(j *batchv1.Job, pods []corev1.Pod) (s Status, active, lostSandbox bool
 			continue
 		}
 		pending := p.Status.Phase == "" || p.Status.Phase == corev1.PodPending
-		active, running = active || !kube.PodEnded(p), running || !pending && !kube.PodEnded(p)
-		s.Stuck = s.Stuck || pending && diagnose.Pod(p) != ""
+		active = active || !kube.PodEnded(p)
+		running = running || (!pending && !kube.PodEnded(p))
+		s.Stuck = s.Stuck || (pending && diagnose.Pod(p) != "")
 		lostSandbox = lostSandbox || diagnose.LostSandbox(p)
 		s.Output = cmp.Or(Output(p), s.Output)
 		// The last pod may have been killed by the deadline without a message.
 		if message := errorOf(p); message != "" && !p.CreationTimestamp.Time.Before(errorAt) {
-			s.Error, errorAt = message, p.CreationTimestamp.Time
+			s.Error = message
+			errorAt = p.CreationTimestamp.Time
 		}
 	}
 	diagnosis := diagnose.Job(j, pods)
-	s.Problem, s.HasRemedy, s.Stuck = diagnosis.String(), diagnosis.Remedy != "", s.Stuck && !running
+	s.Problem = diagnosis.String()
+	s.HasRemedy = diagnosis.Remedy != ""
+	s.Stuck = s.Stuck && !running
 	for _, c := range j.Status.Conditions {
 		if c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue {
 			s.Failure = strings.TrimSpace(c.Reason + " " + c.Message)

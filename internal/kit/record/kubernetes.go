@@ -29,7 +29,8 @@ func (r InSecret[T]) Name() string { return string(r) }
 
 // Read returns the record and its Secret, or the zero value and nil if there is no such Secret.
 func (r InSecret[T]) Read(ctx context.Context, from client.Reader, namespace string) (value T, secret *corev1.Secret, err error) {
-	if secret, err = kube.Lookup[corev1.Secret](ctx, from, client.ObjectKey{Namespace: namespace, Name: r.Name()}); secret != nil {
+	secret, err = kube.Lookup[corev1.Secret](ctx, from, client.ObjectKey{Namespace: namespace, Name: r.Name()})
+	if secret != nil {
 		value, err = decode[T]("Secret "+r.Name(), secret.Data[DataKey])
 	}
 	return value, secret, err
@@ -53,7 +54,8 @@ func (r InConfigMap[T]) Name() string { return string(r) }
 
 // Read returns the record and its ConfigMap, or the zero value and nil if there is no such ConfigMap.
 func (r InConfigMap[T]) Read(ctx context.Context, from client.Reader, namespace string) (value T, cm *corev1.ConfigMap, err error) {
-	if cm, err = kube.Lookup[corev1.ConfigMap](ctx, from, client.ObjectKey{Namespace: namespace, Name: r.Name()}); cm != nil {
+	cm, err = kube.Lookup[corev1.ConfigMap](ctx, from, client.ObjectKey{Namespace: namespace, Name: r.Name()})
+	if cm != nil {
 		value, err = Decode[T](cm)
 	}
 	return value, cm, err

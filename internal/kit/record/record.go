@@ -18,7 +18,8 @@ var placeholder = regexp.MustCompile(`<[a-z-]+>`)
 // fill replaces the placeholders of a pattern in order. It panics if there are too few values.
 func fill(pattern string, values []string) string {
 	return placeholder.ReplaceAllStringFunc(pattern, func(string) (value string) {
-		value, values = values[0], values[1:]
+		value = values[0]
+		values = values[1:]
 		return value
 	})
 }

@@ -92,7 +92,10 @@ func (o Objects) begin(ctx context.Context, obj kit.Object) (kit.Action, error) 
 	case earlier != nil && earlier.Type != names.CopySecretType: // it would never be restored
 		return nil, nil
 	case earlier != nil:
-		save = kit.Edit(save.What, earlier, func(s *corev1.Secret) { s.Data, s.Labels = saved.Data, saved.Labels })
+		save = kit.Edit(save.What, earlier, func(s *corev1.Secret) {
+			s.Data = saved.Data
+			s.Labels = saved.Labels
+		})
 	case kit.DryRunCreate(ctx, saved.DeepCopy()) != nil:
 		return nil, nil
 	}
@@ -108,7 +111,7 @@ func (o Objects) resume(ctx context.Context, key kit.Key) (kit.Action, error) {
 	}
 	was := &unstructured.Unstructured{}
 	if json.Unmarshal(saved.Data[field], was) != nil || was.GetNamespace() != o.Namespace ||
-		was.GetAPIVersion() != "v1" || was.GetKind() != "Secret" && was.GetKind() != "ConfigMap" {
+		was.GetAPIVersion() != "v1" || (was.GetKind() != "Secret" && was.GetKind() != "ConfigMap") {
 		return nil, fmt.Errorf("%s does not hold a Secret or ConfigMap of its namespace; remove its label %s", kit.Name(saved), names.RecreatingLabel)
 	}
 	switch live, err := o.read(ctx, was.GetKind(), was.GetName()); {
@@ -121,7 +124,10 @@ func (o Objects) resume(ctx context.Context, key kit.Key) (kit.Action, error) {
 	case reflect.DeepEqual(live.Object["data"], was.Object["data"]):
 		return finish(was, saved), nil
 	}
-	keep := kit.Edit("keeping "+kit.Name(saved), saved, func(s *corev1.Secret) { s.Labels, s.Finalizers = nil, nil })
+	keep := kit.Edit("keeping "+kit.Name(saved), saved, func(s *corev1.Secret) {
+		s.Labels = nil
+		s.Finalizers = nil
+	})
 	return kit.WithEvent{Then: keep, Event: kit.Event{Warning: true, Reason: "CopyKept", Message: fmt.Sprintf(
 		"%s has other data than before its deletion. Secret %s has the previous version; delete it if you do not need it", kit.Name(was), saved.Name)}}, nil
 }
@@ -169,7 +175,8 @@ func finish(was *unstructured.Unstructured, saved *corev1.Secret) kit.Action {
 		u.SetManagedFields(was.GetManagedFields())
 	})
 	release := kit.Edit("releasing "+kit.Name(saved), saved, func(s *corev1.Secret) { s.Finalizers = nil })
-	managers.Unconditional, release.Unconditional = true, true
+	managers.Unconditional = true
+	release.Unconditional = true
 	remove := kit.Delete{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: saved.Namespace, Name: saved.Name, UID: saved.UID}}}
 	return kit.Sequence{What: "deleting " + kit.Name(saved), Steps: []kit.Action{managers, release, remove}}
 }

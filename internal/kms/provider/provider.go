@@ -48,7 +48,8 @@ func httpClient(config *tls.Config) *http.Client {
 func tlsConfig(c kms.Config, serverName string) (*tls.Config, kms.Validity, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: serverName}
 	if c.CA != nil {
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(c.CA) {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(c.CA) {
 			return nil, kms.Validity{}, errors.New("the CA certificate is not valid PEM")
 		}
 	}

@@ -81,14 +81,15 @@ func (v *vault) login(ctx context.Context, d map[string]string, jwtFile string) 
 func (v *vault) findMount(ctx context.Context) error {
 	s, err := v.client.Logical().ReadWithContext(ctx, "sys/internal/ui/mounts/"+v.mount)
 	// A cubbyhole would accept keys, and lose them with the token.
-	if err != nil || s == nil || s.Data["type"] != "kv" && s.Data["type"] != "generic" {
+	if err != nil || s == nil || (s.Data["type"] != "kv" && s.Data["type"] != "generic") {
 		return cmp.Or(err, errors.New("it is not in a KV secrets engine"))
 	}
 	options, _ := s.Data["options"].(map[string]any)
 	v.v2 = options["version"] == "2"
 	mount, _ := s.Data["path"].(string)
 	if dir, ok := strings.CutPrefix(v.mount, mount); ok && mount != "" {
-		v.mount, v.dir = mount, dir
+		v.mount = mount
+		v.dir = dir
 	}
 	return nil
 }
@@ -123,7 +124,8 @@ func (v *vault) Get(ctx context.Context, ref kms.Ref) (key, id string, err error
 	if v.v2 {
 		data, _ = data["data"].(map[string]any)
 	}
-	if key, _ = data[kms.Prefix+ref.Name].(string); key == "" {
+	key, _ = data[kms.Prefix+ref.Name].(string)
+	if key == "" {
 		return "", "", errors.New("the secret has no field of its own name: its latest version is deleted, or VAULT_BACKEND is wrong")
 	}
 	return key, "", nil
@@ -148,7 +150,7 @@ func (v *vault) Validity(ctx context.Context) kms.Validity {
 		return v.certificate // a token without the default policy cannot look itself up
 	}
 	until, err := time.Parse(time.RFC3339, fmt.Sprint(s.Data["expire_time"]))
-	if err != nil || !v.certificate.Until.IsZero() && v.certificate.Until.Before(until) {
+	if err != nil || (!v.certificate.Until.IsZero() && v.certificate.Until.Before(until)) {
 		return v.certificate
 	}
 	ttl, _ := time.ParseDuration(fmt.Sprint(s.Data["creation_ttl"]) + "s")

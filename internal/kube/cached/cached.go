@@ -45,10 +45,13 @@ func Strip(obj client.Object) {
 	obj.SetManagedFields(nil)
 	switch o := obj.(type) {
 	case *corev1.Node:
-		o.Status.Images, o.Status.VolumesInUse, o.Status.VolumesAttached = nil, nil, nil
+		o.Status.Images = nil
+		o.Status.VolumesInUse = nil
+		o.Status.VolumesAttached = nil
 	case *corev1.Pod:
 		o.Spec.Volumes = nil
-		o.Spec.InitContainers, o.Spec.Containers = stripped(o.Spec.InitContainers, false), stripped(o.Spec.Containers, o.Spec.HostNetwork)
+		o.Spec.InitContainers = stripped(o.Spec.InitContainers, false)
+		o.Spec.Containers = stripped(o.Spec.Containers, o.Spec.HostNetwork)
 	}
 }
 

@@ -28,7 +28,8 @@ const cephImage = "spec.cephVersion.image"
 
 func fieldsOf(labels map[string]string) fields {
 	key := strings.TrimPrefix(labels["app"], "rook-ceph-")
-	resources, daemon := key, names.DaemonOfApp(labels["app"])
+	resources := key
+	daemon := names.DaemonOfApp(labels["app"])
 	switch {
 	case strings.Contains(key, ".csi.ceph.com-"):
 		at := "spec.nodePlugin"
@@ -37,8 +38,10 @@ func fieldsOf(labels map[string]string) fields {
 		}
 		return fields{at + ".affinity and tolerations", at + ".resources", at, "spec.liveness", "spec.imageSet"}
 	case labels[names.DeviceSetLabel] != "":
-		f, of := fieldsOf(map[string]string{"app": labels["app"]}), " of the device set "+labels[names.DeviceSetLabel]
-		if f.placement = "the placement and StorageClass" + of; key == "osd" {
+		f := fieldsOf(map[string]string{"app": labels["app"]})
+		of := " of the device set " + labels[names.DeviceSetLabel]
+		f.placement = "the placement and StorageClass" + of
+		if key == "osd" {
 			f.resources = "the resources" + of
 		}
 		return f
@@ -47,9 +50,11 @@ func fieldsOf(labels map[string]string) fields {
 	case key == "ceph-cosi-driver":
 		return fields{"spec.placement", "spec.resources", "the CephCOSIDriver", "the driver's log", "spec.image and spec.objectProvisionerImage"}
 	case key == "detect-version" || key == "image-facts" || key == "network-check":
-		key, resources = "cmdreporter", "cmd-reporter"
+		key = "cmdreporter"
+		resources = "cmd-reporter"
 	case strings.HasPrefix(key, "osd-"):
-		key, resources = "prepareosd", "prepareosd"
+		key = "prepareosd"
+		resources = "prepareosd"
 	}
 	return fields{
 		"spec.placement." + key, "spec.resources." + resources,
@@ -210,7 +215,8 @@ func container(p *corev1.Pod, s *corev1.ContainerStatus) Diagnosis {
 	case end == nil, end.Reason == "Unknown": // the node restarted
 		return Diagnosis{}
 	case end.Reason == "OOMKilled":
-		d.Problem, d.Remedy = "ran out of memory in container "+s.Name, "raise the memory in "+f.resources
+		d.Problem = "ran out of memory in container " + s.Name
+		d.Remedy = "raise the memory in " + f.resources
 		return d
 	case end.ExitCode == 0 && waiting.Reason != "CrashLoopBackOff":
 		return Diagnosis{}
@@ -225,7 +231,8 @@ func container(p *corev1.Pod, s *corev1.ContainerStatus) Diagnosis {
 		d.Remedy = "check the disk of node " + p.Spec.NodeName + "; if the other mons have quorum, the operator sets the store aside and rebuilds it"
 		return d
 	}
-	if d.Problem, d.Remedy = bindFailure(p, s.Name, end.Message); d.Problem != "" {
+	d.Problem, d.Remedy = bindFailure(p, s.Name, end.Message)
+	if d.Problem != "" {
 		return d
 	}
 	d.Problem = strings.TrimSuffix(fmt.Sprintf("failed in container %s with exit code %d: %s", s.Name, end.ExitCode, errorLine(end.Message)), ": ")

@@ -30,7 +30,8 @@ func bindFailure(p *corev1.Pod, container, log string) (problem, remedy string) 
 	if !p.Spec.HostNetwork || i < 0 || line == nil {
 		return "", ""
 	}
-	port, address := portsOf(p.Spec.Containers[i]), socketAddress.FindStringSubmatch(line[0])
+	port := portsOf(p.Spec.Containers[i])
+	address := socketAddress.FindStringSubmatch(line[0])
 	if address != nil {
 		port = "port " + address[2]
 	}

@@ -138,7 +138,8 @@ func (c *checker) check(value any, t reflect.Type) bool {
 		fields := fieldsOf(t)
 		for name, member := range members {
 			if other := substitute(name, member, fields[name]); other != nil {
-				members[name], c.converted = other, true
+				members[name] = other
+				c.converted = true
 			} else if fields[name] == nil || !c.checkAt(name, member, fields[name]) {
 				delete(members, name)
 			}
@@ -146,7 +147,8 @@ func (c *checker) check(value any, t reflect.Type) bool {
 	case t.Kind() == reflect.Map && isObject:
 		for key, member := range members {
 			if isUnquoted(member) && t.Elem().Kind() == reflect.String {
-				members[key], c.converted = fmt.Sprint(member), true
+				members[key] = fmt.Sprint(member)
+				c.converted = true
 			} else if !c.checkAt(key, member, t.Elem()) {
 				delete(members, key)
 			}
@@ -252,7 +254,8 @@ func fieldsOf(t reflect.Type) map[string]reflect.Type {
 	if fields, ok := knownFields.Load(t); ok {
 		return fields.(map[string]reflect.Type)
 	}
-	fields, inlined := map[string]reflect.Type{}, map[string]reflect.Type{}
+	fields := map[string]reflect.Type{}
+	inlined := map[string]reflect.Type{}
 	for f := range t.Fields() {
 		switch name, _, _ := strings.Cut(f.Tag.Get("json"), ","); {
 		case f.Anonymous && name == "" && f.Type.Kind() == reflect.Pointer:

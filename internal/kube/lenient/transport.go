@@ -115,7 +115,8 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	default:
 		b.next = b.object
 	}
-	resp.Body, resp.ContentLength = b, -1
+	resp.Body = b
+	resp.ContentLength = -1
 	resp.Header.Del("Content-Length")
 	return resp, nil
 }
@@ -168,7 +169,8 @@ func (b *body) list() error {
 		if err != nil {
 			return err
 		}
-		if fmt.Fprintf(&b.out, "%q:", key); key == "items" {
+		fmt.Fprintf(&b.out, "%q:", key)
+		if key == "items" {
 			return b.each('[', ']', b.object)
 		}
 		return b.object() // Repair leaves other values alone

@@ -302,7 +302,9 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 		}}}},
 	}
 	if m.Exported {
-		pod.Volumes, pod.Containers[0].VolumeMounts, pod.ActiveDeadlineSeconds = nil, nil, nil
+		pod.Volumes = nil
+		pod.Containers[0].VolumeMounts = nil
+		pod.ActiveDeadlineSeconds = nil
 	}
 	if m.Claim != nil && m.bound() {
 		// The mon is pinned to the canary's node, so the volume must be reachable there. The

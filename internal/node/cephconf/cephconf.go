@@ -32,9 +32,11 @@ func Keyring(entity, key string) string {
 
 // Keys parses a keyring file into keys by entity. The result is a secret.
 func Keys(keyring string) map[string]string {
-	keys, entity := map[string]string{}, ""
+	keys := map[string]string{}
+	entity := ""
 	for line := range strings.Lines(keyring) {
-		if line = strings.TrimSpace(line); strings.HasPrefix(line, "[") {
+		line = strings.TrimSpace(line)
+		if strings.HasPrefix(line, "[") {
 			entity = strings.Trim(line, "[]")
 		} else if name, value, ok := strings.Cut(line, "="); ok && strings.TrimSpace(name) == "key" {
 			keys[entity] = strings.TrimSpace(value)

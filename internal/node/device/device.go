@@ -168,7 +168,8 @@ func Find(devices []Device, ref string) int {
 // FindPartition returns the index of the partition whose udev link has this PARTUUID, or -1 if
 // there is none or several (a cloned disk).
 func FindPartition(devices []Device, uuid string) int {
-	link, found := "/dev/disk/by-partuuid/"+strings.ToLower(uuid), -1
+	link := "/dev/disk/by-partuuid/" + strings.ToLower(uuid)
+	found := -1
 	for i, d := range devices {
 		if uuid == "" || d.Type != Partition || !d.HasNode || !slices.Contains(d.Links, link) {
 			continue

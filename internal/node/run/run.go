@@ -151,7 +151,8 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 		ended := make(chan error, 1)
 		go func() { ended <- cmd.Wait() }()
 		var hangs bool
-		if hangs, err = await(ctx, ended, killGrace); hangs {
+		hangs, err = await(ctx, ended, killGrace)
+		if hangs {
 			// Its output is not read: it may still be written.
 			return nil, &Error{Name: name, Args: args, Code: -1, Err: killedError(ctx, limit, stuck.Load(), args, err)}
 		}

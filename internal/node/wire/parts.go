@@ -39,7 +39,7 @@ func SameDevice(a, b Part) bool {
 	if identified(a) && identified(b) {
 		return SameDisk(a, b)
 	}
-	return a.VG != "" && a.VG == b.VG || SameDisk(a, b)
+	return (a.VG != "" && a.VG == b.VG) || SameDisk(a, b)
 }
 
 func identified(p Part) bool { return p.Serial != "" || p.WWN != "" || p.Disk != "" }

@@ -20,7 +20,7 @@ func VolumeOn(d device.Device, volumes []PersistentVolume) string {
 	identifies := func(id string) bool {
 		cut := len(d.Serial) >= virtioSerial && strings.HasPrefix(id, d.Serial)
 		id = squeeze(id)
-		return cut || len(id) >= minID && slices.ContainsFunc(names, func(name string) bool { return strings.Contains(squeeze(name), id) })
+		return cut || (len(id) >= minID && slices.ContainsFunc(names, func(name string) bool { return strings.Contains(squeeze(name), id) }))
 	}
 	for _, v := range volumes {
 		isParent := func(name string) bool { return v.Path == "/dev/"+name }

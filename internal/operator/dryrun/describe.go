@@ -73,7 +73,8 @@ func (c *reconciliation) explain(ctx context.Context) (err error) {
 	// Some kinds record a name in their status, and use it only in the next reconcile.
 	for range 2 {
 		var effects []kit.Effect
-		if effects, c.plan, err = c.def.Reconciler(env).(*kit.Reconciler).Explain(ctx, c.key); err != nil || effects == nil {
+		effects, c.plan, err = c.def.Reconciler(env).(*kit.Reconciler).Explain(ctx, c.key)
+		if err != nil || effects == nil {
 			c.plan.Err = err
 			return nil
 		}
@@ -115,7 +116,8 @@ func (c *reconciliation) describe(ctx context.Context) error {
 		shown = append(shown, rollout.ReasonHealth)
 	}
 	for _, f := range c.forecasts {
-		if f.Owner = c.owner(); len(f.Batches) > 0 {
+		f.Owner = c.owner()
+		if len(f.Batches) > 0 {
 			restart := remote.Restart{Stage: f.Stage, Batches: f.Batches, Note: f.Note}
 			if f.Obstacle != nil {
 				restart.Obstacle, shown = f.Obstacle.String(), append(shown, f.Obstacle.Reason)

@@ -23,7 +23,8 @@ func (c *reconciliation) disks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	wipe, before := c.primary.(*cephv1.CephCluster).Spec.CleanupPolicy.WipeDevicesFromOtherClusters, len(c.out.Disks)
+	wipe := c.primary.(*cephv1.CephCluster).Spec.CleanupPolicy.WipeDevicesFromOtherClusters
+	before := len(c.out.Disks)
 	var nodes []string
 	for _, req := range c.scans {
 		nodes = append(nodes, req.Node)

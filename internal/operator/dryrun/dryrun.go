@@ -127,9 +127,12 @@ func note(list *[]string, format string, args ...any) {
 
 // guarded returns dependencies that see the edits and cannot write. Connections to peers end with ctx.
 func (p *Planner) guarded(ctx context.Context, e *edits) controller.Deps {
-	d, env, dry := p.Deps, p.Deps.Env, client.NewDryRunClient(p.Deps.Env.Client)
+	d := p.Deps
+	env := p.Deps.Env
+	dry := client.NewDryRunClient(p.Deps.Env.Client)
 	d.Env = kit.Env{Client: overlay{dry, env.Client, e}, Live: overlay{dry, env.Live, e}, Served: env.Served, Clock: env.Clock, Memos: env.Memos}
-	d.Access.Cache, d.Access.Live = d.Env.Client, d.Env.Live
+	d.Access.Cache = d.Env.Client
+	d.Access.Live = d.Env.Live
 	var clusters sync.Map
 	d.Access.Dial = func(namespace string, _ conn.Config) ceph.Commander {
 		// The given config may come from an edit, and would replace the operator's own connection.
@@ -223,7 +226,8 @@ func (r *run) assumeNetwork(ctx context.Context, cl *cephv1.CephCluster) error {
 	if cl.Spec.Network.MultiClusterService.Enabled && !status.Accepted.MultiClusterService.Enabled {
 		note(&r.out.Unforeseen, "once their Services are exported, all OSDs restart and the mons may be replaced")
 	}
-	status.Accepted, status.Inherited = cephv1.AcceptedNetwork(*network.Desired(cl)), false
+	status.Accepted = cephv1.AcceptedNetwork(*network.Desired(cl))
+	status.Inherited = false
 	note(&r.out.Unforeseen, "spec.network is assumed to pass its checks; daemons keep their network until it does")
 	return nil
 }
@@ -234,7 +238,8 @@ func isConfiguration(obj client.Object) bool {
 
 // affected returns the keys of a controller whose plans the edits may change.
 func (r *run) affected(ctx context.Context, def kit.Definition) (keys []kit.Key, _ error) {
-	cache, primary := r.deps.Env.Client, kit.KindOf(def.Primary)
+	cache := r.deps.Env.Client
+	primary := kit.KindOf(def.Primary)
 	// There may be thousands of these, each with requests to a gateway.
 	tenant := slices.Contains([]string{"CephObjectStoreUser", "CephObjectStoreAccount", "CephBucketTopic", "ObjectBucketClaim"}, primary)
 	for _, obj := range r.edits.objects {
@@ -251,7 +256,7 @@ func (r *run) affected(ctx context.Context, def kit.Definition) (keys []kit.Key,
 			}
 		}
 		// Users' Secrets and ConfigMaps are polled, so no watch says who reads them.
-		if kind == "Secret" || kind == "ConfigMap" && !tenant {
+		if kind == "Secret" || (kind == "ConfigMap" && !tenant) {
 			all, err := def.Keys(ctx, cache, cache.Scheme())
 			if err != nil {
 				return nil, err

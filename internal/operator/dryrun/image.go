@@ -35,7 +35,8 @@ func guessVersion(image string) (v release.Version) {
 
 // assumeImage accepts a new Ceph image, as the operator would after running it in a Job.
 func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
-	accepted, image := cl.Status.CephVersion, pods.DesiredImage(cl)
+	accepted := cl.Status.CephVersion
+	image := pods.DesiredImage(cl)
 	if accepted == nil || accepted.Image == image {
 		for _, defect := range pods.KnownDefects(cl) {
 			note(&r.out.Warnings, "%s: %s", kit.Name(cl), defect)
@@ -43,7 +44,8 @@ func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 		return nil
 	}
 	from, _ := release.ParseLabel(accepted.Version)
-	guess, vague := guessVersion(image), strings.NewReplacer("."+latestPatch, ".x").Replace
+	guess := guessVersion(image)
+	vague := strings.NewReplacer("."+latestPatch, ".x").Replace
 	to := cmp.Or(guess, from)
 	ctx = kit.WithRequest(ctx, kit.Request{Now: cmp.Or[clock.PassiveClock](r.deps.Env.Clock, clock.RealClock{}).Now()})
 	outlook, err := controller.JudgeImage(ctx, r.deps, cl, to)
@@ -74,7 +76,8 @@ func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 		}
 	}
 	r.out.Upgrades = append(r.out.Upgrades, u)
-	accepted.Image, accepted.Version = image, to.Label()
+	accepted.Image = image
+	accepted.Version = to.Label()
 	note(&r.out.Unforeseen, "image %s has not been run: the operator first checks that it starts, and which version it really has", image)
 	return nil
 }

@@ -151,7 +151,9 @@ func (e *export) planMons(ctx context.Context) (err error) {
 type object = map[string]any
 
 func (e *export) object(apiVersion, kind, name string, fields object) object {
-	fields["apiVersion"], fields["kind"], fields["metadata"] = apiVersion, kind, object{"name": name, "namespace": e.Namespace}
+	fields["apiVersion"] = apiVersion
+	fields["kind"] = kind
+	fields["metadata"] = object{"name": name, "namespace": e.Namespace}
 	return fields
 }
 

@@ -51,21 +51,25 @@ func (e *export) planGateway(ctx context.Context) (err error) {
 func (e *export) addStore() error {
 	address := e.Gateway
 	if !strings.Contains(address, "://") {
-		if address = "http://" + e.Gateway; e.Certificate != "" {
+		address = "http://" + e.Gateway
+		if e.Certificate != "" {
 			address = "https://" + e.Gateway
 		}
 	}
 	invalid := fmt.Errorf("--rgw-endpoint: %q is not of the form http[s]://host[:port]; a certificate needs https", e.Gateway)
 	u, err := url.Parse(address)
-	if err != nil || u.Hostname() == "" || len(u.Path) > 1 || u.Scheme != "https" && (u.Scheme != "http" || e.Certificate != "") {
+	if err != nil || u.Hostname() == "" || len(u.Path) > 1 || (u.Scheme != "https" && (u.Scheme != "http" || e.Certificate != "")) {
 		return invalid
 	}
-	hostField, portField, defaultPort := "hostname", "port", "80"
+	hostField := "hostname"
+	portField := "port"
+	defaultPort := "80"
 	if net.ParseIP(u.Hostname()) != nil {
 		hostField = "ip"
 	}
 	if u.Scheme == "https" {
-		portField, defaultPort = "securePort", "443"
+		portField = "securePort"
+		defaultPort = "443"
 	}
 	port, err := strconv.ParseUint(cmp.Or(u.Port(), defaultPort), 10, 16)
 	if err != nil || port == 0 {
@@ -92,7 +96,7 @@ func (e *export) findSite(ctx context.Context) (rgw.Site, error) {
 		return rgw.Site{}, err
 	}
 	for zone, site := range sites {
-		if zone == e.Zone || e.Zone == "" && len(sites) == 1 {
+		if zone == e.Zone || (e.Zone == "" && len(sites) == 1) {
 			return site, nil
 		}
 	}

@@ -101,7 +101,8 @@ func (e *export) planUser(u user, have map[uint]auth.Entity) error {
 // previous key, and starts with aes, which every kernel supports.
 func (e *export) keyType(u user, previous auth.Entity) (string, error) {
 	const aes = string(cephv1.CephxKeyTypeAES)
-	want, allowed := cmp.Or(e.KeyType, string(cephx.TypeOf(previous.Key)), aes), e.monmap.AllowedCiphers
+	want := cmp.Or(e.KeyType, string(cephx.TypeOf(previous.Key)), aes)
+	allowed := e.monmap.AllowedCiphers
 	switch {
 	case u.role == operatorRole, len(allowed) == 0 && want == aes: // older releases have only aes
 		return "", nil
@@ -119,9 +120,11 @@ func (e *export) userSecrets(ctx context.Context) (secrets []object, err error) 
 		if err != nil {
 			return nil, err
 		}
-		secret, values := "rook-"+u.role, map[string]string{"userID": strings.TrimPrefix(name, "client."), "userKey": key.Reveal()}
+		secret := "rook-" + u.role
+		values := map[string]string{"userID": strings.TrimPrefix(name, "client."), "userKey": key.Reveal()}
 		if u.role == operatorRole {
-			secret, values = identity.Secret, map[string]string{
+			secret = identity.Secret
+			values = map[string]string{
 				"cluster-name": e.Namespace, "fsid": e.monmap.FSID, "ceph-username": name, "ceph-secret": key.Reveal(),
 				"admin-secret": "admin-secret", "mon-secret": "mon-secret",
 			}

@@ -55,7 +55,8 @@ func (e *export) planBlock(ctx context.Context) error {
 		user{"csi-rbd-provisioner", auth.Caps{"mon": "profile rbd" + mayFence, "osd": grant, "mgr": grant}},
 		user{"csi-rbd-node", auth.Caps{"mon": "profile rbd", "osd": grant, "mgr": grant}})
 	for i, name := range e.Pools {
-		class, parameters := strings.TrimSuffix("ceph-rbd-"+e.RadosNamespace, "-"), e.blockParameters(name)
+		class := strings.TrimSuffix("ceph-rbd-"+e.RadosNamespace, "-")
+		parameters := e.blockParameters(name)
 		if all.Pools[name].Type == pool.TypeErasure {
 			parameters = e.blockParameters(e.MetadataPool)
 			parameters["dataPool"] = name
@@ -112,7 +113,9 @@ func (e *export) blockParameters(poolName string) object {
 	parameters := object{"clusterID": e.Namespace, "pool": poolName, "imageFormat": "2", "imageFeatures": "layering", "csi.storage.k8s.io/fstype": "ext4"}
 	if e.RadosNamespace != "" {
 		var n cephv1.CephBlockPoolRadosNamespace
-		n.Namespace, n.Spec.BlockPoolName, n.Spec.Name = e.Namespace, poolName, e.RadosNamespace
+		n.Namespace = e.Namespace
+		n.Spec.BlockPoolName = poolName
+		n.Spec.Name = e.RadosNamespace
 		parameters["clusterID"] = n.ClusterID()
 	}
 	if e.V2 {
@@ -163,7 +166,9 @@ func (e *export) planFile(ctx context.Context) error {
 	}
 	if e.Group != "" {
 		var g cephv1.CephFilesystemSubVolumeGroup
-		g.Namespace, g.Spec.FilesystemName, g.Spec.Name = e.Namespace, group.FS, group.Name
+		g.Namespace = e.Namespace
+		g.Spec.FilesystemName = group.FS
+		g.Spec.Name = group.Name
 		parameters["clusterID"] = g.ClusterID()
 		e.addResource("CephFilesystemSubVolumeGroup", group.FS+"-"+group.Name, object{"filesystemName": group.FS, "name": group.Name})
 	}

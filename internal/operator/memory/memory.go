@@ -62,7 +62,8 @@ func (m *Monitor) Wanted() int64 {
 		wanted = (2*used + step - 1) / step * step
 	}
 	if now := m.now(); wanted >= m.wanted || now.After(m.until) {
-		m.wanted, m.until = wanted, now.Add(hold)
+		m.wanted = wanted
+		m.until = now.Add(hold)
 	}
 	return m.wanted
 }

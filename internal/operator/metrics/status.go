@@ -181,7 +181,8 @@ func cephHealth(cluster *cephv1.CephCluster) string {
 func conditionsOf(obj kit.Object) []cephv1.Condition {
 	v := reflect.ValueOf(obj).Elem()
 	for _, field := range []string{"Status", "Conditions"} {
-		if v = reflect.Indirect(v.FieldByName(field)); !v.IsValid() {
+		v = reflect.Indirect(v.FieldByName(field))
+		if !v.IsValid() {
 			return nil
 		}
 	}
@@ -205,7 +206,8 @@ func stateOf(conditions []cephv1.Condition) (state, reason string) {
 	if c == nil {
 		return progressing, ""
 	}
-	switch reason = string(c.Reason); {
+	reason = string(c.Reason)
+	switch {
 	case c.Status == corev1.ConditionTrue:
 		if m := cephv1.FindCondition(conditions, names.ConditionMirroringReady); m != nil && m.Status == corev1.ConditionFalse {
 			return blocked, string(m.Reason)
@@ -254,7 +256,8 @@ func rolloutProgress(results []cephv1.ComponentStatus) (last time.Time, reason s
 			at = c.Updated.Time
 		}
 		if at.After(last) {
-			last, reason = at, c.Reason
+			last = at
+			reason = c.Reason
 		}
 	}
 	return last, reason

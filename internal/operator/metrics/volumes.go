@@ -58,7 +58,8 @@ func (v *Volumes) Collect(out chan<- prometheus.Metric) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if len(pools) == 0 {
-		v.series, v.listed = nil, time.Time{}
+		v.series = nil
+		v.listed = time.Time{}
 	} else if time.Since(v.listed) > volumesMaxAge {
 		v.listed = time.Now()
 		go v.list(pools)

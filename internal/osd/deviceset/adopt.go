@@ -27,7 +27,8 @@ func unadopted(pvc *corev1.PersistentVolumeClaim) bool {
 
 // adopt records the PVCs of a former operator, and returns the sets that have any.
 func (p *planner) adopt() sets.Set[string] {
-	pending, groups := sets.New[string](), map[[2]string][]*corev1.PersistentVolumeClaim{}
+	pending := sets.New[string]()
+	groups := map[[2]string][]*corev1.PersistentVolumeClaim{}
 	key := func(pvc *corev1.PersistentVolumeClaim) [2]string {
 		return [2]string{pvc.Labels[names.DeviceSetLabel], pvc.Labels[names.DeviceSetIndexLabel]}
 	}
@@ -62,7 +63,8 @@ func (p *planner) adopt() sets.Set[string] {
 // several OSDs if a template was renamed. Without a Deployment the record is that of an unprepared
 // member, whose prepare Job finds the OSD if there is one.
 func (p *planner) formerRecord(of *corev1.PersistentVolumeClaim, group []*corev1.PersistentVolumeClaim) (Record, error) {
-	name, taken := of.Labels[names.DeviceSetLabel], sets.New[string]()
+	name := of.Labels[names.DeviceSetLabel]
+	taken := sets.New[string]()
 	index, err := strconv.Atoi(of.Labels[names.DeviceSetIndexLabel])
 	if err != nil {
 		return Record{}, fmt.Errorf("its label %s is not a number", names.DeviceSetIndexLabel)
@@ -77,8 +79,10 @@ func (p *planner) formerRecord(of *corev1.PersistentVolumeClaim, group []*corev1
 			if !described || own.Volumes == nil {
 				return Record{}, fmt.Errorf("the Deployment %s does not describe an OSD in raw mode", d.Name)
 			}
-			own.FSID, own.Volumes.Index = p.Cluster.FSID, index
-			r, ok = Record{OSD: own.OSD}, true
+			own.FSID = p.Cluster.FSID
+			own.Volumes.Index = index
+			r = Record{OSD: own.OSD}
+			ok = true
 		}
 		if ok && taken.Insert(r.Volumes.Data, r.Volumes.DB, r.Volumes.WAL).Has(of.Name) {
 			return r, nil

@@ -84,7 +84,8 @@ func NewInventory(pvcs []corev1.PersistentVolumeClaim, deps []appsv1.Deployment)
 		}
 	}
 	for i := range pvcs {
-		pvc, d := &pvcs[i], in.deployments[pvcs[i].Name]
+		pvc := &pvcs[i]
+		d := in.deployments[pvcs[i].Name]
 		if pvc.Labels[names.DeviceSetPVCIDLabel] != "" {
 			in.PVCs[pvc.Name] = pvc
 		}
@@ -121,10 +122,12 @@ func (in Inventory) Records(fsid string, reported []reports.Record) []reports.Re
 	var own []reports.Record
 	uuids := sets.New[string]()
 	for _, m := range in.Members {
-		if uuids.Insert(m.UUID); m.PVC == nil {
+		uuids.Insert(m.UUID)
+		if m.PVC == nil {
 			continue
 		}
-		if uuids.Insert(m.newUUID()); m.UUID != "" && m.FSID == fsid {
+		uuids.Insert(m.newUUID())
+		if m.UUID != "" && m.FSID == fsid {
 			own = append(own, reports.OnHost(m.OSD, m.Volumes.Host))
 		}
 	}

@@ -86,7 +86,8 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 	p := &planner{Observed: observed, cl: cl}
 	p.collect()
 	p.protect()
-	adopting, setNames := p.adopt(), sets.New[string]()
+	adopting := p.adopt()
+	setNames := sets.New[string]()
 	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
 		setNames.Insert(set.Name)
 	}
@@ -141,8 +142,11 @@ func (p *planner) collect() {
 }
 
 func (p *planner) planSet(set Set) {
-	members, surplus := p.of(set.Name), p.Surplus(p.cl, set.Name)
-	next, unprepared, template := 0, 0, set.hash()
+	members := p.of(set.Name)
+	surplus := p.Surplus(p.cl, set.Name)
+	next := 0
+	unprepared := 0
+	template := set.hash()
 	for _, m := range members {
 		next = max(next, m.Volumes.Index+1)
 		if m.UUID == "" {
@@ -205,11 +209,14 @@ func (p *planner) discard(m Member) bool {
 // expand raises the requests of a member's PVCs to those of the templates, and reports whether it does.
 func (p *planner) expand(set Set, m Member) (changed bool) {
 	for role, name := range m.Volumes.All() {
-		pvc, template := p.PVCs[name], set.Templates[role]
+		pvc := p.PVCs[name]
+		template := set.Templates[role]
 		if pvc == nil || template == nil || pvc.Status.Phase != corev1.ClaimBound || kube.Skipped(pvc) {
 			continue
 		}
-		want, requested, have := template.Spec.Resources.Requests.Storage(), pvc.Spec.Resources.Requests.Storage(), pvc.Status.Capacity.Storage()
+		want := template.Spec.Resources.Requests.Storage()
+		requested := pvc.Spec.Resources.Requests.Storage()
+		have := pvc.Status.Capacity.Storage()
 		switch class := ptr.Deref(pvc.Spec.StorageClassName, ""); {
 		case want.Cmp(*requested) < 0:
 			p.differ("%s.volumeClaimTemplates: PVC %s cannot shrink from %s to %s; restore the size, or replace its OSD", set.Field, name, requested, want)

@@ -72,7 +72,7 @@ func (p *planner) prepare(set Set, m Member) {
 	}
 	// A Job that succeeded has lost its pod, and with it the report.
 	_, reportLost, _ := kube.JobEnd(job)
-	outdated := job != nil && (reportLost && !active || !complete || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
+	outdated := job != nil && ((reportLost && !active) || !complete || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
 	policy := jobs.Policy{Retry: retryAfter, OtherRequest: outdated}
 	if outdated && !running && wipeWithdrawn(job, p.WipeExcept) {
 		policy.Access = jobs.Interruptible // its pod may wait long for its volumes, and would then wipe them
@@ -131,7 +131,8 @@ func (p *planner) createVolumes(set Set, m Member) (unbound []string, complete b
 	complete = true
 	for role, name := range m.Volumes.All() {
 		pvc := p.PVCs[name]
-		switch complete = complete && pvc != nil && pvc.DeletionTimestamp == nil; {
+		complete = complete && pvc != nil && pvc.DeletionTimestamp == nil
+		switch {
 		case pvc == nil && set.Templates[role] == nil:
 			p.Broken = append(p.Broken, fmt.Sprintf("%s.volumeClaimTemplates: PVC %s still needs the template %s", set.Field, m.PVC.Name, templateName(role)))
 		case pvc == nil:
@@ -158,9 +159,11 @@ func (p *planner) job(set Set, m Member, refused []string) (*batchv1.Job, error)
 		req.WipeExcept = p.WipeExcept
 	}
 	if p.deployments[m.Replaces] != nil {
-		req.ID, req.DeviceClass = m.ID, m.DeviceClass
+		req.ID = m.ID
+		req.DeviceClass = m.DeviceClass
 	} else {
-		v.Host, v.Topology = "", "" // the PVC of an abandoned replacement is like any other
+		v.Host = ""
+		v.Topology = "" // the PVC of an abandoned replacement is like any other
 	}
 	if !slices.ContainsFunc(p.Nodes, func(n corev1.Node) bool { return n.Labels[corev1.LabelHostname] == v.Host }) {
 		v.Host = ""
@@ -177,14 +180,16 @@ func (p *planner) reported(m Member, pod *corev1.Pod) (wire.OSD, bool) {
 // record stores a prepared OSD and its place, which follows from the node that prepared it.
 func (p *planner) record(m Member, found wire.OSD, node *corev1.Node) {
 	v := *m.Volumes
-	if v.Topology = selection.LowestLevel(node.Labels); !v.Portable {
+	v.Topology = selection.LowestLevel(node.Labels)
+	if !v.Portable {
 		v.Host = node.Labels[corev1.LabelHostname]
 	}
 	var warning string
-	if v.Location == "" || v.Host != m.Volumes.Host || v.Portable && v.Topology != m.Volumes.Topology {
+	if v.Location == "" || v.Host != m.Volumes.Host || (v.Portable && v.Topology != m.Volumes.Topology) {
 		v.Location, warning = p.locate(node, v)
 	}
-	found.Volumes, found.Data.Path = &v, spec.PVCPath(v.Data)
+	found.Volumes = &v
+	found.Data.Path = spec.PVCPath(v.Data)
 	m.OSD = found
 	event := kit.Event{Reason: "OSDPrepared", Message: fmt.Sprintf("osd.%d is on PVC %s, at %s", m.ID, v.Data, v.Location)}
 	if v.Portable {

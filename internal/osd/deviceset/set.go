@@ -84,9 +84,14 @@ func describe(pvc *corev1.PersistentVolumeClaim, r Record) {
 // OSD keeps the id, class and failure domain, and is encrypted if old or the set is.
 func (s Set) Successor(c podspec.Cluster, in Inventory, old wire.OSD) *corev1.PersistentVolumeClaim {
 	r := s.newRecord(old.Volumes.Index, old.UUID)
-	r.ID, r.Replaces, r.DeviceClass, r.Encrypted = old.ID, old.Volumes.Data, old.DeviceClass, r.Encrypted || old.Encrypted
-	if r.Volumes.Topology = old.Volumes.Topology; s.Portable == old.Volumes.Portable {
-		r.Volumes.Host, r.Volumes.Location = old.Volumes.Host, old.Volumes.Location
+	r.ID = old.ID
+	r.Replaces = old.Volumes.Data
+	r.DeviceClass = old.DeviceClass
+	r.Encrypted = r.Encrypted || old.Encrypted
+	r.Volumes.Topology = old.Volumes.Topology
+	if s.Portable == old.Volumes.Portable {
+		r.Volumes.Host = old.Volumes.Host
+		r.Volumes.Location = old.Volumes.Location
 	}
 	before, _ := RecordOf(in.PVCs[old.Volumes.Data])
 	r.CountedBy = before.CountedBy

@@ -26,7 +26,8 @@ func (in Inventory) Surplus(cl *cephv1.CephCluster, name string) []Member {
 	}
 	var surplus []Member
 	for len(members) > max(set.Count, 1) {
-		zones, hosts := map[string]int{}, map[string]int{}
+		zones := map[string]int{}
+		hosts := map[string]int{}
 		for _, m := range members {
 			zones[m.zone()]++
 			hosts[m.Volumes.Host]++
@@ -62,7 +63,7 @@ func (m Member) priority() int {
 		return 4
 	case spec.Shrinking(d) && spec.Replacing(d.Annotations):
 		return 3
-	case m.PVC == nil || m.PVC.Annotations[names.RemoveFirstAnnotation] == "true" || ptr.Deref(d.Spec.Replicas, 1) == 0 && !spec.Replacing(d.Annotations):
+	case m.PVC == nil || m.PVC.Annotations[names.RemoveFirstAnnotation] == "true" || (ptr.Deref(d.Spec.Replicas, 1) == 0 && !spec.Replacing(d.Annotations)):
 		return 1
 	}
 	return 0

@@ -40,6 +40,7 @@ func DeletePVC(pvc *corev1.PersistentVolumeClaim) kit.Action {
 	mark := kit.Edit(what, secret, func(s *corev1.Secret) {
 		s.Annotations = map[string]string{names.DiscardKeyAnnotation: DiscardConfirmation, names.DiscardPVCVersionAnnotation: pvc.ResourceVersion}
 	})
-	mark.Unconditional, mark.IfExists = true, true
+	mark.Unconditional = true
+	mark.IfExists = true
 	return kit.Sequence{What: what, Steps: []kit.Action{mark, remove}}
 }

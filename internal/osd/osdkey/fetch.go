@@ -58,7 +58,8 @@ func Fetch(ctx context.Context, dial kms.Dial, secretDir, keyDir string) error {
 	}
 	data := map[string][]byte{}
 	for _, field := range []string{NextField, KeyField, RecordField} {
-		if data[field], err = fs.ReadFile(os.DirFS(filepath.Dir(record)), field); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		data[field], err = fs.ReadFile(os.DirFS(filepath.Dir(record)), field)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

@@ -102,7 +102,8 @@ func (s inline) field(name string) string {
 }
 
 func (s inline) Get(_ context.Context, ref kms.Ref) (key, id string, err error) {
-	if key = string(s.data[s.field(ref.Name)]); key == "" {
+	key = string(s.data[s.field(ref.Name)])
+	if key == "" {
 		err = kms.ErrNotFound
 	}
 	return key, "", err

@@ -97,7 +97,8 @@ func Encrypt(c podspec.Cluster, pod *corev1.PodSpec, pvcs wire.PVCs) {
 		mappings = append(mappings, wire.MappingName(name, string(role)))
 	}
 	hold := luksContainer(c, holdContainer, "hold", mappings)
-	hold.RestartPolicy, hold.VolumeMounts = ptr.To(corev1.ContainerRestartPolicyAlways), append(hold.VolumeMounts, cryptLocks)
+	hold.RestartPolicy = ptr.To(corev1.ContainerRestartPolicyAlways)
+	hold.VolumeMounts = append(hold.VolumeMounts, cryptLocks)
 	if r := pod.Containers[0].Resources; len(r.Requests)+len(r.Limits) > 0 { // to keep the QoS class and satisfy a quota
 		small := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("20m"), corev1.ResourceMemory: resource.MustParse("64Mi")}
 		hold.Resources = corev1.ResourceRequirements{Requests: small, Limits: small}
@@ -166,7 +167,9 @@ func KMSTestJob(c podspec.Cluster, osd *appsv1.Deployment, name string, u podspe
 
 // jobBeside builds a Job that runs on an OSD's node with its ServiceAccount.
 func jobBeside(c podspec.Cluster, osd *appsv1.Deployment, name string, pod corev1.PodSpec, u podspec.User) *batchv1.Job {
-	pod.RestartPolicy, pod.ServiceAccountName, pod.HostNetwork = corev1.RestartPolicyNever, ServiceAccount, c.HostNetwork
+	pod.RestartPolicy = corev1.RestartPolicyNever
+	pod.ServiceAccountName = ServiceAccount
+	pod.HostNetwork = c.HostNetwork
 	cordon := []corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}}
 	podspec.Place(&pod, cephv1.Placement{
 		Tolerations: slices.Concat(u.Placement.Tolerations, osd.Spec.Template.Spec.Tolerations, cordon),

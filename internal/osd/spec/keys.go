@@ -51,7 +51,8 @@ func AddKeyring(dep *appsv1.Deployment, k Keys) {
 		return
 	}
 	pod := &dep.Spec.Template
-	dep.Annotations[names.KeyringAnnotation], pod.Annotations[podspec.KeyAnnotation] = k.Secret, k.Version
+	dep.Annotations[names.KeyringAnnotation] = k.Secret
+	pod.Annotations[podspec.KeyAnnotation] = k.Version
 	if k.Status.KeyGeneration > 0 {
 		pod.Annotations[CephxAnnotation] = fmt.Sprintf(`{"keyGeneration":%d,"keyCephVersion":%q}`, k.Status.KeyGeneration, k.Status.KeyCephVersion)
 	}

@@ -80,7 +80,8 @@ func SetPodOf(cluster *cephv1.ClusterSpec, name string, live *appsv1.Deployment)
 }
 
 func setPodFrom(pod *corev1.PodSpec) SetPod {
-	a, tuning := ptr.Deref(pod.Affinity, corev1.Affinity{}), strings.Fields(slowFlags+" "+fastFlags)
+	a := ptr.Deref(pod.Affinity, corev1.Affinity{})
+	tuning := strings.Fields(slowFlags + " " + fastFlags)
 	return SetPod{
 		Placement: cephv1.Placement{
 			NodeAffinity: a.NodeAffinity, PodAffinity: a.PodAffinity, PodAntiAffinity: a.PodAntiAffinity,
@@ -129,7 +130,8 @@ func AttachPVCs(pod *corev1.PodSpec, pvcs wire.PVCs) {
 	first.SecurityContext = podspec.RestrictedSecurityContext(podspec.Cluster{})
 	for role, name := range pvcs.All() {
 		d := corev1.VolumeDevice{Name: "osd-" + string(role), DevicePath: "/dev/castellan/" + string(role)}
-		first.VolumeDevices, first.Command = append(first.VolumeDevices, d), append(first.Command, d.DevicePath)
+		first.VolumeDevices = append(first.VolumeDevices, d)
+		first.Command = append(first.Command, d.DevicePath)
 		pod.Volumes = append(pod.Volumes, corev1.Volume{
 			Name:         d.Name,
 			VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}},
@@ -139,12 +141,14 @@ func AttachPVCs(pod *corev1.PodSpec, pvcs wire.PVCs) {
 
 // onPVCs turns the pod of a host OSD into that of an OSD on PVCs.
 func onPVCs(c podspec.Cluster, pod *corev1.PodSpec, o OSD) {
-	v, daemon := o.Record.Volumes, &pod.Containers[0]
+	v := o.Record.Volumes
+	daemon := &pod.Containers[0]
 	AttachPVCs(pod, v.PVCs)
 	if o.Record.Encrypted {
 		Encrypt(c, pod, v.PVCs)
 	}
-	pod.NodeSelector, pod.SchedulerName = nodeSelector(v), o.Set.Scheduler
+	pod.NodeSelector = nodeSelector(v)
+	pod.SchedulerName = o.Set.Scheduler
 	daemon.Args = append(daemon.Args, o.Set.Flags...)
 	daemon.Env = append(daemon.Env, corev1.EnvVar{Name: "ROOK_PVC_BACKED_OSD", Value: "true"})
 	if !v.Portable {
@@ -177,7 +181,8 @@ func PVCJob(
 	if req.Encrypted {
 		AddKeys(c, &pod, v.Data, pod.Containers[0].Name)
 	}
-	pod.NodeSelector, pod.SchedulerName = nodeSelector(v), set.SchedulerName
+	pod.NodeSelector = nodeSelector(v)
+	pod.SchedulerName = set.SchedulerName
 	placement := setPlacement(cluster, set.Name, ptr.Deref(set.PreparePlacement, set.Placement))
 	placement.NodeAffinity = bothAffinities(placement.NodeAffinity, notOn(refused))
 	if v.Host != "" {
@@ -231,7 +236,8 @@ func rookVolumes(d *appsv1.Deployment, r *wire.OSD) {
 		v.Host = HostOf(d)
 	}
 	if r.Mode == "raw" && len(claims) == 0 && v.Data == d.Labels[names.PVCLabel] && v.Set != "" && v.Location != "" && (v.Portable || v.Host != "") {
-		r.Volumes, r.Data.Path = &v, PVCPath(v.Data)
+		r.Volumes = &v
+		r.Data.Path = PVCPath(v.Data)
 	}
 }
 

@@ -85,12 +85,15 @@ func AddRookRecord(dep *appsv1.Deployment, o OSD, live *appsv1.Deployment) {
 		{Name: "ROOK_LV_BACKED_PV"},
 		{Name: "ROOK_TOPOLOGY_AFFINITY", Value: volumes.Topology},
 	}
-	kind, cephx := deviceType(o.Record.Data), fmt.Sprintf(`{"keyGeneration":1,"keyCephVersion":%q}`, dep.Labels["ceph-version"])
+	kind := deviceType(o.Record.Data)
+	cephx := fmt.Sprintf(`{"keyGeneration":1,"keyCephVersion":%q}`, dep.Labels["ceph-version"])
 	if live != nil && blockPath(live) != "" {
 		for i := range env {
 			env[i].Value = envOf(live, env[i].Name)
 		}
-		env[0].Value, kind, cephx = blockPath(live), live.Labels[typeLabel], live.Spec.Template.Annotations[CephxAnnotation]
+		env[0].Value = blockPath(live)
+		kind = live.Labels[typeLabel]
+		cephx = live.Spec.Template.Annotations[CephxAnnotation]
 	}
 	env = append(env, corev1.EnvVar{Name: "ROOK_NODE_NAME", Value: cmp.Or(o.Host, volumes.Data)})
 	env = slices.DeleteFunc(env, func(e corev1.EnvVar) bool { return e.Value == "" })
@@ -103,7 +106,8 @@ func AddRookRecord(dep *appsv1.Deployment, o OSD, live *appsv1.Deployment) {
 		}
 	}
 	if kind != "" {
-		dep.Labels[typeLabel], pod.Labels[typeLabel] = kind, kind
+		dep.Labels[typeLabel] = kind
+		pod.Labels[typeLabel] = kind
 	}
 	if cephx != "" {
 		pod.Annotations[CephxAnnotation] = cephx

@@ -94,7 +94,10 @@ func JobName(node string) string { return names.Fit(PrepareApp+"-%s", node, 52) 
 
 // RequestHash identifies a request. A node is rescanned when the hash changes.
 func RequestHash(req wire.Provision, reason string) string {
-	req.MonHost, req.Labels, req.Reserved, req.Volumes = "", nil, nil, nil // changes to these must not trigger a rescan
+	req.MonHost = ""
+	req.Labels = nil
+	req.Reserved = nil
+	req.Volumes = nil // changes to these must not trigger a rescan
 	b, err := json.Marshal(req)
 	if err != nil {
 		// Unreachable: a request contains only plain values.
@@ -119,12 +122,14 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	pod.Volumes, pod.Containers[0].VolumeMounts = append(pod.Volumes, volumes...), append(pod.Containers[0].VolumeMounts, mounts...)
+	pod.Volumes = append(pod.Volumes, volumes...)
+	pod.Containers[0].VolumeMounts = append(pod.Containers[0].VolumeMounts, mounts...)
 	labels := map[string]string{"app": PrepareApp, names.ClusterLabel: c.Namespace, names.RequestLabel: p.Request.Labels[names.RequestLabel]}
 	if restart := p.Request.Labels[names.AfterRestartLabel]; restart != "" {
 		labels[names.AfterRestartLabel] = restart
 	}
-	pod.AutomountServiceAccountToken, pod.NodeSelector = ptr.To(true), map[string]string{corev1.LabelHostname: p.Host}
+	pod.AutomountServiceAccountToken = ptr.To(true)
+	pod.NodeSelector = map[string]string{corev1.LabelHostname: p.Host}
 	podspec.Place(&pod, cephv1.Placement{Tolerations: p.User.Placement.Tolerations})
 	return podspec.WritesDisks(podspec.Job(c, JobName(p.Node), labels, pod, p.User, 2, prepareDeadline(p.Request.Selection))), nil
 }
@@ -236,7 +241,8 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 	d := Daemon(c, o)
 	request := wire.Activate{ID: o.Record.ID, UUID: o.Record.UUID, FSID: c.FSID, Mode: o.Record.Mode}
 	if v := o.Record.Volumes; v != nil {
-		request.PVCs, request.Encrypted = &v.PVCs, o.Record.Encrypted
+		request.PVCs = &v.PVCs
+		request.Encrypted = o.Record.Encrypted
 	}
 	value, err := wire.Encode(request)
 	if err != nil {
@@ -272,7 +278,8 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 	if dep.Annotations == nil {
 		dep.Annotations = map[string]string{}
 	}
-	dep.Annotations[names.OSDRecordAnnotation], dep.Annotations[names.CrushLocationAnnotation] = string(record), o.Location
+	dep.Annotations[names.OSDRecordAnnotation] = string(record)
+	dep.Annotations[names.CrushLocationAnnotation] = o.Location
 	return dep
 }
 
@@ -300,8 +307,10 @@ func labels(dep *appsv1.Deployment, o OSD) {
 		add[names.DeviceClassLabel] = o.DeviceClass
 	}
 	if v := o.Record.Volumes; v != nil {
-		add[names.PVCLabel], add[names.DeviceSetLabel], add[names.FailureDomainLabel], add["portable"] = v.Data,
-			v.Set, cmp.Or(v.Host, v.Data), strconv.FormatBool(v.Portable)
+		add[names.PVCLabel] = v.Data
+		add[names.DeviceSetLabel] = v.Set
+		add[names.FailureDomainLabel] = cmp.Or(v.Host, v.Data)
+		add["portable"] = strconv.FormatBool(v.Portable)
 		dep.Spec.Template.Annotations[names.PVCSizesAnnotation] = o.Set.Sizes
 	}
 	maps.Copy(add, topology(o.Location))

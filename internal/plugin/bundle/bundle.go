@@ -81,7 +81,8 @@ func Write(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster, out io
 	if err != nil {
 		return Summary{}, err
 	}
-	compressed, namespaces := gzip.NewWriter(out), slices.Compact([]string{cl.Namespace, operatorNamespace})
+	compressed := gzip.NewWriter(out)
+	namespaces := slices.Compact([]string{cl.Namespace, operatorNamespace})
 	c := &collector{
 		Plugin: p, redactor: redactor{sets.New[string]()}, documents: map[string][]byte{},
 		archive: tar.NewWriter(compressed), summary: Summary{Missing: []string{}},
@@ -205,7 +206,8 @@ func (c *collector) list(ctx context.Context, gvk schema.GroupVersionKind, names
 				c.document(path.Join("objects", obj.GetNamespace(), gvk.Kind, obj.GetName()+".json"), obj.Object, nil)
 			}
 		}
-		if next = page.GetContinue(); next == "" {
+		next = page.GetContinue()
+		if next == "" {
 			return
 		}
 	}
@@ -230,7 +232,8 @@ func (c *collector) ceph(ctx context.Context, namespace string) {
 	query := func(to ceph.Target, cmd ceph.Command) bool {
 		name := "ceph/" + strings.ReplaceAll(cmd.Prefix, " ", "-") + ".json"
 		reply, err := ceph.Do(ctx, operator.Ceph(namespace), to, cmd)
-		if c.document(name, json.RawMessage(ceph.StandardJSON(reply.Out)), err); ceph.Unreachable(err) {
+		c.document(name, json.RawMessage(ceph.StandardJSON(reply.Out)), err)
+		if ceph.Unreachable(err) {
 			c.missing("ceph", fmt.Errorf("the remaining commands were skipped because no %s answers", to))
 			return false
 		}
@@ -262,14 +265,16 @@ func (c *collector) logs(ctx context.Context, namespace string, opt Options) err
 	for i := range pods.Items {
 		pod := &pods.Items[i]
 		containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
-		app, health := pod.Labels["app"], "healthy"
+		app := pod.Labels["app"]
+		health := "healthy"
 		if !strings.Contains(app, "ceph") && !strings.HasPrefix(app, "rook-") {
 			continue
 		}
 		if plugin.PodTroubled(pod) {
 			health = "troubled"
 		}
-		if seen[app+health]++; seen[app+health] > opt.Pods {
+		seen[app+health]++
+		if seen[app+health] > opt.Pods {
 			if seen[app+health] == opt.Pods+1 {
 				c.missing("logs/"+namespace, fmt.Errorf("only %d %s pods of %s are included; see --pods", opt.Pods, health, app))
 			}

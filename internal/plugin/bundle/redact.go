@@ -66,7 +66,8 @@ func (r redactor) learnSecret(s *corev1.Secret) {
 func (r redactor) learn(value string) {
 	for _, v := range append(strings.Split(value, "\n"), value) {
 		r.known.Insert(base64.StdEncoding.EncodeToString([]byte(v)))
-		if v = strings.TrimSpace(v); v != "" {
+		v = strings.TrimSpace(v)
+		if v != "" {
 			quoted, _ := json.Marshal(v) // a string always encodes
 			r.known.Insert(v, string(quoted[1:len(quoted)-1]), url.QueryEscape(v))
 		}
@@ -125,7 +126,8 @@ func (r redactor) redact(name string, v any) any {
 		flag := ""
 		for i, item := range v {
 			v[i] = r.redact(flag, item)
-			if flag, _ = item.(string); !strings.HasPrefix(flag, "--") || strings.Contains(flag, "=") {
+			flag, _ = item.(string)
+			if !strings.HasPrefix(flag, "--") || strings.Contains(flag, "=") {
 				flag = ""
 			}
 		}

@@ -114,7 +114,8 @@ func (in *Installation) Check() Report {
 	in.checkCharts(&r)
 	in.checkCSI(&r)
 	in.checkSettings(&r.Unsupported)
-	if r.Ready = !slices.ContainsFunc(slices.Concat(r.Unsupported, r.Unfinished), func(f Finding) bool { return f.Blocking }); r.Ready {
+	r.Ready = !slices.ContainsFunc(slices.Concat(r.Unsupported, r.Unfinished), func(f Finding) bool { return f.Blocking })
+	if r.Ready {
 		r.Next = in.commands()
 	}
 	return r
@@ -300,7 +301,9 @@ func checkStatus(cl *cephv1.CephCluster, f *findings) {
 	if s := status.CephStorage; s != nil && s.OSD.MigrationStatus.Pending > 0 {
 		f.add(cl, true, "%d OSDs are still to be migrated; let Rook finish", s.OSD.MigrationStatus.Pending)
 	}
-	if want, x := cl.Spec.Security.CephX.CSI.KeyType, status.Cephx; want == cephv1.CephxKeyTypeAES256K && (x == nil || x.CSI == nil || x.CSI.KeyType != want) {
+	want := cl.Spec.Security.CephX.CSI.KeyType
+	x := status.Cephx
+	if want == cephv1.CephxKeyTypeAES256K && (x == nil || x.CSI == nil || x.CSI.KeyType != want) {
 		f.add(cl, true, "spec.security.cephx.csi.keyType: Rook has not applied aes256k; "+
 			"Castellan would, and new mounts fail before Linux 7.0. Remove it, or let Rook rotate the keys")
 	}
@@ -312,7 +315,8 @@ func checkStatus(cl *cephv1.CephCluster, f *findings) {
 // keysBehind names the keys of an unfinished rotation. Generations that merely differ are normal: a
 // new cluster has 0 for the admin key, and the mons' key is rotated only with aes256k.
 func keysBehind(cl *cephv1.CephCluster) (names []string) {
-	spec, status := cl.Spec.Security.CephX, ptr.Deref(cl.Status.Cephx, cephv1.ClusterCephxStatus{})
+	spec := cl.Spec.Security.CephX
+	status := ptr.Deref(cl.Status.Cephx, cephv1.ClusterCephxStatus{})
 	check := func(name string, want cephv1.CephxConfig, have *cephv1.CephxStatus) {
 		if want.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy && have != nil && have.KeyGeneration < want.KeyGeneration {
 			names = append(names, name)

@@ -79,7 +79,8 @@ func (in *Installation) Values() map[string]any {
 // inOperatorRelease reports whether obj belongs to the same Helm release as Rook's operator.
 func (in *Installation) inOperatorRelease(obj client.Object) bool {
 	const namespace = "meta.helm.sh/release-namespace"
-	a, b := obj.GetAnnotations(), in.operators[0].Object.GetAnnotations()
+	a := obj.GetAnnotations()
+	b := in.operators[0].Object.GetAnnotations()
 	return a[releaseAnnotation] != "" && a[releaseAnnotation] == b[releaseAnnotation] && a[namespace] == b[namespace]
 }
 
@@ -105,7 +106,8 @@ func (in *Installation) commands() (list []string) {
 		add("kubectl -n {ns} wait pod -l app=%s --for=delete --timeout=2m", former.RookDeployment)
 	}
 	operator := in.operators[0].Object
-	labels, release := operator.GetLabels(), operator.GetAnnotations()[releaseAnnotation]
+	labels := operator.GetLabels()
+	release := operator.GetAnnotations()[releaseAnnotation]
 	change := "the source of the chart rook-ceph in its application" // `helm template` records no release
 	switch {
 	case slices.ContainsFunc(in.resources, in.inOperatorRelease):

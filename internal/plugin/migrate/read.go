@@ -51,7 +51,7 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 	}
 	found = slices.DeleteFunc(found, func(o former.Operator) bool { return kit.KindOf(o.Object) != "Deployment" })
 	in := &Installation{operators: slices.DeleteFunc(slices.Clone(found), func(o former.Operator) bool {
-		return o.Product != former.Rook || explicit && o.Object.GetNamespace() != namespace
+		return o.Product != former.Rook || (explicit && o.Object.GetNamespace() != namespace)
 	})}
 	if len(in.operators) == 0 {
 		return nil, errors.New("no Deployment " + former.RookDeployment + " runs Rook: " +

@@ -81,7 +81,8 @@ func (in *Installation) container(cl *cephv1.CephCluster, osds *selection.Resolv
 
 // checkDriver builds a driver's workloads as the operator would, and compares them with the live ones.
 func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
-	controller, node := named[*appsv1.Deployment](in, d.Namespace, d.Name+"-ctrlplugin"), named[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
+	controller := named[*appsv1.Deployment](in, d.Namespace, d.Name+"-ctrlplugin")
+	node := named[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
 	if controller == nil || node == nil {
 		r.Unfinished.add(d, false, "its pods do not exist; Castellan will create them")
 		return
@@ -89,12 +90,14 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 	input := in.driverInput(d)
 	controllerAccounts, nodeAccounts := layout.AccountCandidates(input,
 		controller.Spec.Template.Spec.ServiceAccountName, node.Spec.Template.Spec.ServiceAccountName)
-	input.Spec.ControllerPlugin.ServiceAccountName, input.Spec.NodePlugin.ServiceAccountName = &controllerAccounts[0], &nodeAccounts[0]
+	input.Spec.ControllerPlugin.ServiceAccountName = &controllerAccounts[0]
+	input.Spec.NodePlugin.ServiceAccountName = &nodeAccounts[0]
 	in.checkAccount(d, controllerAccounts[0], r)
 	in.checkAccount(d, nodeAccounts[0], r)
 	var want *layout.Objects
 	var err error
-	if input.VolumeCondition, err = layout.VolumeCondition(d.Annotations); err == nil {
+	input.VolumeCondition, err = layout.VolumeCondition(d.Annotations)
+	if err == nil {
 		want, err = layout.Build(input)
 	}
 	if err != nil {

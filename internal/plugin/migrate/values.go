@@ -28,7 +28,8 @@ func ReadValues(args []string) (ValuesFiles, error) {
 	for _, arg := range args {
 		named, file, _ := strings.Cut(arg, "=")
 		if !slices.Contains(charts, chart(named)) {
-			named, file = "", arg
+			named = ""
+			file = arg
 		}
 		sources, err := readSources(file)
 		if err != nil {
@@ -94,7 +95,8 @@ func likeliestChart(values object) (best chart) {
 			}
 		}
 		if known > most {
-			best, most = c, known
+			best = c
+			most = known
 		} else if known == most {
 			best = ""
 		}
@@ -127,7 +129,8 @@ func (v ValuesFiles) CheckWith(ctx context.Context, c client.Client, in *Install
 	withValues.given = v.values
 	cluster := withValues.Check()
 	if r.Err() != nil {
-		cluster.Ready, cluster.Next = false, []string{}
+		cluster.Ready = false
+		cluster.Next = []string{}
 	}
 	r.Cluster = &cluster
 	return r, err
@@ -175,7 +178,7 @@ func (in *Installation) releaseOf(name chart, values object, c client.Client) he
 		r := helmRelease{name: a[releaseAnnotation], namespace: a["meta.helm.sh/release-namespace"], client: c}
 		if chartOfKind[kit.KindOf(obj)] != name {
 			continue
-		} else if r.name == "" || r.namespace == "" || name != operatorChart && in.inOperatorRelease(obj) {
+		} else if r.name == "" || r.namespace == "" || (name != operatorChart && in.inOperatorRelease(obj)) {
 			continue
 		}
 		if !slices.Contains(found, r) {

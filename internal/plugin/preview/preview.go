@@ -69,7 +69,7 @@ func Read(r io.Reader) (objects []*unstructured.Unstructured, _ error) {
 		case err != nil:
 			return nil, err
 		case len(raw) == 0 || string(raw) == "null":
-		case obj.UnmarshalJSON(raw) != nil || obj.GetAPIVersion() == "" || !obj.IsList() && obj.GetName() == "":
+		case obj.UnmarshalJSON(raw) != nil || obj.GetAPIVersion() == "" || (!obj.IsList() && obj.GetName() == ""):
 			return nil, fmt.Errorf("document %d needs an apiVersion, a kind and a metadata.name", n)
 		case obj.IsList():
 			if err := obj.EachListItem(func(item runtime.Object) error {
@@ -104,14 +104,16 @@ func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target, objects []*unst
 			}
 			return r, plugin.Explain(err, "applying "+kit.Name(obj)+" as a dry run")
 		}
-		if r.Objects = append(r.Objects, Object{kit.Name(obj), change}); change == "unchanged" {
+		r.Objects = append(r.Objects, Object{kit.Name(obj), change})
+		if change == "unchanged" {
 			continue
 		}
 		raw, err := obj.MarshalJSON()
 		if err != nil {
 			return r, err
 		}
-		if edited = append(edited, raw); namespace == "" || kind.Kind == "CephCluster" {
+		edited = append(edited, raw)
+		if namespace == "" || kind.Kind == "CephCluster" {
 			namespace = obj.GetNamespace()
 		}
 	}

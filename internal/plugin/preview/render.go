@@ -133,7 +133,8 @@ func firstBatches(g remote.Restart) string {
 	text := ""
 	for _, batch := range g.Batches {
 		for _, name := range batch {
-			if name = strings.TrimPrefix(name, g.Type.App()+"-"); text != "" && len(text)+len(name) > batchColumns {
+			name = strings.TrimPrefix(name, g.Type.App()+"-")
+			if text != "" && len(text)+len(name) > batchColumns {
 				return text + "..."
 			}
 			text += name + " "
@@ -157,7 +158,8 @@ func shortened(lines []string, sortOf func(i int) string) (out []string) {
 	alike := map[string][]string{}
 	for i, line := range lines {
 		sort := sortOf(i)
-		if alike[sort] = append(alike[sort], line); len(alike[sort]) == 1 {
+		alike[sort] = append(alike[sort], line)
+		if len(alike[sort]) == 1 {
 			sorts = append(sorts, sort)
 		}
 	}

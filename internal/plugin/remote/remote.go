@@ -135,7 +135,8 @@ func (s session) Ceph(call CephCall, result *CephResult) error {
 	}
 	result.Reply, err = ceph.Do(s.ctx, c, call.To, cmd)
 	if refusal, ok := errors.AsType[*ceph.Error](err); ok {
-		result.Errno, result.Status = int(refusal.Errno), refusal.Status
+		result.Errno = int(refusal.Errno)
+		result.Status = refusal.Status
 		return nil
 	}
 	if unreachable, ok := errors.AsType[*ceph.UnreachableError](err); ok {
@@ -213,7 +214,8 @@ func Relay(socket string, in io.Reader, out io.Writer) error {
 		_, _ = io.Copy(conn, in)
 		_ = conn.Close()
 	}()
-	if _, err = io.Copy(out, conn); errors.Is(err, net.ErrClosed) {
+	_, err = io.Copy(out, conn)
+	if errors.Is(err, net.ErrClosed) {
 		return nil
 	}
 	return err

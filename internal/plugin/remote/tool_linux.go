@@ -38,7 +38,8 @@ func RunTool(ctx context.Context, login Login, command []string, in io.Reader, o
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // one of Tools, for a caller who may exec into this pod
-	cmd.Stdout, cmd.Stderr = out, errs
+	cmd.Stdout = out
+	cmd.Stderr = errs
 	cmd.Env = append(os.Environ(), "CEPH_CONF=/proc/self/fd/3", "CEPH_ARGS=--name "+login.User)
 	for _, content := range []string{conf, cephconf.Keyring(login.User, login.Key.Reveal())} {
 		fd, err := unix.MemfdCreate("ceph", unix.MFD_CLOEXEC)

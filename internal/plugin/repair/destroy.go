@@ -46,7 +46,7 @@ func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm str
 	}
 	// Without -n, Rook's plugin means rook-ceph, kubectl means the context's namespace, and a search may
 	// find another cluster on a second run. They must all agree.
-	if !w.Explicit && (c.Namespace != "rook-ceph" || w.Namespace != c.Namespace && w.Namespace != metav1.NamespaceDefault) {
+	if !w.Explicit && (c.Namespace != "rook-ceph" || (w.Namespace != c.Namespace && w.Namespace != metav1.NamespaceDefault)) {
 		return none, errors.New("name the namespace of the cluster to destroy with -n")
 	}
 	all, err := members(ctx, p, c.Namespace)
@@ -101,7 +101,8 @@ func mayDestroy(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, al
 		permissions = append(permissions, "delete "+plugin.Resource(o.GroupVersionKind()).String())
 	}
 	resolver, err := p.Consumers(ctx, c.Namespace)
-	if err = cmp.Or(err, p.Require(ctx, c.Namespace, slices.Compact(permissions)...)); err != nil || c.Spec.CleanupPolicy.AllowUninstallWithVolumes {
+	err = cmp.Or(err, p.Require(ctx, c.Namespace, slices.Compact(permissions)...))
+	if err != nil || c.Spec.CleanupPolicy.AllowUninstallWithVolumes {
 		return err
 	}
 	used, err := resolver.Find(ctx, consumers.Cluster())

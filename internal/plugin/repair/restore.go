@@ -141,7 +141,8 @@ func (r *restoration) check(ctx context.Context) error {
 		return fmt.Errorf("the deletion of %s has finished, so it cannot be restored", describe(r.Old))
 	}
 	r.Old = all[i]
-	namespace, resource := r.Old.GetNamespace(), plugin.Resource(r.Old.GroupVersionKind()).String()
+	namespace := r.Old.GetNamespace()
+	resource := plugin.Resource(r.Old.GroupVersionKind()).String()
 	permissions := []string{"get,create,patch,delete " + resource, "update " + resource + "/status", "create,delete configmaps"}
 	for _, o := range all {
 		switch {
@@ -291,13 +292,15 @@ func (r *restoration) removeOld(ctx context.Context) error {
 }
 
 func (r *restoration) createNew(ctx context.Context) error {
-	c, o := r.p.Client, r.successor()
+	c := r.p.Client
+	o := r.successor()
 	status := o.Object["status"]
 	if err := cmp.Or(client.IgnoreAlreadyExists(c.Create(ctx, r.successor())), c.Get(ctx, client.ObjectKeyFromObject(o), o)); err != nil {
 		return err
 	}
 	// Without the label, this step has already run or a GitOps tool was faster.
-	if o.Object["status"] = status; status != nil && o.GetLabels()[names.DoNotReconcileLabel] == restoring {
+	o.Object["status"] = status
+	if status != nil && o.GetLabels()[names.DoNotReconcileLabel] == restoring {
 		if err := c.Status().Update(ctx, o); err != nil {
 			return err
 		}

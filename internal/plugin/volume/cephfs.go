@@ -95,7 +95,8 @@ func OpenCephFS(ctx context.Context, p *plugin.Plugin, w plugin.Target, scope Sc
 	}
 	c := &CephFS{Scope: scope, Close: operator.Close, p: p, cluster: cluster, ceph: operator.Ceph(cluster.Namespace)}
 	all, err := fs.New(c.ceph).List(ctx)
-	if c.filesystems = slices.DeleteFunc(all, func(f fs.FS) bool { return cmp.Or(scope.Filesystem, f.Name) != f.Name }); len(c.filesystems) == 0 {
+	c.filesystems = slices.DeleteFunc(all, func(f fs.FS) bool { return cmp.Or(scope.Filesystem, f.Name) != f.Name })
+	if len(c.filesystems) == 0 {
 		c.Close()
 		return nil, cmp.Or(err, errors.New(strings.TrimSpace("there is no filesystem "+scope.Filesystem)))
 	}
@@ -148,7 +149,8 @@ func (c *CephFS) Subvolumes(ctx context.Context, onlyStale bool) (Entries, error
 	}
 	list := Entries{}
 	for _, e := range all {
-		if e.UsedBy = refs.userOf(e.group(), e.Subvolume); e.UsedBy != "" {
+		e.UsedBy = refs.userOf(e.group(), e.Subvolume)
+		if e.UsedBy != "" {
 			e.State = InUse
 		} else if uuidOf(e.Subvolume) == "" {
 			e.State = Unmanaged
@@ -189,7 +191,9 @@ func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, err
 	}
 	for i := range list {
 		e := &list[i]
-		if e.State, e.UsedBy = Orphaned, refs.byUUID[uuidOf(e.Snapshot)]; e.UsedBy != "" {
+		e.State = Orphaned
+		e.UsedBy = refs.byUUID[uuidOf(e.Snapshot)]
+		if e.UsedBy != "" {
 			e.State = Bound
 		} else if uuidOf(e.Snapshot) == "" {
 			e.State = Unmanaged
@@ -240,10 +244,17 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 	if len(c.filesystems) > 1 {
 		return none, errors.New("there are several filesystems: name one with --filesystem")
 	}
-	e, name := Entry{Filesystem: c.filesystems[0].Name, Group: c.Group, Subvolume: subvolume, Snapshot: snapshot}, cmp.Or(snapshot, subvolume)
-	prefix, directory, requestKey, remove := "csi.snap.", "csi.snaps.default", "csi.snapname", e.group().RemoveSnapshot(subvolume, snapshot)
+	e := Entry{Filesystem: c.filesystems[0].Name, Group: c.Group, Subvolume: subvolume, Snapshot: snapshot}
+	name := cmp.Or(snapshot, subvolume)
+	prefix := "csi.snap."
+	directory := "csi.snaps.default"
+	requestKey := "csi.snapname"
+	remove := e.group().RemoveSnapshot(subvolume, snapshot)
 	if snapshot == "" {
-		prefix, directory, requestKey, remove = "csi.volume.", "csi.volumes.default", "csi.volname", e.group().RemoveKeepingSnapshots(subvolume)
+		prefix = "csi.volume."
+		directory = "csi.volumes.default"
+		requestKey = "csi.volname"
+		remove = e.group().RemoveKeepingSnapshots(subvolume)
 	}
 	object := prefix + uuidOf(name)
 	request, err := c.journalValue(ctx, object, requestKey)
@@ -254,7 +265,8 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 		return none, err
 	}
 	what := fmt.Sprintf("%s (%s) will be deleted with its data; %d Kubernetes cluster(s) were searched for users", e.name(), request, 1+len(c.Consumers))
-	if err = c.p.Confirm(what, "yes-really-delete", confirm); err == nil && confirm == "" {
+	err = c.p.Confirm(what, "yes-really-delete", confirm)
+	if err == nil && confirm == "" {
 		err = c.checkUnused(ctx, e, request) // the prompt may have been open for long
 	}
 	if err == nil {
@@ -287,7 +299,7 @@ func (c *CephFS) checkJournal(ctx context.Context, e Entry, object string) error
 	}
 	groups, err := fs.Groups(ctx, c.ceph, e.Filesystem)
 	for _, g := range groups {
-		if names, err := (fs.Group{FS: e.Filesystem, Name: g}).Subvolumes(ctx, c.ceph); err != nil || g != e.Group && slices.Contains(names, e.Subvolume) {
+		if names, err := (fs.Group{FS: e.Filesystem, Name: g}).Subvolumes(ctx, c.ceph); err != nil || (g != e.Group && slices.Contains(names, e.Subvolume)) {
 			return cmp.Or(err, fmt.Errorf("%s is in group %s, not %s", e.Subvolume, g, e.Group))
 		}
 	}
@@ -307,7 +319,8 @@ func (c *CephFS) checkUnused(ctx context.Context, e Entry, request string) error
 		}
 		user = refs.byUUID[uuidOf(e.Snapshot)]
 	}
-	if user = cmp.Or(user, refs.byUUID[uuidOf(request)]); user != "" {
+	user = cmp.Or(user, refs.byUUID[uuidOf(request)])
+	if user != "" {
 		return fmt.Errorf("%s is used by %s", e.name(), user)
 	}
 	if e.Snapshot != "" {

@@ -147,7 +147,8 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 func (l *lister) awaitLoads(ctx context.Context) (loads map[string]images.Load, err error) {
 	limit := time.Now().Add(loadTime)
 	err = l.p.Await(ctx, func(ctx context.Context) (_ string, err error) {
-		if loads, err = images.Busiest(ctx, l.ceph); len(loads) > 0 || ceph.Unreachable(err) || time.Now().After(limit) {
+		loads, err = images.Busiest(ctx, l.ceph)
+		if len(loads) > 0 || ceph.Unreachable(err) || time.Now().After(limit) {
 			return "", err
 		}
 		return "the OSDs to report I/O", nil
@@ -211,7 +212,8 @@ func (l *lister) rows(ctx context.Context) (rows []Row, _ error) {
 	resolver := consumers.Resolver{Live: l.p.Client, Namespace: l.cluster.Namespace, OperatorNamespace: operatorNamespace}
 	if err := resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, at consumers.Location) {
 		r := rowOf(pv, at)
-		if delete(unclaimed, r.StoredAs); l.stored[r.StoredAs].image != nil {
+		delete(unclaimed, r.StoredAs)
+		if l.stored[r.StoredAs].image != nil {
 			r.Used = l.stored[r.StoredAs].image.Used
 		}
 		if l.mayBeBacked(pv, at) {
@@ -228,11 +230,12 @@ func (l *lister) rows(ctx context.Context) (rows []Row, _ error) {
 		return nil, err
 	}
 	exported, err := isExported(ctx, l.cluster, l.ceph)
-	complete := len(l.Consumers) > 0 || err == nil && !exported
+	complete := len(l.Consumers) > 0 || (err == nil && !exported)
 	for key, s := range unclaimed {
 		if r := (Row{StoredAs: key, State: s.state(refs, complete)}); r.State != "" {
 			if s.image != nil {
-				r.Size, r.Used = s.image.Size, s.image.Used
+				r.Size = s.image.Size
+				r.Used = s.image.Used
 			}
 			rows = append(rows, r)
 		}
@@ -243,7 +246,8 @@ func (l *lister) rows(ctx context.Context) (rows []Row, _ error) {
 func rowOf(pv *corev1.PersistentVolume, at consumers.Location) Row {
 	r := Row{Volume: pv.Name, State: strings.ToLower(string(pv.Status.Phase)), Size: uint64(max(pv.Spec.Capacity.Storage().Value(), 0))}
 	r.Namespace, r.PVC, _ = strings.Cut(volumes.Claim(pv), "/")
-	if r.StoredAs = path.Join(at.Pool, at.RadosNamespace, at.Image); at.Filesystem != "" {
+	r.StoredAs = path.Join(at.Pool, at.RadosNamespace, at.Image)
+	if at.Filesystem != "" {
 		r.StoredAs = subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, at.Subvolume)
 	}
 	switch {
@@ -338,7 +342,8 @@ func (l *lister) addSubvolumeUse(ctx context.Context, rows []Row) []Row {
 				if info, err := s.group.Subvolume(ctx, l.ceph, s.name); err == nil && info.State == retained && r.Volume == "" {
 					r.State = retained
 				} else if err == nil {
-					r.Size, r.Used = cmp.Or(r.Size, uint64(max(info.Quota, 0))), &info.Used
+					r.Size = cmp.Or(r.Size, uint64(max(info.Quota, 0)))
+					r.Used = &info.Used
 				}
 				return nil
 			})
@@ -382,7 +387,9 @@ func byNamespace(rows []Row) []Row {
 	sums := map[string]Row{}
 	for _, r := range rows {
 		sum := sums[r.Namespace]
-		sum.Namespace, sum.Count, sum.Size = r.Namespace, sum.Count+1, sum.Size+r.Size
+		sum.Namespace = r.Namespace
+		sum.Count = sum.Count + 1
+		sum.Size = sum.Size + r.Size
 		if r.Used != nil {
 			sum.Used = new(*cmp.Or(sum.Used, new(uint64)) + *r.Used)
 		}

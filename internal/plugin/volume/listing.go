@@ -30,7 +30,8 @@ func (l Listing) Render(out io.Writer) error {
 		[]string{"READS/S", "WRITES/S", "READ/S", "WRITTEN/S", "READ LATENCY", "WRITE LATENCY"},
 	)}
 	for _, r := range l.Volumes {
-		used, state := "?", r.State
+		used := "?"
+		state := r.State
 		if r.Used != nil {
 			used = kit.Bytes(float64(*r.Used))
 		}
@@ -63,7 +64,12 @@ func (l Listing) Render(out io.Writer) error {
 
 // columns chooses the cells that the query shows. all has those of the header in Render.
 func (l Listing) columns(all, load []string) []string {
-	namespace, count, pvc, state, sizes, storedAs := all[0:1], all[1:2], all[2:3], all[3:4], all[4:6], all[6:]
+	namespace := all[0:1]
+	count := all[1:2]
+	pvc := all[2:3]
+	state := all[3:4]
+	sizes := all[4:6]
+	storedAs := all[6:]
 	if !l.query.Top {
 		load = nil
 	}

@@ -101,7 +101,8 @@ func imageOf(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (image
 		return image, "", plugin.Explain(err, "finding the volume of PVC "+key.String())
 	}
 	v, _ := volumes.Of(&pv)
-	if image = (Image{v.Attributes["pool"], v.Attributes["imageName"], v.Attributes["radosNamespace"]}); v.Driver != volumes.RBD || image.Name == "" {
+	image = (Image{v.Attributes["pool"], v.Attributes["imageName"], v.Attributes["radosNamespace"]})
+	if v.Driver != volumes.RBD || image.Name == "" {
 		return image, "", fmt.Errorf("PVC %s was not provisioned by the RBD driver", key)
 	}
 	for _, c := range clusters.Items {
@@ -143,7 +144,7 @@ func Flatten(ctx context.Context, p *plugin.Plugin, pvc client.ObjectKey, allowI
 	}
 	siblings, err := rbd[[]string](ctx, p, cluster, "ls", path.Dir(spec))
 	temp := slices.Contains(siblings, image.Name+"-temp")
-	if err != nil || cloned == "" && !temp {
+	if err != nil || (cloned == "" && !temp) {
 		return none, cmp.Or(err, fmt.Errorf("PVC %s is not a clone, or is already flat", pvc))
 	}
 	if cloned != "" {

@@ -144,7 +144,7 @@ func volumeFor(ctx context.Context, c client.Reader, d Deletion, to client.Objec
 	var found []*corev1.PersistentVolume
 	received := false
 	if _, err := volumes.Find(ctx, c, func(pv *corev1.PersistentVolume) bool {
-		received = received || resumed && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == pvc.UID
+		received = received || (resumed && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == pvc.UID)
 		if d.matches(pv) {
 			found = append(found, pv)
 		}

@@ -62,7 +62,8 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	s := &cephState{failure: about("Ceph").is(Unknown, "unreachable")}
 	q.memo["ceph "+namespace] = s
 	if cl := q.cephCluster(namespace); downtime.Paused(cl) != nil {
-		s.failure, s.noQuorum = stoppedCluster(cl), true
+		s.failure = stoppedCluster(cl)
+		s.noQuorum = true
 		return s
 	}
 	operator, err := q.Connect(q.ctx, namespace)
@@ -77,14 +78,16 @@ func (q *inquiry) ceph(namespace string) *cephState {
 		return ceph.Do(ctx, operator.Ceph(namespace), to, cmd.WithTimeout(remote.QuorumTimeout))
 	})
 	s.status, err = status.New(c).Status(q.ctx)
-	if s.noQuorum = ceph.Unreachable(err); s.noQuorum {
+	s.noQuorum = ceph.Unreachable(err)
+	if s.noQuorum {
 		s.failure = f.is(Problem, "the mons do not answer the operator").
 			do("check the network to the mons, their clocks and their logs").needs(q.down(namespace, "mon")...)
 		if moved := q.movedMons(namespace); moved != nil { // after a reboot, their pods may still look ready
 			f.DependsOn = []*Finding{moved}
 		} else if cl := q.cephCluster(namespace); cl != nil && lockedOut(cl) {
 			f.is(Problem, "the mons reject the operator's key, as after restoring an old backup")
-			f.Remedy, f.DependsOn = "kubectl castellan -n "+namespace+" mons recover-keys", nil
+			f.Remedy = "kubectl castellan -n " + namespace + " mons recover-keys"
+			f.DependsOn = nil
 		} else if cl != nil && len(f.DependsOn) == 0 && cl.Status.Phase != cephv1.ConditionReady && cl.Status.Phase != cephv1.ConditionConnected {
 			f.Message += ": " + cl.Status.Message
 		} else if len(f.DependsOn) == 0 {
@@ -96,7 +99,8 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	if err == nil {
 		err = s.read(q.ctx, c)
 	}
-	if s.failure = nil; err != nil {
+	s.failure = nil
+	if err != nil {
 		s.failure = f.is(Unknown, "%v", err)
 	}
 	return s
@@ -124,9 +128,11 @@ func (s *cephState) read(ctx context.Context, c ceph.Commander) (err error) {
 	tree, err := osd.New(c).Tree(ctx)
 	s.crushTree = tree
 	s.locations = sync.OnceValue(tree.Locations)
-	s.tree, s.byID = map[string]osd.Node{}, map[int]osd.Node{}
+	s.tree = map[string]osd.Node{}
+	s.byID = map[int]osd.Node{}
 	for _, n := range slices.Concat(tree.Nodes, tree.Stray) {
-		s.tree[n.Name], s.byID[n.ID] = n, n
+		s.tree[n.Name] = n
+		s.byID[n.ID] = n
 	}
 	s.fsmap = sync.OnceValues(func() (fs.Map, error) { return fs.New(c).Dump(ctx) })
 	s.pgs = sync.OnceValues(func() ([]pg.PG, error) {
@@ -212,7 +218,8 @@ func (q *inquiry) downInCeph(namespace, kind, id string) string {
 
 // daemon explains a daemon. If it runs, that includes what Ceph and the operator report about it.
 func (q *inquiry) daemon(namespace, kind, id string) *Finding {
-	f, c := q.daemonState(namespace, kind, id), q.ceph(namespace)
+	f := q.daemonState(namespace, kind, id)
+	c := q.ceph(namespace)
 	if f.State == Problem {
 		return f
 	}
@@ -255,7 +262,9 @@ func (q *inquiry) troubledDaemon(workload client.Object) *Finding {
 // daemonState explains whether a daemon runs and is in service.
 func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 	name := "rook-ceph-" + kind + "-" + id
-	f, deployment, c := about(kind+"."+id), q.deployment(namespace, name), q.ceph(namespace)
+	f := about(kind + "." + id)
+	deployment := q.deployment(namespace, name)
+	c := q.ceph(namespace)
 	if cl := q.cephCluster(namespace); kind == "osd" && cl != nil && cl.Status.CephStorage != nil {
 		for _, r := range cl.Status.CephStorage.Replacements {
 			if strconv.Itoa(r.ID) == id {
@@ -336,7 +345,7 @@ func (q *inquiry) offlineFilesystems(namespace, own string) (findings []*Finding
 	}
 	for _, other := range fsmap.Filesystems {
 		m := other.MDSMap
-		if m.FSName == own || len(m.Up) > 0 || m.NeverServed() && !m.Offline() {
+		if m.FSName == own || len(m.Up) > 0 || (m.NeverServed() && !m.Offline()) {
 			continue
 		}
 		f := about("filesystem "+m.FSName).is(Problem, "is offline; requests for its volumes hang the mgr's volumes module for all filesystems")
@@ -366,7 +375,8 @@ func (q *inquiry) pools(namespace string, match func(name string, t tags) bool) 
 }
 
 func (q *inquiry) pool(namespace, name string) *Finding {
-	f, c := about("pool "+name), q.ceph(namespace)
+	f := about("pool " + name)
+	c := q.ceph(namespace)
 	i := slices.IndexFunc(c.osdMap.Pools, func(p osd.Pool) bool { return p.Name == name })
 	switch {
 	case c.noQuorum:
@@ -405,7 +415,8 @@ func (q *inquiry) blockPool(f *Finding, namespace, name string) *Finding {
 }
 
 func (q *inquiry) placementGroups(f *Finding, namespace string, p osd.Pool) *Finding {
-	c, o := q.ceph(namespace), q.outage(namespace, "osd")
+	c := q.ceph(namespace)
+	o := q.outage(namespace, "osd")
 	osds := c.osdsOf(p)
 	down := slices.DeleteFunc(slices.Clone(o.ids), func(id string) bool { return !osds[id] })
 	f.needs(follow(down, func(id string) *Finding { return q.daemon(namespace, "osd", id) })...).needs(o.unread.DependsOn...)
@@ -416,7 +427,10 @@ func (q *inquiry) placementGroups(f *Finding, namespace string, p osd.Pool) *Fin
 	if err != nil {
 		return f.is(Unknown, "%v", err)
 	}
-	inactive, unclean, states, prefix := 0, 0, map[string]bool{}, fmt.Sprintf("%d.", p.ID)
+	inactive := 0
+	unclean := 0
+	states := map[string]bool{}
+	prefix := fmt.Sprintf("%d.", p.ID)
 	for _, g := range pgs {
 		switch {
 		case !strings.HasPrefix(g.ID, prefix):

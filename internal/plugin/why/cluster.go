@@ -89,7 +89,8 @@ func reportFinding(cl *cephv1.CephCluster, r plugin.Report) *Finding {
 
 // report explains one of the operator's reports.
 func (q *inquiry) report(cl *cephv1.CephCluster, r plugin.Report) *Finding {
-	f, namespace := reportFinding(cl, r), cl.Namespace
+	f := reportFinding(cl, r)
+	namespace := cl.Namespace
 	switch {
 	case r.Reason == "NoOSDs":
 		q.unusedDisks(f, namespace)
@@ -128,7 +129,8 @@ func stoppedCluster(cl *cephv1.CephCluster) *Finding {
 func (q *inquiry) troubledDaemons(f *Finding, namespace string) []*Finding {
 	const daemonType = "ceph_daemon_type"
 	var pods corev1.PodList
-	if q.list(f, &pods, client.InNamespace(namespace), client.HasLabels{daemonType}, client.Limit(maxListed)); pods.Continue == "" {
+	q.list(f, &pods, client.InNamespace(namespace), client.HasLabels{daemonType}, client.Limit(maxListed))
+	if pods.Continue == "" {
 		return follow(unready(pods.Items), q.pod)
 	}
 	others, _ := labels.Parse(daemonType + "," + daemonType + "!=osd") // a constant

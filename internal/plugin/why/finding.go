@@ -48,9 +48,11 @@ var hint = regexp.MustCompile(`(?s)^(.*) \(((?:add|apply|attach|change|check|cor
 
 // is sets the verdict. Advice at the end of the message becomes the remedy.
 func (f *Finding) is(state State, format string, args ...any) *Finding {
-	f.State, f.Message = state, fmt.Sprintf(format, args...)
+	f.State = state
+	f.Message = fmt.Sprintf(format, args...)
 	if m := hint.FindStringSubmatch(f.Message); m != nil {
-		f.Message, f.Remedy = m[1], m[2]
+		f.Message = m[1]
+		f.Remedy = m[2]
 	}
 	return f
 }
@@ -173,7 +175,8 @@ func (a Answer) Render(out io.Writer) error {
 	shown := map[[2]string]bool{}
 	var write func(f *Finding, indent string)
 	write = func(f *Finding, indent string) {
-		key, message := [2]string{f.Subject, f.Message}, f.Message
+		key := [2]string{f.Subject, f.Message}
+		message := f.Message
 		if shown[key] {
 			message = "see above"
 		}

@@ -88,7 +88,9 @@ func (q *inquiry) attachment(cl *cephv1.CephCluster, pv *corev1.PersistentVolume
 	f := about("attachment to node " + name)
 	if n := plugin.LostNode(cl, name); n != nil {
 		entry := q.lostEntry(cl, n)
-		f.State, f.Message, f.Remedy = Problem, "the node is "+entry.Message, entry.Remedy
+		f.State = Problem
+		f.Message = "the node is " + entry.Message
+		f.Remedy = entry.Remedy
 	} else {
 		var node corev1.Node
 		read, found := q.get("Node", "", name, &node)

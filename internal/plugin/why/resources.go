@@ -73,7 +73,8 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		value, _, _ := unstructured.NestedString(obj.Object, strings.Split(path, ".")...)
 		return value
 	}
-	home, conditions := cmp.Or(field("spec.clusterNamespace"), field("spec.objectStoreNamespace"), namespace), kube.Conditions(obj)
+	home := cmp.Or(field("spec.clusterNamespace"), field("spec.objectStoreNamespace"), namespace)
+	conditions := kube.Conditions(obj)
 	state := meta.FindStatusCondition(conditions, names.ConditionReady)
 	if meta.IsStatusConditionTrue(conditions, names.ConditionDeletionIsBlocked) {
 		state = meta.FindStatusCondition(conditions, names.ConditionDeletionIsBlocked)
@@ -83,7 +84,8 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	if usesVolumesModule && state != nil && slices.Contains([]string{"CheckFailed", "CephUnreachable"}, state.Reason) {
 		offline = q.offlineFilesystems(home, cmp.Or(field("spec.filesystemName"), name))
 	}
-	switch f.needs(offline...); {
+	f.needs(offline...)
+	switch {
 	case q.unattended(f, obj):
 	case state == nil || !names.IsProblem(state.Type, state.Status):
 		f.is(OK, "ready")

@@ -107,7 +107,8 @@ func (q *inquiry) class(name string) *Finding {
 func (q *inquiry) volume(f *Finding, driver string, parameters map[string]string, secret corev1.SecretReference, node string) *Finding {
 	id := parameters["clusterID"]
 	driverFinding, driverNamespace := q.driver(driver, node)
-	if f.needs(driverFinding); id == "" {
+	f.needs(driverFinding)
+	if id == "" {
 		return f.is(Problem, "has no parameter clusterID").do("recreate it with the namespace of the CephCluster as its clusterID")
 	}
 	namespace := q.clusterOf(id, secret.Namespace)
@@ -118,7 +119,8 @@ func (q *inquiry) volume(f *Finding, driver string, parameters map[string]string
 	if secret.Name != "" && !strings.Contains(secret.Name+secret.Namespace, "${") {
 		setup = append(setup, q.secret(secret, namespace))
 	}
-	if f.needs(setup...); namespace == "" {
+	f.needs(setup...)
+	if namespace == "" {
 		return f.needs(about("Ceph").is(Unknown, "found no CephCluster for clusterID %s", id))
 	}
 	cluster := q.cephCluster(namespace)
@@ -228,9 +230,11 @@ func (q *inquiry) driver(name, node string) (*Finding, string) {
 	}
 	f.needs(controller.unlessOK())
 	var pods corev1.PodList
-	nodePlugin, onNode := client.MatchingLabels{"app": name + "-nodeplugin"}, client.MatchingFields{"spec.nodeName": node}
+	nodePlugin := client.MatchingLabels{"app": name + "-nodeplugin"}
+	onNode := client.MatchingFields{"spec.nodeName": node}
 	if node != "" && q.list(f, &pods, client.InNamespace(namespace), nodePlugin, onNode) {
-		if f.needs(follow(unready(pods.Items), q.pod)...); len(pods.Items) == 0 {
+		f.needs(follow(unready(pods.Items), q.pod)...)
+		if len(pods.Items) == 0 {
 			f.is(Problem, "has no node plugin on %s", node).do("check the affinity and tolerations in spec.nodePlugin of Driver %s/%s", namespace, name)
 		}
 	}

@@ -112,7 +112,7 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 	}
 	gvk, known := kindOf(q.Plugin, word)
 	inCeph := word == "pool" || slices.Contains(daemonTypes(), word)
-	if !known && !inCeph || name == "" && gvk.Kind != "CephCluster" {
+	if (!known && !inCeph) || (name == "" && gvk.Kind != "CephCluster") {
 		return nil, fmt.Errorf("cannot explain %q: expected cluster, a daemon such as osd.3, "+
 			"or KIND/NAME for a pvc, obc, pod, pv, storageclass, node, deployment, pool, or Ceph or CSI resource", subject)
 	}
@@ -165,7 +165,8 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 func (q *inquiry) get(kind, namespace, name string, into client.Object) (f *Finding, found bool) {
 	f = about(kind + " " + strings.TrimPrefix(namespace+"/"+name, "/"))
 	err := q.Client.Get(q.ctx, client.ObjectKey{Namespace: namespace, Name: name}, into)
-	if f.absent = apierrors.IsNotFound(err) || meta.IsNoMatchError(err); f.absent {
+	f.absent = apierrors.IsNotFound(err) || meta.IsNoMatchError(err)
+	if f.absent {
 		f.is(Problem, "does not exist").do("create it, or correct the name that refers to it")
 	} else if err != nil {
 		f.is(Unknown, "%v", err)
@@ -207,18 +208,23 @@ func Complete(ctx context.Context, p *plugin.Plugin, w plugin.Target, prefix str
 		}
 	}
 	if at := strings.IndexAny(prefix, "/."); at > 0 {
-		word, trim, selector := prefix[:at], "", client.MatchingLabels{}
+		word := prefix[:at]
+		trim := ""
+		selector := client.MatchingLabels{}
 		gvk, ok := kindOf(p, word)
 		if word == "pool" || slices.Contains(daemonTypes(), word) {
 			gvk, ok = kindOf(p, "cephblockpool")
 		}
 		namespace := namespaceFor(ctx, p, w, gvk)
 		if slices.Contains(daemonTypes(), word) {
-			gvk, trim, selector["app"] = appsv1.SchemeGroupVersion.WithKind("Deployment"), "rook-ceph-"+word+"-", "rook-ceph-"+word
+			gvk = appsv1.SchemeGroupVersion.WithKind("Deployment")
+			trim = "rook-ceph-" + word + "-"
+			selector["app"] = "rook-ceph-" + word
 		}
 		list := &metav1.PartialObjectMetadataList{}
 		list.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
-		if all = nil; ok && p.Client.List(ctx, list, client.InNamespace(namespace), selector) == nil {
+		all = nil
+		if ok && p.Client.List(ctx, list, client.InNamespace(namespace), selector) == nil {
 			for _, item := range list.Items {
 				all = append(all, prefix[:at+1]+strings.TrimPrefix(item.Name, trim))
 			}

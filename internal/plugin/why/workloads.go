@@ -51,7 +51,7 @@ func (q *inquiry) node(name string, scheduling bool) *Finding {
 func (q *inquiry) nodeAndPods(name string) *Finding {
 	f := q.node(name, true)
 	var pods corev1.PodList
-	if f.State != OK && !f.cordoned || !q.list(f, &pods, client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": name}) {
+	if (f.State != OK && !f.cordoned) || !q.list(f, &pods, client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": name}) {
 		return f
 	}
 	if f.State == OK {
@@ -180,7 +180,8 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 	return once(q, "deployment "+namespace+"/"+name, func() *Finding {
 		var d appsv1.Deployment
 		f, found := q.get("Deployment", namespace, name, &d)
-		want, ready := ptr.Deref(d.Spec.Replicas, 1), d.Status.ReadyReplicas
+		want := ptr.Deref(d.Spec.Replicas, 1)
+		ready := d.Status.ReadyReplicas
 		switch {
 		case !found:
 			return f

@@ -123,7 +123,8 @@ func (a *Archive) readCeph(ctx context.Context, c ceph.Commander) (err error) {
 	var keyring strings.Builder
 	a.PendingKeys = map[string]string{}
 	for _, e := range entities {
-		if keyring.WriteString(e.Keyring().Reveal()); !e.PendingKey.IsZero() {
+		keyring.WriteString(e.Keyring().Reveal())
+		if !e.PendingKey.IsZero() {
 			a.PendingKeys[e.Name] = e.PendingKey.Reveal()
 		}
 	}

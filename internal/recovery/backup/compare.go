@@ -34,7 +34,8 @@ var facets = []struct {
 // since is no loss. The descriptions contain no key.
 func (a *Archive) Outdated(now *Archive) (problems []string) {
 	for _, f := range facets {
-		saved, current := f.of(a), f.of(now)
+		saved := f.of(a)
+		current := f.of(now)
 		changed := slices.DeleteFunc(slices.Sorted(maps.Keys(current)), func(name string) bool {
 			value, ok := saved[name]
 			return ok && value == current[name]

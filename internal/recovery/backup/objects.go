@@ -225,7 +225,7 @@ func (c *collector) classes(ctx context.Context) error {
 func (c *collector) volumes(ctx context.Context) error {
 	if err := c.list(ctx, coreAPI, "PersistentVolume", "", func(pv *object) bool {
 		claim := c.objects[referenceAt(pv, "PersistentVolumeClaim", "claimRef")]
-		return claim != nil && text(claim, "spec", "volumeName") == pv.GetName() ||
+		return (claim != nil && text(claim, "spec", "volumeName") == pv.GetName()) ||
 			c.ofCluster(text(pv, "spec", "csi", "driver"), text(pv, "spec", "csi", "volumeAttributes", "clusterID"))
 	}); err != nil {
 		return err

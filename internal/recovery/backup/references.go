@@ -16,7 +16,8 @@ const kmsDetails = "csi-kms-connection-details"
 
 // referenced adds the Secrets and ConfigMaps outside the cluster's namespace that the saved objects need.
 func (c *collector) referenced(ctx context.Context) error {
-	wanted, passphrases := sets.New[objectID](), c.passphraseSecrets()
+	wanted := sets.New[objectID]()
+	passphrases := c.passphraseSecrets()
 	for id, u := range c.objects {
 		switch id.kind {
 		case "StorageClass", "VolumeSnapshotClass":

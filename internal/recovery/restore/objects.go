@@ -51,8 +51,9 @@ const (
 )
 
 func (p *Plan) wave(o object) int {
-	kind, owned := o.GetKind(), len(o.GetOwnerReferences()) > 0
-	isIdentity := kind == "Secret" && o.GetName() == identity.Secret || kind == "ConfigMap" && o.GetName() == endpoints.ConfigMap
+	kind := o.GetKind()
+	owned := len(o.GetOwnerReferences()) > 0
+	isIdentity := (kind == "Secret" && o.GetName() == identity.Secret) || (kind == "ConfigMap" && o.GetName() == endpoints.ConfigMap)
 	switch {
 	case kind == "Namespace":
 		return namespaces
@@ -74,7 +75,8 @@ func (p *Plan) wave(o object) int {
 
 // Objects returns what to create, in groups whose order matters. They still have their old UIDs and owners.
 func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
-	groups, hosts := make([][]object, waves), p.Hosts()
+	groups := make([][]object, waves)
+	hosts := p.Hosts()
 	claimUIDs := map[string]string{}
 	for _, claim := range slices.Concat(p.Archive.OfKind(pvcKind), p.Archive.OfKind(bucketClaimKind)) {
 		claimUIDs[Describe(claim)] = string(claim.GetUID())
@@ -99,11 +101,12 @@ func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
 
 // checkScope refuses what no backup holds, and what would give rights outside the storage system.
 func (p *Plan) checkScope(o object) error {
-	a, kind := p.Archive, o.GetKind()
+	a := p.Archive
+	kind := o.GetKind()
 	secondCluster := kind == clusterKind && o != a.Find(kind, a.Namespace, a.Cluster)
 	token := kind == "Secret" && o.GetNamespace() == metav1.NamespaceSystem && text(o, "type") == string(corev1.SecretTypeBootstrapToken)
 	hostAccess := kind == pvKind && text(o, "spec", "csi", "driver") == "" && text(o, "spec", "claimRef", "namespace") != a.Namespace
-	if secondCluster || token && !p.own(o) || hostAccess {
+	if secondCluster || (token && !p.own(o)) || hostAccess {
 		return fmt.Errorf("the file was not written by Castellan: it holds %s", Describe(o))
 	}
 	return nil
@@ -301,7 +304,9 @@ func (p *Plan) osdOn(pvc object, hosts map[string]string) *wire.OSD {
 	if pvc.GetNamespace() != p.Archive.Namespace || json.Unmarshal([]byte(pvc.GetAnnotations()[names.PVCRecordAnnotation]), &o) != nil || o.Volumes == nil {
 		return nil
 	}
-	if v, now := o.Volumes, hosts[o.Volumes.Host]; now != "" {
+	v := o.Volumes
+	now := hosts[o.Volumes.Host]
+	if now != "" {
 		v.Location = strings.TrimSpace(strings.Replace(v.Location+" ", "host="+podspec.HostLabel(v.Host)+" ", "host="+podspec.HostLabel(now)+" ", 1))
 		v.Host = now
 	}
@@ -382,7 +387,8 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 
 // Summary counts objects by kind, and names their namespaces.
 func Summary(objects []*unstructured.Unstructured) string {
-	count, in := map[string]int{}, map[string]bool{}
+	count := map[string]int{}
+	in := map[string]bool{}
 	for _, o := range objects {
 		count[o.GetKind()]++
 		in[o.GetNamespace()] = true

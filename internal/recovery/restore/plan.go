@@ -133,7 +133,9 @@ func (p *Plan) LastMon() int {
 
 // OSDs returns the OSDs to start, by ID. Of two disks with one ID, it leaves the choice to the operator.
 func (p *Plan) OSDs() ([]reports.Record, error) {
-	hosts, byID, onPVCs := p.Hosts(), map[int][]reports.Record{}, sets.New[string]()
+	hosts := p.Hosts()
+	byID := map[int][]reports.Record{}
+	onPVCs := sets.New[string]()
 	for _, pvc := range p.Archive.OfKind(pvcKind) {
 		if o := p.osdOn(pvc, hosts); o != nil && o.UUID != "" && o.FSID == p.Archive.FSID {
 			onPVCs.Insert(o.UUID)
@@ -161,7 +163,8 @@ func (p *Plan) OSDs() ([]reports.Record, error) {
 	}
 	var osds []reports.Record
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
-		name, found := ceph.OSDName(id), byID[id]
+		name := ceph.OSDName(id)
+		found := byID[id]
 		switch r := found[0]; {
 		case p.Skipped(name):
 		case len(found) > 1 && p.Rebuild:
@@ -202,9 +205,12 @@ func (p *Plan) Hosts() map[string]string {
 // its ID, so no data moves. One whose OSDs were split up or joined by others stays: Ceph then moves those OSDs, as it
 // must to keep replicas apart.
 func Renames(tree osd.Tree, hostOf map[int]string) (renames [][2]string) {
-	taken, wanted, claims := sets.New[string](), map[string]string{}, map[string]int{}
+	taken := sets.New[string]()
+	wanted := map[string]string{}
+	claims := map[string]int{}
 	for _, bucket := range tree.Nodes {
-		if taken.Insert(bucket.Name); bucket.Type != "host" {
+		taken.Insert(bucket.Name)
+		if bucket.Type != "host" {
 			claims[bucket.Name]++ // a zone or root keeps its name
 			continue
 		}
@@ -215,7 +221,8 @@ func Renames(tree osd.Tree, hostOf map[int]string) (renames [][2]string) {
 			}
 		}
 		for host := range hosts {
-			if claims[host]++; hosts.Len() == 1 && host != bucket.Name {
+			claims[host]++
+			if hosts.Len() == 1 && host != bucket.Name {
 				wanted[bucket.Name] = host
 			}
 		}
@@ -229,7 +236,8 @@ func Renames(tree osd.Tree, hostOf map[int]string) (renames [][2]string) {
 			for taken.Has(aside) {
 				aside += "-old"
 			}
-			if renames = append(renames, [2]string{to, aside}); wanted[to] != "" {
+			renames = append(renames, [2]string{to, aside})
+			if wanted[to] != "" {
 				wanted[aside] = wanted[to]
 			}
 			taken.Insert(aside)

@@ -139,9 +139,11 @@ func (l List) Without(obj kit.Object) List {
 func (l List) Blockers() (b kit.Blockers) {
 	var names []string
 	for i, c := range l {
-		if names = append(names, c.Name); i == len(l)-1 || l[i+1].Kind != c.Kind {
+		names = append(names, c.Name)
+		if i == len(l)-1 || l[i+1].Kind != c.Kind {
 			b.Add(c.Kind, names...)
-			if names = nil; c.Kind == deletedPVC {
+			names = nil
+			if c.Kind == deletedPVC {
 				b[len(b)-1] += " (kept for undelete: wait for the expiry, or run kubectl castellan -n NAMESPACE volume purge NAME)"
 			}
 		}

@@ -56,7 +56,8 @@ func (r Resolver) routes(ctx context.Context) (routes, error) {
 	own[r.Namespace] = []route{{profile: r.Namespace}}
 	for _, p := range profiles {
 		if p.Spec.CephConnectionRef.Name == r.Namespace {
-			rbd, cephFS := ptr.Deref(p.Spec.Rbd, csiv1.RbdConfigSpec{}), ptr.Deref(p.Spec.CephFs, csiv1.CephFsConfigSpec{})
+			rbd := ptr.Deref(p.Spec.Rbd, csiv1.RbdConfigSpec{})
+			cephFS := ptr.Deref(p.Spec.CephFs, csiv1.CephFsConfigSpec{})
 			own[p.Name] = []route{{p.Name, ptr.Deref(rbd.RadosNamespace, ""), cephFS.SubVolumeGroup, ptr.Deref(cephFS.RadosNamespace, "")}}
 		} else if p.Name != r.Namespace {
 			delete(own, p.Name)

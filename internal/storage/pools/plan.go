@@ -100,7 +100,8 @@ func withoutEffect(desired []Desired) (messages []string) {
 }
 
 func advisory(condition, reason string, messages []string) kit.Condition {
-	if messages = slices.DeleteFunc(messages, func(m string) bool { return m == "" }); len(messages) == 0 {
+	messages = slices.DeleteFunc(messages, func(m string) bool { return m == "" })
+	if len(messages) == 0 {
 		return kit.Condition{Type: condition}
 	}
 	return kit.Condition{Type: condition, Status: metav1.ConditionTrue, Reason: reason, Message: strings.Join(messages, " ")}
@@ -115,10 +116,12 @@ func (s State) create(d Desired) (do []kit.Action) {
 		PGNum: d.number("pg_num"), PGNumMin: d.number("pg_num_min"), PGNumMax: d.number("pg_num_max"),
 	}
 	if d.Spec.IsErasureCoded() {
-		spec.Type, spec.ECProfile = "erasure", d.Name+profileSuffix
+		spec.Type = "erasure"
+		spec.ECProfile = d.Name + profileSuffix
 		do = s.ensureProfile(d)
 	} else {
-		spec.Type, spec.Size = "replicated", d.size()
+		spec.Type = "replicated"
+		spec.Size = d.size()
 	}
 	field := d.Field
 	if spec.PGNum > 0 {
@@ -130,7 +133,8 @@ func (s State) create(d Desired) (do []kit.Action) {
 // ensureProfile creates the profile of a new pool. A different one from an earlier attempt is
 // removed rather than overwritten, because Ceph refuses the removal if a pool uses it.
 func (s State) ensureProfile(d Desired) (do []kit.Action) {
-	name, ec := d.Name+profileSuffix, d.Spec.ErasureCoded
+	name := d.Name + profileSuffix
+	ec := d.Spec.ErasureCoded
 	root, class := s.rootAndClass(d)
 	want := pool.Profile{
 		"k": fmt.Sprint(ec.DataChunks), "m": fmt.Sprint(ec.CodingChunks),

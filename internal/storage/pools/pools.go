@@ -157,7 +157,7 @@ func (s State) Stored(id int) (objects, bytes int64) {
 // Option returns a setting of the mons from the configuration database, or "".
 func (s State) Option(name string) (value string) {
 	for _, o := range s.Config {
-		if o.Name == name && (o.Who() == "mon" || o.Who() == "global" && value == "") {
+		if o.Name == name && (o.Who() == "mon" || (o.Who() == "global" && value == "")) {
 			value = o.Value
 		}
 	}
@@ -204,9 +204,11 @@ func Size(bytes int64) string {
 	if bytes < 1<<20 {
 		return "less than 1 MiB"
 	}
-	value, units := float64(bytes)/(1<<20), "MGTPE"
+	value := float64(bytes) / (1 << 20)
+	units := "MGTPE"
 	for value >= 1024 {
-		value, units = value/1024, units[1:]
+		value = value / 1024
+		units = units[1:]
 	}
 	if value < 10 {
 		return fmt.Sprintf("%.1f %ciB", value, units[0])

@@ -40,7 +40,9 @@ func (s State) namedRule(d Desired) string {
 // rule returns the unnamed rule that the placement fields describe.
 func (s State) rule(d Desired) crush.Rule {
 	root, class := s.rootAndClass(d)
-	domain, ec, replicated := d.Spec.EffectiveFailureDomain(), d.Spec.ErasureCoded, d.Spec.Replicated
+	domain := d.Spec.EffectiveFailureDomain()
+	ec := d.Spec.ErasureCoded
+	replicated := d.Spec.Replicated
 	take := func(class string) crush.Step { return crush.Step{Op: "take", ItemName: subtree(root, class)} }
 	leaves := func(mode string, n int, domain string) crush.Step {
 		if domain == "osd" {
@@ -105,8 +107,8 @@ func (s State) enforced(d Desired, current crush.Rule) bool {
 		return false
 	}
 	_, class, _ := strings.Cut(current.Steps[0].ItemName, "~")
-	return d.Spec.DeviceClass != "" && d.Spec.DeviceClass != class ||
-		d.Spec.FailureDomain != "" && d.Spec.FailureDomain != current.Steps[1].Type
+	return (d.Spec.DeviceClass != "" && d.Spec.DeviceClass != class) ||
+		(d.Spec.FailureDomain != "" && d.Spec.FailureDomain != current.Steps[1].Type)
 }
 
 func (s State) findRule(match func(crush.Rule) bool) (crush.Rule, bool) {
@@ -153,7 +155,8 @@ func (s State) ensureRule(d Desired) (string, []kit.Action) {
 	taken := func(name string) bool { _, ok := s.ruleByName(name); return ok }
 	later := strings.TrimSuffix(d.Name+"_"+domain+"_"+class, "_")
 	_, exists := s.Pools[d.Name]
-	if want.Name = d.Name; exists || taken(d.Name) {
+	want.Name = d.Name
+	if exists || taken(d.Name) {
 		want.Name = later
 	}
 	for n := 2; taken(want.Name); n++ {
@@ -173,7 +176,7 @@ func (s State) namedAfter(r crush.Rule, pool string) bool {
 	name, _, _ := strings.Cut(r.Name, retiredMark)
 	rest, ok := strings.CutPrefix(name, pool+"_")
 	domain, _, _ := strings.Cut(rest, "_")
-	return name == pool || ok && s.hasType(domain)
+	return name == pool || (ok && s.hasType(domain))
 }
 
 // UnusedRules returns the rules of no pool, except those that Ceph needs to create its own pools.

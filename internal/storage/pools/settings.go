@@ -62,7 +62,8 @@ func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, befo
 		delete(want, "min_size")
 		delete(old.Settings, "min_size")
 	}
-	before, after = map[string]string{}, map[string]string{}
+	before = map[string]string{}
+	after = map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(old.Settings)) {
 		before[key] = old.Settings[key]
 		if _, wanted := want[key]; wanted {
@@ -78,7 +79,8 @@ func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, befo
 	}
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		w := want[key]
-		before[key], after[key] = old.Settings[key], ""
+		before[key] = old.Settings[key]
+		after[key] = ""
 		current, _ := have.Setting(key)
 		switch {
 		case key == "pg_num" || key == "pgp_num":
@@ -91,7 +93,8 @@ func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, befo
 				continue
 			}
 		case current == "":
-			current, after[key] = before[key], w.value
+			current = before[key]
+			after[key] = w.value
 		}
 		if current == w.value {
 			continue

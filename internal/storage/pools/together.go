@@ -30,7 +30,8 @@ func (s State) PlanTogether(desired ...Desired) kit.Plan {
 			}
 			leading = append(leading, c)
 		}
-		if p.Do = append(p.Do, do...); len(leading) > 0 {
+		p.Do = append(p.Do, do...)
+		if len(leading) > 0 {
 			group = append(group, leading)
 		}
 	}

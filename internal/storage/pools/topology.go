@@ -26,7 +26,9 @@ func (s State) hasType(name string) bool {
 // domains returns the IDs of the items of one type that hold weighted OSDs of a subtree.
 func (s State) domains(subtree, kind string) sets.Set[int] {
 	root, class, _ := strings.Cut(subtree, "~")
-	buckets, usable, found := map[int]*crush.Bucket{}, sets.New[int](), sets.New[int]()
+	buckets := map[int]*crush.Bucket{}
+	usable := sets.New[int]()
+	found := sets.New[int]()
 	for _, d := range s.Crush.Devices {
 		if class == "" || d.Class == class {
 			usable.Insert(d.ID)
@@ -35,7 +37,8 @@ func (s State) domains(subtree, kind string) sets.Set[int] {
 	var top *crush.Bucket
 	for i := range s.Crush.Buckets {
 		b := &s.Crush.Buckets[i]
-		if buckets[b.ID] = b; b.Name == root {
+		buckets[b.ID] = b
+		if b.Name == root {
 			top = b
 		}
 	}
@@ -43,9 +46,9 @@ func (s State) domains(subtree, kind string) sets.Set[int] {
 	walk = func(b *crush.Bucket) (hasOSDs bool) {
 		for _, item := range b.Items {
 			child := buckets[item.ID]
-			if child != nil && walk(child) || usable.Has(item.ID) && item.Weight > 0 {
+			if (child != nil && walk(child)) || (usable.Has(item.ID) && item.Weight > 0) {
 				hasOSDs = true
-				if child == nil && kind == "osd" || child != nil && child.TypeName == kind {
+				if (child == nil && kind == "osd") || (child != nil && child.TypeName == kind) {
 					found.Insert(item.ID)
 				}
 			}
@@ -60,11 +63,13 @@ func (s State) domains(subtree, kind string) sets.Set[int] {
 
 // capacity returns an upper bound of the number of replicas that a rule can place.
 func (s State) capacity(r crush.Rule) (total int) {
-	from, chosen := "", 0
+	from := ""
+	chosen := 0
 	for _, step := range r.Steps {
 		switch {
 		case step.Op == "take":
-			from, chosen = step.ItemName, 1
+			from = step.ItemName
+			chosen = 1
 		case step.Op == "emit":
 			total += chosen
 		case step.Type != "" && chosen > 0:
@@ -117,7 +122,8 @@ func (s State) checkTopology(d Desired) *kit.Wait {
 	} else if field != "" {
 		return lacks(field, problem)
 	}
-	field, needed := "replicated.size", d.size()
+	field := "replicated.size"
+	needed := d.size()
 	if d.Spec.IsErasureCoded() {
 		field = "erasureCoded"
 	}
@@ -192,7 +198,8 @@ func (s State) overlap(have pool.Detail) string {
 	if have.AutoscaleMode == "off" {
 		return ""
 	}
-	roots, distinct := map[int]string{}, sets.New[string]()
+	roots := map[int]string{}
+	distinct := sets.New[string]()
 	for _, r := range s.Crush.Rules {
 		if i := slices.IndexFunc(r.Steps, func(s crush.Step) bool { return s.Op == "take" }); i >= 0 && s.RuleUsers[r.ID] > 0 {
 			roots[r.ID] = r.Steps[i].ItemName

@@ -35,7 +35,8 @@ func (d Desired) invalid(field, format string, args ...any) error {
 }
 
 func (s State) validateLayout(d Desired) error {
-	r, ec := d.Spec.Replicated, d.Spec.ErasureCoded
+	r := d.Spec.Replicated
+	ec := d.Spec.ErasureCoded
 	twoStep := d.Spec.IsReplicated() && r.ReplicasPerFailureDomain > 1
 	switch {
 	case d.Spec.IsReplicated() == d.Spec.IsErasureCoded():
@@ -127,14 +128,15 @@ func (s State) validateImmutable(d Desired) error {
 		return d.invalid(field, "pool %s was created with %v, which Ceph cannot change. Restore the value, or create another pool and copy the data", d.Name, value)
 	}
 	switch erasure := have.Type == pool.TypeErasure; {
-	case !exists || !erasure && d.Spec.IsReplicated():
+	case !exists || (!erasure && d.Spec.IsReplicated()):
 		return nil
 	case !erasure:
 		return fixed("erasureCoded", "replication")
 	case d.Spec.IsReplicated():
 		return fixed("replicated", "erasure coding")
 	}
-	ec, profile := d.Spec.ErasureCoded, s.Profiles[have.ECProfile]
+	ec := d.Spec.ErasureCoded
+	profile := s.Profiles[have.ECProfile]
 	k, _ := strconv.Atoi(profile["k"])
 	m, _ := strconv.Atoi(profile["m"])
 	// Rook overwrites the profile of an existing pool, after which it no longer describes the pool.

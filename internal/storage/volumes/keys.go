@@ -55,12 +55,14 @@ func KeysInUse(ctx context.Context, live client.Reader, commander ceph.Commander
 		pvs, err := MountedWith(ctx, live, k.Secret)
 		names, attachErr := attached(ctx, live, k, pvs)
 		if !k.Provisioner.IsZero() && len(names) == 0 && attachErr == nil {
-			if names, attachErr = AttachedWith(ctx, live, k.Provisioner); len(pvs)+len(names) == 0 && cmp.Or(err, attachErr) == nil {
+			names, attachErr = AttachedWith(ctx, live, k.Provisioner)
+			if len(pvs)+len(names) == 0 && cmp.Or(err, attachErr) == nil {
 				continue
 			}
 		}
 		addrs := slices.Compact(slices.Sorted(slices.Values(clients[k.Entity])))
-		switch err = cmp.Or(sessionErr, err, attachErr); {
+		err = cmp.Or(sessionErr, err, attachErr)
+		switch {
 		case len(names) > 0:
 			uses[k.Entity] = k.Entity + " may be used by the attached volumes " + kit.Few(names)
 		case len(addrs) > 0:

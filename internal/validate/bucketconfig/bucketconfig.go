@@ -71,7 +71,8 @@ func DefaultAllowed() []string {
 func ParseAllowed(setting string) []string {
 	var out []string
 	for key := range strings.SplitSeq(setting, ",") {
-		if key = strings.TrimSpace(key); key != "" {
+		key = strings.TrimSpace(key)
+		if key != "" {
 			out = append(out, key)
 		}
 	}

@@ -47,10 +47,13 @@ func (o Options) Set(section, key, value string) {
 // Parse returns the user's options together with those that the spec determines. custom is the file of
 // spec.configMapRef, which overrides spec.nvmeofConfig. Errors are of package refusal.
 func Parse(spec *cephv1.NVMeOFGatewaySpec, custom string) (Options, error) {
-	out, user, field := Options{}, Options(spec.NVMeOFConfig), "spec.nvmeofConfig"
+	out := Options{}
+	user := Options(spec.NVMeOFConfig)
+	field := "spec.nvmeofConfig"
 	refuse := func(format string, args ...any) error { return refusal.New("NVMeOFOption", field, format, args...) }
 	if spec.ConfigMapRef != "" {
-		user, field = Options{}, "spec.configMapRef"
+		user = Options{}
+		field = "spec.configMapRef"
 		file, err := ini.LoadSources(ini.LoadOptions{
 			IgnoreInlineComment: true, IgnoreContinuation: true, PreserveSurroundedQuote: true, AllowPythonMultilineValues: true,
 		}, []byte(custom))
@@ -72,7 +75,9 @@ func Parse(spec *cephv1.NVMeOFGatewaySpec, custom string) (Options, error) {
 	for _, from := range []Options{user, fixed} {
 		for _, section := range validate.Keys(from) {
 			for _, key := range validate.Keys(from[section]) {
-				switch value, want := from[section][key], fixed[section][strings.ToLower(key)]; {
+				value := from[section][key]
+				want := fixed[section][strings.ToLower(key)]
+				switch {
 				case !optionName.MatchString(section) || !optionName.MatchString(key):
 					return nil, refuse("section %q, option %q: names may contain only letters, digits, '_', '.' and '-'", section, key)
 				case strings.ContainsFunc(value, unicode.IsControl) || strings.Contains(interpolation.ReplaceAllString(value, ""), "%"):

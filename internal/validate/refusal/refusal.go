@@ -94,7 +94,8 @@ func RemoteNamespace(value string) error {
 // SameGroupSettings reports whether two resources for one subvolume group agree.
 func SameGroupSettings(a, b *cephv1.CephFilesystemSubVolumeGroup) bool {
 	settings := func(g *cephv1.CephFilesystemSubVolumeGroup) string {
-		p, quota := g.Spec.Pinning, ptr.Deref(g.Spec.Quota, resource.Quantity{})
+		p := g.Spec.Pinning
+		quota := ptr.Deref(g.Spec.Quota, resource.Quantity{})
 		if p == (cephv1.CephFilesystemSubVolumeGroupSpecPinning{}) {
 			p.Distributed = new(1)
 		}
@@ -129,7 +130,7 @@ func IsCSIUser(name string) bool { return csiUser.MatchString(name) }
 
 // ReservedClient reports whether the user name, without "client.", belongs to Ceph or the operator.
 func ReservedClient(name string, cluster *cephv1.ClusterSpec) bool {
-	return cephv1.ReservedClientName(name) || IsCSIUser(name) && !cluster.CSI.SkipUserCreation
+	return cephv1.ReservedClientName(name) || (IsCSIUser(name) && !cluster.CSI.SkipUserCreation)
 }
 
 // Client checks the user and the Secret that a CephClient names.

@@ -28,7 +28,8 @@ func OfChild(obj any) (out []Field) {
 	if store, ok := obj.(*cephv1.CephObjectStore); ok {
 		application("spec.metadataPool", store.Spec.MetadataPool.Application, "rgw")
 		application("spec.dataPool", store.Spec.DataPool.Application, "rgw")
-		keystone, security := store.Spec.Auth.Keystone, store.Spec.Security
+		keystone := store.Spec.Auth.Keystone
+		security := store.Spec.Security
 		add(keystone != nil && keystone.RevocationInterval != nil, "spec.auth.keystone.revocationInterval", "it no longer exists in Ceph")
 		add(security != nil && (security.KeyRotation.Enabled || security.KeyRotation.Schedule != ""), "spec.security.keyRotation", "it applies only to OSDs")
 		if security != nil {
@@ -39,7 +40,7 @@ func OfChild(obj any) (out []Field) {
 	//nolint:staticcheck // reports the deprecated field
 	if n, ok := obj.(*cephv1.CephNFS); ok {
 		r := n.Spec.RADOS
-		add(r.Pool != "" && r.Pool != n.RADOSPool() || r.Namespace != "" && r.Namespace != n.RADOSNamespace(), "spec.rados",
+		add((r.Pool != "" && r.Pool != n.RADOSPool()) || (r.Namespace != "" && r.Namespace != n.RADOSNamespace()), "spec.rados",
 			"it has no effect; the pool is "+n.RADOSPool()+" and the namespace is "+n.RADOSNamespace())
 	}
 	if m, ok := obj.(*cephv1.CephRBDMirror); ok {
@@ -73,7 +74,8 @@ func OfChild(obj any) (out []Field) {
 		}
 	}
 	if gw, ok := obj.(*cephv1.CephNVMeOFGateway); ok {
-		p, monitor := gw.Spec.Ports, gw.Spec.EffectivePorts().GatewayPort-1
+		p := gw.Spec.Ports
+		monitor := gw.Spec.EffectivePorts().GatewayPort - 1
 		add(p != nil && cmp.Or(p.MonitorPort, monitor) != monitor, "spec.ports.monitorPort", "it has no effect; the gateway uses the port below gatewayPort")
 		add(gw.Spec.ConfigMapRef != "" && len(gw.Spec.NVMeOFConfig) > 0, "spec.nvmeofConfig", "it has no effect together with spec.configMapRef")
 	}
@@ -83,7 +85,8 @@ func OfChild(obj any) (out []Field) {
 // Retention returns the snapshot retention of a mirrored filesystem by directory, or its first invalid
 // field. Then none of it may be applied, because a part would prune too many snapshots.
 func Retention(f *cephv1.CephFilesystem) (map[string]fs.Retention, *Field) {
-	all, m := map[string]fs.Retention{}, f.Spec.Mirroring
+	all := map[string]fs.Retention{}
+	m := f.Spec.Mirroring
 	if m == nil || !m.Enabled {
 		return all, nil
 	}
@@ -112,7 +115,8 @@ func Retention(f *cephv1.CephFilesystem) (map[string]fs.Retention, *Field) {
 // vault reports the Vault settings that apply to OSDs but, as in Rook, not to gateways. Applying them
 // would make an adopted store look for the keys of its objects in another place.
 func vault(field, options string, details map[string]string, add func(set bool, path, instead string)) {
-	field, instead := field+".connectionDetails.", "it has no effect on gateways; in spec.gateway.rgwCommandFlags, set "+options
+	field = field + ".connectionDetails."
+	instead := "it has no effect on gateways; in spec.gateway.rgwCommandFlags, set " + options
 	add(details["VAULT_NAMESPACE"] != "", field+"VAULT_NAMESPACE", instead+"namespace")
 	mount := path.Join("/", cmp.Or(details["VAULT_BACKEND_PATH"], "transit"))
 	add(details["VAULT_SECRET_ENGINE"] == "transit" && mount != "/transit", field+"VAULT_BACKEND_PATH", instead+"prefix (default /v1/transit)")

@@ -154,7 +154,8 @@ func (c *Controller) fingerprint(ctx context.Context, cluster access.Cluster, se
 	if err := cmp.Or(secretErr, osdErr, rotationErr, specErr); err != nil {
 		return "", err
 	}
-	keys, uuids := map[string]map[string][]byte{}, map[int]string{}
+	keys := map[string]map[string][]byte{}
+	uuids := map[int]string{}
 	for i := range secrets.Items {
 		keys[secrets.Items[i].Name] = secrets.Items[i].Data
 	}
@@ -173,7 +174,7 @@ func (c *Controller) fingerprint(ctx context.Context, cluster access.Cluster, se
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 	age := s.Now.Sub(s.Latest.Time).Abs() // a clock that was wrong must not postpone the next backup
-	if age < poll || age < s.Target.Interval && s.Fingerprint == s.Latest.Fingerprint {
+	if age < poll || (age < s.Target.Interval && s.Fingerprint == s.Latest.Fingerprint) {
 		return kit.Plan{Next: poll, Conditions: []kit.Condition{{
 			Type: names.ConditionBackupCurrent, Status: metav1.ConditionTrue, Reason: ReasonWritten,
 			Message: "Secrets in other namespaces, such as volumes' passphrases, are not backed up; the latest backup is " + s.Latest.URL,

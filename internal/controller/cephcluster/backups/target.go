@@ -47,11 +47,12 @@ func parseTarget(secret *corev1.Secret) (t target, err error) {
 		CA:  get("ca.crt"), Recipients: get("recipients"),
 	}
 	u, err := url.Parse(t.Endpoint)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
 		return target{}, errors.New("must have an endpoint such as https://s3.example.com")
 	}
 	t.Host = strings.ToLower(strings.TrimSuffix(u.Hostname(), "."))
-	if t.Interval, err = time.ParseDuration(cmp.Or(get("interval"), "1h")); err != nil || t.Interval < time.Minute {
+	t.Interval, err = time.ParseDuration(cmp.Or(get("interval"), "1h"))
+	if err != nil || t.Interval < time.Minute {
 		return target{}, errors.New("must have an interval of at least a minute, such as 6h")
 	}
 	if _, err := age.ParseRecipients(strings.NewReader(t.Recipients)); err != nil {

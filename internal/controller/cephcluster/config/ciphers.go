@@ -28,7 +28,8 @@ type Ciphers struct {
 // readCiphers reads live if a cipher may be removed.
 func readCiphers(ctx context.Context, commander ceph.Commander, restricted bool) (c Ciphers, err error) {
 	if !restricted {
-		if c.Monmap, err = cephmon.Recent(ctx, ceph.Recently(commander)); err == nil {
+		c.Monmap, err = cephmon.Recent(ctx, ceph.Recently(commander))
+		if err == nil {
 			c.Entities, err = auth.Recent(ctx, ceph.Recently(commander))
 		}
 		return c, err
@@ -87,7 +88,8 @@ func (c Ciphers) weakTickets() bool {
 // ciphers first, then moves the default for new keys, and removes a cipher last. Without
 // allowedCiphers it removes none.
 func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []string) {
-	have, x := c.allowed(), spec.Security.CephX
+	have := c.allowed()
+	x := spec.Security.CephX
 	if len(have) == 0 {
 		if !cephx.Permitted(x, cephv1.CephxKeyTypeAES) {
 			problems = []string{"spec.security.cephx.allowedCiphers: aes stays allowed until all mons run Ceph 19.2.6, 20.2.4 or later"}

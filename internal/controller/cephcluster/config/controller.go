@@ -113,7 +113,8 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 		return Observed{}, err
 	}
 	want := desiredOptions(cl, cluster.List, secrets)
-	observed.Want, observed.Problems = merge(want, nodes), append(problems, more...)
+	observed.Want = merge(want, nodes)
+	observed.Problems = append(problems, more...)
 	var stored *corev1.Secret
 	if observed.Record, stored, err = OptionsRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
 		return Observed{}, fmt.Errorf("reading the record of Ceph settings: %w", err)
@@ -242,7 +243,8 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	want, record := observed.Bootstrapping.add(observed.Want, observed.Have, observed.Record)
 	want, record = addShutdownTimeouts(want, observed.Have, record)
 	left := fastPeeringLeft(cl, record, observed.Now)
-	if want, record = fastPeering().add(left > 0, want, observed.Have, record); left > 0 {
+	want, record = fastPeering().add(left > 0, want, observed.Have, record)
+	if left > 0 {
 		p.Next = min(p.Next, left)
 	}
 	change := options.Compare(want, observed.Have, record)
@@ -273,7 +275,8 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	p.Do = append(p.Do, mutes(cl.Spec.HealthCheck.MuteHealthWarning, observed.Mutes)...)
 	ciphers, problems := observed.Ciphers.plan(&cl.Spec)
-	p.Do, problems = append(p.Do, ciphers...), append(problems, observed.Problems...)
+	p.Do = append(p.Do, ciphers...)
+	problems = append(problems, observed.Problems...)
 	// Options go last because Ceph may reject one.
 	if len(change.Set)+len(change.Remove) > 0 {
 		p.Do = append(p.Do, options.Apply{Set: change.Set, Remove: change.Remove})

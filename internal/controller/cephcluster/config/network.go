@@ -61,7 +61,7 @@ func (c *Controller) adoptRanges(ctx context.Context, cl *cephv1.CephCluster, ob
 	}
 	adopted := func(d appsv1.Deployment) bool { return d.Annotations[names.AdoptedAnnotation] != "" }
 	// OSDs of an adopted dual-stack cluster get no address flags: see podspec.AddressFlags.
-	byRange := network.Inherited(cl) || network.Effective(cl).DualStack && !cl.Status.Network.SelectPodIP
+	byRange := network.Inherited(cl) || (network.Effective(cl).DualStack && !cl.Status.Network.SelectPodIP)
 	if !byRange && !slices.ContainsFunc(list.Items, adopted) {
 		return nil
 	}

@@ -79,7 +79,8 @@ func parseConf(conf string) (out []setting, bad []int) {
 			continue
 		}
 		if s, ok := strings.CutPrefix(line, "["); ok {
-			if s, ok = strings.CutSuffix(s, "]"); !ok || strings.TrimSpace(s) == "" {
+			s, ok = strings.CutSuffix(s, "]")
+			if !ok || strings.TrimSpace(s) == "" {
 				bad = append(bad, i+1)
 				continue
 			}
@@ -87,7 +88,8 @@ func parseConf(conf string) (out []setting, bad []int) {
 			continue
 		}
 		k, v, ok := strings.Cut(line, "=")
-		if k = options.Normalize(k); !ok || k == "" {
+		k = options.Normalize(k)
+		if !ok || k == "" {
 			bad = append(bad, i+1)
 			continue
 		}

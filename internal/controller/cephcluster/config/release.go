@@ -15,7 +15,8 @@ import (
 // are down prevent that, it names them: raising it could keep them from rejoining.
 func requiredRelease(ctx context.Context, commander ceph.Commander, m cephosd.Map) (name string, behind []string, err error) {
 	running, err := rollout.Running(ctx, commander)
-	if name = running.RequireOSDRelease(); err != nil || name == "" || name == m.RequireOSDRelease {
+	name = running.RequireOSDRelease()
+	if err != nil || name == "" || name == m.RequireOSDRelease {
 		return "", nil, err
 	}
 	all, err := cephosd.New(commander).Metadata(ctx)
@@ -29,7 +30,8 @@ func requiredRelease(ctx context.Context, commander ceph.Commander, m cephosd.Ma
 	major := running.Oldest(names.OSD).Major
 	for _, o := range m.OSDs {
 		if !o.Destroyed() && o.UpFrom > 0 && versions[o.ID].Major < major {
-			name, behind = "", append(behind, ceph.OSDName(o.ID))
+			name = ""
+			behind = append(behind, ceph.OSDName(o.ID))
 		}
 	}
 	return name, behind, nil

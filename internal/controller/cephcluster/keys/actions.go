@@ -108,7 +108,8 @@ func (c *Controller) verify(ctx context.Context, cluster access.Cluster, a verif
 	defer done()
 	var err error
 	for range 3 { // another mon may not know the user yet
-		if _, err = cephmon.New(session).Dump(ctx); err == nil {
+		_, err = cephmon.New(session).Dump(ctx)
+		if err == nil {
 			return nil
 		}
 	}

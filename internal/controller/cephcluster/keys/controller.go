@@ -103,7 +103,8 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Observed, err error) {
-	if s.cluster, err = c.Open(ctx, cl); err != nil || !s.cluster.Bootstrapped {
+	s.cluster, err = c.Open(ctx, cl)
+	if err != nil || !s.cluster.Bootstrapped {
 		return s, err
 	}
 	s.status = currentStatus(s.cluster)
@@ -112,7 +113,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Obs
 	}
 	adopted, err := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(cl.Namespace),
 		client.MatchingLabels{"app": osdspec.KeyringApp}, client.Limit(1))
-	if err != nil || s.record == nil && len(adopted.Items) == 0 && !s.due() && !cephx.Enabled(s.spec().RBDMirrorPeer) || isNew(s.cluster) {
+	if err != nil || (s.record == nil && len(adopted.Items) == 0 && !s.due() && !cephx.Enabled(s.spec().RBDMirrorPeer)) || isNew(s.cluster) {
 		return s, err
 	}
 	if err := s.readObjects(ctx, c.Cache); err != nil {
@@ -121,7 +122,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Obs
 	if err := s.readUnadopted(ctx, c.Live); err != nil {
 		return s, err
 	}
-	if err = s.readCeph(ctx); err == nil {
+	err = s.readCeph(ctx)
+	if err == nil {
 		err = s.readPods(ctx, c.Live)
 	}
 	if err == nil {
@@ -157,13 +159,16 @@ func (s *Observed) readCeph(ctx context.Context) error {
 }
 
 func (s *Observed) readObjects(ctx context.Context, cache client.Reader) error {
-	secrets, deployments := &corev1.SecretList{}, &appsv1.DeploymentList{}
+	secrets := &corev1.SecretList{}
+	deployments := &appsv1.DeploymentList{}
 	for _, list := range []client.ObjectList{secrets, deployments} {
 		if _, err := kube.List(ctx, cache, list, client.InNamespace(s.cluster.Pods.Namespace)); err != nil {
 			return err
 		}
 	}
-	s.secrets, s.deployments, s.pods = map[string]*corev1.Secret{}, map[string]*appsv1.Deployment{}, map[string][]*corev1.Pod{}
+	s.secrets = map[string]*corev1.Secret{}
+	s.deployments = map[string]*appsv1.Deployment{}
+	s.pods = map[string][]*corev1.Pod{}
 	for i := range secrets.Items {
 		if secret := &secrets.Items[i]; isKeyring(secret.Name) {
 			s.secrets[secret.Name] = secret
@@ -197,7 +202,7 @@ func (s *Observed) readUnadopted(ctx context.Context, live client.Reader) error 
 func (s *Observed) readPods(ctx context.Context, live client.Reader) error {
 	active := sets.New[group]()
 	for name, secret := range s.secretsByUser() {
-		if e := s.users[name]; secret != nil && (!e.PendingKey.IsZero() || secret.Name == osdspec.BootstrapSecret && s.rotation.Retired.Has(e.Key)) {
+		if e := s.users[name]; secret != nil && (!e.PendingKey.IsZero() || (secret.Name == osdspec.BootstrapSecret && s.rotation.Retired.Has(e.Key))) {
 			active.Insert(groupOf(name))
 		}
 	}

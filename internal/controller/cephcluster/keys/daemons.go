@@ -30,17 +30,24 @@ const gatewayPrefix = "client.nvmeof."
 // unused bootstrap keys. All other users are somebody else's.
 func (p *planner) planDaemons() {
 	var waits []*kit.Wait
-	unfinished, sample := map[group]bool{}, map[group]ceph.Secret{}
+	unfinished := map[group]bool{}
+	sample := map[group]ceph.Secret{}
 	add := func(g group, e auth.Entity, step func() *kit.Wait) {
 		if e.Name == "" {
 			return
 		}
-		changes, verifications, verified := p.changes, p.verifications, p.next.Verified
+		changes := p.changes
+		verifications := p.verifications
+		verified := p.next.Verified
 		if w := step(); w != nil {
-			waits, unfinished[g] = append(waits, w), true
+			waits = append(waits, w)
+			unfinished[g] = true
 		}
-		if sample[g] = e.Key; len(changes)+len(verifications) >= batch {
-			p.changes, p.verifications, p.next.Verified = changes, verifications, verified
+		sample[g] = e.Key
+		if len(changes)+len(verifications) >= batch {
+			p.changes = changes
+			p.verifications = verifications
+			p.next.Verified = verified
 		}
 	}
 	secrets := p.secretsByUser()
@@ -109,7 +116,8 @@ func (p *planner) planUser(e auth.Entity, secret *corev1.Secret) *kit.Wait {
 		}
 		return p.unlessHeld(e.Name, p.defaultType())
 	}
-	key, pods := p.rotation.Key(e), slices.Clone(p.pods[secret.Name])
+	key := p.rotation.Key(e)
+	pods := slices.Clone(p.pods[secret.Name])
 	// These users log in only now and then, and their controllers write the Secret only once.
 	occasional := slices.Contains([]string{nodespec.CrashSecret, nodespec.ExporterSecret, osdspec.BootstrapSecret}, secret.Name)
 	if occasional {
@@ -159,7 +167,8 @@ func (p *planner) replaceGateway(entity string) *kit.Wait {
 		return &kit.Wait{Reason: w.Reason, Message: "the key of " + entity + " is kept: " + w.Message, Hint: w.Hint, Blocked: w.Blocked, For: poll}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.deployments)) {
-		other, secret := p.users[gatewayPrefix+name], p.secrets[name+"-keyring"]
+		other := p.users[gatewayPrefix+name]
+		secret := p.secrets[name+"-keyring"]
 		if other.Name != "" && other.Name != entity && (other.Name == p.gateway || !holds(secret, other.Name, other.Key) || !runsWith(p.deployments[name], secret)) {
 			return rotating("%s waits for Deployment %s to be ready with its current key", entity, name)
 		}
@@ -190,8 +199,11 @@ func (p *planner) typeFor(user string) cephv1.CephxKeyType {
 
 // planOSD returns what an OSD's keys wait for, or nil if they are done.
 func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
-	e, lockbox := p.users[ceph.OSDName(o.ID)], p.users[cephconf.Lockbox(o.UUID)]
-	d, secret, verified := p.deployments[osdspec.Name(o.ID)], p.secrets[osdspec.KeyringName(o.UUID)], p.rotation.Verified
+	e := p.users[ceph.OSDName(o.ID)]
+	lockbox := p.users[cephconf.Lockbox(o.UUID)]
+	d := p.deployments[osdspec.Name(o.ID)]
+	secret := p.secrets[osdspec.KeyringName(o.UUID)]
+	verified := p.rotation.Verified
 	unissued := slices.DeleteFunc([]auth.Entity{lockbox, e}, func(e auth.Entity) bool { return !p.needsKey(e) })
 	pending := verified.Has(e.PendingKey) || verified.Has(lockbox.PendingKey)
 	switch {
@@ -211,7 +223,7 @@ func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
 		return w
 	case !bool(o.Up) || !kube.RolledOut(d):
 		return rotating("waiting for %s to be up", e.Name)
-	case !holds(secret, e.Name, e.Key) || verified.Has(e.PendingKey) || pending && (!holds(secret, lockbox.Name, lockbox.PendingKey) || !runsWith(d, secret)):
+	case !holds(secret, e.Name, e.Key) || verified.Has(e.PendingKey) || (pending && (!holds(secret, lockbox.Name, lockbox.PendingKey) || !runsWith(d, secret))):
 		return rotating("waiting for %s to restart and log in with the new key", e.Name)
 	case pending: // the lockbox is used only if the disk is locked
 		return p.change(kit.Confirmed{Check: delivered{secret.Name, lockbox.Name, lockbox.PendingKey}, Then: auth.CommitPending(lockbox.Name)})

@@ -53,7 +53,8 @@ type planner struct {
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p := &planner{Observed: observed, next: observed.rotation}
-	if p.status = maps.Clone(p.status); p.users != nil {
+	p.status = maps.Clone(p.status)
+	if p.users != nil {
 		p.hold = p.holdDaemons()
 		p.planPeers()
 		if p.due() {
@@ -69,7 +70,9 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 }
 
 func (p *planner) finish() {
-	p.plan.Next, p.plan.Do, p.plan.IfUnchanged = resync, p.verifications, slices.Clone(p.cluster.Sources)
+	p.plan.Next = resync
+	p.plan.Do = p.verifications
+	p.plan.IfUnchanged = slices.Clone(p.cluster.Sources)
 	record := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: p.cluster.Pods.Namespace, Name: cephx.RotationRecord.Name(), OwnerReferences: []metav1.OwnerReference{p.cluster.Pods.Owner},
@@ -77,14 +80,15 @@ func (p *planner) finish() {
 		Data: cephx.RotationRecord.Data(p.next),
 	}
 	if p.record != nil {
-		record.ResourceVersion, p.plan.IfUnchanged = p.record.ResourceVersion, append(p.plan.IfUnchanged, p.record)
+		record.ResourceVersion = p.record.ResourceVersion
+		p.plan.IfUnchanged = append(p.plan.IfUnchanged, p.record)
 		if !maps.Equal(record.Data, p.record.Data) {
 			p.plan.Do = append(p.plan.Do, kit.Apply{Object: record})
 		}
 	} else if !maps.Equal(record.Data, cephx.RotationRecord.Data(cephx.Rotation{})) {
 		p.plan.Do = append(p.plan.Do, kit.Create{Object: record})
 	}
-	if _, left := p.users[probeUser]; left && p.record != nil || len(p.verifications) > 0 {
+	if _, left := p.users[probeUser]; (left && p.record != nil) || len(p.verifications) > 0 {
 		p.plan.Do = append(p.plan.Do, auth.Remove(probeUser))
 	}
 	if len(p.changes) > 0 {
@@ -149,7 +153,8 @@ func (p *planner) allowed(t cephv1.CephxKeyType) bool {
 
 // begin retires every key, even the pending ones of an unfinished rotation.
 func (p *planner) begin() {
-	if p.plan.Await(cmp.Or(p.hold, rotating("starting to rotate the daemons' cephx keys"))); p.hold != nil {
+	p.plan.Await(cmp.Or(p.hold, rotating("starting to rotate the daemons' cephx keys")))
+	if p.hold != nil {
 		return
 	}
 	var all []ceph.Secret
@@ -157,7 +162,8 @@ func (p *planner) begin() {
 		all = append(all, e.Key, e.PendingKey)
 	}
 	r := &p.next
-	r.Generation, r.CephVersion = p.spec().Daemon.KeyGeneration, p.cluster.Pods.CephVersion
+	r.Generation = p.spec().Daemon.KeyGeneration
+	r.CephVersion = p.cluster.Pods.CephVersion
 	r.WithMons = cephx.Selectable(p.cluster.Object) // older mons read their key only from a file
 	r.Retired = cephx.Fingerprints{}.With(all...)
 	r.Verified = cephx.Fingerprints{}.With(slices.DeleteFunc(all, func(key ceph.Secret) bool { return !p.rotation.Verified.Has(key) })...)
@@ -178,7 +184,8 @@ func (p *planner) change(a kit.Action) *kit.Wait {
 
 func (p *planner) verify(entity string, key ceph.Secret) *kit.Wait {
 	a := verify{entity, key}
-	p.verifications, p.next.Verified = append(p.verifications, a), p.next.Verified.With(key)
+	p.verifications = append(p.verifications, a)
+	p.next.Verified = p.next.Verified.With(key)
 	return rotating("%s", a)
 }
 
@@ -225,13 +232,16 @@ func (p *planner) planAdmin() bool {
 // shared key was revoked works only until it has to reconnect.
 func (p *planner) planMons() bool {
 	// A restored backup may bring back an old key, with which no new mon could join.
-	if !p.rotation.WithMons || p.status[mons].KeyGeneration >= p.rotation.Generation && p.users[monUser].Key.Equal(p.cluster.Identity.Mon) {
+	if !p.rotation.WithMons || (p.status[mons].KeyGeneration >= p.rotation.Generation && p.users[monUser].Key.Equal(p.cluster.Identity.Mon)) {
 		return true
 	}
 	var w *kit.Wait
-	switch key, secret := p.users[monUser].Key, p.secrets[identity.MonsKeyring]; {
+	key := p.users[monUser].Key
+	secret := p.secrets[identity.MonsKeyring]
+	switch {
 	case p.rotation.Retired.Has(key):
-		if w = cmp.Or(p.hold, awaitMons(p.quorum)); w == nil {
+		w = cmp.Or(p.hold, awaitMons(p.quorum))
+		if w == nil {
 			w = p.change(kit.Confirmed{Check: fullQuorum{}, Then: auth.Rotate(monUser, string(p.defaultType()))})
 		}
 	case !key.Equal(p.cluster.Identity.Mon):
@@ -247,7 +257,8 @@ func (p *planner) planMons() bool {
 				w = cmp.Or(w, rotating("waiting for mon.%s to restart with the new key", m.Name))
 			}
 		}
-		if w = cmp.Or(w, awaitMons(p.quorum)); w == nil {
+		w = cmp.Or(w, awaitMons(p.quorum))
+		if w == nil {
 			p.reached(mons, key)
 		}
 	}
@@ -273,8 +284,11 @@ func runsWith(d *appsv1.Deployment, secret *corev1.Secret) bool {
 // planPeers replaces the key of RBD mirroring peers at once. It keeps its type by default, because
 // the peer may run an older Ceph.
 func (p *planner) planPeers() {
-	spec, key, status := p.spec().RBDMirrorPeer, p.users[peerUser].Key, p.status[peers]
-	begun, hold := p.rotation.PeerGeneration > status.KeyGeneration, p.holdFor("rbdMirrorPeer", spec)
+	spec := p.spec().RBDMirrorPeer
+	key := p.users[peerUser].Key
+	status := p.status[peers]
+	begun := p.rotation.PeerGeneration > status.KeyGeneration
+	hold := p.holdFor("rbdMirrorPeer", spec)
 	keyType := cmp.Or(spec.KeyType, cephx.TypeOf(key))
 	if p.defaultType() == "" {
 		keyType = ""
@@ -286,7 +300,8 @@ func (p *planner) planPeers() {
 	case hold != nil:
 		p.plan.Await(hold)
 	case !begun:
-		p.next.PeerGeneration, p.next.PeerRetired = max(spec.KeyGeneration, status.KeyGeneration+1), cephx.Fingerprints{}.With(key)
+		p.next.PeerGeneration = max(spec.KeyGeneration, status.KeyGeneration+1)
+		p.next.PeerRetired = cephx.Fingerprints{}.With(key)
 		p.plan.Await(rotating("starting to rotate the cephx key for RBD mirroring peers"))
 	default:
 		p.plan.Await(p.replace(peerUser, keyType))

@@ -39,13 +39,15 @@ func isNew(c access.Cluster) bool {
 // currentStatus completes status.cephx. The keys of a new cluster have the generation of the spec at
 // once, and those of unknown origin have generation 0.
 func currentStatus(c access.Cluster) map[group]cephv1.CephxStatus {
-	out, x := map[group]cephv1.CephxStatus{}, c.Object.Spec.Security.CephX
+	out := map[group]cephv1.CephxStatus{}
+	x := c.Object.Spec.Security.CephX
 	for g, field := range fields(cmp.Or(c.Object.Status.Cephx, &cephv1.ClusterCephxStatus{})) {
 		if *field != nil || c.BootstrappedFor != c.Object.UID {
 			out[g] = ptr.Deref(*field, cephv1.CephxStatus{})
 			continue
 		}
-		first, spec := cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: c.Pods.CephVersion}, x.Daemon
+		first := cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: c.Pods.CephVersion}
+		spec := x.Daemon
 		switch g {
 		case admin, mons:
 			first.KeyType = cephx.TypeOf(c.Identity.Key)

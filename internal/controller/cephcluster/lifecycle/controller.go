@@ -183,7 +183,8 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	}
 	// The version Job runs the desired image, not the accepted one.
 	observed.Cluster = observed.Stored.Pods
-	observed.Cluster.CephImage, observed.Cluster.CephVersion = pods.DesiredImage(cl), ""
+	observed.Cluster.CephImage = pods.DesiredImage(cl)
+	observed.Cluster.CephVersion = ""
 	reads := []func(context.Context, *cephv1.CephCluster, *Observed) error{
 		c.findOlderCluster, c.findDataDirConflict, c.traces, c.version, c.ceph, c.findOwned, c.findMonPVCs,
 	}
@@ -261,7 +262,8 @@ func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephClu
 				return fmt.Errorf("listing nodes: %w", err)
 			}
 		}
-		mine, theirs := hosts(cl, nodes.Items), hosts(o, nodes.Items)
+		mine := hosts(cl, nodes.Items)
+		theirs := hosts(o, nodes.Items)
 		for _, n := range slices.Sorted(maps.Keys(mine)) {
 			if theirs[n] {
 				observed.DataDirConflict = fmt.Sprintf("CephCluster %s/%s, which may run on node %s too", o.Namespace, o.Name, n)
@@ -477,7 +479,8 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 			return
 		}
 		s := cephx.Opaque(observed.Cluster, identity.Secret, observed.Fresh.Data())
-		s.OwnerReferences, s.Finalizers = nil, []string{names.DisasterProtectionFinalizer}
+		s.OwnerReferences = nil
+		s.Finalizers = []string{names.DisasterProtectionFinalizer}
 		s.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
 		p.Create = append(p.Create, s)
 		p.Events = append(p.Events, kit.Event{
@@ -510,7 +513,8 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 	}
 	lost := kit.Condition{Type: names.ConditionIdentityDeleted}
 	if observed.Stored.Deleted {
-		lost.Status, lost.Reason = metav1.ConditionTrue, "HeldByFinalizer"
+		lost.Status = metav1.ConditionTrue
+		lost.Reason = "HeldByFinalizer"
 		lost.Message = "Secret " + identity.Secret + " has been deleted, and a terminating namespace, a quota, a policy or another finalizer " +
 			"prevents its recreation. Back it up, because the cluster's data is unusable without it; see docs/operations/mons.md"
 	}

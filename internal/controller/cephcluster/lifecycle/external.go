@@ -57,13 +57,16 @@ func (c *Controller) observeExternal(ctx context.Context, cl *cephv1.CephCluster
 	if err := c.findOlderCluster(ctx, cl, &observed); err != nil || observed.Other != "" {
 		return observed, err
 	}
-	if observed.Stored, err = c.ReadingProviders().Open(ctx, cl); err != nil || observed.Stored.Import.Problem != nil {
+	observed.Stored, err = c.ReadingProviders().Open(ctx, cl)
+	if err != nil || observed.Stored.Import.Problem != nil {
 		return observed, err
 	}
 	observed.Cluster = observed.Stored.Pods
-	observed.Cluster.CephImage, observed.Cluster.CephVersion = pods.DesiredImage(cl), ""
+	observed.Cluster.CephImage = pods.DesiredImage(cl)
+	observed.Cluster.CephVersion = ""
 	p := &observed.Provider
-	if p.Local, err = c.findLocalCluster(ctx, observed.Stored.Import.Secret); err != nil || len(p.Local) > 0 {
+	p.Local, err = c.findLocalCluster(ctx, observed.Stored.Import.Secret)
+	if err != nil || len(p.Local) > 0 {
 		return observed, err
 	}
 	p.Failure = observed.Stored.ProviderFailed(p.query(ctx, observed.Stored.Ceph, cl.Spec.Monitoring.Enabled))
@@ -82,7 +85,9 @@ func (p *Provider) query(ctx context.Context, c ceph.Commander, mgrs bool) error
 		return err
 	}
 	running, err := rollout.Running(ctx, c)
-	if p.Monmap, p.Version = quorum.Monmap, running.Oldest(names.Mon); err == nil && mgrs {
+	p.Monmap = quorum.Monmap
+	p.Version = running.Oldest(names.Mon)
+	if err == nil && mgrs {
 		p.Mgrs, err = mgr.New(c).Dump(ctx)
 	}
 	return err
@@ -117,7 +122,8 @@ func runsDaemons(c access.Cluster) bool {
 }
 
 func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	imported, provider := observed.Stored.Import, observed.Provider
+	imported := observed.Stored.Import
+	provider := observed.Provider
 	switch {
 	case imported.Problem != nil:
 		return kit.Plan{Wait: imported.Problem}
@@ -147,7 +153,9 @@ func markImported(s *corev1.Secret) kit.Patch {
 // followMons replaces the imported mon endpoints with the monmap. Mons out of quorum stay listed, since
 // they may be the only ones left later.
 func followMons(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
-	list, monmap, live := observed.Stored.List, observed.Provider.Monmap, observed.Stored.Import.Endpoints
+	list := observed.Stored.List
+	monmap := observed.Provider.Monmap
+	live := observed.Stored.Import.Endpoints
 	data := maps.Clone(live.Data)
 	if !cl.Spec.HealthCheck.DaemonHealth.Monitor.Disabled {
 		v2 := cl.Spec.Network.RequiresMsgr2() || list.OnPortV2() || slices.ContainsFunc(monmap.Mons, func(m mon.Mon) bool {
@@ -158,7 +166,8 @@ func followMons(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 		}
 	}
 	if pairs := list.Pairs(); pairs != observed.Stored.List.Pairs() {
-		data["data"], p.Events = pairs, []kit.Event{{Reason: "MonsChanged", Message: "the provider's mons are " + pairs}}
+		data["data"] = pairs
+		p.Events = []kit.Event{{Reason: "MonsChanged", Message: "the provider's mons are " + pairs}}
 	}
 	p.Apply = []kit.Object{
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: live.Namespace, Name: live.Name, ResourceVersion: live.ResourceVersion}, Data: data},
@@ -175,27 +184,34 @@ func followMons(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 // planImage sets status.version: to the image for local daemons once that is accepted, and otherwise to
 // the provider's version. A bad image never blocks the connection.
 func planImage(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
-	next, provider := cl.DeepCopy(), observed.Provider.Version
+	next := cl.DeepCopy()
+	provider := observed.Provider.Version
 	if v := cl.Status.CephVersion; v == nil || v.Image == "" || !runsDaemons(observed.Stored) {
 		next.Status.CephVersion = &cephv1.ClusterVersion{Version: provider.Label()}
 	}
-	p.Status, p.Conditions = next, []kit.Condition{{Type: names.ConditionCephImageAccepted}, releaseOld(provider)}
+	p.Status = next
+	p.Conditions = []kit.Condition{{Type: names.ConditionCephImageAccepted}, releaseOld(provider)}
 	refuse := func(reason, message string) {
 		c := &p.Conditions[0]
-		c.Status, c.Reason, c.Message = metav1.ConditionFalse, reason, message
+		c.Status = metav1.ConditionFalse
+		c.Reason = reason
+		c.Message = message
 	}
 	if runsDaemons(observed.Stored) {
 		p.Create = append(p.Create, override(cl, observed.Cluster))
 	}
 	detected, undetected := release.Parse(observed.JobOutput)
-	switch verdict, invalid := release.Supported(detected, cl.Spec.CephVersion.AllowUnsupported), check(cl); {
+	verdict := release.Supported(detected, cl.Spec.CephVersion.AllowUnsupported)
+	invalid := check(cl)
+	switch {
 	case !runsDaemons(observed.Stored) || !imageChanged(cl):
 		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: VersionJob, Namespace: cl.Namespace}})
 	case invalid != nil:
 		refuse(kit.ReasonInvalidSpec, invalid.Error())
 	case undetected != nil:
 		detectVersion(cl, observed, &p)
-		if refuse(p.Wait.Reason, p.Wait.Message); !p.Wait.Blocked {
+		refuse(p.Wait.Reason, p.Wait.Message)
+		if !p.Wait.Blocked {
 			p.Conditions[0].Status = metav1.ConditionUnknown
 		}
 		p.Wait = nil

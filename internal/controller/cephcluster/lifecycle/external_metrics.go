@@ -61,10 +61,14 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 			p.Delete = append(p.Delete, obj)
 		}
 	}
-	addrs, valid := []netip.Addr{activeMgr(observed.Provider.Mgrs)}, kit.Condition{Type: names.ConditionExternalMetricsConfigured}
-	switch monitor, err := observed.Provider.Monitor, observed.Provider.MonitorErr; {
+	addrs := []netip.Addr{activeMgr(observed.Provider.Mgrs)}
+	valid := kit.Condition{Type: names.ConditionExternalMetricsConfigured}
+	monitor := observed.Provider.Monitor
+	err := observed.Provider.MonitorErr
+	switch {
 	case spec.Enabled && (err != nil || !monitor.Installed):
-		valid.Status, valid.Reason = metav1.ConditionFalse, "NoServiceMonitors"
+		valid.Status = metav1.ConditionFalse
+		valid.Reason = "NoServiceMonitors"
 		const missingCRD = "the ServiceMonitor CRD is not installed (install the Prometheus operator, or set the field to false)"
 		valid.Message = "spec.monitoring.enabled: " + cmp.Or(err, errors.New(missingCRD)).Error()
 	case spec.Enabled || monitor.Ours:
@@ -72,7 +76,8 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 	}
 	for i, e := range spec.ExternalMgrEndpoints {
 		if addr, _ := netip.ParseAddr(e.IP); !addr.IsGlobalUnicast() || addr.Zone() != "" || addr.Is4In6() {
-			valid.Status, valid.Reason = metav1.ConditionFalse, kit.ReasonInvalidSpec
+			valid.Status = metav1.ConditionFalse
+			valid.Reason = kit.ReasonInvalidSpec
 			valid.Message = fmt.Sprintf("spec.monitoring.externalMgrEndpoints[%d].ip: %q is not a routable IP address", i, e.IP)
 		} else if !slices.Contains(addrs, addr) {
 			addrs = append(addrs, addr)

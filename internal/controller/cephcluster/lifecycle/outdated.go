@@ -12,7 +12,8 @@ import (
 func releaseOld(v release.Version) kit.Condition {
 	c := kit.Condition{Type: names.ConditionCephReleaseOld, Message: release.Outdated(v)}
 	if c.Message != "" {
-		c.Status, c.Reason = metav1.ConditionTrue, "EndOfLife"
+		c.Status = metav1.ConditionTrue
+		c.Reason = "EndOfLife"
 	}
 	return c
 }

@@ -44,7 +44,8 @@ func (c *Controller) Assume(ctx context.Context, cl *cephv1.CephCluster, v relea
 	}
 	var p kit.Plan
 	version(cl, observed, &p)
-	o.Refusal, o.Health = p.Err, "passes with "+observed.Health.Status
+	o.Refusal = p.Err
+	o.Health = "passes with " + observed.Health.Status
 	for _, e := range p.Events {
 		if e.Warning {
 			o.Warnings = append(o.Warnings, e.Message)

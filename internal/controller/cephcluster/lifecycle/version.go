@@ -112,7 +112,8 @@ func newDamage(observed Observed, from, to release.Version) string {
 func imageHeld(cl *cephv1.CephCluster) kit.Condition {
 	c := kit.Condition{Type: names.ConditionCephImagePinned}
 	if image := pods.DesiredImage(cl); image != cl.Spec.CephVersion.Image {
-		c.Status, c.Reason = metav1.ConditionTrue, "ImageIsChartDefault"
+		c.Status = metav1.ConditionTrue
+		c.Reason = "ImageIsChartDefault"
 		c.Message = fmt.Sprintf("keeping %s because %s is only the Helm chart's default; set cephImage.tag to change the image", image, cl.Spec.CephVersion.Image)
 	}
 	return c
@@ -140,7 +141,8 @@ func currentVersion(observed Observed, accepted release.Version) (release.Versio
 // of the last mon: see release.Version.CanFollow. A mon must still have v's release both in its Deployment, because it
 // may be restarting, and according to Ceph, because it may have left the monmap. With a floating tag, the patch versions differ.
 func reverts(observed Observed, v release.Version) bool {
-	mons, old := observed.MonVersions, func(mon release.Version) bool { return mon.Major == v.Major && v.CanFollow(mon) }
+	mons := observed.MonVersions
+	old := func(mon release.Version) bool { return mon.Major == v.Major && v.CanFollow(mon) }
 	if !slices.ContainsFunc(mons, old) {
 		return false
 	}
@@ -189,7 +191,9 @@ func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	image := pods.DesiredImage(cl)
 	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + VersionJob}
 	next := observed.JobStatus.Plan(NewVersionJob(cl, observed.Cluster), observed.Now)
-	p.Create, p.Delete, wait.For = append(p.Create, next.Create...), append(p.Delete, next.Delete...), next.Next
+	p.Create = append(p.Create, next.Create...)
+	p.Delete = append(p.Delete, next.Delete...)
+	wait.For = next.Next
 	if problem := cmp.Or(observed.JobStatus.Problem, observed.JobStatus.Failure); problem != "" {
 		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, problem)
 		if !observed.JobStatus.HasRemedy {
@@ -247,7 +251,9 @@ func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, observ
 	if policy.OtherRequest {
 		run = jobs.Status{State: run.State, Delete: run.Delete} // the rest is about another image
 	}
-	observed.Job, observed.JobStatus, observed.JobOutput = &job, run, firstLine(run.Output)
+	observed.Job = &job
+	observed.JobStatus = run
+	observed.JobOutput = firstLine(run.Output)
 	return nil
 }
 

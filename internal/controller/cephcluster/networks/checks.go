@@ -80,14 +80,14 @@ func (c *checks) run(k check) (found netcheck.Addresses) {
 	known := result.Input == input && (!k.hold || result.Problem != "")
 	switch pod := c.pods[name]; {
 	case pod == nil:
-		due := !known || len(k.targets) > result.Targets || result.Problem != "" && c.now.Sub(result.Started).Abs() >= retryAfter
+		due := !known || len(k.targets) > result.Targets || (result.Problem != "" && c.now.Sub(result.Started).Abs() >= retryAfter)
 		if due && (k.hold || len(k.targets) > 0) && len(c.create) < maxStarting {
 			c.create = append(c.create, c.pod(name, k))
 		}
 	case pod.DeletionTimestamp == nil:
 		out, ended := outcome(pod)
 		age := c.now.Sub(pod.CreationTimestamp.Time)
-		c.keep[name] = !ended && age < abandonAfter || ended && k.hold && out.Problem == ""
+		c.keep[name] = (!ended && age < abandonAfter) || (ended && k.hold && out.Problem == "")
 		if !ended && age < startTimeout {
 			c.starting++
 			break
@@ -95,7 +95,9 @@ func (c *checks) run(k check) (found netcheck.Addresses) {
 		if !ended {
 			out.Problem = "cannot be checked: " + cmp.Or(diagnose.Pod(pod), c.stuck[name], "pod "+name+" has not started")
 		}
-		known, found, result = true, out.Addresses, network.Result{Input: input, Problem: kit.Clip(out.Problem, maxProblem)}
+		known = true
+		found = out.Addresses
+		result = network.Result{Input: input, Problem: kit.Clip(out.Problem, maxProblem)}
 		result.Targets, _ = strconv.Atoi(pod.Annotations[names.CheckTargetsAnnotation])
 		if out.Problem != "" {
 			result.Started = pod.CreationTimestamp.UTC()
@@ -110,7 +112,8 @@ func (c *checks) run(k check) (found netcheck.Addresses) {
 }
 
 func (c *checks) record(name string, r network.Result) {
-	if c.results[name] = r; r.Problem != "" {
+	c.results[name] = r
+	if r.Problem != "" {
 		c.problems = append(c.problems, name+" "+r.Problem)
 	}
 }
@@ -149,14 +152,18 @@ func (c *checks) pod(name string, k check) *corev1.Pod {
 		spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 	}
 	t := podspec.Template(map[string]string{"app": network.CheckApp, names.ClusterLabel: k.from.Namespace}, spec, c.user)
-	req, main := podspec.Attach(k.from, &t, k.osd), &t.Spec.Containers[0]
+	req := podspec.Attach(k.from, &t, k.osd)
+	main := &t.Spec.Containers[0]
 	req.Targets = k.targets
 	podspec.NetworkCommand(main, "castellan-node", "check", req)
 	if k.hold {
 		t.Spec.InitContainers = []corev1.Container{*main}
-		main.Name, main.Command = "hold", []string{"castellan-node", "pause"}
+		main.Name = "hold"
+		main.Command = []string{"castellan-node", "pause"}
 	}
-	t.Name, t.Namespace, t.OwnerReferences = name, k.from.Namespace, []metav1.OwnerReference{k.from.Owner}
+	t.Name = name
+	t.Namespace = k.from.Namespace
+	t.OwnerReferences = []metav1.OwnerReference{k.from.Owner}
 	t.Annotations[names.CheckTargetsAnnotation] = strconv.Itoa(len(k.targets))
 	return &corev1.Pod{ObjectMeta: t.ObjectMeta, Spec: t.Spec}
 }

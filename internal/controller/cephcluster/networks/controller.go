@@ -120,18 +120,19 @@ func (*controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (*state, error) {
 	active, err := access.Active(ctx, c.Cache, cl.Namespace)
-	if err != nil || active != nil && access.Precedes(active, cl) {
+	if err != nil || (active != nil && access.Precedes(active, cl)) {
 		return &state{inactive: true}, err
 	}
 	s := &state{skip: cl.Annotations[names.SkipNetworkCheckAnnotation] == strconv.FormatInt(cl.Generation, 10)}
 	if s.cluster, err = c.Open(ctx, cl); err != nil {
 		return nil, err
 	}
-	if first := cl.Status.Network == nil; first && !pods.Bootstrapped(cl) || !first && network.Pending(cl) {
+	if first := cl.Status.Network == nil; (first && !pods.Bootstrapped(cl)) || (!first && network.Pending(cl)) {
 		if s.ipv6First, err = c.ipv6First(ctx); err != nil {
 			return nil, err
 		}
-		s.changing, s.invalid = network.Pending(cl) || s.ipv6First, network.Validate(cl, s.cluster.List, s.cluster.Settings.EnforceHostNetwork)
+		s.changing = network.Pending(cl) || s.ipv6First
+		s.invalid = network.Validate(cl, s.cluster.List, s.cluster.Settings.EnforceHostNetwork)
 	}
 	for _, observe := range []func(context.Context, *cephv1.CephCluster, *state) error{
 		c.observeChecks, c.observeExports, c.observeClients, c.observeKernelMounts,
@@ -177,10 +178,12 @@ func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {
 			p.Wait = handover
 		}
 	case p.Err == nil && (p.Wait == nil || s.skip):
-		status.Accepted, status.Inherited = cephv1.AcceptedNetwork(*desired), false
+		status.Accepted = cephv1.AcceptedNetwork(*desired)
+		status.Inherited = false
 		usesIPv6 := s.ipv6First || desired.IPFamily == cephv1.IPv6 || desired.DualStack
 		status.SelectPodIP = status.SelectPodIP || (s.readdresses(cl) && usesIPv6)
-		if p.Wait = handover; desired.DualStack {
+		p.Wait = handover
+		if desired.DualStack {
 			p.Events = append(p.Events, kit.Event{Warning: true, Reason: "DualStack", Message: network.DualStackWarning})
 		}
 	case cl.Status.Network == nil:

@@ -61,7 +61,8 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 		return nil
 	}
 	// An export in use continues until it is turned off. A new one is tried before it is accepted.
-	e, n := &s.exports, network.Accepted(cl)
+	e := &s.exports
+	n := network.Accepted(cl)
 	trial := !n.MultiClusterService.Enabled && s.changing
 	if !n.MultiClusterService.Enabled && s.invalid == nil {
 		n = network.Desired(cl)
@@ -69,7 +70,8 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 	enabled := n.MultiClusterService.Enabled
 	e.existing, err = kit.Unwatched(ctx, "exports", func() (map[string]types.UID, error) { return c.listExports(ctx, cl.Namespace) })
 	if meta.IsNoMatchError(err) {
-		if err = nil; cl.Spec.Network.MultiClusterService.Enabled {
+		err = nil
+		if cl.Spec.Network.MultiClusterService.Enabled {
 			s.blockers = append(s.blockers, kit.Wait{Reason: "ServiceExportNotInstalled", Blocked: true, For: pollBlocked,
 				Message: "spec.network.multiClusterService: the kind ServiceExport of " +
 					exportAPI + " is not installed", Hint: "install an implementation such as Submariner"})
@@ -97,7 +99,7 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 	}
 	unresolved := c.resolveExports(ctx, cl.Namespace, n, e)
 	// Before bootstrap, no pod backs a retained Service. Other changes do not depend on the addresses.
-	if !pods.Bootstrapped(cl) || s.changing && !trial {
+	if !pods.Bootstrapped(cl) || (s.changing && !trial) {
 		return nil
 	}
 	if len(unresolved) > 0 {
@@ -122,7 +124,8 @@ func (c *controller) tryExports(ctx context.Context, cl *cephv1.CephCluster, s *
 		return err
 	}
 	from := s.cluster.Pods
-	from.Network, from.HostNetwork = podspec.Network{}, true
+	from.Network = podspec.Network{}
+	from.HostNetwork = true
 	for _, n := range t.clients {
 		s.checks.run(check{name: "client node " + n.Name, node: n.Name, from: from, targets: targets, input: fmt.Sprint(targets)})
 	}
@@ -148,10 +151,12 @@ func (c *controller) exportedServices(ctx context.Context, cl *cephv1.CephCluste
 	services, serviceErr := kube.List(ctx, c.Cache, &corev1.ServiceList{}, client.InNamespace(cl.Namespace))
 	osds, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": osdspec.App})
 	e := &s.exports
-	e.wanted, e.services = map[string]*appsv1.Deployment{}, map[string]*corev1.Service{}
+	e.wanted = map[string]*appsv1.Deployment{}
+	e.services = map[string]*corev1.Service{}
 	for i := range services.Items {
 		svc := &services.Items[i]
-		if e.services[svc.Name] = svc; svc.Name == monspec.Name(svc.Labels["mon"]) {
+		e.services[svc.Name] = svc
+		if svc.Name == monspec.Name(svc.Labels["mon"]) {
 			e.wanted[svc.Name] = nil
 		}
 	}
@@ -159,7 +164,8 @@ func (c *controller) exportedServices(ctx context.Context, cl *cephv1.CephCluste
 	for id, m := range s.cluster.List.Mons {
 		name := monspec.Name(id)
 		if svc := e.services[name]; (e.existing[name] != "" || recorded(cl)[name] != "") && (svc == nil || svc.Spec.ClusterIP != m.Addr.Addr().String()) {
-			e.wanted[name], e.mons[name] = nil, m.Addr.Addr()
+			e.wanted[name] = nil
+			e.mons[name] = m.Addr.Addr()
 		}
 	}
 	for i := range osds.Items {
@@ -175,7 +181,7 @@ func (c *controller) exportedServices(ctx context.Context, cl *cephv1.CephCluste
 func inUse(cl *cephv1.CephCluster, s *state, name string) bool {
 	exported := network.Exported(cl, name)
 	if d := s.exports.wanted[name]; d != nil {
-		return osdspec.ExportedOf(d) != "" || exported.IsValid() && d.Status.Replicas > 0 && !kube.RolledOut(d)
+		return osdspec.ExportedOf(d) != "" || (exported.IsValid() && d.Status.Replicas > 0 && !kube.RolledOut(d))
 	}
 	return s.exports.mons[name].IsValid()
 }

@@ -37,12 +37,13 @@ import (
 
 // readdresses reports whether a change affects how daemons choose their addresses.
 func (s *state) readdresses(cl *cephv1.CephCluster) bool {
-	return network.Readdresses(network.Accepted(cl), network.Desired(cl)) || cl.Status.Network == nil && s.ipv6First
+	return network.Readdresses(network.Accepted(cl), network.Desired(cl)) || (cl.Status.Network == nil && s.ipv6First)
 }
 
 // observeChecks evaluates the checks of new addresses, or else those of the network in use.
 func (c *controller) observeChecks(ctx context.Context, cl *cephv1.CephCluster, s *state) error {
-	k, desired := &s.checks, network.Desired(cl)
+	k := &s.checks
+	desired := network.Desired(cl)
 	if err := c.loadChecks(ctx, cl, k); err != nil {
 		return err
 	}
@@ -51,7 +52,7 @@ func (c *controller) observeChecks(ctx context.Context, cl *cephv1.CephCluster, 
 		return nil
 	}
 	configs, err := c.definitions(ctx, cl, s)
-	if err != nil || len(s.blockers) > 0 || s.invalid != nil || !change && s.cluster.Pods.Network.Public.IsZero() {
+	if err != nil || len(s.blockers) > 0 || s.invalid != nil || (!change && s.cluster.Pods.Network.Public.IsZero()) {
 		return err
 	}
 	input, err := json.Marshal([]any{change, desired, configs, k.user})
@@ -213,7 +214,8 @@ func (c *controller) topology(ctx context.Context, cl *cephv1.CephCluster, s *st
 	osdNodes := map[string]string{}
 	for i := range daemons.Items {
 		p := &daemons.Items[i]
-		node, kind := p.Spec.NodeName, p.Labels["ceph_daemon_type"]
+		node := p.Spec.NodeName
+		kind := p.Labels["ceph_daemon_type"]
 		// On the host network, only these daemons need an address in the ranges.
 		if kind == "osd" || kind == "mds" || kind == "mgr" || !cl.Spec.Network.IsHost() {
 			t.daemons[node] = t.daemons[node] || kind == "osd"
@@ -224,7 +226,8 @@ func (c *controller) topology(ctx context.Context, cl *cephv1.CephCluster, s *st
 	}
 	maps.DeleteFunc(t.daemons, func(node string, _ bool) bool { return ready[node] == nil })
 	// The status controller reports an unreachable Ceph. The last results stand meanwhile.
-	if t.osds, err = runningOSDs(ctx, s.cluster.Ceph, osdNodes); err != nil && s.changing {
+	t.osds, err = runningOSDs(ctx, s.cluster.Ceph, osdNodes)
+	if err != nil && s.changing {
 		s.blockers = append(s.blockers, *refusal(cl, "MonsNotReady", "the addresses of the OSDs cannot be read: "+err.Error(), "restore the quorum"))
 	}
 	return t, nil
@@ -275,7 +278,7 @@ func (c *controller) observeKernelMounts(ctx context.Context, cl *cephv1.CephClu
 	}
 	pvs, err := volumes.Find(ctx, c.Live, func(pv *corev1.PersistentVolume) bool {
 		v, _ := volumes.Of(pv)
-		kernel := v.Driver == volumes.RBD && v.Attributes["mounter"] != "rbd-nbd" || v.Driver == volumes.CephFS && v.Attributes["mounter"] != "fuse"
+		kernel := (v.Driver == volumes.RBD && v.Attributes["mounter"] != "rbd-nbd") || (v.Driver == volumes.CephFS && v.Attributes["mounter"] != "fuse")
 		return kernel && pv.Spec.CSI.NodeStageSecretRef != nil && pv.Spec.CSI.NodeStageSecretRef.Namespace == cl.Namespace
 	})
 	if err != nil {

@@ -72,8 +72,10 @@ func clientTargets(list []endpoint, node string) (out []netcheck.Target) {
 // the running OSDs, and the clients reach them. It returns the endpoints that the operator must
 // reach too.
 func (c *checks) tryChange(cl *cephv1.CephCluster, current podspec.Cluster, enforceHost bool, t topology) []endpoint {
-	desired, next := network.Desired(cl), current
-	next.HostNetwork, next.IPv6 = desired.IsHost() || enforceHost, desired.IPFamily == cephv1.IPv6
+	desired := network.Desired(cl)
+	next := current
+	next.HostNetwork = desired.IsHost() || enforceHost
+	next.IPv6 = desired.IPFamily == cephv1.IPv6
 	next.Network.Public, next.Network.Cluster = network.Links(desired, cl.Namespace)
 	if len(t.daemons) == 0 {
 		c.run(check{name: "a node for OSDs", from: next, osd: true, hold: true})
@@ -89,7 +91,7 @@ func (c *checks) tryChange(cl *cephv1.CephCluster, current podspec.Cluster, enfo
 			origin = node
 		}
 	}
-	if !c.passed() || !network.Dedicated(desired) && !network.Dedicated(network.Accepted(cl)) {
+	if !c.passed() || (!network.Dedicated(desired) && !network.Dedicated(network.Accepted(cl))) {
 		return nil
 	}
 	for _, target := range allTargets(held) {
@@ -115,7 +117,8 @@ const maxTargets = 300
 func (c *checks) runInParts(k check) {
 	for i, targets := range slices.Collect(slices.Chunk(k.targets, maxTargets)) {
 		part := k
-		if part.targets = targets; i > 0 {
+		part.targets = targets
+		if i > 0 {
 			part.name += fmt.Sprintf(" (part %d)", i+1)
 		}
 		c.run(part)
@@ -124,12 +127,14 @@ func (c *checks) runInParts(k check) {
 
 // tryClients checks the routes of the CSI drivers to the public network.
 func (c *checks) tryClients(from podspec.Cluster, t topology, to []endpoint) {
-	from.Network, from.HostNetwork = podspec.Network{}, true
+	from.Network = podspec.Network{}
+	from.HostNetwork = true
 	for _, n := range t.clients {
 		// An interface that was added by hand is gone after a reboot.
 		c.run(check{name: "node " + n.Name, node: n.Name, from: from, targets: clientTargets(to, n.Name), input: n.Status.NodeInfo.BootID})
 	}
-	if from.HostNetwork = false; t.provisioners && len(t.clients) > 0 {
+	from.HostNetwork = false
+	if t.provisioners && len(t.clients) > 0 {
 		node := t.clients[0].Name
 		c.run(check{name: "a CSI controller plugin without spec.controllerPlugin.hostNetwork", node: node, from: from, targets: clientTargets(to, node)})
 	}

@@ -28,10 +28,14 @@ func fieldsIgnored(cl *cephv1.CephCluster) kit.Condition {
 	c := kit.Condition{Type: names.ConditionFieldsIgnored}
 	if cl.Spec.IsExternal() {
 		if paths := unhandled.External(&cl.Spec); len(paths) > 0 {
-			c.Status, c.Reason, c.Message = metav1.ConditionTrue, access.ReasonExternal, "without effect on this external cluster: "+strings.Join(paths, ", ")
+			c.Status = metav1.ConditionTrue
+			c.Reason = access.ReasonExternal
+			c.Message = "without effect on this external cluster: " + strings.Join(paths, ", ")
 		}
 	} else if fields := unhandled.Fields(&cl.Spec); len(fields) > 0 {
-		c.Status, c.Reason, c.Message = metav1.ConditionTrue, "NoEffect", unhandled.Join(fields)
+		c.Status = metav1.ConditionTrue
+		c.Reason = "NoEffect"
+		c.Message = unhandled.Join(fields)
 	}
 	return c
 }
@@ -39,7 +43,9 @@ func fieldsIgnored(cl *cephv1.CephCluster) kit.Condition {
 func memoryLow(warning string) kit.Condition {
 	c := kit.Condition{Type: names.ConditionOperatorMemoryLow}
 	if warning != "" {
-		c.Status, c.Reason, c.Message = metav1.ConditionTrue, "LimitTooLow", warning
+		c.Status = metav1.ConditionTrue
+		c.Reason = "LimitTooLow"
+		c.Message = warning
 	}
 	return c
 }
@@ -140,13 +146,17 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 	degraded := kit.Condition{Type: names.ConditionDegraded, Status: metav1.ConditionFalse, Reason: "NoProblems", Message: "no problems found"}
 	message := ready.Message + healthNote(observed.Health, cl.Spec.IsExternal())
 	if len(work) > 0 {
-		progressing.Status, progressing.Reason, progressing.Message = metav1.ConditionTrue, work[0].reason, index(work)
+		progressing.Status = metav1.ConditionTrue
+		progressing.Reason = work[0].reason
+		progressing.Message = index(work)
 		ready.Reason = "Progressing"
 		message = headline(work, names.ConditionProgressing)
 		ready.Message = message
 	}
 	if len(problems) > 0 {
-		degraded.Status, degraded.Reason, degraded.Message = metav1.ConditionTrue, problems[0].reason, index(problems)
+		degraded.Status = metav1.ConditionTrue
+		degraded.Reason = problems[0].reason
+		degraded.Message = index(problems)
 		ready.Reason = "Degraded"
 		message = headline(problems, names.ConditionDegraded)
 		ready.Message = message
@@ -167,14 +177,19 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 	}
 	// The first blocker decides, because later components usually just wait for it.
 	message = wait.Message
-	ready.Status, ready.Reason, ready.Message = metav1.ConditionFalse, wait.Reason, wait.Message
-	progressing.Status, progressing.Reason, progressing.Message = metav1.ConditionTrue, wait.Reason, kit.SeeCondition(names.ConditionReady)
+	ready.Status = metav1.ConditionFalse
+	ready.Reason = wait.Reason
+	ready.Message = wait.Message
+	progressing.Status = metav1.ConditionTrue
+	progressing.Reason = wait.Reason
+	progressing.Message = kit.SeeCondition(names.ConditionReady)
 	if wait.Blocked {
 		progressing.Status = metav1.ConditionFalse
 	}
 	if c, found := awaited(all); found && observed.LockedOut == nil {
 		if problem, isProblem := c.problem(observed.Now); isProblem {
-			progressing.Status, progressing.Reason = metav1.ConditionFalse, problem.reason
+			progressing.Status = metav1.ConditionFalse
+			progressing.Reason = problem.reason
 		}
 		if progressing.Reason == kit.ReasonStalled {
 			progressing.Message = kit.StalledMessage(c.Updated.Time, progressing.Message)

@@ -20,9 +20,13 @@ func reportConnection(cl *cephv1.CephCluster, st *cephv1.ClusterStatus, p *kit.P
 	st.State = cephv1.ClusterStateConnected
 	if w := p.Wait; w != nil {
 		st.State = cephv1.ClusterStateConnecting
-		connected.Status, connected.Reason, connected.Message = metav1.ConditionFalse, w.Reason, w.Message
-		connecting.Status, connecting.Reason = metav1.ConditionTrue, string(cephv1.ClusterConnectingReason)
+		connected.Status = metav1.ConditionFalse
+		connected.Reason = w.Reason
+		connected.Message = w.Message
+		connecting.Status = metav1.ConditionTrue
+		connecting.Reason = string(cephv1.ClusterConnectingReason)
 		connecting.Message = kit.SeeCondition(names.ConditionConnected)
 	}
-	p.Phase, p.Conditions = string(st.State), append(p.Conditions, connected, connecting)
+	p.Phase = string(st.State)
+	p.Conditions = append(p.Conditions, connected, connecting)
 }

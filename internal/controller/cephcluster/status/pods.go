@@ -48,13 +48,16 @@ func diagnosisChanged() predicate.Predicate {
 
 // observePods diagnoses all pods of the cluster, whichever controller created them.
 func (c *Controller) observePods(ctx context.Context, namespace string, observed *Observed) error {
-	pods, deployments, jobs := &corev1.PodList{}, &appsv1.DeploymentList{}, &batchv1.JobList{}
+	pods := &corev1.PodList{}
+	deployments := &appsv1.DeploymentList{}
+	jobs := &batchv1.JobList{}
 	for _, list := range []client.ObjectList{pods, deployments, jobs} {
 		if _, err := kube.List(ctx, c.Cache, list, client.InNamespace(namespace), client.MatchingLabels{names.ClusterLabel: namespace}); err != nil {
 			return fmt.Errorf("listing the cluster's workloads: %w", err)
 		}
 	}
-	found, ofJob := sets.New[string](), map[string][]corev1.Pod{}
+	found := sets.New[string]()
+	ofJob := map[string][]corev1.Pod{}
 	var unexplained []client.Object
 	for i := range pods.Items {
 		p := &pods.Items[i]

@@ -125,18 +125,22 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	// This controller only reads, and must report the outage while the others are paused for its repair.
 	cluster, err := c.ReadingProviders().IgnoringPause().Open(ctx, cl)
-	if observed.Failure = err; err != nil {
+	observed.Failure = err
+	if err != nil {
 		return observed, nil //nolint:nilerr // Plan returns it, once it has made the health unknown
 	}
 	if every := cluster.Settings.StatusInterval; every != nil && *every > 0 {
 		observed.Interval = *every
 	}
 	ask := cephstatus.New(cluster.Ceph)
-	if observed.Ceph, err = ask.Status(ctx); err == nil {
+	observed.Ceph, err = ask.Status(ctx)
+	if err == nil {
 		observed.Health, err = ask.HealthDetail(ctx)
 	}
 	if err != nil {
-		observed.Unreachable, observed.Mons, observed.LockedOut = err.Error(), cluster.List.Pairs(), cluster.LockedOut(err)
+		observed.Unreachable = err.Error()
+		observed.Mons = cluster.List.Pairs()
+		observed.LockedOut = cluster.LockedOut(err)
 		return observed, nil
 	}
 	observed.Reachable = true
@@ -175,7 +179,9 @@ func stopMessage(cl *cephv1.CephCluster) string {
 func planStopped(cl *cephv1.CephCluster, observed Observed, w kit.Wait) kit.Plan {
 	next := cl.DeepCopy()
 	health(cl, observed, &next.Status)
-	w.Message, w.Hint, w.Blocked = cmp.Or(stopMessage(cl), w.Message), "", cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionStopped)
+	w.Message = cmp.Or(stopMessage(cl), w.Message)
+	w.Hint = ""
+	w.Blocked = cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionStopped)
 	next.Status.Message = w.Message
 	next.Status.BlockedBy = nil
 	p := kit.Plan{Status: next, Wait: &w, Conditions: []kit.Condition{
@@ -276,7 +282,8 @@ func health(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus)
 		if old == nil {
 			return // nothing has ever been known
 		}
-		next.Health, next.Details = cephstatus.HealthUnknown, nil
+		next.Health = cephstatus.HealthUnknown
+		next.Details = nil
 		if st.Mon != nil {
 			st.Mon.Summary = "unknown"
 		}
@@ -329,7 +336,8 @@ func storage(observed Observed, st *cephv1.ClusterStatus) {
 	if st.CephStorage != nil {
 		s = st.CephStorage.DeepCopy()
 	}
-	if s.OSD.StoreType = nil; osds > 0 {
+	s.OSD.StoreType = nil
+	if osds > 0 {
 		s.OSD.StoreType = map[string]int{store: osds}
 	}
 	if len(observed.Classes) > 0 {

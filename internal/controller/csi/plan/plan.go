@@ -53,7 +53,8 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	for _, r := range ns.Replications {
 		replications[r.Spec.LocalClientProfile] = append(replications[r.Spec.LocalClientProfile], r)
 	}
-	present, recorded := map[string]bool{}, map[string]bool{}
+	present := map[string]bool{}
+	recorded := map[string]bool{}
 	for _, id := range file.IDs() {
 		recorded[id] = true
 	}

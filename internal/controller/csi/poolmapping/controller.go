@@ -57,13 +57,15 @@ func (controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 func (c controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (state, error) {
 	s := state{Cluster: cl.Namespace, Drivers: c.reader.Operator.Namespace}
-	pools, namespaces := &cephv1.CephBlockPoolList{}, &cephv1.CephBlockPoolRadosNamespaceList{}
+	pools := &cephv1.CephBlockPoolList{}
+	namespaces := &cephv1.CephBlockPoolRadosNamespaceList{}
 	if err := c.list(ctx, s.Cluster, pools, namespaces); err != nil {
 		return s, err
 	}
 	s.Links = links(pools.Items, namespaces.Items)
 	err := c.list(ctx, s.Drivers, &s.Mappings, &s.Replications, &s.Profiles)
-	if s.NoCRDs = meta.IsNoMatchError(err); s.NoCRDs {
+	s.NoCRDs = meta.IsNoMatchError(err)
+	if s.NoCRDs {
 		return s, nil
 	}
 	// A replication blocks the deletion of its profile, which the deletion of a namespace waits for.

@@ -57,16 +57,23 @@ func linkOf(obj kit.Object) link {
 	case *cephv1.CephBlockPool:
 		chosenProfile = o.Spec.PeerClientProfile
 		m := o.Spec.Mirroring
-		info, l.Profile, l.Pool, l.ID = ptr.Deref(o.Status.MirroringInfo, info), o.Namespace, blocknames.Pool(o), o.Status.PoolID
+		info = ptr.Deref(o.Status.MirroringInfo, info)
+		l.Profile = o.Namespace
+		l.Pool = blocknames.Pool(o)
+		l.ID = o.Status.PoolID
 		l.Mirrored = m.Enabled && m.Mode != images.ModeInitOnly && !o.Spec.IsErasureCoded()
-		l.Paired = len(info.Peers) > 0 || m.Enabled && m.Peers != nil && len(m.Peers.SecretNames) > 0
+		l.Paired = len(info.Peers) > 0 || (m.Enabled && m.Peers != nil && len(m.Peers.SecretNames) > 0)
 	case *cephv1.CephBlockPoolRadosNamespace:
 		chosenProfile = o.Spec.PeerClientProfile
-		info, l.Profile, l.Mirrored = ptr.Deref(o.Status.MirroringInfo, info), blocknames.ClusterID(o), o.Spec.Mirroring != nil
+		info = ptr.Deref(o.Status.MirroringInfo, info)
+		l.Profile = blocknames.ClusterID(o)
+		l.Mirrored = o.Spec.Mirroring != nil
 	}
 	// Mirroring outlasts the spec while images use it.
 	if info.Remote != nil && info.Mode != images.ModeDisabled {
-		l.Mirrored, l.RemoteID, l.RemoteProfile = true, info.Remote.PoolID, cmp.Or(chosenProfile, info.Remote.ClusterID)
+		l.Mirrored = true
+		l.RemoteID = info.Remote.PoolID
+		l.RemoteProfile = cmp.Or(chosenProfile, info.Remote.ClusterID)
 		l.ChosenByUser = chosenProfile != ""
 	}
 	return l
@@ -80,8 +87,11 @@ func links(pools []cephv1.CephBlockPool, namespaces []cephv1.CephBlockPoolRadosN
 	}
 	all := slices.Collect(maps.Values(byName))
 	for i := range namespaces {
-		l, pool := linkOf(&namespaces[i]), byName[namespaces[i].Spec.BlockPoolName]
-		l.Pool, l.ID, l.Paired = pool.Pool, pool.ID, pool.Paired
+		l := linkOf(&namespaces[i])
+		pool := byName[namespaces[i].Spec.BlockPoolName]
+		l.Pool = pool.Pool
+		l.ID = pool.ID
+		l.Paired = pool.Paired
 		all = append(all, l)
 	}
 	all = slices.DeleteFunc(all, func(l link) bool { return !l.Mirrored || !l.Paired })
@@ -116,9 +126,11 @@ func (s state) refusal(l link) string {
 			switch {
 			case m.LocalClientProfile != l.Profile || len(pair) != 2 || pair[0] != strconv.Itoa(l.ID):
 			case m.RemoteClientProfile != l.RemoteProfile:
-				pairs, former = pairs+1, m.RemoteClientProfile
+				pairs = pairs + 1
+				former = m.RemoteClientProfile
 			case pair[1] != strconv.Itoa(l.RemoteID):
-				pairs, known = pairs+1, true
+				pairs = pairs + 1
+				known = true
 			default:
 				return ""
 			}
@@ -167,7 +179,8 @@ func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
 	for i, l := range s.Links {
 		s.Links[i].Refusal = s.refusal(l)
 	}
-	p, byProfile := s.planMapping(), map[string][]link{}
+	p := s.planMapping()
+	byProfile := map[string][]link{}
 	for i := range s.Replications.Items {
 		if r := &s.Replications.Items[i]; generated(r) && cmp.Or(r.Labels[names.ClusterLabel], r.Spec.LocalClientProfile) == s.Cluster {
 			byProfile[r.Spec.LocalClientProfile] = nil
@@ -185,15 +198,22 @@ func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
 	case len(s.Links) == 0:
 		c.Status = ""
 	case s.NoCRDs:
-		p, c.Reason, c.Message = kit.Plan{}, ReasonCRDsMissing, "the CRDs of csi.ceph.io are not installed, so mirrored pools are not mapped"
+		p = kit.Plan{}
+		c.Reason = ReasonCRDsMissing
+		c.Message = "the CRDs of csi.ceph.io are not installed, so mirrored pools are not mapped"
 	case p.Wait != nil:
-		if c.Reason, c.Message = p.Wait.Reason, p.Wait.Message; p.Wait.Also != "" {
+		c.Reason = p.Wait.Reason
+		c.Message = p.Wait.Message
+		if p.Wait.Also != "" {
 			c.Message += "; " + p.Wait.Also
 		}
 	default:
-		c.Status, c.Reason, c.Message = metav1.ConditionTrue, ReasonMapped, fmt.Sprintf("%d mirrored pools and namespaces are mapped", len(s.Links))
+		c.Status = metav1.ConditionTrue
+		c.Reason = ReasonMapped
+		c.Message = fmt.Sprintf("%d mirrored pools and namespaces are mapped", len(s.Links))
 	}
-	p.Wait, p.Conditions = nil, []kit.Condition{c}
+	p.Wait = nil
+	p.Conditions = []kit.Condition{c}
 	return p
 }
 
@@ -207,7 +227,8 @@ func (s state) planMapping() (p kit.Plan) {
 		case m.Name == nameFor(s.Cluster) && !generated(m):
 			return taken(m)
 		case m.Name == nameFor(s.Cluster):
-			current, list = m, m.DeepCopy().Spec.Mappings
+			current = m
+			list = m.DeepCopy().Spec.Mappings
 		case !generated(m):
 			users = append(users, m.Spec.Mappings...)
 		}
@@ -226,7 +247,8 @@ func (s state) planMapping() (p kit.Plan) {
 	case current == nil: // an apply would overwrite pairs that the cache has not seen
 		p.Create = []kit.Object{want}
 	default:
-		p.Apply, p.IfUnchanged = []kit.Object{want}, []kit.Object{current}
+		p.Apply = []kit.Object{want}
+		p.IfUnchanged = []kit.Object{current}
 	}
 	return p
 }
@@ -283,7 +305,8 @@ func (s state) planReplication(profile string, links []link, owner *metav1.Owner
 			want := &csiv1.ClientProfileReplication{ObjectMeta: s.meta(profile), Spec: csiv1.ClientProfileReplicationSpec{
 				LocalClientProfile: profile, RemoteClientProfile: remotes[0], RBD: &csiv1.RBDReplicationSpec{PoolMapping: pools},
 			}}
-			if p.Apply = []kit.Object{want}; owner != nil {
+			p.Apply = []kit.Object{want}
+			if owner != nil {
 				want.OwnerReferences = []metav1.OwnerReference{*owner}
 			}
 		}

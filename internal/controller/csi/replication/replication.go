@@ -202,8 +202,10 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	switch {
 	case !v.Accepted():
 	case !store.Same(s.Published, clusterconfig.BuildDestination(r)):
-		ready.Reason, ready.Message = ReasonPublishing, "accepted; the destination is being written to config.json"
-		p.Phase, status.Status.Message = csiv1.ClientProfileReplicationPhasePending, ready.Message
+		ready.Reason = ReasonPublishing
+		ready.Message = "accepted; the destination is being written to config.json"
+		p.Phase = csiv1.ClientProfileReplicationPhasePending
+		status.Status.Message = ready.Message
 		p.Await(&kit.Wait{Reason: ReasonPublishing, Message: ready.Message, Hint: "if this lasts, see the status of ClientProfile " + r.Spec.LocalClientProfile,
 			Object: "ConfigMap " + clusterconfig.ConfigMapName})
 	default:
@@ -220,17 +222,21 @@ func warning(r *csiv1.ClientProfileReplication, s State) kit.Condition {
 	cond := kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionFalse, Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}
 	texts := plan.Warnings(&r.Spec)
 	if len(texts) > 0 {
-		cond.Status, cond.Reason = metav1.ConditionTrue, ReasonSharedPool
+		cond.Status = metav1.ConditionTrue
+		cond.Reason = ReasonSharedPool
 	}
 	was := meta.FindStatusCondition(r.Status.Conditions, names.ConditionWarning)
 	switch {
 	case s.Pools != nil:
 		if absent := plan.AbsentPools(&r.Spec, s.Pools.Has); len(absent) > 0 {
-			cond.Status, cond.Reason = metav1.ConditionTrue, ReasonPoolNotFound
+			cond.Status = metav1.ConditionTrue
+			cond.Reason = ReasonPoolNotFound
 			texts = append(absent, texts...)
 		}
 	case s.Ours && was != nil && was.Reason == ReasonPoolNotFound && was.ObservedGeneration == r.Generation:
-		cond.Status, cond.Reason, texts = was.Status, was.Reason, []string{was.Message}
+		cond.Status = was.Status
+		cond.Reason = was.Reason
+		texts = []string{was.Message}
 	}
 	if len(texts) > 0 {
 		cond.Message = strings.Join(texts, "; ")

@@ -106,7 +106,8 @@ func slim(in any) (any, error) {
 	}
 	cm.ManagedFields = nil
 	if cm.Name != clusterconfig.ConfigMapName {
-		cm.Data, cm.BinaryData = nil, nil
+		cm.Data = nil
+		cm.BinaryData = nil
 	}
 	return cm, nil
 }
@@ -226,7 +227,9 @@ func write(ctx context.Context, namespace, version, key, text, owner string, ann
 	from := Empty(namespace)
 	from.ResourceVersion = version
 	patch := kit.Edit("", from, func(cm *corev1.ConfigMap) {
-		cm.Labels, cm.Annotations, cm.Data = map[string]string{names.OwnedLabel: "true"}, annotations, map[string]string{key: text}
+		cm.Labels = map[string]string{names.OwnedLabel: "true"}
+		cm.Annotations = annotations
+		cm.Data = map[string]string{key: text}
 	})
 	patch.FieldOwner = owner
 	if version == "" {

@@ -149,7 +149,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			observed.Secrets = append(observed.Secrets, *s)
 		}
 	}
-	if observed.Entities, err = auth.Recent(ctx, cluster.Recent()); err == nil {
+	observed.Entities, err = auth.Recent(ctx, cluster.Recent())
+	if err == nil {
 		observed.Monmap, err = cephmon.Recent(ctx, cluster.Recent())
 	}
 	if err != nil {
@@ -220,7 +221,9 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p.Conditions = []kit.Condition{c.connect(cl, observed, version, &p), observed.Drivers.condition()}
 	inUse := kit.Condition{Type: names.ConditionCSIPriorKeysInUse}
 	if len(observed.Mounted) > 0 {
-		inUse.Status, inUse.Reason, p.Next = metav1.ConditionTrue, "VolumesMounted", 30*time.Second
+		inUse.Status = metav1.ConditionTrue
+		inUse.Reason = "VolumesMounted"
+		p.Next = 30 * time.Second
 		inUse.Message = "old keys are kept: " + kit.FewOf(slices.Sorted(maps.Values(observed.Mounted)), "; ") +
 			". Drain those nodes to remount their volumes, then delete their node plugin pods, which keep idle connections. " +
 			"Delete a controller pod without a drain"
@@ -284,8 +287,10 @@ func users(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	if status.Status.Cephx == nil {
 		status.Status.Cephx = &cephv1.ClusterCephxStatus{}
 	}
-	was, now := status.Status.Cephx.CSI, &cephv1.CephxStatusWithKeyCount{PriorKeyCount: d.Prior}
-	now.KeyGeneration, now.KeyType = d.Generation, cephv1.CephxKeyType(d.KeyType)
+	was := status.Status.Cephx.CSI
+	now := &cephv1.CephxStatusWithKeyCount{PriorKeyCount: d.Prior}
+	now.KeyGeneration = d.Generation
+	now.KeyType = cephv1.CephxKeyType(d.KeyType)
 	if was != nil && was.KeyGeneration == now.KeyGeneration {
 		now.KeyCephVersion = was.KeyCephVersion
 	} else if cl.Status.CephVersion != nil && now.KeyGeneration > 0 {
@@ -327,13 +332,15 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 	msgr2 := clientprofile.RequiresMsgr2(&cl.Spec, observed.Mons)
 	p.Apply = append(p.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.Mirrors), ref.Default())
 	if problems := observed.Drivers.Problems; len(problems) > 0 {
-		cond.Reason, cond.Message = ReasonDriverUnavailable, kit.Few(problems)+": "+installDrivers
+		cond.Reason = ReasonDriverUnavailable
+		cond.Message = kit.Few(problems) + ": " + installDrivers
 		return cond
 	}
 	if !withheld {
 		return kit.Condition{Type: names.ConditionCSIConnected}
 	}
-	cond.Reason, cond.Message = ReasonWithheld, "spec.csi.readAffinity is not applied because it is broken in Ceph 20.2.0"
+	cond.Reason = ReasonWithheld
+	cond.Message = "spec.csi.readAffinity is not applied because it is broken in Ceph 20.2.0"
 	return cond
 }
 

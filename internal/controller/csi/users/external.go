@@ -37,7 +37,8 @@ func (c *Controller) planExternal(cl *cephv1.CephCluster, observed Observed) kit
 	version, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version withholds nothing
 	connected := c.connect(cl, observed, version, &p)
 	if missing := slices.DeleteFunc(slices.Clone(observed.Drivers.Secrets), observed.Imported.Has); len(missing) > 0 {
-		connected.Status, connected.Reason = metav1.ConditionFalse, access.ReasonImportMissing
+		connected.Status = metav1.ConditionFalse
+		connected.Reason = access.ReasonImportMissing
 		connected.Message = "StorageClasses name Secrets that have not been imported: " + kit.Few(missing)
 	}
 	p.Conditions = []kit.Condition{connected, observed.Drivers.condition()}

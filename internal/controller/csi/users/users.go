@@ -126,12 +126,15 @@ func Decide(k Keys) Decision {
 		published := cephx.Secret(k.Cluster, cephx.User{Entity: e.Name, Secret: u.Secret, KeyOnly: true}, e.Key)
 		former.KeepAdminKeys(published, k.Secrets[u.Secret])
 		d.Apply = append(d.Apply, published)
-		prior, mounted := u.former(k.Entities, want), 0
+		prior := u.former(k.Entities, want)
+		mounted := 0
 		// A change of type alone revokes nothing: mounted volumes still use the old keys.
 		if k.rotates() && k.Spec.KeyGeneration >= want && k.InUse[u.Secret] == strings.TrimPrefix(e.Name, "client.") {
 			for len(prior) > int(k.Spec.KeepPriorKeyCountMax) {
-				old, successor := u.Entity(prior[0]), e
-				if prior = prior[1:]; len(prior) > 0 {
+				old := u.Entity(prior[0])
+				successor := e
+				prior = prior[1:]
+				if len(prior) > 0 {
 					successor = byName[u.Entity(prior[0])]
 				}
 				secret := corev1.SecretReference{Namespace: k.Cluster.Namespace, Name: u.Secret}

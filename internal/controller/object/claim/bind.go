@@ -56,9 +56,11 @@ func (s state) finish(p kit.Plan) kit.Plan {
 
 // bind plans the next step: record, create, configure, hand over to a bucketOwner, publish.
 func (s state) bind() (p kit.Plan) {
-	err, refusal := s.check(), s.refusal()
-	if err != nil || refusal != nil && !s.bound() {
-		if p.Err = cmp.Or(err, refusal); s.stored != nil && s.unused() {
+	err := s.check()
+	refusal := s.refusal()
+	if err != nil || (refusal != nil && !s.bound()) {
+		p.Err = cmp.Or(err, refusal)
+		if s.stored != nil && s.unused() {
 			p.Do = s.rollBack()
 		}
 		return p
@@ -81,10 +83,12 @@ func (s state) bind() (p kit.Plan) {
 		return p
 	}
 	var configure []kit.Action
-	if p.Err = refusal; refusal == nil && s.configurable() {
+	p.Err = refusal
+	if refusal == nil && s.configurable() {
 		configure = s.configure()
 	}
-	if p.Do = append(p.Do, configure...); s.successorID() != s.User {
+	p.Do = append(p.Do, configure...)
+	if s.successorID() != s.User {
 		if len(configure) > 0 {
 			return p
 		}
@@ -97,12 +101,13 @@ func (s state) bind() (p kit.Plan) {
 // configurable is false for a grant that is about to get its bucketOwner, and in the middle of a
 // hand-over.
 func (s state) configurable() bool {
-	return s.bucket != nil && (s.created() || s.Granted && s.marked() && s.successorID() == s.User)
+	return s.bucket != nil && (s.created() || (s.Granted && s.marked() && s.successorID() == s.User))
 }
 
 // check returns why the claim cannot be bound, or is no longer intact.
 func (s state) check() error {
-	spec, changing := s.claim.Spec, s.successorID() != s.User
+	spec := s.claim.Spec
+	changing := s.successorID() != s.User
 	const ownerField = configField + bucketconfig.BucketOwner
 	for _, existing := range s.published() {
 		if !rgwuser.MayOverwrite(existing, s.claim, provisionerLabel) {
@@ -166,7 +171,8 @@ func (s state) register() []kit.Action {
 	return edit(s.claim, func(obc *bucketClaim) {
 		controllerutil.AddFinalizer(obc, bucketv1alpha1.Finalizer)
 		metav1.SetMetaDataLabel(&obc.ObjectMeta, provisionerLabel, s.labels()[provisionerLabel])
-		obc.Spec.BucketName, obc.Spec.ObjectBucketName = cmp.Or(obc.Spec.BucketName, s.Bucket), s.ob.Name
+		obc.Spec.BucketName = cmp.Or(obc.Spec.BucketName, s.Bucket)
+		obc.Spec.ObjectBucketName = s.ob.Name
 	})
 }
 
@@ -232,7 +238,8 @@ func (s state) handOver() (p kit.Plan) {
 }
 
 func setState(ob *objectBucket, key, value string) {
-	if ob.Spec.AdditionalState[key] = value; value == "" {
+	ob.Spec.AdditionalState[key] = value
+	if value == "" {
 		delete(ob.Spec.AdditionalState, key)
 	}
 }
@@ -242,7 +249,8 @@ func (s state) setPhase(phase bucketv1alpha1.ObjectBucketPhase) []kit.Action {
 		return nil
 	}
 	to := s.stored.DeepCopy()
-	to.Status.Phase, to.Status.ObservedGeneration = phase, to.Generation
+	to.Status.Phase = phase
+	to.Status.ObservedGeneration = to.Generation
 	return []kit.Action{kit.Patch{From: s.stored, To: to, Status: true, Unconditional: true}}
 }
 

@@ -163,10 +163,12 @@ type source struct {
 
 func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucketClaim) (s source, err error) {
 	set, err := c.reader.Settings(ctx)
-	if s.settings = set.Claims; err != nil || s.settings.Disabled {
+	s.settings = set.Claims
+	if err != nil || s.settings.Disabled {
 		return s, err
 	}
-	key, class := client.ObjectKeyFromObject(obc), obc.Spec.StorageClassName
+	key := client.ObjectKeyFromObject(obc)
+	class := obc.Spec.StorageClassName
 	for _, name := range objectstore.BucketNames(key) {
 		ob, err := kube.Lookup[objectBucket](ctx, from, kit.Key{Name: name})
 		if err != nil {
@@ -175,7 +177,8 @@ func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucke
 		if ob == nil {
 			s.freeName = cmp.Or(s.freeName, name)
 		} else if claimOf(ob) == key {
-			s.stored, class = ob, ob.Spec.StorageClassName
+			s.stored = ob
+			class = ob.Spec.StorageClassName
 			break
 		}
 	}
@@ -192,7 +195,8 @@ func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucke
 	}
 	if s.stored != nil {
 		b := objectstore.BindingOf(s.stored)
-		if s.ours = b.User != ""; b.Store.Name+b.Endpoint != "" && b.Store.Namespace != "" { // early versions of Rook recorded no store
+		s.ours = b.User != ""
+		if b.Store.Name+b.Endpoint != "" && b.Store.Namespace != "" { // early versions of Rook recorded no store
 			s.storeKey = b.Store
 		}
 		// The class may have been recreated for another gateway, where the same names mean other buckets.
@@ -238,7 +242,8 @@ func patch(from, to kit.Object) kit.Patch {
 // edit returns the patch, if any is needed, that makes a change to obj.
 func edit[T kit.Object](obj T, change func(T)) []kit.Action {
 	to := obj.DeepCopyObject().(T)
-	if change(to); reflect.DeepEqual(obj, to) {
+	change(to)
+	if reflect.DeepEqual(obj, to) {
 		return nil
 	}
 	return []kit.Action{patch(obj, to)}

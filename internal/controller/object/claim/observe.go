@@ -109,7 +109,8 @@ func (s state) objects() uint64 { return ptr.Deref(s.bucket.Usage.RgwMain.NumObj
 // Observe implements kit.Controller.
 func (c *controller) Observe(ctx context.Context, obc *bucketClaim) (state, error) {
 	s := state{claim: obc, now: kit.Now(ctx)}
-	if s.err = c.observeObjects(ctx, &s); s.err == nil && s.ob != nil {
+	s.err = c.observeObjects(ctx, &s)
+	if s.err == nil && s.ob != nil {
 		s.err = c.observeGateway(ctx, &s)
 	}
 	return s, nil
@@ -120,8 +121,10 @@ func blocked(reason, format string, args ...any) error {
 }
 
 func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
-	obc, key := s.claim, client.ObjectKeyFromObject(s.claim)
-	if s.source, err = c.resolve(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), obc); err != nil || !s.ours {
+	obc := s.claim
+	key := client.ObjectKeyFromObject(s.claim)
+	s.source, err = c.resolve(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), obc)
+	if err != nil || !s.ours {
 		return cmp.Or[error](err, apierrors.NewConflict(schema.GroupResource{}, obc.Name, errors.New("the claim belongs to another provisioner")))
 	}
 	// The operator may neither list nor watch these in a tenant's namespace.
@@ -170,11 +173,15 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 var bucketName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{2,254}$`)
 
 func (s state) newObjectBucket() (*objectBucket, error) {
-	obc, how := s.claim, objectstore.AccessOwner
-	name, field := obc.Spec.BucketName, "spec.bucketName"
+	obc := s.claim
+	how := objectstore.AccessOwner
+	name := obc.Spec.BucketName
+	field := "spec.bucketName"
 	switch existing := s.class.Parameters["bucketName"]; {
 	case existing != "":
-		name, field, how = existing, "spec.storageClassName", objectstore.AccessGrant
+		name = existing
+		field = "spec.storageClassName"
+		how = objectstore.AccessGrant
 	case name != "":
 	case obc.Spec.GenerateBucketName == "":
 		return nil, kit.Terminal(field, "set it or spec.generateBucketName")
@@ -235,7 +242,8 @@ func (c *controller) observeGateway(ctx context.Context, s *state) error {
 	if err := c.observeRetained(ctx, s, store); err != nil {
 		return err
 	}
-	if s.successor = s.user; s.successorID() != s.User {
+	s.successor = s.user
+	if s.successorID() != s.User {
 		if s.successor, err = store.User(ctx, s.successorID()); err != nil {
 			return err
 		}
@@ -270,12 +278,14 @@ func (s *state) adopt(ctx context.Context, store *objectstore.Store) error {
 		s.Granted = s.bucket != nil && !s.generated()
 	default:
 		p, err := readPolicy(ctx, store, s.bucket)
-		if s.Granted = p.has(s.User); err != nil {
+		s.Granted = p.has(s.User)
+		if err != nil {
 			return err
 		}
 	}
 	record := s.ob.Spec.AdditionalState
-	if record[objectstore.StateAccess] = objectstore.AccessOwner; s.Granted {
+	record[objectstore.StateAccess] = objectstore.AccessOwner
+	if s.Granted {
 		record[objectstore.StateAccess] = objectstore.AccessGrant
 	} else if !s.generated() && s.ownedBy(s.user) {
 		record[stateMarker] = s.bucket.Marker

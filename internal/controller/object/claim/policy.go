@@ -68,7 +68,8 @@ func (p policy) has(sid string) bool {
 // merge replaces the managed statements with those of want. It returns "" for an empty policy.
 func (p policy) merge(managed sets.Set[string], want policy) (text string, changed bool) {
 	foreign := slices.DeleteFunc(slices.Clone(p.statements), func(st statement) bool { return managed.Has(st.item()) })
-	before, after := sets.New[string](), sets.New[string]()
+	before := sets.New[string]()
+	after := sets.New[string]()
 	for _, st := range p.statements {
 		before.Insert(st.canonical)
 	}

@@ -63,10 +63,12 @@ func parseConfig(values map[string]string, allowed []string, granted bool, inher
 		}
 	}
 	var invalid error
-	if c.policy, invalid = parsePolicy(c.BucketPolicy); invalid != nil {
+	c.policy, invalid = parsePolicy(c.BucketPolicy)
+	if invalid != nil {
 		err = kit.Terminal(configField+bucketconfig.BucketPolicy, "%w", invalid)
 	}
-	if c.rules, invalid = parseRules(c.BucketLifecycle); invalid != nil {
+	c.rules, invalid = parseRules(c.BucketLifecycle)
+	if invalid != nil {
 		err = kit.Terminal(configField+bucketconfig.BucketLifecycle, "%w", invalid)
 	}
 	return c, err
@@ -144,7 +146,8 @@ func (s state) configured() *objectBucket {
 	ob := s.ob.DeepCopy()
 	setManaged(ob, s.config.items())
 	e := ob.Spec.Endpoint
-	e.BucketHost, e.BucketPort = s.endpoint.Host, s.endpoint.Port
+	e.BucketHost = s.endpoint.Host
+	e.BucketPort = s.endpoint.Port
 	if !maps.Equal(e.AdditionalConfig, s.claim.Spec.AdditionalConfig) {
 		e.AdditionalConfig = s.claim.Spec.AdditionalConfig
 	}
@@ -154,11 +157,14 @@ func (s state) configured() *objectBucket {
 // configure applies the settings. New items are recorded before they are set and old ones until
 // they are removed, so that an interruption leaves none behind.
 func (s state) configure() (do []kit.Action) {
-	c, ob := s.config, s.ob
-	changed, all := !s.managed().Equal(c.items()), s.managed().Union(c.items())
+	c := s.config
+	ob := s.ob
+	changed := !s.managed().Equal(c.items())
+	all := s.managed().Union(c.items())
 	save := func(to *objectBucket) {
 		if !reflect.DeepEqual(ob, to) {
-			do, ob = append(do, patch(ob, to)), to
+			do = append(do, patch(ob, to))
+			ob = to
 		}
 	}
 	if changed {

@@ -80,14 +80,15 @@ func (c controller) Observe(ctx context.Context, d *cephv1.CephCOSIDriver) (s st
 	stores, err := kube.List(ctx, r.Cache, &cephv1.CephObjectStoreList{}, client.UnsafeDisableDeepCopy)
 	strategy := d.Spec.EffectiveDeploymentStrategy()
 	// A store that is being deleted counts, since the driver has to delete its buckets first.
-	s.run = strategy == cephv1.COSIDeploymentStrategyAlways || strategy == cephv1.COSIDeploymentStrategyAuto && len(stores.Items) > 0
+	s.run = strategy == cephv1.COSIDeploymentStrategyAlways || (strategy == cephv1.COSIDeploymentStrategyAuto && len(stores.Items) > 0)
 	if err != nil || !s.run {
 		return s, err
 	}
 	if s.unmet, err = c.prerequisites(ctx, d.Namespace); err != nil {
 		return s, err
 	}
-	if s.settings, err = r.Settings(ctx); err != nil || s.deployment == nil || kube.RolledOut(s.deployment) {
+	s.settings, err = r.Settings(ctx)
+	if err != nil || s.deployment == nil || kube.RolledOut(s.deployment) {
 		return s, err
 	}
 	list, err := kube.List(ctx, r.Live, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels(s.deployment.Spec.Selector.MatchLabels))
@@ -130,7 +131,8 @@ func (c controller) Plan(d *cephv1.CephCOSIDriver, s state) kit.Plan {
 	p := kit.Plan{Wait: s.unmet, Next: resync}
 	if s.unmet == nil {
 		want := deployment(d, c.reader.Operator, s)
-		if p.Apply = []kit.Object{want}; s.deployment == nil || !pods.UpToDate(s.deployment, want) || !kube.RolledOut(s.deployment) {
+		p.Apply = []kit.Object{want}
+		if s.deployment == nil || !pods.UpToDate(s.deployment, want) || !kube.RolledOut(s.deployment) {
 			p.Wait = &kit.Wait{Reason: ReasonNotReady, Message: cmp.Or(s.diagnosis, "Deployment "+d.Name+" is not ready"), Blocked: s.diagnosis != "", For: poll}
 		}
 	}
@@ -147,7 +149,8 @@ func stop(d *cephv1.CephCOSIDriver, s state) kit.Plan {
 		p.Conditions = available(metav1.ConditionFalse, ReasonDisabled, "spec.deploymentStrategy is Never")
 	}
 	if s.deployment != nil {
-		p.Delete, p.IfUnchanged = []kit.Object{s.deployment}, []kit.Object{d}
+		p.Delete = []kit.Object{s.deployment}
+		p.IfUnchanged = []kit.Object{d}
 	}
 	return p
 }

@@ -38,7 +38,8 @@ func pod(spec *cephv1.CephCOSIDriverSpec, c podspec.Cluster) corev1.PodSpec {
 	}
 	driver := container(app, cmp.Or(spec.Image, driverImage))
 	// The driver cannot bind the socket that a killed predecessor has left.
-	driver.Command, driver.Args = []string{podspec.Bin, "socket", "serve", socket, "--", entrypoint}, []string{"--driver-prefix=" + driverPrefix}
+	driver.Command = []string{podspec.Bin, "socket", "serve", socket, "--", entrypoint}
+	driver.Args = []string{"--driver-prefix=" + driverPrefix}
 	driver.VolumeMounts = append(driver.VolumeMounts, corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true})
 	driver.Resources = spec.Resources
 	driver.StartupProbe = &corev1.Probe{

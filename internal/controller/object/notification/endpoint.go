@@ -20,7 +20,8 @@ import (
 // attributes returns the attributes that a topic's spec determines, and the Secrets that they came
 // from. An invalid spec or Secret is a terminal error.
 func (c *topics) attributes(ctx context.Context, t *cephv1.CephBucketTopic) (all map[string]string, secrets []cephv1.SecretReference, err error) {
-	e, flag := t.Spec.Endpoint, strconv.FormatBool
+	e := t.Spec.Endpoint
+	flag := strconv.FormatBool
 	switch {
 	case storeOf(t) != specStore(t):
 		return nil, nil, kit.Terminal("spec.objectStoreName", "the topic is in CephObjectStore %s and cannot move", storeOf(t))
@@ -72,7 +73,8 @@ func (c *topics) kafkaURI(ctx context.Context, namespace string, k *cephv1.Kafka
 			return fallback, nil
 		}
 		if secret.Name != ref.Name {
-			if secret = (corev1.Secret{}); len(validation.IsDNS1123Subdomain(ref.Name)) == 0 {
+			secret = (corev1.Secret{})
+			if len(validation.IsDNS1123Subdomain(ref.Name)) == 0 {
 				if _, err := kube.Get(ctx, c.reader.Live, kit.Key{Namespace: namespace, Name: ref.Name}, &secret); err != nil {
 					return "", err
 				}
@@ -90,7 +92,8 @@ func (c *topics) kafkaURI(ctx context.Context, namespace string, k *cephv1.Kafka
 	user, userErr := read("userSecretRef", k.UserSecretRef, uri.User.Username())
 	password, err = read("passwordSecretRef", k.PasswordSecretRef, password)
 	login := user + ":" + password
-	if err = cmp.Or(userErr, err); err == nil && (strings.Contains(user, ":") || !kafkaLogin.MatchString(login)) {
+	err = cmp.Or(userErr, err)
+	if err == nil && (strings.Contains(user, ":") || !kafkaLogin.MatchString(login)) {
 		err = kit.Terminal("spec.endpoint.kafka", "the gateways need a user without a colon and a password without @, "+
 			"both without spaces or line breaks; correct the Secret of userSecretRef and passwordSecretRef")
 	}

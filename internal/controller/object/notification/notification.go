@@ -54,7 +54,8 @@ type notifications struct {
 // Define returns the controller of CephBucketNotifications. It ignores those whose store is outside
 // namespaces, unless that is empty.
 func Define(r access.Reader, stores *objectstore.Opener, namespaces []string) kit.Definition {
-	list, report := &cephv1.CephBucketNotificationList{}, kit.DefaultReport()
+	list := &cephv1.CephBucketNotificationList{}
+	report := kit.DefaultReport()
 	report.Teardown = true
 	return kit.Define(&notifications{r, stores, namespaces}, kit.Options{
 		Name: "cephbucketnotification", Finalizer: "cephbucketnotification.ceph.rook.io", Report: report,
@@ -94,7 +95,7 @@ func (c *notifications) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephBuc
 		return nil, err
 	}
 	topics, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.InNamespace(n.Namespace))
-	if set.Claims.Disabled && n.DeletionTimestamp.IsZero() || slices.ContainsFunc(topics.Items, func(t cephv1.CephBucketTopic) bool {
+	if (set.Claims.Disabled && n.DeletionTimestamp.IsZero()) || slices.ContainsFunc(topics.Items, func(t cephv1.CephBucketTopic) bool {
 		return t.Name == n.Spec.Topic && len(c.namespaces) > 0 && !slices.Contains(c.namespaces, storeOf(&t).Namespace)
 	}) {
 		return nil, apierrors.NewNotFound(cephv1.SchemeGroupVersion.WithResource("cephbucketnotifications").GroupResource(), key.Name)
@@ -130,7 +131,8 @@ type state struct {
 
 // Observe implements kit.Controller.
 func (c *notifications) Observe(ctx context.Context, n *cephv1.CephBucketNotification) (s state, err error) {
-	s.arns, s.targets = map[kit.Key][]string{}, map[string]target{}
+	s.arns = map[kit.Key][]string{}
+	s.targets = map[string]target{}
 	topics, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.InNamespace(n.Namespace))
 	if err != nil {
 		return s, err
@@ -158,7 +160,8 @@ func (c *notifications) Observe(ctx context.Context, n *cephv1.CephBucketNotific
 	down := map[kit.Key]error{}
 	for id, t := range s.targets {
 		var store *objectstore.Store
-		if t.err = down[t.store]; t.err == nil {
+		t.err = down[t.store]
+		if t.err == nil {
 			store, t.err = open(ctx, c.reader, c.stores, t.store, !t.claimed() || !n.DeletionTimestamp.IsZero())
 		}
 		if store != nil {
@@ -182,7 +185,8 @@ func (c *notifications) observeClaims(ctx context.Context, n *cephv1.CephBucketN
 		return err
 	}
 	for i := range claims.Items {
-		claim, problem := &claims.Items[i], ""
+		claim := &claims.Items[i]
+		problem := ""
 		if len(claim.Labels) == 0 && claim.Status.Phase == bucketv1alpha1.ObjectBucketClaimBound {
 			if err := kube.CheckReadable(ctx, claim); err != nil {
 				return err // its labels were too large to keep
@@ -235,7 +239,7 @@ func (*notifications) Plan(n *cephv1.CephBucketNotification, s state) kit.Plan {
 	}
 	// The previous topic goes even if the new one is not usable, because nothing reserves its name now.
 	stale := func(e entry) bool {
-		return !strings.HasSuffix(e.Topic, ":"+n.Spec.Topic) || usable && e.Topic != want.Topic
+		return !strings.HasSuffix(e.Topic, ":"+n.Spec.Topic) || (usable && e.Topic != want.Topic)
 	}
 	return kit.Join(p, s.plan(n, func(b *bucket) []objectstore.Change {
 		switch {
@@ -263,7 +267,8 @@ func (s state) plan(n *cephv1.CephBucketNotification, attach func(*bucket) []obj
 		omitted  []string
 	)
 	before := n.Annotations[names.BucketsAnnotation]
-	known, room := sets.New(strings.Fields(before)...), maxRecordBytes-len(before)
+	known := sets.New(strings.Fields(before)...)
+	room := maxRecordBytes - len(before)
 	for _, id := range slices.Sorted(maps.Keys(s.targets)) {
 		if !known.Has(id) {
 			room -= len(id) + 1

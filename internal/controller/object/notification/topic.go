@@ -167,7 +167,8 @@ func (c *topics) Observe(ctx context.Context, t *cephv1.CephBucketTopic, _ acces
 	if notAllowed != nil && !established {
 		return s, notAllowed
 	}
-	if s.have, err = readTopic(ctx, store, t.Name); s.have != nil {
+	s.have, err = readTopic(ctx, store, t.Name)
+	if s.have != nil {
 		s.conflict, err = c.conflict(ctx, t, s.have)
 	}
 	// Rook allows topics in any namespace, so those that exist keep working. Their status does not say in which store.
@@ -226,7 +227,8 @@ func (c *topics) Plan(t *cephv1.CephBucketTopic, _ access.Cluster, s topicState)
 		return kit.Join(p, child.Conflict("metadata.name", "%s", s.conflict))
 	case !isBound(t):
 		store := storeOf(t)
-		updated.Status.ObjectStoreNamespace, updated.Status.ObjectStoreName = store.Namespace, store.Name
+		updated.Status.ObjectStoreNamespace = store.Namespace
+		updated.Status.ObjectStoreName = store.Name
 		p = child.Record(updated, "recording the topic's store")
 	case !s.upToDate():
 		p.Do = append(p.Do, c.write(t, s.have, "configuring", func(ctx context.Context, api *sns.Client) error {
@@ -234,7 +236,8 @@ func (c *topics) Plan(t *cephv1.CephBucketTopic, _ access.Cluster, s topicState)
 			return rejected("spec.endpoint", err)
 		}))
 	default:
-		updated.Status.ARN, updated.Status.Secrets = &s.have.arn, s.secrets
+		updated.Status.ARN = &s.have.arn
+		updated.Status.Secrets = s.secrets
 	}
 	return p
 }

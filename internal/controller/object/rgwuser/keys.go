@@ -44,10 +44,12 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 	if err != nil || overlap < 0 {
 		return kit.Plan{Err: kit.Terminal("spec.keyOverlap", "must be a duration such as 10m or 24h")}, false
 	}
-	have, old := objectstore.Keys(c.User), ptr.Deref(c.Published, corev1.Secret{})
+	have := objectstore.Keys(c.User)
+	old := ptr.Deref(c.Published, corev1.Secret{})
 	// The key of Revoke would outlast the next revocation.
 	have = slices.DeleteFunc(have, func(key rgw.Key) bool { return len(c.Supplied) == 0 && key.Access.Equal(revocationKey(c.User).Access) })
-	published, want := string(old.Data[c.AccessField]), c.Supplied
+	published := string(old.Data[c.AccessField])
+	want := c.Supplied
 	rotating := len(want) == 0 && c.Annotations[names.RotateKeyAnnotation] != ""
 	switch current := cmp.Or(c.Preferred, find(have, published)); {
 	case len(want) > 0:
@@ -60,11 +62,14 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 	default:
 		want = []rgw.Key{{}}
 	}
-	if p.Do = addKeys(c.User, want); len(p.Do) > 0 {
+	p.Do = addKeys(c.User, want)
+	if len(p.Do) > 0 {
 		return p, false
 	}
-	key, surplus := find(have, want[0].Access.Reveal()), removeKeys(c.User, want)
-	secret.Data[c.AccessField], secret.Data[c.SecretField] = []byte(key.Access.Reveal()), []byte(key.Secret.Reveal())
+	key := find(have, want[0].Access.Reveal())
+	surplus := removeKeys(c.User, want)
+	secret.Data[c.AccessField] = []byte(key.Access.Reveal())
+	secret.Data[c.SecretField] = []byte(key.Secret.Reveal())
 	p.Do = []kit.Action{kit.ApplyOver(secret, c.Published)}
 
 	revoke := len(c.Supplied) > 0 || c.Exclusive
@@ -75,7 +80,8 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 		}
 		secret.Annotations = map[string]string{names.KeyRotatedAtAnnotation: since.UTC().Format(time.RFC3339)}
 		left := overlap - c.Now.Sub(since)
-		revoke, p.Next = revoke || !begins && left <= 0, min(max(left, time.Second), time.Minute)
+		revoke = revoke || (!begins && left <= 0)
+		p.Next = min(max(left, time.Second), time.Minute)
 	}
 	if revoke {
 		p.Do = append(p.Do, surplus...)

@@ -242,7 +242,8 @@ func (*controller) Plan(_ *cephv1.CephObjectStore, cluster access.Cluster, s sta
 		return kit.Plan{Err: err}
 	}
 	p := s.plan(cluster)
-	p.Status, p.Next = s.status(), poll
+	p.Status = s.status()
+	p.Next = poll
 	p.Conditions = append(p.Conditions, s.advisories()...)
 	return keepPolling(p)
 }
@@ -265,7 +266,8 @@ func hasRun(store *cephv1.CephObjectStore) bool {
 func (s state) namesake() string {
 	for i := range s.stores {
 		other := &s.stores[i]
-		a, b := spec.User(other).Entity, spec.User(s.Store).Entity
+		a := spec.User(other).Entity
+		b := spec.User(s.Store).Entity
 		if (strings.HasPrefix(a, b+".") || strings.HasPrefix(b, a+".")) && !hasRun(s.Store) && child.Precedes(other, s.Store, hasRun(other), false) {
 			return other.Name
 		}
@@ -281,7 +283,8 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 	case len(s.Config.Problems) > 0:
 		p := invalidSpec(kit.FewOf(s.Config.Problems, "; "))
 		if s.Config.Missing.HasAll(s.Config.Problems...) {
-			p.Wait.Reason, p.Wait.Hint = child.ReasonNotFound, "create it, or correct the field"
+			p.Wait.Reason = child.ReasonNotFound
+			p.Wait.Hint = "create it, or correct the field"
 		}
 		if g := &s.Store.Spec.Gateway; g.ServingCertificateSecret() != "" && !s.Store.Spec.IsExternal() {
 			p.Apply = append(p.Apply, s.Service()) // OpenShift issues the certificate for it
@@ -303,7 +306,8 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 	}
 	var storage, realm kit.Plan
 	if !s.member() {
-		storage, realm = s.planPools(), s.planRealm()
+		storage = s.planPools()
+		realm = s.planRealm()
 	}
 	if refused(realm) {
 		storage.Do = nil
@@ -323,7 +327,8 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 		if s.Store.Spec.DefaultRealm { // once per change, so that two such stores do not fight
 			first.Do = append(first.Do, s.site.Command("realm default"))
 		}
-		r.Realm, r.DomainRoot = s.realmVersion(), rgw.Location(s.realm.Zone.Text("domain_root"))
+		r.Realm = s.realmVersion()
+		r.DomainRoot = rgw.Location(s.realm.Zone.Text("domain_root"))
 	}
 	// Options precede pools: if Ceph rejects one, no pool is created.
 	p := kit.Join(first, s.planOptions(r), s.planKey(), storage, realm, users, s.planGateways(cluster), s.planMasterAdmin(), s.lost.PlanInBackground())

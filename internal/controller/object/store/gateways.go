@@ -34,15 +34,18 @@ import (
 
 func (c *controller) observeKey(ctx context.Context, s *state, cluster access.Cluster) (err error) {
 	s.keys, err = c.reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
-	entities, name := s.keys.Entities, spec.User(s.Store).Entity
+	entities := s.keys.Entities
+	name := spec.User(s.Store).Entity
 	if i := slices.IndexFunc(entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
-		s.entities, s.Key = entities[i:i+1], entities[i].Key
+		s.entities = entities[i : i+1]
+		s.Key = entities[i].Key
 	}
 	return err
 }
 
 func (s state) planKey() (p kit.Plan) {
-	if _, p.Do = cephx.Plan(s.Cluster, s.entities, []cephx.User{spec.User(s.Store)}); !s.Key.IsZero() {
+	_, p.Do = cephx.Plan(s.Cluster, s.entities, []cephx.User{spec.User(s.Store)})
+	if !s.Key.IsZero() {
 		p.Apply = append(p.Apply, s.Keyring())
 	}
 	return p
@@ -50,7 +53,7 @@ func (s state) planKey() (p kit.Plan) {
 
 // adopted reports whether the pod template or a serving pod is still that of a former operator.
 func (s state) adopted() bool {
-	return s.deployment != nil && s.deployment.Spec.Template.Annotations[names.ConfigVersionAnnotation] == "" ||
+	return (s.deployment != nil && s.deployment.Spec.Template.Annotations[names.ConfigVersionAnnotation] == "") ||
 		slices.ContainsFunc(s.pods, func(p corev1.Pod) bool {
 			return p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil && p.Annotations[names.ConfigVersionAnnotation] == ""
 		})
@@ -75,7 +78,8 @@ func (s state) planOptions(r applied) (p kit.Plan) {
 	if len(change.Set)+len(change.Remove) > 0 {
 		p.Do = append(p.Do, options.Apply{Set: change.Set, Remove: change.Remove})
 	}
-	if r.Options = change.After; change.After != nil {
+	r.Options = change.After
+	if change.After != nil {
 		p.Do = append(p.Do, s.save(r))
 	}
 	return p
@@ -188,7 +192,8 @@ func (s state) planGateways(cluster access.Cluster) (p kit.Plan) {
 	if s.rollout == nil {
 		return p
 	}
-	step, files := s.rollout.Plan(), s.Files()
+	step := s.rollout.Plan()
+	files := s.Files()
 	if len(files.Data) > 0 {
 		p.Apply = append(p.Apply, files)
 	}
@@ -245,7 +250,8 @@ func (s state) ownsBudget() bool { return s.budget != nil && len(s.budget.OwnerR
 func (s state) publish(trust string, service *corev1.Service, settled bool) []kit.Object {
 	c := s.connection
 	if u := s.users[objectstore.AdminUser]; u != nil && len(u.Keys) > 0 {
-		c.AccessKey, c.SecretKey = u.Keys[0].Access, u.Keys[0].Secret
+		c.AccessKey = u.Keys[0].Access
+		c.SecretKey = u.Keys[0].Secret
 	}
 	if c.AccessKey.IsZero() || s.service == nil {
 		return nil
@@ -253,13 +259,16 @@ func (s state) publish(trust string, service *corev1.Service, settled bool) []ki
 	endpoint := s.serviceEndpoint()
 	for _, port := range service.Spec.Ports {
 		if !settled && strings.HasPrefix(c.URL, port.Name+"://") { // old pods may lack the other protocol
-			endpoint.Port, endpoint.TLS = port.Port, port.Name == "https"
+			endpoint.Port = port.Port
+			endpoint.TLS = port.Name == "https"
 		}
 	}
 	if s.bypassesService() {
 		endpoint = objectstore.Advertised(s.Store)
 	}
-	c.URL, c.Trust, c.InsecureSkipVerify = endpoint.URL(), trust, s.Config.Connection.InsecureSkipVerify
+	c.URL = endpoint.URL()
+	c.Trust = trust
+	c.InsecureSkipVerify = s.Config.Connection.InsecureSkipVerify
 	return []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), c.Data())}
 }
 
@@ -275,14 +284,16 @@ func (s state) unavailable() *kit.Wait {
 func (s state) status() *cephv1.CephObjectStore {
 	store := s.Store.DeepCopy()
 	store.Status = cmp.Or(store.Status, &cephv1.ObjectStoreStatus{})
-	status, g := store.Status, &store.Spec.Gateway
+	status := store.Status
+	g := &store.Spec.Gateway
 	var hosts []string
 	for _, e := range g.ExternalRgwEndpoints {
 		hosts = append(hosts, e.Host())
 	}
 	if s.deployment != nil {
 		hosts = []string{store.ServiceDomainName()}
-		status.Replicas, status.Selector = s.deployment.Status.Replicas, labels.Set(spec.Selector(store)).String()
+		status.Replicas = s.deployment.Status.Replicas
+		status.Selector = labels.Set(spec.Selector(store)).String()
 	}
 	status.Cephx.Daemon = s.keys.Status(status.Cephx.Daemon, s.Cluster.CephVersion, spec.User(store).Entity)
 	if len(hosts) == 0 || len(s.Config.Problems) > 0 {
@@ -316,7 +327,9 @@ func (s state) advisories() []kit.Condition {
 	for _, field := range unhandled.OfChild(s.Store) {
 		ignored = append(ignored, field.String())
 	}
-	if d, want := s.deployment, s.Store.Spec.Gateway.EffectiveInstances(); d != nil && d.Status.ReadyReplicas > 0 && d.Status.ReadyReplicas < want {
+	d := s.deployment
+	want := s.Store.Spec.Gateway.EffectiveInstances()
+	if d != nil && d.Status.ReadyReplicas > 0 && d.Status.ReadyReplicas < want {
 		degraded = []string{fmt.Sprintf("%d of %d gateways are ready", d.Status.ReadyReplicas, want)}
 		if cause := diagnose.Deployment(d, s.pods); cause != "" {
 			degraded = append(degraded, cause)

@@ -18,7 +18,8 @@ func (s *storage) readRealm(ctx context.Context, c ceph.Commander) error {
 	if s.realm != nil {
 		return nil
 	}
-	if s.realm = (&rgw.State{}); !s.poolExists(rgw.RootPool) {
+	s.realm = (&rgw.State{})
+	if !s.poolExists(rgw.RootPool) {
 		return nil
 	}
 	version, err := rgw.Version(ctx, c)
@@ -71,7 +72,8 @@ func (s *storage) observeDropped(ctx context.Context, c ceph.Commander, inUse bo
 	_, dropped, _ := s.layout().EditZone(s.realm.Zone, inUse, s.poolExists) // editZone reports the error
 	s.occupied, err = s.nonEmpty(ctx, c, dropped)
 	if w, ok := errors.AsType[*kit.WaitError](err); ok {
-		s.unscanned, err = &w.Wait, nil
+		s.unscanned = &w.Wait
+		err = nil
 	}
 	return err
 }

@@ -49,9 +49,11 @@ func (l link) secretName() string {
 // readLink reads a realm's Secret.
 func readLink(ctx context.Context, r access.Reader, realm kit.Key) (l link, err error) {
 	l.realm = realm.Name
-	if l.secret, err = kube.Lookup[corev1.Secret](ctx, r.Live, kit.Key{Namespace: realm.Namespace, Name: l.secretName()}); l.secret != nil {
+	l.secret, err = kube.Lookup[corev1.Secret](ctx, r.Live, kit.Key{Namespace: realm.Namespace, Name: l.secretName()})
+	if l.secret != nil {
 		keys := rgw.ParseRealmKeys(l.secret.Data)
-		l.key, l.previous = keys.Key, keys.Previous
+		l.key = keys.Key
+		l.previous = keys.Previous
 	}
 	return l, err
 }
@@ -81,7 +83,8 @@ func (l link) with(have rgw.State) link {
 // reach returns the first of the endpoints that serves the realm, and its period.
 func (l link) reach(ctx context.Context, stores *objectstore.Opener, endpoints []string) (rgw.Gateway, rgw.Document, error) {
 	c := objectstore.ParseConnection(ptr.Deref(l.secret, corev1.Secret{}).Data) // for the trusted CAs
-	c.AccessKey, c.SecretKey = l.key.Access, l.key.Secret
+	c.AccessKey = l.key.Access
+	c.SecretKey = l.key.Secret
 	var problems []string
 	for _, c.URL = range endpoints {
 		attempt, cancel := context.WithTimeout(ctx, reachTimeout)

@@ -59,7 +59,9 @@ func (c *controller) observeSite(ctx context.Context, s *state) error {
 	if r.Site.Realm == "" || r.State == zoneJoining || r.State == zoneLeaving {
 		s.zoneWait = zoneNotReady(name)
 	}
-	s.zone, s.site, s.Zone = zone, r.Site, spec.Zone{Site: r.Site, CustomEndpoints: zone.Spec.CustomEndpoints}
+	s.zone = zone
+	s.site = r.Site
+	s.Zone = spec.Zone{Site: r.Site, CustomEndpoints: zone.Spec.CustomEndpoints}
 	return err
 }
 
@@ -90,12 +92,13 @@ func observeMembership(ctx context.Context, s *state, cluster access.Cluster) er
 // observeLastGateways finds what needs the last store of a zone: the zones that follow it, and
 // buckets that no other zone serves. Deleting the store deletes no data in any case.
 func (s *state) observeLastGateways(ctx context.Context, c ceph.Commander) error {
-	if s.zoneWait != nil || s.deployment == nil && !hasRun(s.Store) || slices.ContainsFunc(s.members(), func(other *cephv1.CephObjectStore) bool {
+	if s.zoneWait != nil || (s.deployment == nil && !hasRun(s.Store)) || slices.ContainsFunc(s.members(), func(other *cephv1.CephObjectStore) bool {
 		return other.Name != s.Store.Name && other.DeletionTimestamp.IsZero() && hasRun(other)
 	}) {
 		return nil
 	}
-	if s.contents.blockers.Add("zone", s.realm.Followers()...); len(s.realm.Committed().List("zones")) > 1 || child.Forced(s.Store) {
+	s.contents.blockers.Add("zone", s.realm.Followers()...)
+	if len(s.realm.Committed().List("zones")) > 1 || child.Forced(s.Store) {
 		return nil
 	}
 	return s.listBuckets(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))
@@ -110,7 +113,7 @@ func (s *storage) observeServedZones(ctx context.Context, from client.Reader) er
 		if err != nil {
 			return err
 		}
-		if converting := store.Spec.Zone.Name == store.Name; r.Zone != "" || r.DomainRoot != "" && !converting {
+		if converting := store.Spec.Zone.Name == store.Name; r.Zone != "" || (r.DomainRoot != "" && !converting) {
 			store.Spec.Zone.Name = r.Zone
 		}
 	}

@@ -42,7 +42,7 @@ func (s state) nameTaken() bool {
 	name := s.Store.Name
 	return slices.ContainsFunc(s.realms, func(r cephv1.CephObjectRealm) bool { return r.Name == name }) ||
 		slices.ContainsFunc(s.zones, func(z cephv1.CephObjectZone) bool { return z.Name == name || z.Spec.ZoneGroup == name }) ||
-		s.realm != nil && s.realm.Committed() == nil && (s.realm.Master() != nil || len(s.realm.Peers(name)) > 0)
+		(s.realm != nil && s.realm.Committed() == nil && (s.realm.Master() != nil || len(s.realm.Peers(name)) > 0))
 }
 
 // operable reports whether the spec is valid and its pools can be used.
@@ -56,7 +56,7 @@ func (s state) operable() bool {
 
 func observeRealm(ctx context.Context, s *state, cluster access.Cluster) error {
 	applied := s.record.Realm == s.realmVersion() && s.poolsExist()
-	if s.member() || applied || len(s.Config.Problems) > 0 || refused(s.unusablePools()) || s.deployment == nil && refused(s.planPools()) {
+	if s.member() || applied || len(s.Config.Problems) > 0 || refused(s.unusablePools()) || (s.deployment == nil && refused(s.planPools())) {
 		return nil
 	}
 	if err := s.readRealm(ctx, cluster.Ceph); err != nil || s.realm.Zone == nil {
@@ -83,7 +83,7 @@ func (s state) canServe() bool {
 		return s.operable()
 	}
 	intact := s.poolExists(rgw.RootPool) && s.poolExists(s.record.DomainRoot.Pool()) && (s.realm == nil || s.realm.Committed() != nil)
-	return s.realmReady() || intact && len(s.Config.Problems) == 0 && (refused(s.unusablePools()) || refused(s.planRealm()))
+	return s.realmReady() || (intact && len(s.Config.Problems) == 0 && (refused(s.unusablePools()) || refused(s.planRealm())))
 }
 
 func (s state) planRealm() kit.Plan {
@@ -106,7 +106,9 @@ func (s state) planRealm() kit.Plan {
 }
 
 func (s state) createRealm() (p kit.Plan) {
-	site, have, flags := s.site, s.realm, []string{"--master"}
+	site := s.site
+	have := s.realm
+	flags := []string{"--master"}
 	for _, url := range s.syncEndpoints() {
 		flags = append(flags, "--endpoints="+url)
 	}
@@ -125,7 +127,8 @@ func (s state) createRealm() (p kit.Plan) {
 }
 
 func (s state) updateRealm() (p kit.Plan) {
-	site, have := s.site, s.realm
+	site := s.site
+	have := s.realm
 	zone, p := s.editZone(s.inUse())
 	if refused(p) {
 		return p
@@ -147,12 +150,13 @@ func (s state) updateRealm() (p kit.Plan) {
 // the endpoints as they are, and so does a realm to which someone has added zones.
 func (s state) editGroup(group, zone rgw.Document) rgw.Document {
 	group = group.Clone()
-	keep := s.record.Realm == "" && s.realm.Committed() != nil || len(s.realm.Peers(s.Store.Name)) > 0
+	keep := (s.record.Realm == "" && s.realm.Committed() != nil) || len(s.realm.Peers(s.Store.Name)) > 0
 	if !keep || s.Store.Spec.SharedPools.IsEnabled() {
 		s.layout().EditTargets(group, zone)
 	}
 	if member := group.Find("zones", "id", zone.Text("id")); !keep && member != nil {
-		group["endpoints"], member["endpoints"] = s.syncEndpoints(), s.syncEndpoints()
+		group["endpoints"] = s.syncEndpoints()
+		member["endpoints"] = s.syncEndpoints()
 	}
 	return group
 }

@@ -77,7 +77,8 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 			return err
 		}
 	}
-	s.zones, s.stores = zones.Items, slices.DeleteFunc(stores.Items, func(other cephv1.CephObjectStore) bool { return other.Spec.IsExternal() })
+	s.zones = zones.Items
+	s.stores = slices.DeleteFunc(stores.Items, func(other cephv1.CephObjectStore) bool { return other.Spec.IsExternal() })
 	slices.SortFunc(s.stores, func(a, b cephv1.CephObjectStore) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.zones, func(a, b cephv1.CephObjectZone) int { return strings.Compare(a.Name, b.Name) })
 	n := neighbours{used: sets.New[string]()}
@@ -94,7 +95,8 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 			n.used.Insert(rgw.RootPool)
 		}
 		// The root pool is as safe as the safest zone.
-		theirs, ours := zone.MetadataPool.Replicated.Size, s.want.MetadataPool.Replicated.Size
+		theirs := zone.MetadataPool.Replicated.Size
+		ours := s.want.MetadataPool.Replicated.Size
 		n.manageRoot = n.manageRoot || theirs == 0 || child.Precedes(other, owner, theirs > ours, ours > theirs)
 	}
 	for i := range s.zones {
@@ -108,7 +110,8 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 	if slices.ContainsFunc(realms.Items, func(r cephv1.CephObjectRealm) bool { return r.DeletionTimestamp.IsZero() }) {
 		n.used.Insert(rgw.RootPool)
 	}
-	s.neighbours, s.realms = n, realms.Items
+	s.neighbours = n
+	s.realms = realms.Items
 	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
 	return err
 }
@@ -214,18 +217,20 @@ func (s storage) planPools() kit.Plan {
 		return p
 	}
 	desired := s.ownPools()
-	from, field := s.want.MetadataPool, "spec.metadataPool"
+	from := s.want.MetadataPool
+	field := "spec.metadataPool"
 	root, exists := s.pools.Pool(rgw.RootPool)
 	use := s.neededPools()[0]
 	model, _ := s.pools.Pool(use.Pool)
 	// The root pool holds every realm, so any zone adds replicas to it and none removes them.
 	switch {
-	case !from.IsEmpty() && (!exists || !s.neighbours.manageRoot && int(from.Replicated.Size) >= root.Size):
-		if from.Quotas = (cephv1.QuotaSpec{}); s.first {
+	case !from.IsEmpty() && (!exists || (!s.neighbours.manageRoot && int(from.Replicated.Size) >= root.Size)):
+		from.Quotas = (cephv1.QuotaSpec{})
+		if s.first {
 			from.EnableCrushUpdates = new(true)
 		}
 		desired = append(desired, s.metadataPool(rgw.RootPool, field, from))
-	case !exists || root.Size < model.Size && !s.neighbours.defineRoot:
+	case !exists || (root.Size < model.Size && !s.neighbours.defineRoot):
 		desired = append(desired, s.metadataPool(rgw.RootPool, use.Field, s.like(model)))
 	}
 	p := s.pools.PlanTogether(desired...)

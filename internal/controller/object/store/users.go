@@ -26,7 +26,7 @@ const dashboardAccess, dashboardSecret = "mgr/dashboard/RGW_API_ACCESS_KEY", "mg
 
 func observeUsers(ctx context.Context, s *state, cluster access.Cluster) (err error) {
 	// With the gateways stopped for deletion, a user command would refill the namespaces being purged.
-	if !s.realmReady() || s.deleting() && s.deployment == nil {
+	if !s.realmReady() || (s.deleting() && s.deployment == nil) {
 		return nil
 	}
 	s.users = map[string]*rgw.User{}
@@ -117,7 +117,8 @@ func (s storage) setDashboardKey(key rgw.Key) (do []kit.Action) {
 		if keys[s.site.Realm] == value {
 			return
 		}
-		if keys[s.site.Realm] = value; value == "" {
+		keys[s.site.Realm] = value
+		if value == "" {
 			delete(keys, s.site.Realm)
 		}
 		if len(keys) == 0 {

@@ -164,11 +164,16 @@ func (*zoneController) New() *cephv1.CephObjectZone { return &cephv1.CephObjectZ
 
 // Observe implements child.Controller.
 func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster) (s zoneState, err error) {
-	s.zone, s.owners, s.sync.Type = zone, podspec.ChildOwners("CephObjectZone", zone), names.ConditionSynced
-	if s.record, s.recorded, err = readZoneRecord(ctx, c.reader, zone); err != nil || s.record.Site.Realm == "" {
+	s.zone = zone
+	s.owners = podspec.ChildOwners("CephObjectZone", zone)
+	s.sync.Type = names.ConditionSynced
+	s.record, s.recorded, err = readZoneRecord(ctx, c.reader, zone)
+	if err != nil || s.record.Site.Realm == "" {
 		return s, err
 	}
-	s.site, s.want, s.contacts = s.record.Site, zone.Spec, map[string]contact{}
+	s.site = s.record.Site
+	s.want = zone.Spec
+	s.contacts = map[string]contact{}
 	from := c.reader.Cache
 	if s.deleting() {
 		from = c.reader.Live
@@ -236,11 +241,13 @@ func (c *zoneController) observeJoin(ctx context.Context, s *zoneState, commande
 	if s.realm.Committed() != nil {
 		return nil
 	}
-	if s.unjoinable = awaitRealm("spec.zoneGroup", s.site.Realm, s.parent, *s.realm); s.unjoinable != nil {
+	s.unjoinable = awaitRealm("spec.zoneGroup", s.site.Realm, s.parent, *s.realm)
+	if s.unjoinable != nil {
 		return nil
 	}
 	if s.realm.Master() == nil && !s.recorded {
-		if s.unjoinable, err = c.awaitFirstZone(ctx, s); err != nil || s.unjoinable != nil {
+		s.unjoinable, err = c.awaitFirstZone(ctx, s)
+		if err != nil || s.unjoinable != nil {
 			return err
 		}
 	}
@@ -254,7 +261,8 @@ func (c *zoneController) observeJoin(ctx context.Context, s *zoneState, commande
 	}
 	root := at("domain_root", "root")
 	var users []string
-	if err = s.listBuckets(ctx, commander, root); err == nil && s.realm.Secondary() {
+	err = s.listBuckets(ctx, commander, root)
+	if err == nil && s.realm.Secondary() {
 		users, err = s.nonEmpty(ctx, commander, []rgw.Location{at("user_uid_pool", "users.uid")})
 	}
 	if len(s.contents.blockers)+len(users) > 0 {
@@ -292,7 +300,8 @@ func observeZone(ctx context.Context, s *zoneState, c ceph.Commander) error {
 	if err != nil {
 		return err
 	}
-	if s.keyUnknown = !known; s.keyUnknown {
+	s.keyUnknown = !known
+	if s.keyUnknown {
 		s.systemUser, err = s.site.User(ctx, rgw.Tool(c), s.site.SystemUser())
 	}
 	return err
@@ -306,7 +315,8 @@ func (c *zoneController) observeMaster(ctx context.Context, s *zoneState, comman
 	)
 	if !s.realm.Secondary() {
 		s.now = kit.Now(ctx)
-		if master, period, s.unverifiedSuccessor = c.findSuccessor(ctx, s); master != nil {
+		master, period, s.unverifiedSuccessor = c.findSuccessor(ctx, s)
+		if master != nil {
 			if s.serving, err = c.servingDeployments(ctx, s); err != nil {
 				return err
 			}
@@ -318,7 +328,9 @@ func (c *zoneController) observeMaster(ctx context.Context, s *zoneState, comman
 			master, period, _ = s.link.with(*s.realm).reach(ctx, c.stores, []string{s.parent.Spec.Pull.Endpoint})
 		}
 	}
-	if s.master, s.outdated = master, rgw.ComparePeriods(s.realm.Period, period) < 0; !s.outdated {
+	s.master = master
+	s.outdated = rgw.ComparePeriods(s.realm.Period, period) < 0
+	if !s.outdated {
 		if err != nil {
 			s.masterWait = noMaster(*s.realm, err)
 		}

@@ -44,7 +44,8 @@ func (c *zoneController) observeRotation(ctx context.Context, s *zoneState, comm
 	if s.link.previous.IsZero() || s.link.problem() != "" || !s.inUse() || !s.poolsExist() {
 		return nil
 	}
-	if r.active, err = s.hasKey(ctx, commander, s.link.previous); !r.active {
+	r.active, err = s.hasKey(ctx, commander, s.link.previous)
+	if !r.active {
 		return err
 	}
 	if r.user, err = s.site.ReadSystemUser(ctx, rgw.Tool(commander)); err != nil {
@@ -75,7 +76,9 @@ var errOtherZone = errors.New("its endpoint leads to another zone")
 
 // planRotation returns the next step of the rotation, or what that waits for.
 func (s zoneState) planRotation() (step []kit.Action, awaited string) {
-	r, key, master := s.rotation, s.link.key, s.realm.Master().Text("name")
+	r := s.rotation
+	key := s.link.key
+	master := s.realm.Master().Text("name")
 	switch have := rgw.UserKey(r.user, key.Access); {
 	case !r.active:
 		return nil, ""

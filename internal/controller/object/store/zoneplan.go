@@ -22,16 +22,19 @@ func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, s zoneSt
 	if s.leaving() {
 		return kit.Plan{} // no gateway needs it, and it must not rejoin the period
 	}
-	p, ignored := s.foreign(), []string(nil)
+	p := s.foreign()
+	ignored := []string(nil)
 	if !refused(p) {
-		p, ignored = s.plan(), s.ignored()
+		p = s.plan()
+		ignored = s.ignored()
 	}
 	p.Await(s.awaitConsent())
 	p.Next = syncInterval
 	var rotating []string
 	if s.rotation.active {
 		_, awaited := s.planRotation()
-		rotating, p.Next = []string{"waiting for " + awaited}, rotationInterval
+		rotating = []string{"waiting for " + awaited}
+		p.Next = rotationInterval
 	}
 	if s.realm != nil && steppingDown(s.zone, *s.realm) {
 		p.Next = stepDownInterval
@@ -57,7 +60,7 @@ func (s zoneState) refusal() kit.Plan {
 }
 
 func (s zoneState) plan() kit.Plan {
-	if s.leaving() || s.deleting() && (!s.inUse() || s.record.State == zoneLeaving) {
+	if s.leaving() || (s.deleting() && (!s.inUse() || s.record.State == zoneLeaving)) {
 		return kit.Plan{}
 	}
 	if s.outdated && !s.realm.Secondary() {
@@ -72,7 +75,8 @@ func (s zoneState) plan() kit.Plan {
 	if step, _ := s.planRotation(); len(step) > 0 {
 		return kit.Plan{Do: step}
 	}
-	storage, state := s.planPools(), s.record.State
+	storage := s.planPools()
+	state := s.record.State
 	if !s.inUse() {
 		// Nothing is created for a zone that cannot join.
 		if refused(storage) && !s.recorded && len(storage.Do) == 0 {
@@ -85,7 +89,8 @@ func (s zoneState) plan() kit.Plan {
 	}
 	var config kit.Plan
 	if s.realm.Zone != nil {
-		if _, config = s.editZone(s.inUse()); refused(config) {
+		_, config = s.editZone(s.inUse())
+		if refused(config) {
 			storage.Do = nil
 		}
 	}
@@ -101,7 +106,8 @@ func (s zoneState) plan() kit.Plan {
 
 // prepareCommit returns what must happen before a commit, unless it can go ahead.
 func (s zoneState) prepareCommit() (p kit.Plan, ready bool) {
-	if p.Wait = s.masterWait; p.Wait == nil && s.outdated {
+	p.Wait = s.masterWait
+	if p.Wait == nil && s.outdated {
 		p.Do = append(p.Do, s.site.Pull(s.master))
 	}
 	return p, p.Wait == nil && !s.outdated
@@ -186,10 +192,13 @@ func (s zoneState) entry() rgw.Document {
 
 // desiredGroup starts from the period, so that it commits nobody's unfinished edits.
 func (s zoneState) desiredGroup(zone rgw.Document) rgw.Document {
-	id, group := zone.Text("id"), s.periodGroup().Clone()
+	id := zone.Text("id")
+	group := s.periodGroup().Clone()
 	if group == nil {
 		group = s.realm.Group.Clone()
-		group["zones"], group["master_zone"], group["is_master"] = nil, id, s.realm.Master() == nil
+		group["zones"] = nil
+		group["master_zone"] = id
+		group["is_master"] = s.realm.Master() == nil
 	}
 	if group.Find("zones", "id", id) == nil {
 		setZones(group, append(group.List("zones"), s.entry().Clone()))
@@ -200,7 +209,8 @@ func (s zoneState) desiredGroup(zone rgw.Document) rgw.Document {
 			d["endpoints"] = s.endpoints()
 		}
 	}
-	if setEndpoints(group.Find("zones", "id", id)); group.Text("master_zone") == id {
+	setEndpoints(group.Find("zones", "id", id))
+	if group.Text("master_zone") == id {
 		setEndpoints(group)
 	}
 	return group
@@ -220,11 +230,12 @@ func (s zoneState) endpoints() []string {
 	if len(s.want.CustomEndpoints) > 0 {
 		return s.want.CustomEndpoints
 	}
-	all, proven := sets.New[string](), sets.New[string]()
+	all := sets.New[string]()
+	proven := sets.New[string]()
 	for _, store := range s.members() {
 		if address := objectstore.Advertised(store).URL(); !store.Spec.Gateway.DisableMultisiteSyncTraffic && objectstore.Serves(store, "admin") {
 			all.Insert(address)
-			if store.Status != nil && store.Status.ObservedGeneration > 0 || slices.Contains(s.entry().Strings("endpoints"), address) {
+			if (store.Status != nil && store.Status.ObservedGeneration > 0) || slices.Contains(s.entry().Strings("endpoints"), address) {
 				proven.Insert(address)
 			}
 		}

@@ -50,7 +50,8 @@ func (s zoneState) sources() (all []source) {
 	}
 	own := s.entry()
 	for _, peer := range s.realm.Committed().List("zones") {
-		name, tier := peer.Text("name"), peer.Text("tier_type")
+		name := peer.Text("name")
+		tier := peer.Text("tier_type")
 		wanted := fmt.Sprint(own["sync_from_all"]) != "false" || slices.Contains(own.Strings("sync_from"), name)
 		if name != s.site.Zone && wanted && (tier == "" || tier == "rgw") { // other tiers export nothing
 			all = append(all, source{peer, "data"})
@@ -73,7 +74,8 @@ func (c *zoneController) observeSync(ctx context.Context, s *zoneState, commande
 		for _, from := range s.sources() {
 			progress, err := c.measure(ctx, s, commander, local, from)
 			reason, text := describeProgress(progress, err, kit.Now(ctx))
-			reasons, messages = append(reasons, reason), append(messages, fmt.Sprintf("%s from zone %s: %s", from.log, from.zone.Text("name"), text))
+			reasons = append(reasons, reason)
+			messages = append(messages, fmt.Sprintf("%s from zone %s: %s", from.log, from.zone.Text("name"), text))
 		}
 		return syncCondition(reasons, messages), nil
 	})
@@ -124,9 +126,11 @@ func describeProgress(p rgw.Progress, err error, now time.Time) (reason, text st
 	case p.Initial:
 		return ReasonInitialSync, "making the first full copy"
 	case p.Behind > 0 && lag >= normalLag:
-		reason, text = ReasonBehind, fmt.Sprintf("lag %s on %d log shards", strings.TrimSuffix(lag.Truncate(time.Minute).String(), "0s"), p.Behind)
+		reason = ReasonBehind
+		text = fmt.Sprintf("lag %s on %d log shards", strings.TrimSuffix(lag.Truncate(time.Minute).String(), "0s"), p.Behind)
 	default:
-		reason, text = ReasonCaughtUp, "lag under 1m"
+		reason = ReasonCaughtUp
+		text = "lag under 1m"
 	}
 	if p.Retrying > 0 {
 		return ReasonSyncErrors, fmt.Sprintf("%s, but %d bucket shards failed and are being retried", text, p.Retrying)
@@ -138,7 +142,8 @@ func syncCondition(reasons, messages []string) kit.Condition {
 	c := kit.Condition{Type: names.ConditionSynced, Status: metav1.ConditionTrue, Reason: ReasonCaughtUp, Message: kit.FewOf(messages, "; ")}
 	for _, reason := range []string{ReasonInitialSync, ReasonBehind, ReasonSyncErrors, ReasonSyncUnknown} {
 		if slices.Contains(reasons, reason) {
-			c.Status, c.Reason = metav1.ConditionFalse, reason
+			c.Status = metav1.ConditionFalse
+			c.Reason = reason
 		}
 	}
 	if c.Reason == ReasonSyncUnknown {

@@ -86,7 +86,7 @@ func (b base[T]) open(ctx context.Context, obj T, cluster access.Cluster) (*obje
 	if obj.GetDeletionTimestamp().IsZero() {
 		return store, err
 	}
-	if objectstore.NotFound(err) || err == nil && key.Namespace == child.ClusterNamespace(obj) && store.Destroyed(cluster.Object) {
+	if objectstore.NotFound(err) || (err == nil && key.Namespace == child.ClusterNamespace(obj) && store.Destroyed(cluster.Object)) {
 		return nil, nil
 	}
 	return store, err

@@ -29,7 +29,8 @@ var iamName = regexp.MustCompile(`^[\w+=,.@-]{1,64}$`)
 
 // planSettings creates the user, or updates everything but its keys.
 func (s userState) planSettings(u *cephv1.CephObjectStoreUser) (p kit.Plan) {
-	have, limits := ptr.Deref(s.User, admin.User{}), ptr.Deref(u.Spec.Quotas, cephv1.ObjectUserQuotaSpec{})
+	have := ptr.Deref(s.User, admin.User{})
+	limits := ptr.Deref(u.Spec.Quotas, cephv1.ObjectUserQuotaSpec{})
 	want := admin.User{
 		ID: u.Name, DisplayName: u.EffectiveDisplayName(), OpMask: opMask(u.Spec.OpMask),
 		MaxBuckets: new(min(max(-1, ptr.Deref(limits.MaxBuckets, defaultMaxBuckets)), math.MaxInt32)),
@@ -38,15 +39,20 @@ func (s userState) planSettings(u *cephv1.CephObjectStoreUser) (p kit.Plan) {
 	if err != nil {
 		return kit.Plan{Err: err}
 	}
-	haveCaps, wantCaps := capSet(have.Caps), capSet(capabilities(u.Spec.Capabilities))
-	add, remove := strings.Join(sets.List(wantCaps.Difference(haveCaps)), ";"), strings.Join(sets.List(haveCaps.Difference(wantCaps)), ";")
+	haveCaps := capSet(have.Caps)
+	wantCaps := capSet(capabilities(u.Spec.Capabilities))
+	add := strings.Join(sets.List(wantCaps.Difference(haveCaps)), ";")
+	remove := strings.Join(sets.List(haveCaps.Difference(wantCaps)), ";")
 	switch untrusted := refusal.Capabilities(s.store, u.Namespace); {
 	case add != "" && untrusted != nil:
 		p.Err = child.Refuse(untrusted)
 	case s.account != "" && !iamName.MatchString(want.DisplayName):
 		p.Err = kit.Terminal("spec.displayName", "in an account it must be at most 64 letters, digits and _+=,.@-")
 	case s.User == nil:
-		want.Email, want.AccountID, want.UserCaps, add = marker(u), s.account, add, ""
+		want.Email = marker(u)
+		want.AccountID = s.account
+		want.UserCaps = add
+		add = ""
 		if len(s.Supplied) > 0 {
 			want.Keys = []admin.UserKeySpec{{AccessKey: s.Supplied[0].Access.Reveal(), SecretKey: s.Supplied[0].Secret.Reveal()}}
 		}
@@ -69,7 +75,8 @@ func parseQuota(limits cephv1.ObjectUserQuotaSpec) (rgwuser.Quota, error) {
 	if limits.MaxSize != nil {
 		size := limits.MaxSize.DeepCopy() // its methods modify it
 		var ok bool
-		if quota.Bytes, ok = validate.Whole(size); !ok || quota.Bytes < rgwuser.Unlimited {
+		quota.Bytes, ok = validate.Whole(size)
+		if !ok || quota.Bytes < rgwuser.Unlimited {
 			return quota, kit.Terminal("spec.quotas.maxSize", "%s is not a number of bytes such as 10Gi", &size)
 		}
 	}

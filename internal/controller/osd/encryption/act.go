@@ -46,7 +46,8 @@ func (a change) String() string { return a.what + " the key of PVC " + a.pvc }
 
 // erase returns the action that runs a change and then deletes the Secret of a discarded key.
 func erase(a change) kit.Action {
-	a.what, a.secret = "deleting", a.secret.DeepCopy()
+	a.what = "deleting"
+	a.secret = a.secret.DeepCopy()
 	controllerutil.RemoveFinalizer(a.secret, names.DisasterProtectionFinalizer)
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: a.secret.Namespace, Name: a.secret.Name, UID: a.secret.UID}}
 	steps := []kit.Action{a, kit.Delete{Object: secret, IgnoreSkipLabel: true}}
@@ -161,7 +162,10 @@ func promote(ctx context.Context, t *transaction) error {
 	}
 	t.setCurrent(r.NextFingerprint)
 	setChecked(&t.secret.ObjectMeta, r.Since) // by the rotation's Job
-	r.Next, r.NextFingerprint, r.NextInstalled, r.Rotated = nil, "", false, t.now.UTC()
+	r.Next = nil
+	r.NextFingerprint = ""
+	r.NextInstalled = false
+	r.Rotated = t.now.UTC()
 	return nil
 }
 
@@ -170,7 +174,7 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 	pvc := string(check.(volumeGone))
 	claim, claimErr := c.liveClaim(ctx, cl.Namespace, pvc)
 	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{names.PVCLabel: pvc})
-	if err := errors.Join(claimErr, err); err != nil || claim == nil && len(osds.Items) == 0 {
+	if err := errors.Join(claimErr, err); err != nil || (claim == nil && len(osds.Items) == 0) {
 		return nil, err
 	}
 	message := "the key of PVC " + pvc + " is kept until that PVC and its Deployments are deleted"
@@ -187,7 +191,8 @@ func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.A
 		return cmp.Or[error](err, apierrors.NewConflict(corev1.Resource("secrets"), a.secret.Name, errors.New("it has changed since it was read")))
 	}
 	a.secret = a.secret.DeepCopy()
-	a.secret.TypeMeta, a.secret.ManagedFields = live.TypeMeta, live.ManagedFields
+	a.secret.TypeMeta = live.TypeMeta
+	a.secret.ManagedFields = live.ManagedFields
 	if a.secret.Data == nil {
 		a.secret.Data = map[string][]byte{}
 	}

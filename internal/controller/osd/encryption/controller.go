@@ -137,7 +137,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			return s.Data, err
 		})
 	})
-	if o.Desired = desired; err != nil {
+	o.Desired = desired
+	if err != nil {
 		o.Invalid = err.Error()
 	}
 	c.readKeys(ctx, &o)

@@ -70,7 +70,8 @@ func (s *session) verify(ctx context.Context, dial kms.Dial, secret *corev1.Secr
 	}
 	first := s.store == nil
 	if first {
-		if s.store, s.down = r.Open(ctx, dial, secret.Data); s.down != nil {
+		s.store, s.down = r.Open(ctx, dial, secret.Data)
+		if s.down != nil {
 			return s.down
 		}
 	}
@@ -100,7 +101,8 @@ func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secre
 		validity, err = kit.Memo(ctx, purpose+secret.Name, []any{secret.ResourceVersion, r, kit.Now(ctx).Truncate(period).Unix()}, fresh)
 	}
 	if !r.New { // its absence says nothing about the others
-		s.probed, s.failed = true, s.failed || err != nil
+		s.probed = true
+		s.failed = s.failed || err != nil
 	}
 	if err == nil {
 		if s.store == nil && period == probePeriod {

@@ -79,7 +79,8 @@ func (p *planner) checkVolumes(k *key) kit.Action {
 	result := p.change(k, *k.Record, "recording the check of", nil)
 	setChecked(&result.secret.ObjectMeta, at)
 	if foundWrongKey(job) {
-		result.secret.Annotations[names.KeyRejectedAnnotation], result.secret.Labels[names.KeyStateLabel] = k.Stored.Current, reasonRejected
+		result.secret.Annotations[names.KeyRejectedAnnotation] = k.Stored.Current
+		result.secret.Labels[names.KeyStateLabel] = reasonRejected
 		return result
 	}
 	if step, succeeded := p.awaitJob(k, job, reasonCheck); !succeeded {
@@ -88,7 +89,8 @@ func (p *planner) checkVolumes(k *key) kit.Action {
 	if k.Stored.Reason == "" {
 		return result
 	}
-	result.what, result.op = "accepting", accept(k.Stored.Current, at)
+	result.what = "accepting"
+	result.op = accept(k.Stored.Current, at)
 	result.record.Rotated = p.Now.UTC() // a rotation that the record has missed may have just ended
 	message := "accepted the stored key of PVC " + k.PVC + ", because it opens the volumes"
 	return kit.WithEvent{Event: kit.Event{Reason: "KeyAccepted", Message: message}, Then: result}
@@ -138,7 +140,9 @@ func accept(fingerprint string, checked time.Time) operation {
 		_, _, err := get(ctx, t.store, r.Current, fingerprint)
 		t.setCurrent(fingerprint)
 		setChecked(&t.secret.ObjectMeta, checked)
-		r.Next, r.NextFingerprint, r.NextInstalled = nil, "", false
+		r.Next = nil
+		r.NextFingerprint = ""
+		r.NextInstalled = false
 		delete(t.secret.Data, osdkey.NextField)
 		return err
 	}

@@ -98,7 +98,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	observed.Root = st.Config[storageconfig.CrushRoot]
 	observed.Queried = observed.Root != "" || slices.ContainsFunc(observed.Desired, func(w Desired) bool {
-		return w.Affinity != nil || observed.Allowed.Class && w.Class != "" || observed.Allowed.Weight && !w.FixedWeight
+		return w.Affinity != nil || (observed.Allowed.Class && w.Class != "") || (observed.Allowed.Weight && !w.FixedWeight)
 	})
 	if !observed.Queried {
 		return observed, nil
@@ -222,7 +222,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p.Next = resyncInterval
 	for _, d := range observed.Desired {
 		// An expanded OSD reports its size some seconds after it is ready.
-		if a, ok := observed.Have[d.ID]; !ok || a.Size > 0 && float64(a.Size) < d.Capacity*(1-tolerance) {
+		if a, ok := observed.Have[d.ID]; !ok || (a.Size > 0 && float64(a.Size) < d.Capacity*(1-tolerance)) {
 			p.Next = bootInterval
 		}
 	}

@@ -55,11 +55,13 @@ func decide(id int, o inventory.OSD, mapRead bool) Decision {
 	records := o.Disks
 	d := Decision{ID: id}
 	if has && live.Replacing {
-		d.Action, d.Why = Leave, "its disk is being replaced"
+		d.Action = Leave
+		d.Why = "its disk is being replaced"
 		return d
 	}
 	if has && live.Skipped {
-		d.Action, d.Why = Leave, "its Deployment has the label ceph.rook.io/do-not-reconcile"
+		d.Action = Leave
+		d.Why = "its Deployment has the label ceph.rook.io/do-not-reconcile"
 		return d
 	}
 	if has && live.OnPVC {
@@ -68,12 +70,15 @@ func decide(id int, o inventory.OSD, mapRead bool) Decision {
 		adopted := live.Record.Volumes != nil && !live.Record.Unscanned
 		reportedOnPVCs := slices.ContainsFunc(records, func(r reports.Record) bool { return r.Volumes != nil })
 		if !adopted && !reportedOnPVCs {
-			d.Action, d.Why = Leave, "its PVCs have not been adopted, and a host OSD's template would detach the volume"
+			d.Action = Leave
+			d.Why = "its PVCs have not been adopted, and a host OSD's template would detach the volume"
 			return d
 		}
 	}
 	if !mapRead {
-		d.Action, d.Record, d.Why = Keep, live.Record, "Ceph is unreachable"
+		d.Action = Keep
+		d.Record = live.Record
+		d.Why = "Ceph is unreachable"
 		if !has {
 			d.Action = Ignore
 		}
@@ -82,28 +87,37 @@ func decide(id int, o inventory.OSD, mapRead bool) Decision {
 	current, why := currentDisks(id, o.Ceph, records)
 	switch {
 	case len(current) > 1:
-		d.Action, d.Why = Conflict, fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; "+
+		d.Action = Conflict
+		d.Why = fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; "+
 			"if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes",
 			id, current[0].UUID, nodesOf(current), names.RescanAnnotation)
 		if has {
 			d.Record = live.Record
 		}
 	case len(current) == 0 && has:
-		d.Action, d.Record, d.Why = Keep, live.Record, why
+		d.Action = Keep
+		d.Record = live.Record
+		d.Why = why
 	case len(current) == 0:
-		d.Action, d.Why = Ignore, why
+		d.Action = Ignore
+		d.Why = why
 	case !has && current[0].NodeGone:
-		d.Action, d.Why = Ignore, fmt.Sprintf("osd.%d was on node %s, which does not exist any more", id, current[0].Node)
+		d.Action = Ignore
+		d.Why = fmt.Sprintf("osd.%d was on node %s, which does not exist any more", id, current[0].Node)
 	case !has:
-		d.Action, d.Record = Create, current[0]
+		d.Action = Create
+		d.Record = current[0]
 	case o.Ceph.Up && elsewhere(live, current[0]):
 		// Any node can learn the UUID, and would get the OSD's keys with its pod.
-		d.Action, d.Record = Conflict, live.Record
+		d.Action = Conflict
+		d.Record = live.Record
 		d.Why = fmt.Sprintf("osd.%d is reported by node %s but is up on host %s; it moves only when it is down", id, current[0].Node, live.Host)
 	case live.Record.UUID == current[0].UUID || live.Record.UUID == "":
-		d.Action, d.Record = Keep, current[0]
+		d.Action = Keep
+		d.Record = current[0]
 	default:
-		d.Action, d.Record = Rebuild, current[0]
+		d.Action = Rebuild
+		d.Record = current[0]
 		d.Why = fmt.Sprintf("osd.%d has a new disk: uuid %s instead of %s", id, current[0].UUID, live.Record.UUID)
 	}
 	return d

@@ -16,7 +16,8 @@ const maxRestartScans = 10
 // that was created. Such a request is new, so each pod scans each node once, as users of Rook expect.
 // A container that crashes keeps its pod, and a replica's older pod asks for nothing.
 func Restarts(cl *cephv1.CephCluster, observed Observed, created int64) map[string]int64 {
-	restarts, room := map[string]int64{}, maxRestartScans
+	restarts := map[string]int64{}
+	room := maxRestartScans
 	for _, job := range observed.Jobs {
 		// A Job that hangs delays no other node for long.
 		if _, _, ended := kube.JobEnd(job); !ended && observed.Now.Sub(job.CreationTimestamp.Time) < slowScanThreshold {
@@ -24,8 +25,9 @@ func Restarts(cl *cephv1.CephCluster, observed Observed, created int64) map[stri
 		}
 	}
 	for _, n := range observed.Resolved.Nodes {
-		job, report := observed.Jobs[n.Name], observed.Reports[n.Name]
-		if _, _, ended := kube.JobEnd(job); lastRestart(observed, n) >= created || job != nil && !ended {
+		job := observed.Jobs[n.Name]
+		report := observed.Reports[n.Name]
+		if _, _, ended := kube.JobEnd(job); lastRestart(observed, n) >= created || (job != nil && !ended) {
 			continue
 		}
 		switch req, hash := requestFor(cl, observed, n); {

@@ -124,7 +124,8 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 		r.Message = "its report cannot be read: " + err.Error()
 		return r
 	}
-	r.State, r.Message = status.Status, status.Message
+	r.State = status.Status
+	r.Message = status.Message
 	if devices, err := reports.Devices(cm); err == nil {
 		r.HasDevices = len(devices) > 0 || r.State == "completed"
 		for _, d := range devices {
@@ -205,10 +206,12 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	sets := deviceset.Plan(cl, observed.Sets)
 	if len(p.Do) > 0 && len(sets.Do) > 0 {
-		p.Do, sets.Do = []kit.Action{kit.Each(append(p.Do, sets.Do...))}, nil // a node that has to wait delays no PVC
+		p.Do = []kit.Action{kit.Each(append(p.Do, sets.Do...))}
+		sets.Do = nil // a node that has to wait delays no PVC
 	}
 	p = kit.Join(p, sets.Plan)
-	o.busy, o.broken = append(o.busy, sets.Busy...), append(o.broken, sets.Broken...)
+	o.busy = append(o.busy, sets.Busy...)
+	o.broken = append(o.broken, sets.Broken...)
 	o.missingDevices = append(o.missingDevices, sets.Pending...)
 	summarize(observed, o, &p)
 	return p
@@ -265,7 +268,8 @@ type outcome struct {
 // add adds a node's message to one of the groups.
 func (o outcome) add(group *[]string, node, why string) {
 	message := node + ": " + why
-	*group, o.nodeOf[message] = append(*group, message), node
+	*group = append(*group, message)
+	o.nodeOf[message] = node
 }
 
 // wait returns a wait with the first few messages, whose object is the node of the first.
@@ -281,7 +285,8 @@ func (o outcome) join(messages []string) string {
 		node := o.nodeOf[message]
 		text := strings.TrimPrefix(message, node+": ")
 		if _, seen := nodes[text]; !seen {
-			texts, nodes[text] = append(texts, text), nil
+			texts = append(texts, text)
+			nodes[text] = nil
 		}
 		if node != "" {
 			nodes[text] = append(nodes[text], node)
@@ -341,7 +346,8 @@ const (
 // node decides what happens to one node: nothing, a new Job, or a wait.
 func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Plan) (nodeState, string, error) {
 	req, hash := requestFor(cl, observed, n)
-	rep, job := observed.Reports[n.Name], observed.Jobs[n.Name]
+	rep := observed.Reports[n.Name]
+	job := observed.Jobs[n.Name]
 	answered := rep.Request == hash && (rep.State == "completed" || rep.State == "failed")
 	_, succeeded, ended := kube.JobEnd(job)
 	switch {
@@ -359,7 +365,8 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 	}
 	retry := retryAfter
 	if succeeded && rep.State == "" { // someone has deleted the report
-		retry, p.Next = reportDelay, reportDelay
+		retry = reportDelay
+		p.Next = reportDelay
 	}
 	run := jobs.Evaluate(job.Name, job, observed.Pods[n.Name], observed.Now, jobs.Policy{
 		Retry: retry, NoResult: true, OtherRequest: job.Labels[names.RequestLabel] != hash,

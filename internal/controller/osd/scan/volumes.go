@@ -45,7 +45,8 @@ func VolumesOn(node *corev1.Node, pvs []corev1.PersistentVolume, attachments []s
 		}
 	}
 	for _, a := range attachments {
-		name, context := VolumeName(&a), a.Status.AttachmentMetadata
+		name := VolumeName(&a)
+		context := a.Status.AttachmentMetadata
 		v := wire.PersistentVolume{Name: name, IDs: []string{name}}
 		if i := slices.IndexFunc(pvs, func(pv corev1.PersistentVolume) bool { return pv.Name == name }); i >= 0 {
 			v.IDs = append(v.IDs, path.Base(handle(&pvs[i].Spec)))

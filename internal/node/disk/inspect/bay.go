@@ -27,7 +27,8 @@ func (n Node) bay(name string) (enclosure, bay string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	if enclosure = strings.TrimSpace(string(id)); strings.Trim(enclosure, "0x") == "" {
+	enclosure = strings.TrimSpace(string(id))
+	if strings.Trim(enclosure, "0x") == "" {
 		return "", "", nil
 	}
 	return enclosure, filepath.Base(dirs[0]), nil

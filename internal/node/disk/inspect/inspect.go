@@ -112,7 +112,7 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 			res.Unreadable[d.Name] = err
 			continue
 		}
-		lvm = lvm || !d.Network && (d.Type == device.LVM || d.FSType == "LVM2_member")
+		lvm = lvm || (!d.Network && (d.Type == device.LVM || d.FSType == "LVM2_member"))
 		mustNotRead := d.Network || !d.HasNode || res.Unreadable[d.Name] != nil
 		if mustNotRead || d.Type == device.ROM || d.Type == device.LVM || multipathMember(*d, devices) {
 			continue
@@ -140,7 +140,8 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 		out, err := n.Run.Run(ctx, "lvs", volume.LVsArgs()...)
 		if err != nil {
 			// LVM's own error cannot tell which of its open disks it waits for.
-			if res.addStalled(n.stalled(ctx, devices)); errors.Is(err, context.DeadlineExceeded) && len(res.Unreadable) > 0 {
+			res.addStalled(n.stalled(ctx, devices))
+			if errors.Is(err, context.DeadlineExceeded) && len(res.Unreadable) > 0 {
 				err = errors.New(strings.Join(res.Problems(), "; "))
 			}
 			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
@@ -218,7 +219,7 @@ func (n Node) done(res Result) bool {
 func multipathMember(d device.Device, all []device.Device) bool {
 	return slices.ContainsFunc(all, func(o device.Device) bool {
 		isPath := func(name string) bool { return slices.Contains(o.Parents, name) }
-		return o.Type == device.Multipath && (isPath(d.Name) || d.Type == device.Partition && slices.ContainsFunc(d.Parents, isPath))
+		return o.Type == device.Multipath && (isPath(d.Name) || (d.Type == device.Partition && slices.ContainsFunc(d.Parents, isPath)))
 	})
 }
 
@@ -333,7 +334,8 @@ func WithTimeout[T any](ctx context.Context, doing string, limit time.Duration, 
 		got T
 		err error
 	}
-	done, gone := make(chan answer), make(chan struct{})
+	done := make(chan answer)
+	gone := make(chan struct{})
 	defer close(gone)
 	go func() {
 		got, err := ask()

@@ -211,7 +211,8 @@ func evaluate(e evidence) device.Inventory {
 	replaced := bytes.HasPrefix(e.head, []byte(replacedHeader))
 	add(replaced, "Is being replaced")
 
-	table, kind := e.signatures["PTTYPE"], e.signatures["TYPE"]
+	table := e.signatures["PTTYPE"]
+	kind := e.signatures["TYPE"]
 	if d.Type != device.Partition {
 		add(table == "gpt" || d.PartTable == "gpt", "Has GPT headers")
 		add(table != "" && table != "gpt", "Has a "+table+" partition table")

@@ -45,9 +45,10 @@ func (n Node) below(ctx context.Context, name string) ([]string, error) {
 		names = []string{filepath.Base(filepath.Dir(dir))}
 	case has("loop"):
 		var number string
-		if number, err = WithTimeout(ctx, "querying it", readTimeout, func() (string, error) {
+		number, err = WithTimeout(ctx, "querying it", readTimeout, func() (string, error) {
 			return loopStorage(filepath.Join(n.Root, "dev", name))
-		}, nil); err == nil {
+		}, nil)
+		if err == nil {
 			dir, err = os.Readlink(filepath.Join(n.Root, "sys/dev/block", number))
 			names = []string{filepath.Base(dir)}
 		}

@@ -67,7 +67,8 @@ func (n Node) AwaitErased(ctx context.Context, d device.Device) error {
 			return fmt.Errorf("reading udev's data of %s: %w", d.Path, err)
 		}
 		var now device.Device
-		if device.ApplyUdev(&now, entry); now.FSType == "" {
+		device.ApplyUdev(&now, entry)
+		if now.FSType == "" {
 			return nil
 		}
 		// Repeated, because udev skips a device that is locked.

@@ -27,7 +27,8 @@ func WriteDir(dev io.ReaderAt, dir string, own func(Label) error) error {
 	if !l.Data() || key == "" {
 		return fmt.Errorf("writing the OSD's directory: the label has type %q and no OSD key", l.Description)
 	}
-	meta["type"], meta["fsid"] = "bluestore", l.UUID
+	meta["type"] = "bluestore"
+	meta["fsid"] = l.UUID
 	for _, name := range []string{"type", "fsid", "ceph_fsid", "whoami", "ready"} {
 		if err := write(dir, name, strings.TrimSpace(meta[name])); err != nil {
 			return err

@@ -71,7 +71,8 @@ func parse(block []byte) (Label, map[string]string, error) {
 	}
 	r.take(16) // the uuid again, as bytes
 	l.Size = r.u64()
-	sec, nsec := r.u32(), r.u32()
+	sec := r.u32()
+	nsec := r.u32()
 	l.Made = time.Unix(int64(sec), int64(nsec)).UTC()
 	l.Description = r.str()
 	meta := map[string]string{}
@@ -82,7 +83,8 @@ func parse(block []byte) (Label, map[string]string, error) {
 	if r.err != nil {
 		return Label{}, nil, fmt.Errorf("reading the BlueStore label: %w", r.err)
 	}
-	l.FSID, l.Ready = meta["ceph_fsid"], strings.TrimSpace(meta["ready"]) == "ready"
+	l.FSID = meta["ceph_fsid"]
+	l.Ready = strings.TrimSpace(meta["ready"]) == "ready"
 	if who, ok := meta["whoami"]; ok {
 		id, err := strconv.Atoi(strings.TrimSpace(who))
 		if err != nil || id < 0 {

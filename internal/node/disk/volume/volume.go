@@ -91,7 +91,7 @@ func Found(lvs []LV) []device.Found {
 	var found []device.Found
 	for _, l := range lvs {
 		role := device.Role(l.Tags["ceph.type"])
-		if l.OSD() < 0 || l.OSDUUID() == "" || role != device.RoleBlock && role != device.RoleDB && role != device.RoleWAL {
+		if l.OSD() < 0 || l.OSDUUID() == "" || (role != device.RoleBlock && role != device.RoleDB && role != device.RoleWAL) {
 			continue
 		}
 		var partitions map[device.Role]string
@@ -167,7 +167,8 @@ func ParseLVs(out []byte) ([]LV, error) {
 				lvs, i = append(lvs, l), len(lvs)
 			}
 			for d := range strings.SplitSeq(f["devices"], ",") {
-				if d, _, _ = strings.Cut(d, "("); d != "" && !slices.Contains(lvs[i].Devices, d) {
+				d, _, _ = strings.Cut(d, "(")
+				if d != "" && !slices.Contains(lvs[i].Devices, d) {
 					lvs[i].Devices = append(lvs[i].Devices, d)
 				}
 			}

@@ -77,9 +77,11 @@ func (e StoreForeign) Error() string {
 	if e.FSID != "" {
 		whose = "a mon of the cluster with fsid " + e.FSID
 	}
-	is, advice := "is new", "If that cluster is no longer needed, delete the directory; otherwise choose another dataDirHostPath"
+	is := "is new"
+	advice := "If that cluster is no longer needed, delete the directory; otherwise choose another dataDirHostPath"
 	if e.Joined {
-		is, advice = "has been in the quorum of this cluster", "Restore the mon's own store, and do not delete the other one while its cluster is needed"
+		is = "has been in the quorum of this cluster"
+		advice = "Restore the mon's own store, and do not delete the other one while its cluster is needed"
 	}
 	return "mon " + e.ID + " " + is + ", and there is the store of " + whose + " in its place: mon-" + e.ID + " in dataDirHostPath of node " + e.Node +
 		", or the mon's volume. Nothing was changed. " + advice
@@ -91,7 +93,8 @@ func (StoreForeign) ExitCode() int { return ExitStoreForeign }
 // OtherKey reports whether the stored and given keyrings have different mon keys. The stored one
 // may be an older key of this cluster.
 func OtherKey(stored, given string) bool {
-	a, b := cephconf.Keys(stored)["mon."], cephconf.Keys(given)["mon."]
+	a := cephconf.Keys(stored)["mon."]
+	b := cephconf.Keys(given)["mon."]
 	return a != "" && b != "" && a != b
 }
 
@@ -126,7 +129,8 @@ type Mon struct {
 // order. It returns nil if they do not, if id is not listed, or if the names are not the bootstrap
 // sequence a, b, c, ... Later mons get the monmap from the running ones.
 func InitialMons(id, members, hosts string) []Mon {
-	names, addrs := monhost.Split(members), monhost.Split(hosts)
+	names := monhost.Split(members)
+	addrs := monhost.Split(hosts)
 	if len(names) != len(addrs) || !slices.Contains(names, id) {
 		return nil
 	}

@@ -33,7 +33,8 @@ func (m Mon) SetRanks(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(tmp) }()
-	fsmap, version := filepath.Join(tmp, "fsmap"), filepath.Join(tmp, "version")
+	fsmap := filepath.Join(tmp, "fsmap")
+	version := filepath.Join(tmp, "version")
 	if _, err := m.Run(ctx, "ceph-monstore-tool", m.Dir, "get", "mdsmap", "--", "--out", fsmap); err != nil {
 		return err
 	}
@@ -63,7 +64,8 @@ type decoder struct {
 }
 
 func (d *decoder) take(n int) []byte {
-	if d.short = d.short || n > len(d.data)-d.at; d.short {
+	d.short = d.short || n > len(d.data)-d.at
+	if d.short {
 		return make([]byte, 8)
 	}
 	d.at += n
@@ -92,18 +94,21 @@ func grow(length []byte, by int) { le.PutUint32(length, uint32(int(le.Uint32(len
 // releases only append to the structs, unless they raise the compatible version.
 func withRanks(fsmap []byte, ranks map[int64]wire.Ranks, least uint32) (_ []byte, epoch uint32, _ error) {
 	d := &decoder{data: bytes.Clone(fsmap)}
-	start, stored := d.take(structStart), d.take(4)
+	start := d.take(structStart)
+	stored := d.take(4)
 	epoch = max(le.Uint32(stored), least)
 	le.PutUint32(stored, epoch)
 	d.take(8 + 4) // the next and the default filesystem
 	d.skipCompat()
 	d.take(1) // enable_multiple
-	count, found := d.number(), 0
+	count := d.number()
+	found := 0
 	out := bytes.Clone(d.data[:d.at])
 	for ; count > 0 && !d.short; count-- {
 		head := d.take(structStart)
 		fs := &decoder{data: d.take(int(le.Uint32(head[2:])))}
-		id, length := fs.take(4), fs.take(4)
+		id := fs.take(4)
+		length := fs.take(4)
 		mdsmap := fs.take(int(le.Uint32(length)))
 		if r, ok := ranks[int64(le.Uint32(id))]; ok && !fs.short && head[1] == 1 {
 			changed, err := mdsMapWithRanks(mdsmap, r)
@@ -113,7 +118,8 @@ func withRanks(fsmap []byte, ranks map[int64]wire.Ranks, least uint32) (_ []byte
 			for _, enclosing := range [][]byte{length, head[2:], out[2:]} {
 				grow(enclosing, len(changed)-len(mdsmap))
 			}
-			mdsmap, found = changed, found+1
+			mdsmap = changed
+			found = found + 1
 		}
 		d.short = d.short || fs.short
 		out = slices.Concat(out, head, id, length, mdsmap, fs.data[fs.at:])
@@ -142,7 +148,8 @@ func mdsMapWithRanks(mdsmap []byte, r wire.Ranks) ([]byte, error) {
 	if d.short || start[1] != 4 {
 		return nil, errors.New("a filesystem has an unknown format")
 	}
-	active, none := rankSet(0, r.Active), rankSet(0, 0)
+	active := rankSet(0, r.Active)
+	none := rankSet(0, 0)
 	out := slices.Concat(d.data[:from], active, none, none, active, rankSet(r.Active, r.Active+r.Stopped), d.data[d.at:])
 	grow(out[2:], len(out)-len(mdsmap))
 	return out, nil

@@ -134,7 +134,10 @@ func (m Mon) stage(build func(dir, tmp string) error) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _, _ = os.RemoveAll(tmp), os.RemoveAll(dir) }()
+	defer func() {
+		_ = os.RemoveAll(tmp)
+		_ = os.RemoveAll(dir)
+	}()
 	if err := errors.Join(os.RemoveAll(dir), os.RemoveAll(m.sub("staged")), os.MkdirAll(filepath.Join(dir, database), 0o700),
 		write(filepath.Join(dir, "kv_backend"), strings.NewReader("rocksdb\n"))); err != nil {
 		return err
@@ -148,7 +151,8 @@ func (m Mon) stage(build func(dir, tmp string) error) error {
 // Version returns the last Paxos version that the store has committed.
 func (m Mon) Version(ctx context.Context) (version uint64, _ error) {
 	err := m.stage(func(dir, tmp string) (err error) {
-		db, file := filepath.Join(dir, database), filepath.Join(tmp, "version")
+		db := filepath.Join(dir, database)
+		file := filepath.Join(tmp, "version")
 		if err := clone(filepath.Join(m.Dir, database), db, os.Link); err != nil {
 			return fmt.Errorf("copying the store: %w", err)
 		}
@@ -164,7 +168,8 @@ func (m Mon) Isolate(ctx context.Context) error {
 		if err := clone(filepath.Join(m.Dir, database), filepath.Join(dir, database), os.Link); err != nil {
 			return fmt.Errorf("copying the store of mon %s: %w", m.ID, err)
 		}
-		file, mon := filepath.Join(tmp, "monmap"), []string{"--id", m.ID, "--mon-data", dir, "--foreground", "--log-to-file=false"}
+		file := filepath.Join(tmp, "monmap")
+		mon := []string{"--id", m.ID, "--mon-data", dir, "--foreground", "--log-to-file=false"}
 		if _, err := m.Run(ctx, "ceph-mon", append(mon, "--extract-monmap", file)...); err != nil {
 			return err
 		}
@@ -176,10 +181,14 @@ func (m Mon) Isolate(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		printed, remove, member, moved := string(out), []string{"monmaptool", "--print", file}, false, false
+		printed := string(out)
+		remove := []string{"monmaptool", "--print", file}
+		member := false
+		moved := false
 		for _, match := range members(printed) {
 			if match[1] == m.ID {
-				member, moved = true, len(want) > 0 && !strings.Contains(match[0], ":"+want[0][0].String()+"/")
+				member = true
+				moved = len(want) > 0 && !strings.Contains(match[0], ":"+want[0][0].String()+"/")
 			}
 			if match[1] != m.ID || moved {
 				remove = append(remove, "--rm", match[1])
@@ -214,7 +223,10 @@ func (m Mon) Rebuild(ctx context.Context, archive io.Reader) error {
 		return err
 	}
 	return m.stage(func(dir, tmp string) error {
-		db, file, keys, ids := filepath.Join(dir, database), filepath.Join(tmp, "monmap"), filepath.Join(tmp, "keyring"), filepath.Join(tmp, "ids")
+		db := filepath.Join(dir, database)
+		file := filepath.Join(tmp, "monmap")
+		keys := filepath.Join(tmp, "keyring")
+		ids := filepath.Join(tmp, "ids")
 		if err := errors.Join(clone(received, db, os.Link), os.WriteFile(keys, []byte(m.Keyring), 0o600), os.WriteFile(ids, firstClientID(m.Stamp), 0o600),
 			write(filepath.Join(dir, "keyring"), strings.NewReader(m.MonKeyring))); err != nil {
 			return err
@@ -258,7 +270,8 @@ func (m Mon) Commit() (string, error) {
 		return "", err
 	}
 	defer unlock()
-	staged, backup := m.sub("staged"), m.sub("backup")
+	staged := m.sub("staged")
+	backup := m.sub("backup")
 	if absent(staged) && absent(backup) {
 		return "", fmt.Errorf("%s is missing", staged)
 	}
@@ -315,8 +328,9 @@ func (m Mon) rename(from, to string) error {
 func clone(from, to string, link func(source, target string) error) error {
 	entries, err := os.ReadDir(from)
 	for _, e := range entries {
-		source, target := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
-		if e.IsDir() || filepath.Ext(source) == ".sst" && link(source, target) == nil {
+		source := filepath.Join(from, e.Name())
+		target := filepath.Join(to, e.Name())
+		if e.IsDir() || (filepath.Ext(source) == ".sst" && link(source, target) == nil) {
 			continue
 		}
 		f, err := os.Open(source) //nolint:gosec // in the mon's own directory

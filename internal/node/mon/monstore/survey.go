@@ -53,7 +53,8 @@ func describe(ctx context.Context, runner run.Runner, db string, s *wire.FoundSt
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	copied, file := filepath.Join(dir, database), filepath.Join(dir, "value")
+	copied := filepath.Join(dir, database)
+	file := filepath.Join(dir, "value")
 	if err := errors.Join(os.Mkdir(copied, 0o700), clone(db, copied, os.Symlink)); err != nil {
 		return err
 	}

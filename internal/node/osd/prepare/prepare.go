@@ -304,8 +304,15 @@ func part(f device.Found, devices []device.Device, ours func(device.OSD) bool) w
 	}
 	d := devices[i]
 	p.Disk = d.Name
-	p.ByID, p.ByPath, p.Serial, p.WWN, p.Slot, p.Model, p.Rotational = d.ByID(), d.ByPath(), d.Serial, d.WWN, d.Slot, d.Model, d.Rotational
-	p.Enclosure, p.Bay = d.Enclosure, d.Bay
+	p.ByID = d.ByID()
+	p.ByPath = d.ByPath()
+	p.Serial = d.Serial
+	p.WWN = d.WWN
+	p.Slot = d.Slot
+	p.Model = d.Model
+	p.Rotational = d.Rotational
+	p.Enclosure = d.Enclosure
+	p.Bay = d.Bay
 	p.Beside = colocated(d, devices, ours)
 	if p.Size == 0 {
 		p.Size = d.Size

@@ -123,7 +123,7 @@ func scanAndSelect(ctx context.Context, node Node, sel choice.Selection, facts c
 	observed.Devices = slices.Clone(observed.Devices)
 	for _, v := range verdicts {
 		d := v.Device
-		fresh := v.Reason == wire.NotInspected || v.Reason == wire.MetadataOnly && len(d.OSDs) == 0
+		fresh := v.Reason == wire.NotInspected || (v.Reason == wire.MetadataOnly && len(d.OSDs) == 0)
 		if !fresh || observed.Unreadable[d.Name] != nil {
 			continue
 		}
@@ -132,7 +132,8 @@ func scanAndSelect(ctx context.Context, node Node, sel choice.Selection, facts c
 			item = device.Inventory{Rejected: []string{err.Error()}}
 		}
 		if i := slices.IndexFunc(observed.Devices, func(o device.Device) bool { return o.Name == d.Name }); i >= 0 {
-			observed.Devices[i].Inventory, asked = &item, true
+			observed.Devices[i].Inventory = &item
+			asked = true
 		}
 	}
 	if asked {
@@ -252,7 +253,7 @@ func stillBlank(ctx context.Context, node Node, paths []string, devices []device
 // forDatabase reports whether a metadata device was blank when it was chosen: a volume or a
 // partition, which becomes one database as it is, and a disk that has no databases yet.
 func forDatabase(d device.Device) bool {
-	return choice.WrittenWhole(d) || d.Inventory != nil && len(choice.ForDatabase(*d.Inventory)) == 0
+	return choice.WrittenWhole(d) || (d.Inventory != nil && len(choice.ForDatabase(*d.Inventory)) == 0)
 }
 
 // freeForDatabase rechecks a device before its first DB is created.
@@ -264,7 +265,7 @@ func freeForDatabase(ctx context.Context, node Node, d device.Device) error {
 	if err != nil {
 		return err
 	}
-	if why := choice.ForDatabase(item); len(why) > 0 || !item.Available && len(item.Rejected) == 0 {
+	if why := choice.ForDatabase(item); len(why) > 0 || (!item.Available && len(item.Rejected) == 0) {
 		return fmt.Errorf("%s was free when it was chosen, and is rejected now: %s", d.Path, strings.Join(why, "; "))
 	}
 	return nil

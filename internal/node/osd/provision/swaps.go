@@ -37,7 +37,9 @@ func find(facts choice.Facts, devices []device.Device) wire.Outcome {
 	observed := slices.Clone(devices)
 	for i := range observed {
 		if leftover(observed[i], devices, facts.Pending, facts.FSID) {
-			observed[i].OSDs, observed[i].Children, observed[i].FSType = nil, nil, ""
+			observed[i].OSDs = nil
+			observed[i].Children = nil
+			observed[i].FSType = ""
 		}
 	}
 	found := swap.Find(facts.Pending, observed, facts.Volumes...)

@@ -45,7 +45,8 @@ func (p Preparer) prepareEncrypted(ctx context.Context, req wire.PreparePVC) (os
 	}
 	req.Encrypted = false
 	osd, err = inner.Prepare(ctx, req)
-	osd.Encrypted, osd.Data.Rotational = true, rotational(p.Volumes[len(p.Volumes)-1].Path)
+	osd.Encrypted = true
+	osd.Data.Rotational = rotational(p.Volumes[len(p.Volumes)-1].Path)
 	return osd, err
 }
 
@@ -58,7 +59,8 @@ func (p Preparer) format(ctx context.Context, fsid string) error {
 		case err != nil:
 			err = fmt.Errorf("reading PVC %s: %w", v.PVC, err)
 		case header == nil:
-			blank, err = append(blank, v.LUKS()), p.CheckBlank(ctx, device.Device{Name: v.PVC, Path: v.Path})
+			blank = append(blank, v.LUKS())
+			err = p.CheckBlank(ctx, device.Device{Name: v.PVC, Path: v.Path})
 		case header.Keyless && header.For(v.LUKS(), fsid):
 			blank = append(blank, v.LUKS())
 		default:

@@ -42,7 +42,7 @@ func (p Preparer) Prepare(ctx context.Context, req wire.PreparePVC) (wire.OSD, e
 	if req.Encrypted && (l == nil || !l.Ready || !req.Adopt) { // an adopted OSD stays as it is
 		return p.prepareEncrypted(ctx, req)
 	}
-	if l == nil || !l.Ready || l.FSID != req.FSID || l.UUID != req.UUID && !req.Adopt {
+	if l == nil || !l.Ready || l.FSID != req.FSID || (l.UUID != req.UUID && !req.Adopt) {
 		if err := p.create(ctx, req); err != nil {
 			return wire.OSD{}, err
 		}
@@ -64,7 +64,8 @@ func (p Preparer) create(ctx context.Context, req wire.PreparePVC) error {
 	for _, v := range p.Volumes {
 		l, size, err := v.Read()
 		d := device.Device{Name: v.PVC, Path: v.Path, Size: size}
-		switch store.Devices[v.Role] = d; {
+		store.Devices[v.Role] = d
+		switch {
 		case err != nil:
 		case l == nil:
 			err = p.CheckBlank(ctx, d)
@@ -94,7 +95,7 @@ func (p Preparer) CheckBlank(ctx context.Context, d device.Device) error {
 		return err
 	}
 	why := slices.DeleteFunc(inventory.Rejected, func(reason string) bool {
-		return reason == device.PodVolume || reason == device.WrongType || reason == device.InsufficientSpace && d.Name != p.Volumes[len(p.Volumes)-1].PVC
+		return reason == device.PodVolume || reason == device.WrongType || (reason == device.InsufficientSpace && d.Name != p.Volumes[len(p.Volumes)-1].PVC)
 	})
 	if len(why) > 0 {
 		return fmt.Errorf("PVC %s is not used: %s", d.Name, strings.Join(why, "; "))

@@ -118,7 +118,8 @@ func (m *Maker) Make(ctx context.Context, d device.Device, class string) error {
 	if err := m.updateJournal(ctx, func(list []Attempt) []Attempt { return append(list, b) }); err != nil {
 		return err
 	}
-	if err = m.make(ctx, d, anyID, b.UUID, class); err == nil {
+	err = m.make(ctx, d, anyID, b.UUID, class)
+	if err == nil {
 		return m.forget(ctx, b)
 	}
 	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
@@ -181,7 +182,10 @@ func (m *Maker) make(ctx context.Context, d device.Device, want int, uuid, class
 
 // create registers the OSD, writes its store and verifies that.
 func (m *Maker) create(ctx context.Context, s Store) error {
-	d, want, uuid, key := s.Devices[device.RoleBlock], s.ID, s.UUID, s.Key
+	d := s.Devices[device.RoleBlock]
+	want := s.ID
+	uuid := s.UUID
+	key := s.Key
 	id, err := m.register(ctx, uuid, want, key, s.Class)
 	if err != nil {
 		return err
@@ -258,7 +262,8 @@ func (m *Maker) directory(d device.Device, id int, key string) (string, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return dir, fmt.Errorf("creating the directory of %s: %w", name, err)
 	}
-	keyring, block := filepath.Join(dir, "keyring"), filepath.Join(dir, "block")
+	keyring := filepath.Join(dir, "keyring")
+	block := filepath.Join(dir, "block")
 	if err := os.WriteFile(keyring, []byte(cephconf.Keyring(name, key)), 0o600); err != nil {
 		return dir, fmt.Errorf("writing the key of %s: %w", name, err)
 	}
@@ -428,7 +433,7 @@ func eraseLabels(f *os.File, b Attempt) error {
 			return fmt.Errorf("reading its label at %d: %w", at, err)
 		}
 		l, err := label.Parse(block)
-		if errors.Is(err, label.ErrNone) || err == nil && l.UUID != b.UUID {
+		if errors.Is(err, label.ErrNone) || (err == nil && l.UUID != b.UUID) {
 			continue
 		}
 		if err != nil {
@@ -462,7 +467,8 @@ func (m *Maker) loadJournal(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("reading the journal of unfinished OSDs: %w", err)
 	}
-	m.unfinished, m.read = unfinished, true
+	m.unfinished = unfinished
+	m.read = true
 	return nil
 }
 

@@ -35,7 +35,7 @@ func (m *Maker) MakeStore(ctx context.Context, s Store) error {
 	if err == nil || s.ID != anyID {
 		return err
 	}
-	if l, readErr := m.label(s.Devices[device.RoleBlock].Path); l.Ready || readErr != nil && !errors.Is(readErr, label.ErrNone) {
+	if l, readErr := m.label(s.Devices[device.RoleBlock].Path); l.Ready || (readErr != nil && !errors.Is(readErr, label.ErrNone)) {
 		return err // the next attempt may find it finished
 	}
 	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)

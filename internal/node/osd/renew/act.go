@@ -76,7 +76,9 @@ func parseSlot(dump []byte, id int) (wire.Slot, string, map[string]bool, error) 
 	if err := json.Unmarshal(ceph.StandardJSON(dump), &doc); err != nil {
 		return wire.SlotUnknown, "", nil, fmt.Errorf("reading `ceph osd dump`: %w", err)
 	}
-	slot, uuid, live := wire.SlotGone, "", map[string]bool{}
+	slot := wire.SlotGone
+	uuid := ""
+	live := map[string]bool{}
 	for _, o := range doc.OSDs {
 		if o.OSD == nil {
 			return wire.SlotUnknown, "", nil, errors.New("reading `ceph osd dump`: an OSD has no id")
@@ -90,7 +92,8 @@ func parseSlot(dump []byte, id int) (wire.Slot, string, map[string]bool, error) 
 		uuid = o.UUID
 		switch {
 		case slices.Contains(o.State, "destroyed"):
-			slot, uuid = wire.SlotDestroyed, ""
+			slot = wire.SlotDestroyed
+			uuid = ""
 		case slices.Contains(o.State, "new"):
 			slot = wire.SlotNew
 		default:
@@ -214,7 +217,7 @@ func (j *job) ownsMetadata(ctx context.Context, f facts, made device.Found) (boo
 			continue
 		}
 		l, err := label.Parse(head)
-		if errors.Is(err, label.ErrNone) || err == nil && l.UUID != made.UUID {
+		if errors.Is(err, label.ErrNone) || (err == nil && l.UUID != made.UUID) {
 			return false, nil
 		}
 		if err != nil {
@@ -249,7 +252,8 @@ func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 	var gone []volume.LV
 	for _, l := range []*volume.LV{p.stale, p.old} {
 		if l != nil {
-			gone, lvs = append(gone, *l), append(lvs, l.Named())
+			gone = append(gone, *l)
+			lvs = append(lvs, l.Named())
 		}
 	}
 	if err := j.closeMappings(ctx, lvs); err != nil {
@@ -426,10 +430,12 @@ func (j *job) dataVolume(ctx context.Context, p plan) error {
 			return err
 		}
 	}
-	how, much := "--extents", "100%FREE"
+	how := "--extents"
+	much := "100%FREE"
 	switch {
 	case p.size > 0:
-		how, much = "--size", strconv.FormatUint(p.size, 10)+"b"
+		how = "--size"
+		much = strconv.FormatUint(p.size, 10) + "b"
 	case p.slots > 1:
 		much = strconv.Itoa(100/p.slots) + "%VG"
 	}
@@ -611,11 +617,12 @@ type sibling struct {
 
 // snapshot records the siblings' headers, which must not change, and this OSD's, which must.
 func (j *job) snapshot(ctx context.Context, p plan, f facts) (heads, error) {
-	h, lvs := heads{siblings: map[string]sibling{}, own: map[string][]byte{}}, f.lvs
+	h := heads{siblings: map[string]sibling{}, own: map[string][]byte{}}
+	lvs := f.lvs
 	for _, l := range lvs {
 		own := slices.ContainsFunc(j.parts(), func(w wire.LV) bool { return w.VG == l.VG && w.Name == l.Name })
 		shared := l.VG == p.vg || slices.ContainsFunc(j.parts(), func(w wire.LV) bool { return w.VG == l.VG })
-		if !shared || l.VG == p.vg && (l.Name == p.lv || p.old != nil && l.Name == p.old.Name) {
+		if !shared || (l.VG == p.vg && (l.Name == p.lv || (p.old != nil && l.Name == p.old.Name))) {
 			continue
 		}
 		head, err := j.node.Head(ctx, l.Path)

@@ -114,7 +114,8 @@ func checkRollbackSafe(req wire.Replace, lvs []volume.LV, live map[string]bool) 
 		if l.OSD() != req.OSD {
 			continue
 		}
-		cluster, owner := l.Tags["ceph.cluster_fsid"], l.OSDUUID()
+		cluster := l.Tags["ceph.cluster_fsid"]
+		owner := l.OSDUUID()
 		part := func(p *wire.LV) bool { return p != nil && p.VG == l.VG && p.Name == l.Name }
 		ours := owner == req.OldUUID || l.Name == data || l.Tags[volume.RemadeTag] == req.OldUUID || part(req.DB) || part(req.WAL)
 		advice := fmt.Sprintf("if creating osd.%d failed, ceph-volume would destroy that volume too: "+
@@ -163,7 +164,7 @@ func onDisk(req wire.Replace, f facts) (plan, error) {
 
 // erasable reports whether the request allows erasing the raw OSD with that uuid.
 func erasable(req wire.Replace, uuid string) bool {
-	return volume.IsAttempt(uuid, req.FSID, req.OldUUID) || req.EraseOld && uuid == req.OldUUID
+	return volume.IsAttempt(uuid, req.FSID, req.OldUUID) || (req.EraseOld && uuid == req.OldUUID)
 }
 
 // bare checks a disk for a raw OSD. Leftovers of an earlier attempt are recognized by uuid,
@@ -187,8 +188,10 @@ func (p *plan) bare(req wire.Replace, f facts) error {
 func (p *plan) group(req wire.Replace, f facts) error {
 	vg := volume.FindVG(f.vgs, p.vg)
 	if req.Data != nil && vg == nil {
-		if vg = volume.FindVG(f.vgs, req.Data.VG); vg != nil {
-			p.vg, p.size = vg.Name, req.Data.Size
+		vg = volume.FindVG(f.vgs, req.Data.VG)
+		if vg != nil {
+			p.vg = vg.Name
+			p.size = req.Data.Size
 		}
 	}
 	if vg == nil && req.EraseOld {
@@ -280,7 +283,7 @@ func (p *plan) metadata(req wire.Replace, want wire.LV, f facts) (missing bool, 
 		return false, refuse(wire.DBForeign, "%s has the uuid %s, the recorded one had %s", full, lv.UUID, want.UUID)
 	case want.Size > 0 && lv.Size != want.Size:
 		return false, refuse(wire.DBForeign, "%s has %d bytes, the recorded one had %d", full, lv.Size, want.Size)
-	case owner != "" && (lv.OSD() != req.OSD || owner != req.OldUUID && f.live[owner]):
+	case owner != "" && (lv.OSD() != req.OSD || (owner != req.OldUUID && f.live[owner])):
 		return false, refuse(wire.DBForeign, "%s is tagged for osd.%d (%s)", full, lv.OSD(), owner)
 	case owner == "" && want.UUID == "" && !remade:
 		return false, refuse(wire.DBForeign, "the owner of %s is unknown: it has no tags, and its uuid is not recorded", full)
@@ -315,7 +318,8 @@ func (p *plan) regroup(want wire.LV, f facts) error {
 	if err := blank(want.Device, d); err != nil {
 		return refuse(wire.DBMissing, "the volume group %s is gone: %w", want.VG, err)
 	}
-	p.dbDisk, p.dbVG = &d, want.VG
+	p.dbDisk = &d
+	p.dbVG = want.VG
 	p.below[p.dbVG] = []device.Device{d}
 	return nil
 }
@@ -329,7 +333,8 @@ func withNewMetadataVG(req wire.Replace) wire.Replace {
 	for _, part := range []**wire.LV{&req.DB, &req.WAL} {
 		if *part != nil {
 			lv := **part
-			lv.VG, lv.UUID = "ceph-"+volume.Named("db", req.FSID, lv.VG, req.DBSerial, req.DBDevice), ""
+			lv.VG = "ceph-" + volume.Named("db", req.FSID, lv.VG, req.DBSerial, req.DBDevice)
+			lv.UUID = ""
 			*part = &lv
 		}
 	}
@@ -357,7 +362,7 @@ func (p *plan) newMetadata(req wire.Replace, f facts) error {
 	switch {
 	case req.DBSerial != "" && d.Serial != req.DBSerial:
 		return refuse(wire.WrongDisk, "%s has the serial %q, not %q", req.DBDevice, d.Serial, req.DBSerial)
-	case d.Type != device.Disk && (d.Type != device.Loop || !req.AllowLoop) || d.Name == p.disk.Name:
+	case (d.Type != device.Disk && (d.Type != device.Loop || !req.AllowLoop)) || d.Name == p.disk.Name:
 		return refuse(wire.WrongDisk, "%s is not a separate whole disk", req.DBDevice)
 	case vg != nil && (len(vg.PVs) != 1 || !d.Matches(vg.PVs[0])):
 		return refuse(wire.DiskInUse, "the volume group %s is on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.DBDevice)
@@ -376,7 +381,8 @@ func (p *plan) newMetadata(req wire.Replace, f facts) error {
 	if d.Size < need {
 		return refuse(wire.DiskTooSmall, "%s has %d bytes; the recorded sizes of database and WAL need %d", req.DBDevice, d.Size, need)
 	}
-	p.dbDisk, p.dbVG = &d, req.DB.VG
+	p.dbDisk = &d
+	p.dbVG = req.DB.VG
 	p.below[p.dbVG] = []device.Device{d}
 	return nil
 }

@@ -139,14 +139,15 @@ func (j *job) timed(name string, step func() error) error {
 }
 
 func (j *job) do(ctx context.Context) error {
-	if j.req.OldUUID == "" || j.req.FSID == "" || j.req.OSD < 0 || j.req.Mode != "raw" && j.req.Mode != "lvm" {
+	if j.req.OldUUID == "" || j.req.FSID == "" || j.req.OSD < 0 || (j.req.Mode != "raw" && j.req.Mode != "lvm") {
 		return refuse(wire.NodeUnreadable, "the request is incomplete: id %d, old uuid %q, cluster %q, mode %q", j.req.OSD, j.req.OldUUID, j.req.FSID, j.req.Mode)
 	}
 	var f facts
 	if err := j.timed("scan", func() (err error) { f, err = j.gather(ctx); return err }); err != nil {
 		return err
 	}
-	j.out.Slot, j.out.SlotUUID = f.slot, f.slotUUID
+	j.out.Slot = f.slot
+	j.out.SlotUUID = f.slotUUID
 	made, err := j.findCreated(ctx, f)
 	if err != nil {
 		return err
@@ -194,7 +195,8 @@ func (j *job) verify(ctx context.Context, p plan, before heads) error {
 		j.out.Result = wire.Failed
 		return err
 	}
-	j.out.Slot, j.out.SlotUUID = f.slot, f.slotUUID
+	j.out.Slot = f.slot
+	j.out.SlotUUID = f.slotUUID
 	j.out.Siblings = j.compare(ctx, p, before, f.lvs)
 	made, err := j.findCreated(ctx, f)
 	if err == nil && made == nil {
@@ -234,7 +236,8 @@ func (j *job) finish(f facts, made device.Found) error {
 
 // failed cleans up after a failed preparation and records the remaining state.
 func (j *job) failed(ctx context.Context, p plan, before heads, cause error) error {
-	j.out.Result, j.out.Reason = wire.Failed, wire.PrepareFailed
+	j.out.Result = wire.Failed
+	j.out.Reason = wire.PrepareFailed
 	var r *refusal
 	if errors.As(cause, &r) {
 		j.out.Reason = r.reason
@@ -246,7 +249,8 @@ func (j *job) failed(ctx context.Context, p plan, before heads, cause error) err
 	if err != nil {
 		errs = append(errs, err)
 	}
-	j.out.Slot, j.out.SlotUUID = slot, slotUUID
+	j.out.Slot = slot
+	j.out.SlotUUID = slotUUID
 	lvs, vgs, err := j.volumes(ctx)
 	if err != nil {
 		return errors.Join(append(errs, err)...)

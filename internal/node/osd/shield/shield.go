@@ -69,7 +69,8 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 	if lvs, err = list(ctx, filtered); err != nil {
 		return err
 	}
-	if foreignLVs = s.foreignLVs(lvs); len(foreignLVs) > 0 {
+	foreignLVs = s.foreignLVs(lvs)
+	if len(foreignLVs) > 0 {
 		return fmt.Errorf("%s is a volume of osd.%d of another cluster (%s) and cannot be hidden from ceph-volume, "+
 			"which would destroy it if it got the same id and failed: pull its disk temporarily, or remove the volume if it is no longer needed",
 			foreignLVs[0].Full(), foreignLVs[0].OSD(), foreignLVs[0].Tags["ceph.cluster_fsid"])

@@ -39,7 +39,8 @@ func (c *Client) StoreReplaced(ctx context.Context, t Target, r wire.Replaced, o
 func compact(r wire.Replaced) wire.Replaced {
 	r.Seconds = nil
 	if r.Result == wire.Done {
-		r.Siblings, r.Warnings = nil, nil
+		r.Siblings = nil
+		r.Warnings = nil
 	}
 	return r
 }

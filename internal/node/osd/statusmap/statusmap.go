@@ -39,9 +39,13 @@ func InCluster() (*Client, error) {
 
 // New returns a client for the API server in cfg. Requests time out after 30 seconds.
 func New(cfg rest.Config) (*Client, error) {
-	core, scheme := schema.GroupVersion{Version: "v1"}, runtime.NewScheme()
+	core := schema.GroupVersion{Version: "v1"}
+	scheme := runtime.NewScheme()
 	metav1.AddToGroupVersion(scheme, core) // to decode errors
-	cfg.APIPath, cfg.GroupVersion, cfg.Timeout, cfg.QPS = "/api", &core, 30*time.Second, -1
+	cfg.APIPath = "/api"
+	cfg.GroupVersion = &core
+	cfg.Timeout = 30 * time.Second
+	cfg.QPS = -1
 	cfg.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
 	api, err := rest.RESTClientFor(&cfg)
 	if err != nil {

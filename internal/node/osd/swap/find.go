@@ -70,7 +70,8 @@ func (g *group) name() string {
 }
 
 func (g *group) ask(format string, args ...any) {
-	g.question, g.settled = fmt.Sprintf(format, args...), true
+	g.question = fmt.Sprintf(format, args...)
+	g.settled = true
 }
 
 type finder struct {
@@ -155,7 +156,7 @@ func (g *group) keeps(d device.Device) bool {
 		case k.WWN != "" && d.WWN != "":
 			return k.WWN == d.WWN
 		}
-		return k.ByID != "" && slices.Contains(d.Links, k.ByID) || k.ByPath != "" && slices.Contains(d.Links, k.ByPath) || k.Place() != "" && k.Place() == place(d)
+		return (k.ByID != "" && slices.Contains(d.Links, k.ByID)) || (k.ByPath != "" && slices.Contains(d.Links, k.ByPath)) || (k.Place() != "" && k.Place() == place(d))
 	})
 }
 
@@ -269,7 +270,10 @@ func Describe(d device.Device) string {
 
 // claim assigns a disk to a group. named revokes conflicting claims.
 func (f *finder) claim(g *group, i int, proof string, warnings ...string) {
-	g.disk, g.proof, g.extra, g.settled = i, proof, warnings, true
+	g.disk = i
+	g.proof = proof
+	g.extra = warnings
+	g.settled = true
 	f.claimed[i] = append(f.claimed[i], g)
 }
 
@@ -280,7 +284,8 @@ func (f *finder) named() {
 		var ref string
 		for _, m := range g.members {
 			if m.With != "" {
-				refs[m.With], ref = true, m.With
+				refs[m.With] = true
+				ref = m.With
 			}
 		}
 		switch {
@@ -314,7 +319,9 @@ func (f *finder) named() {
 			continue
 		}
 		for _, g := range gs {
-			g.disk, g.extra, g.maybe = -1, nil, []int{i}
+			g.disk = -1
+			g.extra = nil
+			g.maybe = []int{i}
 			g.ask("%s is named for more than one slot", Describe(f.all[i]))
 		}
 		delete(f.claimed, i)
@@ -436,7 +443,7 @@ func (f *finder) elsewhere() {
 	sure := len(candidates) <= len(open)
 	for _, i := range candidates {
 		d := f.all[i]
-		if unavailableReason(d) != "" || d.Serial == "" && d.WWN == "" {
+		if unavailableReason(d) != "" || (d.Serial == "" && d.WWN == "") {
 			sure = false
 		}
 		for _, g := range open {
@@ -467,7 +474,7 @@ func (f *finder) arrivals(groups []*group) []int {
 			fresh := g.fresh(d)
 			// Without a record of the earlier disks, assume that a disk in use was already
 			// present.
-			if fresh == other && len(d.OSDs) == 0 || fresh == unknown && unavailableReason(d) == "" {
+			if (fresh == other && len(d.OSDs) == 0) || (fresh == unknown && unavailableReason(d) == "") {
 				found = append(found, i)
 				break
 			}
@@ -519,7 +526,8 @@ func (f *finder) stage(groups []*group, disks []int, fits func(*group, int) bool
 			}
 			d := f.all[disks[mine]]
 			f.claim(g, disks[mine], fmt.Sprintf("the old disk (serial %s) is gone, and this one (serial %s) came after the OSD was destroyed", g.old.Serial, d.Serial))
-			groups, disks = slices.Delete(slices.Clone(groups), gi, gi+1), slices.Delete(slices.Clone(disks), mine, mine+1)
+			groups = slices.Delete(slices.Clone(groups), gi, gi+1)
+			disks = slices.Delete(slices.Clone(disks), mine, mine+1)
 			again = true
 			break
 		}
@@ -543,7 +551,8 @@ func only(n int, fits func(int) bool) int {
 }
 
 func near(a, b uint64) bool {
-	lo, hi := min(a, b), max(a, b)
+	lo := min(a, b)
+	hi := max(a, b)
 	return hi-lo <= hi/100*sizePercent
 }
 

@@ -37,7 +37,7 @@ func holds(d device.Device) bool {
 // part reports whether d may be a member of an old device that had no serial: an unassembled RAID
 // member, or a path while multipathd is stopped.
 func (g *group) part(d device.Device, all []device.Device) bool {
-	if g.old.Serial != "" || g.old.WWN != "" || d.FSType != memberType && !strings.HasSuffix(d.FSType, "_raid_member") {
+	if g.old.Serial != "" || g.old.WWN != "" || (d.FSType != memberType && !strings.HasSuffix(d.FSType, "_raid_member")) {
 		return false
 	}
 	return !slices.ContainsFunc(all, func(o device.Device) bool { return o.Size > 0 && slices.Contains(d.Children, o.Name) })

@@ -54,7 +54,8 @@ type Filter struct {
 func NewFilter(patterns string, loop bool) (Filter, error) {
 	f := Filter{loop: loop}
 	for _, p := range strings.Split(patterns, ",") {
-		if p = strings.TrimSpace(p); p == "" {
+		p = strings.TrimSpace(p)
+		if p == "" {
 			continue
 		}
 		re, err := regexp.Compile(p)
@@ -69,7 +70,7 @@ func NewFilter(patterns string, loop bool) (Filter, error) {
 // Includes reports whether the device with this kernel name passes the filter.
 func (f Filter) Includes(name string) bool {
 	// Ignore non-local and transient devices.
-	if device.NeverOpen(name) || device.Numbered(name, "ram", "fd", "sr") || !f.loop && strings.HasPrefix(name, "loop") {
+	if device.NeverOpen(name) || device.Numbered(name, "ram", "fd", "sr") || (!f.loop && strings.HasPrefix(name, "loop")) {
 		return false
 	}
 	return !slices.ContainsFunc(f.patterns, func(re *regexp.Regexp) bool { return re.MatchString(name) })

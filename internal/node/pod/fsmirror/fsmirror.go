@@ -33,7 +33,8 @@ type Reporter struct {
 // Report publishes the progress of each filesystem if it has changed.
 func (r *Reporter) Report(ctx context.Context) error {
 	if r.pools == nil {
-		r.published, r.pools = map[string]string{}, map[string]string{}
+		r.published = map[string]string{}
+		r.pools = map[string]string{}
 	}
 	all, err := r.read()
 	for filesystem, progress := range all {
@@ -84,7 +85,8 @@ func (r *Reporter) publish(ctx context.Context, filesystem string, progress fs.P
 		}
 	}
 	at := fs.ProgressObject(r.pools[filesystem])
-	if _, err = r.Run(ctx, raw, "rados", "--pool="+at.Pool, "--namespace="+at.Namespace, "put", at.Name, "-"); err == nil {
+	_, err = r.Run(ctx, raw, "rados", "--pool="+at.Pool, "--namespace="+at.Namespace, "put", at.Name, "-")
+	if err == nil {
 		r.published[filesystem] = string(raw)
 	}
 	return err

@@ -102,7 +102,8 @@ func AwaitIdle(ctx context.Context, dir, bound string) error {
 			} `json:"rgw"`
 		}
 		reply, err := asok.Query(sockets[own], "perf dump", 10*time.Second)
-		if err = cmp.Or(err, json.Unmarshal(ceph.StandardJSON(reply), &counters)); err != nil || counters.RGW.Active <= 0 {
+		err = cmp.Or(err, json.Unmarshal(ceph.StandardJSON(reply), &counters))
+		if err != nil || counters.RGW.Active <= 0 {
 			return err
 		}
 	}
@@ -126,7 +127,8 @@ func Drain(log string, out io.Writer) error {
 		n, err = f.Read(buffer)
 		end += int64(n)
 		if fresh := bytes.TrimLeft(buffer[:n], "\x00"); len(fresh) > 0 {
-			if _, err = out.Write(fresh); err == nil {
+			_, err = out.Write(fresh)
+			if err == nil {
 				err = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 0, end)
 			}
 		}

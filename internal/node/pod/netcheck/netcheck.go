@@ -127,7 +127,7 @@ func (r Request) pick(network string, s Source, locals []Local, fallback netip.A
 	}
 	attached := s.Interface == ""
 	for _, l := range locals {
-		if l.Addr.Is6() != r.IPv6 || s.Interface != "" && l.Interface != s.Interface {
+		if l.Addr.Is6() != r.IPv6 || (s.Interface != "" && l.Interface != s.Interface) {
 			continue
 		}
 		attached = true

@@ -52,7 +52,8 @@ func (p Policy) Config() (string, error) {
 	switch p.Period {
 	case "":
 	case "hourly", "daily", "weekly", "monthly":
-		lines, limit = append(lines, p.Period), "maxsize "
+		lines = append(lines, p.Period)
+		limit = "maxsize "
 	default:
 		return "", fmt.Errorf("--period: %q is not hourly, daily, weekly or monthly", p.Period)
 	}
@@ -118,7 +119,8 @@ func (o Options) once(ctx context.Context, config string) error {
 		args = append(args, "--state", o.State)
 	}
 	cmd := exec.CommandContext(ctx, o.Program, append(args, config)...) //nolint:gosec // fixed by the pod's spec, no shell
-	cmd.Stdout, cmd.Stderr = o.Out, o.Out
+	cmd.Stdout = o.Out
+	cmd.Stderr = o.Out
 	err := cmd.Run()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		_, err = fmt.Fprintf(o.Out, "rotating logs by %s: %v\n", config, exit)

@@ -123,7 +123,8 @@ func Option(store *cephv1.CephObjectStore, name string) options.Option {
 func (r *resolver) set(field, name string, value any) {
 	v := options.Value{Text: ceph.NewSecret(fmt.Sprint(value)), From: field}
 	if data, ok := value.([]byte); ok {
-		v.Text, v.FromSecret = ceph.NewSecret(string(data)), true
+		v.Text = ceph.NewSecret(string(data))
+		v.FromSecret = true
 	}
 	r.Options[Option(r.store, name)] = v
 }
@@ -193,7 +194,7 @@ func (r *resolver) protocols() {
 // hosting lists every name of the Service, because RGW takes an unlisted host for a bucket.
 func (r *resolver) hosting() {
 	h := r.store.Spec.Hosting
-	if h == nil || h.AdvertiseEndpoint == nil && len(h.DNSNames) == 0 {
+	if h == nil || (h.AdvertiseEndpoint == nil && len(h.DNSNames) == 0) {
 		return
 	}
 	for i, name := range h.DNSNames {
@@ -204,7 +205,8 @@ func (r *resolver) hosting() {
 	if e := h.AdvertiseEndpoint; e != nil && len(validation.IsDNS1123Subdomain(strings.ToLower(e.DnsName))) > 0 {
 		r.problem("spec.hosting.advertiseEndpoint.dnsName", "%q must be a host name without scheme, port or wildcard", e.DnsName)
 	}
-	short, long := r.store.ServiceName(), r.store.ServiceDomainName()
+	short := r.store.ServiceName()
+	long := r.store.ServiceDomainName()
 	advertised := objectstore.Advertised(r.store).Host
 	others := sets.New(h.DNSNames...).Insert(short, short+"."+r.store.Namespace, long, long+".cluster.local")
 	for _, endpoint := range r.zone.CustomEndpoints {
@@ -247,7 +249,8 @@ func (r *resolver) mounts() {
 			r.problem(field+".volumeSource", "set one source")
 		} else if s := m.VolumeSource.Secret; s != nil {
 			data, found := r.secrets(s.SecretName)
-			if r.Mounted = append(r.Mounted, data); !found && !ptr.Deref(s.Optional, false) {
+			r.Mounted = append(r.Mounted, data)
+			if !found && !ptr.Deref(s.Optional, false) {
 				r.missing(field, s.SecretName)
 			}
 		}
@@ -267,7 +270,8 @@ func (r *resolver) settings() {
 		r.set(UserOptionField+name+"]", name, g.RgwConfig[name])
 	}
 	for _, name := range slices.Sorted(maps.Keys(g.RgwConfigFromSecret)) {
-		field, ref := "spec.gateway.rgwConfigFromSecret["+name+"]", g.RgwConfigFromSecret[name]
+		field := "spec.gateway.rgwConfigFromSecret[" + name + "]"
+		ref := g.RgwConfigFromSecret[name]
 		if data, _ := r.secrets(ref.Name); len(data[ref.Key]) > 0 || !ptr.Deref(ref.Optional, false) {
 			r.set(field, name, r.secret(field, ref.Name, ref.Key))
 		}

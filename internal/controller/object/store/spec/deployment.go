@@ -19,7 +19,9 @@ import (
 // read only once, replaces the pods. mimeTypes is the content of the MIME types ConfigMap, or "".
 // pods are the store's current pods.
 func (b Builder) Deployment(startupOptions map[string]string, mimeTypes string, pods []corev1.Pod) *appsv1.Deployment {
-	c, d, g := b.Cluster, b.daemon(), &b.Store.Spec.Gateway
+	c := b.Cluster
+	d := b.daemon()
+	g := &b.Store.Spec.Gateway
 	c.HostNetwork = b.hostNetwork()
 	u := podspec.UserOfChild(b.Store)
 	pod := corev1.PodSpec{
@@ -40,7 +42,8 @@ func (b Builder) Deployment(startupOptions map[string]string, mimeTypes string, 
 	if g.OpsLogSidecar != nil {
 		// A native sidecar stops after the gateway, so the last requests are printed too.
 		sidecar := b.helper("ops-log", []string{"ops-log", opsLog(d)}, corev1.VolumeMount{Name: podspec.VolumeData, MountPath: d.DataDir()})
-		sidecar.RestartPolicy, sidecar.Resources = new(corev1.ContainerRestartPolicyAlways), g.OpsLogSidecar.Resources
+		sidecar.RestartPolicy = new(corev1.ContainerRestartPolicyAlways)
+		sidecar.Resources = g.OpsLogSidecar.Resources
 		pod.InitContainers = append(pod.InitContainers, sidecar)
 	}
 	podspec.Place(&pod, u.Placement)
@@ -71,14 +74,15 @@ func strategy(instances int32, pods []corev1.Pod) appsv1.DeploymentStrategy {
 		}
 	}
 	update := &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromInt32(1)), MaxUnavailable: new(intstr.FromInt32(0))}
-	if instances > 1 || pending && exclusive {
+	if instances > 1 || (pending && exclusive) {
 		update.MaxUnavailable = new(intstr.FromInt32(1))
 	}
 	return appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: update}
 }
 
 func (b Builder) container(d podspec.Daemon, u podspec.User, mimeTypes bool) corev1.Container {
-	c, g := b.Cluster, &b.Store.Spec.Gateway
+	c := b.Cluster
+	g := &b.Store.Spec.Gateway
 	// Without tcp_nodelay, a small response on a reused connection waits 40 ms for a delayed ACK.
 	frontend := "beast tcp_nodelay=1"
 	var ports []corev1.ContainerPort

@@ -52,9 +52,11 @@ func (r *resolver) certificate() {
 		r.problem("spec.gateway.securePort", "must differ from spec.gateway.port")
 	}
 	name := cmp.Or(g.SSLCertificateRef, g.ServingCertificateSecret())
-	chain, key := r.secret(certificateField, name, corev1.TLSCertKey, "cert"), r.secret(certificateField, name, corev1.TLSPrivateKeyKey, "cert")
+	chain := r.secret(certificateField, name, corev1.TLSCertKey, "cert")
+	key := r.secret(certificateField, name, corev1.TLSPrivateKeyKey, "cert")
 	if _, err := tls.X509KeyPair(chain, key); err == nil {
-		r.Files[CertificateFile], r.Files[keyFile] = chain, key
+		r.Files[CertificateFile] = chain
+		r.Files[keyFile] = key
 		r.trust(name, chain)
 	} else if chain != nil && key != nil {
 		r.problem(certificateField, "Secret %q is not a usable certificate and key: %v", name, err)
@@ -65,7 +67,8 @@ func (r *resolver) caBundle() {
 	const field = "spec.gateway.caBundleRef"
 	if name := r.store.Spec.Gateway.CaBundleRef; name != "" {
 		bundle := r.secret(field, name, "cabundle")
-		if r.Files[caBundleFile] = bundle; bundle != nil && Certificates(bundle) == "" {
+		r.Files[caBundleFile] = bundle
+		if bundle != nil && Certificates(bundle) == "" {
 			r.problem(field, "Secret %q holds no valid PEM certificate", name)
 		}
 	}
@@ -130,7 +133,8 @@ func (r *resolver) keystone() {
 	default:
 		r.problem(at+"implicitTenants", "must be true, false, swift or s3")
 	}
-	field, name := at+"serviceUserSecretName", k.ServiceUserSecretName
+	field := at + "serviceUserSecretName"
+	name := k.ServiceUserSecretName
 	domain := r.secret(field, name, "OS_USER_DOMAIN_NAME")
 	r.set(field, "rgw_keystone_admin_domain", domain)
 	r.set(field, "rgw_keystone_admin_project", r.secret(field, name, "OS_PROJECT_NAME"))
@@ -152,7 +156,8 @@ func (r *resolver) vault(field, backendFlag, prefix string, kms cephv1.KeyManage
 	if !kms.IsEnabled() {
 		return
 	}
-	details, at := kms.ConnectionDetails, field+".connectionDetails."
+	details := kms.ConnectionDetails
+	at := field + ".connectionDetails."
 	oneOf := func(key, fallback string, allowed ...string) string {
 		value := cmp.Or(details[key], fallback)
 		if !slices.Contains(allowed, value) {
@@ -161,7 +166,8 @@ func (r *resolver) vault(field, backendFlag, prefix string, kms cephv1.KeyManage
 		return value
 	}
 	r.flag(backendFlag, oneOf("KMS_PROVIDER", "", "vault"))
-	if r.flag(prefix+"addr", details["VAULT_ADDR"]); details["VAULT_ADDR"] == "" {
+	r.flag(prefix+"addr", details["VAULT_ADDR"])
+	if details["VAULT_ADDR"] == "" {
 		r.problem(at+"VAULT_ADDR", "is required")
 	}
 	engine := oneOf("VAULT_SECRET_ENGINE", "", engines...)
@@ -173,7 +179,8 @@ func (r *resolver) vault(field, backendFlag, prefix string, kms cephv1.KeyManage
 		r.flag(prefix+"prefix", "/v1/transit")
 	}
 	method := oneOf("VAULT_AUTH_METHOD", "token", "token", "agent")
-	if r.flag(prefix+"auth", method); method == "token" {
+	r.flag(prefix+"auth", method)
+	if method == "token" {
 		r.file(prefix+"token-file", prefix+"token", r.secret(field+".tokenSecretName", kms.TokenSecretName, "token"))
 	}
 	if skip, _ := strconv.ParseBool(details["VAULT_SKIP_VERIFY"]); skip {

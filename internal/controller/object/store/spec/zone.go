@@ -47,7 +47,7 @@ const EndpointFormat = "must have the form http[s]://host[:port]"
 // EndpointHost returns the host of a gateway's URL, or "" if the URL is invalid.
 func EndpointHost(endpoint string) string {
 	u, err := url.Parse(endpoint)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.User != nil || strings.ContainsAny(endpoint, ",?#$ ") {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.User != nil || strings.ContainsAny(endpoint, ",?#$ ") {
 		return ""
 	}
 	return u.Hostname()
@@ -158,7 +158,7 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 	}
 	for field, namespace := range systemNamespaces() {
 		// A newer release adds fields, which default to dedicated pools that do not exist.
-		if at := rgw.Location(zone.Text(field)); shared && at != "" && (!inUse || !l.Owns(at) && !poolExists(at.Pool())) {
+		if at := rgw.Location(zone.Text(field)); shared && at != "" && (!inUse || (!l.Owns(at) && !poolExists(at.Pool()))) {
 			edited[field] = l.at(main.MetadataPoolName, namespace)
 		}
 	}
@@ -167,7 +167,8 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 		all[defaultPlacement] = all[chosen]
 	}
 	for _, entry := range edited.List("placement_pools") {
-		name, have := entry.Text("key"), entry.Child("val")
+		name := entry.Text("key")
+		have := entry.Child("val")
 		switch want := all[name]; {
 		case want == nil && name != defaultPlacement && l.Owns(rgw.Location(have.Text("index_pool"))):
 			dropped = append(dropped, rgw.Locations(have)...)
@@ -178,7 +179,8 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 			if err != nil {
 				return nil, nil, err
 			}
-			all[name], dropped = have, append(dropped, classes...)
+			all[name] = have
+			dropped = append(dropped, classes...)
 		}
 	}
 	var entries []rgw.Document
@@ -192,14 +194,17 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 // editPlacement adds and removes the storage classes of have.
 func (l Layout) editPlacement(name string, have, want rgw.Document) (dropped []rgw.Location, err error) {
 	same := func(have, want rgw.Document, field string) {
-		if from, to := rgw.Location(have.Text(field)).Pool(), rgw.Location(want.Text(field)).Pool(); from != to && err == nil {
+		from := rgw.Location(have.Text(field)).Pool()
+		to := rgw.Location(want.Text(field)).Pool()
+		if from != to && err == nil {
 			err = kit.Terminal("spec.sharedPools", "placement %s uses pool %s, and its objects would be lost in a change to %s; add another placement instead",
 				name, from, to)
 		}
 	}
 	same(have, want, "index_pool")
 	same(have, want, "data_extra_pool")
-	classes, wanted := have.Child("storage_classes"), want.Child("storage_classes").Clone()
+	classes := have.Child("storage_classes")
+	wanted := want.Child("storage_classes").Clone()
 	for _, class := range slices.Sorted(maps.Keys(classes)) {
 		if wanted[class] != nil {
 			same(classes.Child(class), wanted.Child(class), "data_pool")
@@ -239,7 +244,8 @@ func (l Layout) EditTargets(group, zone rgw.Document) {
 		targets = append(targets, target)
 	}
 	slices.SortFunc(targets, func(a, b rgw.Document) int { return cmp.Compare(a.Text("name"), b.Text("name")) })
-	if group["placement_targets"] = targets; peers && group.Text("master_zone") != zone.Text("id") {
+	group["placement_targets"] = targets
+	if peers && group.Text("master_zone") != zone.Text("id") {
 		return
 	}
 	current, _, _ := strings.Cut(group.Text("default_placement"), "/") // a class may follow
