@@ -99,7 +99,8 @@ func root() *cobra.Command {
 // rejectUnknown makes a mistyped subcommand an error. By default it prints the help and succeeds.
 func rejectUnknown(cmd *cobra.Command) {
 	if !cmd.Runnable() {
-		cmd.Args, cmd.RunE = cobra.NoArgs, func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+		cmd.Args = cobra.NoArgs
+		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	}
 	for _, sub := range cmd.Commands() {
 		rejectUnknown(sub)

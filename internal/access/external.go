@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // An external cluster, the provider, belongs to someone else. A Reader therefore refuses to open one
@@ -48,7 +49,7 @@ const (
 	// ImportPoll is the period for noticing new CSI Secrets, which are not watched.
 	ImportPoll = 30 * time.Second
 
-	importHint = "apply the output of `castellan external export`; see docs/guides/external-cluster.md"
+	importHint = "apply the output of `castellan external export`; see " + names.DocsURL + "guides/external-cluster.md"
 )
 
 // ReadingProviders returns a Reader that also opens external clusters, with a connection that sends

@@ -51,6 +51,8 @@ func mergeBlockers(a, b Wait) Wait {
 	if strings.HasPrefix(b.Hint, a.Hint) {
 		a.Hint = ""
 	}
-	a.Hint, a.Also, a.For = join("; ", a.Hint, b.Hint), join("; ", a.Also, b.Also), sooner(a.For, b.For)
+	a.Hint = join("; ", a.Hint, b.Hint)
+	a.Also = join("; ", a.Also, b.Also)
+	a.For = sooner(a.For, b.For)
 	return a
 }

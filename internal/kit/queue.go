@@ -45,7 +45,8 @@ func newFairQueue(name string, backoff workqueue.TypedRateLimiter[reconcile.Requ
 	q := &fairQueue{TypedRateLimiter: backoff, turns: newTurns(perNamespace), delayed: map[reconcile.Request]*delay{}}
 	q.TypedInterface = workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[reconcile.Request]{Name: name, Queue: q.turns})
 	if pollGap > 0 {
-		q.slowPolls, q.driftChecks = q.newPolls(pollGap), q.newPolls(pollGap)
+		q.slowPolls = q.newPolls(pollGap)
+		q.driftChecks = q.newPolls(pollGap)
 	}
 	return q
 }

@@ -76,7 +76,9 @@ func Resolve(details map[string]string, tokenSecret string, secret func(name str
 		for _, key := range []string{"READ_TIMEOUT", "WRITE_TIMEOUT"} {
 			r.check(key, "must be 1 to 255 seconds", func(v string) bool { n, err := strconv.ParseUint(v, 10, 8); return err == nil && n > 0 })
 		}
-		c.CA, c.Cert, c.Key = credential("CA_CERT"), credential("CLIENT_CERT"), credential("CLIENT_KEY")
+		c.CA = credential("CA_CERT")
+		c.Cert = credential("CLIENT_CERT")
+		c.Key = credential("CLIENT_KEY")
 	case Azure:
 		r.require("AZURE_VAULT_URL", "AZURE_CLIENT_ID", "AZURE_TENANT_ID", "AZURE_CERT_SECRET_NAME")
 		r.url("AZURE_VAULT_URL")

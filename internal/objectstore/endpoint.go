@@ -75,7 +75,8 @@ func (o *Opener) externalKey(ctx context.Context, namespace, endpoint string) (c
 		return c, err
 	}
 	field := func(name string) ceph.Secret { return ceph.NewSecret(string(bytes.TrimSpace(secret.Data[name]))) }
-	c.AccessKey, c.SecretKey = field("accessKey"), field("secretKey")
+	c.AccessKey = field("accessKey")
+	c.SecretKey = field("secretKey")
 	if c.AccessKey.IsZero() || c.SecretKey.IsZero() {
 		return c, kit.Waiting(kit.Wait{Reason: ReasonNotReady, Blocked: true, For: retryAfter, Message: fmt.Sprintf(
 			"there is no key for the gateway at %s. Create Secret %s/%s with accessKey and secretKey, or the CephObjectStore that the StorageClass names",

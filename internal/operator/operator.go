@@ -223,7 +223,8 @@ func self(ctx context.Context, live client.Reader, namespace, version string) (p
 			own = c
 		}
 	}
-	op.Image, op.FullImage = cmp.Or(os.Getenv("CASTELLAN_NODE_IMAGE"), own.Image), own.Image
+	op.Image = cmp.Or(os.Getenv("CASTELLAN_NODE_IMAGE"), own.Image)
+	op.FullImage = own.Image
 	op.PullPolicy = own.ImagePullPolicy
 	op.PullSecrets = pod.Spec.ImagePullSecrets
 	op.Created = pod.CreationTimestamp.Unix()
@@ -254,7 +255,7 @@ func (p *process) manage(ctx context.Context) error {
 		p.operator.Image, "scope", got.String(), "controllers", p.flags.controllers)
 	if narrowed {
 		p.log.Info("configured to watch all namespaces, but Secrets cannot be read cluster-wide: watching the operator's namespace, "+
-			"and those with a CephCluster or Driver in which it has its Role", "hint", "see docs/guides/operator.md")
+			"and those with a CephCluster or Driver in which it has its Role", "hint", "see "+names.DocsURL+"guides/operator.md")
 	}
 	mgr, err := p.manager(got)
 	if err != nil {
@@ -404,7 +405,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 		}
 	}
 	if !s.tenants {
-		p.log.Info("bucket claims are off: the operator may not watch them in all namespaces", "hint", "apply deploy/bucket-claims.yaml")
+		p.log.Info("bucket claims are off: the operator may not watch them in all namespaces", "hint", "set enableBucketClaims in the chart rook-ceph or apply deploy/bucket-claims.yaml")
 		list, missing = withoutClaims(list, missing)
 	}
 	if err := mgr.Add(p.awaitOptionalRoles(s, func() { restart(errScope) })); err != nil {

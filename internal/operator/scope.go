@@ -25,6 +25,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -180,7 +181,7 @@ func (p *process) awaitScope(got scope, wanted func() *scope, changed func()) ma
 			checked = time.Now()
 			if err == nil && len(next.denied) > 0 && !slices.Equal(next.denied, logged) {
 				logged = next.denied
-				p.log.Info("not watching namespaces in which the operator has no Role", "namespaces", logged, "hint", "see docs/guides/operator.md")
+				p.log.Info("not watching namespaces in which the operator has no Role", "namespaces", logged, "hint", "see "+names.DocsURL+"guides/operator.md")
 			}
 			return err == nil && next.String() != got.String(), nil
 		})

@@ -71,7 +71,7 @@ type NetworkReport []networkCheck
 // Err returns an error if a check has failed.
 func (r NetworkReport) Err() error {
 	if slices.ContainsFunc(r, func(c networkCheck) bool { return !c.OK }) {
-		return errors.New("the network check failed; see docs/guides/networking.md")
+		return errors.New("the network check failed; see " + names.DocsURL + "guides/networking.md")
 	}
 	return nil
 }

@@ -162,7 +162,8 @@ func (r *fromBackup) check(ctx context.Context) error {
 		switch {
 		case r.earlier == "" && r.hasLeftovers() && c.DeletionTimestamp == nil:
 		case r.Restoring == "" || c.Name != a.Cluster:
-			return fmt.Errorf("the CephCluster %s/%s exists, and a restore never replaces one: see docs/operations/backup.md#what-can-go-wrong", c.Namespace, c.Name)
+			return fmt.Errorf("the CephCluster %s/%s exists, and a restore never replaces one: see %s",
+				c.Namespace, c.Name, names.DocsURL+"operations/backup.md#what-can-go-wrong")
 		case r.Restoring != a.String():
 			return fmt.Errorf("the restore of the %s is unfinished: run it again with that file, and add --abort to give it up", r.Restoring)
 		}
@@ -334,7 +335,7 @@ func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) er
 
 func (r *fromBackup) addNotes(store *restore.Store) {
 	a := r.plan.Archive
-	r.note("Volumes and buckets that are newer than %s have no PVC or claim: see docs/operations/backup.md#changes-since-the-backup.",
+	r.note("Volumes and buckets that are newer than %s have no PVC or claim: see "+names.DocsURL+"operations/backup.md#changes-since-the-backup.",
 		a.Created.UTC().Format(time.RFC3339))
 	var others []string
 	for _, s := range r.plan.Stores {

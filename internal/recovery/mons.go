@@ -299,7 +299,9 @@ func (r *monRepair) addTools(d *appsv1.Deployment, pod *corev1.PodSpec) {
 	main := &pod.Containers[0]
 	provide := podspec.CopyBin(r.tools)
 	mount := corev1.VolumeMount{Name: "repair", MountPath: toolsDir}
-	provide.Name, provide.VolumeMounts[0].Name, provide.Resources = "copy-repair-tool", mount.Name, main.Resources
+	provide.Name = "copy-repair-tool"
+	provide.VolumeMounts[0].Name = mount.Name
+	provide.Resources = main.Resources
 	pod.InitContainers = append(pod.InitContainers, provide)
 	main.VolumeMounts = append(main.VolumeMounts, mount)
 	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: mount.Name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})

@@ -165,7 +165,7 @@ func (r *monRepair) confirm() error {
 		if zones.Of(&r.object.Spec) != nil {
 			what += "; if its zone was ever cut off and has not caught up, later writes are lost"
 			r.note("I/O needs the OSDs of both data zones, unless Ceph had already given one up. " +
-				"If one is lost, see docs/guides/stretch-cluster.md#when-the-mons-have-no-quorum.")
+				"If one is lost, see " + names.DocsURL + "guides/stretch-cluster.md#when-the-mons-have-no-quorum.")
 		}
 		return r.Env.Confirm(what, ConfirmRestore, r.Confirm)
 	}

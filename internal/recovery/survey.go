@@ -89,7 +89,9 @@ func (r *fromBackup) surveyNodes(ctx context.Context) error {
 	pods := map[string]*corev1.Pod{}
 	for _, n := range r.nodes {
 		pod := r.surveyPod(n.Name, surveyDir, corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: r.saved.Spec.DataDirHostPath}})
-		pod.Spec.NodeName, pod.Spec.HostIPC, pods[n.Name] = n.Name, true, pod
+		pod.Spec.NodeName = n.Name
+		pod.Spec.HostIPC = true
+		pods[n.Name] = pod
 		pod.Spec.Volumes = append(pod.Spec.Volumes, osdspec.DeviceVolumes()...)
 		pod.Spec.Containers[0].VolumeMounts = append(pod.Spec.Containers[0].VolumeMounts, osdspec.DeviceMounts()...)
 	}
@@ -109,7 +111,8 @@ func (r *fromBackup) surveyPVCs(ctx context.Context) error {
 	for _, id := range r.monPVCs() {
 		source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: monspec.Name(id)}}
 		pod := r.surveyPod(id, surveyDir+"/mon-"+id, source)
-		pod.Spec.Tolerations, pods["mon."+id] = r.monUser().Placement.Tolerations, pod
+		pod.Spec.Tolerations = r.monUser().Placement.Tolerations
+		pods["mon."+id] = pod
 	}
 	return r.survey(ctx, pods, true)
 }

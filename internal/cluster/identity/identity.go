@@ -78,7 +78,8 @@ func New(random io.Reader, c Cipher, now time.Time) (Identity, error) {
 	if _, err := io.ReadFull(random, u); err != nil {
 		return Identity{}, fmt.Errorf("creating an fsid: %w", err)
 	}
-	u[6], u[8] = u[6]&0x0f|0x40, u[8]&0x3f|0x80 // RFC 9562, version 4
+	u[6] = u[6]&0x0f | 0x40
+	u[8] = u[8]&0x3f | 0x80 // RFC 9562, version 4
 	id := Identity{FSID: fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:]), User: AdminUser}
 	var err error
 	if id.Mon, err = NewKey(random, c, now); err != nil {
@@ -102,7 +103,8 @@ func Parse(data map[string][]byte) (Identity, error) {
 	get := func(key string) string { return strings.TrimSpace(string(data[key])) }
 	id := Identity{FSID: get("fsid"), Mon: ceph.NewSecret(get("mon-secret")), User: get("ceph-username"), Key: ceph.NewSecret(get("ceph-secret"))}
 	if id.User == "" && len(data["admin-secret"]) > 0 { // as clusters before 1.0 kept it
-		id.User, id.Key = AdminUser, ceph.NewSecret(get("admin-secret"))
+		id.User = AdminUser
+		id.Key = ceph.NewSecret(get("admin-secret"))
 	}
 	var missing []string
 	lacks := map[string]bool{"fsid": id.FSID == "", "mon-secret": id.Mon.IsZero(), "ceph-username": id.User == "", "ceph-secret": id.Key.IsZero()}

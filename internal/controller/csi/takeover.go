@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Reasons of a Driver that replaces pods which Rook runs itself.
@@ -140,7 +141,7 @@ func takeoverBlocked(blockers []former.Blocker) *kit.Wait {
 	return &kit.Wait{
 		Reason:  ReasonTakeoverBlocked,
 		Message: "Rook's pods keep serving this driver: " + kit.FewOf(problems, "; "),
-		Hint:    strings.Join(slices.Compact(hints), "; ") + "; see docs/reference/csi-takeover.md",
+		Hint:    strings.Join(slices.Compact(hints), "; ") + "; see " + names.DocsURL + "reference/csi-takeover.md",
 		Blocked: true,
 		For:     time.Minute,
 	}

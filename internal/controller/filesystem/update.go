@@ -134,7 +134,10 @@ func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit
 		retiring = strings.TrimPrefix(r.Restart[0], "mds.")
 	}
 	// A standby may be about to receive a rank, so none stops while ranks are being added.
-	if m := s.fs.MDSMap; s.mds[retiring].Up() && !m.Offline() && (ranks > m.MaxMDS || (m.Serving() && len(m.In) < m.MaxMDS && s.mds[retiring].State == fs.Standby)) {
+	m := s.fs.MDSMap
+	standbyHasFreeRank := m.Serving() && len(m.In) < m.MaxMDS && s.mds[retiring].State == fs.Standby
+	ranksAreGrowing := ranks > m.MaxMDS || standbyHasFreeRank
+	if s.mds[retiring].Up() && !m.Offline() && ranksAreGrowing {
 		r.Apply = slices.DeleteFunc(r.Apply, func(o kit.Object) bool { return o.GetName() == mdsName(retiring) })
 	}
 	if len(s.Deployments)+len(r.Apply) > 0 { // each setting takes a second, in which the first pods can start

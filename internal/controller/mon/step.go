@@ -373,7 +373,8 @@ func abandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Pl
 	if !slices.Contains(a.IDs, list.Placing) || (!onPVCs && !exporting(cl)) {
 		return nil
 	}
-	list.Placing, a.List = "", &list
+	list.Placing = ""
+	a.List = &list
 	return store(observed, a, p)
 }
 

@@ -47,7 +47,7 @@ func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Conditi
 		deleted.Status = metav1.ConditionTrue
 		deleted.Reason = "HeldByFinalizer"
 		deleted.Message = "ConfigMap " + endpoints.ConfigMap + " has been deleted and is not recreated yet. " +
-			"If this lasts, back it up, because the mons cannot be located without it; see docs/operations/mons.md"
+			"If this lasts, back it up, because the mons cannot be located without it; see " + names.DocsURL + "operations/mons.md"
 	}
 	if old := msgr1Mons(cl, observed.State.List); len(old) > 0 {
 		v1.Status = metav1.ConditionTrue

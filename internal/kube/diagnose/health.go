@@ -1,10 +1,12 @@
 package diagnose
 
+import "github.com/castellan-storage/castellan/internal/names"
+
 // The explanation of the health checks for which AESKeyCheck is true.
 const (
 	AESKeysCode   = "AUTH_INSECURE_*"
 	AESKeys       = "the cluster allows aes keys, which CSI needs below Linux 7.0 or ceph-csi 3.17.1"
-	AESKeysRemedy = "mute the AUTH_INSECURE checks in spec.healthCheck.muteHealthWarning, or move to aes256k: docs/operations/cephx-keys.md"
+	AESKeysRemedy = "mute the AUTH_INSECURE checks in spec.healthCheck.muteHealthWarning, or move to aes256k: " + names.DocsURL + "operations/cephx-keys.md"
 )
 
 // AESKeyCheck reports whether a health check of Ceph follows from the default key type of CSI.

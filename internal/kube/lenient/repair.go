@@ -64,7 +64,8 @@ func (d *Decoder) Repair(raw []byte) []byte {
 		annotations, _ := metadata["annotations"].(object)
 		marked := object{}
 		maps.Copy(marked, annotations)
-		marked[names.UnreadableAnnotation], metadata["annotations"] = problem, marked
+		marked[names.UnreadableAnnotation] = problem
+		metadata["annotations"] = marked
 	}
 	return encode(obj)
 }

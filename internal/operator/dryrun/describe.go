@@ -120,7 +120,8 @@ func (c *reconciliation) describe(ctx context.Context) error {
 		if len(f.Batches) > 0 {
 			restart := remote.Restart{Stage: f.Stage, Batches: f.Batches, Note: f.Note}
 			if f.Obstacle != nil {
-				restart.Obstacle, shown = f.Obstacle.String(), append(shown, f.Obstacle.Reason)
+				restart.Obstacle = f.Obstacle.String()
+				shown = append(shown, f.Obstacle.Reason)
 			}
 			c.out.Restarts = append(c.out.Restarts, restart)
 			if f.Type == names.OSD {

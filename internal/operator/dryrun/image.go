@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/release"
 )
@@ -90,7 +91,7 @@ func (r *run) warnOfSignatures(ctx context.Context, cl *cephv1.CephCluster) erro
 	}
 	if len(zones.Items) > 0 {
 		note(&r.out.Warnings, "%s: upgraded gateways reject the requests of other zones unless rgw_sigv4_insecure is set before the upgrade; "+
-			"see docs/guides/object-multisite.md", kit.Name(cl))
+			"see "+names.DocsURL+"guides/object-multisite.md", kit.Name(cl))
 	}
 	return nil
 }

@@ -142,7 +142,7 @@ func (in Inventory) Sizes(pvcs wire.PVCs) (string, error) {
 		case pvc == nil:
 			return "", fmt.Errorf("its PVC %s is missing, or has not been adopted yet; if it is lost, replace or remove the OSD", name)
 		case pvc.DeletionTimestamp != nil:
-			return "", fmt.Errorf("its PVC %s is being deleted; recreate it (see docs/guides/osds-on-pvcs.md), or replace or remove the OSD", name)
+			return "", fmt.Errorf("its PVC %s is being deleted; recreate it (see "+names.DocsURL+"guides/osds-on-pvcs.md), or replace or remove the OSD", name)
 		default:
 			sizes = append(sizes, string(role)+"="+pvc.Status.Capacity.Storage().String())
 		}

@@ -41,7 +41,7 @@ func (p *planner) protect() {
 	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(p.PVCs)), func(name string) bool { return !held(p.PVCs[name]) || leaving.Has(name) })
 	if len(deleted) > 0 {
 		p.differ("the finalizer %s keeps the deleted PVC %s, which no new pod can use; "+
-			"replace or remove the OSD, or recreate the PVC as described in docs/guides/osds-on-pvcs.md",
+			"replace or remove the OSD, or recreate the PVC as described in "+names.DocsURL+"guides/osds-on-pvcs.md",
 			names.DisasterProtectionFinalizer, kit.Few(deleted))
 	}
 }

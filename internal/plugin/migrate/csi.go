@@ -17,6 +17,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -51,7 +52,7 @@ func (in *Installation) readCSI(ctx context.Context, c client.Reader) (csiState,
 // checkCSI covers what releases before 1.20 have besides Drivers.
 func (in *Installation) checkCSI(r *Report) {
 	for _, crd := range in.csi.alphaCRDs {
-		r.Unsupported.add(crd, true, "it has stored v1alpha1, which Castellan lacks; convert or delete it first (docs/reference/csi-takeover.md)")
+		r.Unsupported.add(crd, true, "it has stored v1alpha1, which Castellan lacks; convert or delete it first ("+names.DocsURL+"reference/csi-takeover.md)")
 	}
 	for _, p := range in.csi.plugins.List {
 		in.checkPlugin(p, r)

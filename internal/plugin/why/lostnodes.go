@@ -11,6 +11,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -108,7 +109,7 @@ func (q *inquiry) attachment(cl *cephv1.CephCluster, pv *corev1.PersistentVolume
 	if cl.Spec.IsExternal() {
 		f.Remedy = "the operator cannot fence for an external cluster: start the machine, or switch it off and then taint it " + corev1.TaintNodeOutOfService
 	} else if !plugin.CanFence(pv) {
-		f.Remedy = cmp.Or(f.Remedy, "see docs/operations/lost-node.md") + "; Ceph cannot fence this volume, so switch the machine off before it moves"
+		f.Remedy = cmp.Or(f.Remedy, "see "+names.DocsURL+"operations/lost-node.md") + "; Ceph cannot fence this volume, so switch the machine off before it moves"
 	}
 	return f
 }

@@ -52,9 +52,10 @@ func (q *inquiry) unattended(f *Finding, obj client.Object) bool {
 	if slices.ContainsFunc(kube.Conditions(obj), func(c metav1.Condition) bool { return c.ObservedGeneration >= obj.GetGeneration() }) {
 		return false
 	}
-	remedy := "check that the operator watches namespace " + obj.GetNamespace() + ": see ROOK_CURRENT_NAMESPACE_ONLY in docs/guides/operator.md"
+	remedy := "check that the operator watches namespace " + obj.GetNamespace() + ": see ROOK_CURRENT_NAMESPACE_ONLY in " + names.DocsURL + "guides/operator.md"
 	if kit.KindOf(obj) == "ObjectBucketClaim" {
-		remedy = "apply deploy/bucket-claims.yaml, and check that the StorageClass's provisioner is <cluster namespace>." + BucketProvisioner
+		remedy = "set enableBucketClaims in the chart rook-ceph or apply deploy/bucket-claims.yaml, " +
+			"and check that the StorageClass's provisioner is <cluster namespace>." + BucketProvisioner
 	}
 	f.is(Problem, "the operator has not reconciled it").do("%s", remedy).needs(q.operator(q.home(obj.GetNamespace())))
 	return true

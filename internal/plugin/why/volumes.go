@@ -34,7 +34,7 @@ func (q *inquiry) pvc(namespace, name, node string) *Finding {
 	case !found:
 		return f
 	case pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer):
-		return f.is(Problem, "deleted, and held for its data").do("recreate it, or replace its OSD: see docs/guides/osds-on-pvcs.md")
+		return f.is(Problem, "deleted, and held for its data").do("recreate it, or replace its OSD: see " + names.DocsURL + "guides/osds-on-pvcs.md")
 	case pvc.DeletionTimestamp != nil:
 		return f.is(Problem, "terminating, held by %s", kit.Few(pvc.Finalizers)).
 			do("delete the pods that use it: kubectl -n %s describe pvc %s", namespace, name)

@@ -98,7 +98,7 @@ Sets .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings
 {{- if and .Values.crds.csi .Values.csi.installCsiOperator }}
 {{- range list "cephconnections" "clientprofilemappings" "clientprofiles" "drivers" "operatorconfigs" }}
 {{- if lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" (print . ".csi.ceph.io") | dig "status" "storedVersions" list | has "v1alpha1" }}
-{{- include "castellan.refuse" (list $ (printf "the CRD %s.csi.ceph.io has stored v1alpha1: convert or delete it first (docs/reference/csi-takeover.md)" .)) }}
+{{- include "castellan.refuse" (list $ (printf "the CRD %s.csi.ceph.io has stored v1alpha1: convert or delete it first (https://github.com/castellan-storage/castellan/blob/main/docs/reference/csi-takeover.md)" .)) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -148,7 +148,7 @@ Sets .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings
 {{- if and $accounts (not .Values.csi.installCsiOperator) }}
 {{- include "castellan.refuse" (list . "nothing would give the CSI pods of this release the mons' addresses: set csi.installCsiOperator to true") }}
 {{- else if $accounts }}
-{{- include "castellan.warn" (list . "the CSI drivers keep their settings, and Rook's ServiceAccounts, which may read all Secrets: from now on, edit the Drivers or use the chart ceph-csi-drivers (docs/reference/csi-takeover.md)") }}
+{{- include "castellan.warn" (list . "the CSI drivers keep their settings, and Rook's ServiceAccounts, which may read all Secrets: from now on, edit the Drivers or use the chart ceph-csi-drivers (https://github.com/castellan-storage/castellan/blob/main/docs/reference/csi-takeover.md)") }}
 {{- end }}
 {{- end }}
 

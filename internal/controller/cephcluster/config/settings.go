@@ -130,9 +130,11 @@ func ratios(s cephv1.StorageScopeSpec, m cephosd.Map, record options.Record) (ou
 		st.new = st.have
 		switch {
 		case st.requested != nil:
-			st.new, entries[ratioKey(st.name)] = *st.requested, options.Entry{Want: strconv.FormatFloat(*st.requested, 'f', -1, 64)}
+			st.new = *st.requested
+			entries[ratioKey(st.name)] = options.Entry{Want: strconv.FormatFloat(*st.requested, 'f', -1, 64)}
 		case err == nil && !differ(st.have, asked) && differ(st.have, st.otherwise):
-			st.new, entries[ratioKey(st.name)] = st.otherwise, entry
+			st.new = st.otherwise
+			entries[ratioKey(st.name)] = entry
 		}
 	}
 	for _, st := range steps { // raising starts at the top

@@ -166,7 +166,7 @@ func (a adminUnused) confirm(ctx context.Context, live client.Reader, namespace 
 	for i := range gateways.Items {
 		// Rook's gateways copy the key when they start.
 		if pod := &gateways.Items[i]; pod.Status.Phase == corev1.PodRunning && slices.Contains(mountedSecrets(pod), identity.AdminKeyring) {
-			return held("remove the annotation "+names.AdoptedAnnotation+" from its Deployment; see docs/guides/nvmeof.md",
+			return held("remove the annotation "+names.AdoptedAnnotation+" from its Deployment; see "+names.DocsURL+"guides/nvmeof.md",
 				"the NVMe-oF gateway in pod %s uses the admin key", pod.Name), nil
 		}
 	}

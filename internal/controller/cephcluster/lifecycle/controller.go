@@ -516,7 +516,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 		lost.Status = metav1.ConditionTrue
 		lost.Reason = "HeldByFinalizer"
 		lost.Message = "Secret " + identity.Secret + " has been deleted, and a terminating namespace, a quota, a policy or another finalizer " +
-			"prevents its recreation. Back it up, because the cluster's data is unusable without it; see docs/operations/mons.md"
+			"prevents its recreation. Back it up, because the cluster's data is unusable without it; see " + names.DocsURL + "operations/mons.md"
 	}
 	p.Conditions = append(p.Conditions, lost)
 	if !observed.Stored.Protected && !observed.Stored.Deleted {

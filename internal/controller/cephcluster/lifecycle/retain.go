@@ -366,7 +366,7 @@ func confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*
 	return &kit.Wait{
 		Reason: reasonRetainedDeleted, Blocked: true, For: time.Minute, Object: name,
 		Message: name + " has been deleted, and only its finalizer keeps it; the cluster's data is unusable without it",
-		Hint:    "back it up and recreate it (see docs/operations/mons.md), or set spec.cleanupPolicy.confirmation to destroy the data",
+		Hint:    "back it up and recreate it (see " + names.DocsURL + "operations/mons.md), or set spec.cleanupPolicy.confirmation to destroy the data",
 	}, nil
 }
 

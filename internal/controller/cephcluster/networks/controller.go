@@ -44,7 +44,7 @@ const (
 	queryTimeout = 5 * time.Second
 )
 
-const guide = "see docs/guides/networking.md"
+const guide = "see " + names.DocsURL + "guides/networking.md"
 
 // Net is the network as the operator's own pod sees it.
 type Net interface {
@@ -189,7 +189,8 @@ func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {
 	case cl.Status.Network == nil:
 		return p
 	}
-	next.Status.Network, p.Status = &status, next
+	next.Status.Network = &status
+	p.Status = next
 	return p
 }
 

@@ -210,7 +210,9 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 			Object: "ConfigMap " + clusterconfig.ConfigMapName})
 	default:
 		status.Status.Published = store.Since(r.Status.Published, s.Published, s.Now)
-		ready.Status, ready.Reason, ready.Message = metav1.ConditionTrue, ReasonPublished, store.Message(status.Status.Published)
+		ready.Status = metav1.ConditionTrue
+		ready.Reason = ReasonPublished
+		ready.Message = store.Message(status.Status.Published)
 	}
 	p.Conditions = append(p.Conditions, ready)
 	return p

@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-const installDrivers = "install or upgrade the chart ceph-csi-drivers (docs/guides/csi-drivers.md)"
+const installDrivers = "install or upgrade the chart ceph-csi-drivers (" + names.DocsURL + "guides/csi-drivers.md)"
 
 // Drivers is the state of the CSI drivers that a cluster depends on.
 type Drivers struct {

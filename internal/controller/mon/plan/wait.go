@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // awaitQuorum reports why the mons have no quorum.
@@ -13,7 +15,7 @@ func awaitQuorum(s State) Action {
 		if s.Inherited {
 			return blocked(ReasonStoreMissing,
 				"%s, and this CephCluster has adopted the identity of an earlier one (to keep that cluster's data, restore the stores "+
-					"or see docs/operations/mons.md; to destroy it and start over, run `kubectl castellan destroy-cluster` and apply the CephCluster again)", lost)
+					"or see "+names.DocsURL+"operations/mons.md; to destroy it and start over, run `kubectl castellan destroy-cluster` and apply the CephCluster again)", lost)
 		}
 		return blocked(ReasonStoreMissing,
 			"%s, so the mons have no quorum (restore the node's dataDirHostPath or the mon's volume; "+

@@ -42,7 +42,8 @@ func (c *topics) attributes(ctx context.Context, t *cephv1.CephBucketTopic) (all
 	default:
 		return nil, nil, kit.Terminal("spec.endpoint", "set exactly one of http, amqp and kafka")
 	}
-	all["OpaqueData"], all["persistent"] = t.Spec.OpaqueData, flag(t.Spec.Persistent)
+	all["OpaqueData"] = t.Spec.OpaqueData
+	all["persistent"] = flag(t.Spec.Persistent)
 	// RGW joins the attributes with & and escapes nothing.
 	for _, f := range [][2]string{{"push-endpoint", "spec.endpoint"}, {"OpaqueData", "spec.opaqueData"}} {
 		if strings.Contains(all[f[0]], "&"+ownerAttribute) {

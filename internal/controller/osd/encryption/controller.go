@@ -156,7 +156,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	jobs, jobsErr := kube.List(ctx, c.Cache, &batchv1.JobList{}, rotations...)
 	pods, podsErr := kube.List(ctx, c.Cache, &corev1.PodList{}, rotations...)
 	cluster, err := c.Open(ctx, cl)
-	o.Jobs, o.Pods, o.Cluster = jobs.Items, pods.Items, cluster.Pods
+	o.Jobs = jobs.Items
+	o.Pods = pods.Items
+	o.Cluster = cluster.Pods
 	return o, errors.Join(jobsErr, podsErr, err)
 }
 

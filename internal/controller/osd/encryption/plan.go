@@ -50,9 +50,9 @@ var hints = map[string]string{
 	reasonChanged: "do not overwrite it: it is accepted if it opens the volumes of its running OSD; to accept it untested, " +
 		"remove the annotation " + names.KeyFingerprintAnnotation + " from its Secret",
 	reasonRejected: "do not restart these OSDs or their nodes; save the stored key and put in the one from a newer backup, " +
-		"or replace the OSDs while they run; see docs/guides/osd-encryption.md",
+		"or replace the OSDs while they run; see " + names.DocsURL + "guides/osd-encryption.md",
 	reasonRefused: "the previous settings stay in use; revert the change, or copy the keys and let the operator and the OSDs read them; " +
-		"see docs/guides/osd-encryption.md",
+		"see " + names.DocsURL + "guides/osd-encryption.md",
 	reasonExpiring: "renew it, or put a new one in its Secret; no encrypted OSD can start without it",
 }
 

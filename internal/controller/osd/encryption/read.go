@@ -161,7 +161,8 @@ func (c *Controller) readKeys(ctx context.Context, o *Observed) {
 		if err != nil {
 			continue
 		}
-		k.Record, k.Stored = &r, read("stored ", k.Secret, r)
+		k.Record = &r
+		k.Stored = read("stored ", k.Secret, r)
 		if r.KMS.Provider() != kms.Secrets && k.recordedKeyRejected() {
 			later := osdkey.Record{KMS: r.KMS, Current: osdkey.After(r.Current), New: true}
 			k.Outdated = read("later "+k.PVC, &corev1.Secret{}, later).Reason == ""

@@ -62,7 +62,8 @@ func (h Host) Header(path string) (*Header, error) {
 	text := func(at, size int) string { return unix.ByteSliceToString(b[at : at+size]) }
 	header := &Header{UUID: text(168, 40)}
 	if b[7] == 2 {
-		header.Label, header.FSID = text(24, 48), strings.TrimPrefix(text(208, 48), "ceph_fsid=")
+		header.Label = text(24, 48)
+		header.FSID = strings.TrimPrefix(text(208, 48), "ceph_fsid=")
 		header.Keyless = bytes.HasPrefix(b[4096:], []byte(`{"keyslots":{},`))
 	}
 	return header, nil

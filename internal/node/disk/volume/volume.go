@@ -253,7 +253,8 @@ func FindVG(vgs []VG, name string) *VG {
 // volumes after a crash.
 func Named(words ...string) string {
 	s := sha256.Sum256([]byte(strings.Join(words, "\x00")))
-	s[6], s[8] = s[6]&0x0f|0x80, s[8]&0x3f|0x80 // version 8: of a scheme of one's own (RFC 9562)
+	s[6] = s[6]&0x0f | 0x80
+	s[8] = s[8]&0x3f | 0x80 // version 8: of a scheme of one's own (RFC 9562)
 	return fmt.Sprintf("%x-%x-%x-%x-%x", s[:4], s[4:6], s[6:8], s[8:10], s[10:16])
 }
 

@@ -161,7 +161,8 @@ func newUUID(random io.Reader) (string, error) {
 	if _, err := io.ReadFull(random, u[:]); err != nil {
 		return "", fmt.Errorf("generating a uuid: %w", err)
 	}
-	u[6], u[8] = u[6]&0x0f|0x40, u[8]&0x3f|0x80
+	u[6] = u[6]&0x0f | 0x40
+	u[8] = u[8]&0x3f | 0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:]), nil
 }
 

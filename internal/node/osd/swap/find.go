@@ -156,7 +156,10 @@ func (g *group) keeps(d device.Device) bool {
 		case k.WWN != "" && d.WWN != "":
 			return k.WWN == d.WWN
 		}
-		return (k.ByID != "" && slices.Contains(d.Links, k.ByID)) || (k.ByPath != "" && slices.Contains(d.Links, k.ByPath)) || (k.Place() != "" && k.Place() == place(d))
+		sameID := k.ByID != "" && slices.Contains(d.Links, k.ByID)
+		samePath := k.ByPath != "" && slices.Contains(d.Links, k.ByPath)
+		samePlace := k.Place() != "" && k.Place() == place(d)
+		return sameID || samePath || samePlace
 	})
 }
 
