@@ -96,6 +96,8 @@ soon $east/replicated/w; soon $west/replicated/e`, "before-the-join", "from-west
 	east[zone].expect("Synced", "CaughtUp", "metadata from zone west", "data from zone west")
 	west[zone].expect("Synced", "CaughtUp", "data from zone east")
 
+	t.Run("a claim on the secondary", func(t *testing.T) { testSecondaryClaim(t, tenant) })
+
 	t.Log("the endpoint follows the store, and a slow zone reports its lag")
 	east[store].apply(`zone: {name: east}, gateway: {port: 81, rgwCommandFlags: {rgw_data_sync_poll_interval: "3600"}}`)
 	east[store].ready()
@@ -142,6 +144,24 @@ rados -p west.rgw.buckets.data ls | grep shadow | xargs rados -p west.rgw.bucket
 			}
 		}
 	}
+}
+
+// testSecondaryClaim makes the secondary forward the operator's requests, which an SDK has signed, to the master.
+func testSecondaryClaim(t *testing.T, tenant *cluster) {
+	tenant.lab.Apply(t, `apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {name: east}
+provisioner: `+ceph.SiteNamespace+`.ceph.rook.io/bucket
+parameters: {objectStoreName: east, objectStoreNamespace: `+ceph.SiteNamespace+`}
+---
+apiVersion: objectbucket.io/v1alpha1
+kind: ObjectBucketClaim
+metadata: {name: forwarded, namespace: default}
+spec: {bucketName: forwarded, storageClassName: east}`)
+	claim := cephObject{tenant, t, "ObjectBucketClaim", "forwarded"}
+	claim.kubectl("wait", "--for=condition=Ready", "--timeout=3m")
+	claim.delete()
+	tenant.lab.MustKubectl(t, "delete", "storageclass", "east")
 }
 
 func testNotifications(t *testing.T, c, tenant *cluster, prelude string) {

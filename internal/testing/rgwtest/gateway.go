@@ -128,6 +128,8 @@ func (g *Gateway) serve(r Request) *Response {
 		return Fail(http.StatusForbidden, "AccessDenied", "")
 	case r.Key != "":
 		return resource(r, b.Objects, r.Key, "NoSuchKey")
+	case r.Method == http.MethodDelete && len(r.Query) == 0:
+		return g.deleteBucket(b)
 	}
 	return b.serve(r)
 }
@@ -169,6 +171,14 @@ func (g *Gateway) createBucket(r Request) *Response {
 	case b.Owner != owner(r.Caller):
 		return Fail(http.StatusConflict, "BucketAlreadyExists", "")
 	}
+	return OK("")
+}
+
+func (g *Gateway) deleteBucket(b *Bucket) *Response {
+	if len(b.Objects) > 0 {
+		return Fail(http.StatusConflict, "BucketNotEmpty", "")
+	}
+	delete(g.Buckets, b.Bucket.Bucket)
 	return OK("")
 }
 

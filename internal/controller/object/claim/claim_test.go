@@ -301,7 +301,10 @@ func TestLargeBucketIsDeletedInBatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Intercept = func(r *http.Request) error {
-		if r.URL.Query().Has("purge-objects") {
+		if r.Method == http.MethodDelete && r.URL.Path == "/admin/bucket" {
+			t.Error("the bucket was deleted through Admin Ops, which a secondary zone does not forward to the master")
+		}
+		if r.Method == http.MethodDelete && r.URL.Path == "/photos" {
 			if page, err := api.ListObjectVersions(r.Context(), &s3.ListObjectVersionsInput{Bucket: &b.Bucket}); err != nil || len(page.Versions)+len(page.DeleteMarkers) > 0 {
 				t.Errorf("the batches left %+v: %v", page, err)
 			}

@@ -42,7 +42,7 @@ func (f *deletedClaim) RoundTrip(req *http.Request) (*http.Response, error) {
 	case name == "bucket" && query.Has("uid") && !query.Has("bucket"):
 		name = "buckets"
 	case req.Method == http.MethodDelete:
-		name = map[bool]string{true: "deleteBucket", false: "deleteObject"}[name == "bucket"]
+		name = map[bool]string{true: "deleteBucket", false: "deleteObject"}[name == "bucket" || name == "/photos"]
 	}
 	f.sent = append(f.sent, name)
 	w, body := httptest.NewRecorder(), f.Replies[name]

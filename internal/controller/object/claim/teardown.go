@@ -185,12 +185,22 @@ func (s state) confirmBucket(ctx context.Context, store *objectstore.Store) erro
 	return nil
 }
 
+// deleteBucket deletes an empty bucket, and its unfinished multipart uploads.
 func (s state) deleteBucket(withObjects bool) objectstore.Change {
 	return objectstore.Change{What: "deleting bucket " + s.Bucket, Run: func(ctx context.Context, store *objectstore.Store) error {
+		api, err := asOwner(ctx, store, s.bucket)
+		if err != nil {
+			return err
+		}
 		if err := s.confirmBucket(ctx, store); err != nil {
 			return err
 		}
-		return objectstore.Ignore(store.Admin.RemoveBucket(ctx, admin.Bucket{Bucket: s.Bucket, PurgeObject: &withObjects}), "NoSuchBucket", "NoSuchKey")
+		// A secondary zone forwards only S3 requests to the master. After Admin Ops, the master would keep the bucket.
+		_, err = api.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: &s.Bucket})
+		if objectstore.HasCode(err, "AccessDenied") { // by the bucket's policy
+			err = store.Admin.RemoveBucket(ctx, admin.Bucket{Bucket: s.Bucket, PurgeObject: &withObjects})
+		}
+		return objectstore.Ignore(err, "NoSuchBucket", "NoSuchKey")
 	}}
 }
 
@@ -217,7 +227,7 @@ func (s state) purge() objectstore.Change {
 		if aws.ToBool(page.IsTruncated) {
 			return nil // the next reconcile deletes the next batch
 		}
-		last := s.deleteBucket(true) // also aborts multipart uploads
+		last := s.deleteBucket(true)
 		return kit.Step(ctx, "deleting", last.What, func(ctx context.Context) error { return last.Run(ctx, store) })
 	}}
 }
