@@ -61,6 +61,8 @@ func toPaused(ctx context.Context, cache client.Reader, obj client.Object) (keys
 // Observed is the input to Plan. Only what the next step needs is read.
 type Observed struct {
 	Now time.Time
+	// Forced means that the stop was requested with force.
+	Forced bool
 	// Attached describes the attached volumes, and InFlight the work that a stop lets finish.
 	Attached, InFlight []string
 	// Daemons has all Deployments of daemons, without their templates. Copies names those for the maintenance of one.
@@ -85,7 +87,7 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	observed := Observed{Now: kit.Now(ctx)}
+	observed := Observed{Now: kit.Now(ctx), Forced: cl.Annotations[names.StopAnnotation] == downtime.Force}
 	phase := downtime.StateOf(cl).Phase
 	if w := access.UnderRepair(cl); w != nil && (phase != downtime.Running || downtime.Requested(cl)) {
 		return observed, kit.Waiting(*w)

@@ -34,6 +34,8 @@ const (
 const (
 	// podTimeout is how long after its grace period a pod is awaited. Its node may be off already.
 	podTimeout = 30 * time.Second
+	// forcedGrace is the longest grace period that a forced stop waits for. That of an OSD is five minutes.
+	forcedGrace = 30 * time.Second
 	// copySuffix ends the name of the Deployment that uses a daemon's store for its maintenance.
 	copySuffix = "-maintenance"
 )
@@ -127,7 +129,12 @@ func (o Observed) stopping() (stage, []string) {
 }
 
 func (o Observed) overdue(pod metav1.ObjectMeta) bool {
-	return o.Now.Sub(pod.DeletionTimestamp.Time) > podTimeout
+	graceEnd := pod.DeletionTimestamp.Time
+	grace := time.Duration(ptr.Deref(pod.DeletionGracePeriodSeconds, 0)) * time.Second
+	if o.Forced && grace > forcedGrace {
+		graceEnd = graceEnd.Add(forcedGrace - grace)
+	}
+	return o.Now.Sub(graceEnd) > podTimeout
 }
 
 // Plan implements kit.Controller.
