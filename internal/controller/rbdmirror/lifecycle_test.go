@@ -281,10 +281,12 @@ func TestStalledPoolsShareOneWorker(t *testing.T) {
 		return peers.readPool("west", pool, func() error { return result })
 	}
 	_ = errors.Join(read("a", syscall.ETIMEDOUT), read("b", syscall.ETIMEDOUT), read("recovered", syscall.ETIMEDOUT), read("recovered", nil))
+	east := func(result error) error { return peers.readPool("east", "a", func() error { return result }) }
+	_ = east(syscall.ETIMEDOUT)
 	var stalled error
 	others := peers.readPool("west", "a", func() error {
 		stalled = read("b", nil)
-		return errors.Join(read("healthy", nil), read("recovered", nil))
+		return errors.Join(read("healthy", nil), read("recovered", nil), east(nil))
 	})
 	if !errors.Is(stalled, syscall.ETIMEDOUT) || others != nil {
 		t.Errorf("during a retry, a stalled pool got %v and the others %v", stalled, others)

@@ -43,9 +43,10 @@ type Peers struct {
 	// links is keyed by the whole token, so that nobody reads a peer with another tenant's key.
 	links map[string]*link
 
-	// stalled holds the error of each pool whose last read failed, and retrying is locked while one of them is read.
-	stalled  sync.Map
-	retrying sync.Mutex
+	// stalled holds the error of each pool whose last read failed.
+	stalled sync.Map
+	// retrying holds the fsid of each peer while one of its stalled pools is read.
+	retrying sync.Map
 }
 
 // linkUser identifies a mirrored pool or RADOS namespace.
@@ -98,15 +99,15 @@ func (p *Peers) open(ctx context.Context, user linkUser, t rbd.Token) (ceph.Comm
 	return c, site, err
 }
 
-// readPool runs read. Reads hang while a peer's mons answer and its OSDs do not, so the pools that have
+// readPool runs read. Reads hang while a peer's mons answer and its OSDs do not, so a peer's pools that have
 // failed share one worker until they succeed.
 func (p *Peers) readPool(fsid, pool string, read func() error) error {
 	key := [2]string{fsid, pool}
 	if last, stalled := p.stalled.Load(key); stalled {
-		if !p.retrying.TryLock() {
+		if _, busy := p.retrying.LoadOrStore(fsid, true); busy {
 			return last.(error)
 		}
-		defer p.retrying.Unlock()
+		defer p.retrying.Delete(fsid)
 	}
 	if err := read(); err != nil {
 		p.stalled.Store(key, err)
