@@ -48,11 +48,12 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 		}
 		return accepted, true
 	}
+	// While the image is unknown or refused, a running cluster keeps its current version.
+	running := observed.Stored.Bootstrapped && !accepted.IsZero()
 	detected, err := release.Parse(observed.JobOutput)
 	if err != nil {
 		detectVersion(cl, observed, p)
-		// Meanwhile a running cluster keeps its current version.
-		return accepted, observed.Stored.Bootstrapped && !accepted.IsZero()
+		return accepted, running
 	}
 	from, err := currentVersion(observed, accepted)
 	if err != nil {
@@ -65,7 +66,7 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 	if pods.ImageIsDefault(cl) && !from.IsZero() && from.Major != detected.Major {
 		p.Err = kit.Terminal("spec.cephVersion.image", "the Helm chart's default is Ceph %s, but this cluster has run %s; choose a version with cephImage.tag",
 			detected, from)
-		return accepted, false
+		return accepted, running
 	}
 	verdict := release.Change(from, detected, cl.Spec.CephVersion.AllowUnsupported)
 	if oldest := observed.Running.Oldest(); verdict.OK() && oldest.Major < from.Major { // an earlier upgrade is unfinished
@@ -73,11 +74,11 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 	}
 	if !verdict.OK() {
 		refuseVersion(observed, from, detected, verdict.Refusal, p)
-		return accepted, false
+		return accepted, running
 	}
 	if damage := newDamage(observed, from, detected); damage != "" && !cl.Spec.CephVersion.AllowUnsupported {
 		p.Err = kit.Terminal("spec.cephVersion.image", "%s", damage)
-		return accepted, false
+		return accepted, running
 	}
 	if w := healthGate(cl, observed, accepted, detected); w != nil {
 		p.Await(w)

@@ -115,7 +115,9 @@ func TestReleasesThatDamageData(t *testing.T) {
 			observed.Running[names.Mon] = map[release.Version]int{observed.MonVersions[0]: 3}
 		}
 		var p kit.Plan
-		version(cl, observed, &p)
+		if _, goesOn := version(cl, observed, &p); !goesOn {
+			t.Errorf("%s: the cluster's keyrings are no longer maintained", name)
+		}
 		refused := p.Err != nil && strings.Contains(p.Err.Error(), "allowUnsupported to accept the risk")
 		if refused != c.refused || (p.Status == nil) != c.refused {
 			t.Errorf("%s: want refused=%t, got %s", name, c.refused, p)
