@@ -197,7 +197,8 @@ func (s state) deleteBucket(withObjects bool) objectstore.Change {
 		}
 		// A secondary zone forwards only S3 requests to the master. After Admin Ops, the master would keep the bucket.
 		_, err = api.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: &s.Bucket})
-		if objectstore.HasCode(err, "AccessDenied") { // by the bucket's policy
+		deniedByPolicy := objectstore.HasCode(err, "AccessDenied")
+		if deniedByPolicy && !store.Object.Spec.IsMultisite() {
 			err = store.Admin.RemoveBucket(ctx, admin.Bucket{Bucket: s.Bucket, PurgeObject: &withObjects})
 		}
 		return objectstore.Ignore(err, "NoSuchBucket", "NoSuchKey")
