@@ -16,7 +16,7 @@ func TestPlatformValues(t *testing.T) {
 			CephCluster/rook-ceph .spec.dataDirHostPath /var/lib/rook
 			CephCluster/rook-ceph .spec.storage {"deviceFilter":"^sd[b-d]$","useAllDevices":false,"useAllNodes":true}`},
 		"k3s-cluster.yaml": {"k3s-rke2.md", cluster, `
-			CephCluster/rook-ceph .spec.storage {"devicePathFilter":"^/dev/disk/by-id/(ata|nvme)-","useAllDevices":false,"useAllNodes":true}
+			CephCluster/rook-ceph .spec.storage {"devicePathFilter":"^/dev/disk/by-id/ata-YOUR_MODEL_","useAllDevices":false,"useAllNodes":true}
 			StorageClass/ceph-block .metadata.annotations.storageclass\.kubernetes\.io/is-default-class true
 			VolumeSnapshotClass/ceph-block absent`},
 		"rke2-snapshots.yaml": {"k3s-rke2.md", cluster, `

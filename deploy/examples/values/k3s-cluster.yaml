@@ -3,4 +3,4 @@ cephClusterSpec:
   storage:
     # Select your disks. A new volume of another driver, such as Longhorn, can look like a blank disk.
     useAllDevices: false
-    devicePathFilter: ^/dev/disk/by-id/(ata|nvme)-
+    devicePathFilter: ^/dev/disk/by-id/ata-YOUR_MODEL_
