@@ -97,6 +97,10 @@ soon $east/replicated/w; soon $west/replicated/e`, "before-the-join", "from-west
 	west[zone].expect("Synced", "CaughtUp", "data from zone east")
 
 	t.Run("a claim on the secondary", func(t *testing.T) { testSecondaryClaim(t, tenant) })
+	sh(`admin west bucket list | jq -c .`, `["replicated"]`)
+	// Ceph keeps the index of a deleted bucket until it trims the sync logs. That would block the zone's deletion below.
+	sh(`marker=$(admin west bucket stats --bucket=replicated | jq -r .marker)
+rados -p west.rgw.buckets.index ls | grep -vF "$marker" | xargs rados -p west.rgw.buckets.index rm`)
 
 	t.Log("the endpoint follows the store, and a slow zone reports its lag")
 	east[store].apply(`zone: {name: east}, gateway: {port: 81, rgwCommandFlags: {rgw_data_sync_poll_interval: "3600"}}`)
