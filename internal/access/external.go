@@ -112,10 +112,15 @@ func (r Reader) readProvider(ctx context.Context, from client.Reader, namespace 
 			return Cluster{}, err
 		}
 	}
-	c.Import.Problem = c.parseImport(cl, credentials.Data)
-	if c.Import.Problem != nil {
+	imported, problem := parseImport(c.Import, cl, credentials.Data)
+	if problem != nil {
+		c.Import.Problem = problem
 		return c, nil
 	}
+	c.Bootstrapped = true
+	c.Identity = imported.identity
+	c.HasEndpoints = true
+	c.List = imported.mons
 	r.connect(namespace, &c)
 	if r.providers != changeProviders || c.Identity.User != identity.AdminUser {
 		c.Ceph = queriesOnly(c.Ceph)
@@ -124,36 +129,39 @@ func (r Reader) readProvider(ctx context.Context, from client.Reader, namespace 
 	return c, nil
 }
 
-func (c *Cluster) parseImport(cl *cephv1.CephCluster, credentials map[string][]byte) *kit.Wait {
+// parsedImport is what it takes to connect to a provider.
+type parsedImport struct {
+	identity identity.Identity
+	mons     endpoints.List
+}
+
+// parseImport returns the content of the imported objects, or why they cannot be used. cl may be nil.
+func parseImport(in Import, cl *cephv1.CephCluster, credentials map[string][]byte) (parsedImport, *kit.Wait) {
 	// Until the operator has labelled them, imported objects are not in the cache and trigger no watch.
 	problem := func(reason, format string, args ...any) *kit.Wait {
 		return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Hint: importHint, Blocked: true, For: time.Second}
 	}
-	secret := c.Import.Secret
-	cm := c.Import.Endpoints
+	secret := in.Secret
+	cm := in.Endpoints
 	if secret == nil {
-		return problem(ReasonImportMissing, "Secret %s does not exist", identity.Secret)
+		return parsedImport{}, problem(ReasonImportMissing, "Secret %s does not exist", identity.Secret)
 	}
 	if cm == nil {
-		return problem(ReasonImportMissing, "ConfigMap %s does not exist", endpoints.ConfigMap)
+		return parsedImport{}, problem(ReasonImportMissing, "ConfigMap %s does not exist", endpoints.ConfigMap)
 	}
 	id, err := identity.ParseImported(secret.Data, credentials)
 	if err != nil {
-		return problem(ReasonImportInvalid, "%v", err)
+		return parsedImport{}, problem(ReasonImportInvalid, "%v", err)
 	}
 	list, err := endpoints.ParseImported(cm.Data["data"])
 	if err != nil {
-		return problem(ReasonImportInvalid, "ConfigMap %s: %v", endpoints.ConfigMap, err)
+		return parsedImport{}, problem(ReasonImportInvalid, "ConfigMap %s: %v", endpoints.ConfigMap, err)
 	}
 	if cl != nil && cl.Status.CephStatus != nil && cmp.Or(cl.Status.CephStatus.FSID, id.FSID) != id.FSID {
-		return problem(ReasonImportInvalid, "fsid in Secret %s is %s, but this CephCluster and its volumes belong to %s",
+		return parsedImport{}, problem(ReasonImportInvalid, "fsid in Secret %s is %s, but this CephCluster and its volumes belong to %s",
 			identity.Secret, id.FSID, cl.Status.CephStatus.FSID)
 	}
-	c.Bootstrapped = true
-	c.Identity = id
-	c.HasEndpoints = true
-	c.List = list
-	return nil
+	return parsedImport{identity: id, mons: list}, nil
 }
 
 func queriesOnly(c ceph.Commander) ceph.Commander {
@@ -165,18 +173,23 @@ func queriesOnly(c ceph.Commander) ceph.Commander {
 	})
 }
 
-// ProviderFailed returns the wait for a failed request to an external cluster, or nil if err is nil.
+// ProviderFailed returns why an external cluster cannot be used: the problem of its import if there is one,
+// and otherwise the wait for err, the result of a request to it. It returns nil if there is neither.
 func (c Cluster) ProviderFailed(err error) *kit.Wait {
-	if err == nil || c.Import.Problem != nil {
+	if c.Import.Problem != nil {
 		return c.Import.Problem
 	}
+	if err == nil {
+		return nil
+	}
 	w := &kit.Wait{Reason: ReasonImportInvalid, Hint: importHint, Blocked: true, For: ProviderRetry}
-	switch unreachable, ok := errors.AsType[*ceph.UnreachableError](err); {
+	unreachable, isUnreachable := errors.AsType[*ceph.UnreachableError](err)
+	switch {
 	case ceph.Errno(err) == syscall.EACCES:
 		w.Reason = ReasonPermissions
 		w.Message = c.Identity.User + " lacks a capability: " + err.Error()
 		w.Hint = "see `ceph auth get " + c.Identity.User + "` on the provider"
-	case !ok:
+	case !isUnreachable:
 		w.Reason = kit.ReasonFailed
 		w.Message = err.Error()
 		w.Hint = ""
@@ -197,8 +210,8 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 	return w
 }
 
-// ProviderReadOnly returns why no resource may change the external cluster, or nil.
-func (c Cluster) ProviderReadOnly() *kit.Wait {
+// ProviderChangeBlocker returns why no resource may change the external cluster, or nil.
+func (c Cluster) ProviderChangeBlocker() *kit.Wait {
 	w := &kit.Wait{Message: "CephCluster " + c.Object.Name, Blocked: true, For: time.Minute}
 	switch starting := c.Starting(); {
 	case Stopping(c.Object):

@@ -133,7 +133,7 @@ func (c Cluster) Blocked() *kit.Wait {
 			Hint: "create this object in the namespace of the CephCluster"}
 	}
 	if c.External() {
-		return c.ProviderReadOnly()
+		return c.ProviderChangeBlocker()
 	}
 	return cmp.Or(unmanaged(c.Object), c.Starting())
 }

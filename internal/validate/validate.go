@@ -98,7 +98,9 @@ func distance(a, b string) int {
 			if a[i-1] == b[j-1] {
 				cost = 0
 			}
-			diagonal, row[j] = row[j], min(row[j]+1, row[j-1]+1, diagonal+cost)
+			above := row[j]
+			row[j] = min(above+1, row[j-1]+1, diagonal+cost)
+			diagonal = above
 		}
 	}
 	return row[len(b)]

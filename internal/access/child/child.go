@@ -198,7 +198,7 @@ func usable(obj kit.Object, c access.Cluster) error {
 func gone(c access.Cluster) bool {
 	cl := c.Object
 	if cl == nil || c.External() {
-		return cl == nil || deleting(cl) || c.ProviderReadOnly() != nil
+		return cl == nil || deleting(cl) || c.ProviderChangeBlocker() != nil
 	}
 	neverRan := access.NeverRan(cl)
 	if deleting(cl) {

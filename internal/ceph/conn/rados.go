@@ -173,8 +173,11 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 	case objWrite:
 		if len(op.data) > 0 { // go-ceph panics otherwise
 			err = io.WriteFull(op.at.Name, op.data)
-		} else if err = io.Create(op.at.Name, rados.CreateIdempotent); err == nil {
-			err = io.Truncate(op.at.Name, 0)
+		} else {
+			err = io.Create(op.at.Name, rados.CreateIdempotent)
+			if err == nil {
+				err = io.Truncate(op.at.Name, 0)
+			}
 		}
 	case objRemove:
 		err = io.Delete(op.at.Name)

@@ -31,7 +31,8 @@ func Desired(cl *cephv1.CephCluster) *cephv1.NetworkSpec {
 	if n.IsHost() {
 		n.Provider = cephv1.NetworkProviderHost
 	}
-	n.HostNetwork, n.IPFamily = false, n.EffectiveIPFamily()
+	n.HostNetwork = false
+	n.IPFamily = n.EffectiveIPFamily()
 	if !n.IsMultus() {
 		n.Selectors = nil
 	}

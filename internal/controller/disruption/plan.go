@@ -126,7 +126,8 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, e budget.Evictions) (p
 	case d.NoOut && len(flagged) > 0 && (over || late):
 		p.Do = []kit.Action{cephosd.UnsetGroup("noout", flagged...)}
 	case over:
-		d, p.Events = drain{}, []kit.Event{{Reason: "DrainFinished", Message: "the drain of " + d.Domain + " is over"}}
+		p.Events = []kit.Event{{Reason: "DrainFinished", Message: "the drain of " + d.Domain + " is over"}}
+		d = drain{}
 	case late:
 		d.NoOut = false // it is cleared; one that comes later is not ours
 	case d.NoOut && len(exposed) > 0:

@@ -203,8 +203,10 @@ func (*controller) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s stat
 		p.Await(checkFailed("subvolume group "+defaultGroup, s.groupErr))
 	}
 	// A refused change to the daemons must not keep the pools from advancing, and vice versa.
-	if n := min(1, len(storage.Do)); len(p.Do) > 0 {
-		p.Do, storage.Do = []kit.Action{kit.Each(append(p.Do, storage.Do[:n]...))}, storage.Do[n:]
+	if len(p.Do) > 0 {
+		n := min(1, len(storage.Do))
+		p.Do = []kit.Action{kit.Each(append(p.Do, storage.Do[:n]...))}
+		storage.Do = storage.Do[n:]
 	}
 	return kit.Join(p, storage, s.planStatus(f))
 }

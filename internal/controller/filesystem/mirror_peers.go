@@ -74,19 +74,27 @@ func peerNames(f *fs.Filesystem) (names []string) {
 	return names
 }
 
-func readToken(ctx context.Context, from client.Reader, namespace, name string) (p declaredPeer, err error) {
-	var secret *corev1.Secret
+func readToken(ctx context.Context, from client.Reader, namespace, name string) (declaredPeer, error) {
+	var p declaredPeer
 	p.secret = name
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
 		p.problem = "is not the name of a Secret" // it may be the token itself
-	} else if secret, err = kube.Lookup[corev1.Secret](ctx, from, kit.Key{Namespace: namespace, Name: name}); secret == nil {
+		return p, nil
+	}
+	secret, err := kube.Lookup[corev1.Secret](ctx, from, kit.Key{Namespace: namespace, Name: name})
+	if err != nil {
+		return p, err
+	}
+	if secret == nil {
 		p.problem = "Secret " + name + " does not exist"
 		p.missing = true
-	} else if p.token, err = fs.ParseToken(secret.Data["token"]); err != nil {
-		p.problem = fmt.Sprintf(`the key "token" of Secret %s is %v`, name, err)
-		err = nil
+		return p, nil
 	}
-	return p, err
+	p.token, err = fs.ParseToken(secret.Data["token"])
+	if err != nil {
+		p.problem = fmt.Sprintf(`the key "token" of Secret %s is %v`, name, err)
+	}
+	return p, nil
 }
 
 func (c *mirroring) observePeers(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *mirrorState) error {

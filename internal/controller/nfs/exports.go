@@ -32,7 +32,7 @@ const (
 
 // exports is the observed state of the exports.
 type exports struct {
-	// owned maps the pseudo paths of the exports that came from the spec to their IDs.
+	// owned is the content of exportsRecord: the IDs, by pseudo path, of the exports that came from the spec.
 	owned   map[string]int
 	modules mgr.Modules
 	// have is what the mgr lists, unless listErr is set. It is read only if the spec has or had exports.
@@ -53,44 +53,56 @@ func observeExports(ctx context.Context, s *state, cluster access.Cluster) (err 
 	if s.pool == nil {
 		return nil
 	}
-	if s.owned, err = s.ownedExports().Read(ctx, cluster.Objects); err != nil {
+	s.owned, err = s.ownedExports().Read(ctx, cluster.Objects)
+	if err != nil {
 		return err
 	}
 	s.modules, err = mgr.RecentModules(ctx, cluster.Recent())
-	if err != nil || s.index == nil || !s.hasExports() || !s.modules.On(ganesha.Module) {
+	if err != nil {
 		return err
 	}
-	s.have, s.listErr = s.Ganesha().Exports(ctx, cluster.Ceph) // the servers do not depend on the mgr
+	if !s.hasExports() {
+		return nil
+	}
+	mgrCanList := s.index != nil && s.modules.On(ganesha.Module)
+	if !mgrCanList {
+		return nil
+	}
+	// A failure to list blocks only the exports: the servers do not depend on the mgr.
+	s.have, s.listErr = s.Ganesha().Exports(ctx, cluster.Ceph)
 	s.fsmap, err = fs.New(cluster.Ceph).Dump(ctx)
 	return err
 }
 
 func (s *state) planExports(cluster access.Cluster) kit.Plan {
-	p := child.RequireModules(cluster.Object, s.modules, ganesha.Module)
+	modules := child.RequireModules(cluster.Object, s.modules, ganesha.Module)
+	if !s.hasExports() {
+		return kit.Plan{Do: modules.Do} // `ceph nfs export` and the CSI driver need the module too
+	}
 	desired, err := Exports(s.NFS)
-	switch {
-	case !s.hasExports():
-		return kit.Plan{Do: p.Do} // for `ceph nfs export` and the CSI driver
-	case err != nil:
+	if err != nil {
 		return child.Invalid(err)
-	case p.Wait != nil:
-		return p
-	case s.listErr != nil:
+	}
+	if modules.Wait != nil {
+		return modules
+	}
+	if s.listErr != nil {
 		return kit.Plan{Wait: child.ModuleFailed(s.listErr)}
 	}
-	p = s.planExportRemoval(desired)
-	if len(p.Do) > 0 {
-		return p
+	removal := s.planExportRemoval(desired)
+	if len(removal.Do) > 0 {
+		return removal
 	}
-	owned := s.assignIDs(desired)
-	if !maps.Equal(owned, s.owned) {
-		p.Do = append(p.Do, s.ownedExports().Save(owned))
+	p := removal // it has no action, but may wait because a removal is refused
+	ids := s.assignIDs(desired)
+	if !maps.Equal(ids, s.owned) {
+		p.Do = append(p.Do, s.ownedExports().Save(ids))
 	}
 	var changes kit.Plan
-	version := pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion)
+	mgrChecksPath := pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion).Major >= 20
 	for i, e := range desired {
-		e.ID = owned[e.Pseudo]
-		changes = kit.Join(changes, s.planExport(ExportField(i), e, version.Major >= 20))
+		e.ID = ids[e.Pseudo]
+		changes = kit.Join(changes, s.planExport(ExportField(i), e, mgrChecksPath))
 	}
 	if len(changes.Do) > 0 {
 		changes.Do = []kit.Action{kit.Each(changes.Do)}
@@ -99,75 +111,103 @@ func (s *state) planExports(cluster access.Cluster) kit.Plan {
 }
 
 // planExportRemoval removes the exports that came from the spec and are no longer desired.
-func (s *state) planExportRemoval(desired []ganesha.Export) (p kit.Plan) {
+func (s *state) planExportRemoval(desired []ganesha.Export) kit.Plan {
+	var p kit.Plan
 	for _, e := range s.have {
-		switch {
-		case !s.owns(e) || slices.ContainsFunc(desired, func(d ganesha.Export) bool { return d.Pseudo == e.Pseudo }):
-		case len(s.index) > ganesha.MaxIndexForRemoval && !s.removing():
-			p.Await(child.Blocked(child.ReasonRefused, fmt.Sprintf("spec.exports: cannot remove %s: the mgr would drop some of the other %d exports",
-				e.Pseudo, len(s.have)-1),
-				"put the entry back and restrict its clients"))
-		default:
-			p.Do = append(p.Do, kit.IfStillPlanned(e.Remove()))
+		stillDesired := slices.ContainsFunc(desired, func(d ganesha.Export) bool { return d.Pseudo == e.Pseudo })
+		if stillDesired || !s.owns(e) {
+			continue
 		}
+		if len(s.index) > ganesha.MaxIndexForRemoval && !s.removing() {
+			message := fmt.Sprintf("spec.exports: cannot remove %s: the mgr would drop some of the other %d exports", e.Pseudo, len(s.have)-1)
+			p.Await(child.Blocked(child.ReasonRefused, message, "put the entry back and restrict its clients"))
+			continue
+		}
+		p.Do = append(p.Do, kit.IfStillPlanned(e.Remove()))
 	}
 	return p
 }
 
-// assignIDs returns the next value of owned.
+// assignIDs returns the IDs, by pseudo path, of the owned exports that exist and of the desired ones.
+// The result is the next value of exports.owned.
 func (s *state) assignIDs(desired []ganesha.Export) map[string]int {
-	owned := map[string]int{}
-	used := sets.New[int]()
+	ids := map[string]int{}
+	inUse := sets.New[int]()
 	for _, e := range s.have {
-		used.Insert(e.ID)
+		inUse.Insert(e.ID)
 		if s.owns(e) {
-			owned[e.Pseudo] = e.ID
+			ids[e.Pseudo] = e.ID
 		}
 	}
-	// The servers may not have dropped an export that was just removed, so its ID is not free yet.
-	recorded := sets.New(slices.Collect(maps.Values(s.owned))...)
+	// The servers may not have dropped an export that was just removed, so every ID in the record stays reserved.
+	reserved := sets.New(slices.Collect(maps.Values(s.owned))...)
 	for _, e := range desired {
-		for id := cmp.Or(s.owned[e.Pseudo], firstID); owned[e.Pseudo] == 0; id++ {
-			if !used.Has(id) && (id == s.owned[e.Pseudo] || !recorded.Has(id)) {
-				owned[e.Pseudo] = id
-				used.Insert(id)
-			}
+		if ids[e.Pseudo] != 0 {
+			continue
 		}
+		id := freeID(s.owned[e.Pseudo], inUse, reserved)
+		ids[e.Pseudo] = id
+		inUse.Insert(id)
 	}
-	return owned
+	return ids
 }
 
-// planExport plans one export. checksPath is true if the mgr refuses a missing directory.
-func (s *state) planExport(field string, e ganesha.Export, checksPath bool) kit.Plan {
-	i := slices.IndexFunc(s.have, func(have ganesha.Export) bool { return have.ID == e.ID })
-	other := slices.IndexFunc(s.have, e.Overlaps)
-	listed := e
-	if i >= 0 {
-		listed.FSAL.User = s.have[i].FSAL.User
+// freeID returns the ID for an export that does not exist. previous is the ID reserved for it, or 0.
+func freeID(previous int, inUse, reserved sets.Set[int]) int {
+	if previous != 0 && !inUse.Has(previous) {
+		return previous
 	}
-	switch filesystem := s.fsmap.Find(e.FSAL.Filesystem); {
-	case i < 0 && other >= 0:
-		return child.Conflict(field+".pseudoPath", "export %s exists and is not declared in the spec", s.have[other].Pseudo)
-	case filesystem == nil:
-		return child.Invalid(child.NotFound(field+".filesystemName", "filesystem %q does not exist", e.FSAL.Filesystem))
-	case i >= 0 && reflect.DeepEqual(s.have[i], listed):
-		return kit.Plan{}
-	case i >= 0 && (s.have[i].Path != e.Path || s.have[i].FSAL != listed.FSAL):
-		return child.Invalid(kit.Terminal(field+".path", "export %s serves %s of filesystem %s, which cannot change; remove the entry first",
-			e.Pseudo, s.have[i].Path, s.have[i].FSAL.Filesystem))
-	case i >= 0 && s.have[i].HasOwnUser():
-		return child.Invalid(kit.Terminal(field, "export %s was created by an older Ceph, whose exports cannot change while they are served; "+
-			"remove the entry, then add it again", e.Pseudo))
-	case !filesystem.MDSMap.Serving():
-		return kit.Plan{
-			Wait: &kit.Wait{Reason: ReasonNoFilesystem, Message: field + ".filesystemName: not all ranks of " + e.FSAL.Filesystem + " are active", For: 2 * time.Second},
+	id := cmp.Or(previous, firstID)
+	for inUse.Has(id) || reserved.Has(id) {
+		id++
+	}
+	return id
+}
+
+// findExport returns the first existing export that matches.
+func (x *exports) findExport(match func(ganesha.Export) bool) (ganesha.Export, bool) {
+	i := slices.IndexFunc(x.have, match)
+	if i < 0 {
+		return ganesha.Export{}, false
+	}
+	return x.have[i], true
+}
+
+// planExport creates or updates one export. mgrChecksPath is true if the mgr refuses a missing directory.
+func (s *state) planExport(field string, desired ganesha.Export, mgrChecksPath bool) kit.Plan {
+	current, exists := s.findExport(func(e ganesha.Export) bool { return e.ID == desired.ID })
+	other, overlaps := s.findExport(desired.Overlaps)
+	if !exists && overlaps {
+		return child.Conflict(field+".pseudoPath", "export %s exists and is not declared in the spec", other.Pseudo)
+	}
+	filesystem := s.fsmap.Find(desired.FSAL.Filesystem)
+	if filesystem == nil {
+		return child.Invalid(child.NotFound(field+".filesystemName", "filesystem %q does not exist", desired.FSAL.Filesystem))
+	}
+	if exists {
+		desiredWithUser := desired
+		desiredWithUser.FSAL.User = current.FSAL.User // the mgr chooses it
+		switch {
+		case reflect.DeepEqual(current, desiredWithUser):
+			return kit.Plan{}
+		case current.Path != desired.Path || current.FSAL != desiredWithUser.FSAL:
+			return child.Invalid(kit.Terminal(field+".path", "export %s serves %s of filesystem %s, which cannot change; remove the entry first",
+				desired.Pseudo, current.Path, current.FSAL.Filesystem))
+		case current.HasOwnUser():
+			return child.Invalid(kit.Terminal(field, "export %s was created by an older Ceph, whose exports cannot change while they are served; "+
+				"remove the entry, then add it again", desired.Pseudo))
 		}
 	}
-	apply := child.Refusable{Change: e.Apply(), Hint: "check " + field + ".path"}
-	if s.owned[e.Pseudo] == 0 && checksPath { // the first attempt saves the time of a mount
+	if !filesystem.MDSMap.Serving() {
+		message := field + ".filesystemName: not all ranks of " + desired.FSAL.Filesystem + " are active"
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoFilesystem, Message: message, For: 2 * time.Second}}
+	}
+	apply := child.Refusable{Change: desired.Apply(), Hint: "check " + field + ".path"}
+	firstAttempt := s.owned[desired.Pseudo] == 0
+	if firstAttempt && mgrChecksPath { // this saves the time of a mount
 		return kit.Plan{Do: []kit.Action{apply}}
 	}
-	return kit.Plan{Do: []kit.Action{ifDirectory{apply, e.FSAL.Filesystem, e.Path}}}
+	return kit.Plan{Do: []kit.Action{ifDirectory{Refusable: apply, filesystem: desired.FSAL.Filesystem, path: desired.Path}}}
 }
 
 // ifDirectory applies an export only if its directory exists. The mgr of Ceph 20.2.4 leaks two threads

@@ -126,10 +126,13 @@ func (c controller) observeConfig(ctx context.Context, s *state, cluster access.
 		s.refuse(kit.Plan{Err: invalid})
 	} else if ref != "" && custom.Data[nvmeofconfig.Key] == "" {
 		s.block(ReasonConfigUnusable, "spec.configMapRef: there is no ConfigMap "+ref+" with the key "+configKey, "create it")
-	} else if s.options, invalid = configure(&s.gw.Spec, custom.Data[nvmeofconfig.Key]); invalid != nil && ref != "" {
-		s.block(ReasonConfigUnusable, invalid.Error(), "edit ConfigMap "+ref)
-	} else if invalid != nil {
-		s.refuse(kit.Plan{Err: invalid})
+	} else {
+		s.options, invalid = configure(&s.gw.Spec, custom.Data[nvmeofconfig.Key])
+		if invalid != nil && ref != "" {
+			s.block(ReasonConfigUnusable, invalid.Error(), "edit ConfigMap "+ref)
+		} else if invalid != nil {
+			s.refuse(kit.Plan{Err: invalid})
+		}
 	}
 	return err
 }

@@ -26,39 +26,57 @@ type fields struct{ placement, resources, metadata, probes, image string }
 
 const cephImage = "spec.cephVersion.image"
 
+// fieldsOf returns the spec fields that configure the pod with these labels.
 func fieldsOf(labels map[string]string) fields {
-	key := strings.TrimPrefix(labels["app"], "rook-ceph-")
-	resources := key
+	app := strings.TrimPrefix(labels["app"], "rook-ceph-")
 	daemon := names.DaemonOfApp(labels["app"])
 	switch {
-	case strings.Contains(key, ".csi.ceph.com-"):
-		at := "spec.nodePlugin"
-		if strings.HasSuffix(key, "-ctrlplugin") {
-			at = "spec.controllerPlugin"
+	case strings.Contains(app, ".csi.ceph.com-"):
+		plugin := "spec.nodePlugin"
+		if strings.HasSuffix(app, "-ctrlplugin") {
+			plugin = "spec.controllerPlugin"
 		}
-		return fields{at + ".affinity and tolerations", at + ".resources", at, "spec.liveness", "spec.imageSet"}
+		return fields{
+			placement: plugin + ".affinity and tolerations",
+			resources: plugin + ".resources",
+			metadata:  plugin,
+			probes:    "spec.liveness",
+			image:     "spec.imageSet",
+		}
 	case labels[names.DeviceSetLabel] != "":
 		f := fieldsOf(map[string]string{"app": labels["app"]})
 		of := " of the device set " + labels[names.DeviceSetLabel]
 		f.placement = "the placement and StorageClass" + of
-		if key == "osd" {
+		if app == "osd" {
 			f.resources = "the resources" + of
 		}
 		return f
 	case daemon.OwnerKind != "":
 		return childFields(daemon, labels)
-	case key == "ceph-cosi-driver":
-		return fields{"spec.placement", "spec.resources", "the CephCOSIDriver", "the driver's log", "spec.image and spec.objectProvisionerImage"}
-	case key == "detect-version" || key == "image-facts" || key == "network-check":
-		key = "cmdreporter"
-		resources = "cmd-reporter"
-	case strings.HasPrefix(key, "osd-"):
-		key = "prepareosd"
-		resources = "prepareosd"
+	case app == "ceph-cosi-driver":
+		return fields{
+			placement: "spec.placement",
+			resources: "spec.resources",
+			metadata:  "the CephCOSIDriver",
+			probes:    "the driver's log",
+			image:     "spec.image and spec.objectProvisionerImage",
+		}
+	case app == "detect-version" || app == "image-facts" || app == "network-check":
+		return clusterFields("cmdreporter", "cmd-reporter")
+	case strings.HasPrefix(app, "osd-"):
+		return clusterFields("prepareosd", "prepareosd")
 	}
+	return clusterFields(app, app)
+}
+
+// clusterFields returns the fields of a CephCluster for a pod that has resourcesKey in spec.resources, and key in the other maps.
+func clusterFields(key, resourcesKey string) fields {
 	return fields{
-		"spec.placement." + key, "spec.resources." + resources,
-		"the key " + key + " or all of spec.annotations, spec.labels and spec.priorityClassNames", "spec.healthCheck.livenessProbe and startupProbe", cephImage,
+		placement: "spec.placement." + key,
+		resources: "spec.resources." + resourcesKey,
+		metadata:  "the key " + key + " or all of spec.annotations, spec.labels and spec.priorityClassNames",
+		probes:    "spec.healthCheck.livenessProbe and startupProbe",
+		image:     cephImage,
 	}
 }
 
@@ -68,7 +86,13 @@ func childFields(d names.Daemon, labels map[string]string) fields {
 	if d.OwnerLabel != "" {
 		of = " of " + d.OwnerKind + " " + labels[d.OwnerLabel]
 	}
-	f := fields{d.Spec + ".placement" + of, d.Spec + ".resources" + of, d.Spec + of, "the daemon's log", cephImage}
+	f := fields{
+		placement: d.Spec + ".placement" + of,
+		resources: d.Spec + ".resources" + of,
+		metadata:  d.Spec + of,
+		probes:    "the daemon's log",
+		image:     cephImage,
+	}
 	if d.Spec == "spec" {
 		f.metadata = "the spec" + of
 	}
@@ -141,7 +165,7 @@ func Inspect(p *corev1.Pod) Diagnosis {
 	}
 	for _, list := range [][]corev1.ContainerStatus{p.Status.InitContainerStatuses, p.Status.ContainerStatuses} {
 		for i := range list {
-			if d := container(p, &list[i]); d.Problem != "" {
+			if d := inspectContainer(p, &list[i]); d.Problem != "" {
 				return d
 			}
 		}
@@ -187,73 +211,102 @@ func Started(p *corev1.Pod) bool {
 	})
 }
 
-func container(p *corev1.Pod, s *corev1.ContainerStatus) Diagnosis {
-	if s.Ready {
-		return Diagnosis{}
-	}
+// The exit code of a process that a signal has ended is 128 plus the signal's number.
+const (
+	exitSIGABRT = 134
+	exitSIGKILL = 137
+	exitSIGSEGV = 139
+	exitSIGTERM = 143
+)
+
+// containerFields is fieldsOf for one container of a pod.
+func containerFields(p *corev1.Pod, container string) fields {
 	f := fieldsOf(p.Labels)
-	image := f.image
-	switch s.Name {
+	switch container {
 	case "copy-castellan-node", "encryption-kms-get-kek":
-		image = "the operator's image"
+		f.image = "the operator's image"
 	case "log-collector":
 		f.resources = "spec.resources.logcollector"
 	}
-	d := Diagnosis{Pod: p.Name}
+	return f
+}
+
+// inspectContainer explains why a container cannot start, or why it has ended.
+func inspectContainer(p *corev1.Pod, s *corev1.ContainerStatus) Diagnosis {
+	if s.Ready {
+		return Diagnosis{}
+	}
+	f := containerFields(p, s.Name)
 	waiting := cmp.Or(s.State.Waiting, &corev1.ContainerStateWaiting{})
-	if !slices.Contains([]string{"", "PodInitializing", "ContainerCreating", "CrashLoopBackOff"}, waiting.Reason) {
-		d.Problem = strings.TrimSuffix("cannot start container "+s.Name+": "+waiting.Reason+": "+clean(waiting.Message), ": ")
-		if strings.Contains(waiting.Message, "no match for platform") {
-			d.Remedy = otherArchitecture(p, image)
-		} else if strings.Contains(waiting.Reason, "Image") {
-			d.Remedy = "check " + image + " and the ServiceAccount's imagePullSecrets"
-		}
-		return d
+	cannotStart := !slices.Contains([]string{"", "PodInitializing", "ContainerCreating", "CrashLoopBackOff"}, waiting.Reason)
+	if cannotStart {
+		return explainStartFailure(p, s.Name, waiting, f.image)
 	}
 	end := cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated)
 	switch {
-	case end == nil, end.Reason == "Unknown": // the node restarted
+	case end == nil:
+		return Diagnosis{}
+	case end.Reason == "Unknown": // the node restarted
 		return Diagnosis{}
 	case end.Reason == "OOMKilled":
-		d.Problem = "ran out of memory in container " + s.Name
-		d.Remedy = "raise the memory in " + f.resources
-		return d
+		return Diagnosis{Pod: p.Name, Problem: "ran out of memory in container " + s.Name, Remedy: "raise the memory in " + f.resources}
 	case end.ExitCode == 0 && waiting.Reason != "CrashLoopBackOff":
 		return Diagnosis{}
-	case end.ExitCode == 0, end.ExitCode == 137, end.ExitCode == 143:
-		d.Problem = fmt.Sprintf("stopped in container %s with exit code %d, probably because a probe failed or memory ran out", s.Name, end.ExitCode)
-		d.Remedy = "check " + f.probes + ", and " + f.resources
-		return d
-	}
-	d.Crashed = true
-	if monmap.Corrupt(end.Message) {
-		d.Problem = "cannot open the mon's store, which is corrupt"
-		d.Remedy = "check the disk of node " + p.Spec.NodeName + "; if the other mons have quorum, the operator sets the store aside and rebuilds it"
-		return d
-	}
-	d.Problem, d.Remedy = bindFailure(p, s.Name, end.Message)
-	if d.Problem != "" {
-		return d
-	}
-	d.Problem = strings.TrimSuffix(fmt.Sprintf("failed in container %s with exit code %d: %s", s.Name, end.ExitCode, errorLine(end.Message)), ": ")
-	switch signal := map[int32]string{134: "an abort", 139: "a segmentation fault"}[end.ExitCode]; {
-	case strings.Contains(d.Problem, "exec format error"):
-		d.Remedy = otherArchitecture(p, image)
-	case strings.Contains(d.Problem, "Input/output error") && s.Name != "activate":
-		d.Remedy = "check the daemon's disk and the kernel's log on node " + p.Spec.NodeName
-	case signal != "" && s.Name == p.Labels["ceph_daemon_type"]:
-		if !errorWord.MatchString(end.Message) { // Ceph's dump of recent events has displaced the cause
-			d.Problem = fmt.Sprintf("failed in container %s with exit code %d, %s", s.Name, end.ExitCode, signal)
+	case end.ExitCode == 0, end.ExitCode == exitSIGKILL, end.ExitCode == exitSIGTERM:
+		return Diagnosis{
+			Pod:     p.Name,
+			Problem: fmt.Sprintf("stopped in container %s with exit code %d, probably because a probe failed or memory ran out", s.Name, end.ExitCode),
+			Remedy:  "check " + f.probes + ", and " + f.resources,
 		}
-		d.Remedy = "run kubectl castellan ceph crash ls-new; if this followed an edit, check " + image + ", spec.cephConfig and ConfigMap rook-config-override"
-	case s.Name == p.Labels["ceph_daemon_type"]:
-		d.Remedy = "if this followed an edit, check " + image + ", spec.cephConfig and ConfigMap rook-config-override"
-	case s.Name == "activate":
-		d.Remedy = "check the OSD's disk on node " + p.Spec.NodeName + "; if it is dead, run kubectl castellan osd replace " + p.Labels["ceph_daemon_id"]
-	case end.Reason == "StartError":
-		d.Remedy = "check " + image
+	}
+	problem, remedy := explainCrash(p, s.Name, end, f.image)
+	return Diagnosis{Pod: p.Name, Problem: problem, Remedy: remedy, Crashed: true}
+}
+
+// explainStartFailure is for a container that the kubelet cannot create. image is the field that sets its image.
+func explainStartFailure(p *corev1.Pod, container string, waiting *corev1.ContainerStateWaiting, image string) Diagnosis {
+	d := Diagnosis{Pod: p.Name}
+	d.Problem = strings.TrimSuffix("cannot start container "+container+": "+waiting.Reason+": "+clean(waiting.Message), ": ")
+	switch {
+	case strings.Contains(waiting.Message, "no match for platform"):
+		d.Remedy = otherArchitecture(p, image)
+	case strings.Contains(waiting.Reason, "Image"):
+		d.Remedy = "check " + image + " and the ServiceAccount's imagePullSecrets"
 	}
 	return d
+}
+
+// explainCrash is for a container that has exited with an error of its own. image is the field that sets its image.
+func explainCrash(p *corev1.Pod, container string, end *corev1.ContainerStateTerminated, image string) (problem, remedy string) {
+	if monmap.Corrupt(end.Message) {
+		return "cannot open the mon's store, which is corrupt",
+			"check the disk of node " + p.Spec.NodeName + "; if the other mons have quorum, the operator sets the store aside and rebuilds it"
+	}
+	problem, remedy = bindFailure(p, container, end.Message)
+	if problem != "" {
+		return problem, remedy
+	}
+	problem = strings.TrimSuffix(fmt.Sprintf("failed in container %s with exit code %d: %s", container, end.ExitCode, errorLine(end.Message)), ": ")
+	isDaemon := container == p.Labels["ceph_daemon_type"]
+	signal := map[int32]string{exitSIGABRT: "an abort", exitSIGSEGV: "a segmentation fault"}[end.ExitCode]
+	switch {
+	case strings.Contains(problem, "exec format error"):
+		remedy = otherArchitecture(p, image)
+	case strings.Contains(problem, "Input/output error") && container != "activate":
+		remedy = "check the daemon's disk and the kernel's log on node " + p.Spec.NodeName
+	case isDaemon && signal != "":
+		if !errorWord.MatchString(end.Message) { // Ceph's dump of recent events has displaced the cause
+			problem = fmt.Sprintf("failed in container %s with exit code %d, %s", container, end.ExitCode, signal)
+		}
+		remedy = "run kubectl castellan ceph crash ls-new; if this followed an edit, check " + image + ", spec.cephConfig and ConfigMap rook-config-override"
+	case isDaemon:
+		remedy = "if this followed an edit, check " + image + ", spec.cephConfig and ConfigMap rook-config-override"
+	case container == "activate":
+		remedy = "check the OSD's disk on node " + p.Spec.NodeName + "; if it is dead, run kubectl castellan osd replace " + p.Labels["ceph_daemon_id"]
+	case end.Reason == "StartError":
+		remedy = "check " + image
+	}
+	return problem, remedy
 }
 
 func otherArchitecture(p *corev1.Pod, image string) string {
@@ -271,29 +324,38 @@ func Deployment(d *appsv1.Deployment, pods []corev1.Pod) string {
 		return ""
 	}
 	selector := labels.SelectorFromValidatedSet(d.Spec.Selector.MatchLabels)
-	return newest(pods, func(p *corev1.Pod) bool { return selector.Matches(labels.Set(p.Labels)) }).String()
+	return inspectNewest(pods, func(p *corev1.Pod) bool { return selector.Matches(labels.Set(p.Labels)) }).String()
 }
 
 // Job explains why a Job's latest pod does not run. pods may include unrelated ones. A denied pod
 // leaves only an event: see Event.
 func Job(j *batchv1.Job, pods []corev1.Pod) Diagnosis {
-	return newest(pods, func(p *corev1.Pod) bool {
+	return inspectNewest(pods, func(p *corev1.Pod) bool {
 		return slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == j.UID })
 	})
 }
 
-// newest ignores earlier pods, because failed ones are kept after they have been replaced.
-func newest(pods []corev1.Pod, match func(*corev1.Pod) bool) Diagnosis {
-	var last *corev1.Pod
+// inspectNewest inspects the newest pod that matches. Failed pods are kept after they have been replaced.
+func inspectNewest(pods []corev1.Pod, match func(*corev1.Pod) bool) Diagnosis {
+	var newest *corev1.Pod
 	for i := range pods {
-		if p := &pods[i]; match(p) && (last == nil || cmp.Or(p.CreationTimestamp.Compare(last.CreationTimestamp.Time), cmp.Compare(p.Name, last.Name)) > 0) {
-			last = p
+		p := &pods[i]
+		if !match(p) {
+			continue
+		}
+		if newest == nil || isNewer(p, newest) {
+			newest = p
 		}
 	}
-	if last == nil {
+	if newest == nil {
 		return Diagnosis{}
 	}
-	return Inspect(last)
+	return Inspect(newest)
+}
+
+// isNewer reports whether a was created after b. Within one second, the name decides.
+func isNewer(a, b *corev1.Pod) bool {
+	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name)) > 0
 }
 
 // Event explains the failures that Kubernetes reports only as an event on a Job or a pod.

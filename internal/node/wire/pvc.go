@@ -16,7 +16,13 @@ type PVCs struct {
 // All yields the role and name of each PVC. Data is last, which is the order of deletion.
 func (p PVCs) All() iter.Seq2[device.Role, string] {
 	return func(yield func(device.Role, string) bool) {
-		_ = (p.WAL == "" || yield(device.RoleWAL, p.WAL)) && (p.DB == "" || yield(device.RoleDB, p.DB)) && yield(device.RoleBlock, p.Data)
+		if p.WAL != "" && !yield(device.RoleWAL, p.WAL) {
+			return
+		}
+		if p.DB != "" && !yield(device.RoleDB, p.DB) {
+			return
+		}
+		yield(device.RoleBlock, p.Data)
 	}
 }
 
@@ -46,7 +52,8 @@ type PreparePVC struct {
 	Encrypted   bool   `json:"encrypted,omitempty"`
 	// Adopt accepts any OSD of the cluster that is on the volumes already.
 	Adopt bool `json:"adopt,omitempty"`
-	// WipeExcept, unless empty, has the OSDs of other clusters wiped first. It lists the fsids of those that still exist.
+	// WipeExcept lists the fsids of the clusters that still exist. If the volumes hold an OSD of any other
+	// cluster, it is wiped first. An empty list wipes nothing.
 	WipeExcept []string `json:"wipeExcept,omitempty"`
 }
 

@@ -23,18 +23,32 @@ import (
 // versionInTag matches tags such as v20, v20.2, 20.2.4 and v20.2.4-20260101, with or without a digest.
 var versionInTag = regexp.MustCompile(`:(?:v(\d\d)|v?(\d\d)\.([012])(?:\.(\d+))?)(?:[-_+@][^/]*)?$`)
 
+// stableMinor is the minor version of Ceph's stable releases.
+const stableMinor = "2"
+
 // latestPatch stands for the patch version of a tag such as v20, which follows the latest one.
 const latestPatch = "999"
 
 // guessVersion returns the version that an image's tag suggests, or zero.
-func guessVersion(image string) (v release.Version) {
-	if m := versionInTag.FindStringSubmatch(image); m != nil {
-		v, _ = release.ParseLabel(fmt.Sprintf("%s.%s.%s-0", m[1]+m[2], cmp.Or(m[3], "2"), cmp.Or(m[4], latestPatch)))
+func guessVersion(image string) release.Version {
+	m := versionInTag.FindStringSubmatch(image)
+	if m == nil {
+		return release.Version{}
 	}
-	return v
+	major := cmp.Or(m[1], m[2]) // the first is from a tag without a minor version
+	minor := cmp.Or(m[3], stableMinor)
+	patch := cmp.Or(m[4], latestPatch)
+	version, _ := release.ParseLabel(fmt.Sprintf("%s.%s.%s-0", major, minor, patch))
+	return version
+}
+
+// maskLatestPatch turns 20.2.999 into 20.2.x in a message.
+func maskLatestPatch(message string) string {
+	return strings.ReplaceAll(message, "."+latestPatch, ".x")
 }
 
 // assumeImage accepts a new Ceph image, as the operator would after running it in a Job.
+// It records the image and its guessed version in the status of cl.
 func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 	accepted := cl.Status.CephVersion
 	image := pods.DesiredImage(cl)
@@ -46,7 +60,6 @@ func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 	}
 	from, _ := release.ParseLabel(accepted.Version)
 	guess := guessVersion(image)
-	vague := strings.NewReplacer("."+latestPatch, ".x").Replace
 	to := cmp.Or(guess, from)
 	ctx = kit.WithRequest(ctx, kit.Request{Now: cmp.Or[clock.PassiveClock](r.deps.Env.Clock, clock.RealClock{}).Now()})
 	outlook, err := controller.JudgeImage(ctx, r.deps, cl, to)
@@ -57,14 +70,14 @@ func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 		return nil
 	}
 	if outlook.Refusal != nil && !guess.IsZero() {
-		note(&r.out.Refused, "%s, judging by the image's tag: %s", kit.Name(cl), vague(outlook.Refusal.Error()))
+		note(&r.out.Refused, "%s, judging by the image's tag: %s", kit.Name(cl), maskLatestPatch(outlook.Refusal.Error()))
 		return nil
 	}
 	u := remote.Upgrade{Cluster: kit.Name(cl), From: from.String(), Health: outlook.Health, NoReturn: outlook.NoReturn}
 	if !guess.IsZero() {
-		u.To = vague(to.String())
+		u.To = maskLatestPatch(to.String())
 		for _, w := range outlook.Warnings {
-			note(&r.out.Warnings, "%s: %s", kit.Name(cl), vague(w))
+			note(&r.out.Warnings, "%s: %s", kit.Name(cl), maskLatestPatch(w))
 		}
 	}
 	if to.Major > from.Major && !cl.Spec.IsExternal() {
@@ -77,8 +90,8 @@ func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 		}
 	}
 	r.out.Upgrades = append(r.out.Upgrades, u)
-	accepted.Image = image
-	accepted.Version = to.Label()
+	cl.Status.CephVersion.Image = image
+	cl.Status.CephVersion.Version = to.Label()
 	note(&r.out.Unforeseen, "image %s has not been run: the operator first checks that it starts, and which version it really has", image)
 	return nil
 }

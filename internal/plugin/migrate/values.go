@@ -78,7 +78,9 @@ func valuesIn(doc object, named chart) map[chart]object {
 	}
 	if len(subcharts) > 0 {
 		return subcharts
-	} else if named = cmp.Or(named, likeliestChart(doc)); named != "" {
+	}
+	named = cmp.Or(named, likeliestChart(doc))
+	if named != "" {
 		return map[chart]object{named: doc}
 	}
 	return nil

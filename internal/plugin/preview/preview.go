@@ -60,7 +60,8 @@ type Options struct {
 
 // Read decodes YAML or JSON documents and expands lists.
 func Read(r io.Reader) (objects []*unstructured.Unstructured, _ error) {
-	for decoder, n := yaml.NewYAMLOrJSONDecoder(r, 4096), 1; ; n++ {
+	decoder := yaml.NewYAMLOrJSONDecoder(r, 4096)
+	for n := 1; ; n++ {
 		var raw json.RawMessage
 		obj := &unstructured.Unstructured{}
 		switch err := decoder.Decode(&raw); {

@@ -150,16 +150,23 @@ func (c *CephFS) Subvolumes(ctx context.Context, onlyStale bool) (Entries, error
 	list := Entries{}
 	for _, e := range all {
 		e.UsedBy = refs.userOf(e.group(), e.Subvolume)
-		if e.UsedBy != "" {
+		switch {
+		case e.UsedBy != "":
 			e.State = InUse
-		} else if uuidOf(e.Subvolume) == "" {
+		case uuidOf(e.Subvolume) == "":
 			e.State = Unmanaged
-		} else if e.State, err = c.unusedState(ctx, e); ceph.NotFound(err) {
-			continue
-		} else if err != nil {
-			return nil, err
+		default:
+			e.State, err = c.unusedState(ctx, e)
+			if ceph.NotFound(err) {
+				continue
+			}
+			if err != nil {
+				return nil, err
+			}
 		}
-		if e.State != retained && (!onlyStale || e.State == Stale || e.State == StaleWithSnapshot) {
+		stale := e.State == Stale || e.State == StaleWithSnapshot
+		selected := stale || !onlyStale
+		if selected && e.State != retained {
 			list = append(list, e)
 		}
 	}

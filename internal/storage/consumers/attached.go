@@ -14,18 +14,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// Claims returns the PVCs of the cluster's volumes, by the name of the PersistentVolume. That of an unbound one is zero.
+// Claims returns the PVCs of the cluster's volumes, by the name of the PersistentVolume. An unbound volume has the zero key.
 func (r Resolver) Claims(ctx context.Context) (map[string]kit.Key, error) {
 	routes, err := r.routes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	claims := map[string]kit.Key{}
-	_, err = volumes.Find(ctx, r.Live, func(pv *corev1.PersistentVolume) bool {
-		if ref := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{}); (Consumer{places: routes.placesOf(pv)}).Uses(Cluster()) {
-			claims[pv.Name] = kit.Key{Namespace: ref.Namespace, Name: ref.Name}
+	err = volumes.Each(ctx, r.Live, func(pv *corev1.PersistentVolume) {
+		consumer := Consumer{places: routes.placesOf(pv)}
+		if !consumer.Uses(Cluster()) {
+			return
 		}
-		return false
+		ref := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
+		claims[pv.Name] = kit.Key{Namespace: ref.Namespace, Name: ref.Name}
 	})
 	return claims, err
 }
@@ -40,12 +42,13 @@ func (r Resolver) Attached(ctx context.Context) (found []string, err error) {
 	err = kube.Each(ctx, r.Live, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
 		name := ptr.Deref(a.Spec.Source.PersistentVolumeName, "")
 		claim, ours := claims[name]
+		if !ours {
+			return
+		}
 		if claim.Name != "" {
 			name = "PVC " + claim.String()
 		}
-		if ours {
-			found = append(found, name+" on "+a.Spec.NodeName)
-		}
+		found = append(found, name+" on "+a.Spec.NodeName)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("listing VolumeAttachments: %w", err)

@@ -53,14 +53,22 @@ func DriverOf(name string) string {
 // Find returns the sorted names of the PersistentVolumes that match, in any phase.
 func Find(ctx context.Context, live client.Reader, match func(*corev1.PersistentVolume) bool) ([]string, error) {
 	var names []string
-	err := kube.Each(ctx, live, &corev1.PersistentVolumeList{}, func(pv *corev1.PersistentVolume) {
+	err := Each(ctx, live, func(pv *corev1.PersistentVolume) {
 		if match(pv) {
 			names = append(names, pv.Name)
 		}
 	})
 	if err != nil {
-		return nil, fmt.Errorf("listing PersistentVolumes: %w", err)
+		return nil, err
 	}
 	slices.Sort(names)
 	return names, nil
+}
+
+// Each calls visit for every PersistentVolume.
+func Each(ctx context.Context, live client.Reader, visit func(*corev1.PersistentVolume)) error {
+	if err := kube.Each(ctx, live, &corev1.PersistentVolumeList{}, visit); err != nil {
+		return fmt.Errorf("listing PersistentVolumes: %w", err)
+	}
+	return nil
 }

@@ -241,7 +241,9 @@ func runningOSDs(ctx context.Context, commander ceph.Commander, nodes map[string
 	m, err := cephosd.Recent(ctx, ceph.Recently(commander))
 	byNode := map[string]endpoint{}
 	for _, o := range slices.Backward(m.OSDs) {
-		if node, public := nodes[strconv.Itoa(o.ID)], host(o.PublicAddrs.Of("v2")); node != "" && bool(o.Up) && public.IsValid() {
+		node := nodes[strconv.Itoa(o.ID)]
+		public := host(o.PublicAddrs.Of("v2"))
+		if node != "" && bool(o.Up) && public.IsValid() {
 			byNode[node] = endpoint{ceph.OSDName(o.ID) + " on " + node, node, public, host(o.ClusterAddrs.Of("v2"))}
 		}
 	}

@@ -259,7 +259,8 @@ func withPair(list []csiv1.MappingsSpec, l link) []csiv1.MappingsSpec {
 		return m.LocalClientProfile == l.Profile && m.RemoteClientProfile == l.RemoteProfile
 	})
 	if i < 0 {
-		list, i = append(list, csiv1.MappingsSpec{LocalClientProfile: l.Profile, RemoteClientProfile: l.RemoteProfile}), len(list)
+		i = len(list)
+		list = append(list, csiv1.MappingsSpec{LocalClientProfile: l.Profile, RemoteClientProfile: l.RemoteProfile})
 	}
 	if !slices.ContainsFunc(list[i].BlockPoolIdMapping, func(have csiv1.BlockPoolIDPair) bool { return slices.Equal(have, pair) }) {
 		list[i].BlockPoolIdMapping = append(list[i].BlockPoolIdMapping, pair)

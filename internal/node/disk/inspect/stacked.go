@@ -16,7 +16,8 @@ import (
 // onNetwork reports whether a device is one that must never be opened, or is stacked on one. A read
 // of an RBD image waits for its OSDs, which may include the one that is being started.
 func (n Node) onNetwork(ctx context.Context, name string) (bool, error) {
-	for queue, i := []string{name}, 0; i < len(queue); i++ {
+	queue := []string{name}
+	for i := 0; i < len(queue); i++ {
 		if device.NeverOpen(queue[i]) {
 			return true, nil
 		}

@@ -164,7 +164,8 @@ func ParseLVs(out []byte) ([]LV, error) {
 			}
 			i := slices.IndexFunc(lvs, func(o LV) bool { return o.VG == l.VG && o.Name == l.Name })
 			if i < 0 {
-				lvs, i = append(lvs, l), len(lvs)
+				i = len(lvs)
+				lvs = append(lvs, l)
 			}
 			for d := range strings.SplitSeq(f["devices"], ",") {
 				d, _, _ = strings.Cut(d, "(")
@@ -221,7 +222,8 @@ func ParseVGs(out []byte) ([]VG, error) {
 					}
 					*into = n
 				}
-				vgs, i = append(vgs, v), len(vgs)
+				i = len(vgs)
+				vgs = append(vgs, v)
 			}
 			vgs[i].PVs = append(vgs[i].PVs, f["pv_name"])
 		}

@@ -102,13 +102,14 @@ func (r Request) Select(podIPs string, locals []Local) (a Addresses, err error) 
 		}
 	}
 	// Only on the host network does a range alone select the address.
-	if byRange := r.Public.Interface == "" && len(r.Public.Ranges) > 0; !a.Pod.IsValid() && !byRange {
+	byRange := r.Public.Interface == "" && len(r.Public.Ranges) > 0
+	if !a.Pod.IsValid() && !byRange {
 		return Addresses{}, fmt.Errorf("gives pods no %s address (spec.network.ipFamily)", r.family())
 	}
-	if a.Public, err = r.pick("public", r.Public, locals, a.Pod); err != nil {
+	if a.Public, err = r.selectAddress("public", r.Public, locals, a.Pod); err != nil {
 		return Addresses{}, err
 	}
-	if a.Cluster, err = r.pick("cluster", r.Cluster, locals, a.Public); err != nil {
+	if a.Cluster, err = r.selectAddress("cluster", r.Cluster, locals, a.Public); err != nil {
 		return Addresses{}, err
 	}
 	return a, nil
@@ -121,28 +122,40 @@ func (r Request) family() string {
 	return "IPv4"
 }
 
-func (r Request) pick(network string, s Source, locals []Local, fallback netip.Addr) (netip.Addr, error) {
+// selectAddress returns the first local address that satisfies s, or fallback if s sets no limit.
+// network is "public" or "cluster".
+func (r Request) selectAddress(network string, s Source, locals []Local, fallback netip.Addr) (netip.Addr, error) {
 	if s.IsZero() {
 		return fallback, nil
 	}
-	attached := s.Interface == ""
+	var candidates []netip.Addr
 	for _, l := range locals {
-		if l.Addr.Is6() != r.IPv6 || (s.Interface != "" && l.Interface != s.Interface) {
-			continue
-		}
-		attached = true
-		if len(s.Ranges) == 0 || slices.ContainsFunc(s.Ranges, func(cidr string) bool {
-			p, err := netip.ParsePrefix(cidr)
-			return err == nil && p.Contains(l.Addr)
-		}) {
-			return l.Addr, nil
+		onInterface := s.Interface == "" || l.Interface == s.Interface
+		if onInterface && l.Addr.Is6() == r.IPv6 {
+			candidates = append(candidates, l.Addr)
 		}
 	}
-	if !attached {
+	if s.Interface != "" && len(candidates) == 0 {
 		return netip.Addr{}, fmt.Errorf("gives pods no %s address on %s (spec.network.selectors.%s; check that Multus runs there, and the definition's ipam)",
 			r.family(), s.Interface, network)
 	}
+	for _, addr := range candidates {
+		if s.rangesAllow(addr) {
+			return addr, nil
+		}
+	}
 	return netip.Addr{}, fmt.Errorf("provides no address in %s (spec.network.addressRanges.%s)", strings.Join(s.Ranges, ", "), network)
+}
+
+// rangesAllow reports whether addr is in one of the ranges. Without ranges, every address is allowed.
+func (s Source) rangesAllow(addr netip.Addr) bool {
+	if len(s.Ranges) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(s.Ranges, func(cidr string) bool {
+		prefix, err := netip.ParsePrefix(cidr)
+		return err == nil && prefix.Contains(addr)
+	})
 }
 
 // Substitute returns args with the placeholders replaced.
