@@ -48,15 +48,16 @@ func (r *monRepair) luksKey(d *appsv1.Deployment) string {
 // has those that still exist, and the key of a removed OSD would keep a new one from getting its ID.
 func (r *monRepair) backupUsers() map[string]string {
 	users := map[string]string{}
-	name := ""
 	if r.Backup == nil {
 		return users
 	}
+	name := ""
 	for line := range strings.Lines(r.Backup.Auth) {
 		if strings.HasPrefix(line, "[") {
 			name = strings.Trim(line, "[]\n")
 		}
-		if name != "" && name != "mon." && name != r.identity.User && !strings.HasPrefix(name, "osd.") {
+		leftOut := name == "mon." || name == r.identity.User || strings.HasPrefix(name, "osd.")
+		if name != "" && !leftOut {
 			users[name] += line
 		}
 	}
@@ -110,8 +111,10 @@ func (r *monRepair) restoreUsers(ctx context.Context) error {
 	if !errors.Is(err, syscall.EINVAL) {
 		return err
 	}
+	// Ceph has refused at least one user, so import them one by one.
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		if err := auth.Import(ceph.NewSecret(users[name])).Do(ctx, r.ceph); errors.Is(err, syscall.EINVAL) {
+		err := auth.Import(ceph.NewSecret(users[name])).Do(ctx, r.ceph)
+		if errors.Is(err, syscall.EINVAL) {
 			r.note("Ceph has refused the user %s of the backup: create it again.", name)
 		} else if err != nil {
 			return fmt.Errorf("restoring %s: %w", name, err)

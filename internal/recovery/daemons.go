@@ -26,8 +26,9 @@ import (
 
 const (
 	clusterKind = "CephCluster"
-	wasStopped  = "stopped"
-	wasLabeled  = "labeled"
+	// wasStopped and wasLabeled record in StoppedForRepairAnnotation how pauseDaemons has found a Deployment.
+	wasStopped = "stopped"
+	wasLabeled = "labeled"
 	// copySuffix ends the name of a maintenance Deployment, as with Rook's plugin.
 	copySuffix = "-maintenance"
 )
@@ -102,14 +103,15 @@ func (c cluster) pods(ctx context.Context) (map[string][]corev1.Pod, error) {
 	return pods, err
 }
 
-func held(d *appsv1.Deployment) bool {
+// isPaused reports whether pauseDaemons has stopped a daemon, or found it stopped.
+func isPaused(d *appsv1.Deployment) bool {
 	return metav1.HasAnnotation(d.ObjectMeta, names.StoppedForRepairAnnotation)
 }
 
 func stopped(d *appsv1.Deployment) bool { return ptr.Deref(d.Spec.Replicas, 1) == 0 }
 
-// hold stops daemons and keeps the operator away from them, in one write each.
-func (c cluster) hold(ctx context.Context, daemons ...*appsv1.Deployment) error {
+// pauseDaemons stops daemons and keeps the operator away from them, in one write each.
+func (c cluster) pauseDaemons(ctx context.Context, daemons ...*appsv1.Deployment) error {
 	return cli.Each(daemons, func(d *appsv1.Deployment) error {
 		return cli.Edit(ctx, c.Client, d, func(d *appsv1.Deployment) error {
 			var was []string
@@ -119,7 +121,7 @@ func (c cluster) hold(ctx context.Context, daemons ...*appsv1.Deployment) error 
 			if metav1.HasLabel(d.ObjectMeta, names.DoNotReconcileLabel) {
 				was = append(was, wasLabeled)
 			}
-			if !held(d) {
+			if !isPaused(d) {
 				metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.StoppedForRepairAnnotation, strings.Join(was, ","))
 			}
 			d.Labels[names.DoNotReconcileLabel] = "true"
@@ -129,20 +131,20 @@ func (c cluster) hold(ctx context.Context, daemons ...*appsv1.Deployment) error 
 	})
 }
 
-// asBefore is the argument of release that starts only daemons that hold has stopped.
-func asBefore(d *appsv1.Deployment) bool {
-	return held(d) && !strings.Contains(d.Annotations[names.StoppedForRepairAnnotation], wasStopped)
+// ranUntilPaused reports whether a daemon is paused and was running before that.
+func ranUntilPaused(d *appsv1.Deployment) bool {
+	return isPaused(d) && !strings.Contains(d.Annotations[names.StoppedForRepairAnnotation], wasStopped)
 }
 
 func always(*appsv1.Deployment) bool { return true }
 
-// release undoes hold, and starts the daemons that start selects once their maintenance pods are gone.
-func (c cluster) release(ctx context.Context, start func(*appsv1.Deployment) bool, daemons ...*appsv1.Deployment) error {
-	if err := c.deleteCopies(ctx, daemons...); err != nil {
+// resumeDaemons undoes pauseDaemons, and starts the daemons that start selects once their maintenance pods are gone.
+func (c cluster) resumeDaemons(ctx context.Context, start func(*appsv1.Deployment) bool, daemons ...*appsv1.Deployment) error {
+	if err := c.deleteMaintenanceCopies(ctx, daemons...); err != nil {
 		return err
 	}
 	starting := slices.DeleteFunc(slices.Clone(daemons), func(d *appsv1.Deployment) bool { return !start(d) })
-	if err := c.awaitGone(ctx, copySuffix, starting...); err != nil {
+	if err := c.awaitPodsGone(ctx, copySuffix, starting...); err != nil {
 		return err
 	}
 	return cli.Each(daemons, func(d *appsv1.Deployment) error {
@@ -150,7 +152,7 @@ func (c cluster) release(ctx context.Context, start func(*appsv1.Deployment) boo
 			if start(d) {
 				d.Spec.Replicas = new(int32(1))
 			}
-			if held(d) && !strings.Contains(d.Annotations[names.StoppedForRepairAnnotation], wasLabeled) {
+			if isPaused(d) && !strings.Contains(d.Annotations[names.StoppedForRepairAnnotation], wasLabeled) {
 				delete(d.Labels, names.DoNotReconcileLabel)
 			}
 			delete(d.Annotations, names.StoppedForRepairAnnotation)
@@ -159,14 +161,14 @@ func (c cluster) release(ctx context.Context, start func(*appsv1.Deployment) boo
 	})
 }
 
-func (c cluster) deleteCopies(ctx context.Context, daemons ...*appsv1.Deployment) error {
+func (c cluster) deleteMaintenanceCopies(ctx context.Context, daemons ...*appsv1.Deployment) error {
 	return cli.Each(daemons, func(d *appsv1.Deployment) error {
 		return client.IgnoreNotFound(c.Client.Delete(ctx, &appsv1.Deployment{ObjectMeta: c.meta(d.Name + copySuffix)}))
 	})
 }
 
-// awaitGone waits until the daemons, or with copySuffix their copies, have no pods.
-func (c cluster) awaitGone(ctx context.Context, suffix string, daemons ...*appsv1.Deployment) error {
+// awaitPodsGone waits until the daemons, or with copySuffix their copies, have no pods.
+func (c cluster) awaitPodsGone(ctx context.Context, suffix string, daemons ...*appsv1.Deployment) error {
 	return c.Await(ctx, func(ctx context.Context) (string, error) {
 		pods, err := c.pods(ctx)
 		var left []string
@@ -219,10 +221,10 @@ func maintenanceCopy(d *appsv1.Deployment) *appsv1.Deployment {
 // adjustPod changes the maintenance pod of a daemon.
 type adjustPod func(daemon *appsv1.Deployment, pod *corev1.PodSpec)
 
-// enter starts the maintenance pods of held daemons once their own pods are gone, and returns them by
+// startMaintenancePods starts the maintenance pods of paused daemons once their own pods are gone, and returns them by
 // the name of the daemon's Deployment. It fails as soon as an init container has failed twice.
-func (c cluster) enter(ctx context.Context, adjust adjustPod, daemons ...*appsv1.Deployment) (map[string]*corev1.Pod, error) {
-	if err := c.awaitGone(ctx, "", daemons...); err != nil {
+func (c cluster) startMaintenancePods(ctx context.Context, adjust adjustPod, daemons ...*appsv1.Deployment) (map[string]*corev1.Pod, error) {
+	if err := c.awaitPodsGone(ctx, "", daemons...); err != nil {
 		return nil, err
 	}
 	if err := cli.Each(daemons, func(d *appsv1.Deployment) error {
@@ -233,15 +235,17 @@ func (c cluster) enter(ctx context.Context, adjust adjustPod, daemons ...*appsv1
 		return nil, err
 	}
 	running := map[string]*corev1.Pod{}
-	return running, c.Await(ctx, func(ctx context.Context) (string, error) {
+	err := c.Await(ctx, func(ctx context.Context) (string, error) {
 		pods, err := c.pods(ctx)
 		var left []string
 		for _, d := range daemons {
 			state := d.Name
 			for _, pod := range pods[d.Name+copySuffix] {
 				state = cmp.Or(diagnose.Pod(&pod), state)
+				if pod.DeletionTimestamp != nil {
+					continue // it belongs to an earlier maintenance
+				}
 				switch {
-				case pod.DeletionTimestamp != nil:
 				case pod.Status.Phase == corev1.PodRunning:
 					running[d.Name] = &pod
 				case slices.ContainsFunc(pod.Status.InitContainerStatuses, crashLooping):
@@ -254,6 +258,7 @@ func (c cluster) enter(ctx context.Context, adjust adjustPod, daemons ...*appsv1
 		}
 		return pending("maintenance pods", left), err
 	})
+	return running, err
 }
 
 func crashLooping(s corev1.ContainerStatus) bool { return s.RestartCount > 0 && s.State.Waiting != nil }

@@ -40,13 +40,17 @@ func (u unsafeRecovery) Error() string { return string(u) }
 func (r *monRepair) recoverFilesystems(ctx context.Context) error {
 	var resources cephv1.CephFilesystemList
 	pools, err := pool.New(r.ceph).List(ctx)
-	ids, idErr := r.filesystemIDs(ctx)
-	if err = cmp.Or(err, idErr, r.Client.List(ctx, &resources, client.InNamespace(r.namespace))); err != nil {
+	if err != nil {
+		return err
+	}
+	ids, err := r.filesystemIDs(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.Client.List(ctx, &resources, client.InNamespace(r.namespace)); err != nil {
 		return err
 	}
 	slices.SortFunc(pools, func(a, b pool.Detail) int { return a.ID - b.ID })
-	taken := map[int64]bool{}
-	next := int64(1)
 	known := map[string]bool{}
 	for _, f := range resources.Items {
 		known[f.Name] = true
@@ -60,6 +64,7 @@ func (r *monRepair) recoverFilesystems(ctx context.Context) error {
 			}
 		}
 	}
+	taken := map[int64]bool{}
 	for _, id := range ids {
 		taken[id] = true
 	}
@@ -68,10 +73,9 @@ func (r *monRepair) recoverFilesystems(ctx context.Context) error {
 		if name == "" {
 			continue
 		}
-		for ; ids[name] == 0; next++ { // Ceph numbers filesystems in their order of creation
-			if !taken[next] {
-				ids[name] = next
-			}
+		if ids[name] == 0 { // Ceph numbers filesystems in their order of creation
+			ids[name] = lowestFreeID(taken)
+			taken[ids[name]] = true
 		}
 		err = unsafeRecovery("it has no CephFilesystem")
 		if known[name] {
@@ -88,6 +92,14 @@ func (r *monRepair) recoverFilesystems(ctx context.Context) error {
 	return nil
 }
 
+func lowestFreeID(taken map[int64]bool) int64 {
+	id := int64(1)
+	for taken[id] {
+		id++
+	}
+	return id
+}
+
 // filesystemIDs returns the IDs by which the handles of CSI volumes refer to filesystems.
 func (r *monRepair) filesystemIDs(ctx context.Context) (map[string]int64, error) {
 	ids := map[string]int64{}
@@ -96,15 +108,19 @@ func (r *monRepair) filesystemIDs(ctx context.Context) (map[string]int64, error)
 	if err != nil {
 		return nil, err
 	}
-	_, err = volumes.Find(ctx, r.Client, func(pv *corev1.PersistentVolume) bool {
+	err = volumes.Each(ctx, r.Client, func(pv *corev1.PersistentVolume) {
 		v, _ := volumes.Of(pv)
-		if name := v.Attributes["fsName"]; name != "" && own.Has(v.ClusterID) && !pv.CreationTimestamp.Time.Before(newest[name]) {
-			if h, err := handle.Parse(pv.Spec.CSI.VolumeHandle); err == nil {
-				ids[name] = h.Pool
-				newest[name] = pv.CreationTimestamp.Time
-			}
+		name := v.Attributes["fsName"]
+		if name == "" || !own.Has(v.ClusterID) {
+			return
 		}
-		return false
+		if pv.CreationTimestamp.Time.Before(newest[name]) {
+			return // it may belong to an earlier filesystem of that name
+		}
+		if h, err := handle.Parse(pv.Spec.CSI.VolumeHandle); err == nil {
+			ids[name] = h.Pool
+			newest[name] = pv.CreationTimestamp.Time
+		}
 	})
 	return ids, err
 }
@@ -127,10 +143,15 @@ func (r *monRepair) rados(ctx context.Context, pool string, args ...string) (out
 func (r *monRepair) checkFilesystem(ctx context.Context, metadata string, data []pool.Detail) error {
 	const poolOffset = 18 // in the root directory's file_layout_t
 	layout, _, err := r.rados(ctx, metadata, "getxattr", "1.00000000", "layout")
-	if err == nil && (len(data) == 0 || len(layout) < poolOffset+8 || binary.LittleEndian.Uint64(layout[poolOffset:]) != uint64(data[0].ID)) {
+	if err != nil {
+		return err
+	}
+	hasLayout := len(layout) >= poolOffset+8
+	usesOldestPool := hasLayout && len(data) > 0 && binary.LittleEndian.Uint64(layout[poolOffset:]) == uint64(data[0].ID)
+	if !usesOldestPool {
 		return unsafeRecovery("its root directory is missing or does not use its oldest data pool, so the default data pool is uncertain")
 	}
-	return err
+	return nil
 }
 
 func (r *monRepair) recoverFilesystem(ctx context.Context, name string, id int64, metadata string, data []pool.Detail) error {
@@ -141,13 +162,14 @@ func (r *monRepair) recoverFilesystem(ctx context.Context, name string, id int64
 		for _, p := range data {
 			f.DataPools[p.ID] = p.Name
 		}
-		err := r.checkFilesystem(ctx, metadata, data)
-		if err == nil {
-			f.Ranks, err = r.readRanks(ctx, metadata)
+		if err := r.checkFilesystem(ctx, metadata, data); err != nil {
+			return err
 		}
+		ranks, err := r.readRanks(ctx, metadata)
 		if err != nil {
 			return err
 		}
+		f.Ranks = ranks
 		if r.Filesystems == nil {
 			r.Filesystems = map[string]filesystem{}
 		}

@@ -76,7 +76,8 @@ func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.
 	if r.Step == stepAbort {
 		return none, errors.New("the restore is being aborted: run it again with --abort")
 	}
-	if r.object != nil && r.Step == "" {
+	onlyLeftovers := r.object != nil && r.Step == ""
+	if onlyLeftovers {
 		r.Hosts = r.left.Hosts
 		if err := r.createApplications(ctx); err != nil {
 			return none, err
@@ -89,7 +90,7 @@ func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.
 	if r.needsNewPlan() {
 		if err := r.start(ctx); err != nil {
 			if r.Step != "" {
-				err = fmt.Errorf("%w; run `restore` again to continue, or with --abort", err)
+				err = withResumeHint(err)
 			}
 			return none, err
 		}
@@ -99,7 +100,9 @@ func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.
 	}
 	r.Backup = a
 	for _, name := range opt.Skip { // an OSD may fail to boot after the plan was made
-		if id, err := strconv.Atoi(strings.TrimPrefix(name, "osd.")); err == nil && name == ceph.OSDName(id) && !slices.Contains(r.Skip, id) {
+		id, err := strconv.Atoi(strings.TrimPrefix(name, "osd."))
+		isOSD := err == nil && name == ceph.OSDName(id)
+		if isOSD && !slices.Contains(r.Skip, id) {
 			r.Skip = append(r.Skip, id)
 		}
 	}
@@ -108,15 +111,18 @@ func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.
 		return none, err
 	}
 	defer disconnect()
-	err = r.keep()
-	if err == nil {
-		err = r.run(ctx, r.restoreSteps())
+	if err := r.separateKeptMon(); err != nil {
+		return none, withResumeHint(err)
 	}
-	if err != nil {
-		return none, fmt.Errorf("%w; run `restore` again to continue, or with --abort", err)
+	if err := r.run(ctx, r.restoreSteps()); err != nil {
+		return none, withResumeHint(err)
 	}
 	done := cli.Done("The cluster is restored, and the operator starts its other daemons. Follow it with kubectl castellan -n %s status.", a.Namespace)
 	return r.outcome(done), r.save(ctx, "")
+}
+
+func withResumeHint(err error) error {
+	return fmt.Errorf("%w; run `restore` again to continue, or with --abort", err)
 }
 
 // resumedByHand reports whether someone has ended the operator's pause during the restore. The cluster may then be in
@@ -131,7 +137,7 @@ func (r *fromBackup) needsNewPlan() bool {
 	switch r.Step {
 	case "", stepObjects, stepStage:
 		return true
-	case stepCommit, "discard", "quorum":
+	case stepCommit, stepDiscard, stepQuorum:
 		return r.plan.Skipped("mon." + r.Mon)
 	}
 	return false
@@ -140,9 +146,12 @@ func (r *fromBackup) needsNewPlan() bool {
 // check reads the backup and any unfinished restore.
 func (r *fromBackup) check(ctx context.Context) error {
 	a := r.plan.Archive
-	// The file must not choose whose image runs on the nodes.
-	if namespace, err := r.Namespace(ctx); err != nil || namespace != a.Namespace {
-		return cmp.Or(err, fmt.Errorf("the backup is of a cluster in namespace %s, not %s: add -n %[1]s", a.Namespace, namespace))
+	namespace, err := r.Namespace(ctx)
+	if err != nil {
+		return err
+	}
+	if namespace != a.Namespace { // the file must not choose whose image runs on the nodes
+		return fmt.Errorf("the backup is of a cluster in namespace %s, not %s: add -n %[1]s", a.Namespace, namespace)
 	}
 	if err := r.parse(); err != nil {
 		return fmt.Errorf("%w: %w", backup.ErrDamaged, err)
@@ -151,16 +160,18 @@ func (r *fromBackup) check(ctx context.Context) error {
 	if err := r.Client.List(ctx, &existing, client.InNamespace(a.Namespace)); err != nil {
 		return cli.Explain(err, "listing CephClusters")
 	}
-	var err error
-	if r.left, _, err = restoreRecord.Read(ctx, r.Client, a.Namespace); err != nil {
+	r.left, _, err = restoreRecord.Read(ctx, r.Client, a.Namespace)
+	if err != nil {
 		return cli.Explain(err, "reading the record of an earlier restore")
 	}
 	for _, c := range existing.Items {
 		r.object = &c
 		r.earlier = c.Annotations[names.MonRepairProgressAnnotation]
 		_ = json.Unmarshal([]byte(r.earlier), &r.progress) // anything else is no restore
+		if r.earlier == "" && r.hasLeftovers() && c.DeletionTimestamp == nil {
+			continue // this backup was restored, except for some objects of applications
+		}
 		switch {
-		case r.earlier == "" && r.hasLeftovers() && c.DeletionTimestamp == nil:
 		case r.Restoring == "" || c.Name != a.Cluster:
 			return fmt.Errorf("the CephCluster %s/%s exists, and a restore never replaces one: see %s",
 				c.Namespace, c.Name, names.DocsURL+"operations/backup.md#what-can-go-wrong")
@@ -205,7 +216,10 @@ func (r *fromBackup) parse() (err error) {
 		return errors.New("it does not have the identity of cluster " + a.FSID)
 	}
 	r.plan.Mons, err = endpoints.Parse(list.Data)
-	return cmp.Or(err, refusal.DataDirectory(&r.saved.Spec))
+	if err != nil {
+		return err
+	}
+	return refusal.DataDirectory(&r.saved.Spec)
 }
 
 // start shows the plan and, once that is confirmed, creates everything that the repair of the mons needs.
@@ -222,7 +236,10 @@ func (r *fromBackup) start(ctx context.Context) error {
 		return err
 	}
 	r.Progress("Reading the disks of %d nodes", len(r.nodes))
-	if err := cmp.Or(r.surveyNodes(ctx), r.plan.CheckStopped()); err != nil {
+	if err := r.surveyNodes(ctx); err != nil {
+		return err
+	}
+	if err := r.plan.CheckStopped(); err != nil {
 		return err
 	}
 	osds, err := r.plan.OSDs()
@@ -259,7 +276,10 @@ func (r *fromBackup) start(ctx context.Context) error {
 	if err := r.deleteDaemons(ctx); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.surveyPVCs(ctx), r.plan.CheckStopped()); err != nil {
+	if err := r.surveyPVCs(ctx); err != nil {
+		return err
+	}
+	if err := r.plan.CheckStopped(); err != nil {
 		return err
 	}
 	if store, err = r.plan.Store(); err != nil {
@@ -284,7 +304,7 @@ func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) er
 	if err != nil {
 		return err
 	}
-	var started, renamed, others []string
+	var started, renamed, damaged []string
 	for _, o := range osds {
 		started = append(started, ceph.OSDName(o.ID)+" on "+cmp.Or(o.Host, "its PVC"))
 		if o.Host != "" && r.nodes[o.Host] == nil {
@@ -292,7 +312,9 @@ func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) er
 		}
 	}
 	for _, id := range r.monPVCs() {
-		if on := r.plan.HostsOf(monspec.Name(id)); len(on) > 0 && !slices.ContainsFunc(on, func(host string) bool { return r.nodes[host] != nil }) {
+		on := r.plan.HostsOf(monspec.Name(id))
+		nodeExists := slices.ContainsFunc(on, func(host string) bool { return r.nodes[host] != nil })
+		if len(on) > 0 && !nodeExists {
 			return fmt.Errorf("the volume of mon %s is on node %s, which does not exist: add --node %[2]s=NEWNAME, or --skip mon.%[1]s", id, on[0])
 		}
 	}
@@ -309,7 +331,7 @@ func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) er
 	}
 	for _, s := range r.plan.Stores {
 		if s.Problem != "" {
-			others = append(others, fmt.Sprintf("%s: %s", s, cli.OneLine(s.Problem)))
+			damaged = append(damaged, fmt.Sprintf("%s: %s", s, cli.OneLine(s.Problem)))
 		}
 	}
 	image := r.saved.Spec.CephVersion.Image
@@ -321,7 +343,7 @@ func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) er
 		{"Image", cmp.Or(r.plan.Image, image)},
 		{"Nodes", strings.Join(renamed, ", ")},
 		{"Mons", mons},
-		{"Damaged", strings.Join(others, "; ")},
+		{"Damaged", strings.Join(damaged, "; ")},
 		{"OSDs", fmt.Sprintf("%d: %s", len(osds), kit.Few(started))},
 		{"Omitted", kit.Few(a.Omitted)},
 		{"Objects", restore.Summary(slices.Concat(groups...))},

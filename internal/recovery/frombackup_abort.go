@@ -86,11 +86,12 @@ func (r *fromBackup) undo(ctx context.Context) error {
 
 // unusableStores returns the mons whose stores the abort leaves unfit to start from.
 func (r *fromBackup) unusableStores() (mons []string) {
-	switch r.AbortedAt {
-	case stepObjects, stepStage: // no store has changed
+	noStoreChanged := r.AbortedAt == stepObjects || r.AbortedAt == stepStage
+	if noStoreChanged {
 		return nil
-	case stepCommit, "discard", "quorum", "hosts": // no OSD has started
-	default:
+	}
+	osdsMayHaveRun := !slices.Contains([]string{stepCommit, stepDiscard, stepQuorum, stepHosts}, r.AbortedAt)
+	if osdsMayHaveRun {
 		mons = slices.Clone(r.Older) // the OSDs may have maps that these lack
 	}
 	if r.Rebuild {
@@ -104,10 +105,10 @@ func (r *fromBackup) stopDaemons(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.hold(ctx, daemons...); err != nil {
+	if err := r.pauseDaemons(ctx, daemons...); err != nil {
 		return err
 	}
-	if err := r.awaitGone(ctx, "", daemons...); err != nil {
+	if err := r.awaitPodsGone(ctx, "", daemons...); err != nil {
 		return err
 	}
 	return r.deleteDaemons(ctx)
@@ -118,8 +119,11 @@ func (r *fromBackup) stopDaemons(ctx context.Context) error {
 func (r *fromBackup) removeIf(ctx context.Context, saved *unstructured.Unstructured, removable func(live *unstructured.Unstructured) bool) error {
 	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		live := reference(saved)
-		if err := r.Client.Get(ctx, client.ObjectKeyFromObject(live), live); err != nil || !removable(live) {
+		if err := r.Client.Get(ctx, client.ObjectKeyFromObject(live), live); err != nil {
 			return err
+		}
+		if !removable(live) {
+			return nil
 		}
 		before := live.DeepCopy()
 		live.SetFinalizers(nil)

@@ -44,11 +44,13 @@ import (
 // deleteDaemons removes the Deployments of an earlier run.
 func (r *fromBackup) deleteDaemons(ctx context.Context) error {
 	earlier, err := r.daemons(ctx, monspec.App, osdspec.App)
-	err = cmp.Or(err, r.deleteCopies(ctx, earlier...))
-	if err == nil {
-		err = r.awaitGone(ctx, copySuffix, earlier...)
-	}
 	if err != nil {
+		return err
+	}
+	if err := r.deleteMaintenanceCopies(ctx, earlier...); err != nil {
+		return err
+	}
+	if err := r.awaitPodsGone(ctx, copySuffix, earlier...); err != nil {
 		return err
 	}
 	return cli.Each(earlier, func(d *appsv1.Deployment) error { return client.IgnoreNotFound(r.Client.Delete(ctx, d)) })
@@ -59,8 +61,11 @@ func (r *fromBackup) deleteDaemons(ctx context.Context) error {
 func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, osds []reports.Record) error {
 	var config corev1.ConfigMap
 	id, _, err := r.readIdentity(ctx)
+	if err != nil {
+		return err
+	}
 	key := client.ObjectKey{Namespace: r.operator.Namespace, Name: settings.ConfigMap}
-	if err = cmp.Or(err, client.IgnoreNotFound(r.Client.Get(ctx, key, &config))); err != nil {
+	if err := r.Client.Get(ctx, key, &config); client.IgnoreNotFound(err) != nil {
 		return err
 	}
 	set, _ := settings.Parse(config.Data) // the operator reports problems
@@ -109,10 +114,10 @@ func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, os
 			pods.Stamp(d, c.NodeImage).Spec.Replicas = new(int32(0))
 		}
 		u, err := kube.ToApply(r.Client.Scheme(), o) // as the operator, whose next apply then removes what it does not want
-		if err == nil {
-			err = pods.AddPullSecrets(r.operator, r.Client)(ctx, u, nil)
-		}
 		if err != nil {
+			return err
+		}
+		if err := pods.AddPullSecrets(r.operator, r.Client)(ctx, u, nil); err != nil {
 			return err
 		}
 		return kube.ServerSideApply(ctx, r.Client, u)
@@ -181,7 +186,9 @@ func (r *fromBackup) placeMon(ctx context.Context, c podspec.Cluster, store *res
 		m.Claim = spec.Mon.ClaimFor(m.Zone)
 	}
 	port := uint16(endpoints.PortV1)
-	if old.Port() == endpoints.PortV2 || (!old.IsValid() && network.Effective(r.object).RequiresMsgr2()) {
+	wasV2 := old.Port() == endpoints.PortV2
+	newAndV2 := !old.IsValid() && network.Effective(r.object).RequiresMsgr2()
+	if wasV2 || newAndV2 {
 		port = endpoints.PortV2
 	}
 	addr := monspec.HostAddress(node, c.IPv6)
@@ -245,19 +252,20 @@ func (r *fromBackup) osdDeployment(c podspec.Cluster, found reports.Record) *app
 func (r *fromBackup) restoreSteps() (steps []step) {
 	for _, s := range r.steps() {
 		switch s.name {
-		case "quorum":
-			s.run = r.logIn
-			steps = append(steps, s, step{"hosts", "Renaming the hosts in the CRUSH map", r.renameHosts})
+		case stepQuorum:
+			s.run = r.startMonAndRecoverKeys
+			steps = append(steps, s, step{stepHosts, "Renaming the hosts in the CRUSH map", r.renameHosts})
 		case stepDaemons:
+			continue // there are none to restart
 		default:
 			steps = append(steps, s)
 		}
 	}
 	if !r.Rebuild {
-		steps = append(steps, step{"osds", "Starting the OSDs", func(ctx context.Context) error { return r.release(ctx, r.used, r.osds...) }})
+		steps = append(steps, step{stepOSDs, "Starting the OSDs", func(ctx context.Context) error { return r.resumeDaemons(ctx, r.takesPart, r.osds...) }})
 	}
 	return append(steps,
-		step{"pools", "Comparing the pools with their specs", r.keepRedundancy},
+		step{stepPools, "Comparing the pools with their specs", r.keepRedundancy},
 		step{stepApplications, "Creating the objects of applications", r.createApplications})
 }
 
@@ -287,9 +295,9 @@ func (r *fromBackup) keepRedundancy(ctx context.Context) error {
 	return nil
 }
 
-// logIn starts the mon, whose store has other keys than the backup if they were rotated since.
-func (r *fromBackup) logIn(ctx context.Context) error {
-	if err := r.release(ctx, always, r.kept); err != nil {
+// startMonAndRecoverKeys starts the mon, whose store has other keys than the backup if they were rotated since.
+func (r *fromBackup) startMonAndRecoverKeys(ctx context.Context) error {
+	if err := r.resumeDaemons(ctx, always, r.keptMon); err != nil {
 		return err
 	}
 	return r.Await(ctx, func(ctx context.Context) (string, error) {
@@ -300,23 +308,33 @@ func (r *fromBackup) logIn(ctx context.Context) error {
 		asking, cancel := context.WithTimeout(ctx, quorumTimeout)
 		defer cancel()
 		_, err = mon.New(r.ceph).QuorumStatus(asking)
-		if err == nil || r.Rebuild || !cli.PodReady(pod) {
-			return pending("a quorum", problems(err)), nil
+		if err == nil {
+			return "", nil
 		}
-		stored, secret, readErr := r.readIdentity(ctx)
-		if id, err := r.findKeys(ctx, stored); readErr == nil && err == nil && !id.Key.Equal(stored.Key) {
-			r.note("The keys were rotated after the backup, and have been read from the mon.")
-			readErr = r.saveKeys(ctx, secret, id)
+		waiting := pending("a quorum", []string{err.Error()})
+		keysMayDiffer := !r.Rebuild && cli.PodReady(pod)
+		if !keysMayDiffer {
+			return waiting, nil
 		}
-		return pending("a quorum", problems(err)), readErr
+		return waiting, r.recoverRotatedKeys(ctx)
 	})
 }
 
-func problems(err error) []string {
-	if err == nil {
+// recoverRotatedKeys saves the keys in the mon's store if they differ from those in the identity Secret.
+func (r *fromBackup) recoverRotatedKeys(ctx context.Context) error {
+	stored, secret, err := r.readIdentity(ctx)
+	if err != nil {
+		return err
+	}
+	id, err := r.findKeys(ctx, stored)
+	if err != nil {
+		return nil // the mon may not answer yet, and the caller tries again
+	}
+	if id.Key.Equal(stored.Key) {
 		return nil
 	}
-	return []string{err.Error()}
+	r.note("The keys were rotated after the backup, and have been read from the mon.")
+	return r.saveKeys(ctx, secret, id)
 }
 
 // renameHosts keeps the OSDs from moving to new CRUSH buckets, and so their data from moving, when they start. First it
@@ -333,7 +351,7 @@ func (r *fromBackup) renameHosts(ctx context.Context) error {
 			hostOf[found.ID] = selection.ParseLocation(osdspec.LocationOf(d))["host"]
 			continue
 		}
-		if err := r.deleteCopies(ctx, d); err != nil {
+		if err := r.deleteMaintenanceCopies(ctx, d); err != nil {
 			return err
 		}
 		if err := r.Client.Delete(ctx, d); client.IgnoreNotFound(err) != nil {

@@ -66,8 +66,11 @@ func (r *fromBackup) checkObjects(ctx context.Context) (restore.Groups, error) {
 		return nil, err
 	}
 	_, conflicts, err := r.readExisting(ctx, slices.Concat(groups...))
-	if err != nil || len(conflicts) == 0 {
-		return groups, err
+	if err != nil {
+		return nil, err
+	}
+	if len(conflicts) == 0 {
+		return groups, nil
 	}
 	err = conflicts[slices.Min(slices.Collect(maps.Keys(conflicts)))]
 	if len(conflicts) > 1 {
@@ -119,7 +122,8 @@ func (r *fromBackup) createObjects(ctx context.Context, groups restore.Groups) e
 			if err == nil {
 				continue
 			}
-			if name := r.plan.SkipName(o); name != "" && (apierrors.IsInvalid(err) || apierrors.IsForbidden(err)) {
+			rejected := apierrors.IsInvalid(err) || apierrors.IsForbidden(err)
+			if name := r.plan.SkipName(o); name != "" && rejected {
 				err = fmt.Errorf("%w; create a corrected one yourself, or do without it: --skip %s", err, name)
 			}
 			return fmt.Errorf("creating %s: %w", restore.Describe(o), err)

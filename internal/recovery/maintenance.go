@@ -60,16 +60,23 @@ func find(ctx context.Context, env Env, name string) (m maintained, err error) {
 		return m, err
 	}
 	all, err := m.daemons(ctx, monspec.App, osdspec.App)
-	if err = cmp.Or(err, NoRepair(m.object)); err != nil {
+	if err != nil {
 		return m, err
 	}
-	i := slices.Index(deploymentNames(all), "rook-ceph-"+strings.NewReplacer("rook-ceph-", "", copySuffix, "", ".", "-").Replace(name))
+	if err := NoRepair(m.object); err != nil {
+		return m, err
+	}
+	deployment := "rook-ceph-" + strings.NewReplacer("rook-ceph-", "", copySuffix, "", ".", "-").Replace(name)
+	i := slices.Index(deploymentNames(all), deployment)
 	if i < 0 {
 		return m, fmt.Errorf("there is no mon or OSD %q in namespace %s; there are %s", name, m.namespace, cmp.Or(kit.Few(deploymentNames(all)), "none"))
 	}
 	m.daemon = all[i]
 	m.copied, err = kube.Lookup[appsv1.Deployment](ctx, env.Client, m.key(m.daemon.Name+copySuffix))
-	return m, cmp.Or(err, env.Require(ctx, m.namespace, "create,patch,delete deployments.apps", "list pods"))
+	if err != nil {
+		return m, err
+	}
+	return m, env.Require(ctx, m.namespace, "create,patch,delete deployments.apps", "list pods")
 }
 
 // NoRepair fails while a repair of the mons is unfinished.
@@ -103,17 +110,18 @@ func StartMaintenance(ctx context.Context, env Env, name string, opt Maintenance
 		}
 	}
 	env.Progress("Stopping %s", d.Name)
-	err = m.hold(ctx, d)
-	if err == nil && m.outdated(opt) {
-		err = m.deleteCopies(ctx, d)
-		if err == nil {
-			err = m.awaitGone(ctx, copySuffix, d)
-		}
-	}
-	if err != nil {
+	if err := m.pauseDaemons(ctx, d); err != nil {
 		return none, err
 	}
-	pods, err := m.enter(ctx, adjust, d)
+	if m.needsNewPod(opt) {
+		if err := m.deleteMaintenanceCopies(ctx, d); err != nil {
+			return none, err
+		}
+		if err := m.awaitPodsGone(ctx, copySuffix, d); err != nil {
+			return none, err
+		}
+	}
+	pods, err := m.startMaintenancePods(ctx, adjust, d)
 	if err != nil {
 		return none, fmt.Errorf("%w; run this again, with --skip-init if the store cannot be activated, or run `maintenance stop %s`", err, name)
 	}
@@ -123,14 +131,16 @@ func StartMaintenance(ctx context.Context, env Env, name string, opt Maintenance
 	}}, nil
 }
 
-// outdated reports whether any earlier maintenance pod must go first. Somebody may be working in it, so
+// needsNewPod reports whether any earlier maintenance pod must go first. Somebody may be working in it, so
 // only an explicit flag replaces it.
-func (m maintained) outdated(opt Maintenance) bool {
+func (m maintained) needsNewPod(opt Maintenance) bool {
 	if m.copied == nil {
 		return true
 	}
 	pod := m.copied.Spec.Template.Spec
-	return (opt.SkipInit && len(pod.InitContainers) > 0) || (opt.Image != "" && opt.Image != pod.Containers[0].Image)
+	dropsInit := opt.SkipInit && len(pod.InitContainers) > 0
+	changesImage := opt.Image != "" && opt.Image != pod.Containers[0].Image
+	return dropsInit || changesImage
 }
 
 // claimBudget takes the disruption budget for a daemon that is not stopped, or returns why it cannot.
@@ -209,11 +219,11 @@ func StopMaintenance(ctx context.Context, env Env, name string) (none cli.Outcom
 	if err != nil {
 		return none, err
 	}
-	if m.copied == nil && !held(m.daemon) {
+	if m.copied == nil && !isPaused(m.daemon) {
 		return cli.Done("%s is not in maintenance", m.daemon.Name), nil
 	}
-	if err := m.hold(ctx, m.daemon); err != nil { // Rook's plugin labels only the copy
+	if err := m.pauseDaemons(ctx, m.daemon); err != nil { // Rook's plugin labels only the copy
 		return none, err
 	}
-	return cli.Done("%s is starting", m.daemon.Name), m.release(ctx, always, m.daemon)
+	return cli.Done("%s is starting", m.daemon.Name), m.resumeDaemons(ctx, always, m.daemon)
 }

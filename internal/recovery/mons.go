@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -92,20 +91,28 @@ type monRepair struct {
 	progress
 	list     endpoints.List
 	identity identity.Identity
-	// kept is the Deployment of Mon, and others those of the other mons.
-	kept         *appsv1.Deployment
-	others, osds []*appsv1.Deployment
+	// keptMon is the Deployment of Mon. Until separateKeptMon has run, it is nil and otherMons has all mons.
+	keptMon   *appsv1.Deployment
+	otherMons []*appsv1.Deployment
+	osds      []*appsv1.Deployment
 	// tools has the image that provides castellan-node. A daemon's own copy may be old or missing.
 	tools podspec.Cluster
 	ceph  ceph.Commander
 }
 
-// The steps that Abort and save distinguish.
+// The names of the steps, which are saved in progress.Step.
 const (
 	stepStage       = "stage"
 	stepCommit      = "commit"
+	stepDiscard     = "discard"
+	stepQuorum      = "quorum"
+	stepReaddress   = "readdress"
+	stepHosts       = "hosts"
+	stepOSDs        = "osds"
+	stepPools       = "pools"
 	stepFilesystems = "filesystems"
 	stepRanks       = "ranks"
+	stepJoin        = "join"
 	stepDaemons     = "daemons"
 	stepAbort       = "abort"
 )
@@ -116,24 +123,28 @@ type step struct {
 }
 
 func (r *monRepair) steps() []step {
+	stage := step{stepStage, "Stopping the mons and preparing the store", r.stageIsolated}
+	if r.Rebuild {
+		stage = step{stepStage, "Stopping the mons and OSDs, and building a store for mon " + r.Mon, r.stageRebuilt}
+	}
 	steps := []step{
-		{stepStage, "Stopping the mons and preparing the store", r.stageIsolated},
+		stage,
 		{stepCommit, "Backing up the old store and installing the new one", r.commit},
-		{"discard", "Removing the other mons", r.discard},
-		{"quorum", "Starting the mon", r.startMon},
+		{stepDiscard, "Removing the other mons", r.discardOtherMons},
+		{stepQuorum, "Starting the mon", r.startMon},
 	}
-	if !r.Rebuild && r.Address.IsValid() {
-		return append(steps, step{"readdress", "Restarting the other daemons", r.readdress})
+	switch {
+	case r.Rebuild:
+		steps = append(steps,
+			step{stepOSDs, "Restoring the settings, and starting the mgrs and OSDs", r.restoreSettingsAndStartOSDs},
+			step{stepFilesystems, "Recovering filesystems", r.recoverFilesystems},
+			step{stepRanks, "Restoring their MDS ranks", r.restoreRanks},
+			step{stepJoin, "Starting the filesystems", r.startFilesystems},
+			step{stepDaemons, "Resuming the operator and restarting the other daemons", r.restartClients})
+	case r.Address.IsValid():
+		steps = append(steps, step{stepReaddress, "Restarting the other daemons", r.readdress})
 	}
-	if !r.Rebuild {
-		return steps
-	}
-	steps[0] = step{stepStage, "Stopping the mons and OSDs, and building a store for mon " + r.Mon, r.stageRebuilt}
-	return append(steps, step{"osds", "Restoring the settings, and starting the mgrs and OSDs", r.startOSDs},
-		step{stepFilesystems, "Recovering filesystems", r.recoverFilesystems},
-		step{stepRanks, "Restoring their MDS ranks", r.restoreRanks},
-		step{"join", "Starting the filesystems", r.startFilesystems},
-		step{stepDaemons, "Resuming the operator and restarting the other daemons", r.restartClients})
+	return steps
 }
 
 // loadRepair reads the cluster's mons and OSDs and any unfinished repair.
@@ -151,22 +162,33 @@ func loadRepair(ctx context.Context, env Env) (r *monRepair, err error) {
 		"patch configmaps", "list,patch secrets", "delete services", "get,create persistentvolumeclaims"); err != nil {
 		return nil, err
 	}
-	var errs [4]error
-	r.identity, _, errs[0] = r.readIdentity(ctx)
-	r.list, errs[1] = readEndpoints(ctx, env, r.object)
-	r.others, errs[2] = r.daemons(ctx, monspec.App)
-	r.osds, errs[3] = r.daemons(ctx, osdspec.App)
-	return r, cmp.Or(errs[:]...)
+	r.identity, _, err = r.readIdentity(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r.list, err = readEndpoints(ctx, env, r.object)
+	if err != nil {
+		return nil, err
+	}
+	r.otherMons, err = r.daemons(ctx, monspec.App)
+	if err != nil {
+		return nil, err
+	}
+	r.osds, err = r.daemons(ctx, osdspec.App)
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
 }
 
-// keep separates the Deployment of Mon from the others.
-func (r *monRepair) keep() error {
-	i := slices.Index(deploymentNames(r.others), monspec.Name(r.Mon))
+// separateKeptMon moves the Deployment of Mon from otherMons to keptMon.
+func (r *monRepair) separateKeptMon() error {
+	i := slices.Index(deploymentNames(r.otherMons), monspec.Name(r.Mon))
 	if _, listed := r.list.Mons[r.Mon]; !listed || i < 0 {
 		return fmt.Errorf("there is no mon %q with a Deployment; the mons are %s", r.Mon, r.list.Members())
 	}
-	r.kept = r.others[i]
-	r.others = slices.Delete(r.others, i, i+1)
+	r.keptMon = r.otherMons[i]
+	r.otherMons = slices.Delete(r.otherMons, i, i+1)
 	return nil
 }
 
@@ -241,8 +263,11 @@ func (r *monRepair) connect(ctx context.Context) (disconnect func(), _ error) {
 	return disconnect, err
 }
 
+// resume checks that the arguments fit the unfinished repair, and that the repair is still needed.
 func (r *monRepair) resume(ctx context.Context, want MonRepair) error {
-	if want.Rebuild != r.Rebuild || cmp.Or(want.Mon, r.Mon) != r.Mon || cmp.Or(want.Node, r.Node) != r.Node {
+	otherMon := want.Mon != "" && want.Mon != r.Mon
+	otherNode := want.Node != "" && want.Node != r.Node
+	if want.Rebuild != r.Rebuild || otherMon || otherNode {
 		return fmt.Errorf("the repair `mons %s` of mon %s is unfinished: run it again, or run `mons abort`", r.command(), r.Mon)
 	}
 	r.Skip = slices.Compact(slices.Sorted(slices.Values(append(r.Skip, want.Skip...))))
@@ -253,10 +278,14 @@ func (r *monRepair) resume(ctx context.Context, want MonRepair) error {
 	case !r.NeedsBackup && r.Backup != nil && r.Step == stepStage:
 		return errors.New("the unfinished rebuild began without a backup: run `mons abort` first")
 	}
-	if err := r.keep(); err != nil || r.Step != stepStage || held(r.kept) {
+	if err := r.separateKeptMon(); err != nil {
 		return err
 	}
-	if err := r.needed(ctx); err != nil { // the mons have not been stopped yet
+	monsWereStopped := r.Step != stepStage || isPaused(r.keptMon)
+	if monsWereStopped {
+		return nil
+	}
+	if err := r.checkNeeded(ctx); err != nil {
 		return fmt.Errorf("%w; `mons abort` ends the unfinished repair", err)
 	}
 	return nil
@@ -271,15 +300,19 @@ func (r *monRepair) save(ctx context.Context, next string) error {
 			return errors.New("another run of the plugin is repairing the mons")
 		}
 		text, err := json.Marshal(r.progress)
+		if err != nil {
+			return err
+		}
 		metav1.SetMetaDataAnnotation(&c.ObjectMeta, names.MonRepairProgressAnnotation, string(text))
 		c.Annotations[names.MonRepairAnnotation] = r.command()
-		if next == "" || next == stepDaemons {
+		finished := next == ""
+		if finished || next == stepDaemons { // the operator resumes
 			delete(c.Annotations, names.MonRepairAnnotation)
 		}
-		if next == "" {
+		if finished {
 			delete(c.Annotations, names.MonRepairProgressAnnotation)
 		}
-		return err
+		return nil
 	})
 }
 
@@ -294,7 +327,7 @@ const toolsDir = "/castellan-repair"
 // addTools gives a maintenance pod the operator's castellan-node.
 func (r *monRepair) addTools(d *appsv1.Deployment, pod *corev1.PodSpec) {
 	if r.luksKey(d) != "" {
-		pod.InitContainers = nil // they would ask the mons for the key; see inspect
+		pod.InitContainers = nil // they would ask the mons for the key; see inspectOSD
 	}
 	main := &pod.Containers[0]
 	provide := podspec.CopyBin(r.tools)
@@ -309,14 +342,15 @@ func (r *monRepair) addTools(d *appsv1.Deployment, pod *corev1.PodSpec) {
 		main.SecurityContext = podspec.ChownSecurityContext(r.tools) // a new volume belongs to root
 	}
 	if main.Name == "mon" {
-		r.move(pod)
+		r.pinToNewNode(pod)
 		if pod.Affinity != nil {
 			pod.Affinity.PodAntiAffinity = nil // against other mons, whose pods may linger on lost nodes
 		}
 	}
 }
 
-func (r *monRepair) move(pod *corev1.PodSpec) {
+// pinToNewNode moves the pod of the kept mon to Node, if that is set.
+func (r *monRepair) pinToNewNode(pod *corev1.PodSpec) {
 	if r.Node != "" {
 		pod.NodeSelector = map[string]string{corev1.LabelHostname: r.Node}
 	}
@@ -335,7 +369,9 @@ func (r *monRepair) request() wire.MonStore {
 func (r *monRepair) readdressed(m endpoints.Mon) endpoints.Mon {
 	if r.Address.IsValid() && m.Place != nil {
 		place := *m.Place
-		place.Address, m.Addr, m.Place = r.Address.String(), netip.AddrPortFrom(r.Address, m.Addr.Port()), &place
+		place.Address = r.Address.String()
+		m.Place = &place
+		m.Addr = netip.AddrPortFrom(r.Address, m.Addr.Port())
 	}
 	return m
 }
@@ -345,9 +381,11 @@ func (r *monRepair) stream(ctx context.Context, pod *corev1.Pod, verb string, re
 	kind := strings.TrimPrefix(pod.Labels["app"], "rook-ceph-")
 	id := pod.Labels["ceph_daemon_id"]
 	head, err := json.Marshal(req)
-	if err == nil {
-		err = r.Run(ctx, pod, io.MultiReader(bytes.NewReader(head), in), out, toolsDir+"/castellan-node", "mon-store", verb, "/var/lib/ceph/"+kind+"/ceph-"+id)
+	if err != nil {
+		return fmt.Errorf("%s.%s: %w", kind, id, err)
 	}
+	stdin := io.MultiReader(bytes.NewReader(head), in)
+	err = r.Run(ctx, pod, stdin, out, toolsDir+"/castellan-node", "mon-store", verb, "/var/lib/ceph/"+kind+"/ceph-"+id)
 	if err != nil {
 		return fmt.Errorf("%s.%s: %w", kind, id, err)
 	}
@@ -357,98 +395,121 @@ func (r *monRepair) stream(ctx context.Context, pod *corev1.Pod, verb string, re
 // call is stream for a step with a JSON result, or with none if result is nil.
 func (r *monRepair) call(ctx context.Context, pod *corev1.Pod, verb string, req wire.MonStore, result any) error {
 	var out bytes.Buffer
-	if err := r.stream(ctx, pod, verb, req, &bytes.Buffer{}, &out); err != nil || result == nil {
+	if err := r.stream(ctx, pod, verb, req, &bytes.Buffer{}, &out); err != nil {
 		return err
+	}
+	if result == nil {
+		return nil
 	}
 	return json.Unmarshal(out.Bytes(), result)
 }
 
-// inMon stops all mons and calls a step on the store of the kept one.
-func (r *monRepair) inMon(ctx context.Context, verb string, result any) error {
-	if err := r.hold(ctx, append(slices.Clone(r.others), r.kept)...); err != nil {
+// callInKeptMon stops all mons and calls a step on the store of the kept one.
+func (r *monRepair) callInKeptMon(ctx context.Context, verb string, result any) error {
+	if err := r.pauseDaemons(ctx, append(slices.Clone(r.otherMons), r.keptMon)...); err != nil {
 		return err
 	}
-	pods, err := r.enter(ctx, r.addTools, r.kept)
+	pods, err := r.startMaintenancePods(ctx, r.addTools, r.keptMon)
 	if err != nil {
 		return err
 	}
-	return r.call(ctx, pods[r.kept.Name], verb, r.request(), result)
+	return r.call(ctx, pods[r.keptMon.Name], verb, r.request(), result)
 }
 
+// stageIsolated prepares a store in which the kept mon is the only one.
 func (r *monRepair) stageIsolated(ctx context.Context) error {
 	if r.Address.IsValid() {
-		if err := r.keepNewest(ctx); err != nil {
+		if err := r.keepNewestMon(ctx); err != nil {
 			return err
 		}
 	}
-	return r.inMon(ctx, "isolate", nil)
+	return r.callInKeptMon(ctx, "isolate", nil)
 }
 
-// keepNewest switches to another mon if that has a newer store. Nodes may have changed their addresses one
+// keepNewestMon switches to another mon if that has a newer store. Nodes may have changed their addresses one
 // after another while the operator was down, so nobody knows which mons formed the last quorum.
-func (r *monRepair) keepNewest(ctx context.Context) error {
+func (r *monRepair) keepNewestMon(ctx context.Context) error {
 	usable, err := r.usableNodes(ctx)
 	if err != nil {
 		return err
 	}
-	all := append([]*appsv1.Deployment{r.kept}, r.others...)
+	all := append([]*appsv1.Deployment{r.keptMon}, r.otherMons...)
 	candidates := slices.DeleteFunc(slices.Clone(all), func(d *appsv1.Deployment) bool {
+		if d == r.keptMon {
+			return false
+		}
 		_, listed := r.list.Mons[d.Labels["mon"]]
-		return d != r.kept && (!listed || usable[pinnedHost(d)] == nil || r.behind(d))
+		return !listed || usable[pinnedHost(d)] == nil || r.missedQuorum(d)
 	})
-	if err := r.hold(ctx, all...); err != nil {
+	if err := r.pauseDaemons(ctx, all...); err != nil {
 		return err
 	}
-	pods, err := r.enter(ctx, r.addTools, candidates...)
-	best := r.Mon
-	newest := uint64(0)
-	for i := 0; err == nil && i < len(candidates); i++ {
-		var version uint64
-		err = r.call(ctx, pods[candidates[i].Name], "version", r.request(), &version)
-		if version > newest {
-			best = candidates[i].Labels["mon"]
-			newest = version
-		}
-	}
+	best, err := r.monWithNewestStore(ctx, candidates)
 	if err != nil {
 		return fmt.Errorf("comparing the mons' stores (cordon a node to leave its mon out): %w", err)
 	}
 	if best != r.Mon {
 		r.note("Mon %s was kept instead of mon %s, because its store is newer.", best, r.Mon)
 		r.Mon = best
-		r.others = all
-		if err := r.choose(ctx); err != nil {
+		r.otherMons = all
+		if err := r.chooseMon(ctx); err != nil {
 			return err
 		}
 	}
-	return r.deleteCopies(ctx, r.others...)
+	return r.deleteMaintenanceCopies(ctx, r.otherMons...)
 }
 
+// monWithNewestStore returns the ID of the first of these stopped mons whose store has the highest version.
+func (r *monRepair) monWithNewestStore(ctx context.Context, mons []*appsv1.Deployment) (string, error) {
+	pods, err := r.startMaintenancePods(ctx, r.addTools, mons...)
+	if err != nil {
+		return "", err
+	}
+	best := r.Mon
+	var newest uint64
+	for _, d := range mons {
+		var version uint64
+		if err := r.call(ctx, pods[d.Name], "version", r.request(), &version); err != nil {
+			return "", err
+		}
+		if version > newest {
+			best = d.Labels["mon"]
+			newest = version
+		}
+	}
+	return best, nil
+}
+
+// commit replaces the kept mon's store with the staged one.
 func (r *monRepair) commit(ctx context.Context) error {
 	var backup string
-	err := r.inMon(ctx, "commit", &backup)
+	err := r.callInKeptMon(ctx, "commit", &backup)
 	if backup != "" {
 		r.note("The old store of mon %s is in /var/lib/ceph/mon/ceph-%[1]s/%s of its pod.", r.Mon, backup)
 	}
-	if len(r.others) > 0 {
+	if len(r.otherMons) > 0 {
 		r.note("Any stores of %s remain on their hosts or PVCs. Never start them again. "+
 			"Delete them once the cluster is healthy and its encrypted OSDs have restarted: a damaged store blocks the cleanup of its host.",
-			strings.Join(deploymentNames(r.others), ", "))
+			strings.Join(deploymentNames(r.otherMons), ", "))
 	}
 	return err
 }
 
-// discard makes the kept mon the only one. The others keep their stores, and their IDs stay used.
-func (r *monRepair) discard(ctx context.Context) error {
+// discardOtherMons makes the kept mon the only one. The others keep their stores, and their IDs stay used.
+func (r *monRepair) discardOtherMons(ctx context.Context) error {
 	err := cli.Edit(ctx, r.Client, &corev1.ConfigMap{ObjectMeta: r.meta(endpoints.ConfigMap)}, func(cm *corev1.ConfigMap) error {
 		list, err := endpoints.Parse(cm.Data)
-		for _, id := range list.IDs() {
-			if id != r.Mon && err == nil {
-				list, err = list.Without(id)
-			}
-		}
 		if err != nil {
 			return err
+		}
+		for _, id := range list.IDs() {
+			if id == r.Mon {
+				continue
+			}
+			list, err = list.Without(id)
+			if err != nil {
+				return err
+			}
 		}
 		kept := r.readdressed(list.Mons[r.Mon])
 		kept.OutOfQuorum = false
@@ -472,8 +533,8 @@ func (r *monRepair) discard(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := cli.Edit(ctx, r.Client, r.kept, func(d *appsv1.Deployment) error {
-		r.move(&d.Spec.Template.Spec)
+	if err := cli.Edit(ctx, r.Client, r.keptMon, func(d *appsv1.Deployment) error {
+		r.pinToNewNode(&d.Spec.Template.Spec)
 		if r.Address.IsValid() {
 			monspec.SetAddress(&d.Spec.Template.Spec, r.Address)
 		}
@@ -484,8 +545,8 @@ func (r *monRepair) discard(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	others := r.others
-	r.others = nil
+	others := r.otherMons
+	r.otherMons = nil
 	return cli.Each(others, func(d *appsv1.Deployment) error {
 		if err := r.Client.Delete(ctx, &corev1.Service{ObjectMeta: r.meta(d.Name)}); client.IgnoreNotFound(err) != nil {
 			return err
@@ -498,11 +559,11 @@ func (r *monRepair) discard(ctx context.Context) error {
 func (r *monRepair) readdress(ctx context.Context) error {
 	r.note("Mon %s now has the address %s. Restart the pods whose volumes hang, and update clients outside this Kubernetes cluster.",
 		r.Mon, r.list.Mons[r.Mon].Addr.Addr())
-	return r.restart(ctx, func(app string) bool { return app != monspec.App })
+	return r.restartPods(ctx, func(app string) bool { return app != monspec.App })
 }
 
 func (r *monRepair) startMon(ctx context.Context) error {
-	if err := r.release(ctx, always, r.kept); err != nil {
+	if err := r.resumeDaemons(ctx, always, r.keptMon); err != nil {
 		return err
 	}
 	return r.Await(ctx, func(ctx context.Context) (string, error) {
@@ -520,25 +581,38 @@ func (r *monRepair) startMon(ctx context.Context) error {
 // all the same, because they would form a second quorum.
 func AbortMons(ctx context.Context, env Env) (none cli.Outcome, _ error) {
 	r, err := loadRepair(ctx, env)
-	if err != nil || r.Step == "" {
-		return cli.Done("No repair is in progress."), err
+	if err != nil {
+		return none, err
+	}
+	if r.Step == "" {
+		return cli.Done("No repair is in progress."), nil
 	}
 	if r.Restoring != "" {
 		return none, errRestoring
 	}
-	done := cli.Done("The repair is aborted.")
-	daemons := slices.Concat(r.others, r.osds)
 	if r.Step == stepDaemons { // the operator has resumed, so any other mons are new members of the quorum
 		r.note("Only the last step was left: restart the gateways and all other daemons except mons, mgrs, OSDs and MDSs.")
-		done.Notes = r.Notes
-		return done, r.save(ctx, "")
+	} else if err := r.abort(ctx); err != nil {
+		return none, err
 	}
-	if r.Step != stepStage && r.Step != stepAbort {
-		err = r.keep()
-		if err == nil {
-			err = r.discard(ctx)
+	done := cli.Done("The repair is aborted.")
+	done.Notes = r.Notes
+	return done, r.save(ctx, "")
+}
+
+// abort starts the daemons that the repair has stopped, except for mons that must not run again.
+func (r *monRepair) abort(ctx context.Context) error {
+	daemons := slices.Concat(r.otherMons, r.osds)
+	// At stepAbort, an earlier abort has already discarded the other mons if it had to.
+	mustDiscard := r.Step != stepStage && r.Step != stepAbort
+	if mustDiscard {
+		if err := r.separateKeptMon(); err != nil {
+			return err
 		}
-		daemons = append(r.osds, r.kept)
+		if err := r.discardOtherMons(ctx); err != nil {
+			return err
+		}
+		daemons = append(slices.Clone(r.osds), r.keptMon)
 		r.note("Only mon %s is left, because its store may already have been replaced.", r.Mon)
 		if r.NeedsBackup {
 			r.note("Keep the backup: Ceph may not have its users and dm-crypt keys yet.")
@@ -547,22 +621,24 @@ func AbortMons(ctx context.Context, env Env) (none cli.Outcome, _ error) {
 			r.note("Restart all other daemons, and check `ceph fs ls` for filesystems that you must recover by hand.")
 		}
 	}
-	if err == nil && (r.Step == stepFilesystems || r.Step == stepRanks) {
-		err = r.holdFilesystems(ctx)
+	if r.Step == stepFilesystems || r.Step == stepRanks {
+		if err := r.pauseFilesystems(ctx); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		err = r.save(ctx, stepAbort)
+	if err := r.save(ctx, stepAbort); err != nil {
+		return err
 	}
-	if err == nil {
-		// restore-quorum holds no OSD: those are in a maintenance of their own.
-		start := func(d *appsv1.Deployment) bool { return asBefore(d) && r.used(d) }
-		err = r.release(ctx, start, slices.DeleteFunc(daemons, func(d *appsv1.Deployment) bool { return !held(d) || (!r.Rebuild && osdID(d) >= 0) })...)
-	}
-	if err != nil {
-		return none, err
-	}
-	done.Notes = r.Notes
-	return done, r.save(ctx, "")
+	paused := slices.DeleteFunc(daemons, func(d *appsv1.Deployment) bool { return !isPaused(d) || !r.repairStops(d) })
+	start := func(d *appsv1.Deployment) bool { return ranUntilPaused(d) && r.takesPart(d) }
+	return r.resumeDaemons(ctx, start, paused...)
+}
+
+// repairStops reports whether this kind of repair stops a mon or OSD. restore-quorum stops no OSD, so a paused one
+// is in a maintenance of its own.
+func (r *monRepair) repairStops(d *appsv1.Deployment) bool {
+	isMon := osdID(d) < 0
+	return isMon || r.Rebuild
 }
 
 func readEndpoints(ctx context.Context, env Env, c *cephv1.CephCluster) (endpoints.List, error) {

@@ -28,37 +28,48 @@ func (r *monRepair) begin(ctx context.Context, want MonRepair) error {
 	switch {
 	case r.object.DeletionTimestamp != nil:
 		return errors.New("the CephCluster is being deleted: run `restore-deleted cephclusters` first")
-	case r.Rebuild && len(r.sources()) == 0:
+	case r.Rebuild && len(r.sourceOSDs()) == 0:
 		return errors.New("there is no OSD Deployment to rebuild the mons from")
 	}
-	for _, d := range slices.Concat(r.others, r.osds) {
-		if (r.Rebuild || osdID(d) < 0) && stopped(d) {
-			if found, err := kube.Get(ctx, r.Client, r.key(d.Name+copySuffix), &appsv1.Deployment{}); found || err != nil {
-				return cmp.Or(err, fmt.Errorf("%s is in maintenance: run `maintenance stop %[1]s` first", d.Name))
-			}
+	for _, d := range slices.Concat(r.otherMons, r.osds) {
+		if !r.repairStops(d) || !stopped(d) {
+			continue
+		}
+		inMaintenance, err := kube.Get(ctx, r.Client, r.key(d.Name+copySuffix), &appsv1.Deployment{})
+		if err != nil {
+			return err
+		}
+		if inMaintenance {
+			return fmt.Errorf("%s is in maintenance: run `maintenance stop %[1]s` first", d.Name)
 		}
 	}
-	if err := r.choose(ctx); err != nil {
+	if err := r.chooseMon(ctx); err != nil {
 		return err
 	}
 	if r.Rebuild {
-		if err := cmp.Or(r.Require(ctx, "", "list persistentvolumes"), r.Require(ctx, r.namespace, "list,patch cephfilesystems.ceph.rook.io")); err != nil {
+		if err := r.Require(ctx, "", "list persistentvolumes"); err != nil {
 			return err
 		}
-	} else if r.behind(r.kept) {
+		if err := r.Require(ctx, r.namespace, "list,patch cephfilesystems.ceph.rook.io"); err != nil {
+			return err
+		}
+	} else if r.missedQuorum(r.keptMon) {
 		return fmt.Errorf("mon %s was out of quorum while the others went on, so its store is outdated: choose another mon, or run `mons rebuild`", r.Mon)
 	}
-	if err := r.needed(ctx); err != nil {
+	if err := r.checkNeeded(ctx); err != nil {
 		return err
 	}
-	if err := r.confirm(); err != nil || want.Confirm != "" {
+	if err := r.confirm(); err != nil {
 		return err
 	}
-	return r.needed(ctx) // the prompt may have been open for long
+	if want.Confirm != "" {
+		return nil // there was no prompt
+	}
+	return r.checkNeeded(ctx) // the prompt may have been open for long
 }
 
-// behind reports whether the operator has seen a quorum without this mon, and none with it since.
-func (r *monRepair) behind(d *appsv1.Deployment) bool {
+// missedQuorum reports whether the operator has seen a quorum without this mon, and none with it since.
+func (r *monRepair) missedQuorum(d *appsv1.Deployment) bool {
 	return d.Annotations[names.MonOutSinceAnnotation] != "" || r.list.Mons[d.Labels["mon"]].OutOfQuorum
 }
 
@@ -82,28 +93,32 @@ func pinnedHost(d *appsv1.Deployment) string {
 	return d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 }
 
-// choose settles which mon to keep and at which address, and checks that its pod has a node.
-func (r *monRepair) choose(ctx context.Context) error {
+// chooseMon settles which mon to keep and at which address, and checks that its pod has a node.
+func (r *monRepair) chooseMon(ctx context.Context) error {
 	nodes, err := r.usableNodes(ctx)
 	if err != nil {
 		return err
 	}
 	usable := func(host string) bool { return host == "" || nodes[host] != nil }
-	for _, d := range r.others {
-		if _, listed := r.list.Mons[d.Labels["mon"]]; r.Rebuild && listed && (r.Node != "" || usable(pinnedHost(d))) {
-			r.Mon = cmp.Or(r.Mon, d.Labels["mon"])
-		}
-	}
 	if r.Rebuild && r.Mon == "" {
-		return errors.New("no mon is on a ready, schedulable node: name one with --node")
+		i := slices.IndexFunc(r.otherMons, func(d *appsv1.Deployment) bool {
+			_, listed := r.list.Mons[d.Labels["mon"]]
+			hasNode := r.Node != "" || usable(pinnedHost(d))
+			return listed && hasNode
+		})
+		if i < 0 {
+			return errors.New("no mon is on a ready, schedulable node: name one with --node")
+		}
+		r.Mon = r.otherMons[i].Labels["mon"]
 	}
-	if err := r.keep(); err != nil {
+	if err := r.separateKeptMon(); err != nil {
 		return err
 	}
-	host := pinnedHost(r.kept)
-	hostNetwork := r.kept.Spec.Template.Spec.HostNetwork
+	host := pinnedHost(r.keptMon)
+	hostNetwork := r.keptMon.Spec.Template.Spec.HostNetwork
+	movable := !hostNetwork && host != ""
 	switch on := cmp.Or(r.Node, host); {
-	case r.Node != "" && (hostNetwork || host == ""):
+	case r.Node != "" && !movable:
 		return fmt.Errorf("--node: mon %s cannot be moved, because it uses the host network or a PVC", r.Mon)
 	case !usable(on):
 		return fmt.Errorf("mon %s needs node %s, which is missing, cordoned or not ready", r.Mon, on)
@@ -114,41 +129,52 @@ func (r *monRepair) choose(ctx context.Context) error {
 	return nil
 }
 
-// needed refuses a cluster that has quorum, and a rebuild while a mon has an up-to-date store. It also
+// checkNeeded refuses a cluster that has quorum, and a rebuild while a mon has an up-to-date store. It also
 // asks the mons themselves, because the operator may merely be cut off from them.
-func (r *monRepair) needed(ctx context.Context) error {
+func (r *monRepair) checkNeeded(ctx context.Context) error {
 	asking, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
-	quorum := errors.New("the mons have quorum, so there is nothing to repair: the operator replaces failed mons by itself")
-	switch m, err := osd.New(r.ceph).Dump(asking); {
-	case err == nil && r.Rebuild && len(m.OSDs) == 0:
+	m, err := osd.New(r.ceph).Dump(asking)
+	switch {
+	case ceph.Unreachable(err):
+		return cli.Each(append(slices.Clone(r.otherMons), r.keptMon), func(d *appsv1.Deployment) error { return r.checkMonState(ctx, d) })
+	case err != nil:
+		return err
+	case r.Rebuild && len(m.OSDs) == 0:
 		return nil // Rook's pods replace lost stores with empty ones
-	case !ceph.Unreachable(err):
-		return cmp.Or(err, quorum)
 	}
-	return cli.Each(append(slices.Clone(r.others), r.kept), func(d *appsv1.Deployment) error {
-		if d.Status.ReadyReplicas == 0 {
-			return nil
-		}
-		asking, cancel := context.WithTimeout(ctx, 3*quorumTimeout)
-		defer cancel()
-		var status struct {
-			State  string
-			Monmap struct{ Epoch int }
-		}
-		id := d.Labels["mon"]
-		out, err := r.ToolOutput(asking, r.namespace, "ceph", "daemon", "mon."+id, "mon_status")
-		err = cmp.Or(err, json.Unmarshal(ceph.StandardJSON(out), &status))
-		switch {
-		case err != nil:
-			return fmt.Errorf("the pod of mon %s is ready, but its state is unknown; try again: %w", id, err)
-		case status.State == "leader" || status.State == "peon":
-			return quorum
-		case r.Rebuild && status.Monmap.Epoch > 0 && status.State != "synchronizing" && !r.behind(d):
-			return fmt.Errorf("mon %s still has its store: run `mons restore-quorum %[1]s`, which loses nothing", id)
-		}
+	return errHasQuorum
+}
+
+var errHasQuorum = errors.New("the mons have quorum, so there is nothing to repair: the operator replaces failed mons by itself")
+
+// checkMonState asks a mon that runs for its state, and fails if that speaks against the repair.
+func (r *monRepair) checkMonState(ctx context.Context, d *appsv1.Deployment) error {
+	if d.Status.ReadyReplicas == 0 {
 		return nil
-	})
+	}
+	asking, cancel := context.WithTimeout(ctx, 3*quorumTimeout)
+	defer cancel()
+	var status struct {
+		State  string
+		Monmap struct{ Epoch int }
+	}
+	id := d.Labels["mon"]
+	out, err := r.ToolOutput(asking, r.namespace, "ceph", "daemon", "mon."+id, "mon_status")
+	if err == nil {
+		err = json.Unmarshal(ceph.StandardJSON(out), &status)
+	}
+	if err != nil {
+		return fmt.Errorf("the pod of mon %s is ready, but its state is unknown; try again: %w", id, err)
+	}
+	if status.State == "leader" || status.State == "peon" {
+		return errHasQuorum
+	}
+	hasCurrentStore := status.Monmap.Epoch > 0 && status.State != "synchronizing" && !r.missedQuorum(d)
+	if r.Rebuild && hasCurrentStore {
+		return fmt.Errorf("mon %s still has its store: run `mons restore-quorum %[1]s`, which loses nothing", id)
+	}
+	return nil
 }
 
 func (r *monRepair) confirm() error {
@@ -179,8 +205,9 @@ func (r *monRepair) confirm() error {
 	}
 	what += "; the stores of mons that do not run were NOT examined, and any intact one is better than a rebuild"
 	word := ConfirmRebuild
-	if lvm := slices.DeleteFunc(r.sources(), func(d *appsv1.Deployment) bool { return !keyInMons(d) || r.luksKey(d) != "" }); len(lvm) > 0 {
-		warning := "DO NOT REBOOT the nodes of " + kit.Few(deploymentNames(lvm)) +
+	withLostKey := slices.DeleteFunc(r.sourceOSDs(), func(d *appsv1.Deployment) bool { return !keyInMons(d) || r.luksKey(d) != "" })
+	if len(withLostKey) > 0 {
+		warning := "DO NOT REBOOT the nodes of " + kit.Few(deploymentNames(withLostKey)) +
 			" until these OSDs are replaced, because their dm-crypt keys were in the lost store and no --backup has them"
 		what += "; " + warning
 		word += "-and-lose-dmcrypt-keys" // --confirm hides the warning

@@ -22,12 +22,18 @@ import (
 func (r *monRepair) readRanks(ctx context.Context, metadata string) (wire.Ranks, error) {
 	ranks := wire.Ranks{Active: 1}
 	for rank := 1; ; rank++ {
-		if _, found, err := r.rados(ctx, metadata, "stat", fmt.Sprintf("mds%d_inotable", rank)); !found || err != nil {
+		_, found, err := r.rados(ctx, metadata, "stat", fmt.Sprintf("mds%d_inotable", rank))
+		if err != nil {
 			return ranks, err
 		}
-		switch empty, err := r.journalEmpty(ctx, metadata, rank); {
-		case err != nil:
+		if !found {
+			return ranks, nil
+		}
+		empty, err := r.journalEmpty(ctx, metadata, rank)
+		if err != nil {
 			return ranks, err
+		}
+		switch {
 		case empty:
 			ranks.Stopped++
 		case ranks.Stopped > 0:
@@ -54,7 +60,9 @@ func (r *monRepair) journalEmpty(ctx context.Context, metadata string, rank int)
 	}
 	_, err = binary.Decode(data, binary.LittleEndian, &header)
 	size := uint64(header.ObjectSize)
-	if err != nil || header.Stripes != 1 || size == 0 || header.Trimmed > header.Expired || header.Expired > header.To {
+	knownLayout := header.Stripes == 1 && size > 0
+	offsetsInOrder := header.Trimmed <= header.Expired && header.Expired <= header.To
+	if err != nil || !knownLayout || !offsetsInOrder {
 		return false, unsafeRecovery(fmt.Sprintf("the journal of MDS rank %d is missing or has an unknown format", rank))
 	}
 	if header.To-header.Expired > tiny {
@@ -70,7 +78,7 @@ func (r *monRepair) restoreRanks(ctx context.Context) error {
 	if len(r.Filesystems) == 0 {
 		return nil
 	}
-	if err := r.inMon(ctx, "ranks", nil); err != nil {
+	if err := r.callInKeptMon(ctx, "ranks", nil); err != nil {
 		return err
 	}
 	if err := r.startMon(ctx); err != nil {
@@ -104,8 +112,8 @@ func (r *monRepair) startFilesystems(ctx context.Context) error {
 	return nil
 }
 
-// holdFilesystems keeps the operator from starting filesystems that an aborted rebuild has left without their ranks.
-func (r *monRepair) holdFilesystems(ctx context.Context) error {
+// pauseFilesystems keeps the operator from starting filesystems that an aborted rebuild has left without their ranks.
+func (r *monRepair) pauseFilesystems(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(r.Filesystems)) {
 		if r.Filesystems[name].Ranks == (wire.Ranks{Active: 1}) {
 			continue

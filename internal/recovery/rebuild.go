@@ -40,21 +40,25 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// used reports whether an OSD takes part in the rebuild. One that a replacement has stopped is empty or
+// takesPart reports whether an OSD takes part in the rebuild. One that a replacement has stopped is empty or
 // dead.
-func (r *monRepair) used(d *appsv1.Deployment) bool {
-	retired := osdspec.Replacing(d.Annotations) && stopped(d) && !asBefore(d)
-	return !retired && !slices.Contains(r.Skip, osdID(d))
+func (r *monRepair) takesPart(d *appsv1.Deployment) bool {
+	stoppedByReplacement := osdspec.Replacing(d.Annotations) && stopped(d) && !ranUntilPaused(d)
+	skipped := slices.Contains(r.Skip, osdID(d))
+	return !stoppedByReplacement && !skipped
 }
 
-func (r *monRepair) sources() []*appsv1.Deployment {
-	return slices.DeleteFunc(slices.Clone(r.osds), func(d *appsv1.Deployment) bool { return !r.used(d) })
+// sourceOSDs returns the OSDs that take part in the rebuild.
+func (r *monRepair) sourceOSDs() []*appsv1.Deployment {
+	return slices.DeleteFunc(slices.Clone(r.osds), func(d *appsv1.Deployment) bool { return !r.takesPart(d) })
 }
 
 // stageRebuilt builds a store from the keys of all OSDs and the maps of the most recent one. Ceph's
 // procedure carries the store to each OSD in turn, where it gains only the key and any newer maps.
 func (r *monRepair) stageRebuilt(ctx context.Context) error {
-	if err := r.hold(ctx, append(slices.Concat(r.others, r.osds), r.kept)...); err != nil {
+	const skipHint = "list OSDs that are lost for good with --skip-osd"
+	all := append(slices.Concat(r.otherMons, r.osds), r.keptMon)
+	if err := r.pauseDaemons(ctx, all...); err != nil {
 		return err
 	}
 	if err := r.recreatePVC(ctx); err != nil {
@@ -64,79 +68,112 @@ func (r *monRepair) stageRebuilt(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var newest *corev1.Pod
-	pods, err := r.enter(ctx, r.addTools, append(r.sources(), r.kept)...)
-	if err == nil {
-		newest, err = r.inspect(ctx, pods, keys, keyrings)
-	}
+	pods, err := r.startMaintenancePods(ctx, r.addTools, append(r.sourceOSDs(), r.keptMon)...)
 	if err != nil {
-		return fmt.Errorf("%w; list OSDs that are lost for good with --skip-osd", err)
+		return fmt.Errorf("%w; %s", err, skipHint)
 	}
-	if err := r.checkNewestMap(ctx, newest); err != nil {
+	found, err := r.inspectOSDs(ctx, pods, keyrings)
+	if err != nil {
+		return fmt.Errorf("%w; %s", err, skipHint)
+	}
+	maps.Copy(keys, found.cephxKeys)
+	r.Epoch = found.newestEpoch
+	if err := r.checkNewestMap(ctx, found.newestPod); err != nil {
 		return err
 	}
-	r.Progress("  copying the maps of osd.%s, up to epoch %d, and %d keys", newest.Labels["ceph_daemon_id"], r.Epoch, len(keys))
-	from, to := io.Pipe()
+	r.Progress("  copying the maps of osd.%s, up to epoch %d, and %d keys", found.newestPod.Labels["ceph_daemon_id"], r.Epoch, len(keys))
+	return r.buildStore(ctx, found.newestPod, pods[r.keptMon.Name], keys)
+}
+
+// buildStore pipes the maps from an OSD's maintenance pod to the mon's, which builds a store of them and the cephx keys.
+func (r *monRepair) buildStore(ctx context.Context, osdPod, monPod *corev1.Pod, keys map[string]string) error {
+	reader, writer := io.Pipe()
 	g, ctx := errgroup.WithContext(ctx)
-	context.AfterFunc(ctx, func() { _ = to.Close() })
-	g.Go(func() error { return r.stream(ctx, newest, "export", r.request(), &bytes.Buffer{}, to) })
-	g.Go(func() error { return r.stream(ctx, pods[r.kept.Name], "rebuild", r.rebuildRequest(keys), from, nil) })
+	context.AfterFunc(ctx, func() { _ = writer.Close() })
+	g.Go(func() error { return r.stream(ctx, osdPod, "export", r.request(), &bytes.Buffer{}, writer) })
+	g.Go(func() error { return r.stream(ctx, monPod, "rebuild", r.rebuildRequest(keys), reader, nil) })
 	return g.Wait()
 }
 
 // recreatePVC gives the mon an empty volume if its own was deleted.
 func (r *monRepair) recreatePVC(ctx context.Context) error {
-	m := monspec.Mon{ID: r.Mon, Claim: r.object.Spec.Mon.ClaimFor(ptr.Deref(r.list.Mons[r.Mon].Place, endpoints.Place{}).Zone)}
-	m.Preserve(r.kept)
+	zone := ptr.Deref(r.list.Mons[r.Mon].Place, endpoints.Place{}).Zone
+	m := monspec.Mon{ID: r.Mon, Claim: r.object.Spec.Mon.ClaimFor(zone)}
+	m.Preserve(r.keptMon)
 	if m.Claim == nil {
 		return nil
 	}
 	return client.IgnoreAlreadyExists(r.Client.Create(ctx, monspec.Claim(podspec.Cluster{Namespace: r.namespace, Name: r.object.Name}, m)))
 }
 
-// inspect adds the OSDs' keys to keys, and returns the pod of the OSD with the newest map.
-func (r *monRepair) inspect(ctx context.Context, pods map[string]*corev1.Pod, keys, keyrings map[string]string) (newest *corev1.Pod, err error) {
+// osdFindings is what a rebuild has read from the OSDs' disks.
+type osdFindings struct {
+	// cephxKeys has the keys of the OSDs and their lockboxes, by entity.
+	cephxKeys map[string]string
+	// newestEpoch is that of the newest OSD map, and newestPod the maintenance pod of an OSD that has it.
+	newestEpoch int
+	newestPod   *corev1.Pod
+}
+
+// inspectOSDs reads the OSDs that take part. pods are keyed by Deployment, and keyrings by Secret.
+func (r *monRepair) inspectOSDs(ctx context.Context, pods map[string]*corev1.Pod, keyrings map[string]string) (osdFindings, error) {
 	var mu sync.Mutex
-	sources := r.sources()
+	sources := r.sourceOSDs()
+	found := osdFindings{cephxKeys: map[string]string{}}
 	done := 0
-	r.Epoch = 0
-	err = cli.Each(sources, func(d *appsv1.Deployment) error {
-		var found wire.StoppedOSD
-		req := r.request()
-		o := recordOf(d)
-		if key := r.luksKey(d); key != "" {
-			req.Unlock = &wire.Unlock{
-				Activate: wire.Activate{ID: o.ID, UUID: o.UUID, FSID: r.identity.FSID, Mode: o.Mode}, Key: key,
-				Keyring: keyrings[d.Annotations[names.KeyringAnnotation]],
-			}
-		}
-		if err := r.call(ctx, pods[d.Name], "inspect", req, &found); err != nil {
+	err := cli.Each(sources, func(d *appsv1.Deployment) error {
+		cephxKeys, epoch, err := r.inspectOSD(ctx, d, pods[d.Name], keyrings[d.Annotations[names.KeyringAnnotation]])
+		if err != nil {
 			return err
-		}
-		name := ceph.OSDName(osdID(d))
-		key := cephconf.Keys(found.Keyring)[name]
-		if found.FSID != r.identity.FSID || cephx.TypeOf(ceph.NewSecret(key)) == "" {
-			return fmt.Errorf("%s has no key, or its cluster %s is not %s", name, found.FSID, r.identity.FSID)
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if lockbox := cephconf.Keys(found.Keyring)[cephconf.Lockbox(o.UUID)]; cephx.TypeOf(ceph.NewSecret(lockbox)) != "" {
-			keys[cephconf.Lockbox(o.UUID)] = lockbox
-		}
-		keys[name] = key
-		if found.Epoch > r.Epoch {
-			r.Epoch = found.Epoch
-			newest = pods[d.Name]
+		maps.Copy(found.cephxKeys, cephxKeys)
+		if epoch > found.newestEpoch {
+			found.newestEpoch = epoch
+			found.newestPod = pods[d.Name]
 		}
 		done++
-		r.Progress("  %s is at epoch %d (%d of %d)", name, found.Epoch, done, len(sources))
+		r.Progress("  %s is at epoch %d (%d of %d)", ceph.OSDName(osdID(d)), epoch, done, len(sources))
 		return nil
 	})
-	if err == nil && newest == nil {
-		err = fmt.Errorf("none of the %d OSDs has a map", len(sources))
+	if err != nil {
+		return osdFindings{}, err
 	}
-	return newest, err
+	if found.newestPod == nil {
+		return osdFindings{}, fmt.Errorf("none of the %d OSDs has a map", len(sources))
+	}
+	return found, nil
 }
+
+// inspectOSD returns the cephx keys on one OSD's disk, by entity, and the epoch of its newest map.
+func (r *monRepair) inspectOSD(ctx context.Context, d *appsv1.Deployment, pod *corev1.Pod, keyring string) (map[string]string, int, error) {
+	req := r.request()
+	o := recordOf(d)
+	if luksKey := r.luksKey(d); luksKey != "" {
+		req.Unlock = &wire.Unlock{
+			Activate: wire.Activate{ID: o.ID, UUID: o.UUID, FSID: r.identity.FSID, Mode: o.Mode},
+			Key:      luksKey,
+			Keyring:  keyring,
+		}
+	}
+	var disk wire.StoppedOSD
+	if err := r.call(ctx, pod, "inspect", req, &disk); err != nil {
+		return nil, 0, err
+	}
+	onDisk := cephconf.Keys(disk.Keyring)
+	name := ceph.OSDName(osdID(d))
+	if disk.FSID != r.identity.FSID || !isCephxKey(onDisk[name]) {
+		return nil, 0, fmt.Errorf("%s has no key, or its cluster %s is not %s", name, disk.FSID, r.identity.FSID)
+	}
+	cephxKeys := map[string]string{name: onDisk[name]}
+	if lockbox := cephconf.Lockbox(o.UUID); isCephxKey(onDisk[lockbox]) {
+		cephxKeys[lockbox] = onDisk[lockbox]
+	}
+	return cephxKeys, disk.Epoch, nil
+}
+
+func isCephxKey(key string) bool { return cephx.TypeOf(ceph.NewSecret(key)) != "" }
 
 // checkNewestMap compares the OSDs that take part with the map that the cluster is to continue from.
 func (r *monRepair) checkNewestMap(ctx context.Context, newest *corev1.Pod) error {
@@ -147,7 +184,7 @@ func (r *monRepair) checkNewestMap(ctx context.Context, newest *corev1.Pod) erro
 	uuids := sets.New[string]()
 	sites := sets.New[string]()
 	layout := zones.Of(&r.object.Spec)
-	for _, d := range r.sources() {
+	for _, d := range r.sourceOSDs() {
 		uuids.Insert(recordOf(d).UUID)
 		if layout != nil {
 			sites.Insert(d.Labels["topology-location-"+layout.Type])
@@ -159,11 +196,12 @@ func (r *monRepair) checkNewestMap(ctx context.Context, newest *corev1.Pod) erro
 			missing = append(missing, ceph.OSDName(o.ID))
 		}
 	}
-	switch {
-	case len(missing) > 0:
+	if len(missing) > 0 {
 		return fmt.Errorf("these OSDs were running and may have newer maps, but their disks were not read: %s; "+
 			"bring them back, or list those that are lost for good with --skip-osd", kit.Few(missing))
-	case layout != nil && m.StretchMode.Enabled && m.StretchMode.Degraded == 0 && sites.Len() < len(layout.Data):
+	}
+	needsBothZones := layout != nil && m.StretchMode.Enabled && m.StretchMode.Degraded == 0
+	if needsBothZones && sites.Len() < len(layout.Data) {
 		return errors.New("the OSDs of only one data zone take part, and the other may have gone on alone; " +
 			"Ceph would serve no data without it, so bring its OSDs back")
 	}
@@ -189,7 +227,8 @@ func (r *monRepair) secretKeys(ctx context.Context) (keys, keyrings map[string]s
 	// One bad entry would make ceph-monstore-tool skip all keys without failing.
 	maps.DeleteFunc(keys, func(name, key string) bool {
 		kind, id, _ := strings.Cut(name, ".")
-		return id == "" || !slices.Contains([]string{"client", "mgr", "mds", "osd"}, kind) || cephx.TypeOf(ceph.NewSecret(key)) == ""
+		validName := id != "" && slices.Contains([]string{"client", "mgr", "mds", "osd"}, kind)
+		return !validName || !isCephxKey(key)
 	})
 	keys["mon."] = r.identity.Mon.Reveal()
 	keys[r.identity.User] = r.identity.Key.Reveal()
@@ -199,6 +238,7 @@ func (r *monRepair) secretKeys(ctx context.Context) (keys, keyrings map[string]s
 // noAccess is a client's mon cap until the operator sets the real ones. Ceph requires some cap.
 const noAccess = "allow command fsid"
 
+// caps returns the caps of an entity in the rebuilt store.
 func (r *monRepair) caps(entity string) auth.Caps {
 	switch kind, _, _ := strings.Cut(entity, "."); {
 	case entity == r.identity.User:
@@ -215,6 +255,7 @@ func (r *monRepair) caps(entity string) auth.Caps {
 	return auth.Caps{"mon": noAccess}
 }
 
+// rebuildRequest returns the request for a store with these cephx keys, by entity, and the ciphers that they need.
 func (r *monRepair) rebuildRequest(keys map[string]string) wire.MonStore {
 	req := r.request()
 	allowed := sets.New[string]()
@@ -232,8 +273,11 @@ func (r *monRepair) rebuildRequest(keys map[string]string) wire.MonStore {
 			service = cipher // that daemon's Ceph may know no other
 		}
 	}
+	// restoreUsers later imports the users that only the backup has, so the mon must allow their ciphers too.
 	for name, saved := range r.backupUsers() {
-		if cipher := cephx.TypeOf(ceph.NewSecret(cephconf.Keys(saved)[name])); cipher != "" && keys[name] == "" {
+		cipher := cephx.TypeOf(ceph.NewSecret(cephconf.Keys(saved)[name]))
+		onlyInBackup := keys[name] == ""
+		if onlyInBackup && cipher != "" {
 			allowed.Insert(string(cipher))
 		}
 	}
@@ -246,9 +290,9 @@ func (r *monRepair) rebuildRequest(keys map[string]string) wire.MonStore {
 	return req
 }
 
-// restart deletes the daemons' pods whose app label matches. A process that knew the old store would
+// restartPods deletes the daemons' pods whose app label matches. A process that knew the old store would
 // ignore the new maps, whose epochs are lower.
-func (r *monRepair) restart(ctx context.Context, match func(app string) bool) error {
+func (r *monRepair) restartPods(ctx context.Context, match func(app string) bool) error {
 	pods, err := r.Pods(ctx, r.namespace, client.MatchingLabels{names.ClusterLabel: r.namespace}, client.HasLabels{"pod-template-hash"})
 	if err != nil {
 		return err
@@ -264,43 +308,63 @@ func (r *monRepair) restart(ctx context.Context, match func(app string) bool) er
 
 func mgrOrMDS(app string) bool { return app == names.Mgr.App() || app == names.MDS.App() }
 
-func (r *monRepair) startOSDs(ctx context.Context) error {
+// restoreSettingsAndStartOSDs follows the first start of the rebuilt mon. It also restarts the mgrs and MDSs.
+func (r *monRepair) restoreSettingsAndStartOSDs(ctx context.Context) error {
 	if r.Backup != nil {
 		if err := r.restoreBackup(ctx); err != nil {
 			return err
 		}
 	}
-	// Daemons read these only when they start, which is before the operator restores the settings.
-	if n := network.Effective(r.object); n.IsHost() {
-		public, private := network.Links(n, r.namespace)
-		for name, ranges := range map[string][]string{"public_network": public.Ranges, "cluster_network": private.Ranges} {
-			if len(ranges) == 0 {
-				continue
-			}
-			if err := config.Set("global", name, strings.Join(ranges, ","), false).Do(ctx, r.ceph); err != nil {
-				return err
-			}
+	if err := r.restoreNetworkSettings(ctx); err != nil {
+		return err
+	}
+	if err := r.restartPods(ctx, mgrOrMDS); err != nil {
+		return err
+	}
+	if err := r.resumeDaemons(ctx, r.takesPart, r.osds...); err != nil {
+		return err
+	}
+	return r.awaitOSDsUp(ctx)
+}
+
+// restoreNetworkSettings sets the ranges of a cluster on the host network. Daemons read them only when they start,
+// which is before the operator restores the settings.
+func (r *monRepair) restoreNetworkSettings(ctx context.Context) error {
+	n := network.Effective(r.object)
+	if !n.IsHost() {
+		return nil
+	}
+	public, private := network.Links(n, r.namespace)
+	for name, ranges := range map[string][]string{"public_network": public.Ranges, "cluster_network": private.Ranges} {
+		if len(ranges) == 0 {
+			continue
+		}
+		if err := config.Set("global", name, strings.Join(ranges, ","), false).Do(ctx, r.ceph); err != nil {
+			return err
 		}
 	}
-	if err := r.restart(ctx, mgrOrMDS); err != nil {
-		return err
-	}
-	if err := r.release(ctx, r.used, r.osds...); err != nil {
-		return err
-	}
+	return nil
+}
+
+// awaitOSDsUp waits until the OSDs that take part have booted, and tells the user about the others.
+func (r *monRepair) awaitOSDsUp(ctx context.Context) error {
 	return r.Await(ctx, func(ctx context.Context) (string, error) {
 		m, err := osd.New(r.ceph).Dump(ctx)
 		if err != nil {
 			return "the OSD map: " + err.Error(), nil
 		}
 		var down, missing []string
-		started := sets.New(deploymentNames(r.sources())...)
+		started := sets.New(deploymentNames(r.sourceOSDs())...)
 		for _, o := range m.OSDs {
+			if o.Destroyed() {
+				continue
+			}
+			// The map of r.Epoch dates from before the outage, so an OSD that was up in it may not run now.
+			booted := bool(o.Up) && o.UpFrom > r.Epoch
 			switch {
-			case o.Destroyed():
 			case !started.Has(osdspec.Name(o.ID)):
 				missing = append(missing, ceph.OSDName(o.ID))
-			case !bool(o.Up) || o.UpFrom <= r.Epoch: // the map dates from before the outage
+			case !booted:
 				down = append(down, ceph.OSDName(o.ID))
 			}
 		}
@@ -317,8 +381,16 @@ const capsTimeout = 2 * time.Minute
 
 // restartClients restarts gateways and the like once they have their caps, which Ceph reads at login.
 func (r *monRepair) restartClients(ctx context.Context) error {
+	if err := r.awaitCaps(ctx); err != nil {
+		return err
+	}
+	return r.restartPods(ctx, func(app string) bool { return !mgrOrMDS(app) && app != monspec.App && app != osdspec.App })
+}
+
+// awaitCaps waits until the operator has replaced noAccess for every user, but at most for capsTimeout.
+func (r *monRepair) awaitCaps(ctx context.Context) error {
 	deadline := r.Now().Add(min(capsTimeout, cmp.Or(r.Timeout/2, capsTimeout)))
-	if err := r.Await(ctx, func(ctx context.Context) (string, error) {
+	return r.Await(ctx, func(ctx context.Context) (string, error) {
 		users, err := auth.New(r.ceph).List(ctx)
 		if err != nil {
 			return "Ceph's users: " + err.Error(), nil
@@ -334,8 +406,5 @@ func (r *monRepair) restartClients(ctx context.Context) error {
 			return "", nil
 		}
 		return pending("the operator to restore caps", left), nil
-	}); err != nil {
-		return err
-	}
-	return r.restart(ctx, func(app string) bool { return !mgrOrMDS(app) && app != monspec.App && app != osdspec.App })
+	})
 }

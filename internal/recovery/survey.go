@@ -42,20 +42,22 @@ func (r *fromBackup) readNodes(ctx context.Context) error {
 		return cli.Explain(err, "listing nodes")
 	}
 	r.nodes = map[string]*corev1.Node{}
-	var late []string
+	var notReady []string
 	for _, n := range list.Items {
+		if r.plan.Skipped(n.Name) || n.Labels[corev1.LabelOSStable] == string(corev1.Windows) {
+			continue
+		}
 		switch host := n.Labels[corev1.LabelHostname]; {
-		case r.plan.Skipped(n.Name) || n.Labels[corev1.LabelOSStable] == string(corev1.Windows):
 		case !kube.NodeReady(&n):
-			late = append(late, n.Name)
+			notReady = append(notReady, n.Name)
 		case host == "" || r.nodes[host] != nil:
 			return fmt.Errorf("node %s needs a label %s of its own", n.Name, corev1.LabelHostname)
 		default:
 			r.nodes[host] = &n
 		}
 	}
-	if len(late) > 0 {
-		return fmt.Errorf("these nodes are not ready, and may have disks or mons: %s; start them, or power them off and list them with --skip", kit.Few(late))
+	if len(notReady) > 0 {
+		return fmt.Errorf("these nodes are not ready, and may have disks or mons: %s; start them, or power them off and list them with --skip", kit.Few(notReady))
 	}
 	for _, to := range r.plan.Nodes {
 		if r.nodes[to] == nil {
@@ -154,11 +156,10 @@ func (r *fromBackup) survey(ctx context.Context, pods map[string]*corev1.Pod, on
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		err := json.Unmarshal(out.Bytes(), &found)
-		if err == nil {
-			err = r.addFound(pod.Spec.NodeName, found, onPVC)
+		if err := json.Unmarshal(out.Bytes(), &found); err != nil {
+			return fmt.Errorf("the answer of %s is invalid: %w", subject, err)
 		}
-		if err != nil {
+		if err := r.addFound(pod.Spec.NodeName, found, onPVC); err != nil {
 			return fmt.Errorf("the answer of %s is invalid: %w", subject, err)
 		}
 		return nil
@@ -182,7 +183,9 @@ func (r *fromBackup) addFound(node string, found wire.Survey, onPVC bool) error 
 		}
 	}
 	for _, o := range found.OSDs {
-		if o.ID < 0 || len(validation.IsDNS1123Label(o.UUID)) > 0 || o.Volumes != nil || onPVC {
+		validID := o.ID >= 0 && len(validation.IsDNS1123Label(o.UUID)) == 0
+		onDisk := o.Volumes == nil && !onPVC
+		if !validID || !onDisk {
 			return fmt.Errorf("osd.%d (%q) is no OSD on a disk", o.ID, o.UUID)
 		}
 		r.plan.Disks = append(r.plan.Disks, reports.Record{OSD: o, Node: node, Host: host})

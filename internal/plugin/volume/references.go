@@ -38,7 +38,7 @@ func (r *references) add(object string, texts ...any) {
 	}
 }
 
-func (r *references) addVolume(pv *corev1.PersistentVolume) bool {
+func (r *references) addVolume(pv *corev1.PersistentVolume) {
 	name := "PersistentVolume " + pv.Name
 	r.add(name, pv.Spec.PersistentVolumeSource.String())
 	if v, ok := volumes.Of(pv); ok && v.Driver != volumes.RBD {
@@ -48,7 +48,6 @@ func (r *references) addVolume(pv *corev1.PersistentVolume) bool {
 			r.readOnly = append(r.readOnly, uuidOf(pv.Spec.CSI.VolumeHandle))
 		}
 	}
-	return false
 }
 
 func readReferences(ctx context.Context, consumers []*plugin.Plugin) (*references, error) {
@@ -64,7 +63,7 @@ func readReferences(ctx context.Context, consumers []*plugin.Plugin) (*reference
 			r.add(o.GetKind()+" "+path.Join(o.GetNamespace(), o.GetName()), o.GetUID(), created, imported, request)
 		}
 		if err == nil {
-			_, err = volumes.Find(ctx, p.Client, r.addVolume)
+			err = volumes.Each(ctx, p.Client, r.addVolume)
 		}
 		if err != nil {
 			return nil, err

@@ -143,12 +143,13 @@ func volumeFor(ctx context.Context, c client.Reader, d Deletion, to client.Objec
 		cmp.Or(d.Volume, pvc.Spec.VolumeName) == pvc.Spec.VolumeName
 	var found []*corev1.PersistentVolume
 	received := false
-	if _, err := volumes.Find(ctx, c, func(pv *corev1.PersistentVolume) bool {
-		received = received || (resumed && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == pvc.UID)
+	if err := volumes.Each(ctx, c, func(pv *corev1.PersistentVolume) {
+		if resumed && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == pvc.UID {
+			received = true
+		}
 		if d.matches(pv) {
 			found = append(found, pv)
 		}
-		return false
 	}); err != nil {
 		return nil, err
 	}

@@ -86,13 +86,14 @@ func (c *collector) list(ctx context.Context, apiVersion, kind, namespace string
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(schema.FromAPIVersionAndKind(apiVersion, kind+"List"))
 	err := kube.Each(lenient.AsStored(ctx), c.Live, list, func(u *object) {
-		switch {
-		case !keep(u):
-		case IsTenantKind(kind) && kube.Unreadable(u): // it is oversized, and this is only a part of it
-			c.omitted.Insert(idOf(u).String())
-		default:
-			c.add(u)
+		if !keep(u) {
+			return
 		}
+		if IsTenantKind(kind) && kube.Unreadable(u) { // it is oversized, and this is only a part of it
+			c.omitted.Insert(idOf(u).String())
+			return
+		}
+		c.add(u)
 	}, client.InNamespace(namespace))
 	if err != nil && !meta.IsNoMatchError(err) {
 		return fmt.Errorf("listing objects of kind %s: %w", kind, err)
@@ -115,7 +116,8 @@ func (c *collector) get(ctx context.Context, id objectID) error {
 	if id.name == "" || id.namespace == "" || c.objects[id] != nil {
 		return nil
 	}
-	if c.Scheduled && id.namespace != c.namespace && (id.kind == "Secret" || id.namespace != c.OperatorNamespace) {
+	operatorConfig := id.kind != "Secret" && id.namespace == c.OperatorNamespace
+	if c.Scheduled && id.namespace != c.namespace && !operatorConfig {
 		c.omitted.Insert(id.String())
 		return nil
 	}
@@ -225,8 +227,8 @@ func (c *collector) classes(ctx context.Context) error {
 func (c *collector) volumes(ctx context.Context) error {
 	if err := c.list(ctx, coreAPI, "PersistentVolume", "", func(pv *object) bool {
 		claim := c.objects[referenceAt(pv, "PersistentVolumeClaim", "claimRef")]
-		return (claim != nil && text(claim, "spec", "volumeName") == pv.GetName()) ||
-			c.ofCluster(text(pv, "spec", "csi", "driver"), text(pv, "spec", "csi", "volumeAttributes", "clusterID"))
+		boundToSavedPVC := claim != nil && text(claim, "spec", "volumeName") == pv.GetName()
+		return boundToSavedPVC || c.ofCluster(text(pv, "spec", "csi", "driver"), text(pv, "spec", "csi", "volumeAttributes", "clusterID"))
 	}); err != nil {
 		return err
 	}

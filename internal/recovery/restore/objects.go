@@ -53,7 +53,9 @@ const (
 func (p *Plan) wave(o object) int {
 	kind := o.GetKind()
 	owned := len(o.GetOwnerReferences()) > 0
-	isIdentity := (kind == "Secret" && o.GetName() == identity.Secret) || (kind == "ConfigMap" && o.GetName() == endpoints.ConfigMap)
+	identitySecret := kind == "Secret" && o.GetName() == identity.Secret
+	monEndpoints := kind == "ConfigMap" && o.GetName() == endpoints.ConfigMap
+	isIdentity := identitySecret || monEndpoints
 	switch {
 	case kind == "Namespace":
 		return namespaces
@@ -88,7 +90,9 @@ func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
 		if err := p.checkScope(saved); err != nil {
 			return nil, err
 		}
-		if o := saved.DeepCopy(); p.convert(o, hosts, claimUIDs) {
+		o := saved.DeepCopy()
+		create := p.convert(o, hosts, claimUIDs)
+		if create {
 			wave := p.wave(o)
 			if wave <= claims {
 				o.SetOwnerReferences(nil) // they must outlive every owner
@@ -106,7 +110,8 @@ func (p *Plan) checkScope(o object) error {
 	secondCluster := kind == clusterKind && o != a.Find(kind, a.Namespace, a.Cluster)
 	token := kind == "Secret" && o.GetNamespace() == metav1.NamespaceSystem && text(o, "type") == string(corev1.SecretTypeBootstrapToken)
 	hostAccess := kind == pvKind && text(o, "spec", "csi", "driver") == "" && text(o, "spec", "claimRef", "namespace") != a.Namespace
-	if secondCluster || (token && !p.own(o)) || hostAccess {
+	foreignToken := token && !p.own(o)
+	if secondCluster || foreignToken || hostAccess {
 		return fmt.Errorf("the file was not written by Castellan: it holds %s", Describe(o))
 	}
 	return nil
@@ -202,14 +207,20 @@ func (p *Plan) convert(o object, hosts, claimUIDs map[string]string) bool {
 	} {
 		remove(o, "metadata annotations "+key)
 	}
-	switch {
-	case o.GetKind() == bucketKind: // its phase says that the bucket must exist
-	case o.GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group: // the rest is read back; see docs/reference/state.md
-		remove(o, "status conditions", "status phase", "status observedGeneration")
-	default:
-		remove(o, "status")
-	}
+	trimStatus(o)
 	return true
+}
+
+// trimStatus removes as much of a saved status as must not be restored.
+func trimStatus(o object) {
+	if o.GetKind() == bucketKind {
+		return // its phase says that the bucket must exist
+	}
+	if o.GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group {
+		remove(o, "status conditions", "status phase", "status observedGeneration") // the rest is read back; see docs/reference/state.md
+		return
+	}
+	remove(o, "status")
 }
 
 // importFrom makes a snapshot refer to the one that was taken, so that none is taken again.
@@ -317,6 +328,7 @@ func (p *Plan) osdOn(pvc object, hosts map[string]string) *wire.OSD {
 // has no volume yet can: the caller gives it the old one.
 func Conflict(want, live *unstructured.Unstructured) error {
 	differs := func(path ...string) bool { return text(want, path...) != text(live, path...) }
+	otherClaim := differs("spec", "claimRef", "name") || differs("spec", "claimRef", "namespace")
 	why := ""
 	switch kind := want.GetKind(); {
 	case live.GetDeletionTimestamp() != nil:
@@ -327,7 +339,7 @@ func Conflict(want, live *unstructured.Unstructured) error {
 		why = "exists with another volume, " + text(live, "spec", "volumeName")
 	case kind == pvKind && differs("spec", "csi", "volumeHandle"):
 		why = "exists for another volume"
-	case kind == pvKind && text(live, "spec", "claimRef", "name") != "" && (differs("spec", "claimRef", "name") || differs("spec", "claimRef", "namespace")):
+	case kind == pvKind && text(live, "spec", "claimRef", "name") != "" && otherClaim:
 		why = "is reserved for another PVC"
 	case kind == pvKind && text(live, "status", "phase") == string(corev1.VolumeReleased) && text(want, "spec", "claimRef", "uid") == "":
 		why = "was released by a PVC that has been deleted"

@@ -153,7 +153,8 @@ func (p *Plan) OSDs() ([]reports.Record, error) {
 	var missing []string
 	for _, o := range p.Archive.OSDMap.OSDs {
 		// A new OSD's Deployment causes a backup, which may precede its first boot.
-		mayHaveData := !o.Destroyed() && (o.UpFrom > 0 || p.Archive.OSDHosts[o.UUID] != "")
+		wasDeployed := o.UpFrom > 0 || p.Archive.OSDHosts[o.UUID] != ""
+		mayHaveData := wasDeployed && !o.Destroyed()
 		if name := ceph.OSDName(o.ID); byID[o.ID] == nil && mayHaveData && !p.Skipped(name) {
 			missing = append(missing, name)
 		}
@@ -165,11 +166,15 @@ func (p *Plan) OSDs() ([]reports.Record, error) {
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
 		name := ceph.OSDName(id)
 		found := byID[id]
-		switch r := found[0]; {
-		case p.Skipped(name):
+		if p.Skipped(name) {
+			continue
+		}
+		r := found[0]
+		keyInMons := r.Encrypted && r.Volumes == nil
+		switch {
 		case len(found) > 1 && p.Rebuild:
 			return nil, fmt.Errorf("%s is both on %s and on %s: detach the disk that was replaced", name, r.Node, found[1].Node)
-		case p.Rebuild && r.Encrypted && r.Volumes == nil && p.Archive.ConfigKeys["dm-crypt/osd/"+r.UUID+"/luks"] == nil:
+		case p.Rebuild && keyInMons && p.Archive.ConfigKeys["dm-crypt/osd/"+r.UUID+"/luks"] == nil:
 			return nil, fmt.Errorf("the backup is too old: it lacks the dm-crypt key of %s; use a newer one, or give that OSD up with --skip %[1]s", name)
 		case len(found) == 1:
 			osds = append(osds, r)

@@ -198,13 +198,12 @@ func (r Resolver) Find(ctx context.Context, places ...Place) (found List, err er
 	if err != nil {
 		return nil, err
 	}
-	if _, err := volumes.Find(ctx, r.Live, func(pv *corev1.PersistentVolume) bool {
+	if err := volumes.Each(ctx, r.Live, func(pv *corev1.PersistentVolume) {
 		if volumes.Temporary(pv) && volumes.Deleted(pv) {
 			add(deletedPVC, volumes.Claim(pv), routes.placesOf(pv)...)
 		} else {
 			addObject(pv, routes.placesOf(pv)...)
 		}
-		return false
 	}); err != nil {
 		return nil, err
 	}

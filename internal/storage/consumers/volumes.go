@@ -92,13 +92,11 @@ func (r Resolver) EachVolume(ctx context.Context, visit func(*corev1.PersistentV
 	if err != nil {
 		return err
 	}
-	_, err = volumes.Find(ctx, r.Live, func(pv *corev1.PersistentVolume) bool {
+	return volumes.Each(ctx, r.Live, func(pv *corev1.PersistentVolume) {
 		if at, ok := locate(pv); ok {
 			visit(pv, at)
 		}
-		return false
 	})
-	return err
 }
 
 // Locator returns a function that finds where a PersistentVolume is stored, and false for one of another cluster or driver.
