@@ -1,13 +1,14 @@
 package operator_test
 
 import (
+	"context"
+	"errors"
 	"regexp"
 	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -40,6 +41,8 @@ func TestListOSDs(t *testing.T) {
 	w.must(w.c.Delete(t.Context(), second))
 	expect(`\n2 +- +- +- +\w+ .*, in\n`)
 
-	w.must(w.c.DeleteAllOf(t.Context(), &corev1.Pod{}, client.InNamespace(ns), client.MatchingLabels{"app": plugin.OperatorName}))
-	expect(`(?s)\n0 +n\d +/dev/\w+ [^\n]* - +unknown\n.*Not read: the operator has no running pod`)
+	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {
+		return errors.New("forbidden")
+	}
+	expect(`(?s)\n0 +n\d +/dev/\w+ [^\n]* - +unknown\n.*Not read: connecting to the operator`)
 }

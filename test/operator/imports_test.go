@@ -79,7 +79,7 @@ func route(edges map[string][]string, from, to string, seen map[string]bool) []s
 }
 
 // The code map lists the folders of internal/ from the top down. Controllers communicate through the
-// API server, so only their list imports them.
+// API server, so only their list and the process that runs them import them.
 func TestImportsPointDownwards(t *testing.T) {
 	_, codeMap, _ := strings.Cut(string(must(os.ReadFile("../../ARCHITECTURE.md"))), "\ninternal/\n")
 	var order []string
@@ -100,7 +100,7 @@ func TestImportsPointDownwards(t *testing.T) {
 				t.Errorf("%s imports %s, which is above it in ARCHITECTURE.md; move what it needs further down", from, to)
 			case within(to, "plugin") && !within(from, "plugin") && to != "plugin/remote":
 				t.Errorf("%s imports %s; the operator's end of the plugin is plugin/remote", from, to)
-			case g.controllers[to] && from != "controller":
+			case g.controllers[to] && from != "controller" && from != "operator":
 				t.Errorf("%s imports the controller %s", from, to)
 			}
 		}

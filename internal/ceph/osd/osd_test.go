@@ -30,7 +30,7 @@ func TestDump(t *testing.T) {
 	if m.Epoch != 93 || m.RequireOSDRelease != "tentacle" || m.MaxOSD != 3 || len(m.Pools) != 8 || !slices.Contains(m.FlagsSet, "sortbitwise") {
 		t.Errorf("%+v", m)
 	}
-	if d := cmp.Diff(Pool{ID: 2, Name: "rbdpool", Size: 3, MinSize: 2, PGNum: 32, Type: 1}, m.Pools[1]); d != "" {
+	if d := cmp.Diff(Pool{ID: 2, Name: "rbdpool", Size: 3, MinSize: 2, PGNum: 32, Type: 1, FlagsNames: "hashpspool", Applications: map[string]map[string]string{"rbd": {}}}, m.Pools[1]); d != "" {
 		t.Error(d)
 	}
 	o, ok := m.Find(0)

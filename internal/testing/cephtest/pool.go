@@ -251,7 +251,7 @@ func (c *Cluster) poolCreate(a args) reply {
 		size = n
 	}
 	osds := max(len(c.osd.byID), 1)
-	if limit := c.optionInt("mon_max_pg_per_osd", 250) * osds; c.pgTotal()+pgNum*size > limit {
+	if limit := c.optionInt("mon_max_pg_per_osd", 500) * osds; c.pgTotal()+pgNum*size > limit {
 		return fail(syscall.ERANGE, "pg_num %d size %d for this pool would result in %d cumulative PGs per OSD", pgNum, size, (c.pgTotal()+pgNum*size)/osds)
 	}
 	p := c.newPool(name, pgNum, size, rule)
