@@ -2,6 +2,7 @@ package contract
 
 import (
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -34,7 +35,10 @@ func (s *suite) stretch(t *testing.T) {
 	s.apply(t, 0, mon.ElectByConnectivity())
 	s.apply(t, syscall.EINVAL, enable) // the tiebreaker has no location
 	locate(mons[2], "arbiter")
-	s.apply(t, 0, enable)
+	// The command causes an election, after which librados may send it again. Ceph refuses that as already done.
+	if _, err := s.c.Mon(t.Context(), enable.Command); err != nil && !strings.Contains(err.Error(), "already engaged") {
+		t.Fatalf("enabling stretch mode: %v", err)
+	}
 	s.eventually(t, "the OSD map is in stretch mode", func() bool {
 		return s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).at("stretch_mode.stretch_mode_enabled") == true
 	})
