@@ -85,6 +85,8 @@ func clientCases(reef bool) []kittest.Act {
 		method("DeleteBucketLifecycle", &s3.DeleteBucketLifecycleInput{Bucket: bucket}),
 		Call("", "GET /one?lifecycle", "NoSuchLifecycleConfiguration"),
 		method("PutObject", &s3.PutObjectInput{Bucket: bucket, Key: new("a b"), Body: strings.NewReader("data")}), Call("", "PUT /one/c data"),
+		method("DeleteBucket", &s3.DeleteBucketInput{Bucket: bucket}, "BucketNotEmpty"),
+		Call("", "PUT /two"), method("DeleteBucket", &s3.DeleteBucketInput{Bucket: new("two")}), Call("", "GET /admin/bucket?bucket=two", "NoSuchBucket"),
 		method("ListObjectVersions", &s3.ListObjectVersionsInput{Bucket: bucket, MaxKeys: new(int32(1)), EncodingType: s3types.EncodingTypeUrl},
 			`"Key":"a%20b"`, `"VersionId":"null"`, `"IsTruncated":true`),
 		method("DeleteObject", &s3.DeleteObjectInput{Bucket: bucket, Key: new("a b"), VersionId: new("null")}),
