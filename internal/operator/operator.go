@@ -405,7 +405,8 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 		}
 	}
 	if !s.tenants {
-		p.log.Info("bucket claims are off: the operator may not watch them in all namespaces", "hint", "set enableBucketClaims in the chart rook-ceph or apply deploy/bucket-claims.yaml")
+		p.log.Info("bucket claims are off: the operator may not watch them in all namespaces",
+			"hint", "set enableBucketClaims in the chart rook-ceph or apply deploy/bucket-claims.yaml")
 		list, missing = withoutClaims(list, missing)
 	}
 	if err := mgr.Add(p.awaitOptionalRoles(s, func() { restart(errScope) })); err != nil {

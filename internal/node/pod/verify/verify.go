@@ -74,7 +74,7 @@ func (v Volume) CheckSize(exceeds uint64) error {
 	if err := syscall.Statfs(string(v), &stat); err != nil {
 		return fmt.Errorf("reading the size of %s: %w", v, err)
 	}
-	if size := stat.Blocks * uint64(stat.Bsize); size <= exceeds { //nolint:gosec // a block size is positive
+	if size := stat.Blocks * uint64(stat.Bsize); size <= exceeds {
 		return fmt.Errorf("the file system has not grown: it has %d MiB", size>>20)
 	}
 	return nil
