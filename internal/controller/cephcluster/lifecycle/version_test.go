@@ -36,14 +36,17 @@ func TestAdoptedClusterVersion(t *testing.T) {
 			observed := Observed{JobOutput: "ceph version " + c.detected + " (0123456789abcdef0123456789abcdef01234567) squid (stable)"}
 			observed.Stored.Bootstrapped, observed.Stored.HasEndpoints, observed.Stored.List.CephVersion = true, true, c.recorded
 			var p kit.Plan
-			_, ok := version(cl, observed, &p)
+			v, ok := version(cl, observed, &p)
 			if c.refusal == "" {
 				if !ok || p.Err != nil || p.Status == nil {
 					t.Errorf("it is not accepted: %s", p)
 				}
 				return
 			}
-			if ok || p.Err == nil || !strings.Contains(p.Err.Error(), c.refusal) || p.Status != nil {
+			if running := c.status != ""; ok != running || (running && v.Label() != c.status) {
+				t.Errorf("it goes on: %v, with %s; want that only with the accepted version %q", ok, v, c.status)
+			}
+			if p.Err == nil || !strings.Contains(p.Err.Error(), c.refusal) || p.Status != nil {
 				t.Errorf("it is not refused: %s", p)
 			}
 		})
