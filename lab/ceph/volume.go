@@ -168,7 +168,7 @@ func (l *Lab) WaitReady(ctx context.Context, resource, name string) error {
 
 // Verify runs "kubectl castellan verify" with the plugin in the directory bin, and writes its output to l.Out.
 func (l *Lab) Verify(ctx context.Context, bin string) error {
-	plugin := exec.CommandContext(ctx, filepath.Join(bin, "kubectl-castellan"), "--kubeconfig", l.Kubeconfig, "verify") //nolint:gosec // the lab's own build
+	plugin := exec.CommandContext(ctx, filepath.Join(bin, "kubectl-castellan"), "--kubeconfig", l.Kubeconfig, "verify")
 	plugin.Stdout = l.Out
 	plugin.Stderr = l.Out
 	plugin.Cancel = func() error { return plugin.Process.Signal(os.Interrupt) }

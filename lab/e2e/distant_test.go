@@ -33,7 +33,7 @@ func TestDistantPeer(t *testing.T) {
 	}
 	d := &drill{cluster: c, secondary: &c.ceph}
 	d.createDistantSites(t)
-	far := &cluster{lab: c.lab, dyn: c.dyn, ceph: *d.primary}
+	far := &cluster{lab: c.lab, dyn: c.dyn, ceph: ceph.Lab{Kubeconfig: c.ceph.Kubeconfig, Site: d.primary.Site, Out: lineWriter{t}}}
 	c.lab.Delay(t, farNode, farRoundTrip)
 	d.checkRoundTrip(t)
 

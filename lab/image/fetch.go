@@ -63,7 +63,7 @@ func keepOnly(dir, name string) error {
 }
 
 func removeUnusedBlobs(path layout.Path) error {
-	unused, err := path.GarbageCollect() //nolint:staticcheck // deprecated only as experimental
+	unused, err := path.GarbageCollect()
 	if err != nil {
 		return err
 	}

@@ -77,8 +77,8 @@ func copyDelayed(to, from *os.File, delay time.Duration) {
 	defer close(queue)
 	go func() {
 		for p := range queue {
-			time.Sleep(time.Until(p.due))
-			_, _ = to.Write(p.data) // a network may lose packets
+			time.Sleep(time.Until(p.due)) //nolint:forbidigo // the delay is the purpose
+			_, _ = to.Write(p.data)       // a network may lose packets
 		}
 	}()
 	for {
