@@ -122,7 +122,7 @@ const (
 	MoveMonAnnotation = "castellan.ceph.io/move-mon"
 
 	// MonResumedAnnotation holds the CephCluster's generation and the time at which the mon was started again, after
-	// it had freed its node in vain.
+	// it had freed its node to no effect.
 	// +on=mon Deployment +setBy=operator
 	MonResumedAnnotation = "castellan.ceph.io/mon-resumed"
 

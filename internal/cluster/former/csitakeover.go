@@ -48,7 +48,7 @@ type Blocker struct {
 }
 
 // ReadTakeover returns nil unless Rook has run a plugin of the Driver's name in its namespace. live must
-// not be a cache. If the Driver is running, only workloads count: a Rook that is started again creates them anew.
+// not be a cache. If the Driver is running, only workloads count: a Rook that is started again creates them again.
 func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key, running bool) (*Takeover, error) {
 	plugins, err := ReadPlugins(ctx, live, driver.Namespace)
 	if err != nil {

@@ -41,7 +41,7 @@ func (c *Provisioner) readAdoption(
 	for _, n := range selected {
 		recorded := adopted.Nodes[n.Name]
 		if renamed := recorded.Machine == "" && machines[machineHash(n.Machine)]; renamed {
-			adopted.Nodes[n.Name] = recorded // it is adopted anew
+			adopted.Nodes[n.Name] = recorded // it is adopted again
 			selections[n.Name] = n.Selection
 		}
 		// An edit that only makes the spec valid selects nothing new.

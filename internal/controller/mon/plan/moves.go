@@ -11,7 +11,7 @@ import (
 // ReasonSoaking is the reason for the short wait between these two steps.
 const ReasonSoaking = "MonSoaking"
 
-// vacateAgainAfter is how long a healthy mon stays in service after it has freed its node in vain.
+// vacateAgainAfter is how long a healthy mon stays in service after it has freed its node to no effect.
 const vacateAgainAfter = time.Hour
 
 func (m Mon) mustMove() bool {

@@ -53,7 +53,7 @@ type Mon struct {
 	WrongVolume, WrongNode bool
 	// MoveRequested is set by the user's annotation.
 	MoveRequested bool
-	// ResumedAt is when the mon was started again after it had freed its node in vain, if the spec is still the same.
+	// ResumedAt is when the mon was started again after it had freed its node to no effect, if the spec is still the same.
 	ResumedAt time.Time
 	// MovedTo is the new address of the mon's node if the mon is on the host network and the node no
 	// longer has Addr. The mon cannot start then.
