@@ -13,6 +13,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 
 	"github.com/castellan-storage/castellan/internal/plugin/why"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 func isBucketClass(class *storagev1.StorageClass) bool {
@@ -87,7 +88,7 @@ func refersTo(class *storagev1.StorageClass, namespace string) bool {
 		prefix := strings.TrimSuffix(strings.TrimSuffix(class.Provisioner, why.BucketProvisioner), ".")
 		return cmp.Or(class.Parameters["objectStoreNamespace"], prefix, namespace) == namespace
 	}
-	return class.Parameters["clusterID"] == namespace || class.Parameters["csi.storage.k8s.io/provisioner-secret-namespace"] == namespace
+	return volumes.RefersTo(class.Parameters, namespace)
 }
 
 func (c *classRun) copyClass(ctx context.Context, suffix string, mode *storagev1.VolumeBindingMode) (*storagev1.StorageClass, error) {
@@ -171,7 +172,6 @@ func (c *classRun) checkAllNodes(ctx context.Context) []Check {
 			passed.Add(1)
 		case Failed:
 			failed.Add(1)
-		default:
 		}
 		return []Check{check}
 	})

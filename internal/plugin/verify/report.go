@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
@@ -69,16 +68,15 @@ func (r Report) Err() error {
 // Render writes a table, the causes of each failure, and a summary.
 func (r Report) Render(out io.Writer) error {
 	var b strings.Builder
-	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(table, "STORAGECLASS\tCHECK\tNODE\tTIME\tRESULT")
+	rows := [][]string{{"STORAGECLASS", "CHECK", "NODE", "TIME", "RESULT"}}
 	for _, c := range r.Checks {
 		result := string(c.Result)
 		if c.Result != Failed && c.Message != "" {
-			result += ": " + plugin.OneLine(c.Message)
+			result += ": " + c.Message
 		}
-		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%.1fs\t%s\n", cmp.Or(c.Class, "-"), c.Name, cmp.Or(c.Node, "-"), c.Seconds, result)
+		rows = append(rows, []string{cmp.Or(c.Class, "-"), c.Name, cmp.Or(c.Node, "-"), fmt.Sprintf("%.1fs", c.Seconds), result})
 	}
-	_ = table.Flush() // a strings.Builder does not fail
+	_ = plugin.Table(&b, rows...) // a strings.Builder does not fail
 
 	for _, c := range r.Checks {
 		if c.Result == Failed {

@@ -40,6 +40,12 @@ func Of(pv *corev1.PersistentVolume) (Volume, bool) {
 	return Volume{Driver: DriverOf(csi.Driver), ClusterID: csi.VolumeAttributes["clusterID"], Attributes: csi.VolumeAttributes}, true
 }
 
+// RefersTo reports whether the parameters of a CSI StorageClass name the cluster in a namespace. The clusterID of a
+// RADOS namespace or subvolume group is a hash, so the provisioner's Secret counts too.
+func RefersTo(parameters map[string]string, namespace string) bool {
+	return parameters["clusterID"] == namespace || parameters["csi.storage.k8s.io/provisioner-secret-namespace"] == namespace
+}
+
 // DriverOf returns the Ceph CSI driver that is installed under a name, or "".
 func DriverOf(name string) string {
 	for _, driver := range []string{RBD, CephFS, NFS, NVMeoF} {

@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 const installDrivers = "install or upgrade the chart ceph-csi-drivers (" + names.DocsURL + "guides/csi-drivers.md)"
@@ -77,8 +78,7 @@ func (c *Controller) drivers(ctx context.Context, namespace string) (Drivers, er
 	}
 	state := Drivers{None: len(failures) == 0}
 	for _, class := range classes.Items {
-		// The clusterID of a RADOS namespace or subvolume group is a hash, but its Secrets are the cluster's.
-		ours := class.Parameters["clusterID"] == namespace || class.Parameters["csi.storage.k8s.io/provisioner-secret-namespace"] == namespace
+		ours := volumes.RefersTo(class.Parameters, namespace)
 		for key, name := range class.Parameters {
 			ourSecret := strings.HasSuffix(key, "-secret-name") && class.Parameters[key+"space"] == namespace
 			templated := strings.Contains(name, "$")
