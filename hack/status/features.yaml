@@ -91,6 +91,7 @@
       limits: RBD with the stand-in, in workloads modeled on Rook 1.17; the rest only in simulation
     - name: Operator updates without daemon restarts, the small node image
       tests: TestOperatorUpdate TestRelease
+      limits: An update that changes a pod template restarts those daemons, as the higher limit of open files did for mons, OSDs and NFS servers
     - name: "[Rolling updates](operations/upgrading.md) and their revert"
       tests: TestMajorUpgrade
       limits: Whole racks and large clusters only in simulation
