@@ -399,14 +399,15 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	}
 	if len(missing) > 0 {
 		disabled := slices.DeleteFunc(controllerNames(selected), func(name string) bool { return slices.Contains(controllerNames(list), name) })
-		p.log.Info("some CRDs are not installed", "kinds", fmt.Sprint(missing), "disabledControllers", disabled, "hint", "apply deploy/crds")
+		p.log.Info("some CRDs are not installed", "kinds", fmt.Sprint(missing), "disabledControllers", disabled,
+			"hint", "set crds.enabled in the chart rook-ceph or apply the directory crds from the release's manifests")
 		if err := mgr.Add(awaitKinds(p.mapper, missing, func() { restart(errInstalled) })); err != nil {
 			return err
 		}
 	}
 	if !s.tenants {
 		p.log.Info("bucket claims are off: the operator may not watch them in all namespaces",
-			"hint", "set enableBucketClaims in the chart rook-ceph or apply deploy/bucket-claims.yaml")
+			"hint", "set enableBucketClaims in the chart rook-ceph or apply bucket-claims.yaml from the release's manifests")
 		list, missing = withoutClaims(list, missing)
 	}
 	if err := mgr.Add(p.awaitOptionalRoles(s, func() { restart(errScope) })); err != nil {

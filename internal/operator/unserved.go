@@ -63,7 +63,7 @@ func whyUnserved(own, namespace string, wanted scope) string {
 	switch {
 	case len(wanted.namespaces) == 0 || slices.Contains(wanted.namespaces, namespace):
 		return fmt.Sprintf("the operator in namespace %s has no permissions in namespace %s "+
-			"(install the chart rook-ceph-cluster there, or apply deploy/common-second-cluster.yaml for it)", own, namespace)
+			"(install the chart rook-ceph-cluster there, or apply common-second-cluster.yaml from the release's manifests for it)", own, namespace)
 	case len(wanted.namespaces) == 1:
 		return fmt.Sprintf("the operator in namespace %s watches only its own namespace "+
 			"(set %s or the chart value currentNamespaceOnly to false, or install an operator in namespace %s)", own, envCurrentOnly, namespace)

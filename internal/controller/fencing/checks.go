@@ -216,7 +216,7 @@ func mayTaint(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
 	if s.MayTaint {
 		return nil
 	}
-	hint := "set enableNodeFencing in the chart rook-ceph or apply deploy/node-fencing.yaml; " + fenceHint(cl, n.Name)
+	hint := "set enableNodeFencing in the chart rook-ceph or apply node-fencing.yaml from the release's manifests; " + fenceHint(cl, n.Name)
 	return &outlook{"PermissionMissing", "the operator may not taint Nodes", hint}
 }
 

@@ -26,7 +26,7 @@ const (
 // reasonLimit is the reason of names.ConditionVolumeRetentionLimited, and of the event on a PVC.
 const reasonLimit = "RetentionLimitReached"
 
-const grant = "set enableUndelete in the chart rook-ceph or apply deploy/undelete.yaml"
+const grant = "set enableUndelete in the chart rook-ceph or apply undelete.yaml from the release's manifests"
 
 // Report finds what keeps the other controllers from retaining volumes, for the status of every CephCluster.
 type Report struct {

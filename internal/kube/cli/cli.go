@@ -58,7 +58,7 @@ func (o Outcome) Render(out io.Writer) error {
 func Explain(err error, doing string) error {
 	switch {
 	case meta.IsNoMatchError(err):
-		return fmt.Errorf("%s: its kind is not installed: apply deploy/crds of Castellan: %w", doing, err)
+		return fmt.Errorf("%s: its kind is not installed: install Castellan's chart rook-ceph or its CRDs: %w", doing, err)
 	case apierrors.IsForbidden(err):
 		return fmt.Errorf("%s: permission denied; ask the cluster administrator: %w", doing, err)
 	}

@@ -384,7 +384,7 @@ func Denied(subject string, podLabels map[string]string, refusal string) string 
 	case strings.Contains(refusal, "quota"), strings.Contains(refusal, "usage per"):
 		remedy = "check " + f.resources + " against the namespace's ResourceQuota and LimitRange"
 	case strings.Contains(refusal, "serviceaccount"):
-		remedy = "install the ServiceAccounts of deploy/common.yaml in this namespace"
+		remedy = "create the ServiceAccounts in this namespace: see " + names.DocsURL + "guides/operator.md#manage-other-namespaces"
 	}
 	return fmt.Sprintf("%s was denied: %s (%s)", subject, clean(refusal), remedy)
 }

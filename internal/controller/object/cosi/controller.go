@@ -109,7 +109,7 @@ func (c controller) prerequisites(ctx context.Context, namespace string) (*kit.W
 	}
 	if found, err := kube.Get(ctx, c.reader.Live, kit.Key{Namespace: namespace, Name: account}, &corev1.ServiceAccount{}); err != nil || !found {
 		return &kit.Wait{Reason: ReasonServiceAccountNotFound, Message: "ServiceAccount " + account + " does not exist",
-			Hint: "apply deploy/cosi.yaml, or set the chart value enableCOSI", Blocked: true, For: poll}, err
+			Hint: "set enableCOSI in the chart rook-ceph or apply cosi.yaml from the release's manifests", Blocked: true, For: poll}, err
 	}
 	return nil, nil
 }
