@@ -18,6 +18,12 @@ import (
 // Opaque Secrets with any label, and must not get the operator to create a ServiceAccount token from one.
 const CopySecretType = "castellan.ceph.io/copy"
 
+// BucketProvisioner is the provisioner of a StorageClass for bucket claims. A namespace or another prefix may precede it, with a dot.
+const BucketProvisioner = "ceph.rook.io/bucket"
+
+// SnapshotGroup is the API group of VolumeSnapshots.
+const SnapshotGroup = "snapshot.storage.k8s.io"
+
 // MaxLabel is the longest label value, and the longest name that is usable as one
 // (RFC 1123 label).
 const MaxLabel = validation.LabelValueMaxLength

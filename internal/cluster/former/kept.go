@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // MustReplace returns why a pod template of Rook cannot be kept, or "".
@@ -75,7 +76,7 @@ func KeepAdminKeys(want, live *corev1.Secret) {
 // IsEarlyBucketClass reports whether a class has the provisioner name of an installation from before Rook 1.3,
 // which no setting reveals. The namespace of its store tells which operator it is for.
 func IsEarlyBucketClass(class *storagev1.StorageClass) bool {
-	return class.Provisioner == "ceph.rook.io/bucket" && class.Parameters["objectStoreNamespace"] != ""
+	return class.Provisioner == names.BucketProvisioner && class.Parameters["objectStoreNamespace"] != ""
 }
 
 // RestrictedClaimKeys returns the keys of a claim's additionalConfig that needed no permission until Rook 1.16.

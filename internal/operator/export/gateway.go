@@ -15,6 +15,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
@@ -44,7 +45,7 @@ func (e *export) planGateway(ctx context.Context) (err error) {
 		}
 		e.changes = append(e.changes, e.site.Command("user create", "--uid="+objectstore.AdminUser, "--display-name=RGW Admin Ops User", "--caps="+caps))
 	}
-	e.addClass("ceph-bucket", e.Namespace+".ceph.rook.io/bucket", object{"objectStoreName": storeName, "objectStoreNamespace": e.Namespace})
+	e.addClass("ceph-bucket", e.Namespace+"."+names.BucketProvisioner, object{"objectStoreName": storeName, "objectStoreNamespace": e.Namespace})
 	return err
 }
 

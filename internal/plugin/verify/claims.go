@@ -94,7 +94,7 @@ func (c *classRun) createPVC(ctx context.Context, name string, class *storagev1.
 	size := int64(initialSize)
 	if snapshot != nil {
 		size = expandedSize // the source may have grown
-		pvc.Spec.DataSource = &corev1.TypedLocalObjectReference{APIGroup: new(snapshotGroup), Kind: snapshot.GetKind(), Name: snapshot.GetName()}
+		pvc.Spec.DataSource = &corev1.TypedLocalObjectReference{APIGroup: new(names.SnapshotGroup), Kind: snapshot.GetKind(), Name: snapshot.GetName()}
 	}
 	pvc.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: *resource.NewQuantity(size, resource.BinarySI)}
 	if err := c.create(ctx, pvc); err != nil {
@@ -129,10 +129,8 @@ func (c *classRun) expand(ctx context.Context) error {
 	return err
 }
 
-const snapshotGroup = "snapshot.storage.k8s.io"
-
 func snapshotKind(kind string) schema.GroupVersionKind {
-	return schema.GroupVersionKind{Group: snapshotGroup, Version: "v1", Kind: kind}
+	return schema.GroupVersionKind{Group: names.SnapshotGroup, Version: "v1", Kind: kind}
 }
 
 func snapshotClassList() *unstructured.UnstructuredList {

@@ -12,12 +12,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 
-	"github.com/castellan-storage/castellan/internal/plugin/why"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 func isBucketClass(class *storagev1.StorageClass) bool {
-	return strings.HasSuffix(class.Provisioner, why.BucketProvisioner)
+	return strings.HasSuffix(class.Provisioner, names.BucketProvisioner)
 }
 
 const (
@@ -85,7 +85,7 @@ func (c *classRun) reasonToSkip() skip {
 // refersTo reports whether a class is one of the CephCluster in a namespace.
 func refersTo(class *storagev1.StorageClass, namespace string) bool {
 	if isBucketClass(class) {
-		prefix := strings.TrimSuffix(strings.TrimSuffix(class.Provisioner, why.BucketProvisioner), ".")
+		prefix := strings.TrimSuffix(strings.TrimSuffix(class.Provisioner, names.BucketProvisioner), ".")
 		return cmp.Or(class.Parameters["objectStoreNamespace"], prefix, namespace) == namespace
 	}
 	return volumes.RefersTo(class.Parameters, namespace)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
@@ -55,7 +56,7 @@ func readReferences(ctx context.Context, consumers []*plugin.Plugin) (*reference
 	for _, p := range consumers {
 		// Until a volume or snapshot has a handle, only the name of the request in the journal leads to it.
 		objects, err := p.Objects(ctx, "", corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"),
-			schema.GroupVersionKind{Group: "snapshot.storage.k8s.io", Version: "v1", Kind: "VolumeSnapshotContent"})
+			schema.GroupVersionKind{Group: names.SnapshotGroup, Version: "v1", Kind: "VolumeSnapshotContent"})
 		for _, o := range objects {
 			created, _, _ := unstructured.NestedString(o.Object, "status", "snapshotHandle")
 			imported, _, _ := unstructured.NestedString(o.Object, "spec", "source", "snapshotHandle")

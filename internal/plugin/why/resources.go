@@ -54,8 +54,8 @@ func (q *inquiry) unattended(f *Finding, obj client.Object) bool {
 	}
 	remedy := "check that the operator watches namespace " + obj.GetNamespace() + ": see ROOK_CURRENT_NAMESPACE_ONLY in " + names.DocsURL + "guides/operator.md"
 	if kit.KindOf(obj) == "ObjectBucketClaim" {
-		remedy = "set enableBucketClaims in the chart rook-ceph or apply deploy/bucket-claims.yaml, " +
-			"and check that the StorageClass's provisioner is <cluster namespace>." + BucketProvisioner
+		remedy = "set enableBucketClaims in the chart rook-ceph or apply bucket-claims.yaml from the release's manifests, " +
+			"and check that the StorageClass's provisioner is <cluster namespace>." + names.BucketProvisioner
 	}
 	f.is(Problem, "the operator has not reconciled it").do("%s", remedy).needs(q.operator(q.home(obj.GetNamespace())))
 	return true

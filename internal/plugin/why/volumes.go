@@ -22,9 +22,6 @@ import (
 
 const driverSuffix = "csi.ceph.com"
 
-// BucketProvisioner ends the provisioner of a StorageClass for buckets.
-const BucketProvisioner = "ceph.rook.io/bucket"
-
 // pvc explains a PVC that is mounted on node, or nowhere if that is "".
 func (q *inquiry) pvc(namespace, name, node string) *Finding {
 	var pvc corev1.PersistentVolumeClaim
@@ -89,7 +86,7 @@ func (q *inquiry) class(name string) *Finding {
 			return f
 		}
 		f.is(OK, "provisioner %s", sc.Provisioner)
-		switch prefix, buckets := strings.CutSuffix(sc.Provisioner, BucketProvisioner); {
+		switch prefix, buckets := strings.CutSuffix(sc.Provisioner, names.BucketProvisioner); {
 		case buckets && sc.Parameters["objectStoreName"] == "":
 			return f.is(Problem, "has no parameter objectStoreName").do("recreate it with that parameter")
 		case buckets:

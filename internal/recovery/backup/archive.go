@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Format is the version of the file that Write produces. It rises when an older reader would restore it wrongly.
@@ -88,15 +89,14 @@ func (a *Archive) Find(kind, namespace, name string) *unstructured.Unstructured 
 
 // API groups that have no Go types here.
 const (
-	storageGroup  = "storage.k8s.io"
-	snapshotGroup = "snapshot.storage.k8s.io"
-	bucketGroup   = "objectbucket.io"
+	storageGroup = "storage.k8s.io"
+	bucketGroup  = "objectbucket.io"
 )
 
 // allowed reports whether a backup may hold an object. The API server would fill in a ServiceAccount's token.
 func allowed(u *unstructured.Unstructured) bool {
 	switch kind := u.GroupVersionKind().GroupKind(); kind.Group {
-	case cephv1.SchemeGroupVersion.Group, csiv1.SchemeGroupVersion.Group, bucketGroup, snapshotGroup:
+	case cephv1.SchemeGroupVersion.Group, csiv1.SchemeGroupVersion.Group, bucketGroup, names.SnapshotGroup:
 		return true
 	case "":
 		return slices.Contains([]string{"Namespace", "Secret", "ConfigMap", "Service", "PersistentVolume", "PersistentVolumeClaim"}, kind.Kind) &&

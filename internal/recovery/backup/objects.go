@@ -42,7 +42,7 @@ const RestoreRecordName = "rook-ceph-restore-record"
 const (
 	coreAPI     = "v1"
 	storageAPI  = storageGroup + "/v1"
-	snapshotAPI = snapshotGroup + "/v1"
+	snapshotAPI = names.SnapshotGroup + "/v1"
 	bucketAPI   = bucketGroup + "/v1alpha1"
 )
 
@@ -205,9 +205,6 @@ func (c *collector) drivers(ctx context.Context) (err error) {
 	return c.list(ctx, cephv1.SchemeGroupVersion.String(), "CephCOSIDriver", c.OperatorNamespace, all)
 }
 
-// bucketProvisioner ends the provisioner of every StorageClass for buckets.
-const bucketProvisioner = "ceph.rook.io/bucket"
-
 // ofCluster reports whether a CSI driver and a clusterID lead to the cluster.
 func (c *collector) ofCluster(driver, clusterID string) bool {
 	return strings.HasSuffix(driver, ".csi.ceph.com") && c.clusterIDs.Has(clusterID)
@@ -216,7 +213,7 @@ func (c *collector) ofCluster(driver, clusterID string) bool {
 func (c *collector) classes(ctx context.Context) error {
 	return c.list(ctx, storageAPI, "StorageClass", "", func(u *object) bool {
 		provisioner := text(u, "provisioner")
-		if prefix, forBuckets := strings.CutSuffix(provisioner, bucketProvisioner); forBuckets {
+		if prefix, forBuckets := strings.CutSuffix(provisioner, names.BucketProvisioner); forBuckets {
 			return prefix == c.namespace+"." || cmp.Or(text(u, "parameters", "objectStoreNamespace"), c.OperatorNamespace) == c.namespace
 		}
 		return c.ofCluster(provisioner, text(u, "parameters", "clusterID"))

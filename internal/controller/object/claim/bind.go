@@ -164,7 +164,7 @@ func refusable(field string, err error) error {
 }
 
 func (s state) labels() map[string]string {
-	return map[string]string{provisionerLabel: cmp.Or(s.ob.Labels[provisionerLabel], names.LabelValue(provisioner))}
+	return map[string]string{provisionerLabel: cmp.Or(s.ob.Labels[provisionerLabel], names.LabelValue(names.BucketProvisioner))}
 }
 
 func (s state) register() []kit.Action {

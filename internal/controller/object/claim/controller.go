@@ -47,8 +47,6 @@ const (
 )
 
 const (
-	// provisioner ends the names that StorageClasses use.
-	provisioner = "ceph.rook.io/bucket"
 	// provisionerLabel is on a claim and its three objects.
 	provisionerLabel = "bucket-provisioner"
 	resync           = 5 * time.Minute
@@ -191,7 +189,7 @@ func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucke
 		s.storeKey, s.ours = classStore(s.class, s.settings, c.reader.Operator.Namespace)
 		s.address = s.class.Parameters["endpoint"]
 	} else {
-		s.ours = strings.HasSuffix(obc.Labels[provisionerLabel], names.LabelValue(provisioner)) || !slices.Contains(obc.Finalizers, bucketv1alpha1.Finalizer)
+		s.ours = strings.HasSuffix(obc.Labels[provisionerLabel], names.LabelValue(names.BucketProvisioner)) || !slices.Contains(obc.Finalizers, bucketv1alpha1.Finalizer)
 	}
 	if s.stored != nil {
 		b := objectstore.BindingOf(s.stored)
@@ -216,11 +214,11 @@ func classStore(class *storagev1.StorageClass, set settings.Claims, operatorName
 	store = kit.Key{Namespace: cmp.Or(class.Parameters["objectStoreNamespace"], operatorNamespace), Name: class.Parameters["objectStoreName"]}
 	switch {
 	case set.Prefix != "":
-		ours = class.Provisioner == set.Prefix+"."+provisioner
+		ours = class.Provisioner == set.Prefix+"."+names.BucketProvisioner
 	case set.Namespaced && !former.IsEarlyBucketClass(class):
-		store.Namespace, ours = strings.CutSuffix(class.Provisioner, "."+provisioner)
+		store.Namespace, ours = strings.CutSuffix(class.Provisioner, "."+names.BucketProvisioner)
 	default:
-		ours = class.Provisioner == provisioner
+		ours = class.Provisioner == names.BucketProvisioner
 	}
 	if !ours {
 		return kit.Key{}, false
