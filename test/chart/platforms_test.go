@@ -9,25 +9,36 @@ import (
 
 const platformValues = deploy + "/examples/values/"
 
-// TestPlatformValues renders each file of deploy/examples/values, and compares it with its page in docs/platforms.
+// TestPlatformValues renders each file of deploy/examples/values, and compares it with its page in docs.
 func TestPlatformValues(t *testing.T) {
 	cases := map[string]struct{ page, chart, want string }{
-		"talos-cluster.yaml": {"talos.md", cluster, `
+		"talos-cluster.yaml": {"platforms/talos.md", cluster, `
 			CephCluster/rook-ceph .spec.dataDirHostPath /var/lib/rook
 			CephCluster/rook-ceph .spec.storage {"deviceFilter":"^sd[b-d]$","useAllDevices":false,"useAllNodes":true}`},
-		"k3s-cluster.yaml": {"k3s-rke2.md", cluster, `
+		"k3s-cluster.yaml": {"platforms/k3s-rke2.md", cluster, `
 			CephCluster/rook-ceph .spec.storage {"devicePathFilter":"^/dev/disk/by-id/ata-YOUR_MODEL_","useAllDevices":false,"useAllNodes":true}
 			StorageClass/ceph-block .metadata.annotations.storageclass\.kubernetes\.io/is-default-class true
 			VolumeSnapshotClass/ceph-block absent`},
-		"rke2-snapshots.yaml": {"k3s-rke2.md", cluster, `
+		"rke2-snapshots.yaml": {"platforms/k3s-rke2.md", cluster, `
 			VolumeSnapshotClass/ceph-block .driver rook-ceph.rbd.csi.ceph.com
 			VolumeSnapshotClass/ceph-filesystem .driver rook-ceph.cephfs.csi.ceph.com`},
-		"selinux-operator.yaml": {"openshift.md", operator, `
+		"selinux-operator.yaml": {"platforms/openshift.md", operator, `
 			ConfigMap/rook-ceph-operator-config .data.ROOK_HOSTPATH_REQUIRES_PRIVILEGED true
 			SecurityContextConstraints/rook-ceph absent`},
-		"selinux-drivers.yaml": {"openshift.md", drivers, `
+		"selinux-drivers.yaml": {"platforms/openshift.md", drivers, `
 			OperatorConfig/ceph-csi-operator-config .spec.driverSpecDefaults.controllerPlugin.privileged true
 			OperatorConfig/ceph-csi-operator-config .spec.driverSpecDefaults.nodePlugin.enableSeLinuxHostMount true`},
+		"operator.yaml": {"guides/operator.md", operator, `
+			Deployment/rook-ceph-operator .spec.replicas 2
+			Deployment/rook-ceph-operator ..resources.limits.memory 768Mi`},
+		"discovery.yaml": {"guides/discovery.md", operator, `
+			ConfigMap/rook-ceph-operator-config .data.ROOK_ENABLE_DISCOVERY_DAEMON true`},
+		"undelete.yaml": {"guides/undelete.md", operator, `
+			ClusterRoleBinding/castellan-undelete .roleRef.name castellan-undelete`},
+		"gitops-cluster.yaml": {"guides/gitops.md", cluster, `
+			CephCluster/rook-ceph .metadata.annotations.kustomize\.toolkit\.fluxcd\.io/prune disabled
+			CephCluster/rook-ceph .metadata.annotations.helm\.sh/resource-policy keep
+			CephCluster/rook-ceph .metadata.annotations.argocd\.argoproj\.io/sync-options Prune=false,Delete=false`},
 	}
 	files, err := filepath.Glob(platformValues + "*")
 	must(t, err)
@@ -38,8 +49,11 @@ func TestPlatformValues(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			values := readFile(t, platformValues+name)
-			page := readFile(t, "../../docs/platforms/"+c.page)
-			if !strings.Contains(page, "```yaml\n"+values+"```\n") || !strings.Contains(page, "deploy/examples/values/"+name) {
+			page := readFile(t, "../../docs/"+c.page)
+			path := "deploy/examples/values/" + name
+			copied := strings.Contains(page, "```yaml\n"+values+"```\n") && strings.Contains(page, path)
+			included := strings.Contains(page, `--8<-- "`+path+`"`)
+			if !copied && !included {
 				t.Errorf("%s must name the file, and show exactly its content", c.page)
 			}
 			expect(t, render(t, c.chart, values, snapshots), c.want)

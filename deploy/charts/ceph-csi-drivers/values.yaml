@@ -1,4 +1,4 @@
-# Values of the chart ceph-csi-drivers. docs/guides/csi-drivers.md explains them; a value
+# Values of the chart ceph-csi-drivers. https://github.com/castellan-storage/castellan/blob/main/docs/guides/csi-drivers.md explains them; a value
 # that is not here, but is a field of the spec of a Driver, is passed on as it is.
 
 # Defaults for all drivers: the OperatorConfig of csi.ceph.io.

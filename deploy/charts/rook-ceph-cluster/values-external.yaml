@@ -1,4 +1,4 @@
-# Values for a Ceph cluster that runs elsewhere. See docs/guides/external-cluster.md.
+# Values for a Ceph cluster that runs elsewhere. See https://github.com/castellan-storage/castellan/blob/main/docs/guides/external-cluster.md.
 cephClusterSpec:
   external:
     enable: true

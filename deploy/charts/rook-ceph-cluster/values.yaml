@@ -1,4 +1,4 @@
-# The keys are those of Rook's chart. docs/reference/charts.md lists the differences.
+# The keys are those of Rook's chart. https://github.com/castellan-storage/castellan/blob/main/docs/reference/charts.md lists the differences.
 # Helm merges maps with these defaults (null removes a key), but replaces lists as a whole.
 
 # Where the chart rook-ceph is installed.
@@ -29,7 +29,7 @@ cephImage:
   allowUnsupported: false
   imagePullPolicy:
 
-# Any field of the CephCluster's spec; see docs/reference/ceph.md.
+# Any field of the CephCluster's spec; see https://github.com/castellan-storage/castellan/blob/main/docs/reference/ceph.md.
 cephClusterSpec:
   # WARNING: by default, every blank disk on every node becomes an OSD.
   storage:
@@ -94,7 +94,7 @@ monitoring:
   # The page that alerts link to, with the alert's name in lower case as the anchor. Empty: Castellan's.
   runbookURL: ""
 
-# Limits who can connect to Ceph's daemons; see docs/guides/networking.md.
+# Limits who can connect to Ceph's daemons; see https://github.com/castellan-storage/castellan/blob/main/docs/guides/networking.md.
 networkPolicy:
   # Admit only this namespace, the operator's, and what is listed below.
   enabled: false

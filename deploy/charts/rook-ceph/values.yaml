@@ -1,4 +1,4 @@
-# The keys are those of Rook's chart. docs/reference/charts.md lists the differences.
+# The keys are those of Rook's chart. https://github.com/castellan-storage/castellan/blob/main/docs/reference/charts.md lists the differences.
 
 image:
   repository: ghcr.io/castellan-storage/castellan
@@ -123,11 +123,12 @@ enableCOSI:
 
 # Keep the volumes of deleted PVCs for StorageClasses with the annotation castellan.ceph.io/keep-deleted-for.
 # This lets the operator change the reclaim policy of Ceph's PersistentVolumes, and put a finalizer on their PVCs.
-# Follow "Turn it off" in docs/guides/undelete.md before you unset it.
+# Follow "Turn it off" in https://github.com/castellan-storage/castellan/blob/main/docs/guides/undelete.md before you unset it.
 enableUndelete: false
 
 # Move the volumes of a lost node once Ceph has blocklisted it. This lets the operator add and remove the taint
-# node.kubernetes.io/out-of-service=castellan:NoExecute on any Node. See docs/operations/lost-node.md.
+# node.kubernetes.io/out-of-service=castellan:NoExecute on any Node.
+# See https://github.com/castellan-storage/castellan/blob/main/docs/operations/lost-node.md.
 enableNodeFencing: false
 
 # Serve ObjectBucketClaims, and object users and topics, in all namespaces. This lets the operator

@@ -1,0 +1,2 @@
+# Values of the chart rook-ceph, to let it keep the volumes of deleted PVCs.
+enableUndelete: true
