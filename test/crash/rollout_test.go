@@ -91,7 +91,7 @@ func TestOSDsAreCreatedWithTheReleaseOfTheMons(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if created, replaced := job.Spec.Template.Spec.Containers[0].Image, replacements.Cluster.CephImage; created != oldImage || replaced != oldImage {
+	if created, replaced := job.Spec.Template.Spec.Containers[0].Image, replacements.PodInputs.CephImage; created != oldImage || replaced != oldImage {
 		t.Errorf("OSDs are created with %s and replaced with %s", created, replaced)
 	}
 }

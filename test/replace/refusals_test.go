@@ -38,7 +38,7 @@ func refusedRequests() map[string][]func(*check.Request) {
 	}
 	return map[string][]func(*check.Request){
 		"WrongConfirmation":   {func(r *check.Request) { r.Value = "yes" }, metadata(func(r *check.Request) { r.Value = "yes" })},
-		"ConflictingRequests": {metadata(func(r *check.Request) { r.Both = true })},
+		"ConflictingRequests": {metadata(func(r *check.Request) { r.BothAnnotations = true })},
 		"NotMigratable": {func(r *check.Request) {
 			r.Operation, r.Confirmed, r.MigrationBlocker = spec.Migrate, true, "a partition"
 		}},
@@ -55,7 +55,7 @@ func refusedRequests() map[string][]func(*check.Request) {
 			func(r *check.Request) { r.Others[1].Data.Serial, r.Requested = "HDD5", nil },
 			metadata(func(r *check.Request) { r.Requested = nil }),
 			func(r *check.Request) { r.Others[1].DB.Serial = "HDD5" },
-			metadata(func(r *check.Request) { r.Busy = map[int]string{6: "fenced"} }),
+			metadata(func(r *check.Request) { r.JoinBlockers = map[int]string{6: "fenced"} }),
 		},
 		"NoMetadataDevice":     {metadata(func(r *check.Request) { r.Record.DB = nil })},
 		"MultipleDevices":      {metadata(func(r *check.Request) { r.Others[1].DB.Serial = "FAST2" })},
@@ -110,7 +110,7 @@ func TestEveryRefusalIsReported(t *testing.T) {
 				continue
 			}
 			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
-			s := plan.State{ID: 5, Requested: true, Answered: true, Refusal: refusal}
+			s := plan.State{ID: 5, Requested: true, CephAnswered: true, Refusal: refusal}
 			p := replace.Effect(cl, observe.Observed{Deployment: d, State: s}, plan.Next(s))
 			expectWarnings(t, reason, d, p.Events, refusal.Message)
 			s.RefusedText = p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedAnnotation]
@@ -132,7 +132,7 @@ func TestEveryRefusalIsReported(t *testing.T) {
 func TestFencedRequestIsReported(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
-	s := plan.State{ID: 5, Requested: true, Answered: true, Fenced: true}
+	s := plan.State{ID: 5, Requested: true, CephAnswered: true, Fenced: true}
 	observed := replace.OverviewState{Entries: []replace.Entry{{State: s, Action: plan.Next(s), Deployment: d}}}
 	ctl := &replace.Overview{}
 	p := ctl.Plan(cl, observed)

@@ -23,8 +23,8 @@ func Patch(d *appsv1.Deployment, id int, what string, change func(*appsv1.Deploy
 // Command is one mutation of Ceph.
 type Command struct {
 	Change ceph.Change
-	// NoData is true if Ceph's safety check is skipped because the OSD cannot hold data.
-	NoData bool
+	// ProvenEmpty is true if Ceph's safety check is skipped because the OSD cannot hold data.
+	ProvenEmpty bool
 	// Purges names the OSD that Change purges, if it does.
 	Purges string
 }

@@ -55,7 +55,7 @@ func Effect(cl *cephv1.CephCluster, observed observe.Observed, a plan.Action) ki
 	}
 	p := kit.Plan{Do: []kit.Action{action}, Events: b.events(b.event, b.message)}
 	if a.Kind == plan.Stop {
-		p.Apply = observed.Claim
+		p.Apply = observed.BudgetClaim
 	}
 	for _, w := range b.warnings {
 		p.Events = append(p.Events, b.events(warning("OSDReplaceWarning"), w)...)
@@ -158,7 +158,7 @@ func refuse(b *builder) {
 	if b.RefusedText == "" {
 		b.set(names.ReplaceRefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))
 		record, _ := reports.OnDeployment(b.observed.Deployment)
-		b.set(names.ReplaceRefusedUUIDAnnotation, cmp.Or(b.Fresh.UUID, record.UUID))
+		b.set(names.ReplaceRefusedUUIDAnnotation, cmp.Or(b.Initial.UUID, record.UUID))
 	}
 }
 
@@ -170,12 +170,12 @@ func accept(b *builder) {
 	fence(b)
 	clearRefusal(b)
 	b.unset(names.ReplacedAnnotation)
-	b.set(names.ReplacementStateAnnotation, b.Fresh.Encode())
-	b.message = "the disk " + b.Fresh.Disk() + " is going to be replaced" + siblingsSuffix(b.Fresh.Set, b.ID)
+	b.set(names.ReplacementStateAnnotation, b.Initial.Encode())
+	b.message = "the disk " + b.Initial.DescribeDisk() + " is going to be replaced" + siblingsSuffix(b.Initial.Set, b.ID)
 	if b.Operation != spec.Replace {
-		b.message = b.action.Message + " for the disk " + b.Fresh.Disk()
+		b.message = b.action.Message + " for the disk " + b.Initial.DescribeDisk()
 	}
-	if f := b.Fresh.Forecast; f != nil {
+	if f := b.Initial.Forecast; f != nil {
 		b.message += fmt.Sprintf("; %d MiB will move, and the remaining OSDs will be about %d%% full", f.BytesToMove>>20, f.UsedPercentAfter)
 	}
 }
@@ -214,16 +214,16 @@ func claimDisk(b *builder) {
 func prepareFailure(b *builder) {
 	attempt := cmp.Or(b.saved.Attempt, &plan.Attempt{Number: 1})
 	attempt.Failed = plan.Truncate(b.FailureText(), plan.MaxSavedText)
-	attempt.Final = b.Final
+	attempt.Final = b.FailureIsFinal
 	b.saved.Attempt = attempt
 	if r := b.observed.Replaced; r != nil {
 		// A volume removed by ceph-volume's rollback was recreated with a new uuid.
 		b.saved.Record.DB = withRecreatedLV(b.saved.Record.DB, r.DB)
 		b.saved.Record.WAL = withRecreatedLV(b.saved.Record.WAL, r.WAL)
-		if observe.Incomplete(r) == b.UUID {
+		if observe.IncompleteUUID(r) == b.UUID {
 			attempt.Incomplete = b.UUID
 		}
-		if observe.Claims(r, b.UUID) {
+		if observe.ClaimedID(r, b.UUID) {
 			attempt.Claimed = b.UUID
 		}
 	}
@@ -247,7 +247,7 @@ func handover(b *builder) {
 		b.set(names.OSDRecordAnnotation, string(record))
 	}
 	if r := b.observed.Replaced; r != nil && r.Reason == wire.SiblingChanged {
-		b.warnings = []string{b.Volumes}
+		b.warnings = []string{b.VolumesText}
 	}
 }
 
@@ -321,14 +321,14 @@ func (b *builder) ofEmptyOSD(format string, checked, unchecked ceph.Change) Comm
 		return b.described(format, checked)
 	}
 	c := b.described(format, unchecked)
-	c.NoData = true
+	c.ProvenEmpty = true
 	return c
 }
 
 func startJob(build func(*cephv1.CephCluster, jobs.Inputs, plan.State) (*batchv1.Job, error)) effect {
 	return func(b *builder) kit.Action {
 		var start kit.Create
-		start.Object, b.err = build(b.cl, b.observed.New, b.State)
+		start.Object, b.err = build(b.cl, b.observed.JobInputs, b.State)
 		return start
 	}
 }

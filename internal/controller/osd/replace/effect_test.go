@@ -38,7 +38,7 @@ func noted(t *testing.T, p kit.Plan) *plan.SavedState {
 func TestEventsAreOnBothObjects(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), UID: "uid", ResourceVersion: "1"}}
 	saved := plan.SavedState{UUID: "u", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u", Data: wire.Part{Path: "/dev/sdb", Serial: "S"}}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
-	observed := observe.Observed{Deployment: d, Jobs: jobs.Found{Close: &batchv1.Job{}, Zap: &batchv1.Job{}}, State: plan.State{ID: 5, Saved: &saved, Fresh: saved, Refusal: &plan.Refusal{Reason: "R", Message: "m"},
+	observed := observe.Observed{Deployment: d, Jobs: jobs.Found{Close: &batchv1.Job{}, Zap: &batchv1.Job{}}, State: plan.State{ID: 5, Saved: &saved, Initial: saved, Refusal: &plan.Refusal{Reason: "R", Message: "m"},
 		Match: &wire.Match{OSD: 5, Device: "/dev/sdx", Warnings: []string{"it is smaller"}}}}
 	events := 0
 	for _, k := range []plan.Kind{plan.Refuse, plan.ClearRefusal, plan.Accept, plan.Fence, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.Out, plan.Stop, plan.StopDestroyedOSD, plan.Down, plan.Destroy, plan.MarkReadyForSwap,
@@ -107,7 +107,7 @@ func TestReasonsOfEventsAreDocumented(t *testing.T) {
 func TestVerifyJob(t *testing.T) {
 	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: "raw"}}
 	saved.Attempt = &plan.Attempt{Number: 1, Device: "/dev/disk/by-id/x"}
-	observed := observe.Observed{Deployment: &appsv1.Deployment{}, New: jobs.Inputs{Cluster: podspec.Cluster{Namespace: "ns"}}, State: plan.State{ID: 5, Saved: saved}}
+	observed := observe.Observed{Deployment: &appsv1.Deployment{}, JobInputs: jobs.Inputs{Cluster: podspec.Cluster{Namespace: "ns"}}, State: plan.State{ID: 5, Saved: saved}}
 	p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.StartVerifyJob})
 	if p.Err != nil {
 		t.Fatal(p.Err)
@@ -133,7 +133,7 @@ func TestWhenCephsCheckIsSkipped(t *testing.T) {
 		observed := observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Safety: c.safety, NoData: true, Saved: &plan.SavedState{UUID: "u5"}}}
 		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: c.kind})
 		confirmed, ok := p.Do[0].(kit.Confirmed).Then.(kit.Confirmed)
-		if !ok || confirmed.Check == nil || confirmed.Then.(Command).NoData != c.want {
+		if !ok || confirmed.Check == nil || confirmed.Then.(Command).ProvenEmpty != c.want {
 			t.Errorf("%s, %v: %+v", c.kind, c.safety, p.Do[0])
 		}
 	}
@@ -165,7 +165,7 @@ func TestFailureIsSaved(t *testing.T) {
 func TestFinalIsSaved(t *testing.T) {
 	for _, reported := range []bool{false, true} {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Final: !reported}}
-		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, Final: reported}}, plan.Action{Kind: plan.RecordPrepareFailure}))
+		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, FailureIsFinal: reported}}, plan.Action{Kind: plan.RecordPrepareFailure}))
 		if n.Attempt.Final != reported {
 			t.Errorf("reported %v: %+v", reported, n.Attempt)
 		}

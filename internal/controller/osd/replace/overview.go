@@ -63,9 +63,9 @@ type Entry struct {
 	Action plan.Action
 	// Deployment of the OSD, for events; it is not written to.
 	Deployment *appsv1.Deployment
-	// Left is the number of PGs still on a draining OSD; it is valid if Counted is true.
-	Left    int
-	Counted bool
+	// PGsLeft is the number of PGs still on a draining OSD; it is valid if Counted is true.
+	PGsLeft    int
+	PGsCounted bool
 }
 
 // OverviewState holds the inputs of one reconcile.
@@ -78,9 +78,9 @@ type OverviewState struct {
 	// Pending are the destroyed OSDs that wait for a disk, by node.
 	Pending map[string][]wire.Pending
 	Hosts   map[string]string
-	Maps    map[string]*corev1.ConfigMap
-	// Busy marks the hosts where another Job is scanning or preparing disks, or is about to.
-	Busy map[string]bool
+	Reports map[string]*corev1.ConfigMap
+	// BusyHosts marks the hosts where another Job is scanning or preparing disks, or is about to.
+	BusyHosts map[string]bool
 }
 
 // New implements kit.Controller.
@@ -89,7 +89,7 @@ func (*Overview) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller. A cluster without replacements costs two reads of
 // the cache.
 func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (OverviewState, error) {
-	observed := OverviewState{Now: kit.Now(ctx), Watches: map[string]*batchv1.Job{}, Hosts: map[string]string{}, Busy: map[string]bool{}}
+	observed := OverviewState{Now: kit.Now(ctx), Watches: map[string]*batchv1.Job{}, Hosts: map[string]string{}, BusyHosts: map[string]bool{}}
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return OverviewState{}, err
@@ -108,15 +108,15 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 	if err != nil {
 		return OverviewState{}, err
 	}
-	observed.Cluster = v.Cluster
-	observed.Maps = v.Reports
+	observed.Cluster = v.PodInputs
+	observed.Reports = v.Reports
 	observed.Pending = plan.PendingByNode(v.Deployments)
 	for name, n := range v.Nodes {
 		observed.Hosts[name] = n.Labels[corev1.LabelHostname]
 	}
 	for _, j := range v.Jobs {
 		if _, _, ended := kube.JobEnd(j); !ended && slices.Contains([]string{spec.PrepareApp, spec.MakeApp}, j.Labels["app"]) {
-			observed.Busy[j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]] = true
+			observed.BusyHosts[j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]] = true
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
@@ -129,14 +129,14 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 			return OverviewState{}, err
 		}
 		e := Entry{State: one.State, Action: plan.Next(one.State), Deployment: d}
-		if e.Action.Phase == cephv1.OSDReplacementDraining && e.State.Up && e.State.Answered {
-			if pgs, err := pg.New(v.Stored.Ceph).OnOSD(ctx, id); err == nil {
-				e.Left = len(pgs)
-				e.Counted = true
+		if e.Action.Phase == cephv1.OSDReplacementDraining && e.State.Up && e.State.CephAnswered {
+			if pgs, err := pg.New(v.Cluster.Ceph).OnOSD(ctx, id); err == nil {
+				e.PGsLeft = len(pgs)
+				e.PGsCounted = true
 			}
 		}
 		if slices.Contains([]plan.Kind{plan.ClaimDisk, plan.StartPrepareJob, plan.Handover}, e.Action.Kind) {
-			observed.Busy[e.State.Saved.Host] = true // a watch pod would only slow down the pod that is about to start
+			observed.BusyHosts[e.State.Saved.Host] = true // a watch pod would only slow down the pod that is about to start
 		}
 		observed.Entries = append(observed.Entries, e)
 	}
@@ -151,7 +151,7 @@ func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan
 	if s := cl.Status.CephStorage; s != nil {
 		old = s.Replacements
 	}
-	list, listed := fitting(replacements(observed, old), observed.Entries)
+	list, listed := trimToFit(replacements(observed, old), observed.Entries)
 	if len(list) > 0 || len(old) > 0 {
 		if next.Status.CephStorage == nil {
 			next.Status.CephStorage = &cephv1.CephStorage{}
@@ -160,7 +160,7 @@ func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan
 		p.Status = next
 	}
 	p.Conditions = []kit.Condition{condition(observed, names.ConditionOSDReplacement), condition(observed, names.ConditionOSDRemoval)}
-	p.Events = newlyBlocked(listed, old)
+	p.Events = newlyBlockedEvents(listed, old)
 	for _, e := range observed.Entries {
 		if e.Action.Kind == plan.None {
 			continue
@@ -194,7 +194,7 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 		if n := e.State.Saved; n != nil {
 			r.Node = n.Node
 			r.Forecast = n.Forecast
-			d := n.Pull()
+			d := n.PartToPull()
 			r.Disk = &cephv1.OSDDisk{Serial: d.Serial, Model: d.Model, Path: cmp.Or(d.ByPath, d.ByID, d.Path), Slot: plan.Slot(d)}
 			if v := n.Record.Volumes; v != nil {
 				r.Node = v.Host
@@ -209,7 +209,7 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 		if before.Phase == r.Phase {
 			r.Since = before.Since
 		}
-		r.Progress = progress(e, observed.Now, before.Progress)
+		r.Progress = drainProgress(e, observed.Now, before.Progress)
 		if r.Phase == cephv1.OSDReplacementDraining {
 			// Ceph's PG message changes constantly; fixed text avoids a status write each time.
 			if e.Action.Reason == "Draining" {
@@ -226,9 +226,9 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 // maxListBytes limits status.storage.replacements to about 500 entries. etcd stores 1.5 MiB per object.
 const maxListBytes = 256 << 10
 
-// fitting returns the part of list that the status has room for, and its entries. Removals that wait to
+// trimToFit returns the part of list that the status has room for, and its entries. Removals that wait to
 // be announced there come first, then the other accepted operations. The conditions count them all.
-func fitting(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDReplacement, []Entry) {
+func trimToFit(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDReplacement, []Entry) {
 	rank := map[int]int{}
 	for _, e := range entries {
 		if saved := e.State.Saved; saved != nil && saved.Forecast != nil && saved.Drain == nil {
@@ -251,9 +251,9 @@ func fitting(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDReplace
 // stuck reports whether the user has to correct something. Waiting for the swap is normal.
 func (e Entry) stuck() bool { return e.Action.Blocked && e.Action.Reason != "AwaitingSwap" }
 
-// newlyBlocked returns a warning for each replacement that is blocked for another reason than in the
+// newlyBlockedEvents returns a warning for each replacement that is blocked for another reason than in the
 // previous status. The replace controller reports refusals itself, unless it may not modify the Deployment.
-func newlyBlocked(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
+func newlyBlockedEvents(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 	var events []kit.Event
 	for _, e := range entries {
 		reported := slices.ContainsFunc(old, func(o cephv1.OSDReplacement) bool { return o.ID == e.State.ID && o.Reason == e.Action.Reason })
@@ -273,28 +273,28 @@ func newlyBlocked(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 	return events
 }
 
-// progress formats drain progress. The text changes once per percent, so even a drain of days
+// drainProgress formats drain progress. The text changes once per percent, so even a drain of days
 // causes at most 100 writes. Rate and remaining time are averaged over the whole drain.
-func progress(e Entry, now time.Time, before string) string {
+func drainProgress(e Entry, now time.Time, before string) string {
 	n := e.State.Saved
 	if n == nil || n.Drain == nil || e.Action.Phase != cephv1.OSDReplacementDraining {
 		return ""
 	}
-	if !e.Counted {
+	if !e.PGsCounted {
 		return before
 	}
-	total := max(n.Drain.PGs, e.Left)
+	total := max(n.Drain.PGs, e.PGsLeft)
 	if total == 0 {
 		return "100% (no PG is left)"
 	}
-	moved := total - e.Left
+	moved := total - e.PGsLeft
 	percent := fmt.Sprintf("%d%% (", 100*moved/total)
 	if strings.HasPrefix(before, percent) {
 		return before
 	}
-	s := fmt.Sprintf("%s%d of %d PGs left", percent, e.Left, total)
+	s := fmt.Sprintf("%s%d of %d PGs left", percent, e.PGsLeft, total)
 	if n.Drain.Bytes > 0 {
-		left := float64(n.Drain.Bytes) * float64(e.Left) / float64(total)
+		left := float64(n.Drain.Bytes) * float64(e.PGsLeft) / float64(total)
 		s += fmt.Sprintf(", about %s of %s", kit.Bytes(left), kit.Bytes(float64(n.Drain.Bytes)))
 		if took := now.Sub(n.Drain.Since).Seconds(); moved > 0 && took > 0 {
 			rate := (float64(n.Drain.Bytes) - left) / took
@@ -354,7 +354,7 @@ func planWatchJobs(cl *cephv1.CephCluster, observed OverviewState) kit.Plan {
 		name := spec.WatchName(node)
 		hash := reports.PendingHash(observed.Pending[node])
 		job := observed.Watches[name]
-		cm := observed.Maps[spec.StatusMap(node)]
+		cm := observed.Reports[spec.StatusMap(node)]
 		if cm == nil || cm.Labels[names.PendingReplacementsLabel] != hash || observed.Hosts[node] == "" {
 			continue // not scanned for these replacements yet
 		}
@@ -365,7 +365,7 @@ func planWatchJobs(cl *cephv1.CephCluster, observed OverviewState) kit.Plan {
 			desired[name] = current && !rescanned
 			continue
 		}
-		if observed.Busy[observed.Hosts[node]] {
+		if observed.BusyHosts[observed.Hosts[node]] {
 			continue // wait for that Job's device list
 		}
 		job, err := buildWatchJob(cl, observed, node, cm)

@@ -12,23 +12,23 @@ import (
 
 func TestProgress(t *testing.T) {
 	begun := time.Unix(1790000000, 0)
-	e := Entry{State: plan.State{Saved: &plan.SavedState{Drain: &plan.Drain{Since: begun, PGs: 32, Bytes: 3 << 30}}}, Action: plan.Action{Phase: cephv1.OSDReplacementDraining}, Left: 12, Counted: true}
+	e := Entry{State: plan.State{Saved: &plan.SavedState{Drain: &plan.Drain{Since: begun, PGs: 32, Bytes: 3 << 30}}}, Action: plan.Action{Phase: cephv1.OSDReplacementDraining}, PGsLeft: 12, PGsCounted: true}
 	at := begun.Add(20 * time.Second)
 	want := "62% (12 of 32 PGs left, about 1.12 GiB of 3 GiB, 96 MiB/s, 12s to go)"
-	got := progress(e, at, "")
+	got := drainProgress(e, at, "")
 	if got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	// Progress changes once per percent, not with time alone.
-	if again := progress(e, at.Add(time.Minute), got); again != got {
+	if again := drainProgress(e, at.Add(time.Minute), got); again != got {
 		t.Errorf("%q", again)
 	}
-	e.Counted = false
-	if unknown := progress(e, at, got); unknown != got {
+	e.PGsCounted = false
+	if unknown := drainProgress(e, at, got); unknown != got {
 		t.Errorf("while Ceph is unreachable: %q", unknown)
 	}
-	e.Counted, e.Left = true, 40
-	if more := progress(e, at, ""); !strings.HasPrefix(more, "0% (40 of 40 PGs left") {
+	e.PGsCounted, e.PGsLeft = true, 40
+	if more := drainProgress(e, at, ""); !strings.HasPrefix(more, "0% (40 of 40 PGs left") {
 		t.Errorf("PGs came: %q", more)
 	}
 }

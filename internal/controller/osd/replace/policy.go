@@ -43,8 +43,8 @@ import (
 
 const reasonInherited = "ConfirmationInherited"
 
-// outFor is how long an OSD must be down and out before it is removed automatically.
-const outFor = time.Hour
+// autoRemoveAfter is how long an OSD must be down and out before it is removed automatically.
+const autoRemoveAfter = time.Hour
 
 // Policy makes and withdraws automatic requests.
 type Policy struct {
@@ -99,11 +99,11 @@ type PolicyState struct {
 // New implements kit.Controller.
 func (*Policy) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
-func migrating(cl *cephv1.CephCluster) bool {
+func migrationConfirmed(cl *cephv1.CephCluster) bool {
 	return cl.Spec.Storage.Migration.Confirmation == cephv1.MigrationConfirmation
 }
 
-func removing(cl *cephv1.CephCluster) bool {
+func autoRemovalEnabled(cl *cephv1.CephCluster) bool {
 	return cl.Spec.RemoveOSDsIfOutAndSafeToRemove && cl.Status.SeenUnset.RemoveOSDsIfOutAndSafeToRemove
 }
 
@@ -122,7 +122,7 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	concernsPolicy := func(d appsv1.Deployment) bool {
 		a := d.Annotations
 		shrinking := shrink[d.Name] != "" || spec.Shrinking(&d)
-		policyOn := migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
+		policyOn := migrationConfirmed(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
 		annotated := a[names.OSDOutSinceAnnotation] != "" || a[names.RemoveAnnotation] == spec.AutoRemove || a[names.MigrateAnnotation] == spec.AutoMigrate
 		return shrinking || policyOn || annotated
 	}
@@ -169,15 +169,15 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 		}
 		o.Shrink = shrink[o.Deployment.Name]
 		since, timed := o.outSince()
-		outLongEnough := timed && observed.Now.Sub(since) >= outFor
+		outLongEnough := timed && observed.Now.Sub(since) >= autoRemoveAfter
 		if outLongEnough && o.idle() && o.failed() {
-			safety, err := cephosd.New(v.Stored.Ceph).Safety(ctx, id)
+			safety, err := cephosd.New(v.Cluster.Ceph).Safety(ctx, id)
 			o.Safe = err == nil && safety.Safe // a failed query must not delay a withdrawal
 		}
 		observed.OSDs = append(observed.OSDs, o)
 	}
 	if slices.ContainsFunc(observed.OSDs, func(o PolicyOSD) bool { return o.Migrate }) {
-		stat, err := pg.New(v.Stored.Ceph).Stat(ctx)
+		stat, err := pg.New(v.Cluster.Ceph).Stat(ctx)
 		observed.Clean = err == nil && stat.AllClean()
 	}
 	return observed, nil
@@ -212,7 +212,7 @@ func readPolicyOSD(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 	o.Encrypted = record.Encrypted
 	onUnadoptedPVC := o.Deployment.Labels[names.PVCLabel] != "" && record.Volumes == nil
 	o.Intact = known && !onUnadoptedPVC
-	o.Migrate = o.Intact && migrating(cl) && v.NeedsEncryption(cl, record)
+	o.Migrate = o.Intact && migrationConfirmed(cl) && v.NeedsEncryption(cl, record)
 	if o.Migrate {
 		o.Blocker = v.MigrationBlocker(record)
 	}
@@ -281,9 +281,9 @@ func (o PolicyOSD) annotate(what, annotation string, value *string) kit.Action {
 	})
 }
 
-// obsolete reports whether an automatic request can and should be withdrawn. A user's request takes
+// shouldWithdraw reports whether an automatic request can and should be withdrawn. A user's request takes
 // precedence.
-func (o PolicyOSD) obsolete(op spec.Operation, value string, wanted bool) bool {
+func (o PolicyOSD) shouldWithdraw(op spec.Operation, value string, wanted bool) bool {
 	a := o.Deployment.Annotations
 	if a[op.Annotation()] != value {
 		return false
@@ -297,18 +297,18 @@ func (o PolicyOSD) obsolete(op spec.Operation, value string, wanted bool) bool {
 // nextChange returns the OSD's next change other than a migration request, or nil.
 func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold bool) kit.Action {
 	d := o.Deployment
-	remove := removing(cl) && o.failed()
+	remove := autoRemovalEnabled(cl) && o.failed()
 	_, timed := o.outSince()
 	shrinkUnrequested := o.Shrink != "" && o.Shrink != d.Annotations[names.RemoveAnnotation]
 	otherOperation := view.Involved(d) && !spec.Shrinking(d)
 	switch {
 	case kube.Skipped(d) && !spec.Replacing(d.Annotations):
 		return nil // the user has set the do-not-reconcile label
-	case o.obsolete(spec.Remove, spec.AutoRemove, remove):
+	case o.shouldWithdraw(spec.Remove, spec.AutoRemove, remove):
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
-	case o.obsolete(spec.Migrate, spec.AutoMigrate, o.Migrate):
+	case o.shouldWithdraw(spec.Migrate, spec.AutoMigrate, o.Migrate):
 		return o.annotate("withdrawing its migration", names.MigrateAnnotation, nil)
-	case spec.Shrinking(d) && o.obsolete(spec.Remove, d.Annotations[names.RemoveAnnotation], o.Shrink != ""):
+	case spec.Shrinking(d) && o.shouldWithdraw(spec.Remove, d.Annotations[names.RemoveAnnotation], o.Shrink != ""):
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
 	case shrinkUnrequested && o.Intact && !otherOperation:
 		return o.annotate("requesting its removal", names.RemoveAnnotation, &o.Shrink)
@@ -337,7 +337,7 @@ func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	if len(changes) > 0 {
 		p.Do = []kit.Action{changes} // a migration starts in the next reconcile
 	}
-	policyOn := migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
+	policyOn := migrationConfirmed(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
 	if p.Next == 0 && policyOn {
 		p.Next = time.Minute
 	}
@@ -350,7 +350,7 @@ func removalCondition(cl *cephv1.CephCluster, observed PolicyState) kit.Conditio
 	var kept []string
 	for _, o := range observed.OSDs {
 		downAndOut := !bool(o.Up) && !bool(o.In)
-		exempt := o.Excuse != "" || observed.Hold != "" || !removing(cl)
+		exempt := o.Excuse != "" || observed.Hold != "" || !autoRemovalEnabled(cl)
 		if o.Intact && o.idle() && downAndOut && exempt {
 			kept = append(kept, strings.TrimSuffix(ceph.OSDName(o.ID)+": "+cmp.Or(observed.Hold, o.Excuse), ": "))
 		}
@@ -364,7 +364,7 @@ func removalCondition(cl *cephv1.CephCluster, observed PolicyState) kit.Conditio
 	switch {
 	case !cl.Spec.RemoveOSDsIfOutAndSafeToRemove:
 		return kit.Condition{Type: c.Type}
-	case !removing(cl):
+	case !autoRemovalEnabled(cl):
 		c.Reason = reasonInherited
 		c.Message = field + " is ignored because it was set before Castellan managed the cluster, and unlike in Rook it purges OSDs; " +
 			"remove it, and set it again to allow that"
@@ -415,7 +415,7 @@ func planMigration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 		Message: fmt.Sprintf("OSDs left to encrypt: %d; ", pending),
 	}
 	switch {
-	case !migrating(cl):
+	case !migrationConfirmed(cl):
 		c = kit.Condition{Type: c.Type}
 	case !cl.Status.SeenUnset.Migration:
 		c.Reason = reasonInherited
@@ -447,7 +447,7 @@ func planMigration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	if st := next.Status.CephStorage; st != nil {
 		st.OSD.MigrationStatus.Pending = pending
 	}
-	if !migrating(cl) {
+	if !migrationConfirmed(cl) {
 		next.Status.SeenUnset.Migration = true
 	}
 	if !cl.Spec.RemoveOSDsIfOutAndSafeToRemove {

@@ -52,18 +52,18 @@ type Controller struct {
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	x := &index{keys: sets.New[kit.Key]()}
+	x := &replacementIndex{keys: sets.New[kit.Key]()}
 	return kit.Options{
 		Name: "osd-replace", Gate: access.IfManaged,
 		Report: kit.Report{None: true},
-		Keys:   involved,
+		Keys:   involvedKeys,
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, Map: x.toSet, When: kube.Changed()},
 			{Object: &batchv1.Job{}, Map: x.ofJob, When: kube.Changed()},
 			{Object: &corev1.Pod{}, Map: ofPod, When: kube.Changed()},
 			{Object: &corev1.ConfigMap{}, Map: x.ofReport, When: kube.Changed()},
-			{Object: &cephv1.CephCluster{}, Map: x.all, When: kube.SpecChanged()},
-			deviceset.Watch(x.all),
+			{Object: &cephv1.CephCluster{}, Map: x.toAllInNamespace, When: kube.SpecChanged()},
+			deviceset.Watch(x.toAllInNamespace),
 		},
 	}
 }
@@ -77,7 +77,7 @@ func toSelf(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
 
 // toSet maps an OSD Deployment to the replacements that may depend on it. A new request can
 // unblock OSDs on the same disk, and a change to one member affects its whole set.
-func (x *index) toSet(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+func (x *replacementIndex) toSet(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if !view.Involved(obj) {
 		return nil
 	}
@@ -89,18 +89,18 @@ func (x *index) toSet(ctx context.Context, cache client.Reader, obj client.Objec
 	if err == nil && saved.Set == nil {
 		return toSelf(ctx, cache, obj)
 	}
-	return x.all(ctx, cache, obj)
+	return x.toAllInNamespace(ctx, cache, obj)
 }
 
-// index holds the Deployments that the watch has seen in a replacement, so that the events of Jobs
+// replacementIndex holds the Deployments that the watch has seen in a replacement, so that the events of Jobs
 // and reports do not list every OSD. One that it has not seen yet is enqueued by its own event.
-type index struct {
+type replacementIndex struct {
 	mu   sync.Mutex
 	keys sets.Set[kit.Key]
 }
 
-// all maps an object to the replacements in its namespace. One that has ended is returned a last time.
-func (x *index) all(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+// toAllInNamespace maps an object to the replacements in its namespace. One that has ended is returned a last time.
+func (x *replacementIndex) toAllInNamespace(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	keys := slices.DeleteFunc(x.keys.UnsortedList(), func(key kit.Key) bool { return key.Namespace != obj.GetNamespace() })
@@ -116,8 +116,8 @@ func (x *index) all(ctx context.Context, cache client.Reader, obj client.Object)
 	return keys
 }
 
-// involved returns the keys of the Deployments that are part of a replacement.
-func involved(ctx context.Context, cache client.Reader) ([]kit.Key, error) {
+// involvedKeys returns the keys of the Deployments that are part of a replacement.
+func involvedKeys(ctx context.Context, cache client.Reader) ([]kit.Key, error) {
 	deps, err := kube.List(ctx, cache, &appsv1.DeploymentList{}, client.MatchingLabels{"app": spec.App})
 	var keys []kit.Key
 	for i := range deps.Items {
@@ -126,11 +126,11 @@ func involved(ctx context.Context, cache client.Reader) ([]kit.Key, error) {
 	return keys, err
 }
 
-func (x *index) ofJob(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+func (x *replacementIndex) ofJob(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if !slices.Contains([]string{spec.CloseApp, spec.MakeApp, spec.ZapApp, spec.PrepareApp}, obj.GetLabels()["app"]) {
 		return nil
 	}
-	return x.all(ctx, cache, obj)
+	return x.toAllInNamespace(ctx, cache, obj)
 }
 
 func ofPod(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
@@ -146,11 +146,11 @@ func ofPod(ctx context.Context, cache client.Reader, obj client.Object) []kit.Ke
 	return toSelf(ctx, cache, &d)
 }
 
-func (x *index) ofReport(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+func (x *replacementIndex) ofReport(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if obj.GetLabels()["app"] != spec.App {
 		return nil
 	}
-	return x.all(ctx, cache, obj)
+	return x.toAllInNamespace(ctx, cache, obj)
 }
 
 // New implements kit.Controller.
@@ -204,7 +204,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit
 		return kit.Plan{Wait: &kit.Wait{Reason: a.Reason, Message: a.Text(), For: time.Second}}
 	}
 	if a.Kind == plan.Wait {
-		return kit.Plan{Next: max(a.Poll.Interval(), plan.DrainPoll(observed.State, a, observed.New.Now))}
+		return kit.Plan{Next: max(a.Poll.Interval(), plan.DrainPoll(observed.State, a, observed.JobInputs.Now))}
 	}
 	p := Effect(cl, observed, a)
 	p.Next = time.Second

@@ -20,8 +20,8 @@ import (
 type Request struct {
 	ID int
 	// Operation is the requested one, and Also lists any others that are requested too.
-	Operation spec.Operation
-	Also      []spec.Operation
+	Operation       spec.Operation
+	OtherOperations []spec.Operation
 	// Confirmed is true if Value is valid for a removal or migration.
 	Confirmed bool
 	// Leaving lists the OSDs that Room is about for a removal.
@@ -32,8 +32,8 @@ type Request struct {
 	Metadata bool
 	// Value is the value of osd.rook.io/replace, or of osd.rook.io/replace-metadata-device if
 	// Metadata is set. Both is true if both annotations are present.
-	Value string
-	Both  bool
+	Value           string
+	BothAnnotations bool
 	// PVC is the Deployment's label ceph.rook.io/pvc.
 	PVC string
 	// Copies are other Deployments or pods with the OSD's id, such as the one that
@@ -49,13 +49,13 @@ type Request struct {
 	Unrecorded []int
 	// Requested marks the node's OSDs that have a valid request or were accepted into the same
 	// set. Busy explains why an OSD cannot join a set.
-	Requested map[int]bool
-	Busy      map[int]string
+	Requested    map[int]bool
+	JoinBlockers map[int]string
 	// Room and Hint are the result of capacity.Model.Fits for the whole set.
 	Room string
 	Hint string
-	// Dead is true if no OSD on the metadata device is running although the node is ready.
-	Dead bool
+	// DeviceDead is true if no OSD on the metadata device is running although the node is ready.
+	DeviceDead bool
 	// DedicatedDB is true if the OSD's metadata in Ceph shows a separate database device.
 	DedicatedDB bool
 }
@@ -88,9 +88,9 @@ func refuse(reason, format string, args ...any) *plan.Refusal {
 func confirmation(r Request) *plan.Refusal {
 	want := r.Operation.Confirmation(r.ID)
 	switch {
-	case len(r.Also) > 0:
-		return refuse("ConflictingRequests", "both a %s and a %s are requested for osd.%d; remove one of the annotations", r.Operation.Noun(), r.Also[0].Noun(), r.ID)
-	case r.Both:
+	case len(r.OtherOperations) > 0:
+		return refuse("ConflictingRequests", "both a %s and a %s are requested for osd.%d; remove one of the annotations", r.Operation.Noun(), r.OtherOperations[0].Noun(), r.ID)
+	case r.BothAnnotations:
 		return refuse("ConflictingRequests", "both %s and %s are set on osd.%d; replace one after the other",
 			names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, r.ID)
 	case r.Metadata && r.Value != spec.MetadataConfirmation(r.ID) && r.Value != spec.LossConfirmation(r.ID):
@@ -213,7 +213,7 @@ func room(r Request) *plan.Refusal {
 		return nil
 	case r.Operation == spec.Remove:
 		return refuse("InsufficientCapacity", "the cluster cannot lose %s: %s; %s", osdNames(r.Leaving), r.Room, r.Hint)
-	case r.Metadata && r.Dead:
+	case r.Metadata && r.DeviceDead:
 		return refuse("InsufficientCapacity",
 			"%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: "+
 				"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
@@ -224,7 +224,7 @@ func room(r Request) *plan.Refusal {
 
 // lossAllowed reports whether data loss is accepted and the device is dead.
 func (r Request) lossAllowed() bool {
-	return r.Metadata && r.Dead && r.Value == spec.LossConfirmation(r.ID)
+	return r.Metadata && r.DeviceDead && r.Value == spec.LossConfirmation(r.ID)
 }
 
 // onRecordedPVCs reports whether the OSD's record names its PVCs.

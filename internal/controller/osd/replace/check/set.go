@@ -18,12 +18,12 @@ func Set(r Request) *plan.Set {
 		return nil
 	}
 	set := &plan.Set{Kind: plan.OnDisk, Members: []plan.Member{{ID: r.ID, UUID: r.Record.UUID}}}
-	others := onData(*r.Record, r.Others)
+	others := osdsOnDataDisk(*r.Record, r.Others)
 	if r.Metadata {
 		set.Kind = plan.OnMetadata
 		others = nil
 		if device := r.Record.MetadataPart(); device != nil {
-			others = onMetadata(r.ID, *device, r.Others)
+			others = osdsOnMetadataDevice(r.ID, *device, r.Others)
 		}
 	}
 	for _, o := range others {
@@ -36,13 +36,13 @@ func Set(r Request) *plan.Set {
 	return set
 }
 
-// onData returns the other OSDs that share rec's data disk.
-func onData(rec wire.OSD, others []wire.OSD) []wire.OSD {
+// osdsOnDataDisk returns the other OSDs that share rec's data disk.
+func osdsOnDataDisk(rec wire.OSD, others []wire.OSD) []wire.OSD {
 	return otherOSDs(rec.ID, others, func(o wire.OSD) bool { return wire.SameDisk(o.Data, rec.Data) })
 }
 
-// onMetadata returns the other OSDs with a database or WAL on device.
-func onMetadata(id int, device wire.Part, others []wire.OSD) []wire.OSD {
+// osdsOnMetadataDevice returns the other OSDs with a database or WAL on device.
+func osdsOnMetadataDevice(id int, device wire.Part, others []wire.OSD) []wire.OSD {
 	return otherOSDs(id, others, func(o wire.OSD) bool { return o.HasMetadataOn(device) })
 }
 
@@ -67,12 +67,12 @@ func sharedDataDisk(r Request) *plan.Refusal {
 		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first",
 			r.Record.Data.Path, osdNames(sortedIDs(metadataOnly)), r.ID)
 	}
-	siblings := onData(*r.Record, r.Others)
-	if refusal := allRequested(r, plan.OnDisk, r.Record.Data, siblings); refusal != nil {
+	siblings := osdsOnDataDisk(*r.Record, r.Others)
+	if refusal := requireAllRequested(r, plan.OnDisk, r.Record.Data, siblings); refusal != nil {
 		return refusal
 	}
 	if len(siblings) > 0 {
-		return onVolumes(append(slices.Clone(siblings), *r.Record), false)
+		return requireLVM(append(slices.Clone(siblings), *r.Record), false)
 	}
 	return nil
 }
@@ -103,12 +103,12 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 		return refuse("MultipleDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d",
 			device.VG, osdNames(sortedIDs(elsewhere)), r.ID)
 	}
-	siblings := onMetadata(r.ID, *device, r.Others)
-	return cmp.Or(onVolumes(append(slices.Clone(siblings), *r.Record), true), allRequested(r, plan.OnMetadata, *device, siblings))
+	siblings := osdsOnMetadataDevice(r.ID, *device, r.Others)
+	return cmp.Or(requireLVM(append(slices.Clone(siblings), *r.Record), true), requireAllRequested(r, plan.OnMetadata, *device, siblings))
 }
 
-// allRequested requires a request on each of the other OSDs that would be lost with the device.
-func allRequested(r Request, kind plan.SetKind, device wire.Part, siblings []wire.OSD) *plan.Refusal {
+// requireAllRequested requires a request on each of the other OSDs that would be lost with the device.
+func requireAllRequested(r Request, kind plan.SetKind, device wire.Part, siblings []wire.OSD) *plan.Refusal {
 	confirmation := spec.Confirmation
 	if kind == plan.OnMetadata {
 		confirmation = spec.MetadataConfirmation
@@ -116,7 +116,7 @@ func allRequested(r Request, kind plan.SetKind, device wire.Part, siblings []wir
 	var missing []int
 	var annotations []string
 	for _, o := range siblings {
-		if why := r.Busy[o.ID]; why != "" {
+		if why := r.JoinBlockers[o.ID]; why != "" {
 			return refuse("SharedDisk", "the disk %s holds osd.%d too, which cannot be replaced now: %s", describeDisk(device), o.ID, why)
 		}
 		if !r.Requested[o.ID] {
@@ -132,9 +132,9 @@ func allRequested(r Request, kind plan.SetKind, device wire.Part, siblings []wir
 		describeDisk(device), osdNames(missing), strings.Join(annotations, "; "))
 }
 
-// onVolumes requires LVM, without which OSDs that share a device cannot be distinguished or
+// requireLVM requires LVM, without which OSDs that share a device cannot be distinguished or
 // recreated.
-func onVolumes(all []wire.OSD, metadata bool) *plan.Refusal {
+func requireLVM(all []wire.OSD, metadata bool) *plan.Refusal {
 	for _, o := range all {
 		if o.Mode != "lvm" || o.Data.LV == "" || o.Data.LVUUID == "" || o.Data.Size == 0 {
 			return refuse("NotOnLVM", "osd.%d is not on an LVM volume, or the volume is not recorded, so it cannot be rebuilt together with others", o.ID)
@@ -142,15 +142,15 @@ func onVolumes(all []wire.OSD, metadata bool) *plan.Refusal {
 		if !metadata {
 			continue
 		}
-		if refusal := metadataOnVolumes(o); refusal != nil {
+		if refusal := requireMetadataOnLVM(o); refusal != nil {
 			return refusal
 		}
 	}
 	return nil
 }
 
-// metadataOnVolumes requires a database, and any WAL, on recorded LVM volumes of one device.
-func metadataOnVolumes(o wire.OSD) *plan.Refusal {
+// requireMetadataOnLVM requires a database, and any WAL, on recorded LVM volumes of one device.
+func requireMetadataOnLVM(o wire.OSD) *plan.Refusal {
 	if o.DB == nil {
 		return refuse("NoDatabase", "osd.%d has only its WAL on the metadata device: remove that first (ceph-volume lvm migrate), or replace the OSD on its own",
 			o.ID)
@@ -173,7 +173,7 @@ func NonMembers(n plan.SavedState, others []wire.OSD) []string {
 	if n.Set == nil {
 		return nil
 	}
-	device := n.Pull()
+	device := n.PartToPull()
 	var out []string
 	for _, o := range others {
 		on := wire.SameDevice(o.Data, device) || o.HasMetadataOn(device)

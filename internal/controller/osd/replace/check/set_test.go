@@ -28,7 +28,7 @@ func metadata(value string, change ...func(*check.Request)) check.Request {
 		rec := onVolume(5, "u5", "HDD5", "FAST")
 		r.Metadata, r.Value, r.Record = true, value, &rec
 		r.Others = []wire.OSD{onVolume(5, "u5", "HDD5", "FAST"), onVolume(6, "u6", "HDD6", "FAST"), onVolume(7, "u7", "HDD7", "FAST2"), onVolume(8, "u8", "HDD8", "")}
-		r.Busy, r.Requested = map[int]string{}, map[int]bool{6: true}
+		r.JoinBlockers, r.Requested = map[int]string{}, map[int]bool{6: true}
 	}}, change...)...)
 }
 
@@ -45,14 +45,14 @@ func TestMetadataSet(t *testing.T) {
 		{"holds", func(*check.Request) {}, ""},
 		{"another value", func(r *check.Request) { r.Value = spec.Confirmation(5) }, "WrongConfirmation"},
 		{"of another OSD", func(r *check.Request) { r.Value = spec.MetadataConfirmation(6) }, "WrongConfirmation"},
-		{"both annotations", func(r *check.Request) { r.Both = true }, "ConflictingRequests"},
+		{"both annotations", func(r *check.Request) { r.BothAnnotations = true }, "ConflictingRequests"},
 		{"no database", func(r *check.Request) { r.Record.DB = nil }, "NoMetadataDevice"},
 		{"its database on its own disk", func(r *check.Request) { r.Record.DB.Serial = "HDD5" }, "NoMetadataDevice"},
 		{"an OSD of which nothing is known", func(r *check.Request) { r.Unrecorded = []int{9} }, "DiskUnknown"},
 		{"data on it", func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "FAST", "")) }, "SharedDisk"},
-		{"one of it is busy", func(r *check.Request) { r.Busy[6] = "fenced" }, "SharedDisk"},
+		{"one of it is busy", func(r *check.Request) { r.JoinBlockers[6] = "fenced" }, "SharedDisk"},
 		{"one of it has no request", func(r *check.Request) { r.Requested = nil }, "SharedDisk"},
-		{"another is busy", func(r *check.Request) { r.Busy[7] = "fenced" }, ""},
+		{"another is busy", func(r *check.Request) { r.JoinBlockers[7] = "fenced" }, ""},
 		{"a group on two devices", func(r *check.Request) { r.Others[2].DB.VG = "vg-FAST" }, "MultipleDevices"},
 		{"a raw OSD", func(r *check.Request) { r.Others[1].Mode = "raw" }, "NotOnLVM"},
 		{"a size that is not recorded", func(r *check.Request) { r.Others[1].DB.Size = 0 }, "NotOnLVM"},
@@ -62,15 +62,17 @@ func TestMetadataSet(t *testing.T) {
 		}, "MultipleDevices"},
 		{"no room", func(r *check.Request) { r.Room = "only 2 are left" }, "InsufficientCapacity"},
 		{"no room, and a loss accepted of a living device", func(r *check.Request) { r.Room, r.Value = "only 2 are left", spec.LossConfirmation(5) }, "InsufficientCapacity"},
-		{"no room, and a dead device", func(r *check.Request) { r.Room, r.Dead = "only 2 are left", true }, "InsufficientCapacity"},
-		{"no room, a dead device, and a loss accepted", func(r *check.Request) { r.Room, r.Dead, r.Value = "only 2 are left", true, spec.LossConfirmation(5) }, ""},
+		{"no room, and a dead device", func(r *check.Request) { r.Room, r.DeviceDead = "only 2 are left", true }, "InsufficientCapacity"},
+		{"no room, a dead device, and a loss accepted", func(r *check.Request) {
+			r.Room, r.DeviceDead, r.Value = "only 2 are left", true, spec.LossConfirmation(5)
+		}, ""},
 	} {
 		refusal := check.Check(metadata(spec.MetadataConfirmation(5), c.change))
 		if got := refusal != nil; got != (c.reason != "") || got && refusal.Reason != c.reason {
 			t.Errorf("%s: %+v, want %q", c.name, refusal, c.reason)
 		}
 	}
-	refusal := check.Check(metadata(spec.MetadataConfirmation(5), func(r *check.Request) { r.Room, r.Dead = "only 2 are left", true }))
+	refusal := check.Check(metadata(spec.MetadataConfirmation(5), func(r *check.Request) { r.Room, r.DeviceDead = "only 2 are left", true }))
 	if !strings.Contains(refusal.Message, spec.LossConfirmation(5)) {
 		t.Errorf("the message has no remedy: %s", refusal.Message)
 	}
@@ -82,7 +84,7 @@ func TestDiskSet(t *testing.T) {
 		return request(append([]func(*check.Request){func(r *check.Request) {
 			rec := onVolume(5, "u5", "HDD", "")
 			r.Record, r.Others = &rec, []wire.OSD{rec, onVolume(4, "u4", "HDD", ""), onVolume(8, "u8", "HDD8", "")}
-			r.Busy, r.Requested = map[int]string{}, map[int]bool{4: true}
+			r.JoinBlockers, r.Requested = map[int]string{}, map[int]bool{4: true}
 		}}, change...)...)
 	}
 	want := &plan.Set{Kind: plan.OnDisk, Members: []plan.Member{{ID: 4, UUID: "u4"}, {ID: 5, UUID: "u5"}}}
@@ -96,7 +98,7 @@ func TestDiskSet(t *testing.T) {
 	}{
 		{"both asked for", func(*check.Request) {}, ""},
 		{"one asked for", func(r *check.Request) { r.Requested = nil }, "osd.rook.io/replace=yes-really-replace-osd-4"},
-		{"one busy", func(r *check.Request) { r.Busy[4] = "fenced" }, "fenced"},
+		{"one busy", func(r *check.Request) { r.JoinBlockers[4] = "fenced" }, "fenced"},
 		{"not on volumes", func(r *check.Request) { r.Others[1].Mode = "raw" }, "not on an LVM volume"},
 		{"the database of another on it", func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "HDD9", "HDD")) }, "the database of osd.9"},
 	} {

@@ -96,12 +96,12 @@ func checkSafety(ctx context.Context, l *live, orEmpty bool) error {
 	return nil
 }
 
-// empty checks an OSD that is not expected to hold data. It must follow osdIs.
-func empty(ctx context.Context, l *live) error { return checkSafety(ctx, l, true) }
+// safeOrEmpty checks an OSD that is not expected to hold data. It must follow osdIs.
+func safeOrEmpty(ctx context.Context, l *live) error { return checkSafety(ctx, l, true) }
 
-// safe checks that the OSD is safe to destroy, also together with the rest of its set. It does not wait for
+// safeWithSet checks that the OSD is safe to destroy, also together with the rest of its set. It does not wait for
 // a sibling that is not, which may be dead. It must follow osdIs.
-func safe(ctx context.Context, l *live) error {
+func safeWithSet(ctx context.Context, l *live) error {
 	if err := checkSafety(ctx, l, false); err != nil {
 		return err
 	}

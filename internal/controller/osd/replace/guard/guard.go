@@ -33,15 +33,15 @@ func checksOf(step plan.Kind) []check {
 	switch step {
 	// Destroy and purge.
 	case plan.Destroy:
-		return []check{sameState, requested, siblingsStopped, stopped, cryptClosed, osdIs(intact, out, down), safe}
+		return []check{sameState, requested, siblingsStopped, stopped, cryptClosed, osdIs(intact, out, down), safeWithSet}
 	case plan.PurgeDrained, plan.RecordDrained: // the record permits DeletePVC
-		return []check{sameState, requested, siblingsStopped, stopped, osdIs(intact, out, down), safe}
+		return []check{sameState, requested, siblingsStopped, stopped, osdIs(intact, out, down), safeWithSet}
 	case plan.ForceDestroy:
 		return []check{sameState, requested, siblingsStopped, lossAccepted, stopped, deviceLost, osdIs(intact, out, down)}
 	case plan.Reclaim:
-		return []check{sameState, noPrepareJob, stopped, osdIs(theNewOne, neverRan, down), empty}
+		return []check{sameState, noPrepareJob, stopped, osdIs(theNewOne, neverRan, down), safeOrEmpty}
 	case plan.Purge:
-		return []check{sameState, discarded, stopped, osdIs(destroyed, down), empty}
+		return []check{sameState, purgeConfirmed, stopped, osdIs(destroyed, down), safeOrEmpty}
 
 	// Pull, overwrite or delete what held the data.
 	case plan.MarkReadyForSwap:
@@ -55,7 +55,7 @@ func checksOf(step plan.Kind) []check {
 	case plan.StartZapJob:
 		return []check{sameState, wipeRequested, stopped, osdIs(uuidGone)}
 	case plan.DeletePVC:
-		return []check{sameState, disposable, stopped, osdIs(uuidGone)}
+		return []check{sameState, pvcsDisposable, stopped, osdIs(uuidGone)}
 
 	// What the planner does not look at.
 	case plan.ReleasePVC, plan.CompleteRemoval:

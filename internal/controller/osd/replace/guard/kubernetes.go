@@ -74,8 +74,8 @@ func requested(ctx context.Context, l *live) error {
 	return hasValidRequest(ctx, l)
 }
 
-// discarded checks that the user has confirmed that the OSD will not return.
-func discarded(ctx context.Context, l *live) error {
+// purgeConfirmed checks that the user has confirmed that the OSD will not return.
+func purgeConfirmed(ctx context.Context, l *live) error {
 	if l.Operation == spec.Remove {
 		return hasValidRequest(ctx, l)
 	}
@@ -90,11 +90,11 @@ func wipeRequested(ctx context.Context, l *live) error {
 	if l.Operation == spec.Remove {
 		return nil
 	}
-	return discarded(ctx, l)
+	return purgeConfirmed(ctx, l)
 }
 
-// disposable checks that the OSD was drained before it was destroyed, and that the user does not keep its PVCs.
-func disposable(_ context.Context, l *live) error {
+// pvcsDisposable checks that the OSD was drained before it was destroyed, and that the user does not keep its PVCs.
+func pvcsDisposable(_ context.Context, l *live) error {
 	if !savedOn(l.deployment, l.ID).Drained || spec.Preserved(l.deployment) {
 		return unmet("the PVCs are to be kept")
 	}

@@ -41,7 +41,7 @@ type Inputs struct {
 // verifies that the metadata device is lost.
 func Close(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
 	req := wire.Close{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LVs()}
-	if s.Forcing() {
+	if s.NeedsForcedDestroy() {
 		req.Lost = new(s.Saved.Pending(""))
 	}
 	job, err := in.build(cl, s, spec.NodeJob{Name: spec.CloseName(s.ID), App: spec.CloseApp, Command: "close", Request: req, Retries: 1, Deadline: closeDeadline})

@@ -41,41 +41,41 @@ func (s *facts) endsInRemoval() bool {
 	return !s.Exists || s.Saved.Replaced != ""
 }
 
-// ask runs the Ceph queries that the next step may depend on.
-func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
+// queryCeph runs the Ceph queries that the next step may depend on.
+func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
 	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
 	if s.endsInRemoval() {
-		if err := s.removal(ctx, cl, v); err != nil {
-			s.Answered = false
+		if err := s.readRemoval(ctx, cl, v); err != nil {
+			s.CephAnswered = false
 			s.Unreachable = err.Error()
 			return nil
 		}
 	}
 	switch {
-	case s.Saved == nil && s.Requested && !s.InProgress && !s.Ready:
-		return s.fresh(ctx, live, cl, v, d)
+	case s.Saved == nil && s.Requested && !s.InProgress && !s.ReadyForSwap:
+		return s.readNewRequest(ctx, live, cl, v, d)
 	case s.Saved == nil:
 		return nil
 	case s.Saved.Replaced != "":
-		s.weigh(ctx, v)
+		s.readDesiredWeight(ctx, v)
 		return nil
 	case s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID:
-		return s.draining(ctx, v)
+		return s.readDrain(ctx, v)
 	}
 	mayBePurged := s.Abandon == plan.ConfirmedAbandon || s.New || s.Operation == spec.Remove
 	if s.Exists && mayBePurged {
-		s.safety(ctx, v)
+		s.readSafety(ctx, v)
 	}
 	return nil
 }
 
-// removal reads what a removal depends on, and the buckets that an OSD on new PVCs has left.
-func (s *facts) removal(ctx context.Context, cl *cephv1.CephCluster, v *view.View) error {
+// readRemoval reads what a removal depends on, and the buckets that an OSD on new PVCs has left.
+func (s *facts) readRemoval(ctx context.Context, cl *cephv1.CephCluster, v *view.View) error {
 	if st := cl.Status.CephStorage; st != nil {
-		s.Announced = slices.ContainsFunc(st.Replacements, func(r cephv1.OSDReplacement) bool { return r.ID == s.ID && r.Forecast != nil })
+		s.ForecastPublished = slices.ContainsFunc(st.Replacements, func(r cephv1.OSDReplacement) bool { return r.ID == s.ID && r.Forecast != nil })
 	}
-	tree, err := cephosd.New(v.Stored.Ceph).Tree(ctx)
+	tree, err := cephosd.New(v.Cluster.Ceph).Tree(ctx)
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (s *facts) removal(ctx context.Context, cl *cephv1.CephCluster, v *view.Vie
 		if len(bucket.Children) > 0 || bucket.Type == "root" || s.Saved.Before.Location[bucket.Type] != bucket.Name {
 			continue
 		}
-		rules, err := crush.New(v.Stored.Ceph).Rules(ctx)
+		rules, err := crush.New(v.Cluster.Ceph).Rules(ctx)
 		if err != nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func (s *facts) removal(ctx context.Context, cl *cephv1.CephCluster, v *view.Vie
 	}
 	// The purge keeps the id's options, such as the IOPS that mClock measured on the old disk.
 	// Sections that the spec names are the user's.
-	options, err := config.New(v.Stored.Ceph).Dump(ctx)
+	options, err := config.New(v.Cluster.Ceph).Dump(ctx)
 	for _, o := range options {
 		if who := o.Who(); o.Section == ceph.OSDName(s.ID) && cl.Spec.CephConfig[who] == nil && cl.Spec.CephConfigFromSecret[who] == nil {
 			s.StaleWho = who
@@ -113,23 +113,23 @@ func (s *facts) removal(ctx context.Context, cl *cephv1.CephCluster, v *view.Vie
 	return err
 }
 
-// draining queries an OSD that still has its old disk.
-func (s *facts) draining(ctx context.Context, v *view.View) error {
+// readDrain queries an OSD that still has its old disk.
+func (s *facts) readDrain(ctx context.Context, v *view.View) error {
 	if s.In || s.Saved.Drain == nil {
 		c, why := v.Capacity(ctx)
 		if why != "" {
-			s.Turn = "cannot read the free capacity from Ceph: " + why
+			s.QueueReason = "cannot read the free capacity from Ceph: " + why
 			return nil
 		}
-		s.usage(ctx, v, c)
+		s.readUsage(ctx, v, c)
 		if s.In {
-			s.Turn = v.Turn(c, s.Saved, s.Remaining())
+			s.QueueReason = v.QueueReason(c, s.Saved, s.Remaining())
 		}
 	}
 	if s.In {
 		return nil
 	}
-	s.safety(ctx, v)
+	s.readSafety(ctx, v)
 	if s.Safety == plan.Safe {
 		s.askBudget(ctx, v)
 		return nil
@@ -138,9 +138,9 @@ func (s *facts) draining(ctx context.Context, v *view.View) error {
 	if !overdue && s.Replicas > 0 {
 		return nil
 	}
-	if stat, err := pg.New(v.Stored.Ceph).Stat(ctx); err == nil {
-		s.Stuck = overdue && s.Safety == plan.Unsafe && s.Up && stat.AllClean()
-		s.Settled = overdue && view.Settled(stat)
+	if stat, err := pg.New(v.Cluster.Ceph).Stat(ctx); err == nil {
+		s.DrainStalled = overdue && s.Safety == plan.Unsafe && s.Up && stat.AllClean()
+		s.PGsSettled = overdue && view.Settled(stat)
 		s.LacksData = stat.LacksData()
 	}
 	return nil
@@ -167,12 +167,12 @@ func (s *facts) askBudget(ctx context.Context, v *view.View) {
 	}
 }
 
-// weigh reads the new OSD's CRUSH weight and size.
-func (s *facts) weigh(ctx context.Context, v *view.View) {
+// readDesiredWeight reads the new OSD's CRUSH weight and size.
+func (s *facts) readDesiredWeight(ctx context.Context, v *view.View) {
 	if !s.Exists || s.Destroyed || !s.Up || !s.In {
 		return
 	}
-	osds := cephosd.New(v.Stored.Ceph)
+	osds := cephosd.New(v.Cluster.Ceph)
 	tree, err := osds.Tree(ctx)
 	if err != nil {
 		s.WeightProblem = err.Error()
@@ -217,9 +217,9 @@ func (s *facts) bootSize(ctx context.Context, osds cephosd.Client) int64 {
 	return 0
 }
 
-// usage reads the OSD's usage. Ceph reports none for an out OSD, so its PGs are counted instead.
-func (s *facts) usage(ctx context.Context, v *view.View, c capacity.Model) {
-	s.Usage = true
+// readUsage reads the OSD's usage. Ceph reports none for an out OSD, so its PGs are counted instead.
+func (s *facts) readUsage(ctx context.Context, v *view.View, c capacity.Model) {
+	s.UsageKnown = true
 	for _, n := range c.Usage.Nodes {
 		if n.ID == s.ID {
 			s.PGs = n.PGs
@@ -227,16 +227,16 @@ func (s *facts) usage(ctx context.Context, v *view.View, c capacity.Model) {
 		}
 	}
 	if s.PGs == 0 && s.Up {
-		pgs, err := pg.New(v.Stored.Ceph).OnOSD(ctx, s.ID)
-		s.Usage = err == nil
+		pgs, err := pg.New(v.Cluster.Ceph).OnOSD(ctx, s.ID)
+		s.UsageKnown = err == nil
 		s.PGs = len(pgs)
 	}
 }
 
-// safety runs safe-to-destroy for the OSD and its remaining siblings. On failure the result stays
+// readSafety runs safe-to-destroy for the OSD and its remaining siblings. On failure the result stays
 // Unknown.
-func (s *facts) safety(ctx context.Context, v *view.View) {
-	a, err := cephosd.New(v.Stored.Ceph).Safety(ctx, s.ID)
+func (s *facts) readSafety(ctx context.Context, v *view.View) {
+	a, err := cephosd.New(v.Cluster.Ceph).Safety(ctx, s.ID)
 	switch {
 	case err != nil:
 		s.SafetyWhy = err.Error()
@@ -250,14 +250,14 @@ func (s *facts) safety(ctx context.Context, v *view.View) {
 		s.NoData = view.NoData(o, a)
 	}
 	if left := s.Remaining(); len(left) > 1 && s.Safety == plan.Safe {
-		s.together(ctx, v, left)
+		s.readSetSafety(ctx, v, left)
 	}
 }
 
-// together checks all remaining OSDs of a set in one query: each may be safe to destroy alone
+// readSetSafety checks all remaining OSDs of a set in one query: each may be safe to destroy alone
 // while together they hold the last copies.
-func (s *facts) together(ctx context.Context, v *view.View, ids []int) {
-	a, err := cephosd.New(v.Stored.Ceph).SafeToDestroy(ctx, ids...)
+func (s *facts) readSetSafety(ctx context.Context, v *view.View, ids []int) {
+	a, err := cephosd.New(v.Cluster.Ceph).SafeToDestroy(ctx, ids...)
 	for i := range s.Siblings {
 		m := &s.Siblings[i]
 		switch {

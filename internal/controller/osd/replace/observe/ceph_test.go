@@ -70,7 +70,7 @@ func TestTheWeightDoesNotWaitForTheFirstReport(t *testing.T) {
 			o, _ := m.Find(id)
 			s := facts{State: plan.State{ID: id, Exists: true, Up: bool(o.Up), In: bool(o.In), UUID: o.UUID}}
 			s.Saved = &plan.SavedState{UUID: "old", Replaced: o.UUID, Record: wire.OSD{ID: id}, Before: plan.Before{CrushWeight: 1, Bytes: tib}}
-			s.weigh(t.Context(), &view.View{Stored: access.Cluster{Ceph: unreported{mem}}})
+			s.readDesiredWeight(t.Context(), &view.View{Cluster: access.Cluster{Ceph: unreported{mem}}})
 			if (s.WeightProblem != "") != c.waited || s.DesiredWeight != c.weigh {
 				t.Errorf("weight %v, waits: %q", s.DesiredWeight, s.WeightProblem)
 			}

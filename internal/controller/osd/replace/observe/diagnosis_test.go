@@ -23,7 +23,7 @@ func TestEvictedPodsAreDiagnosed(t *testing.T) {
 	var observed Observed
 	observed.Jobs.Zap = endedJob("j", begun, false)
 	s := h.state(5)
-	s.node(h.v, d, &observed)
+	s.readNode(h.v, d, &observed)
 	for field, got := range map[string]string{"spec.resources.osd": s.PodProblem, "spec.resources.prepareosd": s.ZapProblem} {
 		if !strings.Contains(got, "Evicted") || !strings.Contains(got, field) {
 			t.Errorf("%q does not name the eviction and %s", got, field)

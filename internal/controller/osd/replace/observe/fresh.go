@@ -28,8 +28,8 @@ import (
 // refusalTTL is how long a refused request is still accepted automatically once it becomes valid.
 const refusalTTL = 24 * time.Hour
 
-// fresh validates a new request and builds its initial saved state.
-func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
+// readNewRequest validates a new request and builds its initial saved state.
+func (s *facts) readNewRequest(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
 	uuid := s.UUID
 	purged := s.Operation == spec.Remove && !s.Exists
 	gone := s.Destroyed || purged
@@ -40,46 +40,46 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 	c, why := v.Capacity(ctx)
 	if why != "" {
 		s.Unchecked = why
-		s.FreshProblem = why
+		s.InitialProblem = why
 		return nil
 	}
-	s.Fresh = newSavedState(v, s.ID, rec, c)
-	s.Fresh.DiskSize = diskSize(v, s.Fresh)
-	if s.former != nil {
+	s.Initial = newSavedState(v, s.ID, rec, c)
+	s.Initial.DiskSize = diskSize(v, s.Initial)
+	if s.previous != nil {
 		// The new disk never held data, so keep the state from before the first replacement.
-		replicas := s.Fresh.Before.Replicas
-		s.Fresh.Before = s.former.Before
-		s.Fresh.SlotLost = s.former.SlotLost
-		s.Fresh.Before.Replicas = replicas
+		replicas := s.Initial.Before.Replicas
+		s.Initial.Before = s.previous.Before
+		s.Initial.SlotLost = s.previous.SlotLost
+		s.Initial.Before.Replicas = replicas
 	}
 	if !known {
-		s.FreshProblem = fmt.Sprintf("no node has reported the disk of osd.%d", s.ID)
+		s.InitialProblem = fmt.Sprintf("no node has reported the disk of osd.%d", s.ID)
 	} else if v.Nodes[rec.Node] == nil && s.Operation != spec.Remove && rec.Volumes == nil {
-		s.FreshProblem = fmt.Sprintf("the node %s of osd.%d does not exist", rec.Host, s.ID)
+		s.InitialProblem = fmt.Sprintf("the node %s of osd.%d does not exist", rec.Host, s.ID)
 	}
-	req := s.inputs(cl, v, c, rec)
+	req := s.readOperationInputs(cl, v, c, rec)
 	if known {
 		req.Record = &rec.OSD
 	}
 	if known && s.Operation == spec.Replace {
 		req = requestOf(v, s.ID, rec, d)
-		s.Fresh.Set = check.Set(req)
-		s.Fresh.DiskSize = diskSize(v, s.Fresh)
+		s.Initial.Set = check.Set(req)
+		s.Initial.DiskSize = diskSize(v, s.Initial)
 	}
 	return s.validate(ctx, live, cl, v, c, d, req)
 }
 
-// inputs adds what a removal or migration needs to s.Fresh, and returns its part of the request.
-func (s *facts) inputs(cl *cephv1.CephCluster, v *view.View, c capacity.Model, rec reports.Record) check.Request {
+// readOperationInputs adds what a removal or migration needs to s.Fresh, and returns its part of the request.
+func (s *facts) readOperationInputs(cl *cephv1.CephCluster, v *view.View, c capacity.Model, rec reports.Record) check.Request {
 	req := check.Request{Operation: s.Operation}
-	s.Fresh.Operation = s.Operation
+	s.Initial.Operation = s.Operation
 	switch s.Operation {
 	case spec.Remove:
 		req.Leaving = v.Leaving(cl, s.ID)
-		s.Fresh.Forecast = &cephv1.OSDRemovalForecast{}
-		*s.Fresh.Forecast, req.Room, req.Hint = c.Shrink(s.ID, req.Leaving)
+		s.Initial.Forecast = &cephv1.OSDRemovalForecast{}
+		*s.Initial.Forecast, req.Room, req.Hint = c.Shrink(s.ID, req.Leaving)
 	case spec.Migrate:
-		s.Fresh.Encrypt = v.NeedsEncryption(cl, rec)
+		s.Initial.Encrypt = v.NeedsEncryption(cl, rec)
 		req.MigrationBlocker = v.MigrationBlocker(rec)
 	}
 	return req
@@ -90,17 +90,17 @@ func (s *facts) validate(
 	ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, c capacity.Model,
 	d *appsv1.Deployment, req check.Request,
 ) error {
-	copies, err := copies(ctx, live, d)
+	copies, err := findDeploymentCopies(ctx, live, d)
 	if err != nil {
 		return err
 	}
-	req.Also = slices.DeleteFunc(spec.Requests(d.Annotations), func(o spec.Operation) bool { return o == s.Operation })
+	req.OtherOperations = slices.DeleteFunc(spec.Requests(d.Annotations), func(o spec.Operation) bool { return o == s.Operation })
 	req.Confirmed = s.Operation.Requested(d, s.ID, &cl.Spec)
 	value, plain := d.Annotations[s.Operation.Annotation()]
 	if meta, ok := d.Annotations[names.ReplaceMetadataDeviceAnnotation]; ok {
 		value = meta
 		req.Metadata = true
-		req.Both = plain
+		req.BothAnnotations = plain
 	}
 	req.ID = s.ID
 	req.Value = value
@@ -110,12 +110,12 @@ func (s *facts) validate(
 	req.Exists = s.Exists
 	req.Destroyed = s.Destroyed
 	set := []int{s.ID}
-	if s.Fresh.Set != nil {
-		set = s.Fresh.Set.IDs()
-		req.Dead = req.Metadata && v.Dead(s.Fresh.Set, s.Fresh.Node)
+	if s.Initial.Set != nil {
+		set = s.Initial.Set.IDs()
+		req.DeviceDead = req.Metadata && v.DeviceDead(s.Initial.Set, s.Initial.Node)
 	}
 	if req.Record != nil && req.Record.DB == nil {
-		m, err := cephosd.New(v.Stored.Ceph).MetadataOf(ctx, s.ID)
+		m, err := cephosd.New(v.Cluster.Ceph).MetadataOf(ctx, s.ID)
 		if err != nil && !ceph.NotFound(err) { // one that has never run has no data either
 			s.Unchecked = "reading the OSD's device metadata: " + err.Error()
 			return nil
@@ -132,14 +132,14 @@ func (s *facts) validate(
 			s.ID, was)}
 	}
 	if s.Refusal == nil && !s.Operation.Automatic(d) {
-		s.Refusal = tooOld(d.Annotations, v.Now)
+		s.Refusal = refuseIfTooOld(d.Annotations, v.Now)
 	}
 	return nil
 }
 
-// tooOld refuses a request that became valid after more than refusalTTL. By then the user would
+// refuseIfTooOld refuses a request that became valid after more than refusalTTL. By then the user would
 // not expect, for example, a new host to trigger a drain.
-func tooOld(annotations map[string]string, now time.Time) *plan.Refusal {
+func refuseIfTooOld(annotations map[string]string, now time.Time) *plan.Refusal {
 	since, err := time.Parse(time.RFC3339, annotations[names.ReplaceRefusedSinceAnnotation])
 	if err != nil || now.Sub(since) <= refusalTTL {
 		return nil
@@ -174,7 +174,7 @@ func newSavedState(v *view.View, id int, rec reports.Record, c capacity.Model) p
 // diskSize returns the reported size in bytes of the disk to pull, or 0 if unknown.
 func diskSize(v *view.View, n plan.SavedState) uint64 {
 	cm := v.Reports[spec.StatusMap(n.Node)]
-	pull := n.Pull()
+	pull := n.PartToPull()
 	if cm == nil {
 		return 0
 	}
@@ -195,8 +195,8 @@ func diskSize(v *view.View, n plan.SavedState) uint64 {
 	return 0
 }
 
-// othersOn returns the OSDs on a node, from its report and its Deployments.
-func othersOn(v *view.View, node string) []wire.OSD {
+// osdsOnNode returns the OSDs on a node, from its report and its Deployments.
+func osdsOnNode(v *view.View, node string) []wire.OSD {
 	var out []wire.OSD
 	add := func(r wire.OSD) {
 		if o := v.OSDs[r.ID].Ceph; !o.Exists || o.UUID != r.UUID {
@@ -221,7 +221,7 @@ func othersOn(v *view.View, node string) []wire.OSD {
 // requestOf collects the validation inputs about an OSD's disks and the OSDs that share them.
 func requestOf(v *view.View, id int, rec reports.Record, d *appsv1.Deployment) check.Request {
 	_, metadata := d.Annotations[names.ReplaceMetadataDeviceAnnotation]
-	r := check.Request{ID: id, Metadata: metadata, Record: &rec.OSD, Others: othersOn(v, rec.Node), Requested: map[int]bool{}, Busy: map[int]string{}}
+	r := check.Request{ID: id, Metadata: metadata, Record: &rec.OSD, Others: osdsOnNode(v, rec.Node), Requested: map[int]bool{}, JoinBlockers: map[int]string{}}
 	set := check.Set(r)
 	host := ""
 	if n := v.Nodes[rec.Node]; n != nil {
@@ -246,20 +246,20 @@ func requestOf(v *view.View, id int, rec reports.Record, d *appsv1.Deployment) c
 		_, wantsMetadata := other.Annotations[names.ReplaceMetadataDeviceAnnotation]
 		switch why := view.JoinBlocker(other, saved, err); {
 		case why != "":
-			r.Busy[o] = why
+			r.JoinBlockers[o] = why
 		case wantsMetadata && !metadata, metadata && plan.OnDisk.Requested(other.Annotations, o):
-			r.Busy[o] = "another kind of replacement is requested for it"
+			r.JoinBlockers[o] = "another kind of replacement is requested for it"
 		case other.Labels[names.PVCLabel] != "":
-			r.Busy[o] = "it is on the PersistentVolumeClaim " + other.Labels[names.PVCLabel]
+			r.JoinBlockers[o] = "it is on the PersistentVolumeClaim " + other.Labels[names.PVCLabel]
 		}
 	}
 	slices.Sort(r.Unrecorded)
 	return r
 }
 
-// copies returns other Deployments with the OSD's id. It reads live because the cache holds only
+// findDeploymentCopies returns other Deployments with the OSD's id. It reads live because the cache holds only
 // the operator's objects.
-func copies(ctx context.Context, live client.Reader, d *appsv1.Deployment) ([]string, error) {
+func findDeploymentCopies(ctx context.Context, live client.Reader, d *appsv1.Deployment) ([]string, error) {
 	list, err := kube.List(ctx, live, &appsv1.DeploymentList{}, client.InNamespace(d.Namespace),
 		client.MatchingLabels{names.OSDIDLabel: d.Labels[names.OSDIDLabel]})
 	if err != nil {

@@ -41,13 +41,13 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 		for k, v := range c.annotations {
 			d.Annotations[k] = v
 		}
-		s := facts{State: plan.State{ID: 4, Answered: true, Exists: true, Destroyed: c.osd.Destroyed(), Up: bool(c.osd.Up), In: bool(c.osd.In), UUID: c.osd.UUID}}
+		s := facts{State: plan.State{ID: 4, CephAnswered: true, Exists: true, Destroyed: c.osd.Destroyed(), Up: bool(c.osd.Up), In: bool(c.osd.In), UUID: c.osd.UUID}}
 		s.readDeployment(d)
-		s.again(d)
-		if got := s.former != nil && s.Saved == nil && s.Requested; got != c.want || !c.want && s.Saved == nil {
+		s.detectRepeatedRequest(d)
+		if got := s.previous != nil && s.Saved == nil && s.Requested; got != c.want || !c.want && s.Saved == nil {
 			t.Errorf("%s: %+v", c.name, s.State)
 		}
-		if c.want && (s.former.Before.Reweight != 0.8 || plan.Next(s.State).Kind == plan.None) {
+		if c.want && (s.previous.Before.Reweight != 0.8 || plan.Next(s.State).Kind == plan.None) {
 			t.Errorf("%s: %+v", c.name, plan.Next(s.State))
 		}
 	}
@@ -66,7 +66,7 @@ func TestAForgottenRequest(t *testing.T) {
 		{"refused for an hour", since, time.Hour, false},
 		{"refused for two days", since, 48 * time.Hour, true},
 	} {
-		if r := tooOld(c.annotations, begun.Add(c.after)); (r != nil) != c.refused {
+		if r := refuseIfTooOld(c.annotations, begun.Add(c.after)); (r != nil) != c.refused {
 			t.Errorf("%s: %+v", c.name, r)
 		}
 	}
@@ -114,8 +114,8 @@ func TestTheSizeOfTheDiskToPull(t *testing.T) {
 	v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"devices": `[
 		{"path":"/dev/nvme0n1p1","type":"part","size":1,"serial":"OLD"},{"path":"/dev/nvme0n1","type":"disk","size":4096,"serial":"OLD"},{"path":"/dev/sdf","type":"disk","size":9,"serial":"HDD5"}]`}}}
 	n.DiskSize = diskSize(v, n)
-	if n.DiskSize != 4096 || n.Old().Size != 4096 {
-		t.Errorf("%d, %+v", n.DiskSize, n.Old())
+	if n.DiskSize != 4096 || n.OldDisk().Size != 4096 {
+		t.Errorf("%d, %+v", n.DiskSize, n.OldDisk())
 	}
 	n.Set = nil
 	if got := diskSize(v, n); got != 9 {

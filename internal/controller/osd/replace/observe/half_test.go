@@ -77,9 +77,9 @@ func (h *half) deployment(t *testing.T, id int) {
 
 // state returns the observed state of an OSD.
 func (h *half) state(id int) facts {
-	s := facts{State: plan.State{ID: id, Answered: true, Saved: h.notes[id]}}
+	s := facts{State: plan.State{ID: id, CephAnswered: true, Saved: h.notes[id]}}
 	h.v.OSDs.AddCeph(h.v.OSDMap)
-	s.set(h.v)
+	s.readSet(h.v)
 	return s
 }
 

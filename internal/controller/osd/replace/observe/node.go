@@ -22,11 +22,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// node reads the node's report and Jobs.
-func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
+// readNode reads the node's report and Jobs.
+func (s *facts) readNode(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	report := s.readJobs(v, d, observed)
 	s.findNewOSD(v, report, observed)
-	s.set(v)
+	s.readSet(v)
 	switch s.Operation {
 	case spec.Replace:
 		s.findNewDisk(v, observed)
@@ -41,12 +41,12 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	report, reportProblem := reportOf(v, s.ID, *saved)
 	// These come from a run that was interrupted, such as by a reboot, or that could not reach Ceph.
 	transient := report != nil && (report.Reason == wire.OSDIDClaimed || report.Reason == wire.NodeUnreadable)
-	s.Final = report != nil && report.Result != wire.Done && !transient
+	s.FailureIsFinal = report != nil && report.Result != wire.Done && !transient
 	savedAsFinal := saved.Attempt != nil && saved.Attempt.Final
-	final := s.Final || savedAsFinal
+	final := s.FailureIsFinal || savedAsFinal
 
 	current := func(j *batchv1.Job, status jobs.Status) jobs.Status {
-		if j != nil && v.JobSettings.ChangedSince(v.Cluster, j) {
+		if j != nil && v.JobSettings.ChangedSince(v.PodInputs, j) {
 			return status.WithOtherSettings()
 		}
 		return status
@@ -55,7 +55,7 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	s.Close = closing.State
 	s.CloseProblem = closing.Problem
 	s.CloseRetryAt = closing.RetryAt
-	s.CloseLost = jobs.ChecksDeviceLost(observed.Jobs.Close)
+	s.CloseChecksDeviceLost = jobs.ChecksDeviceLost(observed.Jobs.Close)
 	zap := current(observed.Jobs.Zap, jobs.ZapStatus(s.ID, observed.Jobs.Zap, v.Pods, saved.UUID, v.Now))
 	s.Zap = zap.State
 	s.ZapProblem = zap.Problem
@@ -69,12 +69,12 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 		s.PrepareProblem = reportProblem + "; " + prepare.Problem
 	}
 	s.JobObstacle = cmp.Or(closing.Obstacle, zap.Obstacle, prepare.Obstacle)
-	s.Hung = jobs.Hung(v.Pods, v.Now, saved.Host)
+	s.HungPod = jobs.Hung(v.Pods, v.Now, saved.Host)
 	switch cm := v.Reports[spec.StatusMap(saved.Node)]; {
 	case observed.Jobs.Busy && cm != nil:
-		s.Lingering = scan.ReadReport(cm).Lingering(v.Jobs[spec.JobName(saved.Node)])
+		s.JobTrouble = scan.ReadReport(cm).Lingering(v.Jobs[spec.JobName(saved.Node)])
 	case s.Prepare == plan.Running && report != nil && report.Result != wire.Done:
-		s.Lingering = "the node has reported: " + report.Message
+		s.JobTrouble = "the node has reported: " + report.Message
 	}
 	s.PodProblem = diagnose.Deployment(d, v.Pods)
 	switch n := v.Nodes[saved.Node]; {
@@ -92,32 +92,32 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 	for _, r := range v.OSDs[s.ID].Disks {
 		if r.UUID == s.UUID && r.UUID != saved.UUID {
 			if r.Node == saved.Node {
-				s.Found = true
+				s.NewOSDFound = true
 			} else {
-				s.Elsewhere = r.Node
+				s.FoundOnOtherNode = r.Node
 			}
 		}
 	}
 	for _, r := range v.OSDs.DisksOn(saved.Node) {
-		observed.New.Others = append(observed.New.Others, r.OSD)
+		observed.JobInputs.Others = append(observed.JobInputs.Others, r.OSD)
 	}
-	if s.Found {
-		s.Elsewhere = "" // the disk was moved, and the other node's report is stale
+	if s.NewOSDFound {
+		s.FoundOnOtherNode = "" // the disk was moved, and the other node's report is stale
 	}
 	o, _ := v.OSDMap.Find(s.ID)
-	first := o.New() && bool(o.In) && o.UpFrom == 0 && !s.Found
-	s.Foreign = foreign(s.UUID, *saved, v.Cluster.FSID, first) && !Claims(report, s.UUID)
+	first := o.New() && bool(o.In) && o.UpFrom == 0 && !s.NewOSDFound
+	s.ForeignUUID = isForeignUUID(s.UUID, *saved, v.PodInputs.FSID, first) && !ClaimedID(report, s.UUID)
 	s.NodeBusy = observed.Jobs.Busy
-	s.Writer = v.Writers[saved.Host]
-	s.verdict(report, saved.Attempt)
-	if s.Prepare == plan.Succeeded && s.Found && !s.Verified && s.prepareAge > jobs.ReportWait {
+	s.DiskWriter = v.DiskWriters[saved.Host]
+	s.readVerification(report, saved.Attempt)
+	if s.Prepare == plan.Succeeded && s.NewOSDFound && !s.Verified && s.prepareAge > jobs.ReportWait {
 		s.Prepare = plan.Retry // its report was written over
 	}
-	observed.New.Report = v.Reports[spec.StatusMap(saved.Node)]
-	observed.New.Pending = plan.PendingByNode(v.Deployments)[saved.Node]
+	observed.JobInputs.Report = v.Reports[spec.StatusMap(saved.Node)]
+	observed.JobInputs.Pending = plan.PendingByNode(v.Deployments)[saved.Node]
 	if r := report; r != nil && r.Result != wire.Done {
 		observed.Replaced = r
-		s.Volumes = volumes(r, saved.Record.DB)
+		s.VolumesText = describeVolumes(r, saved.Record.DB)
 		if s.Prepare == plan.Failed || s.Prepare == plan.Retry {
 			s.PrepareProblem = fmt.Sprintf("%s: %s", r.Reason, r.Message)
 		}
@@ -127,16 +127,16 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 // findNewDisk reads which disk the node or the user has chosen.
 func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	saved := s.Saved
-	slots := observed.New.Pending
-	observed.New.Named = slices.ContainsFunc(slots, func(p wire.Pending) bool {
+	slots := observed.JobInputs.Pending
+	observed.JobInputs.Named = slices.ContainsFunc(slots, func(p wire.Pending) bool {
 		inSameSet := saved.Set != nil && saved.Set.Has(p.OSD, p.UUID)
 		concernsThisOSD := p.OSD == s.ID || inSameSet
 		return p.With != "" && concernsThisOSD
 	})
-	if observed.New.Named && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
+	if observed.JobInputs.Named && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
 		s.MinSize = 0 // the user has seen how large it is
 	}
-	cm := observed.New.Report
+	cm := observed.JobInputs.Report
 	hash := reports.PendingHash(slots)
 	s.ScanPending = cm == nil || observed.Jobs.Busy || hash == "" || cm.Labels[names.PendingReplacementsLabel] != hash
 	if s.ScanPending {
@@ -151,12 +151,12 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	}
 	found, err := reports.Swaps(cm)
 	if err != nil {
-		s.Question = err.Error()
+		s.DiskQuestion = err.Error()
 		return
 	}
-	s.Question = found.Questions[s.ID]
+	s.DiskQuestion = found.Questions[s.ID]
 	if m, ok := found.Matches[s.ID]; ok && m.OSD == s.ID && m.Device != "" {
-		if observed.New.Named || m.Serial == "" || m.Serial != saved.Pull().Serial {
+		if observed.JobInputs.Named || m.Serial == "" || m.Serial != saved.PartToPull().Serial {
 			s.Match = &m
 		}
 	}
@@ -187,27 +187,27 @@ func reportOf(v *view.View, id int, saved plan.SavedState) (r *wire.Replaced, wh
 	return nil, cmp.Or(why, cut)
 }
 
-// Incomplete returns the uuid of an OSD that the node created but did not verify, or "none". A
+// IncompleteUUID returns the uuid of an OSD that the node created but did not verify, or "none". A
 // device scan still finds such an OSD by its tags, although its mkfs may have been interrupted or
 // its encryption key may not survive a restart.
-func Incomplete(r *wire.Replaced) string {
+func IncompleteUUID(r *wire.Replaced) string {
 	if r == nil || r.Result == wire.Done || r.Reason == wire.SiblingChanged || r.SlotUUID == "" {
 		return "none"
 	}
 	return r.SlotUUID
 }
 
-// Claims reports whether the attempt itself claimed the id with this uuid, as opposed to finding
+// ClaimedID reports whether the attempt itself claimed the id with this uuid, as opposed to finding
 // it claimed.
-func Claims(r *wire.Replaced, uuid string) bool {
+func ClaimedID(r *wire.Replaced, uuid string) bool {
 	return r != nil && r.Result == wire.Failed && r.SlotUUID != "" && r.SlotUUID == uuid
 }
 
-// foreign reports whether the id may have been claimed outside this replacement. A plain OSD's
+// isForeignUUID reports whether the id may have been claimed outside this replacement. A plain OSD's
 // uuid identifies the OSD it replaces. ceph-volume uses random uuids, but Ceph hands out an
 // unpurged id only on explicit request and remembers its earlier use. first is true if the id
 // looks newly allocated (it started in) and the node has not found the OSD.
-func foreign(uuid string, n plan.SavedState, fsid string, first bool) bool {
+func isForeignUUID(uuid string, n plan.SavedState, fsid string, first bool) bool {
 	switch {
 	case n.Attempt != nil && n.Attempt.Claimed != "" && n.Attempt.Claimed == uuid:
 		return false
@@ -217,13 +217,13 @@ func foreign(uuid string, n plan.SavedState, fsid string, first bool) bool {
 	return first
 }
 
-// verdict reads the new OSD's verification result from the report or the saved state.
-func (s *facts) verdict(r *wire.Replaced, a *plan.Attempt) {
-	reportedIncomplete := Incomplete(r) == s.UUID
+// readVerification reads the new OSD's verification result from the report or the saved state.
+func (s *facts) readVerification(r *wire.Replaced, a *plan.Attempt) {
+	reportedIncomplete := IncompleteUUID(r) == s.UUID
 	savedIncomplete := a != nil && a.Incomplete == s.UUID
 	s.Incomplete = reportedIncomplete && a != nil && !savedIncomplete
 	if reportedIncomplete || savedIncomplete {
-		s.Found = false
+		s.NewOSDFound = false
 	}
 	s.Verified = a != nil && a.Verified != "" && a.Verified == s.UUID
 	if r == nil {
@@ -236,8 +236,8 @@ func (s *facts) verdict(r *wire.Replaced, a *plan.Attempt) {
 	}
 }
 
-// volumes describes the state of the volumes that a failed attempt should have preserved.
-func volumes(r *wire.Replaced, db *wire.Part) string {
+// describeVolumes describes the state of the volumes that a failed attempt should have preserved.
+func describeVolumes(r *wire.Replaced, db *wire.Part) string {
 	var parts []string
 	if len(r.Remade) > 0 {
 		parts = append(parts, "recreated with the same size, since the rollback had removed them: "+strings.Join(r.Remade, ", "))

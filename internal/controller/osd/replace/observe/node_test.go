@@ -52,10 +52,10 @@ func TestReportInterpretation(t *testing.T) {
 		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKey: string(b)}}}
 		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.noted}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
-		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
-		if s.Verified != c.proven || s.Final != c.final {
-			t.Errorf("%s: proven %v, final %v", c.name, s.Verified, s.Final)
+		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s.readNode(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
+		if s.Verified != c.proven || s.FailureIsFinal != c.final {
+			t.Errorf("%s: proven %v, final %v", c.name, s.Verified, s.FailureIsFinal)
 		}
 	}
 }
@@ -78,8 +78,8 @@ func TestOverwrittenReport(t *testing.T) {
 			wire.ReplacedKey: `{"osd":` + id + `,"oldUUID":"u` + id + `","device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
 		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
-		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, true)}})
+		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s.readNode(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, true)}})
 		if s.Prepare != c.want || s.Verified != (c.uuid == "v5") {
 			t.Errorf("%s: Job %v, proven %v", c.name, s.Prepare, s.Verified)
 		}
@@ -104,10 +104,10 @@ func TestReportsOfOtherRuns(t *testing.T) {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
 		h := newHalf(t)
 		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, Saved: saved}}
+		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, Destroyed: true, Saved: saved}}
 		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
 		j.Jobs.Prepare.Name = spec.MakeName(5)
-		s.node(h.v, h.v.Deployments[5], &j)
+		s.readNode(h.v, h.v.Deployments[5], &j)
 		if !strings.Contains(s.PrepareProblem, c.wantText) || retryDelay(s) != c.retry {
 			t.Errorf("%s: %q, again after %v", c.name, s.PrepareProblem, s.RetryAt.Sub(begun))
 		}
@@ -136,13 +136,13 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 		h := newHalf(t)
 		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
 		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
-		s.node(h.v, h.v.Deployments[5], &j)
-		if s.Found != c.want {
-			t.Errorf("%s: found %v", c.name, s.Found)
+		s.readNode(h.v, h.v.Deployments[5], &j)
+		if s.NewOSDFound != c.want {
+			t.Errorf("%s: found %v", c.name, s.NewOSDFound)
 		}
-		if got := Incomplete(j.Replaced) == "v5"; c.noted == "" && got == c.want {
+		if got := IncompleteUUID(j.Replaced) == "v5"; c.noted == "" && got == c.want {
 			t.Errorf("%s: the report says unproven: %v", c.name, got)
 		}
 	}
@@ -162,7 +162,7 @@ func TestVolumesThatAreLeft(t *testing.T) {
 			"recreated with the same size, since the rollback had removed them: fast/db5; the volumes of osd.6, osd.7 on the same device were checked and are unchanged"},
 		{"a sibling has changed", wire.Replaced{Siblings: []wire.SiblingLV{{OSD: 6, VG: "fast", LV: "db6", Changed: "its uuid"}}}, "WARNING: the volume fast/db6 of osd.6 has changed: its uuid"},
 	} {
-		if got := volumes(&c.r, &wire.Part{VG: "fast", LV: "db5", LVUUID: "dbu"}); got != c.want {
+		if got := describeVolumes(&c.r, &wire.Part{VG: "fast", LV: "db5", LVUUID: "dbu"}); got != c.want {
 			t.Errorf("%s: %q", c.name, got)
 		}
 	}
@@ -191,10 +191,10 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Final: c.noted}}
 		h := newHalf(t)
 		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: c.data}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
-		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
-		if s.Final != c.reported || retryDelay(s) != c.retry {
-			t.Errorf("%s: reported %v, again after %v", c.name, s.Final, retryDelay(s))
+		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s.readNode(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
+		if s.FailureIsFinal != c.reported || retryDelay(s) != c.retry {
+			t.Errorf("%s: reported %v, again after %v", c.name, s.FailureIsFinal, retryDelay(s))
 		}
 	}
 }
@@ -231,7 +231,7 @@ func TestClaimedIDOwner(t *testing.T) {
 		{"moved here", ours, "raw", []string{"n1", "n2"}, "", "", true, "", false},
 	} {
 		h := newHalf(t)
-		h.v.Cluster.FSID = "f"
+		h.v.PodInputs.FSID = "f"
 		// A reused id is out, and was up as the previous OSD.
 		claimed := cephosd.OSD{ID: 5, UUID: c.uuid, State: []string{"exists", "new"}, In: c.uuid == "first"}
 		if c.uuid != "first" {
@@ -243,10 +243,10 @@ func TestClaimedIDOwner(t *testing.T) {
 			h.v.OSDs.AddDisks(reports.Record{Node: n, OSD: wire.OSD{ID: 5, UUID: c.uuid}})
 		}
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: c.mode}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: c.uuid, Saved: saved}}
-		s.node(h.v, h.v.Deployments[5], &Observed{})
-		if s.Found != c.found || s.Elsewhere != c.elsewhere || s.Foreign != c.foreign {
-			t.Errorf("%s: found %v, elsewhere %q, foreign %v", c.name, s.Found, s.Elsewhere, s.Foreign)
+		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: c.uuid, Saved: saved}}
+		s.readNode(h.v, h.v.Deployments[5], &Observed{})
+		if s.NewOSDFound != c.found || s.FoundOnOtherNode != c.elsewhere || s.ForeignUUID != c.foreign {
+			t.Errorf("%s: found %v, elsewhere %q, foreign %v", c.name, s.NewOSDFound, s.FoundOnOtherNode, s.ForeignUUID)
 		}
 	}
 }

@@ -36,15 +36,15 @@ type Observed struct {
 	Now time.Time
 	// Jobs are read before Ceph is queried, so Ceph's answer includes the effects of every
 	// finished Job. New holds the inputs for a new Job.
-	Jobs jobs.Found
-	New  jobs.Inputs
+	Jobs      jobs.Found
+	JobInputs jobs.Inputs
 	// Replaced is the node's report of the last attempt; nil if there is none or the attempt had
 	// no problem.
 	Replaced *wire.Replaced
 	// OldPVC is State.PVCs.Old, and NewPVC the data PVC to create.
 	OldPVC, NewPVC *corev1.PersistentVolumeClaim
-	// Claim takes the disruption budget for stopping the OSD.
-	Claim []kit.Object
+	// BudgetClaim takes the disruption budget for stopping the OSD.
+	BudgetClaim []kit.Object
 	// Recheck is that of view.View.
 	Recheck bool
 }
@@ -52,9 +52,9 @@ type Observed struct {
 // Collect observes the OSD with the given id. live reads objects that are not cached. Only
 // Kubernetes errors are returned.
 func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, id int, d *appsv1.Deployment) (Observed, error) {
-	s := facts{cluster: &cl.Spec, kmsFailing: osdkey.KMSFailing(cl), State: plan.State{ID: id, Answered: v.Unreachable == "", Unreachable: v.Unreachable}}
+	s := facts{cluster: &cl.Spec, kmsFailing: osdkey.KMSFailing(cl), State: plan.State{ID: id, CephAnswered: v.Unreachable == "", Unreachable: v.Unreachable}}
 	s.readDeployment(d)
-	if o, exists := v.OSDMap.Find(id); s.Answered {
+	if o, exists := v.OSDMap.Find(id); s.CephAnswered {
 		s.Exists = exists
 		s.Destroyed = o.Destroyed()
 		s.New = o.New()
@@ -63,19 +63,19 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 		s.UUID = o.UUID
 		s.Weight = o.Weight
 	}
-	s.again(d)
+	s.detectRepeatedRequest(d)
 	observed := Observed{Deployment: d, Now: v.Now, Recheck: v.Recheck}
 	node := ""
 	if s.Saved != nil {
 		node = s.Saved.Node
 	}
 	observed.Jobs = jobs.Of(v.Jobs, id, node)
-	observed.New = jobs.Inputs{Now: v.Now, Cluster: v.Cluster, Generation: d.Generation, MonHost: v.Stored.List.MonHost(), AllowLoop: v.Settings.AllowLoopDevices}
-	s.pods(v)
+	observed.JobInputs = jobs.Inputs{Now: v.Now, Cluster: v.PodInputs, Generation: d.Generation, MonHost: v.Cluster.List.MonHost(), AllowLoop: v.Settings.AllowLoopDevices}
+	s.readPods(v)
 	if s.Saved != nil && s.Saved.Record.Volumes != nil {
-		s.pvcs(v, d, &observed)
+		s.readPVCs(v, d, &observed)
 	} else if s.Saved != nil {
-		s.node(v, d, &observed)
+		s.readNode(v, d, &observed)
 	}
 	if s.onlyCleanupLeft() && v.Nodes[s.Saved.Node] == nil {
 		n, err := kube.Lookup[corev1.Node](ctx, live, client.ObjectKey{Name: s.Saved.Node})
@@ -84,13 +84,13 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 		}
 		s.NodeGone = n == nil
 	}
-	if s.Answered {
-		if err := s.ask(ctx, live, cl, v, d); err != nil {
+	if s.CephAnswered {
+		if err := s.queryCeph(ctx, live, cl, v, d); err != nil {
 			return Observed{}, err
 		}
 	}
 	observed.State = s.State
-	observed.Claim = s.claim
+	observed.BudgetClaim = s.claim
 	return observed, nil
 }
 
@@ -99,18 +99,18 @@ type facts struct {
 	plan.State
 	cluster    *cephv1.ClusterSpec
 	kmsFailing bool
-	// former is the saved state of the previous replacement, if a new one is requested after
+	// previous is the saved state of the previous replacement, if a new one is requested after
 	// handover but before the OSD came up; otherwise nil.
-	former *plan.SavedState
-	claim  []kit.Object
+	previous *plan.SavedState
+	claim    []kit.Object
 	// prepareAge is the time since the prepare Job finished.
 	prepareAge time.Duration
 }
 
-// again detects such a repeated request. Without it, an OSD whose new disk fails before it boots
+// detectRepeatedRequest detects such a repeated request. Without it, an OSD whose new disk fails before it boots
 // would stay in Starting forever.
-func (s *facts) again(d *appsv1.Deployment) {
-	if s.Saved == nil || s.Saved.Replaced == "" || !s.Answered {
+func (s *facts) detectRepeatedRequest(d *appsv1.Deployment) {
+	if s.Saved == nil || s.Saved.Replaced == "" || !s.CephAnswered {
 		return
 	}
 	onNewDisk := s.Exists && !s.Destroyed && s.UUID == s.Saved.Replaced
@@ -119,7 +119,7 @@ func (s *facts) again(d *appsv1.Deployment) {
 		return
 	}
 	if requests := spec.Requests(d.Annotations); len(requests) > 0 {
-		s.former = s.Saved
+		s.previous = s.Saved
 		s.Saved = nil
 		s.Requested = true
 		s.Operation = requests[0]
@@ -129,7 +129,7 @@ func (s *facts) again(d *appsv1.Deployment) {
 // onlyCleanupLeft reports whether an abandoned or removed OSD has left the OSD map. It is false
 // without a saved state.
 func (s *facts) onlyCleanupLeft() bool {
-	if s.Saved == nil || !s.Answered {
+	if s.Saved == nil || !s.CephAnswered {
 		return false
 	}
 	abandoned := s.Abandon == plan.ConfirmedAbandon && !s.Exists
@@ -140,7 +140,7 @@ func (s *facts) onlyCleanupLeft() bool {
 // readDeployment reads d's annotations and labels.
 func (s *facts) readDeployment(d *appsv1.Deployment) {
 	_, s.InProgress = d.Annotations[names.ReplaceInProgressAnnotation]
-	_, s.Ready = d.Annotations[names.ReadyForSwapAnnotation]
+	_, s.ReadyForSwap = d.Annotations[names.ReadyForSwapAnnotation]
 	s.Fenced = kube.Skipped(d)
 	s.RefusedText = d.Annotations[names.ReplaceRefusedAnnotation]
 	s.Replicas = 1
@@ -162,7 +162,7 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 	requests := spec.Requests(d.Annotations)
 	if s.Saved != nil {
 		s.Operation = s.Saved.Operation
-	} else if len(requests) > 0 && !s.Ready {
+	} else if len(requests) > 0 && !s.ReadyForSwap {
 		s.Operation = requests[0]
 	}
 	s.Requested = len(requests) > 0
@@ -182,8 +182,8 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 	}
 }
 
-// pods lists all pods with the OSD's id, regardless of owner.
-func (s *facts) pods(v *view.View) {
+// readPods lists all pods with the OSD's id, regardless of owner.
+func (s *facts) readPods(v *view.View) {
 	for i := range v.Pods {
 		p := &v.Pods[i]
 		if p.Labels[names.OSDIDLabel] != fmt.Sprint(s.ID) {

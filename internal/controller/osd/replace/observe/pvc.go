@@ -10,8 +10,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// pvcs reads the old and new volumes of an OSD on PVCs.
-func (s *facts) pvcs(v *view.View, d *appsv1.Deployment, observed *Observed) {
+// readPVCs reads the old and new volumes of an OSD on PVCs.
+func (s *facts) readPVCs(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	old := s.Saved.Record
 	s.PVCs.Preserve = spec.Preserved(d)
 	s.PodProblem = diagnose.Deployment(d, v.Pods)
@@ -25,12 +25,12 @@ func (s *facts) pvcs(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	for _, m := range v.Sets.Members {
 		if m.Replaces == old.Volumes.Data {
 			s.PVCs.New = m.Volumes.Data
-			s.Found = m.ID == s.ID && m.UUID != "" && m.UUID == s.UUID
+			s.NewOSDFound = m.ID == s.ID && m.UUID != "" && m.UUID == s.UUID
 		}
 	}
 	for _, r := range v.OSDs[s.ID].Disks {
-		if !s.Found && r.UUID == s.UUID && r.UUID != old.UUID {
-			s.Elsewhere = r.Node
+		if !s.NewOSDFound && r.UUID == s.UUID && r.UUID != old.UUID {
+			s.FoundOnOtherNode = r.Node
 		}
 	}
 	set, err := deviceset.Resolve(s.cluster, old.Volumes.Set)
@@ -45,5 +45,5 @@ func (s *facts) pvcs(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	// Only a migration drops encryption.
 	old.DeviceClass = s.Saved.Before.Class
 	old.Encrypted = old.Encrypted && s.Operation != spec.Migrate
-	observed.NewPVC = set.Successor(v.Cluster, v.Sets, old)
+	observed.NewPVC = set.Successor(v.PodInputs, v.Sets, old)
 }

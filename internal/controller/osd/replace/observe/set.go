@@ -11,19 +11,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 )
 
-// set observes the OSD's siblings.
-func (s *facts) set(v *view.View) {
+// readSet observes the OSD's siblings.
+func (s *facts) readSet(v *view.View) {
 	saved := s.Saved
 	if saved.Dead != nil {
-		s.DeadDue = saved.Dead.Add(view.DeadAfter)
-		s.LongDead = !v.Now.Before(s.DeadDue)
+		s.GraceEnds = saved.Dead.Add(view.DeadAfter)
+		s.GraceElapsed = !v.Now.Before(s.GraceEnds)
 	}
-	s.MinSize = minSize(*saved, v)
+	s.MinSize = minNewDiskSize(*saved, v)
 	if saved.Set == nil {
 		return
 	}
-	s.Loss = view.LossAccepted(saved.Set, v.Deployments, v.OSDMap)
-	s.NonMembers = check.NonMembers(*saved, othersOn(v, saved.Node))
+	s.DataLossAccepted = view.LossAccepted(saved.Set, v.Deployments, v.OSDMap)
+	s.NonMembers = check.NonMembers(*saved, osdsOnNode(v, saved.Node))
 	for _, m := range saved.Set.Members {
 		if m.ID == s.ID {
 			continue
@@ -31,7 +31,7 @@ func (s *facts) set(v *view.View) {
 		s.Siblings = append(s.Siblings, v.Sibling(m, saved))
 	}
 	if a := saved.Attempt; a != nil && saved.Set.Kind == plan.OnMetadata {
-		s.Begun = slices.ContainsFunc(v.OSDs.DisksOn(saved.Node), func(r reports.Record) bool { return inOSDMap(v, r) && on(r.OSD, *a) })
+		s.NewDeviceInUse = slices.ContainsFunc(v.OSDs.DisksOn(saved.Node), func(r reports.Record) bool { return inOSDMap(v, r) && hasMetadataOnAttemptDisk(r.OSD, *a) })
 	}
 }
 
@@ -41,8 +41,8 @@ func inOSDMap(v *view.View, r reports.Record) bool {
 	return ok
 }
 
-// on reports whether an OSD has its database or WAL on the attempt's disk.
-func on(r wire.OSD, a plan.Attempt) bool {
+// hasMetadataOnAttemptDisk reports whether an OSD has its database or WAL on the attempt's disk.
+func hasMetadataOnAttemptDisk(r wire.OSD, a plan.Attempt) bool {
 	return slices.ContainsFunc([]*wire.Part{r.DB, r.WAL}, func(p *wire.Part) bool {
 		switch {
 		case p == nil:
@@ -56,9 +56,9 @@ func on(r wire.OSD, a plan.Attempt) bool {
 	})
 }
 
-// minSize returns the minimum size in bytes of a set's new disk: the space its OSDs used on the
+// minNewDiskSize returns the minimum size in bytes of a set's new disk: the space its OSDs used on the
 // old one.
-func minSize(n plan.SavedState, v *view.View) uint64 {
+func minNewDiskSize(n plan.SavedState, v *view.View) uint64 {
 	if n.Set == nil {
 		return 0
 	}

@@ -14,12 +14,12 @@ import (
 func TestMetadataDeviceInUse(t *testing.T) {
 	h := newHalf(t)
 	h.notes[6].Attempt = &plan.Attempt{Number: 2, Device: "/dev/nvme2n1", Serial: "Y"}
-	if h.state(6).Begun {
+	if h.state(6).NewDeviceInUse {
 		t.Error("the blank device counts as used")
 	}
 	h.v.OSDMap.OSDs[0] = cephosd.OSD{ID: 5, UUID: "v5", State: []string{"exists"}}
 	h.v.OSDs.AddDisks(reports.Record{OSD: withDatabase(5, "v5", "Y"), Node: "n1"})
-	if !h.state(6).Begun {
+	if !h.state(6).NewDeviceInUse {
 		t.Error("the device of osd.5 counts as blank")
 	}
 }
@@ -31,12 +31,12 @@ func TestEveryOSDMustAcceptTheLoss(t *testing.T) {
 		h.v.Deployments[id].Annotations[names.ReplaceMetadataDeviceAnnotation] = spec.MetadataConfirmation(id)
 	}
 	for _, id := range []int{6, 5} {
-		if h.state(5).Loss || h.state(6).Loss {
+		if h.state(5).DataLossAccepted || h.state(6).DataLossAccepted {
 			t.Errorf("the loss counts as accepted without the confirmation of osd.%d", id)
 		}
 		h.v.Deployments[id].Annotations[names.ReplaceMetadataDeviceAnnotation] = spec.LossConfirmation(id)
 	}
-	if !h.state(5).Loss {
+	if !h.state(5).DataLossAccepted {
 		t.Error("the loss is confirmed on both, and does not count as accepted")
 	}
 }

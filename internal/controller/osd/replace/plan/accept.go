@@ -19,7 +19,7 @@ func (s State) planRequest() Action {
 	case s.Fenced:
 		return s.block(refused, FencedReason, "the Deployment has the label ceph.rook.io/do-not-reconcile, so the operator does not modify this OSD",
 			"remove the label to "+s.Operation.Verb()+" the OSD")
-	case !s.Answered:
+	case !s.CephAnswered:
 		return s.wait(cephv1.OSDReplacementAccepted, "CephUnreachable", "the request cannot be checked: Ceph is unreachable: "+s.Unreachable)
 	case s.Unchecked != "":
 		return s.wait(cephv1.OSDReplacementAccepted, "NotChecked", "the request cannot be checked: "+s.Unchecked)
@@ -27,8 +27,8 @@ func (s State) planRequest() Action {
 		return Action{Kind: Refuse, Phase: refused, Reason: s.Refusal.Reason, Message: s.Refusal.Message, Blocked: true}
 	case s.Refusal != nil:
 		return s.block(refused, s.Refusal.Reason, s.Refusal.Message, "")
-	case s.FreshProblem != "":
-		return s.wait(cephv1.OSDReplacementAccepted, "DiskUnknown", s.FreshProblem).poll(PollNode)
+	case s.InitialProblem != "":
+		return s.wait(cephv1.OSDReplacementAccepted, "DiskUnknown", s.InitialProblem).poll(PollNode)
 	}
 	return s.do(Accept, cephv1.OSDReplacementAccepted, s.Operation.Noun()+" accepted")
 }

@@ -31,12 +31,12 @@ func (s State) awaitJob(phase cephv1.OSDReplacementPhase, reason, message string
 		a.Message += "; " + problem
 		a.Blocked = true
 	}
-	if s.Lingering != "" {
-		a.Message += "; " + s.Lingering
+	if s.JobTrouble != "" {
+		a.Message += "; " + s.JobTrouble
 		a.Hint = spec.StalledRemedy
 	}
-	if s.Hung != "" {
-		a.Message += "; " + s.Hung
+	if s.HungPod != "" {
+		a.Message += "; " + s.HungPod
 		a.Hint = spec.StalledRemedy
 		a.Blocked = true
 	}
@@ -76,5 +76,5 @@ func atTime(at time.Time) string {
 	if at.IsZero() {
 		return ""
 	}
-	return " at " + clock(at)
+	return " at " + timeOfDay(at)
 }

@@ -20,7 +20,7 @@ func Truncate(text string, bytes int) string { return text[:min(len(text), bytes
 func (s State) awaitRetry(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
 	problem := a.Failed
 	hint := s.retryHint()
-	if s.Final {
+	if s.FailureIsFinal {
 		problem = s.FailureText() // the report may have arrived after the failure was saved
 	}
 	switch {
@@ -30,8 +30,8 @@ func (s State) awaitRetry(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
 		hint += "; another blank disk in its place would be used automatically"
 	}
 	problem += "; " + s.leftoverText()
-	if s.Question != "" {
-		problem += "; no other disk is used: " + s.Question
+	if s.DiskQuestion != "" {
+		problem += "; no other disk is used: " + s.DiskQuestion
 	}
 	return s.block(phase, "PrepareFailed", problem, hint).poll(PollNode)
 }
@@ -39,7 +39,7 @@ func (s State) awaitRetry(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
 // retryDue reports whether the failed attempt a is to be followed by another one.
 func (s State) retryDue(a *Attempt) bool {
 	jobDeleted := s.Prepare == NoJob && a.Failed != ""
-	diskChanged := s.Prepare == Failed && s.Question == "" && s.differentDisk(a)
+	diskChanged := s.Prepare == Failed && s.DiskQuestion == "" && s.differentDisk(a)
 	return s.Prepare == Retry || jobDeleted || diskChanged
 }
 
@@ -93,10 +93,10 @@ func (s State) leftoverText() string {
 		slot = fmt.Sprintf("osd.%d is claimed by the failed attempt (uuid %s) and has never run; "+
 			"it keeps its id, weight and CRUSH location, and is destroyed again before the next attempt", s.ID, s.UUID)
 	}
-	if s.Volumes == "" {
+	if s.VolumesText == "" {
 		return slot
 	}
-	return slot + "; " + s.Volumes
+	return slot + "; " + s.VolumesText
 }
 
 // nextAttemptText describes the disk of the next attempt.

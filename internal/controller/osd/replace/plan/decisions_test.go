@@ -33,14 +33,14 @@ func TestDecisions(t *testing.T) {
 			case "Disks":
 				p := s.Saved.Pending("")
 				return fmt.Sprintf("disks | pull %s; of size %d; metadata %t; database %t; data on %q; leftovers %v",
-					s.Saved.Disk(), p.Old.Size, p.Metadata, p.DBLV, s.Saved.DataDevice(), s.Saved.LeftoverLVs())
+					s.Saved.DescribeDisk(), p.Old.Size, p.Metadata, p.DBLV, s.Saved.DataDevice(), s.Saved.LeftoverLVs())
 			case "Weight":
 				if weight, differs := s.Saved.Weight(s.CrushWeight, s.Bytes); differs {
 					return fmt.Sprint(weight)
 				}
 				return "unchanged"
-			case "Forcing":
-				return fmt.Sprint(s.Forcing())
+			case "NeedsForcedDestroy":
+				return fmt.Sprint(s.NeedsForcedDestroy())
 			case "Set":
 				return fmt.Sprint("remaining ", s.Remaining(), ", shares ", s.Shares())
 			case "Same":

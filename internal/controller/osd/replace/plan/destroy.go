@@ -9,7 +9,7 @@ import (
 
 // planStoppedOSD plans for an OSD that is scaled down but not destroyed yet.
 func (s State) planStoppedOSD(phase cephv1.OSDReplacementPhase) Action {
-	notStopped := s.siblingNames(func(m Sibling) bool { return !m.Gone && !m.Stopped })
+	notStopped := s.siblingNames(func(m Sibling) bool { return !m.OldOSDGone && !m.Stopped })
 	switch {
 	case len(s.Pods) > 0:
 		return s.awaitPodsGone(phase)
@@ -40,9 +40,9 @@ func (s State) mayHoldLackingData() bool {
 
 // planDestroy destroys a stopped OSD, after any check on its node.
 func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
-	needsNodeCheck := s.encrypted() || s.Forcing()
+	needsNodeCheck := s.encrypted() || s.NeedsForcedDestroy()
 	if needsNodeCheck {
-		ranOtherCheck := s.CloseLost != s.Forcing()
+		ranOtherCheck := s.CloseChecksDeviceLost != s.NeedsForcedDestroy()
 		if s.Close.deletable() && ranOtherCheck {
 			return s.do(DeleteCloseJob, phase, "deleting the Job that ran a different check")
 		}
@@ -50,7 +50,7 @@ func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
 			return s.planCloseJob(phase)
 		}
 	}
-	if s.Forcing() {
+	if s.NeedsForcedDestroy() {
 		return s.do(ForceDestroy, phase, "destroying the OSD with its dead metadata device because data loss was accepted: "+s.safetyReason())
 	}
 	return s.do(Destroy, phase, "destroying the OSD; its id, weight and CRUSH location are kept")
@@ -65,12 +65,12 @@ func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 			return s.block(phase, "NodeUnavailable", "the dm-crypt mappings of the OSD must be closed on its node before it is destroyed: "+
 				s.NodeProblem, "bring the node back, or cancel by removing the annotation "+s.annotation())
 		}
-		if s.Forcing() {
+		if s.NeedsForcedDestroy() {
 			return s.do(StartCloseJob, phase, "verifying on the node that the metadata device is lost")
 		}
 		return s.do(StartCloseJob, phase, "closing the dm-crypt mappings on the node")
 	case Failed:
-		if s.CloseLost {
+		if s.CloseChecksDeviceLost {
 			return s.block(phase, "DeviceNotLost", s.closeFailureText(),
 				fmt.Sprintf("the check is retried%s, or immediately when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again",
 					atTime(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation())).poll(PollNode)
@@ -85,14 +85,14 @@ func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 	case Terminating:
 		return s.awaitJob(phase, "Closing", "an earlier Job is being deleted")
 	}
-	if s.CloseLost {
+	if s.CloseChecksDeviceLost {
 		return s.awaitJob(phase, "Closing", fmt.Sprintf("node %s is checking whether the metadata device is lost (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
 	}
 	return s.awaitJob(phase, "Closing", fmt.Sprintf("the dm-crypt mappings of the OSD are being closed on node %s (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
 }
 
 func (s State) closeFailureText() string {
-	if s.CloseLost {
+	if s.CloseChecksDeviceLost {
 		return fmt.Sprintf("the OSD is not destroyed: node %s has not confirmed that its metadata device is lost: %s", s.Saved.Node, s.CloseProblem)
 	}
 	return fmt.Sprintf("the dm-crypt mappings of the OSD could not be closed on node %s: %s", s.Saved.Node, s.CloseProblem)

@@ -12,7 +12,7 @@ import (
 func (s State) planIntactOSD() Action {
 	draining := cephv1.OSDReplacementDraining
 	switch {
-	case s.Ready:
+	case s.ReadyForSwap:
 		return s.do(ClearReadyForSwap, draining, "the OSD is not destroyed: its disk must not be pulled")
 	case !s.Requested:
 		return s.planCancel()
@@ -28,9 +28,9 @@ func (s State) planIntactOSD() Action {
 	cameBackIn := s.In && !s.Saved.Before.In
 	unrecorded := s.Saved.Drain == nil || cameBackIn
 	switch {
-	case s.In && s.Turn != "" && !s.lossAllowed():
-		return s.wait(cephv1.OSDReplacementAccepted, "Queued", s.Turn).poll(PollData)
-	case unrecorded && !s.Usage:
+	case s.In && s.QueueReason != "" && !s.lossAllowed():
+		return s.wait(cephv1.OSDReplacementAccepted, "Queued", s.QueueReason).poll(PollData)
+	case unrecorded && !s.UsageKnown:
 		return s.wait(draining, "CephUnreachable", "waiting for Ceph to report the OSD's usage (ceph osd df), which is recorded before it is marked out")
 	case unrecorded:
 		return s.do(RecordDrainStart, draining, "recording the amount of data to drain")
@@ -44,10 +44,10 @@ func (s State) planIntactOSD() Action {
 
 // whyLossNotAllowed explains why data loss is no longer allowed.
 func (s State) whyLossNotAllowed() string {
-	if !s.Loss {
+	if !s.DataLossAccepted {
 		return "the data loss confirmation was withdrawn"
 	}
-	return s.whyNotDead()
+	return s.whyDeviceNotDead()
 }
 
 // planDrain waits until no data is on the OSD any more.
@@ -65,11 +65,11 @@ func (s State) planDrain(phase cephv1.OSDReplacementPhase) Action {
 	case s.Safety == Safe:
 		draining := s.siblingNames(Sibling.draining)
 		return s.wait(phase, "SiblingsDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", draining)).poll(PollData)
-	case s.Stuck && s.setKind() == OnMetadata:
+	case s.DrainStalled && s.setKind() == OnMetadata:
 		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
 			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s; "+
-				"data loss can be accepted only for a dead device, but %s", s.annotation(), s.whyNotDead())).poll(PollData)
-	case s.Stuck:
+				"data loss can be accepted only for a dead device, but %s", s.annotation(), s.whyDeviceNotDead())).poll(PollData)
+	case s.DrainStalled:
 		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
 			"add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation "+s.annotation()).poll(PollData)
 	case s.Safety == Unknown:
@@ -78,7 +78,7 @@ func (s State) planDrain(phase cephv1.OSDReplacementPhase) Action {
 		a := s.wait(phase, "MetadataDeviceSuspect",
 			"its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; "+
 				"and Ceph does not report the OSD safe to destroy: "+s.safetyReason())
-		a.Blocked = s.Settled
+		a.Blocked = s.PGsSettled
 		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, "+
 			"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
 			s.ID, names.ReplaceMetadataDeviceAnnotation, spec.LossConfirmation(s.ID))

@@ -13,7 +13,7 @@ func (s State) planRecreatedOSD() Action {
 	phase := cephv1.OSDReplacementProvisioning
 	a := s.Saved.Attempt
 	neverStarted := s.New && !s.Up
-	complete := s.Found && s.Verified
+	complete := s.NewOSDFound && s.Verified
 	jobVanished := s.Prepare == NoJob && neverStarted
 	attemptFailed := s.Prepare == Failed || s.Prepare == Retry || jobVanished
 	failureSaved := a != nil && a.Failed != ""
@@ -29,13 +29,13 @@ func (s State) planRecreatedOSD() Action {
 		return s.awaitPodsGone(phase)
 	case s.Prepare == Stale:
 		return s.do(DeletePrepareJob, phase, "deleting a Job that is outdated or cannot start")
-	case s.Elsewhere != "":
+	case s.FoundOnOtherNode != "":
 		return s.planReusedID(phase)
 	case complete:
 		return s.planHandover(phase)
 	case s.Prepare == Terminating:
 		return s.awaitJob(phase, "Preparing", "an earlier Job is being deleted")
-	case s.Found:
+	case s.NewOSDFound:
 		return s.planVerifyJob(phase)
 
 	// Ceph has a new uuid for the id, but the node has no usable OSD with it.
@@ -45,7 +45,7 @@ func (s State) planRecreatedOSD() Action {
 		return s.block(phase, "NotVerified", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, a.Failed),
 			fmt.Sprintf("it has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk",
 				s.ID)).poll(PollNode)
-	case neverStarted && s.Foreign:
+	case neverStarted && s.ForeignUUID:
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone",
 			s.ID, s.UUID),
 			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation "+
@@ -86,7 +86,7 @@ func (s State) planVerifyJob(phase cephv1.OSDReplacementPhase) Action {
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d (uuid %s) is on a disk of node %s that this replacement has not prepared",
 			s.ID, s.UUID, s.Saved.Node),
 			fmt.Sprintf("to run it, delete Deployment %s, which ends the replacement; to discard it, run ceph osd destroy %d", spec.Name(s.ID), s.ID))
-	case s.Abandon == ConfirmedAbandon && s.New && !s.Up && !s.Foreign:
+	case s.Abandon == ConfirmedAbandon && s.New && !s.Up && !s.ForeignUUID:
 		return s.planReclaim(phase, "to abandon it")
 	case s.Prepare == Failed:
 		return s.block(phase, "NotVerified", found+": "+s.prepareProblemText(), s.retryHint()).poll(PollNode)
@@ -132,5 +132,5 @@ func (s State) planReusedID(phase cephv1.OSDReplacementPhase) Action {
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
 	}
 	return s.do(DeleteStaleDeployment, phase, fmt.Sprintf("osd.%d (uuid %s) is now a different OSD, on node %s: "+
-		"ending the replacement and deleting the stale Deployment", s.ID, s.UUID, s.Elsewhere))
+		"ending the replacement and deleting the stale Deployment", s.ID, s.UUID, s.FoundOnOtherNode))
 }

@@ -31,7 +31,7 @@ func messages() []messageCase {
 		n.Record.Data = wire.Part{Path: "/dev/sdb", Serial: "OLD", ByPath: "/dev/disk/by-path/pci-0000:00:1f.2-ata-2", Slot: "2", LV: "block", VG: "data"}
 	}
 	base := func(change func(*plan.State)) plan.State {
-		s := plan.State{ID: 5, Answered: true, Exists: true, Up: true, UUID: oldUUID, Requested: true, InProgress: true, Fenced: true, Replicas: 1, Usage: true,
+		s := plan.State{ID: 5, CephAnswered: true, Exists: true, Up: true, UUID: oldUUID, Requested: true, InProgress: true, Fenced: true, Replicas: 1, UsageKnown: true,
 			Saved: note(full, drained), Safety: plan.Unsafe, SafetyWhy: "12 PGs are mapped to osd.5"}
 		change(&s)
 		return s
@@ -41,7 +41,7 @@ func messages() []messageCase {
 	}
 	slot := func(change func(*plan.State)) plan.State {
 		return base(func(s *plan.State) {
-			s.Destroyed, s.Up, s.UUID, s.Replicas, s.Ready, s.Saved = true, false, zero, 0, true, note(full, settled)
+			s.Destroyed, s.Up, s.UUID, s.Replicas, s.ReadyForSwap, s.Saved = true, false, zero, 0, true, note(full, settled)
 			change(s)
 		})
 	}
@@ -55,7 +55,7 @@ func messages() []messageCase {
 		n.Record.DB = &wire.Part{Path: "/dev/fast/db", Serial: "NVME", ByPath: "/dev/disk/by-path/pci-0000:01:00.0-nvme-1", VG: "fast", LV: "db", LVUUID: "db-1", Size: 1 << 30}
 	}
 	sibling := func(s *plan.State, change func(*plan.Sibling)) {
-		m := plan.Sibling{Member: plan.Member{ID: 4, UUID: siblingUUID}, Claimed: true, Requested: true}
+		m := plan.Sibling{Member: plan.Member{ID: 4, UUID: siblingUUID}, Joined: true, Requested: true}
 		change(&m)
 		s.Siblings = append(s.Siblings, m)
 	}
@@ -67,35 +67,37 @@ func messages() []messageCase {
 		n.Attempt = &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW", Failed: "preparing the new disk /dev/sdx (serial NEW) failed: DiskMissing: this node has no /dev/sdx"}
 	}
 	resigned := func(s *plan.State) {
-		s.Loss, s.LongDead, s.Settled = true, true, true
+		s.DataLossAccepted, s.GraceElapsed, s.PGsSettled = true, true, true
 		pair(s, plan.OnMetadata)
 		deviceFailed(s.Saved)
-		sibling(s, func(m *plan.Sibling) { m.Dead, m.Stopped = true, true })
+		sibling(s, func(m *plan.Sibling) { m.FailureRecorded, m.Stopped = true, true })
 	}
 	const hint = "node n1 is unreachable, so the pod may still be running: switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back"
 	return []messageCase{
 		{"fenced by the user", plan.State{ID: 5, Requested: true, Fenced: true}},
 		{"a request while Ceph is unreachable", plan.State{ID: 5, Requested: true, Unreachable: "connecting to the mons: timed out after 10 s"}},
-		{"a request that cannot be checked", plan.State{ID: 5, Requested: true, Answered: true, Unchecked: "osd df: no mgr is active"}},
-		{"a request for an OSD whose node is gone", plan.State{ID: 5, Requested: true, Answered: true, FreshProblem: "the node n1 of osd.5 does not exist"}},
-		{"a refused request", plan.State{ID: 5, Requested: true, Answered: true, Refusal: &plan.Refusal{Reason: "InsufficientCapacity", Message: "osd.5 can never become safe to destroy: ..."}, RefusedText: "InsufficientCapacity: osd.5 can never become safe to destroy: ..."}},
+		{"a request that cannot be checked", plan.State{ID: 5, Requested: true, CephAnswered: true, Unchecked: "osd df: no mgr is active"}},
+		{"a request for an OSD whose node is gone", plan.State{ID: 5, Requested: true, CephAnswered: true, InitialProblem: "the node n1 of osd.5 does not exist"}},
+		{"a refused request", plan.State{ID: 5, Requested: true, CephAnswered: true, Refusal: &plan.Refusal{Reason: "InsufficientCapacity", Message: "osd.5 can never become safe to destroy: ..."}, RefusedText: "InsufficientCapacity: osd.5 can never become safe to destroy: ..."}},
 		{"a note that cannot be read", base(func(s *plan.State) {
 			s.Saved, s.SavedProblem = nil, "reading the saved replacement state: unexpected end of JSON input"
 		})},
 		{"no saved state", base(func(s *plan.State) { s.Saved = nil })},
 		{"no saved state, destroyed", slot(func(s *plan.State) { s.Saved = nil })},
-		{"Ceph is unreachable", base(func(s *plan.State) { s.Answered, s.Unreachable = false, "connecting to the mons: timed out after 10 s" })},
-		{"queued", base(func(s *plan.State) {
-			s.In, s.Turn = true, "it waits for osd.3: together, pool data keeps 3 copies in different failure domains of type host, and without it only 2 are left"
+		{"Ceph is unreachable", base(func(s *plan.State) {
+			s.CephAnswered, s.Unreachable = false, "connecting to the mons: timed out after 10 s"
 		})},
-		{"usage unknown", base(func(s *plan.State) { s.Saved.Drain, s.Usage = nil, false })},
+		{"queued", base(func(s *plan.State) {
+			s.In, s.QueueReason = true, "it waits for osd.3: together, pool data keeps 3 copies in different failure domains of type host, and without it only 2 are left"
+		})},
+		{"usage unknown", base(func(s *plan.State) { s.Saved.Drain, s.UsageKnown = nil, false })},
 		{"draining", base(func(*plan.State) {})},
 		{"draining, safety unknown", base(func(s *plan.State) { s.Safety, s.SafetyWhy = plan.Unknown, "no mgr is active" })},
 		{"draining, given up too early", base(func(s *plan.State) { s.Abandon = plan.ConfirmedAbandon })},
-		{"nowhere to drain", base(func(s *plan.State) { s.Stuck = true })},
+		{"nowhere to drain", base(func(s *plan.State) { s.DrainStalled = true })},
 		{"nowhere to drain, a metadata device", base(func(s *plan.State) {
 			pair(s, plan.OnMetadata)
-			s.Stuck = true
+			s.DrainStalled = true
 			sibling(s, func(m *plan.Sibling) { m.Running = true })
 		})},
 		{"the pod stays", stopped(func(s *plan.State) { s.Pods, s.PodsHint = []string{"rook-ceph-osd-5-x"}, hint })},
@@ -113,32 +115,32 @@ func messages() []messageCase {
 		})},
 		{"closing, and a pod hangs", stopped(func(s *plan.State) {
 			s.Safety, s.Close = plan.Safe, plan.Running
-			s.Hung = "the pod rook-ceph-osd-close-5-x on node n1 should have terminated at 03:00:00 UTC but is still running"
+			s.HungPod = "the pod rook-ceph-osd-close-5-x on node n1 should have terminated at 03:00:00 UTC but is still running"
 			encrypted(s.Saved)
 		})},
 		{"the node is gone before closing", stopped(func(s *plan.State) { s.Safety, s.NodeProblem = plan.Safe, "node n1 does not exist"; encrypted(s.Saved) })},
 		{"cancelling", base(func(s *plan.State) { s.Requested, s.Close = false, plan.Terminating })},
-		{"destroyed, during a device scan", slot(func(s *plan.State) { s.Ready, s.NodeBusy = false, true })},
+		{"destroyed, during a device scan", slot(func(s *plan.State) { s.ReadyForSwap, s.NodeBusy = false, true })},
 		{"the node is being scanned", slot(func(s *plan.State) { s.ScanPending = true })},
 		{"the scan has met a stalled disk", slot(func(s *plan.State) {
 			s.ScanPending = true
-			s.Lingering = "Job rook-ceph-osd-prepare-n1 has not ended, and the node has reported: sdc (serial S3): reading /dev/sdc: no answer within 10s"
+			s.JobTrouble = "Job rook-ceph-osd-prepare-n1 has not ended, and the node has reported: sdc (serial S3): reading /dev/sdc: no answer within 10s"
 		})},
 		{"the node is being scanned before a retry", slot(func(s *plan.State) { s.ScanPending, s.Saved = true, note(full, failed) })},
 		{"the new disk has disappeared", slot(func(s *plan.State) { s.Saved = note(full, failed) })},
 		{"another Job uses the node's disks", slot(func(s *plan.State) {
-			s.Saved, s.Match, s.Writer = note(full, tried), &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}, "Job rook-ceph-osd-replace-4"
+			s.Saved, s.Match, s.DiskWriter = note(full, tried), &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}, "Job rook-ceph-osd-replace-4"
 		})},
 		{"too late to cancel", slot(func(s *plan.State) { s.Requested = false })},
 		{"pull it", slot(func(*plan.State) {})},
 		{"pull it, given up by the wrong word", slot(func(s *plan.State) { s.Abandon = plan.WrongAbandon })},
 		{"the node is gone", slot(func(s *plan.State) { s.NodeProblem = "node n1 is not ready" })},
 		{"a question", slot(func(s *plan.State) {
-			s.Question = "the disk in its slot is still the old one, /dev/sdb (serial OLD), wiped; pull it, or name it with osd.rook.io/replace-with to use it again"
+			s.DiskQuestion = "the disk in its slot is still the old one, /dev/sdb (serial OLD), wiped; pull it, or name it with osd.rook.io/replace-with to use it again"
 		})},
 		{"too small", slot(func(s *plan.State) {
 			pair(s, plan.OnDisk)
-			sibling(s, func(m *plan.Sibling) { m.Gone = true })
+			sibling(s, func(m *plan.Sibling) { m.OldOSDGone = true })
 			s.MinSize, s.Match = 2<<40, &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Size: 1 << 40}
 		})},
 		{"preparing", slot(func(s *plan.State) { s.Prepare, s.Saved = plan.Running, note(full, tried) })},
@@ -148,29 +150,29 @@ func messages() []messageCase {
 		{"preparing, an earlier Job", slot(func(s *plan.State) { s.Prepare, s.Saved = plan.Terminating, note(full, tried) })},
 		{"failed", slot(func(s *plan.State) { s.Prepare, s.Saved, s.RetryAt = plan.Failed, note(full, failed), at })},
 		{"failed, as the node reports", slot(func(s *plan.State) {
-			s.Prepare, s.Saved, s.Final, s.PrepareProblem = plan.Failed, note(full, failed), true, "PrepareFailed: mkfs: Input/output error"
+			s.Prepare, s.Saved, s.FailureIsFinal, s.PrepareProblem = plan.Failed, note(full, failed), true, "PrepareFailed: mkfs: Input/output error"
 		})},
 		{"failed, and the next disk holds data", slot(func(s *plan.State) {
-			s.Prepare, s.Saved, s.Question = plan.Failed, note(full, failed), "the disk in its slot is another one, /dev/sdy, but it holds a ext4 signature"
+			s.Prepare, s.Saved, s.DiskQuestion = plan.Failed, note(full, failed), "the disk in its slot is another one, /dev/sdy, but it holds a ext4 signature"
 		})},
 		{"failed, with a database", slot(func(s *plan.State) {
-			s.Prepare, s.Saved, s.RetryAt, s.Volumes = plan.Failed, note(full, failed), at, "recreated with the same size, since the rollback had removed them: fast/db; the volumes of osd.6, osd.7 on the same device were checked and are unchanged"
+			s.Prepare, s.Saved, s.RetryAt, s.VolumesText = plan.Failed, note(full, failed), at, "recreated with the same size, since the rollback had removed them: fast/db; the volumes of osd.6, osd.7 on the same device were checked and are unchanged"
 		})},
 		{"failed, the id is lost", slot(func(s *plan.State) {
 			s.Exists, s.Destroyed, s.Prepare, s.Saved, s.RetryAt = false, false, plan.Failed, note(full, lost), at
 		})},
-		{"the id is claimed externally", recreated(func(s *plan.State) { s.Prepare, s.Foreign = plan.Retry, true })},
+		{"the id is claimed externally", recreated(func(s *plan.State) { s.Prepare, s.ForeignUUID = plan.Retry, true })},
 		{"failed, the id is claimed", recreated(func(s *plan.State) { s.Prepare, s.RetryAt = plan.Failed, at })},
 		{"failed, the id is claimed, and PGs are mapped to it", recreated(func(s *plan.State) {
 			s.Prepare, s.SafetyWhy = plan.Retry, "PGs are mapped to it"
 		})},
 		{"found, and not proven", recreated(func(s *plan.State) {
-			s.Found, s.Prepare, s.RetryAt, s.PrepareProblem = true, plan.Failed, at, "its Job has ended without a report of this attempt"
+			s.NewOSDFound, s.Prepare, s.RetryAt, s.PrepareProblem = true, plan.Failed, at, "its Job has ended without a report of this attempt"
 		})},
-		{"found, and waiting for its report", recreated(func(s *plan.State) { s.Found, s.Prepare = true, plan.Succeeded })},
-		{"found, and the node is gone", recreated(func(s *plan.State) { s.Found, s.NodeProblem = true, "node n1 does not exist" })},
+		{"found, and waiting for its report", recreated(func(s *plan.State) { s.NewOSDFound, s.Prepare = true, plan.Succeeded })},
+		{"found, and the node is gone", recreated(func(s *plan.State) { s.NewOSDFound, s.NodeProblem = true, "node n1 does not exist" })},
 		{"incomplete, and it has run", recreated(func(s *plan.State) { s.Saved, s.New = note(full, unproven), false })},
-		{"created externally", recreated(func(s *plan.State) { s.Saved, s.Found = note(full), true })},
+		{"created externally", recreated(func(s *plan.State) { s.Saved, s.NewOSDFound = note(full), true })},
 		{"made, and not reported", recreated(func(s *plan.State) { s.Prepare = plan.Succeeded })},
 		{"starting", slot(func(s *plan.State) {
 			s.Destroyed, s.UUID, s.Replicas, s.Saved = false, newUUID, 1, note(full, replaced)
@@ -197,11 +199,11 @@ func messages() []messageCase {
 			s.Exists, s.Destroyed, s.Abandon, s.NodeProblem = false, false, plan.ConfirmedAbandon, "node n1 does not exist"
 			fast(s.Saved)
 		})},
-		{"a set: another is not accepted", base(func(s *plan.State) { pair(s, plan.OnDisk); sibling(s, func(m *plan.Sibling) { m.Claimed = false }) })},
+		{"a set: another is not accepted", base(func(s *plan.State) { pair(s, plan.OnDisk); sibling(s, func(m *plan.Sibling) { m.Joined = false }) })},
 		{"a set: another cannot be", base(func(s *plan.State) {
 			pair(s, plan.OnMetadata)
 			sibling(s, func(m *plan.Sibling) {
-				m.Claimed, m.Why = false, "somebody has set the label ceph.rook.io/do-not-reconcile on its Deployment"
+				m.Joined, m.NotJoinedReason = false, "somebody has set the label ceph.rook.io/do-not-reconcile on its Deployment"
 			})
 		})},
 		{"a set: another was taken back", base(func(s *plan.State) {
@@ -224,49 +226,49 @@ func messages() []messageCase {
 			sibling(s, func(m *plan.Sibling) { m.Safe = plan.Safe })
 		})},
 		{"a set: destroyed before the others", slot(func(s *plan.State) {
-			s.Ready = false
+			s.ReadyForSwap = false
 			pair(s, plan.OnDisk)
 			sibling(s, func(m *plan.Sibling) { m.Stopped = true })
 		})},
 		{"a set: destroyed, and the others taken back", slot(func(s *plan.State) {
-			s.Ready, s.Requested = false, false
+			s.ReadyForSwap, s.Requested = false, false
 			pair(s, plan.OnMetadata)
-			sibling(s, func(m *plan.Sibling) { m.Claimed, m.Why = false, "its annotation is missing" })
+			sibling(s, func(m *plan.Sibling) { m.Joined, m.NotJoinedReason = false, "its annotation is missing" })
 		})},
 		{"a set: another comes first", slot(func(s *plan.State) {
 			s.Saved = note(full, tried)
 			pair(s, plan.OnDisk)
 			s.Match = &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
-			sibling(s, func(m *plan.Sibling) { m.Gone, m.Free, m.Attempt = true, true, s.Saved.Attempt })
+			sibling(s, func(m *plan.Sibling) { m.OldOSDGone, m.MayStartAttempt, m.Attempt = true, true, s.Saved.Attempt })
 		})},
 		{"a set: the whole disk is awaited", recreated(func(s *plan.State) {
 			pair(s, plan.OnDisk)
-			s.Prepare, s.Found, s.Verified = plan.Succeeded, true, true
+			s.Prepare, s.NewOSDFound, s.Verified = plan.Succeeded, true, true
 			s.Saved.Attempt.Verified = newUUID
-			sibling(s, func(m *plan.Sibling) { m.Gone = true })
+			sibling(s, func(m *plan.Sibling) { m.OldOSDGone = true })
 		})},
 		{"a dead device, not confirmed", base(func(s *plan.State) { s.Up = false; pair(s, plan.OnMetadata); sibling(s, func(*plan.Sibling) {}) })},
 		{"a dead device, not confirmed, and nothing moves any more", base(func(s *plan.State) {
-			s.Up, s.Settled = false, true
+			s.Up, s.PGsSettled = false, true
 			pair(s, plan.OnMetadata)
 			sibling(s, func(*plan.Sibling) {})
 		})},
 		{"a dead device, found just now", base(func(s *plan.State) {
-			s.Up, s.Loss, s.DeadDue = false, true, at
+			s.Up, s.DataLossAccepted, s.GraceEnds = false, true, at
 			pair(s, plan.OnMetadata)
 			deviceFailed(s.Saved)
 			sibling(s, func(*plan.Sibling) {})
 		})},
 		{"a dead device, other copies are used", base(func(s *plan.State) {
-			s.Up, s.Loss, s.LongDead = false, true, true
+			s.Up, s.DataLossAccepted, s.GraceElapsed = false, true, true
 			pair(s, plan.OnMetadata)
 			deviceFailed(s.Saved)
 			sibling(s, func(*plan.Sibling) {})
 		})},
-		{"a dead device, and the node is asked", stopped(func(s *plan.State) { resigned(s); s.Close, s.CloseLost = plan.Running, true })},
+		{"a dead device, and the node is asked", stopped(func(s *plan.State) { resigned(s); s.Close, s.CloseChecksDeviceLost = plan.Running, true })},
 		{"a dead device that can be read", stopped(func(s *plan.State) {
 			resigned(s)
-			s.Close, s.CloseLost, s.CloseRetryAt = plan.Failed, true, at
+			s.Close, s.CloseChecksDeviceLost, s.CloseRetryAt = plan.Failed, true, at
 			s.CloseProblem = "osd.5: /dev/nvme0n1 (serial NVME) can be read, and is, or may be, the metadata device or a part of it: what is on it is not lost; look why its OSDs do not run, or pull it to give it up"
 		})},
 		{"the new metadata device has failed", slot(func(s *plan.State) {
@@ -276,7 +278,7 @@ func messages() []messageCase {
 		{"the next metadata device, another has not been given it", slot(func(s *plan.State) {
 			s.Saved = note(full, tried)
 			pair(s, plan.OnMetadata)
-			s.Siblings = []plan.Sibling{{Member: plan.Member{ID: 6, UUID: siblingUUID}, Claimed: true, Gone: true}}
+			s.Siblings = []plan.Sibling{{Member: plan.Member{ID: 6, UUID: siblingUUID}, Joined: true, OldOSDGone: true}}
 		})},
 	}
 }

@@ -98,8 +98,8 @@ func (a Action) Text() string {
 // Next returns the next step of a replacement. It depends only on s.
 func Next(s State) Action {
 	a := s.next()
-	if a.startsJob() && s.Writer != "" {
-		a = s.awaitJob(a.Phase, "NodeBusy", fmt.Sprintf("%s is using the disks of node %s; next: %s", s.Writer, s.Saved.Node, a.Message))
+	if a.startsJob() && s.DiskWriter != "" {
+		a = s.awaitJob(a.Phase, "NodeBusy", fmt.Sprintf("%s is using the disks of node %s; next: %s", s.DiskWriter, s.Saved.Node, a.Message))
 	}
 	return a
 }
@@ -109,14 +109,14 @@ func (a Action) startsJob() bool {
 }
 
 func (s State) next() Action {
-	accepted := s.Saved != nil || s.InProgress || s.Ready || s.SavedProblem != ""
+	accepted := s.Saved != nil || s.InProgress || s.ReadyForSwap || s.SavedProblem != ""
 	switch {
 	case !accepted:
 		return s.planRequest()
 	case s.SavedProblem != "":
 		return s.block(s.inferredPhase(), "SavedStateUnreadable", fmt.Sprintf("cannot continue replacing osd.%d: %s", s.ID, s.SavedProblem),
 			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it to see how to continue", names.ReplacementStateAnnotation, spec.Name(s.ID)))
-	case !s.Answered:
+	case !s.CephAnswered:
 		return s.wait(s.inferredPhase(), "CephUnreachable", "paused because Ceph is unreachable: "+s.Unreachable)
 	case s.Saved == nil:
 		return s.planMissingState()
@@ -132,7 +132,7 @@ func (s State) next() Action {
 func (s State) planMissingState() Action {
 	phase := s.inferredPhase()
 	intact := s.Exists && !s.Destroyed
-	if s.Ready && intact && !s.New {
+	if s.ReadyForSwap && intact && !s.New {
 		return s.do(ClearReadyForSwap, phase, "the OSD is not destroyed: its disk must not be pulled")
 	}
 	remedy := fmt.Sprintf("run ceph osd purge %d --yes-i-really-mean-it and delete the Deployment, so that a new disk becomes a new OSD", s.ID)
@@ -152,7 +152,7 @@ func (s State) inferredPhase() cephv1.OSDReplacementPhase {
 	switch {
 	case s.Saved != nil && s.Saved.Replaced != "":
 		return cephv1.OSDReplacementProvisioning
-	case s.Ready && s.Saved != nil:
+	case s.ReadyForSwap && s.Saved != nil:
 		return cephv1.OSDReplacementReadyForSwap
 	case s.Replicas == 0:
 		return cephv1.OSDReplacementDestroying

@@ -88,7 +88,7 @@ func check(s plan.State, a plan.Action) error {
 		}
 		return nil
 	}
-	if err := need(s.Answered || a.Kind == plan.ClearRefusal, "Ceph answers"); err != nil {
+	if err := need(s.CephAnswered || a.Kind == plan.ClearRefusal, "Ceph answers"); err != nil {
 		return err // what is not known changes nothing
 	}
 	if a.Kind != plan.Refuse && a.Kind != plan.ClearRefusal && a.Kind != plan.Accept && a.Kind != plan.ClearReadyForSwap {
@@ -96,32 +96,32 @@ func check(s plan.State, a plan.Action) error {
 			return err
 		}
 	}
-	if strings.HasPrefix(string(a.Kind), "Start") && s.Writer != "" {
-		return fmt.Errorf("%s beside %s", a.Kind, s.Writer)
+	if strings.HasPrefix(string(a.Kind), "Start") && s.DiskWriter != "" {
+		return fmt.Errorf("%s beside %s", a.Kind, s.DiskWriter)
 	}
 	switch a.Kind {
 	case plan.ClearReadyForSwap:
 		return need(s.Exists && !s.Destroyed, "not destroyed")
 	case plan.Accept:
-		return all(need(s.Requested, "asked"), need(s.Refusal == nil && s.Unchecked == "", "checked"), need(!s.Fenced, "left alone by its user"), need(s.FreshProblem == "", "the disk is recorded"))
+		return all(need(s.Requested, "asked"), need(s.Refusal == nil && s.Unchecked == "", "checked"), need(!s.Fenced, "left alone by its user"), need(s.InitialProblem == "", "the disk is recorded"))
 	case plan.Out:
-		return all(need(old, "the OSD is the noted one"), need(s.Requested && s.InProgress && s.Fenced, "requested, marked and fenced"), need(s.Turn == "" || s.Loss && deadSet(s), "its turn"), need(s.Saved.Drain != nil, "the start is noted"),
+		return all(need(old, "the OSD is the noted one"), need(s.Requested && s.InProgress && s.Fenced, "requested, marked and fenced"), need(s.QueueReason == "" || s.DataLossAccepted && deadSet(s), "its turn"), need(s.Saved.Drain != nil, "the start is noted"),
 			need(s.Saved.Before.In, "a cancel marks it in"), need(gathered(s), "all of the set are claimed and asked for"))
 	case plan.Stop:
 		return all(need(old && !s.In, "out"), need(s.Requested, "asked"), need(s.Safety == plan.Safe, "safe to destroy"), need(s.Replicas > 0, "running"),
 			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Sibling) bool { return !m.In && m.Safe == plan.Safe }), "the whole set is out and safe"))
 	case plan.StopFailedOSD:
-		return all(need(old && !s.In, "out"), need(s.Requested && gathered(s), "asked"), need(s.Replicas > 0, "not scaled down"), need(s.Loss && deadSet(s), "accepted, and dead"),
-			need(s.Saved.Dead != nil && s.LongDead, "dead for long"), need(s.Settled, "all is saved that can be"))
+		return all(need(old && !s.In, "out"), need(s.Requested && gathered(s), "asked"), need(s.Replicas > 0, "not scaled down"), need(s.DataLossAccepted && deadSet(s), "accepted, and dead"),
+			need(s.Saved.Dead != nil && s.GraceElapsed, "dead for long"), need(s.PGsSettled, "all is saved that can be"))
 	case plan.ForceDestroy:
-		return all(need(old && !s.In && !s.Up, "out and down"), need(s.Requested && s.InProgress && s.Fenced && gathered(s), "requested, marked and fenced"), need(!s.Ready, "not ready for swap"),
-			need(s.Loss && deadSet(s), "accepted, and dead"), need(s.Saved.Dead != nil && s.LongDead, "dead for long, by its own"), need(s.Settled, "all is saved that can be"),
-			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(every(s, func(m plan.Sibling) bool { return m.Dead && m.Stopped && !m.Running }), "the whole set is dead and stopped"),
-			need(s.Close == plan.Succeeded && s.CloseLost, "mappings proven closed, and the device lost"), need(s.Safety != plan.Safe, "needed"))
+		return all(need(old && !s.In && !s.Up, "out and down"), need(s.Requested && s.InProgress && s.Fenced && gathered(s), "requested, marked and fenced"), need(!s.ReadyForSwap, "not ready for swap"),
+			need(s.DataLossAccepted && deadSet(s), "accepted, and dead"), need(s.Saved.Dead != nil && s.GraceElapsed, "dead for long, by its own"), need(s.PGsSettled, "all is saved that can be"),
+			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(every(s, func(m plan.Sibling) bool { return m.FailureRecorded && m.Stopped && !m.Running }), "the whole set is dead and stopped"),
+			need(s.Close == plan.Succeeded && s.CloseChecksDeviceLost, "mappings proven closed, and the device lost"), need(s.Safety != plan.Safe, "needed"))
 	case plan.RecordMetadataDeviceFailure:
-		return all(need(old && s.Loss && deadSet(s), "accepted, and dead"), need(s.Replicas > 0, "not scaled down"), need(s.Saved.Dead == nil, "not noted"), need(!s.In, "out"))
+		return all(need(old && s.DataLossAccepted && deadSet(s), "accepted, and dead"), need(s.Replicas > 0, "not scaled down"), need(s.Saved.Dead == nil, "not noted"), need(!s.In, "out"))
 	case plan.ClearMetadataDeviceFailure:
-		return need(old && s.Saved.Dead != nil && (!s.Loss || !deadSet(s)), "alive, or not accepted any more")
+		return need(old && s.Saved.Dead != nil && (!s.DataLossAccepted || !deadSet(s)), "alive, or not accepted any more")
 	case plan.SetOverrideWeight:
 		return all(need(s.Saved.Replaced != "" && s.Exists && s.Up && s.In, "the new OSD"), need(s.Saved.Before.Reweight < 1 && s.Weight == 1, "another weight"))
 	case plan.SetCrushWeight:
@@ -132,27 +132,27 @@ func check(s plan.State, a plan.Action) error {
 		return all(
 			need(old, "the OSD is the noted one"), need(s.Requested && s.InProgress && s.Fenced, "requested, marked and fenced"),
 			need(!s.Up && !s.In, "down and out"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Safety == plan.Safe, "safe to destroy"),
-			need(!s.Saved.Record.Encrypted || s.Close == plan.Succeeded, "mappings proven closed"), need(!s.Ready, "not ready for swap"),
+			need(!s.Saved.Record.Encrypted || s.Close == plan.Succeeded, "mappings proven closed"), need(!s.ReadyForSwap, "not ready for swap"),
 			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Sibling) bool { return m.Stopped }), "the whole set is stopped"),
 		)
 	case plan.StartCloseJob:
-		return all(need(old && s.Requested && (s.Saved.Record.Encrypted || s.Safety != plan.Safe && s.Loss && deadSet(s)), "an encrypted OSD, or one with a dead device, that is replaced"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"), need(s.Close == plan.NoJob, "no other Job"))
+		return all(need(old && s.Requested && (s.Saved.Record.Encrypted || s.Safety != plan.Safe && s.DataLossAccepted && deadSet(s)), "an encrypted OSD, or one with a dead device, that is replaced"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"), need(s.Close == plan.NoJob, "no other Job"))
 	case plan.MarkReadyForSwap:
 		return all(need(!s.Exists || s.Destroyed, "destroyed"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Close == plan.NoJob, "the closing Job is gone"),
 			need(every(s, func(plan.Sibling) bool { return false }), "no OSD is left on it"), need(!s.NodeBusy, "the node is idle"))
 	case plan.ClaimDisk, plan.StartPrepareJob:
 		if at := s.Saved.Attempt; s.Match == nil && s.Saved.Set != nil && at != nil && (s.Saved.Set.Kind == plan.OnMetadata || slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Prepared })) {
 			// The previously claimed disk, which may already hold siblings.
-			s.Match, s.Question = &wire.Match{Device: at.Device, Serial: at.Serial}, ""
+			s.Match, s.DiskQuestion = &wire.Match{Device: at.Device, Serial: at.Serial}, ""
 		}
-		return all(need(!s.Exists || s.Destroyed, "a free slot"), need(s.Match != nil, "a proven disk"), need(s.Question == "", "clear"),
-			need(s.Prepare == plan.NoJob, "no other Job"), need(s.Ready && s.InProgress && s.Fenced, "shown to the user"), need(s.Abandon != plan.ConfirmedAbandon, "not given up"),
+		return all(need(!s.Exists || s.Destroyed, "a free slot"), need(s.Match != nil, "a proven disk"), need(s.DiskQuestion == "", "clear"),
+			need(s.Prepare == plan.NoJob, "no other Job"), need(s.ReadyForSwap && s.InProgress && s.Fenced, "shown to the user"), need(s.Abandon != plan.ConfirmedAbandon, "not given up"),
 			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Exists || s.Saved.Attempt != nil, "a slot that was lost by us"),
 			need(a.Kind == plan.ClaimDisk || s.Saved.Attempt != nil && s.Saved.Attempt.Device == s.Match.Device && s.Saved.Attempt.Serial == s.Match.Serial, "the claimed disk"))
 	case plan.Handover:
-		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Saved.UUID && s.UUID != zero, "a new uuid in Ceph's map"), need(s.Found, "found on a disk"), need(s.Verified, "proven by the node"),
+		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Saved.UUID && s.UUID != zero, "a new uuid in Ceph's map"), need(s.NewOSDFound, "found on a disk"), need(s.Verified, "proven by the node"),
 			need(s.Replicas == 0 && len(s.Pods) == 0, "the old pod is gone"),
-			need(s.Saved.Set == nil || s.Saved.Set.Kind == plan.OnMetadata || !slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Claimed && !m.Prepared }), "the whole disk is made"))
+			need(s.Saved.Set == nil || s.Saved.Set.Kind == plan.OnMetadata || !slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Joined && !m.Prepared }), "the whole disk is made"))
 	case plan.RecordPrepareFailure:
 		return all(need(s.Prepare != plan.Running && s.Prepare != plan.Terminating && s.Prepare != plan.Stale, "the Job has ended"), need(s.Saved.Attempt == nil || s.Saved.Attempt.Failed == "" || s.Incomplete, "not noted yet"))
 	case plan.Complete:
@@ -160,19 +160,19 @@ func check(s plan.State, a plan.Action) error {
 	case plan.In, plan.Reweight:
 		return all(need(old && !s.Requested, "taken back"), need(s.Saved.Before.In, "in before"), need(s.Close == plan.NoJob, "no Job closes mappings"))
 	case plan.Release:
-		return all(need(old && !s.Requested, "taken back"), need(s.Close == plan.NoJob, "no Job closes mappings"), need(!s.Ready, "no marks"), need(s.In || !s.Saved.Before.In, "in as before"),
+		return all(need(old && !s.Requested, "taken back"), need(s.Close == plan.NoJob, "no Job closes mappings"), need(!s.ReadyForSwap, "no marks"), need(s.In || !s.Saved.Before.In, "in as before"),
 			need(s.Replicas > 0 || len(s.Pods) == 0 || s.Saved.Before.Replicas == 0, "only one pod of it"))
 	case plan.Reclaim:
-		return all(need(s.Exists && s.New && !s.Up && s.UUID != s.Saved.UUID, "never started"), need(s.Safety == plan.Safe || s.NoData, "safe, or without data"), need(s.Saved.Attempt != nil, "ours"), need(!s.Found || !s.Verified && s.Abandon == plan.ConfirmedAbandon, "on no disk"),
+		return all(need(s.Exists && s.New && !s.Up && s.UUID != s.Saved.UUID, "never started"), need(s.Safety == plan.Safe || s.NoData, "safe, or without data"), need(s.Saved.Attempt != nil, "ours"), need(!s.NewOSDFound || !s.Verified && s.Abandon == plan.ConfirmedAbandon, "on no disk"),
 			need(s.Prepare != plan.Running && s.Prepare != plan.Terminating && s.Replicas == 0 && len(s.Pods) == 0, "no Job or pod is running"),
-			need(s.Prepare == plan.Retry || s.Abandon == plan.ConfirmedAbandon || s.Saved.Attempt.Failed != "" && (s.Abandon == plan.ConfirmedAbandon || s.Prepare == plan.NoJob || s.Prepare == plan.Failed && s.Question == "" && s.Match != nil && s.Match.Serial != s.Saved.Attempt.Serial), "the next try is due, or another disk is proven"))
+			need(s.Prepare == plan.Retry || s.Abandon == plan.ConfirmedAbandon || s.Saved.Attempt.Failed != "" && (s.Abandon == plan.ConfirmedAbandon || s.Prepare == plan.NoJob || s.Prepare == plan.Failed && s.DiskQuestion == "" && s.Match != nil && s.Match.Serial != s.Saved.Attempt.Serial), "the next try is due, or another disk is proven"))
 	case plan.Purge:
 		return all(need(s.Exists && s.Destroyed, "destroyed"), need(s.Abandon == plan.ConfirmedAbandon, "confirmed"), need(s.Safety == plan.Safe || s.NoData, "safe, or without data"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"))
 	case plan.StartVerifyJob:
-		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Saved.UUID, "a new uuid in Ceph's map"), need(s.Found && !s.Verified, "found, and not proven"), need(s.Prepare == plan.NoJob, "no other Job"),
+		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Saved.UUID, "a new uuid in Ceph's map"), need(s.NewOSDFound && !s.Verified, "found, and not proven"), need(s.Prepare == plan.NoJob, "no other Job"),
 			need(s.Prepare != plan.Running && s.Prepare != plan.Terminating, "the Job has ended"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Saved.Attempt != nil, "the disk is noted first"))
 	case plan.RecordVerified:
-		return need(s.Found && s.Verified && s.Saved.Attempt.Verified != s.UUID, "proven, and not noted")
+		return need(s.NewOSDFound && s.Verified && s.Saved.Attempt.Verified != s.UUID, "proven, and not noted")
 	case plan.StartZapJob:
 		return all(need(!s.Exists, "purged"), need(s.Abandon == plan.ConfirmedAbandon, "confirmed"), need(s.Saved.Record.DB != nil || s.Saved.Record.WAL != nil || s.Saved.Set != nil, "volumes"))
 	case plan.DeleteDeployment:
@@ -192,11 +192,11 @@ func deadSet(s plan.State) bool {
 
 // every reports whether f is true for all siblings that are not destroyed.
 func every(s plan.State, f func(plan.Sibling) bool) bool {
-	return !slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return !m.Gone && !f(m) })
+	return !slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return !m.OldOSDGone && !f(m) })
 }
 
 func gathered(s plan.State) bool {
-	return len(s.NonMembers) == 0 && every(s, func(m plan.Sibling) bool { return m.Claimed && m.Requested })
+	return len(s.NonMembers) == 0 && every(s, func(m plan.Sibling) bool { return m.Joined && m.Requested })
 }
 
 // field is one field of the state with the values that it is walked through.
@@ -245,21 +245,21 @@ func osd(kinds ...slot) field {
 var (
 	asked      = either(func(s *plan.State, v bool) { s.Requested = v })
 	inProgress = either(func(s *plan.State, v bool) { s.InProgress = v })
-	ready      = either(func(s *plan.State, v bool) { s.Ready = v })
+	ready      = either(func(s *plan.State, v bool) { s.ReadyForSwap = v })
 	fenced     = either(func(s *plan.State, v bool) { s.Fenced = v })
 	up         = either(func(s *plan.State, v bool) { s.Up = v })
 	in         = either(func(s *plan.State, v bool) { s.In = v })
-	answered   = either(func(s *plan.State, v bool) { s.Answered = v })
+	answered   = either(func(s *plan.State, v bool) { s.CephAnswered = v })
 	isNew      = either(func(s *plan.State, v bool) { s.New = v })
-	found      = set([]int{0, 1, 2, 3}, func(s *plan.State, v int) { s.Found, s.Verified, s.Incomplete = v == 1 || v == 2, v == 2, v == 3 })
-	whole      = either(func(s *plan.State, v bool) { s.Found, s.Verified = v, v })
-	usage      = either(func(s *plan.State, v bool) { s.Usage = v })
-	stuck      = either(func(s *plan.State, v bool) { s.Stuck = v })
+	found      = set([]int{0, 1, 2, 3}, func(s *plan.State, v int) { s.NewOSDFound, s.Verified, s.Incomplete = v == 1 || v == 2, v == 2, v == 3 })
+	whole      = either(func(s *plan.State, v bool) { s.NewOSDFound, s.Verified = v, v })
+	usage      = either(func(s *plan.State, v bool) { s.UsageKnown = v })
+	stuck      = either(func(s *plan.State, v bool) { s.DrainStalled = v })
 	running    = set([]int32{0, 1}, func(s *plan.State, v int32) { s.Replicas = v })
 	podsThere  = set([][]string{nil, {"rook-ceph-osd-5-x"}}, func(s *plan.State, v []string) { s.Pods = v })
-	turn       = set([]string{"", "osd.3 first"}, func(s *plan.State, v string) { s.Turn = v })
+	turn       = set([]string{"", "osd.3 first"}, func(s *plan.State, v string) { s.QueueReason = v })
 	node       = set([]string{"", "node n1 is not ready"}, func(s *plan.State, v string) { s.NodeProblem = v })
-	question   = set([]string{"", "which?"}, func(s *plan.State, v string) { s.Question = v })
+	question   = set([]string{"", "which?"}, func(s *plan.State, v string) { s.DiskQuestion = v })
 	safety     = set([]plan.Answer{plan.Unknown, plan.Unsafe, plan.Safe}, func(s *plan.State, v plan.Answer) { s.Safety = v })
 	unsure     = set([]int{0, 1, 2, 3}, func(s *plan.State, v int) {
 		s.Safety, s.NoData = []plan.Answer{plan.Unknown, plan.Unsafe, plan.Safe, plan.Unsafe}[v], v == 3
@@ -289,23 +289,23 @@ func TestEveryState(t *testing.T) {
 			set([]*plan.Refusal{nil, {Reason: "InsufficientCapacity", Message: "m"}}, func(s *plan.State, v *plan.Refusal) { s.Refusal = v }),
 			set([]string{"", "InsufficientCapacity: m", "Other: x"}, func(s *plan.State, v string) { s.RefusedText = v }),
 			set([]string{"", "no df"}, func(s *plan.State, v string) { s.Unchecked = v }),
-			set([]string{"", "no record"}, func(s *plan.State, v string) { s.FreshProblem = v }),
+			set([]string{"", "no record"}, func(s *plan.State, v string) { s.InitialProblem = v }),
 		}},
 		{"old disk", []field{
 			asked, inProgress, ready, fenced, answered, noted(drained, wasOut), osd(oldOSD), in, up, safety, stuck, turn, usage, running, podsThere, closing,
 			set([]float64{1, 0.5}, func(s *plan.State, v float64) { s.Weight = v }),
 		}},
 		{"slot", []field{
-			always(func(s *plan.State) { s.Answered = true }),
+			always(func(s *plan.State) { s.CephAnswered = true }),
 			asked, inProgress, ready, fenced, noted(tried, failed, lost, settled, raw), osd(gone, free), running, podsThere, closing, making, matched, question, disks,
 		}},
 		{"slot, and its node is busy", []field{
-			always(func(s *plan.State) { s.Answered, s.NodeBusy, s.Writer = true, true, "Job scan" }),
+			always(func(s *plan.State) { s.CephAnswered, s.NodeBusy, s.DiskWriter = true, true, "Job scan" }),
 			asked, inProgress, ready, fenced, noted(tried, settled), osd(gone, free), running, podsThere, making, matched,
 		}},
 		{"abandon", []field{
 			always(func(s *plan.State) {
-				s.Answered, s.Requested, s.InProgress, s.Fenced, s.Ready = true, true, true, true, true
+				s.CephAnswered, s.Requested, s.InProgress, s.Fenced, s.ReadyForSwap = true, true, true, true, true
 			}),
 			abandoned, noted(tried, failed, lost), osd(gone, free, oldOSD, newOSD), running, podsThere, closing, making, zapping, unsure, node,
 		}},
@@ -313,12 +313,12 @@ func TestEveryState(t *testing.T) {
 			asked, inProgress, ready, fenced, answered, noted(tried, failed, replaced), osd(gone, free, newOSD), isNew, up, in, unsure, running, podsThere, making, whole, matched,
 		}},
 		{"new disk, proven or not", []field{
-			always(func(s *plan.State) { s.Answered, s.InProgress, s.Fenced, s.Ready = true, true, true, true }),
+			always(func(s *plan.State) { s.CephAnswered, s.InProgress, s.Fenced, s.ReadyForSwap = true, true, true, true }),
 			asked, noted(failed, unproven), osd(newOSD), isNew, up, unsure, running, podsThere, making, found, matched, node, abandoned,
 		}},
 		{"new disk given up", []field{
 			always(func(s *plan.State) {
-				s.Answered, s.Requested, s.InProgress, s.Fenced, s.Ready, s.Abandon = true, true, true, true, true, plan.ConfirmedAbandon
+				s.CephAnswered, s.Requested, s.InProgress, s.Fenced, s.ReadyForSwap, s.Abandon = true, true, true, true, true, plan.ConfirmedAbandon
 			}),
 			noted(tried, failed), osd(newOSD), isNew, up, in, unsure, running, podsThere, making, found, matched,
 		}},
@@ -356,7 +356,7 @@ type world struct {
 
 func newWorld(change ...func(*plan.SavedState)) *world {
 	n := *note(change...)
-	return &world{s: plan.State{ID: 5, Answered: true, Exists: true, Up: true, In: true, UUID: oldUUID, Weight: 1, Replicas: 1, Requested: true, Fresh: n, Usage: true, PGs: 10,
+	return &world{s: plan.State{ID: 5, CephAnswered: true, Exists: true, Up: true, In: true, UUID: oldUUID, Weight: 1, Replicas: 1, Requested: true, Initial: n, UsageKnown: true, PGs: 10,
 		Safety: plan.Unsafe, SafetyWhy: "PGs are mapped to it"}}
 }
 
@@ -369,12 +369,12 @@ func (w *world) do(a plan.Action) {
 	}
 	switch a.Kind {
 	case plan.Accept:
-		f := s.Fresh
+		f := s.Initial
 		s.Saved, s.InProgress, s.Fenced = &f, true, true
 	case plan.Fence:
 		s.InProgress, s.Fenced = true, true
 	case plan.ClearReadyForSwap:
-		s.Ready = false
+		s.ReadyForSwap = false
 	case plan.RecordDrainStart:
 		n.Drain = &plan.Drain{Since: time.Unix(0, 0), PGs: 10}
 		if s.In && !n.Before.In {
@@ -392,14 +392,14 @@ func (w *world) do(a plan.Action) {
 	case plan.Down:
 		s.Up = false
 	case plan.StartCloseJob:
-		s.Close, s.CloseLost = plan.Running, s.Forcing()
+		s.Close, s.CloseChecksDeviceLost = plan.Running, s.NeedsForcedDestroy()
 	case plan.DeleteCloseJob:
 		s.Close = plan.Terminating
 	case plan.Destroy, plan.Reclaim:
-		s.Destroyed, s.UUID, s.New, s.Up, s.Found, s.Verified, s.Incomplete = true, zero, false, false, false, false, false
+		s.Destroyed, s.UUID, s.New, s.Up, s.NewOSDFound, s.Verified, s.Incomplete = true, zero, false, false, false, false, false
 		w.destroyed++
 	case plan.MarkReadyForSwap:
-		s.Ready, s.InProgress, s.Fenced = true, true, true
+		s.ReadyForSwap, s.InProgress, s.Fenced = true, true, true
 	case plan.RecordNodeDisks:
 		n.Disks = s.Disks
 		s.Saved = &n
@@ -430,11 +430,11 @@ func (w *world) do(a plan.Action) {
 		s.Saved = &n
 	case plan.Handover:
 		n.Replaced = s.UUID
-		s.Saved, s.InProgress, s.Fenced, s.Ready, s.Requested, s.Replicas = &n, false, false, false, false, 1
+		s.Saved, s.InProgress, s.Fenced, s.ReadyForSwap, s.Requested, s.Replicas = &n, false, false, false, false, 1
 	case plan.Complete, plan.DropSavedState:
 		s.Saved = nil
 	case plan.Release:
-		s.Saved, s.InProgress, s.Fenced, s.Ready, s.Replicas = nil, false, false, false, n.Before.Replicas
+		s.Saved, s.InProgress, s.Fenced, s.ReadyForSwap, s.Replicas = nil, false, false, false, n.Before.Replicas
 	case plan.Purge:
 		s.Exists, s.Destroyed, s.UUID = false, false, ""
 	case plan.StartZapJob:
@@ -493,7 +493,7 @@ func (w *world) advance(r *rand.Rand, failures *int) {
 	case plan.Running:
 		switch {
 		case s.UUID == newUUID && s.New: // the same Job again, after one that has not reported
-			if s.Prepare, s.Verified = plan.Succeeded, s.Found && r.IntN(2) == 0; !s.Found {
+			if s.Prepare, s.Verified = plan.Succeeded, s.NewOSDFound && r.IntN(2) == 0; !s.NewOSDFound {
 				s.Prepare, s.Incomplete = plan.Failed, true
 			}
 		case *failures > 0 && r.IntN(2) == 0:
@@ -506,7 +506,7 @@ func (w *world) advance(r *rand.Rand, failures *int) {
 				s.Exists, s.Destroyed, s.UUID, s.New = true, false, newUUID, true
 			}
 		default:
-			s.Prepare, s.Exists, s.Destroyed, s.UUID, s.New, s.Found = plan.Succeeded, true, false, newUUID, true, true
+			s.Prepare, s.Exists, s.Destroyed, s.UUID, s.New, s.NewOSDFound = plan.Succeeded, true, false, newUUID, true, true
 			s.Verified = r.IntN(2) == 0
 		}
 	case plan.Failed, plan.Succeeded:
@@ -515,10 +515,10 @@ func (w *world) advance(r *rand.Rand, failures *int) {
 		s.Prepare = plan.NoJob
 	}
 	s.Disks = []string{"serial OLD"}
-	if s.Ready && s.Match == nil && r.IntN(3) == 0 {
+	if s.ReadyForSwap && s.Match == nil && r.IntN(3) == 0 {
 		s.Match = &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "the slot"}
 	}
-	if !s.Ready {
+	if !s.ReadyForSwap {
 		s.Match = nil
 	}
 }
@@ -556,7 +556,7 @@ func TestFlow(t *testing.T) {
 					}
 					w.advance(r, &failures)
 				}
-				if s := w.s; s.UUID != newUUID || !s.Up || !s.In || s.InProgress || s.Fenced || s.Ready || s.Saved != nil || s.Prepare != plan.NoJob && s.Prepare != plan.Terminating || s.Close != plan.NoJob {
+				if s := w.s; s.UUID != newUUID || !s.Up || !s.In || s.InProgress || s.Fenced || s.ReadyForSwap || s.Saved != nil || s.Prepare != plan.NoJob && s.Prepare != plan.Terminating || s.Close != plan.NoJob {
 					t.Fatalf("seed %d ends with %+v\n%s", seed, s, strings.Join(trail, "\n"))
 				}
 			}
@@ -594,7 +594,7 @@ func TestCancel(t *testing.T) {
 					w.advance(r, &none)
 				}
 				s := w.s
-				marks := s.InProgress || s.Fenced || s.Ready || s.Saved != nil || s.Close != plan.NoJob
+				marks := s.InProgress || s.Fenced || s.ReadyForSwap || s.Saved != nil || s.Close != plan.NoJob
 				switch {
 				case marks:
 					t.Fatalf("at %d, seed %d: marks are left: %+v", at, seed, s)
@@ -658,7 +658,7 @@ func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
 		{"no other disk", func(*plan.State) {}, plan.Wait, "PrepareFailed", "has never run"},
 		{"the same disk", func(s *plan.State) { s.Match = first }, plan.Wait, "PrepareFailed", "retried at 00:10:00 UTC"},
 		{"another disk", func(s *plan.State) { s.Match = second }, plan.Reclaim, "Reclaim", "/dev/sdy (serial NEWER)"},
-		{"another disk, and the OSD turns out to be made", func(s *plan.State) { s.Match, s.Found, s.Verified = second, true, true }, plan.Handover, "Handover", ""},
+		{"another disk, and the OSD turns out to be made", func(s *plan.State) { s.Match, s.NewOSDFound, s.Verified = second, true, true }, plan.Handover, "Handover", ""},
 		{"another disk, before the failure is noted", func(s *plan.State) { s.Match, s.Saved = second, note(tried) }, plan.RecordPrepareFailure, "RecordPrepareFailure", "claimed by the failed attempt"},
 		{"another disk, and Ceph is not sure", func(s *plan.State) { s.Match, s.Safety = second, plan.Unknown }, plan.Wait, "NotSafeToDestroy", "never run"},
 		{"another disk, and PGs that wait for this OSD are not clean", func(s *plan.State) {
@@ -668,12 +668,14 @@ func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
 		{"the slot is given up while the Job runs", func(s *plan.State) { s.Abandon, s.Prepare = plan.ConfirmedAbandon, plan.Running }, plan.Wait, "Preparing", ""},
 		{"another disk, and the OSD has run", func(s *plan.State) { s.Match, s.New = second, false }, plan.Wait, "PrepareFailed", ""},
 		{"Job deleted before the failure was recorded", func(s *plan.State) { s.Prepare, s.Saved = plan.NoJob, note(tried) }, plan.RecordPrepareFailure, "RecordPrepareFailure", "its Job was deleted before it finished"},
-		{"the same, and the OSD turns out to be made", func(s *plan.State) { s.Prepare, s.Saved, s.Found = plan.NoJob, note(tried), true }, plan.StartVerifyJob, "StartVerifyJob", ""},
-		{"the same, and the node proves it", func(s *plan.State) { s.Prepare, s.Saved, s.Found, s.Verified = plan.NoJob, note(tried), true, true }, plan.Handover, "Handover", ""},
+		{"the same, and the OSD turns out to be made", func(s *plan.State) { s.Prepare, s.Saved, s.NewOSDFound = plan.NoJob, note(tried), true }, plan.StartVerifyJob, "StartVerifyJob", ""},
+		{"the same, and the node proves it", func(s *plan.State) {
+			s.Prepare, s.Saved, s.NewOSDFound, s.Verified = plan.NoJob, note(tried), true, true
+		}, plan.Handover, "Handover", ""},
 		{"Job deleted", func(s *plan.State) { s.Prepare = plan.NoJob }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
 		{"the next try is due", func(s *plan.State) { s.Prepare = plan.Retry }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
 	} {
-		s := plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: newUUID, Requested: true, InProgress: true, Fenced: true, Ready: true,
+		s := plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: newUUID, Requested: true, InProgress: true, Fenced: true, ReadyForSwap: true,
 			Saved: note(failed), Prepare: plan.Failed, Safety: plan.Safe, RetryAt: time.Unix(600, 0)}
 		c.change(&s)
 		a := plan.Next(s)
@@ -687,12 +689,12 @@ func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
 // is reclaimed and the disk prepared again.
 func TestUnreportedOSDIsVerified(t *testing.T) {
 	base := func(change func(*plan.State)) plan.State {
-		s := plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: newUUID, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: note(tried), Safety: plan.Safe, Found: true,
+		s := plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: newUUID, Requested: true, InProgress: true, Fenced: true, ReadyForSwap: true, Saved: note(tried), Safety: plan.Safe, NewOSDFound: true,
 			RetryAt: time.Unix(600, 0), Match: &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}}
 		change(&s)
 		return s
 	}
-	noted := func(s *plan.State) { s.Found, s.Saved = false, note(unproven) }
+	noted := func(s *plan.State) { s.NewOSDFound, s.Saved = false, note(unproven) }
 	for _, c := range []struct {
 		name        string
 		change      func(*plan.State)
@@ -713,10 +715,10 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 		{"proven", func(s *plan.State) { s.Prepare, s.Verified = plan.Succeeded, true }, plan.Handover, "Handover", ""},
 		{"proven before its Job has ended", func(s *plan.State) { s.Prepare, s.Verified = plan.Running, true }, plan.Handover, "Handover", ""},
 		{"claimed and incomplete", func(s *plan.State) {
-			s.Prepare, s.Found, s.Incomplete, s.PrepareProblem = plan.Failed, false, true, "OSDIDClaimed: osd.5 is claimed"
+			s.Prepare, s.NewOSDFound, s.Incomplete, s.PrepareProblem = plan.Failed, false, true, "OSDIDClaimed: osd.5 is claimed"
 		}, plan.RecordPrepareFailure, "RecordPrepareFailure", "OSDIDClaimed"},
 		{"the same, when a failure was noted before", func(s *plan.State) {
-			s.Prepare, s.Found, s.Incomplete, s.Saved = plan.Failed, false, true, note(failed)
+			s.Prepare, s.NewOSDFound, s.Incomplete, s.Saved = plan.Failed, false, true, note(failed)
 		}, plan.RecordPrepareFailure, "RecordPrepareFailure", ""},
 		{"claimed and incomplete, noted", func(s *plan.State) { noted(s); s.Prepare = plan.Failed }, plan.Wait, "PrepareFailed", "claimed by the failed attempt"},
 		{"claimed and incomplete, and the next try is due", func(s *plan.State) { noted(s); s.Prepare = plan.Retry }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
@@ -738,13 +740,13 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 
 func TestWaitsNameTheBlocker(t *testing.T) {
 	base := func(change func(*plan.State)) plan.State {
-		s := plan.State{ID: 5, Answered: true, Exists: true, UUID: oldUUID, Requested: true, InProgress: true, Fenced: true, Replicas: 1, Saved: note(drained), Usage: true}
+		s := plan.State{ID: 5, CephAnswered: true, Exists: true, UUID: oldUUID, Requested: true, InProgress: true, Fenced: true, Replicas: 1, Saved: note(drained), UsageKnown: true}
 		change(&s)
 		return s
 	}
 	free := func(change func(*plan.State)) plan.State {
 		return base(func(s *plan.State) {
-			s.Destroyed, s.UUID, s.Replicas, s.Ready = true, zero, 0, true
+			s.Destroyed, s.UUID, s.Replicas, s.ReadyForSwap = true, zero, 0, true
 			change(s)
 		})
 	}
@@ -754,13 +756,13 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 		reason, has string
 	}{
 		{base(func(s *plan.State) { s.Safety, s.SafetyWhy, s.Up = plan.Unsafe, "PGs are mapped to it", true }), cephv1.OSDReplacementDraining, "Draining", "PGs are mapped to it"},
-		{base(func(s *plan.State) { s.Safety, s.Stuck = plan.Unsafe, true }), cephv1.OSDReplacementDraining, "DrainStalled", "failure domain"},
-		{base(func(s *plan.State) { s.In, s.Turn = true, "it waits for osd.3" }), cephv1.OSDReplacementAccepted, "Queued", "osd.3"},
-		{base(func(s *plan.State) { s.Answered, s.Unreachable = false, "timed out" }), cephv1.OSDReplacementDraining, "CephUnreachable", "timed out"},
+		{base(func(s *plan.State) { s.Safety, s.DrainStalled = plan.Unsafe, true }), cephv1.OSDReplacementDraining, "DrainStalled", "failure domain"},
+		{base(func(s *plan.State) { s.In, s.QueueReason = true, "it waits for osd.3" }), cephv1.OSDReplacementAccepted, "Queued", "osd.3"},
+		{base(func(s *plan.State) { s.CephAnswered, s.Unreachable = false, "timed out" }), cephv1.OSDReplacementDraining, "CephUnreachable", "timed out"},
 		{base(func(s *plan.State) { s.Replicas, s.Pods, s.PodsHint = 0, []string{"p1"}, "node n1 does not answer" }), cephv1.OSDReplacementDestroying, "PodsTerminating", "node n1 does not answer"},
 		{free(func(*plan.State) {}), cephv1.OSDReplacementReadyForSwap, "AwaitingSwap", "serial OLD, /dev/sdb on node n1"},
 		{free(func(s *plan.State) {
-			s.Question = "two disks could be meant"
+			s.DiskQuestion = "two disks could be meant"
 		}), cephv1.OSDReplacementReadyForSwap, "NewDiskAmbiguous", "osd.rook.io/replace-with="},
 		{free(func(s *plan.State) { s.Saved, s.Prepare = note(failed), plan.Failed }), cephv1.OSDReplacementProvisioning, "PrepareFailed", "mkfs failed"},
 	} {
@@ -798,8 +800,8 @@ func TestReusedID(t *testing.T) {
 			for _, abandon := range []plan.Abandon{plan.NoAbandon, plan.ConfirmedAbandon} {
 				for _, elsewhere := range []string{"", "n9"} {
 					for _, found := range []bool{false, true} {
-						s := plan.State{ID: 5, Saved: note(change), InProgress: true, Fenced: true, Ready: true, Answered: true, Exists: true, New: true, UUID: newUUID, NoData: true, Safety: plan.Safe,
-							Prepare: job, Abandon: abandon, Elsewhere: elsewhere, Foreign: true, Found: found && elsewhere == ""}
+						s := plan.State{ID: 5, Saved: note(change), InProgress: true, Fenced: true, ReadyForSwap: true, CephAnswered: true, Exists: true, New: true, UUID: newUUID, NoData: true, Safety: plan.Safe,
+							Prepare: job, Abandon: abandon, FoundOnOtherNode: elsewhere, ForeignUUID: true, NewOSDFound: found && elsewhere == ""}
 						switch a := plan.Next(s); {
 						case a.Kind == plan.Reclaim || a.Kind == plan.Purge || a.Kind == plan.DeleteDeployment:
 							t.Errorf("%+v: %s", s, a.Kind)
@@ -813,11 +815,11 @@ func TestReusedID(t *testing.T) {
 			}
 		}
 	}
-	s := plan.State{ID: 5, Saved: note(failed), InProgress: true, Fenced: true, Answered: true, Exists: true, New: true, UUID: newUUID, Safety: plan.Safe, Prepare: plan.Retry, Foreign: true}
+	s := plan.State{ID: 5, Saved: note(failed), InProgress: true, Fenced: true, CephAnswered: true, Exists: true, New: true, UUID: newUUID, Safety: plan.Safe, Prepare: plan.Retry, ForeignUUID: true}
 	if a := plan.Next(s); a.Reason != "OSDIDTaken" || !a.Blocked || a.Hint == "" {
 		t.Errorf("%+v", a)
 	}
-	s.Foreign = false
+	s.ForeignUUID = false
 	if a := plan.Next(s); a.Kind != plan.Reclaim {
 		t.Errorf("the claim of an attempt: %+v", a)
 	}
@@ -830,7 +832,7 @@ func TestANewOSDThatIsPurged(t *testing.T) {
 		exists   bool
 		want     plan.Kind
 	}{{0, false, plan.DeleteDeployment}, {1, false, plan.DropSavedState}, {0, true, plan.DropSavedState}} {
-		a := plan.Next(plan.State{ID: 5, Saved: note(replaced), Answered: true, Exists: c.exists, Destroyed: c.exists, Replicas: c.replicas})
+		a := plan.Next(plan.State{ID: 5, Saved: note(replaced), CephAnswered: true, Exists: c.exists, Destroyed: c.exists, Replicas: c.replicas})
 		if a.Kind != c.want {
 			t.Errorf("%+v: %+v", c, a)
 		}
@@ -839,7 +841,7 @@ func TestANewOSDThatIsPurged(t *testing.T) {
 
 // A cancel does not start a second pod while the first is terminating.
 func TestACancelWaitsForThePod(t *testing.T) {
-	s := plan.State{ID: 5, Answered: true, Exists: true, In: true, Weight: 1, UUID: oldUUID, InProgress: true, Fenced: true, Saved: note(drained), Pods: []string{"p1"}, PodsHint: "node n1 does not answer"}
+	s := plan.State{ID: 5, CephAnswered: true, Exists: true, In: true, Weight: 1, UUID: oldUUID, InProgress: true, Fenced: true, Saved: note(drained), Pods: []string{"p1"}, PodsHint: "node n1 does not answer"}
 	if a := plan.Next(s); a.Reason != "PodsTerminating" || a.Phase != cephv1.OSDReplacementCancelling || !a.Blocked {
 		t.Errorf("%+v", a)
 	}
@@ -851,7 +853,7 @@ func TestACancelWaitsForThePod(t *testing.T) {
 
 // An OSD on a deleted node can be abandoned without wiping.
 func TestAbandonOnDeletedNode(t *testing.T) {
-	s := plan.State{ID: 5, Answered: true, InProgress: true, Fenced: true, Ready: true, Abandon: plan.ConfirmedAbandon, Saved: note(withDB), NodeProblem: "node n1 does not exist"}
+	s := plan.State{ID: 5, CephAnswered: true, InProgress: true, Fenced: true, ReadyForSwap: true, Abandon: plan.ConfirmedAbandon, Saved: note(withDB), NodeProblem: "node n1 does not exist"}
 	if a := plan.Next(s); a.Kind != plan.Wait || !a.Blocked {
 		t.Errorf("the cache does not have the node: %+v", a)
 	}
@@ -868,7 +870,7 @@ func TestAbandonOnDeletedNode(t *testing.T) {
 // A plain OSD's id can only disappear through a manual purge, because ceph-volume and its rollback
 // are not used.
 func TestPurgedAfterTheClaim(t *testing.T) {
-	s := plan.State{ID: 5, Answered: true, InProgress: true, Fenced: true, Ready: true, Requested: true, Saved: note(raw), Prepare: plan.Failed}
+	s := plan.State{ID: 5, CephAnswered: true, InProgress: true, Fenced: true, ReadyForSwap: true, Requested: true, Saved: note(raw), Prepare: plan.Failed}
 	if a := plan.Next(s); a.Kind != plan.DeletePrepareJob {
 		t.Errorf("plain, and its Job: %+v", a)
 	}

@@ -25,18 +25,18 @@ func TestTheOldDiskOfAVolumeWithoutASerial(t *testing.T) {
 // chassis.
 func TestTheSlotOfTheDiskToPull(t *testing.T) {
 	n := SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Data: wire.Part{Serial: "S", ByPath: "/dev/disk/by-path/x", Slot: "pci-0"}}}
-	if got := n.Disk(); got != "serial S, /dev/disk/by-path/x, slot pci-0 on node n1" {
+	if got := n.DescribeDisk(); got != "serial S, /dev/disk/by-path/x, slot pci-0 on node n1" {
 		t.Errorf("%q", got)
 	}
 	n.Record.Data.Enclosure, n.Record.Data.Bay = "0x5003", "Slot 05"
-	if got := n.Disk(); got != `serial S, /dev/disk/by-path/x, slot "Slot 05" of enclosure 0x5003 on node n1` {
+	if got := n.DescribeDisk(); got != `serial S, /dev/disk/by-path/x, slot "Slot 05" of enclosure 0x5003 on node n1` {
 		t.Errorf("%q", got)
 	}
 	if old := n.Pending("").Old; old.Enclosure != "0x5003" || old.Bay != "Slot 05" {
 		t.Errorf("%+v", old)
 	}
 	var before SavedState
-	if err := json.Unmarshal([]byte(`{"uuid":"u5","node":"n1","record":{"id":5,"uuid":"u5","data":{"path":"/dev/sdb","slot":"pci-0"}}}`), &before); err != nil || before.Pending("").Old.Bay != "" || Slot(before.Pull()) != "pci-0" {
+	if err := json.Unmarshal([]byte(`{"uuid":"u5","node":"n1","record":{"id":5,"uuid":"u5","data":{"path":"/dev/sdb","slot":"pci-0"}}}`), &before); err != nil || before.Pending("").Old.Bay != "" || Slot(before.PartToPull()) != "pci-0" {
 		t.Errorf("an older note: %+v, %v", before, err)
 	}
 }

@@ -66,9 +66,9 @@ func (s State) planNewPVCs() Action {
 		return s.do(RemoveBucket, phase, "removing the empty CRUSH bucket "+s.EmptyBucket)
 	case !s.Exists:
 		return s.do(DeleteDeployment, phase, "the OSD was purged: removing its Deployment")
-	case s.Found:
+	case s.NewOSDFound:
 		return s.do(Handover, phase, "PVC "+s.PVCs.New+" carries the OSD: rebuilding its Deployment")
-	case s.Elsewhere != "":
+	case s.FoundOnOtherNode != "":
 		return s.planReusedID(phase)
 	case s.PVCs.New == "":
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, and no PVC carries it", s.ID, s.UUID),

@@ -147,9 +147,9 @@ func (n SavedState) Plain() bool {
 // NeedsCloseJob reports whether the OSD's dm-crypt mappings outlast its pod. Those of PVCs do not.
 func (n SavedState) NeedsCloseJob() bool { return n.Record.Encrypted && n.Record.Volumes == nil }
 
-// Pull returns the part on the disk being replaced: the data, or the database in a metadata device
+// PartToPull returns the part on the disk being replaced: the data, or the database in a metadata device
 // replacement.
-func (n SavedState) Pull() wire.Part {
+func (n SavedState) PartToPull() wire.Part {
 	if n.Set == nil || n.Set.Kind != OnMetadata {
 		return n.Record.Data
 	}
@@ -161,9 +161,9 @@ func (n SavedState) Pull() wire.Part {
 	return wire.Part{}
 }
 
-// Old returns the identity of the disk to pull, for matching on the node.
-func (n SavedState) Old() wire.Disk {
-	d := n.Pull()
+// OldDisk returns the identity of the disk to pull, for matching on the node.
+func (n SavedState) OldDisk() wire.Disk {
+	d := n.PartToPull()
 	old := wire.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID, Size: d.Size, Rotational: d.Rotational}
 	unidentifiedLV := d.LV != "" && d.Serial == "" && d.WWN == ""
 	switch {
@@ -180,7 +180,7 @@ func (n SavedState) Old() wire.Disk {
 // Pending returns the description that the node needs to match a new disk.
 func (n SavedState) Pending(with string) wire.Pending {
 	p := wire.Pending{
-		OSD: n.Record.ID, UUID: n.UUID, Old: n.Old(), Class: n.Before.Class, With: with,
+		OSD: n.Record.ID, UUID: n.UUID, Old: n.OldDisk(), Class: n.Before.Class, With: with,
 		DBLV: n.Record.DB != nil || n.Record.WAL != nil, Before: n.Disks,
 	}
 	if n.Set != nil && n.Set.Kind == OnMetadata {
@@ -250,12 +250,12 @@ func (n SavedState) OwnDisk() string {
 	return d.Path
 }
 
-// Disk describes the disk to pull for messages: serial, path and slot, if known.
-func (n SavedState) Disk() string {
+// DescribeDisk describes the disk to pull for messages: serial, path and slot, if known.
+func (n SavedState) DescribeDisk() string {
 	if v := n.Record.Volumes; v != nil {
 		return "of PVC " + v.Data
 	}
-	d := n.Pull()
+	d := n.PartToPull()
 	path := d.ByPath
 	if path == "" {
 		path = d.ByID

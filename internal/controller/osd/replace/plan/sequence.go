@@ -60,7 +60,7 @@ func (s State) planRecreation() Action {
 
 // planSwappedDisk asks for the old disk to be swapped, and then prepares the new one.
 func (s State) planSwappedDisk() Action {
-	if !s.Ready {
+	if !s.ReadyForSwap {
 		return s.markReady(cephv1.OSDReplacementReadyForSwap)
 	}
 	return s.planNewDisk()
@@ -79,7 +79,7 @@ func (s State) awaitNode(phase cephv1.OSDReplacementPhase) (Action, bool) {
 func (s State) planOwnDisk() Action {
 	phase := cephv1.OSDReplacementProvisioning
 	switch a := s.planNewDisk(); {
-	case s.Ready:
+	case s.ReadyForSwap:
 		return s.do(ClearReadyForSwap, phase, "the OSD is being recreated on its disk, which must not be pulled")
 	case a.Kind != StartPrepareJob:
 		return a
@@ -100,7 +100,7 @@ func (s State) prepareRemoval(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	case s.OnlyIfOut && !failedOnReadyNode:
 		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered",
 			"the OSD is no longer down and out on a ready node, so the operator withdraws its request"), true
-	case s.Saved.Drain == nil && !s.Announced:
+	case s.Saved.Drain == nil && !s.ForecastPublished:
 		return s.wait(phase, "PublishingForecast", "publishing the forecast before any data moves"), true
 	case markedOut && s.CrushWeight > 0 && mayHoldData:
 		return s.do(ZeroCrushWeight, phase, "setting the OSD's CRUSH weight to 0"), true
@@ -149,5 +149,5 @@ func (s State) planCleanup() Action {
 	case s.Zap.deletable():
 		return s.do(DeleteZapJob, phase, "deleting the Job that wiped the volumes")
 	}
-	return s.do(CompleteRemoval, phase, "removed; its data stays on the disk "+s.Saved.Disk()+", and that space is not used again until you wipe it")
+	return s.do(CompleteRemoval, phase, "removed; its data stays on the disk "+s.Saved.DescribeDisk()+", and that space is not used again until you wipe it")
 }

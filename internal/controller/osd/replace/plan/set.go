@@ -73,24 +73,24 @@ func (s *Set) IDs() []int {
 // Sibling is the observed state of another OSD in the set.
 type Sibling struct {
 	Member
-	// Claimed is true if its saved state names this set; Requested if its request annotation is
+	// Joined is true if its saved state names this set; Requested if its request annotation is
 	// valid.
-	Claimed, Requested bool
-	// Why explains to the user why it is not Claimed.
-	Why string
-	// Gone: Ceph has no OSD of that uuid any more.
-	Gone bool
+	Joined, Requested bool
+	// NotJoinedReason explains to the user why it is not Claimed.
+	NotJoinedReason string
+	// OldOSDGone: Ceph has no OSD of that uuid any more.
+	OldOSDGone bool
 	// In comes from the OSD map. Running is true if the OSD is up or its pod is ready.
 	In, Running bool
 	// Stopped is true if it is scaled to 0 and has no pods.
 	Stopped bool
 	Safe    Answer
-	// Dead is true if its SavedState.Dead is set.
-	Dead bool
+	// FailureRecorded is true if its SavedState.Dead is set.
+	FailureRecorded bool
 	// Attempt is its latest attempt.
 	Attempt *Attempt
-	// Free is true if no earlier attempt blocks its next one.
-	Free bool
+	// MayStartAttempt is true if no earlier attempt blocks its next one.
+	MayStartAttempt bool
 	// Prepared is true if a new OSD with its id was found on a disk.
 	Prepared bool
 }
@@ -99,21 +99,21 @@ func (m Sibling) String() string { return fmt.Sprintf("osd.%d", m.ID) }
 
 // draining reports whether the sibling is still in, or not safe to destroy yet.
 func (m Sibling) draining() bool {
-	if m.Gone {
+	if m.OldOSDGone {
 		return false
 	}
 	return m.In || m.Safe != Safe
 }
 
 // runs reports whether the sibling's old OSD is running.
-func (m Sibling) runs() bool { return !m.Gone && m.Running }
+func (m Sibling) runs() bool { return !m.OldOSDGone && m.Running }
 
 // blocksForcedDestroy reports whether the sibling is yet to be recorded as failed, or to be stopped.
 func (m Sibling) blocksForcedDestroy() bool {
-	if m.Gone {
+	if m.OldOSDGone {
 		return false
 	}
-	return !m.Dead || !m.Stopped
+	return !m.FailureRecorded || !m.Stopped
 }
 
 // setKind returns the kind of the OSD's set, or "" if it is replaced alone.
@@ -152,17 +152,17 @@ func (s State) awaitMembers(phase cephv1.OSDReplacementPhase) (Action, bool) {
 			"cancel the replacement and request it again if no OSD is destroyed yet; otherwise move that OSD away first"), true
 	}
 	for _, m := range s.Siblings {
-		joined := m.Claimed && m.Requested
-		if m.Gone || joined {
+		joined := m.Joined && m.Requested
+		if m.OldOSDGone || joined {
 			continue
 		}
 		switch {
-		case m.Claimed:
+		case m.Joined:
 			return s.wait(phase, "SiblingsNotAccepted", fmt.Sprintf("%s on %s is returning to service", m, s.sharedDevice())), true
-		case m.Why == "":
+		case m.NotJoinedReason == "":
 			return s.wait(phase, "SiblingsNotAccepted", fmt.Sprintf("%s on %s has not been accepted yet", m, s.sharedDevice())), true
 		default:
-			return s.block(phase, "SiblingsNotAccepted", fmt.Sprintf("%s on %s cannot join the replacement: %s", m, s.sharedDevice(), m.Why),
+			return s.block(phase, "SiblingsNotAccepted", fmt.Sprintf("%s on %s cannot join the replacement: %s", m, s.sharedDevice(), m.NotJoinedReason),
 				"the OSDs on it are replaced together: correct that; or cancel the others, and abandon any that is destroyed").poll(PollCeph), true
 		}
 	}
@@ -173,7 +173,7 @@ func (s State) awaitMembers(phase cephv1.OSDReplacementPhase) (Action, bool) {
 func (s State) Remaining() []int {
 	ids := []int{s.ID}
 	for _, m := range s.Siblings {
-		if !m.Gone {
+		if !m.OldOSDGone {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -195,12 +195,12 @@ func (s State) metadataDeviceDead() bool {
 
 // lossAllowed reports whether the user has accepted data loss and the device is dead. Acceptance
 // alone has no effect.
-func (s State) lossAllowed() bool { return s.Loss && s.metadataDeviceDead() }
+func (s State) lossAllowed() bool { return s.DataLossAccepted && s.metadataDeviceDead() }
 
 // recoveryExhausted reports whether loss is allowed, the set has been down long enough, and no PG
 // is still recovering.
 func (s State) recoveryExhausted() bool {
-	return s.lossAllowed() && s.Saved.Dead != nil && s.LongDead && s.Settled
+	return s.lossAllowed() && s.Saved.Dead != nil && s.GraceElapsed && s.PGsSettled
 }
 
 // mayForceDestroy reports whether the state permits destroying the OSD without safe-to-destroy.
@@ -209,10 +209,10 @@ func (s State) mayForceDestroy() bool {
 	return s.recoveryExhausted() && stopped && !slices.ContainsFunc(s.Siblings, Sibling.blocksForcedDestroy)
 }
 
-// Forcing reports whether the OSD is about to be destroyed although it is not safe to destroy. The
+// NeedsForcedDestroy reports whether the OSD is about to be destroyed although it is not safe to destroy. The
 // node must first confirm that the metadata device is lost, because OSDs can be down for other
 // reasons.
-func (s State) Forcing() bool { return s.Safety != Safe && s.mayForceDestroy() }
+func (s State) NeedsForcedDestroy() bool { return s.Safety != Safe && s.mayForceDestroy() }
 
 // planMetadataDeviceFailure plans for an OSD that is still scaled up and whose metadata device is dead.
 func (s State) planMetadataDeviceFailure(phase cephv1.OSDReplacementPhase) (Action, bool) {
@@ -221,20 +221,20 @@ func (s State) planMetadataDeviceFailure(phase cephv1.OSDReplacementPhase) (Acti
 		return Action{}, false
 	case s.Saved.Dead == nil:
 		return s.do(RecordMetadataDeviceFailure, phase, "recording that the OSD is down together with all others on its metadata device"), true
-	case !s.LongDead:
-		return s.wait(phase, "MetadataDeviceFailed", "all OSDs on the metadata device are down; waiting until "+clock(s.DeadDue)+" in case one recovers, "+
+	case !s.GraceElapsed:
+		return s.wait(phase, "MetadataDeviceFailed", "all OSDs on the metadata device are down; waiting until "+timeOfDay(s.GraceEnds)+" in case one recovers, "+
 			"which would show that the device works"), true
-	case !s.Settled:
+	case !s.PGsSettled:
 		return s.wait(phase, "MetadataDeviceFailed", "the metadata device is dead; waiting for Ceph to recover what it can from other copies"), true
 	}
 	return s.do(StopFailedOSD, cephv1.OSDReplacementDestroying,
 		"the metadata device is dead, and no more of its data can be recovered: stopping the OSD permanently"), true
 }
 
-func clock(t time.Time) string { return t.UTC().Format("15:04:05") + " UTC" }
+func timeOfDay(t time.Time) string { return t.UTC().Format("15:04:05") + " UTC" }
 
-// whyNotDead explains why the device does not count as dead.
-func (s State) whyNotDead() string {
+// whyDeviceNotDead explains why the device does not count as dead.
+func (s State) whyDeviceNotDead() string {
 	switch {
 	case s.NodeProblem != "":
 		return s.NodeProblem
@@ -249,23 +249,23 @@ func (s State) awaitSetDestroyed(phase cephv1.OSDReplacementPhase) (Action, bool
 	if a, ok := s.awaitMembers(phase); ok {
 		return a, true
 	}
-	left := s.siblingNames(func(m Sibling) bool { return !m.Gone })
+	left := s.siblingNames(func(m Sibling) bool { return !m.OldOSDGone })
 	if left == "" {
 		return Action{}, false
 	}
 	return s.wait(phase, "SiblingsNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.sharedDevice(), left)), true
 }
 
-// withClaimedDisk uses the last attempt's disk as the match if a sibling may already be on it, because the
+// withAssignedDisk uses the last attempt's disk as the match if a sibling may already be on it, because the
 // node then no longer reports it as blank.
-func (s State) withClaimedDisk() State {
+func (s State) withAssignedDisk() State {
 	a := s.Saved.Attempt
 	if a == nil || s.Match != nil || s.setKind() == "" {
 		return s
 	}
 	if s.setKind() == OnMetadata || s.siblingNames(func(m Sibling) bool { return m.Prepared }) != "" {
 		s.Match = &wire.Match{OSD: s.ID, Device: a.Device, Serial: a.Serial, Proof: a.Proof}
-		s.Question = ""
+		s.DiskQuestion = ""
 	}
 	return s
 }
@@ -276,16 +276,16 @@ func (s State) withClaimedDisk() State {
 func (s State) siblingToAwait() string {
 	mine := s.Saved.Attempt
 	for _, m := range s.Siblings {
-		awaitsPreparation := m.Claimed && m.Gone && !m.Prepared
+		awaitsPreparation := m.Joined && m.OldOSDGone && !m.Prepared
 		if !awaitsPreparation {
 			continue
 		}
 		switch {
 		case s.setKind() == OnDisk && !mine.sameLayout(m.Attempt):
 			return fmt.Sprintf("%s has not been assigned its share of %s yet", m, mine.Device)
-		case s.setKind() == OnMetadata && !s.Begun && !mine.sameDisk(m.Attempt):
+		case s.setKind() == OnMetadata && !s.NewDeviceInUse && !mine.sameDisk(m.Attempt):
 			return fmt.Sprintf("%s has not been assigned %s yet", m, attemptedDisk(mine))
-		case m.ID < s.ID && m.Free && mine.sameLayout(m.Attempt):
+		case m.ID < s.ID && m.MayStartAttempt && mine.sameLayout(m.Attempt):
 			return fmt.Sprintf("%s comes first", m)
 		}
 	}
@@ -310,7 +310,7 @@ func (s State) Shares() []string {
 	}
 	uuids := []string{s.Saved.UUID}
 	for _, m := range s.Siblings {
-		if m.Claimed {
+		if m.Joined {
 			uuids = append(uuids, m.UUID)
 		}
 	}
@@ -326,5 +326,5 @@ func (s State) unpreparedSiblings() string {
 	if s.setKind() != OnDisk {
 		return ""
 	}
-	return s.siblingNames(func(m Sibling) bool { return m.Claimed && !m.Prepared })
+	return s.siblingNames(func(m Sibling) bool { return m.Joined && !m.Prepared })
 }

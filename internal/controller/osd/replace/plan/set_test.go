@@ -38,41 +38,43 @@ func notesOf(changes ...func(*plan.SavedState)) field {
 // siblings enumerates the relevant sibling states.
 func siblings() field {
 	m := func(change func(*plan.Sibling)) []plan.Sibling {
-		x := plan.Sibling{Member: plan.Member{ID: 4, UUID: siblingUUID}, Claimed: true, Requested: true}
+		x := plan.Sibling{Member: plan.Member{ID: 4, UUID: siblingUUID}, Joined: true, Requested: true}
 		change(&x)
 		return []plan.Sibling{x}
 	}
 	attempt := &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW"}
 	return set([][]plan.Sibling{
 		m(func(m *plan.Sibling) { m.In, m.Running = true, true }),
-		m(func(m *plan.Sibling) { m.Claimed, m.In, m.Running = false, true, true }),
-		m(func(m *plan.Sibling) { m.Claimed, m.Why, m.Running = false, "fenced", true }),
+		m(func(m *plan.Sibling) { m.Joined, m.In, m.Running = false, true, true }),
+		m(func(m *plan.Sibling) { m.Joined, m.NotJoinedReason, m.Running = false, "fenced", true }),
 		m(func(m *plan.Sibling) { m.Requested, m.Running = false, true }),
 		m(func(m *plan.Sibling) { m.Running, m.Safe = true, plan.Unsafe }),
 		m(func(m *plan.Sibling) { m.Running, m.Safe = true, plan.Safe }),
 		m(func(m *plan.Sibling) { m.Stopped, m.Safe = true, plan.Safe }),
 		m(func(m *plan.Sibling) { m.Stopped, m.Safe = true, plan.Unknown }),
 		m(func(m *plan.Sibling) { m.Safe = plan.Unsafe }),
-		m(func(m *plan.Sibling) { m.Dead, m.Safe = true, plan.Unsafe }),
-		m(func(m *plan.Sibling) { m.Dead, m.Stopped = true, true }),
-		m(func(m *plan.Sibling) { m.Gone, m.Stopped = true, true }),
-		m(func(m *plan.Sibling) { m.Gone, m.Stopped, m.Attempt, m.Free = true, true, attempt, true }),
-		m(func(m *plan.Sibling) { m.Gone, m.Stopped, m.Attempt = true, true, attempt }),
-		m(func(m *plan.Sibling) { m.Gone, m.Stopped, m.Attempt, m.Prepared = true, true, attempt, true }),
-		m(func(m *plan.Sibling) { m.Gone, m.Claimed, m.Prepared = true, false, true }),
-		m(func(m *plan.Sibling) { m.Gone, m.Claimed = true, false }),
+		m(func(m *plan.Sibling) { m.FailureRecorded, m.Safe = true, plan.Unsafe }),
+		m(func(m *plan.Sibling) { m.FailureRecorded, m.Stopped = true, true }),
+		m(func(m *plan.Sibling) { m.OldOSDGone, m.Stopped = true, true }),
+		m(func(m *plan.Sibling) {
+			m.OldOSDGone, m.Stopped, m.Attempt, m.MayStartAttempt = true, true, attempt, true
+		}),
+		m(func(m *plan.Sibling) { m.OldOSDGone, m.Stopped, m.Attempt = true, true, attempt }),
+		m(func(m *plan.Sibling) { m.OldOSDGone, m.Stopped, m.Attempt, m.Prepared = true, true, attempt, true }),
+		m(func(m *plan.Sibling) { m.OldOSDGone, m.Joined, m.Prepared = true, false, true }),
+		m(func(m *plan.Sibling) { m.OldOSDGone, m.Joined = true, false }),
 	}, func(s *plan.State, v []plan.Sibling) { s.Siblings = v })
 }
 
 var (
-	loss       = either(func(s *plan.State, v bool) { s.Loss = v })
-	longDead   = either(func(s *plan.State, v bool) { s.LongDead = v })
-	still      = either(func(s *plan.State, v bool) { s.Settled = v })
+	loss       = either(func(s *plan.State, v bool) { s.DataLossAccepted = v })
+	longDead   = either(func(s *plan.State, v bool) { s.GraceElapsed = v })
+	still      = either(func(s *plan.State, v bool) { s.PGsSettled = v })
 	nonMembers = set([][]string{nil, {"osd.9"}}, func(s *plan.State, v []string) { s.NonMembers = v })
 	podReady   = either(func(s *plan.State, v bool) { s.PodReady = v })
-	accepted   = always(func(s *plan.State) { s.Answered, s.InProgress, s.Fenced, s.Usage = true, true, true, true })
+	accepted   = always(func(s *plan.State) { s.CephAnswered, s.InProgress, s.Fenced, s.UsageKnown = true, true, true, true })
 	closed     = set([]plan.JobState{plan.NoJob, plan.Succeeded, plan.Expired, -plan.Succeeded, -plan.Failed}, func(s *plan.State, v plan.JobState) {
-		if s.Close, s.CloseLost = v, v < 0; v < 0 {
+		if s.Close, s.CloseChecksDeviceLost = v, v < 0; v < 0 {
 			s.Close = -v
 		}
 	})
@@ -91,8 +93,8 @@ func TestEveryStateOfASet(t *testing.T) {
 		{"turn", []field{accepted, asked, osd(oldOSD), notesOf(deviceFailed), siblings(), up, podReady, in, turn, stuck, loss, safety, node, running}},
 		{"slot", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed, lost, settled), siblings(), running, podsThere, makingFew, matched, question, disks, nonMembers,
 			set([]uint64{0, 1 << 40}, func(s *plan.State, v uint64) { s.MinSize = v })}},
-		{"further device", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed), siblings(), makingFew, matched, question, either(func(s *plan.State, v bool) { s.Begun = v })}},
-		{"new disk", []field{accepted, asked, ready, osd(newOSD, free), notesOf(tried, failed, replaced), siblings(), isNew, up, in, safety, running, podsThere, makingFew, set([]int{0, 1, 2}, func(s *plan.State, v int) { s.Found, s.Verified = v > 0, v == 2 }),
+		{"further device", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed), siblings(), makingFew, matched, question, either(func(s *plan.State, v bool) { s.NewDeviceInUse = v })}},
+		{"new disk", []field{accepted, asked, ready, osd(newOSD, free), notesOf(tried, failed, replaced), siblings(), isNew, up, in, safety, running, podsThere, makingFew, set([]int{0, 1, 2}, func(s *plan.State, v int) { s.NewOSDFound, s.Verified = v > 0, v == 2 }),
 			set([]float64{0, 2}, func(s *plan.State, v float64) { s.DesiredWeight = v })}},
 		{"given up", []field{accepted, abandoned, osd(gone, free, oldOSD), notesOf(tried), siblings(), running, podsThere, makingFew, zapping, safety, node}},
 	} {
@@ -136,7 +138,7 @@ func newPair(kind plan.SetKind) *pair {
 		s := &p.w[i].s
 		s.ID = 4 + i
 		if i == 0 {
-			s.UUID, s.Fresh.UUID, s.Fresh.Record.UUID, s.Fresh.Record.ID = siblingUUID, siblingUUID, siblingUUID, 4
+			s.UUID, s.Initial.UUID, s.Initial.Record.UUID, s.Initial.Record.ID = siblingUUID, siblingUUID, siblingUUID, 4
 		}
 	}
 	return p
@@ -148,18 +150,18 @@ func (p *pair) syncSiblings() {
 		s, o := &p.w[i].s, &p.w[1-i].s
 		old := old0(o.ID)
 		m := plan.Sibling{Member: plan.Member{ID: o.ID, UUID: old}, Requested: o.Requested, In: o.In, Running: o.Up, Safe: o.Safety,
-			Gone: !o.Exists || o.Destroyed || o.UUID != old, Claimed: o.Saved != nil && o.Saved.Replaced == "", Stopped: o.Replicas == 0 && len(o.Pods) == 0 && !o.Up}
-		m.Prepared = o.Exists && !o.Destroyed && o.UUID != old && o.Found
+			OldOSDGone: !o.Exists || o.Destroyed || o.UUID != old, Joined: o.Saved != nil && o.Saved.Replaced == "", Stopped: o.Replicas == 0 && len(o.Pods) == 0 && !o.Up}
+		m.Prepared = o.Exists && !o.Destroyed && o.UUID != old && o.NewOSDFound
 		if o.Saved != nil {
-			m.Dead, m.Attempt = o.Saved.Dead != nil, o.Saved.Attempt
-			m.Free = o.Prepare == plan.NoJob && o.Saved.Attempt != nil && o.Saved.Attempt.Failed == ""
+			m.FailureRecorded, m.Attempt = o.Saved.Dead != nil, o.Saved.Attempt
+			m.MayStartAttempt = o.Prepare == plan.NoJob && o.Saved.Attempt != nil && o.Saved.Attempt.Failed == ""
 		}
-		if s.Writer = ""; o.Prepare == plan.Running || o.Prepare == plan.Terminating {
-			s.Writer = "the other's Job"
+		if s.DiskWriter = ""; o.Prepare == plan.Running || o.Prepare == plan.Terminating {
+			s.DiskWriter = "the other's Job"
 		}
 		s.Siblings = []plan.Sibling{m}
-		s.Settled = p.age > 6
-		s.LongDead = s.Saved != nil && s.Saved.Dead != nil && p.age > 8
+		s.PGsSettled = p.age > 6
+		s.GraceElapsed = s.Saved != nil && s.Saved.Dead != nil && p.age > 8
 	}
 }
 
@@ -209,7 +211,7 @@ func (p *pair) advance(r *rand.Rand, failures *int) {
 			w.s.Up = false
 			w.s.Safety, w.s.SafetyWhy = plan.Unsafe, "the only copy is on it"
 		}
-		both := p.w[0].s.Ready && p.w[1].s.Ready
+		both := p.w[0].s.ReadyForSwap && p.w[1].s.ReadyForSwap
 		if !both && w.s.Saved != nil && w.s.Saved.Attempt == nil {
 			w.s.Match = nil
 		}
@@ -218,7 +220,7 @@ func (p *pair) advance(r *rand.Rand, failures *int) {
 		}
 	}
 	// One disk for both.
-	if a, b := p.w[0].s.Match, p.w[1].s.Match; (a == nil) != (b == nil) && p.w[0].s.Ready && p.w[1].s.Ready {
+	if a, b := p.w[0].s.Match, p.w[1].s.Match; (a == nil) != (b == nil) && p.w[0].s.ReadyForSwap && p.w[1].s.ReadyForSwap {
 		for i := range p.w {
 			p.w[i].s.Match = &wire.Match{OSD: 4 + i, Device: "/dev/sdx", Serial: "NEW", Proof: "the slot"}
 		}
@@ -238,7 +240,7 @@ func TestSetFlow(t *testing.T) {
 				r := rand.New(rand.NewPCG(seed, 7))
 				p, failures := newPair(c.kind), int(seed%3)
 				if p.dead = c.dead; c.dead {
-					p.w[0].s.Loss, p.w[1].s.Loss = true, true
+					p.w[0].s.DataLossAccepted, p.w[1].s.DataLossAccepted = true, true
 				}
 				var trail []string
 				idle := 0
@@ -265,7 +267,7 @@ func TestSetFlow(t *testing.T) {
 					p.advance(r, &failures)
 				}
 				for _, w := range p.w {
-					if s := w.s; !s.Up || !s.In || s.InProgress || s.Fenced || s.Ready || s.Saved != nil {
+					if s := w.s; !s.Up || !s.In || s.InProgress || s.Fenced || s.ReadyForSwap || s.Saved != nil {
 						t.Fatalf("seed %d ends with %+v\n%s", seed, s, strings.Join(trail, "\n"))
 					}
 				}
@@ -318,7 +320,7 @@ func TestSecondNewMetadataDevice(t *testing.T) {
 	y := &plan.Attempt{Number: 2, Device: "/dev/sdy", Serial: "NEWER"}
 	next := &wire.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
 	sibling := func(id int, a *plan.Attempt) plan.Sibling {
-		return plan.Sibling{Member: plan.Member{ID: id, UUID: siblingUUID}, Claimed: true, Gone: true, Stopped: true, Attempt: a, Free: a != nil && a.Failed == ""}
+		return plan.Sibling{Member: plan.Member{ID: id, UUID: siblingUUID}, Joined: true, OldOSDGone: true, Stopped: true, Attempt: a, MayStartAttempt: a != nil && a.Failed == ""}
 	}
 	for _, c := range []struct {
 		name   string
@@ -335,13 +337,13 @@ func TestSecondNewMetadataDevice(t *testing.T) {
 			s.Siblings = []plan.Sibling{sibling(6, y)}
 		}, plan.StartPrepareJob, ""},
 		{"given to all, a lower id comes first", y, func(s *plan.State) { s.Siblings = []plan.Sibling{sibling(3, y)} }, plan.Wait, "osd.3 comes first"},
-		{"one that comes too late", y, func(s *plan.State) { s.Siblings, s.Begun = []plan.Sibling{sibling(6, nil)}, true }, plan.StartPrepareJob, ""},
-		{"a pod hangs", y, func(s *plan.State) { s.Writer, s.Hung = "pod scan", "the pod scan is still running" }, plan.Wait, "unresponsive disk"},
-		{"one is being made", y, func(s *plan.State) { s.Writer = "Job rook-ceph-osd-replace-6" }, plan.Wait, "replace-6 is using the disks"},
+		{"one that comes too late", y, func(s *plan.State) { s.Siblings, s.NewDeviceInUse = []plan.Sibling{sibling(6, nil)}, true }, plan.StartPrepareJob, ""},
+		{"a pod hangs", y, func(s *plan.State) { s.DiskWriter, s.HungPod = "pod scan", "the pod scan is still running" }, plan.Wait, "unresponsive disk"},
+		{"one is being made", y, func(s *plan.State) { s.DiskWriter = "Job rook-ceph-osd-replace-6" }, plan.Wait, "replace-6 is using the disks"},
 	} {
 		n := note(withDB, together(plan.OnMetadata), settled)
 		n.Attempt = c.mine
-		s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: zero, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: n, Match: next}
+		s := plan.State{ID: 5, CephAnswered: true, Exists: true, Destroyed: true, UUID: zero, Requested: true, InProgress: true, Fenced: true, ReadyForSwap: true, Saved: n, Match: next}
 		c.change(&s)
 		if a := plan.Next(s); a.Kind != c.kind || !strings.Contains(a.Text(), c.has) {
 			t.Errorf("%s: %+v", c.name, a)

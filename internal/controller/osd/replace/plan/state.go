@@ -96,17 +96,17 @@ type State struct {
 	// Requested is true if its annotation is set. After acceptance, any value other than the
 	// confirmation string cancels the request.
 	Requested bool
-	// InProgress, Ready and Fenced reflect the replace-in-progress and replace-ready-for-swap
+	// InProgress, ReadyForSwap and Fenced reflect the replace-in-progress and replace-ready-for-swap
 	// annotations and the do-not-reconcile label.
-	InProgress, Ready, Fenced bool
+	InProgress, ReadyForSwap, Fenced bool
 	// Saved is nil if there is no saved state; SavedProblem is set if it cannot be parsed.
 	Saved        *SavedState
 	SavedProblem string
-	// Fresh is the state that would be saved now; FreshProblem explains why it cannot be built.
-	Fresh        SavedState
-	FreshProblem string
-	Abandon      Abandon
-	Replicas     int32
+	// Initial is the state that would be saved now; FreshProblem explains why it cannot be built.
+	Initial        SavedState
+	InitialProblem string
+	Abandon        Abandon
+	Replicas       int32
 	// RefusedText is the last stored refusal.
 	RefusedText string
 
@@ -122,11 +122,11 @@ type State struct {
 	// PodProblem explains why the OSD's pod does not run, if that is known.
 	PodProblem string
 
-	// From Ceph. Answered is false if the OSD map could not be read; the other values are then
+	// From Ceph. CephAnswered is false if the OSD map could not be read; the other values are then
 	// invalid.
-	Answered    bool
-	Unreachable string
-	Exists      bool
+	CephAnswered bool
+	Unreachable  string
+	Exists       bool
 	// Destroyed and New are the OSD map flags. A new OSD has claimed the id and never been up.
 	Destroyed, New bool
 	Up, In         bool
@@ -138,29 +138,29 @@ type State struct {
 	// and the OSD map shows it destroyed, or never in or never up under this uuid. It then holds
 	// no data, whatever the state of other PGs.
 	NoData bool
-	// Stuck is true if all PGs are active+clean but some are still mapped to the OSD.
-	Stuck bool
+	// DrainStalled is true if all PGs are active+clean but some are still mapped to the OSD.
+	DrainStalled bool
 	// PodReady is true if the Deployment has a ready pod, regardless of the OSD map.
 	PodReady bool
-	// Settled: no PG is moving, recovering or peering.
-	Settled bool
+	// PGsSettled: no PG is moving, recovering or peering.
+	PGsSettled bool
 	// StopRefused is the disruption budget's answer for a running OSD that is safe to destroy, or nil.
 	StopRefused *Refusal
 	// LacksData is true if objects are unfound, or PGs wait for an OSD that is down.
 	LacksData bool
-	// Turn explains why the OSD must wait before it is marked out; empty if it may proceed.
-	Turn string
+	// QueueReason explains why the OSD must wait before it is marked out; empty if it may proceed.
+	QueueReason string
 	// PGs and Bytes are the OSD's current usage, saved at the start of the drain.
 	PGs   int
 	Bytes int64
-	// Usage is true if PGs and Bytes are known.
-	Usage bool
+	// UsageKnown is true if PGs and Bytes are known.
+	UsageKnown bool
 
 	// For a removal only. CrushWeight is the current one, and EmptyBucket a CRUSH bucket above the
 	// purged OSD that is now empty and unused. Announced is true once the status shows the forecast.
-	CrushWeight float64
-	EmptyBucket string
-	Announced   bool
+	CrushWeight       float64
+	EmptyBucket       string
+	ForecastPublished bool
 	// StaleOption is an option that Ceph still has for the purged id, and StaleWho its section and mask.
 	StaleWho, StaleOption string
 
@@ -168,44 +168,44 @@ type State struct {
 	// volumes of an abandoned OSD.
 	Close, Prepare, Zap                      JobState
 	CloseProblem, PrepareProblem, ZapProblem string
-	// CloseLost is true if the close Job succeeds only when the node finds the metadata device
+	// CloseChecksDeviceLost is true if the close Job succeeds only when the node finds the metadata device
 	// lost.
-	CloseLost bool
+	CloseChecksDeviceLost bool
 	// CloseRetryAt and ZapRetryAt are the next retry times; zero if none is scheduled.
 	CloseRetryAt, ZapRetryAt time.Time
-	// Hung describes a pod on the node that is stuck terminating, and Lingering the trouble that a Job
+	// HungPod describes a pod on the node that is stuck terminating, and JobTrouble the trouble that a Job
 	// which has not ended has reported.
-	Hung, Lingering string
+	HungPod, JobTrouble string
 	// JobObstacle is what keeps a Job from starting or ending, with its remedy.
 	JobObstacle string
-	// Volumes describes the database, WAL and neighboring volumes after a failed attempt; "" if
+	// VolumesText describes the database, WAL and neighboring volumes after a failed attempt; "" if
 	// there are none.
-	Volumes string
+	VolumesText string
 	// RetryAt is when a failed preparation is retried; zero if no retry is scheduled.
 	RetryAt time.Time
 
 	// Match is the disk identified as the replacement, or nil.
 	Match *wire.Match
-	// Question describes an ambiguity that the user must resolve.
-	Question string
+	// DiskQuestion describes an ambiguity that the user must resolve.
+	DiskQuestion string
 	// Disks are the disks reported by the device scan for this replacement.
 	Disks []string
-	// Found is true if the node reports a disk with the id's current uuid and has not reported
+	// NewOSDFound is true if the node reports a disk with the id's current uuid and has not reported
 	// that OSD as incomplete.
-	Found bool
-	// Elsewhere names a different node that reports that uuid instead, meaning that the id was
+	NewOSDFound bool
+	// FoundOnOtherNode names a different node that reports that uuid instead, meaning that the id was
 	// purged and reused; otherwise "".
-	Elsewhere string
-	// Foreign is true if the id appears to have been claimed outside this replacement.
-	Foreign bool
+	FoundOnOtherNode string
+	// ForeignUUID is true if the id appears to have been claimed outside this replacement.
+	ForeignUUID bool
 	// Verified is true if the node has confirmed that the OSD is complete and owns all its parts.
 	// A device scan only shows that it is tagged.
 	Verified bool
 	// Incomplete is true if the node reports an incomplete OSD and that is not saved yet.
 	Incomplete bool
-	// Final is true if the node reports that the last attempt ran and failed. It is not retried until
+	// FailureIsFinal is true if the node reports that the last attempt ran and failed. It is not retried until
 	// its Job is deleted or another disk appears, because each attempt changes the OSD map.
-	Final bool
+	FailureIsFinal bool
 	// MinSize is the minimum size of the new disk in bytes; 0 leaves the check to the node.
 	MinSize uint64
 	// NodeProblem explains why the node cannot run Jobs.
@@ -216,8 +216,8 @@ type State struct {
 	// NodeBusy is true while the node's regular prepare Job runs. A Job started before
 	// ready-for-swap is unaware of the replacement and would provision the new disk as a new OSD.
 	NodeBusy bool
-	// Writer names the Job or pod that is using the node's disks, or is "".
-	Writer string
+	// DiskWriter names the Job or pod that is using the node's disks, or is "".
+	DiskWriter string
 	// ScanPending is true if a new disk may have been inserted that the node has not reported yet.
 	ScanPending bool
 
@@ -230,17 +230,17 @@ type State struct {
 
 	// Siblings are the other OSDs of the set.
 	Siblings []Sibling
-	// Begun is true once the claimed metadata device holds a rebuilt OSD's database and is no
+	// NewDeviceInUse is true once the claimed metadata device holds a rebuilt OSD's database and is no
 	// longer blank.
-	Begun bool
+	NewDeviceInUse bool
 	// NonMembers are OSDs on the set's device that are not in the set.
 	NonMembers []string
-	// Loss is true if the user accepts losing data stored only on this set, on each remaining OSD of it.
-	Loss bool
-	// LongDead is true once the grace period after SavedState.Dead has elapsed.
-	LongDead bool
-	// DeadDue is the end of that grace period.
-	DeadDue time.Time
+	// DataLossAccepted is true if the user accepts losing data stored only on this set, on each remaining OSD of it.
+	DataLossAccepted bool
+	// GraceElapsed is true once the grace period after SavedState.Dead has elapsed.
+	GraceElapsed bool
+	// GraceEnds is the end of that grace period.
+	GraceEnds time.Time
 }
 
 // encrypted reports whether the OSD's volumes have dm-crypt mappings that a Job must close.

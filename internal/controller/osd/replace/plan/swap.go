@@ -70,14 +70,14 @@ func (s State) markReady(phase cephv1.OSDReplacementPhase) Action {
 		return s.awaitJob(phase, "NodeBusy", fmt.Sprintf("the disk must not be pulled yet: Job %s is scanning the disks of node %s, "+
 			"and would provision the replacement disk as a new OSD", spec.JobName(s.Saved.Node), s.Saved.Node))
 	}
-	return s.do(MarkReadyForSwap, phase, "the disk may be pulled: "+s.Saved.Disk())
+	return s.do(MarkReadyForSwap, phase, "the disk may be pulled: "+s.Saved.DescribeDisk())
 }
 
 // planNewDisk plans for a destroyed OSD that needs a new disk, whether or not Ceph still has its id.
 func (s State) planNewDisk() Action {
 	phase := cephv1.OSDReplacementReadyForSwap
 	provisioning := cephv1.OSDReplacementProvisioning
-	s = s.withClaimedDisk()
+	s = s.withAssignedDisk()
 	last := s.Saved.Attempt
 	failureSaved := last != nil && last.Failed != ""
 	// The id has no new OSD, so even a Job that succeeded is a failed attempt.
@@ -98,12 +98,12 @@ func (s State) planNewDisk() Action {
 		return s.do(DeletePrepareJob, provisioning, "deleting the Job of the earlier attempt")
 
 	// No new disk is identified.
-	case s.Question != "":
-		return s.block(phase, "NewDiskAmbiguous", s.Question, s.namingHint())
+	case s.DiskQuestion != "":
+		return s.block(phase, "NewDiskAmbiguous", s.DiskQuestion, s.namingHint())
 	case s.Match == nil && len(s.Saved.Disks) == 0 && len(s.Disks) > 0:
 		return s.do(RecordNodeDisks, phase, "recording the node's current disks")
 	case s.Match == nil && s.NodeProblem != "":
-		return s.block(phase, "NodeUnavailable", "a new disk for "+s.Saved.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; "+
+		return s.block(phase, "NodeUnavailable", "a new disk for "+s.Saved.DescribeDisk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; "+
 			"or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case s.Match == nil:
 		return s.awaitSwap()
@@ -124,13 +124,13 @@ func (s State) planNewDisk() Action {
 func (s State) awaitSwap() Action {
 	phase := cephv1.OSDReplacementReadyForSwap
 	last := s.Saved.Attempt
-	a := s.block(phase, "AwaitingSwap", "pull the disk "+s.Saved.Disk()+" and insert a new one", "")
+	a := s.block(phase, "AwaitingSwap", "pull the disk "+s.Saved.DescribeDisk()+" and insert a new one", "")
 	switch {
 	case s.ScanPending && last != nil:
 		a = s.awaitJob(cephv1.OSDReplacementProvisioning, "Scanning",
 			"node "+s.Saved.Node+" is being scanned before the new disk "+attemptedDisk(last)+" is prepared")
 	case s.ScanPending:
-		a = s.awaitJob(phase, "Scanning", "the old disk "+s.Saved.Disk()+" is no longer needed; the node is being scanned for a new one")
+		a = s.awaitJob(phase, "Scanning", "the old disk "+s.Saved.DescribeDisk()+" is no longer needed; the node is being scanned for a new one")
 	case last != nil:
 		a.Message = "node " + s.Saved.Node + " no longer has the new disk " + attemptedDisk(last) + ": insert a blank one"
 	}

@@ -25,7 +25,7 @@ func (v *View) Capacity(ctx context.Context) (c capacity.Model, why string) {
 	c.Map = v.OSDMap
 	c.Held = map[int]int64{}
 	c.Returning = map[int]bool{}
-	osds := cephosd.New(v.Stored.Ceph)
+	osds := cephosd.New(v.Cluster.Ceph)
 	var err error
 	if c.Tree, err = osds.Tree(ctx); err != nil {
 		return c, err.Error()
@@ -33,7 +33,7 @@ func (v *View) Capacity(ctx context.Context) (c capacity.Model, why string) {
 	if c.Usage, err = osds.DF(ctx); err != nil {
 		return c, err.Error()
 	}
-	if c.Rules, err = crush.New(v.Stored.Ceph).Rules(ctx); err != nil {
+	if c.Rules, err = crush.New(v.Cluster.Ceph).Rules(ctx); err != nil {
 		return c, err.Error()
 	}
 	for id, d := range v.Deployments {
@@ -51,8 +51,8 @@ func (v *View) Capacity(ctx context.Context) (c capacity.Model, why string) {
 	return c, ""
 }
 
-// Turn returns why the OSDs with the given ids, which mine covers, must not be marked out yet, or "".
-func (v *View) Turn(c capacity.Model, mine *plan.SavedState, ids []int) string {
+// QueueReason returns why the OSDs with the given ids, which mine covers, must not be marked out yet, or "".
+func (v *View) QueueReason(c capacity.Model, mine *plan.SavedState, ids []int) string {
 	ahead := v.Ahead(mine.Record.ID, mine)
 	if mine.Operation != spec.Migrate {
 		return c.Turn(ids, ahead)

@@ -40,12 +40,12 @@ func TestDecisions(t *testing.T) {
 			case "Settled":
 				return fmt.Sprint(Settled(f.PGs))
 			case "Dead":
-				return fmt.Sprint(f.Dead(&f.Set, "n1"))
+				return fmt.Sprint(f.DeviceDead(&f.Set, "n1"))
 			case "LossAccepted":
 				return fmt.Sprint(LossAccepted(&f.Set, f.Deployments, f.OSDMap))
 			}
 			s := f.Sibling(f.Set.Members[0], &plan.SavedState{Set: &f.Set})
-			return fmt.Sprintf("claimed=%t gone=%t running=%t stopped=%t prepared=%t free=%t | %s", s.Claimed, s.Gone, s.Running, s.Stopped, s.Prepared, s.Free, s.Why)
+			return fmt.Sprintf("claimed=%t gone=%t running=%t stopped=%t prepared=%t free=%t | %s", s.Joined, s.OldOSDGone, s.Running, s.Stopped, s.Prepared, s.MayStartAttempt, s.NotJoinedReason)
 		},
 	})
 }

@@ -26,12 +26,12 @@ func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 	out := plan.Sibling{Member: m}
 	o, recreated := Recreated(v.OSDMap, m.ID, m.UUID)
 	_, intact := Intact(v.OSDMap, m.ID, m.UUID)
-	out.Gone = v.Unreachable == "" && !intact
+	out.OldOSDGone = v.Unreachable == "" && !intact
 	out.In = bool(o.In)
 	out.Running = bool(o.Up)
 	d := v.Deployments[m.ID]
 	if d == nil {
-		out.Why = "it has no Deployment"
+		out.NotJoinedReason = "it has no Deployment"
 		out.Stopped = !v.hasPods(m.ID)
 		out.Prepared = recreated
 		return out
@@ -39,22 +39,22 @@ func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 	out.Running = out.Running || d.Status.ReadyReplicas > 0
 	out.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0 && !v.hasPods(m.ID) && !bool(o.Up)
 	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], m.ID)
-	out.Claimed = err == nil && saved != nil && saved.UUID == m.UUID && mine.Set.Same(saved.Set)
+	out.Joined = err == nil && saved != nil && saved.UUID == m.UUID && mine.Set.Same(saved.Set)
 	out.Requested = mine.Set.Kind.Requested(d.Annotations, m.ID)
 	found := recreated && slices.ContainsFunc(v.OSDs[m.ID].Disks, func(r reports.Record) bool { return r.UUID == o.UUID })
-	if !out.Claimed {
-		out.Prepared = out.Gone && recreated
-		out.Why = d.Annotations[names.ReplaceRefusedAnnotation]
+	if !out.Joined {
+		out.Prepared = out.OldOSDGone && recreated
+		out.NotJoinedReason = d.Annotations[names.ReplaceRefusedAnnotation]
 		if !out.Requested {
-			out.Why = "the annotation " + mine.Set.Kind.Annotation() + " of its Deployment is missing or invalid"
+			out.NotJoinedReason = "the annotation " + mine.Set.Kind.Annotation() + " of its Deployment is missing or invalid"
 		}
-		out.Why = cmp.Or(JoinBlocker(d, saved, err), out.Why)
+		out.NotJoinedReason = cmp.Or(JoinBlocker(d, saved, err), out.NotJoinedReason)
 		return out
 	}
-	out.Dead = saved.Dead != nil
+	out.FailureRecorded = saved.Dead != nil
 	out.Attempt = saved.Attempt
 	out.Prepared = found
-	out.Free = v.Jobs[spec.MakeName(m.ID)] == nil && saved.Attempt != nil && saved.Attempt.Failed == ""
+	out.MayStartAttempt = v.Jobs[spec.MakeName(m.ID)] == nil && saved.Attempt != nil && saved.Attempt.Failed == ""
 	return out
 }
 
@@ -80,9 +80,9 @@ func JoinBlocker(d *appsv1.Deployment, saved *plan.SavedState, err error) string
 	return ""
 }
 
-// Dead reports whether no OSD of a set is running although their node is ready. That justifies
+// DeviceDead reports whether no OSD of a set is running although their node is ready. That justifies
 // stopping them; destroying them also requires the node to confirm that the device is lost.
-func (v *View) Dead(set *plan.Set, node string) bool {
+func (v *View) DeviceDead(set *plan.Set, node string) bool {
 	n := v.Nodes[node]
 	if n == nil || !kube.NodeReady(n) {
 		return false

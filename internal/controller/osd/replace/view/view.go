@@ -61,9 +61,9 @@ type View struct {
 	Now       time.Time
 	Namespace string
 	Settings  settings.Settings
-	// Stored holds the cluster's identity and Ceph connection, Cluster the inputs for its pods.
-	Stored  access.Cluster
-	Cluster podspec.Cluster
+	// Cluster holds the cluster's identity and Ceph connection, Cluster the inputs for its pods.
+	Cluster   access.Cluster
+	PodInputs podspec.Cluster
 	// JobSettings are the user's pod settings for the Jobs.
 	JobSettings podspec.User
 	// Recheck is true while kit plans again, just before a step.
@@ -76,8 +76,8 @@ type View struct {
 	// Pods and Jobs are those of the namespace. Jobs is keyed by name.
 	Pods []corev1.Pod
 	Jobs map[string]*batchv1.Job
-	// Writers names the Job or pod that is using a host's disks, by hostname label.
-	Writers map[string]string
+	// DiskWriters names the Job or pod that is using a host's disks, by hostname label.
+	DiskWriters map[string]string
 	// Unreachable explains why the OSD map could not be read; "" if OSDMap is valid.
 	Unreachable string
 	OSDMap      cephosd.Map
@@ -129,12 +129,12 @@ func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor 
 		Jobs: map[string]*batchv1.Job{},
 	}
 	var err error
-	if v.Stored, err = r.Open(ctx, cl); err != nil {
+	if v.Cluster, err = r.Open(ctx, cl); err != nil {
 		return nil, err
 	}
-	v.Settings = v.Stored.Settings
-	v.Budget = r.Budget(ctx, cl, v.Stored.Ceph)
-	if v.Cluster, err = rollout.ForNewOSDs(kube.BypassCache(ctx, false), r.Cache, v.Stored.Pods); err != nil {
+	v.Settings = v.Cluster.Settings
+	v.Budget = r.Budget(ctx, cl, v.Cluster.Ceph)
+	if v.PodInputs, err = rollout.ForNewOSDs(kube.BypassCache(ctx, false), r.Cache, v.Cluster.Pods); err != nil {
 		return nil, err
 	}
 	if err := v.readObjects(kube.BypassCache(ctx, false), r.Cache); err != nil {
@@ -159,7 +159,7 @@ func (v *View) readObjects(ctx context.Context, c client.Reader) error {
 	if err != nil {
 		return err
 	}
-	v.Writers = kube.DiskWriters(jobList.Items, v.Pods)
+	v.DiskWriters = kube.DiskWriters(jobList.Items, v.Pods)
 	for i := range jobList.Items {
 		v.Jobs[jobList.Items[i].Name] = &jobList.Items[i]
 	}
@@ -169,17 +169,17 @@ func (v *View) readObjects(ctx context.Context, c client.Reader) error {
 
 // join sets v.OSDs. The OSD controller reports an unreadable report; here its records are just unknown.
 func (v *View) join(parser *inventory.Parser) {
-	v.OSDs, _ = parser.Join(v.Objects, v.Cluster.FSID)
+	v.OSDs, _ = parser.Join(v.Objects, v.PodInputs.FSID)
 	v.OSDs.AddCeph(v.OSDMap)
 }
 
 // readOSDMap reads the OSD map, or sets v.Unreachable.
 func (v *View) readOSDMap(ctx context.Context) {
-	m, err := cephosd.Recent(ctx, v.Stored.Recent())
+	m, err := cephosd.Recent(ctx, v.Cluster.Recent())
 	switch {
 	case err != nil:
 		v.Unreachable = err.Error()
-	case m.FSID != v.Stored.Identity.FSID:
+	case m.FSID != v.Cluster.Identity.FSID:
 		v.Unreachable = "the OSD map belongs to cluster " + m.FSID
 	default:
 		v.OSDMap = m
