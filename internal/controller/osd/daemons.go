@@ -1,7 +1,6 @@
 package osd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -14,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -31,7 +29,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
-	"github.com/castellan-storage/castellan/internal/osd/selection"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -230,116 +227,6 @@ func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, observe
 		}
 		return err
 	})
-}
-
-// build computes the desired Deployments.
-func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
-	nodes := make([]corev1.Node, 0, len(s.Nodes))
-	for _, n := range s.Nodes {
-		nodes = append(nodes, *n)
-	}
-	resolver := selection.NewResolver(&cl.Spec, nodes, s.HostLabel)
-	locator := s.newLocator(resolver)
-	classes := deviceClasses(s.Tree)
-	cluster := s.Cluster
-	for _, d := range s.Decisions {
-		if (d.Action != plan.Create && d.Action != plan.Keep && d.Action != plan.Rebuild) || d.Record.UUID == "" {
-			continue
-		}
-		if live := s.OSDs[d.ID].Workload; d.Record.NodeGone && live.Host != "" {
-			// Only the Deployment still has the hostname label of a deleted node.
-			d.Record.Host = live.Host
-		}
-		want, err := s.inputs(cl, resolver, d, classes[d.ID])
-		if err == nil && d.Record.Volumes != nil {
-			err = s.onPVCs(cl, want)
-		}
-		if err != nil {
-			s.Problems = append(s.Problems, fmt.Sprintf("osd.%d: %v", d.ID, err))
-			continue
-		}
-		if want.osd.Location == "" && d.Record.Volumes == nil {
-			location, warning := locator.locate(d.ID, d.Record.Host)
-			want.osd.Location = location.String()
-			if warning != "" && !slices.Contains(s.Warnings, warning) {
-				s.Warnings = append(s.Warnings, warning)
-			}
-		}
-		live := s.Deployments[d.ID]
-		if d.Action == plan.Rebuild {
-			live = nil
-		}
-		want.cluster = &cluster
-		want.keys = s.Keys[d.ID]
-		s.Desired[d.ID] = &rollout.Recipe{Inputs: want, Build: func() *appsv1.Deployment { return want.deployment(live) }}
-	}
-}
-
-// daemonInputs is everything that an OSD's Deployment is built from.
-type daemonInputs struct {
-	cluster *podspec.Cluster
-	osd     spec.OSD
-	user    podspec.User
-	keys    spec.Keys
-	// rookResources is the result of the function of that name. They apply as long as that keeps Rook's pods.
-	rookResources *corev1.ResourceRequirements
-	// unscanned is as in reports.Record.
-	unscanned bool
-}
-
-// deployment builds the Deployment. live is the existing one for the same disk, or nil. Its pods never
-// restart only to correct a label.
-func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
-	if live == nil {
-		return in.render(in.user, nil)
-	}
-	if in.rookResources != nil {
-		user := in.user
-		user.Resources = *in.rookResources
-		if kept := in.render(user, live); keepPodLabels(kept, live, in.cluster.NodeImage) {
-			return kept
-		}
-	}
-	want := in.render(in.user, live)
-	if hasRookPods(live) || podLabelsOf(want) != podLabelsOf(live) {
-		keepPodLabels(want, live, in.cluster.NodeImage)
-	}
-	return want
-}
-
-func (in *daemonInputs) render(user podspec.User, live *appsv1.Deployment) *appsv1.Deployment {
-	want := spec.Deployment(*in.cluster, in.osd, user)
-	spec.AddRookRecord(want, in.osd, live)
-	spec.AddKeyring(want, in.keys)
-	if in.unscanned {
-		delete(want.Annotations, names.OSDRecordAnnotation) // a replacement must not rely on it
-	}
-	if live != nil && ptr.Deref(live.Spec.Replicas, 1) == 0 {
-		want.Spec.Replicas = ptr.To[int32](0)
-	}
-	return want
-}
-
-// inputs resolves an OSD's settings. class is the one that Ceph has for it, or "". The location is
-// left empty for a host OSD without a Deployment.
-func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, resolver *selection.Resolver, d plan.Decision, class string) (*daemonInputs, error) {
-	live := s.Deployments[d.ID]
-	o := selection.OSD{Record: d.Record.OSD, Host: d.Record.Host, Class: cmp.Or(class, s.labelledClass(d)), New: !s.OSDs[d.ID].Ceph.Booted, Live: live}
-	settings := resolver.Settings(o)
-	in := &daemonInputs{user: settings.Pod, unscanned: d.Record.Unscanned, osd: spec.OSD{
-		Record: d.Record.OSD, Host: d.Record.Host, DeviceClass: settings.Class,
-		InitialWeight: settings.Config.InitialWeight, Exported: spec.DesiredExport(cl, live), FlappingHours: cl.Spec.Storage.FlappingRestartIntervalHours,
-		Startup: cl.Spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
-	}}
-	in.rookResources = rookResources(cl, resolver, o, settings)
-	if live != nil {
-		// Both only matter when the OSD joins the CRUSH map, so it is not restarted for them.
-		in.osd.InitialWeight = spec.FlagOf(live, spec.WeightFlag)
-		in.osd.Location = spec.LocationOf(live)
-	} else if o.New && settings.Invalid != nil {
-		return nil, settings.Invalid // an edit since its disk was prepared; it might join with the wrong root or weight
-	}
-	return in, nil
 }
 
 // starts reports whether any OSD is about to start for the first time.

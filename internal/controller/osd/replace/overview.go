@@ -14,7 +14,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -25,11 +24,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -342,68 +339,6 @@ func condition(observed OverviewState, kind string) kit.Condition {
 	}
 	c.Message = kit.FewOf(slices.Concat(refused, blocked, going), "; ")
 	return c
-}
-
-// planWatchJobs keeps one watch Job on each node that waits for a disk and has been scanned for its
-// pending replacements. A finished watch triggers a device scan, after which it is deleted and a
-// new one starts.
-func planWatchJobs(cl *cephv1.CephCluster, observed OverviewState) kit.Plan {
-	var p kit.Plan
-	desired := map[string]bool{}
-	for _, node := range slices.Sorted(maps.Keys(observed.Pending)) {
-		name := spec.WatchName(node)
-		hash := reports.PendingHash(observed.Pending[node])
-		job := observed.Watches[name]
-		cm := observed.Reports[spec.StatusMap(node)]
-		if cm == nil || cm.Labels[names.PendingReplacementsLabel] != hash || observed.Hosts[node] == "" {
-			continue // not scanned for these replacements yet
-		}
-		if job != nil {
-			_, _, ended := kube.JobEnd(job)
-			current := job.Labels[names.PendingReplacementsLabel] == hash
-			rescanned := ended && cm.Labels[names.AfterWatchLabel] == string(job.UID)
-			desired[name] = current && !rescanned
-			continue
-		}
-		if observed.BusyHosts[observed.Hosts[node]] {
-			continue // wait for that Job's device list
-		}
-		job, err := buildWatchJob(cl, observed, node, cm)
-		if err != nil {
-			p.Err = err
-			return p
-		}
-		desired[name] = true
-		p.Create = append(p.Create, job)
-	}
-	for _, name := range slices.Sorted(maps.Keys(observed.Watches)) {
-		if j := observed.Watches[name]; !desired[name] && j.DeletionTimestamp == nil {
-			p.Delete = append(p.Delete, jobs.Ref(j))
-		}
-	}
-	return p
-}
-
-func buildWatchJob(cl *cephv1.CephCluster, observed OverviewState, node string, cm *corev1.ConfigMap) (*batchv1.Job, error) {
-	devices, err := reports.Devices(cm)
-	if err != nil {
-		return nil, err
-	}
-	req := wire.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: cm.Name, FSID: observed.Cluster.FSID, Pending: observed.Pending[node]}
-	req.Known = wire.Known(devices)
-	user := spec.PrepareUser(&cl.Spec)
-	// It sleeps for days, so it keeps the limits, which a quota may require, but reserves little.
-	user.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("16Mi")}
-	job, err := spec.NodeJobOf(observed.Cluster, spec.NodeJob{
-		Name: spec.WatchName(node), App: spec.WatchApp, Host: observed.Hosts[node], Command: "watch", Request: req, User: user, Retries: 6,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("building the Job that watches the disks of node %s: %w", node, err)
-	}
-	// It has no deadline, and with Never a reboot can leave its pod pending: see diagnose.LostSandbox.
-	job.Spec.Template.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
-	job.Labels[names.PendingReplacementsLabel] = reports.PendingHash(req.Pending)
-	return job, nil
 }
 
 // Teardown implements kit.Controller.

@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -105,17 +103,6 @@ func (m Sibling) draining() bool {
 	return m.In || m.Safe != Safe
 }
 
-// runs reports whether the sibling's old OSD is running.
-func (m Sibling) runs() bool { return !m.OldOSDGone && m.Running }
-
-// blocksForcedDestroy reports whether the sibling is yet to be recorded as failed, or to be stopped.
-func (m Sibling) blocksForcedDestroy() bool {
-	if m.OldOSDGone {
-		return false
-	}
-	return !m.FailureRecorded || !m.Stopped
-}
-
 // setKind returns the kind of the OSD's set, or "" if it is replaced alone.
 func (s State) setKind() SetKind {
 	if s.Saved == nil || s.Saved.Set == nil {
@@ -186,64 +173,6 @@ func (s State) allDrained() bool {
 	return s.Safety == Safe && !slices.ContainsFunc(s.Siblings, Sibling.draining)
 }
 
-// metadataDeviceDead reports whether no OSD of the set is running although the node is ready, which points to a
-// failed metadata device.
-func (s State) metadataDeviceDead() bool {
-	anyRuns := s.Up || s.PodReady || slices.ContainsFunc(s.Siblings, Sibling.runs)
-	return s.setKind() == OnMetadata && s.NodeProblem == "" && !anyRuns
-}
-
-// lossAllowed reports whether the user has accepted data loss and the device is dead. Acceptance
-// alone has no effect.
-func (s State) lossAllowed() bool { return s.DataLossAccepted && s.metadataDeviceDead() }
-
-// recoveryExhausted reports whether loss is allowed, the set has been down long enough, and no PG
-// is still recovering.
-func (s State) recoveryExhausted() bool {
-	return s.lossAllowed() && s.Saved.Dead != nil && s.GraceElapsed && s.PGsSettled
-}
-
-// mayForceDestroy reports whether the state permits destroying the OSD without safe-to-destroy.
-func (s State) mayForceDestroy() bool {
-	stopped := s.Replicas == 0 && len(s.Pods) == 0
-	return s.recoveryExhausted() && stopped && !slices.ContainsFunc(s.Siblings, Sibling.blocksForcedDestroy)
-}
-
-// NeedsForcedDestroy reports whether the OSD is about to be destroyed although it is not safe to destroy. The
-// node must first confirm that the metadata device is lost, because OSDs can be down for other
-// reasons.
-func (s State) NeedsForcedDestroy() bool { return s.Safety != Safe && s.mayForceDestroy() }
-
-// planMetadataDeviceFailure plans for an OSD that is still scaled up and whose metadata device is dead.
-func (s State) planMetadataDeviceFailure(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	switch {
-	case !s.lossAllowed():
-		return Action{}, false
-	case s.Saved.Dead == nil:
-		return s.do(RecordMetadataDeviceFailure, phase, "recording that the OSD is down together with all others on its metadata device"), true
-	case !s.GraceElapsed:
-		return s.wait(phase, "MetadataDeviceFailed", "all OSDs on the metadata device are down; waiting until "+timeOfDay(s.GraceEnds)+" in case one recovers, "+
-			"which would show that the device works"), true
-	case !s.PGsSettled:
-		return s.wait(phase, "MetadataDeviceFailed", "the metadata device is dead; waiting for Ceph to recover what it can from other copies"), true
-	}
-	return s.do(StopFailedOSD, cephv1.OSDReplacementDestroying,
-		"the metadata device is dead, and no more of its data can be recovered: stopping the OSD permanently"), true
-}
-
-func timeOfDay(t time.Time) string { return t.UTC().Format("15:04:05") + " UTC" }
-
-// whyDeviceNotDead explains why the device does not count as dead.
-func (s State) whyDeviceNotDead() string {
-	switch {
-	case s.NodeProblem != "":
-		return s.NodeProblem
-	case s.Up || s.PodReady:
-		return fmt.Sprintf("osd.%d runs", s.ID)
-	}
-	return s.siblingNames(Sibling.runs) + " runs"
-}
-
 // awaitSetDestroyed waits until every OSD on the device is destroyed.
 func (s State) awaitSetDestroyed(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	if a, ok := s.awaitMembers(phase); ok {
@@ -254,77 +183,4 @@ func (s State) awaitSetDestroyed(phase cephv1.OSDReplacementPhase) (Action, bool
 		return Action{}, false
 	}
 	return s.wait(phase, "SiblingsNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.sharedDevice(), left)), true
-}
-
-// withAssignedDisk uses the last attempt's disk as the match if a sibling may already be on it, because the
-// node then no longer reports it as blank.
-func (s State) withAssignedDisk() State {
-	a := s.Saved.Attempt
-	if a == nil || s.Match != nil || s.setKind() == "" {
-		return s
-	}
-	if s.setKind() == OnMetadata || s.siblingNames(func(m Sibling) bool { return m.Prepared }) != "" {
-		s.Match = &wire.Match{OSD: s.ID, Device: a.Device, Serial: a.Serial, Proof: a.Proof}
-		s.DiskQuestion = ""
-	}
-	return s
-}
-
-// siblingToAwait returns why this OSD must wait for a sibling before it is prepared, or "". OSDs are
-// prepared in id order. All must claim a metadata device before the first is
-// prepared, because the node stops matching it once it is in use.
-func (s State) siblingToAwait() string {
-	mine := s.Saved.Attempt
-	for _, m := range s.Siblings {
-		awaitsPreparation := m.Joined && m.OldOSDGone && !m.Prepared
-		if !awaitsPreparation {
-			continue
-		}
-		switch {
-		case s.setKind() == OnDisk && !mine.sameLayout(m.Attempt):
-			return fmt.Sprintf("%s has not been assigned its share of %s yet", m, mine.Device)
-		case s.setKind() == OnMetadata && !s.NewDeviceInUse && !mine.sameDisk(m.Attempt):
-			return fmt.Sprintf("%s has not been assigned %s yet", m, attemptedDisk(mine))
-		case m.ID < s.ID && m.MayStartAttempt && mine.sameLayout(m.Attempt):
-			return fmt.Sprintf("%s comes first", m)
-		}
-	}
-	return ""
-}
-
-// sameDisk reports whether two attempts use the same disk.
-func (a *Attempt) sameDisk(o *Attempt) bool {
-	return a != nil && o != nil && a.Device == o.Device && a.Serial == o.Serial
-}
-
-// sameLayout reports whether two attempts use the same disk and divide it the same way.
-func (a *Attempt) sameLayout(o *Attempt) bool {
-	return a.sameDisk(o) && slices.Equal(a.Set, o.Set)
-}
-
-// Shares returns the sorted old uuids of the OSDs that share the new disk, or nil if it is not
-// shared.
-func (s State) Shares() []string {
-	if s.setKind() != OnDisk {
-		return nil
-	}
-	uuids := []string{s.Saved.UUID}
-	for _, m := range s.Siblings {
-		if m.Joined {
-			uuids = append(uuids, m.UUID)
-		}
-	}
-	if len(uuids) == 1 {
-		return nil
-	}
-	slices.Sort(uuids)
-	return uuids
-}
-
-// unpreparedSiblings names the siblings that share the new disk and are not on it yet.
-func (s State) unpreparedSiblings() string {
-	if s.setKind() != OnDisk {
-		return ""
-	}
-	return s.siblingNames(func(m Sibling) bool { return m.Joined && !m.Prepared })
 }

@@ -1,0 +1,83 @@
+package scan
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// outcome groups the messages of unfinished nodes by state.
+type outcome struct {
+	busy, broken, swaps, missingDevices, unavailable []string
+	// nodeOf has the node that each message is about. The messages of PVCs have none.
+	nodeOf map[string]string
+}
+
+// add adds a node's message to one of the groups.
+func (o outcome) add(group *[]string, node, why string) {
+	message := node + ": " + why
+	*group = append(*group, message)
+	o.nodeOf[message] = node
+}
+
+// wait returns a wait with the first few messages, whose object is the node of the first.
+func (o outcome) wait(reason string, messages []string, blocked bool, delay time.Duration, hint string) *kit.Wait {
+	return &kit.Wait{Reason: reason, Message: o.join(messages), Object: o.nodeOf[messages[0]], Blocked: blocked, For: delay, Hint: hint}
+}
+
+// join lists the first few distinct messages, each with the nodes that it is about.
+func (o outcome) join(messages []string) string {
+	var texts []string
+	nodes := map[string][]string{}
+	for _, message := range messages {
+		node := o.nodeOf[message]
+		text := strings.TrimPrefix(message, node+": ")
+		if _, seen := nodes[text]; !seen {
+			texts = append(texts, text)
+			nodes[text] = nil
+		}
+		if node != "" {
+			nodes[text] = append(nodes[text], node)
+		}
+	}
+	for i, text := range texts {
+		texts[i] = strings.TrimPrefix(kit.Few(nodes[text])+": "+text, ": ")
+	}
+	return kit.FewOf(texts, "; ")
+}
+
+// summarize sets the plan's wait from the state of all nodes. If only named devices or nodes are
+// missing, it uses spec.ReasonDeviceMissing or spec.ReasonNodeUnavailable, which signal that everything
+// else has been provisioned.
+func summarize(observed Observed, o outcome, p *kit.Plan) {
+	hint := ""
+	if len(observed.Resolved.Nodes) > 0 {
+		hint = "run kubectl castellan status --devices to see why each device was used or skipped"
+	}
+	blocked := len(o.busy) == 0
+	missing := slices.Sorted(slices.Values(slices.Concat(o.missingDevices, o.unavailable)))
+	switch {
+	case len(o.broken) > 0, len(missing) > 0 && len(o.busy)+len(o.swaps) > 0:
+		all := slices.Sorted(slices.Values(slices.Concat(o.broken, missing, o.swaps)))
+		if len(o.busy) > 0 {
+			all = append(all, "in progress: "+o.join(o.busy))
+		}
+		p.Await(o.wait("StorageProblem", all, blocked, time.Minute, hint))
+	case len(o.missingDevices) > 0:
+		p.Await(o.wait(spec.ReasonDeviceMissing, missing, true, time.Minute, hint))
+	case len(o.unavailable) > 0:
+		p.Await(o.wait(spec.ReasonNodeUnavailable, missing, true, time.Minute, ""))
+	case len(o.swaps) > 0:
+		slices.Sort(o.swaps)
+		p.Wait = o.wait("ReplacingDisks", o.swaps, blocked, time.Minute,
+			"status.storage.replacements of the CephCluster shows what blocks the replacement")
+	case len(o.busy) > 0:
+		p.Await(o.wait(spec.ReasonPreparing, o.busy, false, 30*time.Second, ""))
+	case len(observed.Resolved.Nodes)+len(observed.Sets.PVCs) == 0:
+		p.Await(&kit.Wait{Reason: "NoStorageNodes", Message: "spec.storage selects no node", Blocked: true, For: 10 * time.Minute,
+			Hint: "set spec.storage.useAllNodes, or list nodes by their kubernetes.io/hostname label"})
+	}
+}

@@ -1,0 +1,93 @@
+package scan
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/osd/choice"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+)
+
+// Report is the parsed content of a node's status ConfigMap.
+type Report struct {
+	State, Message string
+	// Missing lists devices named in the spec that do not exist on the node.
+	Missing []string
+	// Foreign lists the fsids of the other clusters that have OSDs on selected devices, unless those are withheld.
+	Foreign []string
+	// Unselected is true if a device that is large enough for an OSD was not selected.
+	Unselected bool
+	// Unused lists the devices that are neither mounted nor OSDs of this cluster. It is valid if HasDevices is set.
+	Unused     []wire.Device
+	HasDevices bool
+	// Request is the hash of the request that produced this report.
+	Request  string
+	Problems []string
+	// Name is the ConfigMap's name.
+	Name string
+	// Labels of the ConfigMap.
+	Labels map[string]string
+}
+
+// selectable are the verdicts on devices that another selection might take or wipe.
+var selectable = []wire.DeviceReason{wire.NotSelected, wire.NotSelectedByName, wire.ForeignOSD}
+
+// ReadReport parses a node's status ConfigMap. Malformed content is described in the result.
+func ReadReport(cm *corev1.ConfigMap) Report {
+	var status struct {
+		Status  string `json:"status"`
+		Message string `json:"message"`
+	}
+	r := Report{Request: cm.Labels[names.RequestLabel], Name: cm.Name, Labels: cm.Labels}
+	if err := json.Unmarshal([]byte(cm.Data["status"]), &status); err != nil {
+		r.Message = "its report cannot be read: " + err.Error()
+		return r
+	}
+	r.State = status.Status
+	r.Message = status.Message
+	if devices, err := reports.Devices(cm); err == nil {
+		r.HasDevices = len(devices) > 0 || r.State == "completed"
+		for _, d := range devices {
+			if d.Size >= choice.MinSize && slices.Contains(selectable, d.Reason) {
+				r.Unselected = true
+			}
+			if isUnused(d) {
+				r.Unused = append(r.Unused, d)
+			}
+			if d.Foreign != "" && !d.Withheld {
+				r.Foreign = append(r.Foreign, d.Foreign)
+			}
+			if d.Reason == wire.NoSuchDevice {
+				r.Missing = append(r.Missing, d.Path)
+			}
+		}
+	}
+	if err := json.Unmarshal([]byte(cm.Data["problems"]), &r.Problems); err != nil {
+		r.Problems = []string{"its list of problems cannot be read: " + err.Error()}
+	}
+	return r
+}
+
+// Lingering describes a prepare Job that has reported a failure or a problem and has not ended, or
+// returns "". A pod cannot end while one of its reads waits for a disk.
+func (r Report) Lingering(job *batchv1.Job) string {
+	if _, _, ended := kube.JobEnd(job); job == nil || ended || r.Request != job.Labels[names.RequestLabel] {
+		return ""
+	}
+	reported := r.Problems
+	if r.State == "failed" {
+		reported = append([]string{r.Message}, reported...)
+	}
+	if len(reported) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Job %s has not ended, and the node has reported: %s", job.Name, kit.FewOf(reported, "; "))
+}

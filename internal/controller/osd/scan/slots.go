@@ -1,0 +1,94 @@
+package scan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
+)
+
+// Unscanned returns, by node name, why the spec leaves out a node on which a replacement waits for a disk.
+func Unscanned(resolver *selection.Resolver, nodes []corev1.Node, slots map[string][]wire.Pending) map[string]string {
+	reasons := map[string]string{}
+	for i := range nodes {
+		if len(slots[nodes[i].Name]) == 0 {
+			continue
+		}
+		if why := resolver.WhyUnselected(&nodes[i]); why != "" {
+			reasons[nodes[i].Name] = why
+		}
+	}
+	return reasons
+}
+
+// replacing names the node's OSDs whose disks are being replaced, or returns "". Disk problems
+// during a replacement are not provisioning failures.
+func replacing(observed Observed, n selection.Node) string {
+	var ids []string
+	for _, s := range observed.Slots[n.Name] {
+		ids = append(ids, fmt.Sprintf("osd.%d", s.OSD))
+	}
+	// The device scan that follows a replacement counts as part of it.
+	if len(ids) == 0 && (observed.Preparing[n.Host] || observed.Reports[n.Name].Labels[names.PendingReplacementsLabel] != "") {
+		return "an OSD"
+	}
+	return strings.Join(ids, ", ")
+}
+
+// missing filters the disks pulled for a replacement out of a list of missing devices.
+func missing(named []string, slots []wire.Pending) []string {
+	return slices.DeleteFunc(slices.Clone(named), func(ref string) bool {
+		return slices.ContainsFunc(slots, func(p wire.Pending) bool {
+			o := p.Old
+			hasSerial := o.Serial != "" && strings.Contains(ref, o.Serial)
+			hasWWN := o.WWN != "" && strings.Contains(ref, strings.TrimPrefix(o.WWN, "0x"))
+			byID := strings.HasPrefix(ref, "/dev/disk/by-id/") && (hasSerial || hasWWN)
+			return ref == o.ByID || ref == o.ByPath || byID
+		})
+	})
+}
+
+// Triggers are the events that cause a rescan while a slot (an OSD ID reserved for a
+// replacement disk) is waiting: a watch Job detected a change, or a prepare attempt ended. Each is
+// stored as a label on the resulting report so that it fires only once.
+type Triggers struct {
+	Slots, After, Attempt string
+}
+
+// String formats the triggers for the request hash.
+func (r Triggers) String() string { return "/" + r.After + "/" + r.Attempt }
+
+// label adds the triggers to the labels of the request's report.
+func (r Triggers) label(req wire.Provision) {
+	for k, v := range map[string]string{names.PendingReplacementsLabel: r.Slots, names.AfterWatchLabel: r.After, names.AfterAttemptLabel: r.Attempt} {
+		if v != "" && len(req.Pending) > 0 {
+			req.Labels[k] = v
+		}
+	}
+}
+
+// IDs returns the OSD IDs of slots.
+func IDs(slots []wire.Pending) []int {
+	var out []int
+	for _, p := range slots {
+		out = append(out, p.OSD)
+	}
+	return out
+}
+
+// AllSlotsKnown checks, against live Deployments and Ceph, that a node's request includes every
+// free slot.
+type AllSlotsKnown struct {
+	Host  string
+	Known []int
+	// Unlabelled is as in Observed.
+	Unlabelled bool
+}
+
+// String implements kit.Check.
+func (a AllSlotsKnown) String() string { return "every free slot of host " + a.Host + " is known" }
