@@ -109,6 +109,9 @@ type Record struct {
 	Unscanned bool
 }
 
+// OnPVC reports whether the OSD is on PVCs rather than on the disks of a host.
+func (r Record) OnPVC() bool { return r.Volumes != nil }
+
 // OnHost returns the record of an OSD whose node is known only by its hostname label. A portable OSD
 // has none, and its PVC stands in for the node, as it does in CRUSH.
 func OnHost(o wire.OSD, host string) Record {

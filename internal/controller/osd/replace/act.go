@@ -15,7 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// Patch returns the action that changes d, the Deployment of OSD id, unless that has changed since it was read.
+// Patch returns the action that changes d, the Deployment of OSD id. The patch fails if the Deployment
+// has changed since it was read.
 func Patch(d *appsv1.Deployment, id int, what string, change func(*appsv1.Deployment)) kit.Patch {
 	return kit.Edit(fmt.Sprintf("patching osd.%d: %s", id, what), d, change)
 }
@@ -23,7 +24,8 @@ func Patch(d *appsv1.Deployment, id int, what string, change func(*appsv1.Deploy
 // Command is one mutation of Ceph.
 type Command struct {
 	Change ceph.Change
-	// ProvenEmpty is true if Ceph's safety check is skipped because the OSD cannot hold data.
+	// ProvenEmpty records that Change skips Ceph's safety check because the OSD cannot hold data. It does
+	// not affect Do.
 	ProvenEmpty bool
 	// Purges names the OSD that Change purges, if it does.
 	Purges string
@@ -43,7 +45,9 @@ func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
 	if c.Purges == "" {
 		return nil
 	}
-	// Nothing may come between the guard and the purge, and a leftover warning must not fail the removal.
+	// The crash reports of a purged OSD would keep the health warning RECENT_CRASH raised. They are archived
+	// after the purge, so that the purge directly follows its safety check (package guard). A failure is
+	// only logged, because the OSD is already gone.
 	if err := status.New(commander).ArchiveCrashes(ctx, c.Purges); err != nil {
 		log.FromContext(ctx).Error(err, "archiving crash reports", "daemon", c.Purges)
 	}

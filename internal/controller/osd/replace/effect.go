@@ -66,13 +66,14 @@ func Effect(cl *cephv1.CephCluster, observed observe.Observed, a plan.Action) ki
 // effect builds the one change that a step makes.
 type effect func(*builder) kit.Action
 
-// builder holds the inputs of an effect and, from saved on, what it may modify.
+// builder builds the effect of one step.
 type builder struct {
 	plan.State
 	cl       *cephv1.CephCluster
 	observed observe.Observed
 	action   plan.Action
 
+	// An effect may modify the following fields.
 	saved    plan.SavedState
 	patched  *appsv1.Deployment
 	event    event
@@ -315,7 +316,8 @@ func purgeDestroyed(b *builder) kit.Action {
 	return c
 }
 
-// ofEmptyOSD skips Ceph's safety check only if it would fail. The guard of the step must check that the OSD is empty.
+// ofEmptyOSD returns the checked command if Ceph reports the OSD safe, and otherwise the unchecked one.
+// The guard of the step must check that the OSD is empty.
 func (b *builder) ofEmptyOSD(format string, checked, unchecked ceph.Change) Command {
 	if b.Safety == plan.Safe {
 		return b.described(format, checked)
@@ -338,7 +340,8 @@ func createPVC(b *builder) kit.Action {
 	return kit.Create{Object: b.observed.NewPVC}
 }
 
-// deleteJob deletes a Job. One that has not finished may have started to write since it was observed.
+// deleteJob deletes a Job. An unfinished Job is deleted only if its resourceVersion is unchanged, because
+// it may have started to write since it was observed.
 func deleteJob(j *batchv1.Job) kit.Action {
 	ref := runner.Ref(j)
 	if _, _, ended := kube.JobEnd(j); !ended {

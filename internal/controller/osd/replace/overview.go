@@ -32,7 +32,7 @@ import (
 )
 
 // This file reports all replacements of a cluster in the CephCluster status and in one
-// condition, and runs a watch Job on each node that waits for a disk.
+// condition. Overview also runs the Jobs of watchjobs.go.
 //
 // It never changes an OSD. It observes each replacement as Controller does and reports the
 // planned step.
@@ -60,7 +60,7 @@ type Entry struct {
 	Action plan.Action
 	// Deployment of the OSD, for events; it is not written to.
 	Deployment *appsv1.Deployment
-	// PGsLeft is the number of PGs still on a draining OSD; it is valid if Counted is true.
+	// PGsLeft is the number of PGs still on a draining OSD; it is valid if PGsCounted is true.
 	PGsLeft    int
 	PGsCounted bool
 }
@@ -74,6 +74,7 @@ type OverviewState struct {
 	Watches map[string]*batchv1.Job
 	// Pending are the destroyed OSDs that wait for a disk, by node.
 	Pending map[string][]wire.Pending
+	// Hosts holds the hostname labels by node name, and Reports the status ConfigMaps by their name.
 	Hosts   map[string]string
 	Reports map[string]*corev1.ConfigMap
 	// BusyHosts marks the hosts where another Job is scanning or preparing disks, or is about to.
@@ -223,15 +224,21 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 // maxListBytes limits status.storage.replacements to about 500 entries. etcd stores 1.5 MiB per object.
 const maxListBytes = 256 << 10
 
-// trimToFit returns the part of list that the status has room for, and its entries. Removals that wait to
-// be announced there come first, then the other accepted operations. The conditions count them all.
+// trimToFit returns the part of list that the status has room for, and the matching entries. Removals that
+// wait for their forecast to be published come first, then the other accepted operations. The conditions
+// still count the omitted ones.
 func trimToFit(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDReplacement, []Entry) {
+	const unaccepted, accepted, awaitsForecast = 0, 1, 2
 	rank := map[int]int{}
 	for _, e := range entries {
-		if saved := e.State.Saved; saved != nil && saved.Forecast != nil && saved.Drain == nil {
-			rank[e.State.ID] = 2
-		} else if saved != nil {
-			rank[e.State.ID] = 1
+		saved := e.State.Saved
+		switch {
+		case saved == nil:
+			rank[e.State.ID] = unaccepted
+		case saved.Forecast != nil && saved.Drain == nil:
+			rank[e.State.ID] = awaitsForecast
+		default:
+			rank[e.State.ID] = accepted
 		}
 	}
 	room := maxListBytes
@@ -303,7 +310,7 @@ func drainProgress(e Entry, now time.Time, before string) string {
 
 // condition summarizes the replacements, most severe first.
 func condition(observed OverviewState, kind string) kit.Condition {
-	var refused, blocked, going []string
+	var refused, blocked, inProgress []string
 	reason := ""
 	for _, e := range observed.Entries {
 		if e.Action.Kind == plan.None || e.Action.Phase == "" {
@@ -321,7 +328,7 @@ func condition(observed OverviewState, kind string) kit.Condition {
 			blocked = append(blocked, line)
 			reason = e.Action.Reason
 		default:
-			going = append(going, fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Phase))
+			inProgress = append(inProgress, fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Phase))
 		}
 	}
 	c := kit.Condition{Type: kind, Status: metav1.ConditionTrue}
@@ -332,12 +339,12 @@ func condition(observed OverviewState, kind string) kit.Condition {
 	case len(blocked) > 0:
 		c.Status = metav1.ConditionFalse
 		c.Reason = reason
-	case len(going) > 0:
+	case len(inProgress) > 0:
 		c.Reason = "InProgress"
 	default:
 		return kit.Condition{Type: kind} // removes the condition
 	}
-	c.Message = kit.FewOf(slices.Concat(refused, blocked, going), "; ")
+	c.Message = kit.FewOf(slices.Concat(refused, blocked, inProgress), "; ")
 	return c
 }
 

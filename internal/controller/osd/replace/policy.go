@@ -71,7 +71,7 @@ type PolicyOSD struct {
 	// Intact is true if the OSD in the map is the one that the Deployment was made for.
 	Intact    bool
 	Encrypted bool
-	// Excuse is a reason other than its disk for which it may be down, or "".
+	// Excuse is a reason why the OSD may be down although its disk is sound, or "". It prevents automatic removal.
 	Excuse string
 	// NodeReadySince is nil if its node is missing, not ready, cordoned or in maintenance.
 	NodeReadySince *time.Time
@@ -81,7 +81,7 @@ type PolicyOSD struct {
 	// cannot be migrated, or "".
 	Migrate bool
 	Blocker string
-	// Shrink is the request that follows from the count of its device set, or "".
+	// Shrink is the value of names.RemoveAnnotation that a lowered count of its device set calls for, or "".
 	Shrink string
 }
 
@@ -103,6 +103,7 @@ func migrationConfirmed(cl *cephv1.CephCluster) bool {
 	return cl.Spec.Storage.Migration.Confirmation == cephv1.MigrationConfirmation
 }
 
+// autoRemovalEnabled ignores a setting that was inherited from Rook: it must have been seen unset once.
 func autoRemovalEnabled(cl *cephv1.CephCluster) bool {
 	return cl.Spec.RemoveOSDsIfOutAndSafeToRemove && cl.Status.SeenUnset.RemoveOSDsIfOutAndSafeToRemove
 }
@@ -138,15 +139,8 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	}
 	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
-	// Live, because the Deployment that showed the failure may have been deleted since.
-	failure, err := kube.Lookup[corev1.ConfigMap](ctx, c.Live, client.ObjectKey{Namespace: cl.Namespace, Name: spec.FailedTemplateMap})
-	if err != nil {
+	if observed.Hold, err = c.readHold(ctx, cl); err != nil {
 		return PolicyState{}, err
-	}
-	if failure != nil {
-		observed.Hold = "the OSDs' new pod template has failed (see status.components.osd)"
-	} else if rollout.Paused(cl) {
-		observed.Hold = "updates are paused by the annotation " + names.PauseRolloutAnnotation
 	}
 	unlockable, err := osdkey.Available(ctx, c.Cache, cl.Namespace)
 	if err != nil {
@@ -158,7 +152,8 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 		if !bool(o.Up) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0 {
 			o.Excuse = whyDown(o.Deployment, v.Pods, unlockable)
 		}
-		// An update that is blocked from its start has marked no Deployment, yet a recreated one has its untried template.
+		// An update that is blocked from its start has annotated no Deployment. A recreated Deployment still
+		// gets the update's untried template, which may be why the OSD is down.
 		if osdsUnfinished && o.idle() {
 			o.Excuse = cmp.Or(o.Excuse, "status.components.osd is not Ready (resolve that, or request the removal yourself)")
 		}
@@ -168,8 +163,8 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 				"(see status.components.osd; if no update is left, remove its annotation "+names.RolloutStoppedAnnotation+")")
 		}
 		o.Shrink = shrink[o.Deployment.Name]
-		since, timed := o.outSince()
-		outLongEnough := timed && observed.Now.Sub(since) >= autoRemoveAfter
+		since, outRecorded := o.outSince()
+		outLongEnough := outRecorded && observed.Now.Sub(since) >= autoRemoveAfter
 		if outLongEnough && o.idle() && o.failed() {
 			safety, err := cephosd.New(v.Cluster.Ceph).Safety(ctx, id)
 			o.Safe = err == nil && safety.Safe // a failed query must not delay a withdrawal
@@ -183,6 +178,22 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	return observed, nil
 }
 
+// readHold returns why the rollout of the OSDs suspends automatic requests, or "".
+func (c *Policy) readHold(ctx context.Context, cl *cephv1.CephCluster) (string, error) {
+	// The failure record is read live, because the Deployment that showed the failure may have been deleted since.
+	failure, err := kube.Lookup[corev1.ConfigMap](ctx, c.Live, client.ObjectKey{Namespace: cl.Namespace, Name: spec.FailedTemplateMap})
+	if err != nil {
+		return "", err
+	}
+	if failure != nil {
+		return "the OSDs' new pod template has failed (see status.components.osd)", nil
+	}
+	if rollout.Paused(cl) {
+		return "updates are paused by the annotation " + names.PauseRolloutAnnotation, nil
+	}
+	return "", nil
+}
+
 // readPolicyOSD returns what the policies need to know about OSD id.
 func readPolicyOSD(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 	o := PolicyOSD{Deployment: v.Deployments[id]}
@@ -192,7 +203,7 @@ func readPolicyOSD(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 	if w := v.OSDs[id].Workload; w.Scanned() && w.Record.UUID != o.UUID {
 		return o
 	}
-	if record.Volumes != nil && record.Volumes.Portable {
+	if record.OnPVC() && record.Volumes.Portable {
 		// Only a pod that has got its volumes shows that the OSD itself has failed.
 		for i := range v.Pods {
 			if p := &v.Pods[i]; p.Labels[names.OSDIDLabel] == strconv.Itoa(id) && gotVolumes(p) {
@@ -200,23 +211,34 @@ func readPolicyOSD(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 			}
 		}
 	}
-	// The nodes of a zone that is cut off from the other may look ready.
-	inService := !slices.Contains(downtime.Nodes(cl), record.Node)
-	if n := v.Nodes[record.Node]; n != nil && inService && !n.Spec.Unschedulable && v.OSDMap.StretchMode.Degraded == 0 {
-		for _, c := range n.Status.Conditions {
-			if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
-				o.NodeReadySince = &c.LastTransitionTime.Time
-			}
-		}
-	}
+	o.NodeReadySince = nodeReadySince(cl, v, record.Node)
 	o.Encrypted = record.Encrypted
-	onUnadoptedPVC := o.Deployment.Labels[names.PVCLabel] != "" && record.Volumes == nil
+	onUnadoptedPVC := o.Deployment.Labels[names.PVCLabel] != "" && !record.OnPVC()
 	o.Intact = known && !onUnadoptedPVC
 	o.Migrate = o.Intact && migrationConfirmed(cl) && v.NeedsEncryption(cl, record)
 	if o.Migrate {
 		o.Blocker = v.MigrationBlocker(record)
 	}
 	return o
+}
+
+// nodeReadySince returns when a node became ready, or nil if it may be unable to run its OSDs.
+func nodeReadySince(cl *cephv1.CephCluster, v *view.View, name string) *time.Time {
+	node := v.Nodes[name]
+	inMaintenance := slices.Contains(downtime.Nodes(cl), name)
+	if node == nil || node.Spec.Unschedulable || inMaintenance {
+		return nil
+	}
+	if v.OSDMap.StretchMode.Degraded != 0 {
+		return nil // the nodes of a zone that is cut off from the other may look ready
+	}
+	var since *time.Time
+	for _, c := range node.Status.Conditions {
+		if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
+			since = &c.LastTransitionTime.Time
+		}
+	}
+	return since
 }
 
 // gotVolumes reports whether one of a pod's init containers is ready, which requires its volumes.
@@ -259,8 +281,9 @@ func (o PolicyOSD) idle() bool {
 	return !view.Involved(o.Deployment) && !kube.Skipped(o.Deployment) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0
 }
 
-// outSince returns the recorded time, unless the OSD has booted since. If its node became ready
-// later, it returns that time.
+// outSince returns since when the OSD has been down and out on a ready node: the later of the time in
+// names.OSDOutSinceAnnotation and NodeReadySince. It returns false if the annotation is missing or invalid,
+// or if the OSD has booted since it was written.
 func (o PolicyOSD) outSince() (time.Time, bool) {
 	at, epoch, _ := strings.Cut(o.Deployment.Annotations[names.OSDOutSinceAnnotation], " ")
 	since, err := time.Parse(time.RFC3339, at)
@@ -294,11 +317,12 @@ func (o PolicyOSD) shouldWithdraw(op spec.Operation, value string, wanted bool) 
 	return cancellable && unneeded
 }
 
-// nextChange returns the OSD's next change other than a migration request, or nil.
-func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold bool) kit.Action {
+// nextChange returns the OSD's next change other than a migration request, or nil. hold is
+// PolicyState.Hold.
+func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold string) kit.Action {
 	d := o.Deployment
 	remove := autoRemovalEnabled(cl) && o.failed()
-	_, timed := o.outSince()
+	_, outRecorded := o.outSince()
 	shrinkUnrequested := o.Shrink != "" && o.Shrink != d.Annotations[names.RemoveAnnotation]
 	otherOperation := view.Involved(d) && !spec.Shrinking(d)
 	switch {
@@ -312,11 +336,11 @@ func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold bool) 
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
 	case shrinkUnrequested && o.Intact && !otherOperation:
 		return o.annotate("requesting its removal", names.RemoveAnnotation, &o.Shrink)
-	case !remove || !o.idle() || hold:
+	case !remove || !o.idle() || hold != "":
 		if d.Annotations[names.OSDOutSinceAnnotation] != "" {
 			return o.annotate("clearing the time since which it is out", names.OSDOutSinceAnnotation, nil)
 		}
-	case !timed:
+	case !outRecorded:
 		return o.annotate("recording that it is down and out", names.OSDOutSinceAnnotation, new(fmt.Sprintf("%s %d", now.UTC().Format(time.RFC3339), o.UpFrom)))
 	case o.Safe:
 		return o.annotate("requesting its removal", names.RemoveAnnotation, new(spec.AutoRemove))
@@ -330,7 +354,7 @@ func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	p.Conditions = append(p.Conditions, removalCondition(cl, observed))
 	var changes kit.Each
 	for _, o := range observed.OSDs {
-		if a := o.nextChange(cl, observed.Now, observed.Hold != ""); a != nil {
+		if a := o.nextChange(cl, observed.Now, observed.Hold); a != nil {
 			changes = append(changes, a)
 		}
 	}

@@ -93,13 +93,14 @@ func (x *replacementIndex) toSet(ctx context.Context, cache client.Reader, obj c
 }
 
 // replacementIndex holds the Deployments that the watch has seen in a replacement, so that the events of Jobs
-// and reports do not list every OSD. One that it has not seen yet is enqueued by its own event.
+// and reports do not list every OSD. A Deployment that the watch has not seen yet is enqueued by its own event.
 type replacementIndex struct {
 	mu   sync.Mutex
 	keys sets.Set[kit.Key]
 }
 
-// toAllInNamespace maps an object to the replacements in its namespace. One that has ended is returned a last time.
+// toAllInNamespace maps an object to the replacements in its namespace. A replacement that has ended
+// is returned one last time, and dropped from the index.
 func (x *replacementIndex) toAllInNamespace(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -175,8 +176,11 @@ func (c *Controller) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephCluste
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (observe.Observed, error) {
 	key := kit.RequestOf(ctx).Key
 	d, err := kube.Lookup[appsv1.Deployment](ctx, c.Cache, key)
-	if err != nil || d == nil || !view.Involved(d) {
+	if err != nil {
 		return observe.Observed{}, err
+	}
+	if d == nil || !view.Involved(d) {
+		return observe.Observed{}, nil
 	}
 	id, err := spec.IDOf(d)
 	if err != nil {
@@ -186,8 +190,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (obser
 	if err != nil {
 		return observe.Observed{}, err
 	}
-	// The disruption budget lists the whole cluster, and has its own live reads.
-	return observe.Collect(kube.BypassCache(ctx, false), c.Live, cl, v, id, d)
+	// The disruption budget lists the whole cluster, so it uses the cache even during a recheck. It makes
+	// its own live reads.
+	return observe.Collect(view.AllowCache(ctx), c.Live, cl, v, id, d)
 }
 
 // Plan implements kit.Controller. It returns at most one action.

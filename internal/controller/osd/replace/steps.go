@@ -19,7 +19,8 @@ type step struct {
 	event event
 }
 
-// check says what keeps a step from acting on stale reads. Package guard adds its guards to either.
+// check selects what keeps a step from acting on stale reads. With either value, the step may also have
+// a guard (package guard).
 type check bool
 
 const (

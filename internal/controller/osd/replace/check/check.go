@@ -19,19 +19,19 @@ import (
 // Request holds the inputs for validating a replacement request.
 type Request struct {
 	ID int
-	// Operation is the requested one, and Also lists any others that are requested too.
+	// Operation is the requested one, and OtherOperations lists any others that are requested too.
 	Operation       spec.Operation
 	OtherOperations []spec.Operation
 	// Confirmed is true if Value is valid for a removal or migration.
 	Confirmed bool
-	// Leaving lists the OSDs that Room is about for a removal.
+	// Leaving lists the OSDs that the cluster must be able to lose. It is set only for a removal.
 	Leaving []int
 	// MigrationBlocker is why the OSD cannot be recreated on its own disk, or "".
 	MigrationBlocker string
 	// Metadata is true if the request is for the metadata device rather than the data disk.
 	Metadata bool
 	// Value is the value of osd.rook.io/replace, or of osd.rook.io/replace-metadata-device if
-	// Metadata is set. Both is true if both annotations are present.
+	// Metadata is set. BothAnnotations is true if both annotations are present.
 	Value           string
 	BothAnnotations bool
 	// PVC is the Deployment's label ceph.rook.io/pvc.
@@ -48,10 +48,11 @@ type Request struct {
 	Others     []wire.OSD
 	Unrecorded []int
 	// Requested marks the node's OSDs that have a valid request or were accepted into the same
-	// set. Busy explains why an OSD cannot join a set.
+	// set. JoinBlockers explains, by id, why an OSD cannot join a set.
 	Requested    map[int]bool
 	JoinBlockers map[int]string
-	// Room and Hint are the result of capacity.Model.Fits for the whole set.
+	// Room explains why the data of the whole set does not fit on the other OSDs, or is "" if it fits.
+	// Hint is the remedy. Both come from capacity.Model.
 	Room string
 	Hint string
 	// DeviceDead is true if no OSD on the metadata device is running although the node is ready.
@@ -89,7 +90,8 @@ func confirmation(r Request) *plan.Refusal {
 	want := r.Operation.Confirmation(r.ID)
 	switch {
 	case len(r.OtherOperations) > 0:
-		return refuse("ConflictingRequests", "both a %s and a %s are requested for osd.%d; remove one of the annotations", r.Operation.Noun(), r.OtherOperations[0].Noun(), r.ID)
+		return refuse("ConflictingRequests", "both a %s and a %s are requested for osd.%d; remove one of the annotations",
+			r.Operation.Noun(), r.OtherOperations[0].Noun(), r.ID)
 	case r.BothAnnotations:
 		return refuse("ConflictingRequests", "both %s and %s are set on osd.%d; replace one after the other",
 			names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, r.ID)

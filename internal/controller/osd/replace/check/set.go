@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,7 +71,7 @@ func sharedDataDisk(r Request) *plan.Refusal {
 		return refusal
 	}
 	if len(siblings) > 0 {
-		return requireLVM(append(slices.Clone(siblings), *r.Record), false)
+		return requireLVM(append(slices.Clone(siblings), *r.Record), plan.OnDisk)
 	}
 	return nil
 }
@@ -104,7 +103,10 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 			device.VG, osdNames(sortedIDs(elsewhere)), r.ID)
 	}
 	siblings := osdsOnMetadataDevice(r.ID, *device, r.Others)
-	return cmp.Or(requireLVM(append(slices.Clone(siblings), *r.Record), true), requireAllRequested(r, plan.OnMetadata, *device, siblings))
+	if refusal := requireLVM(append(slices.Clone(siblings), *r.Record), plan.OnMetadata); refusal != nil {
+		return refusal
+	}
+	return requireAllRequested(r, plan.OnMetadata, *device, siblings)
 }
 
 // requireAllRequested requires a request on each of the other OSDs that would be lost with the device.
@@ -132,14 +134,14 @@ func requireAllRequested(r Request, kind plan.SetKind, device wire.Part, sibling
 		describeDisk(device), osdNames(missing), strings.Join(annotations, "; "))
 }
 
-// requireLVM requires LVM, without which OSDs that share a device cannot be distinguished or
-// recreated.
-func requireLVM(all []wire.OSD, metadata bool) *plan.Refusal {
-	for _, o := range all {
+// requireLVM refuses a set with an OSD that is not on recorded LVM volumes. Without LVM, OSDs that
+// share a device cannot be distinguished or recreated.
+func requireLVM(members []wire.OSD, kind plan.SetKind) *plan.Refusal {
+	for _, o := range members {
 		if o.Mode != "lvm" || o.Data.LV == "" || o.Data.LVUUID == "" || o.Data.Size == 0 {
 			return refuse("NotOnLVM", "osd.%d is not on an LVM volume, or the volume is not recorded, so it cannot be rebuilt together with others", o.ID)
 		}
-		if !metadata {
+		if kind != plan.OnMetadata {
 			continue
 		}
 		if refusal := requireMetadataOnLVM(o); refusal != nil {
@@ -169,16 +171,16 @@ func requireMetadataOnLVM(o wire.OSD) *plan.Refusal {
 }
 
 // NonMembers returns the names of OSDs that are on the set's device but not in the set.
-func NonMembers(n plan.SavedState, others []wire.OSD) []string {
-	if n.Set == nil {
+func NonMembers(saved plan.SavedState, others []wire.OSD) []string {
+	if saved.Set == nil {
 		return nil
 	}
-	device := n.PartToPull()
+	device := saved.PartToPull()
 	var out []string
 	for _, o := range others {
-		on := wire.SameDevice(o.Data, device) || o.HasMetadataOn(device)
-		// A member with another uuid is one that was rebuilt.
-		if on && !slices.Contains(n.Set.IDs(), o.ID) {
+		onDevice := wire.SameDevice(o.Data, device) || o.HasMetadataOn(device)
+		// Only ids are compared, because a member has a new uuid once it is rebuilt.
+		if onDevice && !slices.Contains(saved.Set.IDs(), o.ID) {
 			out = append(out, fmt.Sprintf("osd.%d", o.ID))
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// readOSDMap sets l.ceph and l.osdMap. It fails if another cluster answers at the mons' addresses: every
-// OSD would seem to be gone from that map.
+// readOSDMap sets l.ceph and l.osdMap. It fails if another cluster answers at the mons' addresses, because
+// every OSD would seem to be gone from that cluster's map.
 func (l *live) readOSDMap(ctx context.Context) error {
 	stored, err := l.access.Read(ctx, l.cluster.Namespace)
 	if err != nil {
@@ -32,7 +32,8 @@ func (l *live) readOSDMap(ctx context.Context) error {
 	return nil
 }
 
-// state is something that the OSD map can show of the id. Its value says what is wrong if it does not.
+// state is a condition on the OSD's entry in the OSD map. Its value is the message for when the condition
+// is not met.
 type state string
 
 const (
@@ -99,8 +100,8 @@ func checkSafety(ctx context.Context, l *live, orEmpty bool) error {
 // safeOrEmpty checks an OSD that is not expected to hold data. It must follow osdIs.
 func safeOrEmpty(ctx context.Context, l *live) error { return checkSafety(ctx, l, true) }
 
-// safeWithSet checks that the OSD is safe to destroy, also together with the rest of its set. It does not wait for
-// a sibling that is not, which may be dead. It must follow osdIs.
+// safeWithSet checks that the OSD is safe to destroy, also together with the rest of its set. Only
+// this OSD's answer counts: an unsafe sibling may be dead, and is not waited for. It must follow osdIs.
 func safeWithSet(ctx context.Context, l *live) error {
 	if err := checkSafety(ctx, l, false); err != nil {
 		return err

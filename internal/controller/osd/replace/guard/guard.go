@@ -34,7 +34,7 @@ func checksOf(step plan.Kind) []check {
 	// Destroy and purge.
 	case plan.Destroy:
 		return []check{sameState, requested, siblingsStopped, stopped, cryptClosed, osdIs(intact, out, down), safeWithSet}
-	case plan.PurgeDrained, plan.RecordDrained: // the record permits DeletePVC
+	case plan.PurgeDrained, plan.RecordDrained: // RecordDrained is what later permits DeletePVC
 		return []check{sameState, requested, siblingsStopped, stopped, osdIs(intact, out, down), safeWithSet}
 	case plan.ForceDestroy:
 		return []check{sameState, requested, siblingsStopped, lossAccepted, stopped, deviceLost, osdIs(intact, out, down)}
@@ -57,7 +57,7 @@ func checksOf(step plan.Kind) []check {
 	case plan.DeletePVC:
 		return []check{sameState, pvcsDisposable, stopped, osdIs(uuidGone)}
 
-	// What the planner does not look at.
+	// These steps have requirements that the planner does not check.
 	case plan.ReleasePVC, plan.CompleteRemoval:
 		return []check{osdIs(uuidGone)}
 	case plan.SetCrushWeight, plan.SetOverrideWeight:

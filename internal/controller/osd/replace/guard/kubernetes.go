@@ -85,7 +85,8 @@ func purgeConfirmed(ctx context.Context, l *live) error {
 	return nil
 }
 
-// wipeRequested is discarded for a purged OSD, whose removal cannot be cancelled any more.
+// wipeRequested is purgeConfirmed for an OSD that is already purged. A removal always passes, because it
+// cannot be cancelled any more.
 func wipeRequested(ctx context.Context, l *live) error {
 	if l.Operation == spec.Remove {
 		return nil

@@ -70,7 +70,8 @@ func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.Ce
 	return nil
 }
 
-// readRemoval reads what a removal depends on, and the buckets that an OSD on new PVCs has left.
+// readRemoval reads what a removal depends on: the published forecast, the CRUSH weight, and what the OSD
+// leaves behind in Ceph. An OSD that has moved to new PVCs can leave an empty CRUSH bucket too.
 func (s *facts) readRemoval(ctx context.Context, cl *cephv1.CephCluster, v *view.View) error {
 	if st := cl.Status.CephStorage; st != nil {
 		s.ForecastPublished = slices.ContainsFunc(st.Replacements, func(r cephv1.OSDReplacement) bool { return r.ID == s.ID && r.Forecast != nil })
@@ -82,7 +83,8 @@ func (s *facts) readRemoval(ctx context.Context, cl *cephv1.CephCluster, v *view
 	node, _ := tree.OSD(s.ID)
 	s.CrushWeight = node.CrushWeight
 	for _, bucket := range tree.Nodes {
-		if len(bucket.Children) > 0 || bucket.Type == "root" || s.Saved.Before.Location[bucket.Type] != bucket.Name {
+		heldOSD := s.Saved.Before.Location[bucket.Type] == bucket.Name
+		if len(bucket.Children) > 0 || bucket.Type == "root" || !heldOSD {
 			continue
 		}
 		rules, err := crush.New(v.Cluster.Ceph).Rules(ctx)
@@ -90,22 +92,36 @@ func (s *facts) readRemoval(ctx context.Context, cl *cephv1.CephCluster, v *view
 			return err
 		}
 		s.EmptyBucket = bucket.Name
-		for _, rule := range rules {
-			for _, step := range rule.Steps {
-				if name, _, _ := strings.Cut(step.ItemName, "~"); name == bucket.Name {
-					s.EmptyBucket = ""
-				}
-			}
+		if rulesUseBucket(rules, bucket.Name) {
+			s.EmptyBucket = ""
 		}
 	}
 	if s.Exists {
 		return nil
 	}
-	// The purge keeps the id's options, such as the IOPS that mClock measured on the old disk.
-	// Sections that the spec names are the user's.
+	return s.readStaleOption(ctx, cl, v)
+}
+
+// rulesUseBucket reports whether a CRUSH rule names the bucket, or its shadow bucket for a device class.
+func rulesUseBucket(rules []crush.Rule, bucket string) bool {
+	for _, rule := range rules {
+		for _, step := range rule.Steps {
+			if name, _, _ := strings.Cut(step.ItemName, "~"); name == bucket {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// readStaleOption finds an option that Ceph has kept for the purged id, such as the IOPS that mClock
+// measured on the old disk. Sections that the spec names belong to the user, and are skipped.
+func (s *facts) readStaleOption(ctx context.Context, cl *cephv1.CephCluster, v *view.View) error {
 	options, err := config.New(v.Cluster.Ceph).Dump(ctx)
 	for _, o := range options {
-		if who := o.Who(); o.Section == ceph.OSDName(s.ID) && cl.Spec.CephConfig[who] == nil && cl.Spec.CephConfigFromSecret[who] == nil {
+		who := o.Who()
+		inSpec := cl.Spec.CephConfig[who] != nil || cl.Spec.CephConfigFromSecret[who] != nil
+		if o.Section == ceph.OSDName(s.ID) && !inSpec {
 			s.StaleWho = who
 			s.StaleOption = o.Name
 		}
@@ -146,11 +162,12 @@ func (s *facts) readDrain(ctx context.Context, v *view.View) error {
 	return nil
 }
 
-// askBudget must follow safe-to-destroy, which shows that the PG statistics are newer than `osd out`.
-// For an OSD that is down, that command already requires clean PGs.
+// askBudget asks the disruption budget whether a running OSD may stop. Call it only after safe-to-destroy
+// has passed, which shows that the PG statistics are newer than `osd out`. An OSD that is down needs no
+// budget: for it, safe-to-destroy already requires clean PGs.
 func (s *facts) askBudget(ctx context.Context, v *view.View) {
-	// A recheck follows the claim, which has just changed the PodDisruptionBudget. The budget would refuse
-	// for that reason, until Kubernetes has caught up.
+	// A recheck does not ask again. Claiming the budget has just changed the PodDisruptionBudget, and the
+	// budget would refuse until Kubernetes has processed that change.
 	if !s.Up || s.Replicas == 0 || v.Recheck {
 		return
 	}
@@ -210,7 +227,10 @@ func (s *facts) bootSize(ctx context.Context, osds cephosd.Client) int64 {
 		return 0 // fall back to the usage report
 	}
 	for _, m := range list {
-		if size, err := strconv.ParseInt(m.BdevSize, 10, 64); err == nil && m.ID == s.ID && m.DedicatedDB == "0" {
+		if m.ID != s.ID || m.DedicatedDB != "0" {
+			continue
+		}
+		if size, err := strconv.ParseInt(m.BdevSize, 10, 64); err == nil {
 			return size
 		}
 	}

@@ -54,7 +54,7 @@ func (s *facts) readNewRequest(ctx context.Context, live client.Reader, cl *ceph
 	}
 	if !known {
 		s.InitialProblem = fmt.Sprintf("no node has reported the disk of osd.%d", s.ID)
-	} else if v.Nodes[rec.Node] == nil && s.Operation != spec.Remove && rec.Volumes == nil {
+	} else if v.Nodes[rec.Node] == nil && s.Operation != spec.Remove && !rec.OnPVC() {
 		s.InitialProblem = fmt.Sprintf("the node %s of osd.%d does not exist", rec.Host, s.ID)
 	}
 	req := s.readOperationInputs(cl, v, c, rec)
@@ -69,7 +69,7 @@ func (s *facts) readNewRequest(ctx context.Context, live client.Reader, cl *ceph
 	return s.validate(ctx, live, cl, v, c, d, req)
 }
 
-// readOperationInputs adds what a removal or migration needs to s.Fresh, and returns its part of the request.
+// readOperationInputs adds what a removal or migration needs to s.Initial, and returns its part of the request.
 func (s *facts) readOperationInputs(cl *cephv1.CephCluster, v *view.View, c capacity.Model, rec reports.Record) check.Request {
 	req := check.Request{Operation: s.Operation}
 	s.Initial.Operation = s.Operation
@@ -116,7 +116,7 @@ func (s *facts) validate(
 	}
 	if req.Record != nil && req.Record.DB == nil {
 		m, err := cephosd.New(v.Cluster.Ceph).MetadataOf(ctx, s.ID)
-		if err != nil && !ceph.NotFound(err) { // one that has never run has no data either
+		if err != nil && !ceph.NotFound(err) { // an OSD without metadata has never run, so it has no data
 			s.Unchecked = "reading the OSD's device metadata: " + err.Error()
 			return nil
 		}
@@ -126,10 +126,11 @@ func (s *facts) validate(
 		req.Room, req.Hint = c.Eventual().Fits(set)
 	}
 	s.Refusal = check.Check(req)
-	if was := d.Annotations[names.ReplaceRefusedUUIDAnnotation]; s.Refusal == nil && was != "" && was != s.UUID {
+	refusedUUID := d.Annotations[names.ReplaceRefusedUUIDAnnotation]
+	if s.Refusal == nil && refusedUUID != "" && refusedUUID != s.UUID {
 		// The OSD was purged manually after the refusal, and a new one inherited its Deployment.
 		s.Refusal = &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request was made for an earlier osd.%d (uuid %s): remove its annotation",
-			s.ID, was)}
+			s.ID, refusedUUID)}
 	}
 	if s.Refusal == nil && !s.Operation.Automatic(d) {
 		s.Refusal = refuseIfTooOld(d.Annotations, v.Now)
@@ -221,40 +222,59 @@ func osdsOnNode(v *view.View, node string) []wire.OSD {
 // requestOf collects the validation inputs about an OSD's disks and the OSDs that share them.
 func requestOf(v *view.View, id int, rec reports.Record, d *appsv1.Deployment) check.Request {
 	_, metadata := d.Annotations[names.ReplaceMetadataDeviceAnnotation]
-	r := check.Request{ID: id, Metadata: metadata, Record: &rec.OSD, Others: osdsOnNode(v, rec.Node), Requested: map[int]bool{}, JoinBlockers: map[int]string{}}
+	r := check.Request{
+		ID: id, Metadata: metadata, Record: &rec.OSD, Others: osdsOnNode(v, rec.Node), Requested: map[int]bool{}, JoinBlockers: map[int]string{},
+	}
 	set := check.Set(r)
 	host := ""
 	if n := v.Nodes[rec.Node]; n != nil {
 		host = n.Labels[corev1.LabelHostname]
 	}
-	for o, other := range v.Deployments {
-		if o == id {
+	for otherID, other := range v.Deployments {
+		if otherID == id {
 			continue
 		}
-		known := slices.ContainsFunc(r.Others, func(x wire.OSD) bool { return x.ID == o })
-		if osd := v.OSDs[o]; osd.Ceph.Exists && !osd.Ceph.Destroyed && !known && host != "" && osd.Workload.Host == host {
-			r.Unrecorded = append(r.Unrecorded, o)
+		osd := v.OSDs[otherID]
+		alive := osd.Ceph.Exists && !osd.Ceph.Destroyed
+		onSameHost := host != "" && osd.Workload.Host == host
+		recorded := slices.ContainsFunc(r.Others, func(o wire.OSD) bool { return o.ID == otherID })
+		if alive && onSameHost && !recorded {
+			r.Unrecorded = append(r.Unrecorded, otherID)
 		}
-		if set == nil || !slices.Contains(set.IDs(), o) {
+		if set == nil || !slices.Contains(set.IDs(), otherID) {
 			continue
 		}
-		saved, err := plan.ParseSavedState(other.Annotations[names.ReplacementStateAnnotation], o)
-		r.Requested[o] = set.Kind.Requested(other.Annotations, o)
-		if err == nil && saved != nil && set.Same(saved.Set) {
-			continue
-		}
-		_, wantsMetadata := other.Annotations[names.ReplaceMetadataDeviceAnnotation]
-		switch why := view.JoinBlocker(other, saved, err); {
-		case why != "":
-			r.JoinBlockers[o] = why
-		case wantsMetadata && !metadata, metadata && plan.OnDisk.Requested(other.Annotations, o):
-			r.JoinBlockers[o] = "another kind of replacement is requested for it"
-		case other.Labels[names.PVCLabel] != "":
-			r.JoinBlockers[o] = "it is on the PersistentVolumeClaim " + other.Labels[names.PVCLabel]
+		r.Requested[otherID] = set.Kind.Requested(other.Annotations, otherID)
+		if why := whyCannotJoin(set, otherID, other); why != "" {
+			r.JoinBlockers[otherID] = why
 		}
 	}
 	slices.Sort(r.Unrecorded)
 	return r
+}
+
+// whyCannotJoin returns why OSD id, whose Deployment is d, cannot join the set. It returns "" if the OSD
+// can join or already has.
+func whyCannotJoin(set *plan.Set, id int, d *appsv1.Deployment) string {
+	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
+	joined := err == nil && saved != nil && set.Same(saved.Set)
+	if joined {
+		return ""
+	}
+	if why := view.JoinBlocker(d, saved, err); why != "" {
+		return why
+	}
+	_, otherKindRequested := d.Annotations[names.ReplaceMetadataDeviceAnnotation]
+	if set.Kind == plan.OnMetadata {
+		otherKindRequested = plan.OnDisk.Requested(d.Annotations, id)
+	}
+	if otherKindRequested {
+		return "another kind of replacement is requested for it"
+	}
+	if pvc := d.Labels[names.PVCLabel]; pvc != "" {
+		return "it is on the PersistentVolumeClaim " + pvc
+	}
+	return ""
 }
 
 // findDeploymentCopies returns other Deployments with the OSD's id. It reads live because the cache holds only

@@ -22,7 +22,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// readNode reads the node's report and Jobs.
+// readNode reads the node's report and Jobs. The order matters: findNewOSD uses the Job states from
+// readJobs, and findNewDisk uses the Job inputs from findNewOSD and may reset the MinSize from readSet.
 func (s *facts) readNode(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	report := s.readJobs(v, d, observed)
 	s.findNewOSD(v, report, observed)
@@ -39,7 +40,7 @@ func (s *facts) readNode(v *view.View, d *appsv1.Deployment, observed *Observed)
 func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed) *wire.Replaced {
 	saved := s.Saved
 	report, reportProblem := reportOf(v, s.ID, *saved)
-	// These come from a run that was interrupted, such as by a reboot, or that could not reach Ceph.
+	// These reasons come from a run that was interrupted, such as by a reboot, or that could not reach Ceph.
 	transient := report != nil && (report.Reason == wire.OSDIDClaimed || report.Reason == wire.NodeUnreadable)
 	s.FailureIsFinal = report != nil && report.Result != wire.Done && !transient
 	savedAsFinal := saved.Attempt != nil && saved.Attempt.Final
@@ -70,20 +71,28 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	}
 	s.JobObstacle = cmp.Or(closing.Obstacle, zap.Obstacle, prepare.Obstacle)
 	s.HungPod = jobs.Hung(v.Pods, v.Now, saved.Host)
-	switch cm := v.Reports[spec.StatusMap(saved.Node)]; {
+	cm := v.Reports[spec.StatusMap(saved.Node)]
+	switch {
 	case observed.Jobs.Busy && cm != nil:
 		s.JobTrouble = scan.ReadReport(cm).Lingering(v.Jobs[spec.JobName(saved.Node)])
 	case s.Prepare == plan.Running && report != nil && report.Result != wire.Done:
 		s.JobTrouble = "the node has reported: " + report.Message
 	}
 	s.PodProblem = diagnose.Deployment(d, v.Pods)
-	switch n := v.Nodes[saved.Node]; {
-	case n == nil:
-		s.NodeProblem = "node " + saved.Node + " does not exist"
-	case !kube.NodeReady(n):
-		s.NodeProblem = "node " + saved.Node + " is not ready"
-	}
+	s.NodeProblem = nodeProblem(v, saved.Node)
 	return report
+}
+
+// nodeProblem returns why a node cannot run Jobs, or "".
+func nodeProblem(v *view.View, name string) string {
+	node := v.Nodes[name]
+	if node == nil {
+		return "node " + name + " does not exist"
+	}
+	if !kube.NodeReady(node) {
+		return "node " + name + " is not ready"
+	}
+	return ""
 }
 
 // findNewOSD reads what is known of an OSD that has the id with another uuid.
@@ -105,13 +114,13 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 		s.FoundOnOtherNode = "" // the disk was moved, and the other node's report is stale
 	}
 	o, _ := v.OSDMap.Find(s.ID)
-	first := o.New() && bool(o.In) && o.UpFrom == 0 && !s.NewOSDFound
-	s.ForeignUUID = isForeignUUID(s.UUID, *saved, v.PodInputs.FSID, first) && !ClaimedID(report, s.UUID)
+	newlyAllocated := o.New() && bool(o.In) && o.UpFrom == 0 && !s.NewOSDFound
+	s.ForeignUUID = isForeignUUID(s.UUID, *saved, v.PodInputs.FSID, newlyAllocated) && !ClaimedID(report, s.UUID)
 	s.NodeBusy = observed.Jobs.Busy
 	s.DiskWriter = v.DiskWriters[saved.Host]
 	s.readVerification(report, saved.Attempt)
 	if s.Prepare == plan.Succeeded && s.NewOSDFound && !s.Verified && s.prepareAge > jobs.ReportWait {
-		s.Prepare = plan.Retry // its report was written over
+		s.Prepare = plan.Retry // the Job's report was overwritten
 	}
 	observed.JobInputs.Report = v.Reports[spec.StatusMap(saved.Node)]
 	observed.JobInputs.Pending = plan.PendingByNode(v.Deployments)[saved.Node]
@@ -134,7 +143,7 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 		return p.With != "" && concernsThisOSD
 	})
 	if observed.JobInputs.Named && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
-		s.MinSize = 0 // the user has seen how large it is
+		s.MinSize = 0 // the user named the disk, and so accepts its size
 	}
 	cm := observed.JobInputs.Report
 	hash := reports.PendingHash(slots)
@@ -155,36 +164,39 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 		return
 	}
 	s.DiskQuestion = found.Questions[s.ID]
-	if m, ok := found.Matches[s.ID]; ok && m.OSD == s.ID && m.Device != "" {
-		if observed.JobInputs.Named || m.Serial == "" || m.Serial != saved.PartToPull().Serial {
-			s.Match = &m
-		}
+	match, ok := found.Matches[s.ID]
+	if !ok || match.OSD != s.ID || match.Device == "" {
+		return
+	}
+	isOldDisk := match.Serial != "" && match.Serial == saved.PartToPull().Serial
+	if observed.JobInputs.Named || !isOldDisk {
+		s.Match = &match
 	}
 }
 
 // reportOf returns the node's report of the OSD's last attempt. If there is none, why describes
 // what was found instead.
 func reportOf(v *view.View, id int, saved plan.SavedState) (r *wire.Replaced, why string) {
-	const cut = "its Job has ended without a report of this attempt"
+	const noReport = "its Job has ended without a report of this attempt"
 	a := saved.Attempt
 	if a == nil {
-		return nil, cut
+		return nil, noReport
 	}
 	for _, r := range reports.Replaced(v.Reports[spec.StatusMap(saved.Node)], id) {
 		instead := ""
 		switch {
 		case r.OSD != id || r.OldUUID != saved.UUID:
-			instead = fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", cut, saved.Node, r.OSD, r.OldUUID)
+			instead = fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", noReport, saved.Node, r.OSD, r.OldUUID)
 		case r.Attempt != 0 && r.Attempt != a.Number:
-			instead = fmt.Sprintf("%s, number %d: the report on node %s is for number %d", cut, a.Number, saved.Node, r.Attempt)
+			instead = fmt.Sprintf("%s, number %d: the report on node %s is for number %d", noReport, a.Number, saved.Node, r.Attempt)
 		case r.Device != saved.DataDevice():
-			instead = fmt.Sprintf("%s: the report on node %s is for the disk %s", cut, saved.Node, r.Device)
+			instead = fmt.Sprintf("%s: the report on node %s is for the disk %s", noReport, saved.Node, r.Device)
 		default:
 			return r, ""
 		}
 		why = cmp.Or(why, instead)
 	}
-	return nil, cmp.Or(why, cut)
+	return nil, cmp.Or(why, noReport)
 }
 
 // IncompleteUUID returns the uuid of an OSD that the node created but did not verify, or "none". A
@@ -205,16 +217,16 @@ func ClaimedID(r *wire.Replaced, uuid string) bool {
 
 // isForeignUUID reports whether the id may have been claimed outside this replacement. A plain OSD's
 // uuid identifies the OSD it replaces. ceph-volume uses random uuids, but Ceph hands out an
-// unpurged id only on explicit request and remembers its earlier use. first is true if the id
-// looks newly allocated (it started in) and the node has not found the OSD.
-func isForeignUUID(uuid string, n plan.SavedState, fsid string, first bool) bool {
+// unpurged id only on explicit request and remembers its earlier use. newlyAllocated is true if the id
+// started in, as a first-time id does, and the node has not found the OSD.
+func isForeignUUID(uuid string, n plan.SavedState, fsid string, newlyAllocated bool) bool {
 	switch {
 	case n.Attempt != nil && n.Attempt.Claimed != "" && n.Attempt.Claimed == uuid:
 		return false
 	case n.Plain():
 		return !volume.IsAttempt(uuid, fsid, n.UUID)
 	}
-	return first
+	return newlyAllocated
 }
 
 // readVerification reads the new OSD's verification result from the report or the saved state.
@@ -246,7 +258,8 @@ func describeVolumes(r *wire.Replaced, db *wire.Part) string {
 	}
 	var same []string
 	for _, sib := range r.Siblings {
-		switch name := fmt.Sprintf("osd.%d", sib.OSD); {
+		name := fmt.Sprintf("osd.%d", sib.OSD)
+		switch {
 		case sib.Changed != "":
 			parts = append(parts, fmt.Sprintf("WARNING: the volume %s/%s of %s has changed: %s", sib.VG, sib.LV, name, sib.Changed))
 		case !slices.Contains(same, name):

@@ -35,7 +35,7 @@ type Observed struct {
 	// Now is the time of the reconcile.
 	Now time.Time
 	// Jobs are read before Ceph is queried, so Ceph's answer includes the effects of every
-	// finished Job. New holds the inputs for a new Job.
+	// finished Job. JobInputs holds the inputs for a new Job.
 	Jobs      jobs.Found
 	JobInputs jobs.Inputs
 	// Replaced is the node's report of the last attempt; nil if there is none or the attempt had
@@ -52,9 +52,14 @@ type Observed struct {
 // Collect observes the OSD with the given id. live reads objects that are not cached. Only
 // Kubernetes errors are returned.
 func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, id int, d *appsv1.Deployment) (Observed, error) {
-	s := facts{cluster: &cl.Spec, kmsFailing: osdkey.KMSFailing(cl), State: plan.State{ID: id, CephAnswered: v.Unreachable == "", Unreachable: v.Unreachable}}
+	s := facts{
+		State:      plan.State{ID: id, CephAnswered: v.Unreachable == "", Unreachable: v.Unreachable},
+		cluster:    &cl.Spec,
+		kmsFailing: osdkey.KMSFailing(cl),
+	}
 	s.readDeployment(d)
-	if o, exists := v.OSDMap.Find(id); s.CephAnswered {
+	if s.CephAnswered {
+		o, exists := v.OSDMap.Find(id)
 		s.Exists = exists
 		s.Destroyed = o.Destroyed()
 		s.New = o.New()
@@ -70,7 +75,9 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 		node = s.Saved.Node
 	}
 	observed.Jobs = jobs.Of(v.Jobs, id, node)
-	observed.JobInputs = jobs.Inputs{Now: v.Now, Cluster: v.PodInputs, Generation: d.Generation, MonHost: v.Cluster.List.MonHost(), AllowLoop: v.Settings.AllowLoopDevices}
+	observed.JobInputs = jobs.Inputs{
+		Now: v.Now, Cluster: v.PodInputs, Generation: d.Generation, MonHost: v.Cluster.List.MonHost(), AllowLoop: v.Settings.AllowLoopDevices,
+	}
 	s.readPods(v)
 	if s.Saved != nil && s.Saved.Record.Volumes != nil {
 		s.readPVCs(v, d, &observed)
@@ -107,8 +114,8 @@ type facts struct {
 	prepareAge time.Duration
 }
 
-// detectRepeatedRequest detects such a repeated request. Without it, an OSD whose new disk fails before it boots
-// would stay in Starting forever.
+// detectRepeatedRequest treats a request as new if it was made after the handover, but before the new OSD
+// is up and in. Otherwise an OSD whose new disk fails before it boots would stay in Starting forever.
 func (s *facts) detectRepeatedRequest(d *appsv1.Deployment) {
 	if s.Saved == nil || s.Saved.Replaced == "" || !s.CephAnswered {
 		return
@@ -147,18 +154,11 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 	if d.Spec.Replicas != nil {
 		s.Replicas = *d.Spec.Replicas
 	}
-	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], s.ID)
-	if err == nil && saved == nil && !spec.Replacing(d.Annotations) {
-		saved, err = plan.ParseSavedState(d.Annotations[names.ReplacedAnnotation], s.ID)
-		if err == nil && saved != nil && saved.Replaced == "" {
-			err = errors.New("reading the saved replacement state: it has no new uuid")
-		}
-	}
-	s.Saved = saved
+	saved, err := savedStateOf(d, s.ID)
 	if err != nil {
-		s.Saved = nil
 		s.SavedProblem = err.Error()
 	}
+	s.Saved = saved
 	requests := spec.Requests(d.Annotations)
 	if s.Saved != nil {
 		s.Operation = s.Saved.Operation
@@ -180,6 +180,26 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 			s.Abandon = plan.ConfirmedAbandon
 		}
 	}
+}
+
+// savedStateOf returns the saved state of a replacement that is in progress, or else of one that has been
+// handed over. It returns nil if there is neither, and with any error.
+func savedStateOf(d *appsv1.Deployment, id int) (*plan.SavedState, error) {
+	inProgress, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
+	if err != nil {
+		return nil, err
+	}
+	if inProgress != nil || spec.Replacing(d.Annotations) {
+		return inProgress, nil
+	}
+	handedOver, err := plan.ParseSavedState(d.Annotations[names.ReplacedAnnotation], id)
+	if err != nil {
+		return nil, err
+	}
+	if handedOver != nil && handedOver.Replaced == "" {
+		return nil, errors.New("reading the saved replacement state: it has no new uuid")
+	}
+	return handedOver, nil
 }
 
 // readPods lists all pods with the OSD's id, regardless of owner.

@@ -31,7 +31,9 @@ func (s *facts) readSet(v *view.View) {
 		s.Siblings = append(s.Siblings, v.Sibling(m, saved))
 	}
 	if a := saved.Attempt; a != nil && saved.Set.Kind == plan.OnMetadata {
-		s.NewDeviceInUse = slices.ContainsFunc(v.OSDs.DisksOn(saved.Node), func(r reports.Record) bool { return inOSDMap(v, r) && hasMetadataOnAttemptDisk(r.OSD, *a) })
+		s.NewDeviceInUse = slices.ContainsFunc(v.OSDs.DisksOn(saved.Node), func(r reports.Record) bool {
+			return inOSDMap(v, r) && hasMetadataOnAttemptDisk(r.OSD, *a)
+		})
 	}
 }
 

@@ -8,6 +8,15 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
+// This file decides when an OSD whose metadata device has failed is destroyed although Ceph does not
+// report it safe. Each predicate adds to the one before:
+//
+//	metadataDeviceDead   no OSD of the set runs, although the node is ready
+//	lossAllowed          and the user has accepted data loss
+//	recoveryExhausted    and the grace period is over, and no PG is recovering: the OSD may be stopped
+//	mayForceDestroy      and all OSDs of the set are stopped and recorded as failed
+//	NeedsForcedDestroy   and safe-to-destroy has not passed
+
 // runs reports whether the sibling's old OSD is running.
 func (m Sibling) runs() bool { return !m.OldOSDGone && m.Running }
 

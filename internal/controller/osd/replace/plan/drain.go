@@ -26,13 +26,13 @@ func (s State) planIntactOSD() Action {
 	}
 	// Ceph marks a failed OSD in again when it boots. Its drain then starts over, so that a cancel marks it in.
 	cameBackIn := s.In && !s.Saved.Before.In
-	unrecorded := s.Saved.Drain == nil || cameBackIn
+	drainUnrecorded := s.Saved.Drain == nil || cameBackIn
 	switch {
 	case s.In && s.QueueReason != "" && !s.lossAllowed():
 		return s.wait(cephv1.OSDReplacementAccepted, "Queued", s.QueueReason).poll(PollData)
-	case unrecorded && !s.UsageKnown:
+	case drainUnrecorded && !s.UsageKnown:
 		return s.wait(draining, "CephUnreachable", "waiting for Ceph to report the OSD's usage (ceph osd df), which is recorded before it is marked out")
-	case unrecorded:
+	case drainUnrecorded:
 		return s.do(RecordDrainStart, draining, "recording the amount of data to drain")
 	case s.In:
 		return s.do(Out, draining, "marking the OSD out")

@@ -92,7 +92,7 @@ type Attempt struct {
 	Set []string `json:"set,omitempty"`
 	// Failed is the failure message; empty if no failure is known.
 	Failed string `json:"failed,omitempty"`
-	// Final is State.Final, saved because the report can be overwritten.
+	// Final is State.FailureIsFinal, saved because the report can be overwritten.
 	Final bool `json:"final,omitempty"`
 	// Incomplete is the uuid of an OSD that this attempt created and the node reported as
 	// incomplete. Finding it in a device scan does not make it usable.

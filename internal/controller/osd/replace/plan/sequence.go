@@ -15,7 +15,7 @@ type sequence struct {
 	prepare func(State, cephv1.OSDReplacementPhase) (Action, bool)
 	// retire takes the irreversible step on an OSD that is drained and stopped.
 	retire func(State, cephv1.OSDReplacementPhase) Action
-	// retired continues from there.
+	// retired plans the steps after the old OSD is destroyed or purged.
 	retired func(State) Action
 	// disk provides the disk to recreate the OSD on, and vacant is the phase until then.
 	disk   func(State) Action
@@ -78,12 +78,13 @@ func (s State) awaitNode(phase cephv1.OSDReplacementPhase) (Action, bool) {
 // scan meanwhile, because the OSD is destroyed and not ready for a swap.
 func (s State) planOwnDisk() Action {
 	phase := cephv1.OSDReplacementProvisioning
-	switch a := s.planNewDisk(); {
-	case s.ReadyForSwap:
+	if s.ReadyForSwap {
 		return s.do(ClearReadyForSwap, phase, "the OSD is being recreated on its disk, which must not be pulled")
-	case a.Kind != StartPrepareJob:
+	}
+	if a := s.planNewDisk(); a.Kind != StartPrepareJob {
 		return a
-	case s.NodeBusy:
+	}
+	if s.NodeBusy {
 		return s.awaitJob(phase, "NodeBusy", fmt.Sprintf("Job %s is scanning the node's disks, and would provision the erased disk as a new OSD",
 			spec.JobName(s.Saved.Node)))
 	}

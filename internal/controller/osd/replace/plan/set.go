@@ -71,23 +71,25 @@ func (s *Set) IDs() []int {
 // Sibling is the observed state of another OSD in the set.
 type Sibling struct {
 	Member
-	// Joined is true if its saved state names this set; Requested if its request annotation is
-	// valid.
-	Joined, Requested bool
-	// NotJoinedReason explains to the user why it is not Claimed.
+	// Joined is true if the sibling's saved state names this set.
+	Joined bool
+	// NotJoinedReason explains to the user why Joined is false. It may be "".
 	NotJoinedReason string
-	// OldOSDGone: Ceph has no OSD of that uuid any more.
+	// Requested is true if the sibling's request annotation is valid.
+	Requested bool
+	// OldOSDGone is true if the OSD with Member.UUID has been destroyed or purged.
 	OldOSDGone bool
 	// In comes from the OSD map. Running is true if the OSD is up or its pod is ready.
 	In, Running bool
 	// Stopped is true if it is scaled to 0 and has no pods.
 	Stopped bool
-	Safe    Answer
+	// Safe is Ceph's answer for the sibling when all remaining OSDs of the set are checked together.
+	Safe Answer
 	// FailureRecorded is true if its SavedState.Dead is set.
 	FailureRecorded bool
 	// Attempt is its latest attempt.
 	Attempt *Attempt
-	// MayStartAttempt is true if no earlier attempt blocks its next one.
+	// MayStartAttempt is true if it has an attempt that has not failed, and no prepare Job yet.
 	MayStartAttempt bool
 	// Prepared is true if a new OSD with its id was found on a disk.
 	Prepared bool
@@ -139,8 +141,8 @@ func (s State) awaitMembers(phase cephv1.OSDReplacementPhase) (Action, bool) {
 			"cancel the replacement and request it again if no OSD is destroyed yet; otherwise move that OSD away first"), true
 	}
 	for _, m := range s.Siblings {
-		joined := m.Joined && m.Requested
-		if m.OldOSDGone || joined {
+		accepted := m.Joined && m.Requested
+		if m.OldOSDGone || accepted {
 			continue
 		}
 		switch {

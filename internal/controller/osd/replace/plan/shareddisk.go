@@ -14,7 +14,8 @@ func (s State) withAssignedDisk() State {
 	if a == nil || s.Match != nil || s.setKind() == "" {
 		return s
 	}
-	if s.setKind() == OnMetadata || s.siblingNames(func(m Sibling) bool { return m.Prepared }) != "" {
+	siblingPrepared := slices.ContainsFunc(s.Siblings, func(m Sibling) bool { return m.Prepared })
+	if s.setKind() == OnMetadata || siblingPrepared {
 		s.Match = &wire.Match{OSD: s.ID, Device: a.Device, Serial: a.Serial, Proof: a.Proof}
 		s.DiskQuestion = ""
 	}
@@ -22,8 +23,8 @@ func (s State) withAssignedDisk() State {
 }
 
 // siblingToAwait returns why this OSD must wait for a sibling before it is prepared, or "". OSDs are
-// prepared in id order. All must claim a metadata device before the first is
-// prepared, because the node stops matching it once it is in use.
+// prepared in id order. A new metadata device must be assigned to all of them before the first is
+// prepared, because the node stops matching the device once it is in use.
 func (s State) siblingToAwait() string {
 	mine := s.Saved.Attempt
 	for _, m := range s.Siblings {
@@ -31,12 +32,15 @@ func (s State) siblingToAwait() string {
 		if !awaitsPreparation {
 			continue
 		}
+		lacksDiskShare := s.setKind() == OnDisk && !mine.sameLayout(m.Attempt)
+		lacksMetadataDevice := s.setKind() == OnMetadata && !s.NewDeviceInUse && !mine.sameDisk(m.Attempt)
+		goesFirst := m.ID < s.ID && m.MayStartAttempt && mine.sameLayout(m.Attempt)
 		switch {
-		case s.setKind() == OnDisk && !mine.sameLayout(m.Attempt):
+		case lacksDiskShare:
 			return fmt.Sprintf("%s has not been assigned its share of %s yet", m, mine.Device)
-		case s.setKind() == OnMetadata && !s.NewDeviceInUse && !mine.sameDisk(m.Attempt):
+		case lacksMetadataDevice:
 			return fmt.Sprintf("%s has not been assigned %s yet", m, attemptedDisk(mine))
-		case m.ID < s.ID && m.MayStartAttempt && mine.sameLayout(m.Attempt):
+		case goesFirst:
 			return fmt.Sprintf("%s comes first", m)
 		}
 	}

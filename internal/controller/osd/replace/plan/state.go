@@ -102,7 +102,7 @@ type State struct {
 	// Saved is nil if there is no saved state; SavedProblem is set if it cannot be parsed.
 	Saved        *SavedState
 	SavedProblem string
-	// Initial is the state that would be saved now; FreshProblem explains why it cannot be built.
+	// Initial is the state that would be saved now; InitialProblem explains why it cannot be built.
 	Initial        SavedState
 	InitialProblem string
 	Abandon        Abandon
@@ -142,7 +142,7 @@ type State struct {
 	DrainStalled bool
 	// PodReady is true if the Deployment has a ready pod, regardless of the OSD map.
 	PodReady bool
-	// PGsSettled: no PG is moving, recovering or peering.
+	// PGsSettled is true if no PG is moving, recovering or peering.
 	PGsSettled bool
 	// StopRefused is the disruption budget's answer for a running OSD that is safe to destroy, or nil.
 	StopRefused *Refusal
@@ -157,7 +157,7 @@ type State struct {
 	UsageKnown bool
 
 	// For a removal only. CrushWeight is the current one, and EmptyBucket a CRUSH bucket above the
-	// purged OSD that is now empty and unused. Announced is true once the status shows the forecast.
+	// purged OSD that is now empty and unused. ForecastPublished is true once the status shows the forecast.
 	CrushWeight       float64
 	EmptyBucket       string
 	ForecastPublished bool
@@ -168,8 +168,8 @@ type State struct {
 	// volumes of an abandoned OSD.
 	Close, Prepare, Zap                      JobState
 	CloseProblem, PrepareProblem, ZapProblem string
-	// CloseChecksDeviceLost is true if the close Job succeeds only when the node finds the metadata device
-	// lost.
+	// CloseChecksDeviceLost is true if the existing close Job also has the node confirm that the metadata
+	// device is lost.
 	CloseChecksDeviceLost bool
 	// CloseRetryAt and ZapRetryAt are the next retry times; zero if none is scheduled.
 	CloseRetryAt, ZapRetryAt time.Time
@@ -230,12 +230,13 @@ type State struct {
 
 	// Siblings are the other OSDs of the set.
 	Siblings []Sibling
-	// NewDeviceInUse is true once the claimed metadata device holds a rebuilt OSD's database and is no
+	// NewDeviceInUse is true once the new metadata device holds a rebuilt OSD's database and is no
 	// longer blank.
 	NewDeviceInUse bool
 	// NonMembers are OSDs on the set's device that are not in the set.
 	NonMembers []string
-	// DataLossAccepted is true if the user accepts losing data stored only on this set, on each remaining OSD of it.
+	// DataLossAccepted is true if every remaining OSD of the set has the annotation by which the user accepts
+	// losing data that is stored only on the set.
 	DataLossAccepted bool
 	// GraceElapsed is true once the grace period after SavedState.Dead has elapsed.
 	GraceElapsed bool

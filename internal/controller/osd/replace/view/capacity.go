@@ -51,7 +51,8 @@ func (v *View) Capacity(ctx context.Context) (c capacity.Model, why string) {
 	return c, ""
 }
 
-// QueueReason returns why the OSDs with the given ids, which mine covers, must not be marked out yet, or "".
+// QueueReason returns why the OSDs with the given ids must not be marked out yet, or "". mine is the saved
+// state of their operation.
 func (v *View) QueueReason(c capacity.Model, mine *plan.SavedState, ids []int) string {
 	ahead := v.Ahead(mine.Record.ID, mine)
 	if mine.Operation != spec.Migrate {

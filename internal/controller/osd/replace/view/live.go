@@ -16,17 +16,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// readNode replaces with live state what a replacement's steps depend on: the Deployments and pods of the
-// OSD and its siblings, its Jobs, and its node with the scan Job and the report.
+// readNode replaces the cached objects that a replacement depends on with live ones: the Deployments and
+// pods of the OSD and its siblings, the OSD's Jobs, and its Node with that node's scan Job and report.
 func (v *View) readNode(ctx context.Context, live client.Reader, saved *plan.SavedState) error {
 	id := saved.Record.ID
 	ids := []int{saved.Record.ID}
 	if saved.Set != nil {
 		ids = saved.Set.IDs()
 	}
-	in := func(name string) client.ObjectKey { return client.ObjectKey{Namespace: v.Namespace, Name: name} }
+	keyOf := func(name string) client.ObjectKey { return client.ObjectKey{Namespace: v.Namespace, Name: name} }
 	for _, member := range ids {
-		if err := refresh(ctx, live, in(spec.Name(member)), v.Deployments, member); err != nil {
+		if err := refresh(ctx, live, keyOf(spec.Name(member)), v.Deployments, member); err != nil {
 			return err
 		}
 		label := strconv.Itoa(member)
@@ -37,12 +37,12 @@ func (v *View) readNode(ctx context.Context, live client.Reader, saved *plan.Sav
 		v.Pods = append(slices.DeleteFunc(v.Pods, func(p corev1.Pod) bool { return p.Labels[names.OSDIDLabel] == label }), pods.Items...)
 	}
 	for _, job := range []string{spec.CloseName(id), spec.MakeName(id), spec.ZapName(id), spec.JobName(saved.Node)} {
-		if err := refresh(ctx, live, in(job), v.Jobs, job); err != nil {
+		if err := refresh(ctx, live, keyOf(job), v.Jobs, job); err != nil {
 			return err
 		}
 	}
 	if report := spec.StatusMap(saved.Node); v.Reports[report] != nil {
-		if err := refresh(ctx, live, in(report), v.Reports, report); err != nil {
+		if err := refresh(ctx, live, keyOf(report), v.Reports, report); err != nil {
 			return err
 		}
 	}

@@ -21,7 +21,7 @@ import (
 // node, before the device counts as dead. A node reboot or a long log replay takes minutes.
 const DeadAfter = 5 * time.Minute
 
-// Sibling returns the state of member m of mine's set.
+// Sibling returns the state of member m of the set in mine, which is the saved state of the calling OSD.
 func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 	out := plan.Sibling{Member: m}
 	o, recreated := Recreated(v.OSDMap, m.ID, m.UUID)
@@ -98,8 +98,8 @@ func (v *View) DeviceDead(set *plan.Set, node string) bool {
 	return true
 }
 
-// LossAccepted reports whether the set is on a metadata device, and every OSD of it that m still has
-// carries the confirmation that data may be lost.
+// LossAccepted reports whether the set is on a metadata device, and the Deployment of every member that
+// is intact in the OSD map m confirms that data may be lost. It is false if no member is intact.
 func LossAccepted(set *plan.Set, deployments map[int]*appsv1.Deployment, m cephosd.Map) bool {
 	accepted := false
 	for _, member := range set.Members {

@@ -61,8 +61,9 @@ type View struct {
 	Now       time.Time
 	Namespace string
 	Settings  settings.Settings
-	// Cluster holds the cluster's identity and Ceph connection, Cluster the inputs for its pods.
-	Cluster   access.Cluster
+	// Cluster holds the cluster's identity and its live connection to Ceph.
+	Cluster access.Cluster
+	// PodInputs are the cluster-wide inputs for the pods of new OSDs.
 	PodInputs podspec.Cluster
 	// JobSettings are the user's pod settings for the Jobs.
 	JobSettings podspec.User
@@ -97,8 +98,9 @@ func Read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster) (*View, 
 	return v, nil
 }
 
-// ReadFor is Read for the replacement of OSD id, whose Deployment is d. While kit plans again, what
-// concerns that OSD and its node is read live. The rest grows with the cluster, and comes from the cache.
+// ReadFor is Read for the replacement of OSD id, whose Deployment is d. During a recheck, the objects of
+// that OSD and its node are read live. The other objects come from the cache, because their number
+// grows with the cluster.
 func ReadFor(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, id int, d *appsv1.Deployment) (*View, error) {
 	var liveFor *plan.SavedState
 	var err error
@@ -122,7 +124,8 @@ func ReadFor(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, id in
 	return v, nil
 }
 
-// read builds a View without rows, in which the node of the replacement liveFor is read live unless that is nil.
+// read builds a View except for View.OSDs. Objects come from the cache. If liveFor is not nil, the
+// objects of that replacement and its node are then read again from the API server.
 func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor *plan.SavedState) (*View, error) {
 	v := &View{
 		Now: kit.Now(ctx), Namespace: cl.Namespace, Recheck: kube.BypassesCache(ctx), JobSettings: spec.PrepareUser(&cl.Spec),
@@ -134,10 +137,11 @@ func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor 
 	}
 	v.Settings = v.Cluster.Settings
 	v.Budget = r.Budget(ctx, cl, v.Cluster.Ceph)
-	if v.PodInputs, err = rollout.ForNewOSDs(kube.BypassCache(ctx, false), r.Cache, v.Cluster.Pods); err != nil {
+	cachedCtx := AllowCache(ctx)
+	if v.PodInputs, err = rollout.ForNewOSDs(cachedCtx, r.Cache, v.Cluster.Pods); err != nil {
 		return nil, err
 	}
-	if err := v.readObjects(kube.BypassCache(ctx, false), r.Cache); err != nil {
+	if err := v.readObjects(cachedCtx, r.Cache); err != nil {
 		return nil, err
 	}
 	if liveFor != nil {
@@ -148,6 +152,9 @@ func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor 
 	v.readOSDMap(ctx)
 	return v, nil
 }
+
+// AllowCache returns a context whose reads come from the cache even during a recheck.
+func AllowCache(ctx context.Context) context.Context { return kube.BypassCache(ctx, false) }
 
 func (v *View) readObjects(ctx context.Context, c client.Reader) error {
 	podList, err := kube.List(ctx, c, &corev1.PodList{}, client.InNamespace(v.Namespace))
@@ -167,7 +174,7 @@ func (v *View) readObjects(ctx context.Context, c client.Reader) error {
 	return err
 }
 
-// join sets v.OSDs. The OSD controller reports an unreadable report; here its records are just unknown.
+// join sets v.OSDs. It skips the records of an unreadable node report; the osd controller reports that error.
 func (v *View) join(parser *inventory.Parser) {
 	v.OSDs, _ = parser.Join(v.Objects, v.PodInputs.FSID)
 	v.OSDs.AddCeph(v.OSDMap)
@@ -190,7 +197,7 @@ func (v *View) readOSDMap(ctx context.Context) {
 func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
 	for _, r := range v.OSDs[id].Disks {
 		if r.UUID == uuid && !v.fromOtherNode(r, d) {
-			if r.Volumes != nil {
+			if r.OnPVC() {
 				r = v.withNode(r)
 			}
 			return r, true
@@ -204,14 +211,19 @@ func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool)
 	return v.withNode(r), true
 }
 
-// fromOtherNode reports whether a node claims an OSD whose Deployment is pinned to another. Only the osd
-// controller follows a moved disk.
+// fromOtherNode reports whether r was reported by another node than the one that d is pinned to. Only
+// the osd controller follows a moved disk.
 func (v *View) fromOtherNode(r reports.Record, d *appsv1.Deployment) bool {
-	return d != nil && r.Volumes == nil && v.Nodes[r.Node] != nil && spec.HostOf(d) != "" && spec.HostOf(d) != r.Host
+	if d == nil || r.OnPVC() {
+		return false
+	}
+	reporterExists := v.Nodes[r.Node] != nil
+	pinnedHost := spec.HostOf(d)
+	return reporterExists && pinnedHost != "" && pinnedHost != r.Host
 }
 
-// AnyRecord is Record, but falls back to what Rook recorded, which names no disk. That is all there
-// is of an OSD whose disk failed before adoption, and enough to remove it.
+// AnyRecord is Record, but falls back to Rook's record, which names no disk. An OSD whose disk failed
+// before adoption has no other record, and Rook's is enough to remove the OSD.
 func (v *View) AnyRecord(id int, d *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
 	if r, ok := v.Record(id, d, uuid, destroyed); ok {
 		return r, true
