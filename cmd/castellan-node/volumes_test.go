@@ -49,7 +49,7 @@ func TestUseAllDevicesLeavesPersistentVolumesAlone(t *testing.T) {
 		})
 	}
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}}
-	cl, observed := &cephv1.CephCluster{}, scan.Observed{HasKey: true, Volumes: map[string][]wire.PersistentVolume{}}
+	cl, observed := &cephv1.CephCluster{}, scan.Observed{HasBootstrapKey: true, Volumes: map[string][]wire.PersistentVolume{}}
 	observed.Resolved.Nodes = []selection.Node{{Name: "n1", Host: "n1", Index: -1, Selection: wire.Selection{UseAll: true}}}
 	for _, name := range scan.Due(cl, observed) {
 		observed.Volumes[name] = scan.VolumesOn(node, pvs, attached)

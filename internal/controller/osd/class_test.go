@@ -70,7 +70,7 @@ func (s *DaemonObserved) setCeph(id int, state inventory.State) {
 // build returns the OSD's desired Deployment and whether it requires a restart.
 func build(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved) (*appsv1.Deployment, bool) {
 	t.Helper()
-	observed.build(cl)
+	observed.buildDesired(cl)
 	if observed.Desired[0] == nil {
 		t.Fatal(observed.Problems)
 	}

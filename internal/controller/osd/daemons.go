@@ -63,8 +63,8 @@ type DaemonObserved struct {
 	MapRead bool
 	Map     cephosd.Map
 	Tree    cephosd.Tree
-	// Lingering names the pods of OSDs that have no Deployment, by OSD ID.
-	Lingering map[int]string
+	// LeftoverPods names the pods of OSDs that have no Deployment, by OSD ID.
+	LeftoverPods map[int]string
 	// Keys holds the rotated keys by OSD ID, and Keyrings the changes to their Secrets.
 	Keys     map[int]spec.Keys
 	Keyrings kit.Plan
@@ -84,8 +84,8 @@ type DaemonObserved struct {
 	Rollout   rollout.State
 	// Soak is the operator setting RolloutSoak.
 	Soak time.Duration
-	// Unchecked is an ok-to-stop refusal that the spec overrides, or "".
-	Unchecked string
+	// OverriddenRefusal is an ok-to-stop refusal that the spec overrides, or "".
+	OverriddenRefusal string
 	// Unlockable is the result of osdkey.Available.
 	Unlockable sets.Set[string]
 }
@@ -108,25 +108,25 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	if observed.Objects, err = inventory.Read(ctx, c.Cache, cl.Namespace); err != nil {
 		return DaemonObserved{}, err
 	}
-	c.join(&observed)
+	c.joinRows(&observed)
 	if len(observed.OSDs) == 0 && !hadOSDs(cl) {
 		return observed, nil // no need to query Ceph
 	}
-	observed.Map, observed.Unreachable = osdMap(ctx, cluster)
+	observed.Map, observed.Unreachable = readOSDMap(ctx, cluster)
 	if observed.Unreachable == "" {
 		observed.MapRead = true
 		observed.OSDs.AddCeph(observed.Map)
 	}
-	if err := c.uncached(ctx, cl, &observed); err != nil {
+	if err := c.readUncachedDeployments(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
 	observed.Decisions = plan.Decide(observed.OSDs, observed.MapRead)
-	if observed.starts() {
-		if err := c.lingering(ctx, cl, &observed); err != nil {
+	if observed.startsAnyOSD() {
+		if err := c.findLeftoverPods(ctx, cl, &observed); err != nil {
 			return DaemonObserved{}, err
 		}
 	}
-	if err := c.stranded(ctx, cl, &observed); err != nil {
+	if err := c.findStranded(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
 	if !observed.MapRead {
@@ -142,7 +142,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	if err := c.observeKeys(ctx, cl, cluster, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
-	observed.build(cl)
+	observed.buildDesired(cl)
 	observed.Soak = cluster.Settings.RolloutSoak
 	err = c.observeRollout(ctx, cl, cluster.Ceph, &observed)
 	return observed, err
@@ -154,8 +154,8 @@ func hadOSDs(cl *cephv1.CephCluster) bool {
 	return (s.OSD != nil && s.OSD.Total > 0) || (s.CephStorage != nil && len(s.CephStorage.OSD.StoreType) > 0)
 }
 
-// join sets the rows from the objects and the OSD map, and starts the list of problems.
-func (c *Daemons) join(observed *DaemonObserved) {
+// joinRows sets the rows from the objects and the OSD map, and starts the list of problems.
+func (c *Daemons) joinRows(observed *DaemonObserved) {
 	rows, unreadable := c.Inventory.Join(observed.Objects, observed.Cluster.FSID)
 	if observed.MapRead {
 		rows.AddCeph(observed.Map)
@@ -167,9 +167,9 @@ func (c *Daemons) join(observed *DaemonObserved) {
 	}
 }
 
-// uncached looks live for the Deployments of OSDs that have run or would be started: the cache may be
+// readUncachedDeployments looks live for the Deployments of OSDs that have run or would be started: the cache may be
 // stale, and it omits those created by another operator.
-func (c *Daemons) uncached(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
+func (c *Daemons) readUncachedDeployments(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	var ids []string
 	for _, id := range observed.OSDs.IDs() {
 		o := observed.OSDs[id]
@@ -186,7 +186,7 @@ func (c *Daemons) uncached(ctx context.Context, cl *cephv1.CephCluster, observed
 		return err
 	})
 	if len(observed.Deployments) > cached {
-		c.join(observed)
+		c.joinRows(observed)
 	}
 	return err
 }
@@ -208,29 +208,29 @@ func selectOSDs(ids []string, list func(client.ListOption) error) error {
 	return nil
 }
 
-// lingering uses a live read to find pods that outlived their Deployment. While such a pod exists,
+// findLeftoverPods uses a live read to find pods that outlived their Deployment. While such a pod exists,
 // the OSD may still be running on an unreachable node or on the disk's previous node.
-func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
+func (c *Daemons) findLeftoverPods(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	var ids []string
 	for _, d := range observed.Decisions {
 		if d.Action == plan.Create && observed.Deployments[d.ID] == nil {
 			ids = append(ids, strconv.Itoa(d.ID))
 		}
 	}
-	observed.Lingering = map[int]string{}
+	observed.LeftoverPods = map[int]string{}
 	return selectOSDs(ids, func(selected client.ListOption) error {
 		list, err := kube.List(ctx, c.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), selected)
 		for _, p := range list.Items {
 			if id, err := strconv.Atoi(p.Labels[names.OSDIDLabel]); err == nil {
-				observed.Lingering[id] = p.Name + " on node " + p.Spec.NodeName
+				observed.LeftoverPods[id] = p.Name + " on node " + p.Spec.NodeName
 			}
 		}
 		return err
 	})
 }
 
-// starts reports whether any OSD is about to start for the first time.
-func (s *DaemonObserved) starts() bool {
+// startsAnyOSD reports whether any OSD is about to start for the first time.
+func (s *DaemonObserved) startsAnyOSD() bool {
 	return slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool { return d.Action == plan.Create || d.Action == plan.Rebuild })
 }
 
@@ -244,7 +244,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 	for _, d := range observed.Decisions {
 		switch d.Action {
 		case plan.Create, plan.Rebuild:
-			if pod := observed.Lingering[d.ID]; pod != "" {
+			if pod := observed.LeftoverPods[d.ID]; pod != "" {
 				p.Await(&kit.Wait{
 					Reason: "OldPodExists", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
 					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice; if that node is permanently lost, force-delete the pod",
@@ -264,35 +264,35 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 	}
 	replaceStranded(observed, &p)
 	if p.Wait == nil {
-		p.Wait = starting(observed)
+		p.Wait = awaitFirstBoot(observed)
 	}
 	if len(asked) > 0 {
 		p.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(asked, "; "), Blocked: true, For: time.Minute})
 	}
-	roll(observed, &p)
+	addRollout(observed, &p)
 	return kit.Join(observed.Keyrings, p)
 }
 
-// starting returns a wait for OSDs that have never been up. OSDs that went down later are reported
+// awaitFirstBoot returns a wait for OSDs that have never been up. OSDs that went down later are reported
 // in the OSDsUp condition and do not reset the cluster's phase.
-func starting(observed DaemonObserved) *kit.Wait {
-	never, _ := notUp(observed)
+func awaitFirstBoot(observed DaemonObserved) *kit.Wait {
+	never, _ := osdsNotUp(observed)
 	if len(never) == 0 {
 		return nil
 	}
 	w := &kit.Wait{Reason: "OSDsNotUp", Message: "waiting for " + osdNames(never) + " to come up", Object: osdNames(never), For: 2 * time.Second}
 	for _, id := range never {
-		if why := observed.fenced(id); why != "" {
+		if why := observed.whyFenced(id); why != "" {
 			w.Message += "; " + why
 		}
 	}
 	return w
 }
 
-// fenced explains that the do-not-reconcile label prevents an OSD from starting, or returns "".
+// whyFenced explains that the do-not-reconcile label prevents an OSD from starting, or returns "".
 // Replacements set this label too; if their annotations were removed manually, nothing else would
 // report the blocker.
-func (s *DaemonObserved) fenced(id int) string {
+func (s *DaemonObserved) whyFenced(id int) string {
 	live := s.OSDs[id].Workload
 	known := s.OSDs[id].Ceph
 	if !live.Skipped {
@@ -305,9 +305,9 @@ func (s *DaemonObserved) fenced(id int) string {
 	return why
 }
 
-// notUp returns the OSDs that should be up but are not, split into those that never booted and
+// osdsNotUp returns the OSDs that should be up but are not, split into those that never booted and
 // those that went down.
-func notUp(observed DaemonObserved) (never, down []int) {
+func osdsNotUp(observed DaemonObserved) (never, down []int) {
 	for _, d := range observed.Decisions {
 		k := observed.OSDs[d.ID].Ceph
 		live := observed.OSDs[d.ID].Workload

@@ -56,7 +56,7 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &Daemons{Reader: access.Reader{Live: store.Client()}}
-	if err := c.lingering(t.Context(), cl, &observed); err != nil {
+	if err := c.findLeftoverPods(t.Context(), cl, &observed); err != nil {
 		t.Fatal(err)
 	}
 	p := planRollout(t, cl, nil, observed)
@@ -89,7 +89,7 @@ func TestSkipLabelReportedAsBlocker(t *testing.T) {
 			Decisions: []plan.Decision{{ID: 0, Action: plan.Leave}},
 		}
 		got := ""
-		if w := starting(observed); w != nil {
+		if w := awaitFirstBoot(observed); w != nil {
 			got = w.Message
 		}
 		if got != tc.want {

@@ -18,8 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// build computes the desired Deployments.
-func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
+// buildDesired computes the desired Deployments.
+func (s *DaemonObserved) buildDesired(cl *cephv1.CephCluster) {
 	nodes := make([]corev1.Node, 0, len(s.Nodes))
 	for _, n := range s.Nodes {
 		nodes = append(nodes, *n)
@@ -36,7 +36,7 @@ func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 			// Only the Deployment still has the hostname label of a deleted node.
 			d.Record.Host = live.Host
 		}
-		want, err := s.inputs(cl, resolver, d, classes[d.ID])
+		want, err := s.resolveInputs(cl, resolver, d, classes[d.ID])
 		if err == nil && d.Record.Volumes != nil {
 			err = s.onPVCs(cl, want)
 		}
@@ -106,9 +106,9 @@ func (in *daemonInputs) render(user podspec.User, live *appsv1.Deployment) *apps
 	return want
 }
 
-// inputs resolves an OSD's settings. class is the one that Ceph has for it, or "". The location is
+// resolveInputs resolves an OSD's settings. class is the one that Ceph has for it, or "". The location is
 // left empty for a host OSD without a Deployment.
-func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, resolver *selection.Resolver, d plan.Decision, class string) (*daemonInputs, error) {
+func (s *DaemonObserved) resolveInputs(cl *cephv1.CephCluster, resolver *selection.Resolver, d plan.Decision, class string) (*daemonInputs, error) {
 	live := s.Deployments[d.ID]
 	o := selection.OSD{Record: d.Record.OSD, Host: d.Record.Host, Class: cmp.Or(class, s.labelledClass(d)), New: !s.OSDs[d.ID].Ceph.Booted, Live: live}
 	settings := resolver.Settings(o)

@@ -30,8 +30,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// deviceSets reads the input of deviceset.Plan. bootstrap holds the bootstrap keyring.
-func (c *Provisioner) deviceSets(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, bootstrap *corev1.Secret) (deviceset.Observed, error) {
+// readDeviceSets reads the input of deviceset.Plan. bootstrap holds the bootstrap keyring.
+func (c *Provisioner) readDeviceSets(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, bootstrap *corev1.Secret) (deviceset.Observed, error) {
 	observed := deviceset.Observed{Now: kit.Now(ctx), Cluster: cluster.Pods, AnyTopology: cluster.Settings.SkipTopologyCheck, Expandable: map[string]bool{}}
 	if err := readSets(ctx, c.Cache, cl.Namespace, &observed); err != nil {
 		return observed, err

@@ -18,9 +18,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// foreign finds the clusters whose disks may be wiped. If that is unknown, none is, and blank disks
+// findWipeableClusters finds the clusters whose disks may be wiped. If that is unknown, none is, and blank disks
 // are still provisioned.
-func (c *Provisioner) foreign(ctx context.Context, cl *cephv1.CephCluster, observed *scan.Observed) {
+func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephCluster, observed *scan.Observed) {
 	if !cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
 		return
 	}
@@ -36,7 +36,7 @@ func (c *Provisioner) foreign(ctx context.Context, cl *cephv1.CephCluster, obser
 		}
 	}
 	var err error
-	if observed.Gone, err = goneClusters(ctx, c.Live, reported); err != nil {
+	if observed.WipeableFSIDs, err = goneClusters(ctx, c.Live, reported); err != nil {
 		observed.Resolved.Problems = append(observed.Resolved.Problems, selection.Problem{
 			Field: "spec.cleanupPolicy.wipeDevicesFromOtherClusters", Message: "no disk is wiped: " + err.Error(),
 		})

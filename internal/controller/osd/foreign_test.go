@@ -37,9 +37,9 @@ func TestOnlyClustersThatAreGoneAreWiped(t *testing.T) {
 		var cl cephv1.CephCluster
 		c.Live, cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters = api.Build(), tc.enabled
 		observed := scan.Observed{Reports: map[string]scan.Report{"n": {Foreign: []string{"running", "retained", "gone"}}}}
-		c.foreign(t.Context(), &cl, &observed)
-		if !slices.Equal(observed.Gone, tc.want) || tc.readable != (len(observed.Resolved.Problems) == 0) {
-			t.Errorf("%s: wipes %v, problems %v", name, observed.Gone, observed.Resolved.Problems)
+		c.findWipeableClusters(t.Context(), &cl, &observed)
+		if !slices.Equal(observed.WipeableFSIDs, tc.want) || tc.readable != (len(observed.Resolved.Problems) == 0) {
+			t.Errorf("%s: wipes %v, problems %v", name, observed.WipeableFSIDs, observed.Resolved.Problems)
 		}
 	}
 }

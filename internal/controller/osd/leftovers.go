@@ -21,9 +21,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// leftovers finds the reports, and then the prepare Jobs, of nodes that have no OSD any more and were
+// findLeftovers finds the reports, and then the prepare Jobs, of nodes that have no OSD any more and were
 // deleted or taken out of spec.storage.nodes. Such a report would block the cluster's cleanup.
-func (c *Provisioner) leftovers(
+func (c *Provisioner) findLeftovers(
 	ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, jobs []batchv1.Job,
 	maps map[string]*corev1.ConfigMap, observed *scan.Observed,
 ) error {
@@ -49,7 +49,7 @@ func (c *Provisioner) leftovers(
 			observed.Leftovers = append(observed.Leftovers, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, Name: j.Name, UID: j.UID}})
 		}
 	}
-	dump := sync.OnceValues(func() (cephosd.Map, string) { return osdMap(ctx, cluster) })
+	dump := sync.OnceValues(func() (cephosd.Map, string) { return readOSDMap(ctx, cluster) })
 	needed := func(r reports.Record) bool {
 		m, unreachable := dump()
 		o, _ := m.Find(r.ID)
@@ -72,14 +72,14 @@ func (c *Provisioner) nodesInUse(ctx context.Context, cl *cephv1.CephCluster, ho
 	if err != nil {
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
-	names := slices.Concat(sortedKeys(observed.Hosts), sortedKeys(observed.Slots))
+	names := slices.Concat(sortedKeys(observed.OSDHosts), sortedKeys(observed.Slots))
 	listed := sets.New[string]()
 	for _, n := range cl.Spec.Storage.Nodes {
 		listed.Insert(n.Name)
 	}
 	for i := range nodes.Items {
 		n := &nodes.Items[i]
-		if cl.Spec.Storage.UseAllNodes || listed.Has(n.Name) || listed.Has(n.Labels[hostLabel]) || observed.Hosts[n.Labels[corev1.LabelHostname]] {
+		if cl.Spec.Storage.UseAllNodes || listed.Has(n.Name) || listed.Has(n.Labels[hostLabel]) || observed.OSDHosts[n.Labels[corev1.LabelHostname]] {
 			names = append(names, n.Name)
 		}
 	}

@@ -102,11 +102,11 @@ func (*Provisioner) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan.Observed, error) {
 	observed := scan.Observed{
-		Now:     kit.Now(ctx),
-		Jobs:    map[string]*batchv1.Job{},
-		Pods:    map[string][]corev1.Pod{},
-		Reports: map[string]scan.Report{},
-		Devices: map[string]string{},
+		Now:          kit.Now(ctx),
+		Jobs:         map[string]*batchv1.Job{},
+		Pods:         map[string][]corev1.Pod{},
+		Reports:      map[string]scan.Report{},
+		DeviceHashes: map[string]string{},
 	}
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
@@ -119,7 +119,7 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 		return scan.Observed{}, err
 	}
 	observed.Cluster = cluster.Pods
-	observed.Loop = cluster.Settings.AllowLoopDevices
+	observed.AllowLoop = cluster.Settings.AllowLoopDevices
 	observed.MonHost = cluster.List.MonHost()
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
@@ -127,7 +127,7 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	}
 	resolver := selection.NewResolver(&cl.Spec, nodes.Items, cluster.Settings.HostnameLabel)
 	observed.Resolved = resolver.Nodes()
-	if err := c.objects(ctx, cl, cluster, &observed); err != nil {
+	if err := c.readOSDObjects(ctx, cl, cluster, &observed); err != nil {
 		return scan.Observed{}, err
 	}
 	observed.Unscanned = scan.Unscanned(resolver, nodes.Items, observed.Slots)
@@ -144,12 +144,12 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 		}
 		observed.Resolved.Nodes = checked
 	}
-	c.foreign(ctx, cl, &observed)
+	c.findWipeableClusters(ctx, cl, &observed)
 	observed.Restarts = scan.Restarts(cl, observed, c.Operator.Created)
-	if observed.Volumes, err = c.volumes(ctx, scan.Due(cl, observed), nodes.Items); err != nil {
+	if observed.Volumes, err = c.readVolumes(ctx, scan.Due(cl, observed), nodes.Items); err != nil {
 		return scan.Observed{}, err
 	}
-	if observed.HasKey {
+	if observed.HasBootstrapKey {
 		return observed, nil // no need to query Ceph
 	}
 	if e, err := auth.New(cluster.Ceph).Get(ctx, spec.Bootstrap().Entity); err == nil {
@@ -160,8 +160,8 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	return observed, nil
 }
 
-// objects reads the prepare Jobs, status ConfigMaps and discovered devices.
-func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *scan.Observed) error {
+// readOSDObjects reads the prepare Jobs, status ConfigMaps and discovered devices.
+func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *scan.Observed) error {
 	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.PrepareApp})
 	if err != nil {
 		return fmt.Errorf("listing prepare Jobs: %w", err)
@@ -199,17 +199,17 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, clust
 			observed.Reports[n.Name], _ = kit.Memo(ctx, cm.Name, cm.ResourceVersion, func() (scan.Report, error) { return scan.ReadReport(cm), nil })
 		}
 	}
-	if err := c.slots(ctx, cl, cluster, observed); err != nil {
+	if err := c.readSlots(ctx, cl, cluster, observed); err != nil {
 		return err
 	}
-	if err := c.leftovers(ctx, cl, cluster, jobs.Items, maps, observed); err != nil {
+	if err := c.findLeftovers(ctx, cl, cluster, jobs.Items, maps, observed); err != nil {
 		return err
 	}
 	var key corev1.Secret
-	if observed.HasKey, err = kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: spec.BootstrapSecret}, &key); err != nil {
+	if observed.HasBootstrapKey, err = kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: spec.BootstrapSecret}, &key); err != nil {
 		return fmt.Errorf("reading the bootstrap key: %w", err)
 	}
-	if observed.Sets, err = c.deviceSets(ctx, cl, cluster, &key); err != nil {
+	if observed.Sets, err = c.readDeviceSets(ctx, cl, cluster, &key); err != nil {
 		return err
 	}
 	if !cluster.Settings.EnableDiscovery || cluster.Settings.DisableHotplug {
@@ -220,7 +220,7 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, clust
 		return fmt.Errorf("listing discovered devices: %w", err)
 	}
 	for _, cm := range found.Items {
-		observed.Devices[strings.TrimPrefix(cm.Name, "local-device-")] = names.Hash(cm.Data["devices"])
+		observed.DeviceHashes[strings.TrimPrefix(cm.Name, "local-device-")] = names.Hash(cm.Data["devices"])
 	}
 	return nil
 }

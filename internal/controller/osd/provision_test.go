@@ -34,7 +34,7 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 		OSDs:      inventory.Rows{0: {Ceph: inventory.State{Exists: true, UUID: "u"}}},
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
-	observed.build(cl)
+	observed.buildDesired(cl)
 	if d := observed.Desired[0].Build(); d.Labels[names.DeviceClassLabel] != "fast" || d.Annotations[names.CrushLocationAnnotation] != "root=default host=rack1-slot2" {
 		t.Fatalf("%v %+v", observed.Problems, d)
 	}
@@ -44,7 +44,7 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 	observed.Nodes = nodesOf()
 	observed.setDeployment(0, made)
 	observed.Decisions = []plan.Decision{{ID: 0, Action: plan.Keep, Record: record}}
-	observed.build(cl)
+	observed.buildDesired(cl)
 	if host := observed.Desired[0].Build().Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "n1" || !pods.UpToDate(made, stamped(observed)) {
 		t.Errorf("pinned to %q, or the template changed", host)
 	}

@@ -22,7 +22,7 @@ import (
 )
 
 func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *DaemonObserved) error {
-	daemons, err := observed.daemons(ctx, commander)
+	daemons, err := observed.rolloutDaemons(ctx, commander)
 	if err != nil {
 		return err
 	}
@@ -33,10 +33,12 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 	var state *budget.State // read once for all batches
 	observed.Rollout, err = rollout.Observe(ctx, rollout.Group{
 		Type: names.OSD, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: daemons, Cache: c.Cache, Live: c.Live, Ceph: commander,
-		Limit:   cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(),
-		Soak:    observed.Soak,
-		Up:      func(context.Context) (map[string]bool, error) { return up, nil },
-		Domains: func(ctx context.Context) (map[string]string, error) { return domains(ctx, commander, observed.Map) },
+		Limit: cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(),
+		Soak:  observed.Soak,
+		Up:    func(context.Context) (map[string]bool, error) { return up, nil },
+		Domains: func(ctx context.Context) (map[string]string, error) {
+			return readFailureDomains(ctx, commander, observed.Map)
+		},
 		MayStop: func(ctx context.Context, r budget.Request) (_ budget.Answer, err error) {
 			if state == nil {
 				if state, err = c.Budget(ctx, cl, commander).OSDs(ctx); err != nil {
@@ -51,14 +53,14 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 }
 
 // daemons lists the OSDs in ID order, including those that run but are not managed.
-func (s *DaemonObserved) daemons(ctx context.Context, commander ceph.Commander) ([]rollout.Daemon, error) {
+func (s *DaemonObserved) rolloutDaemons(ctx context.Context, commander ceph.Commander) ([]rollout.Daemon, error) {
 	byID := map[int]rollout.Daemon{}
 	for _, d := range s.Decisions {
 		daemon := rollout.Daemon{Name: ceph.OSDName(d.ID), Live: s.Deployments[d.ID], Recipe: s.Desired[d.ID], Retiring: s.OSDs[d.ID].Workload.Replacing}
 		if d.Action == plan.Rebuild {
 			daemon.Live = nil // it is for the old disk, so nothing runs
 		}
-		if s.Lingering[d.ID] == "" {
+		if s.LeftoverPods[d.ID] == "" {
 			byID[d.ID] = daemon
 		}
 	}
@@ -81,7 +83,7 @@ func (s *DaemonObserved) daemons(ctx context.Context, commander ceph.Commander) 
 	return out, nil
 }
 
-func domains(ctx context.Context, commander ceph.Commander, m cephosd.Map) (map[string]string, error) {
+func readFailureDomains(ctx context.Context, commander ceph.Commander, m cephosd.Map) (map[string]string, error) {
 	tree, err := cephosd.New(commander).Tree(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("reading the OSD tree: %w", err)
@@ -100,7 +102,7 @@ func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, st
 	r.RequireClean = cl.Spec.UpgradeOSDRequiresHealthyPGs
 	answer, err := state.Ask(ctx, r)
 	if w := answer.Refusal; w != nil && w.Reason == budget.ReasonOSD && len(r.Daemons) == 1 && continueAfterTimeout(cl, s.Now) {
-		s.Unchecked = w.Message
+		s.OverriddenRefusal = w.Message
 		r.IgnorePGs = true
 		return state.Ask(ctx, r)
 	}
@@ -117,13 +119,13 @@ func continueAfterTimeout(cl *cephv1.CephCluster, now time.Time) bool {
 
 // roll adds the rollout to p. Its wait comes before all others, because continueAfterTimeout
 // depends on the reason.
-func roll(observed DaemonObserved, p *kit.Plan) {
+func addRollout(observed DaemonObserved, p *kit.Plan) {
 	r := observed.Rollout.Plan()
 	p.Apply = append(p.Apply, r.Apply...)
 	p.Delete = append(p.Delete, r.Delete...)
-	if observed.Unchecked != "" && len(r.Restart) > 0 {
+	if observed.OverriddenRefusal != "" && len(r.Restart) > 0 {
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDUpdatedUnchecked",
-			Message: observed.Unchecked + "; restarting it anyway because spec.continueUpgradeAfterChecksEvenIfNotHealthy is set"})
+			Message: observed.OverriddenRefusal + "; restarting it anyway because spec.continueUpgradeAfterChecksEvenIfNotHealthy is set"})
 	}
 	if r.Wait != nil && p.Wait != nil {
 		r.Wait.Also = p.Wait.String()

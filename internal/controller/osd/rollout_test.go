@@ -91,7 +91,7 @@ func TestChecksBeforeARestart(t *testing.T) {
 			c.spec.CephVersion = cl.Spec.CephVersion
 			cl.Spec = c.spec
 			cl.Status.Components = map[string]cephv1.ComponentStatus{"osd": {Reason: c.reason, Since: metav1.NewTime(observed.Now.Add(-c.since))}}
-			observed.build(cl)
+			observed.buildDesired(cl)
 			observed.Problems = []string{"osd.9 is reported twice"}
 			var commander ceph.Commander = cephtest.Healthy(t, 3, 1)
 			if !c.healthy {
@@ -114,7 +114,7 @@ func TestUnmanagedOSDsAreLeftAloneAndListed(t *testing.T) {
 	for name, observed := range map[string]DaemonObserved{"on a PVC": onPVC, "unreported": unreported, "not in the cache": uncached} {
 		cl := clusterAt("20.2.5-0")
 		observed.Decisions = plan.Decide(observed.OSDs, observed.MapRead)
-		observed.build(cl)
+		observed.buildDesired(cl)
 		if p := planRollout(t, cl, cephtest.Healthy(t, 3, 1), observed); len(p.Apply) > 0 || !strings.Contains(fmt.Sprint(p.Wait), "not on Ceph 20.2.5: osd.0 (20.2.4)") {
 			t.Errorf("%s: %s", name, p)
 		}
@@ -122,7 +122,7 @@ func TestUnmanagedOSDsAreLeftAloneAndListed(t *testing.T) {
 }
 
 func TestDomainsFollowTheCRUSHTree(t *testing.T) {
-	got, err := domains(t.Context(), cephtest.Healthy(t, 3, 2), cephosd.Map{})
+	got, err := readFailureDomains(t.Context(), cephtest.Healthy(t, 3, 2), cephosd.Map{})
 	sizes := map[string]int{}
 	for _, domain := range got {
 		sizes[domain]++

@@ -98,7 +98,7 @@ func TestInvalidConfigHoldsAFirstBoot(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Storage.Config = map[string]string{"crushRoot": "not valid"}
 	observed := singleOSD(false, nil)
-	observed.build(cl)
+	observed.buildDesired(cl)
 	if len(observed.Desired) > 0 || len(observed.Problems) != 1 {
 		t.Errorf("Desired = %v, Problems = %v; want only a problem", observed.Desired, observed.Problems)
 	}

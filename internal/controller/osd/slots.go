@@ -30,18 +30,18 @@ import (
 // to have produced an OSD and the node is rescanned.
 const rescanAfterPrepare = 15 * time.Second
 
-// slots reads the OSDs waiting for a replacement disk and their nodes' rescan triggers.
-func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored access.Cluster, observed *scan.Observed) error {
+// readSlots reads the OSDs waiting for a replacement disk and their nodes' rescan triggers.
+func (c *Provisioner) readSlots(ctx context.Context, cl *cephv1.CephCluster, stored access.Cluster, observed *scan.Observed) error {
 	deps, err := inventory.Deployments(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return err
 	}
 	observed.Slots = replaceplan.PendingByNode(deps)
-	observed.Hosts = map[string]bool{}
+	observed.OSDHosts = map[string]bool{}
 	observed.Unlabelled = map[string]bool{}
 	for _, d := range deps {
 		host := spec.HostOf(d)
-		observed.Hosts[host] = true
+		observed.OSDHosts[host] = true
 		if d.Labels[names.FailureDomainLabel] != host {
 			observed.Unlabelled[host] = true
 		}
@@ -57,7 +57,7 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 	if err != nil {
 		return err
 	}
-	observed.Writers = kube.DiskWriters(jobs.Items, writing.Items)
+	observed.DiskWriters = kube.DiskWriters(jobs.Items, writing.Items)
 	watches := map[string]string{}
 	attempts := map[string][]string{}
 	for i := range jobs.Items {
@@ -101,7 +101,7 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps map[int]*apps
 			continue
 		}
 		if m == nil {
-			got, why := osdMap(ctx, stored)
+			got, why := readOSDMap(ctx, stored)
 			if why != "" {
 				out[spec.HostOf(d)] = fmt.Sprintf("osd.%d is being replaced, and its state cannot be read from Ceph: %s", id, why)
 				continue
@@ -125,8 +125,8 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps map[int]*apps
 	return out
 }
 
-// osdMap returns the OSD map, or why it could not be read.
-func osdMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why string) {
+// readOSDMap returns the OSD map, or why it could not be read.
+func readOSDMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why string) {
 	m, err := cephosd.Recent(ctx, stored.Recent())
 	if err != nil {
 		return m, err.Error()

@@ -19,11 +19,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// stranded finds OSDs that can no longer start in their current pod. A briefly disconnected disk
+// findStranded finds OSDs that can no longer start in their current pod. A briefly disconnected disk
 // may return under a different name. The init container that locates it does not rerun on
 // container restarts, so a new pod is needed.
 // It also finds those whose key the mons reject.
-func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
+func (c *Daemons) findStranded(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	down := map[string]int{}
 	for _, d := range observed.Decisions {
 		if v := d.Record.Volumes; v != nil {

@@ -82,7 +82,7 @@ func TestStrandedOSDGetsNewPod(t *testing.T) {
 			if c.change != nil {
 				c.change(&observed)
 			}
-			if err := (&Daemons{Reader: access.Reader{Cache: store.Client()}}).stranded(t.Context(), &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}, &observed); err != nil {
+			if err := (&Daemons{Reader: access.Reader{Cache: store.Client()}}).findStranded(t.Context(), &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}, &observed); err != nil {
 				t.Fatal(err)
 			}
 			var p kit.Plan

@@ -37,7 +37,7 @@ func refuseMisplaced(ctx context.Context, commander ceph.Commander, resolver *se
 		hosts = append(hosts, n.Host)
 		l, warning := resolver.Location(n.Host, resolver.CRUSHHost(n.Host))
 		hasTopologyLabels := len(l) > 2 || warning != "" // more than the root and the host
-		if observed.Hosts[n.Host] {
+		if observed.OSDHosts[n.Host] {
 			placed[l["host"]] = l // started, but possibly not in the tree yet
 		} else if hasTopologyLabels {
 			mayConflict = true

@@ -22,7 +22,7 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 		c.Reason = cmp.Or(c.Reason, reason)
 		parts = append(parts, fmt.Sprintf(format, args...))
 	}
-	if _, down := notUp(observed); len(down) > 0 {
+	if _, down := osdsNotUp(observed); len(down) > 0 {
 		add("OSDDown", "%s went down", osdNames(down))
 		hint := fmt.Sprintf("run kubectl castellan why osd.%d if this lasts", down[0])
 		if hours := cl.Spec.Storage.FlappingRestartIntervalHours; hours > 0 {

@@ -13,8 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// volumes reads, live, the PersistentVolumes whose devices the due nodes must leave alone.
-func (c *Provisioner) volumes(ctx context.Context, due []string, nodes []corev1.Node) (map[string][]wire.PersistentVolume, error) {
+// readVolumes reads, live, the PersistentVolumes whose devices the due nodes must leave alone.
+func (c *Provisioner) readVolumes(ctx context.Context, due []string, nodes []corev1.Node) (map[string][]wire.PersistentVolume, error) {
 	if len(due) == 0 {
 		return nil, nil
 	}

@@ -43,7 +43,7 @@ func TestEveryVolumeThatMayBeADeviceIsKept(t *testing.T) {
 		}
 	}
 	c := &Provisioner{Reader: access.Reader{Live: store.Client()}}
-	got, err := c.volumes(t.Context(), []string{"n1"}, []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, {ObjectMeta: metav1.ObjectMeta{Name: "n2"}}})
+	got, err := c.readVolumes(t.Context(), []string{"n1"}, []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, {ObjectMeta: metav1.ObjectMeta{Name: "n2"}}})
 	want := map[string][]wire.PersistentVolume{"n1": {
 		{Name: "host", Path: "/dev/xc"}, {Name: "local", Path: "/dev/xb"}, {Name: "san", IDs: []string{"iqn.1"}}, {Name: "here", IDs: []string{"here", "vol-1"}},
 	}}

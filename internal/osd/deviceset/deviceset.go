@@ -89,7 +89,7 @@ func NewInventory(pvcs []corev1.PersistentVolumeClaim, deps []appsv1.Deployment)
 		if pvc.Labels[names.DeviceSetPVCIDLabel] != "" {
 			in.PVCs[pvc.Name] = pvc
 		}
-		if r, ok := RecordOf(pvc); ok && (pvc.DeletionTimestamp == nil || held(pvc) || d != nil) {
+		if r, ok := RecordOf(pvc); ok && (pvc.DeletionTimestamp == nil || heldByFinalizer(pvc) || d != nil) {
 			in.Members = append(in.Members, Member{r, pvc, d})
 		}
 	}
@@ -162,7 +162,7 @@ func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 		if pvc == nil {
 			continue
 		}
-		remains := pvc.DeletionTimestamp == nil || held(pvc)
+		remains := pvc.DeletionTimestamp == nil || heldByFinalizer(pvc)
 		belongsToOSD := role == device.RoleBlock || pvc.Annotations[names.DataPVCAnnotation] == osd.Volumes.Data
 		if remains && belongsToOSD {
 			out = append(out, pvc)

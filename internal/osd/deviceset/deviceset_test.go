@@ -169,7 +169,7 @@ func TestReleaseNeverCompletesADeletion(t *testing.T) {
 	if len(pvc.Finalizers) != 1 || len(Release(pvc).To.GetFinalizers()) != 0 {
 		t.Errorf("the finalizers %v become %v", pvc.Finalizers, Release(pvc).To.GetFinalizers())
 	}
-	if pvc.DeletionTimestamp = new(metav1.Now()); !held(Release(pvc).To.(*claim)) {
+	if pvc.DeletionTimestamp = new(metav1.Now()); !heldByFinalizer(Release(pvc).To.(*claim)) {
 		t.Error("a deleted PVC lost its finalizer")
 	}
 }

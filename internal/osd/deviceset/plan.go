@@ -76,7 +76,7 @@ type planner struct {
 
 func (p *planner) do(a kit.Action) { p.actions = append(p.actions, a) }
 
-func (p *planner) differ(format string, args ...any) {
+func (p *planner) reportDifference(format string, args ...any) {
 	p.differs = append(p.differs, fmt.Sprintf(format, args...))
 }
 
@@ -84,7 +84,7 @@ func (p *planner) differ(format string, args ...any) {
 // only PVCs that were never bound. Its effects require PVCs, Jobs and Deployments that were read live.
 func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 	p := &planner{Observed: observed, cl: cl}
-	p.collect()
+	p.deleteFinishedJobsAndKeys()
 	p.protect()
 	adopting := p.adopt()
 	setNames := sets.New[string]()
@@ -99,13 +99,13 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 		}
 	}
 	for _, m := range p.Members {
-		if !setNames.Has(m.Volumes.Set) && !p.discard(m) {
-			p.differ("PVC %s belongs to the set %q, which is not in the spec: restore the set, or remove its OSD", m.Volumes.Data, m.Volumes.Set)
+		if !setNames.Has(m.Volumes.Set) && !p.discardIfUnbound(m) {
+			p.reportDifference("PVC %s belongs to the set %q, which is not in the spec: restore the set, or remove its OSD", m.Volumes.Data, m.Volumes.Set)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.PVCs)) {
 		if data := p.PVCs[name].Annotations[names.DataPVCAnnotation]; data != "" && p.PVCs[data] == nil && p.PVCs[name].DeletionTimestamp == nil {
-			p.differ("PVC %s has lost its data PVC %s", name, data)
+			p.reportDifference("PVC %s has lost its data PVC %s", name, data)
 		}
 	}
 	if len(p.actions) > 0 {
@@ -121,9 +121,9 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 	return p.Result
 }
 
-// collect deletes the Jobs and keys that are no longer needed. Even a finished pod would keep its PVCs
+// deleteFinishedJobsAndKeys deletes the Jobs and keys that are no longer needed. Even a finished pod would keep its PVCs
 // from being deleted.
-func (p *planner) collect() {
+func (p *planner) deleteFinishedJobsAndKeys() {
 	done := func(obj kit.Object) bool {
 		name := obj.GetLabels()[names.PVCLabel]
 		r, _ := RecordOf(p.PVCs[name])
@@ -159,7 +159,7 @@ func (p *planner) planSet(set Set) {
 			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of another cluster, %s; if you need its data, restore that cluster's Secret rook-ceph-mon; "+
 				"to set it aside, remove its label %s", m.PVC.Name, m.FSID, names.DeviceSetPVCIDLabel))
 		case p.protecting.Has(m.Volumes.Data):
-		case (unwanted || m.Template != template) && p.discard(m):
+		case (unwanted || m.Template != template) && p.discardIfUnbound(m):
 		case m.CountedBy != p.cl.UID && len(members) <= set.Count:
 			m.CountedBy = p.cl.UID
 			p.do(patch("counting", m.PVC, func(to *claim) { metav1.SetMetaDataAnnotation(&to.ObjectMeta, names.PVCRecordAnnotation, m.encode()) }))
@@ -167,7 +167,7 @@ func (p *planner) planSet(set Set) {
 		case m.UUID == "":
 			p.prepare(set, m)
 		default:
-			p.compare(set, m)
+			p.reportUnappliedSettings(set, m)
 		}
 	}
 	for i := range min(set.Count-len(members), maxUnprepared-unprepared) {
@@ -177,17 +177,17 @@ func (p *planner) planSet(set Set) {
 		p.Busy = append(p.Busy, fmt.Sprintf("set %s: creating the PVCs of index %d", set.Name, next+i))
 	}
 	for _, m := range surplus {
-		p.differ("%s.count: PVC %s is to be removed with its OSD", set.Field, m.Volumes.Data)
+		p.reportDifference("%s.count: PVC %s is to be removed with its OSD", set.Field, m.Volumes.Data)
 	}
 	if len(members) > set.Count && len(surplus) == 0 {
-		p.differ("%s.count: the set had more OSDs than that when it was adopted, so none is removed; set it to %d, and lower it again if you want fewer",
+		p.reportDifference("%s.count: the set had more OSDs than that when it was adopted, so none is removed; set it to %d, and lower it again if you want fewer",
 			set.Field, len(members))
 	}
 }
 
-// discard deletes a member's PVCs if this operator created them and none has a volume yet. It reports
+// discardIfUnbound deletes a member's PVCs if this operator created them and none has a volume yet. It reports
 // whether it does.
-func (p *planner) discard(m Member) bool {
+func (p *planner) discardIfUnbound(m Member) bool {
 	if m.UUID != "" || m.Template == "" {
 		return false
 	}
@@ -219,12 +219,12 @@ func (p *planner) expand(set Set, m Member) (changed bool) {
 		have := pvc.Status.Capacity.Storage()
 		switch class := ptr.Deref(pvc.Spec.StorageClassName, ""); {
 		case want.Cmp(*requested) < 0:
-			p.differ("%s.volumeClaimTemplates: PVC %s cannot shrink from %s to %s; restore the size, or replace its OSD", set.Field, name, requested, want)
+			p.reportDifference("%s.volumeClaimTemplates: PVC %s cannot shrink from %s to %s; restore the size, or replace its OSD", set.Field, name, requested, want)
 		case want.Cmp(*have) <= 0:
 		case want.Equal(*requested):
-			p.differ("PVC %s is being expanded from %s to %s by its storage driver", name, have, want)
+			p.reportDifference("PVC %s is being expanded from %s to %s by its storage driver", name, have, want)
 		case !p.Expandable[class]:
-			p.differ("%s.volumeClaimTemplates: PVC %s cannot grow to %s; set allowVolumeExpansion in StorageClass %q, or replace its OSD", set.Field, name, want, class)
+			p.reportDifference("%s.volumeClaimTemplates: PVC %s cannot grow to %s; set allowVolumeExpansion in StorageClass %q, or replace its OSD", set.Field, name, want, class)
 		default:
 			p.do(patch("expanding", pvc, func(to *claim) { to.Spec.Resources.Requests[corev1.ResourceStorage] = *want }))
 			changed = true
@@ -233,8 +233,8 @@ func (p *planner) expand(set Set, m Member) (changed bool) {
 	return changed
 }
 
-// compare reports the settings of a set that do not apply to an existing OSD.
-func (p *planner) compare(set Set, m Member) {
+// reportUnappliedSettings reports the settings of a set that do not apply to an existing OSD.
+func (p *planner) reportUnappliedSettings(set Set, m Member) {
 	var fields []string
 	if set.Encrypted != m.Encrypted {
 		fields = append(fields, "encrypted")
@@ -252,7 +252,7 @@ func (p *planner) compare(set Set, m Member) {
 		fields = append(fields, "volumeClaimTemplates")
 	}
 	if len(fields) > 0 {
-		p.differ("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, m.ID, strings.Join(fields, " and "))
+		p.reportDifference("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, m.ID, strings.Join(fields, " and "))
 		return
 	}
 	for role, name := range m.Volumes.All() {
@@ -261,7 +261,7 @@ func (p *planner) compare(set Set, m Member) {
 			continue
 		}
 		if found := editableDifferences(pvc, set.Templates[role].ToPVC()); len(found) > 0 {
-			p.differ("%s.volumeClaimTemplates: PVC %s lacks the template's %s; use kubectl edit pvc", set.Field, name, kit.Few(found))
+			p.reportDifference("%s.volumeClaimTemplates: PVC %s lacks the template's %s; use kubectl edit pvc", set.Field, name, kit.Few(found))
 		}
 	}
 }

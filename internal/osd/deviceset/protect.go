@@ -15,8 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// held reports whether a PVC has been deleted, and the operator's finalizer keeps it.
-func held(pvc *corev1.PersistentVolumeClaim) bool {
+// heldByFinalizer reports whether a PVC has been deleted, and the operator's finalizer keeps it.
+func heldByFinalizer(pvc *corev1.PersistentVolumeClaim) bool {
 	return pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer)
 }
 
@@ -38,9 +38,9 @@ func (p *planner) protect() {
 			}
 		}
 	}
-	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(p.PVCs)), func(name string) bool { return !held(p.PVCs[name]) || leaving.Has(name) })
+	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(p.PVCs)), func(name string) bool { return !heldByFinalizer(p.PVCs[name]) || leaving.Has(name) })
 	if len(deleted) > 0 {
-		p.differ("the finalizer %s keeps the deleted PVC %s, which no new pod can use; "+
+		p.reportDifference("the finalizer %s keeps the deleted PVC %s, which no new pod can use; "+
 			"replace or remove the OSD, or recreate the PVC as described in "+names.DocsURL+"guides/osds-on-pvcs.md",
 			names.DisasterProtectionFinalizer, kit.Few(deleted))
 	}
@@ -49,7 +49,7 @@ func (p *planner) protect() {
 // Delete returns the next action that gets rid of one of the PVCs from Remaining, under the conditions
 // of osdkey.DeletePVC. The finalizer goes after the deletion, when it cannot be added again.
 func Delete(pvc *corev1.PersistentVolumeClaim) kit.Action {
-	if osdkey.HasKey(pvc) || !held(pvc) || kube.Skipped(pvc) {
+	if osdkey.HasKey(pvc) || !heldByFinalizer(pvc) || kube.Skipped(pvc) {
 		return osdkey.DeletePVC(pvc)
 	}
 	return patch("removing the finalizer of", pvc, func(to *claim) { controllerutil.RemoveFinalizer(to, names.DisasterProtectionFinalizer) })
@@ -60,7 +60,7 @@ func Delete(pvc *corev1.PersistentVolumeClaim) kit.Action {
 func Release(pvc *corev1.PersistentVolumeClaim) kit.Patch {
 	return patch("releasing", pvc, func(to *claim) {
 		delete(to.Labels, names.DeviceSetPVCIDLabel)
-		if !held(pvc) {
+		if !heldByFinalizer(pvc) {
 			controllerutil.RemoveFinalizer(to, names.DisasterProtectionFinalizer)
 		}
 	})

@@ -21,7 +21,7 @@ import (
 func (in Inventory) Surplus(cl *cephv1.CephCluster, name string) []Member {
 	set, err := Resolve(&cl.Spec, name)
 	members := in.of(name)
-	if err != nil || !counted(cl, members) {
+	if err != nil || !allCounted(cl, members) {
 		return nil
 	}
 	var surplus []Member
@@ -33,7 +33,7 @@ func (in Inventory) Surplus(cl *cephv1.CephCluster, name string) []Member {
 			hosts[m.Volumes.Host]++
 		}
 		next := slices.MaxFunc(members, func(a, b Member) int {
-			return cmp.Or(a.priority()-b.priority(), zones[a.zone()]-zones[b.zone()], hosts[a.Volumes.Host]-hosts[b.Volumes.Host], a.Volumes.Index-b.Volumes.Index)
+			return cmp.Or(a.removalPriority()-b.removalPriority(), zones[a.zone()]-zones[b.zone()], hosts[a.Volumes.Host]-hosts[b.Volumes.Host], a.Volumes.Index-b.Volumes.Index)
 		})
 		surplus = append(surplus, next)
 		members = slices.DeleteFunc(members, func(m Member) bool { return m.Volumes == next.Volumes })
@@ -41,8 +41,8 @@ func (in Inventory) Surplus(cl *cephv1.CephCluster, name string) []Member {
 	return surplus
 }
 
-// counted needs at least one PVC as evidence: the cache lacks those that are not adopted yet.
-func counted(cl *cephv1.CephCluster, members []Member) bool {
+// allCounted needs at least one PVC as evidence: the cache lacks those that are not adopted yet.
+func allCounted(cl *cephv1.CephCluster, members []Member) bool {
 	return slices.ContainsFunc(members, func(m Member) bool { return m.PVC != nil }) &&
 		!slices.ContainsFunc(members, func(m Member) bool { return m.PVC != nil && m.CountedBy != cl.UID })
 }
@@ -54,7 +54,7 @@ func (m Member) zone() string {
 	return levels
 }
 
-func (m Member) priority() int {
+func (m Member) removalPriority() int {
 	d := m.Deployment
 	switch {
 	case d == nil:

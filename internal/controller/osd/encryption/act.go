@@ -74,7 +74,7 @@ func (t *transaction) put(ctx context.Context, ref kms.Ref, key string) (id stri
 	if err := kit.Step(ctx, "kms", "storing "+ref.Name, func(ctx context.Context) error { return t.store.Put(ctx, ref.Name, key) }); err != nil {
 		return "", err
 	}
-	_, id, err = get(ctx, t.store, ref, wire.Fingerprint(key))
+	_, id, err = getKey(ctx, t.store, ref, wire.Fingerprint(key))
 	return id, err
 }
 
@@ -150,7 +150,7 @@ func storeNext(ctx context.Context, t *transaction) (err error) {
 // promote makes the next key the current one. In a KMS, the replaced key stays as it is.
 func promote(ctx context.Context, t *transaction) error {
 	r := &t.record
-	key, _, err := get(ctx, t.store, *r.Next, r.NextFingerprint)
+	key, _, err := getKey(ctx, t.store, *r.Next, r.NextFingerprint)
 	if err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.A
 		if _, crashed := errors.AsType[*kit.CrashError](err); crashed {
 			return err
 		}
-		f := failure(a.record.KMS, err)
+		f := failedReading(a.record.KMS, err)
 		w := problem{f.Reason, f.Message}.wait(a.pvc)
 		w.Hint = "the credential must permit creating and reading keys"
 		return kit.Waiting(*w)

@@ -25,9 +25,9 @@ func (k *key) inUse() bool { return k.Claim != nil || k.OSD != nil }
 // unverified reports whether the Secret has no fingerprint to compare the stored key with.
 func (k *key) unverified() bool { return k.Secret.Annotations[names.KeyFingerprintAnnotation] == "" }
 
-// shared reports whether the key is in a KMS and its Secret is not the original. The original cluster
+// mayBeShared reports whether the key is in a KMS and its Secret is not the original. The original cluster
 // may then still depend on the key.
-func (k *key) shared() bool {
+func (k *key) mayBeShared() bool {
 	owner := k.Secret.Annotations[names.KeyOwnerAnnotation]
 	return k.Record.KMS.Provider() != kms.Secrets && owner != "" && owner != string(k.Secret.UID)
 }
@@ -35,7 +35,7 @@ func (k *key) shared() bool {
 // inherited reports whether Rook ran the key's OSD for this very CephCluster. A restored CephCluster has
 // another UID. The Deployment is not adopted before its key is tracked.
 func (k *key) inherited(cl *cephv1.CephCluster) bool {
-	return k.rookPod() && slices.ContainsFunc(k.OSD.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == cl.UID })
+	return k.hasRookPod() && slices.ContainsFunc(k.OSD.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == cl.UID })
 }
 
 // rotationJobName returns the name of the Job that the key's rotation needs now, or "".
@@ -54,17 +54,17 @@ func (k *key) testJobName() string {
 	return spec.RotationJobName(k.OSD, "test-"+wire.Fingerprint(string(k.Proposed)))
 }
 
-// rookPod reports whether the OSD has Rook's pod template, which knows only the current key and its
+// hasRookPod reports whether the OSD has Rook's pod template, which knows only the current key and its
 // original place.
-func (k *key) rookPod() bool { return k.OSD != nil && len(spec.Mappings(k.OSD)) == 0 }
+func (k *key) hasRookPod() bool { return k.OSD != nil && len(spec.Mappings(k.OSD)) == 0 }
 
-// hasPod reports whether the OSD has a pod that tries both keys.
-func (k *key) hasPod() bool {
+// podTriesBothKeys reports whether the OSD has a pod that tries both keys.
+func (k *key) podTriesBothKeys() bool {
 	d := k.OSD
-	return d != nil && !k.rookPod() && !kube.Skipped(d) && d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas > 0
+	return d != nil && !k.hasRookPod() && !kube.Skipped(d) && d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas > 0
 }
 
-func (k *key) running() bool { return k.hasPod() && k.OSD.Status.ReadyReplicas > 0 }
+func (k *key) running() bool { return k.podTriesBothKeys() && k.OSD.Status.ReadyReplicas > 0 }
 
 // readable reports whether the key could be read from its recorded place.
 func (k *key) readable() bool { return k.Stored.Reason == "" }

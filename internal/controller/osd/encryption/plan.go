@@ -179,7 +179,7 @@ func removeCronJob(c *batchv1.CronJob) kit.Action {
 func ownershipConditions(cl *cephv1.CephCluster, keys []*key) []kit.Condition {
 	var pvcs []string
 	for _, k := range keys {
-		if k.Record != nil && k.shared() {
+		if k.Record != nil && k.mayBeShared() {
 			pvcs = append(pvcs, k.PVC)
 		}
 	}

@@ -35,8 +35,8 @@ type reading struct {
 	Current string
 }
 
-// get reads a key and checks its fingerprint, unless that is "".
-func get(ctx context.Context, store kms.Store, ref kms.Ref, fingerprint string) (key, id string, err error) {
+// getKey reads a key and checks its fingerprint, unless that is "".
+func getKey(ctx context.Context, store kms.Store, ref kms.Ref, fingerprint string) (key, id string, err error) {
 	key, id, err = store.Get(ctx, ref)
 	if err == nil && fingerprint != "" && wire.Fingerprint(key) != fingerprint {
 		return "", "", errChanged
@@ -47,10 +47,10 @@ func get(ctx context.Context, store kms.Store, ref kms.Ref, fingerprint string) 
 // verify reads every key that the volumes may depend on.
 func verify(ctx context.Context, store kms.Store, s *corev1.Secret, r osdkey.Record) (err error) {
 	if !r.NextInstalled {
-		_, _, err = get(ctx, store, r.Current, s.Annotations[names.KeyFingerprintAnnotation])
+		_, _, err = getKey(ctx, store, r.Current, s.Annotations[names.KeyFingerprintAnnotation])
 	}
 	if err == nil && r.Next != nil && r.NextFingerprint != "" {
-		_, _, err = get(ctx, store, *r.Next, r.NextFingerprint)
+		_, _, err = getKey(ctx, store, *r.Next, r.NextFingerprint)
 	}
 	return err
 }
@@ -114,7 +114,7 @@ func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secre
 		}
 		return result
 	}
-	result := failure(r.KMS, err)
+	result := failedReading(r.KMS, err)
 	if result.Reason != reasonUnavailable && s.down == nil && !r.New {
 		if key, _, err := s.store.Get(ctx, r.Current); err == nil {
 			result.Current = wire.Fingerprint(key)
@@ -126,7 +126,7 @@ func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secre
 // localAddress differs in every network error, and would cause a status write each time.
 var localAddress = regexp.MustCompile(`\S+:\d+->`)
 
-func failure(c kms.Config, err error) reading {
+func failedReading(c kms.Config, err error) reading {
 	r := reading{Reason: reasonUnavailable, Message: c.String() + ": " + localAddress.ReplaceAllString(err.Error(), "")}
 	if errors.Is(err, kms.ErrNotFound) {
 		r.Reason = reasonNotFound
@@ -170,7 +170,7 @@ func (c *Controller) readKeys(ctx context.Context, o *Observed) {
 		// A rotation ends with the provider that it began with.
 		if o.Invalid == "" && !r.KMS.Equal(o.Desired) && (r.KMS.Provider() == o.Desired.Provider() || r.Next == nil) {
 			k.Moved = new(read("moved ", k.Secret, k.movedTo(o.Desired)))
-			if r.KMS.Provider() == kms.Secrets && k.rookPod() {
+			if r.KMS.Provider() == kms.Secrets && k.hasRookPod() {
 				k.Moved = &reading{Reason: reasonRefused, Message: rookPodMessage}
 			}
 		}

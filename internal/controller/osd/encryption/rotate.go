@@ -47,7 +47,7 @@ func (p *planner) rotationUnderWay() bool {
 // rotation is turned off.
 func (p *planner) rotate(k *key) kit.Action {
 	r := *k.Record
-	if k.shared() {
+	if k.mayBeShared() {
 		wanted := p.schedule != nil || r.Next != nil
 		if k.inUse() && wanted {
 			p.report(k, reasonRotation, sharedMessage+"; if none does, remove the annotation "+names.KeyOwnerAnnotation+" from the Secret")
@@ -79,7 +79,7 @@ func (p *planner) beginRotation(k *key) kit.Action {
 		return nil // the Job needs a key that works
 	case k.Secret.DeletionTimestamp != nil:
 		return nil // the Secret is about to be recreated from a copy
-	case k.rookPod():
+	case k.hasRookPod():
 		p.report(k, reasonRotation, rookPodMessage)
 		return nil
 	case p.rotating || !k.running() || !p.followsSpec(k):

@@ -94,7 +94,7 @@ func (p *planner) updateRecord(k *key, testPassed bool) kit.Action {
 	renamed := r.Current.ID == "" && r.Current.Name != k.PVC
 	readableWithNewSettings := k.Moved != nil && k.Moved.Reason == ""
 	switch {
-	case k.rookPod() && renamed:
+	case k.hasRookPod() && renamed:
 		r.Current.Name = k.PVC // after a rollback, Rook has read and rotated the key there
 		return p.change(k, r, "returning to Rook's name for", storeCurrent)
 	case k.readable() && k.unverified() && r.Next == nil:
@@ -170,7 +170,7 @@ func (p *planner) nothingToMove(k *key) bool {
 func (p *planner) track(k *key) kit.Action {
 	data := cmp.Or(k.Secret, &corev1.Secret{}).Data
 	r := osdkey.Record{KMS: p.Desired, Current: kms.Ref{Name: k.PVC}, New: k.needsKey(), Since: p.Now.UTC()}
-	if k.OSD != nil && !k.rookPod() {
+	if k.OSD != nil && !k.hasRookPod() {
 		r.Rotated = r.Since // its record was lost, so a rotation may have just ended
 	}
 	keyInSecret := string(data[osdkey.KeyField])
@@ -178,7 +178,7 @@ func (p *planner) track(k *key) kit.Action {
 	if provider == kms.KMIP && len(keyInSecret) != encodedKeySize {
 		r.Current.ID = keyInSecret // with KMIP, the field holds the key's ID
 		keyInSecret = ""
-	} else if provider != kms.Secrets && k.rookPod() && spec.FetchesKey(k.OSD) {
+	} else if provider != kms.Secrets && k.hasRookPod() && spec.FetchesKey(k.OSD) {
 		keyInSecret = "" // it dates from before the KMS, where Rook may have rotated the key since
 	}
 	switch {

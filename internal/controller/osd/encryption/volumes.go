@@ -48,7 +48,7 @@ func advance(ctx context.Context, t *transaction) error {
 // checkJobName returns the name of the Job that checks the stored key, or "" if no check is due. Each
 // check has its own, so that no result counts twice.
 func (k *key) checkJobName(now time.Time) string {
-	if k.Stored.Current == "" || k.OSD == nil || k.rookPod() {
+	if k.Stored.Current == "" || k.OSD == nil || k.hasRookPod() {
 		return ""
 	}
 	checked := k.Secret.Annotations[names.KeyCheckedAnnotation]
@@ -106,7 +106,7 @@ func (k *key) checkable() bool {
 	if k.running() {
 		return true
 	}
-	return k.hasPod() && doubted
+	return k.podTriesBothKeys() && doubted
 }
 
 // runningChecks counts the check Jobs that have not ended.
@@ -137,7 +137,7 @@ func setChecked(secret *metav1.ObjectMeta, at time.Time) {
 func accept(fingerprint string, checked time.Time) operation {
 	return func(ctx context.Context, t *transaction) error {
 		r := &t.record
-		_, _, err := get(ctx, t.store, r.Current, fingerprint)
+		_, _, err := getKey(ctx, t.store, r.Current, fingerprint)
 		t.setCurrent(fingerprint)
 		setChecked(&t.secret.ObjectMeta, checked)
 		r.Next = nil

@@ -107,7 +107,7 @@ func decide(id int, o inventory.OSD, mapRead bool) Decision {
 	case !has:
 		d.Action = Create
 		d.Record = current[0]
-	case o.Ceph.Up && elsewhere(live, current[0]):
+	case o.Ceph.Up && movedToOtherHost(live, current[0]):
 		// Any node can learn the UUID, and would get the OSD's keys with its pod.
 		d.Action = Conflict
 		d.Record = live.Record
@@ -123,8 +123,8 @@ func decide(id int, o inventory.OSD, mapRead bool) Decision {
 	return d
 }
 
-// elsewhere reports whether r places the Deployment's OSD on another host.
-func elsewhere(l inventory.Workload, r reports.Record) bool {
+// movedToOtherHost reports whether r places the Deployment's OSD on another host.
+func movedToOtherHost(l inventory.Workload, r reports.Record) bool {
 	return l.Record.UUID == r.UUID && l.Host != "" && !r.NodeGone && r.Host != l.Host
 }
 

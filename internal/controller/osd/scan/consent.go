@@ -50,9 +50,9 @@ type Adoption struct {
 	Selections map[string]wire.Selection
 }
 
-// of returns the part of a node's request that withholds disks. It is nil if the node has joined since the
+// adoptedFor returns the part of a node's request that withholds disks. It is nil if the node has joined since the
 // adoption, or is selected only by an edit.
-func (a Adoption) of(n selection.Node) *wire.Adopted {
+func (a Adoption) adoptedFor(n selection.Node) *wire.Adopted {
 	node, existed := a.Record.Nodes[n.Name]
 	original, selected := a.Selections[n.Name]
 	if existed && (selected || node.Scanned) {
@@ -88,7 +88,7 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			changed = true
 		}
 		for _, d := range report.Unused {
-			wouldBeWritten := d.Foreign == "" || slices.Contains(observed.Gone, d.Foreign)
+			wouldBeWritten := d.Foreign == "" || slices.Contains(observed.WipeableFSIDs, d.Foreign)
 			if d.Withheld && wouldBeWritten {
 				withheld = append(withheld, withheldDisk{Device: d, node: n.Name})
 			}
@@ -98,7 +98,7 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	case len(withheld) == 0:
 	case cl.Annotations[names.UseDisksAnnotation] == withheld.token():
 		for _, d := range withheld {
-			next.Nodes[d.node] = next.Nodes[d.node].without(d.Device)
+			next.Nodes[d.node] = next.Nodes[d.node].afterConsentTo(d.Device)
 		}
 		changed = true
 		p.Events = []kit.Event{{Reason: "DisksReleased", Message: "the annotation " + names.UseDisksAnnotation + " allows the use of " + withheld.String()}}
@@ -128,8 +128,8 @@ func firstScan(machine string, report Report) AdoptedNode {
 	return node
 }
 
-// without returns the node after the user has agreed to the use of d.
-func (n AdoptedNode) without(d wire.Device) AdoptedNode {
+// afterConsentTo returns the node after the user has agreed to the use of d.
+func (n AdoptedNode) afterConsentTo(d wire.Device) AdoptedNode {
 	agreed := device.Device{Serial: d.Serial, WWN: d.WWN, Size: d.Size}
 	n.Unused = slices.DeleteFunc(slices.Clone(n.Unused), func(u wire.UnusedDisk) bool { return u.MayBe(agreed) })
 	n.Consents++

@@ -33,8 +33,8 @@ const (
 	nodeUnavailable
 )
 
-// node decides what happens to one node: nothing, a new Job, or a wait.
-func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Plan) (nodeState, string, error) {
+// planNode decides what happens to one node: nothing, a new Job, or a wait.
+func planNode(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Plan) (nodeState, string, error) {
 	req, hash := requestFor(cl, observed, n)
 	rep := observed.Reports[n.Name]
 	job := observed.Jobs[n.Name]
@@ -42,12 +42,12 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 	_, succeeded, ended := kube.JobEnd(job)
 	switch {
 	case answered && rep.State == "completed" && (job == nil || ended):
-		state, why := completed(cl, observed, n, req)
+		state, why := evaluateCompletedScan(cl, observed, n, req)
 		return state, why, nil
 	case (job == nil || ended) && observed.Preparing[n.Host]:
 		return nodeBusy, "a new disk of an OSD is being prepared", nil
 	case job == nil:
-		return start(cl, observed, n, req, p)
+		return startPrepareJob(cl, observed, n, req, p)
 	case !ended && rep.Request != job.Labels[names.RequestLabel] && wipeWithdrawn(job, req):
 		// A Job wipes before its first report, and creates OSDs only after it.
 		p.Delete = append(p.Delete, jobs.Ref(job))
@@ -70,7 +70,7 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 		p.Delete = append(p.Delete, jobs.Ref(job))
 		return nodeBusy, "its prepare Job is done, and is being deleted to stop container " + run.Sidecar, nil
 	case run.State == jobs.Failed:
-		return nodeBroken, failure(rep, job, answered), nil
+		return nodeBroken, describeFailedJob(rep, job, answered), nil
 	case observed.Resolved.Waiting[n.Name] != "":
 		return nodeUnavailable, observed.Resolved.Waiting[n.Name], nil
 	case run.Stuck:
@@ -78,16 +78,16 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 	case rep.Lingering(job) != "":
 		return nodeBusy, rep.Lingering(job) + " (" + spec.StalledRemedy + ")", nil
 	}
-	return nodeBusy, activity(job, hash, observed.Now), nil
+	return nodeBusy, describeRunningJob(job, hash, observed.Now), nil
 }
 
-// completed evaluates the report of a scan that has answered the current request.
-func completed(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire.Provision) (nodeState, string) {
+// evaluateCompletedScan evaluates the report of a scan that has answered the current request.
+func evaluateCompletedScan(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire.Provision) (nodeState, string) {
 	rep := observed.Reports[n.Name]
 	if n.Refused != "" && rep.Unselected {
 		return nodeBroken, "no OSD is created: " + n.Refused
 	}
-	if devices := missing(rep.Missing, observed.Slots[n.Name]); len(devices) > 0 {
+	if devices := withoutPulledDisks(rep.Missing, observed.Slots[n.Name]); len(devices) > 0 {
 		field := "spec.storage.devices"
 		if n.Index >= 0 && len(cl.Spec.Storage.Nodes[n.Index].Devices) > 0 {
 			field = fmt.Sprintf("spec.storage.nodes[%d].devices", n.Index)
@@ -103,8 +103,8 @@ func completed(cl *cephv1.CephCluster, observed Observed, n selection.Node, req 
 	return nodeDone, ""
 }
 
-// start creates a node's Job unless something prevents it.
-func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire.Provision, p *kit.Plan) (nodeState, string, error) {
+// startPrepareJob creates a node's Job unless something prevents it.
+func startPrepareJob(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire.Provision, p *kit.Plan) (nodeState, string, error) {
 	if unavailable := observed.Resolved.Waiting[n.Name]; unavailable != "" {
 		return nodeUnavailable, unavailable, nil
 	}
@@ -112,7 +112,7 @@ func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire
 		p.Next = 2 * time.Second // poll: destroying an OSD triggers no watch event
 		return nodeBusy, why, nil
 	}
-	if other := observed.Writers[n.Host]; other != "" {
+	if other := observed.DiskWriters[n.Host]; other != "" {
 		p.Next = 2 * time.Second // not all of their pods are watched
 		return nodeBusy, other + " is using its disks", nil
 	}
@@ -121,7 +121,7 @@ func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire
 	if err != nil {
 		return nodeBroken, "", fmt.Errorf("building the prepare Job of node %s: %w", n.Name, err)
 	}
-	if !observed.Hosts[n.Host] {
+	if !observed.OSDHosts[n.Host] {
 		p.Create = append(p.Create, j)
 		return nodeBusy, "its prepare Job is starting", nil
 	}
@@ -133,16 +133,16 @@ func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire
 func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wire.Provision, string) {
 	req := wire.Provision{
 		Namespace: cl.Namespace, Node: n.Name, ConfigMap: spec.StatusMap(n.Name), FSID: observed.Cluster.FSID, MonHost: observed.MonHost,
-		Selection: n.Selection, AllowLoop: observed.Loop, Pending: observed.Slots[n.Name], Volumes: observed.Volumes[n.Name],
+		Selection: n.Selection, AllowLoop: observed.AllowLoop, Pending: observed.Slots[n.Name], Volumes: observed.Volumes[n.Name],
 	}
-	for _, fsid := range observed.Gone {
+	for _, fsid := range observed.WipeableFSIDs {
 		if slices.Contains(observed.Reports[n.Name].Foreign, fsid) {
 			req.Wipe = append(req.Wipe, fsid)
 		}
 	}
 	// Rescan if the machine was reinstalled or replaced under the same node name, or if the
 	// CephCluster was recreated: the disks may have changed in between.
-	reason := cl.Annotations[names.RescanAnnotation] + "/" + observed.Devices[n.Name] + n.Machine + "/" + string(cl.UID)
+	reason := cl.Annotations[names.RescanAnnotation] + "/" + observed.DeviceHashes[n.Name] + n.Machine + "/" + string(cl.UID)
 	if len(req.Pending) > 0 {
 		reason += observed.Triggers[n.Name].String()
 	}
@@ -156,7 +156,7 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	question := req
 	question.Pending = reports.ScanInput(req.Pending)
 	hash := spec.RequestHash(question, reason)
-	req.Adopted = observed.Adoption.of(n) // not hashed: recording the result of a scan must not cause another
+	req.Adopted = observed.Adoption.adoptedFor(n) // not hashed: recording the result of a scan must not cause another
 	req.Labels = map[string]string{
 		names.RequestLabel: hash, names.OwnedLabel: "true", names.ClusterLabel: cl.Namespace, "node": names.LabelValue(n.Name),
 	}
@@ -167,8 +167,8 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	return req, hash
 }
 
-// activity describes a running Job. hash is that of the current request.
-func activity(job *batchv1.Job, hash string, now time.Time) string {
+// describeRunningJob describes a running Job. hash is that of the current request.
+func describeRunningJob(job *batchv1.Job, hash string, now time.Time) string {
 	switch begun := job.CreationTimestamp.Time; {
 	case job.Labels[names.RequestLabel] != hash:
 		return "finishing an earlier request"
@@ -179,8 +179,8 @@ func activity(job *batchv1.Job, hash string, now time.Time) string {
 	return "scanning devices"
 }
 
-// failure describes a failed Job. answered is true if rep is that Job's report.
-func failure(rep Report, job *batchv1.Job, answered bool) string {
+// describeFailedJob describes a failed Job. answered is true if rep is that Job's report.
+func describeFailedJob(rep Report, job *batchv1.Job, answered bool) string {
 	why := rep.Message
 	if !answered || why == "" {
 		why = "its prepare Job has failed without a report (Job " + job.Name + ")"

@@ -26,8 +26,8 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 	n := selection.Node{Name: "n1", Host: "n1", Index: -1}
 	old := wire.Pending{OSD: 3, UUID: "u3", Old: wire.Disk{Serial: "S1", ByID: "/dev/disk/by-id/ata-X_S1", ByPath: "/dev/disk/by-path/ata-1"}}
 	observed := Observed{
-		Now: now, HasKey: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Resolved: selection.Result{Nodes: []selection.Node{n}},
-		Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}, Devices: map[string]string{}, Slots: map[string][]wire.Pending{"n1": {old}},
+		Now: now, HasBootstrapKey: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Resolved: selection.Result{Nodes: []selection.Node{n}},
+		Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}, DeviceHashes: map[string]string{}, Slots: map[string][]wire.Pending{"n1": {old}},
 	}
 	p := Plan(cl, observed)
 	if len(p.Create) != 1 || p.Wait != nil || p.Next == 0 {
@@ -84,7 +84,7 @@ func TestReplacementOnUnselectedNodeIsReported(t *testing.T) {
 		if got := Unscanned(resolver, nodes, nil); len(got) > 0 {
 			t.Errorf("Unscanned = %v without a replacement, want none", got)
 		}
-		observed := Observed{HasKey: true, Slots: map[string][]wire.Pending{"n1": {{OSD: 3}}}}
+		observed := Observed{HasBootstrapKey: true, Slots: map[string][]wire.Pending{"n1": {{OSD: 3}}}}
 		observed.Unscanned = Unscanned(resolver, nodes, observed.Slots)
 		if got := Plan(cl, observed).Wait.Message; !strings.Contains(got, want) || !strings.Contains(got, "osd.3") {
 			t.Errorf("message = %q, want osd.3 and %q", got, want)

@@ -32,7 +32,7 @@ func Restarts(cl *cephv1.CephCluster, observed Observed, created int64) map[stri
 		}
 		switch req, hash := requestFor(cl, observed, n); {
 		case report.Request != hash && (job == nil || job.Labels[names.RequestLabel] != hash): // it is scanned anyway
-		case len(req.Wipe) > 0, replacing(observed, n) != "", observed.UnknownSlots[n.Host] != "", observed.Resolved.Waiting[n.Name] != "", room <= 0:
+		case len(req.Wipe) > 0, osdsBeingReplaced(observed, n) != "", observed.UnknownSlots[n.Host] != "", observed.Resolved.Waiting[n.Name] != "", room <= 0:
 			continue // only the user repeats a wipe, and a replacement has its own scans
 		default:
 			room--

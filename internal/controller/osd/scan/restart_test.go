@@ -34,7 +34,7 @@ func TestRestarts(t *testing.T) {
 		"cordoned":         {1, 200, func(o *Observed) { o.Resolved.Waiting = map[string]string{"n0": "cordoned"} }, 0},
 		"a replacement":    {1, 200, func(o *Observed) { o.Slots = map[string][]wire.Pending{"n0": {{OSD: 1}}} }, 0},
 		"an unknown slot":  {1, 200, func(o *Observed) { o.UnknownSlots = map[string]string{"n0": "osd.1"} }, 0},
-		"a refused wipe":   {1, 200, func(o *Observed) { o.Gone = []string{"other"} }, 0},
+		"a refused wipe":   {1, 200, func(o *Observed) { o.WipeableFSIDs = []string{"other"} }, 0},
 	} {
 		observed := Observed{Now: now, Reports: map[string]Report{}}
 		for i := range c.nodes {

@@ -33,16 +33,16 @@ const (
 
 // Observed is the input to the provisioning plan.
 type Observed struct {
-	Now     time.Time
-	Cluster podspec.Cluster
-	MonHost string
-	Loop    bool
-	// HasKey is true if the bootstrap key's Secret exists. Otherwise Users holds its Ceph user, or
+	Now       time.Time
+	Cluster   podspec.Cluster
+	MonHost   string
+	AllowLoop bool
+	// HasBootstrapKey is true if the bootstrap key's Secret exists. Otherwise Users holds its Ceph user, or
 	// Unreachable why that could not be read.
-	HasKey      bool
-	Users       []auth.Entity
-	Unreachable string
-	Resolved    selection.Result
+	HasBootstrapKey bool
+	Users           []auth.Entity
+	Unreachable     string
+	Resolved        selection.Result
 	// Sets is the input for OSDs on PVCs.
 	Sets deviceset.Observed
 	// Jobs, their Pods and Reports are keyed by node name.
@@ -53,10 +53,10 @@ type Observed struct {
 	Volumes map[string][]wire.PersistentVolume
 	// Leftovers are the reports and Jobs of removed nodes.
 	Leftovers []kit.Object
-	// Gone lists the fsids of other clusters whose disks are to be wiped, from a live read.
-	Gone []string
-	// Devices maps each node to a hash of the discovery daemon's latest device list.
-	Devices map[string]string
+	// WipeableFSIDs lists the fsids of other clusters whose disks are to be wiped, from a live read.
+	WipeableFSIDs []string
+	// DeviceHashes maps each node to a hash of the discovery daemon's latest device list.
+	DeviceHashes map[string]string
 	// Restarts is the result of the function Restarts.
 	Restarts map[string]int64
 	// Slots lists the OSDs waiting for a replacement disk, by node. Triggers holds the replacement
@@ -67,11 +67,11 @@ type Observed struct {
 	Preparing map[string]bool
 	// Unscanned is the result of the function Unscanned.
 	Unscanned map[string]string
-	// Writers names the Job or pod that is using a host's disks.
-	Writers map[string]string
-	// Hosts is the set of hosts with OSD Deployments. UnknownSlots maps each host with a vacated
+	// DiskWriters names the Job or pod that is using a host's disks.
+	DiskWriters map[string]string
+	// OSDHosts is the set of hosts with OSD Deployments. UnknownSlots maps each host with a vacated
 	// but unrecorded slot to a message naming the OSD.
-	Hosts        map[string]bool
+	OSDHosts     map[string]bool
 	UnknownSlots map[string]string
 	// Unlabelled is the set of hosts with an OSD Deployment that names.FailureDomainLabel does not select.
 	Unlabelled map[string]bool
@@ -85,14 +85,14 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
 	p := kit.Plan{Delete: slices.Clone(observed.Leftovers)}
-	if !observed.HasKey {
+	if !observed.HasBootstrapKey {
 		p.Apply, p.Do = cephx.Plan(observed.Cluster, observed.Users, []cephx.User{spec.Bootstrap()})
 		return p
 	}
 	o := outcome{nodeOf: map[string]string{}}
 	for _, n := range observed.Resolved.Nodes {
-		state, why, err := node(cl, observed, n, &p)
-		replacing := replacing(observed, n)
+		state, why, err := planNode(cl, observed, n, &p)
+		replacing := osdsBeingReplaced(observed, n)
 		switch {
 		case err != nil:
 			p.Err = err
@@ -112,7 +112,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(observed.Unscanned)) {
-		osds := replacing(observed, selection.Node{Name: name})
+		osds := osdsBeingReplaced(observed, selection.Node{Name: name})
 		o.add(&o.broken, name, "it is not scanned for the new disk of "+osds+" as long as "+observed.Unscanned[name])
 	}
 	for _, pr := range observed.Resolved.Problems {

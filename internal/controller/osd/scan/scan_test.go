@@ -25,10 +25,10 @@ func TestStuckPrepareJob(t *testing.T) {
 	n := selection.Node{Name: "n1", Host: "n1"}
 	observed := Observed{
 		Now: now, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"},
-		Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}, Devices: map[string]string{},
+		Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}, DeviceHashes: map[string]string{},
 	}
 	var p kit.Plan
-	if _, _, err := node(cl, observed, n, &p); err != nil || len(p.Create) != 1 {
+	if _, _, err := planNode(cl, observed, n, &p); err != nil || len(p.Create) != 1 {
 		t.Fatalf("%s %v", p, err)
 	}
 	job, ok := p.Create[0].(*batchv1.Job)
@@ -40,7 +40,7 @@ func TestStuckPrepareJob(t *testing.T) {
 	reconcile := func(want nodeState, message ...string) {
 		t.Helper()
 		var p kit.Plan
-		state, why, err := node(cl, observed, n, &p)
+		state, why, err := planNode(cl, observed, n, &p)
 		if err != nil || state != want || len(p.Delete)+len(p.Create) != 0 {
 			t.Errorf("%v %q %v %s", state, why, err, p)
 		}
@@ -57,7 +57,7 @@ func TestStuckPrepareJob(t *testing.T) {
 	cl.Spec.Annotations, job.Status.Active = cephv1.AnnotationsSpec{"all": {"owner": "me"}}, 1
 	reconcile(nodeBusy, "scanning devices")
 	job.Status.Active = 0
-	if _, _, err := node(cl, observed, n, &p); err != nil || len(p.Delete) != 1 {
+	if _, _, err := planNode(cl, observed, n, &p); err != nil || len(p.Delete) != 1 {
 		t.Errorf("%v %s", err, p)
 	}
 	cl.Spec.Annotations = nil
@@ -71,7 +71,7 @@ func TestStuckPrepareJob(t *testing.T) {
 	// When the request changes, a Job that never started is deleted immediately.
 	job.Labels[names.RequestLabel] = "old"
 	p = kit.Plan{}
-	if state, _, err := node(cl, observed, n, &p); err != nil || state != nodeBusy || len(p.Delete) != 1 {
+	if state, _, err := planNode(cl, observed, n, &p); err != nil || state != nodeBusy || len(p.Delete) != 1 {
 		t.Errorf("%v %v %s", state, err, p)
 	}
 }
@@ -83,7 +83,7 @@ func TestMissingDevice(t *testing.T) {
 	n := selection.Node{Name: "n1", Host: "n1"}
 	observed := Observed{Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
 	var p kit.Plan
-	if _, _, err := node(cl, observed, n, &p); err != nil || len(p.Create) != 1 {
+	if _, _, err := planNode(cl, observed, n, &p); err != nil || len(p.Create) != 1 {
 		t.Fatalf("%s %v", p, err)
 	}
 	observed.Reports["n1"] = ReadReport(&corev1.ConfigMap{
@@ -91,7 +91,7 @@ func TestMissingDevice(t *testing.T) {
 		Data:       map[string]string{"status": `{"status":"completed"}`, "problems": "[]", "devices": `[{"path":"/dev/sdb","reason":"NotSelected"},{"path":"/dev/nowhere","reason":"NoSuchDevice"}]`},
 	})
 	p = kit.Plan{}
-	state, why, err := node(cl, observed, n, &p)
+	state, why, err := planNode(cl, observed, n, &p)
 	if err != nil || state != nodeMissingDevices || !strings.Contains(why, "spec.storage.nodes[0].devices: the node has no device /dev/nowhere") {
 		t.Errorf("%v %q %v", state, why, err)
 	}
@@ -109,7 +109,7 @@ func TestReinstalledNodeIsRescanned(t *testing.T) {
 		n.Status.NodeInfo.MachineID = machine
 		observed.Resolved = selection.Resolve(&cl.Spec, []corev1.Node{n}, corev1.LabelHostname)
 		var p kit.Plan
-		state, _, err := node(cl, observed, observed.Resolved.Nodes[0], &p)
+		state, _, err := planNode(cl, observed, observed.Resolved.Nodes[0], &p)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -177,8 +177,8 @@ func TestWithdrawnWipe(t *testing.T) {
 	for change, deleted := range map[string]int{"none": 0, "hotplug": 0, "turned off": 1, "deselected": 1, "already wiped": 0} {
 		cl, n, p := &cephv1.CephCluster{}, selection.Node{Name: "n1", Host: "n1"}, kit.Plan{}
 		n.Selection.UseAll = true
-		observed := Observed{Gone: []string{"old"}, Reports: map[string]Report{"n1": {Foreign: []string{"old"}}}}
-		if _, _, err := node(cl, observed, n, &p); err != nil {
+		observed := Observed{WipeableFSIDs: []string{"old"}, Reports: map[string]Report{"n1": {Foreign: []string{"old"}}}}
+		if _, _, err := planNode(cl, observed, n, &p); err != nil {
 			t.Fatal(err)
 		}
 		job := p.Create[0].(*batchv1.Job)
@@ -186,15 +186,15 @@ func TestWithdrawnWipe(t *testing.T) {
 		observed.Jobs, observed.Resolved.Waiting = map[string]*batchv1.Job{"n1": job}, map[string]string{"n1": "it is cordoned"}
 		switch change {
 		case "hotplug":
-			observed.Devices = map[string]string{"n1": "changed"}
+			observed.DeviceHashes = map[string]string{"n1": "changed"}
 		case "turned off":
-			observed.Gone = nil
+			observed.WipeableFSIDs = nil
 		case "deselected":
 			n.Selection.UseAll = false
 		case "already wiped":
 			observed.Reports["n1"] = Report{Request: job.Labels[names.RequestLabel]}
 		}
-		if _, _, err := node(cl, observed, n, &p); err != nil || len(p.Delete) != deleted {
+		if _, _, err := planNode(cl, observed, n, &p); err != nil || len(p.Delete) != deleted {
 			t.Errorf("%s: %v %s", change, err, p)
 		}
 	}
@@ -202,7 +202,7 @@ func TestWithdrawnWipe(t *testing.T) {
 
 // A pod that has read a stalled disk reports it and then cannot end.
 func TestJobThatLingersNamesTheDisk(t *testing.T) {
-	cl, observed := &cephv1.CephCluster{}, Observed{HasKey: true}
+	cl, observed := &cephv1.CephCluster{}, Observed{HasBootstrapKey: true}
 	observed.Resolved.Nodes = []selection.Node{{Name: "n1", Host: "n1", Index: -1}}
 	job := Plan(cl, observed).Create[0].(*batchv1.Job)
 	job.Status.Active, observed.Jobs = 1, map[string]*batchv1.Job{"n1": job}
@@ -253,7 +253,7 @@ func TestJobThatHasReportedIsReplaced(t *testing.T) {
 		n := selection.Node{Name: "n1", Host: "n1"}
 		observed := Observed{Now: time.Unix(1790000000, 0), Cluster: podspec.Cluster{CephImage: "i"}}
 		var p kit.Plan
-		if _, _, err := node(cl, observed, n, &p); err != nil {
+		if _, _, err := planNode(cl, observed, n, &p); err != nil {
 			t.Fatal(err)
 		}
 		job := p.Create[0].(*batchv1.Job)
@@ -276,7 +276,7 @@ func TestJobThatHasReportedIsReplaced(t *testing.T) {
 		}
 		observed.Jobs = map[string]*batchv1.Job{"n1": job}
 		observed.Reports = map[string]Report{"n1": report}
-		if _, why, err := node(cl, observed, n, &p); err != nil || len(p.Delete) != want {
+		if _, why, err := planNode(cl, observed, n, &p); err != nil || len(p.Delete) != want {
 			t.Errorf("%s: %d Jobs are deleted (%s, %v), want %d", change, len(p.Delete), why, err, want)
 		}
 	}

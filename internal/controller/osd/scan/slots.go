@@ -26,9 +26,9 @@ func Unscanned(resolver *selection.Resolver, nodes []corev1.Node, slots map[stri
 	return reasons
 }
 
-// replacing names the node's OSDs whose disks are being replaced, or returns "". Disk problems
+// osdsBeingReplaced names the node's OSDs whose disks are being replaced, or returns "". Disk problems
 // during a replacement are not provisioning failures.
-func replacing(observed Observed, n selection.Node) string {
+func osdsBeingReplaced(observed Observed, n selection.Node) string {
 	var ids []string
 	for _, s := range observed.Slots[n.Name] {
 		ids = append(ids, fmt.Sprintf("osd.%d", s.OSD))
@@ -40,8 +40,8 @@ func replacing(observed Observed, n selection.Node) string {
 	return strings.Join(ids, ", ")
 }
 
-// missing filters the disks pulled for a replacement out of a list of missing devices.
-func missing(named []string, slots []wire.Pending) []string {
+// withoutPulledDisks filters the disks pulled for a replacement out of a list of missing devices.
+func withoutPulledDisks(named []string, slots []wire.Pending) []string {
 	return slices.DeleteFunc(slices.Clone(named), func(ref string) bool {
 		return slices.ContainsFunc(slots, func(p wire.Pending) bool {
 			o := p.Old
