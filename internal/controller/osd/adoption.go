@@ -14,8 +14,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// readAdoption reads the record of a cluster that another operator has created. If there is none, or it was lost,
-// the adoption is now. selected are the nodes of the current spec.
+// readAdoption reads the record of a cluster that another operator has created. If the record is missing or
+// lost, the current spec and nodes count as those of the adoption. selected are the nodes of the current spec.
 func (c *Provisioner) readAdoption(
 	ctx context.Context, cl *cephv1.CephCluster, nodes []corev1.Node, hostLabel string, selected []selection.Node,
 ) (scan.Adoption, error) {
@@ -40,8 +40,9 @@ func (c *Provisioner) readAdoption(
 	}
 	for _, n := range selected {
 		recorded := adopted.Nodes[n.Name]
-		if renamed := recorded.Machine == "" && machines[machineHash(n.Machine)]; renamed {
-			adopted.Nodes[n.Name] = recorded // it is adopted again
+		renamed := recorded.Machine == "" && machines[machineHash(n.Machine)]
+		if renamed {
+			adopted.Nodes[n.Name] = recorded // adds the new name, so the node counts as adopted
 			selections[n.Name] = n.Selection
 		}
 		// An edit that only makes the spec valid selects nothing new.

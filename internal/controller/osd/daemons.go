@@ -86,14 +86,14 @@ type DaemonObserved struct {
 	Soak time.Duration
 	// OverriddenRefusal is an ok-to-stop refusal that the spec overrides, or "".
 	OverriddenRefusal string
-	// Unlockable is the result of osdkey.Available.
+	// Unlockable holds the data PVCs whose encryption key works (see osdkey.Available).
 	Unlockable sets.Set[string]
 }
 
 // New implements kit.Controller.
 func (*Daemons) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
-// Observe implements kit.Controller.
+// Observe implements kit.Controller. Each step adds to observed, and uses what the earlier ones have set.
 func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonObserved, error) {
 	observed := DaemonObserved{Now: kit.Now(ctx), Desired: map[int]*rollout.Recipe{}}
 	cluster, err := c.Open(ctx, cl)
@@ -240,7 +240,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
 	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(cl, observed)}}
-	asked := slices.Clone(observed.Problems)
+	problems := slices.Clone(observed.Problems)
 	for _, d := range observed.Decisions {
 		switch d.Action {
 		case plan.Create, plan.Rebuild:
@@ -256,7 +256,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 				p.Events = append(p.Events, kit.Event{Reason: "OSDRebuilt", Message: d.Why})
 			}
 		case plan.Conflict:
-			asked = append(asked, d.Why)
+			problems = append(problems, d.Why)
 		}
 	}
 	if len(observed.Warnings) > 0 {
@@ -266,8 +266,8 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 	if p.Wait == nil {
 		p.Wait = awaitFirstBoot(observed)
 	}
-	if len(asked) > 0 {
-		p.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(asked, "; "), Blocked: true, For: time.Minute})
+	if len(problems) > 0 {
+		p.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(problems, "; "), Blocked: true, For: time.Minute})
 	}
 	addRollout(observed, &p)
 	return kit.Join(observed.Keyrings, p)

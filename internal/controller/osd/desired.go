@@ -29,7 +29,8 @@ func (s *DaemonObserved) buildDesired(cl *cephv1.CephCluster) {
 	classes := deviceClasses(s.Tree)
 	cluster := s.Cluster
 	for _, d := range s.Decisions {
-		if (d.Action != plan.Create && d.Action != plan.Keep && d.Action != plan.Rebuild) || d.Record.UUID == "" {
+		managed := d.Action == plan.Create || d.Action == plan.Keep || d.Action == plan.Rebuild
+		if !managed || d.Record.UUID == "" {
 			continue
 		}
 		if live := s.OSDs[d.ID].Workload; d.Record.NodeGone && live.Host != "" {
@@ -37,14 +38,14 @@ func (s *DaemonObserved) buildDesired(cl *cephv1.CephCluster) {
 			d.Record.Host = live.Host
 		}
 		want, err := s.resolveInputs(cl, resolver, d, classes[d.ID])
-		if err == nil && d.Record.Volumes != nil {
-			err = s.onPVCs(cl, want)
+		if err == nil && d.Record.OnPVC() {
+			err = s.addPVCInputs(cl, want)
 		}
 		if err != nil {
 			s.Problems = append(s.Problems, fmt.Sprintf("osd.%d: %v", d.ID, err))
 			continue
 		}
-		if want.osd.Location == "" && d.Record.Volumes == nil {
+		if want.osd.Location == "" && !d.Record.OnPVC() {
 			location, warning := locator.locate(d.ID, d.Record.Host)
 			want.osd.Location = location.String()
 			if warning != "" && !slices.Contains(s.Warnings, warning) {
@@ -67,7 +68,8 @@ type daemonInputs struct {
 	osd     spec.OSD
 	user    podspec.User
 	keys    spec.Keys
-	// rookResources is the result of the function of that name. They apply as long as that keeps Rook's pods.
+	// rookResources are the resources of the device class on Rook's pod, or nil. They are used as long as they spare
+	// Rook's pod a restart.
 	rookResources *corev1.ResourceRequirements
 	// unscanned is as in reports.Record.
 	unscanned bool

@@ -31,15 +31,20 @@ import (
 )
 
 // readDeviceSets reads the input of deviceset.Plan. bootstrap holds the bootstrap keyring.
-func (c *Provisioner) readDeviceSets(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, bootstrap *corev1.Secret) (deviceset.Observed, error) {
+func (c *Provisioner) readDeviceSets(
+	ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, bootstrap *corev1.Secret,
+) (deviceset.Observed, error) {
 	observed := deviceset.Observed{Now: kit.Now(ctx), Cluster: cluster.Pods, AnyTopology: cluster.Settings.SkipTopologyCheck, Expandable: map[string]bool{}}
 	if err := readSets(ctx, c.Cache, cl.Namespace, &observed); err != nil {
 		return observed, err
 	}
 	inUse := len(cl.Spec.Storage.StorageClassDeviceSets)+len(observed.PVCs)+len(observed.Jobs)+len(observed.Secrets) > 0
 	uncached, err := c.hasUncachedPVCs(ctx, cl.Namespace, inUse)
-	if err != nil || (!inUse && !uncached) {
+	if err != nil {
 		return observed, err
+	}
+	if !inUse && !uncached {
+		return observed, nil
 	}
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
@@ -58,7 +63,7 @@ func (c *Provisioner) readDeviceSets(ctx context.Context, cl *cephv1.CephCluster
 		observed.Expandable[class.Name] = ptr.Deref(class.AllowVolumeExpansion, false)
 	}
 	observed.WipeExcept, observed.WipeErr = c.clustersToSpare(ctx, cl, observed.Inventory)
-	// PVC names are random, so a stale cache would create too many.
+	// If the plan has any effect, read again live. PVC names are random, so a stale cache would create too many.
 	if p := deviceset.Plan(cl, observed); !uncached && len(p.Do)+len(p.Delete) == 0 {
 		return observed, nil
 	}
@@ -66,7 +71,7 @@ func (c *Provisioner) readDeviceSets(ctx context.Context, cl *cephv1.CephCluster
 		return observed, err
 	}
 	observed.WipeExcept, observed.WipeErr = c.clustersToSpare(ctx, cl, observed.Inventory)
-	err = c.generate(&observed, bootstrap)
+	err = c.generateRandomInputs(&observed, bootstrap)
 	return observed, err
 }
 
@@ -101,8 +106,8 @@ func readSets(ctx context.Context, from client.Reader, namespace string, observe
 	return cmp.Or(jobErr, podErr, keyErr, err)
 }
 
-// generate adds the random inputs. Keys have the cipher that Ceph chose for the bootstrap key.
-func (c *Provisioner) generate(observed *deviceset.Observed, bootstrap *corev1.Secret) error {
+// generateRandomInputs adds the random inputs. Keys have the cipher that Ceph chose for the bootstrap key.
+func (c *Provisioner) generateRandomInputs(observed *deviceset.Observed, bootstrap *corev1.Secret) error {
 	random := cmp.Or(c.Random, rand.Reader)
 	seed := make([]byte, 8)
 	if _, err := io.ReadFull(random, seed); err != nil {
@@ -111,7 +116,8 @@ func (c *Provisioner) generate(observed *deviceset.Observed, bootstrap *corev1.S
 	observed.Seed = hex.EncodeToString(seed)
 	observed.Keys = map[string]ceph.Secret{}
 	cipher := identity.AES
-	if _, key, _ := strings.Cut(string(bootstrap.Data["keyring"]), "key = "); cephx.TypeOf(ceph.NewSecret(strings.TrimSpace(key))) == cephv1.CephxKeyTypeAES256K {
+	_, bootstrapKey, _ := strings.Cut(string(bootstrap.Data["keyring"]), "key = ")
+	if cephx.TypeOf(ceph.NewSecret(strings.TrimSpace(bootstrapKey))) == cephv1.CephxKeyTypeAES256K {
 		cipher = identity.AES256K
 	}
 	for _, m := range observed.Members {
@@ -127,8 +133,8 @@ func (c *Provisioner) generate(observed *deviceset.Observed, bootstrap *corev1.S
 	return nil
 }
 
-// onPVCs completes the inputs of an OSD on PVCs.
-func (s *DaemonObserved) onPVCs(cl *cephv1.CephCluster, in *daemonInputs) (err error) {
+// addPVCInputs completes the inputs of an OSD on PVCs.
+func (s *DaemonObserved) addPVCInputs(cl *cephv1.CephCluster, in *daemonInputs) (err error) {
 	r := in.osd.Record
 	if r.Encrypted && !s.Unlockable.Has(r.Volumes.Data) {
 		return errors.New("it is not started or updated while " + osdkey.Unavailable)

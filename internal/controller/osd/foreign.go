@@ -18,8 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// findWipeableClusters finds the clusters whose disks may be wiped. If that is unknown, none is, and blank disks
-// are still provisioned.
+// findWipeableClusters finds the clusters whose disks may be wiped. If the lookup fails, no disk is
+// wiped, but blank disks are still provisioned.
 func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephCluster, observed *scan.Observed) {
 	if !cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
 		return
@@ -52,7 +52,7 @@ func (c *Provisioner) clustersToSpare(ctx context.Context, cl *cephv1.CephCluste
 	return existingClusters(ctx, c.Live)
 }
 
-// goneClusters returns the fsids that no namespace has.
+// goneClusters returns those of fsids that belong to no cluster in any namespace. It modifies fsids.
 func goneClusters(ctx context.Context, live client.Reader, fsids map[string]bool) ([]string, error) {
 	if len(fsids) == 0 {
 		return nil, nil

@@ -25,7 +25,7 @@ import (
 // deleted or taken out of spec.storage.nodes. Such a report would block the cluster's cleanup.
 func (c *Provisioner) findLeftovers(
 	ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, jobs []batchv1.Job,
-	maps map[string]*corev1.ConfigMap, observed *scan.Observed,
+	statusMaps map[string]*corev1.ConfigMap, observed *scan.Observed,
 ) error {
 	kept, err := c.nodesInUse(ctx, cl, cmp.Or(cluster.Settings.HostnameLabel, corev1.LabelHostname), observed)
 	if err != nil {
@@ -45,7 +45,7 @@ func (c *Provisioner) findLeftovers(
 		report := scan.RequestOf(j).ConfigMap
 		if _, _, ended := kube.JobEnd(j); !ended {
 			keptMaps.Insert(report)
-		} else if report != "" && maps[report] == nil && j.DeletionTimestamp == nil {
+		} else if report != "" && statusMaps[report] == nil && j.DeletionTimestamp == nil {
 			observed.Leftovers = append(observed.Leftovers, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, Name: j.Name, UID: j.UID}})
 		}
 	}
@@ -55,11 +55,15 @@ func (c *Provisioner) findLeftovers(
 		o, _ := m.Find(r.ID)
 		return unreachable != "" || m.FSID != r.FSID || o.UUID == r.UUID
 	}
-	for _, name := range sets.List(sets.KeySet(maps).Difference(keptMaps)) {
+	for _, name := range sets.List(sets.KeySet(statusMaps).Difference(keptMaps)) {
+		records, err := reports.Records(statusMaps[name])
+		if err != nil {
+			continue // an unreadable report may list OSDs
+		}
 		// An unfinished scan may have created OSDs that it has not reported.
-		records, err := reports.Records(maps[name])
-		if err == nil && scan.ReadReport(maps[name]).State == "completed" && !slices.ContainsFunc(records, needed) {
-			observed.Leftovers = append(observed.Leftovers, maps[name].DeepCopy())
+		completed := scan.ReadReport(statusMaps[name]).State == "completed"
+		if completed && !slices.ContainsFunc(records, needed) {
+			observed.Leftovers = append(observed.Leftovers, statusMaps[name].DeepCopy())
 		}
 	}
 	return nil
@@ -79,7 +83,9 @@ func (c *Provisioner) nodesInUse(ctx context.Context, cl *cephv1.CephCluster, ho
 	}
 	for i := range nodes.Items {
 		n := &nodes.Items[i]
-		if cl.Spec.Storage.UseAllNodes || listed.Has(n.Name) || listed.Has(n.Labels[hostLabel]) || observed.OSDHosts[n.Labels[corev1.LabelHostname]] {
+		inSpec := cl.Spec.Storage.UseAllNodes || listed.Has(n.Name) || listed.Has(n.Labels[hostLabel])
+		hasOSDs := observed.OSDHosts[n.Labels[corev1.LabelHostname]]
+		if inSpec || hasOSDs {
 			names = append(names, n.Name)
 		}
 	}

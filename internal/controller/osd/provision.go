@@ -91,8 +91,12 @@ func NodeChanged() predicate.Predicate {
 		if !okA || !okB {
 			return true
 		}
-		return kube.NodeReady(a) != kube.NodeReady(b) || a.Status.NodeInfo.MachineID != b.Status.NodeInfo.MachineID || a.Spec.Unschedulable != b.Spec.Unschedulable ||
-			fmt.Sprint(a.Labels, a.Spec.Taints) != fmt.Sprint(b.Labels, b.Spec.Taints)
+		availabilityChanged := kube.NodeReady(a) != kube.NodeReady(b) || a.Spec.Unschedulable != b.Spec.Unschedulable
+		reinstalled := a.Status.NodeInfo.MachineID != b.Status.NodeInfo.MachineID
+		if availabilityChanged || reinstalled {
+			return true
+		}
+		return fmt.Sprint(a.Labels, a.Spec.Taints) != fmt.Sprint(b.Labels, b.Spec.Taints)
 	}}
 }
 
@@ -160,7 +164,8 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	return observed, nil
 }
 
-// readOSDObjects reads the prepare Jobs, status ConfigMaps and discovered devices.
+// readOSDObjects reads the prepare Jobs, status ConfigMaps, replacement slots, device sets and discovered
+// devices. It needs observed.Resolved. readSlots uses the reports, and findLeftovers the slots.
 func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *scan.Observed) error {
 	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.PrepareApp})
 	if err != nil {
@@ -170,15 +175,16 @@ func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster
 	for i := range jobs.Items {
 		byName[jobs.Items[i].Name] = &jobs.Items[i]
 	}
-	maps, err := reports.StatusMaps(ctx, c.Cache, cl.Namespace)
+	statusMaps, err := reports.StatusMaps(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return err
 	}
 	// Read live before a node's first scan: the cache does not include a Job of the same name
 	// created by another operator.
-	if slices.ContainsFunc(observed.Resolved.Nodes, func(n selection.Node) bool {
-		return byName[spec.JobName(n.Name)] == nil && maps[spec.StatusMap(n.Name)] == nil
-	}) {
+	neverScanned := func(n selection.Node) bool {
+		return byName[spec.JobName(n.Name)] == nil && statusMaps[spec.StatusMap(n.Name)] == nil
+	}
+	if slices.ContainsFunc(observed.Resolved.Nodes, neverScanned) {
 		if jobs, err = kube.List(ctx, c.Live, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.PrepareApp}); err != nil {
 			return fmt.Errorf("listing prepare Jobs: %w", err)
 		}
@@ -195,14 +201,14 @@ func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster
 			observed.Jobs[n.Name] = j
 			observed.Pods[n.Name] = podsOf[j.UID]
 		}
-		if cm, ok := maps[spec.StatusMap(n.Name)]; ok {
+		if cm, ok := statusMaps[spec.StatusMap(n.Name)]; ok {
 			observed.Reports[n.Name], _ = kit.Memo(ctx, cm.Name, cm.ResourceVersion, func() (scan.Report, error) { return scan.ReadReport(cm), nil })
 		}
 	}
 	if err := c.readSlots(ctx, cl, cluster, observed); err != nil {
 		return err
 	}
-	if err := c.findLeftovers(ctx, cl, cluster, jobs.Items, maps, observed); err != nil {
+	if err := c.findLeftovers(ctx, cl, cluster, jobs.Items, statusMaps, observed); err != nil {
 		return err
 	}
 	var key corev1.Secret

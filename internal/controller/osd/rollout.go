@@ -95,14 +95,15 @@ func readFailureDomains(ctx context.Context, commander ceph.Commander, m cephosd
 	return tree.Buckets(cephosd.FailureDomain(m.Pools, rules, tree)), nil
 }
 
-// mayStop adds the spec's upgrade settings to a request. It records in Unchecked a refusal that they
-// override.
+// mayStop adds the spec's upgrade settings to a request. It records in OverriddenRefusal a refusal that
+// they override.
 func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, state *budget.State, r budget.Request) (budget.Answer, error) {
 	r.IgnorePGs = cl.Spec.SkipUpgradeChecks
 	r.RequireClean = cl.Spec.UpgradeOSDRequiresHealthyPGs
 	answer, err := state.Ask(ctx, r)
-	if w := answer.Refusal; w != nil && w.Reason == budget.ReasonOSD && len(r.Daemons) == 1 && continueAfterTimeout(cl, s.Now) {
-		s.OverriddenRefusal = w.Message
+	okToStopFailed := answer.Refusal != nil && answer.Refusal.Reason == budget.ReasonOSD
+	if okToStopFailed && len(r.Daemons) == 1 && continueAfterTimeout(cl, s.Now) {
+		s.OverriddenRefusal = answer.Refusal.Message
 		r.IgnorePGs = true
 		return state.Ask(ctx, r)
 	}

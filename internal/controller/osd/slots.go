@@ -31,7 +31,7 @@ import (
 const rescanAfterPrepare = 15 * time.Second
 
 // readSlots reads the OSDs waiting for a replacement disk and their nodes' rescan triggers.
-func (c *Provisioner) readSlots(ctx context.Context, cl *cephv1.CephCluster, stored access.Cluster, observed *scan.Observed) error {
+func (c *Provisioner) readSlots(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *scan.Observed) error {
 	deps, err := inventory.Deployments(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return err
@@ -46,9 +46,7 @@ func (c *Provisioner) readSlots(ctx context.Context, cl *cephv1.CephCluster, sto
 			observed.Unlabelled[host] = true
 		}
 	}
-	observed.UnknownSlots = unknownSlots(ctx, stored, deps, scan.IDs(slices.Concat(slices.Collect(maps.Values(observed.Slots))...)))
-	observed.Triggers = map[string]scan.Triggers{}
-	observed.Preparing = map[string]bool{}
+	observed.UnknownSlots = unknownSlots(ctx, cluster, deps, scan.IDs(slices.Concat(slices.Collect(maps.Values(observed.Slots))...)))
 	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return fmt.Errorf("listing the Jobs of replacements: %w", err)
@@ -58,18 +56,29 @@ func (c *Provisioner) readSlots(ctx context.Context, cl *cephv1.CephCluster, sto
 		return err
 	}
 	observed.DiskWriters = kube.DiskWriters(jobs.Items, writing.Items)
+	observed.Triggers, observed.Preparing = rescanTriggers(observed, jobs.Items)
+	return nil
+}
+
+// rescanTriggers returns the rescan triggers by node name, and the hosts that are preparing a replacement disk.
+func rescanTriggers(observed *scan.Observed, jobs []batchv1.Job) (triggers map[string]scan.Triggers, preparing map[string]bool) {
+	triggers = map[string]scan.Triggers{}
+	preparing = map[string]bool{}
+	// These hold the UIDs of ended Jobs: watches by Job name, attempts by host.
 	watches := map[string]string{}
 	attempts := map[string][]string{}
-	for i := range jobs.Items {
-		j := &jobs.Items[i]
+	for i := range jobs {
+		j := &jobs[i]
 		host := j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
-		switch at, _, _ := kube.JobEnd(j); {
-		case j.Labels["app"] == spec.WatchApp && !at.IsZero():
+		endedAt, _, _ := kube.JobEnd(j)
+		switch {
+		case j.Labels["app"] == spec.WatchApp && !endedAt.IsZero():
 			watches[j.Name] = string(j.UID)
 		case j.Labels["app"] != spec.MakeApp:
-		case at.IsZero():
-			observed.Preparing[host] = true
-		case j.Status.Succeeded == 0 || observed.Now.Sub(at) > rescanAfterPrepare:
+			continue // not an attempt to prepare a replacement disk
+		case endedAt.IsZero():
+			preparing[host] = true
+		case j.Status.Succeeded == 0 || observed.Now.Sub(endedAt) > rescanAfterPrepare:
 			attempts[host] = append(attempts[host], string(j.UID))
 		}
 	}
@@ -83,16 +92,16 @@ func (c *Provisioner) readSlots(ctx context.Context, cl *cephv1.CephCluster, sto
 			slices.Sort(a)
 			r.Attempt = names.Hash(strings.Join(a, " "))
 		}
-		observed.Triggers[n.Name] = r
+		triggers[n.Name] = r
 	}
-	return nil
+	return triggers, preparing
 }
 
 // unknownSlots returns, by hostname label, a message for OSDs under replacement that no longer
 // have a disk but whose Deployment records no slot because annotations were removed manually.
 // Scanning such a node could turn the replacement disk into a new OSD. known lists the OSDs whose
 // slots are in the node's request.
-func unknownSlots(ctx context.Context, stored access.Cluster, deps map[int]*appsv1.Deployment, known []int) map[string]string {
+func unknownSlots(ctx context.Context, cluster access.Cluster, deps map[int]*appsv1.Deployment, known []int) map[string]string {
 	out := map[string]string{}
 	var m *cephosd.Map
 	for _, id := range slices.Sorted(maps.Keys(deps)) {
@@ -101,7 +110,7 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps map[int]*apps
 			continue
 		}
 		if m == nil {
-			got, why := readOSDMap(ctx, stored)
+			got, why := readOSDMap(ctx, cluster)
 			if why != "" {
 				out[spec.HostOf(d)] = fmt.Sprintf("osd.%d is being replaced, and its state cannot be read from Ceph: %s", id, why)
 				continue
@@ -113,7 +122,8 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps map[int]*apps
 		if !exists && d.Annotations[names.ReplaceRefusedAnnotation] != "" && !spec.Replacing(d.Annotations) {
 			continue // it was purged by hand, and its replacement is refused: no slot waits for a disk
 		}
-		if !exists || o.Destroyed() || (recorded && o.UUID != rec.UUID) {
+		hasOtherUUID := recorded && o.UUID != rec.UUID
+		if !exists || o.Destroyed() || hasOtherUUID {
 			out[spec.HostOf(d)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; "+
 				"to replace it manually, remove the annotation %s, or purge the OSD", id, names.ReplaceAnnotation)
 			// A migrating OSD's own disk is blank for a moment, so it must not be scanned either.
@@ -126,8 +136,8 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps map[int]*apps
 }
 
 // readOSDMap returns the OSD map, or why it could not be read.
-func readOSDMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why string) {
-	m, err := cephosd.Recent(ctx, stored.Recent())
+func readOSDMap(ctx context.Context, cluster access.Cluster) (m cephosd.Map, why string) {
+	m, err := cephosd.Recent(ctx, cluster.Recent())
 	if err != nil {
 		return m, err.Error()
 	}
@@ -148,7 +158,7 @@ func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check
 	if !ok {
 		return nil, fmt.Errorf("unknown check %T", check)
 	}
-	stored, err := c.Read(ctx, cl.Namespace)
+	cluster, err := c.Read(ctx, cl.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +171,7 @@ func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check
 		return nil, err
 	}
 	maps.DeleteFunc(mine, func(_ int, d *appsv1.Deployment) bool { return spec.HostOf(d) != a.Host })
-	if w := unknownSlots(ctx, stored, mine, a.Known)[a.Host]; w != "" {
+	if w := unknownSlots(ctx, cluster, mine, a.Known)[a.Host]; w != "" {
 		return &kit.Wait{Reason: "ReplacingDisks", Message: w, For: time.Second}, nil
 	}
 	return nil, nil

@@ -45,11 +45,14 @@ func (c *Daemons) findStranded(ctx context.Context, cl *cephv1.CephCluster, obse
 	observed.KeyRejected = map[int]bool{}
 	for i := range list.Items {
 		p := &list.Items[i]
-		id, is := down[p.Labels[names.OSDIDLabel]]
-		if is && keyRejected(p) {
+		id, isDown := down[p.Labels[names.OSDIDLabel]]
+		if !isDown {
+			continue
+		}
+		if keyRejected(p) {
 			observed.KeyRejected[id] = true
 		}
-		if n := observed.Nodes[p.Spec.NodeName]; is && n != nil && kube.NodeReady(n) && cannotStart(p) {
+		if n := observed.Nodes[p.Spec.NodeName]; n != nil && kube.NodeReady(n) && cannotStart(p) {
 			observed.Stranded = append(observed.Stranded, Stranded{ID: id, Pod: p})
 		}
 	}
@@ -66,21 +69,25 @@ type Stranded struct {
 // restart. It is false for a new pod, which prevents a deletion loop: that pod's init container
 // retries until the disk appears.
 func cannotStart(p *corev1.Pod) bool {
-	since := map[corev1.PodConditionType]metav1.Time{}
+	var unreadySince, initializedAt metav1.Time
 	for _, c := range p.Status.Conditions {
-		if (c.Status == corev1.ConditionTrue) != (c.Type == corev1.PodReady) {
-			since[c.Type] = c.LastTransitionTime
+		switch {
+		case c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue:
+			unreadySince = c.LastTransitionTime
+		case c.Type == corev1.PodInitialized && c.Status == corev1.ConditionTrue:
+			initializedAt = c.LastTransitionTime
 		}
 	}
-	unready := since[corev1.PodReady]
-	begun := since[corev1.PodInitialized]
+	wasReady := !initializedAt.IsZero() && unreadySince.After(initializedAt.Time)
 	i := slices.IndexFunc(p.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == "osd" })
-	if p.DeletionTimestamp != nil || i < 0 || begun.IsZero() || !unready.After(begun.Time) {
+	if p.DeletionTimestamp != nil || i < 0 || !wasReady {
 		return false
 	}
 	s := p.Status.ContainerStatuses[i]
 	last := s.LastTerminationState.Terminated
-	return s.State.Waiting != nil && s.State.Waiting.Reason == "CrashLoopBackOff" && last != nil && !unready.After(last.StartedAt.Time)
+	crashLooping := s.State.Waiting != nil && s.State.Waiting.Reason == "CrashLoopBackOff"
+	lastRunNeverReady := last != nil && !unreadySince.After(last.StartedAt.Time)
+	return crashLooping && lastRunNeverReady
 }
 
 // replaceStranded deletes stranded pods so that their Deployments recreate them.

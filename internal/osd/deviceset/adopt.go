@@ -84,7 +84,11 @@ func (p *planner) formerRecord(of *corev1.PersistentVolumeClaim, group []*corev1
 			r = Record{OSD: own.OSD}
 			ok = true
 		}
-		if ok && taken.Insert(r.Volumes.Data, r.Volumes.DB, r.Volumes.WAL).Has(of.Name) {
+		if !ok {
+			continue
+		}
+		taken.Insert(r.Volumes.Data, r.Volumes.DB, r.Volumes.WAL)
+		if taken.Has(of.Name) {
 			return r, nil
 		}
 	}

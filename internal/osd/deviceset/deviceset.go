@@ -50,8 +50,13 @@ func (r Record) encode() string {
 // RecordOf returns the record on a data PVC, or false if there is none or it describes another PVC.
 func RecordOf(pvc *corev1.PersistentVolumeClaim) (Record, bool) {
 	var r Record
-	ok := pvc != nil && pvc.Labels[names.DeviceSetPVCIDLabel] != "" && json.Unmarshal([]byte(pvc.Annotations[names.PVCRecordAnnotation]), &r) == nil
-	return r, ok && r.Volumes != nil && r.Volumes.Data == pvc.Name
+	if pvc == nil || pvc.Labels[names.DeviceSetPVCIDLabel] == "" {
+		return r, false
+	}
+	if err := json.Unmarshal([]byte(pvc.Annotations[names.PVCRecordAnnotation]), &r); err != nil {
+		return r, false
+	}
+	return r, r.Volumes != nil && r.Volumes.Data == pvc.Name
 }
 
 // Member is an OSD of a device set, or one that is being created.
@@ -107,8 +112,8 @@ func NewInventory(pvcs []corev1.PersistentVolumeClaim, deps []appsv1.Deployment)
 	return in
 }
 
-// of returns the members that count towards a set. A replacement counts in place of the old OSD.
-func (in Inventory) of(set string) []Member {
+// membersOf returns the members that count towards a set. A replacement counts in place of the old OSD.
+func (in Inventory) membersOf(set string) []Member {
 	replaced := sets.New[string]()
 	for _, m := range in.Members {
 		replaced.Insert(m.Replaces)
@@ -153,7 +158,10 @@ func (in Inventory) Sizes(pvcs wire.PVCs) (string, error) {
 // Remaining returns the PVCs of an OSD that are not deleted, or are still held, data last. It returns none
 // if they are recorded as another OSD's.
 func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
-	if r, ok := RecordOf(in.PVCs[osd.Volumes.Data]); in.PVCs[osd.Volumes.Data] != nil && (!ok || r.UUID != osd.UUID) {
+	data := in.PVCs[osd.Volumes.Data]
+	record, recorded := RecordOf(data)
+	recordsThisOSD := recorded && record.UUID == osd.UUID
+	if data != nil && !recordsThisOSD {
 		return nil
 	}
 	var out []*corev1.PersistentVolumeClaim

@@ -45,7 +45,7 @@ type Observed struct {
 	Secrets []corev1.Secret
 	// Expandable holds the names of the StorageClasses that allow volume expansion.
 	Expandable map[string]bool
-	// Unlockable is the result of osdkey.Available.
+	// Unlockable holds the data PVCs whose encryption key works (see osdkey.Available).
 	Unlockable sets.Set[string]
 	// WipeExcept is as in wire.PreparePVC. It is empty if WipeErr has kept it from being read.
 	WipeExcept []string
@@ -127,7 +127,10 @@ func (p *planner) deleteFinishedJobsAndKeys() {
 	done := func(obj kit.Object) bool {
 		name := obj.GetLabels()[names.PVCLabel]
 		r, _ := RecordOf(p.PVCs[name])
-		return obj.GetDeletionTimestamp() == nil && (p.PVCs[name] == nil || p.PVCs[name].DeletionTimestamp != nil || r.UUID != "" || p.deployments[name] != nil)
+		pvcGone := p.PVCs[name] == nil || p.PVCs[name].DeletionTimestamp != nil
+		prepared := r.UUID != "" || p.deployments[name] != nil
+		unneeded := pvcGone || prepared
+		return unneeded && obj.GetDeletionTimestamp() == nil
 	}
 	for i := range p.Jobs {
 		if done(&p.Jobs[i]) {
@@ -141,29 +144,35 @@ func (p *planner) deleteFinishedJobsAndKeys() {
 	}
 }
 
+// planSet takes at most one step for each member of a set, and creates the members that its count lacks.
 func (p *planner) planSet(set Set) {
-	members := p.of(set.Name)
+	members := p.membersOf(set.Name)
 	surplus := p.Surplus(p.cl, set.Name)
-	next := 0
+	nextIndex := 0
 	unprepared := 0
 	template := set.hash()
 	for _, m := range members {
-		next = max(next, m.Volumes.Index+1)
+		nextIndex = max(nextIndex, m.Volumes.Index+1)
 		if m.UUID == "" {
 			unprepared++
 		}
 		unwanted := p.deployments[m.Replaces] == nil && slices.ContainsFunc(surplus, func(s Member) bool { return s.PVC == m.PVC })
+		obsolete := unwanted || m.Template != template
 		switch {
-		case m.PVC == nil || m.PVC.DeletionTimestamp != nil: // the daemon controller reports it
+		case m.PVC == nil || m.PVC.DeletionTimestamp != nil:
+			continue // the daemon controller reports the missing PVC
 		case m.UUID != "" && m.FSID != p.Cluster.FSID:
 			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of another cluster, %s; if you need its data, restore that cluster's Secret rook-ceph-mon; "+
 				"to set it aside, remove its label %s", m.PVC.Name, m.FSID, names.DeviceSetPVCIDLabel))
 		case p.protecting.Has(m.Volumes.Data):
-		case (unwanted || m.Template != template) && p.discardIfUnbound(m):
+			continue // its finalizer is being added, and a second patch would conflict
+		case obsolete && p.discardIfUnbound(m):
+			continue // its PVCs are being deleted
 		case m.CountedBy != p.cl.UID && len(members) <= set.Count:
 			m.CountedBy = p.cl.UID
 			p.do(patch("counting", m.PVC, func(to *claim) { metav1.SetMetaDataAnnotation(&to.ObjectMeta, names.PVCRecordAnnotation, m.encode()) }))
 		case p.expand(set, m):
+			continue // its PVCs are being patched
 		case m.UUID == "":
 			p.prepare(set, m)
 		default:
@@ -171,10 +180,10 @@ func (p *planner) planSet(set Set) {
 		}
 	}
 	for i := range min(set.Count-len(members), maxUnprepared-unprepared) {
-		r := set.newRecord(next+i, p.Seed)
+		r := set.newRecord(nextIndex+i, p.Seed)
 		r.CountedBy = p.cl.UID
 		p.do(kit.Create{Object: set.pvc(p.Cluster, r, device.RoleBlock, r.Volumes.Data)})
-		p.Busy = append(p.Busy, fmt.Sprintf("set %s: creating the PVCs of index %d", set.Name, next+i))
+		p.Busy = append(p.Busy, fmt.Sprintf("set %s: creating the PVCs of index %d", set.Name, nextIndex+i))
 	}
 	for _, m := range surplus {
 		p.reportDifference("%s.count: PVC %s is to be removed with its OSD", set.Field, m.Volumes.Data)
@@ -185,8 +194,8 @@ func (p *planner) planSet(set Set) {
 	}
 }
 
-// discardIfUnbound deletes a member's PVCs if this operator created them and none has a volume yet. It reports
-// whether it does.
+// discardIfUnbound deletes a member's PVCs if this operator created them and none has a volume yet. It
+// reports whether it deletes them.
 func (p *planner) discardIfUnbound(m Member) bool {
 	if m.UUID != "" || m.Template == "" {
 		return false
@@ -201,7 +210,7 @@ func (p *planner) discardIfUnbound(m Member) bool {
 			p.do(osdkey.DeletePVC(pvc))
 			continue
 		}
-		p.Delete = append(p.Delete, pvc) // its resourceVersion spares one that was bound since
+		p.Delete = append(p.Delete, pvc) // the resourceVersion precondition spares a PVC that was bound since
 	}
 	return true
 }
@@ -217,14 +226,17 @@ func (p *planner) expand(set Set, m Member) (changed bool) {
 		want := template.Spec.Resources.Requests.Storage()
 		requested := pvc.Spec.Resources.Requests.Storage()
 		have := pvc.Status.Capacity.Storage()
-		switch class := ptr.Deref(pvc.Spec.StorageClassName, ""); {
+		class := ptr.Deref(pvc.Spec.StorageClassName, "")
+		switch {
 		case want.Cmp(*requested) < 0:
 			p.reportDifference("%s.volumeClaimTemplates: PVC %s cannot shrink from %s to %s; restore the size, or replace its OSD", set.Field, name, requested, want)
 		case want.Cmp(*have) <= 0:
+			continue // the volume is large enough
 		case want.Equal(*requested):
 			p.reportDifference("PVC %s is being expanded from %s to %s by its storage driver", name, have, want)
 		case !p.Expandable[class]:
-			p.reportDifference("%s.volumeClaimTemplates: PVC %s cannot grow to %s; set allowVolumeExpansion in StorageClass %q, or replace its OSD", set.Field, name, want, class)
+			p.reportDifference("%s.volumeClaimTemplates: PVC %s cannot grow to %s; set allowVolumeExpansion in StorageClass %q, or replace its OSD",
+				set.Field, name, want, class)
 		default:
 			p.do(patch("expanding", pvc, func(to *claim) { to.Spec.Resources.Requests[corev1.ResourceStorage] = *want }))
 			changed = true

@@ -41,22 +41,22 @@ func (p *planner) prepare(set Set, m Member) {
 	if i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Labels[names.PVCLabel] == name }); i >= 0 {
 		job = &p.Jobs[i]
 	}
-	active := false
-	running := false
+	podActive := false
+	podRunning := false
 	for i := range p.Pods {
 		pod := &p.Pods[i]
 		if pod.Labels[names.PVCLabel] != name {
 			continue
 		}
 		node := slices.IndexFunc(p.Nodes, func(n corev1.Node) bool { return n.Name == pod.Spec.NodeName })
-		if found, ok := p.reported(m, pod); ok && node >= 0 {
-			p.record(m, found, &p.Nodes[node])
+		if found, ok := p.reportedOSD(m, pod); ok && node >= 0 {
+			p.recordOSD(m, found, &p.Nodes[node])
 			return
 		}
-		active = active || !kube.PodEnded(pod)
-		running = running || pod.Status.Phase == corev1.PodRunning
+		podActive = podActive || !kube.PodEnded(pod)
+		podRunning = podRunning || pod.Status.Phase == corev1.PodRunning
 	}
-	unbound, complete := p.createVolumes(set, m)
+	unbound, allPVCsExist := p.createVolumes(set, m)
 	if !slices.ContainsFunc(p.Secrets, func(s corev1.Secret) bool { return s.Name == spec.JobName(name) }) {
 		// The key is kept until the OSD is recorded, so that every attempt registers the same OSD.
 		key := cephx.Opaque(p.Cluster, spec.JobName(name), map[string][]byte{wire.KeyFile: []byte(p.Keys[name].Reveal())})
@@ -65,16 +65,17 @@ func (p *planner) prepare(set Set, m Member) {
 		p.do(kit.Create{Object: key})
 	}
 	refused := p.refusedNodes(set, m)
-	want, err := p.job(set, m, refused.hosts)
+	want, err := p.buildPrepareJob(set, m, refused.hosts)
 	if err != nil {
 		report(&p.Broken, "%v", err)
 		return
 	}
-	// A Job that succeeded has lost its pod, and with it the report.
-	_, reportLost, _ := kube.JobEnd(job)
-	outdated := job != nil && ((reportLost && !active) || !complete || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
+	// No report was recorded above. A Job that has succeeded has therefore lost its pod, and with it the report.
+	_, succeeded, _ := kube.JobEnd(job)
+	reportLost := succeeded && !podActive
+	outdated := job != nil && (reportLost || !allPVCsExist || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
 	policy := jobs.Policy{Retry: retryAfter, OtherRequest: outdated}
-	if outdated && !running && wipeWithdrawn(job, p.WipeExcept) {
+	if outdated && !podRunning && wipeWithdrawn(job, p.WipeExcept) {
 		policy.Access = jobs.Interruptible // its pod may wait long for its volumes, and would then wipe them
 	}
 	run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, policy)
@@ -85,7 +86,7 @@ func (p *planner) prepare(set Set, m Member) {
 	switch {
 	case job == nil && refused.all:
 		report(&p.Broken, "%s", refused.why)
-	case run.State == jobs.Terminating, job == nil && (active || !complete):
+	case run.State == jobs.Terminating, job == nil && (podActive || !allPVCsExist):
 		report(&p.Busy, "waiting for its other PVCs, or for an earlier prepare pod to stop")
 	case job == nil && m.Encrypted && !p.Unlockable.Has(name):
 		report(&p.Busy, osdkey.Unavailable)
@@ -127,11 +128,11 @@ func wipeWithdrawn(job *batchv1.Job, wipeExcept []string) bool {
 
 // createVolumes creates a member's metadata and WAL PVCs. It describes the PVCs that are not bound, and
 // reports whether all exist.
-func (p *planner) createVolumes(set Set, m Member) (unbound []string, complete bool) {
-	complete = true
+func (p *planner) createVolumes(set Set, m Member) (unbound []string, allPVCsExist bool) {
+	allPVCsExist = true
 	for role, name := range m.Volumes.All() {
 		pvc := p.PVCs[name]
-		complete = complete && pvc != nil && pvc.DeletionTimestamp == nil
+		allPVCsExist = allPVCsExist && pvc != nil && pvc.DeletionTimestamp == nil
 		switch {
 		case pvc == nil && set.Templates[role] == nil:
 			p.Broken = append(p.Broken, fmt.Sprintf("%s.volumeClaimTemplates: PVC %s still needs the template %s", set.Field, m.PVC.Name, templateName(role)))
@@ -141,10 +142,10 @@ func (p *planner) createVolumes(set Set, m Member) (unbound []string, complete b
 			unbound = append(unbound, fmt.Sprintf("PVC %s is waiting for a volume of StorageClass %q", name, ptr.Deref(pvc.Spec.StorageClassName, "")))
 		}
 	}
-	return unbound, complete
+	return unbound, allPVCsExist
 }
 
-func (p *planner) job(set Set, m Member, refused []string) (*batchv1.Job, error) {
+func (p *planner) buildPrepareJob(set Set, m Member, refused []string) (*batchv1.Job, error) {
 	v := *m.Volumes
 	req := wire.PreparePVC{
 		PVCs:        v.PVCs,
@@ -171,14 +172,18 @@ func (p *planner) job(set Set, m Member, refused []string) (*batchv1.Job, error)
 	return spec.PVCJob(p.Cluster, &p.cl.Spec, set.StorageClassDeviceSet, &v, req, refused...)
 }
 
-// reported returns the OSD that a prepare pod has reported for m.
-func (p *planner) reported(m Member, pod *corev1.Pod) (wire.OSD, bool) {
+// reportedOSD returns the OSD that a prepare pod has reported for m.
+func (p *planner) reportedOSD(m Member, pod *corev1.Pod) (wire.OSD, bool) {
 	found, err := reports.OSD([]byte(jobs.Output(pod)))
-	return found, err == nil && found.FSID == p.Cluster.FSID && (found.UUID == m.newUUID() || m.Template == "")
+	if err != nil || found.FSID != p.Cluster.FSID {
+		return found, false
+	}
+	adopted := m.Template == "" // an adopted PVC may hold an OSD with any uuid
+	return found, adopted || found.UUID == m.newUUID()
 }
 
-// record stores a prepared OSD and its place, which follows from the node that prepared it.
-func (p *planner) record(m Member, found wire.OSD, node *corev1.Node) {
+// recordOSD stores a prepared OSD and its place, which follows from the node that prepared it.
+func (p *planner) recordOSD(m Member, found wire.OSD, node *corev1.Node) {
 	v := *m.Volumes
 	v.Topology = selection.LowestLevel(node.Labels)
 	if !v.Portable {

@@ -47,7 +47,8 @@ func (p *planner) protect() {
 }
 
 // Delete returns the next action that gets rid of one of the PVCs from Remaining, under the conditions
-// of osdkey.DeletePVC. The finalizer goes after the deletion, when it cannot be added again.
+// of osdkey.DeletePVC. The finalizer is removed only after the deletion, because the API server then
+// lets nobody add it again.
 func Delete(pvc *corev1.PersistentVolumeClaim) kit.Action {
 	if osdkey.HasKey(pvc) || !heldByFinalizer(pvc) || kube.Skipped(pvc) {
 		return osdkey.DeletePVC(pvc)

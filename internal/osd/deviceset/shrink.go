@@ -20,7 +20,7 @@ import (
 // CephCluster adopted them.
 func (in Inventory) Surplus(cl *cephv1.CephCluster, name string) []Member {
 	set, err := Resolve(&cl.Spec, name)
-	members := in.of(name)
+	members := in.membersOf(name)
 	if err != nil || !allCounted(cl, members) {
 		return nil
 	}
@@ -33,7 +33,12 @@ func (in Inventory) Surplus(cl *cephv1.CephCluster, name string) []Member {
 			hosts[m.Volumes.Host]++
 		}
 		next := slices.MaxFunc(members, func(a, b Member) int {
-			return cmp.Or(a.removalPriority()-b.removalPriority(), zones[a.zone()]-zones[b.zone()], hosts[a.Volumes.Host]-hosts[b.Volumes.Host], a.Volumes.Index-b.Volumes.Index)
+			return cmp.Or(
+				a.removalPriority()-b.removalPriority(),
+				zones[a.zone()]-zones[b.zone()],
+				hosts[a.Volumes.Host]-hosts[b.Volumes.Host],
+				a.Volumes.Index-b.Volumes.Index,
+			)
 		})
 		surplus = append(surplus, next)
 		members = slices.DeleteFunc(members, func(m Member) bool { return m.Volumes == next.Volumes })
@@ -41,10 +46,12 @@ func (in Inventory) Surplus(cl *cephv1.CephCluster, name string) []Member {
 	return surplus
 }
 
-// allCounted needs at least one PVC as evidence: the cache lacks those that are not adopted yet.
+// allCounted reports whether the count of this CephCluster has included every member that has a PVC. It needs
+// at least one PVC as evidence, because the cache lacks the PVCs that are not adopted yet.
 func allCounted(cl *cephv1.CephCluster, members []Member) bool {
-	return slices.ContainsFunc(members, func(m Member) bool { return m.PVC != nil }) &&
-		!slices.ContainsFunc(members, func(m Member) bool { return m.PVC != nil && m.CountedBy != cl.UID })
+	anyPVC := slices.ContainsFunc(members, func(m Member) bool { return m.PVC != nil })
+	anyUncounted := slices.ContainsFunc(members, func(m Member) bool { return m.PVC != nil && m.CountedBy != cl.UID })
+	return anyPVC && !anyUncounted
 }
 
 // zone returns the CRUSH levels below the root and above the host.
@@ -54,19 +61,30 @@ func (m Member) zone() string {
 	return levels
 }
 
+// The priorities with which members are removed. The highest goes first.
+const (
+	priorityNormal           = iota
+	priorityPreferred        // stopped, without its data PVC, or with names.RemoveFirstAnnotation
+	priorityNoDeployment     // no OSD runs on it
+	priorityShrinkAccepted   // its removal for the count is in progress
+	priorityRemovalRequested // its removal is requested for another reason than the count
+)
+
 func (m Member) removalPriority() int {
 	d := m.Deployment
-	switch {
-	case d == nil:
-		return 2
-	case d.Annotations[names.RemoveAnnotation] != "" && !spec.Shrinking(d):
-		return 4
-	case spec.Shrinking(d) && spec.Replacing(d.Annotations):
-		return 3
-	case m.PVC == nil || m.PVC.Annotations[names.RemoveFirstAnnotation] == "true" || (ptr.Deref(d.Spec.Replicas, 1) == 0 && !spec.Replacing(d.Annotations)):
-		return 1
+	if d == nil {
+		return priorityNoDeployment
 	}
-	return 0
+	stoppedByUser := ptr.Deref(d.Spec.Replicas, 1) == 0 && !spec.Replacing(d.Annotations)
+	switch {
+	case d.Annotations[names.RemoveAnnotation] != "" && !spec.Shrinking(d):
+		return priorityRemovalRequested
+	case spec.Shrinking(d) && spec.Replacing(d.Annotations):
+		return priorityShrinkAccepted
+	case m.PVC == nil || m.PVC.Annotations[names.RemoveFirstAnnotation] == "true" || stoppedByUser:
+		return priorityPreferred
+	}
+	return priorityNormal
 }
 
 // Requests returns the values of names.RemoveAnnotation that follow from the counts, by Deployment name.

@@ -32,7 +32,9 @@ func DeletePVC(pvc *corev1.PersistentVolumeClaim) kit.Action {
 	if !HasKey(pvc) {
 		return remove
 	}
-	if released := pvc.DeepCopy(); pvc.DeletionTimestamp != nil && controllerutil.RemoveFinalizer(released, names.DisasterProtectionFinalizer) {
+	if pvc.DeletionTimestamp != nil && controllerutil.ContainsFinalizer(pvc, names.DisasterProtectionFinalizer) {
+		released := pvc.DeepCopy()
+		controllerutil.RemoveFinalizer(released, names.DisasterProtectionFinalizer)
 		remove = kit.Patch{What: "deleting " + kit.Name(pvc), From: pvc, To: released, IfExists: true}
 	}
 	what := "discarding the key of PVC " + pvc.Name

@@ -227,10 +227,11 @@ func untolerated(node *corev1.Node, p cephv1.Placement, effects ...corev1.TaintE
 func transient(t corev1.Taint) bool { return strings.HasPrefix(t.Key, "node.kubernetes.io/") }
 
 func tolerates(tol corev1.Toleration, t corev1.Taint) bool {
-	if (tol.Effect != "" && tol.Effect != t.Effect) || (tol.Key != "" && tol.Key != t.Key) {
-		return false
-	}
-	return tol.Operator == corev1.TolerationOpExists || ((tol.Operator == "" || tol.Operator == corev1.TolerationOpEqual) && tol.Value == t.Value)
+	effectMatches := tol.Effect == "" || tol.Effect == t.Effect
+	keyMatches := tol.Key == "" || tol.Key == t.Key
+	comparesValue := tol.Operator == "" || tol.Operator == corev1.TolerationOpEqual
+	valueMatches := tol.Operator == corev1.TolerationOpExists || (comparesValue && tol.Value == t.Value)
+	return effectMatches && keyMatches && valueMatches
 }
 
 // unavailable returns why a node cannot accept pods, or "".

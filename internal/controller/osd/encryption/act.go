@@ -118,8 +118,11 @@ func storeCurrent(ctx context.Context, t *transaction) error {
 
 // move checks that the record's new settings return the same keys, and drops the Secret's own copy.
 func move(ctx context.Context, t *transaction) error {
-	if err := verify(ctx, t.store, t.secret, t.record); err != nil || t.record.Next != nil {
+	if err := verify(ctx, t.store, t.secret, t.record); err != nil {
 		return err
+	}
+	if t.record.Next != nil {
+		return nil // a rotation is under way
 	}
 	fingerprint, err := t.ensure(ctx, &t.record.Current, false)
 	if t.record.KMS.Provider() != kms.Secrets && wire.Fingerprint(string(t.secret.Data[osdkey.KeyField])) == fingerprint {
@@ -172,10 +175,13 @@ func promote(ctx context.Context, t *transaction) error {
 // Confirm implements kit.Confirmer for volumeGone.
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	pvc := string(check.(volumeGone))
-	claim, claimErr := c.liveClaim(ctx, cl.Namespace, pvc)
+	claim, claimErr := c.livePVC(ctx, cl.Namespace, pvc)
 	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{names.PVCLabel: pvc})
-	if err := errors.Join(claimErr, err); err != nil || (claim == nil && len(osds.Items) == 0) {
+	if err := errors.Join(claimErr, err); err != nil {
 		return nil, err
+	}
+	if claim == nil && len(osds.Items) == 0 {
+		return nil, nil
 	}
 	message := "the key of PVC " + pvc + " is kept until that PVC and its Deployments are deleted"
 	return &kit.Wait{Reason: kit.ReasonTerminating, Message: message, For: probePeriod}, nil
@@ -187,8 +193,11 @@ func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.A
 	a := action.(change)
 	var live corev1.Secret
 	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(a.secret), &live)
-	if err != nil || live.ResourceVersion != a.secret.ResourceVersion {
-		return cmp.Or[error](err, apierrors.NewConflict(corev1.Resource("secrets"), a.secret.Name, errors.New("it has changed since it was read")))
+	if err != nil {
+		return err
+	}
+	if live.ResourceVersion != a.secret.ResourceVersion {
+		return apierrors.NewConflict(corev1.Resource("secrets"), a.secret.Name, errors.New("it has changed since it was read"))
 	}
 	a.secret = a.secret.DeepCopy()
 	a.secret.TypeMeta = live.TypeMeta

@@ -113,19 +113,24 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller. It does not depend on Ceph.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	o := Observed{Now: kit.Now(ctx)}
-	if active, err := access.Active(ctx, c.Cache, cl.Namespace); err != nil || active == nil || active.UID != cl.UID {
+	active, err := access.Active(ctx, c.Cache, cl.Namespace)
+	if err != nil {
 		return o, err
 	}
-	err := c.findKeys(ctx, cl, &o)
-	if err == nil {
-		o.Recreate, err = c.findDeleted(ctx, cl, o.Keys)
+	if active == nil || active.UID != cl.UID {
+		return o, nil
 	}
-	if err != nil || o.Recreate != nil {
+	if err := c.findKeys(ctx, cl, &o); err != nil {
 		return o, err
+	}
+	if o.Recreate, err = c.recreateDeletedSecret(ctx, cl, o.Keys); err != nil {
+		return o, err
+	}
+	if o.Recreate != nil {
+		return o, nil
 	}
 	settings := cl.Spec.Security.KeyManagementService
-	if len(settings.ConnectionDetails) > 0 && !access.Stopping(cl) && !slices.ContainsFunc(o.Keys, (*key).inUse) &&
-		slices.ContainsFunc(cl.Spec.Storage.StorageClassDeviceSets, func(s cephv1.StorageClassDeviceSet) bool { return s.Encrypted }) {
+	if kmsAwaitsFirstKey(cl, o.Keys) {
 		o.Probe = &reading{}
 	} else if len(o.Keys) == 0 {
 		return o, nil
@@ -162,8 +167,15 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	return o, errors.Join(jobsErr, podsErr, err)
 }
 
-// findDeleted returns the action that recreates the Secret of a key that is in use, or nil.
-func (c *Controller) findDeleted(ctx context.Context, cl *cephv1.CephCluster, keys []*key) (kit.Action, error) {
+// kmsAwaitsFirstKey reports whether the spec has a KMS and an encrypted device set, but no key is in use yet.
+func kmsAwaitsFirstKey(cl *cephv1.CephCluster, keys []*key) bool {
+	hasKMS := len(cl.Spec.Security.KeyManagementService.ConnectionDetails) > 0
+	encrypts := slices.ContainsFunc(cl.Spec.Storage.StorageClassDeviceSets, func(s cephv1.StorageClassDeviceSet) bool { return s.Encrypted })
+	return hasKMS && encrypts && !access.Stopping(cl) && !slices.ContainsFunc(keys, (*key).inUse)
+}
+
+// recreateDeletedSecret returns the action that recreates the Secret of a key that is in use, or nil.
+func (c *Controller) recreateDeletedSecret(ctx context.Context, cl *cephv1.CephCluster, keys []*key) (kit.Action, error) {
 	var secrets []kit.Object
 	for _, k := range keys {
 		if cl.DeletionTimestamp == nil && k.Secret != nil && k.inUse() && !osdkey.Discarded(k.Secret) {
@@ -180,8 +192,8 @@ type inventory struct {
 	cronJobs    batchv1.CronJobList
 }
 
-// list reads the objects with names.OwnedLabel, or those without.
-func list(ctx context.Context, from client.Reader, namespace string, owned bool) (in inventory, err error) {
+// listInventory reads the objects with names.OwnedLabel, or those without.
+func listInventory(ctx context.Context, from client.Reader, namespace string, owned bool) (in inventory, err error) {
 	ownership := names.OwnedLabel
 	if !owned {
 		ownership = "!" + ownership
@@ -200,9 +212,9 @@ func list(ctx context.Context, from client.Reader, namespace string, owned bool)
 	return in, err
 }
 
-// liveClaim returns a PVC, or nil if it is absent or being deleted. A finished pod can delay the
+// livePVC returns a PVC, or nil if it is absent or being deleted. A finished pod can delay the
 // deletion indefinitely.
-func (c *Controller) liveClaim(ctx context.Context, namespace, name string) (*corev1.PersistentVolumeClaim, error) {
+func (c *Controller) livePVC(ctx context.Context, namespace, name string) (*corev1.PersistentVolumeClaim, error) {
 	claim, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, c.Live, kit.Key{Namespace: namespace, Name: name})
 	if claim == nil || claim.DeletionTimestamp != nil {
 		return nil, err
@@ -210,19 +222,23 @@ func (c *Controller) liveClaim(ctx context.Context, namespace, name string) (*co
 	return claim, nil
 }
 
+// findKeys sets o.Keys from the Secrets, PVCs and Deployments of both operators, and o.CronJobs.
 func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Observed) error {
 	claims, claimsErr := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{},
 		client.InNamespace(cl.Namespace), client.HasLabels{names.DeviceSetPVCIDLabel})
-	own, err := list(ctx, c.Cache, cl.Namespace, true)
-	if err := errors.Join(claimsErr, err); err != nil || len(cl.Spec.Storage.StorageClassDeviceSets)+len(claims.Items)+len(own.secrets.Items) == 0 {
+	own, err := listInventory(ctx, c.Cache, cl.Namespace, true)
+	if err := errors.Join(claimsErr, err); err != nil {
 		return err
 	}
-	rook, err := kit.Unwatched(ctx, "Rook's objects", func() (inventory, error) { return list(ctx, c.Live, cl.Namespace, false) })
+	if len(cl.Spec.Storage.StorageClassDeviceSets)+len(claims.Items)+len(own.secrets.Items) == 0 {
+		return nil
+	}
+	rook, err := kit.Unwatched(ctx, "Rook's objects", func() (inventory, error) { return listInventory(ctx, c.Live, cl.Namespace, false) })
 	if err != nil {
 		return err
 	}
 	keys := map[string]*key{}
-	of := func(pvc string) *key {
+	keyOf := func(pvc string) *key {
 		if keys[pvc] == nil {
 			keys[pvc] = &key{PVC: pvc}
 		}
@@ -230,17 +246,22 @@ func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Ob
 	}
 	for _, s := range slices.Concat(rook.secrets.Items, own.secrets.Items) {
 		if pvc, ok := strings.CutPrefix(s.Name, kms.Prefix); ok {
-			of(pvc).Secret = &s
+			keyOf(pvc).Secret = &s
 		}
 	}
 	for _, claim := range claims.Items {
 		if r, ok := deviceset.RecordOf(&claim); ok && r.Encrypted {
-			of(claim.Name).Claim = &claim
+			keyOf(claim.Name).Claim = &claim
 		}
 	}
 	for _, d := range slices.Concat(rook.deployments.Items, own.deployments.Items) {
-		if id, err := spec.IDOf(&d); err == nil && d.Name == spec.Name(id) && (d.Labels["encrypted"] == "true" || keys[d.Labels[names.PVCLabel]] != nil) {
-			of(d.Labels[names.PVCLabel]).OSD = &d
+		id, err := spec.IDOf(&d)
+		if err != nil || d.Name != spec.Name(id) {
+			continue // not an OSD's own Deployment
+		}
+		pvc := d.Labels[names.PVCLabel]
+		if d.Labels["encrypted"] == "true" || keys[pvc] != nil {
+			keyOf(pvc).OSD = &d
 		}
 	}
 	for _, pvc := range slices.Sorted(maps.Keys(keys)) {
@@ -251,7 +272,7 @@ func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Ob
 			}
 		}
 		if k.Secret == nil || osdkey.Discarded(k.Secret) {
-			if k.Claim, err = c.liveClaim(ctx, cl.Namespace, pvc); err != nil {
+			if k.Claim, err = c.livePVC(ctx, cl.Namespace, pvc); err != nil {
 				return err
 			}
 		}

@@ -58,10 +58,13 @@ func (k *key) testJobName() string {
 // original place.
 func (k *key) hasRookPod() bool { return k.OSD != nil && len(spec.Mappings(k.OSD)) == 0 }
 
-// podTriesBothKeys reports whether the OSD has a pod that tries both keys.
+// podTriesBothKeys reports whether the OSD has a pod that tries both the current and the next key.
 func (k *key) podTriesBothKeys() bool {
 	d := k.OSD
-	return d != nil && !k.hasRookPod() && !kube.Skipped(d) && d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas > 0
+	if d == nil || k.hasRookPod() || kube.Skipped(d) {
+		return false
+	}
+	return d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas > 0
 }
 
 func (k *key) running() bool { return k.podTriesBothKeys() && k.OSD.Status.ReadyReplicas > 0 }

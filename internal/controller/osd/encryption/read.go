@@ -57,10 +57,12 @@ func verify(ctx context.Context, store kms.Store, s *corev1.Secret, r osdkey.Rec
 
 // session reads keys from one KMS during one reconcile. It connects on first use.
 type session struct {
-	config         kms.Config
-	store          kms.Store
-	validity       kms.Validity
-	down           error
+	config   kms.Config
+	store    kms.Store
+	validity kms.Validity
+	// down is the connection or network error after which no further key is read.
+	down error
+	// probed is true once an existing key has been read, and failed once such a read has failed.
 	probed, failed bool
 }
 
@@ -84,6 +86,8 @@ func (s *session) verify(ctx context.Context, dial kms.Dial, secret *corev1.Secr
 	return err
 }
 
+// read verifies the keys of a record. A result is reused for probePeriod or auditPeriod, unless a read of
+// this session has failed or the key is discarded. purpose is part of the cache key.
 func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secret *corev1.Secret, r osdkey.Record) reading {
 	period := probePeriod
 	if s.probed {
@@ -100,7 +104,7 @@ func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secre
 	} else {
 		validity, err = kit.Memo(ctx, purpose+secret.Name, []any{secret.ResourceVersion, r, kit.Now(ctx).Truncate(period).Unix()}, fresh)
 	}
-	if !r.New { // its absence says nothing about the others
+	if !r.New { // a key that is not generated yet says nothing about the others
 		s.probed = true
 		s.failed = s.failed || err != nil
 	}
@@ -168,7 +172,8 @@ func (c *Controller) readKeys(ctx context.Context, o *Observed) {
 			k.Outdated = read("later "+k.PVC, &corev1.Secret{}, later).Reason == ""
 		}
 		// A rotation ends with the provider that it began with.
-		if o.Invalid == "" && !r.KMS.Equal(o.Desired) && (r.KMS.Provider() == o.Desired.Provider() || r.Next == nil) {
+		rotationPinsProvider := r.Next != nil && r.KMS.Provider() != o.Desired.Provider()
+		if o.Invalid == "" && !r.KMS.Equal(o.Desired) && !rotationPinsProvider {
 			k.Moved = new(read("moved ", k.Secret, k.movedTo(o.Desired)))
 			if r.KMS.Provider() == kms.Secrets && k.hasRookPod() {
 				k.Moved = &reading{Reason: reasonRefused, Message: rookPodMessage}
@@ -200,5 +205,6 @@ func (k *key) needsTest(c kms.Config) bool {
 		return false
 	}
 	renewed := maps.Equal(k.Record.KMS.Details, c.Details) && (k.Record.KMS.Token == "") == (c.Token == "")
-	return !renewed && (k.Stored.Reason == "" || k.OSD.Status.ReadyReplicas > 0)
+	downForLackOfKey := !k.readable() && k.OSD.Status.ReadyReplicas == 0
+	return !renewed && !downForLackOfKey
 }

@@ -27,8 +27,8 @@ const (
 	maxChecks = 4
 )
 
-// rejected reports whether the latest check found a key that does not open the volumes. Storing another
-// does not change that until it is checked too.
+// rejected reports whether the latest check found a key that does not open the volumes. It stays true
+// after another key is stored, until that key is checked too.
 func (k *key) rejected() bool {
 	return k.Stored.Current != "" && k.Secret.Annotations[names.KeyRejectedAnnotation] != ""
 }
@@ -38,8 +38,9 @@ func (k *key) recordedKeyRejected() bool {
 	return k.rejected() && k.Stored.Reason == "" && k.Secret.Annotations[names.KeyRejectedAnnotation] == k.Stored.Current
 }
 
-// advance moves an outdated record on by one key, which counts as rejected until it is checked. It must not skip
-// any: the newest may be a clone's, and pods try no key before the current one.
+// advance points an outdated record at the next key in the KMS, which counts as rejected until it is checked.
+// It must not skip a key: the newest may belong to a clone of the cluster, and pods never try a key that is
+// older than the current one.
 func advance(ctx context.Context, t *transaction) error {
 	t.record = osdkey.Record{KMS: t.record.KMS, Current: osdkey.After(t.record.Current), Since: t.record.Since, Rotated: t.now.UTC()}
 	return storeCurrent(ctx, t)

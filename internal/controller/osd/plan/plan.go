@@ -51,24 +51,24 @@ func Decide(osds inventory.Rows, mapRead bool) []Decision {
 
 func decide(id int, o inventory.OSD, mapRead bool) Decision {
 	live := o.Workload
-	has := live.Exists()
+	hasDeployment := live.Exists()
 	records := o.Disks
 	d := Decision{ID: id}
-	if has && live.Replacing {
+	if hasDeployment && live.Replacing {
 		d.Action = Leave
 		d.Why = "its disk is being replaced"
 		return d
 	}
-	if has && live.Skipped {
+	if hasDeployment && live.Skipped {
 		d.Action = Leave
 		d.Why = "its Deployment has the label ceph.rook.io/do-not-reconcile"
 		return d
 	}
-	if has && live.OnPVC {
+	if hasDeployment && live.OnPVC {
 		// A node also finds the volumes that are attached to it.
-		records = slices.DeleteFunc(slices.Clone(records), func(r reports.Record) bool { return r.Volumes == nil && r.UUID == live.Record.UUID })
-		adopted := live.Record.Volumes != nil && !live.Record.Unscanned
-		reportedOnPVCs := slices.ContainsFunc(records, func(r reports.Record) bool { return r.Volumes != nil })
+		records = slices.DeleteFunc(slices.Clone(records), func(r reports.Record) bool { return !r.OnPVC() && r.UUID == live.Record.UUID })
+		adopted := live.Record.OnPVC() && !live.Record.Unscanned
+		reportedOnPVCs := slices.ContainsFunc(records, reports.Record.OnPVC)
 		if !adopted && !reportedOnPVCs {
 			d.Action = Leave
 			d.Why = "its PVCs have not been adopted, and a host OSD's template would detach the volume"
@@ -79,7 +79,7 @@ func decide(id int, o inventory.OSD, mapRead bool) Decision {
 		d.Action = Keep
 		d.Record = live.Record
 		d.Why = "Ceph is unreachable"
-		if !has {
+		if !hasDeployment {
 			d.Action = Ignore
 		}
 		return d
@@ -91,24 +91,24 @@ func decide(id int, o inventory.OSD, mapRead bool) Decision {
 		d.Why = fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; "+
 			"if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes",
 			id, current[0].UUID, nodesOf(current), names.RescanAnnotation)
-		if has {
+		if hasDeployment {
 			d.Record = live.Record
 		}
-	case len(current) == 0 && has:
+	case len(current) == 0 && hasDeployment:
 		d.Action = Keep
 		d.Record = live.Record
 		d.Why = why
 	case len(current) == 0:
 		d.Action = Ignore
 		d.Why = why
-	case !has && current[0].NodeGone:
+	case !hasDeployment && current[0].NodeGone:
 		d.Action = Ignore
 		d.Why = fmt.Sprintf("osd.%d was on node %s, which does not exist any more", id, current[0].Node)
-	case !has:
+	case !hasDeployment:
 		d.Action = Create
 		d.Record = current[0]
 	case o.Ceph.Up && movedToOtherHost(live, current[0]):
-		// Any node can learn the UUID, and would get the OSD's keys with its pod.
+		// The report is not trusted: any node can learn the UUID, and would get the OSD's keys with its pod.
 		d.Action = Conflict
 		d.Record = live.Record
 		d.Why = fmt.Sprintf("osd.%d is reported by node %s but is up on host %s; it moves only when it is down", id, current[0].Node, live.Host)

@@ -18,8 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// AdoptionRecord remembers the disks that the former operator left alone. It only ever allows more than its absence
-// does, so a prepare Job need not wait for it to be written.
+// AdoptionRecord remembers the disks that the former operator left alone. Without the record, at least as
+// many disks are withheld as with it, so a prepare Job need not wait for it to be written.
 const AdoptionRecord = record.InConfigMap[AdoptedStorage]("rook-ceph-osd-adoption-record")
 
 // AdoptedStorage is a cluster's storage at the time of its adoption.
@@ -61,7 +61,8 @@ func (a Adoption) adoptedFor(n selection.Node) *wire.Adopted {
 	return nil
 }
 
-// isUnused is also true for a device that is not blank, or could not be read: either may change without an edit.
+// isUnused reports whether a device is neither in use nor about to become an OSD. That includes a device
+// that is not blank or could not be read, because either may change without an edit of the spec.
 func isUnused(d wire.Device) bool {
 	return d.Size > 0 && !slices.Contains([]wire.DeviceReason{wire.Selected, wire.InUse, wire.Mounted, wire.UnsupportedDeviceType}, d.Reason)
 }
@@ -94,15 +95,15 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			}
 		}
 	}
+	consented := len(withheld) > 0 && cl.Annotations[names.UseDisksAnnotation] == withheld.token()
 	switch {
-	case len(withheld) == 0:
-	case cl.Annotations[names.UseDisksAnnotation] == withheld.token():
+	case consented:
 		for _, d := range withheld {
 			next.Nodes[d.node] = next.Nodes[d.node].afterConsentTo(d.Device)
 		}
 		changed = true
 		p.Events = []kit.Event{{Reason: "DisksReleased", Message: "the annotation " + names.UseDisksAnnotation + " allows the use of " + withheld.String()}}
-	default:
+	case len(withheld) > 0:
 		p.Conditions[0] = withheld.condition(cl)
 	}
 	if stored := observed.Adoption.Stored; stored == nil {
@@ -143,7 +144,8 @@ type withheldDisk struct {
 
 type withheldDisks []withheldDisk
 
-// token identifies the list whatever the devices' names, so that a consent covers no disk that is found later.
+// token identifies exactly these disks, so that a consent covers no disk that is found later. It does not
+// depend on the devices' names.
 func (list withheldDisks) token() string {
 	var ids []string
 	for _, d := range list {

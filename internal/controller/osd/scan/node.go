@@ -38,18 +38,21 @@ func planNode(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *ki
 	req, hash := requestFor(cl, observed, n)
 	rep := observed.Reports[n.Name]
 	job := observed.Jobs[n.Name]
-	answered := rep.Request == hash && (rep.State == "completed" || rep.State == "failed")
+	completed := rep.Request == hash && rep.State == "completed"
+	failed := rep.Request == hash && rep.State == "failed"
 	_, succeeded, ended := kube.JobEnd(job)
+	running := job != nil && !ended
 	switch {
-	case answered && rep.State == "completed" && (job == nil || ended):
+	case completed && !running:
 		state, why := evaluateCompletedScan(cl, observed, n, req)
 		return state, why, nil
-	case (job == nil || ended) && observed.Preparing[n.Host]:
+	case !running && observed.Preparing[n.Host]:
 		return nodeBusy, "a new disk of an OSD is being prepared", nil
 	case job == nil:
 		return startPrepareJob(cl, observed, n, req, p)
-	case !ended && rep.Request != job.Labels[names.RequestLabel] && wipeWithdrawn(job, req):
-		// A Job wipes before its first report, and creates OSDs only after it.
+	case running && rep.Request != job.Labels[names.RequestLabel] && wipeWithdrawn(job, req):
+		// The Job has not reported yet, so deleting it interrupts no OSD creation: a Job wipes before its
+		// first report, and creates OSDs only after it.
 		p.Delete = append(p.Delete, jobs.Ref(job))
 		return nodeBusy, "its prepare Job is being deleted because the disks to wipe have changed", nil
 	}
@@ -66,11 +69,11 @@ func planNode(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *ki
 	case run.Delete != nil:
 		p.Delete = append(p.Delete, run.Delete)
 		return nodeBusy, "its earlier prepare Job is being deleted", nil
-	case run.Sidecar != "" && answered && rep.State == "completed":
+	case run.Sidecar != "" && completed:
 		p.Delete = append(p.Delete, jobs.Ref(job))
 		return nodeBusy, "its prepare Job is done, and is being deleted to stop container " + run.Sidecar, nil
 	case run.State == jobs.Failed:
-		return nodeBroken, describeFailedJob(rep, job, answered), nil
+		return nodeBroken, describeFailedJob(rep, job, completed || failed), nil
 	case observed.Resolved.Waiting[n.Name] != "":
 		return nodeUnavailable, observed.Resolved.Waiting[n.Name], nil
 	case run.Stuck:
@@ -113,7 +116,7 @@ func startPrepareJob(cl *cephv1.CephCluster, observed Observed, n selection.Node
 		return nodeBusy, why, nil
 	}
 	if other := observed.DiskWriters[n.Host]; other != "" {
-		p.Next = 2 * time.Second // not all of their pods are watched
+		p.Next = 2 * time.Second // poll: not all pods that write to disks are watched
 		return nodeBusy, other + " is using its disks", nil
 	}
 	user := spec.PrepareUser(&cl.Spec)
@@ -125,7 +128,8 @@ func startPrepareJob(cl *cephv1.CephCluster, observed Observed, n selection.Node
 		p.Create = append(p.Create, j)
 		return nodeBusy, "its prepare Job is starting", nil
 	}
-	p.Do = append(p.Do, kit.Confirmed{Check: AllSlotsKnown{n.Host, IDs(req.Pending), observed.Unlabelled[n.Host]}, Then: kit.Create{Object: j}})
+	check := AllSlotsKnown{Host: n.Host, Known: IDs(req.Pending), Unlabelled: observed.Unlabelled[n.Host]}
+	p.Do = append(p.Do, kit.Confirmed{Check: check, Then: kit.Create{Object: j}})
 	return nodeBusy, "its prepare Job is starting", nil
 }
 
@@ -153,9 +157,9 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	if consents := observed.Adoption.Record.Nodes[n.Name].Consents; consents > 0 {
 		reason += "/consent " + strconv.Itoa(consents)
 	}
-	question := req
-	question.Pending = reports.ScanInput(req.Pending)
-	hash := spec.RequestHash(question, reason)
+	hashed := req
+	hashed.Pending = reports.ScanInput(req.Pending)
+	hash := spec.RequestHash(hashed, reason)
 	req.Adopted = observed.Adoption.adoptedFor(n) // not hashed: recording the result of a scan must not cause another
 	req.Labels = map[string]string{
 		names.RequestLabel: hash, names.OwnedLabel: "true", names.ClusterLabel: cl.Namespace, "node": names.LabelValue(n.Name),
@@ -169,7 +173,8 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 
 // describeRunningJob describes a running Job. hash is that of the current request.
 func describeRunningJob(job *batchv1.Job, hash string, now time.Time) string {
-	switch begun := job.CreationTimestamp.Time; {
+	begun := job.CreationTimestamp.Time
+	switch {
 	case job.Labels[names.RequestLabel] != hash:
 		return "finishing an earlier request"
 	case now.Sub(begun) > slowScanThreshold:

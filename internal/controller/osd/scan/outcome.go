@@ -59,8 +59,9 @@ func summarize(observed Observed, o outcome, p *kit.Plan) {
 	}
 	blocked := len(o.busy) == 0
 	missing := slices.Sorted(slices.Values(slices.Concat(o.missingDevices, o.unavailable)))
+	inProgress := len(o.busy) > 0 || len(o.swaps) > 0
 	switch {
-	case len(o.broken) > 0, len(missing) > 0 && len(o.busy)+len(o.swaps) > 0:
+	case len(o.broken) > 0, len(missing) > 0 && inProgress:
 		all := slices.Sorted(slices.Values(slices.Concat(o.broken, missing, o.swaps)))
 		if len(o.busy) > 0 {
 			all = append(all, "in progress: "+o.join(o.busy))

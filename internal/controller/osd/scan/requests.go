@@ -39,6 +39,9 @@ func RequestOf(job *batchv1.Job) wire.Provision {
 // wipeWithdrawn reports whether a Job may wipe disks that the current request spares.
 func wipeWithdrawn(job *batchv1.Job, current wire.Provision) bool {
 	req := RequestOf(job)
-	return len(req.Wipe) > 0 && job.Labels[names.RequestLabel] != current.Labels[names.RequestLabel] &&
-		(!slices.Equal(req.Wipe, current.Wipe) || !reflect.DeepEqual(req.Selection, current.Selection))
+	sameRequest := job.Labels[names.RequestLabel] == current.Labels[names.RequestLabel]
+	if len(req.Wipe) == 0 || sameRequest {
+		return false
+	}
+	return !slices.Equal(req.Wipe, current.Wipe) || !reflect.DeepEqual(req.Selection, current.Selection)
 }

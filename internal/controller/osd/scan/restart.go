@@ -6,15 +6,17 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
 // maxRestartScans limits the prepare Jobs that run at once because the operator has restarted.
 const maxRestartScans = 10
 
-// Restarts returns the nodes whose next request is to name the operator's pod, with the time at which
-// that was created. Such a request is new, so each pod scans each node once, as users of Rook expect.
-// A container that crashes keeps its pod, and a replica's older pod asks for nothing.
+// Restarts returns the nodes to scan because the operator has a new pod. Each maps to created, the pod's
+// creation time, which becomes part of the node's request. Each pod thus scans each node once, as users of
+// Rook expect. A restarted container keeps its pod, and causes no scan; neither does a replica whose pod
+// is older than the last scan's.
 func Restarts(cl *cephv1.CephCluster, observed Observed, created int64) map[string]int64 {
 	restarts := map[string]int64{}
 	room := maxRestartScans
@@ -27,19 +29,31 @@ func Restarts(cl *cephv1.CephCluster, observed Observed, created int64) map[stri
 	for _, n := range observed.Resolved.Nodes {
 		job := observed.Jobs[n.Name]
 		report := observed.Reports[n.Name]
-		if _, _, ended := kube.JobEnd(job); lastRestart(observed, n) >= created || (job != nil && !ended) {
+		_, _, ended := kube.JobEnd(job)
+		running := job != nil && !ended
+		if running || lastRestart(observed, n) >= created {
 			continue
 		}
-		switch req, hash := requestFor(cl, observed, n); {
-		case report.Request != hash && (job == nil || job.Labels[names.RequestLabel] != hash): // it is scanned anyway
-		case len(req.Wipe) > 0, osdsBeingReplaced(observed, n) != "", observed.UnknownSlots[n.Host] != "", observed.Resolved.Waiting[n.Name] != "", room <= 0:
-			continue // only the user repeats a wipe, and a replacement has its own scans
-		default:
+		req, hash := requestFor(cl, observed, n)
+		jobHasRequest := job != nil && job.Labels[names.RequestLabel] == hash
+		scannedAnyway := report.Request != hash && !jobHasRequest
+		if !scannedAnyway {
+			if room <= 0 || !mayRescanOnRestart(observed, n, req) {
+				continue
+			}
 			room--
 		}
 		restarts[n.Name] = created
 	}
 	return restarts
+}
+
+// mayRescanOnRestart reports whether an operator restart may repeat a node's request. Only the user repeats
+// a wipe, and a replacement has its own scans.
+func mayRescanOnRestart(observed Observed, n selection.Node, req wire.Provision) bool {
+	replacing := osdsBeingReplaced(observed, n) != "" || observed.UnknownSlots[n.Host] != ""
+	acceptsPods := observed.Resolved.Waiting[n.Name] == ""
+	return len(req.Wipe) == 0 && !replacing && acceptsPods
 }
 
 // lastRestart returns the latest names.AfterRestartLabel of a node's Job and report, or 0.

@@ -57,7 +57,7 @@ type Observed struct {
 	WipeableFSIDs []string
 	// DeviceHashes maps each node to a hash of the discovery daemon's latest device list.
 	DeviceHashes map[string]string
-	// Restarts is the result of the function Restarts.
+	// Restarts holds the creation time of the operator's pod for each node that it is to scan (see Restarts).
 	Restarts map[string]int64
 	// Slots lists the OSDs waiting for a replacement disk, by node. Triggers holds the replacement
 	// events that cause a rescan. Preparing is the set of hosts that are preparing a replacement
@@ -65,7 +65,7 @@ type Observed struct {
 	Slots     map[string][]wire.Pending
 	Triggers  map[string]Triggers
 	Preparing map[string]bool
-	// Unscanned is the result of the function Unscanned.
+	// Unscanned explains, by node name, why the spec leaves out a node on which a replacement waits for a disk.
 	Unscanned map[string]string
 	// DiskWriters names the Job or pod that is using a host's disks.
 	DiskWriters map[string]string
@@ -92,16 +92,18 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	o := outcome{nodeOf: map[string]string{}}
 	for _, n := range observed.Resolved.Nodes {
 		state, why, err := planNode(cl, observed, n, &p)
-		replacing := osdsBeingReplaced(observed, n)
-		switch {
-		case err != nil:
+		if err != nil {
 			p.Err = err
 			return p
+		}
+		replacing := osdsBeingReplaced(observed, n)
+		hasProblem := state == nodeBroken || state == nodeMissingDevices || state == nodeUnavailable
+		switch {
 		case state == nodeBusy && replacing != "":
 			p.Next = cmp.Or(p.Next, 30*time.Second) // the replacement's condition reports the blocker
 		case state == nodeBusy:
 			o.add(&o.busy, n.Name, why)
-		case (state == nodeBroken || state == nodeMissingDevices || state == nodeUnavailable) && replacing != "":
+		case hasProblem && replacing != "":
 			o.add(&o.swaps, n.Name, "while scanning for the new disk of "+replacing+": "+why)
 		case state == nodeBroken:
 			o.add(&o.broken, n.Name, why)

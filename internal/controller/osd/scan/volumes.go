@@ -82,16 +82,20 @@ func NeedsNoAttachment(pv *corev1.PersistentVolume) bool {
 // localPath returns the host path of a volume if that may be a device. The kubelet formats the device of
 // a local volume in Filesystem mode only when a pod first uses it.
 func localPath(pv *corev1.PersistentVolume) string {
-	switch host := pv.Spec.HostPath; {
-	case pv.Spec.Local != nil:
+	if pv.Spec.Local != nil {
 		return pv.Spec.Local.Path
-	case host != nil && (ptr.Deref(host.Type, "") == corev1.HostPathBlockDev || strings.HasPrefix(host.Path, "/dev/")):
+	}
+	host := pv.Spec.HostPath
+	if host == nil {
+		return ""
+	}
+	if ptr.Deref(host.Type, "") == corev1.HostPathBlockDev || strings.HasPrefix(host.Path, "/dev/") {
 		return host.Path
 	}
 	return ""
 }
 
-// usableOn reports whether a volume's node affinity admits a node. One that cannot be read does.
+// usableOn reports whether a volume's node affinity admits a node. An invalid affinity admits all.
 func usableOn(pv *corev1.PersistentVolume, node *corev1.Node) bool {
 	if pv.Spec.NodeAffinity == nil || pv.Spec.NodeAffinity.Required == nil {
 		return true
