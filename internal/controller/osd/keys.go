@@ -35,7 +35,7 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 	if err != nil {
 		return err
 	}
-	versions := s.keyrings(list.Items)
+	versions := s.keyringVersions(list.Items)
 	everRotated := cl.Spec.Security.CephX.Daemon.KeyGeneration > 0
 	hasKeyring := func(d plan.Decision) bool {
 		name := spec.KeyringName(d.Record.UUID)
@@ -67,7 +67,11 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 		verified := keys.Rotation.Verified
 		osd := users[ceph.OSDName(d.ID)]
 		lockbox := users[cephconf.Lockbox(uuid)]
-		if known := s.OSDs[d.ID].Ceph; known.UUID != uuid || known.Destroyed || (!hasKeyring(d) && !verified.Has(osd.Key) && !verified.Has(lockbox.Key)) {
+		if known := s.OSDs[d.ID].Ceph; known.UUID != uuid || known.Destroyed {
+			continue
+		}
+		needsSecret := hasKeyring(d) || verified.Has(osd.Key) || verified.Has(lockbox.Key)
+		if !needsSecret {
 			continue
 		}
 		if osd.Key.IsZero() && s.KeyRejected[d.ID] {
@@ -107,13 +111,15 @@ func keyRejected(p *corev1.Pod) bool {
 	return false
 }
 
-// keyrings returns the versions of the Secrets by name, and plans to delete those of former OSDs.
-func (s *DaemonObserved) keyrings(secrets []corev1.Secret) map[string]string {
+// keyringVersions returns the versions of the Secrets by name, and plans to delete those of former OSDs.
+func (s *DaemonObserved) keyringVersions(secrets []corev1.Secret) map[string]string {
 	versions := map[string]string{}
 	for i := range secrets {
 		secret := &secrets[i]
 		id, err := strconv.Atoi(secret.Labels["osd"])
-		if known := s.OSDs[id].Ceph; err == nil && (known.Destroyed || spec.KeyringName(known.UUID) != secret.Name) {
+		known := s.OSDs[id].Ceph
+		ofFormerOSD := known.Destroyed || spec.KeyringName(known.UUID) != secret.Name
+		if err == nil && ofFormerOSD {
 			s.Keyrings.Delete = append(s.Keyrings.Delete, secret)
 		} else {
 			versions[secret.Name] = cephx.Version(secret)

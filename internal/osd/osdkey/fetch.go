@@ -33,9 +33,14 @@ func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[strin
 		if ref == nil {
 			continue
 		}
-		if key, _, err := store.Get(ctx, *ref); err == nil {
+		key, _, err := store.Get(ctx, *ref)
+		nextNotStoredYet := ref == r.Next && r.NextFingerprint == ""
+		switch {
+		case err == nil:
 			keys[files[i]] = key
-		} else if !errors.Is(err, kms.ErrNotFound) && (ref != r.Next || r.NextFingerprint != "") {
+		case errors.Is(err, kms.ErrNotFound), nextNotStoredYet:
+			continue // the other key may open the volumes
+		default:
 			return nil, failed(err)
 		}
 	}

@@ -26,8 +26,8 @@ func After(ref kms.Ref) kms.Ref {
 	return kms.Ref{Name: fmt.Sprintf("%s-key%d", m[1], n+1)}
 }
 
-// Later returns the keys that a KMS has after the current one, as far as it gets, and the first unused name.
-// They are from rotations that the record has missed, or from those of a clone.
+// Later returns the keys that a KMS has after the current one, and the first unused name. Such keys come from
+// rotations that the record has missed, or from those of a clone. With an error, it returns the keys read so far.
 func (r Record) Later(ctx context.Context, store kms.Store) (keys []string, unused kms.Ref, _ error) {
 	ref := After(r.Current)
 	if r.KMS.Provider() == kms.Secrets {

@@ -143,8 +143,8 @@ func Available(ctx context.Context, from client.Reader, namespace string) (sets.
 	return pvcs, err
 }
 
-// RotationInterval is the least time between two rotations of a key. The second removes the key that the
-// first replaced, which yesterday's backup must no longer need.
+// RotationInterval is the least time between two rotations of a key. Each rotation removes the key that
+// the previous one replaced, and by then yesterday's backup must no longer need that key.
 const RotationInterval = 48 * time.Hour
 
 // Untested returns the data PVCs whose Secrets may come from a backup so old that rotations have removed

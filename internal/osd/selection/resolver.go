@@ -148,7 +148,8 @@ func (r *Resolver) Settings(o OSD) Settings {
 	if resources, ok := r.cluster.Resources[cephv1.ResourcesKeyOSDPrefix+s.Class]; ok {
 		s.Pod.Resources = resources
 	}
-	if setIsGone := o.Record.Volumes != nil && s.Unlisted; setIsGone && o.Live != nil {
+	setIsGone := o.Record.Volumes != nil && s.Unlisted
+	if setIsGone && o.Live != nil {
 		s.Pod.Resources = o.Live.Spec.Template.Spec.Containers[0].Resources
 	}
 	return s

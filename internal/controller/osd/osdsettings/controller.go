@@ -42,14 +42,14 @@ func Options() kit.Options {
 		Name: "osd-settings", Gate: access.IfBootstrapped,
 		Report: kit.ComponentReport(names.ComponentOSDSettings),
 		Watches: []kit.Watch{
-			{Object: &appsv1.Deployment{}, When: firstUp(), Map: kube.OnlyApp(spec.App, toAll)},
+			{Object: &appsv1.Deployment{}, When: becameReadyOrChanged(), Map: kube.OnlyApp(spec.App, toAll)},
 			{Object: &corev1.Node{}, When: classChanged(), Map: toAll},
 		},
 	}
 }
 
-// firstUp filters for OSDs that became ready or whose record or class changed.
-func firstUp() predicate.Predicate {
+// becameReadyOrChanged filters for OSDs that became ready or whose record or class changed.
+func becameReadyOrChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*appsv1.Deployment)
 		b, okB := e.ObjectNew.(*appsv1.Deployment)
@@ -98,7 +98,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	observed.Root = st.Config[storageconfig.CrushRoot]
 	observed.Queried = observed.Root != "" || slices.ContainsFunc(observed.Desired, func(w Desired) bool {
-		return w.Affinity != nil || (observed.Allowed.Class && w.Class != "") || (observed.Allowed.Weight && !w.FixedWeight)
+		managesClass := observed.Allowed.Class && w.Class != ""
+		managesWeight := observed.Allowed.Weight && !w.FixedWeight
+		return w.Affinity != nil || managesClass || managesWeight
 	})
 	if !observed.Queried {
 		return observed, nil
@@ -211,7 +213,7 @@ func readActual(ctx context.Context, commander ceph.Commander, observed *Observe
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	p := kit.Plan{Conditions: []kit.Condition{pending(observed)}}
+	p := kit.Plan{Conditions: []kit.Condition{pendingCondition(observed)}}
 	if !observed.Queried {
 		return p
 	}
@@ -222,7 +224,9 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p.Next = resyncInterval
 	for _, d := range observed.Desired {
 		// An expanded OSD reports its size some seconds after it is ready.
-		if a, ok := observed.Have[d.ID]; !ok || (a.Size > 0 && float64(a.Size) < d.Capacity*(1-tolerance)) {
+		actual, inTree := observed.Have[d.ID]
+		sizeOutdated := actual.Size > 0 && float64(actual.Size) < d.Capacity*(1-tolerance)
+		if !inTree || sizeOutdated {
 			p.Next = bootInterval
 		}
 	}

@@ -95,8 +95,8 @@ func otherDatabaseSize(want wire.Config, osd wire.OSD) bool {
 	return haveMB+extentMB < want.DatabaseSizeMB || haveMB > want.DatabaseSizeMB+want.WALSizeMB+extentMB
 }
 
-// pending returns names.ConditionOSDSettingsPending, which is absent if all OSDs are as the spec says.
-func pending(observed Observed) kit.Condition {
+// pendingCondition returns names.ConditionOSDSettingsPending, which is absent if all OSDs are as the spec says.
+func pendingCondition(observed Observed) kit.Condition {
 	onDisk := map[string]int{}
 	for _, o := range observed.Existing {
 		onDisk[o.disk()]++

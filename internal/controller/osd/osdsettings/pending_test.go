@@ -42,7 +42,7 @@ func TestPending(t *testing.T) {
 		o.Class = "hdd"
 		o.Record = wire.OSD{ID: 3, Data: wire.Part{Path: "/dev/sdb", Size: 1 << 40}}
 		c.change(&o)
-		got := pending(Observed{Existing: []Existing{o}}).Message
+		got := pendingCondition(Observed{Existing: []Existing{o}}).Message
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: message = %q, want %q", name, got, c.want)
 		}

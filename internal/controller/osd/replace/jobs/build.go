@@ -33,8 +33,8 @@ type Inputs struct {
 	Others []wire.OSD
 	// Pending are the node's destroyed OSDs that wait for a disk.
 	Pending []wire.Pending
-	// Named: the user has named the new disk.
-	Named bool
+	// DiskNamed is true if the user has named the new disk.
+	DiskNamed bool
 }
 
 // Close builds the Job that closes the OSD's dm-crypt mappings. Before a forced destroy, it also
@@ -45,10 +45,13 @@ func Close(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error
 		req.Lost = new(s.Saved.Pending(""))
 	}
 	job, err := in.build(cl, s, spec.NodeJob{Name: spec.CloseName(s.ID), App: spec.CloseApp, Command: "close", Request: req, Retries: 1, Deadline: closeDeadline})
-	if err == nil && req.Lost != nil {
+	if err != nil {
+		return nil, err
+	}
+	if req.Lost != nil {
 		job.Annotations[names.DeviceLostAnnotation] = "true"
 	}
-	return job, err
+	return job, nil
 }
 
 // Zap builds the Job that removes a purged OSD's volumes. It gets a key to read the OSD map.
@@ -100,12 +103,12 @@ func (in Inputs) replaceRequest(s plan.State) wire.Replace {
 		Mode: saved.Record.Mode, Encrypted: saved.Record.Encrypted, DB: plan.LV(saved.Record.DB), WAL: plan.LV(saved.Record.WAL),
 		DeviceClass: saved.Before.Class, AllowLoop: in.AllowLoop,
 	}
-	if !in.Named {
+	if !in.DiskNamed {
 		// The OSD keeps its old weight, so a smaller disk would be overfilled. Allow 1% for vendor
 		// differences.
 		r.MinSize = saved.Record.Data.Size - saved.Record.Data.Size/100
 	}
-	share(&r, *saved, s)
+	adjustForSet(&r, *saved, s)
 	if saved.Operation == spec.Migrate {
 		r.MinSize = 0
 		r.Data = plan.LV(&saved.Record.Data)
@@ -123,15 +126,17 @@ func (in Inputs) replaceRequest(s plan.State) wire.Replace {
 			r.Pending = append(r.Pending, p)
 		}
 	}
-	r.Siblings = siblings(*saved, in.Others)
+	r.Siblings = volumeGroupSiblings(*saved, in.Others)
 	return r
 }
 
-// share adjusts the request for a device shared by several OSDs.
-func share(r *wire.Replace, saved plan.SavedState, s plan.State) {
-	switch {
-	case saved.Set == nil:
-	case saved.Set.Kind == plan.OnMetadata:
+// adjustForSet adjusts the request for a device shared by several OSDs.
+func adjustForSet(r *wire.Replace, saved plan.SavedState, s plan.State) {
+	if saved.Set == nil {
+		return
+	}
+	switch saved.Set.Kind {
+	case plan.OnMetadata:
 		// The data disk stays. Only a volume verified to belong to the destroyed OSD is removed
 		// from it.
 		r.DBDevice = saved.Attempt.Device
@@ -148,9 +153,9 @@ func share(r *wire.Replace, saved plan.SavedState, s plan.State) {
 	}
 }
 
-// siblings returns the OSDs whose volumes share a volume group with the database or WAL and must
+// volumeGroupSiblings returns the OSDs whose volumes share a volume group with the database or WAL and must
 // be preserved.
-func siblings(saved plan.SavedState, others []wire.OSD) []wire.Sibling {
+func volumeGroupSiblings(saved plan.SavedState, others []wire.OSD) []wire.Sibling {
 	rec := saved.Record
 	groups := map[string]bool{}
 	if saved.Set != nil && saved.Set.Kind == plan.OnMetadata {

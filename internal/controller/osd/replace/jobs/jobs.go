@@ -54,8 +54,8 @@ func ChecksDeviceLost(j *batchv1.Job) bool {
 // Found holds the Jobs of one replacement; missing Jobs are nil.
 type Found struct {
 	Close, Prepare, Zap *batchv1.Job
-	// Busy is true while the node's regular prepare Job, which writes the same report, is running.
-	Busy bool
+	// ScanRunning is true while the node's regular prepare Job, which writes the same report, is running.
+	ScanRunning bool
 }
 
 // Of selects one OSD's Jobs from a namespace's Jobs, keyed by name. node is the OSD's node, or ""
@@ -64,7 +64,7 @@ func Of(all map[string]*batchv1.Job, id int, node string) Found {
 	f := Found{Close: all[spec.CloseName(id)], Prepare: all[spec.MakeName(id)], Zap: all[spec.ZapName(id)]}
 	if job := all[spec.JobName(node)]; job != nil && node != "" {
 		_, _, ended := kube.JobEnd(job)
-		f.Busy = !ended
+		f.ScanRunning = !ended
 	}
 	return f
 }
@@ -110,7 +110,7 @@ func ZapStatus(id int, j *batchv1.Job, pods []corev1.Pod, uuid string, now time.
 	return evaluate(spec.ZapName(id), j, pods, now, runner.Policy{Retry: retry, OtherRequest: j != nil && spec.JobUUID(j) != uuid})
 }
 
-// PrepareStatus evaluates the prepare Job of OSD id with the given uuid. final is plan.State.Final.
+// PrepareStatus evaluates the prepare Job of OSD id with the given uuid. final is plan.State.FailureIsFinal.
 func PrepareStatus(id int, j *batchv1.Job, pods []corev1.Pod, uuid string, final bool, now time.Time) Status {
 	policy := runner.Policy{Retry: retryInterrupted, OtherRequest: j != nil && spec.JobUUID(j) != uuid}
 	if final {
@@ -129,7 +129,7 @@ var states = map[runner.State]plan.JobState{
 }
 
 func evaluate(name string, j *batchv1.Job, pods []corev1.Pod, now time.Time, policy runner.Policy) Status {
-	now = now.Add(skew(j))
+	now = now.Add(clockSkew(j))
 	policy.AwaitPod = true // the guards accept only the Job's own status
 	run := runner.Evaluate(name, j, pods, now, policy)
 	s := Status{State: states[run.State], stuck: run.Stuck}
@@ -147,22 +147,25 @@ func evaluate(name string, j *batchv1.Job, pods []corev1.Pod, now time.Time, pol
 	return s
 }
 
-// skew returns how far Kubernetes' clock is ahead of the operator's, going by the Job's creation time on
-// both. Uncorrected, it could make a result expire immediately or too late.
-func skew(j *batchv1.Job) time.Duration {
+// clockSkew returns how far Kubernetes' clock is ahead of the operator's. It compares the times that both have
+// recorded for the Job's creation. Uncorrected, the skew could make a result expire immediately or too late.
+func clockSkew(j *batchv1.Job) time.Duration {
 	if j == nil || j.CreationTimestamp.IsZero() {
 		return 0
 	}
 	asked, err := time.Parse(time.RFC3339, j.Annotations[names.RequestedAtAnnotation])
-	if ahead := j.CreationTimestamp.Sub(asked); err == nil && ahead.Abs() > slack {
+	if err != nil {
+		return 0
+	}
+	if ahead := j.CreationTimestamp.Sub(asked); ahead.Abs() > slack {
 		return ahead
 	}
 	return 0
 }
 
-// Hung describes a pod that writes to a host's disks and is stuck terminating, or returns "". Such a pod is
+// HungPod describes a pod that writes to a host's disks and is stuck terminating, or returns "". Such a pod is
 // blocked in the kernel and keeps all of the host's Jobs from finishing or starting.
-func Hung(pods []corev1.Pod, now time.Time, host string) string {
+func HungPod(pods []corev1.Pod, now time.Time, host string) string {
 	for i := range pods {
 		p := &pods[i]
 		overdue := p.DeletionTimestamp != nil && now.Sub(p.DeletionTimestamp.Time) >= hungAfter && !kube.PodEnded(p)

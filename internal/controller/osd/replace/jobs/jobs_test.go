@@ -68,7 +68,7 @@ func TestAPodThatHangs(t *testing.T) {
 		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "close-x", Labels: map[string]string{names.WritesDisksLabel: "h1", names.OSDUUIDLabel: "u5"}, DeletionTimestamp: &metav1.Time{Time: begun.Add(-2 * time.Minute)}}}
 		p.Spec.NodeName = "n1"
 		c.change(&p)
-		what := Hung([]corev1.Pod{p}, begun, "h1")
+		what := HungPod([]corev1.Pod{p}, begun, "h1")
 		if (what != "") != c.hangs || c.hangs && !strings.Contains(what, "close-x on node n1") {
 			t.Errorf("%s: %q", c.name, what)
 		}

@@ -70,10 +70,10 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 		s.PrepareProblem = reportProblem + "; " + prepare.Problem
 	}
 	s.JobObstacle = cmp.Or(closing.Obstacle, zap.Obstacle, prepare.Obstacle)
-	s.HungPod = jobs.Hung(v.Pods, v.Now, saved.Host)
+	s.HungPod = jobs.HungPod(v.Pods, v.Now, saved.Host)
 	cm := v.Reports[spec.StatusMap(saved.Node)]
 	switch {
-	case observed.Jobs.Busy && cm != nil:
+	case observed.Jobs.ScanRunning && cm != nil:
 		s.JobTrouble = scan.ReadReport(cm).Lingering(v.Jobs[spec.JobName(saved.Node)])
 	case s.Prepare == plan.Running && report != nil && report.Result != wire.Done:
 		s.JobTrouble = "the node has reported: " + report.Message
@@ -116,7 +116,7 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 	o, _ := v.OSDMap.Find(s.ID)
 	newlyAllocated := o.New() && bool(o.In) && o.UpFrom == 0 && !s.NewOSDFound
 	s.ForeignUUID = isForeignUUID(s.UUID, *saved, v.PodInputs.FSID, newlyAllocated) && !ClaimedID(report, s.UUID)
-	s.NodeBusy = observed.Jobs.Busy
+	s.NodeBusy = observed.Jobs.ScanRunning
 	s.DiskWriter = v.DiskWriters[saved.Host]
 	s.readVerification(report, saved.Attempt)
 	if s.Prepare == plan.Succeeded && s.NewOSDFound && !s.Verified && s.prepareAge > jobs.ReportWait {
@@ -137,17 +137,17 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	saved := s.Saved
 	slots := observed.JobInputs.Pending
-	observed.JobInputs.Named = slices.ContainsFunc(slots, func(p wire.Pending) bool {
+	observed.JobInputs.DiskNamed = slices.ContainsFunc(slots, func(p wire.Pending) bool {
 		inSameSet := saved.Set != nil && saved.Set.Has(p.OSD, p.UUID)
 		concernsThisOSD := p.OSD == s.ID || inSameSet
 		return p.With != "" && concernsThisOSD
 	})
-	if observed.JobInputs.Named && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
+	if observed.JobInputs.DiskNamed && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
 		s.MinSize = 0 // the user named the disk, and so accepts its size
 	}
 	cm := observed.JobInputs.Report
 	hash := reports.PendingHash(slots)
-	s.ScanPending = cm == nil || observed.Jobs.Busy || hash == "" || cm.Labels[names.PendingReplacementsLabel] != hash
+	s.ScanPending = cm == nil || observed.Jobs.ScanRunning || hash == "" || cm.Labels[names.PendingReplacementsLabel] != hash
 	if s.ScanPending {
 		return
 	}
@@ -169,7 +169,7 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 		return
 	}
 	isOldDisk := match.Serial != "" && match.Serial == saved.PartToPull().Serial
-	if observed.JobInputs.Named || !isOldDisk {
+	if observed.JobInputs.DiskNamed || !isOldDisk {
 		s.Match = &match
 	}
 }
