@@ -1,7 +1,6 @@
 package osd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -14,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -31,7 +29,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
-	"github.com/castellan-storage/castellan/internal/osd/selection"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -66,8 +63,8 @@ type DaemonObserved struct {
 	MapRead bool
 	Map     cephosd.Map
 	Tree    cephosd.Tree
-	// Lingering names the pods of OSDs that have no Deployment, by OSD ID.
-	Lingering map[int]string
+	// LeftoverPods names the pods of OSDs that have no Deployment, by OSD ID.
+	LeftoverPods map[int]string
 	// Keys holds the rotated keys by OSD ID, and Keyrings the changes to their Secrets.
 	Keys     map[int]spec.Keys
 	Keyrings kit.Plan
@@ -87,16 +84,16 @@ type DaemonObserved struct {
 	Rollout   rollout.State
 	// Soak is the operator setting RolloutSoak.
 	Soak time.Duration
-	// Unchecked is an ok-to-stop refusal that the spec overrides, or "".
-	Unchecked string
-	// Unlockable is the result of osdkey.Available.
+	// OverriddenRefusal is an ok-to-stop refusal that the spec overrides, or "".
+	OverriddenRefusal string
+	// Unlockable holds the data PVCs whose encryption key works (see osdkey.Available).
 	Unlockable sets.Set[string]
 }
 
 // New implements kit.Controller.
 func (*Daemons) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
-// Observe implements kit.Controller.
+// Observe implements kit.Controller. Each step adds to observed, and uses what the earlier ones have set.
 func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonObserved, error) {
 	observed := DaemonObserved{Now: kit.Now(ctx), Desired: map[int]*rollout.Recipe{}}
 	cluster, err := c.Open(ctx, cl)
@@ -111,25 +108,25 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	if observed.Objects, err = inventory.Read(ctx, c.Cache, cl.Namespace); err != nil {
 		return DaemonObserved{}, err
 	}
-	c.join(&observed)
+	c.joinRows(&observed)
 	if len(observed.OSDs) == 0 && !hadOSDs(cl) {
 		return observed, nil // no need to query Ceph
 	}
-	observed.Map, observed.Unreachable = osdMap(ctx, cluster)
+	observed.Map, observed.Unreachable = readOSDMap(ctx, cluster)
 	if observed.Unreachable == "" {
 		observed.MapRead = true
 		observed.OSDs.AddCeph(observed.Map)
 	}
-	if err := c.uncached(ctx, cl, &observed); err != nil {
+	if err := c.readUncachedDeployments(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
 	observed.Decisions = plan.Decide(observed.OSDs, observed.MapRead)
-	if observed.starts() {
-		if err := c.lingering(ctx, cl, &observed); err != nil {
+	if observed.startsAnyOSD() {
+		if err := c.findLeftoverPods(ctx, cl, &observed); err != nil {
 			return DaemonObserved{}, err
 		}
 	}
-	if err := c.stranded(ctx, cl, &observed); err != nil {
+	if err := c.findStranded(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
 	if !observed.MapRead {
@@ -145,7 +142,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	if err := c.observeKeys(ctx, cl, cluster, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
-	observed.build(cl)
+	observed.buildDesired(cl)
 	observed.Soak = cluster.Settings.RolloutSoak
 	err = c.observeRollout(ctx, cl, cluster.Ceph, &observed)
 	return observed, err
@@ -157,8 +154,8 @@ func hadOSDs(cl *cephv1.CephCluster) bool {
 	return (s.OSD != nil && s.OSD.Total > 0) || (s.CephStorage != nil && len(s.CephStorage.OSD.StoreType) > 0)
 }
 
-// join sets the rows from the objects and the OSD map, and starts the list of problems.
-func (c *Daemons) join(observed *DaemonObserved) {
+// joinRows sets the rows from the objects and the OSD map, and starts the list of problems.
+func (c *Daemons) joinRows(observed *DaemonObserved) {
 	rows, unreadable := c.Inventory.Join(observed.Objects, observed.Cluster.FSID)
 	if observed.MapRead {
 		rows.AddCeph(observed.Map)
@@ -170,9 +167,9 @@ func (c *Daemons) join(observed *DaemonObserved) {
 	}
 }
 
-// uncached looks live for the Deployments of OSDs that have run or would be started: the cache may be
+// readUncachedDeployments looks live for the Deployments of OSDs that have run or would be started: the cache may be
 // stale, and it omits those created by another operator.
-func (c *Daemons) uncached(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
+func (c *Daemons) readUncachedDeployments(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	var ids []string
 	for _, id := range observed.OSDs.IDs() {
 		o := observed.OSDs[id]
@@ -189,7 +186,7 @@ func (c *Daemons) uncached(ctx context.Context, cl *cephv1.CephCluster, observed
 		return err
 	})
 	if len(observed.Deployments) > cached {
-		c.join(observed)
+		c.joinRows(observed)
 	}
 	return err
 }
@@ -211,139 +208,29 @@ func selectOSDs(ids []string, list func(client.ListOption) error) error {
 	return nil
 }
 
-// lingering uses a live read to find pods that outlived their Deployment. While such a pod exists,
+// findLeftoverPods uses a live read to find pods that outlived their Deployment. While such a pod exists,
 // the OSD may still be running on an unreachable node or on the disk's previous node.
-func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
+func (c *Daemons) findLeftoverPods(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	var ids []string
 	for _, d := range observed.Decisions {
 		if d.Action == plan.Create && observed.Deployments[d.ID] == nil {
 			ids = append(ids, strconv.Itoa(d.ID))
 		}
 	}
-	observed.Lingering = map[int]string{}
+	observed.LeftoverPods = map[int]string{}
 	return selectOSDs(ids, func(selected client.ListOption) error {
 		list, err := kube.List(ctx, c.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), selected)
 		for _, p := range list.Items {
 			if id, err := strconv.Atoi(p.Labels[names.OSDIDLabel]); err == nil {
-				observed.Lingering[id] = p.Name + " on node " + p.Spec.NodeName
+				observed.LeftoverPods[id] = p.Name + " on node " + p.Spec.NodeName
 			}
 		}
 		return err
 	})
 }
 
-// build computes the desired Deployments.
-func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
-	nodes := make([]corev1.Node, 0, len(s.Nodes))
-	for _, n := range s.Nodes {
-		nodes = append(nodes, *n)
-	}
-	resolver := selection.NewResolver(&cl.Spec, nodes, s.HostLabel)
-	locator := s.newLocator(resolver)
-	classes := deviceClasses(s.Tree)
-	cluster := s.Cluster
-	for _, d := range s.Decisions {
-		if (d.Action != plan.Create && d.Action != plan.Keep && d.Action != plan.Rebuild) || d.Record.UUID == "" {
-			continue
-		}
-		if live := s.OSDs[d.ID].Workload; d.Record.NodeGone && live.Host != "" {
-			// Only the Deployment still has the hostname label of a deleted node.
-			d.Record.Host = live.Host
-		}
-		want, err := s.inputs(cl, resolver, d, classes[d.ID])
-		if err == nil && d.Record.Volumes != nil {
-			err = s.onPVCs(cl, want)
-		}
-		if err != nil {
-			s.Problems = append(s.Problems, fmt.Sprintf("osd.%d: %v", d.ID, err))
-			continue
-		}
-		if want.osd.Location == "" && d.Record.Volumes == nil {
-			location, warning := locator.locate(d.ID, d.Record.Host)
-			want.osd.Location = location.String()
-			if warning != "" && !slices.Contains(s.Warnings, warning) {
-				s.Warnings = append(s.Warnings, warning)
-			}
-		}
-		live := s.Deployments[d.ID]
-		if d.Action == plan.Rebuild {
-			live = nil
-		}
-		want.cluster = &cluster
-		want.keys = s.Keys[d.ID]
-		s.Desired[d.ID] = &rollout.Recipe{Inputs: want, Build: func() *appsv1.Deployment { return want.deployment(live) }}
-	}
-}
-
-// daemonInputs is everything that an OSD's Deployment is built from.
-type daemonInputs struct {
-	cluster *podspec.Cluster
-	osd     spec.OSD
-	user    podspec.User
-	keys    spec.Keys
-	// rookResources is the result of the function of that name. They apply as long as that keeps Rook's pods.
-	rookResources *corev1.ResourceRequirements
-	// unscanned is as in reports.Record.
-	unscanned bool
-}
-
-// deployment builds the Deployment. live is the existing one for the same disk, or nil. Its pods never
-// restart only to correct a label.
-func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
-	if live == nil {
-		return in.render(in.user, nil)
-	}
-	if in.rookResources != nil {
-		user := in.user
-		user.Resources = *in.rookResources
-		if kept := in.render(user, live); keepPodLabels(kept, live, in.cluster.NodeImage) {
-			return kept
-		}
-	}
-	want := in.render(in.user, live)
-	if hasRookPods(live) || podLabelsOf(want) != podLabelsOf(live) {
-		keepPodLabels(want, live, in.cluster.NodeImage)
-	}
-	return want
-}
-
-func (in *daemonInputs) render(user podspec.User, live *appsv1.Deployment) *appsv1.Deployment {
-	want := spec.Deployment(*in.cluster, in.osd, user)
-	spec.AddRookRecord(want, in.osd, live)
-	spec.AddKeyring(want, in.keys)
-	if in.unscanned {
-		delete(want.Annotations, names.OSDRecordAnnotation) // a replacement must not rely on it
-	}
-	if live != nil && ptr.Deref(live.Spec.Replicas, 1) == 0 {
-		want.Spec.Replicas = ptr.To[int32](0)
-	}
-	return want
-}
-
-// inputs resolves an OSD's settings. class is the one that Ceph has for it, or "". The location is
-// left empty for a host OSD without a Deployment.
-func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, resolver *selection.Resolver, d plan.Decision, class string) (*daemonInputs, error) {
-	live := s.Deployments[d.ID]
-	o := selection.OSD{Record: d.Record.OSD, Host: d.Record.Host, Class: cmp.Or(class, s.labelledClass(d)), New: !s.OSDs[d.ID].Ceph.Booted, Live: live}
-	settings := resolver.Settings(o)
-	in := &daemonInputs{user: settings.Pod, unscanned: d.Record.Unscanned, osd: spec.OSD{
-		Record: d.Record.OSD, Host: d.Record.Host, DeviceClass: settings.Class,
-		InitialWeight: settings.Config.InitialWeight, Exported: spec.DesiredExport(cl, live), FlappingHours: cl.Spec.Storage.FlappingRestartIntervalHours,
-		Startup: cl.Spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
-	}}
-	in.rookResources = rookResources(cl, resolver, o, settings)
-	if live != nil {
-		// Both only matter when the OSD joins the CRUSH map, so it is not restarted for them.
-		in.osd.InitialWeight = spec.FlagOf(live, spec.WeightFlag)
-		in.osd.Location = spec.LocationOf(live)
-	} else if o.New && settings.Invalid != nil {
-		return nil, settings.Invalid // an edit since its disk was prepared; it might join with the wrong root or weight
-	}
-	return in, nil
-}
-
-// starts reports whether any OSD is about to start for the first time.
-func (s *DaemonObserved) starts() bool {
+// startsAnyOSD reports whether any OSD is about to start for the first time.
+func (s *DaemonObserved) startsAnyOSD() bool {
 	return slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool { return d.Action == plan.Create || d.Action == plan.Rebuild })
 }
 
@@ -353,11 +240,11 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
 	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(cl, observed)}}
-	asked := slices.Clone(observed.Problems)
+	problems := slices.Clone(observed.Problems)
 	for _, d := range observed.Decisions {
 		switch d.Action {
 		case plan.Create, plan.Rebuild:
-			if pod := observed.Lingering[d.ID]; pod != "" {
+			if pod := observed.LeftoverPods[d.ID]; pod != "" {
 				p.Await(&kit.Wait{
 					Reason: "OldPodExists", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
 					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice; if that node is permanently lost, force-delete the pod",
@@ -369,7 +256,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 				p.Events = append(p.Events, kit.Event{Reason: "OSDRebuilt", Message: d.Why})
 			}
 		case plan.Conflict:
-			asked = append(asked, d.Why)
+			problems = append(problems, d.Why)
 		}
 	}
 	if len(observed.Warnings) > 0 {
@@ -377,35 +264,35 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 	}
 	replaceStranded(observed, &p)
 	if p.Wait == nil {
-		p.Wait = starting(observed)
+		p.Wait = awaitFirstBoot(observed)
 	}
-	if len(asked) > 0 {
-		p.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(asked, "; "), Blocked: true, For: time.Minute})
+	if len(problems) > 0 {
+		p.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(problems, "; "), Blocked: true, For: time.Minute})
 	}
-	roll(observed, &p)
+	addRollout(observed, &p)
 	return kit.Join(observed.Keyrings, p)
 }
 
-// starting returns a wait for OSDs that have never been up. OSDs that went down later are reported
+// awaitFirstBoot returns a wait for OSDs that have never been up. OSDs that went down later are reported
 // in the OSDsUp condition and do not reset the cluster's phase.
-func starting(observed DaemonObserved) *kit.Wait {
-	never, _ := notUp(observed)
+func awaitFirstBoot(observed DaemonObserved) *kit.Wait {
+	never, _ := osdsNotUp(observed)
 	if len(never) == 0 {
 		return nil
 	}
 	w := &kit.Wait{Reason: "OSDsNotUp", Message: "waiting for " + osdNames(never) + " to come up", Object: osdNames(never), For: 2 * time.Second}
 	for _, id := range never {
-		if why := observed.fenced(id); why != "" {
+		if why := observed.whyFenced(id); why != "" {
 			w.Message += "; " + why
 		}
 	}
 	return w
 }
 
-// fenced explains that the do-not-reconcile label prevents an OSD from starting, or returns "".
+// whyFenced explains that the do-not-reconcile label prevents an OSD from starting, or returns "".
 // Replacements set this label too; if their annotations were removed manually, nothing else would
 // report the blocker.
-func (s *DaemonObserved) fenced(id int) string {
+func (s *DaemonObserved) whyFenced(id int) string {
 	live := s.OSDs[id].Workload
 	known := s.OSDs[id].Ceph
 	if !live.Skipped {
@@ -418,9 +305,9 @@ func (s *DaemonObserved) fenced(id int) string {
 	return why
 }
 
-// notUp returns the OSDs that should be up but are not, split into those that never booted and
+// osdsNotUp returns the OSDs that should be up but are not, split into those that never booted and
 // those that went down.
-func notUp(observed DaemonObserved) (never, down []int) {
+func osdsNotUp(observed DaemonObserved) (never, down []int) {
 	for _, d := range observed.Decisions {
 		k := observed.OSDs[d.ID].Ceph
 		live := observed.OSDs[d.ID].Workload

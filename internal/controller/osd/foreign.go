@@ -18,9 +18,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// foreign finds the clusters whose disks may be wiped. If that is unknown, none is, and blank disks
-// are still provisioned.
-func (c *Provisioner) foreign(ctx context.Context, cl *cephv1.CephCluster, observed *scan.Observed) {
+// findWipeableClusters finds the clusters whose disks may be wiped. If the lookup fails, no disk is
+// wiped, but blank disks are still provisioned.
+func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephCluster, observed *scan.Observed) {
 	if !cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
 		return
 	}
@@ -36,7 +36,7 @@ func (c *Provisioner) foreign(ctx context.Context, cl *cephv1.CephCluster, obser
 		}
 	}
 	var err error
-	if observed.Gone, err = goneClusters(ctx, c.Live, reported); err != nil {
+	if observed.WipeableFSIDs, err = goneClusters(ctx, c.Live, reported); err != nil {
 		observed.Resolved.Problems = append(observed.Resolved.Problems, selection.Problem{
 			Field: "spec.cleanupPolicy.wipeDevicesFromOtherClusters", Message: "no disk is wiped: " + err.Error(),
 		})
@@ -52,7 +52,7 @@ func (c *Provisioner) clustersToSpare(ctx context.Context, cl *cephv1.CephCluste
 	return existingClusters(ctx, c.Live)
 }
 
-// goneClusters returns the fsids that no namespace has.
+// goneClusters returns those of fsids that belong to no cluster in any namespace. It modifies fsids.
 func goneClusters(ctx context.Context, live client.Reader, fsids map[string]bool) ([]string, error) {
 	if len(fsids) == 0 {
 		return nil, nil

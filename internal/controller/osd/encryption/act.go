@@ -74,7 +74,7 @@ func (t *transaction) put(ctx context.Context, ref kms.Ref, key string) (id stri
 	if err := kit.Step(ctx, "kms", "storing "+ref.Name, func(ctx context.Context) error { return t.store.Put(ctx, ref.Name, key) }); err != nil {
 		return "", err
 	}
-	_, id, err = get(ctx, t.store, ref, wire.Fingerprint(key))
+	_, id, err = getKey(ctx, t.store, ref, wire.Fingerprint(key))
 	return id, err
 }
 
@@ -118,8 +118,11 @@ func storeCurrent(ctx context.Context, t *transaction) error {
 
 // move checks that the record's new settings return the same keys, and drops the Secret's own copy.
 func move(ctx context.Context, t *transaction) error {
-	if err := verify(ctx, t.store, t.secret, t.record); err != nil || t.record.Next != nil {
+	if err := verify(ctx, t.store, t.secret, t.record); err != nil {
 		return err
+	}
+	if t.record.Next != nil {
+		return nil // a rotation is under way
 	}
 	fingerprint, err := t.ensure(ctx, &t.record.Current, false)
 	if t.record.KMS.Provider() != kms.Secrets && wire.Fingerprint(string(t.secret.Data[osdkey.KeyField])) == fingerprint {
@@ -150,7 +153,7 @@ func storeNext(ctx context.Context, t *transaction) (err error) {
 // promote makes the next key the current one. In a KMS, the replaced key stays as it is.
 func promote(ctx context.Context, t *transaction) error {
 	r := &t.record
-	key, _, err := get(ctx, t.store, *r.Next, r.NextFingerprint)
+	key, _, err := getKey(ctx, t.store, *r.Next, r.NextFingerprint)
 	if err != nil {
 		return err
 	}
@@ -172,10 +175,13 @@ func promote(ctx context.Context, t *transaction) error {
 // Confirm implements kit.Confirmer for volumeGone.
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	pvc := string(check.(volumeGone))
-	claim, claimErr := c.liveClaim(ctx, cl.Namespace, pvc)
+	claim, claimErr := c.livePVC(ctx, cl.Namespace, pvc)
 	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{names.PVCLabel: pvc})
-	if err := errors.Join(claimErr, err); err != nil || (claim == nil && len(osds.Items) == 0) {
+	if err := errors.Join(claimErr, err); err != nil {
 		return nil, err
+	}
+	if claim == nil && len(osds.Items) == 0 {
+		return nil, nil
 	}
 	message := "the key of PVC " + pvc + " is kept until that PVC and its Deployments are deleted"
 	return &kit.Wait{Reason: kit.ReasonTerminating, Message: message, For: probePeriod}, nil
@@ -187,8 +193,11 @@ func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.A
 	a := action.(change)
 	var live corev1.Secret
 	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(a.secret), &live)
-	if err != nil || live.ResourceVersion != a.secret.ResourceVersion {
-		return cmp.Or[error](err, apierrors.NewConflict(corev1.Resource("secrets"), a.secret.Name, errors.New("it has changed since it was read")))
+	if err != nil {
+		return err
+	}
+	if live.ResourceVersion != a.secret.ResourceVersion {
+		return apierrors.NewConflict(corev1.Resource("secrets"), a.secret.Name, errors.New("it has changed since it was read"))
 	}
 	a.secret = a.secret.DeepCopy()
 	a.secret.TypeMeta = live.TypeMeta
@@ -200,7 +209,7 @@ func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.A
 		if _, crashed := errors.AsType[*kit.CrashError](err); crashed {
 			return err
 		}
-		f := failure(a.record.KMS, err)
+		f := failedReading(a.record.KMS, err)
 		w := problem{f.Reason, f.Message}.wait(a.pvc)
 		w.Hint = "the credential must permit creating and reading keys"
 		return kit.Waiting(*w)

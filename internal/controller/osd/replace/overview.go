@@ -14,7 +14,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -25,17 +24,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 // This file reports all replacements of a cluster in the CephCluster status and in one
-// condition, and runs a watch Job on each node that waits for a disk.
+// condition. Overview also runs the Jobs of watchjobs.go.
 //
 // It never changes an OSD. It observes each replacement as Controller does and reports the
 // planned step.
@@ -63,9 +60,9 @@ type Entry struct {
 	Action plan.Action
 	// Deployment of the OSD, for events; it is not written to.
 	Deployment *appsv1.Deployment
-	// Left is the number of PGs still on a draining OSD; it is valid if Counted is true.
-	Left    int
-	Counted bool
+	// PGsLeft is the number of PGs still on a draining OSD; it is valid if PGsCounted is true.
+	PGsLeft    int
+	PGsCounted bool
 }
 
 // OverviewState holds the inputs of one reconcile.
@@ -77,10 +74,11 @@ type OverviewState struct {
 	Watches map[string]*batchv1.Job
 	// Pending are the destroyed OSDs that wait for a disk, by node.
 	Pending map[string][]wire.Pending
+	// Hosts holds the hostname labels by node name, and Reports the status ConfigMaps by their name.
 	Hosts   map[string]string
-	Maps    map[string]*corev1.ConfigMap
-	// Busy marks the hosts where another Job is scanning or preparing disks, or is about to.
-	Busy map[string]bool
+	Reports map[string]*corev1.ConfigMap
+	// BusyHosts marks the hosts where another Job is scanning or preparing disks, or is about to.
+	BusyHosts map[string]bool
 }
 
 // New implements kit.Controller.
@@ -89,7 +87,7 @@ func (*Overview) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller. A cluster without replacements costs two reads of
 // the cache.
 func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (OverviewState, error) {
-	observed := OverviewState{Now: kit.Now(ctx), Watches: map[string]*batchv1.Job{}, Hosts: map[string]string{}, Busy: map[string]bool{}}
+	observed := OverviewState{Now: kit.Now(ctx), Watches: map[string]*batchv1.Job{}, Hosts: map[string]string{}, BusyHosts: map[string]bool{}}
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return OverviewState{}, err
@@ -108,15 +106,15 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 	if err != nil {
 		return OverviewState{}, err
 	}
-	observed.Cluster = v.Cluster
-	observed.Maps = v.Reports
+	observed.Cluster = v.PodInputs
+	observed.Reports = v.Reports
 	observed.Pending = plan.PendingByNode(v.Deployments)
 	for name, n := range v.Nodes {
 		observed.Hosts[name] = n.Labels[corev1.LabelHostname]
 	}
 	for _, j := range v.Jobs {
 		if _, _, ended := kube.JobEnd(j); !ended && slices.Contains([]string{spec.PrepareApp, spec.MakeApp}, j.Labels["app"]) {
-			observed.Busy[j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]] = true
+			observed.BusyHosts[j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]] = true
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
@@ -129,14 +127,14 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 			return OverviewState{}, err
 		}
 		e := Entry{State: one.State, Action: plan.Next(one.State), Deployment: d}
-		if e.Action.Phase == cephv1.OSDReplacementDraining && e.State.Up && e.State.Answered {
-			if pgs, err := pg.New(v.Stored.Ceph).OnOSD(ctx, id); err == nil {
-				e.Left = len(pgs)
-				e.Counted = true
+		if e.Action.Phase == cephv1.OSDReplacementDraining && e.State.Up && e.State.CephAnswered {
+			if pgs, err := pg.New(v.Cluster.Ceph).OnOSD(ctx, id); err == nil {
+				e.PGsLeft = len(pgs)
+				e.PGsCounted = true
 			}
 		}
 		if slices.Contains([]plan.Kind{plan.ClaimDisk, plan.StartPrepareJob, plan.Handover}, e.Action.Kind) {
-			observed.Busy[e.State.Saved.Host] = true // a watch pod would only slow down the pod that is about to start
+			observed.BusyHosts[e.State.Saved.Host] = true // a watch pod would only slow down the pod that is about to start
 		}
 		observed.Entries = append(observed.Entries, e)
 	}
@@ -151,7 +149,7 @@ func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan
 	if s := cl.Status.CephStorage; s != nil {
 		old = s.Replacements
 	}
-	list, listed := fitting(replacements(observed, old), observed.Entries)
+	list, listed := trimToFit(replacements(observed, old), observed.Entries)
 	if len(list) > 0 || len(old) > 0 {
 		if next.Status.CephStorage == nil {
 			next.Status.CephStorage = &cephv1.CephStorage{}
@@ -160,7 +158,7 @@ func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan
 		p.Status = next
 	}
 	p.Conditions = []kit.Condition{condition(observed, names.ConditionOSDReplacement), condition(observed, names.ConditionOSDRemoval)}
-	p.Events = newlyBlocked(listed, old)
+	p.Events = newlyBlockedEvents(listed, old)
 	for _, e := range observed.Entries {
 		if e.Action.Kind == plan.None {
 			continue
@@ -194,7 +192,7 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 		if n := e.State.Saved; n != nil {
 			r.Node = n.Node
 			r.Forecast = n.Forecast
-			d := n.Pull()
+			d := n.PartToPull()
 			r.Disk = &cephv1.OSDDisk{Serial: d.Serial, Model: d.Model, Path: cmp.Or(d.ByPath, d.ByID, d.Path), Slot: plan.Slot(d)}
 			if v := n.Record.Volumes; v != nil {
 				r.Node = v.Host
@@ -209,7 +207,7 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 		if before.Phase == r.Phase {
 			r.Since = before.Since
 		}
-		r.Progress = progress(e, observed.Now, before.Progress)
+		r.Progress = drainProgress(e, observed.Now, before.Progress)
 		if r.Phase == cephv1.OSDReplacementDraining {
 			// Ceph's PG message changes constantly; fixed text avoids a status write each time.
 			if e.Action.Reason == "Draining" {
@@ -226,15 +224,21 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 // maxListBytes limits status.storage.replacements to about 500 entries. etcd stores 1.5 MiB per object.
 const maxListBytes = 256 << 10
 
-// fitting returns the part of list that the status has room for, and its entries. Removals that wait to
-// be announced there come first, then the other accepted operations. The conditions count them all.
-func fitting(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDReplacement, []Entry) {
+// trimToFit returns the part of list that the status has room for, and the matching entries. Removals that
+// wait for their forecast to be published come first, then the other accepted operations. The conditions
+// still count the omitted ones.
+func trimToFit(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDReplacement, []Entry) {
+	const unaccepted, accepted, awaitsForecast = 0, 1, 2
 	rank := map[int]int{}
 	for _, e := range entries {
-		if saved := e.State.Saved; saved != nil && saved.Forecast != nil && saved.Drain == nil {
-			rank[e.State.ID] = 2
-		} else if saved != nil {
-			rank[e.State.ID] = 1
+		saved := e.State.Saved
+		switch {
+		case saved == nil:
+			rank[e.State.ID] = unaccepted
+		case saved.Forecast != nil && saved.Drain == nil:
+			rank[e.State.ID] = awaitsForecast
+		default:
+			rank[e.State.ID] = accepted
 		}
 	}
 	room := maxListBytes
@@ -251,9 +255,9 @@ func fitting(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDReplace
 // stuck reports whether the user has to correct something. Waiting for the swap is normal.
 func (e Entry) stuck() bool { return e.Action.Blocked && e.Action.Reason != "AwaitingSwap" }
 
-// newlyBlocked returns a warning for each replacement that is blocked for another reason than in the
+// newlyBlockedEvents returns a warning for each replacement that is blocked for another reason than in the
 // previous status. The replace controller reports refusals itself, unless it may not modify the Deployment.
-func newlyBlocked(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
+func newlyBlockedEvents(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 	var events []kit.Event
 	for _, e := range entries {
 		reported := slices.ContainsFunc(old, func(o cephv1.OSDReplacement) bool { return o.ID == e.State.ID && o.Reason == e.Action.Reason })
@@ -273,28 +277,28 @@ func newlyBlocked(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 	return events
 }
 
-// progress formats drain progress. The text changes once per percent, so even a drain of days
+// drainProgress formats drain progress. The text changes once per percent, so even a drain of days
 // causes at most 100 writes. Rate and remaining time are averaged over the whole drain.
-func progress(e Entry, now time.Time, before string) string {
+func drainProgress(e Entry, now time.Time, before string) string {
 	n := e.State.Saved
 	if n == nil || n.Drain == nil || e.Action.Phase != cephv1.OSDReplacementDraining {
 		return ""
 	}
-	if !e.Counted {
+	if !e.PGsCounted {
 		return before
 	}
-	total := max(n.Drain.PGs, e.Left)
+	total := max(n.Drain.PGs, e.PGsLeft)
 	if total == 0 {
 		return "100% (no PG is left)"
 	}
-	moved := total - e.Left
+	moved := total - e.PGsLeft
 	percent := fmt.Sprintf("%d%% (", 100*moved/total)
 	if strings.HasPrefix(before, percent) {
 		return before
 	}
-	s := fmt.Sprintf("%s%d of %d PGs left", percent, e.Left, total)
+	s := fmt.Sprintf("%s%d of %d PGs left", percent, e.PGsLeft, total)
 	if n.Drain.Bytes > 0 {
-		left := float64(n.Drain.Bytes) * float64(e.Left) / float64(total)
+		left := float64(n.Drain.Bytes) * float64(e.PGsLeft) / float64(total)
 		s += fmt.Sprintf(", about %s of %s", kit.Bytes(left), kit.Bytes(float64(n.Drain.Bytes)))
 		if took := now.Sub(n.Drain.Since).Seconds(); moved > 0 && took > 0 {
 			rate := (float64(n.Drain.Bytes) - left) / took
@@ -306,7 +310,7 @@ func progress(e Entry, now time.Time, before string) string {
 
 // condition summarizes the replacements, most severe first.
 func condition(observed OverviewState, kind string) kit.Condition {
-	var refused, blocked, going []string
+	var refused, blocked, inProgress []string
 	reason := ""
 	for _, e := range observed.Entries {
 		if e.Action.Kind == plan.None || e.Action.Phase == "" {
@@ -324,7 +328,7 @@ func condition(observed OverviewState, kind string) kit.Condition {
 			blocked = append(blocked, line)
 			reason = e.Action.Reason
 		default:
-			going = append(going, fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Phase))
+			inProgress = append(inProgress, fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Phase))
 		}
 	}
 	c := kit.Condition{Type: kind, Status: metav1.ConditionTrue}
@@ -335,75 +339,13 @@ func condition(observed OverviewState, kind string) kit.Condition {
 	case len(blocked) > 0:
 		c.Status = metav1.ConditionFalse
 		c.Reason = reason
-	case len(going) > 0:
+	case len(inProgress) > 0:
 		c.Reason = "InProgress"
 	default:
 		return kit.Condition{Type: kind} // removes the condition
 	}
-	c.Message = kit.FewOf(slices.Concat(refused, blocked, going), "; ")
+	c.Message = kit.FewOf(slices.Concat(refused, blocked, inProgress), "; ")
 	return c
-}
-
-// planWatchJobs keeps one watch Job on each node that waits for a disk and has been scanned for its
-// pending replacements. A finished watch triggers a device scan, after which it is deleted and a
-// new one starts.
-func planWatchJobs(cl *cephv1.CephCluster, observed OverviewState) kit.Plan {
-	var p kit.Plan
-	desired := map[string]bool{}
-	for _, node := range slices.Sorted(maps.Keys(observed.Pending)) {
-		name := spec.WatchName(node)
-		hash := reports.PendingHash(observed.Pending[node])
-		job := observed.Watches[name]
-		cm := observed.Maps[spec.StatusMap(node)]
-		if cm == nil || cm.Labels[names.PendingReplacementsLabel] != hash || observed.Hosts[node] == "" {
-			continue // not scanned for these replacements yet
-		}
-		if job != nil {
-			_, _, ended := kube.JobEnd(job)
-			current := job.Labels[names.PendingReplacementsLabel] == hash
-			rescanned := ended && cm.Labels[names.AfterWatchLabel] == string(job.UID)
-			desired[name] = current && !rescanned
-			continue
-		}
-		if observed.Busy[observed.Hosts[node]] {
-			continue // wait for that Job's device list
-		}
-		job, err := buildWatchJob(cl, observed, node, cm)
-		if err != nil {
-			p.Err = err
-			return p
-		}
-		desired[name] = true
-		p.Create = append(p.Create, job)
-	}
-	for _, name := range slices.Sorted(maps.Keys(observed.Watches)) {
-		if j := observed.Watches[name]; !desired[name] && j.DeletionTimestamp == nil {
-			p.Delete = append(p.Delete, jobs.Ref(j))
-		}
-	}
-	return p
-}
-
-func buildWatchJob(cl *cephv1.CephCluster, observed OverviewState, node string, cm *corev1.ConfigMap) (*batchv1.Job, error) {
-	devices, err := reports.Devices(cm)
-	if err != nil {
-		return nil, err
-	}
-	req := wire.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: cm.Name, FSID: observed.Cluster.FSID, Pending: observed.Pending[node]}
-	req.Known = wire.Known(devices)
-	user := spec.PrepareUser(&cl.Spec)
-	// It sleeps for days, so it keeps the limits, which a quota may require, but reserves little.
-	user.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("16Mi")}
-	job, err := spec.NodeJobOf(observed.Cluster, spec.NodeJob{
-		Name: spec.WatchName(node), App: spec.WatchApp, Host: observed.Hosts[node], Command: "watch", Request: req, User: user, Retries: 6,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("building the Job that watches the disks of node %s: %w", node, err)
-	}
-	// It has no deadline, and with Never a reboot can leave its pod pending: see diagnose.LostSandbox.
-	job.Spec.Template.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
-	job.Labels[names.PendingReplacementsLabel] = reports.PendingHash(req.Pending)
-	return job, nil
 }
 
 // Teardown implements kit.Controller.

@@ -18,8 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// AdoptionRecord remembers the disks that the former operator left alone. It only ever allows more than its absence
-// does, so a prepare Job need not wait for it to be written.
+// AdoptionRecord remembers the disks that the former operator left alone. Without the record, at least as
+// many disks are withheld as with it, so a prepare Job need not wait for it to be written.
 const AdoptionRecord = record.InConfigMap[AdoptedStorage]("rook-ceph-osd-adoption-record")
 
 // AdoptedStorage is a cluster's storage at the time of its adoption.
@@ -50,9 +50,9 @@ type Adoption struct {
 	Selections map[string]wire.Selection
 }
 
-// of returns the part of a node's request that withholds disks. It is nil if the node has joined since the
+// adoptedFor returns the part of a node's request that withholds disks. It is nil if the node has joined since the
 // adoption, or is selected only by an edit.
-func (a Adoption) of(n selection.Node) *wire.Adopted {
+func (a Adoption) adoptedFor(n selection.Node) *wire.Adopted {
 	node, existed := a.Record.Nodes[n.Name]
 	original, selected := a.Selections[n.Name]
 	if existed && (selected || node.Scanned) {
@@ -61,7 +61,8 @@ func (a Adoption) of(n selection.Node) *wire.Adopted {
 	return nil
 }
 
-// isUnused is also true for a device that is not blank, or could not be read: either may change without an edit.
+// isUnused reports whether a device is neither in use nor about to become an OSD. That includes a device
+// that is not blank or could not be read, because either may change without an edit of the spec.
 func isUnused(d wire.Device) bool {
 	return d.Size > 0 && !slices.Contains([]wire.DeviceReason{wire.Selected, wire.InUse, wire.Mounted, wire.UnsupportedDeviceType}, d.Reason)
 }
@@ -88,21 +89,21 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			changed = true
 		}
 		for _, d := range report.Unused {
-			wouldBeWritten := d.Foreign == "" || slices.Contains(observed.Gone, d.Foreign)
+			wouldBeWritten := d.Foreign == "" || slices.Contains(observed.WipeableFSIDs, d.Foreign)
 			if d.Withheld && wouldBeWritten {
 				withheld = append(withheld, withheldDisk{Device: d, node: n.Name})
 			}
 		}
 	}
+	consented := len(withheld) > 0 && cl.Annotations[names.UseDisksAnnotation] == withheld.token()
 	switch {
-	case len(withheld) == 0:
-	case cl.Annotations[names.UseDisksAnnotation] == withheld.token():
+	case consented:
 		for _, d := range withheld {
-			next.Nodes[d.node] = next.Nodes[d.node].without(d.Device)
+			next.Nodes[d.node] = next.Nodes[d.node].afterConsentTo(d.Device)
 		}
 		changed = true
 		p.Events = []kit.Event{{Reason: "DisksReleased", Message: "the annotation " + names.UseDisksAnnotation + " allows the use of " + withheld.String()}}
-	default:
+	case len(withheld) > 0:
 		p.Conditions[0] = withheld.condition(cl)
 	}
 	if stored := observed.Adoption.Stored; stored == nil {
@@ -128,8 +129,8 @@ func firstScan(machine string, report Report) AdoptedNode {
 	return node
 }
 
-// without returns the node after the user has agreed to the use of d.
-func (n AdoptedNode) without(d wire.Device) AdoptedNode {
+// afterConsentTo returns the node after the user has agreed to the use of d.
+func (n AdoptedNode) afterConsentTo(d wire.Device) AdoptedNode {
 	agreed := device.Device{Serial: d.Serial, WWN: d.WWN, Size: d.Size}
 	n.Unused = slices.DeleteFunc(slices.Clone(n.Unused), func(u wire.UnusedDisk) bool { return u.MayBe(agreed) })
 	n.Consents++
@@ -143,7 +144,8 @@ type withheldDisk struct {
 
 type withheldDisks []withheldDisk
 
-// token identifies the list whatever the devices' names, so that a consent covers no disk that is found later.
+// token identifies exactly these disks, so that a consent covers no disk that is found later. It does not
+// depend on the devices' names.
 func (list withheldDisks) token() string {
 	var ids []string
 	for _, d := range list {

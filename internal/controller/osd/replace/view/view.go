@@ -61,9 +61,10 @@ type View struct {
 	Now       time.Time
 	Namespace string
 	Settings  settings.Settings
-	// Stored holds the cluster's identity and Ceph connection, Cluster the inputs for its pods.
-	Stored  access.Cluster
-	Cluster podspec.Cluster
+	// Cluster holds the cluster's identity and its live connection to Ceph.
+	Cluster access.Cluster
+	// PodInputs are the cluster-wide inputs for the pods of new OSDs.
+	PodInputs podspec.Cluster
 	// JobSettings are the user's pod settings for the Jobs.
 	JobSettings podspec.User
 	// Recheck is true while kit plans again, just before a step.
@@ -76,8 +77,8 @@ type View struct {
 	// Pods and Jobs are those of the namespace. Jobs is keyed by name.
 	Pods []corev1.Pod
 	Jobs map[string]*batchv1.Job
-	// Writers names the Job or pod that is using a host's disks, by hostname label.
-	Writers map[string]string
+	// DiskWriters names the Job or pod that is using a host's disks, by hostname label.
+	DiskWriters map[string]string
 	// Unreachable explains why the OSD map could not be read; "" if OSDMap is valid.
 	Unreachable string
 	OSDMap      cephosd.Map
@@ -97,8 +98,9 @@ func Read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster) (*View, 
 	return v, nil
 }
 
-// ReadFor is Read for the replacement of OSD id, whose Deployment is d. While kit plans again, what
-// concerns that OSD and its node is read live. The rest grows with the cluster, and comes from the cache.
+// ReadFor is Read for the replacement of OSD id, whose Deployment is d. During a recheck, the objects of
+// that OSD and its node are read live. The other objects come from the cache, because their number
+// grows with the cluster.
 func ReadFor(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, id int, d *appsv1.Deployment) (*View, error) {
 	var liveFor *plan.SavedState
 	var err error
@@ -122,22 +124,24 @@ func ReadFor(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, id in
 	return v, nil
 }
 
-// read builds a View without rows, in which the node of the replacement liveFor is read live unless that is nil.
+// read builds a View except for View.OSDs. Objects come from the cache. If liveFor is not nil, the
+// objects of that replacement and its node are then read again from the API server.
 func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor *plan.SavedState) (*View, error) {
 	v := &View{
 		Now: kit.Now(ctx), Namespace: cl.Namespace, Recheck: kube.BypassesCache(ctx), JobSettings: spec.PrepareUser(&cl.Spec),
 		Jobs: map[string]*batchv1.Job{},
 	}
 	var err error
-	if v.Stored, err = r.Open(ctx, cl); err != nil {
+	if v.Cluster, err = r.Open(ctx, cl); err != nil {
 		return nil, err
 	}
-	v.Settings = v.Stored.Settings
-	v.Budget = r.Budget(ctx, cl, v.Stored.Ceph)
-	if v.Cluster, err = rollout.ForNewOSDs(kube.BypassCache(ctx, false), r.Cache, v.Stored.Pods); err != nil {
+	v.Settings = v.Cluster.Settings
+	v.Budget = r.Budget(ctx, cl, v.Cluster.Ceph)
+	cachedCtx := AllowCache(ctx)
+	if v.PodInputs, err = rollout.ForNewOSDs(cachedCtx, r.Cache, v.Cluster.Pods); err != nil {
 		return nil, err
 	}
-	if err := v.readObjects(kube.BypassCache(ctx, false), r.Cache); err != nil {
+	if err := v.readObjects(cachedCtx, r.Cache); err != nil {
 		return nil, err
 	}
 	if liveFor != nil {
@@ -149,6 +153,9 @@ func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor 
 	return v, nil
 }
 
+// AllowCache returns a context whose reads come from the cache even during a recheck.
+func AllowCache(ctx context.Context) context.Context { return kube.BypassCache(ctx, false) }
+
 func (v *View) readObjects(ctx context.Context, c client.Reader) error {
 	podList, err := kube.List(ctx, c, &corev1.PodList{}, client.InNamespace(v.Namespace))
 	if err != nil {
@@ -159,7 +166,7 @@ func (v *View) readObjects(ctx context.Context, c client.Reader) error {
 	if err != nil {
 		return err
 	}
-	v.Writers = kube.DiskWriters(jobList.Items, v.Pods)
+	v.DiskWriters = kube.DiskWriters(jobList.Items, v.Pods)
 	for i := range jobList.Items {
 		v.Jobs[jobList.Items[i].Name] = &jobList.Items[i]
 	}
@@ -167,19 +174,19 @@ func (v *View) readObjects(ctx context.Context, c client.Reader) error {
 	return err
 }
 
-// join sets v.OSDs. The OSD controller reports an unreadable report; here its records are just unknown.
+// join sets v.OSDs. It skips the records of an unreadable node report; the osd controller reports that error.
 func (v *View) join(parser *inventory.Parser) {
-	v.OSDs, _ = parser.Join(v.Objects, v.Cluster.FSID)
+	v.OSDs, _ = parser.Join(v.Objects, v.PodInputs.FSID)
 	v.OSDs.AddCeph(v.OSDMap)
 }
 
 // readOSDMap reads the OSD map, or sets v.Unreachable.
 func (v *View) readOSDMap(ctx context.Context) {
-	m, err := cephosd.Recent(ctx, v.Stored.Recent())
+	m, err := cephosd.Recent(ctx, v.Cluster.Recent())
 	switch {
 	case err != nil:
 		v.Unreachable = err.Error()
-	case m.FSID != v.Stored.Identity.FSID:
+	case m.FSID != v.Cluster.Identity.FSID:
 		v.Unreachable = "the OSD map belongs to cluster " + m.FSID
 	default:
 		v.OSDMap = m
@@ -190,7 +197,7 @@ func (v *View) readOSDMap(ctx context.Context) {
 func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
 	for _, r := range v.OSDs[id].Disks {
 		if r.UUID == uuid && !v.fromOtherNode(r, d) {
-			if r.Volumes != nil {
+			if r.OnPVC() {
 				r = v.withNode(r)
 			}
 			return r, true
@@ -204,14 +211,19 @@ func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool)
 	return v.withNode(r), true
 }
 
-// fromOtherNode reports whether a node claims an OSD whose Deployment is pinned to another. Only the osd
-// controller follows a moved disk.
+// fromOtherNode reports whether r was reported by another node than the one that d is pinned to. Only
+// the osd controller follows a moved disk.
 func (v *View) fromOtherNode(r reports.Record, d *appsv1.Deployment) bool {
-	return d != nil && r.Volumes == nil && v.Nodes[r.Node] != nil && spec.HostOf(d) != "" && spec.HostOf(d) != r.Host
+	if d == nil || r.OnPVC() {
+		return false
+	}
+	reporterExists := v.Nodes[r.Node] != nil
+	pinnedHost := spec.HostOf(d)
+	return reporterExists && pinnedHost != "" && pinnedHost != r.Host
 }
 
-// AnyRecord is Record, but falls back to what Rook recorded, which names no disk. That is all there
-// is of an OSD whose disk failed before adoption, and enough to remove it.
+// AnyRecord is Record, but falls back to Rook's record, which names no disk. An OSD whose disk failed
+// before adoption has no other record, and Rook's is enough to remove the OSD.
 func (v *View) AnyRecord(id int, d *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
 	if r, ok := v.Record(id, d, uuid, destroyed); ok {
 		return r, true
