@@ -5,13 +5,10 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -20,105 +17,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
-
-// Names of the PDBs, part of the compatibility contract.
-const (
-	OSDPDB = "rook-ceph-osd"
-	MonPDB = "rook-ceph-mon-pdb"
-)
-
-func (s *State) recoveredRecord() string {
-	if s.pdb == nil {
-		return ""
-	}
-	return s.pdb.Annotations[names.RecoveredOSDsAnnotation]
-}
-
-// desiredRecoveredRecord returns the next value of names.RecoveredOSDsAnnotation.
-func (s *State) desiredRecoveredRecord() string {
-	if s.pgs == nil {
-		return s.recoveredRecord()
-	}
-	var boots []string
-	for i, o := range s.osdMap.OSDs {
-		if !s.daemons[i].recovered {
-			continue
-		}
-		// Without a PDB, being out has stood in for the recovery, so the PGs must confirm it.
-		if s.pdb != nil || s.pgs.Except(pg.Redundant) == "" {
-			boots = append(boots, lastBoot(o))
-		}
-	}
-	return strings.Join(boots, " ")
-}
-
-// Labels of pods, part of the compatibility contract.
-const monLabel = "mon"
-
-func (s *State) podLabels() map[string]string {
-	return map[string]string{"app": s.kind.App(), names.ClusterLabel: s.budget.Cluster.Namespace}
-}
-
-// desiredPDB covers all daemons but the exempt and protected ones, so that it covers a new one at once. It keeps
-// Kubernetes' default for unready pods, because such a daemon may still serve.
-func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDisruptionBudget {
-	selector := &metav1.LabelSelector{MatchLabels: s.podLabels()}
-	pdb := &policyv1.PodDisruptionBudget{
-		ObjectMeta: s.budget.meta(pdbOf(s.kind), ""),
-		Spec:       policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt(maxUnavailable)), Selector: selector},
-	}
-	if s.pdb != nil {
-		pdb.ResourceVersion = s.pdb.ResourceVersion
-	}
-	if recovered := s.desiredRecoveredRecord(); recovered != "" {
-		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.RecoveredOSDsAnnotation, recovered)
-	}
-	ids := metav1.LabelSelectorRequirement{Key: names.OSDIDLabel, Operator: metav1.LabelSelectorOpNotIn}
-	if s.kind == names.OSD {
-		pdb.Labels = s.podLabels()
-	} else {
-		// A canary has no scalable controller, so Kubernetes could not count the expected pods and
-		// would deny every eviction.
-		ids.Key = monLabel
-		selector.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: names.MonCanaryLabel, Operator: metav1.LabelSelectorOpDoesNotExist}}
-	}
-	for _, d := range exempt {
-		ids.Values = append(ids.Values, idOf(d.name))
-	}
-	if len(s.protected) > 0 {
-		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.ProtectedOSDsAnnotation, strings.Join(sets.List(s.protected), " "))
-		ids.Values = append(ids.Values, sets.List(s.protected)...)
-	}
-	if len(ids.Values) > 0 {
-		selector.MatchExpressions = append(selector.MatchExpressions, ids)
-	}
-	return pdb
-}
-
-func pdbOf(k names.DaemonType) string {
-	return map[names.DaemonType]string{names.OSD: OSDPDB, names.Mon: MonPDB}[k]
-}
-
-// foreignEdit names the change to a PDB that applying cannot undo, or returns "".
-func foreignEdit(pdb *policyv1.PodDisruptionBudget) string {
-	switch {
-	case kube.Skipped(pdb):
-		return "the label " + names.DoNotReconcileLabel
-	case pdb.Spec.MinAvailable != nil:
-		return "minAvailable"
-	}
-	return ""
-}
-
-func (s *State) planPDB(maxUnavailable int, exempt []daemon) kit.Plan {
-	if s.pdb != nil && foreignEdit(s.pdb) != "" && !kube.Skipped(s.pdb) {
-		return kit.Plan{Delete: []kit.Object{s.pdb}} // the next reconcile recreates it
-	}
-	for _, d := range exempt {
-		s.protected.Delete(idOf(d.name))
-	}
-	return kit.Plan{Apply: append([]kit.Object{s.desiredPDB(maxUnavailable, exempt)}, s.protectedPDB()...)}
-}
 
 // Evictions is what a node drain may do to the OSDs.
 type Evictions struct {
@@ -333,14 +231,6 @@ func (b Budget) NoEvictions(ctx context.Context) (kit.Plan, error) {
 		}
 	}
 	return p, nil
-}
-
-// maxUnavailable returns the PDB's maxUnavailable, or -1.
-func (s *State) maxUnavailable() int {
-	if s.pdb == nil || s.pdb.Spec.MaxUnavailable == nil {
-		return -1
-	}
-	return s.pdb.Spec.MaxUnavailable.IntValue()
 }
 
 func (s *State) noOut() map[string]bool {

@@ -1,0 +1,81 @@
+package budget
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+)
+
+// readNodes sets daemon.node and daemon.cordoned.
+func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) error {
+	nodes, err := kube.List(ctx, s.budget.Cache, &corev1.NodeList{})
+	if err != nil {
+		return fmt.Errorf("listing nodes: %w", err)
+	}
+	var cordoned []*corev1.Node
+	byHostname := map[string]string{}
+	for i := range nodes.Items {
+		if n := &nodes.Items[i]; n.Spec.Unschedulable {
+			cordoned = append(cordoned, n)
+			byHostname[n.Labels[corev1.LabelHostname]] = n.Name
+		}
+	}
+	// An evicted pod leaves no trace of its node. The likeliest one has lost some of its OSDs, but not all.
+	left := map[string]int{}
+	for _, pods := range podsOf {
+		left[pods[0].Spec.NodeName]++
+	}
+	rank := func(n *corev1.Node) int { return cmp.Or(left[n.Name], len(podsOf)+1) }
+	slices.SortFunc(cordoned, func(a, b *corev1.Node) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Name, b.Name)) })
+	for i := range s.daemons {
+		d := &s.daemons[i]
+		deployment := s.deployments[deploymentOf(d.name)]
+		if deployment == nil {
+			continue
+		}
+		d.node = deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+		if d.node != "" {
+			d.cordoned = byHostname[d.node]
+			continue
+		}
+		for _, p := range podsOf[d.name] {
+			d.node = max(d.node, p.Spec.NodeName)
+		}
+		d.cordoned = cordonOfPortable(deployment, podsOf[d.name], cordoned)
+	}
+	return nil
+}
+
+// cordonOfPortable returns the cordoned node that a portable OSD is on or may have been evicted from,
+// or "". One that fails on another node is not waiting for a drain.
+func cordonOfPortable(d *appsv1.Deployment, pods []*corev1.Pod, cordoned []*corev1.Node) string {
+	evicted := !kube.RolledOut(d) && diagnose.Deployment(d, nil) == "" && ptr.Deref(d.Spec.Replicas, 1) > 0
+	for _, p := range pods {
+		if slices.ContainsFunc(cordoned, func(n *corev1.Node) bool { return n.Name == p.Spec.NodeName }) {
+			return p.Spec.NodeName
+		}
+		failsOnOtherNode := p.Spec.NodeName != "" && diagnose.Pod(p) != ""
+		if failsOnOtherNode {
+			evicted = false
+		}
+	}
+	if !evicted {
+		return ""
+	}
+	affinity := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: d.Spec.Template.Spec})
+	for _, n := range cordoned {
+		if fits, _ := affinity.Match(n); fits {
+			return n.Name
+		}
+	}
+	return ""
+}
