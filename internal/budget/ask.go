@@ -16,7 +16,7 @@ import (
 
 // AskMons decides a request about the mons in the monmap.
 func (b Budget) AskMons(ctx context.Context, r Request) (Answer, error) {
-	s, err := b.read(ctx, names.Mon, b.Live)
+	s, err := b.readKubernetes(ctx, names.Mon, b.Live)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -25,14 +25,14 @@ func (b Budget) AskMons(ctx context.Context, r Request) (Answer, error) {
 		return Answer{}, err
 	}
 	for _, m := range quorum.Monmap.Mons {
-		s.add(daemon{name: string(names.Mon) + "." + m.Name, up: quorum.In(m.Name)})
+		s.addDaemon(daemon{name: string(names.Mon) + "." + m.Name, up: quorum.In(m.Name)})
 	}
 	return s.Ask(ctx, r)
 }
 
 // AskMgrs decides a request about the mgrs with these IDs. Leave out those that cannot be expected to run.
 func (b Budget) AskMgrs(ctx context.Context, ids []string, r Request) (Answer, error) {
-	s, err := b.read(ctx, names.Mgr, b.Live)
+	s, err := b.readKubernetes(ctx, names.Mgr, b.Live)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -41,14 +41,14 @@ func (b Budget) AskMgrs(ctx context.Context, ids []string, r Request) (Answer, e
 		return Answer{}, err
 	}
 	for _, id := range ids {
-		s.add(daemon{name: string(names.Mgr) + "." + id, up: m.Runs(id)})
+		s.addDaemon(daemon{name: string(names.Mgr) + "." + id, up: m.Runs(id)})
 	}
 	return s.Ask(ctx, r)
 }
 
 // AskGateways decides a request about the NVMe-oF gateways with these Deployments. Nil means the whole group.
 func (b Budget) AskGateways(ctx context.Context, group nvmegw.Group, deployments []string, r Request) (Answer, error) {
-	s, err := b.read(ctx, names.NVMeOF, b.Live)
+	s, err := b.readKubernetes(ctx, names.NVMeOF, b.Live)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -58,11 +58,11 @@ func (b Budget) AskGateways(ctx context.Context, group nvmegw.Group, deployments
 	}
 	for _, g := range m.Gateways {
 		if g.Switching() {
-			s.switching = g.Name
+			s.switchingGateway = g.Name
 		}
 		inWholeGroup := deployments == nil && m.Registered(g.Name)
 		if inWholeGroup || slices.Contains(deployments, g.Name) {
-			s.add(daemon{name: Gateway(g.Name), up: g.State == nvmegw.Available})
+			s.addDaemon(daemon{name: Gateway(g.Name), up: g.State == nvmegw.Available})
 		}
 	}
 	return s.Ask(ctx, r)
@@ -77,7 +77,8 @@ func (b Budget) AskOSDs(ctx context.Context, r Request) (Answer, error) {
 	return s.Ask(ctx, r)
 }
 
-// okToStop asks about the requested OSDs together with those of their domain that Ceph may still count on.
+// okToStop asks Ceph about the requested OSDs, together with the OSDs of their failure domain that may be gone
+// without Ceph having noticed. In stretch mode it also requires each PG to keep a replica in both zones.
 func (s *State) okToStop(ctx context.Context, r Request) (cephosd.StopAnswer, error) {
 	q := s.question(r)
 	if len(q.asked) < len(r.Daemons) {
@@ -85,7 +86,7 @@ func (s *State) okToStop(ctx context.Context, r Request) (cephosd.StopAnswer, er
 	}
 	mayBeGone := func(d daemon) bool {
 		evictable := r.eviction && d.exempt
-		return d.stopping() || d.unreported || !d.up || evictable
+		return d.stopping() || d.statsOutdated || !d.up || evictable
 	}
 	var ids []int
 	for _, d := range slices.Concat(q.asked, where(q.domain, mayBeGone)) {

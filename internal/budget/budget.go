@@ -79,8 +79,8 @@ type Request struct {
 
 	// eviction marks the request of a node drain.
 	eviction bool
-	// exceptDoubtful limits a request without daemons to the OSDs that are not doubtful.
-	exceptDoubtful bool
+	// exceptProtected limits a request without daemons to the OSDs that need no protection. See daemon.needsProtection.
+	exceptProtected bool
 }
 
 // Answer is the reply to a Request.
@@ -104,6 +104,7 @@ func (s *State) Ask(ctx context.Context, r Request) (Answer, error) {
 	return Answer{Claim: s.claim(r)}, nil
 }
 
+// refusal returns why the daemons must not stop, or nil. It asks ok-to-stop only if every other check passes.
 func (s *State) refusal(ctx context.Context, r Request) (*kit.Wait, error) {
 	if s.kind != names.OSD || r.IgnorePGs || s.question(r).servesNothing() {
 		return s.decide(r, nil), nil

@@ -20,7 +20,8 @@ import (
 type question struct {
 	*State
 	Request
-	// asked are the daemons of the request, domain all of their failure domains, and elsewhere the rest.
+	// asked holds the daemons of the request, domain every daemon of their failure domains, including the asked
+	// ones, and elsewhere the daemons of all other domains.
 	asked, domain, elsewhere []daemon
 	// okToStop is Ceph's answer for OSDs, or nil before it is asked.
 	okToStop *cephosd.StopAnswer
@@ -71,8 +72,9 @@ func (s *State) question(r Request) question {
 		asked[name] = true
 	}
 	q := question{State: s, Request: r, asked: where(s.daemons, func(d daemon) bool { return asked[d.name] })}
+	// A request is for one failure domain, that of its first daemon. Only a drained node can span several.
 	domains := domainsOf(q.asked[:min(len(q.asked), 1)])
-	if r.eviction { // a node can have several
+	if r.eviction {
 		domains = domainsOf(q.asked)
 	}
 	for _, d := range s.daemons {
@@ -85,31 +87,33 @@ func (s *State) question(r Request) question {
 	return q
 }
 
-// servesNothing reports whether stopping the daemons changes nothing. A mon or OSD that is down but runs
-// may be back at any moment. A gateway may need the restart to serve at all.
+// servesNothing reports whether the requested daemons are out of service already, so that no check applies.
+// A mon or OSD that is down but has a ready pod does not qualify, because it may be back at any moment.
+// A gateway that is not AVAILABLE does, because it may need the restart to serve at all.
 func (q question) servesNothing() bool {
 	if q.kind == names.NVMeOF {
 		return !slices.ContainsFunc(q.asked, isUp)
 	}
 	harmless := func(d daemon) bool {
 		stoppedForGood := q.Permanent && !d.up && d.unready // its key no longer matters
-		return d.idle() || stoppedForGood
+		return d.fullyStopped() || stoppedForGood
 	}
 	return len(q.asked) > 0 && len(where(q.asked, harmless)) == len(q.asked)
 }
 
+// noStopElsewhere refuses while a daemon of another failure domain is stopping and Ceph has not noticed.
 func noStopElsewhere(q question) *kit.Wait {
 	stopping := where(q.elsewhere, daemon.stopping)
 	switch {
 	case len(stopping) == 0:
 		return nil
-	case stopping[0].granted:
+	case stopping[0].stopPending:
 		return &kit.Wait{Reason: ReasonHeld, Object: stopping[0].name, Message: stopping[0].holder + " is about to stop " + stopping[0].name}
 	}
 	return &kit.Wait{Reason: ReasonHeld, Object: stopping[0].name, Message: "Ceph still counts on " + describe(stopping) + ", whose pod is not ready"}
 }
 
-// noEvictionElsewhere covers the stops that Kubernetes can make without asking.
+// noEvictionElsewhere refuses while Kubernetes could evict a daemon of another failure domain, or may just have done so.
 func noEvictionElsewhere(q question) *kit.Wait {
 	if q.pdb == nil {
 		return nil
@@ -123,7 +127,7 @@ func noEvictionElsewhere(q question) *kit.Wait {
 		w.Blocked = true
 	case len(exempt) > 0:
 		w.Message = w.Object + " allows the eviction of " + describe(exempt)
-	case q.evicting && !q.eviction:
+	case q.evictionInFlight && !q.eviction:
 		w.Message = w.Object + " has just changed, or allowed an eviction"
 	default:
 		return nil
@@ -131,33 +135,34 @@ func noEvictionElsewhere(q question) *kit.Wait {
 	return w
 }
 
+// keysOpenVolumes refuses to stop an encrypted OSD that might not start again.
 func keysOpenVolumes(q question) *kit.Wait {
 	candidates := q.asked
 	if len(q.Daemons) == 0 {
 		candidates = q.daemons
 	}
-	locked := where(candidates, func(d daemon) bool { return d.locked })
-	if len(locked) == 0 || q.Permanent || q.exceptDoubtful {
+	inDoubt := where(candidates, func(d daemon) bool { return d.keyInDoubt })
+	if len(inDoubt) == 0 || q.Permanent || q.exceptProtected {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonKey, Object: locked[0].name, Blocked: true, Message: describe(locked) + " could not start again: " + osdkey.Unavailable}
+	return &kit.Wait{Reason: ReasonKey, Object: inDoubt[0].name, Blocked: true, Message: describe(inDoubt) + " could not start again: " + osdkey.Unavailable}
 }
 
-// noDrainElsewhere also holds for a caller that ignores the PGs.
+// noDrainElsewhere refuses while a drain keeps OSDs of another failure domain down, even if the request ignores the PGs.
 func noDrainElsewhere(q question) *kit.Wait {
-	drained := where(q.elsewhere, func(d daemon) bool { return d.missing() && d.cordoned != "" })
-	madeUpFor := !q.IgnorePGs && q.unaffected()
-	if len(drained) == 0 || madeUpFor {
+	drained := where(q.elsewhere, func(d daemon) bool { return d.missing() && d.cordonedNode != "" })
+	harmless := !q.IgnorePGs && q.degradedPGsUnaffected()
+	if len(drained) == 0 || harmless {
 		return nil
 	}
-	node := drained[0].cordoned
+	node := drained[0].cordonedNode
 	return &kit.Wait{
 		Reason: ReasonHeld, Object: "Node " + node, Message: fmt.Sprintf("the drain of node %s has stopped %s", node, kit.Few(namesOf(drained))),
 		Hint: "uncordon " + node + " when its maintenance is over",
 	}
 }
 
-// bothZonesServe is needed because Ceph lowers min_size to 1 without a zone, so ok-to-stop would agree.
+// bothZonesServe refuses in degraded stretch mode. Ceph then lowers min_size to 1, so ok-to-stop would agree.
 func bothZonesServe(q question) *kit.Wait {
 	if q.osdMap.StretchMode.Degraded == 0 {
 		return nil
@@ -165,8 +170,8 @@ func bothZonesServe(q question) *kit.Wait {
 	return &kit.Wait{Reason: ReasonZoneLost, Message: "writes would go to a single replica until both zones have recovered"}
 }
 
-// cleanIfRequired protects an OSD that is out. Ceph calls it safe to destroy as soon as no PG maps to
-// it, which is before the PGs have copied their objects if they recover from their logs.
+// cleanIfRequired waits for clean PGs if the request asks for that, or is permanent. Ceph calls an OSD that is out
+// safe to destroy as soon as no PG maps to it. PGs that recover from their logs may not have copied its objects by then.
 func cleanIfRequired(q question) *kit.Wait {
 	unclean := q.pgs.Except(pg.Clean)
 	required := q.Permanent || q.RequireClean
@@ -181,10 +186,10 @@ func cleanIfRequired(q question) *kit.Wait {
 }
 
 // noRecoveryFromOutage waits while a recovery is making inactive PGs active again. ok-to-stop ignores the
-// OSDs that they are recovering to.
+// OSDs that these PGs are recovering to.
 func noRecoveryFromOutage(q question) *kit.Wait {
 	inactive := q.pgs.Except(func(state string) bool { return !pg.AwaitsRecovery(state) })
-	if inactive == "" || q.unaffected() || q.okToStop == nil { // Ceph's refusal, which names the PGs, comes first
+	if inactive == "" || q.degradedPGsUnaffected() || q.okToStop == nil { // Ceph's refusal, which names the PGs, comes first
 		return nil
 	}
 	return &kit.Wait{Reason: ReasonOSD, Message: "inactive PGs wait for a recovery (" + inactive + ")"}
@@ -197,8 +202,8 @@ func redundancyRestored(q question) *kit.Wait {
 	alreadyOpen := len(down) == 0 && slices.ContainsFunc(q.domain, daemon.missing)
 	// The first eviction does not ask ok-to-stop, so pgHealthyRegex must not excuse a missing OSD.
 	unguarded := len(q.Daemons) == 0 && len(down) > 0 && q.pgs.Except(pg.Redundant) != ""
-	restored := q.redundant() && !unguarded
-	if restored || alreadyOpen || q.unaffected() {
+	restored := q.pgsHealthy() && !unguarded
+	if restored || alreadyOpen || q.degradedPGsUnaffected() {
 		return nil
 	}
 	states := cmp.Or(q.pgs.Except(pg.Redundant), q.pgs.Except(q.isHealthy))
@@ -213,21 +218,22 @@ func redundancyRestored(q question) *kit.Wait {
 	return w
 }
 
-// unaffected reports whether the PGs that lack copies can do without the requested OSDs.
-func (q question) unaffected() bool {
-	userDecides := q.eviction && q.healthy != nil
-	if !q.located || userDecides || slices.ContainsFunc(q.elsewhere, daemon.awaited) {
+// degradedPGsUnaffected reports whether the PGs that lack copies are known not to depend on the requested OSDs.
+func (q question) degradedPGsUnaffected() bool {
+	userDecides := q.eviction && q.healthyRegex != nil
+	if !q.degradedLocated || userDecides || slices.ContainsFunc(q.elsewhere, daemon.awaited) {
 		return false
 	}
 	if len(q.Daemons) == 0 {
-		return q.exceptDoubtful
+		return q.exceptProtected
 	}
-	return !slices.ContainsFunc(q.asked, func(d daemon) bool { return d.needed })
+	return !slices.ContainsFunc(q.asked, func(d daemon) bool { return d.neededByDegraded })
 }
 
-// statisticsCurrent is needed because OSDs report their PGs only every five seconds.
+// statisticsCurrent refuses while the PG statistics miss a start or stop in another failure domain. OSDs report
+// their PGs only every five seconds.
 func statisticsCurrent(q question) *kit.Wait {
-	unreported := where(q.elsewhere, isUnreported)
+	unreported := where(q.elsewhere, hasOutdatedStats)
 	if len(unreported) == 0 {
 		return nil
 	}
@@ -237,27 +243,28 @@ func statisticsCurrent(q question) *kit.Wait {
 	}
 }
 
+// pgsStayActive passes on a refusal of ok-to-stop, except where waiting cannot help.
 func pgsStayActive(q question) *kit.Wait {
 	if q.okToStop == nil || q.okToStop.OK {
 		return nil
 	}
-	bad := slices.Concat(q.okToStop.BadInactive, q.okToStop.BadAlready, q.okToStop.Unknown)
-	if len(bad) == 0 {
+	inactive := slices.Concat(q.okToStop.BadInactive, q.okToStop.BadAlready, q.okToStop.Unknown)
+	if len(inactive) == 0 {
 		return &kit.Wait{Reason: ReasonOSD, Message: "ok-to-stop refuses without naming a PG"}
 	}
 	tinyCluster := len(q.osdMap.OSDs) < 3 && len(where(q.daemons, isUp)) == len(q.osdMap.OSDs) && q.pgs.AllClean()
 	if q.AcceptOutage && tinyCluster && len(q.asked) == 1 {
 		return nil
 	}
-	if q.eviction { // such a pool would otherwise block every drain forever
-		bad = slices.DeleteFunc(bad, q.toleratesNoFailure)
+	if q.eviction { // a pool that tolerates no failure would otherwise block every drain forever
+		inactive = slices.DeleteFunc(inactive, q.toleratesNoFailure)
 	}
-	if len(bad) == 0 {
+	if len(inactive) == 0 {
 		return nil
 	}
-	slices.Sort(bad)
-	w := &kit.Wait{Reason: ReasonOSD, Message: "pgs " + kit.Few(slices.Compact(bad)) + " would be inactive"}
-	if pool, ok := q.poolOf(bad[0]); ok && len(domainsOf(q.asked)) > 1 {
+	slices.Sort(inactive)
+	w := &kit.Wait{Reason: ReasonOSD, Message: "pgs " + kit.Few(slices.Compact(inactive)) + " would be inactive"}
+	if pool, ok := q.poolOf(inactive[0]); ok && len(domainsOf(q.asked)) > 1 {
 		w.Hint = fmt.Sprintf("if pool %q keeps several copies on one node, give it a larger failureDomain", pool.Name)
 	}
 	return w
@@ -279,47 +286,48 @@ func (s *State) poolOf(pgID string) (cephosd.Pool, bool) {
 	return cephosd.Pool{}, false
 }
 
-func (q question) redundant() bool { return q.pgs.Except(q.isHealthy) == "" }
+func (q question) pgsHealthy() bool { return q.pgs.Except(q.isHealthy) == "" }
 
-// isHealthy follows pgHealthyRegex for evictions. For other stops it can only accept further states.
+// isHealthy reports whether a PG state allows a stop. For an eviction, pgHealthyRegex replaces the default of
+// full redundancy. For other stops, it can only accept further states.
 func (q question) isHealthy(state string) bool {
-	if q.healthy == nil {
+	if q.healthyRegex == nil {
 		return pg.Redundant(state)
 	}
 	if q.eviction {
-		return q.healthy.MatchString(state)
+		return q.healthyRegex.MatchString(state)
 	}
-	return q.healthy.MatchString(state) || pg.Redundant(state)
+	return q.healthyRegex.MatchString(state) || pg.Redundant(state)
 }
 
-// lastInZone returns the PGs that would have no running replica left in a zone without the OSDs. In
-// stretch mode they would be inactive, but ok-to-stop only counts replicas.
+// lastInZone returns the PGs that would lose their last running replica in a zone if the OSDs with these IDs stopped.
+// In stretch mode such a PG becomes inactive, but ok-to-stop only counts replicas.
 func lastInZone(tree cephosd.Tree, zoneType int, pgs []pg.PG, ids []int) []string {
-	var zone map[string]string
+	var zoneOf map[string]string
 	if i := slices.IndexFunc(tree.Nodes, func(n cephosd.Node) bool { return n.TypeID == zoneType }); i >= 0 {
-		zone = tree.Buckets(tree.Nodes[i].Type)
+		zoneOf = tree.Buckets(tree.Nodes[i].Type)
 	}
-	stays := map[int]bool{}
+	staysUp := map[int]bool{}
 	for _, n := range tree.Nodes {
-		stays[n.ID] = n.Status == "up" && !slices.Contains(ids, n.ID)
+		staysUp[n.ID] = n.Status == "up" && !slices.Contains(ids, n.ID)
 	}
-	var bad []string
+	var inactive []string
 	for _, p := range pgs {
 		stopsLastReplica := func(id int) bool {
-			staysInZone := func(other int) bool { return stays[other] && zone[ceph.OSDName(other)] == zone[ceph.OSDName(id)] }
+			staysInZone := func(other int) bool { return staysUp[other] && zoneOf[ceph.OSDName(other)] == zoneOf[ceph.OSDName(id)] }
 			return slices.Contains(ids, id) && !slices.ContainsFunc(p.Acting, staysInZone)
 		}
 		if slices.ContainsFunc(p.Acting, stopsLastReplica) {
-			bad = append(bad, p.ID)
+			inactive = append(inactive, p.ID)
 		}
 	}
-	return bad
+	return inactive
 }
 
 // monReturnLimit is longer than a default failover takes, so a mon that is still missing has found no node.
 const monReturnLimit = 30 * time.Minute
 
-// otherMonsInQuorum ignores the mons that the operator cannot bring back.
+// otherMonsInQuorum waits for the other mons to be in quorum, except for those that the operator cannot bring back.
 func otherMonsInQuorum(q question) *kit.Wait {
 	out := where(q.elsewhere, func(d daemon) bool { return !d.up && !d.skipped && !d.longGone })
 	if len(out) == 0 || q.Permanent {
@@ -349,7 +357,7 @@ func anotherMgrRuns(q question) *kit.Wait {
 	return &kit.Wait{Reason: ReasonMgr, Object: q.elsewhere[0].name, Message: describe(q.elsewhere) + " is not running"}
 }
 
-// anotherPathRemains lets a single gateway interrupt I/O.
+// anotherPathRemains refuses to stop the last AVAILABLE gateways. A group with no other gateway has to accept the outage.
 func anotherPathRemains(q question) *kit.Wait {
 	if len(q.elsewhere) == 0 || slices.ContainsFunc(q.elsewhere, isUp) {
 		return nil
@@ -366,8 +374,8 @@ func LastPath(prefix string) *kit.Wait {
 }
 
 func noPathSwitches(q question) *kit.Wait {
-	if q.switching == "" || len(q.elsewhere) == 0 {
+	if q.switchingGateway == "" || len(q.elsewhere) == 0 {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonSwitching, Message: "waiting for the failover or failback of " + q.switching}
+	return &kit.Wait{Reason: ReasonSwitching, Message: "waiting for the failover or failback of " + q.switchingGateway}
 }

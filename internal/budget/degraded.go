@@ -13,14 +13,15 @@ import (
 )
 
 // This file finds the OSDs on which PGs that lack copies depend. A recovery in another device class, or a
-// pool that is undersized for good, then holds only those.
+// pool that is undersized for good, then keeps only those OSDs from stopping.
 
-// locateDegraded sets daemon.needed, and what follows from the PGs for the OSDs that are down.
+// locateDegraded sets daemon.neededByDegraded for the OSDs that are up, and statsOutdated and recovered for the others.
+// If it cannot tell which OSDs are needed, it leaves degradedLocated false, and every OSD counts as needed.
 func (s *State) locateDegraded(ctx context.Context, stat pg.Stat) error {
 	if err := s.findUnreportedStarts(ctx); err != nil {
 		return err
 	}
-	if s.recoveryHoldsAll(stat) {
+	if s.recoveryNeedsAllOSDs(stat) {
 		return nil
 	}
 	all, err := pg.New(s.budget.Ceph).Dump(ctx)
@@ -42,7 +43,7 @@ func (s *State) locateDegraded(ctx context.Context, stat pg.Stat) error {
 		pool, ok := s.poolOf(p.ID)
 		switch {
 		case !ok || p.Has("unknown"):
-			return nil // it may be on any OSD
+			return nil // the PG may be on any OSD
 		case !atRest(p):
 			recoveringRules.Insert(pool.CrushRule)
 			needed.Insert(p.Acting...)
@@ -51,7 +52,7 @@ func (s *State) locateDegraded(ctx context.Context, stat pg.Stat) error {
 		}
 	}
 	if !degraded {
-		return nil // the summary is of another moment
+		return nil // the PGs have changed since stat was read
 	}
 	// A recovery also reads from OSDs that the PG has left.
 	for rule := range recoveringRules {
@@ -60,20 +61,21 @@ func (s *State) locateDegraded(ctx context.Context, stat pg.Stat) error {
 	for i, o := range s.osdMap.OSDs {
 		d := &s.daemons[i]
 		if d.up {
-			d.needed = needed.Has(o.ID)
+			d.neededByDegraded = needed.Has(o.ID)
 			continue
 		}
-		d.unreported = mapped.Has(o.ID)
-		madeUpFor := d.out && !d.unreported && len(needed) == 0
-		d.recovered = d.recovered || madeUpFor
+		d.statsOutdated = mapped.Has(o.ID)
+		if d.out && !d.statsOutdated && len(needed) == 0 {
+			d.recovered = true
+		}
 	}
-	s.located = true
+	s.degradedLocated = true
 	return nil
 }
 
-// recoveryHoldsAll reports whether a pool recovers, and every pool can use every OSD. The list of all PGs, which
+// recoveryNeedsAllOSDs reports whether a pool recovers, and every pool can use every OSD. The list of all PGs, which
 // has megabytes in a large cluster, would then add nothing.
-func (s *State) recoveryHoldsAll(stat pg.Stat) bool {
+func (s *State) recoveryNeedsAllOSDs(stat pg.Stat) bool {
 	recovers := func(c pg.Count) bool { return !pg.Redundant(c.Name) && !atRest(pg.PG{State: c.Name}) }
 	if !slices.ContainsFunc(stat.ByState, recovers) {
 		return false

@@ -1,7 +1,6 @@
 package budget
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -22,7 +21,7 @@ import (
 type Evictions struct {
 	// Plan updates the PDBs.
 	Plan kit.Plan
-	// Closed is why not every OSD may be evicted, or nil. If Protected names any OSDs, it holds only those.
+	// Closed is why not every OSD may be evicted, or nil. If Protected names any OSDs, Closed applies only to those.
 	Closed    *kit.Wait
 	Protected []string
 	// Down lists the failure domains that lack an OSD. Draining lists those of the node whose drain has
@@ -43,7 +42,7 @@ const openTimeout = 5 * time.Second
 // because some tools cordon all nodes before they drain any. The rest of that node follows once Ceph can
 // spare it. A failed read is returned as a refusal.
 func (b Budget) Evictions(ctx context.Context) Evictions {
-	s, err := b.read(ctx, names.OSD, b.Cache)
+	s, err := b.readKubernetes(ctx, names.OSD, b.Cache)
 	if err != nil {
 		return Evictions{Plan: b.closeFromCache(ctx), Closed: Unanswered("an OSD", err)}
 	}
@@ -66,27 +65,28 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 		return e
 	}
 	down := domainsOf(where(s.daemons, daemon.absent))
-	node := s.drainedNode(down)
+	drained := s.osdsOfDrainedNode(down)
 	e.Down = sets.List(down)
-	draining := domainsOf(node)
+	draining := domainsOf(drained)
 	e.Draining = slices.Concat(sets.List(draining.Intersection(down)), sets.List(draining.Difference(down)))
 	var granted []daemon
 	switch {
 	case pgErr != nil:
 		e.Blocked = e.Closed
-	case len(node) > 0:
-		granted, e.Blocked = s.askForDrain(ctx, node)
+	case len(drained) > 0:
+		granted, e.Blocked = s.askForDrain(ctx, drained)
 	default:
 		protected, ok := s.toProtect(ctx)
-		if ok && len(protected) == 0 {
+		if !ok {
+			break // the PDB stays closed for all OSDs
+		}
+		if len(protected) == 0 {
 			return Evictions{Plan: s.planOpen(nil), NoOut: e.NoOut}
 		}
-		if ok {
-			e.Plan = s.planOpen(protected)
-			e.Protected = namesOf(protected)
-			e.Waiting = waitingNodes(protected)
-			return e
-		}
+		e.Plan = s.planOpen(protected)
+		e.Protected = namesOf(protected)
+		e.Waiting = waitingNodes(protected)
+		return e
 	}
 	exempt := sets.New(namesOf(slices.Concat(granted, where(s.daemons, daemon.released)))...)
 	e.Plan = s.planPDB(0, where(s.daemons, func(d daemon) bool { return exempt.Has(d.name) }))
@@ -122,48 +122,54 @@ func (d daemon) absent() bool {
 	return d.missing() || unnoticed
 }
 
-// drainedNode returns the OSDs of one cordoned node in a failure domain that lacks an OSD, if there is any. It
+// osdsOfDrainedNode returns the OSDs of one cordoned node in a failure domain that lacks an OSD, if there is any. It
 // prefers a node with OSDs left to evict, and then one that has lost an OSD itself. A node whose OSDs have all
 // stopped and are out no longer counts, because it may stay cordoned for good.
-func (s *State) drainedNode(down sets.Set[string]) []daemon {
+func (s *State) osdsOfDrainedNode(down sets.Set[string]) []daemon {
 	candidates := sets.New[string]()
 	unfinished := sets.New[string]()
-	running := map[string]int{}
-	begun := map[string]int{}
-	for _, d := range where(s.daemons, func(d daemon) bool { return d.cordoned != "" }) {
+	withReadyOSD := sets.New[string]()
+	withAbsentOSD := sets.New[string]()
+	for _, d := range where(s.daemons, func(d daemon) bool { return d.cordonedNode != "" }) {
 		if down.Has(d.domain) {
-			candidates.Insert(d.cordoned)
+			candidates.Insert(d.cordonedNode)
 		}
-		if !d.idle() || !d.out {
-			unfinished.Insert(d.cordoned)
+		if !d.fullyStopped() || !d.out {
+			unfinished.Insert(d.cordonedNode)
 		}
 		if !d.unready {
-			running[d.cordoned] = 1
+			withReadyOSD.Insert(d.cordonedNode)
 		}
 		if d.absent() {
-			begun[d.cordoned] = 1
+			withAbsentOSD.Insert(d.cordonedNode)
 		}
 	}
 	candidates = candidates.Intersection(unfinished)
 	if len(candidates) == 0 {
 		return nil
 	}
-	node := slices.MaxFunc(sets.List(candidates), func(a, b string) int { return cmp.Or(running[a]-running[b], begun[a]-begun[b]) })
-	return where(s.daemons, func(d daemon) bool { return d.cordoned == node })
+	for _, preferred := range []sets.Set[string]{withReadyOSD, withAbsentOSD} {
+		if narrowed := candidates.Intersection(preferred); len(narrowed) > 0 {
+			candidates = narrowed
+		}
+	}
+	node := sets.List(candidates)[0]
+	return where(s.daemons, func(d daemon) bool { return d.cordonedNode == node })
 }
 
 // askForDrain returns the OSDs that may be evicted: the whole failure domains of a node's OSDs, so that the
 // nodes of a zone can be drained together, or else those OSDs alone.
-func (s *State) askForDrain(ctx context.Context, node []daemon) (granted []daemon, refusal *kit.Wait) {
-	choices := [][]daemon{s.question(Request{Daemons: namesOf(node), eviction: true}).domain}
-	if len(choices[0]) > len(node) {
-		choices = append(choices, node)
+func (s *State) askForDrain(ctx context.Context, onNode []daemon) (granted []daemon, refusal *kit.Wait) {
+	wholeDomains := s.question(Request{Daemons: namesOf(onNode), eviction: true}).domain
+	choices := [][]daemon{wholeDomains}
+	if len(wholeDomains) > len(onNode) {
+		choices = append(choices, onNode)
 	}
 	for _, osds := range choices {
 		var err error
 		refusal, err = s.refusal(ctx, Request{Daemons: namesOf(osds), eviction: true})
 		if err != nil {
-			return nil, Unanswered("the OSDs of node "+node[0].cordoned, err)
+			return nil, Unanswered("the OSDs of node "+onNode[0].cordonedNode, err)
 		}
 		if refusal == nil {
 			return osds, nil
@@ -176,8 +182,8 @@ func (s *State) askForDrain(ctx context.Context, node []daemon) (granted []daemo
 func waitingNodes(held []daemon) []string {
 	nodes := sets.New[string]()
 	for _, d := range held {
-		if d.cordoned != "" && !d.unready {
-			nodes.Insert(d.cordoned)
+		if d.cordonedNode != "" && !d.unready {
+			nodes.Insert(d.cordonedNode)
 		}
 	}
 	return sets.List(nodes)
@@ -187,7 +193,7 @@ func waitingNodes(held []daemon) []string {
 // a healthy cluster cost one small query. Otherwise call Evictions.
 func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 	b.Live = b.Cache
-	s, err := b.read(ctx, names.OSD, b.Cache)
+	s, err := b.readKubernetes(ctx, names.OSD, b.Cache)
 	if err != nil {
 		return kit.Plan{}, false
 	}
@@ -197,12 +203,12 @@ func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 	selector := s.pdb.Spec.Selector
 	coversAll := selector != nil && len(selector.MatchExpressions) == 0
 	recordsStops := s.recoveredRecord() != "" || len(s.ledger.byDaemon) > 0
-	keysInDoubt := len(s.locked) > 0 || len(s.untested) > 0
+	keysInDoubt := len(s.keyMissing) > 0 || len(s.keyUntested) > 0
 	if !coversAll || recordsStops || keysInDoubt {
 		return kit.Plan{}, false
 	}
 	for _, d := range s.deployments {
-		if !kube.RolledOut(d) || !s.covers.Matches(labels.Set(d.Spec.Template.Labels)) {
+		if !kube.RolledOut(d) || !s.pdbSelector.Matches(labels.Set(d.Spec.Template.Labels)) {
 			return kit.Plan{}, false
 		}
 	}
@@ -222,7 +228,7 @@ func (b Budget) NoEvictions(ctx context.Context) (kit.Plan, error) {
 		return p, nil
 	}
 	for _, k := range []names.DaemonType{names.Mon, names.OSD} {
-		s, err := b.read(ctx, k, b.Cache)
+		s, err := b.readKubernetes(ctx, k, b.Cache)
 		if err != nil {
 			return kit.Plan{}, err
 		}
@@ -280,17 +286,17 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 
 // readMons reads the state of the mons in inQuorum, without asking Ceph.
 func (b Budget) readMons(ctx context.Context, inQuorum map[string]bool) (*State, error) {
-	s, err := b.read(ctx, names.Mon, b.Live)
+	s, err := b.readKubernetes(ctx, names.Mon, b.Live)
 	if err != nil {
 		return nil, err
 	}
 	for _, id := range slices.Sorted(maps.Keys(inQuorum)) {
-		s.add(daemon{name: string(names.Mon) + "." + id, up: inQuorum[id]})
+		s.addDaemon(daemon{name: string(names.Mon) + "." + id, up: inQuorum[id]})
 	}
 	return s, nil
 }
 
-// spareMons returns how many more mons may stop, if the quorum tolerates the loss of that many in all.
+// spareMons returns how many more mons may stop, if tolerated mons may be unavailable in all.
 func (s *State) spareMons(tolerated int) int {
 	unavailable := where(s.daemons, func(d daemon) bool { return d.missing() || d.stopping() })
 	return max(tolerated-len(unavailable), 0)

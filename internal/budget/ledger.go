@@ -28,17 +28,18 @@ const ledgerKey = "grants"
 // grantTimeout is the timeout of a reconcile. A holder that has not stopped its daemon by then never will.
 const grantTimeout = 2 * time.Minute
 
-// grant is the permission to stop one daemon. It stands for the stop until the daemon's Deployment shows
-// it. From then on it only names the holder.
+// grant is the permission to stop one daemon. The daemon counts as stopping until its Deployment shows the
+// stop. From then on, the grant only names the holder in messages.
 type grant struct {
 	Holder    string    `json:"holder"`
 	Since     time.Time `json:"since"`
 	Permanent bool      `json:"permanent,omitempty"`
 	ScaleDown bool      `json:"scaleDown,omitempty"`
-	// Instance is the daemon's at the time of the grant.
+	// Instance is instanceOf the daemon's Deployment at the time of the grant.
 	Instance string `json:"instance"`
 }
 
+// pending reports whether the holder may still stop the daemon, whose Deployment now has this instance.
 func (g grant) pending(instance string, now time.Time) bool {
 	return instance == g.Instance && now.Sub(g.Since).Abs() < grantTimeout
 }
@@ -129,8 +130,8 @@ func (b Budget) meta(name, version string) metav1.ObjectMeta {
 	}
 }
 
-// claim returns the writes that grant a request. The Ledger comes first, and is read last: whoever sees
-// the closed PDB also sees the grant, and does not reopen it.
+// claim returns the writes that grant a request. The Ledger is written before the PDB and read after it, so
+// whoever sees the closed PDB also sees the grant, and does not reopen the PDB.
 func (s *State) claim(r Request) []kit.Object {
 	now := s.budget.Now.UTC()
 	g := Grants{byDaemon: maps.Clone(s.ledger.byDaemon), version: s.ledger.version}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,27 +16,21 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 )
 
-// readNodes sets daemon.node and daemon.cordoned.
+// readNodes sets daemon.node and daemon.cordonedNode. podsOf is keyed by the name of the OSD.
 func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) error {
 	nodes, err := kube.List(ctx, s.budget.Cache, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
 	}
 	var cordoned []*corev1.Node
-	byHostname := map[string]string{}
+	cordonedByHostname := map[string]string{}
 	for i := range nodes.Items {
 		if n := &nodes.Items[i]; n.Spec.Unschedulable {
 			cordoned = append(cordoned, n)
-			byHostname[n.Labels[corev1.LabelHostname]] = n.Name
+			cordonedByHostname[n.Labels[corev1.LabelHostname]] = n.Name
 		}
 	}
-	// An evicted pod leaves no trace of its node. The likeliest one has lost some of its OSDs, but not all.
-	left := map[string]int{}
-	for _, pods := range podsOf {
-		left[pods[0].Spec.NodeName]++
-	}
-	rank := func(n *corev1.Node) int { return cmp.Or(left[n.Name], len(podsOf)+1) }
-	slices.SortFunc(cordoned, func(a, b *corev1.Node) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Name, b.Name)) })
+	sortByLikelyDrain(cordoned, podsOf)
 	for i := range s.daemons {
 		d := &s.daemons[i]
 		deployment := s.deployments[deploymentOf(d.name)]
@@ -44,19 +39,39 @@ func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) 
 		}
 		d.node = deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 		if d.node != "" {
-			d.cordoned = byHostname[d.node]
+			d.cordonedNode = cordonedByHostname[d.node]
 			continue
 		}
+		// A portable OSD can have two pods. max prefers a scheduled one, whatever the order of the list.
 		for _, p := range podsOf[d.name] {
 			d.node = max(d.node, p.Spec.NodeName)
 		}
-		d.cordoned = cordonOfPortable(deployment, podsOf[d.name], cordoned)
+		d.cordonedNode = cordonOfPortable(deployment, podsOf[d.name], cordoned)
 	}
 	return nil
 }
 
+// sortByLikelyDrain puts the node first from which an OSD has most likely been evicted. An evicted pod leaves no
+// trace of its node, so the guess is a node that has lost some of its OSDs, but not all: nodes with fewer
+// OSD pods come first, and nodes without any come last.
+func sortByLikelyDrain(cordoned []*corev1.Node, podsOf map[string][]*corev1.Pod) {
+	osdsOnNode := map[string]int{}
+	for _, pods := range podsOf {
+		osdsOnNode[pods[0].Spec.NodeName]++
+	}
+	rank := func(n *corev1.Node) int {
+		if osdsOnNode[n.Name] == 0 {
+			return math.MaxInt
+		}
+		return osdsOnNode[n.Name]
+	}
+	slices.SortFunc(cordoned, func(a, b *corev1.Node) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Name, b.Name))
+	})
+}
+
 // cordonOfPortable returns the cordoned node that a portable OSD is on or may have been evicted from,
-// or "". One that fails on another node is not waiting for a drain.
+// or "". An OSD whose pod fails on another node is not waiting for a drain.
 func cordonOfPortable(d *appsv1.Deployment, pods []*corev1.Pod, cordoned []*corev1.Node) string {
 	evicted := !kube.RolledOut(d) && diagnose.Deployment(d, nil) == "" && ptr.Deref(d.Spec.Replicas, 1) > 0
 	for _, p := range pods {

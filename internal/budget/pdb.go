@@ -20,6 +20,7 @@ const (
 	MonPDB = "rook-ceph-mon-pdb"
 )
 
+// recoveredRecord returns the PDB's names.RecoveredOSDsAnnotation: the lastBoot of each recovered OSD, separated by spaces.
 func (s *State) recoveredRecord() string {
 	if s.pdb == nil {
 		return ""
@@ -52,8 +53,8 @@ func (s *State) podLabels() map[string]string {
 	return map[string]string{"app": s.kind.App(), names.ClusterLabel: s.budget.Cluster.Namespace}
 }
 
-// desiredPDB covers all daemons but the exempt and protected ones, so that it covers a new one at once. It keeps
-// Kubernetes' default for unready pods, because such a daemon may still serve.
+// desiredPDB selects all daemons but the exempt and protected ones, so that a new daemon is covered at once. It keeps
+// Kubernetes' default policy for unready pods, because the daemon of an unready pod may still serve.
 func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDisruptionBudget {
 	selector := &metav1.LabelSelector{MatchLabels: s.podLabels()}
 	pdb := &policyv1.PodDisruptionBudget{
@@ -103,6 +104,7 @@ func foreignEdit(pdb *policyv1.PodDisruptionBudget) string {
 	return ""
 }
 
+// planPDB returns the plan that writes the PDBs. It also removes the exempt daemons from s.protected.
 func (s *State) planPDB(maxUnavailable int, exempt []daemon) kit.Plan {
 	if s.pdb != nil && foreignEdit(s.pdb) != "" && !kube.Skipped(s.pdb) {
 		return kit.Plan{Delete: []kit.Object{s.pdb}} // the next reconcile recreates it
@@ -113,7 +115,7 @@ func (s *State) planPDB(maxUnavailable int, exempt []daemon) kit.Plan {
 	return kit.Plan{Apply: append([]kit.Object{s.desiredPDB(maxUnavailable, exempt)}, s.protectedPDB()...)}
 }
 
-// maxUnavailable returns the PDB's maxUnavailable, or -1.
+// maxUnavailable returns the PDB's maxUnavailable, or -1 if there is no PDB or the field is not set.
 func (s *State) maxUnavailable() int {
 	if s.pdb == nil || s.pdb.Spec.MaxUnavailable == nil {
 		return -1

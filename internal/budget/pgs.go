@@ -11,11 +11,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 )
 
-// checkedBoots is how many of the latest OSD starts are looked for in the PG statistics. Their PGs have
-// primaries all over the cluster, so earlier starts have been reported too.
+// checkedBoots is how many of the latest OSD starts are looked for in the PG statistics. The PGs of these OSDs
+// have primaries all over the cluster, so statistics that show their starts show the earlier starts too.
 const checkedBoots = 3
 
-// readPGs reads the PG states once. If they allow a stop, it verifies that they are current.
+// readPGs sets s.pgs, once per State. See readPGStat.
 func (s *State) readPGs(ctx context.Context) error {
 	if s.pgs != nil {
 		return nil
@@ -28,7 +28,8 @@ func (s *State) readPGs(ctx context.Context) error {
 	return nil
 }
 
-// readPGStat returns the summary of the PG states, and sets what follows from the PGs for each daemon.
+// readPGStat returns the summary of the PG states. It also updates what the PGs say about each daemon:
+// statsOutdated, recovered and neededByDegraded.
 func (s *State) readPGStat(ctx context.Context) (pg.Stat, error) {
 	stat, err := pg.New(s.budget.Ceph).Stat(ctx)
 	if err != nil {
@@ -46,7 +47,8 @@ func (s *State) readPGStat(ctx context.Context) (pg.Stat, error) {
 	return stat, s.locateDegraded(ctx, stat)
 }
 
-// verifyHealthyPGs sets daemon.unreported and daemon.recovered, and returns a summary that is as new as those.
+// verifyHealthyPGs checks that healthy PG statistics include the latest stops and starts of OSDs, and returns a summary
+// read after that check. If every PG still has all its copies, the down OSDs that the statistics show are recovered.
 func (s *State) verifyHealthyPGs(ctx context.Context) (pg.Stat, error) {
 	stopsErr := s.findUnreportedStops(ctx)
 	startsErr := s.findUnreportedStarts(ctx)
@@ -61,14 +63,14 @@ func (s *State) verifyHealthyPGs(ctx context.Context) (pg.Stat, error) {
 		return stat, nil
 	}
 	for i, d := range s.daemons {
-		if !d.up && !d.unreported {
+		if !d.up && !d.statsOutdated {
 			s.daemons[i].recovered = true
 		}
 	}
 	return stat, nil
 }
 
-// findUnreportedStops finds the OSDs that are down while the mgr still maps PGs to them.
+// findUnreportedStops sets daemon.statsOutdated for the OSDs that are down while the mgr still maps PGs to them.
 func (s *State) findUnreportedStops(ctx context.Context) error {
 	var down []int
 	for _, o := range s.osdMap.OSDs {
@@ -81,28 +83,33 @@ func (s *State) findUnreportedStops(ctx context.Context) error {
 	}
 	answer, err := cephosd.New(s.budget.Ceph).SafeToDestroy(ctx, down...)
 	for i, o := range s.osdMap.OSDs {
-		s.daemons[i].unreported = s.daemons[i].unreported || slices.Contains(answer.Active, o.ID)
+		if slices.Contains(answer.Active, o.ID) {
+			s.daemons[i].statsOutdated = true
+		}
 	}
 	return err
 }
 
-// findUnreportedStarts finds the OSDs with PGs that were last reported before they started.
+// findUnreportedStarts sets daemon.statsOutdated for the checkedBoots OSDs that started last, according to whether
+// any of their PGs was last reported before that start.
 func (s *State) findUnreportedStarts(ctx context.Context) error {
-	all := s.osdMap.OSDs
-	var up []int
-	for i, o := range all {
+	osds := s.osdMap.OSDs
+	var upIndexes []int // into both osds and s.daemons
+	for i, o := range osds {
 		if bool(o.Up) {
-			up = append(up, i)
+			upIndexes = append(upIndexes, i)
 		}
 	}
-	slices.SortStableFunc(up, func(a, b int) int { return all[b].UpFrom - all[a].UpFrom })
-	for _, i := range up[:min(len(up), checkedBoots)] {
-		pgs, err := pg.New(s.budget.Ceph).OnOSD(ctx, all[i].ID)
+	latestFirst := func(a, b int) int { return osds[b].UpFrom - osds[a].UpFrom }
+	slices.SortStableFunc(upIndexes, latestFirst)
+	for _, i := range upIndexes[:min(len(upIndexes), checkedBoots)] {
+		pgs, err := pg.New(s.budget.Ceph).OnOSD(ctx, osds[i].ID)
 		mgrHasItDown := ceph.Again(err)
 		if err != nil && !mgrHasItDown {
 			return err
 		}
-		s.daemons[i].unreported = mgrHasItDown || slices.ContainsFunc(pgs, func(p pg.PG) bool { return p.ReportedEpoch < all[i].UpFrom })
+		reportedBeforeStart := func(p pg.PG) bool { return p.ReportedEpoch < osds[i].UpFrom }
+		s.daemons[i].statsOutdated = mgrHasItDown || slices.ContainsFunc(pgs, reportedBeforeStart)
 	}
 	return nil
 }

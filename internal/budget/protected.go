@@ -17,8 +17,8 @@ import (
 )
 
 // ProtectedPDB allows no eviction of the OSDs that it covers, so that OSDPDB can be open for the others. The
-// eviction API fails for a pod with two PDBs, so OSDPDB leaves them out. It also lists them in an annotation,
-// which makes its resourceVersion stand for both.
+// eviction API fails for a pod with two PDBs, so OSDPDB leaves the protected OSDs out. OSDPDB also lists them
+// in an annotation, so that its resourceVersion guards both PDBs.
 const ProtectedPDB = OSDPDB + "-protected"
 
 func protectedBy(pdb *policyv1.PodDisruptionBudget) sets.Set[string] {
@@ -47,11 +47,12 @@ func (s *State) protectedPDB() []kit.Object {
 	return []kit.Object{pdb}
 }
 
-// toProtect returns the doubtful OSDs with those of their nodes, whose drain could begin but not end. ok
-// means that there are others, and that any one of those may stop.
+// toProtect returns the OSDs that need protection, together with the other OSDs of their nodes, because a drain
+// of such a node could begin but not end. ok means that unprotected OSDs remain, that any one of them may stop,
+// and that the operator may write ProtectedPDB.
 func (s *State) toProtect(ctx context.Context) (protected []daemon, ok bool) {
 	nodes := sets.New[string]()
-	for _, d := range where(s.daemons, daemon.doubtful) {
+	for _, d := range where(s.daemons, daemon.needsProtection) {
 		nodes.Insert(d.node)
 	}
 	covered := where(s.daemons, func(d daemon) bool { return !d.released() })
@@ -59,7 +60,7 @@ func (s *State) toProtect(ctx context.Context) (protected []daemon, ok bool) {
 	if len(protected) == len(covered) {
 		return nil, false
 	}
-	if refusal := s.decide(Request{eviction: true, exceptDoubtful: true}, nil); refusal != nil {
+	if refusal := s.decide(Request{eviction: true, exceptProtected: true}, nil); refusal != nil {
 		return nil, false
 	}
 	pdb, err := kube.Lookup[policyv1.PodDisruptionBudget](ctx, s.budget.Cache, s.budget.key(ProtectedPDB))
@@ -70,7 +71,8 @@ func (s *State) toProtect(ctx context.Context) (protected []daemon, ok bool) {
 	return protected, !frozen
 }
 
-// planOpen allows one eviction among all but the protected OSDs. An OSD enters one PDB before it leaves the other.
+// planOpen allows one eviction among all but the protected OSDs. An OSD that moves between the two PDBs is added to
+// the new one before it is removed from the old one, so that it is never without a PDB.
 func (s *State) planOpen(protected []daemon) kit.Plan {
 	released := where(s.daemons, daemon.released)
 	ids := sets.New[string]()
@@ -81,11 +83,11 @@ func (s *State) planOpen(protected []daemon) kit.Plan {
 		s.protected = ids
 		return s.planPDB(1, released)
 	}
-	if s.maxUnavailable() != 0 { // close it first, in case ProtectedPDB cannot be written
+	if s.maxUnavailable() != 0 { // close OSDPDB first, in case ProtectedPDB cannot be written
 		return s.planPDB(0, released)
 	}
 	s.protected = s.protected.Union(ids)
 	p := s.planPDB(1, released)
-	slices.Reverse(p.Apply)
+	slices.Reverse(p.Apply) // ProtectedPDB first
 	return p
 }

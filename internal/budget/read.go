@@ -27,16 +27,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 )
 
-// read reads Kubernetes' side. The order follows a stop, which shows in the PDB or the Ledger, then in
-// the Deployment, then in Ceph: whichever has just dropped it, a later read has it.
-func (b Budget) read(ctx context.Context, k names.DaemonType, deployments client.Reader) (*State, error) {
+// readKubernetes returns a State without daemons. The caller then reads Ceph, and adds them with addDaemon.
+//
+// The order of the reads matters. A stop is first recoveredBoots in the PDB or the Ledger, then shows in the
+// daemon's Deployment, and last in Ceph. An earlier source drops the stop only once a later one shows it.
+// Reading the sources in that same order therefore finds every stop in at least one of them.
+func (b Budget) readKubernetes(ctx context.Context, k names.DaemonType, deployments client.Reader) (*State, error) {
 	s := &State{
 		budget:      b,
 		kind:        k,
 		deployments: map[string]*appsv1.Deployment{},
-		covers:      labels.Nothing(),
-		locked:      sets.New[string](),
-		untested:    sets.New[string](),
+		pdbSelector: labels.Nothing(),
+		keyMissing:  sets.New[string](),
+		keyUntested: sets.New[string](),
 	}
 	var err error
 	if pdbOf(k) != "" && b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
@@ -57,64 +60,72 @@ func (b Budget) read(ctx context.Context, k names.DaemonType, deployments client
 		s.deployments[list.Items[i].Name] = &list.Items[i]
 	}
 	if s.pdb != nil {
-		s.readPDB()
+		s.interpretPDB()
 	}
 	if pattern := b.Cluster.Spec.DisruptionManagement.PGHealthyRegex; pattern != "" {
-		s.healthy, _ = regexp.Compile(pattern) // the disruption controller reports an invalid one
+		s.healthyRegex, _ = regexp.Compile(pattern) // the disruption controller reports an invalid one
 	}
 	return s, s.readKeys(ctx)
 }
 
-// readPDB compares Kubernetes' count of healthy pods with the Deployments, which learn of an eviction later.
-func (s *State) readPDB() {
+// interpretPDB sets pdbSelector, protected and evictionInFlight from the PDB and the Deployments.
+func (s *State) interpretPDB() {
 	if selector, err := metav1.LabelSelectorAsSelector(s.pdb.Spec.Selector); err == nil {
-		s.covers = selector
+		s.pdbSelector = selector
 	}
 	s.protected = protectedBy(s.pdb)
+	s.evictionInFlight = len(s.pdb.Status.DisruptedPods) > 0 || s.pdbCountInDoubt()
+}
+
+// pdbCountInDoubt reports whether the PDB's count of healthy pods may hide an eviction. The PDB's status
+// shows an eviction before the Deployments do, so a count below that of the ready Deployments means that a
+// pod is going. A count for an earlier spec of the PDB cannot be compared, and so cannot rule that out.
+func (s *State) pdbCountInDoubt() bool {
+	status := s.pdb.Status
+	everCounted := status.ObservedGeneration > 0
+	if !everCounted {
+		return false
+	}
 	var ready int32
 	for _, d := range s.deployments {
-		if kube.RolledOut(d) && s.covers.Matches(labels.Set(d.Spec.Template.Labels)) {
+		if kube.RolledOut(d) && s.pdbSelector.Matches(labels.Set(d.Spec.Template.Labels)) {
 			ready++
 		}
 	}
-	status := s.pdb.Status
-	counted := status.ObservedGeneration > 0
 	outdated := status.ObservedGeneration < s.pdb.Generation
-	mayDiffer := outdated || status.CurrentHealthy < ready
-	countInDoubt := counted && mayDiffer
-	s.evicting = len(status.DisruptedPods) > 0 || countInDoubt
+	return outdated || status.CurrentHealthy < ready
 }
 
 // exempts reports whether no PDB covers the pod of a Deployment.
 func (s *State) exempts(d *appsv1.Deployment) bool {
 	pod := labels.Set(d.Spec.Template.Labels)
-	return !s.covers.Matches(pod) && !s.protected.Has(pod[names.OSDIDLabel])
+	return !s.pdbSelector.Matches(pod) && !s.protected.Has(pod[names.OSDIDLabel])
 }
 
-// add completes Ceph's view of a daemon with that of Kubernetes.
-func (s *State) add(d daemon) {
+// addDaemon appends a daemon to s.daemons. d holds Ceph's view, to which addDaemon adds what the Deployment and the Ledger say.
+func (s *State) addDaemon(d daemon) {
 	deployment := s.deployments[deploymentOf(d.name)]
 	d.domain = cmp.Or(d.domain, d.name)
 	d.skipped = deployment == nil || kube.Skipped(deployment)
 	if deployment != nil {
 		runsAnyway := d.up && former.HasMgrSidecar(deployment)
 		d.unready = !kube.RolledOut(deployment) && !runsAnyway
-		d.leaving = ptr.Deref(deployment.Spec.Replicas, 1) == 0 && deployment.Status.ReadyReplicas > 0
-		neededWithoutKey := s.locked.Has(deployment.Name) && !d.recovered
-		upWithUntestedKey := s.untested.Has(deployment.Name) && d.up
-		d.locked = neededWithoutKey || upWithUntestedKey
+		d.scalingDown = ptr.Deref(deployment.Spec.Replicas, 1) == 0 && deployment.Status.ReadyReplicas > 0
+		neededWithoutKey := s.keyMissing.Has(deployment.Name) && !d.recovered
+		upWithUntestedKey := s.keyUntested.Has(deployment.Name) && d.up
+		d.keyInDoubt = neededWithoutKey || upWithUntestedKey
 		d.exempt = s.exempts(deployment)
 		if since, err := time.Parse(time.RFC3339, deployment.Annotations[names.MonOutSinceAnnotation]); err == nil {
 			d.longGone = d.unready && s.budget.Now.Sub(since) >= monReturnLimit
 		}
 	}
 	if g, ok := s.ledger.byDaemon[d.name]; ok {
-		d.granted = g.pending(instanceOf(deployment), s.budget.Now)
-		if d.granted || d.unready {
+		d.stopPending = g.pending(instanceOf(deployment), s.budget.Now)
+		if d.stopPending || d.unready {
 			d.holder = g.Holder
 		}
-		if d.granted && g.ScaleDown {
-			d.leaving = true
+		if d.stopPending && g.ScaleDown {
+			d.scalingDown = true
 		}
 	}
 	s.daemons = append(s.daemons, d)
@@ -122,7 +133,7 @@ func (s *State) add(d daemon) {
 
 // OSDs reads the state of the OSDs in the OSD map.
 func (b Budget) OSDs(ctx context.Context) (*State, error) {
-	s, err := b.read(ctx, names.OSD, b.Cache)
+	s, err := b.readKubernetes(ctx, names.OSD, b.Cache)
 	if err != nil {
 		return nil, err
 	}
@@ -132,6 +143,7 @@ func (b Budget) OSDs(ctx context.Context) (*State, error) {
 	return s, nil
 }
 
+// readOSDs fills s.daemons: first the OSDs of the OSD map, then the purged OSDs that still have a pod.
 func (s *State) readOSDs(ctx context.Context) error {
 	if err := s.readOSDMap(ctx); err != nil {
 		return err
@@ -149,14 +161,17 @@ func (s *State) readOSDs(ctx context.Context) error {
 	if err := s.readNodes(ctx, podsOf); err != nil {
 		return err
 	}
-	// Kubernetes would count the pod of a purged OSD against the PDB forever.
-	for _, name := range sets.List(sets.KeySet(podsOf).Delete(namesOf(s.daemons)...)) {
+	// A pod whose OSD is not in the OSD map is added as fully stopped, so that the PDB leaves it out.
+	// Kubernetes would otherwise count it against the PDB forever.
+	purged := sets.KeySet(podsOf).Delete(namesOf(s.daemons)...)
+	for _, name := range sets.List(purged) {
 		s.daemons = append(s.daemons, daemon{name: name, domain: name, recovered: true, unready: true})
 	}
 	return nil
 }
 
-// readOSDMap adds the daemons in the order of osdMap.OSDs.
+// readOSDMap reads the OSD map, the tree and the CRUSH rules, and adds one daemon for each OSD.
+// Other functions rely on s.daemons[i] being the daemon of s.osdMap.OSDs[i].
 func (s *State) readOSDMap(ctx context.Context) error {
 	var err error
 	s.osdMap, err = cephosd.Recent(ctx, ceph.Recently(s.budget.Ceph))
@@ -171,23 +186,31 @@ func (s *State) readOSDMap(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("reading the CRUSH rules: %w", err)
 	}
-	recorded := sets.New(strings.Fields(s.recoveredRecord())...)
+	recoveredBoots := sets.New(strings.Fields(s.recoveredRecord())...)
 	domains := s.tree.Buckets(cephosd.FailureDomain(s.osdMap.Pools, s.rules, s.tree))
 	for _, o := range s.osdMap.OSDs {
 		name := ceph.OSDName(o.ID)
-		recovered := !bool(o.In) // without a PDB, nothing better is recorded
-		if s.pdb != nil {
-			recovered = recorded.Has(lastBoot(o))
-		}
-		s.add(daemon{name: name, domain: domains[name], up: bool(o.Up), out: !bool(o.In), recovered: recovered && !bool(o.Up)})
+		s.addDaemon(daemon{name: name, domain: domains[name], up: bool(o.Up), out: !bool(o.In), recovered: s.knownRecovered(o, recoveredBoots)})
 	}
 	return nil
+}
+
+// knownRecovered reports whether an OSD counts as recovered before the PGs are read. recoveredBoots holds the
+// lastBoot values that the PDB records. readPGs may find more recovered OSDs.
+func (s *State) knownRecovered(o cephosd.OSD, recoveredBoots sets.Set[string]) bool {
+	if o.Up {
+		return false
+	}
+	if s.pdb == nil {
+		return !bool(o.In) // there is no record, so being out has to stand in for the recovery
+	}
+	return recoveredBoots.Has(lastBoot(o))
 }
 
 // lastBoot identifies an OSD until it starts again.
 func lastBoot(o cephosd.OSD) string { return fmt.Sprintf("%d@%d", o.ID, o.UpFrom) }
 
-// readKeys finds the OSDs whose encryption key is missing, or does not open their volumes.
+// readKeys fills keyMissing and keyUntested.
 func (s *State) readKeys(ctx context.Context) error {
 	var available, untested sets.Set[string]
 	for name, d := range s.deployments {
@@ -203,9 +226,9 @@ func (s *State) readKeys(ctx context.Context) error {
 			}
 		}
 		if !available.Has(pvc) {
-			s.locked.Insert(name)
+			s.keyMissing.Insert(name)
 		} else if untested.Has(pvc) {
-			s.untested.Insert(name)
+			s.keyUntested.Insert(name)
 		}
 	}
 	return nil

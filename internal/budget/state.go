@@ -24,13 +24,16 @@ type State struct {
 	ledger  Grants
 	// deployments is keyed by name and shared with the cache.
 	deployments map[string]*appsv1.Deployment
-	// locked names those of OSDs that could not open their volumes again, untested those that might not.
-	locked, untested sets.Set[string]
-	// pdb is nil if the type has none, and covers is its selector. evicting means that it counts an
-	// eviction which daemons may not show yet.
-	pdb      *policyv1.PodDisruptionBudget
-	covers   labels.Selector
-	evicting bool
+	// keyMissing names the Deployments of the encrypted OSDs that could not open their volumes after a restart.
+	keyMissing sets.Set[string]
+	// keyUntested names the Deployments of the encrypted OSDs whose key is available, but might not open their volumes.
+	keyUntested sets.Set[string]
+
+	// pdb is nil if the daemon type has no PDB. pdbSelector then matches no pod.
+	pdb         *policyv1.PodDisruptionBudget
+	pdbSelector labels.Selector
+	// evictionInFlight means that the PDB may have allowed an eviction that the Deployments do not show yet.
+	evictionInFlight bool
 
 	// OSDs only.
 	osdMap cephosd.Map
@@ -38,48 +41,61 @@ type State struct {
 	rules  []crush.Rule
 	// protected holds the IDs of the OSDs that ProtectedPDB covers instead of pdb.
 	protected sets.Set[string]
-	// pgs is valid once readPGs has run. located means that it has set daemon.needed.
-	pgs     *pg.Stat
-	located bool
-	// healthy is spec.disruptionManagement.pgHealthyRegex, or nil.
-	healthy *regexp.Regexp
+	// pgs is nil until readPGs has run.
+	pgs *pg.Stat
+	// degradedLocated means that locateDegraded has set daemon.neededByDegraded for every OSD that is up.
+	degradedLocated bool
+	// healthyRegex is spec.disruptionManagement.pgHealthyRegex, or nil.
+	healthyRegex *regexp.Regexp
 
-	// switching names an NVMe-oF gateway in a failover or failback, or is "".
-	switching string
+	// switchingGateway names an NVMe-oF gateway in a failover or failback, or is "".
+	switchingGateway string
 }
 
 // daemon is one daemon as Ceph and Kubernetes see it.
 type daemon struct {
-	// domain is an OSD's failure domain. Other daemons are their own.
-	name, domain string
-	// up is Ceph's view: up, in quorum or AVAILABLE. recovered means that an OSD is down, and that Ceph
-	// has made up for it since. out means that it is marked out.
-	up, recovered, out bool
-	// unready means that its Deployment lacks a ready pod with the current template. skipped means
-	// that it has no Deployment, or one that the operator leaves alone.
-	unready, skipped bool
-	// longGone means that a mon has no ready pod, and has been out of quorum for monReturnLimit.
+	// name is the daemon's name in a Request: "osd.3".
+	name string
+	// domain is an OSD's failure domain. Any other daemon is a domain of its own.
+	domain string
+
+	// up is Ceph's view: the OSD is up, the mon in quorum, the mgr running or the gateway AVAILABLE.
+	up bool
+	// out means that the OSD is marked out.
+	out bool
+	// recovered means that the OSD is down, and that Ceph has since restored its copies on other OSDs.
+	recovered bool
+
+	// unready means that the daemon's Deployment lacks a ready pod with the current template.
+	unready bool
+	// skipped means that the daemon has no Deployment, or one that the operator leaves alone.
+	skipped bool
+	// longGone means that the mon has no ready pod, and has been out of quorum for monReturnLimit.
 	longGone bool
-	// leaving means that its Deployment is about to be scaled down, or has been and still has a ready pod.
-	leaving bool
-	// holder is who stops or has stopped it, or "". granted means that the stop is yet to happen.
-	holder  string
-	granted bool
-	// exempt means that no PDB covers its pod.
+	// scalingDown means that the Deployment is about to be scaled to zero, or has been and still has a ready pod.
+	scalingDown bool
+	// exempt means that no PDB covers the daemon's pod.
 	exempt bool
 
-	// cordoned names its node if that is being drained. locked means that Ceph needs it, and that it
-	// could not open its volumes again. unreported means that the PG statistics are older than its last
-	// start or stop.
-	cordoned           string
-	locked, unreported bool
-	// node identifies an OSD's node, or is "". needed means that PGs which lack copies depend on the OSD.
-	node   string
-	needed bool
+	// holder names the caller that is stopping the daemon or has stopped it, or is "".
+	holder string
+	// stopPending means that the holder has a grant, and that the Deployment does not show the stop yet.
+	stopPending bool
+
+	// node is the hostname label of a pinned OSD's node, or the node name of a portable OSD's pod, or "".
+	node string
+	// cordonedNode names the cordoned node that the OSD is on or may have been evicted from, or is "".
+	cordonedNode string
+	// keyInDoubt means that Ceph needs the OSD, and that its encryption key might not open its volumes after a restart.
+	keyInDoubt bool
+	// statsOutdated means that the PG statistics are older than the OSD's last start or stop.
+	statsOutdated bool
+	// neededByDegraded means that PGs which lack copies depend on the OSD.
+	neededByDegraded bool
 }
 
-// doubtful reports whether an OSD must not stop, for a reason that need not concern the others.
-func (d daemon) doubtful() bool { return d.locked || d.needed }
+// needsProtection reports whether an OSD must not stop, for a reason that does not keep other OSDs from stopping.
+func (d daemon) needsProtection() bool { return d.keyInDoubt || d.neededByDegraded }
 
 // awaited reports whether Ceph waits for a missing OSD to return, instead of recovering its data.
 func (d daemon) awaited() bool { return d.missing() && !d.out }
@@ -89,32 +105,32 @@ func (d daemon) stopping() bool {
 	if !d.up {
 		return false
 	}
-	return d.granted || d.unready
+	return d.stopPending || d.unready
 }
 
-// missing reports whether a daemon is down and Ceph has not made up for it. Marking an OSD out does not.
+// missing reports whether a daemon is down and Ceph has not restored its copies. Marking an OSD out restores nothing by itself.
 func (d daemon) missing() bool { return !d.up && !d.recovered }
 
-// idle reports whether both Ceph and Kubernetes have the daemon down, so that its eviction is harmless.
-// The pod of a locked OSD may still hold its volumes open.
-func (d daemon) idle() bool { return !d.up && d.unready && !d.locked }
+// fullyStopped reports whether both Ceph and Kubernetes have the daemon down, so that its eviction is harmless.
+// An OSD whose key is in doubt never qualifies, because its pod may still hold its volumes open.
+func (d daemon) fullyStopped() bool { return !d.up && d.unready && !d.keyInDoubt }
 
 // released reports whether the PDB leaves a daemon out. Kubernetes counts the pod of a Deployment that has
 // just been scaled down as a spare one, and would allow another eviction for it.
-func (d daemon) released() bool { return d.idle() || d.leaving }
+func (d daemon) released() bool { return d.fullyStopped() || d.scalingDown }
 
 func (d daemon) String() string {
 	switch {
 	case d.holder != "":
 		return d.name + " (stopped by " + d.holder + ")"
-	case d.cordoned != "":
-		return d.name + " (on cordoned node " + d.cordoned + ")"
+	case d.cordonedNode != "":
+		return d.name + " (on cordoned node " + d.cordonedNode + ")"
 	}
 	return d.name
 }
 
-func isUp(d daemon) bool         { return d.up }
-func isUnreported(d daemon) bool { return d.unreported }
+func isUp(d daemon) bool             { return d.up }
+func hasOutdatedStats(d daemon) bool { return d.statsOutdated }
 
 func where(list []daemon, keep func(daemon) bool) []daemon {
 	var kept []daemon
