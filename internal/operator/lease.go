@@ -20,8 +20,9 @@ const (
 	leaseDuration = 15 * time.Second
 	renewDeadline = 10 * time.Second
 	retryPeriod   = 2 * time.Second
-	// electorDeadline is the deadline that the manager is given. It would end the process, which only adds
-	// load to a slow API server, so it is out of reach: Fence keeps two replicas from acting at once.
+	// electorDeadline is the renew deadline that the manager is given. A manager that misses it ends the process,
+	// which would only add load to a slow API server, so the value is too long to be reached. Fence, not this
+	// deadline, keeps two replicas from acting at once.
 	electorDeadline = 365 * 24 * time.Hour
 )
 
@@ -32,13 +33,12 @@ var errLease = errors.New("another replica has taken the lease")
 type lease struct {
 	resourcelock.Interface
 	identity string
-	started  time.Time
 	now      func() time.Time
 	// lost is called when another replica has held the lease since this process did.
 	lost func()
-	// renewed is the offset from started, plus one, at which the last successful renewal began; 0
-	// means none.
-	renewed atomic.Int64
+	// renewedAt is when the last successful renewal began, with its monotonic clock reading. It is nil while
+	// this process does not hold the lease.
+	renewedAt atomic.Pointer[time.Time]
 }
 
 // newLease creates the lock. identity names the pod rather than the process, so a restarted
@@ -54,7 +54,7 @@ func newLease(cfg *rest.Config, namespace, identity string) (*lease, error) {
 			LeaseMeta: metav1.ObjectMeta{Namespace: namespace, Name: leaseName},
 			Client:    c, LockConfig: resourcelock.ResourceLockConfig{Identity: identity},
 		},
-		identity: identity, started: time.Now(), now: time.Now,
+		identity: identity, now: time.Now,
 	}, nil
 }
 
@@ -63,10 +63,16 @@ func (l *lease) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []
 	ctx, cancel := context.WithTimeout(ctx, renewDeadline)
 	defer cancel()
 	r, raw, err := l.Interface.Get(ctx)
-	if err == nil && r.HolderIdentity != l.identity && l.renewed.Swap(0) != 0 {
-		l.lost()
+	if err != nil {
+		return r, raw, err
 	}
-	return r, raw, err
+	if r.HolderIdentity != l.identity {
+		heldUntilNow := l.renewedAt.Swap(nil) != nil
+		if heldUntilNow {
+			l.lost()
+		}
+	}
+	return r, raw, nil
 }
 
 // Create implements resourcelock.Interface.
@@ -80,34 +86,37 @@ func (l *lease) Update(ctx context.Context, r resourcelock.LeaderElectionRecord)
 }
 
 func (l *lease) write(ctx context.Context, r resourcelock.LeaderElectionRecord, send func(context.Context, resourcelock.LeaderElectionRecord) error) error {
-	// The elector releases by what it saw before a pause, and would take the lease from a replica that is acting.
-	if r.HolderIdentity != l.identity && l.renewed.Load() == 0 {
+	// A record without this identity releases the lease. The elector decides to release from the record it saw
+	// last, which is outdated if the process was paused. It would then clear the lease of the new leader.
+	releasing := r.HolderIdentity != l.identity
+	holdsLease := l.renewedAt.Load() != nil
+	if releasing && !holdsLease {
 		return errLease
 	}
 	ctx, cancel := context.WithTimeout(ctx, renewDeadline)
 	defer cancel()
 	// Other replicas go by the duration in the record, not by their own.
 	r.LeaseDurationSeconds = min(r.LeaseDurationSeconds, int(leaseDuration.Seconds()))
-	began := l.now().Sub(l.started) + 1
-	err := send(ctx, r)
-	switch {
-	case err != nil:
-	case r.HolderIdentity == l.identity:
-		l.renewed.Store(int64(began))
-	default:
-		l.renewed.Store(0) // released
+	began := l.now()
+	if err := send(ctx, r); err != nil {
+		return err
 	}
-	return err
+	if releasing {
+		l.renewedAt.Store(nil)
+	} else {
+		l.renewedAt.Store(&began)
+	}
+	return nil
 }
 
 // Fence is called before and during every effect. It fails if the lease was not renewed within renewDeadline,
 // because another replica may now be the leader.
 func (l *lease) Fence(context.Context) error {
-	renewed := time.Duration(l.renewed.Load())
-	if renewed == 0 {
+	renewedAt := l.renewedAt.Load()
+	if renewedAt == nil {
 		return fmt.Errorf("this process does not hold the lease %s", leaseName)
 	}
-	if ago := l.now().Sub(l.started) - renewed; ago > renewDeadline {
+	if ago := l.now().Sub(*renewedAt); ago > renewDeadline {
 		return fmt.Errorf("the lease %s was last renewed %s ago", leaseName, ago.Round(time.Second))
 	}
 	return nil

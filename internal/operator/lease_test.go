@@ -75,7 +75,7 @@ func elect(t *testing.T, stored *storedLease, name string) *replica {
 
 func electUntil(ctx context.Context, stored *storedLease, name string) *replica {
 	r := &replica{stored: stored, name: name}
-	r.lease = &lease{Interface: r, identity: name, started: time.Now(), now: time.Now, lost: func() { r.lost.Store(true) }}
+	r.lease = &lease{Interface: r, identity: name, now: time.Now, lost: func() { r.lost.Store(true) }}
 	go leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
 		Lock: r.lease, LeaseDuration: 2 * electorDeadline, RenewDeadline: electorDeadline, RetryPeriod: retryPeriod, ReleaseOnCancel: true,
 		Callbacks: leaderelection.LeaderCallbacks{OnStartedLeading: func(context.Context) {}, OnStoppedLeading: func() { r.stopped.Store(true) }},

@@ -89,7 +89,7 @@ func (f *fakeLock) Update(context.Context, resourcelock.LeaderElectionRecord) er
 func TestFence(t *testing.T) {
 	now := time.Now()
 	lock := &fakeLock{}
-	l := &lease{Interface: lock, identity: "me", started: now, now: func() time.Time { return now }}
+	l := &lease{Interface: lock, identity: "me", now: func() time.Time { return now }}
 	ctx := t.Context()
 	mine, none := resourcelock.LeaderElectionRecord{HolderIdentity: "me"}, resourcelock.LeaderElectionRecord{}
 	check := func(when string, open bool) {
