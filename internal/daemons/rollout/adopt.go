@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -69,14 +68,18 @@ func hasSettings(want, live *appsv1.Deployment) bool {
 			return false
 		}
 	}
-	annotations := maps.Clone(w.Annotations) // the user's are those that the Deployment has too
-	maps.DeleteFunc(annotations, func(k, v string) bool { return want.Annotations[k] != v || l.Annotations[k] == v })
+	hasAnnotations := true
+	for key, value := range w.Annotations {
+		fromUser := want.Annotations[key] == value // the user's annotations are on the Deployment too
+		if fromUser && l.Annotations[key] != value {
+			hasAnnotations = false
+		}
+	}
 	affinity := func(p *corev1.PodTemplateSpec) *corev1.NodeAffinity {
 		return ptr.Deref(p.Spec.Affinity, corev1.Affinity{}).NodeAffinity
 	}
 	pinned := len(w.Spec.NodeSelector) > 0
 	usesMultus := func(p *corev1.PodTemplateSpec) bool { return p.Annotations[podspec.NetworksAnnotation] != "" }
-	hasAnnotations := len(annotations) == 0
 	samePriority := w.Spec.PriorityClassName == l.Spec.PriorityClassName
 	sameNetwork := w.Spec.HostNetwork == l.Spec.HostNetwork && usesMultus(w) == usesMultus(l)
 	sameLogCollector := containerNamed(want, "log-collector").Name == containerNamed(live, "log-collector").Name

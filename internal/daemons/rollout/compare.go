@@ -14,9 +14,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// compare determines whether a daemon whose desired template is unchanged needs a write, and
-// whether that write would restart it anyway, because of a foreign edit or an admission policy.
-func (s *State) compare(ctx context.Context, m *member) error {
+// compareWithDesired sets how a daemon's Deployment differs from the desired one. If the template is unchanged but a
+// write is needed, a dry run tells whether a foreign edit or an admission policy makes that write a restart.
+func (s *State) compareWithDesired(ctx context.Context, m *member) error {
 	if !m.managed || m.Live == nil {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (s *State) compare(ctx context.Context, m *member) error {
 	if m.unchecked {
 		return nil
 	}
-	m.outdated, err = s.restarts(ctx, m.steady, m.Live)
+	m.outdated, err = s.wouldRestart(ctx, m.steady, m.Live)
 	if err != nil {
 		return err
 	}
@@ -51,11 +51,13 @@ func (s *State) compare(ctx context.Context, m *member) error {
 
 // difference is how a daemon's Deployment differs from the desired one.
 type difference struct {
-	// template: the desired pod template has changed. image: so has its image.
-	template, image, replicas bool
-	// With an unchanged template, desired means that the desired Deployment is not the one last
-	// applied, and drifted that it is but the live one has been edited.
-	desired, drifted bool
+	// template means that the desired pod template has changed, and image that its image has.
+	template, image bool
+	replicas        bool
+	// desired means that the template is unchanged, but the desired Deployment is not the one last applied.
+	desired bool
+	// drifted means that the desired Deployment is the one last applied, but the live one has been edited since.
+	drifted bool
 }
 
 // rememberedDifference skips the comparison if nothing but the Deployment's status has changed.
@@ -91,8 +93,8 @@ func (m *member) difference() (difference, error) {
 	return diff, err
 }
 
-// restarts asks the API server whether applying d would change live's pod template.
-func (s *State) restarts(ctx context.Context, d, live *appsv1.Deployment) (bool, error) {
+// wouldRestart asks the API server whether applying d would change live's pod template.
+func (s *State) wouldRestart(ctx context.Context, d, live *appsv1.Deployment) (bool, error) {
 	s.dryRuns++
 	var result appsv1.Deployment
 	if err := kit.DryRun(ctx, d, &result); err != nil {

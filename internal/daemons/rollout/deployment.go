@@ -74,8 +74,8 @@ func (m *member) keepingPods() *appsv1.Deployment {
 	return m.withoutRestart(m.desiredDeployment())
 }
 
-// withoutRestart changes want to how it is applied without a restart. It returns nil, and leaves want as
-// it is, if its template has changed.
+// withoutRestart modifies want so that applying it keeps the daemon's pods, and returns it. If the desired template
+// has changed, it returns nil and leaves want as it is.
 func (m *member) withoutRestart(want *appsv1.Deployment) *appsv1.Deployment {
 	live := m.Live
 	nodeImage := m.nodeImage
@@ -131,6 +131,7 @@ func (s State) Unchanged(name string) *appsv1.Deployment {
 	return nil
 }
 
+// unchanged returns the desired Deployment, but with the live pod template if the desired one would restart the daemon.
 func (m *member) unchanged() *appsv1.Deployment {
 	if m.Live == nil {
 		return m.desiredDeployment()

@@ -105,7 +105,7 @@ func (h history) add(d *appsv1.Deployment) {
 
 func (s State) history() history {
 	h := history{}
-	for _, m := range s.where((*member).current) {
+	for _, m := range s.where((*member).hasDesiredTemplate) {
 		h.add(m.Live)
 	}
 	return h

@@ -49,9 +49,9 @@ func (m *member) templateHash() string {
 	return m.desiredDeployment().Annotations[names.TemplateHashAnnotation]
 }
 
-// failedBefore returns the wait for a recorded failure. It is nil once the template has changed, the daemon
-// works with it or has failed alone, or the user has excluded the daemon.
-func (s State) failedBefore() *kit.Wait {
+// recordedFailureWait returns the wait for a recorded failure. It is nil once the template has changed, the failed
+// daemon works with the template or is isolated, or the user has excluded that daemon.
+func (s State) recordedFailureWait() *kit.Wait {
 	record := s.failure.record
 	if record == nil {
 		return nil
@@ -64,7 +64,7 @@ func (s State) failedBefore() *kit.Wait {
 		if m.Name != failed {
 			return false
 		}
-		works := m.current() && m.back()
+		works := m.hasDesiredTemplate() && m.back()
 		excluded := m.Live != nil && kube.Skipped(m.Live) && !m.Retiring
 		return works || excluded || m.isolated
 	})
@@ -79,11 +79,11 @@ func (s State) failedBefore() *kit.Wait {
 
 // planFailureRecord returns the record of a new failure to apply, or a record that no longer holds to delete.
 func (s State) planFailureRecord() (toApply, toDelete []kit.Object) {
-	if s.failure.meta.Name == "" || s.failedBefore() != nil {
+	if s.failure.meta.Name == "" || s.recordedFailureWait() != nil {
 		return nil, nil
 	}
 	failed := s.where(func(m *member) bool {
-		brokenByTemplate := m.awaited() && m.casualty() && !m.isolated
+		brokenByTemplate := m.awaited() && m.downSinceRestart() && !m.isolated
 		staysDown := m.failing() || m.overdue
 		return brokenByTemplate && staysDown
 	})

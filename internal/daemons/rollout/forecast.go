@@ -65,7 +65,7 @@ func (s State) forecast(ctx context.Context, g Group) error {
 	each, _ := s.history().pace()
 	f.Time = each * time.Duration(turns)
 	if each == 0 {
-		f.Time = estimateFromStartTime(g.Type, startTime(ctx, g.Cache, g.Cluster, g.Type), g.soakTime(), turns, !s.proven())
+		f.Time = estimateFromStartTime(g.Type, startTime(ctx, g.Cache, g.Cluster, g.Type), g.soakTime(), turns, !s.canaryBack())
 	}
 	notify(f)
 	return nil

@@ -22,11 +22,11 @@ func (m *member) soaked() bool { return m.updated() && !m.young && !m.crashed }
 // excused reports whether the rollout goes on without the daemon.
 func (m *member) excused() bool { return m.isolated && m.overdue }
 
-// lost reports whether the daemon is down or crashing with the desired template.
-func (m *member) lost() bool {
+// downWithNewTemplate reports whether the daemon is down or crashing with the desired template.
+func (m *member) downWithNewTemplate() bool {
 	down := !m.running() && !m.scaledDown && !m.starting
 	broken := down || m.crashed
-	return m.stopped && m.current() && broken
+	return m.stopped && m.hasDesiredTemplate() && broken
 }
 
 // observeIsolated finds the OSDs whose failure says nothing about the template.
@@ -35,7 +35,7 @@ func (s *State) observeIsolated(context.Context, Group) error {
 		return nil
 	}
 	working := len(s.where((*member).soaked))
-	lost := s.where((*member).lost)
+	lost := s.where((*member).downWithNewTemplate)
 	failed := filter(lost, func(m *member) bool {
 		broken := m.failing() || m.crashed || m.overdue
 		return broken && !m.away
@@ -50,14 +50,14 @@ func (s *State) observeIsolated(context.Context, Group) error {
 		}
 	}
 	tolerated := 1 + working/workingPerFailure
-	provenEarlier := s.has(func(m *member) bool { return m.current() && m.templateProven })
+	provenEarlier := s.has(func(m *member) bool { return m.hasDesiredTemplate() && m.templateProven })
 	proven := working > 0 || provenEarlier
 	// The batch after the canary is often on the canary's node, so one drain can take all updated OSDs.
 	oneNodeDrained := hosts.Len() == 1 && !hosts.Has("") && failedNodes.Len() == 0
 	singleLoss := len(lost) == 1 || oneNodeDrained
 	for _, m := range lost {
 		switch {
-		case !proven: // one other canary stands in for one whose node has gone
+		case !proven: // if the canary's node has gone, one other OSD may become the canary
 			m.isolated = m.away && singleLoss && s.failure.record == nil
 		case m.away:
 			m.isolated = len(failedNodes) <= tolerated
@@ -68,8 +68,9 @@ func (s *State) observeIsolated(context.Context, Group) error {
 	return nil
 }
 
-// observeProof prepares names.RolloutProvenAnnotation where the other OSDs cannot show it later: on a canary
-// after which the rollout waits, and on an excused OSD, which the next template must not take for its canary.
+// observeProof prepares names.RolloutProvenAnnotation for the OSDs that must remember by themselves that the template
+// works. These are a canary after which the rollout has to wait, and any excused OSD, which the next template must
+// not mistake for its failed canary.
 func (s *State) observeProof(ctx context.Context, _ Group) error {
 	if s.kind != names.OSD || !s.has((*member).soaked) || !s.has(func(m *member) bool { return m.outdated }) {
 		return nil
@@ -89,13 +90,13 @@ func (s *State) observeProof(ctx context.Context, _ Group) error {
 	return nil
 }
 
-// observeAwayMons passes over an updated mon whose node has gone, if another works with the template. Without a free node
-// no failover ends the wait for it. The disruption budget still keeps the quorum.
+// observeAwayMons marks an updated mon as isolated if its node has gone and another mon works with the template. Without
+// a free node, no failover would end the wait for that mon. The disruption budget still keeps the quorum.
 func (s *State) observeAwayMons(context.Context, Group) error {
-	if s.kind != names.Mon || !s.inService() {
+	if s.kind != names.Mon || !s.templateWorks() {
 		return nil
 	}
-	for _, m := range s.where((*member).lost) {
+	for _, m := range s.where((*member).downWithNewTemplate) {
 		m.isolated = m.away
 	}
 	return nil

@@ -12,44 +12,78 @@ import (
 type member struct {
 	Daemon
 	nodeImage string
-	// managed is false if the daemon is left alone. rescale means that its replicas differ.
-	managed, rescale bool
-	// edited means that Live is a former operator's, which has not reconciled the latest spec.
+	// domain is the daemon's failure domain, or its name if it has none.
+	domain string
+	// managed is false if the daemon is left alone.
+	managed bool
+
+	// How Live differs from the desired Deployment. compareWithDesired sets these.
+
+	// outdated means that applying the desired Deployment restarts the daemon.
+	outdated bool
+	// unchecked means that outdated is not known yet, because this reconcile has used up its dry runs.
+	unchecked bool
+	// newImage means that the restart changes the image, and newer that it also raises the Ceph version.
+	newImage, newer bool
+	// rescale means that the number of replicas differs.
+	rescale bool
+	// edited means that Live belongs to a former operator that has not reconciled the latest spec.
 	edited bool
-	// steady is the desired Deployment that keeps the pods, or nil if Live already matches it. write
-	// means that it must be applied.
+	// steady is the desired Deployment that keeps the pods, or nil if Live already matches it.
 	steady *appsv1.Deployment
-	write  bool
-	// outdated: applying the desired state restarts the daemon. unchecked: that is not known yet.
-	// newImage: the restart changes the image. newer: it raises the Ceph version.
-	outdated, unchecked, newImage, newer bool
-	// ready is Kubernetes' view and up is Ceph's. away means that the node is unavailable.
-	ready, up, scaledDown, away bool
-	// stopped and repaired mirror the annotations; overdue means that StuckAfter has passed since.
-	stopped, repaired, overdue bool
-	// starting is the result of Starting. Such a daemon is slow instead of overdue.
-	starting, slow bool
-	// templateProven mirrors the annotation. isolated is set by observeIsolated.
-	templateProven, isolated bool
-	// young and crashed are set by observeSoak, and cordoned by observeCordons.
-	young, crashed, cordoned bool
+	// write means that steady must be applied.
+	write bool
+
+	// Whether the daemon runs.
+
+	// ready is Kubernetes' view and up is Ceph's.
+	ready, up  bool
+	scaledDown bool
 	// problem is why the pod does not run, or "" if it runs or is just starting.
-	problem, domain string
-	// failedNode names the node if the daemon is away, and no cordon explains that.
+	problem string
+	// away means that the daemon is not ready, and that its node is cordoned, not ready or gone.
+	away bool
+	// failedNode names the node of a daemon that is away, unless the node is cordoned.
 	failedNode string
+	// cordoned means that the daemon runs, but that a cordon would keep its next pod from being scheduled.
+	cordoned bool
+
+	// What the rollout has done to the daemon, and with what result.
+
 	// step is the number of the batch that last restarted the daemon, or 0.
 	step int
+	// stopped mirrors names.RolloutStoppedAnnotation: the rollout took the daemon down.
+	stopped bool
+	// repaired mirrors names.RolloutRepairedAnnotation: the daemon was down already when it got its template.
+	repaired bool
+	// overdue means that StuckAfter has passed since the restart.
+	overdue bool
+	// starting means that the new pod has yet to pass its startup probe: see Starting. After StuckAfter,
+	// such a daemon is slow instead of overdue.
+	starting, slow bool
+	// young means that the daemon has not run for soakTime since its update.
+	young bool
+	// crashed means that the daemon has crashed since its update, and has not run for crashSoakTime since.
+	crashed bool
+	// templateProven mirrors names.RolloutProvenAnnotation: this OSD or another has soaked with the new template.
+	templateProven bool
+	// isolated means that the daemon's failure says nothing about the template: see isolated.go.
+	isolated bool
 }
 
-func (m *member) missing() bool   { return m.Live == nil && m.managed }
-func (m *member) current() bool   { return m.managed && m.Live != nil && !m.outdated && !m.unchecked }
+func (m *member) missing() bool { return m.Live == nil && m.managed }
+
+func (m *member) hasDesiredTemplate() bool {
+	return m.managed && m.Live != nil && !m.outdated && !m.unchecked
+}
+
 func (m *member) restarted() bool { return m.stopped || m.repaired }
 func (m *member) back() bool      { return m.ready && m.up }
 func (m *member) running() bool   { return m.ready || m.up }
 func (m *member) failing() bool   { return !m.running() && m.problem != "" && !m.away }
 
 // updated reports whether the daemon was given the desired template and is back.
-func (m *member) updated() bool { return m.restarted() && m.current() && m.back() }
+func (m *member) updated() bool { return m.restarted() && m.hasDesiredTemplate() && m.back() }
 
 // awaited reports whether the daemon was given the desired template and is not back.
 func (m *member) awaited() bool {
@@ -59,12 +93,12 @@ func (m *member) awaited() bool {
 // stoppedAndAwaited reports whether an awaited daemon was running before its restart.
 func (m *member) stoppedAndAwaited() bool { return m.stopped && m.awaited() }
 
-// casualty reports whether an earlier template took the daemon down.
-func (m *member) casualty() bool { return m.stopped && !m.up && !m.away && !m.scaledDown }
+// downSinceRestart reports whether a rollout stopped the daemon, and it is still down although its node is available.
+func (m *member) downSinceRestart() bool { return m.stopped && !m.up && !m.away && !m.scaledDown }
 
-// unsettled reports whether Ceph still counts on a daemon whose pod is not ready. Its ok-to-stop
+// upButUnready reports whether Ceph still counts on a daemon whose pod is not ready. Its ok-to-stop
 // answers are then too optimistic.
-func (m *member) unsettled() bool { return m.Live != nil && m.up && !m.ready }
+func (m *member) upButUnready() bool { return m.Live != nil && m.up && !m.ready }
 
 func (s State) has(f func(*member) bool) bool        { return slices.ContainsFunc(s.members, f) }
 func (s State) where(f func(*member) bool) []*member { return filter(s.members, f) }

@@ -46,7 +46,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	for _, d := range g.Daemons {
 		m := s.newMember(d, g.NodeImage)
 		s.step = max(s.step, m.step)
-		if err := s.compare(ctx, m); err != nil {
+		if err := s.compareWithDesired(ctx, m); err != nil {
 			return State{}, err
 		}
 		s.members = append(s.members, m)
@@ -59,6 +59,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+	// The order matters: each observer may use what the earlier ones have set, and observeBatch runs the planner.
 	observers := []func(context.Context, Group) error{
 		s.observeDaemons, s.observeEvicted, s.observeSoak, s.observeIsolated, s.observeAwayMons, s.observeCordons,
 		s.observeOverride, s.observeGates, s.observeCompletion, s.observeBatch, s.observeProof,
@@ -128,20 +129,31 @@ func (s *State) observeDaemons(ctx context.Context, g Group) error {
 	return nil
 }
 
-// diagnoseAll distinguishes failing pods from starting ones and from unavailable nodes.
-func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []*member) error {
-	index := selectorsOf(unready)
-	podsOf := map[*member][]corev1.Pod{}
-	available := map[string]bool{"": true}
-	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(unready[0].Live.Namespace), client.MatchingLabels(index.common))
+// listPods returns the pods of each of the daemons, of which there must be at least one.
+func listPods(ctx context.Context, cache client.Reader, daemons []*member) (map[*member][]corev1.Pod, error) {
+	index := selectorsOf(daemons)
+	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(daemons[0].Live.Namespace), client.MatchingLabels(index.common))
 	if err != nil {
-		return err
+		return nil, err
 	}
+	podsOf := map[*member][]corev1.Pod{}
 	for i := range list.Items {
 		for _, m := range index.selecting(&list.Items[i]) {
 			podsOf[m] = append(podsOf[m], list.Items[i])
 		}
 	}
+	return podsOf, nil
+}
+
+// diagnoseAll distinguishes failing pods from starting ones and from unavailable nodes. It sets each daemon's
+// problem, away, failedNode and starting.
+func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []*member) error {
+	podsOf, err := listPods(ctx, cache, unready)
+	if err != nil {
+		return err
+	}
+	// Both maps are keyed by host. A daemon that is not pinned has the host "".
+	available := map[string]bool{"": true}
 	cordoned := map[string]bool{}
 	for _, m := range unready {
 		host := m.desiredDeployment().Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
@@ -159,8 +171,8 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 			m.problem = "node " + host + " is cordoned or not ready"
 		}
 		portable := host == "" && s.kind == names.OSD
-		if holder := volumeNode(podsOf[m]); portable && holder != "" {
-			host = holder
+		if attachedTo := volumeNode(podsOf[m]); portable && attachedTo != "" {
+			host = attachedTo
 			node, err := kube.Lookup[corev1.Node](ctx, cache, client.ObjectKey{Name: host})
 			if err != nil {
 				return err
@@ -180,7 +192,8 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 	return nil
 }
 
-// volumeNode returns the node that has the volume of a portable OSD, or "". An evicted pod keeps it until it is gone.
+// volumeNode returns the node that has the volume of a portable OSD, or "". An evicted pod keeps the volume
+// until the pod is gone.
 func volumeNode(pods []corev1.Pod) string {
 	if len(pods) == 1 {
 		return pods[0].Spec.NodeName
@@ -199,10 +212,10 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 	if s.has(func(m *member) bool { return m.outdated || m.unchecked }) {
 		return nil
 	}
-	// The records of the OSDs that work show that the others have failed alone, so they go last.
-	keepWorking := s.kind == names.OSD && s.has(func(m *member) bool { return m.stopped && !m.back() && !m.scaledDown })
+	// While a stopped OSD is not back, the working OSDs keep their records, which show that the template is not at fault.
+	keepEvidence := s.kind == names.OSD && s.has(func(m *member) bool { return m.stopped && !m.back() && !m.scaledDown })
 	for _, m := range s.where((*member).restarted) {
-		works := m.back() && !keepWorking
+		works := m.back() && !keepEvidence
 		done := works || m.scaledDown || m.excused()
 		if !done || s.dryRuns >= maxDryRuns {
 			continue
@@ -219,7 +232,7 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 
 // writeUnlessRestarts makes d the daemon's next write, if a dry run shows that it keeps the pods.
 func (s *State) writeUnlessRestarts(ctx context.Context, m *member, d *appsv1.Deployment) error {
-	restarts, err := s.restarts(ctx, d, m.Live)
+	restarts, err := s.wouldRestart(ctx, d, m.Live)
 	if err != nil {
 		return err
 	}
@@ -234,25 +247,14 @@ func (s *State) writeUnlessRestarts(ctx context.Context, m *member, d *appsv1.De
 // observeBatch asks MayStop about the planner's candidates and verifies that the cache has seen
 // the previous restart.
 func (s *State) observeBatch(ctx context.Context, g Group) error {
-	if next := s.next(); len(next.batch)+len(next.ask) == 0 {
+	if !s.next().hasCandidates() {
 		return nil
 	}
 	if err := s.observeDomains(ctx, g); err != nil {
 		return err
 	}
-	later, err := labels.Parse(fmt.Sprintf("%s>%d", names.RolloutStepLabel, s.step))
-	if err != nil {
+	if err := s.observeLaterBatch(ctx, g); err != nil {
 		return err
-	}
-	list, err := kube.List(ctx, g.Live, &appsv1.DeploymentList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabelsSelector{Selector: later})
-	if err != nil {
-		return err
-	}
-	for i := range list.Items {
-		if s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == list.Items[i].Name }) {
-			s.stale = true
-			break
-		}
 	}
 	for _, batch := range s.next().ask {
 		answer, err := g.askToStop(ctx, batch)
@@ -267,6 +269,25 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 			break
 		}
 		s.refusal = cmp.Or(s.refusal, answer.Refusal)
+	}
+	return nil
+}
+
+// observeLaterBatch sets stale if the API server has a restart of one of the daemons that the cache has not seen.
+func (s *State) observeLaterBatch(ctx context.Context, g Group) error {
+	later, err := labels.Parse(fmt.Sprintf("%s>%d", names.RolloutStepLabel, s.step))
+	if err != nil {
+		return err
+	}
+	list, err := kube.List(ctx, g.Live, &appsv1.DeploymentList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabelsSelector{Selector: later})
+	if err != nil {
+		return err
+	}
+	for i := range list.Items {
+		if s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == list.Items[i].Name }) {
+			s.stale = true
+			break
+		}
 	}
 	return nil
 }

@@ -29,12 +29,17 @@ type State struct {
 	image   string
 	version release.Version
 	members []*member
-	// step is the number of the latest batch. stale means that the API server has a later one.
-	step, limit, dryRuns    int
-	paused, noQuorum, stale bool
+	// step is the number of the latest batch in the cache. stale means that the API server has a later batch.
+	step  int
+	stale bool
+	// limit is the largest size of a batch.
+	limit int
+	// dryRuns counts the dry runs of this reconcile. See maxDryRuns.
+	dryRuns          int
+	paused, noQuorum bool
 	// cannotStart is set while no new pod can get its networks or read its ceph.conf.
 	cannotStart *kit.Wait
-	// approved is the batch that MayStop allowed with claim, and refusal its first refusal.
+	// approved is the batch that MayStop allowed, and claim the budget.Answer.Claim for it. refusal is MayStop's first refusal.
 	approved []*member
 	claim    []kit.Object
 	refusal  *kit.Wait
@@ -47,6 +52,9 @@ type decision struct {
 	ask   [][]*member
 	wait  *kit.Wait
 }
+
+// hasCandidates reports whether there are daemons to restart or to ask about.
+func (d decision) hasCandidates() bool { return len(d.batch) > 0 || len(d.ask) > 0 }
 
 // maxCreations limits the new Deployments of one plan, which are all in memory together.
 const maxCreations = 500
@@ -66,7 +74,7 @@ func (s State) Plan() Result {
 	r.Delete = obsolete
 	for _, m := range s.where(func(m *member) bool { return m.managed }) {
 		r.Total++
-		if m.current() && !m.stoppedAndAwaited() {
+		if m.hasDesiredTemplate() && !m.stoppedAndAwaited() {
 			r.Done++
 		}
 		switch {
@@ -82,9 +90,9 @@ func (s State) Plan() Result {
 			wait = cmp.Or(wait, &kit.Wait{Reason: ReasonRestarting, Message: "updating Deployments", For: time.Second})
 		}
 	}
-	r.Upgrading = !s.paused && s.cannotStart == nil && s.has(func(m *member) bool { return m.newImage && s.gate(m) == nil })
-	r.InFlight = len(next.batch) > 0 || s.stale || s.has((*member).awaited) || s.has((*member).unsettled)
-	r.CanaryFailed = s.has(func(m *member) bool { return m.awaited() && m.casualty() }) && !s.inService()
+	r.Upgrading = !s.paused && s.cannotStart == nil && s.has(func(m *member) bool { return m.newImage && s.imageGate(m) == nil })
+	r.InFlight = len(next.batch) > 0 || s.stale || s.has((*member).awaited) || s.has((*member).upButUnready)
+	r.CanaryFailed = s.has(func(m *member) bool { return m.awaited() && m.downSinceRestart() }) && !s.templateWorks()
 	wait = cmp.Or(wait, s.unmanagedWait())
 	if wait != nil {
 		r.Wait = s.withProgress(*wait, r.Done, r.Total)
@@ -111,10 +119,10 @@ func (s State) withProgress(w kit.Wait, done, total int) *kit.Wait {
 	return &w
 }
 
-// heldWithoutQuorum returns the mons that the desired template may bring back. Only the user can tell: no mon can
-// prove a template without quorum, and a broken one would keep down a mon that was about to recover.
+// heldWithoutQuorum returns the down mons that the desired template may bring back. Only the user can tell: without
+// quorum no mon can prove a template, and a broken template would keep down a mon that was about to recover.
 func (s State) heldWithoutQuorum() []*member {
-	return s.where(func(m *member) bool { return s.noQuorum && m.outdated && !m.ready && !m.away && s.gate(m) == nil })
+	return s.where(func(m *member) bool { return s.noQuorum && m.outdated && !m.ready && !m.away && s.imageGate(m) == nil })
 }
 
 // Outdated reports whether a daemon still has to be restarted.
@@ -122,9 +130,9 @@ func (s State) Outdated(name string) bool {
 	return s.has(func(m *member) bool { return m.Name == name && m.outdated })
 }
 
-// next picks the daemons to update: casualties of an earlier template, then running daemons, then
-// those that are down for another reason. The last make poor canaries, because a dead disk never
-// comes back, so they go earlier only if they fail and no running daemon may stop.
+// next picks the daemons to update, in this order: those that an earlier template took down, those that run, and
+// those that are down for another reason. The last make poor canaries, because a dead disk never comes back.
+// They go earlier only if their pod fails and no running daemon may stop.
 func (s State) next() decision {
 	outdated := s.where(func(m *member) bool { return m.outdated })
 	switch {
@@ -139,29 +147,29 @@ func (s State) next() decision {
 		return decision{wait: &kit.Wait{Reason: ReasonRestarting, Message: "a restart has just begun", For: time.Second}}
 	}
 	awaited := s.where((*member).awaited)
-	proven := s.proven()
-	free := filter(outdated, func(m *member) bool {
-		holdsIt := func(a *member) bool { return s.holds(a, m, proven) }
-		return s.gate(m) == nil && !slices.ContainsFunc(awaited, holdsIt)
+	canaryBack := s.canaryBack()
+	eligible := filter(outdated, func(m *member) bool {
+		holdsThisBack := func(a *member) bool { return s.holdsBack(a, m, canaryBack) }
+		return s.imageGate(m) == nil && !slices.ContainsFunc(awaited, holdsThisBack)
 	})
-	if len(free) == 0 {
+	if len(eligible) == 0 {
 		first := outdated[0]
-		holders := filter(awaited, func(a *member) bool { return s.holds(a, first, proven) })
-		return decision{wait: cmp.Or(notBackWait(holders), s.gate(first))}
+		holders := filter(awaited, func(a *member) bool { return s.holdsBack(a, first, canaryBack) })
+		return decision{wait: cmp.Or(notBackWait(holders), s.imageGate(first))}
 	}
-	if casualties := s.casualties(free); len(casualties) > 0 {
-		return restart(s.batches(casualties)[0])
+	if broken := s.toRepair(eligible); len(broken) > 0 {
+		return restart(s.batches(broken)[0])
 	}
 	if w := s.soakWait(); w != nil {
 		return decision{wait: w}
 	}
-	d := s.nextRunning(filter(free, func(m *member) bool { return m.running() && !m.cordoned }))
-	if len(d.batch)+len(d.ask) > 0 {
+	d := s.nextRunning(filter(eligible, func(m *member) bool { return m.running() && !m.cordoned }))
+	if d.hasCandidates() {
 		return d
 	}
 	onlyDownAreLeft := !slices.ContainsFunc(outdated, (*member).running)
-	templateWorks := s.inService()
-	down := filter(free, func(m *member) bool {
+	templateWorks := s.templateWorks()
+	down := filter(eligible, func(m *member) bool {
 		if m.failing() {
 			return true
 		}
@@ -172,31 +180,31 @@ func (s State) next() decision {
 		return restart(s.batches(down)[0])
 	}
 	for _, m := range outdated {
-		d.wait = cmp.Or(d.wait, s.gate(m))
+		d.wait = cmp.Or(d.wait, s.imageGate(m))
 	}
 	return decision{
 		wait: cmp.Or(d.wait, s.cordonWait(), &kit.Wait{
-			Reason: ReasonDown, Message: "waiting for " + describe(free) + " to start", Object: free[0].Name, For: pollBlocked,
+			Reason: ReasonDown, Message: "waiting for " + describe(eligible) + " to start", Object: eligible[0].Name, For: pollBlocked,
 		}),
 	}
 }
 
-// casualties returns the daemons to repair without asking MayStop. One without a visible failure
-// may be recovering from a reboot, or be in a quorum that the operator cannot reach, so it qualifies
-// only in some cases.
-func (s State) casualties(free []*member) []*member {
-	all := filter(free, (*member).casualty)
-	if failing := filter(all, (*member).failing); len(failing) > 0 {
+// toRepair returns the daemons that an earlier template took down, and that get the new one without asking MayStop.
+// Those whose pod visibly fails come first. Any other may be recovering from a reboot, or be in a quorum that
+// the operator cannot reach, so it qualifies only if a canary is back or it was in the latest batch.
+func (s State) toRepair(eligible []*member) []*member {
+	down := filter(eligible, (*member).downSinceRestart)
+	if failing := filter(down, (*member).failing); len(failing) > 0 {
 		return failing
 	}
 	if s.noQuorum && len(s.members) > 2 { // with fewer mons, every restart interrupts the quorum
-		all = filter(all, func(m *member) bool { return !m.ready })
+		down = filter(down, func(m *member) bool { return !m.ready })
 	}
-	if s.proven() {
-		return all
+	if s.canaryBack() {
+		return down
 	}
 	// The latest batch is the one that the previous template may have broken.
-	return filter(all, func(m *member) bool { return m.step == s.step })
+	return filter(down, func(m *member) bool { return m.step == s.step })
 }
 
 // nextRunning picks among running daemons, which need the approval of MayStop.
@@ -204,31 +212,31 @@ func (s State) nextRunning(running []*member) decision {
 	if len(running) == 0 {
 		return decision{}
 	}
-	if w := s.failedBefore(); w != nil {
+	if w := s.recordedFailureWait(); w != nil {
 		return decision{wait: w}
 	}
 	if s.noQuorum {
 		return decision{wait: &kit.Wait{Reason: ReasonDown, Message: "running daemons are not restarted without quorum", For: pollBlocked}}
 	}
-	if unsettled := s.where((*member).unsettled); len(unsettled) > 0 {
-		// Restarting such a daemon itself adds no downtime, and a bad probe needs it.
+	if unready := s.where((*member).upButUnready); len(unready) > 0 {
+		// Only such a daemon itself may restart now. That adds no downtime, and is the only way to replace a bad probe.
 		mustSettleFirst := func(m *member) bool {
 			if !slices.Contains(running, m) {
 				return true
 			}
-			return len(unsettled) > 1 && !m.stopped
+			return len(unready) > 1 && !m.stopped
 		}
-		if slices.ContainsFunc(unsettled, mustSettleFirst) {
+		if slices.ContainsFunc(unready, mustSettleFirst) {
 			return decision{
 				wait: &kit.Wait{
 					Reason:  ReasonRestarting,
-					Message: "waiting for the pod of " + describe(unsettled) + " to be ready",
-					Object:  unsettled[0].Name,
+					Message: "waiting for the pod of " + describe(unready) + " to be ready",
+					Object:  unready[0].Name,
 					For:     pollRestart,
 				},
 			}
 		}
-		running = unsettled
+		running = unready
 	}
 	switch {
 	case len(s.approved) > 0:
@@ -236,8 +244,12 @@ func (s State) nextRunning(running []*member) decision {
 	case s.refusal != nil:
 		return decision{wait: s.refusal}
 	}
-	// Fall back to one daemon, then to the other domains in rotation: unhealthy PGs must not block
-	// OSDs that do not serve them.
+	return decision{ask: s.batchesToAsk(running)}
+}
+
+// batchesToAsk returns the batches to ask MayStop about, in order: the first batch, its first daemon alone, and one
+// of the other batches in rotation. Unhealthy PGs then do not block the OSDs that do not serve them.
+func (s State) batchesToAsk(running []*member) [][]*member {
 	batches := s.batches(running)
 	ask := [][]*member{batches[0]}
 	if len(batches[0]) > 1 {
@@ -247,45 +259,45 @@ func (s State) nextRunning(running []*member) decision {
 		turn := int(max(s.now.Unix(), 0) / int64(pollBlocked/time.Second))
 		ask = append(ask, others[turn%len(others)])
 	}
-	return decision{ask: ask}
+	return ask
 }
 
-// holds reports whether an awaited daemon keeps the new template from m.
-func (s State) holds(awaited, m *member, proven bool) bool {
-	ranBefore := func(other *member) bool { return other.current() && other.ready && other.step != s.step }
+// holdsBack reports whether m must wait for an awaited daemon before it gets the new template.
+func (s State) holdsBack(awaited, m *member, canaryBack bool) bool {
+	ranBefore := func(other *member) bool { return other.hasDesiredTemplate() && other.ready && other.step != s.step }
 	failsWithoutQuorum := s.noQuorum && m.failing()
 	partOfRepair := awaited.repaired || m.stopped
 	switch {
 	case failsWithoutQuorum && awaited.ready && partOfRepair:
 		return false // the awaited daemon cannot be up until enough of its peers are repaired too
 	case failsWithoutQuorum && !m.newer && s.has(ranBefore):
-		return false // as after a revert: it is down for another reason than the template, and the quorum may need m
+		return false // as after a revert: the template is not why the awaited daemon is down, and the quorum may need m
 	case awaited.repaired && awaited.overdue:
-		return !proven && !m.running() // it was down before, so it says nothing about the template
+		return !canaryBack && !m.running() // the awaited daemon was down before, so it says nothing about the template
 	}
 	return true
 }
 
-// gate returns what keeps m from the accepted image. A broken daemon may be the cause of bad
-// health, and can go back to an earlier image out of turn.
-func (s State) gate(m *member) *kit.Wait {
+// imageGate returns what keeps m from the accepted image, or nil. A broken daemon does not wait for health, because
+// it may be the cause. A daemon that the rollout took down may also go back to an earlier image out of turn.
+func (s State) imageGate(m *member) *kit.Wait {
 	switch {
 	case !m.newImage:
 		return nil
-	case m.casualty() && !m.newer:
+	case m.downSinceRestart() && !m.newer:
 		return s.withdrawn
-	case m.casualty() || m.failing():
+	case m.downSinceRestart() || m.failing():
 		return cmp.Or(s.withdrawn, s.order)
 	}
 	return cmp.Or(s.withdrawn, s.order, s.health)
 }
 
-// proven reports whether a canary is back.
-func (s State) proven() bool { return s.has((*member).updated) }
+// canaryBack reports whether any daemon has been restarted with the desired template and is back.
+func (s State) canaryBack() bool { return s.has((*member).updated) }
 
-// inService reports whether any daemon works with its desired template.
-func (s State) inService() bool {
-	return s.has(func(m *member) bool { return m.current() && m.back() })
+// templateWorks reports whether any daemon works with its desired template.
+func (s State) templateWorks() bool {
+	return s.has(func(m *member) bool { return m.hasDesiredTemplate() && m.back() })
 }
 
 // batches returns one batch per failure domain, of a single daemon until a canary is back.
@@ -306,7 +318,7 @@ func perDomain(list []*member, limit int) [][]*member {
 }
 
 func (s State) batchLimit() int {
-	if s.proven() {
+	if s.canaryBack() {
 		return s.limit
 	}
 	return 1

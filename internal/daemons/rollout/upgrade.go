@@ -23,9 +23,14 @@ import (
 
 // gates holds what keeps daemons from the accepted image. A nil gate is open.
 type gates struct {
-	// withdrawn: the user no longer asks for the image, or has yet to. order: earlier daemon types come first.
-	// health: Ceph reports an error. create: the part of order that applies to new daemons.
-	withdrawn, order, health, create *kit.Wait
+	// withdrawn is set if the user no longer asks for the image, or has yet to confirm an inherited upgrade.
+	withdrawn *kit.Wait
+	// order is set while earlier daemon types have to be upgraded first.
+	order *kit.Wait
+	// health is set while Ceph reports an error.
+	health *kit.Wait
+	// create is the part of order that also keeps new daemons from being created.
+	create *kit.Wait
 }
 
 func (s *State) observeGates(ctx context.Context, g Group) error {
@@ -42,22 +47,12 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 	if g.Ceph == nil || g.NoQuorum || g.Cluster.Spec.SkipUpgradeChecks {
 		return nil
 	}
-	// A provider may be ahead of the image, and is never behind an accepted one.
+	// The mons of an external cluster may be newer than the image, and are never older than an accepted image.
 	followsMons := g.Type != names.Mon && !g.Cluster.Spec.IsExternal()
 	startsImage := upgrade || s.has((*member).missing)
 	if followsMons && startsImage {
-		running, err := Running(ctx, g.Ceph)
-		if err != nil {
+		if err := s.observeVersions(ctx, g); err != nil {
 			return err
-		}
-		if gate := release.MayStart(g.Type, s.version, running); !gate.Open {
-			w := &kit.Wait{Reason: ReasonOrder, Message: gate.Message(g.Type, s.version), For: pollRestart}
-			s.order = cmp.Or(s.order, w)
-			// A new daemon waits only for daemons of an older release. With a floating tag, patch
-			// versions differ between nodes for good.
-			if slices.ContainsFunc(gate.Blockers, func(b release.Blocker) bool { return b.Count > 0 && b.Version.Major < s.version.Major }) {
-				s.create = w
-			}
 		}
 	}
 	if upgrade && s.order == nil {
@@ -71,8 +66,29 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 	return nil
 }
 
-// observeInherited holds an upgrade that a former operator has left unfinished: it may have stopped for a
-// reason. Upgrades begin with the mons, so one of those then has the accepted version in that operator's pod.
+// observeVersions sets the gates order and create from the versions of the running daemons.
+func (s *State) observeVersions(ctx context.Context, g Group) error {
+	running, err := Running(ctx, g.Ceph)
+	if err != nil {
+		return err
+	}
+	gate := release.MayStart(g.Type, s.version, running)
+	if gate.Open {
+		return nil
+	}
+	w := &kit.Wait{Reason: ReasonOrder, Message: gate.Message(g.Type, s.version), For: pollRestart}
+	s.order = cmp.Or(s.order, w)
+	// A new daemon waits only for daemons of an older release. With a floating tag, patch
+	// versions differ between nodes for good.
+	ofOlderRelease := func(b release.Blocker) bool { return b.Count > 0 && b.Version.Major < s.version.Major }
+	if slices.ContainsFunc(gate.Blockers, ofOlderRelease) {
+		s.create = w
+	}
+	return nil
+}
+
+// observeInherited holds an upgrade that a former operator has left unfinished, because it may have stopped for a reason.
+// Upgrades begin with the mons, so the sign is a mon that runs the accepted version in a pod of the former operator.
 func (s *State) observeInherited(ctx context.Context, g Group) error {
 	behind := s.where(func(m *member) bool { return m.newer && hasFormerPods(m.Live) && !VersionOf(m.Live).IsZero() })
 	if len(behind) == 0 || g.Cluster.Annotations[names.PauseRolloutAnnotation] == "false" {
