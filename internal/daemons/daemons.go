@@ -173,11 +173,16 @@ func (s *State) ObserveRollout(ctx context.Context, r access.Reader, cluster acc
 		Up: s.set.Up, MayStop: s.set.MayStop, Note: s.Note,
 	}
 	for _, id := range s.IDs {
-		if live := s.Deployments[id]; !s.key(id).IsZero() && (live != nil || s.mayCreate(id)) {
-			desired := s.set.Deployment(id, cephx.Version(s.secret(id)))
-			s.own(id, desired)
-			group.Daemons = append(group.Daemons, rollout.Daemon{Name: s.set.Prefix + id, Live: live, Desired: desired})
+		if s.key(id).IsZero() {
+			continue // its Ceph user is created first
 		}
+		live := s.Deployments[id]
+		if live == nil && !s.mayCreate(id) {
+			continue
+		}
+		desired := s.set.Deployment(id, cephx.Version(s.secret(id)))
+		s.own(id, desired)
+		group.Daemons = append(group.Daemons, rollout.Daemon{Name: s.set.Prefix + id, Live: live, Desired: desired})
 	}
 	s.Rollout, err = rollout.Observe(ctx, group)
 	return err
@@ -237,7 +242,10 @@ func (s State) AllPods() (all []corev1.Pod) {
 
 // Excess returns the daemons that are not in IDs and of which something may be left.
 func (s State) Excess() []string {
-	return sets.List(sets.KeySet(s.Deployments).Union(s.secrets).Insert(s.set.IDs...).Insert(s.set.Registered...).Delete(s.IDs...))
+	known := sets.KeySet(s.Deployments).Union(s.secrets)
+	known.Insert(s.set.IDs...)
+	known.Insert(s.set.Registered...)
+	return sets.List(known.Delete(s.IDs...))
 }
 
 func (s State) key(id string) ceph.Secret {
@@ -254,10 +262,11 @@ func (s State) secret(id string) *corev1.Secret {
 	return secret
 }
 
+// own gives obj the namespace, labels and owner of a daemon's objects, and returns it.
 func (s State) own(id string, obj kit.Object) kit.Object {
 	obj.SetNamespace(s.cluster.Namespace)
 	obj.SetLabels(labels.Merge(labels.Merge(obj.GetLabels(), s.set.Labels), labels.Set{s.set.IDLabel: id}))
-	if _, ofCluster := s.set.Owner.(*cephv1.CephCluster); !ofCluster { // those objects come with their owner
+	if _, ofCluster := s.set.Owner.(*cephv1.CephCluster); !ofCluster { // a CephCluster's objects have their owner already
 		obj.SetOwnerReferences(podspec.ChildOwners(kit.KindOf(s.set.Owner), s.set.Owner))
 	}
 	return obj
@@ -324,8 +333,8 @@ func (s State) Problem(id string) string {
 	return ""
 }
 
-// running names what still runs of a removed daemon, or returns "".
-func (s State) running(id string) string {
+// stillRunning names what still runs of a removed daemon, or returns "".
+func (s State) stillRunning(id string) string {
 	if s.set.Running != nil {
 		if s.set.Running(id) {
 			return s.set.Prefix + id
@@ -359,10 +368,11 @@ func (s State) notReady() *kit.Wait {
 	return w
 }
 
+// planRemoval plans the first step that remains of the order in the package comment.
 func (s State) planRemoval(id string) kit.Plan {
 	p := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: fmt.Sprintf("removing %s daemon %s", s.set.Type, id), For: time.Second}}
 	deployment := s.Deployments[id]
-	running := s.running(id)
+	running := s.stillRunning(id)
 	unregister := optional(s.set.Unregister, id)
 	switch {
 	case deployment != nil && kube.Skipped(deployment):
@@ -370,7 +380,7 @@ func (s State) planRemoval(id string) kit.Plan {
 		p.Wait.Blocked = true
 		p.Wait.For = 0
 	case deployment != nil:
-		p.Apply = []kit.Object{s.secret(id)}
+		p.Apply = []kit.Object{s.secret(id)} // the Secret keeps the daemon in Excess once its Deployment is gone
 		p.Delete = []kit.Object{deployment}
 	case running != "":
 		p.Wait.Message = "waiting for " + running + " to stop"

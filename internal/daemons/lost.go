@@ -34,7 +34,7 @@ type lostPod struct {
 	node *corev1.Node
 	// remaining is the time until the pod may be deleted by force.
 	remaining time.Duration
-	// pvc is the result of exclusivePVC.
+	// pvc names a PVC that forbids a forced deletion, or is "". See exclusivePVC.
 	pvc string
 }
 
@@ -60,7 +60,7 @@ func ObserveLostPods(ctx context.Context, r access.Reader, pods []corev1.Pod, de
 			return nil, fmt.Errorf("checking the volumes of pod %s: %w", pod.Name, err)
 		}
 		if pvc != "" && node == nil {
-			continue // Kubernetes removes it, and there is no node to taint
+			continue // Kubernetes removes the pod, and there is no node to taint
 		}
 		lost = append(lost, lostPod{pod: pod, node: node, remaining: pod.DeletionTimestamp.Add(delay).Sub(kit.Now(ctx)), pvc: pvc})
 	}
