@@ -46,7 +46,10 @@ func When() predicate.Predicate {
 	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*cephv1.CephCluster)
 		b, okB := e.ObjectNew.(*cephv1.CephCluster)
-		return okA && okB && (!reflect.DeepEqual(a.Status.CephVersion, b.Status.CephVersion) || !reflect.DeepEqual(a.Status.Network, b.Status.Network))
+		if !okA || !okB {
+			return false
+		}
+		return !reflect.DeepEqual(a.Status.CephVersion, b.Status.CephVersion) || !reflect.DeepEqual(a.Status.Network, b.Status.Network)
 	}})
 }
 
@@ -112,6 +115,7 @@ type Cluster struct {
 	// Import is set only for an external cluster.
 	Import Import
 
+	// store is the ConfigMap's names.MonStoreAnnotation, for conn.Config.Store.
 	store string
 }
 
@@ -141,8 +145,12 @@ func (r Reader) OpenLive(ctx context.Context, cl *cephv1.CephCluster) (Cluster, 
 // check Cluster.Blocked.
 func (r Reader) OpenFor(ctx context.Context, namespace string) (Cluster, error) {
 	cl, err := Active(ctx, r.Cache, namespace)
-	if err != nil || cl == nil {
-		return Cluster{Pods: podspec.Cluster{Namespace: namespace}, Ceph: ceph.Func(noMons)}, err
+	absent := Cluster{Pods: podspec.Cluster{Namespace: namespace}, Ceph: ceph.Func(noMons)}
+	if err != nil {
+		return absent, err
+	}
+	if cl == nil {
+		return absent, nil
 	}
 	return r.Open(ctx, cl)
 }
@@ -253,15 +261,17 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 		return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
 	}
 	found := secret != nil
-	if (cl != nil && cl.Spec.IsExternal()) || (found && identity.Imported(secret.Annotations, secret.Data)) {
+	externalBySpec := cl != nil && cl.Spec.IsExternal()
+	externalBySecret := found && identity.Imported(secret.Annotations, secret.Data)
+	if externalBySpec || externalBySecret {
 		return r.readProvider(ctx, from, namespace, cl, secret)
 	}
 	c.Bootstrapped = found
 	if found {
 		c.Sources = append(c.Sources, &corev1.Secret{ObjectMeta: secret.ObjectMeta})
-		for _, r := range secret.OwnerReferences {
-			if IsCluster(r) {
-				c.Owners = append(c.Owners, r.UID)
+		for _, owner := range secret.OwnerReferences {
+			if IsCluster(owner) {
+				c.Owners = append(c.Owners, owner.UID)
 			}
 		}
 		c.Protected = slices.Contains(secret.Finalizers, names.DisasterProtectionFinalizer)
@@ -290,6 +300,7 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 	return c, nil
 }
 
+// connect sets c.Ceph and c.Objects if the cluster has mons.
 func (r Reader) connect(namespace string, c *Cluster) {
 	if c.HasMons() {
 		c.Ceph = r.Dial(namespace, conn.Config{

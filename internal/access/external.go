@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,7 +94,8 @@ type Import struct {
 
 // readProvider is read for an external cluster. cl and secret may be nil.
 func (r Reader) readProvider(ctx context.Context, from client.Reader, namespace string, cl *cephv1.CephCluster, secret *corev1.Secret) (c Cluster, err error) {
-	if r.providers == refuseProviders || (cl != nil && !cl.Spec.IsExternal()) {
+	specSaysManaged := cl != nil && !cl.Spec.IsExternal()
+	if r.providers == refuseProviders || specSaysManaged {
 		return c, kit.Waiting(kit.Wait{
 			Reason: ReasonExternal, Blocked: true, For: time.Minute,
 			Message: "Secret " + identity.Secret + " describes an external cluster, which the operator does not manage",
@@ -122,7 +122,8 @@ func (r Reader) readProvider(ctx context.Context, from client.Reader, namespace 
 	c.HasEndpoints = true
 	c.List = imported.mons
 	r.connect(namespace, &c)
-	if r.providers != changeProviders || c.Identity.User != identity.AdminUser {
+	mayChange := r.providers == changeProviders && c.Identity.User == identity.AdminUser
+	if !mayChange {
 		c.Ceph = queriesOnly(c.Ceph)
 		c.Objects = nil
 	}
@@ -157,7 +158,8 @@ func parseImport(in Import, cl *cephv1.CephCluster, credentials map[string][]byt
 	if err != nil {
 		return parsedImport{}, problem(ReasonImportInvalid, "ConfigMap %s: %v", endpoints.ConfigMap, err)
 	}
-	if cl != nil && cl.Status.CephStatus != nil && cmp.Or(cl.Status.CephStatus.FSID, id.FSID) != id.FSID {
+	hasConnected := cl != nil && !NeverRan(cl)
+	if hasConnected && cl.Status.CephStatus.FSID != id.FSID {
 		return parsedImport{}, problem(ReasonImportInvalid, "fsid in Secret %s is %s, but this CephCluster and its volumes belong to %s",
 			identity.Secret, id.FSID, cl.Status.CephStatus.FSID)
 	}
@@ -213,7 +215,8 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 // ProviderChangeBlocker returns why no resource may change the external cluster, or nil.
 func (c Cluster) ProviderChangeBlocker() *kit.Wait {
 	w := &kit.Wait{Message: "CephCluster " + c.Object.Name, Blocked: true, For: time.Minute}
-	switch starting := c.Starting(); {
+	starting := c.Starting()
+	switch {
 	case Stopping(c.Object):
 		w.Reason = ReasonDeleting
 		w.Message += " is being deleted"

@@ -33,8 +33,12 @@ const (
 // Stopping reports whether the teardown of a cluster has started. Until then a deletion changes
 // nothing, because it may stay blocked for weeks. A cluster that has never run is not started any more.
 func Stopping(cl *cephv1.CephCluster) bool {
-	started, recorded := cl.Annotations[names.TeardownAnnotation]
-	return !cl.DeletionTimestamp.IsZero() && ((recorded && started == string(cl.UID)) || NeverRan(cl))
+	if cl.DeletionTimestamp.IsZero() {
+		return false
+	}
+	uid, annotated := cl.Annotations[names.TeardownAnnotation]
+	teardownStarted := annotated && uid == string(cl.UID)
+	return teardownStarted || NeverRan(cl)
 }
 
 // NeverRan reports whether the cluster's mons have never answered.
@@ -57,8 +61,8 @@ func IfManaged(obj kit.Object) *kit.Plan {
 	return nil
 }
 
-// WhileRunning is IfManaged for the components that only protect a cluster. They go on when one that has
-// run is confirmed for destruction, because its deletion may be blocked for weeks, or never come.
+// WhileRunning is IfManaged for the components that only protect a cluster. They keep running after a cluster that
+// has run is confirmed for destruction, because its deletion may be blocked for weeks, or never come.
 func WhileRunning(obj kit.Object) *kit.Plan {
 	if cl, ok := obj.(*cephv1.CephCluster); ok && !cl.Spec.External.Enable && !Stopping(cl) && !NeverRan(cl) {
 		return nil
@@ -83,6 +87,7 @@ func AwaitBootstrap(obj kit.Object) *kit.Plan {
 	return p
 }
 
+// unmanaged returns why the operator does not manage a cluster, or nil.
 func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
 	w := &kit.Wait{Reason: ReasonDeleting, Message: "CephCluster " + cl.Name, Blocked: true, For: time.Minute}
 	switch {

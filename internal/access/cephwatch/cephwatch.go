@@ -135,11 +135,16 @@ func (w *Watcher) Reconcile(ctx context.Context, req reconcile.Request) (reconci
 	var now summary
 	asked := w.clock.Now()
 	if s, err := status.New(cluster.Ceph).Status(ctx); err == nil {
-		now = summary{len(s.Quorum), s.MgrMap.Available, [3]int{s.OSDMap.NumOSDs, s.OSDMap.NumUp, s.OSDMap.NumIn}, s.Health.Status}
+		now = summary{
+			inQuorum:     len(s.Quorum),
+			mgrAvailable: s.MgrMap.Available,
+			osds:         [3]int{s.OSDMap.NumOSDs, s.OSDMap.NumUp, s.OSDMap.NumIn},
+			health:       s.Health.Status,
+		}
 	}
 	stored, known := w.seen.Swap(req, now)
 	old, _ := stored.(summary)
-	// An answer that follows none includes the time to connect.
+	// A slow cluster is asked less often. The first answer after an outage does not count: it includes the time to connect.
 	if old.answered() && now.answered() {
 		interval = max(interval, min(slowFactor*w.clock.Since(asked), slowInterval))
 	}

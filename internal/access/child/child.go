@@ -104,7 +104,7 @@ func Define[T kit.Object, S any](r access.Reader, ctl Controller[T, S], opt kit.
 	} else {
 		r = r.ChangingProviders()
 	}
-	return kit.Define(base[T, S]{r, ctl, opt.Report.Shared}, opt)
+	return kit.Define(base[T, S]{reader: r, ctl: ctl, secondary: opt.Report.Shared}, opt)
 }
 
 func peerKeyRotated() predicate.Predicate {
@@ -127,8 +127,8 @@ func becameReady() predicate.Predicate {
 type base[T kit.Object, S any] struct {
 	reader access.Reader
 	ctl    Controller[T, S]
-	// second is true for a controller that shares its kind with the one that reports Ready.
-	second bool
+	// secondary is true for a controller that shares its kind with the one that reports Ready.
+	secondary bool
 }
 
 type state[S any] struct {
@@ -145,23 +145,27 @@ func (b base[T, S]) Observe(ctx context.Context, obj T) (s state[S], err error) 
 		return s, nil
 	}
 	s.cluster, err = b.open(ctx, obj)
-	if err == nil && b.standalone(obj, s.cluster) {
+	if err != nil {
+		return s, err
+	}
+	if b.standalone(obj, s.cluster) {
 		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
 		return s, err
 	}
-	if err != nil || (deleting(obj) && gone(s.cluster)) {
+	if deleting(obj) && nothingToTearDown(s.cluster) {
+		return s, nil
+	}
+	if err := awaitCluster(obj, s.cluster); err != nil {
 		return s, err
 	}
-	if err := usable(obj, s.cluster); err != nil {
-		return s, err
+	if err := probe(ctx, s.cluster); err != nil {
+		return s, awaitCeph(s.cluster, err)
 	}
-	err = probe(ctx, s.cluster)
-	if err == nil {
-		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
-	}
+	s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
 	return s, awaitCeph(s.cluster, err)
 }
 
+// standalone reports whether obj is reconciled without waiting for the cluster or probing Ceph.
 func (b base[T, S]) standalone(obj T, c access.Cluster) bool {
 	if _, ok := b.ctl.(ProfileOnly); ok && c.External() {
 		return deleting(obj) || c.Starting() == nil
@@ -180,11 +184,11 @@ func (b base[T, S]) open(ctx context.Context, obj T) (access.Cluster, error) {
 
 func deleting(obj kit.Object) bool { return !obj.GetDeletionTimestamp().IsZero() }
 
-// usable returns a wait if obj cannot be reconciled in the cluster. Teardown continues in a cluster
+// awaitCluster returns a wait if obj cannot be reconciled in the cluster. Teardown continues in a cluster
 // that is being deleted, because that deletion waits for it.
-func usable(obj kit.Object, c access.Cluster) error {
+func awaitCluster(obj kit.Object, c access.Cluster) error {
 	w := c.Blocked()
-	if deleting(obj) && !gone(c) {
+	if deleting(obj) && !nothingToTearDown(c) {
 		w = c.Starting()
 	}
 	if w != nil {
@@ -193,12 +197,15 @@ func usable(obj kit.Object, c access.Cluster) error {
 	return nil
 }
 
-// gone reports whether there is nothing to tear down in Ceph: the cluster is absent, being
+// nothingToTearDown reports whether a deletion leaves Ceph alone: the cluster is absent, being
 // destroyed, has never run, or is external and is being deleted or may not be changed.
-func gone(c access.Cluster) bool {
+func nothingToTearDown(c access.Cluster) bool {
 	cl := c.Object
-	if cl == nil || c.External() {
-		return cl == nil || deleting(cl) || c.ProviderChangeBlocker() != nil
+	if cl == nil {
+		return true
+	}
+	if c.External() {
+		return deleting(cl) || c.ProviderChangeBlocker() != nil
 	}
 	neverRan := access.NeverRan(cl)
 	if deleting(cl) {
@@ -239,25 +246,26 @@ func (b base[T, S]) Plan(obj T, s state[S]) kit.Plan {
 	if err := refusal.Names(obj); err != nil {
 		return kit.Plan{Err: Refuse(err)}
 	}
-	if deleting(obj) && gone(s.cluster) && !b.standalone(obj, s.cluster) {
-		return kit.Plan{} // with PlanWhileBlocked
+	if deleting(obj) && nothingToTearDown(s.cluster) && !b.standalone(obj, s.cluster) {
+		return kit.Plan{} // only a controller with PlanWhileBlocked plans during a deletion
 	}
 	p := b.ctl.Plan(obj, s.cluster, s.observed)
 	if _, ok := b.ctl.(ProfileOnly); ok && s.cluster.External() {
 		p.Next = access.ImportPoll
 	}
-	if !b.second && !slices.ContainsFunc(p.Conditions, func(c kit.Condition) bool { return c.Type == names.ConditionSettingsIgnored }) {
-		p.Conditions = append(p.Conditions, ignored(obj))
+	reportsIgnored := slices.ContainsFunc(p.Conditions, func(c kit.Condition) bool { return c.Type == names.ConditionSettingsIgnored })
+	if !b.secondary && !reportsIgnored {
+		p.Conditions = append(p.Conditions, ignoredSettings(obj))
 	}
-	if !b.second && !deleting(obj) && p.Wait == nil {
+	if !b.secondary && !deleting(obj) && p.Wait == nil {
 		p.Wait = awaitMirroring(obj)
 	}
 	p.Next = cmp.Or(p.Next, resync)
 	return p
 }
 
-// ignored returns the condition that lists the fields without effect, which is absent if there are none.
-func ignored(obj kit.Object) kit.Condition {
+// ignoredSettings returns the condition that lists the fields without effect, which is absent if there are none.
+func ignoredSettings(obj kit.Object) kit.Condition {
 	c := kit.Condition{Type: names.ConditionSettingsIgnored}
 	if fields := unhandled.OfChild(obj); len(fields) > 0 {
 		c.Status = metav1.ConditionTrue
@@ -272,7 +280,7 @@ func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
 	if refusal.Names(obj) != nil {
 		return kit.Plan{} // whatever Ceph has under that name stays
 	}
-	if !gone(s.cluster) || b.standalone(obj, s.cluster) {
+	if !nothingToTearDown(s.cluster) || b.standalone(obj, s.cluster) {
 		return b.ctl.Teardown(obj, s.cluster, s.observed)
 	}
 	var p kit.Plan
@@ -289,11 +297,14 @@ func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
 // Do implements kit.Doer.
 func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
 	cluster, err := b.open(ctx, obj)
+	if err != nil {
+		return err
+	}
 	_, needsCeph := action.(access.Action)
-	if d, ok := b.ctl.(Doer[T]); ok && err == nil && !needsCeph && b.standalone(obj, cluster) {
+	if d, ok := b.ctl.(Doer[T]); ok && !needsCeph && b.standalone(obj, cluster) {
 		return d.Do(ctx, obj, cluster, action)
 	}
-	if err = cmp.Or(err, usable(obj, cluster)); err != nil {
+	if err := awaitCluster(obj, cluster); err != nil {
 		return err
 	}
 	// The action may change Ceph through RADOS or a tool, which the Commander does not see.
@@ -310,11 +321,13 @@ func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
 // Confirm implements kit.Confirmer.
 func (b base[T, S]) Confirm(ctx context.Context, obj T, check kit.Check) (*kit.Wait, error) {
 	cluster, err := b.reader.Uncached().OpenFor(ctx, ClusterNamespace(obj))
-	if err == nil && !b.standalone(obj, cluster) {
-		err = usable(obj, cluster)
-	}
 	if err != nil {
 		return nil, err
+	}
+	if !b.standalone(obj, cluster) {
+		if err := awaitCluster(obj, cluster); err != nil {
+			return nil, err
+		}
 	}
 	var w *kit.Wait
 	if k, ok := check.(access.Check); ok {

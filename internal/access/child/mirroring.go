@@ -14,10 +14,10 @@ import (
 
 // Reasons of names.ConditionMirroringReady with which a change to spec.mirroring is refused.
 const (
-	ReasonMirroringInUse = "MirroringInUse"
-	ReasonOrphans        = "ImagesWouldBeDeleted"
-	ReasonPeerConflict   = "PeerConflict"
-	ReasonManualPeers    = "PeersRemain"
+	ReasonMirroringInUse       = "MirroringInUse"
+	ReasonImagesWouldBeDeleted = "ImagesWouldBeDeleted"
+	ReasonPeerConflict         = "PeerConflict"
+	ReasonPeersRemain          = "PeersRemain"
 )
 
 // mirroringOf returns whether obj asks for mirroring, and the condition of the controller that sets it up.
@@ -39,23 +39,33 @@ func mirroringOf(obj kit.Object) (enabled bool, c *cephv1.Condition) {
 }
 
 // awaitMirroring keeps obj from being Ready until its mirroring controller has seen the spec, and while that
-// refuses it. Other problems, such as an unreachable peer, do not count.
+// controller refuses the spec. Other problems, such as an unreachable peer, do not count.
 func awaitMirroring(obj kit.Object) *kit.Wait {
-	refusals := []string{kit.ReasonInvalidSpec, ReasonConflict, ReasonMirroringInUse, ReasonOrphans, ReasonPeerConflict, ReasonManualPeers}
-	switch enabled, c := mirroringOf(obj); {
-	case c == nil && !enabled:
-	case c == nil || c.ObservedGeneration < obj.GetGeneration():
+	refusals := []string{kit.ReasonInvalidSpec, ReasonConflict, ReasonMirroringInUse, ReasonImagesWouldBeDeleted, ReasonPeerConflict, ReasonPeersRemain}
+	enabled, condition := mirroringOf(obj)
+	if !enabled && condition == nil {
+		return nil
+	}
+	notYetObserved := condition == nil || condition.ObservedGeneration < obj.GetGeneration()
+	if notYetObserved {
 		return &kit.Wait{Reason: kit.ReasonInProgress, Message: "spec.mirroring is being applied", For: 5 * time.Second}
-	case slices.Contains(refusals, string(c.Reason)):
-		return &kit.Wait{Reason: string(c.Reason), Message: c.Message, Blocked: true, Refused: true, For: pollBlocked}
+	}
+	if slices.Contains(refusals, string(condition.Reason)) {
+		return &kit.Wait{Reason: string(condition.Reason), Message: condition.Message, Blocked: true, Refused: true, For: pollBlocked}
 	}
 	return nil
 }
 
+// mirroringChanged accepts the updates that change the result of awaitMirroring.
 func mirroringChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a := awaitMirroring(e.ObjectOld)
-		b := awaitMirroring(e.ObjectNew)
-		return (a == nil) != (b == nil) || (a != nil && *a != *b)
+		return !sameWait(awaitMirroring(e.ObjectOld), awaitMirroring(e.ObjectNew))
 	}}
+}
+
+func sameWait(before, after *kit.Wait) bool {
+	if before == nil || after == nil {
+		return before == after
+	}
+	return *before == *after
 }

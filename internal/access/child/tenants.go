@@ -25,7 +25,8 @@ const ReasonNotAllowed = "NamespaceNotAllowed"
 func StoreOfUser(u *cephv1.CephObjectStoreUser) (store kit.Key, established bool) {
 	info := ptr.Deref(u.Status, cephv1.ObjectStoreUserStatus{}).Info
 	store = kit.Key{Namespace: cmp.Or(info[InfoStoreNamespace], u.StoreNamespace()), Name: cmp.Or(info[InfoStore], u.Spec.Store)}
-	return store, info[InfoStore] != "" || info[InfoSecret] == u.SecretName()
+	readyUnderRook := info[InfoSecret] == u.SecretName()
+	return store, info[InfoStore] != "" || readyUnderRook
 }
 
 // StoreOfTopic is StoreOfUser for a topic.

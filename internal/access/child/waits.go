@@ -1,7 +1,6 @@
 package child
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,11 +56,15 @@ func Refuse(err error) error {
 // RequireModules returns the plan that enables mgr modules. It has a wait until all are enabled.
 func RequireModules(cl *cephv1.CephCluster, have mgr.Modules, names ...string) (p kit.Plan) {
 	for _, name := range names {
+		if have.On(name) {
+			continue
+		}
+		disabledInSpec := slices.ContainsFunc(cl.Spec.Mgr.Modules, func(m cephv1.Module) bool { return m.Name == name && !m.Enabled })
+		canRun := slices.ContainsFunc(have.Disabled, func(m mgr.ModuleStatus) bool { return m.Name == name && m.CanRun })
 		switch {
-		case have.On(name):
-		case slices.ContainsFunc(cl.Spec.Mgr.Modules, func(m cephv1.Module) bool { return m.Name == name && !m.Enabled }):
+		case disabledInSpec:
 			p.Await(Blocked(ReasonModule, "mgr module "+name+" is disabled", "enable it in spec.mgr.modules of the CephCluster"))
-		case !slices.ContainsFunc(have.Disabled, func(m mgr.ModuleStatus) bool { return m.Name == name && m.CanRun }):
+		case !canRun:
 			p.Await(Blocked(ReasonModule, "no mgr can run module "+name, "see `ceph mgr module ls`"))
 		default:
 			p.Do = append(p.Do, mgr.EnableModule(name, false))
@@ -91,13 +94,15 @@ type Refusable struct {
 // Do implements access.Action.
 func (r Refusable) Do(ctx context.Context, c ceph.Commander) error {
 	err := r.Change.Do(ctx, c)
-	switch errno := ceph.Errno(err); {
-	case errno == 0 || errno != cmp.Or(r.Errno, errno):
+	errno := ceph.Errno(err)
+	expected := r.Errno == 0 || errno == r.Errno
+	if errno == 0 || !expected {
 		return err
-	case r.Hint != "":
-		w := Blocked(ReasonRefused, r.What+": "+err.Error(), r.Hint)
-		w.Refused = true
-		return kit.Waiting(*w)
 	}
-	return nil
+	if r.Hint == "" {
+		return nil
+	}
+	w := Blocked(ReasonRefused, r.What+": "+err.Error(), r.Hint)
+	w.Refused = true
+	return kit.Waiting(*w)
 }

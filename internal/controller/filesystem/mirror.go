@@ -33,7 +33,7 @@ import (
 const (
 	ReasonConfiguring     = "Configuring"
 	ReasonPeerUnreachable = "PeerUnreachable"
-	ReasonManualPeers     = child.ReasonManualPeers
+	ReasonManualPeers     = child.ReasonPeersRemain
 	ReasonNoMirrorDaemon  = "MirrorDaemonNotRunning"
 	ReasonNoDirectories   = "NoDirectories"
 	ReasonSyncFailed      = "SyncFailed"

@@ -38,7 +38,7 @@ const (
 	ReasonPeerDisabled    = "PeerNotMirrored"
 	ReasonPeerConflict    = child.ReasonPeerConflict
 	ReasonInUse           = child.ReasonMirroringInUse
-	ReasonOrphans         = child.ReasonOrphans
+	ReasonOrphans         = child.ReasonImagesWouldBeDeleted
 )
 
 const peersField = "spec.mirroring.peers.secretNames"
