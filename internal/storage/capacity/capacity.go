@@ -130,9 +130,10 @@ func (c Model) spreads(p cephosd.Pool) []spread {
 		if domains <= 0 {
 			domains += p.Size // CRUSH counts back from the pool's size
 		}
-		domains = min(domains, (unplaced+perDomain-1)/perDomain)
+		domainsNeeded := (unplaced + perDomain - 1) / perDomain // rounded up
+		domains = min(domains, domainsNeeded)
 		unplaced -= domains * perDomain
-		if outer.Num == 0 {
+		if outer.Num == 0 { // this step places all the copies that the earlier ones could not
 			for i := range all {
 				all[i].movable = true
 			}
@@ -167,7 +168,7 @@ func takesOf(rule crush.Rule) []take {
 	return takes
 }
 
-// dataZones returns the two zones with the most OSDs. An OSD outside them must remain removable.
+// dataZones returns the two zones with the most OSDs. Any other zone is left out, so that its OSDs can be removed.
 func (c Model) dataZones(bucketType string) []string {
 	osds := map[string]float64{}
 	for _, zone := range c.Tree.Buckets(bucketType) {
@@ -182,24 +183,24 @@ func largestFirst(sizes map[string]float64) []string {
 }
 
 // usageWithout estimates the usage, 0 to 1 or more, of the fullest failure domain once the OSDs that leave are gone.
-// It is 0 if none of those has a failure domain.
+// It is 0 if no leaving OSD has a failure domain. With 0 copies, it returns the average usage of all domains.
 func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(id int) string) float64 {
 	used := map[string]float64{}
 	size := map[string]float64{}
 	var allUsed, allSize float64
 	someLeave := false
 	for _, n := range c.Usage.Nodes {
-		where := domainOf(n.ID)
+		domain := domainOf(n.ID)
 		switch {
-		case where == "":
+		case domain == "":
 			continue
 		case leaves(n.ID):
 			someLeave = true
-			used[where] += float64(c.usedKiB(n.ID))
+			used[domain] += float64(c.usedKiB(n.ID))
 			allUsed += float64(c.usedKiB(n.ID))
 		case !c.isOut(n.ID) && n.KB > 0:
-			used[where] += float64(n.KBUsed)
-			size[where] += float64(n.KB)
+			used[domain] += float64(n.KBUsed)
+			size[domain] += float64(n.KB)
 			allUsed += float64(n.KBUsed)
 			allSize += float64(n.KB)
 		}
@@ -211,18 +212,18 @@ func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(
 		return allUsed / allSize
 	case len(used) == copies: // each domain has a full copy, so no data moves between them
 		fullest := 0.0
-		for where := range size {
-			fullest = max(fullest, used[where]/size[where])
+		for domain := range size {
+			fullest = max(fullest, used[domain]/size[domain])
 		}
 		return fullest
 	}
 	// Data is spread by size, except that no domain gets more than one copy.
 	oneCopy := allUsed / float64(copies)
 	domains := largestFirst(size)
-	for _, where := range domains[:len(domains)-1] {
-		if allUsed*size[where]/allSize > oneCopy {
+	for _, domain := range domains[:len(domains)-1] {
+		if allUsed*size[domain]/allSize > oneCopy {
 			allUsed -= oneCopy
-			allSize -= size[where]
+			allSize -= size[domain]
 		}
 	}
 	return allUsed / allSize

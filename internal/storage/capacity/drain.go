@@ -12,14 +12,14 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 )
 
-// Eventual returns the capacity after all current replacements finish. An OSD whose data does not
-// fit then can never be drained; any other only has to wait.
+// Eventual returns the model after all current replacements have finished. An OSD whose data does not fit
+// even then can never be drained. Any other OSD only has to wait.
 func (c Model) Eventual() Model {
 	c.eventual = true
 	return c
 }
 
-// takesData reports whether an OSD takes data.
+// takesData reports whether an OSD is in, or counts as returned.
 func (c Model) takesData(o cephosd.OSD) bool { return bool(o.In) || c.countsAsReturned(o.ID) }
 
 // countsAsReturned reports whether an OSD is out for replacement, and the model is that of Eventual.
@@ -46,16 +46,16 @@ func (c Model) fitsFailureDomains(s spread, set []int) (why, hint string) {
 	toMove := map[string]int64{}
 	remaining := map[string]int64{}
 	for _, o := range c.Map.OSDs {
-		where := c.domainOf(o.ID, s.root, s.class, s.domain)
-		if where == "" {
+		domain := c.domainOf(o.ID, s.root, s.class, s.domain)
+		if domain == "" {
 			continue
 		}
 		if slices.Contains(set, o.ID) {
-			toMove[where] += c.usedKiB(o.ID)
+			toMove[domain] += c.usedKiB(o.ID)
 			continue
 		}
 		if c.takesData(o) {
-			remaining[where] += c.freeKiB(o.ID)
+			remaining[domain] += c.freeKiB(o.ID)
 		}
 	}
 	if len(toMove) == 0 {
@@ -73,16 +73,16 @@ func (c Model) fitsFailureDomains(s spread, set []int) (why, hint string) {
 		return "", ""
 	}
 	// With exactly as many failure domains as copies, data must stay within its domain.
-	for where, kb := range toMove {
-		if free, ok := remaining[where]; ok && free < kb {
-			why = fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the backfillfull ratio", gib(kb), s.domain, where, gib(free))
+	for domain, kb := range toMove {
+		if free, ok := remaining[domain]; ok && free < kb {
+			why = fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the backfillfull ratio", gib(kb), s.domain, domain, gib(free))
 			return why, fmt.Sprintf("add an OSD to that %s, or another %s", s.domain, s.domain)
 		}
 	}
 	return "", ""
 }
 
-// Shrink is Fits for OSDs that will not return, with a forecast for one of them. The rest must stay
+// Shrink is Fits for OSDs that will not return, with a forecast for the OSD id. The others must stay
 // below the nearfull ratio, because the estimate is an average and single OSDs exceed it.
 func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast, why, hint string) {
 	c = c.indexed()
@@ -95,9 +95,9 @@ func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast
 	}
 	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.usedKiB(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
 	limit := cmp.Or(c.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
-	moves := slices.ContainsFunc(leaving, func(id int) bool { return !c.isOut(id) })
+	dataMustMove := slices.ContainsFunc(leaving, func(id int) bool { return !c.isOut(id) })
 	why, hint = c.Fits(leaving)
-	if why == "" && moves && usage > limit {
+	if why == "" && dataMustMove && usage > limit {
 		why = fmt.Sprintf("the OSDs that take the data would be %d%% full, above the nearfull ratio of %.0f%%",
 			forecast.UsedPercentAfter, 100*limit)
 		hint = "add OSDs, or delete data"
@@ -121,6 +121,7 @@ func (c Model) fitsFreeSpace(set []int) (why, hint string) {
 	return fmt.Sprintf("%d GiB must go elsewhere, and the other OSDs have %d GiB below the backfillfull ratio", gib(need), gib(free)), "add OSDs, or delete data"
 }
 
+// gib converts KiB to GiB, rounding up.
 func gib(kb int64) int64 { return (kb + 1<<20 - 1) >> 20 }
 
 // freeKiB returns an OSD's free space below the backfillfull ratio, in KiB.
@@ -140,23 +141,23 @@ func (c Model) freeKiB(id int) int64 {
 // ahead lists the unfinished replacements that precede them, in request order.
 func (c Model) Turn(mine, ahead []int) string {
 	c = c.indexed()
-	// The set has those ahead that are draining, or can start to.
-	set := []int{}
+	// draining holds the OSDs of ahead that are draining, or can start to.
+	draining := []int{}
 	for _, id := range ahead {
-		why, _ := c.Fits(append(slices.Clone(set), id))
+		why, _ := c.Fits(append(slices.Clone(draining), id))
 		if why == "" || c.isOut(id) {
-			set = append(set, id)
+			draining = append(draining, id)
 		}
 	}
-	why, _ := c.Fits(append(slices.Clone(set), mine...))
+	why, _ := c.Fits(append(slices.Clone(draining), mine...))
 	if why == "" {
 		return ""
 	}
-	if len(set) == 0 {
+	if len(draining) == 0 {
 		return "it has to wait: " + why
 	}
 	var names []string
-	for _, id := range set {
+	for _, id := range draining {
 		names = append(names, ceph.OSDName(id))
 	}
 	return fmt.Sprintf("it waits for %s: together, %s", strings.Join(names, ", "), why)

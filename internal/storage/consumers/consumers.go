@@ -9,6 +9,7 @@
 package consumers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,8 +90,8 @@ func Gateway(name string) Place { return Place{kind: inGateway, name: name} }
 
 func (p Place) inCephFS() bool { return p.kind == inFilesystem || p.kind == inGroup }
 
-// usedAs reports whether a consumer of used is one of p. One that names no filesystem mounts Ceph's
-// default, which can change, so it counts for all.
+// usedAs reports whether a consumer of the place used is a consumer of p. A consumer that names no filesystem mounts
+// Ceph's default filesystem, which can change, so it counts for every filesystem.
 func (p Place) usedAs(used Place) bool {
 	if used.inCephFS() && used.storage == "" {
 		used.storage = p.storage
@@ -140,7 +141,8 @@ func (l List) Blockers() (b kit.Blockers) {
 	var names []string
 	for i, c := range l {
 		names = append(names, c.Name)
-		if i == len(l)-1 || l[i+1].Kind != c.Kind {
+		lastOfKind := i == len(l)-1 || l[i+1].Kind != c.Kind
+		if lastOfKind {
 			b.Add(c.Kind, names...)
 			names = nil
 			if c.Kind == deletedPVC {
@@ -177,13 +179,14 @@ func (r Resolver) Find(ctx context.Context, places ...Place) (found List, err er
 	addObject := func(obj kit.Object, used ...Place) {
 		add(kit.KindOf(obj), path.Join(obj.GetNamespace(), obj.GetName()), used...)
 	}
-	cephFS := slices.ContainsFunc(places, Place.inCephFS)
-	if cephFS || slices.ContainsFunc(places, func(p Place) bool { return p.kind == inPool }) {
+	anyInCephFS := slices.ContainsFunc(places, Place.inCephFS)
+	anyPool := slices.ContainsFunc(places, func(p Place) bool { return p.kind == inPool })
+	if anyInCephFS || anyPool {
 		if err := r.visitResources(ctx, addObject); err != nil {
 			return nil, err
 		}
 	}
-	if cephFS && r.Objects != nil {
+	if anyInCephFS && r.Objects != nil {
 		exports, err := ganesha.StoredExports(ctx, r.Objects)
 		if err != nil {
 			return nil, fmt.Errorf("listing NFS exports: %w", err)
@@ -198,16 +201,17 @@ func (r Resolver) Find(ctx context.Context, places ...Place) (found List, err er
 	if err != nil {
 		return nil, err
 	}
-	if err := volumes.Each(ctx, r.Live, func(pv *corev1.PersistentVolume) {
+	err = volumes.Each(ctx, r.Live, func(pv *corev1.PersistentVolume) {
 		if volumes.Temporary(pv) && volumes.Deleted(pv) {
 			add(deletedPVC, volumes.Claim(pv), routes.placesOf(pv)...)
 		} else {
 			addObject(pv, routes.placesOf(pv)...)
 		}
-	}); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(found, func(a, b Consumer) int { return slices.Compare([]string{a.Kind, a.Name}, []string{b.Kind, b.Name}) })
+	slices.SortFunc(found, func(a, b Consumer) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name)) })
 	return found, nil
 }
 
@@ -220,7 +224,7 @@ func list[T kit.Object](ctx context.Context, live client.Reader, namespace strin
 	typed := make([]T, len(objs))
 	for i, obj := range objs {
 		if err := kube.CheckReadable(ctx, obj); err != nil {
-			return nil, err // it may use any place
+			return nil, err // an unreadable object may use any place
 		}
 		typed[i] = obj.(T)
 	}

@@ -43,7 +43,8 @@ func (r Resolver) routes(ctx context.Context) (routes, error) {
 	if err := cmp.Or(namespaceErr, groupErr, profileErr, mappingErr); err != nil {
 		return nil, err
 	}
-	// A deleted profile must not hide its volumes, so the resources stand in for those that they create.
+	// A deleted ClientProfile must not hide its volumes, so each RADOS namespace and subvolume group stands in for the
+	// profile that it creates. An existing profile then replaces its stand-in.
 	own := routes{}
 	for _, n := range namespaces {
 		id := blocknames.ClusterID(n)
@@ -58,12 +59,22 @@ func (r Resolver) routes(ctx context.Context) (routes, error) {
 		if p.Spec.CephConnectionRef.Name == r.Namespace {
 			rbd := ptr.Deref(p.Spec.Rbd, csiv1.RbdConfigSpec{})
 			cephFS := ptr.Deref(p.Spec.CephFs, csiv1.CephFsConfigSpec{})
-			own[p.Name] = []route{{p.Name, ptr.Deref(rbd.RadosNamespace, ""), cephFS.SubVolumeGroup, ptr.Deref(cephFS.RadosNamespace, "")}}
+			own[p.Name] = []route{{
+				profile:          p.Name,
+				radosNamespace:   ptr.Deref(rbd.RadosNamespace, ""),
+				group:            cephFS.SubVolumeGroup,
+				journalNamespace: ptr.Deref(cephFS.RadosNamespace, ""),
+			}}
 		} else if p.Name != r.Namespace {
-			delete(own, p.Name)
+			delete(own, p.Name) // the profile leads to another cluster
 		}
 	}
-	// A volume keeps the peer's clusterID after a failover. Drivers apply a mapping both ways, but only once.
+	return withMappedIDs(own, mappings), nil
+}
+
+// withMappedIDs returns own plus the clusterIDs that the mappings lead to the same profiles. A volume keeps the
+// peer's clusterID after a failover. The drivers apply a mapping in both directions, but do not chain mappings.
+func withMappedIDs(own routes, mappings []*csiv1.ClientProfileMapping) routes {
 	all := maps.Clone(own)
 	for _, mapping := range mappings {
 		for _, m := range mapping.Spec.Mappings {
@@ -74,7 +85,7 @@ func (r Resolver) routes(ctx context.Context) (routes, error) {
 			}
 		}
 	}
-	return all, nil
+	return all
 }
 
 // Location is where a volume is stored: in an image or in a subvolume. Subvolume is "" for a static volume, which

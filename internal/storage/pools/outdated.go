@@ -10,7 +10,7 @@ import (
 // it another CRUSH rule. They map a path in the PoolSpec, such as "replicated.size", to a JSON value.
 func (s State) KeepRedundancy(d Desired) map[string]any {
 	have, exists := s.Pools[d.Name]
-	if !exists || s.Stretch { // there, Plan changes none of them
+	if !exists || s.Stretch { // in a stretch cluster, Plan changes none of these settings
 		return nil
 	}
 	edits := map[string]any{}
@@ -24,11 +24,12 @@ func (s State) KeepRedundancy(d Desired) map[string]any {
 	if s.plannedMinSize(d, have) < have.MinSize {
 		edits["parameters.min_size"] = strconv.Itoa(have.MinSize)
 	}
-	switch {
-	case !s.placement(d, have).move:
-	case s.namedRule(d) != "":
+	if !s.placement(d, have).move {
+		return edits
+	}
+	if s.namedRule(d) != "" {
 		edits["parameters.crush_rule"], _ = s.Placement(have)
-	default:
+	} else {
 		edits["enableCrushUpdates"] = false
 	}
 	return edits

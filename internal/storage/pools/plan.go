@@ -56,8 +56,8 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 		}
 		p.Do = append(p.Do, s.update(d, have)...)
 		pending = append(pending, s.placement(d, have).pending)
-		redundancy = append(redundancy, s.redundancy(d, have))
-		overlaps = append(overlaps, s.overlap(have))
+		redundancy = append(redundancy, s.redundancyWarning(d, have))
+		overlaps = append(overlaps, s.overlapWarning(have))
 	}
 	p.Conditions = []kit.Condition{
 		advisory(names.ConditionPlacementPending, "CrushUpdateNotAllowed", pending),
@@ -152,7 +152,8 @@ func (s State) ensureProfile(d Desired) (do []kit.Action) {
 	if have, exists := s.Profiles[name]; exists {
 		merged := maps.Clone(have)
 		maps.Copy(merged, want)
-		if maps.Equal(merged, have) && have["stripe_unit"] == want["stripe_unit"] {
+		hasAllSettings := maps.Equal(merged, have)
+		if hasAllSettings && have["stripe_unit"] == want["stripe_unit"] {
 			return nil
 		}
 		do = append(do, pool.RemoveProfile(name))
@@ -170,7 +171,7 @@ func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
 	place := s.placement(d, have)
 	changes, before, after := s.planSettings(d, have)
 	if !recorded || old.Settled != place.settled || !maps.Equal(old.Settings, before) {
-		do = append(do, poolRecord.Of(d.Name).Save(applied{have.ID, before, place.settled}))
+		do = append(do, poolRecord.Of(d.Name).Save(applied{PoolID: have.ID, Settings: before, Settled: place.settled}))
 	}
 	_, stored := s.Stored(have.ID)
 	// Data moves only for the live spec: after a restore, the cache may still hold that of the backup.
@@ -183,7 +184,7 @@ func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
 		}))
 	}
 	if d.Spec.IsReplicated() && have.Size != d.size() && !s.Stretch {
-		// First, because Ceph resets min_size with it.
+		// The size is set first, because setting it makes Ceph reset min_size.
 		changes = slices.Insert(changes, 0, kit.IfStillPlanned(kit.WithEvent{
 			Then: set(d.Name, setting{"size", strconv.Itoa(d.size()), d.Field + ".replicated.size"}),
 			Event: kit.Event{Reason: ReasonDataMovement, Warning: d.size() < have.Size,
@@ -194,13 +195,14 @@ func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
 		do = append(do, changes)
 	}
 	if !maps.Equal(before, after) {
-		do = append(do, poolRecord.Of(d.Name).Save(applied{have.ID, after, place.settled}))
+		do = append(do, poolRecord.Of(d.Name).Save(applied{PoolID: have.ID, Settings: after, Settled: place.settled}))
 	}
 	return do
 }
 
 // placement is the decision about an existing pool's CRUSH rule.
 type placement struct {
+	// move means that the pool gets another rule, which moves its data.
 	move bool
 	// settled is the value for applied.Settled, and pending the message for names.ConditionPlacementPending.
 	settled, pending string
@@ -214,19 +216,21 @@ func (s State) placement(d Desired, have pool.Detail) placement {
 	if name := s.namedRule(d); name != "" {
 		return placement{move: name != current.Name}
 	}
-	want := describe(s.rule(d), d.size())
-	is := describe(current, d.size())
-	asked := describe(State{Root: "*"}.rule(d), d.size()) // independent of the default root
-	if is == want {
+	want := describe(s.desiredRule(d), d.size())
+	actual := describe(current, d.size())
+	asked := describe(State{Root: "*"}.desiredRule(d), d.size()) // what the spec alone asks for, whatever the default root
+	if actual == want {
 		return placement{settled: asked}
 	}
 	_, stored := s.Stored(have.ID)
 	message := fmt.Sprintf("Pool %s uses CRUSH rule %s (%s), but its %s asks for another placement (%s). The change would move its data (%s)",
-		d.Name, current.Name, is, d.Field, want, Size(stored))
+		d.Name, current.Name, actual, d.Field, want, Size(stored))
 	if !ptr.Deref(d.Spec.EnableCrushUpdates, false) {
 		return placement{pending: message + "; set " + d.Field + ".enableCrushUpdates to true to apply it."}
 	}
-	if old, recorded := s.recorded(have); (old.Settled == asked || !recorded) && !s.enforced(d, current) {
+	old, recorded := s.recorded(have)
+	specEdited := recorded && old.Settled != asked
+	if !specEdited && !s.rookWouldReplace(d, current) {
 		return placement{settled: asked, pending: message + " and does not come from an edit of the spec; set " + d.Field +
 			".enableCrushUpdates to false and then to true to apply it."}
 	}
@@ -244,15 +248,21 @@ func (s State) Delete(name string) (do []kit.Action) {
 			do = append(do, RemoveRule(r)...)
 		}
 	}
-	_, unused := s.Profiles[name+profileSuffix]
-	for _, p := range s.Pools {
-		unused = unused && p.ECProfile != name+profileSuffix
-	}
-	if unused {
-		do = append(do, pool.RemoveProfile(name+profileSuffix))
+	profile := name + profileSuffix
+	if _, exists := s.Profiles[profile]; exists && !s.profileInUse(profile) {
+		do = append(do, pool.RemoveProfile(profile))
 	}
 	if key := poolRecord.Of(name); key.In(s.Records) {
 		do = append(do, key.Remove())
 	}
 	return do
+}
+
+func (s State) profileInUse(profile string) bool {
+	for _, p := range s.Pools {
+		if p.ECProfile == profile {
+			return true
+		}
+	}
+	return false
 }

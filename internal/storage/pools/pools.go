@@ -157,7 +157,11 @@ func (s State) Stored(id int) (objects, bytes int64) {
 // Option returns a setting of the mons from the configuration database, or "".
 func (s State) Option(name string) (value string) {
 	for _, o := range s.Config {
-		if o.Name == name && (o.Who() == "mon" || (o.Who() == "global" && value == "")) {
+		if o.Name != name {
+			continue
+		}
+		globalFallback := o.Who() == "global" && value == ""
+		if o.Who() == "mon" || globalFallback {
 			value = o.Value
 		}
 	}
@@ -178,7 +182,7 @@ type applied struct {
 	Settled string `json:"settledPlacement,omitempty"`
 }
 
-// recorded returns the record of a pool. One of an earlier pool of the same name does not count.
+// recorded returns the record of a pool. The record of an earlier pool with the same name does not count.
 func (s State) recorded(p pool.Detail) (r applied, found bool) {
 	key := poolRecord.Of(p.Name)
 	r, _ = key.Read(s.Records) // Plan has refused a damaged record

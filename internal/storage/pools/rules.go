@@ -37,8 +37,8 @@ func (s State) namedRule(d Desired) string {
 	return d.Spec.Parameters["crush_rule"]
 }
 
-// rule returns the unnamed rule that the placement fields describe.
-func (s State) rule(d Desired) crush.Rule {
+// desiredRule returns the unnamed rule that the placement fields describe.
+func (s State) desiredRule(d Desired) crush.Rule {
 	root, class := s.rootAndClass(d)
 	domain := d.Spec.EffectiveFailureDomain()
 	ec := d.Spec.ErasureCoded
@@ -54,7 +54,8 @@ func (s State) rule(d Desired) crush.Rule {
 	rule := func(kind int, steps ...crush.Step) crush.Rule {
 		return crush.Rule{Type: kind, Steps: append(steps, emit)}
 	}
-	switch hybrid := replicated.HybridStorage; {
+	hybrid := replicated.HybridStorage
+	switch {
 	case d.Spec.IsErasureCoded() && ec.CrushOSDsPerFailureDomain > 1:
 		return rule(crush.TypeErasureMSR, take(class),
 			crush.Step{Op: "choosemsr", Num: int(ec.CrushNumFailureDomains), Type: domain},
@@ -96,19 +97,20 @@ func describe(r crush.Rule, size int) string {
 	return strings.Join(parts, ", ")
 }
 
-// isPlain reports whether `osd crush rule create-replicated` creates rules of this form.
+// isPlain reports whether `osd crush rule create-replicated` creates rules of this form: take, choose, emit.
 func isPlain(r crush.Rule) bool { return r.Type == crush.TypeReplicated && len(r.Steps) == 3 }
 
-// enforced reports whether a pool gets a new rule although its spec was not edited. Rook applies
+// rookWouldReplace reports whether a pool gets a new rule although its spec was not edited. Rook applies
 // only an explicit domain or class to a plain rule. Any other difference may be years old or made
 // by hand, and is not a request to move data.
-func (s State) enforced(d Desired, current crush.Rule) bool {
-	if !isPlain(current) || !isPlain(s.rule(d)) {
+func (s State) rookWouldReplace(d Desired, current crush.Rule) bool {
+	if !isPlain(current) || !isPlain(s.desiredRule(d)) {
 		return false
 	}
 	_, class, _ := strings.Cut(current.Steps[0].ItemName, "~")
-	return (d.Spec.DeviceClass != "" && d.Spec.DeviceClass != class) ||
-		(d.Spec.FailureDomain != "" && d.Spec.FailureDomain != current.Steps[1].Type)
+	otherClass := d.Spec.DeviceClass != "" && d.Spec.DeviceClass != class
+	otherDomain := d.Spec.FailureDomain != "" && d.Spec.FailureDomain != current.Steps[1].Type
+	return otherClass || otherDomain
 }
 
 func (s State) findRule(match func(crush.Rule) bool) (crush.Rule, bool) {
@@ -135,33 +137,20 @@ func (s State) Placement(p pool.Detail) (rule, failureDomain string) {
 	return r.Name, failureDomain
 }
 
-// ensureRule returns the name of the desired rule and the action that creates it, if needed. The
-// first rule has the pool's name and later ones are <pool>_<domain>[_<class>], as with Rook. An
-// existing rule is never edited.
+// ensureRule returns the name of the desired rule and the action that creates it, if needed. An existing rule is
+// never edited.
 func (s State) ensureRule(d Desired) (string, []kit.Action) {
 	if name := s.namedRule(d); name != "" {
 		return name, nil
 	}
-	want := s.rule(d)
-	description := describe(want, d.size())
-	if r, ok := s.findRule(func(r crush.Rule) bool {
-		return (len(s.Crush.Rules) >= shareRulesFrom || s.namedAfter(r, d.Name)) && !strings.Contains(r.Name, retiredMark) &&
-			r.Type == want.Type && describe(r, d.size()) == description
-	}); ok {
+	want := s.desiredRule(d)
+	if r, ok := s.reusableRule(d, want); ok {
 		return r.Name, nil
 	}
+	want.Name = s.newRuleName(d)
 	root, class := s.rootAndClass(d)
 	domain := d.Spec.EffectiveFailureDomain()
-	taken := func(name string) bool { _, ok := s.ruleByName(name); return ok }
-	later := strings.TrimSuffix(d.Name+"_"+domain+"_"+class, "_")
 	_, exists := s.Pools[d.Name]
-	want.Name = d.Name
-	if exists || taken(d.Name) {
-		want.Name = later
-	}
-	for n := 2; taken(want.Name); n++ {
-		want.Name = later + "_" + strconv.Itoa(n)
-	}
 	switch {
 	case isPlain(want):
 		return want.Name, []kit.Action{crush.CreateReplicatedRule(want.Name, root, domain, class).For(d.Field)}
@@ -171,7 +160,42 @@ func (s State) ensureRule(d Desired) (string, []kit.Action) {
 	return want.Name, []kit.Action{AddRule{want}}
 }
 
-// namedAfter reports whether a rule has one of the names that ensureRule gives to a pool's rules.
+// reusableRule returns an existing rule that is equivalent to want. It must be named after the pool, unless the
+// cluster has shareRulesFrom rules.
+func (s State) reusableRule(d Desired, want crush.Rule) (crush.Rule, bool) {
+	description := describe(want, d.size())
+	mayShare := len(s.Crush.Rules) >= shareRulesFrom
+	return s.findRule(func(r crush.Rule) bool {
+		available := mayShare || s.namedAfter(r, d.Name)
+		retired := strings.Contains(r.Name, retiredMark)
+		if !available || retired {
+			return false
+		}
+		return r.Type == want.Type && describe(r, d.size()) == description
+	})
+}
+
+// newRuleName returns an unused name for a rule of the pool. The first rule has the pool's name and later ones
+// are <pool>_<domain>[_<class>], as with Rook, followed by a number if that name is taken too.
+func (s State) newRuleName(d Desired) string {
+	taken := func(name string) bool {
+		_, ok := s.ruleByName(name)
+		return ok
+	}
+	_, poolExists := s.Pools[d.Name]
+	if !poolExists && !taken(d.Name) {
+		return d.Name
+	}
+	_, class := s.rootAndClass(d)
+	base := strings.TrimSuffix(d.Name+"_"+d.Spec.EffectiveFailureDomain()+"_"+class, "_")
+	name := base
+	for n := 2; taken(name); n++ {
+		name = base + "_" + strconv.Itoa(n)
+	}
+	return name
+}
+
+// namedAfter reports whether a rule has one of the names that newRuleName gives to a pool's rules.
 func (s State) namedAfter(r crush.Rule, pool string) bool {
 	name, _, _ := strings.Cut(r.Name, retiredMark)
 	rest, ok := strings.CutPrefix(name, pool+"_")
@@ -181,10 +205,12 @@ func (s State) namedAfter(r crush.Rule, pool string) bool {
 
 // UnusedRules returns the rules of no pool, except those that Ceph needs to create its own pools.
 func (s State) UnusedRules() (unused []crush.Rule) {
-	first, _ := s.findRule(func(r crush.Rule) bool { return r.Type == crush.TypeReplicated })
+	firstReplicated, _ := s.findRule(func(r crush.Rule) bool { return r.Type == crush.TypeReplicated })
+	reservedNames := []string{firstReplicated.Name, "replicated_rule", zones.Rule}
+	defaultID := s.Option("osd_pool_default_crush_rule")
 	for _, r := range s.Crush.Rules {
-		if s.RuleUsers[r.ID] == 0 && !slices.Contains([]string{first.Name, "replicated_rule", zones.Rule}, r.Name) &&
-			strconv.Itoa(r.ID) != s.Option("osd_pool_default_crush_rule") {
+		reserved := slices.Contains(reservedNames, r.Name) || strconv.Itoa(r.ID) == defaultID
+		if s.RuleUsers[r.ID] == 0 && !reserved {
 			unused = append(unused, r)
 		}
 	}
@@ -192,7 +218,7 @@ func (s State) UnusedRules() (unused []crush.Rule) {
 }
 
 // RemoveRule returns the actions that remove an unused rule. The mons refuse to remove a rule that
-// a committed pool uses. Renaming it first extends that to a pool that is being created.
+// a committed pool uses. Renaming the rule first also keeps a pool that is being created from using it.
 func RemoveRule(r crush.Rule) (do []kit.Action) {
 	name := r.Name
 	if !strings.Contains(name, retiredMark) {

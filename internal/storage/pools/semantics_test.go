@@ -21,7 +21,7 @@ func TestRookSemantics(t *testing.T) {
 	desired := func(o *cephv1.CephBlockPool) Desired {
 		return Desired{Name: o.Name, Field: "spec", Application: "rbd", Spec: o.Spec.PoolSpec}
 	}
-	rule := func(o *cephv1.CephBlockPool) any { return describe(s.rule(desired(o)), desired(o).size()) }
+	rule := func(o *cephv1.CephBlockPool) any { return describe(s.desiredRule(desired(o)), desired(o).size()) }
 	refused := func(o *cephv1.CephBlockPool) any { return s.validate(desired(o)) != nil }
 	tag := func(o *cephv1.CephBlockPool) any { return desired(o).Tag() }
 	values := func(application string) func(*cephv1.CephBlockPool) any {

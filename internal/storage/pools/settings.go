@@ -52,13 +52,13 @@ func (d Desired) settings() map[string]setting {
 	return all
 }
 
-// planSettings returns the changes to a pool's settings, and record.Settings before and after
+// planSettings returns the changes to a pool's settings, and the applied.Settings to record before and after
 // them. All changes are attempted, so one that depends on another succeeds on the retry.
 func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, before, after map[string]string) {
 	old, recorded := s.recorded(have)
 	want := d.settings()
 	if s.Stretch {
-		// Ceph lowers it while a zone is lost.
+		// Ceph lowers min_size while a zone is lost.
 		delete(want, "min_size")
 		delete(old.Settings, "min_size")
 	}
@@ -82,17 +82,21 @@ func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, befo
 		before[key] = old.Settings[key]
 		after[key] = ""
 		current, _ := have.Setting(key)
+		isPGCount := key == "pg_num" || key == "pgp_num"
 		switch {
-		case key == "pg_num" || key == "pgp_num":
+		case isPGCount:
 			after[key] = w.value
 			if !recorded {
 				before[key] = w.value
 			}
-			// Undoing the autoscaler's work would split and merge PGs forever.
-			if cmp.Or(want["pg_autoscale_mode"].value, have.AutoscaleMode) == "on" && before[key] == w.value {
+			// With the autoscaler on, a PG count is applied once per edit. Undoing the autoscaler's work
+			// would split and merge PGs forever.
+			autoscaled := cmp.Or(want["pg_autoscale_mode"].value, have.AutoscaleMode) == "on"
+			edited := before[key] != w.value
+			if autoscaled && !edited {
 				continue
 			}
-		case current == "":
+		case current == "": // Ceph shows no value, so the recorded one stands in for it
 			current = before[key]
 			after[key] = w.value
 		}
@@ -100,7 +104,7 @@ func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, befo
 			continue
 		}
 		var action kit.Action = set(d.Name, w)
-		if key == "pg_num" || key == "pgp_num" {
+		if isPGCount {
 			_, stored := s.Stored(have.ID)
 			action = kit.WithEvent{Then: action, Event: kit.Event{Reason: ReasonDataMovement,
 				Message: fmt.Sprintf("%s of pool %s changed from %s to %s; part of its data (%s) is being moved", key, d.Name, current, w.value, Size(stored))}}

@@ -16,13 +16,19 @@ type Use struct {
 // Shared returns the pools that the sharedPools of an object store or zone name.
 func Shared(shared *cephv1.ObjectSharedPoolsSpec) []Use {
 	const at = "spec.sharedPools."
-	uses := []Use{{at + "metadataPoolName", shared.MetadataPoolName, true}, {at + "dataPoolName", shared.DataPoolName, false}}
+	uses := []Use{
+		{Field: at + "metadataPoolName", Pool: shared.MetadataPoolName, Omap: true},
+		{Field: at + "dataPoolName", Pool: shared.DataPoolName},
+	}
 	for i, p := range shared.PoolPlacements {
 		at := fmt.Sprintf("%spoolPlacements[%d].", at, i)
-		uses = append(uses, Use{at + "metadataPoolName", p.MetadataPoolName, true}, Use{at + "dataPoolName", p.DataPoolName, false},
-			Use{at + "dataNonECPoolName", p.DataNonECPoolName, true})
+		uses = append(uses,
+			Use{Field: at + "metadataPoolName", Pool: p.MetadataPoolName, Omap: true},
+			Use{Field: at + "dataPoolName", Pool: p.DataPoolName},
+			Use{Field: at + "dataNonECPoolName", Pool: p.DataNonECPoolName, Omap: true},
+		)
 		for j, class := range p.StorageClasses {
-			uses = append(uses, Use{fmt.Sprintf("%sstorageClasses[%d].dataPoolName", at, j), class.DataPoolName, false})
+			uses = append(uses, Use{Field: fmt.Sprintf("%sstorageClasses[%d].dataPoolName", at, j), Pool: class.DataPoolName})
 		}
 	}
 	return slices.DeleteFunc(uses, func(u Use) bool { return u.Pool == "" })

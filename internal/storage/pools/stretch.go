@@ -10,9 +10,11 @@ import (
 
 // awaitStretch returns why a pool of a stretch cluster cannot be created yet, or nil.
 func (s State) awaitStretch(d Desired) *kit.Wait {
-	_, exists := s.Pools[d.Name]
-	switch _, hasRule := s.ruleByName(zones.Rule); {
-	case exists:
+	if _, exists := s.Pools[d.Name]; exists {
+		return nil
+	}
+	_, hasRule := s.ruleByName(zones.Rule)
+	switch {
 	case !hasRule:
 		return &kit.Wait{
 			Reason:  ReasonNoOSDs,

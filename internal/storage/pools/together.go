@@ -21,16 +21,8 @@ func (s State) PlanTogether(desired ...Desired) kit.Plan {
 	p.Do = nil
 	var group together
 	for _, d := range desired {
-		do := s.Plan(d).Do
-		var leading []ceph.Change
-		for ; len(do) > 0; do = do[1:] {
-			c, ok := do[0].(ceph.Change)
-			if !ok {
-				break
-			}
-			leading = append(leading, c)
-		}
-		p.Do = append(p.Do, do...)
+		leading, rest := splitLeadingChanges(s.Plan(d).Do)
+		p.Do = append(p.Do, rest...)
 		if len(leading) > 0 {
 			group = append(group, leading)
 		}
@@ -39,6 +31,18 @@ func (s State) PlanTogether(desired ...Desired) kit.Plan {
 		p.Do = slices.Insert(p.Do, 0, kit.Action(group))
 	}
 	return p
+}
+
+// splitLeadingChanges splits actions before the first one that is not a plain ceph.Change.
+func splitLeadingChanges(actions []kit.Action) (leading []ceph.Change, rest []kit.Action) {
+	for i, action := range actions {
+		change, ok := action.(ceph.Change)
+		if !ok {
+			return leading, actions[i:]
+		}
+		leading = append(leading, change)
+	}
+	return leading, nil
 }
 
 // together runs independent sequences of changes concurrently.

@@ -46,11 +46,19 @@ func (s State) domains(subtree, kind string) sets.Set[int] {
 	walk = func(b *crush.Bucket) (hasOSDs bool) {
 		for _, item := range b.Items {
 			child := buckets[item.ID]
-			if (child != nil && walk(child)) || (usable.Has(item.ID) && item.Weight > 0) {
-				hasOSDs = true
-				if (child == nil && kind == "osd") || (child != nil && child.TypeName == kind) {
-					found.Insert(item.ID)
-				}
+			isBucket := child != nil
+			bucketWithOSDs := isBucket && walk(child)
+			weightedOSD := usable.Has(item.ID) && item.Weight > 0
+			if !bucketWithOSDs && !weightedOSD {
+				continue
+			}
+			hasOSDs = true
+			itemType := "osd"
+			if isBucket {
+				itemType = child.TypeName
+			}
+			if itemType == kind {
+				found.Insert(item.ID)
 			}
 		}
 		return hasOSDs
@@ -61,8 +69,8 @@ func (s State) domains(subtree, kind string) sets.Set[int] {
 	return found
 }
 
-// capacity returns an upper bound of the number of replicas that a rule can place.
-func (s State) capacity(r crush.Rule) (total int) {
+// placeableReplicas returns an upper bound of the number of replicas that a rule can place.
+func (s State) placeableReplicas(r crush.Rule) (total int) {
 	from := ""
 	chosen := 0
 	for _, step := range r.Steps {
@@ -91,7 +99,8 @@ func (s State) checkTopology(d Desired) *kit.Wait {
 		return s.awaitStretch(d)
 	}
 	moves := exists && s.placement(d, have).move
-	if exists && !moves && d.size() <= have.Size && d.number("min_size") <= have.MinSize {
+	needsMoreReplicas := d.size() > have.Size || d.number("min_size") > have.MinSize
+	if exists && !moves && !needsMoreReplicas {
 		return nil
 	}
 	if len(s.Crush.Devices) == 0 {
@@ -109,7 +118,7 @@ func (s State) checkTopology(d Desired) *kit.Wait {
 		}
 		return w
 	}
-	rule := s.rule(d)
+	rule := s.desiredRule(d)
 	if name := s.namedRule(d); name != "" {
 		var ok bool
 		if rule, ok = s.ruleByName(name); !ok {
@@ -118,7 +127,7 @@ func (s State) checkTopology(d Desired) *kit.Wait {
 	} else if exists && !moves {
 		rule, _ = s.ruleByID(have.CrushRule)
 	} else if field, problem := s.unknownName(d); strings.HasSuffix(field, "ailureDomain") {
-		return refuse(field, problem)
+		return refuse(field, problem) // failureDomain or subFailureDomain: new OSDs bring no new CRUSH type
 	} else if field != "" {
 		return lacks(field, problem)
 	}
@@ -130,7 +139,7 @@ func (s State) checkTopology(d Desired) *kit.Wait {
 	if !moves {
 		needed = d.minSize() // the pool is undersized but works
 	}
-	n := s.capacity(rule)
+	n := s.placeableReplicas(rule)
 	if n < needed {
 		return lacks(field, fmt.Sprintf("pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s). Add OSDs or change %s.failureDomain",
 			d.Name, d.size(), n, describe(rule, d.size()), d.Field))
@@ -153,25 +162,26 @@ func (s State) unknownName(d Desired) (field, problem string) {
 	if sub := d.Spec.Replicated.SubFailureDomain; sub != "" && !s.hasType(sub) {
 		return "replicated.subFailureDomain", "unknown type " + sub + "; use a CRUSH type such as osd or host"
 	}
-	classes := [][2]string{{"deviceClass", class}}
+	type classField struct{ field, class string }
+	classes := []classField{{"deviceClass", class}}
 	if h := d.Spec.Replicated.HybridStorage; h != nil {
-		classes = [][2]string{
+		classes = []classField{
 			{"replicated.hybridStorage.primaryDeviceClass", h.PrimaryDeviceClass},
 			{"replicated.hybridStorage.secondaryDeviceClass", h.SecondaryDeviceClass},
 		}
 	}
 	for _, c := range classes {
-		if c[1] != "" && s.domains(subtree(root, c[1]), "osd").Len() == 0 {
-			return c[0], "device class " + c[1] + " does not exist under root " + root + "; see `ceph osd tree`"
+		if c.class != "" && s.domains(subtree(root, c.class), "osd").Len() == 0 {
+			return c.field, "device class " + c.class + " does not exist under root " + root + "; see `ceph osd tree`"
 		}
 	}
 	return "", ""
 }
 
-// redundancy returns the message for names.ConditionRedundancyReduced, or "".
-func (s State) redundancy(d Desired, have pool.Detail) string {
+// redundancyWarning returns the message for names.ConditionRedundancyReduced, or "".
+func (s State) redundancyWarning(d Desired, have pool.Detail) string {
 	rule, ok := s.ruleByID(have.CrushRule)
-	if n := s.capacity(rule); ok && n < have.Size {
+	if n := s.placeableReplicas(rule); ok && n < have.Size {
 		return fmt.Sprintf("Pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s). Add OSDs.",
 			d.Name, have.Size, n, describe(rule, have.Size))
 	}
@@ -185,16 +195,18 @@ func (s State) redundancy(d Desired, have pool.Detail) string {
 	}
 	root, _ := s.rootAndClass(d)
 	domain := d.Spec.EffectiveFailureDomain()
-	if s.domains(subtree(root, h.PrimaryDeviceClass), domain).Intersection(s.domains(subtree(root, h.SecondaryDeviceClass), domain)).Len() == 0 {
+	primary := s.domains(subtree(root, h.PrimaryDeviceClass), domain)
+	secondary := s.domains(subtree(root, h.SecondaryDeviceClass), domain)
+	if primary.Intersection(secondary).Len() == 0 {
 		return ""
 	}
 	return fmt.Sprintf("Pool %s may store two replicas on a %s that has both %s and %s OSDs. Separate the classes, or allow for it in the number of replicas.",
 		d.Name, domain, h.PrimaryDeviceClass, h.SecondaryDeviceClass)
 }
 
-// overlap returns the message for names.ConditionAutoscalerBlocked, or "". The autoscaler skips pools
+// overlapWarning returns the message for names.ConditionAutoscalerBlocked, or "". The autoscaler skips pools
 // whose rules start from different subtrees that share an OSD.
-func (s State) overlap(have pool.Detail) string {
+func (s State) overlapWarning(have pool.Detail) string {
 	if have.AutoscaleMode == "off" {
 		return ""
 	}

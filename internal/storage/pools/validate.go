@@ -38,6 +38,8 @@ func (s State) validateLayout(d Desired) error {
 	r := d.Spec.Replicated
 	ec := d.Spec.ErasureCoded
 	twoStep := d.Spec.IsReplicated() && r.ReplicasPerFailureDomain > 1
+	// By default, size 1 is refused only for a pool that has more replicas now.
+	requireSafeSize := ptr.Deref(r.RequireSafeReplicaSize, s.Pools[d.Name].Size > 1)
 	switch {
 	case d.Spec.IsReplicated() == d.Spec.IsErasureCoded():
 		return d.invalid("replicated.size", "set either this field or erasureCoded")
@@ -47,7 +49,7 @@ func (s State) validateLayout(d Desired) error {
 		return d.invalid("replicated.size", "pools of a stretch cluster must have 4 replicas: two in each zone, so that data stays redundant when one is lost")
 	case r.Size > maxReplicas:
 		return d.invalid("replicated.size", "Ceph allows at most %d replicas", maxReplicas)
-	case r.Size == 1 && ptr.Deref(r.RequireSafeReplicaSize, s.Pools[d.Name].Size > 1): // lowering a pool needs explicit consent
+	case r.Size == 1 && requireSafeSize:
 		return d.invalid("replicated.size", "size 1 has no redundancy; set requireSafeReplicaSize to false to accept the loss of data")
 	case twoStep && (r.Size%r.ReplicasPerFailureDomain != 0 || r.Size == r.ReplicasPerFailureDomain):
 		return d.invalid("replicated.replicasPerFailureDomain", "must divide size %d and be smaller than it", r.Size)
@@ -127,8 +129,10 @@ func (s State) validateImmutable(d Desired) error {
 	fixed := func(field string, value any) error {
 		return d.invalid(field, "pool %s was created with %v, which Ceph cannot change. Restore the value, or create another pool and copy the data", d.Name, value)
 	}
-	switch erasure := have.Type == pool.TypeErasure; {
-	case !exists || (!erasure && d.Spec.IsReplicated()):
+	erasure := have.Type == pool.TypeErasure
+	staysReplicated := !erasure && d.Spec.IsReplicated()
+	switch {
+	case !exists || staysReplicated:
 		return nil
 	case !erasure:
 		return fixed("erasureCoded", "replication")
@@ -140,15 +144,15 @@ func (s State) validateImmutable(d Desired) error {
 	k, _ := strconv.Atoi(profile["k"])
 	m, _ := strconv.Atoi(profile["m"])
 	// Rook overwrites the profile of an existing pool, after which it no longer describes the pool.
-	accurate := k+m == have.Size
+	profileAccurate := k+m == have.Size
 	switch {
-	case accurate && k != int(ec.DataChunks):
+	case profileAccurate && k != int(ec.DataChunks):
 		return fixed("erasureCoded.dataChunks", k)
-	case accurate && m != int(ec.CodingChunks):
+	case profileAccurate && m != int(ec.CodingChunks):
 		return fixed("erasureCoded.codingChunks", m)
 	case have.Size != d.size():
 		return fixed("erasureCoded", strconv.Itoa(have.Size)+" chunks in total")
-	case accurate && ec.Algorithm != "" && ec.Algorithm != profile["plugin"]:
+	case profileAccurate && ec.Algorithm != "" && ec.Algorithm != profile["plugin"]:
 		return fixed("erasureCoded.algorithm", profile["plugin"])
 	case ec.StripeUnit != nil && ec.StripeUnit.Value()*int64(ec.DataChunks) != have.StripeWidth:
 		return fixed("erasureCoded.stripeUnit", resource.NewQuantity(have.StripeWidth/int64(ec.DataChunks), resource.BinarySI))

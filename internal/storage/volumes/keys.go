@@ -31,8 +31,8 @@ type Key struct {
 	// Secret delivered the key to the CSI drivers until Replaced, which is zero if it still does.
 	Secret   corev1.SecretReference
 	Replaced time.Time
-	// Provisioner is the value of a key that mounts nothing, unless a volume names its Secret or a copy. The drivers
-	// keep idle connections, so these prove no use.
+	// Provisioner holds the key if it is a provisioner's. Such a key mounts nothing, unless a volume names its Secret
+	// or a copy of it. Its mon sessions alone prove no use, because the drivers keep idle connections.
 	Provisioner ceph.Secret
 	// Plugins, if set, is the namespace of the CSI pods that log in with the key.
 	Plugins string
@@ -52,16 +52,19 @@ func KeysInUse(ctx context.Context, live client.Reader, commander ceph.Commander
 	uses := map[string]string{}
 	clients, sessionErr := sessions(ctx, cephmon.New(commander))
 	for _, k := range keys {
-		pvs, err := MountedWith(ctx, live, k.Secret)
+		pvs, pvErr := MountedWith(ctx, live, k.Secret)
 		names, attachErr := attached(ctx, live, k, pvs)
-		if !k.Provisioner.IsZero() && len(names) == 0 && attachErr == nil {
+		isProvisioner := !k.Provisioner.IsZero()
+		if isProvisioner && len(names) == 0 && attachErr == nil {
 			names, attachErr = AttachedWith(ctx, live, k.Provisioner)
-			if len(pvs)+len(names) == 0 && cmp.Or(err, attachErr) == nil {
+			allRead := pvErr == nil && attachErr == nil
+			mountsNothing := len(pvs) == 0 && len(names) == 0
+			if allRead && mountsNothing {
 				continue
 			}
 		}
 		addrs := slices.Compact(slices.Sorted(slices.Values(clients[k.Entity])))
-		err = cmp.Or(sessionErr, err, attachErr)
+		err := cmp.Or(sessionErr, pvErr, attachErr)
 		switch {
 		case len(names) > 0:
 			uses[k.Entity] = k.Entity + " may be used by the attached volumes " + kit.Few(names)
@@ -162,7 +165,9 @@ func attached(ctx context.Context, live client.Reader, k Key, pvs []string) (nam
 	}
 	err = kube.Each(ctx, live, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
 		pv := ptr.Deref(a.Spec.Source.PersistentVolumeName, "")
-		if _, ours := slices.BinarySearch(pvs, pv); ours && (k.Replaced.IsZero() || !a.CreationTimestamp.After(k.Replaced)) {
+		_, usesSecret := slices.BinarySearch(pvs, pv)
+		gotOldKey := k.Replaced.IsZero() || !a.CreationTimestamp.After(k.Replaced)
+		if usesSecret && gotOldKey {
 			names = append(names, pv+" on "+a.Spec.NodeName)
 		}
 	})

@@ -26,7 +26,8 @@ func ParseRetention(text string) (time.Duration, error) {
 		return 0, fmt.Errorf("%.20q is not a number from 1 to 99999 with one of the units s, m, h and d", text)
 	}
 	n, err := strconv.Atoi(m[1])
-	return time.Duration(n) * map[string]time.Duration{"s": time.Second, "m": time.Minute, "h": time.Hour, "d": 24 * time.Hour}[m[2]], err
+	units := map[string]time.Duration{"s": time.Second, "m": time.Minute, "h": time.Hour, "d": 24 * time.Hour}
+	return time.Duration(n) * units[m[2]], err
 }
 
 // Temporary reports whether a volume has the policy Retain only because the operator set it when the PVC in its claimRef
@@ -39,8 +40,8 @@ func Temporary(pv *corev1.PersistentVolume) bool {
 	return ours && samePVC && retained && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel)
 }
 
-// SharedWith returns the name of another of all that mounts the image or subvolume of pv, or "". Whoever creates such a
-// static volume relies on the policy Retain of the original.
+// SharedWith returns the name of another volume in all that mounts the image or subvolume of pv, or "". Whoever creates
+// such a static volume relies on the policy Retain of the original.
 func SharedWith(pv *corev1.PersistentVolume, all []corev1.PersistentVolume) string {
 	const uuidLength = 36 // a UUID ends both the handle and the name in Ceph
 	handle := pv.Spec.CSI.VolumeHandle
@@ -50,7 +51,10 @@ func SharedWith(pv *corev1.PersistentVolume, all []corev1.PersistentVolume) stri
 	uuid := handle[len(handle)-uuidLength:]
 	for i := range all {
 		csi := all[i].Spec.CSI
-		if csi != nil && all[i].Name != pv.Name && (strings.Contains(csi.VolumeHandle, uuid) || strings.Contains(csi.VolumeAttributes[RootPath], uuid)) {
+		if csi == nil || all[i].Name == pv.Name {
+			continue
+		}
+		if strings.Contains(csi.VolumeHandle, uuid) || strings.Contains(csi.VolumeAttributes[RootPath], uuid) {
 			return all[i].Name
 		}
 	}
@@ -74,7 +78,11 @@ func Claim(pv *corev1.PersistentVolume) string {
 // PVC, or that a user has made invalid, does not count.
 func Expiry(pv *corev1.PersistentVolume) (time.Time, bool) {
 	at, err := time.Parse(time.RFC3339, pv.Annotations[names.ExpiresAtAnnotation])
-	return at, err == nil && Temporary(pv) && Deleted(pv) && pv.Annotations[names.UndeletingAnnotation] == ""
+	if err != nil {
+		return time.Time{}, false
+	}
+	undeleting := pv.Annotations[names.UndeletingAnnotation] != ""
+	return at, Temporary(pv) && Deleted(pv) && !undeleting
 }
 
 // ClearDeletion removes the label and annotations that describe the deletion of the volume's PVC.
@@ -91,7 +99,7 @@ func Disown(pv *corev1.PersistentVolume) {
 }
 
 // EndRetention gives a Temporary volume the policy Delete back. If its PVC is gone, the CSI driver then
-// removes the data and the PersistentVolume. Deleting the latter instead would leave the data in Ceph.
+// removes the data and the PersistentVolume. Deleting the PersistentVolume instead would leave the data in Ceph.
 func EndRetention(pv *corev1.PersistentVolume) {
 	Disown(pv)
 	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimDelete
