@@ -32,11 +32,15 @@ func TypeOf(key ceph.Secret) cephv1.CephxKeyType {
 
 // Created returns the creation time that is encoded in a key, or the zero time.
 func Created(key ceph.Secret) time.Time {
+	const typeSize, secondsSize = 2, 4 // the first two fields of a key: see identity.NewKey
 	b, err := base64.StdEncoding.DecodeString(key.Reveal())
-	if err != nil || len(b) < 6 {
+	if err != nil {
 		return time.Time{}
 	}
-	return time.Unix(int64(binary.LittleEndian.Uint32(b[2:])), 0)
+	if len(b) < typeSize+secondsSize {
+		return time.Time{}
+	}
+	return time.Unix(int64(binary.LittleEndian.Uint32(b[typeSize:])), 0)
 }
 
 // FirstStatus returns current, or the status of generation 1 if key is the first to be reported.
@@ -55,8 +59,12 @@ func Enabled(spec cephv1.CephxConfig) bool {
 // ClientRotationWanted reports whether a client's key, which may be empty, is of an older generation
 // or another type than the spec asks for.
 func ClientRotationWanted(cl *cephv1.CephCluster, spec cephv1.CephxConfig, current cephv1.CephxStatus, key ceph.Secret) bool {
+	if spec.RotationWanted(current) {
+		return true
+	}
 	t := TypeOf(key)
-	return spec.RotationWanted(current) || (Enabled(spec) && Selectable(cl) && t != "" && spec.KeyType != "" && t != spec.KeyType)
+	otherType := t != "" && spec.KeyType != "" && t != spec.KeyType
+	return Enabled(spec) && Selectable(cl) && otherType
 }
 
 // DaemonKeyType returns the type of new daemon keys, or "" to keep Ceph's default.
@@ -102,7 +110,8 @@ func CSIKeyType(spec cephv1.ClusterCephxConfig, entities []auth.Entity) cephv1.C
 			inUse[TypeOf(e.Key)] = true
 		}
 	}
-	if !Permitted(spec, cephv1.CephxKeyTypeAES) || (inUse[cephv1.CephxKeyTypeAES256K] && !inUse[cephv1.CephxKeyTypeAES]) {
+	onlyAES256KInUse := inUse[cephv1.CephxKeyTypeAES256K] && !inUse[cephv1.CephxKeyTypeAES]
+	if !Permitted(spec, cephv1.CephxKeyTypeAES) || onlyAES256KInUse {
 		return cephv1.CephxKeyTypeAES256K
 	}
 	return cephv1.CephxKeyTypeAES

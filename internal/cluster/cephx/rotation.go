@@ -69,6 +69,9 @@ func (r Rotation) Key(e auth.Entity) ceph.Secret {
 	return e.Key
 }
 
+// doneFor reports whether an entity has only one key, and that key is not retired.
+func (r Rotation) doneFor(e auth.Entity) bool { return e.PendingKey.IsZero() && !r.Retired.Has(e.Key) }
+
 // Keys is what a controller of daemons needs to take part in a rotation. It delivers each key in a
 // Secret and restarts the daemon when the key changes.
 type Keys struct {
@@ -91,7 +94,7 @@ func (k Keys) Status(current cephv1.CephxStatus, cephVersion string, names ...st
 	for _, e := range k.Entities {
 		if slices.Contains(names, e.Name) {
 			key = e.Key
-			rotated = rotated && e.PendingKey.IsZero() && !k.Rotation.Retired.Has(e.Key)
+			rotated = rotated && k.Rotation.doneFor(e)
 		}
 	}
 	if rotated && !key.IsZero() {

@@ -17,13 +17,13 @@ const (
 	// PluginConfigMap holds the config.json of Rook's plugins. It is never deleted, so that a rollback finds it.
 	PluginConfigMap = "rook-ceph-csi-config"
 	pluginConfigKey = "csi-cluster-config-json"
-	// takenOver is the value of a key in PluginConfigMap that names a plugin. It says that the plugin's records
+	// takenOver is the value of a key in PluginConfigMap that names a plugin. The value says that the plugin's records
 	// are in ceph-csi-config, and that its CSIDriver may go to a Driver. hack/prepare-rollback reads it too.
 	takenOver = "taken over by a Driver"
 )
 
-// Records returns text, the Drivers' config.json, with the records of Rook's. These prevail while a plugin
-// exists, except for the cluster IDs in ours, which belong to ClientProfiles.
+// Records merges the records of Rook's config.json into text, the Drivers' config.json. While a plugin exists, Rook's
+// records prevail, except for the cluster IDs in ours, which belong to ClientProfiles.
 func (ps Plugins) Records(text string, ours []string) (string, error) {
 	if len(ps.List) == 0 {
 		return text, nil

@@ -65,7 +65,7 @@ func (ps Plugins) Successors(ctx context.Context, live client.Reader) ([]kit.Obj
 		})
 	}
 	for _, p := range ps.List {
-		driver, _ := p.Driver() // its status will report the same error, and the plugin stays
+		driver, _ := p.Driver() // the Driver's status will report the same error, and the plugin keeps running
 		driver.Spec.ImageSet = &corev1.LocalObjectReference{Name: imageSet}
 		objects = append(objects, driver)
 	}
@@ -190,8 +190,8 @@ func (p Plugin) driverSpec() csiv1.DriverSpec {
 	return spec
 }
 
-// snapshotPolicy takes the snapshotter's container. Before version 8.2 that has a flag for groups, which
-// missingArgs keeps, and rejects the feature gate.
+// snapshotPolicy returns the policy of the snapshotter's container c. Before version 8.2, the snapshotter rejects the
+// feature gate for group snapshots. It has a flag for them instead, which missingArgs keeps.
 func snapshotPolicy(c corev1.Container) csiv1.SnapshotPolicyType {
 	switch {
 	case c.Name == "":
@@ -265,7 +265,7 @@ func (p Plugin) podSpec(pod corev1.PodTemplateSpec, role string) csiv1.PodCommon
 	return spec
 }
 
-// missingVolumes returns what the driver's container mounts in old, and not, or from another host path, in built.
+// missingVolumes returns the mounts of the driver's container in old that built lacks, or has from another host path.
 func (p Plugin) missingVolumes(old, built corev1.PodSpec) []csiv1.VolumeSpec {
 	plugin := containerOf(old, nodeApp(p.Type))
 	logDir := path.Dir(flagOf(plugin, "--log_file"))

@@ -37,7 +37,7 @@ type Takeover struct {
 	Objects []kit.Object
 	// Pods have to end.
 	Pods []corev1.Pod
-	// Leases are to be released then. Stopped sidecars keep them, so new ones would wait until they expire.
+	// Leases are to be released once the pods have ended. Stopped sidecars keep them, so new sidecars would wait until they expire.
 	Leases []*coordinationv1.Lease
 }
 
@@ -93,11 +93,15 @@ func (p Plugin) workloads() []kit.Object {
 	return list
 }
 
-// readObjects returns the workloads last, because they are how the plugin is found.
+// readObjects returns the plugin's objects in the order of their deletion. The workloads come last, because the
+// plugin is found by them.
 func (p Plugin) readObjects(ctx context.Context, live client.Reader) ([]kit.Object, error) {
 	metrics, err := kube.Lookup[corev1.Service](ctx, live, kit.Key{Namespace: p.Namespace, Name: nodeApp(p.Type) + "-metrics"})
-	if err != nil || metrics == nil {
-		return p.workloads(), err
+	if err != nil {
+		return nil, err
+	}
+	if metrics == nil {
+		return p.workloads(), nil
 	}
 	return append([]kit.Object{metrics}, p.workloads()...), nil
 }
@@ -223,8 +227,11 @@ func UserspaceMounts(ctx context.Context, live client.Reader, driver string) ([]
 			volumes[pv.Name] = pv.DeepCopy()
 		}
 	})
-	if err != nil || len(volumes) == 0 {
+	if err != nil {
 		return nil, err
+	}
+	if len(volumes) == 0 {
+		return nil, nil
 	}
 	mounted, err := findMounted(ctx, live, driver, volumes)
 	if err != nil {
@@ -273,7 +280,8 @@ func findMounted(ctx context.Context, live client.Reader, driver string, volumes
 	return mounted, nil
 }
 
-// mayHavePod is also true if the pods may not be listed, as the operator may not outside its namespaces.
+// mayHavePod reports whether a pod that has not ended uses the volume. It also returns true if listing the pods is
+// forbidden, as it is outside the operator's namespaces.
 func mayHavePod(ctx context.Context, live client.Reader, pv *corev1.PersistentVolume) (bool, error) {
 	claim := pv.Spec.ClaimRef
 	if claim == nil || pv.Status.Phase == corev1.VolumeReleased {

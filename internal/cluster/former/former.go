@@ -73,8 +73,8 @@ func (o Operator) Watches(namespaces []string) bool {
 }
 
 // HasRights reports whether the operator runs in one of the namespaces, where it could use any
-// ServiceAccount, or whether its own may update the CephClusters or Drivers in one. An operator whose
-// permissions may not be checked is assumed to have them.
+// ServiceAccount, or whether its own ServiceAccount may update the CephClusters or Drivers in one. An operator
+// whose permissions may not be checked is assumed to have them.
 func (o Operator) HasRights(ctx context.Context, c client.Writer, namespaces []string) (bool, error) {
 	own := o.Object.GetNamespace()
 	if slices.Contains(namespaces, own) {
@@ -92,11 +92,15 @@ func (o Operator) HasRights(ctx context.Context, c client.Writer, namespaces []s
 			Groups:             []string{"system:serviceaccounts", "system:serviceaccounts:" + own, "system:authenticated"},
 			ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: "update", Group: group, Resource: resource},
 		}}
-		switch err := c.Create(ctx, review); {
-		case apierrors.IsForbidden(err), err == nil && review.Status.Allowed:
+		err := c.Create(ctx, review)
+		if apierrors.IsForbidden(err) {
 			return true, nil
-		case err != nil:
+		}
+		if err != nil {
 			return false, fmt.Errorf("checking the permissions of %s: %w", o, err)
+		}
+		if review.Status.Allowed {
+			return true, nil
 		}
 	}
 	return false, nil
@@ -116,14 +120,8 @@ func Identify(obj client.Object) (Operator, bool) {
 	}
 	o.ServiceAccount = cmp.Or(pod.ServiceAccountName, "default")
 	for _, c := range pod.Containers {
-		switch argv := strings.Join(slices.Concat(c.Command, c.Args), " "); {
-		case strings.HasPrefix(argv, "castellan"), strings.HasPrefix(path.Base(c.Image), "castellan:"), strings.HasPrefix(path.Base(c.Image), "castellan@"):
-			continue
-		case strings.Contains(argv, "ceph operator"):
-			o.Product = Rook
-		case strings.Contains(c.Image, string(CSI)), slices.ContainsFunc(csiDeployments[:], func(name string) bool { return strings.HasPrefix(obj.GetName(), name) }):
-			o.Product = CSI
-		default:
+		o.Product = productOf(c, obj.GetName())
+		if o.Product == "" {
 			continue
 		}
 		o.Image = c.Image
@@ -135,6 +133,23 @@ func Identify(obj client.Object) (Operator, bool) {
 		return o, true
 	}
 	return Operator{}, false
+}
+
+// productOf returns the former operator that a container of the named Deployment or pod runs, or "".
+func productOf(c corev1.Container, objectName string) Product {
+	argv := strings.Join(slices.Concat(c.Command, c.Args), " ")
+	image := path.Base(c.Image)
+	isCastellan := strings.HasPrefix(argv, "castellan") || strings.HasPrefix(image, "castellan:") || strings.HasPrefix(image, "castellan@")
+	namedLikeCSI := slices.ContainsFunc(csiDeployments[:], func(name string) bool { return strings.HasPrefix(objectName, name) })
+	switch {
+	case isCastellan:
+		return ""
+	case strings.Contains(argv, "ceph operator"):
+		return Rook
+	case strings.Contains(c.Image, string(CSI)) || namedLikeCSI:
+		return CSI
+	}
+	return ""
 }
 
 // Find returns the Deployments and then the pods of the former operators. live must not be a cache.
@@ -159,12 +174,14 @@ func FindIf(ctx context.Context, live client.Reader, home string, genuine func(O
 		}
 		for i := range list.Items {
 			o, ok := Identify(&list.Items[i])
-			if ok {
-				if ok, err = genuine(o); err != nil {
-					return nil, err
-				}
+			if !ok {
+				continue
 			}
-			if ok {
+			accepted, err := genuine(o)
+			if err != nil {
+				return nil, err
+			}
+			if accepted {
 				found = append(found, o)
 				namespaces.Insert(o.Object.GetNamespace())
 			}

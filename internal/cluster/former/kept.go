@@ -34,8 +34,8 @@ func MustReplace(d *appsv1.Deployment) string {
 	return ""
 }
 
-// HasMgrSidecar reports whether d has the container with which Rook labels the active mgr. Without Rook's RBAC
-// that exits at its next start, so the pod's readiness says nothing about the mgr.
+// HasMgrSidecar reports whether d has the container with which Rook labels the active mgr. Without Rook's RBAC,
+// that container exits at its next start, so the pod's readiness says nothing about the mgr.
 func HasMgrSidecar(d *appsv1.Deployment) bool {
 	return d != nil && hasContainer(d.Spec.Template.Spec.Containers, "watch-active")
 }

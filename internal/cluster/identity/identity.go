@@ -78,8 +78,8 @@ func New(random io.Reader, c Cipher, now time.Time) (Identity, error) {
 	if _, err := io.ReadFull(random, u); err != nil {
 		return Identity{}, fmt.Errorf("creating an fsid: %w", err)
 	}
-	u[6] = u[6]&0x0f | 0x40
-	u[8] = u[8]&0x3f | 0x80 // RFC 9562, version 4
+	u[6] = u[6]&0x0f | 0x40 // UUID version 4
+	u[8] = u[8]&0x3f | 0x80 // the variant of RFC 9562
 	id := Identity{FSID: fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:]), User: AdminUser}
 	var err error
 	if id.Mon, err = NewKey(random, c, now); err != nil {

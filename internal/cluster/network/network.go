@@ -71,8 +71,10 @@ func Inherited(cl *cephv1.CephCluster) bool {
 func Pending(cl *cephv1.CephCluster) bool {
 	from := Accepted(cl)
 	to := Desired(cl)
-	return Readdresses(from, to) || (to.IsEncrypted() && !from.IsEncrypted()) ||
-		from.MultiClusterService != to.MultiClusterService || (to.MultiClusterService.Enabled && from.Provider != to.Provider)
+	startsEncrypting := to.IsEncrypted() && !from.IsEncrypted()
+	exportChanges := from.MultiClusterService != to.MultiClusterService
+	exportedProviderChanges := to.MultiClusterService.Enabled && from.Provider != to.Provider
+	return Readdresses(from, to) || startsEncrypting || exportChanges || exportedProviderChanges
 }
 
 // Readdresses reports whether a change gives daemons addresses that may not exist or be routed.
@@ -85,8 +87,11 @@ func Readdresses(from, to *cephv1.NetworkSpec) bool {
 		}
 		return out
 	}
-	return !reflect.DeepEqual(addressing(from), addressing(to)) ||
-		(from.Provider != to.Provider && (Dedicated(to) || to.IPFamily == cephv1.IPv6))
+	if !reflect.DeepEqual(addressing(from), addressing(to)) {
+		return true
+	}
+	mayLackRoutes := Dedicated(to) || to.IPFamily == cephv1.IPv6
+	return from.Provider != to.Provider && mayLackRoutes
 }
 
 // Dedicated reports whether daemons use networks that Kubernetes does not manage.
@@ -96,7 +101,10 @@ func Dedicated(n *cephv1.NetworkSpec) bool { return n.IsMultus() || n.AddressRan
 func AwaitFirst(cl *cephv1.CephCluster) *kit.Wait {
 	result := cl.Status.Components[names.ComponentNetwork]
 	reported := result.Unfinished()
-	if cl.Status.Network != nil || cl.Spec.External.Enable || (!reported && !Pending(cl)) {
+	if cl.Status.Network != nil || cl.Spec.External.Enable {
+		return nil
+	}
+	if !reported && !Pending(cl) {
 		return nil
 	}
 	w := &kit.Wait{Reason: "NetworkNotAccepted", Message: "spec.network is being checked", For: time.Second}

@@ -52,7 +52,8 @@ func parseSelector(selector, namespace, device string) (Attachment, error) {
 	var a Attachment
 	fields := map[string]any{}
 	invalid := errors.New("expected exactly one network, as [namespace/]name[@interface] or in JSON")
-	if object := []byte(strings.TrimSuffix(strings.TrimPrefix(selector, "["), "]")); strings.Contains(selector, "{") {
+	if strings.Contains(selector, "{") {
+		object := []byte(strings.TrimSuffix(strings.TrimPrefix(selector, "["), "]"))
 		if json.Unmarshal(object, &fields) != nil || json.Unmarshal(object, &a) != nil {
 			return a, invalid
 		}
@@ -65,7 +66,9 @@ func parseSelector(selector, namespace, device string) (Attachment, error) {
 	}
 	a.Namespace = cmp.Or(a.Namespace, namespace)
 	a.Interface = cmp.Or(a.Interface, device)
-	if len(validation.IsDNS1123Subdomain(a.Name))+len(validation.IsDNS1123Label(a.Namespace)) > 0 || !interfaceName.MatchString(a.Interface) {
+	validName := len(validation.IsDNS1123Subdomain(a.Name)) == 0
+	validNamespace := len(validation.IsDNS1123Label(a.Namespace)) == 0
+	if !validName || !validNamespace || !interfaceName.MatchString(a.Interface) {
 		return a, invalid
 	}
 	if fields["ips"] != nil || fields["mac"] != nil {
@@ -101,9 +104,11 @@ func Validate(cl *cephv1.CephCluster, mons endpoints.List, enforceHost bool) err
 func validateFields(cl *cephv1.CephCluster, enforceHost bool) error {
 	n := Desired(cl)
 	attachments, err := Attachments(n, cl.Namespace)
-	switch export := n.MultiClusterService; {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	export := n.MultiClusterService
+	switch {
 	case n.IsMultus() && len(attachments) == 0:
 		return kit.Terminal("spec.network.selectors", "provider multus needs the key public, cluster or both")
 	case n.IsMultus() && enforceHost:
@@ -126,13 +131,13 @@ func validateFields(cl *cephv1.CephCluster, enforceHost bool) error {
 				return kit.Terminal(field, "%q is not a CIDR such as 192.168.0.0/24", cidr)
 			}
 		}
-		has := func(ipv6 bool) bool {
+		allowsFamily := func(ipv6 bool) bool {
 			return len(list) == 0 || slices.ContainsFunc(list, func(cidr string) bool { return strings.Contains(cidr, ":") == ipv6 })
 		}
-		if !has(n.IPFamily == cephv1.IPv6) {
+		if !allowsFamily(n.IPFamily == cephv1.IPv6) {
 			return kit.Terminal(field, "it has no %s range; check spec.network.ipFamily", n.IPFamily)
 		}
-		if n.DualStack && n.IsHost() && !has(n.IPFamily != cephv1.IPv6) {
+		if n.DualStack && n.IsHost() && !allowsFamily(n.IPFamily != cephv1.IPv6) {
 			return kit.Terminal(field, "with spec.network.dualStack, OSDs exit unless it has an IPv4 and an IPv6 range; add the other one, or remove dualStack")
 		}
 	}

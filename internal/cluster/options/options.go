@@ -159,11 +159,11 @@ const isSet = "set"
 // Compare returns the changes needed to reach want. have is the config database; record lists the
 // options set earlier.
 func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Change {
-	shown := map[Option]string{}
+	inCeph := map[Option]string{}
 	for _, o := range have {
-		shown[Option{o.Who(), o.Name}] = o.Value
+		inCeph[Option{o.Who(), o.Name}] = o.Value
 	}
-	want, record = yieldDefaults(want, shown, record)
+	want, record = yieldDefaults(want, inCeph, record)
 	c := Change{Record: Record{}}
 	for _, o := range slices.SortedFunc(maps.Keys(want), byName) {
 		v := want[o].Text.Reveal()
@@ -174,20 +174,23 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 			}
 			continue
 		}
-		now, present := shown[o]
+		current, present := inCeph[o]
 		e := Entry{Want: hash(v), Have: old.Have}
-		switch {
-		case present && (Equal(now, v) || (known && old.Want == e.Want && (old.Have == hash(now) || old.Have == isSet))):
-			e.Have = hash(now)
-		case !present && v == "" && known && old.Want == e.Want && old.Have != "":
-			// Ceph may omit an empty value.
-		default:
+		sameAsRecorded := known && old.Want == e.Want
+		// Ceph may show the value that was set in a normalized form, and may omit an empty one.
+		normalized := sameAsRecorded && (old.Have == hash(current) || old.Have == isSet)
+		inEffect := present && (Equal(current, v) || normalized)
+		omitted := !present && v == "" && sameAsRecorded && old.Have != ""
+		if inEffect {
+			e.Have = hash(current)
+		} else if !omitted {
 			e.Have = ""
 			c.Set = append(c.Set, Set{Option: o, Value: want[o]})
 			if present && want[o].Default {
 				e = old // until it is replaced, the spec's former value must be known as ours
 			}
-			if retry := old == e; present && !retry && !old.wrote(now) {
+			retry := old == e
+			if present && !retry && !old.wrote(current) {
 				c.Events = append(c.Events, Replaced(o.String(), cmp.Or(want[o].From, "the spec")))
 			}
 		}
@@ -199,7 +202,7 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 		if _, still := want[o]; still {
 			continue
 		}
-		if _, present := shown[o]; present {
+		if _, present := inCeph[o]; present {
 			c.Remove = append(c.Remove, Remove{Option: o})
 			c.Record[key] = e
 		}
@@ -214,9 +217,9 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 	return c
 }
 
-// yieldDefaults returns want without the defaults that would replace or hide somebody else's value, and
-// record without the options that have such a value, so that they are not removed.
-func yieldDefaults(want map[Option]Value, shown map[Option]string, record Record) (map[Option]Value, Record) {
+// yieldDefaults returns want without the defaults that would replace or hide somebody else's value. It also returns
+// record without the options that have such a value, so that Compare does not remove them.
+func yieldDefaults(want map[Option]Value, inCeph map[Option]string, record Record) (map[Option]Value, Record) {
 	kept := maps.Clone(want)
 	record = maps.Clone(record)
 	for o, v := range want {
@@ -225,14 +228,14 @@ func yieldDefaults(want map[Option]Value, shown map[Option]string, record Record
 		}
 		value := v.Text.Reveal()
 		old := record[o.String()]
-		now, present := shown[o]
-		leftBySpec := !old.Wants(value) && old.wrote(now)
-		if present && !Equal(now, value) && !leftBySpec {
+		current, present := inCeph[o]
+		leftBySpec := !old.Wants(value) && old.wrote(current)
+		if present && !Equal(current, value) && !leftBySpec {
 			delete(kept, o)
 			delete(record, o.String())
 		}
 		for _, wider := range o.wider() {
-			other, set := shown[wider]
+			other, set := inCeph[wider]
 			if desired, inSpec := want[wider]; inSpec {
 				other = desired.Text.Reveal()
 				set = true

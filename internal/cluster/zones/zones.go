@@ -88,7 +88,7 @@ func Validate(spec *cephv1.ClusterSpec) error {
 			"name two data zones and a different arbiter zone; with only two sites, losing the one that has the arbiter would stop the cluster")
 	case count != 3 && count != 5:
 		return kit.Terminal("spec.mon.count", "a stretch cluster needs 5 mons, or 3 for testing")
-	case level < 2:
+	case level <= slices.Index(types, "host"): // also a type that is not in the list
 		return kit.Terminal(Field+".failureDomainLabel",
 			"%q does not name a CRUSH type; use a label such as topology.kubernetes.io/zone or topology.rook.io/datacenter", l.Label)
 	case !slices.Contains(types[:level], l.SubType):
