@@ -34,6 +34,9 @@ func (p *process) conflict(ctx context.Context, s scope, list []entry) (string, 
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	found, err := former.FindIf(ctx, p.live, p.operator.Namespace, func(o former.Operator) (bool, error) { return p.hasRights(ctx, s, o) })
+	if err != nil {
+		return "", err
+	}
 	// This operator has Rook's arguments if it runs from Rook's manifest.
 	found = slices.DeleteFunc(found, func(o former.Operator) bool { return o.Image == cmp.Or(p.operator.FullImage, p.operator.Image) })
 	var running []string
@@ -43,12 +46,13 @@ func (p *process) conflict(ctx context.Context, s scope, list []entry) (string, 
 			namespaces = s.withCSI()
 		}
 		i := slices.IndexFunc(found, func(o former.Operator) bool { return o.Product == product && o.Running && o.Watches(namespaces) })
-		if i >= 0 && slices.ContainsFunc(list, func(e entry) bool { return isCSI(e) == (product == former.CSI) }) {
+		replacesProduct := func(e entry) bool { return isCSI(e) == (product == former.CSI) }
+		if i >= 0 && slices.ContainsFunc(list, replacesProduct) {
 			running = append(running, found[i].String())
 		}
 	}
 	if len(running) == 0 {
-		return "", err
+		return "", nil
 	}
 	return "Castellan changes nothing while another operator runs: " +
 		strings.Join(running, ", ") + ". Scale its Deployment to 0 and wait until its pod is gone", nil
@@ -68,14 +72,14 @@ func (p *process) unadoptable(ctx context.Context, s scope) (r refusals, err err
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	if len(s.namespaces) == 0 {
-		if s, err = inUse(ctx, p.live); err != nil {
+		if s, err = namespacesInUse(ctx, p.live); err != nil {
 			return r, err
 		}
 	}
 	r.byNamespace = map[string]string{}
 	for _, namespace := range s.namespaces {
 		why, err := former.Unadoptable(ctx, p.live, namespace)
-		if err != nil && !apierrors.IsForbidden(err) { // then it cannot be adopted either
+		if err != nil && !apierrors.IsForbidden(err) { // without permissions, nothing in the namespace is adopted anyway
 			return r, err
 		}
 		if why != "" {
@@ -116,7 +120,7 @@ func (r refusals) gate(next func(kit.Object) *kit.Plan) func(kit.Object) *kit.Pl
 // former operator's.
 func (p *process) hasRights(ctx context.Context, s scope, o former.Operator) (_ bool, err error) {
 	if len(s.namespaces) == 0 {
-		if s, err = inUse(ctx, p.live, p.operator.Namespace); err != nil {
+		if s, err = namespacesInUse(ctx, p.live, p.operator.Namespace); err != nil {
 			return false, err
 		}
 	}
@@ -140,7 +144,7 @@ func (p *process) unlessConflict(ctx context.Context, s scope, list []entry, cha
 	// Not a runnable of the manager, which would start only after the caches have synced.
 	go func() {
 		err := wait.PollUntilContextCancel(ctx, conflictPollInterval, false, func(ctx context.Context) (bool, error) {
-			// A new refusal takes a run of Rook, which restarts the manager.
+			// Only existing refusals are checked again. A new one arises only if Rook runs, which restarts the manager anyway.
 			if len(refused.byNamespace) > 0 {
 				if now, err := p.unadoptable(ctx, s); err == nil && !maps.Equal(now.byNamespace, refused.byNamespace) {
 					return true, nil

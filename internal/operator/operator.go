@@ -93,6 +93,9 @@ func Command(version string) *cobra.Command {
 // errScope restarts the manager when the watched namespaces change.
 var errScope = errors.New("the watched namespaces have changed")
 
+// restartCauses are the errors with which manage asks for a new manager.
+var restartCauses = []error{errScope, errInstalled, errConflict, errLease}
+
 // run runs the manager until ctx is done. A running cache cannot change its namespaces, so such a
 // change starts a new manager in the same process, keeping the Ceph connections.
 func run(ctx context.Context, f flags) error {
@@ -110,7 +113,8 @@ func run(ctx context.Context, f flags) error {
 	p.servePlugin(ctx)
 	for {
 		err := awaitAPIServer(ctx, p.log, func() error { return p.manage(ctx) })
-		if !errors.Is(err, errScope) && !errors.Is(err, errInstalled) && !errors.Is(err, errConflict) && !errors.Is(err, errLease) {
+		restart := slices.ContainsFunc(restartCauses, func(cause error) bool { return errors.Is(err, cause) })
+		if !restart {
 			return err
 		}
 		p.log.Info("restarting the manager: " + err.Error())
@@ -152,7 +156,7 @@ func newProcess(ctx context.Context, f flags, health *probes) (*process, error) 
 		return nil, fmt.Errorf("creating a client: %w", err)
 	}
 	if err := awaitAPIServer(ctx, p.log, func() (err error) {
-		p.operator, err = self(ctx, p.live, f.namespace, f.version)
+		p.operator, err = identifySelf(ctx, p.live, f.namespace, f.version)
 		return err
 	}); err != nil {
 		return nil, err
@@ -194,8 +198,8 @@ func kubeConfig(file, version string) (*rest.Config, error) {
 	return cfg, nil
 }
 
-// self determines the operator's namespace, images and how to pull them from the environment or its own pod.
-func self(ctx context.Context, live client.Reader, namespace, version string) (pods.Operator, error) {
+// identifySelf determines the operator's namespace, images and how to pull them from the environment or its own pod.
+func identifySelf(ctx context.Context, live client.Reader, namespace, version string) (pods.Operator, error) {
 	op := pods.Operator{
 		Namespace: cmp.Or(namespace, os.Getenv("POD_NAMESPACE"), os.Getenv("OPERATOR_NAMESPACE")),
 		Image:     os.Getenv("CASTELLAN_IMAGE"), PullPolicy: corev1.PullIfNotPresent, Version: names.LabelValue(version),
@@ -231,14 +235,13 @@ func self(ctx context.Context, live client.Reader, namespace, version string) (p
 	return op, nil
 }
 
-// manage runs one manager. It returns nil when ctx is done, and errScope, errInstalled,
-// errConflict or errLease to request a restart.
+// manage runs one manager. It returns nil when ctx is done, or one of restartCauses.
 func (p *process) manage(ctx context.Context) error {
-	wanted, err := p.scope(ctx)
+	wanted, err := p.desiredScope(ctx)
 	if err != nil {
 		return err
 	}
-	got, narrowed, err := permitted(ctx, p.live, p.operator.Namespace, wanted)
+	got, narrowed, err := permittedScope(ctx, p.live, p.operator.Namespace, wanted)
 	if err != nil {
 		return err
 	}
@@ -257,7 +260,7 @@ func (p *process) manage(ctx context.Context) error {
 		p.log.Info("configured to watch all namespaces, but Secrets cannot be read cluster-wide: watching the operator's namespace, "+
 			"and those with a CephCluster or Driver in which it has its Role", "hint", "see "+names.DocsURL+"guides/operator.md")
 	}
-	mgr, err := p.manager(got)
+	mgr, err := p.newManager(got)
 	if err != nil {
 		return err
 	}
@@ -265,16 +268,17 @@ func (p *process) manage(ctx context.Context) error {
 	defer cancel(nil)
 	defer p.planner.Store(nil)
 	p.lease.lost = func() { cancel(errLease) }
-	// A new setting may resolve to other namespaces only later.
+	// latest is the desired scope. awaitScope polls it, because the permissions for a new setting may come later.
 	var latest atomic.Pointer[scope]
 	latest.Store(&wanted)
-	if err := p.setupManager(ctx, mgr, got, func(data map[string]string) {
+	settingsChanged := func(data map[string]string) {
 		next := scopeOf(p.operator.Namespace, data, os.Getenv)
 		latest.Store(&next)
 		if p.scopeChanged(ctx, got, next) {
 			cancel(errScope)
 		}
-	}, cancel); err != nil {
+	}
+	if err := p.setupManager(ctx, mgr, got, settingsChanged, cancel); err != nil {
 		return err
 	}
 	if len(got.namespaces) > 0 {
@@ -287,9 +291,9 @@ func (p *process) manage(ctx context.Context) error {
 	if err := mgr.Start(ctx); err != nil {
 		return fmt.Errorf("%w: %w", errRunning, err)
 	}
-	for _, again := range []error{errScope, errInstalled, errConflict, errLease} {
-		if errors.Is(context.Cause(ctx), again) {
-			return again
+	for _, cause := range restartCauses {
+		if errors.Is(context.Cause(ctx), cause) {
+			return cause
 		}
 	}
 	p.log.Info("stopped")
@@ -302,12 +306,12 @@ func (p *process) scopeChanged(ctx context.Context, now, wanted scope) bool {
 	if wanted.String() == now.String() {
 		return false
 	}
-	next, _, err := permitted(ctx, p.live, p.operator.Namespace, wanted)
+	next, _, err := permittedScope(ctx, p.live, p.operator.Namespace, wanted)
 	return err != nil || next.String() != now.String()
 }
 
-// scope reads the desired scope from the API server.
-func (p *process) scope(ctx context.Context) (scope, error) {
+// desiredScope reads the desired scope from the API server.
+func (p *process) desiredScope(ctx context.Context) (scope, error) {
 	cm, err := kube.Lookup[corev1.ConfigMap](ctx, p.live, types.NamespacedName{Namespace: p.operator.Namespace, Name: settings.ConfigMap})
 	if err != nil {
 		return scope{}, fmt.Errorf("reading the operator's settings: %w", err)
@@ -318,8 +322,8 @@ func (p *process) scope(ctx context.Context) (scope, error) {
 	return scopeOf(p.operator.Namespace, cm.Data, os.Getenv), nil
 }
 
-// manager creates a manager without controllers.
-func (p *process) manager(s scope) (ctrl.Manager, error) {
+// newManager creates a manager without controllers.
+func (p *process) newManager(s scope) (ctrl.Manager, error) {
 	opts := ctrl.Options{
 		Scheme: p.scheme, Logger: p.log, Cache: cached.Options(s.namespaces...),
 		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return p.mapper, nil },

@@ -90,10 +90,10 @@ func scopeOf(own string, data map[string]string, env func(string) string) scope 
 	return scope{namespaces: slices.Compact(list)}
 }
 
-// permitted reduces a scope to what the operator may watch, because a cache that cannot list would
+// permittedScope reduces a scope to what the operator may watch, because a cache that cannot list would
 // never sync. An all-namespaces scope is narrowed to the namespaces in use unless the operator can
 // read Secrets cluster-wide.
-func permitted(ctx context.Context, c client.Client, own string, want scope) (got scope, narrowed bool, err error) {
+func permittedScope(ctx context.Context, c client.Client, own string, want scope) (got scope, narrowed bool, err error) {
 	may := func(namespace, group, resource string) bool {
 		ok, failure := mayWatch(ctx, c, namespace, group, resource)
 		if failure != nil {
@@ -103,7 +103,7 @@ func permitted(ctx context.Context, c client.Client, own string, want scope) (go
 	}
 	narrowed = len(want.namespaces) == 0 && !may("", "", "secrets")
 	if narrowed && err == nil {
-		want, err = inUse(ctx, c, own)
+		want, err = namespacesInUse(ctx, c, own)
 	}
 	for _, ns := range want.namespaces {
 		switch {
@@ -141,14 +141,16 @@ func mayAll(ctx context.Context, c client.Client, namespace, group, resource str
 	return true, nil
 }
 
-// inUse returns the given namespaces and those with a CephCluster or a Driver, as far as the operator
+// namespacesInUse returns the given namespaces and those with a CephCluster or a Driver, as far as the operator
 // may list them.
-func inUse(ctx context.Context, c client.Reader, namespaces ...string) (scope, error) {
+func namespacesInUse(ctx context.Context, c client.Reader, namespaces ...string) (scope, error) {
 	found := sets.New(namespaces...)
 	for _, gvk := range []schema.GroupVersionKind{cephv1.SchemeGroupVersion.WithKind("CephClusterList"), csiv1.SchemeGroupVersion.WithKind("DriverList")} {
 		list := &metav1.PartialObjectMetadataList{}
 		list.SetGroupVersionKind(gvk)
-		if err := c.List(ctx, list); client.IgnoreNotFound(err) != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
+		err := c.List(ctx, list)
+		notListable := apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || meta.IsNoMatchError(err)
+		if err != nil && !notListable {
 			return scope{}, fmt.Errorf("finding the namespaces in use: %w", err)
 		}
 		for i := range list.Items {
@@ -169,21 +171,28 @@ func (p *process) awaitScope(got scope, wanted func() *scope, changed func()) ma
 		var checked time.Time
 		err := wait.PollUntilContextCancel(ctx, scopePollInterval, true, func(ctx context.Context) (bool, error) {
 			next := *wanted()
-			err := error(nil)
+			var err error
 			if len(next.namespaces) == 0 {
-				next, err = inUse(ctx, p.live, got.withCSI()...)
+				next, err = namespacesInUse(ctx, p.live, got.withCSI()...)
 			}
-			// Permissions that are in use rarely change.
-			if err != nil || (len(next.namespaces) == len(got.withCSI()) && time.Since(checked) < time.Minute) {
+			if err != nil {
 				return false, nil //nolint:nilerr // retry on API errors
 			}
-			next, _, err = permitted(ctx, p.live, p.operator.Namespace, next)
+			// Permissions that are in use rarely change.
+			allWatched := len(next.namespaces) == len(got.withCSI())
+			if allWatched && time.Since(checked) < time.Minute {
+				return false, nil
+			}
+			next, _, err = permittedScope(ctx, p.live, p.operator.Namespace, next)
 			checked = time.Now()
-			if err == nil && len(next.denied) > 0 && !slices.Equal(next.denied, logged) {
+			if err != nil {
+				return false, nil //nolint:nilerr // retry on API errors
+			}
+			if len(next.denied) > 0 && !slices.Equal(next.denied, logged) {
 				logged = next.denied
 				p.log.Info("not watching namespaces in which the operator has no Role", "namespaces", logged, "hint", "see "+names.DocsURL+"guides/operator.md")
 			}
-			return err == nil && next.String() != got.String(), nil
+			return next.String() != got.String(), nil
 		})
 		if err == nil {
 			changed()

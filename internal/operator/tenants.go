@@ -39,8 +39,12 @@ func servesTenants(ctx context.Context, c client.Client) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if ok, err := mayWatch(ctx, c, "", gvk.Group, strings.ToLower(gvk.Kind)+"s"); !ok {
+		allowed, err := mayWatch(ctx, c, "", gvk.Group, strings.ToLower(gvk.Kind)+"s")
+		if err != nil {
 			return false, err
+		}
+		if !allowed {
+			return false, nil
 		}
 	}
 	return true, nil
@@ -116,11 +120,13 @@ func (c tenantClient) Get(ctx context.Context, key client.ObjectKey, obj client.
 			return c.live.Get(ctx, key, obj, opts...)
 		}
 	case *cephv1.CephObjectStoreUser, *cephv1.CephBucketTopic:
-		err := c.Client.Get(ctx, key, obj, opts...)
-		if err == nil && !slices.Contains(c.scope.namespaces, child.ClusterNamespace(obj)) {
+		if err := c.Client.Get(ctx, key, obj, opts...); err != nil {
+			return err
+		}
+		if !slices.Contains(c.scope.namespaces, child.ClusterNamespace(obj)) {
 			return apierrors.NewNotFound(schema.GroupResource{Resource: kit.KindOf(obj)}, key.Name)
 		}
-		return err
+		return nil
 	}
 	return c.Client.Get(ctx, key, obj, opts...)
 }
