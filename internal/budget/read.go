@@ -29,7 +29,7 @@ import (
 
 // readKubernetes returns a State without daemons. The caller then reads Ceph, and adds them with addDaemon.
 //
-// The order of the reads matters. A stop is first recoveredBoots in the PDB or the Ledger, then shows in the
+// The order of the reads matters. A stop is first recorded in the PDB or the Ledger, then shows in the
 // daemon's Deployment, and last in Ceph. An earlier source drops the stop only once a later one shows it.
 // Reading the sources in that same order therefore finds every stop in at least one of them.
 func (b Budget) readKubernetes(ctx context.Context, k names.DaemonType, deployments client.Reader) (*State, error) {
