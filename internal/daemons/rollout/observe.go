@@ -10,10 +10,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/budget"
@@ -49,7 +46,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	for _, d := range g.Daemons {
 		m := s.newMember(d, g.NodeImage)
 		s.step = max(s.step, m.step)
-		if err := s.compare(ctx, m); err != nil {
+		if err := s.compareWithDesired(ctx, m); err != nil {
 			return State{}, err
 		}
 		s.members = append(s.members, m)
@@ -62,6 +59,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+	// The order matters: each observer may use what the earlier ones have set, and observeBatch runs the planner.
 	observers := []func(context.Context, Group) error{
 		s.observeDaemons, s.observeEvicted, s.observeSoak, s.observeIsolated, s.observeAwayMons, s.observeCordons,
 		s.observeOverride, s.observeGates, s.observeCompletion, s.observeBatch, s.observeProof,
@@ -103,93 +101,6 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 	return m
 }
 
-// compare determines whether a daemon whose desired template is unchanged needs a write, and
-// whether that write would restart it anyway, because of a foreign edit or an admission policy.
-func (s *State) compare(ctx context.Context, m *member) error {
-	if !m.managed || m.Live == nil {
-		return nil
-	}
-	m.edited = Foreign(m.Live) && kit.Edited(ctx)
-	diff, err := m.rememberedDifference(ctx)
-	if err != nil {
-		return err
-	}
-	m.outdated = diff.template
-	m.newImage = diff.image
-	m.rescale = diff.replicas
-	m.newer = m.newImage && s.version.Compare(VersionOf(m.Live)) > 0
-	needsWrite := diff.desired || diff.drifted
-	if diff.template || !needsWrite {
-		return nil
-	}
-	m.steady = m.keepingPods()
-	if diff.drifted || m.restarted() {
-		m.steady.Annotations[names.AdmittedGenerationAnnotation] = nextGeneration(m.Live)
-	}
-	m.unchecked = m.ready && s.dryRuns >= maxDryRuns
-	if m.unchecked {
-		return nil
-	}
-	m.outdated, err = s.restarts(ctx, m.steady, m.Live)
-	if err != nil {
-		return err
-	}
-	m.write = !m.outdated
-	return nil
-}
-
-// difference is how a daemon's Deployment differs from the desired one.
-type difference struct {
-	// template: the desired pod template has changed. image: so has its image.
-	template, image, replicas bool
-	// With an unchanged template, desired means that the desired Deployment is not the one last
-	// applied, and drifted that it is but the live one has been edited.
-	desired, drifted bool
-}
-
-// rememberedDifference skips the comparison if nothing but the Deployment's status has changed.
-func (m *member) rememberedDifference(ctx context.Context) (difference, error) {
-	live := m.Live
-	inputs := []any{
-		m.Desired, ptr.Deref(m.Recipe, Recipe{}).Inputs, m.nodeImage, m.edited, live.UID, live.Generation,
-		live.Labels, live.Annotations, live.OwnerReferences,
-	}
-	return kit.Memo(ctx, live.Name, inputs, m.difference)
-}
-
-func (m *member) difference() (difference, error) {
-	want := m.desiredDeployment()
-	diff := difference{replicas: replicas(want) != replicas(m.Live)}
-	kept := m.withoutRestart(want)
-	if kept == nil {
-		diff.template = true
-		diff.image = imageOf(want) != imageOf(m.Live)
-		return diff, nil
-	}
-	u, err := kube.ToApply(scheme.Scheme, kept)
-	if err != nil {
-		return diff, err
-	}
-	diff.desired = u.GetAnnotations()[names.AppliedHashAnnotation] != m.Live.Annotations[names.AppliedHashAnnotation]
-	unedited := m.Live.Annotations[names.AdmittedGenerationAnnotation] == strconv.FormatInt(m.Live.Generation, 10)
-	if diff.desired || unedited {
-		return diff, nil
-	}
-	field, err := kube.Changes(scheme.Scheme, m.Live, u)
-	diff.drifted = field != ""
-	return diff, err
-}
-
-// restarts asks the API server whether applying d would change live's pod template.
-func (s *State) restarts(ctx context.Context, d, live *appsv1.Deployment) (bool, error) {
-	s.dryRuns++
-	var result appsv1.Deployment
-	if err := kit.DryRun(ctx, d, &result); err != nil {
-		return false, err
-	}
-	return !equality.Semantic.DeepEqual(result.Spec.Template, live.Spec.Template), nil
-}
-
 // observeDaemons reads which daemons are up, and why the others are not.
 func (s *State) observeDaemons(ctx context.Context, g Group) error {
 	involved := s.where(func(m *member) bool { return m.outdated || m.restarted() })
@@ -218,20 +129,31 @@ func (s *State) observeDaemons(ctx context.Context, g Group) error {
 	return nil
 }
 
-// diagnoseAll distinguishes failing pods from starting ones and from unavailable nodes.
-func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []*member) error {
-	index := selectorsOf(unready)
-	podsOf := map[*member][]corev1.Pod{}
-	available := map[string]bool{"": true}
-	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(unready[0].Live.Namespace), client.MatchingLabels(index.common))
+// listPods returns the pods of each of the daemons, of which there must be at least one.
+func listPods(ctx context.Context, cache client.Reader, daemons []*member) (map[*member][]corev1.Pod, error) {
+	index := selectorsOf(daemons)
+	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(daemons[0].Live.Namespace), client.MatchingLabels(index.common))
 	if err != nil {
-		return err
+		return nil, err
 	}
+	podsOf := map[*member][]corev1.Pod{}
 	for i := range list.Items {
 		for _, m := range index.selecting(&list.Items[i]) {
 			podsOf[m] = append(podsOf[m], list.Items[i])
 		}
 	}
+	return podsOf, nil
+}
+
+// diagnoseAll distinguishes failing pods from starting ones and from unavailable nodes. It sets each daemon's
+// problem, away, failedNode and starting.
+func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []*member) error {
+	podsOf, err := listPods(ctx, cache, unready)
+	if err != nil {
+		return err
+	}
+	// Both maps are keyed by host. A daemon that is not pinned has the host "".
+	available := map[string]bool{"": true}
 	cordoned := map[string]bool{}
 	for _, m := range unready {
 		host := m.desiredDeployment().Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
@@ -249,8 +171,8 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 			m.problem = "node " + host + " is cordoned or not ready"
 		}
 		portable := host == "" && s.kind == names.OSD
-		if holder := volumeNode(podsOf[m]); portable && holder != "" {
-			host = holder
+		if attachedTo := volumeNode(podsOf[m]); portable && attachedTo != "" {
+			host = attachedTo
 			node, err := kube.Lookup[corev1.Node](ctx, cache, client.ObjectKey{Name: host})
 			if err != nil {
 				return err
@@ -270,7 +192,8 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 	return nil
 }
 
-// volumeNode returns the node that has the volume of a portable OSD, or "". An evicted pod keeps it until it is gone.
+// volumeNode returns the node that has the volume of a portable OSD, or "". An evicted pod keeps the volume
+// until the pod is gone.
 func volumeNode(pods []corev1.Pod) string {
 	if len(pods) == 1 {
 		return pods[0].Spec.NodeName
@@ -289,10 +212,10 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 	if s.has(func(m *member) bool { return m.outdated || m.unchecked }) {
 		return nil
 	}
-	// The records of the OSDs that work show that the others have failed alone, so they go last.
-	keepWorking := s.kind == names.OSD && s.has(func(m *member) bool { return m.stopped && !m.back() && !m.scaledDown })
+	// While a stopped OSD is not back, the working OSDs keep their records, which show that the template is not at fault.
+	keepEvidence := s.kind == names.OSD && s.has(func(m *member) bool { return m.stopped && !m.back() && !m.scaledDown })
 	for _, m := range s.where((*member).restarted) {
-		works := m.back() && !keepWorking
+		works := m.back() && !keepEvidence
 		done := works || m.scaledDown || m.excused()
 		if !done || s.dryRuns >= maxDryRuns {
 			continue
@@ -309,7 +232,7 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 
 // writeUnlessRestarts makes d the daemon's next write, if a dry run shows that it keeps the pods.
 func (s *State) writeUnlessRestarts(ctx context.Context, m *member, d *appsv1.Deployment) error {
-	restarts, err := s.restarts(ctx, d, m.Live)
+	restarts, err := s.wouldRestart(ctx, d, m.Live)
 	if err != nil {
 		return err
 	}
@@ -324,25 +247,14 @@ func (s *State) writeUnlessRestarts(ctx context.Context, m *member, d *appsv1.De
 // observeBatch asks MayStop about the planner's candidates and verifies that the cache has seen
 // the previous restart.
 func (s *State) observeBatch(ctx context.Context, g Group) error {
-	if next := s.next(); len(next.batch)+len(next.ask) == 0 {
+	if !s.next().hasCandidates() {
 		return nil
 	}
 	if err := s.observeDomains(ctx, g); err != nil {
 		return err
 	}
-	later, err := labels.Parse(fmt.Sprintf("%s>%d", names.RolloutStepLabel, s.step))
-	if err != nil {
+	if err := s.observeLaterBatch(ctx, g); err != nil {
 		return err
-	}
-	list, err := kube.List(ctx, g.Live, &appsv1.DeploymentList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabelsSelector{Selector: later})
-	if err != nil {
-		return err
-	}
-	for i := range list.Items {
-		if s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == list.Items[i].Name }) {
-			s.stale = true
-			break
-		}
 	}
 	for _, batch := range s.next().ask {
 		answer, err := g.askToStop(ctx, batch)
@@ -357,6 +269,25 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 			break
 		}
 		s.refusal = cmp.Or(s.refusal, answer.Refusal)
+	}
+	return nil
+}
+
+// observeLaterBatch sets stale if the API server has a restart of one of the daemons that the cache has not seen.
+func (s *State) observeLaterBatch(ctx context.Context, g Group) error {
+	later, err := labels.Parse(fmt.Sprintf("%s>%d", names.RolloutStepLabel, s.step))
+	if err != nil {
+		return err
+	}
+	list, err := kube.List(ctx, g.Live, &appsv1.DeploymentList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabelsSelector{Selector: later})
+	if err != nil {
+		return err
+	}
+	for i := range list.Items {
+		if s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == list.Items[i].Name }) {
+			s.stale = true
+			break
+		}
 	}
 	return nil
 }
