@@ -37,80 +37,133 @@ func (c Client) AddRule(ctx context.Context, rule Rule) error {
 	if err != nil {
 		return fmt.Errorf("reading the version of the CRUSH map: %w", err)
 	}
-	edited, err := insertRule(reply.Out, rule)
-	if err != nil || edited == nil {
+	m, err := parseBinaryMap(reply.Out)
+	if err != nil {
+		return err
+	}
+	if _, exists := m.ruleIDs[rule.Name]; exists {
+		return nil
+	}
+	edited, err := m.withRule(rule)
+	if err != nil {
 		return err
 	}
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd setcrushmap", "prior_version", version).WithIn(edited)))
 }
 
-// insertRule returns the map with the rule added, or nil if it has a rule of that name. The format
-// is that of CrushWrapper::encode, which kernel clients also decode: a header, buckets, rules, and
-// the names of types, items and rules, followed by sections that do not refer to rules.
-func insertRule(raw []byte, rule Rule) ([]byte, error) {
-	const magic, maxRulesOffset = 0x10000, 8
+// The layout of a binary map, from CrushWrapper::encode. Offsets and sizes are in bytes.
+const (
+	mapMagic       = 0x10000
+	wordSize       = 4
+	maxRulesOffset = 2 * wordSize // after the magic and max_buckets
+	ruleMaskSize   = 4            // ID, type, min_size and max_size
+	stepSize       = 3 * wordSize // the opcode and two arguments
+
+	// The first word of a rule's slot. A free slot has no other.
+	slotFree = 0
+	slotUsed = 1
+)
+
+// opcodes maps the names of steps to enum crush_opcodes of Ceph's src/crush/crush.h.
+var opcodes = map[string]int{
+	"take":                 1,
+	"choose_firstn":        2,
+	"choose_indep":         3,
+	"emit":                 4,
+	"chooseleaf_firstn":    6,
+	"chooseleaf_indep":     7,
+	"set_choose_tries":     8,
+	"set_chooseleaf_tries": 9,
+	"choosemsr":            16,
+}
+
+// span is the range [start, end) of a map's bytes.
+type span struct{ start, end int }
+
+// binaryMap is an encoded CRUSH map, with the places that a new rule changes.
+type binaryMap struct {
+	raw []byte
+	// maxRules is the number of rule slots, used or free. A rule's ID is the index of its slot.
+	maxRules int
+	// freeID and freeSlot are the first free slot. If all are used, they are an empty span after the last one.
+	freeID   int
+	freeSlot span
+	// ruleNames is the table of rule names, which begins with its number of entries.
+	ruleNames span
+	// The IDs of bucket types, of buckets and devices, and of rules, by name.
+	typeIDs, itemIDs, ruleIDs map[string]int
+}
+
+// parseBinaryMap reads the format of CrushWrapper::encode, which kernel clients also decode: a header, buckets,
+// rules, and the names of types, items and rules, followed by sections that do not refer to rules.
+func parseBinaryMap(raw []byte) (binaryMap, error) {
+	m := binaryMap{raw: raw}
 	d := &decoder{raw: raw}
-	if d.word() != magic {
+	if d.word() != mapMagic {
 		d.invalid = true
 	}
-	buckets := d.word()
-	rules := d.word()
+	maxBuckets := d.word()
+	m.maxRules = d.word()
 	d.word() // max_devices
-	for i := 0; i < buckets && !d.invalid; i++ {
+	for i := 0; i < maxBuckets && !d.invalid; i++ {
 		d.skipBucket()
 	}
-	id := rules
-	start := 0
-	end := 0 // the first free slot
-	for i := 0; i < rules && !d.invalid; i++ {
-		if d.word() != 0 {
-			d.bytes(4 + 12*d.word())
-		} else if id == rules {
-			id = i
-			start = d.at - 4
-			end = d.at
-		}
+	m.freeID, m.freeSlot = d.findFreeSlot(m.maxRules)
+	m.typeIDs = d.names()
+	m.itemIDs = d.names()
+	m.ruleNames.start = d.at
+	m.ruleIDs = d.names()
+	m.ruleNames.end = d.at
+	if d.invalid {
+		return binaryMap{}, errors.New("the CRUSH map has an unknown format")
 	}
-	if id == rules {
-		start = d.at
-		end = d.at
-	}
-	types := d.names()
-	items := d.names()
-	namesAt := d.at
-	names := d.names()
-	switch _, exists := names[rule.Name]; {
-	case d.invalid:
-		return nil, errors.New("the CRUSH map has an unknown format")
-	case exists:
-		return nil, nil
-	case id >= MaxRules:
+	return m, nil
+}
+
+// withRule returns a copy of the encoded map with the rule in the free slot.
+func (m binaryMap) withRule(rule Rule) ([]byte, error) {
+	if m.freeID >= MaxRules {
 		return nil, fmt.Errorf("the CRUSH map already has %d rules", MaxRules)
 	}
-	// The last two bytes are the obsolete min_size and max_size.
-	encoded := append(words(1, len(rule.Steps)), byte(id), byte(rule.Type), 1, 100)
-	for _, s := range rule.Steps {
-		op := map[string]int{"take": 1, "choose_firstn": 2, "choose_indep": 3, "emit": 4, "chooseleaf_firstn": 6,
-			"chooseleaf_indep": 7, "set_choose_tries": 8, "set_chooseleaf_tries": 9, "choosemsr": 16}[s.Op]
-		first := s.Num
-		second := 0
-		known := true
-		if s.Op == "take" {
-			first, known = items[s.ItemName]
-		} else if s.Type != "" {
-			second, known = types[s.Type]
-		}
-		if op == 0 || !known {
-			return nil, fmt.Errorf("step %s %s%s does not fit the CRUSH map", s.Op, s.ItemName, s.Type)
-		}
-		encoded = append(encoded, words(op, first, second)...)
+	newSlot, err := m.encodeRule(rule, m.freeID)
+	if err != nil {
+		return nil, err
 	}
-	out := slices.Concat(raw[:start], encoded, raw[end:namesAt], words(len(names)+1), raw[namesAt+4:d.at],
-		words(id, len(rule.Name)), []byte(rule.Name), raw[d.at:])
-	copy(out[maxRulesOffset:], words(max(rules, id+1)))
+	beforeSlot := m.raw[:m.freeSlot.start]
+	betweenSlotAndNames := m.raw[m.freeSlot.end:m.ruleNames.start]
+	nameCount := words(len(m.ruleIDs) + 1)
+	oldNames := m.raw[m.ruleNames.start+wordSize : m.ruleNames.end]
+	newName := append(words(m.freeID, len(rule.Name)), rule.Name...)
+	afterNames := m.raw[m.ruleNames.end:]
+
+	out := slices.Concat(beforeSlot, newSlot, betweenSlotAndNames, nameCount, oldNames, newName, afterNames)
+	copy(out[maxRulesOffset:], words(max(m.maxRules, m.freeID+1)))
 	return out, nil
 }
 
+// encodeRule returns the contents of the rule's slot.
+func (m binaryMap) encodeRule(rule Rule, id int) ([]byte, error) {
+	const minSize, maxSize = 1, 100 // obsolete, but still encoded
+	encoded := append(words(slotUsed, len(rule.Steps)), byte(id), byte(rule.Type), minSize, maxSize)
+	for _, s := range rule.Steps {
+		opcode, knownOp := opcodes[s.Op]
+		arg1 := s.Num
+		arg2 := 0
+		knownName := true
+		if s.Op == "take" {
+			arg1, knownName = m.itemIDs[s.ItemName]
+		} else if s.Type != "" {
+			arg2, knownName = m.typeIDs[s.Type]
+		}
+		if !knownOp || !knownName {
+			return nil, fmt.Errorf("step %s %s%s does not fit the CRUSH map", s.Op, s.ItemName, s.Type)
+		}
+		encoded = append(encoded, words(opcode, arg1, arg2)...)
+	}
+	return encoded, nil
+}
+
+// words encodes each value in 32 bits, little endian.
 func words(values ...int) (out []byte) {
 	for _, v := range values {
 		out = binary.LittleEndian.AppendUint32(out, uint32(v))
@@ -157,6 +210,25 @@ func (d *decoder) skipBucket() {
 	default:
 		d.invalid = true
 	}
+}
+
+// findFreeSlot reads all rule slots and returns the first free one, or else the place for one more.
+func (d *decoder) findFreeSlot(maxRules int) (id int, slot span) {
+	found := false
+	for i := 0; i < maxRules && !d.invalid; i++ {
+		if d.word() != slotFree {
+			steps := d.word()
+			d.bytes(ruleMaskSize + steps*stepSize)
+		} else if !found {
+			found = true
+			id = i
+			slot = span{d.at - wordSize, d.at}
+		}
+	}
+	if !found {
+		return maxRules, span{d.at, d.at}
+	}
+	return id, slot
 }
 
 // names reads a table of names and returns the IDs by name.
