@@ -50,7 +50,7 @@ func (r Reader) ID(ctx context.Context, at Location, image string) (string, erro
 	if err != nil {
 		return "", fmt.Errorf("finding image %s/%s: %w", at.Pool, image, err)
 	}
-	id, _, err := text(raw)
+	id, _, err := decodeString(raw)
 	if err != nil || id == "" {
 		return "", fmt.Errorf("finding image %s/%s: %w", at.Pool, image, errors.Join(errFormat, err))
 	}
@@ -93,7 +93,7 @@ func (r Reader) list(ctx context.Context, at Location, object string) (map[strin
 		if !ok {
 			continue // reverse index and directory state
 		}
-		name, _, err := text(value)
+		name, _, err := decodeString(value)
 		if err != nil {
 			return nil, fmt.Errorf("reading key %s of %s of pool %s: %w", key, object, at.Pool, err)
 		}
@@ -118,8 +118,8 @@ func (r Reader) Mirrored(ctx context.Context, at Location) (map[string]bool, err
 
 var errFormat = errors.New("not in the format of RBD")
 
-// text reads a string: its length in 4 bytes, little endian, and its bytes.
-func text(raw []byte) (s string, rest []byte, err error) {
+// decodeString reads a string: its length in 4 bytes, little endian, and its bytes.
+func decodeString(raw []byte) (s string, rest []byte, err error) {
 	if len(raw) < 4 {
 		return "", nil, fmt.Errorf("%d bytes: %w", len(raw), errFormat)
 	}

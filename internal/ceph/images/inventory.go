@@ -12,6 +12,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
+// Sizes in Ceph's encoding, in bytes.
+const (
+	// headerSize is that of the start of a structure: its version, the oldest version that can decode it, and its length.
+	headerSize = 1 + 1 + 4
+	poolIDSize = 8
+)
+
 // String formats the location as rbd does: pool or pool/namespace.
 func (p Location) String() string { return path.Join(p.Pool, p.Namespace) }
 
@@ -43,6 +50,9 @@ func (r Reader) optionalOmap(ctx context.Context, at Location, object string) (m
 // Namespaces lists the RBD namespaces of a replicated pool, sorted, without the default one.
 func (r Reader) Namespaces(ctx context.Context, pool string) ([]string, error) {
 	kv, err := r.optionalOmap(ctx, Location{Pool: pool}, "rbd_namespace")
+	if err != nil {
+		return nil, err
+	}
 	var names []string
 	for key := range kv {
 		if name, ok := strings.CutPrefix(key, keyName); ok {
@@ -50,7 +60,7 @@ func (r Reader) Namespaces(ctx context.Context, pool string) ([]string, error) {
 		}
 	}
 	slices.Sort(names)
-	return names, err
+	return names, nil
 }
 
 // List returns the images of a location, including those in the trash, sorted by name.
@@ -72,8 +82,9 @@ func (r Reader) List(ctx context.Context, at Location) ([]Image, error) {
 		if !ok {
 			continue
 		}
-		// cls::rbd::TrashImageSpec: a header of 6 bytes, the source in one, the name.
-		name, _, err := text(value[min(7, len(value)):])
+		// cls::rbd::TrashImageSpec: the header, the source in one byte, the name.
+		const nameOffset = headerSize + 1
+		name, _, err := decodeString(value[min(nameOffset, len(value)):])
 		if err != nil {
 			return nil, fmt.Errorf("reading image %s in the trash of %s: %w", id, at, err)
 		}
@@ -99,31 +110,40 @@ func (r Reader) Links(ctx context.Context, image Image) (Links, error) {
 		return links, err
 	}
 	if raw, ok := kv["data_pool_id"]; ok {
-		if len(raw) != 8 {
+		if len(raw) != poolIDSize {
 			return links, fmt.Errorf("reading the data pool of %s: %w", image, errFormat)
 		}
 		links.DataPool = int(binary.LittleEndian.Uint64(raw))
 	}
-	// cls_rbd_parent: a header of 6 bytes, the pool, the namespace (since version 2), the image.
-	raw, ok := kv["parent"]
-	if !ok {
-		return links, nil
-	}
-	if len(raw) < 14 || raw[1] > 2 {
-		return links, fmt.Errorf("reading the parent of %s: %w", image, errFormat)
-	}
-	links.ParentPool = int(binary.LittleEndian.Uint64(raw[6:]))
-	rest := raw[14:]
-	if raw[0] >= 2 {
-		links.ParentNamespace, rest, err = text(rest)
-	}
-	if err == nil {
-		links.ParentID, _, err = text(rest)
-	}
-	if err != nil {
-		return links, fmt.Errorf("reading the parent of %s: %w", image, err)
+	if raw, ok := kv["parent"]; ok {
+		links.ParentPool, links.ParentNamespace, links.ParentID, err = decodeParent(raw)
+		if err != nil {
+			return links, fmt.Errorf("reading the parent of %s: %w", image, err)
+		}
 	}
 	return links, nil
+}
+
+// decodeParent reads cls_rbd_parent: the header, the pool, the namespace (since version 2) and the image ID.
+func decodeParent(raw []byte) (pool int, namespace, imageID string, err error) {
+	if len(raw) < headerSize+poolIDSize {
+		return -1, "", "", errFormat
+	}
+	version := raw[0]
+	oldestDecoder := raw[1]
+	if oldestDecoder > 2 {
+		return -1, "", "", errFormat
+	}
+	pool = int(binary.LittleEndian.Uint64(raw[headerSize:]))
+	rest := raw[headerSize+poolIDSize:]
+	if version >= 2 {
+		namespace, rest, err = decodeString(rest)
+		if err != nil {
+			return pool, "", "", err
+		}
+	}
+	imageID, _, err = decodeString(rest)
+	return pool, namespace, imageID, err
 }
 
 // IsBookkeeping reports whether an object is one that librbd, the mgr or Ceph CSI leave in a pool

@@ -93,7 +93,8 @@ func (r Reader) Mirroring(ctx context.Context, at Location) (Mirroring, error) {
 	// Images sort before their reports.
 	for _, key := range slices.Sorted(maps.Keys(kv)) {
 		d := &decoder{rest: kv[key]}
-		switch _, subject, isReport := strings.Cut(key, "status_global_"); {
+		_, subject, isReport := strings.Cut(key, "status_global_")
+		switch {
 		case key == "mirror_mode":
 			m.Mode = d.enum(ModeDisabled, ModeImage, ModePool, ModeInitOnly)
 		case key == "remote_namespace":
@@ -120,8 +121,11 @@ func (r Reader) Mirroring(ctx context.Context, at Location) (Mirroring, error) {
 // lacks. An rbd-mirror daemon that copies from peer takes them for deleted, and deletes them.
 func (r Reader) Orphans(ctx context.Context, at Location, peer Reader) (orphans []string, err error) {
 	own, err := r.Mirroring(ctx, at)
-	if err != nil || len(own.Images) == 0 {
+	if err != nil {
 		return nil, err
+	}
+	if len(own.Images) == 0 {
+		return nil, nil
 	}
 	other, err := peer.Mirroring(ctx, Location{Pool: at.Pool, Namespace: own.RemoteNamespace})
 	if err != nil {
@@ -150,15 +154,25 @@ func (r Reader) Orphans(ctx context.Context, at Location, peer Reader) (orphans 
 	return orphans, nil
 }
 
-// nonPrimary reports whether a mirrored image is a copy. With snapshots a feature shows that, and with
-// a journal the owner of its last tag.
+// nonPrimary reports whether a mirrored image is a copy. A snapshot-mirrored copy has the feature
+// non-primary. A journaled image is a copy if the last tag of its journal has a remote owner, or is unreadable.
 func (r Reader) nonPrimary(ctx context.Context, at Location, id string) (bool, error) {
-	const journaling, nonPrimary = 1 << 6, 1 << 10 // RBD_FEATURE_*
+	const featureJournaling, featureNonPrimary = 1 << 6, 1 << 10 // RBD_FEATURE_*
 	header, err := r.optionalOmap(ctx, at, "rbd_header."+id)
-	if features := (&decoder{rest: header["features"]}).number(); err != nil || features&(journaling|nonPrimary) != journaling {
-		return features&nonPrimary != 0, err
+	if err != nil {
+		return false, err
+	}
+	features := (&decoder{rest: header["features"]}).number()
+	if features&featureNonPrimary != 0 {
+		return true, nil
+	}
+	if features&featureJournaling == 0 {
+		return false, nil
 	}
 	journal, err := r.optionalOmap(ctx, at, "journal."+id)
+	if err != nil {
+		return false, err
+	}
 	var last string
 	for key := range journal {
 		if strings.HasPrefix(key, "tag_") {
@@ -169,7 +183,7 @@ func (r Reader) nonPrimary(ctx context.Context, at Location, id string) (bool, e
 	d.header()
 	d.take(8 + 8 + 4) // its ID, its class and the length of librbd::journal::TagData
 	owner := d.text()
-	return owner != "" || d.failed, err
+	return owner != "" || d.failed, nil
 }
 
 // decoder reads Ceph's encoding. After a failure it returns zero values.

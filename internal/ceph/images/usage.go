@@ -70,7 +70,7 @@ func (r Reader) Usage(ctx context.Context, pool string, pools map[int]string) ([
 		group.Go(func() error {
 			u := &all[i]
 			header, err := r.optionalOmap(reading, u.Location, "rbd_header."+u.ID)
-			prefix, _, _ := text(header["object_prefix"])
+			prefix, _, _ := decodeString(header["object_prefix"])
 			if err != nil || prefix == "" { // the image is being created or removed
 				return err
 			}
