@@ -27,58 +27,74 @@ type Contradiction struct {
 	Text string
 }
 
+// profilePair is the names of a client profile and of its counterpart at the peer.
+type profilePair struct{ local, remote string }
+
+// poolPair is the IDs of a pool and of its counterpart at the peer.
+type poolPair struct{ local, remote string }
+
+// declaredPair is a pool pair and the name of the first ClientProfileMapping that has it.
+type declaredPair struct {
+	pools  poolPair
+	object string
+}
+
 // BuildMappings returns one record per profile pair, with the pool pairs of all objects ordered by
 // object name. Duplicates are dropped. Conflicting pairs are reported but kept, since drivers try
 // each in turn.
 func BuildMappings(objects []csiv1.ClientProfileMapping) ([]Mapping, []Contradiction) {
 	objects = slices.Clone(objects)
 	slices.SortFunc(objects, func(a, b csiv1.ClientProfileMapping) int { return cmp.Compare(a.Name, b.Name) })
-	type pair struct{ local, remote string }
-	at := map[pair]int{}
-	seen := map[pair]map[pair]string{} // profiles -> pool pair -> object that gave it
+	recordIndex := map[profilePair]int{}
+	declared := map[profilePair][]declaredPair{}
 	records := []Mapping{}
-	var bad []Contradiction
+	var contradictions []Contradiction
 	for _, o := range objects {
 		for _, m := range o.Spec.Mappings {
-			profiles := pair{m.LocalClientProfile, m.RemoteClientProfile}
-			i, known := at[profiles]
+			profiles := profilePair{m.LocalClientProfile, m.RemoteClientProfile}
+			i, known := recordIndex[profiles]
 			if !known {
 				i = len(records)
-				at[profiles] = i
-				seen[profiles] = map[pair]string{}
+				recordIndex[profiles] = i
 				records = append(records, Mapping{ClusterIDMapping: map[string]string{profiles.local: profiles.remote}})
 			}
 			for _, ids := range m.BlockPoolIdMapping {
 				if len(ids) != 2 {
 					continue // the schema refuses it
 				}
-				pools := pair{ids[0], ids[1]}
-				if _, twice := seen[profiles][pools]; twice {
+				pools := poolPair{ids[0], ids[1]}
+				earlier := declared[profiles]
+				isDuplicate := slices.ContainsFunc(earlier, func(d declaredPair) bool { return d.pools == pools })
+				if isDuplicate {
 					continue
 				}
-				for other, object := range seen[profiles] {
-					if other.local == pools.local || other.remote == pools.remote {
-						bad = append(bad, contradiction(profiles.local, profiles.remote, object, o.Name,
-							[2]string{other.local, other.remote}, [2]string{pools.local, pools.remote}))
-					}
-				}
-				seen[profiles][pools] = o.Name
+				next := declaredPair{pools: pools, object: o.Name}
+				contradictions = append(contradictions, findContradictions(profiles, earlier, next)...)
+				declared[profiles] = append(earlier, next)
 				records[i].RBDPoolIDMapping = append(records[i].RBDPoolIDMapping, map[string]string{pools.local: pools.remote})
 			}
 		}
 	}
-	slices.SortFunc(bad, func(a, b Contradiction) int { return cmp.Compare(a.Text, b.Text) })
-	return records, bad
+	slices.SortFunc(contradictions, func(a, b Contradiction) int { return cmp.Compare(a.Text, b.Text) })
+	return records, contradictions
 }
 
-func contradiction(local, remote, object1, object2 string, one, two [2]string) Contradiction {
-	objects := []string{object1, object2}
-	slices.Sort(objects)
-	return Contradiction{
-		Objects: slices.Compact(objects),
-		Text: fmt.Sprintf("between profiles '%s' and '%s' pool pair [%s, %s] contradicts [%s, %s]",
-			local, remote, two[0], two[1], one[0], one[1]),
+// findContradictions returns a Contradiction for each earlier pair that shares its local or its remote pool with next.
+func findContradictions(profiles profilePair, earlier []declaredPair, next declaredPair) []Contradiction {
+	var found []Contradiction
+	for _, other := range earlier {
+		if other.pools.local != next.pools.local && other.pools.remote != next.pools.remote {
+			continue
+		}
+		objects := []string{other.object, next.object}
+		slices.Sort(objects)
+		found = append(found, Contradiction{
+			Objects: slices.Compact(objects),
+			Text: fmt.Sprintf("between profiles '%s' and '%s' pool pair [%s, %s] contradicts [%s, %s]",
+				profiles.local, profiles.remote, next.pools.local, next.pools.remote, other.pools.local, other.pools.remote),
+		})
 	}
+	return found
 }
 
 // EncodeMappings writes cluster-mapping.json. No mapping at all is "[]".
