@@ -2,7 +2,7 @@
 // CephBlockPoolRadosNamespaces.
 //
 // Mirroring has its own workers and conditions, so a peer's outage does not affect a pool's readiness.
-// A spec that is refused does: see package child.
+// A refused spec.mirroring does affect it: see package child.
 // State is read from RADOS objects; the rbd program runs only for changes. The package configures pools,
 // peers and schedules. It never enables, disables, promotes, demotes or resyncs an image.
 package rbdmirror
@@ -79,7 +79,7 @@ func mirroredNamespaces(ctx context.Context, from client.Reader, namespace, pool
 	return slices.DeleteFunc(list.Items, func(n radosNamespace) bool { return n.Spec.BlockPoolName != pool || n.Spec.Mirroring == nil }), err
 }
 
-// fields gives access to what both kinds have.
+// fields gives access to the mirroring fields of both CephBlockPools and CephBlockPoolRadosNamespaces.
 type fields struct {
 	enabled    bool
 	conditions []cephv1.Condition
@@ -120,8 +120,8 @@ type target struct {
 	// Ready is true once the other controller of the object has created it in Ceph.
 	Ready                 bool
 	Mode, RemoteNamespace string
-	// Want is the record without its peer.
-	Want managed
+	// DesiredRecord lacks the peer, which planPeer decides.
+	DesiredRecord managed
 	// Rival is the object that mirrors the same namespace instead, if any.
 	Rival string
 }
@@ -151,12 +151,19 @@ func schedulesOf(specs []cephv1.SnapshotScheduleSpec) (list []rbd.Schedule) {
 // ownerOf returns the oldest object that asks for the mirroring of a RADOS namespace, or nil.
 func ownerOf(ctx context.Context, from client.Reader, pool *cephv1.CephBlockPool, name string) (owner *radosNamespace, err error) {
 	list, err := mirroredNamespaces(ctx, from, pool.Namespace, pool.Name)
+	if err != nil {
+		return nil, err
+	}
 	for i := range list {
-		if n := &list[i]; blocknames.Namespace(n) == name && (owner == nil || child.Precedes(n, owner, false, false)) {
+		n := &list[i]
+		if blocknames.Namespace(n) != name {
+			continue
+		}
+		if owner == nil || child.Precedes(n, owner, false, false) {
 			owner = n
 		}
 	}
-	return owner, err
+	return owner, nil
 }
 
 func poolTarget(ctx context.Context, from client.Reader, p *cephv1.CephBlockPool) (target, error) {
@@ -171,13 +178,16 @@ func poolTarget(ctx context.Context, from client.Reader, p *cephv1.CephBlockPool
 		return t, nil
 	}
 	t.Mode = p.Spec.Mirroring.Mode
-	t.Want = managed{Profile: p.Namespace, Schedules: schedulesOf(p.Spec.Mirroring.SnapshotSchedules)}
+	t.DesiredRecord = managed{Profile: p.Namespace, Schedules: schedulesOf(p.Spec.Mirroring.SnapshotSchedules)}
 	implicit, err := ownerOf(ctx, from, p, "")
+	if err != nil {
+		return t, err
+	}
 	if implicit != nil {
 		t.setMode(implicit)
-		t.Want.ImplicitProfile = blocknames.ClusterID(implicit)
+		t.DesiredRecord.ImplicitProfile = blocknames.ClusterID(implicit)
 	}
-	return t, err
+	return t, nil
 }
 
 func namespaceTarget(ctx context.Context, from client.Reader, n *radosNamespace) (t target, err error) {
@@ -188,18 +198,24 @@ func namespaceTarget(ctx context.Context, from client.Reader, n *radosNamespace)
 	}
 	if n.Spec.Mirroring != nil {
 		t.setMode(n)
-		t.Want = managed{Profile: blocknames.ClusterID(n), Schedules: schedulesOf(n.Spec.Mirroring.SnapshotSchedules)}
+		t.DesiredRecord = managed{Profile: blocknames.ClusterID(n), Schedules: schedulesOf(n.Spec.Mirroring.SnapshotSchedules)}
 	}
 	t.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, from, kit.Key{Namespace: n.Namespace, Name: n.Spec.BlockPoolName})
-	if err != nil || t.Pool == nil {
+	if err != nil {
 		return t, err
+	}
+	if t.Pool == nil {
+		return t, nil
 	}
 	t.At.Pool = blocknames.Pool(t.Pool)
 	owner, err := ownerOf(ctx, from, t.Pool, name)
+	if err != nil {
+		return t, err
+	}
 	if owner != nil && owner.Name != n.Name {
 		t.Rival = kit.Name(owner)
 	}
-	return t, err
+	return t, nil
 }
 
 type controller[T kit.Object] struct {

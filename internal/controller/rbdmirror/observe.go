@@ -28,34 +28,40 @@ import (
 type side struct {
 	Site   rbd.Site
 	PoolID int
-	// Pool is the mirroring of the default namespace, which has the peers. Own is that of the location.
-	Pool, Own images.Mirroring
+	// PoolMirroring is the mirroring of the pool's default namespace, which has the peers.
+	PoolMirroring images.Mirroring
+	// Mirroring is the mirroring of the pool or namespace itself.
+	Mirroring images.Mirroring
 	Record    managed
 }
 
+// state is the observed state of one mirrored pool or RADOS namespace, which comments call the location.
 type state struct {
 	target
 	Now time.Time
 	// Local has no PoolID if the location is not ready. Nothing else is read then.
 	Local     side
 	Schedules map[rbd.Level][]rbd.Schedule
-	// Names holds the names of the location's images by ID, if any is mirrored.
-	Names map[string]string
-	// Copied is true if a location of this name had images when it was last seen mirrored.
-	Copied bool
+	// ImageNames holds the names of the location's images by ID, if any is mirrored.
+	ImageNames map[string]string
+	// HadMirroredImages is true if a location of this name had images when it was last seen mirrored.
+	HadMirroredImages bool
 	// Services is nil if the mgr did not answer.
 	Services map[int]rbd.PoolService
-	// Entities are Ceph's users. Namespaces are the mirrored ones of a pool whose mirroring must end.
-	Entities   []auth.Entity
-	Namespaces []string
+	// Entities are Ceph's users. They are read only for a pool.
+	Entities []auth.Entity
+	// MirroredNamespaces is read only for a pool whose mirroring must end.
+	MirroredNamespaces []string
 
-	// Token and Direction come from a pool's peer Secret. Stored is what the daemons use.
-	Token, Stored rbd.Token
-	Direction     string
+	// SecretToken and Direction come from a pool's peer Secret.
+	SecretToken rbd.Token
+	Direction   string
+	// DaemonToken holds the peer's credentials that Ceph stores for the rbd-mirror daemons.
+	DaemonToken rbd.Token
 	// Remote is nil if the peer was not read. PeerProblem is why, unless there is no peer to read.
 	Remote      *side
 	PeerProblem *kit.Wait
-	// Orphans are the images that pairing would delete. They are read only if it is pending.
+	// Orphans are the images that pairing would delete. They are read only while pairing is pending.
 	Orphans []string
 }
 
@@ -72,95 +78,129 @@ func (o observer) observe(ctx context.Context, obj kit.Object) (s state, err err
 	} else {
 		s.target, err = namespaceTarget(ctx, o.reader.Cache, obj.(*radosNamespace))
 	}
-	// Reads from a pool that has never been ready may hang.
-	if err != nil || s.Pool == nil || s.Pool.Spec.IsErasureCoded() || s.Rival != "" || (!s.Ready && !fieldsOf(obj).managed()) {
+	if err != nil {
 		return s, err
+	}
+	if s.Pool == nil || s.Pool.Spec.IsErasureCoded() || s.Rival != "" {
+		return s, nil // plan decides these cases without Ceph
+	}
+	if !s.Ready && !fieldsOf(obj).managed() {
+		return s, nil // reads from a pool that has never been ready may hang
 	}
 	site, err := rbd.RecentSite(ctx, o.cluster.Recent())
 	if err != nil {
 		return s, err
 	}
-	s.Local, err = readSide(ctx, o.cluster.Objects, site, s.At, s.Level)
-	if err != nil || s.Local.PoolID == 0 {
+	if s.Local, err = readSide(ctx, o.cluster.Objects, site, s.At, s.Level); err != nil {
 		return s, err
 	}
-	for _, read := range []func(context.Context, *state) error{o.readImages, o.readPool, o.readSecret, o.readPeer} {
-		if err := read(ctx, &s); err != nil {
-			return s, err
-		}
+	if s.Local.PoolID == 0 {
+		return s, nil
 	}
-	return s, nil
+	if err := o.observeLocal(ctx, &s); err != nil {
+		return s, err
+	}
+	// The Secret comes first, because its token is used to read the peer.
+	if err := o.observePeerSecret(ctx, &s); err != nil {
+		return s, err
+	}
+	err = o.observePeer(ctx, &s)
+	return s, err
 }
 
+// readSide reads a location in either cluster. The result has no PoolID if the pool does not exist.
 func readSide(ctx context.Context, objects ceph.Objects, site rbd.Site, at images.Location, level rbd.Level) (s side, err error) {
 	s.Site = site
 	s.PoolID = site.Pools[at.Pool]
 	if s.PoolID == 0 {
 		return s, nil
 	}
-	s.Pool, err = images.New(objects).Mirroring(ctx, images.Location{Pool: at.Pool})
-	s.Own = s.Pool
-	if err == nil && at.Namespace != "" {
-		s.Own, err = images.New(objects).Mirroring(ctx, at)
+	if s.PoolMirroring, err = images.New(objects).Mirroring(ctx, images.Location{Pool: at.Pool}); err != nil {
+		return s, err
 	}
-	if err == nil {
-		// The record is written before the mode, so it is read after it.
-		s.Record, err = recordOf(at.Pool, level).Read(ctx, objects)
+	s.Mirroring = s.PoolMirroring
+	if at.Namespace != "" {
+		if s.Mirroring, err = images.New(objects).Mirroring(ctx, at); err != nil {
+			return s, err
+		}
 	}
+	// The record is written before the mode, so it is read after it.
+	s.Record, err = recordOf(at.Pool, level).Read(ctx, objects)
 	return s, err
 }
 
-func (o observer) readImages(ctx context.Context, s *state) (err error) {
-	if s.Copied, err = readCopied(ctx, o.cluster.Recent(), s.At); err != nil {
+// observeLocal adds the rest of this cluster's state to s, whose Local must be set.
+func (o observer) observeLocal(ctx context.Context, s *state) (err error) {
+	if s.HadMirroredImages, err = readHadMirroredImages(ctx, o.cluster.Recent(), s.At); err != nil {
 		return err
 	}
-	s.Schedules, err = rbd.Schedules(ctx, o.cluster.Objects, s.At.Pool)
-	if err == nil && len(s.Local.Own.Images) > 0 {
-		s.Names, err = images.New(o.cluster.Objects).Names(ctx, s.At)
-	}
-	if err != nil || s.Pool.Spec.StatusCheck.Mirror.Disabled {
+	if s.Schedules, err = rbd.Schedules(ctx, o.cluster.Objects, s.At.Pool); err != nil {
 		return err
 	}
-	s.Services, err = ceph.Shared(ctx, o.cluster.Recent(), "rbd-mirror services", func(ctx context.Context, c ceph.Commander) (map[int]rbd.PoolService, error) {
-		services, _ := rbd.MirrorServices(ctx, c) // reported as unknown health
-		return services, ctx.Err()
-	})
-	return err
-}
-
-// locations returns what the target covers in a cluster: for a pool all namespaces, and otherwise one.
-func (t target) locations(ctx context.Context, r images.Reader, namespace string) (all []images.Location, err error) {
-	names := []string{namespace}
-	if t.Level.WholePool {
-		names, err = r.Namespaces(ctx, t.At.Pool)
-		names = append(names, "")
+	if len(s.Local.Mirroring.Images) > 0 {
+		if s.ImageNames, err = images.New(o.cluster.Objects).Names(ctx, s.At); err != nil {
+			return err
+		}
 	}
-	for _, name := range names {
-		all = append(all, images.Location{Pool: t.At.Pool, Namespace: name})
+	if !s.Pool.Spec.StatusCheck.Mirror.Disabled {
+		if s.Services, err = o.readServices(ctx); err != nil {
+			return err
+		}
 	}
-	return all, err
-}
-
-func (o observer) readPool(ctx context.Context, s *state) (err error) {
 	if !s.Level.WholePool {
 		return nil
 	}
-	s.Entities, err = auth.Recent(ctx, o.cluster.Recent())
-	if err != nil || s.Mode != images.ModeDisabled {
+	if s.Entities, err = auth.Recent(ctx, o.cluster.Recent()); err != nil {
 		return err
 	}
+	if s.Mode == images.ModeDisabled {
+		s.MirroredNamespaces, err = o.readMirroredNamespaces(ctx, s.target)
+	}
+	return err
+}
+
+// readServices returns the mgr's reports on the rbd-mirror daemons by pool ID, or nil if the mgr does not answer.
+func (o observer) readServices(ctx context.Context) (map[int]rbd.PoolService, error) {
+	return ceph.Shared(ctx, o.cluster.Recent(), "rbd-mirror services", func(ctx context.Context, c ceph.Commander) (map[int]rbd.PoolService, error) {
+		services, _ := rbd.MirrorServices(ctx, c) // a failure is reported as unknown health
+		return services, ctx.Err()
+	})
+}
+
+// locations returns what the target covers in a cluster: for a pool all namespaces, and otherwise the given one.
+func (t target) locations(ctx context.Context, r images.Reader, namespace string) ([]images.Location, error) {
+	if !t.Level.WholePool {
+		return []images.Location{{Pool: t.At.Pool, Namespace: namespace}}, nil
+	}
+	namespaces, err := r.Namespaces(ctx, t.At.Pool)
+	if err != nil {
+		return nil, err
+	}
+	var all []images.Location
+	for _, name := range append(namespaces, "") {
+		all = append(all, images.Location{Pool: t.At.Pool, Namespace: name})
+	}
+	return all, nil
+}
+
+// readMirroredNamespaces returns the pool's mirrored RADOS namespaces, without the default one.
+func (o observer) readMirroredNamespaces(ctx context.Context, pool target) ([]string, error) {
 	r := images.New(o.cluster.Objects)
-	all, err := s.locations(ctx, r, "")
+	all, err := pool.locations(ctx, r, "")
+	if err != nil {
+		return nil, err
+	}
+	var mirrored []string
 	for _, at := range all {
 		m, err := r.Mirroring(ctx, at)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if at.Namespace != "" && m.MirrorsImages() {
-			s.Namespaces = append(s.Namespaces, at.Namespace)
+			mirrored = append(mirrored, at.Namespace)
 		}
 	}
-	return err
+	return mirrored, nil
 }
 
 // peerWait polls quickly, since neither the user's Secrets nor the peer can be watched.
@@ -170,7 +210,8 @@ func peerWait(reason, hint, format string, args ...any) *kit.Wait {
 
 const pairHint = "run `kubectl castellan dr peer`"
 
-func (o observer) readSecret(ctx context.Context, s *state) error {
+// observePeerSecret sets SecretToken and Direction from a mirrored pool's peer Secret, or PeerProblem if that is unusable.
+func (o observer) observePeerSecret(ctx context.Context, s *state) error {
 	names := s.secretNames()
 	if !s.Level.WholePool || s.Mode == images.ModeDisabled || len(names) == 0 {
 		return nil
@@ -182,12 +223,16 @@ func (o observer) readSecret(ctx context.Context, s *state) error {
 	secret, err := ceph.Shared(ctx, o.cluster.Recent(), "peer Secret "+names[0], func(ctx context.Context, _ ceph.Commander) (*corev1.Secret, error) {
 		return kube.Lookup[corev1.Secret](ctx, o.reader.Live, kit.Key{Namespace: s.Pool.Namespace, Name: names[0]})
 	})
-	if err != nil || secret == nil {
-		s.PeerProblem = peerWait(ReasonSecretNotFound, pairHint, "Secret %s does not exist", names[0])
+	if err != nil {
 		return err
 	}
+	if secret == nil {
+		s.PeerProblem = peerWait(ReasonSecretNotFound, pairHint, "Secret %s does not exist", names[0])
+		return nil
+	}
 	s.Direction = cmp.Or(strings.TrimSpace(string(secret.Data["direction"])), images.BothWays)
-	switch token, err := rbd.ParseToken(secret.Data["token"]); {
+	token, err := rbd.ParseToken(secret.Data["token"])
+	switch {
 	case err != nil:
 		s.PeerProblem = peerWait(ReasonToken, pairHint, "key token of Secret %s: %v", secret.Name, err)
 	case token.FSID == s.Local.Site.FSID:
@@ -195,92 +240,127 @@ func (o observer) readSecret(ctx context.Context, s *state) error {
 	case s.Direction != images.BothWays && s.Direction != images.ReceiveOnly:
 		s.PeerProblem = peerWait(ReasonToken, "", "key direction of Secret %s must be rx-tx or rx-only", secret.Name)
 	default:
-		s.Token = token
+		s.SecretToken = token
 	}
 	return nil
 }
 
-// readPeer uses the Secret's token, or else the daemons' credentials. The peer's import of this
-// cluster's token stores those.
-func (o observer) readPeer(ctx context.Context, s *state) (err error) {
-	if source := s.Local.Pool.Source(); source != nil {
-		s.Stored, err = rbd.PeerCredentials(ctx, o.cluster.Recent(), s.Local.PoolID, *source)
+// observePeer sets DaemonToken and, if there is a peer to read, either PeerProblem or Remote and Orphans.
+//
+// It connects with the Secret's token. Without one it uses the daemons' credentials, which Ceph has if the
+// peer has imported this cluster's token.
+func (o observer) observePeer(ctx context.Context, s *state) (err error) {
+	if source := s.Local.PoolMirroring.Source(); source != nil {
+		if s.DaemonToken, err = rbd.PeerCredentials(ctx, o.cluster.Recent(), s.Local.PoolID, *source); err != nil {
+			return err
+		}
 	}
-	token := s.Token
+	token := s.SecretToken
 	if token.Key.IsZero() {
-		token = s.Stored
+		token = s.DaemonToken
 	}
-	if err != nil || s.PeerProblem != nil || s.Mode == images.ModeDisabled || token.Key.IsZero() || token.MonHost == "" {
-		return err
-	}
-	peer := o.readRemote(ctx, s, token)
-	if s.Remote == nil || (!s.starting() && len(s.peerChanges()) == 0) {
+	canConnect := !token.Key.IsZero() && token.MonHost != ""
+	if s.PeerProblem != nil || s.Mode == images.ModeDisabled || !canConnect {
 		return nil
 	}
-	local := images.New(o.cluster.Objects)
-	if err := s.addOrphans(ctx, local, peer, s.At.Namespace, "in this cluster"); err != nil {
+	remote, peerImages, problem := o.readRemote(ctx, s.target, token)
+	if problem != nil {
+		s.PeerProblem = problem
+		return nil
+	}
+	s.Remote = &remote
+	pairingPending := s.startsMirroring() || len(s.peerChanges()) > 0
+	if !pairingPending {
+		return nil
+	}
+	localImages := images.New(o.cluster.Objects)
+	localOrphans, err := s.findOrphans(ctx, localImages, peerImages, s.At.Namespace, "in this cluster")
+	if err != nil {
 		return err
 	}
-	return s.addOrphans(ctx, peer, local, s.RemoteNamespace, "at the peer")
-}
-
-// peerFailure explains a failed read from a peer. It omits the text of a timeout, which varies and would
-// rewrite the status of every pool.
-func peerFailure(err error, monsAnswer bool, monHost, pool string) *kit.Wait {
-	mons := fmt.Sprintf("the peer's mons at %.200s", monHost)
-	unreachable, noAnswer := errors.AsType[*ceph.UnreachableError](err)
-	switch {
-	case noAnswer && errors.Is(unreachable.Err, conn.ErrKeyRejected):
-		return peerWait(ReasonPeerUnreachable, pairHint, "%s reject the token's key", mons)
-	case !noAnswer && monsAnswer:
-		return peerWait(ReasonPeerUnreachable, "check the peer's health", "cannot read pool %s from the peer's OSDs: %.200s", pool, err.Error())
-	case !noAnswer:
-		return peerWait(ReasonPeerUnreachable, pairHint, "cannot use %s: %.200s", mons, err.Error())
-	case monsAnswer:
-		return peerWait(ReasonPeerUnreachable, "check the peer's health, and the route from the operator's pod to its OSDs",
-			"the peer's OSDs do not answer for pool %s, though its mons at %.200s do", pool, monHost)
+	peerOrphans, err := s.findOrphans(ctx, peerImages, localImages, s.RemoteNamespace, "at the peer")
+	if err != nil {
+		return err
 	}
-	return peerWait(ReasonPeerUnreachable, "check their quorum, and the route from the operator's pod", "%s do not answer", mons)
+	s.Orphans = slices.Concat(localOrphans, peerOrphans)
+	return nil
 }
 
-// readRemote sets Remote or PeerProblem.
-func (o observer) readRemote(ctx context.Context, s *state, token rbd.Token) images.Reader {
+// readRemote returns the target's counterpart at the peer and a reader of the peer's images, or else the problem.
+func (o observer) readRemote(ctx context.Context, t target, token rbd.Token) (remote side, r images.Reader, problem *kit.Wait) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	var remote side
-	c, site, err := o.peers.open(ctx, linkUser{cluster: s.Pool.Namespace, at: s.At}, token)
-	monsAnswer := err == nil
-	if monsAnswer {
-		err = o.peers.readPool(site.FSID, s.At.Pool, func() (err error) {
-			remote, err = readSide(ctx, ceph.ObjectsOf(c), site, images.Location{Pool: s.At.Pool, Namespace: s.RemoteNamespace},
-				rbd.Level{WholePool: s.RemoteNamespace == "", Namespace: s.RemoteNamespace})
-			return err
-		})
+	c, site, err := o.peers.open(ctx, linkUser{cluster: t.Pool.Namespace, at: t.At}, token)
+	if err != nil {
+		return remote, r, peerFailure(err, connectToMons, token.MonHost, t.At.Pool)
 	}
-	switch {
-	case err != nil:
-		s.PeerProblem = peerFailure(err, monsAnswer, token.MonHost, s.At.Pool)
-		s.PeerProblem.For = peerRetry
-	case !slices.Contains([]string{"", site.FSID}, token.FSID):
-		s.PeerProblem = peerWait(ReasonToken, pairHint, "the token's mons belong to another cluster, %s", site.FSID)
-	case remote.PoolID == 0:
-		s.PeerProblem = peerWait(ReasonPeerPool, "both pools must have the same name", "peer %s has no pool %s", site.Name, s.At.Pool)
-	default:
-		s.Remote = &remote
+	at := images.Location{Pool: t.At.Pool, Namespace: t.RemoteNamespace}
+	level := rbd.Level{WholePool: t.RemoteNamespace == "", Namespace: t.RemoteNamespace}
+	err = o.peers.readPool(site.FSID, t.At.Pool, func() (err error) {
+		remote, err = readSide(ctx, ceph.ObjectsOf(c), site, at, level)
+		return err
+	})
+	if err != nil {
+		return remote, r, peerFailure(err, readFromOSDs, token.MonHost, t.At.Pool)
 	}
-	return images.New(ceph.ObjectsOf(c))
+	if token.FSID != "" && token.FSID != site.FSID {
+		return remote, r, peerWait(ReasonToken, pairHint, "the token's mons belong to another cluster, %s", site.FSID)
+	}
+	if remote.PoolID == 0 {
+		return remote, r, peerWait(ReasonPeerPool, "both pools must have the same name", "peer %s has no pool %s", site.Name, t.At.Pool)
+	}
+	return remote, images.New(ceph.ObjectsOf(c)), nil
 }
 
-func (s *state) addOrphans(ctx context.Context, r, other images.Reader, namespace, where string) error {
-	all, err := s.locations(ctx, r, namespace)
+// peerStep is a step of reading a peer.
+type peerStep int
+
+const (
+	connectToMons peerStep = iota
+	readFromOSDs
+)
+
+// peerFailure explains why a step of reading a peer has failed. It omits the text of a timeout, which varies and
+// would rewrite the status of every pool.
+func peerFailure(err error, failed peerStep, monHost, pool string) *kit.Wait {
+	wait := func(hint, format string, args ...any) *kit.Wait {
+		w := peerWait(ReasonPeerUnreachable, hint, format, args...)
+		w.For = peerRetry
+		return w
+	}
+	mons := fmt.Sprintf("the peer's mons at %.200s", monHost)
+	unreachable, isUnreachable := errors.AsType[*ceph.UnreachableError](err)
+	switch {
+	case isUnreachable && errors.Is(unreachable.Err, conn.ErrKeyRejected):
+		return wait(pairHint, "%s reject the token's key", mons)
+	case isUnreachable && failed == connectToMons:
+		return wait("check their quorum, and the route from the operator's pod", "%s do not answer", mons)
+	case isUnreachable:
+		return wait("check the peer's health, and the route from the operator's pod to its OSDs",
+			"the peer's OSDs do not answer for pool %s, though its mons at %.200s do", pool, monHost)
+	case failed == connectToMons:
+		return wait(pairHint, "cannot use %s: %.200s", mons, err.Error())
+	default:
+		return wait("check the peer's health", "cannot read pool %s from the peer's OSDs: %.200s", pool, err.Error())
+	}
+}
+
+// findOrphans returns the target's non-primary images in the cluster of r that the cluster of other lacks.
+// Each name is followed by where.
+func (t target) findOrphans(ctx context.Context, r, other images.Reader, namespace, where string) ([]string, error) {
+	all, err := t.locations(ctx, r, namespace)
+	if err != nil {
+		return nil, err
+	}
+	var found []string
 	for _, at := range all {
 		orphans, err := r.Orphans(ctx, at, other)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, name := range orphans {
-			s.Orphans = append(s.Orphans, name+" "+where)
+			found = append(found, name+" "+where)
 		}
 	}
-	return err
+	return found, nil
 }

@@ -90,7 +90,7 @@ func (p *Peers) open(ctx context.Context, user linkUser, t rbd.Token) (ceph.Comm
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l.failed = (time.Time{})
+	l.failed = time.Time{}
 	if err != nil {
 		l.failed = kit.Now(ctx)
 		l.err = err
@@ -117,7 +117,7 @@ func (p *Peers) readPool(fsid, pool string, read func() error) error {
 	return nil
 }
 
-// acquire returns no connection while the next attempt is not due.
+// acquire returns the token's link and its connection. After a failure, the connection is nil until the next attempt is due.
 func (p *Peers) acquire(user linkUser, t rbd.Token, now time.Time) (*link, ceph.Commander) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -34,11 +34,11 @@ func (s state) plan(obj kit.Object, cluster access.Cluster) kit.Plan {
 	f := fieldsOf(obj)
 	switch {
 	case !f.enabled && s.Local.PoolID == 0:
-		return forget(obj)
+		return clearStatus(obj)
 	case s.Rival != "":
 		return child.Conflict("spec.mirroring", "%s already mirrors %s", s.Rival, s.At)
 	case s.Level.WholePool && s.Pool.Spec.IsErasureCoded(): // unhandled.OfChild reports it
-		return forget(obj)
+		return clearStatus(obj)
 	case s.Pool != nil && s.Pool.Spec.IsErasureCoded():
 		return child.Invalid(kit.Terminal("spec.mirroring", "pool %s is erasure coded; mirror the replicated pool that holds the images' metadata", s.At.Pool))
 	case s.Local.PoolID == 0 && s.Pool != nil && s.validate(cluster) != nil: // before the object becomes Ready
@@ -47,30 +47,33 @@ func (s state) plan(obj kit.Object, cluster access.Cluster) kit.Plan {
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNotReady, Message: s.At.String() + " is not Ready", For: 2 * time.Second}}
 	}
 	report := s.report(obj, cluster)
-	switch err := s.validate(cluster); {
-	case !f.enabled:
+	if !f.enabled {
 		return s.planDisabling(obj, report)
-	case err != nil:
+	}
+	if err := s.validate(cluster); err != nil {
 		return kit.Join(report, child.Invalid(err))
-	case !f.managed():
+	}
+	if !f.managed() {
 		return child.Record(report.Status, "enabling mirroring")
 	}
-	mode := s.planMode(s.Copied || f.lastInfo().Remote != nil)
+	wasPaired := s.HadMirroredImages || f.lastInfo().Remote != nil
+	mode := s.planMode(wasPaired)
 	peer := kit.Plan{}
 	site := s.Local.Record.Peer
-	if s.Local.Pool.Mode != images.ModeDisabled {
+	if s.Local.PoolMirroring.Mode != images.ModeDisabled {
 		peer, site = s.planPeer()
 	}
 	save, schedules := s.planSchedules(site)
-	if s.Local.Own.MirrorsImages() {
-		save = append(save, s.planCopied()...)
+	if s.Local.Mirroring.MirrorsImages() {
+		save = append(save, s.planImagesRecord()...)
 	}
 	p := kit.Join(report, s.planToken(cluster), kit.Plan{Do: save, Wait: cmp.Or(mode.Wait, peer.Wait)})
-	// A namespace must lose its schedules before it leaves mode image. Peers must not wait for the mgr.
+	// The peer comes before the schedules, so that it does not wait for the mgr.
 	p.Do = append(p.Do, peer.Do...)
 	if s.Level.WholePool {
 		p.Do = slices.Concat(p.Do, mode.Do, schedules)
 	} else {
+		// A namespace must lose its schedules before it leaves mode image.
 		p.Do = slices.Concat(p.Do, schedules, mode.Do)
 	}
 	return p
@@ -81,19 +84,20 @@ func (s state) validate(cluster access.Cluster) error {
 		return err
 	}
 	version, _ := release.ParseLabel(cluster.Pods.CephVersion)
-	switch old := !version.AtLeast(release.V(20, 0, 0)); {
+	beforeCeph20 := !version.AtLeast(release.V(20, 0, 0))
+	switch {
 	case s.Mode == "":
 		return kit.Terminal("spec.mirroring.mode", "it is required when mirroring is enabled; use image, pool or init-only")
-	case old && s.Mode == images.ModeInitOnly:
+	case beforeCeph20 && s.Mode == images.ModeInitOnly:
 		return kit.Terminal("spec.mirroring.mode", "init-only needs Ceph 20 or later")
-	case old && s.RemoteNamespace != s.At.Namespace:
+	case beforeCeph20 && s.RemoteNamespace != s.At.Namespace:
 		return kit.Terminal("spec.mirroring.remoteNamespace", "another name needs Ceph 20 or later")
 	case !s.Level.WholePool && !s.Pool.Spec.Mirroring.Enabled:
 		return kit.Terminal("spec.mirroring", "CephBlockPool %s must set spec.mirroring.enabled", s.Pool.Name)
-	case !s.Level.WholePool && s.Mode != images.ModeImage && len(s.Want.Schedules) > 0:
+	case !s.Level.WholePool && s.Mode != images.ModeImage && len(s.DesiredRecord.Schedules) > 0:
 		return kit.Terminal("spec.mirroring.snapshotSchedules", "they need mode image")
 	}
-	for i, schedule := range s.Want.Schedules {
+	for i, schedule := range s.DesiredRecord.Schedules {
 		field := fmt.Sprintf("spec.mirroring.snapshotSchedules[%d]", i)
 		if schedule.Minutes() == 0 {
 			return kit.Terminal(field+".interval", "%q is not a positive number followed by m, h or d", schedule.Interval)
@@ -105,10 +109,13 @@ func (s state) validate(cluster access.Cluster) error {
 	return nil
 }
 
-// starting reports whether the desired mode newly exposes the location to the peer's daemons.
-func (s state) starting() bool { return s.Mode != s.Local.Own.Mode && !s.Local.Own.MirrorsImages() }
+// startsMirroring reports whether the desired mode newly exposes the location to the peer's daemons.
+func (s state) startsMirroring() bool {
+	return s.Mode != s.Local.Mirroring.Mode && !s.Local.Mirroring.MirrorsImages()
+}
 
-func (s state) orphans() *kit.Wait {
+// orphansBlocker blocks a pairing that would make rbd-mirror delete images. It returns nil if there are none.
+func (s state) orphansBlocker() *kit.Wait {
 	if len(s.Orphans) == 0 {
 		return nil
 	}
@@ -116,11 +123,11 @@ func (s state) orphans() *kit.Wait {
 		"keep them with `rbd mirror image promote --force`")
 }
 
-// inUse blocks a change of field that would stop the mirroring of images.
-func (s state) inUse(field string) *kit.Wait {
+// mirroredImagesBlocker blocks a change of field that would stop the mirroring of images. It returns nil if there are none.
+func (s state) mirroredImagesBlocker(field string) *kit.Wait {
 	var names []string
-	for _, image := range s.Local.Own.Images {
-		names = append(names, s.name(image.ID))
+	for _, image := range s.Local.Mirroring.Images {
+		names = append(names, s.imageName(image.ID))
 	}
 	slices.Sort(names)
 	if len(names) == 0 {
@@ -132,34 +139,35 @@ func (s state) inUse(field string) *kit.Wait {
 
 // planMode plans the next step to the desired mode. wasPaired means that a peer may hold copies.
 func (s state) planMode(wasPaired bool) (p kit.Plan) {
-	have := s.Local.Own
+	have := s.Local.Mirroring
 	set := rbd.SetMirroring(s.At, s.Mode, s.RemoteNamespace)
-	moved := have.MirrorsImages() && have.RemoteNamespace != s.RemoteNamespace
+	remoteNamespaceChanges := have.MirrorsImages() && have.RemoteNamespace != s.RemoteNamespace
+	poolNotMirrored := !s.Level.WholePool && s.Local.PoolMirroring.Mode == images.ModeDisabled
 	switch {
-	case have.Mode == s.Mode && !moved:
+	case have.Mode == s.Mode && !remoteNamespaceChanges:
 		return p
-	case !s.ownsMode() || (!s.Level.WholePool && s.Local.Pool.Mode == images.ModeDisabled):
+	case !s.ownsMode() || poolNotMirrored: // the CephBlockPool has to act first
 		p.Wait = &kit.Wait{
 			Reason:  ReasonNotReady,
 			Message: "see the condition " + names.ConditionMirroringReady + " of CephBlockPool " + s.Pool.Name,
 			For:     5 * time.Second,
 		}
-	case s.starting() && s.PeerProblem != nil: // the peer may still be paired with a pool that was lost
+	case s.startsMirroring() && s.PeerProblem != nil: // the peer may still be paired with a pool that was lost
 		p.Wait = s.PeerProblem
-	case s.starting() && wasPaired && s.Remote == nil:
+	case s.startsMirroring() && wasPaired && s.Remote == nil:
 		p.Wait = child.Blocked(ReasonOrphans, "spec.mirroring: "+s.At.String()+" has lost its mirroring, and the peer, which cannot be read, "+
 			"may delete its copies if that resumes",
 			"promote the copies, then "+pairHint+" or turn spec.mirroring off and on")
-	case s.starting():
-		p.Wait = s.orphans()
+	case s.startsMirroring():
+		p.Wait = s.orphansBlocker()
 	case s.Mode == images.ModeInitOnly:
-		p.Wait = s.inUse("spec.mirroring.mode")
-	case moved: // Ceph changes the remote namespace only while no image can be mirrored
+		p.Wait = s.mirroredImagesBlocker("spec.mirroring.mode")
+	case remoteNamespaceChanges: // Ceph changes the remote namespace only while no image can be mirrored
 		off := images.ModeDisabled
 		if s.Level.WholePool {
 			off = images.ModeInitOnly
 		}
-		p.Wait = s.inUse("spec.mirroring.remoteNamespace")
+		p.Wait = s.mirroredImagesBlocker("spec.mirroring.remoteNamespace")
 		set = rbd.SetMirroring(s.At, off, "")
 	}
 	if p.Wait == nil {
@@ -168,16 +176,17 @@ func (s state) planMode(wasPaired bool) (p kit.Plan) {
 	return p
 }
 
-// entry returns the pool's entry for the peer that was read, or nil.
-func (s state) entry() *images.Peer {
-	source := s.Local.Pool.Source()
+// peerEntry returns the pool's entry for the peer that was read, or nil.
+func (s state) peerEntry() *images.Peer {
+	source := s.Local.PoolMirroring.Source()
 	if s.Remote == nil {
 		return nil
 	}
-	if source != nil && (s.Token.Key.IsZero() || s.Token.Key.Equal(s.Stored.Key)) {
+	readWithDaemonKey := s.SecretToken.Key.IsZero() || s.SecretToken.Key.Equal(s.DaemonToken.Key)
+	if source != nil && readWithDaemonKey {
 		return source
 	}
-	for _, p := range s.Local.Pool.Peers {
+	for _, p := range s.Local.PoolMirroring.Peers {
 		if p.SiteName == s.Remote.Site.Name || p.SiteName == s.Remote.Site.FSID {
 			return &p
 		}
@@ -187,21 +196,21 @@ func (s state) entry() *images.Peer {
 
 // peerChanges returns what makes the pool's entry match the Secret. Remote must be set.
 func (s state) peerChanges() (do []kit.Action) {
-	peer := s.entry()
+	peer := s.peerEntry()
 	switch {
-	case s.Token.Key.IsZero():
+	case s.SecretToken.Key.IsZero():
 		return nil
 	case peer == nil:
-		return []kit.Action{rbd.ImportPeer(s.At.Pool, s.Token, s.Direction)}
+		return []kit.Action{rbd.ImportPeer(s.At.Pool, s.SecretToken, s.Direction)}
 	}
-	if !s.Stored.Key.Equal(s.Token.Key) || s.Stored.MonHost != s.Token.MonHost {
-		do = append(do, rbd.SetPeerCredentials(s.Local.PoolID, *peer, s.Token))
+	if !s.DaemonToken.Key.Equal(s.SecretToken.Key) || s.DaemonToken.MonHost != s.SecretToken.MonHost {
+		do = append(do, rbd.SetPeerCredentials(s.Local.PoolID, *peer, s.SecretToken))
 	}
-	if peer.ClientName != s.Token.User() {
-		do = append(do, rbd.SetPeer(s.At.Pool, *peer, "client", s.Token.User()))
+	if peer.ClientName != s.SecretToken.User() {
+		do = append(do, rbd.SetPeer(s.At.Pool, *peer, "client", s.SecretToken.User()))
 	}
 	direction := s.Direction
-	if s.Remote.Pool.Source() != nil {
+	if s.Remote.PoolMirroring.Source() != nil {
 		direction = images.BothWays // the peer's daemon sets this whenever it connects
 	}
 	if peer.Direction != direction && peer.Direction != s.Direction {
@@ -210,39 +219,43 @@ func (s state) peerChanges() (do []kit.Action) {
 	return do
 }
 
-// planPeer also returns the site name to record. A peer is added, changed or replaced only after the
-// Secret's token has proved to work.
+// planPeer plans the pool's peer and returns the site name to record.
+// A peer is added, changed or replaced only after the Secret's token has proved to work.
 func (s state) planPeer() (p kit.Plan, site string) {
 	site = s.Local.Record.Peer
-	source := s.Local.Pool.Source()
-	entry := s.entry()
-	listed := len(s.secretNames()) > 0
-	ours := source != nil && source.SiteName == site
-	other := source != nil && (entry == nil || entry.UUID != source.UUID)
-	if !listed && !ours {
+	source := s.Local.PoolMirroring.Source() // the peer that the local daemons copy from
+	entry := s.peerEntry()
+	specHasPeer := len(s.secretNames()) > 0
+	sourceCameFromSpec := source != nil && source.SiteName == site
+	sourceIsAnotherPeer := source != nil && (entry == nil || entry.UUID != source.UUID)
+	if !specHasPeer && !sourceCameFromSpec {
 		site = ""
 	}
 	switch {
-	case !listed && ours:
+	case !specHasPeer && sourceCameFromSpec:
 		p.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
 	case s.PeerProblem != nil:
 		p.Wait = s.PeerProblem
-	case s.Remote == nil && len(s.Local.Pool.Peers) == 0:
+	case s.Remote == nil && len(s.Local.PoolMirroring.Peers) == 0:
 		p.Wait = peerWait(ReasonNoPeer, pairHint, "pool %s has no peer", s.At.Pool)
-	case s.Remote == nil: // one-way mirroring, for which only the peer has credentials
-	case s.Remote.Pool.Mode == images.ModeDisabled:
+	case s.Remote == nil:
+		return p, site // one-way mirroring, for which only the peer has credentials
+	case s.Remote.PoolMirroring.Mode == images.ModeDisabled:
 		p.Wait = peerWait(ReasonPeerDisabled, "set spec.mirroring.enabled there", "mirroring of pool %s is not enabled at peer %s", s.At.Pool, s.Remote.Site.Name)
 	case len(s.Orphans) > 0:
-		p.Wait = s.orphans()
-	case other && ours:
+		p.Wait = s.orphansBlocker()
+	case sourceIsAnotherPeer && sourceCameFromSpec:
 		p.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
-	case other:
+	case sourceIsAnotherPeer:
 		p.Wait = peerWait(ReasonPeerConflict, s.removalHint(source), "pool %s already has the peer %s, which did not come from this field",
 			s.At.Pool, source.SiteName)
 	default:
 		p.Do = s.peerChanges()
-		if !s.Token.Key.IsZero() {
-			site = cmp.Or(entry, &images.Peer{SiteName: s.Remote.Site.Name}).SiteName
+		if !s.SecretToken.Key.IsZero() {
+			site = s.Remote.Site.Name
+			if entry != nil {
+				site = entry.SiteName
+			}
 		}
 		if s.Mode != images.ModeInitOnly && !s.mirroredBack() {
 			p.Wait = peerWait(ReasonPeerDisabled, "check spec.mirroring there, and remoteNamespace on both sides", "")
@@ -259,31 +272,31 @@ func (s state) removalHint(peer *images.Peer) string {
 
 // mirroredBack reports whether the counterpart at the peer is mirrored with this location.
 func (s state) mirroredBack() bool {
-	return s.Remote != nil && s.Remote.Own.MirrorsImages() && s.Remote.Own.RemoteNamespace == s.At.Namespace
+	return s.Remote != nil && s.Remote.Mirroring.MirrorsImages() && s.Remote.Mirroring.RemoteNamespace == s.At.Namespace
 }
 
 // planSchedules returns the update of the record, which must come first, and the changes of the
-// schedules. They are added before others are removed, so that there is no gap.
-func (s state) planSchedules(peer string) (save, do []kit.Action) {
+// schedules. New schedules are added before old ones are removed, so that there is no gap.
+func (s state) planSchedules(peerSite string) (save, do []kit.Action) {
 	have := s.Schedules[s.Level]
-	next := s.Want
-	next.Peer = peer
-	next.Schedules = slices.Clone(s.Want.Schedules)
-	for _, schedule := range s.Want.Schedules {
+	next := s.DesiredRecord
+	next.Peer = peerSite
+	next.Schedules = slices.Clone(s.DesiredRecord.Schedules)
+	for _, schedule := range s.DesiredRecord.Schedules {
 		if !schedule.In(have) {
 			do = append(do, rbd.AddSchedule(s.At.Pool, s.Level, schedule))
 		}
 	}
 	for _, schedule := range have {
-		if schedule.In(s.Local.Record.Schedules) && !schedule.In(s.Want.Schedules) {
+		if schedule.In(s.Local.Record.Schedules) && !schedule.In(s.DesiredRecord.Schedules) {
 			do = append(do, rbd.RemoveSchedule(s.At.Pool, s.Level, schedule))
-			next.Schedules = append(next.Schedules, schedule)
+			next.Schedules = append(next.Schedules, schedule) // it stays in the record until Ceph no longer has it
 		}
 	}
 	if !reflect.DeepEqual(next, s.Local.Record) {
 		save = []kit.Action{recordOf(s.At.Pool, s.Level).Save(next)}
 	}
-	if s.At.Namespace != "" && s.Local.Own.Mode != images.ModeImage {
+	if s.At.Namespace != "" && s.Local.Mirroring.Mode != images.ModeImage {
 		return save, nil // the mgr would refuse
 	}
 	return save, do
@@ -329,33 +342,35 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 		field += ".enabled"
 	}
 	if s.ownsMode() {
-		report.Await(s.inUse(field))
+		report.Await(s.mirroredImagesBlocker(field))
 	}
-	if len(s.Namespaces) > 0 {
-		report.Await(child.Blocked(ReasonInUse, fmt.Sprintf("%s: pool %s has mirrored RADOS namespaces: %s", field, s.At, kit.Few(s.Namespaces)),
+	if len(s.MirroredNamespaces) > 0 {
+		report.Await(child.Blocked(ReasonInUse, fmt.Sprintf("%s: pool %s has mirrored RADOS namespaces: %s", field, s.At, kit.Few(s.MirroredNamespaces)),
 			"remove their spec.mirroring first"))
 	}
 	if report.Wait != nil {
 		return report
 	}
 	// Peers that only receive do not count, because their daemons register them.
-	if source := s.Local.Own.Source(); s.Level.WholePool && source != nil && source.SiteName != s.Local.Record.Peer {
+	source := s.Local.Mirroring.Source()
+	hasManualPeer := source != nil && source.SiteName != s.Local.Record.Peer
+	if s.Level.WholePool && hasManualPeer {
 		report.Wait = child.Blocked(ReasonPeerConflict, fmt.Sprintf("%s: disabling would drop the peer %s, which did not come from %s",
 			field, source.SiteName, peersField), s.removalHint(source))
 		return report
 	}
 	save, do := s.planSchedules("")
-	if s.ownsMode() && s.Local.Own.Mode != images.ModeDisabled {
-		for _, peer := range s.Local.Own.Peers { // Ceph requires that all of them go
+	if s.ownsMode() && s.Local.Mirroring.Mode != images.ModeDisabled {
+		for _, peer := range s.Local.Mirroring.Peers { // Ceph requires that all of them go
 			do = append(do, kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, peer)))
 		}
 		do = append(do, kit.IfStillPlanned(rbd.SetMirroring(s.At, images.ModeDisabled, "")))
 	}
-	report.Do = slices.Concat(do, save, s.planCopied())
+	report.Do = slices.Concat(do, save, s.planImagesRecord())
 	if len(report.Do) > 0 {
 		return report
 	}
-	p := forget(obj)
+	p := clearStatus(obj)
 	if s.Level.WholePool {
 		p.Delete = []kit.Object{&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pool.Namespace, Name: s.tokenSecret()}}}
 	}

@@ -24,7 +24,7 @@ type managed struct {
 	// Profile is the CSI client profile. ImplicitProfile is that of a pool's "<implicit>" namespace.
 	Profile         string `json:"profile,omitempty"`
 	ImplicitProfile string `json:"implicitProfile,omitempty"`
-	// Peer, a site name, and Schedules came from the spec. Others are never removed.
+	// Peer, a site name, and Schedules came from the spec. Peers and schedules that are not recorded here are never removed.
 	Peer      string         `json:"peer,omitempty"`
 	Schedules []rbd.Schedule `json:"schedules,omitempty"`
 }
@@ -36,7 +36,7 @@ func recordOf(pool string, l rbd.Level) record.OmapEntry[managed] {
 	return mirroringRecord.At(pool, "", "namespace/"+l.Namespace)
 }
 
-func readCopied(ctx context.Context, r ceph.Recent, at images.Location) (bool, error) {
+func readHadMirroredImages(ctx context.Context, r ceph.Recent, at images.Location) (bool, error) {
 	keys, err := record.ReadKeys(ctx, r)
 	if err != nil {
 		return false, err
@@ -44,13 +44,14 @@ func readCopied(ctx context.Context, r ceph.Recent, at images.Location) (bool, e
 	return imagesRecord.Of(at.String()).Read(keys)
 }
 
-// planCopied records whether the location has mirrored images.
-func (s state) planCopied() []kit.Action {
-	key := imagesRecord.Of(s.At.String())
-	switch copied := len(s.Local.Own.Images) > 0; {
-	case copied == s.Copied || !s.ownsMode():
+// planImagesRecord records whether the location has mirrored images.
+func (s state) planImagesRecord() []kit.Action {
+	hasImages := len(s.Local.Mirroring.Images) > 0
+	if hasImages == s.HadMirroredImages || !s.ownsMode() {
 		return nil
-	case copied:
+	}
+	key := imagesRecord.Of(s.At.String())
+	if hasImages {
 		return []kit.Action{key.Save(true)}
 	}
 	return []kit.Action{kit.IfStillPlanned(key.Remove())}

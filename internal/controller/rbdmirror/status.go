@@ -54,8 +54,8 @@ const (
 	maxText = 256
 )
 
-// forget removes mirroring from the status.
-func forget(obj kit.Object) kit.Plan {
+// clearStatus removes mirroring from the status.
+func clearStatus(obj kit.Object) kit.Plan {
 	next := obj.DeepCopyObject().(kit.Object)
 	f := fieldsOf(next)
 	*f.info = nil
@@ -81,7 +81,7 @@ func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
 		}
 		pool.Status.Cephx.PeerToken = cephx.FirstStatus(pool.Status.Cephx.PeerToken, s.peerKey(), cluster.Pods.CephVersion)
 	}
-	update(f.info, s.info(f.lastInfo().Remote), s.Now, func(v *cephv1.MirroringInfoSpec, t string) {
+	updateIfChanged(f.info, s.info(f.lastInfo().Remote), s.Now, func(v *cephv1.MirroringInfoSpec, t string) {
 		v.LastChecked = t
 		v.LastChanged = t
 	})
@@ -91,11 +91,11 @@ func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
 		return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: names.ConditionMirroringHealthy}}, Next: slowPoll}
 	}
 	status, condition := s.health(ptr.Deref(*f.status, cephv1.MirroringStatusSpec{}))
-	update(f.status, status, s.Now, func(v *cephv1.MirroringStatusSpec, t string) {
+	updateIfChanged(f.status, status, s.Now, func(v *cephv1.MirroringStatusSpec, t string) {
 		v.LastChecked = t
 		v.LastChanged = t
 	})
-	update(f.schedules, s.scheduleStatus(), s.Now, func(v *cephv1.SnapshotScheduleStatusSpec, t string) {
+	updateIfChanged(f.schedules, s.scheduleStatus(), s.Now, func(v *cephv1.SnapshotScheduleStatusSpec, t string) {
 		v.LastChecked = t
 		v.LastChanged = t
 	})
@@ -103,8 +103,8 @@ func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
 	return kit.Plan{Status: next, Conditions: []kit.Condition{condition}, Next: min(max(interval, time.Second), slowPoll)}
 }
 
-// update replaces *field if value differs from it in more than the timestamps.
-func update[T any](field **T, value T, now time.Time, stamp func(*T, string)) {
+// updateIfChanged replaces *field if value differs from it in more than the timestamps.
+func updateIfChanged[T any](field **T, value T, now time.Time, stamp func(*T, string)) {
 	if *field != nil {
 		old := **field
 		stamp(&old, "")
@@ -118,29 +118,42 @@ func update[T any](field **T, value T, now time.Time, stamp func(*T, string)) {
 
 func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxText)], "") }
 
-func (s state) name(imageID string) string { return clip(cmp.Or(s.Names[imageID], imageID)) }
+func (s state) imageName(imageID string) string { return clip(cmp.Or(s.ImageNames[imageID], imageID)) }
 
+// info returns status.mirroringInfo. last is the counterpart that the status has now, which is kept while the peer cannot be read.
 func (s state) info(last *cephv1.MirroringRemote) (info cephv1.MirroringInfoSpec) {
-	info.Mode = s.Local.Own.Mode
+	info.Mode = s.Local.Mirroring.Mode
 	info.SiteName = s.Local.Site.Name
-	for _, p := range s.Local.Pool.Peers[:min(len(s.Local.Pool.Peers), maxListed)] { // a peer's daemon writes its own entry
+	for _, p := range s.Local.PoolMirroring.Peers[:min(len(s.Local.PoolMirroring.Peers), maxListed)] { // a peer's daemon writes its own entry
 		info.Peers = append(info.Peers, cephv1.PeersSpec{
 			UUID: clip(p.UUID), Direction: p.Direction, SiteName: clip(p.SiteName), MirrorUUID: clip(p.MirrorUUID), ClientName: clip(p.ClientName),
 		})
 	}
-	switch own := s.Local.Own; {
-	case own.Mode == images.ModeDisabled: // planMode needs it
-		info.Remote = last
-	case len(info.Peers) == 0 || !own.MirrorsImages():
-	case s.entry() != nil && s.mirroredBack() && own.RemoteNamespace == s.RemoteNamespace && len(s.Orphans) == 0:
-		info.Remote = &cephv1.MirroringRemote{PoolID: s.Remote.PoolID, RadosNamespace: s.RemoteNamespace}
-		if profile := s.remoteProfile(); handle.ValidClusterID(profile) {
-			info.Remote.ClusterID = profile
-		}
-	case last != nil && last.RadosNamespace == own.RemoteNamespace:
-		info.Remote = last
-	}
+	info.Remote = s.remoteStatus(last)
 	return info
+}
+
+// remoteStatus returns the location's counterpart at the peer, or nil.
+func (s state) remoteStatus(last *cephv1.MirroringRemote) *cephv1.MirroringRemote {
+	local := s.Local.Mirroring
+	if local.Mode == images.ModeDisabled {
+		return last // it tells planMode that the location was paired
+	}
+	if len(s.Local.PoolMirroring.Peers) == 0 || !local.MirrorsImages() {
+		return nil
+	}
+	paired := s.peerEntry() != nil && s.mirroredBack() && local.RemoteNamespace == s.RemoteNamespace
+	if paired && len(s.Orphans) == 0 {
+		remote := &cephv1.MirroringRemote{PoolID: s.Remote.PoolID, RadosNamespace: s.RemoteNamespace}
+		if profile := s.remoteProfile(); handle.ValidClusterID(profile) {
+			remote.ClusterID = profile
+		}
+		return remote
+	}
+	if last != nil && last.RadosNamespace == local.RemoteNamespace {
+		return last
+	}
+	return nil
 }
 
 // remoteProfile returns the profile that the peer's operator has recorded. Other operators give only
@@ -150,7 +163,7 @@ func (s state) remoteProfile() string {
 	case s.RemoteNamespace != "":
 		return r.Profile
 	case s.Level.WholePool:
-		return cmp.Or(r.Profile, s.Token.Namespace)
+		return cmp.Or(r.Profile, s.SecretToken.Namespace)
 	default:
 		return cmp.Or(r.ImplicitProfile, r.Profile)
 	}
@@ -159,7 +172,7 @@ func (s state) remoteProfile() string {
 func (s state) scheduleStatus() (status cephv1.SnapshotScheduleStatusSpec) {
 	var list []cephv1.SnapshotSchedulesSpec
 	for level, schedules := range s.Schedules {
-		entry := cephv1.SnapshotSchedulesSpec{Pool: s.At.Pool, Namespace: level.Namespace, Image: cmp.Or(s.name(level.ImageID), "-")}
+		entry := cephv1.SnapshotSchedulesSpec{Pool: s.At.Pool, Namespace: level.Namespace, Image: cmp.Or(s.imageName(level.ImageID), "-")}
 		if level.WholePool {
 			entry.Namespace = "-"
 		} else if level.Namespace != s.At.Namespace {
@@ -186,7 +199,7 @@ type progress struct {
 // replay combines the reports of the sites that may receive an image.
 func (s state) replay(image images.MirroredImage) (worst images.ReplayState, latest progress, splitBrain bool) {
 	var reports []images.Report
-	for _, p := range s.Local.Pool.Peers {
+	for _, p := range s.Local.PoolMirroring.Peers {
 		if p.Direction != images.SendOnly {
 			reports = append(reports, image.Reports[""])
 		}
@@ -201,7 +214,9 @@ func (s state) replay(image images.MirroredImage) (worst images.ReplayState, lat
 			worst = images.Unknown
 		}
 		var p progress
-		if _, details, _ := strings.Cut(r.Description, ", "); json.Unmarshal(ceph.StandardJSON([]byte(details)), &p) == nil && p.Copied > latest.Copied {
+		_, details, _ := strings.Cut(r.Description, ", ")
+		hasProgress := json.Unmarshal(ceph.StandardJSON([]byte(details)), &p) == nil
+		if hasProgress && p.Copied > latest.Copied {
 			latest = p
 		}
 		splitBrain = splitBrain || strings.Contains(r.Description, "split-brain")
@@ -212,13 +227,13 @@ func (s state) replay(image images.MirroredImage) (worst images.ReplayState, lat
 	return worst, latest, splitBrain || bothPrimary
 }
 
-// imageStatus also returns the images that no daemon is replaying.
+// imageStatus sums up the images' reports. idle names the images that no daemon is replaying.
 func (s state) imageStatus() (status cephv1.MirroringStatusSpec, worst health, idle []string) {
 	counts := map[images.ReplayState]int{}
 	oldest := int64(0)
-	for _, image := range s.Local.Own.Images {
+	for _, image := range s.Local.Mirroring.Images {
 		state, p, splitBrain := s.replay(image)
-		name := s.name(image.ID)
+		name := s.imageName(image.ID)
 		counts[state]++
 		if state != images.Replaying {
 			idle = append(idle, name)
@@ -232,8 +247,10 @@ func (s state) imageStatus() (status cephv1.MirroringStatusSpec, worst health, i
 			status.SplitBrain = append(status.SplitBrain, name)
 		}
 		status.LagSeconds = max(status.LagSeconds, p.Newest-p.Copied)
+		if !image.BySnapshots {
+			continue
+		}
 		switch {
-		case !image.BySnapshots:
 		case p.Copied == 0:
 			status.UnsyncedImages++
 		case oldest == 0 || p.Copied < oldest:
@@ -253,22 +270,26 @@ func (s state) imageStatus() (status cephv1.MirroringStatusSpec, worst health, i
 }
 
 func (s state) daemonHealth() (worst health, problem string) {
-	switch service, served := s.Services[s.Local.PoolID]; {
-	case s.Local.Pool.Source() == nil && len(s.Local.Pool.Peers) > 0: // a site that only sends needs no daemon
-	case s.Services == nil:
+	onlySends := s.Local.PoolMirroring.Source() == nil && len(s.Local.PoolMirroring.Peers) > 0
+	if onlySends {
+		return healthOK, "" // such a site needs no daemon
+	}
+	if s.Services == nil {
 		return healthUnknown, "the mgr does not report on the rbd-mirror daemons"
-	case !served:
+	}
+	service, served := s.Services[s.Local.PoolID]
+	if !served {
 		return healthError, "no rbd-mirror daemon serves pool " + s.At.Pool + "; the cluster needs a Ready CephRBDMirror"
-	default:
-		for _, c := range service.Callouts {
-			if h := map[string]health{"warning": healthWarning, "error": healthError}[c.Level]; h > worst {
-				worst = h
-				problem = "rbd-mirror reports: " + clip(c.Text)
-			}
+	}
+	healthOfLevel := map[string]health{"warning": healthWarning, "error": healthError}
+	for _, c := range service.Callouts {
+		if h := healthOfLevel[c.Level]; h > worst {
+			worst = h
+			problem = "rbd-mirror reports: " + clip(c.Text)
 		}
-		if worst == healthOK && !service.Leader {
-			return healthWarning, "the rbd-mirror daemons have not elected a leader for pool " + s.At.Pool
-		}
+	}
+	if worst == healthOK && !service.Leader {
+		return healthWarning, "the rbd-mirror daemons have not elected a leader for pool " + s.At.Pool
 	}
 	return worst, problem
 }
@@ -285,7 +306,7 @@ func (s state) health(last cephv1.MirroringStatusSpec) (cephv1.MirroringStatusSp
 	}
 	c := kit.Condition{Type: names.ConditionMirroringHealthy, Status: metav1.ConditionFalse}
 	switch {
-	case len(s.Local.Pool.Peers) == 0:
+	case len(s.Local.PoolMirroring.Peers) == 0:
 		c.Status = ""
 	case len(status.SplitBrain) > 0:
 		c.Reason = ReasonSplitBrain
@@ -299,7 +320,7 @@ func (s state) health(last cephv1.MirroringStatusSpec) (cephv1.MirroringStatusSp
 	default:
 		c.Status = metav1.ConditionTrue
 		c.Reason = ReasonHealthy
-		c.Message = fmt.Sprintf("%d images are mirrored", len(s.Local.Own.Images))
+		c.Message = fmt.Sprintf("%d images are mirrored", len(s.Local.Mirroring.Images))
 	}
 	return status, c
 }

@@ -45,7 +45,7 @@ func TestCapturedStatus(t *testing.T) {
 	local, readErr := readSide(ctx, f.Ceph, rbd.Site{Pools: map[string]int{"p": 2}}, top, rbd.Level{})
 	s.Local = local
 	cluster := access.Cluster{Ceph: f.Ceph, Objects: f.Ceph}
-	if err = errors.Join(err, readErr, observer{cluster: cluster}.readImages(ctx, &s)); err != nil {
+	if err = errors.Join(err, readErr, observer{cluster: cluster}.observeLocal(ctx, &s)); err != nil {
 		t.Fatal(err)
 	}
 	want := captured[cephv1.MirroringStatusSpec](t, "pool-status") // the summary that rbd printed
@@ -84,8 +84,8 @@ func TestImageHealth(t *testing.T) {
 		"two primaries":      {primary, primary, "SplitBrain ERROR 0 earlier"},
 	} {
 		s := state{Now: now, Services: map[int]rbd.PoolService{0: {Leader: true}}}
-		s.Local.Pool.Peers = []images.Peer{{Direction: images.BothWays, MirrorUUID: "m"}}
-		s.Local.Own.Images = []images.MirroredImage{{ID: "a", BySnapshots: true, Reports: map[string]images.Report{"": tt.local, "m": tt.remote}}}
+		s.Local.PoolMirroring.Peers = []images.Peer{{Direction: images.BothWays, MirrorUUID: "m"}}
+		s.Local.Mirroring.Images = []images.MirroredImage{{ID: "a", BySnapshots: true, Reports: map[string]images.Report{"": tt.local, "m": tt.remote}}}
 		status, c := s.health(cephv1.MirroringStatusSpec{LastSyncedSnapshot: "earlier"})
 		if got := fmt.Sprintf("%s %s %d %s", c.Reason, status.Summary.Health, status.LagSeconds, status.LastSyncedSnapshot); got != tt.want {
 			t.Errorf("%s: %s, want %s", name, got, tt.want)
@@ -97,7 +97,7 @@ func TestPeerCannotFillTheStatus(t *testing.T) {
 	long := strings.Repeat("x", 10_000)
 	peer := images.Peer{UUID: long, Direction: images.BothWays, SiteName: long, MirrorUUID: long, ClientName: long}
 	mirrored := images.Mirroring{Mode: images.ModeImage, Peers: slices.Repeat([]images.Peer{peer}, 10*maxListed)}
-	s := state{Local: side{Pool: mirrored, Own: mirrored}, Remote: &side{PoolID: 3, Own: mirrored, Record: managed{Profile: long}}}
+	s := state{Local: side{PoolMirroring: mirrored, Mirroring: mirrored}, Remote: &side{PoolID: 3, Mirroring: mirrored, Record: managed{Profile: long}}}
 	info := s.info(nil)
 	if raw, _ := json.Marshal(info); len(raw) > 128<<10 || info.Remote == nil || info.Remote.ClusterID != "" {
 		t.Errorf("the status has %d bytes, and the peer %.200v", len(raw), info.Remote)
