@@ -44,7 +44,7 @@ type purge struct {
 }
 
 func (a purge) String() string {
-	return "destroying " + strings.Join(append(count(a.Groups, "group"), count(a.Images, "image")...), " and ")
+	return "destroying " + strings.Join(append(countAndList(a.Groups, "group"), countAndList(a.Images, "image")...), " and ")
 }
 
 func (a purge) Do(ctx context.Context, c ceph.Commander) error {

@@ -55,13 +55,13 @@ type sweep struct {
 
 type housekeepingState struct {
 	Unreachable bool
-	Objects     []cephv1.CephBlockPool
-	// Stats are the entries of statsOption. Pools is read only if there are any.
-	Stats  sets.Set[string]
-	Pools  pool.Map
-	Unused []crush.Rule
-	// Adopted is the value of adoptedRules if that is yet to be saved.
-	Adopted []string
+	BlockPools  []cephv1.CephBlockPool
+	// StatsPools are the entries of statsOption. Pools is read only if there are any.
+	StatsPools  sets.Set[string]
+	Pools       pool.Map
+	UnusedRules []crush.Rule
+	// AdoptedRules is the value of adoptedRules if that is yet to be saved.
+	AdoptedRules []string
 }
 
 func (*housekeeping) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
@@ -78,15 +78,18 @@ func (h *housekeeping) Observe(ctx context.Context, cl *cephv1.CephCluster) (s h
 		return s, err
 	}
 	if i := slices.IndexFunc(options, func(o config.Option) bool { return o.Who() == "mgr" && o.Name == statsOption }); i >= 0 {
-		s.Stats = sets.New(strings.Fields(strings.ReplaceAll(options[i].Value, ",", " "))...)
+		s.StatsPools = sets.New(strings.Fields(strings.ReplaceAll(options[i].Value, ",", " "))...)
 		if s.Pools, err = pool.Recent(ctx, cluster.Recent()); err != nil {
 			return s, err
 		}
 	}
 	list, err := kube.List(ctx, h.Cache, &cephv1.CephBlockPoolList{}, client.InNamespace(cl.Namespace), client.UnsafeDisableDeepCopy)
-	s.Objects = list.Items
-	if err == nil && cluster.Settings.DeleteUnusedCrushRules {
-		s.Unused, s.Adopted, err = h.sweep(ctx, cluster)
+	if err != nil {
+		return s, err
+	}
+	s.BlockPools = list.Items
+	if cluster.Settings.DeleteUnusedCrushRules {
+		s.UnusedRules, s.AdoptedRules, err = h.sweep(ctx, cluster)
 	}
 	return s, err
 }
@@ -101,14 +104,18 @@ func (h *housekeeping) sweep(ctx context.Context, cluster access.Cluster) (unuse
 		return nil, nil, nil
 	}
 	s, err := pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec)
-	if err != nil || len(s.Pools) == 0 {
+	if err != nil {
 		return nil, nil, err
+	}
+	if len(s.Pools) == 0 {
+		return nil, nil, nil
 	}
 	records, err := record.ReadKeys(ctx, cluster.Recent())
 	if err != nil {
 		return nil, nil, err
 	}
-	if cluster.BootstrappedFor == "" && !adoptedRules.In(records) {
+	clusterWasAdopted := cluster.BootstrappedFor == ""
+	if clusterWasAdopted && !adoptedRules.In(records) {
 		for _, r := range s.Crush.Rules {
 			adopted = append(adopted, r.Name)
 		}
@@ -135,43 +142,52 @@ func (*housekeeping) Plan(cl *cephv1.CephCluster, s housekeepingState) kit.Plan 
 	if s.Unreachable {
 		return kit.Plan{Next: 30 * time.Second}
 	}
-	p := kit.Plan{Next: sweepInterval}
+	p := kit.Plan{Next: sweepInterval, Do: s.planStatsOption(cl)}
+	if len(s.AdoptedRules) > 0 {
+		p.Do = append(p.Do, adoptedRules.Save(s.AdoptedRules))
+	}
+	rulesInSpecs := sets.New[string]()
+	for i := range s.BlockPools {
+		rulesInSpecs.Insert(s.BlockPools[i].Spec.Parameters["crush_rule"])
+	}
+	for _, r := range s.UnusedRules {
+		if !rulesInSpecs.Has(r.Name) {
+			p.Do = append(p.Do, pools.RemoveRule(r)...)
+		}
+	}
+	return p
+}
+
+// planStatsOption updates statsOption, unless the CephCluster's spec sets it.
+func (s housekeepingState) planStatsOption(cl *cephv1.CephCluster) []kit.Action {
 	want := sets.New[string]()
-	named := sets.New[string]()
-	for entry := range s.Stats {
-		if _, exists := s.Pools.Pools[entry]; exists || strings.ContainsAny(entry, "/*") {
+	for entry := range s.StatsPools {
+		_, poolExists := s.Pools.Pools[entry]
+		isNamespaceOrWildcard := strings.ContainsAny(entry, "/*")
+		if poolExists || isNamespaceOrWildcard {
 			want.Insert(entry)
 		}
 	}
-	for i := range s.Objects {
-		obj := &s.Objects[i]
-		named.Insert(obj.Spec.Parameters["crush_rule"])
-		switch {
-		case kube.Skipped(obj):
-		case obj.Spec.EnableRBDStats:
+	for i := range s.BlockPools {
+		obj := &s.BlockPools[i]
+		if kube.Skipped(obj) {
+			continue
+		}
+		if obj.Spec.EnableRBDStats {
 			want.Insert(blocknames.Pool(obj))
-		case obj.Spec.Name == "":
+		} else if obj.Spec.Name == "" {
 			want.Delete(obj.Name)
 		}
 	}
 	_, inSpec := cl.Spec.CephConfig["mgr"][statsOption]
 	_, inSecret := cl.Spec.CephConfigFromSecret["mgr"][statsOption]
-	switch {
-	case inSpec || inSecret || want.Equal(s.Stats):
-	case want.Len() == 0:
-		p.Do = append(p.Do, config.Remove("mgr", statsOption))
-	default:
-		p.Do = append(p.Do, config.Set("mgr", statsOption, strings.Join(sets.List(want), ","), true))
+	if inSpec || inSecret || want.Equal(s.StatsPools) {
+		return nil
 	}
-	if len(s.Adopted) > 0 {
-		p.Do = append(p.Do, adoptedRules.Save(s.Adopted))
+	if want.Len() == 0 {
+		return []kit.Action{config.Remove("mgr", statsOption)}
 	}
-	for _, r := range s.Unused {
-		if !named.Has(r.Name) {
-			p.Do = append(p.Do, pools.RemoveRule(r)...)
-		}
-	}
-	return p
+	return []kit.Action{config.Set("mgr", statsOption, strings.Join(sets.List(want), ","), true)}
 }
 
 func (*housekeeping) Teardown(*cephv1.CephCluster, housekeepingState) kit.Plan { return kit.Plan{} }

@@ -77,13 +77,13 @@ type namespaceState struct {
 	Profile *csiv1.ClientProfile
 	Secrets clientprofile.Secrets
 
-	// Set during deletion. What another object also refers to is not removed.
+	// These are set during a deletion. A namespace or profile that another object also refers to is not removed.
 	RemoveNamespace, RemoveProfile bool
 	Usage                          usage
 }
 
-// serves reports whether a profile leads to the object's RADOS namespace.
-func serves(p *csiv1.ClientProfile, obj *radosNamespace) bool {
+// profileServes reports whether a profile leads to the object's RADOS namespace.
+func profileServes(p *csiv1.ClientProfile, obj *radosNamespace) bool {
 	return p != nil && p.Spec.CephConnectionRef.Name == obj.Namespace && p.Name != obj.Namespace &&
 		p.Spec.Rbd != nil && ptr.Deref(p.Spec.Rbd.RadosNamespace, "") == blocknames.Namespace(obj)
 }
@@ -111,7 +111,7 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 			return s, err
 		}
 	}
-	// Until the object is bound, the pool may be inactive and a read would hang.
+	// Until the status has the clusterID, the pool may be inactive and a read would hang.
 	s.Detail = all.Pools[s.At.Pool]
 	if s.Detail.Type == pool.TypeReplicated && obj.Status.Info[blocknames.InfoClusterID] != "" {
 		names, err := ceph.Shared(ctx, cluster.Recent(), "rbd namespaces "+s.At.Pool, func(ctx context.Context, _ ceph.Commander) ([]string, error) {
@@ -132,15 +132,21 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 
 func (c namespaceController) observeDeletion(ctx context.Context, obj *radosNamespace, cluster access.Cluster, s *namespaceState) error {
 	s.RemoveNamespace = s.Exists && s.At.Namespace != ""
-	s.RemoveProfile = obj.Status.Info[blocknames.InfoClusterID] != "" && serves(s.Profile, obj)
+	s.RemoveProfile = obj.Status.Info[blocknames.InfoClusterID] != "" && profileServes(s.Profile, obj)
 	list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolRadosNamespaceList{}, client.InNamespace(obj.Namespace))
 	if err != nil {
 		return err
 	}
 	for i := range list.Items {
-		if other := &list.Items[i]; other.DeletionTimestamp == nil && blocknames.Namespace(other) == s.At.Namespace {
-			s.RemoveNamespace = s.RemoveNamespace && other.Spec.BlockPoolName != obj.Spec.BlockPoolName
-			s.RemoveProfile = s.RemoveProfile && blocknames.ClusterID(other) != blocknames.ClusterID(obj)
+		other := &list.Items[i]
+		if other.DeletionTimestamp != nil || blocknames.Namespace(other) != s.At.Namespace {
+			continue
+		}
+		if other.Spec.BlockPoolName == obj.Spec.BlockPoolName {
+			s.RemoveNamespace = false
+		}
+		if blocknames.ClusterID(other) == blocknames.ClusterID(obj) {
+			s.RemoveProfile = false
 		}
 	}
 	var places []consumers.Place
@@ -164,12 +170,13 @@ func (c namespaceController) observeDeletion(ctx context.Context, obj *radosName
 func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s namespaceState) kit.Plan {
 	id := blocknames.ClusterID(obj)
 	poolField := "spec.blockPoolName: CephBlockPool " + obj.Spec.BlockPoolName
+	clusterIDTaken := id == obj.Namespace || (s.Profile != nil && !profileServes(s.Profile, obj))
 	switch {
 	case s.At.Namespace != obj.RadosNamespace():
 		return kit.Plan{Err: kit.Terminal("spec.name", "this object manages %s and cannot be renamed; restore the value", s.At)}
 	case id != obj.ClusterID():
 		return kit.Plan{Err: kit.Terminal("spec.clusterID", "volumes refer to clusterID %s, which cannot change; restore the value", id)}
-	case id == obj.Namespace || (s.Profile != nil && !serves(s.Profile, obj)):
+	case clusterIDTaken:
 		return child.Conflict("spec.clusterID", "ClientProfile %s already leads to other storage", id)
 	case cluster.External(): // the pool and the namespace are the provider's
 	case s.Detail.Type == pool.TypeErasure:
@@ -177,7 +184,7 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s
 	case s.Pool == nil:
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoPool, Message: poolField + " does not exist",
 			Hint: "create it, or correct the field", Blocked: true, Refused: true}}
-	case !s.Exists && (s.Detail.ID == 0 || s.Pool.Status.Phase != cephv1.ConditionReady || s.Pool.DeletionTimestamp != nil):
+	case !s.Exists && !s.poolReady():
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonPoolNotReady, Message: poolField + " is not Ready", For: 10 * time.Second}}
 	}
 	status := obj.DeepCopy()
@@ -189,10 +196,16 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s
 	if !s.Exists && !cluster.External() {
 		p.Do = append(p.Do, rbd.NewNamespace{At: s.At})
 	}
-	p.Do = append(p.Do, kit.Apply{Object: clientprofile.Of(cluster.Object, cluster.List, c.reader.Operator.Namespace).
-		RadosNamespace(id, s.At.Namespace, s.Secrets.Annotated(clientprofile.RBDProvisionerAnnotation, s.At.Namespace),
-			s.Secrets.Annotated(clientprofile.RBDNodeAnnotation, s.At.Namespace))})
+	provisionerSecret := s.Secrets.Annotated(clientprofile.RBDProvisionerAnnotation, s.At.Namespace)
+	nodeSecret := s.Secrets.Annotated(clientprofile.RBDNodeAnnotation, s.At.Namespace)
+	profiles := clientprofile.Of(cluster.Object, cluster.List, c.reader.Operator.Namespace)
+	p.Do = append(p.Do, kit.Apply{Object: profiles.RadosNamespace(id, s.At.Namespace, provisionerSecret, nodeSecret)})
 	return p
+}
+
+// poolReady reports whether a namespace can be created in the pool. Pool must be set.
+func (s namespaceState) poolReady() bool {
+	return s.Detail.ID != 0 && s.Pool.Status.Phase == cephv1.ConditionReady && s.Pool.DeletionTimestamp == nil
 }
 
 func (namespaceController) Teardown(obj *radosNamespace, _ access.Cluster, s namespaceState) kit.Plan {

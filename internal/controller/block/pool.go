@@ -42,16 +42,20 @@ type poolController struct{ reader access.Reader }
 
 type poolState struct {
 	pools.State
-	// Owner describes what else manages the pool, if anything.
-	Owner string
-	// Keep and Usage are set during deletion. Keep releases the object without touching Ceph.
-	Keep  bool
+	// OtherOwner describes what else manages the pool, or is "".
+	OtherOwner string
+	// KeepPool means that a deletion releases the object without touching Ceph.
+	KeepPool bool
+	// Usage is read only during a deletion.
 	Usage usage
 }
 
+// builtInApplications maps the names of Ceph's own pools to their applications.
+var builtInApplications = map[string]string{".mgr": "mgr", ".nfs": "nfs", ".rgw.root": "rgw", ".nvmeof": "nvmeof-meta"}
+
 func desiredPool(obj *cephv1.CephBlockPool) pools.Desired {
 	d := pools.Desired{Name: blocknames.Pool(obj), Field: "spec", Application: "rbd", Spec: obj.Spec.PoolSpec}
-	if app := map[string]string{".mgr": "mgr", ".nfs": "nfs", ".rgw.root": "rgw", ".nvmeof": "nvmeof-meta"}[d.Name]; app != "" {
+	if app, builtIn := builtInApplications[d.Name]; builtIn {
 		d.Spec.Application = app
 	}
 	return d
@@ -66,7 +70,7 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 		return s, err
 	}
 	have, exists := s.Pool(d.Name)
-	if s.Owner, err = c.otherUser(ctx, obj, have); err != nil {
+	if s.OtherOwner, err = c.otherUser(ctx, obj, have); err != nil {
 		return s, err
 	}
 	// Only spec.name lets two objects name one pool.
@@ -76,24 +80,33 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 			return s, err
 		}
 		for i := range list.Items {
-			if other := &list.Items[i]; other.UID != obj.UID && blocknames.Pool(other) == d.Name {
-				if child.Precedes(other, obj, other.Status.PoolID != 0, obj.Status.PoolID != 0) {
-					s.Owner = kit.Name(other)
-				}
-				s.Keep = s.Keep || other.DeletionTimestamp == nil
+			other := &list.Items[i]
+			if other.UID == obj.UID || blocknames.Pool(other) != d.Name {
+				continue
+			}
+			otherHasPool := other.Status.PoolID != 0
+			objHasPool := obj.Status.PoolID != 0
+			if child.Precedes(other, obj, otherHasPool, objHasPool) {
+				s.OtherOwner = kit.Name(other)
+			}
+			if other.DeletionTimestamp == nil {
+				s.KeepPool = true
 			}
 		}
 	}
 	// The mgr needs .mgr for as long as the cluster exists.
-	s.Keep = s.Keep || s.Owner != "" || d.Name == ".mgr"
-	if !deleting || s.Keep || !exists {
+	s.KeepPool = s.KeepPool || s.OtherOwner != "" || d.Name == ".mgr"
+	if !deleting || s.KeepPool || !exists {
 		return s, nil
 	}
 	if s.Usage, err = readUsage(ctx, cluster, s.State, images.Location{Pool: d.Name}, child.Forced(obj)); err != nil {
 		return s, err
 	}
 	s.Usage.Consumers, err = child.Consumers(c.reader, cluster).Find(ctx, consumers.Pool(d.Name))
-	if err == nil && len(s.Usage.Consumers) == 0 && have.HasApplication("rgw") {
+	if err != nil {
+		return s, err
+	}
+	if len(s.Usage.Consumers) == 0 && have.HasApplication("rgw") {
 		err = s.Usage.readZones(ctx, cluster.Ceph, s.State, d.Name)
 	}
 	return s, err
@@ -110,12 +123,19 @@ func (c poolController) otherUser(ctx context.Context, obj *cephv1.CephBlockPool
 		return "", nil
 	}
 	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephFilesystemList{}, client.InNamespace(obj.Namespace))
+	if err != nil {
+		return "", err
+	}
 	for i := range list.Items {
-		if f := &list.Items[i]; f.HasPools() && (f.MetadataPoolName() == have.Name || slices.Contains(f.DataPoolNames(), have.Name)) {
+		f := &list.Items[i]
+		if !f.HasPools() {
+			continue
+		}
+		if f.MetadataPoolName() == have.Name || slices.Contains(f.DataPoolNames(), have.Name) {
 			return kit.Name(f), nil
 		}
 	}
-	return "", err
+	return "", nil
 }
 
 func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolState) kit.Plan {
@@ -125,10 +145,10 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolSt
 		return kit.Plan{Err: kit.Terminal("spec.name", "this object manages pool %s and cannot be renamed; restore the value", d.Name)}
 	case obj.Spec.Name != "" && d.Spec.IsErasureCoded():
 		return kit.Plan{Err: kit.Terminal("spec.erasureCoded", "pool %s must be replicated", d.Name)}
-	case s.Owner != "" && obj.Spec.Name != "":
-		return child.Conflict("spec.name", "pool %s already belongs to %s", d.Name, s.Owner)
-	case s.Owner != "":
-		return child.Conflict("metadata.name", "pool %s already belongs to %s", d.Name, s.Owner)
+	case s.OtherOwner != "" && obj.Spec.Name != "":
+		return child.Conflict("spec.name", "pool %s already belongs to %s", d.Name, s.OtherOwner)
+	case s.OtherOwner != "":
+		return child.Conflict("metadata.name", "pool %s already belongs to %s", d.Name, s.OtherOwner)
 	}
 	p := s.Plan(d)
 	have, exists := s.Pool(d.Name)
@@ -139,7 +159,9 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolSt
 		p.Phase = string(cephv1.ConditionProgressing)
 		return p
 	}
-	if len(p.Do) == 0 && d.Tag() == "rbd" && !have.HasFlag(flagInitialized) && !have.HasFlag("pool_snaps") {
+	// Ceph does not allow RBD's self-managed snapshots in a pool that has had pool snapshots.
+	needsInit := d.Tag() == "rbd" && !have.HasFlag(flagInitialized) && !have.HasFlag("pool_snaps")
+	if needsInit && len(p.Do) == 0 {
 		p.Do = append(p.Do, kit.Confirmed{Check: access.NoHealthCodes{"OSD_FULL"}, Then: initPool{d.Name}})
 	}
 	if was := obj.Status.PoolID; was != 0 && was != have.ID {
@@ -161,7 +183,7 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolSt
 
 func (poolController) Teardown(obj *cephv1.CephBlockPool, _ access.Cluster, s poolState) kit.Plan {
 	name := blocknames.Pool(obj)
-	if s.Keep {
+	if s.KeepPool {
 		return kit.Plan{}
 	}
 	if _, exists := s.Pool(name); !exists {

@@ -43,23 +43,28 @@ const (
 type usage struct {
 	Images []images.Image
 	Groups []group
-	// Objects is a sample of the objects of a pool that has no images, and Total Ceph's estimate of
-	// all of them.
-	Objects       []string
-	Total         string
-	PoolSnapshots []string
-
+	// Objects is a sample of the RADOS objects of a pool that has no images.
+	Objects []string
+	// ObjectEstimate describes, for messages, how many objects such a pool holds according to Ceph.
+	ObjectEstimate string
+	PoolSnapshots  []string
+	// ImagesWithoutClones are the Images that can be destroyed first. Like OutsideDependents, they are read
+	// only if the deletion is forced or no data was found.
+	ImagesWithoutClones []images.Image
 	// LeftByStore means that the pool is for object stores, and none uses it.
 	LeftByStore bool
 
-	// These block even a forced deletion. Outside are images elsewhere with data or a parent here.
-	Consumers         consumers.List
-	Outside, Mirrored []string
-	Protection        string
+	// The remaining fields block even a forced deletion.
+
+	Consumers consumers.List
+	// OutsideDependents names the images elsewhere whose data or parent is here.
+	OutsideDependents []string
+	// Mirrored names the Images that are mirrored.
+	Mirrored []string
+	// Protection is why Ceph would refuse to delete the pool, or "".
+	Protection string
 	// InZone means that a zone in Ceph refers to the pool, although no resource does.
 	InZone bool
-	// Leaves are the Images without clones. Like Outside, it is read only if the data may go.
-	Leaves []images.Image
 }
 
 type group struct {
@@ -69,27 +74,31 @@ type group struct {
 
 func (g group) String() string { return g.Location.String() + "/" + g.Name }
 
-// locations returns the namespaces of a pool that can hold images. An erasure coded pool has none,
+// imageLocations returns the namespaces of a pool that can hold images. An erasure coded pool has none,
 // because image metadata needs omap.
-func locations(ctx context.Context, r images.Reader, p pool.Detail) ([]images.Location, error) {
+func imageLocations(ctx context.Context, r images.Reader, p pool.Detail) ([]images.Location, error) {
 	if p.Type == pool.TypeErasure {
 		return nil, nil
 	}
 	names, err := r.Namespaces(ctx, p.Name)
+	if err != nil {
+		return nil, err
+	}
 	all := []images.Location{{Pool: p.Name}}
 	for _, name := range names {
 		all = append(all, images.Location{Pool: p.Name, Namespace: name})
 	}
-	return all, err
+	return all, nil
 }
 
 // readUsage asks the OSDs what target holds. A target without a namespace is the whole pool.
 func readUsage(ctx context.Context, cluster access.Cluster, s pools.State, target images.Location, force bool) (u usage, err error) {
 	r := images.New(cluster.Objects)
 	p := s.Pools[target.Pool]
+	wholePool := target.Namespace == ""
 	all := []images.Location{target}
-	if target.Namespace == "" {
-		if all, err = locations(ctx, r, p); err != nil {
+	if wholePool {
+		if all, err = imageLocations(ctx, r, p); err != nil {
 			return u, err
 		}
 	}
@@ -98,18 +107,21 @@ func readUsage(ctx context.Context, cluster access.Cluster, s pools.State, targe
 			return u, err
 		}
 	}
-	if target.Namespace == "" {
+	if wholePool {
 		if err := u.readPool(ctx, cluster.Objects, s, p); err != nil {
 			return u, err
 		}
 	}
-	mayBeLinked := len(u.Images) > 0 || (target.Namespace == "" && p.HasFlag(flagInitialized))
-	if mayBeLinked && (force || len(u.contents()) == 0) {
+	// The search for links is expensive. It is skipped while the data blocks the deletion anyway.
+	mayBeLinked := len(u.Images) > 0 || (wholePool && p.HasFlag(flagInitialized))
+	blockedByData := !force && len(u.contents()) > 0
+	if mayBeLinked && !blockedByData {
 		err = u.readLinks(ctx, r, s, target)
 	}
 	return u, err
 }
 
+// readImages adds the images and groups of one namespace to u.
 func (u *usage) readImages(ctx context.Context, r images.Reader, at images.Location) error {
 	list, err := r.List(ctx, at)
 	if err != nil {
@@ -135,6 +147,7 @@ func (u *usage) readImages(ctx context.Context, r images.Reader, at images.Locat
 	return nil
 }
 
+// readPool sets what only a whole pool has. It runs after readImages, because objects are sampled only if there is no image.
 func (u *usage) readPool(ctx context.Context, objects ceph.Objects, s pools.State, p pool.Detail) error {
 	switch {
 	case p.HasFlag("nodelete"):
@@ -149,27 +162,34 @@ func (u *usage) readPool(ctx context.Context, objects ceph.Objects, s pools.Stat
 		return nil
 	}
 	sample, err := objects.ListObjects(ctx, p.Name, sampleObjects, images.IsBookkeeping)
+	if err != nil {
+		return err
+	}
 	for _, o := range sample {
 		u.Objects = append(u.Objects, path.Join(o.Namespace, o.Name))
 	}
 	n, bytes := s.Stored(p.ID)
-	u.Total = fmt.Sprintf("about %d RADOS objects (%s)", max(n, int64(len(sample))), pools.Size(bytes))
-	return err
+	u.ObjectEstimate = fmt.Sprintf("about %d RADOS objects (%s)", max(n, int64(len(sample))), pools.Size(bytes))
+	return nil
 }
 
-// readZones asks Ceph whether a zone uses the pool. One does while an edit of its spec.sharedPools is refused.
+// readZones asks Ceph whether a zone uses the pool. A zone keeps using it while an edit of its
+// store's spec.sharedPools is refused.
 func (u *usage) readZones(ctx context.Context, c ceph.Commander, s pools.State, name string) (err error) {
 	var used []string
 	if _, exists := s.Pool(rgw.RootPool); exists {
-		used, err = rgw.UsedByOtherZones(ctx, c, "", []string{name})
+		if used, err = rgw.UsedByOtherZones(ctx, c, "", []string{name}); err != nil {
+			return err
+		}
 	}
 	u.InZone = len(used) > 0
 	u.LeftByStore = len(used) == 0
-	return err
+	return nil
 }
 
-// readLinks reads the header of every image in the cluster. Nothing in a pool shows that it is the
-// data pool of an image that is unwritten, or whose data survives only in snapshots.
+// readLinks sets OutsideDependents and ImagesWithoutClones. It reads the header of every image in the cluster,
+// because nothing in a pool shows that it is the data pool of an image that is unwritten, or whose data
+// survives only in snapshots.
 func (u *usage) readLinks(ctx context.Context, r images.Reader, s pools.State, target images.Location) error {
 	inside := func(pool int, namespace string) bool {
 		return pool == s.Pools[target.Pool].ID && (target.Namespace == "" || namespace == target.Namespace)
@@ -185,24 +205,28 @@ func (u *usage) readLinks(ctx context.Context, r images.Reader, s pools.State, t
 			return err
 		}
 		parents[links.ParentID] = true
-		if !inside(s.Pools[image.Pool].ID, image.Namespace) && (inside(links.ParentPool, links.ParentNamespace) || inside(links.DataPool, "")) {
-			u.Outside = append(u.Outside, image.String())
+		isElsewhere := !inside(s.Pools[image.Pool].ID, image.Namespace)
+		dependsOnTarget := inside(links.ParentPool, links.ParentNamespace) || inside(links.DataPool, "")
+		if isElsewhere && dependsOnTarget {
+			u.OutsideDependents = append(u.OutsideDependents, image.String())
 		}
 	}
-	u.Leaves = slices.DeleteFunc(slices.Clone(u.Images), func(i images.Image) bool { return parents[i.ID] })
+	u.ImagesWithoutClones = slices.DeleteFunc(slices.Clone(u.Images), func(i images.Image) bool { return parents[i.ID] })
 	return nil
 }
 
-// allImages lists the images of pool own and of all RBD pools. It skips pools that were never
+// allImages lists the images of targetPool and of all RBD pools. It skips pools that were never
 // written to, so that one whose PGs never became active does not block the others.
-func allImages(ctx context.Context, r images.Reader, s pools.State, own string) (all []images.Image, err error) {
+func allImages(ctx context.Context, r images.Reader, s pools.State, targetPool string) (all []images.Image, err error) {
 	for _, name := range slices.Sorted(maps.Keys(s.Pools)) {
 		p := s.Pools[name]
 		objects, _ := s.Stored(p.ID)
-		if used := p.HasFlag(flagInitialized) || (objects > 0 && (p.HasApplication("rbd") || len(p.Applications) == 0)); !used && name != own {
+		mayBeForRBD := p.HasApplication("rbd") || len(p.Applications) == 0
+		mayHoldImages := p.HasFlag(flagInitialized) || (mayBeForRBD && objects > 0)
+		if !mayHoldImages && name != targetPool {
 			continue
 		}
-		namespaces, err := locations(ctx, r, p)
+		namespaces, err := imageLocations(ctx, r, p)
 		if err != nil {
 			return nil, err
 		}
@@ -217,8 +241,8 @@ func allImages(ctx context.Context, r images.Reader, s pools.State, own string) 
 	return all, nil
 }
 
-// count formats items as "2 images (a, b)". It returns nothing for no items.
-func count[T any](items []T, noun string) []string {
+// countAndList formats items as "2 images (a, b)". It returns nothing for no items.
+func countAndList[T any](items []T, noun string) []string {
 	if len(items) == 0 {
 		return nil
 	}
@@ -234,9 +258,9 @@ func count[T any](items []T, noun string) []string {
 
 // contents describes the stored data. It is empty only if there is none.
 func (u usage) contents() []string {
-	parts := slices.Concat(count(u.Images, "image"), count(u.Groups, "group"), count(u.PoolSnapshots, "pool snapshot"))
+	parts := slices.Concat(countAndList(u.Images, "image"), countAndList(u.Groups, "group"), countAndList(u.PoolSnapshots, "pool snapshot"))
 	if len(u.Objects) > 0 {
-		parts = append(parts, u.Total+" such as "+strings.Join(u.Objects, ", "))
+		parts = append(parts, u.ObjectEstimate+" such as "+strings.Join(u.Objects, ", "))
 	}
 	return parts
 }
@@ -245,39 +269,12 @@ func (u usage) contents() []string {
 // left. Images are destroyed one by one even if their pool follows, so that their data and clone
 // references in other pools are released.
 func (u usage) teardown(subject string, force bool, remove []kit.Action, condition string, notEmpty, empty cephv1.ConditionReason) (p kit.Plan) {
-	block := func(reason, problem, hint string) {
-		p.Await(&kit.Wait{Reason: reason, Message: subject + " " + problem, Hint: hint, Blocked: true, For: blockedFor})
-	}
 	contents := strings.Join(u.contents(), " and ")
 	p.Conditions = []kit.Condition{{Type: condition, Status: metav1.ConditionFalse, Reason: string(empty), Message: subject + " has no data to delete"}}
 	if contents != "" {
 		p.Conditions[0] = kit.Condition{Type: condition, Status: metav1.ConditionTrue, Reason: string(notEmpty), Message: subject + " holds " + contents}
 	}
-	p.Await(u.Consumers.Wait())
-	if u.InZone {
-		block(ReasonInUse, "belongs to an object storage zone in Ceph",
-			"restore spec.sharedPools of its store, or remove an abandoned zone with `radosgw-admin zone delete`")
-	}
-	for _, outside := range count(u.Outside, "other image") {
-		block(ReasonInUse, "holds the data or parent of "+outside, "delete, flatten or migrate them first")
-	}
-	const forceHint = "remove the data, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy it"
-	if contents != "" && !force {
-		switch {
-		case len(u.Consumers) > 0 || u.InZone: // the data is theirs, and the annotation would not help
-			block(string(notEmpty), "holds "+contents, "")
-		case u.LeftByStore && len(u.Objects) > 0:
-			block(string(notEmpty), "holds "+contents+", which a deleted object store left", forceHint)
-		default:
-			block(string(notEmpty), "holds "+contents, forceHint)
-		}
-	}
-	for _, mirrored := range count(u.Mirrored, "mirrored image") {
-		block(ReasonInUse, "holds "+mirrored, "removing them would also remove the peer's copies, so they are never removed by force")
-	}
-	if u.Protection != "" {
-		block(ReasonProtected, "cannot be deleted: "+u.Protection, "")
-	}
+	p.Wait = u.teardownBlocker(subject, contents, force, notEmpty)
 	if p.Wait != nil {
 		return p
 	}
@@ -285,11 +282,46 @@ func (u usage) teardown(subject string, force bool, remove []kit.Action, conditi
 		p.Events = []kit.Event{{Warning: true, Reason: ReasonForced, Message: "destroying " + contents + " of " + subject}}
 	}
 	if len(u.Images)+len(u.Groups) > 0 {
-		remove = []kit.Action{purge{Groups: u.Groups, Images: u.Leaves[:min(len(u.Leaves), purgeBatch)]}}
+		batch := u.ImagesWithoutClones[:min(len(u.ImagesWithoutClones), purgeBatch)]
+		remove = []kit.Action{purge{Groups: u.Groups, Images: batch}}
 		p.Await(&kit.Wait{Reason: ReasonForced, Message: "destroying " + contents, For: time.Second})
 	}
 	for _, action := range remove {
 		p.Do = append(p.Do, kit.IfStillPlanned(action))
 	}
 	return p
+}
+
+// teardownBlocker returns all that blocks the deletion of subject, or nil. contents describes its data, and is "" if it has none.
+func (u usage) teardownBlocker(subject, contents string, force bool, notEmpty cephv1.ConditionReason) *kit.Wait {
+	var p kit.Plan
+	block := func(reason, problem, hint string) {
+		p.Await(&kit.Wait{Reason: reason, Message: subject + " " + problem, Hint: hint, Blocked: true, For: blockedFor})
+	}
+	p.Await(u.Consumers.Wait())
+	if u.InZone {
+		block(ReasonInUse, "belongs to an object storage zone in Ceph",
+			"restore spec.sharedPools of its store, or remove an abandoned zone with `radosgw-admin zone delete`")
+	}
+	for _, outside := range countAndList(u.OutsideDependents, "other image") {
+		block(ReasonInUse, "holds the data or parent of "+outside, "delete, flatten or migrate them first")
+	}
+	const forceHint = "remove the data, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy it"
+	if contents != "" && !force {
+		switch {
+		case len(u.Consumers) > 0 || u.InZone: // the data belongs to them, and the annotation would not help
+			block(string(notEmpty), "holds "+contents, "")
+		case u.LeftByStore && len(u.Objects) > 0:
+			block(string(notEmpty), "holds "+contents+", which a deleted object store left", forceHint)
+		default:
+			block(string(notEmpty), "holds "+contents, forceHint)
+		}
+	}
+	for _, mirrored := range countAndList(u.Mirrored, "mirrored image") {
+		block(ReasonInUse, "holds "+mirrored, "removing them would also remove the peer's copies, so they are never removed by force")
+	}
+	if u.Protection != "" {
+		block(ReasonProtected, "cannot be deleted: "+u.Protection, "")
+	}
+	return p.Wait
 }
