@@ -25,9 +25,9 @@ func checkFailed(what string, err error) *kit.Wait {
 	return child.Blocked(ReasonCheckFailed, fmt.Sprintf("cannot check %s: %v", what, err), "")
 }
 
-// unchanged returns a wait if the plan was made from a stale copy of obj. The newer one may ask to
+// confirmUnchanged returns a wait if the plan was made from a stale copy of obj. The newer one may ask to
 // keep the data.
-func unchanged(ctx context.Context, live client.Reader, obj, into kit.Object) (*kit.Wait, error) {
+func confirmUnchanged(ctx context.Context, live client.Reader, obj, into kit.Object) (*kit.Wait, error) {
 	if err := live.Get(ctx, client.ObjectKeyFromObject(obj), into); err != nil {
 		return nil, err
 	}
@@ -43,8 +43,12 @@ type sameMap int
 func (sameMap) String() string { return "the FS map is unchanged" }
 
 func (epoch sameMap) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait, error) {
-	if m, err := fs.New(c).Dump(ctx); err != nil || m.Epoch == int(epoch) {
+	m, err := fs.New(c).Dump(ctx)
+	if err != nil {
 		return nil, err
+	}
+	if m.Epoch == int(epoch) {
+		return nil, nil
 	}
 	return waiting(ReasonMDSNotReady, "the FS map has just changed"), nil
 }
@@ -65,8 +69,8 @@ type filesystemChanges struct {
 	DataPools map[int]string `json:"dataPools,omitempty"`
 	// Stopped is set before a deletion takes the filesystem offline.
 	Stopped bool `json:"stopped,omitempty"`
-	// Emptied maps the names of the pools to their IDs once the deletion of the object EmptiedFor has
-	// found the filesystem empty. After its removal that can no longer be checked.
+	// Emptied maps the names of the pools to their IDs once a deletion has found the filesystem empty, which
+	// cannot be checked after the filesystem is removed. EmptiedFor is the UID of the deleted CephFilesystem.
 	Emptied    map[string]int `json:"emptyPools,omitempty"`
 	EmptiedFor types.UID      `json:"emptyForUID,omitempty"`
 }

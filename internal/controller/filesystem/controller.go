@@ -89,10 +89,10 @@ type state struct {
 	noDefaultGroup bool
 	groupErr       error
 
-	// blocker is what blocks the deletion. disposable holds the pools that may be deleted once the
+	// blocker is what blocks the deletion. disposablePools may be deleted once the
 	// filesystem is gone.
-	blocker    *kit.Wait
-	disposable []string
+	blocker         *kit.Wait
+	disposablePools []string
 }
 
 func (*controller) New() *cephv1.CephFilesystem { return &cephv1.CephFilesystem{} }
@@ -115,7 +115,7 @@ func (c *controller) Observe(ctx context.Context, f *cephv1.CephFilesystem, clus
 		return s, err
 	}
 	if s.fs != nil && s.fs.ID != s.record.ID {
-		s.record = filesystemChanges{}
+		s.record = filesystemChanges{} // the record is that of an earlier filesystem of this name
 	}
 	f = s.withImpliedStandbys(f)
 	if err := c.observeDaemons(ctx, f, cluster, &s); err != nil {
@@ -139,7 +139,7 @@ func (c *controller) Observe(ctx context.Context, f *cephv1.CephFilesystem, clus
 		return s, err
 	}
 	// A slow mgr must not come between the approval of a restart and the restart.
-	if s.fs.MDSMap.Serving() && !deleting(f) && len(s.asked) == 0 {
+	if s.fs.MDSMap.Serving() && !deleting(f) && len(s.dueForRestart) == 0 {
 		info, err := fs.Group{FS: f.Name, Name: defaultGroup}.Info(ctx, cluster.Ceph)
 		s.noDefaultGroup = info == nil && err == nil
 		s.groupErr = err
@@ -147,7 +147,7 @@ func (c *controller) Observe(ctx context.Context, f *cephv1.CephFilesystem, clus
 	return s, nil
 }
 
-// withImpliedStandbys returns f with the default standbyCount that it had under Rook, if that was another.
+// withImpliedStandbys returns f with Rook's default for standbyCount, one per rank, if the filesystem was adopted with that default.
 func (s *state) withImpliedStandbys(f *cephv1.CephFilesystem) *cephv1.CephFilesystem {
 	if f.Spec.MetadataServer.StandbyCount != nil || !standbysRecord.Of(f.Name).In(s.records) {
 		return f
@@ -159,13 +159,20 @@ func (s *state) withImpliedStandbys(f *cephv1.CephFilesystem) *cephv1.CephFilesy
 
 func (s *state) readMap(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) (err error) {
 	s.fsmap, err = fs.New(cluster.Ceph).Dump(ctx)
+	if err != nil {
+		return err
+	}
 	s.fs = s.fsmap.Find(f.Name)
 	s.mds = s.fsmap.Daemons()
-	return err
+	return nil
 }
 
+// healthChecks returns the sorted codes of the health checks that may explain an inactive rank.
 func healthChecks(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) ([]string, error) {
 	health, err := status.New(cluster.Ceph).HealthDetail(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var codes []string
 	for code, check := range health.Checks {
 		relevant := code == "PG_AVAILABILITY" || code == "OSD_FULL" || code == "POOL_FULL"
@@ -177,7 +184,7 @@ func healthChecks(ctx context.Context, f *cephv1.CephFilesystem, cluster access.
 		}
 	}
 	slices.Sort(codes)
-	return codes, err
+	return codes, nil
 }
 
 func (*controller) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s state) kit.Plan {
@@ -195,7 +202,8 @@ func (*controller) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s stat
 		return rejoin(f)
 	}
 	p := s.planDaemons(f, cluster)
-	storage := s.planPools(f, p.Wait == nil)
+	daemonsSettled := p.Wait == nil
+	storage := s.planPools(f, daemonsSettled)
 	if s.noDefaultGroup {
 		p.Do = append(p.Do, fs.Group{FS: f.Name, Name: defaultGroup}.Create())
 	}
@@ -223,7 +231,9 @@ func (s *state) planStatus(f *cephv1.CephFilesystem) kit.Plan {
 // One that an administrator stopped may be under repair and stays offline.
 func (s *state) mustRejoin() bool {
 	m := s.fs.MDSMap
-	return m.Offline() && m.MaxMDS > 0 && (s.record.Stopped || (s.record.ID == 0 && len(s.Deployments) == 0))
+	stoppedByFormerOperator := s.record.ID == 0 && len(s.Deployments) == 0
+	stoppedByDeletion := s.record.Stopped || stoppedByFormerOperator
+	return m.Offline() && m.MaxMDS > 0 && stoppedByDeletion
 }
 
 func rejoin(f *cephv1.CephFilesystem) kit.Plan {
@@ -241,7 +251,7 @@ const maxName = 60
 func validName(name string) bool { return len(name) <= maxName && name[0] >= 'a' }
 
 func (c *controller) Confirm(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	if w, err := unchanged(ctx, c.reader.Live, f, c.New()); w != nil || err != nil {
+	if w, err := confirmUnchanged(ctx, c.reader.Live, f, c.New()); w != nil || err != nil {
 		return w, err
 	}
 	switch k := check.(type) {

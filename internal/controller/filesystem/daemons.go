@@ -32,10 +32,11 @@ type mdsState struct {
 	hasBudget bool
 	mds       map[string]fs.MDS
 
-	// asked holds the daemons that the rollout is ready to restart.
-	asked []string
-	// otherVersion and acceptedVersion tell which Ceph versions the daemons have during a rollout.
-	otherVersion, acceptedVersion bool
+	// dueForRestart holds the daemons that the rollout is ready to restart.
+	dueForRestart []string
+	// hasOtherVersion means that a Deployment or a running daemon has another Ceph version than the cluster's
+	// accepted one, and runsAcceptedVersion that a daemon runs the accepted one. Both are read only during a rollout.
+	hasOtherVersion, runsAcceptedVersion bool
 }
 
 func (c *controller) observeDaemons(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) error {
@@ -43,14 +44,17 @@ func (c *controller) observeDaemons(ctx context.Context, f *cephv1.CephFilesyste
 	if err != nil {
 		return err
 	}
-	s.State = daemons.New(cluster, s.set(f, cluster), keys)
+	s.State = daemons.New(cluster, s.describeDaemons(f, cluster), keys)
 	if err := s.readObjects(ctx, c.reader.Cache, f); err != nil {
 		return err
 	}
 	// The cache lags, and lacks the objects of a former operator.
 	complete := len(s.Deployments) == f.Spec.MetadataServer.DaemonCount() && len(s.Excess()) == 0
 	for id := range s.mds {
-		complete = complete && (s.Deployments[id] != nil || mdsIndex(f.Name, id) < 0)
+		ofThisFilesystem := mdsIndex(f.Name, id) >= 0
+		if ofThisFilesystem && s.Deployments[id] == nil {
+			complete = false
+		}
 	}
 	if !complete || deleting(f) {
 		return s.readObjects(ctx, c.reader.Live, f)
@@ -58,8 +62,8 @@ func (c *controller) observeDaemons(ctx context.Context, f *cephv1.CephFilesyste
 	return nil
 }
 
-// set describes the daemons, except for their IDs, which depend on the Deployments.
-func (s *state) set(f *cephv1.CephFilesystem, cluster access.Cluster) daemons.Set {
+// describeDaemons describes the daemons, except for their IDs, which depend on the Deployments.
+func (s *state) describeDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) daemons.Set {
 	return daemons.Set{
 		Type: names.MDS, Owner: f, Labels: mdsLabels(f), IDLabel: mdsIDLabel, Prefix: "mds.", User: mdsUser,
 		Deployment: func(id, keyVersion string) *appsv1.Deployment {
@@ -69,7 +73,7 @@ func (s *state) set(f *cephv1.CephFilesystem, cluster access.Cluster) daemons.Se
 		// A pod may linger on a lost node.
 		Running: func(id string) bool { return s.mds[id].Up() },
 		Unregister: func(id string) []kit.Action {
-			if s.option(id, "mds_join_fs") == "" {
+			if s.mdsOption(id, "mds_join_fs") == "" {
 				return nil
 			}
 			return []kit.Action{config.Remove("mds."+id, "mds_join_fs")}
@@ -84,7 +88,7 @@ func (s *state) set(f *cephv1.CephFilesystem, cluster access.Cluster) daemons.Se
 		// Only daemons without a rank stop, so they need no share of the budget.
 		MayStop: func(ctx context.Context, r budget.Request) (a budget.Answer, err error) {
 			id := strings.TrimPrefix(r.Daemons[0], "mds.")
-			s.asked = append(s.asked, id)
+			s.dueForRestart = append(s.dueForRestart, id)
 			a.Refusal = s.mayStop(id)
 			if a.Refusal == nil {
 				a.Refusal, err = sameMap(s.fsmap.Epoch).Confirm(ctx, cluster.Ceph)
@@ -145,7 +149,8 @@ func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) ki
 		return child.Invalid(err)
 	}
 	p := kit.Join(s.planLeftovers(), s.PlanKeys())
-	if pdb := mdsBudget(cluster.Pods, f); cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && f.Spec.MetadataServer.DaemonCount() > 1 {
+	pdb := mdsBudget(cluster.Pods, f)
+	if cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && f.Spec.MetadataServer.DaemonCount() > 1 {
 		p.Apply = append(p.Apply, pdb)
 	} else if s.hasBudget {
 		p.Delete = append(p.Delete, pdb)
@@ -153,21 +158,26 @@ func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) ki
 	return kit.Join(p, s.planUpdate(f, cluster), s.planHung(), s.Lost.PlanInBackground())
 }
 
-// surplus returns the next daemon to remove, or "". It never holds a rank.
-func (s *state) surplus(f *cephv1.CephFilesystem) string {
+// nextSurplusDaemon returns the next daemon to remove, or "". It is never one that holds a rank.
+func (s *state) nextSurplusDaemon(f *cephv1.CephFilesystem) string {
 	mds := &f.Spec.MetadataServer
 	m := s.fs.MDSMap
 	spares, holders := s.byRole()
-	if len(s.IDs) <= mds.DaemonCount() || (len(spares) == 1 && slices.ContainsFunc(holders, s.Outdated)) {
+	if len(s.IDs) <= mds.DaemonCount() {
 		return ""
 	}
+	if len(spares) == 1 && slices.ContainsFunc(holders, s.Outdated) {
+		return "" // the only standby has yet to take over a rank
+	}
 	settled := m.Serving() && len(m.In) <= int(mds.ActiveCount)
-	for _, expendable := range []func(string) bool{
+	// The least useful daemon goes first. A standby-replay daemon goes last.
+	removalOrder := []func(id string) bool{
 		func(id string) bool { return !s.mds[id].Up() && (settled || s.Problem(id) != "") },
 		func(id string) bool { return settled && s.Outdated(id) },
 		func(id string) bool { return settled && s.mds[id].State == fs.Standby },
 		func(string) bool { return settled },
-	} {
+	}
+	for _, expendable := range removalOrder {
 		for _, id := range slices.Backward(spares) {
 			if dep := s.Deployments[id]; dep != nil && !kube.Skipped(dep) && expendable(id) {
 				return id
@@ -187,7 +197,7 @@ func (s *state) planLeftovers() kit.Plan {
 	return p
 }
 
-func (s *state) option(id, name string) string {
+func (s *state) mdsOption(id, name string) string {
 	for _, o := range s.pools.Config {
 		if o.Name == name && o.Who() == "mds."+id {
 			return o.Value
@@ -203,7 +213,7 @@ func (s *state) dropAdoptedCacheLimit(f *cephv1.CephFilesystem, id string) []kit
 	container := s.Deployments[id].Spec.Template.Spec.Containers[0]
 	for _, factors := range []cephv1.MetadataServerSpec{f.Spec.MetadataServer, {}} {
 		factors.Resources = container.Resources
-		if !slices.Contains(container.Args, joinFlag(f)) && s.option(id, name) == fmt.Sprint(factors.CacheMemoryLimit()) {
+		if !slices.Contains(container.Args, joinFlag(f)) && s.mdsOption(id, name) == fmt.Sprint(factors.CacheMemoryLimit()) {
 			return []kit.Action{config.Remove("mds."+id, name)}
 		}
 	}
@@ -257,7 +267,8 @@ func (s *state) notReady(f *cephv1.CephFilesystem, ranks int) *kit.Wait {
 func rankProblems(m fs.MDSMap, ranks int) (problems []string) {
 	for rank := range max(ranks, len(m.In)) {
 		var problem string
-		switch d, held := m.Rank(rank); {
+		d, held := m.Rank(rank)
+		switch {
 		case slices.Contains(m.Damaged, rank):
 			problem = "is damaged"
 		case !held:

@@ -95,7 +95,7 @@ func TestGroupTeardownDecisions(t *testing.T) {
 			c := &groupController{access.Reader{Live: f.Reader(live, f.Volume, f.profile)}}
 			switch f.Ask {
 			case "Confirm":
-				return decisiontest.Wait(c.Confirm(t.Context(), f.Object, cluster, groupUnused(f.places(f.Object))))
+				return decisiontest.Wait(c.Confirm(t.Context(), f.Object, cluster, groupUnused(f.exclusivePlaces(f.Object))))
 			case "ConfirmAnother":
 				return decisiontest.Wait(c.Confirm(t.Context(), f.Object, cluster, sameMap(0)))
 			case "RemoveObject":
@@ -104,7 +104,7 @@ func TestGroupTeardownDecisions(t *testing.T) {
 			if err := c.readContents(t.Context(), f.Object, cluster, &f.groupState); err != nil {
 				return decisiontest.Wait(nil, err)
 			}
-			return fmt.Sprint(decisiontest.Plan(c.Teardown(f.Object, cluster, f.groupState)), "; checks ", len(f.places(f.Object)), " places")
+			return fmt.Sprint(decisiontest.Plan(c.Teardown(f.Object, cluster, f.groupState)), "; checks ", len(f.exclusivePlaces(f.Object)), " places")
 		},
 	})
 }

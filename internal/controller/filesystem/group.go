@@ -85,10 +85,10 @@ type groupState struct {
 	poolNames fs.FS
 	records   record.Keys
 	record    groupSettings
-	// twin is the oldest other object for the same group, and sharedID is true if another object has
+	// twin is the oldest other object for the same group, and sharesClusterID is true if another object has
 	// the same clusterID. Objects that are being deleted do not count.
-	twin     *group
-	sharedID bool
+	twin            *group
+	sharesClusterID bool
 	// imported is read only in an external cluster.
 	imported clientprofile.Secrets
 	groupContents
@@ -113,7 +113,10 @@ func (c *groupController) Observe(ctx context.Context, g *group, cluster access.
 	}
 	if cluster.External() {
 		s.imported, err = c.reader.SecretNames(ctx, cluster)
-		if err == nil && deleting(g) {
+		if err != nil {
+			return s, err
+		}
+		if deleting(g) {
 			err = c.readContents(ctx, g, cluster, &s)
 		}
 		return s, err
@@ -136,7 +139,7 @@ func (c *groupController) Observe(ctx context.Context, g *group, cluster access.
 		s.poolNames = list[i]
 		s.fs = &current
 	}
-	if s.fs != nil && s.fs.MDSMap.Serving() && !reserved(g) {
+	if s.fs != nil && s.fs.MDSMap.Serving() && !hasReservedName(g) {
 		if s.info, err = groupOf(g).Info(ctx, cluster.Ceph); err != nil {
 			return s, err
 		}
@@ -161,19 +164,29 @@ func (c *groupController) readObjects(ctx context.Context, g *group, s *groupSta
 		return err
 	}
 	groups, err := kube.List(ctx, from, &cephv1.CephFilesystemSubVolumeGroupList{}, client.InNamespace(g.Namespace), client.UnsafeDisableDeepCopy)
+	if err != nil {
+		return err
+	}
 	for i := range groups.Items {
-		if other := &groups.Items[i]; other.Name != g.Name && !deleting(other) {
-			s.sharedID = s.sharedID || other.ClusterID() == g.ClusterID()
-			if groupOf(other) == groupOf(g) && (s.twin == nil || older(other, s.twin)) {
-				s.twin = other
-			}
+		other := &groups.Items[i]
+		if other.Name == g.Name || deleting(other) {
+			continue
+		}
+		if other.ClusterID() == g.ClusterID() {
+			s.sharesClusterID = true
+		}
+		if groupOf(other) != groupOf(g) {
+			continue
+		}
+		if s.twin == nil || older(other, s.twin) {
+			s.twin = other
 		}
 	}
-	return err
+	return nil
 }
 
-// reserved reports whether the name is that of a directory of the volumes module.
-func reserved(g *group) bool {
+// hasReservedName reports whether the name is that of a directory of the volumes module.
+func hasReservedName(g *group) bool {
 	return slices.Contains([]string{"_nogroup", "_index", "_legacy", "_deleting"}, g.GroupName())
 }
 
@@ -210,11 +223,17 @@ func validateIdentity(g *group) error {
 	return nil
 }
 
-// foreignProfile reports whether the clusterID is taken by something other than this group.
-func (s *groupState) foreignProfile(g *group) bool {
-	p := s.profile
-	return g.ClusterID() == g.Namespace ||
-		(p != nil && (p.Spec.CephConnectionRef.Name != g.Namespace || p.Spec.CephFs == nil || p.Spec.CephFs.SubVolumeGroup != g.GroupName()))
+// clusterIDTaken reports whether the clusterID is taken by something other than this group.
+func (s *groupState) clusterIDTaken(g *group) bool {
+	if g.ClusterID() == g.Namespace {
+		return true // that is the name of the cluster's default profile
+	}
+	if s.profile == nil {
+		return false
+	}
+	spec := s.profile.Spec
+	leadsToGroup := spec.CephConnectionRef.Name == g.Namespace && spec.CephFs != nil && spec.CephFs.SubVolumeGroup == g.GroupName()
+	return !leadsToGroup
 }
 
 func journalNamespace(g *group) string {
@@ -222,8 +241,8 @@ func journalNamespace(g *group) string {
 }
 
 func (s *groupState) validate(g *group) error {
-	switch t := s.twin; {
-	case reserved(g):
+	switch {
+	case hasReservedName(g):
 		return kit.Terminal("spec.name", "%s is reserved by Ceph", g.GroupName())
 	case quota(g) < 0:
 		return kit.Terminal("spec.quota", "it is negative; use a size such as 100Gi, or remove it for no limit")
@@ -231,12 +250,12 @@ func (s *groupState) validate(g *group) error {
 		return kit.Terminal("spec.pinning", "set at most one of export, distributed and random")
 	case len(validation.IsDNS1123Subdomain(g.ClusterID())) > 0:
 		return kit.Terminal("spec.clusterID", "must consist of lowercase letters, digits and inner dashes, because it names a ClientProfile")
-	case s.foreignProfile(g):
+	case s.clusterIDTaken(g):
 		return kit.Terminal("spec.clusterID", "ClientProfile %s is used for something else", g.ClusterID())
 	case s.profile != nil && cmp.Or(ptr.Deref(s.profile.Spec.CephFs.RadosNamespace, ""), "csi") != journalNamespace(g):
 		return kit.Terminal("spec.csiMetadataRadosNamespace", "cannot differ from that of ClientProfile %s: the driver would lose its volumes", g.ClusterID())
-	case t != nil && older(t, g) && !refusal.SameGroupSettings(t, g):
-		return kit.Terminal("spec.name", "group %s is already defined, with other settings, by %s", g.GroupName(), kit.Name(t))
+	case s.twin != nil && older(s.twin, g) && !refusal.SameGroupSettings(s.twin, g):
+		return kit.Terminal("spec.name", "group %s is already defined, with other settings, by %s", g.GroupName(), kit.Name(s.twin))
 	}
 	return nil
 }
@@ -249,9 +268,13 @@ func notServing(g *group) *kit.Wait {
 
 func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) kit.Plan {
 	ref := clientprofile.Of(clientprofile.WithDefaults(cluster.Object, cluster.Settings.KernelMountOptions), cluster.List, c.reader.Operator.Namespace)
-	switch err := cmp.Or(validateIdentity(g), s.validate(g)); {
-	case err != nil:
+	if err := validateIdentity(g); err != nil {
 		return child.Invalid(err)
+	}
+	if err := s.validate(g); err != nil {
+		return child.Invalid(err)
+	}
+	switch {
 	case cluster.External():
 		updated := g.DeepCopy()
 		updated.Status.Info = map[string]string{infoClusterID: g.ClusterID(), infoName: g.GroupName()}
@@ -309,15 +332,17 @@ func (s *groupState) planSettings(g *group) (p kit.Plan) {
 	at := groupOf(g)
 	have := *s.info
 	next := groupSettings{Created: have.Created, Pin: pins(g)[0], Quota: g.Spec.Quota != nil, DataPool: g.Spec.DataPoolName != ""}
-	switch want := quota(g); {
-	case want == have.Quota || (!next.Quota && !s.record.Quota):
-	case want > 0 && int64(want) < have.Used:
-		p = child.Invalid(kit.Terminal("spec.quota", "%d bytes is less than the %s in use", want, pools.Size(have.Used)))
-		next.Quota = s.record.Quota
-	default:
-		p.Do = append(p.Do, child.Refusable{Change: at.SetQuota(want), Errno: syscall.EINVAL, Hint: "check spec.quota"})
+	managesQuota := next.Quota || s.record.Quota
+	if want := quota(g); managesQuota && want != have.Quota {
+		if want > 0 && int64(want) < have.Used {
+			p = child.Invalid(kit.Terminal("spec.quota", "%d bytes is less than the %s in use", want, pools.Size(have.Used)))
+			next.Quota = s.record.Quota
+		} else {
+			p.Do = append(p.Do, child.Refusable{Change: at.SetQuota(want), Errno: syscall.EINVAL, Hint: "check spec.quota"})
+		}
 	}
-	if want := cmp.Or(g.Spec.DataPoolName, s.poolNames.DataPools[0]); want != have.DataPool && (next.DataPool || s.record.DataPool) {
+	managesDataPool := next.DataPool || s.record.DataPool
+	if want := cmp.Or(g.Spec.DataPoolName, s.poolNames.DataPools[0]); managesDataPool && want != have.DataPool {
 		p.Do = append(p.Do, at.SetDataPool(want, have))
 	}
 	if s.record.Pin != next.Pin {
@@ -328,8 +353,10 @@ func (s *groupState) planSettings(g *group) (p kit.Plan) {
 			Hint:   "check spec.pinning." + pinType + "; mds_export_ephemeral_random_max limits random pins",
 		})
 		unpinned := map[string]string{"export": "-1", "distributed": "0", "random": "0"}
-		if old, _, _ := strings.Cut(cmp.Or(s.record.Pin, g.Status.Info[infoPinning]), "="); old != pinType && unpinned[old] != "" {
-			p.Do = append(p.Do, at.Pin(old, unpinned[old]))
+		oldPin := cmp.Or(s.record.Pin, g.Status.Info[infoPinning])
+		oldType, _, _ := strings.Cut(oldPin, "=")
+		if oldType != pinType && unpinned[oldType] != "" {
+			p.Do = append(p.Do, at.Pin(oldType, unpinned[oldType]))
 		}
 	}
 	p.Do = append(p.Do, recordOf(g).Update(s.records, next)...)

@@ -28,7 +28,7 @@ type groupContents struct {
 }
 
 func (c *groupController) readContents(ctx context.Context, g *group, cluster access.Cluster, s *groupState) (err error) {
-	s.consumers, err = child.Consumers(c.reader, cluster).Find(ctx, s.places(g)...)
+	s.consumers, err = child.Consumers(c.reader, cluster).Find(ctx, s.exclusivePlaces(g)...)
 	if err != nil {
 		return err
 	}
@@ -56,11 +56,11 @@ func (c *groupController) readContents(ctx context.Context, g *group, cluster ac
 
 // removesProfile reports whether the ClientProfile belongs to this object alone.
 func (s *groupState) removesProfile() bool {
-	return s.profile != nil && s.profile.Spec.Rbd == nil && !s.sharedID
+	return s.profile != nil && s.profile.Spec.Rbd == nil && !s.sharesClusterID
 }
 
-// places returns what only this object provides.
-func (s *groupState) places(g *group) (places []consumers.Place) {
+// exclusivePlaces returns the group and the profile, unless another object provides them too.
+func (s *groupState) exclusivePlaces(g *group) (places []consumers.Place) {
 	if s.twin == nil {
 		places = append(places, consumers.Group(g.Spec.FilesystemName, g.GroupName()))
 	}
@@ -74,7 +74,7 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 	if err := validateIdentity(g); err != nil {
 		return kit.Plan{Err: err}
 	}
-	if s.foreignProfile(g) {
+	if s.clusterIDTaken(g) {
 		return kit.Plan{}
 	}
 	parentPreserved := s.parent != nil && deleting(s.parent) && s.parent.PreservedOnDelete()
@@ -91,7 +91,7 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 	if p.Wait != nil {
 		return p
 	}
-	ifUnused := func(a kit.Action) kit.Action { return kit.Confirmed{Check: groupUnused(s.places(g)), Then: a} }
+	ifUnused := func(a kit.Action) kit.Action { return kit.Confirmed{Check: groupUnused(s.exclusivePlaces(g)), Then: a} }
 	if !leavesCephAlone {
 		if len(s.subvolumes) > 0 {
 			p.Do = []kit.Action{ifUnused(s.purge(g))}
@@ -155,8 +155,8 @@ func (o removeObject) Do(ctx context.Context, c ceph.Commander) error {
 	return nil
 }
 
-// groupUnused is the check that the object is unchanged, so still forced if it was, and that its places
-// have no consumers.
+// groupUnused is the check that the places have no consumers and that the object is unchanged. A forced
+// deletion therefore stops when its annotation is removed.
 type groupUnused []consumers.Place
 
 func (groupUnused) String() string { return "nothing uses the group" }
@@ -166,7 +166,7 @@ func (c *groupController) Confirm(ctx context.Context, g *group, cluster access.
 	if !ok {
 		return nil, fmt.Errorf("unknown check %T", check)
 	}
-	if w, err := unchanged(ctx, c.reader.Live, g, c.New()); w != nil || err != nil {
+	if w, err := confirmUnchanged(ctx, c.reader.Live, g, c.New()); w != nil || err != nil {
 		return w, err
 	}
 	found, err := child.Consumers(c.reader, cluster).Find(ctx, places...)

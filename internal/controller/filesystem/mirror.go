@@ -45,20 +45,24 @@ func DefineMirroring(r access.Reader) kit.Definition {
 	return child.Define(r, &mirroring{r}, kit.Options{
 		Name: "cephfilesystem-mirroring", Report: kit.Report{Ready: names.ConditionMirroringReady, Shared: true},
 		Watches: []kit.Watch{{Object: &corev1.Secret{}, Map: kube.OnlyApp(tokenApp, kube.ToLabel(names.FilesystemLabel)), When: kube.Changed()}},
-		Gate: func(obj kit.Object) *kit.Plan {
-			// The condition precedes the first change and outlasts the last.
-			switch f := obj.(*cephv1.CephFilesystem); {
-			case cephv1.FindCondition(f.Status.Conditions, names.ConditionMirroringReady) != nil:
-				return nil
-			case mirrored(f):
-				if _, err := parseMirroring(f); err != nil {
-					return &kit.Plan{Err: err}
-				}
-				return new(child.Record(nil, "enabling mirroring"))
-			}
-			return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMirroringReady}}}
-		},
+		Gate:    gateMirroring,
 	})
+}
+
+// gateMirroring skips a filesystem that has neither spec.mirroring nor the condition MirroringReady. The
+// condition is stored before the first change in Ceph, and removed only after the last.
+func gateMirroring(obj kit.Object) *kit.Plan {
+	f := obj.(*cephv1.CephFilesystem)
+	if cephv1.FindCondition(f.Status.Conditions, names.ConditionMirroringReady) != nil {
+		return nil
+	}
+	if !mirrored(f) {
+		return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMirroringReady}}}
+	}
+	if _, err := parseMirroring(f); err != nil {
+		return &kit.Plan{Err: err}
+	}
+	return new(child.Record(nil, "enabling mirroring"))
 }
 
 type mirroring struct{ reader access.Reader }
@@ -93,9 +97,12 @@ func (c *mirroring) Observe(ctx context.Context, f *cephv1.CephFilesystem, clust
 	s.mirror = fs.Mirror(f.Name)
 	s.desired, s.invalid = parseMirroring(f)
 	fsmap, err := fs.New(cluster.Ceph).Dump(ctx)
-	s.fs = fsmap.Find(f.Name)
-	if err != nil || s.fs == nil || s.invalid != nil {
+	if err != nil {
 		return s, err
+	}
+	s.fs = fsmap.Find(f.Name)
+	if s.fs == nil || s.invalid != nil {
+		return s, nil
 	}
 	if s.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
 		return s, err
@@ -152,7 +159,8 @@ func (s *mirrorState) readModules(ctx context.Context, f *cephv1.CephFilesystem,
 	return nil
 }
 
-// readDirectories asks the mgr if it can list the directories. During an upgrade, it may run either release.
+// readDirectories lists the mirrored directories through the mgr if its release can do that, and otherwise reads
+// them from the metadata pool. During an upgrade, the mgr may run either release.
 func (s *mirrorState) readDirectories(ctx context.Context, cluster access.Cluster) ([]string, error) {
 	accepted, _ := release.ParseLabel(cluster.Pods.CephVersion) // an unknown version has no features
 	oldest := pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion)
@@ -181,10 +189,12 @@ func (s *mirrorState) metadataPool(ctx context.Context, cluster access.Cluster) 
 }
 
 func (*mirroring) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s mirrorState) kit.Plan {
-	switch version := pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion); {
+	version := pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion)
+	hasSchedulesOrRetention := mirrored(f) && len(f.Spec.Mirroring.SnapshotSchedules)+len(f.Spec.Mirroring.SnapshotRetention) > 0
+	switch {
 	case s.invalid != nil:
 		return kit.Plan{Err: s.invalid}
-	case mirrored(f) && len(f.Spec.Mirroring.SnapshotSchedules)+len(f.Spec.Mirroring.SnapshotRetention) > 0 && !version.Has(release.ScheduleUnits):
+	case hasSchedulesOrRetention && !version.Has(release.ScheduleUnits):
 		return kit.Plan{Wait: kit.NeedsCeph("spec.mirroring: a snapshot schedule or retention", "18.2.5")}
 	case !mirrored(f) && s.record.ID == 0:
 		return clearMirrorStatus(f)
@@ -195,9 +205,10 @@ func (*mirroring) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s mirro
 	if len(s.desired.with(s.record).Schedules) > 0 {
 		needed = append(needed, fs.ScheduleModule)
 	}
-	switch p := child.RequireModules(cluster.Object, s.modules, needed...); {
-	case p.Wait != nil:
+	if p := child.RequireModules(cluster.Object, s.modules, needed...); p.Wait != nil {
 		return p
+	}
+	switch {
 	case s.moduleErr != nil:
 		return kit.Plan{Wait: child.ModuleFailed(s.moduleErr)}
 	case mirrored(f) && s.fs.Mirror == nil:
@@ -212,7 +223,10 @@ func (*mirroring) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s mirro
 
 // Teardown keeps mirroring while the deletion is blocked. The filesystem's controller removes the rest.
 func (c *mirroring) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s mirrorState) kit.Plan {
-	if s.invalid == nil && (s.fs == nil || s.fs.MDSMap.Offline() || (mirrored(f) && s.record.ID == 0)) {
+	notRunning := s.fs == nil || s.fs.MDSMap.Offline()
+	notYetEnabled := mirrored(f) && s.record.ID == 0
+	nothingToKeep := notRunning || notYetEnabled
+	if s.invalid == nil && nothingToKeep {
 		return kit.Plan{Wait: waiting(ReasonOffline, "filesystem %s is being deleted", f.Name)}
 	}
 	return c.Plan(f, cluster, s)
@@ -239,18 +253,20 @@ func (s *mirrorState) planChanges(f *cephv1.CephFilesystem) kit.Plan {
 
 func (s *mirrorState) planDisable(f *cephv1.CephFilesystem) kit.Plan {
 	p := s.planChanges(f)
-	switch remaining := peerNames(s.fs); {
-	case len(p.Do) > 0 || p.Wait != nil:
+	if len(p.Do) > 0 || p.Wait != nil {
 		return p
-	case len(remaining) > 0:
+	}
+	if remaining := peerNames(s.fs); len(remaining) > 0 {
 		return kit.Plan{Wait: child.Blocked(ReasonManualPeers, "spec.mirroring.enabled: disabling would drop peers that were added by hand: "+kit.Few(remaining),
 			"remove them with `ceph fs snapshot mirror peer_remove`")}
-	case s.fs.Mirror != nil:
+	}
+	if s.fs.Mirror != nil {
 		p.Do = append(p.Do, s.mirror.Disable())
 	}
 	p.Delete = []kit.Object{tokenSecret(f)}
 	p.IfUnchanged = []kit.Object{f}
-	p.Do = append(append(p.Do, auth.Remove(tokenUser(f).Entity)), mirrorRecord.Of(f.Name).RemoveAll(s.records)...)
+	p.Do = append(p.Do, auth.Remove(tokenUser(f).Entity))
+	p.Do = append(p.Do, mirrorRecord.Of(f.Name).RemoveAll(s.records)...)
 	return p
 }
 
@@ -277,11 +293,12 @@ func (s *mirrorState) planSchedules() (p kit.Plan) {
 			p.Do = append(p.Do, have.Remove())
 		}
 	}
-	minutes := slices.ContainsFunc(s.options, func(o config.Option) bool { return o.Name == fs.MinutesOption })
+	minutesAllowed := slices.ContainsFunc(s.options, func(o config.Option) bool { return o.Name == fs.MinutesOption })
 	for i, want := range s.desired.Schedules {
 		field := fmt.Sprintf("spec.mirroring.snapshotSchedules[%d]", i)
-		switch j := slices.IndexFunc(s.schedules, func(have fs.ScheduleStatus) bool { return want.Matches(have.Schedule) }); {
-		case strings.HasSuffix(want.Interval, "m") && !minutes:
+		j := slices.IndexFunc(s.schedules, func(have fs.ScheduleStatus) bool { return want.Matches(have.Schedule) })
+		switch {
+		case strings.HasSuffix(want.Interval, "m") && !minutesAllowed:
 			p.Do = append(p.Do, config.Set("mgr", fs.MinutesOption, "true", false))
 		case j < 0:
 			p.Do = append(p.Do, child.Refusable{Change: want.Add(), Hint: "check " + field})
@@ -314,6 +331,7 @@ func (s *mirrorState) planRetention(next *mirrorSettings) (p kit.Plan) {
 		case !scheduled && !ours:
 			delete(next.Retention, dir)
 		case !scheduled || maps.Equal(have, want):
+			continue
 		case len(have) == 0:
 			p.Do = append(p.Do, want.Add(string(s.mirror), dir))
 		case ours:

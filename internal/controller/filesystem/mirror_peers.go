@@ -1,7 +1,6 @@
 package filesystem
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -58,9 +57,13 @@ type declaredPeer struct {
 	missing bool
 }
 
+// peersOf returns the peers in the FS map by UUID.
 func peersOf(f *fs.Filesystem) map[string]fs.Peer {
 	all := map[string]fs.Peer{}
-	for uuid, p := range cmp.Or(f.Mirror, &fs.MirrorInfo{}).Peers {
+	if f.Mirror == nil {
+		return all
+	}
+	for uuid, p := range f.Mirror.Peers {
 		all[uuid] = p.Remote
 	}
 	return all
@@ -150,9 +153,8 @@ func (s *mirrorState) planToken(f *cephv1.CephFilesystem, cluster access.Cluster
 // planPeers plans the peers, and sets those of next. No peer is removed while a declared one is unusable,
 // so that a mistake never ends the mirroring.
 func (s *mirrorState) planPeers(f *cephv1.CephFilesystem, next *mirrorSettings) (p kit.Plan) {
-	have := peersOf(s.fs)
 	uuids := map[fs.Peer]string{}
-	for uuid, peer := range have {
+	for uuid, peer := range peersOf(s.fs) {
 		uuids[peer] = uuid
 	}
 	for i, d := range s.declared {
@@ -178,29 +180,39 @@ func (s *mirrorState) planPeers(f *cephv1.CephFilesystem, next *mirrorSettings) 
 	if p.Wait != nil {
 		next.Peers = mergeLists(next.Peers, s.record.Peers)
 	}
-	var removals []kit.Action
+	p.Do = append(s.planPeerRemovals(f, next.Peers), p.Do...)
+	return p
+}
+
+// planPeerRemovals removes the peers that came from the spec and are not in keep.
+func (s *mirrorState) planPeerRemovals(f *cephv1.CephFilesystem, keep []fs.Peer) (removals []kit.Action) {
+	have := peersOf(s.fs)
 	for _, uuid := range slices.Sorted(maps.Keys(have)) {
-		switch peer := have[uuid]; {
-		case !slices.Contains(s.record.Peers, peer) || slices.Contains(next.Peers, peer):
-		case s.unreachable[s.connections[uuid].MonHost] || s.connections[uuid].Key.IsZero():
+		peer := have[uuid]
+		addedByHand := !slices.Contains(s.record.Peers, peer)
+		if addedByHand || slices.Contains(keep, peer) {
+			continue
+		}
+		connection := s.connections[uuid]
+		if s.unreachable[connection.MonHost] || connection.Key.IsZero() {
 			removals = append(removals, s.mirror.RemoveConnection(uuid),
 				kit.WithEvent{Then: s.mirror.ForgetPeer(uuid), Event: kit.Event{Warning: true, Reason: ReasonPeerUnreachable,
 					Message: fmt.Sprintf("removed the unreachable peer %s; remove the attribute ceph.mirror.info from its root directory before pairing it differently",
 						peer)}})
-		default:
+		} else {
 			removals = append(removals, child.Refusable{
 				Change: s.mirror.RemovePeer(uuid),
 				Hint:   "if the peer no longer accepts the token, run `ceph fs mirror peer_remove " + f.Name + " " + uuid + "`",
 			})
 		}
 	}
-	p.Do = append(removals, p.Do...)
-	return p
+	return removals
 }
 
 // planPeer adds or updates one peer. uuid is empty if it does not exist.
 func (s *mirrorState) planPeer(field, uuid string, t fs.Token) (p kit.Plan) {
-	switch stored := s.connections[uuid]; {
+	stored := s.connections[uuid]
+	switch {
 	case s.unreachable[t.MonHost]:
 		p.Wait = child.Blocked(ReasonPeerUnreachable, fmt.Sprintf("%s: no mon of %s accepts connections at %.200s", field, t.Peer(), t.MonHost),
 			"check the peer's mons, and the route from the operator's pod")

@@ -70,16 +70,19 @@ func (s *state) validatePools(f *cephv1.CephFilesystem, desired []pools.Desired)
 	for i, d := range desired {
 		have, exists := s.pools.Pool(d.Name)
 		objects, _ := s.pools.Stored(have.ID)
+		mustBeReplicated := i < 2 && s.fs == nil // the metadata pool and the first data pool of a new filesystem
+		taggedForCephFS := len(have.Applications[fs.Application]) > 0
+		mayBeReattached := s.fs != nil && taggedForCephFS
 		switch {
 		case fields[d.Name] != "":
 			return kit.Terminal(d.Field+".name", "pool %s is already defined by %s", d.Name, fields[d.Name])
-		case exists && s.attached(have):
-		case i < 2 && d.Spec.IsErasureCoded() && s.fs == nil:
+		case exists && s.attached(have): // Ceph has accepted it
+		case mustBeReplicated && d.Spec.IsErasureCoded():
 			return kit.Terminal(d.Field+".erasureCoded",
 				"the metadata pool and the first data pool must be replicated; add an erasure coded pool as a further data pool")
 		case exists && otherUser(f, have) != "":
 			return kit.Terminal(d.Field+".name", "pool %s belongs to %s", d.Name, otherUser(f, have))
-		case exists && objects > 0 && (s.fs == nil || len(have.Applications[fs.Application]) == 0):
+		case exists && objects > 0 && !mayBeReattached:
 			return kit.Terminal(d.Field+".name", "pool %s already holds data; choose another name, or recover its filesystem with `ceph fs new --recover`", d.Name)
 		}
 		fields[d.Name] = d.Field
@@ -101,12 +104,18 @@ func (s *state) validateEdit(f *cephv1.CephFilesystem, desired []pools.Desired) 
 	if name := s.poolName(s.fs.MDSMap.DataPools[0]); hashes[name] == "" {
 		return kit.Terminal("spec.dataPools", "the default data pool %s cannot be removed or renamed; check the names and spec.preservePoolNames", name)
 	}
+	// An entry without a name is named after its position, so moving it would apply its settings to another pool.
 	for i, d := range desired[1:] {
-		if f.Spec.DataPools[i].Name != "" || s.record.DataPools[s.pools.Pools[d.Name].ID] == hashes[d.Name] {
+		hasName := f.Spec.DataPools[i].Name != ""
+		settingsUnchanged := s.record.DataPools[s.pools.Pools[d.Name].ID] == hashes[d.Name]
+		if hasName || settingsUnchanged {
 			continue
 		}
 		for _, id := range s.fs.MDSMap.DataPools {
-			if was := s.poolName(id); s.record.DataPools[id] == hashes[d.Name] && hashes[was] != hashes[d.Name] {
+			was := s.poolName(id)
+			hadTheseSettings := s.record.DataPools[id] == hashes[d.Name]
+			keepsTheseSettings := hashes[was] == hashes[d.Name]
+			if hadTheseSettings && !keepsTheseSettings {
 				return kit.Terminal(d.Field+".name", "this entry described pool %s, but its position now makes it %s; name the pools before reordering or removing them",
 					was, d.Name)
 			}
@@ -127,7 +136,10 @@ func (s *state) planCreation(f *cephv1.CephFilesystem) kit.Plan {
 	if desired == nil {
 		return child.Invalid(kit.Terminal("spec.dataPools", "is empty, which requires that filesystem %s exists in Ceph", f.Name))
 	}
-	if err := cmp.Or(s.validatePools(f, desired), validateServer(f)); err != nil {
+	if err := s.validatePools(f, desired); err != nil {
+		return child.Invalid(err)
+	}
+	if err := validateServer(f); err != nil {
 		return child.Invalid(err)
 	}
 	p := s.pools.Plan(desired...)
@@ -173,10 +185,11 @@ func (s *state) planPools(f *cephv1.CephFilesystem, settled bool) kit.Plan {
 		p.Do = append(p.Do, child.Refusable{Change: fs.AddDataPool(f.Name, d.Name), Errno: syscall.EINVAL, Hint: "check " + d.Field})
 	}
 	for _, id := range s.fs.MDSMap.DataPools {
-		if s.record.DataPools[id] == "" || managed[id] != "" {
+		removedFromSpec := s.record.DataPools[id] != "" && managed[id] == ""
+		if !removedFromSpec {
 			continue
 		}
-		managed[id] = s.record.DataPools[id]
+		managed[id] = s.record.DataPools[id] // it stays in the record until it is detached
 		if settled {
 			name := s.poolName(id)
 			p.Do = append(p.Do, kit.Confirmed{Check: dataPoolUnused(name), Then: kit.WithEvent{
@@ -216,12 +229,15 @@ func (c *controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem
 	}
 	if empty {
 		// Empty files and directories have no objects, but their layouts still point to the pool.
-		switch path, err := fs.FindLayout(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name, name); {
+		path, err := fs.FindLayout(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name, name)
+		switch {
 		case errors.Is(err, fs.ErrTooLarge):
 			why = "there are too many files to check their layouts"
 			hint = fmt.Sprintf("if no layout names the pool, run `ceph fs rm_data_pool %s %s`", f.Name, name)
-		case err != nil || path == "":
+		case err != nil:
 			return nil, err
+		case path == "":
+			return nil, nil // nothing uses the pool
 		default:
 			why = "the layout of " + path + " uses it"
 		}
@@ -233,5 +249,8 @@ func (c *controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem
 
 func poolIsEmpty(ctx context.Context, cluster access.Cluster, name string) (bool, error) {
 	objects, err := cluster.Objects.ListObjects(ctx, name, 1, func(string) bool { return false })
-	return err == nil && len(objects) == 0, err
+	if err != nil {
+		return false, err
+	}
+	return len(objects) == 0, nil
 }

@@ -26,6 +26,7 @@ const hintPreserve = "set spec.preserveFilesystemOnDelete to keep the data in Ce
 // fileObject matches the names of the RADOS objects of files: "<inode>.<block>".
 var fileObject = regexp.MustCompile(`^[0-9a-f]+\.[0-9a-f]{8,}$`)
 
+// observeDeletion sets s.blocker and, once the filesystem is gone from Ceph, s.disposablePools.
 func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) {
 	if s.fs != nil {
 		s.blocker = c.deletionBlocker(ctx, f, cluster)
@@ -46,8 +47,9 @@ func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesyst
 		if otherUser(f, have) != "" || hasConsumers {
 			continue
 		}
-		// Other pools are those of a failed creation, or of a filesystem that awaits recovery.
-		disposable := !exists || s.emptied(f, have)
+		// A pool that was not found empty with its filesystem is left from a failed creation, or belongs to a
+		// filesystem that awaits recovery. It is deleted only if it has no objects.
+		disposable := !exists || s.wasFoundEmpty(f, have)
 		if !disposable {
 			disposable, err = poolIsEmpty(ctx, cluster, name)
 			if err != nil {
@@ -57,13 +59,13 @@ func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesyst
 			}
 		}
 		if disposable {
-			s.disposable = append(s.disposable, name)
+			s.disposablePools = append(s.disposablePools, name)
 		}
 	}
 }
 
-// emptied reports whether p belonged to the filesystem when that was found empty and removed.
-func (s *state) emptied(f *cephv1.CephFilesystem, p pool.Detail) bool {
+// wasFoundEmpty reports whether p belonged to the filesystem when the deletion of f found the filesystem empty.
+func (s *state) wasFoundEmpty(f *cephv1.CephFilesystem, p pool.Detail) bool {
 	id, ok := s.record.Emptied[p.Name]
 	return ok && id == p.ID && s.record.EmptiedFor == f.UID
 }
@@ -116,6 +118,7 @@ func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.C
 	return err
 }
 
+// findData adds the filesystem's subvolumes, snapshots and files to found or, if it has none, other objects in its data pools.
 func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *kit.Blockers) error {
 	if m.NeverServed() {
 		return findObjects(ctx, f, cluster, found, func(string) bool { return false })
@@ -164,7 +167,7 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 			return s.planStop(f)
 		}
 	}
-	s.IDs = nil
+	s.IDs = nil // no daemon is desired any more
 	p := s.planLeftovers()
 	for _, id := range slices.Sorted(maps.Keys(s.Deployments)) {
 		p.Do = append(p.Do, s.dropAdoptedCacheLimit(f, id)...)
@@ -179,7 +182,7 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 
 // planWhileBlocked keeps the daemons running while the deletion is blocked.
 func (s *state) planWhileBlocked(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
-	// The removal was interrupted. Its consumers need the filesystem, and so does the check for data.
+	// An interrupted removal has left the filesystem offline. Consumers need it online, and so does the check for data.
 	if s.mustRejoin() {
 		if !f.PreservedOnDelete() || s.blocker.Reason == kit.ReasonHasDependents {
 			return rejoin(f)
@@ -214,11 +217,12 @@ func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
 	return kit.Plan{Do: append(filesystemRecord.Of(f.Name).Update(s.records, next), kit.IfStillPlanned(stop))}
 }
 
+// deletePools deletes the disposable pools. Once none is left, it removes the mirroring user and the records.
 func (s *state) deletePools(f *cephv1.CephFilesystem) (do []kit.Action) {
-	for _, name := range s.disposable {
+	for _, name := range s.disposablePools {
 		for _, action := range s.pools.Delete(name) {
 			if have, exists := s.pools.Pool(name); exists {
-				action = kit.Confirmed{Check: poolDisposable{name, have.ID, s.emptied(f, have)}, Then: action}
+				action = kit.Confirmed{Check: poolDisposable{Name: name, ID: have.ID, Emptied: s.wasFoundEmpty(f, have)}, Then: action}
 			}
 			do = append(do, action)
 		}

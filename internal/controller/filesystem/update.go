@@ -31,7 +31,7 @@ import (
 func (c *controller) observeRollout(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) error {
 	spares, holders := s.byRole()
 	s.IDs = slices.Concat(spares, holders)
-	s.Note = s.note
+	s.Note = s.describeUpdate
 	if err := s.ObserveRollout(ctx, c.reader, cluster); err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (c *controller) observeRollout(ctx context.Context, f *cephv1.CephFilesyste
 		return err
 	}
 	m := s.fs.MDSMap
-	needsSuccessor := len(spares) == 0 && len(s.asked) > 0 && s.prepared() && len(m.In) == m.MaxMDS
+	needsSuccessor := len(spares) == 0 && len(s.dueForRestart) > 0 && s.mayReplaceDaemons() && len(m.In) == m.MaxMDS
 	if !needsSuccessor || len(s.IDs) != f.Spec.MetadataServer.DaemonCount() {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (c *controller) observeRollout(ctx context.Context, f *cephv1.CephFilesyste
 // observeNFS looks for an NFS server that a rollout is restarting. A rank that failed over now would wait for
 // that server's session: see awaitMDSs in package nfs.
 func (c *controller) observeNFS(ctx context.Context, f *cephv1.CephFilesystem, s *state) error {
-	if len(s.asked) == 0 {
+	if len(s.dueForRestart) == 0 {
 		return nil
 	}
 	list, err := kube.List(ctx, c.reader.Live, &appsv1.DeploymentList{}, client.InNamespace(f.Namespace), client.MatchingLabels{"app": names.NFS.App()})
@@ -70,8 +70,8 @@ func (c *controller) observeNFS(ctx context.Context, f *cephv1.CephFilesystem, s
 	return nil
 }
 
-// readVersions considers both templates and processes: an old daemon is briefly missing from the map
-// after a failover, and keeps running briefly after its template has changed.
+// readVersions sets hasOtherVersion and runsAcceptedVersion. It considers both pod templates and processes:
+// an old daemon is briefly missing from the map after a failover, and keeps running briefly after its template has changed.
 func (s *state) readVersions(ctx context.Context, cluster access.Cluster) error {
 	accepted, err := release.ParseLabel(cluster.Pods.CephVersion)
 	if err != nil {
@@ -79,25 +79,26 @@ func (s *state) readVersions(ctx context.Context, cluster access.Cluster) error 
 	}
 	lines, err := fs.New(cluster.Ceph).Versions(ctx)
 	for id, dep := range s.Deployments {
-		s.otherVersion = s.otherVersion || !rollout.VersionOf(dep).Same(accepted)
+		s.hasOtherVersion = s.hasOtherVersion || !rollout.VersionOf(dep).Same(accepted)
 		if running, err := release.Parse(lines[id]); err == nil && s.mds[id].Up() {
-			s.otherVersion = s.otherVersion || !running.Same(accepted)
-			s.acceptedVersion = s.acceptedVersion || running.Same(accepted)
+			s.hasOtherVersion = s.hasOtherVersion || !running.Same(accepted)
+			s.runsAcceptedVersion = s.runsAcceptedVersion || running.Same(accepted)
 		}
 	}
 	return err
 }
 
-// prepared reports whether daemons may be replaced. Ranks and their followers must not run different
-// Ceph versions (https://docs.ceph.com/en/latest/cephfs/upgrading/).
-func (s *state) prepared() bool {
+// mayReplaceDaemons reports whether the ranks allow an update. Ranks and their standby-replay daemons must not run
+// different Ceph versions (https://docs.ceph.com/en/latest/cephfs/upgrading/).
+func (s *state) mayReplaceDaemons() bool {
 	m := s.fs.MDSMap
-	return !s.otherVersion || m.Offline() || (m.MaxMDS == 1 && len(m.In) <= 1 && !m.StandbyReplay())
+	singleRankWithoutReplay := m.MaxMDS == 1 && len(m.In) <= 1 && !m.StandbyReplay()
+	return !s.hasOtherVersion || m.Offline() || singleRankWithoutReplay
 }
 
-// note describes the update to kubectl castellan plan.
-func (s *state) note() string {
-	if !s.prepared() {
+// describeUpdate describes the update to kubectl castellan plan.
+func (s *state) describeUpdate() string {
+	if !s.mayReplaceDaemons() {
 		return "the filesystem has one rank and no standby-replay meanwhile; that rank fails over once"
 	}
 	return "each rank fails over once, to an updated standby"
@@ -106,7 +107,7 @@ func (s *state) note() string {
 func (s *state) mayStop(id string) *kit.Wait {
 	m := s.fs.MDSMap
 	switch d := s.mds[id]; {
-	case !s.prepared():
+	case !s.mayReplaceDaemons():
 		return waiting(rollout.ReasonRestarting, "reducing the filesystem to one rank without standby-replay for the new Ceph version")
 	case d.HoldsRank():
 		return waiting(rollout.ReasonRestarting, "mds.%s holds rank %d of %s until an updated standby takes over", id, d.Rank, d.FS)
@@ -122,7 +123,10 @@ func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit
 	mds := &f.Spec.MetadataServer
 	ranks := int(mds.ActiveCount)
 	replay := mds.ActiveStandby
-	if s.otherVersion && (r.Upgrading || r.InFlight || len(s.asked) > 0 || (s.acceptedVersion && r.Wait != nil)) {
+	rolloutActive := r.Upgrading || r.InFlight || len(s.dueForRestart) > 0
+	waitingHalfway := s.runsAcceptedVersion && r.Wait != nil
+	changingVersion := s.hasOtherVersion && (rolloutActive || waitingHalfway)
+	if changingVersion {
 		ranks = 1
 		replay = false
 	}
@@ -143,7 +147,7 @@ func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit
 	if len(s.Deployments)+len(r.Apply) > 0 { // each setting takes a second, in which the first pods can start
 		p.Do = s.planRanks(f, ranks, replay, force)
 	}
-	surplus := s.surplus(f)
+	surplus := s.nextSurplusDaemon(f)
 	retiring = cmp.Or(surplus, retiring)
 	if retiring != "" {
 		if drop := s.dropAdoptedCacheLimit(f, retiring); drop != nil {
@@ -157,11 +161,15 @@ func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit
 		return p
 	}
 	p.Apply = r.Apply
-	if d, ok := s.nextFailover(f); ok && s.restartingNFS != "" {
+	d, canFailOver := s.nextFailover(f)
+	if !canFailOver {
+		return p
+	}
+	if s.restartingNFS != "" {
 		p.Wait = waiting(rollout.ReasonOrder, "rank %d fails over once the NFS server %s is back", d.Rank, s.restartingNFS)
-	} else if ok && len(p.Do) == 0 && !r.InFlight {
+	} else if len(p.Do) == 0 && !r.InFlight {
 		p.Do = append(p.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.WithEvent{
-			Then:  guarded(fs.FailMDS(d, force)),
+			Then:  withHealthWarningHint(fs.FailMDS(d, force)),
 			Event: kit.Event{Reason: ReasonFailover, Message: fmt.Sprintf("rank %d moves from mds.%s to an updated standby", d.Rank, d.Name)},
 		}})
 	}
@@ -178,7 +186,8 @@ func (s *state) planRanks(f *cephv1.CephFilesystem, ranks int, replay, force boo
 		// another version, and are missed there. Ceph before 18.2.4 lacks the setting.
 		do = append(do, child.Refusable{Change: fs.Set(f.Name, "refuse_standby_for_another_fs", true), Errno: syscall.EINVAL})
 	}
-	// announced says that the spec has replaced a setting, unless the filesystem is new or an upgrade asks for it.
+	// announced adds an event that says that the spec has replaced a setting. There is none for a new
+	// filesystem, or for a temporary value during an upgrade.
 	announced := func(change kit.Action, fromSpec bool, setting, field string) kit.Action {
 		if m.NeverServed() || !fromSpec {
 			return change
@@ -188,11 +197,12 @@ func (s *state) planRanks(f *cephv1.CephFilesystem, ranks int, replay, force boo
 	if m.MaxMDS != ranks {
 		// Warnings do not stop a healthy set of ranks from growing: too few ranks can be their cause.
 		growsHealthy := ranks > m.MaxMDS && (m.Serving() || m.NeverServed())
-		change := guarded(fs.SetRanks(f.Name, ranks, force || growsHealthy))
+		change := withHealthWarningHint(fs.SetRanks(f.Name, ranks, force || growsHealthy))
 		do = append(do, announced(change, ranks == int(f.Spec.MetadataServer.ActiveCount), "max_mds", "activeCount"))
 	}
-	// Followers are not available for new ranks, so the ranks come first.
-	if m.StandbyReplay() != replay && (!replay || ranks == 1 || len(m.In) >= ranks) {
+	// Standby-replay daemons cannot take new ranks, so standby-replay is turned on only after the ranks have grown.
+	replayMustWait := replay && ranks != 1 && len(m.In) < ranks
+	if m.StandbyReplay() != replay && !replayMustWait {
 		change := fs.Set(f.Name, "allow_standby_replay", replay)
 		do = append(do, announced(change, replay == f.Spec.MetadataServer.ActiveStandby, "allow_standby_replay", "activeStandby"))
 	}
@@ -203,8 +213,8 @@ func (s *state) planRanks(f *cephv1.CephFilesystem, ranks int, replay, force boo
 	return do
 }
 
-// guarded reports Ceph's refusal to disturb an MDS whose recovery would take long.
-func guarded(change ceph.Change) kit.Action {
+// withHealthWarningHint adds a remedy to Ceph's refusal to disturb an MDS whose recovery would take long.
+func withHealthWarningHint(change ceph.Change) kit.Action {
 	return child.Refusable{Change: change, Errno: syscall.EPERM,
 		Hint: "wait for the MDS warnings in `ceph health detail` to clear, " +
 			"or accept a longer pause by setting spec.continueUpgradeAfterChecksEvenIfNotHealthy on the CephCluster"}
@@ -219,18 +229,23 @@ func (s *state) nextFailover(f *cephv1.CephFilesystem) (fs.MDS, bool) {
 	unfit := func(id string) bool {
 		return s.Outdated(id) || s.Deployments[id] == nil || !kube.RolledOut(s.Deployments[id])
 	}
-	if !s.prepared() || !m.Serving() || m.Offline() || len(m.In) > m.MaxMDS || slices.ContainsFunc(spares, unfit) {
+	if !s.mayReplaceDaemons() || !m.Serving() || m.Offline() || len(m.In) > m.MaxMDS || slices.ContainsFunc(spares, unfit) {
 		return fs.MDS{}, false
 	}
-	for _, id := range s.asked {
-		d := s.mds[id]
-		if d.HoldsRank() && d.FS == f.Name && slices.ContainsFunc(spares, func(id string) bool {
-			if next := s.mds[id]; m.StandbyReplay() {
-				return next.FS == f.Name && next.Rank == d.Rank
+	for _, id := range s.dueForRestart {
+		holder := s.mds[id]
+		if !holder.HoldsRank() || holder.FS != f.Name {
+			continue
+		}
+		canTakeOver := func(spare string) bool {
+			next := s.mds[spare]
+			if m.StandbyReplay() {
+				return next.FS == f.Name && next.Rank == holder.Rank
 			}
-			return s.mds[id].State == fs.Standby
-		}) {
-			return d, true
+			return next.State == fs.Standby
+		}
+		if slices.ContainsFunc(spares, canTakeOver) {
+			return holder, true
 		}
 	}
 	return fs.MDS{}, false
