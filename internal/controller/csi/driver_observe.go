@@ -1,0 +1,183 @@
+package csi
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/daemons"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+)
+
+// Observe implements kit.Controller.
+func (c *driverController) Observe(ctx context.Context, d *csiv1.Driver) (driverState, error) {
+	s := driverState{opt: c.opt}
+	if !d.DeletionTimestamp.IsZero() {
+		var err error
+		if s.disown, err = observeOwners(ctx, c.client, c.files, d.Namespace); err != nil {
+			return s, err
+		}
+	}
+	for _, read := range []func(context.Context, *csiv1.Driver, *driverState) error{
+		c.observeDefaults, c.observeImages, c.observeNodes, c.observeObjects, c.observePrerequisites, c.observePods, c.observeOldPods,
+		c.observePolicies, c.observeTakeover,
+	} {
+		if err := read(ctx, d, &s); err != nil {
+			return s, err
+		}
+	}
+	return s, nil
+}
+
+// observePods diagnoses a workload that has not advanced since the last reconcile. Driver pods are
+// not cached, so they are not listed at every step of a rollout.
+func (c *driverController) observePods(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+	stuck := func(now, was *csiv1.PodCount) bool {
+		return now != nil && was != nil && *now == *was && !now.Complete()
+	}
+	var selector *metav1.LabelSelector
+	controllerStuck := stuck(countDeployment(s.deployment), d.Status.ControllerPlugin)
+	switch {
+	case controllerStuck:
+		selector = s.deployment.Spec.Selector
+		s.diagnosis = diagnose.Deployment(s.deployment, nil)
+	case stuck(countDaemonSet(s.daemonSet), d.Status.NodePlugin):
+		selector = s.daemonSet.Spec.Selector
+	case stuck(countDaemonSet(s.addons), d.Status.NodePluginAddons):
+		selector = s.addons.Spec.Selector
+	default:
+		return nil
+	}
+	list, err := kube.List(ctx, c.live, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels(selector.MatchLabels))
+	if err != nil {
+		return fmt.Errorf("listing the driver's pods: %w", err)
+	}
+	for i := 0; i < len(list.Items) && s.diagnosis == ""; i++ {
+		s.diagnosis = diagnose.Pod(&list.Items[i])
+	}
+	if controllerStuck {
+		// Its sidecars act only while they hold their leases. The cache has only the metadata of nodes.
+		s.lost, err = daemons.ObserveLostPods(ctx, access.Reader{Cache: c.live, Live: c.live}, list.Items, 0)
+	}
+	return err
+}
+
+// observeOldPods looks for the pods of a deleted DaemonSet. A registrar that stops removes its socket, even if
+// that is its successor's by then, and the node would be left without the driver.
+func (c *driverController) observeOldPods(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+	app := d.Name + "-nodeplugin"
+	if s.daemonSet != nil || len(validation.IsValidLabelValue(app)) > 0 { // Plan refuses such a name
+		return nil
+	}
+	list, err := kube.List(ctx, c.live, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels{"app": app})
+	if err != nil {
+		return fmt.Errorf("listing the driver's pods: %w", err)
+	}
+	for _, pod := range list.Items {
+		if stopping(&pod, kit.Now(ctx)) { // the new DaemonSet adopts an orphan
+			s.oldPod = pod.Name
+		}
+	}
+	return nil
+}
+
+// stopping reports whether a pod of a deleted workload is about to end. One that outlasts its grace period is on a lost node.
+func stopping(pod *corev1.Pod, now time.Time) bool {
+	if pod.DeletionTimestamp == nil {
+		return len(pod.OwnerReferences) > 0
+	}
+	return now.Before(pod.DeletionTimestamp.Add(10 * time.Second))
+}
+
+func (c *driverController) observeDefaults(ctx context.Context, _ *csiv1.Driver, s *driverState) error {
+	oc := &csiv1.OperatorConfig{}
+	found, err := kube.Get(ctx, c.client, c.opt.operatorConfig(), oc)
+	if err != nil {
+		return err
+	}
+	if found {
+		s.defaults = oc.Spec.DriverSpecDefaults
+	}
+	return nil
+}
+
+func (c *driverController) observeImages(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+	var keys []types.NamespacedName
+	if s.defaults != nil && s.defaults.ImageSet != nil {
+		keys = append(keys, types.NamespacedName{Namespace: c.opt.OperatorNamespace, Name: s.defaults.ImageSet.Name})
+	}
+	if d.Spec.ImageSet != nil {
+		keys = append(keys, types.NamespacedName{Namespace: d.Namespace, Name: d.Spec.ImageSet.Name})
+	}
+	for _, key := range keys {
+		set, found, err := c.files.Live(ctx, key)
+		if err != nil {
+			return fmt.Errorf("reading image set %s: %w", key, err)
+		}
+		if !found {
+			s.missing = append(s.missing, key.String())
+		}
+		s.images = append(s.images, set)
+	}
+	return nil
+}
+
+func (c *driverController) observeNodes(ctx context.Context, _ *csiv1.Driver, s *driverState) error {
+	nodes := &metav1.PartialObjectMetadataList{}
+	nodes.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("NodeList"))
+	if err := c.client.List(ctx, nodes); err != nil {
+		return fmt.Errorf("counting nodes: %w", err)
+	}
+	s.nodes = len(nodes.Items)
+	return nil
+}
+
+func (c *driverController) observeObjects(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+	key := func(suffix string) types.NamespacedName {
+		return types.NamespacedName{Namespace: d.Namespace, Name: d.Name + suffix}
+	}
+	from := kube.CacheFirst(c.client, c.live) // the cache lacks a former operator's workloads
+	var err error
+	if s.deployment, err = kube.Lookup[appsv1.Deployment](ctx, from, key("-ctrlplugin")); err != nil {
+		return err
+	}
+	if s.daemonSet, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin")); err != nil {
+		return err
+	}
+	if !*s.input(d).Spec.DeployCsiAddons {
+		from = c.client
+	}
+	if s.addons, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin-csi-addons")); err != nil {
+		return err
+	}
+	s.csiDriver, err = kube.Lookup[storagev1.CSIDriver](ctx, c.client, types.NamespacedName{Name: d.Name})
+	if err != nil || s.csiDriver == nil {
+		return err
+	}
+	ns, name, ok := layout.OwnerOf(s.csiDriver.Annotations)
+	if !ok || (ns == d.Namespace && name == d.Name) {
+		return nil
+	}
+	// The other Driver may be gone, and its CSIDriver left behind.
+	found, err := kube.Get(ctx, c.live, types.NamespacedName{Namespace: ns, Name: name}, &csiv1.Driver{})
+	if err != nil {
+		return err
+	}
+	if found {
+		s.otherOwner = ns + "/" + name
+	}
+	return nil
+}

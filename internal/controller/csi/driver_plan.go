@@ -1,0 +1,183 @@
+package csi
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// input puts together what layout needs.
+func (s driverState) input(d *csiv1.Driver) layout.Input {
+	in := layout.Input{
+		Name: d.Name, Namespace: d.Namespace, Owner: layout.OwnerReference(d),
+		Spec: layout.Merge(d.Spec, s.defaults), Images: layout.Overlay(s.images...), Nodes: s.nodes,
+		ServiceAccountPrefix: s.opt.ServiceAccountPrefix, OperatorImage: s.opt.OperatorImage, OperatorPullPolicy: s.opt.OperatorPullPolicy,
+	}
+	if s.controllerAccount != "" {
+		in.Spec.ControllerPlugin.ServiceAccountName = &s.controllerAccount
+		in.Spec.NodePlugin.ServiceAccountName = &s.nodeAccount
+	}
+	return in
+}
+
+// Plan implements kit.Controller.
+func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
+	status := d.DeepCopy()
+	p := kit.Plan{Status: status}
+	switch {
+	case len(s.missing) > 0:
+		return blocked(p, status, ReasonImageSetNotFound, "image set ConfigMap "+strings.Join(s.missing, " and ")+" not found", "create it, or change spec.imageSet")
+	case s.otherOwner != "":
+		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" belongs to Driver "+s.otherOwner,
+			"delete that Driver, or use another name")
+	case s.csiDriver != nil && !s.registered() && s.takeover == nil:
+		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" exists but is not owned by a Driver",
+			fmt.Sprintf(`delete the workloads that serve it, then annotate it with %s={"Namespace":%q,"Name":%q}`, layout.OwnerRefAnnotation, d.Namespace, d.Name))
+	}
+	in := s.input(d)
+	objects, err := s.build(d, &in)
+	if err != nil {
+		status.Status.Message = err.Error()
+		p.Err = err
+		return p
+	}
+	p.Wait = s.unmet(d.Namespace)
+	if p.Wait != nil {
+		s.count(&status.Status)
+		p.Phase = "Failed"
+		status.Status.Message = p.Wait.Message
+		return p
+	}
+	p.Do, p.Wait = s.planTakeover()
+	if p.Wait != nil {
+		status.Status.Message = p.Wait.Message
+		return p
+	}
+	s.keepPods(objects)
+	s.keepEgress(objects.ControllerPolicy)
+	s.keepEgress(objects.AddonsPolicy)
+	s.keepMountSettings(objects)
+	p.Apply = applied(objects)
+	if s.oldPod != "" {
+		p.Apply = slices.DeleteFunc(p.Apply, func(o kit.Object) bool { return o == objects.DaemonSet })
+		p.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "pod " + s.oldPod + " of the deleted node plugin is still stopping", For: time.Second})
+	}
+	for _, gone := range objects.Absent(in) {
+		if obj, ok := gone.(kit.Object); ok {
+			p.Delete = append(p.Delete, obj)
+		}
+	}
+	if s.strategyChanges(objects) {
+		p.Apply = p.Apply[1:] // the Deployment is applied by the next reconcile
+		p.Do = append(p.Do, recreateStrategy(s.deployment))
+	}
+	if s.attachChanges(objects) {
+		p.Do = append(p.Do, kit.Delete{Object: &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: d.Name}}}, kit.Apply{Object: objects.CSIDriver})
+	} else {
+		p.Apply = append(p.Apply, objects.CSIDriver)
+	}
+	p.Conditions = []kit.Condition{warning(objects.Warnings)}
+	s.report(&p, status)
+	return kit.Join(p, s.lost.Plan())
+}
+
+// build returns the objects; errors name the invalid field.
+func (s driverState) build(d *csiv1.Driver, in *layout.Input) (*layout.Objects, error) {
+	var err error
+	var objects *layout.Objects
+	in.VolumeCondition, err = layout.VolumeCondition(d.Annotations)
+	if err == nil {
+		objects, err = layout.Build(*in)
+	}
+	if f, ok := errors.AsType[*layout.FieldError](err); ok {
+		return nil, kit.Terminal(f.Field, "%s", f.Message)
+	}
+	return objects, err
+}
+
+// keepMountSettings keeps the fields of an existing CSIDriver that change how volumes are mounted, and
+// that no Driver field sets. ceph-csi-operator 1.0.4 leaves podInfoOnMount off.
+func (s driverState) keepMountSettings(o *layout.Objects) {
+	if s.csiDriver != nil {
+		have := s.csiDriver.Spec.DeepCopy()
+		want := &o.CSIDriver.Spec
+		want.PodInfoOnMount = cmp.Or(have.PodInfoOnMount, want.PodInfoOnMount)
+		want.SELinuxMount = cmp.Or(have.SELinuxMount, want.SELinuxMount)
+	}
+}
+
+// attachChanges reports whether the immutable attachRequired field changes, in which case the
+// CSIDriver is recreated. Mounted volumes are not affected.
+func (s driverState) attachChanges(o *layout.Objects) bool {
+	return s.csiDriver != nil && s.csiDriver.Spec.AttachRequired != nil && *s.csiDriver.Spec.AttachRequired != *o.CSIDriver.Spec.AttachRequired
+}
+
+// strategyChanges reports whether the Deployment needs a patch to switch to Recreate. The API
+// server rejects Recreate while the defaulted rollingUpdate field is set, and an apply cannot
+// remove a field it does not own.
+func (s driverState) strategyChanges(o *layout.Objects) bool {
+	return s.deployment != nil && s.deployment.Spec.Strategy.RollingUpdate != nil && o.Deployment.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType
+}
+
+// recreateStrategy sets a Deployment's strategy to Recreate.
+func recreateStrategy(d *appsv1.Deployment) kit.Patch {
+	p := kit.Edit("setting strategy Recreate on "+kit.Name(d), d, func(d *appsv1.Deployment) {
+		d.Spec.Strategy = appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType}
+	})
+	p.Unconditional = true
+	return p
+}
+
+// applied returns the objects to apply, Deployment first, excluding the CSIDriver.
+func applied(o *layout.Objects) []kit.Object {
+	list := []kit.Object{o.Deployment, o.DaemonSet}
+	if o.ControllerPolicy != nil {
+		list = append(list, o.ControllerPolicy)
+	}
+	if o.Liveness != nil {
+		list = append(list, o.Liveness)
+	}
+	if o.AddonsDaemonSet != nil {
+		list = append(list, o.AddonsDaemonSet, o.AddonsPolicy)
+	}
+	return list
+}
+
+func warning(texts []string) kit.Condition {
+	if len(texts) == 0 {
+		return kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionFalse, Reason: "NoWarnings", Message: "no warnings"}
+	}
+	return kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionTrue, Reason: "SpecHasWarnings", Message: strings.Join(texts, "; ")}
+}
+
+// blocked completes the plan of a Driver that needs user action.
+func blocked(p kit.Plan, status *csiv1.Driver, reason, message, hint string) kit.Plan {
+	p.Phase = "Failed"
+	status.Status.Message = message
+	p.Await(&kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: time.Minute})
+	return p
+}
+
+// Teardown implements kit.Controller. All objects except the CSIDriver are garbage-collected.
+func (*driverController) Teardown(d *csiv1.Driver, s driverState) kit.Plan {
+	if s.csiDriver == nil || len(s.disown) > 0 {
+		return kit.Plan{Do: s.disown}
+	}
+	ns, name, ok := layout.OwnerOf(s.csiDriver.Annotations)
+	if !ok || ns != d.Namespace || name != d.Name {
+		return kit.Plan{}
+	}
+	return kit.Plan{Delete: []kit.Object{&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: d.Name, UID: s.csiDriver.UID}}}}
+}
