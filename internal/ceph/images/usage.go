@@ -57,7 +57,8 @@ func (r Reader) Usage(ctx context.Context, pool string, pools map[int]string) ([
 			return nil, err
 		}
 		for _, image := range list {
-			if _, isMirrored := mirrored[image.ID]; !image.Trashed {
+			if !image.Trashed {
+				_, isMirrored := mirrored[image.ID]
 				all = append(all, Usage{Image: image, Mirrored: isMirrored})
 			}
 		}
@@ -70,13 +71,17 @@ func (r Reader) Usage(ctx context.Context, pool string, pools map[int]string) ([
 		group.Go(func() error {
 			u := &all[i]
 			header, err := r.optionalOmap(reading, u.Location, "rbd_header."+u.ID)
-			prefix, _, _ := decodeString(header["object_prefix"])
-			if err != nil || prefix == "" { // the image is being created or removed
+			if err != nil {
 				return err
+			}
+			prefix, _, _ := decodeString(header["object_prefix"])
+			if prefix == "" {
+				return nil // the image is being created or removed
 			}
 			u.Size = number(header["size"])
 			objectSize := uint64(1) << number(header["order"])
-			if number(header["features"])&featureObjectMap != 0 && number(header["flags"])&objectMapInvalid == 0 {
+			hasValidObjectMap := number(header["features"])&featureObjectMap != 0 && number(header["flags"])&objectMapInvalid == 0
+			if hasValidObjectMap {
 				return r.readObjectMap(reading, u, objectSize)
 			}
 			dataPool := pool
@@ -112,21 +117,22 @@ func (u *Usage) allocate(objects, objectSize uint64) { u.Used = new(min(objects*
 // readObjectMap decodes a ceph::BitVector<2>: a header of 10 bytes, the number of objects in 8, then two bits for each,
 // from the high ones down, which are zero if it does not exist.
 func (r Reader) readObjectMap(ctx context.Context, u *Usage, objectSize uint64) error {
-	const start = 18
+	const countOffset = 10
+	const start = countOffset + 8
 	raw, err := r.objects.ReadObject(ctx, u.object("rbd_object_map."+u.ID), maxObjectMap)
 	if ceph.Unreachable(err) {
 		return err
 	}
-	if len(raw) < start || number(raw[10:])/4 >= uint64(len(raw)-start) {
+	if len(raw) < start || number(raw[countOffset:])/4 >= uint64(len(raw)-start) {
 		return nil // gone, too large or damaged
 	}
-	count := number(raw[10:])
+	count := number(raw[countOffset:])
 	objects := 0
 	for i, b := range raw[start : start+(count+3)/4] {
 		if uint64(i) == count/4 {
-			b >>= 8 - 2*(count%4)
+			b >>= 8 - 2*(count%4) // drop the unused bits of the last byte
 		}
-		objects += bits.OnesCount8((b | b>>1) & 0x55)
+		objects += bits.OnesCount8((b | b>>1) & 0x55) // the pairs of bits that are not zero
 	}
 	u.allocate(uint64(objects), objectSize)
 	return nil
