@@ -108,7 +108,7 @@ func wantInTemplates(t *testing.T, w *kittest.World, word string) {
 // formerWorld has the workloads of rotatingDriver with the differences of ceph-csi-operator.
 func formerWorld(t *testing.T) *kittest.World {
 	t.Helper()
-	o, err := layout.Build(driverState{opt: Options{ServiceAccountPrefix: "release-", OperatorImage: "none"}}.input(rotatingDriver()))
+	o, err := layout.Build(driverState{opt: Options{ServiceAccountPrefix: "release-", OperatorImage: "none"}}.layoutInput(rotatingDriver()))
 	if err != nil {
 		t.Fatal(err)
 	}

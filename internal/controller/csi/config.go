@@ -131,7 +131,7 @@ func (w *configWriter) Observe(ctx context.Context, cm *corev1.ConfigMap) (confi
 	s.namespace = plan.Namespace{Profiles: profiles.Items, Connections: connections.Items, Replications: replications.Items, Drivers: len(drivers.Items)}
 	s.namespace.Frozen = withUnreadableParts(s.namespace)
 	s.mappings = len(mappings.Items)
-	s.onlyOurs = ownedOnly(cm)
+	s.onlyOurs = holdsOnlyOurFiles(cm)
 	if cm.Namespace == w.opt.OperatorNamespace {
 		if s.plugins, err = former.ReadPlugins(ctx, w.live, cm.Namespace); err != nil {
 			return s, err
@@ -143,12 +143,12 @@ func (w *configWriter) Observe(ctx context.Context, cm *corev1.ConfigMap) (confi
 
 // withUnreadableParts names the profiles whose records would be built from an object that lacks fields.
 func withUnreadableParts(ns plan.Namespace) (names []string) {
-	connections := map[string]bool{}
+	unreadableConnections := map[string]bool{}
 	for i := range ns.Connections {
-		connections[ns.Connections[i].Name] = kube.Unreadable(&ns.Connections[i])
+		unreadableConnections[ns.Connections[i].Name] = kube.Unreadable(&ns.Connections[i])
 	}
 	for i := range ns.Profiles {
-		if p := &ns.Profiles[i]; kube.Unreadable(p) || connections[p.Spec.CephConnectionRef.Name] {
+		if p := &ns.Profiles[i]; kube.Unreadable(p) || unreadableConnections[p.Spec.CephConnectionRef.Name] {
 			names = append(names, p.Name)
 		}
 	}
@@ -160,7 +160,7 @@ func withUnreadableParts(ns plan.Namespace) (names []string) {
 	return names
 }
 
-func ownedOnly(cm *corev1.ConfigMap) bool {
+func holdsOnlyOurFiles(cm *corev1.ConfigMap) bool {
 	if cm.Labels[names.OwnedLabel] != "true" || len(cm.BinaryData) > 0 {
 		return false
 	}
@@ -208,11 +208,13 @@ func (*configWriter) Plan(cm *corev1.ConfigMap, s configState) kit.Plan {
 	case unused:
 		return kit.Plan{}
 	case s.files.Exists && want.Text == s.files.Text && slices.Equal(want.Ours, s.files.Ours):
-		return kit.Plan{Do: s.plugins.Publish(want.Text, true)}
+		const imported = true // the Drivers have this file, which allows the takeover
+		return kit.Plan{Do: s.plugins.Publish(want.Text, imported)}
 	}
 	write := writeConfig{Namespace: cm.Namespace, Version: s.files.Version, Text: want.Text, Ours: want.Ours, Orphans: want.Orphans}
+	const imported = false
 	// Rook's file comes first, or a record that is removed could be imported again.
-	return kit.Plan{Do: append(s.plugins.Publish(want.Text, false), write)}
+	return kit.Plan{Do: append(s.plugins.Publish(want.Text, imported), write)}
 }
 
 func (s configState) desired() (plan.Config, error) {

@@ -49,12 +49,12 @@ type driverController struct {
 type driverState struct {
 	opt      Options
 	defaults *csiv1.DriverSpec
-	// images are the image sets, lowest precedence first; missing lists those not found.
-	images  []map[string]string
-	missing []string
-	nodes   int
-	// accounts are the names of service accounts that do not exist.
-	accounts []string
+	// imageSets are ordered by precedence, lowest first. missingImageSets names those that do not exist.
+	imageSets        []map[string]string
+	missingImageSets []string
+	nodeCount        int
+	// missingServiceAccounts are needed by the pods, but do not exist.
+	missingServiceAccounts []string
 	// controllerAccount and nodeAccount are the ServiceAccounts to use.
 	controllerAccount, nodeAccount string
 	// missingKMS is the KMS ConfigMap if it cannot be mounted.
@@ -68,8 +68,8 @@ type driverState struct {
 	addons     *appsv1.DaemonSet
 	// diagnosis explains the first pod that does not run.
 	diagnosis string
-	// lost are the controller's pods on lost nodes. They are looked for only while it is stuck.
-	lost daemons.LostPods
+	// lostPods are the controller plugin's pods on lost nodes. They are looked for only while its Deployment is stuck.
+	lostPods daemons.LostPods
 	// oldPod names a pod of a deleted node plugin DaemonSet that may still run.
 	oldPod string
 	// policies are the NetworkPolicies of the workloads.
@@ -114,8 +114,7 @@ func allDrivers(ctx context.Context, cache client.Reader, _ client.Object) []kit
 	return keys
 }
 
-// driverOfCSIDriver finds the Driver by the annotation, and Drivers of the name that
-// wait for it to be free.
+// driverOfCSIDriver maps a CSIDriver to the Drivers of its name: its owner, and any that wait for the name to be free.
 func driverOfCSIDriver(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	var keys []kit.Key
 	for _, key := range allDrivers(ctx, cache, obj) {
@@ -136,7 +135,6 @@ func driversOfConfigMap(ctx context.Context, cache client.Reader, cm *corev1.Con
 	for i := range list.Items {
 		d := &list.Items[i]
 		own := d.Namespace == cm.Namespace && d.Spec.ImageSet != nil && d.Spec.ImageSet.Name == cm.Name
-		// Which ConfigMap the OperatorConfig names is looked up by the reconcile.
 		if own || (cm.Namespace == opt.OperatorNamespace && imageSetOf(ctx, cache, opt) == cm.Name) {
 			keys = append(keys, client.ObjectKeyFromObject(d))
 		}
@@ -144,6 +142,7 @@ func driversOfConfigMap(ctx context.Context, cache client.Reader, cm *corev1.Con
 	return keys
 }
 
+// imageSetOf returns the name of the OperatorConfig's default image set, or "" if that is unset or cannot be read.
 func imageSetOf(ctx context.Context, cache client.Reader, opt Options) string {
 	oc := &csiv1.OperatorConfig{}
 	found, err := kube.Get(ctx, cache, opt.operatorConfig(), oc)

@@ -31,10 +31,19 @@ func (c *driverController) Observe(ctx context.Context, d *csiv1.Driver) (driver
 			return s, err
 		}
 	}
-	for _, read := range []func(context.Context, *csiv1.Driver, *driverState) error{
-		c.observeDefaults, c.observeImages, c.observeNodes, c.observeObjects, c.observePrerequisites, c.observePods, c.observeOldPods,
-		c.observePolicies, c.observeTakeover,
-	} {
+	// Each step may use what the earlier ones have set.
+	steps := []func(context.Context, *csiv1.Driver, *driverState) error{
+		c.observeDefaults,
+		c.observeImages, // needs the defaults
+		c.observeNodes,
+		c.observeObjects, // needs the defaults; all later steps need its workloads
+		c.observePrerequisites,
+		c.observePods,
+		c.observeOldPods,
+		c.observePolicies,
+		c.observeTakeover, // must be last
+	}
+	for _, read := range steps {
 		if err := read(ctx, d, &s); err != nil {
 			return s, err
 		}
@@ -70,13 +79,13 @@ func (c *driverController) observePods(ctx context.Context, d *csiv1.Driver, s *
 	}
 	if controllerStuck {
 		// Its sidecars act only while they hold their leases. The cache has only the metadata of nodes.
-		s.lost, err = daemons.ObserveLostPods(ctx, access.Reader{Cache: c.live, Live: c.live}, list.Items, 0)
+		s.lostPods, err = daemons.ObserveLostPods(ctx, access.Reader{Cache: c.live, Live: c.live}, list.Items, 0)
 	}
 	return err
 }
 
-// observeOldPods looks for the pods of a deleted DaemonSet. A registrar that stops removes its socket, even if
-// that is its successor's by then, and the node would be left without the driver.
+// observeOldPods looks for the pods of a deleted DaemonSet, which must end before new ones start. A stopping
+// registrar removes the socket even if a new pod has recreated it, which would leave the node without the driver.
 func (c *driverController) observeOldPods(ctx context.Context, d *csiv1.Driver, s *driverState) error {
 	app := d.Name + "-nodeplugin"
 	if s.daemonSet != nil || len(validation.IsValidLabelValue(app)) > 0 { // Plan refuses such a name
@@ -128,9 +137,9 @@ func (c *driverController) observeImages(ctx context.Context, d *csiv1.Driver, s
 			return fmt.Errorf("reading image set %s: %w", key, err)
 		}
 		if !found {
-			s.missing = append(s.missing, key.String())
+			s.missingImageSets = append(s.missingImageSets, key.String())
 		}
-		s.images = append(s.images, set)
+		s.imageSets = append(s.imageSets, set)
 	}
 	return nil
 }
@@ -141,7 +150,7 @@ func (c *driverController) observeNodes(ctx context.Context, _ *csiv1.Driver, s 
 	if err := c.client.List(ctx, nodes); err != nil {
 		return fmt.Errorf("counting nodes: %w", err)
 	}
-	s.nodes = len(nodes.Items)
+	s.nodeCount = len(nodes.Items)
 	return nil
 }
 
@@ -157,18 +166,22 @@ func (c *driverController) observeObjects(ctx context.Context, d *csiv1.Driver, 
 	if s.daemonSet, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin")); err != nil {
 		return err
 	}
-	if !*s.input(d).Spec.DeployCsiAddons {
+	if !*s.layoutInput(d).Spec.DeployCsiAddons {
 		from = c.client
 	}
 	if s.addons, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin-csi-addons")); err != nil {
 		return err
 	}
 	s.csiDriver, err = kube.Lookup[storagev1.CSIDriver](ctx, c.client, types.NamespacedName{Name: d.Name})
-	if err != nil || s.csiDriver == nil {
+	if err != nil {
 		return err
 	}
+	if s.csiDriver == nil {
+		return nil
+	}
 	ns, name, ok := layout.OwnerOf(s.csiDriver.Annotations)
-	if !ok || (ns == d.Namespace && name == d.Name) {
+	ownedByThisDriver := ns == d.Namespace && name == d.Name
+	if !ok || ownedByThisDriver {
 		return nil
 	}
 	// The other Driver may be gone, and its CSIDriver left behind.

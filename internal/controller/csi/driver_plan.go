@@ -18,11 +18,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// input puts together what layout needs.
-func (s driverState) input(d *csiv1.Driver) layout.Input {
+// layoutInput returns the input of layout.Build.
+func (s driverState) layoutInput(d *csiv1.Driver) layout.Input {
 	in := layout.Input{
 		Name: d.Name, Namespace: d.Namespace, Owner: layout.OwnerReference(d),
-		Spec: layout.Merge(d.Spec, s.defaults), Images: layout.Overlay(s.images...), Nodes: s.nodes,
+		Spec: layout.Merge(d.Spec, s.defaults), Images: layout.Overlay(s.imageSets...), Nodes: s.nodeCount,
 		ServiceAccountPrefix: s.opt.ServiceAccountPrefix, OperatorImage: s.opt.OperatorImage, OperatorPullPolicy: s.opt.OperatorPullPolicy,
 	}
 	if s.controllerAccount != "" {
@@ -37,25 +37,26 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	status := d.DeepCopy()
 	p := kit.Plan{Status: status}
 	switch {
-	case len(s.missing) > 0:
-		return blocked(p, status, ReasonImageSetNotFound, "image set ConfigMap "+strings.Join(s.missing, " and ")+" not found", "create it, or change spec.imageSet")
+	case len(s.missingImageSets) > 0:
+		message := "image set ConfigMap " + strings.Join(s.missingImageSets, " and ") + " not found"
+		return blocked(p, status, ReasonImageSetNotFound, message, "create it, or change spec.imageSet")
 	case s.otherOwner != "":
 		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" belongs to Driver "+s.otherOwner,
 			"delete that Driver, or use another name")
-	case s.csiDriver != nil && !s.registered() && s.takeover == nil:
+	case s.csiDriver != nil && !s.csiDriverHasOwner() && s.takeover == nil:
 		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" exists but is not owned by a Driver",
 			fmt.Sprintf(`delete the workloads that serve it, then annotate it with %s={"Namespace":%q,"Name":%q}`, layout.OwnerRefAnnotation, d.Namespace, d.Name))
 	}
-	in := s.input(d)
+	in := s.layoutInput(d)
 	objects, err := s.build(d, &in)
 	if err != nil {
 		status.Status.Message = err.Error()
 		p.Err = err
 		return p
 	}
-	p.Wait = s.unmet(d.Namespace)
+	p.Wait = s.missingPrerequisite(d.Namespace)
 	if p.Wait != nil {
-		s.count(&status.Status)
+		s.setPodCounts(&status.Status)
 		p.Phase = "Failed"
 		status.Status.Message = p.Wait.Message
 		return p
@@ -69,7 +70,7 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	s.keepEgress(objects.ControllerPolicy)
 	s.keepEgress(objects.AddonsPolicy)
 	s.keepMountSettings(objects)
-	p.Apply = applied(objects)
+	p.Apply = objectsToApply(objects)
 	if s.oldPod != "" {
 		p.Apply = slices.DeleteFunc(p.Apply, func(o kit.Object) bool { return o == objects.DaemonSet })
 		p.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "pod " + s.oldPod + " of the deleted node plugin is still stopping", For: time.Second})
@@ -90,21 +91,27 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	}
 	p.Conditions = []kit.Condition{warning(objects.Warnings)}
 	s.report(&p, status)
-	return kit.Join(p, s.lost.Plan())
+	return kit.Join(p, s.lostPods.Plan())
 }
 
 // build returns the objects; errors name the invalid field.
 func (s driverState) build(d *csiv1.Driver, in *layout.Input) (*layout.Objects, error) {
 	var err error
-	var objects *layout.Objects
-	in.VolumeCondition, err = layout.VolumeCondition(d.Annotations)
-	if err == nil {
-		objects, err = layout.Build(*in)
+	if in.VolumeCondition, err = layout.VolumeCondition(d.Annotations); err != nil {
+		return nil, terminalIfFieldError(err)
 	}
+	objects, err := layout.Build(*in)
+	if err != nil {
+		return nil, terminalIfFieldError(err)
+	}
+	return objects, nil
+}
+
+func terminalIfFieldError(err error) error {
 	if f, ok := errors.AsType[*layout.FieldError](err); ok {
-		return nil, kit.Terminal(f.Field, "%s", f.Message)
+		return kit.Terminal(f.Field, "%s", f.Message)
 	}
-	return objects, err
+	return err
 }
 
 // keepMountSettings keeps the fields of an existing CSIDriver that change how volumes are mounted, and
@@ -140,8 +147,8 @@ func recreateStrategy(d *appsv1.Deployment) kit.Patch {
 	return p
 }
 
-// applied returns the objects to apply, Deployment first, excluding the CSIDriver.
-func applied(o *layout.Objects) []kit.Object {
+// objectsToApply returns the objects to apply, Deployment first, excluding the CSIDriver.
+func objectsToApply(o *layout.Objects) []kit.Object {
 	list := []kit.Object{o.Deployment, o.DaemonSet}
 	if o.ControllerPolicy != nil {
 		list = append(list, o.ControllerPolicy)

@@ -11,7 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-func (s driverState) count(st *csiv1.DriverStatus) {
+func (s driverState) setPodCounts(st *csiv1.DriverStatus) {
 	st.ControllerPlugin = countDeployment(s.deployment)
 	st.NodePlugin = countDaemonSet(s.daemonSet)
 	st.NodePluginAddons = countDaemonSet(s.addons)
@@ -20,23 +20,22 @@ func (s driverState) count(st *csiv1.DriverStatus) {
 // report sets the pod counts and describes what is not ready.
 func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 	st := &status.Status
-	s.count(st)
-	var open []string
-	for _, part := range []struct {
-		name  string
-		count *csiv1.PodCount
-		there bool
-	}{{"controller", st.ControllerPlugin, true}, {"node plugin", st.NodePlugin, true}, {"node plugin csi-addons", st.NodePluginAddons, s.addons != nil}} {
-		switch {
-		case !part.there:
-		case part.count == nil:
-			open = append(open, part.name+" is being created")
-		case !part.count.Complete():
-			open = append(open, fmt.Sprintf("%s: %d of %d pods available, %d up to date", part.name, part.count.Available, part.count.Desired, part.count.Updated))
+	s.setPodCounts(st)
+	var pending []string
+	check := func(name string, count *csiv1.PodCount) {
+		if count == nil {
+			pending = append(pending, name+" is being created")
+		} else if !count.Complete() {
+			pending = append(pending, fmt.Sprintf("%s: %d of %d pods available, %d up to date", name, count.Available, count.Desired, count.Updated))
 		}
 	}
-	if len(open) > 0 {
-		st.Message = strings.TrimSuffix(strings.Join(append(open, s.diagnosis), "; "), "; ")
+	check("controller", st.ControllerPlugin)
+	check("node plugin", st.NodePlugin)
+	if s.addons != nil {
+		check("node plugin csi-addons", st.NodePluginAddons)
+	}
+	if len(pending) > 0 {
+		st.Message = strings.TrimSuffix(strings.Join(append(pending, s.diagnosis), "; "), "; ")
 		p.Await(&kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 30 * time.Second})
 		return
 	}

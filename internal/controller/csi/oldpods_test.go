@@ -39,7 +39,7 @@ func TestNodePluginWaitsForThePodsOfADeletedOne(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctl, s := &driverController{live: api.Client()}, driverState{nodes: 3, opt: Options{OperatorImage: "castellan"}}
+		ctl, s := &driverController{live: api.Client()}, driverState{nodeCount: 3, opt: Options{OperatorImage: "castellan"}}
 		if err := ctl.observeOldPods(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch().Add(c.after)}), d, &s); err != nil {
 			t.Fatal(err)
 		}

@@ -180,7 +180,9 @@ func (*profileController) Teardown(p *csiv1.ClientProfile, s profileState) kit.P
 	if names := plan.Referrers(p.Name, s.replications); len(names) > 0 {
 		return failed(out, status, ReasonReferenced, plan.BlockedMessage(names), "delete them first")
 	}
-	if _, there, err := s.files.Config.Get(p.Name); there || err != nil {
+	_, found, err := s.files.Config.Get(p.Name)
+	hasRecord := found || err != nil // an error means that the record exists, but is unreadable
+	if hasRecord {
 		out.Phase = csiv1.ClientProfilePhasePending
 		status.Status.Message = messageRemovingEntry
 		out.Wait = &kit.Wait{Reason: ReasonRemoving, Message: messageRemovingEntry, Object: "ConfigMap " + clusterconfig.ConfigMapName}

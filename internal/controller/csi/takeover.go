@@ -81,31 +81,36 @@ func (c *driverController) observeTakeover(ctx context.Context, d *csiv1.Driver,
 	if d.Namespace != c.opt.OperatorNamespace {
 		return nil
 	}
-	running := s.daemonSet != nil && s.registered()
+	running := s.daemonSet != nil && s.csiDriverHasOwner()
 	var err error
 	s.takeover, err = former.ReadTakeover(ctx, c.live, client.ObjectKeyFromObject(d), running)
-	if err != nil || s.takeover == nil {
+	if err != nil {
 		return err
+	}
+	if s.takeover == nil {
+		return nil
 	}
 	s.takeover.Pods = slices.DeleteFunc(s.takeover.Pods, func(pod corev1.Pod) bool { return !stopping(&pod, kit.Now(ctx)) })
 	return nil
 }
 
-// registered reports whether the CSIDriver belongs to a Driver.
-func (s driverState) registered() bool {
+// csiDriverHasOwner reports whether the CSIDriver belongs to a Driver.
+func (s driverState) csiDriverHasOwner() bool {
 	return s.csiDriver != nil && s.csiDriver.Annotations[layout.OwnerRefAnnotation] != ""
 }
 
-// planTakeover returns the next step in replacing Rook's pods. The wait is nil once the Driver's may start.
+// planTakeover returns the next step in replacing Rook's pods. The wait is nil once the Driver's own pods may start.
 func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
+	t := s.takeover
+	if t == nil {
+		return nil, nil
+	}
 	step := func(message string) *kit.Wait {
 		return &kit.Wait{Reason: ReasonTakingOver, Message: message, For: time.Second}
 	}
-	ownPodsMayLead := s.deployment != nil || s.registered()
+	ownPodsMayLead := s.deployment != nil || s.csiDriverHasOwner()
 	var actions []kit.Action
-	switch t := s.takeover; {
-	case t == nil:
-		return nil, nil
+	switch {
 	case len(t.Blockers) > 0:
 		return nil, takeoverBlocked(t.Blockers)
 	case !t.Imported:

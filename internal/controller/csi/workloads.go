@@ -25,22 +25,28 @@ func (c *driverController) observePrerequisites(ctx context.Context, d *csiv1.Dr
 	if s.daemonSet != nil {
 		liveNode = s.daemonSet.Spec.Template.Spec.ServiceAccountName
 	}
-	in := s.input(d)
+	in := s.layoutInput(d)
 	controller, node := layout.AccountCandidates(in, liveController, liveNode)
 	var err error
 	if s.controllerAccount, err = c.findAccount(ctx, d.Namespace, controller, s); err != nil {
 		return err
 	}
 	s.nodeAccount, err = c.findAccount(ctx, d.Namespace, node, s)
-	if err != nil || in.Spec.Encryption == nil {
+	if err != nil {
 		return err
+	}
+	if in.Spec.Encryption == nil {
+		return nil
 	}
 	name := in.Spec.Encryption.ConfigMapName.Name
 	data, _, err := c.files.Live(ctx, types.NamespacedName{Namespace: d.Namespace, Name: name})
+	if err != nil {
+		return err
+	}
 	if _, ok := data[layout.KMSKey]; !ok {
 		s.missingKMS = name
 	}
-	return err
+	return nil
 }
 
 // findAccount returns the first candidate that exists. If none does, it records the first as missing.
@@ -51,19 +57,19 @@ func (c *driverController) findAccount(ctx context.Context, namespace string, ca
 			return name, err
 		}
 	}
-	s.accounts = append(s.accounts, candidates[0])
+	s.missingServiceAccounts = append(s.missingServiceAccounts, candidates[0])
 	return candidates[0], nil
 }
 
-// unmet returns the missing prerequisite, or nil. Workloads are not written meanwhile, because that
+// missingPrerequisite returns what the pods lack, or nil. Workloads are not written meanwhile, because that
 // would replace working pods by pods that cannot start.
-func (s driverState) unmet(namespace string) *kit.Wait {
+func (s driverState) missingPrerequisite(namespace string) *kit.Wait {
 	w := &kit.Wait{Blocked: true, For: prerequisitePoll}
 	switch {
-	case len(s.accounts) > 0:
+	case len(s.missingServiceAccounts) > 0:
 		w.Reason = ReasonServiceAccountNotFound
 		w.Hint = "apply the RBAC manifests of the driver, or set serviceAccountName"
-		w.Message = fmt.Sprintf("ServiceAccount %s not found in namespace %s", strings.Join(s.accounts, " and "), namespace)
+		w.Message = fmt.Sprintf("ServiceAccount %s not found in namespace %s", strings.Join(s.missingServiceAccounts, " and "), namespace)
 	case s.missingKMS != "":
 		w.Reason = ReasonKMSConfigNotFound
 		w.Hint = "create it, or change spec.encryption.configMapName"

@@ -19,12 +19,13 @@ func Difference(want, live corev1.PodTemplateSpec) string {
 	l := live.Spec
 	same := equality.Semantic.DeepEqual
 	sameTolerations := same(w.Tolerations, l.Tolerations) || same(w.Tolerations, withUnreachable(l.Tolerations))
+	sameNodeAffinity := same(orEmpty(orEmpty(w.Affinity).NodeAffinity), orEmpty(orEmpty(l.Affinity).NodeAffinity))
 	switch {
 	case w.ServiceAccountName != l.ServiceAccountName:
 		return "the ServiceAccount changes to " + w.ServiceAccountName
 	case w.PriorityClassName != l.PriorityClassName:
 		return "the priority class changes"
-	case !sameTolerations, !same(orEmpty(orEmpty(w.Affinity).NodeAffinity), orEmpty(orEmpty(l.Affinity).NodeAffinity)):
+	case !sameTolerations || !sameNodeAffinity:
 		return "the placement changes"
 	}
 	for _, c := range w.Containers {
@@ -66,7 +67,10 @@ func changedFlag(want, live []string) string {
 	observed := flagValues(live)
 	for _, arg := range want {
 		name, _, _ := strings.Cut(arg, "=")
-		if have, ok := observed[name]; ok && !slices.Equal(have, desired[name]) && name != "--csi-address" && name != "--feature-gates" {
+		if name == "--csi-address" || name == "--feature-gates" {
+			continue
+		}
+		if have, ok := observed[name]; ok && !slices.Equal(have, desired[name]) {
 			return name
 		}
 	}

@@ -77,15 +77,19 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 			file.Remove(p.Name)
 			continue
 		}
-		if connection := connections[p.Spec.CephConnectionRef.Name]; connection != nil {
+		connection := connections[p.Spec.CephConnectionRef.Name]
+		switch {
+		case connection != nil:
 			record := Record(&p, connection, replications[p.Name])
 			if err := file.Set(record); err != nil {
 				return Config{}, fmt.Errorf("writing the record of client profile %q: %w", p.Name, err)
 			}
-		} else if !recorded[p.Name] {
-			continue
-		} else if err := setDestination(&file, &p, replications[p.Name]); err != nil {
-			return Config{}, err
+		case recorded[p.Name]:
+			if err := setDestination(&file, &p, replications[p.Name]); err != nil {
+				return Config{}, err
+			}
+		default:
+			continue // a new record needs the connection
 		}
 		c.Ours = append(c.Ours, p.Name)
 	}

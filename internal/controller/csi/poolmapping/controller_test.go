@@ -48,7 +48,7 @@ func published(replications, mapping string) kittest.Act {
 		err := errors.Join(f.Client.List(ctx, list), client.IgnoreNotFound(f.Client.Get(ctx, client.ObjectKeyFromObject(m), m)))
 		var to, from string
 		for _, r := range list.Items {
-			if generated(&r) {
+			if isGenerated(&r) {
 				to += fmt.Sprint(r.Spec.RemoteClientProfile, r.Spec.RBD.PoolMapping)
 			}
 		}

@@ -118,43 +118,48 @@ const profileHint = "set spec.peerClientProfile to the clusterID of its counterp
 // refusal returns why the values that a link has from its peer are not added to the mapping, or "".
 // Drivers follow a mapping in both directions, and nothing is ever removed from it.
 func (s state) refusal(l link) string {
-	var pairs int
-	var former string
-	var known bool
-	for _, m := range s.mapped() {
+	var pairs int // those that the local pool already has
+	var formerProfile string
+	var profileIsKnown bool
+	for _, m := range s.generatedMappings() {
+		if m.LocalClientProfile != l.Profile {
+			continue
+		}
 		for _, pair := range m.BlockPoolIdMapping {
+			if len(pair) != 2 || pair[0] != strconv.Itoa(l.ID) {
+				continue
+			}
+			pairs++
 			switch {
-			case m.LocalClientProfile != l.Profile || len(pair) != 2 || pair[0] != strconv.Itoa(l.ID):
 			case m.RemoteClientProfile != l.RemoteProfile:
-				pairs = pairs + 1
-				former = m.RemoteClientProfile
+				formerProfile = m.RemoteClientProfile
 			case pair[1] != strconv.Itoa(l.RemoteID):
-				pairs = pairs + 1
-				known = true
+				profileIsKnown = true
 			default:
-				return ""
+				return "" // the mapping already has this pair
 			}
 		}
 	}
-	local := l.RemoteProfile != l.Profile && slices.ContainsFunc(s.Profiles.Items, func(p csiv1.ClientProfile) bool { return p.Name == l.RemoteProfile })
+	existsLocally := slices.ContainsFunc(s.Profiles.Items, func(p csiv1.ClientProfile) bool { return p.Name == l.RemoteProfile })
+	namesAnotherLocalProfile := existsLocally && l.RemoteProfile != l.Profile
 	switch {
 	case pairs >= maxPairs:
 		return fmt.Sprintf("the pool is already mapped to %d pools of its peer; remove the pairs that no volume needs from ClientProfileMapping %s",
 			pairs, nameFor(s.Cluster))
-	case l.ChosenByUser || known:
+	case l.ChosenByUser || profileIsKnown:
 		return ""
-	case local:
+	case namesAnotherLocalProfile:
 		return fmt.Sprintf("the peer names the profile %s, which is another one in this Kubernetes cluster; %s", l.RemoteProfile, profileHint)
-	case former != "":
-		return fmt.Sprintf("the peer's profile has changed from %s to %s; %s", former, l.RemoteProfile, profileHint)
+	case formerProfile != "":
+		return fmt.Sprintf("the peer's profile has changed from %s to %s; %s", formerProfile, l.RemoteProfile, profileHint)
 	}
 	return ""
 }
 
-// mapped returns the entries of the cluster's generated mapping.
-func (s state) mapped() []csiv1.MappingsSpec {
+// generatedMappings returns the entries of the cluster's generated mapping.
+func (s state) generatedMappings() []csiv1.MappingsSpec {
 	for i := range s.Mappings.Items {
-		if m := &s.Mappings.Items[i]; m.Name == nameFor(s.Cluster) && generated(m) {
+		if m := &s.Mappings.Items[i]; m.Name == nameFor(s.Cluster) && isGenerated(m) {
 			return m.Spec.Mappings
 		}
 	}
@@ -167,9 +172,9 @@ func (s state) meta(profile string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: s.Drivers, Name: nameFor(profile), Labels: map[string]string{names.ClusterLabel: s.Cluster}}
 }
 
-func generated(obj kit.Object) bool { return obj.GetLabels()[names.OwnedLabel] == "true" }
+func isGenerated(obj kit.Object) bool { return obj.GetLabels()[names.OwnedLabel] == "true" }
 
-func taken(obj kit.Object) kit.Plan {
+func nameTaken(obj kit.Object) kit.Plan {
 	return kit.Plan{Wait: &kit.Wait{Reason: ReasonNameTaken, Message: kit.Name(obj) + " is not managed by the operator; rename it"}}
 }
 
@@ -182,8 +187,10 @@ func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
 	p := s.planMapping()
 	byProfile := map[string][]link{}
 	for i := range s.Replications.Items {
-		if r := &s.Replications.Items[i]; generated(r) && cmp.Or(r.Labels[names.ClusterLabel], r.Spec.LocalClientProfile) == s.Cluster {
-			byProfile[r.Spec.LocalClientProfile] = nil
+		r := &s.Replications.Items[i]
+		cluster := cmp.Or(r.Labels[names.ClusterLabel], r.Spec.LocalClientProfile)
+		if isGenerated(r) && cluster == s.Cluster {
+			byProfile[r.Spec.LocalClientProfile] = nil // so that the object is deleted if its profile has no link
 		}
 	}
 	for _, l := range s.Links {
@@ -218,32 +225,37 @@ func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
 }
 
 // planMapping adds pool pairs. A volume with an old handle needs its pair for life, especially once the
-// peer is lost, so the object has no owner and a pair goes only if the user maps that handle elsewhere.
+// peer is lost. The ClientProfileMapping therefore has no owner, and a pair is removed only if the user
+// maps its remote pool to another local pool.
 func (s state) planMapping() (p kit.Plan) {
-	var list, users []csiv1.MappingsSpec
+	var list, userMappings []csiv1.MappingsSpec
 	var current *csiv1.ClientProfileMapping
 	for i := range s.Mappings.Items {
-		switch m := &s.Mappings.Items[i]; {
-		case m.Name == nameFor(s.Cluster) && !generated(m):
-			return taken(m)
+		m := &s.Mappings.Items[i]
+		switch {
+		case m.Name == nameFor(s.Cluster) && !isGenerated(m):
+			return nameTaken(m)
 		case m.Name == nameFor(s.Cluster):
 			current = m
 			list = m.DeepCopy().Spec.Mappings
-		case !generated(m):
-			users = append(users, m.Spec.Mappings...)
+		case !isGenerated(m):
+			userMappings = append(userMappings, m.Spec.Mappings...)
 		}
 	}
 	for _, l := range s.Links {
-		if l.problem() == nil && (l.Profile != l.RemoteProfile || l.ID != l.RemoteID) {
+		handlesDiffer := l.Profile != l.RemoteProfile || l.ID != l.RemoteID
+		if l.problem() == nil && handlesDiffer {
 			list = withPair(list, l)
 		}
 	}
 	for i, m := range list {
-		list[i].BlockPoolIdMapping = slices.DeleteFunc(m.BlockPoolIdMapping, func(pair csiv1.BlockPoolIDPair) bool { return overridden(users, m, pair) })
+		isOverridden := func(pair csiv1.BlockPoolIDPair) bool { return overridden(userMappings, m, pair) }
+		list[i].BlockPoolIdMapping = slices.DeleteFunc(m.BlockPoolIdMapping, isOverridden)
 	}
 	want := &csiv1.ClientProfileMapping{ObjectMeta: s.meta(s.Cluster), Spec: csiv1.ClientProfileMappingSpec{Mappings: list}}
 	switch {
 	case len(list) == 0:
+		return p
 	case current == nil: // an apply would overwrite pairs that the cache has not seen
 		p.Create = []kit.Object{want}
 	default:
@@ -269,8 +281,8 @@ func withPair(list []csiv1.MappingsSpec, l link) []csiv1.MappingsSpec {
 }
 
 // overridden reports whether the user maps the remote pool of a pair to another local pool.
-func overridden(users []csiv1.MappingsSpec, m csiv1.MappingsSpec, pair csiv1.BlockPoolIDPair) bool {
-	return slices.ContainsFunc(users, func(u csiv1.MappingsSpec) bool {
+func overridden(userMappings []csiv1.MappingsSpec, m csiv1.MappingsSpec, pair csiv1.BlockPoolIDPair) bool {
+	return slices.ContainsFunc(userMappings, func(u csiv1.MappingsSpec) bool {
 		return u.LocalClientProfile == m.LocalClientProfile && u.RemoteClientProfile == m.RemoteClientProfile &&
 			slices.ContainsFunc(u.BlockPoolIdMapping, func(own csiv1.BlockPoolIDPair) bool { return own[1] == pair[1] && own[0] != pair[0] })
 	})
@@ -280,13 +292,14 @@ func overridden(users []csiv1.MappingsSpec, m csiv1.MappingsSpec, pair csiv1.Blo
 func (s state) planReplication(profile string, links []link, owner *metav1.OwnerReference) (p kit.Plan) {
 	var current *csiv1.ClientProfileReplication
 	for i := range s.Replications.Items {
-		switch r := &s.Replications.Items[i]; {
-		case r.Name == nameFor(profile) && generated(r):
+		r := &s.Replications.Items[i]
+		switch {
+		case r.Name == nameFor(profile) && isGenerated(r):
 			current = r
 		case r.Spec.LocalClientProfile == profile:
-			links = nil
+			links = nil // the user has written a ClientProfileReplication
 		case r.Name == nameFor(profile):
-			return taken(r)
+			return nameTaken(r)
 		}
 	}
 	var remotes []string
@@ -302,7 +315,7 @@ func (s state) planReplication(profile string, links []link, owner *metav1.Owner
 		p.Wait = &kit.Wait{Reason: ReasonDestinations, Message: fmt.Sprintf(
 			"profile %s is mirrored to %s, but can have only one destination; create a ClientProfileReplication to choose it", profile, kit.Few(remotes))}
 	case len(remotes) == 1:
-		if pools, ok := destination(links, remotes[0], current); ok {
+		if pools, ok := destinationPools(links, remotes[0], current); ok {
 			want := &csiv1.ClientProfileReplication{ObjectMeta: s.meta(profile), Spec: csiv1.ClientProfileReplicationSpec{
 				LocalClientProfile: profile, RemoteClientProfile: remotes[0], RBD: &csiv1.RBDReplicationSpec{PoolMapping: pools},
 			}}
@@ -315,15 +328,19 @@ func (s state) planReplication(profile string, links []link, owner *metav1.Owner
 	return p
 }
 
-// destination returns the remote pool IDs. Drivers assume an unchanged ID for an unlisted pool, and
-// csi-addons keeps their first answer, so a destination is not published until all IDs are known. Once it
-// is, withdrawing or freezing it would give wrong handles for more pools, so it is kept up to date.
-func destination(links []link, remote string, current *csiv1.ClientProfileReplication) (pools []csiv1.PoolMappingSpec, ok bool) {
+// destinationPools returns the remote pool IDs of a ClientProfileReplication. ok is false if it must not be published yet.
+//
+// Drivers assume an unchanged ID for an unlisted pool, and csi-addons keeps their first answer, so a destination
+// is not published until all IDs are known. A published destination is updated even if an ID becomes unknown,
+// because withdrawing or freezing it would give wrong handles for more pools.
+func destinationPools(links []link, remote string, current *csiv1.ClientProfileReplication) (pools []csiv1.PoolMappingSpec, ok bool) {
 	published := current != nil && current.Spec.RemoteClientProfile == remote && current.Spec.RBD != nil
 	for _, l := range links {
 		samePool := func(m csiv1.PoolMappingSpec) bool { return m.Name == l.Pool }
+		if slices.ContainsFunc(pools, samePool) {
+			continue
+		}
 		switch {
-		case slices.ContainsFunc(pools, samePool):
 		case l.problem() == nil:
 			pools = append(pools, csiv1.PoolMappingSpec{Name: l.Pool, RemoteID: strconv.Itoa(l.RemoteID)})
 		case !published:

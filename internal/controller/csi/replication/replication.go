@@ -61,14 +61,14 @@ type Controller struct {
 type State struct {
 	// Profile is nil if there is none.
 	Profile *csiv1.ClientProfile
-	// Peers are all replications of the same local profile, this one included.
-	Peers []csiv1.ClientProfileReplication
+	// SameProfile holds all replications of the same local profile, this one included.
+	SameProfile []csiv1.ClientProfileReplication
 	// Published is the destination of the profile in config.json, or nil.
 	Published *clusterconfig.ReplicationDestination
-	// Ours is true if the operator has access to the local cluster; Pools are the names of its
+	// HasClusterAccess is true if the operator can read the local cluster. Pools are the names of its
 	// pools, nil if it is unreachable.
-	Ours  bool
-	Pools sets.Set[string]
+	HasClusterAccess bool
+	Pools            sets.Set[string]
 	// Drivers are the controller Deployments of the namespace's RBD drivers, sorted by name.
 	Drivers []*appsv1.Deployment
 	// Now is the time of the reconcile.
@@ -89,7 +89,7 @@ func Parts(env kit.Env, files *store.Store, pools PoolLister) (kit.Controller[*c
 		Watches: []kit.Watch{
 			// A change affects all replications of the same profile. If the local profile changes,
 			// both the old and the new one are mapped.
-			{Object: &csiv1.ClientProfileReplication{}, Map: peers, When: kube.SpecChanged()},
+			{Object: &csiv1.ClientProfileReplication{}, Map: ofSameProfile, When: kube.SpecChanged()},
 			{Object: &csiv1.ClientProfile{}, Map: ofProfile, When: kube.SpecChanged()},
 			{Object: &csiv1.Driver{}, Map: kube.ToAll(&csiv1.ClientProfileReplicationList{}), When: kube.SpecChanged()},
 			{Object: &appsv1.Deployment{}, Map: ofRBDController, When: kube.SpecChanged()},
@@ -107,7 +107,7 @@ func Parts(env kit.Env, files *store.Store, pools PoolLister) (kit.Controller[*c
 	}
 }
 
-func peers(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+func ofSameProfile(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	r, ok := obj.(*csiv1.ClientProfileReplication)
 	if !ok {
 		return nil
@@ -152,7 +152,7 @@ func (c *Controller) Observe(ctx context.Context, r *csiv1.ClientProfileReplicat
 	if s.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, c.client, profile); err != nil {
 		return s, err
 	}
-	if s.Peers, err = byProfile(ctx, c.client, r.Namespace, r.Spec.LocalClientProfile); err != nil {
+	if s.SameProfile, err = byProfile(ctx, c.client, r.Namespace, r.Spec.LocalClientProfile); err != nil {
 		return s, err
 	}
 	files, err := c.files.Files(ctx, r.Namespace)
@@ -180,13 +180,13 @@ func (c *Controller) observePools(ctx context.Context, r *csiv1.ClientProfileRep
 	if err != nil || connection == nil {
 		return err
 	}
-	s.Pools, s.Ours = c.pools.Pools(ctx, connection)
+	s.Pools, s.HasClusterAccess = c.pools.Pools(ctx, connection)
 	return nil
 }
 
 // Plan implements kit.Controller.
 func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
-	v, judged := plan.DecideReplication(r.Spec.LocalClientProfile, s.Profile, s.Peers).Verdicts[r.Name]
+	v, judged := plan.DecideReplication(r.Spec.LocalClientProfile, s.Profile, s.SameProfile).Verdicts[r.Name]
 	if !judged {
 		// The index lags behind the object; a watch event will follow.
 		return kit.Plan{Wait: &kit.Wait{Reason: "CacheStale", Message: "not in the index yet", For: time.Second}}
@@ -195,7 +195,7 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	status.Status.Message = v.Message
 	status.Status.Published = nil
 	p := kit.Plan{Status: status, Phase: v.Phase, Conditions: []kit.Condition{warning(r, s), driverSupport(s.Drivers)}}
-	if s.Ours {
+	if s.HasClusterAccess {
 		p.Next = resyncInterval
 	}
 	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: v.Reason, Message: v.Message}
@@ -235,7 +235,7 @@ func warning(r *csiv1.ClientProfileReplication, s State) kit.Condition {
 			cond.Reason = ReasonPoolNotFound
 			texts = append(absent, texts...)
 		}
-	case s.Ours && was != nil && was.Reason == ReasonPoolNotFound && was.ObservedGeneration == r.Generation:
+	case s.HasClusterAccess && was != nil && was.Reason == ReasonPoolNotFound && was.ObservedGeneration == r.Generation:
 		cond.Status = was.Status
 		cond.Reason = was.Reason
 		texts = []string{was.Message}

@@ -30,16 +30,16 @@ func TestWarning(t *testing.T) {
 		state State
 		want  kit.Condition
 	}{
-		"all is well":            {mapping("a", "1", "b", "2"), State{Ours: true, Pools: sets.New("a", "b", "c")}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
+		"all is well":            {mapping("a", "1", "b", "2"), State{HasClusterAccess: true, Pools: sets.New("a", "b", "c")}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
 		"no access":              {mapping("gone", "1"), State{}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
 		"two to one":             {mapping("a", "1", "b", "1"), State{}, kit.Condition{Status: "True", Reason: ReasonSharedPool, Message: "pools 'a' and 'b' both map to remote pool 1"}},
-		"a pool that is not":     {mapping("a", "1", "gone", "2"), State{Ours: true, Pools: sets.New("a")}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone}},
-		"both":                   {mapping("a", "1", "gone", "1"), State{Ours: true, Pools: sets.New("a")}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone + "; pools 'a' and 'gone' both map to remote pool 1"}},
-		"no pools at all":        {mapping("gone", "1"), State{Ours: true, Pools: sets.New[string]()}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone}},
-		"silence keeps it":       {known, State{Ours: true}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: "as it was"}},
-		"but not of an old spec": {stale, State{Ours: true}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
+		"a pool that is not":     {mapping("a", "1", "gone", "2"), State{HasClusterAccess: true, Pools: sets.New("a")}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone}},
+		"both":                   {mapping("a", "1", "gone", "1"), State{HasClusterAccess: true, Pools: sets.New("a")}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone + "; pools 'a' and 'gone' both map to remote pool 1"}},
+		"no pools at all":        {mapping("gone", "1"), State{HasClusterAccess: true, Pools: sets.New[string]()}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone}},
+		"silence keeps it":       {known, State{HasClusterAccess: true}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: "as it was"}},
+		"but not of an old spec": {stale, State{HasClusterAccess: true}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
 		"nor of another's":       {known, State{}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
-		"nothing mapped":         {&csiv1.ClientProfileReplication{}, State{Ours: true, Pools: sets.New("a")}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
+		"nothing mapped":         {&csiv1.ClientProfileReplication{}, State{HasClusterAccess: true, Pools: sets.New("a")}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
 	} {
 		tt.want.Type = names.ConditionWarning
 		if d := cmp.Diff(tt.want, warning(tt.r, tt.state)); d != "" {

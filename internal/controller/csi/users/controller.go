@@ -103,11 +103,11 @@ type Observed struct {
 	Mounted map[string]string
 	// Secrets of the users that exist.
 	Secrets []corev1.Secret
-	// Missing names the kind of csi.ceph.io that is not installed, "" if all are.
-	Missing string
-	// Mirrors is the number of rbd-mirror daemons, 0 for none.
-	Mirrors int
-	Drivers Drivers
+	// MissingKind names the kind of csi.ceph.io that is not installed, "" if all are.
+	MissingKind string
+	// MirrorDaemons is the number of rbd-mirror daemons, 0 for none.
+	MirrorDaemons int
+	Drivers       Drivers
 	// KernelMountOptions is the operator setting.
 	KernelMountOptions string
 	// Imported and ProviderFailure are set only for an external cluster.
@@ -128,13 +128,13 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	observed := Observed{Cluster: cluster.Pods, Mons: cluster.List, KernelMountOptions: cluster.Settings.KernelMountOptions}
-	if observed.Missing, err = c.missing(ctx); err != nil {
+	if observed.MissingKind, err = c.findMissingKind(ctx); err != nil {
 		return Observed{}, err
 	}
-	if observed.Drivers, err = c.drivers(ctx, cl.Namespace); err != nil {
+	if observed.Drivers, err = c.observeDrivers(ctx, cl.Namespace); err != nil {
 		return Observed{}, err
 	}
-	if observed.Mirrors, err = c.mirrors(ctx, cl.Namespace); err != nil {
+	if observed.MirrorDaemons, err = c.countMirrorDaemons(ctx, cl.Namespace); err != nil {
 		return Observed{}, err
 	}
 	if cluster.External() {
@@ -149,24 +149,26 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			observed.Secrets = append(observed.Secrets, *s)
 		}
 	}
-	observed.Entities, err = auth.Recent(ctx, cluster.Recent())
-	if err == nil {
-		observed.Monmap, err = cephmon.Recent(ctx, cluster.Recent())
-	}
-	if err != nil {
+	if observed.Entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
 		observed.Unreachable = err.Error()
-	} else if expired := Decide(observed.keys(cl)).Expired; len(expired) > 0 {
+		return observed, nil
+	}
+	if observed.Monmap, err = cephmon.Recent(ctx, cluster.Recent()); err != nil {
+		observed.Unreachable = err.Error()
+		return observed, nil
+	}
+	if expired := Decide(observed.keys(cl)).Expired; len(expired) > 0 {
 		for i := range expired {
 			expired[i].Plugins = c.Operator.Namespace
 		}
-		// This is live and last, because the removal follows at once.
+		// The mounts are read live and last, because unused keys are removed right afterwards.
 		observed.Mounted = volumes.KeysInUse(ctx, c.Live, cluster.Ceph, expired...)
 	}
 	return observed, nil
 }
 
-// missing names a kind that is not installed, or returns "".
-func (c *Controller) missing(ctx context.Context) (string, error) {
+// findMissingKind names a kind that is not installed, or returns "".
+func (c *Controller) findMissingKind(ctx context.Context) (string, error) {
 	for _, kind := range []struct {
 		name string
 		list client.ObjectList
@@ -182,8 +184,8 @@ func (c *Controller) missing(ctx context.Context) (string, error) {
 	return "", nil
 }
 
-// mirrors counts the rbd-mirror daemons: those of the oldest CephRBDMirror, since others run none.
-func (c *Controller) mirrors(ctx context.Context, namespace string) (int, error) {
+// countMirrorDaemons counts the rbd-mirror daemons: those of the oldest CephRBDMirror, since others run none.
+func (c *Controller) countMirrorDaemons(ctx context.Context, namespace string) (int, error) {
 	list, err := kube.List(ctx, c.Cache, &cephv1.CephRBDMirrorList{}, client.InNamespace(namespace))
 	if err != nil {
 		return 0, err
@@ -218,7 +220,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			version = parsed
 		}
 	}
-	p.Conditions = []kit.Condition{c.connect(cl, observed, version, &p), observed.Drivers.condition()}
+	p.Conditions = []kit.Condition{c.planConnection(cl, observed, version, &p), observed.Drivers.condition()}
 	inUse := kit.Condition{Type: names.ConditionCSIPriorKeysInUse}
 	if len(observed.Mounted) > 0 {
 		inUse.Status = metav1.ConditionTrue
@@ -235,7 +237,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	case observed.Unreachable != "":
 		p.Await(&kit.Wait{Reason: ReasonMonsNotReady, Message: "waiting for the mons before creating CSI users: " + observed.Unreachable, For: time.Second})
 	default:
-		users(cl, observed, &p)
+		planUsers(cl, observed, &p)
 	}
 	return p
 }
@@ -254,12 +256,13 @@ func (o Observed) keys(cl *cephv1.CephCluster) Keys {
 	return k
 }
 
-// users adds the changes to users and Secrets to the plan.
-func users(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+// planUsers adds the changes to users and Secrets to the plan.
+func planUsers(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	k := observed.keys(cl)
-	switch x := cl.Spec.Security.CephX; {
+	spec := cl.Spec.Security.CephX
+	switch {
 	case !cephx.Selectable(cl):
-		if x.CSI.KeyType == cephv1.CephxKeyTypeAES256K {
+		if spec.CSI.KeyType == cephv1.CephxKeyTypeAES256K {
 			p.Await(&kit.Wait{
 				Reason:  ReasonCipherNotAllowed,
 				For:     time.Minute,
@@ -267,11 +270,11 @@ func users(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 				Hint:    "upgrade Ceph, or use aes",
 			})
 		}
-	case k.Spec.KeyType != "" && !cephx.Permitted(x, k.Spec.KeyType):
+	case k.Spec.KeyType != "" && !cephx.Permitted(spec, k.Spec.KeyType):
 		p.Err = kit.Terminal("spec.security.cephx.csi.keyType", "%s is not in spec.security.cephx.allowedCiphers", k.Spec.KeyType)
 		return
 	default:
-		k.NewKeyType = cephx.CSIKeyType(x, k.Entities)
+		k.NewKeyType = cephx.CSIKeyType(spec, k.Entities)
 		if !observed.allows(k.NewKeyType) {
 			p.Await(cipherWait(string(k.NewKeyType)))
 			return
@@ -311,13 +314,13 @@ func cipherWait(keyType string) *kit.Wait {
 		Message: "the mons do not allow " + keyType + " keys yet, which CSI needs; the operator changes that setting (see status.components.config if this lasts)"}
 }
 
-// connect adds the connection and profile to the plan and returns their condition.
-func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version release.Version, p *kit.Plan) kit.Condition {
+// planConnection adds the connection and profile to the plan and returns their condition.
+func (c *Controller) planConnection(cl *cephv1.CephCluster, observed Observed, version release.Version, p *kit.Plan) kit.Condition {
 	cond := kit.Condition{Type: names.ConditionCSIConnected, Status: metav1.ConditionFalse}
 	switch {
-	case observed.Missing != "":
+	case observed.MissingKind != "":
 		cond.Reason = ReasonCRDsMissing
-		cond.Message = "kind " + observed.Missing + " of csi.ceph.io is not installed: install its CRD so that CSI drivers can connect to this cluster; " +
+		cond.Message = "kind " + observed.MissingKind + " of csi.ceph.io is not installed: install its CRD so that CSI drivers can connect to this cluster; " +
 			"nothing else is blocked"
 		p.Next = time.Minute
 		return cond
@@ -330,7 +333,7 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 	}
 	affinity, withheld := clientprofile.ReadAffinity(cl.Spec.CSI.ReadAffinity, version)
 	msgr2 := clientprofile.RequiresMsgr2(&cl.Spec, observed.Mons)
-	p.Apply = append(p.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.Mirrors), ref.Default())
+	p.Apply = append(p.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.MirrorDaemons), ref.Default())
 	if problems := observed.Drivers.Problems; len(problems) > 0 {
 		cond.Reason = ReasonDriverUnavailable
 		cond.Message = kit.Few(problems) + ": " + installDrivers

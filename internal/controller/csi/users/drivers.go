@@ -54,7 +54,7 @@ func failure(obj client.Object) string {
 
 func isCephDriver(name string) bool { return strings.HasSuffix(name, ".csi.ceph.com") }
 
-func (c *Controller) drivers(ctx context.Context, namespace string) (Drivers, error) {
+func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Drivers, error) {
 	registered, err := kube.List(ctx, c.Cache, &storagev1.CSIDriverList{})
 	if err != nil {
 		return Drivers{}, err

@@ -35,7 +35,7 @@ func (c *Controller) planExternal(cl *cephv1.CephCluster, observed Observed) kit
 	}
 	p := kit.Plan{Next: access.ImportPoll}
 	version, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version withholds nothing
-	connected := c.connect(cl, observed, version, &p)
+	connected := c.planConnection(cl, observed, version, &p)
 	if missing := slices.DeleteFunc(slices.Clone(observed.Drivers.Secrets), observed.Imported.Has); len(missing) > 0 {
 		connected.Status = metav1.ConditionFalse
 		connected.Reason = access.ReasonImportMissing

@@ -106,7 +106,7 @@ func Decide(k Keys) Decision {
 	}
 	types := map[string]bool{}
 	for i, u := range Users() {
-		want := u.desired(k)
+		want := u.desiredGeneration(k)
 		for k.wrongType(byName[u.Entity(want)]) {
 			want++
 		}
@@ -126,31 +126,21 @@ func Decide(k Keys) Decision {
 		published := cephx.Secret(k.Cluster, cephx.User{Entity: e.Name, Secret: u.Secret, KeyOnly: true}, e.Key)
 		former.KeepAdminKeys(published, k.Secrets[u.Secret])
 		d.Apply = append(d.Apply, published)
-		prior := u.former(k.Entities, want)
-		mounted := 0
+		prior := u.generationsBelow(k.Entities, want)
+		priorCount := len(prior)
 		// A change of type alone revokes nothing: mounted volumes still use the old keys.
-		if k.rotates() && k.Spec.KeyGeneration >= want && k.InUse[u.Secret] == strings.TrimPrefix(e.Name, "client.") {
-			for len(prior) > int(k.Spec.KeepPriorKeyCountMax) {
-				old := u.Entity(prior[0])
-				successor := e
-				prior = prior[1:]
-				if len(prior) > 0 {
-					successor = byName[u.Entity(prior[0])]
-				}
-				secret := corev1.SecretReference{Namespace: k.Cluster.Namespace, Name: u.Secret}
-				key := volumes.Key{Entity: old, Secret: secret, Replaced: cephx.Created(successor.Key)}
-				if strings.HasSuffix(u.Name, "-provisioner") {
-					key.Provisioner = byName[old].Key
-				}
+		rotationRequested := k.rotates() && k.Spec.KeyGeneration >= want
+		secretHasNewUser := k.InUse[u.Secret] == strings.TrimPrefix(e.Name, "client.")
+		if rotationRequested && secretHasNewUser {
+			for _, key := range u.expiredKeys(k, byName, prior, want) {
 				d.Expired = append(d.Expired, key)
-				if k.Mounted[old] != "" {
-					mounted++
-				} else {
-					d.Do = append(d.Do, auth.Remove(old))
+				if k.Mounted[key.Entity] == "" {
+					d.Do = append(d.Do, auth.Remove(key.Entity))
+					priorCount--
 				}
 			}
 		}
-		d.Prior = max(d.Prior, uint8(min(len(prior)+mounted, 255)))
+		d.Prior = max(d.Prior, uint8(min(priorCount, math.MaxUint8)))
 	}
 	if len(types) == 1 {
 		for t := range types {
@@ -158,6 +148,28 @@ func Decide(k Keys) Decision {
 		}
 	}
 	return d
+}
+
+// expiredKeys returns the keys of the oldest prior generations, all but the last keepPriorKeyCountMax.
+// prior is in ascending order, and current is the generation that follows it.
+func (u User) expiredKeys(k Keys, entities map[string]auth.Entity, prior []uint32, current uint32) []volumes.Key {
+	var expired []volumes.Key
+	for i := range len(prior) - int(k.Spec.KeepPriorKeyCountMax) {
+		successor := current
+		if i+1 < len(prior) {
+			successor = prior[i+1]
+		}
+		key := volumes.Key{
+			Entity:   u.Entity(prior[i]),
+			Secret:   corev1.SecretReference{Namespace: k.Cluster.Namespace, Name: u.Secret},
+			Replaced: cephx.Created(entities[u.Entity(successor)].Key),
+		}
+		if strings.HasSuffix(u.Name, "-provisioner") {
+			key.Provisioner = entities[key.Entity].Key
+		}
+		expired = append(expired, key)
+	}
+	return expired
 }
 
 // wrongType reports whether e has a key of another type than the spec explicitly asks for.
@@ -168,14 +180,15 @@ func (k Keys) wrongType(e auth.Entity) bool {
 
 func (k Keys) rotates() bool { return cephx.Enabled(k.Spec.CephxConfig) }
 
-// desired returns the generation for a user's Secret: the current one, or a higher one from the
-// spec. Without a Secret it is the newest in Ceph, as it is for a restored Secret whose user is gone.
-func (u User) desired(k Keys) uint32 {
-	generation, ok := u.generation("client." + k.InUse[u.Secret])
-	switch existing := u.former(k.Entities, math.MaxUint32); {
-	case !ok && len(existing) == 0:
+// desiredGeneration returns the generation for a user's Secret: the current one, or a higher one from the
+// spec. If there is no Secret, or a restored Secret names a user that is gone, the newest generation in Ceph counts.
+func (u User) desiredGeneration(k Keys) uint32 {
+	generation, inSecret := u.generation("client." + k.InUse[u.Secret])
+	existing := u.generationsBelow(k.Entities, math.MaxUint32)
+	switch {
+	case !inSecret && len(existing) == 0:
 		generation = 1
-	case !ok:
+	case !inSecret:
 		generation = slices.Max(existing)
 	case !slices.Contains(existing, generation):
 		generation = slices.Max(append(existing, generation))
@@ -186,8 +199,8 @@ func (u User) desired(k Keys) uint32 {
 	return generation
 }
 
-// former returns the user's generations in Ceph that are less than below, in ascending order.
-func (u User) former(entities []auth.Entity, below uint32) []uint32 {
+// generationsBelow returns the user's generations in Ceph that are less than below, in ascending order.
+func (u User) generationsBelow(entities []auth.Entity, below uint32) []uint32 {
 	var list []uint32
 	for _, e := range entities {
 		if g, ok := u.generation(e.Name); ok && g < below {
