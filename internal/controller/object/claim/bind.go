@@ -30,18 +30,18 @@ func (*controller) Plan(obc *bucketClaim, s state) kit.Plan {
 	p := kit.Plan{Err: s.err}
 	if s.err == nil {
 		p = kit.Join(s.bind(), kit.Plan{Next: resync, Conditions: []kit.Condition{s.config.condition()}})
-		if !s.generated() {
+		if !s.userIsGenerated() {
 			p = kit.Join(p, kit.Plan{Next: ownerPoll})
 		}
 	}
 	if obc.Status.Phase == "" && p.Err != nil {
 		p.Phase = string(bucketv1alpha1.ObjectBucketClaimPending)
 	}
-	return s.finish(p)
+	return s.pinToStore(p)
 }
 
-// finish ties a plan to the store and to the version of the ObjectBucket that it was made for.
-func (s state) finish(p kit.Plan) kit.Plan {
+// pinToStore ties a plan to the store and to the version of the ObjectBucket that it was made for.
+func (s state) pinToStore(p kit.Plan) kit.Plan {
 	if s.stored != nil {
 		p.IfUnchanged = []kit.Object{s.stored}
 	}
@@ -56,25 +56,28 @@ func (s state) finish(p kit.Plan) kit.Plan {
 
 // bind plans the next step: record, create, configure, hand over to a bucketOwner, publish.
 func (s state) bind() (p kit.Plan) {
-	err := s.check()
-	refusal := s.refusal()
-	if err != nil || (refusal != nil && !s.bound()) {
-		p.Err = cmp.Or(err, refusal)
-		if s.stored != nil && s.unused() {
+	err := s.checkBinding()
+	refusal := s.gatewayRefusal()
+	if err == nil && !s.wasBound() {
+		err = refusal // only a bound claim goes on with its previous settings
+	}
+	if err != nil {
+		p.Err = err
+		if s.stored != nil && s.neverUsed() {
 			p.Do = s.rollBack()
 		}
 		return p
 	}
 
-	p.Do = s.register()
+	p.Do = s.updateClaim()
 	switch {
 	case s.stored == nil:
-		p.Do = append(p.Do, kit.Create{Object: s.configured()})
+		p.Do = append(p.Do, kit.Create{Object: s.configuredObjectBucket()})
 	case !reflect.DeepEqual(s.stored, s.ob):
 		p.Do = append(p.Do, patch(s.stored, s.ob))
 		return p
 	}
-	if create := s.create(); len(create) > 0 {
+	if create := s.createUserAndBucket(); len(create) > 0 {
 		p.Do = append(p.Do, create...)
 		return p
 	}
@@ -88,7 +91,7 @@ func (s state) bind() (p kit.Plan) {
 		configure = s.configure()
 	}
 	p.Do = append(p.Do, configure...)
-	if s.successorID() != s.User {
+	if s.changesOwner() {
 		if len(configure) > 0 {
 			return p
 		}
@@ -98,54 +101,67 @@ func (s state) bind() (p kit.Plan) {
 	return kit.Join(p, s.publish())
 }
 
-// configurable is false for a grant that is about to get its bucketOwner, and in the middle of a
-// hand-over.
+// configurable reports whether the claim's settings can be applied now. They cannot for a grant that is about to get
+// its bucketOwner, nor in the middle of a hand-over.
 func (s state) configurable() bool {
-	return s.bucket != nil && (s.created() || (s.Granted && s.marked() && s.successorID() == s.User))
+	if s.bucket == nil {
+		return false
+	}
+	settledGrant := s.Granted && s.markerMatches() && !s.changesOwner()
+	return s.createdBucket() || settledGrant
 }
 
-// check returns why the claim cannot be bound, or is no longer intact.
-func (s state) check() error {
+// checkBinding returns why the claim cannot be bound, or is no longer intact.
+func (s state) checkBinding() error {
 	spec := s.claim.Spec
-	changing := s.successorID() != s.User
-	const ownerField = configField + bucketconfig.BucketOwner
-	for _, existing := range s.published() {
+	for _, existing := range s.publishedObjects() {
 		if !rgwuser.MayOverwrite(existing, s.claim, provisionerLabel) {
 			return blocked(child.ReasonConflict, "metadata.name: %s exists and does not belong to this claim", kit.Name(existing))
 		}
 	}
-	handedOver := changing && s.ownedBy(s.successor) && s.marked()
+	handedOver := s.changesOwner() && s.bucketOwnedBy(s.successor) && s.markerMatches()
 	switch {
 	case spec.StorageClassName != s.ob.Spec.StorageClassName:
 		return blocked(kit.ReasonInvalidSpec, "spec.storageClassName: cannot change from %s (restore that value)", s.ob.Spec.StorageClassName)
-	case !s.Granted && cmp.Or(spec.BucketName, s.Bucket) != s.Bucket:
+	case !s.Granted && spec.BucketName != "" && spec.BucketName != s.Bucket:
 		return blocked(kit.ReasonInvalidSpec, "spec.bucketName: cannot change from %s (restore that value)", s.Bucket)
-	case s.bucket == nil && (s.Granted || s.bound()):
+	case s.bucket == nil && (s.Granted || s.wasBound()):
 		return blocked(ReasonNoBucket, "bucket %s does not exist in %s (create it, or use a StorageClass that names no bucket)",
 			s.Bucket, cmp.Or(s.Endpoint, "CephObjectStore "+s.Store.String()))
-	case s.bucket != nil && !s.Granted && !s.created() && !handedOver:
+	case s.bucket != nil && !s.Granted && !s.createdBucket() && !handedOver:
 		return blocked(ReasonNotOwned,
 			"spec.bucketName: bucket %s exists and does not belong to this claim; choose another name, or use a StorageClass that names the bucket", s.Bucket)
-	case s.Granted && !s.marked():
+	case s.Granted && !s.markerMatches():
 		return blocked(ReasonNotOwned, "bucket %s was deleted, and another one has its name; recreate the claim to use that one", s.Bucket)
-	case s.Granted && !s.bound() && s.config.customGrant:
+	case s.Granted && !s.wasBound() && s.config.customGrant:
 		return blocked(kit.ReasonInvalidSpec, "%s: a claim cannot set the policy of a bucket that it did not create", configField+bucketconfig.BucketPolicy)
-	case changing && s.Granted && s.bound():
+	}
+	return s.checkBucketOwner()
+}
+
+// checkBucketOwner returns why the claim cannot have the user that bucketOwner names, or named earlier.
+func (s state) checkBucketOwner() error {
+	const ownerField = configField + bucketconfig.BucketOwner
+	hasOrHadBucketOwner := s.config.BucketOwner != "" || s.ob.Spec.AdditionalState[stateOwner] != ""
+	switch {
+	case s.changesOwner() && s.Granted && s.wasBound():
 		return blocked(kit.ReasonInvalidSpec, "%s: cannot change for a bucket that the claim did not create", ownerField)
-	case s.successor == nil && cmp.Or(s.config.BucketOwner, s.ob.Spec.AdditionalState[stateOwner]) != "":
-		// Also after the field was removed: a claim that created this user would get what policies grant to its name.
+	case s.successor == nil && hasOrHadBucketOwner:
+		// The claim must not create this user, even after the field was removed: it would get whatever policies grant to that name.
 		return blocked(child.ReasonNotFound, "%s: the store has no user %q (create it, or correct the field)", ownerField, s.successorID())
 	case s.config.BucketOwner == "":
+		return nil
 	case len(objectstore.Keys(s.successor)) == 0:
 		return blocked(kit.ReasonInvalidSpec, "%s: user %q has no S3 key", ownerField, s.config.BucketOwner)
-	case changing && (s.internal || s.successor.AccountID != ""):
+	case s.changesOwner() && (s.successorReserved || s.successor.AccountID != ""):
 		return blocked(kit.ReasonInvalidSpec, "%s: user %q is internal, or belongs to a claim, a tenant or an account", ownerField, s.config.BucketOwner)
 	}
 	return nil
 }
 
-// refusal returns the gateway's refusal of the current spec. It is not sent again until it changes.
-func (s state) refusal() error {
+// gatewayRefusal returns the error with which the gateway has refused the current spec, or nil. A refused spec is not sent
+// again until it changes.
+func (s state) gatewayRefusal() error {
 	ready := meta.FindStatusCondition(s.claim.Status.Conditions, names.ConditionReady)
 	refused := ready != nil && ready.Reason == ReasonRefused
 	if refused && ready.ObservedGeneration == s.claim.Generation {
@@ -154,10 +170,14 @@ func (s state) refusal() error {
 	return nil
 }
 
-// refusable turns an error that blames the request into a refusal of field.
-func refusable(field string, err error) error {
-	if e, ok := errors.AsType[*objectstore.Error](err); ok && (e.Status == http.StatusMethodNotAllowed ||
-		objectstore.HasCode(e, "InvalidArgument", "InvalidRequest", "InvalidBucketName", "MalformedPolicy", "MalformedXML")) {
+// asRefusal turns an error that blames the request into a refusal of field.
+func asRefusal(field string, err error) error {
+	e, ok := errors.AsType[*objectstore.Error](err)
+	if !ok {
+		return err
+	}
+	invalid := objectstore.HasCode(e, "InvalidArgument", "InvalidRequest", "InvalidBucketName", "MalformedPolicy", "MalformedXML")
+	if invalid || e.Status == http.StatusMethodNotAllowed {
 		return blocked(ReasonRefused, "%s: %v", field, e)
 	}
 	return err
@@ -167,7 +187,8 @@ func (s state) labels() map[string]string {
 	return map[string]string{provisionerLabel: cmp.Or(s.ob.Labels[provisionerLabel], names.LabelValue(names.BucketProvisioner))}
 }
 
-func (s state) register() []kit.Action {
+// updateClaim gives the claim its finalizer, its label, and the names of its bucket and ObjectBucket.
+func (s state) updateClaim() []kit.Action {
 	return edit(s.claim, func(obc *bucketClaim) {
 		controllerutil.AddFinalizer(obc, bucketv1alpha1.Finalizer)
 		metav1.SetMetaDataLabel(&obc.ObjectMeta, provisionerLabel, s.labels()[provisionerLabel])
@@ -184,8 +205,9 @@ func (s state) createUser(id string) kit.Action {
 	return rgwuser.Create(admin.User{ID: id, DisplayName: id, MaxBuckets: &maxBuckets})
 }
 
-func (s state) create() (do []kit.Action) {
-	if s.user == nil && (s.bucket == nil || s.successorID() == s.User) {
+func (s state) createUserAndBucket() (do []kit.Action) {
+	needsUser := s.bucket == nil || !s.changesOwner()
+	if s.user == nil && needsUser {
 		do = append(do, s.createUser(s.User))
 	}
 	if s.bucket != nil {
@@ -197,7 +219,7 @@ func (s state) create() (do []kit.Action) {
 			return err
 		}
 		_, err = api.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &s.Bucket})
-		return refusable("spec.bucketName", err)
+		return asRefusal("spec.bucketName", err)
 	}})
 }
 
@@ -210,9 +232,9 @@ func asOwner(ctx context.Context, store *objectstore.Store, bucket *admin.Bucket
 // objects, so the operator links only empty ones.
 func (s state) handOver() (p kit.Plan) {
 	next := s.successorID()
-	if !s.Granted && !s.ownedBy(s.successor) {
+	if !s.Granted && !s.bucketOwnedBy(s.successor) {
 		p.Do = edit(s.ob, func(ob *objectBucket) { ob.Spec.AdditionalState[stateMarker] = s.bucket.Marker })
-		if s.objects() > 0 {
+		if s.objectCount() > 0 {
 			p.Err = blocked(kit.ReasonInvalidSpec,
 				"%s: the new owner could not read the existing objects; an administrator must run radosgw-admin bucket chown --bucket=%s --uid=%s",
 				configField+bucketconfig.BucketOwner, s.Bucket, next)
@@ -227,7 +249,7 @@ func (s state) handOver() (p kit.Plan) {
 		p.Do = append(p.Do, objectstore.Change{What: "linking bucket " + s.Bucket + " to user " + next, Run: link})
 		return p
 	}
-	if s.user != nil && s.generated() {
+	if s.user != nil && s.userIsGenerated() {
 		p.Do = append(p.Do, rgwuser.Remove(s.User))
 	}
 	p.Do = append(p.Do, edit(s.ob, func(ob *objectBucket) {
@@ -254,8 +276,8 @@ func (s state) setPhase(phase bucketv1alpha1.ObjectBucketPhase) []kit.Action {
 	return []kit.Action{kit.Patch{From: s.stored, To: to, Status: true, Unconditional: true}}
 }
 
-// published returns the Secret and the ConfigMap that have the claim's name.
-func (s state) published() (objs []kit.Object) {
+// publishedObjects returns the Secret and the ConfigMap that have the claim's name.
+func (s state) publishedObjects() (objs []kit.Object) {
 	if s.secret != nil {
 		objs = append(objs, s.secret)
 	}
@@ -265,11 +287,11 @@ func (s state) published() (objs []kit.Object) {
 	return objs
 }
 
-// publish writes the ConfigMap and the Secret, in Rook's format. One that has been deleted is released
-// first, so that it can be created again.
+// publish writes the ConfigMap and the Secret, in Rook's format. If either is being deleted, it only removes
+// that object's finalizer, so that the next reconcile can create it again.
 func (s state) publish() kit.Plan {
-	for _, obj := range s.published() {
-		if do := release(obj); obj.GetDeletionTimestamp() != nil && len(do) > 0 {
+	for _, obj := range s.publishedObjects() {
+		if do := removeFinalizer(obj); obj.GetDeletionTimestamp() != nil && len(do) > 0 {
 			return kit.Plan{Do: do}
 		}
 	}
@@ -284,12 +306,12 @@ func (s state) publish() kit.Plan {
 	c := rgwuser.Credentials{
 		User:        s.user,
 		Published:   s.secret,
-		Preferred:   s.rotated,
+		Preferred:   s.rotatedKey,
 		AccessField: "AWS_ACCESS_KEY_ID",
 		SecretField: "AWS_SECRET_ACCESS_KEY",
 		Now:         s.now,
 	}
-	if s.generated() {
+	if s.userIsGenerated() {
 		c.Annotations = s.claim.Annotations
 		c.Overlap = s.claim.Spec.KeyOverlap
 	}

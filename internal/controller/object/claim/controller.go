@@ -50,8 +50,8 @@ const (
 	// provisionerLabel is on a claim and its three objects.
 	provisionerLabel = "bucket-provisioner"
 	resync           = 5 * time.Minute
-	// ownerPoll is the resync of a claim with a bucketOwner, whose key may be rotated. Being shorter, it does
-	// not queue behind the others.
+	// ownerPoll is the resync of a claim with a bucketOwner, whose key may be rotated. It is shorter than
+	// resync, so that these claims do not queue behind all others.
 	ownerPoll = 4 * time.Minute
 )
 
@@ -147,23 +147,28 @@ func (c *controller) Fetch(ctx context.Context, key kit.Key) (*bucketClaim, erro
 
 // source is where a claim's bucket comes from.
 type source struct {
+	// ours means that this operator serves the claim.
 	ours     bool
 	settings settings.Claims
 	// stored is the ObjectBucket that names the claim. If it is nil, freeName is the name for it.
 	stored   *objectBucket
 	freeName string
-	// class is that of stored, or else of the claim. It is nil if it does not exist.
+	// class is the StorageClass of the stored ObjectBucket, or else of the claim. It is nil if it does not exist.
 	class    *storagev1.StorageClass
 	storeKey kit.Key
 	// address is the parameter endpoint: see objectstore.OpenAt.
 	address string
 }
 
+// resolve finds a claim's ObjectBucket, StorageClass and store, and decides whether this operator serves the claim.
 func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucketClaim) (s source, err error) {
 	set, err := c.reader.Settings(ctx)
 	s.settings = set.Claims
-	if err != nil || s.settings.Disabled {
+	if err != nil {
 		return s, err
+	}
+	if s.settings.Disabled {
+		return s, nil
 	}
 	key := client.ObjectKeyFromObject(obc)
 	class := obc.Spec.StorageClassName
@@ -189,23 +194,34 @@ func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucke
 		s.storeKey, s.ours = classStore(s.class, s.settings, c.reader.Operator.Namespace)
 		s.address = s.class.Parameters["endpoint"]
 	} else {
-		s.ours = strings.HasSuffix(obc.Labels[provisionerLabel], names.LabelValue(names.BucketProvisioner)) || !slices.Contains(obc.Finalizers, bucketv1alpha1.Finalizer)
+		hasOurLabel := strings.HasSuffix(obc.Labels[provisionerLabel], names.LabelValue(names.BucketProvisioner))
+		unprovisioned := !slices.Contains(obc.Finalizers, bucketv1alpha1.Finalizer)
+		s.ours = hasOurLabel || unprovisioned
 	}
 	if s.stored != nil {
-		b := objectstore.BindingOf(s.stored)
-		s.ours = b.User != ""
-		if b.Store.Name+b.Endpoint != "" && b.Store.Namespace != "" { // early versions of Rook recorded no store
-			s.storeKey = b.Store
-		}
-		// The class may have been recreated for another gateway, where the same names mean other buckets.
-		if e := s.stored.Spec.Endpoint; s.stored.Spec.AdditionalState[objectstore.StateAccess] != "" {
-			s.address = b.Endpoint
-		} else if s.address != "" && e != nil && e.BucketHost != "" {
-			s.address = net.JoinHostPort(e.BucketHost, strconv.Itoa(int(e.BucketPort)))
-		}
+		s.preferRecordedStore()
 	}
-	s.ours = s.ours && (s.storeKey.Namespace == "" || len(c.namespaces) == 0 || slices.Contains(c.namespaces, s.storeKey.Namespace))
+	inScope := s.storeKey.Namespace == "" || len(c.namespaces) == 0 || slices.Contains(c.namespaces, s.storeKey.Namespace)
+	s.ours = s.ours && inScope
 	return s, nil
+}
+
+// preferRecordedStore overrides what the StorageClass says with what the stored ObjectBucket records. The class may have
+// been recreated for another gateway, where the same names mean other buckets.
+func (s *source) preferRecordedStore() {
+	b := objectstore.BindingOf(s.stored)
+	s.ours = b.User != ""
+	recordsStore := b.Store.Name != "" || b.Endpoint != "" // early versions of Rook recorded no store
+	if recordsStore && b.Store.Namespace != "" {
+		s.storeKey = b.Store
+	}
+	writtenByRook := s.stored.Spec.AdditionalState[objectstore.StateAccess] == ""
+	e := s.stored.Spec.Endpoint
+	if !writtenByRook {
+		s.address = b.Endpoint
+	} else if s.address != "" && e != nil && e.BucketHost != "" {
+		s.address = net.JoinHostPort(e.BucketHost, strconv.Itoa(int(e.BucketPort)))
+	}
 }
 
 // classStore returns the store of a StorageClass, if the class has this operator's provisioner name.

@@ -35,7 +35,8 @@ import (
 const (
 	// stateOwner is Rook's. It is set if the user was not generated for the claim.
 	stateOwner = "bucketOwner"
-	// stateMarker identifies a bucket whose owner does not. It survives resharding, unlike the ID.
+	// stateMarker is RGW's marker of the bucket. It identifies a bucket whose owner was not generated for the claim.
+	// Unlike the bucket's ID, the marker survives resharding.
 	stateMarker = "bucketMarker"
 	// stateManaged lists the settings that come from the claim. See items.
 	stateManaged = "managed"
@@ -52,8 +53,8 @@ type state struct {
 
 	secret    *corev1.Secret
 	configMap *corev1.ConfigMap
-	// ob is stored with what Rook left out, or the ObjectBucket to create. It is nil if a deletion
-	// has nothing to release.
+	// ob is the desired ObjectBucket: a copy of the stored one, completed with what Rook did not record, or a new one.
+	// It is nil if a deletion has nothing to release.
 	ob     *objectBucket
 	config config
 
@@ -62,28 +63,30 @@ type state struct {
 	// user is the recorded user, and successor the one that the spec asks for. Usually they are the
 	// same. Either is nil if it does not exist.
 	user, successor *admin.User
-	// rotated is the new key of a bucketOwner whose previous keys are about to expire.
-	rotated *rgw.Key
-	// internal means that the successor's keys must not be given to a tenant.
-	internal bool
-	// policy and rules are read only if the claim has a part in them.
+	// rotatedKey is the new key of a bucketOwner whose previous keys are about to expire.
+	rotatedKey *rgw.Key
+	// successorReserved means that the successor's keys must not be given to a tenant.
+	successorReserved bool
+	// policy and rules are the bucket's. They are read only if the claim manages some of their entries.
 	policy policy
 	rules  []s3types.LifecycleRule
 
-	// userBuckets and sharers, the other claims of the bucket, are read during a deletion.
+	// userBuckets are the buckets of the user, and sharers the other claims of the bucket. Both are read only during a deletion.
 	userBuckets, sharers []string
 }
 
 func (s state) deleting() bool { return !s.claim.DeletionTimestamp.IsZero() }
 
-// bound reports whether credentials may have been published.
-func (s state) bound() bool {
+// wasBound reports whether credentials may have been published.
+func (s state) wasBound() bool {
 	return s.ob.Status.Phase != "" || s.claim.Status.Phase == bucketv1alpha1.ObjectBucketClaimBound
 }
 
-// generated reports whether the recorded user exists only for this claim.
-func (s state) generated() bool {
-	return s.ob.Spec.AdditionalState[stateOwner] == "" && (strings.HasPrefix(s.User, "obc-") || strings.HasPrefix(s.User, "ceph-user-"))
+// userIsGenerated reports whether the recorded user exists only for this claim.
+func (s state) userIsGenerated() bool {
+	hasBucketOwner := s.ob.Spec.AdditionalState[stateOwner] != ""
+	hasGeneratedName := strings.HasPrefix(s.User, "obc-") || strings.HasPrefix(s.User, "ceph-user-")
+	return !hasBucketOwner && hasGeneratedName
 }
 
 func generatedUser(obc *bucketClaim) string {
@@ -93,18 +96,22 @@ func generatedUser(obc *bucketClaim) string {
 // successorID returns the user that the spec asks for. As with Rook, removing bucketOwner changes no owner.
 func (s state) successorID() string { return cmp.Or(s.config.BucketOwner, s.User) }
 
-func (s state) ownedBy(u *admin.User) bool {
+// changesOwner reports whether the spec asks for another user than the recorded one.
+func (s state) changesOwner() bool { return s.successorID() != s.User }
+
+func (s state) bucketOwnedBy(u *admin.User) bool {
 	return s.bucket != nil && u != nil && s.bucket.Owner == cmp.Or(u.AccountID, u.ID)
 }
 
-func (s state) marked() bool { return s.bucket.Marker == s.ob.Spec.AdditionalState[stateMarker] }
+// markerMatches reports whether the bucket, which must exist, is the one whose marker the ObjectBucket records.
+func (s state) markerMatches() bool { return s.bucket.Marker == s.ob.Spec.AdditionalState[stateMarker] }
 
-// created reports whether the bucket is the one that the claim created, and still its user's.
-func (s state) created() bool {
-	return !s.Granted && s.ownedBy(s.user) && (s.generated() || s.marked())
+// createdBucket reports whether the bucket is the one that the claim created, and still its user's.
+func (s state) createdBucket() bool {
+	return !s.Granted && s.bucketOwnedBy(s.user) && (s.userIsGenerated() || s.markerMatches())
 }
 
-func (s state) objects() uint64 { return ptr.Deref(s.bucket.Usage.RgwMain.NumObjects, 0) }
+func (s state) objectCount() uint64 { return ptr.Deref(s.bucket.Usage.RgwMain.NumObjects, 0) }
 
 // Observe implements kit.Controller.
 func (c *controller) Observe(ctx context.Context, obc *bucketClaim) (state, error) {
@@ -120,14 +127,18 @@ func blocked(reason, format string, args ...any) error {
 	return kit.Waiting(kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Blocked: true})
 }
 
+// observeObjects reads the claim's Kubernetes objects, and derives s.ob and s.Binding from them.
 func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 	obc := s.claim
 	key := client.ObjectKeyFromObject(s.claim)
 	s.source, err = c.resolve(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), obc)
-	if err != nil || !s.ours {
-		return cmp.Or[error](err, apierrors.NewConflict(schema.GroupResource{}, obc.Name, errors.New("the claim belongs to another provisioner")))
+	if err != nil {
+		return err
 	}
-	// The operator may neither list nor watch these in a tenant's namespace.
+	if !s.ours {
+		return apierrors.NewConflict(schema.GroupResource{}, obc.Name, errors.New("the claim belongs to another provisioner"))
+	}
+	// The operator may neither list nor watch Secrets and ConfigMaps in a tenant's namespace.
 	if s.secret, err = kube.Lookup[corev1.Secret](ctx, c.reader.Live, key); err != nil {
 		return err
 	}
@@ -135,23 +146,27 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 		return err
 	}
 	_, invalid := objectstore.ParseEndpoint(s.address)
-	switch ob := s.stored; {
-	case s.deleting() && (ob == nil || ob.Spec.ClaimRef.UID != obc.UID):
+	ob := s.stored
+	ofThisClaim := ob != nil && ob.Spec.ClaimRef.UID == obc.UID
+	ofEarlierClaim := ob != nil && ob.Spec.ClaimRef.UID != "" && !ofThisClaim
+	storeUnknown := s.storeKey.Name == "" && s.address == ""
+	switch {
+	case s.deleting() && !ofThisClaim:
 		return nil
-	case ob != nil && cmp.Or(ob.Spec.ClaimRef.UID, obc.UID) != obc.UID:
+	case ofEarlierClaim:
 		return blocked(child.ReasonConflict,
 			"metadata.name: %s belongs to an earlier claim of this name; an administrator can remove its spec.claimRef.uid to bind it to this one: "+
 				`kubectl patch objectbucket %s --type=merge -p '{"spec":{"claimRef":{"uid":null}}}'`, kit.Name(ob), ob.Name)
 	case s.address != "" && invalid != nil:
 		return blocked(kit.ReasonInvalidSpec, "spec.storageClassName: parameter endpoint: %v. An administrator must recreate the StorageClass", invalid)
-	case ob != nil && s.storeKey.Name+s.address == "":
+	case ob != nil && storeUnknown:
 		return blocked(ReasonNoClass, "%s does not record its store; recreate StorageClass %s with the parameter objectStoreName",
 			kit.Name(ob), ob.Spec.StorageClassName)
 	case ob != nil:
 		s.ob = ob.DeepCopy()
 	case s.class == nil:
 		return blocked(ReasonNoClass, "spec.storageClassName: StorageClass %q does not exist (create it, or correct the field)", obc.Spec.StorageClassName)
-	case s.storeKey.Name+s.address == "":
+	case storeUnknown:
 		return kit.Terminal("spec.storageClassName", "%s has no parameter objectStoreName", kit.Name(s.class))
 	default:
 		if s.ob, err = s.newObjectBucket(); err != nil {
@@ -177,15 +192,15 @@ func (s state) newObjectBucket() (*objectBucket, error) {
 	how := objectstore.AccessOwner
 	name := obc.Spec.BucketName
 	field := "spec.bucketName"
-	switch existing := s.class.Parameters["bucketName"]; {
+	existing := s.class.Parameters["bucketName"]
+	switch {
 	case existing != "":
 		name = existing
 		field = "spec.storageClassName"
 		how = objectstore.AccessGrant
-	case name != "":
-	case obc.Spec.GenerateBucketName == "":
+	case name == "" && obc.Spec.GenerateBucketName == "":
 		return nil, kit.Terminal(field, "set it or spec.generateBucketName")
-	default:
+	case name == "":
 		name = fmt.Sprintf("%.26s-%s", obc.Spec.GenerateBucketName, obc.UID)
 		if len(validation.IsDNS1123Subdomain(name)) > 0 {
 			return nil, kit.Terminal("spec.generateBucketName", "must be lowercase letters, digits, '.' and '-'")
@@ -207,6 +222,7 @@ func (s state) newObjectBucket() (*objectBucket, error) {
 	}, nil
 }
 
+// observeGateway reads the claim's user, bucket and settings from RGW. It needs s.ob.
 func (c *controller) observeGateway(ctx context.Context, s *state) error {
 	store, endpoint, err := c.stores.OpenAt(ctx, s.Store, s.Endpoint)
 	if s.deleting() && objectstore.NotFound(err) {
@@ -222,8 +238,9 @@ func (c *controller) observeGateway(ctx context.Context, s *state) error {
 	if s.bucket, err = store.Bucket(ctx, s.Bucket); err != nil {
 		return err
 	}
-	if s.ob.Spec.AdditionalState[objectstore.StateAccess] == "" {
-		if err := s.adopt(ctx, store); err != nil {
+	writtenByRook := s.ob.Spec.AdditionalState[objectstore.StateAccess] == ""
+	if writtenByRook {
+		if err := s.adoptFromRook(ctx, store); err != nil {
 			return err
 		}
 	}
@@ -243,39 +260,42 @@ func (c *controller) observeGateway(ctx context.Context, s *state) error {
 		return err
 	}
 	s.successor = s.user
-	if s.successorID() != s.User {
+	if s.changesOwner() {
 		if s.successor, err = store.User(ctx, s.successorID()); err != nil {
 			return err
 		}
-		// RGW accepts several spellings of an ID, such as "$name".
 		u := ptr.Deref(s.successor, admin.User{})
-		s.internal = rgwuser.Internal(store, u.ID, &u) || refusal.UserName(u.ID) != nil || u.ID != s.successorID()
+		otherSpelling := u.ID != s.successorID() // RGW accepts several spellings of an ID, such as "$name"
+		s.successorReserved = rgwuser.Internal(store, u.ID, &u) || refusal.UserName(u.ID) != nil || otherSpelling
 	}
 	return s.observeSettings(ctx, store)
 }
 
 // observeRotation finds the key to which a bucketOwner's CephObjectStoreUser has rotated.
 func (c *controller) observeRotation(ctx context.Context, s *state) error {
-	if s.generated() || len(objectstore.Keys(s.user)) < 2 {
+	if s.userIsGenerated() || len(objectstore.Keys(s.user)) < 2 {
 		return nil
 	}
 	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephObjectStoreUserList{}, client.UnsafeDisableDeepCopy)
+	if err != nil {
+		return err
+	}
 	for i := range list.Items {
 		if u := &list.Items[i]; u.Name == s.User {
-			s.rotated = cmp.Or(s.rotated, rgwuser.RotatedKey(s.user, u.Annotations))
+			s.rotatedKey = cmp.Or(s.rotatedKey, rgwuser.RotatedKey(s.user, u.Annotations))
 		}
 	}
-	return err
+	return nil
 }
 
-// adopt completes an ObjectBucket from Rook, which does not record whether the claim created the
+// adoptFromRook completes an ObjectBucket from Rook, which does not record whether the claim created the
 // bucket. Without the StorageClass, a bucket of a bucketOwner counts as granted and is never deleted.
-func (s *state) adopt(ctx context.Context, store *objectstore.Store) error {
+func (s *state) adoptFromRook(ctx context.Context, store *objectstore.Store) error {
 	switch {
 	case s.class != nil:
 		s.Granted = s.class.Parameters["bucketName"] != "" // the class may have been recreated for another bucket
-	case s.bucket == nil || s.ownedBy(s.user):
-		s.Granted = s.bucket != nil && !s.generated()
+	case s.bucket == nil || s.bucketOwnedBy(s.user):
+		s.Granted = s.bucket != nil && !s.userIsGenerated()
 	default:
 		p, err := readPolicy(ctx, store, s.bucket)
 		s.Granted = p.has(s.User)
@@ -287,7 +307,7 @@ func (s *state) adopt(ctx context.Context, store *objectstore.Store) error {
 	record[objectstore.StateAccess] = objectstore.AccessOwner
 	if s.Granted {
 		record[objectstore.StateAccess] = objectstore.AccessGrant
-	} else if !s.generated() && s.ownedBy(s.user) {
+	} else if !s.userIsGenerated() && s.bucketOwnedBy(s.user) {
 		record[stateMarker] = s.bucket.Marker
 	}
 	applied, _ := parseConfig(s.ob.Spec.Endpoint.AdditionalConfig, s.allowedKeys(), s.Granted) // what is invalid or not allowed stays unmanaged

@@ -144,7 +144,7 @@ func (s state) writePolicy(managed sets.Set[string], want policy) []kit.Action {
 		if s.Granted {
 			return err
 		}
-		return refusable(configField+bucketconfig.BucketPolicy, err)
+		return asRefusal(configField+bucketconfig.BucketPolicy, err)
 	}
 	return []kit.Action{exclusive{objectstore.Change{What: "updating the policy of bucket " + s.Bucket, Run: run}, "policy " + s.Bucket}}
 }

@@ -2,7 +2,6 @@ package claim
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -72,10 +71,13 @@ func (s state) writeRules(managed sets.Set[string]) kit.Action {
 			return err
 		}
 		if len(foreign) > 0 {
-			// The SDK drops this filter of Ceph's, after which the rule would apply in every zone.
+			// The SDK drops Ceph's ArchiveZone filter, after which the rule would apply in every zone.
 			raw, err := store.Request(ctx, key, http.MethodGet, "/"+s.Bucket+"?lifecycle", nil)
-			if err != nil || bytes.Contains(raw, []byte("<ArchiveZone")) {
-				return cmp.Or(err, blocked(ReasonRefused, "%s: cannot be merged with the bucket's ArchiveZone rule", field))
+			if err != nil {
+				return err
+			}
+			if bytes.Contains(raw, []byte("<ArchiveZone")) {
+				return blocked(ReasonRefused, "%s: cannot be merged with the bucket's ArchiveZone rule", field)
 			}
 		}
 		if len(rules) == 0 {
@@ -88,7 +90,7 @@ func (s state) writeRules(managed sets.Set[string]) kit.Action {
 		if invalid, ok := errors.AsType[smithy.InvalidParamsError](err); ok {
 			return blocked(ReasonRefused, "%s: %v", field, invalid)
 		}
-		return refusable(field, err)
+		return asRefusal(field, err)
 	}}
 }
 

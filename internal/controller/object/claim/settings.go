@@ -81,7 +81,7 @@ func (s state) allowedKeys() []string { return bucketconfig.ParseAllowed(s.setti
 func (s state) inheritedKeys() []string {
 	return slices.DeleteFunc(former.RestrictedClaimKeys(), func(key string) bool {
 		edited := s.claim.Spec.AdditionalConfig[key] != s.ob.Spec.Endpoint.AdditionalConfig[key]
-		return edited || slices.Contains(s.allowedKeys(), key) || s.managed().Has(key)
+		return edited || slices.Contains(s.allowedKeys(), key) || s.managedItems().Has(key)
 	})
 }
 
@@ -117,7 +117,7 @@ func (c config) items() sets.Set[string] {
 	return items.Union(ruleItems(c.rules...))
 }
 
-func (s state) managed() sets.Set[string] {
+func (s state) managedItems() sets.Set[string] {
 	return sets.New(strings.Fields(s.ob.Spec.AdditionalState[stateManaged])...)
 }
 
@@ -125,24 +125,28 @@ func setManaged(ob *objectBucket, items sets.Set[string]) {
 	setState(ob, stateManaged, strings.Join(sets.List(items), " "))
 }
 
-func (s state) needsGrant() bool { return s.Granted && !s.ownedBy(s.user) && !s.config.customGrant }
+func (s state) needsGrant() bool {
+	return s.Granted && !s.bucketOwnedBy(s.user) && !s.config.customGrant
+}
 
 func (s *state) observeSettings(ctx context.Context, store *objectstore.Store) (err error) {
 	if !s.configurable() {
 		return nil
 	}
-	all := s.managed().Union(s.config.items())
+	all := s.managedItems().Union(s.config.items())
 	if all.Has(bucketconfig.BucketPolicy) || s.needsGrant() {
-		s.policy, err = readPolicy(ctx, store, s.bucket)
+		if s.policy, err = readPolicy(ctx, store, s.bucket); err != nil {
+			return err
+		}
 	}
-	if all.Has(bucketconfig.BucketLifecycle) && err == nil {
+	if all.Has(bucketconfig.BucketLifecycle) {
 		s.rules, err = readRules(ctx, store, s.bucket)
 	}
 	return err
 }
 
-// configured returns the ObjectBucket as it is once the settings are applied.
-func (s state) configured() *objectBucket {
+// configuredObjectBucket returns the ObjectBucket as it is once the settings are applied.
+func (s state) configuredObjectBucket() *objectBucket {
 	ob := s.ob.DeepCopy()
 	setManaged(ob, s.config.items())
 	e := ob.Spec.Endpoint
@@ -159,8 +163,8 @@ func (s state) configured() *objectBucket {
 func (s state) configure() (do []kit.Action) {
 	c := s.config
 	ob := s.ob
-	changed := !s.managed().Equal(c.items())
-	all := s.managed().Union(c.items())
+	changed := !s.managedItems().Equal(c.items())
+	all := s.managedItems().Union(c.items())
 	save := func(to *objectBucket) {
 		if !reflect.DeepEqual(ob, to) {
 			do = append(do, patch(ob, to))
@@ -179,7 +183,7 @@ func (s state) configure() (do []kit.Action) {
 		}
 		return have
 	}
-	if have := rgwuser.QuotaOf(s.user.UserQuota); s.generated() {
+	if have := rgwuser.QuotaOf(s.user.UserQuota); s.userIsGenerated() {
 		want := rgwuser.Quota{Bytes: limit(bucketconfig.MaxSize, c.MaxSize, have.Bytes), Objects: limit(bucketconfig.MaxObjects, c.MaxObjects, have.Objects)}
 		do = append(do, want.Set(s.user.UserQuota, s.User, "")...)
 	}
@@ -190,14 +194,15 @@ func (s state) configure() (do []kit.Action) {
 	}
 	do = append(do, want.Set(s.bucket.BucketQuota, s.User, s.Bucket)...)
 
-	// The gateway rewrites rules, so their content cannot be compared.
-	if all.Has(bucketconfig.BucketLifecycle) && (changed || !ruleItems(s.rules...).IsSuperset(ruleItems(c.rules...))) {
+	// The gateway rewrites rules, so only their IDs can be compared.
+	rulesMissing := !ruleItems(s.rules...).IsSuperset(ruleItems(c.rules...))
+	if all.Has(bucketconfig.BucketLifecycle) && (changed || rulesMissing) {
 		do = append(do, s.writeRules(all))
 	}
-	if s.needsGrant() && !s.policy.has(s.User) { // the bucket's owner may have narrowed it
+	if s.needsGrant() && !s.policy.has(s.User) { // an existing grant stays: the bucket's owner may have narrowed it
 		c.policy = grant(s.User, s.Bucket)
 	}
 	do = append(do, s.writePolicy(all, c.policy)...)
-	save(s.configured())
+	save(s.configuredObjectBucket())
 	return do
 }

@@ -32,10 +32,12 @@ import (
 // for each, and a batch must end within objectstore.RequestTimeout.
 const purgeBatch = 100
 
-func reclaims(ob *objectBucket) bool {
+// policyDeletesBucket reports whether the bucket is to be deleted with its claim. A granted bucket never is.
+func policyDeletesBucket(ob *objectBucket) bool {
 	return ptr.Deref(ob.Spec.ReclaimPolicy, "") == corev1.PersistentVolumeReclaimDelete && !objectstore.BindingOf(ob).Granted
 }
 
+// observeDeletion reads what limits a deletion: other claims of the bucket, other buckets of the user, and the grant to revoke.
 func (c *controller) observeDeletion(ctx context.Context, s *state, store *objectstore.Store) error {
 	list, err := kube.List(ctx, c.reader.Cache, &bucketv1alpha1.ObjectBucketList{}, client.UnsafeDisableDeepCopy)
 	if err != nil {
@@ -53,19 +55,19 @@ func (c *controller) observeDeletion(ctx context.Context, s *state, store *objec
 		}
 	}
 	slices.Sort(s.sharers)
-	if s.user != nil && s.generated() {
+	if s.user != nil && s.userIsGenerated() {
 		if s.userBuckets, err = store.Admin.ListUsersBuckets(ctx, s.User); err != nil {
 			return err
 		}
 	}
-	if !s.Granted || s.bucket == nil || s.ownedBy(s.user) {
+	if !s.Granted || s.bucket == nil || s.bucketOwnedBy(s.user) {
 		return nil
 	}
 	s.policy, err = readPolicy(ctx, store, s.bucket)
 	w, waits := errors.AsType[*kit.WaitError](err)
 	noOwnerKey := waits && w.Wait.Reason == objectstore.ReasonNoOwnerKey
 	policyInaccessible := objectstore.HasCode(err, "AccessDenied") || noOwnerKey
-	if s.generated() && policyInaccessible {
+	if s.userIsGenerated() && policyInaccessible {
 		return nil // deleting the user revokes the grant
 	}
 	return err
@@ -95,53 +97,53 @@ func (*controller) Teardown(_ *bucketClaim, s state) kit.Plan {
 	if s.ob != nil {
 		p = s.reclaim()
 		if len(p.Do) > 0 || p.Wait != nil {
-			return s.finish(p)
+			return s.pinToStore(p)
 		}
-		p.Do = s.deleteRecord()
+		p.Do = s.deleteObjectBucket()
 	}
-	for _, obj := range s.published() {
+	for _, obj := range s.publishedObjects() {
 		if rgwuser.MayOverwrite(obj, s.claim, provisionerLabel) {
-			p.Do = append(p.Do, release(obj)...) // garbage collection deletes it
+			p.Do = append(p.Do, removeFinalizer(obj)...) // garbage collection deletes it
 		}
 	}
-	p.Do = append(p.Do, release(s.claim)...)
-	return s.finish(p)
+	p.Do = append(p.Do, removeFinalizer(s.claim)...)
+	return s.pinToStore(p)
 }
 
-func release(obj kit.Object) []kit.Action {
+func removeFinalizer(obj kit.Object) []kit.Action {
 	return edit(obj, func(obj kit.Object) { controllerutil.RemoveFinalizer(obj, bucketv1alpha1.Finalizer) })
 }
 
-func (s state) deleteRecord() []kit.Action {
-	return append(release(s.stored), kit.Delete{Object: &objectBucket{ObjectMeta: metav1.ObjectMeta{Name: s.stored.Name, UID: s.stored.UID}}})
+func (s state) deleteObjectBucket() []kit.Action {
+	return append(removeFinalizer(s.stored), kit.Delete{Object: &objectBucket{ObjectMeta: metav1.ObjectMeta{Name: s.stored.Name, UID: s.stored.UID}}})
 }
 
 // reclaim plans the next step in the gateway, or nothing if none is left.
 func (s state) reclaim() kit.Plan {
 	var p kit.Plan
-	deletesBucket := s.created() && reclaims(s.ob)
+	deletesBucket := s.createdBucket() && policyDeletesBucket(s.ob)
 	switch {
 	case s.stored.Status.Phase == bucketv1alpha1.ObjectBucketBound:
 		p.Do = s.setPhase(bucketv1alpha1.ObjectBucketReleased)
-	case s.created() && s.unused():
-		p.Do = append(p.Do, s.deleteBucket(false))
+	case s.createdBucket() && s.neverUsed():
+		p.Do = append(p.Do, s.deleteBucket(keepObjects))
 	case deletesBucket && len(s.sharers) > 0:
 		p.Wait = &kit.Wait{Reason: kit.ReasonHasDependents, Blocked: true, For: 10 * time.Second,
 			Message: "bucket " + s.Bucket + " is also used by " + kit.Few(s.sharers),
 			Hint:    "delete them, or set spec.reclaimPolicy of " + kit.Name(s.ob) + " to Retain"}
-	case deletesBucket && s.objects() > purgeBatch:
+	case deletesBucket && s.objectCount() > purgeBatch:
 		// One large bucket at a time leaves the store's other request slots free.
 		p.Do = append(p.Do, exclusive{s.purge(), "purge"})
-		p.Wait = &kit.Wait{Reason: ReasonPurging, Message: fmt.Sprintf("bucket %s has %d objects left", s.Bucket, s.objects()), For: time.Millisecond}
+		p.Wait = &kit.Wait{Reason: ReasonPurging, Message: fmt.Sprintf("bucket %s has %d objects left", s.Bucket, s.objectCount()), For: time.Millisecond}
 	case deletesBucket:
 		p.Do = append(p.Do, s.purge())
 		p.Wait = &kit.Wait{Reason: ReasonPurging, Message: "deleting bucket " + s.Bucket, For: 10 * time.Millisecond}
 	case s.policy.has(s.User) && len(s.sharers) == 0:
 		p.Do = s.revokeGrant()
-	case s.user == nil || !s.generated():
+	case s.user == nil || !s.userIsGenerated():
 		return kit.Plan{} // the user is gone, or was not created for the claim
 	case len(s.userBuckets) > 0:
-		p.Do = rgwuser.Revoke(s.user)
+		p.Do = rgwuser.Revoke(s.user) // the user stays as the owner of its buckets, but the tenant's key stops working
 	default:
 		p.Do = append(p.Do, rgwuser.Remove(s.User))
 	}
@@ -152,25 +154,26 @@ func (s state) revokeGrant() []kit.Action {
 	return s.writePolicy(sets.New(statement{sid: s.User}.item()), policy{})
 }
 
-// unused reports whether nobody can have used what was created for the claim.
-func (s state) unused() bool {
+// neverUsed reports whether the claim's user and bucket are certain to hold no data: they are new, no credentials
+// were published, and the bucket is empty or not the claim's.
+func (s state) neverUsed() bool {
 	restored := s.User != generatedUser(s.claim)
-	if s.bound() || restored {
+	if s.wasBound() || restored {
 		return false
 	}
-	return !s.created() || s.objects() == 0
+	return !s.createdBucket() || s.objectCount() == 0
 }
 
 // rollBack removes what was created for a claim that cannot be bound.
 func (s state) rollBack() []kit.Action {
 	do := s.revokeGrant()
-	if s.created() {
-		do = append(do, s.deleteBucket(false))
+	if s.createdBucket() {
+		do = append(do, s.deleteBucket(keepObjects))
 	}
 	if s.user != nil {
 		do = append(do, rgwuser.Remove(s.User))
 	}
-	return append(do, s.deleteRecord()...)
+	return append(do, s.deleteObjectBucket()...)
 }
 
 // confirmBucket checks that the name still means the observed bucket, with the same owner.
@@ -185,7 +188,14 @@ func (s state) confirmBucket(ctx context.Context, store *objectstore.Store) erro
 	return nil
 }
 
-// deleteBucket deletes an empty bucket, and its unfinished multipart uploads.
+// Arguments of deleteBucket.
+const (
+	keepObjects  = false
+	purgeObjects = true
+)
+
+// deleteBucket deletes an empty bucket, and its unfinished multipart uploads. If the bucket's policy denies that,
+// it falls back to Admin Ops, which also deletes any remaining objects if withObjects is true.
 func (s state) deleteBucket(withObjects bool) objectstore.Change {
 	return objectstore.Change{What: "deleting bucket " + s.Bucket, Run: func(ctx context.Context, store *objectstore.Store) error {
 		api, err := asOwner(ctx, store, s.bucket)
@@ -228,7 +238,7 @@ func (s state) purge() objectstore.Change {
 		if aws.ToBool(page.IsTruncated) {
 			return nil // the next reconcile deletes the next batch
 		}
-		last := s.deleteBucket(true)
+		last := s.deleteBucket(purgeObjects)
 		return kit.Step(ctx, "deleting", last.What, func(ctx context.Context) error { return last.Run(ctx, store) })
 	}}
 }
@@ -244,11 +254,12 @@ func deleteVersions(ctx context.Context, api *s3.Client, bucket string, page *s3
 		if err != nil {
 			return err
 		}
-		if !strings.ContainsFunc(key, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		printable := !strings.ContainsFunc(key, func(r rune) bool { return !unicode.IsPrint(r) })
+		if printable {
 			batch = append(batch, s3types.ObjectIdentifier{Key: &key, VersionId: v.VersionId})
 			continue
 		}
-		// XML cannot hold every character.
+		// The batch request is XML, which cannot hold every character.
 		if _, err := api.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key, VersionId: v.VersionId}); err != nil {
 			return err
 		}
