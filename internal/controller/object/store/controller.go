@@ -93,10 +93,10 @@ type state struct {
 	service    *corev1.Service
 	budget     *policyv1.PodDisruptionBudget
 	pods       []corev1.Pod
-	lost       daemons.LostPods
-	// probe is why the gateways do not answer, or nil.
-	probe *kit.Wait
-	// keysRejected means that they answer, but do not accept the connection's keys.
+	lostPods   daemons.LostPods
+	// probeWait is why the gateways do not answer, or nil.
+	probeWait *kit.Wait
+	// keysRejected means that the gateways answer, but do not accept the connection's keys.
 	keysRejected bool
 
 	entities []auth.Entity
@@ -136,10 +136,10 @@ func (*controller) Standalone(store *cephv1.CephObjectStore) bool { return store
 
 // refusal returns a terminal error for a store that the controller leaves alone.
 func (s state) refusal() error {
-	switch external := s.Store.Spec.IsExternal(); {
-	case external && s.deployment != nil:
+	switch {
+	case s.Store.Spec.IsExternal() && s.deployment != nil:
 		return kit.Terminal("spec.gateway.externalRgwEndpoints", "the store has gateways of its own; create another store for external ones")
-	case s.record.Zone != "" && !s.member():
+	case s.record.Zone != "" && !s.isZoneMember():
 		return kit.Terminal("spec.zone.name", "the store cannot leave zone %s; restore the setting", s.record.Zone)
 	}
 	return spec.CheckName(s.Store)
@@ -148,8 +148,11 @@ func (s state) refusal() error {
 // Observe implements child.Controller.
 func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore, cluster access.Cluster) (s state, err error) {
 	s.Builder = spec.Builder{Store: store, Cluster: cluster.Pods}
-	if err := c.observeObjects(ctx, &s); err != nil || s.refusal() != nil {
+	if err := c.observeObjects(ctx, &s); err != nil {
 		return s, err
+	}
+	if s.refusal() != nil {
+		return s, nil
 	}
 	if err := c.observeSite(ctx, &s); err != nil {
 		return s, err
@@ -174,6 +177,7 @@ func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore,
 			return s, err
 		}
 	}
+	// The order matters: the users need the realm, and the rollout needs the realm and the cephx key.
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
 		observeMembership, c.observeKey, observeContents, observeRealm, observeUsers, c.observeMasterAdmin, c.observeRollout,
 	} {
@@ -207,7 +211,7 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 		return err
 	}
 	s.pods = pods.Items
-	s.lost, err = daemons.ObserveLostPods(ctx, c.reader, s.pods, daemons.ForceDeleteAfter)
+	s.lostPods, err = daemons.ObserveLostPods(ctx, c.reader, s.pods, daemons.ForceDeleteAfter)
 	if err != nil {
 		return err
 	}
@@ -258,17 +262,19 @@ func keepPolling(p kit.Plan) kit.Plan {
 	return p
 }
 
+// hasRun reports whether the status shows that the store has had gateways or has been reconciled successfully.
 func hasRun(store *cephv1.CephObjectStore) bool {
 	return store.Status != nil && (store.Status.Selector != "" || store.Status.ObservedGeneration > 0)
 }
 
-// namesake returns an earlier store whose config section encloses this store's, or lies within it.
-func (s state) namesake() string {
+// storeSharingOptions returns an earlier store whose config section encloses this store's, or lies within it.
+func (s state) storeSharingOptions() string {
 	for i := range s.stores {
 		other := &s.stores[i]
-		a := spec.User(other).Entity
-		b := spec.User(s.Store).Entity
-		if (strings.HasPrefix(a, b+".") || strings.HasPrefix(b, a+".")) && !hasRun(s.Store) && child.Precedes(other, s.Store, hasRun(other), false) {
+		theirs := spec.User(other).Entity
+		ours := spec.User(s.Store).Entity
+		nested := strings.HasPrefix(theirs, ours+".") || strings.HasPrefix(ours, theirs+".")
+		if nested && !hasRun(s.Store) && child.Precedes(other, s.Store, hasRun(other), false) {
 			return other.Name
 		}
 	}
@@ -281,21 +287,14 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 	}
 	switch {
 	case len(s.Config.Problems) > 0:
-		p := invalidSpec(kit.FewOf(s.Config.Problems, "; "))
-		if s.Config.Missing.HasAll(s.Config.Problems...) {
-			p.Wait.Reason = child.ReasonNotFound
-			p.Wait.Hint = "create it, or correct the field"
-		}
-		if g := &s.Store.Spec.Gateway; g.ServingCertificateSecret() != "" && !s.Store.Spec.IsExternal() {
-			p.Apply = append(p.Apply, s.Service()) // OpenShift issues the certificate for it
-		}
-		return p
+		return s.planInvalidConfig()
 	case s.Store.Spec.IsExternal():
-		return kit.Plan{Apply: []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), s.Config.Connection.Data())}, Wait: s.probe}
+		return kit.Plan{Apply: []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), s.Config.Connection.Data())}, Wait: s.probeWait}
 	case s.deleting() && !s.operable():
 		return kit.Plan{}
-	case s.deployment == nil && s.namesake() != "":
-		return child.Conflict("metadata.name", "Ceph would share gateway options with CephObjectStore %s, because one name is the other followed by -a", s.namesake())
+	case s.deployment == nil && s.storeSharingOptions() != "":
+		return child.Conflict("metadata.name", "Ceph would share gateway options with CephObjectStore %s, because one name is the other followed by -a",
+			s.storeSharingOptions())
 	case s.zoneWait != nil:
 		return kit.Plan{Wait: s.zoneWait}
 	case s.nameTaken():
@@ -304,35 +303,55 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 	case s.realm != nil && s.realm.Foreign():
 		return child.Conflict("metadata.name", "a zone or zone group named %s belongs to another realm", s.Store.Name)
 	}
+	return s.planLocalStore(cluster)
+}
+
+// planInvalidConfig reports the problems of the spec and of the Secrets that it names.
+func (s state) planInvalidConfig() kit.Plan {
+	p := invalidSpec(kit.FewOf(s.Config.Problems, "; "))
+	if s.Config.Missing.HasAll(s.Config.Problems...) {
+		p.Wait.Reason = child.ReasonNotFound
+		p.Wait.Hint = "create it, or correct the field"
+	}
+	if g := &s.Store.Spec.Gateway; g.ServingCertificateSecret() != "" && !s.Store.Spec.IsExternal() {
+		p.Apply = append(p.Apply, s.Service()) // OpenShift issues the certificate once the Service exists
+	}
+	return p
+}
+
+// planLocalStore plans the pools, realm, users and gateways of a valid store that is not external.
+func (s state) planLocalStore(cluster access.Cluster) kit.Plan {
 	var storage, realm kit.Plan
-	if !s.member() {
+	if !s.isZoneMember() {
 		storage = s.planPools()
 		realm = s.planRealm()
 	}
 	if refused(realm) {
 		storage.Do = nil
 	}
-	if s.deployment == nil && s.rollout == nil && (refused(storage) || refused(realm)) {
+	noGateways := s.deployment == nil && s.rollout == nil
+	if noGateways && (refused(storage) || refused(realm)) {
 		return kit.Join(storage, kit.Plan{Err: realm.Err, Wait: realm.Wait})
 	}
 	users := s.planUsers(cluster)
 	r := s.record
 	r.Zone = s.Store.Spec.Zone.Name
-	var first kit.Plan
+	var makeDefault kit.Plan
+	ownRealmChanges := !s.isZoneMember() && (len(realm.Do) > 0 || !s.poolsExist())
 	switch {
-	case !s.member() && (len(realm.Do) > 0 || !s.poolsExist()) && r.Realm != "":
+	case ownRealmChanges && r.Realm != "":
 		// Reverting the spec must not hide a change that is half done.
 		r.Realm = realmChanging
 	case r.Realm != s.realmVersion() && s.realmReady() && len(users.Do) == 0:
 		if s.Store.Spec.DefaultRealm { // once per change, so that two such stores do not fight
-			first.Do = append(first.Do, s.site.Command("realm default"))
+			makeDefault.Do = append(makeDefault.Do, s.site.Command("realm default"))
 		}
 		r.Realm = s.realmVersion()
 		r.DomainRoot = rgw.Location(s.realm.Zone.Text("domain_root"))
 	}
 	// Options precede pools: if Ceph rejects one, no pool is created.
-	p := kit.Join(first, s.planOptions(r), s.planKey(), storage, realm, users, s.planGateways(cluster), s.planMasterAdmin(), s.lost.PlanInBackground())
-	if s.rollout == nil && p.Wait == nil && s.deployment == nil {
+	p := kit.Join(makeDefault, s.planOptions(r), s.planKey(), storage, realm, users, s.planGateways(cluster), s.planMasterAdmin(), s.lostPods.PlanInBackground())
+	if noGateways && p.Wait == nil {
 		p.Await(&kit.Wait{Reason: ReasonProvisioning, Message: "creating the pools, the realm and the gateways' key", For: time.Second})
 	}
 	return p

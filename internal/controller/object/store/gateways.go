@@ -51,18 +51,21 @@ func (s state) planKey() (p kit.Plan) {
 	return p
 }
 
-// adopted reports whether the pod template or a serving pod is still that of a former operator.
-func (s state) adopted() bool {
-	return (s.deployment != nil && s.deployment.Spec.Template.Annotations[names.ConfigVersionAnnotation] == "") ||
-		slices.ContainsFunc(s.pods, func(p corev1.Pod) bool {
-			return p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil && p.Annotations[names.ConfigVersionAnnotation] == ""
-		})
+// hasFormerPods reports whether the pod template or a serving pod is still that of a former operator.
+func (s state) hasFormerPods() bool {
+	if s.deployment != nil && s.deployment.Spec.Template.Annotations[names.ConfigVersionAnnotation] == "" {
+		return true
+	}
+	return slices.ContainsFunc(s.pods, func(p corev1.Pod) bool {
+		serving := p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil
+		return serving && p.Annotations[names.ConfigVersionAnnotation] == ""
+	})
 }
 
 func (s state) compareOptions() options.Change {
 	want := s.Config.Options
-	if password := s.Config.Files[spec.KeystonePasswordFile]; password != nil && s.adopted() {
-		// Rook's pods read it from the config database. Recording it removes it when they are replaced.
+	if password := s.Config.Files[spec.KeystonePasswordFile]; password != nil && s.hasFormerPods() {
+		// Rook's pods read the password from the config database. As a recorded option, it is removed once they are replaced.
 		want = maps.Clone(want)
 		want[spec.Option(s.Store, "rgw_keystone_admin_password")] = options.Value{Text: ceph.NewSecret(string(password)), FromSecret: true}
 	}
@@ -98,7 +101,9 @@ func (s state) startupOptions() map[string]string {
 }
 
 func (c *controller) observeRollout(ctx context.Context, s *state, cluster access.Cluster) error {
-	if change := s.compareOptions(); !s.canServe() || s.Key.IsZero() || len(change.Set)+len(change.Remove) > 0 {
+	change := s.compareOptions()
+	optionsPending := len(change.Set)+len(change.Remove) > 0
+	if !s.canServe() || s.Key.IsZero() || optionsPending {
 		return nil
 	}
 	var mimeTypes corev1.ConfigMap
@@ -106,7 +111,7 @@ func (c *controller) observeRollout(ctx context.Context, s *state, cluster acces
 		return err
 	}
 	desired := s.Deployment(s.startupOptions(), mimeTypes.Data[spec.MIMETypesKey], s.pods)
-	if s.adopted() && *desired.Spec.Replicas == 0 {
+	if s.hasFormerPods() && *desired.Spec.Replicas == 0 {
 		desired.Spec.Replicas = new(int32(1)) // what 0 means to Rook
 	}
 	if s.stepDown != nil {
@@ -132,7 +137,7 @@ func (c *controller) observeGateways(ctx context.Context, s *state) {
 	case s.Store.Spec.IsExternal():
 		connection = s.Config.Connection
 	case s.deployment == nil || s.deployment.Status.ReadyReplicas == 0 || connection.URL == "":
-		s.probe = &kit.Wait{Reason: ReasonNoGateway, Message: "no gateway has answered yet", For: time.Second}
+		s.probeWait = &kit.Wait{Reason: ReasonNoGateway, Message: "no gateway has answered yet", For: time.Second}
 		return
 	}
 	err := c.ping(ctx, s.Store, connection)
@@ -144,10 +149,10 @@ func (c *controller) observeGateways(ctx context.Context, s *state) {
 		}
 	}
 	if w, ok := errors.AsType[*kit.WaitError](err); ok {
-		s.probe = &w.Wait
-		s.probe.For = 2 * time.Second
+		s.probeWait = &w.Wait
+		s.probeWait.For = 2 * time.Second
 	} else if err != nil {
-		s.probe = &kit.Wait{Reason: ReasonGatewayError, Message: err.Error(), Blocked: true, For: poll / 2}
+		s.probeWait = &kit.Wait{Reason: ReasonGatewayError, Message: err.Error(), Blocked: true, For: poll / 2}
 	}
 	s.keysRejected = errors.Is(err, objectstore.ErrKeysRejected)
 }
@@ -170,10 +175,10 @@ func (s state) serviceEndpoint() objectstore.Endpoint {
 }
 
 // bypassesService reports whether the operator reaches local gateways at the advertised address, and not at
-// serviceEndpoint. Rook does, and network policies or a service mesh may admit nothing else. So an adopted store
-// keeps that address until it changes, or fails while the Service answers.
+// serviceEndpoint. Rook uses the advertised address, and network policies or a service mesh may admit nothing else.
+// So an adopted store keeps that address until the address changes, or fails while the Service answers.
 //
-// No store moves in the other direction: in a restored copy of a cluster, the address may lead to the original.
+// No store moves from the Service to the advertised address: in a restored copy of a cluster, that address may lead to the original.
 func (s state) bypassesService() bool {
 	if s.Store.Spec.IsExternal() || s.service == nil {
 		return false
@@ -183,7 +188,7 @@ func (s state) bypassesService() bool {
 		return false
 	}
 	if s.connection.URL == "" {
-		return s.adopted()
+		return s.hasFormerPods()
 	}
 	return s.connection.URL == advertised.URL()
 }
@@ -209,13 +214,13 @@ func (s state) planGateways(cluster access.Cluster) (p kit.Plan) {
 		}
 	}
 	service := s.planService(settled)
-	p.Apply = slices.Concat(p.Apply, s.publish(trust, service, settled), []kit.Object{service}, step.Apply)
+	p.Apply = slices.Concat(p.Apply, s.connectionSecret(trust, service, settled), []kit.Object{service}, step.Apply)
 	if cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && s.Store.Spec.Gateway.EffectiveInstances() > 1 {
 		p.Apply = append(p.Apply, s.Budget())
 	} else if s.ownsBudget() {
 		p.Delete = append(p.Delete, s.budget)
 	}
-	p.Await(cmp.Or(s.stepDown, step.Wait, s.unavailable(), s.adminWait, s.probe))
+	p.Await(cmp.Or(s.stepDown, step.Wait, s.unavailable(), s.adminWait, s.probeWait))
 	return p
 }
 
@@ -224,7 +229,7 @@ func (s state) planService(settled bool) *corev1.Service {
 	service := s.Service()
 	ports := service.Spec.Ports
 	for i := range ports {
-		if !s.adopted() { // Rook's pods do not name their ports
+		if !s.hasFormerPods() { // Rook's pods do not name their ports
 			ports[i].TargetPort = intstr.FromString(ports[i].Name)
 		}
 	}
@@ -233,7 +238,7 @@ func (s state) planService(settled bool) *corev1.Service {
 	}
 	for _, old := range s.service.Spec.Ports {
 		i := slices.IndexFunc(ports, func(p corev1.ServicePort) bool { return p.Name == old.Name || p.Port == old.Port })
-		if i >= 0 && s.adopted() {
+		if i >= 0 && s.hasFormerPods() {
 			ports[i].TargetPort = old.TargetPort
 		} else if i < 0 && (old.Name == "http" || old.Name == "https") {
 			ports = append(ports, old)
@@ -246,8 +251,8 @@ func (s state) planService(settled bool) *corev1.Service {
 // ownsBudget is false for a PodDisruptionBudget that the user created.
 func (s state) ownsBudget() bool { return s.budget != nil && len(s.budget.OwnerReferences) > 0 }
 
-// publish returns the Secret with the connection, once its address and keys are known.
-func (s state) publish(trust string, service *corev1.Service, settled bool) []kit.Object {
+// connectionSecret returns the Secret with the connection, once its address and keys are known.
+func (s state) connectionSecret(trust string, service *corev1.Service, settled bool) []kit.Object {
 	c := s.connection
 	if u := s.users[objectstore.AdminUser]; u != nil && len(u.Keys) > 0 {
 		c.AccessKey = u.Keys[0].Access

@@ -18,19 +18,20 @@ func (s *storage) readRealm(ctx context.Context, c ceph.Commander) error {
 	if s.realm != nil {
 		return nil
 	}
-	s.realm = (&rgw.State{})
+	s.realm = &rgw.State{}
 	if !s.poolExists(rgw.RootPool) {
 		return nil
 	}
 	version, err := rgw.Version(ctx, c)
-	if err == nil {
-		*s.realm, err = kit.Memo(ctx, "realm", []any{s.site, version}, func() (rgw.State, error) { return s.site.Read(ctx, rgw.Tool(c)) })
+	if err != nil {
+		return err
 	}
+	*s.realm, err = kit.Memo(ctx, "realm", []any{s.site, version}, func() (rgw.State, error) { return s.site.Read(ctx, rgw.Tool(c)) })
 	return err
 }
 
-// announced adds an event to the commit of a period.
-func (s storage) announced(commit kit.Action) kit.Action {
+// withCommitEvent adds an event to the commit of a period.
+func (s storage) withCommitEvent(commit kit.Action) kit.Action {
 	return kit.WithEvent{Then: commit, Event: kit.Event{Reason: "PeriodCommitted", Message: "committed the configuration of realm " + s.site.Realm}}
 }
 
@@ -38,8 +39,8 @@ func (s storage) layout() spec.Layout {
 	return spec.Layout{Zone: s.site.Zone, Shared: &s.want.SharedPools}
 }
 
-// scan lists a location. For an empty namespace the OSDs read the whole pool, and go on after a
-// timeout, so that is retried rarely.
+// scan lists up to limit objects of a location. To list an empty namespace, the OSDs read the whole pool, and they keep
+// reading after the client has timed out. A scan of a namespace that times out is therefore retried rarely.
 func scan(ctx context.Context, c ceph.Commander, at rgw.Location, limit int) ([]ceph.Object, error) {
 	objects, err := at.List(ctx, c, limit)
 	if ceph.Unreachable(err) && at.Namespace() != "" {
@@ -50,8 +51,8 @@ func scan(ctx context.Context, c ceph.Commander, at rgw.Location, limit int) ([]
 	return objects, err
 }
 
-// nonEmpty returns the locations that hold objects.
-func (s storage) nonEmpty(ctx context.Context, c ceph.Commander, locations []rgw.Location) (names []string, err error) {
+// nonEmptyLocations returns the locations that hold objects.
+func (s storage) nonEmptyLocations(ctx context.Context, c ceph.Commander, locations []rgw.Location) (names []string, err error) {
 	for _, at := range locations {
 		if !s.poolExists(at.Pool()) {
 			continue
@@ -67,12 +68,12 @@ func (s storage) nonEmpty(ctx context.Context, c ceph.Commander, locations []rgw
 	return names, nil
 }
 
-// observeDropped looks for objects in the placements and storage classes that the spec has dropped.
-func (s *storage) observeDropped(ctx context.Context, c ceph.Commander, inUse bool) (err error) {
+// observeDroppedPlacements looks for objects in the placements and storage classes that the spec has dropped.
+func (s *storage) observeDroppedPlacements(ctx context.Context, c ceph.Commander, inUse bool) (err error) {
 	_, dropped, _ := s.layout().EditZone(s.realm.Zone, inUse, s.poolExists) // editZone reports the error
-	s.occupied, err = s.nonEmpty(ctx, c, dropped)
+	s.occupied, err = s.nonEmptyLocations(ctx, c, dropped)
 	if w, ok := errors.AsType[*kit.WaitError](err); ok {
-		s.unscanned = &w.Wait
+		s.scanWait = &w.Wait
 		err = nil
 	}
 	return err
@@ -85,5 +86,5 @@ func (s storage) editZone(inUse bool) (rgw.Document, kit.Plan) {
 		return nil, invalidSpec("spec.sharedPools.poolPlacements: a removed placement or storage class still has objects in " +
 			kit.Few(s.occupied) + "; restore it until they are deleted")
 	}
-	return zone, kit.Plan{Err: err, Wait: s.unscanned}
+	return zone, kit.Plan{Err: err, Wait: s.scanWait}
 }

@@ -33,7 +33,7 @@ const (
 // link is how the operator authenticates to the gateways of a realm, and they to it.
 type link struct {
 	realm string
-	// realmID is what the gateways' realm must have, unless it is empty.
+	// realmID, if set, is the ID that the gateways' realm must have.
 	realmID string
 	// secret is the realm's Secret, or nil.
 	secret *corev1.Secret
@@ -71,8 +71,8 @@ func (l link) problem() string {
 	return ""
 }
 
-// with returns the link of an existing realm. A zone that has joined keeps the key that it has.
-func (l link) with(have rgw.State) link {
+// forRealm returns the link of an existing realm. A zone that has joined keeps the key that it has.
+func (l link) forRealm(have rgw.State) link {
 	if key := rgw.SystemKey(have.Zone); !key.IsZero() && have.Committed() != nil {
 		l.key = key
 	}
@@ -105,8 +105,8 @@ func (l link) reach(ctx context.Context, stores *objectstore.Opener, endpoints [
 	return nil, nil, errors.New(cmp.Or(kit.FewOf(problems, "; "), "it has no endpoints"))
 }
 
-// authenticated returns the endpoints whose replies come from a verified server. The realm's key signs only requests.
-func (l link) authenticated(endpoints []string) (verified []string) {
+// authenticatedEndpoints returns the endpoints whose replies come from a verified server. The realm's key signs only requests.
+func (l link) authenticatedEndpoints(endpoints []string) (verified []string) {
 	if objectstore.ParseConnection(ptr.Deref(l.secret, corev1.Secret{}).Data).InsecureSkipVerify {
 		return nil
 	}

@@ -30,13 +30,14 @@ type membership struct {
 	zoneWait *kit.Wait
 	// adminWait is set while a secondary zone lacks the operator's user.
 	adminWait *kit.Wait
-	// createAdminAt is a gateway of the master zone if that lacks the user too.
+	// createAdminAt is a gateway of the master zone if the master zone lacks the user too.
 	createAdminAt rgw.Gateway
 }
 
-func (s state) member() bool { return s.Store.Spec.IsMultisite() && !s.Store.Spec.IsExternal() }
+// isZoneMember reports whether the store serves a CephObjectZone, and so has no pools or realm of its own.
+func (s state) isZoneMember() bool { return s.Store.Spec.IsMultisite() && !s.Store.Spec.IsExternal() }
 
-func (s state) secondary() bool { return s.member() && s.realm != nil && s.realm.Secondary() }
+func (s state) secondary() bool { return s.isZoneMember() && s.realm != nil && s.realm.Secondary() }
 
 func zoneNotReady(name string) *kit.Wait {
 	return &kit.Wait{Reason: ReasonZoneNotReady, Message: "CephObjectZone " + name + " is not ready", Hint: "see its status", For: retry}
@@ -44,7 +45,7 @@ func zoneNotReady(name string) *kit.Wait {
 
 // observeSite determines the realm, zone group and zone of a store.
 func (c *controller) observeSite(ctx context.Context, s *state) error {
-	if name := s.Store.Name; !s.member() {
+	if name := s.Store.Name; !s.isZoneMember() {
 		s.storage = storage{site: rgw.Site{Realm: name, Group: name, Zone: name}, want: impliedZone(s.Store), domainRoot: s.record.DomainRoot}
 		s.Zone.Site = s.site
 		return nil
@@ -68,13 +69,14 @@ func (c *controller) observeSite(ctx context.Context, s *state) error {
 // observeMembership checks the zone in Ceph. Its resource need not be Ready, so that the gateways are
 // still managed while the master zone is down.
 func observeMembership(ctx context.Context, s *state, cluster access.Cluster) error {
-	if !s.member() || s.zoneWait != nil {
+	if !s.isZoneMember() || s.zoneWait != nil {
 		return nil
 	}
 	if err := s.readRealm(ctx, cluster.Ceph); err != nil {
 		return err
 	}
-	switch root := rgw.Location(s.realm.Zone.Text("domain_root")); {
+	root := rgw.Location(s.realm.Zone.Text("domain_root"))
+	switch {
 	case s.realm.Foreign() || s.realm.Committed().Text("name") != s.site.Group || !s.poolExists(root.Pool()):
 		s.zoneWait = zoneNotReady(s.site.Zone)
 	case s.record.DomainRoot != "" && s.record.DomainRoot != root:
@@ -92,16 +94,18 @@ func observeMembership(ctx context.Context, s *state, cluster access.Cluster) er
 // observeLastGateways finds what needs the last store of a zone: the zones that follow it, and
 // buckets that no other zone serves. Deleting the store deletes no data in any case.
 func (s *state) observeLastGateways(ctx context.Context, c ceph.Commander) error {
-	if s.zoneWait != nil || (s.deployment == nil && !hasRun(s.Store)) || slices.ContainsFunc(s.members(), func(other *cephv1.CephObjectStore) bool {
+	neverServed := s.deployment == nil && !hasRun(s.Store)
+	keepsServing := func(other *cephv1.CephObjectStore) bool {
 		return other.Name != s.Store.Name && other.DeletionTimestamp.IsZero() && hasRun(other)
-	}) {
+	}
+	if s.zoneWait != nil || neverServed || slices.ContainsFunc(s.memberStores(), keepsServing) {
 		return nil
 	}
 	s.contents.blockers.Add("zone", s.realm.Followers()...)
 	if len(s.realm.Committed().List("zones")) > 1 || child.Forced(s.Store) {
 		return nil
 	}
-	return s.listBuckets(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))
+	return s.addBucketBlockers(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))
 }
 
 // observeServedZones sets spec.zone.name in s.stores to the zone that each store serves. While an edit
@@ -113,15 +117,17 @@ func (s *storage) observeServedZones(ctx context.Context, from client.Reader) er
 		if err != nil {
 			return err
 		}
-		if converting := store.Spec.Zone.Name == store.Name; r.Zone != "" || (r.DomainRoot != "" && !converting) {
+		converting := store.Spec.Zone.Name == store.Name
+		staysInOwnZone := r.DomainRoot != "" && !converting
+		if r.Zone != "" || staysInOwnZone {
 			store.Spec.Zone.Name = r.Zone
 		}
 	}
 	return nil
 }
 
-// members returns the stores that serve the zone.
-func (s storage) members() (stores []*cephv1.CephObjectStore) {
+// memberStores returns the stores that serve the zone.
+func (s storage) memberStores() (stores []*cephv1.CephObjectStore) {
 	for i := range s.stores {
 		if s.stores[i].Spec.Zone.Name == s.site.Zone {
 			stores = append(stores, &s.stores[i])
@@ -135,14 +141,16 @@ const adminPath = "/admin/user?uid=" + objectstore.AdminUser
 // observeMasterAdmin asks the master zone for the operator's user while a secondary zone lacks it.
 // Nobody else creates it if the master is not run by an operator.
 func (c *controller) observeMasterAdmin(ctx context.Context, s *state, _ access.Cluster) error {
-	if u, read := s.users[objectstore.AdminUser]; !s.secondary() || !read || u != nil {
+	u, read := s.users[objectstore.AdminUser]
+	userMissing := read && u == nil
+	if !s.secondary() || !userMissing {
 		return nil
 	}
 	link, err := readLink(ctx, c.reader, s.key(s.site.Realm))
 	if err != nil {
 		return err
 	}
-	master, _, err := link.with(*s.realm).reach(ctx, c.stores, s.realm.Master().Strings("endpoints"))
+	master, _, err := link.forRealm(*s.realm).reach(ctx, c.stores, s.realm.Master().Strings("endpoints"))
 	if err == nil {
 		_, err = master(ctx, http.MethodGet, adminPath, nil)
 	}

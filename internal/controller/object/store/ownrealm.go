@@ -24,7 +24,7 @@ func (s state) syncEndpoints() []string {
 
 // realmVersion hashes everything that the realm and the admin user are derived from.
 func (s state) realmVersion() string {
-	if s.member() {
+	if s.isZoneMember() {
 		return names.Hash(fmt.Sprint(s.site, adminCaps, s.Cluster.FSID))
 	}
 	return names.Hash(rgw.Document{
@@ -36,35 +36,52 @@ func (s state) realmVersion() string {
 // nameTaken reports whether a new store would create its master zone in someone else's realm, or take
 // over their zone. Such a store neither creates nor deletes anything there.
 func (s state) nameTaken() bool {
-	if s.member() || hasRun(s.Store) || s.deployment != nil || s.record.Realm != "" {
+	if s.isZoneMember() || hasRun(s.Store) || s.deployment != nil || s.record.Realm != "" {
 		return false
 	}
 	name := s.Store.Name
-	return slices.ContainsFunc(s.realms, func(r cephv1.CephObjectRealm) bool { return r.Name == name }) ||
-		slices.ContainsFunc(s.zones, func(z cephv1.CephObjectZone) bool { return z.Name == name || z.Spec.ZoneGroup == name }) ||
-		(s.realm != nil && s.realm.Committed() == nil && (s.realm.Master() != nil || len(s.realm.Peers(name)) > 0))
+	byRealm := slices.ContainsFunc(s.realms, func(r cephv1.CephObjectRealm) bool { return r.Name == name })
+	byZone := slices.ContainsFunc(s.zones, func(z cephv1.CephObjectZone) bool { return z.Name == name || z.Spec.ZoneGroup == name })
+	if byRealm || byZone {
+		return true
+	}
+	if s.realm == nil || s.realm.Committed() != nil {
+		return false
+	}
+	return s.realm.Master() != nil || len(s.realm.Peers(name)) > 0 // Ceph has a realm of this name with other zones
 }
 
 // operable reports whether the spec is valid and its pools can be used.
 func (s state) operable() bool {
-	if s.member() {
+	if s.isZoneMember() {
 		return len(s.Config.Problems) == 0 && s.zoneWait == nil
 	}
 	abandoned := s.deleting() && s.realm != nil && s.realm.Committed() == nil
 	return len(s.Config.Problems) == 0 && s.poolsExist() && !refused(s.unusablePools()) && !abandoned
 }
 
+// observeRealm reads the store's own realm, unless the spec has been applied to it or cannot be.
 func observeRealm(ctx context.Context, s *state, cluster access.Cluster) error {
 	applied := s.record.Realm == s.realmVersion() && s.poolsExist()
-	if s.member() || applied || len(s.Config.Problems) > 0 || refused(s.unusablePools()) || (s.deployment == nil && refused(s.planPools())) {
+	if s.isZoneMember() || applied {
 		return nil
 	}
-	if err := s.readRealm(ctx, cluster.Ceph); err != nil || s.realm.Zone == nil {
+	if len(s.Config.Problems) > 0 || refused(s.unusablePools()) {
+		return nil
+	}
+	if s.deployment == nil && refused(s.planPools()) {
+		return nil
+	}
+	if err := s.readRealm(ctx, cluster.Ceph); err != nil {
 		return err
 	}
-	return s.observeDropped(ctx, cluster.Ceph, s.inUse())
+	if s.realm.Zone == nil {
+		return nil
+	}
+	return s.observeDroppedPlacements(ctx, cluster.Ceph, s.inUse())
 }
 
+// inUse reports whether the store's own zone may hold data.
 func (s state) inUse() bool { return s.realm.Committed() != nil || s.deployment != nil }
 
 // realmReady reports whether the current period matches the spec.
@@ -79,15 +96,22 @@ func (s state) realmReady() bool {
 // canServe reports whether gateways can run: on the desired realm, or on the previous one while a
 // change to it is refused.
 func (s state) canServe() bool {
-	if s.member() {
+	if s.isZoneMember() {
 		return s.operable()
 	}
-	intact := s.poolExists(rgw.RootPool) && s.poolExists(s.record.DomainRoot.Pool()) && (s.realm == nil || s.realm.Committed() != nil)
-	return s.realmReady() || (intact && len(s.Config.Problems) == 0 && (refused(s.unusablePools()) || refused(s.planRealm())))
+	if s.realmReady() {
+		return true
+	}
+	metadataExists := s.poolExists(rgw.RootPool) && s.poolExists(s.record.DomainRoot.Pool())
+	missingFromPeriod := s.realm != nil && s.realm.Committed() == nil
+	if !metadataExists || missingFromPeriod || len(s.Config.Problems) > 0 {
+		return false
+	}
+	return refused(s.unusablePools()) || refused(s.planRealm())
 }
 
 func (s state) planRealm() kit.Plan {
-	if s.realm == nil || s.member() {
+	if s.realm == nil || s.isZoneMember() {
 		return kit.Plan{}
 	}
 	p := s.createRealm()
@@ -141,16 +165,18 @@ func (s state) updateRealm() (p kit.Plan) {
 	}
 	// A commit pauses every gateway of the realm, so only a difference in our own fields causes one.
 	if committed := have.Committed(); committed == nil || s.editGroup(committed, zone).JSON() != committed.JSON() {
-		p.Do = append(p.Do, s.announced(site.Command("period update", "--commit")))
+		p.Do = append(p.Do, s.withCommitEvent(site.Command("period update", "--commit")))
 	}
 	return p
 }
 
-// editGroup returns a copy of group with the desired placement targets and endpoints. Adoption leaves
-// the endpoints as they are, and so does a realm to which someone has added zones.
+// editGroup returns a copy of group with the desired placement targets and endpoints. The endpoints stay
+// as they are during an adoption, and in a realm to which someone has added zones.
 func (s state) editGroup(group, zone rgw.Document) rgw.Document {
 	group = group.Clone()
-	keep := (s.record.Realm == "" && s.realm.Committed() != nil) || len(s.realm.Peers(s.Store.Name)) > 0
+	adopting := s.record.Realm == "" && s.realm.Committed() != nil
+	hasPeers := len(s.realm.Peers(s.Store.Name)) > 0
+	keep := adopting || hasPeers
 	if !keep || s.Store.Spec.SharedPools.IsEnabled() {
 		s.layout().EditTargets(group, zone)
 	}

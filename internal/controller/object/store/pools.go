@@ -25,11 +25,11 @@ import (
 
 // neighbours is what other resources of the cluster ask of pools.
 type neighbours struct {
-	// used are the pools that they define or, during a deletion, use.
+	// used are the pools that other resources define or, during a deletion, use.
 	used sets.Set[string]
-	// manageRoot is true if one of them determines the settings of the root pool.
+	// manageRoot is true if another resource determines the settings of the root pool.
 	manageRoot bool
-	// defineRoot is true if that is a CephBlockPool.
+	// defineRoot is true if a CephBlockPool defines the root pool.
 	defineRoot bool
 }
 
@@ -40,8 +40,8 @@ type storage struct {
 	want cephv1.ObjectZoneSpec
 	// domainRoot is where the zone is known to list its buckets, or "".
 	domainRoot rgw.Location
-	// first means that no gateway uses the root pool yet. A CephObjectRealm gave it Ceph's default rule.
-	first bool
+	// rootPoolUnused means that no gateway uses the root pool yet. A CephObjectRealm gave it Ceph's default rule.
+	rootPoolUnused bool
 
 	pools      pools.State
 	neighbours neighbours
@@ -53,9 +53,9 @@ type storage struct {
 	realm *rgw.State
 	// occupied are the locations with objects that the spec no longer lists.
 	occupied []string
-	// unscanned is set if that could not be determined.
-	unscanned *kit.Wait
-	contents  contents
+	// scanWait is set if a scan for occupied locations has timed out.
+	scanWait *kit.Wait
+	contents contents
 }
 
 // impliedZone returns the zone of a store that is in no CephObjectZone.
@@ -81,9 +81,17 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 	s.stores = slices.DeleteFunc(stores.Items, func(other cephv1.CephObjectStore) bool { return other.Spec.IsExternal() })
 	slices.SortFunc(s.stores, func(a, b cephv1.CephObjectStore) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.zones, func(a, b cephv1.CephObjectZone) int { return strings.Compare(a.Name, b.Name) })
+	s.realms = realms.Items
+	s.neighbours = s.findNeighbours(owner, blockPools.Items)
+	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
+	return err
+}
+
+// findNeighbours returns what the block pools, the realms, and the zones and stores other than owner ask of pools.
+func (s storage) findNeighbours(owner kit.Object, blockPools []cephv1.CephBlockPool) neighbours {
 	n := neighbours{used: sets.New[string]()}
-	for i := range blockPools.Items {
-		n.used.Insert(blockPools.Items[i].PoolName())
+	for i := range blockPools {
+		n.used.Insert(blockPools[i].PoolName())
 	}
 	n.defineRoot = n.used.Has(rgw.RootPool)
 	n.manageRoot = n.defineRoot
@@ -94,7 +102,7 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 		if other.GetDeletionTimestamp().IsZero() {
 			n.used.Insert(rgw.RootPool)
 		}
-		// The root pool is as safe as the safest zone.
+		// The zone with the most metadata replicas determines the settings of the root pool.
 		theirs := zone.MetadataPool.Replicated.Size
 		ours := s.want.MetadataPool.Replicated.Size
 		n.manageRoot = n.manageRoot || theirs == 0 || child.Precedes(other, owner, theirs > ours, ours > theirs)
@@ -107,22 +115,19 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 			add(other, impliedZone(other))
 		}
 	}
-	if slices.ContainsFunc(realms.Items, func(r cephv1.CephObjectRealm) bool { return r.DeletionTimestamp.IsZero() }) {
+	if slices.ContainsFunc(s.realms, func(r cephv1.CephObjectRealm) bool { return r.DeletionTimestamp.IsZero() }) {
 		n.used.Insert(rgw.RootPool)
 	}
-	s.neighbours = n
-	s.realms = realms.Items
-	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
-	return err
+	return n
 }
 
-// observeSharers finds the pools that owner's deletion must keep, because something else uses them. It
-// does not wait for those: two zones may each use a pool of the other.
+// observeSharers finds the pools that owner's deletion must keep, because something else uses them. The
+// deletion does not wait for those consumers: two zones may each use a pool of the other.
 func (s *storage) observeSharers(ctx context.Context, resolver consumers.Resolver, owner kit.Object) error {
-	doomed := s.doomedPools()
-	found, err := resolver.Find(ctx, consumers.Pools(doomed...)...)
+	toDelete := s.poolsToDelete()
+	found, err := resolver.Find(ctx, consumers.Pools(toDelete...)...)
 	others := found.Without(owner)
-	for _, name := range doomed {
+	for _, name := range toDelete {
 		if others.Use(consumers.Pool(name)) {
 			s.neighbours.used.Insert(name)
 		}
@@ -138,7 +143,9 @@ func (s storage) poolExists(name string) bool {
 // metadataPool returns a pool that is small unless the spec says otherwise, as with Rook.
 func (s storage) metadataPool(name, field string, from cephv1.PoolSpec) pools.Desired {
 	d := pools.Desired{Name: name, Field: field, Application: "rgw", FixedApplication: true, Spec: *from.DeepCopy()}
-	if p := from.Parameters; !s.poolExists(name) && p["pg_num"]+p["pg_num_min"]+p["pg_num_max"] == "" {
+	p := from.Parameters
+	setsPGs := p["pg_num"] != "" || p["pg_num_min"] != "" || p["pg_num_max"] != ""
+	if !s.poolExists(name) && !setsPGs {
 		d.Spec.Parameters = map[string]string{"pg_num": "8", "pg_num_min": "8"}
 		maps.Copy(d.Spec.Parameters, p)
 	}
@@ -171,17 +178,21 @@ func (s storage) neededPools() (uses []pools.Use) {
 	return append(uses, pools.Shared(&s.want.SharedPools)...)
 }
 
-// poolsExist must hold before a gateway or a user command runs, or these would create the pools.
+// poolsExist reports whether all pools of the zone exist. No gateway or user command may run before, because RGW would
+// create the missing pools itself.
 func (s storage) poolsExist() bool {
 	return s.poolExists(rgw.RootPool) && !slices.ContainsFunc(s.neededPools(), func(u pools.Use) bool { return !s.poolExists(u.Pool) })
 }
 
 // unusablePools returns a wait for the pools that the zone needs, does not define, and cannot use.
 func (s storage) unusablePools() kit.Plan {
-	switch w := &s.want; {
+	w := &s.want
+	metadataPoolTwice := !w.MetadataPool.IsEmpty() && w.SharedPools.MetadataPoolName != ""
+	dataPoolTwice := !w.DataPool.IsEmpty() && w.SharedPools.DataPoolName != ""
+	switch {
 	case w.MetadataPool.IsErasureCoded():
 		return invalidSpec("spec.metadataPool: an erasure coded pool cannot hold metadata; use replicated.size")
-	case !w.MetadataPool.IsEmpty() && w.SharedPools.MetadataPoolName != "", !w.DataPool.IsEmpty() && w.SharedPools.DataPoolName != "":
+	case metadataPoolTwice || dataPoolTwice:
 		return invalidSpec("spec.sharedPools: it names pools that spec.metadataPool or spec.dataPool also define; remove one or the other")
 	}
 	var missing []string
@@ -223,15 +234,17 @@ func (s storage) planPools() kit.Plan {
 	use := s.neededPools()[0]
 	model, _ := s.pools.Pool(use.Pool)
 	// The root pool holds every realm, so any zone adds replicas to it and none removes them.
+	mayApplySpec := !s.neighbours.manageRoot && int(from.Replicated.Size) >= root.Size
+	needsReplicas := root.Size < model.Size && !s.neighbours.defineRoot
 	switch {
-	case !from.IsEmpty() && (!exists || (!s.neighbours.manageRoot && int(from.Replicated.Size) >= root.Size)):
-		from.Quotas = (cephv1.QuotaSpec{})
-		if s.first {
+	case !from.IsEmpty() && (!exists || mayApplySpec):
+		from.Quotas = cephv1.QuotaSpec{}
+		if s.rootPoolUnused {
 			from.EnableCrushUpdates = new(true)
 		}
 		desired = append(desired, s.metadataPool(rgw.RootPool, field, from))
-	case !exists || (root.Size < model.Size && !s.neighbours.defineRoot):
-		desired = append(desired, s.metadataPool(rgw.RootPool, use.Field, s.like(model)))
+	case !exists || needsReplicas:
+		desired = append(desired, s.metadataPool(rgw.RootPool, use.Field, s.poolSpecLike(model)))
 	}
 	p := s.pools.PlanTogether(desired...)
 	if exists && !root.HasApplication("rgw") && !refused(p) {
@@ -242,8 +255,8 @@ func (s storage) planPools() kit.Plan {
 
 func tagRootPool() kit.Action { return pool.EnableApplication(rgw.RootPool, "rgw", true) }
 
-// like returns the spec of a pool with the size and CRUSH rule of model.
-func (s storage) like(model pool.Detail) cephv1.PoolSpec {
+// poolSpecLike returns the spec of a pool with the size and CRUSH rule of model.
+func (s storage) poolSpecLike(model pool.Detail) cephv1.PoolSpec {
 	out := cephv1.PoolSpec{Replicated: cephv1.ReplicatedSpec{Size: uint(model.Size), RequireSafeReplicaSize: new(false)}}
 	for _, rule := range s.pools.Crush.Rules {
 		if rule.ID == model.CrushRule {

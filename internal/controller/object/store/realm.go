@@ -41,24 +41,24 @@ func DefineRealm(r access.Reader, stores *objectstore.Opener) kit.Definition {
 	})
 }
 
-// realmState is the observed state of a realm. Its site has the realm's name three times.
+// realmState is the observed state of a realm. Its site uses the realm's name for the zone group and zone too.
 type realmState struct {
 	storage
 	link link
-	// newKey is for the Secret if that is missing.
+	// newKey is the key with which to create the realm's Secret. It is zero unless the Secret is to be created.
 	newKey rgw.Key
-	// joined are the CephObjectZones that have been created in the realm.
-	joined []string
+	// joinedZones are the CephObjectZones that have been created in the realm.
+	joinedZones []string
 	// source is the gateway of spec.pull.endpoint, if it is needed and pullError is nil.
 	source    rgw.Gateway
 	pullError error
-	// clash is a zone group of the realm to pull whose name is taken here.
-	clash       string
-	makeDefault bool
-	// groups are the zone groups that this cluster has of a realm that is being deleted.
+	// clashingGroup is a zone group of the realm to pull whose name is taken here.
+	clashingGroup string
+	makeDefault   bool
+	// groups are the realm's zone groups in this cluster. They are read only during a deletion.
 	groups []string
-	// inUse means that a zone of such a realm lives in this cluster.
-	inUse bool
+	// hasLocalZone means that a zone of the realm lives in this cluster. It is read only during a deletion.
+	hasLocalZone bool
 }
 
 // New implements child.Controller.
@@ -82,15 +82,15 @@ func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectR
 			return s, err
 		}
 		if stored && r.Site.Realm == realm.Name {
-			s.joined = append(s.joined, realm.Namespace+"/"+s.zones[i].Name)
+			s.joinedZones = append(s.joinedZones, realm.Namespace+"/"+s.zones[i].Name)
 		}
 	}
 	if !realm.DeletionTimestamp.IsZero() {
 		err = s.observeDeletion(ctx, cluster.Ceph)
 		return s, err
 	}
-	// What follows from the spec is done once per change: a pulled realm outlives its source, and two
-	// default realms must not fight.
+	// The realm is made the default, and its source contacted, once per change of the spec: two default realms must not
+	// fight, and a pulled realm outlives its source.
 	changed := realm.Status == nil || realm.Status.ObservedGeneration != realm.Generation
 	if realm.Spec.DefaultRealm && s.realm.Realm != nil {
 		exists, ours, err := rgw.DefaultRealm(ctx, cluster.Ceph, s.realm.Realm.Text("id"))
@@ -99,14 +99,16 @@ func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectR
 			return s, err
 		}
 	}
-	switch endpoint := realm.Spec.Pull.Endpoint; {
+	endpoint := realm.Spec.Pull.Endpoint
+	needsSource := changed || s.realm.Period == nil
+	switch {
 	case endpoint == "" && s.link.secret == nil:
 		s.newKey, err = s.findKey(ctx, cluster.Ceph)
-	case spec.EndpointHost(endpoint) != "" && s.link.problem() == "" && (changed || s.realm.Period == nil):
+	case spec.EndpointHost(endpoint) != "" && s.link.problem() == "" && needsSource:
 		var period rgw.Document
 		s.link.realmID = s.realm.Realm.Text("id")
 		s.source, period, s.pullError = s.link.reach(ctx, c.stores, []string{endpoint})
-		_, s.clash, err = s.localGroups(ctx, cluster.Ceph, period)
+		_, s.clashingGroup, err = s.localGroups(ctx, cluster.Ceph, period)
 	}
 	return s, err
 }
@@ -114,8 +116,8 @@ func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectR
 func (s *realmState) observeDeletion(ctx context.Context, c ceph.Commander) (err error) {
 	// A zone that is older than its realm may lack the realm's ID.
 	for _, zone := range rgw.Zones(s.realm.Period) {
-		s.inUse, err = rgw.Location(rgw.RootPool).Has(ctx, c, "zone_info."+zone.Text("id"))
-		if err != nil || s.inUse {
+		s.hasLocalZone, err = rgw.Location(rgw.RootPool).Has(ctx, c, "zone_info."+zone.Text("id"))
+		if err != nil || s.hasLocalZone {
 			return err
 		}
 	}
@@ -123,7 +125,7 @@ func (s *realmState) observeDeletion(ctx context.Context, c ceph.Commander) (err
 	if err == nil {
 		err = s.observeRemains(ctx, c)
 	}
-	s.inUse = s.contents.root.Zones > 0
+	s.hasLocalZone = s.contents.root.Zones > 0
 	return err
 }
 
@@ -136,9 +138,11 @@ func (s storage) localGroups(ctx context.Context, c ceph.Commander, period rgw.D
 	for _, group := range rgw.Groups(period) {
 		site := s.site
 		site.Group = group.Text("name")
-		switch local, err := site.Get(ctx, rgw.Tool(c), "zonegroup"); {
-		case err != nil:
+		local, err := site.Get(ctx, rgw.Tool(c), "zonegroup")
+		if err != nil {
 			return nil, "", err
+		}
+		switch {
 		case local.Text("id") == group.Text("id"):
 			present = append(present, site.Group)
 		case local != nil && local.Text("realm_id") != period.Text("realm_id"):
@@ -164,12 +168,13 @@ func (s realmState) findKey(ctx context.Context, c ceph.Commander) (rgw.Key, err
 // Plan implements child.Controller.
 func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Cluster, s realmState) (p kit.Plan) {
 	const field = "spec.pull.endpoint"
-	switch pull := realm.Spec.IsPullRealm(); {
+	pull := realm.Spec.IsPullRealm()
+	switch {
 	case pull && spec.EndpointHost(realm.Spec.Pull.Endpoint) == "":
 		return kit.Plan{Err: kit.Terminal(field, spec.EndpointFormat)}
-	case s.realm.Period == nil && len(s.joined) > 0:
+	case s.realm.Period == nil && len(s.joinedZones) > 0:
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoRealm, Blocked: true, Hint: "restore the pool, or delete the zones",
-			Message: fmt.Sprintf("the realm is missing from pool %s, but still has CephObjectZone %s", rgw.RootPool, kit.Few(s.joined))}}
+			Message: fmt.Sprintf("the realm is missing from pool %s, but still has CephObjectZone %s", rgw.RootPool, kit.Few(s.joinedZones))}}
 	case !s.newKey.IsZero():
 		secret := cephx.Opaque(cluster.Pods, s.link.secretName(), rgw.RealmKeys{Key: s.newKey}.Data())
 		secret.OwnerReferences = podspec.ChildOwners("CephObjectRealm", realm)
@@ -183,8 +188,8 @@ func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Clust
 	case s.pullError != nil:
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoMaster, Message: field + ": " + s.pullError.Error(), Blocked: true, For: retry,
 			Hint: "check spec.pull.endpoint and Secret " + s.link.secretName()}}
-	case s.clash != "":
-		return child.Conflict(field, "the realm has a zone group %s, and so has another realm of this cluster", s.clash)
+	case s.clashingGroup != "":
+		return child.Conflict(field, "the realm has a zone group %s, and so has another realm of this cluster", s.clashingGroup)
 	}
 	root, exists := s.pools.Pool(rgw.RootPool)
 	if !exists { // with Ceph's default size and rule, until a zone has others
@@ -207,20 +212,21 @@ func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Clust
 // Teardown implements child.Controller. It removes this cluster's copy of the realm, unless a zone
 // without a CephObjectZone lives here.
 func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster, s realmState) (p kit.Plan) {
-	if len(s.joined) > 0 {
+	if len(s.joinedZones) > 0 {
 		var zones kit.Blockers
-		zones.Add("CephObjectZone", s.joined...)
+		zones.Add("CephObjectZone", s.joinedZones...)
 		return kit.Plan{Wait: zones.Wait("delete them")}
 	}
-	if !s.inUse {
+	if !s.hasLocalZone {
 		var step []kit.Action
 		for _, group := range s.groups {
 			s.site.Group = group
 			step = append(step, s.site.Command("zonegroup delete"))
 		}
-		step = append(step, s.removeRealm(s.pools.Option("mon_allow_pool_delete") == "false")...)
+		preservePool := s.pools.Option("mon_allow_pool_delete") == "false"
+		step = append(step, s.removeRealm(preservePool)...)
 		if len(step) > 0 {
-			return kit.Plan{Do: []kit.Action{deletion(step)}}
+			return kit.Plan{Do: []kit.Action{deleteIfStillPlanned(step)}}
 		}
 		p.Do = s.setDashboardKey(rgw.Key{})
 	}

@@ -89,20 +89,22 @@ func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObje
 // contents is what a store or zone that is being deleted still has.
 type contents struct {
 	blockers kit.Blockers
-	// unknown are the locations with objects whose buckets cannot be listed.
-	unknown []string
-	// purge are objects in the store's namespaces of shared pools.
+	// unknownData are the locations with objects whose buckets cannot be listed.
+	unknownData []string
+	// purge are the next objects to delete from the store's namespaces of shared pools.
 	purge rgw.Remove
-	root  rgw.Root
+	// root is what the root pool holds of the realm.
+	root rgw.Root
 }
 
-func (s state) stopped() bool {
+func (s state) gatewaysStopped() bool {
 	return s.deployment == nil && !slices.ContainsFunc(s.pods, func(p corev1.Pod) bool {
 		return p.Status.Phase != corev1.PodFailed && p.Status.Phase != corev1.PodSucceeded
 	})
 }
 
-func (s *storage) listBuckets(ctx context.Context, c ceph.Commander, root rgw.Location) error {
+// addBucketBlockers adds the buckets that are listed at root to the blockers.
+func (s *storage) addBucketBlockers(ctx context.Context, c ceph.Commander, root rgw.Location) error {
 	if !s.poolExists(root.Pool()) {
 		return nil
 	}
@@ -114,16 +116,18 @@ func (s *storage) listBuckets(ctx context.Context, c ceph.Commander, root rgw.Lo
 	return nil
 }
 
+// observeContents fills s.contents for a store that is being deleted. It looks for objects to delete only once nothing
+// blocks the deletion and the gateways have stopped.
 func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err error) {
 	if !s.deleting() {
 		return nil
 	}
 	c := cluster.Ceph
 	found := &s.contents
-	if s.member() {
+	if s.isZoneMember() {
 		return s.observeLastGateways(ctx, c)
 	}
-	if err := s.listBuckets(ctx, c, s.record.DomainRoot); err != nil {
+	if err := s.addBucketBlockers(ctx, c, s.record.DomainRoot); err != nil {
 		return err
 	}
 	if err := s.readRealm(ctx, c); err != nil {
@@ -134,7 +138,7 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 	}
 	// The record may be lost or outdated, so only the zone itself can prove that there are no buckets.
 	if root := rgw.Location(s.realm.Zone.Text("domain_root")); root != s.record.DomainRoot {
-		if err := s.listBuckets(ctx, c, root); err != nil {
+		if err := s.addBucketBlockers(ctx, c, root); err != nil {
 			return err
 		}
 	}
@@ -145,29 +149,30 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 	if err := s.observeUnlisted(ctx, c); err != nil {
 		return err
 	}
-	if len(found.unknown) > 0 || !s.stopped() {
+	if len(found.unknownData) > 0 || !s.gatewaysStopped() {
 		return nil // nothing is deleted yet
 	}
 	return s.observeRemains(ctx, c)
 }
 
-// observeUnlisted looks for data in the doomed pools that is not in a bucket of this zone.
+// observeUnlisted looks in the pools to delete for data that is not in a bucket of this zone. It spares the pools that
+// other zones use, and reports other data in s.contents.unknown.
 func (s *storage) observeUnlisted(ctx context.Context, c ceph.Commander) (err error) {
 	if s.poolExists(rgw.RootPool) {
-		used, err := rgw.UsedByOtherZones(ctx, c, s.realm.Zone.Text("id"), s.doomedPools())
+		used, err := rgw.UsedByOtherZones(ctx, c, s.realm.Zone.Text("id"), s.poolsToDelete())
 		if err != nil {
 			return err
 		}
 		s.neighbours.used.Insert(used...)
 	}
-	s.contents.unknown, err = s.nonEmpty(ctx, c, s.mustBeEmpty())
+	s.contents.unknownData, err = s.nonEmptyLocations(ctx, c, s.locationsThatMustBeEmpty())
 	return err
 }
 
 // observeRemains lists the objects to delete next.
 func (s *storage) observeRemains(ctx context.Context, c ceph.Commander) (err error) {
 	found := &s.contents
-	for _, at := range s.doomedNamespaces() {
+	for _, at := range s.namespacesToDelete() {
 		objects, err := scan(ctx, c, at, purgeBatch-len(found.purge))
 		if err != nil {
 			return err
@@ -180,32 +185,36 @@ func (s *storage) observeRemains(ctx context.Context, c ceph.Commander) (err err
 	return err
 }
 
-// doomedPools returns the pools to delete. The one that lists the buckets is last.
-func (s storage) doomedPools() (names []string) {
+// poolsToDelete returns the pools that go with the zone. The .rgw.meta pool, which lists the buckets, is last.
+func (s storage) poolsToDelete() (names []string) {
 	if s.want.PoolsPreserved() {
 		return nil
 	}
 	for _, d := range s.ownPools() {
 		names = append(names, d.Name)
 	}
-	if i := slices.Index(names, s.site.Zone+".rgw.meta"); i >= 0 {
-		names = append(slices.Delete(names, i, i+1), s.site.Zone+".rgw.dedup", s.site.Zone+".rgw.meta")
+	metaPool := s.site.Zone + ".rgw.meta"
+	if i := slices.Index(names, metaPool); i >= 0 {
+		names = slices.Delete(names, i, i+1)
+		names = append(names, s.site.Zone+".rgw.dedup", metaPool)
 	}
 	return slices.DeleteFunc(names, s.neighbours.used.Has)
 }
 
-func (s storage) doomedNamespaces() []rgw.Location {
+// namespacesToDelete returns the zone's RADOS namespaces in shared pools, unless the spec preserves them.
+func (s storage) namespacesToDelete() []rgw.Location {
 	keep := s.want.PoolsPreserved() || s.want.SharedPools.PreserveRadosNamespaceDataOnDelete
 	return slices.DeleteFunc(rgw.Locations(s.realm.Zone), func(at rgw.Location) bool {
 		return keep || !s.layout().Owns(at) || !s.poolExists(at.Pool())
 	})
 }
 
-// mustBeEmpty returns the locations to delete in which an object means a bucket that the zone does
-// not list. An intact zone leaves data to garbage collection, but never an index.
-func (s storage) mustBeEmpty() []rgw.Location {
-	all := s.doomedNamespaces()
-	for _, name := range s.doomedPools() {
+// locationsThatMustBeEmpty returns the locations to delete in which any object is evidence of a bucket that the zone does not list.
+// While the zone's metadata pool exists, the zone's own locations are exempt, because the data of deleted buckets waits
+// there for garbage collection. Index pools are never exempt: an index is removed with its bucket.
+func (s storage) locationsThatMustBeEmpty() []rgw.Location {
+	all := s.namespacesToDelete()
+	for _, name := range s.poolsToDelete() {
 		if strings.Contains(name, ".rgw.buckets.") {
 			all = append(all, rgw.Location(name))
 		}
@@ -213,11 +222,11 @@ func (s storage) mustBeEmpty() []rgw.Location {
 	if !s.poolExists(rgw.Location(s.realm.Zone.Text("domain_root")).Pool()) {
 		return all
 	}
-	known := sets.New(rgw.Locations(s.realm.Zone)...)
+	exempt := sets.New(rgw.Locations(s.realm.Zone)...)
 	for _, placement := range s.realm.Zone.List("placement_pools") {
-		known.Delete(rgw.Location(placement.Child("val").Text("index_pool")))
+		exempt.Delete(rgw.Location(placement.Child("val").Text("index_pool")))
 	}
-	return slices.DeleteFunc(all, known.Has)
+	return slices.DeleteFunc(all, exempt.Has)
 }
 
 // Teardown implements child.Controller. The gateways stop first, so that no bucket can appear between
@@ -229,29 +238,30 @@ func (*controller) Teardown(store *cephv1.CephObjectStore, _ access.Cluster, s s
 		}
 		return kit.Plan{Err: fmt.Errorf("%w; remove metadata.finalizers to delete the store and keep its data", err)}
 	}
-	if wait := s.blocked(); wait != nil && !s.nameTaken() {
+	if wait := s.deletionBlocker(); wait != nil && !s.nameTaken() {
 		return kit.Plan{Wait: wait}
 	}
-	if !s.stopped() {
+	if !s.gatewaysStopped() {
 		p := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: "waiting for the pods of Deployment " + spec.DeploymentName(store) + " to stop"}}
-		p.Wait.Hint = s.lost.Hint()
+		p.Wait.Hint = s.lostPods.Hint()
 		if s.deployment != nil {
 			p.Delete = []kit.Object{s.deployment}
 		}
 		return p
 	}
 	var p kit.Plan
-	if !store.Spec.IsExternal() && !s.member() && !s.nameTaken() {
+	ownsRealm := !store.Spec.IsExternal() && !s.isZoneMember() && !s.nameTaken()
+	if ownsRealm {
 		if step := s.nextDeletion(); len(step) > 0 {
 			return kit.Plan{
-				Do:   []kit.Action{s.save(applied{Realm: realmChanging, Options: s.record.Options}), deletion(step)},
+				Do:   []kit.Action{s.save(applied{Realm: realmChanging, Options: s.record.Options}), deleteIfStillPlanned(step)},
 				Wait: &kit.Wait{Reason: ReasonDeleting, Message: "deleting the store's pools and realm", For: time.Second},
 			}
 		}
 		p.Do = s.setDashboardKey(rgw.Key{})
 	}
 	if !store.Spec.IsExternal() {
-		p.Do = append(p.Do, s.removeIdentity()...)
+		p.Do = append(p.Do, s.removeCephxUser()...)
 		p.Delete = []kit.Object{s.Service(), s.Keyring()}
 	}
 	if s.ownsBudget() {
@@ -263,13 +273,15 @@ func (*controller) Teardown(store *cephv1.CephObjectStore, _ access.Cluster, s s
 	return p
 }
 
-func (s state) blocked() *kit.Wait {
-	switch found := s.contents; {
+// deletionBlocker returns why the store cannot be deleted yet, or nil.
+func (s state) deletionBlocker() *kit.Wait {
+	found := s.contents
+	switch {
 	case len(found.blockers) > 0:
 		return found.blockers.Wait("delete them; the store keeps serving")
-	case len(found.unknown) > 0:
+	case len(found.unknownData) > 0:
 		return &kit.Wait{Reason: ReasonUnknownData, Blocked: true, BlocksDeletion: true, For: time.Minute,
-			Message: "the store's metadata may be lost: it lists no buckets, but there are objects in " + kit.Few(found.unknown),
+			Message: "the store's metadata may be lost: it lists no buckets, but there are objects in " + kit.Few(found.unknownData),
 			Hint:    "set spec.preservePoolsOnDelete to delete the store and keep them"}
 	}
 	return nil
@@ -284,7 +296,7 @@ func (s storage) nextDeletion() (step []kit.Action) {
 	if len(s.contents.purge) > 0 {
 		return []kit.Action{s.contents.purge}
 	}
-	for _, name := range s.doomedPools() {
+	for _, name := range s.poolsToDelete() {
 		step = append(step, s.pools.Delete(name)...)
 	}
 	if len(step) > 0 {
@@ -293,13 +305,13 @@ func (s storage) nextDeletion() (step []kit.Action) {
 	if s.realm.Zone != nil {
 		step = append(step, s.site.Command("zone delete"))
 	}
-	last := len(s.realm.Peers(s.site.Zone)) == 0
-	abandoned := s.periodGroup() == nil && len(rgw.State{Group: s.realm.Group}.Peers(s.site.Zone)) == 0
-	groupUnused := last || abandoned
+	lastZone := len(s.realm.Peers(s.site.Zone)) == 0
+	aloneInUncommittedGroup := s.periodGroup() == nil && len(rgw.State{Group: s.realm.Group}.Peers(s.site.Zone)) == 0
+	groupUnused := lastZone || aloneInUncommittedGroup
 	if s.realm.Group != nil && groupUnused {
 		step = append(step, s.site.Command("zonegroup delete"))
 	}
-	if !last {
+	if !lastZone {
 		return step
 	}
 	// A period cannot lose its last zone, so the realm goes with it.
@@ -318,8 +330,8 @@ func (s storage) removeRealm(preservePool bool) []kit.Action {
 	return s.pools.Delete(rgw.RootPool)
 }
 
-// removeIdentity removes the gateways' user with all its options.
-func (s state) removeIdentity() (do []kit.Action) {
+// removeCephxUser removes the gateways' user with all its options.
+func (s state) removeCephxUser() (do []kit.Action) {
 	entity := spec.User(s.Store).Entity
 	for _, o := range s.pools.Config {
 		if o.Section == entity {
@@ -332,7 +344,7 @@ func (s state) removeIdentity() (do []kit.Action) {
 	return do
 }
 
-// deletion returns the action that runs destructive steps in order, after one live check.
-func deletion(steps []kit.Action) kit.Action {
+// deleteIfStillPlanned returns the action that runs destructive steps in order, after one live check.
+func deleteIfStillPlanned(steps []kit.Action) kit.Action {
 	return kit.IfStillPlanned(kit.Sequence{What: "deleting pools and configuration", Steps: steps})
 }

@@ -32,19 +32,20 @@ func observeUsers(ctx context.Context, s *state, cluster access.Cluster) (err er
 	s.users = map[string]*rgw.User{}
 	changed := s.record.Realm != s.realmVersion()
 	if changed || s.keysRejected || s.connection.AccessKey.IsZero() || s.connection.SecretKey.IsZero() {
-		if s.users[objectstore.AdminUser], err = s.user(ctx, cluster.Ceph, objectstore.AdminUser); err != nil {
+		if s.users[objectstore.AdminUser], err = s.readUser(ctx, cluster.Ceph, objectstore.AdminUser); err != nil {
 			return err
 		}
 	}
 	registered := s.dashboardKeys(dashboardAccess)[s.site.Realm] != "" && s.dashboardKeys(dashboardSecret)[s.site.Realm] != ""
 	if s.wantsDashboard(cluster) && (changed || !registered) {
-		s.users[objectstore.DashboardUser], err = s.user(ctx, cluster.Ceph, objectstore.DashboardUser)
+		s.users[objectstore.DashboardUser], err = s.readUser(ctx, cluster.Ceph, objectstore.DashboardUser)
 	}
 	return err
 }
 
-// user reads a user. A secondary zone may wait long for one, which should cost no subprocesses.
-func (s state) user(ctx context.Context, c ceph.Commander, id string) (*rgw.User, error) {
+// readUser reads an RGW user, or returns nil. A secondary zone may wait long for a user to be synced, so it first checks in
+// RADOS, which takes no subprocess.
+func (s state) readUser(ctx context.Context, c ceph.Commander, id string) (*rgw.User, error) {
 	if s.secondary() {
 		if exists, err := rgw.Location(s.realm.Zone.Text("user_uid_pool")).Has(ctx, c, id); !exists {
 			return nil, err
@@ -67,7 +68,7 @@ func (s state) planUsers(cluster access.Cluster) (p kit.Plan) {
 	}
 	if u := s.users[objectstore.DashboardUser]; u != nil && len(u.Keys) > 0 {
 		p.Do = append(p.Do, s.setDashboardKey(u.Keys[0])...)
-	} else if unset := s.setDashboardKey(rgw.Key{}); len(unset) > 0 && !s.wantsDashboard(cluster) && s.realmReady() && !s.member() {
+	} else if unset := s.setDashboardKey(rgw.Key{}); len(unset) > 0 && !s.wantsDashboard(cluster) && s.realmReady() && !s.isZoneMember() {
 		remove := s.site.Command("user rm", "--uid="+objectstore.DashboardUser)
 		remove.Ignore = []syscall.Errno{syscall.ENOENT, syscall.EEXIST} // EEXIST: it owns buckets
 		p.Do = append(append(p.Do, remove), unset...)
@@ -77,8 +78,11 @@ func (s state) planUsers(cluster access.Cluster) (p kit.Plan) {
 
 // ensureUser lets RGW generate the keys, which keeps them off the command line.
 func (s state) ensureUser(id string, flags ...string) []kit.Action {
-	switch u, read := s.users[id]; {
-	case s.secondary(): // users come from the master zone
+	if s.secondary() {
+		return nil // users come from the master zone
+	}
+	u, read := s.users[id]
+	switch {
 	case read && u == nil:
 		return []kit.Action{s.site.Command("user create", append(flags, "--uid="+id)...)}
 	case read && len(u.Keys) == 0:

@@ -55,7 +55,7 @@ type zoneProgress struct {
 	ID string `json:"id,omitempty"`
 	// State names a change that has begun.
 	State string `json:"state,omitempty"`
-	// Adopted is the version of the spec with which an existing zone was adopted. Until that changes,
+	// Adopted is the version of the spec with which an existing zone was adopted. Until the spec changes,
 	// the period stays as it is.
 	Adopted string `json:"adoptedVersion,omitempty"`
 }
@@ -97,25 +97,25 @@ type zoneState struct {
 	recorded bool
 	parent   *cephv1.CephObjectRealm
 	link     link
-	// unjoinable is why a zone that is not in the period cannot join it, or nil.
-	unjoinable *kit.Wait
+	// joinWait is why a zone that is not in the period cannot join it, or nil.
+	joinWait *kit.Wait
 	// master is a gateway of the master zone. A secondary zone looks for one when it has a change to
 	// commit, and sets masterWait if there is none.
 	master     rgw.Gateway
 	masterWait *kit.Wait
-	// outdated means that the master has a later period. If this zone takes itself for the master, it
+	// periodOutdated means that the master has a later period. If this zone takes itself for the master, it
 	// has been replaced, and master is a gateway that knows that.
-	outdated bool
-	// serving are the Deployments of such a zone that have gateways.
+	periodOutdated bool
+	// serving are the Deployments that still have gateways, if this zone is a master that has been replaced.
 	serving []string
-	// unverifiedSuccessor names a zone whose endpoint says so without being authenticated.
+	// unverifiedSuccessor names a zone whose unauthenticated endpoint says that this master has been replaced.
 	unverifiedSuccessor string
 	now                 time.Time
-	// keyUnknown means that no user of this master zone has its key. systemUser is read only then.
-	keyUnknown bool
-	systemUser *rgw.User
-	rotation   rotation
-	sync       kit.Condition
+	// systemKeyUnknown means that no user of this master zone has the zone's system key. systemUser is read only then.
+	systemKeyUnknown bool
+	systemUser       *rgw.User
+	rotation         rotation
+	sync             kit.Condition
 	// contacts are the other zones that this reconcile has tried to reach, by name.
 	contacts map[string]contact
 }
@@ -131,7 +131,7 @@ type contact struct {
 func (c *zoneController) contact(ctx context.Context, s *zoneState, zone rgw.Document) (rgw.Gateway, rgw.Document, error) {
 	peer, tried := s.contacts[zone.Text("name")]
 	if !tried {
-		peer.gateway, peer.period, peer.err = s.link.with(*s.realm).reach(ctx, c.stores, zone.Strings("endpoints"))
+		peer.gateway, peer.period, peer.err = s.link.forRealm(*s.realm).reach(ctx, c.stores, zone.Strings("endpoints"))
 		s.contacts[zone.Text("name")] = peer
 	}
 	return peer.gateway, peer.period, peer.err
@@ -148,8 +148,8 @@ func (s zoneState) recordObject(r zoneProgress) *corev1.ConfigMap {
 // save returns the action that stores the record with the given state.
 func (s zoneState) save(state string) kit.Action {
 	r := zoneProgress{Site: s.site, ID: cmp.Or(s.realm.Zone.Text("id"), s.record.ID), State: state}
-	if s.asAdopted() {
-		r.Adopted = s.version()
+	if s.unchangedSinceAdoption() {
+		r.Adopted = s.specVersion()
 	}
 	return kit.Apply{Object: s.recordObject(r)}
 }
@@ -168,8 +168,11 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	s.owners = podspec.ChildOwners("CephObjectZone", zone)
 	s.sync.Type = names.ConditionSynced
 	s.record, s.recorded, err = readZoneRecord(ctx, c.reader, zone)
-	if err != nil || s.record.Site.Realm == "" {
+	if err != nil {
 		return s, err
+	}
+	if s.record.Site.Realm == "" {
+		return s, nil // the CephObjectZoneGroup does not exist
 	}
 	s.site = s.record.Site
 	s.want = zone.Spec
@@ -189,8 +192,11 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	if err := s.observeServedZones(ctx, kube.CacheFirst(from, c.reader.Live)); err != nil {
 		return s, err
 	}
-	if err := s.readRealm(ctx, cluster.Ceph); err != nil || refused(s.foreign()) {
+	if err := s.readRealm(ctx, cluster.Ceph); err != nil {
 		return s, err
+	}
+	if refused(s.refuseForeignZone()) {
+		return s, nil
 	}
 	if s.parent, err = lookup[cephv1.CephObjectRealm](ctx, c.reader, zone, s.site.Realm); err != nil {
 		return s, err
@@ -201,10 +207,11 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	if s.inUse() {
 		s.domainRoot = rgw.Location(s.realm.Zone.Text("domain_root"))
 	}
-	s.first = !s.inUse() && !slices.ContainsFunc(s.stores, func(store cephv1.CephObjectStore) bool { return hasRun(&store) })
-	steps := []func(context.Context, *zoneState, ceph.Commander) error{c.observeJoin, observeZone, c.observeMaster, c.observeRotation, c.observeSync}
+	s.rootPoolUnused = !s.inUse() && !slices.ContainsFunc(s.stores, func(store cephv1.CephObjectStore) bool { return hasRun(&store) })
+	type step func(context.Context, *zoneState, ceph.Commander) error
+	steps := []step{c.observeJoin, observeZone, c.observeMaster, c.observeRotation, c.observeSync}
 	if s.leaving() {
-		steps = append(steps[:0], observeZoneBuckets, observeZoneContents, c.observeMaster)
+		steps = []step{observeZoneBuckets, observeZoneContents, c.observeMaster}
 	} else if s.deleting() {
 		steps = append(steps, observeZoneBuckets)
 	}
@@ -216,15 +223,17 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	return s, nil
 }
 
-// foreign refuses a zone that is not this resource's to change or delete.
-func (s zoneState) foreign() kit.Plan {
+// refuseForeignZone refuses a zone that is not this resource's to change or delete.
+func (s zoneState) refuseForeignZone() kit.Plan {
 	if s.realm == nil {
 		return kit.Plan{Wait: missing(ReasonNoGroup, "spec.zoneGroup", "CephObjectZoneGroup", s.zone.Spec.ZoneGroup)}
 	}
-	switch member, group := rgw.FindZone(s.realm.Period, "name", s.site.Zone); {
-	case !s.recorded && slices.ContainsFunc(s.stores, func(store cephv1.CephObjectStore) bool {
+	member, group := rgw.FindZone(s.realm.Period, "name", s.site.Zone)
+	ownsZone := func(store cephv1.CephObjectStore) bool {
 		return store.Name == s.site.Zone && !store.Spec.IsMultisite() && hasRun(&store)
-	}):
+	}
+	switch {
+	case !s.recorded && slices.ContainsFunc(s.stores, ownsZone):
 		return child.Conflict("metadata.name", "the zone belongs to CephObjectStore %s; to convert that, set its spec.zone.name", s.site.Zone)
 	case s.realm.Foreign():
 		return child.Conflict("metadata.name", "zone %s or zone group %s belongs to another realm", s.site.Zone, s.site.Group)
@@ -241,18 +250,25 @@ func (c *zoneController) observeJoin(ctx context.Context, s *zoneState, commande
 	if s.realm.Committed() != nil {
 		return nil
 	}
-	s.unjoinable = awaitRealm("spec.zoneGroup", s.site.Realm, s.parent, *s.realm)
-	if s.unjoinable != nil {
+	s.joinWait = awaitRealm("spec.zoneGroup", s.site.Realm, s.parent, *s.realm)
+	if s.joinWait != nil {
 		return nil
 	}
 	if s.realm.Master() == nil && !s.recorded {
-		s.unjoinable, err = c.awaitFirstZone(ctx, s)
-		if err != nil || s.unjoinable != nil {
+		s.joinWait, err = c.awaitFirstZone(ctx, s)
+		if err != nil {
 			return err
 		}
+		if s.joinWait != nil {
+			return nil
+		}
 	}
-	// Buckets name their zone group by ID. A former secondary would resume from logs that have been
-	// trimmed since, and silently miss changes.
+	return s.observeStaleData(ctx, commander)
+}
+
+// observeStaleData sets s.unjoinable if the zone's pools hold earlier buckets or, in a secondary zone, users. Such buckets
+// name their zone group by ID. A former secondary would resume from logs that have been trimmed since, and silently miss changes.
+func (s *zoneState) observeStaleData(ctx context.Context, commander ceph.Commander) error {
 	at := func(field, kind string) rgw.Location {
 		if s.realm.Zone != nil && s.record.State != zoneJoining {
 			return rgw.Location(s.realm.Zone.Text(field))
@@ -261,12 +277,12 @@ func (c *zoneController) observeJoin(ctx context.Context, s *zoneState, commande
 	}
 	root := at("domain_root", "root")
 	var users []string
-	err = s.listBuckets(ctx, commander, root)
+	err := s.addBucketBlockers(ctx, commander, root)
 	if err == nil && s.realm.Secondary() {
-		users, err = s.nonEmpty(ctx, commander, []rgw.Location{at("user_uid_pool", "users.uid")})
+		users, err = s.nonEmptyLocations(ctx, commander, []rgw.Location{at("user_uid_pool", "users.uid")})
 	}
 	if len(s.contents.blockers)+len(users) > 0 {
-		s.unjoinable = &kit.Wait{Reason: ReasonStalePools, Blocked: true, For: time.Minute,
+		s.joinWait = &kit.Wait{Reason: ReasonStalePools, Blocked: true, For: time.Minute,
 			Message: fmt.Sprintf("zone %s is not in the realm's period, and pool %s holds its earlier users or buckets", s.site.Zone, root.Pool()),
 			Hint:    "a zone must join empty: use another name, or delete the old data"}
 	}
@@ -288,20 +304,25 @@ func (c *zoneController) awaitFirstZone(ctx context.Context, s *zoneState) (*kit
 	return nil, nil
 }
 
+// observeZone looks for objects in dropped placements and, in a master zone, for the user with the system key.
 func observeZone(ctx context.Context, s *zoneState, c ceph.Commander) error {
 	if s.realm.Zone == nil || refused(s.refusal()) || !s.poolsExist() {
 		return nil
 	}
 	key := rgw.SystemKey(s.realm.Zone)
-	if err := s.observeDropped(ctx, c, s.inUse()); err != nil || !s.inUse() || s.realm.Secondary() || key.IsZero() || refused(s.unusablePools()) {
+	if err := s.observeDroppedPlacements(ctx, c, s.inUse()); err != nil {
 		return err
+	}
+	activeMaster := s.inUse() && !s.realm.Secondary()
+	if !activeMaster || key.IsZero() || refused(s.unusablePools()) {
+		return nil
 	}
 	known, err := s.hasKey(ctx, c, key.Access)
 	if err != nil {
 		return err
 	}
-	s.keyUnknown = !known
-	if s.keyUnknown {
+	s.systemKeyUnknown = !known
+	if s.systemKeyUnknown {
 		s.systemUser, err = s.site.User(ctx, rgw.Tool(c), s.site.SystemUser())
 	}
 	return err
@@ -325,12 +346,12 @@ func (c *zoneController) observeMaster(ctx context.Context, s *zoneState, comman
 		master, period, err = c.contact(ctx, s, s.realm.Master())
 		if err != nil && s.parent != nil && s.parent.Spec.IsPullRealm() {
 			// The master may have moved while this cluster had no gateway to receive the period.
-			master, period, _ = s.link.with(*s.realm).reach(ctx, c.stores, []string{s.parent.Spec.Pull.Endpoint})
+			master, period, _ = s.link.forRealm(*s.realm).reach(ctx, c.stores, []string{s.parent.Spec.Pull.Endpoint})
 		}
 	}
 	s.master = master
-	s.outdated = rgw.ComparePeriods(s.realm.Period, period) < 0
-	if !s.outdated {
+	s.periodOutdated = rgw.ComparePeriods(s.realm.Period, period) < 0
+	if !s.periodOutdated {
 		if err != nil {
 			s.masterWait = noMaster(*s.realm, err)
 		}

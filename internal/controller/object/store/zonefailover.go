@@ -23,15 +23,17 @@ const ReasonUnverifiedFailover = "UnverifiedFailover"
 // stepDownInterval is the time between checks while a master's gateways are stopped.
 const stepDownInterval = 2 * time.Second
 
-// steppingDown reports whether a failover needs the zone's gateways stopped. That ends with the period.
+// steppingDown reports whether a failover needs the zone's gateways stopped. The annotation names a period, and
+// has no effect once another period is current.
 func steppingDown(zone *cephv1.CephObjectZone, have rgw.State) bool {
 	return have.MasterOf(zone.Annotations[names.StepDownAnnotation])
 }
 
-// findSuccessor asks the other zones of a master's group whether there has been a failover. Their gateways
-// would say so by themselves, but only to gateways that run.
+// findSuccessor asks the other zones of a master's group whether there has been a failover, and returns a gateway with the
+// later period. The new master pushes its period, but only a running gateway receives it.
 //
-// An unauthenticated reply counts only once an administrator has stopped the gateways. Until then, only its zone is returned.
+// An unauthenticated reply counts only once an administrator has stopped this zone's gateways. Until then, only the name of
+// the replying zone is returned, as unverified.
 func (c *zoneController) findSuccessor(ctx context.Context, s *zoneState) (_ rgw.Gateway, _ rgw.Document, unverified string) {
 	later := func(period rgw.Document) bool { return period.Int("realm_epoch") > s.realm.Period.Int("realm_epoch") }
 	for _, zone := range s.realm.Committed().List("zones") {
@@ -43,7 +45,7 @@ func (c *zoneController) findSuccessor(ctx context.Context, s *zoneState) (_ rgw
 			continue
 		}
 		if !steppingDown(s.zone, *s.realm) {
-			gateway, period, _ = s.link.with(*s.realm).reach(ctx, c.stores, s.link.authenticated(zone.Strings("endpoints")))
+			gateway, period, _ = s.link.forRealm(*s.realm).reach(ctx, c.stores, s.link.authenticatedEndpoints(zone.Strings("endpoints")))
 		}
 		if later(period) {
 			return gateway, period, ""
@@ -69,8 +71,8 @@ func clearPlannedFailover(zone *cephv1.CephObjectZone) {
 	delete(zone.Annotations, names.SuccessorAnnotation)
 }
 
-// endPlannedFailover returns the action that cleans up after a failover command that has not done so, or nil. It must
-// not be called if a successor was found.
+// endPlannedFailover returns the action that removes the annotations that a failover command has left behind, or nil.
+// It must not be called if a successor was found.
 func (s zoneState) endPlannedFailover() kit.Action {
 	until, err := time.Parse(time.RFC3339, s.zone.Annotations[names.StepDownUntilAnnotation])
 	if err != nil {
@@ -93,12 +95,17 @@ func (s zoneState) endPlannedFailover() kit.Action {
 }
 
 func (c *zoneController) servingDeployments(ctx context.Context, s *zoneState) (serving []string, _ error) {
-	for _, store := range s.members() {
+	for _, store := range s.memberStores() {
 		d, err := kube.Lookup[appsv1.Deployment](ctx, c.reader.Live, kit.Key{Namespace: store.Namespace, Name: spec.DeploymentName(store)})
 		if err != nil {
 			return nil, err
 		}
-		if d != nil && (ptr.Deref(d.Spec.Replicas, 1) > 0 || d.Status.ObservedGeneration < d.Generation || d.Status.Replicas > 0) {
+		if d == nil {
+			continue
+		}
+		scaledToZero := ptr.Deref(d.Spec.Replicas, 1) <= 0
+		statusCurrent := d.Status.ObservedGeneration >= d.Generation
+		if !scaledToZero || !statusCurrent || d.Status.Replicas > 0 {
 			serving = append(serving, d.Name)
 		}
 	}

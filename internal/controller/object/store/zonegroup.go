@@ -39,10 +39,10 @@ func (c *groupController) Observe(ctx context.Context, group *cephv1.CephObjectZ
 		s.realm = &rgw.State{}
 		return s, err
 	}
-	err = s.observePools(ctx, c.reader.Cache, group, cluster)
-	if err == nil {
-		err = s.readRealm(ctx, cluster.Ceph)
+	if err := s.observePools(ctx, c.reader.Cache, group, cluster); err != nil {
+		return s, err
 	}
+	err = s.readRealm(ctx, cluster.Ceph)
 	return s, err
 }
 

@@ -37,7 +37,8 @@ func (s zoneState) hasKey(ctx context.Context, c ceph.Commander, access ceph.Sec
 	return known, nil
 }
 
-func (s zoneState) switched() bool { return s.link.key.Equal(rgw.SystemKey(s.realm.Zone)) }
+// usesNewKey reports whether the zone's system key is the one in the realm's Secret.
+func (s zoneState) usesNewKey() bool { return s.link.key.Equal(rgw.SystemKey(s.realm.Zone)) }
 
 func (c *zoneController) observeRotation(ctx context.Context, s *zoneState, commander ceph.Commander) (err error) {
 	r := &s.rotation
@@ -45,13 +46,16 @@ func (c *zoneController) observeRotation(ctx context.Context, s *zoneState, comm
 		return nil
 	}
 	r.active, err = s.hasKey(ctx, commander, s.link.previous)
-	if !r.active {
+	if err != nil {
 		return err
+	}
+	if !r.active {
+		return nil
 	}
 	if r.user, err = s.site.ReadSystemUser(ctx, rgw.Tool(commander)); err != nil {
 		return err
 	}
-	link := s.link.with(*s.realm)
+	link := s.link.forRealm(*s.realm)
 	link.key = s.link.key
 	for _, zone := range rgw.Zones(s.realm.Period) {
 		if zone.Text("name") == s.site.Zone {
@@ -60,7 +64,7 @@ func (c *zoneController) observeRotation(ctx context.Context, s *zoneState, comm
 		gateway, _, err := link.reach(ctx, c.stores, zone.Strings("endpoints"))
 		if err != nil {
 			r.unready = append(r.unready, fmt.Sprintf("zone %s to accept the new key: %v", zone.Text("name"), err))
-		} else if s.switched() {
+		} else if s.usesNewKey() {
 			// An endpoint may lead to the gateways of another zone.
 			if loaded, err := gateway.Zone(ctx); err != nil || loaded.Text("id") != zone.Text("id") {
 				r.unready = append(r.unready, fmt.Sprintf("a gateway of zone %s to report its key: %v", zone.Text("name"), cmp.Or(err, errOtherZone)))
@@ -74,12 +78,13 @@ func (c *zoneController) observeRotation(ctx context.Context, s *zoneState, comm
 
 var errOtherZone = errors.New("its endpoint leads to another zone")
 
-// planRotation returns the next step of the rotation, or what that waits for.
+// planRotation returns the next step of the rotation, if it can be taken now, and describes what the rotation waits for.
 func (s zoneState) planRotation() (step []kit.Action, awaited string) {
 	r := s.rotation
 	key := s.link.key
 	master := s.realm.Master().Text("name")
-	switch have := rgw.UserKey(r.user, key.Access); {
+	have := rgw.UserKey(r.user, key.Access)
+	switch {
 	case !r.active:
 		return nil, ""
 	case rgw.UserKey(r.user, s.link.previous).IsZero():
@@ -92,7 +97,7 @@ func (s zoneState) planRotation() (step []kit.Action, awaited string) {
 		return nil, fmt.Sprintf("a correction of Secret %s: its %s exists with another %s", s.link.secretName(), rgw.AccessKeyName, rgw.SecretKeyName)
 	case len(r.unready) > 0:
 		return nil, kit.FewOf(r.unready, ", and ")
-	case !s.switched():
+	case !s.usesNewKey():
 		zone := s.realm.Zone.Clone()
 		zone["system_key"] = key.Document()
 		return []kit.Action{s.save(zoneReloading), s.site.Set("zone", zone)}, "the gateways to load the new key"

@@ -22,11 +22,11 @@ func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, s zoneSt
 	if s.leaving() {
 		return kit.Plan{} // no gateway needs it, and it must not rejoin the period
 	}
-	p := s.foreign()
+	p := s.refuseForeignZone()
 	ignored := []string(nil)
 	if !refused(p) {
 		p = s.plan()
-		ignored = s.ignored()
+		ignored = s.ignoredSettings()
 	}
 	p.Await(s.awaitConsent())
 	p.Next = syncInterval
@@ -46,24 +46,26 @@ func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, s zoneSt
 
 // refusal returns a plan without effects if the zone cannot be created or changed at all.
 func (s zoneState) refusal() kit.Plan {
-	switch problems := spec.ZoneProblems(&s.want); {
+	problems := spec.ZoneProblems(&s.want)
+	switch {
 	case len(problems) > 0:
 		return invalidSpec(kit.FewOf(problems, "; "))
 	case s.want.ZoneGroup != s.site.Group:
 		return invalidSpec("spec.zoneGroup: the zone is in zone group " + s.site.Group + " and cannot move")
 	case s.realm.Zone == nil && s.record.ID != "":
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoZone, Message: "the zone is missing from pool " + rgw.RootPool, Hint: "restore it", Blocked: true}}
-	case s.unjoinable == nil && s.link.with(*s.realm).key.IsZero():
+	case s.joinWait == nil && s.link.forRealm(*s.realm).key.IsZero():
 		return invalidSpec("realm " + s.site.Realm + ": " + s.link.problem())
 	}
-	return kit.Plan{Wait: s.unjoinable}
+	return kit.Plan{Wait: s.joinWait}
 }
 
 func (s zoneState) plan() kit.Plan {
-	if s.leaving() || (s.deleting() && (!s.inUse() || s.record.State == zoneLeaving)) {
+	needsUpkeep := s.inUse() && s.record.State != zoneLeaving
+	if s.leaving() || (s.deleting() && !needsUpkeep) {
 		return kit.Plan{}
 	}
-	if s.outdated && !s.realm.Secondary() {
+	if s.periodOutdated && !s.realm.Secondary() {
 		return s.planStepDown()
 	}
 	if end := s.endPlannedFailover(); end != nil {
@@ -107,19 +109,19 @@ func (s zoneState) plan() kit.Plan {
 // prepareCommit returns what must happen before a commit, unless it can go ahead.
 func (s zoneState) prepareCommit() (p kit.Plan, ready bool) {
 	p.Wait = s.masterWait
-	if p.Wait == nil && s.outdated {
+	if p.Wait == nil && s.periodOutdated {
 		p.Do = append(p.Do, s.site.Pull(s.master))
 	}
-	return p, p.Wait == nil && !s.outdated
+	return p, p.Wait == nil && !s.periodOutdated
 }
 
 func (s zoneState) commit(group rgw.Document) kit.Action {
-	return s.announced(rgw.Commit{Site: s.site, Base: s.realm.Period, Group: group, Master: s.master})
+	return s.withCommitEvent(rgw.Commit{Site: s.site, Base: s.realm.Period, Group: group, Master: s.master})
 }
 
 // planConfig creates the zone, edits it and commits it.
 func (s zoneState) planConfig(state string) (p kit.Plan) {
-	if s.entry() == nil {
+	if s.entryInGroup() == nil {
 		if group := s.periodGroup(); group != nil && s.realm.Group.Text("id") != group.Text("id") {
 			p.Do = append(p.Do, s.site.Set("zonegroup", group))
 		} else if s.realm.Group == nil {
@@ -134,7 +136,7 @@ func (s zoneState) planConfig(state string) (p kit.Plan) {
 	}
 	zone := s.desiredZone()
 	if zone.JSON() != s.realm.Zone.JSON() {
-		if !s.asAdopted() {
+		if !s.unchangedSinceAdoption() {
 			p.Do = append(p.Do, s.save(cmp.Or(state, zoneReloading)))
 		}
 		p.Do = append(p.Do, s.site.Set("zone", zone))
@@ -145,7 +147,7 @@ func (s zoneState) planConfig(state string) (p kit.Plan) {
 			return first
 		}
 		group := s.realm.Committed()
-		if group == nil || !s.asAdopted() { // a new key alone must not change the endpoints
+		if group == nil || !s.unchangedSinceAdoption() { // a new key alone must not change the endpoints
 			group = s.desiredGroup(zone)
 		}
 		p.Do = append(p.Do, s.commit(group))
@@ -156,7 +158,8 @@ func (s zoneState) planConfig(state string) (p kit.Plan) {
 
 // needsCommit reports whether the period must change. A commit pauses every gateway of the realm.
 func (s zoneState) needsCommit() bool {
-	switch committed := s.realm.Committed(); {
+	committed := s.realm.Committed()
+	switch {
 	case s.leaving():
 		return committed != nil && s.realm.Secondary()
 	case refused(s.refusal()):
@@ -165,7 +168,7 @@ func (s zoneState) needsCommit() bool {
 		return true
 	default:
 		zone := s.desiredZone()
-		return zone != nil && !s.asAdopted() && s.desiredGroup(zone).JSON() != committed.JSON()
+		return zone != nil && !s.unchangedSinceAdoption() && s.desiredGroup(zone).JSON() != committed.JSON()
 	}
 }
 
@@ -175,14 +178,14 @@ func (s zoneState) desiredZone() rgw.Document {
 	if refused(p) {
 		return nil
 	}
-	if key := s.link.with(*s.realm).key; !key.Equal(rgw.SystemKey(zone)) {
+	if key := s.link.forRealm(*s.realm).key; !key.Equal(rgw.SystemKey(zone)) {
 		zone["system_key"] = key.Document()
 	}
 	return zone
 }
 
-// entry returns the zone's entry in its group, committed or not, or nil.
-func (s zoneState) entry() rgw.Document {
+// entryInGroup returns the zone's entry in its group, committed or not, or nil.
+func (s zoneState) entryInGroup() rgw.Document {
 	group := s.realm.Committed()
 	if group == nil {
 		group = s.realm.Group
@@ -201,7 +204,7 @@ func (s zoneState) desiredGroup(zone rgw.Document) rgw.Document {
 		group["is_master"] = s.realm.Master() == nil
 	}
 	if group.Find("zones", "id", id) == nil {
-		setZones(group, append(group.List("zones"), s.entry().Clone()))
+		setZones(group, append(group.List("zones"), s.entryInGroup().Clone()))
 	}
 	s.layout().EditTargets(group, zone)
 	setEndpoints := func(d rgw.Document) {
@@ -224,20 +227,23 @@ func setZones(group rgw.Document, zones []rgw.Document) {
 	group["zones"] = zones
 }
 
-// endpoints returns the addresses for peers. A new store is added once it has been ready, or at once
-// if there is no other, which saves a new zone a second commit.
+// endpoints returns the addresses at which peers reach the zone. A new store is added once it has been ready. If no store
+// has been ready, all are added at once, which saves a new zone a second commit.
 func (s zoneState) endpoints() []string {
 	if len(s.want.CustomEndpoints) > 0 {
 		return s.want.CustomEndpoints
 	}
 	all := sets.New[string]()
 	proven := sets.New[string]()
-	for _, store := range s.members() {
-		if address := objectstore.Advertised(store).URL(); !store.Spec.Gateway.DisableMultisiteSyncTraffic && objectstore.Serves(store, "admin") {
-			all.Insert(address)
-			if (store.Status != nil && store.Status.ObservedGeneration > 0) || slices.Contains(s.entry().Strings("endpoints"), address) {
-				proven.Insert(address)
-			}
+	for _, store := range s.memberStores() {
+		if store.Spec.Gateway.DisableMultisiteSyncTraffic || !objectstore.Serves(store, "admin") {
+			continue
+		}
+		address := objectstore.Advertised(store).URL()
+		all.Insert(address)
+		hasBeenReady := store.Status != nil && store.Status.ObservedGeneration > 0
+		if hasBeenReady || slices.Contains(s.entryInGroup().Strings("endpoints"), address) {
+			proven.Insert(address)
 		}
 	}
 	if len(proven) == 0 {
@@ -250,47 +256,48 @@ func (s zoneState) hasEndpoints(d rgw.Document) bool {
 	return sets.New(d.Strings("endpoints")...).Equal(sets.New(s.endpoints()...))
 }
 
-// version hashes the settings that the zone's part of the period is derived from.
-func (s zoneState) version() string {
+// specVersion hashes the settings that the zone's part of the period is derived from.
+func (s zoneState) specVersion() string {
 	inputs := rgw.Document{"custom": s.want.CustomEndpoints, "pools": s.want.SharedPools.PoolPlacements}
-	for _, store := range s.members() {
+	for _, store := range s.memberStores() {
 		inputs["store "+store.Name] = []any{objectstore.Advertised(store), store.Spec.Gateway.DisableMultisiteSyncTraffic, objectstore.Serves(store, "admin")}
 	}
 	return names.Hash(inputs.JSON())
 }
 
-// asAdopted reports whether the spec is unchanged since the zone was adopted. Custom endpoints that
+// unchangedSinceAdoption reports whether the spec is unchanged since the zone was adopted. Custom endpoints that
 // are not in the period count as a change: the resource is new, as when a store is converted.
-func (s zoneState) asAdopted() bool {
+func (s zoneState) unchangedSinceAdoption() bool {
 	if s.recorded {
-		return s.record.Adopted == s.version()
+		return s.record.Adopted == s.specVersion()
 	}
-	return s.inUse() && (len(s.want.CustomEndpoints) == 0 || s.hasEndpoints(s.entry()))
+	return s.inUse() && (len(s.want.CustomEndpoints) == 0 || s.hasEndpoints(s.entryInGroup()))
 }
 
-// ignored describes where Ceph is left different from the spec.
-func (s zoneState) ignored() (messages []string) {
-	if s.asAdopted() && !s.hasEndpoints(s.entry()) {
+// ignoredSettings describes where Ceph is left different from the spec.
+func (s zoneState) ignoredSettings() (messages []string) {
+	if s.unchangedSinceAdoption() && !s.hasEndpoints(s.entryInGroup()) {
 		messages = append(messages, fmt.Sprintf("the zone was adopted with the endpoints %v instead of %v; set spec.customEndpoints to commit others",
-			s.entry().Strings("endpoints"), s.endpoints()))
+			s.entryInGroup().Strings("endpoints"), s.endpoints()))
 	}
 	_, data := cephv1.PoolNames(s.site.Zone)
-	if s.inUse() && !s.want.DataPool.IsEmpty() && !slices.ContainsFunc(rgw.Locations(s.realm.Zone), func(at rgw.Location) bool { return at.Pool() == data }) {
+	inDataPool := func(at rgw.Location) bool { return at.Pool() == data }
+	if s.inUse() && !s.want.DataPool.IsEmpty() && !slices.ContainsFunc(rgw.Locations(s.realm.Zone), inDataPool) {
 		messages = append(messages, "spec.dataPool applies to pool "+data+", which the zone does not use; see `radosgw-admin zone get` for its pools")
 	}
-	if !s.rotation.active && !s.link.key.IsZero() && !s.link.key.Equal(s.link.with(*s.realm).key) {
+	if !s.rotation.active && !s.link.key.IsZero() && !s.link.key.Equal(s.link.forRealm(*s.realm).key) {
 		messages = append(messages, "the zone keeps its system key, which is not the one in Secret "+s.link.secretName())
 	}
 	return messages
 }
 
-func (s zoneState) planSystemUser() (p kit.Plan) {
-	switch key := rgw.SystemKey(s.realm.Zone); {
-	case !s.keyUnknown:
-	case s.systemUser != nil && len(s.realm.Followers()) > 0: // they may be using its keys
-		return invalidSpec("user " + s.site.SystemUser() + " does not have the zone's system key; add it with `radosgw-admin key create`")
-	default:
-		p.Do = append(p.Do, s.site.PutSystemUser(key))
+// planSystemUser gives the system user the zone's system key, if no user has that key.
+func (s zoneState) planSystemUser() kit.Plan {
+	if !s.systemKeyUnknown {
+		return kit.Plan{}
 	}
-	return p
+	if s.systemUser != nil && len(s.realm.Followers()) > 0 { // the other zones may be using the user's keys
+		return invalidSpec("user " + s.site.SystemUser() + " does not have the zone's system key; add it with `radosgw-admin key create`")
+	}
+	return kit.Plan{Do: []kit.Action{s.site.PutSystemUser(rgw.SystemKey(s.realm.Zone))}}
 }

@@ -48,7 +48,7 @@ func (s zoneState) sources() (all []source) {
 	if s.realm.Secondary() {
 		all = append(all, source{s.realm.Master(), "metadata"})
 	}
-	own := s.entry()
+	own := s.entryInGroup()
 	for _, peer := range s.realm.Committed().List("zones") {
 		name := peer.Text("name")
 		tier := peer.Text("tier_type")
@@ -84,7 +84,7 @@ func (c *zoneController) observeSync(ctx context.Context, s *zoneState, commande
 
 // localGateway prefers a store that is Ready. Only gateways that sync can tell their progress.
 func (c *zoneController) localGateway(ctx context.Context, s *zoneState) (gateway rgw.Gateway, err error) {
-	for _, member := range s.members() {
+	for _, member := range s.memberStores() {
 		store, err := c.stores.Open(ctx, client.ObjectKeyFromObject(member))
 		if err != nil || member.Spec.Gateway.DisableMultisiteSyncTraffic {
 			continue

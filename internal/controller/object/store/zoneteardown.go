@@ -15,27 +15,27 @@ import (
 )
 
 // leaving reports whether the zone is being deleted and has no stores left.
-func (s zoneState) leaving() bool { return s.deleting() && len(s.members()) == 0 }
+func (s zoneState) leaving() bool { return s.deleting() && len(s.memberStores()) == 0 }
 
-// untouched reports whether the resource has nothing in Ceph, now or any longer.
-func (s zoneState) untouched() bool { return !s.recorded && s.realm.Zone == nil }
+// hasNothingInCeph reports whether the CephObjectZone has neither a record nor a zone in Ceph.
+func (s zoneState) hasNothingInCeph() bool { return !s.recorded && s.realm.Zone == nil }
 
-// observeZoneBuckets lists the buckets that block the deletion. Nothing proves that the peers have every
-// object, so a replica's buckets block too if they would be destroyed. Preserved buckets are of no use
-// without their zone group.
+// observeZoneBuckets lists the buckets that block the deletion. They block if their pools or namespaces would be deleted,
+// even in a replica, because nothing proves that the peers have every object. They also block in the last zone of a
+// group, because preserved buckets are of no use without their zone group.
 func observeZoneBuckets(ctx context.Context, s *zoneState, c ceph.Commander) error {
-	s.contents.blockers = nil // those that keep a zone from joining
-	destroysData := len(s.doomedPools())+len(s.doomedNamespaces()) > 0
+	s.contents.blockers = nil // drop the buckets that observeJoin has listed
+	destroysData := len(s.poolsToDelete())+len(s.namespacesToDelete()) > 0
 	lastZone := len(s.realm.Committed().List("zones")) == 1
 	losesBuckets := destroysData || lastZone
-	if s.untouched() || !losesBuckets || child.Forced(s.zone) {
+	if s.hasNothingInCeph() || !losesBuckets || child.Forced(s.zone) {
 		return nil
 	}
-	return s.listBuckets(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))
+	return s.addBucketBlockers(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))
 }
 
 func observeZoneContents(ctx context.Context, s *zoneState, c ceph.Commander) error {
-	if s.untouched() || s.blocked() != nil {
+	if s.hasNothingInCeph() || s.deletionBlocker() != nil {
 		return nil
 	}
 	if err := s.observeUnlisted(ctx, c); err != nil {
@@ -47,13 +47,13 @@ func observeZoneContents(ctx context.Context, s *zoneState, c ceph.Commander) er
 // Teardown implements child.Controller. The zone leaves the period before its data is deleted.
 func (*zoneController) Teardown(zone *cephv1.CephObjectZone, _ access.Cluster, s zoneState) kit.Plan {
 	released := kit.Plan{Delete: []kit.Object{s.recordObject(zoneProgress{})}}
-	if refused(s.foreign()) || s.untouched() {
+	if refused(s.refuseForeignZone()) || s.hasNothingInCeph() {
 		if wait := s.awaitStores(); wait != nil {
 			return kit.Plan{Wait: wait}
 		}
 		return released
 	}
-	if wait := s.blocked(); wait != nil {
+	if wait := s.deletionBlocker(); wait != nil {
 		return kit.Plan{Wait: wait}
 	}
 	p := kit.Plan{
@@ -73,13 +73,13 @@ func (*zoneController) Teardown(zone *cephv1.CephObjectZone, _ access.Cluster, s
 	if len(step) == 0 {
 		return released
 	}
-	p.Do = append(p.Do, deletion(step))
+	p.Do = append(p.Do, deleteIfStillPlanned(step))
 	return p
 }
 
 func (s zoneState) awaitStores() *kit.Wait {
 	var names []string
-	for _, store := range s.members() {
+	for _, store := range s.memberStores() {
 		names = append(names, store.Namespace+"/"+store.Name)
 	}
 	var stores kit.Blockers
@@ -87,13 +87,15 @@ func (s zoneState) awaitStores() *kit.Wait {
 	return stores.Wait("delete the stores")
 }
 
-func (s zoneState) blocked() *kit.Wait {
+// deletionBlocker returns why the zone cannot be deleted yet, or nil.
+func (s zoneState) deletionBlocker() *kit.Wait {
 	const force = "annotate the zone with " + names.ForceDeletionAnnotation + "=true to give up the data in this zone"
 	var followers kit.Blockers
 	followers.Add("zone", s.realm.Followers()...)
 	p := kit.Plan{Wait: s.awaitStores()}
 	p.Await(followers.Wait("delete the other zones, or make one of them the master"))
-	switch buckets := s.contents.blockers; {
+	buckets := s.contents.blockers
+	switch {
 	case len(s.realm.Peers(s.site.Zone)) > 0:
 		p.Await(buckets.Wait(force + "; do not delete the buckets, which would delete them in all zones"))
 	case s.leaving():
@@ -101,9 +103,9 @@ func (s zoneState) blocked() *kit.Wait {
 	default:
 		p.Await(buckets.Wait("delete the buckets first, or " + force))
 	}
-	if len(s.contents.unknown) > 0 && !child.Forced(s.zone) {
+	if len(s.contents.unknownData) > 0 && !child.Forced(s.zone) {
 		p.Await(&kit.Wait{Reason: ReasonUnknownData, Blocked: true, BlocksDeletion: true, For: 10 * time.Second,
-			Message: "the zone lists no buckets, but there are objects in " + kit.Few(s.contents.unknown),
+			Message: "the zone lists no buckets, but there are objects in " + kit.Few(s.contents.unknownData),
 			Hint:    "set spec.preservePoolsOnDelete, or " + force})
 	}
 	return p.Wait
