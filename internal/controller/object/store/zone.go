@@ -266,7 +266,7 @@ func (c *zoneController) observeJoin(ctx context.Context, s *zoneState, commande
 	return s.observeStaleData(ctx, commander)
 }
 
-// observeStaleData sets s.unjoinable if the zone's pools hold earlier buckets or, in a secondary zone, users. Such buckets
+// observeStaleData sets s.joinWait if the zone's pools hold earlier buckets or, in a secondary zone, users. Such buckets
 // name their zone group by ID. A former secondary would resume from logs that have been trimmed since, and silently miss changes.
 func (s *zoneState) observeStaleData(ctx context.Context, commander ceph.Commander) error {
 	at := func(field, kind string) rgw.Location {

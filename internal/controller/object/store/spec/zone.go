@@ -157,8 +157,13 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 			"name it in metadataPoolName, or set default: true on its placement (the name default is not enough)", root.Pool())
 	}
 	for field, namespace := range systemNamespaces() {
-		// A newer release adds fields, which default to dedicated pools that do not exist.
-		if at := rgw.Location(zone.Text(field)); shared && at != "" && (!inUse || (!l.Owns(at) && !poolExists(at.Pool()))) {
+		at := rgw.Location(zone.Text(field))
+		if !shared || at == "" {
+			continue
+		}
+		// In a zone that is in use, only the fields that a newer release has added may move. They default to dedicated
+		// pools that do not exist.
+		if !inUse || (!l.Owns(at) && !poolExists(at.Pool())) {
 			edited[field] = l.at(main.MetadataPoolName, namespace)
 		}
 	}
@@ -169,10 +174,11 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 	for _, entry := range edited.List("placement_pools") {
 		name := entry.Text("key")
 		have := entry.Child("val")
-		switch want := all[name]; {
+		want := all[name]
+		switch {
 		case want == nil && name != defaultPlacement && l.Owns(rgw.Location(have.Text("index_pool"))):
 			dropped = append(dropped, rgw.Locations(have)...)
-		case want == nil:
+		case want == nil: // the default placement, or one added by hand
 			all[name] = have
 		case inUse:
 			classes, err := l.editPlacement(name, have, want)
@@ -191,9 +197,10 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 	return edited, dropped, nil
 }
 
-// editPlacement adds and removes the storage classes of have.
+// editPlacement adds and removes the storage classes of have, in place, and returns the locations of the removed ones.
+// It returns a terminal error if want would change a pool.
 func (l Layout) editPlacement(name string, have, want rgw.Document) (dropped []rgw.Location, err error) {
-	same := func(have, want rgw.Document, field string) {
+	requireSamePool := func(have, want rgw.Document, field string) {
 		from := rgw.Location(have.Text(field)).Pool()
 		to := rgw.Location(want.Text(field)).Pool()
 		if from != to && err == nil {
@@ -201,13 +208,13 @@ func (l Layout) editPlacement(name string, have, want rgw.Document) (dropped []r
 				name, from, to)
 		}
 	}
-	same(have, want, "index_pool")
-	same(have, want, "data_extra_pool")
+	requireSamePool(have, want, "index_pool")
+	requireSamePool(have, want, "data_extra_pool")
 	classes := have.Child("storage_classes")
 	wanted := want.Child("storage_classes").Clone()
 	for _, class := range slices.Sorted(maps.Keys(classes)) {
 		if wanted[class] != nil {
-			same(classes.Child(class), wanted.Child(class), "data_pool")
+			requireSamePool(classes.Child(class), wanted.Child(class), "data_pool")
 		} else if at := rgw.Location(classes.Child(class).Text("data_pool")); l.Owns(at) {
 			dropped = append(dropped, at)
 			continue
@@ -222,9 +229,9 @@ func (l Layout) editPlacement(name string, have, want rgw.Document) (dropped []r
 // If the group has other zones, it removes nothing, and only the master zone sets the default.
 func (l Layout) EditTargets(group, zone rgw.Document) {
 	var targets []rgw.Document
-	peers := len(group.List("zones")) > 1
+	hasPeers := len(group.List("zones")) > 1
 	for _, target := range group.List("placement_targets") {
-		if peers && zone.Find("placement_pools", "key", target.Text("name")) == nil {
+		if hasPeers && zone.Find("placement_pools", "key", target.Text("name")) == nil {
 			targets = append(targets, target)
 		}
 	}
@@ -237,7 +244,7 @@ func (l Layout) EditTargets(group, zone rgw.Document) {
 		for _, tier := range target.List("tier_targets") {
 			classes.Insert(tier.Text("key"))
 		}
-		if peers {
+		if hasPeers {
 			classes.Insert(target.Strings("storage_classes")...)
 		}
 		target["storage_classes"] = sets.List(classes)
@@ -245,7 +252,7 @@ func (l Layout) EditTargets(group, zone rgw.Document) {
 	}
 	slices.SortFunc(targets, func(a, b rgw.Document) int { return cmp.Compare(a.Text("name"), b.Text("name")) })
 	group["placement_targets"] = targets
-	if peers && group.Text("master_zone") != zone.Text("id") {
+	if hasPeers && group.Text("master_zone") != zone.Text("id") {
 		return
 	}
 	current, _, _ := strings.Cut(group.Text("default_placement"), "/") // a class may follow
