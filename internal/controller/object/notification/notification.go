@@ -67,12 +67,12 @@ func Define(r access.Reader, stores *objectstore.Opener, namespaces []string) ki
 		Watches: []kit.Watch{
 			{Object: &cephv1.CephBucketNotification{}, Map: kube.ToSelf(), When: kube.SpecChanged()},
 			{Object: &cephv1.CephBucketTopic{}, Map: kube.ToAll(list), When: kube.Changed()},
-			{Object: &bucketv1alpha1.ObjectBucketClaim{}, Map: labelled, When: kube.Changed()},
+			{Object: &bucketv1alpha1.ObjectBucketClaim{}, Map: notificationsOfClaim, When: kube.Changed()},
 		},
 	})
 }
 
-func labelled(_ context.Context, _ client.Reader, claim kit.Object) (keys []kit.Key) {
+func notificationsOfClaim(_ context.Context, _ client.Reader, claim kit.Object) (keys []kit.Key) {
 	for label := range claim.GetLabels() {
 		if name, ok := strings.CutPrefix(label, LabelPrefix); ok {
 			keys = append(keys, kit.Key{Namespace: claim.GetNamespace(), Name: name})
@@ -84,7 +84,8 @@ func labelled(_ context.Context, _ client.Reader, claim kit.Object) (keys []kit.
 // New implements kit.Controller.
 func (*notifications) New() *cephv1.CephBucketNotification { return &cephv1.CephBucketNotification{} }
 
-// Fetch implements kit.Keyed. It hides what is left to another operator, or turned off with claims.
+// Fetch implements kit.Keyed. A notification is not found if its store is left to another operator, or if bucket claims
+// are disabled and it is not being deleted.
 func (c *notifications) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephBucketNotification, error) {
 	n := c.New()
 	if err := c.reader.Cache.Get(ctx, key, n); err != nil {
@@ -95,9 +96,11 @@ func (c *notifications) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephBuc
 		return nil, err
 	}
 	topics, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.InNamespace(n.Namespace))
-	if (set.Claims.Disabled && n.DeletionTimestamp.IsZero()) || slices.ContainsFunc(topics.Items, func(t cephv1.CephBucketTopic) bool {
+	disabled := set.Claims.Disabled && n.DeletionTimestamp.IsZero()
+	outOfScope := slices.ContainsFunc(topics.Items, func(t cephv1.CephBucketTopic) bool {
 		return t.Name == n.Spec.Topic && len(c.namespaces) > 0 && !slices.Contains(c.namespaces, storeOf(&t).Namespace)
-	}) {
+	})
+	if disabled || outOfScope {
 		return nil, apierrors.NewNotFound(cephv1.SchemeGroupVersion.WithResource("cephbucketnotifications").GroupResource(), key.Name)
 	}
 	return n, err
@@ -123,7 +126,7 @@ type state struct {
 	// topic is nil if it does not exist. arns are those of all topics in the namespace, by store.
 	topic *cephv1.CephBucketTopic
 	arns  map[kit.Key][]string
-	// targets are by their form in names.BucketsAnnotation.
+	// targets are keyed by "<store namespace>/<store>/<bucket>", as in names.BucketsAnnotation.
 	targets map[string]target
 	// unusable says why labelled claims cannot have the notification.
 	unusable []string
@@ -156,13 +159,21 @@ func (c *notifications) Observe(ctx context.Context, n *cephv1.CephBucketNotific
 	if err := c.observeClaims(ctx, n, &s); err != nil {
 		return s, err
 	}
+	c.observeBuckets(ctx, n, &s)
+	slices.Sort(s.unusable)
+	return s, nil
+}
+
+// observeBuckets reads the bucket of each target. An error is kept in the target, so that it does not hold up the others.
+func (c *notifications) observeBuckets(ctx context.Context, n *cephv1.CephBucketNotification, s *state) {
 	// A store that does not answer is asked once, and not for each bucket.
 	down := map[kit.Key]error{}
 	for id, t := range s.targets {
 		var store *objectstore.Store
 		t.err = down[t.store]
 		if t.err == nil {
-			store, t.err = open(ctx, c.reader, c.stores, t.store, !t.claimed() || !n.DeletionTimestamp.IsZero())
+			removal := !t.claimed() || !n.DeletionTimestamp.IsZero()
+			store, t.err = openStore(ctx, c.reader, c.stores, t.store, removal)
 		}
 		if store != nil {
 			t.bucket, t.err = readBucket(ctx, store, path.Base(id), n.Name)
@@ -175,8 +186,6 @@ func (c *notifications) Observe(ctx context.Context, n *cephv1.CephBucketNotific
 		}
 		s.targets[id] = t
 	}
-	slices.Sort(s.unusable)
-	return s, nil
 }
 
 func (c *notifications) observeClaims(ctx context.Context, n *cephv1.CephBucketNotification, s *state) error {
@@ -197,9 +206,11 @@ func (c *notifications) observeClaims(ctx context.Context, n *cephv1.CephBucketN
 			continue
 		}
 		ob, err := objectstore.FindBucket(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), claim)
-		switch b := objectstore.BindingOf(cmp.Or(ob, &bucketv1alpha1.ObjectBucket{})); {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+		b := objectstore.BindingOf(cmp.Or(ob, &bucketv1alpha1.ObjectBucket{}))
+		switch {
 		case value != n.Name:
 			problem = fmt.Sprintf("needs the label %s%s=%[2]s", LabelPrefix, n.Name)
 		case ob == nil:
@@ -237,7 +248,8 @@ func (*notifications) Plan(n *cephv1.CephBucketNotification, s state) kit.Plan {
 	if len(s.unusable) > 0 {
 		p.Await(child.Blocked(ReasonNoClaim, kit.FewOf(s.unusable, "; "), ""))
 	}
-	// The previous topic goes even if the new one is not usable, because nothing reserves its name now.
+	// An entry for the previous topic is removed even if the new topic is not usable, because another namespace can now
+	// take the previous topic's name.
 	stale := func(e entry) bool {
 		return !strings.HasSuffix(e.Topic, ":"+n.Spec.Topic) || (usable && e.Topic != want.Topic)
 	}
@@ -274,7 +286,8 @@ func (s state) plan(n *cephv1.CephBucketNotification, attach func(*bucket) []obj
 			room -= len(id) + 1
 		}
 		fits := known.Has(id) || room >= 0
-		switch t := s.targets[id]; {
+		t := s.targets[id]
+		switch {
 		case !fits && attach != nil:
 			omitted = append(omitted, path.Base(id))
 		case t.err != nil:
@@ -285,7 +298,7 @@ func (s state) plan(n *cephv1.CephBucketNotification, attach func(*bucket) []obj
 			for _, change := range attach(t.bucket) {
 				changes = append(changes, inStore{change, t.store})
 			}
-		case t.bucket != nil && len(t.bucket.entries) > 0 && (t.claimed() || slices.Contains(s.arns[t.store], t.bucket.entries[0].Topic)):
+		case s.hasOwnEntry(t):
 			changes = append(changes, inStore{t.bucket.removeFirst(), t.store})
 		default:
 			continue
@@ -307,6 +320,15 @@ func (s state) plan(n *cephv1.CephBucketNotification, attach func(*bucket) []obj
 		p.Do = append(p.Do, changes)
 	}
 	return kit.Join(append(failures, p)...)
+}
+
+// hasOwnEntry reports whether a bucket has an entry that this namespace may remove: the bucket belongs to a labelled
+// claim, or the entry names one of the namespace's topics.
+func (s state) hasOwnEntry(t target) bool {
+	if t.bucket == nil || len(t.bucket.entries) == 0 {
+		return false
+	}
+	return t.claimed() || slices.Contains(s.arns[t.store], t.bucket.entries[0].Topic)
 }
 
 type inStore struct {

@@ -173,7 +173,7 @@ func TestNamespacesAreIsolated(t *testing.T) {
 		t.Error("a forged annotation detached the notification")
 	}
 	// The rival found the name free, but was too slow.
-	late := new(topics).write(rival, nil, "creating", func(context.Context, *sns.Client) error { return errors.New("overwritten") })
+	late := new(topics).writeIfUnchanged(rival, nil, "creating", func(context.Context, *sns.Client) error { return errors.New("overwritten") })
 	if err := late.(objectstore.Change).Run(t.Context(), f.RGW); err != nil {
 		t.Error(err)
 	}

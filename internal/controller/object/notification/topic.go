@@ -37,7 +37,7 @@ const (
 	ownerAttribute = "castellan-namespace"
 	// poll is the interval for reading Secrets, which are not watched.
 	poll = 30 * time.Second
-	// workers leaves some free while three stores hang.
+	// workers is large enough that some are free while three stores hang.
 	workers = 4 * objectstore.MaxRequests
 )
 
@@ -153,7 +153,7 @@ func (c *topics) Observe(ctx context.Context, t *cephv1.CephBucketTopic, _ acces
 			return s, err
 		}
 	}
-	store, err := open(ctx, c.reader, c.stores, storeOf(t), deleting)
+	store, err := openStore(ctx, c.reader, c.stores, storeOf(t), deleting)
 	switch {
 	case objectstore.NotFound(err):
 		return s, kit.Waiting(*child.Blocked(objectstore.ReasonNotFound, fmt.Sprintf("spec.objectStoreName: CephObjectStore %s does not exist", storeOf(t)),
@@ -169,7 +169,7 @@ func (c *topics) Observe(ctx context.Context, t *cephv1.CephBucketTopic, _ acces
 	}
 	s.have, err = readTopic(ctx, store, t.Name)
 	if s.have != nil {
-		s.conflict, err = c.conflict(ctx, t, s.have)
+		s.conflict, err = c.findConflict(ctx, t, s.have)
 	}
 	// Rook allows topics in any namespace, so those that exist keep working. Their status does not say in which store.
 	if err == nil && s.have == nil && !isBound(t) && !deleting {
@@ -178,8 +178,8 @@ func (c *topics) Observe(ctx context.Context, t *cephv1.CephBucketTopic, _ acces
 	return s, err
 }
 
-// open opens a store. For a removal, it returns nil if the store is gone or is being destroyed.
-func open(ctx context.Context, r access.Reader, stores *objectstore.Opener, key kit.Key, removal bool) (*objectstore.Store, error) {
+// openStore opens a store. For a removal, it returns nil if the store is gone or is being destroyed.
+func openStore(ctx context.Context, r access.Reader, stores *objectstore.Opener, key kit.Key, removal bool) (*objectstore.Store, error) {
 	store, err := stores.Open(ctx, key)
 	if removal && objectstore.NotFound(err) {
 		return nil, nil
@@ -187,16 +187,21 @@ func open(ctx context.Context, r access.Reader, stores *objectstore.Opener, key 
 	if !removal || err != nil {
 		return store, err
 	}
-	if cluster, err := access.Active(ctx, r.Live, key.Namespace); err != nil || store.Destroyed(cluster) {
+	cluster, err := access.Active(ctx, r.Live, key.Namespace)
+	if err != nil {
 		return nil, err
+	}
+	if store.Destroyed(cluster) {
+		return nil, nil
 	}
 	return store, nil
 }
 
-// conflict decides whether an existing topic is the resource's. One without ownerAttribute is from
+// findConflict decides whether an existing topic is the resource's. One without ownerAttribute is from
 // Rook, which gave it to every resource of that name.
-func (c *topics) conflict(ctx context.Context, t *cephv1.CephBucketTopic, have *topic) (string, error) {
-	switch owner := have.attributes[ownerAttribute]; {
+func (c *topics) findConflict(ctx context.Context, t *cephv1.CephBucketTopic, have *topic) (string, error) {
+	owner := have.attributes[ownerAttribute]
+	switch {
 	case owner == t.Namespace:
 		return "", nil
 	case owner != "" || have.foreign || arnOf(t) == "":
@@ -204,7 +209,9 @@ func (c *topics) conflict(ctx context.Context, t *cephv1.CephBucketTopic, have *
 	}
 	all, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.UnsafeDisableDeepCopy)
 	for i := range all.Items {
-		if other := &all.Items[i]; other.Name == t.Name && storeOf(other) == storeOf(t) && arnOf(other) != "" && child.Precedes(other, t, true, true) {
+		other := &all.Items[i]
+		sameTopic := other.Name == t.Name && storeOf(other) == storeOf(t)
+		if sameTopic && arnOf(other) != "" && child.Precedes(other, t, true, true) {
 			return "topic " + t.Name + " belongs to " + kit.Name(other), nil
 		}
 	}
@@ -231,8 +238,8 @@ func (c *topics) Plan(t *cephv1.CephBucketTopic, _ access.Cluster, s topicState)
 		updated.Status.ObjectStoreName = store.Name
 		p = child.Record(updated, "recording the topic's store")
 	case !s.upToDate():
-		p.Do = append(p.Do, c.write(t, s.have, "configuring", func(ctx context.Context, api *sns.Client) error {
-			_, err := api.CreateTopic(ctx, &sns.CreateTopicInput{Name: &t.Name, Attributes: s.merged(t.Namespace)})
+		p.Do = append(p.Do, c.writeIfUnchanged(t, s.have, "configuring", func(ctx context.Context, api *sns.Client) error {
+			_, err := api.CreateTopic(ctx, &sns.CreateTopicInput{Name: &t.Name, Attributes: s.mergedAttributes(t.Namespace)})
 			return rejected("spec.endpoint", err)
 		}))
 	default:
@@ -251,8 +258,8 @@ func (s topicState) upToDate() bool {
 	return true
 }
 
-// merged adds the attributes that the spec cannot express, because CreateTopic replaces them all.
-func (s topicState) merged(namespace string) map[string]string {
+// mergedAttributes adds the attributes that the spec cannot express, because CreateTopic replaces them all.
+func (s topicState) mergedAttributes(namespace string) map[string]string {
 	all := map[string]string{ownerAttribute: namespace}
 	for _, key := range []string{"Policy", "time_to_live", "max_retries", "retry_sleep_duration", "ca-location"} {
 		if value := ptr.Deref(s.have, topic{}).attributes[key]; value != "None" {
@@ -272,17 +279,21 @@ func rejected(field string, err error) error {
 	return err
 }
 
-// write changes a topic if it is still as observed. CreateTopic overwrites, so two namespaces must not
+// writeIfUnchanged changes a topic if it is still as observed. CreateTopic overwrites, so two namespaces must not
 // both find a name free.
-func (c *topics) write(t *cephv1.CephBucketTopic, observed *topic, verb string, change func(context.Context, *sns.Client) error) kit.Action {
+func (c *topics) writeIfUnchanged(t *cephv1.CephBucketTopic, observed *topic, verb string, change func(context.Context, *sns.Client) error) kit.Action {
 	return objectstore.Change{What: verb + " topic " + t.Name, Run: func(ctx context.Context, store *objectstore.Store) error {
 		key := kit.Key{Namespace: store.Object.Namespace, Name: t.Name} // a cluster's stores may share a realm
 		if _, busy := c.writing.LoadOrStore(key, nil); busy {
 			return kit.Waiting(kit.Wait{Reason: kit.ReasonInProgress, Message: "another topic of this name is being written", For: time.Second})
 		}
 		defer c.writing.Delete(key)
-		if now, err := readTopic(ctx, store, t.Name); err != nil || !reflect.DeepEqual(now, observed) {
-			return err // kit plans again after any action
+		current, err := readTopic(ctx, store, t.Name)
+		if err != nil {
+			return err
+		}
+		if !reflect.DeepEqual(current, observed) {
+			return nil // kit plans again after any action
 		}
 		return change(ctx, store.SNS(store.AdminKey()))
 	}}
@@ -291,7 +302,7 @@ func (c *topics) write(t *cephv1.CephBucketTopic, observed *topic, verb string, 
 // Teardown implements child.Controller.
 func (c *topics) Teardown(t *cephv1.CephBucketTopic, _ access.Cluster, s topicState) (p kit.Plan) {
 	if s.have != nil && s.conflict == "" {
-		p.Do = append(p.Do, c.write(t, s.have, "deleting", func(ctx context.Context, api *sns.Client) error {
+		p.Do = append(p.Do, c.writeIfUnchanged(t, s.have, "deleting", func(ctx context.Context, api *sns.Client) error {
 			_, err := api.DeleteTopic(ctx, &sns.DeleteTopicInput{TopicArn: &s.have.arn})
 			return err
 		}))

@@ -37,8 +37,8 @@ type Credentials struct {
 	Now     time.Time
 }
 
-// Plan adds missing keys or, if none is missing, adds a key to secret, applies it and then removes
-// surplus keys. A key that is already published stays. settled means that no key changes.
+// Plan creates the desired keys that the user lacks. Once none is missing, it writes the first one into secret, applies
+// secret, and then removes the surplus keys that are due. settled means that no key changes.
 func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 	overlap, err := time.ParseDuration(cmp.Or(c.Overlap, "1h"))
 	if err != nil || overlap < 0 {
@@ -46,22 +46,12 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 	}
 	have := objectstore.Keys(c.User)
 	old := ptr.Deref(c.Published, corev1.Secret{})
-	// The key of Revoke would outlast the next revocation.
-	have = slices.DeleteFunc(have, func(key rgw.Key) bool { return len(c.Supplied) == 0 && key.Access.Equal(revocationKey(c.User).Access) })
-	published := string(old.Data[c.AccessField])
-	want := c.Supplied
-	rotating := len(want) == 0 && c.Annotations[names.RotateKeyAnnotation] != ""
-	switch current := cmp.Or(c.Preferred, find(have, published)); {
-	case len(want) > 0:
-	case rotating:
-		want = []rgw.Key{rotationKey(c.User, c.Annotations)}
-	case current != nil:
-		want = []rgw.Key{*current}
-	case len(have) > 0:
-		want = have[:1]
-	default:
-		want = []rgw.Key{{}}
+	if len(c.Supplied) == 0 {
+		// The key that Revoke leaves is never published, because it would outlast the next revocation.
+		have = slices.DeleteFunc(have, func(key rgw.Key) bool { return key.Access.Equal(revocationKey(c.User).Access) })
 	}
+	published := string(old.Data[c.AccessField])
+	want := c.desiredKeys(have, published)
 	p.Do = addKeys(c.User, want)
 	if len(p.Do) > 0 {
 		return p, false
@@ -74,19 +64,44 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 
 	revoke := len(c.Supplied) > 0 || c.Exclusive
 	since, err := time.Parse(time.RFC3339, old.Annotations[names.KeyRotatedAtAnnotation])
-	if begins := published != key.Access.Reveal(); rotating && len(surplus) > 0 && (begins || err == nil) {
-		if begins {
+	overlapBegins := published != key.Access.Reveal()
+	overlapRecorded := err == nil
+	if c.rotating() && len(surplus) > 0 && (overlapBegins || overlapRecorded) {
+		if overlapBegins {
 			since = c.Now
 		}
 		secret.Annotations = map[string]string{names.KeyRotatedAtAnnotation: since.UTC().Format(time.RFC3339)}
 		left := overlap - c.Now.Sub(since)
-		revoke = revoke || (!begins && left <= 0)
+		overlapOver := !overlapBegins && left <= 0
+		revoke = revoke || overlapOver
 		p.Next = min(max(left, time.Second), time.Minute)
 	}
 	if revoke {
 		p.Do = append(p.Do, surplus...)
 	}
-	return p, len(p.Do) == 1
+	return p, len(p.Do) == 1 // only the Secret is applied
+}
+
+// rotating reports whether the annotations request a rotation. Supplied keys are never rotated.
+func (c Credentials) rotating() bool {
+	return len(c.Supplied) == 0 && c.Annotations[names.RotateKeyAnnotation] != ""
+}
+
+// desiredKeys returns the keys that the user must have. The first one is to be published. published is the access key
+// that the Secret has now.
+func (c Credentials) desiredKeys(have []rgw.Key, published string) []rgw.Key {
+	current := cmp.Or(c.Preferred, find(have, published))
+	switch {
+	case len(c.Supplied) > 0:
+		return c.Supplied
+	case c.rotating():
+		return []rgw.Key{rotationKey(c.User, c.Annotations)}
+	case current != nil:
+		return []rgw.Key{*current}
+	case len(have) > 0:
+		return have[:1]
+	}
+	return []rgw.Key{{}} // for a zero key, the gateway generates one
 }
 
 // Revoke replaces a user's keys with one that is never published. The operator needs that key to

@@ -8,12 +8,11 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/ceph/go-ceph/rgw/admin"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
@@ -67,8 +66,8 @@ type accountState struct {
 	nameTaken bool
 	// rival is another object that has recorded the same ID.
 	rival *cephv1.CephObjectStoreAccount
-	// site is set for a forced deletion in a local store.
-	site *rgw.Site
+	// purgeSite is set for a forced deletion in a local store, which destroys the account with its data.
+	purgeSite *rgw.Site
 	// quotaSite is set for an account with managed quotas in a local store.
 	quotaSite *rgw.Site
 }
@@ -83,35 +82,31 @@ func (c accounts) Observe(ctx context.Context, a *cephv1.CephObjectStoreAccount,
 		return s, nil
 	}
 	store, err := c.open(ctx, a, cluster)
-	if store == nil || err != nil {
+	if err != nil {
 		return s, err
+	}
+	if store == nil {
+		return s, nil
 	}
 	if s.login, err = c.observeLogin(ctx, a, store, string(a.UID), a.RootUserSecretName(), a.Spec.KeyOverlap); err != nil {
 		return s, err
 	}
-	if account, err := store.Admin.GetAccount(ctx, accountID(a)); err == nil {
-		s.account = &account
-	} else if objectstore.HasCode(err, "MethodNotAllowed") {
-		return s, kit.Waiting(*kit.NeedsCeph("spec.store: an account in store "+a.Spec.Store, "19"))
-	} else if objectstore.HasCode(err, "AccessDenied") {
-		// Ceph 19 checks for the capability "account", which does not exist, instead of "accounts".
-		return s, kit.Waiting(kit.Wait{Reason: reasonAccountsDenied, Blocked: true, For: time.Minute, Message: fmt.Sprintf(
-			"the gateway of store %s does not let %[2]s read accounts: give that user the capability accounts=*. "+
-				"On Ceph 19, upgrade to Ceph 20 or run \"radosgw-admin user modify --uid=%[2]s --system\" in the store's realm",
-			a.Spec.Store, objectstore.AdminUser)})
-	} else if !objectstore.HasCode(err, "NoSuchKey") {
-		return s, fmt.Errorf("reading account %s: %w", accountID(a), err)
+	if s.account, err = readAccount(ctx, store, a); err != nil {
+		return s, err
 	}
 	all, err := c.inStore(ctx, &cephv1.CephObjectStoreAccountList{}, accountStore(a), client.InNamespace(a.Namespace))
+	if err != nil {
+		return s, err
+	}
 	for _, other := range all {
-		if other.Name != a.Name && recordedID(other) == accountID(a) && (deleting || child.Precedes(other, a, true, recordedID(a) != "")) {
+		sameAccount := other.Name != a.Name && recordedID(other) == accountID(a)
+		if sameAccount && (deleting || child.Precedes(other, a, true, recordedID(a) != "")) {
 			s.rival = other
 		}
 	}
 	switch {
-	case err != nil:
 	case deleting && child.Forced(a) && !s.store.Spec.IsExternal():
-		s.site, err = c.siteOf(ctx, s.store)
+		s.purgeSite, err = c.siteOf(ctx, s.store)
 	case deleting && s.User != nil:
 		s.buckets, err = store.Admin.ListUsersBuckets(ctx, s.User.ID)
 	case !deleting && (s.account == nil || s.account.Name != a.EffectiveName()):
@@ -119,10 +114,33 @@ func (c accounts) Observe(ctx context.Context, a *cephv1.CephObjectStoreAccount,
 		s.nameTaken = err == nil
 		err = objectstore.Ignore(err, "NoSuchKey")
 	}
-	if err == nil && !deleting && managesQuotas(a) && !s.store.Spec.IsExternal() {
+	if err != nil {
+		return s, err
+	}
+	if !deleting && managesQuotas(a) && !s.store.Spec.IsExternal() {
 		s.quotaSite, err = c.siteOf(ctx, s.store)
 	}
 	return s, err
+}
+
+// readAccount returns the object's account in RGW, or nil if it does not exist.
+func readAccount(ctx context.Context, store *objectstore.Store, a *cephv1.CephObjectStoreAccount) (*admin.Account, error) {
+	account, err := store.Admin.GetAccount(ctx, accountID(a))
+	switch {
+	case err == nil:
+		return &account, nil
+	case objectstore.HasCode(err, "MethodNotAllowed"):
+		return nil, kit.Waiting(*kit.NeedsCeph("spec.store: an account in store "+a.Spec.Store, "19"))
+	case objectstore.HasCode(err, "AccessDenied"):
+		// Ceph 19 checks for the capability "account", which does not exist, instead of "accounts".
+		return nil, kit.Waiting(kit.Wait{Reason: reasonAccountsDenied, Blocked: true, For: time.Minute, Message: fmt.Sprintf(
+			"the gateway of store %s does not let %[2]s read accounts: give that user the capability accounts=*. "+
+				"On Ceph 19, upgrade to Ceph 20 or run \"radosgw-admin user modify --uid=%[2]s --system\" in the store's realm",
+			a.Spec.Store, objectstore.AdminUser)})
+	case objectstore.HasCode(err, "NoSuchKey"):
+		return nil, nil
+	}
+	return nil, fmt.Errorf("reading account %s: %w", accountID(a), err)
 }
 
 // managesQuotas reports whether the spec has quotas, or had some that are not reset yet. Otherwise the
@@ -152,8 +170,9 @@ func (accounts) Plan(a *cephv1.CephObjectStoreAccount, _ access.Cluster, s accou
 	recorded := status.QuotasManaged == managesQuotas(a) && recordedID(a) != ""
 	status.QuotasManaged = managesQuotas(a)
 	p.Status = &cephv1.CephObjectStoreAccount{Status: &status}
-	switch refusal := s.checkSecret(a); {
-	case cmp.Or(a.Spec.AccountID, want.ID) != want.ID:
+	refusal := s.checkSecret(a)
+	switch {
+	case a.Spec.AccountID != "" && a.Spec.AccountID != want.ID:
 		return kit.Plan{Err: kit.Terminal("spec.accountID", "the account already has the ID %s", want.ID)}
 	case s.rival != nil:
 		return child.Conflict("spec.accountID", "account %s belongs to %s", want.ID, kit.Name(s.rival))
@@ -219,11 +238,13 @@ func (s accountState) planQuotas(limits cephv1.ObjectUserQuotaSpec) (p kit.Plan)
 		p.Do = append(p.Do, saveAccount("limiting the buckets of", (*admin.API).ModifyAccount, admin.Account{ID: id, MaxBuckets: &buckets}))
 	}
 	want = asStored(want)
+	if want == asStored(rgwuser.QuotaOf(s.account.Quota)) {
+		return p
+	}
 	switch {
-	case want == asStored(rgwuser.QuotaOf(s.account.Quota)):
 	case s.quotaSite != nil:
 		p.Do = append(p.Do, s.quotaSite.SetAccountQuota(id, want.Bytes, want.Objects))
-	case want != rgwuser.Quota{Bytes: rgwuser.Unlimited, Objects: rgwuser.Unlimited}: // other limits are the provider's
+	case want != rgwuser.Quota{Bytes: rgwuser.Unlimited, Objects: rgwuser.Unlimited}: // a limit that the spec does not set is left to the provider
 		p.Wait = &kit.Wait{Reason: kit.ReasonInvalidSpec, Blocked: true, For: time.Minute, Message: fmt.Sprintf(
 			"spec.quotas: the operator cannot limit size or objects in the external store %s. Remove maxSize and maxObjects, "+
 				"or have the provider set the same with \"radosgw-admin quota enable --quota-scope=account --account-id=%s\"", s.store.Name, id)}
@@ -231,7 +252,7 @@ func (s accountState) planQuotas(limits cephv1.ObjectUserQuotaSpec) (p kit.Plan)
 	return p
 }
 
-// asStored returns an account's quota as it reads back.
+// asStored returns an account's quota as RGW reports it after it was set, with the size rounded up to whole KiB.
 func asStored(q rgwuser.Quota) rgwuser.Quota {
 	if q.Bytes >= rgw.NoSizeLimit-1023 {
 		q.Bytes = rgwuser.Unlimited
@@ -253,8 +274,8 @@ func (accounts) Teardown(_ *cephv1.CephObjectStoreAccount, _ access.Cluster, s a
 	switch {
 	case s.account == nil || s.rival != nil:
 		return kit.Plan{}
-	case s.site != nil:
-		return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(s.site.Command("account rm", "--account-id="+s.account.ID, "--purge-data"))}}
+	case s.purgeSite != nil:
+		return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(s.purgeSite.Command("account rm", "--account-id="+s.account.ID, "--purge-data"))}}
 	case len(s.buckets) > 0:
 		return s.awaitBuckets(forceHint)
 	case s.User != nil:

@@ -66,7 +66,7 @@ func (b base[T]) options(list client.ObjectList) kit.Options {
 	return kit.Options{
 		Owns: []kit.Object{&corev1.Secret{}}, OwnsIf: kube.NotCreated(),
 		PerNamespace: rgwuser.Workers, Concurrency: 2 * rgwuser.Workers, PollGap: rgwuser.PollGap,
-		// Elsewhere the namespace may be a tenant's.
+		// There are no anchors outside the store's namespace, because any other namespace may be a tenant's.
 		Anchors: kit.Anchors{Off: func(obj kit.Object) bool { return b.storeOf(obj.(T)).Namespace != obj.GetNamespace() }},
 		Watches: objectstore.Watches(func(ctx context.Context, _ client.Reader, store kit.Key) (keys []kit.Key) {
 			objs, _ := b.inStore(ctx, list.DeepCopyObject().(client.ObjectList), store) // the initial sync enqueues every object
@@ -86,10 +86,16 @@ func (b base[T]) open(ctx context.Context, obj T, cluster access.Cluster) (*obje
 	if obj.GetDeletionTimestamp().IsZero() {
 		return store, err
 	}
-	if objectstore.NotFound(err) || (err == nil && key.Namespace == child.ClusterNamespace(obj) && store.Destroyed(cluster.Object)) {
+	if objectstore.NotFound(err) {
 		return nil, nil
 	}
-	return store, err
+	if err != nil {
+		return store, err
+	}
+	if key.Namespace == child.ClusterNamespace(obj) && store.Destroyed(cluster.Object) {
+		return nil, nil
+	}
+	return store, nil
 }
 
 // login is the observed state of an RGW user and its Secret.

@@ -43,13 +43,14 @@ func (s userState) planSettings(u *cephv1.CephObjectStoreUser) (p kit.Plan) {
 	wantCaps := capSet(capabilities(u.Spec.Capabilities))
 	add := strings.Join(sets.List(wantCaps.Difference(haveCaps)), ";")
 	remove := strings.Join(sets.List(haveCaps.Difference(wantCaps)), ";")
-	switch untrusted := refusal.Capabilities(s.store, u.Namespace); {
+	untrusted := refusal.Capabilities(s.store, u.Namespace)
+	switch {
 	case add != "" && untrusted != nil:
 		p.Err = child.Refuse(untrusted)
 	case s.account != "" && !iamName.MatchString(want.DisplayName):
 		p.Err = kit.Terminal("spec.displayName", "in an account it must be at most 64 letters, digits and _+=,.@-")
 	case s.User == nil:
-		want.Email = marker(u)
+		want.Email = markerEmail(u)
 		want.AccountID = s.account
 		want.UserCaps = add
 		add = ""

@@ -31,7 +31,9 @@ import (
 // have no namespace, and unlike a status, the address is written atomically with the user.
 const markerDomain = ".castellan.invalid"
 
-func marker(u *cephv1.CephObjectStoreUser) string { return u.Name + "@" + u.Namespace + markerDomain }
+func markerEmail(u *cephv1.CephObjectStoreUser) string {
+	return u.Name + "@" + u.Namespace + markerDomain
+}
 
 func statusOf(u *cephv1.CephObjectStoreUser) cephv1.ObjectStoreUserStatus {
 	return ptr.Deref(u.Status, cephv1.ObjectStoreUserStatus{})
@@ -42,6 +44,7 @@ func storeOf(u *cephv1.CephObjectStoreUser) kit.Key {
 	return store
 }
 
+// established reports whether the status shows that the object has had an RGW user.
 func established(u *cephv1.CephObjectStoreUser) bool {
 	_, ok := child.StoreOfUser(u)
 	return ok
@@ -93,8 +96,11 @@ func (c users) Observe(ctx context.Context, u *cephv1.CephObjectStoreUser, clust
 			Hint:    "create it, or correct spec.store and spec.clusterNamespace",
 		})
 	}
-	if store == nil || err != nil {
+	if err != nil {
 		return s, err
+	}
+	if store == nil {
+		return s, nil
 	}
 	if err := child.AwaitAllowed(store.Object, u.Namespace, "spec.clusterNamespace"); err != nil && !deleting {
 		return s, err
@@ -102,8 +108,11 @@ func (c users) Observe(ctx context.Context, u *cephv1.CephObjectStoreUser, clust
 	if s.login, err = c.observeLogin(ctx, u, store, u.Name, u.SecretName(), u.Spec.KeyOverlap); err != nil {
 		return s, err
 	}
-	if err := c.observeOwner(ctx, u, store, &s); err != nil || s.conflict != "" {
+	if err := c.observeOwner(ctx, u, store, &s); err != nil {
 		return s, err
+	}
+	if s.conflict != "" {
+		return s, nil
 	}
 	if deleting {
 		if s.User != nil && s.User.AccountID == "" { // otherwise the account owns the buckets
@@ -125,26 +134,30 @@ func (c users) Observe(ctx context.Context, u *cephv1.CephObjectStoreUser, clust
 // observeOwner decides whether the RGW user is the object's. As with Rook, an object in the store's
 // own namespace adopts a user that was created by hand.
 func (c users) observeOwner(ctx context.Context, u *cephv1.CephObjectStoreUser, store *objectstore.Store, s *userState) error {
-	switch {
-	case rgwuser.Internal(store, u.Name, s.User), refusal.UserName(u.Name) != nil && !established(u):
+	if rgwuser.Internal(store, u.Name, s.User) || (refusal.UserName(u.Name) != nil && !established(u)) {
 		s.conflict = "the name is reserved for users that the operator or Ceph creates"
-	case s.User == nil || s.User.Email == marker(u):
-	case strings.HasSuffix(s.User.Email, markerDomain), !established(u) && u.Namespace != store.Object.Namespace:
-		s.conflict = "the store already has a user " + u.Name + " that was not created for this object"
-	default:
-		all, err := c.inStore(ctx, &cephv1.CephObjectStoreUserList{}, storeOf(u), client.MatchingFields{metav1.ObjectNameField: u.Name})
-		for _, other := range all {
-			if other.Namespace == u.Namespace || !established(other) {
-				continue
-			}
-			s.shared = true
-			if child.Precedes(other, u, true, established(u)) {
-				s.conflict = "user " + u.Name + " belongs to " + kit.Name(other)
-			}
-		}
-		return err
+		return nil
 	}
-	return nil
+	if s.User == nil || s.User.Email == markerEmail(u) {
+		return nil
+	}
+	createdForAnother := strings.HasSuffix(s.User.Email, markerDomain)
+	mayAdopt := established(u) || u.Namespace == store.Object.Namespace
+	if createdForAnother || !mayAdopt {
+		s.conflict = "the store already has a user " + u.Name + " that was not created for this object"
+		return nil
+	}
+	all, err := c.inStore(ctx, &cephv1.CephObjectStoreUserList{}, storeOf(u), client.MatchingFields{metav1.ObjectNameField: u.Name})
+	for _, other := range all {
+		if other.Namespace == u.Namespace || !established(other) {
+			continue
+		}
+		s.shared = true
+		if child.Precedes(other, u, true, established(u)) {
+			s.conflict = "user " + u.Name + " belongs to " + kit.Name(other)
+		}
+	}
+	return err
 }
 
 func (c users) observeAccount(ctx context.Context, u *cephv1.CephObjectStoreUser) (id string, err error) {
@@ -155,10 +168,11 @@ func (c users) observeAccount(ctx context.Context, u *cephv1.CephObjectStoreUser
 		return "", kit.Terminal("spec.accountRef", "only users in the store's namespace can join an account")
 	}
 	a, err := kube.Lookup[cephv1.CephObjectStoreAccount](ctx, c.reader.Cache, kit.Key{Namespace: u.Namespace, Name: u.Spec.AccountRef.Name})
+	if err != nil {
+		return "", err
+	}
 	problem := "is not ready"
 	switch {
-	case err != nil:
-		return "", err
 	case a == nil:
 		problem = "does not exist"
 	case accountStore(a) != storeOf(u):
@@ -182,8 +196,11 @@ func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, s
 		}
 		if secrets[ref.Name] == nil {
 			secret, err := kube.Lookup[corev1.Secret](ctx, c.reader.Live, kit.Key{Namespace: u.Namespace, Name: ref.Name})
+			if err != nil {
+				return ceph.Secret{}, err
+			}
 			if secret == nil {
-				return ceph.Secret{}, cmp.Or(err, child.NotFound(field, "Secret %s does not exist", ref.Name))
+				return ceph.Secret{}, child.NotFound(field, "Secret %s does not exist", ref.Name)
 			}
 			secrets[ref.Name] = secret
 			s.sources = append(s.sources, cephv1.SecretReference{
@@ -191,7 +208,8 @@ func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, s
 			})
 		}
 		value := string(secrets[ref.Name].Data[ref.Key])
-		if value == "" || strings.ContainsAny(value, forbidden) || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
+		printableASCII := !strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' })
+		if value == "" || strings.ContainsAny(value, forbidden) || !printableASCII {
 			return ceph.Secret{}, kit.Terminal(field, "key %q of Secret %s is missing, or has a line break or another character that S3 keys cannot have",
 				ref.Key, ref.Name)
 		}
@@ -206,8 +224,12 @@ func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, s
 		}
 		key := rgw.Key{Access: id, Secret: secret}
 		taken, err := rgwuser.Taken(ctx, store, s.User, key)
-		if err != nil || taken || slices.ContainsFunc(s.Supplied, func(k rgw.Key) bool { return k.Access.Equal(id) }) {
-			return cmp.Or(err, kit.Terminal(field+".accessKeyRef", "this access key is already in use"))
+		if err != nil {
+			return err
+		}
+		listedTwice := slices.ContainsFunc(s.Supplied, func(k rgw.Key) bool { return k.Access.Equal(id) })
+		if taken || listedTwice {
+			return kit.Terminal(field+".accessKeyRef", "this access key is already in use")
 		}
 		s.Supplied = append(s.Supplied, key)
 	}
@@ -217,7 +239,8 @@ func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, s
 
 // Plan implements child.Controller.
 func (users) Plan(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userState) kit.Plan {
-	switch at := storeOf(u); {
+	at := storeOf(u)
+	switch {
 	case u.DeletionTimestamp != nil && s.Published != nil:
 		return kit.Plan{}
 	case u.DeletionTimestamp != nil: // without an anchor, a foreground deletion has collected the Secret
@@ -258,7 +281,7 @@ func (users) Teardown(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userSta
 	switch {
 	case s.User == nil || s.conflict != "" || s.shared:
 		return kit.Plan{}
-	case !established(u) && s.User.Email != marker(u):
+	case !established(u) && s.User.Email != markerEmail(u):
 		return kit.Plan{} // it was never adopted
 	case len(s.buckets) > 0:
 		return s.awaitBuckets("delete them, or link them to another user")
