@@ -64,6 +64,7 @@ func (c *controller) Observe(ctx context.Context, n *cephv1.CephNFS, cluster acc
 	}
 	s.Builder = Builder{NFS: n, Cluster: cluster.Pods, MonHost: cluster.List.MonHost()}
 	s.invalid = checkServers(n, cluster.Settings.Children)
+	// The order matters: the exports need the pool, the deletion needs the exports and Services, and the servers come last.
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
 		c.observeSources, c.observePool, c.observeServices, c.observeSessionIDs, c.observeLostPods, observeExports, c.observeDeletion, c.observeServers,
 	} {

@@ -79,13 +79,14 @@ func (c *controller) observePool(ctx context.Context, s *state, cluster access.C
 	return err
 }
 
-// planPrerequisites plans what must be in place before a server starts. It has a wait until then.
+// planPrerequisites plans what must be in place before a server starts. The plan has a wait until everything is.
 func (s *state) planPrerequisites() (p kit.Plan) {
 	step := func(action kit.Action) {
 		p.Do = append(p.Do, action)
 		p.Await(&kit.Wait{Reason: ReasonProvisioning, Message: action.String(), For: time.Second})
 	}
-	switch g := s.Ganesha(); {
+	g := s.Ganesha()
+	switch {
 	case s.invalid != nil:
 		return child.Invalid(s.invalid)
 	case s.poolOwner != "":
@@ -132,14 +133,6 @@ func (c *controller) observeServers(ctx context.Context, s *state, cluster acces
 	if !s.removing() && s.planPrerequisites().Wait != nil {
 		return nil
 	}
-	ifMember := func(member bool, change func(node string) ganesha.Change) func(string) []kit.Action {
-		return func(id string) []kit.Action {
-			if _, is := s.members[s.NodeID(id)]; is != member {
-				return nil
-			}
-			return []kit.Action{change(s.NodeID(id))}
-		}
-	}
 	// A member without a server keeps all others from starting, and `ganesha-rados-grace remove` can leave one.
 	var registered []string
 	for node := range s.members {
@@ -150,17 +143,34 @@ func (c *controller) observeServers(ctx context.Context, s *state, cluster acces
 	s.servers, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
 		Type: names.NFS, Owner: s.NFS, Labels: s.Labels(), IDLabel: IDLabel, IDs: s.ids(), Remove: s.removing(),
 		User: s.User, Deployment: s.Deployment, Registered: registered,
-		Register: ifMember(false, s.Ganesha().AddMember), Unregister: ifMember(true, s.Ganesha().RemoveMember),
+		Register: s.addGraceMember, Unregister: s.removeGraceMember,
 		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
 			w, err := c.mayStop(ctx, s, r.Daemons)
 			return budget.Answer{Refusal: w}, err
 		},
 		Objects: func(id string) []kit.Object {
 			// A cluster IP survives a move to the host network, because clients have mounted it.
-			return []kit.Object{s.ConfigMap(id), s.Service(id, s.HostNetwork() && (s.services[id] == nil || headless(s.services[id])))}
+			hasClusterIP := s.services[id] != nil && !headless(s.services[id])
+			return []kit.Object{s.ConfigMap(id), s.Service(id, s.HostNetwork() && !hasClusterIP)}
 		},
 	})
 	return err
+}
+
+// addGraceMember adds a server to the grace database, unless it is a member.
+func (s *state) addGraceMember(id string) []kit.Action {
+	if _, member := s.members[s.NodeID(id)]; member {
+		return nil
+	}
+	return []kit.Action{s.Ganesha().AddMember(s.NodeID(id))}
+}
+
+// removeGraceMember removes a server from the grace database, if it is a member.
+func (s *state) removeGraceMember(id string) []kit.Action {
+	if _, member := s.members[s.NodeID(id)]; !member {
+		return nil
+	}
+	return []kit.Action{s.Ganesha().RemoveMember(s.NodeID(id))}
 }
 
 // mayStop refuses a restart while another server is down: a starting server waits until all members of
@@ -190,7 +200,11 @@ func (c *controller) awaitMDSs(ctx context.Context, s *state) (*kit.Wait, error)
 		return nil, err
 	}
 	for i := range list.Items {
-		if d := &list.Items[i]; !kube.Skipped(d) && (rollout.Stopped(d) || d.Labels[names.CephVersionLabel] != s.Cluster.CephVersion) {
+		d := &list.Items[i]
+		if kube.Skipped(d) {
+			continue
+		}
+		if rollout.Stopped(d) || d.Labels[names.CephVersionLabel] != s.Cluster.CephVersion {
 			message := "the servers restart once the MDSs of filesystem " + d.Labels[names.FilesystemLabel] + " are updated"
 			return &kit.Wait{Reason: rollout.ReasonOrder, Message: message, For: 2 * time.Second}, nil
 		}
@@ -217,8 +231,8 @@ func (c *controller) observeSessionIDs(ctx context.Context, s *state, _ access.C
 	return nil
 }
 
-// observeLostPods adds no delay to the grace period, because clients hang until the successor runs. Should
-// a lost pod still run, the successor ends its CephFS sessions.
+// observeLostPods finds the pods to force-delete. It adds no delay to a pod's termination grace period, because clients
+// hang until the successor runs. Should a lost pod still run, the successor ends its CephFS sessions.
 func (c *controller) observeLostPods(ctx context.Context, s *state, _ access.Cluster) error {
 	list, err := kube.List(ctx, c.reader.Cache, &corev1.PodList{}, client.InNamespace(s.NFS.Namespace), client.MatchingLabels(s.Labels()))
 	if err != nil {

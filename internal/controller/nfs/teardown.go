@@ -23,13 +23,14 @@ type deletion struct {
 	users []string
 }
 
+// removing reports whether the CephNFS is being deleted and nothing blocks that.
 func (s *state) removing() bool { return s.NFS.DeletionTimestamp != nil && len(s.blockers) == 0 }
 
 func (c *controller) observeDeletion(ctx context.Context, s *state, cluster access.Cluster) (err error) {
 	if s.NFS.DeletionTimestamp == nil {
 		return nil
 	}
-	// First, so that it has no export that the check below has not seen.
+	// The objects to delete are listed first, so that they include no export that the check below has not seen.
 	if s.objects, err = s.Ganesha().List(ctx, cluster.Objects); err != nil {
 		return err
 	}

@@ -59,18 +59,20 @@ type state struct {
 	gw *cephv1.CephNVMeOFGateway
 	// refusal replaces the plan, and leaves running gateways as they are.
 	refusal *kit.Plan
-	// inUse blocks the deletion. remove means that it proceeds.
+	// inUse blocks the deletion. remove means that the resource is being deleted and nothing blocks that.
 	inUse  *kit.Wait
 	remove bool
 
-	pods                         podspec.Cluster
-	settings                     podspec.User
-	enforceHostNetwork           bool
-	inherited, keyType, cephConf string
-	options                      options
+	pods               podspec.Cluster
+	settings           podspec.User
+	enforceHostNetwork bool
+	// adoptedImage is the image of gateways that were adopted without spec.image.
+	adoptedImage      string
+	keyType, cephConf string
+	options           options
 
 	group nvmegw.Map
-	// ids are the gateways of the spec. held are further ones that cannot be removed yet.
+	// ids are the gateways of the spec. held are surplus gateways that stay because none of ids serves I/O yet.
 	ids, held []string
 	services  map[string]*corev1.Service
 	daemons   daemons.State
@@ -78,6 +80,7 @@ type state struct {
 	managers []networkingv1.NetworkPolicyPeer
 }
 
+// refuse sets the refusal, unless there is an earlier one.
 func (s *state) refuse(p kit.Plan) { s.refusal = cmp.Or(s.refusal, &p) }
 
 func (s *state) block(reason, message, hint string) {
@@ -104,7 +107,7 @@ func (c controller) Observe(ctx context.Context, gw *cephv1.CephNVMeOFGateway, c
 		return s, err
 	}
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
-		c.observeConfig, c.observeGroup, c.observeInherited, observeCeph, c.observeUse, c.observeDaemons,
+		c.observeConfig, c.observeGroup, c.observeAdoptedImage, observeCeph, c.observeUse, c.observeDaemons,
 	} {
 		if err := observe(ctx, s, cluster); err != nil {
 			return s, err
@@ -117,24 +120,38 @@ func (c controller) observeConfig(ctx context.Context, s *state, cluster access.
 	var override, custom corev1.ConfigMap
 	from := kube.CacheFirst(c.reader.Cache, c.reader.Live)
 	ref := s.gw.Spec.ConfigMapRef
-	_, err := kube.Get(ctx, from, s.key(podspec.ConfigOverride), &override)
-	if ref != "" && err == nil {
-		_, err = kube.Get(ctx, from, s.key(ref), &custom)
+	if _, err := kube.Get(ctx, from, s.key(podspec.ConfigOverride), &override); err != nil {
+		return err
 	}
-	s.cephConf = cephconf.Compose(override.Data[configKey], cluster.Identity.FSID, cluster.List.MonHost())
-	if invalid := cmp.Or(validate(s.gw), child.CheckPods(cluster.Settings.Children, &s.gw.Spec)); invalid != nil {
-		s.refuse(kit.Plan{Err: invalid})
-	} else if ref != "" && custom.Data[nvmeofconfig.Key] == "" {
-		s.block(ReasonConfigUnusable, "spec.configMapRef: there is no ConfigMap "+ref+" with the key "+configKey, "create it")
-	} else {
-		s.options, invalid = configure(&s.gw.Spec, custom.Data[nvmeofconfig.Key])
-		if invalid != nil && ref != "" {
-			s.block(ReasonConfigUnusable, invalid.Error(), "edit ConfigMap "+ref)
-		} else if invalid != nil {
-			s.refuse(kit.Plan{Err: invalid})
+	if ref != "" {
+		if _, err := kube.Get(ctx, from, s.key(ref), &custom); err != nil {
+			return err
 		}
 	}
-	return err
+	s.cephConf = cephconf.Compose(override.Data[configKey], cluster.Identity.FSID, cluster.List.MonHost())
+	s.resolveOptions(cluster, custom.Data[nvmeofconfig.Key])
+	return nil
+}
+
+// resolveOptions sets s.options from the spec and from custom, the configuration in spec.configMapRef. It sets a refusal
+// if either is invalid.
+func (s *state) resolveOptions(cluster access.Cluster, custom string) {
+	if invalid := cmp.Or(validate(s.gw), child.CheckPods(cluster.Settings.Children, &s.gw.Spec)); invalid != nil {
+		s.refuse(kit.Plan{Err: invalid})
+		return
+	}
+	ref := s.gw.Spec.ConfigMapRef
+	if ref != "" && custom == "" {
+		s.block(ReasonConfigUnusable, "spec.configMapRef: there is no ConfigMap "+ref+" with the key "+configKey, "create it")
+		return
+	}
+	var invalid error
+	s.options, invalid = configure(&s.gw.Spec, custom)
+	if invalid != nil && ref != "" {
+		s.block(ReasonConfigUnusable, invalid.Error(), "edit ConfigMap "+ref)
+	} else if invalid != nil {
+		s.refuse(kit.Plan{Err: invalid})
+	}
 }
 
 // observeGroup refuses a second resource for a group, since the two would restart gateways independently.
@@ -150,8 +167,8 @@ func (c controller) observeGroup(ctx context.Context, s *state, _ access.Cluster
 	return err
 }
 
-// observeInherited finds the image of gateways that were adopted without spec.image.
-func (c controller) observeInherited(ctx context.Context, s *state, _ access.Cluster) error {
+// observeAdoptedImage finds the image of gateways that were adopted without spec.image.
+func (c controller) observeAdoptedImage(ctx context.Context, s *state, _ access.Cluster) error {
 	if s.gw.Spec.Image != "" {
 		return nil
 	}
@@ -160,8 +177,8 @@ func (c controller) observeInherited(ctx context.Context, s *state, _ access.Clu
 		if err != nil {
 			return err
 		}
-		if d != nil && s.inherited == "" {
-			s.inherited = inheritedImage(d)
+		if d != nil && s.adoptedImage == "" {
+			s.adoptedImage = inheritedImage(d)
 		}
 	}
 	return nil
@@ -209,32 +226,50 @@ func (c controller) observeDaemons(ctx context.Context, s *state, cluster access
 			return c.reader.Budget(ctx, cluster.Object, cluster.Ceph).AskGateways(ctx, groupOf(s.gw), deployments, r)
 		},
 	})
+	if err != nil {
+		return err
+	}
+	return c.observeNameConflicts(ctx, s, ids)
+}
+
+// observeNameConflicts sets a refusal if a Deployment has a gateway's name, but not its labels.
+func (c controller) observeNameConflicts(ctx context.Context, s *state, ids []string) error {
 	for _, id := range ids {
-		if err != nil || s.daemons.Deployments[id] != nil {
+		if s.daemons.Deployments[id] != nil {
 			continue
 		}
-		var taken bool
-		taken, err = kube.Get(ctx, c.reader.Live, s.key(nameOf(id)), &appsv1.Deployment{})
+		taken, err := kube.Get(ctx, c.reader.Live, s.key(nameOf(id)), &appsv1.Deployment{})
+		if err != nil {
+			return err
+		}
 		if taken {
 			s.refuse(child.Conflict("metadata.name", "Deployment %s lacks the labels %s=%s and ceph_daemon_id=%s: delete it to have it replaced",
 				nameOf(id), ownerLabel, s.gw.Name, id))
 		}
 	}
-	return err
+	return nil
 }
 
 func (c controller) observeServices(ctx context.Context, s *state) error {
 	s.services = map[string]*corev1.Service{}
 	list, err := kube.List(ctx, c.reader.Cache, &corev1.ServiceList{}, client.InNamespace(s.gw.Namespace), client.MatchingLabels(s.labels()))
+	if err != nil {
+		return err
+	}
 	for i := range list.Items {
 		s.services[list.Items[i].Name] = &list.Items[i]
 	}
 	for _, id := range s.ids {
-		if name := nameOf(id); s.services[name] == nil && err == nil { // the cache lacks those of Rook
-			s.services[name], err = kube.Lookup[corev1.Service](ctx, c.reader.Live, s.key(name))
+		name := nameOf(id)
+		if s.services[name] != nil {
+			continue
+		}
+		// The cache lacks the Services that Rook created.
+		if s.services[name], err = kube.Lookup[corev1.Service](ctx, c.reader.Live, s.key(name)); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // allIDs returns every ID that a gateway of the resource can have.
@@ -286,7 +321,8 @@ func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, s *state)
 	return p
 }
 
-// planGateways adds to the plan of the daemons the removal of what they do not cover.
+// planGateways returns the plan of the daemons. It also removes external Services that the spec no longer asks for, and
+// the registrations of surplus gateways.
 func (s *state) planGateways() kit.Plan {
 	p := s.daemons.Plan()
 	idle := len(p.Do) == 0 && p.Wait == nil
@@ -295,7 +331,9 @@ func (s *state) planGateways() kit.Plan {
 			p.Delete = append(p.Delete, external)
 		}
 		// Rook leaves the gateways that it removes registered.
-		if name := nameOf(id); idle && i >= len(s.ids) && s.group.Registered(name) && s.group.State(name) != nvmegw.Available {
+		name := nameOf(id)
+		surplus := i >= len(s.ids)
+		if idle && surplus && s.group.Registered(name) && s.group.State(name) != nvmegw.Available {
 			p.Do = append(p.Do, s.deregister(id)...)
 			p.IfUnchanged = []kit.Object{s.gw}
 		}

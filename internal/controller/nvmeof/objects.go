@@ -104,7 +104,7 @@ func (s *state) gatewayContainer() corev1.Container {
 		return corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(port)}}
 	}
 	c := corev1.Container{
-		Name: container, Image: cmp.Or(spec.Image, s.inherited, defaultImage(s.pods.CephVersion)), ImagePullPolicy: s.pods.PullPolicy,
+		Name: container, Image: cmp.Or(spec.Image, s.adoptedImage, defaultImage(s.pods.CephVersion)), ImagePullPolicy: s.pods.PullPolicy,
 		Args: []string{"-c", configFile}, Resources: s.settings.Resources,
 		VolumeMounts:    []corev1.VolumeMount{{Name: "ceph", MountPath: cephDir, ReadOnly: true}, {Name: "config", MountPath: configDir}},
 		SecurityContext: &corev1.SecurityContext{Privileged: new(true)}, // for SPDK
@@ -156,8 +156,8 @@ func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
 	podspec.AddUnreachableToleration(&pod, c)
 	deployment := podspec.Deployment(c, d, pod, s.settings)
 	deployment.Spec.Template.Annotations[names.ConfigHashAnnotation] = names.Hash(s.config(id))
-	if s.inherited != "" {
-		metav1.SetMetaDataAnnotation(&deployment.ObjectMeta, names.InheritedImageAnnotation, s.inherited)
+	if s.adoptedImage != "" {
+		metav1.SetMetaDataAnnotation(&deployment.ObjectMeta, names.InheritedImageAnnotation, s.adoptedImage)
 	}
 	return deployment
 }

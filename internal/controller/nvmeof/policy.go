@@ -69,6 +69,7 @@ func (s *state) policy(id string) *networkingv1.NetworkPolicy {
 	}
 	p := ports(&s.gw.Spec)
 	open := []networkingv1.NetworkPolicyPort{tcp(p.IOPort), tcp(p.DiscoveryPort)} // for network plugins without port ranges
+	// The ranges below and above the management ports, which are GatewayPort-1 and GatewayPort.
 	for _, r := range [][2]int32{{1, p.GatewayPort - 2}, {p.GatewayPort + 1, math.MaxUint16}} {
 		if port := tcp(r[0]); r[0] <= r[1] {
 			port.EndPort = new(r[1])
