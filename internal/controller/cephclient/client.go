@@ -53,13 +53,13 @@ type controller struct{ reader access.Reader }
 type state struct {
 	// Entities is shared and must not be modified.
 	Entities []auth.Entity
-	// Secret has the desired name and Previous the different one in the status; nil if absent.
+	// Secret is the Secret with the desired name. Previous is the one in the status, if that has another name. Either is nil if absent.
 	Secret, Previous *corev1.Secret
 	// Rival names the CephClient that has a better right to the desired user.
 	Rival string
 	// Shared is true if another CephClient also holds this object's user.
 	Shared bool
-	// Mounted is why volumes may depend on the held key. It is read only if that is to be revoked.
+	// Mounted is why volumes may depend on the held key. It is read only if the key is to be revoked.
 	Mounted string
 }
 
@@ -71,12 +71,12 @@ func (s state) user(name string) (auth.Entity, bool) {
 	return auth.Entity{}, false
 }
 
-// held returns the user that an object manages, or "". Rook does not record the name, so for its
+// heldUser returns the user that an object manages, or "". Rook does not record the name, so for its
 // objects it is known only while the spec is the one that Rook reconciled.
-func held(obj *cephv1.CephClient) string {
+func heldUser(obj *cephv1.CephClient) string {
 	generation := obj.Generation
 	if obj.DeletionTimestamp != nil {
-		generation-- // a deletion counts as one
+		generation-- // a deletion increments the generation
 	}
 	if obj.Status.Info[infoUser] == "" && obj.Status.ObservedGeneration >= max(generation, 1) {
 		return obj.ClientName()
@@ -88,8 +88,8 @@ func reserved(name string, cluster access.Cluster) bool {
 	return refusal.ReservedClient(name, &cluster.Object.Spec) || "client."+name == cluster.Identity.User
 }
 
-// owns compares names and not UIDs, so that objects restored from a backup keep their Secrets.
-func owns(obj *cephv1.CephClient, secret *corev1.Secret) bool {
+// ownsSecret reports whether a Secret belongs to obj. It compares names and not UIDs, so that objects restored from a backup keep their Secrets.
+func ownsSecret(obj *cephv1.CephClient, secret *corev1.Secret) bool {
 	return secret != nil && slices.ContainsFunc(secret.OwnerReferences, func(r metav1.OwnerReference) bool {
 		return (r.Kind == "CephClient" && r.Name == obj.Name) || r.Name == names.Anchor("CephClient", obj.Name)
 	})
@@ -111,38 +111,47 @@ func (c controller) Observe(ctx context.Context, obj *cephv1.CephClient, cluster
 		}
 	}
 	name := obj.ClientName()
-	if e, _ := s.user(name); held(obj) != name || obj.DeletionTimestamp != nil || rotationWanted(obj, cluster, e) {
-		if s.Mounted, err = c.mounted(ctx, obj, cluster); err != nil {
+	user, _ := s.user(name)
+	revokesKey := heldUser(obj) != name || obj.DeletionTimestamp != nil || rotationWanted(obj, cluster, user)
+	if revokesKey {
+		if s.Mounted, err = c.findMounts(ctx, obj, cluster); err != nil {
 			return s, err
 		}
-	} else if maps.Equal(e.Caps, obj.Spec.Caps) {
+	} else if maps.Equal(user.Caps, obj.Spec.Caps) {
 		return s, nil // Ceph will not be changed, so the other clients do not matter
 	}
 	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephClientList{}, client.InNamespace(obj.Namespace), client.UnsafeDisableDeepCopy)
+	if err != nil {
+		return s, err
+	}
 	for i := range list.Items {
 		other := &list.Items[i]
 		if other.Name == obj.Name {
 			continue
 		}
-		if (held(other) == name || other.ClientName() == name) && child.Precedes(other, obj, held(other) == name, held(obj) == name) {
+		otherHolds := heldUser(other) == name
+		competes := otherHolds || other.ClientName() == name
+		if competes && child.Precedes(other, obj, otherHolds, heldUser(obj) == name) {
 			s.Rival = kit.Name(other)
 		}
-		s.Shared = s.Shared || (held(other) == held(obj) && other.ClientName() == held(obj) && other.DeletionTimestamp == nil)
+		keepsHeldUser := heldUser(other) == heldUser(obj) && other.ClientName() == heldUser(obj) && other.DeletionTimestamp == nil
+		s.Shared = s.Shared || keepsHeldUser
 	}
-	return s, err
+	return s, nil
 }
 
 func rotationWanted(obj *cephv1.CephClient, cluster access.Cluster, user auth.Entity) bool {
 	return cephx.ClientRotationWanted(cluster.Object, obj.Spec.Security.CephX, obj.Status.Cephx, user.Key)
 }
 
-// mounted ignores the sessions of a user that no volume names: an application's key may have leaked.
-func (c controller) mounted(ctx context.Context, obj *cephv1.CephClient, cluster access.Cluster) (string, error) {
-	if held(obj) == "" {
+// findMounts returns why mounted volumes may depend on the held key, or "". If no volume names the key's Secret, the user's
+// sessions are ignored: an application's key may have leaked, and must then be revocable while it is in use.
+func (c controller) findMounts(ctx context.Context, obj *cephv1.CephClient, cluster access.Cluster) (string, error) {
+	if heldUser(obj) == "" {
 		return "", nil
 	}
 	key := volumes.Key{
-		Entity: "client." + held(obj),
+		Entity: "client." + heldUser(obj),
 		Secret: corev1.SecretReference{Namespace: obj.Namespace, Name: cmp.Or(obj.Status.Info[infoSecret], obj.SecretName())},
 	}
 	if pvs, err := volumes.MountedWith(ctx, c.reader.Live, key.Secret); len(pvs) == 0 {
@@ -183,23 +192,24 @@ func (c controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, s state
 	if obj.Spec.Name != "" {
 		nameField = "spec.name"
 	}
-	switch err := validate(obj, cluster, nameField); {
-	case err != nil:
+	if err := validate(obj, cluster, nameField); err != nil {
 		return kit.Plan{Err: err}
+	}
+	switch {
 	case s.Rival != "":
 		return child.Conflict(nameField, "%s already belongs to %s", obj.EntityName(), s.Rival)
-	case s.Secret != nil && !owns(obj, s.Secret) && !obj.Spec.RemoveSecret:
+	case s.Secret != nil && !ownsSecret(obj, s.Secret) && !obj.Spec.RemoveSecret:
 		return child.Conflict("spec.secretName", "Secret %s exists and does not belong to this CephClient", s.Secret.Name)
 	}
 	next := obj.DeepCopy()
 	next.Status.Info = labels.Merge(obj.Status.Info, labels.Set{infoUser: name})
 	user, exists := s.user(name)
-	if held(obj) != name {
+	if heldUser(obj) != name {
 		if p := c.Teardown(obj, cluster, s); len(p.Do) > 0 || p.Wait != nil {
 			return p
 		}
 		delete(next.Status.Info, infoRotating)
-		next.Status.Cephx = newKey(obj, cluster)
+		next.Status.Cephx = newKeyStatus(obj, cluster)
 		if exists {
 			next.Status.Cephx.KeyCephVersion = "" // an adopted key, which is not rotated
 		}
@@ -221,8 +231,8 @@ func (c controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, s state
 	return p
 }
 
-// newKey returns the status of a key that is created now.
-func newKey(obj *cephv1.CephClient, cluster access.Cluster) cephv1.CephxStatus {
+// newKeyStatus returns the status of a key that is created now.
+func newKeyStatus(obj *cephv1.CephClient, cluster access.Cluster) cephv1.CephxStatus {
 	status := cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: cluster.Object.Status.CephVersion.Version}
 	if spec := obj.Spec.Security.CephX; spec.RotationWanted(status) {
 		status.KeyGeneration = spec.KeyGeneration
@@ -258,11 +268,13 @@ func planKey(next *cephv1.CephClient, cluster access.Cluster, s state, user auth
 	if next.Spec.Security.CephX.KeyType == cephv1.CephxKeyTypeAES256K && !version.Has(release.AES256K) {
 		p.Wait = kit.NeedsCeph("spec.security.cephx.keyType: aes256k", "19.2.6, 20.2.4")
 	}
-	switch from := status.Info[infoRotating]; {
-	case from != "" && from != hash:
+	from := status.Info[infoRotating]
+	keyReplaced := from != "" && from != hash
+	switch {
+	case keyReplaced:
 		delete(status.Info, infoRotating)
 		previous := status.Cephx.KeyGeneration
-		status.Cephx = newKey(next, cluster)
+		status.Cephx = newKeyStatus(next, cluster)
 		status.Cephx.KeyGeneration = max(status.Cephx.KeyGeneration, previous+1)
 	case !rotationWanted(next, cluster, user):
 		delete(status.Info, infoRotating)
@@ -280,7 +292,7 @@ func planKey(next *cephv1.CephClient, cluster access.Cluster, s state, user auth
 
 // planSecret publishes or withdraws the key and updates the status of next.
 func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan) {
-	if owns(next, s.Previous) {
+	if ownsSecret(next, s.Previous) {
 		p.Delete = []kit.Object{s.Previous}
 		p.Next = time.Second
 	} else if next.Spec.RemoveSecret {
@@ -289,7 +301,7 @@ func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan)
 		next.Status.Info[infoSecret] = next.SecretName()
 	}
 	if next.Spec.RemoveSecret {
-		if owns(next, s.Secret) {
+		if ownsSecret(next, s.Secret) {
 			p.Delete = append(p.Delete, s.Secret)
 		}
 		return p
@@ -312,7 +324,7 @@ func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan)
 
 // Teardown revokes the user that the object holds. Its Secret is garbage collected.
 func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, s state) kit.Plan {
-	name := held(obj)
+	name := heldUser(obj)
 	user, exists := s.user(name)
 	if !exists || name == "" {
 		return kit.Plan{}

@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// PVCs is a cache of the PVCs of all namespaces, of which the manager's has only the operator's own.
+// PVCs is a cache of the PVCs of all namespaces. The manager's cache has only the operator's own PVCs.
 type PVCs struct {
 	Reader client.Reader
 	// Changes enqueues each PVC that changes. If it is nil, the manager's cache is watched.
@@ -76,13 +76,13 @@ type protector struct {
 
 // protection is the observed state of a PVC.
 type protection struct {
-	// volume is nil unless Kubernetes would delete it with the PVC.
+	// volume is the PVC's PersistentVolume. It is nil unless Kubernetes would delete the volume with the PVC.
 	volume *volume
-	// retention is the time for which it is to be kept instead, or "".
+	// retention is how long the volume is to be kept after the PVC's deletion, or "" if it is not protected.
 	retention string
-	// limited means that the limit of the namespace keeps it from being protected.
-	limited bool
-	// inputs are the cached objects that this follows from.
+	// overLimit means that the volume is not protected, because the namespace's deleted volumes have reached the class's limit.
+	overLimit bool
+	// inputs are the cached objects from which this state was derived.
 	inputs []kit.Object
 }
 
@@ -95,8 +95,8 @@ func (c protector) Fetch(ctx context.Context, key kit.Key) (*corev1.PersistentVo
 	return pvc, c.pvcs.Get(ctx, key, pvc)
 }
 
-// deletedWith reports whether the deletion of a PVC will make a Ceph CSI driver remove pv. One that is being deleted
-// itself cannot be kept: with Retain, it would go and leave its data in Ceph.
+// deletedWith reports whether the deletion of a PVC will make a Ceph CSI driver remove pv. A PersistentVolume that is
+// itself being deleted cannot be kept: with Retain, the object would disappear and leave its data in Ceph.
 func deletedWith(pv *volume, pvc *corev1.PersistentVolumeClaim) bool {
 	_, ours := volumes.Of(pv)
 	bound := pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == pvc.UID && !volumes.Deleted(pv)
@@ -113,8 +113,11 @@ func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClai
 		from = kube.CacheFirst(c.Cache, c.Live)
 	}
 	pv, err := kube.Lookup[volume](ctx, from, kit.Key{Name: pvc.Spec.VolumeName})
-	if err != nil || pv == nil {
+	if err != nil {
 		return s, err
+	}
+	if pv == nil {
+		return s, nil
 	}
 	s.inputs = []kit.Object{pvc, pv}
 	if !deletedWith(pv, pvc) {
@@ -129,7 +132,7 @@ func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClai
 		return s, err
 	}
 	promised := pv.Labels[names.RetentionLabel]
-	if class == nil { // it may be in the middle of being replaced, or have been deleted by the same mistake
+	if class == nil { // the class may be in the middle of being replaced, or have been deleted by the same mistake
 		s.retention = promised
 		return s, nil
 	}
@@ -142,9 +145,9 @@ func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClai
 		if err != nil {
 			return s, err
 		}
-		s.limited = full.Has(pvc.Namespace)
+		s.overLimit = full.Has(pvc.Namespace)
 	}
-	if !s.limited {
+	if !s.overLimit {
 		s.retention = cmp.Or(validRetention(class), promised)
 	}
 	return s, nil
@@ -170,12 +173,12 @@ func (protector) Plan(pvc *corev1.PersistentVolumeClaim, s protection) (plan kit
 		}))
 	}
 	if s.volume.Labels[names.RetentionLabel] != s.retention || metav1.HasLabel(s.volume.ObjectMeta, names.DeletedPVCLabel) {
-		plan.Do = append(plan.Do, kit.Edit("setting the retention time of "+kit.Name(s.volume), s.volume, s.label))
+		plan.Do = append(plan.Do, kit.Edit("setting the retention time of "+kit.Name(s.volume), s.volume, s.setRetentionLabel))
 	}
 	return plan
 }
 
-func (s protection) label(pv *volume) {
+func (s protection) setRetentionLabel(pv *volume) {
 	volumes.ClearDeletion(pv)
 	metav1.SetMetaDataLabel(&pv.ObjectMeta, names.RetentionLabel, s.retention)
 }
@@ -186,16 +189,16 @@ func (s protection) unprotect(pvc *corev1.PersistentVolumeClaim) kit.Plan {
 		plan.Do = append(plan.Do, kit.Edit("ending the protection of "+kit.Name(s.volume), s.volume, volumes.Disown))
 	}
 	if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
-		plan.Do = append(plan.Do, release(pvc))
+		plan.Do = append(plan.Do, removeFinalizer(pvc))
 	}
-	if s.limited {
+	if s.overLimit {
 		plan.Wait = &kit.Wait{Reason: reasonLimit, Blocked: true, For: time.Minute, Hint: limitHint, Message: fmt.Sprintf(
 			"this PVC cannot be undeleted, because the namespace's deleted volumes have reached the limit of StorageClass %s", s.volume.Spec.StorageClassName)}
 	}
 	return plan
 }
 
-func release(pvc *corev1.PersistentVolumeClaim) kit.Action {
+func removeFinalizer(pvc *corev1.PersistentVolumeClaim) kit.Action {
 	patch := kit.Edit("releasing "+kit.Name(pvc), pvc, func(pvc *corev1.PersistentVolumeClaim) {
 		controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer)
 	})
@@ -209,12 +212,14 @@ func (protector) Teardown(pvc *corev1.PersistentVolumeClaim, s protection) kit.P
 		return s.unprotect(pvc)
 	}
 	if len(pvc.Finalizers) > 1 {
-		return kit.Plan{} // as while a pod uses it; the owner can still rescue the volume by setting Retain
+		// Wait for the other finalizers, such as the one held while a pod uses the PVC. Until then, the owner can
+		// still rescue the volume by setting Retain.
+		return kit.Plan{}
 	}
 	retain := kit.Edit("retaining "+kit.Name(s.volume), s.volume, func(pv *volume) {
-		s.label(pv)
+		s.setRetentionLabel(pv)
 		pv.Labels[names.DeletedPVCLabel] = string(pvc.UID)
 		pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
 	})
-	return kit.Plan{IfUnchanged: s.inputs, Do: []kit.Action{retain, release(pvc)}}
+	return kit.Plan{IfUnchanged: s.inputs, Do: []kit.Action{retain, removeFinalizer(pvc)}}
 }

@@ -2,7 +2,7 @@
 // "kubectl castellan volume undelete" can bring them back.
 //
 // A volume in use keeps its reclaim policy. A finalizer on the PVC lets the operator change Delete to Retain at the moment
-// when Kubernetes would delete the data. Only such a volume expires: it gets Delete back, and the CSI driver removes it.
+// when Kubernetes would delete the data. Only a volume retained this way expires: it gets Delete back, and the CSI driver removes it.
 //
 // Every change requires the PersistentVolume to be as it was read. So does an undelete, which therefore cannot
 // race with an expiry.
@@ -36,7 +36,7 @@ func Define(r access.Reader) kit.Definition {
 }
 
 // Cached reduces a PersistentVolume to what the controllers read, and reports whether they need it at all. Labels
-// and annotations stay complete: a patch that removes the last one seen would remove all.
+// and annotations stay complete: a patch that removes the last cached entry of a map would remove the whole map.
 func Cached(pv *volume) bool {
 	if _, ours := volumes.Of(pv); !ours {
 		return false
@@ -92,7 +92,7 @@ func (controller) Plan(pv *volume, s observed) kit.Plan {
 	case !labelled, pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain:
 		return kit.Plan{}
 	case pv.Annotations[names.UndeletingAnnotation] != "":
-		return kit.Plan{} // the plugin finishes that
+		return kit.Plan{} // the plugin finishes the undelete
 	case !volumes.Temporary(pv):
 		return edit("accepting the reclaim policy of", pv, volumes.Disown)
 	case s.sharedWith != "":
@@ -103,15 +103,18 @@ func (controller) Plan(pv *volume, s observed) kit.Plan {
 	return kit.Plan{}
 }
 
+// planDeleted plans a volume whose PVC is gone. It sets the expiry time, waits for that time, and then lets the volume expire.
 func planDeleted(pv *volume, now time.Time) kit.Plan {
 	at, expires := volumes.Expiry(pv)
 	retention, err := volumes.ParseRetention(pv.Labels[names.RetentionLabel])
+	invalidRetention := err != nil
+	invalidExpiry := !expires && metav1.HasAnnotation(pv.ObjectMeta, names.ExpiresAtAnnotation)
 	switch {
 	case expires && now.Before(at):
 		return kit.Plan{Next: at.Sub(now)}
 	case expires && now.Sub(at) <= maxOverdue:
 		return edit("expiring", pv, volumes.EndRetention)
-	case err != nil, !expires && metav1.HasAnnotation(pv.ObjectMeta, names.ExpiresAtAnnotation):
+	case invalidRetention || invalidExpiry:
 		return kit.Plan{} // it was edited by hand; volume ls shows it
 	}
 	return edit("setting the expiry time of", pv, func(pv *volume) {
