@@ -65,8 +65,12 @@ func BucketNames(claim kit.Key) []string {
 func FindBucket(ctx context.Context, from client.Reader, claim *bucketv1alpha1.ObjectBucketClaim) (*bucketv1alpha1.ObjectBucket, error) {
 	for _, name := range BucketNames(client.ObjectKeyFromObject(claim)) {
 		ob, err := kube.Lookup[bucketv1alpha1.ObjectBucket](ctx, from, kit.Key{Name: name})
-		if err != nil || (ob != nil && ob.Spec.ClaimRef != nil && ob.Spec.ClaimRef.UID == claim.UID && ob.Status.Phase == bucketv1alpha1.ObjectBucketBound) {
-			return ob, err
+		if err != nil {
+			return nil, err
+		}
+		ofClaim := ob != nil && ob.Spec.ClaimRef != nil && ob.Spec.ClaimRef.UID == claim.UID
+		if ofClaim && ob.Status.Phase == bucketv1alpha1.ObjectBucketBound {
+			return ob, nil
 		}
 	}
 	return nil, nil

@@ -75,7 +75,7 @@ func (c checked) Do(req *http.Request) (*http.Response, error) {
 		return resp, err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<16)) // without it, the status remains
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<16)) // if the body cannot be read, the Error has only the status
 	var reply struct {
 		Code, Message string
 		Error         struct{ Code, Message string } // as SNS nests them
@@ -207,12 +207,15 @@ const ReasonNoOwnerKey = "BucketOwnerHasNoKey"
 // OwnerKey returns a key of a bucket's owner, or a kit.WaitError if there is none.
 func (s *Store) OwnerKey(ctx context.Context, bucket *admin.Bucket) (rgw.Key, error) {
 	u, err := s.User(ctx, bucket.Owner)
+	if err != nil {
+		return rgw.Key{}, err
+	}
 	if keys := Keys(u); len(keys) > 0 {
 		return keys[0], nil
 	}
-	return rgw.Key{}, cmp.Or(err, kit.Waiting(kit.Wait{Reason: ReasonNoOwnerKey, Blocked: true,
+	return rgw.Key{}, kit.Waiting(kit.Wait{Reason: ReasonNoOwnerKey, Blocked: true,
 		Message: "cannot configure bucket " + bucket.Bucket + ": its owner is an account, or a user without an S3 key",
-		Hint:    "give the bucket to a user that has an S3 key"}))
+		Hint:    "give the bucket to a user that has an S3 key"})
 }
 
 // Change is an action on a gateway. The controller's Do calls Run.

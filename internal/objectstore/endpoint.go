@@ -22,7 +22,11 @@ import (
 func ParseEndpoint(address string) (Endpoint, error) {
 	host, number, _ := net.SplitHostPort(address) // both are empty after an error
 	port, err := strconv.ParseUint(number, 10, 16)
-	if err != nil || port == 0 || (net.ParseIP(host) == nil && len(validation.IsDNS1123Subdomain(strings.ToLower(strings.TrimSuffix(host, ".")))) > 0) {
+	validPort := err == nil && port != 0
+	isIP := net.ParseIP(host) != nil
+	isDNSName := len(validation.IsDNS1123Subdomain(strings.ToLower(strings.TrimSuffix(host, ".")))) == 0
+	validHost := isIP || isDNSName
+	if !validHost || !validPort {
 		return Endpoint{}, fmt.Errorf("%q is not host:port", address)
 	}
 	return Endpoint{Host: host, Port: int32(port), TLS: port == 443}, nil
@@ -31,8 +35,9 @@ func ParseEndpoint(address string) (Endpoint, error) {
 // OpenAt is Open for a StorageClass with the parameter endpoint, which may be "". It also returns the
 // address for applications.
 //
-// Requests for a local store never go to the endpoint, so that it cannot replay them. Otherwise they do,
-// signed with the key in the Secret AdminUser of the store's namespace, and the store need not exist.
+// Requests for a local store never go to the endpoint, so that the endpoint cannot replay them. Requests for an external
+// store go to the endpoint, with that store's key. So do those for a store that does not exist, with the key in the
+// Secret named AdminUser in the store's namespace.
 func (o *Opener) OpenAt(ctx context.Context, key kit.Key, endpoint string) (s *Store, e Endpoint, err error) {
 	if endpoint == "" {
 		if s, err = o.Open(ctx, key); err != nil {
@@ -48,8 +53,11 @@ func (o *Opener) OpenAt(ctx context.Context, key kit.Key, endpoint string) (s *S
 		s, err = o.Open(ctx, key)
 		switch {
 		case NotFound(err):
-		case err != nil || !s.Object.Spec.IsExternal():
+			// s is nil, so the key is read from the Secret below.
+		case err != nil:
 			return s, e, err
+		case !s.Object.Spec.IsExternal():
+			return s, e, nil
 		default:
 			c = s.connection
 			e.TLS = e.TLS || e.Port == s.Object.Spec.Gateway.SecurePort

@@ -39,14 +39,15 @@ const (
 
 // httpClient is the HTTP client of one store.
 type httpClient struct {
-	// store has the URL as its name for a Peer.
+	// store is the store's key. For a Peer, its name is the URL.
 	store  kit.Key
 	policy policy
 	client *http.Client
 	slots  chan struct{}
 	// started is when a request last got a slot.
 	started atomic.Pointer[time.Time]
-	// failing means that the last request got no response. The slot that it freed is no progress.
+	// failing means that the last request got no response. While it is set, started is not updated: a slot that was freed
+	// by a failure does not count as progress.
 	failing atomic.Bool
 }
 
@@ -139,7 +140,7 @@ func (p policy) verify(s tls.ConnectionState) error {
 	}
 	_, err = leaf.Verify(x509.VerifyOptions{DNSName: p.serverName, Roots: roots, Intermediates: intermediates})
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		return errors.New("its certificate has expired or is not yet valid") // the original has the current time
+		return errors.New("its certificate has expired or is not yet valid") // x509's message has the current time
 	}
 	return err
 }
@@ -197,8 +198,8 @@ func (h *httpClient) acquire(ctx context.Context) error {
 	}
 }
 
-// unreachable drops the URL, whose query may hold keys, and the local port, which would change the
-// condition with every attempt.
+// unreachable returns the error for a request without a response. It drops the URL, whose query may hold keys, and the local port,
+// which would change the condition with every attempt.
 func (h *httpClient) unreachable(req *http.Request, err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err

@@ -24,7 +24,8 @@ const pingTimeout = 5 * time.Second
 
 // HealthPath returns a path that a healthy gateway serves without credentials, or "" if it has none.
 func HealthPath(store *cephv1.CephObjectStore) string {
-	switch swift := store.Spec.Protocols.Swift; {
+	swift := store.Spec.Protocols.Swift
+	switch {
 	case Serves(store, "s3"):
 		return "/"
 	case !Serves(store, "swift"):
@@ -63,8 +64,11 @@ func (s *Store) Ping(ctx context.Context) error {
 		Code    string
 	}
 	_ = xml.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&reply) // what is not XML fails below
+	anyResponseWillDo := HealthPath(s.Object) == ""
+	expectedBody := !s3 || reply.XMLName.Local == "ListAllMyBucketsResult"
+	healthy := resp.StatusCode == http.StatusOK && expectedBody
 	switch {
-	case HealthPath(s.Object) == "", resp.StatusCode == http.StatusOK && (!s3 || reply.XMLName.Local == "ListAllMyBucketsResult"):
+	case anyResponseWillDo || healthy:
 		return nil
 	case reply.Code == "InvalidAccessKeyId" || reply.Code == "SignatureDoesNotMatch":
 		return fmt.Errorf("%w (%s)", ErrKeysRejected, reply.Code)
