@@ -29,29 +29,31 @@ const bootstrapRing = "/var/lib/ceph/bootstrap-osd/ceph.keyring"
 // zeroUUID is the uuid of a destroyed OSD in the OSD map.
 const zeroUUID = "00000000-0000-0000-0000-000000000000"
 
-// luks is the magic of a LUKS header, version 1 and 2.
-const luks = "LUKS\xba\xbe"
+// luksMagic is the magic of a LUKS header, version 1 and 2.
+const luksMagic = "LUKS\xba\xbe"
 
-// gather reads the OSD map, the devices and the LVM state.
-func (j *job) gather(ctx context.Context) (facts, error) {
+// readFacts reads the OSD map, the devices and the LVM state.
+func (j *job) readFacts(ctx context.Context) (facts, error) {
 	var f facts
 	var err error
-	if f.slot, f.slotUUID, f.live, err = j.slot(ctx); err != nil {
+	if f.slot, f.slotUUID, f.live, err = j.readSlot(ctx); err != nil {
 		return f, err
 	}
 	if f.observed, err = j.node.Scan(ctx); err != nil {
 		return f, fmt.Errorf("scanning the disks: %w", err)
 	}
-	f.lvs, f.vgs, err = j.volumes(ctx)
+	f.lvs, f.vgs, err = j.listLVM(ctx)
 	return f, err
 }
 
-// slot returns the state of the id in the OSD map.
-func (j *job) slot(ctx context.Context) (wire.Slot, string, map[string]bool, error) {
-	return slot(ctx, j.run, j.req.OSD)
+// readSlot returns the state of the id in the OSD map.
+func (j *job) readSlot(ctx context.Context) (wire.Slot, string, map[string]bool, error) {
+	return querySlot(ctx, j.run, j.req.OSD)
 }
 
-func slot(ctx context.Context, runner run.Runner, id int) (wire.Slot, string, map[string]bool, error) {
+// querySlot reads the OSD map. It returns the state of id, the uuid that holds id ("" if none does), and the uuids
+// of all OSDs in the map.
+func querySlot(ctx context.Context, runner run.Runner, id int) (wire.Slot, string, map[string]bool, error) {
 	out, err := runner.Run(ctx, "ceph", "--name", "client.bootstrap-osd", "--keyring", bootstrapRing, "--connect-timeout", "60", "osd", "dump", "--format", "json")
 	if err != nil {
 		return wire.SlotUnknown, "", nil, fmt.Errorf("asking Ceph about osd.%d: %w", id, err)
@@ -61,7 +63,7 @@ func slot(ctx context.Context, runner run.Runner, id int) (wire.Slot, string, ma
 
 // Live returns the uuids of all OSDs in the OSD map. id is used in error messages.
 func Live(ctx context.Context, runner run.Runner, id int) (map[string]bool, error) {
-	_, _, live, err := slot(ctx, runner, id)
+	_, _, live, err := querySlot(ctx, runner, id)
 	return live, err
 }
 
@@ -103,12 +105,12 @@ func parseSlot(dump []byte, id int) (wire.Slot, string, map[string]bool, error) 
 	return slot, uuid, live, nil
 }
 
-// volumes lists volumes and groups; none for raw OSDs, whose image may have no LVM.
-func (j *job) volumes(ctx context.Context) ([]volume.LV, []volume.VG, error) {
+// listLVM lists volumes and groups; none for raw OSDs, whose image may have no LVM.
+func (j *job) listLVM(ctx context.Context) ([]volume.LV, []volume.VG, error) {
 	if j.req.Mode != "lvm" {
 		return nil, nil, nil
 	}
-	lvs, err := j.list(ctx)
+	lvs, err := j.listLVs(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -120,8 +122,8 @@ func (j *job) volumes(ctx context.Context) ([]volume.LV, []volume.VG, error) {
 	return lvs, vgs, err
 }
 
-// list returns all volumes of the node, including foreign ones.
-func (j *job) list(ctx context.Context) ([]volume.LV, error) {
+// listLVs returns all volumes of the node, including foreign ones.
+func (j *job) listLVs(ctx context.Context) ([]volume.LV, error) {
 	out, err := j.run.Run(ctx, "lvs", volume.LVsArgs()...)
 	if err != nil {
 		return nil, fmt.Errorf("listing volumes: %w", err)
@@ -136,14 +138,15 @@ func (j *job) findCreated(ctx context.Context, f facts) (*device.Found, error) {
 		return nil, nil
 	}
 	for _, o := range f.observed.Found {
-		if o.Mode != j.req.Mode || o.Role != device.RoleBlock || o.ID != j.req.OSD || o.FSID != j.req.FSID || o.UUID != f.slotUUID {
+		isNewOSD := o.ID == j.req.OSD && o.FSID == j.req.FSID && o.UUID == f.slotUUID
+		if !isNewOSD || o.Mode != j.req.Mode || o.Role != device.RoleBlock {
 			continue
 		}
-		whole, err := j.mkfsComplete(ctx, o)
+		complete, err := j.mkfsComplete(ctx, o)
 		if err != nil {
 			return nil, err
 		}
-		if whole {
+		if complete {
 			return &o, nil
 		}
 	}
@@ -155,7 +158,7 @@ func (j *job) findCreated(ctx context.Context, f facts) (*device.Found, error) {
 func (j *job) mkfsComplete(ctx context.Context, o device.Found) (bool, error) {
 	path := o.Path
 	if o.VG != "" {
-		if err := j.activate(ctx, o.VG); err != nil {
+		if err := j.activateVG(ctx, o.VG); err != nil {
 			return false, err
 		}
 	}
@@ -164,8 +167,8 @@ func (j *job) mkfsComplete(ctx context.Context, o device.Found) (bool, error) {
 		if err != nil {
 			return false, fmt.Errorf("reading the header of the new osd.%d: %w", j.req.OSD, err)
 		}
-		if !bytes.HasPrefix(head, []byte(luks)) {
-			return false, nil // it was tagged, and not encrypted yet
+		if !bytes.HasPrefix(head, []byte(luksMagic)) {
+			return false, nil // the LV is tagged, but has no LUKS header yet
 		}
 		path, err = j.node.Unlock(ctx, o)
 		if errors.Is(err, activate.ErrKey) {
@@ -189,20 +192,20 @@ func (j *job) mkfsComplete(ctx context.Context, o device.Found) (bool, error) {
 	return l.Ready && l.UUID == o.UUID && l.ID == j.req.OSD, nil
 }
 
-// ownsMetadata reports whether the DB and WAL belong to an OSD created by an earlier run, which
-// may have died before verifying that or failed the check. Their previous headers are unknown, so
-// encrypted ones must unlock with the OSD's key.
+// ownsMetadata reports whether the DB and WAL belong to made, an OSD that an earlier run created. That run may
+// have crashed before verifyMetadata, or failed it. The headers from before that run are unknown, so encrypted
+// volumes are tested with the OSD's key instead.
 func (j *job) ownsMetadata(ctx context.Context, f facts, made device.Found) (bool, error) {
-	if len(j.parts()) == 0 {
+	if len(j.metadataLVs()) == 0 {
 		return true, nil
 	}
 	paths := []string{made.Path}
-	for _, want := range j.parts() {
+	for _, want := range j.metadataLVs() {
 		lv := volume.FindLV(f.lvs, want.VG, want.Name)
 		if lv == nil || lv.OSDUUID() != made.UUID {
 			return false, nil
 		}
-		if err := j.activate(ctx, want.VG); err != nil {
+		if err := j.activateVG(ctx, want.VG); err != nil {
 			return false, err
 		}
 		head, err := j.node.Head(ctx, lv.Path)
@@ -210,18 +213,21 @@ func (j *job) ownsMetadata(ctx context.Context, f facts, made device.Found) (boo
 			return false, fmt.Errorf("reading %s: %w", lv.Full(), err)
 		}
 		if j.req.Encrypted {
-			if !bytes.HasPrefix(head, []byte(luks)) {
+			if !bytes.HasPrefix(head, []byte(luksMagic)) {
 				return false, nil
 			}
 			paths = append(paths, lv.Path)
 			continue
 		}
 		l, err := label.Parse(head)
-		if errors.Is(err, label.ErrNone) || (err == nil && l.UUID != made.UUID) {
+		if errors.Is(err, label.ErrNone) {
 			return false, nil
 		}
 		if err != nil {
 			return false, fmt.Errorf("reading %s: %w", lv.Full(), err)
+		}
+		if l.UUID != made.UUID {
+			return false, nil
 		}
 	}
 	if !j.req.Encrypted {
@@ -237,22 +243,14 @@ func (j *job) ownsMetadata(ctx context.Context, f facts, made device.Found) (boo
 // preflight runs before the id is claimed. It closes mappings, removes leftovers of earlier
 // attempts, recreates missing LVs and tests the disk.
 func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
-	lvs := j.named(f.lvs)
-	groups := map[string]bool{}
-	for _, l := range j.parts() {
-		groups[l.VG] = p.dbDisk == nil || l.VG != p.dbVG
+	lvs := j.recordedAndCurrentLVs(f.lvs)
+	if err := j.activateMetadataVGs(ctx, *p); err != nil {
+		return err
 	}
-	for _, vg := range slices.Sorted(maps.Keys(groups)) {
-		if groups[vg] {
-			if err := j.activate(ctx, vg); err != nil {
-				return err
-			}
-		}
-	}
-	var gone []volume.LV
-	for _, l := range []*volume.LV{p.stale, p.old} {
+	var obsolete []volume.LV
+	for _, l := range []*volume.LV{p.staleLV, p.oldLV} {
 		if l != nil {
-			gone = append(gone, *l)
+			obsolete = append(obsolete, *l)
 			lvs = append(lvs, l.Named())
 		}
 	}
@@ -263,22 +261,12 @@ func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 		if err := j.testDisk(ctx, *p.dbDisk); err != nil {
 			return err
 		}
-		if err := j.group(ctx, p.dbVG, *p.dbDisk); err != nil {
+		if err := j.createVG(ctx, p.dbVG, *p.dbDisk); err != nil {
 			return err
 		}
 	}
-	for _, l := range gone {
-		if err := j.activate(ctx, l.VG); err != nil {
-			return err
-		}
-		head, err := j.node.Head(ctx, l.Path)
-		if err != nil {
-			return fmt.Errorf("reading %s: %w", l.Full(), err)
-		}
-		if err := j.checkNotReused(l, head, f.live, wire.DiskInUse); err != nil {
-			return err
-		}
-		if err := j.lvm(ctx, "lvremove", "--yes", l.Full()); err != nil {
+	for _, l := range obsolete {
+		if err := j.removeObsoleteLV(ctx, l, f.live); err != nil {
 			return err
 		}
 	}
@@ -290,17 +278,50 @@ func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 			return err
 		}
 	}
-	if !p.haveVG {
+	if !p.vgExists {
 		if err := j.testDisk(ctx, p.disk); err != nil {
 			return err
 		}
 	}
-	for _, lv := range p.remake {
-		if err := j.remake(ctx, lv); err != nil {
+	for _, lv := range p.missingLVs {
+		if err := j.recreateLV(ctx, lv); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// activateMetadataVGs activates the VGs of the DB and WAL, except one that has yet to be created.
+func (j *job) activateMetadataVGs(ctx context.Context, p plan) error {
+	exists := map[string]bool{}
+	for _, l := range j.metadataLVs() {
+		exists[l.VG] = p.dbDisk == nil || l.VG != p.dbVG
+	}
+	for _, vg := range slices.Sorted(maps.Keys(exists)) {
+		if !exists[vg] {
+			continue
+		}
+		if err := j.activateVG(ctx, vg); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeObsoleteLV removes the data LV of the destroyed OSD or of an earlier attempt, unless its header
+// names a live OSD.
+func (j *job) removeObsoleteLV(ctx context.Context, l volume.LV, live map[string]bool) error {
+	if err := j.activateVG(ctx, l.VG); err != nil {
+		return err
+	}
+	head, err := j.node.Head(ctx, l.Path)
+	if err != nil {
+		return fmt.Errorf("reading %s: %w", l.Full(), err)
+	}
+	if err := j.checkNotReused(l, head, live, wire.DiskInUse); err != nil {
+		return err
+	}
+	return j.runLVM(ctx, "lvremove", "--yes", l.Full())
 }
 
 // checkNotReused refuses an LV whose header names an OSD in the OSD map. Creating a raw OSD
@@ -345,23 +366,23 @@ func (j *job) closeMappings(ctx context.Context, lvs []wire.LV) error {
 	return nil
 }
 
-// activate activates a VG, which may be inactive after a reboot.
-func (j *job) activate(ctx context.Context, vg string) error {
-	if err := j.lvm(ctx, "vgchange", "--activate", "y", vg); err != nil {
+// activateVG activates a VG, which may be inactive after a reboot.
+func (j *job) activateVG(ctx context.Context, vg string) error {
+	if err := j.runLVM(ctx, "vgchange", "--activate", "y", vg); err != nil {
 		return fmt.Errorf("activating the volume group %s: %w", vg, err)
 	}
 	return nil
 }
 
-// lvm runs one of LVM's programs.
-func (j *job) lvm(ctx context.Context, name string, args ...string) error {
+// runLVM runs one of LVM's programs.
+func (j *job) runLVM(ctx context.Context, name string, args ...string) error {
 	_, err := j.run.Run(ctx, name, args...)
 	return err
 }
 
-// remake recreates a DB volume with its recorded VG and size.
-func (j *job) remake(ctx context.Context, lv wire.LV) error {
-	err := j.lvm(ctx, "lvcreate", "--yes", "--wipesignatures", "y", "--size", strconv.FormatUint(lv.Size, 10)+"b",
+// recreateLV recreates a DB volume with its recorded VG and size.
+func (j *job) recreateLV(ctx context.Context, lv wire.LV) error {
+	err := j.runLVM(ctx, "lvcreate", "--yes", "--wipesignatures", "y", "--size", strconv.FormatUint(lv.Size, 10)+"b",
 		"--name", lv.Name, "--addtag", volume.RemadeTag+"="+j.req.OldUUID, lv.VG)
 	if err != nil {
 		return fmt.Errorf("recreating %s/%s: %w", lv.VG, lv.Name, err)
@@ -373,7 +394,7 @@ func (j *job) remake(ctx context.Context, lv wire.LV) error {
 // prepare creates the data LV and runs ceph-volume. A plain raw OSD bypasses ceph-volume, which
 // saves five Python processes and preserves the id, CRUSH weight and location on failure.
 func (j *job) prepare(ctx context.Context, p plan) error {
-	if j.bare() {
+	if j.isPlainRaw() {
 		var random [8]byte
 		_, _ = rand.Read(random[:]) // never fails: crypto/rand ends the program instead
 		err := j.node.Renew(ctx, p.disk, j.req.OSD, volume.AttemptUUID(random, j.req.FSID, j.req.OldUUID), j.req.DeviceClass)
@@ -385,7 +406,7 @@ func (j *job) prepare(ctx context.Context, p plan) error {
 	}
 	args := []string{"raw", "prepare", "--bluestore", "--osd-id", strconv.Itoa(j.req.OSD), "--data", p.disk.Path}
 	if j.req.Mode == "lvm" {
-		if err := j.dataVolume(ctx, p); err != nil {
+		if err := j.createDataLV(ctx, p); err != nil {
 			return err
 		}
 		args = []string{"lvm", "prepare", "--bluestore", "--no-systemd", "--osd-id", strconv.Itoa(j.req.OSD), "--data", p.vg + "/" + p.lv}
@@ -404,14 +425,14 @@ func (j *job) prepare(ctx context.Context, p plan) error {
 	}
 	// Final check. With a mapping open, ceph-volume keeps the old key and reports success. On
 	// failure it destroys LVs by OSD id alone.
-	lvs, err := j.list(ctx)
+	lvs, err := j.listLVs(ctx)
 	if err != nil {
 		return err
 	}
 	if err := checkRollbackSafe(j.req, lvs, p.live); err != nil {
 		return err
 	}
-	open, err := j.node.Open(j.named(lvs))
+	open, err := j.node.Open(j.recordedAndCurrentLVs(lvs))
 	if err != nil {
 		return err
 	}
@@ -422,53 +443,53 @@ func (j *job) prepare(ctx context.Context, p plan) error {
 	return err
 }
 
-// dataVolume creates the VG and LV. Doing so outside ceph-volume makes a bad disk fail before the
+// createDataLV creates the VG and LV. Doing so outside ceph-volume makes a bad disk fail before the
 // id is claimed, and gives crash leftovers recognizable names.
-func (j *job) dataVolume(ctx context.Context, p plan) error {
-	if !p.haveVG {
-		if err := j.group(ctx, p.vg, p.disk); err != nil {
+func (j *job) createDataLV(ctx context.Context, p plan) error {
+	if !p.vgExists {
+		if err := j.createVG(ctx, p.vg, p.disk); err != nil {
 			return err
 		}
 	}
-	how := "--extents"
-	much := "100%FREE"
+	sizeFlag := "--extents"
+	size := "100%FREE"
 	switch {
-	case p.size > 0:
-		how = "--size"
-		much = strconv.FormatUint(p.size, 10) + "b"
-	case p.slots > 1:
-		much = strconv.Itoa(100/p.slots) + "%VG"
+	case p.lvSize > 0:
+		sizeFlag = "--size"
+		size = strconv.FormatUint(p.lvSize, 10) + "b"
+	case p.osdsInVG > 1:
+		size = strconv.Itoa(100/p.osdsInVG) + "%VG"
 	}
-	if err := j.lvm(ctx, "lvcreate", "--yes", "--wipesignatures", "y", how, much, "--name", p.lv, p.vg); err != nil {
+	if err := j.runLVM(ctx, "lvcreate", "--yes", "--wipesignatures", "y", sizeFlag, size, "--name", p.lv, p.vg); err != nil {
 		return fmt.Errorf("creating a volume on %s: %w", j.req.Device, err)
 	}
 	return nil
 }
 
-// restore recreates DB volumes that a rollback removed.
-func (j *job) restore(ctx context.Context, p plan, lvs []volume.LV, vgs []volume.VG) error {
+// restoreMetadataLVs recreates DB volumes that a rollback removed.
+func (j *job) restoreMetadataLVs(ctx context.Context, p plan, lvs []volume.LV, vgs []volume.VG) error {
 	var errs []error
-	var regrouped []string
-	for _, want := range j.parts() {
+	var recreatedVGs []string
+	for _, want := range j.metadataLVs() {
 		if volume.FindLV(lvs, want.VG, want.Name) != nil {
 			continue
 		}
-		if volume.FindVG(vgs, want.VG) == nil && !slices.Contains(regrouped, want.VG) {
-			regrouped = append(regrouped, want.VG)
-			if err := j.regroup(ctx, want.VG, p.below[want.VG]); err != nil {
+		if volume.FindVG(vgs, want.VG) == nil && !slices.Contains(recreatedVGs, want.VG) {
+			recreatedVGs = append(recreatedVGs, want.VG)
+			if err := j.recreateVG(ctx, want.VG, p.metadataDisks[want.VG]); err != nil {
 				errs = append(errs, fmt.Errorf("ceph-volume's rollback has removed %s/%s and its whole volume group, and it cannot be recreated: %w",
 					want.VG, want.Name, err))
 				continue
 			}
 		}
-		errs = append(errs, j.remake(ctx, want))
+		errs = append(errs, j.recreateLV(ctx, want))
 	}
 	return errors.Join(errs...)
 }
 
-// regroup recreates a VG on its original disks, which must be blank. ceph-volume's rollback
+// recreateVG recreates a VG on its original disks, which must be blank. ceph-volume's rollback
 // removes a VG with its last LV.
-func (j *job) regroup(ctx context.Context, vg string, disks []device.Device) error {
+func (j *job) recreateVG(ctx context.Context, vg string, disks []device.Device) error {
 	if len(disks) == 0 {
 		return errors.New("its original disks are unknown")
 	}
@@ -477,12 +498,12 @@ func (j *job) regroup(ctx context.Context, vg string, disks []device.Device) err
 			return err
 		}
 	}
-	return j.group(ctx, vg, disks...)
+	return j.createVG(ctx, vg, disks...)
 }
 
-// group creates a VG on held disks. LVM accepts only paths, so each disk is first rechecked for
+// createVG creates a VG on held disks. LVM accepts only paths, so each disk is first rechecked for
 // identity and use.
-func (j *job) group(ctx context.Context, vg string, disks ...device.Device) error {
+func (j *job) createVG(ctx context.Context, vg string, disks ...device.Device) error {
 	args := []string{"--yes", vg}
 	for _, d := range disks {
 		if err := j.checkHeld(ctx, d); err != nil {
@@ -490,7 +511,7 @@ func (j *job) group(ctx context.Context, vg string, disks ...device.Device) erro
 		}
 		args = append(args, d.Path)
 	}
-	if err := j.lvm(ctx, "vgcreate", args...); err != nil {
+	if err := j.runLVM(ctx, "vgcreate", args...); err != nil {
 		return fmt.Errorf("creating a volume group on %s: %w", strings.Join(args[2:], ", "), err)
 	}
 	return nil
@@ -507,9 +528,9 @@ func (j *job) checkHeld(ctx context.Context, d device.Device) error {
 	return nil
 }
 
-// hold keeps all target disks open until the run ends, so that their names cannot be reused.
-func (j *job) hold(ctx context.Context, p plan) error {
-	for _, d := range p.disks() {
+// holdDisks keeps all target disks open until the run ends, so that their names cannot be reused.
+func (j *job) holdDisks(ctx context.Context, p plan) error {
+	for _, d := range p.targetDisks() {
 		if j.held[d.Path] != nil {
 			continue
 		}
@@ -522,14 +543,14 @@ func (j *job) hold(ctx context.Context, p plan) error {
 	return nil
 }
 
-// disks returns all disks that are written by path, possibly with duplicates.
-func (p plan) disks() []device.Device {
+// targetDisks returns all disks that are written by path, possibly with duplicates.
+func (p plan) targetDisks() []device.Device {
 	disks := []device.Device{p.disk}
 	if p.dbDisk != nil {
 		disks = append(disks, *p.dbDisk)
 	}
-	for _, vg := range slices.Sorted(maps.Keys(p.below)) {
-		disks = append(disks, p.below[vg]...)
+	for _, vg := range slices.Sorted(maps.Keys(p.metadataDisks)) {
+		disks = append(disks, p.metadataDisks[vg]...)
 	}
 	return disks
 }
@@ -538,73 +559,73 @@ func (p plan) disks() []device.Device {
 // probing, and a stale signature in its database would get the disk refused. Removed disks are
 // skipped.
 func (j *job) triggerUdev(p plan) {
-	for _, d := range p.disks() {
+	for _, d := range p.targetDisks() {
 		if err := j.node.Changed(d); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			j.out.Warnings = append(j.out.Warnings, err.Error())
 		}
 	}
 }
 
-// release closes the disks opened by hold.
-func (j *job) release() {
+// releaseDisks closes the disks opened by holdDisks.
+func (j *job) releaseDisks() {
 	for _, r := range j.held {
 		r()
 	}
 }
 
-// attempt reports whether uuid belongs to an attempt to recreate this OSD.
-func (j *job) attempt(uuid string) bool {
+// isAttempt reports whether uuid belongs to an attempt to recreate this OSD.
+func (j *job) isAttempt(uuid string) bool {
 	return volume.IsAttempt(uuid, j.req.FSID, j.req.OldUUID)
 }
 
-// bare reports whether the OSD is a plain one on a whole disk.
-func (j *job) bare() bool {
-	return j.req.Mode == "raw" && !j.req.Encrypted && len(j.parts()) == 0
+// isPlainRaw reports whether the OSD is a plain one on a whole disk.
+func (j *job) isPlainRaw() bool {
+	return j.req.Mode == "raw" && !j.req.Encrypted && len(j.metadataLVs()) == 0
 }
 
 // clearDisk returns the disk to its blank state. It removes the data LV and VG if they hold no
 // Ceph data, or erases this attempt's raw OSD.
 func (j *job) clearDisk(ctx context.Context, p plan, lvs []volume.LV, vgs []volume.VG) error {
-	if j.bare() {
+	if j.isPlainRaw() {
 		head, err := j.node.Head(ctx, p.disk.Path)
 		if err != nil {
 			return fmt.Errorf("reading what the attempt has left on %s: %w", p.disk.Path, err)
 		}
-		if l, err := label.Parse(head); err != nil || !j.attempt(l.UUID) {
+		if l, err := label.Parse(head); err != nil || !j.isAttempt(l.UUID) {
 			return nil
 		}
-		return j.node.Erase(ctx, p.disk.Path, j.attempt)
+		return j.node.Erase(ctx, p.disk.Path, j.isAttempt)
 	}
 	if p.vg == "" || volume.FindVG(vgs, p.vg) == nil {
 		return nil
 	}
-	others := false
+	hasOtherLVs := false
 	for _, l := range lvs {
 		if l.VG != p.vg {
 			continue
 		}
 		if l.Name != p.lv || l.OSDUUID() != "" {
-			others = true
+			hasOtherLVs = true
 			continue
 		}
-		if err := j.lvm(ctx, "lvremove", "--yes", l.Full()); err != nil {
+		if err := j.runLVM(ctx, "lvremove", "--yes", l.Full()); err != nil {
 			return err
 		}
 	}
-	if others {
+	if hasOtherLVs {
 		return nil
 	}
-	if err := j.lvm(ctx, "vgremove", "--yes", p.vg); err != nil {
+	if err := j.runLVM(ctx, "vgremove", "--yes", p.vg); err != nil {
 		return err
 	}
 	if err := j.checkHeld(ctx, p.disk); err != nil {
 		return err
 	}
-	return j.lvm(ctx, "pvremove", "--yes", p.disk.Path)
+	return j.runLVM(ctx, "pvremove", "--yes", p.disk.Path)
 }
 
-// heads holds the first blocks of LVs before preparation, keyed by vg/lv.
-type heads struct {
+// lvHeaders holds the first blocks of LVs before preparation, keyed by vg/lv.
+type lvHeaders struct {
 	siblings map[string]sibling
 	// own are the heads of our database and WAL volumes.
 	own map[string][]byte
@@ -615,15 +636,20 @@ type sibling struct {
 	head []byte
 }
 
-// snapshot records the siblings' headers, which must not change, and this OSD's, which must.
-func (j *job) snapshot(ctx context.Context, p plan, f facts) (heads, error) {
-	h := heads{siblings: map[string]sibling{}, own: map[string][]byte{}}
-	lvs := f.lvs
-	for _, l := range lvs {
-		own := slices.ContainsFunc(j.parts(), func(w wire.LV) bool { return w.VG == l.VG && w.Name == l.Name })
-		shared := l.VG == p.vg || slices.ContainsFunc(j.parts(), func(w wire.LV) bool { return w.VG == l.VG })
-		if !shared || (l.VG == p.vg && (l.Name == p.lv || (p.old != nil && l.Name == p.old.Name))) {
+// snapshotHeaders records the headers of the LVs in the affected VGs. Those of sibling OSDs must be the same after
+// the preparation. Those of this OSD's DB and WAL must differ.
+func (j *job) snapshotHeaders(ctx context.Context, p plan, f facts) (lvHeaders, error) {
+	h := lvHeaders{siblings: map[string]sibling{}, own: map[string][]byte{}}
+	for _, l := range f.lvs {
+		own := slices.ContainsFunc(j.metadataLVs(), func(w wire.LV) bool { return w.VG == l.VG && w.Name == l.Name })
+		inMetadataVG := slices.ContainsFunc(j.metadataLVs(), func(w wire.LV) bool { return w.VG == l.VG })
+		inDataVG := l.VG == p.vg
+		if !inDataVG && !inMetadataVG {
 			continue
+		}
+		hasOldName := p.oldLV != nil && l.Name == p.oldLV.Name
+		if inDataVG && (l.Name == p.lv || hasOldName) {
+			continue // preflight has removed this data LV
 		}
 		head, err := j.node.Head(ctx, l.Path)
 		if err != nil {
@@ -640,7 +666,7 @@ func (j *job) snapshot(ctx context.Context, p plan, f facts) (heads, error) {
 	}
 	for _, s := range j.req.Siblings {
 		for _, want := range s.LVs {
-			if volume.FindLV(lvs, want.VG, want.Name) == nil {
+			if volume.FindLV(f.lvs, want.VG, want.Name) == nil {
 				j.out.Warnings = append(j.out.Warnings, fmt.Sprintf("%s/%s of osd.%d was missing before anything was done", want.VG, want.Name, s.OSD))
 			}
 		}
@@ -648,8 +674,8 @@ func (j *job) snapshot(ctx context.Context, p plan, f facts) (heads, error) {
 	return h, nil
 }
 
-// compare checks the sibling OSDs' volumes against the snapshot.
-func (j *job) compare(ctx context.Context, _ plan, before heads, lvs []volume.LV) []wire.SiblingLV {
+// compareSiblings checks the sibling OSDs' volumes against the snapshot.
+func (j *job) compareSiblings(ctx context.Context, before lvHeaders, lvs []volume.LV) []wire.SiblingLV {
 	var all []wire.SiblingLV
 	for full, was := range before.siblings {
 		s := wire.SiblingLV{OSD: was.lv.OSD(), VG: was.lv.VG, LV: was.lv.Name}
@@ -678,8 +704,8 @@ func (j *job) compare(ctx context.Context, _ plan, before heads, lvs []volume.LV
 // verifyMetadata checks that the DB and WAL carry the new OSD's uuid or, if encrypted, were
 // reformatted. An unchanged LUKS header means that the old key, which Ceph has discarded, is still
 // in use.
-func (j *job) verifyMetadata(ctx context.Context, p plan, before heads, f facts, made device.Found) error {
-	for _, want := range j.parts() {
+func (j *job) verifyMetadata(ctx context.Context, before lvHeaders, f facts, made device.Found) error {
+	for _, want := range j.metadataLVs() {
 		full := want.VG + "/" + want.Name
 		lv := volume.FindLV(f.lvs, want.VG, want.Name)
 		if lv == nil || lv.OSDUUID() != made.UUID {
@@ -690,7 +716,7 @@ func (j *job) verifyMetadata(ctx context.Context, p plan, before heads, f facts,
 			return fmt.Errorf("reading %s: %w", full, err)
 		}
 		if j.req.Encrypted {
-			if !bytes.HasPrefix(head, []byte(luks)) || bytes.Equal(head, before.own[full]) {
+			if !bytes.HasPrefix(head, []byte(luksMagic)) || bytes.Equal(head, before.own[full]) {
 				return refuse(wire.NotVerified, "%s was not re-encrypted: the next restart would lose osd.%d, destroy it again", full, j.req.OSD)
 			}
 			continue

@@ -22,42 +22,44 @@ type facts struct {
 	lvs      []volume.LV
 	vgs      []volume.VG
 	slot     wire.Slot
-	// slotUUID claims the id; live are the uuids of all OSDs in the map.
+	// slotUUID is the uuid that holds the OSD's id in the OSD map, or "".
 	slotUUID string
-	live     map[string]bool
+	// live are the uuids of all OSDs in the OSD map.
+	live map[string]bool
 }
 
 // plan holds the validated steps of a replacement.
 type plan struct {
 	disk device.Device
-	// vg and lv name the data volume to create, and slots is the number of OSDs sharing the VG.
-	// Unused for raw OSDs.
+	// vg and lv name the data volume to create. They are empty for a raw OSD.
 	vg, lv string
-	slots  int
-	// haveVG: an earlier run, or another OSD of the same disk, has made the group.
-	haveVG bool
-	// stale and staleRaw are leftovers of an earlier attempt: an LV, or a label on the disk.
-	stale    *volume.LV
+	// osdsInVG is the number of OSDs that share the VG.
+	osdsInVG int
+	// vgExists is true if an earlier run, or another OSD of the same disk, has created the VG.
+	vgExists bool
+	// staleLV is the data LV that an earlier attempt has left, or nil.
+	staleLV *volume.LV
+	// staleRaw is true if the disk has a BlueStore label that must be erased first.
 	staleRaw bool
-	// old is the destroyed OSD's own data volume, whose place the new one takes.
-	old *volume.LV
-	// size of the data volume in bytes; 0 for all that is free, or the OSD's share.
-	size uint64
-	// dbDisk gets the volume group dbVG for databases; nil if it is there already.
+	// oldLV is the destroyed OSD's data LV, which is removed to make room for the new one, or nil.
+	oldLV *volume.LV
+	// lvSize is the data LV's size in bytes. 0 means all free space, or the OSD's share of the VG.
+	lvSize uint64
+	// dbDisk is the disk on which to create dbVG, the VG for the DB and WAL. It is nil if no VG is needed.
 	dbDisk *device.Device
 	dbVG   string
-	// below maps each DB or WAL VG to its disks, or to nil if any disk is unknown.
-	below map[string][]device.Device
-	// remake are volumes that are missing and have to be recreated.
-	remake   []wire.LV
-	warnings []string
+	// metadataDisks maps each DB or WAL VG to its disks, or to nil if any disk is unknown.
+	metadataDisks map[string][]device.Device
+	// missingLVs are volumes that are missing and have to be recreated.
+	missingLVs []wire.LV
+	warnings   []string
 	// live are the uuids of all OSDs in the OSD map.
 	live map[string]bool
 }
 
-// names returns the VG and LV names for an OSD. The VG name derives from the first OSD on the
+// dataVolumeNames returns the VG and LV names for an OSD. The VG name derives from the first OSD on the
 // disk, so that all its siblings find it.
-func names(req wire.Replace, oldUUID string) (vg, lv string) {
+func dataVolumeNames(req wire.Replace, oldUUID string) (vg, lv string) {
 	first := req.OldUUID
 	if len(req.Set) > 0 {
 		first = slices.Min(req.Set)
@@ -69,6 +71,7 @@ func names(req wire.Replace, oldUUID string) (vg, lv string) {
 func decide(req wire.Replace, f facts) (plan, error) {
 	switch f.slot {
 	case wire.SlotDestroyed, wire.SlotGone:
+		// The id is free to be claimed.
 	case wire.SlotNew:
 		return plan{}, refuse(wire.OSDIDClaimed, "osd.%d is claimed by uuid %s, an incomplete attempt: it has to be destroyed again", req.OSD, f.slotUUID)
 	case wire.SlotUsed:
@@ -76,7 +79,7 @@ func decide(req wire.Replace, f facts) (plan, error) {
 	default:
 		return plan{}, refuse(wire.NodeUnreadable, "the state of osd.%d in the OSD map is not known", req.OSD)
 	}
-	p, err := onDisk(req, f)
+	p, err := planDataDisk(req, f)
 	if err != nil {
 		return plan{}, err
 	}
@@ -84,19 +87,19 @@ func decide(req wire.Replace, f facts) (plan, error) {
 	if err := checkRollbackSafe(req, f.lvs, f.live); err != nil {
 		return plan{}, err
 	}
-	if err := p.newMetadata(req, f); err != nil {
+	if err := p.planNewMetadataDevice(req, f); err != nil {
 		return plan{}, err
 	}
 	for _, part := range []*wire.LV{req.DB, req.WAL} {
 		if part == nil {
 			continue
 		}
-		missing, err := p.metadata(req, *part, f)
+		missing, err := p.planMetadataLV(req, *part, f)
 		if err != nil {
 			return plan{}, err
 		}
 		if missing {
-			p.remake = append(p.remake, *part)
+			p.missingLVs = append(p.missingLVs, *part)
 		}
 	}
 	if f.slot == wire.SlotGone {
@@ -109,15 +112,16 @@ func decide(req wire.Replace, f facts) (plan, error) {
 // removes every LV on the node tagged with the OSD id, in any cluster. Only LVs of the destroyed
 // OSD and of earlier replacement attempts are expendable.
 func checkRollbackSafe(req wire.Replace, lvs []volume.LV, live map[string]bool) error {
-	_, data := names(req, req.OldUUID)
+	_, data := dataVolumeNames(req, req.OldUUID)
 	for _, l := range lvs {
 		if l.OSD() != req.OSD {
 			continue
 		}
 		cluster := l.Tags["ceph.cluster_fsid"]
 		owner := l.OSDUUID()
-		part := func(p *wire.LV) bool { return p != nil && p.VG == l.VG && p.Name == l.Name }
-		ours := owner == req.OldUUID || l.Name == data || l.Tags[volume.RemadeTag] == req.OldUUID || part(req.DB) || part(req.WAL)
+		isLV := func(p *wire.LV) bool { return p != nil && p.VG == l.VG && p.Name == l.Name }
+		ofEarlierAttempt := l.Name == data || l.Tags[volume.RemadeTag] == req.OldUUID
+		expendable := owner == req.OldUUID || ofEarlierAttempt || isLV(req.DB) || isLV(req.WAL)
 		advice := fmt.Sprintf("if creating osd.%d failed, ceph-volume would destroy that volume too: "+
 			"pull its disk during the replacement, or remove the volume if it is no longer needed", req.OSD)
 		switch {
@@ -125,16 +129,16 @@ func checkRollbackSafe(req wire.Replace, lvs []volume.LV, live map[string]bool) 
 			return refuse(wire.VolumeExposed, "%s belongs to osd.%d of another cluster (%s); %s", l.Full(), req.OSD, cluster, advice)
 		case live[owner]:
 			return refuse(wire.VolumeExposed, "%s is tagged for osd.%d, with the uuid of an OSD that Ceph has in its map (%s); %s", l.Full(), req.OSD, owner, advice)
-		case !ours:
+		case !expendable:
 			return refuse(wire.VolumeExposed, "%s belongs to an earlier osd.%d (%s), not the one being replaced; %s", l.Full(), req.OSD, owner, advice)
 		}
 	}
 	return nil
 }
 
-// onDisk checks that the disk is the requested one and holds nothing except this replacement's
+// planDataDisk checks that the disk is the requested one and holds nothing except this replacement's
 // data.
-func onDisk(req wire.Replace, f facts) (plan, error) {
+func planDataDisk(req wire.Replace, f facts) (plan, error) {
 	i := device.Find(f.observed.Devices, req.Device)
 	if i < 0 {
 		return plan{}, refuse(wire.DiskMissing, "this node has no %s", req.Device)
@@ -143,7 +147,7 @@ func onDisk(req wire.Replace, f facts) (plan, error) {
 	switch {
 	case req.Serial != "" && d.Serial != req.Serial:
 		return plan{}, refuse(wire.WrongDisk, "%s has the serial %q, not %q", req.Device, d.Serial, req.Serial)
-	case d.Type != device.Disk && (d.Type != device.Loop || !req.AllowLoop):
+	case !isWholeDisk(d, req):
 		return plan{}, refuse(wire.WrongDisk, "%s is of type %s, which is not a whole disk", req.Device, d.Type)
 	case d.Size < max(req.MinSize, choice.MinSize):
 		return plan{}, refuse(wire.DiskTooSmall, "%s has %d bytes, %d are needed", req.Device, d.Size, max(req.MinSize, choice.MinSize))
@@ -154,12 +158,17 @@ func onDisk(req wire.Replace, f facts) (plan, error) {
 	case f.observed.Unreadable[d.Name] != nil:
 		return plan{}, refuse(wire.DiskIOError, "%s: %w", req.Device, f.observed.Unreadable[d.Name])
 	}
-	p := plan{disk: d, slots: max(len(req.Set), 1), below: map[string][]device.Device{}}
+	p := plan{disk: d, osdsInVG: max(len(req.Set), 1), metadataDisks: map[string][]device.Device{}}
 	if req.Mode == "lvm" {
-		p.vg, p.lv = names(req, req.OldUUID)
-		return p, p.group(req, f)
+		p.vg, p.lv = dataVolumeNames(req, req.OldUUID)
+		return p, p.planLVMDisk(req, f)
 	}
-	return p, p.bare(req, f)
+	return p, p.planRawDisk(req, f)
+}
+
+// isWholeDisk reports whether d is a disk, or a loop device if the request allows those.
+func isWholeDisk(d device.Device, req wire.Replace) bool {
+	return d.Type == device.Disk || (d.Type == device.Loop && req.AllowLoop)
 }
 
 // erasable reports whether the request allows erasing the raw OSD with that uuid.
@@ -167,9 +176,9 @@ func erasable(req wire.Replace, uuid string) bool {
 	return volume.IsAttempt(uuid, req.FSID, req.OldUUID) || (req.EraseOld && uuid == req.OldUUID)
 }
 
-// bare checks a disk for a raw OSD. Leftovers of an earlier attempt are recognized by uuid,
+// planRawDisk checks a disk for a raw OSD. Leftovers of an earlier attempt are recognized by uuid,
 // because an unfinished label has no id.
-func (p *plan) bare(req wire.Replace, f facts) error {
+func (p *plan) planRawDisk(req wire.Replace, f facts) error {
 	d := p.disk
 	for _, o := range d.OSDs {
 		if !erasable(req, o.UUID) || f.live[o.UUID] {
@@ -180,53 +189,61 @@ func (p *plan) bare(req wire.Replace, f facts) error {
 	if p.staleRaw && d.FSType == "ceph_bluestore" {
 		d.FSType = ""
 	}
-	return blank(req.Device, d)
+	return checkBlank(req.Device, d)
 }
 
-// group checks a disk for LVM OSDs. An existing VG is accepted if it has this replacement's name,
+// planLVMDisk checks a disk for LVM OSDs. An existing VG is accepted if it has this replacement's name,
 // uses only this disk and holds only this replacement's LVs.
-func (p *plan) group(req wire.Replace, f facts) error {
+func (p *plan) planLVMDisk(req wire.Replace, f facts) error {
 	vg := volume.FindVG(f.vgs, p.vg)
 	if req.Data != nil && vg == nil {
 		vg = volume.FindVG(f.vgs, req.Data.VG)
 		if vg != nil {
 			p.vg = vg.Name
-			p.size = req.Data.Size
+			p.lvSize = req.Data.Size
 		}
 	}
 	if vg == nil && req.EraseOld {
-		return p.bare(req, f)
+		return p.planRawDisk(req, f)
 	}
 	if vg == nil {
 		if len(p.disk.OSDs) > 0 {
 			o := p.disk.OSDs[0]
 			return refuse(wire.DiskInUse, "%s holds the %s of osd.%d (%s)", req.Device, o.Role, o.ID, o.UUID)
 		}
-		return blank(req.Device, p.disk)
+		return checkBlank(req.Device, p.disk)
 	}
 	if len(vg.PVs) != 1 || !p.disk.Matches(vg.PVs[0]) {
 		return refuse(wire.DiskInUse, "the volume group %s is on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.Device)
 	}
-	p.haveVG = true
+	p.vgExists = true
+	return p.planExistingLVs(req, f)
+}
+
+// planExistingLVs checks the LVs in the existing data VG, and records which of them are to be removed.
+func (p *plan) planExistingLVs(req wire.Replace, f facts) error {
+	inRecordedVG := req.Data != nil && p.vg == req.Data.VG
 	ours := map[string]bool{}
 	for _, u := range req.Set {
-		_, lv := names(req, u)
+		_, lv := dataVolumeNames(req, u)
 		ours[lv] = true
 	}
 	for _, l := range f.lvs {
+		if l.VG != p.vg {
+			continue
+		}
 		switch {
-		case l.VG != p.vg:
 		case l.Name == p.lv && f.live[l.OSDUUID()]:
 			return refuse(wire.DiskInUse, "%s holds a live OSD (%s)", l.Full(), l.OSDUUID())
 		case l.Name == p.lv:
-			p.stale = &l
-		case req.Data != nil && l.Name == req.Data.Name && p.vg == req.Data.VG:
+			p.staleLV = &l
+		case inRecordedVG && l.Name == req.Data.Name:
 			if l.UUID != req.Data.UUID || l.OSD() != req.OSD || l.OSDUUID() != req.OldUUID {
 				return refuse(wire.DiskInUse, "%s is not the destroyed osd.%d's volume: its uuid is %s, and it is tagged for osd.%d (%s)",
 					l.Full(), req.OSD, l.UUID, l.OSD(), l.OSDUUID())
 			}
-			p.old = &l
-		case req.Data != nil && p.vg == req.Data.VG:
+			p.oldLV = &l
+		case inRecordedVG:
 			// A sibling OSD's volume, which is kept.
 		case !ours[l.Name]:
 			return refuse(wire.DiskInUse, "%s holds the volume %s, which does not belong to this replacement", req.Device, l.Full())
@@ -235,8 +252,8 @@ func (p *plan) group(req wire.Replace, f facts) error {
 	return nil
 }
 
-// blank fails if the device shows any sign of data.
-func blank(ref string, d device.Device) error {
+// checkBlank fails if the device shows any sign of data.
+func checkBlank(ref string, d device.Device) error {
 	switch {
 	case len(d.Children) > 0:
 		return refuse(wire.DiskInUse, "%s has partitions or volumes on it: %s", ref, strings.Join(d.Children, ", "))
@@ -248,51 +265,59 @@ func blank(ref string, d device.Device) error {
 	return nil
 }
 
-// metadata checks a DB or WAL volume. missing is true if it must be recreated and there is room.
-func (p *plan) metadata(req wire.Replace, want wire.LV, f facts) (missing bool, err error) {
+// planMetadataLV checks a DB or WAL volume. missing is true if it must be recreated and there is room.
+func (p *plan) planMetadataLV(req wire.Replace, want wire.LV, f facts) (missing bool, err error) {
 	full := want.VG + "/" + want.Name
 	lv := volume.FindLV(f.lvs, want.VG, want.Name)
 	vg := volume.FindVG(f.vgs, want.VG)
 	if vg != nil {
-		p.below[want.VG] = disks(f, vg.PVs)
+		p.metadataDisks[want.VG] = devicesAt(f, vg.PVs)
 	}
-	if lv == nil {
-		if vg == nil && p.dbDisk == nil && want.Device != "" {
-			if err := p.regroup(want, f); err != nil {
-				return false, err
-			}
-		}
-		switch {
-		case p.dbDisk != nil && want.VG == p.dbVG && want.Size > 0:
-			return true, nil // the group is created first; lvcreate fails if it is too small
-		case vg == nil:
-			return false, refuse(wire.DBMissing, "the volume group %s of the database is not on this node: its device is lost", want.VG)
-		case slices.Contains(vg.PVs, "[unknown]"):
-			return false, refuse(wire.DBMissing, "a device of the database's volume group %s is missing", want.VG)
-		case want.Size == 0:
-			return false, refuse(wire.DBMissing, "%s is missing, and how large it was is not recorded", full)
-		case vg.Free < want.Size:
-			return false, refuse(wire.DBMissing, "%s is missing, and %s has %d bytes free; %d are needed to recreate it", full, want.VG, vg.Free, want.Size)
-		}
-		return true, nil
+	if lv != nil {
+		return false, checkMetadataOwner(req, want, *lv, f.live)
 	}
-	remade := lv.Tags[volume.RemadeTag] == req.OldUUID
-	owner := lv.OSDUUID()
+	if vg == nil && p.dbDisk == nil && want.Device != "" {
+		if err := p.planMissingVG(want, f); err != nil {
+			return false, err
+		}
+	}
 	switch {
-	case want.UUID != "" && lv.UUID != want.UUID && !remade:
-		return false, refuse(wire.DBForeign, "%s has the uuid %s, the recorded one had %s", full, lv.UUID, want.UUID)
-	case want.Size > 0 && lv.Size != want.Size:
-		return false, refuse(wire.DBForeign, "%s has %d bytes, the recorded one had %d", full, lv.Size, want.Size)
-	case owner != "" && (lv.OSD() != req.OSD || (owner != req.OldUUID && f.live[owner])):
-		return false, refuse(wire.DBForeign, "%s is tagged for osd.%d (%s)", full, lv.OSD(), owner)
-	case owner == "" && want.UUID == "" && !remade:
-		return false, refuse(wire.DBForeign, "the owner of %s is unknown: it has no tags, and its uuid is not recorded", full)
+	case p.dbDisk != nil && want.VG == p.dbVG && want.Size > 0:
+		return true, nil // the group is created first; lvcreate fails if it is too small
+	case vg == nil:
+		return false, refuse(wire.DBMissing, "the volume group %s of the database is not on this node: its device is lost", want.VG)
+	case slices.Contains(vg.PVs, "[unknown]"):
+		return false, refuse(wire.DBMissing, "a device of the database's volume group %s is missing", want.VG)
+	case want.Size == 0:
+		return false, refuse(wire.DBMissing, "%s is missing, and how large it was is not recorded", full)
+	case vg.Free < want.Size:
+		return false, refuse(wire.DBMissing, "%s is missing, and %s has %d bytes free; %d are needed to recreate it", full, want.VG, vg.Free, want.Size)
 	}
-	return false, nil
+	return true, nil
 }
 
-// disks returns the devices at paths, or none if one of them is not known.
-func disks(f facts, paths []string) []device.Device {
+// checkMetadataOwner refuses an existing DB or WAL volume unless it is the recorded one, or an earlier
+// attempt has recreated it.
+func checkMetadataOwner(req wire.Replace, want wire.LV, lv volume.LV, live map[string]bool) error {
+	full := want.VG + "/" + want.Name
+	remade := lv.Tags[volume.RemadeTag] == req.OldUUID
+	owner := lv.OSDUUID()
+	ownerIsOtherLiveOSD := owner != req.OldUUID && live[owner]
+	switch {
+	case want.UUID != "" && lv.UUID != want.UUID && !remade:
+		return refuse(wire.DBForeign, "%s has the uuid %s, the recorded one had %s", full, lv.UUID, want.UUID)
+	case want.Size > 0 && lv.Size != want.Size:
+		return refuse(wire.DBForeign, "%s has %d bytes, the recorded one had %d", full, lv.Size, want.Size)
+	case owner != "" && (lv.OSD() != req.OSD || ownerIsOtherLiveOSD):
+		return refuse(wire.DBForeign, "%s is tagged for osd.%d (%s)", full, lv.OSD(), owner)
+	case owner == "" && want.UUID == "" && !remade:
+		return refuse(wire.DBForeign, "the owner of %s is unknown: it has no tags, and its uuid is not recorded", full)
+	}
+	return nil
+}
+
+// devicesAt returns the devices at paths, or none if one of them is not known.
+func devicesAt(f facts, paths []string) []device.Device {
 	var found []device.Device
 	for _, path := range paths {
 		i := device.Find(f.observed.Devices, path)
@@ -304,9 +329,9 @@ func disks(f facts, paths []string) []device.Device {
 	return found
 }
 
-// regroup plans to recreate a missing VG on its original disk, if that is blank. It requires a
+// planMissingVG plans to recreate a missing VG on its original disk, if that is blank. It requires a
 // by-id path, because a different disk in the same slot must not be used.
-func (p *plan) regroup(want wire.LV, f facts) error {
+func (p *plan) planMissingVG(want wire.LV, f facts) error {
 	i := device.Find(f.observed.Devices, want.Device)
 	if i < 0 || !strings.HasPrefix(want.Device, "/dev/disk/by-id/") {
 		return nil
@@ -315,12 +340,12 @@ func (p *plan) regroup(want wire.LV, f facts) error {
 	if d.Name == p.disk.Name || d.ReadOnly || len(d.Mounts) > 0 || len(d.OSDs) > 0 {
 		return refuse(wire.DBMissing, "the volume group %s is gone, and its disk %s is not blank", want.VG, want.Device)
 	}
-	if err := blank(want.Device, d); err != nil {
+	if err := checkBlank(want.Device, d); err != nil {
 		return refuse(wire.DBMissing, "the volume group %s is gone: %w", want.VG, err)
 	}
 	p.dbDisk = &d
 	p.dbVG = want.VG
-	p.below[p.dbVG] = []device.Device{d}
+	p.metadataDisks[p.dbVG] = []device.Device{d}
 	return nil
 }
 
@@ -330,20 +355,23 @@ func withNewMetadataVG(req wire.Replace) wire.Replace {
 	if req.DBDevice == "" {
 		return req
 	}
-	for _, part := range []**wire.LV{&req.DB, &req.WAL} {
-		if *part != nil {
-			lv := **part
-			lv.VG = "ceph-" + volume.Named("db", req.FSID, lv.VG, req.DBSerial, req.DBDevice)
-			lv.UUID = ""
-			*part = &lv
+	inNewVG := func(old *wire.LV) *wire.LV {
+		if old == nil {
+			return nil
 		}
+		lv := *old
+		lv.VG = "ceph-" + volume.Named("db", req.FSID, old.VG, req.DBSerial, req.DBDevice)
+		lv.UUID = ""
+		return &lv
 	}
+	req.DB = inNewVG(req.DB)
+	req.WAL = inNewVG(req.WAL)
 	return req
 }
 
-// newMetadata checks the replacement metadata device. It must be blank or hold the VG created by a
+// planNewMetadataDevice checks the replacement metadata device. It must be blank or hold the VG created by a
 // sibling's rebuild.
-func (p *plan) newMetadata(req wire.Replace, f facts) error {
+func (p *plan) planNewMetadataDevice(req wire.Replace, f facts) error {
 	if req.DBDevice == "" {
 		return nil
 	}
@@ -362,7 +390,7 @@ func (p *plan) newMetadata(req wire.Replace, f facts) error {
 	switch {
 	case req.DBSerial != "" && d.Serial != req.DBSerial:
 		return refuse(wire.WrongDisk, "%s has the serial %q, not %q", req.DBDevice, d.Serial, req.DBSerial)
-	case (d.Type != device.Disk && (d.Type != device.Loop || !req.AllowLoop)) || d.Name == p.disk.Name:
+	case !isWholeDisk(d, req) || d.Name == p.disk.Name:
 		return refuse(wire.WrongDisk, "%s is not a separate whole disk", req.DBDevice)
 	case vg != nil && (len(vg.PVs) != 1 || !d.Matches(vg.PVs[0])):
 		return refuse(wire.DiskInUse, "the volume group %s is on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.DBDevice)
@@ -371,7 +399,7 @@ func (p *plan) newMetadata(req wire.Replace, f facts) error {
 	case d.ReadOnly || len(d.Mounts) > 0 || len(d.OSDs) > 0:
 		return refuse(wire.DiskInUse, "%s is read-only, mounted or holds an OSD", req.DBDevice)
 	}
-	if err := blank(req.DBDevice, d); err != nil {
+	if err := checkBlank(req.DBDevice, d); err != nil {
 		return err
 	}
 	need := req.DB.Size + lvmOverhead
@@ -383,6 +411,6 @@ func (p *plan) newMetadata(req wire.Replace, f facts) error {
 	}
 	p.dbDisk = &d
 	p.dbVG = req.DB.VG
-	p.below[p.dbVG] = []device.Device{d}
+	p.metadataDisks[p.dbVG] = []device.Device{d}
 	return nil
 }

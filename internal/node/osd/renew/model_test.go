@@ -110,7 +110,7 @@ func tagsOf(id int, uuid, kind string, encrypted bool) map[string]string {
 // headOf returns a LUKS header with some salt, or the label of an OSD.
 func headOf(encrypted bool, salt, uuid string, id int) []byte {
 	if encrypted {
-		return append([]byte(luks), salt...)
+		return append([]byte(luksMagic), salt...)
 	}
 	return labelOf(uuid, id, true)
 }
@@ -343,7 +343,7 @@ func (w *world) Unlock(_ context.Context, data device.Found) (string, error) {
 	if err := w.call("unlock " + data.Path); err != nil {
 		return "", err
 	}
-	if !strings.HasPrefix(string(l.head), luks+data.UUID) {
+	if !strings.HasPrefix(string(l.head), luksMagic+data.UUID) {
 		return "", activate.ErrKey
 	}
 	w.open[l.uuid] = data.VG + "/" + data.LV
@@ -353,7 +353,7 @@ func (w *world) Unlock(_ context.Context, data device.Found) (string, error) {
 // VerifyKey is true of volumes that were encrypted for the OSD.
 func (w *world) VerifyKey(_ context.Context, data device.Found, paths ...string) error {
 	for _, p := range paths {
-		if l := w.lvs[strings.TrimPrefix(p, "/dev/")]; l == nil || !strings.HasPrefix(string(l.head), luks+data.UUID) {
+		if l := w.lvs[strings.TrimPrefix(p, "/dev/")]; l == nil || !strings.HasPrefix(string(l.head), luksMagic+data.UUID) {
 			return errors.Join(activate.ErrKey, w.call("fits "+p))
 		}
 	}

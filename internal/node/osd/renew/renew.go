@@ -58,7 +58,9 @@ type Node interface {
 	// Unlock opens an encrypted OSD's data volume if needed and returns the mapping's path, or
 	// activate.ErrKey if the key is wrong.
 	Unlock(ctx context.Context, data device.Found) (string, error)
+	// Open lists the dm-crypt mappings that are open on lvs.
 	Open(lvs []wire.LV) ([]crypt.Mapping, error)
+	// Close closes the dm-crypt mappings on lvs.
 	Close(ctx context.Context, lvs []wire.LV) ([]string, error)
 }
 
@@ -96,12 +98,20 @@ func refuse(reason wire.Reason, format string, args ...any) error {
 	return &refusal{reason, fmt.Errorf(format, args...)}
 }
 
+// reasonOf returns the reason of the refusal in err, or fallback if there is none.
+func reasonOf(err error, fallback wire.Reason) wire.Reason {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r.reason
+	}
+	return fallback
+}
+
 // Run performs the replacement. It always returns an Outcome, and also an error unless the result
 // is Done.
 func Run(ctx context.Context, node Node, runner run.Runner, req wire.Replace, now func() time.Time) (Outcome, error) {
 	req = withNewMetadataVG(req)
 	j := &job{node: node, run: runner, req: req, now: now, held: map[string]func(){}}
-	defer j.release()
+	defer j.releaseDisks()
 	j.out.Replaced = wire.Replaced{
 		OSD:     req.OSD,
 		OldUUID: req.OldUUID,
@@ -112,7 +122,7 @@ func Run(ctx context.Context, node Node, runner run.Runner, req wire.Replace, no
 		WAL:     req.WAL,
 		Seconds: map[string]float64{},
 	}
-	err := j.do(ctx)
+	err := j.replace(ctx)
 	if err == nil {
 		j.out.Result = wire.Done
 		return j.out, nil
@@ -120,11 +130,8 @@ func Run(ctx context.Context, node Node, runner run.Runner, req wire.Replace, no
 	if j.out.Result == "" {
 		j.out.Result = wire.Refused
 	}
-	var r *refusal
-	if errors.As(err, &r) && j.out.Reason == "" {
-		j.out.Reason = r.reason
-	} else if j.out.Reason == "" {
-		j.out.Reason = wire.NodeUnreadable
+	if j.out.Reason == "" {
+		j.out.Reason = reasonOf(err, wire.NodeUnreadable)
 	}
 	j.out.Message = err.Error()
 	return j.out, fmt.Errorf("replacing osd.%d: %s: %w", req.OSD, j.out.Result, err)
@@ -138,12 +145,14 @@ func (j *job) timed(name string, step func() error) error {
 	return err
 }
 
-func (j *job) do(ctx context.Context) error {
-	if j.req.OldUUID == "" || j.req.FSID == "" || j.req.OSD < 0 || (j.req.Mode != "raw" && j.req.Mode != "lvm") {
+// replace runs the steps of a replacement. If an earlier run has created the OSD, it only reports that OSD.
+func (j *job) replace(ctx context.Context) error {
+	knownMode := j.req.Mode == "raw" || j.req.Mode == "lvm"
+	if j.req.OldUUID == "" || j.req.FSID == "" || j.req.OSD < 0 || !knownMode {
 		return refuse(wire.NodeUnreadable, "the request is incomplete: id %d, old uuid %q, cluster %q, mode %q", j.req.OSD, j.req.OldUUID, j.req.FSID, j.req.Mode)
 	}
 	var f facts
-	if err := j.timed("scan", func() (err error) { f, err = j.gather(ctx); return err }); err != nil {
+	if err := j.timed("scan", func() (err error) { f, err = j.readFacts(ctx); return err }); err != nil {
 		return err
 	}
 	j.out.Slot = f.slot
@@ -158,7 +167,8 @@ func (j *job) do(ctx context.Context) error {
 			return err
 		}
 		if ours {
-			return j.finish(f, *made)
+			j.recordNewOSD(f, *made)
+			return nil
 		}
 	}
 	p, err := decide(j.req, f)
@@ -170,107 +180,107 @@ func (j *job) do(ctx context.Context) error {
 	}
 	j.out.Serial = p.disk.Serial
 	j.out.Warnings = append(j.out.Warnings, p.warnings...)
-	if err := j.hold(ctx, p); err != nil {
+	if err := j.holdDisks(ctx, p); err != nil {
 		return err
 	}
 	if err := j.timed("check", func() error { return j.preflight(ctx, &p, f) }); err != nil {
 		return err
 	}
-	before, err := j.snapshot(ctx, p, f)
+	before, err := j.snapshotHeaders(ctx, p, f)
 	if err != nil {
 		return err
 	}
 	// The steps from here on change the OSD.
 	if err := j.timed("prepare", func() error { return j.prepare(ctx, p) }); err != nil {
-		return j.failed(ctx, p, before, err)
+		return j.cleanUpAfterFailure(ctx, p, before, err)
 	}
-	return j.verify(ctx, p, before)
+	if err := j.verify(ctx, before); err != nil {
+		j.out.Result = wire.Failed
+		return err
+	}
+	return nil
 }
 
 // verify rescans the node to confirm the result.
-func (j *job) verify(ctx context.Context, p plan, before heads) error {
+func (j *job) verify(ctx context.Context, before lvHeaders) error {
 	var f facts
-	err := j.timed("rescan", func() (err error) { f, err = j.gather(ctx); return err })
+	err := j.timed("rescan", func() (err error) { f, err = j.readFacts(ctx); return err })
 	if err != nil {
-		j.out.Result = wire.Failed
 		return err
 	}
 	j.out.Slot = f.slot
 	j.out.SlotUUID = f.slotUUID
-	j.out.Siblings = j.compare(ctx, p, before, f.lvs)
+	j.out.Siblings = j.compareSiblings(ctx, before, f.lvs)
 	made, err := j.findCreated(ctx, f)
-	if err == nil && made == nil {
-		err = refuse(wire.NotVerified, "preparing succeeded, and no disk carries a new osd.%d", j.req.OSD)
-	}
-	if err == nil {
-		err = j.verifyMetadata(ctx, p, before, f, *made)
-	}
-	if err == nil {
-		err = changed(j.out.Siblings)
-	}
 	if err != nil {
-		j.out.Result = wire.Failed
 		return err
 	}
-	return j.finish(f, *made)
+	if made == nil {
+		return refuse(wire.NotVerified, "preparing succeeded, and no disk carries a new osd.%d", j.req.OSD)
+	}
+	if err := j.verifyMetadata(ctx, before, f, *made); err != nil {
+		return err
+	}
+	if err := checkSiblingsUnchanged(j.out.Siblings); err != nil {
+		return err
+	}
+	j.recordNewOSD(f, *made)
+	return nil
 }
 
-// finish fills in the outcome from the scan.
-func (j *job) finish(f facts, made device.Found) error {
+// recordNewOSD fills in the outcome from the scan.
+func (j *job) recordNewOSD(f facts, made device.Found) {
 	j.out.UUID = made.UUID
-	for _, part := range []struct {
-		role device.Role
-		into **wire.LV
-	}{{device.RoleDB, &j.out.DB}, {device.RoleWAL, &j.out.WAL}} {
-		for _, l := range f.lvs {
-			if l.OSDUUID() == made.UUID && l.Tags["ceph.type"] == string(part.role) {
-				named := l.Named()
-				*part.into = &named
-			}
+	for _, l := range f.lvs {
+		if l.OSDUUID() != made.UUID {
+			continue
+		}
+		named := l.Named()
+		switch l.Tags["ceph.type"] {
+		case string(device.RoleDB):
+			j.out.DB = &named
+		case string(device.RoleWAL):
+			j.out.WAL = &named
 		}
 	}
 	pending := append([]wire.Pending{{OSD: j.req.OSD, UUID: j.req.OldUUID}}, j.req.Pending...)
 	j.out.OSDs, _ = provision.ActiveOSDs(f.observed, j.req.FSID, pending)
-	return nil
 }
 
-// failed cleans up after a failed preparation and records the remaining state.
-func (j *job) failed(ctx context.Context, p plan, before heads, cause error) error {
+// cleanUpAfterFailure cleans up after a failed preparation and records the remaining state.
+func (j *job) cleanUpAfterFailure(ctx context.Context, p plan, before lvHeaders, cause error) error {
 	j.out.Result = wire.Failed
-	j.out.Reason = wire.PrepareFailed
-	var r *refusal
-	if errors.As(cause, &r) {
-		j.out.Reason = r.reason
-	}
+	j.out.Reason = reasonOf(cause, wire.PrepareFailed)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	errs := []error{cause}
-	slot, slotUUID, _, err := j.slot(ctx)
+	slot, slotUUID, _, err := j.readSlot(ctx)
 	if err != nil {
 		errs = append(errs, err)
 	}
 	j.out.Slot = slot
 	j.out.SlotUUID = slotUUID
-	lvs, vgs, err := j.volumes(ctx)
+	lvs, vgs, err := j.listLVM(ctx)
 	if err != nil {
 		return errors.Join(append(errs, err)...)
 	}
-	errs = append(errs, j.restore(ctx, p, lvs, vgs), j.clearDisk(ctx, p, lvs, vgs))
+	errs = append(errs, j.restoreMetadataLVs(ctx, p, lvs, vgs), j.clearDisk(ctx, p, lvs, vgs))
 	j.triggerUdev(p)
-	if lvs, _, err = j.volumes(ctx); err != nil {
+	if lvs, _, err = j.listLVM(ctx); err != nil {
 		return errors.Join(append(errs, err)...)
 	}
-	j.out.Siblings = j.compare(ctx, p, before, lvs)
-	errs = append(errs, changed(j.out.Siblings))
-	if slot == wire.SlotDestroyed && len(j.out.Remade) == 0 && errors.Join(errs[1:]...) == nil {
-		// Nothing of the OSD was touched: the slot is as it was.
+	j.out.Siblings = j.compareSiblings(ctx, before, lvs)
+	errs = append(errs, checkSiblingsUnchanged(j.out.Siblings))
+	cleanedUp := errors.Join(errs[1:]...) == nil // errs[0] is the cause
+	if slot == wire.SlotDestroyed && len(j.out.Remade) == 0 && cleanedUp {
+		// The OSD is still destroyed and its volumes are as they were, so this counts as a refusal.
 		j.out.Result = wire.Refused
 	}
 	return errors.Join(errs...)
 }
 
-// changed returns an error listing the sibling volumes that changed, or nil.
-func changed(siblings []wire.SiblingLV) error {
+// checkSiblingsUnchanged returns an error listing the sibling volumes that changed, or nil.
+func checkSiblingsUnchanged(siblings []wire.SiblingLV) error {
 	var errs []error
 	for _, s := range siblings {
 		if s.Changed != "" {
@@ -280,8 +290,8 @@ func changed(siblings []wire.SiblingLV) error {
 	return errors.Join(errs...)
 }
 
-// parts returns the database and WAL of the request.
-func (j *job) parts() []wire.LV {
+// metadataLVs returns the database and WAL of the request.
+func (j *job) metadataLVs() []wire.LV {
 	var parts []wire.LV
 	for _, p := range []*wire.LV{j.req.DB, j.req.WAL} {
 		if p != nil {
@@ -291,11 +301,11 @@ func (j *job) parts() []wire.LV {
 	return parts
 }
 
-// named returns the recorded DB and WAL plus the current LVs with those names. A recreated LV has
+// recordedAndCurrentLVs returns the recorded DB and WAL plus the current LVs with those names. A recreated LV has
 // a new uuid, which is also the name of its mapping.
-func (j *job) named(lvs []volume.LV) []wire.LV {
-	all := j.parts()
-	for _, want := range j.parts() {
+func (j *job) recordedAndCurrentLVs(lvs []volume.LV) []wire.LV {
+	all := j.metadataLVs()
+	for _, want := range j.metadataLVs() {
 		if l := volume.FindLV(lvs, want.VG, want.Name); l != nil && l.UUID != want.UUID {
 			all = append(all, l.Named())
 		}

@@ -65,7 +65,7 @@ func TestCommandsOfASharedDatabase(t *testing.T) {
 	if _, err := Run(t.Context(), w, w, ask("lvm", true, true), now); err != nil {
 		t.Fatal(err)
 	}
-	vg, lv := names(ask("lvm", true, true), oldID)
+	vg, lv := dataVolumeNames(ask("lvm", true, true), oldID)
 	var did []string
 	for _, r := range w.ran {
 		if strings.HasPrefix(r, "vgcreate") || strings.HasPrefix(r, "lvcreate") || strings.HasPrefix(r, "ceph-volume") {
@@ -255,7 +255,7 @@ func TestRerunVerifiesDatabase(t *testing.T) {
 		"no label":                        {false, func(_ *world, l *lv) { l.head = make([]byte, HeadSize) }, wire.OSDIDClaimed},
 		"tagged for the old one":          {false, func(_ *world, l *lv) { l.tags = tagsOf(5, oldID, "db", false) }, wire.OSDIDClaimed},
 		"gone":                            {false, func(w *world, _ *lv) { delete(w.lvs, "fast/db5") }, wire.OSDIDClaimed},
-		"encrypted with the old key":      {true, func(_ *world, l *lv) { l.head = []byte(luks + "old") }, wire.OSDIDClaimed},
+		"encrypted with the old key":      {true, func(_ *world, l *lv) { l.head = []byte(luksMagic + "old") }, wire.OSDIDClaimed},
 		"not encrypted":                   {true, func(w *world, l *lv) { l.head = labelOf(w.uuid, 5, true) }, wire.OSDIDClaimed},
 		"encrypted, and cannot be read":   {true, func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" }, wire.NodeUnreadable},
 		"cannot be read":                  {false, func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" }, wire.NodeUnreadable},
@@ -358,7 +358,7 @@ func TestCrashes(t *testing.T) {
 						t.Fatalf("killed before call %d: the sibling has changed", at)
 					}
 					for _, p := range w.writes {
-						vg, _ := names(r, oldID)
+						vg, _ := dataVolumeNames(r, oldID)
 						if p != newDev && p != "fast/db5" && !strings.HasPrefix(p, vg+"/") {
 							t.Fatalf("killed before call %d: wrote to %s", at, p)
 						}
@@ -395,7 +395,7 @@ func TestCephVolumeIsKilled(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(mode(l[0]), l[1], l[2])
 			r := ask(mode(l[0]), l[1], l[2])
-			vg, lvName := names(r, oldID)
+			vg, lvName := dataVolumeNames(r, oldID)
 			w.slot, w.uuid = "new", "33333333-0000-4000-8000-000000000001"
 			half := labelOf(w.uuid, 5, false)
 			if !l[0] {
@@ -406,7 +406,7 @@ func TestCephVolumeIsKilled(t *testing.T) {
 				w.vgs[vg] = newDev
 				w.lvs[vg+"/"+lvName] = &lv{uuid: "HALF", size: 100 * gib, dev: newDev, tags: tagsOf(5, w.uuid, "block", l[2]), head: half}
 				if l[2] {
-					w.lvs[vg+"/"+lvName].head, w.lvs[vg+"/"+lvName].half = []byte(luks+w.uuid), true
+					w.lvs[vg+"/"+lvName].head, w.lvs[vg+"/"+lvName].half = []byte(luksMagic+w.uuid), true
 				}
 			} else {
 				w.raw[newDev] = half
@@ -471,7 +471,7 @@ func TestClosedMapping(t *testing.T) {
 	}{
 		"whole":         {func(*lv) {}, true},
 		"half a store":  {func(l *lv) { l.half = true }, false},
-		"the old key":   {func(l *lv) { l.head = []byte(luks + "old") }, false},
+		"the old key":   {func(l *lv) { l.head = []byte(luksMagic + "old") }, false},
 		"not encrypted": {func(l *lv) { l.head = nil }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -481,7 +481,7 @@ func TestClosedMapping(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			vg, lvName := names(r, oldID)
+			vg, lvName := dataVolumeNames(r, oldID)
 			clear(w.open)
 			c.change(w.lvs[vg+"/"+lvName])
 			out, err := Run(t.Context(), w, w, r, now)
@@ -498,13 +498,13 @@ func TestSet(t *testing.T) {
 	w := newWorld("lvm", false, false)
 	r := ask("lvm", false, false)
 	r.Set = []string{oldID, other}
-	vg, mine := names(r, oldID)
+	vg, mine := dataVolumeNames(r, oldID)
 	out, err := Run(t.Context(), w, w, r, now)
 	if err != nil || w.lvs[vg+"/"+mine].size != 50*gib {
 		t.Fatalf("%+v, %v", out.Replaced, err)
 	}
 	// The second OSD's run finds the group of the first.
-	_, theirs := names(r, other)
+	_, theirs := dataVolumeNames(r, other)
 	r.OldUUID = other
 	w.lvs[vg+"/"+mine].tags = tagsOf(7, w.uuid, "block", false)
 	w.slot, w.uuid = "destroyed", ""
