@@ -28,12 +28,12 @@ const (
 // reserved until it is resolved. A disk that is one of the volumes matches only by name.
 func Find(pending []wire.Pending, devices []device.Device, volumes ...wire.PersistentVolume) wire.Outcome {
 	f := finder{all: devices, volumes: volumes, claimed: map[int][]*group{}}
-	f.group(pending)
-	f.disks()
-	f.named()
-	f.slots()
-	f.elsewhere()
-	f.unexplained()
+	f.groupByOldDisk(pending)
+	f.indexWholeDisks()
+	f.matchNamedDisks()
+	f.matchBySlot()
+	f.matchInOtherSlots()
+	f.reserveAddedDisks()
 	return f.outcome()
 }
 
@@ -41,22 +41,25 @@ func Find(pending []wire.Pending, devices []device.Device, volumes ...wire.Persi
 type likeness int
 
 const (
-	unknown likeness = iota
-	same
-	other
+	indistinguishable likeness = iota
+	sameDisk
+	otherDisk
 )
+
+// noDisk is the value of group.disk without a match.
+const noDisk = -1
 
 // group is the OSDs of one old disk.
 type group struct {
 	members []wire.Pending
 	old     wire.Disk
-	// disk is the index of the match, -1 without one.
+	// disk is the index of the matched disk in finder.all, or noDisk.
 	disk     int
 	proof    string
-	extra    []string // warnings
+	warnings []string
 	question string
-	// maybe holds the indexes of candidate disks.
-	maybe []int
+	// candidates holds the indexes of candidate disks.
+	candidates []int
 	// settled groups are left out of later, weaker rules.
 	settled bool
 }
@@ -69,23 +72,26 @@ func (g *group) name() string {
 	return strings.Join(names, ", ")
 }
 
+// ask records a question for the user, and excludes the group from later rules.
 func (g *group) ask(format string, args ...any) {
 	g.question = fmt.Sprintf(format, args...)
 	g.settled = true
 }
 
+// finder holds the state of one Find. It refers to a disk by its index in all.
 type finder struct {
 	all     []device.Device
 	volumes []wire.PersistentVolume
 	groups  []*group
 	// whole holds the indexes of whole, pluggable disks.
-	whole   []int
+	whole []int
+	// claimed maps a disk to the groups that it is assigned to.
 	claimed map[int][]*group
 }
 
-// group brings the OSDs of one disk together, in the order of their ids, so that the
+// groupByOldDisk brings the OSDs of one disk together, in the order of their ids, so that the
 // outcome does not depend on the order of the request.
-func (f *finder) group(pending []wire.Pending) {
+func (f *finder) groupByOldDisk(pending []wire.Pending) {
 	sorted := slices.Clone(pending)
 	slices.SortFunc(sorted, func(a, b wire.Pending) int { return a.OSD - b.OSD })
 	byDisk := map[string]*group{}
@@ -100,48 +106,54 @@ func (f *finder) group(pending []wire.Pending) {
 			key = place
 		}
 		if byDisk[key] == nil {
-			byDisk[key] = &group{old: p.Old, disk: -1}
+			byDisk[key] = &group{old: p.Old, disk: noDisk}
 			f.groups = append(f.groups, byDisk[key])
 		}
 		byDisk[key].members = append(byDisk[key].members, p)
 	}
 }
 
-func (f *finder) disks() {
+func (f *finder) indexWholeDisks() {
 	for i, d := range f.all {
-		if (d.Type == device.Disk || d.Type == device.Loop) && d.HasNode && d.Size > 0 && !device.NotPluggable(d.Name) {
+		isWhole := d.Type == device.Disk || d.Type == device.Loop
+		if isWhole && d.HasNode && d.Size > 0 && !device.NotPluggable(d.Name) {
 			f.whole = append(f.whole, i)
 		}
 	}
 }
 
-// compare reports whether a device is the group's old disk.
-func (g *group) compare(d device.Device) likeness {
+// compareWithOld reports whether a device is the group's old disk.
+func (g *group) compareWithOld(d device.Device) likeness {
 	for _, m := range g.members {
-		if slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return o.UUID == m.UUID && (o.Role == device.RoleBlock) != m.Metadata }) {
-			return same
+		// The old disk held the OSD's DB or WAL if a metadata device is being replaced, and otherwise its data.
+		isReplacedPart := func(o device.OSD) bool {
+			isMetadata := o.Role != device.RoleBlock
+			return o.UUID == m.UUID && isMetadata == m.Metadata
+		}
+		if slices.ContainsFunc(d.OSDs, isReplacedPart) {
+			return sameDisk
 		}
 	}
 	o := g.old
 	switch {
 	case o.WWN != "" && d.WWN != "" && o.WWN != d.WWN:
-		return other
+		return otherDisk
 	case o.Serial != "" && d.Serial != "":
 		if o.Serial == d.Serial {
-			return same
+			return sameDisk
 		}
-		return other
+		return otherDisk
 	case o.WWN != "" && d.WWN != "":
-		return same
+		return sameDisk
 	case o.ByID != "" && slices.Contains(d.Links, o.ByID):
-		return same
+		return sameDisk
 	case o.Size > 0 && o.Size != d.Size:
-		return other
+		return otherDisk
 	case unavailableReason(d) != "":
 		// It holds other data, so it is neither the intact nor the wiped old disk.
-		return other
+		return otherDisk
 	}
-	return unknown
+	return indistinguishable
 }
 
 // keeps reports whether d is a data disk retained by a member of the group.
@@ -163,42 +175,51 @@ func (g *group) keeps(d device.Device) bool {
 	})
 }
 
-// kept reports whether any group retains the device.
-func (f *finder) kept(i int) bool {
+// isKept reports whether any group retains the device.
+func (f *finder) isKept(i int) bool {
 	return slices.ContainsFunc(f.groups, func(g *group) bool { return g.keeps(f.all[i]) })
 }
 
-// gone reports whether the old disk is verified not to be in the node any more.
-func (f *finder) gone(g *group) bool {
-	return !slices.ContainsFunc(f.whole, func(i int) bool { return g.compare(f.all[i]) != other })
+// oldDiskIsGone reports whether the old disk is verified not to be in the node any more.
+func (f *finder) oldDiskIsGone(g *group) bool {
+	return !slices.ContainsFunc(f.whole, func(i int) bool { return g.compareWithOld(f.all[i]) != otherDisk })
 }
 
-// anyOld returns the group whose old disk this is, or nil.
-func (f *finder) anyOld(i int) *group {
+// formerGroupOf returns the group whose old disk this is, or nil.
+func (f *finder) formerGroupOf(i int) *group {
 	for _, g := range f.groups {
-		if g.compare(f.all[i]) == same {
+		if g.compareWithOld(f.all[i]) == sameDisk {
 			return g
 		}
 	}
 	return nil
 }
 
-// fresh reports whether a disk came after the OSD was destroyed.
-func (g *group) fresh(d device.Device) likeness {
-	known := false
+// arrival says when a disk came to the node, relative to the destruction of a group's OSDs.
+type arrival int
+
+const (
+	arrivalUnknown arrival = iota // the node's disks were not recorded
+	arrivedBefore
+	arrivedAfter
+)
+
+// arrivalOf looks d up among the disks that the node had when the group's OSDs were destroyed.
+func (g *group) arrivalOf(d device.Device) arrival {
+	recorded := false
 	for _, m := range g.members {
 		if len(m.Before) == 0 {
 			continue
 		}
-		known = true
+		recorded = true
 		if slices.Contains(m.Before, wire.Identity(d.Serial, d.WWN, d.Path, d.Size)) {
-			return same
+			return arrivedBefore
 		}
 	}
-	if !known {
-		return unknown
+	if !recorded {
+		return arrivalUnknown
 	}
-	return other
+	return arrivedAfter
 }
 
 // unavailableReason returns why a disk cannot be written, or "" if it appears blank. The inventory
@@ -225,33 +246,33 @@ func unavailableReason(d device.Device) string {
 	return ""
 }
 
-// memberType is udev's signature for one path of a multipath device.
-const memberType = "mpath_member"
+// multipathSignature is udev's signature for one path of a multipath device.
+const multipathSignature = "mpath_member"
 
 // noMultipath is the remedy for a multipath disk. multipathd can remove a path at any time, and
 // the multipath device has no serial or slot to verify.
 const noMultipath = "multipath devices are not taken as replacements: " +
 	"leave the disk out of multipath (blacklist in /etc/multipath.conf of this node), or put in one with a single path"
 
-// pathOf returns the multipath device that d is a path of, or "".
-func (f *finder) pathOf(d device.Device) string {
+// multipathOf returns the multipath device that d is a path of, or "".
+func (f *finder) multipathOf(d device.Device) string {
 	for _, o := range f.all {
 		if o.Type == device.Multipath && slices.Contains(d.Children, o.Name) {
 			return o.Path
 		}
 	}
-	if d.FSType == memberType {
+	if d.FSType == multipathSignature {
 		return "a multipath device"
 	}
 	return ""
 }
 
-// multipath describes a device's multipath role for messages.
-func (f *finder) multipath(d device.Device) string {
+// describeMultipath describes a device's multipath role for messages.
+func (f *finder) describeMultipath(d device.Device) string {
 	if d.Type == device.Multipath {
 		return "a multipath device"
 	}
-	return "a path of " + f.pathOf(d)
+	return "a path of " + f.multipathOf(d)
 }
 
 // wipeAdvice returns the remedy for a non-blank disk. It never advises unconditionally wiping an
@@ -271,17 +292,17 @@ func Describe(d device.Device) string {
 	return d.Path + " (no serial)"
 }
 
-// claim assigns a disk to a group. named revokes conflicting claims.
+// claim assigns a disk to a group.
 func (f *finder) claim(g *group, i int, proof string, warnings ...string) {
 	g.disk = i
 	g.proof = proof
-	g.extra = warnings
+	g.warnings = warnings
 	g.settled = true
 	f.claimed[i] = append(f.claimed[i], g)
 }
 
-// named handles the groups whose disk the user has named; no other rule touches them.
-func (f *finder) named() {
+// matchNamedDisks matches the groups whose disk the user has named. No later rule applies to them.
+func (f *finder) matchNamedDisks() {
 	for _, g := range f.groups {
 		refs := map[string]bool{}
 		var ref string
@@ -302,29 +323,34 @@ func (f *finder) named() {
 		switch {
 		case i < 0:
 			g.ask("%s is named, which this node does not have", ref)
-		case f.all[i].Type == device.Multipath || f.pathOf(f.all[i]) != "":
-			g.ask("%s is named, which is %s; %s", ref, f.multipath(f.all[i]), noMultipath)
+		case f.all[i].Type == device.Multipath || f.multipathOf(f.all[i]) != "":
+			g.ask("%s is named, which is %s; %s", ref, f.describeMultipath(f.all[i]), noMultipath)
 		case !slices.Contains(f.whole, i):
 			g.ask("%s is named, which is not a whole disk", ref)
-		case f.kept(i):
+		case f.isKept(i):
 			g.ask("%s is named, which holds the data of an OSD that is rebuilt: it cannot hold databases too", Describe(f.all[i]))
 		case unavailableReason(f.all[i]) != "":
 			g.ask("%s is named, but it %s; %s or name another disk", Describe(f.all[i]), unavailableReason(f.all[i]), wipeAdvice(f.all[i]))
-			g.maybe = []int{i}
-		case g.compare(f.all[i]) == same:
+			g.candidates = []int{i}
+		case g.compareWithOld(f.all[i]) == sameDisk:
 			f.claim(g, i, "named by the user", "it is the disk that the OSD was on before")
 		default:
 			f.claim(g, i, "named by the user")
 		}
 	}
+	f.revokeConflictingClaims()
+}
+
+// revokeConflictingClaims asks the user about each disk that is named for several groups.
+func (f *finder) revokeConflictingClaims() {
 	for i, gs := range f.claimed {
 		if len(gs) < 2 {
 			continue
 		}
 		for _, g := range gs {
-			g.disk = -1
-			g.extra = nil
-			g.maybe = []int{i}
+			g.disk = noDisk
+			g.warnings = nil
+			g.candidates = []int{i}
 			g.ask("%s is named for more than one slot", Describe(f.all[i]))
 		}
 		delete(f.claimed, i)
@@ -333,40 +359,41 @@ func (f *finder) named() {
 
 func place(d device.Device) string { return device.Place(d.Enclosure, d.Bay) }
 
-// slots matches disks in the old disk's slot. The by-path link is usually stable per slot, but
+// matchBySlot matches disks in the old disk's slot. The by-path link is usually stable per slot, but
 // behind some expanders it includes the disk's address. The enclosure bay is the label printed on
 // the chassis.
-func (f *finder) slots() {
+func (f *finder) matchBySlot() {
 	for _, g := range f.groups {
 		if g.settled {
 			continue
 		}
-		there := f.where(func(d device.Device) bool { return g.old.ByPath != "" && slices.Contains(d.Links, g.old.ByPath) })
-		bay := f.where(func(d device.Device) bool { return g.old.Place() != "" && g.old.Place() == place(d) })
+		atPath := f.wholeDisksWhere(func(d device.Device) bool { return g.old.ByPath != "" && slices.Contains(d.Links, g.old.ByPath) })
+		inBay := f.wholeDisksWhere(func(d device.Device) bool { return g.old.Place() != "" && g.old.Place() == place(d) })
 		path := strings.TrimPrefix(g.old.ByPath, "/dev/disk/by-path/")
 		switch {
-		case len(bay) > 1:
-			g.ask("several disks are in its slot (%s): %s; select one with osd.rook.io/replace-with", g.old.Place(), f.list(bay))
-			g.maybe = append(bay, there...)
-		case len(there) == 0 && len(bay) == 0:
-		case len(there) == 0:
-			f.slot(g, bay[0], g.old.Place())
-		case len(bay) == 1 && bay[0] != there[0]:
+		case len(inBay) > 1:
+			g.ask("several disks are in its slot (%s): %s; select one with osd.rook.io/replace-with", g.old.Place(), f.describeDisks(inBay))
+			g.candidates = append(inBay, atPath...)
+		case len(atPath) == 0 && len(inBay) == 0:
+			continue // the slot is empty or unknown
+		case len(atPath) == 0:
+			f.matchDiskInSlot(g, inBay[0], g.old.Place())
+		case len(inBay) == 1 && inBay[0] != atPath[0]:
 			g.ask("its path (%s) now leads to %s, and in its slot (%s) is %s; select one with osd.rook.io/replace-with",
-				path, Describe(f.all[there[0]]), g.old.Place(), Describe(f.all[bay[0]]))
-			g.maybe = append(bay, there...)
-		case len(bay) == 0 && g.old.Place() != "" && place(f.all[there[0]]) != "" && g.compare(f.all[there[0]]) != same:
+				path, Describe(f.all[atPath[0]]), g.old.Place(), Describe(f.all[inBay[0]]))
+			g.candidates = append(inBay, atPath...)
+		case len(inBay) == 0 && g.old.Place() != "" && place(f.all[atPath[0]]) != "" && g.compareWithOld(f.all[atPath[0]]) != sameDisk:
 			g.ask("its path (%s) now leads to %s, which is in the slot %s, and it was in %s; name it with osd.rook.io/replace-with to use it",
-				path, Describe(f.all[there[0]]), place(f.all[there[0]]), g.old.Place())
-			g.maybe = there
+				path, Describe(f.all[atPath[0]]), place(f.all[atPath[0]]), g.old.Place())
+			g.candidates = atPath
 		default:
-			f.slot(g, there[0], path)
+			f.matchDiskInSlot(g, atPath[0], path)
 		}
 	}
 }
 
-// where returns the indexes of the disks that satisfy a predicate.
-func (f *finder) where(is func(device.Device) bool) []int {
+// wholeDisksWhere returns the indexes of the disks that satisfy a predicate.
+func (f *finder) wholeDisksWhere(is func(device.Device) bool) []int {
 	var found []int
 	for _, i := range f.whole {
 		if is(f.all[i]) {
@@ -376,30 +403,32 @@ func (f *finder) where(is func(device.Device) bool) []int {
 	return found
 }
 
-func (f *finder) slot(g *group, i int, where string) {
+// matchDiskInSlot claims disk i, which is in the group's old slot, if it is blank and verifiably not the old disk. Most
+// other cases become a question. where names the slot in messages.
+func (f *finder) matchDiskInSlot(g *group, i int, where string) {
 	d := f.all[i]
 	if len(f.claimed[i]) > 0 {
 		return // named for another slot
 	}
-	if o := f.anyOld(i); o != nil && o != g {
+	if o := f.formerGroupOf(i); o != nil && o != g {
 		g.ask("the disk in its slot is %s, which previously held %s; name it with osd.rook.io/replace-with to use it", Describe(d), o.name())
-		g.maybe = []int{i}
+		g.candidates = []int{i}
 		return
 	}
-	use := unavailableReason(d)
-	switch g.compare(d) {
-	case same:
-		if use == "" {
+	unavailable := unavailableReason(d)
+	switch g.compareWithOld(d) {
+	case sameDisk:
+		if unavailable == "" {
 			g.ask("the disk in its slot is still the old one, %s, wiped; pull it, or name it with osd.rook.io/replace-with to use it again", Describe(d))
-			g.maybe = []int{i}
+			g.candidates = []int{i}
 		}
-	case unknown:
+	case indistinguishable:
 		g.ask("cannot distinguish the disk in its slot, %s, from the old one; name it with osd.rook.io/replace-with if it is another", Describe(d))
-		g.maybe = []int{i}
-	case other:
-		if f.pathOf(d) != "" {
-			g.ask("the disk in its slot is another one, %s, but it is %s; %s", Describe(d), f.multipath(d), noMultipath)
-			g.maybe = []int{i}
+		g.candidates = []int{i}
+	case otherDisk:
+		if f.multipathOf(d) != "" {
+			g.ask("the disk in its slot is another one, %s, but it is %s; %s", Describe(d), f.describeMultipath(d), noMultipath)
+			g.candidates = []int{i}
 			return
 		}
 		if pv := wire.VolumeOn(d, f.volumes); pv != "" {
@@ -407,18 +436,18 @@ func (f *finder) slot(g *group, i int, where string) {
 				"put a blank one into another slot and name it with osd.rook.io/replace-with", Describe(d), pv)
 			return
 		}
-		if use != "" {
+		if unavailable != "" {
 			g.ask("the disk in its slot is another one, %s, but it %s; %s, or put a blank one into another slot and name it with osd.rook.io/replace-with",
-				Describe(d), use, wipeAdvice(d))
-			g.maybe = []int{i}
+				Describe(d), unavailable, wipeAdvice(d))
+			g.candidates = []int{i}
 			return
 		}
-		f.claim(g, i, fmt.Sprintf("it is in the old disk's slot (%s) and is another disk: %s", where, difference(g.old, d)))
+		f.claim(g, i, fmt.Sprintf("it is in the old disk's slot (%s) and is another disk: %s", where, describeDifference(g.old, d)))
 	}
 }
 
-// difference describes how a disk differs from the old one.
-func difference(o wire.Disk, d device.Device) string {
+// describeDifference describes how a disk differs from the old one.
+func describeDifference(o wire.Disk, d device.Device) string {
 	switch {
 	case o.Serial != "" && d.Serial != "" && o.Serial != d.Serial:
 		return fmt.Sprintf("serial %s, not %s", d.Serial, o.Serial)
@@ -428,56 +457,67 @@ func difference(o wire.Disk, d device.Device) string {
 	return fmt.Sprintf("%d bytes, not %d", d.Size, o.Size)
 }
 
-// elsewhere matches disks in other slots with groups whose old disk is gone.
-func (f *finder) elsewhere() {
+// matchInOtherSlots matches disks in other slots with groups whose old disk is gone.
+func (f *finder) matchInOtherSlots() {
 	var open []*group
 	for _, g := range f.groups {
-		if !g.settled && f.gone(g) {
+		if !g.settled && f.oldDiskIsGone(g) {
 			open = append(open, g)
 		}
 	}
 	if len(open) == 0 {
 		return
 	}
-	candidates := f.arrivals(open)
+	candidates := f.addedDisks(open)
 	if len(candidates) == 0 {
 		return
 	}
-	sure := len(candidates) <= len(open)
-	for _, i := range candidates {
-		d := f.all[i]
-		if unavailableReason(d) != "" || (d.Serial == "" && d.WWN == "") {
-			sure = false
-		}
-		for _, g := range open {
-			sure = sure && g.fresh(d) == other
-		}
-	}
-	if sure {
-		open, candidates = f.pair(open, candidates)
+	if f.mayPair(open, candidates) {
+		open, candidates = f.pairByClassAndSize(open, candidates)
 	}
 	for _, g := range open {
 		if len(candidates) > 0 {
-			g.maybe = candidates
-			g.ask("its old disk is gone, and it is not certain which disk replaces it: %s; name it with osd.rook.io/replace-with", f.list(candidates))
+			g.candidates = candidates
+			g.ask("its old disk is gone, and it is not certain which disk replaces it: %s; name it with osd.rook.io/replace-with", f.describeDisks(candidates))
 		}
 	}
 }
 
-// arrivals returns the disks that may have been added for one of the groups.
-func (f *finder) arrivals(groups []*group) []int {
+// mayPair reports whether the candidates can be matched without asking the user: there are no more of them
+// than groups, and each is blank, has a serial or WWN, and arrived after all the OSDs were destroyed.
+func (f *finder) mayPair(groups []*group, candidates []int) bool {
+	if len(candidates) > len(groups) {
+		return false
+	}
+	for _, i := range candidates {
+		d := f.all[i]
+		anonymous := d.Serial == "" && d.WWN == ""
+		if anonymous || unavailableReason(d) != "" {
+			return false
+		}
+		if slices.ContainsFunc(groups, func(g *group) bool { return g.arrivalOf(d) != arrivedAfter }) {
+			return false
+		}
+	}
+	return true
+}
+
+// addedDisks returns the disks that may have been added for one of the groups.
+func (f *finder) addedDisks(groups []*group) []int {
 	var found []int
 	for _, i := range f.whole {
 		d := f.all[i]
-		spokenFor := f.kept(i) || len(f.claimed[i]) > 0 || f.anyOld(i) != nil || f.asked(i)
+		spokenFor := f.isKept(i) || len(f.claimed[i]) > 0 || f.formerGroupOf(i) != nil || f.isCandidate(i)
 		if spokenFor || wire.VolumeOn(d, f.volumes) != "" {
 			continue
 		}
 		for _, g := range groups {
-			fresh := g.fresh(d)
+			arrived := g.arrivalOf(d)
+			isNew := arrived == arrivedAfter && len(d.OSDs) == 0
 			// Without a record of the earlier disks, assume that a disk in use was already
 			// present.
-			if (fresh == other && len(d.OSDs) == 0) || (fresh == unknown && unavailableReason(d) == "") {
+			mayBeNew := arrived == arrivalUnknown && unavailableReason(d) == ""
+			if isNew || mayBeNew {
 				found = append(found, i)
 				break
 			}
@@ -486,46 +526,49 @@ func (f *finder) arrivals(groups []*group) []int {
 	return found
 }
 
-// asked reports whether the disk is a candidate in an open question.
-func (f *finder) asked(i int) bool {
-	return slices.ContainsFunc(f.groups, func(g *group) bool { return g.question != "" && slices.Contains(g.maybe, i) })
+// isCandidate reports whether the disk is a candidate in an open question.
+func (f *finder) isCandidate(i int) bool {
+	return slices.ContainsFunc(f.groups, func(g *group) bool { return g.question != "" && slices.Contains(g.candidates, i) })
 }
 
-func (f *finder) list(disks []int) string {
+func (f *finder) describeDisks(disks []int) string {
 	var names []string
 	for _, i := range disks {
 		n := Describe(f.all[i])
-		if use := unavailableReason(f.all[i]); use != "" {
-			n += ", which " + use
+		if unavailable := unavailableReason(f.all[i]); unavailable != "" {
+			n += ", which " + unavailable
 		}
 		names = append(names, n)
 	}
 	return strings.Join(names, "; ")
 }
 
-// pair matches groups and disks that are each other's only choice: by class and size,
+// pairByClassAndSize matches groups and disks that are each other's only choice: by class and size,
 // then by class, then because nothing else is left. What remains is returned.
-func (f *finder) pair(groups []*group, disks []int) ([]*group, []int) {
+func (f *finder) pairByClassAndSize(groups []*group, disks []int) ([]*group, []int) {
 	class := func(g *group, i int) bool { return g.old.Rotational == f.all[i].Rotational }
-	size := func(g *group, i int) bool { return near(g.old.Size, f.all[i].Size) }
+	size := func(g *group, i int) bool { return sameNominalSize(g.old.Size, f.all[i].Size) }
 	for _, stage := range []func(*group, int) bool{
 		func(g *group, i int) bool { return class(g, i) && size(g, i) },
 		class,
 		func(*group, int) bool { return len(groups) == 1 && len(disks) == 1 },
 	} {
-		groups, disks = f.stage(groups, disks, stage)
+		groups, disks = f.pairUnambiguous(groups, disks, stage)
 	}
 	return groups, disks
 }
 
-// stage matches until no group and disk are each other's only choice any more.
-func (f *finder) stage(groups []*group, disks []int, fits func(*group, int) bool) ([]*group, []int) {
+// pairUnambiguous matches until no group and disk are each other's only choice any more.
+func (f *finder) pairUnambiguous(groups []*group, disks []int, fits func(*group, int) bool) ([]*group, []int) {
 	for again := true; again; {
 		again = false
 		for gi, g := range groups {
-			mine := only(len(disks), func(k int) bool { return fits(g, disks[k]) })
-			if mine < 0 || only(len(groups), func(k int) bool { return fits(groups[k], disks[mine]) }) != gi {
-				continue
+			mine := onlyIndex(len(disks), func(k int) bool { return fits(g, disks[k]) })
+			if mine < 0 {
+				continue // no disk fits the group, or several do
+			}
+			if onlyIndex(len(groups), func(k int) bool { return fits(groups[k], disks[mine]) }) != gi {
+				continue // the disk also fits another group
 			}
 			d := f.all[disks[mine]]
 			f.claim(g, disks[mine], fmt.Sprintf("the old disk (serial %s) is gone, and this one (serial %s) came after the OSD was destroyed", g.old.Serial, d.Serial))
@@ -538,8 +581,8 @@ func (f *finder) stage(groups []*group, disks []int, fits func(*group, int) bool
 	return groups, disks
 }
 
-// only returns the single index below n that satisfies fits, or -1 if there are none or several.
-func only(n int, fits func(int) bool) int {
+// onlyIndex returns the single index below n that satisfies fits, or -1 if there are none or several.
+func onlyIndex(n int, fits func(int) bool) int {
 	found := -1
 	for i := range n {
 		if !fits(i) {
@@ -553,33 +596,34 @@ func only(n int, fits func(int) bool) int {
 	return found
 }
 
-func near(a, b uint64) bool {
+func sameNominalSize(a, b uint64) bool {
 	lo := min(a, b)
 	hi := max(a, b)
 	return hi-lo <= hi/100*sizePercent
 }
 
-// unexplained reserves disks added while the old disk is still attached, since the new disk may be
+// reserveAddedDisks reserves disks added while the old disk is still attached, since the new disk may be
 // inserted first.
-func (f *finder) unexplained() {
+func (f *finder) reserveAddedDisks() {
 	for _, g := range f.groups {
 		if g.settled {
 			continue
 		}
 		var came []int
-		for _, i := range f.arrivals([]*group{g}) {
+		for _, i := range f.addedDisks([]*group{g}) {
 			if unavailableReason(f.all[i]) == "" {
 				came = append(came, i)
 			}
 		}
 		if len(came) > 0 {
-			g.maybe = came
+			g.candidates = came
 			g.question = fmt.Sprintf("there are blank disks that may be meant for it, and the old one has not been proven gone: %s; "+
-				"pull the old disk, or name the new one with osd.rook.io/replace-with", f.list(came))
+				"pull the old disk, or name the new one with osd.rook.io/replace-with", f.describeDisks(came))
 		}
 	}
 }
 
+// outcome collects the matches and questions, and reserves every disk that is involved in a replacement.
 func (f *finder) outcome() wire.Outcome {
 	out := wire.Outcome{Matches: map[int]wire.Match{}, Reserved: map[string]string{}, Questions: map[int]string{}}
 	reserve := func(i int, g *group) {
@@ -592,11 +636,11 @@ func (f *finder) outcome() wire.Outcome {
 	for _, g := range f.groups {
 		for _, i := range f.whole {
 			// A volume may have taken the name by which the spec selected the old disk.
-			if g.compare(f.all[i]) == same || g.keeps(f.all[i]) || wire.VolumeOn(f.all[i], f.volumes) != "" {
+			if g.compareWithOld(f.all[i]) == sameDisk || g.keeps(f.all[i]) || wire.VolumeOn(f.all[i], f.volumes) != "" {
 				reserve(i, g)
 			}
 		}
-		for _, i := range g.maybe {
+		for _, i := range g.candidates {
 			reserve(i, g)
 		}
 		for _, m := range g.members {
@@ -604,21 +648,21 @@ func (f *finder) outcome() wire.Outcome {
 				out.Questions[m.OSD] = g.question
 			}
 		}
-		if g.disk < 0 {
+		if g.disk == noDisk {
 			continue
 		}
 		reserve(g.disk, g)
 		for _, m := range g.members {
-			out.Matches[m.OSD] = f.match(m, g)
+			out.Matches[m.OSD] = f.matchFor(m, g)
 		}
 	}
 	return out
 }
 
-func (f *finder) match(p wire.Pending, g *group) wire.Match {
+func (f *finder) matchFor(p wire.Pending, g *group) wire.Match {
 	d := f.all[g.disk]
-	m := wire.Match{OSD: p.OSD, Device: Stable(d, f.all), Serial: d.Serial, Size: d.Size, Proof: g.proof, Warnings: slices.Clone(g.extra)}
-	if o := g.old; o.Size > 0 && !near(o.Size, d.Size) {
+	m := wire.Match{OSD: p.OSD, Device: Stable(d, f.all), Serial: d.Serial, Size: d.Size, Proof: g.proof, Warnings: slices.Clone(g.warnings)}
+	if o := g.old; o.Size > 0 && !sameNominalSize(o.Size, d.Size) {
 		word := "larger"
 		if d.Size < o.Size {
 			word = "smaller"
@@ -627,7 +671,8 @@ func (f *finder) match(p wire.Pending, g *group) wire.Match {
 	}
 	// Rotational is valid if the old disk's identity or size was recorded. The size may be unknown
 	// for a disk shared by several OSDs.
-	if o := g.old; (o.Size > 0 || o.Serial != "" || o.WWN != "") && o.Rotational != d.Rotational {
+	rotationalKnown := g.old.Size > 0 || g.old.Serial != "" || g.old.WWN != ""
+	if rotationalKnown && g.old.Rotational != d.Rotational {
 		kind := map[bool]string{true: "rotating", false: "solid-state"}
 		m.Warnings = append(m.Warnings, fmt.Sprintf("it is a %s disk, and the old one was %s", kind[d.Rotational], kind[g.old.Rotational]))
 	}

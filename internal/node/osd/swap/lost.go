@@ -38,15 +38,15 @@ func VerifyLost(ctx context.Context, node LostProbe, of wire.Pending) error {
 		case err == nil:
 			return fmt.Errorf("%s can be read, and is, or may be, the metadata device or a part of it: its data is not lost; "+
 				"find out why its OSDs are down, or pull it to abandon the data", Describe(d))
-		case !broken(err):
+		case !isDeviceFailure(err):
 			return fmt.Errorf("whether %s is lost is not known; pull it to abandon its data: %w", Describe(d), err)
 		}
 	}
 	return nil
 }
 
-// broken reports whether err indicates a device failure.
-func broken(err error) bool {
+// isDeviceFailure reports whether err indicates a device failure.
+func isDeviceFailure(err error) bool {
 	return slices.ContainsFunc([]syscall.Errno{
 		syscall.EIO, syscall.ENXIO, syscall.ENODEV, syscall.ENODATA, syscall.EREMOTEIO, syscall.ENOLINK, syscall.EILSEQ, syscall.ETIMEDOUT, syscall.ENOMEDIUM,
 	}, func(e syscall.Errno) bool { return errors.Is(err, e) })

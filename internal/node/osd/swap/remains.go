@@ -14,8 +14,8 @@ func Remains(of wire.Pending, devices []device.Device) []device.Device {
 	g := group{members: []wire.Pending{of}, old: of.Old}
 	remains := map[string]bool{}
 	for _, d := range devices {
-		if holds(d) && (g.compare(d) != other || g.part(d, devices)) {
-			below(d, devices, remains)
+		if canBackLVs(d) && (g.compareWithOld(d) != otherDisk || g.mayBeMember(d, devices)) {
+			addWithParents(d, devices, remains)
 		}
 	}
 	var out []device.Device
@@ -27,31 +27,32 @@ func Remains(of wire.Pending, devices []device.Device) []device.Device {
 	return out
 }
 
-// holds reports whether a device can back LVs. LVs and dm-crypt mappings are identified through
+// canBackLVs reports whether a device can back LVs. LVs and dm-crypt mappings are identified through
 // their parent.
-func holds(d device.Device) bool {
+func canBackLVs(d device.Device) bool {
 	return d.Size > 0 && d.Type != device.ROM && d.Type != device.LVM && d.Type != device.Crypt &&
 		!d.Network && !device.NeverOpen(d.Name) && !device.Numbered(d.Name, "ram", "sr", "fd")
 }
 
-// part reports whether d may be a member of an old device that had no serial: an unassembled RAID
+// mayBeMember reports whether d may be a member of an old device that had no serial: an unassembled RAID
 // member, or a path while multipathd is stopped.
-func (g *group) part(d device.Device, all []device.Device) bool {
-	if g.old.Serial != "" || g.old.WWN != "" || (d.FSType != memberType && !strings.HasSuffix(d.FSType, "_raid_member")) {
+func (g *group) mayBeMember(d device.Device, all []device.Device) bool {
+	hasMemberSignature := d.FSType == multipathSignature || strings.HasSuffix(d.FSType, "_raid_member")
+	if g.old.Serial != "" || g.old.WWN != "" || !hasMemberSignature {
 		return false
 	}
 	return !slices.ContainsFunc(all, func(o device.Device) bool { return o.Size > 0 && slices.Contains(d.Children, o.Name) })
 }
 
-// below adds a device and its underlying devices to into.
-func below(d device.Device, all []device.Device, into map[string]bool) {
-	if into[d.Name] || !holds(d) {
+// addWithParents adds a device and its underlying devices to into.
+func addWithParents(d device.Device, all []device.Device, into map[string]bool) {
+	if into[d.Name] || !canBackLVs(d) {
 		return
 	}
 	into[d.Name] = true
 	for _, o := range all {
 		if slices.Contains(d.Parents, o.Name) {
-			below(o, all, into)
+			addWithParents(o, all, into)
 		}
 	}
 }
