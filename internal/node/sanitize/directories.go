@@ -32,25 +32,25 @@ func (h Host) cleanDirectories(ctx context.Context, req task.Request) []task.Ite
 		return []task.Item{{What: "directory", Where: req.DataDir, Outcome: task.Failed, Message: err.Error()}}
 	}
 	defer func() { _ = root.Close() }()
-	free, err := lockDataDir(ctx, root)
+	unlock, err := lockDataDir(ctx, root)
 	if err != nil {
 		return []task.Item{{What: "directory", Where: req.DataDir, Outcome: task.Failed, Message: err.Error()}}
 	}
-	defer free()
+	defer unlock()
 	entries, err := fs.ReadDir(root.FS(), ".")
 	if err != nil {
 		return []task.Item{{What: "directory", Where: req.DataDir, Outcome: task.Failed, Message: err.Error()}}
 	}
-	there := map[string]bool{}
+	hasStore := map[string]bool{}
 	var items []task.Item
 	for _, e := range entries {
 		if id, ok := strings.CutPrefix(e.Name(), "mon-"); ok && id != "" && e.IsDir() {
-			there[id] = true
+			hasStore[id] = true
 			items = append(items, h.cleanMon(ctx, root, req, id))
 		}
 	}
 	for _, id := range req.Mons {
-		if !there[id] {
+		if !hasStore[id] {
 			items = append(items, task.Item{What: "mon." + id, Outcome: task.Absent, Message: "it has no store on this host"})
 		}
 	}
@@ -61,10 +61,10 @@ func (h Host) cleanDirectories(ctx context.Context, req task.Request) []task.Ite
 // lockTimeout limits the wait for another cleanup's lock, which is normally held for seconds.
 const lockTimeout = 2 * time.Minute
 
-// lockDataDir locks the dataDir until free is called. It excludes a replaced Job's pod that is
+// lockDataDir locks the dataDir until unlock is called. It excludes a replaced Job's pod that is
 // still running, and Jobs of other clusters with the same dataDir. They share the scratch
 // directory and could otherwise inspect each other's copy.
-func lockDataDir(ctx context.Context, root *os.Root) (free func(), err error) {
+func lockDataDir(ctx context.Context, root *os.Root) (unlock func(), err error) {
 	f, err := root.Open(".")
 	if err != nil {
 		return nil, err
@@ -81,19 +81,20 @@ func lockDataDir(ctx context.Context, root *os.Root) (free func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
+// awaitLock waits for the lock on f and returns the function that releases it.
 func awaitLock(ctx context.Context, f *os.File) (func(), error) {
-	free := func() { _ = f.Close() }
+	unlock := func() { _ = f.Close() }
 	_, err := inspect.WithTimeout(ctx, "waiting for another cleanup on this host", lockTimeout, func() (struct{}, error) {
 		err := flock(f, unix.LOCK_EX)
 		if err != nil {
-			free()
+			unlock()
 		}
 		return struct{}{}, err
-	}, func(struct{}) { free() })
+	}, func(struct{}) { unlock() })
 	if err != nil {
 		return nil, err
 	}
-	return free, nil
+	return unlock, nil
 }
 
 func flock(f *os.File, how int) error {
@@ -108,10 +109,10 @@ func flock(f *os.File, how int) error {
 func (h Host) cleanMon(ctx context.Context, root *os.Root, req task.Request, id string) task.Item {
 	dir := "mon-" + id
 	item := task.Item{What: "mon." + id, Where: path.Join(req.DataDir, dir), Outcome: task.Failed}
-	fsid, err := h.fsidOf(ctx, root, id)
+	fsid, err := h.readStoreFSID(ctx, root, id)
 	switch {
 	case errors.Is(err, errEmpty):
-		return removeMonDir(root, dir, item) // it has no owner, and nothing to lose
+		return removeMonDir(root, dir, item) // an empty directory has no owner and no data
 	case err != nil:
 		item.Message = "remove the directory by hand if it is not needed; verifying the store's owner: " + err.Error()
 		return item
@@ -125,7 +126,7 @@ func (h Host) cleanMon(ctx context.Context, root *os.Root, req task.Request, id 
 
 // removeMonDir removes dir and returns item with the outcome.
 func removeMonDir(root *os.Root, dir string, item task.Item) task.Item {
-	if err := remove(root, dir); err != nil {
+	if err := removeTree(root, dir); err != nil {
 		item.Outcome = task.Failed
 		item.Message = err.Error()
 		return item
@@ -137,16 +138,16 @@ func removeMonDir(root *os.Root, dir string, item task.Item) task.Item {
 // errEmpty means that a directory holds no file at all, so nothing can be lost.
 var errEmpty = errors.New("it is empty")
 
-// uuid matches a UUID. Regexps are compiled on use to keep probe startup fast.
-const uuid = `[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`
+// uuidPattern matches a UUID. Regexps are compiled on use to keep probe startup fast.
+const uuidPattern = `[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`
 
-// fsidOf extracts the fsid from a store's monmap with Ceph's tools. Nothing else is reliable: keys
+// readStoreFSID extracts the fsid from a store's monmap with Ceph's tools. Nothing else is reliable: keys
 // are rotated and other clusters reuse mon ids.
-func (h Host) fsidOf(ctx context.Context, root *os.Root, id string) (string, error) {
+func (h Host) readStoreFSID(ctx context.Context, root *os.Root, id string) (string, error) {
 	data := path.Join("mon-"+id, "data")
 	_, err := root.Stat(path.Join(data, "store.db"))
 	if errors.Is(err, fs.ErrNotExist) {
-		empty, err := noFiles(root, "mon-"+id)
+		empty, err := hasNoFiles(root, "mon-"+id)
 		if err != nil {
 			return "", err
 		}
@@ -161,11 +162,11 @@ func (h Host) fsidOf(ctx context.Context, root *os.Root, id string) (string, err
 	if err := checkUnlocked(root, path.Join(data, "store.db/LOCK")); err != nil {
 		return "", err
 	}
-	copied, err := snapshot(root, data)
+	copied, err := copyMonStore(root, data)
 	if err != nil {
 		return "", fmt.Errorf("copying it for inspection: %w", err)
 	}
-	defer func() { _ = root.RemoveAll(scratch) }()
+	defer func() { _ = root.RemoveAll(scratchDir) }()
 	dir := filepath.Join(h.Root, copied)
 	file := filepath.Join(dir, "monmap")
 	if _, err := h.Run.Run(ctx, "ceph-mon", "--id="+id, "--mon-data="+dir, "--extract-monmap="+file,
@@ -177,24 +178,24 @@ func (h Host) fsidOf(ctx context.Context, root *os.Root, id string) (string, err
 	if err != nil {
 		return "", err
 	}
-	found := regexp.MustCompile(`(?m)^fsid (` + uuid + `)$`).FindSubmatch(out)
+	found := regexp.MustCompile(`(?m)^fsid (` + uuidPattern + `)$`).FindSubmatch(out)
 	if found == nil {
 		return "", errors.New("its monmap names no fsid")
 	}
 	return string(found[1]), nil
 }
 
-// scratch holds the copy of a store under inspection. It is on the stores' file system.
-const scratch = ".castellan-cleanup"
+// scratchDir holds the copy of a store under inspection. It is on the stores' file system.
+const scratchDir = ".castellan-cleanup"
 
-// snapshot copies a mon's data, because ceph-mon writes to any store it opens and this one may be
+// copyMonStore copies a mon's data, because ceph-mon writes to any store it opens and this one may be
 // another cluster's. RocksDB tables are immutable and are hard-linked; the remaining files are
 // small.
-func snapshot(root *os.Root, data string) (dir string, err error) {
-	if err := root.RemoveAll(scratch); err != nil {
+func copyMonStore(root *os.Root, data string) (dir string, err error) {
+	if err := root.RemoveAll(scratchDir); err != nil {
 		return "", err
 	}
-	dir = path.Join(scratch, "data")
+	dir = path.Join(scratchDir, "data")
 	err = fs.WalkDir(root.FS(), data, func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -214,19 +215,22 @@ func snapshot(root *os.Root, data string) (dir string, err error) {
 			if err == nil {
 				return nil
 			}
-			err = copyFile(root, p, to) // on a file system of its own
+			err = copyFile(root, p, to) // the store may be on another file system
 		default:
 			err = copyFile(root, p, to)
 		}
-		if sys, ok := info.Sys().(*syscall.Stat_t); ok && err == nil {
-			err = root.Chown(to, int(sys.Uid), int(sys.Gid)) // ceph-mon becomes the owner
+		if err != nil {
+			return err
 		}
-		return err
+		if sys, ok := info.Sys().(*syscall.Stat_t); ok {
+			return root.Chown(to, int(sys.Uid), int(sys.Gid)) // ceph-mon runs as the owner of the store
+		}
+		return nil
 	})
-	if err == nil {
-		err = root.Chmod(scratch, 0o711) // the owner has to get through
+	if err != nil {
+		return dir, err
 	}
-	return dir, err
+	return dir, root.Chmod(scratchDir, 0o711) // lets ceph-mon reach the copy after it drops root
 }
 
 func copyFile(root *os.Root, from, to string) error {
@@ -265,8 +269,8 @@ func checkUnlocked(root *os.Root, name string) error {
 	return nil
 }
 
-// noFiles reports whether a tree contains only directories.
-func noFiles(root *os.Root, dir string) (bool, error) {
+// hasNoFiles reports whether a tree contains only directories.
+func hasNoFiles(root *os.Root, dir string) (bool, error) {
 	empty := true
 	err := fs.WalkDir(root.FS(), dir, func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
@@ -278,9 +282,8 @@ func noFiles(root *os.Root, dir string) (bool, error) {
 	return empty, err
 }
 
-// remove removes a directory with all that is in it. One that is a mount point
-// itself stays, empty.
-func remove(root *os.Root, dir string) error {
+// removeTree removes a directory tree. If dir is a mount point, emptying it counts as success.
+func removeTree(root *os.Root, dir string) error {
 	err := root.RemoveAll(dir)
 	if !errors.Is(err, syscall.EBUSY) {
 		return err
@@ -307,13 +310,13 @@ func cleanNamespaceDir(root *os.Root, req task.Request) []task.Item {
 		return []task.Item{item}
 	}
 	var items []task.Item
-	osdDir := regexp.MustCompile(`^(` + uuid + `)_[0-9a-f-]{36}$`) // <fsid>_<uuid>
+	osdDir := regexp.MustCompile(`^(` + uuidPattern + `)_[0-9a-f-]{36}$`) // <fsid>_<uuid>
 	for _, e := range entries {
 		if m := osdDir.FindStringSubmatch(e.Name()); m != nil && m[1] != req.FSID {
 			items = append(items, task.Item{What: "directory", Where: path.Join(where, e.Name()), Outcome: task.Left, Message: "it belongs to cluster " + m[1]})
 			continue
 		}
-		if err := remove(root, path.Join(req.Namespace, e.Name())); err != nil {
+		if err := removeTree(root, path.Join(req.Namespace, e.Name())); err != nil {
 			item.Outcome = task.Failed
 			item.Message = err.Error()
 		}
@@ -342,7 +345,7 @@ func cleanSockets(root *os.Root, host string, req task.Request) []task.Item {
 			kept++
 			continue
 		}
-		err = errors.Join(err, remove(root, path.Join(dir, e.Name())))
+		err = errors.Join(err, removeTree(root, path.Join(dir, e.Name())))
 	}
 	if err == nil && kept == 0 {
 		err = root.Remove(dir)

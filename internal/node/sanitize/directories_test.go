@@ -109,7 +109,7 @@ func TestSnapshotLinksTablesAndKeepsOwners(t *testing.T) {
 	root, err := os.OpenRoot(h.mkdir("."))
 	h.must(err)
 	defer func() { _ = root.Close() }()
-	dir, err := snapshot(root, "mon-a/data")
+	dir, err := copyMonStore(root, "mon-a/data")
 	h.must(err)
 	stat := func(p string) *syscall.Stat_t {
 		info, err := root.Stat(filepath.Join(dir, p))

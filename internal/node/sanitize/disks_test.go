@@ -136,7 +136,8 @@ func TestRoundsOnAVolume(t *testing.T) {
 		req.Method, req.Source, req.Iterations = c.method, c.source, c.iterations
 		m, err := methodOf(req)
 		h.must(err)
-		if item := h.host().overwrite(ctx, req, part{Found: *h.volume("lv", osd1, ours, device.RoleBlock)}, m); item.Outcome != task.Cleaned || ctx.n != c.chunks {
+		item := h.host().overwritePart(ctx, req, part{Found: *h.volume("lv", osd1, ours, device.RoleBlock)}, m)
+		if item.Outcome != task.Cleaned || ctx.n != c.chunks {
 			t.Errorf("%s: %v after %d chunks, want %d", name, item, ctx.n, c.chunks)
 		}
 	}

@@ -19,7 +19,7 @@ func (h Host) Foreign(ctx context.Context, observed inspect.Result, fsid string,
 	req := task.Request{FSID: fsid}
 	parts := slices.DeleteFunc(findParts(observed, req), func(p part) bool { return osds[p.UUID] != fsid })
 	var errs []error
-	for _, i := range h.wipe(ctx, req, parts, method{iterations: 1}) {
+	for _, i := range h.wipeParts(ctx, req, parts, zeroOnce) {
 		if i.Outcome == task.Failed {
 			errs = append(errs, fmt.Errorf("%s: %s", i.Where, i.Message))
 		}
@@ -34,7 +34,7 @@ func (h Host) checkNotRunning(observed inspect.Result, fsid string) error {
 		if f.FSID != fsid || f.Encrypted {
 			continue
 		}
-		d, err := open(h.volumePath(part{Found: f}))
+		d, err := openExclusive(h.volumePath(part{Found: f}))
 		if err == nil {
 			err = d.f.Close()
 		}

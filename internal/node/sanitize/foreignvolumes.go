@@ -15,9 +15,10 @@ import (
 
 // ForeignVolume is a block volume of the pod that holds a part of another cluster's OSD.
 type ForeignVolume struct {
-	// Volume has the role, and if it is encrypted the PVC, that it had in that cluster.
+	// Volume.Role is the role that the volume had in the other cluster. For an encrypted volume, Volume.PVC is the
+	// name that its PVC had there.
 	pvc.Volume
-	// UUID is "" if the volume is encrypted.
+	// FSID identifies the other cluster, and UUID its OSD. UUID is "" if the volume is encrypted.
 	FSID, UUID string
 }
 
@@ -72,11 +73,11 @@ func (h Host) ownerOf(v pvc.Volume) (ForeignVolume, error) {
 	if header == nil {
 		return ForeignVolume{Volume: v}, err
 	}
-	claim, ofOSD := strings.CutPrefix(header.Label, "pvc_name=")
+	pvcName, ofOSD := strings.CutPrefix(header.Label, "pvc_name=")
 	if !ofOSD {
 		return ForeignVolume{Volume: v}, nil
 	}
-	v.PVC = claim // it names the mapping that may still be open
+	v.PVC = pvcName // a mapping that is still open is named after the former PVC
 	return ForeignVolume{Volume: v, FSID: header.FSID}, nil
 }
 
@@ -91,7 +92,7 @@ func (h Host) WipeForeignVolumes(ctx context.Context, observed inspect.Result, v
 	for _, v := range volumes {
 		h.Volumes = []pvc.Volume{v.Volume}
 		req := task.Request{FSID: v.FSID, OSDs: []task.OSD{{UUID: v.UUID}}}
-		if item := h.cleanVolumes(ctx, req, method{iterations: 1})[0]; item.Outcome == task.Failed {
+		if item := h.cleanVolumes(ctx, req, zeroOnce)[0]; item.Outcome == task.Failed {
 			return fmt.Errorf("wiping %s: %s", v.Path, item.Message)
 		}
 	}

@@ -27,9 +27,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 
-// parallel is how many disks are overwritten at once: enough to keep a host's
-// disks busy, few enough to leave its memory and bus to others.
-const parallel = 8
+// maxParallel is how many disks are overwritten at once. The limit leaves memory and I/O bandwidth for other
+// workloads.
+const maxParallel = 8
 
 // Scanner lists the disks. inspect.Node implements it.
 type Scanner interface {
@@ -76,7 +76,7 @@ func (h Host) Clean(ctx context.Context, req task.Request) (task.Report, error) 
 // part is a device or volume that holds a part of an OSD of the cluster.
 type part struct {
 	device.Found
-	// problem explains why it cannot be cleaned, "" for nothing.
+	// problem explains why the part cannot be cleaned. It is "" if it can.
 	problem string
 }
 
@@ -98,27 +98,27 @@ func (h Host) cleanDisks(ctx context.Context, req task.Request, m method) []task
 		return []task.Item{{What: "disks", Outcome: task.Failed, Message: err.Error()}}
 	}
 	parts := findParts(observed, req)
-	return append(h.wipe(ctx, req, parts, m), reportMissing(observed, req, parts)...)
+	return append(h.wipeParts(ctx, req, parts, m), reportMissing(observed, req, parts)...)
 }
 
-// wipe overwrites the parts, removes their volumes and returns one item for each.
-func (h Host) wipe(ctx context.Context, req task.Request, parts []part, m method) []task.Item {
+// wipeParts overwrites the parts, removes their volumes and returns one item for each.
+func (h Host) wipeParts(ctx context.Context, req task.Request, parts []part, m method) []task.Item {
 	items := make([]task.Item, len(parts))
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, parallel)
+	slots := make(chan struct{}, maxParallel)
 	for i, p := range parts {
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			items[i] = h.overwrite(ctx, req, p, m)
+			items[i] = h.overwritePart(ctx, req, p, m)
 		})
 	}
 	wg.Wait()
-	return h.zap(ctx, req, parts, items)
+	return h.zapLVs(ctx, req, parts, items)
 }
 
-// findParts finds the parts of the cluster's OSDs. A label of a database names no
-// cluster, but it has the uuid of its OSD.
+// findParts returns the devices and volumes of the cluster's OSDs. The label of a DB or WAL has no fsid, so it
+// is matched by its OSD's uuid.
 func findParts(observed inspect.Result, req task.Request) []part {
 	ours := map[string]int{}
 	onLVM := map[string]bool{}
@@ -144,7 +144,7 @@ func findParts(observed inspect.Result, req task.Request) []part {
 		case f.FSID == "" && !rawMetadata:
 			continue // of unknown owner: only the label of a database or WAL names no cluster
 		case raw && onLVM[f.UUID]:
-			continue // the inside of an encrypted volume; the volume stands for it
+			continue // the open mapping of an encrypted LV; the LV itself is wiped
 		}
 		if f.ID < 0 {
 			f.ID = id
@@ -189,8 +189,8 @@ func reportMissing(observed inspect.Result, req task.Request, parts []part) []ta
 	return items
 }
 
-// overwrite wipes one part. For an LV it wipes only what ceph-volume does not.
-func (h Host) overwrite(ctx context.Context, req task.Request, p part, m method) task.Item {
+// overwritePart wipes one part. For an LV it wipes only what ceph-volume does not.
+func (h Host) overwritePart(ctx context.Context, req task.Request, p part, m method) task.Item {
 	if p.problem != "" {
 		return p.item(task.Failed, "%s", p.problem)
 	}
@@ -208,14 +208,14 @@ func (h Host) overwrite(ctx context.Context, req task.Request, p part, m method)
 
 // overwriteDisk opens the disk exclusively, rechecks its owner and wipes it.
 func (h Host) overwriteDisk(ctx context.Context, req task.Request, p part, m method) error {
-	d, err := open(h.Dev + p.Path)
+	d, err := openExclusive(h.Dev + p.Path)
 	if err != nil {
 		return err
 	}
-	err = verifyLabel(d, req, p)
-	if err == nil {
-		err = d.wipe(ctx, p.UUID, m)
+	if err := verifyLabel(d, req, p); err != nil {
+		return errors.Join(err, d.f.Close())
 	}
+	err = d.wipe(ctx, p.UUID, m)
 	return errors.Join(err, d.f.Close())
 }
 
@@ -241,10 +241,10 @@ func (h Host) overwriteVolume(ctx context.Context, req task.Request, p part, m m
 			return err
 		}
 	}
-	if err := h.activate(ctx, req, p); err != nil {
+	if err := h.activateLV(ctx, req, p); err != nil {
 		return err
 	}
-	d, err := open(h.volumePath(p))
+	d, err := openExclusive(h.volumePath(p))
 	if err != nil {
 		return err
 	}
@@ -259,13 +259,13 @@ func (h Host) overwriteVolume(ctx context.Context, req task.Request, p part, m m
 	if m.complete || m.random || m.iterations > 1 {
 		err = d.wipe(ctx, labelUUID, m)
 	} else if labelUUID != "" {
-		err = d.wipeCopies(ctx, labelUUID, min(int64(edge), d.size), d.size)
+		err = d.wipeLabelCopies(ctx, labelUUID, min(int64(edgeSize), d.size), d.size)
 	}
 	return errors.Join(err, d.f.Close())
 }
 
-// activate activates a verified volume. A host without LVM leaves volumes inactive after a reboot.
-func (h Host) activate(ctx context.Context, req task.Request, p part) error {
+// activateLV activates a verified volume. A host without LVM leaves volumes inactive after a reboot.
+func (h Host) activateLV(ctx context.Context, req task.Request, p part) error {
 	if err := h.verifyTags(ctx, req, p); err != nil {
 		return err
 	}
@@ -293,8 +293,8 @@ func (h Host) verifyTags(ctx context.Context, req task.Request, p part) error {
 	return fmt.Errorf("the volume %s/%s is not tagged as the %s of OSD %s of this cluster any more", p.VG, p.LV, p.Role, p.UUID)
 }
 
-// volumePath returns the device of a volume. Links of LVM can be missing where no udev makes them;
-// device mapper's own name is always there.
+// volumePath returns the path at which to open a part. LVM's /dev/VG/LV link can be missing on a host without
+// udev, so it falls back to the name in /dev/mapper.
 func (h Host) volumePath(p part) string {
 	if _, err := os.Stat(h.Dev + p.Path); err == nil || p.VG == "" {
 		return h.Dev + p.Path
@@ -316,7 +316,7 @@ func (h Host) closeMapping(ctx context.Context, p part) error {
 	if err != nil {
 		return fmt.Errorf("looking for its open mapping: %w", err)
 	}
-	d, err := open(path)
+	d, err := openExclusive(path)
 	if err != nil {
 		return fmt.Errorf("its open mapping %s: %w", p.LVUUID, err)
 	}
@@ -329,10 +329,10 @@ func (h Host) closeMapping(ctx context.Context, p part) error {
 	return nil
 }
 
-// zap runs `ceph-volume lvm zap` for each OSD whose parts were all wiped, then verifies that the
-// LVs are gone. It runs sequentially, because OSDs can share a VG. wiped has the result so far for each
-// part, and zap returns the final ones.
-func (h Host) zap(ctx context.Context, req task.Request, parts []part, wiped []task.Item) []task.Item {
+// zapLVs runs `ceph-volume lvm zap` for each OSD whose parts were all wiped, then verifies that the LVs are gone.
+// It runs sequentially, because OSDs can share a VG. wiped[i] is the result of overwriting parts[i]. The
+// returned items are in the same order.
+func (h Host) zapLVs(ctx context.Context, req task.Request, parts []part, wiped []task.Item) []task.Item {
 	onLVM := map[string]bool{}
 	failures := map[string]error{} // by the OSD's uuid
 	for i, p := range parts {

@@ -264,13 +264,13 @@ func TestCompleteOverwritesEverything(t *testing.T) {
 			t.Fatal(r)
 		}
 		b := h.read(p, 0, size)
-		middle := b[edge : size-edge]
-		if !zero(b[:edge]) || !zero(b[size-edge:]) || zero(middle) != (src == task.Zero) {
+		middle := b[edgeSize : size-edgeSize]
+		if !zero(b[:edgeSize]) || !zero(b[size-edgeSize:]) || zero(middle) != (src == task.Zero) {
 			t.Errorf("%s: the ends or the middle are not as they should be", src)
 		}
 		for i := 0; i+8 <= len(middle); i += 4096 {
 			if string(middle[i:i+8]) == strings.Repeat("\xAA", 8) {
-				t.Fatalf("%s: the old data is still there at %d", src, edge+i)
+				t.Fatalf("%s: the old data is still there at %d", src, edgeSize+i)
 			}
 		}
 	}
@@ -497,7 +497,7 @@ func TestDirectories(t *testing.T) {
 	if b, err := os.ReadFile(filepath.Join(b, "data/store.db/CURRENT")); err != nil || string(b) != "x" {
 		t.Errorf("another cluster's store was written to: %s, %v", b, err)
 	}
-	if there(filepath.Join(h.dir, "data", scratch)) {
+	if there(filepath.Join(h.dir, "data", scratchDir)) {
 		t.Error("the copy of a store is left")
 	}
 	// Once unlocked, the store is removed by the next run.
@@ -644,7 +644,7 @@ func TestADeviceInUseIsNotTouched(t *testing.T) {
 		t.Fatalf("%v", r)
 	}
 	b, err := os.ReadFile(img)
-	if err != nil || !zero(b[:edge]) {
+	if err != nil || !zero(b[:edgeSize]) {
 		t.Errorf("the label is still in the image: %v", err)
 	}
 }

@@ -38,7 +38,7 @@ func (h Host) checkStopped(ctx context.Context, req task.Request) error {
 		if p.Encrypted { // the volume is held by its mapping even after the OSD has stopped
 			path = h.Dev + "/dev/mapper/" + p.LVUUID
 		}
-		d, err := open(path)
+		d, err := openExclusive(path)
 		if errors.Is(err, errHeld) {
 			return fmt.Errorf("%s of cluster %s %w", p.Path, req.FSID, err)
 		}

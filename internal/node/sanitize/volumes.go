@@ -11,7 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 
-// cleanVolumes wipes the pod's block volumes, as far as they hold one of the request's OSDs.
+// cleanVolumes wipes each of the pod's block volumes that holds one of the request's OSDs.
 func (h Host) cleanVolumes(ctx context.Context, req task.Request, m method) []task.Item {
 	var items []task.Item
 	for _, v := range h.Volumes {
@@ -42,7 +42,7 @@ func (h Host) cleanVolume(ctx context.Context, req task.Request, v pvc.Volume, m
 	if !slices.ContainsFunc(req.OSDs, func(o task.OSD) bool { return o.UUID == l.UUID }) {
 		return result(task.Failed, "it holds another OSD, "+l.UUID) // success would delete the PVC
 	}
-	return h.overwrite(ctx, req, part{Found: device.Found{OSD: device.OSD{ID: l.ID, UUID: l.UUID, Role: v.Role}, Path: v.Path}}, m)
+	return h.overwritePart(ctx, req, part{Found: device.Found{OSD: device.OSD{ID: l.ID, UUID: l.UUID, Role: v.Role}, Path: v.Path}}, m)
 }
 
 // wipeEncryptedVolume wipes a volume whose LUKS header names the cluster. That needs no key.
@@ -58,7 +58,7 @@ func (h Host) wipeEncryptedVolume(ctx context.Context, req task.Request, v crypt
 	if err := luks.Lock(ctx, v.Mapping()); err != nil {
 		return task.Failed, err
 	}
-	d, err := open(h.Dev + v.Path)
+	d, err := openExclusive(h.Dev + v.Path)
 	if err != nil {
 		return task.Failed, err
 	}

@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	// chunk is the size of one write, in bytes.
-	chunk = 4 << 20
-	// edge is what is overwritten at both ends of a disk: BlueStore's label and
+	// chunkSize is the size of one write, in bytes.
+	chunkSize = 4 << 20
+	// edgeSize is what is overwritten at both ends of a disk: BlueStore's label and
 	// superblock, LVM's and LUKS' headers (LUKS2 takes up to 16 MiB), partition tables
 	// and their copy, and every place that libblkid looks at.
-	edge = 16 << 20
+	edgeSize = 16 << 20
 )
 
 // method is how a disk is overwritten.
@@ -33,6 +33,9 @@ type method struct {
 	complete, random bool
 	iterations       int
 }
+
+// zeroOnce is a quick wipe with a single pass of zeros.
+var zeroOnce = method{iterations: 1}
 
 func methodOf(req task.Request) (method, error) {
 	m := method{complete: req.Method == task.Complete, random: req.Source == task.Random, iterations: req.Iterations}
@@ -53,9 +56,9 @@ type disk struct {
 // errHeld means that the device is in use.
 var errHeld = errors.New("is already in use (mounted, mapped, or in use by a running OSD)")
 
-// open opens a device exclusively. That fails if it is mounted, mapped, part of a VG or used by an
+// openExclusive opens a device exclusively. That fails if it is mounted, mapped, part of a VG or used by an
 // OSD.
-func open(path string) (disk, error) {
+func openExclusive(path string) (disk, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|unix.O_EXCL, 0) //nolint:gosec // the path is of a device that the kernel lists
 	if errors.Is(err, syscall.EBUSY) {
 		return disk{}, errHeld
@@ -64,43 +67,56 @@ func open(path string) (disk, error) {
 		return disk{}, fmt.Errorf("opening it for writing: %w", err)
 	}
 	size, err := f.Seek(0, io.SeekEnd)
-	if err == nil && size == 0 {
-		err = errors.New("it has no size")
-	}
 	if err != nil {
 		_ = f.Close()
 		return disk{}, fmt.Errorf("measuring it: %w", err)
 	}
+	if size == 0 {
+		_ = f.Close()
+		return disk{}, errors.New("measuring it: it has no size")
+	}
 	return disk{f: f, size: size}, nil
 }
 
-// wipe overwrites the disk of OSD uuid and verifies by reading back.
+// wipe overwrites the disk of OSD uuid and verifies by reading back. uuid is "" for an encrypted disk, whose
+// labels cannot be read.
 func (d disk) wipe(ctx context.Context, uuid string, m method) error {
 	return inspect.Erasing(d.f, func() error { return d.overwrite(ctx, uuid, m) })
 }
 
 // overwrite writes the start of the disk last, so that the next run detects an interrupted wipe.
 func (d disk) overwrite(ctx context.Context, uuid string, m method) error {
-	head := min(int64(edge), d.size)
-	tail := max(d.size-edge, head)
+	head := min(int64(edgeSize), d.size)
+	tail := max(d.size-edgeSize, head)
 	if m.complete {
 		if err := d.fill(ctx, head, tail, m); err != nil {
 			return err
 		}
-	} else if err := d.wipeCopies(ctx, uuid, head, tail); err != nil {
+	} else if err := d.wipeLabelCopies(ctx, uuid, head, tail); err != nil {
 		return err
 	}
-	for _, r := range [][2]int64{{tail, d.size}, {0, head}} {
-		if m.random || m.iterations > 1 {
-			if err := d.fill(ctx, r[0], r[1], m); err != nil {
-				return err
-			}
-		}
-		// Zeros at the ends in any case: random data can look like a signature.
-		if err := d.fill(ctx, r[0], r[1], method{iterations: 1}); err != nil {
+	if err := d.wipeEdge(ctx, tail, d.size, m); err != nil {
+		return err
+	}
+	if err := d.wipeEdge(ctx, 0, head, m); err != nil {
+		return err
+	}
+	return d.verifyNoLabel(uuid)
+}
+
+// wipeEdge overwrites [from, to) at one end of the disk. The last pass always writes zeros, because
+// random data can look like a signature.
+func (d disk) wipeEdge(ctx context.Context, from, to int64, m method) error {
+	if m.random || m.iterations > 1 {
+		if err := d.fill(ctx, from, to, m); err != nil {
 			return err
 		}
 	}
+	return d.fill(ctx, from, to, zeroOnce)
+}
+
+// verifyNoLabel fails if the OSD's label or one of its copies can still be read.
+func (d disk) verifyNoLabel(uuid string) error {
 	for _, at := range append([]int64{0}, label.Copies()...) {
 		found, err := d.hasLabelAt(at, uuid)
 		if err != nil {
@@ -113,9 +129,9 @@ func (d disk) overwrite(ctx context.Context, uuid string, m method) error {
 	return nil
 }
 
-// wipeCopies overwrites the label copies in [from, to). Those offsets may hold ordinary data
+// wipeLabelCopies overwrites the label copies in [from, to). Those offsets may hold ordinary data
 // instead, which implies nothing about ownership.
-func (d disk) wipeCopies(ctx context.Context, uuid string, from, to int64) error {
+func (d disk) wipeLabelCopies(ctx context.Context, uuid string, from, to int64) error {
 	for _, at := range label.Copies() {
 		if at < from || at+label.Size > to {
 			continue
@@ -125,7 +141,7 @@ func (d disk) wipeCopies(ctx context.Context, uuid string, from, to int64) error
 			return err
 		}
 		if found {
-			if err := d.fill(ctx, at, at+label.Size, method{iterations: 1}); err != nil {
+			if err := d.fill(ctx, at, at+label.Size, zeroOnce); err != nil {
 				return err
 			}
 		}
@@ -153,7 +169,7 @@ func (d disk) hasLabelAt(at int64, uuid string) (bool, error) {
 // fill overwrites [from, to) the configured number of times and reads the last round back.
 func (d disk) fill(ctx context.Context, from, to int64, m method) error {
 	for i := range m.iterations {
-		src, again, err := source(m.random)
+		src, replay, err := newStreams(m.random)
 		if err != nil {
 			return err
 		}
@@ -161,7 +177,7 @@ func (d disk) fill(ctx context.Context, from, to int64, m method) error {
 			return err
 		}
 		if i+1 == m.iterations {
-			return d.verify(ctx, again, from, to)
+			return d.verify(ctx, replay, from, to)
 		}
 	}
 	return nil
@@ -170,8 +186,8 @@ func (d disk) fill(ctx context.Context, from, to int64, m method) error {
 // stream gives the bytes to write, in order.
 type stream func(buf []byte)
 
-// source returns two identical streams, for writing and for verification.
-func source(random bool) (write, again stream, err error) {
+// newStreams returns two identical streams, for writing and for verification.
+func newStreams(random bool) (write, replay stream, err error) {
 	if !random {
 		zero := func(buf []byte) { clear(buf) }
 		return zero, zero, nil
@@ -195,7 +211,7 @@ func source(random bool) (write, again stream, err error) {
 }
 
 func (d disk) write(ctx context.Context, src stream, from, to int64) error {
-	buf := make([]byte, min(int64(chunk), to-from))
+	buf := make([]byte, min(int64(chunkSize), to-from))
 	for at := from; at < to; at += int64(len(buf)) {
 		if err := ctx.Err(); err != nil {
 			return fmt.Errorf("overwriting it: %w", err)
@@ -212,24 +228,24 @@ func (d disk) write(ctx context.Context, src stream, from, to int64) error {
 	return nil
 }
 
-// verify reads back from the disk and not from memory.
+// verify reads [from, to) back from the disk, bypassing the page cache, and compares it with want.
 func (d disk) verify(ctx context.Context, want stream, from, to int64) error {
 	if err := d.dropCache(); err != nil {
 		return err
 	}
-	buf := make([]byte, min(int64(chunk), to-from))
-	should := make([]byte, len(buf))
+	buf := make([]byte, min(int64(chunkSize), to-from))
+	expected := make([]byte, len(buf))
 	for at := from; at < to; at += int64(len(buf)) {
 		if err := ctx.Err(); err != nil {
 			return fmt.Errorf("reading it back: %w", err)
 		}
 		buf = buf[:min(int64(len(buf)), to-at)]
-		should = should[:len(buf)]
-		want(should)
+		expected = expected[:len(buf)]
+		want(expected)
 		if _, err := d.f.ReadAt(buf, at); err != nil {
 			return fmt.Errorf("reading it back: %w", err)
 		}
-		if !bytes.Equal(buf, should) {
+		if !bytes.Equal(buf, expected) {
 			return fmt.Errorf("reading it back: what was written at byte %d is not there", at)
 		}
 	}

@@ -25,7 +25,7 @@ func (c *chunks) Err() error {
 
 func (h *host) open(size int64, blocks map[int64][]byte) disk {
 	h.t.Helper()
-	d, err := open(h.disk("sdb", size, blocks))
+	d, err := openExclusive(h.disk("sdb", size, blocks))
 	h.must(err)
 	h.t.Cleanup(func() { _ = d.f.Close() })
 	return d
@@ -51,7 +51,7 @@ func TestCopiesAreWipedOnlyInRange(t *testing.T) {
 	} {
 		h := newHost(t)
 		d := h.open(101<<30, map[int64][]byte{first: l, second: l})
-		h.must(d.wipeCopies(t.Context(), osd1, c.from, c.to))
+		h.must(d.wipeLabelCopies(t.Context(), osd1, c.from, c.to))
 		if a, b := zero(h.read(d.f.Name(), first, 64)), zero(h.read(d.f.Name(), second, 64)); a != c.first || b != c.second {
 			t.Errorf("%s: wiped %t and %t", name, a, b)
 		}
@@ -83,7 +83,7 @@ func TestWipeNoticesEveryFailure(t *testing.T) {
 		chunk  int
 		fault  func(*os.File) error
 	}{
-		"in the middle":             {3 * edge, method{complete: true, iterations: 1}, 1, interrupt},
+		"in the middle":             {3 * edgeSize, method{complete: true, iterations: 1}, 1, interrupt},
 		"at a copy of the label":    {2 << 30, quick, 1, interrupt},
 		"in the random round":       {label.Size, method{random: true, iterations: 1}, 1, interrupt},
 		"in the round of zeros":     {label.Size, quick, 1, interrupt},
@@ -110,7 +110,7 @@ func TestWipeNoticesEveryFailure(t *testing.T) {
 }
 
 func TestEmptyDeviceIsNotOpened(t *testing.T) {
-	if _, err := open(newHost(t).disk("sdb", 0, nil)); err == nil {
+	if _, err := openExclusive(newHost(t).disk("sdb", 0, nil)); err == nil {
 		t.Error("a device without a size would count as wiped")
 	}
 }
