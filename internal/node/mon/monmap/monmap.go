@@ -54,7 +54,8 @@ func Corrupt(log string) bool {
 	return strings.Contains(log, "Corruption: ") && strings.Contains(log, "error opening mon data directory")
 }
 
-// MayRebuild reports whether the operator lets mon id copy its store from the others: they are in joined, and it is not.
+// MayRebuild reports whether mon id may copy its store from the other mons. The operator allows that by
+// listing other mons in joined, but not id.
 func MayRebuild(id string, joined []string) bool {
 	return len(joined) > 0 && !slices.Contains(joined, id)
 }

@@ -19,7 +19,7 @@ func TestWithRanks(t *testing.T) {
 	must(t, err)
 	none := rankSet(0, 0)
 	want := slices.Concat(rankSet(0, 2), none, none, rankSet(0, 2), rankSet(2, 3))
-	if epoch != 1000 || bytes.Count(changed, want) != 1 || int(le.Uint32(changed[2:])) != len(changed)-structStart {
+	if epoch != 1000 || bytes.Count(changed, want) != 1 || int(le.Uint32(changed[2:])) != len(changed)-headerSize {
 		t.Errorf("epoch %d:\n%x", epoch, changed)
 	}
 	if again, epoch, err := withRanks(changed, ranks, 5); err != nil || epoch != 1000 || !bytes.Equal(again, changed) {

@@ -30,11 +30,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-const database = "store.db"
+const storeDB = "store.db"
 
-// lock waits until no other process works in dir. A command outlives the plugin that started it, and may
-// then block on its streams forever, so it must not use them while it holds the lock.
-func lock(dir string) (unlock func(), _ error) {
+// lockDir waits for an exclusive lock on dir. The holder must not use stdin or stdout: if the kubectl plugin that
+// started this process has exited, they can block forever, and the lock would never be released.
+func lockDir(dir string) (unlock func(), _ error) {
 	f, err := os.Open(dir) //nolint:gosec // a daemon's own directory
 	if err != nil {
 		return nil, err
@@ -51,8 +51,9 @@ type OSD struct {
 	run.Runner
 }
 
-func (o OSD) tool(ctx context.Context, args ...string) ([]byte, error) {
-	unlock, err := lock(o.Dir)
+// objectstoreTool runs one operation of ceph-objectstore-tool while it holds the lock on the OSD's directory.
+func (o OSD) objectstoreTool(ctx context.Context, args ...string) ([]byte, error) {
+	unlock, err := lockDir(o.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +63,7 @@ func (o OSD) tool(ctx context.Context, args ...string) ([]byte, error) {
 
 // Inspect reads the OSD's superblock and key.
 func (o OSD) Inspect(ctx context.Context) (s wire.StoppedOSD, _ error) {
-	out, err := o.tool(ctx, "dump-super")
+	out, err := o.objectstoreTool(ctx, "dump-super")
 	// On success, 20.2.4 exits with an arbitrary code.
 	if invalid := json.Unmarshal(ceph.StandardJSON(out), &s); invalid != nil {
 		return s, fmt.Errorf("reading the superblock: %w", cmp.Or(err, invalid))
@@ -80,7 +81,7 @@ func (o OSD) Map(ctx context.Context) (json.RawMessage, error) {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	file := filepath.Join(dir, "osdmap")
-	if _, err := o.tool(ctx, "get-osdmap", "--file", file); err != nil {
+	if _, err := o.objectstoreTool(ctx, "get-osdmap", "--file", file); err != nil {
 		return nil, err
 	}
 	dump, err := o.Run(ctx, "osdmaptool", file, "--dump", "json")
@@ -99,12 +100,12 @@ func (o OSD) Export(ctx context.Context, out io.Writer) error {
 	defer func() { _ = os.RemoveAll(dir) }()
 	// The first run claims that the maps begin at epoch 1. The second corrects that.
 	for range 2 {
-		if _, err := o.tool(ctx, "update-mon-db", "--mon-store-path", dir); err != nil {
+		if _, err := o.objectstoreTool(ctx, "update-mon-db", "--mon-store-path", dir); err != nil {
 			return err
 		}
 	}
 	w := tar.NewWriter(out)
-	if err := w.AddFS(os.DirFS(filepath.Join(dir, database))); err != nil {
+	if err := w.AddFS(os.DirFS(filepath.Join(dir, storeDB))); err != nil {
 		return err
 	}
 	return errors.Join(w.WriteHeader(&tar.Header{Name: endMark}), w.Close())
@@ -117,14 +118,16 @@ type Mon struct {
 	run.Runner
 }
 
-func (m Mon) sub(prefix string) string {
+// stampedDir returns the path of this repair's "staged" or "backup" directory. The name includes m.Stamp, so a
+// repeated call finds the same directory.
+func (m Mon) stampedDir(prefix string) string {
 	return filepath.Join(m.Dir, prefix+time.UnixMilli(m.Stamp).UTC().Format("-20060102-150405"))
 }
 
-// stage has build fill a new directory, which takes its final name only when it is complete. tmp is
-// for files that must not outlive the pod.
+// stage calls build to fill a new directory, and renames that to the "staged" directory once it is complete.
+// build also gets tmp, for files that must not outlive the pod.
 func (m Mon) stage(build func(dir, tmp string) error) error {
-	unlock, err := lock(m.Dir)
+	unlock, err := lockDir(m.Dir)
 	if err != nil {
 		return err
 	}
@@ -138,34 +141,34 @@ func (m Mon) stage(build func(dir, tmp string) error) error {
 		_ = os.RemoveAll(tmp)
 		_ = os.RemoveAll(dir)
 	}()
-	if err := errors.Join(os.RemoveAll(dir), os.RemoveAll(m.sub("staged")), os.MkdirAll(filepath.Join(dir, database), 0o700),
-		write(filepath.Join(dir, "kv_backend"), strings.NewReader("rocksdb\n"))); err != nil {
+	if err := errors.Join(os.RemoveAll(dir), os.RemoveAll(m.stampedDir("staged")), os.MkdirAll(filepath.Join(dir, storeDB), 0o700),
+		writeNewFile(filepath.Join(dir, "kv_backend"), strings.NewReader("rocksdb\n"))); err != nil {
 		return err
 	}
 	if err := build(dir, tmp); err != nil {
 		return err
 	}
-	return m.rename(dir, m.sub("staged"))
+	return m.rename(dir, m.stampedDir("staged"))
 }
 
 // Version returns the last Paxos version that the store has committed.
 func (m Mon) Version(ctx context.Context) (version uint64, _ error) {
 	err := m.stage(func(dir, tmp string) (err error) {
-		db := filepath.Join(dir, database)
+		db := filepath.Join(dir, storeDB)
 		file := filepath.Join(tmp, "version")
-		if err := clone(filepath.Join(m.Dir, database), db, os.Link); err != nil {
+		if err := cloneDatabase(filepath.Join(m.Dir, storeDB), db, os.Link); err != nil {
 			return fmt.Errorf("copying the store: %w", err)
 		}
 		version, err = lastCommitted(ctx, m.Runner, db, "paxos", file)
 		return err
 	})
-	return version, errors.Join(err, os.RemoveAll(m.sub("staged")))
+	return version, errors.Join(err, os.RemoveAll(m.stampedDir("staged")))
 }
 
 // Isolate stages a copy of the store whose monmap has no other mon, and this one at Addrs.
 func (m Mon) Isolate(ctx context.Context) error {
 	return m.stage(func(dir, tmp string) error {
-		if err := clone(filepath.Join(m.Dir, database), filepath.Join(dir, database), os.Link); err != nil {
+		if err := cloneDatabase(filepath.Join(m.Dir, storeDB), filepath.Join(dir, storeDB), os.Link); err != nil {
 			return fmt.Errorf("copying the store of mon %s: %w", m.ID, err)
 		}
 		file := filepath.Join(tmp, "monmap")
@@ -184,14 +187,14 @@ func (m Mon) Isolate(ctx context.Context) error {
 		printed := string(out)
 		remove := []string{"monmaptool", "--print", file}
 		member := false
-		moved := false
-		for _, match := range members(printed) {
-			if match[1] == m.ID {
+		moved := false // the monmap has this mon at another address than Addrs
+		for _, entry := range parseMonmapEntries(printed) {
+			if entry.name == m.ID {
 				member = true
-				moved = len(want) > 0 && !strings.Contains(match[0], ":"+want[0][0].String()+"/")
+				moved = len(want) > 0 && !strings.Contains(entry.line, ":"+want[0][0].String()+"/")
 			}
-			if match[1] != m.ID || moved {
-				remove = append(remove, "--rm", match[1])
+			if entry.name != m.ID || moved {
+				remove = append(remove, "--rm", entry.name)
 			}
 		}
 		switch {
@@ -200,15 +203,16 @@ func (m Mon) Isolate(ctx context.Context) error {
 		case !member || strings.Contains(printed, "\nepoch 0\n"):
 			return fmt.Errorf("the store of mon %s is not that of a quorum member", m.ID)
 		}
-		// A mon that was synchronizing has a monmap, but has cleared everything else.
+		// Reading the OSD map rejects the store of a mon that was synchronizing, which has only a monmap.
 		commands := [][]string{{"ceph-monstore-tool", dir, "get", "osdmap", "--", "--out", filepath.Join(tmp, "osdmap")}, remove}
-		if strings.Contains(printed, "\nelection_strategy: 3\n") { // scores for ranks that are gone can crash the leader
-			commands = append(commands, []string{"ceph-kvstore-tool", "rocksdb", filepath.Join(dir, database), "rm", "monitor", "connectivity_scores"})
+		electsByConnectivity := strings.Contains(printed, "\nelection_strategy: 3\n")
+		if electsByConnectivity { // scores for ranks that are gone can crash the leader
+			commands = append(commands, []string{"ceph-kvstore-tool", "rocksdb", filepath.Join(dir, storeDB), "rm", "monitor", "connectivity_scores"})
 		}
 		if moved { // in one run, monmaptool would add before it removes
 			commands = append(commands, []string{"monmaptool", "--addv", m.ID, m.Addrs, file})
 		}
-		return m.each(ctx, append(commands, slices.Concat([]string{"ceph-mon"}, mon, []string{"--inject-monmap", file}))...)
+		return m.runAll(ctx, append(commands, slices.Concat([]string{"ceph-mon"}, mon, []string{"--inject-monmap", file}))...)
 	})
 }
 
@@ -219,28 +223,30 @@ func (m Mon) Rebuild(ctx context.Context, archive io.Reader) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(received) }()
-	if err := extract(archive, received); err != nil {
+	if err := extractArchive(archive, received); err != nil {
 		return err
 	}
 	return m.stage(func(dir, tmp string) error {
-		db := filepath.Join(dir, database)
+		db := filepath.Join(dir, storeDB)
 		file := filepath.Join(tmp, "monmap")
 		keys := filepath.Join(tmp, "keyring")
 		ids := filepath.Join(tmp, "ids")
-		if err := errors.Join(clone(received, db, os.Link), os.WriteFile(keys, []byte(m.Keyring), 0o600), os.WriteFile(ids, firstClientID(m.Stamp), 0o600),
-			write(filepath.Join(dir, "keyring"), strings.NewReader(m.MonKeyring))); err != nil {
+		if err := errors.Join(cloneDatabase(received, db, os.Link), os.WriteFile(keys, []byte(m.Keyring), 0o600), os.WriteFile(ids, firstClientID(m.Stamp), 0o600),
+			writeNewFile(filepath.Join(dir, "keyring"), strings.NewReader(m.MonKeyring))); err != nil {
 			return err
 		}
 		create := monmap.Args(m.FSID, []monmap.Mon{{Name: m.ID, Addrs: m.Addrs}}, file)
 		out, err := m.Run(ctx, "monmaptool", append(create, "--print")...)
-		if err == nil && strings.Contains(string(out), "auth_allowed_ciphers") {
-			_, err = m.Run(ctx, "monmaptool", append([]string{"--print", file}, m.Ciphers...)...)
-		}
 		if err != nil {
 			return err
 		}
-		return m.each(ctx,
-			[]string{"ceph-kvstore-tool", "rocksdb", db, "set", "auth", "1", "in", ids}, // it held the OSD's key, which is also in keys
+		if strings.Contains(string(out), "auth_allowed_ciphers") {
+			if _, err := m.Run(ctx, "monmaptool", append([]string{"--print", file}, m.Ciphers...)...); err != nil {
+				return err
+			}
+		}
+		return m.runAll(ctx,
+			[]string{"ceph-kvstore-tool", "rocksdb", db, "set", "auth", "1", "in", ids}, // overwrites the OSD's key, which is also in keys
 			[]string{"ceph-monstore-tool", dir, "rebuild", "--", "--keyring", keys, "--monmap", file})
 	})
 }
@@ -253,7 +259,8 @@ func firstClientID(id int64) []byte {
 	return binary.LittleEndian.AppendUint64([]byte{1, 2, 2, 12, 0, 0, 0, 0, 0, 0, 0}, uint64(id))
 }
 
-func (m Mon) each(ctx context.Context, commands ...[]string) error {
+// runAll runs the commands in order, and stops at the first failure.
+func (m Mon) runAll(ctx context.Context, commands ...[]string) error {
 	for _, c := range commands {
 		if _, err := m.Run(ctx, c[0], c[1:]...); err != nil {
 			return err
@@ -265,20 +272,20 @@ func (m Mon) each(ctx context.Context, commands ...[]string) error {
 // Commit puts the staged store in place. It returns the name of the directory with the old store, or ""
 // if there was none.
 func (m Mon) Commit() (string, error) {
-	unlock, err := lock(m.Dir)
+	unlock, err := lockDir(m.Dir)
 	if err != nil {
 		return "", err
 	}
 	defer unlock()
-	staged := m.sub("staged")
-	backup := m.sub("backup")
+	staged := m.stampedDir("staged")
+	backup := m.stampedDir("backup")
 	if absent(staged) && absent(backup) {
 		return "", fmt.Errorf("%s is missing", staged)
 	}
 	if err := os.MkdirAll(backup, 0o700); err != nil {
 		return "", err
 	}
-	for _, name := range []string{"keyring", "kv_backend", database} {
+	for _, name := range []string{"keyring", "kv_backend", storeDB} {
 		if absent(filepath.Join(staged, name)) {
 			continue
 		}
@@ -291,7 +298,7 @@ func (m Mon) Commit() (string, error) {
 	}
 	// external_log_to is a position in the old store's cluster log.
 	err = errors.Join(os.RemoveAll(filepath.Join(m.Dir, "external_log_to")), os.RemoveAll(staged))
-	if absent(filepath.Join(backup, database)) {
+	if absent(filepath.Join(backup, storeDB)) {
 		return "", err
 	}
 	return filepath.Base(backup), err
@@ -300,7 +307,7 @@ func (m Mon) Commit() (string, error) {
 // Recreate installs an empty store as Commit does. mkfs is the command line of ceph-mon --mkfs, which
 // does nothing in a directory that is not empty.
 func (m Mon) Recreate(ctx context.Context, mkfs []string) (backup string, _ error) {
-	staged := m.sub("staged")
+	staged := m.stampedDir("staged")
 	if _, err := m.Run(ctx, mkfs[0], append([]string{"--mon-data=" + staged}, mkfs[1:]...)...); err != nil {
 		return "", errors.Join(err, os.RemoveAll(staged))
 	}
@@ -324,28 +331,35 @@ func (m Mon) rename(from, to string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// clone copies a database. RocksDB never modifies a table file, so those are linked and need no space.
-func clone(from, to string, link func(source, target string) error) error {
+// cloneDatabase copies a database. RocksDB never modifies a table file, so those are linked and need no space.
+func cloneDatabase(from, to string, link func(source, target string) error) error {
 	entries, err := os.ReadDir(from)
 	for _, e := range entries {
 		source := filepath.Join(from, e.Name())
 		target := filepath.Join(to, e.Name())
-		if e.IsDir() || (filepath.Ext(source) == ".sst" && link(source, target) == nil) {
+		if e.IsDir() {
 			continue
+		}
+		if filepath.Ext(source) == ".sst" {
+			if err := link(source, target); err == nil {
+				continue // a table that cannot be linked is copied
+			}
 		}
 		f, err := os.Open(source) //nolint:gosec // in the mon's own directory
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(write(target, f), f.Close()); err != nil {
+		if err := errors.Join(writeNewFile(target, f), f.Close()); err != nil {
 			return err
 		}
 	}
 	return err
 }
 
-func extract(archive io.Reader, dir string) error {
-	for r := tar.NewReader(archive); ; {
+// extractArchive unpacks the output of Export into dir. It fails if the archive ends before endMark.
+func extractArchive(archive io.Reader, dir string) error {
+	r := tar.NewReader(archive)
+	for {
 		h, err := r.Next()
 		if err != nil {
 			return fmt.Errorf("the OSD maps are incomplete: %w", err)
@@ -357,13 +371,13 @@ func extract(archive io.Reader, dir string) error {
 			}
 			return err
 		}
-		if err := write(filepath.Join(dir, filepath.Base(h.Name)), r); err != nil {
+		if err := writeNewFile(filepath.Join(dir, filepath.Base(h.Name)), r); err != nil {
 			return err
 		}
 	}
 }
 
-func write(path string, content io.Reader) error {
+func writeNewFile(path string, content io.Reader) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // in the staging directory
 	if err != nil {
 		return err

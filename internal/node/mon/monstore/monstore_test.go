@@ -47,12 +47,12 @@ func (f *tools) Run(_ context.Context, name string, args ...string) ([]byte, err
 }
 
 func setStore(dir, content string) error {
-	_ = os.Mkdir(filepath.Join(dir, database), 0o700)
-	return os.WriteFile(filepath.Join(dir, database, "CURRENT"), []byte(content), 0o600)
+	_ = os.Mkdir(filepath.Join(dir, storeDB), 0o700)
+	return os.WriteFile(filepath.Join(dir, storeDB, "CURRENT"), []byte(content), 0o600)
 }
 
 func storeIn(dir ...string) string {
-	content, _ := os.ReadFile(filepath.Join(append(dir, database, "CURRENT")...))
+	content, _ := os.ReadFile(filepath.Join(append(dir, storeDB, "CURRENT")...))
 	return string(content)
 }
 
@@ -79,8 +79,8 @@ func TestTheOldStoreSurvivesRepeatedSteps(t *testing.T) {
 			t.Fatalf("the store is %s after\n%s", storeIn(m.Dir), ran)
 		}
 		if interrupted { // between the two renames
-			must(t, os.Mkdir(m.sub("backup"), 0o700))
-			must(t, os.Rename(filepath.Join(m.Dir, database), filepath.Join(m.sub("backup"), database)))
+			must(t, os.Mkdir(m.stampedDir("backup"), 0o700))
+			must(t, os.Rename(filepath.Join(m.Dir, storeDB), filepath.Join(m.stampedDir("backup"), storeDB)))
 		}
 		for range 2 {
 			if backup, err := m.Commit(); err != nil || storeIn(m.Dir) != "new" || storeIn(m.Dir, backup) != "old" {

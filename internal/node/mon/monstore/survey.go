@@ -23,15 +23,17 @@ func Survey(ctx context.Context, runner run.Runner, root string) (stores []wire.
 	entries, err := os.ReadDir(root)
 	for _, e := range entries {
 		id, isMon := strings.CutPrefix(e.Name(), "mon-")
-		if db := filepath.Join(root, e.Name(), "data", database); isMon && e.IsDir() && !absent(db) {
-			s := wire.FoundStore{ID: id, InUse: inUse(db)}
-			if !s.InUse {
-				if err := describe(ctx, runner, db, &s); err != nil {
-					s = wire.FoundStore{ID: id, Problem: err.Error()}
-				}
-			}
-			stores = append(stores, s)
+		db := filepath.Join(root, e.Name(), "data", storeDB)
+		if !isMon || !e.IsDir() || absent(db) {
+			continue
 		}
+		s := wire.FoundStore{ID: id, InUse: inUse(db)}
+		if !s.InUse {
+			if err := describeStore(ctx, runner, db, &s); err != nil {
+				s = wire.FoundStore{ID: id, Problem: err.Error()}
+			}
+		}
+		stores = append(stores, s)
 	}
 	return stores, err
 }
@@ -47,15 +49,16 @@ func inUse(db string) bool {
 	return unix.FcntlFlock(f.Fd(), unix.F_GETLK, &held) == nil && held.Type != unix.F_UNLCK
 }
 
-func describe(ctx context.Context, runner run.Runner, db string, s *wire.FoundStore) error {
+// describeStore fills in s from a temporary copy of the database db.
+func describeStore(ctx context.Context, runner run.Runner, db string, s *wire.FoundStore) error {
 	dir, err := os.MkdirTemp("", "mon-store")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	copied := filepath.Join(dir, database)
+	copied := filepath.Join(dir, storeDB)
 	file := filepath.Join(dir, "value")
-	if err := errors.Join(os.Mkdir(copied, 0o700), clone(db, copied, os.Symlink)); err != nil {
+	if err := errors.Join(os.Mkdir(copied, 0o700), cloneDatabase(db, copied, os.Symlink)); err != nil {
 		return err
 	}
 	var monmapEpoch uint64
@@ -69,19 +72,33 @@ func describe(ctx context.Context, runner run.Runner, db string, s *wire.FoundSt
 		return err
 	}
 	out, err := runner.Run(ctx, "monmaptool", "--print", file)
+	if err != nil {
+		return err
+	}
 	s.FSID = monmap.FSID(string(out))
-	for _, match := range members(string(out)) {
-		s.Members = append(s.Members, match[1])
+	for _, entry := range parseMonmapEntries(string(out)) {
+		s.Members = append(s.Members, entry.name)
 	}
 	if match := regexp.MustCompile(`(?m)^min_mon_release (\d+)`).FindSubmatch(out); match != nil {
 		s.Release, _ = strconv.Atoi(string(match[1])) // digits
 	}
-	return err
+	return nil
 }
 
-// members returns the beginning of the line, and the name, of each mon in the output of monmaptool --print.
-func members(printed string) [][]string {
-	return regexp.MustCompile(`(?m)^\d+: \S+ mon\.([^\s;]+)`).FindAllStringSubmatch(printed, -1)
+// monmapEntry is one mon in the output of monmaptool --print.
+type monmapEntry struct {
+	name string
+	// line has the mon's rank, addresses and name.
+	line string
+}
+
+// parseMonmapEntries returns the mons in the output of monmaptool --print.
+func parseMonmapEntries(printed string) []monmapEntry {
+	var entries []monmapEntry
+	for _, match := range regexp.MustCompile(`(?m)^\d+: \S+ mon\.([^\s;]+)`).FindAllStringSubmatch(printed, -1) {
+		entries = append(entries, monmapEntry{name: match[1], line: match[0]})
+	}
+	return entries
 }
 
 // lastCommitted returns the newest version of a Paxos service. It overwrites file.
@@ -90,8 +107,9 @@ func lastCommitted(ctx context.Context, runner run.Runner, db, service, file str
 		return 0, err
 	}
 	value, err := os.ReadFile(file) //nolint:gosec // in our own temporary directory
-	if err == nil {
-		_, err = binary.Decode(value, binary.LittleEndian, &version)
+	if err != nil {
+		return 0, err
 	}
+	_, err = binary.Decode(value, binary.LittleEndian, &version)
 	return version, err
 }
