@@ -35,8 +35,8 @@ type Host struct {
 	Run  run.Runner
 }
 
-// dm is one device mapper device.
-type dm struct {
+// dmDevice is one device mapper device.
+type dmDevice struct {
 	kernel, name, uuid string
 	slaves, holders    []string
 }
@@ -45,7 +45,7 @@ type dm struct {
 // unknown. A mapping is also matched by its own name, because its disk may be gone. All non-LVM
 // mappings count: a manually created one has no dm-crypt uuid but still blocks luksFormat.
 func (h Host) Open(lvs []wire.LV) ([]Mapping, error) {
-	all, err := h.list()
+	all, err := h.listDMDevices()
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (h Host) Open(lvs []wire.LV) ([]Mapping, error) {
 			}
 			m := Mapping{Name: d.name, Kernel: d.kernel, Of: lv.VG + "/" + lv.Name}
 			for _, holder := range d.holders {
-				i := slices.IndexFunc(all, func(o dm) bool { return o.kernel == holder })
+				i := slices.IndexFunc(all, func(o dmDevice) bool { return o.kernel == holder })
 				if i >= 0 {
 					holder += " (" + all[i].name + ")"
 				}
@@ -74,8 +74,8 @@ func (h Host) Open(lvs []wire.LV) ([]Mapping, error) {
 }
 
 // mapsVolume reports whether d is stacked on lv.
-func mapsVolume(d dm, lv wire.LV, all []dm) bool {
-	bare := strings.ReplaceAll(lv.UUID, "-", "")
+func mapsVolume(d dmDevice, lv wire.LV, all []dmDevice) bool {
+	undashedUUID := strings.ReplaceAll(lv.UUID, "-", "")
 	if lv.UUID != "" && (d.name == lv.UUID || strings.HasSuffix(d.uuid, "-"+lv.UUID)) {
 		return true
 	}
@@ -83,32 +83,32 @@ func mapsVolume(d dm, lv wire.LV, all []dm) bool {
 		if !slices.Contains(d.slaves, below.kernel) {
 			continue
 		}
-		if bare != "" && strings.HasPrefix(below.uuid, "LVM-") && strings.HasSuffix(below.uuid, bare) {
+		if undashedUUID != "" && strings.HasPrefix(below.uuid, "LVM-") && strings.HasSuffix(below.uuid, undashedUUID) {
 			return true
 		}
-		if bare == "" && below.name == volume.Mangled(lv.VG, lv.Name) {
+		if undashedUUID == "" && below.name == volume.Mangled(lv.VG, lv.Name) {
 			return true
 		}
 	}
 	return false
 }
 
-// list reads all device mapper devices from /sys; without device mapper the list is empty. An
+// listDMDevices reads all device mapper devices from /sys; without device mapper the list is empty. An
 // unreadable device is an error unless it has been removed.
-func (h Host) list() ([]dm, error) {
+func (h Host) listDMDevices() ([]dmDevice, error) {
 	dir := filepath.Join(h.Root, "sys/block")
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("listing the open mappings: %w", err)
 	}
-	var all []dm
+	var all []dmDevice
 	for _, e := range entries {
 		if !strings.HasPrefix(e.Name(), "dm-") {
 			continue
 		}
-		d, err := read(filepath.Join(dir, e.Name()))
+		d, err := readDMDevice(filepath.Join(dir, e.Name()))
 		if err != nil {
-			if _, gone := os.Stat(filepath.Join(dir, e.Name())); errors.Is(gone, fs.ErrNotExist) {
+			if _, statErr := os.Stat(filepath.Join(dir, e.Name())); errors.Is(statErr, fs.ErrNotExist) {
 				continue
 			}
 			return nil, fmt.Errorf("listing the open mappings: %w", err)
@@ -119,19 +119,19 @@ func (h Host) list() ([]dm, error) {
 	return all, nil
 }
 
-func read(dir string) (dm, error) {
-	var d dm
+func readDMDevice(dir string) (dmDevice, error) {
+	var d dmDevice
 	for file, into := range map[string]*string{"dm/name": &d.name, "dm/uuid": &d.uuid} {
 		b, err := os.ReadFile(filepath.Join(dir, file)) //nolint:gosec // a fixed file of a device that the kernel lists
 		if err != nil {
-			return dm{}, err
+			return dmDevice{}, err
 		}
 		*into = strings.TrimSpace(string(b))
 	}
 	for sub, into := range map[string]*[]string{"slaves": &d.slaves, "holders": &d.holders} {
 		entries, err := os.ReadDir(filepath.Join(dir, sub))
 		if err != nil {
-			return dm{}, err
+			return dmDevice{}, err
 		}
 		for _, e := range entries {
 			*into = append(*into, e.Name())

@@ -17,15 +17,15 @@ import (
 // deactivate a volume that it no longer finds, so they would stay until a reboot. No disk is written, and
 // an OSD whose disk returns activates its volumes again.
 func (h Host) RemoveDead(ctx context.Context) error {
-	all, err := h.list()
+	all, err := h.listDMDevices()
 	if err != nil {
 		return err
 	}
-	all = slices.DeleteFunc(all, func(d dm) bool {
+	orphans := slices.DeleteFunc(all, func(d dmDevice) bool {
 		cephVolume := strings.HasPrefix(d.uuid, "LVM-") && strings.HasPrefix(d.name, "ceph--") && strings.Contains(d.name, "-osd--")
 		return !cephVolume || len(d.holders) > 0 || h.hasDisk(d)
 	})
-	if len(all) == 0 {
+	if len(orphans) == 0 {
 		return nil
 	}
 	// A volume that is being activated has no disk yet either, but LVM lists it.
@@ -38,7 +38,7 @@ func (h Host) RemoveDead(ctx context.Context) error {
 		return err
 	}
 	var errs []error
-	for _, d := range all {
+	for _, d := range orphans {
 		if slices.ContainsFunc(lvs, func(l volume.LV) bool { return volume.Mangled(l.VG, l.Name) == d.name }) {
 			continue
 		}
@@ -51,7 +51,7 @@ func (h Host) RemoveDead(ctx context.Context) error {
 }
 
 // hasDisk reports whether a device below d may still exist. The link to a removed disk dangles.
-func (h Host) hasDisk(d dm) bool {
+func (h Host) hasDisk(d dmDevice) bool {
 	return slices.ContainsFunc(d.slaves, func(name string) bool {
 		_, err := os.Stat(filepath.Join(h.Root, "sys/block", d.kernel, "slaves", name))
 		return !errors.Is(err, fs.ErrNotExist)

@@ -56,12 +56,16 @@ func (h Host) Header(path string) (*Header, error) {
 	}
 	defer func() { _ = f.Close() }()
 	b := make([]byte, 8192)
-	if _, err := f.ReadAt(b, 0); err != nil || !bytes.HasPrefix(b, []byte("LUKS\xba\xbe")) {
+	if _, err := f.ReadAt(b, 0); err != nil {
 		return nil, err
+	}
+	if !bytes.HasPrefix(b, []byte("LUKS\xba\xbe")) {
+		return nil, nil
 	}
 	text := func(at, size int) string { return unix.ByteSliceToString(b[at : at+size]) }
 	header := &Header{UUID: text(168, 40)}
-	if b[7] == 2 {
+	version := b[7] // the low byte of a big-endian uint16
+	if version == 2 {
 		header.Label = text(24, 48)
 		header.FSID = strings.TrimPrefix(text(208, 48), "ceph_fsid=")
 		header.Keyless = bytes.HasPrefix(b[4096:], []byte(`{"keyslots":{},`))
@@ -88,8 +92,8 @@ func (h Host) Format(ctx context.Context, v Volume, fsid string) error {
 // ErrWrongKey means that cryptsetup has read a volume's header, and that no key slot accepts the key.
 var ErrWrongKey = errors.New("the stored key does not open it")
 
-// accepts reports whether a key exists and opens a device. flags are for cryptsetup open.
-func (h Host) accepts(ctx context.Context, device, key string, flags ...string) (bool, error) {
+// acceptsKey reports whether a key exists and opens a device. flags are for cryptsetup open.
+func (h Host) acceptsKey(ctx context.Context, device, key string, flags ...string) (bool, error) {
 	if _, err := os.Stat(h.keyFile(key)); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -101,17 +105,20 @@ func (h Host) accepts(ctx context.Context, device, key string, flags ...string) 
 	return err == nil, err
 }
 
-// mapping returns the open mapping with a name, or nil.
-func (h Host) mapping(name string) (*dm, error) {
-	all, err := h.list()
-	if i := slices.IndexFunc(all, func(d dm) bool { return d.name == name }); i >= 0 {
+// findMapping returns the open mapping with a name, or nil.
+func (h Host) findMapping(name string) (*dmDevice, error) {
+	all, err := h.listDMDevices()
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(all, func(d dmDevice) bool { return d.name == name }); i >= 0 {
 		return &all[i], nil
 	}
-	return nil, err
+	return nil, nil
 }
 
-// maps reports whether m is a mapping of the volume as it is attached now.
-func (h Host) maps(m *dm, v Volume, header *Header) bool {
+// mapsAttachedVolume reports whether m is a mapping of the volume as it is attached now.
+func (h Host) mapsAttachedVolume(m *dmDevice, v Volume, header *Header) bool {
 	var st unix.Stat_t
 	if len(m.slaves) != 1 || unix.Stat(filepath.Join(h.Root, v.Path), &st) != nil {
 		return false
@@ -128,7 +135,7 @@ func (h Host) Unlock(ctx context.Context, v Volume) (string, error) {
 		return "", fmt.Errorf("unlocking PVC %s: %w", v.PVC, err)
 	}
 	// The host's udev may still replace the node in /dev/mapper, and its owner with it.
-	m, err := h.mapping(v.Mapping())
+	m, err := h.findMapping(v.Mapping())
 	if m != nil && unix.Access(filepath.Join(h.Root, "dev", m.kernel), unix.F_OK) == nil {
 		return "/dev/" + m.kernel, nil
 	}
@@ -144,7 +151,8 @@ func (h Host) unlock(ctx context.Context, v Volume) error {
 	header, err := h.Header(v.Path)
 	if err != nil {
 		return err
-	} else if header == nil {
+	}
+	if header == nil {
 		return errors.New("it has no LUKS header")
 	}
 	device := filepath.Join(h.Root, v.Path)
@@ -152,11 +160,11 @@ func (h Host) unlock(ctx context.Context, v Volume) error {
 	if err != nil {
 		return err
 	}
-	m, err := h.mapping(v.Mapping())
+	m, err := h.findMapping(v.Mapping())
 	if err != nil {
 		return err
 	}
-	if m != nil && h.maps(m, v, header) {
+	if m != nil && h.mapsAttachedVolume(m, v, header) {
 		return h.cryptsetup(ctx, "resize", m.name, "--key-file", key)
 	}
 	if err := h.Lock(ctx, v.Mapping()); err != nil { // left from an earlier attachment
@@ -165,14 +173,15 @@ func (h Host) unlock(ctx context.Context, v Volume) error {
 	return h.cryptsetup(ctx, "open", device, v.Mapping(), "--disable-keyring", "--allow-discards", "--key-file", key)
 }
 
-// acceptedKey also tries the keys of later rotations, which the Secret of an old backup does not name.
+// acceptedKey returns the file of the first key that opens the device. It also tries the keys of later
+// rotations, which the Secret of an old backup does not name.
 func (h Host) acceptedKey(ctx context.Context, device string) (file string, err error) {
 	later, err := fs.Glob(os.DirFS(h.keyFile("")), wire.NextKey+"-*")
 	if err != nil {
 		return "", err
 	}
 	for _, key := range append([]string{wire.CurrentKey, wire.NextKey}, later...) {
-		if ok, err := h.accepts(ctx, device, key); ok || err != nil {
+		if ok, err := h.acceptsKey(ctx, device, key); ok || err != nil {
 			return h.keyFile(key), err
 		}
 	}
@@ -181,8 +190,12 @@ func (h Host) acceptedKey(ctx context.Context, device string) (file string, err 
 
 // Lock closes a mapping if it is open. The kernel refuses while it is in use.
 func (h Host) Lock(ctx context.Context, name string) error {
-	if m, err := h.mapping(name); m == nil {
+	m, err := h.findMapping(name)
+	if err != nil {
 		return err
+	}
+	if m == nil {
+		return nil
 	}
 	return h.cryptsetup(ctx, "close", name)
 }

@@ -47,7 +47,7 @@ func (f luksFixture) write(path, content string) {
 // keys lists the keys that open a volume.
 func (f luksFixture) keys(v Volume) string {
 	return strings.Join(slices.DeleteFunc([]string{wire.CurrentKey, wire.NextKey, "recovery"}, func(key string) bool {
-		ok, err := f.accepts(f.t.Context(), f.Root+v.Path, key)
+		ok, err := f.acceptsKey(f.t.Context(), f.Root+v.Path, key)
 		f.ok(err)
 		return !ok
 	}), " ")
@@ -88,7 +88,7 @@ func (f luksFixture) expect(want string) {
 	for _, v := range f.volumes {
 		got := slices.DeleteFunc([]string{key0, "1", "2", "3", "the recovery key"}, func(key string) bool {
 			f.write(wire.LUKSKeyDir+"/probe", key)
-			ok, err := f.accepts(f.t.Context(), f.Root+v.Path, "probe")
+			ok, err := f.acceptsKey(f.t.Context(), f.Root+v.Path, "probe")
 			f.ok(err)
 			return !ok
 		})
@@ -126,7 +126,7 @@ func TestRotateInterruptedAfterEveryWrite(t *testing.T) {
 	// A Job that is repeated after the operator has stored the new key must remove nothing.
 	f.ok(f.rotate(f.Host, "2", "2"))
 	f.expect("1 2 own")
-	if m, err := f.metadata(t.Context(), f.Root+f.volumes[0].Path); err != nil || len(m.Tokens) != 1 {
+	if m, err := f.readMetadata(t.Context(), f.Root+f.volumes[0].Path); err != nil || len(m.Tokens) != 1 {
 		t.Errorf("%+v, %v", m, err)
 	}
 }

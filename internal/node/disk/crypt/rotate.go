@@ -21,9 +21,11 @@ const retiredToken = "castellan-retired"
 // Check returns ErrWrongKey unless the current key, which must have the given fingerprint, opens the
 // volumes under open mappings. It changes nothing.
 func (h Host) Check(ctx context.Context, fingerprint string, names []string) error {
-	if current, err := os.ReadFile(h.keyFile(wire.CurrentKey)); err != nil {
+	current, err := os.ReadFile(h.keyFile(wire.CurrentKey))
+	if err != nil {
 		return err
-	} else if wire.Fingerprint(string(current)) != fingerprint {
+	}
+	if wire.Fingerprint(string(current)) != fingerprint {
 		return errors.New("the stored key is not the one that this check is for")
 	}
 	for _, name := range names {
@@ -31,9 +33,11 @@ func (h Host) Check(ctx context.Context, fingerprint string, names []string) err
 		if err != nil {
 			return err
 		}
-		if ok, err := h.accepts(ctx, device, wire.CurrentKey); err != nil {
+		ok, err := h.acceptsKey(ctx, device, wire.CurrentKey)
+		if err != nil {
 			return err
-		} else if !ok {
+		}
+		if !ok {
 			return fmt.Errorf("%s: %w", name, ErrWrongKey)
 		}
 	}
@@ -41,10 +45,11 @@ func (h Host) Check(ctx context.Context, fingerprint string, names []string) err
 }
 
 func (h Host) deviceUnder(name string) (string, error) {
-	m, err := h.mapping(name)
+	m, err := h.findMapping(name)
 	if err != nil {
 		return "", err
-	} else if m == nil || len(m.slaves) != 1 {
+	}
+	if m == nil || len(m.slaves) != 1 {
 		return "", fmt.Errorf("%s is not open on this node", name)
 	}
 	return filepath.Join(h.Root, "dev", m.slaves[0]), nil
@@ -68,7 +73,7 @@ func (h Host) Rotate(ctx context.Context, fingerprint string, names []string) er
 		if err != nil {
 			return err
 		}
-		if err := h.addNext(ctx, device); err != nil {
+		if err := h.addNextKey(ctx, device); err != nil {
 			return fmt.Errorf("adding the next key to %s: %w", name, err)
 		}
 		devices = append(devices, device)
@@ -77,7 +82,7 @@ func (h Host) Rotate(ctx context.Context, fingerprint string, names []string) er
 		return nil // the operator has already made it the current key
 	}
 	for _, device := range devices {
-		if err := h.retire(ctx, device); err != nil {
+		if err := h.retireKeySlots(ctx, device); err != nil {
 			return err
 		}
 		if err := h.removeDetachedTokens(ctx, device); err != nil {
@@ -87,18 +92,26 @@ func (h Host) Rotate(ctx context.Context, fingerprint string, names []string) er
 	return nil
 }
 
-func (h Host) addNext(ctx context.Context, device string) error {
-	if ok, err := h.accepts(ctx, device, wire.NextKey); ok || err != nil {
+func (h Host) addNextKey(ctx context.Context, device string) error {
+	accepted, err := h.acceptsKey(ctx, device, wire.NextKey)
+	if err != nil {
 		return err
+	}
+	if accepted {
+		return nil // an earlier run has added it
 	}
 	add := []string{"luksAddKey", device, h.keyFile(wire.NextKey), "--batch-mode", "--key-file", h.keyFile(wire.CurrentKey)}
 	if err := h.cryptsetup(ctx, append(add, cheapKDF...)...); err != nil {
 		return err
 	}
-	if ok, err := h.accepts(ctx, device, wire.NextKey); ok || err != nil {
+	accepted, err = h.acceptsKey(ctx, device, wire.NextKey)
+	if err != nil {
 		return err
 	}
-	return errors.New("the volume does not accept it afterwards")
+	if !accepted {
+		return errors.New("the volume does not accept it afterwards")
+	}
+	return nil
 }
 
 // metadata is part of the JSON area of a LUKS2 header. The maps are keyed by ID.
@@ -110,7 +123,7 @@ type metadata struct {
 	}
 }
 
-func (h Host) metadata(ctx context.Context, device string) (m metadata, _ error) {
+func (h Host) readMetadata(ctx context.Context, device string) (m metadata, _ error) {
 	out, err := h.Run.Run(ctx, "cryptsetup", "luksDump", device, "--dump-json-metadata")
 	if err != nil {
 		return m, fmt.Errorf("a rotation needs a LUKS2 header (see cryptsetup-convert): %w", err)
@@ -118,7 +131,7 @@ func (h Host) metadata(ctx context.Context, device string) (m metadata, _ error)
 	return m, json.Unmarshal(out, &m)
 }
 
-func (m metadata) retired(slot string) bool {
+func (m metadata) isRetired(slot string) bool {
 	for _, t := range m.Tokens {
 		if t.Type == retiredToken && slices.Contains(t.Keyslots, slot) {
 			return true
@@ -127,21 +140,23 @@ func (m metadata) retired(slot string) bool {
 	return false
 }
 
-// retire marks the slots of the current key, and removes those that were marked before. After a
-// restore, a marked slot may hold a stored key again, and is then kept. An interrupted rotation by
-// Rook leaves the current key in two slots.
-func (h Host) retire(ctx context.Context, device string) error {
-	m, err := h.metadata(ctx, device)
+// retireKeySlots marks the key slots of the current key with retiredToken, and removes the slots that an earlier
+// rotation marked. A marked slot is kept if it holds the current or next key, as it may after a restore. The
+// current key can be in two slots after an interrupted rotation by Rook.
+func (h Host) retireKeySlots(ctx context.Context, device string) error {
+	m, err := h.readMetadata(ctx, device)
 	if err != nil {
 		return err
 	}
 	for _, slot := range slices.Sorted(maps.Keys(m.Keyslots)) {
-		current, err := h.accepts(ctx, device, wire.CurrentKey, "--key-slot", slot)
+		current, err := h.acceptsKey(ctx, device, wire.CurrentKey, "--key-slot", slot)
+		if err != nil {
+			return err
+		}
 		switch {
-		case err != nil:
-		case current && !m.retired(slot):
+		case current && !m.isRetired(slot):
 			err = h.markRetired(ctx, device, slot)
-		case !current && m.retired(slot):
+		case !current && m.isRetired(slot):
 			err = h.removeUnlessNext(ctx, device, slot)
 		}
 		if err != nil {
@@ -165,19 +180,29 @@ func (h Host) markRetired(ctx context.Context, device, slot string) error {
 }
 
 func (h Host) removeUnlessNext(ctx context.Context, device, slot string) error {
-	if next, err := h.accepts(ctx, device, wire.NextKey, "--key-slot", slot); next || err != nil {
+	holdsNextKey, err := h.acceptsKey(ctx, device, wire.NextKey, "--key-slot", slot)
+	if err != nil {
 		return err
+	}
+	if holdsNextKey {
+		return nil
 	}
 	return h.cryptsetup(ctx, "luksKillSlot", device, slot, "--batch-mode", "--key-file", h.keyFile(wire.NextKey))
 }
 
-// removeDetachedTokens makes room: a header holds only 32 tokens.
+// removeDetachedTokens removes the retiredTokens whose key slots are gone. A header holds only 32 tokens.
 func (h Host) removeDetachedTokens(ctx context.Context, device string) error {
-	m, err := h.metadata(ctx, device)
+	m, err := h.readMetadata(ctx, device)
+	if err != nil {
+		return err
+	}
 	for id, t := range m.Tokens {
-		if err == nil && t.Type == retiredToken && len(t.Keyslots) == 0 {
-			err = h.cryptsetup(ctx, "token", "remove", device, "--token-id", id)
+		if t.Type != retiredToken || len(t.Keyslots) > 0 {
+			continue
+		}
+		if err := h.cryptsetup(ctx, "token", "remove", device, "--token-id", id); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }

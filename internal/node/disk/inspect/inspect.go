@@ -77,6 +77,7 @@ func (r Result) addStalled(names []string) {
 	}
 }
 
+// disksBelow describes the physical disks under a device, with their serials, for messages.
 func (r Result) disksBelow(name string) (disks []string) {
 	i := slices.IndexFunc(r.Devices, func(d device.Device) bool { return d.Name == name })
 	if i < 0 {
@@ -96,28 +97,56 @@ func (r Result) disksBelow(name string) (disks []string) {
 
 // Scan lists the devices and the OSDs on them. Use Inventory to check whether a device is blank.
 func (n Node) Scan(ctx context.Context) (Result, error) {
-	devices, err := n.list(ctx)
+	devices, err := n.listDevices(ctx)
 	if err != nil {
 		return Result{}, err
 	}
 	res := Result{Devices: devices, Unreadable: map[string]error{}}
-	res.addStalled(n.stalled(ctx, devices))
-	lvm := false
-	unlabelled := map[string]bool{}
+	res.addStalled(n.findStalled(ctx, devices))
+	unlabelled, hasLVM := n.readLabels(ctx, &res)
+	res.dropPhantomPartitions()
+	for i, d := range res.Devices {
+		if n.Reprobe && unlabelled[d.Name] && n.forgetErased(ctx, d) {
+			res.Devices[i].FSType = ""
+		}
+	}
+	var lvs []volume.LV
+	if hasLVM && !n.SkipLVM {
+		if lvs, err = n.listLVs(ctx, res, devices); err != nil {
+			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
+		}
+		res.Found = append(res.Found, volume.Found(lvs)...)
+	}
+	if !n.foundWanted(res) {
+		n.addRawOSDsOnLVs(ctx, &res, lvs)
+	}
+	excluded := func(d device.Device) bool { return !n.admits(d) && d.Type != device.LVM }
+	res.Devices = device.Merge(slices.DeleteFunc(res.Devices, excluded), res.Found)
+	return res, nil
+}
+
+// readLabels adds the raw OSDs and the unreadable devices to res, and sets each device's Network. It returns
+// the kernel names of the devices without a label, and whether any local device uses LVM.
+func (n Node) readLabels(ctx context.Context, res *Result) (unlabelled map[string]bool, hasLVM bool) {
+	unlabelled = map[string]bool{}
 	for _, d := range n.readingOrder(res.Devices) {
-		if n.done(res) {
+		if n.foundWanted(*res) {
 			break
 		}
+		var err error
 		if d.Network, err = n.onNetwork(ctx, d.Name); err != nil {
 			res.Unreadable[d.Name] = err
 			continue
 		}
-		lvm = lvm || (!d.Network && (d.Type == device.LVM || d.FSType == "LVM2_member"))
+		usesLVM := d.Type == device.LVM || d.FSType == "LVM2_member"
+		if usesLVM && !d.Network {
+			hasLVM = true
+		}
 		mustNotRead := d.Network || !d.HasNode || res.Unreadable[d.Name] != nil
-		if mustNotRead || d.Type == device.ROM || d.Type == device.LVM || multipathMember(*d, devices) {
+		if mustNotRead || d.Type == device.ROM || d.Type == device.LVM || multipathMember(*d, res.Devices) {
 			continue
 		}
-		l, err := n.label(ctx, d.Path)
+		l, err := n.readLabel(ctx, d.Path)
 		switch {
 		case errors.Is(err, label.ErrNone):
 			unlabelled[d.Name] = true
@@ -127,41 +156,27 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 			res.Found = append(res.Found, foundFrom(l, *d))
 		}
 	}
-	res.dropPhantoms()
-	for i, d := range res.Devices {
-		if n.Reprobe && unlabelled[d.Name] && n.forgetErased(ctx, d) {
-			res.Devices[i].FSType = ""
-		}
-	}
-	var lvs []volume.LV
-	if lvm && !n.SkipLVM {
-		// The tags have everything `ceph-volume lvm list` reports, and lvs takes 0.1 s instead of
-		// seconds.
-		out, err := n.Run.Run(ctx, "lvs", volume.LVsArgs()...)
-		if err != nil {
-			// LVM's own error cannot tell which of its open disks it waits for.
-			res.addStalled(n.stalled(ctx, devices))
-			if errors.Is(err, context.DeadlineExceeded) && len(res.Unreadable) > 0 {
-				err = errors.New(strings.Join(res.Problems(), "; "))
-			}
-			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
-		}
-		if lvs, err = volume.ParseLVs(out); err != nil {
-			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
-		}
-		res.Found = append(res.Found, volume.Found(lvs)...)
-	}
-	if !n.done(res) {
-		n.rawOnVolumes(ctx, &res, lvs)
-	}
-	excluded := func(d device.Device) bool { return !n.admits(d) && d.Type != device.LVM }
-	res.Devices = device.Merge(slices.DeleteFunc(res.Devices, excluded), res.Found)
-	return res, nil
+	return unlabelled, hasLVM
 }
 
-// dropPhantoms removes the partitions that a kernel sees when it mistakes a BlueStore label for an Atari or
+// listLVs runs lvs. The tags have everything `ceph-volume lvm list` reports, and lvs takes 0.1 s instead of
+// seconds. If it fails, the devices that are stalled by then are added to res.Unreadable.
+func (n Node) listLVs(ctx context.Context, res Result, devices []device.Device) ([]volume.LV, error) {
+	out, err := n.Run.Run(ctx, "lvs", volume.LVsArgs()...)
+	if err != nil {
+		// LVM's own error cannot tell which of its open disks it waits for.
+		res.addStalled(n.findStalled(ctx, devices))
+		if errors.Is(err, context.DeadlineExceeded) && len(res.Unreadable) > 0 {
+			return nil, errors.New(strings.Join(res.Problems(), "; "))
+		}
+		return nil, err
+	}
+	return volume.ParseLVs(out)
+}
+
+// dropPhantomPartitions removes the partitions that a kernel sees when it mistakes a BlueStore label for an Atari or
 // Acorn partition table. They are slices of the OSD. One that may have content of its own stays, and protects its disk.
-func (r *Result) dropPhantoms() {
+func (r *Result) dropPhantomPartitions() {
 	osdOn := map[string]string{}
 	for _, f := range r.Found {
 		osdOn[f.Path] = f.UUID
@@ -194,8 +209,10 @@ func (r *Result) dropPhantoms() {
 func (n Node) readingOrder(devices []device.Device) []*device.Device {
 	var first, rest []*device.Device
 	for i := range devices {
-		switch d := &devices[i]; {
+		d := &devices[i]
+		switch {
 		case !n.admits(*d):
+			continue
 		case n.Until != "" && d.FSType == "ceph_bluestore":
 			first = append(first, d)
 		default:
@@ -205,12 +222,13 @@ func (n Node) readingOrder(devices []device.Device) []*device.Device {
 	return append(first, rest...)
 }
 
+// admits reports whether Only allows reading d.
 func (n Node) admits(d device.Device) bool {
 	return len(n.Only) == 0 || slices.ContainsFunc(n.Only, d.Matches)
 }
 
-// done reports whether the scan has found the OSD that Until names.
-func (n Node) done(res Result) bool {
+// foundWanted reports whether the scan has found the OSD that Until names.
+func (n Node) foundWanted(res Result) bool {
 	return n.Until != "" && slices.ContainsFunc(res.Found, func(f device.Found) bool { return f.UUID == n.Until && f.Role == device.RoleBlock })
 }
 
@@ -219,13 +237,17 @@ func (n Node) done(res Result) bool {
 func multipathMember(d device.Device, all []device.Device) bool {
 	return slices.ContainsFunc(all, func(o device.Device) bool {
 		isPath := func(name string) bool { return slices.Contains(o.Parents, name) }
-		return o.Type == device.Multipath && (isPath(d.Name) || (d.Type == device.Partition && slices.ContainsFunc(d.Parents, isPath)))
+		if o.Type != device.Multipath {
+			return false
+		}
+		isPartitionOfPath := d.Type == device.Partition && slices.ContainsFunc(d.Parents, isPath)
+		return isPath(d.Name) || isPartitionOfPath
 	})
 }
 
-// rawOnVolumes adds the raw OSDs on logical volumes, as Rook 1.10 to 1.19 created them: without tags,
+// addRawOSDsOnLVs adds the raw OSDs on logical volumes, as Rook 1.10 to 1.19 created them: without tags,
 // and without a DB. lvs is empty if LVM was not asked.
-func (n Node) rawOnVolumes(ctx context.Context, res *Result, lvs []volume.LV) {
+func (n Node) addRawOSDsOnLVs(ctx context.Context, res *Result, lvs []volume.LV) {
 	for _, d := range n.readingOrder(res.Devices) {
 		// A volume with children may be one leg of a mirror, or the origin behind a cache.
 		if d.Type != device.LVM || d.Network || !d.HasNode || len(d.Children) > 0 || len(d.Mounts) > 0 || res.Unreadable[d.Name] != nil {
@@ -235,8 +257,10 @@ func (n Node) rawOnVolumes(ctx context.Context, res *Result, lvs []volume.LV) {
 		if !n.SkipLVM && (i < 0 || lvs[i].Tagged()) {
 			continue
 		}
-		switch l, err := n.label(ctx, d.Path); {
+		l, err := n.readLabel(ctx, d.Path)
+		switch {
 		case errors.Is(err, label.ErrNone):
+			continue
 		case err != nil:
 			res.Unreadable[d.Name] = err
 		case l.Data():
@@ -261,8 +285,8 @@ func foundFrom(l label.Label, d device.Device) device.Found {
 	return device.Found{OSD: device.OSD{ID: l.ID, UUID: l.UUID, FSID: l.FSID, Role: role}, Path: d.Path, Mode: "raw", LabelSize: l.Size, DeviceSize: d.Size}
 }
 
-// list runs lsblk and adds what udev knows.
-func (n Node) list(ctx context.Context) ([]device.Device, error) {
+// listDevices runs lsblk and adds what udev knows.
+func (n Node) listDevices(ctx context.Context) ([]device.Device, error) {
 	out, err := n.Run.Run(ctx, "lsblk", "--json", "--bytes", "--all", "--output", device.LsblkColumns)
 	if err != nil {
 		return nil, fmt.Errorf("listing block devices: %w", err)
@@ -360,8 +384,8 @@ func WithTimeout[T any](ctx context.Context, doing string, limit time.Duration, 
 	}
 }
 
-// label reads a device's label.
-func (n Node) label(ctx context.Context, path string) (label.Label, error) {
+// readLabel reads a device's label.
+func (n Node) readLabel(ctx context.Context, path string) (label.Label, error) {
 	return WithTimeout(ctx, "reading "+path, readTimeout, func() (label.Label, error) {
 		f, err := os.Open(filepath.Join(n.Root, path)) //nolint:gosec // the path is of a device that the kernel lists
 		if err != nil {
@@ -423,7 +447,8 @@ func (n Node) CheckUnused(ctx context.Context, d device.Device) error {
 	if err := n.checkUnchanged(f, d); err != nil {
 		return err
 	}
-	switch l, err := n.label(ctx, d.Path); {
+	l, err := n.readLabel(ctx, d.Path)
+	switch {
 	case errors.Is(err, label.ErrNone):
 		return nil
 	case err != nil:
@@ -433,7 +458,7 @@ func (n Node) CheckUnused(ctx context.Context, d device.Device) error {
 	}
 }
 
-// CheckBlank returns the final check before a program writes to a held device: its identity is
+// CheckBlank is the final check before a program writes to a held device: its identity is
 // unchanged and Inventory finds nothing. The error lists what was found. Unlike CheckUnused it
 // does not open for writing, because on close udev would probe and lock the device just as the
 // program needs it.

@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,14 +53,14 @@ type evidence struct {
 //
 // A check that cannot be run is an error, never an available device.
 func (n Node) Inventory(ctx context.Context, path string) (device.Inventory, error) {
-	e, err := n.evidence(ctx, path)
+	e, err := n.gatherEvidence(ctx, path)
 	if err != nil {
 		return device.Inventory{}, fmt.Errorf("inspecting %s: %w", path, err)
 	}
 	return evaluate(e), nil
 }
 
-func (n Node) evidence(ctx context.Context, path string) (evidence, error) {
+func (n Node) gatherEvidence(ctx context.Context, path string) (evidence, error) {
 	var e evidence
 	out, err := n.Run.Run(ctx, "lsblk", "--json", "--bytes", "--output", device.LsblkColumns, path)
 	if err != nil {
@@ -76,8 +75,12 @@ func (n Node) evidence(ctx context.Context, path string) (evidence, error) {
 		return e, errors.New("lsblk did not list the requested device")
 	}
 	e.device = devices[i]
-	if network, err := n.onNetwork(ctx, e.device.Name); err != nil || network {
-		return e, cmp.Or(err, errors.New("it is stacked on a network block device"))
+	network, err := n.onNetwork(ctx, e.device.Name)
+	if err != nil {
+		return e, err
+	}
+	if network {
+		return e, errors.New("it is stacked on a network block device")
 	}
 	udev, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+e.device.MajMin))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -102,12 +105,12 @@ func (n Node) evidence(ctx context.Context, path string) (evidence, error) {
 	if e.pod, err = n.UsedByPod(ctx, e.device); err != nil {
 		return e, err
 	}
-	e.signatures, err = n.probe(ctx, path)
+	e.signatures, err = n.probeSignatures(ctx, path)
 	return e, err
 }
 
-// probe returns the signatures that blkid finds, bypassing its cache.
-func (n Node) probe(ctx context.Context, path string) (map[string]string, error) {
+// probeSignatures returns the signatures that blkid finds, bypassing its cache.
+func (n Node) probeSignatures(ctx context.Context, path string) (map[string]string, error) {
 	out, err := n.Run.Run(ctx, "blkid", "-p", "-o", "export", path)
 	if err != nil && (run.Exit(err) != blkidNothing || len(bytes.TrimSpace(out)) > 0) {
 		// Several signatures at once are an error too (exit code 8).

@@ -21,7 +21,7 @@ func (n Node) onNetwork(ctx context.Context, name string) (bool, error) {
 		if device.NeverOpen(queue[i]) {
 			return true, nil
 		}
-		below, err := n.below(ctx, queue[i])
+		below, err := n.devicesBelow(ctx, queue[i])
 		if err != nil {
 			return false, fmt.Errorf("finding the devices below %s: %w", queue[i], err)
 		}
@@ -30,9 +30,9 @@ func (n Node) onNetwork(ctx context.Context, name string) (bool, error) {
 	return false, nil
 }
 
-// below returns the kernel names of the devices that a device is directly built on. lsblk does not
+// devicesBelow returns the kernel names of the devices that a device is directly built on. lsblk does not
 // know them for a loop device.
-func (n Node) below(ctx context.Context, name string) ([]string, error) {
+func (n Node) devicesBelow(ctx context.Context, name string) ([]string, error) {
 	dir := filepath.Join(n.Root, "sys/class/block", name)
 	has := func(entry string) bool {
 		_, err := os.Stat(filepath.Join(dir, entry))
@@ -70,7 +70,7 @@ func (n Node) below(ctx context.Context, name string) ([]string, error) {
 // that Only excludes, those in Stalled, the paths of multipath devices, which LVM may take for duplicates, those on
 // network devices, and those for which that cannot be told.
 func (n Node) Hidden(ctx context.Context) ([]string, error) {
-	devices, err := n.list(ctx)
+	devices, err := n.listDevices(ctx)
 	names := slices.Clone(n.Stalled)
 	for _, d := range devices {
 		if !n.admits(d) || multipathMember(d, devices) {

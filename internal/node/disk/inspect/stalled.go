@@ -23,22 +23,25 @@ var ErrStalled = errors.New("it does not answer: requests are pending, and none 
 // unreadable even after they recover, because LVM still does not see their volumes. A command that must see
 // every volume, such as a wipe, does not use it.
 func (n Node) AvoidStalled(ctx context.Context) (Node, error) {
-	devices, err := n.list(ctx)
-	n.Stalled = n.stalled(ctx, devices)
+	devices, err := n.listDevices(ctx)
+	n.Stalled = n.findStalled(ctx, devices)
 	return n, err
 }
 
-// stalled returns the kernel names of the devices that have requests pending and complete none within
+// findStalled returns the kernel names of the devices that have requests pending and complete none within
 // readTimeout, and of those stacked on them. It reads only the kernel's counters: a process that reads such
 // a device cannot even be killed. A device that nobody has tried to use is not recognized.
-func (n Node) stalled(ctx context.Context, devices []device.Device) []string {
-	waiting := map[string]string{}
+func (n Node) findStalled(ctx context.Context, devices []device.Device) []string {
+	waiting := map[string]string{} // the completion counters, by kernel name
 	for _, d := range devices {
-		if completed, pending := n.requests(d.Name); pending && d.HasNode && n.admits(d) && !slices.Contains(n.Stalled, d.Name) {
-			if network, err := n.onNetwork(ctx, d.Name); !network && err == nil {
-				waiting[d.Name] = completed
-			}
+		completed, pending := n.requestCounters(d.Name)
+		if !pending || !d.HasNode || !n.admits(d) || slices.Contains(n.Stalled, d.Name) {
+			continue
 		}
+		if network, err := n.onNetwork(ctx, d.Name); network || err != nil {
+			continue // a scan does not read such a device anyway
+		}
+		waiting[d.Name] = completed
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
@@ -48,7 +51,7 @@ func (n Node) stalled(ctx context.Context, devices []device.Device) []string {
 		case <-time.After(stallPoll):
 		}
 		maps.DeleteFunc(waiting, func(name, before string) bool {
-			completed, pending := n.requests(name)
+			completed, pending := n.requestCounters(name)
 			return !pending || completed != before
 		})
 	}
@@ -63,9 +66,9 @@ func (n Node) stalled(ctx context.Context, devices []device.Device) []string {
 	return names
 }
 
-// requests returns a device's counts of completed reads and writes, and whether any request is in flight.
+// requestCounters returns a device's counts of completed reads and writes, and whether any request is in flight.
 // The format is in the kernel's Documentation/block/stat.rst.
-func (n Node) requests(name string) (completed string, pending bool) {
+func (n Node) requestCounters(name string) (completed string, pending bool) {
 	const reads, writes, inFlight = 0, 4, 8
 	stat, err := os.ReadFile(filepath.Join(n.Root, "sys/class/block", name, "stat")) //nolint:gosec // a fixed file of a device that the kernel lists
 	fields := strings.Fields(string(stat))

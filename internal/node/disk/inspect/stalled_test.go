@@ -32,7 +32,7 @@ func TestStalledDevices(t *testing.T) {
 			count(devices[i].Name, 1, map[string]int{"sda": 2, "slow": 2, "rbd0": 2}[devices[i].Name])
 		}
 		time.AfterFunc(readTimeout-time.Second-time.Millisecond, func() { count("slow", 2, 2) })
-		stalled := n.stalled(t.Context(), devices)
+		stalled := n.findStalled(t.Context(), devices)
 		if !slices.Equal(stalled, []string{"sda", "dm-0", "dm-1"}) {
 			t.Errorf("stalled: %q", stalled)
 		}
@@ -42,12 +42,12 @@ func TestStalledDevices(t *testing.T) {
 		}
 		count("sda", 2, 0)
 		count("slow", 2, 0)
-		if later := (Node{Root: n.Root, Stalled: stalled}).stalled(t.Context(), devices); !slices.Equal(later, stalled) {
+		if later := (Node{Root: n.Root, Stalled: stalled}).findStalled(t.Context(), devices); !slices.Equal(later, stalled) {
 			t.Errorf("LVM does not see %q, but only %q are reported", stalled, later)
 		}
 		count("sda", 2, 2)
 		begun := time.Now()
-		if n.Only = []string{"idle"}; len(n.stalled(t.Context(), devices)) > 0 || time.Since(begun) > 0 {
+		if n.Only = []string{"idle"}; len(n.findStalled(t.Context(), devices)) > 0 || time.Since(begun) > 0 {
 			t.Error("an OSD's start waits for another OSD's disk")
 		}
 	})

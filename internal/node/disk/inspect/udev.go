@@ -39,7 +39,7 @@ func (n Node) forgetErased(ctx context.Context, d device.Device) bool {
 	if d.FSType == "" || d.FSType == "mpath_member" || inUse { // multipath's claim is not on the disk
 		return false
 	}
-	signatures, err := n.probe(ctx, d.Path)
+	signatures, err := n.probeSignatures(ctx, d.Path)
 	return err == nil && signatures["TYPE"] == "" && n.endsReadable(ctx, d) && n.AwaitErased(ctx, d) == nil
 }
 
