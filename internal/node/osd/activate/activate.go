@@ -93,14 +93,14 @@ func Run(ctx context.Context, node Node, runner Runner, req Request) error {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
 	}
 	if req.Mode == "lvm" {
-		err = lvm(ctx, node, runner, req, observed, data)
+		err = activateLVM(ctx, node, runner, req, observed, data)
 	} else {
-		err = raw(ctx, node, runner, req, data)
+		err = activateRaw(ctx, node, runner, req, data)
 	}
 	if err != nil {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
 	}
-	return chown(req)
+	return chownToCeph(req)
 }
 
 // Find returns the OSD's data device from a scan. It skips other OSDs with the same id (a replaced
@@ -136,10 +136,10 @@ func Find(observed inspect.Result, req Request) (device.Found, error) {
 	return device.Found{}, errors.New(msg)
 }
 
-// raw populates the directory from the label. It needs no mon, Python or Ceph tool, so it works
+// activateRaw populates the directory from the label. It needs no mon, Python or Ceph tool, so it works
 // while the mons are down.
-func raw(ctx context.Context, node Node, runner Runner, req Request, data device.Found) error {
-	if err := prime(node, req, map[device.Role]string{device.RoleBlock: data.Path}); err != nil {
+func activateRaw(ctx context.Context, node Node, runner Runner, req Request, data device.Found) error {
+	if err := populateDir(node, req, map[device.Role]string{device.RoleBlock: data.Path}); err != nil {
 		return err
 	}
 	if data.LabelSize > 0 && data.DeviceSize >= data.LabelSize+label.Size { // BlueStore rounds sizes down to whole blocks
@@ -167,8 +167,8 @@ func relink(target, link string) error {
 	return nil
 }
 
-// chown makes the ceph user own the directory and the devices it links to.
-func chown(req Request) error {
+// chownToCeph makes the ceph user own the directory and the devices it links to.
+func chownToCeph(req Request) error {
 	// The directory goes first. An emptyDir in memory is sticky, and there fs.protected_symlinks keeps even
 	// root from following a link that belongs to neither itself nor the directory's owner.
 	entries, err := os.ReadDir(req.Dir)

@@ -393,7 +393,7 @@ func TestDatabaseOnAPartition(t *testing.T) {
 func TestAPartitionByItsLink(t *testing.T) {
 	n := newNode(t)
 	devices := []device.Device{{Name: "sdc2", Path: "/dev/sdc2", Type: device.Partition, HasNode: true, Links: []string{"/dev/disk/by-partuuid/l-db"}}}
-	p, err := partition(t.Context(), n, device.RoleDB, "L-db", devices)
+	p, err := findPartition(t.Context(), n, device.RoleDB, "L-db", devices)
 	if err != nil || p.path != "/dev/sdc2" || len(n.ran) > 0 {
 		t.Errorf("%+v, %v, ran %q", p, err, n.ran)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// lvmSlack is more than a volume that fills its disk loses to LVM's metadata and to rounding, in bytes.
+	// lvmSlack is an upper bound, in bytes, of what LVM's metadata and rounding take from a disk.
 	lvmSlack = 64 << 20
 	// luksHeader is cryptsetup's default size of a LUKS2 header. That of LUKS1 is smaller.
 	luksHeader = 16 << 20
@@ -47,8 +47,9 @@ type grower struct {
 	interrupted bool
 }
 
-// grow enlarges each layer that is smaller than the one below it. It fails only if that has cost the OSD the link
-// to its volume, which the next activation creates again.
+// grow enlarges each layer (LV, dm-crypt mapping, BlueStore) that is smaller than the one below it. Failures
+// are only logged. It returns an error only if the data device is unreadable afterwards, as when udev has
+// deleted the LV's link. The next activation recreates that link.
 func (g grower) grow(ctx context.Context, devices []device.Device, pieces []piece, paths map[device.Role]string) error {
 	extended, err := g.extendVolume(ctx, devices)
 	logNotGrown(g.req, err)
@@ -71,7 +72,7 @@ func (g grower) grow(ctx context.Context, devices []device.Device, pieces []piec
 	if expand {
 		expandStore(ctx, g.runner, g.req)
 	}
-	return readable(g.node, paths[device.RoleBlock])
+	return checkReadable(g.node, paths[device.RoleBlock])
 }
 
 // extendVolume extends the data volume if its disk has grown, and reports whether it has done so.
@@ -94,8 +95,8 @@ func (g grower) extendVolume(ctx context.Context, devices []device.Device) (bool
 	return disk != "", err
 }
 
-// grownDisk returns the disk of the data volume if the volume had all of it and no longer has, or else "". The
-// volumes that a user has created are the user's to extend.
+// grownDisk returns the disk of the data LV if the LV once filled it and the disk has grown since, and
+// otherwise "". An LV that a user has created is never extended.
 func (g grower) grownDisk(ctx context.Context, devices []device.Device) (string, error) {
 	madeForOSD := strings.HasPrefix(g.data.VG, "ceph-") && strings.HasPrefix(g.data.LV, "osd-block")
 	if !madeForOSD || len(g.data.Devices) != 1 {
@@ -110,9 +111,12 @@ func (g grower) grownDisk(ctx context.Context, devices []device.Device) (string,
 		return "", err
 	}
 	groups, err := volume.ParseVGs(out)
+	if err != nil {
+		return "", err
+	}
 	vg := volume.FindVG(groups, g.data.VG)
 	if vg == nil {
-		return "", err
+		return "", nil
 	}
 	alone := len(vg.PVs) == 1 && vg.Size-vg.Free == g.data.LVSize
 	wasFull := vg.Free < lvmSlack || g.interrupted

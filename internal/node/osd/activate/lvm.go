@@ -27,11 +27,11 @@ import (
 // ErrKey means that the OSD's key, as stored by the mons, does not unlock a volume.
 var ErrKey = errors.New("wrong dm-crypt key")
 
-// noKey is cryptsetup's exit code for a wrong passphrase.
-const noKey = 2
+// exitWrongKey is cryptsetup's exit code for a wrong passphrase.
+const exitWrongKey = 2
 
-// links returns the symlink name for each role in an OSD's directory.
-func links() map[device.Role]string {
+// linkNames returns the symlink name for each role in an OSD's directory.
+func linkNames() map[device.Role]string {
 	return map[device.Role]string{device.RoleBlock: "block", device.RoleDB: "block.db", device.RoleWAL: "block.wal"}
 }
 
@@ -39,22 +39,22 @@ func links() map[device.Role]string {
 type piece struct {
 	role device.Role
 	path string
-	// lv is the volume; only its UUID is set for a partition (its PARTUUID). A mapping on
-	// it has this uuid as its name.
+	// lv is the volume. For a partition, only its UUID is set, to the PARTUUID. The piece's dm-crypt mapping is
+	// named after that UUID.
 	lv wire.LV
 	// rotational is true if the underlying disk is an HDD.
 	rotational bool
 }
 
-// lvm populates the directory of an LVM OSD. It runs the same programs as `ceph-volume lvm
+// activateLVM populates the directory of an LVM OSD. It runs the same programs as `ceph-volume lvm
 // activate`, without Python. It mounts no tmpfs for encrypted OSDs, because the mount would vanish
 // with this container.
-func lvm(ctx context.Context, node Node, runner Runner, req Request, observed inspect.Result, data device.Found) error {
+func activateLVM(ctx context.Context, node Node, runner Runner, req Request, observed inspect.Result, data device.Found) error {
 	tags, lockbox, err := readTags(ctx, runner, data)
 	if err != nil {
 		return err
 	}
-	pieces, err := find(ctx, runner, req, observed, tags)
+	pieces, err := findPieces(ctx, runner, req, observed, tags)
 	if err != nil {
 		return err
 	}
@@ -77,19 +77,19 @@ func lvm(ctx context.Context, node Node, runner Runner, req Request, observed in
 		paths[p.role] = p.path
 	}
 	if data.Encrypted {
-		if paths, err = open(ctx, node, runner, req, pieces, lockbox); err != nil {
+		if paths, err = openMappings(ctx, node, runner, req, pieces, lockbox); err != nil {
 			return err
 		}
 	}
-	if err := refresh(ctx, node, runner, pieces, paths); err != nil {
+	if err := refreshIfUnreadable(ctx, node, runner, pieces, paths); err != nil {
 		return err
 	}
-	for _, name := range links() { // an earlier start may have had a part that is gone
-		if err := unlink(filepath.Join(req.Dir, name)); err != nil {
+	for _, name := range linkNames() { // an earlier start may have had a part that is gone
+		if err := removeLink(filepath.Join(req.Dir, name)); err != nil {
 			return err
 		}
 	}
-	if err := prime(node, req, paths); err != nil {
+	if err := populateDir(node, req, paths); err != nil {
 		return err
 	}
 	if req.luksKey != "" {
@@ -111,9 +111,9 @@ func readTags(ctx context.Context, runner Runner, data device.Found) (tags map[s
 	return tags, lockbox, nil
 }
 
-// find locates every device listed in the data volume's tags, so that an OSD never starts without
+// findPieces locates every device listed in the data volume's tags, so that an OSD never starts without
 // its DB.
-func find(ctx context.Context, runner Runner, req Request, observed inspect.Result, tags map[string]string) ([]piece, error) {
+func findPieces(ctx context.Context, runner Runner, req Request, observed inspect.Result, tags map[string]string) ([]piece, error) {
 	var pieces []piece
 	for _, role := range []device.Role{device.RoleBlock, device.RoleDB, device.RoleWAL} {
 		uuid := tags["ceph."+string(role)+"_uuid"]
@@ -131,7 +131,7 @@ func find(ctx context.Context, runner Runner, req Request, observed inspect.Resu
 			}
 			pieces = append(pieces, p)
 		case uuid != "" && role != device.RoleBlock:
-			p, err := partition(ctx, runner, role, uuid, observed.Devices)
+			p, err := findPartition(ctx, runner, role, uuid, observed.Devices)
 			if err != nil {
 				return nil, err
 			}
@@ -141,9 +141,9 @@ func find(ctx context.Context, runner Runner, req Request, observed inspect.Resu
 	return pieces, nil
 }
 
-// partition finds a DB or WAL partition by its udev link. Without a link it falls back to blkid,
+// findPartition finds a DB or WAL partition by its udev link. Without a link it falls back to blkid,
 // which is given the partitions because it would otherwise read every device.
-func partition(ctx context.Context, runner Runner, role device.Role, uuid string, devices []device.Device) (piece, error) {
+func findPartition(ctx context.Context, runner Runner, role device.Role, uuid string, devices []device.Device) (piece, error) {
 	if i := device.FindPartition(devices, uuid); i >= 0 {
 		return piece{role: role, path: devices[i].Path, lv: wire.LV{UUID: uuid}}, nil
 	}
@@ -168,14 +168,14 @@ func partition(ctx context.Context, runner Runner, role device.Role, uuid string
 // activateLVs activates the OSD's LVs, which may be inactive after a reboot. Other LVs in the VG
 // are skipped, so that a broken one cannot keep this OSD down.
 func activateLVs(ctx context.Context, runner Runner, pieces []piece) error {
-	if _, err := runner.Run(ctx, "lvchange", append([]string{"--activate", "y"}, volumes(pieces)...)...); err != nil {
+	if _, err := runner.Run(ctx, "lvchange", append([]string{"--activate", "y"}, lvNames(pieces)...)...); err != nil {
 		return fmt.Errorf("activating the volumes: %w", err)
 	}
 	return nil
 }
 
-// volumes returns vg/lv for each piece that is an LV.
-func volumes(pieces []piece) []string {
+// lvNames returns vg/lv for each piece that is an LV.
+func lvNames(pieces []piece) []string {
 	var out []string
 	for _, p := range pieces {
 		if p.lv.Name != "" {
@@ -185,17 +185,17 @@ func volumes(pieces []piece) []string {
 	return out
 }
 
-// refresh reloads the LV mappings if a part is unreadable. A disk that was briefly detached, or
+// refreshIfUnreadable reloads the LV mappings if a part is unreadable. A disk that was briefly detached, or
 // whose controller was reset, returns as a new device while active LVs still map to the old one.
-func refresh(ctx context.Context, node Node, runner Runner, pieces []piece, paths map[device.Role]string) error {
+func refreshIfUnreadable(ctx context.Context, node Node, runner Runner, pieces []piece, paths map[device.Role]string) error {
 	var broken error
 	for _, p := range pieces {
-		broken = errors.Join(broken, readable(node, paths[p.role]))
+		broken = errors.Join(broken, checkReadable(node, paths[p.role]))
 	}
 	if broken == nil {
 		return nil
 	}
-	if _, err := runner.Run(ctx, "lvchange", append([]string{"--refresh"}, volumes(pieces)...)...); err != nil {
+	if _, err := runner.Run(ctx, "lvchange", append([]string{"--refresh"}, lvNames(pieces)...)...); err != nil {
 		return fmt.Errorf("refreshing the LV mappings: %w", errors.Join(broken, err))
 	}
 	return restoreLinks(ctx, node, runner, pieces)
@@ -226,14 +226,14 @@ func restoreLinks(ctx context.Context, node Node, runner Runner, pieces []piece)
 		case <-time.After(udevInterval):
 		}
 	}
-	if _, err := runner.Run(ctx, "vgmknodes", volumes(pieces)...); err != nil {
+	if _, err := runner.Run(ctx, "vgmknodes", lvNames(pieces)...); err != nil {
 		return fmt.Errorf("recreating the links of the volumes: %w", err)
 	}
 	return nil
 }
 
-// readable checks that the first block of a device can be read.
-func readable(node Node, path string) error {
+// checkReadable checks that the first block of a device can be read.
+func checkReadable(node Node, path string) error {
 	dev, err := node.Device(path)
 	if err != nil {
 		return err
@@ -245,18 +245,18 @@ func readable(node Node, path string) error {
 	return nil
 }
 
-// open opens the dm-crypt mappings and returns their paths. Existing mappings are reused without
+// openMappings opens the dm-crypt mappings and returns their paths. Existing mappings are reused without
 // contacting a mon.
-func open(ctx context.Context, node Mappings, runner Runner, req Request, pieces []piece, lockbox string) (map[device.Role]string, error) {
+func openMappings(ctx context.Context, node Mappings, runner Runner, req Request, pieces []piece, lockbox string) (map[device.Role]string, error) {
 	paths := map[device.Role]string{}
 	key := req.luksKey
 	for _, p := range pieces {
-		there, err := node.Open([]wire.LV{p.lv})
+		mappings, err := node.Open([]wire.LV{p.lv})
 		if err != nil {
 			return nil, err
 		}
-		if len(there) > 0 {
-			paths[p.role] = "/dev/mapper/" + there[0].Name
+		if len(mappings) > 0 {
+			paths[p.role] = "/dev/mapper/" + mappings[0].Name
 			continue
 		}
 		if key == "" {
@@ -271,10 +271,10 @@ func open(ctx context.Context, node Mappings, runner Runner, req Request, pieces
 		if _, err := runner.Feed(ctx, []byte(key), "cryptsetup", args...); err != nil {
 			return nil, fmt.Errorf("opening %s with its key: %w", p.path, wrapKeyError(err))
 		}
-		if there, err = node.Open([]wire.LV{p.lv}); err != nil {
+		if mappings, err = node.Open([]wire.LV{p.lv}); err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(there, func(m crypt.Mapping) bool { return m.Name == p.lv.UUID }) {
+		if !slices.ContainsFunc(mappings, func(m crypt.Mapping) bool { return m.Name == p.lv.UUID }) {
 			return nil, fmt.Errorf("opening %s: cryptsetup succeeded, but there is no mapping", p.path)
 		}
 		paths[p.role] = "/dev/mapper/" + p.lv.UUID
@@ -282,8 +282,8 @@ func open(ctx context.Context, node Mappings, runner Runner, req Request, pieces
 	return paths, nil
 }
 
-// WithKey is Run for an encrypted OSD while there are no mons. It returns the key with which the OSD will
-// ask them at its next start.
+// WithKey is Run for an encrypted OSD while there are no mons. It returns the OSD's lockbox key, with which
+// the OSD will fetch its dm-crypt key from the mons at its next start.
 func WithKey(ctx context.Context, node Node, runner Runner, req Request, luksKey string) (lockbox string, _ error) {
 	req.luksKey = luksKey
 	if err := Run(ctx, node, runner, req); err != nil {
@@ -311,7 +311,7 @@ func Unlock(ctx context.Context, node Mappings, runner Runner, dir string, data 
 	if err := activateLVs(ctx, runner, pieces); err != nil {
 		return "", err
 	}
-	paths, err := open(ctx, node, runner, Request{Dir: dir, UUID: data.UUID}, pieces, lockbox)
+	paths, err := openMappings(ctx, node, runner, Request{Dir: dir, UUID: data.UUID}, pieces, lockbox)
 	return paths[device.RoleBlock], err
 }
 
@@ -337,7 +337,7 @@ func VerifyKey(ctx context.Context, runner Runner, dir string, data device.Found
 
 // wrapKeyError adds ErrKey to cryptsetup's wrong-passphrase error.
 func wrapKeyError(err error) error {
-	if run.Exit(err) == noKey {
+	if run.Exit(err) == exitWrongKey {
 		return fmt.Errorf("%w: %w", ErrKey, err)
 	}
 	return err
@@ -370,19 +370,19 @@ func fetchKey(ctx context.Context, runner Runner, dir, uuid, lockbox string) (st
 	return key, nil
 }
 
-// prime populates the directory from the data device's label and creates the device symlinks. The
+// populateDir populates the directory from the data device's label and creates the device symlinks. The
 // label decides ownership, because LV tags can be wrong.
-func prime(node Node, req Request, paths map[device.Role]string) error {
+func populateDir(node Node, req Request, paths map[device.Role]string) error {
 	dev, err := node.Device(paths[device.RoleBlock])
 	if err != nil {
 		return fmt.Errorf("opening the OSD's device: %w", err)
 	}
 	defer func() { _ = dev.Close() }()
-	if err := label.WriteDir(dev, req.Dir, req.own); err != nil {
+	if err := label.WriteDir(dev, req.Dir, req.checkOwner); err != nil {
 		return fmt.Errorf("%s: %w", paths[device.RoleBlock], err)
 	}
 	for role, path := range paths {
-		if err := relink(path, filepath.Join(req.Dir, links()[role])); err != nil {
+		if err := relink(path, filepath.Join(req.Dir, linkNames()[role])); err != nil {
 			return err
 		}
 	}
@@ -397,16 +397,16 @@ func (req Request) writeKey() error {
 	return nil
 }
 
-// own checks that a label belongs to the requested OSD.
-func (req Request) own(l label.Label) error {
+// checkOwner checks that a label belongs to the requested OSD.
+func (req Request) checkOwner(l label.Label) error {
 	if l.ID != req.ID || l.UUID != req.UUID || l.FSID != req.FSID {
 		return fmt.Errorf("the label belongs to another OSD: osd.%d, uuid %s, cluster %s", l.ID, l.UUID, l.FSID)
 	}
 	return nil
 }
 
-// unlink removes a link, and nothing else.
-func unlink(path string) error {
+// removeLink removes a link, and nothing else.
+func removeLink(path string) error {
 	st, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -40,13 +40,14 @@ func (r Recorded) Scan(ctx context.Context) (inspect.Result, error) {
 	if r.Path != "" && r.Request.Mode == "raw" {
 		attempts = append(attempts, []string{r.Path})
 	}
+	attempts = append(attempts, nil) // the last resort is a scan of all devices
 	var observed inspect.Result
 	var err error
-	for _, only := range append(attempts, nil) {
+	for _, only := range attempts {
 		if observed, err = r.ScanOnly(ctx, only); err != nil {
 			continue
 		}
-		if disks, err := r.disks(ctx, observed); err == nil {
+		if disks, err := r.neededDisks(ctx, observed); err == nil {
 			_ = os.WriteFile(file, []byte(strings.Join(disks, "\n")), 0o600) // without it, the next start searches
 			break
 		}
@@ -54,15 +55,17 @@ func (r Recorded) Scan(ctx context.Context) (inspect.Result, error) {
 	return observed, err
 }
 
-// disks returns the stable names of all disks that the OSD needs, or an error if the scan lacks one.
-func (r Recorded) disks(ctx context.Context, observed inspect.Result) ([]string, error) {
+// neededDisks returns the stable names of all disks that the OSD needs, or an error if the scan lacks one.
+func (r Recorded) neededDisks(ctx context.Context, observed inspect.Result) ([]string, error) {
 	data, err := Find(observed, r.Request)
-	paths := []string{data.Path}
-	if err == nil && r.Request.Mode == "lvm" {
-		paths, err = r.physicalVolumes(ctx, observed, data)
-	}
 	if err != nil {
 		return nil, err
+	}
+	paths := []string{data.Path}
+	if r.Request.Mode == "lvm" {
+		if paths, err = r.physicalVolumes(ctx, observed, data); err != nil {
+			return nil, err
+		}
 	}
 	for i, path := range paths {
 		j := device.Find(observed.Devices, path)
@@ -81,7 +84,7 @@ func (r Recorded) physicalVolumes(ctx context.Context, observed inspect.Result, 
 	if err != nil {
 		return nil, err
 	}
-	pieces, err := find(ctx, r.Runner, r.Request, observed, tags)
+	pieces, err := findPieces(ctx, r.Runner, r.Request, observed, tags)
 	if err != nil {
 		return nil, err
 	}
@@ -90,6 +93,9 @@ func (r Recorded) physicalVolumes(ctx context.Context, observed inspect.Result, 
 		return nil, err
 	}
 	groups, err := volume.ParseVGs(out)
+	if err != nil {
+		return nil, err
+	}
 	var paths []string
 	for _, p := range pieces {
 		if p.lv.VG == "" {
@@ -101,5 +107,5 @@ func (r Recorded) physicalVolumes(ctx context.Context, observed inspect.Result, 
 			paths = append(paths, g.PVs...)
 		}
 	}
-	return paths, err
+	return paths, nil
 }

@@ -16,7 +16,7 @@ func Volumes(ctx context.Context, runner Runner, req Request, volumes []pvc.Volu
 	}
 	grown, err := pvc.Verify(volumes, req.UUID)
 	if err == nil {
-		err = prime(Host{}, req, paths)
+		err = populateDir(Host{}, req, paths)
 	}
 	if err == nil && grown {
 		expandStore(ctx, runner, req)
@@ -24,5 +24,5 @@ func Volumes(ctx context.Context, runner Runner, req Request, volumes []pvc.Volu
 	if err != nil {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
 	}
-	return chown(req)
+	return chownToCeph(req)
 }

@@ -64,18 +64,18 @@ type Verdict struct {
 	Message string
 	// Config is set when Use is.
 	Config wire.Config
-	// Ref is how the spec named the device, where it did.
+	// Ref is the name by which the spec lists the device, or "".
 	Ref string
 	// Foreign is the fsid of the device's OSDs if they are Wipeable.
 	Foreign string
-	// Withheld is as in wire.Device.
+	// Withheld is true if the device would be used or wiped, but needs the user's consent first.
 	Withheld bool
 }
 
 // Choose returns a verdict for every device, in the order of devices, followed
 // by one for each named device that does not exist.
 func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
-	named, missing := resolve(devices, sel)
+	named, missing := resolveNamed(devices, sel)
 	meta := metadataDevices(devices, sel)
 	assigned := map[string]string{}
 	wipeable := Wipeable(devices, sel, facts)
@@ -99,13 +99,14 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 		verdicts = append(verdicts, v)
 	}
 	verdicts = skipPartitionsForBatch(verdicts, devices)
-	verdicts = withhold(verdicts, devices, sel, facts)
+	verdicts = withholdWithoutConsent(verdicts, devices, sel, facts)
 	return append(verdicts, missing...)
 }
 
-// decide reports whether v.Device becomes an OSD with v.Config, and why. assigned is as for metadataFor.
+// decide reports whether v.Device becomes an OSD with v.Config, and why. assigned maps the kernel name of each
+// metadata device in use to the path of a data device that uses it.
 func decide(v Verdict, isMetadataDevice bool, devices []device.Device, sel Selection, facts Facts, assigned map[string]string) (explanation, bool) {
-	if why, bad := unusable(v.Device, devices, facts); bad {
+	if why, bad := whyUnusable(v.Device, devices, facts); bad {
 		return why, false
 	}
 	if isMetadataDevice {
@@ -115,10 +116,10 @@ func decide(v Verdict, isMetadataDevice bool, devices []device.Device, sel Selec
 	if !selected {
 		return selection, false
 	}
-	if why, bad := notBlank(v.Device); bad {
+	if why, bad := whyNotBlank(v.Device); bad {
 		return why, false
 	}
-	if why, bad := metadataFor(v.Config, devices, facts, assigned); bad {
+	if why, bad := whyMetadataUnusable(v.Config, devices, facts, assigned); bad {
 		return why, false
 	}
 	return explanation{wire.Selected, selection.Message}, true
@@ -129,9 +130,9 @@ type explanation struct {
 	Message string
 }
 
-// resolve maps the names in the spec to devices, and returns verdicts for unknown and duplicate
+// resolveNamed maps the names in the spec to devices, and returns verdicts for unknown and duplicate
 // names.
-func resolve(devices []device.Device, sel Selection) (map[int]wire.Named, []Verdict) {
+func resolveNamed(devices []device.Device, sel Selection) (map[int]wire.Named, []Verdict) {
 	named := map[int]wire.Named{}
 	var missing []Verdict
 	for k, n := range sel.Named {
@@ -170,8 +171,8 @@ func metadataDevices(devices []device.Device, sel Selection) map[int]bool {
 	return meta
 }
 
-// unusable returns why a device cannot be used regardless of the selection.
-func unusable(d device.Device, all []device.Device, facts Facts) (explanation, bool) {
+// whyUnusable returns why a device cannot be used regardless of the selection.
+func whyUnusable(d device.Device, all []device.Device, facts Facts) (explanation, bool) {
 	switch {
 	case device.NeverOpen(d.Name), d.Network:
 		return explanation{wire.UnsupportedDeviceType, "network block devices, devices stacked on them and compressed memory are never used"}, true
@@ -181,7 +182,7 @@ func unusable(d device.Device, all []device.Device, facts Facts) (explanation, b
 		return explanation{wire.NotADisk, "it is a ROM drive"}, true
 	}
 	if len(d.OSDs) > 0 {
-		return osdOn(d, facts), true
+		return explainOSDs(d, facts), true
 	}
 	if what, held := facts.Reserved[d.Path]; held {
 		return explanation{wire.Held, "kept for the replacement of " + what}, true
@@ -200,9 +201,9 @@ func unusable(d device.Device, all []device.Device, facts Facts) (explanation, b
 	return explanation{}, false
 }
 
-// osdOn explains a device that already holds OSDs. An OSD of an unknown cluster is treated as
+// explainOSDs explains a device that already holds OSDs. An OSD of an unknown cluster is treated as
 // foreign.
-func osdOn(d device.Device, facts Facts) explanation {
+func explainOSDs(d device.Device, facts Facts) explanation {
 	var ours, foreign []string
 	for _, o := range d.OSDs {
 		name := fmt.Sprintf("%s of osd.%d (%s)", o.Role, o.ID, o.UUID)
@@ -247,9 +248,9 @@ func mountsBelow(d device.Device, all []device.Device) []string {
 	return slices.Compact(mounts)
 }
 
-// plain reports whether a device type can be used without being named. Stacked devices (dm-crypt,
+// usableUnnamed reports whether a device type can be used without being named. Stacked devices (dm-crypt,
 // RAID) and unknown types cannot.
-func plain(t device.Type) bool {
+func usableUnnamed(t device.Type) bool {
 	return t == device.Disk || t == device.Partition || t == device.Multipath || t == device.Loop
 }
 
@@ -258,7 +259,7 @@ func selects(d device.Device, ref string, sel Selection, facts Facts) (explanati
 	if ref == "" && d.Type == device.LVM {
 		return explanation{wire.NotSelectedByName, "logical volumes are used only when listed in devices"}, false
 	}
-	if ref == "" && !plain(d.Type) {
+	if ref == "" && !usableUnnamed(d.Type) {
 		return explanation{wire.NotSelectedByName, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
 	}
 	if pv := wire.VolumeOn(d, facts.Volumes); ref == "" && pv != "" {
@@ -295,8 +296,8 @@ func selects(d device.Device, ref string, sel Selection, facts Facts) (explanati
 	return explanation{wire.NotSelected, "the spec selects no device of this node"}, false
 }
 
-// notBlank returns why a device is not verified blank. It applies however the device was selected.
-func notBlank(d device.Device) (explanation, bool) {
+// whyNotBlank returns why a device is not verified blank. It applies however the device was selected.
+func whyNotBlank(d device.Device) (explanation, bool) {
 	switch {
 	case len(d.Children) > 0:
 		return explanation{wire.HasHolders, "it has partitions or volumes on it: " + strings.Join(d.Children, ", ")}, true
@@ -320,10 +321,9 @@ func notBlank(d device.Device) (explanation, bool) {
 	return explanation{}, false
 }
 
-// metadataFor validates the configured metadata device. The OSD is not created without it, because
-// it would be permanently slow with no warning. assigned maps the metadata devices in use to
-// a data device.
-func metadataFor(c wire.Config, devices []device.Device, facts Facts, assigned map[string]string) (explanation, bool) {
+// whyMetadataUnusable returns why the configured metadata device cannot be used, if so. The OSD is not created without
+// it, because it would be permanently slow with no warning. assigned is as for decide.
+func whyMetadataUnusable(c wire.Config, devices []device.Device, facts Facts, assigned map[string]string) (explanation, bool) {
 	if c.MetadataDevice == "" {
 		return explanation{}, false
 	}
@@ -340,20 +340,20 @@ func metadataFor(c wire.Config, devices []device.Device, facts Facts, assigned m
 	}
 	for _, o := range m.OSDs {
 		if facts.FSID == "" || o.FSID != facts.FSID {
-			return bad(osdOn(m, facts).Message)
+			return bad(explainOSDs(m, facts).Message)
 		}
 		if o.Role == device.RoleBlock {
 			return bad(fmt.Sprintf("it holds the data of osd.%d", o.ID))
 		}
 	}
 	if WrittenWhole(m) {
-		if why, notFree := unusableForDB(m, assigned[m.Name]); notFree {
+		if why, notFree := whyUnusableForDB(m, assigned[m.Name]); notFree {
 			return bad(why)
 		}
 		return explanation{}, false
 	}
 	if len(m.OSDs) == 0 {
-		if why, notFree := notBlank(m); notFree {
+		if why, notFree := whyNotBlank(m); notFree {
 			return bad(why.Message)
 		}
 	}
@@ -366,9 +366,9 @@ func WrittenWhole(m device.Device) bool {
 	return m.Type == device.LVM || m.Type == device.Partition
 }
 
-// unusableForDB returns why an LV or partition cannot hold a DB. ceph-volume retags and overwrites
+// whyUnusableForDB returns why an LV or partition cannot hold a DB. ceph-volume retags and overwrites
 // whatever it is given, even the DB of a stopped OSD.
-func unusableForDB(m device.Device, assigned string) (why string, bad bool) {
+func whyUnusableForDB(m device.Device, assigned string) (why string, bad bool) {
 	if assigned != "" {
 		return "it is for the database of " + assigned + ", and a volume or partition can hold only one database", true
 	}
@@ -383,7 +383,7 @@ func unusableForDB(m device.Device, assigned string) (why string, bad bool) {
 		large.Inventory = &device.Inventory{Rejected: ForDatabase(*m.Inventory)}
 		large.Inventory.Available = len(large.Inventory.Rejected) == 0
 	}
-	reason, bad := notBlank(large)
+	reason, bad := whyNotBlank(large)
 	return reason.Message, bad
 }
 

@@ -12,14 +12,16 @@ const (
 	consentHint      = "; the CephCluster's status says how to allow its use"
 )
 
-// needConsent returns the indexes of the devices that were unused at adoption, except those that only a
-// later edit of the spec can have selected.
+// needConsent returns, by index, whether a device may be written only with the user's consent. That applies to
+// a device that was unused at adoption although the spec of that time selected it. A device that only a later
+// edit of the spec selects needs no consent.
 func needConsent(devices []device.Device, facts Facts) map[int]bool {
 	if facts.Adopted == nil {
 		return nil
 	}
 	original, err := Compile(facts.Adopted.Selection)
-	named, _ := resolve(devices, original)
+	originalInvalid := err != nil // any device may then have been selected
+	named, _ := resolveNamed(devices, original)
 	meta := metadataDevices(devices, original)
 	need := map[int]bool{}
 	for i, d := range devices {
@@ -29,13 +31,13 @@ func needConsent(devices []device.Device, facts Facts) map[int]bool {
 		}
 		_, selected := selects(d, named[i].Ref, original, facts)
 		wasSelected := slices.ContainsFunc(facts.Adopted.Unused, func(u wire.UnusedDisk) bool { return u.Selected && u.MayBe(d) })
-		need[i] = selected || wasSelected || meta[i] || err != nil
+		need[i] = selected || wasSelected || meta[i] || originalInvalid
 	}
 	return need
 }
 
-// withhold returns the verdicts, one for each device, changed so that nothing is written without consent.
-func withhold(verdicts []Verdict, devices []device.Device, sel Selection, facts Facts) []Verdict {
+// withholdWithoutConsent changes the verdicts so that no device is written without consent. verdicts[i] is about devices[i].
+func withholdWithoutConsent(verdicts []Verdict, devices []device.Device, sel Selection, facts Facts) []Verdict {
 	need := needConsent(devices, facts)
 	if len(need) == 0 {
 		return verdicts
@@ -44,7 +46,7 @@ func withhold(verdicts []Verdict, devices []device.Device, sel Selection, facts 
 	wipeableWithConsent := Wipeable(devices, sel, facts)
 	out := slices.Clone(verdicts)
 	for i, v := range verdicts {
-		if d := v.Device; len(d.OSDs) > 0 && need[i] && !stacked(d) {
+		if d := v.Device; len(d.OSDs) > 0 && need[i] && !isStacked(d) {
 			out[i].Foreign = wipeableWithConsent[d.OSDs[0].UUID]
 			out[i].Withheld = out[i].Foreign != ""
 		}

@@ -7,8 +7,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// Wipeable maps the uuids of the OSDs that wipeDevicesFromOtherClusters applies to, to the fsid of
-// their cluster. Every disk of such an OSD is selected and holds nothing but such OSDs of one cluster.
+// Wipeable returns the foreign OSDs that wipeDevicesFromOtherClusters may erase, as a map from OSD uuid to
+// cluster fsid. An OSD qualifies only if each of its disks is selected and holds nothing but wipeable OSDs of
+// that one cluster.
 func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]string {
 	osds := map[string]string{}
 	ours := map[string]bool{}
@@ -16,33 +17,33 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 		for _, o := range d.OSDs {
 			if o.FSID == facts.FSID || facts.FSID == "" {
 				ours[o.UUID] = true
-			} else if o.FSID != "" && o.UUID != "" && !stacked(d) {
+			} else if o.FSID != "" && o.UUID != "" && !isStacked(d) {
 				osds[o.UUID] = o.FSID
 			}
 		}
 	}
 	maps.DeleteFunc(osds, func(uuid, _ string) bool { return ours[uuid] })
-	named, _ := resolve(devices, sel)
+	named, _ := resolveNamed(devices, sel)
 	meta := metadataDevices(devices, sel)
 	withheld := needConsent(devices, facts)
-	// Keeping an OSD keeps its other disks, and with them their OSDs.
+	// An OSD that is kept protects all its disks, and so the other OSDs on them. Repeat until no more drop out.
 	for before := -1; before != len(osds); {
 		before = len(osds)
 		for i, d := range devices {
-			if len(d.OSDs) == 0 || stacked(d) {
+			if len(d.OSDs) == 0 || isStacked(d) {
 				continue
 			}
 			_, selected := selects(d, named[i].Ref, sel, facts)
-			bare := d
-			bare.OSDs = nil
-			_, bad := unusable(bare, devices, facts)
-			mixed := slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return osds[o.UUID] != osds[d.OSDs[0].UUID] })
-			shared := slices.ContainsFunc(devices, func(c device.Device) bool {
+			withoutOSDs := d
+			withoutOSDs.OSDs = nil
+			_, isUnusable := whyUnusable(withoutOSDs, devices, facts)
+			mixedOwners := slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return osds[o.UUID] != osds[d.OSDs[0].UUID] })
+			hasOtherContent := slices.ContainsFunc(devices, func(c device.Device) bool {
 				independent := len(c.OSDs) == 0 || c.Type == device.Partition
 				return independent && slices.Contains(d.Children, c.Name)
 			})
 			unselected := !selected && !meta[i]
-			if unselected || bad || mixed || shared || withheld[i] {
+			if unselected || isUnusable || mixedOwners || hasOtherContent || withheld[i] {
 				for _, o := range d.OSDs {
 					delete(osds, o.UUID)
 				}
@@ -52,5 +53,5 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 	return osds
 }
 
-// stacked reports whether a device is a volume or mapping; the disk below decides for it.
-func stacked(d device.Device) bool { return d.Type == device.LVM || d.Type == device.Crypt }
+// isStacked reports whether a device is an LV or a dm-crypt mapping. Wipeable judges those by the disk below.
+func isStacked(d device.Device) bool { return d.Type == device.LVM || d.Type == device.Crypt }

@@ -56,21 +56,23 @@ func Commands(verdicts []choice.Verdict, devices []device.Device) []Command {
 	var commands []Command
 	for _, call := range groupIntoCalls(verdicts, devices) {
 		var command Command
-		switch v := call[0]; {
+		v := call[0]
+		switch {
 		case choice.NeedsBatch(v, devices):
-			command = batch(call, devices, databases)
+			command = batchCommand(call, devices, databases)
 		case v.Device.Type == device.LVM, v.Config.MetadataDevice != "":
-			command = lvmPrepare(v, devices)
+			command = lvmPrepareCommand(v, devices)
 		default:
-			command = raw(v)
+			command = rawCommand(v)
 		}
-		command.NewGroups = newGroups(command, devices)
+		command.NewGroups = newGroupDevices(command, devices)
 		commands = append(commands, command)
 	}
 	return commands
 }
 
-func newGroups(c Command, devices []device.Device) []device.Device {
+// newGroupDevices returns the blank devices on which c may create a volume group.
+func newGroupDevices(c Command, devices []device.Device) []device.Device {
 	var blank []device.Device
 	for _, d := range devices {
 		written := slices.Contains(c.Devices, d.Path) || d.Path == c.MetadataDevice
@@ -81,7 +83,8 @@ func newGroups(c Command, devices []device.Device) []device.Device {
 	return blank
 }
 
-// groupIntoCalls returns the devices of each call. As in Rook, they may differ in class, and then get that of the first.
+// groupIntoCalls returns the devices of each ceph-volume call. As in Rook, the devices of one call may differ
+// in device class, and then all get the class of the first.
 func groupIntoCalls(verdicts []choice.Verdict, devices []device.Device) [][]choice.Verdict {
 	var calls [][]choice.Verdict
 	shared := map[wire.Config]int{} // index in calls
@@ -121,7 +124,7 @@ func databaseMB(c wire.Config) uint64 {
 	return c.DatabaseSizeMB + c.WALSizeMB
 }
 
-func raw(v choice.Verdict) Command {
+func rawCommand(v choice.Verdict) Command {
 	args := []string{"raw", "prepare", "--bluestore", "--data", v.Device.Path}
 	if v.Config.DeviceClass != "" {
 		args = append(args, "--crush-device-class", v.Config.DeviceClass)
@@ -129,16 +132,16 @@ func raw(v choice.Verdict) Command {
 	return Command{Args: args, Devices: []string{v.Device.Path}, OSDs: 1, Raw: true, DeviceClass: v.Config.DeviceClass}
 }
 
-// batch builds one call. databases counts the new databases of all calls, by metadata device.
-func batch(call []choice.Verdict, devices []device.Device, databases map[string]int) Command {
+// batchCommand builds one call. databases counts the new databases of all calls, by metadata device.
+func batchCommand(call []choice.Verdict, devices []device.Device, databases map[string]int) Command {
 	c := call[0].Config
-	per := osdsOn(call[0])
-	osds := per * len(call)
+	perDevice := osdsOn(call[0])
+	osds := perDevice * len(call)
 	args := []string{"lvm", "batch", "--prepare", "--bluestore", "--yes", "--no-systemd"}
 	if c.Encrypted {
 		args = append(args, "--dmcrypt")
 	}
-	args = append(args, "--osds-per-device", strconv.Itoa(per))
+	args = append(args, "--osds-per-device", strconv.Itoa(perDevice))
 	if c.DeviceClass != "" {
 		args = append(args, "--crush-device-class", c.DeviceClass)
 	}
@@ -149,7 +152,7 @@ func batch(call []choice.Verdict, devices []device.Device, databases map[string]
 		if c.DatabaseSizeMB > 0 {
 			c.DatabaseSizeMB = databaseMB(c)
 			args = append(args, "--block-db-size", bytesOf(c.DatabaseSizeMB))
-			args = append(args, slots(devices, c)...)
+			args = append(args, dbSlotsArgs(devices, c)...)
 		} else if databases[meta] > osds { // leave room for the other calls
 			args = append(args, "--block-db-slots", strconv.Itoa(databases[meta]))
 		}
@@ -162,9 +165,9 @@ func batch(call []choice.Verdict, devices []device.Device, databases map[string]
 	return command
 }
 
-// slots returns the --block-db-slots argument. Without it ceph-volume assumes that this call
+// dbSlotsArgs returns the --block-db-slots argument. Without it ceph-volume assumes that this call
 // creates all DBs, and rejects a device that already has one.
-func slots(devices []device.Device, c wire.Config) []string {
+func dbSlotsArgs(devices []device.Device, c wire.Config) []string {
 	i := device.Find(devices, c.MetadataDevice)
 	if i < 0 || devices[i].Size < lvmOverhead {
 		return nil
@@ -179,7 +182,7 @@ func slots(devices []device.Device, c wire.Config) []string {
 // 4 MiB extent.
 const lvmOverhead = 8 << 20
 
-func lvmPrepare(v choice.Verdict, devices []device.Device) Command {
+func lvmPrepareCommand(v choice.Verdict, devices []device.Device) Command {
 	c := v.Config
 	args := []string{"lvm", "prepare", "--bluestore", "--no-systemd"}
 	if c.Encrypted {
@@ -226,10 +229,10 @@ func bytesOf(mb uint64) string { return strconv.FormatUint(mb<<20, 10) }
 func Results(found []device.Found, devices []device.Device, fsid string) (osds []wire.OSD, skipped []string) {
 	type parts map[device.Role]device.Found
 	byUUID := map[string]parts{}
-	var nameless []device.Found
+	var withoutFSID []device.Found
 	for _, f := range found {
 		if f.FSID == "" && f.UUID != "" && f.Role != device.RoleBlock && onDevice(f.Path, devices) {
-			nameless = append(nameless, f)
+			withoutFSID = append(withoutFSID, f)
 		}
 		if f.FSID != fsid || f.ID < 0 || f.UUID == "" {
 			continue
@@ -243,7 +246,7 @@ func Results(found []device.Found, devices []device.Device, fsid string) (osds [
 		}
 	}
 	// A DB label has only the OSD's uuid.
-	for _, f := range nameless {
+	for _, f := range withoutFSID {
 		if p := byUUID[f.UUID]; p != nil && p[f.Role].Path == "" {
 			p[f.Role] = f
 		}
@@ -257,16 +260,20 @@ func Results(found []device.Found, devices []device.Device, fsid string) (osds [
 		}
 		r := wire.OSD{
 			ID: data.ID, UUID: uuid, FSID: fsid, Mode: data.Mode, Encrypted: data.Encrypted,
-			DeviceClass: data.DeviceClass, Data: part(data, devices, ours),
+			DeviceClass: data.DeviceClass, Data: describePart(data, devices, ours),
 		}
 		r.Data.Links = linksOf(r.Data, devices)
-		for role, into := range map[device.Role]**wire.Part{device.RoleDB: &r.DB, device.RoleWAL: &r.WAL} {
+		metadataPart := func(role device.Role) *wire.Part {
 			if f, ok := p[role]; ok {
-				*into = ptr(part(f, devices, ours))
-			} else if uuid := data.Partitions[role]; uuid != "" {
-				*into = ptr(part(device.Found{Path: "/dev/disk/by-partuuid/" + strings.ToLower(uuid)}, devices, ours))
+				return ptr(describePart(f, devices, ours))
 			}
+			if partUUID := data.Partitions[role]; partUUID != "" {
+				return ptr(describePart(device.Found{Path: "/dev/disk/by-partuuid/" + strings.ToLower(partUUID)}, devices, ours))
+			}
+			return nil
 		}
+		r.DB = metadataPart(device.RoleDB)
+		r.WAL = metadataPart(device.RoleWAL)
 		osds = append(osds, r)
 	}
 	slices.SortFunc(osds, func(a, b wire.OSD) int { return cmp.Or(cmp.Compare(a.ID, b.ID), strings.Compare(a.UUID, b.UUID)) })
@@ -291,9 +298,9 @@ func onDevice(path string, devices []device.Device) bool {
 	return i >= 0 && slices.Contains([]device.Type{device.Disk, device.Partition, device.Loop, device.Multipath}, devices[i].Type)
 }
 
-// part describes an OSD device and its physical disk. ours reports whether an OSD belongs to this
+// describePart describes an OSD device and its physical disk. ours reports whether an OSD belongs to this
 // cluster.
-func part(f device.Found, devices []device.Device, ours func(device.OSD) bool) wire.Part {
+func describePart(f device.Found, devices []device.Device, ours func(device.OSD) bool) wire.Part {
 	p := wire.Part{Path: f.Path, Size: f.LVSize, VG: f.VG, LV: f.LV, LVUUID: f.LVUUID}
 	i := device.Find(devices, f.Path)
 	if len(f.Devices) > 0 {

@@ -19,7 +19,7 @@ func TestReplacementTakesNoDiskThatWasUnusedAtAdoption(t *testing.T) {
 		"named by the user":      {unused: "SPARE", with: "sdc", taken: true},
 		"inserted later":         {unused: "OTHER", taken: true},
 	} {
-		out := find(choice.Facts{
+		out := findReplacementDisks(choice.Facts{
 			Pending: []wire.Pending{{OSD: 1, UUID: "old", With: c.with, Old: wire.Disk{Serial: "OLD", ByPath: slot}}},
 			Adopted: &wire.Adopted{Scanned: true, Unused: []wire.UnusedDisk{{Serial: c.unused, Size: spare.Size}}},
 		}, []device.Device{spare})

@@ -93,13 +93,19 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 	before := observed
 	if len(commands) > 0 {
 		if observed, err = node.Scan(ctx); err != nil {
-			failed := Report{State: Failed, Message: "after preparing: " + err.Error(), Devices: lines(verdicts), Problems: problems}
+			failed := Report{State: Failed, Message: "after preparing: " + err.Error(), Devices: reportedDevices(verdicts), Problems: problems}
 			return failed, errors.Join(err, report(ctx, failed))
 		}
 	}
 	osds, skipped := ActiveOSDs(observed, facts.FSID, facts.Pending)
-	r := Report{State: Completed, OSDs: osds, Swaps: swaps(facts, observed.Devices), Devices: lines(verdicts), Problems: append(problems, skipped...)}
-	if made := newOSDs(before, observed, facts.FSID); made < want {
+	r := Report{
+		State:    Completed,
+		OSDs:     osds,
+		Swaps:    reportedSwaps(facts, observed.Devices),
+		Devices:  reportedDevices(verdicts),
+		Problems: append(problems, skipped...),
+	}
+	if made := countNewOSDs(before, observed, facts.FSID); made < want {
 		r.State = Failed
 		r.Message = fmt.Sprintf("%d of %d new OSDs were created", made, want)
 	} else if want > 0 {
@@ -117,14 +123,15 @@ func scanAndSelect(ctx context.Context, node Node, sel choice.Selection, facts c
 	if err != nil {
 		return inspect.Result{}, nil, err
 	}
-	facts.Reserved = reserve(facts.Reserved, find(facts, observed.Devices).Reserved)
+	facts.Reserved = mergeReservations(facts.Reserved, findReplacementDisks(facts, observed.Devices).Reserved)
 	verdicts := choice.Choose(observed.Devices, sel, facts)
-	asked := false
+	inventoried := false
 	observed.Devices = slices.Clone(observed.Devices)
 	for _, v := range verdicts {
 		d := v.Device
-		fresh := v.Reason == wire.NotInspected || (v.Reason == wire.MetadataOnly && len(d.OSDs) == 0)
-		if !fresh || observed.Unreadable[d.Name] != nil {
+		unusedMetadataDevice := v.Reason == wire.MetadataOnly && len(d.OSDs) == 0
+		needsInventory := v.Reason == wire.NotInspected || unusedMetadataDevice
+		if !needsInventory || observed.Unreadable[d.Name] != nil {
 			continue
 		}
 		item, err := node.Inventory(ctx, d.Path)
@@ -133,10 +140,10 @@ func scanAndSelect(ctx context.Context, node Node, sel choice.Selection, facts c
 		}
 		if i := slices.IndexFunc(observed.Devices, func(o device.Device) bool { return o.Name == d.Name }); i >= 0 {
 			observed.Devices[i].Inventory = &item
-			asked = true
+			inventoried = true
 		}
 	}
-	if asked {
+	if inventoried {
 		verdicts = choice.Choose(observed.Devices, sel, facts)
 	}
 	return observed, verdicts, nil
@@ -180,7 +187,7 @@ func execute(ctx context.Context, node Node, preparer Preparer, c prepare.Comman
 		}
 	}()
 	for _, p := range append(slices.Clone(c.Devices), c.MetadataDevice) {
-		for _, d := range disksOf(devices, p) {
+		for _, d := range disksToHold(devices, p) {
 			free, err := node.Hold(ctx, d)
 			if err != nil {
 				return fmt.Errorf("preparing %s: %w", named, err)
@@ -188,12 +195,12 @@ func execute(ctx context.Context, node Node, preparer Preparer, c prepare.Comman
 			release = append(release, free)
 		}
 	}
-	blank, err := stillBlank(ctx, node, c.Devices, devices)
+	blank, err := recheckDataDevices(ctx, node, c.Devices, devices)
 	if err != nil {
 		return err
 	}
-	if i := device.Find(devices, c.MetadataDevice); i >= 0 && forDatabase(devices[i]) && !assigned[c.MetadataDevice] {
-		if err := freeForDatabase(ctx, node, devices[i]); err != nil {
+	if i := device.Find(devices, c.MetadataDevice); i >= 0 && wasBlankMetadataDevice(devices[i]) && !assigned[c.MetadataDevice] {
+		if err := recheckMetadataDevice(ctx, node, devices[i]); err != nil {
 			return fmt.Errorf("preparing %s: its database: %w", named, err)
 		}
 	}
@@ -206,10 +213,10 @@ func execute(ctx context.Context, node Node, preparer Preparer, c prepare.Comman
 	return nil
 }
 
-// disksOf returns the devices to hold open for ref: itself, or the disks under a partition or LV.
+// disksToHold returns the devices to hold open for ref: itself, or the disks under a partition or LV.
 // Holding a partition or LV would block ceph-volume's rollback, and is unnecessary because its
 // name derives from its disk.
-func disksOf(devices []device.Device, ref string) []device.Device {
+func disksToHold(devices []device.Device, ref string) []device.Device {
 	i := device.Find(devices, ref)
 	if i < 0 {
 		return nil
@@ -220,13 +227,13 @@ func disksOf(devices []device.Device, ref string) []device.Device {
 	}
 	var disks []device.Device
 	for _, p := range d.Parents {
-		disks = append(disks, disksOf(devices, p)...)
+		disks = append(disks, disksToHold(devices, p)...)
 	}
 	return disks
 }
 
-// stillBlank rechecks the data devices.
-func stillBlank(ctx context.Context, node Node, paths []string, devices []device.Device) ([]device.Device, error) {
+// recheckDataDevices rechecks the data devices.
+func recheckDataDevices(ctx context.Context, node Node, paths []string, devices []device.Device) ([]device.Device, error) {
 	var blank []device.Device
 	for _, p := range paths {
 		i := device.Find(devices, p)
@@ -250,14 +257,14 @@ func stillBlank(ctx context.Context, node Node, paths []string, devices []device
 	return blank, nil
 }
 
-// forDatabase reports whether a metadata device was blank when it was chosen: a volume or a
+// wasBlankMetadataDevice reports whether a metadata device was blank when it was chosen: a volume or a
 // partition, which becomes one database as it is, and a disk that has no databases yet.
-func forDatabase(d device.Device) bool {
+func wasBlankMetadataDevice(d device.Device) bool {
 	return choice.WrittenWhole(d) || (d.Inventory != nil && len(choice.ForDatabase(*d.Inventory)) == 0)
 }
 
-// freeForDatabase rechecks a device before its first DB is created.
-func freeForDatabase(ctx context.Context, node Node, d device.Device) error {
+// recheckMetadataDevice rechecks a device before its first DB is created.
+func recheckMetadataDevice(ctx context.Context, node Node, d device.Device) error {
 	if err := node.CheckUnused(ctx, d); err != nil {
 		return err
 	}
@@ -265,14 +272,16 @@ func freeForDatabase(ctx context.Context, node Node, d device.Device) error {
 	if err != nil {
 		return err
 	}
-	if why := choice.ForDatabase(item); len(why) > 0 || (!item.Available && len(item.Rejected) == 0) {
+	why := choice.ForDatabase(item)
+	rejectedWithoutReason := !item.Available && len(item.Rejected) == 0
+	if len(why) > 0 || rejectedWithoutReason {
 		return fmt.Errorf("%s was free when it was chosen, and is rejected now: %s", d.Path, strings.Join(why, "; "))
 	}
 	return nil
 }
 
-// newOSDs counts the OSDs of this cluster that were not there before, by uuid.
-func newOSDs(before, after inspect.Result, fsid string) int {
+// countNewOSDs counts the OSDs of this cluster that were not there before, by uuid.
+func countNewOSDs(before, after inspect.Result, fsid string) int {
 	old, _ := prepare.Results(before.Found, before.Devices, fsid)
 	now, _ := prepare.Results(after.Found, after.Devices, fsid)
 	n := 0
@@ -284,7 +293,7 @@ func newOSDs(before, after inspect.Result, fsid string) int {
 	return n
 }
 
-func lines(verdicts []choice.Verdict) []wire.Device {
+func reportedDevices(verdicts []choice.Verdict) []wire.Device {
 	devices := make([]wire.Device, 0, len(verdicts))
 	for _, v := range verdicts {
 		d := v.Device

@@ -92,7 +92,7 @@ func (f *fakeNode) Prepare(ctx context.Context, c prepare.Command, devices []dev
 		return fmt.Errorf("%v for the devices %v", c.Devices, devices)
 	}
 	for _, p := range append([]string{c.MetadataDevice}, c.Devices...) {
-		for _, d := range disksOf(f.devices, p) {
+		for _, d := range disksToHold(f.devices, p) {
 			if f.held[d.Path] == 0 {
 				return fmt.Errorf("%s is written to by name and not held", d.Path)
 			}

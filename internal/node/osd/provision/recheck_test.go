@@ -69,7 +69,7 @@ func TestDisksOf(t *testing.T) {
 		"/dev/sda": {"/dev/sda"}, "/dev/sda1": {"/dev/sda"}, "/dev/mapper/fast-db": {"/dev/sda", "/dev/sdb"}, "/dev/dm-1": {"/dev/dm-1"}, "": nil, "/dev/gone": nil,
 	} {
 		var got []string
-		for _, d := range disksOf(devices, ref) {
+		for _, d := range disksToHold(devices, ref) {
 			got = append(got, d.Path)
 		}
 		if !slices.Equal(got, want) {

@@ -22,21 +22,21 @@ func ActiveOSDs(observed inspect.Result, fsid string, pending []wire.Pending) (o
 	return slices.DeleteFunc(osds, func(o wire.OSD) bool { return slices.Contains(old, o.UUID) }), skipped
 }
 
-// swaps returns the outcome for the report.
-func swaps(facts choice.Facts, devices []device.Device) *wire.Outcome {
+// reportedSwaps returns the outcome for the report.
+func reportedSwaps(facts choice.Facts, devices []device.Device) *wire.Outcome {
 	if len(facts.Pending) == 0 {
 		return nil
 	}
-	out := find(facts, devices)
+	out := findReplacementDisks(facts, devices)
 	return &out
 }
 
-// find calls swap.Find, treating disks with only leftovers of an interrupted replacement as blank.
+// findReplacementDisks calls swap.Find, treating disks with only leftovers of an interrupted replacement as blank.
 // The next attempt clears them.
-func find(facts choice.Facts, devices []device.Device) wire.Outcome {
+func findReplacementDisks(facts choice.Facts, devices []device.Device) wire.Outcome {
 	observed := slices.Clone(devices)
 	for i := range observed {
-		if leftover(observed[i], devices, facts.Pending, facts.FSID) {
+		if holdsOnlyLeftovers(observed[i], devices, facts.Pending, facts.FSID) {
 			observed[i].OSDs = nil
 			observed[i].Children = nil
 			observed[i].FSType = ""
@@ -46,22 +46,27 @@ func find(facts choice.Facts, devices []device.Device) wire.Outcome {
 	return swap.Withhold(found, facts.Pending, observed, facts.Adopted)
 }
 
-// leftover reports whether a disk holds only data from attempts at pending replacements: raw OSDs
+// holdsOnlyLeftovers reports whether a disk holds only data from attempts at pending replacements: raw OSDs
 // with an attempt uuid, or this cluster's OSDs with a pending id and a new uuid on LVs with
 // replacement names.
-func leftover(d device.Device, all []device.Device, pending []wire.Pending, fsid string) bool {
+func holdsOnlyLeftovers(d device.Device, all []device.Device, pending []wire.Pending, fsid string) bool {
 	if len(d.OSDs)+len(d.Children) == 0 || d.PartTable != "" || len(d.Mounts) > 0 {
 		return false
 	}
 	old := swap.OldUUIDs(pending)
 	if len(d.Children) == 0 && d.FSType != "LVM2_member" {
-		return !slices.ContainsFunc(d.OSDs, func(o device.OSD) bool {
-			return !slices.ContainsFunc(pending, func(p wire.Pending) bool { return volume.IsAttempt(o.UUID, fsid, p.UUID) })
-		})
+		for _, o := range d.OSDs {
+			isAttempt := slices.ContainsFunc(pending, func(p wire.Pending) bool { return volume.IsAttempt(o.UUID, fsid, p.UUID) })
+			if !isAttempt {
+				return false
+			}
+		}
+		return true
 	}
 	for _, o := range d.OSDs {
-		ours := slices.ContainsFunc(pending, func(p wire.Pending) bool { return p.OSD == o.ID })
-		if !ours || fsid == "" || o.FSID != fsid || slices.Contains(old, o.UUID) || o.Role != device.RoleBlock {
+		hasPendingID := slices.ContainsFunc(pending, func(p wire.Pending) bool { return p.OSD == o.ID })
+		ofThisCluster := fsid != "" && o.FSID == fsid
+		if !hasPendingID || !ofThisCluster || slices.Contains(old, o.UUID) || o.Role != device.RoleBlock {
 			return false
 		}
 	}
@@ -77,8 +82,8 @@ func leftover(d device.Device, all []device.Device, pending []wire.Pending, fsid
 	return true
 }
 
-// reserve merges the reservations of replacements with those in the request.
-func reserve(held, more map[string]string) map[string]string {
+// mergeReservations merges the reservations of replacements with those in the request.
+func mergeReservations(held, more map[string]string) map[string]string {
 	if len(more) == 0 {
 		return held
 	}

@@ -36,7 +36,7 @@ func (p Preparer) prepareEncrypted(ctx context.Context, req wire.PreparePVC) (os
 			err = errors.Join(err, p.Crypt.Lock(context.WithoutCancel(ctx), v.LUKS().Mapping()))
 		}
 	}()
-	if err := p.format(ctx, req.FSID); err != nil {
+	if err := p.encryptBlankVolumes(ctx, req.FSID); err != nil {
 		return osd, err
 	}
 	inner := p
@@ -46,33 +46,33 @@ func (p Preparer) prepareEncrypted(ctx context.Context, req wire.PreparePVC) (os
 	req.Encrypted = false
 	osd, err = inner.Prepare(ctx, req)
 	osd.Encrypted = true
-	osd.Data.Rotational = rotational(p.Volumes[len(p.Volumes)-1].Path)
+	osd.Data.Rotational = rotational(p.dataVolume().Path)
 	return osd, err
 }
 
-// format encrypts the blank volumes. Nothing is written unless the OSD's key opens all the others.
-func (p Preparer) format(ctx context.Context, fsid string) error {
+// encryptBlankVolumes encrypts the blank volumes. Nothing is written unless the OSD's key opens all the others.
+func (p Preparer) encryptBlankVolumes(ctx context.Context, fsid string) error {
 	var blank []crypt.Volume
 	for _, v := range p.Volumes {
 		header, err := p.Crypt.Header(v.Path)
+		if err != nil {
+			return fmt.Errorf("reading PVC %s: %w", v.PVC, err)
+		}
 		switch {
-		case err != nil:
-			err = fmt.Errorf("reading PVC %s: %w", v.PVC, err)
 		case header == nil:
+			if err := p.CheckBlank(ctx, device.Device{Name: v.PVC, Path: v.Path}); err != nil {
+				return err
+			}
 			blank = append(blank, v.LUKS())
-			err = p.CheckBlank(ctx, device.Device{Name: v.PVC, Path: v.Path})
-		case header.Keyless && header.For(v.LUKS(), fsid):
+		case header.Keyless && header.For(v.LUKS(), fsid): // an earlier attempt was interrupted in luksFormat
 			blank = append(blank, v.LUKS())
 		default:
-			_, err = p.Crypt.Unlock(ctx, v.LUKS())
-			if foreign := header.FSID != "" && header.FSID != fsid; err != nil && foreign {
-				err = fmt.Errorf("PVC %s is not used: it is encrypted already, by cluster %s; %s", v.PVC, header.FSID, wipeRule)
-			} else if err != nil {
-				err = fmt.Errorf("PVC %s is not used: it is encrypted already: %w", v.PVC, err)
+			if _, err := p.Crypt.Unlock(ctx, v.LUKS()); err != nil {
+				if header.FSID != "" && header.FSID != fsid {
+					return fmt.Errorf("PVC %s is not used: it is encrypted already, by cluster %s; %s", v.PVC, header.FSID, wipeRule)
+				}
+				return fmt.Errorf("PVC %s is not used: it is encrypted already: %w", v.PVC, err)
 			}
-		}
-		if err != nil {
-			return err
 		}
 	}
 	for _, v := range blank {

@@ -1,7 +1,6 @@
 package pvc
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -31,25 +30,34 @@ type Preparer struct {
 	Crypt   crypt.Host
 }
 
+// dataVolume returns the OSD's data volume, which Find lists last.
+func (p Preparer) dataVolume() Volume { return p.Volumes[len(p.Volumes)-1] }
+
 // Prepare returns the OSD on the volumes, and creates it if there is none. Nothing is written unless
 // every volume is blank or holds an unfinished attempt of the same request.
 func (p Preparer) Prepare(ctx context.Context, req wire.PreparePVC) (wire.OSD, error) {
-	data := p.Volumes[len(p.Volumes)-1]
+	data := p.dataVolume()
 	l, _, err := data.Read()
 	if err != nil {
 		return wire.OSD{}, err
 	}
-	if req.Encrypted && (l == nil || !l.Ready || !req.Adopt) { // an adopted OSD stays as it is
+	finished := l != nil && l.Ready
+	adopted := finished && req.Adopt
+	if req.Encrypted && !adopted { // an adopted OSD stays unencrypted
 		return p.prepareEncrypted(ctx, req)
 	}
-	if l == nil || !l.Ready || l.FSID != req.FSID || (l.UUID != req.UUID && !req.Adopt) {
+	exists := finished && l.FSID == req.FSID && (l.UUID == req.UUID || req.Adopt)
+	if !exists {
 		if err := p.create(ctx, req); err != nil {
 			return wire.OSD{}, err
 		}
 	}
 	l, size, err := data.Read()
-	if err != nil || l == nil {
-		return wire.OSD{}, cmp.Or(err, label.ErrNone)
+	if err != nil {
+		return wire.OSD{}, err
+	}
+	if l == nil {
+		return wire.OSD{}, label.ErrNone
 	}
 	osd := wire.OSD{ID: l.ID, UUID: l.UUID, FSID: l.FSID, Mode: "raw", Data: wire.Part{Size: size, Rotational: rotational(data.Path)}}
 	if l.UUID == req.UUID {
@@ -63,10 +71,12 @@ func (p Preparer) create(ctx context.Context, req wire.PreparePVC) error {
 	store := rawosd.Store{ID: req.ID, UUID: req.UUID, Key: p.Key, Class: req.DeviceClass, Devices: map[device.Role]device.Device{}}
 	for _, v := range p.Volumes {
 		l, size, err := v.Read()
+		if err != nil {
+			return err
+		}
 		d := device.Device{Name: v.PVC, Path: v.Path, Size: size}
 		store.Devices[v.Role] = d
 		switch {
-		case err != nil:
 		case l == nil:
 			err = p.CheckBlank(ctx, d)
 		case l.UUID != req.UUID && l.FSID == req.FSID: // a device scan may have taken the volume
@@ -95,7 +105,8 @@ func (p Preparer) CheckBlank(ctx context.Context, d device.Device) error {
 		return err
 	}
 	why := slices.DeleteFunc(inventory.Rejected, func(reason string) bool {
-		return reason == device.PodVolume || reason == device.WrongType || (reason == device.InsufficientSpace && d.Name != p.Volumes[len(p.Volumes)-1].PVC)
+		smallMetadataVolume := reason == device.InsufficientSpace && d.Name != p.dataVolume().PVC
+		return reason == device.PodVolume || reason == device.WrongType || smallMetadataVolume
 	})
 	if len(why) > 0 {
 		return fmt.Errorf("PVC %s is not used: %s", d.Name, strings.Join(why, "; "))
@@ -103,7 +114,8 @@ func (p Preparer) CheckBlank(ctx context.Context, d device.Device) error {
 	return nil
 }
 
-// rotational answers as BlueStore does: a partition is like its disk, and an unknown device is not.
+// rotational reports whether a device is an HDD, by BlueStore's rules: a partition is like its disk, and an
+// unknown device is not rotational.
 func rotational(path string) bool {
 	for _, file := range []string{"/queue/rotational", "/../queue/rotational"} {
 		if b, err := os.ReadFile("/sys/class/block/" + filepath.Base(path) + file); err == nil { //nolint:gosec // a device that the kernel lists

@@ -27,32 +27,36 @@ func (m *Maker) WithGroupCleanup(ctx context.Context, blank []device.Device, cep
 	}
 	failure := cephVolume()
 	errs := []error{failure}
-	for i, b := range attempts {
+	for i, attempt := range attempts {
 		if failure == nil {
-			errs = append(errs, m.forget(ctx, b))
+			errs = append(errs, m.removeFromJournal(ctx, attempt))
 		} else {
-			errs = append(errs, m.undoGroup(ctx, b, blank[i]))
+			errs = append(errs, m.undoGroup(ctx, attempt, blank[i]))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (m *Maker) undoGroup(ctx context.Context, b Attempt, d device.Device) error {
+func (m *Maker) undoGroup(ctx context.Context, attempt Attempt, d device.Device) error {
 	if err := m.removeUnusedGroup(ctx, d); err != nil {
 		return fmt.Errorf("removing the unfinished volume group on %s: %w", d.Path, err)
 	}
-	return m.forget(ctx, b)
+	return m.removeFromJournal(ctx, attempt)
 }
 
 // removeUnusedGroup removes ceph-volume's group on d, unless it may hold data. ceph-volume tags a volume with its
 // OSD before it writes to it, and its own rollback finds only volumes with that tag.
 func (m *Maker) removeUnusedGroup(ctx context.Context, d device.Device) error {
 	group, volumes, err := m.groupOn(ctx, d)
-	if group == "" {
+	if err != nil {
 		return err
 	}
+	if group == "" {
+		return nil
+	}
 	const prefix = "osd-block-" // followed by the OSD's uuid
-	if slices.ContainsFunc(volumes, func(l volume.LV) bool { return l.OSDUUID() != "" || !strings.HasPrefix(l.Name, prefix) }) {
+	mayHoldData := func(l volume.LV) bool { return l.OSDUUID() != "" || !strings.HasPrefix(l.Name, prefix) }
+	if slices.ContainsFunc(volumes, mayHoldData) {
 		return nil
 	}
 	for _, l := range volumes {
@@ -79,11 +83,14 @@ func (m *Maker) groupOn(ctx context.Context, d device.Device) (string, []volume.
 		return "", nil, err
 	}
 	groups, err := volume.ParseVGs(out)
+	if err != nil {
+		return "", nil, err
+	}
 	i := slices.IndexFunc(groups, func(g volume.VG) bool {
 		return strings.HasPrefix(g.Name, "ceph-") && len(g.PVs) == 1 && d.Matches(g.PVs[0])
 	})
 	if i < 0 {
-		return "", nil, err
+		return "", nil, nil
 	}
 	if out, err = m.Run.Run(ctx, "lvs", volume.LVsArgs()...); err != nil {
 		return "", nil, err

@@ -48,8 +48,8 @@ const (
 	// device. It matches ceph-volume.
 	lockTries = 5
 	lockPause = time.Second
-	// undoTime is the timeout for rollback.
-	undoTime = time.Minute
+	// undoTimeout is the timeout for rollback.
+	undoTimeout = time.Minute
 	// anyID requests the lowest free OSD id.
 	anyID = -1
 )
@@ -71,15 +71,15 @@ type Attempt struct {
 	LVM bool `json:"lvm,omitempty"`
 }
 
-// is reports whether d is the device of b.
-func (b Attempt) is(d device.Device) bool {
-	if d.Size != b.Size {
+// isOn reports whether d is the device that the attempt was made on.
+func (a Attempt) isOn(d device.Device) bool {
+	if d.Size != a.Size {
 		return false
 	}
-	if b.ByID != "" {
-		return slices.Contains(d.Links, b.ByID)
+	if a.ByID != "" {
+		return slices.Contains(d.Links, a.ByID)
 	}
-	return d.Path == b.Path
+	return d.Path == a.Path
 }
 
 // Journal persists unfinished attempts. Set durably replaces the whole list.
@@ -103,9 +103,9 @@ type Maker struct {
 	// Random generates uuids; crypto/rand's reader except in tests.
 	Random io.Reader
 
-	mu         sync.Mutex
-	read       bool
-	unfinished []Attempt
+	mu            sync.Mutex
+	journalLoaded bool
+	unfinished    []Attempt
 }
 
 // Make creates an OSD on a blank device. If class is empty, Ceph detects the device class.
@@ -114,22 +114,22 @@ func (m *Maker) Make(ctx context.Context, d device.Device, class string) error {
 	if err != nil {
 		return err
 	}
-	b := Attempt{UUID: uuid, Path: d.Path, ByID: d.ByID(), Size: d.Size}
-	if err := m.updateJournal(ctx, func(list []Attempt) []Attempt { return append(list, b) }); err != nil {
+	attempt := Attempt{UUID: uuid, Path: d.Path, ByID: d.ByID(), Size: d.Size}
+	if err := m.updateJournal(ctx, func(list []Attempt) []Attempt { return append(list, attempt) }); err != nil {
 		return err
 	}
-	err = m.make(ctx, d, anyID, b.UUID, class)
+	err = m.createWithNewKey(ctx, d, anyID, attempt.UUID, class)
 	if err == nil {
-		return m.forget(ctx, b)
+		return m.removeFromJournal(ctx, attempt)
 	}
-	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
+	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 	defer cancel()
 	var taken *NotBlankError
 	if errors.As(err, &taken) {
 		// Nothing was written, so the device's contents are irrelevant to the rollback.
-		return errors.Join(err, m.undoRegistration(undo, b))
+		return errors.Join(err, m.undoRegistration(undo, attempt))
 	}
-	return errors.Join(err, m.undo(undo, b, d.Path))
+	return errors.Join(err, m.undo(undo, attempt, d.Path))
 }
 
 // NotBlankError means that a device could not be verified blank after the OSD id was allocated.
@@ -152,7 +152,7 @@ func (m *Maker) Renew(ctx context.Context, d device.Device, id int, uuid, class 
 	if id < 0 {
 		return fmt.Errorf("recreating an OSD: invalid id %d", id)
 	}
-	return m.make(ctx, d, id, uuid, class)
+	return m.createWithNewKey(ctx, d, id, uuid, class)
 }
 
 // newUUID returns a random uuid (RFC 9562, version 4).
@@ -166,8 +166,8 @@ func newUUID(random io.Reader) (string, error) {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:]), nil
 }
 
-// make creates the OSD with id want, or with a newly allocated id for anyID.
-func (m *Maker) make(ctx context.Context, d device.Device, want int, uuid, class string) error {
+// createWithNewKey creates the OSD with id want, or with a newly allocated id for anyID.
+func (m *Maker) createWithNewKey(ctx context.Context, d device.Device, want int, uuid, class string) error {
 	out, err := m.Run.Run(ctx, "ceph-authtool", "--gen-print-key")
 	if err != nil {
 		return fmt.Errorf("generating a key: %w", err)
@@ -191,7 +191,7 @@ func (m *Maker) create(ctx context.Context, s Store) error {
 	if err != nil {
 		return err
 	}
-	dir, err := m.directory(d, id, key)
+	dir, err := m.createDirectory(d, id, key)
 	defer func() { _ = os.RemoveAll(dir) }() // it holds the key
 	if err != nil {
 		return err
@@ -199,21 +199,22 @@ func (m *Maker) create(ctx context.Context, s Store) error {
 	if err := m.linkMetadata(ctx, s, dir); err != nil {
 		return err
 	}
-	if err := m.mkfs(ctx, d, id, uuid, key, want != anyID); err != nil {
+	isReplacement := want != anyID
+	if err := m.mkfs(ctx, d, id, uuid, key, isReplacement); err != nil {
 		return err
 	}
-	l, err := m.label(d.Path)
-	switch {
-	case err != nil:
+	l, err := m.readLabel(d.Path)
+	if err != nil {
 		return fmt.Errorf("verifying the new OSD: %w", err)
-	case l.UUID != uuid || l.ID != id || l.FSID != m.FSID || !l.Ready:
+	}
+	if l.UUID != uuid || l.ID != id || l.FSID != m.FSID || !l.Ready {
 		return fmt.Errorf("verifying the new OSD: the label belongs to osd.%d, uuid %s, cluster %s, finished %v", l.ID, l.UUID, l.FSID, l.Ready)
 	}
 	return nil
 }
 
-// ceph runs a Ceph command as client.bootstrap-osd.
-func (m *Maker) ceph(ctx context.Context, in []byte, args ...string) ([]byte, error) {
+// runCeph runs a Ceph command as client.bootstrap-osd.
+func (m *Maker) runCeph(ctx context.Context, in []byte, args ...string) ([]byte, error) {
 	base := []string{"--name", "client.bootstrap-osd", "--keyring", BootstrapKeyring}
 	if in != nil {
 		base = append(base, "-i", "-")
@@ -239,7 +240,7 @@ func (m *Maker) register(ctx context.Context, uuid string, want int, key, class 
 	if want != anyID {
 		args = append(args, strconv.Itoa(want))
 	}
-	out, err := m.ceph(ctx, in, args...)
+	out, err := m.runCeph(ctx, in, args...)
 	if err != nil {
 		return 0, fmt.Errorf("registering OSD %s: %w", uuid, err)
 	}
@@ -253,8 +254,8 @@ func (m *Maker) register(ctx context.Context, uuid string, want int, key, class 
 	return id, nil
 }
 
-// directory creates the OSD directory that mkfs expects.
-func (m *Maker) directory(d device.Device, id int, key string) (string, error) {
+// createDirectory creates the OSD directory that mkfs expects.
+func (m *Maker) createDirectory(d device.Device, id int, key string) (string, error) {
 	name := "osd." + strconv.Itoa(id)
 	dir := filepath.Join(m.Root, Dir, "ceph-"+strconv.Itoa(id))
 	if err := os.RemoveAll(dir); err != nil {
@@ -298,13 +299,13 @@ func (m *Maker) acquire(ctx context.Context, d device.Device) error {
 
 // mkfs writes the store. Only replacements get Ceph's default fsck: it is two thirds of the cost,
 // a node creates all new OSDs together, and a new OSD with a bad store merely fails to start.
-func (m *Maker) mkfs(ctx context.Context, d device.Device, id int, uuid, key string, check bool) error {
+func (m *Maker) mkfs(ctx context.Context, d device.Device, id int, uuid, key string, fsck bool) error {
 	n := strconv.Itoa(id)
 	args := []string{
 		"--cluster", "ceph", "--osd-objectstore", "bluestore", "--mkfs", "-i", n, "--keyfile", "-",
 		"--osd-data", Dir + "/ceph-" + n + "/", "--osd-uuid", uuid, "--setuser", "ceph", "--setgroup", "ceph",
 	}
-	if !check {
+	if !fsck {
 		args = append(args, "--bluestore-fsck-on-mkfs=false")
 	}
 	for try := 1; ; try++ {
@@ -328,7 +329,7 @@ func (m *Maker) mkfs(ctx context.Context, d device.Device, id int, uuid, key str
 	}
 }
 
-func (m *Maker) label(path string) (label.Label, error) {
+func (m *Maker) readLabel(path string) (label.Label, error) {
 	f, err := os.Open(filepath.Join(m.Root, path)) //nolint:gosec // a device that the kernel lists
 	if err != nil {
 		return label.Label{}, err
@@ -345,16 +346,16 @@ func (m *Maker) Recover(ctx context.Context, devices []device.Device) []string {
 		return []string{err.Error()}
 	}
 	var problems []string
-	for _, b := range unfinished {
-		i := slices.IndexFunc(devices, b.is)
+	for _, attempt := range unfinished {
+		i := slices.IndexFunc(devices, attempt.isOn)
 		if i < 0 {
-			problems = append(problems, fmt.Sprintf("cannot clean up unfinished OSD %s: device %s is not there", b.UUID, b.Path))
+			problems = append(problems, fmt.Sprintf("cannot clean up unfinished OSD %s: device %s is not there", attempt.UUID, attempt.Path))
 			continue
 		}
-		if b.LVM {
-			err = m.undoGroup(ctx, b, devices[i])
+		if attempt.LVM {
+			err = m.undoGroup(ctx, attempt, devices[i])
 		} else {
-			err = m.undo(ctx, b, devices[i].Path)
+			err = m.undo(ctx, attempt, devices[i].Path)
 		}
 		if err != nil {
 			problems = append(problems, err.Error())
@@ -370,75 +371,79 @@ func (m *Maker) NeedsRecovery(ctx context.Context) (bool, error) {
 }
 
 // undo rolls back the attempt on the device at path, unless it finished.
-func (m *Maker) undo(ctx context.Context, b Attempt, path string) error {
+func (m *Maker) undo(ctx context.Context, attempt Attempt, path string) error {
 	fail := func(err error) error {
-		return fmt.Errorf("rolling back the unfinished OSD on %s (OSD %s): %w", path, b.UUID, err)
+		return fmt.Errorf("rolling back the unfinished OSD on %s (OSD %s): %w", path, attempt.UUID, err)
 	}
-	l, err := m.label(path)
-	blank := errors.Is(err, label.ErrNone)
-	switch {
-	case err != nil && !blank:
-		return fail(err)
-	case !blank && l.UUID == b.UUID && l.Ready:
-		return m.forget(ctx, b) // it was finished
-	}
-	if err := m.unregister(ctx, b); err != nil {
+	l, err := m.readLabel(path)
+	if err != nil && !errors.Is(err, label.ErrNone) {
 		return fail(err)
 	}
-	if !blank && l.UUID == b.UUID {
-		if err := m.wipe(path, b); err != nil {
+	hasOwnLabel := err == nil && l.UUID == attempt.UUID
+	if hasOwnLabel && l.Ready {
+		return m.removeFromJournal(ctx, attempt) // mkfs has finished, so the OSD is kept
+	}
+	if err := m.unregister(ctx, attempt); err != nil {
+		return fail(err)
+	}
+	if hasOwnLabel {
+		if err := m.wipe(path, attempt); err != nil {
 			return fail(err)
 		}
 	}
-	return m.forget(ctx, b)
+	return m.removeFromJournal(ctx, attempt)
 }
 
 // undoRegistration rolls back an attempt that wrote nothing to the device.
-func (m *Maker) undoRegistration(ctx context.Context, b Attempt) error {
-	if err := m.unregister(ctx, b); err != nil {
-		return fmt.Errorf("rolling back the unfinished OSD (OSD %s): %w", b.UUID, err)
+func (m *Maker) undoRegistration(ctx context.Context, attempt Attempt) error {
+	if err := m.unregister(ctx, attempt); err != nil {
+		return fmt.Errorf("rolling back the unfinished OSD (OSD %s): %w", attempt.UUID, err)
 	}
-	return m.forget(ctx, b)
+	return m.removeFromJournal(ctx, attempt)
 }
 
 // unregister purges the OSD id, which Ceph allows only for an OSD that never booted.
-func (m *Maker) unregister(ctx context.Context, b Attempt) error {
-	id, err := m.register(ctx, b.UUID, anyID, "", "")
+func (m *Maker) unregister(ctx context.Context, attempt Attempt) error {
+	// `osd new` returns the id that the uuid has, or allocates one if it has none.
+	id, err := m.register(ctx, attempt.UUID, anyID, "", "")
 	if err != nil {
 		return err
 	}
-	_, err = m.ceph(ctx, nil, "osd", "purge-new", "osd."+strconv.Itoa(id), "--yes-i-really-mean-it")
+	_, err = m.runCeph(ctx, nil, "osd", "purge-new", "osd."+strconv.Itoa(id), "--yes-i-really-mean-it")
 	return err
 }
 
 // wipe erases an unfinished OSD's label and its copies. It opens the device exclusively and checks
 // each label before overwriting it.
-func (m *Maker) wipe(path string, b Attempt) error {
+func (m *Maker) wipe(path string, attempt Attempt) error {
 	f, err := os.OpenFile(filepath.Join(m.Root, path), os.O_RDWR|unix.O_EXCL, 0) //nolint:gosec // the device recorded for this attempt
 	if err != nil {
 		return fmt.Errorf("opening it exclusively: %w", err)
 	}
 	defer func() { _ = f.Close() }()
-	return inspect.Erasing(f, func() error { return eraseLabels(f, b) })
+	return inspect.Erasing(f, func() error { return eraseLabels(f, attempt) })
 }
 
-func eraseLabels(f *os.File, b Attempt) error {
+func eraseLabels(f *os.File, attempt Attempt) error {
 	block := make([]byte, label.Size)
 	// Erase the primary label last, so that the next scan detects an interrupted wipe.
 	places := append([]int64{0}, label.Copies()...)
 	for _, at := range slices.Backward(places) {
-		if uint64(at)+label.Size > b.Size {
+		if uint64(at)+label.Size > attempt.Size {
 			continue
 		}
 		if _, err := f.ReadAt(block, at); err != nil {
 			return fmt.Errorf("reading its label at %d: %w", at, err)
 		}
 		l, err := label.Parse(block)
-		if errors.Is(err, label.ErrNone) || (err == nil && l.UUID != b.UUID) {
+		if errors.Is(err, label.ErrNone) {
 			continue
 		}
 		if err != nil {
 			return fmt.Errorf("reading its label at %d: %w", at, err)
+		}
+		if l.UUID != attempt.UUID {
+			continue
 		}
 		if _, err := f.WriteAt(make([]byte, label.Size), at); err != nil {
 			return fmt.Errorf("wiping its label at %d: %w", at, err)
@@ -461,7 +466,7 @@ func (m *Maker) attempts(ctx context.Context) ([]Attempt, error) {
 }
 
 func (m *Maker) loadJournal(ctx context.Context) error {
-	if m.read {
+	if m.journalLoaded {
 		return nil
 	}
 	unfinished, err := m.Journal.Get(ctx)
@@ -469,7 +474,7 @@ func (m *Maker) loadJournal(ctx context.Context) error {
 		return fmt.Errorf("reading the journal of unfinished OSDs: %w", err)
 	}
 	m.unfinished = unfinished
-	m.read = true
+	m.journalLoaded = true
 	return nil
 }
 
@@ -488,9 +493,9 @@ func (m *Maker) updateJournal(ctx context.Context, change func([]Attempt) []Atte
 	return nil
 }
 
-// forget removes an attempt from the journal.
-func (m *Maker) forget(ctx context.Context, b Attempt) error {
+// removeFromJournal removes an attempt from the journal.
+func (m *Maker) removeFromJournal(ctx context.Context, attempt Attempt) error {
 	return m.updateJournal(ctx, func(list []Attempt) []Attempt {
-		return slices.DeleteFunc(list, func(o Attempt) bool { return o.UUID == b.UUID })
+		return slices.DeleteFunc(list, func(o Attempt) bool { return o.UUID == attempt.UUID })
 	})
 }

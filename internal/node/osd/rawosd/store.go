@@ -25,7 +25,7 @@ type Store struct {
 // the finished OSD. A newly allocated id is released if creating the store fails.
 func (m *Maker) MakeStore(ctx context.Context, s Store) error {
 	for _, d := range s.Devices {
-		if l, err := m.label(d.Path); err == nil && l.UUID == s.UUID {
+		if l, err := m.readLabel(d.Path); err == nil && l.UUID == s.UUID {
 			if err := m.wipe(d.Path, Attempt{UUID: s.UUID, Size: d.Size}); err != nil {
 				return fmt.Errorf("erasing the unfinished OSD on %s: %w", d.Path, err)
 			}
@@ -35,10 +35,12 @@ func (m *Maker) MakeStore(ctx context.Context, s Store) error {
 	if err == nil || s.ID != anyID {
 		return err
 	}
-	if l, readErr := m.label(s.Devices[device.RoleBlock].Path); l.Ready || (readErr != nil && !errors.Is(readErr, label.ErrNone)) {
-		return err // the next attempt may find it finished
+	l, readErr := m.readLabel(s.Devices[device.RoleBlock].Path)
+	unreadable := readErr != nil && !errors.Is(readErr, label.ErrNone)
+	if l.Ready || unreadable {
+		return err // keep the id: the next attempt may find the OSD finished
 	}
-	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
+	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 	defer cancel()
 	return errors.Join(err, m.unregister(undo, Attempt{UUID: s.UUID}))
 }

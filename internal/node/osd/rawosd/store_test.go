@@ -17,7 +17,7 @@ func TestMakeStoreCanBeRepeated(t *testing.T) {
 		t.Fatalf("after a failed blank check: %v, OSDs %v", err, w.osds)
 	}
 	m.CheckBlank = func(_ context.Context, d device.Device) error {
-		if _, err := m.label(d.Path); err == nil {
+		if _, err := m.readLabel(d.Path); err == nil {
 			return errors.New("it has a label")
 		}
 		return nil
@@ -25,7 +25,7 @@ func TestMakeStoreCanBeRepeated(t *testing.T) {
 	w.osds[7] = s.UUID // an attempt that was killed during mkfs
 	w.write("/dev/sdb", encode(s.UUID, nil), 0)
 	err := m.MakeStore(t.Context(), s)
-	if l, _ := m.label("/dev/sdb"); err != nil || !l.Ready || l.ID != 7 || len(w.osds) != 2 {
+	if l, _ := m.readLabel("/dev/sdb"); err != nil || !l.Ready || l.ID != 7 || len(w.osds) != 2 {
 		t.Errorf("%v, label %+v, OSDs %v", err, l, w.osds)
 	}
 }

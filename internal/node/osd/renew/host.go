@@ -58,8 +58,8 @@ func (h Host) VerifyKey(ctx context.Context, data device.Found, paths ...string)
 	return activate.VerifyKey(ctx, h.Keys, filepath.Join(h.Root, rawosd.Dir), data, paths...)
 }
 
-// bounded runs device I/O with a timeout. On timeout the goroutine stays blocked in the kernel.
-func bounded(ctx context.Context, what string, f func() error) error {
+// withIOTimeout runs device I/O with a timeout. On timeout the goroutine stays blocked in the kernel.
+func withIOTimeout(ctx context.Context, what string, f func() error) error {
 	_, err := inspect.WithTimeout(ctx, what, ioTimeout, func() (struct{}, error) {
 		if err := f(); err != nil {
 			return struct{}{}, fmt.Errorf("%s: %w", what, err)
@@ -72,13 +72,13 @@ func bounded(ctx context.Context, what string, f func() error) error {
 // Head implements Node.
 func (h Host) Head(ctx context.Context, path string) ([]byte, error) {
 	var buf []byte
-	err := bounded(ctx, "reading "+path, func() error {
-		f, err := open(filepath.Join(h.Root, path), os.O_RDONLY)
+	err := withIOTimeout(ctx, "reading "+path, func() error {
+		f, err := openDirect(filepath.Join(h.Root, path), os.O_RDONLY)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = f.Close() }()
-		b := aligned(HeadSize)
+		b := alignedBuffer(HeadSize)
 		if _, err := f.ReadAt(b, 0); err != nil {
 			return err
 		}
@@ -88,9 +88,9 @@ func (h Host) Head(ctx context.Context, path string) ([]byte, error) {
 	return buf, err
 }
 
-// open uses direct I/O to bypass the page cache. It falls back to buffered I/O for the regular
+// openDirect uses direct I/O to bypass the page cache. It falls back to buffered I/O for the regular
 // files in tests.
-func open(path string, flag int) (*os.File, error) {
+func openDirect(path string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(path, flag|unix.O_DIRECT, 0) //nolint:gosec // the path is of a device that the kernel lists
 	if errors.Is(err, unix.EINVAL) {
 		return os.OpenFile(path, flag, 0) //nolint:gosec // as above
@@ -98,8 +98,8 @@ func open(path string, flag int) (*os.File, error) {
 	return f, err
 }
 
-// aligned returns a buffer aligned for direct I/O.
-func aligned(n int) []byte {
+// alignedBuffer returns a buffer aligned for direct I/O.
+func alignedBuffer(n int) []byte {
 	b := make([]byte, n+align)
 	off := align - int(uintptr(unsafe.Pointer(&b[0]))%align)
 	return b[off : off+n]
@@ -107,8 +107,8 @@ func aligned(n int) []byte {
 
 // Probe implements Node. It writes back the bytes it read, so any existing data is preserved.
 func (h Host) Probe(ctx context.Context, path string) error {
-	return bounded(ctx, "reading and writing "+path, func() error {
-		f, err := open(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
+	return withIOTimeout(ctx, "reading and writing "+path, func() error {
+		f, err := openDirect(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
 		if err != nil {
 			return err
 		}
@@ -122,8 +122,8 @@ func (h Host) Probe(ctx context.Context, path string) error {
 		if size < n {
 			return fmt.Errorf("it has only %d bytes", size)
 		}
-		buf := aligned(probeSize)
-		again := aligned(probeSize)
+		buf := alignedBuffer(probeSize)
+		again := alignedBuffer(probeSize)
 		for _, at := range []int64{0, min(size/2&^(align-1), size-n), size - n} {
 			if _, err := f.ReadAt(buf, at); err != nil {
 				return fmt.Errorf("at byte %d: %w", at, err)
@@ -147,8 +147,8 @@ func (h Host) Probe(ctx context.Context, path string) error {
 
 // Erase implements Node.
 func (h Host) Erase(ctx context.Context, path string, ours func(uuid string) bool) error {
-	return bounded(ctx, "erasing "+path, func() error {
-		f, err := open(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
+	return withIOTimeout(ctx, "erasing "+path, func() error {
+		f, err := openDirect(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
 		if err != nil {
 			return err
 		}
@@ -158,14 +158,15 @@ func (h Host) Erase(ctx context.Context, path string, ours func(uuid string) boo
 			return err
 		}
 		size -= size % align
-		head := aligned(HeadSize)
+		head := alignedBuffer(HeadSize)
 		if _, err := f.ReadAt(head, 0); err != nil {
 			return fmt.Errorf("reading its label: %w", err)
 		}
-		switch l, err := label.Parse(head); {
-		case err != nil:
+		l, err := label.Parse(head)
+		if err != nil {
 			return fmt.Errorf("it is left alone: %w", err)
-		case !ours(l.UUID):
+		}
+		if !ours(l.UUID) {
 			return fmt.Errorf("it is left alone: it carries osd.%d (%s)", l.ID, l.UUID)
 		}
 		return inspect.Erasing(f, func() error { return erase(f, size) })
@@ -182,7 +183,7 @@ type syncWriter interface {
 // primary label goes last, once the rest is durable: without it an interrupted erase would look
 // complete and could not be repeated.
 func erase(dev syncWriter, size int64) error {
-	zero := aligned(probeSize)
+	zero := alignedBuffer(probeSize)
 	for _, at := range label.Copies() {
 		if at+label.Size > size {
 			break

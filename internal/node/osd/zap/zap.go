@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/disk/label"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
@@ -39,15 +38,15 @@ type zapper struct {
 	req  wire.Zap
 }
 
-// Run removes the volumes. One that is not there any more is no error. Nothing is removed when one
-// of them is not verified to be the OSD's.
+// Run removes the requested LVs, skipping those that are already gone. It removes nothing unless every
+// remaining LV is verified to be the OSD's.
 func Run(ctx context.Context, node Node, runner run.Runner, live Live, req wire.Zap) error {
 	z := zapper{node, runner, live, req}
 	switch {
 	case req.UUID == "":
 		return fmt.Errorf("removing the volumes of osd.%d: the request has no uuid", req.OSD)
 	case req.FSID == "":
-		z.live = nil
+		z.live = nil // without a cluster, checkPurged accepts only the OSD's own uuid
 	case live == nil:
 		return fmt.Errorf("removing the volumes of osd.%d: no Ceph connection is configured", req.OSD)
 	}
@@ -96,7 +95,10 @@ func Run(ctx context.Context, node Node, runner run.Runner, live Live, req wire.
 // checkUnused verifies that an LV is unused by deactivating it, then activates it. It may have been
 // inactive since boot.
 func (z zapper) checkUnused(ctx context.Context, lv volume.LV) error {
-	return z.runSteps(ctx, lv, step{"checking that nothing uses", "lvchange", "--activate n"}, step{"activating", "lvchange", "--activate y"})
+	if err := z.runOnLV(ctx, lv, "checking that nothing uses", "lvchange", "--activate", "n", lv.Full()); err != nil {
+		return err
+	}
+	return z.runOnLV(ctx, lv, "activating", "lvchange", "--activate", "y", lv.Full())
 }
 
 // remove rechecks and removes an LV. It wipes the header first, so that the next LV on these
@@ -115,20 +117,16 @@ func (z zapper) remove(ctx context.Context, lv volume.LV) error {
 	if err := z.checkHeader(ctx, lv); err != nil {
 		return err
 	}
-	return z.runSteps(ctx, lv, step{"wiping", "wipefs", "--all"}, step{"removing", "lvremove", "--yes"})
+	if err := z.runOnLV(ctx, lv, "wiping", "wipefs", "--all", lv.Path); err != nil {
+		return err
+	}
+	return z.runOnLV(ctx, lv, "removing", "lvremove", "--yes", lv.Full())
 }
 
-type step struct{ doing, name, args string }
-
-func (z zapper) runSteps(ctx context.Context, lv volume.LV, steps ...step) error {
-	for _, s := range steps {
-		target := lv.Full()
-		if s.name == "wipefs" {
-			target = lv.Path
-		}
-		if _, err := z.run.Run(ctx, s.name, append(strings.Fields(s.args), target)...); err != nil {
-			return fmt.Errorf("%s %s: %w", s.doing, lv.Full(), err)
-		}
+// runOnLV runs a program. Its error is prefixed with doing and the LV's name.
+func (z zapper) runOnLV(ctx context.Context, lv volume.LV, doing, program string, args ...string) error {
+	if _, err := z.run.Run(ctx, program, args...); err != nil {
+		return fmt.Errorf("%s %s: %w", doing, lv.Full(), err)
 	}
 	return nil
 }
