@@ -6,11 +6,8 @@
 package monstore
 
 import (
-	"archive/tar"
-	"cmp"
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -23,7 +20,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/monhost"
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 	"github.com/castellan-storage/castellan/internal/node/run"
@@ -43,72 +39,6 @@ func lockDir(dir string) (unlock func(), _ error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return func() { _ = f.Close() }, nil
-}
-
-// OSD is the activated directory of a stopped OSD.
-type OSD struct {
-	Dir string
-	run.Runner
-}
-
-// objectstoreTool runs one operation of ceph-objectstore-tool while it holds the lock on the OSD's directory.
-func (o OSD) objectstoreTool(ctx context.Context, args ...string) ([]byte, error) {
-	unlock, err := lockDir(o.Dir)
-	if err != nil {
-		return nil, err
-	}
-	defer unlock()
-	return o.Run(ctx, "ceph-objectstore-tool", append([]string{"--no-mon-config", "--data-path", o.Dir, "--op"}, args...)...)
-}
-
-// Inspect reads the OSD's superblock and key.
-func (o OSD) Inspect(ctx context.Context) (s wire.StoppedOSD, _ error) {
-	out, err := o.objectstoreTool(ctx, "dump-super")
-	// On success, 20.2.4 exits with an arbitrary code.
-	if invalid := json.Unmarshal(ceph.StandardJSON(out), &s); invalid != nil {
-		return s, fmt.Errorf("reading the superblock: %w", cmp.Or(err, invalid))
-	}
-	keyring, err := os.ReadFile(filepath.Join(o.Dir, "keyring"))
-	s.Keyring = string(keyring)
-	return s, err
-}
-
-// Map returns the OSD's newest map in the format of `ceph osd dump`.
-func (o OSD) Map(ctx context.Context) (json.RawMessage, error) {
-	dir, err := os.MkdirTemp("", "mon-store")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	file := filepath.Join(dir, "osdmap")
-	if _, err := o.objectstoreTool(ctx, "get-osdmap", "--file", file); err != nil {
-		return nil, err
-	}
-	dump, err := o.Run(ctx, "osdmaptool", file, "--dump", "json")
-	return ceph.StandardJSON(dump), err
-}
-
-// endMark is the last file of an archive. A tar reader cannot tell that whole files are missing.
-const endMark = "complete"
-
-// Export writes a tar archive of a mon database with the OSD's maps.
-func (o OSD) Export(ctx context.Context, out io.Writer) error {
-	dir, err := os.MkdirTemp("", "mon-store")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	// The first run claims that the maps begin at epoch 1. The second corrects that.
-	for range 2 {
-		if _, err := o.objectstoreTool(ctx, "update-mon-db", "--mon-store-path", dir); err != nil {
-			return err
-		}
-	}
-	w := tar.NewWriter(out)
-	if err := w.AddFS(os.DirFS(filepath.Join(dir, storeDB))); err != nil {
-		return err
-	}
-	return errors.Join(w.WriteHeader(&tar.Header{Name: endMark}), w.Close())
 }
 
 // Mon is the directory of a stopped mon.
@@ -354,27 +284,6 @@ func cloneDatabase(from, to string, link func(source, target string) error) erro
 		}
 	}
 	return err
-}
-
-// extractArchive unpacks the output of Export into dir. It fails if the archive ends before endMark.
-func extractArchive(archive io.Reader, dir string) error {
-	r := tar.NewReader(archive)
-	for {
-		h, err := r.Next()
-		if err != nil {
-			return fmt.Errorf("the OSD maps are incomplete: %w", err)
-		}
-		if h.Name == endMark {
-			_, err := r.Next() // let the sender finish
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			return err
-		}
-		if err := writeNewFile(filepath.Join(dir, filepath.Base(h.Name)), r); err != nil {
-			return err
-		}
-	}
 }
 
 func writeNewFile(path string, content io.Reader) error {

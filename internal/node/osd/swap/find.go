@@ -37,15 +37,6 @@ func Find(pending []wire.Pending, devices []device.Device, volumes ...wire.Persi
 	return f.outcome()
 }
 
-// likeness is the result of comparing two disks' identities.
-type likeness int
-
-const (
-	indistinguishable likeness = iota
-	sameDisk
-	otherDisk
-)
-
 // noDisk is the value of group.disk without a match.
 const noDisk = -1
 
@@ -122,59 +113,6 @@ func (f *finder) indexWholeDisks() {
 	}
 }
 
-// compareWithOld reports whether a device is the group's old disk.
-func (g *group) compareWithOld(d device.Device) likeness {
-	for _, m := range g.members {
-		// The old disk held the OSD's DB or WAL if a metadata device is being replaced, and otherwise its data.
-		isReplacedPart := func(o device.OSD) bool {
-			isMetadata := o.Role != device.RoleBlock
-			return o.UUID == m.UUID && isMetadata == m.Metadata
-		}
-		if slices.ContainsFunc(d.OSDs, isReplacedPart) {
-			return sameDisk
-		}
-	}
-	o := g.old
-	switch {
-	case o.WWN != "" && d.WWN != "" && o.WWN != d.WWN:
-		return otherDisk
-	case o.Serial != "" && d.Serial != "":
-		if o.Serial == d.Serial {
-			return sameDisk
-		}
-		return otherDisk
-	case o.WWN != "" && d.WWN != "":
-		return sameDisk
-	case o.ByID != "" && slices.Contains(d.Links, o.ByID):
-		return sameDisk
-	case o.Size > 0 && o.Size != d.Size:
-		return otherDisk
-	case unavailableReason(d) != "":
-		// It holds other data, so it is neither the intact nor the wiped old disk.
-		return otherDisk
-	}
-	return indistinguishable
-}
-
-// keeps reports whether d is a data disk retained by a member of the group.
-func (g *group) keeps(d device.Device) bool {
-	return slices.ContainsFunc(g.members, func(m wire.Pending) bool {
-		k := m.Keep
-		switch {
-		case !m.Metadata:
-			return false
-		case k.Serial != "" && d.Serial != "":
-			return k.Serial == d.Serial && (k.WWN == "" || d.WWN == "" || k.WWN == d.WWN)
-		case k.WWN != "" && d.WWN != "":
-			return k.WWN == d.WWN
-		}
-		sameID := k.ByID != "" && slices.Contains(d.Links, k.ByID)
-		samePath := k.ByPath != "" && slices.Contains(d.Links, k.ByPath)
-		samePlace := k.Place() != "" && k.Place() == place(d)
-		return sameID || samePath || samePlace
-	})
-}
-
 // isKept reports whether any group retains the device.
 func (f *finder) isKept(i int) bool {
 	return slices.ContainsFunc(f.groups, func(g *group) bool { return g.keeps(f.all[i]) })
@@ -193,33 +131,6 @@ func (f *finder) formerGroupOf(i int) *group {
 		}
 	}
 	return nil
-}
-
-// arrival says when a disk came to the node, relative to the destruction of a group's OSDs.
-type arrival int
-
-const (
-	arrivalUnknown arrival = iota // the node's disks were not recorded
-	arrivedBefore
-	arrivedAfter
-)
-
-// arrivalOf looks d up among the disks that the node had when the group's OSDs were destroyed.
-func (g *group) arrivalOf(d device.Device) arrival {
-	recorded := false
-	for _, m := range g.members {
-		if len(m.Before) == 0 {
-			continue
-		}
-		recorded = true
-		if slices.Contains(m.Before, wire.Identity(d.Serial, d.WWN, d.Path, d.Size)) {
-			return arrivedBefore
-		}
-	}
-	if !recorded {
-		return arrivalUnknown
-	}
-	return arrivedAfter
 }
 
 // unavailableReason returns why a disk cannot be written, or "" if it appears blank. The inventory
@@ -446,91 +357,6 @@ func (f *finder) matchDiskInSlot(g *group, i int, where string) {
 	}
 }
 
-// describeDifference describes how a disk differs from the old one.
-func describeDifference(o wire.Disk, d device.Device) string {
-	switch {
-	case o.Serial != "" && d.Serial != "" && o.Serial != d.Serial:
-		return fmt.Sprintf("serial %s, not %s", d.Serial, o.Serial)
-	case o.WWN != "" && d.WWN != "" && o.WWN != d.WWN:
-		return fmt.Sprintf("WWN %s, not %s", d.WWN, o.WWN)
-	}
-	return fmt.Sprintf("%d bytes, not %d", d.Size, o.Size)
-}
-
-// matchInOtherSlots matches disks in other slots with groups whose old disk is gone.
-func (f *finder) matchInOtherSlots() {
-	var open []*group
-	for _, g := range f.groups {
-		if !g.settled && f.oldDiskIsGone(g) {
-			open = append(open, g)
-		}
-	}
-	if len(open) == 0 {
-		return
-	}
-	candidates := f.addedDisks(open)
-	if len(candidates) == 0 {
-		return
-	}
-	if f.mayPair(open, candidates) {
-		open, candidates = f.pairByClassAndSize(open, candidates)
-	}
-	for _, g := range open {
-		if len(candidates) > 0 {
-			g.candidates = candidates
-			g.ask("its old disk is gone, and it is not certain which disk replaces it: %s; name it with osd.rook.io/replace-with", f.describeDisks(candidates))
-		}
-	}
-}
-
-// mayPair reports whether the candidates can be matched without asking the user: there are no more of them
-// than groups, and each is blank, has a serial or WWN, and arrived after all the OSDs were destroyed.
-func (f *finder) mayPair(groups []*group, candidates []int) bool {
-	if len(candidates) > len(groups) {
-		return false
-	}
-	for _, i := range candidates {
-		d := f.all[i]
-		anonymous := d.Serial == "" && d.WWN == ""
-		if anonymous || unavailableReason(d) != "" {
-			return false
-		}
-		if slices.ContainsFunc(groups, func(g *group) bool { return g.arrivalOf(d) != arrivedAfter }) {
-			return false
-		}
-	}
-	return true
-}
-
-// addedDisks returns the disks that may have been added for one of the groups.
-func (f *finder) addedDisks(groups []*group) []int {
-	var found []int
-	for _, i := range f.whole {
-		d := f.all[i]
-		spokenFor := f.isKept(i) || len(f.claimed[i]) > 0 || f.formerGroupOf(i) != nil || f.isCandidate(i)
-		if spokenFor || wire.VolumeOn(d, f.volumes) != "" {
-			continue
-		}
-		for _, g := range groups {
-			arrived := g.arrivalOf(d)
-			isNew := arrived == arrivedAfter && len(d.OSDs) == 0
-			// Without a record of the earlier disks, assume that a disk in use was already
-			// present.
-			mayBeNew := arrived == arrivalUnknown && unavailableReason(d) == ""
-			if isNew || mayBeNew {
-				found = append(found, i)
-				break
-			}
-		}
-	}
-	return found
-}
-
-// isCandidate reports whether the disk is a candidate in an open question.
-func (f *finder) isCandidate(i int) bool {
-	return slices.ContainsFunc(f.groups, func(g *group) bool { return g.question != "" && slices.Contains(g.candidates, i) })
-}
-
 func (f *finder) describeDisks(disks []int) string {
 	var names []string
 	for _, i := range disks {
@@ -541,86 +367,6 @@ func (f *finder) describeDisks(disks []int) string {
 		names = append(names, n)
 	}
 	return strings.Join(names, "; ")
-}
-
-// pairByClassAndSize matches groups and disks that are each other's only choice: by class and size,
-// then by class, then because nothing else is left. What remains is returned.
-func (f *finder) pairByClassAndSize(groups []*group, disks []int) ([]*group, []int) {
-	class := func(g *group, i int) bool { return g.old.Rotational == f.all[i].Rotational }
-	size := func(g *group, i int) bool { return sameNominalSize(g.old.Size, f.all[i].Size) }
-	for _, stage := range []func(*group, int) bool{
-		func(g *group, i int) bool { return class(g, i) && size(g, i) },
-		class,
-		func(*group, int) bool { return len(groups) == 1 && len(disks) == 1 },
-	} {
-		groups, disks = f.pairUnambiguous(groups, disks, stage)
-	}
-	return groups, disks
-}
-
-// pairUnambiguous matches until no group and disk are each other's only choice any more.
-func (f *finder) pairUnambiguous(groups []*group, disks []int, fits func(*group, int) bool) ([]*group, []int) {
-	for again := true; again; {
-		again = false
-		for gi, g := range groups {
-			mine := onlyIndex(len(disks), func(k int) bool { return fits(g, disks[k]) })
-			if mine < 0 {
-				continue // no disk fits the group, or several do
-			}
-			if onlyIndex(len(groups), func(k int) bool { return fits(groups[k], disks[mine]) }) != gi {
-				continue // the disk also fits another group
-			}
-			d := f.all[disks[mine]]
-			f.claim(g, disks[mine], fmt.Sprintf("the old disk (serial %s) is gone, and this one (serial %s) came after the OSD was destroyed", g.old.Serial, d.Serial))
-			groups = slices.Delete(slices.Clone(groups), gi, gi+1)
-			disks = slices.Delete(slices.Clone(disks), mine, mine+1)
-			again = true
-			break
-		}
-	}
-	return groups, disks
-}
-
-// onlyIndex returns the single index below n that satisfies fits, or -1 if there are none or several.
-func onlyIndex(n int, fits func(int) bool) int {
-	found := -1
-	for i := range n {
-		if !fits(i) {
-			continue
-		}
-		if found >= 0 {
-			return -1
-		}
-		found = i
-	}
-	return found
-}
-
-func sameNominalSize(a, b uint64) bool {
-	lo := min(a, b)
-	hi := max(a, b)
-	return hi-lo <= hi/100*sizePercent
-}
-
-// reserveAddedDisks reserves disks added while the old disk is still attached, since the new disk may be
-// inserted first.
-func (f *finder) reserveAddedDisks() {
-	for _, g := range f.groups {
-		if g.settled {
-			continue
-		}
-		var came []int
-		for _, i := range f.addedDisks([]*group{g}) {
-			if unavailableReason(f.all[i]) == "" {
-				came = append(came, i)
-			}
-		}
-		if len(came) > 0 {
-			g.candidates = came
-			g.question = fmt.Sprintf("there are blank disks that may be meant for it, and the old one has not been proven gone: %s; "+
-				"pull the old disk, or name the new one with osd.rook.io/replace-with", f.describeDisks(came))
-		}
-	}
 }
 
 // outcome collects the matches and questions, and reserves every disk that is involved in a replacement.

@@ -1,0 +1,105 @@
+package renew
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+)
+
+// restoreMetadataLVs recreates DB volumes that a rollback removed.
+func (j *job) restoreMetadataLVs(ctx context.Context, p plan, lvs []volume.LV, vgs []volume.VG) error {
+	var errs []error
+	var recreatedVGs []string
+	for _, want := range j.metadataLVs() {
+		if volume.FindLV(lvs, want.VG, want.Name) != nil {
+			continue
+		}
+		if volume.FindVG(vgs, want.VG) == nil && !slices.Contains(recreatedVGs, want.VG) {
+			recreatedVGs = append(recreatedVGs, want.VG)
+			if err := j.recreateVG(ctx, want.VG, p.metadataDisks[want.VG]); err != nil {
+				errs = append(errs, fmt.Errorf("ceph-volume's rollback has removed %s/%s and its whole volume group, and it cannot be recreated: %w",
+					want.VG, want.Name, err))
+				continue
+			}
+		}
+		errs = append(errs, j.recreateLV(ctx, want))
+	}
+	return errors.Join(errs...)
+}
+
+// recreateVG recreates a VG on its original disks, which must be blank. ceph-volume's rollback
+// removes a VG with its last LV.
+func (j *job) recreateVG(ctx context.Context, vg string, disks []device.Device) error {
+	if len(disks) == 0 {
+		return errors.New("its original disks are unknown")
+	}
+	for _, d := range disks {
+		if err := j.testDisk(ctx, d); err != nil {
+			return err
+		}
+	}
+	return j.createVG(ctx, vg, disks...)
+}
+
+// clearDisk returns the disk to its blank state. It removes the data LV and VG if they hold no
+// Ceph data, or erases this attempt's raw OSD.
+func (j *job) clearDisk(ctx context.Context, p plan, lvs []volume.LV, vgs []volume.VG) error {
+	if j.isPlainRaw() {
+		head, err := j.node.Head(ctx, p.disk.Path)
+		if err != nil {
+			return fmt.Errorf("reading what the attempt has left on %s: %w", p.disk.Path, err)
+		}
+		if l, err := label.Parse(head); err != nil || !j.isAttempt(l.UUID) {
+			return nil
+		}
+		return j.node.Erase(ctx, p.disk.Path, j.isAttempt)
+	}
+	if p.vg == "" || volume.FindVG(vgs, p.vg) == nil {
+		return nil
+	}
+	hasOtherLVs := false
+	for _, l := range lvs {
+		if l.VG != p.vg {
+			continue
+		}
+		if l.Name != p.lv || l.OSDUUID() != "" {
+			hasOtherLVs = true
+			continue
+		}
+		if err := j.runLVM(ctx, "lvremove", "--yes", l.Full()); err != nil {
+			return err
+		}
+	}
+	if hasOtherLVs {
+		return nil
+	}
+	if err := j.runLVM(ctx, "vgremove", "--yes", p.vg); err != nil {
+		return err
+	}
+	if err := j.checkHeld(ctx, p.disk); err != nil {
+		return err
+	}
+	return j.runLVM(ctx, "pvremove", "--yes", p.disk.Path)
+}
+
+// isAttempt reports whether uuid belongs to an attempt to recreate this OSD.
+func (j *job) isAttempt(uuid string) bool {
+	return volume.IsAttempt(uuid, j.req.FSID, j.req.OldUUID)
+}
+
+// triggerUdev makes udev reprobe the disks after a failure. udev misses changes made while it is
+// probing, and a stale signature in its database would get the disk refused. Removed disks are
+// skipped.
+func (j *job) triggerUdev(p plan) {
+	for _, d := range p.targetDisks() {
+		if err := j.node.Changed(d); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			j.out.Warnings = append(j.out.Warnings, err.Error())
+		}
+	}
+}
