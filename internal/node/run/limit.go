@@ -89,9 +89,9 @@ func batchSize(args []string) int {
 	return max(perDevice*len(args[end+1:]), 1)
 }
 
-// opened returns the devices that a process and its descendants have open, from /proc under root.
+// openDevices returns the devices that a process and its descendants have open, from /proc under root.
 // A hung command is probably blocked on one of them.
-func opened(root string, pid int) []string {
+func openDevices(root string, pid int) []string {
 	devices := []string{}
 	group := []string{strconv.Itoa(pid)}
 	for i := 0; i < len(group) && i < 64; i++ {
@@ -102,7 +102,7 @@ func opened(root string, pid int) []string {
 		}
 		for _, fd := range fds {
 			at, err := os.Readlink(filepath.Join(dir, "fd", fd.Name()))
-			if err == nil && disk(at) && !slices.Contains(devices, at) {
+			if err == nil && mayBeDisk(at) && !slices.Contains(devices, at) {
 				devices = append(devices, at)
 			}
 		}
@@ -121,8 +121,8 @@ func opened(root string, pid int) []string {
 	return devices
 }
 
-// disk reports whether a path that a program has open may be of a disk.
-func disk(path string) bool {
+// mayBeDisk reports whether a path that a program has open may be of a disk.
+func mayBeDisk(path string) bool {
 	rest, ok := strings.CutPrefix(path, "/dev/")
 	return ok && !slices.Contains([]string{"null", "zero", "full", "random", "urandom", "tty", "ptmx", "mapper/control"}, rest) &&
 		!strings.HasPrefix(rest, "pts/") && !strings.HasPrefix(rest, "shm/") && !strings.HasPrefix(rest, "fd/")

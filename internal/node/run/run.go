@@ -134,7 +134,7 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 	cmd.SysProcAttr = newGroup()
 	var stuck atomic.Value
 	cmd.Cancel = func() error {
-		stuck.Store(opened(cmp.Or(x.root, "/"), cmd.Process.Pid))
+		stuck.Store(openDevices(cmp.Or(x.root, "/"), cmd.Process.Pid))
 		return killGroup(cmd.Process)
 	}
 	if in != nil {

@@ -177,10 +177,10 @@ func TestOpened(t *testing.T) {
 	process("11", "", "/dev/sdb", "/dev/urandom")
 	process("12", "99 ", "/dev/sda", "/dev/sdb", "/dev/mapper/control", "/dev/mapper/x")
 	process("13", "", "/dev/sdc")
-	if got := strings.Join(opened(root, 10), " "); got != "/dev/mapper/x /dev/sda /dev/sdb" {
+	if got := strings.Join(openDevices(root, 10), " "); got != "/dev/mapper/x /dev/sda /dev/sdb" {
 		t.Errorf("%q", got)
 	}
-	if got := opened(root, 77); len(got) > 0 {
+	if got := openDevices(root, 77); len(got) > 0 {
 		t.Errorf("of a process that is gone: %q", got)
 	}
 }

@@ -23,7 +23,12 @@ const Size = 4096
 // Squid (BlueStore's bdev_label_positions), where the device reaches that far.
 func Copies() []int64 { return []int64{1 << 30, 10 << 30, 100 << 30, 1000 << 30} }
 
-const magic = "bluestore block device\n"
+// A label starts with two lines of text: magic and the OSD's uuid.
+const (
+	magic      = "bluestore block device\n"
+	uuidLength = 36
+	textLength = len(magic) + uuidLength + 1
+)
 
 // ErrNone means that there is no BlueStore label. It says nothing about what else may be on the
 // device.
@@ -58,11 +63,11 @@ func Parse(block []byte) (Label, error) {
 
 // parse also returns the label's metadata, which includes the OSD's key.
 func parse(block []byte) (Label, map[string]string, error) {
-	if len(block) < len(magic)+37 || string(block[:len(magic)]) != magic {
+	if len(block) < textLength || string(block[:len(magic)]) != magic {
 		return Label{}, nil, ErrNone
 	}
-	l := Label{UUID: string(block[len(magic) : len(magic)+36]), ID: -1}
-	r := reader{b: block[len(magic)+37:]}
+	l := Label{UUID: string(block[len(magic) : len(magic)+uuidLength]), ID: -1}
+	r := reader{b: block[textLength:]}
 	r.u8() // version of the structure
 	r.u8() // oldest version that can read it
 	size := r.u32()

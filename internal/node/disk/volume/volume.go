@@ -27,11 +27,11 @@ func VGsArgs() []string {
 	return []string{"--reportformat", "json", "--units", "b", "--nosuffix", "--options", "vg_name,vg_uuid,vg_free,vg_size,vg_extent_size,pv_name"}
 }
 
-// secretTag holds a key.
+// secretTag holds the lockbox key of an encrypted OSD.
 const secretTag = "ceph.cephx_lockbox_secret"
 
-// RemadeTag marks a database volume that was recreated, with the uuid of the OSD that it was made
-// for: its own uuid is not the recorded one.
+// RemadeTag marks a DB or WAL volume that a replacement has recreated, so that its LV uuid is not the recorded
+// one. The value is the uuid of the OSD being replaced.
 const RemadeTag = "castellan.replaces"
 
 // LV is a logical volume.
@@ -91,7 +91,8 @@ func Found(lvs []LV) []device.Found {
 	var found []device.Found
 	for _, l := range lvs {
 		role := device.Role(l.Tags["ceph.type"])
-		if l.OSD() < 0 || l.OSDUUID() == "" || (role != device.RoleBlock && role != device.RoleDB && role != device.RoleWAL) {
+		knownRole := role == device.RoleBlock || role == device.RoleDB || role == device.RoleWAL
+		if l.OSD() < 0 || l.OSDUUID() == "" || !knownRole {
 			continue
 		}
 		var partitions map[device.Role]string
@@ -140,7 +141,7 @@ type VG struct {
 	PVs []string
 }
 
-// ParseLVs reads lvs. A volume of several segments comes once.
+// ParseLVs parses the output of lvs with LVsArgs. The rows of an LV with several segments are merged.
 func ParseLVs(out []byte) ([]LV, error) {
 	var doc struct {
 		Report []struct {

@@ -21,10 +21,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// settle is the delay between a uevent and the scan, because the disks of a shelf appear one by
+// settleDelay is the delay between a uevent and the scan, because the disks of a shelf appear one by
 // one. It need not wait for udev to record serial and slot: a new disk is a change without them,
 // and the full scan that follows must start a pod first.
-const settle = 300 * time.Millisecond
+const settleDelay = 300 * time.Millisecond
 
 // Host is the machine to scan. Root is "/" except in tests.
 type Host struct{ Root string }
@@ -38,7 +38,7 @@ type disk struct {
 // Wait returns a description of the first difference from known, or "" when ctx ends. It rescans
 // on every event and tick. events is nil if uevents are unavailable.
 func (h Host) Wait(ctx context.Context, known []string, events <-chan struct{}, tick <-chan time.Time) (string, error) {
-	want, err := parse(known)
+	want, err := parseKnownDisks(known)
 	if err != nil {
 		return "", err
 	}
@@ -47,7 +47,7 @@ func (h Host) Wait(ctx context.Context, known []string, events <-chan struct{}, 
 		if err != nil {
 			return "", err
 		}
-		if d := difference(want, have); d != "" {
+		if d := firstDifference(want, have); d != "" {
 			return d, nil
 		}
 		select {
@@ -59,7 +59,7 @@ func (h Host) Wait(ctx context.Context, known []string, events <-chan struct{}, 
 				events = nil // the uevent channel closed; keep polling
 				continue
 			}
-			if !pause(ctx, settle) {
+			if !pause(ctx, settleDelay) {
 				return "", nil
 			}
 			drain(events)
@@ -91,8 +91,8 @@ func drain(events <-chan struct{}) {
 	}
 }
 
-// parse reads wire.DiskKey's lines: path, serial (may hold blanks or be empty), size.
-func parse(known []string) (map[string]disk, error) {
+// parseKnownDisks reads wire.DiskKey's lines: path, serial (may hold blanks or be empty), size.
+func parseKnownDisks(known []string) (map[string]disk, error) {
 	disks := map[string]disk{}
 	for _, k := range known {
 		path, rest, ok := strings.Cut(k, " ")
@@ -109,9 +109,9 @@ func parse(known []string) (map[string]disk, error) {
 	return disks, nil
 }
 
-// difference describes the first change in path order, for stable messages. A serial known to only
+// firstDifference describes the first change in path order, for stable messages. A serial known to only
 // one side is ignored, because lsblk and udev do not always both report it.
-func difference(want, have map[string]disk) string {
+func firstDifference(want, have map[string]disk) string {
 	var first string
 	note := func(path, text string) {
 		if first == "" || path < first[:strings.IndexByte(first, ' ')] {
@@ -119,7 +119,8 @@ func difference(want, have map[string]disk) string {
 		}
 	}
 	for p, w := range want {
-		switch h, ok := have[p]; {
+		h, ok := have[p]
+		switch {
 		case !ok:
 			note(p, fmt.Sprintf("(serial %s) is gone", w.serial))
 		case h.size != w.size:
@@ -148,7 +149,7 @@ func (h Host) scan() (map[string]disk, error) {
 		if device.NotPluggable(e.Name()) {
 			continue
 		}
-		d, ok, err := h.disk(filepath.Join(dir, e.Name()), e.Name())
+		d, ok, err := h.readDisk(filepath.Join(dir, e.Name()), e.Name())
 		if err != nil {
 			return nil, fmt.Errorf("inspecting %s: %w", e.Name(), err)
 		}
@@ -159,13 +160,13 @@ func (h Host) scan() (map[string]disk, error) {
 	return disks, nil
 }
 
-// disk reads one disk. It returns false if the disk has size 0, has no matching device node or was
+// readDisk reads one disk. It returns false if the disk has size 0, has no matching device node or was
 // just removed.
-func (h Host) disk(dir, name string) (disk, bool, error) {
+func (h Host) readDisk(dir, name string) (disk, bool, error) {
 	text := map[string]string{}
 	for _, f := range []string{"size", "dev"} {
 		b, err := os.ReadFile(filepath.Join(dir, f)) //nolint:gosec // a fixed file of a device that the kernel lists
-		if gone(err) {
+		if isBeingRemoved(err) {
 			return disk{}, false, nil
 		}
 		if err != nil {
@@ -177,21 +178,21 @@ func (h Host) disk(dir, name string) (disk, bool, error) {
 	if err != nil {
 		return disk{}, false, fmt.Errorf("its size: %w", err)
 	}
-	if sectors == 0 || !h.node("/dev/"+name, text["dev"]) {
+	if sectors == 0 || !h.hasDeviceNode("/dev/"+name, text["dev"]) {
 		return disk{}, false, nil
 	}
-	serial, err := h.serial(dir, text["dev"])
+	serial, err := h.readSerial(dir, text["dev"])
 	return disk{serial: serial, size: sectors * 512}, err == nil, err
 }
 
-// gone reports whether err means that the device is being removed.
-func gone(err error) bool {
+// isBeingRemoved reports whether err means that the device is being removed.
+func isBeingRemoved(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) || errors.Is(err, unix.ENXIO)
 }
 
-// node reports whether path is the device node with this major:minor. /sys also lists devices not
+// hasDeviceNode reports whether path is the device node with this major:minor. /sys also lists devices not
 // exposed to this node.
-func (h Host) node(path, number string) bool {
+func (h Host) hasDeviceNode(path, number string) bool {
 	var st unix.Stat_t
 	if unix.Stat(filepath.Join(h.Root, path), &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFBLK {
 		return false
@@ -199,8 +200,8 @@ func (h Host) node(path, number string) bool {
 	return fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)) == number
 }
 
-// serial returns the serial from udev, or else from sysfs, as the report does.
-func (h Host) serial(dir, number string) (string, error) {
+// readSerial returns the serial from udev, or else from sysfs, as the report does.
+func (h Host) readSerial(dir, number string) (string, error) {
 	entry, err := os.ReadFile(filepath.Join(h.Root, "run/udev/data", "b"+number)) //nolint:gosec // udev's file of a device that the kernel lists
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("reading udev's data: %w", err)
@@ -215,7 +216,7 @@ func (h Host) serial(dir, number string) (string, error) {
 		if err == nil {
 			return strings.TrimSpace(string(b)), nil
 		}
-		if !gone(err) {
+		if !isBeingRemoved(err) {
 			return "", fmt.Errorf("reading its serial: %w", err)
 		}
 	}

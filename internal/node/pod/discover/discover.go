@@ -88,33 +88,36 @@ func List(root string, f Filter) ([]Disk, error) {
 		if !f.Includes(e.Name()) {
 			continue
 		}
-		d, err := read(root, e.Name(), f)
+		d, err := readDisk(root, e.Name(), f)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {
 			return nil, fmt.Errorf("reading about %s: %w", e.Name(), err)
 		}
-		if d.Size > 0 { // a drive without a medium, a loop device without a file
-			// A partition of a BlueStore disk is a phantom: a slice of that OSD.
-			d.Empty = d.Empty && !slices.ContainsFunc(disks, func(o Disk) bool { return o.Name == d.Parent && o.Filesystem == "ceph_bluestore" })
-			disks = append(disks, d)
+		if d.Size == 0 {
+			continue // a drive without a medium, or a loop device without a file
 		}
+		// A partition of a BlueStore disk is a phantom: a slice of that OSD.
+		if slices.ContainsFunc(disks, func(o Disk) bool { return o.Name == d.Parent && o.Filesystem == "ceph_bluestore" }) {
+			d.Empty = false
+		}
+		disks = append(disks, d)
 	}
 	return disks, nil
 }
 
-// read describes one device from /sys and udev.
-func read(root, name string, f Filter) (Disk, error) {
+// readDisk describes one device from /sys and udev.
+func readDisk(root, name string, f Filter) (Disk, error) {
 	dir, err := filepath.EvalSymlinks(filepath.Join(root, "sys/class/block", name))
 	if err != nil {
 		return Disk{}, err
 	}
-	numbers, err := attribute(dir, "dev")
+	numbers, err := readAttribute(dir, "dev")
 	if err != nil {
 		return Disk{}, err
 	}
-	blocks, err := attribute(dir, "size")
+	blocks, err := readAttribute(dir, "size")
 	if err != nil {
 		return Disk{}, err
 	}
@@ -123,7 +126,7 @@ func read(root, name string, f Filter) (Disk, error) {
 		return Disk{}, fmt.Errorf("its size %q is not a number", blocks)
 	}
 	// Unknown attributes are empty: kinds of devices differ in what they have.
-	text := func(of, file string) string { s, _ := attribute(of, file); return s }
+	text := func(of, file string) string { s, _ := readAttribute(of, file); return s }
 	x := device.Device{
 		Name:   name,
 		Path:   "/dev/" + name,
@@ -141,13 +144,13 @@ func read(root, name string, f Filter) (Disk, error) {
 	d := Disk{
 		Name: name, KernelName: name, RealPath: x.Path, DevLinks: strings.Join(x.Links, " "), Size: size * 512, // always in sectors of 512 bytes
 		Serial: x.Serial, Vendor: x.Vendor, Model: x.Model, WWN: x.WWN, Filesystem: x.FSType,
-		ReadOnly: text(dir, "ro") == "1", Rotational: text(dir, "queue/rotational") == "1", Type: kind(dir, name),
+		ReadOnly: text(dir, "ro") == "1", Rotational: text(dir, "queue/rotational") == "1", Type: deviceType(dir, name),
 	}
 	if d.Type == "part" {
 		d.Parent = filepath.Base(filepath.Dir(dir))
 		d.Rotational = text(filepath.Dir(dir), "queue/rotational") == "1"
 	}
-	held, err := children(dir, f)
+	held, err := hasChildren(dir, f)
 	if err != nil {
 		return Disk{}, err
 	}
@@ -156,14 +159,14 @@ func read(root, name string, f Filter) (Disk, error) {
 	return d, nil
 }
 
-// attribute reads a file of /sys.
-func attribute(dir, file string) (string, error) {
+// readAttribute reads a file of /sys.
+func readAttribute(dir, file string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, file)) //nolint:gosec // a directory that the kernel lists
 	return strings.TrimSpace(string(b)), err
 }
 
-// kind names the type of a device as lsblk does.
-func kind(dir, name string) string {
+// deviceType names the type of a device as lsblk does.
+func deviceType(dir, name string) string {
 	if _, err := os.Stat(filepath.Join(dir, "partition")); err == nil {
 		return "part"
 	}
@@ -173,7 +176,7 @@ func kind(dir, name string) string {
 	case strings.HasPrefix(name, "md"):
 		return "raid"
 	case strings.HasPrefix(name, "dm-"):
-		uuid, _ := attribute(dir, "dm/uuid")
+		uuid, _ := readAttribute(dir, "dm/uuid")
 		switch prefix, _, _ := strings.Cut(uuid, "-"); prefix {
 		case "LVM":
 			return "lvm"
@@ -187,9 +190,9 @@ func kind(dir, name string) string {
 	return "disk"
 }
 
-// children reports whether a device has partitions or holders. Filtered holders are ignored: a
+// hasChildren reports whether a device has partitions or holders. Filtered holders are ignored: a
 // mapped volume is part of the disk's contents, and comes and goes with a mount.
-func children(dir string, f Filter) (bool, error) {
+func hasChildren(dir string, f Filter) (bool, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return false, err

@@ -71,17 +71,17 @@ func (f File) Run(ctx context.Context, ticks <-chan time.Time, started time.Time
 // RunOnce rotates the file if due and completes any interrupted rotation. The age of a file that
 // was never rotated counts from started, the container's start time.
 func (f File) RunOnce(ctx context.Context, now, started time.Time) error {
-	moved, packed, err := f.rotated()
+	moved, packed, err := f.listRotated()
 	if err != nil {
 		return err
 	}
 	last := started
 	for _, name := range append(slices.Clone(moved), packed...) {
-		if t, ok := f.stamp(name); ok && t.After(last) {
+		if t, ok := f.rotationTime(name); ok && t.After(last) {
 			last = t
 		}
 	}
-	due, err := f.due(now, last)
+	due, err := f.isDue(now, last)
 	if err != nil {
 		return err
 	}
@@ -106,15 +106,15 @@ func (f File) RunOnce(ctx context.Context, now, started time.Time) error {
 		return fmt.Errorf("reopening %s: %w", f.Path, err)
 	}
 	for _, name := range moved {
-		if err := pack(name); err != nil {
+		if err := compress(name); err != nil {
 			return fmt.Errorf("compressing %s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-// due reports whether the file is to be rotated. One that does not exist or holds nothing is not.
-func (f File) due(now, last time.Time) (bool, error) {
+// isDue reports whether the file is to be rotated. One that does not exist or holds nothing is not.
+func (f File) isDue(now, last time.Time) (bool, error) {
 	info, err := os.Lstat(f.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -131,9 +131,9 @@ func (f File) due(now, last time.Time) (bool, error) {
 	return now.Sub(last) >= f.Period || (f.MaxSize > 0 && info.Size() >= f.MaxSize), nil
 }
 
-// rotated lists the rotated files, oldest first: those only moved, and those
+// listRotated lists the rotated files, oldest first: those only moved, and those
 // compressed.
-func (f File) rotated() (moved, packed []string, err error) {
+func (f File) listRotated() (moved, packed []string, err error) {
 	dir := filepath.Dir(f.Path)
 	entries, err := os.ReadDir(dir) // sorted by name
 	if errors.Is(err, fs.ErrNotExist) {
@@ -144,7 +144,7 @@ func (f File) rotated() (moved, packed []string, err error) {
 	}
 	for _, e := range entries {
 		name := filepath.Join(dir, e.Name())
-		if _, ok := f.stamp(name); !ok || !e.Type().IsRegular() {
+		if _, ok := f.rotationTime(name); !ok || !e.Type().IsRegular() {
 			continue
 		}
 		if strings.HasSuffix(name, ".gz") {
@@ -156,8 +156,8 @@ func (f File) rotated() (moved, packed []string, err error) {
 	return moved, packed, nil
 }
 
-// stamp reads the time in the name of a rotated file of this log.
-func (f File) stamp(name string) (time.Time, bool) {
+// rotationTime reads the time in the name of a rotated file of this log.
+func (f File) rotationTime(name string) (time.Time, bool) {
 	rest, ours := strings.CutPrefix(name, f.Path+"-")
 	if !ours {
 		return time.Time{}, false
@@ -177,9 +177,9 @@ func (f File) prune(packed []string, fresh int) error {
 	return nil
 }
 
-// pack compresses and deletes a file, discarding any partial earlier output. It follows no
+// compress compresses and deletes a file, discarding any partial earlier output. It follows no
 // symlinks, because it may run as root in a directory that daemons can write.
-func pack(name string) (err error) {
+func compress(name string) (err error) {
 	in, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NOFOLLOW, 0) //nolint:gosec // a file of the log directory, listed by us
 	if err != nil {
 		return err
