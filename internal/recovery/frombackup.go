@@ -45,8 +45,9 @@ type fromBackup struct {
 	// earlier is the progress annotation of the run that this one continues, or "".
 	earlier  string
 	operator pods.Operator
-	// left is what an earlier run has left undone. refused has the objects that this one could not create, by restore.Describe.
-	left    leftovers
+	// leftovers is what an earlier run has left undone.
+	leftovers leftovers
+	// refused has the objects that this run could not create, by restore.Describe.
 	refused map[string]error
 	// nodes are keyed by their hostname label.
 	nodes map[string]*corev1.Node
@@ -78,11 +79,11 @@ func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.
 	}
 	onlyLeftovers := r.object != nil && r.Step == ""
 	if onlyLeftovers {
-		r.Hosts = r.left.Hosts
+		r.Hosts = r.leftovers.Hosts
 		if err := r.createApplications(ctx); err != nil {
 			return none, err
 		}
-		return r.outcome(cli.Done("The cluster was already restored, and the remaining objects have been tried again.")), nil
+		return r.withNotes(cli.Done("The cluster was already restored, and the remaining objects have been tried again.")), nil
 	}
 	if err := r.findOperator(ctx); err != nil {
 		return none, err
@@ -118,7 +119,7 @@ func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.
 		return none, withResumeHint(err)
 	}
 	done := cli.Done("The cluster is restored, and the operator starts its other daemons. Follow it with kubectl castellan -n %s status.", a.Namespace)
-	return r.outcome(done), r.save(ctx, "")
+	return r.withNotes(done), r.save(ctx, "")
 }
 
 func withResumeHint(err error) error {
@@ -160,7 +161,7 @@ func (r *fromBackup) check(ctx context.Context) error {
 	if err := r.Client.List(ctx, &existing, client.InNamespace(a.Namespace)); err != nil {
 		return cli.Explain(err, "listing CephClusters")
 	}
-	r.left, _, err = restoreRecord.Read(ctx, r.Client, a.Namespace)
+	r.leftovers, _, err = restoreRecord.Read(ctx, r.Client, a.Namespace)
 	if err != nil {
 		return cli.Explain(err, "reading the record of an earlier restore")
 	}
@@ -224,7 +225,7 @@ func (r *fromBackup) parse() (err error) {
 
 // start shows the plan and, once that is confirmed, creates everything that the repair of the mons needs.
 func (r *fromBackup) start(ctx context.Context) error {
-	if mons := r.left.Unusable; len(mons) > 0 {
+	if mons := r.leftovers.Unusable; len(mons) > 0 {
 		r.Progress("Ignoring the stores of %s, as an aborted restore has recorded in ConfigMap %s", strings.Join(mons, ", "), restoreRecord.Name())
 		r.plan.Skip = slices.Concat(r.plan.Skip, mons)
 	}
@@ -248,7 +249,7 @@ func (r *fromBackup) start(ctx context.Context) error {
 	}
 	var store *restore.Store
 	if len(r.monPVCs()) == 0 {
-		if store, err = r.plan.Store(); err != nil {
+		if store, err = r.plan.ChooseStore(); err != nil {
 			return err
 		}
 	}
@@ -263,7 +264,7 @@ func (r *fromBackup) start(ctx context.Context) error {
 	if r.Step != stepObjects && r.Step != stepStage {
 		r.Stamp = 0 // it identifies a store, and one may have been installed
 	}
-	r.progress = progress{Restoring: r.plan.Archive.String(), Stamp: cmp.Or(r.Stamp, r.Now().UnixMilli()), Step: stepObjects, Hosts: r.plan.Hosts()}
+	r.progress = progress{Restoring: r.plan.Archive.String(), Stamp: cmp.Or(r.Stamp, r.Now().UnixMilli()), Step: stepObjects, Hosts: r.plan.RenamedHosts()}
 	if err := r.createObjects(ctx, groups); err != nil {
 		return err
 	}
@@ -282,7 +283,7 @@ func (r *fromBackup) start(ctx context.Context) error {
 	if err := r.plan.CheckStopped(); err != nil {
 		return err
 	}
-	if store, err = r.plan.Store(); err != nil {
+	if store, err = r.plan.ChooseStore(); err != nil {
 		return err
 	}
 	if err := r.createDaemons(ctx, store, osds); err != nil {
@@ -299,7 +300,7 @@ func (r *fromBackup) start(ctx context.Context) error {
 
 func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) error {
 	a := r.plan.Archive
-	hosts := r.plan.Hosts()
+	hosts := r.plan.RenamedHosts()
 	groups, err := r.plan.Objects()
 	if err != nil {
 		return err

@@ -35,7 +35,7 @@ func AbortRestore(ctx context.Context, env Env, a *backup.Archive) (none cli.Out
 			return none, err
 		}
 		done := cli.Done("Nothing was stopped, and the operator takes over. PVCs and claims may be missing: run `restore` again to create them.")
-		return r.outcome(done), r.save(ctx, "")
+		return r.withNotes(done), r.save(ctx, "")
 	}
 	if err := r.undo(ctx); err != nil {
 		return none, fmt.Errorf("%w; run `restore --abort` again", err)
@@ -60,7 +60,7 @@ func (r *fromBackup) undo(ctx context.Context) error {
 		return err
 	}
 	if mons := r.unusableStores(); len(mons) > 0 {
-		all := sets.New(r.left.Unusable...).Insert(mons...)
+		all := sets.New(r.leftovers.Unusable...).Insert(mons...)
 		if err := r.saveLeftovers(ctx, leftovers{Unusable: sets.List(all)}); err != nil {
 			return err
 		}

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,31 +25,35 @@ const stepApplications = "applications"
 
 // leftovers is what a restore has left undone.
 type leftovers struct {
-	// Backup and Cluster identify the restore that could not create the objects in Missing. If that is empty, any
-	// object of an application may be missing. Hosts is as in progress.
-	Backup  string            `json:"backup,omitempty"`
-	Cluster types.UID         `json:"cluster,omitempty"`
-	Missing []string          `json:"missing,omitempty"`
-	Hosts   map[string]string `json:"hosts,omitempty"`
-	// Unusable has the mons, such as "mon.d", whose stores no restore may start from after an abort.
+	// Backup and Cluster identify the restore: Archive.String, and the UID of the CephCluster that it created.
+	Backup  string    `json:"backup,omitempty"`
+	Cluster types.UID `json:"cluster,omitempty"`
+	// Missing has the objects that could not be created, by restore.Describe. It is empty if there were more than
+	// maxMissing; the next run then tries every object of the applications.
+	Missing []string `json:"missing,omitempty"`
+	// Hosts is a copy of progress.Hosts, which is gone once the restore has ended.
+	Hosts map[string]string `json:"hosts,omitempty"`
+	// Unusable is set by an abort. It has the mons, such as "mon.d", whose stores a later restore must not start from.
 	Unusable []string `json:"unusable,omitempty"`
 }
 
 const restoreRecord = record.InConfigMap[leftovers](backup.RestoreRecordName)
 
-// maxMissing is a number of names that fits a ConfigMap.
+// maxMissing limits leftovers.Missing, so that the record fits in a ConfigMap.
 const maxMissing = 3000
 
 // hasLeftovers reports whether the record is about this backup and this CephCluster.
 func (r *fromBackup) hasLeftovers() bool {
-	return r.left.Backup == r.plan.Archive.String() && r.left.Cluster == r.object.UID
+	return r.leftovers.Backup == r.plan.Archive.String() && r.leftovers.Cluster == r.object.UID
 }
 
 func (r *fromBackup) saveMissing(ctx context.Context, missing []string) error {
 	if len(missing) > maxMissing {
 		missing = nil
 	}
-	return r.saveLeftovers(ctx, leftovers{Backup: r.plan.Archive.String(), Cluster: r.object.UID, Missing: missing, Hosts: r.Hosts, Unusable: r.left.Unusable})
+	return r.saveLeftovers(ctx, leftovers{
+		Backup: r.plan.Archive.String(), Cluster: r.object.UID, Missing: missing, Hosts: r.Hosts, Unusable: r.leftovers.Unusable,
+	})
 }
 
 func (r *fromBackup) saveLeftovers(ctx context.Context, left leftovers) error {
@@ -64,8 +67,8 @@ func (r *fromBackup) saveLeftovers(ctx context.Context, left leftovers) error {
 	})
 }
 
-// createApplications creates what it can, and records the rest. A later run tries only that, so it brings nothing back
-// that was deleted since.
+// createApplications creates the objects of applications, and records those that it could not create. A later run tries
+// only the recorded objects, so it does not bring back one that the user has deleted in the meantime.
 func (r *fromBackup) createApplications(ctx context.Context) error {
 	r.plan.Nodes = r.Hosts
 	_, groups, err := r.plan.Split()
@@ -80,25 +83,30 @@ func (r *fromBackup) createApplications(ctx context.Context) error {
 	uids := liveUIDs(all, live)
 	missing := sets.New[string]()
 	if r.hasLeftovers() {
-		missing.Insert(r.left.Missing...)
+		missing.Insert(r.leftovers.Missing...)
 	}
+	onlyMissing := missing.Len() > 0
 	r.refused = map[string]error{}
 	for _, group := range groups {
 		var ready []*unstructured.Unstructured
 		for _, o := range group {
 			name := restore.Describe(o)
-			if missing.Len() > 0 && !missing.Has(name) {
+			if onlyMissing && !missing.Has(name) {
 				continue
 			}
-			if err := cmp.Or(obstacles[name], r.refusedOwner(o)); err != nil {
+			if err := obstacles[name]; err != nil {
 				r.refused[name] = err
-			} else {
-				ready = append(ready, o)
+				continue
 			}
+			if err := r.checkOwnersCreated(o); err != nil {
+				r.refused[name] = err
+				continue
+			}
+			ready = append(ready, o)
 		}
 		maps.Copy(r.refused, r.createGroup(ctx, ready, uids))
 		for _, o := range group {
-			// Unlike a PVC, which waits for the volume that it names, the claim would get a new bucket.
+			// A bucket claim without its ObjectBucket would get a new, empty bucket. A PVC, in contrast, waits for the volume that it names.
 			if o.GetKind() == "ObjectBucket" && r.refused[restore.Describe(o)] != nil {
 				obstacles[restore.ClaimOf(o)] = errors.New("it needs " + restore.Describe(o))
 			}
@@ -123,8 +131,8 @@ func liveUIDs(saved, live []*unstructured.Unstructured) map[types.UID]types.UID 
 	return uids
 }
 
-// refusedOwner keeps credentials from being published without their claim or user.
-func (r *fromBackup) refusedOwner(o *unstructured.Unstructured) error {
+// checkOwnersCreated fails if an owner of o was refused. This keeps credentials from being published without their bucket claim or user.
+func (r *fromBackup) checkOwnersCreated(o *unstructured.Unstructured) error {
 	for _, ref := range o.GetOwnerReferences() {
 		if owner := ref.Kind + " " + o.GetNamespace() + "/" + ref.Name; r.refused[owner] != nil {
 			return errors.New("it needs " + owner)
@@ -133,8 +141,8 @@ func (r *fromBackup) refusedOwner(o *unstructured.Unstructured) error {
 	return nil
 }
 
-// outcome adds the notes and the refused objects.
-func (r *fromBackup) outcome(done cli.Outcome) cli.Outcome {
+// withNotes adds the run's notes and its refused objects to an outcome.
+func (r *fromBackup) withNotes(done cli.Outcome) cli.Outcome {
 	done.Notes = slices.Concat(r.Notes, describeRefusals(r.refused, "was not created"))
 	if len(r.refused) > 0 {
 		done.Unfinished = fmt.Sprintf("%d of the applications' objects could not be created; their data is untouched: "+

@@ -79,7 +79,7 @@ func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, os
 	r.Mon = m.ID
 	r.Rebuild = store == nil
 	list := endpoints.List{
-		Joined: []string{m.ID}, Former: map[string]endpoints.Place{}, MaxID: r.plan.LastMon(), CephVersion: r.plan.Mons.CephVersion,
+		Joined: []string{m.ID}, Former: map[string]endpoints.Place{}, MaxID: r.plan.MaxMonIndex(), CephVersion: r.plan.Mons.CephVersion,
 	}
 	if list, err = list.With(endpoints.Mon{ID: m.ID, Addr: m.Addr, Place: m.Place}); err != nil {
 		return err
@@ -136,7 +136,7 @@ func (r *fromBackup) monUser() podspec.User {
 // monHost returns the node for a rebuilt mon: one that had a mon, or else any that may run it.
 func (r *fromBackup) monHost() (string, error) {
 	var candidates []string
-	hosts := r.plan.Hosts()
+	hosts := r.plan.RenamedHosts()
 	tolerations := r.monUser().Placement.Tolerations
 	for _, id := range r.plan.Mons.IDs() {
 		if place := r.plan.Mons.Mons[id].Place; place != nil {
@@ -159,7 +159,7 @@ func (r *fromBackup) placeMon(ctx context.Context, c podspec.Cluster, store *res
 	spec := &r.object.Spec
 	if store == nil {
 		store = &restore.Store{}
-		store.ID = endpoints.ID(r.plan.LastMon() + 1)
+		store.ID = endpoints.ID(r.plan.MaxMonIndex() + 1)
 		if store.Host, err = r.monHost(); err != nil {
 			return m, err
 		}
@@ -363,7 +363,7 @@ func (r *fromBackup) renameHosts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, pair := range restore.Renames(tree, hostOf) {
+	for _, pair := range restore.BucketRenames(tree, hostOf) {
 		change := crush.RenameBucket(pair[0], pair[1])
 		r.Progress("  %s", change)
 		if err := change.Do(ctx, r.ceph); err != nil {

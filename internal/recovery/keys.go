@@ -2,13 +2,13 @@ package recovery
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -26,9 +26,9 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// RecoverKeys puts the admin and mon keys that Ceph has into the identity Secret, which an old backup
-// has replaced. It saves no key that it has not logged in with. The operator then repairs the other
-// Secrets.
+// RecoverKeys repairs an identity Secret that was overwritten with an old copy: it writes Ceph's current admin and mon
+// keys into the Secret. The admin key is saved only after a successful login with it. The operator then repairs the
+// other Secrets.
 func RecoverKeys(ctx context.Context, env Env) (none cli.Outcome, _ error) {
 	c, err := open(ctx, env)
 	if err != nil {
@@ -59,7 +59,8 @@ func RecoverKeys(ctx context.Context, env Env) (none cli.Outcome, _ error) {
 }
 
 func (c cluster) saveKeys(ctx context.Context, secret *corev1.Secret, id identity.Identity) error {
-	// The backup may predate the first rotation, until which the operator trusts some Secrets.
+	// Without a rotation record, the operator assumes that no key was ever rotated and trusts some Secrets.
+	// A backup from before the first rotation has no such record, so create one.
 	record := &corev1.ConfigMap{ObjectMeta: c.meta(cephx.RotationRecord.Name()), Data: cephx.RotationRecord.Data(cephx.Rotation{})}
 	record.Labels = map[string]string{names.OwnedLabel: "true"}
 	record.OwnerReferences = []metav1.OwnerReference{pods.Owner(c.object)}
@@ -71,8 +72,8 @@ func (c cluster) saveKeys(ctx context.Context, secret *corev1.Secret, id identit
 	return c.Client.Patch(ctx, secret, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 }
 
-// markStoppedOSDsDown tells Ceph about the OSDs whose containers are not ready. If all have stopped at once,
-// none is left to report the others, and the operator would not restart OSDs that Ceph counts on.
+// markStoppedOSDsDown runs `ceph osd down` for the OSDs whose containers are not ready. If all OSDs have stopped at once,
+// none is left to report the others as down, and the operator would not restart OSDs that Ceph believes to be up.
 func (c cluster) markStoppedOSDsDown(ctx context.Context) error {
 	list, err := c.Pods(ctx, c.namespace, client.MatchingLabels{"app": osdspec.App})
 	if err != nil {
@@ -80,7 +81,7 @@ func (c cluster) markStoppedOSDsDown(ctx context.Context) error {
 	}
 	var ids []string
 	for _, pod := range list {
-		// Unlike the pod's condition, this does not change when a node is merely unreachable.
+		// Unlike the pod's Ready condition, the container's status does not change when a node is merely unreachable.
 		stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == "osd" && !s.Ready })
 		if stopped && !kube.PodEnded(&pod) {
 			ids = append(ids, pod.Labels[names.OSDIDLabel])
@@ -93,7 +94,7 @@ func (c cluster) markStoppedOSDsDown(ctx context.Context) error {
 	return err
 }
 
-// findKeys tries one mon after another, because one may be down or have an outdated store.
+// findKeys returns id with Ceph's current keys. It tries one mon after another, because a mon may be down or have an outdated store.
 func (c cluster) findKeys(ctx context.Context, id identity.Identity) (identity.Identity, error) {
 	list, err := readEndpoints(ctx, c.Env, c.object)
 	if err != nil {
@@ -101,19 +102,24 @@ func (c cluster) findKeys(ctx context.Context, id identity.Identity) (identity.I
 	}
 	var failures []string
 	for _, name := range list.IDs() {
-		found, err := c.keysFrom(ctx, name, list.MonHost(), id)
+		found, err := c.findKeysInMon(ctx, name, list.MonHost(), id)
 		if err == nil {
 			return found, nil
 		}
 		failures = append(failures, fmt.Sprintf("mon %s: %v", name, err))
 	}
-	return id, errors.New(cmp.Or(strings.Join(failures, "; "), "there are no mons"))
+	if len(failures) == 0 {
+		return id, errors.New("there are no mons")
+	}
+	return id, errors.New(strings.Join(failures, "; "))
 }
 
 // maxLogins limits the keys that are tried from one store.
 const maxLogins = 5
 
-func (c cluster) keysFrom(ctx context.Context, mon, monHost string, id identity.Identity) (identity.Identity, error) {
+// findKeysInMon searches one mon's store for admin keys, and logs in with them, newest first. It returns id with the first
+// key that works, and with the mon key that Ceph reports to that login.
+func (c cluster) findKeysInMon(ctx context.Context, mon, monHost string, id identity.Identity) (identity.Identity, error) {
 	pod, err := c.DaemonPod(ctx, c.namespace, "mon."+mon)
 	if err != nil {
 		return id, err
@@ -123,7 +129,12 @@ func (c cluster) keysFrom(ctx context.Context, mon, monHost string, id identity.
 	// tar fails if the mon writes meanwhile, which matters only if no key was found.
 	err = c.Run(ctx, pod, nil, scanner, "tar", "--create", "--file=-", "--directory=/var/lib/ceph/mon/ceph-"+mon, "store.db")
 	keys := scanner.newestFirst()
-	err = cmp.Or(err, fmt.Errorf("its store has no key of %s", id.User))
+	if len(keys) == 0 {
+		if err != nil {
+			return id, err
+		}
+		return id, fmt.Errorf("its store has no key of %s", id.User)
+	}
 	for _, key := range keys[:min(len(keys), maxLogins)] {
 		var out bytes.Buffer
 		err = c.Run(ctx, pod, strings.NewReader(key.Reveal()), &out,
@@ -136,48 +147,74 @@ func (c cluster) keysFrom(ctx context.Context, mon, monHost string, id identity.
 		if cephx.TypeOf(id.Mon) == "" {
 			return id, errors.New("`ceph auth get-key mon.` returned no key")
 		}
-		break
+		return id, nil
 	}
-	return id, err
+	return id, err // of the last login
 }
 
 // keyScanner is a Writer that finds a client's past and present keys in the files of a mon's store.
-// Ceph's tools cannot open the store of a running mon, but it is not compressed, and a login shows
-// whether a match is right.
+// Ceph's tools cannot open the store of a running mon, but the store is not compressed, so its bytes can be
+// searched. A false match does no harm, because the login with it fails.
 type keyScanner struct {
-	// name is the encoded EntityName, which precedes an EntityAuth in the auth database.
-	name, tail []byte
-	keys       map[string]bool
+	// entityName is the client's encoded EntityName, which precedes its EntityAuth in the auth database.
+	entityName []byte
+	// tail is the end of the previous write, since an entry may span two writes.
+	tail []byte
+	// keys holds the keys found so far, in base64.
+	keys map[string]bool
 }
 
-// An EntityAuth begins with a version (1 byte) and an auid of -1 (8 bytes). The CryptoKey follows, as
-// in identity.NewKey.
+// Sizes in bytes. An EntityAuth begins with a version and an auid with all bits set. A CryptoKey follows, which has a cipher,
+// a creation time, the length of the secret, and the secret; see identity.NewKey.
 const (
-	authHeader = 1 + 8
-	keyHeader  = 2 + 8 + 2
-	maxSecret  = 32
+	versionSize    = 1
+	auidSize       = 8
+	authHeaderSize = versionSize + auidSize
+
+	cipherSize    = 2
+	createdSize   = 8
+	lengthSize    = 2
+	keyHeaderSize = cipherSize + createdSize + lengthSize
+	maxSecretSize = 32
 )
 
 func newKeyScanner(user string) *keyScanner {
 	const clientType = 8 // CEPH_ENTITY_TYPE_CLIENT
 	id := strings.TrimPrefix(user, "client.")
-	le := binary.LittleEndian
-	return &keyScanner{name: append(le.AppendUint32(le.AppendUint32(nil, clientType), uint32(len(id))), id...), keys: map[string]bool{}}
+	name := binary.LittleEndian.AppendUint32(nil, clientType)
+	name = binary.LittleEndian.AppendUint32(name, uint32(len(id)))
+	name = append(name, id...)
+	return &keyScanner{entityName: name, keys: map[string]bool{}}
 }
 
 func (s *keyScanner) Write(p []byte) (int, error) {
 	data := slices.Concat(s.tail, p)
-	for _, rest, found := bytes.Cut(data, s.name); found; _, rest, found = bytes.Cut(rest, s.name) {
-		if len(rest) < authHeader+keyHeader || bytes.Count(rest[1:authHeader], []byte{0xff}) != authHeader-1 {
-			continue
+	_, rest, found := bytes.Cut(data, s.entityName)
+	for found {
+		if key, ok := keyOfEntityAuth(rest); ok {
+			s.keys[base64.StdEncoding.EncodeToString(key)] = true
 		}
-		key := rest[authHeader:]
-		if size := int(binary.LittleEndian.Uint16(key[keyHeader-2:])); size <= maxSecret && keyHeader+size <= len(key) {
-			s.keys[base64.StdEncoding.EncodeToString(key[:keyHeader+size])] = true
-		}
+		_, rest, found = bytes.Cut(rest, s.entityName)
 	}
-	s.tail = data[max(0, len(data)-len(s.name)-authHeader-keyHeader-maxSecret):]
+	longestEntry := len(s.entityName) + authHeaderSize + keyHeaderSize + maxSecretSize
+	s.tail = data[max(0, len(data)-longestEntry):]
 	return len(p), nil
+}
+
+// keyOfEntityAuth returns the encoded CryptoKey, if data begins with an EntityAuth and holds its whole key.
+func keyOfEntityAuth(data []byte) ([]byte, bool) {
+	if len(data) < authHeaderSize+keyHeaderSize {
+		return nil, false
+	}
+	if auid := binary.LittleEndian.Uint64(data[versionSize:]); auid != math.MaxUint64 {
+		return nil, false
+	}
+	key := data[authHeaderSize:]
+	secretSize := int(binary.LittleEndian.Uint16(key[cipherSize+createdSize:]))
+	if secretSize > maxSecretSize || keyHeaderSize+secretSize > len(key) {
+		return nil, false
+	}
+	return key[:keyHeaderSize+secretSize], true
 }
 
 func (s *keyScanner) newestFirst() (keys []ceph.Secret) {

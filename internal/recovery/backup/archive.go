@@ -93,8 +93,9 @@ const (
 	bucketGroup  = "objectbucket.io"
 )
 
-// allowed reports whether a backup may hold an object. The API server would fill in a ServiceAccount's token.
-func allowed(u *unstructured.Unstructured) bool {
+// mayHold reports whether a backup may hold an object. ServiceAccount token Secrets are refused, because the API server
+// would fill a restored one with a valid token.
+func mayHold(u *unstructured.Unstructured) bool {
 	switch kind := u.GroupVersionKind().GroupKind(); kind.Group {
 	case cephv1.SchemeGroupVersion.Group, csiv1.SchemeGroupVersion.Group, bucketGroup, names.SnapshotGroup:
 		return true
@@ -161,7 +162,7 @@ func Read(r io.Reader, identities ...age.Identity) (*Archive, error) {
 		return nil, ErrDamaged
 	}
 	for _, u := range a.Objects {
-		if !allowed(u) {
+		if !mayHold(u) {
 			return nil, fmt.Errorf("the file was not written by Castellan: it holds %q %q", u.GetKind(), u.GetName())
 		}
 	}

@@ -38,9 +38,9 @@ type Source struct {
 	Ceph              ceph.Commander
 	Cluster           *cephv1.CephCluster
 	OperatorNamespace string
-	// Scheduled means that Live has the operator's rights, while the owner of the cluster's namespace chooses who gets the file.
-	// No Secret of another namespace is read then. That, and what the operator may not list in all namespaces, is
-	// named in Archive.Omitted.
+	// Scheduled means that Live has the operator's RBAC, while the owner of the cluster's namespace chooses who gets the file.
+	// A scheduled backup therefore reads no Secret of another namespace. Archive.Omitted names these Secrets, and the
+	// kinds that the operator may not list in all namespaces.
 	Scheduled bool
 }
 
@@ -54,8 +54,11 @@ func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
 		return nil, errors.New("the mons are being repaired, so Ceph may still lack keys: finish the repair first")
 	}
 	c := &collector{Source: s, namespace: cl.Namespace, objects: map[objectID]*unstructured.Unstructured{}, omitted: sets.New[string]()}
-	for _, read := range []func(context.Context) error{c.cluster, c.drivers, c.classes, c.volumes, c.snapshots, c.buckets, c.referenced, c.namespaces} {
-		if err := read(ctx); err != nil {
+	// The order matters: most steps select their objects by what the earlier steps have added.
+	for _, add := range []func(context.Context) error{
+		c.addClusterObjects, c.addDrivers, c.addStorageClasses, c.addVolumes, c.addSnapshots, c.addBuckets, c.addReferenced, c.addNamespaces,
+	} {
+		if err := add(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -73,7 +76,7 @@ func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
 			return nil, fmt.Errorf("%s does not exist, and a backup without it is useless: see kubectl castellan -n %s status", id, cl.Namespace)
 		}
 	}
-	if err := a.readHosts(ctx, s.Live); err != nil {
+	if err := a.readOSDHosts(ctx, s.Live); err != nil {
 		return nil, fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
 	// Ceph is read last, so that it knows every OSD and user that the objects name.
@@ -87,7 +90,7 @@ func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
 	return a, nil
 }
 
-func (a *Archive) readHosts(ctx context.Context, live client.Reader) error {
+func (a *Archive) readOSDHosts(ctx context.Context, live client.Reader) error {
 	a.OSDHosts = map[string]string{}
 	return kube.Each(ctx, live, &appsv1.DeploymentList{}, func(d *appsv1.Deployment) {
 		r, ok := reports.OnDeployment(d)
@@ -132,7 +135,7 @@ func (a *Archive) readCeph(ctx context.Context, c ceph.Commander) (err error) {
 	return nil
 }
 
-// objectID identifies an object. No two groups of a backup have the same kind.
+// objectID identifies an object. It needs no API group, because the kinds in a backup have distinct names.
 type objectID struct{ kind, namespace, name string }
 
 func idOf(u *unstructured.Unstructured) objectID {

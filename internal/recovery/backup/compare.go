@@ -15,23 +15,23 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 )
 
-// facets are what a restore depends on. Each maps a name to a value, which may be a key.
+// facets are the parts of a backup that a restore depends on. Each maps names to values, which may be secret keys.
 var facets = []struct {
 	what string
 	of   func(*Archive) map[string]string
 }{
 	{"cephx keys", cephxKeys},
 	{"encryption keys of OSDs", encryptionKeys},
-	{"mons", mons},
-	{"OSDs", osds},
-	{"pools and filesystems", pools},
-	{"volumes", func(a *Archive) map[string]string { return a.named("PersistentVolume") }},
-	{"buckets", func(a *Archive) map[string]string { return a.named("ObjectBucket") }},
-	{"resources", resources},
+	{"mons", monAddresses},
+	{"OSDs", osdUUIDs},
+	{"pools and filesystems", poolIDs},
+	{"volumes", func(a *Archive) map[string]string { return a.volumesOfKind("PersistentVolume") }},
+	{"buckets", func(a *Archive) map[string]string { return a.volumesOfKind("ObjectBucket") }},
+	{"resources", resourceSpecs},
 }
 
-// Outdated describes what is new or different in now, a later backup of the same cluster. What has only been removed
-// since is no loss. The descriptions contain no key.
+// Outdated describes what is new or different in now, a later backup of the same cluster. It ignores what was removed,
+// since a restore would not lose that. The descriptions contain no secret key.
 func (a *Archive) Outdated(now *Archive) (problems []string) {
 	for _, f := range facets {
 		saved := f.of(a)
@@ -73,7 +73,7 @@ func encryptionKeys(a *Archive) map[string]string {
 	return keys
 }
 
-func mons(a *Archive) map[string]string {
+func monAddresses(a *Archive) map[string]string {
 	addresses := map[string]string{}
 	for _, m := range a.MonMap.Mons {
 		addresses["mon."+m.Name] = m.PublicAddrs.String()
@@ -81,7 +81,7 @@ func mons(a *Archive) map[string]string {
 	return addresses
 }
 
-func osds(a *Archive) map[string]string {
+func osdUUIDs(a *Archive) map[string]string {
 	uuids := map[string]string{}
 	for _, o := range a.OSDMap.OSDs {
 		if !o.Destroyed() {
@@ -91,7 +91,7 @@ func osds(a *Archive) map[string]string {
 	return uuids
 }
 
-func pools(a *Archive) map[string]string {
+func poolIDs(a *Archive) map[string]string {
 	ids := map[string]string{}
 	for _, p := range a.OSDMap.Pools {
 		ids[p.Name] = strconv.Itoa(p.ID)
@@ -102,8 +102,8 @@ func pools(a *Archive) map[string]string {
 	return ids
 }
 
-// named maps the names of a kind's objects to the handle and reclaim policy of each.
-func (a *Archive) named(kind string) map[string]string {
+// volumesOfKind maps the name of each PersistentVolume or ObjectBucket to its volume handle and reclaim policy.
+func (a *Archive) volumesOfKind(kind string) map[string]string {
 	values := map[string]string{}
 	for _, u := range a.OfKind(kind) {
 		name := u.GetName()
@@ -115,8 +115,8 @@ func (a *Archive) named(kind string) map[string]string {
 	return values
 }
 
-// resources returns the specs of the ceph.rook.io resources in the cluster's namespace.
-func resources(a *Archive) map[string]string {
+// resourceSpecs returns the specs of the ceph.rook.io resources in the cluster's namespace.
+func resourceSpecs(a *Archive) map[string]string {
 	specs := map[string]string{}
 	for _, u := range a.Objects {
 		if u.GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group && u.GetNamespace() == a.Namespace {

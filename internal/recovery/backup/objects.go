@@ -52,20 +52,20 @@ type object = unstructured.Unstructured
 // filter selects the objects to save.
 type filter func(*object) bool
 
-func all(*object) bool { return true }
+func keepAll(*object) bool { return true }
 
 // collector gathers the objects of one cluster.
 type collector struct {
 	Source
 	namespace string
-	// clusterIDs are those with which classes and volumes name the cluster.
+	// clusterIDs are the CSI clusterIDs by which StorageClasses and volumes refer to the cluster. addDrivers sets them.
 	clusterIDs sets.Set[string]
 	objects    map[objectID]*object
 	omitted    sets.Set[string]
 }
 
 func (c *collector) add(u *object) {
-	if allowed(u) {
+	if mayHold(u) {
 		u.SetManagedFields(nil)
 		u.SetResourceVersion("")
 		c.objects[idOf(u)] = u
@@ -76,20 +76,20 @@ func (c *collector) has(kind, namespace, name string) bool {
 	return c.objects[objectID{kind, namespace, name}] != nil
 }
 
-// saved returns the objects of a kind that have been added.
-func (c *collector) saved(kind string) []*object {
+// addedOfKind returns the objects of a kind that have been collected so far.
+func (c *collector) addedOfKind(kind string) []*object {
 	return slices.DeleteFunc(slices.Collect(maps.Values(c.objects)), func(u *object) bool { return u.GetKind() != kind })
 }
 
-// list adds the selected objects of a namespace, or of all for "". A kind that is not installed has none.
-func (c *collector) list(ctx context.Context, apiVersion, kind, namespace string, keep filter) error {
+// addMatching adds the objects that keep selects, from one namespace or, for "", from all. A kind that is not installed has no objects.
+func (c *collector) addMatching(ctx context.Context, apiVersion, kind, namespace string, keep filter) error {
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(schema.FromAPIVersionAndKind(apiVersion, kind+"List"))
 	err := kube.Each(lenient.AsStored(ctx), c.Live, list, func(u *object) {
 		if !keep(u) {
 			return
 		}
-		if IsTenantKind(kind) && kube.Unreadable(u) { // it is oversized, and this is only a part of it
+		if IsTenantKind(kind) && kube.Unreadable(u) { // the object is oversized, and u is only a part of it
 			c.omitted.Insert(idOf(u).String())
 			return
 		}
@@ -101,9 +101,10 @@ func (c *collector) list(ctx context.Context, apiVersion, kind, namespace string
 	return nil
 }
 
-// listIfGranted is list in all namespaces, for a kind that the operator may list only if a chart option is set.
-func (c *collector) listIfGranted(ctx context.Context, apiVersion, kind string, keep filter) error {
-	err := c.list(ctx, apiVersion, kind, "", keep)
+// addMatchingIfGranted is addMatching in all namespaces, for a kind that the operator may list only if a chart option is set.
+// A scheduled backup without that permission records the kind as omitted.
+func (c *collector) addMatchingIfGranted(ctx context.Context, apiVersion, kind string, keep filter) error {
+	err := c.addMatching(ctx, apiVersion, kind, "", keep)
 	if c.Scheduled && apierrors.IsForbidden(err) {
 		c.omitted.Insert(kind)
 		return nil
@@ -111,13 +112,14 @@ func (c *collector) listIfGranted(ctx context.Context, apiVersion, kind string, 
 	return err
 }
 
-// get adds a Secret or ConfigMap, if it exists.
-func (c *collector) get(ctx context.Context, id objectID) error {
+// addIfExists adds a Secret or ConfigMap. A scheduled backup records it as omitted if Source.Scheduled forbids reading it.
+func (c *collector) addIfExists(ctx context.Context, id objectID) error {
 	if id.name == "" || id.namespace == "" || c.objects[id] != nil {
 		return nil
 	}
 	operatorConfig := id.kind != "Secret" && id.namespace == c.OperatorNamespace
-	if c.Scheduled && id.namespace != c.namespace && !operatorConfig {
+	mayRead := !c.Scheduled || id.namespace == c.namespace || operatorConfig
+	if !mayRead {
 		c.omitted.Insert(id.String())
 		return nil
 	}
@@ -129,18 +131,18 @@ func (c *collector) get(ctx context.Context, id objectID) error {
 	return err
 }
 
-// cluster adds the objects of the cluster's namespace.
-func (c *collector) cluster(ctx context.Context) error {
+// addClusterObjects adds the objects of the cluster's namespace.
+func (c *collector) addClusterObjects(ctx context.Context) error {
 	ofMon := func(u *object) bool { return u.GetLabels()["app"] == monspec.App }
 	ofDaemon := func(u *object) bool { return ofMon(u) || u.GetLabels()[names.DeviceSetLabel] != "" }
 	for kind, keep := range map[string]filter{"Secret": keepSecret, "ConfigMap": keepConfigMap, "Service": ofMon, "PersistentVolumeClaim": ofDaemon} {
-		if err := c.list(ctx, coreAPI, kind, c.namespace, keep); err != nil {
+		if err := c.addMatching(ctx, coreAPI, kind, c.namespace, keep); err != nil {
 			return err
 		}
 	}
 	for _, kind := range cephKinds() {
 		active := func(u *object) bool { return kind != "CephCluster" || u.GetName() == c.Cluster.Name }
-		if err := c.list(ctx, cephv1.SchemeGroupVersion.String(), kind, c.namespace, active); err != nil {
+		if err := c.addMatching(ctx, cephv1.SchemeGroupVersion.String(), kind, c.namespace, active); err != nil {
 			return err
 		}
 	}
@@ -170,15 +172,15 @@ func keepConfigMap(u *object) bool {
 	return !derived || text(u, "data", record.DataKey) != ""
 }
 
-// drivers adds the operator's settings, the CSI drivers, and their configuration for this cluster.
-func (c *collector) drivers(ctx context.Context) (err error) {
+// addDrivers adds the operator's settings, the CSI drivers, and their configuration for this cluster.
+func (c *collector) addDrivers(ctx context.Context) (err error) {
 	c.clusterIDs, err = consumers.Resolver{Live: c.Live, Namespace: c.namespace, OperatorNamespace: c.OperatorNamespace}.ClusterIDs(ctx)
 	if err != nil {
 		return err
 	}
 	local := func(spec any) bool { return c.clusterIDs.Has(field(spec, "localClientProfile")) }
 	for kind, keep := range map[string]filter{
-		"Driver": all, "OperatorConfig": all,
+		"Driver": keepAll, "OperatorConfig": keepAll,
 		"CephConnection":           func(u *object) bool { return u.GetName() == c.namespace },
 		"ClientProfile":            func(u *object) bool { return text(u, "spec", "cephConnectionRef", "name") == c.namespace },
 		"ClientProfileReplication": func(u *object) bool { return local(u.Object["spec"]) },
@@ -187,45 +189,46 @@ func (c *collector) drivers(ctx context.Context) (err error) {
 			return slices.ContainsFunc(mappings, local)
 		},
 	} {
-		if err := c.list(ctx, csiv1.SchemeGroupVersion.String(), kind, c.OperatorNamespace, keep); err != nil {
+		if err := c.addMatching(ctx, csiv1.SchemeGroupVersion.String(), kind, c.OperatorNamespace, keep); err != nil {
 			return err
 		}
 	}
 	configMaps := []string{settings.ConfigMap, kmsDetails}
-	for _, u := range slices.Concat(c.saved("Driver"), c.saved("OperatorConfig")) {
+	for _, u := range slices.Concat(c.addedOfKind("Driver"), c.addedOfKind("OperatorConfig")) {
 		for _, spec := range []any{u.Object["spec"], nested(u.Object, "spec", "driverSpecDefaults")} {
 			configMaps = append(configMaps, field(spec, "imageSet", "name"), field(spec, "encryption", "configMapName", "name"))
 		}
 	}
 	for _, name := range configMaps {
-		if err := c.get(ctx, objectID{"ConfigMap", c.OperatorNamespace, name}); err != nil {
+		if err := c.addIfExists(ctx, objectID{"ConfigMap", c.OperatorNamespace, name}); err != nil {
 			return err
 		}
 	}
-	return c.list(ctx, cephv1.SchemeGroupVersion.String(), "CephCOSIDriver", c.OperatorNamespace, all)
+	return c.addMatching(ctx, cephv1.SchemeGroupVersion.String(), "CephCOSIDriver", c.OperatorNamespace, keepAll)
 }
 
-// ofCluster reports whether a CSI driver and a clusterID lead to the cluster.
-func (c *collector) ofCluster(driver, clusterID string) bool {
+// usesCluster reports whether a CSI driver and a clusterID lead to the cluster.
+func (c *collector) usesCluster(driver, clusterID string) bool {
 	return strings.HasSuffix(driver, ".csi.ceph.com") && c.clusterIDs.Has(clusterID)
 }
 
-func (c *collector) classes(ctx context.Context) error {
-	return c.list(ctx, storageAPI, "StorageClass", "", func(u *object) bool {
+func (c *collector) addStorageClasses(ctx context.Context) error {
+	return c.addMatching(ctx, storageAPI, "StorageClass", "", func(u *object) bool {
 		provisioner := text(u, "provisioner")
 		if prefix, forBuckets := strings.CutSuffix(provisioner, names.BucketProvisioner); forBuckets {
-			return prefix == c.namespace+"." || cmp.Or(text(u, "parameters", "objectStoreNamespace"), c.OperatorNamespace) == c.namespace
+			storeNamespace := cmp.Or(text(u, "parameters", "objectStoreNamespace"), c.OperatorNamespace)
+			return prefix == c.namespace+"." || storeNamespace == c.namespace
 		}
-		return c.ofCluster(provisioner, text(u, "parameters", "clusterID"))
+		return c.usesCluster(provisioner, text(u, "parameters", "clusterID"))
 	})
 }
 
-// volumes adds the PersistentVolumes that the cluster provides, their PVCs, and the volumes of its mons and OSDs.
-func (c *collector) volumes(ctx context.Context) error {
-	if err := c.list(ctx, coreAPI, "PersistentVolume", "", func(pv *object) bool {
+// addVolumes adds the PersistentVolumes that the cluster provides, their PVCs, and the volumes of its mons and OSDs.
+func (c *collector) addVolumes(ctx context.Context) error {
+	if err := c.addMatching(ctx, coreAPI, "PersistentVolume", "", func(pv *object) bool {
 		claim := c.objects[referenceAt(pv, "PersistentVolumeClaim", "claimRef")]
 		boundToSavedPVC := claim != nil && text(claim, "spec", "volumeName") == pv.GetName()
-		return boundToSavedPVC || c.ofCluster(text(pv, "spec", "csi", "driver"), text(pv, "spec", "csi", "volumeAttributes", "clusterID"))
+		return boundToSavedPVC || c.usesCluster(text(pv, "spec", "csi", "driver"), text(pv, "spec", "csi", "volumeAttributes", "clusterID"))
 	}); err != nil {
 		return err
 	}
@@ -233,30 +236,30 @@ func (c *collector) volumes(ctx context.Context) error {
 		pv := c.objects[objectID{"PersistentVolume", "", text(pvc, "spec", "volumeName")}]
 		return pv != nil && referenceAt(pv, pvc.GetKind(), "claimRef") == idOf(pvc)
 	}
-	return c.list(ctx, coreAPI, "PersistentVolumeClaim", "", bound)
+	return c.addMatching(ctx, coreAPI, "PersistentVolumeClaim", "", bound)
 }
 
-func (c *collector) snapshots(ctx context.Context) error {
-	if err := c.listIfGranted(ctx, snapshotAPI, "VolumeSnapshotClass", func(u *object) bool {
-		return c.ofCluster(text(u, "driver"), text(u, "parameters", "clusterID"))
+func (c *collector) addSnapshots(ctx context.Context) error {
+	if err := c.addMatchingIfGranted(ctx, snapshotAPI, "VolumeSnapshotClass", func(u *object) bool {
+		return c.usesCluster(text(u, "driver"), text(u, "parameters", "clusterID"))
 	}); err != nil {
 		return err
 	}
-	if err := c.listIfGranted(ctx, snapshotAPI, "VolumeSnapshotContent", func(u *object) bool {
-		// Its class may be gone.
+	if err := c.addMatchingIfGranted(ctx, snapshotAPI, "VolumeSnapshotContent", func(u *object) bool {
+		// The VolumeSnapshotClass may be gone, so take the clusterID from the snapshot handle.
 		h, err := handle.Parse(cmp.Or(text(u, "status", "snapshotHandle"), text(u, "spec", "source", "snapshotHandle")))
-		return err == nil && c.ofCluster(text(u, "spec", "driver"), h.ClusterID)
+		return err == nil && c.usesCluster(text(u, "spec", "driver"), h.ClusterID)
 	}); err != nil {
 		return err
 	}
-	return c.listIfGranted(ctx, snapshotAPI, "VolumeSnapshot", func(u *object) bool {
+	return c.addMatchingIfGranted(ctx, snapshotAPI, "VolumeSnapshot", func(u *object) bool {
 		return c.has("VolumeSnapshotContent", "", text(u, "status", "boundVolumeSnapshotContentName"))
 	})
 }
 
-// buckets adds the bucket claims, users, topics and notifications that use the cluster's object stores, in any namespace.
-func (c *collector) buckets(ctx context.Context) error {
-	if err := c.list(ctx, bucketAPI, "ObjectBucket", "", func(u *object) bool {
+// addBuckets adds the bucket claims, users, topics and notifications that use the cluster's object stores, in any namespace.
+func (c *collector) addBuckets(ctx context.Context) error {
+	if err := c.addMatching(ctx, bucketAPI, "ObjectBucket", "", func(u *object) bool {
 		if namespace := text(u, "spec", "additionalState", "objectStoreNamespace"); namespace != "" {
 			return namespace == c.namespace
 		}
@@ -265,30 +268,30 @@ func (c *collector) buckets(ctx context.Context) error {
 		return err
 	}
 	claims := sets.New[objectID]()
-	for _, ob := range c.saved("ObjectBucket") {
+	for _, ob := range c.addedOfKind("ObjectBucket") {
 		claims.Insert(referenceAt(ob, "ObjectBucketClaim", "claimRef"))
 	}
-	if err := c.listIfGranted(ctx, bucketAPI, "ObjectBucketClaim", func(u *object) bool { return claims.Has(idOf(u)) }); err != nil {
+	if err := c.addMatchingIfGranted(ctx, bucketAPI, "ObjectBucketClaim", func(u *object) bool { return claims.Has(idOf(u)) }); err != nil {
 		return err
 	}
 	cephAPI := cephv1.SchemeGroupVersion.String()
 	for kind, name := range map[string]string{"CephObjectStoreUser": "clusterNamespace", "CephBucketTopic": "objectStoreNamespace"} {
-		if err := c.listIfGranted(ctx, cephAPI, kind, func(u *object) bool { return text(u, "spec", name) == c.namespace }); err != nil {
+		if err := c.addMatchingIfGranted(ctx, cephAPI, kind, func(u *object) bool { return text(u, "spec", name) == c.namespace }); err != nil {
 			return err
 		}
 	}
-	return c.listIfGranted(ctx, cephAPI, "CephBucketNotification", func(u *object) bool {
+	return c.addMatchingIfGranted(ctx, cephAPI, "CephBucketNotification", func(u *object) bool {
 		return c.has("CephBucketTopic", u.GetNamespace(), text(u, "spec", "topic"))
 	})
 }
 
-// namespaces adds those of all objects.
-func (c *collector) namespaces(ctx context.Context) error {
+// addNamespaces adds the Namespaces of all collected objects.
+func (c *collector) addNamespaces(ctx context.Context) error {
 	used := sets.New[string]()
 	for id := range c.objects {
 		used.Insert(id.namespace)
 	}
-	return c.list(ctx, coreAPI, "Namespace", "", func(u *object) bool { return used.Has(u.GetName()) })
+	return c.addMatching(ctx, coreAPI, "Namespace", "", func(u *object) bool { return used.Has(u.GetName()) })
 }
 
 // nested returns the value at a path of decoded JSON, or nil.

@@ -14,8 +14,8 @@ import (
 // kmsDetails is where the CSI drivers look for KMS settings if no ConfigMap is mounted.
 const kmsDetails = "csi-kms-connection-details"
 
-// referenced adds the Secrets and ConfigMaps outside the cluster's namespace that the saved objects need.
-func (c *collector) referenced(ctx context.Context) error {
+// addReferenced adds the Secrets and ConfigMaps outside the cluster's namespace that the saved objects need.
+func (c *collector) addReferenced(ctx context.Context) error {
 	wanted := sets.New[objectID]()
 	passphrases := c.passphraseSecrets()
 	for id, u := range c.objects {
@@ -37,14 +37,15 @@ func (c *collector) referenced(ctx context.Context) error {
 		}
 	}
 	for id := range wanted {
-		if err := c.get(ctx, id); err != nil {
+		if err := c.addIfExists(ctx, id); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// classSecrets returns the Secrets that the parameters of a class name. One with a template is found through its volumes.
+// classSecrets returns the Secrets that the parameters of a class name. It skips templated names, such as ${pvc.name}:
+// those Secrets are found through the PersistentVolumes.
 func classSecrets(class *object) (ids []objectID) {
 	parameters, _ := class.Object["parameters"].(map[string]any)
 	for key := range parameters {
@@ -57,8 +58,8 @@ func classSecrets(class *object) (ids []objectID) {
 	return ids
 }
 
-// secretRefs returns the Secrets that fields such as nodeStageSecretRef and accessKeyRef name, at any depth. A namespace,
-// if it is given, overrides theirs.
+// secretRefs returns the Secrets that fields such as nodeStageSecretRef and accessKeyRef name, at any depth. If namespace
+// is not "", it overrides the namespace in the references.
 func secretRefs(value any, namespace string) (ids []objectID) {
 	children, _ := value.([]any)
 	if fields, ok := value.(map[string]any); ok {
@@ -75,29 +76,39 @@ func secretRefs(value any, namespace string) (ids []objectID) {
 	return ids
 }
 
-// passphraseSecrets returns, by KMS ID, the Secrets that unlock volumes which the CSI drivers have encrypted. One
-// without a namespace is in that of the volume's PVC. The settings are JSON: config.json has those of all IDs,
-// and any other key of a ConfigMap those of one.
+// passphraseSecrets returns, by KMS ID, the Secrets that unlock volumes which the CSI drivers have encrypted. If a
+// Secret's namespace is "", the Secret is in the namespace of the volume's PVC.
 func (c *collector) passphraseSecrets() map[string]objectID {
-	type kms struct{ SecretName, SecretNamespace string }
 	secrets := map[string]objectID{}
-	for _, cm := range c.saved("ConfigMap") {
+	for _, cm := range c.addedOfKind("ConfigMap") {
+		if cm.GetNamespace() != c.OperatorNamespace {
+			continue
+		}
 		data, _ := cm.Object["data"].(map[string]any)
 		for key := range data {
-			var one kms
-			byID := map[string]kms{}
-			// What cannot be decoded is not a KMS setting.
-			if key == "config.json" {
-				_ = json.Unmarshal([]byte(field(data, key)), &byID)
-			} else if cm.GetName() == kmsDetails && json.Unmarshal([]byte(field(data, key)), &one) == nil {
-				byID[key] = one
-			}
-			for id, k := range byID {
-				if k.SecretName != "" && cm.GetNamespace() == c.OperatorNamespace {
-					secrets[id] = objectID{"Secret", k.SecretNamespace, k.SecretName}
+			for id, kms := range decodeKMSSettings(cm.GetName(), key, field(data, key)) {
+				if kms.SecretName != "" {
+					secrets[id] = objectID{"Secret", kms.SecretNamespace, kms.SecretName}
 				}
 			}
 		}
 	}
 	return secrets
+}
+
+type kmsSettings struct{ SecretName, SecretNamespace string }
+
+// decodeKMSSettings returns the settings in one entry of a ConfigMap, by KMS ID. The key config.json has the JSON of
+// all IDs. In the ConfigMap kmsDetails, every other key is one ID. What cannot be decoded is not a KMS setting.
+func decodeKMSSettings(configMap, key, value string) map[string]kmsSettings {
+	byID := map[string]kmsSettings{}
+	if key == "config.json" {
+		_ = json.Unmarshal([]byte(value), &byID)
+		return byID
+	}
+	var one kmsSettings
+	if configMap == kmsDetails && json.Unmarshal([]byte(value), &one) == nil {
+		byID[key] = one
+	}
+	return byID
 }

@@ -24,18 +24,18 @@ func (p *Plan) Split() (ofCluster, ofApplications Groups, _ error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	daemonClaims := sets.New[string]()
-	for _, pvc := range groups[claims] {
+	daemonPVCs := sets.New[string]()
+	for _, pvc := range groups[pvcWave] {
 		ofDaemon := pvc.GetLabels()[names.DeviceSetLabel] != "" || strings.HasPrefix(pvc.GetName(), names.Mon.App()+"-")
 		if ofDaemon && pvc.GetNamespace() == p.Archive.Namespace {
-			daemonClaims.Insert(Describe(pvc))
+			daemonPVCs.Insert(Describe(pvc))
 		}
 	}
-	ofCluster = make(Groups, waves)
-	ofApplications = make(Groups, waves)
+	ofCluster = make(Groups, waveCount)
+	ofApplications = make(Groups, waveCount)
 	for i, group := range groups {
 		for _, o := range group {
-			if p.partOfCluster(o, daemonClaims) {
+			if p.partOfCluster(o, daemonPVCs) {
 				ofCluster[i] = append(ofCluster[i], o)
 			} else {
 				ofApplications[i] = append(ofApplications[i], o)
@@ -45,22 +45,23 @@ func (p *Plan) Split() (ofCluster, ofApplications Groups, _ error) {
 	return ofCluster, ofApplications, nil
 }
 
-func (p *Plan) partOfCluster(o object, daemonClaims sets.Set[string]) bool {
+func (p *Plan) partOfCluster(o object, daemonPVCs sets.Set[string]) bool {
 	switch o.GetKind() {
 	case "Namespace":
 		return o.GetName() == p.Archive.Namespace || o.GetName() == p.Archive.OperatorNamespace
 	case pvKind:
-		return daemonClaims.Has(ClaimOf(o))
+		return daemonPVCs.Has(ClaimOf(o))
 	case pvcKind:
-		return daemonClaims.Has(Describe(o))
+		return daemonPVCs.Has(Describe(o))
 	case snapshotKind:
 		return false
 	}
 	ownedByTenant := slices.ContainsFunc(o.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return backup.IsTenantKind(ref.Kind) })
-	return p.own(o) && !backup.IsTenantKind(o.GetKind()) && !ownedByTenant
+	return p.inOwnNamespace(o) && !backup.IsTenantKind(o.GetKind()) && !ownedByTenant
 }
 
-// ClaimOf returns the claim that a volume, bucket or snapshot content names, as Describe does. It is "" for other kinds.
+// ClaimOf returns the PVC, bucket claim or VolumeSnapshot that a PersistentVolume, ObjectBucket or VolumeSnapshotContent
+// is bound to, in the format of Describe. It returns "" for other kinds.
 func ClaimOf(o *unstructured.Unstructured) string {
 	named := func(kind, field string) string {
 		return kind + " " + text(o, "spec", field, "namespace") + "/" + text(o, "spec", field, "name")
@@ -80,17 +81,17 @@ func ClaimOf(o *unstructured.Unstructured) string {
 // namespaces, volumes and PVCs, the identity, the CephCluster and the keys of encrypted OSDs.
 func (p *Plan) SkipName(o *unstructured.Unstructured) string {
 	osdKey := o.GetKind() == "Secret" && o.GetNamespace() == p.Archive.Namespace && strings.HasPrefix(o.GetName(), kms.Prefix)
-	if p.wave(o) <= claims || osdKey {
+	if p.waveOf(o) <= pvcWave || osdKey {
 		return ""
 	}
 	return strings.Replace(Describe(o), " ", "/", 1)
 }
 
-// Removable reports whether an abort may delete a live object, which the restore has created from saved. It spares
-// whatever holds data, may be shared with another cluster, or differs from the backup in a key. The identity stays too,
-// so that no CephCluster starts an empty cluster on these disks.
+// Removable reports whether an abort may delete a live object, which the restore has created from saved. An abort keeps
+// objects that hold data or may be shared with another cluster, and Secrets and ConfigMaps whose data differs from the
+// backup's. It also keeps the identity, so that a new CephCluster cannot start an empty cluster on these disks.
 func (p *Plan) Removable(saved, live *unstructured.Unstructured) bool {
-	if p.wave(saved) <= claims || saved.GetNamespace() != p.Archive.Namespace {
+	if p.waveOf(saved) <= pvcWave || saved.GetNamespace() != p.Archive.Namespace {
 		return false
 	}
 	if group := saved.GroupVersionKind().Group; group != "" {

@@ -36,21 +36,22 @@ const (
 	contentKind     = "VolumeSnapshotContent"
 )
 
-// The order of creation. Whenever it is interrupted, the operator finds an identity before a CephCluster, and a claim
-// finds its volume or bucket before the class that would provision another.
+// Objects are created in waves, in this order. Wherever a restore is interrupted, no CephCluster exists without its
+// identity, and no PVC or bucket claim without its volume or bucket. StorageClasses, which could provision
+// an empty one instead, also come after the volumes and buckets.
 const (
-	namespaces = iota
-	identities
-	cluster
-	volumes
-	claims
-	unowned
-	ownedResources
-	ownedData
-	waves
+	namespaceWave = iota
+	identityWave
+	clusterWave
+	volumeWave
+	pvcWave
+	unownedWave
+	ownedResourceWave
+	ownedDataWave
+	waveCount
 )
 
-func (p *Plan) wave(o object) int {
+func (p *Plan) waveOf(o object) int {
 	kind := o.GetKind()
 	owned := len(o.GetOwnerReferences()) > 0
 	identitySecret := kind == "Secret" && o.GetName() == identity.Secret
@@ -58,27 +59,27 @@ func (p *Plan) wave(o object) int {
 	isIdentity := identitySecret || monEndpoints
 	switch {
 	case kind == "Namespace":
-		return namespaces
+		return namespaceWave
 	case isIdentity && o.GetNamespace() == p.Archive.Namespace:
-		return identities
+		return identityWave
 	case kind == clusterKind:
-		return cluster
+		return clusterWave
 	case kind == pvKind || kind == bucketKind || kind == contentKind:
-		return volumes
+		return volumeWave
 	case kind == pvcKind:
-		return claims
+		return pvcWave
 	case !owned:
-		return unowned
+		return unownedWave
 	case o.GroupVersionKind().Group != "":
-		return ownedResources
+		return ownedResourceWave
 	}
-	return ownedData
+	return ownedDataWave
 }
 
-// Objects returns what to create, in groups whose order matters. They still have their old UIDs and owners.
+// Objects returns the objects to create, grouped by wave. They still have their old UIDs and owners.
 func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
-	groups := make([][]object, waves)
-	hosts := p.Hosts()
+	groups := make([][]object, waveCount)
+	hosts := p.RenamedHosts()
 	claimUIDs := map[string]string{}
 	for _, claim := range slices.Concat(p.Archive.OfKind(pvcKind), p.Archive.OfKind(bucketClaimKind)) {
 		claimUIDs[Describe(claim)] = string(claim.GetUID())
@@ -93,8 +94,8 @@ func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
 		o := saved.DeepCopy()
 		create := p.convert(o, hosts, claimUIDs)
 		if create {
-			wave := p.wave(o)
-			if wave <= claims {
+			wave := p.waveOf(o)
+			if wave <= pvcWave {
 				o.SetOwnerReferences(nil) // they must outlive every owner
 			}
 			groups[wave] = append(groups[wave], o)
@@ -103,22 +104,22 @@ func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
 	return groups, nil
 }
 
-// checkScope refuses what no backup holds, and what would give rights outside the storage system.
+// checkScope refuses objects that a genuine backup never holds, and that could give a forged file's author access outside the storage system.
 func (p *Plan) checkScope(o object) error {
 	a := p.Archive
 	kind := o.GetKind()
 	secondCluster := kind == clusterKind && o != a.Find(kind, a.Namespace, a.Cluster)
 	token := kind == "Secret" && o.GetNamespace() == metav1.NamespaceSystem && text(o, "type") == string(corev1.SecretTypeBootstrapToken)
+	foreignToken := token && !p.inOwnNamespace(o)
 	hostAccess := kind == pvKind && text(o, "spec", "csi", "driver") == "" && text(o, "spec", "claimRef", "namespace") != a.Namespace
-	foreignToken := token && !p.own(o)
 	if secondCluster || foreignToken || hostAccess {
 		return fmt.Errorf("the file was not written by Castellan: it holds %s", Describe(o))
 	}
 	return nil
 }
 
-// own reports whether an object is in the namespace of the cluster or of the operator.
-func (p *Plan) own(o object) bool {
+// inOwnNamespace reports whether an object is in the namespace of the cluster or of the operator.
+func (p *Plan) inOwnNamespace(o object) bool {
 	return o.GetNamespace() == p.Archive.Namespace || o.GetNamespace() == p.Archive.OperatorNamespace
 }
 
@@ -127,11 +128,12 @@ func text(o object, path ...string) string {
 	return value
 }
 
-// set ignores a parent that is no object, which the API server then refuses.
+// set sets a nested field. It does nothing if a parent field is not a map; the API server refuses such an object anyway.
 func set(o object, value any, path ...string) {
 	_ = unstructured.SetNestedField(o.Object, value, path...)
 }
 
+// remove deletes nested fields. The parts of a path are separated by spaces, since label and annotation keys contain dots.
 func remove(o object, paths ...string) {
 	for _, path := range paths {
 		unstructured.RemoveNestedField(o.Object, strings.Fields(path)...)
@@ -143,63 +145,80 @@ func Describe(o *unstructured.Unstructured) string {
 	return o.GetKind() + " " + strings.TrimPrefix(o.GetNamespace()+"/"+o.GetName(), "/")
 }
 
-// convert turns a saved object into the one to create, or returns false if there is none. claimUIDs has those of
-// the saved claims, by Describe.
+// convert edits a saved object into the one to create. It returns false if the object must not be created.
+// hosts is RenamedHosts, and claimUIDs has the UIDs of the saved PVCs and bucket claims, by Describe.
 func (p *Plan) convert(o object, hosts, claimUIDs map[string]string) bool {
+	if p.isLeftOut(o) {
+		return false
+	}
 	switch o.GetKind() {
-	case "Service":
-		return false // its address may be out of range
-	case "ConfigMap":
-		if o.GetNamespace() == metav1.NamespaceSystem && !p.own(o) {
-			return false // it could configure Kubernetes; the operator publishes that of a bucket claim again
-		}
-		if o.GetName() == "rook-ceph-osd-adoption-record" {
-			return false // its disks may now be on other nodes; without it, all unused disks need consent
-		}
-	case "CephConnection":
-		if o.GetAnnotations()[names.CephClusterAnnotation] != "" {
-			return false // it has the old addresses, and the operator writes it again
-		}
 	case pvKind:
-		if later := claimUIDs[ClaimOf(o)]; later != "" && later != cmp.Or(text(o, "spec", "claimRef", "uid"), later) {
-			set(o, string(corev1.VolumeReleased), "status", "phase") // Kubernetes had not noticed it yet
-		}
-		convertVolume(o)
+		convertVolume(o, claimUIDs[ClaimOf(o)])
 	case pvcKind:
-		if text(o, "spec", "volumeName") == "" {
-			return false // it may have got a volume since, and would now get an empty one
-		}
-		if controllerutil.ContainsFinalizer(o, names.UndeleteFinalizer) { // the operator adds it again if undelete is on
-			controllerutil.RemoveFinalizer(o, names.UndeleteFinalizer)
-		}
-		if found := p.osdOn(o, hosts); found != nil {
-			var record map[string]any // it has more fields than the OSD
-			_ = json.Unmarshal([]byte(o.GetAnnotations()[names.PVCRecordAnnotation]), &record)
-			record["volumes"] = found.Volumes
-			encoded, _ := json.Marshal(record) // plain values
-			set(o, string(encoded), "metadata", "annotations", names.PVCRecordAnnotation)
-		}
+		p.convertPVC(o, hosts)
 	case bucketKind:
 		remove(o, "spec claimRef resourceVersion")
-		if claimUIDs[ClaimOf(o)] == text(o, "spec", "claimRef", "uid") { // any other claim of that name was refused this bucket
+		// A saved claim with the same name but another UID was refused this bucket, and must not get it now.
+		if claimUIDs[ClaimOf(o)] == text(o, "spec", "claimRef", "uid") {
 			remove(o, "spec claimRef uid")
 		}
 	case contentKind:
 		remove(o, "spec volumeSnapshotRef uid", "spec volumeSnapshotRef resourceVersion")
-		if !importFrom(o, "snapshotHandle", "snapshotHandle") {
+		if !useExistingSnapshot(o, "snapshotHandle", "snapshotHandle") {
 			return false
 		}
 	case snapshotKind:
-		if !importFrom(o, "boundVolumeSnapshotContentName", "volumeSnapshotContentName") {
+		if !useExistingSnapshot(o, "boundVolumeSnapshotContentName", "volumeSnapshotContentName") {
 			return false
 		}
 	case clusterKind:
 		p.convertCluster(o, hosts)
 	}
 	renameHosts(o.Object["spec"], hosts)
+	trimMetadata(o)
+	trimStatus(o)
+	return true
+}
+
+// isLeftOut reports whether restoring a saved object would do harm.
+func (p *Plan) isLeftOut(o object) bool {
+	switch o.GetKind() {
+	case "Service":
+		return true // its cluster IP may be outside the new Service range
+	case "ConfigMap":
+		// A ConfigMap in kube-system could configure Kubernetes. If it is a bucket claim's, the operator publishes it again.
+		inKubeSystem := o.GetNamespace() == metav1.NamespaceSystem && !p.inOwnNamespace(o)
+		// The disks in the adoption record may now be on other nodes. Without the record, all unused disks need consent.
+		isAdoptionRecord := o.GetName() == "rook-ceph-osd-adoption-record"
+		return inKubeSystem || isAdoptionRecord
+	case "CephConnection":
+		// The operator's CephConnection has the old mon addresses, and the operator writes it again.
+		return o.GetAnnotations()[names.CephClusterAnnotation] != ""
+	case pvcKind:
+		// An unbound PVC may have been bound after the backup, and would now get an empty volume.
+		return text(o, "spec", "volumeName") == ""
+	}
+	return false
+}
+
+func (p *Plan) convertPVC(o object, hosts map[string]string) {
+	if controllerutil.ContainsFinalizer(o, names.UndeleteFinalizer) { // the operator adds it again if undelete is on
+		controllerutil.RemoveFinalizer(o, names.UndeleteFinalizer)
+	}
+	if found := p.osdOn(o, hosts); found != nil {
+		var record map[string]any // the annotation has more fields than wire.OSD
+		_ = json.Unmarshal([]byte(o.GetAnnotations()[names.PVCRecordAnnotation]), &record)
+		record["volumes"] = found.Volumes
+		encoded, _ := json.Marshal(record) // plain values
+		set(o, string(encoded), "metadata", "annotations", names.PVCRecordAnnotation)
+	}
+}
+
+// trimMetadata removes what the API server and the volume controllers set, and the annotations that request
+// something destructive or disruptive: the user may have withdrawn such a request after the backup.
+func trimMetadata(o object) {
 	remove(o, "metadata resourceVersion", "metadata generation", "metadata creationTimestamp", "metadata managedFields",
 		"metadata deletionTimestamp", "metadata deletionGracePeriodSeconds")
-	// A request to destroy something may have been withdrawn since.
 	for _, key := range []string{
 		names.ForceDeletionAnnotation, names.TeardownAnnotation, names.DiscardKeyAnnotation, names.DiscardPVCVersionAnnotation, names.UseDisksAnnotation,
 		names.ExpiresAtAnnotation, names.StopAnnotation, names.StopStateAnnotation, names.NodeMaintenanceAnnotation,
@@ -207,11 +226,9 @@ func (p *Plan) convert(o object, hosts, claimUIDs map[string]string) bool {
 	} {
 		remove(o, "metadata annotations "+key)
 	}
-	trimStatus(o)
-	return true
 }
 
-// trimStatus removes as much of a saved status as must not be restored.
+// trimStatus removes the parts of a saved status that must not be restored.
 func trimStatus(o object) {
 	if o.GetKind() == bucketKind {
 		return // its phase says that the bucket must exist
@@ -223,22 +240,32 @@ func trimStatus(o object) {
 	remove(o, "status")
 }
 
-// importFrom makes a snapshot refer to the one that was taken, so that none is taken again.
-func importFrom(o object, status, source string) bool {
-	value := cmp.Or(text(o, "status", status), text(o, "spec", "source", source))
-	set(o, map[string]any{source: value}, "spec", "source")
+// useExistingSnapshot turns a VolumeSnapshot or VolumeSnapshotContent into a pre-provisioned one, so that no new snapshot
+// is taken: it copies statusField to sourceField of spec.source. It returns false if no snapshot had been taken yet.
+func useExistingSnapshot(o object, statusField, sourceField string) bool {
+	value := cmp.Or(text(o, "status", statusField), text(o, "spec", "source", sourceField))
+	set(o, map[string]any{sourceField: value}, "spec", "source")
 	return value != ""
 }
 
-func convertVolume(o object) {
-	remove(o, "metadata labels "+names.RetentionLabel, "metadata labels "+names.DeletedPVCLabel) // so no Retain expires
+// convertVolume prepares a PersistentVolume to be bound to its restored PVC or, if its PVC was deleted, to be retained.
+// savedPVCUID is the UID of the saved PVC that has the name in claimRef, or "".
+func convertVolume(o object, savedPVCUID string) {
+	boundUID := text(o, "spec", "claimRef", "uid")
+	pvcWasRecreated := savedPVCUID != "" && boundUID != "" && savedPVCUID != boundUID
+	if pvcWasRecreated {
+		set(o, string(corev1.VolumeReleased), "status", "phase") // Kubernetes had not noticed the deletion yet
+	}
+	remove(o, "metadata labels "+names.RetentionLabel, "metadata labels "+names.DeletedPVCLabel) // so that the policy Retain does not expire
 	remove(o, "spec claimRef resourceVersion")
-	if phase := text(o, "status", "phase"); phase != string(corev1.VolumeReleased) && phase != string(corev1.VolumeFailed) {
-		remove(o, "spec claimRef uid") // with the old one, Kubernetes would delete the volume
+	phase := text(o, "status", "phase")
+	if phase == string(corev1.VolumeReleased) || phase == string(corev1.VolumeFailed) {
+		// The volume may have been undeleted after the backup, so its data must stay.
+		set(o, string(corev1.PersistentVolumeReclaimRetain), "spec", "persistentVolumeReclaimPolicy")
 		return
 	}
-	// It may have been undeleted since.
-	set(o, string(corev1.PersistentVolumeReclaimRetain), "spec", "persistentVolumeReclaimPolicy")
+	// The restored PVC gets a new UID. With the old one in claimRef, Kubernetes would release and delete the volume.
+	remove(o, "spec claimRef uid")
 }
 
 func (p *Plan) convertCluster(o object, hosts map[string]string) {
@@ -282,7 +309,7 @@ func renamed(host any, hosts map[string]string) any {
 func (p *Plan) HostsOf(pvc string) []string {
 	if claim := p.Archive.Find(pvcKind, p.Archive.Namespace, pvc); claim != nil {
 		if pv := p.Archive.Find(pvKind, "", text(claim, "spec", "volumeName")); pv != nil {
-			return renameHosts(pv.DeepCopy().Object["spec"], p.Hosts())
+			return renameHosts(pv.DeepCopy().Object["spec"], p.RenamedHosts())
 		}
 	}
 	return nil
@@ -312,25 +339,34 @@ func renameHosts(value any, hosts map[string]string) (all []string) {
 // osdOn returns the OSD that is recorded on a data PVC, with the new name of its host, or nil.
 func (p *Plan) osdOn(pvc object, hosts map[string]string) *wire.OSD {
 	var o wire.OSD
-	if pvc.GetNamespace() != p.Archive.Namespace || json.Unmarshal([]byte(pvc.GetAnnotations()[names.PVCRecordAnnotation]), &o) != nil || o.Volumes == nil {
+	if pvc.GetNamespace() != p.Archive.Namespace {
+		return nil
+	}
+	if err := json.Unmarshal([]byte(pvc.GetAnnotations()[names.PVCRecordAnnotation]), &o); err != nil {
 		return nil
 	}
 	v := o.Volumes
-	now := hosts[o.Volumes.Host]
-	if now != "" {
-		v.Location = strings.TrimSpace(strings.Replace(v.Location+" ", "host="+podspec.HostLabel(v.Host)+" ", "host="+podspec.HostLabel(now)+" ", 1))
-		v.Host = now
+	if v == nil {
+		return nil
+	}
+	if newHost := hosts[v.Host]; newHost != "" {
+		// The trailing spaces make only a whole hostname match.
+		oldEntry := "host=" + podspec.HostLabel(v.Host) + " "
+		newEntry := "host=" + podspec.HostLabel(newHost) + " "
+		v.Location = strings.TrimSpace(strings.Replace(v.Location+" ", oldEntry, newEntry, 1))
+		v.Host = newHost
 	}
 	return &o
 }
 
-// Conflict returns why an existing object cannot stand in for the one of its name in the backup, or nil. A PVC that
-// has no volume yet can: the caller gives it the old one.
+// Conflict returns why a live object cannot be used in place of the backup's object with the same name, or nil.
+// A live PVC without a volume is no conflict: the caller binds it to the old volume.
 func Conflict(want, live *unstructured.Unstructured) error {
 	differs := func(path ...string) bool { return text(want, path...) != text(live, path...) }
 	otherClaim := differs("spec", "claimRef", "name") || differs("spec", "claimRef", "namespace")
 	why := ""
-	switch kind := want.GetKind(); {
+	kind := want.GetKind()
+	switch {
 	case live.GetDeletionTimestamp() != nil:
 		why = "is being deleted"
 	case kind == "Secret" && want.GetName() == identity.Secret && differs("data", "fsid"):
@@ -349,7 +385,7 @@ func Conflict(want, live *unstructured.Unstructured) error {
 		return nil
 	}
 	remedy := "save what it holds and remove it"
-	if want.GetKind() == pvKind { // it may be the very data that is being restored
+	if kind == pvKind { // the live volume may hold the very data that is being restored
 		remedy = "set its reclaim policy to Retain, save its manifest and remove it, unless it is in use"
 	}
 	return fmt.Errorf("%s %s: the restore needs its name, so %s", Describe(live), why, remedy)
@@ -357,9 +393,9 @@ func Conflict(want, live *unstructured.Unstructured) error {
 
 // Conflicts returns why existing objects keep some of want from being created, by Describe.
 func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
-	wanted := sets.New[string]()
+	inBackup := sets.New[string]()
 	for _, o := range want {
-		wanted.Insert(Describe(o))
+		inBackup.Insert(Describe(o))
 	}
 	handle := func(o object) string {
 		return text(o, "spec", "csi", "driver") + text(o, "spec", "csi", "volumeHandle")
@@ -368,7 +404,7 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 	byHandle := map[string]object{}
 	for _, o := range live {
 		byName[Describe(o)] = o
-		if handle(o) != "" && !wanted.Has(Describe(o)) {
+		if handle(o) != "" && !inBackup.Has(Describe(o)) {
 			byHandle[handle(o)] = o
 		}
 	}
@@ -376,13 +412,13 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 	for _, o := range want {
 		var err error
 		existing := byName[Describe(o)]
-		twin := byHandle[handle(o)]
+		sameVolume := byHandle[handle(o)]
 		claim := byName[ClaimOf(o)]
 		switch {
 		case existing != nil:
 			err = Conflict(o, existing)
-		case twin != nil: // deleting either would destroy the data of both
-			err = fmt.Errorf("%s already has the volume of %s: set its reclaim policy to Retain and remove it", Describe(twin), Describe(o))
+		case sameVolume != nil: // deleting either PersistentVolume would destroy the data of both
+			err = fmt.Errorf("%s already has the volume of %s: set its reclaim policy to Retain and remove it", Describe(sameVolume), Describe(o))
 		case claim != nil && claim.GetDeletionTimestamp() != nil:
 			err = fmt.Errorf("%s is being deleted, and could take the data with it: wait until it is gone", Describe(claim))
 		}
@@ -390,7 +426,7 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 			continue
 		}
 		conflicts[Describe(o)] = err
-		if wanted.Has(ClaimOf(o)) { // it would be bound to other data
+		if inBackup.Has(ClaimOf(o)) { // without o, its claim would be bound to other data
 			conflicts[ClaimOf(o)] = err
 		}
 	}

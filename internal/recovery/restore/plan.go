@@ -31,8 +31,10 @@ type Options struct {
 	Nodes map[string]string
 	// Skip lists what is lost for good: nodes by name, daemons as mon.a or osd.3, and objects by SkipName.
 	Skip []string
-	// Rebuild builds a mon's store from the OSDs. Minority accepts the newest of too few stores.
-	Rebuild, Minority bool
+	// Rebuild builds a mon's store from the OSDs.
+	Rebuild bool
+	// Minority accepts the newest mon store even if the stores of a majority were not found.
+	Minority bool
 	// Image replaces the backup's Ceph image.
 	Image   string
 	Confirm string
@@ -77,63 +79,109 @@ func (p *Plan) CheckStopped() error {
 	return nil
 }
 
-// Store returns the store to start from, or nil for a rebuild.
-func (p *Plan) Store() (*Store, error) {
-	own := slices.DeleteFunc(slices.Clone(p.Stores), func(s Store) bool { return s.FSID != p.Archive.FSID || p.Skipped("mon."+s.ID) })
-	// A mon that was removed before the backup has left its store behind.
-	usable := slices.DeleteFunc(slices.Clone(own), func(s Store) bool {
-		_, removed := p.Mons.Former[s.ID]
-		return removed || int64(s.Epoch) < int64(p.Archive.OSDMap.Epoch) // an epoch has 32 bits
-	})
-	switch {
-	case len(usable) == 0 && p.Rebuild:
-		return nil, nil
-	case len(usable) == 0:
+// ChooseStore returns the mon store to start from, or nil for a rebuild.
+func (p *Plan) ChooseStore() (*Store, error) {
+	ofCluster := slices.DeleteFunc(slices.Clone(p.Stores), func(s Store) bool { return s.FSID != p.Archive.FSID || p.Skipped("mon."+s.ID) })
+	usable := slices.DeleteFunc(slices.Clone(ofCluster), p.isOutdated)
+	if len(usable) == 0 {
+		if p.Rebuild {
+			return nil, nil
+		}
 		return nil, fmt.Errorf("no store of the mons %s was found that is readable and as new as the backup: add the nodes that are missing, "+
 			"or, if all stores are lost for good, add --rebuild-mons", p.Mons.Members())
 	}
 	newest := slices.MaxFunc(usable, func(a, b Store) int {
 		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Version, b.Version), cmp.Compare(b.ID, a.ID))
 	})
-	missing := slices.DeleteFunc(slices.Clone(newest.Members), func(id string) bool {
-		return slices.ContainsFunc(own, func(s Store) bool { return s.ID == id })
-	})
-	version, _ := release.ParseLabel(p.Archive.CephVersion)
-	switch {
-	case p.Rebuild:
+	if p.Rebuild {
 		return nil, fmt.Errorf("%s has a store, which loses less than a rebuild: omit --rebuild-mons, or add --skip mon.%s if it is damaged", newest, newest.ID)
-	case 2*len(missing) >= len(newest.Members) && !p.Minority: // only a majority is sure to have the last commit
+	}
+
+	// Only a majority of the mons is sure to include one that has the last commit.
+	missing := slices.DeleteFunc(slices.Clone(newest.Members), func(id string) bool {
+		return slices.ContainsFunc(ofCluster, func(s Store) bool { return s.ID == id })
+	})
+	majorityFound := 2*len(missing) < len(newest.Members)
+	if !majorityFound && !p.Minority {
 		return nil, fmt.Errorf("the stores of the mons %s were not found, and may be newer than that of %s: add their nodes, "+
 			"or, if they are lost for good, add --accept-minority", strings.Join(missing, ","), newest)
-	case p.Image == "" && !version.IsZero() && newest.Release > version.Major:
+	}
+
+	version, _ := release.ParseLabel(p.Archive.CephVersion)
+	upgradedSinceBackup := !version.IsZero() && newest.Release > version.Major
+	if upgradedSinceBackup && p.Image == "" {
 		return nil, fmt.Errorf("the backup is too old: it has Ceph %d, and the mons were upgraded to %d since; use a newer one, or add --ceph-image",
 			version.Major, newest.Release)
 	}
 	return &newest, nil
 }
 
-// LastMon returns the index of the highest mon ID that may have a store. A new mon with such an ID would start it.
-func (p *Plan) LastMon() int {
-	last := p.Mons.MaxID
+// isOutdated reports whether a store is older than the backup, or was left behind by a mon that was removed before the backup.
+func (p *Plan) isOutdated(s Store) bool {
+	_, removed := p.Mons.Former[s.ID]
+	return removed || int64(s.Epoch) < int64(p.Archive.OSDMap.Epoch) // an epoch has 32 bits
+}
+
+// MaxMonIndex returns the index of the highest mon ID that may have a store on some node. New mons need higher IDs,
+// or they would start from such an old store.
+func (p *Plan) MaxMonIndex() int {
+	var ids []string
 	for _, name := range p.Skip {
-		id, isMon := strings.CutPrefix(name, "mon.")
-		if i, err := endpoints.Index(id); isMon && err == nil && !slices.Contains(p.Mons.External, id) {
-			last = max(last, i)
+		if id, isMon := strings.CutPrefix(name, "mon."); isMon {
+			ids = append(ids, id)
 		}
 	}
 	for _, s := range p.Stores {
-		for _, id := range append([]string{s.ID}, s.Members...) {
-			if i, err := endpoints.Index(id); err == nil && !slices.Contains(p.Mons.External, id) {
-				last = max(last, i)
-			}
+		ids = append(ids, s.ID)
+		ids = append(ids, s.Members...)
+	}
+	highest := p.Mons.MaxID
+	for _, id := range ids {
+		if slices.Contains(p.Mons.External, id) {
+			continue
+		}
+		if i, err := endpoints.Index(id); err == nil {
+			highest = max(highest, i)
 		}
 	}
-	return last
+	return highest
 }
 
-// OSDs returns the OSDs to start, by ID. Of two disks with one ID, it leaves the choice to the operator.
+// OSDs returns the OSDs to start, sorted by ID. An ID that was found on two disks is left out: the operator chooses the disk later.
 func (p *Plan) OSDs() ([]reports.Record, error) {
-	hosts := p.Hosts()
+	byID := p.foundOSDs()
+	foundMon := slices.ContainsFunc(p.Stores, func(s Store) bool { return s.FSID == p.Archive.FSID })
+	if len(byID) == 0 && !foundMon {
+		return nil, errors.New("no node has a disk or a mon of cluster " + p.Archive.FSID + ": the backup is of another cluster, or its nodes have not joined")
+	}
+	if missing := p.missingOSDs(byID); len(missing) > 0 {
+		return nil, fmt.Errorf("no node has %s: add their nodes and disks, or list those that are gone for good with --skip", kit.Few(missing))
+	}
+	var osds []reports.Record
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		name := ceph.OSDName(id)
+		found := byID[id]
+		if p.Skipped(name) {
+			continue
+		}
+		r := found[0]
+		keyInMons := r.Encrypted && r.Volumes == nil
+		keyInBackup := p.Archive.ConfigKeys["dm-crypt/osd/"+r.UUID+"/luks"] != nil
+		switch {
+		case p.Rebuild && len(found) > 1:
+			return nil, fmt.Errorf("%s is both on %s and on %s: detach the disk that was replaced", name, r.Node, found[1].Node)
+		case p.Rebuild && keyInMons && !keyInBackup:
+			return nil, fmt.Errorf("the backup is too old: it lacks the dm-crypt key of %s; use a newer one, or give that OSD up with --skip %[1]s", name)
+		case len(found) == 1:
+			osds = append(osds, r)
+		}
+	}
+	return osds, nil
+}
+
+// foundOSDs returns the OSDs on the backup's PVCs and on the nodes' disks, by ID.
+func (p *Plan) foundOSDs() map[int][]reports.Record {
+	hosts := p.RenamedHosts()
 	byID := map[int][]reports.Record{}
 	onPVCs := sets.New[string]()
 	for _, pvc := range p.Archive.OfKind(pvcKind) {
@@ -147,58 +195,39 @@ func (p *Plan) OSDs() ([]reports.Record, error) {
 			byID[r.ID] = append(byID[r.ID], r)
 		}
 	}
-	if len(byID) == 0 && !slices.ContainsFunc(p.Stores, func(s Store) bool { return s.FSID == p.Archive.FSID }) {
-		return nil, errors.New("no node has a disk or a mon of cluster " + p.Archive.FSID + ": the backup is of another cluster, or its nodes have not joined")
-	}
-	var missing []string
+	return byID
+}
+
+// missingOSDs names the backup's OSDs that may hold data, and were neither found nor skipped.
+func (p *Plan) missingOSDs(found map[int][]reports.Record) (missing []string) {
 	for _, o := range p.Archive.OSDMap.OSDs {
-		// A new OSD's Deployment causes a backup, which may precede its first boot.
+		// A new OSD's Deployment triggers a backup, which may be taken before the OSD's first boot.
 		wasDeployed := o.UpFrom > 0 || p.Archive.OSDHosts[o.UUID] != ""
 		mayHaveData := wasDeployed && !o.Destroyed()
-		if name := ceph.OSDName(o.ID); byID[o.ID] == nil && mayHaveData && !p.Skipped(name) {
+		if name := ceph.OSDName(o.ID); found[o.ID] == nil && mayHaveData && !p.Skipped(name) {
 			missing = append(missing, name)
 		}
 	}
-	if len(missing) > 0 {
-		return nil, fmt.Errorf("no node has %s: add their nodes and disks, or list those that are gone for good with --skip", kit.Few(missing))
-	}
-	var osds []reports.Record
-	for _, id := range slices.Sorted(maps.Keys(byID)) {
-		name := ceph.OSDName(id)
-		found := byID[id]
-		if p.Skipped(name) {
-			continue
-		}
-		r := found[0]
-		keyInMons := r.Encrypted && r.Volumes == nil
-		switch {
-		case len(found) > 1 && p.Rebuild:
-			return nil, fmt.Errorf("%s is both on %s and on %s: detach the disk that was replaced", name, r.Node, found[1].Node)
-		case p.Rebuild && keyInMons && p.Archive.ConfigKeys["dm-crypt/osd/"+r.UUID+"/luks"] == nil:
-			return nil, fmt.Errorf("the backup is too old: it lacks the dm-crypt key of %s; use a newer one, or give that OSD up with --skip %[1]s", name)
-		case len(found) == 1:
-			osds = append(osds, r)
-		}
-	}
-	return osds, nil
+	return missing
 }
 
-// Hosts maps old hostname labels to new ones. A node has taken the place of another if it has all that was found of it.
-func (p *Plan) Hosts() map[string]string {
-	now := map[string]sets.Set[string]{}
-	moved := func(from, to string) { now[from] = now[from].Union(sets.New(to)) }
+// RenamedHosts maps old hostname labels to new ones. A host counts as renamed if all of its disks and mon stores that
+// were found are on one other node. Options.Nodes takes precedence.
+func (p *Plan) RenamedHosts() map[string]string {
+	foundOn := map[string]sets.Set[string]{} // by old hostname
+	add := func(old, current string) { foundOn[old] = foundOn[old].Union(sets.New(current)) }
 	for _, r := range p.Disks {
-		moved(p.Archive.OSDHosts[r.UUID], r.Host)
+		add(p.Archive.OSDHosts[r.UUID], r.Host)
 	}
 	for _, s := range p.Stores {
 		if place := p.Mons.Mons[s.ID].Place; place != nil && !s.PVC && s.FSID == p.Archive.FSID {
-			moved(place.Hostname, s.Host)
+			add(place.Hostname, s.Host)
 		}
 	}
 	hosts := map[string]string{}
-	for from, to := range now {
-		if from != "" && to.Len() == 1 {
-			hosts[from] = to.UnsortedList()[0]
+	for old, current := range foundOn {
+		if old != "" && current.Len() == 1 {
+			hosts[old] = current.UnsortedList()[0]
 		}
 	}
 	maps.Copy(hosts, p.Nodes)
@@ -206,17 +235,44 @@ func (p *Plan) Hosts() map[string]string {
 	return hosts
 }
 
-// Renames returns the pairs of old and new name that give CRUSH buckets the names of their OSDs' hosts. A bucket keeps
-// its ID, so no data moves. One whose OSDs were split up or joined by others stays: Ceph then moves those OSDs, as it
-// must to keep replicas apart.
-func Renames(tree osd.Tree, hostOf map[int]string) (renames [][2]string) {
+// BucketRenames returns the renames, as old and new name and in the order to run them, that give CRUSH host buckets the
+// names of their OSDs' current hosts. A renamed bucket keeps its ID, so no data moves.
+func BucketRenames(tree osd.Tree, hostOf map[int]string) (renames [][2]string) {
 	taken := sets.New[string]()
-	wanted := map[string]string{}
-	claims := map[string]int{}
 	for _, bucket := range tree.Nodes {
 		taken.Insert(bucket.Name)
+	}
+	pending := desiredBucketNames(tree, hostOf)
+	for len(pending) > 0 {
+		from := slices.Min(slices.Collect(maps.Keys(pending)))
+		to := pending[from]
+		if taken.Has(to) { // by a bucket that is renamed later, or by that of a lost node
+			aside := to + "-old"
+			for taken.Has(aside) {
+				aside += "-old"
+			}
+			renames = append(renames, [2]string{to, aside})
+			if pending[to] != "" {
+				pending[aside] = pending[to]
+			}
+			taken.Insert(aside)
+			delete(pending, to)
+		}
+		renames = append(renames, [2]string{from, to})
+		taken.Delete(from).Insert(to)
+		delete(pending, from)
+	}
+	return renames
+}
+
+// desiredBucketNames maps the names of host buckets to their new ones. A bucket keeps its name if its OSDs are now on
+// several hosts, or share a host with those of another bucket. Ceph then moves these OSDs, as it must to keep replicas apart.
+func desiredBucketNames(tree osd.Tree, hostOf map[int]string) map[string]string {
+	desired := map[string]string{}
+	contenders := map[string]int{} // how many buckets could have each name
+	for _, bucket := range tree.Nodes {
 		if bucket.Type != "host" {
-			claims[bucket.Name]++ // a zone or root keeps its name
+			contenders[bucket.Name]++ // a zone or root keeps its name
 			continue
 		}
 		hosts := sets.New[string]()
@@ -226,31 +282,12 @@ func Renames(tree osd.Tree, hostOf map[int]string) (renames [][2]string) {
 			}
 		}
 		for host := range hosts {
-			claims[host]++
+			contenders[host]++
 			if hosts.Len() == 1 && host != bucket.Name {
-				wanted[bucket.Name] = host
+				desired[bucket.Name] = host
 			}
 		}
 	}
-	maps.DeleteFunc(wanted, func(_, to string) bool { return claims[to] > 1 })
-	for len(wanted) > 0 {
-		from := slices.Min(slices.Collect(maps.Keys(wanted)))
-		to := wanted[from]
-		if taken.Has(to) { // by a bucket that is renamed later, or by that of a lost node
-			aside := to + "-old"
-			for taken.Has(aside) {
-				aside += "-old"
-			}
-			renames = append(renames, [2]string{to, aside})
-			if wanted[to] != "" {
-				wanted[aside] = wanted[to]
-			}
-			taken.Insert(aside)
-			delete(wanted, to)
-		}
-		renames = append(renames, [2]string{from, to})
-		taken.Delete(from).Insert(to)
-		delete(wanted, from)
-	}
-	return renames
+	maps.DeleteFunc(desired, func(_, to string) bool { return contenders[to] > 1 })
+	return desired
 }

@@ -58,15 +58,18 @@ func poolsOf(o object) (all []definedPool, err error) {
 	return all, err
 }
 
-// KeepRedundancy edits a resource that HasPools, so that the operator takes nothing from its pools that they have gained
-// since the backup. It returns the edits, such as "spec.replicated.size: 3".
+// KeepRedundancy edits a resource that HasPools, so that the operator does not take away redundancy that the pools have
+// gained since the backup. It returns the edits, such as "spec.replicated.size: 3".
 func KeepRedundancy(o *unstructured.Unstructured, state pools.State) (edits []string, _ error) {
-	// Several pools may share a spec, so each sees the edits for those before it.
+	// Several pools may share a spec, so the resource is decoded again for each pool, with the edits made so far.
 	for i := 0; ; i++ {
 		all, err := poolsOf(o)
-		if err != nil || i >= len(all) {
+		if err != nil {
+			return nil, err
+		}
+		if i >= len(all) {
 			slices.Sort(edits)
-			return edits, err
+			return edits, nil
 		}
 		for path, value := range state.KeepRedundancy(all[i].Desired) {
 			if all[i].fields["parameters"] == nil {

@@ -71,13 +71,13 @@ func TestStore(t *testing.T) {
 	} {
 		p := found()
 		c.change(p)
-		store, err := p.Store()
+		store, err := p.ChooseStore()
 		expect(t, name, fmt.Sprint(store, " ", err), c.want)
 	}
 	p := found()
 	p.Stores[0].Members = []string{"a", "e"}
 	p.Stores[1].FoundStore = wire.FoundStore{ID: "d", InUse: true}
-	expect(t, "the last mon", p.LastMon(), "4")
+	expect(t, "the last mon", p.MaxMonIndex(), "4")
 	expect(t, "alive", p.CheckStopped(), "mon d on new1 is running")
 }
 
@@ -121,11 +121,11 @@ func TestHosts(t *testing.T) {
 	p := found()
 	p.Disks[1].Host = "new2" // while its mon's store has stayed
 	p.Disks[0].Host, p.Stores[0].Host = "old0", "old0"
-	expect(t, "inferred", p.Hosts(), "map[old2:new2]")
+	expect(t, "inferred", p.RenamedHosts(), "map[old2:new2]")
 	p.Archive.Objects = objects(t, osdPVC, `kind: PersistentVolume, metadata: {name: local}, spec: {nodeAffinity: [{key: kubernetes.io/hostname, values: [old2]}]}`)
 	expect(t, "a local volume", p.HostsOf("set-0"), "[new2]")
 	p.Nodes = map[string]string{"old1": "new1", "old2": "x"}
-	expect(t, "given", p.Hosts(), "map[old1:new1 old2:x]")
+	expect(t, "given", p.RenamedHosts(), "map[old1:new1 old2:x]")
 }
 
 func TestRenames(t *testing.T) {
@@ -145,7 +145,7 @@ func TestRenames(t *testing.T) {
 		for id, host := range strings.Split(hosts, " ") {
 			hostOf[id] = host
 		}
-		if got := fmt.Sprint(Renames(tree, hostOf)); got != want {
+		if got := fmt.Sprint(BucketRenames(tree, hostOf)); got != want {
 			t.Errorf("%q: want %s, got %s", hosts, want, got)
 		}
 	}
@@ -264,7 +264,7 @@ func TestOnlyTheSavedClaimIsBound(t *testing.T) {
 			p := found()
 			p.Archive.Objects = objects(t, held, "kind: "+kind+", metadata: {namespace: app, name: data, uid: "+uid+"}")
 			groups, _ := p.Objects()
-			expect(t, kind+" "+uid, groups[volumes][0], want...)
+			expect(t, kind+" "+uid, groups[volumeWave][0], want...)
 		}
 	}
 }
