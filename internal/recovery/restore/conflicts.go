@@ -1,0 +1,85 @@
+package restore
+
+import (
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+)
+
+// Conflict returns why a live object cannot be used in place of the backup's object with the same name, or nil.
+// A live PVC without a volume is no conflict: the caller binds it to the old volume.
+func Conflict(want, live *unstructured.Unstructured) error {
+	differs := func(path ...string) bool { return text(want, path...) != text(live, path...) }
+	otherClaim := differs("spec", "claimRef", "name") || differs("spec", "claimRef", "namespace")
+	why := ""
+	kind := want.GetKind()
+	switch {
+	case live.GetDeletionTimestamp() != nil:
+		why = "is being deleted"
+	case kind == "Secret" && want.GetName() == identity.Secret && differs("data", "fsid"):
+		why = "belongs to another Ceph cluster"
+	case kind == pvcKind && text(live, "spec", "volumeName") != "" && differs("spec", "volumeName"):
+		why = "exists with another volume, " + text(live, "spec", "volumeName")
+	case kind == pvKind && differs("spec", "csi", "volumeHandle"):
+		why = "exists for another volume"
+	case kind == pvKind && text(live, "spec", "claimRef", "name") != "" && otherClaim:
+		why = "is reserved for another PVC"
+	case kind == pvKind && text(live, "status", "phase") == string(corev1.VolumeReleased) && text(want, "spec", "claimRef", "uid") == "":
+		why = "was released by a PVC that has been deleted"
+	case kind == bucketKind && differs("spec", "endpoint", "bucketName"):
+		why = "exists for another bucket"
+	default:
+		return nil
+	}
+	remedy := "save what it holds and remove it"
+	if kind == pvKind { // the live volume may hold the very data that is being restored
+		remedy = "set its reclaim policy to Retain, save its manifest and remove it, unless it is in use"
+	}
+	return fmt.Errorf("%s %s: the restore needs its name, so %s", Describe(live), why, remedy)
+}
+
+// Conflicts returns why existing objects keep some of want from being created, by Describe.
+func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
+	inBackup := sets.New[string]()
+	for _, o := range want {
+		inBackup.Insert(Describe(o))
+	}
+	handle := func(o object) string {
+		return text(o, "spec", "csi", "driver") + text(o, "spec", "csi", "volumeHandle")
+	}
+	byName := map[string]object{}
+	byHandle := map[string]object{}
+	for _, o := range live {
+		byName[Describe(o)] = o
+		if handle(o) != "" && !inBackup.Has(Describe(o)) {
+			byHandle[handle(o)] = o
+		}
+	}
+	conflicts := map[string]error{}
+	for _, o := range want {
+		var err error
+		existing := byName[Describe(o)]
+		sameVolume := byHandle[handle(o)]
+		claim := byName[ClaimOf(o)]
+		switch {
+		case existing != nil:
+			err = Conflict(o, existing)
+		case sameVolume != nil: // deleting either PersistentVolume would destroy the data of both
+			err = fmt.Errorf("%s already has the volume of %s: set its reclaim policy to Retain and remove it", Describe(sameVolume), Describe(o))
+		case claim != nil && claim.GetDeletionTimestamp() != nil:
+			err = fmt.Errorf("%s is being deleted, and could take the data with it: wait until it is gone", Describe(claim))
+		}
+		if err == nil {
+			continue
+		}
+		conflicts[Describe(o)] = err
+		if inBackup.Has(ClaimOf(o)) { // without o, its claim would be bound to other data
+			conflicts[ClaimOf(o)] = err
+		}
+	}
+	return conflicts
+}

@@ -1,0 +1,235 @@
+package restore
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
+)
+
+// convert edits a saved object into the one to create. It returns false if the object must not be created.
+// hosts is RenamedHosts, and claimUIDs has the UIDs of the saved PVCs and bucket claims, by Describe.
+func (p *Plan) convert(o object, hosts, claimUIDs map[string]string) bool {
+	if p.isLeftOut(o) {
+		return false
+	}
+	switch o.GetKind() {
+	case pvKind:
+		convertVolume(o, claimUIDs[ClaimOf(o)])
+	case pvcKind:
+		p.convertPVC(o, hosts)
+	case bucketKind:
+		remove(o, "spec claimRef resourceVersion")
+		// A saved claim with the same name but another UID was refused this bucket, and must not get it now.
+		if claimUIDs[ClaimOf(o)] == text(o, "spec", "claimRef", "uid") {
+			remove(o, "spec claimRef uid")
+		}
+	case contentKind:
+		remove(o, "spec volumeSnapshotRef uid", "spec volumeSnapshotRef resourceVersion")
+		if !useExistingSnapshot(o, "snapshotHandle", "snapshotHandle") {
+			return false
+		}
+	case snapshotKind:
+		if !useExistingSnapshot(o, "boundVolumeSnapshotContentName", "volumeSnapshotContentName") {
+			return false
+		}
+	case clusterKind:
+		p.convertCluster(o, hosts)
+	}
+	renameHosts(o.Object["spec"], hosts)
+	trimMetadata(o)
+	trimStatus(o)
+	return true
+}
+
+// isLeftOut reports whether restoring a saved object would do harm.
+func (p *Plan) isLeftOut(o object) bool {
+	switch o.GetKind() {
+	case "Service":
+		return true // its cluster IP may be outside the new Service range
+	case "ConfigMap":
+		// A ConfigMap in kube-system could configure Kubernetes. If it is a bucket claim's, the operator publishes it again.
+		inKubeSystem := o.GetNamespace() == metav1.NamespaceSystem && !p.inOwnNamespace(o)
+		// The disks in the adoption record may now be on other nodes. Without the record, all unused disks need consent.
+		isAdoptionRecord := o.GetName() == "rook-ceph-osd-adoption-record"
+		return inKubeSystem || isAdoptionRecord
+	case "CephConnection":
+		// The operator's CephConnection has the old mon addresses, and the operator writes it again.
+		return o.GetAnnotations()[names.CephClusterAnnotation] != ""
+	case pvcKind:
+		// An unbound PVC may have been bound after the backup, and would now get an empty volume.
+		return text(o, "spec", "volumeName") == ""
+	}
+	return false
+}
+
+func (p *Plan) convertPVC(o object, hosts map[string]string) {
+	if controllerutil.ContainsFinalizer(o, names.UndeleteFinalizer) { // the operator adds it again if undelete is on
+		controllerutil.RemoveFinalizer(o, names.UndeleteFinalizer)
+	}
+	if found := p.osdOn(o, hosts); found != nil {
+		var record map[string]any // the annotation has more fields than wire.OSD
+		_ = json.Unmarshal([]byte(o.GetAnnotations()[names.PVCRecordAnnotation]), &record)
+		record["volumes"] = found.Volumes
+		encoded, _ := json.Marshal(record) // plain values
+		set(o, string(encoded), "metadata", "annotations", names.PVCRecordAnnotation)
+	}
+}
+
+// trimMetadata removes what the API server and the volume controllers set, and the annotations that request
+// something destructive or disruptive: the user may have withdrawn such a request after the backup.
+func trimMetadata(o object) {
+	remove(o, "metadata resourceVersion", "metadata generation", "metadata creationTimestamp", "metadata managedFields",
+		"metadata deletionTimestamp", "metadata deletionGracePeriodSeconds")
+	for _, key := range []string{
+		names.ForceDeletionAnnotation, names.TeardownAnnotation, names.DiscardKeyAnnotation, names.DiscardPVCVersionAnnotation, names.UseDisksAnnotation,
+		names.ExpiresAtAnnotation, names.StopAnnotation, names.StopStateAnnotation, names.NodeMaintenanceAnnotation,
+		"pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller", "volume.kubernetes.io/selected-node",
+	} {
+		remove(o, "metadata annotations "+key)
+	}
+}
+
+// trimStatus removes the parts of a saved status that must not be restored.
+func trimStatus(o object) {
+	if o.GetKind() == bucketKind {
+		return // its phase says that the bucket must exist
+	}
+	if o.GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group {
+		remove(o, "status conditions", "status phase", "status observedGeneration") // the rest is read back; see docs/reference/state.md
+		return
+	}
+	remove(o, "status")
+}
+
+// useExistingSnapshot turns a VolumeSnapshot or VolumeSnapshotContent into a pre-provisioned one, so that no new snapshot
+// is taken: it copies statusField to sourceField of spec.source. It returns false if no snapshot had been taken yet.
+func useExistingSnapshot(o object, statusField, sourceField string) bool {
+	value := cmp.Or(text(o, "status", statusField), text(o, "spec", "source", sourceField))
+	set(o, map[string]any{sourceField: value}, "spec", "source")
+	return value != ""
+}
+
+// convertVolume prepares a PersistentVolume to be bound to its restored PVC or, if its PVC was deleted, to be retained.
+// savedPVCUID is the UID of the saved PVC that has the name in claimRef, or "".
+func convertVolume(o object, savedPVCUID string) {
+	boundUID := text(o, "spec", "claimRef", "uid")
+	pvcWasRecreated := savedPVCUID != "" && boundUID != "" && savedPVCUID != boundUID
+	if pvcWasRecreated {
+		set(o, string(corev1.VolumeReleased), "status", "phase") // Kubernetes had not noticed the deletion yet
+	}
+	remove(o, "metadata labels "+names.RetentionLabel, "metadata labels "+names.DeletedPVCLabel) // so that the policy Retain does not expire
+	remove(o, "spec claimRef resourceVersion")
+	phase := text(o, "status", "phase")
+	if phase == string(corev1.VolumeReleased) || phase == string(corev1.VolumeFailed) {
+		// The volume may have been undeleted after the backup, so its data must stay.
+		set(o, string(corev1.PersistentVolumeReclaimRetain), "spec", "persistentVolumeReclaimPolicy")
+		return
+	}
+	// The restored PVC gets a new UID. With the old one in claimRef, Kubernetes would release and delete the volume.
+	remove(o, "spec claimRef uid")
+}
+
+func (p *Plan) convertCluster(o object, hosts map[string]string) {
+	var readable unstructured.Unstructured
+	if backup.Decode(o, &readable) == nil && readable.GetAnnotations()[names.UnreadableAnnotation] == "" {
+		o.Object = readable.Object // the repair of the mons reads it with its Go type
+	}
+	// Other clusters on these nodes are not restored yet, so their disks would count as abandoned.
+	remove(o, "spec cleanupPolicy confirmation", "spec cleanupPolicy wipeDevicesFromOtherClusters")
+	nodes, _, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "storage", "nodes")
+	list, _ := nodes.([]any)
+	for _, n := range list {
+		if node, ok := n.(map[string]any); ok {
+			node["name"] = renamed(node["name"], hosts)
+		}
+	}
+	status, _, _ := unstructured.NestedMap(o.Object, "status")
+	maps.DeleteFunc(status, func(field string, _ any) bool {
+		return !slices.Contains([]string{"version", "network", "cephx"}, field)
+	})
+	o.Object["status"] = status
+	remove(o, "status network exportedAddresses")
+	if status == nil {
+		delete(o.Object, "status")
+	}
+	set(o, p.Archive.FSID, "status", "ceph", "fsid")
+	if p.Image != "" {
+		set(o, p.Image, "spec", "cephVersion", "image")
+		remove(o, "status version")
+	}
+}
+
+func renamed(host any, hosts map[string]string) any {
+	if old, _ := host.(string); hosts[old] != "" {
+		return hosts[old]
+	}
+	return host
+}
+
+// HostsOf returns the nodes, by their new names, to which the volume of a PVC in the cluster's namespace is tied.
+func (p *Plan) HostsOf(pvc string) []string {
+	if claim := p.Archive.Find(pvcKind, p.Archive.Namespace, pvc); claim != nil {
+		if pv := p.Archive.Find(pvKind, "", text(claim, "spec", "volumeName")); pv != nil {
+			return renameHosts(pv.DeepCopy().Object["spec"], p.RenamedHosts())
+		}
+	}
+	return nil
+}
+
+// renameHosts updates the hostnames in all node selector terms below value, and returns them.
+func renameHosts(value any, hosts map[string]string) (all []string) {
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			all = append(all, renameHosts(item, hosts)...)
+		}
+	case map[string]any:
+		if list, ok := value["values"].([]any); ok && value["key"] == corev1.LabelHostname {
+			for i := range list {
+				list[i] = renamed(list[i], hosts)
+				all = append(all, fmt.Sprint(list[i]))
+			}
+		}
+		for _, field := range value {
+			all = append(all, renameHosts(field, hosts)...)
+		}
+	}
+	return all
+}
+
+// osdOn returns the OSD that is recorded on a data PVC, with the new name of its host, or nil.
+func (p *Plan) osdOn(pvc object, hosts map[string]string) *wire.OSD {
+	var o wire.OSD
+	if pvc.GetNamespace() != p.Archive.Namespace {
+		return nil
+	}
+	if err := json.Unmarshal([]byte(pvc.GetAnnotations()[names.PVCRecordAnnotation]), &o); err != nil {
+		return nil
+	}
+	v := o.Volumes
+	if v == nil {
+		return nil
+	}
+	if newHost := hosts[v.Host]; newHost != "" {
+		// The trailing spaces make only a whole hostname match.
+		oldEntry := "host=" + podspec.HostLabel(v.Host) + " "
+		newEntry := "host=" + podspec.HostLabel(newHost) + " "
+		v.Location = strings.TrimSpace(strings.Replace(v.Location+" ", oldEntry, newEntry, 1))
+		v.Host = newHost
+	}
+	return &o
+}
