@@ -29,8 +29,8 @@ const (
 	Orphaned          = "orphaned"
 	// Unmanaged means that CSI did not choose the name.
 	Unmanaged = "unmanaged"
-	// retained is Ceph's state of a deleted subvolume that has snapshots.
-	retained = "snapshot-retained"
+	// snapshotRetained is Ceph's state of a deleted subvolume that has snapshots.
+	snapshotRetained = "snapshot-retained"
 )
 
 // Scope says where to look.
@@ -95,19 +95,23 @@ func OpenCephFS(ctx context.Context, p *plugin.Plugin, w plugin.Target, scope Sc
 	}
 	c := &CephFS{Scope: scope, Close: operator.Close, p: p, cluster: cluster, ceph: operator.Ceph(cluster.Namespace)}
 	all, err := fs.New(c.ceph).List(ctx)
-	c.filesystems = slices.DeleteFunc(all, func(f fs.FS) bool { return cmp.Or(scope.Filesystem, f.Name) != f.Name })
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	c.filesystems = slices.DeleteFunc(all, func(f fs.FS) bool { return scope.Filesystem != "" && f.Name != scope.Filesystem })
 	if len(c.filesystems) == 0 {
 		c.Close()
-		return nil, cmp.Or(err, errors.New(strings.TrimSpace("there is no filesystem "+scope.Filesystem)))
+		return nil, errors.New(strings.TrimSpace("there is no filesystem " + scope.Filesystem))
 	}
 	return c, nil
 }
 
-func (c *CephFS) references(ctx context.Context) (*references, error) {
+func (c *CephFS) readReferences(ctx context.Context) (*references, error) {
 	return readReferences(ctx, append([]*plugin.Plugin{c.p}, c.Consumers...))
 }
 
-func (c *CephFS) subvolumes(ctx context.Context) (all Entries, _ error) {
+func (c *CephFS) readSubvolumes(ctx context.Context) (all Entries, _ error) {
 	found := false
 	for _, f := range c.filesystems {
 		names, err := fs.Group{FS: f.Name, Name: c.Group}.Subvolumes(ctx, c.ceph)
@@ -125,26 +129,36 @@ func (c *CephFS) subvolumes(ctx context.Context) (all Entries, _ error) {
 	return all, nil
 }
 
-// unusedState returns the state of a subvolume that nothing refers to. ENOENT: it does not exist.
+// unusedState returns the state of a subvolume that nothing refers to. It fails with ENOENT if the subvolume does not exist.
 func (c *CephFS) unusedState(ctx context.Context, e Entry) (string, error) {
 	snapshots, err := e.group().Snapshots(ctx, c.ceph, e.Subvolume)
 	if ceph.Again(err) {
 		return Cloning, nil
-	} else if len(snapshots) == 0 {
-		return Stale, err
+	}
+	if err != nil {
+		return "", err
+	}
+	if len(snapshots) == 0 {
+		return Stale, nil
 	}
 	info, err := e.group().Subvolume(ctx, c.ceph, e.Subvolume)
-	if info.State == retained {
-		return retained, err
+	if err != nil {
+		return "", err
 	}
-	return StaleWithSnapshot, err
+	if info.State == snapshotRetained {
+		return snapshotRetained, nil
+	}
+	return StaleWithSnapshot, nil
 }
 
 // Subvolumes lists the subvolumes, except deleted ones that remain for their snapshots.
 func (c *CephFS) Subvolumes(ctx context.Context, onlyStale bool) (Entries, error) {
-	all, err := c.subvolumes(ctx)
-	refs, refErr := c.references(ctx) // last, so that a new volume does not look stale
-	if err = cmp.Or(err, refErr); err != nil {
+	all, err := c.readSubvolumes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	refs, err := c.readReferences(ctx) // last, so that a new volume does not look stale
+	if err != nil {
 		return nil, err
 	}
 	list := Entries{}
@@ -166,7 +180,7 @@ func (c *CephFS) Subvolumes(ctx context.Context, onlyStale bool) (Entries, error
 		}
 		stale := e.State == Stale || e.State == StaleWithSnapshot
 		selected := stale || !onlyStale
-		if selected && e.State != retained {
+		if selected && e.State != snapshotRetained {
 			list = append(list, e)
 		}
 	}
@@ -175,7 +189,7 @@ func (c *CephFS) Subvolumes(ctx context.Context, onlyStale bool) (Entries, error
 
 // Snapshots lists the snapshots of all subvolumes.
 func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, error) {
-	all, err := c.subvolumes(ctx)
+	all, err := c.readSubvolumes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -189,12 +203,14 @@ func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, err
 			list = append(list, e)
 		}
 	}
-	refs, err := c.references(ctx)
-	if err == nil && len(list) > 0 {
-		err = c.addBackingSnapshots(ctx, refs)
-	}
+	refs, err := c.readReferences(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if len(list) > 0 {
+		if err := c.addBackingSnapshots(ctx, refs); err != nil {
+			return nil, err
+		}
 	}
 	for i := range list {
 		e := &list[i]
@@ -216,7 +232,7 @@ func (c *CephFS) addBackingSnapshots(ctx context.Context, refs *references) erro
 		one := *c
 		one.filesystems = c.filesystems[i : i+1]
 		for _, uuid := range refs.readOnly {
-			backing, err := one.journalValue(ctx, "csi.volume."+uuid, "csi.volume.backingsnapshotid")
+			backing, err := one.journalValue(ctx, volumeJournal.prefix+uuid, "csi.volume.backingsnapshotid")
 			if err != nil {
 				return err
 			}
@@ -228,8 +244,8 @@ func (c *CephFS) addBackingSnapshots(ctx context.Context, refs *references) erro
 	return nil
 }
 
-// journal runs rados on CSI's journal. A missing object or key gives "".
-func (c *CephFS) journal(ctx context.Context, args ...string) (string, error) {
+// runOnJournal runs rados on CSI's journal in the first filesystem of c. It returns "" if the object or key does not exist.
+func (c *CephFS) runOnJournal(ctx context.Context, args ...string) (string, error) {
 	rados := []string{"rados", "--pool", c.filesystems[0].MetadataPool, "--namespace", c.RadosNamespace}
 	out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, append(rados, args...)...)
 	if plugin.ToolNotFound(err) {
@@ -238,85 +254,124 @@ func (c *CephFS) journal(ctx context.Context, args ...string) (string, error) {
 	return string(out), err
 }
 
+// journalValue returns the value of an omap key in the journal, or "" if there is none.
 func (c *CephFS) journalValue(ctx context.Context, object, key string) (string, error) {
-	if keys, err := c.journal(ctx, "listomapkeys", object); !slices.Contains(strings.Fields(keys), key) {
+	keys, err := c.runOnJournal(ctx, "listomapkeys", object)
+	if err != nil {
 		return "", err
 	}
-	return c.journal(ctx, "getomapval", object, key, "-")
+	if !slices.Contains(strings.Fields(keys), key) {
+		return "", nil
+	}
+	return c.runOnJournal(ctx, "getomapval", object, key, "-")
 }
 
-// Delete removes a stale subvolume or, if snapshot is not "", an orphaned snapshot of it. Its journal
-// entry goes last, so that an interrupted deletion can be repeated.
+// journalLayout says how CSI's journal records volumes, or snapshots. Each has an object named prefix+UUID, whose
+// requestKey holds the name under which Kubernetes requested it. The directory object has a key prefix+request for each.
+type journalLayout struct{ prefix, directory, requestKey string }
+
+var (
+	volumeJournal   = journalLayout{prefix: "csi.volume.", directory: "csi.volumes.default", requestKey: "csi.volname"}
+	snapshotJournal = journalLayout{prefix: "csi.snap.", directory: "csi.snaps.default", requestKey: "csi.snapname"}
+)
+
+// Delete removes a stale subvolume or, if snapshot is not "", an orphaned snapshot of it. The journal
+// entry is removed last, so that an interrupted deletion can be repeated.
 func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string) (none plugin.Outcome, _ error) {
 	if len(c.filesystems) > 1 {
 		return none, errors.New("there are several filesystems: name one with --filesystem")
 	}
 	e := Entry{Filesystem: c.filesystems[0].Name, Group: c.Group, Subvolume: subvolume, Snapshot: snapshot}
-	name := cmp.Or(snapshot, subvolume)
-	prefix := "csi.snap."
-	directory := "csi.snaps.default"
-	requestKey := "csi.snapname"
+	layout := snapshotJournal
 	remove := e.group().RemoveSnapshot(subvolume, snapshot)
 	if snapshot == "" {
-		prefix = "csi.volume."
-		directory = "csi.volumes.default"
-		requestKey = "csi.volname"
+		layout = volumeJournal
 		remove = e.group().RemoveKeepingSnapshots(subvolume)
 	}
-	object := prefix + uuidOf(name)
-	request, err := c.journalValue(ctx, object, requestKey)
-	if err = cmp.Or(err, c.checkUnused(ctx, e, request)); err != nil {
+	object := layout.prefix + uuidOf(cmp.Or(snapshot, subvolume))
+	request, err := c.journalValue(ctx, object, layout.requestKey)
+	if err != nil {
+		return none, err
+	}
+	if err := c.checkUnused(ctx, e, request); err != nil {
 		return none, err
 	}
 	if err := c.checkJournal(ctx, e, object); err != nil {
 		return none, err
 	}
+	if err := c.checkGroup(ctx, e); err != nil {
+		return none, err
+	}
 	what := fmt.Sprintf("%s (%s) will be deleted with its data; %d Kubernetes cluster(s) were searched for users", e.name(), request, 1+len(c.Consumers))
-	err = c.p.Confirm(what, "yes-really-delete", confirm)
-	if err == nil && confirm == "" {
-		err = c.checkUnused(ctx, e, request) // the prompt may have been open for long
+	if err := c.p.Confirm(what, "yes-really-delete", confirm); err != nil {
+		return none, err
 	}
-	if err == nil {
-		err = c.removeExport(ctx, object)
+	if confirm == "" { // the prompt may have been open for long
+		if err := c.checkUnused(ctx, e, request); err != nil {
+			return none, err
+		}
 	}
-	if err == nil {
-		err = remove.Do(ctx, c.ceph)
+
+	if err := c.removeExport(ctx, object); err != nil {
+		return none, err
 	}
-	if err == nil {
-		_, err = c.journal(ctx, "rmomapkey", directory, prefix+request)
+	if err := remove.Do(ctx, c.ceph); err != nil {
+		return none, err
 	}
-	if err == nil {
-		_, err = c.journal(ctx, "rm", object)
+	if _, err := c.runOnJournal(ctx, "rmomapkey", layout.directory, layout.prefix+request); err != nil {
+		return none, err
 	}
-	return plugin.Done("%s is deleted.", e.name()), err
+	if _, err := c.runOnJournal(ctx, "rm", object); err != nil {
+		return none, err
+	}
+	return plugin.Done("%s is deleted.", e.name()), nil
 }
 
-// checkJournal fails unless the journal object describes e. Ceph reports success for a wrong name or
-// group, after which the real subvolume would have no entry.
+// checkJournal fails unless the journal object describes e. Ceph reports success for the removal of a name that
+// does not exist, so with a wrong name Delete would remove only the journal entry of the real subvolume.
 func (c *CephFS) checkJournal(ctx context.Context, e Entry, object string) error {
 	want := map[string]string{"csi.imagename": e.Subvolume}
 	if e.Snapshot != "" {
 		want = map[string]string{"csi.imagename": e.Snapshot, "csi.source": e.Subvolume}
 	}
 	for key, value := range want {
-		if got, err := c.journalValue(ctx, object, key); got != value {
-			return cmp.Or(err, fmt.Errorf("%s is not in CSI's journal in RADOS namespace %q: "+
-				"it is already deleted, or this cluster's CSI did not create it", e.name(), c.RadosNamespace))
+		got, err := c.journalValue(ctx, object, key)
+		if err != nil {
+			return err
+		}
+		if got != value {
+			return fmt.Errorf("%s is not in CSI's journal in RADOS namespace %q: "+
+				"it is already deleted, or this cluster's CSI did not create it", e.name(), c.RadosNamespace)
 		}
 	}
-	groups, err := fs.Groups(ctx, c.ceph, e.Filesystem)
-	for _, g := range groups {
-		if names, err := (fs.Group{FS: e.Filesystem, Name: g}).Subvolumes(ctx, c.ceph); err != nil || (g != e.Group && slices.Contains(names, e.Subvolume)) {
-			return cmp.Or(err, fmt.Errorf("%s is in group %s, not %s", e.Subvolume, g, e.Group))
-		}
-	}
-	return err
+	return nil
 }
 
-// checkUnused fails if anything may use e. request is the name under which Kubernetes asked for it.
+// checkGroup fails if e's subvolume is in another group. A wrong group does the same harm as a wrong name; see checkJournal.
+func (c *CephFS) checkGroup(ctx context.Context, e Entry) error {
+	groups, err := fs.Groups(ctx, c.ceph, e.Filesystem)
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
+		names, err := fs.Group{FS: e.Filesystem, Name: g}.Subvolumes(ctx, c.ceph)
+		if err != nil {
+			return err
+		}
+		if g != e.Group && slices.Contains(names, e.Subvolume) {
+			return fmt.Errorf("%s is in group %s, not %s", e.Subvolume, g, e.Group)
+		}
+	}
+	return nil
+}
+
+// checkUnused fails if anything may use e. request is the name under which Kubernetes requested e.
 func (c *CephFS) checkUnused(ctx context.Context, e Entry, request string) error {
-	refs, err := c.references(ctx)
-	if err = cmp.Or(err, c.checkConsumers(ctx)); err != nil {
+	refs, err := c.readReferences(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.checkConsumers(ctx); err != nil {
 		return err
 	}
 	user := refs.userOf(e.group(), e.Subvolume)
@@ -342,10 +397,13 @@ func (c *CephFS) checkConsumers(ctx context.Context) error {
 		return nil
 	}
 	exported, err := isExported(ctx, c.cluster, c.ceph)
+	if err != nil {
+		return err
+	}
 	if exported {
 		return errors.New("this Ceph cluster is exported to other Kubernetes clusters: name every one with --consumer-context")
 	}
-	return err
+	return nil
 }
 
 // isExported reports whether other Kubernetes clusters may use the storage.
@@ -354,16 +412,22 @@ func isExported(ctx context.Context, cluster *cephv1.CephCluster, c ceph.Command
 		return true, nil
 	}
 	users, err := auth.New(c).List(ctx)
-	return slices.ContainsFunc(users, func(u auth.Entity) bool { return strings.Contains(u.Name, "healthchecker") }), err
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(users, func(u auth.Entity) bool { return strings.Contains(u.Name, "healthchecker") }), nil
 }
 
-// checkUnmounted asks the MDS, which also knows the clients of consumers that were not named.
+// checkUnmounted fails if a client has mounted the subvolume. It asks the MDSs, which also know the clients of consumers that were not named.
 func (c *CephFS) checkUnmounted(ctx context.Context, e Entry) error {
-	server, err := c.journalValue(ctx, "csi.volume."+uuidOf(e.Subvolume), "csi.nfs.cluster")
+	server, err := c.journalValue(ctx, volumeJournal.prefix+uuidOf(e.Subvolume), "csi.nfs.cluster")
 	if err != nil {
 		return err
 	}
 	f, err := fs.New(c.ceph).Get(ctx, e.Filesystem)
+	if err != nil {
+		return err
+	}
 	for _, rank := range f.MDSMap.In {
 		out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, "ceph", "tell", "mds."+e.Filesystem+":"+strconv.Itoa(rank), "session", "ls", "--format=json")
 		if err != nil {
@@ -379,21 +443,25 @@ func (c *CephFS) checkUnmounted(ctx context.Context, e Entry) error {
 			return err
 		}
 		for _, s := range sessions {
-			// An NFS server mounts every export, used or not. Only CSI's own is known to be unused.
-			own := server != "" && strings.HasPrefix(s.Client.User, "nfs."+server+".")
-			if strings.HasPrefix(s.Client.Root+"/", path.Join("/volumes", e.Group, e.Subvolume)+"/") && !own {
+			mountsSubvolume := strings.HasPrefix(s.Client.Root+"/", path.Join("/volumes", e.Group, e.Subvolume)+"/")
+			// An NFS server mounts every export, used or not. Only the export that CSI created for this volume is known to be unused.
+			isOwnNFSServer := server != "" && strings.HasPrefix(s.Client.User, "nfs."+server+".")
+			if mountsSubvolume && !isOwnNFSServer {
 				return fmt.Errorf("%s is mounted on %s", e.Subvolume, s.Client.Hostname)
 			}
 		}
 	}
-	return err
+	return nil
 }
 
 // removeExport removes the export of an NFS volume, whose pseudo path ends with the volume's handle.
 func (c *CephFS) removeExport(ctx context.Context, object string) error {
 	server, err := c.journalValue(ctx, object, "csi.nfs.cluster")
-	if server == "" {
+	if err != nil {
 		return err
+	}
+	if server == "" {
+		return nil // not an NFS volume
 	}
 	exports, err := ganesha.Cluster(server).PseudoPaths(ctx, c.ceph)
 	if i := slices.IndexFunc(exports, func(pseudo string) bool { return uuidOf(pseudo) == uuidOf(object) }); i >= 0 {

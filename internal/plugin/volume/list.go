@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -25,15 +26,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// Further states, of a Row.
+// The states of a Row, besides the phases of a PersistentVolume, Orphaned and Unmanaged.
 const (
-	// Deleted is a volume without its PVC that can be undeleted, and Removing one that the driver is to remove.
-	Deleted    = "deleted"
+	// Deleted means that the PVC is gone, and can be undeleted.
+	Deleted = "deleted"
+	// Undeleting means that an undelete has begun.
 	Undeleting = "undeleting"
-	Removing   = "removing"
-	// Elsewhere means that an object other than a PersistentVolume of this Ceph cluster refers to it.
+	// Removing means that the PVC is gone, and the CSI driver will remove the data.
+	Removing = "removing"
+	// Elsewhere means that an object other than a PersistentVolume of this Ceph cluster refers to the volume.
 	Elsewhere = "used-elsewhere"
-	// Mirrored may be the copy of a peer's volume.
+	// Mirrored is a mirrored image without a PersistentVolume. It may be the copy of a peer's volume.
 	Mirrored = "mirrored"
 	// Unknown replaces Orphaned if Kubernetes clusters that were not searched use the storage.
 	Unknown = "unknown"
@@ -56,12 +59,14 @@ type Row struct {
 
 // Query selects volumes.
 type Query struct {
-	// Target's namespace, if it is explicit and not the cluster's, is that of the PVCs.
+	// Target selects the cluster. An explicit namespace other than the cluster's selects the PVCs of that namespace.
 	plugin.Target
 	// Consumers are further Kubernetes clusters that use the storage.
 	Consumers []*plugin.Plugin
 	// OnlyDeleted selects the volumes that can be undeleted.
-	OnlyDeleted, ByNamespace bool
+	OnlyDeleted bool
+	// ByNamespace sums up the volumes of each namespace.
+	ByNamespace bool
 	// Top selects the RBD volumes with I/O, and adds their load.
 	Top bool
 }
@@ -69,15 +74,16 @@ type Query struct {
 const (
 	// cephTimeout lets deleted volumes be listed while Ceph is down.
 	cephTimeout = 20 * time.Second
-	// subvolumeTime limits the queries for the use of subvolumes, which Ceph answers only one by one.
-	subvolumeTime = 3 * time.Second
-	// loadTime is how long Top waits for the first counts.
-	loadTime = 30 * time.Second
+	// subvolumeTimeout limits the queries for the use of subvolumes, which Ceph answers only one by one.
+	subvolumeTimeout = 3 * time.Second
+	// loadTimeout is how long Top waits for the first counts.
+	loadTimeout = 30 * time.Second
 )
 
-// stored is an image or subvolume in Ceph.
-type stored struct {
-	name  string
+// cephVolume is an RBD image or a CephFS subvolume.
+type cephVolume struct {
+	name string
+	// image is nil for a subvolume, which has a group instead.
 	image *images.Usage
 	group fs.Group
 }
@@ -87,12 +93,12 @@ type lister struct {
 	p       *plugin.Plugin
 	cluster *cephv1.CephCluster
 	ceph    ceph.Commander
-	// stored is by Row.StoredAs.
-	stored map[string]stored
+	// inCeph holds the images and subvolumes, by Row.StoredAs. readCeph fills it and metadataPools.
+	inCeph map[string]cephVolume
 	// metadataPools is by filesystem.
 	metadataPools map[string]string
-	// maybeBacked holds the read-only CephFS volumes without a subvolume, by PersistentVolume.
-	maybeBacked map[string]consumers.Location
+	// maybeSnapshotBacked holds the read-only CephFS volumes without a subvolume, by PersistentVolume. readRows fills it.
+	maybeSnapshotBacked map[string]consumers.Location
 }
 
 // List returns the volumes of a cluster, and its images and subvolumes without one. If Ceph cannot be read, it
@@ -107,29 +113,32 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	}
 	l := &lister{
 		Query: q, p: p, cluster: cluster,
-		stored: map[string]stored{}, metadataPools: map[string]string{}, maybeBacked: map[string]consumers.Location{},
+		inCeph: map[string]cephVolume{}, metadataPools: map[string]string{}, maybeSnapshotBacked: map[string]consumers.Location{},
 	}
 	out := Listing{query: q, now: p.Now()}
-	var loads map[string]images.Load
-	operator, err := p.Connect(ctx, cluster.Namespace)
-	if err == nil {
+	operator, cephErr := p.Connect(ctx, cluster.Namespace)
+	if cephErr == nil {
 		defer operator.Close()
 		l.ceph = operator.Ceph(cluster.Namespace)
-		if q.Top {
-			loads, err = l.awaitLoads(ctx)
+	}
+	var loads map[string]images.Load
+	if q.Top {
+		if cephErr != nil {
+			return out, cephErr
+		}
+		loads, err = l.awaitLoads(ctx)
+		if err != nil {
+			return out, err
 		}
 	}
-	if err != nil && q.Top {
-		return out, err
+	if cephErr == nil {
+		cephErr = l.readCeph(ctx, operator)
 	}
-	if err == nil {
-		err = l.readCeph(ctx, operator)
-	}
-	if err != nil {
-		out.Notes = append(out.Notes, "use and orphans may be missing: "+err.Error())
+	if cephErr != nil {
+		out.Notes = append(out.Notes, "use and orphans may be missing: "+cephErr.Error())
 	}
 	// Kubernetes is read last, so that a new volume does not look orphaned.
-	rows, err := l.rows(ctx)
+	rows, err := l.readRows(ctx)
 	if err != nil {
 		return out, err
 	}
@@ -145,7 +154,7 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 }
 
 func (l *lister) awaitLoads(ctx context.Context) (loads map[string]images.Load, err error) {
-	limit := time.Now().Add(loadTime)
+	limit := time.Now().Add(loadTimeout)
 	err = l.p.Await(ctx, func(ctx context.Context) (_ string, err error) {
 		loads, err = images.Busiest(ctx, l.ceph)
 		if len(loads) > 0 || ceph.Unreachable(err) || time.Now().After(limit) {
@@ -173,16 +182,20 @@ func (l *lister) readCeph(ctx context.Context, operator *remote.Client) error {
 	defer cancel()
 	all, imageErr := operator.Images(ctx, l.cluster.Namespace)
 	for i, image := range all {
-		l.stored[path.Join(image.Pool, image.Namespace, image.Name)] = stored{name: image.Name, image: &all[i]}
+		l.inCeph[path.Join(image.Pool, image.Namespace, image.Name)] = cephVolume{name: image.Name, image: &all[i]}
 	}
 	if l.Top {
 		return imageErr
 	}
-	return cmp.Or(imageErr, l.readSubvolumes(ctx))
+	subvolumeErr := l.readSubvolumes(ctx) // even if the images could not be read
+	return cmp.Or(imageErr, subvolumeErr)
 }
 
 func (l *lister) readSubvolumes(ctx context.Context) error {
 	filesystems, err := fs.New(l.ceph).List(ctx)
+	if err != nil {
+		return err
+	}
 	for _, f := range filesystems {
 		l.metadataPools[f.Name] = f.MetadataPool
 		groups, err := fs.Groups(ctx, l.ceph, f.Name)
@@ -196,49 +209,75 @@ func (l *lister) readSubvolumes(ctx context.Context) error {
 				return err
 			}
 			for _, name := range subvolumes {
-				l.stored[subvolumePath(g, name)] = stored{name: name, group: g}
+				l.inCeph[subvolumePath(g, name)] = cephVolume{name: name, group: g}
 			}
 		}
 	}
-	return err
+	return nil
 }
 
-func (l *lister) rows(ctx context.Context) (rows []Row, _ error) {
+// readRows returns the selected PersistentVolumes and, if the query selects all, the images and subvolumes that have none.
+func (l *lister) readRows(ctx context.Context) (rows []Row, _ error) {
 	operatorNamespace, err := l.p.OperatorNamespaceOf(ctx, l.cluster.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	unclaimed := maps.Clone(l.stored)
+	withoutPV := maps.Clone(l.inCeph)
 	resolver := consumers.Resolver{Live: l.p.Client, Namespace: l.cluster.Namespace, OperatorNamespace: operatorNamespace}
-	if err := resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, at consumers.Location) {
+	err = resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, at consumers.Location) {
 		r := rowOf(pv, at)
-		delete(unclaimed, r.StoredAs)
-		if l.stored[r.StoredAs].image != nil {
-			r.Used = l.stored[r.StoredAs].image.Used
+		delete(withoutPV, r.StoredAs)
+		if image := l.inCeph[r.StoredAs].image; image != nil {
+			r.Used = image.Used
 		}
-		if l.mayBeBacked(pv, at) {
-			l.maybeBacked[pv.Name] = at
+		if l.mayBeSnapshotBacked(pv, at) {
+			l.maybeSnapshotBacked[pv.Name] = at
 		}
-		if cmp.Or(l.Namespace, r.Namespace) == r.Namespace && (!l.OnlyDeleted || r.State == Deleted || r.State == Undeleting) {
+		if l.selects(r) {
 			rows = append(rows, r)
 		}
-	}); err != nil || len(unclaimed) == 0 || l.Namespace != "" || l.OnlyDeleted {
-		return rows, err
+	})
+	if err != nil {
+		return nil, err
 	}
+	filtered := l.Namespace != "" || l.OnlyDeleted
+	if filtered || len(withoutPV) == 0 {
+		return rows, nil
+	}
+	others, err := l.readRowsWithoutPV(ctx, withoutPV)
+	if err != nil {
+		return nil, err
+	}
+	return append(rows, others...), nil
+}
+
+func (q Query) selects(r Row) bool {
+	if q.Namespace != "" && q.Namespace != r.Namespace {
+		return false
+	}
+	return !q.OnlyDeleted || r.State == Deleted || r.State == Undeleting
+}
+
+func (l *lister) readRowsWithoutPV(ctx context.Context, withoutPV map[string]cephVolume) (rows []Row, _ error) {
 	refs, err := readReferences(ctx, append([]*plugin.Plugin{l.p}, l.Consumers...))
 	if err != nil {
 		return nil, err
 	}
 	exported, err := isExported(ctx, l.cluster, l.ceph)
-	complete := len(l.Consumers) > 0 || (err == nil && !exported)
-	for key, s := range unclaimed {
-		if r := (Row{StoredAs: key, State: s.state(refs, complete)}); r.State != "" {
-			if s.image != nil {
-				r.Size = s.image.Size
-				r.Used = s.image.Used
-			}
-			rows = append(rows, r)
+	if err != nil {
+		exported = true // in doubt, call no volume orphaned
+	}
+	searchedAll := len(l.Consumers) > 0 || !exported
+	for storedAs, v := range withoutPV {
+		r := Row{StoredAs: storedAs, State: v.state(refs, searchedAll)}
+		if r.State == "" {
+			continue
 		}
+		if v.image != nil {
+			r.Size = v.image.Size
+			r.Used = v.image.Used
+		}
+		rows = append(rows, r)
 	}
 	return rows, nil
 }
@@ -250,14 +289,8 @@ func rowOf(pv *corev1.PersistentVolume, at consumers.Location) Row {
 	if at.Filesystem != "" {
 		r.StoredAs = subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, at.Subvolume)
 	}
-	switch {
-	case !volumes.Deleted(pv):
-	case pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain:
-		r.State = Removing
-	case pv.Annotations[names.UndeletingAnnotation] != "":
-		r.State = Undeleting
-	default:
-		r.State = Deleted
+	if volumes.Deleted(pv) {
+		r.State = deletedState(pv)
 	}
 	if at, ok := volumes.Expiry(pv); ok {
 		r.ExpiresAt = &at
@@ -265,50 +298,62 @@ func rowOf(pv *corev1.PersistentVolume, at consumers.Location) Row {
 	return r
 }
 
-// state describes an image or subvolume without a PersistentVolume, or returns "" if it is no volume. complete says that
-// refs covers all Kubernetes clusters that use the storage.
-func (s stored) state(refs *references, complete bool) string {
-	user := refs.byUUID[uuidOf(s.name)]
-	if s.image == nil {
-		user = refs.userOf(s.group, s.name)
-	}
-	source, intermediate := strings.CutSuffix(s.name, "-temp")
+// deletedState returns the state of a volume whose PVC is gone.
+func deletedState(pv *corev1.PersistentVolume) string {
 	switch {
-	case s.image != nil && (strings.HasPrefix(s.name, "csi-snap-") || strings.HasPrefix(user, "VolumeSnapshotContent ")):
-		return ""
-	case s.image != nil && intermediate && uuidOf(source) != "":
+	case pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain:
+		return Removing
+	case pv.Annotations[names.UndeletingAnnotation] != "":
+		return Undeleting
+	}
+	return Deleted
+}
+
+// state describes an image or subvolume without a PersistentVolume. It returns "" for the images that CSI creates
+// for snapshots and clones, which are not listed. searchedAll says that refs covers all Kubernetes clusters that use the storage.
+func (v cephVolume) state(refs *references, searchedAll bool) string {
+	isImage := v.image != nil
+	user := refs.byUUID[uuidOf(v.name)]
+	if !isImage {
+		user = refs.userOf(v.group, v.name)
+	}
+	isSnapshot := strings.HasPrefix(v.name, "csi-snap-") || strings.HasPrefix(user, "VolumeSnapshotContent ")
+	clone, hasTempSuffix := strings.CutSuffix(v.name, "-temp")
+	isIntermediate := hasTempSuffix && uuidOf(clone) != ""
+	switch {
+	case isImage && (isSnapshot || isIntermediate):
 		return ""
 	case user != "":
 		return Elsewhere
-	case uuidOf(s.name) == "":
+	case uuidOf(v.name) == "":
 		return Unmanaged
-	case s.image != nil && s.image.Mirrored:
+	case isImage && v.image.Mirrored:
 		return Mirrored
-	case s.image != nil && !strings.HasPrefix(s.name, "csi-vol-"):
+	case isImage && !strings.HasPrefix(v.name, "csi-vol-"):
 		return Unmanaged // OpenStack's images also end in a UUID
-	case !complete:
+	case !searchedAll:
 		return Unknown
 	}
 	return Orphaned
 }
 
-// mayBeBacked reports whether a volume looks like a read-only restore of a CephFS snapshot, for which the driver
+// mayBeSnapshotBacked reports whether a volume looks like a read-only restore of a CephFS snapshot, for which the driver
 // creates no subvolume.
-func (l *lister) mayBeBacked(pv *corev1.PersistentVolume, at consumers.Location) bool {
+func (l *lister) mayBeSnapshotBacked(pv *corev1.PersistentVolume, at consumers.Location) bool {
 	_, filesystemRead := l.metadataPools[at.Filesystem]
-	_, exists := l.stored[subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, at.Subvolume)]
+	_, exists := l.inCeph[subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, at.Subvolume)]
 	return filesystemRead && !exists && slices.Contains(pv.Spec.AccessModes, corev1.ReadOnlyMany)
 }
 
 // nameBackingSnapshots shows the snapshot of each row that is served from one. Such a volume stores nothing itself.
 func (l *lister) nameBackingSnapshots(ctx context.Context, operator *remote.Client, rows []Row) error {
-	ctx, cancel := context.WithTimeout(ctx, subvolumeTime)
+	ctx, cancel := context.WithTimeout(ctx, subvolumeTimeout)
 	defer cancel()
 	var group errgroup.Group
 	group.SetLimit(8)
 	for i := range rows {
 		r := &rows[i]
-		at, ok := l.maybeBacked[r.Volume]
+		at, ok := l.maybeSnapshotBacked[r.Volume]
 		if !ok {
 			continue
 		}
@@ -318,8 +363,11 @@ func (l *lister) nameBackingSnapshots(ctx context.Context, operator *remote.Clie
 			}
 			where := journal.Location{Pool: l.metadataPools[at.Filesystem], Namespace: at.JournalNamespace}
 			snapshot, err := operator.BackingSnapshot(ctx, remote.JournalCall{Namespace: l.cluster.Namespace, Journal: where, Subvolume: at.Subvolume})
-			if err != nil || snapshot.Name == "" {
+			if err != nil {
 				return err
+			}
+			if snapshot.Name == "" {
+				return nil
 			}
 			r.StoredAs = subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, snapshot.Subvolume) + "@" + snapshot.Name
 			r.Used = new(uint64(0))
@@ -329,28 +377,35 @@ func (l *lister) nameBackingSnapshots(ctx context.Context, operator *remote.Clie
 	return group.Wait()
 }
 
-// addSubvolumeUse also drops the subvolumes that are deleted and remain only for their snapshots.
+// addSubvolumeUse adds the used size to the rows of subvolumes. It drops deleted subvolumes that remain only for their snapshots.
 func (l *lister) addSubvolumeUse(ctx context.Context, rows []Row) []Row {
-	ctx, cancel := context.WithTimeout(ctx, subvolumeTime)
+	ctx, cancel := context.WithTimeout(ctx, subvolumeTimeout)
 	defer cancel()
 	var group errgroup.Group
 	group.SetLimit(8)
 	for i := range rows {
 		r := &rows[i]
-		if s, ok := l.stored[r.StoredAs]; ok && s.image == nil && ctx.Err() == nil {
-			group.Go(func() error {
-				if info, err := s.group.Subvolume(ctx, l.ceph, s.name); err == nil && info.State == retained && r.Volume == "" {
-					r.State = retained
-				} else if err == nil {
-					r.Size = cmp.Or(r.Size, uint64(max(info.Quota, 0)))
-					r.Used = &info.Used
-				}
-				return nil
-			})
+		v, exists := l.inCeph[r.StoredAs]
+		isSubvolume := exists && v.image == nil
+		if !isSubvolume || ctx.Err() != nil {
+			continue
 		}
+		group.Go(func() error {
+			info, err := v.group.Subvolume(ctx, l.ceph, v.name)
+			if err != nil {
+				return err
+			}
+			if info.State == snapshotRetained && r.Volume == "" {
+				r.State = snapshotRetained
+				return nil
+			}
+			r.Size = cmp.Or(r.Size, uint64(max(info.Quota, 0)))
+			r.Used = &info.Used
+			return nil
+		})
 	}
 	_ = group.Wait() // a failure leaves the use unknown
-	return slices.DeleteFunc(rows, func(r Row) bool { return r.State == retained })
+	return slices.DeleteFunc(rows, func(r Row) bool { return r.State == snapshotRetained })
 }
 
 // setRows sums and sorts the rows, and explains what they lack.
@@ -366,7 +421,7 @@ func (out *Listing) setRows(rows []Row) {
 	}
 	note(func(r Row) bool { return r.State == Unknown }, "%d volume(s) may belong to other Kubernetes clusters: name every one with --consumer-context")
 	if out.query.ByNamespace {
-		rows = byNamespace(rows)
+		rows = sumByNamespace(rows)
 	}
 	slices.SortFunc(rows, func(a, b Row) int {
 		// Rows without a namespace go last.
@@ -383,18 +438,18 @@ func (r Row) operations() float64 {
 	return r.Load.Reads + r.Load.Writes
 }
 
-func byNamespace(rows []Row) []Row {
+func sumByNamespace(rows []Row) []Row {
 	sums := map[string]Row{}
 	for _, r := range rows {
 		sum := sums[r.Namespace]
 		sum.Namespace = r.Namespace
-		sum.Count = sum.Count + 1
-		sum.Size = sum.Size + r.Size
+		sum.Count++
+		sum.Size += r.Size
 		if r.Used != nil {
-			sum.Used = new(*cmp.Or(sum.Used, new(uint64)) + *r.Used)
+			sum.Used = new(ptr.Deref(sum.Used, 0) + *r.Used)
 		}
 		if r.Load != nil {
-			sum.Load = addLoads(*cmp.Or(sum.Load, &images.Load{}), *r.Load)
+			sum.Load = addLoads(ptr.Deref(sum.Load, images.Load{}), *r.Load)
 		}
 		sums[r.Namespace] = sum
 	}

@@ -52,7 +52,11 @@ func (l Listing) Render(out io.Writer) error {
 		rows = append(rows, l.columns([]string{cmp.Or(r.Namespace, "-"), strconv.Itoa(r.Count), pvc, state, plugin.Size(r.Size), used, r.StoredAs}, load))
 	}
 	if len(l.Volumes) == 0 {
-		rows = [][]string{{map[bool]string{false: "There are no such volumes.", true: "No RBD volume has I/O."}[l.query.Top]}}
+		message := "There are no such volumes."
+		if l.query.Top {
+			message = "No RBD volume has I/O."
+		}
+		rows = [][]string{{message}}
 	}
 	err := plugin.Table(out, rows...)
 	for _, note := range l.Notes {

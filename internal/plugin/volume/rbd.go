@@ -24,11 +24,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
+// rbd runs the rbd tool, and decodes its JSON output.
 func rbd[T any](ctx context.Context, p *plugin.Plugin, namespace string, args ...string) (v T, _ error) {
 	out, err := p.ToolOutput(ctx, namespace, append(append([]string{"rbd"}, args...), "--format=json")...)
-	if err == nil {
-		err = json.Unmarshal(ceph.StandardJSON(out), &v)
+	if err != nil {
+		return v, err
 	}
+	err = json.Unmarshal(ceph.StandardJSON(out), &v)
 	return v, err
 }
 
@@ -97,11 +99,15 @@ func imageOf(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (image
 	if pvc.Status.Phase != corev1.ClaimBound {
 		return image, "", fmt.Errorf("PVC %s is not bound", key)
 	}
-	if err := cmp.Or(p.Client.Get(ctx, client.ObjectKey{Name: pvc.Spec.VolumeName}, &pv), p.Client.List(ctx, &clusters)); err != nil {
-		return image, "", plugin.Explain(err, "finding the volume of PVC "+key.String())
+	action := "finding the volume of PVC " + key.String()
+	if err := p.Client.Get(ctx, client.ObjectKey{Name: pvc.Spec.VolumeName}, &pv); err != nil {
+		return image, "", plugin.Explain(err, action)
+	}
+	if err := p.Client.List(ctx, &clusters); err != nil {
+		return image, "", plugin.Explain(err, action)
 	}
 	v, _ := volumes.Of(&pv)
-	image = (Image{v.Attributes["pool"], v.Attributes["imageName"], v.Attributes["radosNamespace"]})
+	image = Image{Pool: v.Attributes["pool"], Name: v.Attributes["imageName"], Namespace: v.Attributes["radosNamespace"]}
 	if v.Driver != volumes.RBD || image.Name == "" {
 		return image, "", fmt.Errorf("PVC %s was not provisioned by the RBD driver", key)
 	}
@@ -132,49 +138,78 @@ func Flatten(ctx context.Context, p *plugin.Plugin, pvc client.ObjectKey, allowI
 		return none, err
 	}
 	spec := path.Join(image.Pool, image.Namespace, image.Name)
-	pending := func(ctx context.Context) (string, error) {
-		if info, err := rbd[struct{ Parent *struct{} }](ctx, p, cluster, "info", spec); info.Parent == nil {
-			return "", err
-		}
-		return "the mgr to flatten " + spec + " (see ceph rbd task list)", nil
-	}
-	cloned, err := pending(ctx)
+	isClone, err := hasParent(ctx, p, cluster, spec)
 	if err != nil {
 		return none, err
 	}
 	siblings, err := rbd[[]string](ctx, p, cluster, "ls", path.Dir(spec))
-	temp := slices.Contains(siblings, image.Name+"-temp")
-	if err != nil || (cloned == "" && !temp) {
-		return none, cmp.Or(err, fmt.Errorf("PVC %s is not a clone, or is already flat", pvc))
+	if err != nil {
+		return none, err
 	}
-	if cloned != "" {
+	hasIntermediate := slices.Contains(siblings, image.Name+"-temp")
+	if !isClone && !hasIntermediate {
+		return none, fmt.Errorf("PVC %s is not a clone, or is already flat", pvc)
+	}
+	if isClone {
 		status, err := rbd[struct{ Watchers []struct{ Address string } }](ctx, p, cluster, "status", spec)
+		if err != nil {
+			return none, err
+		}
 		if len(status.Watchers) > 0 && !allowInUse {
 			return none, fmt.Errorf("PVC %s is in use by %s, and flattening slows it down: stop its pod, or pass --allow-in-use",
 				pvc, status.Watchers[0].Address)
 		}
-		if err == nil {
-			_, err = p.ToolOutput(ctx, cluster, "ceph", "rbd", "task", "add", "flatten", spec)
+		if err := flattenImage(ctx, p, cluster, spec); err != nil {
+			return none, err
 		}
-		if err == nil {
-			err = p.Await(ctx, pending)
+	}
+	if hasIntermediate {
+		if err := removeIntermediate(ctx, p, cluster, spec); err != nil {
+			return none, err
 		}
+	}
+	return plugin.Done("PVC %s is flat.", pvc), nil
+}
+
+func hasParent(ctx context.Context, p *plugin.Plugin, cluster, spec string) (bool, error) {
+	info, err := rbd[struct{ Parent *struct{} }](ctx, p, cluster, "info", spec)
+	return info.Parent != nil, err
+}
+
+// flattenImage starts the mgr's task, and waits until the image has no parent.
+func flattenImage(ctx context.Context, p *plugin.Plugin, cluster, spec string) error {
+	if _, err := p.ToolOutput(ctx, cluster, "ceph", "rbd", "task", "add", "flatten", spec); err != nil {
+		return err
+	}
+	return p.Await(ctx, func(ctx context.Context) (string, error) {
+		isClone, err := hasParent(ctx, p, cluster, spec)
 		if err != nil {
-			return none, err
+			return "", err
 		}
-	}
-	if temp { // Ceph refuses this while anything depends on it
-		// The task cleans up the parent after the image has lost it.
-		if err := p.Await(ctx, func(ctx context.Context) (string, error) {
-			if tasks, err := p.ToolOutput(ctx, cluster, "ceph", "rbd", "task", "list"); !bytes.Contains(tasks, []byte(spec+`"`)) {
-				return "", err
-			}
+		if isClone {
+			return "the mgr to flatten " + spec + " (see ceph rbd task list)", nil
+		}
+		return "", nil
+	})
+}
+
+// removeIntermediate removes the former parent of a flattened image. Ceph refuses that while anything depends on the parent.
+func removeIntermediate(ctx context.Context, p *plugin.Plugin, cluster, spec string) error {
+	// The mgr's task still cleans up the parent after the image has been detached from it.
+	err := p.Await(ctx, func(ctx context.Context) (string, error) {
+		tasks, err := p.ToolOutput(ctx, cluster, "ceph", "rbd", "task", "list")
+		if err != nil {
+			return "", err
+		}
+		if bytes.Contains(tasks, []byte(spec+`"`)) {
 			return "the mgr's task to end", nil
-		}); err != nil {
-			return none, err
 		}
-		p.Progress("Removing %s-temp", spec)
-		_, err = p.ToolOutput(ctx, cluster, "rbd", "rm", "--no-progress", spec+"-temp")
+		return "", nil
+	})
+	if err != nil {
+		return err
 	}
-	return plugin.Done("PVC %s is flat.", pvc), err
+	p.Progress("Removing %s-temp", spec)
+	_, err = p.ToolOutput(ctx, cluster, "rbd", "rm", "--no-progress", spec+"-temp")
+	return err
 }

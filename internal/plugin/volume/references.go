@@ -26,13 +26,18 @@ func uuidOf(name string) string { return uuidPattern.FindString(name[max(len(nam
 // references records what Kubernetes objects refer to. It ignores drivers and clusterIDs, which differ
 // between consumers: a UUID is unique anyway.
 type references struct {
-	// byUUID names the object that mentions a UUID, and byPath the static volume of a filesystem and path.
+	// byUUID names the object that mentions a UUID.
 	byUUID map[string]string
-	byPath map[[2]string]string
+	// byPath names the static PersistentVolume that mounts a directory.
+	byPath map[directory]string
 	// readOnly holds the UUIDs of the volumes that may be backed by a snapshot.
 	readOnly []string
 }
 
+// directory is a path in a filesystem. filesystem is "" if the volume does not name one.
+type directory struct{ filesystem, path string }
+
+// add records that an object refers to every UUID in texts.
 func (r *references) add(object string, texts ...any) {
 	for _, uuid := range uuidPattern.FindAllString(fmt.Sprintln(texts...), -1) {
 		r.byUUID[uuid] = object
@@ -44,7 +49,7 @@ func (r *references) addVolume(pv *corev1.PersistentVolume) {
 	r.add(name, pv.Spec.PersistentVolumeSource.String())
 	if v, ok := volumes.Of(pv); ok && v.Driver != volumes.RBD {
 		if root := v.Attributes["rootPath"]; root != "" {
-			r.byPath[[2]string{v.Attributes["fsName"], path.Join("/", root)}] = name
+			r.byPath[directory{v.Attributes["fsName"], path.Join("/", root)}] = name
 		} else if slices.Contains(pv.Spec.AccessModes, corev1.ReadOnlyMany) {
 			r.readOnly = append(r.readOnly, uuidOf(pv.Spec.CSI.VolumeHandle))
 		}
@@ -52,21 +57,21 @@ func (r *references) addVolume(pv *corev1.PersistentVolume) {
 }
 
 func readReferences(ctx context.Context, consumers []*plugin.Plugin) (*references, error) {
-	r := &references{byUUID: map[string]string{}, byPath: map[[2]string]string{}}
+	r := &references{byUUID: map[string]string{}, byPath: map[directory]string{}}
 	for _, p := range consumers {
 		// Until a volume or snapshot has a handle, only the name of the request in the journal leads to it.
 		objects, err := p.Objects(ctx, "", corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"),
 			schema.GroupVersionKind{Group: names.SnapshotGroup, Version: "v1", Kind: "VolumeSnapshotContent"})
+		if err != nil {
+			return nil, err
+		}
 		for _, o := range objects {
 			created, _, _ := unstructured.NestedString(o.Object, "status", "snapshotHandle")
 			imported, _, _ := unstructured.NestedString(o.Object, "spec", "source", "snapshotHandle")
 			request, _, _ := unstructured.NestedString(o.Object, "spec", "volumeSnapshotRef", "uid")
 			r.add(o.GetKind()+" "+path.Join(o.GetNamespace(), o.GetName()), o.GetUID(), created, imported, request)
 		}
-		if err == nil {
-			err = volumes.Each(ctx, p.Client, r.addVolume)
-		}
-		if err != nil {
+		if err := volumes.Each(ctx, p.Client, r.addVolume); err != nil {
 			return nil, err
 		}
 	}
@@ -77,7 +82,8 @@ func readReferences(ctx context.Context, consumers []*plugin.Plugin) (*reference
 func (r *references) userOf(g fs.Group, subvolume string) string {
 	user := r.byUUID[uuidOf(subvolume)]
 	for at, name := range r.byPath {
-		if cmp.Or(at[0], g.FS) == g.FS && fs.Nested(at[1], path.Join("/volumes", g.Name, subvolume)) {
+		sameFilesystem := at.filesystem == "" || at.filesystem == g.FS
+		if sameFilesystem && fs.Nested(at.path, path.Join("/volumes", g.Name, subvolume)) {
 			user = cmp.Or(user, name)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -33,11 +32,13 @@ type Deletion struct {
 
 func (d Deletion) matches(pv *corev1.PersistentVolume) bool {
 	_, ours := volumes.Of(pv)
-	return ours && volumes.Deleted(pv) && volumes.Claim(pv) == d.PVC.String() && cmp.Or(d.Volume, pv.Name) == pv.Name
+	return ours && volumes.Deleted(pv) && volumes.Claim(pv) == d.PVC.String() && d.allowsVolume(pv.Name)
 }
 
-// only returns the one volume that matches.
-func (d Deletion) only(found []*corev1.PersistentVolume) (*corev1.PersistentVolume, error) {
+func (d Deletion) allowsVolume(name string) bool { return d.Volume == "" || d.Volume == name }
+
+// exactlyOne returns the only volume in found, or an error that tells the user how to select one.
+func (d Deletion) exactlyOne(found []*corev1.PersistentVolume) (*corev1.PersistentVolume, error) {
 	if len(found) == 0 {
 		return nil, fmt.Errorf("no volume is kept for a deleted PVC %s: see kubectl castellan volume ls --deleted", d.PVC)
 	}
@@ -51,8 +52,8 @@ func (d Deletion) only(found []*corev1.PersistentVolume) (*corev1.PersistentVolu
 	return nil, fmt.Errorf("several deleted PVCs had the name %s; choose one with --volume: %s", d.PVC, kit.Few(list))
 }
 
-// change patches a volume, unless anything has changed it since it was read. It updates pv.
-func change(ctx context.Context, c client.Client, pv *corev1.PersistentVolume, edit func(*corev1.PersistentVolume)) error {
+// patchVolume edits pv and patches it. It fails with a conflict if the volume has changed since it was read.
+func patchVolume(ctx context.Context, c client.Client, pv *corev1.PersistentVolume, edit func(*corev1.PersistentVolume)) error {
 	before := pv.DeepCopy()
 	edit(pv)
 	if err := c.Patch(ctx, pv, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); err != nil {
@@ -61,8 +62,8 @@ func change(ctx context.Context, c client.Client, pv *corev1.PersistentVolume, e
 	return nil
 }
 
-// Undelete gives the volume of a deleted PVC to a new one, and waits until they are bound. to is its NAME or
-// NAMESPACE/NAME, or "" for those of the deleted one.
+// Undelete binds the volume of a deleted PVC to a new PVC, and waits until they are bound. to is the new PVC's NAME or
+// NAMESPACE/NAME; "" reuses the name of the deleted one.
 func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (none plugin.Outcome, _ error) {
 	key := client.ObjectKey{Namespace: d.PVC.Namespace, Name: cmp.Or(to, d.PVC.Name)}
 	if namespace, name, ok := strings.Cut(to, "/"); ok {
@@ -76,8 +77,11 @@ func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (non
 	}
 	var pvc corev1.PersistentVolumeClaim
 	if err := p.Await(ctx, func(ctx context.Context) (string, error) {
-		if err := p.Client.Get(ctx, key, &pvc); err != nil || pvc.Status.Phase == corev1.ClaimBound {
+		if err := p.Client.Get(ctx, key, &pvc); err != nil {
 			return "", err
+		}
+		if pvc.Status.Phase == corev1.ClaimBound {
+			return "", nil
 		}
 		return "Kubernetes to bind PVC " + key.String(), nil
 	}); err != nil {
@@ -87,19 +91,22 @@ func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (non
 	return plugin.Done("PVC %s is back, with PersistentVolume %s and the reclaim policy %s.", key, pvc.Spec.VolumeName, policy), err
 }
 
-// Finish gives an undeleted volume the reclaim policy that it had before the deletion, and returns that. The operator
-// never does so, because somebody may have come to rely on the policy Retain of a bound volume.
+// Finish gives an undeleted volume the reclaim policy that it had before the deletion, and returns that policy. The operator
+// never does this itself, because somebody may have come to rely on the policy Retain of a bound volume.
 func Finish(ctx context.Context, c client.Client, volume string) (corev1.PersistentVolumeReclaimPolicy, error) {
 	var pv corev1.PersistentVolume
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		pv = corev1.PersistentVolume{}
-		if err := c.Get(ctx, client.ObjectKey{Name: volume}, &pv); err != nil || pv.Annotations[names.UndeletingAnnotation] == "" {
+		if err := c.Get(ctx, client.ObjectKey{Name: volume}, &pv); err != nil {
 			return err
+		}
+		if pv.Annotations[names.UndeletingAnnotation] == "" {
+			return nil // already finished
 		}
 		if pv.Status.Phase != corev1.VolumeBound { // with Delete, the CSI driver would remove it
 			return fmt.Errorf("PersistentVolume %s is %s instead of Bound: run the command again", volume, pv.Status.Phase)
 		}
-		return change(ctx, c, &pv, func(pv *corev1.PersistentVolume) {
+		return patchVolume(ctx, c, &pv, func(pv *corev1.PersistentVolume) {
 			if metav1.HasLabel(pv.ObjectMeta, names.DeletedPVCLabel) && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) {
 				pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimDelete
 			}
@@ -109,27 +116,30 @@ func Finish(ctx context.Context, c client.Client, volume string) (corev1.Persist
 	return pv.Spec.PersistentVolumeReclaimPolicy, err
 }
 
-// Rebind is Undelete up to the wait. It first stops the expiry, then creates the PVC, and then names that by
-// its UID in the volume, which is thus never open to another PVC. It continues from any of these steps.
+// Rebind is Undelete without the wait and Finish. It stops the volume's expiry, creates the PVC, and writes the PVC's UID
+// into the volume's claimRef. The volume is thus never available to another PVC. A second run continues after any of these steps.
 func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectKey) error {
 	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, p.Client, to)
 	if err != nil {
 		return plugin.Explain(err, "reading PVC "+to.String())
 	}
-	pv, err := volumeFor(ctx, p.Client, d, to, pvc)
-	if err != nil || pv == nil {
+	pv, alreadyRebound, err := findVolume(ctx, p.Client, d, to, pvc)
+	if err != nil {
 		return err
+	}
+	if alreadyRebound {
+		return nil
 	}
 	if pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain || pv.DeletionTimestamp != nil {
 		return fmt.Errorf("the volume of PVC %s is already being removed", d.PVC)
 	}
 	if pvc == nil {
-		pvc = claimFor(pv, to)
-		if err := holdAndCreate(ctx, p, pv, pvc); err != nil {
+		pvc = newPVCFor(pv, to)
+		if err := stopExpiryAndCreatePVC(ctx, p, pv, pvc); err != nil {
 			return err
 		}
 	}
-	return change(ctx, p.Client, pv, func(pv *corev1.PersistentVolume) {
+	return patchVolume(ctx, p.Client, pv, func(pv *corev1.PersistentVolume) {
 		if !volumes.Temporary(pv) {
 			delete(pv.Labels, names.DeletedPVCLabel) // so that Finish leaves it retained
 		}
@@ -137,38 +147,39 @@ func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectK
 	})
 }
 
-// volumeFor returns the volume to undelete, or nil if pvc has received it. pvc is nil while the name is free.
-func volumeFor(ctx context.Context, c client.Reader, d Deletion, to client.ObjectKey, pvc *corev1.PersistentVolumeClaim) (*corev1.PersistentVolume, error) {
-	resumed := pvc != nil && pvc.DeletionTimestamp == nil && pvc.Annotations[names.UndeletedFromAnnotation] == d.PVC.String() &&
-		cmp.Or(d.Volume, pvc.Spec.VolumeName) == pvc.Spec.VolumeName
+// findVolume returns the volume to undelete, unless an earlier run has already bound it to pvc. pvc is the PVC named to, or nil.
+func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.ObjectKey, pvc *corev1.PersistentVolumeClaim,
+) (_ *corev1.PersistentVolume, alreadyRebound bool, _ error) {
+	resuming := pvc != nil && pvc.DeletionTimestamp == nil && pvc.Annotations[names.UndeletedFromAnnotation] == d.PVC.String() &&
+		d.allowsVolume(pvc.Spec.VolumeName)
 	var found []*corev1.PersistentVolume
-	received := false
 	if err := volumes.Each(ctx, c, func(pv *corev1.PersistentVolume) {
-		if resumed && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == pvc.UID {
-			received = true
+		if resuming && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == pvc.UID {
+			alreadyRebound = true
 		}
 		if d.matches(pv) {
 			found = append(found, pv)
 		}
 	}); err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	// The PVC's annotation proves nothing, since its namespace's users can write it.
-	held := slices.IndexFunc(found, func(pv *corev1.PersistentVolume) bool {
-		return resumed && pv.Name == pvc.Spec.VolumeName && pv.Annotations[names.UndeletingAnnotation] == to.String()
-	})
-	switch {
-	case held >= 0:
-		return found[held], nil
-	case received:
-		return nil, nil
-	case pvc != nil && len(found) > 0:
-		return nil, fmt.Errorf("there is a PVC %s again: delete it, or choose another name with --to", to)
+	// The users of the PVC's namespace can forge its annotation, so the volume's annotation must name the PVC too.
+	for _, pv := range found {
+		if resuming && pv.Name == pvc.Spec.VolumeName && pv.Annotations[names.UndeletingAnnotation] == to.String() {
+			return pv, false, nil
+		}
 	}
-	return d.only(found)
+	if alreadyRebound {
+		return nil, true, nil
+	}
+	if pvc != nil && len(found) > 0 {
+		return nil, false, fmt.Errorf("there is a PVC %s again: delete it, or choose another name with --to", to)
+	}
+	pv, err := d.exactlyOne(found)
+	return pv, false, err
 }
 
-func claimFor(pv *corev1.PersistentVolume, key client.ObjectKey) *corev1.PersistentVolumeClaim {
+func newPVCFor(pv *corev1.PersistentVolume, key client.ObjectKey) *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, Annotations: map[string]string{names.UndeletedFromAnnotation: volumes.Claim(pv)}},
 		Spec: corev1.PersistentVolumeClaimSpec{
@@ -178,8 +189,9 @@ func claimFor(pv *corev1.PersistentVolume, key client.ObjectKey) *corev1.Persist
 	}
 }
 
-// holdAndCreate changes nothing if the API server would refuse the PVC, as for a quota or a terminating namespace.
-func holdAndCreate(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentVolume, pvc *corev1.PersistentVolumeClaim) error {
+// stopExpiryAndCreatePVC annotates the volume as undeleting, and creates the PVC and, if needed, its namespace. A dry run comes
+// first, so that nothing changes if the API server would refuse the PVC, as for a quota or a terminating namespace.
+func stopExpiryAndCreatePVC(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentVolume, pvc *corev1.PersistentVolumeClaim) error {
 	create := []client.Object{pvc}
 	err := p.Client.Create(ctx, pvc.DeepCopy(), client.DryRunAll)
 	if apierrors.IsNotFound(err) {
@@ -190,7 +202,7 @@ func holdAndCreate(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentV
 		return fmt.Errorf("cannot create %s: %w", kit.Name(create[0]), err)
 	}
 	if to := client.ObjectKeyFromObject(pvc).String(); pv.Annotations[names.UndeletingAnnotation] != to {
-		err := change(ctx, p.Client, pv, func(pv *corev1.PersistentVolume) {
+		err := patchVolume(ctx, p.Client, pv, func(pv *corev1.PersistentVolume) {
 			metav1.SetMetaDataAnnotation(&pv.ObjectMeta, names.UndeletingAnnotation, to)
 		})
 		if err != nil {
@@ -206,44 +218,25 @@ func holdAndCreate(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentV
 	return nil
 }
 
-// Purge ends the retention of one deleted volume or, if d is nil, of all volumes, also those in use. It needs no operator.
+// Purge ends the retention of one deleted volume, so that the CSI driver removes its data. If d is nil, it does so for all deleted
+// volumes, and also removes the undelete protection from the PVCs in use. It needs no operator.
 func Purge(ctx context.Context, p *plugin.Plugin, d *Deletion, confirm string) (none plugin.Outcome, _ error) {
 	var list corev1.PersistentVolumeList
 	if err := p.Client.List(ctx, &list); err != nil {
 		return none, plugin.Explain(err, "listing PersistentVolumes")
 	}
-	var chosen []*corev1.PersistentVolume
-	var deleted, retained []string
-	for i := range list.Items {
-		pv := &list.Items[i]
-		if d != nil && !d.matches(pv) {
-			continue
-		}
-		if !volumes.Temporary(pv) {
-			retained = append(retained, pv.Name)
-			continue
-		}
-		chosen = append(chosen, pv)
-		deleted = append(deleted, volumes.Claim(pv))
+	chosen, err := chooseVolumesToPurge(list.Items, d)
+	if err != nil {
+		return none, err
 	}
-	if d != nil {
-		if len(chosen) == 0 && len(retained) > 0 {
-			return none, fmt.Errorf("PersistentVolume %s has no retention time: to remove its data, set its persistentVolumeReclaimPolicy to Delete", kit.Few(retained))
-		}
-		if _, err := d.only(chosen); err != nil {
-			return none, err
-		}
-	}
+	var deleted []string // the PVCs that lose their data
 	for _, pv := range chosen {
-		if other := volumes.SharedWith(pv, list.Items); other != "" {
-			return none, fmt.Errorf("PersistentVolume %s uses the data of %s: delete it, or keep the data with kubectl label pv %[2]s %[3]s-",
-				other, pv.Name, names.RetentionLabel)
-		}
+		deleted = append(deleted, volumes.Claim(pv))
 	}
 	var protected []*corev1.PersistentVolumeClaim
 	if d == nil {
-		var err error
-		if protected, err = findProtectedPVCs(ctx, p.Client); err != nil {
+		protected, err = findProtectedPVCs(ctx, p.Client)
+		if err != nil {
 			return none, err
 		}
 	}
@@ -258,7 +251,7 @@ func Purge(ctx context.Context, p *plugin.Plugin, d *Deletion, confirm string) (
 		}
 	}
 	for _, pv := range chosen {
-		err := change(ctx, p.Client, pv, volumes.EndRetention)
+		err := patchVolume(ctx, p.Client, pv, volumes.EndRetention)
 		if apierrors.IsConflict(err) {
 			err = errors.New("PersistentVolume " + pv.Name + " has changed meanwhile: run the command again")
 		}
@@ -275,7 +268,40 @@ func Purge(ctx context.Context, p *plugin.Plugin, d *Deletion, confirm string) (
 	return plugin.Done("The CSI driver removes %d deleted volume(s), and %d PVC(s) are no longer protected.", len(deleted), len(protected)), nil
 }
 
-// findProtectedPVCs returns the PVCs with the operator's finalizer. It fails if the operator would add that again.
+// chooseVolumesToPurge returns the temporarily retained volume that d selects or, if d is nil, all such volumes.
+// It fails if another PersistentVolume uses the data of one.
+func chooseVolumesToPurge(all []corev1.PersistentVolume, d *Deletion) (chosen []*corev1.PersistentVolume, _ error) {
+	var retainedForGood []string
+	for i := range all {
+		pv := &all[i]
+		if d != nil && !d.matches(pv) {
+			continue
+		}
+		if volumes.Temporary(pv) {
+			chosen = append(chosen, pv)
+		} else {
+			retainedForGood = append(retainedForGood, pv.Name)
+		}
+	}
+	if d != nil {
+		if len(chosen) == 0 && len(retainedForGood) > 0 {
+			return nil, fmt.Errorf("PersistentVolume %s has no retention time: to remove its data, set its persistentVolumeReclaimPolicy to Delete",
+				kit.Few(retainedForGood))
+		}
+		if _, err := d.exactlyOne(chosen); err != nil {
+			return nil, err
+		}
+	}
+	for _, pv := range chosen {
+		if other := volumes.SharedWith(pv, all); other != "" {
+			return nil, fmt.Errorf("PersistentVolume %s uses the data of %s: delete it, or keep the data with kubectl label pv %[2]s %[3]s-",
+				other, pv.Name, names.RetentionLabel)
+		}
+	}
+	return chosen, nil
+}
+
+// findProtectedPVCs returns the PVCs with the operator's finalizer. It fails if the operator would add the finalizer again.
 func findProtectedPVCs(ctx context.Context, c client.Reader) (protected []*corev1.PersistentVolumeClaim, _ error) {
 	var classes storagev1.StorageClassList
 	if err := c.List(ctx, &classes); err != nil {
@@ -303,7 +329,7 @@ func unprotect(ctx context.Context, c client.Client, pvs []corev1.PersistentVolu
 		if !metav1.HasLabel(pvs[i].ObjectMeta, names.RetentionLabel) {
 			continue
 		}
-		if err := change(ctx, c, &pvs[i], volumes.Disown); err != nil {
+		if err := patchVolume(ctx, c, &pvs[i], volumes.Disown); err != nil {
 			return err
 		}
 	}

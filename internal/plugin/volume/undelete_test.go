@@ -129,7 +129,7 @@ func (c *overtaken) Patch(ctx context.Context, obj client.Object, patch client.P
 
 func TestUndeleteLosesToAnExpiry(t *testing.T) {
 	p, store := newPlugin(t, kept("pv"))
-	p.Client = &overtaken{p.Client, func() { must(t, change(t.Context(), store.Client(), read(t, store, "pv"), volumes.EndRetention)) }}
+	p.Client = &overtaken{p.Client, func() { must(t, patchVolume(t.Context(), store.Client(), read(t, store, "pv"), volumes.EndRetention)) }}
 	if _, err := Undelete(t.Context(), p, data, ""); err == nil || !strings.Contains(err.Error(), "already being removed") || len(store.All()) != 1 {
 		t.Errorf("got %v and %d objects", err, len(store.All()))
 	}
@@ -138,7 +138,7 @@ func TestUndeleteLosesToAnExpiry(t *testing.T) {
 func TestRefusalsChangeNothing(t *testing.T) {
 	taken := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data", UID: "new"}}
 	protecting := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast", Annotations: map[string]string{names.KeepDeletedAnnotation: "1d"}}}
-	forged := claimFor(kept("pv"), data.PVC)
+	forged := newPVCFor(kept("pv"), data.PVC)
 	rebinding := kept("pv", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "" })
 	shared := func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeHandle = "csi-vol-" + uuid + "1" }
 	undelete := func(to string) func(*plugin.Plugin) (plugin.Outcome, error) {
