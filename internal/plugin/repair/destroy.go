@@ -25,14 +25,19 @@ import (
 
 const clusterKind = "CephCluster"
 
-// members lists the CephClusters of a namespace and the resources there that live in them.
-func members(ctx context.Context, p *plugin.Plugin, namespace string) ([]*unstructured.Unstructured, error) {
+// listClusterResources lists the CephClusters of a namespace, and the resources there that belong to them. Object users
+// and bucket topics may belong to the cluster of another namespace, and a CephCOSIDriver belongs to the operator.
+func listClusterResources(ctx context.Context, p *plugin.Plugin, namespace string) ([]*unstructured.Unstructured, error) {
 	all, err := p.Objects(ctx, namespace, p.CephKinds()...)
+	if err != nil {
+		return nil, err
+	}
 	return slices.DeleteFunc(all, func(o *unstructured.Unstructured) bool {
-		user, _, _ := unstructured.NestedString(o.Object, "spec", "clusterNamespace")
-		topic, _, _ := unstructured.NestedString(o.Object, "spec", "objectStoreNamespace")
-		return cmp.Or(user, topic, namespace) != namespace || o.GetKind() == "CephCOSIDriver"
-	}), err
+		ofUser, _, _ := unstructured.NestedString(o.Object, "spec", "clusterNamespace")
+		ofTopic, _, _ := unstructured.NestedString(o.Object, "spec", "objectStoreNamespace")
+		clusterNamespace := cmp.Or(ofUser, ofTopic, namespace)
+		return clusterNamespace != namespace || o.GetKind() == "CephCOSIDriver"
+	}), nil
 }
 
 func describe(o *unstructured.Unstructured) string { return o.GetKind() + " " + o.GetName() }
@@ -46,11 +51,19 @@ func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm str
 	}
 	// Without -n, Rook's plugin means rook-ceph, kubectl means the context's namespace, and a search may
 	// find another cluster on a second run. They must all agree.
-	if !w.Explicit && (c.Namespace != "rook-ceph" || (w.Namespace != c.Namespace && w.Namespace != metav1.NamespaceDefault)) {
+	contextAgrees := w.Namespace == c.Namespace || w.Namespace == metav1.NamespaceDefault
+	unambiguous := c.Namespace == "rook-ceph" && contextAgrees
+	if !w.Explicit && !unambiguous {
 		return none, errors.New("name the namespace of the cluster to destroy with -n")
 	}
-	all, err := members(ctx, p, c.Namespace)
-	if err = cmp.Or(err, recovery.NoRepair(c), mayDestroy(ctx, p, c, all)); err != nil {
+	all, err := listClusterResources(ctx, p, c.Namespace)
+	if err != nil {
+		return none, err
+	}
+	if err := recovery.NoRepair(c); err != nil {
+		return none, err
+	}
+	if err := checkDestroy(ctx, p, c, all); err != nil {
 		return none, err
 	}
 	what := fmt.Sprintf("CephCluster %s/%s and its %d resources will be deleted, its disks wiped and ALL ITS DATA LOST", c.Namespace, c.Name, len(all)-1)
@@ -63,7 +76,7 @@ func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm str
 	}); err != nil {
 		return none, err
 	}
-	// Once the cluster is being deleted, its resources are released without a teardown in Ceph.
+	// The CephCluster goes before its resources: the operator then releases those without a teardown in Ceph.
 	doomed := []client.Object{&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: c.Namespace, Name: "rook-ceph-tools"}}, c}
 	for _, o := range all {
 		doomed = append(doomed, o)
@@ -75,24 +88,33 @@ func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm str
 	}
 	done := plugin.Done("CephCluster %s/%s is destroyed and the cleanup of its hosts has finished.", c.Namespace, c.Name)
 	done.Notes = []string{"The operator, the CSI drivers, StorageClasses, the CRDs and the namespace remain; see the uninstall guide."}
-	return done, p.Await(ctx, func(ctx context.Context) (string, error) {
-		all, err := members(ctx, p, c.Namespace)
-		var left []string
+	return done, awaitDeletion(ctx, p, c.Namespace)
+}
+
+// awaitDeletion waits until the cluster and its resources are gone.
+func awaitDeletion(ctx context.Context, p *plugin.Plugin, namespace string) error {
+	return p.Await(ctx, func(ctx context.Context) (string, error) {
+		all, err := listClusterResources(ctx, p, namespace)
+		if err != nil {
+			return "", err
+		}
+		var remaining []string
 		for _, o := range all {
 			state := describe(o)
 			if b := meta.FindStatusCondition(kube.Conditions(o), names.ConditionDeletionIsBlocked); b != nil && b.Status == metav1.ConditionTrue {
 				state += " (" + b.Message + ")"
 			}
-			left = append(left, state)
+			remaining = append(remaining, state)
 		}
-		if len(left) == 0 {
-			return "", err
+		if len(remaining) == 0 {
+			return "", nil
 		}
-		return "the operator to delete: " + kit.Few(left), err
+		return "the operator to delete: " + kit.Few(remaining), nil
 	})
 }
 
-func mayDestroy(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, all []*unstructured.Unstructured) error {
+// checkDestroy fails if the namespace has a second CephCluster, the user lacks a permission, or volumes still use the cluster.
+func checkDestroy(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, all []*unstructured.Unstructured) error {
 	permissions := []string{"patch cephclusters.ceph.rook.io", "delete deployments.apps"}
 	for _, o := range all {
 		if o.GetKind() == clusterKind && o.GetName() != c.Name {
@@ -101,9 +123,14 @@ func mayDestroy(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, al
 		permissions = append(permissions, "delete "+plugin.Resource(o.GroupVersionKind()).String())
 	}
 	resolver, err := p.Consumers(ctx, c.Namespace)
-	err = cmp.Or(err, p.Require(ctx, c.Namespace, slices.Compact(permissions)...))
-	if err != nil || c.Spec.CleanupPolicy.AllowUninstallWithVolumes {
+	if err != nil {
 		return err
+	}
+	if err := p.Require(ctx, c.Namespace, slices.Compact(permissions)...); err != nil {
+		return err
+	}
+	if c.Spec.CleanupPolicy.AllowUninstallWithVolumes {
+		return nil
 	}
 	used, err := resolver.Find(ctx, consumers.Cluster())
 	if len(used) > 0 {

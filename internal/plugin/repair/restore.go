@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,27 +28,33 @@ import (
 )
 
 const (
+	// savedKey is the key of the restoration's JSON in its ConfigMap.
 	savedKey = "restoration"
-	// restoring is the value of names.DoNotReconcileLabel on the resource meanwhile.
+	// restoring is the value of names.DoNotReconcileLabel on the resource that is being restored.
 	restoring = "restoring"
 )
 
 // restoration recreates a resource, since Kubernetes cannot cancel a deletion.
 type restoration struct {
+	// Old is the resource that is being deleted.
 	Old *unstructured.Unstructured `json:"object"`
 	// Owned holds the flags controller and blockOwnerDeletion of its dependents, by kind and name.
 	Owned map[string][2]bool `json:"owned"`
 
-	p     *plugin.Plugin
+	p *plugin.Plugin
+	// saved is the ConfigMap that holds the restoration. It is nil until the restoration has begun.
 	saved *corev1.ConfigMap
 }
 
-// restorations returns the unfinished restorations of a kind, and one for each other object that is
+// findRestorations returns, by name, the unfinished restorations of a kind, and a new one for each other object that is
 // being deleted.
-func restorations(ctx context.Context, p *plugin.Plugin, namespace string, kind schema.GroupVersionKind) (map[string]*restoration, error) {
-	var saved corev1.ConfigMapList
+func findRestorations(ctx context.Context, p *plugin.Plugin, namespace string, kind schema.GroupVersionKind) (map[string]*restoration, error) {
 	objects, err := p.Objects(ctx, namespace, kind)
-	if err = cmp.Or(err, p.Client.List(ctx, &saved, client.InNamespace(namespace), client.MatchingLabels{names.RestoringLabel: kind.Kind})); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	var saved corev1.ConfigMapList
+	if err := p.Client.List(ctx, &saved, client.InNamespace(namespace), client.MatchingLabels{names.RestoringLabel: kind.Kind}); err != nil {
 		return nil, err
 	}
 	found := map[string]*restoration{}
@@ -60,7 +65,8 @@ func restorations(ctx context.Context, p *plugin.Plugin, namespace string, kind 
 	}
 	for _, cm := range saved.Items {
 		r := &restoration{p: p, saved: &cm}
-		if json.Unmarshal([]byte(cm.Data[savedKey]), r) != nil || r.Old == nil || r.Old.GroupVersionKind() != kind || r.Old.GetNamespace() != namespace {
+		decoded := json.Unmarshal([]byte(cm.Data[savedKey]), r) == nil && r.Old != nil
+		if !decoded || r.Old.GroupVersionKind() != kind || r.Old.GetNamespace() != namespace {
 			return nil, fmt.Errorf("the ConfigMap %s does not hold a %s of its namespace", cm.Name, kind.Kind)
 		}
 		if again := found[r.Old.GetName()]; again != nil && again.Old.GetUID() != r.Old.GetUID() {
@@ -82,17 +88,22 @@ func RestoreDeleted(ctx context.Context, p *plugin.Plugin, w plugin.Target, reso
 	if err != nil {
 		return none, err
 	}
-	found, err := restorations(ctx, p, namespace, kind)
-	candidates := sets.List(sets.KeySet(found))
-	r := found[cmp.Or(name, strings.Join(candidates, ","))]
-	switch {
-	case err != nil:
+	found, err := findRestorations(ctx, p, namespace, kind)
+	if err != nil {
 		return none, err
-	case name == "" && len(found) > 1:
+	}
+	candidates := sets.List(sets.KeySet(found))
+	if name == "" && len(candidates) > 1 {
 		return none, fmt.Errorf("several are being deleted; name one of %s", kit.Few(candidates))
-	case r == nil:
+	}
+	if name == "" && len(candidates) == 1 {
+		name = candidates[0]
+	}
+	r := found[name]
+	if r == nil {
 		return none, fmt.Errorf("no %s is being deleted in namespace %s", strings.TrimSpace(kind.Kind+" "+name), namespace)
-	case r.saved == nil:
+	}
+	if r.saved == nil {
 		if err := r.begin(ctx, confirm); err != nil {
 			return none, err
 		}
@@ -109,8 +120,8 @@ func RestoreDeleted(ctx context.Context, p *plugin.Plugin, w plugin.Target, reso
 	return done, p.Client.Delete(ctx, r.saved)
 }
 
-// candidates lists the kinds that the operator gives owners.
-func (r *restoration) candidates(ctx context.Context) ([]*unstructured.Unstructured, error) {
+// listPossibleDependents lists the namespace's objects of all kinds on which the operator sets owner references.
+func (r *restoration) listPossibleDependents(ctx context.Context) ([]*unstructured.Unstructured, error) {
 	kinds := slices.DeleteFunc(plugin.OwnKinds(r.p.Client.Scheme()), func(k schema.GroupVersionKind) bool { return k.Group == "objectbucket.io" })
 	for group, names := range map[string]string{
 		"": "ConfigMap Secret Service PersistentVolumeClaim", "apps": "Deployment DaemonSet", "batch": "Job CronJob",
@@ -123,16 +134,16 @@ func (r *restoration) candidates(ctx context.Context) ([]*unstructured.Unstructu
 	return r.p.Objects(ctx, r.Old.GetNamespace(), kinds...)
 }
 
-func (r *restoration) isOld(ref metav1.OwnerReference) bool { return ref.UID == r.Old.GetUID() }
+func (r *restoration) refersToOld(ref metav1.OwnerReference) bool { return ref.UID == r.Old.GetUID() }
 
 // alsoDeleted reports whether o is another Ceph resource that is being deleted.
 func (r *restoration) alsoDeleted(o *unstructured.Unstructured) bool {
 	return o.GetDeletionTimestamp() != nil && o.GetUID() != r.Old.GetUID() && o.GroupVersionKind().Group == r.Old.GroupVersionKind().Group
 }
 
-// check fails unless the resource can be restored, and records its dependents.
-func (r *restoration) check(ctx context.Context) error {
-	all, err := r.candidates(ctx)
+// checkAndRecordDependents fails unless the resource can be restored, and records its dependents.
+func (r *restoration) checkAndRecordDependents(ctx context.Context) error {
+	all, err := r.listPossibleDependents(ctx)
 	if err != nil {
 		return err
 	}
@@ -145,15 +156,10 @@ func (r *restoration) check(ctx context.Context) error {
 	resource := plugin.Resource(r.Old.GroupVersionKind()).String()
 	permissions := []string{"get,create,patch,delete " + resource, "update " + resource + "/status", "create,delete configmaps"}
 	for _, o := range all {
-		switch {
-		case r.Old.GetKind() != clusterKind || o.GetKind() == clusterKind:
-		case describe(o) == "ConfigMap "+identity.CleanupConfigMap:
-			return errors.New("the cluster's disks may already be wiped; to stop that, remove spec.cleanupPolicy.confirmation")
-		case r.alsoDeleted(o):
-			// It would be released during the moment without a cluster.
-			return fmt.Errorf("%s is also being deleted: restore it first", describe(o))
+		if err := r.checkClusterMember(o); err != nil {
+			return err
 		}
-		if i := slices.IndexFunc(o.GetOwnerReferences(), r.isOld); i >= 0 {
+		if i := slices.IndexFunc(o.GetOwnerReferences(), r.refersToOld); i >= 0 {
 			ref := o.GetOwnerReferences()[i]
 			r.Owned[describe(o)] = [2]bool{ptr.Deref(ref.Controller, false), ptr.Deref(ref.BlockOwnerDeletion, false)}
 		}
@@ -170,9 +176,24 @@ func (r *restoration) check(ctx context.Context) error {
 	return nil
 }
 
+// checkClusterMember fails if the resource to restore is a CephCluster, and an object of its namespace rules that out.
+func (r *restoration) checkClusterMember(o *unstructured.Unstructured) error {
+	if r.Old.GetKind() != clusterKind || o.GetKind() == clusterKind {
+		return nil
+	}
+	if describe(o) == "ConfigMap "+identity.CleanupConfigMap {
+		return errors.New("the cluster's disks may already be wiped; to stop that, remove spec.cleanupPolicy.confirmation")
+	}
+	if r.alsoDeleted(o) {
+		// The operator would release o during the moment in which no CephCluster exists.
+		return fmt.Errorf("%s is also being deleted: restore it first", describe(o))
+	}
+	return nil
+}
+
 // begin saves the resource once its restoration is checked and confirmed.
 func (r *restoration) begin(ctx context.Context, confirm string) error {
-	if err := r.check(ctx); err != nil {
+	if err := r.checkAndRecordDependents(ctx); err != nil {
 		return err
 	}
 	namespace := r.Old.GetNamespace()
@@ -181,7 +202,7 @@ func (r *restoration) begin(ctx context.Context, confirm string) error {
 		return err
 	}
 	if confirm == "" { // the deletion went on during the prompt
-		if err := r.check(ctx); err != nil {
+		if err := r.checkAndRecordDependents(ctx); err != nil {
 			return err
 		}
 	}
@@ -200,8 +221,8 @@ func (r *restoration) begin(ctx context.Context, confirm string) error {
 // holdValue is the value of names.DoNotReconcileLabel on the resources that wait for this restoration.
 func (r *restoration) holdValue() string { return restoring + "-" + string(r.Old.GetUID()) }
 
-// holdDeletions pauses the namespace's other deletions. The resource may be all that blocks that of its
-// cluster, filesystem or store, and it is about to be absent.
+// holdDeletions pauses the namespace's other deletions. The restored resource will be absent for a moment, and it may be
+// all that blocks the deletion of its cluster, filesystem or object store.
 func (r *restoration) holdDeletions(ctx context.Context) error {
 	return r.relabel(ctx, func(o *unstructured.Unstructured) bool { return r.alsoDeleted(o) && !kube.Skipped(o) },
 		func(l labels.Set) { l[names.DoNotReconcileLabel] = r.holdValue() })
@@ -217,7 +238,10 @@ func (r *restoration) resumeDeletions(ctx context.Context) error {
 // relabel changes the labels of the matching Ceph resources.
 func (r *restoration) relabel(ctx context.Context, match func(*unstructured.Unstructured) bool, change func(labels.Set)) error {
 	all, err := r.p.Objects(ctx, r.Old.GetNamespace(), r.p.CephKinds()...)
-	return cmp.Or(err, cli.Each(all, func(o *unstructured.Unstructured) error {
+	if err != nil {
+		return err
+	}
+	return cli.Each(all, func(o *unstructured.Unstructured) error {
 		if !match(o) {
 			return nil
 		}
@@ -227,7 +251,7 @@ func (r *restoration) relabel(ctx context.Context, match func(*unstructured.Unst
 			o.SetLabels(l)
 			return nil
 		}))
-	}))
+	})
 }
 
 func pause(o *unstructured.Unstructured) error {
@@ -235,8 +259,8 @@ func pause(o *unstructured.Unstructured) error {
 	return nil
 }
 
-// successor returns the resource to create. It stays paused until it has the status, which records what
-// it holds in Ceph.
+// successor returns the resource to create. It is paused until createNew has copied the status, which records what
+// the resource owns in Ceph.
 func (r *restoration) successor() *unstructured.Unstructured {
 	o := r.Old.DeepCopy()
 	for _, field := range []string{
@@ -264,49 +288,69 @@ func (r *restoration) successor() *unstructured.Unstructured {
 	return o
 }
 
-// removeOld lets the old resource go. The finalizer "orphan" has the garbage collector detach its
-// dependents first, whatever their kind.
+// removeOld completes the deletion of the old resource, but keeps its dependents: the finalizer "orphan" has the
+// garbage collector detach them first, whatever their kind.
 func (r *restoration) removeOld(ctx context.Context) error {
 	return r.p.Await(ctx, func(ctx context.Context) (string, error) {
 		o := r.Old.DeepCopy()
-		if err := r.p.Client.Get(ctx, client.ObjectKeyFromObject(o), o); err != nil || o.GetUID() != r.Old.GetUID() {
+		if err := r.p.Client.Get(ctx, client.ObjectKeyFromObject(o), o); err != nil {
 			return "", client.IgnoreNotFound(err)
+		}
+		if o.GetUID() != r.Old.GetUID() {
+			return "", nil // the successor already exists
 		}
 		const what = "Kubernetes to detach the dependents"
 		if o.GetLabels()[names.DoNotReconcileLabel] != restoring {
 			return what, cli.Edit(ctx, r.p.Client, o, pause)
 		}
 		err := r.p.Client.Delete(ctx, o, client.PropagationPolicy(metav1.DeletePropagationOrphan), client.Preconditions{UID: new(o.GetUID())})
-		if err == nil {
-			err = cli.Edit(ctx, r.p.Client, o, func(o *unstructured.Unstructured) error {
-				all, err := r.candidates(ctx)
-				attached := slices.ContainsFunc(all, func(d *unstructured.Unstructured) bool { return slices.ContainsFunc(d.GetOwnerReferences(), r.isOld) })
-				if !attached && o.GetUID() == r.Old.GetUID() {
-					o.SetFinalizers(slices.DeleteFunc(o.GetFinalizers(), func(f string) bool { return f != metav1.FinalizerOrphanDependents }))
-				}
-				return err
-			})
+		if err != nil {
+			return what, client.IgnoreNotFound(err)
 		}
-		return what, client.IgnoreNotFound(err)
+		return what, client.IgnoreNotFound(r.removeFinalizersIfDetached(ctx, o))
 	})
 }
 
+// removeFinalizersIfDetached removes all finalizers but "orphan" from the old resource, once no dependent refers to it.
+func (r *restoration) removeFinalizersIfDetached(ctx context.Context, old *unstructured.Unstructured) error {
+	return cli.Edit(ctx, r.p.Client, old, func(o *unstructured.Unstructured) error {
+		all, err := r.listPossibleDependents(ctx)
+		if err != nil {
+			return err
+		}
+		attached := slices.ContainsFunc(all, func(d *unstructured.Unstructured) bool {
+			return slices.ContainsFunc(d.GetOwnerReferences(), r.refersToOld)
+		})
+		if !attached && o.GetUID() == r.Old.GetUID() {
+			o.SetFinalizers(slices.DeleteFunc(o.GetFinalizers(), func(f string) bool { return f != metav1.FinalizerOrphanDependents }))
+		}
+		return nil
+	})
+}
+
+// createNew creates the successor, gives it the old status and dependents, and then unpauses it.
 func (r *restoration) createNew(ctx context.Context) error {
 	c := r.p.Client
 	o := r.successor()
 	status := o.Object["status"]
-	if err := cmp.Or(client.IgnoreAlreadyExists(c.Create(ctx, r.successor())), c.Get(ctx, client.ObjectKeyFromObject(o), o)); err != nil {
+	if err := c.Create(ctx, r.successor()); client.IgnoreAlreadyExists(err) != nil {
 		return err
 	}
-	// Without the label, this step has already run or a GitOps tool was faster.
+	if err := c.Get(ctx, client.ObjectKeyFromObject(o), o); err != nil {
+		return err
+	}
 	o.Object["status"] = status
+	// Without the label, this step has already run or a GitOps tool has created the resource first.
 	if status != nil && o.GetLabels()[names.DoNotReconcileLabel] == restoring {
 		if err := c.Status().Update(ctx, o); err != nil {
 			return err
 		}
 	}
-	all, err := r.candidates(ctx)
-	if err = cmp.Or(err, cli.Each(all, func(dependent *unstructured.Unstructured) error { return r.reown(ctx, dependent, o) })); err != nil {
+	all, err := r.listPossibleDependents(ctx)
+	if err != nil {
+		return err
+	}
+	if err := cli.Each(all, func(dependent *unstructured.Unstructured) error { return r.reattach(ctx, dependent, o) }); err != nil {
 		return err
 	}
 	return cli.Edit(ctx, c, o, func(o *unstructured.Unstructured) error {
@@ -315,7 +359,8 @@ func (r *restoration) createNew(ctx context.Context) error {
 	})
 }
 
-func (r *restoration) reown(ctx context.Context, dependent, owner *unstructured.Unstructured) error {
+// reattach makes owner the owner of an object that the old resource owned. It leaves any other object alone.
+func (r *restoration) reattach(ctx context.Context, dependent, owner *unstructured.Unstructured) error {
 	flags, owned := r.Owned[describe(dependent)]
 	if !owned {
 		return nil
@@ -325,7 +370,7 @@ func (r *restoration) reown(ctx context.Context, dependent, owner *unstructured.
 		Controller: &flags[0], BlockOwnerDeletion: &flags[1],
 	}
 	return client.IgnoreNotFound(cli.Edit(ctx, r.p.Client, dependent, func(d *unstructured.Unstructured) error {
-		others := slices.DeleteFunc(d.GetOwnerReferences(), func(o metav1.OwnerReference) bool { return r.isOld(o) || o.UID == ref.UID })
+		others := slices.DeleteFunc(d.GetOwnerReferences(), func(o metav1.OwnerReference) bool { return r.refersToOld(o) || o.UID == ref.UID })
 		d.SetOwnerReferences(append(others, ref))
 		// A record, such as a zone's, is valid only for the owner whose UID it holds.
 		if text, _, _ := unstructured.NestedString(d.Object, "data", record.DataKey); text != "" && d.GetKind() == "ConfigMap" {
