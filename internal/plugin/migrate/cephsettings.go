@@ -28,11 +28,11 @@ func (in *Installation) checkCephSettings(obj client.Object, f *findings) {
 	}
 	for _, p := range poolsOf(obj) {
 		if p.spec.IsErasureCoded() && ptr.Deref(p.spec.EnableCrushUpdates, false) {
-			f.add(obj, false, "%s.enableCrushUpdates: unlike in Rook, a later edit of this erasure coded pool's placement moves its data", p.field)
+			f.warn(obj, "%s.enableCrushUpdates: unlike in Rook, a later edit of this erasure coded pool's placement moves its data", p.field)
 		}
 		for _, key := range []string{"bulk", "min_size", "pg_autoscale_mode", "pg_num_max", "pg_num_min", "target_size_bytes", "target_size_ratio"} {
 			if p.spec.Parameters[key] != "" {
-				f.add(obj, false, "%s.parameters.%s: unlike in Rook, removing it later restores Ceph's default", p.field, key)
+				f.warn(obj, "%s.parameters.%s: unlike in Rook, removing it later restores Ceph's default", p.field, key)
 			}
 		}
 	}
@@ -40,21 +40,21 @@ func (in *Installation) checkCephSettings(obj client.Object, f *findings) {
 
 func checkRatios(cl *cephv1.CephCluster, f *findings) {
 	if s := &cl.Spec.Storage; s.FullRatio != nil || s.BackfillFullRatio != nil {
-		f.add(cl, false, "spec.storage.fullRatio, backfillFullRatio: unlike in Rook, removing one later restores Ceph's default, which may be below the usage")
+		f.warn(cl, "spec.storage.fullRatio, backfillFullRatio: unlike in Rook, removing one later restores Ceph's default, which may be below the usage")
 	}
 }
 
 func (in *Installation) checkOverrides(cl *cephv1.CephCluster, f *findings) {
-	common := named[*corev1.ConfigMap](in, cl.Namespace, podspec.ConfigOverride)
+	common := objectNamed[*corev1.ConfigMap](in, cl.Namespace, podspec.ConfigOverride)
 	if w := pods.CheckOverride(common); w != nil {
-		f.add(common, false, "%s; correct it", w.Message)
+		f.warn(common, "%s; correct it", w.Message)
 	}
 	if common == nil || strings.TrimSpace(common.Data[pods.OverrideKey]) == "" {
 		return
 	}
-	for _, cm := range all[*corev1.ConfigMap](in, cl.Namespace) {
+	for _, cm := range objectsOf[*corev1.ConfigMap](in, cl.Namespace) {
 		if _, ofNode := cm.Labels[names.NodeConfigLabel]; ofNode {
-			f.add(cm, false, "after their next update, this node's OSDs also read %s, which wins; move the options that differ from there to spec.cephConfig",
+			f.warn(cm, "after their next update, this node's OSDs also read %s, which wins; move the options that differ from there to spec.cephConfig",
 				common.Name)
 		}
 	}
@@ -64,11 +64,11 @@ func (in *Installation) checkMDSCache(fs *cephv1.CephFilesystem, f *findings) {
 	if fs.Spec.MetadataServer.CacheMemoryLimit() == 0 {
 		return
 	}
-	for _, cl := range all[*cephv1.CephCluster](in, fs.Namespace) {
+	for _, cl := range objectsOf[*cephv1.CephCluster](in, fs.Namespace) {
 		for _, who := range []string{"global", "mds"} {
 			for name := range cl.Spec.CephConfig[who] {
 				if options.Normalize(name) == "mds_cache_memory_limit" {
-					f.add(fs, false, "unlike in Rook, spec.cephConfig[%s][%s] of the CephCluster wins over the cache size for spec.metadataServer.resources; "+
+					f.warn(fs, "unlike in Rook, spec.cephConfig[%s][%s] of the CephCluster wins over the cache size for spec.metadataServer.resources; "+
 						"make sure that it fits the pods' memory", who, name)
 				}
 			}

@@ -60,6 +60,16 @@ type Finding struct {
 
 type findings []Finding
 
+// block adds a finding that prevents the migration.
+func (f *findings) block(obj client.Object, format string, args ...any) {
+	f.add(obj, true, format, args...)
+}
+
+// warn adds a finding that does not prevent the migration.
+func (f *findings) warn(obj client.Object, format string, args ...any) {
+	f.add(obj, false, format, args...)
+}
+
 func (f *findings) add(obj client.Object, blocking bool, format string, args ...any) {
 	*f = append(*f, Finding{Object: kit.Name(obj), Blocking: blocking, Message: fmt.Sprintf(format, args...)})
 }
@@ -72,8 +82,8 @@ func (in *Installation) Check() Report {
 	}
 	in.checkRelease(&r)
 	in.checkKubernetes(&r.Unsupported)
-	in.checkClaims(&r.Unsupported)
-	for _, cl := range all[*cephv1.CephCluster](in, "") {
+	in.checkBucketClaims(&r.Unsupported)
+	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
 		in.checkSupport(cl, &r.Unsupported)
 		in.checkIdentity(cl, &r.Unfinished)
 		in.checkWorkloads(cl, &r.Unfinished)
@@ -82,33 +92,25 @@ func (in *Installation) Check() Report {
 	}
 	in.checkAdoptable(&r.Unsupported)
 	in.checkRefusals(&r.Unsupported)
-	for _, d := range all[*csiv1.Driver](in, "") {
+	for _, d := range objectsOf[*csiv1.Driver](in, "") {
 		in.checkDriver(d, &r)
 	}
-	for _, driver := range all[*cephv1.CephCOSIDriver](in, in.namespace) {
-		if d := named[*appsv1.Deployment](in, in.namespace, driver.Name); d != nil {
+	for _, driver := range objectsOf[*cephv1.CephCOSIDriver](in, in.namespace) {
+		if d := objectNamed[*appsv1.Deployment](in, in.namespace, driver.Name); d != nil {
 			want := corev1.Container{Name: "ceph-cosi-driver", Image: cmp.Or(driver.Spec.Image, release.COSIDriverImage), Resources: driver.Spec.Resources}
-			in.restart(&r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
+			in.addRestart(&r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
 		}
 	}
 	for _, obj := range in.resources {
 		checkDifferences(obj, &r.Unsupported)
 		in.checkCephSettings(obj, &r.Unsupported)
 		for _, field := range unhandled.OfChild(obj) {
-			r.Unsupported.add(obj, false, "%s", field)
+			r.Unsupported.warn(obj, "%s", field)
 		}
-		if !obj.GetDeletionTimestamp().IsZero() {
-			r.Unfinished.add(obj, true, "it is being deleted, and Castellan would go on with that; finish the deletion or restore it")
-		} else if kube.Skipped(obj) {
-			r.Unfinished.add(obj, false, "it is not adopted while it has the label %s", names.DoNotReconcileLabel)
-		} else if kit.Unreconciled(obj) {
-			r.Unfinished.add(obj, true, "Rook has not finished applying generation %d of its spec; wait for that, or fix the spec", obj.GetGeneration())
-		} else {
-			checkPhase(obj, &r.Unfinished)
-		}
+		checkReconciled(obj, &r.Unfinished)
 	}
-	if ds := named[*appsv1.DaemonSet](in, in.namespace, "rook-discover"); ds != nil {
-		in.restart(&r, ds, ds.Spec.Selector, "it runs Rook's own program, and serves no I/O")
+	if ds := objectNamed[*appsv1.DaemonSet](in, in.namespace, "rook-discover"); ds != nil {
+		in.addRestart(&r, ds, ds.Spec.Selector, "it runs Rook's own program, and serves no I/O")
 	}
 	r.Unread = findings{{Object: "Ceph and the disks", Message: "the check relies on the status that Rook wrote"}}
 	in.checkCharts(&r)
@@ -121,6 +123,20 @@ func (in *Installation) Check() Report {
 	return r
 }
 
+// checkReconciled reports a resource on which Rook's work is not finished.
+func checkReconciled(obj client.Object, f *findings) {
+	switch {
+	case !obj.GetDeletionTimestamp().IsZero():
+		f.block(obj, "it is being deleted, and Castellan would go on with that; finish the deletion or restore it")
+	case kube.Skipped(obj):
+		f.warn(obj, "it is not adopted while it has the label %s", names.DoNotReconcileLabel)
+	case kit.Unreconciled(obj):
+		f.block(obj, "Rook has not finished applying generation %d of its spec; wait for that, or fix the spec", obj.GetGeneration())
+	default:
+		checkPhase(obj, f)
+	}
+}
+
 // checkPhase reports a resource that Rook has not made Ready. Its generation says nothing about that,
 // because Rook records one only after the first success, and for some kinds never.
 func checkPhase(obj client.Object, f *findings) {
@@ -129,61 +145,63 @@ func checkPhase(obj client.Object, f *findings) {
 		return // checkStatus covers the first, and the others have no phase
 	}
 	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(obj) // an unreadable status has no phase
-	switch phase, _, _ := unstructured.NestedString(fields, "status", "phase"); phase {
+	phase, _, _ := unstructured.NestedString(fields, "status", "phase")
+	switch phase {
 	case "Ready":
+		return
 	case "Progressing", "Reconciling":
-		f.add(obj, true, "its phase is %s; wait until Rook has made it Ready, or fix what its events report", phase)
+		f.block(obj, "its phase is %s; wait until Rook has made it Ready, or fix what its events report", phase)
 	case "":
-		f.add(obj, false, "Rook has not reconciled it; Castellan will apply its spec")
+		f.warn(obj, "Rook has not reconciled it; Castellan will apply its spec")
 	default:
-		f.add(obj, false, "its phase is %s; see its events, because Castellan will try its spec again", phase)
+		f.warn(obj, "its phase is %s; see its events, because Castellan will try its spec again", phase)
 	}
 }
 
 func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 	if cl.Spec.External.Enable {
 		for _, path := range unhandled.External(&cl.Spec) {
-			f.add(cl, false, "%s: it has no effect on this external cluster", path)
+			f.warn(cl, "%s: it has no effect on this external cluster", path)
 		}
 		return
 	}
 	for _, field := range unhandled.Fields(&cl.Spec) {
 		if !field.Bootstrapping { // otherwise it is a refusal
-			f.add(cl, false, "%s", field)
+			f.warn(cl, "%s", field)
 		}
 	}
 	checkNetwork(cl, f)
 	if cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
-		f.add(cl, false, "spec.removeOSDsIfOutAndSafeToRemove: it is ignored until you set it again, "+
+		f.warn(cl, "spec.removeOSDsIfOutAndSafeToRemove: it is ignored until you set it again, "+
 			"because Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")
 	}
 	in.checkStorage(cl, f)
 	if cl.Spec.Storage.Migration.Confirmation != "" {
-		f.add(cl, true, "spec.storage.migration.confirmation: Castellan does not continue a migration of Rook; remove it first")
+		f.block(cl, "spec.storage.migration.confirmation: Castellan does not continue a migration of Rook; remove it first")
 	}
 	if v, err := release.ParseLabel(ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version); err == nil {
 		if verdict := release.Supported(v, cl.Spec.CephVersion.AllowUnsupported); !verdict.OK() {
-			f.add(cl, true, "spec.cephVersion.image: %s", cmp.Or(former.CephRefusal(cl.Status.CephVersion.Version), verdict.Refusal))
+			f.block(cl, "spec.cephVersion.image: %s", cmp.Or(former.CephRefusal(cl.Status.CephVersion.Version), verdict.Refusal))
 		} else if old := release.Outdated(v); old != "" {
-			f.add(cl, false, "spec.cephVersion.image: %s after the migration", old)
+			f.warn(cl, "spec.cephVersion.image: %s after the migration", old)
 		}
 	}
 	for _, defect := range pods.KnownDefects(cl) {
-		f.add(cl, false, "spec.cephVersion.image: %s", defect)
+		f.warn(cl, "spec.cephVersion.image: %s", defect)
 	}
-	if cm := named[*corev1.ConfigMap](in, cl.Namespace, "rook-ceph-osd-env-override"); cm != nil && len(cm.Data) > 0 {
-		f.add(cm, false, "OSDs lose these environment variables at their next update")
+	if cm := objectNamed[*corev1.ConfigMap](in, cl.Namespace, "rook-ceph-osd-env-override"); cm != nil && len(cm.Data) > 0 {
+		f.warn(cm, "OSDs lose these environment variables at their next update")
 	}
 }
 
 func checkNetwork(cl *cephv1.CephCluster, f *findings) {
 	n := &cl.Spec.Network
 	if n.IsMultus() && n.Selectors[cephv1.CephNetworkPublic] != "" {
-		f.add(cl, false, "spec.network.selectors.public: Castellan's operator connects to the OSDs itself; "+
+		f.warn(cl, "spec.network.selectors.public: Castellan's operator connects to the OSDs itself; "+
 			"if pods cannot reach this network through their node, set the chart value useOperatorHostNetwork")
 	}
 	if n.DualStack && !cl.Spec.External.Enable {
-		f.add(cl, false, "%s", network.DualStackWarning)
+		f.warn(cl, "%s", network.DualStackWarning)
 	}
 }
 
@@ -191,7 +209,7 @@ func checkNetwork(cl *cephv1.CephCluster, f *findings) {
 func checkDifferences(obj client.Object, f *findings) {
 	if o, ok := obj.(*cephv1.CephBucketNotification); ok {
 		if filter := o.Spec.Filter; filter != nil && len(filter.MetadataFilters)+len(filter.TagFilters) > 0 {
-			f.add(o, false, "spec.filter: Rook ignores metadata and tag filters; Castellan applies them, so fewer events arrive")
+			f.warn(o, "spec.filter: Rook ignores metadata and tag filters; Castellan applies them, so fewer events arrive")
 		}
 	}
 }
@@ -201,80 +219,87 @@ func (in *Installation) checkIdentity(cl *cephv1.CephCluster, f *findings) {
 		in.checkImport(cl, f)
 		return
 	}
-	if s := named[*corev1.Secret](in, cl.Namespace, identity.Secret); s == nil {
-		f.add(cl, true, "Secret %s is missing; restore it", identity.Secret)
+	if s := objectNamed[*corev1.Secret](in, cl.Namespace, identity.Secret); s == nil {
+		f.block(cl, "Secret %s is missing; restore it", identity.Secret)
 	} else if _, err := identity.Parse(s.Data); err != nil {
-		f.add(s, true, "%v", err)
+		f.block(s, "%v", err)
 	}
-	if s := named[*corev1.Secret](in, cl.Namespace, rotatorSecret); s != nil {
-		f.add(s, true, "the admin key is being rotated; let Rook run until it deletes this Secret")
+	if s := objectNamed[*corev1.Secret](in, cl.Namespace, rotatorSecret); s != nil {
+		f.block(s, "the admin key is being rotated; let Rook run until it deletes this Secret")
 	}
-	data := in.data(cl.Namespace, endpoints.ConfigMap)
+	data := in.configMapData(cl.Namespace, endpoints.ConfigMap)
 	if mons, err := endpoints.Parse(data); err != nil {
-		f.add(cl, true, "ConfigMap %s: %v", endpoints.ConfigMap, err)
+		f.block(cl, "ConfigMap %s: %v", endpoints.ConfigMap, err)
 	} else if have, want := len(mons.Mons)-len(mons.External), cl.Spec.Mon.EffectiveCount(); have != want {
-		f.add(cl, true, "ConfigMap %s lists %d mons, and the spec asks for %d; let Rook finish", endpoints.ConfigMap, have, want)
+		f.block(cl, "ConfigMap %s lists %d mons, and the spec asks for %d; let Rook finish", endpoints.ConfigMap, have, want)
 	} else if out := data["outOfQuorum"]; out != "" {
-		f.add(cl, true, "mon %s is out of quorum; repair it or let Rook replace it", out)
+		f.block(cl, "mon %s is out of quorum; repair it or let Rook replace it", out)
 	}
 }
 
 func (in *Installation) checkImport(cl *cephv1.CephCluster, f *findings) {
 	if cl.Status.Phase != cephv1.ConditionConnected {
-		f.add(cl, true, "spec.external.enable is set and its phase is %q (%s); wait until it is Connected", cl.Status.Phase, cl.Status.Message)
+		f.block(cl, "spec.external.enable is set and its phase is %q (%s); wait until it is Connected", cl.Status.Phase, cl.Status.Message)
 	}
-	if _, err := endpoints.ParseImported(in.data(cl.Namespace, endpoints.ConfigMap)["data"]); err != nil {
-		f.add(cl, true, "ConfigMap %s: %v", endpoints.ConfigMap, err)
+	if _, err := endpoints.ParseImported(in.configMapData(cl.Namespace, endpoints.ConfigMap)["data"]); err != nil {
+		f.block(cl, "ConfigMap %s: %v", endpoints.ConfigMap, err)
 	}
 	secret := func(name string) map[string][]byte {
-		return ptr.Deref(named[*corev1.Secret](in, cl.Namespace, name), corev1.Secret{}).Data
+		return ptr.Deref(objectNamed[*corev1.Secret](in, cl.Namespace, name), corev1.Secret{}).Data
 	}
 	id, err := identity.ParseImported(secret(identity.Secret), secret(identity.OperatorCredentials))
 	if err != nil {
-		f.add(cl, true, "%v", err)
+		f.block(cl, "%v", err)
 	}
-	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
-		switch app := d.Labels["app"]; {
+	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
+		app := d.Labels["app"]
+		switch {
 		case app == names.CrashCollector.App() || app == names.Exporter.App():
-			f.add(d, false, "Castellan runs none for an external cluster; delete it after the migration")
+			f.warn(d, "Castellan runs none for an external cluster; delete it after the migration")
 		case err == nil && d.Labels["ceph_daemon_type"] != "" && id.User != identity.AdminUser:
-			f.add(d, true, "Castellan manages daemons of an external cluster only as %s, and Secret %s has %s", identity.AdminUser, identity.Secret, id.User)
+			f.block(d, "Castellan manages daemons of an external cluster only as %s, and Secret %s has %s", identity.AdminUser, identity.Secret, id.User)
 		}
 	}
 }
 
 func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
 	// Rook keeps the ID of the last migrated OSD after it is back.
-	id := in.data(cl.Namespace, "osd-migration-config")["osdID"]
-	if d := named[*appsv1.Deployment](in, cl.Namespace, osdspec.App+"-"+id); id != "" && (d == nil || d.Status.ReadyReplicas == 0) {
-		f.add(cl, true, "osd.%s is being migrated (ConfigMap osd-migration-config); let Rook finish", id)
+	id := in.configMapData(cl.Namespace, "osd-migration-config")["osdID"]
+	if d := objectNamed[*appsv1.Deployment](in, cl.Namespace, osdspec.App+"-"+id); id != "" && (d == nil || d.Status.ReadyReplicas == 0) {
+		f.block(cl, "osd.%s is being migrated (ConfigMap osd-migration-config); let Rook finish", id)
 	}
-	if drain := in.data(cl.Namespace, "rook-ceph-pdbstatemap"); drain["draining-failure-domain"] != "" || drain["set-no-out"] == "true" {
-		f.add(cl, true, "failure domain %q is being drained (ConfigMap rook-ceph-pdbstatemap); uncordon its nodes and let Rook clear noout",
+	if drain := in.configMapData(cl.Namespace, "rook-ceph-pdbstatemap"); drain["draining-failure-domain"] != "" || drain["set-no-out"] == "true" {
+		f.block(cl, "failure domain %q is being drained (ConfigMap rook-ceph-pdbstatemap); uncordon its nodes and let Rook clear noout",
 			drain["draining-failure-domain"])
 	}
-	for _, j := range all[*batchv1.Job](in, cl.Namespace) {
+	for _, j := range objectsOf[*batchv1.Job](in, cl.Namespace) {
 		if _, _, ended := kube.JobEnd(j); !ended && j.Labels["app"] == osdspec.PrepareApp {
-			f.add(j, true, "it may be creating an OSD; wait until it ends")
+			f.block(j, "it may be creating an OSD; wait until it ends")
 		}
 	}
-	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
-		switch {
-		case !strings.HasPrefix(d.Name, "rook-ceph-"):
-		case slices.ContainsFunc(slices.Collect(maps.Keys(d.Annotations)), isReplaceAnnotation):
-			f.add(d, true, "its disk is being replaced (annotations %s*); finish or cancel the replacement", names.ReplaceAnnotation)
-		case strings.HasSuffix(d.Name, "-maintenance"):
-			f.add(d, true, "the daemon is in maintenance; end it with `kubectl rook-ceph maintenance stop`")
-		case strings.HasSuffix(d.Name, "-canary"):
-			f.add(d, true, "a mon is being placed; let Rook finish")
-		case kube.Skipped(d):
-			f.add(d, true, "it has the label %s; finish the manual work and remove the label", names.DoNotReconcileLabel)
-		case ptr.Deref(d.Spec.Replicas, 1) > 0 || d.Labels[names.ClusterLabel] == "":
-		case d.Labels["app"] == osdspec.App:
-			f.add(d, false, "it is scaled to 0, and stays so")
-		default:
-			f.add(d, true, "it is scaled to 0, as during an MDS upgrade or a mon failover; let Rook finish, or scale it up")
+	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
+		if strings.HasPrefix(d.Name, "rook-ceph-") {
+			checkDeployment(d, f)
 		}
+	}
+}
+
+// checkDeployment reports a daemon that is in the middle of an operation.
+func checkDeployment(d *appsv1.Deployment, f *findings) {
+	scaledToZero := ptr.Deref(d.Spec.Replicas, 1) <= 0 && d.Labels[names.ClusterLabel] != ""
+	switch {
+	case slices.ContainsFunc(slices.Collect(maps.Keys(d.Annotations)), isReplaceAnnotation):
+		f.block(d, "its disk is being replaced (annotations %s*); finish or cancel the replacement", names.ReplaceAnnotation)
+	case strings.HasSuffix(d.Name, "-maintenance"):
+		f.block(d, "the daemon is in maintenance; end it with `kubectl rook-ceph maintenance stop`")
+	case strings.HasSuffix(d.Name, "-canary"):
+		f.block(d, "a mon is being placed; let Rook finish")
+	case kube.Skipped(d):
+		f.block(d, "it has the label %s; finish the manual work and remove the label", names.DoNotReconcileLabel)
+	case scaledToZero && d.Labels["app"] == osdspec.App:
+		f.warn(d, "it is scaled to 0, and stays so")
+	case scaledToZero:
+		f.block(d, "it is scaled to 0, as during an MDS upgrade or a mon failover; let Rook finish, or scale it up")
 	}
 }
 
@@ -286,29 +311,29 @@ func checkStatus(cl *cephv1.CephCluster, f *findings) {
 	}
 	status := &cl.Status
 	if status.Phase != cephv1.ConditionReady {
-		f.add(cl, true, "its phase is %q (%s); wait until it is Ready", status.Phase, status.Message)
+		f.block(cl, "its phase is %q (%s); wait until it is Ready", status.Phase, status.Message)
 	}
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
-		f.add(cl, true, "spec.cleanupPolicy.confirmation is set; remove it")
+		f.block(cl, "spec.cleanupPolicy.confirmation is set; remove it")
 	}
 	ceph := ptr.Deref(status.CephStatus, cephv1.CephStatus{})
 	if ceph.Health != "HEALTH_OK" && ceph.Health != "" {
 		f.add(cl, ceph.Health == "HEALTH_ERR", "Ceph reports %s (%s); see `ceph health detail`", ceph.Health, kit.Few(slices.Sorted(maps.Keys(ceph.Details))))
 	}
 	if v := ceph.Versions; v != nil && len(v.Overall) > 1 {
-		f.add(cl, true, "its daemons run %d Ceph versions; let Rook finish the upgrade", len(v.Overall))
+		f.block(cl, "its daemons run %d Ceph versions; let Rook finish the upgrade", len(v.Overall))
 	}
 	if s := status.CephStorage; s != nil && s.OSD.MigrationStatus.Pending > 0 {
-		f.add(cl, true, "%d OSDs are still to be migrated; let Rook finish", s.OSD.MigrationStatus.Pending)
+		f.block(cl, "%d OSDs are still to be migrated; let Rook finish", s.OSD.MigrationStatus.Pending)
 	}
 	want := cl.Spec.Security.CephX.CSI.KeyType
-	x := status.Cephx
-	if want == cephv1.CephxKeyTypeAES256K && (x == nil || x.CSI == nil || x.CSI.KeyType != want) {
-		f.add(cl, true, "spec.security.cephx.csi.keyType: Rook has not applied aes256k; "+
+	applied := status.Cephx != nil && status.Cephx.CSI != nil && status.Cephx.CSI.KeyType == want
+	if want == cephv1.CephxKeyTypeAES256K && !applied {
+		f.block(cl, "spec.security.cephx.csi.keyType: Rook has not applied aes256k; "+
 			"Castellan would, and new mounts fail before Linux 7.0. Remove it, or let Rook rotate the keys")
 	}
 	if behind := keysBehind(cl); len(behind) > 0 {
-		f.add(cl, true, "status.cephx is behind the key generation of the spec for %s; let Rook finish the rotation", strings.Join(behind, ", "))
+		f.block(cl, "status.cephx is behind the key generation of the spec for %s; let Rook finish the rotation", strings.Join(behind, ", "))
 	}
 }
 

@@ -84,7 +84,7 @@ func (in *Installation) inOperatorRelease(obj client.Object) bool {
 	return a[releaseAnnotation] != "" && a[releaseAnnotation] == b[releaseAnnotation] && a[namespace] == b[namespace]
 }
 
-func (in *Installation) usesCOSI() bool { return len(all[*cephv1.CephCOSIDriver](in, "")) > 0 }
+func (in *Installation) usesCOSI() bool { return len(objectsOf[*cephv1.CephCOSIDriver](in, "")) > 0 }
 
 // needsAllNamespaces reports whether there are Drivers that the default RBAC does not reach.
 func (in *Installation) needsAllNamespaces() bool {

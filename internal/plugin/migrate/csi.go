@@ -32,7 +32,7 @@ type csiState struct {
 func (in *Installation) readCSI(ctx context.Context, c client.Reader) (csiState, error) {
 	s := csiState{blockers: map[string][]former.Blocker{}}
 	var err error
-	for _, d := range all[*csiv1.Driver](in, "") {
+	for _, d := range objectsOf[*csiv1.Driver](in, "") {
 		if s.blockers[d.Name], err = former.UserspaceMounts(ctx, c, d.Name); err != nil {
 			return s, err
 		}
@@ -52,14 +52,14 @@ func (in *Installation) readCSI(ctx context.Context, c client.Reader) (csiState,
 // checkCSI covers what releases before 1.20 have besides Drivers.
 func (in *Installation) checkCSI(r *Report) {
 	for _, crd := range in.csi.alphaCRDs {
-		r.Unsupported.add(crd, true, "it has stored v1alpha1, which Castellan lacks; convert or delete it first ("+names.DocsURL+"reference/csi-takeover.md)")
+		r.Unsupported.block(crd, "it has stored v1alpha1, which Castellan lacks; convert or delete it first ("+names.DocsURL+"reference/csi-takeover.md)")
 	}
 	for _, p := range in.csi.plugins.List {
 		in.checkPlugin(p, r)
 	}
-	for _, cl := range all[*cephv1.CephCluster](in, "") {
+	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
 		if in.csi.plugins.EditedRecord(cl.Namespace) {
-			r.Unsupported.add(cl, false, "its record in %s loses a hand-written RADOS namespace or subvolume group; "+
+			r.Unsupported.warn(cl, "its record in %s loses a hand-written RADOS namespace or subvolume group; "+
 				"new mounts fail until you set that in its ClientProfile", former.PluginConfigMap)
 		}
 	}
@@ -69,35 +69,35 @@ func (in *Installation) checkPlugin(p former.Plugin, r *Report) {
 	const replaced = "a Driver with the same settings replaces it; kernel mounts go on, new ones pause"
 	driver, err := p.Driver()
 	if err != nil {
-		r.Unsupported.add(driver, true, "%v", err)
+		r.Unsupported.block(driver, "%v", err)
 	}
 	if p.Node == nil || p.Controller == nil {
-		r.Unfinished.add(driver, true, "Rook runs only one of its two workloads; let Rook create the other")
+		r.Unfinished.block(driver, "Rook runs only one of its two workloads; let Rook create the other")
 		return
 	}
-	in.checkAccount(driver, *driver.Spec.ControllerPlugin.ServiceAccountName, r)
-	in.checkAccount(driver, *driver.Spec.NodePlugin.ServiceAccountName, r)
+	in.checkServiceAccount(driver, *driver.Spec.ControllerPlugin.ServiceAccountName, r)
+	in.checkServiceAccount(driver, *driver.Spec.NodePlugin.ServiceAccountName, r)
 	in.addBlockers(p.Name, r)
-	in.restart(r, p.Controller, p.Controller.Spec.Selector, replaced)
-	in.restart(r, p.Node, p.Node.Spec.Selector, replaced)
+	in.addRestart(r, p.Controller, p.Controller.Spec.Selector, replaced)
+	in.addRestart(r, p.Node, p.Node.Spec.Selector, replaced)
 	if p.WritesLogFiles() {
-		r.Unsupported.add(driver, false, "its pods log only to their output; set its spec.log.rotation to get files on the nodes again")
+		r.Unsupported.warn(driver, "its pods log only to their output; set its spec.log.rotation to get files on the nodes again")
 	}
 }
 
-// addBlockers is for a driver whose node plugin would be replaced.
+// addBlockers reports the reasons not to replace a driver's node plugin.
 func (in *Installation) addBlockers(driver string, r *Report) {
 	for _, b := range in.csi.blockers[driver] {
-		r.Unsupported.add(b.Object, true, "%s; %s", b.Problem, b.Hint)
+		r.Unsupported.block(b.Object, "%s; %s", b.Problem, b.Hint)
 	}
 }
 
-func (in *Installation) checkAccount(d *csiv1.Driver, name string, r *Report) {
-	account := named[*corev1.ServiceAccount](in, d.Namespace, name)
+func (in *Installation) checkServiceAccount(d *csiv1.Driver, name string, r *Report) {
+	account := objectNamed[*corev1.ServiceAccount](in, d.Namespace, name)
 	if account == nil {
-		r.Unfinished.add(d, true, "ServiceAccount %s does not exist; install the driver's RBAC", name)
+		r.Unfinished.block(d, "ServiceAccount %s does not exist; install the driver's RBAC", name)
 	} else if in.inOperatorRelease(account) && !in.inOperatorRelease(d) && !former.IsCSIAccount(name) {
-		r.Unsupported.add(account, true, "the upgrade of Helm release %s would delete it; move it and its RBAC out of that release",
+		r.Unsupported.block(account, "the upgrade of Helm release %s would delete it; move it and its RBAC out of that release",
 			account.Annotations[releaseAnnotation])
 	}
 }
@@ -110,18 +110,18 @@ func (in *Installation) checkSettings(f *findings) {
 		if former.IsCSISetting(p.Key) {
 			ofCSI++
 		} else {
-			f.add(in.Settings(), false, "%s: %s", p.Key, p.Message)
+			f.warn(in.Settings(), "%s: %s", p.Key, p.Message)
 		}
 	}
 	if ofCSI > 0 {
-		f.add(in.Settings(), false, "%d CSI_* and ROOK_CSI* keys are not read, as by Rook 1.20; the Drivers keep what is in effect, so edit those", ofCSI)
+		f.warn(in.Settings(), "%d CSI_* and ROOK_CSI* keys are not read, as by Rook 1.20; the Drivers keep what is in effect, so edit those", ofCSI)
 	}
 }
 
 // csiImages returns the images that the drivers run, by the keys of an image set.
 func (in *Installation) csiImages() map[string]string {
 	images := map[string]string{}
-	maps.Copy(images, in.data(in.namespace, former.ChartImageSet))
+	maps.Copy(images, in.configMapData(in.namespace, former.ChartImageSet))
 	maps.Copy(images, in.csi.plugins.Images())
 	return images
 }
@@ -130,10 +130,10 @@ func (in *Installation) csiImages() map[string]string {
 func (in *Installation) migrationValues() object {
 	values := object{"checked": in.Check().Ready}
 	used := sets.New[string]()
-	for _, d := range all[*appsv1.Deployment](in, in.namespace) {
+	for _, d := range objectsOf[*appsv1.Deployment](in, in.namespace) {
 		used.Insert(d.Spec.Template.Spec.ServiceAccountName)
 	}
-	for _, d := range all[*appsv1.DaemonSet](in, in.namespace) {
+	for _, d := range objectsOf[*appsv1.DaemonSet](in, in.namespace) {
 		used.Insert(d.Spec.Template.Spec.ServiceAccountName)
 	}
 	// They are listed even for a Helm release, whose annotations stay when Argo CD takes it over.
@@ -165,11 +165,11 @@ func (in *Installation) driverValues() (object, error) {
 		d.Spec.ImageSet = &corev1.LocalObjectReference{Name: former.ChartImageSet}
 		byName[d.Name] = d
 	}
-	for _, d := range all[*csiv1.Driver](in, in.namespace) {
+	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
 		byName[d.Name] = d
 	}
 	var imageSet *corev1.LocalObjectReference
-	if config := named[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil && config.Spec.DriverSpecDefaults != nil {
+	if config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil && config.Spec.DriverSpecDefaults != nil {
 		imageSet = config.Spec.DriverSpecDefaults.ImageSet
 	}
 	drivers := object{}

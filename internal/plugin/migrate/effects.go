@@ -23,8 +23,8 @@ import (
 // chartOfKind names the chart that installs the operator's Deployment, CephClusters and Drivers.
 var chartOfKind = map[string]chart{"Deployment": operatorChart, "CephCluster": clusterChart, "Driver": driversChart}
 
-// templated reports whether obj seems to come from `helm template`, as under Argo CD, where a chart cannot see it.
-func (in *Installation) templated(obj client.Object) bool {
+// fromHelmTemplate reports whether obj seems to come from `helm template`, as under Argo CD, where a chart cannot see it.
+func (in *Installation) fromHelmTemplate(obj client.Object) bool {
 	if obj.GetAnnotations()[releaseAnnotation] != "" {
 		return false
 	}
@@ -40,25 +40,25 @@ func (in *Installation) checkCharts(r *Report) {
 	unread := sets.New[string]()
 	for _, obj := range append([]client.Object{in.operators[0].Object}, in.resources...) {
 		c := chartOfKind[kit.KindOf(obj)]
-		fromChart := obj.GetAnnotations()[releaseAnnotation] != "" || in.templated(obj)
-		if c != "" && fromChart && in.given[c] == nil {
+		fromChart := obj.GetAnnotations()[releaseAnnotation] != "" || in.fromHelmTemplate(obj)
+		if c != "" && fromChart && in.givenValues[c] == nil {
 			unread.Insert(string(c))
 		}
 	}
 	if len(unread) > 0 {
 		r.Unread = append(r.Unread, Finding{Object: "the values of " + strings.Join(sets.List(unread), ", "), Message: "pass them with --values CHART=FILE"})
 	}
-	for _, cl := range all[*cephv1.CephCluster](in, "") {
-		if in.templated(cl) && valueAt[string](in.given[clusterChart], "rookDefaults") == "" {
-			r.Unsupported.add(cl, false, "if you switch the chart %s, add {rookDefaults: %s, %s} to keep its StorageClasses and Ceph version",
+	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+		if in.fromHelmTemplate(cl) && valueAt[string](in.givenValues[clusterChart], "rookDefaults") == "" {
+			r.Unsupported.warn(cl, "if you switch the chart %s, add {rookDefaults: %s, %s} to keep its StorageClasses and Ceph version",
 				clusterChart, in.rookDefaults(), imageValue(cl.Spec.CephVersion.Image))
 		}
 	}
-	for _, d := range all[*csiv1.Driver](in, "") {
+	for _, d := range objectsOf[*csiv1.Driver](in, "") {
 		policy := d.Spec.FsGroupPolicy
 		isDefault := policy == "" || policy == storagev1.FileFSGroupPolicy
-		if in.templated(d) && !isDefault && in.given[driversChart] == nil {
-			r.Unsupported.add(d, false, "if you switch the chart %s, set fsGroupPolicy: %s for this driver, or the kubelet changes the group of files",
+		if in.fromHelmTemplate(d) && !isDefault && in.givenValues[driversChart] == nil {
+			r.Unsupported.warn(d, "if you switch the chart %s, set fsGroupPolicy: %s for this driver, or the kubelet changes the group of files",
 				driversChart, policy)
 		}
 	}
@@ -66,7 +66,7 @@ func (in *Installation) checkCharts(r *Report) {
 
 // rookDefaults returns the installation's release as a value of the cluster chart, such as "v1.20".
 func (in *Installation) rookDefaults() string {
-	if release := in.release(); release != 0 {
+	if release := in.rookRelease(); release != 0 {
 		return "v" + release.String()
 	}
 	return "<the version of Rook's chart>"
@@ -144,14 +144,14 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (f finding
 		return nil, err
 	}
 	liveDefaults := &csiv1.DriverSpec{}
-	if config := named[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil && config.Spec.DriverSpecDefaults != nil {
+	if config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil && config.Spec.DriverSpecDefaults != nil {
 		liveDefaults = config.Spec.DriverSpecDefaults
 	}
 	if rendered.Defaults == nil {
 		rendered.Defaults = liveDefaults
 	}
 	for _, d := range rendered.Drivers {
-		live := named[*csiv1.Driver](in, namespace, d.Name)
+		live := objectNamed[*csiv1.Driver](in, namespace, d.Name)
 		if live == nil {
 			continue
 		}
@@ -159,11 +159,11 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (f finding
 		after := effectiveSettings(d.Spec, rendered.Defaults)
 		chosen := d.Spec.FsGroupPolicy != "" || rendered.Defaults.FsGroupPolicy != ""
 		if policy := before["fsGroupPolicy"]; !chosen && policy != after["fsGroupPolicy"] {
-			f.add(live, true, "the kubelet would start to change the group and mode of files; set drivers.%s.fsGroupPolicy: %s in the chart %s",
+			f.block(live, "the kubelet would start to change the group and mode of files; set drivers.%s.fsGroupPolicy: %s in the chart %s",
 				d.Type, policy, driversChart)
 		}
 		if changed := changedFields("", before, after); len(changed) > 0 {
-			f.add(live, false, "the chart %s changes %s", driversChart, strings.Join(changed, ", "))
+			f.warn(live, "the chart %s changes %s", driversChart, strings.Join(changed, ", "))
 		}
 	}
 	return f, nil

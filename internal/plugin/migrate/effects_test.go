@@ -123,7 +123,7 @@ func TestCheckOfChartsAgainstTheCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Unlike an API server, the fake drops empty lists.
-		all[*csiv1.Driver](in, "")[0].Spec.NodePlugin.Tolerations = []corev1.Toleration{}
+		objectsOf[*csiv1.Driver](in, "")[0].Spec.NodePlugin.Tolerations = []corev1.Toleration{}
 		r, err := valuesFrom(t, c.values).CheckWith(t.Context(), api, in)
 		if err != nil {
 			t.Fatal(err)

@@ -32,12 +32,14 @@ type Installation struct {
 	// operators are Deployments; the first is Rook's.
 	operators []former.Operator
 	namespace string
-	// resources are the custom resources. objects also has the built-in kinds beside them.
-	resources, objects []client.Object
-	nodes              []corev1.Node
-	// given holds the values that the user has passed for each chart.
-	given map[chart]object
-	csi   csiState
+	// resources are the custom resources of Ceph and CSI.
+	resources []client.Object
+	// objects are the resources, the bucket claims, and the workloads and other built-in kinds of the installation's namespaces.
+	objects []client.Object
+	nodes   []corev1.Node
+	// givenValues holds the values that the user has passed for each chart.
+	givenValues map[chart]object
+	csi         csiState
 	// unadoptable holds, by namespace, why the operator would refuse its mons, or "".
 	unadoptable map[string]string
 }
@@ -51,12 +53,14 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 	}
 	found = slices.DeleteFunc(found, func(o former.Operator) bool { return kit.KindOf(o.Object) != "Deployment" })
 	in := &Installation{operators: slices.DeleteFunc(slices.Clone(found), func(o former.Operator) bool {
-		return o.Product != former.Rook || (explicit && o.Object.GetNamespace() != namespace)
+		inOtherNamespace := explicit && o.Object.GetNamespace() != namespace
+		return o.Product != former.Rook || inOtherNamespace
 	})}
 	if len(in.operators) == 0 {
 		return nil, errors.New("no Deployment " + former.RookDeployment + " runs Rook: " +
 			"name the operator's namespace with -n, and run this before installing Castellan")
-	} else if len(in.operators) > 1 {
+	}
+	if len(in.operators) > 1 {
 		return nil, fmt.Errorf("there are several operators; choose one with -n: %v", in.operators)
 	}
 	in.namespace = in.operators[0].Object.GetNamespace()
@@ -67,17 +71,7 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 		return nil, err
 	}
 	managed := append(in.otherNamespaces("CephCluster"), in.namespace)
-	for _, o := range found {
-		switch {
-		case o.Product != former.CSI:
-		case o.Watches(managed):
-			in.operators = append(in.operators, o)
-		default: // another installation, which keeps its Drivers
-			in.resources = slices.DeleteFunc(in.resources, func(obj client.Object) bool {
-				return kit.KindOf(obj) == "Driver" && o.Watches([]string{obj.GetNamespace()})
-			})
-		}
-	}
+	in.addCSIOperators(found, managed)
 	for _, namespace := range in.otherNamespaces("CephCluster", "Driver") {
 		if err := in.readNamespace(ctx, c, namespace); err != nil {
 			return nil, err
@@ -94,7 +88,7 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
 	in.nodes = nodes.Items
-	claims, err := readClaims(ctx, c)
+	claims, err := readBucketClaims(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -105,6 +99,24 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 	return in, nil
 }
 
+// addCSIOperators adds the ceph-csi-operators that watch the managed namespaces. Any other belongs to another
+// installation, so its Drivers are dropped from in.resources.
+func (in *Installation) addCSIOperators(found []former.Operator, managed []string) {
+	for _, o := range found {
+		if o.Product != former.CSI {
+			continue
+		}
+		if o.Watches(managed) {
+			in.operators = append(in.operators, o)
+			continue
+		}
+		in.resources = slices.DeleteFunc(in.resources, func(obj client.Object) bool {
+			return kit.KindOf(obj) == "Driver" && o.Watches([]string{obj.GetNamespace()})
+		})
+	}
+}
+
+// readResources fills in.resources. It needs the operator's settings, so readNamespace must have read its namespace.
 func (in *Installation) readResources(ctx context.Context, c client.Client) error {
 	scope := ""
 	if only := in.parsedSettings().CurrentNamespaceOnly; only != nil && *only {
@@ -138,9 +150,11 @@ func (in *Installation) readNamespace(ctx context.Context, c client.Client, name
 		in.objects = append(in.objects, list...)
 	}
 	for _, name := range []string{identity.Secret, identity.OperatorCredentials, rotatorSecret} {
-		if s, err := kube.Lookup[corev1.Secret](ctx, c, kit.Key{Namespace: namespace, Name: name}); err != nil {
+		s, err := kube.Lookup[corev1.Secret](ctx, c, kit.Key{Namespace: namespace, Name: name})
+		if err != nil {
 			return err
-		} else if s != nil {
+		}
+		if s != nil {
 			in.objects = append(in.objects, s)
 		}
 	}
@@ -158,8 +172,8 @@ func (in *Installation) otherNamespaces(kinds ...string) []string {
 	return sets.List(names.Delete(in.namespace))
 }
 
-// all returns the objects of one kind in a namespace, or in all if it is "".
-func all[T client.Object](in *Installation, namespace string) (list []T) {
+// objectsOf returns the objects of one kind in a namespace, or in all if it is "".
+func objectsOf[T client.Object](in *Installation, namespace string) (list []T) {
 	for _, obj := range in.objects {
 		if t, ok := obj.(T); ok && (namespace == "" || obj.GetNamespace() == namespace) {
 			list = append(list, t)
@@ -168,9 +182,9 @@ func all[T client.Object](in *Installation, namespace string) (list []T) {
 	return list
 }
 
-// named returns an object, or nil.
-func named[T client.Object](in *Installation, namespace, name string) (none T) {
-	for _, obj := range all[T](in, namespace) {
+// objectNamed returns an object, or nil.
+func objectNamed[T client.Object](in *Installation, namespace, name string) (none T) {
+	for _, obj := range objectsOf[T](in, namespace) {
 		if obj.GetName() == name {
 			return obj
 		}
@@ -178,16 +192,16 @@ func named[T client.Object](in *Installation, namespace, name string) (none T) {
 	return none
 }
 
-// data returns the data of a ConfigMap, or nil.
-func (in *Installation) data(namespace, name string) map[string]string {
-	if cm := named[*corev1.ConfigMap](in, namespace, name); cm != nil {
+// configMapData returns the data of a ConfigMap, or nil.
+func (in *Installation) configMapData(namespace, name string) map[string]string {
+	if cm := objectNamed[*corev1.ConfigMap](in, namespace, name); cm != nil {
 		return cm.Data
 	}
 	return nil
 }
 
 func (in *Installation) settings() map[string]string {
-	return in.release().WithImpliedSettings(settings.Merge(in.data(in.namespace, settings.ConfigMap), in.operators[0].Env))
+	return in.rookRelease().WithImpliedSettings(settings.Merge(in.configMapData(in.namespace, settings.ConfigMap), in.operators[0].Env))
 }
 
 func (in *Installation) parsedSettings() settings.Settings {

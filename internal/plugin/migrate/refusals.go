@@ -26,30 +26,30 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
-// refused collects the refusals of one object. Each names its row in docs/reference/differences.md.
-type refused struct {
+// objectRefusals adds the refusals of one object to a list of findings. Each names its rule, a row in docs/reference/differences.md.
+type objectRefusals struct {
 	obj client.Object
 	to  *findings
 }
 
-// rule adds the error of a validator, if there is one, as a blocking finding.
-func (r refused) rule(name string, err error) {
+// addError adds the error of a validator, if there is one, as a blocking finding.
+func (r objectRefusals) addError(name string, err error) {
 	if err != nil {
-		r.to.add(r.obj, true, "%v [%s]", err, name)
+		r.to.block(r.obj, "%v [%s]", err, name)
 	}
 }
 
-// check is rule for an error of package refusal, which knows its rule.
-func (r refused) check(err error) {
+// addRefusal is addError for an error of package refusal, which knows its rule.
+func (r objectRefusals) addRefusal(err error) {
 	if e, ok := errors.AsType[*refusal.Error](err); ok {
-		r.rule(e.Rule, e)
+		r.addError(e.Rule, e)
 	}
 }
 
-// whenRecreated is check for a rule that spares what exists.
-func (r refused) whenRecreated(err error) {
+// addWarning is addRefusal for a rule that applies only to new objects. Its finding is not blocking.
+func (r objectRefusals) addWarning(err error) {
 	if e, ok := errors.AsType[*refusal.Error](err); ok {
-		r.to.add(r.obj, false, "%v. It keeps working, but could not be created again [%s]", e, e.Rule)
+		r.to.warn(r.obj, "%v. It keeps working, but could not be created again [%s]", e, e.Rule)
 	}
 }
 
@@ -57,23 +57,26 @@ func (r refused) whenRecreated(err error) {
 func (in *Installation) checkRefusals(f *findings) {
 	defined := map[string]client.Object{}
 	for _, obj := range in.resources {
-		r := refused{obj, f}
-		r.check(refusal.Names(obj))
+		r := objectRefusals{obj, f}
+		r.addRefusal(refusal.Names(obj))
 		in.checkSpec(r)
 		for _, p := range poolsOf(obj) {
-			r.check(refusal.Pool(p.field, p.spec))
+			r.addRefusal(refusal.Pool(p.field, p.spec))
 		}
-		if what := defines(obj); what == "" {
+		what := cephObjectOf(obj)
+		if what == "" {
 			continue
-		} else if other := defined[what]; other == nil {
+		}
+		other := defined[what]
+		if other == nil {
 			defined[what] = obj
 		} else if !sameGroup(obj, other) {
-			r.rule("Duplicate", fmt.Errorf("%s also defines %s, and only the older one would be reconciled; keep one", kit.Name(other), what))
+			r.addError("Duplicate", fmt.Errorf("%s also defines %s, and only the older one would be reconciled; keep one", kit.Name(other), what))
 		}
 	}
 }
 
-func (in *Installation) checkSpec(r refused) {
+func (in *Installation) checkSpec(r objectRefusals) {
 	switch o := r.obj.(type) {
 	case *cephv1.CephCluster:
 		if !o.Spec.IsExternal() {
@@ -81,77 +84,77 @@ func (in *Installation) checkSpec(r refused) {
 		}
 	case *cephv1.CephBlockPool:
 		if m := o.Spec.Mirroring; m.Enabled && m.Peers != nil && !o.Spec.IsErasureCoded() {
-			r.check(refusal.MirrorPeers(m.Peers.SecretNames))
+			r.addRefusal(refusal.MirrorPeers(m.Peers.SecretNames))
 		}
 	case *cephv1.CephBlockPoolRadosNamespace:
 		if m := o.Spec.Mirroring; m != nil {
-			r.check(refusal.RemoteNamespace(ptr.Deref(m.RemoteNamespace, "")))
+			r.addRefusal(refusal.RemoteNamespace(ptr.Deref(m.RemoteNamespace, "")))
 		}
 	case *cephv1.CephClient:
-		for _, cl := range all[*cephv1.CephCluster](in, o.Namespace) {
-			r.check(refusal.Client(o, &cl.Spec))
+		for _, cl := range objectsOf[*cephv1.CephCluster](in, o.Namespace) {
+			r.addRefusal(refusal.Client(o, &cl.Spec))
 		}
 	case *cephv1.CephNFS:
-		r.check(refusal.NFS(o))
+		r.addRefusal(refusal.NFS(o))
 	case *cephv1.CephNVMeOFGateway:
-		_, err := nvmeofconfig.Parse(&o.Spec, in.data(o.Namespace, o.Spec.ConfigMapRef)[nvmeofconfig.Key])
-		r.check(err)
+		_, err := nvmeofconfig.Parse(&o.Spec, in.configMapData(o.Namespace, o.Spec.ConfigMapRef)[nvmeofconfig.Key])
+		r.addRefusal(err)
 	case *cephv1.CephObjectStoreUser:
 		r.checkSize()
 		if refusal.IsInternalUser(o.Name) {
-			r.check(refusal.UserName(o.Name))
+			r.addRefusal(refusal.UserName(o.Name))
 		} else {
-			r.whenRecreated(refusal.UserName(o.Name))
+			r.addWarning(refusal.UserName(o.Name))
 		}
-		store := named[*cephv1.CephObjectStore](in, o.StoreNamespace(), o.Spec.Store)
+		store := objectNamed[*cephv1.CephObjectStore](in, o.StoreNamespace(), o.Spec.Store)
 		if store != nil && ptr.Deref(o.Spec.Capabilities, cephv1.ObjectUserCapSpec{}) != (cephv1.ObjectUserCapSpec{}) {
-			r.whenRecreated(refusal.Capabilities(store, o.Namespace))
+			r.addWarning(refusal.Capabilities(store, o.Namespace))
 		}
 	case *cephv1.CephBucketTopic:
 		r.checkSize()
-		if store := named[*cephv1.CephObjectStore](in, o.Spec.ObjectStoreNamespace, o.Spec.ObjectStoreName); store != nil {
-			r.whenRecreated(refusal.Namespace(store, o.Namespace, "spec.objectStoreNamespace"))
+		if store := objectNamed[*cephv1.CephObjectStore](in, o.Spec.ObjectStoreNamespace, o.Spec.ObjectStoreName); store != nil {
+			r.addWarning(refusal.Namespace(store, o.Namespace, "spec.objectStoreNamespace"))
 		}
 	case *cephv1.CephBucketNotification:
 		r.checkSize()
-		r.check(refusal.Notification(o))
+		r.addRefusal(refusal.Notification(o))
 	}
 }
 
-func (in *Installation) checkClusterSpec(cl *cephv1.CephCluster, r refused) {
+func (in *Installation) checkClusterSpec(cl *cephv1.CephCluster, r objectRefusals) {
 	if f := unhandled.Blocking(&cl.Spec); f != nil {
-		r.rule("FloatingMon", errors.New(f.String()))
+		r.addError("FloatingMon", errors.New(f.String()))
 	}
-	r.check(refusal.DataDirectory(&cl.Spec))
-	mons, _ := endpoints.Parse(in.data(cl.Namespace, endpoints.ConfigMap)) // checkIdentity reports an error
-	r.rule("Network", network.Validate(cl, mons, in.parsedSettings().EnforceHostNetwork))
-	r.rule("StretchLayout", zones.Validate(&cl.Spec))
+	r.addRefusal(refusal.DataDirectory(&cl.Spec))
+	mons, _ := endpoints.Parse(in.configMapData(cl.Namespace, endpoints.ConfigMap)) // checkIdentity reports an error
+	r.addError("Network", network.Validate(cl, mons, in.parsedSettings().EnforceHostNetwork))
+	r.addError("StretchLayout", zones.Validate(&cl.Spec))
 	for _, p := range selection.Invalid(&cl.Spec.Storage) {
-		r.rule("OSDSetting", errors.New(p.Field+": "+p.Message))
+		r.addError("OSDSetting", errors.New(p.Field+": "+p.Message))
 	}
 	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
 		_, err := selection.ResolveDeviceSet(&cl.Spec, set.Name)
-		r.rule("DeviceSet", err)
+		r.addError("DeviceSet", err)
 		service := cl.Spec.Security.KeyManagementService
 		if _, err := kms.Resolve(service.ConnectionDetails, service.TokenSecretName, nil); err != nil && set.Encrypted {
-			r.rule("KMS", fmt.Errorf("%w; the OSDs of set %s could not start", err, set.Name))
+			r.addError("KMS", fmt.Errorf("%w; the OSDs of set %s could not start", err, set.Name))
 		}
 	}
-	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
+	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
 		if record, _ := osdspec.RookRecord(d); d.Labels[names.PVCLabel] != "" && record.Volumes == nil && rollout.Foreign(d) {
-			refused{d, r.to}.rule("LVMOnPVC",
+			objectRefusals{d, r.to}.addError("LVMOnPVC",
 				errors.New("only raw-mode OSDs on PVCs are adopted, and this one is in LVM mode or has an unknown pod layout; have Rook replace it first"))
 		}
 	}
 }
 
 // checkSize measures an object of a kind that tenants write.
-func (r refused) checkSize() {
+func (r objectRefusals) checkSize() {
 	obj := r.obj.DeepCopyObject().(client.Object)
 	obj.SetManagedFields(nil)
 	delete(obj.GetAnnotations(), corev1.LastAppliedConfigAnnotation)
 	if raw, _ := json.Marshal(obj); len(raw) > lenient.MaxSize { // it was decoded from JSON
-		r.rule("Size", fmt.Errorf("it has more than %d KiB; make it smaller", lenient.MaxSize>>10))
+		r.addError("Size", fmt.Errorf("it has more than %d KiB; make it smaller", lenient.MaxSize>>10))
 	}
 }
 
@@ -179,8 +182,8 @@ func poolsOf(obj client.Object) (list []poolField) {
 	return list
 }
 
-// defines names the thing in Ceph that a resource stands for, if another one could stand for it too.
-func defines(obj client.Object) string {
+// cephObjectOf names the thing in Ceph that a resource stands for, if another one could stand for it too.
+func cephObjectOf(obj client.Object) string {
 	of := " of namespace " + obj.GetNamespace()
 	switch o := obj.(type) {
 	case *cephv1.CephBlockPool:

@@ -26,8 +26,8 @@ const oldestKubernetes = "1.32"
 // versionedDaemons returns the Deployments that every upgrade of Rook rewrites.
 func (in *Installation) versionedDaemons() (list []*appsv1.Deployment) {
 	types := []names.DaemonType{names.Mon, names.Mgr, names.OSD, names.MDS, names.RGW}
-	for _, cl := range all[*cephv1.CephCluster](in, "") {
-		for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
+	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+		for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
 			if slices.Contains(types, names.DaemonOfApp(d.Labels["app"]).Type) {
 				list = append(list, d)
 			}
@@ -36,8 +36,9 @@ func (in *Installation) versionedDaemons() (list []*appsv1.Deployment) {
 	return list
 }
 
-// release returns the newest release that has written a daemon. An external cluster has none, which leaves the operator's image.
-func (in *Installation) release() former.Release {
+// rookRelease returns the newest release of Rook that has written a daemon's Deployment. An external cluster has no
+// daemons, so the operator's image decides.
+func (in *Installation) rookRelease() former.Release {
 	var newest former.Release
 	for _, d := range in.versionedDaemons() {
 		newest = max(newest, former.ReleaseOf(d))
@@ -48,20 +49,21 @@ func (in *Installation) release() former.Release {
 // checkRelease refuses a release that is not adopted, and an upgrade of Rook that is under way.
 func (in *Installation) checkRelease(r *Report) {
 	operator := in.operators[0]
-	running := in.release()
-	switch tagged := former.ReleaseOfImage(operator.Image); {
+	running := in.rookRelease()
+	tagged := former.ReleaseOfImage(operator.Image)
+	switch {
 	case running == 0:
-		r.Unsupported.add(operator.Object, false, "neither the daemons nor its image name a release; make sure that it is Rook %s to %s",
+		r.Unsupported.warn(operator.Object, "neither the daemons nor its image name a release; make sure that it is Rook %s to %s",
 			former.Oldest, former.Newest)
 	case running < tagged && tagged <= former.Newest:
-		r.Unfinished.add(operator.Object, true, "it is Rook %s, and the daemons are still those of %s; let Rook finish its upgrade", tagged, running)
+		r.Unfinished.block(operator.Object, "it is Rook %s, and the daemons are still those of %s; let Rook finish its upgrade", tagged, running)
 	case running.Refusal() != "":
-		r.Unsupported.add(operator.Object, true, "%s", running.Refusal())
+		r.Unsupported.block(operator.Object, "%s", running.Refusal())
 	}
 	for _, d := range in.versionedDaemons() {
 		// Rook never updates an OSD whose node is gone.
 		if own := former.ReleaseOf(d); own.Before(running) && d.Status.ReadyReplicas > 0 {
-			r.Unfinished.add(d, true, "Rook has not updated it from %s to %s; let Rook finish, or remove its label %s if Rook skips it",
+			r.Unfinished.block(d, "Rook has not updated it from %s to %s; let Rook finish, or remove its label %s if Rook skips it",
 				own, running, former.VersionLabel)
 		}
 	}
@@ -91,12 +93,12 @@ func (in *Installation) checkKubernetes(f *findings) {
 		}
 	}
 	if newest != nil && newest.LessThan(version.MustParseGeneric(oldestKubernetes)) {
-		f.add(in.operators[0].Object, true, "the nodes run Kubernetes %s; upgrade to %s or newer first", newest, oldestKubernetes)
+		f.block(in.operators[0].Object, "the nodes run Kubernetes %s; upgrade to %s or newer first", newest, oldestKubernetes)
 	}
 }
 
-// readClaims returns the bucket claims of all namespaces.
-func readClaims(ctx context.Context, c client.Client) ([]client.Object, error) {
+// readBucketClaims returns the bucket claims of all namespaces.
+func readBucketClaims(ctx context.Context, c client.Client) ([]client.Object, error) {
 	claims, err := kube.Objects(ctx, c, c.Scheme(), &bucketv1alpha1.ObjectBucketClaim{})
 	if err != nil && !meta.IsNoMatchError(err) {
 		return nil, fmt.Errorf("listing ObjectBucketClaims: %w", err)
@@ -104,16 +106,16 @@ func readClaims(ctx context.Context, c client.Client) ([]client.Object, error) {
 	return claims, nil
 }
 
-// checkClaims finds the keys that Rook's bucket claims may no longer use. Tenants write claims, so none blocks.
-func (in *Installation) checkClaims(f *findings) {
+// checkBucketClaims finds the keys that Rook's bucket claims may no longer use. Tenants write claims, so none blocks.
+func (in *Installation) checkBucketClaims(f *findings) {
 	allowed := bucketconfig.ParseAllowed(in.parsedSettings().Claims.AllowedConfig)
-	for _, claim := range all[*bucketv1alpha1.ObjectBucketClaim](in, "") {
+	for _, claim := range objectsOf[*bucketv1alpha1.ObjectBucketClaim](in, "") {
 		if !strings.HasSuffix(claim.Labels["bucket-provisioner"], "ceph.rook.io-bucket") {
 			continue
 		}
 		for _, key := range bucketconfig.Known() {
 			if claim.Spec.AdditionalConfig[key] != "" && !slices.Contains(allowed, key) {
-				f.add(claim, false, "spec.additionalConfig.%s: the bucket stays as it is; to have the key applied, add it to %s", key, bucketconfig.AllowSetting)
+				f.warn(claim, "spec.additionalConfig.%s: the bucket stays as it is; to have the key applied, add it to %s", key, bucketconfig.AllowSetting)
 			}
 		}
 	}

@@ -24,13 +24,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// restart adds a workload and its pods to r.Restarts, unless why is "".
-func (in *Installation) restart(r *Report, workload client.Object, selector *metav1.LabelSelector, why string) {
+// addRestart adds a workload and its pods to r.Restarts, unless why is "".
+func (in *Installation) addRestart(r *Report, workload client.Object, selector *metav1.LabelSelector, why string) {
 	if why == "" || kube.Skipped(workload) {
 		return
 	}
 	f := Finding{Object: kit.Name(workload), Message: why}
-	for _, pod := range all[*corev1.Pod](in, workload.GetNamespace()) {
+	for _, pod := range objectsOf[*corev1.Pod](in, workload.GetNamespace()) {
 		if labels.ValidatedSetSelector(selector.MatchLabels).Matches(labels.Set(pod.Labels)) {
 			f.Pods = append(f.Pods, pod.Name)
 		}
@@ -40,18 +40,18 @@ func (in *Installation) restart(r *Report, workload client.Object, selector *met
 
 // checkDaemons applies the operator's rule for adoption to every daemon of a cluster.
 func (in *Installation) checkDaemons(cl *cephv1.CephCluster, r *Report) {
-	osds := in.resolver(cl)
-	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
-		if want := in.container(cl, osds, d); want.Name != "" && rollout.Foreign(d) {
+	osds := in.osdResolver(cl)
+	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
+		if want := in.desiredContainer(cl, osds, d); want.Name != "" && rollout.Foreign(d) {
 			want.Image = cmp.Or(want.Image, cl.Spec.CephVersion.Image)
-			in.restart(r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
+			in.addRestart(r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
 		}
 	}
 }
 
-// container returns what the owner of a Deployment asks of its daemon's container. The name is ""
+// desiredContainer returns what the owner of a Deployment asks of its daemon's container. The name is ""
 // if it is not a daemon, and the image is "" for that of the cluster.
-func (in *Installation) container(cl *cephv1.CephCluster, osds *selection.Resolver, d *appsv1.Deployment) corev1.Container {
+func (in *Installation) desiredContainer(cl *cephv1.CephCluster, osds *selection.Resolver, d *appsv1.Deployment) corev1.Container {
 	daemon := names.DaemonOfApp(d.Labels["app"])
 	if daemon.Type == names.OSD {
 		o := selection.OSD{Host: d.Labels[names.FailureDomainLabel], Class: d.Labels[names.DeviceClassLabel], Live: d}
@@ -81,10 +81,10 @@ func (in *Installation) container(cl *cephv1.CephCluster, osds *selection.Resolv
 
 // checkDriver builds a driver's workloads as the operator would, and compares them with the live ones.
 func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
-	controller := named[*appsv1.Deployment](in, d.Namespace, d.Name+"-ctrlplugin")
-	node := named[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
+	controller := objectNamed[*appsv1.Deployment](in, d.Namespace, d.Name+"-ctrlplugin")
+	node := objectNamed[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
 	if controller == nil || node == nil {
-		r.Unfinished.add(d, false, "its pods do not exist; Castellan will create them")
+		r.Unfinished.warn(d, "its pods do not exist; Castellan will create them")
 		return
 	}
 	input := in.driverInput(d)
@@ -92,8 +92,8 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 		controller.Spec.Template.Spec.ServiceAccountName, node.Spec.Template.Spec.ServiceAccountName)
 	input.Spec.ControllerPlugin.ServiceAccountName = &controllerAccounts[0]
 	input.Spec.NodePlugin.ServiceAccountName = &nodeAccounts[0]
-	in.checkAccount(d, controllerAccounts[0], r)
-	in.checkAccount(d, nodeAccounts[0], r)
+	in.checkServiceAccount(d, controllerAccounts[0], r)
+	in.checkServiceAccount(d, nodeAccounts[0], r)
 	var want *layout.Objects
 	var err error
 	input.VolumeCondition, err = layout.VolumeCondition(d.Annotations)
@@ -101,10 +101,10 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 		want, err = layout.Build(input)
 	}
 	if err != nil {
-		r.Unsupported.add(d, true, "%v", err)
+		r.Unsupported.block(d, "%v", err)
 		return
 	}
-	in.restart(r, controller, controller.Spec.Selector, layout.Difference(want.Deployment.Spec.Template, controller.Spec.Template))
+	in.addRestart(r, controller, controller.Spec.Selector, layout.Difference(want.Deployment.Spec.Template, controller.Spec.Template))
 	rolls := want.DaemonSet.Spec.UpdateStrategy.Type != appsv1.OnDeleteDaemonSetStrategyType
 	if rolls && layout.Difference(want.DaemonSet.Spec.Template, node.Spec.Template) != "" {
 		in.addBlockers(d.Name, r)
@@ -113,23 +113,23 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 		if ds == nil {
 			continue
 		}
-		if live := named[*appsv1.DaemonSet](in, d.Namespace, ds.Name); live != nil {
-			in.restart(r, live, live.Spec.Selector, layout.Difference(ds.Spec.Template, live.Spec.Template))
+		if live := objectNamed[*appsv1.DaemonSet](in, d.Namespace, ds.Name); live != nil {
+			in.addRestart(r, live, live.Spec.Selector, layout.Difference(ds.Spec.Template, live.Spec.Template))
 		}
 	}
 }
 
 func (in *Installation) driverInput(d *csiv1.Driver) layout.Input {
 	var defaults *csiv1.DriverSpec
-	if config := named[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
+	if config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
 		defaults = config.Spec.DriverSpecDefaults
 	}
 	var images []map[string]string
 	if defaults != nil && defaults.ImageSet != nil {
-		images = append(images, in.data(in.namespace, defaults.ImageSet.Name))
+		images = append(images, in.configMapData(in.namespace, defaults.ImageSet.Name))
 	}
 	if d.Spec.ImageSet != nil {
-		images = append(images, in.data(d.Namespace, d.Spec.ImageSet.Name))
+		images = append(images, in.configMapData(d.Namespace, d.Spec.ImageSet.Name))
 	}
 	return layout.Input{
 		Name: d.Name, Namespace: d.Namespace, Spec: layout.Merge(d.Spec, defaults), Images: layout.Overlay(images...),

@@ -25,7 +25,7 @@ var (
 	volumePath    = regexp.MustCompile(`^/dev/([^/]+/[^/]+|(disk/by-id/)?dm-.+)$`)
 )
 
-func (in *Installation) resolver(cl *cephv1.CephCluster) *selection.Resolver {
+func (in *Installation) osdResolver(cl *cephv1.CephCluster) *selection.Resolver {
 	return selection.NewResolver(&cl.Spec, in.nodes, in.parsedSettings().HostnameLabel)
 }
 
@@ -37,7 +37,7 @@ func (in *Installation) checkStorage(cl *cephv1.CephCluster, f *findings) {
 	for i := range in.nodes {
 		byName[in.nodes[i].Name] = &in.nodes[i]
 	}
-	resolver := in.resolver(cl)
+	resolver := in.osdResolver(cl)
 	affected := map[string][]string{}
 	for _, n := range resolver.Nodes().Nodes {
 		messages := slices.Concat(placementDifferences(&cl.Spec, byName[n.Name]), configDifferences(storage, n, byName[n.Name]))
@@ -52,7 +52,7 @@ func (in *Installation) checkStorage(cl *cephv1.CephCluster, f *findings) {
 		}
 	}
 	for _, message := range slices.Sorted(maps.Keys(affected)) {
-		f.add(cl, false, "spec.storage, on %s: %s", kit.Few(affected[message]), message)
+		f.warn(cl, "spec.storage, on %s: %s", kit.Few(affected[message]), message)
 	}
 }
 

@@ -128,7 +128,7 @@ func (v ValuesFiles) Check(ctx context.Context, namespace string) (ValuesReport,
 func (v ValuesFiles) CheckWith(ctx context.Context, c client.Client, in *Installation) (ValuesReport, error) {
 	r, err := v.check(ctx, in, func(name chart) helmRelease { return in.releaseOf(name, v.values[name], c) })
 	withValues := *in
-	withValues.given = v.values
+	withValues.givenValues = v.values
 	cluster := withValues.Check()
 	if r.Err() != nil {
 		cluster.Ready = false
@@ -178,10 +178,11 @@ func (in *Installation) releaseOf(name chart, values object, c client.Client) he
 	for _, obj := range append([]client.Object{in.operators[0].Object}, in.resources...) {
 		a := obj.GetAnnotations()
 		r := helmRelease{name: a[releaseAnnotation], namespace: a["meta.helm.sh/release-namespace"], client: c}
-		if chartOfKind[kit.KindOf(obj)] != name {
+		if chartOfKind[kit.KindOf(obj)] != name || r.name == "" || r.namespace == "" {
 			continue
-		} else if r.name == "" || r.namespace == "" || (name != operatorChart && in.inOperatorRelease(obj)) {
-			continue
+		}
+		if name != operatorChart && in.inOperatorRelease(obj) {
+			continue // it comes from an umbrella chart
 		}
 		if !slices.Contains(found, r) {
 			found = append(found, r)
