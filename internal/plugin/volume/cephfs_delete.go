@@ -1,0 +1,226 @@
+package volume
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// journalLayout says how CSI's journal records volumes, or snapshots. Each has an object named prefix+UUID, whose
+// requestKey holds the name under which Kubernetes requested it. The directory object has a key prefix+request for each.
+type journalLayout struct{ prefix, directory, requestKey string }
+
+var (
+	volumeJournal   = journalLayout{prefix: "csi.volume.", directory: "csi.volumes.default", requestKey: "csi.volname"}
+	snapshotJournal = journalLayout{prefix: "csi.snap.", directory: "csi.snaps.default", requestKey: "csi.snapname"}
+)
+
+// Delete removes a stale subvolume or, if snapshot is not "", an orphaned snapshot of it. The journal
+// entry is removed last, so that an interrupted deletion can be repeated.
+func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string) (none plugin.Outcome, _ error) {
+	if len(c.filesystems) > 1 {
+		return none, errors.New("there are several filesystems: name one with --filesystem")
+	}
+	e := Entry{Filesystem: c.filesystems[0].Name, Group: c.Group, Subvolume: subvolume, Snapshot: snapshot}
+	layout := snapshotJournal
+	remove := e.group().RemoveSnapshot(subvolume, snapshot)
+	if snapshot == "" {
+		layout = volumeJournal
+		remove = e.group().RemoveKeepingSnapshots(subvolume)
+	}
+	object := layout.prefix + uuidOf(cmp.Or(snapshot, subvolume))
+	request, err := c.journalValue(ctx, object, layout.requestKey)
+	if err != nil {
+		return none, err
+	}
+	if err := c.checkUnused(ctx, e, request); err != nil {
+		return none, err
+	}
+	if err := c.checkJournal(ctx, e, object); err != nil {
+		return none, err
+	}
+	if err := c.checkGroup(ctx, e); err != nil {
+		return none, err
+	}
+	what := fmt.Sprintf("%s (%s) will be deleted with its data; %d Kubernetes cluster(s) were searched for users", e.name(), request, 1+len(c.Consumers))
+	if err := c.p.Confirm(what, "yes-really-delete", confirm); err != nil {
+		return none, err
+	}
+	if confirm == "" { // the prompt may have been open for long
+		if err := c.checkUnused(ctx, e, request); err != nil {
+			return none, err
+		}
+	}
+
+	if err := c.removeExport(ctx, object); err != nil {
+		return none, err
+	}
+	if err := remove.Do(ctx, c.ceph); err != nil {
+		return none, err
+	}
+	if _, err := c.runOnJournal(ctx, "rmomapkey", layout.directory, layout.prefix+request); err != nil {
+		return none, err
+	}
+	if _, err := c.runOnJournal(ctx, "rm", object); err != nil {
+		return none, err
+	}
+	return plugin.Done("%s is deleted.", e.name()), nil
+}
+
+// checkJournal fails unless the journal object describes e. Ceph reports success for the removal of a name that
+// does not exist, so with a wrong name Delete would remove only the journal entry of the real subvolume.
+func (c *CephFS) checkJournal(ctx context.Context, e Entry, object string) error {
+	want := map[string]string{"csi.imagename": e.Subvolume}
+	if e.Snapshot != "" {
+		want = map[string]string{"csi.imagename": e.Snapshot, "csi.source": e.Subvolume}
+	}
+	for key, value := range want {
+		got, err := c.journalValue(ctx, object, key)
+		if err != nil {
+			return err
+		}
+		if got != value {
+			return fmt.Errorf("%s is not in CSI's journal in RADOS namespace %q: "+
+				"it is already deleted, or this cluster's CSI did not create it", e.name(), c.RadosNamespace)
+		}
+	}
+	return nil
+}
+
+// checkGroup fails if e's subvolume is in another group. A wrong group does the same harm as a wrong name; see checkJournal.
+func (c *CephFS) checkGroup(ctx context.Context, e Entry) error {
+	groups, err := fs.Groups(ctx, c.ceph, e.Filesystem)
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
+		names, err := fs.Group{FS: e.Filesystem, Name: g}.Subvolumes(ctx, c.ceph)
+		if err != nil {
+			return err
+		}
+		if g != e.Group && slices.Contains(names, e.Subvolume) {
+			return fmt.Errorf("%s is in group %s, not %s", e.Subvolume, g, e.Group)
+		}
+	}
+	return nil
+}
+
+// checkUnused fails if anything may use e. request is the name under which Kubernetes requested e.
+func (c *CephFS) checkUnused(ctx context.Context, e Entry, request string) error {
+	refs, err := c.readReferences(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.checkConsumers(ctx); err != nil {
+		return err
+	}
+	user := refs.userOf(e.group(), e.Subvolume)
+	if e.Snapshot != "" {
+		if err := c.addBackingSnapshots(ctx, refs); err != nil {
+			return err
+		}
+		user = refs.byUUID[uuidOf(e.Snapshot)]
+	}
+	user = cmp.Or(user, refs.byUUID[uuidOf(request)])
+	if user != "" {
+		return fmt.Errorf("%s is used by %s", e.name(), user)
+	}
+	if e.Snapshot != "" {
+		return nil
+	}
+	return c.checkUnmounted(ctx, e)
+}
+
+// checkConsumers fails if the cluster is shared and no other consumer was named.
+func (c *CephFS) checkConsumers(ctx context.Context) error {
+	if len(c.Consumers) > 0 {
+		return nil
+	}
+	exported, err := isExported(ctx, c.cluster, c.ceph)
+	if err != nil {
+		return err
+	}
+	if exported {
+		return errors.New("this Ceph cluster is exported to other Kubernetes clusters: name every one with --consumer-context")
+	}
+	return nil
+}
+
+// isExported reports whether other Kubernetes clusters may use the storage.
+func isExported(ctx context.Context, cluster *cephv1.CephCluster, c ceph.Commander) (bool, error) {
+	if cluster.Spec.IsExternal() {
+		return true, nil
+	}
+	users, err := auth.New(c).List(ctx)
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(users, func(u auth.Entity) bool { return strings.Contains(u.Name, "healthchecker") }), nil
+}
+
+// checkUnmounted fails if a client has mounted the subvolume. It asks the MDSs, which also know the clients of consumers that were not named.
+func (c *CephFS) checkUnmounted(ctx context.Context, e Entry) error {
+	server, err := c.journalValue(ctx, volumeJournal.prefix+uuidOf(e.Subvolume), "csi.nfs.cluster")
+	if err != nil {
+		return err
+	}
+	f, err := fs.New(c.ceph).Get(ctx, e.Filesystem)
+	if err != nil {
+		return err
+	}
+	for _, rank := range f.MDSMap.In {
+		out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, "ceph", "tell", "mds."+e.Filesystem+":"+strconv.Itoa(rank), "session", "ls", "--format=json")
+		if err != nil {
+			return err
+		}
+		sessions, err := ceph.Decode[[]struct {
+			Client struct {
+				Root, Hostname string
+				User           string `json:"entity_id"`
+			} `json:"client_metadata"`
+		}]("session ls", out)
+		if err != nil {
+			return err
+		}
+		for _, s := range sessions {
+			mountsSubvolume := strings.HasPrefix(s.Client.Root+"/", path.Join("/volumes", e.Group, e.Subvolume)+"/")
+			// An NFS server mounts every export, used or not. Only the export that CSI created for this volume is known to be unused.
+			isOwnNFSServer := server != "" && strings.HasPrefix(s.Client.User, "nfs."+server+".")
+			if mountsSubvolume && !isOwnNFSServer {
+				return fmt.Errorf("%s is mounted on %s", e.Subvolume, s.Client.Hostname)
+			}
+		}
+	}
+	return nil
+}
+
+// removeExport removes the export of an NFS volume, whose pseudo path ends with the volume's handle.
+func (c *CephFS) removeExport(ctx context.Context, object string) error {
+	server, err := c.journalValue(ctx, object, "csi.nfs.cluster")
+	if err != nil {
+		return err
+	}
+	if server == "" {
+		return nil // not an NFS volume
+	}
+	exports, err := ganesha.Cluster(server).PseudoPaths(ctx, c.ceph)
+	if i := slices.IndexFunc(exports, func(pseudo string) bool { return uuidOf(pseudo) == uuidOf(object) }); i >= 0 {
+		err = ganesha.Export{Cluster: ganesha.Cluster(server), Pseudo: exports[i]}.Remove().Do(ctx, c.ceph)
+	}
+	if ceph.NotFound(err) {
+		return nil
+	}
+	return err
+}
