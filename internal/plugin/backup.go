@@ -54,7 +54,7 @@ func (p *Plugin) WriteBackup(ctx context.Context, w Target, file string, publicK
 	if _, err := os.Lstat(file); err == nil {
 		return Outcome{}, fmt.Errorf("%s exists, and a backup replaces no file: choose another name", file)
 	}
-	a, err := p.collect(ctx, w)
+	a, err := p.collectBackup(ctx, w)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -77,7 +77,7 @@ func contents(a *backup.Archive) string {
 		len(a.OSDMap.OSDs), len(a.OfKind("PersistentVolume")), len(a.OfKind("ObjectBucketClaim")))
 }
 
-func (p *Plugin) collect(ctx context.Context, w Target) (*backup.Archive, error) {
+func (p *Plugin) collectBackup(ctx context.Context, w Target) (*backup.Archive, error) {
 	cl, err := p.Cluster(ctx, w)
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (p *Plugin) VerifyBackup(ctx context.Context, w Target, file, keyFile strin
 	if err != nil {
 		return Verification{}, err
 	}
-	now, err := p.collect(ctx, w)
+	now, err := p.collectBackup(ctx, w)
 	if err != nil {
 		return Verification{}, fmt.Errorf("%s is a readable %s, but cannot be compared: %w", file, a, err)
 	}

@@ -87,7 +87,7 @@ func (p *Plugin) poolName(ctx context.Context, profile string, pool int64) (stri
 	}
 	if len(list.Items) == 0 {
 		// The profile of a RADOS namespace. Without the permission to follow it, the pool stays unknown.
-		s, _ := p.storage(ctx)
+		s, _ := p.readStorage(ctx)
 		list.Items = slices.DeleteFunc(s.pools.Items, func(bp cephv1.CephBlockPool) bool { return bp.Namespace != s.clusterOf(profile) })
 	}
 	for i := range list.Items {

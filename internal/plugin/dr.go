@@ -35,7 +35,7 @@ type storage struct {
 	replications csiv1.ClientProfileReplicationList
 }
 
-func (p *Plugin) storage(ctx context.Context) (s storage, err error) {
+func (p *Plugin) readStorage(ctx context.Context) (s storage, err error) {
 	for _, list := range []client.ObjectList{&s.pools, &s.namespaces, &s.filesystems, &s.profiles, &s.mappings, &s.replications} {
 		if err := p.Client.List(ctx, list); err != nil && !meta.IsNoMatchError(err) {
 			return s, Explain(err, "listing pools and CSI objects in all namespaces")
@@ -98,7 +98,7 @@ func (r *DRReport) addProblems(name string, conditions []cephv1.Condition, types
 	}
 }
 
-func (r *DRReport) add(name string, enabled bool, conditions []cephv1.Condition, info *cephv1.MirroringInfoSpec, status *cephv1.MirroringStatusSpec) {
+func (r *DRReport) addMirrored(name string, enabled bool, conditions []cephv1.Condition, info *cephv1.MirroringInfoSpec, status *cephv1.MirroringStatusSpec) {
 	ready := cephv1.FindCondition(conditions, names.ConditionMirroringReady)
 	if ready == nil {
 		if enabled {
@@ -177,19 +177,19 @@ func (p *Plugin) DRHealth(ctx context.Context, w Target) (*DRReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := p.storage(ctx)
+	s, err := p.readStorage(ctx)
 	if err != nil {
 		return nil, err
 	}
 	r := &DRReport{Cluster: c.Namespace + "/" + c.Name, Mappings: s.mappingRows(c.Namespace), now: p.Now()}
 	for _, o := range s.pools.Items {
 		if o.Namespace == c.Namespace {
-			r.add("pool/"+o.Name, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
+			r.addMirrored("pool/"+o.Name, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
 		}
 	}
 	for _, o := range s.namespaces.Items {
 		if o.Namespace == c.Namespace {
-			r.add("namespace/"+o.Name, o.Spec.Mirroring != nil, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
+			r.addMirrored("namespace/"+o.Name, o.Spec.Mirroring != nil, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
 		}
 	}
 	for i := range s.filesystems.Items {
@@ -229,7 +229,7 @@ func (s storage) mappingRows(cluster string) (rows []drMapping) {
 // StaleHandles lists the PersistentVolumes that need a ClientProfileMapping, and the mappings that none
 // needs. A volume that a mapping applies to counts unless its handle is proved to be right.
 func (p *Plugin) StaleHandles(ctx context.Context) error {
-	s, err := p.storage(ctx)
+	s, err := p.readStorage(ctx)
 	if err != nil {
 		return err
 	}
@@ -275,27 +275,32 @@ func (s storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, lo
 	if err != nil {
 		return nil, ""
 	}
-	block := v.Driver == volumes.RBD || v.Driver == volumes.NVMeoF
-	candidates := []string{v.ClusterID, h.ClusterID}
-	poolID := strconv.FormatInt(h.Pool, 10)
+	isBlock := v.Driver == volumes.RBD || v.Driver == volumes.NVMeoF
+	profiles := []string{v.ClusterID, h.ClusterID}
 	for _, o := range s.mappings.Items {
 		for _, m := range o.Spec.Mappings {
-			pair := []string{m.LocalClientProfile, m.RemoteClientProfile}
-			hasPool := slices.ContainsFunc(m.BlockPoolIdMapping, func(ids csiv1.BlockPoolIDPair) bool { return slices.Contains(ids, poolID) })
-			if slices.Contains(pair, h.ClusterID) && ((block && hasPool) || (!block && s.clusterOf(h.ClusterID) == "")) {
+			if s.mappingApplies(m, h, isBlock) {
 				mappings = append(mappings, o.Namespace+"/"+o.Name)
-				candidates = append(candidates, pair...)
+				profiles = append(profiles, m.LocalClientProfile, m.RemoteClientProfile)
 			}
 		}
 	}
-	// The key decides which cluster a volume is attached from.
+	mappings = slices.Compact(mappings)
+	if !isBlock {
+		return mappings, ""
+	}
+	// The namespace of the node's Secret decides which cluster a volume is attached from.
 	keyFrom := ptr.Deref(pv.Spec.CSI.NodeStageSecretRef, corev1.SecretReference{}).Namespace
-	for _, profile := range candidates {
+	keyNamesCluster := keyFrom != "" && s.clusterOf(keyFrom) == keyFrom
+	for _, profile := range profiles {
 		cluster := s.clusterOf(profile)
+		if keyNamesCluster && cluster != keyFrom {
+			continue
+		}
 		i := slices.IndexFunc(s.pools.Items, func(p cephv1.CephBlockPool) bool {
 			return p.Namespace == cluster && blocknames.Pool(&p) == v.Attributes["pool"] && p.Status.PoolID != 0
 		})
-		if !block || i < 0 || (s.clusterOf(keyFrom) == keyFrom && keyFrom != "" && keyFrom != cluster) {
+		if i < 0 {
 			continue
 		}
 		right := handle.Handle{Version: h.Version, ClusterID: profile, Pool: int64(s.pools.Items[i].Status.PoolID), UUID: h.UUID}
@@ -305,5 +310,18 @@ func (s storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, lo
 		local, _ = right.Compose() // unknown if it is too long
 		break
 	}
-	return slices.Compact(mappings), local
+	return mappings, local
+}
+
+// mappingApplies reports whether a mapping covers a handle. It must name the handle's clusterID and, for a block
+// volume, its pool ID. Any other volume needs a mapping only if its clusterID leads to no cluster here.
+func (s storage) mappingApplies(m csiv1.MappingsSpec, h handle.Handle, isBlock bool) bool {
+	if h.ClusterID != m.LocalClientProfile && h.ClusterID != m.RemoteClientProfile {
+		return false
+	}
+	if !isBlock {
+		return s.clusterOf(h.ClusterID) == ""
+	}
+	poolID := strconv.FormatInt(h.Pool, 10)
+	return slices.ContainsFunc(m.BlockPoolIdMapping, func(ids csiv1.BlockPoolIDPair) bool { return slices.Contains(ids, poolID) })
 }

@@ -82,7 +82,7 @@ func present(name string, o OSD, last cephv1.OSDReplacementPhase, begun, now tim
 		return Progress{Phase: o.phase(), Done: true, Err: err}
 	case o.Replacement != nil:
 		return ongoing(o.phase(), Line(*o.Replacement, now), strings.Join([]string{string(o.phase()), o.Replacement.Progress, o.Replacement.WaitingFor}, "|"))
-	case o.requested() || o.underway():
+	case o.hasRequest() || o.underway():
 		line := name + "  waiting for the operator"
 		if waited := now.Sub(begun); waited > operatorTimeout && last == "" {
 			line += fmt.Sprintf(" for %s; is it running? kubectl -n %s get pods -l app=rook-ceph-operator",

@@ -44,10 +44,13 @@ func (p *Plugin) SubmitMetadataSiblings(ctx context.Context, w Target, id int, o
 	})
 	request := func(o OSD) (Request, error) {
 		r, err := RequestMetadata(o, opt.With, opt.Loss)
-		if err != nil || !opt.Loss || r.Empty() {
+		if err != nil {
 			return r, err
 		}
-		return r, confirm()
+		if opt.Loss && !r.Empty() {
+			return r, confirm()
+		}
+		return r, nil
 	}
 	for _, o := range all[1:] {
 		if _, err := p.Submit(ctx, w, o.ID, request); err != nil {
@@ -61,11 +64,14 @@ func (p *Plugin) SubmitMetadataSiblings(ctx context.Context, w Target, id int, o
 // being replaced.
 func (p *Plugin) CancelMetadataSiblings(ctx context.Context, w Target, id int) error {
 	all, err := p.onMetadataDevice(ctx, w, id)
-	if err != nil || !all[0].replacesMetadata() {
+	if err != nil {
 		return err
 	}
+	if !all[0].replacesMetadata() {
+		return nil
+	}
 	for _, o := range all[1:] {
-		if !o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) || o.gone() {
+		if !o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) || o.destroyed() {
 			continue
 		}
 		if _, err := p.Submit(ctx, w, o.ID, RequestCancel); err != nil {

@@ -2,7 +2,6 @@ package plugin
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,8 +46,8 @@ func (z *zone) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 	return tool.Output{Stdout: stdout.Bytes()}, err
 }
 
-// zones returns the zones of a cluster that match and have joined their realm.
-func (p *Plugin) zones(ctx context.Context, w Target, match func(rgw.Site) bool) (found []*zone, _ error) {
+// readZones returns the zones of a cluster that match and have joined their realm.
+func (p *Plugin) readZones(ctx context.Context, w Target, match func(rgw.Site) bool) (found []*zone, _ error) {
 	c, err := p.managedCluster(ctx, w)
 	if err != nil {
 		return nil, err
@@ -63,7 +62,7 @@ func (p *Plugin) zones(ctx context.Context, w Target, match func(rgw.Site) bool)
 		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: z.object.Spec.ZoneGroup}, group); client.IgnoreNotFound(err) != nil {
 			return nil, Explain(err, "reading the zone group of "+z.object.Name)
 		}
-		z.site = (rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: z.object.Name})
+		z.site = rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: z.object.Name}
 		if z.site.Realm == "" || !match(z.site) {
 			continue
 		}
@@ -77,25 +76,29 @@ func (p *Plugin) zones(ctx context.Context, w Target, match func(rgw.Site) bool)
 	return found, nil
 }
 
-// peers returns the zones that another cluster has of z's realm, and not merely of one with that name.
-func (z *zone) peers(ctx context.Context, other *Plugin, w Target) ([]*zone, error) {
-	found, err := other.zones(ctx, w, func(s rgw.Site) bool { return s.Realm == z.site.Realm && s.Zone != z.site.Zone })
+// readPeers returns the other zones of z's realm in another cluster. It compares realm IDs, since two realms may share a name.
+func (z *zone) readPeers(ctx context.Context, other *Plugin, w Target) ([]*zone, error) {
+	found, err := other.readZones(ctx, w, func(s rgw.Site) bool { return s.Realm == z.site.Realm && s.Zone != z.site.Zone })
 	return slices.DeleteFunc(found, func(peer *zone) bool { return peer.Realm.Text("id") != z.Realm.Text("id") }), err
 }
 
 func (z *zone) readPeriod(ctx context.Context) error {
 	period, err := z.site.Get(ctx, z, "period")
-	if err == nil {
-		z.Period = period
+	if err != nil {
+		return err
 	}
-	return err
+	z.Period = period
+	return nil
 }
 
-// condition reads a condition of the CephObjectZone. absent is the message if it has none.
-func (z *zone) condition(ctx context.Context, kind cephv1.ConditionType, absent string) (cephv1.Condition, error) {
+// readCondition reads a condition of the CephObjectZone. absent is the message if it has none.
+func (z *zone) readCondition(ctx context.Context, kind cephv1.ConditionType, absent string) (cephv1.Condition, error) {
 	var latest cephv1.CephObjectZone
-	err := z.p.Client.Get(ctx, client.ObjectKeyFromObject(z.object), &latest)
-	return ptr.Deref(cephv1.FindCondition(ptr.Deref(latest.Status, cephv1.Status{}).Conditions, kind), cephv1.Condition{Message: absent}), err
+	if err := z.p.Client.Get(ctx, client.ObjectKeyFromObject(z.object), &latest); err != nil {
+		return cephv1.Condition{}, err
+	}
+	conditions := ptr.Deref(latest.Status, cephv1.Status{}).Conditions
+	return ptr.Deref(cephv1.FindCondition(conditions, kind), cephv1.Condition{Message: absent}), nil
 }
 
 func (z *zone) steppingDown() bool {
@@ -129,7 +132,7 @@ func (z *zone) editAnnotations(ctx context.Context, edit func(map[string]string)
 
 func (z *zone) leaseEnd() string { return z.p.Now().Add(stepDownLease).UTC().Format(time.RFC3339) }
 
-// stepDown has the zone's gateways stopped while it is the master of a period.
+// stepDown asks the operator to stop the zone's gateways for as long as the zone is the master of period.
 func (z *zone) stepDown(ctx context.Context, period string) error {
 	return z.editAnnotations(ctx, func(annotations map[string]string) error {
 		annotations[names.StepDownAnnotation] = period
@@ -138,7 +141,8 @@ func (z *zone) stepDown(ctx context.Context, period string) error {
 	})
 }
 
-// nameSuccessor must precede a promotion. It fails if the gateways may have started again.
+// nameSuccessor records which zone is about to be promoted, and renews the lease. It must precede the promotion, and fails
+// if the step-down has ended, because the gateways may then have started again.
 func (z *zone) nameSuccessor(ctx context.Context, period, successor string) error {
 	return z.editAnnotations(ctx, func(annotations map[string]string) error {
 		if annotations[names.StepDownAnnotation] != period {
@@ -160,46 +164,54 @@ func (z *zone) endStepDown(ctx context.Context) error {
 	})
 }
 
-// candidate returns the named zone if it can be the realm's master.
-func (p *Plugin) candidate(ctx context.Context, w Target, name string) (*zone, error) {
-	found, err := p.zones(ctx, w, func(s rgw.Site) bool { return s.Zone == name })
-	switch {
-	case err != nil:
+// readZoneToPromote returns the named zone if it can be the realm's master.
+func (p *Plugin) readZoneToPromote(ctx context.Context, w Target, name string) (*zone, error) {
+	found, err := p.readZones(ctx, w, func(s rgw.Site) bool { return s.Zone == name })
+	if err != nil {
 		return nil, err
-	case len(found) == 0:
+	}
+	if len(found) == 0 {
 		return nil, fmt.Errorf("this cluster has no CephObjectZone %s that has joined a realm; run the command against the zone's cluster", name)
-	case found[0].Committed().Find("zones", "id", found[0].Period.Text("master_zone")) == nil:
-		return nil, fmt.Errorf("zone %s is not in the zone group of master zone %s; choose a zone that is", name, found[0].Master().Text("name"))
-	case found[0].steppingDown():
+	}
+	z := found[0]
+	inGroupOfMaster := z.Committed().Find("zones", "id", z.Period.Text("master_zone")) != nil
+	if !inGroupOfMaster {
+		return nil, fmt.Errorf("zone %s is not in the zone group of master zone %s; choose a zone that is", name, z.Master().Text("name"))
+	}
+	if z.steppingDown() {
 		return nil, fmt.Errorf("zone %s is stepping down, and its gateways are stopped; run the command for its successor. "+
 			"If that was not promoted or is lost for good, remove the annotation %s from CephObjectZone %[1]s", name, names.StepDownAnnotation)
 	}
-	return found[0], nil
+	return z, nil
 }
 
-// promote also commits for a zone that is the master: an interrupted commit may not have told the gateways.
+// promote commits a period in which z is the master. It does so even if z already is the master, because an
+// interrupted commit may not have told the gateways.
 func (z *zone) promote(ctx context.Context, force bool) error {
 	z.p.Progress("Making zone %s the master of realm %s", z.site.Zone, z.site.Realm)
-	err := rgw.Commit{Site: z.site, Base: z.Period, Group: z.Promoted(), Force: force}.Run(ctx, z)
-	if err == nil {
-		err = z.readPeriod(ctx)
-	}
-	if err == nil && z.Secondary() { // the operator has replaced the staging period
-		err = rgw.ErrStalePeriod
-	}
-	if err != nil {
+	failed := func(err error) error {
 		return fmt.Errorf("promoting zone %s: %w; run the command again", z.site.Zone, err)
+	}
+	commit := rgw.Commit{Site: z.site, Base: z.Period, Group: z.Promoted(), Force: force}
+	if err := commit.Run(ctx, z); err != nil {
+		return failed(err)
+	}
+	if err := z.readPeriod(ctx); err != nil {
+		return failed(err)
+	}
+	if z.Secondary() { // the operator has replaced the staging period
+		return failed(rgw.ErrStalePeriod)
 	}
 	return nil
 }
 
-func (z *zone) promoted(notes ...string) Outcome {
+func (z *zone) promotedOutcome(notes ...string) Outcome {
 	return Outcome{Message: fmt.Sprintf("zone %s is the master of realm %s", z.site.Zone, z.site.Realm), Notes: notes}
 }
 
 // ForceFailover makes a zone the master of its realm without the present master.
 func (p *Plugin) ForceFailover(ctx context.Context, w Target, name, confirmation string) (none Outcome, _ error) {
-	to, err := p.candidate(ctx, w, name)
+	to, err := p.readZoneToPromote(ctx, w, name)
 	if err != nil {
 		return none, err
 	}
@@ -207,7 +219,7 @@ func (p *Plugin) ForceFailover(ctx context.Context, w Target, name, confirmation
 		"that one prevails when they meet, and the changes to users and buckets that were made here are lost"
 	if to.Secondary() {
 		note = "The former master becomes a secondary when it reaches this zone. Keep clients away from it until then"
-		synced, err := to.condition(ctx, names.ConditionSynced, "none")
+		synced, err := to.readCondition(ctx, names.ConditionSynced, "none")
 		if err != nil {
 			return none, err
 		}
@@ -217,18 +229,18 @@ func (p *Plugin) ForceFailover(ctx context.Context, w Target, name, confirmation
 			return none, err
 		}
 	}
-	return to.promoted(note), to.promote(ctx, true)
+	return to.promotedOutcome(note), to.promote(ctx, true)
 }
 
 // Failover makes a zone the master of its realm without losing a change. It follows Ceph's procedure, in
 // which the gateways of the present master, in the other cluster, are stopped: a read-only zone would
 // still accept changes through the Admin Ops API and from other zones.
 func (p *Plugin) Failover(ctx context.Context, w Target, name string, other *Plugin, otherTarget Target) (none Outcome, _ error) {
-	to, err := p.candidate(ctx, w, name)
+	to, err := p.readZoneToPromote(ctx, w, name)
 	if err != nil {
 		return none, err
 	}
-	peers, err := to.peers(ctx, other, otherTarget)
+	peers, err := to.readPeers(ctx, other, otherTarget)
 	if err != nil {
 		return none, fmt.Errorf("peer cluster: %w; if it is lost, use --force", err)
 	}
@@ -240,7 +252,7 @@ func (p *Plugin) Failover(ctx context.Context, w Target, name string, other *Plu
 		if i < 0 {
 			return none, fmt.Errorf("name the cluster of master zone %s with --peer-context or --peer-namespace; if it is lost, use --force", to.Master().Text("name"))
 		}
-		if err := to.takeOver(ctx, peers[i]); err != nil {
+		if err := to.prepareTakeover(ctx, peers[i]); err != nil {
 			return none, err
 		}
 	} else if len(peers) == 0 {
@@ -252,41 +264,59 @@ func (p *Plugin) Failover(ctx context.Context, w Target, name string, other *Plu
 		return none, fmt.Errorf("%w (the gateways of the former master stay stopped for %v)", err, stepDownLease)
 	}
 	for _, z := range peers {
-		err := p.Await(ctx, func(ctx context.Context) (string, error) {
-			if err := z.readPeriod(ctx); err != nil || z.Period.Text("id") == to.Period.Text("id") {
-				return "", err
-			}
-			return fmt.Sprintf("zone %s to get the new period from %s", z.site.Zone, kit.Few(to.Master().Strings("endpoints"))), nil
-		})
-		if err == nil {
-			err = z.endStepDown(ctx)
-		}
-		if err != nil {
+		if err := to.releasePeer(ctx, z); err != nil {
 			return none, fmt.Errorf("zone %s is the master now, but: %w", name, err)
 		}
 	}
-	return to.promoted("The former master's gateways start again, and objects are still copied in both directions"), nil
+	return to.promotedOutcome("The former master's gateways start again, and objects are still copied in both directions"), nil
 }
 
-// takeOver returns once the master's gateways have stopped and z has all their metadata. Otherwise it
-// starts them again, even after Ctrl-C.
-func (z *zone) takeOver(ctx context.Context, master *zone) (err error) {
+// releasePeer waits until a peer has the period in which z is the master, and then lets the peer's gateways run.
+func (z *zone) releasePeer(ctx context.Context, peer *zone) error {
+	err := z.p.Await(ctx, func(ctx context.Context) (string, error) {
+		if err := peer.readPeriod(ctx); err != nil {
+			return "", err
+		}
+		if peer.Period.Text("id") == z.Period.Text("id") {
+			return "", nil
+		}
+		return fmt.Sprintf("zone %s to get the new period from %s", peer.site.Zone, kit.Few(z.Master().Strings("endpoints"))), nil
+	})
+	if err != nil {
+		return err
+	}
+	return peer.endStepDown(ctx)
+}
+
+// pendingSync describes what must happen before the master's gateways may stop, or returns "".
+func (z *zone) pendingSync(ctx context.Context, master *zone) (string, error) {
+	synced, err := z.readCondition(ctx, names.ConditionSynced, "it has no sync status")
+	if err != nil {
+		return "", err
+	}
+	if synced.Status != corev1.ConditionTrue {
+		return fmt.Sprintf("zone %s to catch up: %s", z.site.Zone, synced.Message), nil
+	}
+	// The master's gateways stay stopped until its operator gets the new period from a peer.
+	masterSynced, err := master.readCondition(ctx, names.ConditionSynced, "")
+	if err != nil {
+		return "", err
+	}
+	if masterSynced.Status == corev1.ConditionUnknown {
+		return fmt.Sprintf("zone %s to reach its peers: %s", master.site.Zone, masterSynced.Message), nil
+	}
+	return z.missingMetadata(ctx, master)
+}
+
+// prepareTakeover stops the master's gateways, and checks that z has all their metadata. If it fails, it
+// starts the gateways again, even after Ctrl-C.
+func (z *zone) prepareTakeover(ctx context.Context, master *zone) (err error) {
 	period := z.Period.Text("id")
 	if !master.steppingDown() { // otherwise nothing syncs any more
-		if err := master.keepsGateways(ctx); err != nil {
+		if err := master.checkKeepsGateways(ctx); err != nil {
 			return err
 		}
-		err := z.p.Await(ctx, func(ctx context.Context) (string, error) {
-			if synced, err := z.condition(ctx, names.ConditionSynced, "it has no sync status"); err != nil || synced.Status != corev1.ConditionTrue {
-				return fmt.Sprintf("zone %s to catch up: %s", z.site.Zone, synced.Message), err
-			}
-			// The master's gateways stay stopped until its operator gets the new period from a peer.
-			if synced, err := master.condition(ctx, names.ConditionSynced, ""); err != nil || synced.Status == corev1.ConditionUnknown {
-				return fmt.Sprintf("zone %s to reach its peers: %s", master.site.Zone, synced.Message), err
-			}
-			return z.missingMetadata(ctx, master)
-		})
-		if err != nil {
+		if err := z.p.Await(ctx, func(ctx context.Context) (string, error) { return z.pendingSync(ctx, master) }); err != nil {
 			return fmt.Errorf("%w; nothing was changed", err)
 		}
 	}
@@ -305,18 +335,18 @@ func (z *zone) takeOver(ctx context.Context, master *zone) (err error) {
 		return err
 	}
 	missing, err := z.missingMetadata(ctx, master)
-	if missing != "" {
-		return fmt.Errorf("the gateways stopped too early for %s; pause changes to users and buckets, and try again", missing)
-	}
 	if err != nil {
 		return err
+	}
+	if missing != "" {
+		return fmt.Errorf("the gateways stopped too early for %s; pause changes to users and buckets, and try again", missing)
 	}
 	return master.nameSuccessor(ctx, period, z.site.Zone)
 }
 
-// keepsGateways fails unless the zone has a store that stays. The deletion of a master's last store waits
+// checkKeepsGateways fails unless the zone has a store that stays. The deletion of a master's last store waits
 // for the failover, and then nothing would serve the objects that have not been copied.
-func (z *zone) keepsGateways(ctx context.Context) error {
+func (z *zone) checkKeepsGateways(ctx context.Context) error {
 	var stores cephv1.CephObjectStoreList
 	if err := z.p.Client.List(ctx, &stores, client.InNamespace(z.object.Namespace)); err != nil {
 		return Explain(err, "listing CephObjectStores")
@@ -332,7 +362,10 @@ func (z *zone) keepsGateways(ctx context.Context) error {
 
 // missingMetadata describes what z lacks of the master's configuration and metadata, or returns "".
 func (z *zone) missingMetadata(ctx context.Context, master *zone) (string, error) {
-	if err := cmp.Or(z.readPeriod(ctx), master.readPeriod(ctx)); err != nil {
+	if err := z.readPeriod(ctx); err != nil {
+		return "", err
+	}
+	if err := master.readPeriod(ctx); err != nil {
 		return "", err
 	}
 	if z.Period.Text("id") != master.Period.Text("id") || rgw.ComparePeriods(z.Period, master.Period) != 0 || master.Secondary() {
@@ -343,8 +376,11 @@ func (z *zone) missingMetadata(ctx context.Context, master *zone) (string, error
 		return "", err
 	}
 	behind, err := z.site.MetadataBehind(ctx, z, z.Period, log)
-	if err != nil || behind == 0 {
+	if err != nil {
 		return "", err
+	}
+	if behind == 0 {
+		return "", nil
 	}
 	return fmt.Sprintf("zone %s to copy users and buckets from %s (%d log shards behind)", z.site.Zone, master.site.Zone, behind), nil
 }
@@ -368,24 +404,30 @@ func (z *zone) runningGateways(ctx context.Context) (string, error) {
 		}
 	}
 	pods, err := z.p.Pods(ctx, z.object.Namespace, gateways)
+	if err != nil {
+		return "", err
+	}
 	for _, pod := range pods {
 		if !kube.PodEnded(&pod) {
 			add("pod "+pod.Name, pod.Spec)
 		}
 	}
 	if len(running) == 0 {
-		return "", err
+		return "", nil
 	}
-	return "the operator to stop " + kit.Few(running), err
+	return "the operator to stop " + kit.Few(running), nil
 }
 
 // RotateRealmKeys puts a new key into the realm's Secret, unless a rotation is unfinished, and copies it
 // to the other cluster. The operators do the rest, and it waits until the previous key is invalid.
 func (p *Plugin) RotateRealmKeys(ctx context.Context, w Target, realm string, other *Plugin, otherTarget Target) (none Outcome, _ error) {
-	found, err := p.zones(ctx, w, func(s rgw.Site) bool { return s.Realm == realm })
+	found, err := p.readZones(ctx, w, func(s rgw.Site) bool { return s.Realm == realm })
+	if err != nil {
+		return none, err
+	}
 	found = slices.DeleteFunc(found, func(z *zone) bool { return z.Secondary() })
-	if err != nil || len(found) == 0 {
-		return none, cmp.Or(err, fmt.Errorf("this cluster does not have the master zone of a realm %s; run the command against the one that does", realm))
+	if len(found) == 0 {
+		return none, fmt.Errorf("this cluster does not have the master zone of a realm %s; run the command against the one that does", realm)
 	}
 	master := found[0]
 	user, err := master.site.ReadSystemUser(ctx, master)
@@ -406,25 +448,37 @@ func (p *Plugin) RotateRealmKeys(ctx context.Context, w Target, realm string, ot
 	if err != nil {
 		return none, err
 	}
-	peers, err := master.peers(ctx, other, otherTarget)
-	if err == nil && len(peers) > 0 {
-		_, err = peers[0].editKeys(ctx, func(rgw.RealmKeys) rgw.RealmKeys { return keys })
+	unfinished := func(err error) error {
+		return fmt.Errorf("%w; the previous key stays valid until all zones use the new one, and running the command again continues", err)
 	}
-	if err == nil {
-		err = p.Await(ctx, func(ctx context.Context) (string, error) {
-			rotating, err := master.condition(ctx, names.ConditionRotatingKeys, "")
-			if rotating.Message != "" || err != nil {
-				return strings.TrimPrefix(rotating.Message, "waiting for "), err
-			}
-			user, err = master.site.ReadSystemUser(ctx, master)
-			if err != nil || rgw.UserKey(user, keys.Previous).IsZero() {
-				return "", err
-			}
-			return "the operator to read the Secret, which it does every minute", nil
-		})
-	}
+	peers, err := master.readPeers(ctx, other, otherTarget)
 	if err != nil {
-		return none, fmt.Errorf("%w; the previous key stays valid until all zones use the new one, and running the command again continues", err)
+		return none, unfinished(err)
+	}
+	if len(peers) > 0 {
+		if _, err := peers[0].editKeys(ctx, func(rgw.RealmKeys) rgw.RealmKeys { return keys }); err != nil {
+			return none, unfinished(err)
+		}
+	}
+	err = p.Await(ctx, func(ctx context.Context) (string, error) {
+		rotating, err := master.readCondition(ctx, names.ConditionRotatingKeys, "")
+		if err != nil {
+			return "", err
+		}
+		if rotating.Message != "" {
+			return strings.TrimPrefix(rotating.Message, "waiting for "), nil
+		}
+		user, err = master.site.ReadSystemUser(ctx, master)
+		if err != nil {
+			return "", err
+		}
+		if rgw.UserKey(user, keys.Previous).IsZero() {
+			return "", nil
+		}
+		return "the operator to read the Secret, which it does every minute", nil
+	})
+	if err != nil {
+		return none, unfinished(err)
 	}
 	done := Done("all zones of realm %s use the new key, and the previous one has been removed", realm)
 	if n := len(user.List("keys")); n > 1 { // as when the Secret was reverted during an earlier rotation
@@ -435,20 +489,20 @@ func (p *Plugin) RotateRealmKeys(ctx context.Context, w Target, realm string, ot
 }
 
 // editKeys changes the keys in the realm's Secret, and returns them.
-func (z *zone) editKeys(ctx context.Context, edit func(rgw.RealmKeys) rgw.RealmKeys) (keys rgw.RealmKeys, err error) {
+func (z *zone) editKeys(ctx context.Context, edit func(rgw.RealmKeys) rgw.RealmKeys) (keys rgw.RealmKeys, _ error) {
 	var secret corev1.Secret
 	name := (&cephv1.CephObjectRealm{ObjectMeta: metav1.ObjectMeta{Name: z.site.Realm}}).KeysSecretName()
-	err = z.p.Client.Get(ctx, client.ObjectKey{Namespace: z.object.Namespace, Name: name}, &secret)
-	if err == nil {
-		keys = edit(rgw.ParseRealmKeys(secret.Data))
-		data := map[string][]byte{}
-		maps.Copy(data, secret.Data)
-		maps.Copy(data, keys.Data())
-		secret.Data = data
-		err = z.p.Client.Update(ctx, &secret)
+	action := fmt.Sprintf("changing Secret %s/%s", z.object.Namespace, name)
+	if err := z.p.Client.Get(ctx, client.ObjectKey{Namespace: z.object.Namespace, Name: name}, &secret); err != nil {
+		return keys, Explain(err, action)
 	}
-	if err != nil {
-		return keys, Explain(err, fmt.Sprintf("changing Secret %s/%s", z.object.Namespace, name))
+	keys = edit(rgw.ParseRealmKeys(secret.Data))
+	data := map[string][]byte{}
+	maps.Copy(data, secret.Data)
+	maps.Copy(data, keys.Data())
+	secret.Data = data
+	if err := z.p.Client.Update(ctx, &secret); err != nil {
+		return keys, Explain(err, action)
 	}
 	return keys, nil
 }

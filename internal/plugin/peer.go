@@ -29,12 +29,15 @@ type site struct {
 	secrets map[string]string
 }
 
-func (p *Plugin) site(ctx context.Context, label string, w Target) (site, error) {
+func (p *Plugin) readSite(ctx context.Context, label string, w Target) (site, error) {
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
 		return site{}, fmt.Errorf("%s cluster: %w", label, err)
 	}
-	s := site{p, label + " " + c.Namespace, c.Namespace, ptr.Deref(c.Status.CephStatus, cephv1.CephStatus{}).FSID, map[string]string{}}
+	s := site{
+		Plugin: p, label: label + " " + c.Namespace, namespace: c.Namespace,
+		fsid: ptr.Deref(c.Status.CephStatus, cephv1.CephStatus{}).FSID, secrets: map[string]string{},
+	}
 	if s.fsid == "" {
 		return s, fmt.Errorf("%s: CephCluster %s is not running yet", s.label, c.Name)
 	}
@@ -44,20 +47,22 @@ func (p *Plugin) site(ctx context.Context, label string, w Target) (site, error)
 // Peer enables mirroring of the named CephBlockPools in two clusters and gives each the other's token. It
 // waits until both report the link as ready. Running it again renews the tokens.
 func (p *Plugin) Peer(ctx context.Context, w Target, other *Plugin, otherTarget Target, pools []string) error {
-	a, errA := p.site(ctx, "local", w)
-	b, errB := other.site(ctx, "peer", otherTarget)
+	a, errA := p.readSite(ctx, "local", w)
+	b, errB := other.readSite(ctx, "peer", otherTarget)
 	if err := cmp.Or(errA, errB); err != nil {
 		return err
 	}
 	if a.fsid == b.fsid {
 		return errors.New("both sides are the same cluster: name the other one with --peer-context or --peer-namespace")
 	}
-	for _, step := range []func(site, context.Context, site, string) error{site.check, site.enable, site.importToken, site.awaitLink} {
+	// Each step is done for all pools on both sites before the next one begins.
+	for _, step := range []func(site, context.Context, site, string) error{site.chooseSecret, site.enableMirroring, site.importToken, site.awaitLink} {
 		for _, pool := range pools {
-			for _, sides := range [][2]site{{a, b}, {b, a}} {
-				if err := step(sides[0], ctx, sides[1], pool); err != nil {
-					return Explain(err, sides[0].label+": pool "+pool)
-				}
+			if err := step(a, ctx, b, pool); err != nil {
+				return Explain(err, a.label+": pool "+pool)
+			}
+			if err := step(b, ctx, a, pool); err != nil {
+				return Explain(err, b.label+": pool "+pool)
 			}
 		}
 	}
@@ -73,8 +78,9 @@ func (s site) key(name string) client.ObjectKey {
 	return client.ObjectKey{Namespace: s.namespace, Name: name}
 }
 
-// check chooses the Secret. One that the pool already names is reused, unless it is for another cluster.
-func (s site) check(ctx context.Context, other site, name string) error {
+// chooseSecret chooses the Secret for the other site's token. It reuses one that the pool already names, and fails if
+// that has the token of a third cluster.
+func (s site) chooseSecret(ctx context.Context, other site, name string) error {
 	var pool cephv1.CephBlockPool
 	if err := s.Client.Get(ctx, s.key(name), &pool); err != nil {
 		return err
@@ -95,7 +101,7 @@ func (s site) check(ctx context.Context, other site, name string) error {
 	return nil
 }
 
-func (s site) edit(ctx context.Context, name string, change func(*cephv1.MirroringSpec)) error {
+func (s site) editMirroring(ctx context.Context, name string, change func(*cephv1.MirroringSpec)) error {
 	var pool cephv1.CephBlockPool
 	if err := s.Client.Get(ctx, s.key(name), &pool); err != nil {
 		return err
@@ -105,10 +111,10 @@ func (s site) edit(ctx context.Context, name string, change func(*cephv1.Mirrori
 	return s.Client.Patch(ctx, &pool, patch)
 }
 
-// enable lists the Secret in the same edit, so that the operator first checks the peer for copies that
+// enableMirroring also lists the Secret, in the same edit, so that the operator first checks the peer for copies that
 // rbd-mirror would delete.
-func (s site) enable(ctx context.Context, _ site, name string) error {
-	return s.edit(ctx, name, func(m *cephv1.MirroringSpec) {
+func (s site) enableMirroring(ctx context.Context, _ site, name string) error {
+	return s.editMirroring(ctx, name, func(m *cephv1.MirroringSpec) {
 		if !m.Enabled {
 			m.Enabled = true
 			m.Mode = cmp.Or(m.Mode, "image")
@@ -138,18 +144,18 @@ func (s site) importToken(ctx context.Context, other site, name string) error {
 		from = p.Status.Info[blocknames.InfoToken]
 		return from != ""
 	})
-	var token corev1.Secret
-	if err == nil {
-		err = other.Client.Get(ctx, other.key(from), &token)
-	}
 	if err != nil {
+		return err
+	}
+	var token corev1.Secret
+	if err := other.Client.Get(ctx, other.key(from), &token); err != nil {
 		return err
 	}
 	secret := corev1apply.Secret(s.secrets[name], s.namespace).WithData(map[string][]byte{"token": token.Data["token"]})
 	if err := s.Client.Apply(ctx, secret, client.FieldOwner("kubectl-castellan"), client.ForceOwnership); err != nil {
 		return err
 	}
-	if err := s.edit(ctx, name, func(m *cephv1.MirroringSpec) {
+	if err := s.editMirroring(ctx, name, func(m *cephv1.MirroringSpec) {
 		m.Peers = &cephv1.MirroringPeerSpec{SecretNames: []string{s.secrets[name]}}
 	}); err != nil {
 		return err
@@ -168,8 +174,11 @@ func (s site) awaitLink(ctx context.Context, _ site, name string) error {
 
 func (s site) checkDaemons(ctx context.Context) error {
 	var list cephv1.CephRBDMirrorList
-	if err := s.Client.List(ctx, &list, client.InNamespace(s.namespace)); err != nil || len(list.Items) > 0 {
+	if err := s.Client.List(ctx, &list, client.InNamespace(s.namespace)); err != nil {
 		return err
+	}
+	if len(list.Items) > 0 {
+		return nil
 	}
 	return s.printf("warning: this cluster receives nothing until it has a CephRBDMirror")
 }

@@ -23,23 +23,37 @@ func (o OSD) operation() spec.Operation {
 	if saved, ok := spec.AcceptedOf(o.Deployment.Annotations); ok {
 		return saved.Operation
 	}
-	return append(spec.Requests(o.Deployment.Annotations), spec.Replace)[0]
+	if requests := spec.Requests(o.Deployment.Annotations); len(requests) > 0 {
+		return requests[0]
+	}
+	return spec.Replace
 }
 
 // requestRemoval builds a request that sets the remove annotation to value.
 func requestRemoval(o OSD, value string) (Request, error) {
-	if err := o.check(); err != nil {
+	if err := o.checkDeployment(); err != nil {
 		return Request{}, err
 	}
-	switch op := o.operation(); {
-	case op != spec.Remove && (o.requested() || o.underway()):
+	busy := o.hasRequest() || o.underway()
+	if op := o.operation(); busy && op != spec.Remove {
 		return Request{}, fmt.Errorf("osd.%d has a pending %s: cancel or abandon that instead", o.ID, op.Noun())
-	case !o.underway():
-		if err := o.unfenced(); err != nil {
-			return Request{}, err
-		}
+	}
+	if err := o.checkNotPaused(); err != nil {
+		return Request{}, err
 	}
 	return Request{Set: map[string]string{names.RemoveAnnotation: value}, Message: fmt.Sprintf("osd.%d: removal requested", o.ID)}, nil
+}
+
+// requestRemovalByID builds a request to remove one OSD, and to keep its PVCs if preservePVCs is set.
+func requestRemovalByID(o OSD, preservePVCs bool) (Request, error) {
+	r, err := requestRemoval(o, spec.Remove.Confirmation(o.ID))
+	if err != nil {
+		return Request{}, err
+	}
+	if preservePVCs {
+		r.Set[names.PreservePVCAnnotation] = "true"
+	}
+	return r, nil
 }
 
 // cancelRemoval builds a request that withdraws a removal.
@@ -67,6 +81,19 @@ type Removal struct {
 	OnlyStopped, PreservePVCs bool
 }
 
+// request builds the request for one of the selected OSDs.
+func (r Removal) request(o OSD) (Request, error) {
+	switch {
+	case r.Cancel:
+		return cancelRemoval(o)
+	case r.Host != "":
+		return requestRemoval(o, spec.NodeConfirmation(r.Host))
+	case r.OnlyStopped && o.Deployment.Status.ReadyReplicas > 0:
+		return Request{}, fmt.Errorf("osd.%d is running: use kubectl castellan osd remove", o.ID)
+	}
+	return requestRemovalByID(o, r.PreservePVCs)
+}
+
 // Remove requests or cancels removals. It changes nothing if any of the OSDs is unknown or cannot
 // take the request.
 func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
@@ -75,24 +102,9 @@ func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
 		return err
 	}
 	if r.Host != "" {
-		if r.IDs, err = p.onHost(ctx, c.Namespace, r.Host); err != nil {
+		if r.IDs, err = p.osdsOnHost(ctx, c.Namespace, r.Host); err != nil {
 			return err
 		}
-	}
-	request := func(o OSD) (Request, error) {
-		switch {
-		case r.Cancel:
-			return cancelRemoval(o)
-		case r.Host != "":
-			return requestRemoval(o, spec.NodeConfirmation(r.Host))
-		case r.OnlyStopped && o.Deployment.Status.ReadyReplicas > 0:
-			return Request{}, fmt.Errorf("osd.%d is running: use kubectl castellan osd remove", o.ID)
-		}
-		req, err := requestRemoval(o, spec.Remove.Confirmation(o.ID))
-		if err == nil && r.PreservePVCs {
-			req.Set[names.PreservePVCAnnotation] = "true"
-		}
-		return req, err
 	}
 	var submitted Request
 	for _, id := range r.IDs {
@@ -100,11 +112,12 @@ func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
 		if err != nil {
 			return err
 		}
-		if submitted, err = request(o); err != nil {
+		if submitted, err = r.request(o); err != nil {
 			return err
 		}
 	}
-	if word := "yes-really-remove-osd-" + joinIDs(r.IDs, ","); !r.Cancel {
+	if !r.Cancel {
+		word := "yes-really-remove-osd-" + joinIDs(r.IDs, ",")
 		if r.Host != "" {
 			word = spec.NodeConfirmation(r.Host)
 		}
@@ -113,7 +126,7 @@ func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
 		}
 	}
 	for _, id := range r.IDs {
-		if _, err := p.Submit(ctx, w, id, request); err != nil {
+		if _, err := p.Submit(ctx, w, id, r.request); err != nil {
 			return err
 		}
 	}
@@ -137,19 +150,26 @@ func (p *Plugin) RemoveStopped(ctx context.Context, w Target, r Removal) (Outcom
 	progress.Terminal = false
 	r.Watch = true
 	r.OnlyStopped = true
-	if err := cmp.Or(progress.Remove(ctx, w, r), ctx.Err()); err != nil {
+	if err := progress.Remove(ctx, w, r); err != nil {
+		return Outcome{}, err
+	}
+	if err := ctx.Err(); err != nil {
 		return Outcome{}, err
 	}
 	for _, id := range r.IDs {
-		if o, err := p.osd(ctx, c, id); err != nil || o.Deployment != nil {
-			return Outcome{}, cmp.Or(err, fmt.Errorf("osd.%d exists: its removal was cancelled, or a new OSD has taken its id", id))
+		o, err := p.osd(ctx, c, id)
+		if err != nil {
+			return Outcome{}, err
+		}
+		if o.Deployment != nil {
+			return Outcome{}, fmt.Errorf("osd.%d exists: its removal was cancelled, or a new OSD has taken its id", id)
 		}
 	}
 	return Done("osd.%s: removed", joinIDs(r.IDs, ", osd.")), nil
 }
 
-// onHost returns the sorted ids of a node's OSDs. Having none is an error.
-func (p *Plugin) onHost(ctx context.Context, namespace, host string) ([]int, error) {
+// osdsOnHost returns the sorted ids of a node's OSDs. Having none is an error.
+func (p *Plugin) osdsOnHost(ctx context.Context, namespace, host string) ([]int, error) {
 	all, err := p.osdDeployments(ctx, namespace)
 	if err != nil {
 		return nil, err
@@ -169,7 +189,8 @@ func (p *Plugin) Purge(ctx context.Context, namespace string, ids []int, preserv
 	waiting := map[int]types.UID{}
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
-	for ids = slices.Compact(slices.Sorted(slices.Values(ids))); ; {
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	for {
 		ids = slices.DeleteFunc(ids, func(id int) bool {
 			message, done, err := p.purgeStep(ctx, namespace, id, preservePVCs, waiting)
 			if apierrors.IsConflict(err) {
@@ -200,11 +221,15 @@ func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, preser
 	d := o.Deployment
 	err = p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, d)
 	uid, requested := waiting[id]
-	switch {
-	case requested && (apierrors.IsNotFound(err) || (err == nil && d.UID != uid)):
+	if requested && apierrors.IsNotFound(err) {
 		return "removed", true, nil
-	case err != nil:
+	}
+	if err != nil {
 		return "", true, err
+	}
+	switch {
+	case requested && d.UID != uid: // a new OSD has taken the id
+		return "removed", true, nil
 	case requested && !o.hasAnnotation(names.RemoveAnnotation):
 		// After a failure, the Job's next pod would request the removal again.
 		return "skipped because its removal was cancelled", true, nil
@@ -218,15 +243,13 @@ func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, preser
 		// A manifest that is applied again must not remove a new OSD that has reused the id.
 		return "skipped because it is running; scale its Deployment to 0, or use kubectl castellan osd remove", true, nil
 	}
-	r, err := requestRemoval(o, spec.Remove.Confirmation(id))
-	if err == nil && preservePVCs {
-		r.Set[names.PreservePVCAnnotation] = "true"
+	r, err := requestRemovalByID(o, preservePVCs)
+	if err != nil {
+		return "", false, err
 	}
-	if err == nil {
-		err = p.patch(ctx, d, r)
+	if err := p.patch(ctx, d, r); err != nil {
+		return "", false, err
 	}
-	if err == nil {
-		waiting[id] = d.UID
-	}
-	return "removal requested; waiting for the operator, which must be running (see status.storage.replacements of the CephCluster)", false, err
+	waiting[id] = d.UID
+	return "removal requested; waiting for the operator, which must be running (see status.storage.replacements of the CephCluster)", false, nil
 }

@@ -1,7 +1,6 @@
 package plugin
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -60,10 +59,12 @@ func (o OSD) replacesMetadata() bool {
 	return o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) || o.accepted().OnMetadataDevice != nil
 }
 
-func (o OSD) asked() bool { return o.annotation(names.ReplaceAnnotation) == spec.Confirmation(o.ID) }
+func (o OSD) replaceRequested() bool {
+	return o.annotation(names.ReplaceAnnotation) == spec.Confirmation(o.ID)
+}
 
-// requested reports whether any request annotation is present, with any value.
-func (o OSD) requested() bool {
+// hasRequest reports whether any request annotation is present, with any value.
+func (o OSD) hasRequest() bool {
 	return len(spec.Requests(o.Deployment.Annotations)) > 0
 }
 
@@ -83,15 +84,17 @@ func (o OSD) rebuilt() bool {
 	return o.hasAnnotation(names.ReplacedAnnotation) && !o.underway()
 }
 
-// gone reports whether the OSD is known to be destroyed, so that it is too late to cancel.
-func (o OSD) gone() bool {
-	return !o.rebuilt() && (o.hasAnnotation(names.ReadyForSwapAnnotation) || slices.Contains([]cephv1.OSDReplacementPhase{
-		cephv1.OSDReplacementReadyForSwap, cephv1.OSDReplacementProvisioning, cephv1.OSDReplacementAbandoning,
-	}, o.phase()))
+// destroyed reports whether the OSD is known to be destroyed, so that it is too late to cancel.
+func (o OSD) destroyed() bool {
+	if o.rebuilt() {
+		return false
+	}
+	afterDestruction := []cephv1.OSDReplacementPhase{cephv1.OSDReplacementReadyForSwap, cephv1.OSDReplacementProvisioning, cephv1.OSDReplacementAbandoning}
+	return o.hasAnnotation(names.ReadyForSwapAnnotation) || slices.Contains(afterDestruction, o.phase())
 }
 
-// check refuses a Deployment that is not the OSD's own.
-func (o OSD) check() error {
+// checkDeployment refuses a Deployment that is not the OSD's own.
+func (o OSD) checkDeployment() error {
 	id, err := spec.IDOf(o.Deployment)
 	if err != nil {
 		return err
@@ -105,28 +108,31 @@ func (o OSD) check() error {
 // RequestReplace builds a request to replace the OSD's disk. with is the new disk's path, or "" to
 // detect it. Repeating the request can only change that path.
 func RequestReplace(o OSD, with string) (Request, error) {
-	if err := cmp.Or(o.check(), checkDevice(with)); err != nil {
+	if err := o.checkDeployment(); err != nil {
+		return Request{}, err
+	}
+	if err := checkDevice(with); err != nil {
 		return Request{}, err
 	}
 	if o.replacesMetadata() {
 		return Request{}, fmt.Errorf("the metadata device of osd.%d is being replaced: replace its disk when that is done", o.ID)
 	}
-	if err := o.free(o.asked()); err != nil {
+	if err := o.checkCanRequest(o.replaceRequested()); err != nil {
 		return Request{}, err
 	}
 	r := Request{Set: map[string]string{}}
-	if !o.asked() {
+	if !o.replaceRequested() {
 		r.Set[names.ReplaceAnnotation] = spec.Confirmation(o.ID)
 		r.Message = fmt.Sprintf("osd.%d: replacement requested", o.ID)
 	} else {
 		r.Message = fmt.Sprintf("osd.%d: its replacement was already requested", o.ID)
 	}
-	o.name(&r, with)
+	o.addNewDevice(&r, with)
 	return r, nil
 }
 
-// name adds the replace-with annotation to r.
-func (o OSD) name(r *Request, with string) {
+// addNewDevice adds the replace-with annotation to r.
+func (o OSD) addNewDevice(r *Request, with string) {
 	if with != "" && o.annotation(names.ReplaceWithAnnotation) != with {
 		r.Set[names.ReplaceWithAnnotation] = with
 		r.Message += fmt.Sprintf(", using %s", with)
@@ -136,13 +142,16 @@ func (o OSD) name(r *Request, with string) {
 // RequestMetadata builds a request to replace the OSD's metadata device. Each OSD on it needs one. with
 // is the new device's path, or "". loss accepts data loss if the device is dead.
 func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
-	if err := cmp.Or(o.check(), checkDevice(with)); err != nil {
+	if err := o.checkDeployment(); err != nil {
+		return Request{}, err
+	}
+	if err := checkDevice(with); err != nil {
 		return Request{}, err
 	}
 	if o.hasAnnotation(names.ReplaceAnnotation) {
 		return Request{}, fmt.Errorf("osd.%d is being replaced on its own: replace its metadata device when that is done, or cancel that", o.ID)
 	}
-	if err := o.free(spec.MetadataRequested(o.Deployment.Annotations, o.ID)); err != nil {
+	if err := o.checkCanRequest(spec.MetadataRequested(o.Deployment.Annotations, o.ID)); err != nil {
 		return Request{}, err
 	}
 	r := Request{Set: map[string]string{}}
@@ -150,40 +159,42 @@ func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
 	if loss {
 		want = spec.LossConfirmation(o.ID)
 	}
-	switch have := o.annotation(names.ReplaceMetadataDeviceAnnotation); {
-	case have == want, have == spec.LossConfirmation(o.ID):
+	have := o.annotation(names.ReplaceMetadataDeviceAnnotation)
+	if have == want || have == spec.LossConfirmation(o.ID) {
 		r.Message = fmt.Sprintf("osd.%d: the replacement of its metadata device was already requested", o.ID)
-	default:
+	} else {
 		r.Set[names.ReplaceMetadataDeviceAnnotation] = want
 		r.Message = fmt.Sprintf("osd.%d: requested the replacement of its metadata device", o.ID)
 		if loss {
 			r.Message += "; data stored only on it may be lost, if it is dead"
 		}
 	}
-	o.name(&r, with)
+	o.addNewDevice(&r, with)
 	return r, nil
 }
 
-// free returns an error if the OSD cannot accept a request now. asked is true if the same request
+// checkCanRequest returns an error if the OSD cannot accept a request now. repeated is true if the same request
 // is already present.
-func (o OSD) free(asked bool) error {
+func (o OSD) checkCanRequest(repeated bool) error {
+	withdrawn := !repeated && o.underway()
+	returnsToService := o.phase() == cephv1.OSDReplacementCancelling || !o.destroyed()
 	switch {
 	case o.operation() != spec.Replace:
-		return o.otherOperation()
-	case !asked && o.underway() && (o.phase() == cephv1.OSDReplacementCancelling || !o.gone()):
+		return o.otherOperationError()
+	case withdrawn && returnsToService:
 		return fmt.Errorf("osd.%d is returning to service after a cancelled replacement: retry when that is done (kubectl castellan osd replace status)", o.ID)
 	case o.phase() == cephv1.OSDReplacementAbandoning && !o.rebuilt():
 		return fmt.Errorf("osd.%d is being abandoned", o.ID)
 	}
-	return o.unfenced()
+	return o.checkNotPaused()
 }
 
-func (o OSD) otherOperation() error {
+func (o OSD) otherOperationError() error {
 	return fmt.Errorf("osd.%d has a pending %s: cancel it by removing the annotation %s", o.ID, o.operation().Noun(), o.operation().Annotation())
 }
 
-// unfenced returns an error if the user has paused the OSD.
-func (o OSD) unfenced() error {
+// checkNotPaused returns an error if the user has paused the OSD.
+func (o OSD) checkNotPaused() error {
 	if o.Deployment.Labels[names.DoNotReconcileLabel] != "" && !o.underway() {
 		return fmt.Errorf("the label %s is set on the Deployment %s, so the operator would not act: remove it with kubectl -n %s label deployment %s %s-",
 			names.DoNotReconcileLabel, o.Deployment.Name, o.Deployment.Namespace, o.Deployment.Name, names.DoNotReconcileLabel)
@@ -208,20 +219,20 @@ func checkDevice(with string) error {
 // RequestCancel builds a request to cancel a replacement. It fails if the OSD is already
 // destroyed.
 func RequestCancel(o OSD) (Request, error) {
-	if err := o.check(); err != nil {
+	if err := o.checkDeployment(); err != nil {
 		return Request{}, err
 	}
 	switch {
 	case o.operation() != spec.Replace:
-		return Request{}, o.otherOperation()
-	case o.gone():
+		return Request{}, o.otherOperationError()
+	case o.destroyed():
 		return Request{}, fmt.Errorf("osd.%d is destroyed already, so its replacement cannot be cancelled: "+
 			"insert a new disk, or abandon the OSD with kubectl castellan osd replace abandon %d", o.ID, o.ID)
-	case !o.requested() && o.underway():
+	case !o.hasRequest() && o.underway():
 		return Request{Message: fmt.Sprintf("osd.%d: its replacement was already cancelled", o.ID)}, nil
-	case !o.requested() && o.rebuilt():
+	case !o.hasRequest() && o.rebuilt():
 		return Request{}, fmt.Errorf("osd.%d is replaced and starting on its new disk: there is nothing to cancel", o.ID)
-	case !o.requested():
+	case !o.hasRequest():
 		return Request{}, fmt.Errorf("osd.%d is not being replaced: there is nothing to cancel", o.ID)
 	}
 	r := Request{Message: fmt.Sprintf("osd.%d: cancellation requested", o.ID)}
@@ -235,7 +246,7 @@ func RequestCancel(o OSD) (Request, error) {
 
 // RequestAbandon builds a request to permanently purge a destroyed OSD.
 func RequestAbandon(o OSD) (Request, error) {
-	if err := o.check(); err != nil {
+	if err := o.checkDeployment(); err != nil {
 		return Request{}, err
 	}
 	switch {
@@ -244,9 +255,9 @@ func RequestAbandon(o OSD) (Request, error) {
 	case o.rebuilt():
 		return Request{}, fmt.Errorf("osd.%d is replaced and starting on its new disk; if that has failed, "+
 			"request its replacement again: kubectl castellan osd replace %d", o.ID, o.ID)
-	case !o.requested() && !o.underway():
+	case !o.hasRequest() && !o.underway():
 		return Request{}, fmt.Errorf("osd.%d is not being replaced: only an OSD that a replacement has destroyed can be abandoned", o.ID)
-	case !o.gone():
+	case !o.destroyed():
 		return Request{}, fmt.Errorf("osd.%d is not destroyed yet: cancel its replacement with kubectl castellan osd replace cancel %d", o.ID, o.ID)
 	case o.phase() == cephv1.OSDReplacementProvisioning && !o.accepted().PrepareFailed:
 		return Request{}, fmt.Errorf("a new disk is being prepared for osd.%d: wait until that succeeds or fails", o.ID)

@@ -52,8 +52,8 @@ func (p *Plugin) daemonMetadata(ctx context.Context, c *cephv1.CephCluster) (all
 	return all, nil
 }
 
-// pending returns the first stage that is not done.
-func pending(stages []rollout.Stage) rollout.Stage {
+// firstPendingStage returns the first stage that is not done.
+func firstPendingStage(stages []rollout.Stage) rollout.Stage {
 	return stages[slices.IndexFunc(stages, func(s rollout.Stage) bool { return s.Left > 0 })]
 }
 
@@ -63,7 +63,7 @@ func upgradeLine(stages []rollout.Stage) (progress, left string) {
 	for _, s := range stages {
 		daemons += s.Left
 	}
-	s := pending(stages)
+	s := firstPendingStage(stages)
 	progress = fmt.Sprintf("%s at %d of %d, %d daemon(s) to go", stageName(s), s.Done, s.Done+s.Left, daemons)
 	return progress, rollout.About(rollout.TimeLeft(stages)) + " left"
 }
@@ -101,7 +101,7 @@ func (p *Plugin) rolloutProgress(ctx context.Context, key client.ObjectKey) (Pro
 	if stages := rollout.Upgrade(ctx, p.Client, c, all, p.Now()); stages != nil {
 		detail = "; " + detail
 		if settled(c) {
-			detail = "; if this lasts, see the status of its " + pending(stages).Type.Row().OwnerKind
+			detail = "; if this lasts, see the status of its " + firstPendingStage(stages).Type.Row().OwnerKind
 		}
 		progress, left := upgradeLine(stages)
 		return Progress{Line: progress + ", " + left + detail, Key: progress + detail}, len(all), nil
