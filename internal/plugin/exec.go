@@ -101,7 +101,8 @@ func (p *Plugin) runningPod(ctx context.Context, namespace string, labels client
 	for i := range pods {
 		pod := &pods[i]
 		stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.State.Waiting != nil })
-		if pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning && !stopped && (found == nil || PodReady(pod)) {
+		running := pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning && !stopped
+		if running && (found == nil || PodReady(pod)) {
 			found = pod
 		}
 		hint = cmp.Or(diagnose.Pod(pod), hint)

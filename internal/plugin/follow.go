@@ -42,9 +42,9 @@ type Progress struct {
 func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 	name := fmt.Sprintf("osd.%d", o.ID)
 	if o.Deployment == nil && o.Replacement == nil {
-		return missing(name, previous, now)
+		return evaluateMissing(name, previous, now)
 	}
-	v := present(name, o, previous.Phase, begun, now)
+	v := evaluatePresent(name, o, previous.Phase, begun, now)
 	v.abandoned = previous.abandoned
 	v.removed = previous.removed
 	if o.Deployment != nil {
@@ -54,9 +54,9 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 	return v
 }
 
-// missing evaluates an OSD without a Deployment or a status entry. The operator recreates the
+// evaluateMissing evaluates an OSD without a Deployment or a status entry. The operator recreates the
 // Deployment promptly unless the OSD was purged.
-func missing(name string, previous Progress, now time.Time) Progress {
+func evaluateMissing(name string, previous Progress, now time.Time) Progress {
 	last := previous.Phase
 	since := cmp.Or(previous.missingSince, now)
 	switch {
@@ -73,8 +73,8 @@ func missing(name string, previous Progress, now time.Time) Progress {
 	return Progress{Phase: last, Line: name + "  waiting for its Deployment to be recreated", Key: "missing", missingSince: since}
 }
 
-// present evaluates an OSD that has a Deployment or a status entry.
-func present(name string, o OSD, last cephv1.OSDReplacementPhase, begun, now time.Time) Progress {
+// evaluatePresent evaluates an OSD that has a Deployment or a status entry.
+func evaluatePresent(name string, o OSD, last cephv1.OSDReplacementPhase, begun, now time.Time) Progress {
 	switch {
 	case o.phase() == cephv1.OSDReplacementRefused:
 		cancel := fmt.Sprintf("kubectl castellan osd %s cancel %d", spec.Operation(o.Replacement.Operation).Verb(), o.ID)
@@ -92,15 +92,15 @@ func present(name string, o OSD, last cephv1.OSDReplacementPhase, begun, now tim
 	case o.hasAnnotation(names.ReplacedAnnotation) || (last != "" && o.Deployment.Status.AvailableReplicas == 0):
 		return ongoing(last, name+"  starting", "starting")
 	}
-	return ended(name, last)
+	return evaluateEnded(name, last)
 }
 
 func ongoing(phase cephv1.OSDReplacementPhase, line, key string) Progress {
 	return Progress{Phase: phase, Line: line, Key: key}
 }
 
-// ended infers a finished replacement's outcome from its last phase.
-func ended(name string, last cephv1.OSDReplacementPhase) Progress {
+// evaluateEnded infers a finished replacement's outcome from its last phase.
+func evaluateEnded(name string, last cephv1.OSDReplacementPhase) Progress {
 	v := Progress{Phase: last, Done: true}
 	switch last {
 	case cephv1.OSDReplacementReadyForSwap, cephv1.OSDReplacementProvisioning:

@@ -101,7 +101,7 @@ func (p *Plugin) onMetadataDevice(ctx context.Context, w Target, id int) ([]OSD,
 		if other == id || !named.sharesMetadataDevice(deployments[other]) {
 			continue
 		}
-		o, err := p.osd(ctx, c, other)
+		o, err := p.readOSD(ctx, c, other)
 		if err != nil {
 			return nil, err
 		}

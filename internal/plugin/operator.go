@@ -34,17 +34,17 @@ func (p *Plugin) Namespace(ctx context.Context, w Target) (string, error) {
 	return c.Namespace, nil
 }
 
-func (p *Plugin) operator(ctx context.Context, w Target) (*appsv1.Deployment, error) {
+func (p *Plugin) operatorDeployment(ctx context.Context, w Target) (*appsv1.Deployment, error) {
 	namespace := p.OperatorNamespace
-	err := error(nil)
 	if namespace == "" {
-		namespace, err = p.Namespace(ctx, w)
-		if err == nil {
-			namespace, err = p.OperatorNamespaceOf(ctx, namespace)
+		clusterNamespace, err := p.Namespace(ctx, w)
+		if err != nil {
+			return nil, err
 		}
-	}
-	if err != nil {
-		return nil, err
+		namespace, err = p.OperatorNamespaceOf(ctx, clusterNamespace)
+		if err != nil {
+			return nil, err
+		}
 	}
 	d := &appsv1.Deployment{}
 	if err := p.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: OperatorName}, d); err != nil {
@@ -55,7 +55,7 @@ func (p *Plugin) operator(ctx context.Context, w Target) (*appsv1.Deployment, er
 
 // RestartOperator does what kubectl rollout restart does.
 func (p *Plugin) RestartOperator(ctx context.Context, w Target) (Outcome, error) {
-	d, err := p.operator(ctx, w)
+	d, err := p.operatorDeployment(ctx, w)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -69,7 +69,7 @@ func (p *Plugin) SetOperator(ctx context.Context, w Target, key, value string) (
 	if _, problems := settings.Parse(map[string]string{key: value}); len(problems) > 0 {
 		return Outcome{}, fmt.Errorf("%s was not set: %s", key, strings.TrimSuffix(problems[0].Message, "; the default is used"))
 	}
-	d, err := p.operator(ctx, w)
+	d, err := p.operatorDeployment(ctx, w)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -86,7 +86,7 @@ func (p *Plugin) SetOperator(ctx context.Context, w Target, key, value string) (
 
 // NewestOperatorPod returns the operator's newest pod, which need not be running, or a *NoPodError.
 func (p *Plugin) NewestOperatorPod(ctx context.Context, w Target) (*corev1.Pod, error) {
-	d, err := p.operator(ctx, w)
+	d, err := p.operatorDeployment(ctx, w)
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +133,7 @@ func (v Versions) Render(out io.Writer) error {
 
 // Versions asks the running operator for its version.
 func (p *Plugin) Versions(ctx context.Context, w Target, own string) (Versions, error) {
-	d, err := p.operator(ctx, w)
+	d, err := p.operatorDeployment(ctx, w)
 	if err != nil {
 		return Versions{}, err
 	}

@@ -75,12 +75,12 @@ func (p *Plugin) Cluster(ctx context.Context, w Target) (*cephv1.CephCluster, er
 				"name the namespace with -n: %w", w.Namespace, err)
 		}
 	}
-	return choose(list.Items, w)
+	return chooseCluster(list.Items, w)
 }
 
 var errNoCluster = errors.New("there is no CephCluster")
 
-func choose(list []cephv1.CephCluster, w Target) (*cephv1.CephCluster, error) {
+func chooseCluster(list []cephv1.CephCluster, w Target) (*cephv1.CephCluster, error) {
 	var names []string
 	var found []*cephv1.CephCluster
 	for i := range list {
@@ -106,8 +106,8 @@ func choose(list []cephv1.CephCluster, w Target) (*cephv1.CephCluster, error) {
 // Explain is cli.Explain.
 func Explain(err error, doing string) error { return cli.Explain(err, doing) }
 
-// osd reads an OSD's replacement status and Deployment, which is nil if it does not exist.
-func (p *Plugin) osd(ctx context.Context, cluster *cephv1.CephCluster, id int) (o OSD, err error) {
+// readOSD reads an OSD's replacement status and Deployment, which is nil if it does not exist.
+func (p *Plugin) readOSD(ctx context.Context, cluster *cephv1.CephCluster, id int) (o OSD, err error) {
 	o.ID = id
 	c := &cephv1.CephCluster{}
 	key := client.ObjectKeyFromObject(cluster)
@@ -140,11 +140,14 @@ func (p *Plugin) osdDeployments(ctx context.Context, namespace string) (map[int]
 	return byID, nil
 }
 
-// existingOSD is osd, but fails with a list of the OSDs if there is no Deployment.
+// existingOSD is readOSD, but fails with a list of the OSDs if there is no Deployment.
 func (p *Plugin) existingOSD(ctx context.Context, c *cephv1.CephCluster, id int) (OSD, error) {
-	o, err := p.osd(ctx, c, id)
-	if err != nil || o.Deployment != nil {
+	o, err := p.readOSD(ctx, c, id)
+	if err != nil {
 		return o, err
+	}
+	if o.Deployment != nil {
+		return o, nil
 	}
 	all, err := p.osdDeployments(ctx, c.Namespace)
 	if err != nil {
@@ -162,8 +165,8 @@ func joinIDs(ids []int, separator string) string {
 	return strings.Join(texts, separator)
 }
 
-// tries limits the attempts after update conflicts.
-const tries = 5
+// maxSubmitAttempts limits the attempts after update conflicts.
+const maxSubmitAttempts = 5
 
 // Submit builds a request from the OSD's current state, applies it and prints its message. After a
 // conflict it builds the request again.
@@ -183,7 +186,7 @@ func (p *Plugin) Submit(ctx context.Context, w Target, id int, request func(OSD)
 		}
 		if !r.Empty() {
 			err = p.patch(ctx, o.Deployment, r)
-			if apierrors.IsConflict(err) && try < tries {
+			if apierrors.IsConflict(err) && try < maxSubmitAttempts {
 				continue
 			}
 			if err != nil {
@@ -235,7 +238,7 @@ func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int, subm
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
 	for {
-		o, err := p.osd(ctx, c, id)
+		o, err := p.readOSD(ctx, c, id)
 		if err != nil && ctx.Err() == nil {
 			// The replacement continues during an API server outage, so keep polling.
 			err = s.show(Progress{Line: fmt.Sprintf("osd.%d  status unavailable: %v", id, err), Key: "unseen"})
@@ -280,7 +283,7 @@ func (p *Plugin) Status(ctx context.Context, w Target) (View, error) {
 	}
 	v := View{Cluster: c, KnownDefects: pods.KnownDefects(c), Now: p.Now()}
 	// A user who may not read the operator's Deployment still gets the status.
-	if d, err := p.operator(ctx, Target{Namespace: c.Namespace, Explicit: true}); err == nil {
+	if d, err := p.operatorDeployment(ctx, Target{Namespace: c.Namespace, Explicit: true}); err == nil {
 		v.OperatorDown = d.Status.ReadyReplicas == 0
 	}
 	daemons, err := p.daemonMetadata(ctx, c)
@@ -302,9 +305,8 @@ func (p *Plugin) Status(ctx context.Context, w Target) (View, error) {
 	}
 	slices.SortFunc(v.Nodes, func(a, b NodeDevices) int { return cmp.Compare(a.Node, b.Node) })
 	var drivers csiv1.DriverList
-	switch err := p.Client.List(ctx, &drivers, client.InNamespace(c.Namespace)); {
-	case meta.IsNoMatchError(err): // without CSI
-	case err != nil:
+	err = p.Client.List(ctx, &drivers, client.InNamespace(c.Namespace))
+	if err != nil && !meta.IsNoMatchError(err) { // the CSI CRDs may not be installed
 		v.Problems = append(v.Problems, "listing CSI drivers: "+err.Error())
 	}
 	v.Drivers = drivers.Items

@@ -446,7 +446,7 @@ func TestChoose(t *testing.T) {
 		{nil, Target{Namespace: "b", Explicit: true}, "", "no CephCluster in namespace b"},
 		{nil, Target{Namespace: "b"}, "", "there is no CephCluster"},
 	} {
-		got, err := choose(c.list, c.where)
+		got, err := chooseCluster(c.list, c.where)
 		switch {
 		case c.error != "":
 			if err == nil || !strings.Contains(err.Error(), c.error) {

@@ -157,7 +157,7 @@ func (p *Plugin) RemoveStopped(ctx context.Context, w Target, r Removal) (Outcom
 		return Outcome{}, err
 	}
 	for _, id := range r.IDs {
-		o, err := p.osd(ctx, c, id)
+		o, err := p.readOSD(ctx, c, id)
 		if err != nil {
 			return Outcome{}, err
 		}

@@ -111,7 +111,8 @@ func (r redactor) redact(name string, v any) any {
 	case map[string]any:
 		setting, _ := v["name"].(string) // an environment variable, or an option in Ceph's config dump
 		for key, value := range v {
-			switch text, _ := value.(string); {
+			text, _ := value.(string)
+			switch {
 			case key == "managedFields" || key == "binaryData" || strings.Contains(key, "last-applied"):
 				delete(v, key)
 			case key == "value" && text != "" && r.known.Has(text):

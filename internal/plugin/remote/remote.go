@@ -156,6 +156,9 @@ func (s session) Images(namespace string, result *[]images.Usage) error {
 		return errors.New("the operator's connection to this cluster cannot read images")
 	}
 	pools, err := pool.New(c).List(s.ctx)
+	if err != nil {
+		return err
+	}
 	names := map[int]string{}
 	for _, p := range pools {
 		names[p.ID] = p.Name
@@ -170,7 +173,7 @@ func (s session) Images(namespace string, result *[]images.Usage) error {
 			*result = append(*result, found...)
 		}
 	}
-	return err
+	return nil
 }
 
 // Images returns the usage of all RBD images of the cluster in a namespace.
