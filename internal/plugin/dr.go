@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,10 +18,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/csi/handle"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/storage/blocknames"
-	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // storage holds the block storage and CSI objects of all namespaces.
@@ -35,7 +31,7 @@ type storage struct {
 	replications csiv1.ClientProfileReplicationList
 }
 
-func (p *Plugin) storage(ctx context.Context) (s storage, err error) {
+func (p *Plugin) readStorage(ctx context.Context) (s storage, err error) {
 	for _, list := range []client.ObjectList{&s.pools, &s.namespaces, &s.filesystems, &s.profiles, &s.mappings, &s.replications} {
 		if err := p.Client.List(ctx, list); err != nil && !meta.IsNoMatchError(err) {
 			return s, Explain(err, "listing pools and CSI objects in all namespaces")
@@ -98,7 +94,7 @@ func (r *DRReport) addProblems(name string, conditions []cephv1.Condition, types
 	}
 }
 
-func (r *DRReport) add(name string, enabled bool, conditions []cephv1.Condition, info *cephv1.MirroringInfoSpec, status *cephv1.MirroringStatusSpec) {
+func (r *DRReport) addMirrored(name string, enabled bool, conditions []cephv1.Condition, info *cephv1.MirroringInfoSpec, status *cephv1.MirroringStatusSpec) {
 	ready := cephv1.FindCondition(conditions, names.ConditionMirroringReady)
 	if ready == nil {
 		if enabled {
@@ -177,19 +173,19 @@ func (p *Plugin) DRHealth(ctx context.Context, w Target) (*DRReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := p.storage(ctx)
+	s, err := p.readStorage(ctx)
 	if err != nil {
 		return nil, err
 	}
 	r := &DRReport{Cluster: c.Namespace + "/" + c.Name, Mappings: s.mappingRows(c.Namespace), now: p.Now()}
 	for _, o := range s.pools.Items {
 		if o.Namespace == c.Namespace {
-			r.add("pool/"+o.Name, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
+			r.addMirrored("pool/"+o.Name, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
 		}
 	}
 	for _, o := range s.namespaces.Items {
 		if o.Namespace == c.Namespace {
-			r.add("namespace/"+o.Name, o.Spec.Mirroring != nil, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
+			r.addMirrored("namespace/"+o.Name, o.Spec.Mirroring != nil, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
 		}
 	}
 	for i := range s.filesystems.Items {
@@ -224,86 +220,4 @@ func (s storage) mappingRows(cluster string) (rows []drMapping) {
 		}
 	}
 	return rows
-}
-
-// StaleHandles lists the PersistentVolumes that need a ClientProfileMapping, and the mappings that none
-// needs. A volume that a mapping applies to counts unless its handle is proved to be right.
-func (p *Plugin) StaleHandles(ctx context.Context) error {
-	s, err := p.storage(ctx)
-	if err != nil {
-		return err
-	}
-	var rows, uses [][]string
-	needed := map[string]int{}
-	stale, err := volumes.Find(ctx, p.Client, func(pv *corev1.PersistentVolume) bool {
-		mappings, local := s.staleHandle(pv)
-		for _, name := range mappings {
-			needed[name]++
-		}
-		if len(mappings) == 0 && local == "" {
-			return false
-		}
-		claim := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
-		mapping := cmp.Or(strings.Join(mappings, ","), "MISSING")
-		rows = append(rows, []string{pv.Name, dash(path.Join(claim.Namespace, claim.Name)), mapping, cmp.Or(local, "unknown")})
-		return true
-	})
-	if err != nil {
-		return err
-	}
-	for _, m := range s.mappings.Items {
-		name := m.Namespace + "/" + m.Name
-		advice := "not needed, unless you restore volumes from the peer or a backup"
-		if needed[name] > 0 {
-			advice = "keep"
-		}
-		uses = append(uses, []string{name, strconv.Itoa(needed[name]), advice})
-	}
-	_, err = fmt.Fprintf(p.Out, "PersistentVolumes that need a ClientProfileMapping: %d\n", len(stale))
-	return cmp.Or(err, section(p.Out, "Volumes", []string{"NAME", "CLAIM", "MAPPING", "LOCAL HANDLE"}, rows),
-		section(p.Out, "Mappings", []string{"NAME", "VOLUMES", "ADVICE"}, uses))
-}
-
-// staleHandle returns the mappings that a volume may need, and its handle in the cluster that it is
-// attached from, if that is known and differs.
-func (s storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, local string) {
-	v, ok := volumes.Of(pv)
-	if !ok || v.Attributes["staticVolume"] == "true" {
-		return nil, ""
-	}
-	h, err := handle.Parse(pv.Spec.CSI.VolumeHandle)
-	if err != nil {
-		return nil, ""
-	}
-	block := v.Driver == volumes.RBD || v.Driver == volumes.NVMeoF
-	candidates := []string{v.ClusterID, h.ClusterID}
-	poolID := strconv.FormatInt(h.Pool, 10)
-	for _, o := range s.mappings.Items {
-		for _, m := range o.Spec.Mappings {
-			pair := []string{m.LocalClientProfile, m.RemoteClientProfile}
-			hasPool := slices.ContainsFunc(m.BlockPoolIdMapping, func(ids csiv1.BlockPoolIDPair) bool { return slices.Contains(ids, poolID) })
-			if slices.Contains(pair, h.ClusterID) && ((block && hasPool) || (!block && s.clusterOf(h.ClusterID) == "")) {
-				mappings = append(mappings, o.Namespace+"/"+o.Name)
-				candidates = append(candidates, pair...)
-			}
-		}
-	}
-	// The key decides which cluster a volume is attached from.
-	keyFrom := ptr.Deref(pv.Spec.CSI.NodeStageSecretRef, corev1.SecretReference{}).Namespace
-	for _, profile := range candidates {
-		cluster := s.clusterOf(profile)
-		i := slices.IndexFunc(s.pools.Items, func(p cephv1.CephBlockPool) bool {
-			return p.Namespace == cluster && blocknames.Pool(&p) == v.Attributes["pool"] && p.Status.PoolID != 0
-		})
-		if !block || i < 0 || (s.clusterOf(keyFrom) == keyFrom && keyFrom != "" && keyFrom != cluster) {
-			continue
-		}
-		right := handle.Handle{Version: h.Version, ClusterID: profile, Pool: int64(s.pools.Items[i].Status.PoolID), UUID: h.UUID}
-		if right == h {
-			return nil, ""
-		}
-		local, _ = right.Compose() // unknown if it is too long
-		break
-	}
-	return slices.Compact(mappings), local
 }

@@ -2,28 +2,17 @@ package plugin
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
-	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/util/retry"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
-	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // zone is a CephObjectZone that is in its realm's period, and its configuration in Ceph.
@@ -47,8 +36,8 @@ func (z *zone) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 	return tool.Output{Stdout: stdout.Bytes()}, err
 }
 
-// zones returns the zones of a cluster that match and have joined their realm.
-func (p *Plugin) zones(ctx context.Context, w Target, match func(rgw.Site) bool) (found []*zone, _ error) {
+// readZones returns the zones of a cluster that match and have joined their realm.
+func (p *Plugin) readZones(ctx context.Context, w Target, match func(rgw.Site) bool) (found []*zone, _ error) {
 	c, err := p.managedCluster(ctx, w)
 	if err != nil {
 		return nil, err
@@ -63,7 +52,7 @@ func (p *Plugin) zones(ctx context.Context, w Target, match func(rgw.Site) bool)
 		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: z.object.Spec.ZoneGroup}, group); client.IgnoreNotFound(err) != nil {
 			return nil, Explain(err, "reading the zone group of "+z.object.Name)
 		}
-		z.site = (rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: z.object.Name})
+		z.site = rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: z.object.Name}
 		if z.site.Realm == "" || !match(z.site) {
 			continue
 		}
@@ -77,378 +66,27 @@ func (p *Plugin) zones(ctx context.Context, w Target, match func(rgw.Site) bool)
 	return found, nil
 }
 
-// peers returns the zones that another cluster has of z's realm, and not merely of one with that name.
-func (z *zone) peers(ctx context.Context, other *Plugin, w Target) ([]*zone, error) {
-	found, err := other.zones(ctx, w, func(s rgw.Site) bool { return s.Realm == z.site.Realm && s.Zone != z.site.Zone })
+// readPeers returns the other zones of z's realm in another cluster. It compares realm IDs, since two realms may share a name.
+func (z *zone) readPeers(ctx context.Context, other *Plugin, w Target) ([]*zone, error) {
+	found, err := other.readZones(ctx, w, func(s rgw.Site) bool { return s.Realm == z.site.Realm && s.Zone != z.site.Zone })
 	return slices.DeleteFunc(found, func(peer *zone) bool { return peer.Realm.Text("id") != z.Realm.Text("id") }), err
 }
 
 func (z *zone) readPeriod(ctx context.Context) error {
 	period, err := z.site.Get(ctx, z, "period")
-	if err == nil {
-		z.Period = period
+	if err != nil {
+		return err
 	}
-	return err
+	z.Period = period
+	return nil
 }
 
-// condition reads a condition of the CephObjectZone. absent is the message if it has none.
-func (z *zone) condition(ctx context.Context, kind cephv1.ConditionType, absent string) (cephv1.Condition, error) {
+// readCondition reads a condition of the CephObjectZone. absent is the message if it has none.
+func (z *zone) readCondition(ctx context.Context, kind cephv1.ConditionType, absent string) (cephv1.Condition, error) {
 	var latest cephv1.CephObjectZone
-	err := z.p.Client.Get(ctx, client.ObjectKeyFromObject(z.object), &latest)
-	return ptr.Deref(cephv1.FindCondition(ptr.Deref(latest.Status, cephv1.Status{}).Conditions, kind), cephv1.Condition{Message: absent}), err
-}
-
-func (z *zone) steppingDown() bool {
-	return z.MasterOf(z.object.Annotations[names.StepDownAnnotation])
-}
-
-// stepDownLease is how long a master's gateways stay stopped for a command that has died.
-const stepDownLease = 10 * time.Minute
-
-// editAnnotations changes the annotations of the latest CephObjectZone, unless edit fails.
-func (z *zone) editAnnotations(ctx context.Context, edit func(map[string]string) error) error {
-	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		var before cephv1.CephObjectZone
-		if err := z.p.Client.Get(ctx, client.ObjectKeyFromObject(z.object), &before); err != nil {
-			return err
-		}
-		after := before.DeepCopy()
-		if after.Annotations == nil {
-			after.Annotations = map[string]string{}
-		}
-		if err := edit(after.Annotations); err != nil {
-			return err
-		}
-		return z.p.Client.Patch(ctx, after, client.MergeFromWithOptions(&before, client.MergeFromWithOptimisticLock{}))
-	})
-	if err != nil {
-		return Explain(err, "changing the annotation "+names.StepDownAnnotation+" of CephObjectZone "+z.site.Zone)
+	if err := z.p.Client.Get(ctx, client.ObjectKeyFromObject(z.object), &latest); err != nil {
+		return cephv1.Condition{}, err
 	}
-	return nil
-}
-
-func (z *zone) leaseEnd() string { return z.p.Now().Add(stepDownLease).UTC().Format(time.RFC3339) }
-
-// stepDown has the zone's gateways stopped while it is the master of a period.
-func (z *zone) stepDown(ctx context.Context, period string) error {
-	return z.editAnnotations(ctx, func(annotations map[string]string) error {
-		annotations[names.StepDownAnnotation] = period
-		annotations[names.StepDownUntilAnnotation] = z.leaseEnd()
-		return nil
-	})
-}
-
-// nameSuccessor must precede a promotion. It fails if the gateways may have started again.
-func (z *zone) nameSuccessor(ctx context.Context, period, successor string) error {
-	return z.editAnnotations(ctx, func(annotations map[string]string) error {
-		if annotations[names.StepDownAnnotation] != period {
-			return fmt.Errorf("the failover was cancelled, or took more than %v", stepDownLease)
-		}
-		annotations[names.SuccessorAnnotation] = successor
-		annotations[names.StepDownUntilAnnotation] = z.leaseEnd()
-		return nil
-	})
-}
-
-// endStepDown lets the zone's gateways run.
-func (z *zone) endStepDown(ctx context.Context) error {
-	return z.editAnnotations(ctx, func(annotations map[string]string) error {
-		delete(annotations, names.StepDownAnnotation)
-		delete(annotations, names.StepDownUntilAnnotation)
-		delete(annotations, names.SuccessorAnnotation)
-		return nil
-	})
-}
-
-// candidate returns the named zone if it can be the realm's master.
-func (p *Plugin) candidate(ctx context.Context, w Target, name string) (*zone, error) {
-	found, err := p.zones(ctx, w, func(s rgw.Site) bool { return s.Zone == name })
-	switch {
-	case err != nil:
-		return nil, err
-	case len(found) == 0:
-		return nil, fmt.Errorf("this cluster has no CephObjectZone %s that has joined a realm; run the command against the zone's cluster", name)
-	case found[0].Committed().Find("zones", "id", found[0].Period.Text("master_zone")) == nil:
-		return nil, fmt.Errorf("zone %s is not in the zone group of master zone %s; choose a zone that is", name, found[0].Master().Text("name"))
-	case found[0].steppingDown():
-		return nil, fmt.Errorf("zone %s is stepping down, and its gateways are stopped; run the command for its successor. "+
-			"If that was not promoted or is lost for good, remove the annotation %s from CephObjectZone %[1]s", name, names.StepDownAnnotation)
-	}
-	return found[0], nil
-}
-
-// promote also commits for a zone that is the master: an interrupted commit may not have told the gateways.
-func (z *zone) promote(ctx context.Context, force bool) error {
-	z.p.Progress("Making zone %s the master of realm %s", z.site.Zone, z.site.Realm)
-	err := rgw.Commit{Site: z.site, Base: z.Period, Group: z.Promoted(), Force: force}.Run(ctx, z)
-	if err == nil {
-		err = z.readPeriod(ctx)
-	}
-	if err == nil && z.Secondary() { // the operator has replaced the staging period
-		err = rgw.ErrStalePeriod
-	}
-	if err != nil {
-		return fmt.Errorf("promoting zone %s: %w; run the command again", z.site.Zone, err)
-	}
-	return nil
-}
-
-func (z *zone) promoted(notes ...string) Outcome {
-	return Outcome{Message: fmt.Sprintf("zone %s is the master of realm %s", z.site.Zone, z.site.Realm), Notes: notes}
-}
-
-// ForceFailover makes a zone the master of its realm without the present master.
-func (p *Plugin) ForceFailover(ctx context.Context, w Target, name, confirmation string) (none Outcome, _ error) {
-	to, err := p.candidate(ctx, w, name)
-	if err != nil {
-		return none, err
-	}
-	note := "It already took itself for the master, so this does not undo a failover. If another zone has been promoted in its absence, " +
-		"that one prevails when they meet, and the changes to users and buckets that were made here are lost"
-	if to.Secondary() {
-		note = "The former master becomes a secondary when it reaches this zone. Keep clients away from it until then"
-		synced, err := to.condition(ctx, names.ConditionSynced, "none")
-		if err != nil {
-			return none, err
-		}
-		what := fmt.Sprintf("Changes to users and buckets that %s has not copied from %s are lost, with the objects of such buckets. "+
-			"Other objects that it has not copied are missing until %[2]s returns. Last sync status: %s", name, to.Master().Text("name"), synced.Message)
-		if err := p.Confirm(what, "yes-really-promote-"+name, confirmation); err != nil {
-			return none, err
-		}
-	}
-	return to.promoted(note), to.promote(ctx, true)
-}
-
-// Failover makes a zone the master of its realm without losing a change. It follows Ceph's procedure, in
-// which the gateways of the present master, in the other cluster, are stopped: a read-only zone would
-// still accept changes through the Admin Ops API and from other zones.
-func (p *Plugin) Failover(ctx context.Context, w Target, name string, other *Plugin, otherTarget Target) (none Outcome, _ error) {
-	to, err := p.candidate(ctx, w, name)
-	if err != nil {
-		return none, err
-	}
-	peers, err := to.peers(ctx, other, otherTarget)
-	if err != nil {
-		return none, fmt.Errorf("peer cluster: %w; if it is lost, use --force", err)
-	}
-	if slices.ContainsFunc(peers, func(z *zone) bool { return z.Period.Int("realm_epoch") > to.Period.Int("realm_epoch") }) {
-		return none, fmt.Errorf("zone %s has not yet learned of an earlier failover; see its status, and try again", name)
-	}
-	if to.Secondary() {
-		i := slices.IndexFunc(peers, func(z *zone) bool { return z.Zone.Text("id") == to.Period.Text("master_zone") })
-		if i < 0 {
-			return none, fmt.Errorf("name the cluster of master zone %s with --peer-context or --peer-namespace; if it is lost, use --force", to.Master().Text("name"))
-		}
-		if err := to.takeOver(ctx, peers[i]); err != nil {
-			return none, err
-		}
-	} else if len(peers) == 0 {
-		return none, fmt.Errorf("zone %s already takes itself for the master; name another zone's cluster with --peer-context or --peer-namespace", name)
-	}
-	withinLease, cancel := context.WithTimeout(ctx, stepDownLease/2)
-	defer cancel()
-	if err := to.promote(withinLease, false); err != nil {
-		return none, fmt.Errorf("%w (the gateways of the former master stay stopped for %v)", err, stepDownLease)
-	}
-	for _, z := range peers {
-		err := p.Await(ctx, func(ctx context.Context) (string, error) {
-			if err := z.readPeriod(ctx); err != nil || z.Period.Text("id") == to.Period.Text("id") {
-				return "", err
-			}
-			return fmt.Sprintf("zone %s to get the new period from %s", z.site.Zone, kit.Few(to.Master().Strings("endpoints"))), nil
-		})
-		if err == nil {
-			err = z.endStepDown(ctx)
-		}
-		if err != nil {
-			return none, fmt.Errorf("zone %s is the master now, but: %w", name, err)
-		}
-	}
-	return to.promoted("The former master's gateways start again, and objects are still copied in both directions"), nil
-}
-
-// takeOver returns once the master's gateways have stopped and z has all their metadata. Otherwise it
-// starts them again, even after Ctrl-C.
-func (z *zone) takeOver(ctx context.Context, master *zone) (err error) {
-	period := z.Period.Text("id")
-	if !master.steppingDown() { // otherwise nothing syncs any more
-		if err := master.keepsGateways(ctx); err != nil {
-			return err
-		}
-		err := z.p.Await(ctx, func(ctx context.Context) (string, error) {
-			if synced, err := z.condition(ctx, names.ConditionSynced, "it has no sync status"); err != nil || synced.Status != corev1.ConditionTrue {
-				return fmt.Sprintf("zone %s to catch up: %s", z.site.Zone, synced.Message), err
-			}
-			// The master's gateways stay stopped until its operator gets the new period from a peer.
-			if synced, err := master.condition(ctx, names.ConditionSynced, ""); err != nil || synced.Status == corev1.ConditionUnknown {
-				return fmt.Sprintf("zone %s to reach its peers: %s", master.site.Zone, synced.Message), err
-			}
-			return z.missingMetadata(ctx, master)
-		})
-		if err != nil {
-			return fmt.Errorf("%w; nothing was changed", err)
-		}
-	}
-	defer func() {
-		if err != nil {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
-			defer cancel()
-			err = errors.Join(fmt.Errorf("%w; zone %s stays the master", err, master.site.Zone), master.endStepDown(ctx))
-		}
-	}()
-	z.p.Progress("Stopping the gateways of zone %s", master.site.Zone)
-	if err := master.stepDown(ctx, period); err != nil {
-		return err
-	}
-	if err := z.p.Await(ctx, master.runningGateways); err != nil {
-		return err
-	}
-	missing, err := z.missingMetadata(ctx, master)
-	if missing != "" {
-		return fmt.Errorf("the gateways stopped too early for %s; pause changes to users and buckets, and try again", missing)
-	}
-	if err != nil {
-		return err
-	}
-	return master.nameSuccessor(ctx, period, z.site.Zone)
-}
-
-// keepsGateways fails unless the zone has a store that stays. The deletion of a master's last store waits
-// for the failover, and then nothing would serve the objects that have not been copied.
-func (z *zone) keepsGateways(ctx context.Context) error {
-	var stores cephv1.CephObjectStoreList
-	if err := z.p.Client.List(ctx, &stores, client.InNamespace(z.object.Namespace)); err != nil {
-		return Explain(err, "listing CephObjectStores")
-	}
-	if slices.ContainsFunc(stores.Items, func(s cephv1.CephObjectStore) bool {
-		return s.Spec.Zone.Name == z.site.Zone && s.DeletionTimestamp.IsZero()
-	}) {
-		return nil
-	}
-	return fmt.Errorf("zone %s would have no gateways after the failover, because its CephObjectStores are gone or being deleted, "+
-		"so objects that have not been copied would be lost; create another store in it first", z.site.Zone)
-}
-
-// missingMetadata describes what z lacks of the master's configuration and metadata, or returns "".
-func (z *zone) missingMetadata(ctx context.Context, master *zone) (string, error) {
-	if err := cmp.Or(z.readPeriod(ctx), master.readPeriod(ctx)); err != nil {
-		return "", err
-	}
-	if z.Period.Text("id") != master.Period.Text("id") || rgw.ComparePeriods(z.Period, master.Period) != 0 || master.Secondary() {
-		return fmt.Sprintf("zones %s and %s to agree on the period", z.site.Zone, master.site.Zone), nil
-	}
-	log, err := master.site.MetadataLog(ctx, master, master.Period)
-	if err != nil {
-		return "", err
-	}
-	behind, err := z.site.MetadataBehind(ctx, z, z.Period, log)
-	if err != nil || behind == 0 {
-		return "", err
-	}
-	return fmt.Sprintf("zone %s to copy users and buckets from %s (%d log shards behind)", z.site.Zone, master.site.Zone, behind), nil
-}
-
-// runningGateways names the zone's gateways that run or are going to, or returns "".
-func (z *zone) runningGateways(ctx context.Context) (string, error) {
-	var running []string
-	add := func(name string, pod corev1.PodSpec) {
-		if slices.ContainsFunc(pod.Containers, func(c corev1.Container) bool { return slices.Contains(c.Args, "--rgw-zone="+z.site.Zone) }) {
-			running = append(running, name)
-		}
-	}
-	var deployments appsv1.DeploymentList
-	gateways := client.MatchingLabels{"app": "rook-ceph-rgw"}
-	if err := z.p.Client.List(ctx, &deployments, client.InNamespace(z.object.Namespace), gateways); err != nil {
-		return "", Explain(err, "listing the gateways")
-	}
-	for _, d := range deployments.Items {
-		if ptr.Deref(d.Spec.Replicas, 1) > 0 {
-			add("Deployment "+d.Name, d.Spec.Template.Spec)
-		}
-	}
-	pods, err := z.p.Pods(ctx, z.object.Namespace, gateways)
-	for _, pod := range pods {
-		if !kube.PodEnded(&pod) {
-			add("pod "+pod.Name, pod.Spec)
-		}
-	}
-	if len(running) == 0 {
-		return "", err
-	}
-	return "the operator to stop " + kit.Few(running), err
-}
-
-// RotateRealmKeys puts a new key into the realm's Secret, unless a rotation is unfinished, and copies it
-// to the other cluster. The operators do the rest, and it waits until the previous key is invalid.
-func (p *Plugin) RotateRealmKeys(ctx context.Context, w Target, realm string, other *Plugin, otherTarget Target) (none Outcome, _ error) {
-	found, err := p.zones(ctx, w, func(s rgw.Site) bool { return s.Realm == realm })
-	found = slices.DeleteFunc(found, func(z *zone) bool { return z.Secondary() })
-	if err != nil || len(found) == 0 {
-		return none, cmp.Or(err, fmt.Errorf("this cluster does not have the master zone of a realm %s; run the command against the one that does", realm))
-	}
-	master := found[0]
-	user, err := master.site.ReadSystemUser(ctx, master)
-	if err != nil {
-		return none, err
-	}
-	current := rgw.SystemKey(master.Zone).Access
-	if rgw.UserKey(user, current).IsZero() {
-		return none, fmt.Errorf("the zone's system key is not one of user %s; rotate it with radosgw-admin", master.site.SystemUser())
-	}
-	keys, err := master.editKeys(ctx, func(have rgw.RealmKeys) rgw.RealmKeys {
-		if rgw.UserKey(user, have.Previous).IsZero() {
-			return rgw.RealmKeys{Key: rgw.NewKey(), Previous: current}
-		}
-		p.Progress("Continuing the unfinished rotation")
-		return have
-	})
-	if err != nil {
-		return none, err
-	}
-	peers, err := master.peers(ctx, other, otherTarget)
-	if err == nil && len(peers) > 0 {
-		_, err = peers[0].editKeys(ctx, func(rgw.RealmKeys) rgw.RealmKeys { return keys })
-	}
-	if err == nil {
-		err = p.Await(ctx, func(ctx context.Context) (string, error) {
-			rotating, err := master.condition(ctx, names.ConditionRotatingKeys, "")
-			if rotating.Message != "" || err != nil {
-				return strings.TrimPrefix(rotating.Message, "waiting for "), err
-			}
-			user, err = master.site.ReadSystemUser(ctx, master)
-			if err != nil || rgw.UserKey(user, keys.Previous).IsZero() {
-				return "", err
-			}
-			return "the operator to read the Secret, which it does every minute", nil
-		})
-	}
-	if err != nil {
-		return none, fmt.Errorf("%w; the previous key stays valid until all zones use the new one, and running the command again continues", err)
-	}
-	done := Done("all zones of realm %s use the new key, and the previous one has been removed", realm)
-	if n := len(user.List("keys")); n > 1 { // as when the Secret was reverted during an earlier rotation
-		done.Notes = []string{fmt.Sprintf("User %s still has %d keys, each with full access. Remove those that are not in the Secret with `radosgw-admin key rm`",
-			master.site.SystemUser(), n)}
-	}
-	return done, nil
-}
-
-// editKeys changes the keys in the realm's Secret, and returns them.
-func (z *zone) editKeys(ctx context.Context, edit func(rgw.RealmKeys) rgw.RealmKeys) (keys rgw.RealmKeys, err error) {
-	var secret corev1.Secret
-	name := (&cephv1.CephObjectRealm{ObjectMeta: metav1.ObjectMeta{Name: z.site.Realm}}).KeysSecretName()
-	err = z.p.Client.Get(ctx, client.ObjectKey{Namespace: z.object.Namespace, Name: name}, &secret)
-	if err == nil {
-		keys = edit(rgw.ParseRealmKeys(secret.Data))
-		data := map[string][]byte{}
-		maps.Copy(data, secret.Data)
-		maps.Copy(data, keys.Data())
-		secret.Data = data
-		err = z.p.Client.Update(ctx, &secret)
-	}
-	if err != nil {
-		return keys, Explain(err, fmt.Sprintf("changing Secret %s/%s", z.object.Namespace, name))
-	}
-	return keys, nil
+	conditions := ptr.Deref(latest.Status, cephv1.Status{}).Conditions
+	return ptr.Deref(cephv1.FindCondition(conditions, kind), cephv1.Condition{Message: absent}), nil
 }
