@@ -84,7 +84,7 @@ func (p *planner) reportDifference(format string, args ...any) {
 // only PVCs that were never bound. Its effects require PVCs, Jobs and Deployments that were read live.
 func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 	p := &planner{Observed: observed, cl: cl}
-	p.deleteFinishedJobsAndKeys()
+	p.deleteUnneededJobsAndKeys()
 	p.protect()
 	adopting := p.adopt()
 	setNames := sets.New[string]()
@@ -121,9 +121,9 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 	return p.Result
 }
 
-// deleteFinishedJobsAndKeys deletes the Jobs and keys that are no longer needed. Even a finished pod would keep its PVCs
+// deleteUnneededJobsAndKeys deletes the Jobs and keys that are no longer needed. Even a finished pod would keep its PVCs
 // from being deleted.
-func (p *planner) deleteFinishedJobsAndKeys() {
+func (p *planner) deleteUnneededJobsAndKeys() {
 	done := func(obj kit.Object) bool {
 		name := obj.GetLabels()[names.PVCLabel]
 		r, _ := RecordOf(p.PVCs[name])

@@ -154,7 +154,7 @@ func (s state) revokeGrant() []kit.Action {
 	return s.writePolicy(sets.New(statement{sid: s.User}.item()), policy{})
 }
 
-// neverUsed reports whether the claim's user and bucket are certain to hold no data: they are new, no credentials
+// neverUsed reports whether nobody can have used what was created for the claim: it is new, no credentials
 // were published, and the bucket is empty or not the claim's.
 func (s state) neverUsed() bool {
 	restored := s.User != generatedUser(s.claim)
@@ -196,6 +196,7 @@ const (
 
 // deleteBucket deletes an empty bucket, and its unfinished multipart uploads. If the bucket's policy denies that,
 // it falls back to Admin Ops, which also deletes any remaining objects if withObjects is true.
+// A multisite store has no such fallback.
 func (s state) deleteBucket(withObjects bool) objectstore.Change {
 	return objectstore.Change{What: "deleting bucket " + s.Bucket, Run: func(ctx context.Context, store *objectstore.Store) error {
 		api, err := asOwner(ctx, store, s.bucket)

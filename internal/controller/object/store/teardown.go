@@ -156,7 +156,7 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 }
 
 // observeUnlisted looks in the pools to delete for data that is not in a bucket of this zone. It spares the pools that
-// other zones use, and reports other data in s.contents.unknown.
+// other zones use, and reports other data in s.contents.unknownData.
 func (s *storage) observeUnlisted(ctx context.Context, c ceph.Commander) (err error) {
 	if s.poolExists(rgw.RootPool) {
 		used, err := rgw.UsedByOtherZones(ctx, c, s.realm.Zone.Text("id"), s.poolsToDelete())

@@ -178,7 +178,7 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	return observed, nil
 }
 
-// readHold returns why the rollout of the OSDs suspends automatic requests, or "".
+// readHold returns why the rollout of the OSDs suspends migrations and the removal of failed OSDs, or "".
 func (c *Policy) readHold(ctx context.Context, cl *cephv1.CephCluster) (string, error) {
 	// The failure record is read live, because the Deployment that showed the failure may have been deleted since.
 	failure, err := kube.Lookup[corev1.ConfigMap](ctx, c.Live, client.ObjectKey{Namespace: cl.Namespace, Name: spec.FailedTemplateMap})

@@ -125,6 +125,7 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 
 // readLabels adds the raw OSDs and the unreadable devices to res, and sets each device's Network. It returns
 // the kernel names of the devices without a label, and whether any local device uses LVM.
+// It visits only the devices that Only admits, and stops once Until is found.
 func (n Node) readLabels(ctx context.Context, res *Result) (unlabelled map[string]bool, hasLVM bool) {
 	unlabelled = map[string]bool{}
 	for _, d := range n.readingOrder(res.Devices) {

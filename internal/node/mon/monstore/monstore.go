@@ -271,8 +271,9 @@ func cloneDatabase(from, to string, link func(source, target string) error) erro
 			continue
 		}
 		if filepath.Ext(source) == ".sst" {
+			// A table that cannot be linked is copied.
 			if err := link(source, target); err == nil {
-				continue // a table that cannot be linked is copied
+				continue
 			}
 		}
 		f, err := os.Open(source) //nolint:gosec // in the mon's own directory

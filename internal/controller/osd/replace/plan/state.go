@@ -194,7 +194,7 @@ type State struct {
 	// that OSD as incomplete.
 	NewOSDFound bool
 	// FoundOnOtherNode names a different node that reports that uuid instead, meaning that the id was
-	// purged and reused; otherwise "".
+	// purged and reused; otherwise "". For an OSD on PVCs, it can be the same node.
 	FoundOnOtherNode string
 	// ForeignUUID is true if the id appears to have been claimed outside this replacement.
 	ForeignUUID bool
