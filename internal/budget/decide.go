@@ -72,7 +72,7 @@ func (s *State) question(r Request) question {
 		asked[name] = true
 	}
 	q := question{State: s, Request: r, asked: where(s.daemons, func(d daemon) bool { return asked[d.name] })}
-	// A request is for one failure domain, that of its first daemon. Only a drained node can span several.
+	// A request is for one failure domain, so any of its daemons names that domain. Only a drained node can span several.
 	domains := domainsOf(q.asked[:min(len(q.asked), 1)])
 	if r.eviction {
 		domains = domainsOf(q.asked)

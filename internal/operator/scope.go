@@ -179,8 +179,8 @@ func (p *process) awaitScope(got scope, wanted func() *scope, changed func()) ma
 				return false, nil //nolint:nilerr // retry on API errors
 			}
 			// Permissions that are in use rarely change.
-			allWatched := len(next.namespaces) == len(got.withCSI())
-			if allWatched && time.Since(checked) < time.Minute {
+			sameCount := len(next.namespaces) == len(got.withCSI())
+			if sameCount && time.Since(checked) < time.Minute {
 				return false, nil
 			}
 			next, _, err = permittedScope(ctx, p.live, p.operator.Namespace, next)

@@ -29,7 +29,7 @@ type leftovers struct {
 	Backup  string    `json:"backup,omitempty"`
 	Cluster types.UID `json:"cluster,omitempty"`
 	// Missing has the objects that could not be created, by restore.Describe. It is empty if there were more than
-	// maxMissing; the next run then tries every object of the applications.
+	// maxMissing, or after an abort; the next run then tries every object of the applications.
 	Missing []string `json:"missing,omitempty"`
 	// Hosts is a copy of progress.Hosts, which is gone once the restore has ended.
 	Hosts map[string]string `json:"hosts,omitempty"`

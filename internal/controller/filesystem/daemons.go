@@ -170,7 +170,7 @@ func (s *state) nextSurplusDaemon(f *cephv1.CephFilesystem) string {
 		return "" // the only standby has yet to take over a rank
 	}
 	settled := m.Serving() && len(m.In) <= int(mds.ActiveCount)
-	// The least useful daemon goes first. A standby-replay daemon goes last.
+	// The least useful daemon goes first. An up-to-date standby-replay daemon goes last.
 	removalOrder := []func(id string) bool{
 		func(id string) bool { return !s.mds[id].Up() && (settled || s.Problem(id) != "") },
 		func(id string) bool { return settled && s.Outdated(id) },

@@ -24,7 +24,8 @@ type managed struct {
 	// Profile is the CSI client profile. ImplicitProfile is that of a pool's "<implicit>" namespace.
 	Profile         string `json:"profile,omitempty"`
 	ImplicitProfile string `json:"implicitProfile,omitempty"`
-	// Peer, a site name, and Schedules came from the spec. Peers and schedules that are not recorded here are never removed.
+	// Peer, a site name, and Schedules came from the spec. Peers and schedules that are not recorded here are never removed,
+	// except that disabling mirroring removes the peers that only receive.
 	Peer      string         `json:"peer,omitempty"`
 	Schedules []rbd.Schedule `json:"schedules,omitempty"`
 }

@@ -93,7 +93,8 @@ func (m *member) awaited() bool {
 // stoppedAndAwaited reports whether an awaited daemon was running before its restart.
 func (m *member) stoppedAndAwaited() bool { return m.stopped && m.awaited() }
 
-// downSinceRestart reports whether a rollout stopped the daemon, and it is still down although its node is available.
+// downSinceRestart reports whether a rollout stopped the daemon, and it is down although its node is available.
+// It may have come back in between.
 func (m *member) downSinceRestart() bool { return m.stopped && !m.up && !m.away && !m.scaledDown }
 
 // upButUnready reports whether Ceph still counts on a daemon whose pod is not ready. Its ok-to-stop

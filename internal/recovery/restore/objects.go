@@ -27,9 +27,8 @@ const (
 	contentKind     = "VolumeSnapshotContent"
 )
 
-// Objects are created in waves, in this order. Wherever a restore is interrupted, no CephCluster exists without its
-// identity, and no PVC or bucket claim without its volume or bucket. StorageClasses, which could provision
-// an empty one instead, also come after the volumes and buckets.
+// Objects are created in waves, in this order. A CephCluster comes after its identity, and a PVC or bucket claim after
+// its volume or bucket. StorageClasses, which could provision an empty one instead, also come after the volumes and buckets.
 const (
 	namespaceWave = iota
 	identityWave

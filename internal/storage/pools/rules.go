@@ -218,7 +218,7 @@ func (s State) UnusedRules() (unused []crush.Rule) {
 }
 
 // RemoveRule returns the actions that remove an unused rule. The mons refuse to remove a rule that
-// a committed pool uses. Renaming the rule first also keeps a pool that is being created from using it.
+// a committed pool uses. Renaming the rule first extends that refusal to a pool that is being created.
 func RemoveRule(r crush.Rule) (do []kit.Action) {
 	name := r.Name
 	if !strings.Contains(name, retiredMark) {
