@@ -21,14 +21,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// claims reads the PVCs of mons that have a canary or are unschedulable. It finds those that are missing
+// readPVCs reads the PVCs of mons that have a canary or are unschedulable. It finds those that are missing
 // and can safely be recreated, and those that cannot hold a store. A PVC is immutable, so a wrong
 // StorageClass can only be corrected by deleting it.
-func (c *Controller) claims(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+func (c *Controller) readPVCs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, id := range slices.Sorted(maps.Keys(observed.State.Mons)) {
 		m := observed.State.Mons[id]
 		placing := m.Canary.Exists && !m.Listed && !m.Deployed && !m.InMap
-		stuck := m.Listed && observed.Unschedulable[id] && !m.Skipped && !m.Leaving && observed.State.MayStartEmpty(id) && guardsEmptyPVC(observed.Live[id])
+		stuck := m.Listed && observed.Unschedulable[id] && !m.Skipped && !m.Leaving && observed.State.MayStartEmpty(id) && guardsEmptyPVC(observed.Deployments[id])
 		if !placing && !stuck {
 			continue
 		}
@@ -41,8 +41,8 @@ func (c *Controller) claims(ctx context.Context, cl *cephv1.CephCluster, observe
 		case pvc.DeletionTimestamp != nil, !strings.HasPrefix(pvc.Annotations[names.MonClaimAnnotation], string(cl.UID)+"/"):
 		case placing, pvc.Spec.VolumeName == "" && observed.neverJoined(id):
 			observed.EmptyPVCs[id] = pvc
-			observed.set(id, func(m *plan.Mon) {
-				m.OutdatedPVC = pvc.Annotations[names.MonClaimAnnotation] != claimVersion(observed.Cluster, cl.Spec.Mon.ClaimFor(observed.zone(cl, id)))
+			observed.updateMon(id, func(m *plan.Mon) {
+				m.OutdatedPVC = pvc.Annotations[names.MonClaimAnnotation] != claimVersion(observed.Cluster, cl.Spec.Mon.ClaimFor(observed.zoneOf(cl, id)))
 			})
 		}
 	}
@@ -53,8 +53,8 @@ func (s *Observed) neverJoined(id string) bool {
 	return s.State.List.Joined != nil && !s.State.List.HasJoined(id)
 }
 
-// claim builds a mon's PVC.
-func claim(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.PersistentVolumeClaim {
+// desiredPVC builds a mon's PVC.
+func desiredPVC(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.PersistentVolumeClaim {
 	pvc := spec.Claim(c, m)
 	pvc.Annotations = labels.Merge(labels.Set(user.Annotations), pvc.Annotations)
 	pvc.Annotations = labels.Merge(pvc.Annotations, labels.Set{names.MonClaimAnnotation: claimVersion(c, m.Claim)})

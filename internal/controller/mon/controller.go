@@ -77,14 +77,14 @@ type Observed struct {
 	// Version is the accepted Ceph version, or "" if there is none yet.
 	Version string
 	State   plan.State
-	// Live are the mons' Deployments by id.
-	Live    map[string]*appsv1.Deployment
-	Rollout rollout.State
+	// Deployments are the mons' Deployments by id.
+	Deployments map[string]*appsv1.Deployment
+	Rollout     rollout.State
 	// Evictions updates the PDB. Stop is the budget's answer if the next step stops a mon that is in quorum.
-	Evictions kit.Plan
-	Stop      budget.Answer
-	// Refused holds, by mon ID, the pods whose store is lost or corrupt.
-	Refused map[string]*corev1.Pod
+	Evictions  kit.Plan
+	StopAnswer budget.Answer
+	// LostStorePods holds, by mon ID, the pods whose store is lost or corrupt.
+	LostStorePods map[string]*corev1.Pod
 	// Canaries maps the mon ID of each canary to its spec hash.
 	Canaries map[string]string
 	// Services holds the mons' Services by ID.
@@ -104,8 +104,8 @@ type Observed struct {
 	MissingPVCs []string
 	// EmptyPVCs holds, by mon ID, the PVCs that were created for a new mon and cannot hold a store.
 	EmptyPVCs map[string]*corev1.PersistentVolumeClaim
-	// Down is how many listed mons are out of quorum.
-	Down int
+	// OutOfQuorum is how many listed mons are out of quorum.
+	OutOfQuorum int
 	// ListDeleted reports whether the endpoints ConfigMap is terminating, held only by its
 	// finalizer.
 	ListDeleted bool
@@ -128,9 +128,9 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{
 		Now:           kit.Now(ctx),
-		Live:          map[string]*appsv1.Deployment{},
+		Deployments:   map[string]*appsv1.Deployment{},
 		Canaries:      map[string]string{},
-		Refused:       map[string]*corev1.Pod{},
+		LostStorePods: map[string]*corev1.Pod{},
 		Services:      map[string]*corev1.Service{},
 		Nodes:         map[string]*corev1.Node{},
 		PodNodes:      map[string]string{},
@@ -171,13 +171,13 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	for _, id := range observed.Stored.List.IDs() {
 		m := observed.Stored.List.Mons[id]
-		observed.set(id, func(p *plan.Mon) {
+		observed.updateMon(id, func(p *plan.Mon) {
 			p.Listed = true
 			p.Addr = m.Addr
 			p.Place = m.Place
 		})
 	}
-	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.objects, c.pods, c.nodes, c.quorum, c.list} {
+	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.readDeploymentsAndServices, c.readPods, c.readNodes, c.readQuorum, c.readEndpointsDeletion} {
 		if err := observeFn(ctx, cl, &observed); err != nil {
 			return Observed{}, err
 		}
@@ -188,7 +188,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err := c.observeMisfits(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
-	if err := c.claims(ctx, cl, &observed); err != nil {
+	if err := c.readPVCs(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
 	observed.markStaleCanaries(cl)
@@ -202,14 +202,14 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	// IDs are never reused, so check the API server before allocating one.
 	if plan.Next(observed.State).Kind == plan.Reserve {
-		if err := c.usedIDs(ctx, cl, &observed); err != nil {
+		if err := c.readUsedIDs(ctx, cl, &observed); err != nil {
 			return Observed{}, err
 		}
 	}
 	return observed, nil
 }
 
-func (s *Observed) set(id string, change func(*plan.Mon)) {
+func (s *Observed) updateMon(id string, change func(*plan.Mon)) {
 	m := s.State.Mons[id]
 	change(&m)
 	s.State.Mons[id] = m
@@ -250,28 +250,28 @@ func (c *Controller) hasKeyring(ctx context.Context, ns string) (bool, error) {
 	return found, nil
 }
 
-// objects reads Deployments and Services.
-func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	if err := c.deployments(ctx, cl, c.Cache, observed); err != nil {
+// readDeploymentsAndServices reads Deployments and Services.
+func (c *Controller) readDeploymentsAndServices(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if err := c.readDeployments(ctx, cl, c.Cache, observed); err != nil {
 		return err
 	}
 	// Read live before bootstrapping or starting a mon: the cache may be stale and omits
 	// Deployments created by others.
 	ids := observed.Stored.List.IDs()
-	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return observed.Live[id] == nil || observed.State.Mons[id].Stopped }) {
-		if err := c.deployments(ctx, cl, c.Live, observed); err != nil {
+	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return observed.Deployments[id] == nil || observed.State.Mons[id].Stopped }) {
+		if err := c.readDeployments(ctx, cl, c.Live, observed); err != nil {
 			return err
 		}
 	}
-	return c.services(ctx, cl, observed)
+	return c.readServices(ctx, cl, observed)
 }
 
-// usedIDs adds an empty entry for each mon ID that a live object uses.
-func (c *Controller) usedIDs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+// readUsedIDs adds an empty entry for each mon ID that a live object uses.
+func (c *Controller) readUsedIDs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &corev1.ServiceList{}, &corev1.PersistentVolumeClaimList{}} {
 		err := kube.Each(ctx, c.Live, list, func(obj client.Object) {
 			if id, named := strings.CutPrefix(obj.GetName(), spec.App+"-"); named {
-				observed.set(id, func(*plan.Mon) {})
+				observed.updateMon(id, func(*plan.Mon) {})
 			}
 		}, client.InNamespace(cl.Namespace))
 		if err != nil {
@@ -281,8 +281,8 @@ func (c *Controller) usedIDs(ctx context.Context, cl *cephv1.CephCluster, observ
 	return nil
 }
 
-// deployments reads the mons' Deployments.
-func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, observed *Observed) error {
+// readDeployments reads the mons' Deployments.
+func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, observed *Observed) error {
 	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the mons' Deployments: %w", err)
@@ -293,12 +293,12 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, fr
 		if !ok || d.Labels["mon"] != id {
 			// A copy, such as that of `kubectl rook-ceph maintenance`, may be using the mon's store.
 			if of := d.Labels["mon"]; kube.Skipped(d) && observed.State.Mons[of].Listed {
-				observed.set(of, func(m *plan.Mon) { m.Skipped = true })
+				observed.updateMon(of, func(m *plan.Mon) { m.Skipped = true })
 			}
 			continue
 		}
-		observed.Live[id] = d
-		observed.set(id, func(m *plan.Mon) {
+		observed.Deployments[id] = d
+		observed.updateMon(id, func(m *plan.Mon) {
 			m.Deployed = true
 			m.Created = d.CreationTimestamp.Time
 			m.Skipped = m.Skipped || kube.Skipped(d)
@@ -313,8 +313,8 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, fr
 	return nil
 }
 
-// skew is the tolerated clock skew relative to the previous operator instance.
-const skew = time.Minute
+// maxClockSkew is the tolerated clock skew relative to the previous operator instance.
+const maxClockSkew = time.Minute
 
 // annotationTime parses a timestamp annotation. An invalid or future time is treated as unset and
 // gets rewritten, so it can delay a failover but never hasten or prevent it.
@@ -324,14 +324,14 @@ func annotationTime(d *appsv1.Deployment, annotation string, now time.Time) time
 		return time.Time{}
 	}
 	t, err := time.Parse(time.RFC3339, v)
-	if err != nil || t.After(now.Add(skew)) {
+	if err != nil || t.After(now.Add(maxClockSkew)) {
 		return time.Time{}
 	}
 	return t
 }
 
-// pods reads canaries and the mons' own pods.
-func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+// readPods reads canaries and the mons' own pods.
+func (c *Controller) readPods(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the mons' pods: %w", err)
@@ -342,7 +342,7 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 			if p.Name != spec.CanaryName(id) || p.DeletionTimestamp != nil {
 				continue
 			}
-			observed.set(id, func(m *plan.Mon) {
+			observed.updateMon(id, func(m *plan.Mon) {
 				m.Canary.Exists = true
 				observed.Canaries[id] = p.Annotations[names.TemplateHashAnnotation]
 				if p.Spec.NodeName != "" {
@@ -356,7 +356,7 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 		}
 		// Count terminating pods: on a dead node the old pod lingers and the new one stays
 		// pending, but the mon was scheduled.
-		observed.set(id, func(m *plan.Mon) {
+		observed.updateMon(id, func(m *plan.Mon) {
 			m.Scheduled = m.Scheduled || p.Spec.NodeName != ""
 			m.Maintenance = m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
 		})
@@ -367,14 +367,14 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 			if kube.Unschedulable(&p) != "" {
 				observed.Unschedulable[id] = true
 			}
-			observed.set(id, func(m *plan.Mon) {
-				m.Ready = m.Ready || ready(&p)
-				m.Started = cmp.Or(started(&p), m.Started)
+			observed.updateMon(id, func(m *plan.Mon) {
+				m.Ready = m.Ready || podReady(&p)
+				m.Started = cmp.Or(monStartTime(&p), m.Started)
 				m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(&p))
 				m.Crashed = m.Crashed || diagnose.Inspect(&p).Crashed
 				if storeGone(&p) {
 					m.StoreCorrupt = storeCorrupt(&p)
-					observed.Refused[id] = &p
+					observed.LostStorePods[id] = &p
 					m.StoreGone = true
 					m.Node = p.Spec.NodeName
 					m.PodCreated = p.CreationTimestamp.Time
@@ -387,7 +387,7 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 
 // storeGone reports whether the pod's last init attempt refused to recreate a lost store, or its mon found a corrupt one.
 func storeGone(p *corev1.Pod) bool {
-	end := lastTry(p)
+	end := lastStoreInitExit(p)
 	missing := end != nil && end.ExitCode == monmap.ExitStoreGone
 	return missing || storeCorrupt(p)
 }
@@ -402,15 +402,15 @@ func storeCorrupt(p *corev1.Pod) bool {
 
 // storeForeign returns the message of a new mon's pod that found another cluster's store, or "".
 func storeForeign(p *corev1.Pod) string {
-	end := lastTry(p)
+	end := lastStoreInitExit(p)
 	if end == nil || end.ExitCode != monmap.ExitStoreForeign {
 		return ""
 	}
 	return cmp.Or(strings.TrimSpace(end.Message), "a new mon has found the store of another cluster")
 }
 
-// lastTry returns the latest termination of the store init container, or nil.
-func lastTry(p *corev1.Pod) *corev1.ContainerStateTerminated {
+// lastStoreInitExit returns the latest termination of the store init container, or nil.
+func lastStoreInitExit(p *corev1.Pod) *corev1.ContainerStateTerminated {
 	for _, c := range p.Status.InitContainerStatuses {
 		if c.Name == spec.StoreContainer {
 			return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
@@ -419,8 +419,8 @@ func lastTry(p *corev1.Pod) *corev1.ContainerStateTerminated {
 	return nil
 }
 
-// started returns when the pod's running mon container started, or zero.
-func started(p *corev1.Pod) time.Time {
+// monStartTime returns when the pod's running mon container started, or zero.
+func monStartTime(p *corev1.Pod) time.Time {
 	for _, c := range p.Status.ContainerStatuses {
 		if c.Name == "mon" && c.State.Running != nil {
 			return c.State.Running.StartedAt.Time
@@ -429,7 +429,7 @@ func started(p *corev1.Pod) time.Time {
 	return time.Time{}
 }
 
-func ready(p *corev1.Pod) bool {
+func podReady(p *corev1.Pod) bool {
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodReady {
 			return c.Status == corev1.ConditionTrue
@@ -438,8 +438,8 @@ func ready(p *corev1.Pod) bool {
 	return false
 }
 
-// nodes fills in node details for each placement and detects deleted nodes.
-func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+// readNodes fills in node details for each placement and detects deleted nodes.
+func (c *Controller) readNodes(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
@@ -461,12 +461,12 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 	maintenance := downtime.Nodes(cl)
 	observed.NodeSelectors = map[string]map[string]string{}
 	for id := range observed.State.Mons {
-		observed.set(id, func(m *plan.Mon) {
+		observed.updateMon(id, func(m *plan.Mon) {
 			var customLabel string
 			if m.Place != nil && m.Place.Hostname != "" {
-				customLabel = customHostLabel(*m.Place, observed.Live[id], byName[m.Place.Name], observed.Stored.Settings.HostnameLabel)
+				customLabel = customHostLabel(*m.Place, observed.Deployments[id], byName[m.Place.Name], observed.Stored.Settings.HostnameLabel)
 			}
-			isPinned := pinned(observed.Live[id], cmp.Or(customLabel, corev1.LabelHostname))
+			isPinned := isPinnedToHost(observed.Deployments[id], cmp.Or(customLabel, corev1.LabelHostname))
 			if isPinned {
 				m.Maintenance = m.Place != nil && slices.Contains(maintenance, m.Place.Name)
 			} else { // its volume may tie it to a node, and only a pod that is scheduled shows which
@@ -502,7 +502,7 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 				}
 				m.NodeGone = n == nil && isPinned
 				m.NodeFit = n != nil && !n.Spec.Unschedulable && kube.NodeReady(n)
-				if n != nil && observed.onHost(id) {
+				if n != nil && observed.onHostNetwork(id) {
 					m.MovedTo = spec.MovedTo(n, m.Addr.Addr())
 				}
 				if isPinned || !observed.Unschedulable[id] { // between two pods, the first node is the best guess
@@ -519,15 +519,15 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 	return nil
 }
 
-// pinned reports whether a mon can only run on its node. A PVC-backed mon can move, so losing its
+// isPinnedToHost reports whether a mon can only run on its node. A PVC-backed mon can move, so losing its
 // original node does not matter.
-func pinned(d *appsv1.Deployment, hostLabel string) bool {
+func isPinnedToHost(d *appsv1.Deployment, hostLabel string) bool {
 	return d == nil || d.Spec.Template.Spec.NodeSelector[hostLabel] != ""
 }
 
-// quorum reads the quorum status. Unreachable mons are input to the plan, not a reconcile error.
-func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed *Observed) error {
-	if !observed.Stored.HasMons() || len(observed.Live) == 0 {
+// readQuorum reads the quorum status. Unreachable mons are input to the plan, not a reconcile error.
+func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, observed *Observed) error {
+	if !observed.Stored.HasMons() || len(observed.Deployments) == 0 {
 		return nil
 	}
 	q, err := cephmon.New(observed.Stored.Ceph).QuorumStatus(ctx)
@@ -542,7 +542,7 @@ func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed
 	}
 	observed.learnExternal(q)
 	for _, m := range q.Monmap.Mons {
-		observed.set(m.Name, func(p *plan.Mon) {
+		observed.updateMon(m.Name, func(p *plan.Mon) {
 			p.InMap = true
 			p.InQuorum = q.In(m.Name)
 			p.MapAddr = mapAddr(m.PublicAddrs)
@@ -554,7 +554,7 @@ func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed
 		if m.InQuorum {
 			continue
 		}
-		observed.Down++
+		observed.OutOfQuorum++
 		// Do not notify every client of a brief restart. A mon in maintenance gets no OutSince, but
 		// restore-quorum must know that its store is outdated.
 		if (m.Skipped && m.Stopped) || m.Maintenance || (!m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval) {

@@ -117,7 +117,7 @@ func TestLiveReadBeforeBootstrap(t *testing.T) {
 		all = append(all, monDeployment(id, corev1.PodSpec{}))
 	}
 	observed, _ := observe(t, newStores(t, all...), cl)
-	if a := plan.Next(observed.State); a.Kind == plan.Start || len(observed.Live) != 3 {
+	if a := plan.Next(observed.State); a.Kind == plan.Start || len(observed.Deployments) != 3 {
 		t.Errorf("%s, though the API server has all three", a)
 	}
 }
@@ -180,13 +180,13 @@ func TestAnnotationsUseOptimisticLock(t *testing.T) {
 	}}
 	s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...)
 	observed, _ := observe(t, s, cl)
-	want, live := observed.Rollout.Unchanged("mon.a"), observed.Live["a"]
+	want, live := observed.Rollout.Unchanged("mon.a"), observed.Deployments["a"]
 	if want == nil || live == nil || live.ResourceVersion == "" || want.ResourceVersion != live.ResourceVersion {
 		t.Fatalf("planned for resourceVersion %q, want %q", want.GetResourceVersion(), live.GetResourceVersion())
 	}
 	for _, kind := range []plan.Kind{plan.MarkOut, plan.MarkIn, plan.Start} {
 		var p kit.Plan
-		if err := step(cl, observed, plan.Action{Kind: kind, IDs: []string{"a"}}, &p); err != nil {
+		if err := planStep(cl, observed, plan.Action{Kind: kind, IDs: []string{"a"}}, &p); err != nil {
 			t.Fatal(err)
 		}
 		if len(p.Apply) != 1 || p.Apply[0].GetResourceVersion() != live.ResourceVersion {

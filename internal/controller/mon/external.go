@@ -34,8 +34,8 @@ func (s *Observed) learnExternal(q cephmon.Quorum) {
 	}
 }
 
-// published returns the endpoints for clients: own and the external mons.
-func (s *Observed) published(own endpoints.List) endpoints.List {
+// withExternalMons returns the endpoints for clients: own and the external mons.
+func (s *Observed) withExternalMons(own endpoints.List) endpoints.List {
 	own.Mons = maps.Clone(own.Mons)
 	for _, m := range s.External {
 		own.Mons[m.ID] = m

@@ -41,7 +41,7 @@ func (m misfit) cause() string { return cmp.Or(m.node, m.volume, m.network) }
 // observeMisfits compares each mon with the spec, and tells the planner which ones to move.
 func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, id := range observed.State.List.IDs() {
-		live := observed.Live[id]
+		live := observed.Deployments[id]
 		if live == nil || observed.State.Frozen {
 			continue
 		}
@@ -51,12 +51,12 @@ func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster,
 		}
 		found := misfit{node: observed.wrongNode(cl, id), volume: volume, network: observed.wrongNetwork(cl, id)}
 		adopting := rollout.Foreign(live) && found.cause() != "" && !kit.Edited(ctx)
-		found.adopted = adopting || live.Annotations[names.MonAdoptedSpecAnnotation] == observed.fitHash(cl, id)
+		found.adopted = adopting || live.Annotations[names.MonAdoptedSpecAnnotation] == observed.misfitSettingsHash(cl, id)
 		observed.Misfits[id] = found
 		if found.adopted && !observed.State.Mons[id].MoveRequested {
 			continue
 		}
-		observed.set(id, func(m *plan.Mon) {
+		observed.updateMon(id, func(m *plan.Mon) {
 			m.WrongNode = found.node != ""
 			m.WrongVolume = found.volume != ""
 			m.WrongNetwork = found.network != ""
@@ -65,9 +65,9 @@ func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster,
 	return nil
 }
 
-// fitHash identifies the settings that a misfit depends on.
-func (s *Observed) fitHash(cl *cephv1.CephCluster, id string) string {
-	settings := []any{cl.Spec.Mon, s.user(cl, id).Placement, s.State.Spec.HostNetwork, exporting(cl)}
+// misfitSettingsHash identifies the settings that a misfit depends on.
+func (s *Observed) misfitSettingsHash(cl *cephv1.CephCluster, id string) string {
+	settings := []any{cl.Spec.Mon, s.podSettings(cl, id).Placement, s.State.Spec.HostNetwork, exportsServices(cl)}
 	text, _ := json.Marshal(settings) //nolint:errchkjson // they were decoded from JSON
 	return names.Hash(string(text))
 }
@@ -75,7 +75,7 @@ func (s *Observed) fitHash(cl *cephv1.CephCluster, id string) string {
 // wrongNetwork returns why a mon needs another address, or "". It may lack its exported address, or still
 // have it after the export was turned off.
 func (s *Observed) wrongNetwork(cl *cephv1.CephCluster, id string) string {
-	if s.onHost(id) != s.State.Spec.HostNetwork {
+	if s.onHostNetwork(id) != s.State.Spec.HostNetwork {
 		return "spec.network asks for another network"
 	}
 	m := s.State.Mons[id]
@@ -88,13 +88,13 @@ func (s *Observed) wrongNetwork(cl *cephv1.CephCluster, id string) string {
 
 // wrongVolume returns how a mon's storage differs from the spec, or "".
 func (c *Controller) wrongVolume(ctx context.Context, cl *cephv1.CephCluster, observed *Observed, id string) (string, error) {
-	volumes := observed.Live[id].Spec.Template.Spec.Volumes
+	volumes := observed.Deployments[id].Spec.Template.Spec.Volumes
 	i := slices.IndexFunc(volumes, func(v corev1.Volume) bool { return v.Name == podspec.VolumeData })
 	if i < 0 {
 		return "", nil
 	}
 	have := volumes[i].PersistentVolumeClaim
-	want := cl.Spec.Mon.ClaimFor(observed.zone(cl, id))
+	want := cl.Spec.Mon.ClaimFor(observed.zoneOf(cl, id))
 	switch {
 	case have == nil && want != nil:
 		return "it is on a host path, and spec.mon has a volumeClaimTemplate", nil
@@ -132,13 +132,13 @@ func (s *Observed) wrongNode(cl *cephv1.CephCluster, id string) string {
 // excludedNode ignores a taint that the mon has never tolerated: that is no change of the spec.
 func (s *Observed) excludedNode(cl *cephv1.CephCluster, id string) string {
 	node := s.Nodes[id]
-	placement := s.user(cl, id).Placement
+	placement := s.podSettings(cl, id).Placement
 	var pod corev1.Pod
 	podspec.Place(&pod.Spec, placement)
 	if fits, _ := nodeaffinity.GetRequiredNodeAffinity(&pod).Match(node); !fits { // an invalid term matches no node
 		return "the node affinity of spec.placement excludes its node " + node.Name
 	}
-	placedWith := cephv1.Placement{Tolerations: s.Live[id].Spec.Template.Spec.Tolerations}
+	placedWith := cephv1.Placement{Tolerations: s.Deployments[id].Spec.Template.Spec.Tolerations}
 	if selection.Tolerates(node, placedWith) && !selection.Tolerates(node, placement) {
 		return "spec.placement no longer tolerates the taints of its node " + node.Name
 	}
@@ -160,11 +160,11 @@ func (s *Observed) sharedNode(id string) string {
 
 // sharedDomain checks the user's required anti-affinity between mons.
 func (s *Observed) sharedDomain(cl *cephv1.CephCluster, id string) string {
-	anti := ptr.Deref(s.user(cl, id).Placement.PodAntiAffinity, corev1.PodAntiAffinity{})
+	anti := ptr.Deref(s.podSettings(cl, id).Placement.PodAntiAffinity, corev1.PodAntiAffinity{})
 	for _, term := range anti.RequiredDuringSchedulingIgnoredDuringExecution {
 		domain := s.Nodes[id].Labels[term.TopologyKey]
 		for _, other := range s.newerMons(id) {
-			if domain != "" && s.Nodes[other].Labels[term.TopologyKey] == domain && selects(term, s.Live[other]) {
+			if domain != "" && s.Nodes[other].Labels[term.TopologyKey] == domain && termSelects(term, s.Deployments[other]) {
 				return fmt.Sprintf("it shares %s=%s with mon %s, against the anti-affinity of spec.placement", term.TopologyKey, domain, other)
 			}
 		}
@@ -199,10 +199,10 @@ func (s *Observed) wrongZone(cl *cephv1.CephCluster, id string) string {
 // excessiveRequest finds a request that the mon's node could not meet even if it were empty.
 func (s *Observed) excessiveRequest(cl *cephv1.CephCluster, id string) string {
 	node := s.Nodes[id]
-	if node == nil || s.Live[id] == nil {
+	if node == nil || s.Deployments[id] == nil {
 		return ""
 	}
-	resources := s.user(cl, id).Resources
+	resources := s.podSettings(cl, id).Resources
 	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {
 		request, set := resources.Requests[name]
 		if !set {
@@ -231,7 +231,7 @@ func (s *Observed) currentZone(cl *cephv1.CephCluster, id string) string {
 		return p.Zone
 	}
 	label := cl.Spec.Mon.EffectiveFailureDomainLabel()
-	if zone := spec.LocationOf(s.Live[id], path.Base(label)); zone != "" && !s.Pinned[id] {
+	if zone := spec.LocationOf(s.Deployments[id], path.Base(label)); zone != "" && !s.Pinned[id] {
 		return zone
 	}
 	if node := s.Nodes[id]; node != nil {
@@ -240,8 +240,8 @@ func (s *Observed) currentZone(cl *cephv1.CephCluster, id string) string {
 	return ""
 }
 
-// occupies reports whether a mon has a node, and has not freed it for its successor.
-func (s *Observed) occupies(id string) bool {
+// occupiesNode reports whether a mon has a node, and has not freed it for its successor.
+func (s *Observed) occupiesNode(id string) bool {
 	m := s.State.Mons[id]
 	vacated := m.Stopped && !m.VacatedAt.IsZero()
 	return s.Nodes[id] != nil && !vacated
@@ -250,12 +250,12 @@ func (s *Observed) occupies(id string) bool {
 // newerMons returns the deployed mons that were added after mon id, and occupy a node.
 func (s *Observed) newerMons(id string) []string {
 	ids := s.State.List.IDs()
-	return slices.DeleteFunc(ids[slices.Index(ids, id)+1:], func(other string) bool { return s.Live[other] == nil || !s.occupies(other) })
+	return slices.DeleteFunc(ids[slices.Index(ids, id)+1:], func(other string) bool { return s.Deployments[other] == nil || !s.occupiesNode(other) })
 }
 
 // neighbours returns the other mons that can run on the node of mon id at the same time.
 func (s *Observed) neighbours(id string) []string {
-	canShare := func(mon string) bool { return s.occupies(mon) && !repelsMons(s.Live[mon]) }
+	canShare := func(mon string) bool { return s.occupiesNode(mon) && !repelsMons(s.Deployments[mon]) }
 	if !canShare(id) {
 		return nil
 	}
@@ -266,7 +266,7 @@ func (s *Observed) neighbours(id string) []string {
 
 // repelsMons reports whether a mon's pod needs a node without other mons. d may be nil.
 func repelsMons(d *appsv1.Deployment) bool {
-	return slices.ContainsFunc(antiAffinity(d), func(term corev1.PodAffinityTerm) bool { return selects(term, d) })
+	return slices.ContainsFunc(antiAffinity(d), func(term corev1.PodAffinityTerm) bool { return termSelects(term, d) })
 }
 
 // antiAffinity returns the required terms of a mon's pod. d may be nil.
@@ -278,8 +278,8 @@ func antiAffinity(d *appsv1.Deployment) []corev1.PodAffinityTerm {
 	return ptr.Deref(affinity.PodAntiAffinity, corev1.PodAntiAffinity{}).RequiredDuringSchedulingIgnoredDuringExecution
 }
 
-// selects reports whether a term is certain to match the pods of a Deployment in the same namespace.
-func selects(term corev1.PodAffinityTerm, d *appsv1.Deployment) bool {
+// termSelects reports whether a term is certain to match the pods of a Deployment in the same namespace.
+func termSelects(term corev1.PodAffinityTerm, d *appsv1.Deployment) bool {
 	ownNamespace := len(term.Namespaces) == 0 && term.NamespaceSelector == nil
 	inScope := ownNamespace || slices.Contains(term.Namespaces, d.Namespace)
 	narrowed := len(term.MatchLabelKeys)+len(term.MismatchLabelKeys) > 0
@@ -293,8 +293,8 @@ func (s *Observed) reservedNodes() []string {
 	exclusive := !s.State.Spec.AllowMultiplePerNode || s.State.Spec.HostNetwork
 	var nodes []string
 	for _, id := range s.State.List.IDs() {
-		needsNode := s.Pinned[id] && (exclusive || repelsMons(s.Live[id]))
-		if s.occupies(id) && (needsNode || s.State.Mons[id].MoveRequested) {
+		needsNode := s.Pinned[id] && (exclusive || repelsMons(s.Deployments[id]))
+		if s.occupiesNode(id) && (needsNode || s.State.Mons[id].MoveRequested) {
 			nodes = append(nodes, s.Nodes[id].Name)
 		}
 	}
@@ -315,7 +315,7 @@ func resumedAt(cl *cephv1.CephCluster, d *appsv1.Deployment) time.Time {
 func (s *Observed) describeMoves(ids []string) string {
 	text := "mon " + ids[0] + " needs a successor: " + cmp.Or(s.Misfits[ids[0]].cause(), "its move was requested")
 	if len(ids) > 1 {
-		text += "; so does mon " + join(ids[1:])
+		text += "; so does mon " + joinIDs(ids[1:])
 	}
 	return text
 }

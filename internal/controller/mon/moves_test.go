@@ -56,9 +56,9 @@ func placeMons(t *testing.T, fields, on string) *placedMons {
 	f.nodes[3].Spec.Taints = []corev1.Taint{{Key: "t", Effect: corev1.TaintEffectNoSchedule}}
 	observed := f.observe(fields)
 	for _, id := range observed.State.List.IDs() {
-		f.live[id] = observed.desired(f.cl, id)
-		if m := observed.build(f.cl, id); m.Claim != nil {
-			f.objs = append(f.objs, claim(observed.Cluster, m, observed.user(f.cl, id)))
+		f.live[id] = observed.desiredDeployment(f.cl, id)
+		if m := observed.monSpec(f.cl, id); m.Claim != nil {
+			f.objs = append(f.objs, desiredPVC(observed.Cluster, m, observed.podSettings(f.cl, id)))
 		}
 	}
 	return f
@@ -115,11 +115,11 @@ func TestWhichMonsMove(t *testing.T) {
 	} {
 		f := placeMons(t, c.before, c.on)
 		observed := f.observe(c.after)
-		if got := join(observed.State.ToMove()); got != c.want {
+		if got := joinIDs(observed.State.ToMove()); got != c.want {
 			t.Errorf("%s: the mons %q move, want %q", name, got, c.want)
 		}
 		for _, id := range observed.State.ToMove() {
-			if !pods.UpToDate(f.live[id], observed.desired(f.cl, id)) {
+			if !pods.UpToDate(f.live[id], observed.desiredDeployment(f.cl, id)) {
 				t.Errorf("%s: mon %s gets a new template, want it to keep running", name, id)
 			}
 		}
@@ -134,7 +134,7 @@ func TestAdoptionMovesNoMon(t *testing.T) {
 		if moving, held := observed.State.ToMove(), observed.heldMoves(); len(moving) > 0 || !strings.Contains(held.Message, "mons move a") {
 			t.Errorf("%s the adoption, %v move with the condition %q; want none, and the command", when, moving, held.Message)
 		}
-		f.live["a"] = observed.desired(f.cl, "a")
+		f.live["a"] = observed.desiredDeployment(f.cl, "a")
 	}
 	if !f.observe(notOnN1 + ", " + sharing).State.Mons["a"].WrongNode {
 		t.Error("mon a stays after an edit, want it to move")
@@ -169,14 +169,14 @@ func TestCanaryNeverTakesAMonsPlace(t *testing.T) {
 		f := placeMons(t, c.fields, "123")
 		observed := f.observe(c.fields)
 		observed.State.Mons["b"] = c.b
-		affinity := nodeaffinity.GetRequiredNodeAffinity(spec.Canary(observed.Cluster, observed.build(f.cl, "d"), observed.user(f.cl, "d")))
+		affinity := nodeaffinity.GetRequiredNodeAffinity(spec.Canary(observed.Cluster, observed.monSpec(f.cl, "d"), observed.podSettings(f.cl, "d")))
 		var open []string
 		for _, n := range f.nodes {
 			if fits, _ := affinity.Match(n); fits {
 				open = append(open, n.Name)
 			}
 		}
-		if join(open) != c.want {
+		if joinIDs(open) != c.want {
 			t.Errorf("%s: the canary may get %v, want %q", name, open, c.want)
 		}
 	}
@@ -195,7 +195,7 @@ func TestOutageOnlyIfWaitingCannotHelp(t *testing.T) {
 		f := placeMons(t, "", "123")
 		observed := f.observe(c.fields)
 		observed.State.List.Placing = "d"
-		observed.set("d", func(m *plan.Mon) { m.Canary.Refused = c.refused })
+		observed.updateMon("d", func(m *plan.Mon) { m.Canary.Refused = c.refused })
 		if got := observed.outageUnavoidable(f.cl, "a"); got != c.want {
 			t.Errorf("%s: an outage is accepted: %t, want %t", name, got, c.want)
 		}
@@ -205,12 +205,12 @@ func TestOutageOnlyIfWaitingCannotHelp(t *testing.T) {
 func TestResumedMonIsRememberedUntilAnEdit(t *testing.T) {
 	f := placeMons(t, "", "123")
 	observed := f.observe(onPVCs)
-	observed.set("a", func(m *plan.Mon) { m.VacatedAt = observed.Now })
+	observed.updateMon("a", func(m *plan.Mon) { m.VacatedAt = observed.Now })
 	var p kit.Plan
-	start(f.cl, *observed, plan.Action{IDs: []string{"a"}}, &p)
-	observed.Live["a"] = p.Apply[0].(*appsv1.Deployment)
+	planStart(f.cl, *observed, plan.Action{IDs: []string{"a"}}, &p)
+	observed.Deployments["a"] = p.Apply[0].(*appsv1.Deployment)
 	for _, want := range []time.Time{observed.Now, {}} {
-		if got := resumedAt(f.cl, observed.desired(f.cl, "a")); !got.Equal(want) {
+		if got := resumedAt(f.cl, observed.desiredDeployment(f.cl, "a")); !got.Equal(want) {
 			t.Errorf("in generation %d, resumed at %v, want %v", f.cl.Generation, got, want)
 		}
 		f.cl.Generation++
@@ -235,7 +235,7 @@ func TestCorruptStoreIsRebuilt(t *testing.T) {
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "mon", Ready: c.ready, LastTerminationState: last}}
 		f.objs = append(f.objs, pod)
 		observed := f.observe("")
-		observed.set("b", func(m *plan.Mon) { m.OutSince = observed.Now })
+		observed.updateMon("b", func(m *plan.Mon) { m.OutSince = observed.Now })
 		if next := plan.Next(observed.State); (next.Kind == plan.RebuildStore) != c.want {
 			t.Errorf("%s: the next step is %s, want a rebuild: %t", name, next, c.want)
 		}
@@ -260,7 +260,7 @@ func TestMonMovesToItsExportedAddress(t *testing.T) {
 	s := newStores(t, objs...)
 	s.cache = s.live
 	observed, _ := observeWith(t, s, cl, ceph)
-	if got := join(observed.State.ToMove()); got != "b" {
+	if got := joinIDs(observed.State.ToMove()); got != "b" {
 		t.Errorf("the mons %q move, want b", got)
 	}
 }

@@ -131,7 +131,7 @@ func TestAReplacementTakesTheZoneThatIsLeft(t *testing.T) {
 			}
 			s.State.Mons[id], s.State.List.Mons[id] = m, endpoints.Mon{ID: id}
 		}
-		if got := s.zone(cl, "d"); got != "z3" {
+		if got := s.zoneOf(cl, "d"); got != "z3" {
 			t.Errorf("%s: mon d comes to %s", name, got)
 		}
 	}
@@ -200,10 +200,10 @@ func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
 		}
 	}
 	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
-	placed := observed.build(cl, "a")
+	placed := observed.monSpec(cl, "a")
 	placed.AsPlaced = true
 	d := pods.Stamp(spec.Deployment(observed.Cluster, placed, podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)), observed.Cluster.NodeImage)
-	if pods.UpToDate(d, observed.desired(cl, "a")) {
+	if pods.UpToDate(d, observed.desiredDeployment(cl, "a")) {
 		t.Fatal("the placement makes no difference")
 	}
 	for i, o := range objs {
@@ -228,7 +228,7 @@ func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
 			}
 		}
 		observed, _ := observeWith(t, s, cl, ceph)
-		if got := !pods.UpToDate(d, observed.desired(cl, "a")); got != homeless {
+		if got := !pods.UpToDate(d, observed.desiredDeployment(cl, "a")); got != homeless {
 			t.Errorf("without a node %v: outdated %v", homeless, got)
 		}
 	}
@@ -254,7 +254,7 @@ func TestMovedTo(t *testing.T) {
 func TestAMovedMonIsWatchedUntilItLeavesTheQuorum(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a")
 	observed, before := observeWith(t, newStores(t, objs...), cl, ceph)
-	observed.set("a", func(m *plan.Mon) { m.MovedTo = netip.MustParseAddr("192.0.2.9") })
+	observed.updateMon("a", func(m *plan.Mon) { m.MovedTo = netip.MustParseAddr("192.0.2.9") })
 	if after := new(Controller).Plan(cl, observed); after.Next != 5*time.Second || before.Next <= after.Next {
 		t.Errorf("the next check is after %v, and without a move after %v", after.Next, before.Next)
 	}

@@ -34,7 +34,7 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 			if why := observed.State.MembershipChange(); why != "" {
 				return budget.Answer{Refusal: &kit.Wait{Reason: budget.ReasonMon, Message: "cannot stop " + r.Daemons[0] + ": " + why, For: 15 * time.Second}}, nil
 			}
-			if w := observed.pastNoReturn(); w != nil {
+			if w := observed.refuseDowngrade(); w != nil {
 				return budget.Answer{Refusal: w}, nil
 			}
 			r.AcceptOutage = observed.outageUnavoidable(cl, strings.TrimPrefix(r.Daemons[0], namePrefix))
@@ -43,7 +43,7 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 		Up: func(context.Context) (map[string]bool, error) { return up, nil },
 	}
 	for _, id := range observed.State.List.IDs() {
-		g.Daemons = append(g.Daemons, rollout.Daemon{Name: namePrefix + id, Live: observed.Live[id], Desired: observed.desired(cl, id)})
+		g.Daemons = append(g.Daemons, rollout.Daemon{Name: namePrefix + id, Live: observed.Deployments[id], Desired: observed.desiredDeployment(cl, id)})
 		up[namePrefix+id] = observed.State.Mons[id].InQuorum
 	}
 	observed.Rollout, err = rollout.Observe(ctx, g)
@@ -63,12 +63,12 @@ func (s *Observed) outageUnavoidable(cl *cephv1.CephCluster, id string) bool {
 		return true
 	}
 	noNode := s.State.Mons[s.State.List.Placing].Canary.Refused != ""
-	return noNode && !equality.Semantic.DeepEqual(antiAffinity(s.Live[id]), antiAffinity(s.desired(cl, id)))
+	return noNode && !equality.Semantic.DeepEqual(antiAffinity(s.Deployments[id]), antiAffinity(s.desiredDeployment(cl, id)))
 }
 
-// pastNoReturn refuses an accepted version that cannot open the mons' stores. The last old mon may have been
+// refuseDowngrade refuses an accepted version that cannot open the mons' stores. The last old mon may have been
 // removed since a revert was accepted, or the CephCluster restored from before an upgrade.
-func (s *Observed) pastNoReturn() *kit.Wait {
+func (s *Observed) refuseDowngrade() *kit.Wait {
 	v, err := release.ParseLabel(s.Version)
 	if err != nil || v.Major >= s.Monmap.MinMonRelease {
 		return nil
@@ -80,14 +80,14 @@ func (s *Observed) pastNoReturn() *kit.Wait {
 	}
 }
 
-// desired builds a listed mon's Deployment, or returns nil if the mon is left alone.
-func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment {
+// desiredDeployment builds a listed mon's Deployment, or returns nil if the mon is left alone.
+func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.Deployment {
 	if s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) {
 		return nil
 	}
-	user := s.user(cl, id)
-	m := s.build(cl, id)
-	live := s.Live[id]
+	user := s.podSettings(cl, id)
+	m := s.monSpec(cl, id)
+	live := s.Deployments[id]
 	if s.excessiveRequest(cl, id) != "" {
 		user.Resources = liveResources(live, user.Resources)
 	}
@@ -95,7 +95,7 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 	if live == nil {
 		// If admission has given the canary a toleration, every successor would get such a node too.
 		if node := s.Nodes[id]; node != nil && !selection.Tolerates(node, user.Placement) {
-			d.Annotations[names.MonAdoptedSpecAnnotation] = s.fitHash(cl, id)
+			d.Annotations[names.MonAdoptedSpecAnnotation] = s.misfitSettingsHash(cl, id)
 		}
 		return d
 	}
@@ -116,7 +116,7 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 		delete(d.Annotations, names.MonResumedAnnotation) // it only delays a move
 	}
 	if s.Misfits[id].adopted {
-		d.Annotations[names.MonAdoptedSpecAnnotation] = s.fitHash(cl, id)
+		d.Annotations[names.MonAdoptedSpecAnnotation] = s.misfitSettingsHash(cl, id)
 	}
 	if s.State.Mons[id].Stopped {
 		d.Spec.Replicas = ptr.To[int32](0)
@@ -145,11 +145,11 @@ func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, 
 		return nil
 	}
 	name := namePrefix + next.IDs[0]
-	observed.Stop, err = b.AskMons(ctx, budget.Request{
+	observed.StopAnswer, err = b.AskMons(ctx, budget.Request{
 		Holder: "the removal of " + name, Daemons: []string{name}, Permanent: next.Kind == plan.RemoveFromMonmap, ScaleDown: next.Kind == plan.Vacate,
 	})
 	if err != nil {
-		observed.Stop.Refusal = budget.Unanswered(name, err)
+		observed.StopAnswer.Refusal = budget.Unanswered(name, err)
 	}
 	return nil
 }

@@ -107,8 +107,8 @@ func TestNotReadyWhileAnImageAwaitsAcceptance(t *testing.T) {
 func TestMonThatIsBackIsNoMembershipChange(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
-	observed.set("c", func(m *plan.Mon) { m.OutSince = observed.Now })
-	observed.Rollout, observed.State.Restarting, observed.Live = rollout.State{}, false, nil
+	observed.updateMon("c", func(m *plan.Mon) { m.OutSince = observed.Now })
+	observed.Rollout, observed.State.Restarting, observed.Deployments = rollout.State{}, false, nil
 	if p := (&Controller{}).Plan(cl, observed); p.Wait == nil || p.Wait.Message != "mon c is back in quorum" {
 		t.Error(p)
 	}

@@ -27,14 +27,14 @@ func TestRookSemantics(t *testing.T) {
 		return fmt.Sprint(s.CheckInterval, s.OutTimeout)
 	}
 	pvc := func(o *cephv1.CephCluster) *corev1.PersistentVolumeClaim {
-		return claim(podspec.Cluster{}, spec.Mon{ID: "a", Claim: o.Spec.Mon.ClaimFor("z")}, (&Observed{}).user(o, "a"))
+		return desiredPVC(podspec.Cluster{}, spec.Mon{ID: "a", Claim: o.Spec.Mon.ClaimFor("z")}, (&Observed{}).podSettings(o, "a"))
 	}
 	pvcAnnotations := func(o *cephv1.CephCluster) any { return pvc(o).Annotations["a"] + pvc(o).Annotations["b"] }
 	pvcSize := func(o *cephv1.CephCluster) any { return pvc(o).Spec.Resources.Requests.Storage() }
 	pvcModes := func(o *cephv1.CephCluster) any { return pvc(o).Spec.AccessModes }
 	affinity := func(o *cephv1.CephCluster) *corev1.Affinity {
 		m := spec.Mon{ID: "a", Place: &endpoints.Place{Hostname: "a"}, HostNetwork: o.Spec.Network.IsHost(), AllowMultiplePerNode: o.Spec.Mon.AllowMultiplePerNode}
-		return spec.Deployment(podspec.Cluster{Namespace: "ns"}, m, (&Observed{}).user(o, "a")).Spec.Template.Spec.Affinity
+		return spec.Deployment(podspec.Cluster{Namespace: "ns"}, m, (&Observed{}).podSettings(o, "a")).Spec.Template.Spec.Affinity
 	}
 	hasNodeAffinity := func(o *cephv1.CephCluster) any { return affinity(o).NodeAffinity != nil }
 	avoids := func(o *cephv1.CephCluster) any {
@@ -57,7 +57,7 @@ func TestRookSemantics(t *testing.T) {
 		observed.State.Spec = planSpec(o, settings.Default(), false)
 		observed.State.Mons = map[string]plan.Mon{"a": {Listed: true, Zone: "a"}}
 		var keys []string
-		for _, toleration := range observed.user(o, "a").Placement.Tolerations {
+		for _, toleration := range observed.podSettings(o, "a").Placement.Tolerations {
 			keys = append(keys, toleration.Key)
 		}
 		return keys
@@ -102,7 +102,7 @@ func testCustomHostLabel(t *testing.T) {
 		s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{NodeSelector: map[string]string{"slot": "h1"}}))...)
 		s.cache = newStores(t, c.nodes...).live
 		observed, _ := observe(t, s, cl)
-		selector := observed.desired(cl, "a").Spec.Template.Spec.NodeSelector
+		selector := observed.desiredDeployment(cl, "a").Spec.Template.Spec.NodeSelector
 		gone := observed.State.Mons["a"].NodeGone
 		if selector["slot"] != "h1" || selector[corev1.LabelHostname] != c.host || gone != (c.host == "") {
 			t.Errorf("%s: pinned to %v, node gone: %t; want slot h1 and host %q", name, selector, gone, c.host)

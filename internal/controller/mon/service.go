@@ -19,34 +19,36 @@ import (
 	"github.com/castellan-storage/castellan/internal/mon/spec"
 )
 
-// services reads the mons' Services.
-func (c *Controller) services(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	if err := servicesFrom(ctx, c.Cache, cl.Namespace, observed); err != nil {
+// readServices reads the mons' Services.
+func (c *Controller) readServices(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if err := readServicesFrom(ctx, c.Cache, cl.Namespace, observed); err != nil {
 		return err
 	}
 	// Read live before recreating a Service: those created by others are not cached.
 	if len(observed.missingServices()) == 0 {
 		return nil
 	}
-	return servicesFrom(ctx, c.Live, cl.Namespace, observed)
+	return readServicesFrom(ctx, c.Live, cl.Namespace, observed)
 }
 
-// exporting reports whether mons must have their Services' addresses in the cluster set.
-func exporting(cl *cephv1.CephCluster) bool { return network.Effective(cl).MultiClusterService.Enabled }
+// exportsServices reports whether mons must have their Services' addresses in the cluster set.
+func exportsServices(cl *cephv1.CephCluster) bool {
+	return network.Effective(cl).MultiClusterService.Enabled
+}
 
 // followExports gives new mons their exported address.
 func (s *Observed) followExports(cl *cephv1.CephCluster) {
 	for id, svc := range s.Services {
 		exported := network.Exported(cl, svc.Name)
-		s.set(id, func(m *plan.Mon) {
-			if exporting(cl) && (m.Listed || m.Canary.Exists) { // any other Service is left over
+		s.updateMon(id, func(m *plan.Mon) {
+			if exportsServices(cl) && (m.Listed || m.Canary.Exists) { // any other Service is left over
 				m.Address = exported
 			}
 		})
 	}
 }
 
-func servicesFrom(ctx context.Context, from client.Reader, ns string, observed *Observed) error {
+func readServicesFrom(ctx context.Context, from client.Reader, ns string, observed *Observed) error {
 	services, err := kube.List(ctx, from, &corev1.ServiceList{}, client.InNamespace(ns), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the mons' Services: %w", err)
@@ -58,7 +60,7 @@ func servicesFrom(ctx context.Context, from client.Reader, ns string, observed *
 		}
 		observed.Services[id] = &s
 		if addr, err := netip.ParseAddr(s.Spec.ClusterIP); err == nil {
-			observed.set(id, func(m *plan.Mon) { m.Address = addr })
+			observed.updateMon(id, func(m *plan.Mon) { m.Address = addr })
 		}
 	}
 	return nil
@@ -67,15 +69,15 @@ func servicesFrom(ctx context.Context, from client.Reader, ns string, observed *
 // missingServices returns the listed mons that need a Service and have none.
 func (s *Observed) missingServices() []string {
 	return slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {
-		return s.Services[id] != nil || s.onHost(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id)
+		return s.Services[id] != nil || s.onHostNetwork(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id)
 	})
 }
 
-// onHost reports whether a mon uses the host network. A listed mon keeps its address even if the
+// onHostNetwork reports whether a mon uses the host network. A listed mon keeps its address even if the
 // spec changes.
-func (s *Observed) onHost(id string) bool {
+func (s *Observed) onHostNetwork(id string) bool {
 	m := s.State.Mons[id]
-	switch live := s.Live[id]; {
+	switch live := s.Deployments[id]; {
 	case live != nil:
 		return live.Spec.Template.Spec.HostNetwork
 	case m.Listed && s.Services[id] != nil:
@@ -89,13 +91,13 @@ func (s *Observed) onHost(id string) bool {
 // deleteMisaddressed deletes Services whose address is not their mon's, as after a restore that
 // drops clusterIP. recreateServices then creates them with the right one.
 func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
-	if exporting(cl) {
+	if exportsServices(cl) {
 		return // mons have the exported addresses
 	}
 	for _, id := range observed.State.List.IDs() {
 		m := observed.State.Mons[id]
 		s := observed.Services[id]
-		if s == nil || network.Exported(cl, s.Name).IsValid() || m.InQuorum || m.Skipped || observed.onHost(id) || slices.Contains(observed.State.External, id) {
+		if s == nil || network.Exported(cl, s.Name).IsValid() || m.InQuorum || m.Skipped || observed.onHostNetwork(id) || slices.Contains(observed.State.External, id) {
 			continue
 		}
 		if want := m.Addr.Addr().String(); s.Spec.ClusterIP != want && !slices.Contains(s.Spec.ClusterIPs, want) {
@@ -113,7 +115,7 @@ func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) 
 func recreateServices(observed Observed) []kit.Action {
 	var all kit.Each
 	for _, id := range observed.missingServices() {
-		s := service(observed, id)
+		s := desiredService(observed, id)
 		s.Spec.ClusterIP = observed.State.Mons[id].Addr.Addr().String()
 		all = append(all, kit.Create{Object: s})
 	}
@@ -123,7 +125,7 @@ func recreateServices(observed Observed) []kit.Action {
 	return []kit.Action{all}
 }
 
-func service(observed Observed, id string) *corev1.Service {
+func desiredService(observed Observed, id string) *corev1.Service {
 	var families []corev1.IPFamily
 	switch {
 	case observed.Cluster.IPv6:

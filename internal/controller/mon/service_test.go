@@ -105,7 +105,7 @@ func TestAMonKeepsTheNetworkOfItsAddress(t *testing.T) {
 		if c.served {
 			s.Services = map[string]*corev1.Service{"a": {}}
 		}
-		if got := s.build(&cephv1.CephCluster{}, "a").HostNetwork; got != c.now {
+		if got := s.monSpec(&cephv1.CephCluster{}, "a").HostNetwork; got != c.now {
 			t.Errorf("%s: on the host's network %v", name, got)
 		}
 	}

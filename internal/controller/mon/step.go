@@ -54,49 +54,49 @@ func podChanged() predicate.Predicate {
 		}
 		schedulingChanged := a.Spec.NodeName != b.Spec.NodeName || kube.Unschedulable(a) != kube.Unschedulable(b)
 		storeChanged := storeGone(a) != storeGone(b) || storeForeign(a) != storeForeign(b)
-		return schedulingChanged || ready(a) != ready(b) || storeChanged
+		return schedulingChanged || podReady(a) != podReady(b) || storeChanged
 	}})
 }
 
-// build returns the spec.Mon for a mon.
-func (s *Observed) build(cl *cephv1.CephCluster, id string) spec.Mon {
+// monSpec returns the spec.Mon for a mon.
+func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 	m := s.State.Mons[id]
 	place := m.Place
 	if !m.Listed && m.Canary.Place != nil {
 		place = m.Canary.Place
 	}
 	b := spec.Mon{
-		ID: id, Addr: m.Addr, Place: place, HostNetwork: s.onHost(id), AllowMultiplePerNode: s.State.Spec.AllowMultiplePerNode,
+		ID: id, Addr: m.Addr, Place: place, HostNetwork: s.onHostNetwork(id), AllowMultiplePerNode: s.State.Spec.AllowMultiplePerNode,
 		NodeSelector: s.NodeSelectors[id],
-		ZoneLabel:    cl.Spec.Mon.EffectiveFailureDomainLabel(), Zone: s.zone(cl, id),
+		ZoneLabel:    cl.Spec.Mon.EffectiveFailureDomainLabel(), Zone: s.zoneOf(cl, id),
 	}
 	b.Claim = cl.Spec.Mon.ClaimFor(b.Zone)
 	if s.State.Spec.Stretch != nil {
 		b.Bucket = zones.Bucket(b.Zone)
 	}
-	b.Exported = exporting(cl)
+	b.Exported = exportsServices(cl)
 	b.KeyVersion = s.KeyVersion
 	onHostPath := b.Claim == nil
-	b.Preserve(s.Live[id])
+	b.Preserve(s.Deployments[id])
 	if !m.Listed {
 		b.Avoid = s.reservedNodes()
 	} else if len(s.neighbours(id)) > 0 {
 		b.AllowMultiplePerNode = true // until it is alone, or it could not start again
 	}
 	if s.Misfits[id].node != "" {
-		b.PlacedLike = &s.Live[id].Spec.Template.Spec // its volume may tie it to its node
+		b.PlacedLike = &s.Deployments[id].Spec.Template.Spec // its volume may tie it to its node
 	}
 	if onHostPath && place != nil && s.neverJoined(id) && slices.Contains(s.MissingPVCs, id) {
 		b.Claim = nil // it has no store to preserve
 	}
 	if !b.Addr.IsValid() {
-		b.Addr = netipPort(s.State.Spec.Port)
+		b.Addr = placeholderAddr(s.State.Spec.Port)
 	}
 	return b
 }
 
-// zone returns a mon's current zone or, for a new mon, the configured zone with the fewest mons.
-func (s *Observed) zone(cl *cephv1.CephCluster, id string) string {
+// zoneOf returns a mon's current zone or, for a new mon, the configured zone with the fewest mons.
+func (s *Observed) zoneOf(cl *cephv1.CephCluster, id string) string {
 	if m := s.State.Mons[id]; s.State.Spec.Stretch != nil {
 		if m.Listed || m.Deployed {
 			return m.Zone
@@ -134,8 +134,8 @@ func (s *Observed) zone(cl *cephv1.CephCluster, id string) string {
 	return best
 }
 
-// canary builds a canary pod annotated with its spec hash.
-func canary(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.Pod {
+// canaryPod builds a canary pod annotated with its spec hash.
+func canaryPod(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.Pod {
 	p := spec.Canary(c, m, user)
 	p.Annotations[names.TemplateHashAnnotation] = pods.Hash(corev1.PodTemplateSpec{Spec: p.Spec}, c.NodeImage)
 	return p
@@ -145,18 +145,18 @@ func canary(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.Pod {
 // of a stretch cluster.
 func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 	for id, m := range s.State.Mons {
-		if at := m.Canary.Place; s.State.Spec.Stretch != nil && at != nil && at.Zone != s.zone(cl, id) {
-			s.set(id, func(m *plan.Mon) { m.Canary.Stale = true })
+		if at := m.Canary.Place; s.State.Spec.Stretch != nil && at != nil && at.Zone != s.zoneOf(cl, id) {
+			s.updateMon(id, func(m *plan.Mon) { m.Canary.Stale = true })
 		}
 	}
 	for id, hash := range s.Canaries {
 		if s.State.Mons[id].Listed || hash == "" {
 			continue
 		}
-		want := s.build(cl, id)
+		want := s.monSpec(cl, id)
 		wrongPVC := s.State.Mons[id].OutdatedPVC || (want.Claim != nil && slices.Contains(s.MissingPVCs, id))
-		if wrongPVC || hash != canary(s.Cluster, want, s.user(cl, id)).Annotations[names.TemplateHashAnnotation] {
-			s.set(id, func(m *plan.Mon) { m.Canary.Stale = true })
+		if wrongPVC || hash != canaryPod(s.Cluster, want, s.podSettings(cl, id)).Annotations[names.TemplateHashAnnotation] {
+			s.updateMon(id, func(m *plan.Mon) { m.Canary.Stale = true })
 		}
 	}
 }
@@ -170,7 +170,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if !observed.Stored.Bootstrapped || !observed.HasKeyring || observed.Version == "" {
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
-	p := kit.Plan{Apply: steady(cl, observed), Next: observed.State.Spec.CheckInterval, Conditions: advisoryConditions(cl, observed)}
+	p := kit.Plan{Apply: steadyObjects(cl, observed), Next: observed.State.Spec.CheckInterval, Conditions: advisoryConditions(cl, observed)}
 	p.IfUnchanged = observed.Stored.Sources
 	for _, m := range observed.State.Mons {
 		// It must be marked as out before the next node changes, or restore-quorum could keep its outdated store.
@@ -188,22 +188,22 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p.Apply = append(p.Apply, slices.DeleteFunc(roll.Apply, func(o kit.Object) bool { return o.GetResourceVersion() == "" })...)
 	// A restart excludes other steps, except that the new pod needs the joined list.
 	if next := plan.Next(observed.State); len(roll.Restart) == 0 || next.Kind == plan.RecordJoined {
-		p.Await(observed.Stop.Refusal)
-		if observed.Stop.Refusal == nil {
-			p.Apply = append(p.Apply, observed.Stop.Claim...)
-			p.Err = step(cl, observed, next, &p)
+		p.Await(observed.StopAnswer.Refusal)
+		if observed.StopAnswer.Refusal == nil {
+			p.Apply = append(p.Apply, observed.StopAnswer.Claim...)
+			p.Err = planStep(cl, observed, next, &p)
 		}
 		if next.Kind != plan.Nothing && p.Wait == nil && roll.Wait == nil && len(p.Do) == 0 {
 			// More steps may follow, so the mons are not ready yet.
 			p.Wait = &kit.Wait{Reason: "MonsChanging", Message: "a mon is being added or removed", For: time.Second}
 			switch next.Kind {
 			case plan.MarkIn:
-				p.Wait.Message = "mon " + join(next.IDs) + " is back in quorum"
+				p.Wait.Message = "mon " + joinIDs(next.IDs) + " is back in quorum"
 				if !observed.State.Mons[next.IDs[0]].InQuorum {
 					p.Wait.Message = "mon " + next.IDs[0] + " is not replaced during the node maintenance"
 				}
 			case plan.MarkOut:
-				p.Wait.Message = "mon " + join(next.IDs) + " is not in quorum"
+				p.Wait.Message = "mon " + joinIDs(next.IDs) + " is not in quorum"
 			default:
 			}
 		}
@@ -253,25 +253,25 @@ func movedWait(observed Observed, moves string, w kit.Wait) *kit.Wait {
 // controller releases the CephCluster.
 func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
 
-// steady returns the steady-state objects other than Deployments.
-func steady(cl *cephv1.CephCluster, observed Observed) []kit.Object {
+// steadyObjects returns the steady-state objects other than Deployments.
+func steadyObjects(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 	var objs []kit.Object
 	for _, id := range observed.State.List.IDs() {
 		m := observed.State.Mons[id]
 		if m.Skipped || slices.Contains(observed.State.External, id) {
 			continue
 		}
-		if observed.Services[id] != nil && !observed.onHost(id) {
-			objs = append(objs, service(observed, id))
+		if observed.Services[id] != nil && !observed.onHostNetwork(id) {
+			objs = append(objs, desiredService(observed, id))
 		}
-		if b := observed.build(cl, id); b.Claim != nil && slices.Contains(observed.MissingPVCs, id) {
-			objs = append(objs, claim(observed.Cluster, b, observed.user(cl, id)))
+		if b := observed.monSpec(cl, id); b.Claim != nil && slices.Contains(observed.MissingPVCs, id) {
+			objs = append(objs, desiredPVC(observed.Cluster, b, observed.podSettings(cl, id)))
 		}
 	}
 	if len(observed.State.List.Mons) == 0 {
 		return objs
 	}
-	all := observed.published(observed.State.List)
+	all := observed.withExternalMons(observed.State.List)
 	if cm, secret, err := spec.EndpointObjects(observed.Cluster, all, observed.Stored.CSI); err == nil {
 		cm.ResourceVersion = observed.Stored.ListVersion
 		objs = append(objs, cm, secret)
@@ -282,53 +282,53 @@ func steady(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 	return objs
 }
 
-// step turns the next step into a plan.
-func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
+// planStep turns the next step into a plan.
+func planStep(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
 	switch a.Kind {
 	case plan.Nothing:
 	case plan.Await:
-		p.Await(&kit.Wait{Reason: a.Reason, Message: a.Message, Blocked: a.Blocked, For: waitFor(observed)})
+		p.Await(&kit.Wait{Reason: a.Reason, Message: a.Message, Blocked: a.Blocked, For: pollInterval(observed)})
 		if a.Reason == plan.ReasonRestarting || a.Reason == plan.ReasonSoaking {
 			p.Wait.For = min(p.Wait.For, time.Second)
 		}
 	case plan.Place:
 		for _, id := range a.IDs {
-			m := observed.build(cl, id)
-			user := observed.user(cl, id)
+			m := observed.monSpec(cl, id)
+			user := observed.podSettings(cl, id)
 			if m.Claim != nil {
 				// Create the PVC first. The canary completes this step, so a crash after it would
 				// leave the PVC uncreated.
-				p.Do = append(p.Do, kit.Create{Object: claim(observed.Cluster, m, user)}, kit.Create{Object: canary(observed.Cluster, m, user)})
+				p.Do = append(p.Do, kit.Create{Object: desiredPVC(observed.Cluster, m, user)}, kit.Create{Object: canaryPod(observed.Cluster, m, user)})
 			} else {
-				p.Create = append(p.Create, canary(observed.Cluster, m, user))
+				p.Create = append(p.Create, canaryPod(observed.Cluster, m, user))
 			}
 			// Allocate the address now, since it does not depend on the node.
 			if !observed.State.Spec.HostNetwork {
-				p.Apply = append(p.Apply, service(observed, id))
+				p.Apply = append(p.Apply, desiredService(observed, id))
 			}
 		}
-		p.Await(&kit.Wait{Reason: "PlacingMon", Message: "finding nodes for mon " + join(a.IDs), For: waitFor(observed)})
+		p.Await(&kit.Wait{Reason: "PlacingMon", Message: "finding nodes for mon " + joinIDs(a.IDs), For: pollInterval(observed)})
 	case plan.Expose:
 		for _, id := range a.IDs {
-			p.Apply = append(p.Apply, service(observed, id))
+			p.Apply = append(p.Apply, desiredService(observed, id))
 		}
-		if exporting(cl) {
-			p.Await(&kit.Wait{Reason: "PlacingMon", Message: "mon " + join(a.IDs) + " has no exported address yet", For: waitFor(observed),
+		if exportsServices(cl) {
+			p.Await(&kit.Wait{Reason: "PlacingMon", Message: "mon " + joinIDs(a.IDs) + " has no exported address yet", For: pollInterval(observed),
 				Hint: "check spec.network.multiClusterService.clusterID and status.components.network"})
 		}
 	case plan.Record, plan.RecordJoined, plan.Reserve, plan.RebuildStore:
-		return store(observed, a, p)
+		return planEndpoints(observed, a, p)
 	case plan.Retry:
-		pod := observed.Refused[a.IDs[0]]
+		pod := observed.LostStorePods[a.IDs[0]]
 		gone := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID}}
 		p.Do = append(p.Do, kit.Confirmed{Check: StoreGone{Mon: a.IDs[0], Pod: pod.Name}, Then: kit.Delete{Object: gone}})
 		p.Await(&kit.Wait{Reason: plan.ReasonStoreMissing, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second})
 	case plan.Start:
-		start(cl, observed, a, p)
+		planStart(cl, observed, a, p)
 	case plan.MarkOut, plan.MarkIn, plan.Vacate, plan.MarkLeave, plan.CancelRemoval:
-		annotate(observed, a, p)
+		planAnnotations(observed, a, p)
 	case plan.Abandon:
-		return abandon(cl, observed, a, p)
+		return planAbandon(cl, observed, a, p)
 	case plan.RemoveFromMonmap:
 		id := a.IDs[0]
 		check := KeepsQuorum{Mon: id}
@@ -342,16 +342,16 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 			Reason: "TiebreakerReplaced", Message: "mon " + a.IDs[0] + " is the tiebreaker instead of mon " + observed.State.Tiebreaker,
 		})
 	case plan.Delete:
-		remove(cl, observed, a, p)
+		planDeletion(cl, observed, a, p)
 	default:
 		return fmt.Errorf("carrying out %s: no such step", a)
 	}
 	return nil
 }
 
-// abandon deletes canaries, and what else was prepared for mons that never started. A PVC or an
+// planAbandon deletes canaries, and what else was prepared for mons that never started. A PVC or an
 // exported address can outlast its deletion, so the next mon must not get the same name.
-func abandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
+func planAbandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
 	list := observed.State.List
 	onPVCs := cl.Spec.Mon.ClaimFor("") != nil ||
 		slices.ContainsFunc(cl.Spec.Mon.EffectiveZones(), func(z cephv1.MonZoneSpec) bool { return z.VolumeClaimTemplate != nil })
@@ -370,28 +370,28 @@ func abandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Pl
 		}
 		p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: spec.CanaryName(id), Namespace: cl.Namespace}})
 	}
-	if !slices.Contains(a.IDs, list.Placing) || (!onPVCs && !exporting(cl)) {
+	if !slices.Contains(a.IDs, list.Placing) || (!onPVCs && !exportsServices(cl)) {
 		return nil
 	}
 	list.Placing = ""
 	a.List = &list
-	return store(observed, a, p)
+	return planEndpoints(observed, a, p)
 }
 
-// store plans writing a step's mon endpoints.
-func store(observed Observed, a plan.Action, p *kit.Plan) error {
-	cm, secret, err := spec.EndpointObjects(observed.Cluster, observed.published(*a.List), observed.Stored.CSI)
+// planEndpoints plans writing a step's mon endpoints.
+func planEndpoints(observed Observed, a plan.Action, p *kit.Plan) error {
+	cm, secret, err := spec.EndpointObjects(observed.Cluster, observed.withExternalMons(*a.List), observed.Stored.CSI)
 	if err != nil {
 		return err
 	}
-	p.Apply = append(without(p.Apply, cm.Name, secret.Name), secret)
+	p.Apply = append(withoutObjects(p.Apply, cm.Name, secret.Name), secret)
 	// Optimistic locking: a concurrent change forces a re-read.
 	cm.ResourceVersion = observed.Stored.ListVersion
 	switch {
 	case a.Kind == plan.RebuildStore:
 		id := a.IDs[0]
 		p.Do = append(p.Do,
-			kit.Confirmed{Check: StoreGone{Mon: id, Pod: observed.Refused[id].Name, Rebuild: true}, Then: kit.Apply{Object: cm}})
+			kit.Confirmed{Check: StoreGone{Mon: id, Pod: observed.LostStorePods[id].Name, Rebuild: true}, Then: kit.Apply{Object: cm}})
 		if observed.State.Mons[id].StoreCorrupt {
 			a.Message += ", and is set aside as backup-<time> in the mon's data directory"
 		}
@@ -406,13 +406,13 @@ func store(observed Observed, a plan.Action, p *kit.Plan) error {
 	return nil
 }
 
-// waitFor returns the polling interval while mons start or join. Quorum forms within a second and
+// pollInterval returns the polling interval while mons start or join. Quorum forms within a second and
 // triggers no Kubernetes event.
-func waitFor(observed Observed) time.Duration {
-	if observed.Down == 0 && observed.State.Quorum {
+func pollInterval(observed Observed) time.Duration {
+	if observed.OutOfQuorum == 0 && observed.State.Quorum {
 		return observed.State.Spec.CheckInterval
 	}
-	for _, d := range observed.Live {
+	for _, d := range observed.Deployments {
 		if observed.Now.Sub(d.CreationTimestamp.Time) < 2*time.Minute {
 			return 500 * time.Millisecond
 		}
@@ -420,7 +420,7 @@ func waitFor(observed Observed) time.Duration {
 	return min(observed.State.Spec.CheckInterval, 15*time.Second)
 }
 
-func start(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) {
+func planStart(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
 		d := observed.Rollout.Unchanged(namePrefix + id)
 		d.Spec.Replicas = ptr.To[int32](1)
@@ -428,15 +428,15 @@ func start(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan
 			d.Annotations[names.MonResumedAnnotation] = resumedPrefix(cl) + observed.Now.UTC().Format(time.RFC3339)
 		}
 		delete(d.Annotations, names.MonStoppedForFailoverAnnotation)
-		p.Apply = append(without(p.Apply, d.Name), d)
+		p.Apply = append(withoutObjects(p.Apply, d.Name), d)
 	}
-	p.Await(&kit.Wait{Reason: "MonStarting", Message: "waiting for mon " + join(a.IDs) + " to start", For: 500 * time.Millisecond})
+	p.Await(&kit.Wait{Reason: "MonStarting", Message: "waiting for mon " + joinIDs(a.IDs) + " to start", For: 500 * time.Millisecond})
 }
 
-// annotate updates the state annotations of Deployments without changing their templates.
-func annotate(observed Observed, a plan.Action, p *kit.Plan) {
+// planAnnotations updates the state annotations of Deployments without changing their templates.
+func planAnnotations(observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
-		if observed.Live[id] == nil {
+		if observed.Deployments[id] == nil {
 			continue
 		}
 		d := observed.Rollout.Unchanged(namePrefix + id)
@@ -455,28 +455,28 @@ func annotate(observed Observed, a plan.Action, p *kit.Plan) {
 		case plan.CancelRemoval:
 			delete(d.Annotations, names.MonRemovingAnnotation)
 		}
-		p.Apply = append(without(p.Apply, d.Name), d)
+		p.Apply = append(withoutObjects(p.Apply, d.Name), d)
 	}
 	if a.Kind == plan.MarkLeave {
-		p.Events = append(p.Events, kit.Event{Reason: "MonRemoving", Message: "mon " + join(a.IDs) + " is being removed"})
+		p.Events = append(p.Events, kit.Event{Reason: "MonRemoving", Message: "mon " + joinIDs(a.IDs) + " is being removed"})
 	}
 }
 
-// remove deletes the objects of a mon that has left the monmap and the endpoints. The Deployment
+// planDeletion deletes the objects of a mon that has left the monmap and the endpoints. The Deployment
 // goes last because it tracks the pending removal.
-func remove(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) {
+func planDeletion(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
 		meta := metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}
-		if observed.build(cl, id).Claim != nil {
+		if observed.monSpec(cl, id).Claim != nil {
 			p.Delete = append(p.Delete, &corev1.PersistentVolumeClaim{ObjectMeta: meta})
 		}
 		p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: meta}, &appsv1.Deployment{ObjectMeta: meta})
 	}
 }
 
-// without drops the named ConfigMaps, Secrets and Deployments so that only the step's version is
+// withoutObjects drops the named ConfigMaps, Secrets and Deployments so that only the step's version is
 // applied. Other kinds with the same name are kept.
-func without(objs []kit.Object, names ...string) []kit.Object {
+func withoutObjects(objs []kit.Object, names ...string) []kit.Object {
 	return slices.DeleteFunc(slices.Clone(objs), func(o kit.Object) bool {
 		switch o.(type) {
 		case *corev1.ConfigMap, *corev1.Secret, *appsv1.Deployment:
@@ -516,7 +516,7 @@ func (s StoreGone) String() string {
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	switch k := check.(type) {
 	case KeepsQuorum:
-		members, err := c.members(ctx, cl, check)
+		members, err := c.readQuorumMembers(ctx, cl, check)
 		if err != nil {
 			return nil, err
 		}
@@ -532,15 +532,15 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 			return &kit.Wait{Reason: "MonRemovalBlocked", Message: "mon " + k.Mon + " cannot be removed: no other mon of its zone is in quorum", For: time.Second}, nil
 		}
 	case StoreGone:
-		return c.confirmGone(ctx, cl, k)
+		return c.confirmStoreGone(ctx, cl, k)
 	default:
 		return nil, fmt.Errorf("checking whether %s: no such check", check)
 	}
 	return nil, nil
 }
 
-// members queries the mons in the monmap and whether each is in quorum.
-func (c *Controller) members(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (map[string]bool, error) {
+// readQuorumMembers queries the mons in the monmap and whether each is in quorum.
+func (c *Controller) readQuorumMembers(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (map[string]bool, error) {
 	commander, err := c.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", check))
 	if err != nil {
 		return nil, err
@@ -556,8 +556,8 @@ func (c *Controller) members(ctx context.Context, cl *cephv1.CephCluster, check 
 	return members, nil
 }
 
-// confirmGone re-reads the pod live, then the quorum status.
-func (c *Controller) confirmGone(ctx context.Context, cl *cephv1.CephCluster, k StoreGone) (*kit.Wait, error) {
+// confirmStoreGone re-reads the pod live, then the quorum status.
+func (c *Controller) confirmStoreGone(ctx context.Context, cl *cephv1.CephCluster, k StoreGone) (*kit.Wait, error) {
 	wait := &kit.Wait{Reason: plan.ReasonStoreMissing, Object: "mon." + k.Mon, For: time.Second}
 	var pod corev1.Pod
 	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: k.Pod}, &pod)
@@ -571,7 +571,7 @@ func (c *Controller) confirmGone(ctx context.Context, cl *cephv1.CephCluster, k 
 	if !k.Rebuild {
 		return nil, nil
 	}
-	members, err := c.members(ctx, cl, k)
+	members, err := c.readQuorumMembers(ctx, cl, k)
 	if err != nil {
 		return nil, err
 	}
@@ -583,7 +583,9 @@ func (c *Controller) confirmGone(ctx context.Context, cl *cephv1.CephCluster, k 
 	return nil, nil
 }
 
-func join(ids []string) string { return strings.Join(ids, ", ") }
+func joinIDs(ids []string) string { return strings.Join(ids, ", ") }
 
-// netipPort returns a placeholder address with the given port, which determines a canary's ports.
-func netipPort(port uint16) netip.AddrPort { return netip.AddrPortFrom(netip.IPv4Unspecified(), port) }
+// placeholderAddr returns a placeholder address with the given port, which determines a canary's ports.
+func placeholderAddr(port uint16) netip.AddrPort {
+	return netip.AddrPortFrom(netip.IPv4Unspecified(), port)
+}

@@ -121,7 +121,7 @@ func TestAnIDIsAboveThoseOfAllObjects(t *testing.T) {
 			ceph := cephtest.New(t)
 			ceph.BootMon("a", cephtest.MonAddrs("10.0.0.1", true))
 			before, _ := observeWith(t, newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...), cl, ceph)
-			current := before.desired(cl, "a") // nothing is to be updated first
+			current := before.desiredDeployment(cl, "a") // nothing is to be updated first
 			current.ResourceVersion = ""
 			observed, p := observeWith(t, newStores(t, append(objs, list, current, c.obj)...), cl, ceph)
 			a := plan.Next(observed.State)

@@ -31,12 +31,12 @@ func (s *Observed) assignZones(cl *cephv1.CephCluster) error {
 	for _, id := range slices.Sorted(maps.Keys(s.State.Mons)) {
 		m := s.State.Mons[id]
 		inMap, _ := s.Monmap.Find(id)
-		bucket := cmp.Or(inMap.CrushLocation[l.Type], spec.LocationOf(s.Live[id], l.Type))
+		bucket := cmp.Or(inMap.CrushLocation[l.Type], spec.LocationOf(s.Deployments[id], l.Type))
 		if bucket == "" && !m.Deployed && m.Place != nil {
 			bucket = m.Place.Zone
 		}
 		zone := l.Zone(bucket)
-		s.set(id, func(m *plan.Mon) { m.Zone = zone })
+		s.updateMon(id, func(m *plan.Mon) { m.Zone = zone })
 		if m.Listed && m.InMap {
 			members[zone]++
 		}
@@ -58,11 +58,11 @@ func (s *Observed) assignZones(cl *cephv1.CephCluster) error {
 	return err
 }
 
-// user returns the pod settings of a mon. placement.arbiter replaces the other placements.
-func (s *Observed) user(cl *cephv1.CephCluster, id string) podspec.User {
+// podSettings returns the pod settings of a mon. placement.arbiter replaces the other placements.
+func (s *Observed) podSettings(cl *cephv1.CephCluster, id string) podspec.User {
 	u := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	own := cl.Spec.Placement[cephv1.KeyMonArbiter]
-	if l := s.State.Spec.Stretch; l != nil && s.zone(cl, id) == l.Arbiter && !equality.Semantic.DeepEqual(own, cephv1.Placement{}) {
+	if l := s.State.Spec.Stretch; l != nil && s.zoneOf(cl, id) == l.Arbiter && !equality.Semantic.DeepEqual(own, cephv1.Placement{}) {
 		u.Placement = *own.DeepCopy()
 	}
 	return u

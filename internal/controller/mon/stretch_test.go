@@ -69,7 +69,7 @@ func TestStretchPods(t *testing.T) {
 		s.Placement = cephv1.PlacementSpec{"all": {Tolerations: []corev1.Toleration{{Key: "all"}}}, "arbiter": {Tolerations: []corev1.Toleration{{Key: "own"}}}}
 	})
 	for id, want := range map[string]string{"a": "zone=eu-west [eu.west] 1 all", "c": "zone=arbiter [arbiter] 1 own"} {
-		pod := observed.desired(cl, id).Spec.Template.Spec
+		pod := observed.desiredDeployment(cl, id).Spec.Template.Spec
 		args, term := pod.Containers[0].Args, pod.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms[0]
 		location := args[slices.Index(args, "--set-crush-location")+1]
 		if got := fmt.Sprintf("%s %v %d %s", location, term.MatchExpressions[0].Values, len(pod.Tolerations), pod.Tolerations[0].Key); got != want {
@@ -90,10 +90,10 @@ func TestAbandonedMonLeavesNothingToTheNext(t *testing.T) {
 		})
 		s := &observed.State
 		s.List.Placing, s.List.MaxID, s.UsableNodes["eu.west"] = reserved, 5, 2
-		observed.set("a", func(m *plan.Mon) { m.InQuorum, m.OutSince = false, s.Now.Add(-time.Hour) })
-		observed.set("f", func(m *plan.Mon) { m.Canary = plan.Canary{Exists: true, Stale: true} })
+		observed.updateMon("a", func(m *plan.Mon) { m.InQuorum, m.OutSince = false, s.Now.Add(-time.Hour) })
+		observed.updateMon("f", func(m *plan.Mon) { m.Canary = plan.Canary{Exists: true, Stale: true} })
 		var p kit.Plan
-		if err := step(cl, observed, plan.Next(*s), &p); err != nil {
+		if err := planStep(cl, observed, plan.Next(*s), &p); err != nil {
 			t.Fatal(err)
 		}
 		for _, o := range p.Apply {
@@ -105,9 +105,9 @@ func TestAbandonedMonLeavesNothingToTheNext(t *testing.T) {
 			t.Errorf("%q stays reserved after %s", reserved, p)
 		}
 		p = kit.Plan{}
-		observed.set("b", func(m *plan.Mon) { m.Canary.Exists = true })
-		observed.set("f", func(m *plan.Mon) { m.Canary.Exists = false })
-		if err := abandon(cl, observed, plan.Action{IDs: []string{"b", "f"}}, &p); err != nil || strings.Contains(p.String(), "PersistentVolumeClaim") {
+		observed.updateMon("b", func(m *plan.Mon) { m.Canary.Exists = true })
+		observed.updateMon("f", func(m *plan.Mon) { m.Canary.Exists = false })
+		if err := planAbandon(cl, observed, plan.Action{IDs: []string{"b", "f"}}, &p); err != nil || strings.Contains(p.String(), "PersistentVolumeClaim") {
 			t.Errorf("a PVC that may hold a store is deleted: %s, %v", p, err)
 		}
 	}

@@ -28,8 +28,8 @@ func invalidSpecWait(specErr error, p kit.Plan) *kit.Wait {
 	return &w
 }
 
-// list checks whether the mon endpoints ConfigMap is terminating.
-func (c *Controller) list(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+// readEndpointsDeletion checks whether the mon endpoints ConfigMap is terminating.
+func (c *Controller) readEndpointsDeletion(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	var cm corev1.ConfigMap
 	found, err := kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, &cm)
 	if err != nil {
@@ -53,7 +53,7 @@ func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Conditi
 		v1.Status = metav1.ConditionTrue
 		v1.Reason = "MonsPredateSetting"
 		v1.Message = fmt.Sprintf("spec.network.connections began to require msgr2 after the creation of mon %s, so port %d still accepts "+
-			"unencrypted msgr1 connections there. Only new mons use msgr2 alone: run kubectl castellan mons move for each", join(old), endpoints.PortV1)
+			"unencrypted msgr1 connections there. Only new mons use msgr2 alone: run kubectl castellan mons move for each", joinIDs(old), endpoints.PortV1)
 	}
 	return []kit.Condition{deleted, v1, observed.heldMoves()}
 }

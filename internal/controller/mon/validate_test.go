@@ -79,7 +79,7 @@ func TestPDBExcludesCanaries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if pod := observed.desired(cl, "a").Spec.Template; !selector.Matches(labels.Set(pod.Labels)) {
+	if pod := observed.desiredDeployment(cl, "a").Spec.Template; !selector.Matches(labels.Set(pod.Labels)) {
 		t.Errorf("a mon is not covered: %v", pod.Labels)
 	}
 	if pod := spec.Canary(observed.Cluster, spec.Mon{ID: "d"}, podspec.User{}); selector.Matches(labels.Set(pod.Labels)) {
@@ -95,7 +95,7 @@ func TestDeploymentIsDeletedLast(t *testing.T) {
 		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-d"}}}}})
 	observed, _ := observeWith(t, newStores(t, append(objs, d)...), cl, ceph)
 	var p kit.Plan
-	if err := step(cl, observed, plan.Action{Kind: plan.Delete, IDs: []string{"d"}}, &p); err != nil {
+	if err := planStep(cl, observed, plan.Action{Kind: plan.Delete, IDs: []string{"d"}}, &p); err != nil {
 		t.Fatal(err)
 	}
 	if len(p.Delete) != 3 {
