@@ -8,8 +8,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,10 +21,8 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/budget"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
-	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -36,10 +32,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
@@ -250,22 +244,6 @@ func (c *Controller) hasKeyring(ctx context.Context, ns string) (bool, error) {
 	return found, nil
 }
 
-// readDeploymentsAndServices reads Deployments and Services.
-func (c *Controller) readDeploymentsAndServices(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	if err := c.readDeployments(ctx, cl, c.Cache, observed); err != nil {
-		return err
-	}
-	// Read live before bootstrapping or starting a mon: the cache may be stale and omits
-	// Deployments created by others.
-	ids := observed.Stored.List.IDs()
-	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return observed.Deployments[id] == nil || observed.State.Mons[id].Stopped }) {
-		if err := c.readDeployments(ctx, cl, c.Live, observed); err != nil {
-			return err
-		}
-	}
-	return c.readServices(ctx, cl, observed)
-}
-
 // readUsedIDs adds an empty entry for each mon ID that a live object uses.
 func (c *Controller) readUsedIDs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &corev1.ServiceList{}, &corev1.PersistentVolumeClaimList{}} {
@@ -279,298 +257,4 @@ func (c *Controller) readUsedIDs(ctx context.Context, cl *cephv1.CephCluster, ob
 		}
 	}
 	return nil
-}
-
-// readDeployments reads the mons' Deployments.
-func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, observed *Observed) error {
-	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
-	if err != nil {
-		return fmt.Errorf("listing the mons' Deployments: %w", err)
-	}
-	for i := range deps.Items {
-		d := &deps.Items[i]
-		id, ok := strings.CutPrefix(d.Name, spec.App+"-")
-		if !ok || d.Labels["mon"] != id {
-			// A copy, such as that of `kubectl rook-ceph maintenance`, may be using the mon's store.
-			if of := d.Labels["mon"]; kube.Skipped(d) && observed.State.Mons[of].Listed {
-				observed.updateMon(of, func(m *plan.Mon) { m.Skipped = true })
-			}
-			continue
-		}
-		observed.Deployments[id] = d
-		observed.updateMon(id, func(m *plan.Mon) {
-			m.Deployed = true
-			m.Created = d.CreationTimestamp.Time
-			m.Skipped = m.Skipped || kube.Skipped(d)
-			m.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0
-			m.MoveRequested = d.Annotations[names.MoveMonAnnotation] == "true"
-			m.ResumedAt = resumedAt(cl, d)
-			m.Leaving = d.Annotations[names.MonRemovingAnnotation] != ""
-			m.OutSince = annotationTime(d, names.MonOutSinceAnnotation, observed.Now)
-			m.VacatedAt = annotationTime(d, names.MonStoppedForFailoverAnnotation, observed.Now)
-		})
-	}
-	return nil
-}
-
-// maxClockSkew is the tolerated clock skew relative to the previous operator instance.
-const maxClockSkew = time.Minute
-
-// annotationTime parses a timestamp annotation. An invalid or future time is treated as unset and
-// gets rewritten, so it can delay a failover but never hasten or prevent it.
-func annotationTime(d *appsv1.Deployment, annotation string, now time.Time) time.Time {
-	v := d.Annotations[annotation]
-	if v == "" {
-		return time.Time{}
-	}
-	t, err := time.Parse(time.RFC3339, v)
-	if err != nil || t.After(now.Add(maxClockSkew)) {
-		return time.Time{}
-	}
-	return t
-}
-
-// readPods reads canaries and the mons' own pods.
-func (c *Controller) readPods(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
-	if err != nil {
-		return fmt.Errorf("listing the mons' pods: %w", err)
-	}
-	for _, p := range list.Items {
-		id := p.Labels["mon"]
-		if p.Labels[names.MonCanaryLabel] == "true" {
-			if p.Name != spec.CanaryName(id) || p.DeletionTimestamp != nil {
-				continue
-			}
-			observed.updateMon(id, func(m *plan.Mon) {
-				m.Canary.Exists = true
-				observed.Canaries[id] = p.Annotations[names.TemplateHashAnnotation]
-				if p.Spec.NodeName != "" {
-					m.Canary.Place = &endpoints.Place{Name: p.Spec.NodeName, Hostname: p.Spec.NodeName}
-				}
-				if d := diagnose.Inspect(&p); kube.Unschedulable(&p) != "" {
-					m.Canary.Refused = "its canary " + d.Problem + " (" + d.Remedy + ")"
-				}
-			})
-			continue
-		}
-		// Count terminating pods: on a dead node the old pod lingers and the new one stays
-		// pending, but the mon was scheduled.
-		observed.updateMon(id, func(m *plan.Mon) {
-			m.Scheduled = m.Scheduled || p.Spec.NodeName != ""
-			m.Maintenance = m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
-		})
-		if p.Spec.NodeName != "" && !kube.PodEnded(&p) {
-			observed.PodNodes[id] = p.Spec.NodeName
-		}
-		if p.DeletionTimestamp == nil {
-			if kube.Unschedulable(&p) != "" {
-				observed.Unschedulable[id] = true
-			}
-			observed.updateMon(id, func(m *plan.Mon) {
-				m.Ready = m.Ready || podReady(&p)
-				m.Started = cmp.Or(monStartTime(&p), m.Started)
-				m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(&p))
-				m.Crashed = m.Crashed || diagnose.Inspect(&p).Crashed
-				if storeGone(&p) {
-					m.StoreCorrupt = storeCorrupt(&p)
-					observed.LostStorePods[id] = &p
-					m.StoreGone = true
-					m.Node = p.Spec.NodeName
-					m.PodCreated = p.CreationTimestamp.Time
-				}
-			})
-		}
-	}
-	return nil
-}
-
-// storeGone reports whether the pod's last init attempt refused to recreate a lost store, or its mon found a corrupt one.
-func storeGone(p *corev1.Pod) bool {
-	end := lastStoreInitExit(p)
-	missing := end != nil && end.ExitCode == monmap.ExitStoreGone
-	return missing || storeCorrupt(p)
-}
-
-// storeCorrupt reports whether the pod's mon could not open its store when it last tried.
-func storeCorrupt(p *corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
-		end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
-		return !c.Ready && end != nil && monmap.Corrupt(end.Message)
-	})
-}
-
-// storeForeign returns the message of a new mon's pod that found another cluster's store, or "".
-func storeForeign(p *corev1.Pod) string {
-	end := lastStoreInitExit(p)
-	if end == nil || end.ExitCode != monmap.ExitStoreForeign {
-		return ""
-	}
-	return cmp.Or(strings.TrimSpace(end.Message), "a new mon has found the store of another cluster")
-}
-
-// lastStoreInitExit returns the latest termination of the store init container, or nil.
-func lastStoreInitExit(p *corev1.Pod) *corev1.ContainerStateTerminated {
-	for _, c := range p.Status.InitContainerStatuses {
-		if c.Name == spec.StoreContainer {
-			return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
-		}
-	}
-	return nil
-}
-
-// monStartTime returns when the pod's running mon container started, or zero.
-func monStartTime(p *corev1.Pod) time.Time {
-	for _, c := range p.Status.ContainerStatuses {
-		if c.Name == "mon" && c.State.Running != nil {
-			return c.State.Running.StartedAt.Time
-		}
-	}
-	return time.Time{}
-}
-
-func podReady(p *corev1.Pod) bool {
-	for _, c := range p.Status.Conditions {
-		if c.Type == corev1.PodReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
-}
-
-// readNodes fills in node details for each placement and detects deleted nodes.
-func (c *Controller) readNodes(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	list, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
-	if err != nil {
-		return fmt.Errorf("listing nodes: %w", err)
-	}
-	byName := map[string]*corev1.Node{}
-	byHost := map[string]*corev1.Node{}
-	named := map[string][]string{}
-	zoneLabel := cl.Spec.Mon.EffectiveFailureDomainLabel()
-	observed.State.UsableNodes = map[string]int{}
-	for i := range list.Items {
-		n := &list.Items[i]
-		if !n.Spec.Unschedulable && kube.NodeReady(n) {
-			observed.State.UsableNodes[n.Labels[zoneLabel]]++
-		}
-		byName[n.Name] = n
-		named[n.Labels[corev1.LabelHostname]] = append(named[n.Labels[corev1.LabelHostname]], n.Name)
-		byHost[n.Labels[corev1.LabelHostname]] = n
-	}
-	maintenance := downtime.Nodes(cl)
-	observed.NodeSelectors = map[string]map[string]string{}
-	for id := range observed.State.Mons {
-		observed.updateMon(id, func(m *plan.Mon) {
-			var customLabel string
-			if m.Place != nil && m.Place.Hostname != "" {
-				customLabel = customHostLabel(*m.Place, observed.Deployments[id], byName[m.Place.Name], observed.Stored.Settings.HostnameLabel)
-			}
-			isPinned := isPinnedToHost(observed.Deployments[id], cmp.Or(customLabel, corev1.LabelHostname))
-			if isPinned {
-				m.Maintenance = m.Place != nil && slices.Contains(maintenance, m.Place.Name)
-			} else { // its volume may tie it to a node, and only a pod that is scheduled shows which
-				m.Maintenance = len(maintenance) > 0 && (!m.Scheduled || m.Maintenance)
-			}
-			if p := m.Canary.Place; p != nil {
-				n := byName[p.Name]
-				if n == nil {
-					m.Canary.Place = nil // gone since; the canary will follow
-				} else {
-					p.Hostname = n.Labels[corev1.LabelHostname]
-					p.Address = spec.NodeIP(n, observed.Cluster.IPv6)
-					if len(cl.Spec.Mon.EffectiveZones()) > 0 {
-						p.Zone = n.Labels[zoneLabel]
-					}
-					if observed.State.Spec.HostNetwork {
-						m.Address = spec.HostAddress(n, observed.Cluster.IPv6)
-					}
-					// With an ambiguous label, the mon could land on another node and start with
-					// an empty store.
-					if same := named[p.Hostname]; (len(same) > 1 || p.Hostname == "") && cl.Spec.Mon.ClaimFor(p.Zone) == nil {
-						slices.Sort(same)
-						m.Canary.Place = nil
-						m.Canary.Refused = fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own",
-							n.Name, strings.Join(same, ", "), corev1.LabelHostname, p.Hostname)
-					}
-				}
-			}
-			if m.Place != nil && m.Place.Hostname != "" {
-				n := byHost[m.Place.Hostname]
-				if customLabel != "" {
-					n, observed.NodeSelectors[id] = selectByLabel(*m.Place, customLabel, list.Items)
-				}
-				m.NodeGone = n == nil && isPinned
-				m.NodeFit = n != nil && !n.Spec.Unschedulable && kube.NodeReady(n)
-				if n != nil && observed.onHostNetwork(id) {
-					m.MovedTo = spec.MovedTo(n, m.Addr.Addr())
-				}
-				if isPinned || !observed.Unschedulable[id] { // between two pods, the first node is the best guess
-					observed.Nodes[id] = n
-				}
-			}
-			observed.Pinned[id] = isPinned
-			if n := byName[observed.PodNodes[id]]; n != nil && !isPinned {
-				observed.Nodes[id] = n
-				m.NodeFit = !n.Spec.Unschedulable && kube.NodeReady(n)
-			}
-		})
-	}
-	return nil
-}
-
-// isPinnedToHost reports whether a mon can only run on its node. A PVC-backed mon can move, so losing its
-// original node does not matter.
-func isPinnedToHost(d *appsv1.Deployment, hostLabel string) bool {
-	return d == nil || d.Spec.Template.Spec.NodeSelector[hostLabel] != ""
-}
-
-// readQuorum reads the quorum status. Unreachable mons are input to the plan, not a reconcile error.
-func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, observed *Observed) error {
-	if !observed.Stored.HasMons() || len(observed.Deployments) == 0 {
-		return nil
-	}
-	q, err := cephmon.New(observed.Stored.Ceph).QuorumStatus(ctx)
-	if err != nil {
-		observed.State.Unreachable = err.Error()
-		return nil
-	}
-	observed.State.Quorum = true
-	observed.Monmap = q.Monmap
-	if q.Monmap.StretchMode {
-		observed.State.Tiebreaker = q.Monmap.TiebreakerMon
-	}
-	observed.learnExternal(q)
-	for _, m := range q.Monmap.Mons {
-		observed.updateMon(m.Name, func(p *plan.Mon) {
-			p.InMap = true
-			p.InQuorum = q.In(m.Name)
-			p.MapAddr = mapAddr(m.PublicAddrs)
-		})
-	}
-	var missing []string
-	for _, id := range observed.Stored.List.IDs() {
-		m := observed.State.Mons[id]
-		if m.InQuorum {
-			continue
-		}
-		observed.OutOfQuorum++
-		// Do not notify every client of a brief restart. A mon in maintenance gets no OutSince, but
-		// restore-quorum must know that its store is outdated.
-		if (m.Skipped && m.Stopped) || m.Maintenance || (!m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval) {
-			missing = append(missing, id)
-		}
-	}
-	observed.State.List = observed.State.List.WithOutOfQuorum(missing)
-	return nil
-}
-
-// mapAddr converts a monmap address to endpoint form: port 6789 if msgr1 is served, else 3300.
-func mapAddr(a ceph.Addrs) netip.AddrPort {
-	for _, proto := range []string{"v1", "v2"} {
-		if ap, err := netip.ParseAddrPort(a.Of(proto)); err == nil {
-			return ap
-		}
-	}
-	return netip.AddrPort{}
 }

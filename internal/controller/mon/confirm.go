@@ -1,0 +1,114 @@
+package mon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// KeepsQuorum checks that a mon can be removed from the monmap.
+type KeepsQuorum struct {
+	Mon string
+	// Siblings are the other mons of its zone in a stretch cluster. The zone must not lose its last
+	// mon in quorum.
+	Siblings []string
+}
+
+// String implements kit.Check.
+func (k KeepsQuorum) String() string { return "the other mons keep a quorum without mon " + k.Mon }
+
+// StoreGone checks that a mon's pod still reports a lost store and, if Rebuild is set, that the
+// other mons have a majority.
+type StoreGone struct {
+	Mon, Pod string
+	Rebuild  bool
+}
+
+// String implements kit.Check.
+func (s StoreGone) String() string {
+	if s.Rebuild {
+		return "the store of mon " + s.Mon + " is gone and the other mons have quorum"
+	}
+	return "the store of mon " + s.Mon + " is gone"
+}
+
+// Confirm implements kit.Confirmer, with live reads.
+func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
+	switch k := check.(type) {
+	case KeepsQuorum:
+		members, err := c.readQuorumMembers(ctx, cl, check)
+		if err != nil {
+			return nil, err
+		}
+		if !plan.KeepsQuorum(members, k.Mon) {
+			return &kit.Wait{
+				Reason:  "MonRemovalBlocked",
+				Message: "mon " + k.Mon + " cannot be removed: the other mons would have no quorum",
+				Blocked: true,
+				For:     15 * time.Second,
+			}, nil
+		}
+		if members[k.Mon] && len(k.Siblings) > 0 && !slices.ContainsFunc(k.Siblings, func(id string) bool { return members[id] }) {
+			return &kit.Wait{Reason: "MonRemovalBlocked", Message: "mon " + k.Mon + " cannot be removed: no other mon of its zone is in quorum", For: time.Second}, nil
+		}
+	case StoreGone:
+		return c.confirmStoreGone(ctx, cl, k)
+	default:
+		return nil, fmt.Errorf("checking whether %s: no such check", check)
+	}
+	return nil, nil
+}
+
+// readQuorumMembers queries the mons in the monmap and whether each is in quorum.
+func (c *Controller) readQuorumMembers(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (map[string]bool, error) {
+	commander, err := c.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", check))
+	if err != nil {
+		return nil, err
+	}
+	q, err := cephmon.New(commander).QuorumStatus(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("checking whether %s: %w", check, err)
+	}
+	members := map[string]bool{}
+	for _, m := range q.Monmap.Mons {
+		members[m.Name] = q.In(m.Name)
+	}
+	return members, nil
+}
+
+// confirmStoreGone re-reads the pod live, then the quorum status.
+func (c *Controller) confirmStoreGone(ctx context.Context, cl *cephv1.CephCluster, k StoreGone) (*kit.Wait, error) {
+	wait := &kit.Wait{Reason: plan.ReasonStoreMissing, Object: "mon." + k.Mon, For: time.Second}
+	var pod corev1.Pod
+	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: k.Pod}, &pod)
+	if err != nil {
+		return nil, fmt.Errorf("checking whether %s: %w", k, err)
+	}
+	if !found || !storeGone(&pod) {
+		wait.Message = "the pod of mon " + k.Mon + " no longer reports that its store is gone"
+		return wait, nil
+	}
+	if !k.Rebuild {
+		return nil, nil
+	}
+	members, err := c.readQuorumMembers(ctx, cl, k)
+	if err != nil {
+		return nil, err
+	}
+	if !plan.HasMajorityWithout(members, k.Mon) {
+		wait.Message = "the store of mon " + k.Mon + " is gone and cannot be rebuilt: the other mons have no quorum"
+		wait.For = 15 * time.Second
+		return wait, nil
+	}
+	return nil, nil
+}

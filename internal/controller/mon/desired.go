@@ -1,0 +1,155 @@
+package mon
+
+import (
+	"net/netip"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/mon/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// monSpec returns the spec.Mon for a mon.
+func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
+	m := s.State.Mons[id]
+	place := m.Place
+	if !m.Listed && m.Canary.Place != nil {
+		place = m.Canary.Place
+	}
+	b := spec.Mon{
+		ID: id, Addr: m.Addr, Place: place, HostNetwork: s.onHostNetwork(id), AllowMultiplePerNode: s.State.Spec.AllowMultiplePerNode,
+		NodeSelector: s.NodeSelectors[id],
+		ZoneLabel:    cl.Spec.Mon.EffectiveFailureDomainLabel(), Zone: s.zoneOf(cl, id),
+	}
+	b.Claim = cl.Spec.Mon.ClaimFor(b.Zone)
+	if s.State.Spec.Stretch != nil {
+		b.Bucket = zones.Bucket(b.Zone)
+	}
+	b.Exported = exportsServices(cl)
+	b.KeyVersion = s.KeyVersion
+	onHostPath := b.Claim == nil
+	b.Preserve(s.Deployments[id])
+	if !m.Listed {
+		b.Avoid = s.reservedNodes()
+	} else if len(s.neighbours(id)) > 0 {
+		b.AllowMultiplePerNode = true // until it is alone, or it could not start again
+	}
+	if s.Misfits[id].node != "" {
+		b.PlacedLike = &s.Deployments[id].Spec.Template.Spec // its volume may tie it to its node
+	}
+	if onHostPath && place != nil && s.neverJoined(id) && slices.Contains(s.MissingPVCs, id) {
+		b.Claim = nil // it has no store to preserve
+	}
+	if !b.Addr.IsValid() {
+		b.Addr = placeholderAddr(s.State.Spec.Port)
+	}
+	return b
+}
+
+// zoneOf returns a mon's current zone or, for a new mon, the configured zone with the fewest mons.
+func (s *Observed) zoneOf(cl *cephv1.CephCluster, id string) string {
+	if m := s.State.Mons[id]; s.State.Spec.Stretch != nil {
+		if m.Listed || m.Deployed {
+			return m.Zone
+		}
+		return s.State.ZoneFor(id)
+	}
+	zones := cl.Spec.Mon.EffectiveZones()
+	if len(zones) == 0 {
+		return ""
+	}
+	if zone := s.currentZone(cl, id); zone != "" || s.Nodes[id] != nil {
+		return zone
+	}
+	// Do not count mons that are being removed or replaced.
+	count := map[string]int{}
+	replaced := s.State.Replaced()
+	for _, other := range s.State.List.IDs() {
+		if m := s.State.Mons[other]; !m.Leaving && other != id && other != replaced {
+			count[s.currentZone(cl, other)]++
+		}
+	}
+	// The initial mons are placed together, so assign zones round-robin.
+	if i, err := endpoints.Index(id); err == nil && len(s.State.List.Mons) == 0 {
+		return zones[i%len(zones)].Name
+	}
+	best := ""
+	for _, z := range zones {
+		if z.Arbiter && count[z.Name] > 0 {
+			continue
+		}
+		if best == "" || count[z.Name] < count[best] {
+			best = z.Name
+		}
+	}
+	return best
+}
+
+// canaryPod builds a canary pod annotated with its spec hash.
+func canaryPod(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.Pod {
+	p := spec.Canary(c, m, user)
+	p.Annotations[names.TemplateHashAnnotation] = pods.Hash(corev1.PodTemplateSpec{Spec: p.Spec}, c.NodeImage)
+	return p
+}
+
+// markStaleCanaries flags canaries that were made for an earlier spec, and those in the wrong zone
+// of a stretch cluster.
+func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
+	for id, m := range s.State.Mons {
+		if at := m.Canary.Place; s.State.Spec.Stretch != nil && at != nil && at.Zone != s.zoneOf(cl, id) {
+			s.updateMon(id, func(m *plan.Mon) { m.Canary.Stale = true })
+		}
+	}
+	for id, hash := range s.Canaries {
+		if s.State.Mons[id].Listed || hash == "" {
+			continue
+		}
+		want := s.monSpec(cl, id)
+		wrongPVC := s.State.Mons[id].OutdatedPVC || (want.Claim != nil && slices.Contains(s.MissingPVCs, id))
+		if wrongPVC || hash != canaryPod(s.Cluster, want, s.podSettings(cl, id)).Annotations[names.TemplateHashAnnotation] {
+			s.updateMon(id, func(m *plan.Mon) { m.Canary.Stale = true })
+		}
+	}
+}
+
+// steadyObjects returns the steady-state objects other than Deployments.
+func steadyObjects(cl *cephv1.CephCluster, observed Observed) []kit.Object {
+	var objs []kit.Object
+	for _, id := range observed.State.List.IDs() {
+		m := observed.State.Mons[id]
+		if m.Skipped || slices.Contains(observed.State.External, id) {
+			continue
+		}
+		if observed.Services[id] != nil && !observed.onHostNetwork(id) {
+			objs = append(objs, desiredService(observed, id))
+		}
+		if b := observed.monSpec(cl, id); b.Claim != nil && slices.Contains(observed.MissingPVCs, id) {
+			objs = append(objs, desiredPVC(observed.Cluster, b, observed.podSettings(cl, id)))
+		}
+	}
+	if len(observed.State.List.Mons) == 0 {
+		return objs
+	}
+	all := observed.withExternalMons(observed.State.List)
+	if cm, secret, err := spec.EndpointObjects(observed.Cluster, all, observed.Stored.CSI); err == nil {
+		cm.ResourceVersion = observed.Stored.ListVersion
+		objs = append(objs, cm, secret)
+	}
+	for _, s := range spec.Slices(observed.Cluster, all) {
+		objs = append(objs, s)
+	}
+	return objs
+}
+
+// placeholderAddr returns a placeholder address with the given port, which determines a canary's ports.
+func placeholderAddr(port uint16) netip.AddrPort {
+	return netip.AddrPortFrom(netip.IPv4Unspecified(), port)
+}

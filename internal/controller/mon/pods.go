@@ -1,0 +1,148 @@
+package mon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/mon/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
+)
+
+// readPods reads canaries and the mons' own pods.
+func (c *Controller) readPods(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+	if err != nil {
+		return fmt.Errorf("listing the mons' pods: %w", err)
+	}
+	for _, p := range list.Items {
+		id := p.Labels["mon"]
+		if p.Labels[names.MonCanaryLabel] == "true" {
+			if p.Name != spec.CanaryName(id) || p.DeletionTimestamp != nil {
+				continue
+			}
+			observed.updateMon(id, func(m *plan.Mon) {
+				m.Canary.Exists = true
+				observed.Canaries[id] = p.Annotations[names.TemplateHashAnnotation]
+				if p.Spec.NodeName != "" {
+					m.Canary.Place = &endpoints.Place{Name: p.Spec.NodeName, Hostname: p.Spec.NodeName}
+				}
+				if d := diagnose.Inspect(&p); kube.Unschedulable(&p) != "" {
+					m.Canary.Refused = "its canary " + d.Problem + " (" + d.Remedy + ")"
+				}
+			})
+			continue
+		}
+		// Count terminating pods: on a dead node the old pod lingers and the new one stays
+		// pending, but the mon was scheduled.
+		observed.updateMon(id, func(m *plan.Mon) {
+			m.Scheduled = m.Scheduled || p.Spec.NodeName != ""
+			m.Maintenance = m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
+		})
+		if p.Spec.NodeName != "" && !kube.PodEnded(&p) {
+			observed.PodNodes[id] = p.Spec.NodeName
+		}
+		if p.DeletionTimestamp == nil {
+			if kube.Unschedulable(&p) != "" {
+				observed.Unschedulable[id] = true
+			}
+			observed.updateMon(id, func(m *plan.Mon) {
+				m.Ready = m.Ready || podReady(&p)
+				m.Started = cmp.Or(monStartTime(&p), m.Started)
+				m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(&p))
+				m.Crashed = m.Crashed || diagnose.Inspect(&p).Crashed
+				if storeGone(&p) {
+					m.StoreCorrupt = storeCorrupt(&p)
+					observed.LostStorePods[id] = &p
+					m.StoreGone = true
+					m.Node = p.Spec.NodeName
+					m.PodCreated = p.CreationTimestamp.Time
+				}
+			})
+		}
+	}
+	return nil
+}
+
+// storeGone reports whether the pod's last init attempt refused to recreate a lost store, or its mon found a corrupt one.
+func storeGone(p *corev1.Pod) bool {
+	end := lastStoreInitExit(p)
+	missing := end != nil && end.ExitCode == monmap.ExitStoreGone
+	return missing || storeCorrupt(p)
+}
+
+// storeCorrupt reports whether the pod's mon could not open its store when it last tried.
+func storeCorrupt(p *corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+		return !c.Ready && end != nil && monmap.Corrupt(end.Message)
+	})
+}
+
+// storeForeign returns the message of a new mon's pod that found another cluster's store, or "".
+func storeForeign(p *corev1.Pod) string {
+	end := lastStoreInitExit(p)
+	if end == nil || end.ExitCode != monmap.ExitStoreForeign {
+		return ""
+	}
+	return cmp.Or(strings.TrimSpace(end.Message), "a new mon has found the store of another cluster")
+}
+
+// lastStoreInitExit returns the latest termination of the store init container, or nil.
+func lastStoreInitExit(p *corev1.Pod) *corev1.ContainerStateTerminated {
+	for _, c := range p.Status.InitContainerStatuses {
+		if c.Name == spec.StoreContainer {
+			return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+		}
+	}
+	return nil
+}
+
+// monStartTime returns when the pod's running mon container started, or zero.
+func monStartTime(p *corev1.Pod) time.Time {
+	for _, c := range p.Status.ContainerStatuses {
+		if c.Name == "mon" && c.State.Running != nil {
+			return c.State.Running.StartedAt.Time
+		}
+	}
+	return time.Time{}
+}
+
+func podReady(p *corev1.Pod) bool {
+	for _, c := range p.Status.Conditions {
+		if c.Type == corev1.PodReady {
+			return c.Status == corev1.ConditionTrue
+		}
+	}
+	return false
+}
+
+// podChanged matches changes to a mon or canary pod's scheduling, readiness, store errors, labels,
+// annotations and deletion. It filters out other startup progress.
+func podChanged() predicate.Predicate {
+	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		a, okA := e.ObjectOld.(*corev1.Pod)
+		b, okB := e.ObjectNew.(*corev1.Pod)
+		if !okA || !okB {
+			return true
+		}
+		schedulingChanged := a.Spec.NodeName != b.Spec.NodeName || kube.Unschedulable(a) != kube.Unschedulable(b)
+		storeChanged := storeGone(a) != storeGone(b) || storeForeign(a) != storeForeign(b)
+		return schedulingChanged || podReady(a) != podReady(b) || storeChanged
+	}})
+}

@@ -1,0 +1,61 @@
+package mon
+
+import (
+	"context"
+	"net/netip"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+)
+
+// readQuorum reads the quorum status. Unreachable mons are input to the plan, not a reconcile error.
+func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, observed *Observed) error {
+	if !observed.Stored.HasMons() || len(observed.Deployments) == 0 {
+		return nil
+	}
+	q, err := cephmon.New(observed.Stored.Ceph).QuorumStatus(ctx)
+	if err != nil {
+		observed.State.Unreachable = err.Error()
+		return nil
+	}
+	observed.State.Quorum = true
+	observed.Monmap = q.Monmap
+	if q.Monmap.StretchMode {
+		observed.State.Tiebreaker = q.Monmap.TiebreakerMon
+	}
+	observed.learnExternal(q)
+	for _, m := range q.Monmap.Mons {
+		observed.updateMon(m.Name, func(p *plan.Mon) {
+			p.InMap = true
+			p.InQuorum = q.In(m.Name)
+			p.MapAddr = mapAddr(m.PublicAddrs)
+		})
+	}
+	var missing []string
+	for _, id := range observed.Stored.List.IDs() {
+		m := observed.State.Mons[id]
+		if m.InQuorum {
+			continue
+		}
+		observed.OutOfQuorum++
+		// Do not notify every client of a brief restart. A mon in maintenance gets no OutSince, but
+		// restore-quorum must know that its store is outdated.
+		if (m.Skipped && m.Stopped) || m.Maintenance || (!m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval) {
+			missing = append(missing, id)
+		}
+	}
+	observed.State.List = observed.State.List.WithOutOfQuorum(missing)
+	return nil
+}
+
+// mapAddr converts a monmap address to endpoint form: port 6789 if msgr1 is served, else 3300.
+func mapAddr(a ceph.Addrs) netip.AddrPort {
+	for _, proto := range []string{"v1", "v2"} {
+		if ap, err := netip.ParseAddrPort(a.Of(proto)); err == nil {
+			return ap
+		}
+	}
+	return netip.AddrPort{}
+}
