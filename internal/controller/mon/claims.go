@@ -28,27 +28,36 @@ func (c *Controller) readPVCs(ctx context.Context, cl *cephv1.CephCluster, obser
 	for _, id := range slices.Sorted(maps.Keys(observed.State.Mons)) {
 		m := observed.State.Mons[id]
 		placing := m.Canary.Exists && !m.Listed && !m.Deployed && !m.InMap
-		stuck := m.Listed && observed.Unschedulable[id] && !m.Skipped && !m.Leaving && observed.State.MayStartEmpty(id) && guardsEmptyPVC(observed.Deployments[id])
-		if !placing && !stuck {
+		pending := m.Listed && observed.Unschedulable[id] && !m.Skipped && !m.Leaving
+		mayGetNewPVC := pending && observed.State.MayStartEmpty(id) && guardsEmptyPVC(observed.Deployments[id])
+		if !placing && !mayGetNewPVC {
 			continue
 		}
 		pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: spec.Name(id)})
-		switch {
-		case err != nil:
+		if err != nil {
 			return fmt.Errorf("looking for the volume of mon %s: %w", id, err)
-		case pvc == nil:
+		}
+		if pvc == nil {
 			observed.MissingPVCs = append(observed.MissingPVCs, id)
-		case pvc.DeletionTimestamp != nil, !strings.HasPrefix(pvc.Annotations[names.MonClaimAnnotation], string(cl.UID)+"/"):
-		case placing, pvc.Spec.VolumeName == "" && observed.neverJoined(id):
+			continue
+		}
+		version := pvc.Annotations[names.MonClaimAnnotation]
+		createdForThisCluster := strings.HasPrefix(version, string(cl.UID)+"/")
+		if pvc.DeletionTimestamp != nil || !createdForThisCluster {
+			continue
+		}
+		neverUsed := pvc.Spec.VolumeName == "" && observed.neverJoined(id)
+		if placing || neverUsed {
 			observed.EmptyPVCs[id] = pvc
 			observed.updateMon(id, func(m *plan.Mon) {
-				m.OutdatedPVC = pvc.Annotations[names.MonClaimAnnotation] != claimVersion(observed.Cluster, cl.Spec.Mon.ClaimFor(observed.zoneOf(cl, id)))
+				m.OutdatedPVC = version != claimVersion(observed.Cluster, cl.Spec.Mon.ClaimFor(observed.zoneOf(cl, id)))
 			})
 		}
 	}
 	return nil
 }
 
+// neverJoined reports whether the mon is known not to have been in quorum. Without a joined list, any mon may have been.
 func (s *Observed) neverJoined(id string) bool {
 	return s.State.List.Joined != nil && !s.State.List.HasJoined(id)
 }

@@ -46,25 +46,31 @@ func (s StoreGone) String() string {
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	switch k := check.(type) {
 	case KeepsQuorum:
-		members, err := c.readQuorumMembers(ctx, cl, check)
-		if err != nil {
-			return nil, err
-		}
-		if !plan.KeepsQuorum(members, k.Mon) {
-			return &kit.Wait{
-				Reason:  "MonRemovalBlocked",
-				Message: "mon " + k.Mon + " cannot be removed: the other mons would have no quorum",
-				Blocked: true,
-				For:     15 * time.Second,
-			}, nil
-		}
-		if members[k.Mon] && len(k.Siblings) > 0 && !slices.ContainsFunc(k.Siblings, func(id string) bool { return members[id] }) {
-			return &kit.Wait{Reason: "MonRemovalBlocked", Message: "mon " + k.Mon + " cannot be removed: no other mon of its zone is in quorum", For: time.Second}, nil
-		}
+		return c.confirmKeepsQuorum(ctx, cl, k)
 	case StoreGone:
 		return c.confirmStoreGone(ctx, cl, k)
 	default:
 		return nil, fmt.Errorf("checking whether %s: no such check", check)
+	}
+}
+
+// confirmKeepsQuorum re-reads the quorum status. It returns a wait if the mon must not be removed now.
+func (c *Controller) confirmKeepsQuorum(ctx context.Context, cl *cephv1.CephCluster, k KeepsQuorum) (*kit.Wait, error) {
+	inQuorum, err := c.readQuorumMembers(ctx, cl, k)
+	if err != nil {
+		return nil, err
+	}
+	if !plan.KeepsQuorum(inQuorum, k.Mon) {
+		return &kit.Wait{
+			Reason:  "MonRemovalBlocked",
+			Message: "mon " + k.Mon + " cannot be removed: the other mons would have no quorum",
+			Blocked: true,
+			For:     15 * time.Second,
+		}, nil
+	}
+	siblingInQuorum := slices.ContainsFunc(k.Siblings, func(id string) bool { return inQuorum[id] })
+	if inQuorum[k.Mon] && len(k.Siblings) > 0 && !siblingInQuorum {
+		return &kit.Wait{Reason: "MonRemovalBlocked", Message: "mon " + k.Mon + " cannot be removed: no other mon of its zone is in quorum", For: time.Second}, nil
 	}
 	return nil, nil
 }

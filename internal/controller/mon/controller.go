@@ -65,7 +65,8 @@ func Options() kit.Options {
 
 // Observed is the input to Plan.
 type Observed struct {
-	Now     time.Time
+	Now time.Time
+	// Cluster holds the inputs of the pods. Stored holds the identity, the mon endpoints and the connection to Ceph.
 	Cluster podspec.Cluster
 	Stored  access.Cluster
 	// Version is the accepted Ceph version, or "" if there is none yet.
@@ -74,8 +75,9 @@ type Observed struct {
 	// Deployments are the mons' Deployments by id.
 	Deployments map[string]*appsv1.Deployment
 	Rollout     rollout.State
-	// Evictions updates the PDB. Stop is the budget's answer if the next step stops a mon that is in quorum.
-	Evictions  kit.Plan
+	// Evictions updates the PDB.
+	Evictions kit.Plan
+	// StopAnswer is the disruption budget's answer if the next step stops a mon that is in quorum.
 	StopAnswer budget.Answer
 	// LostStorePods holds, by mon ID, the pods whose store is lost or corrupt.
 	LostStorePods map[string]*corev1.Pod
@@ -109,9 +111,9 @@ type Observed struct {
 	Monmap cephmon.Map
 	// External holds the mons of spec.mon.externalMonIDs, which Stored.List and State.List omit.
 	External []endpoints.Mon
-	// ZoneError is the result of assignZones.
+	// ZoneError is set if the stretch settings are invalid or contradict the existing mons.
 	ZoneError error
-	// KeyVersion is as in spec.Mon.
+	// KeyVersion is the version of the mons' keyring in the key rotation record. See spec.Mon.
 	KeyVersion string
 }
 
@@ -171,8 +173,13 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			p.Place = m.Place
 		})
 	}
-	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.readDeploymentsAndServices, c.readPods, c.readNodes, c.readQuorum, c.readEndpointsDeletion} {
-		if err := observeFn(ctx, cl, &observed); err != nil {
+	// Each reader adds to observed.State.Mons. readNodes needs the Deployments and pods, and
+	// readQuorum needs the Deployments and what readNodes found about maintenance.
+	readers := []func(context.Context, *cephv1.CephCluster, *Observed) error{
+		c.readDeploymentsAndServices, c.readPods, c.readNodes, c.readQuorum, c.readEndpointsDeletion,
+	}
+	for _, read := range readers {
+		if err := read(ctx, cl, &observed); err != nil {
 			return Observed{}, err
 		}
 	}
@@ -203,6 +210,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	return observed, nil
 }
 
+// updateMon changes the state of a mon, and adds the mon if it is not known yet.
 func (s *Observed) updateMon(id string, change func(*plan.Mon)) {
 	m := s.State.Mons[id]
 	change(&m)

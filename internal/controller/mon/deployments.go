@@ -25,7 +25,8 @@ func (c *Controller) readDeploymentsAndServices(ctx context.Context, cl *cephv1.
 	// Read live before bootstrapping or starting a mon: the cache may be stale and omits
 	// Deployments created by others.
 	ids := observed.Stored.List.IDs()
-	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return observed.Deployments[id] == nil || observed.State.Mons[id].Stopped }) {
+	mayNeedStart := func(id string) bool { return observed.Deployments[id] == nil || observed.State.Mons[id].Stopped }
+	if len(ids) == 0 || slices.ContainsFunc(ids, mayNeedStart) {
 		if err := c.readDeployments(ctx, cl, c.Live, observed); err != nil {
 			return err
 		}
@@ -44,8 +45,8 @@ func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster
 		id, ok := strings.CutPrefix(d.Name, spec.App+"-")
 		if !ok || d.Labels["mon"] != id {
 			// A copy, such as that of `kubectl rook-ceph maintenance`, may be using the mon's store.
-			if of := d.Labels["mon"]; kube.Skipped(d) && observed.State.Mons[of].Listed {
-				observed.updateMon(of, func(m *plan.Mon) { m.Skipped = true })
+			if original := d.Labels["mon"]; kube.Skipped(d) && observed.State.Mons[original].Listed {
+				observed.updateMon(original, func(m *plan.Mon) { m.Skipped = true })
 			}
 			continue
 		}

@@ -40,13 +40,13 @@ func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 	if !m.Listed {
 		b.Avoid = s.reservedNodes()
 	} else if len(s.neighbours(id)) > 0 {
-		b.AllowMultiplePerNode = true // until it is alone, or it could not start again
+		b.AllowMultiplePerNode = true // a mon that shares its node could not restart with the anti-affinity
 	}
 	if s.Misfits[id].node != "" {
-		b.PlacedLike = &s.Deployments[id].Spec.Template.Spec // its volume may tie it to its node
+		b.PlacedLike = &s.Deployments[id].Spec.Template.Spec // keep the old placement: the mon's PVC may tie it to its node
 	}
 	if onHostPath && place != nil && s.neverJoined(id) && slices.Contains(s.MissingPVCs, id) {
-		b.Claim = nil // it has no store to preserve
+		b.Claim = nil // follow the spec to a host path: the mon has no store to preserve
 	}
 	if !b.Addr.IsValid() {
 		b.Addr = placeholderAddr(s.State.Spec.Port)

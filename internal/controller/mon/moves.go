@@ -29,10 +29,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// misfit is what the spec asks for that only a successor of a mon can satisfy. Each text is a cause, or "".
+// misfit says why a mon does not match the spec and must be replaced by a new mon, its successor.
 type misfit struct {
+	// Each of these is a reason for the user, or "".
 	node, volume, network string
-	// adopted means that a former operator or admission has left the mon like this, and that the settings have not changed since.
+	// adopted means that a former operator or admission caused the mismatch, and that the settings have not changed
+	// since. Such a mon moves only on request.
 	adopted bool
 }
 
@@ -110,7 +112,7 @@ func (c *Controller) wrongVolume(ctx context.Context, cl *cephv1.CephCluster, ob
 	if err != nil {
 		return "", fmt.Errorf("reading the PVC of mon %s: %w", id, err)
 	}
-	// If admission has changed the class, it would change that of every successor.
+	// A PVC made from the current template fits, even if admission changed its class: a successor's would be changed too.
 	if pvc == nil || pvc.Annotations[names.MonClaimAnnotation] == claimVersion(observed.Cluster, want) {
 		return "", nil
 	}
@@ -129,7 +131,8 @@ func (s *Observed) wrongNode(cl *cephv1.CephCluster, id string) string {
 	return cmp.Or(s.excludedNode(cl, id), s.sharedNode(id), s.sharedDomain(cl, id), s.wrongZone(cl, id), s.excessiveRequest(cl, id))
 }
 
-// excludedNode ignores a taint that the mon has never tolerated: that is no change of the spec.
+// excludedNode returns why spec.placement excludes a mon's node, or "". It ignores a taint that the mon has
+// never tolerated: there the node has changed, not the spec.
 func (s *Observed) excludedNode(cl *cephv1.CephCluster, id string) string {
 	node := s.Nodes[id]
 	placement := s.podSettings(cl, id).Placement
@@ -145,7 +148,7 @@ func (s *Observed) excludedNode(cl *cephv1.CephCluster, id string) string {
 	return ""
 }
 
-// sharedNode lets the newest mon of a node stay.
+// sharedNode returns why a mon must leave a node that it shares, or "". The newest mon of a node stays.
 func (s *Observed) sharedNode(id string) string {
 	if s.State.Spec.AllowMultiplePerNode && !s.State.Spec.HostNetwork {
 		return ""
@@ -158,7 +161,7 @@ func (s *Observed) sharedNode(id string) string {
 	return ""
 }
 
-// sharedDomain checks the user's required anti-affinity between mons.
+// sharedDomain returns how a mon violates the user's required anti-affinity with a newer mon, or "".
 func (s *Observed) sharedDomain(cl *cephv1.CephCluster, id string) string {
 	anti := ptr.Deref(s.podSettings(cl, id).Placement.PodAntiAffinity, corev1.PodAntiAffinity{})
 	for _, term := range anti.RequiredDuringSchedulingIgnoredDuringExecution {
@@ -182,15 +185,14 @@ func (s *Observed) wrongZone(cl *cephv1.CephCluster, id string) string {
 	if !slices.ContainsFunc(zones, func(z cephv1.MonZoneSpec) bool { return z.Name == zone }) {
 		return "its node " + s.Nodes[id].Name + " is in none of spec.mon.zones"
 	}
-	// These zones can take any number of mons.
-	open := map[string]bool{}
+	dataZones := map[string]bool{}
 	for _, z := range zones {
 		if !z.Arbiter {
-			open[z.Name] = true
+			dataZones[z.Name] = true
 		}
 	}
 	newer := slices.DeleteFunc(s.newerMons(id), func(other string) bool { return s.currentZone(cl, other) != zone })
-	if len(newer)*len(open) >= s.State.Spec.Count {
+	if len(newer)*len(dataZones) >= s.State.Spec.Count {
 		return "zone " + zone + " has more than its share of the mons"
 	}
 	return ""
@@ -305,13 +307,13 @@ func (s *Observed) reservedNodes() []string {
 // resumedPrefix precedes the time in names.MonResumedAnnotation.
 func resumedPrefix(cl *cephv1.CephCluster) string { return fmt.Sprintf("%d/", cl.Generation) }
 
-// resumedAt returns plan.Mon.ResumedAt. The value of another generation does not parse.
+// resumedAt returns the time in names.MonResumedAnnotation, or zero if it was written for another generation of the spec.
 func resumedAt(cl *cephv1.CephCluster, d *appsv1.Deployment) time.Time {
 	at, _ := time.Parse(time.RFC3339, strings.TrimPrefix(d.Annotations[names.MonResumedAnnotation], resumedPrefix(cl)))
 	return at
 }
 
-// describeMoves names the cause for the first of ids, which must not be empty.
+// describeMoves says which mons must move, and why the first one must. ids must not be empty.
 func (s *Observed) describeMoves(ids []string) string {
 	text := "mon " + ids[0] + " needs a successor: " + cmp.Or(s.Misfits[ids[0]].cause(), "its move was requested")
 	if len(ids) > 1 {
@@ -331,7 +333,7 @@ func (s *Observed) explainMoves(step *kit.Wait) *kit.Wait {
 	return &w
 }
 
-// heldMoves reports the mons that move only after a step of the user.
+// heldMoves returns the condition that names the mons whose move waits for the user.
 func (s *Observed) heldMoves() kit.Condition {
 	held := func(reason string, ids []string, remedy string) kit.Condition {
 		return kit.Condition{Type: names.ConditionMonMoveHeld, Status: metav1.ConditionTrue, Reason: reason, Message: s.describeMoves(ids) + " (" + remedy + ")"}

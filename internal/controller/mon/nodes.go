@@ -21,85 +21,123 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// readNodes fills in node details for each placement and detects deleted nodes.
+// nodeIndex finds nodes by name and by their label kubernetes.io/hostname, which need not be unique.
+type nodeIndex struct {
+	all        []corev1.Node
+	byName     map[string]*corev1.Node
+	byHostname map[string]*corev1.Node
+	// namesByHostname has all nodes with a hostname label. byHostname has only the last one.
+	namesByHostname map[string][]string
+}
+
+func indexNodes(nodes []corev1.Node) nodeIndex {
+	index := nodeIndex{all: nodes, byName: map[string]*corev1.Node{}, byHostname: map[string]*corev1.Node{}, namesByHostname: map[string][]string{}}
+	for i := range nodes {
+		n := &nodes[i]
+		hostname := n.Labels[corev1.LabelHostname]
+		index.byName[n.Name] = n
+		index.byHostname[hostname] = n
+		index.namesByHostname[hostname] = append(index.namesByHostname[hostname], n.Name)
+	}
+	return index
+}
+
+func nodeUsable(n *corev1.Node) bool { return !n.Spec.Unschedulable && kube.NodeReady(n) }
+
+// readNodes finds the node of each mon and canary, and detects deleted nodes.
 func (c *Controller) readNodes(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
 	}
-	byName := map[string]*corev1.Node{}
-	byHost := map[string]*corev1.Node{}
-	named := map[string][]string{}
 	zoneLabel := cl.Spec.Mon.EffectiveFailureDomainLabel()
 	observed.State.UsableNodes = map[string]int{}
 	for i := range list.Items {
-		n := &list.Items[i]
-		if !n.Spec.Unschedulable && kube.NodeReady(n) {
+		if n := &list.Items[i]; nodeUsable(n) {
 			observed.State.UsableNodes[n.Labels[zoneLabel]]++
 		}
-		byName[n.Name] = n
-		named[n.Labels[corev1.LabelHostname]] = append(named[n.Labels[corev1.LabelHostname]], n.Name)
-		byHost[n.Labels[corev1.LabelHostname]] = n
 	}
-	maintenance := downtime.Nodes(cl)
+	nodes := indexNodes(list.Items)
+	inMaintenance := downtime.Nodes(cl)
 	observed.NodeSelectors = map[string]map[string]string{}
 	for id := range observed.State.Mons {
 		observed.updateMon(id, func(m *plan.Mon) {
-			var customLabel string
-			if m.Place != nil && m.Place.Hostname != "" {
-				customLabel = customHostLabel(*m.Place, observed.Deployments[id], byName[m.Place.Name], observed.Stored.Settings.HostnameLabel)
-			}
-			isPinned := isPinnedToHost(observed.Deployments[id], cmp.Or(customLabel, corev1.LabelHostname))
-			if isPinned {
-				m.Maintenance = m.Place != nil && slices.Contains(maintenance, m.Place.Name)
-			} else { // its volume may tie it to a node, and only a pod that is scheduled shows which
-				m.Maintenance = len(maintenance) > 0 && (!m.Scheduled || m.Maintenance)
-			}
-			if p := m.Canary.Place; p != nil {
-				n := byName[p.Name]
-				if n == nil {
-					m.Canary.Place = nil // gone since; the canary will follow
-				} else {
-					p.Hostname = n.Labels[corev1.LabelHostname]
-					p.Address = spec.NodeIP(n, observed.Cluster.IPv6)
-					if len(cl.Spec.Mon.EffectiveZones()) > 0 {
-						p.Zone = n.Labels[zoneLabel]
-					}
-					if observed.State.Spec.HostNetwork {
-						m.Address = spec.HostAddress(n, observed.Cluster.IPv6)
-					}
-					// With an ambiguous label, the mon could land on another node and start with
-					// an empty store.
-					if same := named[p.Hostname]; (len(same) > 1 || p.Hostname == "") && cl.Spec.Mon.ClaimFor(p.Zone) == nil {
-						slices.Sort(same)
-						m.Canary.Place = nil
-						m.Canary.Refused = fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own",
-							n.Name, strings.Join(same, ", "), corev1.LabelHostname, p.Hostname)
-					}
-				}
-			}
-			if m.Place != nil && m.Place.Hostname != "" {
-				n := byHost[m.Place.Hostname]
-				if customLabel != "" {
-					n, observed.NodeSelectors[id] = selectByLabel(*m.Place, customLabel, list.Items)
-				}
-				m.NodeGone = n == nil && isPinned
-				m.NodeFit = n != nil && !n.Spec.Unschedulable && kube.NodeReady(n)
-				if n != nil && observed.onHostNetwork(id) {
-					m.MovedTo = spec.MovedTo(n, m.Addr.Addr())
-				}
-				if isPinned || !observed.Unschedulable[id] { // between two pods, the first node is the best guess
-					observed.Nodes[id] = n
-				}
-			}
-			observed.Pinned[id] = isPinned
-			if n := byName[observed.PodNodes[id]]; n != nil && !isPinned {
-				observed.Nodes[id] = n
-				m.NodeFit = !n.Spec.Unschedulable && kube.NodeReady(n)
-			}
+			observed.locateCanary(cl, m, nodes)
+			observed.locateMon(id, m, nodes)
+			m.Maintenance = mayBeInMaintenance(*m, observed.Pinned[id], inMaintenance)
 		})
 	}
 	return nil
+}
+
+// locateCanary completes the place of a scheduled canary from its node, or drops a place that cannot be used.
+func (s *Observed) locateCanary(cl *cephv1.CephCluster, m *plan.Mon, nodes nodeIndex) {
+	place := m.Canary.Place
+	if place == nil {
+		return
+	}
+	n := nodes.byName[place.Name]
+	if n == nil {
+		m.Canary.Place = nil // the node was deleted, and Kubernetes will delete the canary
+		return
+	}
+	place.Hostname = n.Labels[corev1.LabelHostname]
+	place.Address = spec.NodeIP(n, s.Cluster.IPv6)
+	if len(cl.Spec.Mon.EffectiveZones()) > 0 {
+		place.Zone = n.Labels[cl.Spec.Mon.EffectiveFailureDomainLabel()]
+	}
+	if s.State.Spec.HostNetwork {
+		m.Address = spec.HostAddress(n, s.Cluster.IPv6)
+	}
+	// With an ambiguous label, a mon on a host path could land on another node and start with an empty store.
+	sameHostname := nodes.namesByHostname[place.Hostname]
+	ambiguous := len(sameHostname) > 1 || place.Hostname == ""
+	if ambiguous && cl.Spec.Mon.ClaimFor(place.Zone) == nil {
+		slices.Sort(sameHostname)
+		m.Canary.Place = nil
+		m.Canary.Refused = fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own",
+			n.Name, strings.Join(sameHostname, ", "), corev1.LabelHostname, place.Hostname)
+	}
+}
+
+// locateMon sets a mon's entries in Pinned, Nodes and NodeSelectors, and the fields of m that describe its node.
+func (s *Observed) locateMon(id string, m *plan.Mon, nodes nodeIndex) {
+	hasHostname := m.Place != nil && m.Place.Hostname != ""
+	var customLabel string
+	if hasHostname {
+		customLabel = customHostLabel(*m.Place, s.Deployments[id], nodes.byName[m.Place.Name], s.Stored.Settings.HostnameLabel)
+	}
+	pinned := isPinnedToHost(s.Deployments[id], cmp.Or(customLabel, corev1.LabelHostname))
+	s.Pinned[id] = pinned
+	if hasHostname {
+		n := nodes.byHostname[m.Place.Hostname]
+		if customLabel != "" {
+			n, s.NodeSelectors[id] = selectByLabel(*m.Place, customLabel, nodes.all)
+		}
+		m.NodeGone = n == nil && pinned
+		m.NodeFit = n != nil && nodeUsable(n)
+		if n != nil && s.onHostNetwork(id) {
+			m.MovedTo = spec.MovedTo(n, m.Addr.Addr())
+		}
+		// While a mon that can move has no pod, its original node is the best guess.
+		if pinned || !s.Unschedulable[id] {
+			s.Nodes[id] = n
+		}
+	}
+	if n := nodes.byName[s.PodNodes[id]]; n != nil && !pinned {
+		s.Nodes[id] = n
+		m.NodeFit = nodeUsable(n)
+	}
+}
+
+// mayBeInMaintenance reports whether a mon's node may be among inMaintenance. On entry, m.Maintenance says
+// whether one of the mon's pods is on such a node.
+func mayBeInMaintenance(m plan.Mon, pinned bool, inMaintenance []string) bool {
+	if pinned {
+		return m.Place != nil && slices.Contains(inMaintenance, m.Place.Name)
+	}
+	// The mon's PVC may tie it to a node, and only a scheduled pod shows which one.
+	return len(inMaintenance) > 0 && (!m.Scheduled || m.Maintenance)
 }
 
 // isPinnedToHost reports whether a mon can only run on its node. A PVC-backed mon can move, so losing its
@@ -114,8 +152,12 @@ func nodeChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*corev1.Node)
 		b, okB := e.ObjectNew.(*corev1.Node)
-		return !okA || !okB || kube.NodeReady(a) != kube.NodeReady(b) || a.Spec.Unschedulable != b.Spec.Unschedulable ||
-			!maps.Equal(a.Labels, b.Labels) || len(a.Spec.Taints) != len(b.Spec.Taints) ||
-			!slices.Equal(a.Status.Addresses, b.Status.Addresses) || a.Annotations[names.MonIPAnnotation] != b.Annotations[names.MonIPAnnotation]
+		if !okA || !okB {
+			return true
+		}
+		usabilityChanged := kube.NodeReady(a) != kube.NodeReady(b) || a.Spec.Unschedulable != b.Spec.Unschedulable
+		placementChanged := !maps.Equal(a.Labels, b.Labels) || len(a.Spec.Taints) != len(b.Spec.Taints)
+		addressChanged := !slices.Equal(a.Status.Addresses, b.Status.Addresses) || a.Annotations[names.MonIPAnnotation] != b.Annotations[names.MonIPAnnotation]
+		return usabilityChanged || placementChanged || addressChanged
 	}}
 }

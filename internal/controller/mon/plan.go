@@ -23,7 +23,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p := kit.Plan{Apply: steadyObjects(cl, observed), Next: observed.State.Spec.CheckInterval, Conditions: advisoryConditions(cl, observed)}
 	p.IfUnchanged = observed.Stored.Sources
 	for _, m := range observed.State.Mons {
-		// It must be marked as out before the next node changes, or restore-quorum could keep its outdated store.
+		// A mon whose node has a new address is about to leave the quorum. It must be recorded as out before
+		// the next node changes its address, or restore-quorum could keep this mon's outdated store.
 		if m.MovedTo.IsValid() && m.InQuorum {
 			p.Next = min(p.Next, 5*time.Second)
 		}
@@ -36,29 +37,22 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	// Only the Start step creates Deployments.
 	p.Apply = append(p.Apply, slices.DeleteFunc(roll.Apply, func(o kit.Object) bool { return o.GetResourceVersion() == "" })...)
-	// A restart excludes other steps, except that the new pod needs the joined list.
-	if next := plan.Next(observed.State); len(roll.Restart) == 0 || next.Kind == plan.RecordJoined {
+	// A restart excludes all steps but RecordJoined: the new pod needs the list of the mons that have joined.
+	next := plan.Next(observed.State)
+	if len(roll.Restart) == 0 || next.Kind == plan.RecordJoined {
 		p.Await(observed.StopAnswer.Refusal)
 		if observed.StopAnswer.Refusal == nil {
 			p.Apply = append(p.Apply, observed.StopAnswer.Claim...)
 			p.Err = planStep(cl, observed, next, &p)
 		}
-		if next.Kind != plan.Nothing && p.Wait == nil && roll.Wait == nil && len(p.Do) == 0 {
-			// More steps may follow, so the mons are not ready yet.
-			p.Wait = &kit.Wait{Reason: "MonsChanging", Message: "a mon is being added or removed", For: time.Second}
-			switch next.Kind {
-			case plan.MarkIn:
-				p.Wait.Message = "mon " + joinIDs(next.IDs) + " is back in quorum"
-				if !observed.State.Mons[next.IDs[0]].InQuorum {
-					p.Wait.Message = "mon " + next.IDs[0] + " is not replaced during the node maintenance"
-				}
-			case plan.MarkOut:
-				p.Wait.Message = "mon " + joinIDs(next.IDs) + " is not in quorum"
-			default:
-			}
+		wouldLookReady := p.Wait == nil && roll.Wait == nil && len(p.Do) == 0
+		if next.Kind != plan.Nothing && wouldLookReady {
+			p.Wait = changingWait(observed, next)
 		}
 	}
-	if closed := slices.ContainsFunc(p.Apply, func(o kit.Object) bool { return o.GetName() == budget.MonPDB }); !closed {
+	// If a stop has closed the PDB in this plan, the routine update must not reopen it.
+	closesPDB := slices.ContainsFunc(p.Apply, func(o kit.Object) bool { return o.GetName() == budget.MonPDB })
+	if !closesPDB {
 		p.Apply = append(p.Apply, observed.Evictions.Apply...)
 		p.Delete = append(p.Delete, observed.Evictions.Delete...)
 	}
@@ -73,7 +67,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	for _, id := range observed.State.List.IDs() {
 		if observed.State.Mons[id].OutdatedPVC && !observed.State.Quorum { // with a quorum, the mon is replaced
-			p.Delete = append(p.Delete, observed.EmptyPVCs[id]) // its resourceVersion spares one that was bound since
+			p.Delete = append(p.Delete, observed.EmptyPVCs[id]) // the resourceVersion precondition spares a PVC that was bound since
 		}
 	}
 	deleteMisaddressed(cl, observed, &p)
@@ -84,7 +78,22 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return p
 }
 
-// movedWait puts changed addresses, as the cause, before the wait for the current step.
+// changingWait keeps the mons from being reported as ready after a step, which others may follow.
+func changingWait(observed Observed, step plan.Action) *kit.Wait {
+	w := &kit.Wait{Reason: "MonsChanging", Message: "a mon is being added or removed", For: time.Second}
+	switch {
+	case step.Kind == plan.MarkOut:
+		w.Message = "mon " + joinIDs(step.IDs) + " is not in quorum"
+	case step.Kind == plan.MarkIn && observed.State.Mons[step.IDs[0]].InQuorum:
+		w.Message = "mon " + joinIDs(step.IDs) + " is back in quorum"
+	case step.Kind == plan.MarkIn:
+		w.Message = "mon " + step.IDs[0] + " is not replaced during the node maintenance"
+	}
+	return w
+}
+
+// movedWait returns the wait for the current step with its cause in front: moves, which describes the mons
+// whose nodes have changed their addresses.
 func movedWait(observed Observed, moves string, w kit.Wait) *kit.Wait {
 	switch {
 	case w.Blocked || !observed.State.Quorum:

@@ -30,53 +30,67 @@ func (c *Controller) readPods(ctx context.Context, cl *cephv1.CephCluster, obser
 	if err != nil {
 		return fmt.Errorf("listing the mons' pods: %w", err)
 	}
-	for _, p := range list.Items {
-		id := p.Labels["mon"]
-		if p.Labels[names.MonCanaryLabel] == "true" {
-			if p.Name != spec.CanaryName(id) || p.DeletionTimestamp != nil {
-				continue
-			}
-			observed.updateMon(id, func(m *plan.Mon) {
-				m.Canary.Exists = true
-				observed.Canaries[id] = p.Annotations[names.TemplateHashAnnotation]
-				if p.Spec.NodeName != "" {
-					m.Canary.Place = &endpoints.Place{Name: p.Spec.NodeName, Hostname: p.Spec.NodeName}
-				}
-				if d := diagnose.Inspect(&p); kube.Unschedulable(&p) != "" {
-					m.Canary.Refused = "its canary " + d.Problem + " (" + d.Remedy + ")"
-				}
-			})
-			continue
-		}
-		// Count terminating pods: on a dead node the old pod lingers and the new one stays
-		// pending, but the mon was scheduled.
-		observed.updateMon(id, func(m *plan.Mon) {
-			m.Scheduled = m.Scheduled || p.Spec.NodeName != ""
-			m.Maintenance = m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
-		})
-		if p.Spec.NodeName != "" && !kube.PodEnded(&p) {
-			observed.PodNodes[id] = p.Spec.NodeName
-		}
-		if p.DeletionTimestamp == nil {
-			if kube.Unschedulable(&p) != "" {
-				observed.Unschedulable[id] = true
-			}
-			observed.updateMon(id, func(m *plan.Mon) {
-				m.Ready = m.Ready || podReady(&p)
-				m.Started = cmp.Or(monStartTime(&p), m.Started)
-				m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(&p))
-				m.Crashed = m.Crashed || diagnose.Inspect(&p).Crashed
-				if storeGone(&p) {
-					m.StoreCorrupt = storeCorrupt(&p)
-					observed.LostStorePods[id] = &p
-					m.StoreGone = true
-					m.Node = p.Spec.NodeName
-					m.PodCreated = p.CreationTimestamp.Time
-				}
-			})
+	for i := range list.Items {
+		pod := &list.Items[i]
+		if pod.Labels[names.MonCanaryLabel] == "true" {
+			observed.addCanaryPod(pod)
+		} else {
+			observed.addMonPod(cl, pod)
 		}
 	}
 	return nil
+}
+
+// addCanaryPod records where a canary was scheduled, or why it was not.
+func (s *Observed) addCanaryPod(p *corev1.Pod) {
+	id := p.Labels["mon"]
+	if p.Name != spec.CanaryName(id) || p.DeletionTimestamp != nil {
+		return
+	}
+	s.Canaries[id] = p.Annotations[names.TemplateHashAnnotation]
+	s.updateMon(id, func(m *plan.Mon) {
+		m.Canary.Exists = true
+		if p.Spec.NodeName != "" {
+			m.Canary.Place = &endpoints.Place{Name: p.Spec.NodeName, Hostname: p.Spec.NodeName}
+		}
+		if kube.Unschedulable(p) != "" {
+			d := diagnose.Inspect(p)
+			m.Canary.Refused = "its canary " + d.Problem + " (" + d.Remedy + ")"
+		}
+	})
+}
+
+// addMonPod merges one pod into the state of its mon, which may have several.
+func (s *Observed) addMonPod(cl *cephv1.CephCluster, p *corev1.Pod) {
+	id := p.Labels["mon"]
+	// Count terminating pods: on a dead node the old pod lingers and the new one stays
+	// pending, but the mon was scheduled.
+	s.updateMon(id, func(m *plan.Mon) {
+		m.Scheduled = m.Scheduled || p.Spec.NodeName != ""
+		m.Maintenance = m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
+	})
+	if p.Spec.NodeName != "" && !kube.PodEnded(p) {
+		s.PodNodes[id] = p.Spec.NodeName
+	}
+	if p.DeletionTimestamp != nil {
+		return
+	}
+	if kube.Unschedulable(p) != "" {
+		s.Unschedulable[id] = true
+	}
+	s.updateMon(id, func(m *plan.Mon) {
+		m.Ready = m.Ready || podReady(p)
+		m.Started = cmp.Or(monStartTime(p), m.Started)
+		m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(p))
+		m.Crashed = m.Crashed || diagnose.Inspect(p).Crashed
+		if storeGone(p) {
+			s.LostStorePods[id] = p
+			m.StoreGone = true
+			m.StoreCorrupt = storeCorrupt(p)
+			m.Node = p.Spec.NodeName
+			m.PodCreated = p.CreationTimestamp.Time
+		}
+	})
 }
 
 // storeGone reports whether the pod's last init attempt refused to recreate a lost store, or its mon found a corrupt one.

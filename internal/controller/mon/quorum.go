@@ -40,9 +40,11 @@ func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, obse
 			continue
 		}
 		observed.OutOfQuorum++
-		// Do not notify every client of a brief restart. A mon in maintenance gets no OutSince, but
-		// restore-quorum must know that its store is outdated.
-		if (m.Skipped && m.Stopped) || m.Maintenance || (!m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval) {
+		// A mon is published as out of quorum only after a while, so that a brief restart does not notify every client.
+		// A mon in maintenance gets no OutSince, but restore-quorum must know that its store is outdated.
+		stoppedByUser := m.Skipped && m.Stopped
+		outForLong := !m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval
+		if stoppedByUser || m.Maintenance || outForLong {
 			missing = append(missing, id)
 		}
 	}

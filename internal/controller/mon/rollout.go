@@ -50,14 +50,16 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 	r := observed.Rollout.Plan()
 	observed.State.Restarting = r.InFlight
 	observed.State.TemplateFailed = r.CanaryFailed
-	for id := range observed.Unschedulable { // Ceph has yet to notice that its previous pod is gone
+	// An unschedulable mon that is in quorum is restarting: Ceph has yet to notice that its previous pod is gone.
+	for id := range observed.Unschedulable {
 		observed.State.Restarting = observed.State.Restarting || observed.State.Mons[id].InQuorum
 	}
 	return err
 }
 
-// outageUnavoidable reports whether waiting cannot bring the third mon that a restart of mon id needs: the spec
-// asks for none, or the anti-affinity that the restart changes may be what keeps it from a node.
+// outageUnavoidable reports whether mon id must restart although fewer than three mons then lose their quorum.
+// Waiting for a third mon is pointless if the spec asks for none, or if the third finds no node, possibly
+// because of the anti-affinity that this restart changes.
 func (s *Observed) outageUnavoidable(cl *cephv1.CephCluster, id string) bool {
 	if s.State.Spec.Count < 3 {
 		return true
@@ -66,8 +68,8 @@ func (s *Observed) outageUnavoidable(cl *cephv1.CephCluster, id string) bool {
 	return noNode && !equality.Semantic.DeepEqual(antiAffinity(s.Deployments[id]), antiAffinity(s.desiredDeployment(cl, id)))
 }
 
-// refuseDowngrade refuses an accepted version that cannot open the mons' stores. The last old mon may have been
-// removed since a revert was accepted, or the CephCluster restored from before an upgrade.
+// refuseDowngrade returns a wait if the accepted version is too old to open the mons' stores. That happens if the
+// last old mon was removed after a revert was accepted, or if the CephCluster was restored from before an upgrade.
 func (s *Observed) refuseDowngrade() *kit.Wait {
 	v, err := release.ParseLabel(s.Version)
 	if err != nil || v.Major >= s.Monmap.MinMonRelease {
@@ -93,7 +95,8 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 	}
 	d := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage)
 	if live == nil {
-		// If admission has given the canary a toleration, every successor would get such a node too.
+		// The canary got this tainted node through a toleration that admission added. Accept the node, because
+		// a replacement mon would get the same toleration.
 		if node := s.Nodes[id]; node != nil && !selection.Tolerates(node, user.Placement) {
 			d.Annotations[names.MonAdoptedSpecAnnotation] = s.misfitSettingsHash(cl, id)
 		}
@@ -113,7 +116,7 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 		}
 	}
 	if s.Misfits[id].cause() == "" {
-		delete(d.Annotations, names.MonResumedAnnotation) // it only delays a move
+		delete(d.Annotations, names.MonResumedAnnotation) // the annotation only serves to delay a move
 	}
 	if s.Misfits[id].adopted {
 		d.Annotations[names.MonAdoptedSpecAnnotation] = s.misfitSettingsHash(cl, id)
@@ -137,11 +140,14 @@ func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, 
 	for _, m := range observed.External {
 		inQuorum[m.ID] = observed.State.Quorum && !m.OutOfQuorum
 	}
-	if observed.Evictions, err = b.MonEvictions(ctx, inQuorum, observed.State.Spec.Stretch != nil || observed.Monmap.StretchMode); err != nil {
+	stretched := observed.State.Spec.Stretch != nil || observed.Monmap.StretchMode
+	observed.Evictions, err = b.MonEvictions(ctx, inQuorum, stretched)
+	if err != nil {
 		return err
 	}
 	next := plan.Next(observed.State)
-	if (next.Kind != plan.Vacate && next.Kind != plan.RemoveFromMonmap) || !observed.State.Mons[next.IDs[0]].InQuorum {
+	stopsMon := next.Kind == plan.Vacate || next.Kind == plan.RemoveFromMonmap
+	if !stopsMon || !observed.State.Mons[next.IDs[0]].InQuorum {
 		return nil
 	}
 	name := namePrefix + next.IDs[0]

@@ -31,7 +31,7 @@ func (c *Controller) readServices(ctx context.Context, cl *cephv1.CephCluster, o
 	return readServicesFrom(ctx, c.Live, cl.Namespace, observed)
 }
 
-// exportsServices reports whether mons must have their Services' addresses in the cluster set.
+// exportsServices reports whether the mons must use the exported addresses of their Services (multi-cluster Services).
 func exportsServices(cl *cephv1.CephCluster) bool {
 	return network.Effective(cl).MultiClusterService.Enabled
 }
@@ -77,7 +77,8 @@ func (s *Observed) missingServices() []string {
 // spec changes.
 func (s *Observed) onHostNetwork(id string) bool {
 	m := s.State.Mons[id]
-	switch live := s.Deployments[id]; {
+	live := s.Deployments[id]
+	switch {
 	case live != nil:
 		return live.Spec.Template.Spec.HostNetwork
 	case m.Listed && s.Services[id] != nil:
@@ -97,7 +98,10 @@ func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) 
 	for _, id := range observed.State.List.IDs() {
 		m := observed.State.Mons[id]
 		s := observed.Services[id]
-		if s == nil || network.Exported(cl, s.Name).IsValid() || m.InQuorum || m.Skipped || observed.onHostNetwork(id) || slices.Contains(observed.State.External, id) {
+		if s == nil || network.Exported(cl, s.Name).IsValid() || observed.onHostNetwork(id) {
+			continue // the mon's address is not a ClusterIP
+		}
+		if m.InQuorum || m.Skipped || slices.Contains(observed.State.External, id) {
 			continue
 		}
 		if want := m.Addr.Addr().String(); s.Spec.ClusterIP != want && !slices.Contains(s.Spec.ClusterIPs, want) {
@@ -137,12 +141,12 @@ func desiredService(observed Observed, id string) *corev1.Service {
 	if m := observed.State.Mons[id]; m.Listed {
 		v2only = m.Addr.Port() == endpoints.PortV2
 		if families != nil {
-			families = []corev1.IPFamily{family(m.Addr.Addr())} // a Service keeps the one that it has
+			families = []corev1.IPFamily{family(m.Addr.Addr())} // a Service's IP family cannot change
 		}
 	}
 	s := spec.Service(observed.Cluster, id, v2only, families, nil)
 	if live := observed.Services[id]; live != nil {
-		// If it has been deleted since, an apply would create it with another address.
+		// If the Service has been deleted since, the apply must fail, or it would allocate another address.
 		s.ResourceVersion = live.ResourceVersion
 	}
 	return s

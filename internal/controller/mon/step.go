@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// planStep turns the next step into a plan.
+// planStep adds the effects of the planner's next step to p.
 func planStep(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
 	switch a.Kind {
 	case plan.Nothing:
@@ -29,22 +29,7 @@ func planStep(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.P
 			p.Wait.For = min(p.Wait.For, time.Second)
 		}
 	case plan.Place:
-		for _, id := range a.IDs {
-			m := observed.monSpec(cl, id)
-			user := observed.podSettings(cl, id)
-			if m.Claim != nil {
-				// Create the PVC first. The canary completes this step, so a crash after it would
-				// leave the PVC uncreated.
-				p.Do = append(p.Do, kit.Create{Object: desiredPVC(observed.Cluster, m, user)}, kit.Create{Object: canaryPod(observed.Cluster, m, user)})
-			} else {
-				p.Create = append(p.Create, canaryPod(observed.Cluster, m, user))
-			}
-			// Allocate the address now, since it does not depend on the node.
-			if !observed.State.Spec.HostNetwork {
-				p.Apply = append(p.Apply, desiredService(observed, id))
-			}
-		}
-		p.Await(&kit.Wait{Reason: "PlacingMon", Message: "finding nodes for mon " + joinIDs(a.IDs), For: pollInterval(observed)})
+		planCanaries(cl, observed, a, p)
 	case plan.Expose:
 		for _, id := range a.IDs {
 			p.Apply = append(p.Apply, desiredService(observed, id))
@@ -86,6 +71,26 @@ func planStep(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.P
 	return nil
 }
 
+// planCanaries creates the canary pods that find nodes for new mons, with their PVCs and Services.
+func planCanaries(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) {
+	for _, id := range a.IDs {
+		m := observed.monSpec(cl, id)
+		user := observed.podSettings(cl, id)
+		if m.Claim != nil {
+			// Create the PVC first. The canary completes this step, so a crash after it would
+			// leave the PVC uncreated.
+			p.Do = append(p.Do, kit.Create{Object: desiredPVC(observed.Cluster, m, user)}, kit.Create{Object: canaryPod(observed.Cluster, m, user)})
+		} else {
+			p.Create = append(p.Create, canaryPod(observed.Cluster, m, user))
+		}
+		// Allocate the address now, since it does not depend on the node.
+		if !observed.State.Spec.HostNetwork {
+			p.Apply = append(p.Apply, desiredService(observed, id))
+		}
+	}
+	p.Await(&kit.Wait{Reason: "PlacingMon", Message: "finding nodes for mon " + joinIDs(a.IDs), For: pollInterval(observed)})
+}
+
 // planAbandon deletes canaries, and what else was prepared for mons that never started. A PVC or an
 // exported address can outlast its deletion, so the next mon must not get the same name.
 func planAbandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
@@ -107,10 +112,11 @@ func planAbandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *ki
 		}
 		p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: spec.CanaryName(id), Namespace: cl.Namespace}})
 	}
-	if !slices.Contains(a.IDs, list.Placing) || (!onPVCs && !exportsServices(cl)) {
+	mayLeaveLeftovers := onPVCs || exportsServices(cl)
+	if !slices.Contains(a.IDs, list.Placing) || !mayLeaveLeftovers {
 		return nil
 	}
-	list.Placing = ""
+	list.Placing = "" // the next mon reserves a new ID
 	a.List = &list
 	return planEndpoints(observed, a, p)
 }
@@ -157,6 +163,7 @@ func pollInterval(observed Observed) time.Duration {
 	return min(observed.State.Spec.CheckInterval, 15*time.Second)
 }
 
+// planStart creates the mons' Deployments, or scales them up.
 func planStart(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
 		d := observed.Rollout.Unchanged(namePrefix + id)
