@@ -33,7 +33,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
-const stopRecord = record.InCeph[changes]("castellan/stop")
+const stopRecord = record.InCeph[cephChanges]("castellan/stop")
 
 // Controller stops and starts CephClusters.
 type Controller struct{ access.Reader }
@@ -43,11 +43,11 @@ func Options() kit.Options {
 	return kit.Options{
 		Name: "shutdown", Gate: whileRunning(names.ConditionStopped), Report: kit.SharedReport(names.ConditionStopped), When: access.When(),
 		// A reconcile that began before the pause may still start a daemon.
-		Watches: []kit.Watch{{Object: &appsv1.Deployment{}, When: kube.SpecChanged(), Map: toPaused}},
+		Watches: []kit.Watch{{Object: &appsv1.Deployment{}, When: kube.SpecChanged(), Map: toPausedClusters}},
 	}
 }
 
-func toPaused(ctx context.Context, cache client.Reader, obj client.Object) (keys []kit.Key) {
+func toPausedClusters(ctx context.Context, cache client.Reader, obj client.Object) (keys []kit.Key) {
 	var list cephv1.CephClusterList
 	_ = cache.List(ctx, &list, client.InNamespace(obj.GetNamespace()), client.UnsafeDisableDeepCopy) // it fails in a namespace with only CSI drivers
 	for i := range list.Items {
@@ -65,12 +65,13 @@ type Observed struct {
 	Forced bool
 	// Attached describes the attached volumes, and InFlight the work that a stop lets finish.
 	Attached, InFlight []string
-	// Daemons has all Deployments of daemons, without their templates. Copies names those for the maintenance of one.
+	// Daemons has all Deployments of daemons, without their templates. Copies names the maintenance Deployments,
+	// each of which uses a daemon's store.
 	Daemons []*appsv1.Deployment
 	Copies  []string
 	// Terminating has the metadata of the daemons' pods that are being deleted.
 	Terminating []metav1.ObjectMeta
-	// NoEvictions keeps drains waiting while the other controllers are paused. Without pods, it holds up none.
+	// NoEvictions closes the PDBs while the other controllers are paused. Once the pods are gone, they block no drain.
 	NoEvictions kit.Plan
 	// Ceph is nil if it was not read, or has failed with CephErr.
 	Ceph        *cephState
@@ -99,34 +100,47 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	unforced := cl.Annotations[names.StopAnnotation] == downtime.Stop
 	switch {
 	case phase != downtime.Stopping && unforced:
-		observed.Attached, err = c.attached(ctx, cl)
-	case phase == downtime.Stopping && !slices.ContainsFunc(observed.Daemons, held):
-		observed.InFlight, err = c.inFlight(ctx, cl)
+		observed.Attached, err = c.readAttachedVolumes(ctx, cl)
+	case phase == downtime.Stopping && !observed.anyScaledDown():
+		observed.InFlight, err = c.readWorkInFlight(ctx, cl)
 	}
-	if err == nil && phase != downtime.Running {
+	if err != nil {
+		return observed, err
+	}
+	paused := phase != downtime.Running
+	if paused {
 		observed.NoEvictions, err = c.Budget(ctx, cl, nil).NoEvictions(ctx)
+		if err != nil {
+			return observed, err
+		}
 	}
-	if err == nil && observed.needsCeph(phase) {
-		observed.CephErr = c.readCeph(ctx, cl, phase != downtime.Running, unforced && len(observed.Attached) == 0, &observed)
+	if observed.needsCeph(phase) {
+		withClients := unforced && len(observed.Attached) == 0
+		observed.CephErr = c.readCeph(ctx, cl, paused, withClients, &observed)
 	}
-	if err == nil && phase == downtime.Stopping && unforced && observed.flushIsNext() {
-		observed.Attached, err = c.attached(ctx, cl) // a pod may have started since the stop began
+	if phase == downtime.Stopping && unforced && observed.flushIsNext() {
+		observed.Attached, err = c.readAttachedVolumes(ctx, cl) // a pod may have started since the stop began
 	}
 	return observed, err
 }
 
-// readDaemons reads live, because each stage relies on the previous one. A running cluster needs that only if a
-// daemon is still held, as after its CephCluster was replaced with a manifest.
+// readDaemons reads the daemons' Deployments and, during a stop, their terminating pods. It reads live, because each
+// stage relies on the previous one. In a running cluster it reads them only if the cache shows a daemon that is still
+// scaled down, as after the CephCluster was replaced with a manifest.
 func (c *Controller) readDaemons(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	if downtime.StateOf(cl).Phase == downtime.Running {
 		cached, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace))
-		if err != nil || !slices.ContainsFunc(cached.Items, func(d appsv1.Deployment) bool { return held(&d) }) {
+		if err != nil {
 			return err
+		}
+		if !slices.ContainsFunc(cached.Items, func(d appsv1.Deployment) bool { return scaledDownByStop(&d) }) {
+			return nil
 		}
 	}
 	err := kube.Each(ctx, c.Live, &appsv1.DeploymentList{}, func(d *appsv1.Deployment) {
 		switch {
 		case typeOf(d) == "":
+			return // not a Ceph daemon
 		case strings.HasSuffix(d.Name, copySuffix) && typeOf(d).Row().Core:
 			observed.Copies = append(observed.Copies, d.Name)
 		default:
@@ -134,8 +148,11 @@ func (c *Controller) readDaemons(ctx context.Context, cl *cephv1.CephCluster, ob
 				&appsv1.Deployment{ObjectMeta: d.ObjectMeta, Spec: appsv1.DeploymentSpec{Replicas: d.Spec.Replicas}, Status: d.Status})
 		}
 	}, client.InNamespace(cl.Namespace))
-	if err != nil || downtime.StateOf(cl).Phase != downtime.Stopping {
+	if err != nil {
 		return err
+	}
+	if downtime.StateOf(cl).Phase != downtime.Stopping {
+		return nil
 	}
 	return kube.Each(ctx, c.Live, &corev1.PodList{}, func(p *corev1.Pod) {
 		if typeOf(p) != "" && p.DeletionTimestamp != nil && !kube.PodEnded(p) {
@@ -144,12 +161,12 @@ func (c *Controller) readDaemons(ctx context.Context, cl *cephv1.CephCluster, ob
 	}, client.InNamespace(cl.Namespace))
 }
 
-// attached names volumes by their PVCs, because the operator may not read the pods of other namespaces.
-func (c *Controller) attached(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
+// readAttachedVolumes names volumes by their PVCs, because the operator may not read the pods of other namespaces.
+func (c *Controller) readAttachedVolumes(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
 	return consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}.Attached(ctx)
 }
 
-func (c *Controller) inFlight(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
+func (c *Controller) readWorkInFlight(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
 	grants, err := c.Budget(ctx, cl, nil).Grants(ctx)
 	if err != nil {
 		return nil, err
@@ -161,6 +178,7 @@ func (c *Controller) inFlight(ctx context.Context, cl *cephv1.CephCluster) ([]st
 	return append(grants.Holders(), slices.Sorted(maps.Values(kube.DiskWriters(jobs.Items, nil)))...), nil
 }
 
+// readCeph sets observed.Ceph and Filesystems and, if withClients is set and they still matter, the mounts.
 func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, paused, withClients bool, observed *Observed) error {
 	reader := c.Reader
 	if paused {
@@ -170,15 +188,18 @@ func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, pause
 	if err != nil {
 		return err
 	}
-	state, err := readCeph(ctx, cluster, stopRecord, paused)
-	if err == nil && (paused || withClients || len(state.Changes.Filesystems) > 0) {
-		observed.Filesystems, err = fs.New(cluster.Ceph).Dump(ctx)
-	}
+	state, err := readCephState(ctx, cluster, stopRecord, paused)
 	if err != nil {
 		return err
 	}
+	if paused || withClients || len(state.Changes.Filesystems) > 0 {
+		observed.Filesystems, err = fs.New(cluster.Ceph).Dump(ctx)
+		if err != nil {
+			return err
+		}
+	}
 	observed.Ceph = &state
-	underWay := downtime.StateOf(cl).Phase == downtime.Stopping && slices.ContainsFunc(observed.Daemons, held)
+	underWay := downtime.StateOf(cl).Phase == downtime.Stopping && observed.anyScaledDown()
 	clientsMatter := !underWay || observed.flushIsNext()
 	if withClients && clientsMatter {
 		observed.Mounted, observed.NFSMounted, err = readClients(ctx, cluster, observed.Filesystems)
@@ -186,8 +207,8 @@ func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, pause
 	return err
 }
 
-// readClients returns Observed.Mounted and NFSMounted, as far as it gets. Only a filesystem that serves can be asked,
-// and no other is taken down.
+// readClients returns Observed.Mounted and NFSMounted. With an error, it returns what it has found so far. It skips
+// the filesystems that do not serve: they cannot be asked, and a stop does not take them down.
 func readClients(ctx context.Context, cluster access.Cluster, filesystems fs.Map) (mounted []string, byNFS bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

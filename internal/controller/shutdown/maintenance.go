@@ -25,11 +25,11 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-const maintenanceRecord = record.InCeph[changes]("castellan/node-maintenance")
+const maintenanceRecord = record.InCeph[cephChanges]("castellan/node-maintenance")
 
-// Maintenance keeps the OSDs of the nodes in maintenance in. It stops nothing; a drain does, with the disruption
-// budget. It flags the OSDs and not their host, whose flag belongs to the drain and expires. It also flags the OSDs that
-// are slow to start after an update, so that an OSD's flag has one owner.
+// Maintenance sets noout on the OSDs of the nodes in maintenance. It stops nothing; a drain does, with the disruption
+// budget. It flags each OSD and not the host, because the host's flag belongs to the disruption controller and expires.
+// It also flags the OSDs that are slow to start after an update, so that an OSD's flag has one owner.
 type Maintenance struct{ access.Reader }
 
 // MaintenanceOptions returns the controller's options for kit.Register.
@@ -49,8 +49,8 @@ type MaintenanceState struct {
 	Now time.Time
 	// Ceph is nil if it could not be read, and no node is in maintenance.
 	Ceph *cephState
-	// OSDs has those that can only run on a node in maintenance or are slow to start, by their names in Ceph.
-	OSDs map[string]hold
+	// OSDs holds the OSDs that need noout, keyed like "osd.3": those pinned to a node in maintenance, and those slow to start.
+	OSDs map[string]nooutHold
 	// Restarting means that a rollout waits for an OSD.
 	Restarting bool
 }
@@ -66,14 +66,7 @@ func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (Main
 	}
 	observed := MaintenanceState{Now: kit.Now(ctx), OSDs: slow, Restarting: restarting}
 	nodes := downtime.Nodes(cl)
-	cluster, err := c.Open(ctx, cl)
-	var state cephState
-	if err == nil {
-		state, err = readCeph(ctx, cluster, maintenanceRecord, len(nodes)+len(slow) > 0)
-	}
-	if err == nil {
-		observed.Ceph = &state
-	}
+	observed.Ceph, err = c.readCeph(ctx, cl, len(nodes)+len(slow) > 0)
 	if len(nodes) == 0 {
 		return observed, nil // other conditions report a cluster that does not answer
 	}
@@ -86,12 +79,16 @@ func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (Main
 		if err != nil {
 			return observed, err
 		}
-		byHostname[cmp.Or(cmp.Or(n, &corev1.Node{}).Labels[corev1.LabelHostname], name)] = name
+		hostname := name
+		if n != nil {
+			hostname = cmp.Or(n.Labels[corev1.LabelHostname], name)
+		}
+		byHostname[hostname] = name
 	}
-	// A node that is being reinstalled may have no Node, and so no hostname label.
-	for name, h := range state.Changes.NoOut {
+	// Keep the recorded flags: a node that is being reinstalled may have no Node, and so no hostname label to find its OSDs by.
+	for name, h := range observed.Ceph.Changes.NoOut {
 		if slices.Contains(nodes, h.Node) {
-			observed.OSDs[name] = hold{Node: h.Node}
+			observed.OSDs[name] = nooutHold{Node: h.Node}
 		}
 	}
 	list, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": osdspec.App})
@@ -101,31 +98,44 @@ func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (Main
 	for i := range list.Items {
 		node := byHostname[list.Items[i].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]
 		if id, err := osdspec.IDOf(&list.Items[i]); err == nil && node != "" {
-			observed.OSDs[ceph.OSDName(id)] = hold{Node: node}
+			observed.OSDs[ceph.OSDName(id)] = nooutHold{Node: node}
 		}
 	}
 	return observed, nil
 }
 
+func (c *Maintenance) readCeph(ctx context.Context, cl *cephv1.CephCluster, needsOSDs bool) (*cephState, error) {
+	cluster, err := c.Open(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	state, err := readCephState(ctx, cluster, maintenanceRecord, needsOSDs)
+	if err != nil {
+		return nil, err
+	}
+	return &state, nil
+}
+
 // Plan implements kit.Controller.
 func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.Plan {
-	p := absent(names.ConditionNodeMaintenance)
+	p := withoutCondition(names.ConditionNodeMaintenance)
 	nodes := downtime.Nodes(cl)
 	if observed.Ceph == nil {
 		p.Next = pollIdle
 		return p
 	}
 	flags := observed.Ceph.planFlags(cl, observed.OSDs, observed.Now)
-	p.Do = append(observed.Ceph.save(maintenanceRecord, changes{NoOut: flags.Holds}), flags.Do...)
+	p.Do = append(observed.Ceph.save(maintenanceRecord, cephChanges{NoOut: flags.Holds}), flags.Do...)
 	p.Wait = flags.Wait
 	if observed.Restarting {
 		p.Next = pollIdle
 	}
-	forNode := func(h hold) bool { return h.Node != "" }
+	forNode := func(h nooutHold) bool { return h.Node != "" }
 	if len(nodes) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(observed.Ceph.Changes.NoOut)), forNode) {
 		return p // the rollout reports slow starts
 	}
-	if len(p.Do) > 0 || (len(nodes) == 0 && p.Wait != nil) {
+	ending := len(nodes) == 0 && p.Wait != nil
+	if len(p.Do) > 0 || ending {
 		p.Conditions = nil // kit reports the wait or a failure
 	} else if len(nodes) > 0 {
 		p.Next = pollIdle

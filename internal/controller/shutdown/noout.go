@@ -18,7 +18,7 @@ import (
 
 const (
 	noOut = "noout"
-	// wholeCluster stands for the flag of the OSD map where others name an OSD.
+	// wholeCluster is the key of the cluster-wide noout flag in maps whose other keys name OSDs.
 	wholeCluster = "cluster"
 	// pollIdle is how soon a record is read again if Ceph has not answered, and a flag is set again.
 	pollIdle = 30 * time.Second
@@ -26,46 +26,48 @@ const (
 	pollBusy = time.Second
 )
 
-// changes is what a controller has changed in Ceph and must undo. It is written before the change, and is in
+// cephChanges is what a controller has changed in Ceph and must undo. It is written before the change, and is in
 // Ceph so that it stays true when Kubernetes is restored or the CephCluster is recreated.
-type changes struct {
+type cephChanges struct {
 	// NoOut is keyed by "osd.3" or wholeCluster. It omits the flags that were set already.
-	NoOut map[string]hold `json:"noout,omitempty"`
+	NoOut map[string]nooutHold `json:"noout,omitempty"`
 	// Filesystems were taken down.
 	Filesystems []string `json:"filesystems,omitempty"`
 }
 
-// hold is one noout flag.
-type hold struct {
+// nooutHold is one noout flag that a controller has set.
+type nooutHold struct {
 	// Node is the node in maintenance, if any.
 	Node string `json:"node,omitempty"`
-	// Released is when the flag began to wait only for OSDs to return.
+	// Released is when the flag was no longer needed, but stayed set because its OSDs were down.
 	Released time.Time `json:"released,omitzero"`
 }
 
-func (c changes) empty() bool { return len(c.NoOut)+len(c.Filesystems) == 0 }
+func (c cephChanges) empty() bool { return len(c.NoOut)+len(c.Filesystems) == 0 }
 
 // cephState is one controller's record with the OSD map.
 type cephState struct {
 	Keys    record.Keys
-	Changes changes
+	Changes cephChanges
 	OSDs    cephosd.Map
 }
 
-// readCeph leaves out the OSD map unless it is needed or there are changes.
-func readCeph(ctx context.Context, cluster access.Cluster, key record.InCeph[changes], needed bool) (s cephState, err error) {
+// readCephState reads a controller's record. It also reads the OSD map if needsOSDs is set or the record has changes to undo.
+func readCephState(ctx context.Context, cluster access.Cluster, key record.InCeph[cephChanges], needsOSDs bool) (s cephState, err error) {
 	if s.Keys, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
 		return s, err
 	}
-	s.Changes, err = key.Read(s.Keys)
-	if err == nil && (needed || !s.Changes.empty()) {
+	if s.Changes, err = key.Read(s.Keys); err != nil {
+		return s, err
+	}
+	if needsOSDs || !s.Changes.empty() {
 		s.OSDs, err = cephosd.Recent(ctx, cluster.Recent())
 	}
 	return s, err
 }
 
 // save returns the action that makes next the record, if it differs.
-func (s cephState) save(key record.InCeph[changes], next changes) []kit.Action {
+func (s cephState) save(key record.InCeph[cephChanges], next cephChanges) []kit.Action {
 	if next.empty() {
 		return key.RemoveAll(s.Keys)
 	}
@@ -74,56 +76,49 @@ func (s cephState) save(key record.InCeph[changes], next changes) []kit.Action {
 
 // flagPlan is the next step for the noout flags. Holds must be saved before Do runs.
 type flagPlan struct {
-	Holds map[string]hold
+	Holds map[string]nooutHold
 	Do    []kit.Action
 	// Wait is set while a released flag waits for OSDs.
 	Wait *kit.Wait
 }
 
-// planFlags sets the wanted flags that are missing. It clears the recorded ones that are no longer wanted once their
-// OSDs are up, or after osdMaintenanceTimeout: Ceph would mark an OSD that has been down for long out at once.
-func (s cephState) planFlags(cl *cephv1.CephCluster, want map[string]hold, now time.Time) flagPlan {
-	p := flagPlan{Holds: map[string]hold{}}
+// planFlags sets the desired flags that are missing. A recorded flag that is no longer desired is cleared only once its
+// OSDs are up, or after osdMaintenanceTimeout, because Ceph would at once mark out an OSD that has been down for long.
+func (s cephState) planFlags(cl *cephv1.CephCluster, desired map[string]nooutHold, now time.Time) flagPlan {
+	p := flagPlan{Holds: map[string]nooutHold{}}
 	timeout := cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
-	flagged := map[string]bool{wholeCluster: slices.Contains(s.OSDs.FlagsSet, noOut)}
-	down := map[string][]string{}
-	for _, o := range s.OSDs.OSDs {
-		name := ceph.OSDName(o.ID)
-		flagged[name] = o.Is(noOut)
-		if bool(o.In && !o.Up) {
-			down[name] = []string{name}
-		}
-		if !flagged[name] {
-			down[wholeCluster] = append(down[wholeCluster], down[name]...)
-		}
-	}
+	flagged, down := s.flagsAndDownOSDs()
 	var set, unset, awaited []string
-	for _, who := range slices.Sorted(maps.Keys(want)) {
+	for _, who := range slices.Sorted(maps.Keys(desired)) {
 		isSet, exists := flagged[who]
-		if _, ours := s.Changes.NoOut[who]; exists && (ours || !isSet) {
-			p.Holds[who] = want[who]
+		if !exists {
+			continue
 		}
-		if exists && !isSet {
+		// A flag that is set but not recorded is somebody else's.
+		if _, ours := s.Changes.NoOut[who]; ours || !isSet {
+			p.Holds[who] = desired[who]
+		}
+		if !isSet {
 			set = append(set, who)
 		}
 	}
 	for _, who := range slices.Sorted(maps.Keys(s.Changes.NoOut)) {
 		h := s.Changes.NoOut[who]
-		if _, wanted := want[who]; wanted || !flagged[who] {
+		if _, isDesired := desired[who]; isDesired || !flagged[who] {
 			continue
 		}
-		switch {
-		case len(down[who]) == 0, !h.Released.IsZero() && now.Sub(h.Released).Abs() >= timeout:
+		timedOut := !h.Released.IsZero() && now.Sub(h.Released).Abs() >= timeout
+		if len(down[who]) == 0 || timedOut {
 			unset = append(unset, who)
-		case h.Released.IsZero():
-			h.Released = now.UTC().Truncate(time.Second)
-			fallthrough
-		default:
+		} else {
 			awaited = append(awaited, down[who]...)
+			if h.Released.IsZero() {
+				h.Released = now.UTC().Truncate(time.Second)
+			}
 		}
 		p.Holds[who] = h
 	}
-	p.Do = slices.Concat(commands(set, cephosd.SetFlag, cephosd.SetGroup), commands(unset, cephosd.UnsetFlag, cephosd.UnsetGroup))
+	p.Do = slices.Concat(flagCommands(set, cephosd.SetFlag, cephosd.SetGroup), flagCommands(unset, cephosd.UnsetFlag, cephosd.UnsetGroup))
 	if len(awaited) > 0 {
 		p.Wait = &kit.Wait{
 			Reason: "WaitingForOSDs", For: 5 * time.Second,
@@ -134,8 +129,26 @@ func (s cephState) planFlags(cl *cephv1.CephCluster, want map[string]hold, now t
 	return p
 }
 
-// commands returns the change of the flag of who, which is wholeCluster alone or has only OSDs.
-func commands(who []string, ofCluster func(string) ceph.Change, ofOSDs func(string, ...string) ceph.Change) []kit.Action {
+// flagsAndDownOSDs returns, for each OSD and for wholeCluster, whether it has the noout flag, and the down OSDs
+// that this flag would keep in. An OSD with a flag of its own does not count for wholeCluster.
+func (s cephState) flagsAndDownOSDs() (flagged map[string]bool, down map[string][]string) {
+	flagged = map[string]bool{wholeCluster: slices.Contains(s.OSDs.FlagsSet, noOut)}
+	down = map[string][]string{}
+	for _, o := range s.OSDs.OSDs {
+		name := ceph.OSDName(o.ID)
+		flagged[name] = o.Is(noOut)
+		if bool(o.In && !o.Up) {
+			down[name] = []string{name}
+		}
+		if !flagged[name] {
+			down[wholeCluster] = append(down[wholeCluster], down[name]...)
+		}
+	}
+	return flagged, down
+}
+
+// flagCommands returns the command that changes noout for who, which holds either wholeCluster alone or only OSDs.
+func flagCommands(who []string, ofCluster func(string) ceph.Change, ofOSDs func(string, ...string) ceph.Change) []kit.Action {
 	switch {
 	case len(who) == 0:
 		return nil
@@ -145,8 +158,8 @@ func commands(who []string, ofCluster func(string) ceph.Change, ofOSDs func(stri
 	return []kit.Action{ofOSDs(noOut, who...)}
 }
 
-// absent is the plan of a controller with nothing to report.
-func absent(condition string) kit.Plan {
+// withoutCondition is the plan of a controller with nothing to report.
+func withoutCondition(condition string) kit.Plan {
 	return kit.Plan{Conditions: []kit.Condition{{Type: condition}}}
 }
 
@@ -155,7 +168,7 @@ func absent(condition string) kit.Plan {
 func whileRunning(condition string) func(kit.Object) *kit.Plan {
 	return func(obj kit.Object) *kit.Plan {
 		if cl, ok := obj.(*cephv1.CephCluster); !ok || !pods.Bootstrapped(cl) || access.WhileRunning(obj) != nil {
-			return new(absent(condition))
+			return new(withoutCondition(condition))
 		}
 		return nil
 	}

@@ -78,23 +78,26 @@ func stageOf(obj metav1.Object) stage {
 
 func replicas(d *appsv1.Deployment) int32 { return ptr.Deref(d.Spec.Replicas, 1) }
 
-// held reports whether a stop has scaled the daemon down. One that was at zero before is never held.
-func held(d *appsv1.Deployment) bool {
+// scaledDownByStop reports whether a stop has scaled the daemon down. It is false for one that was at zero before.
+func scaledDownByStop(d *appsv1.Deployment) bool {
 	return metav1.HasAnnotation(d.ObjectMeta, names.StoppedReplicasAnnotation)
 }
 
-// needsCeph reports whether the next step asks Ceph, and mons may be running.
+// needsCeph reports whether the next step queries Ceph, which requires that the mons have not been scaled down.
 func (o Observed) needsCeph(phase downtime.Phase) bool {
-	monsHeld := slices.ContainsFunc(o.Daemons, func(d *appsv1.Deployment) bool { return stageOf(d) == mons && held(d) })
-	current, _ := o.stopping()
-	return !monsHeld && (phase != downtime.Stopping || current <= osds)
+	monsStopped := slices.ContainsFunc(o.Daemons, func(d *appsv1.Deployment) bool { return stageOf(d) == mons && scaledDownByStop(d) })
+	current, _ := o.firstRunningStage()
+	pastOSDs := phase == downtime.Stopping && current > osds
+	return !monsStopped && !pastOSDs
 }
 
-func (o Observed) inUse() bool { return len(o.Attached)+len(o.Mounted) > 0 }
+func (o Observed) volumesInUse() bool { return len(o.Attached)+len(o.Mounted) > 0 }
+
+func (o Observed) anyScaledDown() bool { return slices.ContainsFunc(o.Daemons, scaledDownByStop) }
 
 // flushIsNext reports whether the next step of a stop may take a filesystem down.
 func (o Observed) flushIsNext() bool {
-	current, _ := o.stopping()
+	current, _ := o.firstRunningStage()
 	for _, f := range o.Filesystems.Filesystems {
 		if current == metadataServers && f.MDSMap.Serving() && !f.MDSMap.Offline() {
 			return true
@@ -103,8 +106,9 @@ func (o Observed) flushIsNext() bool {
 	return false
 }
 
-// stopping returns the first stage that still runs, with its Deployments or, once those are at zero, their pods.
-func (o Observed) stopping() (stage, []string) {
+// firstRunningStage returns the first stage that has not stopped, with the names of its running Deployments or,
+// once those are at zero, of its terminating pods.
+func (o Observed) firstRunningStage() (stage, []string) {
 	left := map[stage][]string{}
 	pods := map[stage][]string{}
 	for _, d := range o.Daemons {
@@ -113,7 +117,7 @@ func (o Observed) stopping() (stage, []string) {
 		}
 	}
 	for _, p := range o.Terminating {
-		if !o.overdue(p) {
+		if !o.terminationOverdue(p) {
 			pods[stageOf(&p)] = append(pods[stageOf(&p)], p.Name)
 		}
 	}
@@ -128,7 +132,8 @@ func (o Observed) stopping() (stage, []string) {
 	return finished, nil
 }
 
-func (o Observed) overdue(pod metav1.ObjectMeta) bool {
+// terminationOverdue reports whether a stop no longer waits for a terminating pod.
+func (o Observed) terminationOverdue(pod metav1.ObjectMeta) bool {
 	graceEnd := pod.DeletionTimestamp.Time
 	grace := time.Duration(ptr.Deref(pod.DeletionGracePeriodSeconds, 0)) * time.Second
 	if o.Forced && grace > forcedGrace {
@@ -139,29 +144,40 @@ func (o Observed) overdue(pod metav1.ObjectMeta) bool {
 
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
-	p := o.next(cl)
+	p := o.planPhase(cl)
 	p.Apply = o.NoEvictions.Apply
 	p.Delete = o.NoEvictions.Delete
 	return p
 }
 
-func (o Observed) next(cl *cephv1.CephCluster) kit.Plan {
+// planPhase plans the next step of the current phase, or the change to another phase.
+func (o Observed) planPhase(cl *cephv1.CephCluster) kit.Plan {
 	state := downtime.StateOf(cl)
-	value := cl.Annotations[names.StopAnnotation]
-	active := state.Phase != downtime.Running || slices.ContainsFunc(o.Daemons, held)
-	switch requested := downtime.Requested(cl); {
-	case state.Phase == downtime.Stopping && len(o.Mounted) > 0 && !slices.ContainsFunc(o.Daemons, held):
-		return o.enter(cl, downtime.Starting, "Starting", "postponing the stop, because a filesystem is mounted")
+	requested := downtime.Requested(cl)
+	elapsed := o.Now.Sub(state.Since).Abs()
+	interrupted := state.Phase != downtime.Running || o.anyScaledDown()
+	// Volumes in use keep a stop from beginning, but not from continuing.
+	stopHasBegun := interrupted && state.Phase != downtime.Starting
+	mayStop := !o.volumesInUse() || stopHasBegun
+	switch {
+	case state.Phase == downtime.Stopping && len(o.Mounted) > 0 && !o.anyScaledDown():
+		return o.enterPhase(cl, downtime.Starting, "Starting", "postponing the stop, because a filesystem is mounted")
 	case requested && state.Phase == downtime.Stopping:
-		return o.stop(cl, o.Now.Sub(state.Since).Abs(), value == downtime.Force)
-	case requested && (!o.inUse() || (active && state.Phase != downtime.Starting)):
-		return o.enter(cl, downtime.Stopping, "Stopping", "stopping all daemons")
+		return o.planStop(cl, elapsed, cl.Annotations[names.StopAnnotation] == downtime.Force)
+	case requested && mayStop:
+		return o.enterPhase(cl, downtime.Stopping, "Stopping", "stopping all daemons")
 	case state.Phase == downtime.Starting:
-		return o.start(cl, o.Now.Sub(state.Since).Abs() >= startTimeout)
-	case active:
-		return o.enter(cl, downtime.Starting, "Starting", "starting all daemons")
+		return o.planStart(cl, elapsed >= startTimeout)
+	case interrupted:
+		return o.enterPhase(cl, downtime.Starting, "Starting", "starting all daemons")
 	}
-	p := o.undo(cl, false)
+	return o.planRunning(cl)
+}
+
+// planRunning undoes what is left of an earlier stop, and says why a requested stop does not begin.
+func (o Observed) planRunning(cl *cephv1.CephCluster) kit.Plan {
+	value := cl.Annotations[names.StopAnnotation]
+	p := o.undoCephChanges(cl)
 	switch {
 	case len(o.Mounted) > 0:
 		p.Wait = &kit.Wait{
@@ -180,58 +196,65 @@ func (o Observed) next(cl *cephv1.CephCluster) kit.Plan {
 		}
 	}
 	if p.Wait == nil && len(p.Do) == 0 {
-		p.Conditions = absent(names.ConditionStopped).Conditions
+		p.Conditions = withoutCondition(names.ConditionStopped).Conditions
 	}
 	return p
 }
 
-func (o Observed) enter(cl *cephv1.CephCluster, phase downtime.Phase, reason, message string) kit.Plan {
+func (o Observed) enterPhase(cl *cephv1.CephCluster, phase downtime.Phase, reason, message string) kit.Plan {
 	patch := kit.Edit("recording that the cluster is "+string(phase), cl, func(cl *cephv1.CephCluster) {
 		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.StopStateAnnotation, downtime.State{Phase: phase, Since: o.Now}.String())
 	})
-	return o.step(reason, message, kit.WithEvent{Event: kit.Event{Reason: reason, Message: message}, Then: patch})
+	return o.stepPlan(reason, message, kit.WithEvent{Event: kit.Event{Reason: reason, Message: message}, Then: patch})
 }
 
-// step returns a plan that is followed by another. Large clusters are polled less often, since all is read live.
-func (o Observed) step(reason, message string, do ...kit.Action) kit.Plan {
+// stepPlan returns the plan for a step that another will follow. Large clusters are polled less often, because every read is live.
+func (o Observed) stepPlan(reason, message string, do ...kit.Action) kit.Plan {
 	return kit.Plan{Do: do, Wait: &kit.Wait{Reason: reason, Message: message, For: pollBusy + time.Duration(len(o.Daemons))*5*time.Millisecond}}
 }
 
-// stop plans the next step of a stop that has taken elapsed so far.
-func (o Observed) stop(cl *cephv1.CephCluster, elapsed time.Duration, force bool) kit.Plan {
+// planStop plans the next step of a stop that has taken elapsed so far.
+func (o Observed) planStop(cl *cephv1.CephCluster, elapsed time.Duration, force bool) kit.Plan {
 	const reason = "Stopping"
-	current, left := o.stopping()
-	patient := !force && elapsed < stopTimeout
+	current, left := o.firstRunningStage()
+	waitsForCeph := !force && elapsed < stopTimeout
 	switch {
 	case current == finished:
-		return o.stopped(cl)
-	case patient && elapsed < inFlightTimeout && len(o.InFlight) > 0:
-		return o.step(reason, fmt.Sprintf("the stop waits up to %v for %s", inFlightTimeout, kit.Few(o.InFlight)))
-	case patient && o.CephErr != nil:
-		p := o.step(reason, fmt.Sprintf("the stop waits up to %v for Ceph, to set noout and flush the filesystems: %v", stopTimeout, o.CephErr))
+		return o.reportStopped(cl)
+	case waitsForCeph && elapsed < inFlightTimeout && len(o.InFlight) > 0:
+		return o.stepPlan(reason, fmt.Sprintf("the stop waits up to %v for %s", inFlightTimeout, kit.Few(o.InFlight)))
+	case waitsForCeph && o.CephErr != nil:
+		p := o.stepPlan(reason, fmt.Sprintf("the stop waits up to %v for Ceph, to set noout and flush the filesystems: %v", stopTimeout, o.CephErr))
 		p.Wait.Hint = "run kubectl castellan -n " + cl.Namespace + " cluster stop --force to go on without that"
 		return p
 	case o.Ceph != nil:
-		// Taking a filesystem down closes its sessions. Clients that are left behind can reconnect otherwise.
-		do, flushing := o.prepare(cl, patient && current == metadataServers && !o.inUse() && !o.NFSMounted)
+		// Taking a filesystem down closes its sessions, so it stays up if it has clients: they can then reconnect after the start.
+		hasClients := o.volumesInUse() || o.NFSMounted
+		flush := waitsForCeph && current == metadataServers && !hasClients
+		do, flushing := o.prepareCeph(cl, flush)
 		if len(do) > 0 {
-			return o.step(reason, "preparing Ceph for the stop of the "+current.String(), do...)
+			return o.stepPlan(reason, "preparing Ceph for the stop of the "+current.String(), do...)
 		}
 		if len(flushing) > 0 {
-			return o.step(reason, fmt.Sprintf("the stop waits up to %v for the MDSs to flush the journals of %s", stopTimeout, kit.Few(flushing)))
+			return o.stepPlan(reason, fmt.Sprintf("the stop waits up to %v for the MDSs to flush the journals of %s", stopTimeout, kit.Few(flushing)))
 		}
 	}
-	return o.step(reason, fmt.Sprintf("stopping the %s: %s", current, kit.Few(left)), o.each(current, scaleDown)...)
+	return o.stepPlan(reason, fmt.Sprintf("stopping the %s: %s", current, kit.Few(left)), o.patchStage(current, scaleDown)...)
 }
 
-// prepare sets noout. With flush, it takes the filesystems down that serve, and returns those that still have a rank.
-func (o Observed) prepare(cl *cephv1.CephCluster, flush bool) (do []kit.Action, flushing []string) {
-	flags := o.Ceph.planFlags(cl, map[string]hold{wholeCluster: {}}, o.Now)
+// prepareCeph returns the actions that record and set noout. With flush, they also take the serving filesystems
+// down, which flushes their journals, and flushing names those that are down but still have an active rank.
+func (o Observed) prepareCeph(cl *cephv1.CephCluster, flush bool) (do []kit.Action, flushing []string) {
+	flags := o.Ceph.planFlags(cl, map[string]nooutHold{wholeCluster: {}}, o.Now)
 	ours := sets.New(o.Ceph.Changes.Filesystems...)
 	do = flags.Do
-	for _, f := range o.Filesystems.Filesystems {
-		switch m := f.MDSMap; {
-		case !flush:
+	var toFlush []fs.Filesystem
+	if flush {
+		toFlush = o.Filesystems.Filesystems
+	}
+	for _, f := range toFlush {
+		m := f.MDSMap
+		switch {
 		case m.Serving() && !m.Offline():
 			ours.Insert(m.FSName)
 			do = append(do, fs.Set(m.FSName, "down", true))
@@ -239,10 +262,10 @@ func (o Observed) prepare(cl *cephv1.CephCluster, flush bool) (do []kit.Action, 
 			flushing = append(flushing, m.FSName)
 		}
 	}
-	return append(o.Ceph.save(stopRecord, changes{NoOut: flags.Holds, Filesystems: sets.List(ours)}), do...), flushing
+	return append(o.Ceph.save(stopRecord, cephChanges{NoOut: flags.Holds, Filesystems: sets.List(ours)}), do...), flushing
 }
 
-func (o Observed) stopped(cl *cephv1.CephCluster) kit.Plan {
+func (o Observed) reportStopped(cl *cephv1.CephCluster) kit.Plan {
 	c := kit.Condition{Type: names.ConditionStopped, Status: metav1.ConditionTrue, Reason: "Stopped", Message: "the cluster is stopped on request"}
 	left := slices.Clone(o.Copies)
 	for _, p := range o.Terminating {
@@ -260,39 +283,41 @@ func (o Observed) stopped(cl *cephv1.CephCluster) kit.Plan {
 	return p
 }
 
-// start plans the next step of a start. If it is late, it waits for nothing.
-func (o Observed) start(cl *cephv1.CephCluster, late bool) kit.Plan {
+// planStart plans the next step of a start. Once it has timed out, it waits for no daemon.
+func (o Observed) planStart(cl *cephv1.CephCluster, timedOut bool) kit.Plan {
 	const reason = "Starting"
-	var p kit.Plan
+	var cephActions []kit.Action
 	for current := mons; current >= clients; current-- {
-		if do := o.each(current, o.scaleUp); len(do) > 0 {
-			return o.step(reason, "starting the "+current.String(), do...)
+		if do := o.patchStage(current, o.scaleUp); len(do) > 0 {
+			return o.stepPlan(reason, "starting the "+current.String(), do...)
 		}
 		var awaited string
 		switch {
 		case current == mons && o.Ceph == nil:
 			awaited = fmt.Sprint("the mons: ", o.CephErr)
 		case o.Ceph == nil:
+			// Without Ceph, nothing shows what to wait for.
 		case current == osds:
 			if down := o.missingOSDs(); len(down) > 0 {
 				awaited = kit.Few(down)
-				p = o.undo(cl, true)
+				cephActions, _ = o.prepareCeph(cl, false) // keep noout set while the OSDs start
 			}
 		case current == metadataServers:
-			p = o.undo(cl, false)
-			if len(o.resuming()) > 0 {
-				awaited = "filesystem " + kit.Few(o.resuming())
+			cephActions = o.undoCephChanges(cl).Do
+			if len(o.resumingFilesystems()) > 0 {
+				awaited = "filesystem " + kit.Few(o.resumingFilesystems())
 			}
 		}
-		if awaited != "" && !late {
-			return o.step(reason, fmt.Sprintf("the start waits up to %v for %s", startTimeout, awaited), p.Do...)
+		if awaited != "" && !timedOut {
+			return o.stepPlan(reason, fmt.Sprintf("the start waits up to %v for %s", startTimeout, awaited), cephActions...)
 		}
 	}
 	resume := kit.Edit("resuming the other controllers", cl, func(cl *cephv1.CephCluster) { delete(cl.Annotations, names.StopStateAnnotation) })
-	return o.step(reason, "resuming the other controllers", kit.WithEvent{Event: kit.Event{Reason: "Started", Message: "all daemons were started"}, Then: resume})
+	return o.stepPlan(reason, "resuming the other controllers", kit.WithEvent{Event: kit.Event{Reason: "Started", Message: "all daemons were started"}, Then: resume})
 }
 
-// missingOSDs names the OSDs that are in, are expected to run and do not. Ceph has one up that was killed.
+// missingOSDs names the OSDs that a start waits for: those that are in and scaled up, but do not run, unless they have
+// their own noout flag. The Deployment must be ready too, because Ceph still shows an OSD as up that was killed.
 func (o Observed) missingOSDs() (missing []string) {
 	ready := map[int]bool{}
 	for _, d := range o.Daemons {
@@ -301,33 +326,35 @@ func (o Observed) missingOSDs() (missing []string) {
 		}
 	}
 	for _, osd := range o.Ceph.OSDs.OSDs {
-		if isReady, expected := ready[osd.ID]; expected && bool(osd.In) && (!isReady || !bool(osd.Up)) && !osd.Is(noOut) {
+		isReady, scaledUp := ready[osd.ID]
+		runs := isReady && bool(osd.Up)
+		if scaledUp && bool(osd.In) && !runs && !osd.Is(noOut) {
 			missing = append(missing, ceph.OSDName(osd.ID))
 		}
 	}
 	return missing
 }
 
-// resuming names the filesystems that the stop has taken down, and that do not serve yet.
-func (o Observed) resuming() []string {
+// resumingFilesystems names the filesystems that the stop has taken down, and that do not serve yet.
+func (o Observed) resumingFilesystems() []string {
 	return slices.DeleteFunc(slices.Clone(o.Ceph.Changes.Filesystems), func(name string) bool {
 		f := o.Filesystems.Find(name)
-		return f == nil || (f.MDSMap.MaxMDS > 0 && (f.MDSMap.Serving() || f.MDSMap.Offline()))
+		if f == nil {
+			return true
+		}
+		takenDown := f.MDSMap.MaxMDS <= 0
+		return !takenDown && (f.MDSMap.Serving() || f.MDSMap.Offline())
 	})
 }
 
-// undo reverts the changes in Ceph. While the OSDs are starting, it only makes sure that noout is set.
-func (o Observed) undo(cl *cephv1.CephCluster, osdsStarting bool) kit.Plan {
+// undoCephChanges clears the noout flag and brings up the filesystems that the stop has recorded.
+func (o Observed) undoCephChanges(cl *cephv1.CephCluster) kit.Plan {
 	if o.Ceph == nil {
 		return kit.Plan{Next: pollIdle} // other conditions report a cluster that does not answer
 	}
-	if osdsStarting {
-		do, _ := o.prepare(cl, false)
-		return kit.Plan{Do: do}
-	}
 	flags := o.Ceph.planFlags(cl, nil, o.Now)
-	next := changes{NoOut: flags.Holds}
-	for _, name := range o.resuming() {
+	next := cephChanges{NoOut: flags.Holds}
+	for _, name := range o.resumingFilesystems() {
 		down := o.Filesystems.Find(name).MDSMap.MaxMDS == 0
 		if down {
 			flags.Do = append(flags.Do, fs.Set(name, "down", false))
@@ -340,8 +367,8 @@ func (o Observed) undo(cl *cephv1.CephCluster, osdsStarting bool) kit.Plan {
 	return kit.Plan{Do: append(o.Ceph.save(stopRecord, next), flags.Do...), Wait: flags.Wait}
 }
 
-// each returns the patches that change returns for the daemons of a stage, as one action or none.
-func (o Observed) each(s stage, change func(*appsv1.Deployment) kit.Action) []kit.Action {
+// patchStage returns the patches that change returns for the daemons of a stage, as one action or none.
+func (o Observed) patchStage(s stage, change func(*appsv1.Deployment) kit.Action) []kit.Action {
 	var all kit.Each
 	for _, d := range o.Daemons {
 		if stageOf(d) != s {
@@ -370,14 +397,16 @@ func scaleDown(d *appsv1.Deployment) kit.Action {
 	})
 }
 
-// scaleUp leaves a daemon at zero if somebody has begun to work on its store. The end of that work starts it.
+// scaleUp restores a daemon's replicas. It leaves the daemon at zero if a repair or a maintenance Deployment uses
+// its store. Whoever ends that work starts the daemon.
 func (o Observed) scaleUp(d *appsv1.Deployment) kit.Action {
-	if !held(d) {
+	if !scaledDownByStop(d) {
 		return nil
 	}
-	inUse := metav1.HasAnnotation(d.ObjectMeta, names.StoppedForRepairAnnotation) || slices.Contains(o.Copies, d.Name+copySuffix)
+	storeInUse := metav1.HasAnnotation(d.ObjectMeta, names.StoppedForRepairAnnotation) || slices.Contains(o.Copies, d.Name+copySuffix)
 	return kit.Edit("starting "+d.Name, d, func(d *appsv1.Deployment) {
-		if n, _ := strconv.ParseInt(d.Annotations[names.StoppedReplicasAnnotation], 10, 32); !inUse {
+		if !storeInUse {
+			n, _ := strconv.ParseInt(d.Annotations[names.StoppedReplicasAnnotation], 10, 32)
 			d.Spec.Replicas = new(max(int32(n), 1))
 		}
 		delete(d.Annotations, names.StoppedReplicasAnnotation)

@@ -19,7 +19,7 @@ func TestForcedStopDoesNotWaitOutTheGracePeriodOfAnOSD(t *testing.T) {
 		{5 * time.Minute, false, false},
 		{6 * time.Minute, false, true},
 	} {
-		if got := (Observed{Now: deleted.Add(c.after), Forced: c.forced}).overdue(pod); got != c.want {
+		if got := (Observed{Now: deleted.Add(c.after), Forced: c.forced}).terminationOverdue(pod); got != c.want {
 			t.Errorf("after %v, forced=%v: overdue = %v, want %v", c.after, c.forced, got, c.want)
 		}
 	}

@@ -28,12 +28,12 @@ func inRollout(obj client.Object) bool {
 
 // findSlowStarts returns the OSDs that a rollout has restarted and that are slow to start. restarting means
 // that any is not back yet.
-func (c *Maintenance) findSlowStarts(ctx context.Context, cl *cephv1.CephCluster) (slow map[string]hold, restarting bool, _ error) {
+func (c *Maintenance) findSlowStarts(ctx context.Context, cl *cephv1.CephCluster) (slow map[string]nooutHold, restarting bool, _ error) {
 	list, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return nil, false, err
 	}
-	slow = map[string]hold{}
+	slow = map[string]nooutHold{}
 	for i := range list.Items {
 		d := &list.Items[i]
 		id, err := spec.IDOf(d)
@@ -55,7 +55,7 @@ func (c *Maintenance) findSlowStarts(ctx context.Context, cl *cephv1.CephCluster
 			return nil, false, err
 		}
 		if node != nil && kube.NodeReady(node) {
-			slow[ceph.OSDName(id)] = hold{}
+			slow[ceph.OSDName(id)] = nooutHold{}
 		}
 	}
 	return slow, restarting, nil
