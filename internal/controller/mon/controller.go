@@ -72,7 +72,7 @@ type Observed struct {
 	// Version is the accepted Ceph version, or "" if there is none yet.
 	Version string
 	State   plan.State
-	// Deployments are the mons' Deployments by id.
+	// Deployments holds the mons' Deployments by ID.
 	Deployments map[string]*appsv1.Deployment
 	Rollout     rollout.State
 	// Evictions updates the PDB.

@@ -248,18 +248,16 @@ func (o Observed) prepareCeph(cl *cephv1.CephCluster, flush bool) (do []kit.Acti
 	flags := o.Ceph.planFlags(cl, map[string]nooutHold{wholeCluster: {}}, o.Now)
 	ours := sets.New(o.Ceph.Changes.Filesystems...)
 	do = flags.Do
-	var toFlush []fs.Filesystem
 	if flush {
-		toFlush = o.Filesystems.Filesystems
-	}
-	for _, f := range toFlush {
-		m := f.MDSMap
-		switch {
-		case m.Serving() && !m.Offline():
-			ours.Insert(m.FSName)
-			do = append(do, fs.Set(m.FSName, "down", true))
-		case ours.Has(m.FSName) && m.MaxMDS == 0 && len(m.Up) > 0:
-			flushing = append(flushing, m.FSName)
+		for _, f := range o.Filesystems.Filesystems {
+			m := f.MDSMap
+			switch {
+			case m.Serving() && !m.Offline():
+				ours.Insert(m.FSName)
+				do = append(do, fs.Set(m.FSName, "down", true))
+			case ours.Has(m.FSName) && m.MaxMDS == 0 && len(m.Up) > 0:
+				flushing = append(flushing, m.FSName)
+			}
 		}
 	}
 	return append(o.Ceph.save(stopRecord, cephChanges{NoOut: flags.Holds, Filesystems: sets.List(ours)}), do...), flushing
@@ -313,7 +311,8 @@ func (o Observed) planStart(cl *cephv1.CephCluster, timedOut bool) kit.Plan {
 		}
 	}
 	resume := kit.Edit("resuming the other controllers", cl, func(cl *cephv1.CephCluster) { delete(cl.Annotations, names.StopStateAnnotation) })
-	return o.stepPlan(reason, "resuming the other controllers", kit.WithEvent{Event: kit.Event{Reason: "Started", Message: "all daemons were started"}, Then: resume})
+	started := kit.Event{Reason: "Started", Message: "all daemons were started"}
+	return o.stepPlan(reason, "resuming the other controllers", kit.WithEvent{Event: started, Then: resume})
 }
 
 // missingOSDs names the OSDs that a start waits for: those that are in and scaled up, but do not run, unless they have
