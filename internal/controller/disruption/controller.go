@@ -90,13 +90,13 @@ func cordonChanged() predicate.Predicate {
 // Observed is the input to Plan.
 type Observed struct {
 	Now time.Time
-	// Holders describes the current grants. Ledger holds them without those that have ended.
+	// Holders describes who holds the disruption budget. Ledger is the write, if any, that drops the grants that have ended.
 	Holders []string
 	Ledger  []kit.Object
 	// Evictions is zero if the cluster has no OSDs, or if it has neither a PDB to manage nor a drain.
 	Evictions budget.Evictions
-	// Budgets identifies the existing PDBs of OSDs that the cluster owns.
-	Budgets []metav1.ObjectMeta
+	// PDBs identifies the existing PDBs of OSDs that the cluster owns.
+	PDBs []metav1.ObjectMeta
 	// Drain is the content of StateMap, which exists if HasStateMap is set.
 	Drain       drain
 	HasStateMap bool
@@ -119,7 +119,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	observed.Holders = grants.Holders()
 	observed.Ledger = b.Save(grants)
-	if err := c.objects(ctx, cl, &observed); err != nil {
+	if err := c.readPDBsAndDrain(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
 	draining := observed.Drain.Domain != ""
@@ -127,8 +127,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return observed, nil
 	}
 	osds, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": App}, client.Limit(1))
-	if err != nil || len(osds.Items) == 0 {
+	if err != nil {
 		return observed, err
+	}
+	if len(osds.Items) == 0 {
+		return observed, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()
@@ -140,9 +143,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	return observed, nil
 }
 
-// objects reads the PDBs and the drain state live: a previous operator's objects are not cached, and its
+// readPDBsAndDrain reads the PDBs and the drain state live: a previous operator's objects are not cached, and its
 // drain must not be missed.
-func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+func (c *Controller) readPDBsAndDrain(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	budgets, err := kit.Unwatched(ctx, "budgets", func() (*policyv1.PodDisruptionBudgetList, error) {
 		return kube.List(ctx, c.Live, &policyv1.PodDisruptionBudgetList{}, client.InNamespace(cl.Namespace))
 	})
@@ -152,7 +155,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 	for _, b := range budgets.Items {
 		owned := names.OwnedBy(&b, "CephCluster", cl)
 		if owned && (b.Name == App || strings.HasPrefix(b.Name, App+"-")) {
-			observed.Budgets = append(observed.Budgets, metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name, UID: b.UID})
+			observed.PDBs = append(observed.PDBs, metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name, UID: b.UID})
 		}
 	}
 	cm, err := kit.Unwatched(ctx, StateMap, func() (*corev1.ConfigMap, error) {

@@ -441,7 +441,7 @@ func TestExpiredDrainYieldsToTheNext(t *testing.T) {
 		flagged  bool
 		want     string
 	}{{"a", false, "[]"}, {"b", false, "[setting noout of b]"}, {"b", true, "[clearing noout of a]"}} {
-		observed := Observed{Now: kittest.Epoch().Add(time.Hour), Drain: drain{Domain: "a", Since: kittest.Epoch(), NoOut: c.flagged}}
+		observed := Observed{Now: kittest.Epoch().Add(time.Hour), Drain: drain{Domain: "a", Since: kittest.Epoch(), OwnsNoOut: c.flagged}}
 		e := budget.Evictions{Down: []string{"a", "b"}, Draining: []string{c.draining}, NoOut: map[string]bool{"a": c.flagged}}
 		if p := planDrain(&cephv1.CephCluster{}, observed, e); fmt.Sprint(p.Do) != c.want {
 			t.Errorf("draining %s: actions = %v, want %s", c.draining, p.Do, c.want)
@@ -456,7 +456,7 @@ func TestReportNamesHoldersAndWaiters(t *testing.T) {
 	e := budget.Evictions{Closed: &kit.Wait{Message: "PGs lack copies"}, Draining: []string{"a"}, Waiting: []string{"c"}}
 	const want = "the disruption budget is held by the maintenance of mon.a (mon.a), the drain of a; " +
 		"waiting: the drain of node c, the update of the osd daemons, the replacement of osd.4; only OSDs of a may be evicted"
-	if w := report(cl, []string{"the maintenance of mon.a (mon.a)"}, e); w.Message != want {
+	if w := budgetWait(cl, []string{"the maintenance of mon.a (mon.a)"}, e); w.Message != want {
 		t.Error(w)
 	}
 }

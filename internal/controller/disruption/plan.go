@@ -31,13 +31,13 @@ type drain struct {
 	// Domain holds the failure domains of the drained node, separated by spaces. It is "" without a drain.
 	Domain string
 	Since  time.Time
-	// NoOut reports whether the operator owns their noout flags.
-	NoOut bool
+	// OwnsNoOut reports whether the operator owns their noout flags.
+	OwnsNoOut bool
 }
 
 // parseDrain decodes the drain state. A start time that is invalid or in the future is treated as now.
 func parseDrain(data map[string]string, now time.Time) drain {
-	d := drain{Domain: data[keyDomain], NoOut: data[keyNoOut] == "true"}
+	d := drain{Domain: data[keyDomain], OwnsNoOut: data[keyNoOut] == "true"}
 	if d.Domain == "" {
 		return drain{}
 	}
@@ -57,21 +57,21 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if settings.ManagePodBudgets {
 		p = kit.Join(e.Plan, kit.Plan{Next: pollIdle})
 	} else {
-		e = budget.Evictions{NoOut: e.NoOut, Closed: unlessRead(e)}
+		e = budget.Evictions{NoOut: e.NoOut, Closed: readFailure(e)}
 	}
-	for _, pdb := range observed.Budgets {
-		// This includes a previous operator's, one per failure domain.
+	for _, pdb := range observed.PDBs {
+		// Delete every PDB that is not desired, such as a previous operator's, which had one per failure domain.
 		replaced := len(e.Plan.Apply) > 0 && !slices.ContainsFunc(e.Plan.Apply, func(o kit.Object) bool { return o.GetName() == pdb.Name })
 		if replaced || !settings.ManagePodBudgets {
 			p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: pdb})
 		}
 	}
-	// Last, because a conflict with a new grant must not keep the PDB open.
+	// The ledger is written after the PDB, because a conflict with a new grant must not keep the PDB open.
 	for _, ledger := range observed.Ledger {
 		p.Do = append(p.Do, kit.Apply{Object: ledger})
 	}
 	p = kit.Join(p, planDrain(cl, observed, e))
-	p.Await(report(cl, observed.Holders, e))
+	p.Await(budgetWait(cl, observed.Holders, e))
 	if _, err := regexp.Compile(settings.PGHealthyRegex); err != nil {
 		// Not a terminal error, which would end the polling.
 		p.Await(&kit.Wait{
@@ -84,8 +84,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return p
 }
 
-// unlessRead returns the refusal of a failed read, or nil.
-func unlessRead(e budget.Evictions) *kit.Wait {
+// readFailure returns why Ceph could not be read, or nil. e.NoOut is nil in that case.
+func readFailure(e budget.Evictions) *kit.Wait {
 	if e.NoOut != nil {
 		return nil
 	}
@@ -96,61 +96,70 @@ func unlessRead(e budget.Evictions) *kit.Wait {
 // osdMaintenanceTimeout has passed.
 func planDrain(cl *cephv1.CephCluster, observed Observed, e budget.Evictions) (p kit.Plan) {
 	d := observed.Drain
-	var flagged, exposed []string
-	over := true
-	for domain := range strings.FieldsSeq(d.Domain) {
+	domains := strings.Fields(d.Domain)
+	var flagged, downWithoutFlag []string
+	allBack := true
+	for _, domain := range domains {
 		down := slices.Contains(e.Down, domain)
-		over = over && !down
+		allBack = allBack && !down
 		if e.NoOut[domain] {
 			flagged = append(flagged, domain)
 		} else if down {
-			exposed = append(exposed, domain)
+			downWithoutFlag = append(downWithoutFlag, domain)
 		}
 	}
-	late := observed.Now.Sub(d.Since) >= cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
-	// An OSD that never returns must not keep the flag from later drains.
-	recorded := func(domain string) bool { return slices.Contains(strings.Fields(d.Domain), domain) }
-	superseded := late && !d.NoOut && !slices.ContainsFunc(e.Draining, recorded)
-	vacant := d.Domain == "" || superseded
+	timedOut := observed.Now.Sub(d.Since) >= cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
+	// A new drain replaces one that has timed out, so that an OSD that never returns does not leave later drains without noout.
+	stillDraining := slices.ContainsFunc(e.Draining, func(domain string) bool { return slices.Contains(domains, domain) })
+	superseded := timedOut && !d.OwnsNoOut && !stillDraining
+	mayRecordNew := d.Domain == "" || superseded
 	switch {
-	case vacant && len(e.Draining) > 0:
+	case mayRecordNew && len(e.Draining) > 0:
 		// An existing flag is somebody else's.
-		d = drain{Domain: e.Draining[0], Since: observed.Now, NoOut: !e.NoOut[e.Draining[0]]}
-		if d.NoOut {
+		d = drain{Domain: e.Draining[0], Since: observed.Now, OwnsNoOut: !e.NoOut[e.Draining[0]]}
+		if d.OwnsNoOut {
 			ours := slices.DeleteFunc(slices.Clone(e.Draining), func(domain string) bool { return e.NoOut[domain] })
 			d.Domain = strings.Join(ours, " ")
 			p.Do = []kit.Action{cephosd.SetGroup("noout", ours...)}
 		}
 		p.Events = []kit.Event{{Reason: "DrainStarted", Message: "OSDs of " + d.Domain + " are being evicted; other failure domains wait until Ceph has recovered"}}
 	case d.Domain == "" || e.NoOut == nil:
-	case d.NoOut && len(flagged) > 0 && (over || late):
+		// There is no drain, or the flags could not be read: keep the state.
+	case d.OwnsNoOut && len(flagged) > 0 && (allBack || timedOut):
 		p.Do = []kit.Action{cephosd.UnsetGroup("noout", flagged...)}
-	case over:
+	case allBack:
 		p.Events = []kit.Event{{Reason: "DrainFinished", Message: "the drain of " + d.Domain + " is over"}}
 		d = drain{}
-	case late:
-		d.NoOut = false // it is cleared; one that comes later is not ours
-	case d.NoOut && len(exposed) > 0:
-		p.Do = []kit.Action{cephosd.SetGroup("noout", exposed...)}
+	case timedOut:
+		d.OwnsNoOut = false // the flag has been cleared, so one that is set later is somebody else's
+	case d.OwnsNoOut && len(downWithoutFlag) > 0:
+		p.Do = []kit.Action{cephosd.SetGroup("noout", downWithoutFlag...)}
 	}
+	p.Apply, p.Delete = saveDrain(cl, d, observed.HasStateMap)
+	return p
+}
+
+// saveDrain returns the change to StateMap that stores d. Without a drain, an existing ConfigMap is emptied,
+// or deleted if the PDBs are not managed.
+func saveDrain(cl *cephv1.CephCluster, d drain, hasStateMap bool) (toApply, toDelete []kit.Object) {
 	cm := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Name: StateMap, Namespace: cl.Namespace, OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)}},
 		Data:       map[string]string{keyDomain: "", keySince: "", keyNoOut: ""},
 	}
 	switch {
 	case d.Domain != "":
-		cm.Data = map[string]string{keyDomain: d.Domain, keySince: d.Since.UTC().Format(time.RFC3339), keyNoOut: strconv.FormatBool(d.NoOut)}
-		p.Apply = []kit.Object{cm}
-	case observed.HasStateMap && cl.Spec.DisruptionManagement.ManagePodBudgets:
-		p.Apply = []kit.Object{cm}
-	case observed.HasStateMap:
-		p.Delete = []kit.Object{cm}
+		cm.Data = map[string]string{keyDomain: d.Domain, keySince: d.Since.UTC().Format(time.RFC3339), keyNoOut: strconv.FormatBool(d.OwnsNoOut)}
+		return []kit.Object{cm}, nil
+	case hasStateMap && cl.Spec.DisruptionManagement.ManagePodBudgets:
+		return []kit.Object{cm}, nil
+	case hasStateMap:
+		return nil, []kit.Object{cm}
 	}
-	return p
+	return nil, nil
 }
 
-// report says who holds the budget and who waits for it. It returns nil at rest.
-func report(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.Wait {
+// budgetWait says who holds the budget and who waits for it. It returns nil at rest.
+func budgetWait(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.Wait {
 	w := kit.Wait{Reason: budget.ReasonHeld, For: budget.Poll}
 	waiting := waiters(cl, e)
 	if len(e.Draining) > 0 {
@@ -169,7 +178,8 @@ func report(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.W
 	if len(waiting) > 0 {
 		parts = append(parts, "waiting: "+kit.Few(waiting))
 	}
-	switch cause := cmp.Or(e.Blocked, e.Closed); {
+	cause := cmp.Or(e.Blocked, e.Closed)
+	switch {
 	case len(e.Draining) > 0 && e.Blocked == nil:
 		parts = append(parts, "only OSDs of "+kit.Few(e.Draining)+" may be evicted")
 	case cause != nil:
