@@ -44,7 +44,7 @@ type Observed struct {
 	*zones.Layout
 	Version release.Version
 	Quorum  cephmon.Quorum
-	Map     cephosd.Map
+	OSDMap  cephosd.Map
 	Tree    cephosd.Tree
 	Rules   []crush.Rule
 }
@@ -70,7 +70,7 @@ func (s *Observed) read(ctx context.Context, c ceph.Commander) (err error) {
 	if s.Quorum, err = cephmon.New(c).QuorumStatus(ctx); err != nil {
 		return err
 	}
-	if s.Map, err = cephosd.Recent(ctx, ceph.Recently(c)); err != nil {
+	if s.OSDMap, err = cephosd.Recent(ctx, ceph.Recently(c)); err != nil {
 		return err
 	}
 	if s.Tree, err = cephosd.New(c).Tree(ctx); err != nil {

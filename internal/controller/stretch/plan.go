@@ -31,35 +31,39 @@ const (
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 	p := kit.Plan{Next: pollSteady, Conditions: []kit.Condition{{Type: names.ConditionStretchDegraded}}}
-	sites := s.sites()
-	topology := cmp.Or(s.misplaced(), s.tooSmall(sites))
-	_, hasRule := s.rule()
+	dataZones := s.dataZones()
+	badTopology := cmp.Or(s.outsideDataZones(), s.tooFewDomains(dataZones))
+	_, hasRule := s.stretchRule()
+	// A rebuild of the mons keeps stretch mode only in the OSD map, so both maps are checked.
+	enabled := s.OSDMap.StretchMode.Enabled && s.Quorum.Monmap.StretchMode
 	switch {
-	case !hasRule && topology == nil && s.monsMissing() == nil:
-		// Not earlier, so that a wrong subFailureDomain can still be corrected.
+	case !hasRule && badTopology == nil && s.monsMissing() == nil:
+		// The rule is created only once mons and OSDs are in place, so that a wrong subFailureDomain can be corrected until then.
 		p.Do = []kit.Action{pools.AddRule{Rule: s.newRule(cmp.Or(cl.Spec.Storage.Config[storageconfig.CrushRoot], "default"))}}
-	case s.Map.StretchMode.Enabled && s.Quorum.Monmap.StretchMode: // a rebuild of the mons keeps only the OSD map
-		if w := cmp.Or(s.outage(sites), topology, s.unbalanced(sites, tolerance), s.ruleDiffers(), s.unprotectedPool(), s.externalMon(cl)); w != nil {
+	case enabled:
+		// The most urgent problem is reported.
+		w := cmp.Or(s.outage(dataZones), badTopology, s.unbalanced(dataZones, weightTolerance), s.ruleDiffers(), s.unprotectedPool(), s.externalMon(cl))
+		if w != nil {
 			p.Conditions[0] = kit.Condition{Type: names.ConditionStretchDegraded, Status: metav1.ConditionTrue, Reason: w.Reason, Message: w.Message}
 		}
 	default:
 		allowed := 0.0
 		if s.Version.Has(release.StretchWeightTolerance) {
-			allowed = tolerance
+			allowed = weightTolerance
 		}
-		p.Wait = cmp.Or(s.externalMon(cl), s.monsMissing(), topology, zoneDown(sites), s.unbalanced(sites, allowed), s.poolBlocker())
+		p.Wait = cmp.Or(s.externalMon(cl), s.monsMissing(), badTopology, zoneDown(dataZones), s.unbalanced(dataZones, allowed), s.poolBlocker())
 		if p.Wait != nil {
 			p.Wait.Message = "stretch mode is not on yet: " + p.Wait.Message
 		} else {
-			p.Do = []kit.Action{s.enable()}
+			p.Do = []kit.Action{s.nextEnableAction()}
 		}
 	}
 	return p
 }
 
 // zoneDown reports a data zone without an OSD that is up. Enabling stretch mode makes every PG need it.
-func zoneDown(sites []site) *kit.Wait {
-	for _, z := range sites {
+func zoneDown(dataZones []dataZone) *kit.Wait {
+	for _, z := range dataZones {
 		if z.up == 0 {
 			return waiting("ZoneLost", "no OSD of zone %s is up, so turning it on would block I/O; start or replace its OSDs", z.name)
 		}
@@ -67,12 +71,12 @@ func zoneDown(sites []site) *kit.Wait {
 	return nil
 }
 
-// enable returns the next of the two changes. Each starts an election.
-func (s Observed) enable() kit.Action {
+// nextEnableAction returns the next of the two changes that turn stretch mode on. Each starts an election.
+func (s Observed) nextEnableAction() kit.Action {
 	if s.Quorum.Monmap.ElectionStrategy != cephmon.StrategyConnectivity {
 		return cephmon.ElectByConnectivity()
 	}
-	tiebreaker := s.mons(s.Arbiter)[0]
+	tiebreaker := s.monsInQuorum(s.Arbiter)[0]
 	return kit.WithEvent{Then: cephmon.EnableStretchMode(tiebreaker, zones.Rule, s.Type),
 		Event: kit.Event{Reason: "StretchModeEnabled", Message: "stretch mode is on, with mon " + tiebreaker + " as tiebreaker"}}
 }
@@ -85,13 +89,15 @@ func blocked(reason, format string, args ...any) *kit.Wait {
 	return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), For: 15 * time.Second, Blocked: true}
 }
 
-// mons returns the mons of a zone that are in quorum.
-func (s Observed) mons(zone string) []string { return s.Quorum.InBucket(s.Type, zones.Bucket(zone)) }
+// monsInQuorum returns the mons of a zone that are in quorum.
+func (s Observed) monsInQuorum(zone string) []string {
+	return s.Quorum.InBucket(s.Type, zones.Bucket(zone))
+}
 
 func (s Observed) monsMissing() *kit.Wait {
-	a := len(s.mons(s.Data[0]))
-	b := len(s.mons(s.Data[1]))
-	arbiters := len(s.mons(s.Arbiter))
+	a := len(s.monsInQuorum(s.Data[0]))
+	b := len(s.monsInQuorum(s.Data[1]))
+	arbiters := len(s.monsInQuorum(s.Arbiter))
 	all := len(s.Quorum.Monmap.Mons)
 	if a > 0 && a == b && arbiters == 1 && a+b+arbiters == all {
 		return nil
@@ -114,8 +120,8 @@ func (s Observed) externalMon(cl *cephv1.CephCluster) *kit.Wait {
 	return nil
 }
 
-// site summarizes the OSDs of a data zone.
-type site struct {
+// dataZone summarizes the OSDs of a data zone.
+type dataZone struct {
 	name     string
 	osds, up int
 	// domains are the buckets of the sub failure domain that have weight.
@@ -124,17 +130,17 @@ type site struct {
 	weight float64
 }
 
-func (s Observed) sites() (sites []site) {
+func (s Observed) dataZones() (dataZones []dataZone) {
 	zoneOf := s.Tree.Buckets(s.Type)
 	domainOf := s.Tree.Buckets(s.SubType)
 	for _, zone := range s.Data {
-		z := site{name: zone, domains: map[string]bool{}}
+		z := dataZone{name: zone, domains: map[string]bool{}}
 		for _, n := range s.Tree.Nodes {
 			if zoneOf[n.Name] != zones.Bucket(zone) {
 				continue
 			}
-			z.osds = z.osds + 1
-			z.weight = z.weight + n.CrushWeight
+			z.osds++
+			z.weight += n.CrushWeight
 			if n.Status == "up" {
 				z.up++
 			}
@@ -142,13 +148,13 @@ func (s Observed) sites() (sites []site) {
 				z.domains[domain] = true
 			}
 		}
-		sites = append(sites, z)
+		dataZones = append(dataZones, z)
 	}
-	return sites
+	return dataZones
 }
 
-// misplaced reports OSDs and zone buckets outside the data zones.
-func (s Observed) misplaced() *kit.Wait {
+// outsideDataZones reports OSDs and zone buckets outside the data zones.
+func (s Observed) outsideDataZones() *kit.Wait {
 	var osds, buckets []string
 	zoneOf := s.Tree.Buckets(s.Type)
 	hostOf := s.Tree.Buckets("host")
@@ -171,9 +177,9 @@ func (s Observed) misplaced() *kit.Wait {
 	return nil
 }
 
-func (s Observed) tooSmall(sites []site) *kit.Wait {
-	a := sites[0]
-	b := sites[1]
+func (s Observed) tooFewDomains(dataZones []dataZone) *kit.Wait {
+	a := dataZones[0]
+	b := dataZones[1]
 	if min(len(a.domains), len(b.domains)) >= zones.ReplicasPerZone {
 		return nil
 	}
@@ -182,13 +188,13 @@ func (s Observed) tooSmall(sites []site) *kit.Wait {
 		zones.ReplicasPerZone, s.SubType, zones.Field, a.name, len(a.domains), b.name, len(b.domains), s.Label)
 }
 
-// tolerance is the default of mon_stretch_max_bucket_weight_delta, a fraction of the lighter zone.
-const tolerance = 0.1
+// weightTolerance is the default of mon_stretch_max_bucket_weight_delta, a fraction of the lighter zone.
+const weightTolerance = 0.1
 
-func (s Observed) unbalanced(sites []site, allowed float64) *kit.Wait {
+func (s Observed) unbalanced(dataZones []dataZone, allowed float64) *kit.Wait {
 	const resolution = 1.0 / (1 << 16) // of CRUSH weights
-	a := sites[0]
-	b := sites[1]
+	a := dataZones[0]
+	b := dataZones[1]
 	if math.Abs(a.weight-b.weight) < allowed*min(a.weight, b.weight)+resolution/2 {
 		return nil
 	}
@@ -196,7 +202,7 @@ func (s Observed) unbalanced(sites []site, allowed float64) *kit.Wait {
 		a.name, a.weight, a.osds, b.name, b.weight, b.osds, 100*allowed)
 }
 
-func (s Observed) rule() (crush.Rule, bool) {
+func (s Observed) stretchRule() (crush.Rule, bool) {
 	for _, r := range s.Rules {
 		if r.Name == zones.Rule {
 			return r, true
@@ -212,7 +218,7 @@ func (s Observed) newRule(root string) crush.Rule {
 }
 
 func (s Observed) ruleDiffers() *kit.Wait {
-	if r, ok := s.rule(); !ok || slices.ContainsFunc(r.Steps, func(step crush.Step) bool { return step.Type == s.SubType }) {
+	if r, ok := s.stretchRule(); !ok || slices.ContainsFunc(r.Steps, func(step crush.Step) bool { return step.Type == s.SubType }) {
 		return nil
 	}
 	return blocked("RuleDiffers",
@@ -220,14 +226,14 @@ func (s Observed) ruleDiffers() *kit.Wait {
 		zones.Field, zones.Rule, s.SubType)
 }
 
-// poolBlocker reports a pool that Ceph would refuse or move without having been asked to.
+// poolBlocker reports a pool for which Ceph would refuse stretch mode, or whose data stretch mode would move unasked.
 func (s Observed) poolBlocker() *kit.Wait {
-	if len(s.Map.Pools) == 0 {
+	if len(s.OSDMap.Pools) == 0 {
 		// In stretch mode, a new pool's default rule is that of the existing pools.
 		return waiting("WaitingForPool", "the mgr has not created pool .mgr")
 	}
-	rule, _ := s.rule()
-	for _, p := range s.Map.Pools {
+	rule, _ := s.stretchRule()
+	for _, p := range s.OSDMap.Pools {
 		switch {
 		case p.Type == pool.TypeErasure:
 			return blocked("PoolNotStretched", "pool %s is erasure coded, which stretch mode does not support", p.Name)
@@ -240,7 +246,7 @@ func (s Observed) poolBlocker() *kit.Wait {
 }
 
 func (s Observed) unprotectedPool() *kit.Wait {
-	for _, p := range s.Map.Pools {
+	for _, p := range s.OSDMap.Pools {
 		if p.Size < zones.Replicas {
 			return blocked("PoolNotStretched", "pool %s has only %d replicas; run `ceph osd pool set %[1]s size %[3]d`", p.Name, p.Size, zones.Replicas)
 		}
@@ -249,11 +255,14 @@ func (s Observed) unprotectedPool() *kit.Wait {
 }
 
 // outage describes a lost zone. Ceph continues without one only if its mons and OSDs are all down.
-func (s Observed) outage(sites []site) *kit.Wait {
-	mode := s.Map.StretchMode
-	for _, z := range sites {
-		switch mons := s.mons(z.name); {
-		case z.osds == 0:
+func (s Observed) outage(dataZones []dataZone) *kit.Wait {
+	mode := s.OSDMap.StretchMode
+	for _, z := range dataZones {
+		if z.osds == 0 {
+			continue
+		}
+		mons := s.monsInQuorum(z.name)
+		switch {
 		case mode.Degraded > 0 && (z.up == 0 || len(mons) == 0):
 			return waiting("ZoneLost", "zone %s is lost; Ceph keeps %d replicas in the other zone until its mons and OSDs return", z.name, zones.ReplicasPerZone)
 		case len(mons) == 0:
@@ -263,7 +272,8 @@ func (s Observed) outage(sites []site) *kit.Wait {
 				z.osds, z.name, kit.Few(mons))
 		}
 	}
-	switch tiebreaker := s.Quorum.Monmap.TiebreakerMon; {
+	tiebreaker := s.Quorum.Monmap.TiebreakerMon
+	switch {
 	case mode.Degraded > 0:
 		return waiting("ZoneRecovering", "a zone has returned and is catching up; the cluster cannot lose the other one yet")
 	case !s.Quorum.In(tiebreaker):

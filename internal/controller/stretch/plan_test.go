@@ -34,14 +34,14 @@ func prepared() Observed {
 	for i := range 4 {
 		s.addOSD(i / 2)
 	}
-	s.Rules, s.Map.Pools = []crush.Rule{s.newRule("default")}, []cephosd.Pool{{Name: ".mgr", Size: 4, CrushRule: 9}}
+	s.Rules, s.OSDMap.Pools = []crush.Rule{s.newRule("default")}, []cephosd.Pool{{Name: ".mgr", Size: 4, CrushRule: 9}}
 	return s
 }
 
 func TestEnabling(t *testing.T) {
 	for want, change := range map[string]func(*Observed){
 		"do: enabling stretch mode with mon c":   func(s *Observed) { s.Tree.Nodes[3].CrushWeight = 1.1 },
-		"do: enabling stretch mode":              func(s *Observed) { s.Map.StretchMode.Enabled = true }, // after a rebuild of the mons
+		"do: enabling stretch mode":              func(s *Observed) { s.OSDMap.StretchMode.Enabled = true }, // after a rebuild of the mons
 		"do: setting the election strategy":      func(s *Observed) { s.Quorum.Monmap.ElectionStrategy = cephmon.StrategyClassic },
 		"do: creating CRUSH rule":                func(s *Observed) { s.Rules = nil },
 		"1 in east and 0 in arbiter":             func(s *Observed) { s.Quorum.Names = s.Quorum.Names[:2] },
@@ -51,14 +51,14 @@ func TestEnabling(t *testing.T) {
 		"eu.west has 1 and east has 2":           func(s *Observed) { s.Rules, s.Tree.Nodes[3].CrushWeight = nil, 0 },
 		"2.00000 (2 OSDs) and east of 3.00000":   func(s *Observed) { s.addOSD(1) },
 		"may differ by 0%":                       func(s *Observed) { s.Version, s.Tree.Nodes[3].CrushWeight = release.V(19, 2, 3), 1.001 },
-		"has not created pool .mgr":              func(s *Observed) { s.Map.Pools = nil },
-		"is erasure coded":                       func(s *Observed) { s.Map.Pools[0].Type = 3 },
-		"ceph osd pool set vms crush_rule defau": func(s *Observed) { s.Map.Pools[0].Name = "vms" },
+		"has not created pool .mgr":              func(s *Observed) { s.OSDMap.Pools = nil },
+		"is erasure coded":                       func(s *Observed) { s.OSDMap.Pools[0].Type = 3 },
+		"ceph osd pool set vms crush_rule defau": func(s *Observed) { s.OSDMap.Pools[0].Name = "vms" },
 
 		// After a user has left stretch mode, Ceph no longer records that the zone is lost.
 		"no OSD of zone eu.west is up": func(s *Observed) { s.Tree.Nodes[3].Status, s.Tree.Nodes[5].Status = "down", "down" },
 		"no OSD of zone east is up": func(s *Observed) {
-			s.Map.StretchMode.Enabled, s.Map.StretchMode.Degraded = true, 1
+			s.OSDMap.StretchMode.Enabled, s.OSDMap.StretchMode.Degraded = true, 1
 			s.Tree.Nodes[7].Status, s.Tree.Nodes[9].Status = "down", "down"
 		},
 	} {
@@ -77,17 +77,17 @@ func TestDegraded(t *testing.T) {
 	for want, change := range map[string]func(*Observed){
 		"":                    func(*Observed) {},
 		"ZoneOSDsDown":        down,
-		"ZoneLost":            func(s *Observed) { down(s); s.Map.StretchMode.Degraded = 1 },
-		"ZoneRecovering":      func(s *Observed) { s.Map.StretchMode.Degraded = 1 },
+		"ZoneLost":            func(s *Observed) { down(s); s.OSDMap.StretchMode.Degraded = 1 },
+		"ZoneRecovering":      func(s *Observed) { s.OSDMap.StretchMode.Degraded = 1 },
 		"ZoneMonsDown":        func(s *Observed) { s.Quorum.Names = s.Quorum.Names[1:] },
 		"ArbiterDown":         func(s *Observed) { s.Quorum.Names = s.Quorum.Names[:2] },
 		"OSDOutsideDataZones": func(s *Observed) { s.addOSD(2) },
 		"ZonesUnbalanced":     func(s *Observed) { s.addOSD(1) },
 		"RuleDiffers":         func(s *Observed) { s.SubType = "osd" },
-		"PoolNotStretched":    func(s *Observed) { s.Map.Pools[0].Size = 2 },
+		"PoolNotStretched":    func(s *Observed) { s.OSDMap.Pools[0].Size = 2 },
 	} {
 		s := prepared()
-		s.Map.StretchMode.Enabled, s.Quorum.Monmap.StretchMode = true, true
+		s.OSDMap.StretchMode.Enabled, s.Quorum.Monmap.StretchMode = true, true
 		change(&s)
 		if p := new(Controller).Plan(&cephv1.CephCluster{}, s); p.Conditions[0].Reason != want || p.Wait != nil || len(p.Do) > 0 {
 			t.Errorf("want %q, got %s", want, p)
@@ -105,7 +105,7 @@ func TestExternalMon(t *testing.T) {
 	if p := new(Controller).Plan(cl, s); len(p.Do) > 0 || !strings.Contains(p.String(), "spec.mon.externalMonIDs") {
 		t.Errorf("before stretch mode: %s", p)
 	}
-	s.Map.StretchMode.Enabled, s.Quorum.Monmap.StretchMode = true, true
+	s.OSDMap.StretchMode.Enabled, s.Quorum.Monmap.StretchMode = true, true
 	if p := new(Controller).Plan(cl, s); p.Wait != nil || p.Conditions[0].Reason != "ExternalMon" {
 		t.Errorf("in stretch mode: %s", p)
 	}
