@@ -113,8 +113,8 @@ type Observed struct {
 	Cluster podspec.Cluster
 	Stored  access.Cluster
 	Traces  identity.Evidence
-	// Other names an older CephCluster in the same namespace, if any.
-	Other string
+	// OlderCluster names an older CephCluster in the same namespace, if any.
+	OlderCluster string
 	// DataDirConflict describes another CephCluster that uses the same data directory on a node,
 	// or is "".
 	DataDirConflict string
@@ -130,8 +130,8 @@ type Observed struct {
 	Health  status.Health
 	// MonVersions holds the Ceph version of each mon Deployment while the image is changing.
 	MonVersions []release.Version
-	// Owned lists retained objects that still have an owner reference from a previous operator.
-	Owned []Retain
+	// StillOwned lists retained objects that still have an owner reference from a previous operator.
+	StillOwned []Retain
 	// MonPVCs lists the PVCs of mons whose finalizer is to be added or removed.
 	MonPVCs []Retain
 	// Deletion is set once the teardown has started; the fields used only by Plan are then empty.
@@ -139,8 +139,8 @@ type Observed struct {
 	// Unreadable is why a cluster whose teardown has not started could not be observed. It fails Plan,
 	// but must not prevent the deletion.
 	Unreadable error
-	// Fresh is a newly generated identity, used only if bootstrap is allowed.
-	Fresh *identity.Identity
+	// NewIdentity is a newly generated identity, used only if bootstrap is allowed.
+	NewIdentity *identity.Identity
 	// Recreate brings back the identity or the mon endpoints. If it is set, nothing else is.
 	Recreate kit.Action
 	// Provider is set for an external cluster.
@@ -186,7 +186,7 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	observed.Cluster.CephImage = pods.DesiredImage(cl)
 	observed.Cluster.CephVersion = ""
 	reads := []func(context.Context, *cephv1.CephCluster, *Observed) error{
-		c.findOlderCluster, c.findDataDirConflict, c.traces, c.version, c.ceph, c.findOwned, c.findMonPVCs,
+		c.findOlderCluster, c.findDataDirConflict, c.findEarlierCluster, c.readVersionJob, c.readUpgradeState, c.findStillOwned, c.findMonPVCChanges,
 	}
 	for _, read := range reads {
 		if err := read(ctx, cl, &observed); err != nil {
@@ -216,12 +216,12 @@ func (c *Controller) generateIdentity(observed *Observed, v release.Version) err
 	if err != nil {
 		return fmt.Errorf("generating the cluster identity: %w", err)
 	}
-	observed.Fresh = &id
+	observed.NewIdentity = &id
 	return nil
 }
 
 func (c *Controller) findOlderCluster(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
-	observed.Other, err = olderCluster(ctx, c.Cache, cl)
+	observed.OlderCluster, err = olderCluster(ctx, c.Cache, cl)
 	return err
 }
 
@@ -262,8 +262,8 @@ func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephClu
 				return fmt.Errorf("listing nodes: %w", err)
 			}
 		}
-		mine := hosts(cl, nodes.Items)
-		theirs := hosts(o, nodes.Items)
+		mine := candidateNodes(cl, nodes.Items)
+		theirs := candidateNodes(o, nodes.Items)
 		for _, n := range slices.Sorted(maps.Keys(mine)) {
 			if theirs[n] {
 				observed.DataDirConflict = fmt.Sprintf("CephCluster %s/%s, which may run on node %s too", o.Namespace, o.Name, n)
@@ -274,8 +274,8 @@ func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephClu
 	return nil
 }
 
-// hosts returns the nodes that may run the cluster's mons, mgrs and OSDs.
-func hosts(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
+// candidateNodes returns the nodes that may run the cluster's mons, mgrs and OSDs.
+func candidateNodes(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
 	out := map[string]bool{}
 	for _, key := range []cephv1.KeyType{cephv1.KeyMon, cephv1.KeyMgr} {
 		na := cl.Spec.Placement.ForDaemon(key).NodeAffinity
@@ -298,9 +298,9 @@ func hosts(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
 	return out
 }
 
-// traces looks for evidence of an earlier cluster, using live reads. A failed read is an error,
+// findEarlierCluster looks for evidence of an earlier cluster, using live reads. A failed read is an error,
 // never absence.
-func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+func (c *Controller) findEarlierCluster(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	observed.Traces = identity.Evidence{Secret: observed.Stored.Bootstrapped, Endpoints: observed.Stored.HasEndpoints}
 	if observed.Stored.Bootstrapped {
 		return nil // already bootstrapped
@@ -334,9 +334,9 @@ func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, observe
 	return nil
 }
 
-// ceph reads the daemon versions and health for the upgrade checks. If Ceph is unreachable they
+// readUpgradeState reads the daemon versions and health for the upgrade checks. If Ceph is unreachable they
 // stay empty and the version change waits.
-func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+func (c *Controller) readUpgradeState(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	if !observed.Stored.HasMons() || !imageChanged(cl) {
 		return nil
 	}
@@ -383,14 +383,14 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.Deletion != nil || observed.Unreadable != nil {
 		return kit.Plan{Err: observed.Unreadable}
 	}
-	if observed.Other != "" {
+	if observed.OlderCluster != "" {
 		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s already exists in this namespace; only one cluster per namespace is supported",
-			observed.Other)}
+			observed.OlderCluster)}
 	}
 	if cl.Spec.External.Enable {
 		return planExternal(cl, observed)
 	}
-	if err := check(cl); err != nil {
+	if err := validateSpec(cl); err != nil {
 		return kit.Plan{Err: err}
 	}
 	if f := unhandled.Blocking(&cl.Spec); f != nil && !observed.Stored.Bootstrapped && !pods.Bootstrapped(cl) {
@@ -425,8 +425,8 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Hint:    "remove that field, unless the cluster is to be destroyed",
 		}}
 	}
-	p := kit.Plan{Create: []kit.Object{override(cl, observed.Cluster)}, IfUnchanged: observed.Stored.Sources, Conditions: []kit.Condition{imageHeld(cl)}}
-	v, ok := version(cl, observed, &p)
+	p := kit.Plan{Create: []kit.Object{emptyOverride(cl, observed.Cluster)}, IfUnchanged: observed.Stored.Sources, Conditions: []kit.Condition{imagePinnedCondition(cl)}}
+	v, ok := planVersion(cl, observed, &p)
 	p.Conditions = append(p.Conditions, releaseOld(v))
 	if !ok {
 		return p
@@ -435,8 +435,8 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return p
 }
 
-// check returns a terminal error naming the first invalid spec field.
-func check(cl *cephv1.CephCluster) error {
+// validateSpec returns a terminal error naming the first invalid spec field.
+func validateSpec(cl *cephv1.CephCluster) error {
 	if err := refusal.DataDirectory(&cl.Spec); err != nil {
 		return child.Refuse(err)
 	}
@@ -446,8 +446,8 @@ func check(cl *cephv1.CephCluster) error {
 	return nil
 }
 
-// override builds the user's ceph.conf ConfigMap, created empty once so that pods can mount it.
-func override(cl *cephv1.CephCluster, c podspec.Cluster) *corev1.ConfigMap {
+// emptyOverride builds the user's ceph.conf ConfigMap, created empty once so that pods can mount it.
+func emptyOverride(cl *cephv1.CephCluster, c podspec.Cluster) *corev1.ConfigMap {
 	cm := &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{Name: podspec.ConfigOverride, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},
@@ -474,18 +474,18 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 			})
 			return
 		}
-		if observed.Fresh == nil {
+		if observed.NewIdentity == nil {
 			p.Await(&kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version of " + cl.Spec.CephVersion.Image + " is not known yet"})
 			return
 		}
-		s := cephx.Opaque(observed.Cluster, identity.Secret, observed.Fresh.Data())
+		s := cephx.Opaque(observed.Cluster, identity.Secret, observed.NewIdentity.Data())
 		s.OwnerReferences = nil
 		s.Finalizers = []string{names.DisasterProtectionFinalizer}
 		s.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
 		p.Create = append(p.Create, s)
 		p.Events = append(p.Events, kit.Event{
 			Reason:  "ClusterBootstrapped",
-			Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.Fresh.FSID, v),
+			Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.NewIdentity.FSID, v),
 		})
 		return
 	}
@@ -501,7 +501,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 	admin := cephx.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
 	admin.Annotations = maps.Clone(observed.Cluster.Metadata)
 	p.Apply = append(p.Apply, mons, admin)
-	for _, h := range observed.Owned {
+	for _, h := range observed.StillOwned {
 		p.Do = append(p.Do, h)
 	}
 	for _, h := range observed.MonPVCs {

@@ -54,7 +54,7 @@ type Provider struct {
 }
 
 func (c *Controller) observeExternal(ctx context.Context, cl *cephv1.CephCluster) (observed Observed, err error) {
-	if err := c.findOlderCluster(ctx, cl, &observed); err != nil || observed.Other != "" {
+	if err := c.findOlderCluster(ctx, cl, &observed); err != nil || observed.OlderCluster != "" {
 		return observed, err
 	}
 	observed.Stored, err = c.ReadingProviders().Open(ctx, cl)
@@ -72,7 +72,7 @@ func (c *Controller) observeExternal(ctx context.Context, cl *cephv1.CephCluster
 	p.Failure = observed.Stored.ProviderFailed(p.query(ctx, observed.Stored.Ceph, cl.Spec.Monitoring.Enabled))
 	err = c.observeMetrics(ctx, cl, p)
 	if err == nil && runsDaemons(observed.Stored) {
-		err = c.version(ctx, cl, &observed)
+		err = c.readVersionJob(ctx, cl, &observed)
 	}
 	return observed, err
 }
@@ -105,7 +105,7 @@ func (c *Controller) findLocalCluster(ctx context.Context, secret *corev1.Secret
 	if err != nil {
 		return nil, err
 	}
-	for _, obj := range slices.DeleteFunc(retained, protected) {
+	for _, obj := range slices.DeleteFunc(retained, needsFinalizer) {
 		local = append(local, kit.Name(obj))
 	}
 	mons, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(secret.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"})
@@ -198,11 +198,11 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 		c.Message = message
 	}
 	if runsDaemons(observed.Stored) {
-		p.Create = append(p.Create, override(cl, observed.Cluster))
+		p.Create = append(p.Create, emptyOverride(cl, observed.Cluster))
 	}
 	detected, undetected := release.Parse(observed.JobOutput)
 	verdict := release.Supported(detected, cl.Spec.CephVersion.AllowUnsupported)
-	invalid := check(cl)
+	invalid := validateSpec(cl)
 	switch {
 	case !runsDaemons(observed.Stored) || !imageChanged(cl):
 		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: VersionJob, Namespace: cl.Namespace}})
@@ -240,7 +240,7 @@ func disconnect(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	mayBeLocal := func(obj kit.Object) bool {
 		s, isSecret := obj.(*corev1.Secret)
 		hasMonKey := isSecret && identity.HasMonKey(s.Data)
-		return !protected(obj) || hasMonKey
+		return !needsFinalizer(obj) || hasMonKey
 	}
 	if !cl.Spec.IsExternal() || slices.ContainsFunc(l.Retained, mayBeLocal) {
 		p := releaseRetained(cl, observed)
@@ -249,7 +249,7 @@ func disconnect(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return p
 	}
 	p := kit.Plan{Delete: slices.Clone(l.Leftovers)}
-	p.Delete = append(p.Delete, override(cl, observed.Cluster))
+	p.Delete = append(p.Delete, emptyOverride(cl, observed.Cluster))
 	for _, name := range []string{
 		identity.OperatorCredentials, endpoints.Secret,
 		clientprofile.SecretRBDNode, clientprofile.SecretRBDProvisioner, clientprofile.SecretCephFSNode, clientprofile.SecretCephFSProvisioner,

@@ -32,11 +32,11 @@ func TestChartDefaultNeverUpgradesCeph(t *testing.T) {
 		observed := Observed{JobOutput: "ceph version 20.2.4"}
 		observed.Stored.List.CephVersion = c.recorded
 		var p kit.Plan
-		_, ok := version(cl, observed, &p)
+		_, ok := planVersion(cl, observed, &p)
 		if (p.Status != nil) != c.accepted || ok == c.refused || c.refused && !strings.Contains(p.Err.Error(), "cephImage.tag") {
 			t.Errorf("%s: %s", name, p)
 		}
-		if held := imageHeld(cl).Status != ""; held != (!c.accepted && !c.refused) {
+		if held := imagePinnedCondition(cl).Status != ""; held != (!c.accepted && !c.refused) {
 			t.Errorf("%s: reported as held: %v", name, held)
 		}
 	}
@@ -46,7 +46,7 @@ func TestHelmCanAdoptTheOverride(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Labels = map[string]string{"app.kubernetes.io/managed-by": "Helm"}
 	cl.Annotations = map[string]string{"meta.helm.sh/release-name": "r", "meta.helm.sh/release-namespace": "n"}
-	if cm := override(cl, podspec.Cluster{}); !cmp.Equal(cm.Labels, cl.Labels) || !cmp.Equal(cm.Annotations, cl.Annotations) {
+	if cm := emptyOverride(cl, podspec.Cluster{}); !cmp.Equal(cm.Labels, cl.Labels) || !cmp.Equal(cm.Annotations, cl.Annotations) {
 		t.Errorf("labels %v, annotations %v", cm.Labels, cm.Annotations)
 	}
 }

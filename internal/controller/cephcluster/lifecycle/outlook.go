@@ -43,7 +43,7 @@ func (c *Controller) Assume(ctx context.Context, cl *cephv1.CephCluster, v relea
 		return o, nil
 	}
 	var p kit.Plan
-	version(cl, observed, &p)
+	planVersion(cl, observed, &p)
 	o.Refusal = p.Err
 	o.Health = "passes with " + observed.Health.Status
 	for _, e := range p.Events {

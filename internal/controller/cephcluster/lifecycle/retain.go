@@ -207,14 +207,14 @@ func sortRank(o kit.Object) int {
 	return 0
 }
 
-// protected reports whether an object carries the finalizer while the CephCluster exists.
-func protected(o kit.Object) bool {
+// needsFinalizer reports whether an object carries the finalizer while the CephCluster exists.
+func needsFinalizer(o kit.Object) bool {
 	return o.GetName() == identity.Secret || o.GetName() == endpoints.ConfigMap || isOSDKey(o)
 }
 
-// findOwned finds retained objects with owner references from a previous operator. The Secret is
+// findStillOwned finds retained objects with owner references from a previous operator. The Secret is
 // updated last, so the others only need checking while it has an owner.
-func (c *Controller) findOwned(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+func (c *Controller) findStillOwned(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	if !slices.Contains(observed.Stored.Owners, cl.UID) {
 		return nil
 	}
@@ -224,15 +224,15 @@ func (c *Controller) findOwned(ctx context.Context, cl *cephv1.CephCluster, obse
 	}
 	for _, o := range all {
 		if slices.ContainsFunc(o.GetOwnerReferences(), access.IsCluster) {
-			observed.Owned = append(observed.Owned, Retain{Object: o, Protected: protected(o)})
+			observed.StillOwned = append(observed.StillOwned, Retain{Object: o, Protected: needsFinalizer(o)})
 		}
 	}
 	return nil
 }
 
-// findMonPVCs protects the mons' stores from the deletion of the namespace if the OSDs' PVCs are
+// findMonPVCChanges protects the mons' stores from the deletion of the namespace if the OSDs' PVCs are
 // protected, which are of no use without them. A mon's PVC that is deleted by itself is released.
-func (c *Controller) findMonPVCs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+func (c *Controller) findMonPVCChanges(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	cached, err := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return fmt.Errorf("listing PVCs: %w", err)

@@ -79,10 +79,10 @@ func TestRetainedObjectsLoseOwnerReferences(t *testing.T) {
 		if observed.Stored, err = l.r.Read(t.Context(), "ns"); err != nil {
 			t.Fatal(err)
 		}
-		if err := l.r.findOwned(t.Context(), cluster("u"), &observed); err != nil {
+		if err := l.r.findStillOwned(t.Context(), cluster("u"), &observed); err != nil {
 			t.Fatal(err)
 		}
-		return observed.Owned
+		return observed.StillOwned
 	}
 	held := read()
 	if len(held) != 5 || held[4].Object.GetName() != identity.Secret {
@@ -99,7 +99,7 @@ func TestRetainedObjectsLoseOwnerReferences(t *testing.T) {
 		if err := l.c.Get(t.Context(), client.ObjectKeyFromObject(o), o); err != nil {
 			t.Fatal(err)
 		}
-		if refs := o.GetOwnerReferences(); len(refs) != 1 || refs[0].Name != "users" || (len(o.GetFinalizers()) > 0) != protected(o) {
+		if refs := o.GetOwnerReferences(); len(refs) != 1 || refs[0].Name != "users" || (len(o.GetFinalizers()) > 0) != needsFinalizer(o) {
 			t.Errorf("%s: owners %v, finalizers %v", h, refs, o.GetFinalizers())
 		}
 	}
@@ -218,7 +218,7 @@ func TestMonPVCIsKeptOnlyInADeletedNamespace(t *testing.T) {
 		var observed Observed
 		var p kit.Plan
 		observed.Stored.Bootstrapped = true
-		ok(l.r.findMonPVCs(ctx, cl, &observed))
+		ok(l.r.findMonPVCChanges(ctx, cl, &observed))
 		planIdentity(cl, observed, release.Version{}, &p)
 		for _, a := range p.Do {
 			if c, is := a.(kit.Confirmed); !is {

@@ -35,9 +35,9 @@ const VersionJob = "rook-ceph-detect-version"
 // versionRetry is how long a version Job without a usable result is kept.
 const versionRetry = 30 * time.Second
 
-// version updates the accepted version. It returns the version to use, and false if planning
+// planVersion updates the accepted version. It returns the version to use, and false if planning
 // should stop here.
-func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Version, bool) {
+func planVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Version, bool) {
 	accepted := release.Version{}
 	if v := cl.Status.CephVersion; v != nil {
 		accepted, _ = release.ParseLabel(v.Version)
@@ -60,7 +60,7 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 		p.Err = err
 		return accepted, false
 	}
-	if !detected.CanFollow(from) && reverts(observed, detected) {
+	if !detected.CanFollow(from) && isSafeRevert(observed, detected) {
 		from = detected
 	}
 	if pods.ImageIsDefault(cl) && !from.IsZero() && from.Major != detected.Major {
@@ -76,7 +76,7 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 		refuseVersion(observed, from, detected, verdict.Refusal, p)
 		return accepted, running
 	}
-	if damage := newDamage(observed, from, detected); damage != "" && !cl.Spec.CephVersion.AllowUnsupported {
+	if damage := newDataRisk(observed, from, detected); damage != "" && !cl.Spec.CephVersion.AllowUnsupported {
 		p.Err = kit.Terminal("spec.cephVersion.image", "%s", damage)
 		return accepted, running
 	}
@@ -100,17 +100,17 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 	return detected, true
 }
 
-// newDamage returns why a change of the version would endanger data, or "". A cluster without an earlier version is only
+// newDataRisk returns why a change of the version would endanger data, or "". A cluster without an earlier version is only
 // warned: it is new, or is being adopted or restored with the release that it has always had.
-func newDamage(observed Observed, from, to release.Version) string {
+func newDataRisk(observed Observed, from, to release.Version) string {
 	if from.IsZero() {
 		return ""
 	}
 	return release.NewDamage(to, slices.Concat([]release.Version{from}, observed.MonVersions, observed.Running.Versions())...)
 }
 
-// imageHeld returns the condition that explains why the cluster does not run the image in its spec.
-func imageHeld(cl *cephv1.CephCluster) kit.Condition {
+// imagePinnedCondition returns the condition that explains why the cluster does not run the image in its spec.
+func imagePinnedCondition(cl *cephv1.CephCluster) kit.Condition {
 	c := kit.Condition{Type: names.ConditionCephImagePinned}
 	if image := pods.DesiredImage(cl); image != cl.Spec.CephVersion.Image {
 		c.Status = metav1.ConditionTrue
@@ -138,10 +138,10 @@ func currentVersion(observed Observed, accepted release.Version) (release.Versio
 	return v, nil
 }
 
-// reverts reports whether going to v undoes an upgrade before its point of no return, which is the restart
+// isSafeRevert reports whether going to v undoes an upgrade before its point of no return, which is the restart
 // of the last mon: see release.Version.CanFollow. A mon must still have v's release both in its Deployment, because it
 // may be restarting, and according to Ceph, because it may have left the monmap. With a floating tag, the patch versions differ.
-func reverts(observed Observed, v release.Version) bool {
+func isSafeRevert(observed Observed, v release.Version) bool {
 	mons := observed.MonVersions
 	old := func(mon release.Version) bool { return mon.Major == v.Major && v.CanFollow(mon) }
 	if !slices.ContainsFunc(mons, old) {
@@ -167,7 +167,7 @@ func refuseVersion(observed Observed, from, to release.Version, refusal string, 
 		})
 		return
 	}
-	if old := observed.Running.Oldest(names.Mon); back && !old.CanFollow(from) && reverts(observed, old) {
+	if old := observed.Running.Oldest(names.Mon); back && !old.CanFollow(from) && isSafeRevert(observed, old) {
 		refusal = fmt.Sprintf("Ceph cannot go to %s during the upgrade to %s; revert to Ceph %s first, or finish the upgrade", to, from, old)
 	}
 	p.Err = kit.Terminal("spec.cephVersion.image", "%s", refusal)
@@ -225,8 +225,8 @@ func NewVersionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 	return job
 }
 
-// version reads the version Job's result.
-func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+// readVersionJob reads the version Job's result.
+func (c *Controller) readVersionJob(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	var job batchv1.Job
 	from := c.Cache
 	if imageChanged(cl) {

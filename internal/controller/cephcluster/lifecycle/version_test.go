@@ -36,7 +36,7 @@ func TestAdoptedClusterVersion(t *testing.T) {
 			observed := Observed{JobOutput: "ceph version " + c.detected + " (0123456789abcdef0123456789abcdef01234567) squid (stable)"}
 			observed.Stored.Bootstrapped, observed.Stored.HasEndpoints, observed.Stored.List.CephVersion = true, true, c.recorded
 			var p kit.Plan
-			v, ok := version(cl, observed, &p)
+			v, ok := planVersion(cl, observed, &p)
 			if c.refusal == "" {
 				if !ok || p.Err != nil || p.Status == nil {
 					t.Errorf("it is not accepted: %s", p)
@@ -75,7 +75,7 @@ func TestVersionChangeOfAnUnhealthyCluster(t *testing.T) {
 			observed.Health = status.Health{Status: status.HealthErr, Checks: map[string]status.Check{c.code: {Severity: status.HealthErr}}}
 		}
 		var p kit.Plan
-		if version(cl, observed, &p); (p.Status != nil) != (c.refusal == "") || !strings.Contains(p.String(), c.refusal) {
+		if planVersion(cl, observed, &p); (p.Status != nil) != (c.refusal == "") || !strings.Contains(p.String(), c.refusal) {
 			t.Errorf("%s: %s", name, p)
 		}
 	}
@@ -118,7 +118,7 @@ func TestReleasesThatDamageData(t *testing.T) {
 			observed.Running[names.Mon] = map[release.Version]int{observed.MonVersions[0]: 3}
 		}
 		var p kit.Plan
-		if _, goesOn := version(cl, observed, &p); !goesOn {
+		if _, goesOn := planVersion(cl, observed, &p); !goesOn {
 			t.Errorf("%s: the cluster's keyrings are no longer maintained", name)
 		}
 		refused := p.Err != nil && strings.Contains(p.Err.Error(), "allowUnsupported to accept the risk")
@@ -168,7 +168,7 @@ func TestPointOfNoReturn(t *testing.T) {
 			}
 		}
 		var p kit.Plan
-		if version(cl, observed, &p); (p.Status != nil) != (c.refusal == "") || !strings.Contains(p.String(), c.refusal) {
+		if planVersion(cl, observed, &p); (p.Status != nil) != (c.refusal == "") || !strings.Contains(p.String(), c.refusal) {
 			t.Errorf("%s: %s", name, p)
 		}
 		if c.mons == nil && (p.Err != nil || p.Wait == nil || p.Wait.For == 0) {
