@@ -13,14 +13,9 @@ package lifecycle
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -30,27 +25,21 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
-	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
-	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/osd/selection"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
@@ -201,25 +190,6 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	return observed, nil
 }
 
-// generateIdentity generates the identity for a new cluster. This is not an effect: the identity
-// is discarded unless the plan stores it.
-func (c *Controller) generateIdentity(observed *Observed, v release.Version) error {
-	random := c.Random
-	if random == nil {
-		random = rand.Reader
-	}
-	cipher := identity.AES
-	if v.Has(release.AES256K) {
-		cipher = identity.AES256K
-	}
-	id, err := identity.New(random, cipher, observed.Now)
-	if err != nil {
-		return fmt.Errorf("generating the cluster identity: %w", err)
-	}
-	observed.NewIdentity = &id
-	return nil
-}
-
 func (c *Controller) findOlderCluster(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
 	observed.OlderCluster, err = olderCluster(ctx, c.Cache, cl)
 	return err
@@ -232,141 +202,6 @@ func olderCluster(ctx context.Context, from client.Reader, cl *cephv1.CephCluste
 		return "", err
 	}
 	return active.Name, nil
-}
-
-// findDataDirConflict looks for a CephCluster in another namespace that uses the same data
-// directory on the same node, where both would share mon a's store. Bootstrapped CephClusters are
-// exempt. One that adopts a retained cluster is not, because the other may have started using the
-// directory since.
-func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	if pods.Bootstrapped(cl) {
-		return nil
-	}
-	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{})
-	if err != nil {
-		return fmt.Errorf("listing CephClusters: %w", err)
-	}
-	var nodes *corev1.NodeList
-	for i := range list.Items {
-		o := &list.Items[i]
-		if o.Namespace == cl.Namespace || o.Spec.External.Enable {
-			continue
-		}
-		sameDir := path.Clean(o.Spec.DataDirHostPath) == path.Clean(cl.Spec.DataDirHostPath)
-		cameFirst := pods.Bootstrapped(o) || access.Precedes(o, cl)
-		if !sameDir || !cameFirst {
-			continue
-		}
-		if nodes == nil {
-			if nodes, err = kube.List(ctx, c.Cache, &corev1.NodeList{}); err != nil {
-				return fmt.Errorf("listing nodes: %w", err)
-			}
-		}
-		mine := candidateNodes(cl, nodes.Items)
-		theirs := candidateNodes(o, nodes.Items)
-		for _, n := range slices.Sorted(maps.Keys(mine)) {
-			if theirs[n] {
-				observed.DataDirConflict = fmt.Sprintf("CephCluster %s/%s, which may run on node %s too", o.Namespace, o.Name, n)
-				return nil
-			}
-		}
-	}
-	return nil
-}
-
-// candidateNodes returns the nodes that may run the cluster's mons, mgrs and OSDs.
-func candidateNodes(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
-	out := map[string]bool{}
-	for _, key := range []cephv1.KeyType{cephv1.KeyMon, cephv1.KeyMgr} {
-		na := cl.Spec.Placement.ForDaemon(key).NodeAffinity
-		var want *nodeaffinity.NodeSelector
-		if na != nil && na.RequiredDuringSchedulingIgnoredDuringExecution != nil {
-			var err error
-			if want, err = nodeaffinity.NewNodeSelector(na.RequiredDuringSchedulingIgnoredDuringExecution); err != nil {
-				continue // no pod with such an affinity is made
-			}
-		}
-		for i := range nodes {
-			if want == nil || want.Match(&nodes[i]) {
-				out[nodes[i].Name] = true
-			}
-		}
-	}
-	for _, n := range selection.Resolve(&cl.Spec, nodes, corev1.LabelHostname).Nodes {
-		out[n.Name] = true
-	}
-	return out
-}
-
-// findEarlierCluster looks for evidence of an earlier cluster, using live reads. A failed read is an error,
-// never absence.
-func (c *Controller) findEarlierCluster(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	observed.Traces = identity.Evidence{Secret: observed.Stored.Bootstrapped, Endpoints: observed.Stored.HasEndpoints}
-	if observed.Stored.Bootstrapped {
-		return nil // already bootstrapped
-	}
-	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"}}
-	deps, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, match...)
-	if err != nil {
-		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
-	}
-	for _, d := range deps.Items {
-		observed.Traces.Mons = append(observed.Traces.Mons, "Deployment "+d.Name)
-	}
-	claims, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, match...)
-	if err != nil {
-		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
-	}
-	for _, p := range claims.Items {
-		observed.Traces.Mons = append(observed.Traces.Mons, "PersistentVolumeClaim "+p.Name)
-	}
-	if st := cl.Status.CephStatus; st != nil && st.FSID != "" {
-		observed.Traces.Ran = "this CephCluster has run with fsid " + st.FSID
-		return nil
-	}
-	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-osd"})
-	if err != nil {
-		return fmt.Errorf("looking for OSDs of an earlier cluster: %w", err)
-	}
-	if len(osds.Items) > 0 {
-		observed.Traces.Ran = fmt.Sprintf("%d Deployments of OSDs", len(osds.Items))
-	}
-	return nil
-}
-
-// readUpgradeState reads the daemon versions and health for the upgrade checks. If Ceph is unreachable they
-// stay empty and the version change waits.
-func (c *Controller) readUpgradeState(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	if !observed.Stored.HasMons() || !imageChanged(cl) {
-		return nil
-	}
-	mons, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"})
-	if err != nil {
-		return fmt.Errorf("reading the versions of the mons: %w", err)
-	}
-	for i := range mons.Items {
-		observed.MonVersions = append(observed.MonVersions, rollout.VersionOf(&mons.Items[i]))
-	}
-	st := status.New(observed.Stored.Ceph)
-	versions, err := st.Versions(ctx)
-	if _, undecodable := errors.AsType[*ceph.DecodeError](err); undecodable {
-		return fmt.Errorf("reading the versions of the running daemons: %w", err)
-	} else if err != nil {
-		return nil
-	}
-	observed.Running = release.RunningOf(versions)
-	now, err := st.Status(ctx)
-	if err != nil {
-		return nil
-	}
-	observed.Health = now.Health
-	return nil
-}
-
-// imageChanged reports whether the desired image differs from the accepted one.
-func imageChanged(cl *cephv1.CephCluster) bool {
-	v := cl.Status.CephVersion
-	return v == nil || v.Image != pods.DesiredImage(cl)
 }
 
 // Plan implements kit.Controller.
@@ -425,7 +260,11 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Hint:    "remove that field, unless the cluster is to be destroyed",
 		}}
 	}
-	p := kit.Plan{Create: []kit.Object{emptyOverride(cl, observed.Cluster)}, IfUnchanged: observed.Stored.Sources, Conditions: []kit.Condition{imagePinnedCondition(cl)}}
+	p := kit.Plan{
+		Create:      []kit.Object{emptyOverride(cl, observed.Cluster)},
+		IfUnchanged: observed.Stored.Sources,
+		Conditions:  []kit.Condition{imagePinnedCondition(cl)},
+	}
 	v, ok := planVersion(cl, observed, &p)
 	p.Conditions = append(p.Conditions, releaseOld(v))
 	if !ok {
@@ -461,98 +300,4 @@ func emptyOverride(cl *cephv1.CephCluster, c podspec.Cluster) *corev1.ConfigMap 
 		}
 	}
 	return cm
-}
-
-// planIdentity creates the identity once and applies the keyring Secrets derived from it.
-func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, p *kit.Plan) {
-	if !observed.Stored.Bootstrapped {
-		ok, why := observed.Traces.CanBootstrap()
-		if !ok {
-			p.Await(&kit.Wait{
-				Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
-				Hint: "restore the Secret from a backup, or remove what is left of the old cluster", For: time.Minute,
-			})
-			return
-		}
-		if observed.NewIdentity == nil {
-			p.Await(&kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version of " + cl.Spec.CephVersion.Image + " is not known yet"})
-			return
-		}
-		s := cephx.Opaque(observed.Cluster, identity.Secret, observed.NewIdentity.Data())
-		s.OwnerReferences = nil
-		s.Finalizers = []string{names.DisasterProtectionFinalizer}
-		s.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
-		p.Create = append(p.Create, s)
-		p.Events = append(p.Events, kit.Event{
-			Reason:  "ClusterBootstrapped",
-			Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.NewIdentity.FSID, v),
-		})
-		return
-	}
-	id := observed.Stored.Identity
-	if why := identityMismatch(cl, id.FSID); why != "" {
-		p.Await(&kit.Wait{
-			Reason: "IdentityMismatch", Blocked: true, Message: why + "; its keys will not be distributed to the daemons",
-			Hint: "restore the correct Secret " + identity.Secret, For: time.Minute,
-		})
-		return
-	}
-	mons := cephx.Opaque(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
-	admin := cephx.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
-	admin.Annotations = maps.Clone(observed.Cluster.Metadata)
-	p.Apply = append(p.Apply, mons, admin)
-	for _, h := range observed.StillOwned {
-		p.Do = append(p.Do, h)
-	}
-	for _, h := range observed.MonPVCs {
-		if h.Protected {
-			p.Do = append(p.Do, h)
-		} else {
-			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceActive{Name: cl.Namespace}, Then: h})
-		}
-	}
-	lost := kit.Condition{Type: names.ConditionIdentityDeleted}
-	if observed.Stored.Deleted {
-		lost.Status = metav1.ConditionTrue
-		lost.Reason = "HeldByFinalizer"
-		lost.Message = "Secret " + identity.Secret + " has been deleted, and a terminating namespace, a quota, a policy or another finalizer " +
-			"prevents its recreation. Back it up, because the cluster's data is unusable without it; see " + names.DocsURL + "operations/mons.md"
-	}
-	p.Conditions = append(p.Conditions, lost)
-	if !observed.Stored.Protected && !observed.Stored.Deleted {
-		p.Do = append(p.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
-	}
-	p.Do = append(p.Do, annotateIdentity(observed.Stored.Sources, observed.Cluster.Metadata)...)
-	if (!observed.Stored.Protected || !pods.Bootstrapped(cl)) && observed.Stored.HasEndpoints && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster",
-			id.FSID)})
-	}
-}
-
-// annotateIdentity adds annotations to the identity Secret among sources. That Secret is never applied, so it
-// keeps those that leave the spec.
-func annotateIdentity(sources []kit.Object, annotations map[string]string) []kit.Action {
-	for _, obj := range sources {
-		all := labels.Merge(obj.GetAnnotations(), annotations)
-		if obj.GetName() == identity.Secret && !maps.Equal(all, obj.GetAnnotations()) {
-			return []kit.Action{kit.Edit("annotating Secret "+identity.Secret, obj, func(o kit.Object) { o.SetAnnotations(all) })}
-		}
-	}
-	return nil
-}
-
-// identityMismatch returns a message if fsid differs from the one this CephCluster has run with,
-// or "". Restoring the wrong cluster's Secret is an easy mistake.
-func identityMismatch(cl *cephv1.CephCluster, fsid string) string {
-	st := cl.Status.CephStatus
-	if st == nil || st.FSID == "" || fsid == "" || st.FSID == fsid {
-		return ""
-	}
-	return fmt.Sprintf("Secret %s belongs to cluster %s, but this CephCluster has run with fsid %s", identity.Secret, fsid, st.FSID)
-}
-
-// firstLine returns the first line of s.
-func firstLine(s string) string {
-	line, _, _ := strings.Cut(strings.TrimSpace(s), "\n")
-	return line
 }

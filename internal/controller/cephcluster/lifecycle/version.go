@@ -1,22 +1,20 @@
 package lifecycle
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	batchv1 "k8s.io/api/batch/v1"
-	corev1 "k8s.io/api/core/v1"
+	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
@@ -25,15 +23,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 )
-
-// VersionJob is the name and app label of the Job that detects an image's Ceph version.
-const VersionJob = "rook-ceph-detect-version"
-
-// versionRetry is how long a version Job without a usable result is kept.
-const versionRetry = 30 * time.Second
 
 // planVersion updates the accepted version. It returns the version to use, and false if planning
 // should stop here.
@@ -88,9 +79,9 @@ func planVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (releas
 		p.Await(w) // the first accepted version starts all other controllers
 		return accepted, false
 	}
-	status := cl.DeepCopy()
-	status.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}
-	p.Status = status
+	next := cl.DeepCopy()
+	next.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}
+	p.Status = next
 	for _, w := range slices.Concat(verdict.Warnings, release.KnownDefects(detected)) {
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "CephVersion", Message: w})
 	}
@@ -187,95 +178,37 @@ func healthGate(cl *cephv1.CephCluster, observed Observed, accepted, detected re
 	return rollout.HealthGate(names.Mon, observed.Health)
 }
 
-// detectVersion runs the version Job for the desired image.
-func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
-	image := pods.DesiredImage(cl)
-	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + VersionJob}
-	next := observed.JobStatus.Plan(NewVersionJob(cl, observed.Cluster), observed.Now)
-	p.Create = append(p.Create, next.Create...)
-	p.Delete = append(p.Delete, next.Delete...)
-	wait.For = next.Next
-	if problem := cmp.Or(observed.JobStatus.Problem, observed.JobStatus.Failure); problem != "" {
-		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, problem)
-		if !observed.JobStatus.HasRemedy {
-			wait.Hint = "check spec.cephVersion.image"
-		}
-		wait.Blocked = true
-	}
-	p.Await(wait)
-}
-
-// NewVersionJob runs castellan-node in the desired image. The result is the pod's termination
-// message, so the pod needs no RBAC.
-func NewVersionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
-	u := podspec.UserOf(&cl.Spec, "cmdreporter", cephv1.ResourcesKeyCmdReporter)
-	pod := corev1.PodSpec{
-		RestartPolicy:  corev1.RestartPolicyNever,
-		InitContainers: []corev1.Container{podspec.CopyBin(c)},
-		Containers: []corev1.Container{{
-			Name: "version", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "ceph-version"},
-			VolumeMounts:    []corev1.VolumeMount{{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}},
-			SecurityContext: podspec.RestrictedSecurityContext(c), Resources: u.Resources,
-		}},
-		Volumes: []corev1.Volume{{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
-	}
-	podspec.Place(&pod, u.Placement)
-	job := podspec.Job(c, VersionJob, map[string]string{"app": VersionJob, names.ClusterLabel: c.Namespace}, pod, u, 3, 15*time.Minute)
-	job.Annotations[names.ImageAnnotation] = c.CephImage
-	return job
-}
-
-// readVersionJob reads the version Job's result.
-func (c *Controller) readVersionJob(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	var job batchv1.Job
-	from := c.Cache
-	if imageChanged(cl) {
-		from = kube.CacheFirst(c.Cache, c.Live) // Rook may have left a Job of this name
-	}
-	found, err := kube.Get(ctx, from, types.NamespacedName{Namespace: cl.Namespace, Name: VersionJob}, &job)
-	if err != nil {
-		return fmt.Errorf("reading the version Job: %w", err)
-	}
-	if !found {
+// readUpgradeState reads the daemon versions and health for the upgrade checks. If Ceph is unreachable they
+// stay empty and the version change waits.
+func (c *Controller) readUpgradeState(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if !observed.Stored.HasMons() || !imageChanged(cl) {
 		return nil
 	}
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": VersionJob})
+	mons, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"})
 	if err != nil {
-		return fmt.Errorf("listing the version Job's pods: %w", err)
+		return fmt.Errorf("reading the versions of the mons: %w", err)
 	}
-	policy := jobs.Policy{
-		Access: jobs.ReadOnly, Retry: versionRetry, NoResult: true,
-		OtherRequest:  job.Annotations[names.ImageAnnotation] != pods.DesiredImage(cl),
-		OtherSettings: podspec.SettingsChanged(&job, NewVersionJob(cl, observed.Cluster)),
+	for i := range mons.Items {
+		observed.MonVersions = append(observed.MonVersions, rollout.VersionOf(&mons.Items[i]))
 	}
-	run := jobs.Evaluate(VersionJob, &job, list.Items, observed.Now, policy)
-	if policy.OtherRequest {
-		run = jobs.Status{State: run.State, Delete: run.Delete} // the rest is about another image
+	st := status.New(observed.Stored.Ceph)
+	versions, err := st.Versions(ctx)
+	if _, undecodable := errors.AsType[*ceph.DecodeError](err); undecodable {
+		return fmt.Errorf("reading the versions of the running daemons: %w", err)
+	} else if err != nil {
+		return nil
 	}
-	observed.Job = &job
-	observed.JobStatus = run
-	observed.JobOutput = firstLine(run.Output)
+	observed.Running = release.RunningOf(versions)
+	now, err := st.Status(ctx)
+	if err != nil {
+		return nil
+	}
+	observed.Health = now.Health
 	return nil
 }
 
-// rookVersionJobs finds the version Jobs that Rook's controllers were running when it stopped. Without
-// their Role they would restart forever. The cache omits them, so the search ends once the cluster is adopted.
-func (c *Controller) rookVersionJobs(ctx context.Context, cl *cephv1.CephCluster) (found []kit.Object, err error) {
-	if cl.Status.Components[names.ComponentLifecycle].State == cephv1.ComponentReady {
-		return nil, nil
-	}
-	foreign, err := labels.Parse("!" + names.OwnedLabel)
-	if err != nil {
-		return nil, err
-	}
-	list, err := kube.List(ctx, c.Live, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabelsSelector{Selector: foreign})
-	if err != nil {
-		return nil, fmt.Errorf("looking for Rook's version Jobs: %w", err)
-	}
-	for i := range list.Items {
-		if j := &list.Items[i]; strings.HasSuffix(j.Name, "-detect-version") && j.Spec.Template.Spec.ServiceAccountName == "rook-ceph-cmd-reporter" {
-			found = append(found, jobs.Ref(j))
-		}
-	}
-	return found, nil
+// imageChanged reports whether the desired image differs from the accepted one.
+func imageChanged(cl *cephv1.CephCluster) bool {
+	v := cl.Status.CephVersion
+	return v == nil || v.Image != pods.DesiredImage(cl)
 }

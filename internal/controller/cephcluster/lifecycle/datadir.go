@@ -1,0 +1,82 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
+)
+
+// findDataDirConflict looks for a CephCluster in another namespace that uses the same data
+// directory on the same node, where both would share mon a's store. Bootstrapped CephClusters are
+// exempt. One that adopts a retained cluster is not, because the other may have started using the
+// directory since.
+func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if pods.Bootstrapped(cl) {
+		return nil
+	}
+	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{})
+	if err != nil {
+		return fmt.Errorf("listing CephClusters: %w", err)
+	}
+	var nodes *corev1.NodeList
+	for i := range list.Items {
+		o := &list.Items[i]
+		if o.Namespace == cl.Namespace || o.Spec.External.Enable {
+			continue
+		}
+		sameDir := path.Clean(o.Spec.DataDirHostPath) == path.Clean(cl.Spec.DataDirHostPath)
+		cameFirst := pods.Bootstrapped(o) || access.Precedes(o, cl)
+		if !sameDir || !cameFirst {
+			continue
+		}
+		if nodes == nil {
+			if nodes, err = kube.List(ctx, c.Cache, &corev1.NodeList{}); err != nil {
+				return fmt.Errorf("listing nodes: %w", err)
+			}
+		}
+		mine := candidateNodes(cl, nodes.Items)
+		theirs := candidateNodes(o, nodes.Items)
+		for _, n := range slices.Sorted(maps.Keys(mine)) {
+			if theirs[n] {
+				observed.DataDirConflict = fmt.Sprintf("CephCluster %s/%s, which may run on node %s too", o.Namespace, o.Name, n)
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// candidateNodes returns the nodes that may run the cluster's mons, mgrs and OSDs.
+func candidateNodes(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
+	out := map[string]bool{}
+	for _, key := range []cephv1.KeyType{cephv1.KeyMon, cephv1.KeyMgr} {
+		na := cl.Spec.Placement.ForDaemon(key).NodeAffinity
+		var want *nodeaffinity.NodeSelector
+		if na != nil && na.RequiredDuringSchedulingIgnoredDuringExecution != nil {
+			var err error
+			if want, err = nodeaffinity.NewNodeSelector(na.RequiredDuringSchedulingIgnoredDuringExecution); err != nil {
+				continue // no pod with such an affinity is made
+			}
+		}
+		for i := range nodes {
+			if want == nil || want.Match(&nodes[i]) {
+				out[nodes[i].Name] = true
+			}
+		}
+	}
+	for _, n := range selection.Resolve(&cl.Spec, nodes, corev1.LabelHostname).Nodes {
+		out[n.Name] = true
+	}
+	return out
+}

@@ -1,0 +1,167 @@
+package lifecycle
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// generateIdentity generates the identity for a new cluster. This is not an effect: the identity
+// is discarded unless the plan stores it.
+func (c *Controller) generateIdentity(observed *Observed, v release.Version) error {
+	random := c.Random
+	if random == nil {
+		random = rand.Reader
+	}
+	cipher := identity.AES
+	if v.Has(release.AES256K) {
+		cipher = identity.AES256K
+	}
+	id, err := identity.New(random, cipher, observed.Now)
+	if err != nil {
+		return fmt.Errorf("generating the cluster identity: %w", err)
+	}
+	observed.NewIdentity = &id
+	return nil
+}
+
+// findEarlierCluster looks for evidence of an earlier cluster, using live reads. A failed read is an error,
+// never absence.
+func (c *Controller) findEarlierCluster(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	observed.Traces = identity.Evidence{Secret: observed.Stored.Bootstrapped, Endpoints: observed.Stored.HasEndpoints}
+	if observed.Stored.Bootstrapped {
+		return nil // already bootstrapped
+	}
+	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"}}
+	deps, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, match...)
+	if err != nil {
+		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
+	}
+	for _, d := range deps.Items {
+		observed.Traces.Mons = append(observed.Traces.Mons, "Deployment "+d.Name)
+	}
+	claims, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, match...)
+	if err != nil {
+		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
+	}
+	for _, p := range claims.Items {
+		observed.Traces.Mons = append(observed.Traces.Mons, "PersistentVolumeClaim "+p.Name)
+	}
+	if st := cl.Status.CephStatus; st != nil && st.FSID != "" {
+		observed.Traces.Ran = "this CephCluster has run with fsid " + st.FSID
+		return nil
+	}
+	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-osd"})
+	if err != nil {
+		return fmt.Errorf("looking for OSDs of an earlier cluster: %w", err)
+	}
+	if len(osds.Items) > 0 {
+		observed.Traces.Ran = fmt.Sprintf("%d Deployments of OSDs", len(osds.Items))
+	}
+	return nil
+}
+
+// planIdentity creates the identity once and applies the keyring Secrets derived from it.
+func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, p *kit.Plan) {
+	if !observed.Stored.Bootstrapped {
+		ok, why := observed.Traces.CanBootstrap()
+		if !ok {
+			p.Await(&kit.Wait{
+				Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
+				Hint: "restore the Secret from a backup, or remove what is left of the old cluster", For: time.Minute,
+			})
+			return
+		}
+		if observed.NewIdentity == nil {
+			p.Await(&kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version of " + cl.Spec.CephVersion.Image + " is not known yet"})
+			return
+		}
+		s := cephx.Opaque(observed.Cluster, identity.Secret, observed.NewIdentity.Data())
+		s.OwnerReferences = nil
+		s.Finalizers = []string{names.DisasterProtectionFinalizer}
+		s.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
+		p.Create = append(p.Create, s)
+		p.Events = append(p.Events, kit.Event{
+			Reason:  "ClusterBootstrapped",
+			Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.NewIdentity.FSID, v),
+		})
+		return
+	}
+	id := observed.Stored.Identity
+	if why := identityMismatch(cl, id.FSID); why != "" {
+		p.Await(&kit.Wait{
+			Reason: "IdentityMismatch", Blocked: true, Message: why + "; its keys will not be distributed to the daemons",
+			Hint: "restore the correct Secret " + identity.Secret, For: time.Minute,
+		})
+		return
+	}
+	mons := cephx.Opaque(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
+	admin := cephx.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
+	admin.Annotations = maps.Clone(observed.Cluster.Metadata)
+	p.Apply = append(p.Apply, mons, admin)
+	for _, h := range observed.StillOwned {
+		p.Do = append(p.Do, h)
+	}
+	for _, h := range observed.MonPVCs {
+		if h.Protected {
+			p.Do = append(p.Do, h)
+		} else {
+			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceActive{Name: cl.Namespace}, Then: h})
+		}
+	}
+	lost := kit.Condition{Type: names.ConditionIdentityDeleted}
+	if observed.Stored.Deleted {
+		lost.Status = metav1.ConditionTrue
+		lost.Reason = "HeldByFinalizer"
+		lost.Message = "Secret " + identity.Secret + " has been deleted, and a terminating namespace, a quota, a policy or another finalizer " +
+			"prevents its recreation. Back it up, because the cluster's data is unusable without it; see " + names.DocsURL + "operations/mons.md"
+	}
+	p.Conditions = append(p.Conditions, lost)
+	if !observed.Stored.Protected && !observed.Stored.Deleted {
+		p.Do = append(p.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
+	}
+	p.Do = append(p.Do, annotateIdentity(observed.Stored.Sources, observed.Cluster.Metadata)...)
+	if (!observed.Stored.Protected || !pods.Bootstrapped(cl)) && observed.Stored.HasEndpoints && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
+		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster",
+			id.FSID)})
+	}
+}
+
+// annotateIdentity adds annotations to the identity Secret among sources. That Secret is never applied, so it
+// keeps those that leave the spec.
+func annotateIdentity(sources []kit.Object, annotations map[string]string) []kit.Action {
+	for _, obj := range sources {
+		all := labels.Merge(obj.GetAnnotations(), annotations)
+		if obj.GetName() == identity.Secret && !maps.Equal(all, obj.GetAnnotations()) {
+			return []kit.Action{kit.Edit("annotating Secret "+identity.Secret, obj, func(o kit.Object) { o.SetAnnotations(all) })}
+		}
+	}
+	return nil
+}
+
+// identityMismatch returns a message if fsid differs from the one this CephCluster has run with,
+// or "". Restoring the wrong cluster's Secret is an easy mistake.
+func identityMismatch(cl *cephv1.CephCluster, fsid string) string {
+	st := cl.Status.CephStatus
+	if st == nil || st.FSID == "" || fsid == "" || st.FSID == fsid {
+		return ""
+	}
+	return fmt.Sprintf("Secret %s belongs to cluster %s, but this CephCluster has run with fsid %s", identity.Secret, fsid, st.FSID)
+}

@@ -1,0 +1,128 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/jobs"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// VersionJob is the name and app label of the Job that detects an image's Ceph version.
+const VersionJob = "rook-ceph-detect-version"
+
+// versionRetry is how long a version Job without a usable result is kept.
+const versionRetry = 30 * time.Second
+
+// detectVersion runs the version Job for the desired image.
+func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+	image := pods.DesiredImage(cl)
+	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + VersionJob}
+	next := observed.JobStatus.Plan(NewVersionJob(cl, observed.Cluster), observed.Now)
+	p.Create = append(p.Create, next.Create...)
+	p.Delete = append(p.Delete, next.Delete...)
+	wait.For = next.Next
+	if problem := cmp.Or(observed.JobStatus.Problem, observed.JobStatus.Failure); problem != "" {
+		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, problem)
+		if !observed.JobStatus.HasRemedy {
+			wait.Hint = "check spec.cephVersion.image"
+		}
+		wait.Blocked = true
+	}
+	p.Await(wait)
+}
+
+// NewVersionJob runs castellan-node in the desired image. The result is the pod's termination
+// message, so the pod needs no RBAC.
+func NewVersionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
+	u := podspec.UserOf(&cl.Spec, "cmdreporter", cephv1.ResourcesKeyCmdReporter)
+	pod := corev1.PodSpec{
+		RestartPolicy:  corev1.RestartPolicyNever,
+		InitContainers: []corev1.Container{podspec.CopyBin(c)},
+		Containers: []corev1.Container{{
+			Name: "version", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "ceph-version"},
+			VolumeMounts:    []corev1.VolumeMount{{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}},
+			SecurityContext: podspec.RestrictedSecurityContext(c), Resources: u.Resources,
+		}},
+		Volumes: []corev1.Volume{{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+	}
+	podspec.Place(&pod, u.Placement)
+	job := podspec.Job(c, VersionJob, map[string]string{"app": VersionJob, names.ClusterLabel: c.Namespace}, pod, u, 3, 15*time.Minute)
+	job.Annotations[names.ImageAnnotation] = c.CephImage
+	return job
+}
+
+// readVersionJob reads the version Job's result.
+func (c *Controller) readVersionJob(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	var job batchv1.Job
+	from := c.Cache
+	if imageChanged(cl) {
+		from = kube.CacheFirst(c.Cache, c.Live) // Rook may have left a Job of this name
+	}
+	found, err := kube.Get(ctx, from, types.NamespacedName{Namespace: cl.Namespace, Name: VersionJob}, &job)
+	if err != nil {
+		return fmt.Errorf("reading the version Job: %w", err)
+	}
+	if !found {
+		return nil
+	}
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": VersionJob})
+	if err != nil {
+		return fmt.Errorf("listing the version Job's pods: %w", err)
+	}
+	policy := jobs.Policy{
+		Access: jobs.ReadOnly, Retry: versionRetry, NoResult: true,
+		OtherRequest:  job.Annotations[names.ImageAnnotation] != pods.DesiredImage(cl),
+		OtherSettings: podspec.SettingsChanged(&job, NewVersionJob(cl, observed.Cluster)),
+	}
+	run := jobs.Evaluate(VersionJob, &job, list.Items, observed.Now, policy)
+	if policy.OtherRequest {
+		run = jobs.Status{State: run.State, Delete: run.Delete} // the rest is about another image
+	}
+	observed.Job = &job
+	observed.JobStatus = run
+	observed.JobOutput = firstLine(run.Output)
+	return nil
+}
+
+// rookVersionJobs finds the version Jobs that Rook's controllers were running when it stopped. Without
+// their Role they would restart forever. The cache omits them, so the search ends once the cluster is adopted.
+func (c *Controller) rookVersionJobs(ctx context.Context, cl *cephv1.CephCluster) (found []kit.Object, err error) {
+	if cl.Status.Components[names.ComponentLifecycle].State == cephv1.ComponentReady {
+		return nil, nil
+	}
+	foreign, err := labels.Parse("!" + names.OwnedLabel)
+	if err != nil {
+		return nil, err
+	}
+	list, err := kube.List(ctx, c.Live, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabelsSelector{Selector: foreign})
+	if err != nil {
+		return nil, fmt.Errorf("looking for Rook's version Jobs: %w", err)
+	}
+	for i := range list.Items {
+		if j := &list.Items[i]; strings.HasSuffix(j.Name, "-detect-version") && j.Spec.Template.Spec.ServiceAccountName == "rook-ceph-cmd-reporter" {
+			found = append(found, jobs.Ref(j))
+		}
+	}
+	return found, nil
+}
+
+// firstLine returns the first line of s.
+func firstLine(s string) string {
+	line, _, _ := strings.Cut(strings.TrimSpace(s), "\n")
+	return line
+}
