@@ -101,7 +101,8 @@ type Observed struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Stored  access.Cluster
-	Traces  identity.Evidence
+	// Traces is the evidence of an earlier cluster, which forbids bootstrapping a new one.
+	Traces identity.Evidence
 	// OlderCluster names an older CephCluster in the same namespace, if any.
 	OlderCluster string
 	// DataDirConflict describes another CephCluster that uses the same data directory on a node,
@@ -141,8 +142,12 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	if action, err := c.findDeleted(ctx, cl); action != nil || err != nil {
-		return Observed{Recreate: action}, err
+	recreate, err := c.findDeleted(ctx, cl)
+	if err != nil {
+		return Observed{Recreate: recreate}, err
+	}
+	if recreate != nil {
+		return Observed{Recreate: recreate}, nil
 	}
 	if access.Stopping(cl) {
 		return c.observeDeletion(ctx, cl)
@@ -198,8 +203,11 @@ func (c *Controller) findOlderCluster(ctx context.Context, cl *cephv1.CephCluste
 // olderCluster names the CephCluster that takes precedence over cl in its namespace, or returns "".
 func olderCluster(ctx context.Context, from client.Reader, cl *cephv1.CephCluster) (string, error) {
 	active, err := access.Active(ctx, from, cl.Namespace)
-	if err != nil || active == nil || active.UID == cl.UID || !access.Precedes(active, cl) {
+	if err != nil {
 		return "", err
+	}
+	if active == nil || active.UID == cl.UID || !access.Precedes(active, cl) {
+		return "", nil
 	}
 	return active.Name, nil
 }
@@ -232,12 +240,12 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Err: kit.Terminal(f.Path, "%s; the cluster will not be bootstrapped because it could not be converted to this configuration later",
 			f.Instead)}
 	}
-	if o := observed.Stored.Owners; len(o) > 0 && !slices.Contains(o, cl.UID) {
+	if owners := observed.Stored.Owners; len(owners) > 0 && !slices.Contains(owners, cl.UID) {
 		// The Secret can be garbage-collected at any moment, which would leave a cluster built
 		// from it without an identity.
 		return kit.Plan{Wait: &kit.Wait{
 			Reason: "PreviousClusterTerminating", Blocked: true, For: time.Second,
-			Message: fmt.Sprintf("Secret %s is owned by a previous CephCluster (uid %s); waiting for it to be garbage-collected", identity.Secret, o[0]),
+			Message: fmt.Sprintf("Secret %s is owned by a previous CephCluster (uid %s); waiting for it to be garbage-collected", identity.Secret, owners[0]),
 			Hint:    "to adopt the previous cluster, remove metadata.ownerReferences from the Secret",
 		}}
 	}

@@ -17,6 +17,7 @@ import (
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	switch check := check.(type) {
 	case Confirmed:
+		return c.confirmCleanup(ctx, cl)
 	case Restorable:
 		return c.confirmRestorable(ctx, cl)
 	case NamespaceActive:
@@ -26,6 +27,10 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 	default:
 		return nil, fmt.Errorf("%s: no such check", check)
 	}
+}
+
+// confirmCleanup returns a wait unless the live CephCluster is being deleted with spec.cleanupPolicy.confirmation set.
+func (c *Controller) confirmCleanup(ctx context.Context, cl *cephv1.CephCluster) (*kit.Wait, error) {
 	var live cephv1.CephCluster
 	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(cl), &live)
 	if err != nil {

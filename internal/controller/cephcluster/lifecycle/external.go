@@ -37,7 +37,7 @@ const providerPoll = 15 * time.Second
 
 // Provider is the observed state of an external cluster.
 type Provider struct {
-	// Local names what shows that the namespace holds a cluster of the operator's own.
+	// Local names the objects that show that the namespace holds a cluster that is not external.
 	Local []string
 	// Failure is why the provider could not be read. The remaining fields are valid only if it is nil.
 	Failure *kit.Wait
@@ -54,24 +54,35 @@ type Provider struct {
 }
 
 func (c *Controller) observeExternal(ctx context.Context, cl *cephv1.CephCluster) (observed Observed, err error) {
-	if err := c.findOlderCluster(ctx, cl, &observed); err != nil || observed.OlderCluster != "" {
+	if err := c.findOlderCluster(ctx, cl, &observed); err != nil {
 		return observed, err
 	}
+	if observed.OlderCluster != "" {
+		return observed, nil
+	}
 	observed.Stored, err = c.ReadingProviders().Open(ctx, cl)
-	if err != nil || observed.Stored.Import.Problem != nil {
+	if err != nil {
 		return observed, err
+	}
+	if observed.Stored.Import.Problem != nil {
+		return observed, nil
 	}
 	observed.Cluster = observed.Stored.Pods
 	observed.Cluster.CephImage = pods.DesiredImage(cl)
 	observed.Cluster.CephVersion = ""
 	p := &observed.Provider
 	p.Local, err = c.findLocalCluster(ctx, observed.Stored.Import.Secret)
-	if err != nil || len(p.Local) > 0 {
+	if err != nil {
 		return observed, err
 	}
+	if len(p.Local) > 0 {
+		return observed, nil
+	}
 	p.Failure = observed.Stored.ProviderFailed(p.query(ctx, observed.Stored.Ceph, cl.Spec.Monitoring.Enabled))
-	err = c.observeMetrics(ctx, cl, p)
-	if err == nil && runsDaemons(observed.Stored) {
+	if err := c.observeMetrics(ctx, cl, p); err != nil {
+		return observed, err
+	}
+	if runsDaemons(observed.Stored) {
 		err = c.readVersionJob(ctx, cl, &observed)
 	}
 	return observed, err
@@ -200,15 +211,15 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 	if runsDaemons(observed.Stored) {
 		p.Create = append(p.Create, emptyOverride(cl, observed.Cluster))
 	}
-	detected, undetected := release.Parse(observed.JobOutput)
+	detected, parseErr := release.Parse(observed.JobOutput)
 	verdict := release.Supported(detected, cl.Spec.CephVersion.AllowUnsupported)
-	invalid := validateSpec(cl)
+	specErr := validateSpec(cl)
 	switch {
 	case !runsDaemons(observed.Stored) || !imageChanged(cl):
 		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: VersionJob, Namespace: cl.Namespace}})
-	case invalid != nil:
-		refuse(kit.ReasonInvalidSpec, invalid.Error())
-	case undetected != nil:
+	case specErr != nil:
+		refuse(kit.ReasonInvalidSpec, specErr.Error())
+	case parseErr != nil:
 		detectVersion(cl, observed, &p)
 		refuse(p.Wait.Reason, p.Wait.Message)
 		if !p.Wait.Blocked {
@@ -236,19 +247,19 @@ func (l *Deletion) imported() bool {
 // disconnect deletes the import, and touches neither Ceph nor hosts. It keeps everything if any of it
 // may belong to a cluster that is not external.
 func disconnect(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	l := observed.Deletion
+	deletion := observed.Deletion
 	mayBeLocal := func(obj kit.Object) bool {
 		s, isSecret := obj.(*corev1.Secret)
 		hasMonKey := isSecret && identity.HasMonKey(s.Data)
 		return !needsFinalizer(obj) || hasMonKey
 	}
-	if !cl.Spec.IsExternal() || slices.ContainsFunc(l.Retained, mayBeLocal) {
+	if !cl.Spec.IsExternal() || slices.ContainsFunc(deletion.Retained, mayBeLocal) {
 		p := releaseRetained(cl, observed)
-		p.Delete = slices.Clone(l.Leftovers)
+		p.Delete = slices.Clone(deletion.Leftovers)
 		p.Events = nil
 		return p
 	}
-	p := kit.Plan{Delete: slices.Clone(l.Leftovers)}
+	p := kit.Plan{Delete: slices.Clone(deletion.Leftovers)}
 	p.Delete = append(p.Delete, emptyOverride(cl, observed.Cluster))
 	for _, name := range []string{
 		identity.OperatorCredentials, endpoints.Secret,
@@ -256,6 +267,6 @@ func disconnect(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	} {
 		p.Delete = append(p.Delete, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: name}})
 	}
-	p.Do = deleteRetained(l)
+	p.Do = deleteRetained(deletion)
 	return p
 }

@@ -81,27 +81,7 @@ func (c *Controller) findEarlierCluster(ctx context.Context, cl *cephv1.CephClus
 // planIdentity creates the identity once and applies the keyring Secrets derived from it.
 func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, p *kit.Plan) {
 	if !observed.Stored.Bootstrapped {
-		ok, why := observed.Traces.CanBootstrap()
-		if !ok {
-			p.Await(&kit.Wait{
-				Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
-				Hint: "restore the Secret from a backup, or remove what is left of the old cluster", For: time.Minute,
-			})
-			return
-		}
-		if observed.NewIdentity == nil {
-			p.Await(&kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version of " + cl.Spec.CephVersion.Image + " is not known yet"})
-			return
-		}
-		s := cephx.Opaque(observed.Cluster, identity.Secret, observed.NewIdentity.Data())
-		s.OwnerReferences = nil
-		s.Finalizers = []string{names.DisasterProtectionFinalizer}
-		s.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
-		p.Create = append(p.Create, s)
-		p.Events = append(p.Events, kit.Event{
-			Reason:  "ClusterBootstrapped",
-			Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.NewIdentity.FSID, v),
-		})
+		planBootstrap(cl, observed, v, p)
 		return
 	}
 	id := observed.Stored.Identity
@@ -116,14 +96,14 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 	admin := cephx.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
 	admin.Annotations = maps.Clone(observed.Cluster.Metadata)
 	p.Apply = append(p.Apply, mons, admin)
-	for _, h := range observed.StillOwned {
-		p.Do = append(p.Do, h)
+	for _, retain := range observed.StillOwned {
+		p.Do = append(p.Do, retain)
 	}
-	for _, h := range observed.MonPVCs {
-		if h.Protected {
-			p.Do = append(p.Do, h)
+	for _, retain := range observed.MonPVCs {
+		if retain.Protected {
+			p.Do = append(p.Do, retain)
 		} else {
-			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceActive{Name: cl.Namespace}, Then: h})
+			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceActive{Name: cl.Namespace}, Then: retain})
 		}
 	}
 	lost := kit.Condition{Type: names.ConditionIdentityDeleted}
@@ -138,14 +118,41 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 		p.Do = append(p.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
 	}
 	p.Do = append(p.Do, annotateIdentity(observed.Stored.Sources, observed.Cluster.Metadata)...)
-	if (!observed.Stored.Protected || !pods.Bootstrapped(cl)) && observed.Stored.HasEndpoints && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
+	firstSeen := !observed.Stored.Protected || !pods.Bootstrapped(cl)
+	neverRan := cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == ""
+	if firstSeen && neverRan && observed.Stored.HasEndpoints {
 		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster",
 			id.FSID)})
 	}
 }
 
-// annotateIdentity adds annotations to the identity Secret among sources. That Secret is never applied, so it
-// keeps those that leave the spec.
+// planBootstrap stores a new identity, unless there is evidence of an earlier cluster.
+func planBootstrap(cl *cephv1.CephCluster, observed Observed, v release.Version, p *kit.Plan) {
+	ok, why := observed.Traces.CanBootstrap()
+	if !ok {
+		p.Await(&kit.Wait{
+			Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
+			Hint: "restore the Secret from a backup, or remove what is left of the old cluster", For: time.Minute,
+		})
+		return
+	}
+	if observed.NewIdentity == nil {
+		p.Await(&kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version of " + cl.Spec.CephVersion.Image + " is not known yet"})
+		return
+	}
+	s := cephx.Opaque(observed.Cluster, identity.Secret, observed.NewIdentity.Data())
+	s.OwnerReferences = nil
+	s.Finalizers = []string{names.DisasterProtectionFinalizer}
+	s.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
+	p.Create = append(p.Create, s)
+	p.Events = append(p.Events, kit.Event{
+		Reason:  "ClusterBootstrapped",
+		Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.NewIdentity.FSID, v),
+	})
+}
+
+// annotateIdentity adds annotations to the identity Secret among sources. The Secret is patched, never applied,
+// so an annotation that is removed from the spec stays on it.
 func annotateIdentity(sources []kit.Object, annotations map[string]string) []kit.Action {
 	for _, obj := range sources {
 		all := labels.Merge(obj.GetAnnotations(), annotations)

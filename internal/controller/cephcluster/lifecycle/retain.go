@@ -106,8 +106,8 @@ func (c *Controller) retain(ctx context.Context, r Retain) error {
 	}))
 }
 
-// findDeleted returns the action that recreates the identity or the mon endpoints, or nil. A cluster that is
-// being deleted or repaired only finishes what has begun.
+// findDeleted returns the action that recreates the identity or the mon endpoints, or nil. For a cluster that is
+// being deleted or repaired, it only finishes a recreation that has begun.
 func (c *Controller) findDeleted(ctx context.Context, cl *cephv1.CephCluster) (kit.Action, error) {
 	var objs []kit.Object
 	if cl.DeletionTimestamp == nil && !cl.Spec.IsExternal() && cl.Annotations[names.MonRepairAnnotation] == "" {
@@ -200,6 +200,7 @@ func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.
 	return all, nil
 }
 
+// sortRank puts the identity Secret after all other objects.
 func sortRank(o kit.Object) int {
 	if _, secret := o.(*corev1.Secret); secret && !isOSDKey(o) {
 		return 1
@@ -230,16 +231,17 @@ func (c *Controller) findStillOwned(ctx context.Context, cl *cephv1.CephCluster,
 	return nil
 }
 
-// findMonPVCChanges protects the mons' stores from the deletion of the namespace if the OSDs' PVCs are
-// protected, which are of no use without them. A mon's PVC that is deleted by itself is released.
+// findMonPVCChanges finds the mon PVCs whose finalizer must be added or removed. If the OSDs' PVCs are protected from
+// the deletion of the namespace, so are the mons', because the OSDs are useless without the mons' stores. A mon's PVC
+// that is being deleted is released, after a check that the namespace is not.
 func (c *Controller) findMonPVCChanges(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	cached, err := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return fmt.Errorf("listing PVCs: %w", err)
 	}
 	pvcs := cached.Items
-	guarded := slices.ContainsFunc(pvcs, func(p corev1.PersistentVolumeClaim) bool { return guardsData(&p) })
-	if guarded { // a previous operator's are not cached until they are protected
+	osdsProtected := slices.ContainsFunc(pvcs, func(p corev1.PersistentVolumeClaim) bool { return guardsData(&p) })
+	if osdsProtected { // a previous operator's PVCs are not cached until they are protected
 		live, err := kit.Unwatched(ctx, "mon PVCs", func() (*corev1.PersistentVolumeClaimList, error) {
 			return kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": monspec.App})
 		})
@@ -250,7 +252,7 @@ func (c *Controller) findMonPVCChanges(ctx context.Context, cl *cephv1.CephClust
 	}
 	seen := map[string]bool{}
 	for _, pvc := range pvcs {
-		needsProtection := guarded && pvc.DeletionTimestamp == nil
+		needsProtection := osdsProtected && pvc.DeletionTimestamp == nil
 		if isMonVolume(&pvc) && !seen[pvc.Name] && needsProtection != hasProtection(&pvc) {
 			observed.MonPVCs = append(observed.MonPVCs, Retain{Object: &pvc, Protected: needsProtection})
 		}
@@ -296,16 +298,16 @@ func guardsData(o kit.Object) bool {
 	return isOSDVolume(o) && hasProtection(o)
 }
 
-// releaseRetained leaves the retained objects for a later CephCluster to adopt. It removes their
-// finalizers so that they do not block namespace deletion, except where guardsData. If that
-// holds for an OSD's PVC, everything else that a restore needs stays protected too.
+// releaseRetained leaves the retained objects for a later CephCluster to adopt. It removes their finalizers so that
+// they do not block namespace deletion, except from those for which guardsData is true. If an OSD's PVC is among
+// those, everything else that a restore needs keeps its finalizer too.
 func releaseRetained(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	var p kit.Plan
 	var retained []string
-	guarded := slices.ContainsFunc(observed.Deletion.Retained, func(o kit.Object) bool { return isOSDVolume(o) && guardsData(o) })
+	osdsProtected := slices.ContainsFunc(observed.Deletion.Retained, func(o kit.Object) bool { return isOSDVolume(o) && guardsData(o) })
 	for _, o := range observed.Deletion.Retained {
 		retained = append(retained, kit.Name(o))
-		neededForRestore := guarded && hasProtection(o)
+		neededForRestore := osdsProtected && hasProtection(o)
 		r := Retain{Object: o, Protected: guardsData(o) || neededForRestore}
 		if r.isDone() {
 			continue
@@ -314,7 +316,7 @@ func releaseRetained(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			p.Do = append(p.Do, r)
 			continue
 		}
-		// The object has been deleted, and is lost with its finalizer.
+		// The object is terminating, so removing the finalizer would lose it.
 		p.Do = append(p.Do, kit.Confirmed{Check: NamespaceTerminating{Object: o}, Then: r})
 		p.Conditions = []kit.Condition{{
 			Type:    names.ConditionDeletionIsBlocked,

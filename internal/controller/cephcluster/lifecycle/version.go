@@ -40,11 +40,11 @@ func planVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (releas
 		return accepted, true
 	}
 	// While the image is unknown or refused, a running cluster keeps its current version.
-	running := observed.Stored.Bootstrapped && !accepted.IsZero()
+	canContinue := observed.Stored.Bootstrapped && !accepted.IsZero()
 	detected, err := release.Parse(observed.JobOutput)
 	if err != nil {
 		detectVersion(cl, observed, p)
-		return accepted, running
+		return accepted, canContinue
 	}
 	from, err := currentVersion(observed, accepted)
 	if err != nil {
@@ -52,12 +52,12 @@ func planVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (releas
 		return accepted, false
 	}
 	if !detected.CanFollow(from) && isSafeRevert(observed, detected) {
-		from = detected
+		from = detected // judge a revert as no change of version
 	}
 	if pods.ImageIsDefault(cl) && !from.IsZero() && from.Major != detected.Major {
 		p.Err = kit.Terminal("spec.cephVersion.image", "the Helm chart's default is Ceph %s, but this cluster has run %s; choose a version with cephImage.tag",
 			detected, from)
-		return accepted, running
+		return accepted, canContinue
 	}
 	verdict := release.Change(from, detected, cl.Spec.CephVersion.AllowUnsupported)
 	if oldest := observed.Running.Oldest(); verdict.OK() && oldest.Major < from.Major { // an earlier upgrade is unfinished
@@ -65,11 +65,11 @@ func planVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (releas
 	}
 	if !verdict.OK() {
 		refuseVersion(observed, from, detected, verdict.Refusal, p)
-		return accepted, running
+		return accepted, canContinue
 	}
 	if damage := newDataRisk(observed, from, detected); damage != "" && !cl.Spec.CephVersion.AllowUnsupported {
 		p.Err = kit.Terminal("spec.cephVersion.image", "%s", damage)
-		return accepted, running
+		return accepted, canContinue
 	}
 	if w := healthGate(cl, observed, accepted, detected); w != nil {
 		p.Await(w)
@@ -130,27 +130,30 @@ func currentVersion(observed Observed, accepted release.Version) (release.Versio
 }
 
 // isSafeRevert reports whether going to v undoes an upgrade before its point of no return, which is the restart
-// of the last mon: see release.Version.CanFollow. A mon must still have v's release both in its Deployment, because it
-// may be restarting, and according to Ceph, because it may have left the monmap. With a floating tag, the patch versions differ.
+// of the last mon: see release.Version.CanFollow.
+//
+// Some mon must still have v's major release according to both the Deployments and Ceph. Ceph alone would miss a
+// mon that is restarting with the new image, and the Deployments alone one that has left the monmap. Patch versions
+// may differ, as they do with a floating tag.
 func isSafeRevert(observed Observed, v release.Version) bool {
 	mons := observed.MonVersions
-	old := func(mon release.Version) bool { return mon.Major == v.Major && v.CanFollow(mon) }
-	if !slices.ContainsFunc(mons, old) {
+	notUpgraded := func(mon release.Version) bool { return mon.Major == v.Major && v.CanFollow(mon) }
+	if !slices.ContainsFunc(mons, notUpgraded) {
 		return false
 	}
-	if len(observed.Running) == 0 { // without Ceph's answer, only the canary may have changed
-		return len(slices.DeleteFunc(slices.Clone(mons), old)) <= 1
+	if len(observed.Running) == 0 { // without Ceph's answer, at most one mon, the canary, may have been upgraded
+		return len(slices.DeleteFunc(slices.Clone(mons), notUpgraded)) <= 1
 	}
 	others := maps.Clone(observed.Running)
 	delete(others, names.Mon)
-	return slices.ContainsFunc(observed.Running.Versions(names.Mon), old) && v.CanFollow(others.Newest())
+	return slices.ContainsFunc(observed.Running.Versions(names.Mon), notUpgraded) && v.CanFollow(others.Newest())
 }
 
-// refuseVersion reports a refusal, and the way back if one may be left. Mons often miss a query during their upgrade,
-// so a refusal that lacks their answer is not final.
+// refuseVersion reports why a version is refused, and how to revert if that is still possible. Mons often miss a
+// query during their upgrade, so a downgrade that is refused without their answer is a wait, not a terminal error.
 func refuseVersion(observed Observed, from, to release.Version, refusal string, p *kit.Plan) {
-	back := !to.CanFollow(from) && release.Change(from, to, true).OK()
-	if back && len(observed.Running) == 0 && len(observed.MonVersions) > 0 {
+	isDowngrade := !to.CanFollow(from) && release.Change(from, to, true).OK()
+	if isDowngrade && len(observed.Running) == 0 && len(observed.MonVersions) > 0 {
 		p.Await(&kit.Wait{
 			Reason: rollout.ReasonHealth, Blocked: true, For: 15 * time.Second,
 			Message: fmt.Sprintf("spec.cephVersion.image: Ceph cannot be downgraded from %s to %s while the mons are unreachable", from, to),
@@ -158,7 +161,7 @@ func refuseVersion(observed Observed, from, to release.Version, refusal string, 
 		})
 		return
 	}
-	if old := observed.Running.Oldest(names.Mon); back && !old.CanFollow(from) && isSafeRevert(observed, old) {
+	if old := observed.Running.Oldest(names.Mon); isDowngrade && !old.CanFollow(from) && isSafeRevert(observed, old) {
 		refusal = fmt.Sprintf("Ceph cannot go to %s during the upgrade to %s; revert to Ceph %s first, or finish the upgrade", to, from, old)
 	}
 	p.Err = kit.Terminal("spec.cephVersion.image", "%s", refusal)
@@ -167,8 +170,8 @@ func refuseVersion(observed Observed, from, to release.Version, refusal string, 
 // healthGate returns why Ceph's health blocks accepting a version, or nil. Going back needs no
 // health, because the current image may be the cause; the rollout still protects running daemons.
 func healthGate(cl *cephv1.CephCluster, observed Observed, accepted, detected release.Version) *kit.Wait {
-	back := accepted.AtLeast(detected) || slices.ContainsFunc(observed.MonVersions, detected.Same)
-	if back || accepted.IsZero() || !observed.Stored.Bootstrapped || cl.Spec.SkipUpgradeChecks {
+	goesBack := accepted.AtLeast(detected) || slices.ContainsFunc(observed.MonVersions, detected.Same)
+	if goesBack || accepted.IsZero() || !observed.Stored.Bootstrapped || cl.Spec.SkipUpgradeChecks {
 		return nil
 	}
 	if observed.Health.Status == "" {
@@ -195,7 +198,8 @@ func (c *Controller) readUpgradeState(ctx context.Context, cl *cephv1.CephCluste
 	versions, err := st.Versions(ctx)
 	if _, undecodable := errors.AsType[*ceph.DecodeError](err); undecodable {
 		return fmt.Errorf("reading the versions of the running daemons: %w", err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil
 	}
 	observed.Running = release.RunningOf(versions)
