@@ -61,7 +61,7 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	case verify:
 		return c.verify(ctx, cluster, a)
 	case saveIdentity:
-		if err := accepted(ctx, cluster.Ceph, a.Entity, a.Key); err != nil {
+		if err := checkKeyIsCurrent(ctx, cluster.Ceph, a.Entity, a.Key); err != nil {
 			return err
 		}
 		id := cluster.Identity
@@ -74,7 +74,7 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		read.ResourceVersion = cluster.Sources[0].GetResourceVersion()
 		return kit.Write(ctx, kit.Edit("", read, func(s *corev1.Secret) { s.Data = id.Data() }))
 	case storeOnDisk:
-		if err := accepted(ctx, cluster.Ceph, a.OSD, a.Key); err != nil {
+		if err := checkKeyIsCurrent(ctx, cluster.Ceph, a.OSD, a.Key); err != nil {
 			return err
 		}
 		if err := auth.StoreKey(a.OSD, a.Key).Do(ctx, cluster.Ceph); err != nil {
@@ -90,13 +90,16 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	return action.(access.Action).Do(ctx, cluster.Ceph)
 }
 
-// accepted checks live that a key is still the user's, before it overwrites another copy.
-func accepted(ctx context.Context, commander ceph.Commander, entity string, key ceph.Secret) error {
+// checkKeyIsCurrent checks live that a key is still the user's, before it overwrites another copy.
+func checkKeyIsCurrent(ctx context.Context, commander ceph.Commander, entity string, key ceph.Secret) error {
 	e, err := auth.New(commander).Get(ctx, entity)
-	if err == nil && !key.Equal(e.Key) && !key.Equal(e.PendingKey) {
+	if err != nil {
+		return err
+	}
+	if !key.Equal(e.Key) && !key.Equal(e.PendingKey) {
 		return kit.Waiting(*rotating("the key of %s has just changed", entity))
 	}
-	return err
+	return nil
 }
 
 func (c *Controller) verify(ctx context.Context, cluster access.Cluster, a verify) error {
@@ -147,8 +150,11 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 		return c.Reader.Confirm(ctx, cl, check)
 	}
 	secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: d.Secret})
-	if err != nil || holds(secret, d.Entity, d.Key) {
+	if err != nil {
 		return nil, err
+	}
+	if secretHasKey(secret, d.Entity, d.Key) {
+		return nil, nil
 	}
 	return rotating("waiting for the new key in Secret %s", d.Secret), nil
 }

@@ -84,7 +84,7 @@ type Observed struct {
 	rotation cephx.Rotation
 	record   *corev1.ConfigMap
 
-	// users is nil, like the rest, in a cluster that has nothing to rotate and never had.
+	// users and the fields below are empty in a cluster that has nothing to rotate and has never rotated a key.
 	users       map[string]auth.Entity
 	quorum      cephmon.Quorum
 	osds        []cephosd.OSD
@@ -104,17 +104,25 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Observed, err error) {
 	s.cluster, err = c.Open(ctx, cl)
-	if err != nil || !s.cluster.Bootstrapped {
+	if err != nil {
 		return s, err
+	}
+	if !s.cluster.Bootstrapped {
+		return s, nil
 	}
 	s.status = currentStatus(s.cluster)
 	if s.rotation, s.record, err = cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace); err != nil {
 		return s, err
 	}
-	adopted, err := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(cl.Namespace),
+	osdKeyrings, err := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(cl.Namespace),
 		client.MatchingLabels{"app": osdspec.KeyringApp}, client.Limit(1))
-	if err != nil || (s.record == nil && len(adopted.Items) == 0 && !s.due() && !cephx.Enabled(s.spec().RBDMirrorPeer)) || isNew(s.cluster) {
+	if err != nil {
 		return s, err
+	}
+	neverRotated := s.record == nil && len(osdKeyrings.Items) == 0
+	nothingToRotate := neverRotated && !s.due() && !cephx.Enabled(s.spec().RBDMirrorPeer)
+	if nothingToRotate || isNew(s.cluster) {
+		return s, nil
 	}
 	if err := s.readObjects(ctx, c.Cache); err != nil {
 		return s, err
@@ -184,8 +192,11 @@ func (s *Observed) readObjects(ctx context.Context, cache client.Reader) error {
 // without restarting them, and would report their own keys as rotated.
 func (s *Observed) readUnadopted(ctx context.Context, live client.Reader) error {
 	selector, err := labels.Parse("rook_cluster,ceph_daemon_id,!" + names.OwnedLabel)
-	if err != nil || !s.due() {
+	if err != nil {
 		return err
+	}
+	if !s.due() {
+		return nil
 	}
 	list, err := kube.List(ctx, live, &appsv1.DeploymentList{}, client.InNamespace(s.cluster.Pods.Namespace), client.MatchingLabelsSelector{Selector: selector})
 	if err != nil {
@@ -197,12 +208,17 @@ func (s *Observed) readUnadopted(ctx context.Context, live client.Reader) error 
 	return nil
 }
 
-// readPods reads the pods of the users that are being rotated. It must be live and follow the
-// Secrets, because a key without pods is revoked. Cached pods have no volumes, either.
+// readPods reads the pods of the users that are being rotated. An old key that no pod mounts is revoked, so the
+// read must be live and must come after that of the Secrets. Cached pods also lack their volumes.
 func (s *Observed) readPods(ctx context.Context, live client.Reader) error {
 	active := sets.New[group]()
 	for name, secret := range s.secretsByUser() {
-		if e := s.users[name]; secret != nil && (!e.PendingKey.IsZero() || (secret.Name == osdspec.BootstrapSecret && s.rotation.Retired.Has(e.Key))) {
+		if secret == nil {
+			continue
+		}
+		e := s.users[name]
+		bootstrapKeyRetired := secret.Name == osdspec.BootstrapSecret && s.rotation.Retired.Has(e.Key)
+		if !e.PendingKey.IsZero() || bootstrapKeyRetired {
 			active.Insert(groupOf(name))
 		}
 	}

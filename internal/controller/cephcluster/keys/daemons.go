@@ -44,7 +44,8 @@ func (p *planner) planDaemons() {
 			unfinished[g] = true
 		}
 		sample[g] = e.Key
-		if len(changes)+len(verifications) >= batch {
+		// Once the batch is full, a step only supplies its wait, and its actions are dropped.
+		if len(changes)+len(verifications) >= maxChangesPerReconcile {
 			p.changes = changes
 			p.verifications = verifications
 			p.next.Verified = verified
@@ -59,7 +60,7 @@ func (p *planner) planDaemons() {
 	}
 	for _, g := range []group{mgrs, osds, crashCollectors, exporters} {
 		if !unfinished[g] {
-			p.reached(g, sample[g])
+			p.markRotated(g, sample[g])
 		}
 	}
 	if p.rotation.Generation > 0 {
@@ -68,7 +69,7 @@ func (p *planner) planDaemons() {
 	if len(waits) == 0 {
 		return
 	}
-	// Name one wait of each kind: there may be thousands.
+	// There may be thousands of waits. Report the first that ends by itself, and the first that is blocked.
 	for _, blocked := range []bool{false, true} {
 		if i := slices.IndexFunc(waits, func(w *kit.Wait) bool { return w.Blocked == blocked }); i >= 0 {
 			w := *waits[i]
@@ -78,7 +79,8 @@ func (p *planner) planDaemons() {
 	}
 }
 
-// secretsByUser returns the users other than the admin, mons and OSDs. An unused one has no Secret.
+// secretsByUser maps the users to rotate, other than the admin, mons and OSDs, to their keyring Secrets.
+// Ceph's unused bootstrap users map to nil.
 func (s *Observed) secretsByUser() map[string]*corev1.Secret {
 	out := map[string]*corev1.Secret{}
 	for _, kind := range []string{"mds", "mgr", "rbd", "rbd-mirror", "rgw"} {
@@ -114,13 +116,13 @@ func (p *planner) planUser(e auth.Entity, secret *corev1.Secret) *kit.Wait {
 		if !p.rotation.Retired.Has(e.Key) {
 			return nil
 		}
-		return p.unlessHeld(e.Name, p.defaultType())
+		return p.rotateAtOnceUnlessHeld(e.Name, p.defaultType())
 	}
 	key := p.rotation.Key(e)
 	pods := slices.Clone(p.pods[secret.Name])
 	// These users log in only now and then, and their controllers write the Secret only once.
-	occasional := slices.Contains([]string{nodespec.CrashSecret, nodespec.ExporterSecret, osdspec.BootstrapSecret}, secret.Name)
-	if occasional {
+	logsInRarely := slices.Contains([]string{nodespec.CrashSecret, nodespec.ExporterSecret, osdspec.BootstrapSecret}, secret.Name)
+	if logsInRarely {
 		version := cephx.Version(secret)
 		pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
 			return pod.Status.Phase != corev1.PodRunning || pod.DeletionTimestamp != nil || pod.Annotations[podspec.KeyAnnotation] == version
@@ -136,17 +138,17 @@ func (p *planner) planUser(e auth.Entity, secret *corev1.Secret) *kit.Wait {
 	case p.needsKey(e) && p.typeFor(e.Name) != p.defaultType():
 		return p.replaceGateway(e.Name)
 	case p.needsKey(e):
-		return p.issue(e)
-	case occasional && !holds(secret, e.Name, key):
-		return p.change(kit.Apply{Object: cephx.Secret(p.cluster.Pods, cephx.User{Entity: e.Name, Secret: secret.Name}, key)})
-	case !holds(secret, e.Name, key):
+		return p.issueKey(e)
+	case logsInRarely && !secretHasKey(secret, e.Name, key):
+		return p.addChange(kit.Apply{Object: cephx.Secret(p.cluster.Pods, cephx.User{Entity: e.Name, Secret: secret.Name}, key)})
+	case !secretHasKey(secret, e.Name, key):
 		return rotating("waiting for the new key in Secret %s", secret.Name)
 	case key.Equal(e.Key):
 		return nil
 	case len(pods) > 0:
 		return rotating("waiting for %s (pod %s) to restart and log in with the new key", e.Name, pods[0].Name)
 	}
-	return p.change(kit.Confirmed{Check: delivered{secret.Name, e.Name, key}, Then: auth.CommitPending(e.Name)})
+	return p.addChange(kit.Confirmed{Check: delivered{secret.Name, e.Name, key}, Then: auth.CommitPending(e.Name)})
 }
 
 // mdsKeysLeft reports whether an MDS of the operator has yet to log in with its new key.
@@ -159,8 +161,8 @@ func (p *planner) mdsKeysLeft() bool {
 	return false
 }
 
-// replaceGateway revokes the key of a running NVMe-oF gateway. That is a stop, so it needs the budget. The
-// budget cannot see a gateway that still runs with a revoked key, so those must have restarted too.
+// replaceGateway revokes the key of a running NVMe-oF gateway. That stops the gateway, so it needs the disruption budget.
+// The budget cannot see a gateway that still runs with a revoked key, so all others must run with their current keys.
 func (p *planner) replaceGateway(entity string) *kit.Wait {
 	answer := p.gatewayStops[entity]
 	if w := answer.Refusal; w != nil {
@@ -169,24 +171,29 @@ func (p *planner) replaceGateway(entity string) *kit.Wait {
 	for _, name := range slices.Sorted(maps.Keys(p.deployments)) {
 		other := p.users[gatewayPrefix+name]
 		secret := p.secrets[name+"-keyring"]
-		if other.Name != "" && other.Name != entity && (other.Name == p.gateway || !holds(secret, other.Name, other.Key) || !runsWith(p.deployments[name], secret)) {
+		if other.Name == "" || other.Name == entity {
+			continue
+		}
+		revokedInThisPlan := other.Name == p.replacedGateway
+		runsCurrentKey := secretHasKey(secret, other.Name, other.Key) && runsWithSecret(p.deployments[name], secret)
+		if revokedInThisPlan || !runsCurrentKey {
 			return rotating("%s waits for Deployment %s to be ready with its current key", entity, name)
 		}
 	}
-	p.gateway = entity
+	p.replacedGateway = entity
 	changes := len(p.changes)
-	w := p.unlessHeld(entity, p.typeFor(entity))
+	w := p.rotateAtOnceUnlessHeld(entity, p.typeFor(entity))
 	if len(p.changes) > changes {
 		p.plan.Apply = append(p.plan.Apply, answer.Claim...)
 	}
 	return w
 }
 
-func (p *planner) unlessHeld(entity string, t cephv1.CephxKeyType) *kit.Wait {
+func (p *planner) rotateAtOnceUnlessHeld(entity string, t cephv1.CephxKeyType) *kit.Wait {
 	if p.hold != nil {
 		return p.hold
 	}
-	return p.replace(entity, t)
+	return p.rotateAtOnce(entity, t)
 }
 
 // typeFor returns the type of a user's next key. NVMe-oF gateways bring their own Ceph libraries.
@@ -206,27 +213,33 @@ func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
 	verified := p.rotation.Verified
 	unissued := slices.DeleteFunc([]auth.Entity{lockbox, e}, func(e auth.Entity) bool { return !p.needsKey(e) })
 	pending := verified.Has(e.PendingKey) || verified.Has(lockbox.PendingKey)
+	diskIsCurrent := secret == nil || secret.Annotations[names.KeyVersionOnDiskAnnotation] == cephx.Version(secret)
 	switch {
-	case len(unissued) == 0 && !pending && (secret == nil || secret.Annotations[names.KeyVersionOnDiskAnnotation] == cephx.Version(secret)):
+	case len(unissued) == 0 && !pending && diskIsCurrent:
 		return nil
 	case d == nil || kube.Skipped(d):
 		return held("remove the label "+names.DoNotReconcileLabel+" if it is set, or purge the OSD", "%s is not managed by the operator", e.Name)
 	case len(unissued) > 0 && !pending:
 		// Both keys are published together, so that the OSD restarts once.
 		if i := slices.IndexFunc(unissued, func(e auth.Entity) bool { return e.PendingKey.IsZero() }); i >= 0 {
-			return p.issue(unissued[i])
+			return p.issueKey(unissued[i])
 		}
 		var w *kit.Wait
 		for _, user := range unissued {
-			w = p.issue(user)
+			w = p.issueKey(user)
 		}
 		return w
 	case !bool(o.Up) || !kube.RolledOut(d):
 		return rotating("waiting for %s to be up", e.Name)
-	case !holds(secret, e.Name, e.Key) || verified.Has(e.PendingKey) || (pending && (!holds(secret, lockbox.Name, lockbox.PendingKey) || !runsWith(d, secret))):
-		return rotating("waiting for %s to restart and log in with the new key", e.Name)
-	case pending: // the lockbox is used only if the disk is locked
-		return p.change(kit.Confirmed{Check: delivered{secret.Name, lockbox.Name, lockbox.PendingKey}, Then: auth.CommitPending(lockbox.Name)})
 	}
-	return p.change(storeOnDisk{e.Name, e.Key, secret.Name, cephx.Version(secret)})
+	loggedInWithNewKey := secretHasKey(secret, e.Name, e.Key) && !verified.Has(e.PendingKey)
+	hasNewLockboxKey := secretHasKey(secret, lockbox.Name, lockbox.PendingKey) && runsWithSecret(d, secret)
+	switch {
+	case !loggedInWithNewKey, pending && !hasNewLockboxKey:
+		return rotating("waiting for %s to restart and log in with the new key", e.Name)
+	case pending:
+		// The lockbox user logs in only to unlock the disk, so its key must be committed explicitly.
+		return p.addChange(kit.Confirmed{Check: delivered{secret.Name, lockbox.Name, lockbox.PendingKey}, Then: auth.CommitPending(lockbox.Name)})
+	}
+	return p.addChange(storeOnDisk{e.Name, e.Key, secret.Name, cephx.Version(secret)})
 }

@@ -458,7 +458,7 @@ func TestRestoredSecretIsRepaired(t *testing.T) {
 	emptyRecord := &corev1.ConfigMap{ObjectMeta: meta(cephx.RotationRecord.Name()), Data: cephx.RotationRecord.Data(cephx.Rotation{})}
 	w.Play(t, childtest.Create(emptyRecord), reports(kit.ReasonSucceeded))
 	secret := must(kube.Lookup[corev1.Secret](t.Context(), w.Client, kit.Key{Namespace: ns, Name: nodespec.CrashSecret}))
-	if w.expect("admin=0/1 mon=0/1 mgr=0/1"); !holds(secret, "client.crash", ceph.NewSecret(w.Ceph.Key("client.crash"))) {
+	if w.expect("admin=0/1 mon=0/1 mgr=0/1"); !secretHasKey(secret, "client.crash", ceph.NewSecret(w.Ceph.Key("client.crash"))) {
 		t.Error("the crash collectors keep a revoked key")
 	}
 }

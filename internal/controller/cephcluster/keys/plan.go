@@ -32,8 +32,8 @@ const (
 	poll     = 3 * time.Second
 	pollHeld = 30 * time.Second
 	resync   = 10 * time.Minute
-	// batch limits the keys per reconcile. Each change to a key takes the mons up to a second.
-	batch = 10
+	// maxChangesPerReconcile limits the keys per reconcile. Each change to a key takes the mons up to a second.
+	maxChangesPerReconcile = 10
 )
 
 // planner builds the plan of one reconcile.
@@ -46,8 +46,8 @@ type planner struct {
 	changes, verifications []kit.Action
 	// hold is why no new daemon key may be issued, or nil.
 	hold *kit.Wait
-	// gateway is the NVMe-oF user whose key this plan replaces, or "".
-	gateway string
+	// replacedGateway is the NVMe-oF user whose key this plan replaces, or "".
+	replacedGateway string
 }
 
 // Plan implements kit.Controller.
@@ -55,21 +55,25 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p := &planner{Observed: observed, next: observed.rotation}
 	p.status = maps.Clone(p.status)
 	if p.users != nil {
-		p.hold = p.holdDaemons()
+		p.hold = p.checkMayRotateDaemons()
 		p.planPeers()
 		if p.due() {
-			p.begin()
+			p.beginRotation()
 		}
-		if p.next.Generation == p.rotation.Generation && p.planAdmin() && p.planMons() {
+		// A new generation is saved before any key changes. Then each group waits for the previous one.
+		justBegun := p.next.Generation != p.rotation.Generation
+		if !justBegun && p.planAdmin() && p.planMons() {
 			p.planDaemons()
 		}
-		p.finish()
+		p.assemblePlan()
 	}
 	p.plan.Status = withStatus(cl, p.status)
 	return p.plan
 }
 
-func (p *planner) finish() {
+// assemblePlan orders the actions: the verifications, the record of their success, the removal of the probe user,
+// and then the changes.
+func (p *planner) assemblePlan() {
 	p.plan.Next = resync
 	p.plan.Do = p.verifications
 	p.plan.IfUnchanged = slices.Clone(p.cluster.Sources)
@@ -88,7 +92,9 @@ func (p *planner) finish() {
 	} else if !maps.Equal(record.Data, cephx.RotationRecord.Data(cephx.Rotation{})) {
 		p.plan.Do = append(p.plan.Do, kit.Create{Object: record})
 	}
-	if _, left := p.users[probeUser]; (left && p.record != nil) || len(p.verifications) > 0 {
+	_, probeExists := p.users[probeUser]
+	probeLeftOver := probeExists && p.record != nil
+	if probeLeftOver || len(p.verifications) > 0 {
 		p.plan.Do = append(p.plan.Do, auth.Remove(probeUser))
 	}
 	if len(p.changes) > 0 {
@@ -96,19 +102,22 @@ func (p *planner) finish() {
 	}
 }
 
+// rotating returns a wait that ends by itself.
 func rotating(format string, args ...any) *kit.Wait {
 	return &kit.Wait{Reason: ReasonRotating, Message: fmt.Sprintf(format, args...), For: poll}
 }
 
+// held returns a wait that needs the user.
 func held(hint, format string, args ...any) *kit.Wait {
 	return &kit.Wait{Reason: ReasonHeld, Message: fmt.Sprintf(format, args...), Hint: hint, Blocked: true, For: pollHeld}
 }
 
-// holdFor returns why the keys of a field of spec.security.cephx cannot be rotated now, or nil.
-func (p *planner) holdFor(field string, spec cephv1.CephxConfig) *kit.Wait {
+// checkMayRotate returns why the keys of a field of spec.security.cephx cannot be rotated now, or nil.
+func (p *planner) checkMayRotate(field string, spec cephv1.CephxConfig) *kit.Wait {
 	field = "spec.security.cephx." + field
 	version, _ := release.ParseLabel(p.cluster.Pods.CephVersion)
-	switch t := spec.KeyType; {
+	t := spec.KeyType
+	switch {
 	case !cephx.Enabled(spec):
 		return held("set it to KeyGeneration to finish", "%s.keyRotationPolicy was disabled during a rotation", field)
 	case !version.Has(release.AuthRotate):
@@ -117,15 +126,17 @@ func (p *planner) holdFor(field string, spec cephv1.CephxConfig) *kit.Wait {
 		return held("change one of them", "%s.keyType: %s is not in spec.security.cephx.allowedCiphers", field, t)
 	case t == cephv1.CephxKeyTypeAES256K && !version.Has(release.AES256K):
 		return held("upgrade Ceph", "%s.keyType: %s needs Ceph 19.2.6 or 20.2.4", field, t)
-	case !pods.ServedVersion(p.cluster.Object, p.cluster.Pods.CephVersion).Has(release.AuthRotate),
-		version.Has(release.AES256K) && (!cephx.Selectable(p.cluster.Object) || p.defaultType() == ""):
+	}
+	daemonsTooOld := !pods.ServedVersion(p.cluster.Object, p.cluster.Pods.CephVersion).Has(release.AuthRotate)
+	keyTypesNotReady := version.Has(release.AES256K) && (!cephx.Selectable(p.cluster.Object) || p.defaultType() == "")
+	if daemonsTooOld || keyTypesNotReady {
 		return &kit.Wait{Reason: rollout.ReasonOrder, Message: "keys are rotated once all daemons run Ceph " + version.String(), For: pollHeld}
 	}
 	return nil
 }
 
-func (p *planner) holdDaemons() *kit.Wait {
-	if w := p.holdFor("daemon", p.spec().Daemon); w != nil {
+func (p *planner) checkMayRotateDaemons() *kit.Wait {
+	if w := p.checkMayRotate("daemon", p.spec().Daemon); w != nil {
 		return w
 	}
 	if rollout.Paused(p.cluster.Object) {
@@ -136,7 +147,7 @@ func (p *planner) holdDaemons() *kit.Wait {
 			"keys are not rotated until these Deployments are adopted: %s", kit.Few(p.unadopted))
 	}
 	have := p.defaultType()
-	if want := cmp.Or(cephx.DaemonKeyType(p.spec()), have); have != "" && (want != have || !p.allowed(want)) {
+	if want := cmp.Or(cephx.DaemonKeyType(p.spec()), have); have != "" && (want != have || !p.monsAccept(want)) {
 		return rotating("waiting for the mons to create and accept %s keys; see status.components.config", want)
 	}
 	return nil
@@ -147,12 +158,12 @@ func (p *planner) defaultType() cephv1.CephxKeyType {
 	return cephv1.CephxKeyType(p.quorum.Monmap.PreferredCipher.Name)
 }
 
-func (p *planner) allowed(t cephv1.CephxKeyType) bool {
+func (p *planner) monsAccept(t cephv1.CephxKeyType) bool {
 	return slices.Contains(p.quorum.Monmap.AllowedCiphers, cephmon.Cipher{Name: string(t)})
 }
 
-// begin retires every key, even the pending ones of an unfinished rotation.
-func (p *planner) begin() {
+// beginRotation starts a new generation. It records every key as retired, even the pending ones of an unfinished rotation.
+func (p *planner) beginRotation() {
 	p.plan.Await(cmp.Or(p.hold, rotating("starting to rotate the daemons' cephx keys")))
 	if p.hold != nil {
 		return
@@ -170,19 +181,19 @@ func (p *planner) begin() {
 	p.plan.Events = append(p.plan.Events, kit.Event{Reason: ReasonRotating, Message: fmt.Sprintf("rotating the daemon keys to generation %d", r.Generation)})
 }
 
-// reached reports a group's keys as rotated. key is any of them.
-func (p *planner) reached(g group, key ceph.Secret) {
+// markRotated records in the status that a group's keys are rotated. key is any one of them, and gives their type.
+func (p *planner) markRotated(g group, key ceph.Secret) {
 	if p.rotation.Generation > p.status[g].KeyGeneration {
 		p.status[g] = cephv1.CephxStatus{KeyGeneration: p.rotation.Generation, KeyCephVersion: p.rotation.CephVersion, KeyType: cephx.TypeOf(key)}
 	}
 }
 
-func (p *planner) change(a kit.Action) *kit.Wait {
+func (p *planner) addChange(a kit.Action) *kit.Wait {
 	p.changes = append(p.changes, a)
 	return rotating("%s", a)
 }
 
-func (p *planner) verify(entity string, key ceph.Secret) *kit.Wait {
+func (p *planner) addVerification(entity string, key ceph.Secret) *kit.Wait {
 	a := verify{entity, key}
 	p.verifications = append(p.verifications, a)
 	p.next.Verified = p.next.Verified.With(key)
@@ -194,45 +205,50 @@ func (p *planner) needsKey(e auth.Entity) bool {
 	return p.rotation.Retired.Has(e.Key) && !p.rotation.Verified.Has(e.PendingKey)
 }
 
-// issue plans the next step for a user that needsKey.
-func (p *planner) issue(e auth.Entity) *kit.Wait {
+// issueKey plans the next step for a user that needsKey.
+func (p *planner) issueKey(e auth.Entity) *kit.Wait {
 	switch {
 	case p.hold != nil:
 		return p.hold
 	case e.PendingKey.IsZero():
-		return p.change(auth.CreatePending(e.Name))
+		return p.addChange(auth.CreatePending(e.Name))
 	case p.defaultType() != "" && cephx.TypeOf(e.PendingKey) != p.defaultType():
-		return p.change(auth.ClearPending(e.Name))
+		return p.addChange(auth.ClearPending(e.Name))
 	}
-	return p.verify(e.Name, e.PendingKey)
+	return p.addVerification(e.Name, e.PendingKey)
 }
 
-// planAdmin reports whether the admin key is done. Both keys are valid when the Secret changes, so
-// the operator is never locked out.
+// planAdmin plans the next step for the admin key, and reports whether none is left. The old and the new key are
+// both valid when the Secret changes, so the operator is never locked out.
 func (p *planner) planAdmin() bool {
 	e := p.users[p.cluster.Identity.User]
-	switch key := p.rotation.Key(e); {
+	key := p.rotation.Key(e)
+	switch {
 	case p.needsKey(e) && p.hold == nil && e.PendingKey.IsZero():
-		p.plan.Await(p.change(kit.Confirmed{Check: adminUnused{e.Key}, Then: auth.CreatePending(e.Name)}))
+		p.plan.Await(p.addChange(kit.Confirmed{Check: adminUnused{e.Key}, Then: auth.CreatePending(e.Name)}))
 	case p.needsKey(e):
-		p.plan.Await(p.issue(e))
+		p.plan.Await(p.issueKey(e))
 	case p.rotation.Verified.Has(key) && !key.Equal(p.cluster.Identity.Key):
-		p.plan.Await(p.change(kit.Confirmed{Check: adminUnused{p.cluster.Identity.Key}, Then: saveIdentity{e.Name, key}}))
+		p.plan.Await(p.addChange(kit.Confirmed{Check: adminUnused{p.cluster.Identity.Key}, Then: saveIdentity{e.Name, key}}))
 	case !key.Equal(e.Key):
-		p.plan.Await(p.change(auth.CommitPending(e.Name)))
+		p.plan.Await(p.addChange(auth.CommitPending(e.Name)))
 	default:
-		p.reached(admin, key)
+		p.markRotated(admin, key)
 		return true
 	}
 	return false
 }
 
-// planMons reports whether the mons are done. They use no pending key, but each mon in quorum learns
-// the new one from their database. They restart before other keys change, because a gateway whose
-// shared key was revoked works only until it has to reconnect.
+// planMons plans the next step for the mons' key, and reports whether none is left. That key has no pending stage,
+// but each mon in quorum learns the new one from the mon database. The mons restart before other keys change, because
+// a gateway whose shared key was revoked works only until it has to reconnect.
 func (p *planner) planMons() bool {
-	// A restored backup may bring back an old key, with which no new mon could join.
-	if !p.rotation.WithMons || (p.status[mons].KeyGeneration >= p.rotation.Generation && p.users[monUser].Key.Equal(p.cluster.Identity.Mon)) {
+	if !p.rotation.WithMons {
+		return true
+	}
+	// The status alone is not enough: a restored backup may bring back an old key, with which no new mon could join.
+	identityIsCurrent := p.users[monUser].Key.Equal(p.cluster.Identity.Mon)
+	if p.status[mons].KeyGeneration >= p.rotation.Generation && identityIsCurrent {
 		return true
 	}
 	var w *kit.Wait
@@ -242,24 +258,24 @@ func (p *planner) planMons() bool {
 	case p.rotation.Retired.Has(key):
 		w = cmp.Or(p.hold, awaitMons(p.quorum))
 		if w == nil {
-			w = p.change(kit.Confirmed{Check: fullQuorum{}, Then: auth.Rotate(monUser, string(p.defaultType()))})
+			w = p.addChange(kit.Confirmed{Check: fullQuorum{}, Then: auth.Rotate(monUser, string(p.defaultType()))})
 		}
-	case !key.Equal(p.cluster.Identity.Mon):
-		w = p.change(saveIdentity{monUser, key})
+	case !identityIsCurrent:
+		w = p.addChange(saveIdentity{monUser, key})
 	case !p.rotation.Verified.Has(key):
-		w = p.verify(monUser, key)
-	case !holds(secret, monUser, key):
+		w = p.addVerification(monUser, key)
+	case !secretHasKey(secret, monUser, key):
 		w = rotating("waiting for the new key in Secret %s", identity.MonsKeyring)
 	default:
 		p.next.MonKeyring = cephx.Version(secret)
 		for _, m := range p.quorum.Monmap.Mons {
-			if d := p.deployments["rook-ceph-mon-"+m.Name]; d != nil && !runsWith(d, secret) {
+			if d := p.deployments["rook-ceph-mon-"+m.Name]; d != nil && !runsWithSecret(d, secret) {
 				w = cmp.Or(w, rotating("waiting for mon.%s to restart with the new key", m.Name))
 			}
 		}
 		w = cmp.Or(w, awaitMons(p.quorum))
 		if w == nil {
-			p.reached(mons, key)
+			p.markRotated(mons, key)
 		}
 	}
 	p.plan.Await(w)
@@ -273,11 +289,11 @@ func awaitMons(q cephmon.Quorum) *kit.Wait {
 	return nil
 }
 
-func holds(secret *corev1.Secret, entity string, key ceph.Secret) bool {
+func secretHasKey(secret *corev1.Secret, entity string, key ceph.Secret) bool {
 	return secret != nil && key.Equal(ceph.NewSecret(cephconf.Keys(string(secret.Data["keyring"]))[entity]))
 }
 
-func runsWith(d *appsv1.Deployment, secret *corev1.Secret) bool {
+func runsWithSecret(d *appsv1.Deployment, secret *corev1.Secret) bool {
 	return d.Spec.Template.Annotations[podspec.KeyAnnotation] == cephx.Version(secret) && kube.RolledOut(d)
 }
 
@@ -288,7 +304,7 @@ func (p *planner) planPeers() {
 	key := p.users[peerUser].Key
 	status := p.status[peers]
 	begun := p.rotation.PeerGeneration > status.KeyGeneration
-	hold := p.holdFor("rbdMirrorPeer", spec)
+	hold := p.checkMayRotate("rbdMirrorPeer", spec)
 	keyType := cmp.Or(spec.KeyType, cephx.TypeOf(key))
 	if p.defaultType() == "" {
 		keyType = ""
@@ -297,6 +313,7 @@ func (p *planner) planPeers() {
 	case begun && !p.rotation.PeerRetired.Has(key):
 		p.status[peers] = cephv1.CephxStatus{KeyGeneration: p.rotation.PeerGeneration, KeyCephVersion: p.cluster.Pods.CephVersion, KeyType: cephx.TypeOf(key)}
 	case !cephx.ClientRotationWanted(p.cluster.Object, spec, status, key):
+		return
 	case hold != nil:
 		p.plan.Await(hold)
 	case !begun:
@@ -304,14 +321,14 @@ func (p *planner) planPeers() {
 		p.next.PeerRetired = cephx.Fingerprints{}.With(key)
 		p.plan.Await(rotating("starting to rotate the cephx key for RBD mirroring peers"))
 	default:
-		p.plan.Await(p.replace(peerUser, keyType))
+		p.plan.Await(p.rotateAtOnce(peerUser, keyType))
 	}
 }
 
-// replace rotates a key without a pending one, whose type cannot be chosen.
-func (p *planner) replace(entity string, t cephv1.CephxKeyType) *kit.Wait {
-	if t != "" && !p.allowed(t) {
+// rotateAtOnce replaces a key without the pending stage, in which the key's type could not be chosen.
+func (p *planner) rotateAtOnce(entity string, t cephv1.CephxKeyType) *kit.Wait {
+	if t != "" && !p.monsAccept(t) {
 		return rotating("waiting for the mons to accept %s keys for %s; see status.components.config", t, entity)
 	}
-	return p.change(auth.Rotate(entity, string(t)))
+	return p.addChange(auth.Rotate(entity, string(t)))
 }
