@@ -37,7 +37,7 @@ func bootstrapOption() fallback {
 
 // inProgress reports whether the option is set and bootstrapTimeout has not expired.
 func (f Bootstrapping) inProgress(record options.Record) bool {
-	return f.Age < bootstrapTimeout && bootstrapOption().begun(record)
+	return f.Age < bootstrapTimeout && bootstrapOption().setByOperator(record)
 }
 
 // needsOption reports whether the option should be set, assuming no one else has set it.
@@ -55,5 +55,5 @@ func (f Bootstrapping) needsOption(begun bool) bool {
 func (f Bootstrapping) add(
 	want map[options.Option]options.Value, have []cephconfig.Option, record options.Record,
 ) (map[options.Option]options.Value, options.Record) {
-	return bootstrapOption().add(f.needsOption(bootstrapOption().begun(record)), want, have, record)
+	return bootstrapOption().add(f.needsOption(bootstrapOption().setByOperator(record)), want, have, record)
 }

@@ -25,7 +25,7 @@ type Ciphers struct {
 	Entities []auth.Entity
 }
 
-// readCiphers reads live if a cipher may be removed.
+// readCiphers reads the monmap and the keys. If restricted is set, a cipher may be removed, so it reads them live.
 func readCiphers(ctx context.Context, commander ceph.Commander, restricted bool) (c Ciphers, err error) {
 	if !restricted {
 		c.Monmap, err = cephmon.Recent(ctx, ceph.Recently(commander))
@@ -53,9 +53,9 @@ func (c Ciphers) allowed() sets.Set[string] {
 	return out
 }
 
-// lockout describes who depends on a cipher, or returns "" if nobody does. A key of unknown type
+// whyInUse describes who depends on a cipher, or returns "" if nobody does. A key of unknown type
 // depends on every cipher.
-func (c Ciphers) lockout(cipher string) string {
+func (c Ciphers) whyInUse(cipher string) string {
 	uses := func(key ceph.Secret) bool {
 		t := string(cephx.TypeOf(key))
 		return !key.IsZero() && (t == cipher || t == "")
@@ -89,30 +89,32 @@ func (c Ciphers) weakTickets() bool {
 // allowedCiphers it removes none.
 func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []string) {
 	have := c.allowed()
-	x := spec.Security.CephX
+	settings := spec.Security.CephX
 	if len(have) == 0 {
-		if !cephx.Permitted(x, cephv1.CephxKeyTypeAES) {
+		if !cephx.Permitted(settings, cephv1.CephxKeyTypeAES) {
 			problems = []string{"spec.security.cephx.allowedCiphers: aes stays allowed until all mons run Ceph 19.2.6, 20.2.4 or later"}
 		}
 		return nil, problems
 	}
 	want := sets.New[string]()
-	for _, t := range x.AllowedCiphers {
+	for _, t := range settings.AllowedCiphers {
 		want.Insert(string(t))
 	}
 	if len(want) == 0 {
 		want = have.Clone()
 	}
-	keyTypes := map[string]cephv1.CephxKeyType{"csi": x.CSI.KeyType, "daemon": cephx.DaemonKeyType(x), "rbdMirrorPeer": x.RBDMirrorPeer.KeyType}
+	keyTypes := map[string]cephv1.CephxKeyType{"csi": settings.CSI.KeyType, "daemon": cephx.DaemonKeyType(settings), "rbdMirrorPeer": settings.RBDMirrorPeer.KeyType}
 	if !spec.CSI.SkipUserCreation {
-		keyTypes["csi"] = cephx.CSIKeyType(x, c.Entities)
+		keyTypes["csi"] = cephx.CSIKeyType(settings, c.Entities)
 	}
 	for _, group := range slices.Sorted(maps.Keys(keyTypes)) {
-		switch t := keyTypes[group]; {
-		case t == "":
-		case cephx.Permitted(x, t):
+		t := keyTypes[group]
+		if t == "" {
+			continue
+		}
+		if cephx.Permitted(settings, t) {
 			want.Insert(string(t))
-		default:
+		} else {
 			problems = append(problems, fmt.Sprintf("spec.security.cephx.%s.keyType: %s is not in spec.security.cephx.allowedCiphers", group, t))
 		}
 	}
@@ -120,22 +122,23 @@ func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []str
 		return []kit.Action{SetCiphers{cephmon.AllowedCiphers, sets.List(have.Union(want))}}, problems
 	}
 	for _, cipher := range sets.List(have.Difference(want)) {
-		if why := c.lockout(cipher); why != "" {
+		if why := c.whyInUse(cipher); why != "" {
 			problems = append(problems, why)
 			want.Insert(cipher)
 		}
 	}
 	preferred := c.Monmap.PreferredCipher.Name
-	switch t := keyTypes["daemon"]; {
-	case want.Has(string(t)) && cephx.Permitted(x, t):
-		preferred = string(t)
+	daemonType := keyTypes["daemon"]
+	switch {
+	case want.Has(string(daemonType)) && cephx.Permitted(settings, daemonType):
+		preferred = string(daemonType)
 	case !want.Has(preferred):
 		preferred = slices.Max(sets.List(want))
 	}
 	switch {
 	case preferred != c.Monmap.PreferredCipher.Name:
 		do = append(do, SetCiphers{cephmon.PreferredCipher, []string{preferred}})
-	case keyTypes["daemon"] == cephv1.CephxKeyTypeAES256K && c.weakTickets():
+	case daemonType == cephv1.CephxKeyTypeAES256K && c.weakTickets():
 		do = append(do, SetCiphers{cephmon.ServiceCipher, []string{string(cephv1.CephxKeyTypeAES256K)}})
 	case !have.Equal(want):
 		do = append(do, SetCiphers{cephmon.AllowedCiphers, sets.List(want)})
@@ -162,7 +165,7 @@ func (s SetCiphers) Do(ctx context.Context, commander ceph.Commander) error {
 			return err
 		}
 		for _, cipher := range sets.List(live.allowed().Delete(s.Ciphers...)) {
-			if why := live.lockout(cipher); why != "" {
+			if why := live.whyInUse(cipher); why != "" {
 				return kit.Waiting(kit.Wait{Reason: "CipherInUse", Message: why, Blocked: true, For: time.Second})
 			}
 		}

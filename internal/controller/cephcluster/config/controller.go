@@ -55,16 +55,16 @@ type Observed struct {
 	Cluster     podspec.Cluster
 	Ready       bool
 	Unreachable string
-	Want        map[options.Option]options.Value
+	Desired     map[options.Option]options.Value
 	// Problems describes settings whose value cannot be resolved.
 	Problems []string
-	Have     []cephconfig.Option
+	Current  []cephconfig.Option
 	Record   options.Record
-	Map      cephosd.Map
+	OSDMap   cephosd.Map
 	// Sources identifies the version of Record.
 	Sources []kit.Object
-	// HasMap reports whether the OSD map was read.
-	HasMap bool
+	// HasOSDMap reports whether the OSD map was read.
+	HasOSDMap bool
 	// Bootstrapping is valid only if HasMap is set.
 	Bootstrapping Bootstrapping
 	// Ciphers is empty while a daemon is too old to know key types.
@@ -74,11 +74,11 @@ type Observed struct {
 	// Release is the minimum release of all running OSDs, or "" if it is unknown or
 	// require-osd-release needs no change.
 	Release string
-	// Behind names the OSDs that are down and keep require-osd-release from being raised.
-	Behind []string
+	// OutdatedOSDs names the OSDs that are down and keep require-osd-release from being raised.
+	OutdatedOSDs []string
 	// Override is the ConfigMap with the daemons' ceph.conf, or nil.
 	Override *corev1.ConfigMap
-	// PendingRoot is the result of pendingRoot.
+	// PendingRoot is the name that the default CRUSH root is still to get, or "".
 	PendingRoot string
 }
 
@@ -92,7 +92,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, fmt.Errorf("reading the configuration override: %w", err)
 	}
 	observed, err := c.observeSettings(ctx, cl, override)
-	if err != nil && needsNewline(override) { // also in a stopped cluster, whose mons could not start
+	// The newline is added even if nothing else can be read: the mons of a stopped cluster could not start without it.
+	if err != nil && needsNewline(override) {
 		return Observed{Override: override, Unreachable: err.Error()}, nil
 	}
 	return observed, err
@@ -104,16 +105,16 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 		return Observed{}, err
 	}
 	observed := Observed{Now: kit.Now(ctx), Cluster: cluster.Pods, Override: override}
-	secrets, problems, err := c.secrets(ctx, cl)
+	secrets, problems, err := c.readSecretOptions(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	nodes, more, err := c.overrides(ctx, cl, override)
+	nodes, more, err := c.readNodeOptions(ctx, cl, override)
 	if err != nil {
 		return Observed{}, err
 	}
 	want := desiredOptions(cl, cluster.List, secrets)
-	observed.Want = merge(want, nodes)
+	observed.Desired = merge(want, nodes)
 	observed.Problems = append(problems, more...)
 	var stored *corev1.Secret
 	if observed.Record, stored, err = OptionsRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
@@ -122,14 +123,14 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 	if stored != nil {
 		observed.Sources = []kit.Object{&corev1.Secret{ObjectMeta: stored.ObjectMeta}}
 	}
-	if observed.Have, err = cephconfig.Recent(ctx, cluster.Recent()); err != nil {
+	if observed.Current, err = cephconfig.Recent(ctx, cluster.Recent()); err != nil {
 		observed.Unreachable = err.Error()
 		return observed, nil
 	}
 	if err := c.adoptRanges(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
-	if observed.Want, err = spareOldClients(ctx, cluster.Ceph, observed.Want, observed.Have); err != nil {
+	if observed.Desired, err = spareOldClients(ctx, cluster.Ceph, observed.Desired, observed.Current); err != nil {
 		return Observed{}, err
 	}
 	if observed.Mutes, err = muted(ctx, cl, cluster.Ceph); err != nil {
@@ -141,12 +142,12 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 		}
 	}
 	observed.Ready = true
-	return observed, c.osds(ctx, cl, cluster.Ceph, &observed)
+	return observed, c.readOSDState(ctx, cl, cluster.Ceph, &observed)
 }
 
-// secrets resolves cephConfigFromSecret. A missing Secret or key is returned as a problem; a
+// readSecretOptions resolves cephConfigFromSecret. A missing Secret or key is returned as a problem; a
 // failed read is an error.
-func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[options.Option]options.Value, []string, error) {
+func (c *Controller) readSecretOptions(ctx context.Context, cl *cephv1.CephCluster) (map[options.Option]options.Value, []string, error) {
 	out := map[options.Option]options.Value{}
 	var problems []string
 	for who, m := range cl.Spec.CephConfigFromSecret {
@@ -171,9 +172,9 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[o
 	return out, problems, nil
 }
 
-// overrides reads per-node settings. Users create these ConfigMaps, so they lack the operator's
+// readNodeOptions reads per-node settings. Users create these ConfigMaps, so they lack the operator's
 // label and must be read live.
-func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster, common *corev1.ConfigMap) (map[options.Option]options.Value, []string, error) {
+func (c *Controller) readNodeOptions(ctx context.Context, cl *cephv1.CephCluster, common *corev1.ConfigMap) (map[options.Option]options.Value, []string, error) {
 	list, err := kit.Unwatched(ctx, "node overrides", func() (*corev1.ConfigMapList, error) {
 		return kube.List(ctx, c.Live, &corev1.ConfigMapList{}, client.InNamespace(cl.Namespace), client.HasLabels{names.NodeConfigLabel})
 	})
@@ -195,18 +196,18 @@ func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster, comm
 	return opts, problems, nil
 }
 
-// osds reads the full ratios and required release from the OSD map. It queries daemon versions
+// readOSDState reads the full ratios and required release from the OSD map. It queries daemon versions
 // only while the required release differs from the accepted one.
-func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
+func (c *Controller) readOSDState(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	var err error
-	if observed.Map, err = cephosd.Recent(ctx, ceph.Recently(commander)); err != nil {
+	if observed.OSDMap, err = cephosd.Recent(ctx, ceph.Recently(commander)); err != nil {
 		return fmt.Errorf("reading the OSD map: %w", err)
 	}
-	observed.HasMap = true
-	if observed.PendingRoot, err = pendingRoot(ctx, cl, ceph.Recently(commander), len(observed.Map.Pools)); err != nil {
+	observed.HasOSDMap = true
+	if observed.PendingRoot, err = pendingRoot(ctx, cl, ceph.Recently(commander), len(observed.OSDMap.Pools)); err != nil {
 		return err
 	}
-	observed.Bootstrapping = Bootstrapping{Age: observed.Now.Sub(cl.CreationTimestamp.Time), Pools: len(observed.Map.Pools)}
+	observed.Bootstrapping = Bootstrapping{Age: observed.Now.Sub(cl.CreationTimestamp.Time), Pools: len(observed.OSDMap.Pools)}
 	if observed.Bootstrapping.inProgress(observed.Record) && observed.Bootstrapping.Pools > 0 {
 		now, err := cephstatus.New(commander).Status(ctx)
 		if err != nil {
@@ -214,14 +215,14 @@ func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander
 		}
 		observed.Bootstrapping.AllClean = now.PGMap.NumPGs > 0 && now.PGMap.AllClean()
 	}
-	if cl.Status.CephVersion == nil || len(observed.Map.OSDs) == 0 {
+	if cl.Status.CephVersion == nil || len(observed.OSDMap.OSDs) == 0 {
 		return nil
 	}
 	accepted, err := release.ParseLabel(cl.Status.CephVersion.Version)
-	if err != nil || accepted.Codename() == observed.Map.RequireOSDRelease {
+	if err != nil || accepted.Codename() == observed.OSDMap.RequireOSDRelease {
 		return nil
 	}
-	observed.Release, observed.Behind, err = requiredRelease(ctx, commander, observed.Map)
+	observed.Release, observed.OutdatedOSDs, err = requiredRelease(ctx, commander, observed.OSDMap)
 	return err
 }
 
@@ -240,14 +241,14 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "settings wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
 	p := kit.Plan{Next: time.Minute, IfUnchanged: observed.Sources}
-	want, record := observed.Bootstrapping.add(observed.Want, observed.Have, observed.Record)
-	want, record = addShutdownTimeouts(want, observed.Have, record)
+	want, record := observed.Bootstrapping.add(observed.Desired, observed.Current, observed.Record)
+	want, record = addShutdownTimeouts(want, observed.Current, record)
 	left := fastPeeringLeft(cl, record, observed.Now)
-	want, record = fastPeering().add(left > 0, want, observed.Have, record)
+	want, record = fastPeering().add(left > 0, want, observed.Current, record)
 	if left > 0 {
 		p.Next = min(p.Next, left)
 	}
-	change := options.Compare(want, observed.Have, record)
+	change := options.Compare(want, observed.Current, record)
 	p.Events = change.Events
 	if observed.Bootstrapping.inProgress(change.Record) {
 		p.Next = bootstrapRequeue
@@ -255,8 +256,8 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.PendingRoot != "" {
 		p.Do = append(p.Do, crush.RenameBucket(defaultRoot, observed.PendingRoot).For("spec.storage.config.crushRoot"))
 	}
-	if observed.HasMap {
-		steps, entries := ratios(cl.Spec.Storage, observed.Map, observed.Record)
+	if observed.HasOSDMap {
+		steps, entries := planRatios(cl.Spec.Storage, observed.OSDMap, observed.Record)
 		for _, r := range steps {
 			p.Do = append(p.Do, r.change())
 			p.Events = append(p.Events, r.event())
@@ -266,12 +267,12 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if !maps.Equal(change.Record, observed.Record) {
 		p.Apply = append(p.Apply, cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(change.Record)))
 	}
-	if observed.Release != "" && observed.Release != observed.Map.RequireOSDRelease {
+	if observed.Release != "" && observed.Release != observed.OSDMap.RequireOSDRelease {
 		p.Do = append(p.Do, cephosd.RequireRelease(observed.Release))
 	}
-	if len(observed.Behind) > 0 && !restartingOSDs(cl) { // the last batch is down for a moment
+	if len(observed.OutdatedOSDs) > 0 && !restartingOSDs(cl) { // during a rollout, the last batch is only briefly down
 		p.Await(&kit.Wait{Reason: "OldOSDsDown", For: 15 * time.Second, Hint: "start, replace or purge them",
-			Message: "require-osd-release cannot be raised: " + kit.Few(observed.Behind) + " last ran an older release"})
+			Message: "require-osd-release cannot be raised: " + kit.Few(observed.OutdatedOSDs) + " last ran an older release"})
 	}
 	p.Do = append(p.Do, mutes(cl.Spec.HealthCheck.MuteHealthWarning, observed.Mutes)...)
 	ciphers, problems := observed.Ciphers.plan(&cl.Spec)
@@ -282,7 +283,7 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Do = append(p.Do, options.Apply{Set: change.Set, Remove: change.Remove})
 	}
 	if change.After != nil {
-		after := maps.Clone(change.Record) // with the ratios
+		after := maps.Clone(change.Record) // keep the entries of the ratios
 		maps.Copy(after, change.After)
 		p.Do = append(p.Do, kit.Apply{Object: cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(after))})
 	}

@@ -26,11 +26,11 @@ func TestOptionsSettle(t *testing.T) {
 	cl.Spec.CephConfigFromSecret = map[string]map[string]corev1.SecretKeySelector{"global": {"password": {LocalObjectReference: corev1.LocalObjectReference{Name: "s"}, Key: "k"}}}
 	d, record := database{}, options.Record{}
 	reconcile := func() (changes int) {
-		values, _, err := c.secrets(t.Context(), cl)
+		values, _, err := c.readSecretOptions(t.Context(), cl)
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := c.Plan(cl, Observed{Ready: true, Want: desiredOptions(cl, endpoints.List{}, values), Have: d.dump(), Record: record})
+		p := c.Plan(cl, Observed{Ready: true, Desired: desiredOptions(cl, endpoints.List{}, values), Current: d.dump(), Record: record})
 		record, changes = carryOut(t, p, d, record)
 		return changes
 	}

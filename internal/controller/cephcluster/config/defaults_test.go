@@ -35,7 +35,7 @@ func TestDefaultsYieldToTheAdministrator(t *testing.T) {
 			var p kit.Plan
 			var events []kit.Event
 			for round := range 4 {
-				p = planSettings(cl, Observed{Ready: true, Want: desiredOptions(cl, endpoints.List{}, nil), Have: d.dump(), Record: record})
+				p = planSettings(cl, Observed{Ready: true, Desired: desiredOptions(cl, endpoints.List{}, nil), Current: d.dump(), Record: record})
 				if round == 0 {
 					p.Do = nil // a crash after the record is stored
 				}
@@ -69,7 +69,7 @@ func TestOldClientsAreNotLockedOut(t *testing.T) {
 		if oldClients {
 			fake.SetHealth("AUTH_INSECURE_GLOBAL_ID_RECLAIM", "HEALTH_WARN", "client is using insecure global_id reclaim")
 		}
-		want, err := spareOldClients(t.Context(), fake, base(&cephv1.CephCluster{}, endpoints.List{}), nil)
+		want, err := spareOldClients(t.Context(), fake, defaultOptions(&cephv1.CephCluster{}, endpoints.List{}), nil)
 		if _, locks := want[options.Option{Who: "mon", Name: insecureReclaim}]; err != nil || locks == oldClients {
 			t.Errorf("the option is set: %t, %v; want %t", locks, err, !oldClients)
 		}

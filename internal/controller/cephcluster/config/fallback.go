@@ -14,8 +14,8 @@ type fallback struct {
 	value string
 }
 
-// begun reports whether the operator has set the option to this value, according to its record.
-func (f fallback) begun(record options.Record) bool {
+// setByOperator reports whether the operator has set the option to this value, according to its record.
+func (f fallback) setByOperator(record options.Record) bool {
 	return record[f.String()].Wants(f.value)
 }
 
@@ -35,7 +35,7 @@ func (f fallback) add(
 		}
 	}
 	inCeph := slices.DeleteFunc(slices.Clone(have), func(o cephconfig.Option) bool { return o.Name != f.Name })
-	if len(inCeph) > 0 && !f.begun(record) {
+	if len(inCeph) > 0 && !f.setByOperator(record) {
 		return want, record // the user has set it first
 	}
 	changedByUser := slices.ContainsFunc(inCeph, func(o cephconfig.Option) bool { return o.Who() == f.Who && !options.Equal(o.Value, f.value) })

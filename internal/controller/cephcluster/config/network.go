@@ -65,11 +65,11 @@ func (c *Controller) adoptRanges(ctx context.Context, cl *cephv1.CephCluster, ob
 	if !byRange && !slices.ContainsFunc(list.Items, adopted) {
 		return nil
 	}
-	for _, have := range observed.Have {
+	for _, have := range observed.Current {
 		o := options.Option{Who: have.Who(), Name: have.Name}
 		isRange := o.Who == "global" && (o.Name == "public_network" || o.Name == "cluster_network")
-		if _, set := observed.Want[o]; !set && isRange {
-			observed.Want[o] = options.Plain(have.Value)
+		if _, set := observed.Desired[o]; !set && isRange {
+			observed.Desired[o] = options.Plain(have.Value)
 		}
 	}
 	return nil

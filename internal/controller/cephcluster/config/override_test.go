@@ -140,7 +140,7 @@ func TestSettingsDoNotWaitForTheNewline(t *testing.T) {
 	p := (&Controller{}).Plan(&cephv1.CephCluster{}, Observed{
 		Ready:    true,
 		Override: &corev1.ConfigMap{Data: map[string]string{"config": "[global]\na = b"}},
-		Want:     map[options.Option]options.Value{{Who: "global", Name: "x"}: options.Plain("1")},
+		Desired:  map[options.Option]options.Value{{Who: "global", Name: "x"}: options.Plain("1")},
 	})
 	if each, _ := p.Do[0].(kit.Each); len(each) != 2 {
 		t.Errorf("plan = %s, want the newline and the settings as independent actions", p)

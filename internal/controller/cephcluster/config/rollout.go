@@ -35,7 +35,7 @@ func fastPeeringLeft(cl *cephv1.CephCluster, record options.Record, now time.Tim
 	switch { // an earlier operator's clock may have been ahead
 	case restartingOSDs(cl):
 		return fastPeeringTimeout - now.Sub(osds.Updated.Time).Abs() // the message changes with each batch
-	case fastPeering().begun(record):
+	case fastPeering().setByOperator(record):
 		return fastPeeringDelay - now.Sub(osds.Since.Time).Abs()
 	}
 	return 0

@@ -54,7 +54,7 @@ func TestFastPeeringFollowsTheRollout(t *testing.T) {
 				}
 				var p kit.Plan
 				for range 3 {
-					p = (&Controller{}).Plan(cl, Observed{Now: now, Ready: true, Bootstrapping: cleaned, Have: d.dump(), Record: record})
+					p = (&Controller{}).Plan(cl, Observed{Now: now, Ready: true, Bootstrapping: cleaned, Current: d.dump(), Record: record})
 					record, _ = carryOut(t, p, d, record)
 				}
 				got := maps.Clone(d)
@@ -86,7 +86,7 @@ func TestShutdownTimeoutsYieldToTheUser(t *testing.T) {
 						d[o] = v
 					}
 				}
-				p := (&Controller{}).Plan(&cephv1.CephCluster{}, Observed{Ready: true, Bootstrapping: cleaned, Want: spec, Have: d.dump(), Record: record})
+				p := (&Controller{}).Plan(&cephv1.CephCluster{}, Observed{Ready: true, Bootstrapping: cleaned, Desired: spec, Current: d.dump(), Record: record})
 				if record, _ = carryOut(t, p, d, record); i == 7 && (len(p.Do)+len(p.Apply) > 0 || !maps.Equal(d, tc.want)) {
 					t.Errorf("%s %s: Ceph has %v, want %v; still to do: %v %v", name, how, d, tc.want, p.Do, p.Apply)
 				}
@@ -119,7 +119,7 @@ func TestLastBatchIsNotReportedAsLeftBehind(t *testing.T) {
 	for reason, reported := range map[string]bool{rollout.ReasonRestarting: false, rollout.ReasonNotRecovered: true} {
 		cl := &cephv1.CephCluster{}
 		cl.Status.Components = map[string]cephv1.ComponentStatus{names.ComponentOSD: {Reason: reason}}
-		if p := (&Controller{}).Plan(cl, Observed{Ready: true, Bootstrapping: cleaned, Behind: []string{"osd.2"}}); (p.Wait != nil) != reported {
+		if p := (&Controller{}).Plan(cl, Observed{Ready: true, Bootstrapping: cleaned, OutdatedOSDs: []string{"osd.2"}}); (p.Wait != nil) != reported {
 			t.Errorf("%s: %s", reason, p)
 		}
 	}

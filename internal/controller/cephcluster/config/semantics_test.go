@@ -21,7 +21,7 @@ func TestRookSemantics(t *testing.T) {
 		}
 	}
 	afterRatio97 := func(o *cephv1.CephCluster) any {
-		steps, _ := ratios(o.Spec.Storage, cephosd.Map{FullRatio: 0.97}, options.Record{ratioKey("full"): {Want: "0.97"}})
+		steps, _ := planRatios(o.Spec.Storage, cephosd.Map{FullRatio: 0.97}, options.Record{ratioKey("full"): {Want: "0.97"}})
 		return steps
 	}
 	root := func(pools int, osdRoots ...string) func(*cephv1.CephCluster) any {
@@ -40,7 +40,7 @@ func TestRookSemantics(t *testing.T) {
 	removedAfterA := func(o *cephv1.CephCluster) any {
 		d := database{}
 		earlier := map[options.Option]options.Value{{Who: "global", Name: "a"}: options.Plain("1")}
-		record, _ := carryOut(t, planSettings(o, Observed{Ready: true, Want: earlier}), d, options.Record{})
+		record, _ := carryOut(t, planSettings(o, Observed{Ready: true, Desired: earlier}), d, options.Record{})
 		for _, removal := range options.Compare(desiredOptions(o, endpoints.List{}, nil), d.dump(), record).Remove {
 			if removal.Option.Name == "a" {
 				return true

@@ -45,8 +45,8 @@ func spareOldClients(
 	return want, nil
 }
 
-// base returns the default settings of every cluster. User settings override them.
-func base(cl *cephv1.CephCluster, mons endpoints.List) map[options.Option]options.Value {
+// defaultOptions returns the default settings of every cluster. User settings override them.
+func defaultOptions(cl *cephv1.CephCluster, mons endpoints.List) map[options.Option]options.Value {
 	opts := map[options.Option]options.Value{
 		{Who: "global", Name: "mon_allow_pool_delete"}:   options.Default("true"),
 		{Who: "global", Name: "mon_allow_pool_size_one"}: options.Default("true"),
@@ -67,7 +67,7 @@ func base(cl *cephv1.CephCluster, mons endpoints.List) map[options.Option]option
 // desiredOptions overlays the user's settings on base. secrets holds the resolved
 // cephConfigFromSecret values, over which cephConfig wins.
 func desiredOptions(cl *cephv1.CephCluster, mons endpoints.List, secrets map[options.Option]options.Value) map[options.Option]options.Value {
-	opts := base(cl, mons)
+	opts := defaultOptions(cl, mons)
 	maps.Copy(opts, secrets)
 	for who, m := range cl.Spec.CephConfig {
 		for k, v := range m {
@@ -109,46 +109,47 @@ const (
 // ratioKey returns a ratio's record key, which cannot collide with a Ceph option.
 func ratioKey(name string) string { return "ratio " + name }
 
-// ratios returns the ratio changes, ordered so that near <= backfill <= full holds after every
+// planRatios returns the ratio changes, ordered so that near <= backfill <= full holds after every
 // step, and the record entries for the spec's ratios. A ratio absent from the spec is reset to
 // Ceph's default only if it still has the value the spec last set.
-func ratios(s cephv1.StorageScopeSpec, m cephosd.Map, record options.Record) (out []Ratio, entries options.Record) {
+func planRatios(s cephv1.StorageScopeSpec, m cephosd.Map, record options.Record) (out []Ratio, entries options.Record) {
 	steps := []struct {
-		name                 string
-		requested            *float64
-		have, otherwise, new float64
+		name                  string
+		requested             *float64
+		have, byDefault, next float64
 	}{
-		{name: "full", requested: s.FullRatio, have: m.FullRatio, otherwise: defaultFull},
-		{name: "backfillfull", requested: s.BackfillFullRatio, have: m.BackfillfullRatio, otherwise: defaultBackfillFull},
-		{name: "nearfull", requested: s.NearFullRatio, have: m.NearfullRatio, otherwise: defaultNearFull},
+		{name: "full", requested: s.FullRatio, have: m.FullRatio, byDefault: defaultFull},
+		{name: "backfillfull", requested: s.BackfillFullRatio, have: m.BackfillfullRatio, byDefault: defaultBackfillFull},
+		{name: "nearfull", requested: s.NearFullRatio, have: m.NearfullRatio, byDefault: defaultNearFull},
 	}
 	entries = options.Record{}
 	for i := range steps {
 		st := &steps[i]
 		entry := record[ratioKey(st.name)]
-		asked, err := strconv.ParseFloat(entry.Want, 64)
-		st.new = st.have
+		lastSet, err := strconv.ParseFloat(entry.Want, 64)
+		stillAsLastSet := err == nil && !ratiosDiffer(st.have, lastSet)
+		st.next = st.have
 		switch {
 		case st.requested != nil:
-			st.new = *st.requested
+			st.next = *st.requested
 			entries[ratioKey(st.name)] = options.Entry{Want: strconv.FormatFloat(*st.requested, 'f', -1, 64)}
-		case err == nil && !differ(st.have, asked) && differ(st.have, st.otherwise):
-			st.new = st.otherwise
+		case stillAsLastSet && ratiosDiffer(st.have, st.byDefault):
+			st.next = st.byDefault
 			entries[ratioKey(st.name)] = entry
 		}
 	}
 	for _, st := range steps { // raising starts at the top
-		if differ(st.new, st.have) && st.new > st.have {
-			out = append(out, Ratio{st.name, st.new})
+		if ratiosDiffer(st.next, st.have) && st.next > st.have {
+			out = append(out, Ratio{st.name, st.next})
 		}
 	}
 	for _, st := range slices.Backward(steps) { // lowering at the bottom
-		if differ(st.new, st.have) && st.new < st.have {
-			out = append(out, Ratio{st.name, st.new})
+		if ratiosDiffer(st.next, st.have) && st.next < st.have {
+			out = append(out, Ratio{st.name, st.next})
 		}
 	}
 	return out, entries
 }
 
-// differ compares ratios with a tolerance, because Ceph stores them with reduced precision.
-func differ(a, b float64) bool { return math.Abs(a-b) > 1e-6 }
+// ratiosDiffer compares ratios with a tolerance, because Ceph stores them with reduced precision.
+func ratiosDiffer(a, b float64) bool { return math.Abs(a-b) > 1e-6 }

@@ -156,7 +156,7 @@ func TestRatiosNeverCross(t *testing.T) {
 		{cephv1.StorageScopeSpec{FullRatio: f(0.99), BackfillFullRatio: f(0.5), NearFullRatio: f(0.4)}, nil, 0.95, 0.9, 0.85},
 	} {
 		now := map[string]float64{"full": c.full, "backfillfull": c.back, "nearfull": c.near}
-		steps, entries := ratios(c.want, cephosd.Map{FullRatio: c.full, BackfillfullRatio: c.back, NearfullRatio: c.near}, c.record)
+		steps, entries := planRatios(c.want, cephosd.Map{FullRatio: c.full, BackfillfullRatio: c.back, NearfullRatio: c.near}, c.record)
 		if len(steps) != 3 {
 			t.Errorf("%v, want three steps", steps)
 		}
@@ -166,7 +166,7 @@ func TestRatiosNeverCross(t *testing.T) {
 				t.Errorf("%v crosses: %v", r, now)
 			}
 		}
-		if left, _ := ratios(c.want, cephosd.Map{FullRatio: now["full"], BackfillfullRatio: now["backfillfull"], NearfullRatio: now["nearfull"]}, entries); len(left) != 0 {
+		if left, _ := planRatios(c.want, cephosd.Map{FullRatio: now["full"], BackfillfullRatio: now["backfillfull"], NearfullRatio: now["nearfull"]}, entries); len(left) != 0 {
 			t.Errorf("left: %v", left)
 		}
 	}
@@ -192,7 +192,7 @@ func TestRatioOwnership(t *testing.T) {
 		{"taken back", cephv1.StorageScopeSpec{}, noted("0.97"), 0.95, nil, options.Record{}},
 		{"no longer the spec's, and set by hand since", cephv1.StorageScopeSpec{}, noted("0.97"), 0.98, nil, options.Record{}},
 	} {
-		got, entries := ratios(c.spec, cephosd.Map{FullRatio: c.now, BackfillfullRatio: 0.9, NearfullRatio: 0.85}, c.record)
+		got, entries := planRatios(c.spec, cephosd.Map{FullRatio: c.now, BackfillfullRatio: 0.9, NearfullRatio: 0.85}, c.record)
 		if diff := cmp.Diff(c.want, got) + cmp.Diff(c.entries, entries); diff != "" {
 			t.Errorf("%s: %s", c.name, diff)
 		}
@@ -229,7 +229,7 @@ func TestKernelClientMessengerMode(t *testing.T) {
 		"encrypted":     {&cephv1.ConnectionsSpec{Encryption: &cephv1.EncryptionSpec{Enabled: true}}, "ms_mode=secure"},
 	} {
 		spec := cephv1.ClusterSpec{Network: cephv1.NetworkSpec{Connections: c.k}}
-		v, set := base(&cephv1.CephCluster{Spec: spec}, endpoints.List{})[options.Option{Who: "global", Name: "rbd_default_map_options"}]
+		v, set := defaultOptions(&cephv1.CephCluster{Spec: spec}, endpoints.List{})[options.Option{Who: "global", Name: "rbd_default_map_options"}]
 		if set != (c.want != "") || set && v.Text.Reveal() != c.want {
 			t.Errorf("%s: rbd_default_map_options is %q", name, v.Text.Reveal())
 		}
