@@ -18,12 +18,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
-// obsolete reports whether only Rook writes a condition, or reportConnection, which overrides the removal.
-func obsolete(t cephv1.ConditionType) bool {
+// isObsoleteCondition reports whether a condition is one of Rook's, and is to be removed. For an external
+// cluster, reportConnection overrides the removal.
+func isObsoleteCondition(t cephv1.ConditionType) bool {
 	return t == cephv1.ConditionFailure || t == names.ConditionConnecting || t == names.ConditionConnected
 }
 
-// fieldsIgnored lists the fields without effect. They never degrade a cluster: Rook's own defaults had some.
+// fieldsIgnored returns the condition that lists the spec fields without effect. They never degrade a cluster,
+// because Rook's own defaults set some of them.
 func fieldsIgnored(cl *cephv1.CephCluster) kit.Condition {
 	c := kit.Condition{Type: names.ConditionFieldsIgnored}
 	if cl.Spec.IsExternal() {
@@ -62,8 +64,8 @@ type finding struct {
 // maxListed limits the findings in one condition.
 const maxListed = 3
 
-// index lists the first few findings.
-func index(list []finding) string {
+// listFindings lists the first few findings.
+func listFindings(list []finding) string {
 	var parts []string
 	for _, f := range list[:min(len(list), maxListed)] {
 		parts = append(parts, cmp.Or(f.brief, f.message))
@@ -96,14 +98,14 @@ func assess(cl *cephv1.CephCluster, all []component, observed Observed) (work, p
 		}
 	}
 	problems = append(problems, conditionProblems(cl)...)
-	for _, why := range observed.Pods {
+	for _, why := range observed.PodProblems {
 		if !slices.ContainsFunc(problems, func(f finding) bool { return strings.Contains(f.message, why) }) {
 			problems = append(problems, finding{reason: "PodNotRunning", message: why})
 		}
 	}
-	if len(observed.Paused) > 0 {
+	if len(observed.SkippedDeployments) > 0 {
 		problems = append(problems, finding{
-			reason: kit.ReasonSkipped, message: "the label " + names.DoNotReconcileLabel + " pauses Deployment " + kit.Few(observed.Paused) + " (remove it to resume)",
+			reason: kit.ReasonSkipped, message: "the label " + names.DoNotReconcileLabel + " pauses Deployment " + kit.Few(observed.SkippedDeployments) + " (remove it to resume)",
 		})
 	}
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() && !cl.Spec.IsExternal() {
@@ -115,10 +117,10 @@ func assess(cl *cephv1.CephCluster, all []component, observed Observed) (work, p
 	case !observed.Reachable && cl.Status.ObservedGeneration > 0:
 		problems = append(problems, finding{reason: "MonsNotReady", message: "the mons do not answer, so Ceph's health is unknown"})
 	case observed.Health.Status == cephstatus.HealthErr:
-		errs := details(observed.Health)
+		errs := healthDetails(observed.Health)
 		maps.DeleteFunc(errs, func(_ string, m cephv1.CephHealthMessage) bool { return m.Severity != cephstatus.HealthErr })
 		problems = append(problems, finding{
-			reason: "CephHealthError", message: "Ceph reports HEALTH_ERR: " + summary(errs) + " (run kubectl castellan -n " + cl.Namespace + " why cluster)",
+			reason: "CephHealthError", message: "Ceph reports HEALTH_ERR: " + describeChecks(errs) + " (run kubectl castellan -n " + cl.Namespace + " why cluster)",
 		})
 	}
 	if f := unhandled.Blocking(&cl.Spec); f != nil && !cl.Spec.IsExternal() {
@@ -148,7 +150,7 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 	if len(work) > 0 {
 		progressing.Status = metav1.ConditionTrue
 		progressing.Reason = work[0].reason
-		progressing.Message = index(work)
+		progressing.Message = listFindings(work)
 		ready.Reason = "Progressing"
 		message = headline(work, names.ConditionProgressing)
 		ready.Message = message
@@ -156,7 +158,7 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 	if len(problems) > 0 {
 		degraded.Status = metav1.ConditionTrue
 		degraded.Reason = problems[0].reason
-		degraded.Message = index(problems)
+		degraded.Message = listFindings(problems)
 		ready.Reason = "Degraded"
 		message = headline(problems, names.ConditionDegraded)
 		ready.Message = message
@@ -168,7 +170,7 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 		}
 	}
 	for _, c := range cl.Status.Conditions {
-		if obsolete(c.Type) {
+		if isObsoleteCondition(c.Type) {
 			conditions = append(conditions, kit.Condition{Type: string(c.Type)})
 		}
 	}
@@ -195,8 +197,8 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 			progressing.Message = kit.StalledMessage(c.Updated.Time, progressing.Message)
 		}
 	}
-	if len(observed.Pods) > 0 && !strings.Contains(wait.Message, observed.Pods[0]) {
-		message += "; " + observed.Pods[0]
+	if len(observed.PodProblems) > 0 && !strings.Contains(wait.Message, observed.PodProblems[0]) {
+		message += "; " + observed.PodProblems[0]
 		ready.Message = message
 	}
 	return message, append(conditions, ready, progressing, degraded)
@@ -207,7 +209,7 @@ func healthNote(h cephstatus.Health, external bool) string {
 	if h.Status != cephstatus.HealthWarn {
 		return ""
 	}
-	codes := slices.Sorted(maps.Keys(details(h)))
+	codes := slices.Sorted(maps.Keys(healthDetails(h)))
 	if !external {
 		others := slices.DeleteFunc(slices.Clone(codes), diagnose.AESKeyCheck)
 		if len(others) == 0 && len(codes) > 0 {

@@ -65,7 +65,7 @@ func TestSummaryConditions(t *testing.T) {
 		}, "Ready=False Progressing=True Degraded=False NoProblems"},
 		"module fails":          {set("mgr", "MgrModuleFailed", 0), "Ready=True Progressing=False Degraded=True MgrModuleFailed"},
 		"OSD destroyed":         {set("OSDsUp", "OSDDestroyed", 0), "Ready=True Progressing=False Degraded=True OSDDestroyed"},
-		"pod crashes":           {func(_ *cephv1.CephCluster, o *Observed) { o.Pods = []string{"why"} }, "Ready=True Progressing=False Degraded=True PodNotRunning"},
+		"pod crashes":           {func(_ *cephv1.CephCluster, o *Observed) { o.PodProblems = []string{"why"} }, "Ready=True Progressing=False Degraded=True PodNotRunning"},
 		"left by Rook":          {set("Failure", "R", 0), "Failure= Ready=True Progressing=False Degraded=False NoProblems"},
 		"ignored field removed": {set("FieldsIgnored", "R", 0), "FieldsIgnored= Ready=True Progressing=False Degraded=False NoProblems"},
 	} {
@@ -114,7 +114,7 @@ func TestDeniedJobIsDiagnosed(t *testing.T) {
 	if err := c.observePods(t.Context(), "ns", &observed); err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprint(observed.Pods); !strings.Contains(got, "needs an owner (check the key prepareosd") {
+	if got := fmt.Sprint(observed.PodProblems); !strings.Contains(got, "needs an owner (check the key prepareosd") {
 		t.Error(got)
 	}
 }
@@ -161,14 +161,14 @@ func TestUnreadableHealthIsUnknown(t *testing.T) {
 
 func TestDegradedStaysShort(t *testing.T) {
 	cl, observed := all(t)
-	observed.Pods, observed.Paused = []string{"p1", "p2"}, []string{"d1", "d2", "d3"}
+	observed.PodProblems, observed.SkippedDeployments = []string{"p1", "p2"}, []string{"d1", "d2", "d3"}
 	_, problems := assess(cl, components(cl), observed)
-	if got := index(problems); !strings.HasSuffix(got, "Deployment d1, d2, d3 (remove it to resume)") {
+	if got := listFindings(problems); !strings.HasSuffix(got, "Deployment d1, d2, d3 (remove it to resume)") {
 		t.Error(got)
 	}
-	observed.Pods = append(observed.Pods, "p3", "p4")
+	observed.PodProblems = append(observed.PodProblems, "p3", "p4")
 	_, problems = assess(cl, components(cl), observed)
-	if got := index(problems); !strings.HasPrefix(got, "p1; p2; p3; 2 more") {
+	if got := listFindings(problems); !strings.HasPrefix(got, "p1; p2; p3; 2 more") {
 		t.Error(got)
 	}
 }

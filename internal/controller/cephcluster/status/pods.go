@@ -76,7 +76,7 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		d := &deployments.Items[i]
 		found.Insert(diagnose.Deployment(d, nil))
 		if kube.Skipped(d) && !spec.Replacing(d.Annotations) {
-			observed.Paused = append(observed.Paused, d.Name)
+			observed.SkippedDeployments = append(observed.SkippedDeployments, d.Name)
 		}
 	}
 	for i := range jobs.Items {
@@ -94,8 +94,8 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		return err
 	}
 	found.Insert(c.fromEvents(ctx, unexplained, observed.Now)...)
-	observed.Pods = slices.Concat(stuck, sets.List(found.Delete("")))
-	slices.Sort(observed.Paused)
+	observed.PodProblems = slices.Concat(stuck, sets.List(found.Delete("")))
+	slices.Sort(observed.SkippedDeployments)
 	return nil
 }
 

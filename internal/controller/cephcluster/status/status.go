@@ -76,8 +76,8 @@ func resultsChanged() predicate.Predicate {
 // Observed is the input to Plan.
 type Observed struct {
 	Now time.Time
-	// Pods explains each pod that does not run. Paused names the Deployments with the skip label.
-	Pods, Paused []string
+	// PodProblems explains each pod that does not run. SkippedDeployments names those with the skip label.
+	PodProblems, SkippedDeployments []string
 	// Reachable reports whether Ceph responded; otherwise Unreachable holds the reason.
 	Reachable   bool
 	Unreachable string
@@ -86,11 +86,11 @@ type Observed struct {
 	// Failure is set if the connection's settings could not be read.
 	Failure error
 	// LockedOut is set if the mons of a local cluster reject the operator's key.
-	LockedOut *kit.Wait
-	Ceph      cephstatus.Status
-	Health    cephstatus.Health
-	Versions  cephstatus.Versions
-	Classes   []string
+	LockedOut     *kit.Wait
+	Ceph          cephstatus.Status
+	Health        cephstatus.Health
+	Versions      cephstatus.Versions
+	DeviceClasses []string
 	// Interval is the default polling interval for a healthy cluster.
 	Interval time.Duration
 	// MemoryWarning is the result of Controller.MemoryWarning.
@@ -125,8 +125,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	// This controller only reads, and must report the outage while the others are paused for its repair.
 	cluster, err := c.ReadingProviders().IgnoringPause().Open(ctx, cl)
-	observed.Failure = err
 	if err != nil {
+		observed.Failure = err
 		return observed, nil //nolint:nilerr // Plan returns it, once it has made the health unknown
 	}
 	if every := cluster.Settings.StatusInterval; every != nil && *every > 0 {
@@ -150,7 +150,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	if observed.Ceph.OSDMap.NumOSDs > 0 && observed.Ceph.MgrMap.Available {
 		if df, err := ask.DF(ctx); err == nil {
-			observed.Classes = slices.Sorted(maps.Keys(df.ByClass))
+			observed.DeviceClasses = slices.Sorted(maps.Keys(df.ByClass))
 		}
 	}
 	return observed, nil
@@ -160,7 +160,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.Failure != nil {
 		next := cl.DeepCopy()
-		health(cl, observed, &next.Status)
+		setCephStatus(cl, observed, &next.Status)
 		return kit.Plan{Status: next, Err: observed.Failure}
 	}
 	retention := kit.Plan{Conditions: observed.Retention}
@@ -178,7 +178,7 @@ func stopMessage(cl *cephv1.CephCluster) string {
 // planStopped reports a cluster that is stopping, stopped or starting. None of that is a problem.
 func planStopped(cl *cephv1.CephCluster, observed Observed, w kit.Wait) kit.Plan {
 	next := cl.DeepCopy()
-	health(cl, observed, &next.Status)
+	setCephStatus(cl, observed, &next.Status)
 	w.Message = cmp.Or(stopMessage(cl), w.Message)
 	w.Hint = ""
 	w.Blocked = cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionStopped)
@@ -201,15 +201,15 @@ func planRunning(cl *cephv1.CephCluster, all []component, observed Observed) kit
 	st := &next.Status
 	st.BlockedBy = blockers(cl, all)
 	st.State = cephv1.ClusterStateCreated
-	health(cl, observed, st)
+	setCephStatus(cl, observed, st)
 	p := kit.Plan{Status: next, Next: pollInterval(observed, st.CephStatus, cl.Spec.HealthCheck.DaemonHealth.Status.EffectiveInterval(observed.Interval))}
 	if old := cl.Status.CephStatus; observed.Reachable && old != nil && old.Health != st.CephStatus.Health {
 		p.Events = append(p.Events, kit.Event{
 			Warning: st.CephStatus.Health != cephstatus.HealthOK, Reason: "CephHealth",
-			Message: fmt.Sprintf("Ceph went from %s to %s: %s", old.Health, st.CephStatus.Health, summary(st.CephStatus.Details)),
+			Message: fmt.Sprintf("Ceph went from %s to %s: %s", old.Health, st.CephStatus.Health, describeChecks(st.CephStatus.Details)),
 		})
 	}
-	p.Wait = waitFor(all, observed)
+	p.Wait = notReadyReason(all, observed)
 	switch {
 	case p.Wait != nil && cl.Status.ObservedGeneration == 0 && cl.Status.Phase != cephv1.ConditionReady:
 		st.State = cephv1.ClusterStateCreating
@@ -243,11 +243,11 @@ func pollInterval(observed Observed, ceph *cephv1.CephStatus, interval time.Dura
 	return min(interval, max(fastRequeue, observed.Now.Sub(since)/backoffDivisor))
 }
 
-// waitFor returns why the cluster is not ready (a rejected key, the first unready component, unreachable
+// notReadyReason returns why the cluster is not ready (a rejected key, the first unready component, unreachable
 // mons or no OSD up), or nil.
-func waitFor(all []component, observed Observed) *kit.Wait {
+func notReadyReason(all []component, observed Observed) *kit.Wait {
 	if observed.LockedOut != nil {
-		return observed.LockedOut // the components take it for a lost quorum
+		return observed.LockedOut // the components mistake a rejected key for a lost quorum
 	}
 	if c, found := awaited(all); found {
 		w := &kit.Wait{Reason: c.Reason, Message: c.Text(), Object: c.name, For: fastRequeue, Blocked: c.Reason == kit.ReasonInvalidSpec}
@@ -257,7 +257,8 @@ func waitFor(all []component, observed Observed) *kit.Wait {
 		}
 		return w
 	}
-	switch m := observed.Ceph.OSDMap; {
+	m := observed.Ceph.OSDMap
+	switch {
 	case !observed.Reachable:
 		return &kit.Wait{Reason: "MonsNotReady", For: fastRequeue, Message: fmt.Sprintf(
 			"the mons %s do not answer: %s (check their pods, and the route from the operator's pod)", observed.Mons, observed.Unreachable)}
@@ -269,9 +270,9 @@ func waitFor(all []component, observed Observed) *kit.Wait {
 	return nil
 }
 
-// health fills in the Ceph status. While Ceph is unreachable, the health is unknown, and the numbers
+// setCephStatus fills in the Ceph status. While Ceph is unreachable, the health is unknown, and the numbers
 // keep their last values.
-func health(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus) {
+func setCephStatus(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus) {
 	now := observed.Now.UTC().Format(time.RFC3339)
 	old := cl.Status.CephStatus
 	next := &cephv1.CephStatus{}
@@ -292,10 +293,10 @@ func health(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus)
 		}
 	} else {
 		next.Health = observed.Health.Status
-		next.Details = details(observed.Health)
+		next.Details = healthDetails(observed.Health)
 		next.FSID = observed.Ceph.FSID
-		next.Versions = cmp.Or(versions(observed.Versions), next.Versions)
-		capacity(&next.Capacity, observed, now)
+		next.Versions = cmp.Or(daemonVersions(observed.Versions), next.Versions)
+		updateCapacity(&next.Capacity, observed, now)
 		st.Mon = &cephv1.MonStatus{InQuorum: len(observed.Ceph.QuorumNames), Desired: cl.Spec.Mon.EffectiveCount() + len(cl.Spec.Mon.ExternalMonIDs)}
 		if cl.Spec.IsExternal() {
 			st.Mon.Desired = observed.Ceph.Monmap.NumMons
@@ -303,7 +304,7 @@ func health(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus)
 		st.Mon.Summary = fmt.Sprintf("%d/%d", st.Mon.InQuorum, st.Mon.Desired)
 		m := observed.Ceph.OSDMap
 		st.OSD = &cephv1.OSDSummary{Up: m.NumUp, In: m.NumIn, Total: m.NumOSDs, Summary: fmt.Sprintf("%d/%d/%d", m.NumUp, m.NumIn, m.NumOSDs)}
-		storage(observed, st)
+		setStorageStatus(observed, st)
 	}
 	if old == nil || old.Health != next.Health {
 		next.LastChanged = now
@@ -324,10 +325,10 @@ func health(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus)
 	st.CephStatus = next
 }
 
-// store is the only OSD backend in supported releases.
-const store = "bluestore"
+// osdStoreType is the only OSD backend in supported releases.
+const osdStoreType = "bluestore"
 
-func storage(observed Observed, st *cephv1.ClusterStatus) {
+func setStorageStatus(observed Observed, st *cephv1.ClusterStatus) {
 	osds := observed.Ceph.OSDMap.NumOSDs
 	if osds == 0 && st.CephStorage == nil {
 		return
@@ -338,19 +339,19 @@ func storage(observed Observed, st *cephv1.ClusterStatus) {
 	}
 	s.OSD.StoreType = nil
 	if osds > 0 {
-		s.OSD.StoreType = map[string]int{store: osds}
+		s.OSD.StoreType = map[string]int{osdStoreType: osds}
 	}
-	if len(observed.Classes) > 0 {
+	if len(observed.DeviceClasses) > 0 {
 		s.DeviceClasses = nil
 	}
-	for _, name := range observed.Classes {
+	for _, name := range observed.DeviceClasses {
 		s.DeviceClasses = append(s.DeviceClasses, cephv1.DeviceClasses{Name: name})
 	}
 	st.CephStorage = s
 }
 
-// details returns the checks that count: those that are not muted, and those that mean that something has stopped.
-func details(h cephstatus.Health) map[string]cephv1.CephHealthMessage {
+// healthDetails returns the checks that count: those that are not muted, and those that mean that something has stopped.
+func healthDetails(h cephstatus.Health) map[string]cephv1.CephHealthMessage {
 	out := map[string]cephv1.CephHealthMessage{}
 	for code, c := range h.Checks {
 		stopsIO := cephhealth.Reported(code, cephstatus.HealthWarn, c.Summary.Message).Problem
@@ -364,7 +365,7 @@ func details(h cephstatus.Health) map[string]cephv1.CephHealthMessage {
 	return out
 }
 
-func summary(d map[string]cephv1.CephHealthMessage) string {
+func describeChecks(d map[string]cephv1.CephHealthMessage) string {
 	var parts []string
 	for _, code := range slices.Sorted(maps.Keys(d)) {
 		parts = append(parts, code+" ("+d[code].Message+")")
@@ -375,12 +376,12 @@ func summary(d map[string]cephv1.CephHealthMessage) string {
 	return strings.Join(parts, ", ")
 }
 
-// capacity updates c from Ceph. Usage changes constantly, so changes below 1% of the total are
+// updateCapacity updates c from Ceph. Usage changes constantly, so changes below 1% of the total are
 // skipped.
-func capacity(c *cephv1.Capacity, observed Observed, now string) {
+func updateCapacity(c *cephv1.Capacity, observed Observed, now string) {
 	pg := observed.Ceph.PGMap
 	next := cephv1.Capacity{TotalBytes: uint64(max(pg.BytesTotal, 0)), UsedBytes: uint64(max(pg.BytesUsed, 0)), AvailableBytes: uint64(max(pg.BytesAvail, 0))}
-	overOnePercent := func(a, b uint64) bool { return 100*diff(a, b) > next.TotalBytes }
+	overOnePercent := func(a, b uint64) bool { return 100*absDiff(a, b) > next.TotalBytes }
 	moved := next.TotalBytes != c.TotalBytes || overOnePercent(next.UsedBytes, c.UsedBytes) || overOnePercent(next.AvailableBytes, c.AvailableBytes)
 	if !moved {
 		return
@@ -389,14 +390,14 @@ func capacity(c *cephv1.Capacity, observed Observed, now string) {
 	*c = next
 }
 
-func diff(a, b uint64) uint64 {
+func absDiff(a, b uint64) uint64 {
 	if a > b {
 		return a - b
 	}
 	return b - a
 }
 
-func versions(v cephstatus.Versions) *cephv1.CephDaemonsVersions {
+func daemonVersions(v cephstatus.Versions) *cephv1.CephDaemonsVersions {
 	if len(v) == 0 {
 		return nil
 	}

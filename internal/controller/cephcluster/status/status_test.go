@@ -206,7 +206,7 @@ func TestUnsupportedFieldsAreReported(t *testing.T) {
 // value.
 func TestStorage(t *testing.T) {
 	cl, observed := all(t)
-	observed.Classes = []string{"hdd", "ssd"}
+	observed.DeviceClasses = []string{"hdd", "ssd"}
 	want := &cephv1.CephStorage{
 		DeviceClasses: []cephv1.DeviceClasses{{Name: "hdd"}, {Name: "ssd"}}, OSD: cephv1.OSDStatus{StoreType: map[string]int{"bluestore": 3}},
 	}
@@ -214,7 +214,7 @@ func TestStorage(t *testing.T) {
 	if diff := cmp.Diff(want, cl.Status.CephStorage); diff != "" {
 		t.Error(diff)
 	}
-	observed.Classes, observed.Ceph.OSDMap.NumOSDs = nil, 4
+	observed.DeviceClasses, observed.Ceph.OSDMap.NumOSDs = nil, 4
 	want.OSD.StoreType["bluestore"] = 4
 	if diff := cmp.Diff(want, planned(t, cl, observed).Status.CephStorage); diff != "" {
 		t.Error(diff)
