@@ -65,7 +65,7 @@ type Observed struct {
 	Config      []config.Option
 	Dashboard   Dashboard
 	Mgrs        daemons.State
-	Lost        daemons.LostPods
+	LostPods    daemons.LostPods
 	// OldestClient is Ceph's require_min_compat_client. It is read only for the read balancer.
 	OldestClient string
 }
@@ -81,16 +81,16 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	observed.Cluster = cluster.Pods
-	if err := c.password(ctx, cl, &observed); err != nil {
+	if err := c.readOrGeneratePassword(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
-	err = c.ceph(ctx, cl, cluster, &observed)
+	err = c.readCephAndMgrs(ctx, cl, cluster, &observed)
 	return observed, err
 }
 
-// ceph reads the active mgr, modules and settings, and then the mgrs. Unreachable mons are not a
+// readCephAndMgrs reads the active mgr, modules and settings, and then the mgrs. Unreachable mons are not a
 // reconcile error.
-func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *Observed) error {
+func (c *Controller) readCephAndMgrs(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *Observed) error {
 	keys, err := c.DaemonKeys(ctx, cl, cluster.Recent())
 	if err != nil {
 		observed.Unreachable = err.Error()
@@ -149,16 +149,16 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-pdb", Namespace: cl.Namespace}})
 	}
 	p.Conditions = append(p.Conditions, unschedulableCondition(observed, cl.Spec.Mgr.EffectiveCount()))
-	roles(observed, &p)
-	modules(cl, observed, &p)
+	planRoleLabels(observed, &p)
+	planModules(cl, observed, &p)
 	if p.Wait == nil && !observed.Stat.Available {
 		p.Await(&kit.Wait{Reason: "MgrNotAvailable", Message: "no mgr is active yet", Hint: "run kubectl castellan why cluster if this lasts", For: time.Second})
 	}
 	return p
 }
 
-// roles labels each mgr pod as active or standby.
-func roles(observed Observed, p *kit.Plan) {
+// planRoleLabels labels each mgr pod as active or standby.
+func planRoleLabels(observed Observed, p *kit.Plan) {
 	for _, pod := range observed.Mgrs.AllPods() {
 		if pod.DeletionTimestamp != nil {
 			continue
@@ -168,7 +168,7 @@ func roles(observed Observed, p *kit.Plan) {
 			role = "active"
 		}
 		if pod.Labels[names.MgrRoleLabel] != role {
-			p.Do = append(p.Do, label(&pod, role))
+			p.Do = append(p.Do, setRoleLabel(&pod, role))
 		}
 	}
 }

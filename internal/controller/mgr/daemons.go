@@ -39,11 +39,13 @@ func restartOrder(count int, active string) []string {
 func (c *Controller) observeMgrs(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, keys cephx.Keys, observed *Observed) (err error) {
 	observed.Mgrs = daemons.New(cluster, daemons.Set{
 		Type: names.Mgr, Owner: cl, IDLabel: "mgr", Prefix: namePrefix, IDs: restartOrder(cl.Spec.Mgr.EffectiveCount(), observed.Stat.Active),
-		User:       spec.User,
-		Deployment: func(id, keyVersion string) *appsv1.Deployment { return desired(cl, cluster.Pods, id, keyVersion) },
-		Deferred:   func(id string) bool { return id != spec.ID(0) && deferStandby(cl, *observed) },
+		User: spec.User,
+		Deployment: func(id, keyVersion string) *appsv1.Deployment {
+			return desiredDeployment(cl, cluster.Pods, id, keyVersion)
+		},
+		Deferred: func(id string) bool { return id != spec.ID(0) && deferStandby(cl, *observed) },
 		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
-			return c.Budget(ctx, cl, cluster.Ceph).AskMgrs(ctx, expected(*observed), r)
+			return c.Budget(ctx, cl, cluster.Ceph).AskMgrs(ctx, expectedMgrs(*observed), r)
 		},
 		Up: func(ctx context.Context) (map[string]bool, error) {
 			m, err := cephmgr.New(cluster.Ceph).Dump(ctx)
@@ -58,14 +60,14 @@ func (c *Controller) observeMgrs(ctx context.Context, cl *cephv1.CephCluster, cl
 		return err
 	}
 	// Mgrs keep no local state, and Ceph uses the newer of two with the same name.
-	observed.Lost, err = daemons.ObserveLostPods(ctx, c.Reader, observed.Mgrs.AllPods(), daemons.ForceDeleteAfter)
+	observed.LostPods, err = daemons.ObserveLostPods(ctx, c.Reader, observed.Mgrs.AllPods(), daemons.ForceDeleteAfter)
 	return err
 }
 
 // planMgrs waits only for the rollout: the cluster is ready without a standby, and while one is removed.
 func planMgrs(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	mgrs := observed.Mgrs
-	p := kit.Join(mgrs.PlanRemoval(mgrs.Excess()), observed.Lost.Plan())
+	p := kit.Join(mgrs.PlanRemoval(mgrs.Excess()), observed.LostPods.Plan())
 	if p.Wait != nil {
 		p.Next = p.Wait.For
 		p.Wait = nil
@@ -103,7 +105,7 @@ func deferStandby(cl *cephv1.CephCluster, observed Observed) bool {
 	return first == nil || observed.Now.Sub(first.CreationTimestamp.Time) < standbyAfter
 }
 
-func desired(cl *cephv1.CephCluster, c podspec.Cluster, id, keyVersion string) *appsv1.Deployment {
+func desiredDeployment(cl *cephv1.CephCluster, c podspec.Cluster, id, keyVersion string) *appsv1.Deployment {
 	m := spec.Mgr{
 		ID: id, HostNetwork: ptr.Deref(cl.Spec.Mgr.HostNetwork, c.HostNetwork), AllowMultiplePerNode: cl.Spec.Mgr.AllowMultiplePerNode,
 		MetricsPort: spec.MetricsPort(cl.Spec.Monitoring), Dashboard: spec.DashboardOf(cl.Spec.Dashboard),
@@ -116,8 +118,8 @@ func desired(cl *cephv1.CephCluster, c podspec.Cluster, id, keyVersion string) *
 	return spec.Deployment(c, m, podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr))
 }
 
-// expected returns the IDs of the mgrs, except those that may never start.
-func expected(observed Observed) []string {
+// expectedMgrs returns the IDs of the mgrs, except those that may never start.
+func expectedMgrs(observed Observed) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(observed.Mgrs.Deployments)), func(id string) bool {
 		return kube.Skipped(observed.Mgrs.Deployments[id]) || unschedulableReason(observed, id) != ""
 	})

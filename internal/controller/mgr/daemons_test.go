@@ -37,7 +37,7 @@ func TestUnschedulableStandbyDoesNotBlock(t *testing.T) {
 			Deployments: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": deployment("b", 0)},
 			Pods:        map[string][]corev1.Pod{"a": {podOf("a", "n1")}, "b": {podOf("b", node)}},
 		}}
-		if ids := expected(observed); slices.Contains(ids, "b") == want {
+		if ids := expectedMgrs(observed); slices.Contains(ids, "b") == want {
 			t.Errorf("mgr b on node %q: the budget waits for %v", node, ids)
 		}
 		if c := unschedulableCondition(observed, 2); (c.Status == metav1.ConditionTrue) != (node == "") || node == "" && !strings.Contains(c.Message, "mgr b: 0/1 nodes") {

@@ -32,8 +32,8 @@ import (
 // PasswordSecret holds the dashboard admin password.
 const PasswordSecret = "rook-ceph-dashboard-password"
 
-// user is the dashboard account that PasswordSecret belongs to.
-const user = "admin"
+// dashboardUser is the dashboard account that PasswordSecret belongs to.
+const dashboardUser = "admin"
 
 const dashboard = "dashboard"
 
@@ -52,7 +52,7 @@ const (
 // readAtStart reports whether the running dashboard uses an option, and reads it only when it starts.
 func readAtStart(have []config.Option, option string) bool {
 	port := optPort
-	if options.Equal(effective(have, optSSL), "true") {
+	if options.Equal(effectiveValue(have, optSSL), "true") {
 		port = optSSLPort
 	}
 	return slices.Contains([]string{optSSL, port, optPrefix}, option)
@@ -60,14 +60,14 @@ func readAtStart(have []config.Option, option string) bool {
 
 // Dashboard is the observed state of the dashboard.
 type Dashboard struct {
-	// User reports whether the admin user exists; Current, whether its password matches the
+	// User reports whether the admin user exists; PasswordMatches, whether its password matches the
 	// Secret.
-	User, Current bool
+	User, PasswordMatches bool
 	// Certificate reports whether a certificate exists. It is checked only with SSL enabled.
 	Certificate bool
-	// Password is read from the Secret. Empty means that the Secret exists but has no password.
-	Password ceph.Secret
-	Empty    bool
+	// Password is read from the Secret. SecretEmpty means that the Secret exists but has no password.
+	Password    ceph.Secret
+	SecretEmpty bool
 	// NewPassword is used if there is no Secret yet.
 	NewPassword ceph.Secret
 }
@@ -80,7 +80,7 @@ func (a AdminUser) String() string {
 	if a.Exists {
 		return "setting the dashboard password from Secret " + PasswordSecret
 	}
-	return "creating dashboard user " + user
+	return "creating dashboard user " + dashboardUser
 }
 
 // dashboardSettings returns the options derived from the spec. All are unset if the dashboard is
@@ -88,12 +88,16 @@ func (a AdminUser) String() string {
 func dashboardSettings(cl *cephv1.CephCluster, have []config.Option) []Setting {
 	d := cl.Spec.Dashboard
 	port := strconv.Itoa(spec.ListenPort(d))
+	sslPort := ""
+	if d.SSL {
+		sslPort = port
+	}
 	// As with Rook, server_port has the port even while TLS makes the dashboard ignore it.
-	opts := []Setting{{optSSL, strconv.FormatBool(d.SSL)}, {optPort, port}, {optSSLPort, map[bool]string{true: port}[d.SSL]}, {optPrefix, d.URLPrefix}}
+	opts := []Setting{{optSSL, strconv.FormatBool(d.SSL)}, {optPort, port}, {optSSLPort, sslPort}, {optPrefix, d.URLPrefix}}
 	// Verification is set and removed with the spec's endpoint. It may otherwise serve one that the user has set.
 	if d.PrometheusEndpoint != "" {
 		opts = append(opts, Setting{optAPIVerify, strconv.FormatBool(d.PrometheusEndpointSSLVerify)})
-	} else if value(have, optAPIHost) != "" && !setByUser(&cl.Spec, optAPIHost) {
+	} else if mgrValue(have, optAPIHost) != "" && !setByUser(&cl.Spec, optAPIHost) {
 		opts = append(opts, Setting{Name: optAPIVerify})
 	}
 	opts = append(opts, Setting{optAPIHost, d.PrometheusEndpoint})
@@ -113,7 +117,7 @@ func planDashboard(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (prob
 	}
 	d := observed.Dashboard
 	switch {
-	case d.Empty:
+	case d.SecretEmpty:
 		problem = "Secret " + PasswordSecret + " has no password; delete it to generate a new one"
 	case d.Password.IsZero():
 		p.Create = append(p.Create, cephx.Opaque(observed.Cluster, PasswordSecret, map[string][]byte{"password": []byte(d.NewPassword.Reveal())}))
@@ -124,7 +128,7 @@ func planDashboard(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (prob
 	if cl.Spec.Dashboard.SSL && !d.Certificate {
 		p.Do = append(p.Do, cephmgr.CreateDashboardCertificate())
 	}
-	if !d.Password.IsZero() && !d.Current {
+	if !d.Password.IsZero() && !d.PasswordMatches {
 		p.Do = append(p.Do, AdminUser{Exists: d.User})
 	}
 	return problem
@@ -137,17 +141,18 @@ func (c *Controller) observeDashboard(ctx context.Context, cl *cephv1.CephCluste
 		return nil
 	}
 	d := &observed.Dashboard
-	switch u, err := m.DashboardUser(ctx, user); {
+	u, err := m.DashboardUser(ctx, dashboardUser)
+	switch {
 	case err == nil && u.Name != "":
 		d.User = true
-		d.Current = c.passwords.same(cl.Namespace, u.Hash, d.Password)
+		d.PasswordMatches = c.passwords.matches(cl.Namespace, u.Hash, d.Password)
 	case err != nil && !ceph.NotFound(err):
-		d.Current = true // nothing is known
+		d.PasswordMatches = true // unknown, so change nothing
 	}
 	if !cl.Spec.Dashboard.SSL {
 		return nil
 	}
-	d.Certificate = value(observed.Config, optCertificate) != ""
+	d.Certificate = mgrValue(observed.Config, optCertificate) != ""
 	if !d.Certificate {
 		var err error
 		if d.Certificate, err = m.HasDashboardCertificate(ctx); err != nil {
@@ -157,19 +162,19 @@ func (c *Controller) observeDashboard(ctx context.Context, cl *cephv1.CephCluste
 	return nil
 }
 
-// password reads the Secret, or generates a password if it does not exist.
-func (c *Controller) password(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+// readOrGeneratePassword reads the Secret, or generates a password if it does not exist.
+func (c *Controller) readOrGeneratePassword(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	if !cl.Spec.Dashboard.Enabled {
 		return nil
 	}
 	d := &observed.Dashboard
 	var found bool
 	var err error
-	if d.Password, found, err = stored(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
+	if d.Password, found, err = readPassword(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
 		return err
 	}
 	if found {
-		d.Empty = d.Password.IsZero()
+		d.SecretEmpty = d.Password.IsZero()
 		return nil
 	}
 	random := c.Random
@@ -184,8 +189,8 @@ func (c *Controller) password(ctx context.Context, cl *cephv1.CephCluster, obser
 	return nil
 }
 
-// stored returns the Secret's password with trailing newlines removed, as Ceph does.
-func stored(ctx context.Context, from client.Reader, namespace string) (password ceph.Secret, found bool, err error) {
+// readPassword returns the Secret's password with trailing newlines removed, as Ceph does.
+func readPassword(ctx context.Context, from client.Reader, namespace string) (password ceph.Secret, found bool, err error) {
 	var s corev1.Secret
 	found, err = kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: PasswordSecret}, &s)
 	if err != nil {
@@ -199,7 +204,7 @@ func stored(ctx context.Context, from client.Reader, namespace string) (password
 
 // setPassword carries out AdminUser.
 func (c *Controller) setPassword(ctx context.Context, namespace string, commander ceph.Commander, a AdminUser) error {
-	password, _, err := stored(ctx, c.Live, namespace)
+	password, _, err := readPassword(ctx, c.Live, namespace)
 	if err != nil {
 		return err
 	}
@@ -207,38 +212,38 @@ func (c *Controller) setPassword(ctx context.Context, namespace string, commande
 		return errors.New("the dashboard password is empty")
 	}
 	if !a.Exists {
-		return cephmgr.CreateDashboardUser(user, "administrator", password).Do(ctx, commander)
+		return cephmgr.CreateDashboardUser(dashboardUser, "administrator", password).Do(ctx, commander)
 	}
-	return cephmgr.SetDashboardPassword(user, password).Do(ctx, commander)
+	return cephmgr.SetDashboardPassword(dashboardUser, password).Do(ctx, commander)
 }
 
-// passwords caches the last bcrypt comparison per namespace, because each takes about 250 ms.
+// passwords caches the last bcrypt comparison per namespace, because each takes inputHash 250 ms.
 type passwords struct {
 	mu    sync.Mutex
-	known map[string]answer
+	known map[string]comparison
 }
 
-type answer struct {
-	about [sha256.Size]byte
-	same  bool
+type comparison struct {
+	inputHash [sha256.Size]byte
+	same      bool
 }
 
-// same reports whether hash matches password. An empty or unrecognized hash counts as a match.
-func (p *passwords) same(namespace string, hash, password ceph.Secret) bool {
+// matches reports whether hash matches password. An empty or unrecognized hash counts as a match.
+func (p *passwords) matches(namespace string, hash, password ceph.Secret) bool {
 	if hash.IsZero() || password.IsZero() {
 		return true
 	}
-	about := sha256.Sum256([]byte(hash.Reveal() + "\x00" + password.Reveal()))
+	inputHash := sha256.Sum256([]byte(hash.Reveal() + "\x00" + password.Reveal()))
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if a, ok := p.known[namespace]; ok && a.about == about {
+	if a, ok := p.known[namespace]; ok && a.inputHash == inputHash {
 		return a.same
 	}
 	err := bcrypt.CompareHashAndPassword([]byte(hash.Reveal()), []byte(password.Reveal()))
 	if p.known == nil {
-		p.known = map[string]answer{}
+		p.known = map[string]comparison{}
 	}
-	a := answer{about: about, same: !errors.Is(err, bcrypt.ErrMismatchedHashAndPassword)}
+	a := comparison{inputHash: inputHash, same: !errors.Is(err, bcrypt.ErrMismatchedHashAndPassword)}
 	p.known[namespace] = a
 	return a.same
 }

@@ -258,7 +258,7 @@ func TestSamePassword(t *testing.T) {
 	} {
 		var p passwords
 		for range 2 { // the second answer is the remembered one
-			if got := p.same(ns, ceph.NewSecret(tc.hash), ceph.NewSecret(tc.password)); got != tc.want {
+			if got := p.matches(ns, ceph.NewSecret(tc.hash), ceph.NewSecret(tc.password)); got != tc.want {
 				t.Errorf("%q, %q: %v", tc.hash, tc.password, got)
 			}
 		}
@@ -270,7 +270,7 @@ func TestEmptyPasswordIsReported(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Dashboard.Enabled = true
 	var p kit.Plan
-	modules(cl, Observed{Dashboard: Dashboard{Empty: true}, Modules: cephmgr.Modules{Enabled: []string{"dashboard"}}, Stat: cephmgr.Stat{Available: true}}, &p)
+	planModules(cl, Observed{Dashboard: Dashboard{SecretEmpty: true}, Modules: cephmgr.Modules{Enabled: []string{"dashboard"}}, Stat: cephmgr.Stat{Available: true}}, &p)
 	if c := p.Conditions[0]; c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, PasswordSecret) || len(p.Create) > 0 {
 		t.Errorf("%s", p)
 	}

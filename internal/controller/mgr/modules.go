@@ -25,8 +25,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// label sets the role label on a mgr pod.
-func label(pod *corev1.Pod, role string) kit.Patch {
+// setRoleLabel sets the role label on a mgr pod.
+func setRoleLabel(pod *corev1.Pod, role string) kit.Patch {
 	p := kit.Edit("labelling pod "+pod.Name+" "+role, pod, func(pod *corev1.Pod) { metav1.SetMetaDataLabel(&pod.ObjectMeta, names.MgrRoleLabel, role) })
 	p.Unconditional = true
 	p.IfExists = true
@@ -53,8 +53,8 @@ func (s Setting) field() string {
 // Optional is a change to a module whose failure leaves the cluster ready.
 type Optional struct{ kit.Action }
 
-// reserved modules are controlled by other spec fields or must stay disabled. Package unhandled reports them.
-var reserved = [...]string{"dashboard", "prometheus", "crash", "rook"}
+// reservedModules modules are controlled by other spec fields or must stay disabled. Package unhandled reports them.
+var reservedModules = [...]string{"dashboard", "prometheus", "crash", "rook"}
 
 // orchestrator selects a backend. While it names a disabled module, "ceph nfs" fails.
 const orchestrator = "mgr/orchestrator/orchestrator"
@@ -93,7 +93,7 @@ func desiredModules(cl *cephv1.CephCluster) map[string]bool {
 		"rook":       false,
 	}
 	for _, m := range cl.Spec.Mgr.Modules {
-		if m.Name != "" && m.Name != balancer && !slices.Contains(reserved[:], m.Name) {
+		if m.Name != "" && m.Name != balancer && !slices.Contains(reservedModules[:], m.Name) {
 			want[m.Name] = m.Enabled
 		}
 	}
@@ -113,12 +113,12 @@ func removedModules(cl *cephv1.CephCluster) []string {
 	return []string{"restful", "zabbix"}
 }
 
-// modules plans module and option changes. An unavailable module sets a condition but blocks
+// planModules plans module and option changes. An unavailable module sets a condition but blocks
 // nothing.
-func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+func planModules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	var problems []string
 	want := desiredModules(cl)
-	first := len(p.Do)
+	firstModuleAction := len(p.Do)
 	for _, name := range removedModules(cl) { // Ceph keeps listing them as enabled
 		if want[name] {
 			problems = append(problems, "spec.mgr.modules: Ceph 20 has removed the module "+name+" (delete its entry)")
@@ -130,55 +130,26 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	if noReadBalancer {
 		problems = append(problems, "spec.mgr.modules: the balancerMode read or upmap-read needs Ceph 19 or later (upgrade Ceph, or use upmap)")
 	}
-	wrong := slices.DeleteFunc(changedSettings(cl, observed.Config), func(o Setting) bool {
-		// Ceph rejects the options of a module that no mgr has loaded.
-		return (o.Value != "" && !loaded(observed.Modules, o.module())) || (noReadBalancer && o.Name == balancerMode)
-	})
-	restart := slices.ContainsFunc(wrong, func(o Setting) bool { return readAtStart(observed.Config, o.Name) })
-	if observed.Modules.On(dashboard) && want[dashboard] && restart {
-		// Disable the dashboard first, so that it never runs with stale options even if this
-		// reconcile is interrupted. The next reconcile enables it again.
-		p.Do = append(p.Do, cephmgr.DisableModule(dashboard))
-	}
-	for _, o := range wrong {
-		p.Do = append(p.Do, o.change())
-		if value(observed.Config, o.Name) != "" {
-			p.Events = append(p.Events, options.Replaced(o.Name, o.field()))
-		}
-	}
-	if value(observed.Config, orchestrator) == "rook" && !setByUser(&cl.Spec, orchestrator) {
-		p.Do = append(p.Do, Setting{Name: orchestrator}.change())
-	}
-	independent := len(p.Do)
-	if balancesReads(cl) && !noReadBalancer && observed.OldestClient != "" && observed.OldestClient < readBalancerClient { // releases are named alphabetically
+	planModuleOptions(cl, observed, want[dashboard], noReadBalancer, p)
+	// The actions from here on run even if one of them fails.
+	firstIndependent := len(p.Do)
+	allowsOlderClients := observed.OldestClient != "" && observed.OldestClient < readBalancerClient // releases are named alphabetically
+	if balancesReads(cl) && !noReadBalancer && allowsOlderClients {
 		p.Do = append(p.Do, cephosd.RequireClient(readBalancerClient))
 	}
-	for _, name := range slices.Sorted(maps.Keys(want)) {
-		on := observed.Modules.On(name)
-		switch {
-		case want[name] == on:
-		case slices.Contains(observed.Modules.AlwaysOn, name):
-			problems = append(problems, "spec.mgr.modules: "+name+" is always on and cannot be disabled")
-		case !want[name]:
-			p.Do = append(p.Do, cephmgr.DisableModule(name))
-		case observed.Stat.Available || len(observed.Modules.Disabled) > 0: // a mgr has listed its modules
-			if why := cannotRun(observed.Modules, name); why != "" {
-				problems = append(problems, "mgr module "+name+": "+why+" (change "+fieldOf(name)+" or spec.cephVersion.image)")
-			} else if observed.Stat.Available {
-				p.Do = append(p.Do, cephmgr.EnableModule(name, false))
-			}
-		}
-	}
+	switches, unavailable := switchModules(observed, want)
+	p.Do = append(p.Do, switches...)
+	problems = append(problems, unavailable...)
 	if problem := planDashboard(cl, observed, p); problem != "" {
 		problems = append(problems, problem)
 	}
 	if p.Wait == nil && observed.Stat.Available { // otherwise a failure would hide the wait
-		for i := first; i < len(p.Do); i++ {
+		for i := firstModuleAction; i < len(p.Do); i++ {
 			p.Do[i] = Optional{p.Do[i]}
 		}
 	}
-	if rest := slices.Clone(p.Do[independent:]); len(rest) > 1 {
-		p.Do = append(p.Do[:independent], kit.Each(rest))
+	if rest := slices.Clone(p.Do[firstIndependent:]); len(rest) > 1 {
+		p.Do = append(p.Do[:firstIndependent], kit.Each(rest))
 	}
 	c := kit.Condition{Type: names.ConditionMgrModulesConfigured}
 	if len(problems) > 0 {
@@ -187,6 +158,54 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 		c.Message = strings.Join(problems, "; ")
 	}
 	p.Conditions = append(p.Conditions, c)
+}
+
+// planModuleOptions plans the changes to the modules' options, which run in order.
+func planModuleOptions(cl *cephv1.CephCluster, observed Observed, wantDashboard, noReadBalancer bool, p *kit.Plan) {
+	changes := slices.DeleteFunc(changedSettings(cl, observed.Config), func(o Setting) bool {
+		// Ceph rejects the options of a module that no mgr has loaded.
+		wouldBeRejected := o.Value != "" && !moduleLoaded(observed.Modules, o.module())
+		unsupportedMode := noReadBalancer && o.Name == balancerMode
+		return wouldBeRejected || unsupportedMode
+	})
+	needsRestart := slices.ContainsFunc(changes, func(o Setting) bool { return readAtStart(observed.Config, o.Name) })
+	if observed.Modules.On(dashboard) && wantDashboard && needsRestart {
+		// Disable the dashboard first, so that it never runs with stale options even if this
+		// reconcile is interrupted. The next reconcile enables it again.
+		p.Do = append(p.Do, cephmgr.DisableModule(dashboard))
+	}
+	for _, o := range changes {
+		p.Do = append(p.Do, o.change())
+		if mgrValue(observed.Config, o.Name) != "" {
+			p.Events = append(p.Events, options.Replaced(o.Name, o.field()))
+		}
+	}
+	if mgrValue(observed.Config, orchestrator) == "rook" && !setByUser(&cl.Spec, orchestrator) {
+		p.Do = append(p.Do, Setting{Name: orchestrator}.change())
+	}
+}
+
+// switchModules returns the actions that enable and disable modules, and why others cannot be switched.
+func switchModules(observed Observed, want map[string]bool) (do []kit.Action, problems []string) {
+	modulesListed := observed.Stat.Available || len(observed.Modules.Disabled) > 0
+	for _, name := range slices.Sorted(maps.Keys(want)) {
+		if want[name] == observed.Modules.On(name) {
+			continue
+		}
+		switch {
+		case slices.Contains(observed.Modules.AlwaysOn, name):
+			problems = append(problems, "spec.mgr.modules: "+name+" is always on and cannot be disabled")
+		case !want[name]:
+			do = append(do, cephmgr.DisableModule(name))
+		case modulesListed:
+			if why := cannotRun(observed.Modules, name); why != "" {
+				problems = append(problems, "mgr module "+name+": "+why+" (change "+fieldOf(name)+" or spec.cephVersion.image)")
+			} else if observed.Stat.Available {
+				do = append(do, cephmgr.EnableModule(name, false))
+			}
+		}
+	}
+	return do, problems
 }
 
 func fieldOf(module string) string {
@@ -199,8 +218,8 @@ func fieldOf(module string) string {
 	return "spec.mgr.modules"
 }
 
-// loaded reports whether a mgr has found the module and can run it.
-func loaded(m cephmgr.Modules, name string) bool {
+// moduleLoaded reports whether a mgr has found the module and can run it.
+func moduleLoaded(m cephmgr.Modules, name string) bool {
 	return m.On(name) || cannotRun(m, name) == ""
 }
 
@@ -229,23 +248,25 @@ func defaultOf(name string) string {
 	}[name]
 }
 
-// inherited returns the value that an option has unless the mgr section sets it.
-func inherited(have []config.Option, name string) string {
+// inheritedValue returns the value that an option has unless the mgr section sets it.
+func inheritedValue(have []config.Option, name string) string {
 	return cmp.Or(valueIn(have, "global", name), defaultOf(name))
 }
 
-// effective returns the value that the mgrs use.
-func effective(have []config.Option, name string) string {
-	return cmp.Or(value(have, name), inherited(have, name))
+// effectiveValue returns the value that the mgrs use.
+func effectiveValue(have []config.Option, name string) string {
+	return cmp.Or(mgrValue(have, name), inheritedValue(have, name))
 }
 
 // changedSettings returns the changes that give the mgrs the values of the spec. How a value is stored
 // does not matter: Rook stores other options for the same spec, and a change can restart the mgr.
 func changedSettings(cl *cephv1.CephCluster, have []config.Option) (changes []Setting) {
 	for _, o := range settingsOf(cl, have) {
-		unset := inherited(have, o.Name)
-		switch want := cmp.Or(o.Value, unset); {
-		case options.Equal(want, effective(have, o.Name)):
+		unset := inheritedValue(have, o.Name)
+		want := cmp.Or(o.Value, unset)
+		switch {
+		case options.Equal(want, effectiveValue(have, o.Name)):
+			continue
 		case options.Equal(want, unset):
 			changes = append(changes, Setting{Name: o.Name})
 		default:
@@ -281,8 +302,8 @@ func setByUser(spec *cephv1.ClusterSpec, option string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.TrimSpace(name) == option })
 }
 
-// value returns an option from the mgr section, or "" if unset.
-func value(have []config.Option, name string) string { return valueIn(have, "mgr", name) }
+// mgrValue returns an option from the mgr section, or "" if unset.
+func mgrValue(have []config.Option, name string) string { return valueIn(have, "mgr", name) }
 
 func valueIn(have []config.Option, who, name string) string {
 	for _, o := range have {

@@ -22,7 +22,7 @@ func TestMissingModuleBlocksNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	var p kit.Plan
-	modules(cl, observed, &p)
+	planModules(cl, observed, &p)
 	if got := fmt.Sprint(p.Do); got != "[enabling mgr module prometheus]" {
 		t.Errorf("actions: %s", got)
 	}
@@ -31,7 +31,7 @@ func TestMissingModuleBlocksNothing(t *testing.T) {
 	}
 	// Once every module of the image is on, Ceph lists none as disabled.
 	observed.Modules.Enabled, observed.Modules.Disabled, p = []string{"prometheus"}, nil, kit.Plan{}
-	if modules(cl, observed, &p); len(p.Do) > 0 || !strings.Contains(p.Conditions[0].Message, "spec.dashboard.enabled") {
+	if planModules(cl, observed, &p); len(p.Do) > 0 || !strings.Contains(p.Conditions[0].Message, "spec.dashboard.enabled") {
 		t.Errorf("%s", p)
 	}
 }
@@ -43,7 +43,7 @@ func TestRooksDefaultModulesAreNoProblem(t *testing.T) {
 	var observed Observed
 	observed.Stat.Available, observed.Modules.AlwaysOn, observed.Modules.Enabled = true, []string{"pg_autoscaler"}, []string{"prometheus"}
 	var p kit.Plan
-	if modules(cl, observed, &p); len(p.Do) > 0 || p.Conditions[0].Status != "" {
+	if planModules(cl, observed, &p); len(p.Do) > 0 || p.Conditions[0].Status != "" {
 		t.Errorf("%s: %+v", p, p.Conditions)
 	}
 }
@@ -61,7 +61,7 @@ func TestOptionsThatOtherFeaturesDependOn(t *testing.T) {
 		observed := Observed{OldestClient: c.oldest, Config: []config.Option{{Section: "mgr", Name: orchestrator, Value: c.backend}}}
 		observed.Cluster.CephVersion = "20.2.4-0"
 		var p kit.Plan
-		modules(cl, observed, &p)
+		planModules(cl, observed, &p)
 		if (len(p.Do) > 0) != (c.want != "") || !strings.Contains(fmt.Sprint(p.Do), c.want) {
 			t.Errorf("%s: %s", name, p)
 		}
@@ -99,7 +99,7 @@ func TestEffectiveDashboardSettings(t *testing.T) {
 			}
 		}
 		var p kit.Plan
-		modules(cl, observed, &p)
+		planModules(cl, observed, &p)
 		var got []string
 		for _, action := range p.Do {
 			command := action.(ceph.Change).Command
@@ -122,7 +122,7 @@ func TestModulesThatAnUpgradeRemoves(t *testing.T) {
 		var observed Observed
 		observed.Stat.Available, observed.Modules.Enabled = true, []string{"prometheus", "restful"}
 		var p kit.Plan
-		modules(cl, observed, &p)
+		planModules(cl, observed, &p)
 		if fmt.Sprint(p.Do) != want || strings.Contains(p.Conditions[0].Message, "has removed the module restful") != (len(p.Do) > 0) {
 			t.Errorf("%v: %s: %+v", all, p, p.Conditions)
 		}
@@ -135,7 +135,7 @@ func TestReadBalancerOnCeph18(t *testing.T) {
 	observed := Observed{OldestClient: "luminous"}
 	observed.Cluster.CephVersion, observed.Modules.AlwaysOn = "18.2.7-0", []string{"balancer"}
 	var p kit.Plan
-	if modules(cl, observed, &p); len(p.Do) > 0 || !strings.Contains(p.Conditions[0].Message, "needs Ceph 19") {
+	if planModules(cl, observed, &p); len(p.Do) > 0 || !strings.Contains(p.Conditions[0].Message, "needs Ceph 19") {
 		t.Errorf("%s: %+v", p, p.Conditions)
 	}
 }

@@ -20,7 +20,7 @@ import (
 
 func TestRookSemantics(t *testing.T) {
 	pod := func(o *cephv1.CephCluster) corev1.PodTemplateSpec {
-		return desired(o, pods.Cluster(o, pods.Operator{}, settings.Default(), "", ""), "a", "").Spec.Template
+		return desiredDeployment(o, pods.Cluster(o, pods.Operator{}, settings.Default(), "", ""), "a", "").Spec.Template
 	}
 	scraped := func(o *cephv1.CephCluster) any { return pod(o).Annotations["prometheus.io/scrape"] }
 	onHost := func(o *cephv1.CephCluster) any { return pod(o).Spec.HostNetwork }
@@ -54,7 +54,7 @@ func TestRookSemantics(t *testing.T) {
 		observed := Observed{Config: []config.Option{{Section: "mgr", Name: balancerActive, Value: "false"}}}
 		observed.Modules.AlwaysOn = []string{balancer}
 		var p kit.Plan
-		modules(o, observed, &p)
+		planModules(o, observed, &p)
 		return fmt.Sprintf("%v, events: %d%s", p.Do, len(p.Events), p.Conditions[0].Message)
 	}
 	dashboardSteps := func(d Dashboard) func(*cephv1.CephCluster) any {

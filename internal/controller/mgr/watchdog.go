@@ -40,7 +40,7 @@ type Watchdog struct{ access.Reader }
 func WatchdogOptions() kit.Options {
 	gate := func(obj kit.Object) *kit.Plan {
 		if cl, ok := obj.(*cephv1.CephCluster); ok && access.IfBootstrapped(obj) != nil {
-			return new(noHang(cl))
+			return new(clearUnresponsive(cl))
 		}
 		return nil
 	}
@@ -53,7 +53,7 @@ type Probe struct {
 	// Unresponsive is the ID of the active mgr if it has not answered, or "".
 	Unresponsive string
 	HasStandby   bool
-	// Pod is that mgr's if it is to be failed over now, with Claim from the disruption budget.
+	// Pod is the unresponsive mgr's pod if a failover is due now. Claim then records the stop in the disruption budget.
 	Pod   *corev1.Pod
 	Claim []kit.Object
 }
@@ -72,6 +72,7 @@ func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, 
 	if err != nil || !before.Available {
 		return probe, nil
 	}
+	// The probe is "pg stat", which only the active mgr answers.
 	if _, err := pg.New(cluster.Ceph).Stat(ctx); !ceph.Unreachable(err) {
 		return probe, nil
 	}
@@ -86,13 +87,19 @@ func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, 
 		return probe, nil
 	}
 	pod, err := w.podToFailOver(ctx, cl.Namespace, mgrs.Active)
-	if err != nil || pod == nil {
+	if err != nil {
 		return probe, err
+	}
+	if pod == nil {
+		return probe, nil
 	}
 	request := budget.Request{Holder: "the mgr failover", Daemons: []string{namePrefix + mgrs.Active}}
 	answer, err := w.Budget(ctx, cl, cluster.Ceph).AskMgrs(ctx, []string{mgrs.Active, mgrs.Standbys[0].Name}, request)
-	if err != nil || answer.Refusal != nil {
+	if err != nil {
 		return probe, err
+	}
+	if answer.Refusal != nil {
+		return probe, nil
 	}
 	probe.Pod = pod
 	probe.Claim = answer.Claim
@@ -102,8 +109,11 @@ func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, 
 // podToFailOver returns the pod of a mgr, or nil if it is to be left alone or any mgr was failed over recently.
 func (w *Watchdog) podToFailOver(ctx context.Context, namespace, id string) (pod *corev1.Pod, _ error) {
 	d, err := kube.Lookup[appsv1.Deployment](ctx, w.Live, kit.Key{Namespace: namespace, Name: spec.App + "-" + id})
-	if err != nil || d == nil || kube.Skipped(d) {
+	if err != nil {
 		return nil, err
+	}
+	if d == nil || kube.Skipped(d) {
+		return nil, nil
 	}
 	list, err := kube.List(ctx, w.Live, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
@@ -128,7 +138,7 @@ func (w *Watchdog) podToFailOver(ctx context.Context, namespace, id string) (pod
 
 // Plan implements kit.Controller.
 func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
-	p := noHang(cl)
+	p := clearUnresponsive(cl)
 	p.Next = probePeriod
 	if probe.Unresponsive == "" {
 		return p
@@ -159,8 +169,8 @@ func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
 	return p
 }
 
-// noHang returns the plan that withdraws the report of an unresponsive mgr.
-func noHang(cl *cephv1.CephCluster) kit.Plan {
+// clearUnresponsive returns the plan that withdraws the report of an unresponsive mgr.
+func clearUnresponsive(cl *cephv1.CephCluster) kit.Plan {
 	p := kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMgrUnresponsive}}}
 	if cl.Status.MgrUnresponsiveSince != nil {
 		next := cl.DeepCopy()
