@@ -67,11 +67,11 @@ func podMoved() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*corev1.Pod)
 		b, okB := e.ObjectNew.(*corev1.Pod)
-		return !okA || !okB || a.Spec.NodeName != b.Spec.NodeName || ended(a) != ended(b) || a.Labels["app"] == spec.FactsApp
+		return !okA || !okB || a.Spec.NodeName != b.Spec.NodeName || podEnded(a) != podEnded(b) || a.Labels["app"] == spec.FactsApp
 	}}
 }
 
-func ended(p *corev1.Pod) bool {
+func podEnded(p *corev1.Pod) bool {
 	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
 }
 
@@ -83,12 +83,12 @@ func firstReady() predicate.Predicate {
 		if !okA || !okB {
 			return true
 		}
-		return (a.Status.ObservedGeneration == 0) != (b.Status.ObservedGeneration == 0) || image(a) != image(b)
+		return (a.Status.ObservedGeneration == 0) != (b.Status.ObservedGeneration == 0) || acceptedImage(a) != acceptedImage(b)
 	}}
 }
 
-// image returns the accepted Ceph image, or "".
-func image(cl *cephv1.CephCluster) string {
+// acceptedImage returns the accepted Ceph image, or "".
+func acceptedImage(cl *cephv1.CephCluster) string {
 	if v := cl.Status.CephVersion; v != nil {
 		return v.Image
 	}
@@ -114,16 +114,16 @@ type Observed struct {
 	Nodes   map[string]*corev1.Node
 	// Crash and Exporters are the Deployments by name.
 	Crash, Exporters map[string]*appsv1.Deployment
-	// Keys maps keyring Secret names to versions. Users holds the existing Ceph users that have no
+	// KeyVersions maps keyring Secret names to versions. Users holds the existing Ceph users that have no
 	// Secret.
-	Keys        map[string]string
+	KeyVersions map[string]string
 	Users       []auth.Entity
 	Unreachable string
-	// Monitors reports whether the ServiceMonitor CRD is installed. OurMonitors are those the
+	// HasMonitorCRD reports whether the ServiceMonitor CRD is installed. OurMonitors are those the
 	// operator created.
-	Monitors    bool
-	OurMonitors map[string]bool
-	Sets        []Set
+	HasMonitorCRD bool
+	OurMonitors   map[string]bool
+	Sets          []Set
 }
 
 // New implements kit.Controller.
@@ -133,10 +133,10 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{
 		Now: kit.Now(ctx), Daemons: map[string][]*corev1.Pod{}, Nodes: map[string]*corev1.Node{},
-		Crash: map[string]*appsv1.Deployment{}, Exporters: map[string]*appsv1.Deployment{}, Keys: map[string]string{},
+		Crash: map[string]*appsv1.Deployment{}, Exporters: map[string]*appsv1.Deployment{}, KeyVersions: map[string]string{},
 		OurMonitors: map[string]bool{},
 	}
-	if image(cl) == "" || !due(cl, observed.Now) {
+	if acceptedImage(cl) == "" || !shouldRun(cl, observed.Now) {
 		return observed, nil
 	}
 	cluster, err := c.Open(ctx, cl)
@@ -144,19 +144,23 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	observed.Cluster = cluster.Pods
-	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.facts, c.nodes, c.deployments, c.secrets, c.monitors, c.rollouts} {
-		if err := observeFn(ctx, cl, &observed); err != nil {
+	// readDeployments needs the image facts and the nodes, and observeRollouts needs all that precedes it.
+	readers := []func(context.Context, *cephv1.CephCluster, *Observed) error{
+		c.readImageFacts, c.readPodsAndNodes, c.readDeployments, c.readKeySecrets, c.readServiceMonitors, c.observeRollouts,
+	}
+	for _, read := range readers {
+		if err := read(ctx, cl, &observed); err != nil {
 			return Observed{}, err
 		}
 	}
-	return observed, c.users(ctx, cl, cluster.Ceph, &observed)
+	return observed, c.readCephUsers(ctx, cl, cluster.Ceph, &observed)
 }
 
 // rolloutBatch is how many node daemons restart together after the canary. They serve no data, so
 // all count as one failure domain.
 const rolloutBatch = 20
 
-func (c *Controller) rollouts(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
+func (c *Controller) observeRollouts(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
 	observed.Sets = desiredSets(cl, *observed)
 	for i, set := range observed.Sets {
 		observed.Sets[i].Rollout, err = rollout.Observe(ctx, rollout.Group{
@@ -176,24 +180,24 @@ func (c *Controller) rollouts(ctx context.Context, cl *cephv1.CephCluster, obser
 	return nil
 }
 
-// grace is the longest that node daemons wait for a new cluster to become ready, since crashing
+// startupGrace is the longest that node daemons wait for a new cluster to become ready, since crashing
 // daemons may be the reason it does not.
-const grace = 3 * time.Minute
+const startupGrace = 3 * time.Minute
 
-// due reports whether node daemons should run yet.
-func due(cl *cephv1.CephCluster, now time.Time) bool {
-	return cl.Status.ObservedGeneration > 0 || now.Sub(cl.CreationTimestamp.Time) >= grace
+// shouldRun reports whether node daemons should run yet.
+func shouldRun(cl *cephv1.CephCluster, now time.Time) bool {
+	return cl.Status.ObservedGeneration > 0 || now.Sub(cl.CreationTimestamp.Time) >= startupGrace
 }
 
-// nodes finds the nodes with daemons of this cluster.
-func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+// readPodsAndNodes finds the nodes with daemons of this cluster.
+func (c *Controller) readPodsAndNodes(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{names.ClusterLabel: cl.Namespace})
 	if err != nil {
 		return fmt.Errorf("listing the cluster's pods: %w", err)
 	}
 	for i := range list.Items {
 		p := &list.Items[i]
-		if isDaemon(p.Labels["app"]) && p.Labels[names.MonCanaryLabel] != "true" && p.Spec.NodeName != "" && !ended(p) {
+		if isDaemon(p.Labels["app"]) && p.Labels[names.MonCanaryLabel] != "true" && p.Spec.NodeName != "" && !podEnded(p) {
 			observed.Daemons[p.Spec.NodeName] = append(observed.Daemons[p.Spec.NodeName], p)
 		}
 	}
@@ -207,8 +211,8 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 	return nil
 }
 
-// deployments reads the node daemon Deployments.
-func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+// readDeployments reads the node daemon Deployments.
+func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	crash, _, exporters := enabledDaemons(cl, *observed)
 	for _, kind := range []struct {
 		app     string
@@ -221,7 +225,7 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, ob
 		}
 		missing := func(node string) bool {
 			n := observed.Nodes[node]
-			return n != nil && n.Labels[corev1.LabelHostname] != "" && kind.to[nameOn(node, kind.name(node), kind.to)] == nil
+			return n != nil && n.Labels[corev1.LabelHostname] != "" && kind.to[deploymentName(node, kind.name(node), kind.to)] == nil
 		}
 		if !kind.enabled || observed.Facts == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(observed.Daemons)), missing) {
 			continue
@@ -259,37 +263,37 @@ func (c *Controller) listDeployments(ctx context.Context, namespace, app string,
 	return err
 }
 
-// secrets reads the users' Secrets.
-func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+// readKeySecrets reads the users' Secrets.
+func (c *Controller) readKeySecrets(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, name := range []string{spec.CrashSecret, spec.ExporterSecret} {
 		s, err := kube.Lookup[corev1.Secret](ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: name})
 		if err != nil {
 			return fmt.Errorf("reading the key of a node daemon: %w", err)
 		}
 		if s != nil {
-			observed.Keys[name] = cephx.Version(s)
+			observed.KeyVersions[name] = cephx.Version(s)
 		}
 	}
 	return nil
 }
 
-// monitors checks whether the ServiceMonitor CRD is installed and which ServiceMonitors the
+// readServiceMonitors checks whether the ServiceMonitor CRD is installed and which ServiceMonitors the
 // operator owns.
-func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+func (c *Controller) readServiceMonitors(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, name := range []string{spec.MgrMonitor, spec.ExporterMonitor} {
 		m, err := c.LookupOptional(ctx, spec.MonitorRef(cl.Namespace, name), cl.Spec.Monitoring.Enabled)
 		if err != nil {
 			return fmt.Errorf("looking for ServiceMonitors: %w", err)
 		}
-		observed.Monitors = m.Installed
+		observed.HasMonitorCRD = m.Installed
 		observed.OurMonitors[name] = m.Ours
 	}
 	return nil
 }
 
-// users asks Ceph for the users that are needed and have no Secret yet.
-func (c *Controller) users(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
-	for _, u := range needed(cl, *observed) {
+// readCephUsers asks Ceph for the users that are needed and have no Secret yet.
+func (c *Controller) readCephUsers(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
+	for _, u := range usersWithoutSecret(cl, *observed) {
 		e, err := auth.New(commander).Get(ctx, u.Entity)
 		switch {
 		case err == nil:
@@ -322,8 +326,8 @@ func tolerations(list []*corev1.Pod) []corev1.Toleration {
 	return out
 }
 
-// facts reads the stored image facts and the result of the facts Job.
-func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+// readImageFacts reads the stored image facts and the result of the facts Job.
+func (c *Controller) readImageFacts(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	key := types.NamespacedName{Namespace: cl.Namespace, Name: spec.FactsApp}
 	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Cache, key)
 	if err != nil {
@@ -336,7 +340,7 @@ func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, observed
 			observed.FactsImage = cm.Data["image"]
 		}
 		if rollout.Forecasting(ctx) { // a dry run cannot inspect a new image, and assumes the same facts
-			observed.FactsImage = image(cl)
+			observed.FactsImage = acceptedImage(cl)
 		}
 	}
 	job, err := kube.Lookup[batchv1.Job](ctx, c.Cache, key)

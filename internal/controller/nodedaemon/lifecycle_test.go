@@ -324,7 +324,7 @@ func TestIdle(t *testing.T) {
 	now := time.Now().Truncate(time.Second)
 	cl := cephCluster()
 	base := func() Observed {
-		s := Observed{Now: now, Facts: &wire.ImageFacts{UID: 167, GID: 167}, FactsImage: oldImage, Keys: map[string]string{spec.CrashSecret: "1"}, Nodes: map[string]*corev1.Node{"n1": node("n1")}}
+		s := Observed{Now: now, Facts: &wire.ImageFacts{UID: 167, GID: 167}, FactsImage: oldImage, KeyVersions: map[string]string{spec.CrashSecret: "1"}, Nodes: map[string]*corev1.Node{"n1": node("n1")}}
 		s.Cluster.Namespace = ns
 		return s
 	}
@@ -364,13 +364,13 @@ func TestIdle(t *testing.T) {
 
 func TestMonitors(t *testing.T) {
 	cl := cephCluster(func(cl *cephv1.CephCluster) { cl.Spec.Monitoring.Enabled = true })
-	observed := Observed{Now: time.Now(), Facts: &wire.ImageFacts{UID: 1, GID: 1, Exporter: true}, FactsImage: oldImage, Keys: map[string]string{spec.CrashSecret: "1", spec.ExporterSecret: "1"}}
+	observed := Observed{Now: time.Now(), Facts: &wire.ImageFacts{UID: 1, GID: 1, Exporter: true}, FactsImage: oldImage, KeyVersions: map[string]string{spec.CrashSecret: "1", spec.ExporterSecret: "1"}}
 	observed.Cluster.Namespace = ns
 	c := &Controller{}
 	if p := c.Plan(cl, observed); p.Wait == nil || p.Wait.Reason != "NoServiceMonitors" || !p.Wait.Blocked {
 		t.Errorf("without the kind: %s", p)
 	}
-	observed.Monitors = true
+	observed.HasMonitorCRD = true
 	if p := c.Plan(cl, observed); p.Wait != nil || !strings.Contains(p.String(), "apply ServiceMonitor rook-ceph/rook-ceph-mgr") || !strings.Contains(p.String(), "apply ServiceMonitor rook-ceph/rook-ceph-exporter") {
 		t.Errorf("with the kind: %s", p)
 	}

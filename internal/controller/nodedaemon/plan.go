@@ -32,14 +32,14 @@ const idleGrace = 5 * time.Minute
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	switch {
-	case image(cl) == "":
+	case acceptedImage(cl) == "":
 		return kit.Plan{Wait: pods.NotBootstrapped()}
-	case !due(cl, observed.Now):
+	case !shouldRun(cl, observed.Now):
 		return kit.Plan{
 			Wait: &kit.Wait{
 				Reason:  "ClusterStarting",
 				Message: "node daemons start when the cluster is ready",
-				For:     grace - observed.Now.Sub(cl.CreationTimestamp.Time),
+				For:     startupGrace - observed.Now.Sub(cl.CreationTimestamp.Time),
 			},
 		}
 	}
@@ -49,7 +49,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p = inspectImage(cl, observed)
 	}
 	observed.Cluster = observed.inspected()
-	p = kit.Join(p, users(cl, observed), pruner(cl, observed, crash), monitors(cl, observed, metrics, exporters))
+	p = kit.Join(p, planUsers(cl, observed), planPruner(cl, observed, crash), planServiceMonitors(cl, observed, metrics, exporters))
 	for _, set := range observed.Sets {
 		roll := set.Rollout.Plan()
 		p = kit.Join(p, set.Plan, kit.Plan{Apply: roll.Apply, Wait: roll.Wait})
@@ -85,7 +85,7 @@ func desiredSets(cl *cephv1.CephCluster, observed Observed) []Set {
 // inspectImage collects and stores the facts of the accepted image.
 func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	var p kit.Plan
-	want := image(cl)
+	want := acceptedImage(cl)
 	if observed.Facts != nil && observed.FactsImage == want {
 		if observed.Job != nil {
 			p.Delete = append(p.Delete, jobs.Ref(observed.Job))
@@ -132,25 +132,25 @@ func enabledDaemons(cl *cephv1.CephCluster, observed Observed) (crash, metrics, 
 	return crash, metrics, metrics && observed.Facts != nil && observed.Facts.Exporter
 }
 
-// needed returns the Ceph users of enabled daemons that have no Secret yet.
-func needed(cl *cephv1.CephCluster, observed Observed) []cephx.User {
+// usersWithoutSecret returns the Ceph users of enabled daemons that have no Secret yet.
+func usersWithoutSecret(cl *cephv1.CephCluster, observed Observed) []cephx.User {
 	crash, _, exporters := enabledDaemons(cl, observed)
 	var need []cephx.User
 	for _, u := range []struct {
 		on   bool
 		user cephx.User
 	}{{crash, spec.CrashUser()}, {exporters, spec.ExporterUser()}} {
-		if u.on && observed.Keys[u.user.Secret] == "" {
+		if u.on && observed.KeyVersions[u.user.Secret] == "" {
 			need = append(need, u.user)
 		}
 	}
 	return need
 }
 
-// users creates the missing Ceph users and their Secrets.
-func users(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+// planUsers creates the missing Ceph users and their Secrets.
+func planUsers(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	var p kit.Plan
-	need := needed(cl, observed)
+	need := usersWithoutSecret(cl, observed)
 	if len(need) == 0 {
 		return p
 	}
@@ -168,11 +168,11 @@ func users(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 func crashCollectors(cl *cephv1.CephCluster, observed Observed, on bool) Set {
 	p := Set{Type: names.CrashCollector}
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)
-	ready := on && observed.Facts != nil && observed.Keys[spec.CrashSecret] != ""
+	ready := on && observed.Facts != nil && observed.KeyVersions[spec.CrashSecret] != ""
 	syncDeployments(observed, on, ready, observed.Crash, &p, builder{
-		name: spec.CrashName, inputs: []any{observed.Cluster, observed.Keys[spec.CrashSecret], user},
+		name: spec.CrashName, inputs: []any{observed.Cluster, observed.KeyVersions[spec.CrashSecret], user},
 		build: func(at spec.Place) *appsv1.Deployment {
-			return spec.CrashCollector(observed.Cluster, at, observed.Keys[spec.CrashSecret], user)
+			return spec.CrashCollector(observed.Cluster, at, observed.KeyVersions[spec.CrashSecret], user)
 		},
 	})
 	return p
@@ -185,10 +185,10 @@ func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool) S
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCephExporter, cephv1.ResourcesKeyCephExporter)
 	// Keep existing exporters until the image has been inspected.
 	wanted := on || (metrics && observed.Facts == nil)
-	syncDeployments(observed, wanted, on && observed.Keys[spec.ExporterSecret] != "", observed.Exporters, &p, builder{
-		name: spec.ExporterName, inputs: []any{observed.Cluster, e, observed.Keys[spec.ExporterSecret], user},
+	syncDeployments(observed, wanted, on && observed.KeyVersions[spec.ExporterSecret] != "", observed.Exporters, &p, builder{
+		name: spec.ExporterName, inputs: []any{observed.Cluster, e, observed.KeyVersions[spec.ExporterSecret], user},
 		build: func(at spec.Place) *appsv1.Deployment {
-			return spec.CephExporter(observed.Cluster, e, at, observed.Keys[spec.ExporterSecret], user)
+			return spec.CephExporter(observed.Cluster, e, at, observed.KeyVersions[spec.ExporterSecret], user)
 		},
 	})
 	switch {
@@ -210,20 +210,24 @@ func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.
 			if n == nil || n.Labels[corev1.LabelHostname] == "" {
 				continue
 			}
-			name := nameOn(node, b.name(node), live)
+			name := deploymentName(node, b.name(node), live)
 			wanted[name] = true
-			b.put(spec.Place{Node: node, Host: n.Labels[corev1.LabelHostname], Tolerations: tolerations(observed.Daemons[node])}, live[name], p)
+			b.addDesired(spec.Place{Node: node, Host: n.Labels[corev1.LabelHostname], Tolerations: tolerations(observed.Daemons[node])}, live[name], p)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(live)) {
 		d := live[name]
 		node := d.Annotations[names.NodeAnnotation]
+		waitsForInputs := on && !ready
+		if wanted[name] || kube.Skipped(d) || waitsForInputs {
+			continue
+		}
+		nodeDeleted := node != "" && observed.Nodes[node] == nil
 		switch {
-		case wanted[name] || kube.Skipped(d) || (on && !ready):
-		case !on || (observed.Nodes[node] == nil && node != ""):
-			p.Delete = append(p.Delete, ref(d))
+		case !on || nodeDeleted:
+			p.Delete = append(p.Delete, deploymentRef(d))
 		case len(observed.Daemons[node]) == 0:
-			idle(observed, d, node, p, b)
+			planIdle(observed, d, node, p, b)
 		}
 	}
 }
@@ -235,8 +239,8 @@ type builder struct {
 	build  func(spec.Place) *appsv1.Deployment
 }
 
-// put adds a desired Deployment.
-func (b builder) put(at spec.Place, live *appsv1.Deployment, p *Set) {
+// addDesired adds a desired Deployment.
+func (b builder) addDesired(at spec.Place, live *appsv1.Deployment, p *Set) {
 	name := b.name(at.Node)
 	if live != nil {
 		name = live.Name
@@ -248,25 +252,25 @@ func (b builder) put(at spec.Place, live *appsv1.Deployment, p *Set) {
 	}}})
 }
 
-// nameOn returns the name of a node's Deployment. That is usual, unless there is one that Rook has
+// deploymentName returns the name of a node's Deployment: usual, unless the node only has one that Rook has
 // named after the hostname label or shortened.
-func nameOn(node, usual string, live map[string]*appsv1.Deployment) string {
+func deploymentName(node, usual string, live map[string]*appsv1.Deployment) string {
 	if live[usual] != nil {
 		return usual
 	}
 	found := ""
 	for name, d := range live {
 		if d.Labels[spec.NodeLabel] == node {
-			found = max(found, name)
+			found = max(found, name) // any rule will do that does not depend on the map's order
 		}
 	}
 	return cmp.Or(found, usual)
 }
 
-// idle records when a node lost its last daemon and deletes the Deployment after idleGrace.
-func idle(observed Observed, d *appsv1.Deployment, node string, p *Set, b builder) {
+// planIdle records when a node lost its last daemon and deletes the Deployment after idleGrace.
+func planIdle(observed Observed, d *appsv1.Deployment, node string, p *Set, b builder) {
 	if node == "" {
-		p.Delete = append(p.Delete, ref(d)) // of a former operator
+		p.Delete = append(p.Delete, deploymentRef(d)) // only a former operator's Deployment lacks the node annotation
 		return
 	}
 	since, err := time.Parse(time.RFC3339, d.Annotations[names.IdleSinceAnnotation])
@@ -275,46 +279,46 @@ func idle(observed Observed, d *appsv1.Deployment, node string, p *Set, b builde
 	}
 	left := idleGrace - observed.Now.Sub(since)
 	if left <= 0 {
-		p.Delete = append(p.Delete, ref(d))
+		p.Delete = append(p.Delete, deploymentRef(d))
 		return
 	}
 	if p.Next == 0 || left < p.Next {
 		p.Next = left
 	}
 	pod := d.Spec.Template.Spec
-	b.put(spec.Place{
+	b.addDesired(spec.Place{
 		Node: node, Host: pod.NodeSelector[corev1.LabelHostname], Tolerations: pod.Tolerations, IdleSince: since.UTC().Format(time.RFC3339),
 	}, d, p)
 }
 
-func ref(d *appsv1.Deployment) *appsv1.Deployment {
+func deploymentRef(d *appsv1.Deployment) *appsv1.Deployment {
 	return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: d.Name, Namespace: d.Namespace, UID: d.UID}}
 }
 
-// pruner plans the CronJob that deletes old crash reports.
-func pruner(cl *cephv1.CephCluster, observed Observed, on bool) kit.Plan {
+// planPruner plans the CronJob that deletes old crash reports.
+func planPruner(cl *cephv1.CephCluster, observed Observed, on bool) kit.Plan {
 	var p kit.Plan
 	days := cl.Spec.CrashCollector.DaysToRetain
 	switch {
 	case !on || days == 0 || days > unhandled.MaxCrashDays:
 		p.Delete = append(p.Delete, &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: spec.Pruner, Namespace: observed.Cluster.Namespace}})
-	case observed.Facts != nil && observed.Keys[spec.CrashSecret] != "":
+	case observed.Facts != nil && observed.KeyVersions[spec.CrashSecret] != "":
 		p.Apply = append(p.Apply, spec.CrashPruner(observed.Cluster, days, podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)))
 	}
 	return p
 }
 
-// monitors plans the ServiceMonitors if their CRD is installed.
-func monitors(cl *cephv1.CephCluster, observed Observed, metrics, exporters bool) kit.Plan {
+// planServiceMonitors plans the ServiceMonitors if their CRD is installed.
+func planServiceMonitors(cl *cephv1.CephCluster, observed Observed, metrics, exporters bool) kit.Plan {
 	var p kit.Plan
 	m := &cl.Spec.Monitoring
-	if m.Enabled && metrics && !observed.Monitors {
+	if m.Enabled && metrics && !observed.HasMonitorCRD {
 		p.Await(&kit.Wait{
 			Reason: "NoServiceMonitors", Message: "spec.monitoring.enabled is set, but the ServiceMonitor CRD is not installed", Blocked: true, For: 5 * time.Minute,
 			Hint: "install the Prometheus operator, or set spec.monitoring.enabled to false; metrics are served without it",
 		})
 	}
-	if !observed.Monitors {
+	if !observed.HasMonitorCRD {
 		return p
 	}
 	labels := cl.Spec.Labels.ForDaemon(cephv1.KeyMonitoring)

@@ -10,7 +10,7 @@ import (
 func TestRetentionOutOfRangePrunesNothing(t *testing.T) {
 	var cl cephv1.CephCluster
 	cl.Spec.CrashCollector.DaysToRetain = math.MaxInt32 // as a negative value is decoded
-	if p := pruner(&cl, Observed{}, true); len(p.Delete) != 1 || len(p.Apply) > 0 {
+	if p := planPruner(&cl, Observed{}, true); len(p.Delete) != 1 || len(p.Apply) > 0 {
 		t.Errorf("the CronJob is not deleted: %+v", p)
 	}
 }

@@ -20,14 +20,14 @@ func TestRookSemantics(t *testing.T) {
 		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}}
 	}
 	observed := Observed{
-		Facts:    &wire.ImageFacts{},
-		Keys:     map[string]string{spec.CrashSecret: "1"},
-		Monitors: true,
-		Nodes:    map[string]*corev1.Node{"busy": node("busy"), "idle": node("idle")},
-		Daemons:  map[string][]*corev1.Pod{"busy": {{Spec: corev1.PodSpec{Tolerations: []corev1.Toleration{{Key: "storage"}}}}}},
+		Facts:         &wire.ImageFacts{},
+		KeyVersions:   map[string]string{spec.CrashSecret: "1"},
+		HasMonitorCRD: true,
+		Nodes:         map[string]*corev1.Node{"busy": node("busy"), "idle": node("idle")},
+		Daemons:       map[string][]*corev1.Pod{"busy": {{Spec: corev1.PodSpec{Tolerations: []corev1.Toleration{{Key: "storage"}}}}}},
 	}
 	monitor := func(o *cephv1.CephCluster) any {
-		m := monitors(o, observed, true, false).Apply[0]
+		m := planServiceMonitors(o, observed, true, false).Apply[0]
 		return fmt.Sprint(m.GetLabels()["a"], " ", strings.Contains(fmt.Sprint(m), "replacement:east targetLabel:managedBy"))
 	}
 	collectors := func(o *cephv1.CephCluster) any {
@@ -40,7 +40,7 @@ func TestRookSemantics(t *testing.T) {
 	}
 	schedules := func(o *cephv1.CephCluster) any {
 		var all []string
-		for _, job := range pruner(o, observed, true).Apply {
+		for _, job := range planPruner(o, observed, true).Apply {
 			all = append(all, job.(*batchv1.CronJob).Spec.Schedule)
 		}
 		return all
