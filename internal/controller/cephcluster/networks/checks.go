@@ -77,17 +77,24 @@ func (c *checks) run(k check) (found netcheck.Addresses) {
 	name := network.CheckApp + "-" + input
 	result := c.stored.Checks[k.name]
 	// Addresses are valid only while their pod exists.
-	known := result.Input == input && (!k.hold || result.Problem != "")
-	switch pod := c.pods[name]; {
+	resultIsReusable := !k.hold || result.Problem != ""
+	known := result.Input == input && resultIsReusable
+	pod := c.pods[name]
+	switch {
 	case pod == nil:
-		due := !known || len(k.targets) > result.Targets || (result.Problem != "" && c.now.Sub(result.Started).Abs() >= retryAfter)
-		if due && (k.hold || len(k.targets) > 0) && len(c.create) < maxStarting {
-			c.create = append(c.create, c.pod(name, k))
+		hasMoreTargets := len(k.targets) > result.Targets
+		retryIsDue := result.Problem != "" && c.now.Sub(result.Started).Abs() >= retryAfter
+		due := !known || hasMoreTargets || retryIsDue
+		hasWork := k.hold || len(k.targets) > 0
+		if due && hasWork && len(c.create) < maxStarting {
+			c.create = append(c.create, c.buildPod(name, k))
 		}
 	case pod.DeletionTimestamp == nil:
-		out, ended := outcome(pod)
+		out, ended := podResult(pod)
 		age := c.now.Sub(pod.CreationTimestamp.Time)
-		c.keep[name] = (!ended && age < abandonAfter) || (ended && k.hold && out.Problem == "")
+		mayStillEnd := !ended && age < abandonAfter
+		holdsAddresses := ended && k.hold && out.Problem == ""
+		c.keep[name] = mayStillEnd || holdsAddresses
 		if !ended && age < startTimeout {
 			c.starting++
 			break
@@ -121,8 +128,8 @@ func (c *checks) record(name string, r network.Result) {
 // passed reports whether all checks so far have passed.
 func (c *checks) passed() bool { return c.running+len(c.problems) == 0 }
 
-// outcome returns a pod's result, if it has one.
-func outcome(p *corev1.Pod) (r netcheck.Result, ended bool) {
+// podResult returns a pod's result, if it has one.
+func podResult(p *corev1.Pod) (r netcheck.Result, ended bool) {
 	if p.Status.Phase == corev1.PodFailed {
 		return netcheck.Result{Problem: "cannot be checked: " + cmp.Or(diagnose.Pod(p), "pod "+p.Name+" has failed")}, true
 	}
@@ -136,8 +143,8 @@ func outcome(p *corev1.Pod) (r netcheck.Result, ended bool) {
 	return r, true
 }
 
-// pod builds a check's pod. The result is its termination message, so it needs no credentials.
-func (c *checks) pod(name string, k check) *corev1.Pod {
+// buildPod builds a check's pod. The result is its termination message, so it needs no credentials.
+func (c *checks) buildPod(name string, k check) *corev1.Pod {
 	container := corev1.Container{
 		Name: checkContainer, Image: k.from.NodeImage, ImagePullPolicy: k.from.OwnPullPolicy,
 		Resources: c.user.Resources, SecurityContext: podspec.RestrictedSecurityContext(podspec.Cluster{}),
@@ -188,7 +195,8 @@ func (c *checks) plan(cluster podspec.Cluster) (p kit.Plan) {
 			p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: pod.Namespace, UID: pod.UID}})
 		}
 	}
-	for _, pod := range c.create[:min(len(c.create), max(maxStarting-c.starting, 0))] {
+	room := max(maxStarting-c.starting, 0)
+	for _, pod := range c.create[:min(len(c.create), room)] {
 		p.Do = append(p.Do, kit.Create{Object: pod})
 	}
 	return p

@@ -71,16 +71,16 @@ func Define(r access.Reader, n Net) kit.Definition {
 		Name: "network", Gate: access.IfManaged, Report: kit.ComponentReport(names.ComponentNetwork), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&corev1.Pod{}, &corev1.ConfigMap{}}, OwnsNamed: kube.Named(network.CheckApp, network.CheckApp+"-"),
 		Watches: []kit.Watch{
-			{Object: &corev1.Node{}, Map: concerned, When: nodeChanged()},
-			{Object: &appsv1.Deployment{}, Map: kube.OnlyApp(osdspec.App, concerned), When: kube.Changed()},
-			{Object: &corev1.Service{}, Map: kube.OnlyApp(osdspec.App, concerned), When: kube.Changed()},
-			{Object: &corev1.Service{}, Map: kube.OnlyApp(monspec.App, concerned), When: kube.Changed()},
+			{Object: &corev1.Node{}, Map: toAffectedClusters, When: nodeChanged()},
+			{Object: &appsv1.Deployment{}, Map: kube.OnlyApp(osdspec.App, toAffectedClusters), When: kube.Changed()},
+			{Object: &corev1.Service{}, Map: kube.OnlyApp(osdspec.App, toAffectedClusters), When: kube.Changed()},
+			{Object: &corev1.Service{}, Map: kube.OnlyApp(monspec.App, toAffectedClusters), When: kube.Changed()},
 		},
 	})
 }
 
-// concerned maps an object to the clusters that have something to check or export.
-func concerned(ctx context.Context, cache client.Reader, obj client.Object) (keys []kit.Key) {
+// toAffectedClusters maps an object to the clusters that have something to check or export.
+func toAffectedClusters(ctx context.Context, cache client.Reader, obj client.Object) (keys []kit.Key) {
 	list, _ := kube.List(ctx, cache, &cephv1.CephClusterList{}, client.InNamespace(obj.GetNamespace())) // polling makes up for a failure
 	for i := range list.Items {
 		if cl := &list.Items[i]; network.Dedicated(network.Effective(cl)) || exporting(cl) {
@@ -103,12 +103,12 @@ type state struct {
 	// inactive marks a second CephCluster in the namespace.
 	inactive bool
 	cluster  access.Cluster
-	// changing means that the spec is not accepted yet, and skip that the user has waived the checks.
-	changing, skip bool
+	// changing means that the spec is not accepted yet, and skipChecks that the user has waived the checks.
+	changing, skipChecks bool
 	// ipv6First means that a node's primary address, and so that of its pods, is IPv6.
 	ipv6First bool
-	// invalid is the terminal error of the spec, and blockers are other reasons not to accept it.
-	invalid  error
+	// specErr is the terminal error of the spec, and blockers are other reasons not to accept it.
+	specErr  error
 	blockers []kit.Wait
 	checks   checks
 	exports  exports
@@ -120,19 +120,24 @@ func (*controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (*state, error) {
 	active, err := access.Active(ctx, c.Cache, cl.Namespace)
-	if err != nil || (active != nil && access.Precedes(active, cl)) {
+	if err != nil {
 		return &state{inactive: true}, err
 	}
-	s := &state{skip: cl.Annotations[names.SkipNetworkCheckAnnotation] == strconv.FormatInt(cl.Generation, 10)}
+	if active != nil && access.Precedes(active, cl) {
+		return &state{inactive: true}, nil
+	}
+	s := &state{skipChecks: cl.Annotations[names.SkipNetworkCheckAnnotation] == strconv.FormatInt(cl.Generation, 10)}
 	if s.cluster, err = c.Open(ctx, cl); err != nil {
 		return nil, err
 	}
-	if first := cl.Status.Network == nil; (first && !pods.Bootstrapped(cl)) || (!first && network.Pending(cl)) {
-		if s.ipv6First, err = c.ipv6First(ctx); err != nil {
+	isNewCluster := cl.Status.Network == nil && !pods.Bootstrapped(cl)
+	specChanged := cl.Status.Network != nil && network.Pending(cl)
+	if isNewCluster || specChanged {
+		if s.ipv6First, err = c.anyNodeIPv6First(ctx); err != nil {
 			return nil, err
 		}
 		s.changing = network.Pending(cl) || s.ipv6First
-		s.invalid = network.Validate(cl, s.cluster.List, s.cluster.Settings.EnforceHostNetwork)
+		s.specErr = network.Validate(cl, s.cluster.List, s.cluster.Settings.EnforceHostNetwork)
 	}
 	for _, observe := range []func(context.Context, *cephv1.CephCluster, *state) error{
 		c.observeChecks, c.observeExports, c.observeClients, c.observeKernelMounts,
@@ -145,7 +150,7 @@ func (c *controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (*stat
 }
 
 // verifying reports whether a change has to pass the checks.
-func (s *state) verifying() bool { return s.changing && s.invalid == nil && !s.skip }
+func (s *state) verifying() bool { return s.changing && s.specErr == nil && !s.skipChecks }
 
 // Plan implements kit.Controller.
 func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {
@@ -163,7 +168,7 @@ func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {
 		p.Await(&w)
 	}
 	p.Await(s.checkWait(cl))
-	p.Err = s.invalid
+	p.Err = s.specErr
 
 	next := cl.DeepCopy()
 	status := ptr.Deref(next.Status.Network, cephv1.NetworkStatus{Inherited: network.Pending(cl)})
@@ -177,11 +182,11 @@ func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {
 		if last.Reason == handover.Reason && s.checks.now.Sub(last.Since.Time).Abs() < handoverTime {
 			p.Wait = handover
 		}
-	case p.Err == nil && (p.Wait == nil || s.skip):
+	case p.Err == nil && (p.Wait == nil || s.skipChecks):
 		status.Accepted = cephv1.AcceptedNetwork(*desired)
 		status.Inherited = false
 		usesIPv6 := s.ipv6First || desired.IPFamily == cephv1.IPv6 || desired.DualStack
-		status.SelectPodIP = status.SelectPodIP || (s.readdresses(cl) && usesIPv6)
+		status.SelectPodIP = status.SelectPodIP || (s.changesAddresses(cl) && usesIPv6)
 		p.Wait = handover
 		if desired.DualStack {
 			p.Events = append(p.Events, kit.Event{Warning: true, Reason: "DualStack", Message: network.DualStackWarning})

@@ -36,8 +36,8 @@ const exportAPI = "multicluster.x-k8s.io/v1alpha1"
 
 // exports is the state of the exported Services. All maps are keyed by Service name.
 type exports struct {
-	// wanted holds the Services to export, with the OSD's Deployment, or nil for a mon.
-	wanted   map[string]*appsv1.Deployment
+	// desired holds the Services to export, with the OSD's Deployment, or nil for a mon.
+	desired  map[string]*appsv1.Deployment
 	services map[string]*corev1.Service
 	// mons holds the addresses of the mons that are not known to use their Service's own.
 	mons map[string]netip.Addr
@@ -49,10 +49,10 @@ type exports struct {
 
 // exporting reports whether a cluster has, or is to get, exported Services.
 func exporting(cl *cephv1.CephCluster) bool {
-	return cl.Spec.Network.MultiClusterService.Enabled || network.Accepted(cl).MultiClusterService.Enabled || len(recorded(cl)) > 0
+	return cl.Spec.Network.MultiClusterService.Enabled || network.Accepted(cl).MultiClusterService.Enabled || len(recordedAddresses(cl)) > 0
 }
 
-func recorded(cl *cephv1.CephCluster) map[string]string {
+func recordedAddresses(cl *cephv1.CephCluster) map[string]string {
 	return ptr.Deref(cl.Status.Network, cephv1.NetworkStatus{}).ExportedAddresses
 }
 
@@ -64,7 +64,7 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 	e := &s.exports
 	n := network.Accepted(cl)
 	trial := !n.MultiClusterService.Enabled && s.changing
-	if !n.MultiClusterService.Enabled && s.invalid == nil {
+	if !n.MultiClusterService.Enabled && s.specErr == nil {
 		n = network.Desired(cl)
 	}
 	enabled := n.MultiClusterService.Enabled
@@ -77,12 +77,15 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 					exportAPI + " is not installed", Hint: "install an implementation such as Submariner"})
 		}
 	}
-	if err = cmp.Or(err, c.exportedServices(ctx, cl, s, enabled)); err != nil {
+	if err = cmp.Or(err, c.findServicesToExport(ctx, cl, s, enabled)); err != nil {
 		return err
 	}
 	e.addresses = map[string]string{}
-	for name, addr := range recorded(cl) {
-		if _, wanted := e.wanted[name]; wanted && (!trial || !enabled || inUse(cl, s, name)) {
+	for name, addr := range recordedAddresses(cl) {
+		_, isDesired := e.desired[name]
+		// The address of an export on trial is resolved anew, unless a daemon may depend on it.
+		onTrial := trial && enabled
+		if isDesired && (!onTrial || exportInUse(cl, s, name)) {
 			e.addresses[name] = addr
 		} else if e.existing[name] != "" {
 			e.addresses[name] = ""
@@ -119,7 +122,7 @@ func (c *controller) tryExports(ctx context.Context, cl *cephv1.CephCluster, s *
 			targets = append(targets, netcheck.Target{Name: "the export of mon " + id, Addr: netip.AddrPortFrom(addr, endpoints.PortV2)})
 		}
 	}
-	t, err := c.topology(ctx, cl, s)
+	t, err := c.readTopology(ctx, cl, s)
 	if err != nil || len(targets) == 0 {
 		return err
 	}
@@ -145,42 +148,45 @@ func (c *controller) listExports(ctx context.Context, namespace string) (map[str
 	return out, nil
 }
 
-// exportedServices finds the Services to export: all of mons and OSDs or, once the export is turned
+// findServicesToExport finds the Services to export: all of mons and OSDs or, once the export is turned
 // off, those whose daemon still announces the exported address.
-func (c *controller) exportedServices(ctx context.Context, cl *cephv1.CephCluster, s *state, enabled bool) error {
+func (c *controller) findServicesToExport(ctx context.Context, cl *cephv1.CephCluster, s *state, enabled bool) error {
 	services, serviceErr := kube.List(ctx, c.Cache, &corev1.ServiceList{}, client.InNamespace(cl.Namespace))
 	osds, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": osdspec.App})
 	e := &s.exports
-	e.wanted = map[string]*appsv1.Deployment{}
+	e.desired = map[string]*appsv1.Deployment{}
 	e.services = map[string]*corev1.Service{}
 	for i := range services.Items {
 		svc := &services.Items[i]
 		e.services[svc.Name] = svc
 		if svc.Name == monspec.Name(svc.Labels["mon"]) {
-			e.wanted[svc.Name] = nil
+			e.desired[svc.Name] = nil
 		}
 	}
 	e.mons = map[string]netip.Addr{}
 	for id, m := range s.cluster.List.Mons {
 		name := monspec.Name(id)
-		if svc := e.services[name]; (e.existing[name] != "" || recorded(cl)[name] != "") && (svc == nil || svc.Spec.ClusterIP != m.Addr.Addr().String()) {
-			e.wanted[name] = nil
+		svc := e.services[name]
+		exported := e.existing[name] != "" || recordedAddresses(cl)[name] != ""
+		usesClusterIP := svc != nil && svc.Spec.ClusterIP == m.Addr.Addr().String()
+		if exported && !usesClusterIP {
+			e.desired[name] = nil
 			e.mons[name] = m.Addr.Addr()
 		}
 	}
 	for i := range osds.Items {
 		if d := &osds.Items[i]; d.Name == osdspec.App+"-"+d.Labels[names.OSDIDLabel] && d.DeletionTimestamp == nil {
-			e.wanted[d.Name] = d
+			e.desired[d.Name] = d
 		}
 	}
-	maps.DeleteFunc(e.wanted, func(name string, _ *appsv1.Deployment) bool { return !enabled && !inUse(cl, s, name) })
+	maps.DeleteFunc(e.desired, func(name string, _ *appsv1.Deployment) bool { return !enabled && !exportInUse(cl, s, name) })
 	return cmp.Or(serviceErr, err)
 }
 
-// inUse reports whether the daemon behind a wanted Service may depend on its export.
-func inUse(cl *cephv1.CephCluster, s *state, name string) bool {
+// exportInUse reports whether the daemon behind a Service to export may depend on its export.
+func exportInUse(cl *cephv1.CephCluster, s *state, name string) bool {
 	exported := network.Exported(cl, name)
-	if d := s.exports.wanted[name]; d != nil {
+	if d := s.exports.desired[name]; d != nil {
 		return osdspec.ExportedOf(d) != "" || (exported.IsValid() && d.Status.Replicas > 0 && !kube.RolledOut(d))
 	}
 	return s.exports.mons[name].IsValid()
@@ -196,9 +202,10 @@ func (c *controller) resolveExports(ctx context.Context, namespace string, n *ce
 	record := func(service string) string {
 		return fmt.Sprintf("%s.%s.%s.svc.clusterset.local", n.MultiClusterService.ClusterID, service, namespace)
 	}
+	// Known addresses are resolved again only as often as kit repeats the reads of unwatched objects.
 	refresh := false
 	_, _ = kit.Unwatched(ctx, "refresh", func() (bool, error) { refresh = true; return true, nil })
-	names := slices.Sorted(maps.Keys(e.wanted))
+	names := slices.Sorted(maps.Keys(e.desired))
 	answers := make([][]netip.Addr, len(names))
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -213,7 +220,7 @@ func (c *controller) resolveExports(ctx context.Context, namespace string, n *ce
 			addr = slices.MinFunc(answers[i], netip.Addr.Compare).Unmap().String()
 		}
 		e.addresses[name] = addr
-		if d := e.wanted[name]; addr == "" && (d == nil || d.Status.ReadyReplicas > 0) {
+		if d := e.desired[name]; addr == "" && (d == nil || d.Status.ReadyReplicas > 0) {
 			unresolved = append(unresolved, record(name))
 		}
 	}
@@ -226,12 +233,12 @@ func (e *exports) plan(cl *cephv1.CephCluster) (p kit.Plan) {
 			"apiVersion": exportAPI, "kind": "ServiceExport", "metadata": map[string]any{"namespace": cl.Namespace, "name": name},
 		}}
 		svc := e.services[name]
-		d, wanted := e.wanted[name]
+		d, isDesired := e.desired[name]
 		if d != nil {
 			p.Apply = append(p.Apply, osdspec.Service(d, network.Effective(cl).IPFamily))
 		}
 		switch {
-		case !wanted:
+		case !isDesired:
 			if svc != nil && svc.Labels["app"] == osdspec.App {
 				p.Delete = append(p.Delete, svc)
 			}

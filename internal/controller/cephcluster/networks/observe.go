@@ -35,8 +35,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// readdresses reports whether a change affects how daemons choose their addresses.
-func (s *state) readdresses(cl *cephv1.CephCluster) bool {
+// changesAddresses reports whether a change affects how daemons choose their addresses.
+func (s *state) changesAddresses(cl *cephv1.CephCluster) bool {
 	return network.Readdresses(network.Accepted(cl), network.Desired(cl)) || (cl.Status.Network == nil && s.ipv6First)
 }
 
@@ -47,20 +47,27 @@ func (c *controller) observeChecks(ctx context.Context, cl *cephv1.CephCluster, 
 	if err := c.loadChecks(ctx, cl, k); err != nil {
 		return err
 	}
-	change := s.verifying() && s.readdresses(cl)
-	if !change && (s.changing || !network.Dedicated(desired)) {
+	change := s.verifying() && s.changesAddresses(cl)
+	checksCurrentNetwork := !s.changing && network.Dedicated(desired)
+	if !change && !checksCurrentNetwork {
 		return nil
 	}
-	configs, err := c.definitions(ctx, cl, s)
-	if err != nil || len(s.blockers) > 0 || s.invalid != nil || (!change && s.cluster.Pods.Network.Public.IsZero()) {
+	configs, err := c.readAttachmentDefinitions(ctx, cl, s)
+	if err != nil {
 		return err
+	}
+	if len(s.blockers) > 0 || s.specErr != nil {
+		return nil
+	}
+	if !change && s.cluster.Pods.Network.Public.IsZero() {
+		return nil // there is no public network for clients to reach
 	}
 	input, err := json.Marshal([]any{change, desired, configs, k.user})
 	if err != nil {
 		return err
 	}
 	k.input = string(input)
-	t, err := c.topology(ctx, cl, s)
+	t, err := c.readTopology(ctx, cl, s)
 	if err != nil {
 		return err
 	}
@@ -115,7 +122,7 @@ func (c *controller) loadChecks(ctx context.Context, cl *cephv1.CephCluster, k *
 		k.pods[list.Items[i].Name] = &list.Items[i]
 	}
 	for _, p := range slices.SortedFunc(maps.Values(k.pods), func(a, b *corev1.Pod) int { return cmp.Compare(a.Spec.NodeName+a.Name, b.Spec.NodeName+b.Name) }) {
-		if _, ended := outcome(p); !ended && k.now.Sub(p.CreationTimestamp.Time) >= startTimeout && len(k.stuck) < maxEventReads {
+		if _, ended := podResult(p); !ended && k.now.Sub(p.CreationTimestamp.Time) >= startTimeout && len(k.stuck) < maxEventReads {
 			k.stuck[p.Name] = c.sandboxError(ctx, p)
 		}
 	}
@@ -139,10 +146,10 @@ func (c *controller) sandboxError(ctx context.Context, p *corev1.Pod) string {
 	return ""
 }
 
-// definitions returns the specs of the selected NetworkAttachmentDefinitions, and reports missing ones.
-func (c *controller) definitions(ctx context.Context, cl *cephv1.CephCluster, s *state) (configs []any, _ error) {
+// readAttachmentDefinitions returns the specs of the selected NetworkAttachmentDefinitions, and reports missing ones.
+func (c *controller) readAttachmentDefinitions(ctx context.Context, cl *cephv1.CephCluster, s *state) (configs []any, _ error) {
 	var attachments map[cephv1.CephNetworkType]network.Attachment
-	attachments, s.invalid = network.Attachments(network.Desired(cl), cl.Namespace)
+	attachments, s.specErr = network.Attachments(network.Desired(cl), cl.Namespace)
 	for _, t := range slices.Sorted(maps.Keys(attachments)) {
 		key := kit.Key{Namespace: attachments[t].Namespace, Name: attachments[t].Name}
 		config, err := kit.Unwatched(ctx, key.String()+s.checks.request, func() (any, error) {
@@ -155,7 +162,7 @@ func (c *controller) definitions(ctx context.Context, cl *cephv1.CephCluster, s 
 		switch {
 		case meta.IsNoMatchError(err):
 			w.Hint = "its kind is unknown; install Multus"
-			fallthrough
+			s.blockers = append(s.blockers, w)
 		case apierrors.IsNotFound(err):
 			s.blockers = append(s.blockers, w)
 		case err != nil:
@@ -166,7 +173,7 @@ func (c *controller) definitions(ctx context.Context, cl *cephv1.CephCluster, s 
 	return configs, nil
 }
 
-func (c *controller) ipv6First(ctx context.Context) (bool, error) {
+func (c *controller) anyNodeIPv6First(ctx context.Context) (bool, error) {
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	return slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool {
 		i := slices.IndexFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Type == corev1.NodeInternalIP })
@@ -184,11 +191,13 @@ func clientNodes(ready map[string]*corev1.Node) []*corev1.Node {
 	nodes := slices.SortedFunc(maps.Values(ready), func(a, b *corev1.Node) int { return cmp.Compare(a.Name, b.Name) })
 	installed := slices.ContainsFunc(nodes, hasDriver)
 	return slices.DeleteFunc(nodes, func(n *corev1.Node) bool {
-		return !hasDriver(n) && (installed || len(n.Spec.Taints) > 0 || n.Labels[corev1.LabelOSStable] == "windows")
+		runsAnyPod := len(n.Spec.Taints) == 0 && n.Labels[corev1.LabelOSStable] != "windows"
+		isClient := hasDriver(n) || (!installed && runsAnyPod)
+		return !isClient
 	})
 }
 
-func (c *controller) topology(ctx context.Context, cl *cephv1.CephCluster, s *state) (topology, error) {
+func (c *controller) readTopology(ctx context.Context, cl *cephv1.CephCluster, s *state) (topology, error) {
 	nodes, nodeErr := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	daemons, podErr := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.HasLabels{"ceph_daemon_type"})
 	deployments, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(c.Operator.Namespace))
@@ -202,7 +211,7 @@ func (c *controller) topology(ctx context.Context, cl *cephv1.CephCluster, s *st
 		}
 	}
 	t := topology{daemons: map[string]bool{}, clients: clientNodes(ready)}
-	t.provisioners = slices.ContainsFunc(deployments.Items, func(d appsv1.Deployment) bool {
+	t.provisionersOnPodNetwork = slices.ContainsFunc(deployments.Items, func(d appsv1.Deployment) bool {
 		podNetworkOnly := !d.Spec.Template.Spec.HostNetwork && d.Spec.Template.Annotations[podspec.NetworksAnnotation] == ""
 		return strings.HasSuffix(d.Name, ".csi.ceph.com-ctrlplugin") && podNetworkOnly
 	})
@@ -242,15 +251,15 @@ func runningOSDs(ctx context.Context, commander ceph.Commander, nodes map[string
 	byNode := map[string]endpoint{}
 	for _, o := range slices.Backward(m.OSDs) {
 		node := nodes[strconv.Itoa(o.ID)]
-		public := host(o.PublicAddrs.Of("v2"))
+		public := addrOf(o.PublicAddrs.Of("v2"))
 		if node != "" && bool(o.Up) && public.IsValid() {
-			byNode[node] = endpoint{ceph.OSDName(o.ID) + " on " + node, node, public, host(o.ClusterAddrs.Of("v2"))}
+			byNode[node] = endpoint{ceph.OSDName(o.ID) + " on " + node, node, public, addrOf(o.ClusterAddrs.Of("v2"))}
 		}
 	}
 	return slices.SortedFunc(maps.Values(byNode), func(a, b endpoint) int { return cmp.Compare(a.node, b.node) }), err
 }
 
-func host(hostPort string) netip.Addr {
+func addrOf(hostPort string) netip.Addr {
 	addr, _ := netip.ParseAddrPort(hostPort)
 	return addr.Addr()
 }
@@ -258,11 +267,13 @@ func host(hostPort string) netip.Addr {
 // observeClients holds back encryption while clients use msgr1. That protocol is never encrypted, and
 // such clients hang once the mons that serve it have been replaced.
 func (c *controller) observeClients(ctx context.Context, cl *cephv1.CephCluster, s *state) error {
-	if !s.verifying() || !cl.Spec.Network.IsEncrypted() || network.Accepted(cl).IsEncrypted() || !s.cluster.HasMons() || !pods.Bootstrapped(cl) {
+	enablesEncryption := cl.Spec.Network.IsEncrypted() && !network.Accepted(cl).IsEncrypted()
+	if !s.verifying() || !enablesEncryption || !s.cluster.HasMons() || !pods.Bootstrapped(cl) {
 		return nil
 	}
 	const field = "spec.network.connections.encryption: "
-	switch clients, count, err := msgr1Clients(ctx, cephmon.New(s.cluster.Ceph)); {
+	clients, count, err := msgr1Clients(ctx, cephmon.New(s.cluster.Ceph))
+	switch {
 	case err != nil:
 		s.blockers = append(s.blockers, *refusal(cl, "MonsNotReady", field+"the clients cannot be listed: "+err.Error(), "restore the quorum"))
 	case count > 0:
@@ -309,7 +320,7 @@ func msgr1Clients(ctx context.Context, mons cephmon.Client) (clients []string, c
 		}
 		for _, s := range sessions {
 			if s.Type == "client" && s.Addr.Type == "v1" {
-				found.Insert(s.Entity + " at " + host(s.Addr.Addr).String())
+				found.Insert(s.Entity + " at " + addrOf(s.Addr.Addr).String())
 				count++
 			}
 		}

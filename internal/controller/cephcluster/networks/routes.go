@@ -27,8 +27,8 @@ type topology struct {
 	clients []*corev1.Node
 	// osds holds one running OSD of each node, by node name.
 	osds []endpoint
-	// provisioners means that a CSI controller plugin has only the pod network.
-	provisioners bool
+	// provisionersOnPodNetwork means that a CSI controller plugin has only the pod network.
+	provisionersOnPodNetwork bool
 }
 
 // endpoint is an OSD, or a pod that stands in for a daemon. cluster may be invalid.
@@ -82,7 +82,7 @@ func (c *checks) tryChange(cl *cephv1.CephCluster, current podspec.Cluster, enfo
 		return nil
 	}
 	var held []endpoint
-	origin := ""
+	origin := "" // the first node with OSDs, or else the last node
 	for _, node := range slices.Sorted(maps.Keys(t.daemons)) {
 		osd := t.daemons[node]
 		found := c.run(check{name: "storage node " + node, node: node, from: next, osd: osd, hold: true, input: fmt.Sprint(osd)})
@@ -91,7 +91,8 @@ func (c *checks) tryChange(cl *cephv1.CephCluster, current podspec.Cluster, enfo
 			origin = node
 		}
 	}
-	if !c.passed() || (!network.Dedicated(desired) && !network.Dedicated(network.Accepted(cl))) {
+	involvesDedicated := network.Dedicated(desired) || network.Dedicated(network.Accepted(cl))
+	if !c.passed() || !involvesDedicated {
 		return nil
 	}
 	for _, target := range allTargets(held) {
@@ -134,7 +135,7 @@ func (c *checks) tryClients(from podspec.Cluster, t topology, to []endpoint) {
 		c.run(check{name: "node " + n.Name, node: n.Name, from: from, targets: clientTargets(to, n.Name), input: n.Status.NodeInfo.BootID})
 	}
 	from.HostNetwork = false
-	if t.provisioners && len(t.clients) > 0 {
+	if t.provisionersOnPodNetwork && len(t.clients) > 0 {
 		node := t.clients[0].Name
 		c.run(check{name: "a CSI controller plugin without spec.controllerPlugin.hostNetwork", node: node, from: from, targets: clientTargets(to, node)})
 	}
