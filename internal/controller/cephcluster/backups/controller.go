@@ -103,12 +103,14 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	if s.Target, err = parseTarget(secret); err != nil {
-		return Observed{}, kit.Waiting(invalid(name, err))
+		return Observed{}, kit.Waiting(invalidSettings(name, err))
 	}
-	if store, err := c.ownStore(ctx, cl.Namespace, s.Target); err != nil {
+	store, err := c.ownStore(ctx, cl.Namespace, s.Target)
+	if err != nil {
 		return Observed{}, err
-	} else if store != "" {
-		return Observed{}, kit.Waiting(invalid(name, fmt.Errorf("has the endpoint of CephObjectStore %s, which is down when a backup is needed", store)))
+	}
+	if store != "" {
+		return Observed{}, kit.Waiting(invalidSettings(name, fmt.Errorf("has the endpoint of CephObjectStore %s, which is down when a backup is needed", store)))
 	}
 	var stored *corev1.ConfigMap
 	if s.Latest, stored, err = latestRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
@@ -121,7 +123,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	return s, err
 }
 
-func invalid(secret string, err error) kit.Wait {
+func invalidSettings(secret string, err error) kit.Wait {
 	return kit.Wait{Reason: ReasonInvalidSettings, Message: fmt.Sprintf("no backup is written: Secret %s %v", secret, err), Blocked: true, For: poll,
 		Hint: "correct it, or remove spec.backup"}
 }
@@ -174,7 +176,8 @@ func (c *Controller) fingerprint(ctx context.Context, cluster access.Cluster, se
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 	age := s.Now.Sub(s.Latest.Time).Abs() // a clock that was wrong must not postpone the next backup
-	if age < poll || (age < s.Target.Interval && s.Fingerprint == s.Latest.Fingerprint) {
+	isCurrent := age < s.Target.Interval && s.Fingerprint == s.Latest.Fingerprint
+	if age < poll || isCurrent {
 		return kit.Plan{Next: poll, Conditions: []kit.Condition{{
 			Type: names.ConditionBackupCurrent, Status: metav1.ConditionTrue, Reason: ReasonWritten,
 			Message: "Secrets in other namespaces, such as volumes' passphrases, are not backed up; the latest backup is " + s.Latest.URL,

@@ -63,7 +63,7 @@ func TestPutOverTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return cause(new(Controller).put(t.Context(), upload{Target: target, Key: key}, []byte("x")))
+		return stableCause(new(Controller).put(t.Context(), upload{Target: target, Key: key}, []byte("x")))
 	}
 	if err := put("untrusted", ""); err == nil || !strings.Contains(err.Error(), "certificate") || strings.Contains(err.Error(), "/vault") {
 		t.Errorf("without the CA: %v", err)

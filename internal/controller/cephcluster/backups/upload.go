@@ -50,13 +50,13 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		return u.failed("cannot collect a backup", err, "see kubectl castellan -n "+cl.Namespace+" why cluster")
 	}
 	if err := c.put(ctx, u, file); err != nil {
-		return u.failed("cannot write to bucket "+u.Target.Bucket+" at "+u.Target.Host, cause(err),
+		return u.failed("cannot write to bucket "+u.Target.Bucket+" at "+u.Target.Host, stableCause(err),
 			"check the endpoint and the keys in Secret "+cl.Spec.Backup.SecretName)
 	}
 	return nil
 }
 
-// failed returns a wait and not an error, whose first retries would read every volume again within milliseconds.
+// failed reports a failure as a wait. After an error, the first retries would read every volume again within milliseconds.
 func (u upload) failed(what string, err error, hint string) error {
 	previous := "there is no backup yet"
 	if !u.Previous.IsZero() {
@@ -66,8 +66,8 @@ func (u upload) failed(what string, err error, hint string) error {
 		Hint: hint, Blocked: true, For: poll})
 }
 
-// cause omits the object's name and the local port, which would change the condition with every attempt.
-func cause(err error) error {
+// stableCause returns err without the object's name and the local port, which would change the condition with every attempt.
+func stableCause(err error) error {
 	if e, ok := errors.AsType[*objectstore.Error](err); ok {
 		return e
 	}
