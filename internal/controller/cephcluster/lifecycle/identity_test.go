@@ -52,7 +52,7 @@ func TestIdentityMismatchBlocksCleanup(t *testing.T) {
 			if fsid == "" {
 				fsid = c.stored
 			}
-			observed := Observed{Cluster: podspec.Cluster{Namespace: "rook-ceph", FSID: fsid, CephImage: "ceph"}, Deletion: &Deletion{Listed: c.stored != "", Stored: hosts, Found: hosts, StoredFSID: c.stored}}
+			observed := Observed{Cluster: podspec.Cluster{Namespace: "rook-ceph", FSID: fsid, CephImage: "ceph"}, Deletion: &Deletion{HostsStored: c.stored != "", Stored: hosts, Found: hosts, StoredFSID: c.stored}}
 			p := destroy(ran(c.ran), observed)
 			if got := p.Wait != nil && p.Wait.Reason == "IdentityMismatch"; got != c.blocked {
 				t.Errorf("%s", p)

@@ -42,8 +42,8 @@ const blockedRequeue = 10 * time.Second
 
 // Deletion is the observed state of a cluster that is being deleted, read live.
 type Deletion struct {
-	// Other names an older CephCluster, which owns everything in the namespace.
-	Other string
+	// OlderCluster names an older CephCluster, which owns everything in the namespace.
+	OlderCluster string
 	// Retained are the objects that cannot be recreated. Ran reports whether a mon may ever have
 	// started.
 	Retained []kit.Object
@@ -56,9 +56,9 @@ type Deletion struct {
 
 	// The remaining fields are set only if data is to be destroyed.
 
-	// Listed reports whether the host list is persisted. Stored is that list; Found are the hosts
+	// HostsStored reports whether the host list is persisted. Stored is that list; Found are the hosts
 	// observed now.
-	Listed        bool
+	HostsStored   bool
 	Stored, Found cleanup.Hosts
 	// StoredFSID is the fsid that was stored with the list.
 	StoredFSID string
@@ -78,11 +78,11 @@ func (c *Controller) observeDeletion(ctx context.Context, cl *cephv1.CephCluster
 	if err != nil {
 		return Observed{}, err
 	}
-	deletion.Other, err = olderCluster(ctx, c.Live, cl)
+	deletion.OlderCluster, err = olderCluster(ctx, c.Live, cl)
 	if err != nil {
 		return observed, err
 	}
-	if deletion.Other != "" {
+	if deletion.OlderCluster != "" {
 		return observed, nil
 	}
 	fsid, err := c.observeRetained(ctx, cl, deletion)
@@ -129,7 +129,7 @@ func (c *Controller) observeDestruction(ctx context.Context, cl *cephv1.CephClus
 	if err != nil {
 		return nil, fmt.Errorf("reading the hosts to clean: %w", err)
 	}
-	deletion.Listed = deletion.Stored != nil
+	deletion.HostsStored = deletion.Stored != nil
 	if deletion.imported() {
 		return &deletion, nil
 	}
@@ -195,7 +195,7 @@ func (c *Controller) findLeftovers(ctx context.Context, cl *cephv1.CephCluster) 
 		}
 		err := meta.EachListItem(list, func(item runtime.Object) error {
 			if obj, ok := item.(client.Object); ok && isOrphan(obj) {
-				obj.SetResourceVersion("") // it may have changed by the time it goes
+				obj.SetResourceVersion("") // a change before its deletion must not cause a conflict
 				leftovers = append(leftovers, obj)
 			}
 			return nil
@@ -318,8 +318,8 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 		return c.Plan(cl, observed)
 	case deletion == nil:
 		return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: Restorable{}, Then: startTeardown(cl)}}}
-	case deletion.Other != "":
-		return kit.Plan{} // nothing was ever made for this one
+	case deletion.OlderCluster != "":
+		return kit.Plan{} // nothing was ever created for a second CephCluster
 	case cl.Spec.IsExternal() || deletion.imported():
 		return disconnect(cl, observed)
 	case destroys(cl):
@@ -394,7 +394,7 @@ func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			return refusal
 		}
 		data := all.Data(observed.Cluster.FSID)
-		persisted := deletion.Listed && maps.Equal(data, deletion.Stored.Data(deletion.StoredFSID))
+		persisted := deletion.HostsStored && maps.Equal(data, deletion.Stored.Data(deletion.StoredFSID))
 		if !persisted {
 			p := blocked("CleanupPreparing", "preparing to wipe the cluster's data on "+kit.Few(all.Names()), "", time.Second, false)
 			p.Apply = []kit.Object{hostsMap(observed.Cluster, data)}
