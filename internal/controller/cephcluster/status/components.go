@@ -17,9 +17,9 @@ import (
 type role int
 
 const (
-	// essential components keep the cluster from being Ready until they have reported that they are.
+	// essential components keep the cluster from being Ready until they report that they are ready.
 	essential role = iota
-	// required components do so only once they have reported.
+	// required components keep the cluster from being Ready only if they report that they are not ready.
 	required
 	// optional components are those that a cluster can serve data without.
 	optional
@@ -99,7 +99,7 @@ func (c component) finding() finding {
 
 // problem returns the finding of a component that needs a person.
 func (c component) problem(now time.Time) (finding, bool) {
-	if c.ready() || c.Reason == downtime.ReasonStopped { // it has yet to notice the start
+	if c.ready() || c.Reason == downtime.ReasonStopped { // after a start, the component may still report the stop
 		return finding{}, false
 	}
 	f := c.finding()
@@ -113,9 +113,9 @@ func (c component) problem(now time.Time) (finding, bool) {
 	return finding{}, false
 }
 
-// awaited returns the first component that keeps the cluster from being ready. An optional one does so until
-// it has seen the spec, and if it refuses that.
-func awaited(all []component) (component, bool) {
+// firstBlocking returns the first component that keeps the cluster from being ready. Even an optional component does
+// so until it has seen the latest spec, and if it rejects that spec.
+func firstBlocking(all []component) (component, bool) {
 	for _, c := range all {
 		needed := c.role != optional && !c.routine && !c.tolerated()
 		refuses := c.Reason == kit.ReasonInvalidSpec

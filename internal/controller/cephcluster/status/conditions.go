@@ -188,7 +188,7 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 	if wait.Blocked {
 		progressing.Status = metav1.ConditionFalse
 	}
-	if c, found := awaited(all); found && observed.LockedOut == nil {
+	if c, found := firstBlocking(all); found && observed.LockedOut == nil {
 		if problem, isProblem := c.problem(observed.Now); isProblem {
 			progressing.Status = metav1.ConditionFalse
 			progressing.Reason = problem.reason

@@ -249,7 +249,7 @@ func notReadyReason(all []component, observed Observed) *kit.Wait {
 	if observed.LockedOut != nil {
 		return observed.LockedOut // the components mistake a rejected key for a lost quorum
 	}
-	if c, found := awaited(all); found {
+	if c, found := firstBlocking(all); found {
 		w := &kit.Wait{Reason: c.Reason, Message: c.Text(), Object: c.name, For: fastRequeue, Blocked: c.Reason == kit.ReasonInvalidSpec}
 		if c.ready() {
 			w.Reason = "SpecChanged"
