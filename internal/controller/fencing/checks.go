@@ -142,10 +142,10 @@ func (s Observed) isReplaced(pod *corev1.Pod) bool {
 }
 
 func clientsAreDisconnected(_ Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
-	if n.Heard == "" {
+	if n.LiveClient == "" {
 		return nil
 	}
-	return &outlook{"StillConnected", n.Heard, fenceHint(cl, n.Name)}
+	return &outlook{"StillConnected", n.LiveClient, fenceHint(cl, n.Name)}
 }
 
 func clientsAreKnown(s Observed, _ *cephv1.CephCluster, n *suspect) *outlook {
@@ -153,8 +153,8 @@ func clientsAreKnown(s Observed, _ *cephv1.CephCluster, n *suspect) *outlook {
 	switch {
 	case len(n.Unrecorded) > 0:
 		problem = "Ceph has not shown from which address it mounted volume " + kit.Few(n.Unrecorded)
-	case len(s.Unattached) > 0:
-		problem = "its mounts are not known, because CSIDriver " + kit.Few(s.Unattached) + " has attachRequired: false"
+	case len(s.DriversWithoutAttach) > 0:
+		problem = "its mounts are not known, because CSIDriver " + kit.Few(s.DriversWithoutAttach) + " has attachRequired: false"
 	case len(s.addressesOf(n.Name)) == 0:
 		problem = "none of its addresses is known"
 	default:
@@ -205,10 +205,10 @@ func (s Observed) othersByAddress(node string) map[netip.Addr]string {
 }
 
 func noForeignVolumes(_ Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
-	if len(n.Foreign) == 0 {
+	if len(n.ForeignVolumes) == 0 {
 		return nil
 	}
-	message := "the taint would also release volume " + kit.Few(n.Foreign) + ", which this cluster cannot fence"
+	message := "the taint would also release volume " + kit.Few(n.ForeignVolumes) + ", which this cluster cannot fence"
 	return &outlook{"OtherVolumesAttached", message, "make sure that the machine is off, then " + fenceHint(cl, n.Name)}
 }
 

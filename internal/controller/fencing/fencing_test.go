@@ -342,7 +342,7 @@ func TestDaemonsAtFencedAddressesFailOver(t *testing.T) {
 func TestGuardOfTheTaint(t *testing.T) {
 	c := cephtest.Healthy(t, 3, 1)
 	a, b := netip.MustParseAddr("10.1.0.1"), netip.MustParseAddr("10.1.0.2")
-	if err := errors.Join(cephosd.Blocklist(a, lifetime).Do(t.Context(), c), cephosd.Blocklist(b, time.Hour).Do(t.Context(), c)); err != nil {
+	if err := errors.Join(cephosd.Blocklist(a, entryLifetime).Do(t.Context(), c), cephosd.Blocklist(b, time.Hour).Do(t.Context(), c)); err != nil {
 		t.Fatal(err)
 	}
 	for name, test := range map[string]struct {

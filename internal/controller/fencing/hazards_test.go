@@ -70,7 +70,7 @@ func TestExistingEntries(t *testing.T) {
 	})
 	t.Run("a short one is replaced", func(t *testing.T) {
 		short := step("blocklist for a month", func(ctx context.Context, w *world) error { return cephosd.Blocklist(ip, year/12).Do(ctx, w.Ceph) })
-		play(t, nil, cutOff("a"), short, fenceRequest("a"), expect(fenced, addressesOfA, "b"), lasts(lifetime))
+		play(t, nil, cutOff("a"), short, fenceRequest("a"), expect(fenced, addressesOfA, "b"), lasts(entryLifetime))
 	})
 }
 

@@ -63,8 +63,8 @@ type Observed struct {
 	Suspects []*suspect
 	// Pods are those of the cluster.
 	Pods []corev1.Pod
-	// Unattached names the CSI drivers that mount without VolumeAttachments.
-	Unattached []string
+	// DriversWithoutAttach names the CSI drivers that mount without VolumeAttachments.
+	DriversWithoutAttach []string
 	// Daemons is read only if a suspect may be fenced now.
 	Daemons daemons
 }
@@ -72,18 +72,18 @@ type Observed struct {
 // suspect is a node that is lost, out of service, deleted, fenced or named in a request.
 type suspect struct {
 	Name string
-	// Held names the volumes of this cluster that the node may have mounted. They are attached, or Detached.
-	Held []string
-	// Detached are those of Held that Kubernetes has taken from a lost node without a taint, as it does six minutes
+	// HeldVolumes names the volumes of this cluster that the node may have mounted. They are attached, or Detached.
+	HeldVolumes []string
+	// Detached are those of HeldVolumes that Kubernetes has taken from a lost node without a taint, as it does six minutes
 	// after a pod was deleted by force.
 	Detached []string
-	// Unrecorded are those of Held whose client is not known.
+	// Unrecorded are those of HeldVolumes whose client is not known.
 	Unrecorded []string
-	// Foreign names the attached volumes that a second writer would harm, and that the blocklist does not protect.
-	Foreign []string
-	// Heard describes a client of the node that Ceph still hears from, or why that could not be checked. It is
+	// ForeignVolumes names the attached volumes that a second writer would harm, and that the blocklist does not protect.
+	ForeignVolumes []string
+	// LiveClient describes a client of the node that Ceph still hears from, or why that could not be checked. It is
 	// looked up only if nothing else prevents an automatic fence.
-	Heard string
+	LiveClient string
 }
 
 type daemons struct {
@@ -133,7 +133,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	for _, n := range s.Suspects {
 		timedOut := !s.hasBegun(n) && s.causeOf(cl, n) == causeTimeout
 		if timedOut && s.refusal(cl, n, causeTimeout) == nil {
-			n.Heard = s.findLiveClient(ctx, f, n)
+			n.LiveClient = s.findLiveClient(ctx, f, n)
 		}
 	}
 	return s, nil
@@ -177,7 +177,7 @@ func (c *Controller) withSuspects(ctx context.Context, cl *cephv1.CephCluster, f
 	}
 	for _, d := range drivers.Items {
 		if mountsDirectly(d.Name) && !ptr.Deref(d.Spec.AttachRequired, true) {
-			s.Unattached = append(s.Unattached, d.Name)
+			s.DriversWithoutAttach = append(s.DriversWithoutAttach, d.Name)
 		}
 	}
 	for _, name := range sortedUnion(suspects, slices.Collect(maps.Keys(s.Fences))) {
@@ -207,11 +207,11 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		delete(s.Nodes, name)
 	} else {
 		s.Nodes[name] = node
-		n.Foreign = inTreeVolumes(node)
+		n.ForeignVolumes = inTreeVolumes(node)
 	}
 	for _, a := range s.Attachments[name] {
 		if _, ok := s.mountOf(a); ok && !s.rebooted(name) {
-			n.Held = append(n.Held, volumeName(a))
+			n.HeldVolumes = append(n.HeldVolumes, volumeName(a))
 			continue
 		}
 		pv, err := f.persistentVolume(ctx, volumeName(a))
@@ -226,18 +226,18 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		case !mayBeMounted(node, pv):
 			continue // attached, but the kubelet does not use it
 		case v != nil:
-			n.Held = append(n.Held, pv.Name)
+			n.HeldVolumes = append(n.HeldVolumes, pv.Name)
 			n.Unrecorded = append(n.Unrecorded, pv.Name)
 		case !isSharedFilesystem(pv):
-			n.Foreign = append(n.Foreign, fmt.Sprintf("%s (%s)", cmp.Or(volumeName(a), a.Name), a.Spec.Attacher))
+			n.ForeignVolumes = append(n.ForeignVolumes, fmt.Sprintf("%s (%s)", cmp.Or(volumeName(a), a.Name), a.Spec.Attacher))
 		}
 	}
 	if isLost(node) && !outOfService(node) && !s.rebooted(name) {
-		n.Detached, err = s.findDetached(ctx, f, node, n.Held)
+		n.Detached, err = s.findDetached(ctx, f, node, n.HeldVolumes)
 		if err != nil {
 			return nil, err
 		}
-		n.Held = append(n.Held, n.Detached...)
+		n.HeldVolumes = append(n.HeldVolumes, n.Detached...)
 	}
 	return n, nil
 }
@@ -279,11 +279,11 @@ func readDaemons(ctx context.Context, c ceph.Commander) (daemons, error) {
 	return d, err
 }
 
-// findLiveClient returns suspect.Heard. The volumes of one client share its fate, so one of them is looked up.
+// findLiveClient returns suspect.LiveClient. The volumes of one client share its fate, so one of them is looked up.
 func (s Observed) findLiveClient(ctx context.Context, f *finder, n *suspect) string {
 	addresses := s.addressesOf(n.Name)
 	asked := map[cephClient]bool{}
-	for _, name := range n.Held {
+	for _, name := range n.HeldVolumes {
 		m := s.Clients[n.Name].Value.Mounts[name]
 		if len(m.Clients) == 0 || asked[m.Clients[0]] {
 			continue

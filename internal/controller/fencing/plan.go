@@ -22,10 +22,11 @@ import (
 
 const (
 	year = 365 * 24 * time.Hour
-	// An entry is added for lifetime, because the CSI driver lifts those of less than three years, whether or not the
-	// node has rebooted. Ceph does not extend an entry, and replacing one lets its clients write for a moment. So one
-	// that lasts for minLifetime is kept, such as the driver's own.
-	lifetime    = 10 * year
+	// entryLifetime is the duration of a new blocklist entry. The CSI driver removes entries of less than three years,
+	// whether or not the node has rebooted.
+	entryLifetime = 10 * year
+	// An existing entry, such as the driver's own, is kept if it lasts for minLifetime. Ceph cannot extend an entry, and
+	// replacing one lets its clients write for a moment.
 	minLifetime = year
 
 	// Ceph sends no event when its blocklist or its clients change.
@@ -36,16 +37,18 @@ const (
 
 // decision is the plan for one node.
 type decision struct {
-	// State is "" if the node is not listed.
+	// State is "" if the node is not listed in status.lostNodes.
 	State     cephv1.LostNodeState
 	Outlook   outlook
 	Addresses []netip.Addr
 	Steps     []kit.Action
-	// Begins is the fence that Steps begin, if any.
-	Begins *fence
-	// Answered is the annotation from which the node is removed, if any. Refusal says why it had no effect.
-	Answered, Refusal string
-	Next              time.Duration
+	// NewFence is the fence that Steps begin, if any.
+	NewFence *fence
+	// AnsweredAnnotation names the request annotation from which the node is to be removed, or is "".
+	AnsweredAnnotation string
+	// Refusal says why that request had no effect, or is "".
+	Refusal string
+	Next    time.Duration
 }
 
 // Plan implements kit.Controller.
@@ -62,8 +65,8 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 			steps = append(steps, kit.Sequence{What: "updating the fence of node " + n.Name, Steps: d.Steps})
 			p.Next = min(p.Next, pollActive)
 		}
-		if d.Begins != nil {
-			s.Fences[n.Name] = stored[fence]{Value: *d.Begins} // for noOtherDomainIsMoving
+		if d.NewFence != nil {
+			s.Fences[n.Name] = stored[fence]{Value: *d.NewFence} // for noOtherDomainIsMoving
 			p.IfUnchanged = append(p.IfUnchanged, s.fencePreconditions(n.Name)...)
 		}
 	}
@@ -86,9 +89,9 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 // fencePreconditions returns the objects that must be unchanged when the fence of a node begins.
 func (s Observed) fencePreconditions(name string) []kit.Object {
 	if node := s.Nodes[name]; node != nil {
-		return []kit.Object{node} // it may have returned during the lookups
+		return []kit.Object{node} // the node may have returned during the lookups
 	}
-	// The Node was read live. The cache may still have attachments that were removed before it.
+	// The Node was read live. The cache may still have attachments that were removed before the Node was deleted.
 	var attachments []kit.Object
 	for _, a := range s.Attachments[name] {
 		attachments = append(attachments, a)
@@ -107,7 +110,7 @@ func (s Observed) decide(cl *cephv1.CephCluster, n *suspect) decision {
 		return s.maintainFence(cl, n)
 	}
 	d := s.beginFence(cl, n)
-	if saved := s.Fences[n.Name].Object; saved != nil && d.Begins == nil {
+	if saved := s.Fences[n.Name].Object; saved != nil && d.NewFence == nil {
 		d.Steps = []kit.Action{kit.Delete{Object: saved}}
 	}
 	return d
@@ -125,7 +128,6 @@ func (s Observed) hasBegun(n *suspect) bool {
 }
 
 // withEntries returns those addresses that have a blocklist entry of their own.
-
 func (s Observed) withEntries(addresses []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool {
 		_, found := entryOf(s.Blocklist, ip)
@@ -136,7 +138,7 @@ func (s Observed) withEntries(addresses []netip.Addr) []netip.Addr {
 // isReleased reports whether someone else has let Kubernetes move volumes that a node may still have mounted.
 func (s Observed) isReleased(n *suspect) bool {
 	node := s.Nodes[n.Name]
-	holdsVolumes := len(n.Held) > 0
+	holdsVolumes := len(n.HeldVolumes) > 0
 	_, recorded := s.Clients[n.Name]
 	if !recorded || s.rebooted(n.Name) {
 		return outOfService(node) && isLost(node) && holdsVolumes
@@ -165,7 +167,7 @@ func (s Observed) causeOf(cl *cephv1.CephCluster, n *suspect) cause {
 		return causeRequest
 	}
 	_, lostAt := readiness(node)
-	blocksVolumes := isLost(node) && len(n.Held) > 0 && !outOfService(node)
+	blocksVolumes := isLost(node) && len(n.HeldVolumes) > 0 && !outOfService(node)
 	timedOut := timeout != nil && s.Now.Sub(lostAt) >= timeout.Duration
 	if blocksVolumes && timedOut {
 		return causeTimeout
@@ -195,7 +197,7 @@ func (s Observed) beginFence(cl *cephv1.CephCluster, n *suspect) decision {
 	if why == "" {
 		d := s.describeUnfenced(cl, n)
 		if fenceRequested(cl, n.Name) {
-			d.Answered = names.FenceNodesAnnotation
+			d.AnsweredAnnotation = names.FenceNodesAnnotation
 			d.Refusal = s.refuseRequest(n)
 		}
 		return d
@@ -215,7 +217,7 @@ func (s Observed) beginFence(cl *cephv1.CephCluster, n *suspect) decision {
 		return d
 	}
 	f := s.newFence(n, addresses, why)
-	d.Begins = &f
+	d.NewFence = &f
 	d.Outlook = outlook{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
 	message := fmt.Sprintf("blocklisting %s of node %s (cause: %s)", kit.Few(addressStrings(addresses)), n.Name, why)
 	event := kit.Event{Warning: true, Reason: "FencingNode", Message: message}
@@ -254,7 +256,7 @@ func (s Observed) blocklistSteps(addresses []netip.Addr) []kit.Action {
 		if _, tooShort := entryOf(s.Blocklist, ip); tooShort {
 			steps = append(steps, cephosd.Unblocklist(ip))
 		}
-		steps = append(steps, cephosd.Blocklist(ip, lifetime))
+		steps = append(steps, cephosd.Blocklist(ip, entryLifetime))
 	}
 	return steps
 }
@@ -295,7 +297,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, n *suspect) decision {
 	}
 	missing, inherited := s.missingEntries(cl, f)
 	d.Steps = append(d.Steps, s.blocklistSteps(missing)...)
-	mayHaveMounts := len(n.Held) > 0 || s.isReleased(n)
+	mayHaveMounts := len(n.HeldVolumes) > 0 || s.isReleased(n)
 	successorIsLost := !sameBoot && !inService(node) && mayHaveMounts
 	switch {
 	case len(d.Steps) > 0:
@@ -314,7 +316,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, n *suspect) decision {
 	case !f.Complete:
 		return s.completeFence(cl, n, f)
 	}
-	d.Answered = names.FenceNodesAnnotation
+	d.AnsweredAnnotation = names.FenceNodesAnnotation
 	d.Outlook = s.describeFenced(cl, n, f)
 	if d.Outlook.Reason == reasonAwaitingReboot {
 		d.Next = pollIdle
@@ -365,7 +367,7 @@ func (s Observed) unknownClients(cl *cephv1.CephCluster, n *suspect, f fence) *o
 	if !isReady(s.Nodes[n.Name]) {
 		unknown = sortedUnion(unknown, n.Unrecorded)
 	}
-	if len(unknown) == 0 && len(s.Unattached) == 0 {
+	if len(unknown) == 0 && len(s.DriversWithoutAttach) == 0 {
 		return nil
 	}
 	return clientsAreKnown(s, cl, &suspect{Name: n.Name, Unrecorded: unknown})
@@ -424,7 +426,8 @@ func (s Observed) failOver(addresses []netip.Addr) kit.Each {
 	return steps
 }
 
-// liftAfterReboot waits for the detaches, because on a tainted node each lets the CSI driver add an entry.
+// liftAfterReboot lifts the fence of a rebooted node. It first waits for the old volumes to be detached, because
+// while the node is tainted, each detach lets the CSI driver add a blocklist entry.
 func (s Observed) liftAfterReboot(cl *cephv1.CephCluster, n *suspect) decision {
 	f := s.Fences[n.Name].Value
 	node := s.Nodes[n.Name]
@@ -465,7 +468,7 @@ func (s Observed) liftFence(n *suspect, why string) decision {
 			node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isOurs)
 		}))
 	}
-	// With its old clients, the node would be fenced again.
+	// Delete the record of the fenced boot's clients too, or the node would be fenced again.
 	if clients := s.Clients[n.Name]; clients.Object != nil && clients.Value.Boot == saved.Value.Boot {
 		d.Steps = append(d.Steps, kit.Delete{Object: clients.Object})
 	}
@@ -484,14 +487,14 @@ func (s Observed) otherFenceOf(ip netip.Addr, node string) string {
 	return ""
 }
 
-// unfence handles a request, which stays until nothing is left to do.
+// unfence handles a request to unfence a node. The request stays in the annotation until nothing is left to do.
 func (s Observed) unfence(cl *cephv1.CephCluster, n *suspect) decision {
 	saved, fenced := s.Fences[n.Name]
 	node := s.Nodes[n.Name]
 	kubeletAnswers := node != nil && !isLost(node)
 	if fenced && kubeletAnswers && bootOf(node) == saved.Value.Boot {
 		d := s.maintainFence(cl, n)
-		d.Answered = names.UnfenceNodesAnnotation
+		d.AnsweredAnnotation = names.UnfenceNodesAnnotation
 		d.Refusal = "it runs and has not rebooted, so its old mounts would write again; reboot it"
 		return d
 	}
@@ -507,7 +510,7 @@ func (s Observed) unfence(cl *cephv1.CephCluster, n *suspect) decision {
 		}
 	}
 	if len(d.Steps) == 0 {
-		d.Answered = names.UnfenceNodesAnnotation
+		d.AnsweredAnnotation = names.UnfenceNodesAnnotation
 	}
 	return d
 }
@@ -519,7 +522,7 @@ func removeAnsweredRequests(cl *cephv1.CephCluster, decisions map[string]decisio
 	for _, annotation := range []string{names.FenceNodesAnnotation, names.UnfenceNodesAnnotation} {
 		var pending []string
 		for _, name := range requested(cl, annotation) {
-			if d := decisions[name]; d.Answered != annotation {
+			if d := decisions[name]; d.AnsweredAnnotation != annotation {
 				pending = append(pending, name)
 			} else if d.Refusal != "" {
 				refusals = append(refusals, fmt.Sprintf("node %s in %s: %s", name, annotation, d.Refusal))

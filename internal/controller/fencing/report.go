@@ -26,11 +26,11 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 	hasDaemons := slices.ContainsFunc(s.Pods, func(pod corev1.Pod) bool {
 		return pod.Spec.NodeName == n.Name && pod.Status.Phase == corev1.PodRunning
 	})
-	unused := len(n.Held) == 0 && !hasDaemons
+	unused := len(n.HeldVolumes) == 0 && !hasDaemons
 	timeout := cl.Spec.NodeFencing.Timeout
 	switch {
 	case s.isReleased(n) || len(n.Detached) > 0:
-		volumes := sortedUnion(s.Clients[n.Name].Value.volumes(), n.Held)
+		volumes := sortedUnion(s.Clients[n.Name].Value.volumes(), n.HeldVolumes)
 		d.Next = pollWaiting
 		d.Outlook = outlook{
 			Reason:  "ReleasedWithoutFence",
@@ -39,15 +39,15 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 		}
 	case !isLost(node) || unused:
 		return decision{}
-	case len(n.Held) == 0:
+	case len(n.HeldVolumes) == 0:
 		d.Outlook = outlook{Reason: "Unreachable", Message: "it is unreachable and has daemons, but no volume of this cluster", Hint: "start or replace it"}
 	case timeout == nil || outOfService(node):
-		d.Outlook = outlook{"Unreachable", "it is unreachable and holds volume " + kit.Few(n.Held), fenceHint(cl, n.Name)}
+		d.Outlook = outlook{"Unreachable", "it is unreachable and holds volume " + kit.Few(n.HeldVolumes), fenceHint(cl, n.Name)}
 	default:
 		_, lostAt := readiness(node)
 		due := lostAt.Add(timeout.Duration)
 		d.Next = due.Sub(s.Now)
-		message := fmt.Sprintf("it is unreachable and holds volume %s; spec.nodeFencing.timeout ends at %s", kit.Few(n.Held), due.UTC().Format(time.RFC3339))
+		message := fmt.Sprintf("it is unreachable and holds volume %s; spec.nodeFencing.timeout ends at %s", kit.Few(n.HeldVolumes), due.UTC().Format(time.RFC3339))
 		d.Outlook = outlook{"WaitingForTimeout", message, fenceHint(cl, n.Name)}
 	}
 	return d
