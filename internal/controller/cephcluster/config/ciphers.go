@@ -103,7 +103,11 @@ func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []str
 	if len(want) == 0 {
 		want = have.Clone()
 	}
-	keyTypes := map[string]cephv1.CephxKeyType{"csi": settings.CSI.KeyType, "daemon": cephx.DaemonKeyType(settings), "rbdMirrorPeer": settings.RBDMirrorPeer.KeyType}
+	keyTypes := map[string]cephv1.CephxKeyType{
+		"csi":           settings.CSI.KeyType,
+		"daemon":        cephx.DaemonKeyType(settings),
+		"rbdMirrorPeer": settings.RBDMirrorPeer.KeyType,
+	}
 	if !spec.CSI.SkipUserCreation {
 		keyTypes["csi"] = cephx.CSIKeyType(settings, c.Entities)
 	}

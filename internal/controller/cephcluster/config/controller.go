@@ -174,7 +174,9 @@ func (c *Controller) readSecretOptions(ctx context.Context, cl *cephv1.CephClust
 
 // readNodeOptions reads per-node settings. Users create these ConfigMaps, so they lack the operator's
 // label and must be read live.
-func (c *Controller) readNodeOptions(ctx context.Context, cl *cephv1.CephCluster, common *corev1.ConfigMap) (map[options.Option]options.Value, []string, error) {
+func (c *Controller) readNodeOptions(
+	ctx context.Context, cl *cephv1.CephCluster, common *corev1.ConfigMap,
+) (map[options.Option]options.Value, []string, error) {
 	list, err := kit.Unwatched(ctx, "node overrides", func() (*corev1.ConfigMapList, error) {
 		return kube.List(ctx, c.Live, &corev1.ConfigMapList{}, client.InNamespace(cl.Namespace), client.HasLabels{names.NodeConfigLabel})
 	})

@@ -32,8 +32,11 @@ type Override struct{ Name, Conf string }
 func (c *Controller) readOverride(ctx context.Context, namespace string) (*corev1.ConfigMap, error) {
 	key := kit.Key{Namespace: namespace, Name: podspec.ConfigOverride}
 	cached, err := kube.Lookup[corev1.ConfigMap](ctx, c.Cache, key)
-	if cached != nil || err != nil {
+	if err != nil {
 		return cached, err
+	}
+	if cached != nil {
+		return cached, nil
 	}
 	return kit.Unwatched(ctx, "override", func() (*corev1.ConfigMap, error) { return kube.Lookup[corev1.ConfigMap](ctx, c.Live, key) })
 }

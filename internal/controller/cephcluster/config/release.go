@@ -15,9 +15,12 @@ import (
 // are down prevent that, it names them: raising it could keep them from rejoining.
 func requiredRelease(ctx context.Context, commander ceph.Commander, m cephosd.Map) (name string, behind []string, err error) {
 	running, err := rollout.Running(ctx, commander)
-	name = running.RequireOSDRelease()
-	if err != nil || name == "" || name == m.RequireOSDRelease {
+	if err != nil {
 		return "", nil, err
+	}
+	name = running.RequireOSDRelease()
+	if name == "" || name == m.RequireOSDRelease {
+		return "", nil, nil
 	}
 	all, err := cephosd.New(commander).Metadata(ctx)
 	if err != nil {
