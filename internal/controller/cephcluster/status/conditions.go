@@ -105,7 +105,8 @@ func assess(cl *cephv1.CephCluster, all []component, observed Observed) (work, p
 	}
 	if len(observed.SkippedDeployments) > 0 {
 		problems = append(problems, finding{
-			reason: kit.ReasonSkipped, message: "the label " + names.DoNotReconcileLabel + " pauses Deployment " + kit.Few(observed.SkippedDeployments) + " (remove it to resume)",
+			reason:  kit.ReasonSkipped,
+			message: "the label " + names.DoNotReconcileLabel + " pauses Deployment " + kit.Few(observed.SkippedDeployments) + " (remove it to resume)",
 		})
 	}
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() && !cl.Spec.IsExternal() {
