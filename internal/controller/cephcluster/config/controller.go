@@ -65,7 +65,7 @@ type Observed struct {
 	Sources []kit.Object
 	// HasOSDMap reports whether the OSD map was read.
 	HasOSDMap bool
-	// Bootstrapping is valid only if HasMap is set.
+	// Bootstrapping is valid only if HasOSDMap is set.
 	Bootstrapping Bootstrapping
 	// Ciphers is empty while a daemon is too old to know key types.
 	Ciphers Ciphers
