@@ -34,7 +34,7 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 			if why := observed.State.MembershipChange(); why != "" {
 				return budget.Answer{Refusal: &kit.Wait{Reason: budget.ReasonMon, Message: "cannot stop " + r.Daemons[0] + ": " + why, For: 15 * time.Second}}, nil
 			}
-			if w := observed.pastNoReturn(); w != nil {
+			if w := observed.refuseDowngrade(); w != nil {
 				return budget.Answer{Refusal: w}, nil
 			}
 			r.AcceptOutage = observed.outageUnavoidable(cl, strings.TrimPrefix(r.Daemons[0], namePrefix))
@@ -43,32 +43,34 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 		Up: func(context.Context) (map[string]bool, error) { return up, nil },
 	}
 	for _, id := range observed.State.List.IDs() {
-		g.Daemons = append(g.Daemons, rollout.Daemon{Name: namePrefix + id, Live: observed.Live[id], Desired: observed.desired(cl, id)})
+		g.Daemons = append(g.Daemons, rollout.Daemon{Name: namePrefix + id, Live: observed.Deployments[id], Desired: observed.desiredDeployment(cl, id)})
 		up[namePrefix+id] = observed.State.Mons[id].InQuorum
 	}
 	observed.Rollout, err = rollout.Observe(ctx, g)
 	r := observed.Rollout.Plan()
 	observed.State.Restarting = r.InFlight
 	observed.State.TemplateFailed = r.CanaryFailed
-	for id := range observed.Unschedulable { // Ceph has yet to notice that its previous pod is gone
+	// An unschedulable mon that is in quorum is restarting: Ceph has yet to notice that its previous pod is gone.
+	for id := range observed.Unschedulable {
 		observed.State.Restarting = observed.State.Restarting || observed.State.Mons[id].InQuorum
 	}
 	return err
 }
 
-// outageUnavoidable reports whether waiting cannot bring the third mon that a restart of mon id needs: the spec
-// asks for none, or the anti-affinity that the restart changes may be what keeps it from a node.
+// outageUnavoidable reports whether mon id must restart although fewer than three mons then lose their quorum.
+// Waiting for a third mon is pointless if the spec asks for none, or if the third finds no node, possibly
+// because of the anti-affinity that this restart changes.
 func (s *Observed) outageUnavoidable(cl *cephv1.CephCluster, id string) bool {
 	if s.State.Spec.Count < 3 {
 		return true
 	}
 	noNode := s.State.Mons[s.State.List.Placing].Canary.Refused != ""
-	return noNode && !equality.Semantic.DeepEqual(antiAffinity(s.Live[id]), antiAffinity(s.desired(cl, id)))
+	return noNode && !equality.Semantic.DeepEqual(antiAffinity(s.Deployments[id]), antiAffinity(s.desiredDeployment(cl, id)))
 }
 
-// pastNoReturn refuses an accepted version that cannot open the mons' stores. The last old mon may have been
-// removed since a revert was accepted, or the CephCluster restored from before an upgrade.
-func (s *Observed) pastNoReturn() *kit.Wait {
+// refuseDowngrade returns a wait if the accepted version is too old to open the mons' stores. That happens if the
+// last old mon was removed after a revert was accepted, or if the CephCluster was restored from before an upgrade.
+func (s *Observed) refuseDowngrade() *kit.Wait {
 	v, err := release.ParseLabel(s.Version)
 	if err != nil || v.Major >= s.Monmap.MinMonRelease {
 		return nil
@@ -80,22 +82,23 @@ func (s *Observed) pastNoReturn() *kit.Wait {
 	}
 }
 
-// desired builds a listed mon's Deployment, or returns nil if the mon is left alone.
-func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment {
+// desiredDeployment builds a listed mon's Deployment, or returns nil if the mon is left alone.
+func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.Deployment {
 	if s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) {
 		return nil
 	}
-	user := s.user(cl, id)
-	m := s.build(cl, id)
-	live := s.Live[id]
+	user := s.podSettings(cl, id)
+	m := s.monSpec(cl, id)
+	live := s.Deployments[id]
 	if s.excessiveRequest(cl, id) != "" {
 		user.Resources = liveResources(live, user.Resources)
 	}
 	d := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage)
 	if live == nil {
-		// If admission has given the canary a toleration, every successor would get such a node too.
+		// The canary got this tainted node through a toleration that admission added. Accept the node, because
+		// a replacement mon would get the same toleration.
 		if node := s.Nodes[id]; node != nil && !selection.Tolerates(node, user.Placement) {
-			d.Annotations[names.MonAdoptedSpecAnnotation] = s.fitHash(cl, id)
+			d.Annotations[names.MonAdoptedSpecAnnotation] = s.misfitSettingsHash(cl, id)
 		}
 		return d
 	}
@@ -113,10 +116,10 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 		}
 	}
 	if s.Misfits[id].cause() == "" {
-		delete(d.Annotations, names.MonResumedAnnotation) // it only delays a move
+		delete(d.Annotations, names.MonResumedAnnotation) // the annotation only serves to delay a move
 	}
 	if s.Misfits[id].adopted {
-		d.Annotations[names.MonAdoptedSpecAnnotation] = s.fitHash(cl, id)
+		d.Annotations[names.MonAdoptedSpecAnnotation] = s.misfitSettingsHash(cl, id)
 	}
 	if s.State.Mons[id].Stopped {
 		d.Spec.Replicas = ptr.To[int32](0)
@@ -137,19 +140,22 @@ func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, 
 	for _, m := range observed.External {
 		inQuorum[m.ID] = observed.State.Quorum && !m.OutOfQuorum
 	}
-	if observed.Evictions, err = b.MonEvictions(ctx, inQuorum, observed.State.Spec.Stretch != nil || observed.Monmap.StretchMode); err != nil {
+	stretched := observed.State.Spec.Stretch != nil || observed.Monmap.StretchMode
+	observed.Evictions, err = b.MonEvictions(ctx, inQuorum, stretched)
+	if err != nil {
 		return err
 	}
 	next := plan.Next(observed.State)
-	if (next.Kind != plan.Vacate && next.Kind != plan.RemoveFromMonmap) || !observed.State.Mons[next.IDs[0]].InQuorum {
+	stopsMon := next.Kind == plan.Vacate || next.Kind == plan.RemoveFromMonmap
+	if !stopsMon || !observed.State.Mons[next.IDs[0]].InQuorum {
 		return nil
 	}
 	name := namePrefix + next.IDs[0]
-	observed.Stop, err = b.AskMons(ctx, budget.Request{
+	observed.StopAnswer, err = b.AskMons(ctx, budget.Request{
 		Holder: "the removal of " + name, Daemons: []string{name}, Permanent: next.Kind == plan.RemoveFromMonmap, ScaleDown: next.Kind == plan.Vacate,
 	})
 	if err != nil {
-		observed.Stop.Refusal = budget.Unanswered(name, err)
+		observed.StopAnswer.Refusal = budget.Unanswered(name, err)
 	}
 	return nil
 }

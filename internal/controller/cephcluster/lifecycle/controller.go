@@ -13,14 +13,9 @@ package lifecycle
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -30,27 +25,21 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
-	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
-	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/osd/selection"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
@@ -112,9 +101,10 @@ type Observed struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Stored  access.Cluster
-	Traces  identity.Evidence
-	// Other names an older CephCluster in the same namespace, if any.
-	Other string
+	// Traces is the evidence of an earlier cluster, which forbids bootstrapping a new one.
+	Traces identity.Evidence
+	// OlderCluster names an older CephCluster in the same namespace, if any.
+	OlderCluster string
 	// DataDirConflict describes another CephCluster that uses the same data directory on a node,
 	// or is "".
 	DataDirConflict string
@@ -130,8 +120,8 @@ type Observed struct {
 	Health  status.Health
 	// MonVersions holds the Ceph version of each mon Deployment while the image is changing.
 	MonVersions []release.Version
-	// Owned lists retained objects that still have an owner reference from a previous operator.
-	Owned []Retain
+	// StillOwned lists retained objects that still have an owner reference from a previous operator.
+	StillOwned []Retain
 	// MonPVCs lists the PVCs of mons whose finalizer is to be added or removed.
 	MonPVCs []Retain
 	// Deletion is set once the teardown has started; the fields used only by Plan are then empty.
@@ -139,8 +129,8 @@ type Observed struct {
 	// Unreadable is why a cluster whose teardown has not started could not be observed. It fails Plan,
 	// but must not prevent the deletion.
 	Unreadable error
-	// Fresh is a newly generated identity, used only if bootstrap is allowed.
-	Fresh *identity.Identity
+	// NewIdentity is a newly generated identity, used only if bootstrap is allowed.
+	NewIdentity *identity.Identity
 	// Recreate brings back the identity or the mon endpoints. If it is set, nothing else is.
 	Recreate kit.Action
 	// Provider is set for an external cluster.
@@ -152,8 +142,12 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	if action, err := c.findDeleted(ctx, cl); action != nil || err != nil {
-		return Observed{Recreate: action}, err
+	recreate, err := c.findDeleted(ctx, cl)
+	if err != nil {
+		return Observed{Recreate: recreate}, err
+	}
+	if recreate != nil {
+		return Observed{Recreate: recreate}, nil
 	}
 	if access.Stopping(cl) {
 		return c.observeDeletion(ctx, cl)
@@ -186,7 +180,7 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	observed.Cluster.CephImage = pods.DesiredImage(cl)
 	observed.Cluster.CephVersion = ""
 	reads := []func(context.Context, *cephv1.CephCluster, *Observed) error{
-		c.findOlderCluster, c.findDataDirConflict, c.traces, c.version, c.ceph, c.findOwned, c.findMonPVCs,
+		c.findOlderCluster, c.findDataDirConflict, c.findEarlierCluster, c.readVersionJob, c.readUpgradeState, c.findStillOwned, c.findMonPVCChanges,
 	}
 	for _, read := range reads {
 		if err := read(ctx, cl, &observed); err != nil {
@@ -201,172 +195,21 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	return observed, nil
 }
 
-// generateIdentity generates the identity for a new cluster. This is not an effect: the identity
-// is discarded unless the plan stores it.
-func (c *Controller) generateIdentity(observed *Observed, v release.Version) error {
-	random := c.Random
-	if random == nil {
-		random = rand.Reader
-	}
-	cipher := identity.AES
-	if v.Has(release.AES256K) {
-		cipher = identity.AES256K
-	}
-	id, err := identity.New(random, cipher, observed.Now)
-	if err != nil {
-		return fmt.Errorf("generating the cluster identity: %w", err)
-	}
-	observed.Fresh = &id
-	return nil
-}
-
 func (c *Controller) findOlderCluster(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
-	observed.Other, err = olderCluster(ctx, c.Cache, cl)
+	observed.OlderCluster, err = olderCluster(ctx, c.Cache, cl)
 	return err
 }
 
 // olderCluster names the CephCluster that takes precedence over cl in its namespace, or returns "".
 func olderCluster(ctx context.Context, from client.Reader, cl *cephv1.CephCluster) (string, error) {
 	active, err := access.Active(ctx, from, cl.Namespace)
-	if err != nil || active == nil || active.UID == cl.UID || !access.Precedes(active, cl) {
+	if err != nil {
 		return "", err
 	}
+	if active == nil || active.UID == cl.UID || !access.Precedes(active, cl) {
+		return "", nil
+	}
 	return active.Name, nil
-}
-
-// findDataDirConflict looks for a CephCluster in another namespace that uses the same data
-// directory on the same node, where both would share mon a's store. Bootstrapped CephClusters are
-// exempt. One that adopts a retained cluster is not, because the other may have started using the
-// directory since.
-func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	if pods.Bootstrapped(cl) {
-		return nil
-	}
-	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{})
-	if err != nil {
-		return fmt.Errorf("listing CephClusters: %w", err)
-	}
-	var nodes *corev1.NodeList
-	for i := range list.Items {
-		o := &list.Items[i]
-		if o.Namespace == cl.Namespace || o.Spec.External.Enable {
-			continue
-		}
-		sameDir := path.Clean(o.Spec.DataDirHostPath) == path.Clean(cl.Spec.DataDirHostPath)
-		cameFirst := pods.Bootstrapped(o) || access.Precedes(o, cl)
-		if !sameDir || !cameFirst {
-			continue
-		}
-		if nodes == nil {
-			if nodes, err = kube.List(ctx, c.Cache, &corev1.NodeList{}); err != nil {
-				return fmt.Errorf("listing nodes: %w", err)
-			}
-		}
-		mine := hosts(cl, nodes.Items)
-		theirs := hosts(o, nodes.Items)
-		for _, n := range slices.Sorted(maps.Keys(mine)) {
-			if theirs[n] {
-				observed.DataDirConflict = fmt.Sprintf("CephCluster %s/%s, which may run on node %s too", o.Namespace, o.Name, n)
-				return nil
-			}
-		}
-	}
-	return nil
-}
-
-// hosts returns the nodes that may run the cluster's mons, mgrs and OSDs.
-func hosts(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
-	out := map[string]bool{}
-	for _, key := range []cephv1.KeyType{cephv1.KeyMon, cephv1.KeyMgr} {
-		na := cl.Spec.Placement.ForDaemon(key).NodeAffinity
-		var want *nodeaffinity.NodeSelector
-		if na != nil && na.RequiredDuringSchedulingIgnoredDuringExecution != nil {
-			var err error
-			if want, err = nodeaffinity.NewNodeSelector(na.RequiredDuringSchedulingIgnoredDuringExecution); err != nil {
-				continue // no pod with such an affinity is made
-			}
-		}
-		for i := range nodes {
-			if want == nil || want.Match(&nodes[i]) {
-				out[nodes[i].Name] = true
-			}
-		}
-	}
-	for _, n := range selection.Resolve(&cl.Spec, nodes, corev1.LabelHostname).Nodes {
-		out[n.Name] = true
-	}
-	return out
-}
-
-// traces looks for evidence of an earlier cluster, using live reads. A failed read is an error,
-// never absence.
-func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	observed.Traces = identity.Evidence{Secret: observed.Stored.Bootstrapped, Endpoints: observed.Stored.HasEndpoints}
-	if observed.Stored.Bootstrapped {
-		return nil // already bootstrapped
-	}
-	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"}}
-	deps, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, match...)
-	if err != nil {
-		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
-	}
-	for _, d := range deps.Items {
-		observed.Traces.Mons = append(observed.Traces.Mons, "Deployment "+d.Name)
-	}
-	claims, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, match...)
-	if err != nil {
-		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
-	}
-	for _, p := range claims.Items {
-		observed.Traces.Mons = append(observed.Traces.Mons, "PersistentVolumeClaim "+p.Name)
-	}
-	if st := cl.Status.CephStatus; st != nil && st.FSID != "" {
-		observed.Traces.Ran = "this CephCluster has run with fsid " + st.FSID
-		return nil
-	}
-	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-osd"})
-	if err != nil {
-		return fmt.Errorf("looking for OSDs of an earlier cluster: %w", err)
-	}
-	if len(osds.Items) > 0 {
-		observed.Traces.Ran = fmt.Sprintf("%d Deployments of OSDs", len(osds.Items))
-	}
-	return nil
-}
-
-// ceph reads the daemon versions and health for the upgrade checks. If Ceph is unreachable they
-// stay empty and the version change waits.
-func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	if !observed.Stored.HasMons() || !imageChanged(cl) {
-		return nil
-	}
-	mons, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"})
-	if err != nil {
-		return fmt.Errorf("reading the versions of the mons: %w", err)
-	}
-	for i := range mons.Items {
-		observed.MonVersions = append(observed.MonVersions, rollout.VersionOf(&mons.Items[i]))
-	}
-	st := status.New(observed.Stored.Ceph)
-	versions, err := st.Versions(ctx)
-	if _, undecodable := errors.AsType[*ceph.DecodeError](err); undecodable {
-		return fmt.Errorf("reading the versions of the running daemons: %w", err)
-	} else if err != nil {
-		return nil
-	}
-	observed.Running = release.RunningOf(versions)
-	now, err := st.Status(ctx)
-	if err != nil {
-		return nil
-	}
-	observed.Health = now.Health
-	return nil
-}
-
-// imageChanged reports whether the desired image differs from the accepted one.
-func imageChanged(cl *cephv1.CephCluster) bool {
-	v := cl.Status.CephVersion
-	return v == nil || v.Image != pods.DesiredImage(cl)
 }
 
 // Plan implements kit.Controller.
@@ -383,26 +226,26 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.Deletion != nil || observed.Unreadable != nil {
 		return kit.Plan{Err: observed.Unreadable}
 	}
-	if observed.Other != "" {
+	if observed.OlderCluster != "" {
 		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s already exists in this namespace; only one cluster per namespace is supported",
-			observed.Other)}
+			observed.OlderCluster)}
 	}
 	if cl.Spec.External.Enable {
 		return planExternal(cl, observed)
 	}
-	if err := check(cl); err != nil {
+	if err := validateSpec(cl); err != nil {
 		return kit.Plan{Err: err}
 	}
 	if f := unhandled.Blocking(&cl.Spec); f != nil && !observed.Stored.Bootstrapped && !pods.Bootstrapped(cl) {
 		return kit.Plan{Err: kit.Terminal(f.Path, "%s; the cluster will not be bootstrapped because it could not be converted to this configuration later",
 			f.Instead)}
 	}
-	if o := observed.Stored.Owners; len(o) > 0 && !slices.Contains(o, cl.UID) {
+	if owners := observed.Stored.Owners; len(owners) > 0 && !slices.Contains(owners, cl.UID) {
 		// The Secret can be garbage-collected at any moment, which would leave a cluster built
 		// from it without an identity.
 		return kit.Plan{Wait: &kit.Wait{
 			Reason: "PreviousClusterTerminating", Blocked: true, For: time.Second,
-			Message: fmt.Sprintf("Secret %s is owned by a previous CephCluster (uid %s); waiting for it to be garbage-collected", identity.Secret, o[0]),
+			Message: fmt.Sprintf("Secret %s is owned by a previous CephCluster (uid %s); waiting for it to be garbage-collected", identity.Secret, owners[0]),
 			Hint:    "to adopt the previous cluster, remove metadata.ownerReferences from the Secret",
 		}}
 	}
@@ -425,8 +268,12 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Hint:    "remove that field, unless the cluster is to be destroyed",
 		}}
 	}
-	p := kit.Plan{Create: []kit.Object{override(cl, observed.Cluster)}, IfUnchanged: observed.Stored.Sources, Conditions: []kit.Condition{imageHeld(cl)}}
-	v, ok := version(cl, observed, &p)
+	p := kit.Plan{
+		Create:      []kit.Object{emptyOverride(cl, observed.Cluster)},
+		IfUnchanged: observed.Stored.Sources,
+		Conditions:  []kit.Condition{imagePinnedCondition(cl)},
+	}
+	v, ok := planVersion(cl, observed, &p)
 	p.Conditions = append(p.Conditions, releaseOld(v))
 	if !ok {
 		return p
@@ -435,8 +282,8 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return p
 }
 
-// check returns a terminal error naming the first invalid spec field.
-func check(cl *cephv1.CephCluster) error {
+// validateSpec returns a terminal error naming the first invalid spec field.
+func validateSpec(cl *cephv1.CephCluster) error {
 	if err := refusal.DataDirectory(&cl.Spec); err != nil {
 		return child.Refuse(err)
 	}
@@ -446,8 +293,8 @@ func check(cl *cephv1.CephCluster) error {
 	return nil
 }
 
-// override builds the user's ceph.conf ConfigMap, created empty once so that pods can mount it.
-func override(cl *cephv1.CephCluster, c podspec.Cluster) *corev1.ConfigMap {
+// emptyOverride builds the user's ceph.conf ConfigMap, created empty once so that pods can mount it.
+func emptyOverride(cl *cephv1.CephCluster, c podspec.Cluster) *corev1.ConfigMap {
 	cm := &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{Name: podspec.ConfigOverride, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},
@@ -461,98 +308,4 @@ func override(cl *cephv1.CephCluster, c podspec.Cluster) *corev1.ConfigMap {
 		}
 	}
 	return cm
-}
-
-// planIdentity creates the identity once and applies the keyring Secrets derived from it.
-func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, p *kit.Plan) {
-	if !observed.Stored.Bootstrapped {
-		ok, why := observed.Traces.CanBootstrap()
-		if !ok {
-			p.Await(&kit.Wait{
-				Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
-				Hint: "restore the Secret from a backup, or remove what is left of the old cluster", For: time.Minute,
-			})
-			return
-		}
-		if observed.Fresh == nil {
-			p.Await(&kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version of " + cl.Spec.CephVersion.Image + " is not known yet"})
-			return
-		}
-		s := cephx.Opaque(observed.Cluster, identity.Secret, observed.Fresh.Data())
-		s.OwnerReferences = nil
-		s.Finalizers = []string{names.DisasterProtectionFinalizer}
-		s.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
-		p.Create = append(p.Create, s)
-		p.Events = append(p.Events, kit.Event{
-			Reason:  "ClusterBootstrapped",
-			Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.Fresh.FSID, v),
-		})
-		return
-	}
-	id := observed.Stored.Identity
-	if why := identityMismatch(cl, id.FSID); why != "" {
-		p.Await(&kit.Wait{
-			Reason: "IdentityMismatch", Blocked: true, Message: why + "; its keys will not be distributed to the daemons",
-			Hint: "restore the correct Secret " + identity.Secret, For: time.Minute,
-		})
-		return
-	}
-	mons := cephx.Opaque(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
-	admin := cephx.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
-	admin.Annotations = maps.Clone(observed.Cluster.Metadata)
-	p.Apply = append(p.Apply, mons, admin)
-	for _, h := range observed.Owned {
-		p.Do = append(p.Do, h)
-	}
-	for _, h := range observed.MonPVCs {
-		if h.Protected {
-			p.Do = append(p.Do, h)
-		} else {
-			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceActive{Name: cl.Namespace}, Then: h})
-		}
-	}
-	lost := kit.Condition{Type: names.ConditionIdentityDeleted}
-	if observed.Stored.Deleted {
-		lost.Status = metav1.ConditionTrue
-		lost.Reason = "HeldByFinalizer"
-		lost.Message = "Secret " + identity.Secret + " has been deleted, and a terminating namespace, a quota, a policy or another finalizer " +
-			"prevents its recreation. Back it up, because the cluster's data is unusable without it; see " + names.DocsURL + "operations/mons.md"
-	}
-	p.Conditions = append(p.Conditions, lost)
-	if !observed.Stored.Protected && !observed.Stored.Deleted {
-		p.Do = append(p.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
-	}
-	p.Do = append(p.Do, annotateIdentity(observed.Stored.Sources, observed.Cluster.Metadata)...)
-	if (!observed.Stored.Protected || !pods.Bootstrapped(cl)) && observed.Stored.HasEndpoints && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster",
-			id.FSID)})
-	}
-}
-
-// annotateIdentity adds annotations to the identity Secret among sources. That Secret is never applied, so it
-// keeps those that leave the spec.
-func annotateIdentity(sources []kit.Object, annotations map[string]string) []kit.Action {
-	for _, obj := range sources {
-		all := labels.Merge(obj.GetAnnotations(), annotations)
-		if obj.GetName() == identity.Secret && !maps.Equal(all, obj.GetAnnotations()) {
-			return []kit.Action{kit.Edit("annotating Secret "+identity.Secret, obj, func(o kit.Object) { o.SetAnnotations(all) })}
-		}
-	}
-	return nil
-}
-
-// identityMismatch returns a message if fsid differs from the one this CephCluster has run with,
-// or "". Restoring the wrong cluster's Secret is an easy mistake.
-func identityMismatch(cl *cephv1.CephCluster, fsid string) string {
-	st := cl.Status.CephStatus
-	if st == nil || st.FSID == "" || fsid == "" || st.FSID == fsid {
-		return ""
-	}
-	return fmt.Sprintf("Secret %s belongs to cluster %s, but this CephCluster has run with fsid %s", identity.Secret, fsid, st.FSID)
-}
-
-// firstLine returns the first line of s.
-func firstLine(s string) string {
-	line, _, _ := strings.Cut(strings.TrimSpace(s), "\n")
-	return line
 }

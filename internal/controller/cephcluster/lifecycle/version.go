@@ -1,22 +1,20 @@
 package lifecycle
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	batchv1 "k8s.io/api/batch/v1"
-	corev1 "k8s.io/api/core/v1"
+	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
@@ -25,19 +23,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// VersionJob is the name and app label of the Job that detects an image's Ceph version.
-const VersionJob = "rook-ceph-detect-version"
-
-// versionRetry is how long a version Job without a usable result is kept.
-const versionRetry = 30 * time.Second
-
-// version updates the accepted version. It returns the version to use, and false if planning
+// planVersion updates the accepted version. It returns the version to use, and false if planning
 // should stop here.
-func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Version, bool) {
+func planVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Version, bool) {
 	accepted := release.Version{}
 	if v := cl.Status.CephVersion; v != nil {
 		accepted, _ = release.ParseLabel(v.Version)
@@ -49,24 +40,24 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 		return accepted, true
 	}
 	// While the image is unknown or refused, a running cluster keeps its current version.
-	running := observed.Stored.Bootstrapped && !accepted.IsZero()
+	canContinue := observed.Stored.Bootstrapped && !accepted.IsZero()
 	detected, err := release.Parse(observed.JobOutput)
 	if err != nil {
 		detectVersion(cl, observed, p)
-		return accepted, running
+		return accepted, canContinue
 	}
 	from, err := currentVersion(observed, accepted)
 	if err != nil {
 		p.Err = err
 		return accepted, false
 	}
-	if !detected.CanFollow(from) && reverts(observed, detected) {
-		from = detected
+	if !detected.CanFollow(from) && isSafeRevert(observed, detected) {
+		from = detected // judge a revert as no change of version
 	}
 	if pods.ImageIsDefault(cl) && !from.IsZero() && from.Major != detected.Major {
 		p.Err = kit.Terminal("spec.cephVersion.image", "the Helm chart's default is Ceph %s, but this cluster has run %s; choose a version with cephImage.tag",
 			detected, from)
-		return accepted, running
+		return accepted, canContinue
 	}
 	verdict := release.Change(from, detected, cl.Spec.CephVersion.AllowUnsupported)
 	if oldest := observed.Running.Oldest(); verdict.OK() && oldest.Major < from.Major { // an earlier upgrade is unfinished
@@ -74,11 +65,11 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 	}
 	if !verdict.OK() {
 		refuseVersion(observed, from, detected, verdict.Refusal, p)
-		return accepted, running
+		return accepted, canContinue
 	}
-	if damage := newDamage(observed, from, detected); damage != "" && !cl.Spec.CephVersion.AllowUnsupported {
+	if damage := newDataRisk(observed, from, detected); damage != "" && !cl.Spec.CephVersion.AllowUnsupported {
 		p.Err = kit.Terminal("spec.cephVersion.image", "%s", damage)
-		return accepted, running
+		return accepted, canContinue
 	}
 	if w := healthGate(cl, observed, accepted, detected); w != nil {
 		p.Await(w)
@@ -88,9 +79,9 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 		p.Await(w) // the first accepted version starts all other controllers
 		return accepted, false
 	}
-	status := cl.DeepCopy()
-	status.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}
-	p.Status = status
+	next := cl.DeepCopy()
+	next.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}
+	p.Status = next
 	for _, w := range slices.Concat(verdict.Warnings, release.KnownDefects(detected)) {
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "CephVersion", Message: w})
 	}
@@ -100,17 +91,17 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 	return detected, true
 }
 
-// newDamage returns why a change of the version would endanger data, or "". A cluster without an earlier version is only
+// newDataRisk returns why a change of the version would endanger data, or "". A cluster without an earlier version is only
 // warned: it is new, or is being adopted or restored with the release that it has always had.
-func newDamage(observed Observed, from, to release.Version) string {
+func newDataRisk(observed Observed, from, to release.Version) string {
 	if from.IsZero() {
 		return ""
 	}
 	return release.NewDamage(to, slices.Concat([]release.Version{from}, observed.MonVersions, observed.Running.Versions())...)
 }
 
-// imageHeld returns the condition that explains why the cluster does not run the image in its spec.
-func imageHeld(cl *cephv1.CephCluster) kit.Condition {
+// imagePinnedCondition returns the condition that explains why the cluster does not run the image in its spec.
+func imagePinnedCondition(cl *cephv1.CephCluster) kit.Condition {
 	c := kit.Condition{Type: names.ConditionCephImagePinned}
 	if image := pods.DesiredImage(cl); image != cl.Spec.CephVersion.Image {
 		c.Status = metav1.ConditionTrue
@@ -138,28 +129,31 @@ func currentVersion(observed Observed, accepted release.Version) (release.Versio
 	return v, nil
 }
 
-// reverts reports whether going to v undoes an upgrade before its point of no return, which is the restart
-// of the last mon: see release.Version.CanFollow. A mon must still have v's release both in its Deployment, because it
-// may be restarting, and according to Ceph, because it may have left the monmap. With a floating tag, the patch versions differ.
-func reverts(observed Observed, v release.Version) bool {
+// isSafeRevert reports whether going to v undoes an upgrade before its point of no return, which is the restart
+// of the last mon: see release.Version.CanFollow.
+//
+// Some mon must still have v's major release according to both the Deployments and Ceph. Ceph alone would miss a
+// mon that is restarting with the new image, and the Deployments alone one that has left the monmap. Patch versions
+// may differ, as they do with a floating tag.
+func isSafeRevert(observed Observed, v release.Version) bool {
 	mons := observed.MonVersions
-	old := func(mon release.Version) bool { return mon.Major == v.Major && v.CanFollow(mon) }
-	if !slices.ContainsFunc(mons, old) {
+	notUpgraded := func(mon release.Version) bool { return mon.Major == v.Major && v.CanFollow(mon) }
+	if !slices.ContainsFunc(mons, notUpgraded) {
 		return false
 	}
-	if len(observed.Running) == 0 { // without Ceph's answer, only the canary may have changed
-		return len(slices.DeleteFunc(slices.Clone(mons), old)) <= 1
+	if len(observed.Running) == 0 { // without Ceph's answer, at most one mon, the canary, may have been upgraded
+		return len(slices.DeleteFunc(slices.Clone(mons), notUpgraded)) <= 1
 	}
 	others := maps.Clone(observed.Running)
 	delete(others, names.Mon)
-	return slices.ContainsFunc(observed.Running.Versions(names.Mon), old) && v.CanFollow(others.Newest())
+	return slices.ContainsFunc(observed.Running.Versions(names.Mon), notUpgraded) && v.CanFollow(others.Newest())
 }
 
-// refuseVersion reports a refusal, and the way back if one may be left. Mons often miss a query during their upgrade,
-// so a refusal that lacks their answer is not final.
+// refuseVersion reports why a version is refused, and how to revert if that is still possible. Mons often miss a
+// query during their upgrade, so a downgrade that is refused without their answer is a wait, not a terminal error.
 func refuseVersion(observed Observed, from, to release.Version, refusal string, p *kit.Plan) {
-	back := !to.CanFollow(from) && release.Change(from, to, true).OK()
-	if back && len(observed.Running) == 0 && len(observed.MonVersions) > 0 {
+	isDowngrade := !to.CanFollow(from) && release.Change(from, to, true).OK()
+	if isDowngrade && len(observed.Running) == 0 && len(observed.MonVersions) > 0 {
 		p.Await(&kit.Wait{
 			Reason: rollout.ReasonHealth, Blocked: true, For: 15 * time.Second,
 			Message: fmt.Sprintf("spec.cephVersion.image: Ceph cannot be downgraded from %s to %s while the mons are unreachable", from, to),
@@ -167,7 +161,7 @@ func refuseVersion(observed Observed, from, to release.Version, refusal string, 
 		})
 		return
 	}
-	if old := observed.Running.Oldest(names.Mon); back && !old.CanFollow(from) && reverts(observed, old) {
+	if old := observed.Running.Oldest(names.Mon); isDowngrade && !old.CanFollow(from) && isSafeRevert(observed, old) {
 		refusal = fmt.Sprintf("Ceph cannot go to %s during the upgrade to %s; revert to Ceph %s first, or finish the upgrade", to, from, old)
 	}
 	p.Err = kit.Terminal("spec.cephVersion.image", "%s", refusal)
@@ -176,8 +170,8 @@ func refuseVersion(observed Observed, from, to release.Version, refusal string, 
 // healthGate returns why Ceph's health blocks accepting a version, or nil. Going back needs no
 // health, because the current image may be the cause; the rollout still protects running daemons.
 func healthGate(cl *cephv1.CephCluster, observed Observed, accepted, detected release.Version) *kit.Wait {
-	back := accepted.AtLeast(detected) || slices.ContainsFunc(observed.MonVersions, detected.Same)
-	if back || accepted.IsZero() || !observed.Stored.Bootstrapped || cl.Spec.SkipUpgradeChecks {
+	goesBack := accepted.AtLeast(detected) || slices.ContainsFunc(observed.MonVersions, detected.Same)
+	if goesBack || accepted.IsZero() || !observed.Stored.Bootstrapped || cl.Spec.SkipUpgradeChecks {
 		return nil
 	}
 	if observed.Health.Status == "" {
@@ -187,95 +181,38 @@ func healthGate(cl *cephv1.CephCluster, observed Observed, accepted, detected re
 	return rollout.HealthGate(names.Mon, observed.Health)
 }
 
-// detectVersion runs the version Job for the desired image.
-func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
-	image := pods.DesiredImage(cl)
-	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + VersionJob}
-	next := observed.JobStatus.Plan(NewVersionJob(cl, observed.Cluster), observed.Now)
-	p.Create = append(p.Create, next.Create...)
-	p.Delete = append(p.Delete, next.Delete...)
-	wait.For = next.Next
-	if problem := cmp.Or(observed.JobStatus.Problem, observed.JobStatus.Failure); problem != "" {
-		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, problem)
-		if !observed.JobStatus.HasRemedy {
-			wait.Hint = "check spec.cephVersion.image"
-		}
-		wait.Blocked = true
-	}
-	p.Await(wait)
-}
-
-// NewVersionJob runs castellan-node in the desired image. The result is the pod's termination
-// message, so the pod needs no RBAC.
-func NewVersionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
-	u := podspec.UserOf(&cl.Spec, "cmdreporter", cephv1.ResourcesKeyCmdReporter)
-	pod := corev1.PodSpec{
-		RestartPolicy:  corev1.RestartPolicyNever,
-		InitContainers: []corev1.Container{podspec.CopyBin(c)},
-		Containers: []corev1.Container{{
-			Name: "version", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "ceph-version"},
-			VolumeMounts:    []corev1.VolumeMount{{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}},
-			SecurityContext: podspec.RestrictedSecurityContext(c), Resources: u.Resources,
-		}},
-		Volumes: []corev1.Volume{{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
-	}
-	podspec.Place(&pod, u.Placement)
-	job := podspec.Job(c, VersionJob, map[string]string{"app": VersionJob, names.ClusterLabel: c.Namespace}, pod, u, 3, 15*time.Minute)
-	job.Annotations[names.ImageAnnotation] = c.CephImage
-	return job
-}
-
-// version reads the version Job's result.
-func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	var job batchv1.Job
-	from := c.Cache
-	if imageChanged(cl) {
-		from = kube.CacheFirst(c.Cache, c.Live) // Rook may have left a Job of this name
-	}
-	found, err := kube.Get(ctx, from, types.NamespacedName{Namespace: cl.Namespace, Name: VersionJob}, &job)
-	if err != nil {
-		return fmt.Errorf("reading the version Job: %w", err)
-	}
-	if !found {
+// readUpgradeState reads the daemon versions and health for the upgrade checks. If Ceph is unreachable they
+// stay empty and the version change waits.
+func (c *Controller) readUpgradeState(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if !observed.Stored.HasMons() || !imageChanged(cl) {
 		return nil
 	}
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": VersionJob})
+	mons, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"})
 	if err != nil {
-		return fmt.Errorf("listing the version Job's pods: %w", err)
+		return fmt.Errorf("reading the versions of the mons: %w", err)
 	}
-	policy := jobs.Policy{
-		Access: jobs.ReadOnly, Retry: versionRetry, NoResult: true,
-		OtherRequest:  job.Annotations[names.ImageAnnotation] != pods.DesiredImage(cl),
-		OtherSettings: podspec.SettingsChanged(&job, NewVersionJob(cl, observed.Cluster)),
+	for i := range mons.Items {
+		observed.MonVersions = append(observed.MonVersions, rollout.VersionOf(&mons.Items[i]))
 	}
-	run := jobs.Evaluate(VersionJob, &job, list.Items, observed.Now, policy)
-	if policy.OtherRequest {
-		run = jobs.Status{State: run.State, Delete: run.Delete} // the rest is about another image
+	st := status.New(observed.Stored.Ceph)
+	versions, err := st.Versions(ctx)
+	if _, undecodable := errors.AsType[*ceph.DecodeError](err); undecodable {
+		return fmt.Errorf("reading the versions of the running daemons: %w", err)
 	}
-	observed.Job = &job
-	observed.JobStatus = run
-	observed.JobOutput = firstLine(run.Output)
+	if err != nil {
+		return nil
+	}
+	observed.Running = release.RunningOf(versions)
+	now, err := st.Status(ctx)
+	if err != nil {
+		return nil
+	}
+	observed.Health = now.Health
 	return nil
 }
 
-// rookVersionJobs finds the version Jobs that Rook's controllers were running when it stopped. Without
-// their Role they would restart forever. The cache omits them, so the search ends once the cluster is adopted.
-func (c *Controller) rookVersionJobs(ctx context.Context, cl *cephv1.CephCluster) (found []kit.Object, err error) {
-	if cl.Status.Components[names.ComponentLifecycle].State == cephv1.ComponentReady {
-		return nil, nil
-	}
-	foreign, err := labels.Parse("!" + names.OwnedLabel)
-	if err != nil {
-		return nil, err
-	}
-	list, err := kube.List(ctx, c.Live, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabelsSelector{Selector: foreign})
-	if err != nil {
-		return nil, fmt.Errorf("looking for Rook's version Jobs: %w", err)
-	}
-	for i := range list.Items {
-		if j := &list.Items[i]; strings.HasSuffix(j.Name, "-detect-version") && j.Spec.Template.Spec.ServiceAccountName == "rook-ceph-cmd-reporter" {
-			found = append(found, jobs.Ref(j))
-		}
-	}
-	return found, nil
+// imageChanged reports whether the desired image differs from the accepted one.
+func imageChanged(cl *cephv1.CephCluster) bool {
+	v := cl.Status.CephVersion
+	return v == nil || v.Image != pods.DesiredImage(cl)
 }
