@@ -217,7 +217,7 @@ func (c *Controller) setPassword(ctx context.Context, namespace string, commande
 	return cephmgr.SetDashboardPassword(dashboardUser, password).Do(ctx, commander)
 }
 
-// passwords caches the last bcrypt comparison per namespace, because each takes inputHash 250 ms.
+// passwords caches the last bcrypt comparison per namespace, because each takes about 250 ms.
 type passwords struct {
 	mu    sync.Mutex
 	known map[string]comparison

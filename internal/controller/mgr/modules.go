@@ -53,7 +53,7 @@ func (s Setting) field() string {
 // Optional is a change to a module whose failure leaves the cluster ready.
 type Optional struct{ kit.Action }
 
-// reservedModules modules are controlled by other spec fields or must stay disabled. Package unhandled reports them.
+// reservedModules are controlled by other spec fields or must stay disabled. Package unhandled reports them.
 var reservedModules = [...]string{"dashboard", "prometheus", "crash", "rook"}
 
 // orchestrator selects a backend. While it names a disabled module, "ceph nfs" fails.

@@ -173,7 +173,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			p.Place = m.Place
 		})
 	}
-	// Each reader adds to observed.State.Mons. readNodes needs the Deployments and pods, and
+	// The readers add to observed. readNodes needs the Deployments and pods, and
 	// readQuorum needs the Deployments and what readNodes found about maintenance.
 	readers := []func(context.Context, *cephv1.CephCluster, *Observed) error{
 		c.readDeploymentsAndServices, c.readPods, c.readNodes, c.readQuorum, c.readEndpointsDeletion,

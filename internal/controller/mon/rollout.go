@@ -57,7 +57,7 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 	return err
 }
 
-// outageUnavoidable reports whether mon id must restart although fewer than three mons then lose their quorum.
+// outageUnavoidable reports whether mon id must restart although that ends the quorum, as it does with fewer than three mons.
 // Waiting for a third mon is pointless if the spec asks for none, or if the third finds no node, possibly
 // because of the anti-affinity that this restart changes.
 func (s *Observed) outageUnavoidable(cl *cephv1.CephCluster, id string) bool {

@@ -64,7 +64,7 @@ func defaultOptions(cl *cephv1.CephCluster, mons endpoints.List) map[options.Opt
 	return opts
 }
 
-// desiredOptions overlays the user's settings on base. secrets holds the resolved
+// desiredOptions overlays the user's settings on defaultOptions. secrets holds the resolved
 // cephConfigFromSecret values, over which cephConfig wins.
 func desiredOptions(cl *cephv1.CephCluster, mons endpoints.List, secrets map[options.Option]options.Value) map[options.Option]options.Value {
 	opts := defaultOptions(cl, mons)

@@ -19,7 +19,7 @@ type role int
 const (
 	// essential components keep the cluster from being Ready until they report that they are ready.
 	essential role = iota
-	// required components keep the cluster from being Ready only if they report that they are not ready.
+	// required components keep the cluster from being Ready only once they have reported.
 	required
 	// optional components are those that a cluster can serve data without.
 	optional
