@@ -1,26 +1,16 @@
 package kit
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
-
-	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/kube/diagnose"
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // actionKey holds the run in the context of a Doer's action.
@@ -154,25 +144,6 @@ func changedSinceRead(obj Object) error {
 	return apierrors.NewConflict(schema.GroupResource{Resource: strings.ToLower(KindOf(obj))}, obj.GetName(), errors.New("it has changed since it was read"))
 }
 
-// satisfied reports whether the cached object already has the fields of want. The comparison is
-// repeated only when either has changed.
-func (p *run) satisfied(ctx context.Context, want Object, owners []metav1.OwnerReference) (bool, error) {
-	scheme := p.env.Client.Scheme()
-	cached, err := p.read(ctx, p.env.Client, want)
-	if err != nil || cached == nil {
-		return false, err
-	}
-	return Memo(ctx, "apply "+Name(want), []any{cached.GetUID(), cached.GetResourceVersion(), want, owners}, func() (bool, error) {
-		u, err := kube.ToApply(scheme, want)
-		if err != nil {
-			return false, err
-		}
-		setOwners(u, owners)
-		difference, err := kube.Changes(scheme, cached, u)
-		return difference == "" || kube.Skipped(cached), err
-	})
-}
-
 // confirm is a check run immediately before an effect, and only if the effect is needed. nil
 // allows everything.
 type confirm func(ctx context.Context) error
@@ -275,240 +246,6 @@ func (p *run) ask(ctx context.Context, ask confirm) error {
 		return nil
 	}
 	return ask(ctx)
-}
-
-// read returns the object with want's kind and key, or nil.
-func (p *run) read(ctx context.Context, from client.Reader, want Object) (Object, error) {
-	obj, err := kube.NewLike(p.env.Client.Scheme(), want)
-	if err != nil {
-		return nil, err
-	}
-	if found, err := kube.Get(ctx, from, client.ObjectKeyFromObject(want), obj); err != nil || !found {
-		return nil, err
-	}
-	return obj, nil
-}
-
-// create creates an object unless it exists.
-func (p *run) create(ctx context.Context, want Object, ask confirm) error {
-	u, err := kube.ToCreate(p.env.Client.Scheme(), want)
-	if err != nil {
-		return err
-	}
-	live, err := p.read(ctx, kube.CacheFirst(p.env.Client, p.env.Live), u)
-	if err != nil || live != nil {
-		return err
-	}
-	if host := u.GetLabels()[names.WritesDisksLabel]; host != "" && p.dry == nil {
-		return p.createAlone(ctx, u.GetNamespace(), host, func() error { return p.createNow(ctx, want, u, ask) })
-	}
-	return p.createNow(ctx, want, u, ask)
-}
-
-func (p *run) createNow(ctx context.Context, want Object, u *unstructured.Unstructured, ask confirm) error {
-	if err := p.ask(ctx, ask); err != nil {
-		return err
-	}
-	owners, err := p.owners(ctx, want.GetNamespace(), want.GetOwnerReferences())
-	if err != nil {
-		return err
-	}
-	setOwners(u, owners)
-	if err := p.mayStart(ctx, u); err != nil {
-		return err
-	}
-	if err := p.beforeWrite(ctx, u, nil); err != nil {
-		return err
-	}
-	return p.effect(ctx, "create", "creating "+Name(u), func(ctx context.Context) error {
-		err := p.env.Client.Create(ctx, u, client.FieldOwner(kube.FieldOwner))
-		if KindOf(u) == "Pod" && (apierrors.IsForbidden(err) || apierrors.IsInvalid(err)) {
-			return Waiting(Wait{Reason: "PodDenied", Message: diagnose.Denied("pod "+u.GetName(), u.GetLabels(), err.Error()), Blocked: true})
-		}
-		return err
-	})
-}
-
-// apply applies an object if that changes anything.
-func (p *run) apply(ctx context.Context, a Apply, ask confirm) error {
-	want := a.Object
-	owners, err := p.owners(ctx, want.GetNamespace(), want.GetOwnerReferences())
-	if err != nil {
-		return err
-	}
-	if !a.Known {
-		if ok, err := p.satisfied(ctx, want, owners); err != nil || ok {
-			return err
-		}
-	}
-	scheme := p.env.Client.Scheme()
-	u, err := kube.ToApply(scheme, want)
-	if err != nil {
-		return err
-	}
-	setOwners(u, owners)
-	name := Name(u)
-	difference := ""
-	live, err := p.current(ctx, a, u)
-	if err != nil {
-		return err
-	}
-	if live != nil {
-		difference, err = kube.Changes(scheme, live, u)
-		if err != nil || difference == "" || kube.Skipped(live) {
-			return err
-		}
-		if !live.GetDeletionTimestamp().IsZero() && !heldByOwnFinalizers(u, live) {
-			// Deletion cannot be undone; recreate the object once it is gone.
-			p.terminating = name
-			return nil
-		}
-	}
-	if rv := want.GetResourceVersion(); rv != "" {
-		// want was derived from this resourceVersion, so use it as a precondition.
-		if (live == nil && rv != kube.Absent) || (live != nil && live.GetResourceVersion() != rv) {
-			return changedSinceRead(u)
-		}
-		u.SetResourceVersion(rv)
-	}
-	if err := p.ask(ctx, ask); err != nil {
-		return err
-	}
-	if live != nil {
-		if err := p.adopt(ctx, live, name); err != nil {
-			return err
-		}
-		if u.GetResourceVersion() != "" {
-			u.SetResourceVersion(live.GetResourceVersion()) // adoption advances it
-		}
-		log.FromContext(ctx).V(1).Info("differs", "object", name, "field", difference)
-	} else if err := p.mayStart(ctx, u); err != nil {
-		return err
-	}
-	if err := p.beforeWrite(ctx, u, live); err != nil {
-		return err
-	}
-	kind := u.GetKind()
-	err = p.effect(ctx, "apply", "applying "+name, func(ctx context.Context) error {
-		return kube.Apply(ctx, p.env.Client, u)
-	})
-	if field, ok := kube.ImmutableField(err, kind); ok && live != nil {
-		return &ImmutableError{Object: name, Field: field, Err: err}
-	}
-	return err
-}
-
-// current returns the live object that an apply would change, or nil. The cache may be stale, and omits
-// objects that lack the owned label.
-func (p *run) current(ctx context.Context, a Apply, u Object) (Object, error) {
-	switch {
-	case !a.Known:
-		return p.read(ctx, p.env.Live, u)
-	case a.Live == nil:
-		return nil, nil
-	}
-	return a.Live.DeepCopyObject().(Object), nil
-}
-
-func (p *run) beforeWrite(ctx context.Context, want *unstructured.Unstructured, live Object) error {
-	if p.env.BeforeWrite == nil {
-		return nil
-	}
-	return p.env.BeforeWrite(ctx, want, live)
-}
-
-// heldByOwnFinalizers reports whether want's finalizers block the deletion of live. Such an object
-// is still in use and must be kept up to date.
-func heldByOwnFinalizers(want, live Object) bool {
-	mine := want.GetFinalizers()
-	return len(mine) > 0 && !slices.ContainsFunc(mine, func(f string) bool { return !slices.Contains(live.GetFinalizers(), f) })
-}
-
-// adopt takes field ownership from a previous operator.
-func (p *run) adopt(ctx context.Context, live Object, name string) error {
-	patch, err := kube.AdoptPatch(live, p.opt.AdoptFrom)
-	if err != nil || patch == nil {
-		return err
-	}
-	return p.effect(ctx, "adopt", "adopting the fields of "+name, func(ctx context.Context) error {
-		return p.env.Client.Patch(ctx, live, patch, client.FieldOwner(kube.FieldOwner))
-	})
-}
-
-// delete deletes an object if it exists.
-func (p *run) delete(ctx context.Context, d Delete, ask confirm) error {
-	want := d.Object
-	name := Name(want)
-	live, err := p.absentOrLive(ctx, want)
-	if err != nil || live == nil || (kube.Skipped(live) && !d.IgnoreSkipLabel) {
-		return err
-	}
-	if want.GetUID() != "" && want.GetUID() != live.GetUID() {
-		return nil // same name, different object
-	}
-	forcible := d.Force && ptr.Deref(live.GetDeletionGracePeriodSeconds(), 1) > 0
-	if !live.GetDeletionTimestamp().IsZero() && !forcible {
-		p.terminating = name
-		return nil
-	}
-	if err := p.ask(ctx, ask); err != nil {
-		return err
-	}
-	uid := live.GetUID()
-	pre := metav1.Preconditions{UID: &uid}
-	if rv := want.GetResourceVersion(); rv != "" {
-		pre.ResourceVersion = &rv
-	}
-	opts := []client.DeleteOption{client.Preconditions(pre), client.PropagationPolicy(cmp.Or(d.Propagation, metav1.DeletePropagationBackground))}
-	if d.Force {
-		opts = append(opts, client.GracePeriodSeconds(0))
-	}
-	return p.effect(ctx, "delete", "deleting "+name, func(ctx context.Context) error {
-		return client.IgnoreNotFound(p.env.Client.Delete(ctx, live, opts...))
-	})
-}
-
-// absentOrLive reads an object that is to be deleted. During teardown it checks the API server
-// even on a cache miss, because finalizer removal depends on the result. So it does for an object
-// with a UID, which the controller has seen: the cache omits those of a former operator.
-func (p *run) absentOrLive(ctx context.Context, want Object) (Object, error) {
-	if p.obj.GetDeletionTimestamp().IsZero() && want.GetUID() == "" {
-		if cached, err := p.read(ctx, p.env.Client, want); err != nil || cached == nil {
-			return nil, err
-		}
-	}
-	return p.read(ctx, p.env.Live, want)
-}
-
-// inOrder returns objs stably sorted with dependencies first.
-func inOrder(objs []Object) []Object {
-	sorted := slices.Clone(objs)
-	slices.SortStableFunc(sorted, func(a, b Object) int { return cmp.Compare(rank(a), rank(b)) })
-	return sorted
-}
-
-// rankWorkloads is the lowest rank of the kinds that run pods.
-const rankWorkloads = 6
-
-// rank follows the order in which Helm installs kinds, where it matters here.
-func rank(obj Object) int {
-	switch KindOf(obj) {
-	case "Namespace", "CustomResourceDefinition":
-		return 0
-	case "ServiceAccount", "Role", "ClusterRole", "RoleBinding", "ClusterRoleBinding":
-		return 1
-	case "Secret", "ConfigMap":
-		return 2
-	case "PersistentVolume", "PersistentVolumeClaim", "StorageClass", "CSIDriver":
-		return 3
-	case "Service", "EndpointSlice", "PodDisruptionBudget", "NetworkPolicy":
-		return 4
-	case "Deployment", "DaemonSet", "StatefulSet", "ReplicaSet", "Pod":
-		return rankWorkloads
-	case "Job", "CronJob":
-		return rankWorkloads + 1
-	}
-	return 5
 }
 
 // kindOf returns the metric label of an action.

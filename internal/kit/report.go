@@ -8,21 +8,15 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Condition and event reasons set by kit. They match Rook's where an equivalent exists.
@@ -47,110 +41,6 @@ const maxMessage = 4096
 
 // maxNote is the limit of the API server for the note of an event.
 const maxNote = 1024
-
-// conditions returns the conditions to set: the outcome's, followed by the plan's.
-func (p *run) conditions(e runResult, old []any) []Condition {
-	var out []Condition
-	if !p.opt.Report.None && e.outcome != again {
-		ready, progressing := outcomeConditions(e)
-		if e.plan.NotApplicable {
-			ready = Condition{}
-			progressing = Condition{}
-		}
-		ready.Type = p.opt.Report.Ready
-		if ready.Type != "" {
-			out = append(out, ready)
-		}
-		_, was := findCondition(old, ready.Type)
-		unchanged := was["message"] == ready.Message && was["observedGeneration"] == p.obj.GetGeneration()
-		if ready.Type != "" && ready.Status != metav1.ConditionTrue {
-			progressing.Message = SeeCondition(ready.Type)
-		}
-		if progressing.Status == metav1.ConditionTrue && unchanged {
-			// The heartbeat moves only when the condition changes.
-			if since, err := time.Parse(time.RFC3339, fmt.Sprint(was["lastHeartbeatTime"])); err == nil && Stalled(since, p.now) {
-				progressing = Condition{Status: metav1.ConditionFalse, Reason: ReasonStalled, Message: StalledMessage(since, progressing.Message)}
-			}
-		}
-		progressing.Type = p.opt.Report.Progressing
-		if progressing.Type != "" {
-			out = append(out, progressing)
-		}
-	}
-	if e.deletion != nil && !p.opt.Report.None {
-		c := e.deletion.condition()
-		if p.opt.Report.Teardown && e.deletion.blocker == nil && e.outcome != done && e.outcome != again {
-			ready, _ := outcomeConditions(e)
-			c.Status = metav1.ConditionTrue
-			c.Reason = ready.Reason
-			c.Message = ready.Message
-		}
-		out = append(out, c)
-	}
-	// The last of each type wins. Setting both would count as a transition in every reconcile.
-	for _, c := range e.plan.Conditions {
-		if i := slices.IndexFunc(out, func(o Condition) bool { return o.Type == c.Type }); i >= 0 {
-			out[i] = c
-		} else {
-			out = append(out, c)
-		}
-	}
-	return out
-}
-
-// Stalled reports whether a wait or error whose message last changed at since has made no progress
-// for too long. The limit exceeds the longest routine wait, the ten minutes before a mon failover.
-func Stalled(since, now time.Time) bool { return !since.IsZero() && now.Sub(since) >= 15*time.Minute }
-
-// StalledMessage is the message of a stalled wait.
-func StalledMessage(since time.Time, message string) string {
-	return message + "; no progress since " + since.UTC().Format(time.RFC3339)
-}
-
-// outcomeConditions implements the table documented on Report.
-func outcomeConditions(e runResult) (ready, progressing Condition) {
-	c := Condition{Reason: ReasonSucceeded, Message: "reconciled successfully"}
-	ready.Status = metav1.ConditionTrue
-	progressing.Status = metav1.ConditionFalse
-	switch e.outcome {
-	case waiting:
-		ready.Status = metav1.ConditionFalse
-		progressing.Status = metav1.ConditionTrue
-		if e.wait.Blocked {
-			progressing.Status = metav1.ConditionFalse
-		}
-		c.Reason = e.wait.Reason
-		c.Message = e.wait.text()
-	case terminal:
-		ready.Status = metav1.ConditionFalse
-		progressing.Status = metav1.ConditionFalse
-		c.Reason = ReasonInvalidSpec
-		c.Message = e.err.Error()
-		if t, ok := AsTerminal(e.err); ok && t.Reason != "" {
-			c.Reason = t.Reason
-		}
-	case failed:
-		ready.Status = metav1.ConditionFalse
-		progressing.Status = metav1.ConditionTrue
-		c.Reason = ReasonFailed
-		c.Message = e.err.Error()
-	case panicked:
-		ready.Status = metav1.ConditionFalse
-		progressing.Status = metav1.ConditionTrue
-		c.Reason = ReasonPanic
-		c.Message = e.err.Error()
-	}
-	ready.Reason = c.Reason
-	ready.Message = c.Message
-	progressing.Reason = c.Reason
-	progressing.Message = c.Message
-	return ready, progressing
-}
-
-// text formats the wait as a condition message.
-func (w Wait) text() string {
-	return cephv1.ComponentStatus{Object: w.Object, Message: w.Message, Hint: w.Hint, Also: w.Also}.Text()
-}
 
 // report writes the status if it changed, and reports whether a condition transitioned.
 func (p *run) report(ctx context.Context, e runResult) (transitioned bool, err error) {
@@ -343,61 +233,6 @@ func (p *run) setOutcome(status map[string]any, e runResult) bool {
 	return conditions || component
 }
 
-// setConditions merges this reconcile's conditions into status and reports whether any changed
-// status or reason. canonical later drops fields that the kind lacks.
-func (p *run) setConditions(status map[string]any, e runResult) (transitioned bool) {
-	list, _ := status["conditions"].([]any)
-	now := p.now.UTC().Format(time.RFC3339)
-	for _, c := range p.conditions(e, list) {
-		i, old := findCondition(list, c.Type)
-		if c.Status == "" {
-			if old != nil {
-				list = append(list[:i:i], list[i+1:]...)
-				transitioned = true
-			}
-			continue
-		}
-		c.Message = Clip(c.Message, maxMessage)
-		if c.Reason == "" {
-			c.Reason = string("Is" + c.Status)
-		}
-		next := map[string]any{"type": c.Type, "status": string(c.Status), "reason": c.Reason, "message": c.Message,
-			"lastTransitionTime": now, "lastHeartbeatTime": now, "observedGeneration": p.obj.GetGeneration()}
-		if old == nil {
-			list = append(list, next)
-			transitioned = true
-			continue
-		}
-		if old["status"] == next["status"] && old["reason"] == next["reason"] {
-			if t, ok := old["lastTransitionTime"].(string); ok && t != "" {
-				next["lastTransitionTime"] = t
-			}
-			generation, hasGeneration := old["observedGeneration"]
-			if message, _ := old["message"].(string); message == c.Message && (!hasGeneration || generation == next["observedGeneration"]) {
-				continue // as it was: a heartbeat alone is not worth a write
-			}
-		} else {
-			transitioned = true
-		}
-		list[i] = next
-	}
-	if len(list) > 0 {
-		status["conditions"] = list
-	} else {
-		delete(status, "conditions")
-	}
-	return transitioned
-}
-
-func findCondition(list []any, kind string) (int, map[string]any) {
-	for i, c := range list {
-		if m, ok := c.(map[string]any); ok && m["type"] == kind {
-			return i, m
-		}
-	}
-	return -1, nil
-}
-
 // canonical round-trips status through its Go type to drop unknown fields. This supports kinds
 // without conditions, phase or observedGeneration.
 func (p *run) canonical(base Object, status *map[string]any) error {
@@ -484,82 +319,4 @@ func Clip(s string, n int) string {
 		return s
 	}
 	return strings.ToValidUTF8(s[:n-len("…")], "") + "…"
-}
-
-// sentEvents deduplicates events by remembering the last one per key. After a restart one event
-// may be repeated.
-type sentEvents struct {
-	mu   sync.Mutex
-	last map[string]string
-}
-
-func newSentEvents() *sentEvents { return &sentEvents{last: map[string]string{}} }
-
-// first records text and reports whether it differs from the last text for key.
-func (s *sentEvents) first(key, text string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.last[key] == text {
-		return false
-	}
-	// A cluster has a few hundred keys; this limit only guards against a leak.
-	if len(s.last) >= 10000 {
-		clear(s.last)
-	}
-	s.last[key] = text
-	return true
-}
-
-// sendEvents emits the outcome if a condition transitioned (with Report.None, if the reason
-// changed), and the plan's events if the reconcile changed something.
-func (p *run) sendEvents(e runResult, transitioned bool) {
-	if p.env.Recorder == nil || p.dry != nil {
-		return
-	}
-	if e.outcome != again {
-		ready, _ := outcomeConditions(e)
-		news := p.sent.first(p.key.String(), string(e.outcome)+" "+ready.Reason)
-		// A first reconcile with nothing to do needs no event.
-		idle := e.outcome == done && p.effects == 0
-		if transitioned || (p.opt.Report.None && news && !idle) {
-			warning := e.outcome == terminal || e.outcome == failed || e.outcome == panicked || (e.outcome == waiting && e.wait.Blocked)
-			p.send(Event{Warning: warning, Reason: ready.Reason, Message: p.subject() + ready.Message})
-		}
-	}
-	if (!transitioned && p.effects == 0) || e.err != nil {
-		return // nothing happened, or not all of it
-	}
-	for _, ev := range e.plan.Events {
-		p.send(ev)
-	}
-}
-
-// subject returns a message prefix naming the key, unless it is the primary resource.
-func (p *run) subject() string {
-	if p.key == client.ObjectKeyFromObject(p.obj) {
-		return ""
-	}
-	return p.key.Name + ": "
-}
-
-func (p *run) send(ev Event) {
-	if p.env.Recorder == nil {
-		return
-	}
-	on := p.obj
-	if ev.Object != nil {
-		on = ev.Object
-	}
-	kind := corev1.EventTypeNormal
-	if ev.Warning {
-		kind = corev1.EventTypeWarning
-	}
-	p.env.Recorder.Eventf(on, nil, kind, ev.Reason, "Reconcile", "%s", Clip(ev.Message, maxNote))
-}
-
-// skipped emits one event for an object with the skip label, without modifying it.
-func (p *run) skipped() {
-	if p.env.Recorder != nil && p.sent.first(p.key.String(), ReasonSkipped) {
-		p.send(Event{Reason: ReasonSkipped, Message: "reconciliation is paused; to resume, remove the label " + names.DoNotReconcileLabel})
-	}
 }

@@ -1,0 +1,170 @@
+package kit
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+)
+
+// conditions returns the conditions to set: the outcome's, followed by the plan's.
+func (p *run) conditions(e runResult, old []any) []Condition {
+	var out []Condition
+	if !p.opt.Report.None && e.outcome != again {
+		ready, progressing := outcomeConditions(e)
+		if e.plan.NotApplicable {
+			ready = Condition{}
+			progressing = Condition{}
+		}
+		ready.Type = p.opt.Report.Ready
+		if ready.Type != "" {
+			out = append(out, ready)
+		}
+		_, was := findCondition(old, ready.Type)
+		unchanged := was["message"] == ready.Message && was["observedGeneration"] == p.obj.GetGeneration()
+		if ready.Type != "" && ready.Status != metav1.ConditionTrue {
+			progressing.Message = SeeCondition(ready.Type)
+		}
+		if progressing.Status == metav1.ConditionTrue && unchanged {
+			// The heartbeat moves only when the condition changes.
+			if since, err := time.Parse(time.RFC3339, fmt.Sprint(was["lastHeartbeatTime"])); err == nil && Stalled(since, p.now) {
+				progressing = Condition{Status: metav1.ConditionFalse, Reason: ReasonStalled, Message: StalledMessage(since, progressing.Message)}
+			}
+		}
+		progressing.Type = p.opt.Report.Progressing
+		if progressing.Type != "" {
+			out = append(out, progressing)
+		}
+	}
+	if e.deletion != nil && !p.opt.Report.None {
+		c := e.deletion.condition()
+		if p.opt.Report.Teardown && e.deletion.blocker == nil && e.outcome != done && e.outcome != again {
+			ready, _ := outcomeConditions(e)
+			c.Status = metav1.ConditionTrue
+			c.Reason = ready.Reason
+			c.Message = ready.Message
+		}
+		out = append(out, c)
+	}
+	// The last of each type wins. Setting both would count as a transition in every reconcile.
+	for _, c := range e.plan.Conditions {
+		if i := slices.IndexFunc(out, func(o Condition) bool { return o.Type == c.Type }); i >= 0 {
+			out[i] = c
+		} else {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// Stalled reports whether a wait or error whose message last changed at since has made no progress
+// for too long. The limit exceeds the longest routine wait, the ten minutes before a mon failover.
+func Stalled(since, now time.Time) bool { return !since.IsZero() && now.Sub(since) >= 15*time.Minute }
+
+// StalledMessage is the message of a stalled wait.
+func StalledMessage(since time.Time, message string) string {
+	return message + "; no progress since " + since.UTC().Format(time.RFC3339)
+}
+
+// outcomeConditions implements the table documented on Report.
+func outcomeConditions(e runResult) (ready, progressing Condition) {
+	c := Condition{Reason: ReasonSucceeded, Message: "reconciled successfully"}
+	ready.Status = metav1.ConditionTrue
+	progressing.Status = metav1.ConditionFalse
+	switch e.outcome {
+	case waiting:
+		ready.Status = metav1.ConditionFalse
+		progressing.Status = metav1.ConditionTrue
+		if e.wait.Blocked {
+			progressing.Status = metav1.ConditionFalse
+		}
+		c.Reason = e.wait.Reason
+		c.Message = e.wait.text()
+	case terminal:
+		ready.Status = metav1.ConditionFalse
+		progressing.Status = metav1.ConditionFalse
+		c.Reason = ReasonInvalidSpec
+		c.Message = e.err.Error()
+		if t, ok := AsTerminal(e.err); ok && t.Reason != "" {
+			c.Reason = t.Reason
+		}
+	case failed:
+		ready.Status = metav1.ConditionFalse
+		progressing.Status = metav1.ConditionTrue
+		c.Reason = ReasonFailed
+		c.Message = e.err.Error()
+	case panicked:
+		ready.Status = metav1.ConditionFalse
+		progressing.Status = metav1.ConditionTrue
+		c.Reason = ReasonPanic
+		c.Message = e.err.Error()
+	}
+	ready.Reason = c.Reason
+	ready.Message = c.Message
+	progressing.Reason = c.Reason
+	progressing.Message = c.Message
+	return ready, progressing
+}
+
+// text formats the wait as a condition message.
+func (w Wait) text() string {
+	return cephv1.ComponentStatus{Object: w.Object, Message: w.Message, Hint: w.Hint, Also: w.Also}.Text()
+}
+
+// setConditions merges this reconcile's conditions into status and reports whether any changed
+// status or reason. canonical later drops fields that the kind lacks.
+func (p *run) setConditions(status map[string]any, e runResult) (transitioned bool) {
+	list, _ := status["conditions"].([]any)
+	now := p.now.UTC().Format(time.RFC3339)
+	for _, c := range p.conditions(e, list) {
+		i, old := findCondition(list, c.Type)
+		if c.Status == "" {
+			if old != nil {
+				list = append(list[:i:i], list[i+1:]...)
+				transitioned = true
+			}
+			continue
+		}
+		c.Message = Clip(c.Message, maxMessage)
+		if c.Reason == "" {
+			c.Reason = string("Is" + c.Status)
+		}
+		next := map[string]any{"type": c.Type, "status": string(c.Status), "reason": c.Reason, "message": c.Message,
+			"lastTransitionTime": now, "lastHeartbeatTime": now, "observedGeneration": p.obj.GetGeneration()}
+		if old == nil {
+			list = append(list, next)
+			transitioned = true
+			continue
+		}
+		if old["status"] == next["status"] && old["reason"] == next["reason"] {
+			if t, ok := old["lastTransitionTime"].(string); ok && t != "" {
+				next["lastTransitionTime"] = t
+			}
+			generation, hasGeneration := old["observedGeneration"]
+			if message, _ := old["message"].(string); message == c.Message && (!hasGeneration || generation == next["observedGeneration"]) {
+				continue // as it was: a heartbeat alone is not worth a write
+			}
+		} else {
+			transitioned = true
+		}
+		list[i] = next
+	}
+	if len(list) > 0 {
+		status["conditions"] = list
+	} else {
+		delete(status, "conditions")
+	}
+	return transitioned
+}
+
+func findCondition(list []any, kind string) (int, map[string]any) {
+	for i, c := range list {
+		if m, ok := c.(map[string]any); ok && m["type"] == kind {
+			return i, m
+		}
+	}
+	return -1, nil
+}

@@ -1,0 +1,88 @@
+package kit
+
+import (
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// sentEvents deduplicates events by remembering the last one per key. After a restart one event
+// may be repeated.
+type sentEvents struct {
+	mu   sync.Mutex
+	last map[string]string
+}
+
+func newSentEvents() *sentEvents { return &sentEvents{last: map[string]string{}} }
+
+// first records text and reports whether it differs from the last text for key.
+func (s *sentEvents) first(key, text string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.last[key] == text {
+		return false
+	}
+	// A cluster has a few hundred keys; this limit only guards against a leak.
+	if len(s.last) >= 10000 {
+		clear(s.last)
+	}
+	s.last[key] = text
+	return true
+}
+
+// sendEvents emits the outcome if a condition transitioned (with Report.None, if the reason
+// changed), and the plan's events if the reconcile changed something.
+func (p *run) sendEvents(e runResult, transitioned bool) {
+	if p.env.Recorder == nil || p.dry != nil {
+		return
+	}
+	if e.outcome != again {
+		ready, _ := outcomeConditions(e)
+		news := p.sent.first(p.key.String(), string(e.outcome)+" "+ready.Reason)
+		// A first reconcile with nothing to do needs no event.
+		idle := e.outcome == done && p.effects == 0
+		if transitioned || (p.opt.Report.None && news && !idle) {
+			warning := e.outcome == terminal || e.outcome == failed || e.outcome == panicked || (e.outcome == waiting && e.wait.Blocked)
+			p.send(Event{Warning: warning, Reason: ready.Reason, Message: p.subject() + ready.Message})
+		}
+	}
+	if (!transitioned && p.effects == 0) || e.err != nil {
+		return // nothing happened, or not all of it
+	}
+	for _, ev := range e.plan.Events {
+		p.send(ev)
+	}
+}
+
+// subject returns a message prefix naming the key, unless it is the primary resource.
+func (p *run) subject() string {
+	if p.key == client.ObjectKeyFromObject(p.obj) {
+		return ""
+	}
+	return p.key.Name + ": "
+}
+
+func (p *run) send(ev Event) {
+	if p.env.Recorder == nil {
+		return
+	}
+	on := p.obj
+	if ev.Object != nil {
+		on = ev.Object
+	}
+	kind := corev1.EventTypeNormal
+	if ev.Warning {
+		kind = corev1.EventTypeWarning
+	}
+	p.env.Recorder.Eventf(on, nil, kind, ev.Reason, "Reconcile", "%s", Clip(ev.Message, maxNote))
+}
+
+// skipped emits one event for an object with the skip label, without modifying it.
+func (p *run) skipped() {
+	if p.env.Recorder != nil && p.sent.first(p.key.String(), ReasonSkipped) {
+		p.send(Event{Reason: ReasonSkipped, Message: "reconciliation is paused; to resume, remove the label " + names.DoNotReconcileLabel})
+	}
+}
