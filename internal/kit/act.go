@@ -91,8 +91,8 @@ func (p *run) cancelWhenFenced(ctx context.Context, cancel context.CancelFunc) {
 func (p *run) act(ctx context.Context, plan Plan) error {
 	started := time.Now()
 	defer func() { p.env.Metrics.took(p.opt.Name, "act", time.Since(started)) }()
-	unchanged := sync.OnceValue(func() error { return p.unchanged(ctx, plan.IfUnchanged) })
-	ask := func(context.Context) error {
+	unchanged := sync.OnceValue(func() error { return p.confirmUnchanged(ctx, plan.IfUnchanged) })
+	beforeEffect := func(context.Context) error {
 		if time.Since(started) > p.opt.Timeout/2 {
 			// Continue from a fresh observation rather than run into the timeout.
 			return Waiting(Wait{Reason: ReasonInProgress, Message: "many objects are being updated", For: requeueMin})
@@ -100,13 +100,13 @@ func (p *run) act(ctx context.Context, plan Plan) error {
 		return unchanged()
 	}
 	for _, obj := range plan.Create {
-		if err := p.create(ctx, obj, ask); err != nil {
+		if err := p.create(ctx, obj, beforeEffect); err != nil {
 			return err
 		}
 	}
 	var refused error
 	for _, obj := range inOrder(plan.Apply) {
-		err := p.apply(ctx, Apply{Object: obj}, ask)
+		err := p.apply(ctx, Apply{Object: obj}, beforeEffect)
 		if denied := apierrors.IsForbidden(err) || apierrors.IsInvalid(err); denied && KindOf(obj) == "EndpointSlice" {
 			refused = err
 		} else if err != nil {
@@ -114,20 +114,20 @@ func (p *run) act(ctx context.Context, plan Plan) error {
 		}
 	}
 	for _, obj := range plan.Delete {
-		if err := p.delete(ctx, Delete{Object: obj}, ask); err != nil {
+		if err := p.delete(ctx, Delete{Object: obj}, beforeEffect); err != nil {
 			return err
 		}
 	}
 	for _, action := range plan.Do {
-		if err := p.do(ctx, action, ask); err != nil {
+		if err := p.do(ctx, action, beforeEffect); err != nil {
 			return err
 		}
 	}
 	return refused
 }
 
-// unchanged returns a conflict if the live version of any object differs from the given one.
-func (p *run) unchanged(ctx context.Context, objs []Object) error {
+// confirmUnchanged returns a conflict if the live version of any object differs from the given one.
+func (p *run) confirmUnchanged(ctx context.Context, objs []Object) error {
 	for _, obj := range objs {
 		live, err := p.read(ctx, p.env.Live, obj)
 		if err != nil {
@@ -144,34 +144,34 @@ func changedSinceRead(obj Object) error {
 	return apierrors.NewConflict(schema.GroupResource{Resource: strings.ToLower(KindOf(obj))}, obj.GetName(), errors.New("it has changed since it was read"))
 }
 
-// confirm is a check run immediately before an effect, and only if the effect is needed. nil
+// precheck is a check run immediately before an effect, and only if the effect is needed. nil
 // allows everything.
-type confirm func(ctx context.Context) error
+type precheck func(ctx context.Context) error
 
 // do executes one action.
-func (p *run) do(ctx context.Context, action Action, ask confirm) error {
+func (p *run) do(ctx context.Context, action Action, beforeEffect precheck) error {
 	switch a := action.(type) {
 	case Confirmed:
-		return p.do(ctx, a.Then, p.withCheck(a, ask))
+		return p.do(ctx, a.Then, p.withCheck(a, beforeEffect))
 	case WithEvent:
 		before := p.effects
-		err := p.do(ctx, a.Then, ask)
+		err := p.do(ctx, a.Then, beforeEffect)
 		if err == nil && p.effects > before {
 			p.actionEvents = append(p.actionEvents, a.Event)
 		}
 		return err
 	case Each:
-		return p.each(ctx, a, ask)
+		return p.each(ctx, a, beforeEffect)
 	case Sequence:
-		return p.sequence(ctx, a, ask)
+		return p.sequence(ctx, a, beforeEffect)
 	case Apply:
-		return p.apply(ctx, a, ask)
+		return p.apply(ctx, a, beforeEffect)
 	case Create:
-		return p.create(ctx, a.Object, ask)
+		return p.create(ctx, a.Object, beforeEffect)
 	case Delete:
-		return p.delete(ctx, a, ask)
+		return p.delete(ctx, a, beforeEffect)
 	}
-	if err := p.ask(ctx, ask); err != nil {
+	if err := p.runPrecheck(ctx, beforeEffect); err != nil {
 		return err
 	}
 	p.actionsRun++
@@ -189,8 +189,8 @@ func (p *run) do(ctx context.Context, action Action, ask confirm) error {
 }
 
 // sequence executes steps until one fails. They share one check.
-func (p *run) sequence(ctx context.Context, s Sequence, ask confirm) error {
-	once := sync.OnceValue(func() error { return p.ask(ctx, ask) })
+func (p *run) sequence(ctx context.Context, s Sequence, beforeEffect precheck) error {
+	once := sync.OnceValue(func() error { return p.runPrecheck(ctx, beforeEffect) })
 	for _, step := range s.Steps {
 		if err := p.do(ctx, step, func(context.Context) error { return once() }); err != nil {
 			return err
@@ -200,10 +200,10 @@ func (p *run) sequence(ctx context.Context, s Sequence, ask confirm) error {
 }
 
 // each executes all actions, even if some fail.
-func (p *run) each(ctx context.Context, actions Each, ask confirm) error {
+func (p *run) each(ctx context.Context, actions Each, beforeEffect precheck) error {
 	var all []error
 	for _, action := range actions {
-		err := p.do(ctx, action, ask)
+		err := p.do(ctx, action, beforeEffect)
 		if _, crashed := errors.AsType[*CrashError](err); crashed {
 			return err // a crashed process runs no more actions
 		}
@@ -213,7 +213,7 @@ func (p *run) each(ctx context.Context, actions Each, ask confirm) error {
 }
 
 // withCheck returns a confirm that runs outer and then the check of c.
-func (p *run) withCheck(c Confirmed, outer confirm) confirm {
+func (p *run) withCheck(c Confirmed, outer precheck) precheck {
 	check := p.checkOf(c)
 	return func(ctx context.Context) error {
 		if outer != nil {
@@ -232,20 +232,20 @@ func (p *run) withCheck(c Confirmed, outer confirm) confirm {
 	}
 }
 
-// confirm has the controller evaluate one of its own checks.
-func (p *run) confirm(ctx context.Context, check Check) (*Wait, error) {
+// askController has the controller evaluate one of its own checks.
+func (p *run) askController(ctx context.Context, check Check) (*Wait, error) {
 	if p.ctl.Confirm == nil {
 		return nil, fmt.Errorf("%T is not a Confirmer", p.ctl.typed)
 	}
 	return p.ctl.Confirm(ctx, p.obj, check)
 }
 
-// ask runs the check, except in a dry run, where its result would be meaningless.
-func (p *run) ask(ctx context.Context, ask confirm) error {
-	if ask == nil || p.dry != nil {
+// runPrecheck runs the check, except in a dry run, where its result would be meaningless.
+func (p *run) runPrecheck(ctx context.Context, beforeEffect precheck) error {
+	if beforeEffect == nil || p.dry != nil {
 		return nil
 	}
-	return ask(ctx)
+	return beforeEffect(ctx)
 }
 
 // kindOf returns the metric label of an action.

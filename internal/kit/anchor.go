@@ -37,14 +37,14 @@ type Anchors struct {
 	Off func(primary Object) bool
 }
 
-// anchoring is the state of one owner. Without an anchor, its references are written unchanged.
-type anchoring struct {
+// resolvedOwner is the state of one owner. Without an anchor, its references are written unchanged.
+type resolvedOwner struct {
 	anchor *metav1.OwnerReference
 	// detaching is true while the garbage collector would remove a reference to the owner.
 	detaching bool
 }
 
-func anchorOf(namespace, kind, name string) *corev1.ConfigMap {
+func anchorConfigMap(namespace, kind, name string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
 		Namespace: namespace, Name: names.Anchor(kind, name), Labels: map[string]string{names.AnchorLabel: kind},
 		Annotations: map[string]string{
@@ -53,18 +53,18 @@ func anchorOf(namespace, kind, name string) *corev1.ConfigMap {
 	}}
 }
 
-// mainOwner returns the index of the controller reference, or else of the first. refs must not be empty.
-func mainOwner(refs []metav1.OwnerReference) int {
+// mainOwnerIndex returns the index of the controller reference, or else of the first. refs must not be empty.
+func mainOwnerIndex(refs []metav1.OwnerReference) int {
 	return max(0, slices.IndexFunc(refs, func(r metav1.OwnerReference) bool { return r.Controller != nil && *r.Controller }))
 }
 
-// owners returns the references to write in place of refs. It creates the anchor if necessary.
-func (p *run) owners(ctx context.Context, namespace string, refs []metav1.OwnerReference) ([]metav1.OwnerReference, error) {
+// anchoredOwnerRefs returns the references to write in place of refs. It creates the anchor if necessary.
+func (p *run) anchoredOwnerRefs(ctx context.Context, namespace string, refs []metav1.OwnerReference) ([]metav1.OwnerReference, error) {
 	if len(refs) == 0 {
 		return nil, nil
 	}
-	i := mainOwner(refs)
-	a, err := p.anchoringOf(ctx, namespace, refs[i])
+	i := mainOwnerIndex(refs)
+	a, err := p.resolveOwner(ctx, namespace, refs[i])
 	if err != nil || a.anchor == nil {
 		return refs, err
 	}
@@ -85,12 +85,12 @@ func setOwners(u *unstructured.Unstructured, owners []metav1.OwnerReference) {
 	}
 }
 
-// anchoringOf reads an owner and its anchor once per reconcile.
-func (p *run) anchoringOf(ctx context.Context, namespace string, ref metav1.OwnerReference) (a anchoring, err error) {
-	if known, ok := p.anchors[ref.UID]; ok {
+// resolveOwner reads an owner and its anchor once per reconcile.
+func (p *run) resolveOwner(ctx context.Context, namespace string, ref metav1.OwnerReference) (a resolvedOwner, err error) {
+	if known, ok := p.resolvedOwners[ref.UID]; ok {
 		return known, nil
 	}
-	owner, err := p.anchoredOwner(ctx, namespace, ref)
+	owner, err := p.readOwnerToAnchor(ctx, namespace, ref)
 	if err == nil && owner != nil {
 		// A paused resource that is being deleted is about to be replaced by a copy.
 		a.detaching = isDeleting(owner) && (kube.Skipped(owner) || slices.ContainsFunc(owner.GetFinalizers(), func(f string) bool {
@@ -101,17 +101,17 @@ func (p *run) anchoringOf(ctx context.Context, namespace string, ref metav1.Owne
 	if err != nil {
 		return a, err
 	}
-	if p.anchors == nil {
-		p.anchors = map[types.UID]anchoring{}
+	if p.resolvedOwners == nil {
+		p.resolvedOwners = map[types.UID]resolvedOwner{}
 	}
-	p.anchors[ref.UID] = a
+	p.resolvedOwners[ref.UID] = a
 	return a, nil
 }
 
 func isDeleting(obj Object) bool { return !obj.GetDeletionTimestamp().IsZero() }
 
-// anchoredOwner returns the object that ref names if it needs an anchor, or nil.
-func (p *run) anchoredOwner(ctx context.Context, namespace string, ref metav1.OwnerReference) (owner Object, err error) {
+// readOwnerToAnchor returns the object that ref names if it needs an anchor, or nil.
+func (p *run) readOwnerToAnchor(ctx context.Context, namespace string, ref metav1.OwnerReference) (owner Object, err error) {
 	scheme := p.env.Client.Scheme()
 	gvk := schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
 	primary, err := apiutil.GVKForObject(p.obj, scheme)
@@ -145,7 +145,7 @@ func (p *run) anchoredOwner(ctx context.Context, namespace string, ref metav1.Ow
 // ensureAnchor returns the reference to an owner's anchor, or nil if there can be none. None is created
 // once the deletion has begun, because it might outlive the finalizer.
 func (p *run) ensureAnchor(ctx context.Context, kind string, owner Object) (*metav1.OwnerReference, error) {
-	want := anchorOf(owner.GetNamespace(), kind, owner.GetName())
+	want := anchorConfigMap(owner.GetNamespace(), kind, owner.GetName())
 	anchor, err := p.read(ctx, kube.CacheFirst(p.env.Client, p.env.Live), want)
 	if err != nil || (anchor == nil && isDeleting(owner)) || (anchor != nil && isDeleting(anchor)) {
 		return nil, err
@@ -181,14 +181,14 @@ func (p *run) releaseAnchor(ctx context.Context, heir *metav1.OwnerReference) er
 	if !strings.HasPrefix(p.opt.Finalizer, strings.ToLower(KindOf(p.obj))+".") {
 		return nil
 	}
-	anchor, err := p.read(ctx, p.env.Live, anchorOf(p.obj.GetNamespace(), KindOf(p.obj), p.obj.GetName()))
+	anchor, err := p.read(ctx, p.env.Live, anchorConfigMap(p.obj.GetNamespace(), KindOf(p.obj), p.obj.GetName()))
 	if err != nil || anchor == nil || anchor.GetLabels()[names.AnchorLabel] == "" {
 		return err
 	}
 	if heir == nil {
 		return p.delete(ctx, Delete{Object: anchor}, nil)
 	}
-	owners, err := p.owners(ctx, anchor.GetNamespace(), []metav1.OwnerReference{*heir})
+	owners, err := p.anchoredOwnerRefs(ctx, anchor.GetNamespace(), []metav1.OwnerReference{*heir})
 	if err != nil {
 		return err
 	}
@@ -214,13 +214,13 @@ func (p *run) anchorExisting(ctx context.Context) error {
 	if len(p.opt.Anchors.Existing) == 0 {
 		return nil
 	}
-	own := anchorOf(p.obj.GetNamespace(), KindOf(p.obj), p.obj.GetName())
+	own := anchorConfigMap(p.obj.GetNamespace(), KindOf(p.obj), p.obj.GetName())
 	if _, err := kube.Get(ctx, p.env.Client, client.ObjectKeyFromObject(own), own); err != nil {
 		return err
 	}
 	_, err := Memo(ctx, "anchors", own.UID, func() (done struct{}, _ error) {
 		for _, kind := range p.opt.Anchors.Existing {
-			if err := p.anchorAll(ctx, kind); err != nil {
+			if err := p.anchorExistingOfKind(ctx, kind); err != nil {
 				return done, fmt.Errorf("anchoring objects of kind %s: %w", KindOf(kind), err)
 			}
 		}
@@ -229,7 +229,7 @@ func (p *run) anchorExisting(ctx context.Context) error {
 	return err
 }
 
-func (p *run) anchorAll(ctx context.Context, kind Object) error {
+func (p *run) anchorExistingOfKind(ctx context.Context, kind Object) error {
 	// Only metadata is kept, because there may be many thousands, and they are not the cache's copies.
 	var owned []metav1.ObjectMeta
 	list, err := kube.NewList(p.env.Client.Scheme(), kind)
@@ -248,7 +248,7 @@ func (p *run) anchorAll(ctx context.Context, kind Object) error {
 	}
 	for _, found := range owned {
 		refs := found.OwnerReferences
-		a, err := p.anchoringOf(ctx, p.obj.GetNamespace(), refs[mainOwner(refs)])
+		a, err := p.resolveOwner(ctx, p.obj.GetNamespace(), refs[mainOwnerIndex(refs)])
 		if err == nil && a.anchor != nil && !slices.ContainsFunc(refs, func(r metav1.OwnerReference) bool { return r.UID == a.anchor.UID }) {
 			obj := kind.DeepCopyObject().(Object)
 			obj.SetNamespace(p.obj.GetNamespace())

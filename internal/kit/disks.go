@@ -18,8 +18,8 @@ import (
 // crash leaves nothing to release.
 var creatingDiskJob = make(chan struct{}, 1)
 
-// createAlone runs create unless the API server has a Job or pod that writes to the host's disks.
-func (p *run) createAlone(ctx context.Context, namespace, host string, create func() error) error {
+// createIfDisksIdle runs create unless the API server has a Job or pod that writes to the host's disks.
+func (p *run) createIfDisksIdle(ctx context.Context, namespace, host string, create func() error) error {
 	select {
 	case creatingDiskJob <- struct{}{}:
 		defer func() { <-creatingDiskJob }()

@@ -18,8 +18,8 @@ type sentEvents struct {
 
 func newSentEvents() *sentEvents { return &sentEvents{last: map[string]string{}} }
 
-// first records text and reports whether it differs from the last text for key.
-func (s *sentEvents) first(key, text string) bool {
+// recordIfNew records text and reports whether it differs from the last text for key.
+func (s *sentEvents) recordIfNew(key, text string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last[key] == text {
@@ -41,7 +41,7 @@ func (p *run) sendEvents(e runResult, transitioned bool) {
 	}
 	if e.outcome != again {
 		ready, _ := outcomeConditions(e)
-		news := p.sent.first(p.key.String(), string(e.outcome)+" "+ready.Reason)
+		news := p.sent.recordIfNew(p.key.String(), string(e.outcome)+" "+ready.Reason)
 		// A first reconcile with nothing to do needs no event.
 		idle := e.outcome == done && p.effects == 0
 		if transitioned || (p.opt.Report.None && news && !idle) {
@@ -80,9 +80,9 @@ func (p *run) send(ev Event) {
 	p.env.Recorder.Eventf(on, nil, kind, ev.Reason, "Reconcile", "%s", Clip(ev.Message, maxNote))
 }
 
-// skipped emits one event for an object with the skip label, without modifying it.
-func (p *run) skipped() {
-	if p.env.Recorder != nil && p.sent.first(p.key.String(), ReasonSkipped) {
+// sendSkippedEvent emits one event for an object with the skip label, without modifying it.
+func (p *run) sendSkippedEvent() {
+	if p.env.Recorder != nil && p.sent.recordIfNew(p.key.String(), ReasonSkipped) {
 		p.send(Event{Reason: ReasonSkipped, Message: "reconciliation is paused; to resume, remove the label " + names.DoNotReconcileLabel})
 	}
 }

@@ -77,9 +77,9 @@ func (d *deletion) condition() Condition {
 	return Condition{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionTrue, Reason: d.blocker.Reason, Message: d.blocker.text()}
 }
 
-// dependents finds the objects that depend on the primary resource. It returns nil if the
+// checkDependents finds the objects that depend on the primary resource. It returns nil if the
 // controller does not report DeletionIsBlocked.
-func (p *run) dependents(ctx context.Context) (*deletion, error) {
+func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
 	finds := p.ctl.FindDependents != nil
 	if len(p.opt.Dependents) == 0 && !finds && !p.opt.Report.Teardown {
 		return nil, nil

@@ -30,7 +30,7 @@ func (p *run) read(ctx context.Context, from client.Reader, want Object) (Object
 }
 
 // create creates an object unless it exists.
-func (p *run) create(ctx context.Context, want Object, ask confirm) error {
+func (p *run) create(ctx context.Context, want Object, beforeEffect precheck) error {
 	u, err := kube.ToCreate(p.env.Client.Scheme(), want)
 	if err != nil {
 		return err
@@ -40,21 +40,21 @@ func (p *run) create(ctx context.Context, want Object, ask confirm) error {
 		return err
 	}
 	if host := u.GetLabels()[names.WritesDisksLabel]; host != "" && p.dry == nil {
-		return p.createAlone(ctx, u.GetNamespace(), host, func() error { return p.createNow(ctx, want, u, ask) })
+		return p.createIfDisksIdle(ctx, u.GetNamespace(), host, func() error { return p.createNow(ctx, want, u, beforeEffect) })
 	}
-	return p.createNow(ctx, want, u, ask)
+	return p.createNow(ctx, want, u, beforeEffect)
 }
 
-func (p *run) createNow(ctx context.Context, want Object, u *unstructured.Unstructured, ask confirm) error {
-	if err := p.ask(ctx, ask); err != nil {
+func (p *run) createNow(ctx context.Context, want Object, u *unstructured.Unstructured, beforeEffect precheck) error {
+	if err := p.runPrecheck(ctx, beforeEffect); err != nil {
 		return err
 	}
-	owners, err := p.owners(ctx, want.GetNamespace(), want.GetOwnerReferences())
+	owners, err := p.anchoredOwnerRefs(ctx, want.GetNamespace(), want.GetOwnerReferences())
 	if err != nil {
 		return err
 	}
 	setOwners(u, owners)
-	if err := p.mayStart(ctx, u); err != nil {
+	if err := p.confirmNoMissedDeletion(ctx, u); err != nil {
 		return err
 	}
 	if err := p.beforeWrite(ctx, u, nil); err != nil {
@@ -70,14 +70,14 @@ func (p *run) createNow(ctx context.Context, want Object, u *unstructured.Unstru
 }
 
 // apply applies an object if that changes anything.
-func (p *run) apply(ctx context.Context, a Apply, ask confirm) error {
+func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 	want := a.Object
-	owners, err := p.owners(ctx, want.GetNamespace(), want.GetOwnerReferences())
+	owners, err := p.anchoredOwnerRefs(ctx, want.GetNamespace(), want.GetOwnerReferences())
 	if err != nil {
 		return err
 	}
 	if !a.Known {
-		if ok, err := p.satisfied(ctx, want, owners); err != nil || ok {
+		if ok, err := p.satisfiedInCache(ctx, want, owners); err != nil || ok {
 			return err
 		}
 	}
@@ -89,7 +89,7 @@ func (p *run) apply(ctx context.Context, a Apply, ask confirm) error {
 	setOwners(u, owners)
 	name := Name(u)
 	difference := ""
-	live, err := p.current(ctx, a, u)
+	live, err := p.readForApply(ctx, a, u)
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (p *run) apply(ctx context.Context, a Apply, ask confirm) error {
 		}
 		u.SetResourceVersion(rv)
 	}
-	if err := p.ask(ctx, ask); err != nil {
+	if err := p.runPrecheck(ctx, beforeEffect); err != nil {
 		return err
 	}
 	if live != nil {
@@ -122,7 +122,7 @@ func (p *run) apply(ctx context.Context, a Apply, ask confirm) error {
 			u.SetResourceVersion(live.GetResourceVersion()) // adoption advances it
 		}
 		log.FromContext(ctx).V(1).Info("differs", "object", name, "field", difference)
-	} else if err := p.mayStart(ctx, u); err != nil {
+	} else if err := p.confirmNoMissedDeletion(ctx, u); err != nil {
 		return err
 	}
 	if err := p.beforeWrite(ctx, u, live); err != nil {
@@ -138,9 +138,9 @@ func (p *run) apply(ctx context.Context, a Apply, ask confirm) error {
 	return err
 }
 
-// current returns the live object that an apply would change, or nil. The cache may be stale, and omits
+// readForApply returns the live object that an apply would change, or nil. The cache may be stale, and omits
 // objects that lack the owned label.
-func (p *run) current(ctx context.Context, a Apply, u Object) (Object, error) {
+func (p *run) readForApply(ctx context.Context, a Apply, u Object) (Object, error) {
 	switch {
 	case !a.Known:
 		return p.read(ctx, p.env.Live, u)
@@ -176,10 +176,10 @@ func (p *run) adopt(ctx context.Context, live Object, name string) error {
 }
 
 // delete deletes an object if it exists.
-func (p *run) delete(ctx context.Context, d Delete, ask confirm) error {
+func (p *run) delete(ctx context.Context, d Delete, beforeEffect precheck) error {
 	want := d.Object
 	name := Name(want)
-	live, err := p.absentOrLive(ctx, want)
+	live, err := p.readForDelete(ctx, want)
 	if err != nil || live == nil || (kube.Skipped(live) && !d.IgnoreSkipLabel) {
 		return err
 	}
@@ -191,7 +191,7 @@ func (p *run) delete(ctx context.Context, d Delete, ask confirm) error {
 		p.terminating = name
 		return nil
 	}
-	if err := p.ask(ctx, ask); err != nil {
+	if err := p.runPrecheck(ctx, beforeEffect); err != nil {
 		return err
 	}
 	uid := live.GetUID()
@@ -208,10 +208,10 @@ func (p *run) delete(ctx context.Context, d Delete, ask confirm) error {
 	})
 }
 
-// absentOrLive reads an object that is to be deleted. During teardown it checks the API server
+// readForDelete reads an object that is to be deleted. During teardown it checks the API server
 // even on a cache miss, because finalizer removal depends on the result. So it does for an object
 // with a UID, which the controller has seen: the cache omits those of a former operator.
-func (p *run) absentOrLive(ctx context.Context, want Object) (Object, error) {
+func (p *run) readForDelete(ctx context.Context, want Object) (Object, error) {
 	if p.obj.GetDeletionTimestamp().IsZero() && want.GetUID() == "" {
 		if cached, err := p.read(ctx, p.env.Client, want); err != nil || cached == nil {
 			return nil, err
@@ -251,9 +251,9 @@ func rank(obj Object) int {
 	return 5
 }
 
-// satisfied reports whether the cached object already has the fields of want. The comparison is
+// satisfiedInCache reports whether the cached object already has the fields of want. The comparison is
 // repeated only when either has changed.
-func (p *run) satisfied(ctx context.Context, want Object, owners []metav1.OwnerReference) (bool, error) {
+func (p *run) satisfiedInCache(ctx context.Context, want Object, owners []metav1.OwnerReference) (bool, error) {
 	scheme := p.env.Client.Scheme()
 	cached, err := p.read(ctx, p.env.Client, want)
 	if err != nil || cached == nil {

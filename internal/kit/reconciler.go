@@ -131,10 +131,10 @@ type run struct {
 	terminating string
 	// dry collects effects instead of executing them.
 	dry *[]Effect
-	// anchors holds the owners that were looked up.
-	anchors map[types.UID]anchoring
-	// startChecked is when the API server last passed mayStart, or zero after a failure.
-	startChecked time.Time
+	// resolvedOwners holds the owners that were looked up.
+	resolvedOwners map[types.UID]resolvedOwner
+	// deletionCheckedAt is when the API server last passed mayStart, or zero after a failure.
+	deletionCheckedAt time.Time
 }
 
 // Reconcile implements reconcile.Reconciler.
@@ -155,7 +155,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 		return r.forget(p.key), nil
 	}
 	if kube.Skipped(p.obj) {
-		p.skipped()
+		p.sendSkippedEvent()
 		return r.forget(p.key), nil
 	}
 	if kube.Unreadable(p.obj) && r.opt.Report.Shared {
@@ -285,7 +285,7 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 		return runResult{outcome: gone}
 	}
 	ctx = context.WithValue(ctx, runKey{}, p)
-	del, err := p.dependents(ctx)
+	del, err := p.checkDependents(ctx)
 	if err != nil {
 		return p.classify(Plan{Err: err}, nil)
 	}

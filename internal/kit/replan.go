@@ -29,7 +29,7 @@ func (stillPlanned) String() string { return "it is still needed and safe" }
 // checkOf returns the function that evaluates the check of c.
 func (p *run) checkOf(c Confirmed) func(context.Context) (*Wait, error) {
 	if _, ok := c.Check.(stillPlanned); !ok {
-		return func(ctx context.Context) (*Wait, error) { return p.confirm(ctx, c.Check) }
+		return func(ctx context.Context) (*Wait, error) { return p.askController(ctx, c.Check) }
 	}
 	// The first effect of an Each changes what is planned, so there is one answer for all.
 	var (
@@ -64,15 +64,15 @@ func (p *run) replan(ctx context.Context, action Confirmed) (*Wait, error) {
 		planner = p.ctl.Teardown
 	}
 	plan := planWith(planner)
-	if blocked := plan.Wait != nil && plan.Wait.BlocksDeletion; blocked || !contains(plan.Do, essence(action)) {
+	if blocked := plan.Wait != nil && plan.Wait.BlocksDeletion; blocked || !containsEssence(plan.Do, essence(action)) {
 		return cmp.Or(plan.Wait, changed), nil
 	}
 	return nil, nil
 }
 
-// contains reports whether an action with this essence is among actions, at any depth.
-func contains(actions []Action, want any) bool {
-	return slices.ContainsFunc(actions, func(a Action) bool { return reflect.DeepEqual(essence(a), want) || contains(parts(a), want) })
+// containsEssence reports whether an action with this essence is among actions, at any depth.
+func containsEssence(actions []Action, want any) bool {
+	return slices.ContainsFunc(actions, func(a Action) bool { return reflect.DeepEqual(essence(a), want) || containsEssence(parts(a), want) })
 }
 
 // parts returns the actions inside one of kit's wrappers.

@@ -103,7 +103,7 @@ func (p *run) statusPatch(base Object, e runResult) (body []byte, transitioned b
 	if reflect.DeepEqual(was, want) {
 		return nil, false, nil
 	}
-	if err := p.canonical(base, &want); err != nil {
+	if err := p.dropUnknownFields(base, &want); err != nil {
 		return nil, false, err
 	}
 	if reflect.DeepEqual(was, want) {
@@ -233,9 +233,9 @@ func (p *run) setOutcome(status map[string]any, e runResult) bool {
 	return conditions || component
 }
 
-// canonical round-trips status through its Go type to drop unknown fields. This supports kinds
+// dropUnknownFields round-trips status through its Go type to drop unknown fields. This supports kinds
 // without conditions, phase or observedGeneration.
-func (p *run) canonical(base Object, status *map[string]any) error {
+func (p *run) dropUnknownFields(base Object, status *map[string]any) error {
 	typed := p.ctl.New()
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(map[string]any{"status": *status}, typed); err != nil {
 		return fmt.Errorf("converting the status of %s: %w", Name(base), err)

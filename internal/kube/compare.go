@@ -21,7 +21,7 @@ func difference(path string, live, want any) string {
 			if live == nil && len(want) == 0 {
 				return ""
 			}
-			return or(path)
+			return pathOrRoot(path)
 		}
 		for _, key := range slices.Sorted(maps.Keys(want)) {
 			val, ok := have[key]
@@ -39,14 +39,14 @@ func difference(path string, live, want any) string {
 			if live == nil && len(want) == 0 {
 				return ""
 			}
-			return or(path)
+			return pathOrRoot(path)
 		}
 		return listDifference(path, have, want)
 	default:
 		if equalScalar(path, live, want) {
 			return ""
 		}
-		return or(path)
+		return pathOrRoot(path)
 	}
 }
 
@@ -56,9 +56,9 @@ func difference(path string, live, want any) string {
 // names.AppliedHashAnnotation does.
 func listDifference(path string, live, want []any) string {
 	keys := MergeKeys(path)
-	if keys == nil || !keyed(want, keys) {
+	if keys == nil || !canMergeByKey(want, keys) {
 		if len(live) != len(want) {
-			return or(path)
+			return pathOrRoot(path)
 		}
 		for i := range want {
 			if d := difference(path+"["+strconv.Itoa(i)+"]", live[i], want[i]); d != "" {
@@ -118,8 +118,8 @@ func MergeKeys(path string) []string {
 	return nil
 }
 
-// keyed reports whether every element has the merge keys.
-func keyed(list []any, keys []string) bool {
+// canMergeByKey reports whether every element has the merge keys.
+func canMergeByKey(list []any, keys []string) bool {
 	for _, e := range list {
 		if _, ok := e.(map[string]any); !ok && keys[0] != "" {
 			return false
@@ -221,7 +221,7 @@ func join(path, key string) string {
 	return path + "." + key
 }
 
-func or(path string) string {
+func pathOrRoot(path string) string {
 	if path == "" {
 		return "(root)"
 	}

@@ -46,9 +46,9 @@ func Apply(ctx context.Context, c client.Client, u *unstructured.Unstructured) e
 	return c.Patch(ctx, response, client.RawPatch(types.ApplyPatchType, body), client.FieldOwner(FieldOwner), client.ForceOwnership)
 }
 
-// immutable holds, by kind, the fields that cannot be changed once an object
+// immutableFields holds, by kind, the fields that cannot be changed once an object
 // exists, from the validation of Kubernetes. An entry covers what is below it.
-func immutable(kind string) []string {
+func immutableFields(kind string) []string {
 	switch kind {
 	case "Deployment", "DaemonSet":
 		return []string{"spec.selector"}
@@ -84,7 +84,7 @@ func ImmutableField(err error, kind string) (field string, ok bool) {
 		return "", false
 	}
 	for _, cause := range status.Status().Details.Causes {
-		for _, path := range immutable(kind) {
+		for _, path := range immutableFields(kind) {
 			if cause.Field == path || strings.HasPrefix(cause.Field, path+".") {
 				return cause.Field, true
 			}

@@ -81,7 +81,7 @@ func (t tree) LayoutPool(path string, dir bool) (string, error) {
 		attr = "ceph.dir.layout.pool"
 	}
 	pool, err := t.m.LgetXattr(path, attr)
-	if errno, _ := errnoOf(err); err != nil && errno != syscall.ENODATA {
+	if errno, _ := splitErrno(err); err != nil && errno != syscall.ENODATA {
 		return "", fmt.Errorf("reading the layout of %s: %w", path, err)
 	}
 	return string(pool), nil

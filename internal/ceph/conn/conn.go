@@ -464,7 +464,7 @@ func (c *Cluster) send(ctx context.Context, to ceph.Target, cmd ceph.Command) (c
 	if err != nil {
 		return ceph.Reply{}, err
 	}
-	ctx, cancel := c.bounded(cmd).Bound(ctx)
+	ctx, cancel := c.withDefaultTimeout(cmd).Bound(ctx)
 	defer cancel()
 	which := monSlot
 	if to == ceph.ToMgr {
@@ -487,8 +487,8 @@ func (c *Cluster) send(ctx context.Context, to ceph.Target, cmd ceph.Command) (c
 	return a.reply, nil
 }
 
-// bounded applies the pool's timeout to a command that has none.
-func (c *Cluster) bounded(cmd ceph.Command) ceph.Command {
+// withDefaultTimeout applies the pool's timeout to a command that has none.
+func (c *Cluster) withDefaultTimeout(cmd ceph.Command) ceph.Command {
 	if cmd.Timeout <= 0 {
 		cmd.Timeout = time.Duration(c.timeout.Load())
 	}

@@ -121,7 +121,7 @@ func (c *Cluster) ListNamespace(ctx context.Context, pool, namespace string, lim
 
 func (c *Cluster) do(ctx context.Context, op objectOp) (objectReply, error) {
 	prefix := fmt.Sprintf("rados %v %s/%s", op.kind, op.at.Pool, op.at.Name)
-	ctx, cancel := c.bounded(ceph.Command{}).Bound(ctx)
+	ctx, cancel := c.withDefaultTimeout(ceph.Command{}).Bound(ctx)
 	defer cancel()
 	type result struct {
 		objectReply

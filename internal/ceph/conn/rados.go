@@ -21,24 +21,24 @@ type radosHandle struct{ c *rados.Conn }
 
 // librados drops its logins in progress at each mon_client_hunt_interval, and starts new ones.
 const (
-	// cephHunt is Ceph's default. A login takes about seven round trips.
-	cephHunt = 3 * time.Second
-	// quickHunt connects as soon as starting mons have a quorum. It is tried for quickFor, which outlasts an election.
-	quickHunt = 500 * time.Millisecond
-	quickFor  = 6 * time.Second
+	// defaultHuntInterval is Ceph's default. A login takes about seven round trips.
+	defaultHuntInterval = 3 * time.Second
+	// quickHuntInterval connects as soon as starting mons have a quorum. It is tried for quickFor, which outlasts an election.
+	quickHuntInterval   = 500 * time.Millisecond
+	quickAttemptTimeout = 6 * time.Second
 )
 
 // dialRados first tries quick logins, unless the cluster may be far away. Overloaded mons get the rest of the time.
 func dialRados(cfg Config, unbounded bool) (handle, error) {
 	timeout := cfg.connectTimeout()
-	if !cfg.Isolated && timeout > quickFor {
-		h, err := connectRados(cfg, unbounded, quickHunt, quickFor)
-		if errno, _ := errnoOf(err); errno != syscall.ETIMEDOUT {
+	if !cfg.Isolated && timeout > quickAttemptTimeout {
+		h, err := connectRados(cfg, unbounded, quickHuntInterval, quickAttemptTimeout)
+		if errno, _ := splitErrno(err); errno != syscall.ETIMEDOUT {
 			return h, err
 		}
-		timeout -= quickFor
+		timeout -= quickAttemptTimeout
 	}
-	return connectRados(cfg, unbounded, cephHunt, timeout)
+	return connectRados(cfg, unbounded, defaultHuntInterval, timeout)
 }
 
 func connectRados(cfg Config, unbounded bool, hunt, timeout time.Duration) (handle, error) {
@@ -88,7 +88,7 @@ func connectRados(cfg Config, unbounded bool, hunt, timeout time.Duration) (hand
 	}
 	// A handle that does not connect is freed by go-ceph's finalizer.
 	if err := c.Connect(); err != nil {
-		if errno, _ := errnoOf(err); errno == syscall.EACCES || errno == syscall.EPERM {
+		if errno, _ := splitErrno(err); errno == syscall.EACCES || errno == syscall.EPERM {
 			err = fmt.Errorf("%w: %w", ErrKeyRejected, err)
 		}
 		return nil, fmt.Errorf("connecting to %s as %s: %w", cfg.MonHost, cfg.User, err)
@@ -127,12 +127,12 @@ func (h radosHandle) command(to ceph.Target, wire, in []byte) ([]byte, string, s
 	default:
 		return nil, "", 0, fmt.Errorf("librados cannot address %q", to)
 	}
-	errno, err := errnoOf(err)
+	errno, err := splitErrno(err)
 	return out, status, errno, err
 }
 
-// errnoOf takes the errno out of a go-ceph error, which carries it negative.
-func errnoOf(err error) (syscall.Errno, error) {
+// splitErrno takes the errno out of a go-ceph error, which carries it negative.
+func splitErrno(err error) (syscall.Errno, error) {
 	if err == nil {
 		return 0, nil
 	}
@@ -147,7 +147,7 @@ func errnoOf(err error) (syscall.Errno, error) {
 func (h radosHandle) object(op objectOp) (objectReply, error) {
 	io, err := h.c.OpenIOContext(op.at.Pool)
 	if err != nil {
-		errno, err := errnoOf(err)
+		errno, err := splitErrno(err)
 		return objectReply{errno: errno}, err
 	}
 	defer io.Destroy()
@@ -191,7 +191,7 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 		err = io.SetOmap(op.at.Name, op.kv)
 	}
 	if err != nil {
-		errno, err := errnoOf(err)
+		errno, err := splitErrno(err)
 		return objectReply{errno: errno}, err
 	}
 	return r, nil

@@ -20,7 +20,7 @@ func TestSlowLoginIsAwaited(t *testing.T) {
 		dropped int
 	}{
 		"a distant peer":  {Config{Isolated: true, ConnectTimeout: 3 * time.Second}, 0},
-		"overloaded mons": {Config{}, int(quickFor/quickHunt) + 1},
+		"overloaded mons": {Config{}, int(quickAttemptTimeout/quickHuntInterval) + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

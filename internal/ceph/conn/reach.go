@@ -29,7 +29,7 @@ func whenReachable(dial dialer) dialer {
 		defer cancel()
 		// Anything but a plain address list is left to librados to resolve.
 		mons, _ := monhost.Parse(cfg.MonHost)
-		if err := reachable(ctx, mons); err != nil {
+		if err := waitForMons(ctx, mons); err != nil {
 			return nil, fmt.Errorf("connecting to %s as %s: %w", cfg.MonHost, cfg.User, err)
 		}
 		return dial(cfg, unbounded)
@@ -45,9 +45,9 @@ func Probe(ctx context.Context, monHost string) error {
 	return nil
 }
 
-// reachable waits until a majority of mons accept connections, or at least one has for settleFor.
+// waitForMons waits until a majority of mons accept connections, or at least one has for settleFor.
 // On failure it returns the last probe error.
-func reachable(ctx context.Context, mons [][]monhost.Addr) error {
+func waitForMons(ctx context.Context, mons [][]monhost.Addr) error {
 	if len(mons) == 0 {
 		return nil
 	}

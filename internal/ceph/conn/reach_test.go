@@ -51,7 +51,7 @@ func TestReachable(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 			defer cancel()
 			began := time.Now()
-			err := reachable(ctx, tt.mons)
+			err := waitForMons(ctx, tt.mons)
 			took := time.Since(began)
 			if (err == nil) != (tt.err == "") || err != nil && !strings.HasPrefix(err.Error(), tt.err) {
 				t.Errorf("%v, want %q", err, tt.err)
@@ -68,7 +68,7 @@ func TestReachableSoon(t *testing.T) {
 	l, addr := listener(t)
 	_ = l.Close()
 	found := make(chan error, 1)
-	go func() { found <- reachable(t.Context(), [][]monhost.Addr{{addr}}) }()
+	go func() { found <- waitForMons(t.Context(), [][]monhost.Addr{{addr}}) }()
 	select {
 	case err := <-found:
 		t.Fatalf("with no mon listening: %v", err)

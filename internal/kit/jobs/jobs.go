@@ -92,12 +92,12 @@ type Status struct {
 // unrelated ones.
 func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, policy Policy) Status {
 	switch {
-	case live == nil && (policy.Access == ReadOnly || !hasLeftPod(name, pods)):
+	case live == nil && (policy.Access == ReadOnly || !hasLeftoverPod(name, pods)):
 		return Status{State: Missing}
 	case live == nil, live.DeletionTimestamp != nil:
 		return Status{State: Terminating}
 	}
-	s, active, lostSandbox := read(live, pods)
+	s, active, lostSandbox := summarize(live, pods)
 	at, ok, ended := kube.JobEnd(live)
 	if work := findOutlived(live, pods); !ended && work.sidecar != "" {
 		s.Sidecar = work.sidecar
@@ -236,8 +236,8 @@ func Output(p *corev1.Pod) (message string) {
 	return message
 }
 
-// read collects what a Job and its pods report. active is true if a pod has not ended.
-func read(j *batchv1.Job, pods []corev1.Pod) (s Status, active, lostSandbox bool) {
+// summarize collects what a Job and its pods report. active is true if a pod has not ended.
+func summarize(j *batchv1.Job, pods []corev1.Pod) (s Status, active, lostSandbox bool) {
 	var errorAt time.Time
 	running := false
 	for i := range pods {
@@ -282,8 +282,8 @@ func errorOf(p *corev1.Pod) string {
 	return ""
 }
 
-// hasLeftPod reports whether a deleted Job of that name has a pod that has not ended.
-func hasLeftPod(name string, pods []corev1.Pod) bool {
+// hasLeftoverPod reports whether a deleted Job of that name has a pod that has not ended.
+func hasLeftoverPod(name string, pods []corev1.Pod) bool {
 	for i := range pods {
 		p := &pods[i]
 		owned := slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.Kind == "Job" && r.Name == name })

@@ -24,8 +24,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// field holds the object in its copy, as JSON.
-const field = "object.json"
+// copyDataKey holds the object in its copy, as JSON.
+const copyDataKey = "object.json"
 
 // Objects are those of one controller in one namespace.
 type Objects struct {
@@ -51,7 +51,7 @@ func (o Objects) Next(ctx context.Context, objs ...kit.Object) (kit.Action, erro
 		}
 	}
 	for _, obj := range objs {
-		if !held(obj) {
+		if !heldOnlyByOperator(obj) {
 			continue
 		}
 		if action, err := o.begin(ctx, obj); action != nil || err != nil {
@@ -61,23 +61,23 @@ func (o Objects) Next(ctx context.Context, objs ...kit.Object) (kit.Action, erro
 	return nil, nil
 }
 
-// held reports whether the operator alone delays the deletion of obj. One with an owner may have been
+// heldOnlyByOperator reports whether the operator alone delays the deletion of obj. One with an owner may have been
 // collected with it.
-func held(obj kit.Object) bool {
+func heldOnlyByOperator(obj kit.Object) bool {
 	return obj.GetDeletionTimestamp() != nil && slices.Equal(obj.GetFinalizers(), []string{names.DisasterProtectionFinalizer}) &&
 		len(obj.GetOwnerReferences()) == 0 && !kube.Skipped(obj)
 }
 
 func (o Objects) begin(ctx context.Context, obj kit.Object) (kit.Action, error) {
 	live, err := o.read(ctx, kit.KindOf(obj), obj.GetName())
-	if err != nil || live == nil || !held(live) {
+	if err != nil || live == nil || !heldOnlyByOperator(live) {
 		return nil, err
 	}
 	data, err := live.MarshalJSON()
 	if err != nil {
 		return nil, err
 	}
-	saved := &corev1.Secret{Type: names.CopySecretType, Data: map[string][]byte{field: data}, ObjectMeta: metav1.ObjectMeta{
+	saved := &corev1.Secret{Type: names.CopySecretType, Data: map[string][]byte{copyDataKey: data}, ObjectMeta: metav1.ObjectMeta{
 		Namespace: o.Namespace, Name: "castellan-copy-" + string(live.GetUID()), Finalizers: []string{names.DisasterProtectionFinalizer},
 		Labels: map[string]string{names.OwnedLabel: "true", names.RecreatingLabel: o.Controller},
 	}}
@@ -110,7 +110,7 @@ func (o Objects) resume(ctx context.Context, key kit.Key) (kit.Action, error) {
 		return nil, err
 	}
 	was := &unstructured.Unstructured{}
-	if json.Unmarshal(saved.Data[field], was) != nil || was.GetNamespace() != o.Namespace ||
+	if json.Unmarshal(saved.Data[copyDataKey], was) != nil || was.GetNamespace() != o.Namespace ||
 		was.GetAPIVersion() != "v1" || (was.GetKind() != "Secret" && was.GetKind() != "ConfigMap") {
 		return nil, fmt.Errorf("%s does not hold a Secret or ConfigMap of its namespace; remove its label %s", kit.Name(saved), names.RecreatingLabel)
 	}

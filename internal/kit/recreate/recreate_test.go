@@ -163,7 +163,7 @@ func TestOpaqueSecretIsNoCopy(t *testing.T) {
 		f.check(f.c.Create(t.Context(), &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Labels: map[string]string{names.RecreatingLabel: "test"}},
 			Type:       corev1.SecretTypeOpaque,
-			Data: map[string][]byte{field: []byte(
+			Data: map[string][]byte{copyDataKey: []byte(
 				`{"apiVersion":"v1","kind":"Secret","type":"kubernetes.io/service-account-token","metadata":{"namespace":"ns","name":"token"}}`)},
 		}))
 	}

@@ -51,8 +51,8 @@ func (d *Decoder) Repair(raw []byte) []byte {
 		return raw
 	}
 	delete(obj, "metadata") // the API server has decoded it
-	var c checker
-	c.check(obj, t)
+	var c repairer
+	c.repair(obj, t)
 	obj["metadata"] = metadata
 	problem := c.summary()
 	if d.limited.Has(t) && len(raw) > MaxSize {
@@ -107,8 +107,8 @@ func shrink(obj, metadata object) (problem string) {
 	return problem
 }
 
-// checker compares JSON values with Go types, and removes what does not fit.
-type checker struct {
+// repairer compares JSON values with Go types, and removes what does not fit.
+type repairer struct {
 	// path has the field names, and the indexes as ints.
 	path []any
 	// problem is the first in alphabetical order, so that a message does not change from read to read.
@@ -117,15 +117,15 @@ type checker struct {
 	converted bool
 }
 
-func (c *checker) summary() string {
+func (c *repairer) summary() string {
 	if c.problems > 1 {
 		return fmt.Sprintf("%s (the first of %d invalid fields)", c.problem, c.problems)
 	}
 	return c.problem
 }
 
-// check reports whether value can be kept.
-func (c *checker) check(value any, t reflect.Type) bool {
+// repair reports whether value can be kept.
+func (c *repairer) repair(value any, t reflect.Type) bool {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -134,14 +134,14 @@ func (c *checker) check(value any, t reflect.Type) bool {
 	switch {
 	case value == nil:
 	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
-		return c.checkLeaf(value, t)
+		return c.validateLeaf(value, t)
 	case t.Kind() == reflect.Struct && isObject:
 		fields := fieldsOf(t)
 		for name, member := range members {
 			if other := substitute(name, member, fields[name]); other != nil {
 				members[name] = other
 				c.converted = true
-			} else if fields[name] == nil || !c.checkAt(name, member, fields[name]) {
+			} else if fields[name] == nil || !c.repairAt(name, member, fields[name]) {
 				delete(members, name)
 			}
 		}
@@ -150,18 +150,18 @@ func (c *checker) check(value any, t reflect.Type) bool {
 			if isUnquoted(member) && t.Elem().Kind() == reflect.String {
 				members[key] = fmt.Sprint(member)
 				c.converted = true
-			} else if !c.checkAt(key, member, t.Elem()) {
+			} else if !c.repairAt(key, member, t.Elem()) {
 				delete(members, key)
 			}
 		}
 	case t.Kind() == reflect.Slice && isList:
 		for i, item := range items {
-			if !c.checkAt(i, item, t.Elem()) {
+			if !c.repairAt(i, item, t.Elem()) {
 				items[i] = nil
 			}
 		}
 	default:
-		return c.checkLeaf(value, t)
+		return c.validateLeaf(value, t)
 	}
 	return true
 }
@@ -192,13 +192,13 @@ func isUnquoted(value any) bool {
 	return false
 }
 
-func (c *checker) checkAt(step, value any, t reflect.Type) bool {
+func (c *repairer) repairAt(step, value any, t reflect.Type) bool {
 	c.path = append(c.path, step)
 	defer func() { c.path = c.path[:len(c.path)-1] }()
-	return c.check(value, t)
+	return c.repair(value, t)
 }
 
-func (c *checker) checkLeaf(value any, t reflect.Type) bool {
+func (c *repairer) validateLeaf(value any, t reflect.Type) bool {
 	if _, ok := value.(string); ok && t == reflect.TypeFor[string]() {
 		return true
 	}

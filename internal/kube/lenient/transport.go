@@ -66,8 +66,8 @@ func AsStored(ctx context.Context) context.Context {
 // maxBrackets keeps the depth of an object far below the 10,000 levels that encoding/json accepts.
 const maxBrackets = 5000
 
-// bound is Repair for AsStored.
-func (d *Decoder) bound(raw []byte) []byte {
+// repairIfOversized is Repair for AsStored.
+func (d *Decoder) repairIfOversized(raw []byte) []byte {
 	brackets := bytes.Count(raw, []byte("{")) + bytes.Count(raw, []byte("["))
 	if len(raw) <= MaxSize && brackets <= maxBrackets {
 		return raw
@@ -103,17 +103,17 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	b := &body{Closer: resp.Body, repair: t.decoder.Repair, in: json.NewDecoder(resp.Body)}
 	if req.Context().Value(asStoredKey{}) != nil {
-		b.repair = t.decoder.bound
+		b.repair = t.decoder.repairIfOversized
 	} else if t.onlyAsStored {
 		return resp, nil
 	}
 	switch {
 	case req.URL.Query().Get("watch") == "true":
-		b.next = b.event
+		b.next = b.copyEvent
 	case req.Method == http.MethodGet && match[2] == "":
-		b.next = b.list
+		b.next = b.copyList
 	default:
-		b.next = b.object
+		b.next = b.copyValue
 	}
 	resp.Body = b
 	resp.ContentLength = -1
@@ -145,7 +145,7 @@ func (b *body) Read(p []byte) (int, error) {
 	return b.out.Read(p)
 }
 
-func (b *body) object() error {
+func (b *body) copyValue() error {
 	var raw json.RawMessage
 	if err := b.in.Decode(&raw); err != nil {
 		return err
@@ -154,31 +154,31 @@ func (b *body) object() error {
 	return nil
 }
 
-// event decodes the object by itself: it may be nested as deeply as a decoder allows, which the event
+// copyEvent decodes the object by itself: it may be nested as deeply as a decoder allows, which the event
 // around it would exceed.
-func (b *body) event() error {
-	err := b.list()
+func (b *body) copyEvent() error {
+	err := b.copyList()
 	b.out.WriteByte('\n')
 	return err
 }
 
-// list copies a JSON object, and repairs its members and those of its items.
-func (b *body) list() error {
-	return b.each('{', '}', func() error {
+// copyList copies a JSON object, and repairs its members and those of its items.
+func (b *body) copyList() error {
+	return b.copyMembers('{', '}', func() error {
 		key, err := b.in.Token()
 		if err != nil {
 			return err
 		}
 		fmt.Fprintf(&b.out, "%q:", key)
 		if key == "items" {
-			return b.each('[', ']', b.object)
+			return b.copyMembers('[', ']', b.copyValue)
 		}
-		return b.object() // Repair leaves other values alone
+		return b.copyValue() // Repair leaves other values alone
 	})
 }
 
-// each copies a JSON object or array, and calls member for each of its members.
-func (b *body) each(opening, closing byte, member func() error) error {
+// copyMembers copies a JSON object or array, and calls member for each of its members.
+func (b *body) copyMembers(opening, closing byte, member func() error) error {
 	first, err := b.in.Token()
 	if err != nil {
 		return err
