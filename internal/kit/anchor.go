@@ -37,13 +37,15 @@ type Anchors struct {
 	Off func(primary Object) bool
 }
 
-// resolvedOwner is the state of one owner. Without an anchor, its references are written unchanged.
+// resolvedOwner says how to write the owner references of the objects that one resource owns.
 type resolvedOwner struct {
+	// anchor is the reference to the owner's anchor. If it is nil, the references are written unchanged.
 	anchor *metav1.OwnerReference
-	// detaching is true while the garbage collector would remove a reference to the owner.
+	// detaching is true if the reference to the owner itself must be left out. See isDetaching.
 	detaching bool
 }
 
+// anchorConfigMap builds the anchor of the resource with the given kind and name.
 func anchorConfigMap(namespace, kind, name string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
 		Namespace: namespace, Name: names.Anchor(kind, name), Labels: map[string]string{names.AnchorLabel: kind},
@@ -64,18 +66,25 @@ func (p *run) anchoredOwnerRefs(ctx context.Context, namespace string, refs []me
 		return nil, nil
 	}
 	i := mainOwnerIndex(refs)
-	a, err := p.resolveOwner(ctx, namespace, refs[i])
-	if err != nil || a.anchor == nil {
-		return refs, err
+	owner, err := p.resolveOwner(ctx, namespace, refs[i])
+	if err != nil {
+		return nil, err
+	}
+	if owner.anchor == nil {
+		return refs, nil
 	}
 	refs = slices.Clone(refs)
-	if a.detaching {
+	if owner.detaching {
 		refs = slices.Delete(refs, i, i+1)
 	}
-	if !slices.ContainsFunc(refs, func(r metav1.OwnerReference) bool { return r.UID == a.anchor.UID }) {
-		refs = append(refs, *a.anchor)
+	if !hasOwnerUID(refs, owner.anchor.UID) {
+		refs = append(refs, *owner.anchor)
 	}
 	return refs, nil
+}
+
+func hasOwnerUID(refs []metav1.OwnerReference, uid types.UID) bool {
+	return slices.ContainsFunc(refs, func(r metav1.OwnerReference) bool { return r.UID == uid })
 }
 
 // setOwners leaves the applied hash as it is, so that others can compute it from the plan alone.
@@ -85,80 +94,129 @@ func setOwners(u *unstructured.Unstructured, owners []metav1.OwnerReference) {
 	}
 }
 
-// resolveOwner reads an owner and its anchor once per reconcile.
-func (p *run) resolveOwner(ctx context.Context, namespace string, ref metav1.OwnerReference) (a resolvedOwner, err error) {
+// resolveOwner reads the owner that ref names, and reads or creates its anchor. It does so once per reconcile.
+func (p *run) resolveOwner(ctx context.Context, namespace string, ref metav1.OwnerReference) (resolvedOwner, error) {
 	if known, ok := p.resolvedOwners[ref.UID]; ok {
 		return known, nil
 	}
 	owner, err := p.readOwnerToAnchor(ctx, namespace, ref)
-	if err == nil && owner != nil {
-		// A paused resource that is being deleted is about to be replaced by a copy.
-		a.detaching = isDeleting(owner) && (kube.Skipped(owner) || slices.ContainsFunc(owner.GetFinalizers(), func(f string) bool {
-			return f == metav1.FinalizerDeleteDependents || f == metav1.FinalizerOrphanDependents
-		}))
-		a.anchor, err = p.ensureAnchor(ctx, ref.Kind, owner)
-	}
 	if err != nil {
-		return a, err
+		return resolvedOwner{}, err
+	}
+	var resolved resolvedOwner
+	if owner != nil {
+		resolved.detaching = isDetaching(owner)
+		resolved.anchor, err = p.ensureAnchor(ctx, ref.Kind, owner)
+		if err != nil {
+			return resolvedOwner{}, err
+		}
 	}
 	if p.resolvedOwners == nil {
 		p.resolvedOwners = map[types.UID]resolvedOwner{}
 	}
-	p.resolvedOwners[ref.UID] = a
-	return a, nil
+	p.resolvedOwners[ref.UID] = resolved
+	return resolved, nil
 }
 
 func isDeleting(obj Object) bool { return !obj.GetDeletionTimestamp().IsZero() }
 
-// readOwnerToAnchor returns the object that ref names if it needs an anchor, or nil.
-func (p *run) readOwnerToAnchor(ctx context.Context, namespace string, ref metav1.OwnerReference) (owner Object, err error) {
-	scheme := p.env.Client.Scheme()
-	gvk := schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
-	primary, err := apiutil.GVKForObject(p.obj, scheme)
-	switch {
-	case err != nil || namespace == "" || gvk.Group == "" || gvk.Group != primary.Group || !scheme.Recognizes(gvk):
-		return nil, err // the operator may not be allowed to read a third party's kind
-	case ref.UID == p.obj.GetUID():
-		if off := p.opt.Anchors.Off; off != nil && off(p.obj) {
-			return nil, nil
-		}
-		owner = p.obj
-	default:
-		empty, err := scheme.New(gvk)
-		kind, ok := empty.(Object)
-		if !ok {
-			return nil, err
-		}
-		kind.SetNamespace(namespace)
-		kind.SetName(ref.Name)
-		owner, err = p.read(ctx, p.env.Client, kind)
-		if err != nil || owner == nil || owner.GetUID() != ref.UID {
-			return nil, err
-		}
+// isDetaching reports whether owner is being deleted in such a way that the garbage collector would remove a
+// reference to it.
+func isDetaching(owner Object) bool {
+	if !isDeleting(owner) {
+		return false
 	}
-	if !slices.Contains(owner.GetFinalizers(), strings.ToLower(gvk.GroupKind().String())) {
+	// A resource that is deleted with the do-not-reconcile label is about to be replaced by a copy.
+	beingReplaced := kube.Skipped(owner)
+	finalizers := owner.GetFinalizers()
+	foregroundOrOrphan := slices.Contains(finalizers, metav1.FinalizerDeleteDependents) || slices.Contains(finalizers, metav1.FinalizerOrphanDependents)
+	return beingReplaced || foregroundOrOrphan
+}
+
+// readOwnerToAnchor returns the owner that ref names, or nil if that owner is gone or needs no anchor.
+func (p *run) readOwnerToAnchor(ctx context.Context, namespace string, ref metav1.OwnerReference) (Object, error) {
+	scheme := p.env.Client.Scheme()
+	primaryKind, err := apiutil.GVKForObject(p.obj, scheme)
+	if err != nil {
+		return nil, err
+	}
+	if namespace == "" {
+		return nil, nil // a ConfigMap cannot own a cluster-scoped object
+	}
+	ownerKind := schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
+	inOwnGroup := ownerKind.Group != "" && ownerKind.Group == primaryKind.Group
+	if !inOwnGroup || !scheme.Recognizes(ownerKind) {
+		return nil, nil // the operator may not be allowed to read a third party's kind
+	}
+	owner := p.obj
+	if ref.UID != p.obj.GetUID() {
+		owner, err = p.readCachedOwner(ctx, namespace, ownerKind, ref)
+		if err != nil {
+			return nil, err
+		}
+	} else if off := p.opt.Anchors.Off; off != nil && off(p.obj) {
+		return nil, nil
+	}
+	if owner == nil || !hasKindFinalizer(owner, ownerKind.GroupKind()) {
 		return nil, nil
 	}
 	return owner, nil
 }
 
-// ensureAnchor returns the reference to an owner's anchor, or nil if there can be none. None is created
-// once the deletion has begun, because it might outlive the finalizer.
+// readCachedOwner returns the object with the name and UID of ref, or nil if the cache has none.
+func (p *run) readCachedOwner(ctx context.Context, namespace string, kind schema.GroupVersionKind, ref metav1.OwnerReference) (Object, error) {
+	empty, err := p.env.Client.Scheme().New(kind)
+	if err != nil {
+		return nil, err
+	}
+	want, ok := empty.(Object)
+	if !ok {
+		return nil, nil
+	}
+	want.SetNamespace(namespace)
+	want.SetName(ref.Name)
+	owner, err := p.read(ctx, p.env.Client, want)
+	if err != nil {
+		return nil, err
+	}
+	if owner == nil || owner.GetUID() != ref.UID {
+		return nil, nil
+	}
+	return owner, nil
+}
+
+// hasKindFinalizer reports whether obj has the finalizer "<kind>.<group>".
+func hasKindFinalizer(obj Object, kind schema.GroupKind) bool {
+	return slices.Contains(obj.GetFinalizers(), strings.ToLower(kind.String()))
+}
+
+// ensureAnchor returns the reference to an owner's anchor, or nil if there can be none. No anchor is created
+// once the owner's deletion has begun, because the anchor might outlive the finalizer.
 func (p *run) ensureAnchor(ctx context.Context, kind string, owner Object) (*metav1.OwnerReference, error) {
 	want := anchorConfigMap(owner.GetNamespace(), kind, owner.GetName())
 	anchor, err := p.read(ctx, kube.CacheFirst(p.env.Client, p.env.Live), want)
-	if err != nil || (anchor == nil && isDeleting(owner)) || (anchor != nil && isDeleting(anchor)) {
+	if err != nil {
 		return nil, err
 	}
+	if anchor != nil && isDeleting(anchor) {
+		return nil, nil
+	}
 	if anchor == nil {
+		if isDeleting(owner) {
+			return nil, nil
+		}
 		anchor, err = p.createAnchor(ctx, want, owner)
-		if err != nil || p.dry != nil {
+		if err != nil {
 			return nil, err
+		}
+		if p.dry != nil {
+			return nil, nil // a dry run has created nothing to refer to
 		}
 	}
 	return new(names.CoOwner(anchor, corev1.SchemeGroupVersion.WithKind("ConfigMap"))), nil
 }
 
+// createAnchor creates want, or returns a conflict if the API server says that owner is gone or being deleted.
 func (p *run) createAnchor(ctx context.Context, want, owner Object) (Object, error) {
 	live, err := p.read(ctx, p.env.Live, owner)
 	if err != nil {
@@ -178,12 +236,21 @@ func (p *run) createAnchor(ctx context.Context, want, owner Object) (Object, err
 
 // releaseAnchor deletes the anchor of the primary resource, or gives it to heir if that is not nil.
 func (p *run) releaseAnchor(ctx context.Context, heir *metav1.OwnerReference) error {
-	if !strings.HasPrefix(p.opt.Finalizer, strings.ToLower(KindOf(p.obj))+".") {
+	// Only the controller whose finalizer is named after the kind releases the anchor. This tests the controller's
+	// option, where hasKindFinalizer tests an object.
+	managesKindFinalizer := strings.HasPrefix(p.opt.Finalizer, strings.ToLower(KindOf(p.obj))+".")
+	if !managesKindFinalizer {
 		return nil
 	}
 	anchor, err := p.read(ctx, p.env.Live, anchorConfigMap(p.obj.GetNamespace(), KindOf(p.obj), p.obj.GetName()))
-	if err != nil || anchor == nil || anchor.GetLabels()[names.AnchorLabel] == "" {
+	if err != nil {
 		return err
+	}
+	if anchor == nil {
+		return nil
+	}
+	if anchor.GetLabels()[names.AnchorLabel] == "" {
+		return nil // someone else's ConfigMap has the anchor's name
 	}
 	if heir == nil {
 		return p.delete(ctx, Delete{Object: anchor}, nil)
@@ -192,10 +259,16 @@ func (p *run) releaseAnchor(ctx context.Context, heir *metav1.OwnerReference) er
 	if err != nil {
 		return err
 	}
-	return p.patchOwners(ctx, "handing over", anchor, "", owners)
+	return p.patchOwners(ctx, "handing over", anchor, replaceOwners, owners)
 }
 
-// patchOwners sets the JSON pointer at, relative to the owner references.
+// JSON pointers for patchOwners, relative to metadata.ownerReferences.
+const (
+	replaceOwners = ""
+	appendOwner   = "/-"
+)
+
+// patchOwners writes value at replaceOwners or appendOwner, provided that the object still has the UID of obj.
 func (p *run) patchOwners(ctx context.Context, verb string, obj Object, at string, value any) error {
 	body, err := json.Marshal([]map[string]any{
 		{"op": "test", "path": "/metadata/uid", "value": obj.GetUID()},
@@ -229,38 +302,57 @@ func (p *run) anchorExisting(ctx context.Context) error {
 	return err
 }
 
+// anchorExistingOfKind adds the main owner's anchor to each object of a kind that lacks it.
 func (p *run) anchorExistingOfKind(ctx context.Context, kind Object) error {
-	// Only metadata is kept, because there may be many thousands, and they are not the cache's copies.
-	var owned []metav1.ObjectMeta
-	list, err := kube.NewList(p.env.Client.Scheme(), kind)
-	if err == nil {
-		err = kube.Each(ctx, p.env.Live, list, func(obj Object) {
-			if except := p.opt.Anchors.Except; len(obj.GetOwnerReferences()) > 0 && !isDeleting(obj) && (except == nil || !except(obj)) {
-				owned = append(owned, metav1.ObjectMeta{Name: obj.GetName(), UID: obj.GetUID(), OwnerReferences: obj.GetOwnerReferences()})
-			}
-		}, client.InNamespace(p.obj.GetNamespace()))
-	}
+	candidates, err := p.listToAnchor(ctx, kind)
 	if meta.IsNoMatchError(err) || runtime.IsNotRegisteredError(err) || p.uninstalled(kind, err) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	for _, found := range owned {
+	for _, found := range candidates {
 		refs := found.OwnerReferences
-		a, err := p.resolveOwner(ctx, p.obj.GetNamespace(), refs[mainOwnerIndex(refs)])
-		if err == nil && a.anchor != nil && !slices.ContainsFunc(refs, func(r metav1.OwnerReference) bool { return r.UID == a.anchor.UID }) {
-			obj := kind.DeepCopyObject().(Object)
-			obj.SetNamespace(p.obj.GetNamespace())
-			obj.SetName(found.Name)
-			obj.SetUID(found.UID)
-			err = p.patchOwners(ctx, "anchoring", obj, "/-", a.anchor)
-		}
+		owner, err := p.resolveOwner(ctx, p.obj.GetNamespace(), refs[mainOwnerIndex(refs)])
 		if err != nil {
+			return err
+		}
+		if owner.anchor == nil || hasOwnerUID(refs, owner.anchor.UID) {
+			continue
+		}
+		obj := kind.DeepCopyObject().(Object)
+		obj.SetNamespace(p.obj.GetNamespace())
+		obj.SetName(found.Name)
+		obj.SetUID(found.UID)
+		if err := p.patchOwners(ctx, "anchoring", obj, appendOwner, owner.anchor); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// listToAnchor lists the live objects of a kind in the primary resource's namespace that shouldAnchor accepts. It
+// keeps only their metadata, because there may be many thousands, and they share no memory with the cache.
+func (p *run) listToAnchor(ctx context.Context, kind Object) ([]metav1.ObjectMeta, error) {
+	list, err := kube.NewList(p.env.Client.Scheme(), kind)
+	if err != nil {
+		return nil, err
+	}
+	var found []metav1.ObjectMeta
+	err = kube.Each(ctx, p.env.Live, list, func(obj Object) {
+		if p.opt.Anchors.shouldAnchor(obj) {
+			found = append(found, metav1.ObjectMeta{Name: obj.GetName(), UID: obj.GetUID(), OwnerReferences: obj.GetOwnerReferences()})
+		}
+	}, client.InNamespace(p.obj.GetNamespace()))
+	return found, err
+}
+
+// shouldAnchor reports whether an existing object has an owner, is not being deleted, and is not exempt.
+func (a Anchors) shouldAnchor(obj Object) bool {
+	if len(obj.GetOwnerReferences()) == 0 || isDeleting(obj) {
+		return false
+	}
+	return a.Except == nil || !a.Except(obj)
 }
 
 // toAnchored maps an object to the resources of a kind whose anchors own it.

@@ -6,33 +6,45 @@ import (
 	"time"
 )
 
+// deletionCheckPeriod is how long one live read of the primary resource covers the creation of further
+// Deployments. During that time confirmNoMissedDeletion reads the cache instead.
 const deletionCheckPeriod = time.Second
 
-// confirmNoMissedDeletion returns a conflict if obj runs pods and the cache has missed the deletion of the primary
-// resource, or the annotation that starts its teardown. A daemon must not come back then. A reconcile
-// that creates many Deployments asks the cache for startCheckPeriod after the API server has allowed one.
-// A Job may format disks, so it always needs the API server.
+// confirmNoMissedDeletion runs before obj is created. If obj runs pods, it reads the primary resource again, and
+// returns a conflict if the plan has missed that resource's deletion or the annotation that starts its teardown.
+// A daemon must not come back then.
+//
+// Only Deployments share a live read, because a reconcile may create many. A Job may format disks, so it always
+// gets its own.
 func (p *run) confirmNoMissedDeletion(ctx context.Context, obj Object) error {
-	if rank(obj) < rankWorkloads || p.dry != nil || len(p.obj.GetFinalizers()) == 0 {
+	runsPods := rank(obj) >= rankWorkloads
+	if !runsPods || p.dry != nil || len(p.obj.GetFinalizers()) == 0 {
 		return nil
 	}
 	from := p.env.Live
-	checked := p.env.Clock.Now()
-	if KindOf(obj) == "Deployment" && checked.Sub(p.deletionCheckedAt) < deletionCheckPeriod {
+	checkedAt := p.env.Clock.Now()
+	if KindOf(obj) == "Deployment" && checkedAt.Sub(p.deletionCheckedAt) < deletionCheckPeriod {
 		from = p.env.Client
-		checked = p.deletionCheckedAt
+		checkedAt = p.deletionCheckedAt
 	}
-	p.deletionCheckedAt = time.Time{} // the next action of an Each runs even if this one fails
-	live, err := p.read(ctx, from, p.obj)
+	// If this check fails, the next must read live. There can be a next, because an Each continues after a failure.
+	p.deletionCheckedAt = time.Time{}
+	current, err := p.read(ctx, from, p.obj)
 	if err != nil {
 		return err
 	}
-	if live == nil || live.GetUID() != p.obj.GetUID() {
+	if current == nil || current.GetUID() != p.obj.GetUID() || deletionAdvanced(p.obj, current) {
 		return changedSinceRead(p.obj)
 	}
-	if isDeleting(live) && (!isDeleting(p.obj) || !maps.Equal(live.GetAnnotations(), p.obj.GetAnnotations())) {
-		return changedSinceRead(p.obj)
-	}
-	p.deletionCheckedAt = checked
+	p.deletionCheckedAt = checkedAt
 	return nil
+}
+
+// deletionAdvanced reports whether the deletion of a resource has begun since it was observed, or its annotations
+// have changed during the deletion. Any annotation counts, since one may start the teardown.
+func deletionAdvanced(observed, current Object) bool {
+	if !isDeleting(current) {
+		return false
+	}
+	return !isDeleting(observed) || !maps.Equal(current.GetAnnotations(), observed.GetAnnotations())
 }
