@@ -107,9 +107,11 @@ func (p *run) act(ctx context.Context, plan Plan) error {
 	var refused error
 	for _, obj := range inOrder(plan.Apply) {
 		err := p.apply(ctx, Apply{Object: obj}, beforeEffect)
-		if denied := apierrors.IsForbidden(err) || apierrors.IsInvalid(err); denied && KindOf(obj) == "EndpointSlice" {
+		if isDenied(err) && KindOf(obj) == "EndpointSlice" {
 			refused = err
-		} else if err != nil {
+			continue
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -125,6 +127,9 @@ func (p *run) act(ctx context.Context, plan Plan) error {
 	}
 	return refused
 }
+
+// isDenied reports whether authorization, admission or validation has rejected a write.
+func isDenied(err error) bool { return apierrors.IsForbidden(err) || apierrors.IsInvalid(err) }
 
 // confirmUnchanged returns a conflict if the live version of any object differs from the given one.
 func (p *run) confirmUnchanged(ctx context.Context, objs []Object) error {

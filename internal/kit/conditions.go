@@ -14,40 +14,10 @@ import (
 func (p *run) conditions(e runResult, old []any) []Condition {
 	var out []Condition
 	if !p.opt.Report.None && e.outcome != again {
-		ready, progressing := outcomeConditions(e)
-		if e.plan.NotApplicable {
-			ready = Condition{}
-			progressing = Condition{}
-		}
-		ready.Type = p.opt.Report.Ready
-		if ready.Type != "" {
-			out = append(out, ready)
-		}
-		_, was := findCondition(old, ready.Type)
-		unchanged := was["message"] == ready.Message && was["observedGeneration"] == p.obj.GetGeneration()
-		if ready.Type != "" && ready.Status != metav1.ConditionTrue {
-			progressing.Message = SeeCondition(ready.Type)
-		}
-		if progressing.Status == metav1.ConditionTrue && unchanged {
-			// The heartbeat moves only when the condition changes.
-			if since, err := time.Parse(time.RFC3339, fmt.Sprint(was["lastHeartbeatTime"])); err == nil && Stalled(since, p.now) {
-				progressing = Condition{Status: metav1.ConditionFalse, Reason: ReasonStalled, Message: StalledMessage(since, progressing.Message)}
-			}
-		}
-		progressing.Type = p.opt.Report.Progressing
-		if progressing.Type != "" {
-			out = append(out, progressing)
-		}
+		out = p.readyAndProgressing(e, old)
 	}
-	if e.deletion != nil && !p.opt.Report.None {
-		c := e.deletion.condition()
-		if p.opt.Report.Teardown && e.deletion.blocker == nil && e.outcome != done && e.outcome != again {
-			ready, _ := outcomeConditions(e)
-			c.Status = metav1.ConditionTrue
-			c.Reason = ready.Reason
-			c.Message = ready.Message
-		}
-		out = append(out, c)
+	if !p.opt.Report.None && e.deletion != nil {
+		out = append(out, p.deletionCondition(e))
 	}
 	// The last of each type wins. Setting both would count as a transition in every reconcile.
 	for _, c := range e.plan.Conditions {
@@ -58,6 +28,51 @@ func (p *run) conditions(e runResult, old []any) []Condition {
 		}
 	}
 	return out
+}
+
+// readyAndProgressing returns the conditions that Options.Report names. old holds the conditions in the status.
+func (p *run) readyAndProgressing(e runResult, old []any) []Condition {
+	var out []Condition
+	ready, progressing := outcomeConditions(e)
+	if e.plan.NotApplicable {
+		// An empty Status removes a condition.
+		ready = Condition{}
+		progressing = Condition{}
+	}
+	ready.Type = p.opt.Report.Ready
+	if ready.Type != "" {
+		out = append(out, ready)
+	}
+	_, oldReady := findCondition(old, ready.Type)
+	readyUnchanged := oldReady["message"] == ready.Message && oldReady["observedGeneration"] == p.obj.GetGeneration()
+	if ready.Type != "" && ready.Status != metav1.ConditionTrue {
+		progressing.Message = SeeCondition(ready.Type)
+	}
+	if progressing.Status == metav1.ConditionTrue && readyUnchanged {
+		// lastHeartbeatTime moves only when the condition changes, so it is the time of the last progress.
+		since, err := time.Parse(time.RFC3339, fmt.Sprint(oldReady["lastHeartbeatTime"]))
+		if err == nil && Stalled(since, p.now) {
+			progressing = Condition{Status: metav1.ConditionFalse, Reason: ReasonStalled, Message: StalledMessage(since, progressing.Message)}
+		}
+	}
+	progressing.Type = p.opt.Report.Progressing
+	if progressing.Type != "" {
+		out = append(out, progressing)
+	}
+	return out
+}
+
+// deletionCondition returns DeletionIsBlocked. e.deletion must be set.
+func (p *run) deletionCondition(e runResult) Condition {
+	c := e.deletion.condition()
+	waitsOrFailed := e.outcome != done && e.outcome != again
+	if p.opt.Report.Teardown && e.deletion.blocker == nil && waitsOrFailed {
+		ready, _ := outcomeConditions(e)
+		c.Status = metav1.ConditionTrue
+		c.Reason = ready.Reason
+		c.Message = ready.Message
+	}
+	return c
 }
 
 // Stalled reports whether a wait or error whose message last changed at since has made no progress
@@ -115,7 +130,7 @@ func (w Wait) text() string {
 }
 
 // setConditions merges this reconcile's conditions into status and reports whether any changed
-// status or reason. canonical later drops fields that the kind lacks.
+// status or reason. dropUnknownFields later drops fields that the kind lacks.
 func (p *run) setConditions(status map[string]any, e runResult) (transitioned bool) {
 	list, _ := status["conditions"].([]any)
 	now := p.now.UTC().Format(time.RFC3339)
@@ -144,7 +159,9 @@ func (p *run) setConditions(status map[string]any, e runResult) (transitioned bo
 				next["lastTransitionTime"] = t
 			}
 			generation, hasGeneration := old["observedGeneration"]
-			if message, _ := old["message"].(string); message == c.Message && (!hasGeneration || generation == next["observedGeneration"]) {
+			sameGeneration := !hasGeneration || generation == next["observedGeneration"]
+			message, _ := old["message"].(string)
+			if message == c.Message && sameGeneration {
 				continue // as it was: a heartbeat alone is not worth a write
 			}
 		} else {

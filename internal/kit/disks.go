@@ -27,7 +27,7 @@ func (p *run) createIfDisksIdle(ctx context.Context, namespace, host string, cre
 		return fmt.Errorf("waiting to start a Job on node %s: %w", host, ctx.Err())
 	}
 	onHost := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{names.WritesDisksLabel: host}}
-	// Jobs first: one that is deleted in between has left its pod.
+	// List Jobs before pods, so that the pod of a Job that is deleted between the two lists is still found.
 	jobs, err := kube.List(ctx, p.env.Live, &batchv1.JobList{}, onHost...)
 	if err != nil {
 		return err

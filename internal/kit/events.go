@@ -41,16 +41,21 @@ func (p *run) sendEvents(e runResult, transitioned bool) {
 	}
 	if e.outcome != again {
 		ready, _ := outcomeConditions(e)
-		news := p.sent.recordIfNew(p.key.String(), string(e.outcome)+" "+ready.Reason)
+		isNew := p.sent.recordIfNew(p.key.String(), string(e.outcome)+" "+ready.Reason)
 		// A first reconcile with nothing to do needs no event.
 		idle := e.outcome == done && p.effects == 0
-		if transitioned || (p.opt.Report.None && news && !idle) {
-			warning := e.outcome == terminal || e.outcome == failed || e.outcome == panicked || (e.outcome == waiting && e.wait.Blocked)
-			p.send(Event{Warning: warning, Reason: ready.Reason, Message: p.subject() + ready.Message})
+		replacesCondition := p.opt.Report.None && isNew && !idle
+		if transitioned || replacesCondition {
+			hasFailed := e.outcome == terminal || e.outcome == failed || e.outcome == panicked
+			blocked := e.outcome == waiting && e.wait.Blocked
+			p.send(Event{Warning: hasFailed || blocked, Reason: ready.Reason, Message: p.subject() + ready.Message})
 		}
 	}
-	if (!transitioned && p.effects == 0) || e.err != nil {
-		return // nothing happened, or not all of it
+	if e.err != nil {
+		return // the plan's events may describe effects that have not run
+	}
+	if !transitioned && p.effects == 0 {
+		return // nothing has changed
 	}
 	for _, ev := range e.plan.Events {
 		p.send(ev)

@@ -102,8 +102,8 @@ func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
 	return &deletion{found.Wait("delete them")}, nil
 }
 
-// workBlocked is work for an object whose deletion is blocked by dependents or by teardown, whose effects
-// it never runs. With PlanWhileBlocked it runs those of Plan. plan is nil if observeErr is set.
+// workBlocked is work for an object whose deletion is blocked by dependents or by a wait of Teardown. It never
+// runs the effects of teardown. With PlanWhileBlocked it runs those of Plan. plan is nil if observeErr is set.
 func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, plan planner, observeErr error) runResult {
 	var report Plan
 	if del != nil {
@@ -125,7 +125,8 @@ func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, pla
 	} else if err == nil {
 		upkeep := plan(p.ctl.Plan)
 		upkeep.Phase = ""
-		if invalid, ok := AsTerminal(upkeep.Err); ok { // it would end the polling of the blockers
+		if invalid, ok := AsTerminal(upkeep.Err); ok {
+			// A terminal error is not requeued, so the blockers would not be polled again. Report it as a wait.
 			upkeep.Err = nil
 			upkeep.Await(&Wait{Message: invalid.Error()})
 		}
@@ -173,8 +174,8 @@ func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error)
 type runKey struct{}
 
 // Uninstalled reports whether a list failed because its kind does not exist. A CRD that was deleted
-// after its first use yields NotFound, but so can a proxy, so discovery must agree. That is asked only
-// while kit reconciles a deletion.
+// after its first use yields NotFound, but so can a proxy, so discovery must agree. Discovery is asked
+// only while kit reconciles a deletion.
 func Uninstalled(ctx context.Context, kind Object, listErr error) bool {
 	if p, ok := ctx.Value(runKey{}).(*run); ok {
 		return p.uninstalled(kind, listErr)

@@ -15,8 +15,11 @@ import (
 // then the one that is due first, then the one added first. The others are listed in Wait.Also, and
 // the shortest delay applies. Waits that block a deletion come before all others, and merge into one.
 func (p *Plan) Await(w *Wait) {
-	if w == nil || p.Wait == nil {
-		p.Wait = cmp.Or(p.Wait, w)
+	if w == nil {
+		return
+	}
+	if p.Wait == nil {
+		p.Wait = w
 		return
 	}
 	kept := *p.Wait
@@ -26,8 +29,7 @@ func (p *Plan) Await(w *Wait) {
 		return
 	}
 	delay := sooner(kept.For, other.For)
-	moreUrgent := (other.Blocked && !kept.Blocked) || (other.Blocked == kept.Blocked && delay != kept.For)
-	if other.BlocksDeletion || (moreUrgent && !kept.BlocksDeletion) {
+	if outranks(other, kept) {
 		kept, other = other, kept
 	}
 	kept.For = delay
@@ -36,6 +38,17 @@ func (p *Plan) Await(w *Wait) {
 		kept.Also = Clip(strings.TrimPrefix(kept.Also+"; "+text, "; "), maxNote)
 	}
 	p.Wait = &kept
+}
+
+// outranks reports whether a gives the reason instead of b, which was added earlier.
+func outranks(a, b Wait) bool {
+	if a.BlocksDeletion != b.BlocksDeletion {
+		return a.BlocksDeletion
+	}
+	if a.Blocked != b.Blocked {
+		return a.Blocked
+	}
+	return sooner(a.For, b.For) != b.For
 }
 
 // sooner returns the shorter delay. Zero means that there is none.

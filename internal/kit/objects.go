@@ -5,10 +5,8 @@ import (
 	"context"
 	"slices"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -23,8 +21,12 @@ func (p *run) read(ctx context.Context, from client.Reader, want Object) (Object
 	if err != nil {
 		return nil, err
 	}
-	if found, err := kube.Get(ctx, from, client.ObjectKeyFromObject(want), obj); err != nil || !found {
+	found, err := kube.Get(ctx, from, client.ObjectKeyFromObject(want), obj)
+	if err != nil {
 		return nil, err
+	}
+	if !found {
+		return nil, nil
 	}
 	return obj, nil
 }
@@ -36,8 +38,11 @@ func (p *run) create(ctx context.Context, want Object, beforeEffect precheck) er
 		return err
 	}
 	live, err := p.read(ctx, kube.CacheFirst(p.env.Client, p.env.Live), u)
-	if err != nil || live != nil {
+	if err != nil {
 		return err
+	}
+	if live != nil {
+		return nil
 	}
 	if host := u.GetLabels()[names.WritesDisksLabel]; host != "" && p.dry == nil {
 		return p.createIfDisksIdle(ctx, u.GetNamespace(), host, func() error { return p.createNow(ctx, want, u, beforeEffect) })
@@ -62,7 +67,7 @@ func (p *run) createNow(ctx context.Context, want Object, u *unstructured.Unstru
 	}
 	return p.effect(ctx, "create", "creating "+Name(u), func(ctx context.Context) error {
 		err := p.env.Client.Create(ctx, u, client.FieldOwner(kube.FieldOwner))
-		if KindOf(u) == "Pod" && (apierrors.IsForbidden(err) || apierrors.IsInvalid(err)) {
+		if KindOf(u) == "Pod" && isDenied(err) {
 			return Waiting(Wait{Reason: "PodDenied", Message: diagnose.Denied("pod "+u.GetName(), u.GetLabels(), err.Error()), Blocked: true})
 		}
 		return err
@@ -77,8 +82,12 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 		return err
 	}
 	if !a.Known {
-		if ok, err := p.satisfiedInCache(ctx, want, owners); err != nil || ok {
+		satisfied, err := p.satisfiedInCache(ctx, want, owners)
+		if err != nil {
 			return err
+		}
+		if satisfied {
+			return nil
 		}
 	}
 	scheme := p.env.Client.Scheme()
@@ -95,10 +104,13 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 	}
 	if live != nil {
 		difference, err = kube.Changes(scheme, live, u)
-		if err != nil || difference == "" || kube.Skipped(live) {
+		if err != nil {
 			return err
 		}
-		if !live.GetDeletionTimestamp().IsZero() && !heldByOwnFinalizers(u, live) {
+		if difference == "" || kube.Skipped(live) {
+			return nil
+		}
+		if isDeleting(live) && !heldByOwnFinalizers(u, live) {
 			// Deletion cannot be undone; recreate the object once it is gone.
 			p.terminating = name
 			return nil
@@ -106,7 +118,7 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 	}
 	if rv := want.GetResourceVersion(); rv != "" {
 		// want was derived from this resourceVersion, so use it as a precondition.
-		if (live == nil && rv != kube.Absent) || (live != nil && live.GetResourceVersion() != rv) {
+		if !hasResourceVersion(live, rv) {
 			return changedSinceRead(u)
 		}
 		u.SetResourceVersion(rv)
@@ -138,8 +150,16 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 	return err
 }
 
-// readForApply returns the live object that an apply would change, or nil. The cache may be stale, and omits
-// objects that lack the owned label.
+// hasResourceVersion reports whether live has that resourceVersion. A nil object has kube.Absent.
+func hasResourceVersion(live Object, resourceVersion string) bool {
+	if live == nil {
+		return resourceVersion == kube.Absent
+	}
+	return live.GetResourceVersion() == resourceVersion
+}
+
+// readForApply returns the live object that an apply would change, or nil. It does not use the cache, which may
+// be stale and omits objects that lack the owned label.
 func (p *run) readForApply(ctx context.Context, a Apply, u Object) (Object, error) {
 	switch {
 	case !a.Known:
@@ -180,14 +200,21 @@ func (p *run) delete(ctx context.Context, d Delete, beforeEffect precheck) error
 	want := d.Object
 	name := Name(want)
 	live, err := p.readForDelete(ctx, want)
-	if err != nil || live == nil || (kube.Skipped(live) && !d.IgnoreSkipLabel) {
+	if err != nil {
 		return err
+	}
+	if live == nil {
+		return nil
+	}
+	if kube.Skipped(live) && !d.IgnoreSkipLabel {
+		return nil
 	}
 	if want.GetUID() != "" && want.GetUID() != live.GetUID() {
 		return nil // same name, different object
 	}
-	forcible := d.Force && ptr.Deref(live.GetDeletionGracePeriodSeconds(), 1) > 0
-	if !live.GetDeletionTimestamp().IsZero() && !forcible {
+	gracePeriod := live.GetDeletionGracePeriodSeconds()
+	shortensGracePeriod := d.Force && (gracePeriod == nil || *gracePeriod > 0)
+	if isDeleting(live) && !shortensGracePeriod {
 		p.terminating = name
 		return nil
 	}
@@ -208,13 +235,18 @@ func (p *run) delete(ctx context.Context, d Delete, beforeEffect precheck) error
 	})
 }
 
-// readForDelete reads an object that is to be deleted. During teardown it checks the API server
-// even on a cache miss, because finalizer removal depends on the result. So it does for an object
-// with a UID, which the controller has seen: the cache omits those of a former operator.
+// readForDelete returns the live object that is to be deleted, or nil. A cache miss counts as absent, except in
+// two cases. During teardown, the removal of the finalizer depends on the result. And if want has a UID, the
+// controller has seen the object, which may be a former operator's that the cache omits.
 func (p *run) readForDelete(ctx context.Context, want Object) (Object, error) {
-	if p.obj.GetDeletionTimestamp().IsZero() && want.GetUID() == "" {
-		if cached, err := p.read(ctx, p.env.Client, want); err != nil || cached == nil {
+	trustCacheMiss := !isDeleting(p.obj) && want.GetUID() == ""
+	if trustCacheMiss {
+		cached, err := p.read(ctx, p.env.Client, want)
+		if err != nil {
 			return nil, err
+		}
+		if cached == nil {
+			return nil, nil
 		}
 	}
 	return p.read(ctx, p.env.Live, want)

@@ -67,8 +67,10 @@ func (p *run) patch(ctx context.Context, a Patch) error {
 	} else {
 		err = p.env.Client.Patch(ctx, to, a.diff(), owner)
 	}
-	primary := reflect.TypeOf(to) == reflect.TypeOf(p.obj) && client.ObjectKeyFromObject(to) == client.ObjectKeyFromObject(p.obj)
-	if err == nil && primary && !a.Unconditional && a.From.GetResourceVersion() == p.obj.GetResourceVersion() {
+	isPrimary := reflect.TypeOf(to) == reflect.TypeOf(p.obj) && client.ObjectKeyFromObject(to) == client.ObjectKeyFromObject(p.obj)
+	// With this precondition, the response differs from p.obj by nothing but the patch.
+	requiresObservedVersion := !a.Unconditional && a.From.GetResourceVersion() == p.obj.GetResourceVersion()
+	if err == nil && isPrimary && requiresObservedVersion {
 		p.obj = to
 	}
 	if a.IfExists {

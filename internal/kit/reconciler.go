@@ -133,7 +133,7 @@ type run struct {
 	dry *[]Effect
 	// resolvedOwners holds the owners that were looked up.
 	resolvedOwners map[types.UID]resolvedOwner
-	// deletionCheckedAt is when the API server last passed mayStart, or zero after a failure.
+	// deletionCheckedAt is the time of the last live read by confirmNoMissedDeletion, or zero after a failed check.
 	deletionCheckedAt time.Time
 }
 
@@ -173,7 +173,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	defer cancelReport()
 	res, err := p.finish(reportCtx, e)
 	r.env.Metrics.took(r.opt.Name, "pass", time.Since(started))
-	if stale && err == nil && e.outcome != gone && (res.RequeueAfter == 0 || res.RequeueAfter > cacheDelay) {
+	requeuesSoon := res.RequeueAfter != 0 && res.RequeueAfter <= cacheDelay
+	if stale && err == nil && e.outcome != gone && !requeuesSoon {
 		res.RequeueAfter = cacheDelay
 	}
 	return res, err
@@ -231,11 +232,8 @@ func recovered(err *error) {
 // work observes, plans and acts.
 func (p *run) work(ctx context.Context) (e runResult) {
 	defer func() {
-		var err error
 		if v := recover(); v != nil {
-			err = &PanicError{Value: v, Stack: string(debug.Stack())}
-		}
-		if err != nil {
+			err := &PanicError{Value: v, Stack: string(debug.Stack())}
 			e = runResult{outcome: panicked, err: err, deletion: e.deletion}
 		}
 	}()
@@ -292,22 +290,27 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 	// A sibling with missing fields may be what still uses the thing to be destroyed.
 	ctx = kube.RequireReadable(ctx, p.obj.GetNamespace())
 	var plan Plan
-	planWith, err := p.observe(ctx)
-	if err == nil {
+	planWith, observeErr := p.observe(ctx)
+	if observeErr == nil {
 		plan = planWith(p.ctl.Teardown)
 	}
-	if (del != nil && del.blocker != nil) || (plan.Wait != nil && plan.Wait.BlocksDeletion) {
-		return p.workBlocked(ctx, del, plan, planWith, err)
+	// Dependents are reported even if Observe has failed.
+	hasDependents := del != nil && del.blocker != nil
+	teardownBlocked := plan.Wait != nil && plan.Wait.BlocksDeletion
+	if hasDependents || teardownBlocked {
+		return p.workBlocked(ctx, del, plan, planWith, observeErr)
 	}
-	if err != nil && !p.opt.Report.Teardown {
-		return p.classify(Plan{}, err)
+	if observeErr != nil {
+		e := p.classify(Plan{}, observeErr)
+		if p.opt.Report.Teardown {
+			e.deletion = del
+		}
+		return e
 	}
-	if err == nil {
-		err = p.act(ctx, plan)
-	}
-	e := p.classify(plan, err)
+	e := p.classify(plan, p.act(ctx, plan))
 	e.deletion = del
-	if e.outcome != done || p.opt.Finalizer == "" || (p.dry != nil && len(*p.dry) > 0) {
+	dryRunHasEffects := p.dry != nil && len(*p.dry) > 0
+	if e.outcome != done || p.opt.Finalizer == "" || dryRunHasEffects {
 		return e
 	}
 	if p.effects > 0 {

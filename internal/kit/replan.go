@@ -31,7 +31,7 @@ func (p *run) checkOf(c Confirmed) func(context.Context) (*Wait, error) {
 	if _, ok := c.Check.(stillPlanned); !ok {
 		return func(ctx context.Context) (*Wait, error) { return p.askController(ctx, c.Check) }
 	}
-	// The first effect of an Each changes what is planned, so there is one answer for all.
+	// Plan again only once for all actions of an Each, because the first one's effect changes what is planned.
 	var (
 		once sync.Once
 		wait *Wait
@@ -45,7 +45,9 @@ func (p *run) checkOf(c Confirmed) func(context.Context) (*Wait, error) {
 
 // replan returns a wait unless a reconcile that started now, without any cache, would run the action.
 func (p *run) replan(ctx context.Context, action Confirmed) (*Wait, error) {
-	ctx = ceph.Unshared(kube.BypassCache(context.WithValue(ctx, memoKey{}, nil), true))
+	ctx = context.WithValue(ctx, memoKey{}, nil) // turns Memo and Unwatched off
+	ctx = kube.BypassCache(ctx, true)
+	ctx = ceph.Unshared(ctx)
 	changed := &Wait{Reason: ReasonStateChanged, Message: "the state changed during the reconcile", For: time.Second}
 	live := &run{Reconciler: p.Reconciler, key: p.key, now: p.now}
 	found, err := live.fetch(ctx, p.env.Live)
@@ -64,7 +66,8 @@ func (p *run) replan(ctx context.Context, action Confirmed) (*Wait, error) {
 		planner = p.ctl.Teardown
 	}
 	plan := planWith(planner)
-	if blocked := plan.Wait != nil && plan.Wait.BlocksDeletion; blocked || !containsEssence(plan.Do, essence(action)) {
+	deletionBlocked := plan.Wait != nil && plan.Wait.BlocksDeletion
+	if deletionBlocked || !containsEssence(plan.Do, essence(action)) {
 		return cmp.Or(plan.Wait, changed), nil
 	}
 	return nil, nil
@@ -90,9 +93,9 @@ func parts(action Action) []Action {
 	return nil
 }
 
-// essence returns what two actions have in common if they have the same checks and send the same
-// requests. It omits texts, and the rest of an object that is patched or deleted, since the cache strips
-// fields from that.
+// essence reduces an action to a value that is deeply equal for two actions with the same checks and requests.
+// It omits the descriptions and events of kit's wrappers. Of an object to patch or delete it keeps only what the
+// request contains, because a cached copy lacks fields that a live one has.
 func essence(action Action) any {
 	var inside []any
 	for _, part := range parts(action) {

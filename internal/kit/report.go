@@ -42,6 +42,9 @@ const maxMessage = 4096
 // maxNote is the limit of the API server for the note of an event.
 const maxNote = 1024
 
+// statusWriteAttempts limits how often one reconcile writes a status that conflicts.
+const statusWriteAttempts = 4
+
 // report writes the status if it changed, and reports whether a condition transitioned.
 func (p *run) report(ctx context.Context, e runResult) (transitioned bool, err error) {
 	if err := p.lock.acquire(ctx); err != nil {
@@ -50,10 +53,13 @@ func (p *run) report(ctx context.Context, e runResult) (transitioned bool, err e
 	var written Object
 	defer func() { p.lock.release(written) }()
 	base := newest(p.lock, p.obj)
-	for try := range 4 {
+	for try := range statusWriteAttempts {
 		body, changed, err := p.statusPatch(base, e)
-		if err != nil || body == nil {
+		if err != nil {
 			return false, err
+		}
+		if body == nil {
+			return false, nil // the status is up to date
 		}
 		target := p.ctl.New()
 		target.SetNamespace(p.obj.GetNamespace())
@@ -70,14 +76,17 @@ func (p *run) report(ctx context.Context, e runResult) (transitioned bool, err e
 			return changed, nil
 		case apierrors.IsNotFound(err):
 			return false, nil // gone meanwhile
-		case !apierrors.IsConflict(err) || try == 3:
+		case !apierrors.IsConflict(err) || try == statusWriteAttempts-1:
 			return false, err
 		}
 		// On conflict, reapply the changes to the latest version.
 		fresh := p.ctl.New()
 		found, err := kube.Get(kube.AcceptUnreadable(ctx), p.env.Live, client.ObjectKeyFromObject(p.obj), fresh)
-		if err != nil || !found || fresh.GetUID() != p.obj.GetUID() {
+		if err != nil {
 			return false, err
+		}
+		if !found || fresh.GetUID() != p.obj.GetUID() {
+			return false, nil // gone meanwhile
 		}
 		base = fresh
 	}
@@ -196,7 +205,9 @@ func (p *run) desiredStatus(was map[string]any, e runResult) (map[string]any, er
 	if phase := p.phase(e); phase != "" {
 		want["phase"] = phase
 	}
-	if whole := p.opt.Phases != nil && p.opt.Phases.OnlyWhenComplete; e.outcome == done || (e.outcome != again && !whole) {
+	onlyWhenComplete := p.opt.Phases != nil && p.opt.Phases.OnlyWhenComplete
+	reportsIncomplete := !onlyWhenComplete && e.outcome != again
+	if e.outcome == done || reportsIncomplete {
 		want["observedGeneration"] = p.obj.GetGeneration()
 	}
 	return want, nil

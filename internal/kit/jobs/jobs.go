@@ -91,24 +91,27 @@ type Status struct {
 // Evaluate returns the status of the Job with the given name. live is that Job or nil, and pods may include
 // unrelated ones.
 func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, policy Policy) Status {
-	switch {
-	case live == nil && (policy.Access == ReadOnly || !hasLeftoverPod(name, pods)):
+	if live == nil {
+		if policy.Access != ReadOnly && hasLeftoverPod(name, pods) {
+			return Status{State: Terminating}
+		}
 		return Status{State: Missing}
-	case live == nil, live.DeletionTimestamp != nil:
+	}
+	if live.DeletionTimestamp != nil {
 		return Status{State: Terminating}
 	}
 	s, active, lostSandbox := summarize(live, pods)
-	at, ok, ended := kube.JobEnd(live)
+	endedAt, succeeded, ended := kube.JobEnd(live)
 	if work := findOutlived(live, pods); !ended && work.sidecar != "" {
 		s.Sidecar = work.sidecar
 		s.Problem = cmp.Or(s.Problem, fmt.Sprintf("container %s keeps Job %s from ending (exclude the pod from sidecar injection)", s.Sidecar, name))
 		if !policy.AwaitPod {
-			at = work.endedAt
-			ok = work.succeeded
+			endedAt = work.endedAt
+			succeeded = work.succeeded
 			ended = true
 		}
 	}
-	s.EndedAt = at
+	s.EndedAt = endedAt
 	suspended := !ended && !active && ptr.Deref(live.Spec.Suspend, false)
 	if suspended {
 		s.Problem = "Job " + name + " is suspended (set its spec.suspend to false, and exclude it from any queueing system)"
@@ -116,14 +119,16 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 		s.HasRemedy = true
 	}
 	if ended && policy.Retry > 0 {
-		s.RetryAt = at.Add(policy.Retry)
+		s.RetryAt = endedAt.Add(policy.Retry)
 	}
-	// Its pods were denied, have failed, or cannot start.
-	notWorking := s.Stuck || (!active && live.Status.Active+live.Status.Succeeded == 0)
+	podsDeniedOrFailed := !active && live.Status.Active+live.Status.Succeeded == 0
+	notWorking := s.Stuck || podsDeniedOrFailed
+	mayInterrupt := policy.Access != Writes
+	settingsMayFixProblem := policy.OtherSettings && s.Problem != ""
 	switch {
 	case ended && policy.OtherRequest:
 		s.State = Outdated
-	case ok && !policy.NoResult:
+	case succeeded && !policy.NoResult:
 		s.State = Succeeded
 	case ended && policy.OtherSettings:
 		s.State = Outdated
@@ -135,7 +140,7 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 		s.State = Outdated
 	case notWorking && (policy.OtherRequest || policy.OtherSettings || lostSandbox):
 		s.State = Outdated
-	case policy.Access != Writes && (policy.OtherRequest || (policy.OtherSettings && s.Problem != "")):
+	case mayInterrupt && (policy.OtherRequest || settingsMayFixProblem):
 		s.State = Outdated
 	default:
 		s.State = Running
@@ -269,15 +274,19 @@ func summarize(j *batchv1.Job, pods []corev1.Pod) (s Status, active, lostSandbox
 	return s, active, lostSandbox
 }
 
+// errorOf returns the termination message of a pod's first failed container. It returns a diagnosis instead if
+// that container ran out of memory, or will be restarted and left no message.
 func errorOf(p *corev1.Pod) string {
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		switch t := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated); {
-		case t == nil || t.ExitCode == 0:
-		case t.Message == "" && p.Spec.RestartPolicy == corev1.RestartPolicyOnFailure, t.Reason == "OOMKilled":
-			return diagnose.Pod(p)
-		default:
-			return strings.TrimSpace(t.Message)
+		end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+		if end == nil || end.ExitCode == 0 {
+			continue
 		}
+		restartsWithoutMessage := end.Message == "" && p.Spec.RestartPolicy == corev1.RestartPolicyOnFailure
+		if restartsWithoutMessage || end.Reason == "OOMKilled" {
+			return diagnose.Pod(p)
+		}
+		return strings.TrimSpace(end.Message)
 	}
 	return ""
 }

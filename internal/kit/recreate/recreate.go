@@ -61,17 +61,22 @@ func (o Objects) Next(ctx context.Context, objs ...kit.Object) (kit.Action, erro
 	return nil, nil
 }
 
-// heldOnlyByOperator reports whether the operator alone delays the deletion of obj. One with an owner may have been
-// collected with it.
+// heldOnlyByOperator reports whether obj has been deleted and only the operator's finalizer keeps it. An object with
+// an owner does not count, because the garbage collector may have deleted it together with that owner.
 func heldOnlyByOperator(obj kit.Object) bool {
 	return obj.GetDeletionTimestamp() != nil && slices.Equal(obj.GetFinalizers(), []string{names.DisasterProtectionFinalizer}) &&
 		len(obj.GetOwnerReferences()) == 0 && !kube.Skipped(obj)
 }
 
+// begin returns the action that saves, releases and restores obj. It returns nil if the live object needs no
+// recreation, or if the recreation could not be completed.
 func (o Objects) begin(ctx context.Context, obj kit.Object) (kit.Action, error) {
 	live, err := o.read(ctx, kit.KindOf(obj), obj.GetName())
-	if err != nil || live == nil || !heldOnlyByOperator(live) {
+	if err != nil {
 		return nil, err
+	}
+	if live == nil || !heldOnlyByOperator(live) {
+		return nil, nil
 	}
 	data, err := live.MarshalJSON()
 	if err != nil {
@@ -81,47 +86,58 @@ func (o Objects) begin(ctx context.Context, obj kit.Object) (kit.Action, error) 
 		Namespace: o.Namespace, Name: "castellan-copy-" + string(live.GetUID()), Finalizers: []string{names.DisasterProtectionFinalizer},
 		Labels: map[string]string{names.OwnedLabel: "true", names.RecreatingLabel: o.Controller},
 	}}
-	// A terminating namespace, a quota or a policy would refuse the new object once the old one is gone.
+	// A terminating namespace, a quota or a policy would refuse the new object once the old one is gone. While the
+	// old one exists, a dry run that passes them all fails with AlreadyExists.
 	if !apierrors.IsAlreadyExists(kit.DryRunCreate(ctx, successor(live))) {
 		return nil, nil
 	}
 	save := kit.Patch{What: "saving " + kit.Name(live), To: saved}
-	switch earlier, err := kube.Lookup[corev1.Secret](ctx, o.Live, client.ObjectKeyFromObject(saved)); {
-	case err != nil:
+	earlier, err := kube.Lookup[corev1.Secret](ctx, o.Live, client.ObjectKeyFromObject(saved))
+	if err != nil {
 		return nil, err
-	case earlier != nil && earlier.Type != names.CopySecretType: // it would never be restored
-		return nil, nil
-	case earlier != nil:
+	}
+	if earlier == nil {
+		if kit.DryRunCreate(ctx, saved.DeepCopy()) != nil {
+			return nil, nil // the copy cannot be created
+		}
+	} else {
+		if earlier.Type != names.CopySecretType {
+			return nil, nil // resume would ignore this Secret, so the object would never be restored
+		}
 		save = kit.Edit(save.What, earlier, func(s *corev1.Secret) {
 			s.Data = saved.Data
 			s.Labels = saved.Labels
 		})
-	case kit.DryRunCreate(ctx, saved.DeepCopy()) != nil:
-		return nil, nil
 	}
 	// This fails if the object has changed since it was saved.
 	release := kit.Edit("releasing "+kit.Name(live), live, func(u *unstructured.Unstructured) { u.SetFinalizers(nil) })
 	return kit.Sequence{What: "recreating " + kit.Name(live), Steps: []kit.Action{save, release, restore(live, saved)}}, nil
 }
 
+// resume returns the action that continues the recreation whose copy is the Secret with this key, or nil.
 func (o Objects) resume(ctx context.Context, key kit.Key) (kit.Action, error) {
 	saved, err := kube.Lookup[corev1.Secret](ctx, o.Live, key)
-	if err != nil || saved == nil || saved.Type != names.CopySecretType || saved.Labels[names.RecreatingLabel] == "" {
+	if err != nil {
 		return nil, err
+	}
+	isCopy := saved != nil && saved.Type == names.CopySecretType && saved.Labels[names.RecreatingLabel] != ""
+	if !isCopy {
+		return nil, nil
 	}
 	was := &unstructured.Unstructured{}
-	if json.Unmarshal(saved.Data[copyDataKey], was) != nil || was.GetNamespace() != o.Namespace ||
-		was.GetAPIVersion() != "v1" || (was.GetKind() != "Secret" && was.GetKind() != "ConfigMap") {
+	if json.Unmarshal(saved.Data[copyDataKey], was) != nil || was.GetNamespace() != o.Namespace || !isSecretOrConfigMap(was) {
 		return nil, fmt.Errorf("%s does not hold a Secret or ConfigMap of its namespace; remove its label %s", kit.Name(saved), names.RecreatingLabel)
 	}
-	switch live, err := o.read(ctx, was.GetKind(), was.GetName()); {
-	case err != nil:
+	live, err := o.read(ctx, was.GetKind(), was.GetName())
+	if err != nil {
 		return nil, err
-	case live == nil:
+	}
+	switch {
+	case live == nil: // released, but not created again
 		return restore(was, saved), nil
-	case live.GetUID() == was.GetUID():
+	case live.GetUID() == was.GetUID(): // saved, but not released
 		return o.begin(ctx, live)
-	case reflect.DeepEqual(live.Object["data"], was.Object["data"]):
+	case reflect.DeepEqual(live.Object["data"], was.Object["data"]): // created again
 		return finish(was, saved), nil
 	}
 	keep := kit.Edit("keeping "+kit.Name(saved), saved, func(s *corev1.Secret) {
@@ -130,6 +146,10 @@ func (o Objects) resume(ctx context.Context, key kit.Key) (kit.Action, error) {
 	})
 	return kit.WithEvent{Then: keep, Event: kit.Event{Warning: true, Reason: "CopyKept", Message: fmt.Sprintf(
 		"%s has other data than before its deletion. Secret %s has the previous version; delete it if you do not need it", kit.Name(was), saved.Name)}}, nil
+}
+
+func isSecretOrConfigMap(u *unstructured.Unstructured) bool {
+	return u.GetAPIVersion() == "v1" && (u.GetKind() == "Secret" || u.GetKind() == "ConfigMap")
 }
 
 // read returns the live object, or nil.
