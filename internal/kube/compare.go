@@ -95,7 +95,7 @@ func MergeKeys(path string) []string {
 	case "containers", "initContainers", "ephemeralContainers", "volumes", "env", "imagePullSecrets":
 		return []string{"name"}
 	case "ports":
-		if strings.Contains(path, "ontainers[") {
+		if strings.Contains(path, "ontainers[") { // containers, initContainers or ephemeralContainers
 			return []string{"containerPort", "protocol"}
 		}
 		if path == "spec.ports" {
@@ -118,7 +118,7 @@ func MergeKeys(path string) []string {
 	return nil
 }
 
-// canMergeByKey reports whether every element has the merge keys.
+// canMergeByKey reports whether every element is an object, or else is its own key.
 func canMergeByKey(list []any, keys []string) bool {
 	for _, e := range list {
 		if _, ok := e.(map[string]any); !ok && keys[0] != "" {

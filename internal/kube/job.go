@@ -32,7 +32,7 @@ func PodEnded(p *corev1.Pod) bool {
 }
 
 // DiskWriters names, by hostname label, the Job that may be writing to a node's disks, or the pod that
-// has outlived such a Job.
+// has outlived such a Job. Of several on one node it names the last in alphabetical order, for a stable message.
 func DiskWriters(jobs []batchv1.Job, pods []corev1.Pod) map[string]string {
 	writers := map[string]string{}
 	exists := map[types.UID]bool{}

@@ -108,12 +108,16 @@ type paged struct{ client.Reader }
 
 // List implements client.Reader.
 func (p paged) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
-	if o := (&client.ListOptions{}).ApplyOptions(opts); o.Limit > 0 || !ptr.Deref(o.UnsafeDisableDeepCopy, false) {
+	options := (&client.ListOptions{}).ApplyOptions(opts)
+	callerPages := options.Limit > 0
+	isSharedList := ptr.Deref(options.UnsafeDisableDeepCopy, false)
+	if callerPages || !isSharedList {
 		return p.Reader.List(ctx, list, opts...)
 	}
 	all, err := new(compactor).collect(pagesOf(ctx, p.Reader, list, opts))
-	if err == nil {
-		reflect.ValueOf(list).Elem().Set(reflect.ValueOf(all).Elem())
+	if err != nil {
+		return err
 	}
-	return err
+	reflect.ValueOf(list).Elem().Set(reflect.ValueOf(all).Elem())
+	return nil
 }

@@ -22,9 +22,10 @@ import (
 )
 
 // Get reads an object into obj and reports whether it exists. Any failure other than NotFound is
-// an error. No object has a name such as "a/b", which a spec may refer to and the client refuses to send.
+// an error. A spec may refer to a name such as "a/b", which the client refuses to send. No object can have such a
+// name, so Get reports that it does not exist.
 func Get(ctx context.Context, r client.Reader, key types.NamespacedName, obj client.Object) (found bool, err error) {
-	if len(rest.IsValidPathSegmentName(key.Name))+len(rest.IsValidPathSegmentName(key.Namespace)) > 0 {
+	if !isPathSegment(key.Name) || !isPathSegment(key.Namespace) {
 		return false, nil
 	}
 	err = r.Get(ctx, key, obj)
@@ -37,6 +38,8 @@ func Get(ctx context.Context, r client.Reader, key types.NamespacedName, obj cli
 		return false, fmt.Errorf("reading %T %s: %w", obj, key, err)
 	}
 }
+
+func isPathSegment(name string) bool { return len(rest.IsValidPathSegmentName(name)) == 0 }
 
 // Lookup reads an optional object and returns nil on NotFound.
 //

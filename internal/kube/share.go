@@ -30,15 +30,16 @@ type siblings struct {
 func (c *compactor) compact(obj client.Object) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// An informer passes an object twice. By the second time its parts are shared, and must not be written.
-	fresh := len(obj.GetManagedFields()) > 0
-	if fresh {
+	// An informer passes an object twice. By the second time its managedFields are gone, and its parts are shared
+	// with other objects and must not be written.
+	firstTime := len(obj.GetManagedFields()) > 0
+	if firstTime {
 		obj.SetManagedFields(nil)
 	}
 	if c.strip != nil {
 		c.strip(obj)
 	}
-	if !fresh {
+	if !firstTime {
 		return
 	}
 	v := reflect.ValueOf(obj).Elem()
@@ -110,10 +111,10 @@ func shareMap(v, like reflect.Value) (equal bool) {
 	for key, value := range theirs {
 		own, found := mine[key]
 		if found && own == value {
-			own = value
+			own = value // equal text, but now in the memory of like
 		}
 		if found {
-			mine[key] = own // this stores the key too
+			mine[key] = own // the assignment also replaces the stored key with that of like
 		}
 		equal = equal && found && own == value
 	}

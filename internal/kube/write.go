@@ -46,7 +46,7 @@ func Apply(ctx context.Context, c client.Client, u *unstructured.Unstructured) e
 	return c.Patch(ctx, response, client.RawPatch(types.ApplyPatchType, body), client.FieldOwner(FieldOwner), client.ForceOwnership)
 }
 
-// immutableFields holds, by kind, the fields that cannot be changed once an object
+// immutableFields returns, by kind, the fields that cannot be changed once an object
 // exists, from the validation of Kubernetes. An entry covers what is below it.
 func immutableFields(kind string) []string {
 	switch kind {

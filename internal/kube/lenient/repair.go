@@ -33,9 +33,14 @@ const (
 
 type object = map[string]any
 
-// Repair returns the JSON of an object in a form that its Go type decodes. A number or boolean in a
-// map of strings becomes its text, and see substitute. Any other mismatch is removed, and makes the object kube.Unreadable.
-// Valid objects, and values that are no object of the Decoder's kinds, are returned as they are.
+// Repair returns the JSON of an object in a form that its Go type can decode. It makes these repairs:
+//
+//   - A number or boolean in a map of strings becomes its text.
+//   - An invalid interval or a negative daysToRetain becomes a value that the controllers ignore.
+//   - Any other value that does not fit its type is removed, and the object becomes kube.Unreadable.
+//   - An object of a limited kind that exceeds MaxSize loses its largest fields, and becomes kube.Unreadable.
+//
+// It returns raw itself if no repair is needed, or if raw is not an object of one of the Decoder's kinds.
 func (d *Decoder) Repair(raw []byte) []byte {
 	var obj object
 	in := json.NewDecoder(bytes.NewReader(raw))
@@ -51,14 +56,18 @@ func (d *Decoder) Repair(raw []byte) []byte {
 		return raw
 	}
 	delete(obj, "metadata") // the API server has decoded it
-	var c repairer
-	c.repair(obj, t)
+	var r repairer
+	r.repair(obj, t)
 	obj["metadata"] = metadata
-	problem := c.summary()
-	if d.limited.Has(t) && len(raw) > MaxSize {
-		problem = cmp.Or(shrink(obj, metadata), problem)
-	} else if problem == "" && !c.converted {
+	problem := r.summary()
+	oversized := d.limited.Has(t) && len(raw) > MaxSize
+	if !oversized && problem == "" && !r.converted {
 		return raw
+	}
+	if oversized {
+		if sizeProblem := shrink(obj, metadata); sizeProblem != "" {
+			problem = sizeProblem
+		}
 	}
 	if problem != "" {
 		annotations, _ := metadata["annotations"].(object)
@@ -75,7 +84,8 @@ func encode(value any) []byte {
 	return raw
 }
 
-// shrink removes the largest fields of an object that exceeds MaxSize, and returns the problem.
+// shrink removes the largest fields of an object that exceeds MaxSize, and returns the problem. It returns "" if
+// removing managedFields and kubectl's copy of the manifest is enough.
 func shrink(obj, metadata object) (problem string) {
 	delete(metadata, "managedFields")
 	annotations, _ := metadata["annotations"].(object)
@@ -99,7 +109,8 @@ func shrink(obj, metadata object) (problem string) {
 		return cmp.Or(b.size-a.size, strings.Compare(a.section, b.section), strings.Compare(a.name, b.name))
 	})
 	problem = fmt.Sprintf("%s.%s: must be smaller: the object has more than %d KiB", fields[0].section, fields[0].name, MaxSize>>10)
-	// With unknown fields gone there are few, so this ends long before it reaches a name.
+	// Remove the largest fields first. The repairer has removed all unknown fields, so the small ones are too few
+	// to add up to keptSize: the loop ends before it reaches metadata.name or the end of the list.
 	for ; size > keptSize; fields = fields[1:] {
 		delete(obj[fields[0].section].(object), fields[0].name)
 		size -= fields[0].size
@@ -107,25 +118,27 @@ func shrink(obj, metadata object) (problem string) {
 	return problem
 }
 
-// repairer compares JSON values with Go types, and removes what does not fit.
+// repairer compares JSON values with Go types, and converts or removes what does not fit.
 type repairer struct {
-	// path has the field names, and the indexes as ints.
+	// path leads to the current value. It holds field names as strings and list indexes as ints.
 	path []any
 	// problem is the first in alphabetical order, so that a message does not change from read to read.
-	problem   string
-	problems  int
+	problem  string
+	problems int
+	// converted is true if a value was replaced, which does not count as a problem.
 	converted bool
 }
 
-func (c *repairer) summary() string {
-	if c.problems > 1 {
-		return fmt.Sprintf("%s (the first of %d invalid fields)", c.problem, c.problems)
+func (r *repairer) summary() string {
+	if r.problems > 1 {
+		return fmt.Sprintf("%s (the first of %d invalid fields)", r.problem, r.problems)
 	}
-	return c.problem
+	return r.problem
 }
 
-// repair reports whether value can be kept.
-func (c *repairer) repair(value any, t reflect.Type) bool {
+// repair converts or removes, in place, the members of value that do not fit t, and removes unknown fields. It
+// returns false if value itself does not fit, in which case the caller removes it.
+func (r *repairer) repair(value any, t reflect.Type) (keep bool) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -133,15 +146,16 @@ func (c *repairer) repair(value any, t reflect.Type) bool {
 	items, isList := value.([]any)
 	switch {
 	case value == nil:
+		return true // null fits every type
 	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
-		return c.validateLeaf(value, t)
+		return r.validateLeaf(value, t)
 	case t.Kind() == reflect.Struct && isObject:
 		fields := fieldsOf(t)
 		for name, member := range members {
 			if other := substitute(name, member, fields[name]); other != nil {
 				members[name] = other
-				c.converted = true
-			} else if fields[name] == nil || !c.repairAt(name, member, fields[name]) {
+				r.converted = true
+			} else if fields[name] == nil || !r.repairAt(name, member, fields[name]) {
 				delete(members, name)
 			}
 		}
@@ -149,36 +163,43 @@ func (c *repairer) repair(value any, t reflect.Type) bool {
 		for key, member := range members {
 			if isUnquoted(member) && t.Elem().Kind() == reflect.String {
 				members[key] = fmt.Sprint(member)
-				c.converted = true
-			} else if !c.repairAt(key, member, t.Elem()) {
+				r.converted = true
+			} else if !r.repairAt(key, member, t.Elem()) {
 				delete(members, key)
 			}
 		}
 	case t.Kind() == reflect.Slice && isList:
 		for i, item := range items {
-			if !c.repairAt(i, item, t.Elem()) {
+			if !r.repairAt(i, item, t.Elem()) {
 				items[i] = nil
 			}
 		}
 	default:
-		return c.validateLeaf(value, t)
+		return r.validateLeaf(value, t)
 	}
 	return true
 }
 
-// substitute returns what replaces an invalid value that is safe to ignore, or nil. A typo in such a field must
-// not stop mon failover. The controllers ignore the replacement as out of range, and package unhandled reports it.
+// Replacements for invalid values. They decode, but are out of range, so the controllers ignore them and package
+// unhandled reports them.
+const (
+	ignoredInterval     = "-1ns"
+	ignoredDaysToRetain = math.MaxInt32
+)
+
+// substitute returns the replacement of an invalid value that is safe to ignore, or nil. A typo in such a field must
+// not make a CephCluster unreadable, which would stop mon failover.
 func substitute(name string, value any, t reflect.Type) any {
 	switch v := value.(type) {
 	case string:
 		if name == "interval" && t == reflect.TypeFor[*metav1.Duration]() {
 			if _, err := time.ParseDuration(v); err != nil {
-				return "-1ns"
+				return ignoredInterval
 			}
 		}
 	case json.Number:
 		if name == "daysToRetain" && t == reflect.TypeFor[uint]() && strings.HasPrefix(v.String(), "-") {
-			return math.MaxInt32
+			return ignoredDaysToRetain
 		}
 	}
 	return nil
@@ -192,13 +213,15 @@ func isUnquoted(value any) bool {
 	return false
 }
 
-func (c *repairer) repairAt(step, value any, t reflect.Type) bool {
-	c.path = append(c.path, step)
-	defer func() { c.path = c.path[:len(c.path)-1] }()
-	return c.repair(value, t)
+// repairAt is repair for the member at step, which is a field name or a list index.
+func (r *repairer) repairAt(step, value any, t reflect.Type) bool {
+	r.path = append(r.path, step)
+	defer func() { r.path = r.path[:len(r.path)-1] }()
+	return r.repair(value, t)
 }
 
-func (c *repairer) validateLeaf(value any, t reflect.Type) bool {
+// validateLeaf reports whether value decodes as t, and records a problem if it does not.
+func (r *repairer) validateLeaf(value any, t reflect.Type) bool {
 	if _, ok := value.(string); ok && t == reflect.TypeFor[string]() {
 		return true
 	}
@@ -208,7 +231,7 @@ func (c *repairer) validateLeaf(value any, t reflect.Type) bool {
 		return true
 	}
 	var path strings.Builder
-	for _, step := range c.path {
+	for _, step := range r.path {
 		if name, ok := step.(string); ok {
 			fmt.Fprintf(&path, ".%.100s", name)
 		} else {
@@ -217,8 +240,10 @@ func (c *repairer) validateLeaf(value any, t reflect.Type) bool {
 	}
 	// The value is left out, since it may hold a password.
 	problem := strings.TrimPrefix(path.String(), ".") + ": must be " + expected(t)
-	c.problem = min(cmp.Or(c.problem, problem), problem)
-	c.problems++
+	if r.problem == "" || problem < r.problem {
+		r.problem = problem
+	}
+	r.problems++
 	return false
 }
 
@@ -258,7 +283,8 @@ func fieldsOf(t reflect.Type) map[string]reflect.Type {
 	fields := map[string]reflect.Type{}
 	inlined := map[string]reflect.Type{}
 	for f := range t.Fields() {
-		switch name, _, _ := strings.Cut(f.Tag.Get("json"), ","); {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		switch {
 		case f.Anonymous && name == "" && f.Type.Kind() == reflect.Pointer:
 			maps.Copy(inlined, fieldsOf(f.Type.Elem()))
 		case f.Anonymous && name == "":

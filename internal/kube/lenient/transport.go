@@ -94,13 +94,18 @@ func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
 // RoundTrip implements http.RoundTripper.
 func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := t.next.RoundTrip(req)
-	if err != nil || resp.StatusCode >= http.StatusMultipleChoices || !strings.HasPrefix(resp.Header.Get("Content-Type"), runtime.ContentTypeJSON) {
+	if err != nil {
 		return resp, err
+	}
+	isJSON := strings.HasPrefix(resp.Header.Get("Content-Type"), runtime.ContentTypeJSON)
+	if resp.StatusCode >= http.StatusMultipleChoices || !isJSON {
+		return resp, nil
 	}
 	match := resourcePath.FindStringSubmatch(req.URL.Path)
 	if match == nil || !t.decoder.groups.Has(match[1]) {
 		return resp, nil
 	}
+	isCollection := match[2] == ""
 	b := &body{Closer: resp.Body, repair: t.decoder.Repair, in: json.NewDecoder(resp.Body)}
 	if req.Context().Value(asStoredKey{}) != nil {
 		b.repair = t.decoder.repairIfOversized
@@ -110,7 +115,7 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	switch {
 	case req.URL.Query().Get("watch") == "true":
 		b.next = b.copyEvent
-	case req.Method == http.MethodGet && match[2] == "":
+	case req.Method == http.MethodGet && isCollection:
 		b.next = b.copyList
 	default:
 		b.next = b.copyValue
@@ -145,6 +150,7 @@ func (b *body) Read(p []byte) (int, error) {
 	return b.out.Read(p)
 }
 
+// copyValue copies the next JSON value, and repairs it.
 func (b *body) copyValue() error {
 	var raw json.RawMessage
 	if err := b.in.Decode(&raw); err != nil {
@@ -154,8 +160,8 @@ func (b *body) copyValue() error {
 	return nil
 }
 
-// copyEvent decodes the object by itself: it may be nested as deeply as a decoder allows, which the event
-// around it would exceed.
+// copyEvent copies one watch event member by member, as copyList does. The event's object may be nested as deeply as
+// a decoder allows, so decoding the whole event could exceed that limit.
 func (b *body) copyEvent() error {
 	err := b.copyList()
 	b.out.WriteByte('\n')
