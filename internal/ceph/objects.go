@@ -28,7 +28,8 @@ type Objects interface {
 	ListObjects(ctx context.Context, pool string, limit int, skip func(name string) bool) ([]Object, error)
 }
 
-// Rewrite returns an object's new content, given the old one and the remaining omap.
+// Rewrite returns an object's new content, given the old one and the remaining omap. It cannot empty an
+// object: with librados, an empty result keeps the old content.
 type Rewrite func(data []byte, omap map[string][]byte) []byte
 
 // Object names one RADOS object.

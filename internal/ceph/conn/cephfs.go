@@ -17,7 +17,7 @@ import (
 const sessionTag = "castellan"
 
 func mount(cfg Config, name string, read func(ceph.Tree) error) error {
-	h, err := dialRados(cfg, false)
+	h, err := dialRados(cfg, withOpTimeout)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,9 @@ func (t tree) LayoutPool(path string, dir bool) (string, error) {
 		attr = "ceph.dir.layout.pool"
 	}
 	pool, err := t.m.LgetXattr(path, attr)
-	if errno, _ := splitErrno(err); err != nil && errno != syscall.ENODATA {
+	errno, _ := splitErrno(err)
+	hasNoLayout := errno == syscall.ENODATA
+	if err != nil && !hasNoLayout {
 		return "", fmt.Errorf("reading the layout of %s: %w", path, err)
 	}
 	return string(pool), nil
@@ -93,31 +95,54 @@ func (t tree) Clients() ([]ceph.MountedClient, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing sessions: %w", err)
 	}
-	sessions, err := ceph.Decode[[]struct {
-		ID    uint64 `json:"id"`
-		State string `json:"state"`
-		// Inst is "client.4123 v1:10.0.0.1:0/123".
-		Inst string `json:"inst"`
-		Auth struct {
-			Type int `json:"type"`
-		} `json:"auth_name"`
-		Metadata map[string]any `json:"client_metadata"`
-	}]("session ls", out)
-	const mgr = 16 // CEPH_ENTITY_TYPE_MGR
+	sessions, err := ceph.Decode[[]session]("session ls", out)
+	if err != nil {
+		return nil, err
+	}
 	var clients []ceph.MountedClient
 	for _, s := range sessions {
-		// The mirror daemon mounts every mirrored filesystem, and only reads.
-		if s.Auth.Type != mgr && s.Metadata["entity_id"] != "fs-mirror" && s.Metadata[sessionTag] == nil && s.State != "closed" {
-			user, _ := s.Metadata["entity_id"].(string)
-			hostname, _ := s.Metadata["hostname"].(string)
-			root, _ := s.Metadata["root"].(string)
-			_, address, _ := strings.Cut(s.Inst, " ")
-			clients = append(clients, ceph.MountedClient{
-				Name: fmt.Sprintf("client.%d on %s", s.ID, hostname), User: user,
-				ID: s.ID, Address: address, Hostname: hostname, Root: root, Stale: s.State == "stale",
-			})
+		if isUserMount(s) {
+			clients = append(clients, mountedClientOf(s))
 		}
 	}
 	slices.SortFunc(clients, func(a, b ceph.MountedClient) int { return strings.Compare(a.Name, b.Name) })
-	return clients, err
+	return clients, nil
+}
+
+// session is one entry of an MDS's "session ls".
+type session = struct {
+	ID    uint64 `json:"id"`
+	State string `json:"state"`
+	// Inst is "client.4123 v1:10.0.0.1:0/123".
+	Inst string `json:"inst"`
+	Auth struct {
+		Type int `json:"type"`
+	} `json:"auth_name"`
+	Metadata map[string]any `json:"client_metadata"`
+}
+
+// entityTypeMgr is Ceph's CEPH_ENTITY_TYPE_MGR.
+const entityTypeMgr = 16
+
+// isUserMount reports whether the session is not closed, and belongs neither to Ceph nor to the operator.
+func isUserMount(s session) bool {
+	ofMgr := s.Auth.Type == entityTypeMgr
+	// The mirror daemon mounts every mirrored filesystem, and only reads.
+	ofMirrorDaemon := s.Metadata["entity_id"] == "fs-mirror"
+	ofOperator := s.Metadata[sessionTag] != nil
+	if ofMgr || ofMirrorDaemon || ofOperator {
+		return false
+	}
+	return s.State != "closed"
+}
+
+func mountedClientOf(s session) ceph.MountedClient {
+	user, _ := s.Metadata["entity_id"].(string)
+	hostname, _ := s.Metadata["hostname"].(string)
+	root, _ := s.Metadata["root"].(string)
+	_, address, _ := strings.Cut(s.Inst, " ")
+	return ceph.MountedClient{
+		Name: fmt.Sprintf("client.%d on %s", s.ID, hostname), User: user,
+		ID: s.ID, Address: address, Hostname: hostname, Root: root, Stale: s.State == "stale",
+	}
 }

@@ -100,8 +100,11 @@ type handle interface {
 	close()
 }
 
-// dialer opens a handle. unbounded disables the operation timeout, for mgr commands.
-type dialer func(cfg Config, unbounded bool) (handle, error)
+// dialer opens a handle. noOpTimeout makes librados ignore Config.OpTimeout, as mgr commands need.
+type dialer func(cfg Config, noOpTimeout bool) (handle, error)
+
+// withOpTimeout is the argument of a dialer for every handle but that of mgr commands.
+const withOpTimeout = false
 
 // Pool keeps one connection per cluster. The zero value is not usable; see New.
 type Pool struct {
@@ -301,10 +304,12 @@ func (l *link) retire() {
 
 func (l *link) closeIfIdle() {
 	l.mu.Lock()
-	now := l.retired && l.inFlight == 0 && !l.isClosed
-	l.isClosed = l.isClosed || now
+	mustClose := l.retired && l.inFlight == 0 && !l.isClosed
+	if mustClose {
+		l.isClosed = true
+	}
 	l.mu.Unlock()
-	if now {
+	if mustClose {
 		// Shutting down waits for librados' threads.
 		go l.h.close()
 	}
@@ -367,9 +372,14 @@ func (c *Cluster) enter(ctx context.Context, which int) (*link, error) {
 		if err == nil {
 			return l, nil
 		}
-		if !errors.Is(err, errHang) || !l.hung() || !c.dropHung(l) {
+		hungTooLong := errors.Is(err, errHang) && l.hung()
+		if !hungTooLong {
 			return nil, err
 		}
+		if dropped := c.dropHung(l); !dropped {
+			return nil, err
+		}
+		// Try again with a new link.
 	}
 }
 
@@ -407,18 +417,31 @@ func (c *Cluster) link(ctx context.Context, which int) (*link, error) {
 	}
 }
 
-func (c *Cluster) connect(a *attempt, which int) {
-	h, err := c.dial(c.cfg, which == mgrSlot)
-	if err == nil && c.cfg.FSID != "" {
-		var got string
-		got, err = h.fsid()
-		if err == nil && got != c.cfg.FSID {
-			err = fmt.Errorf("%w: cluster %s answered instead of %s", ErrWrongCluster, got, c.cfg.FSID)
-		}
-		if err != nil {
-			h.close()
-		}
+// open dials a handle for a slot, and verifies the cluster's fsid.
+func (c *Cluster) open(which int) (handle, error) {
+	noOpTimeout := which == mgrSlot
+	h, err := c.dial(c.cfg, noOpTimeout)
+	if err != nil {
+		return nil, err
 	}
+	if c.cfg.FSID == "" {
+		return h, nil
+	}
+	fsid, err := h.fsid()
+	if err != nil {
+		h.close()
+		return nil, err
+	}
+	if fsid != c.cfg.FSID {
+		h.close()
+		return nil, fmt.Errorf("%w: cluster %s answered instead of %s", ErrWrongCluster, fsid, c.cfg.FSID)
+	}
+	return h, nil
+}
+
+// connect runs a connection attempt, and hands its result to the slot and to the attempt's waiters.
+func (c *Cluster) connect(a *attempt, which int) {
+	h, err := c.open(which)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.slots[which].dialing = nil
@@ -530,24 +553,24 @@ func call[T any](ctx context.Context, c *Cluster, which int, f func(handle) T, d
 
 // waiter resolves the race between a call returning and its caller timing out.
 type waiter struct {
-	mu         sync.Mutex
-	gone, over bool
+	mu                   sync.Mutex
+	callerLeft, returned bool
 }
 
 // leave records that the caller stopped waiting and reports whether the call is still in flight.
 func (w *waiter) leave() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.gone = true
-	return !w.over
+	w.callerLeft = true
+	return !w.returned
 }
 
 // finish records that the call returned and reports whether it had been abandoned.
 func (w *waiter) finish() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.over = true
-	return w.gone
+	w.returned = true
+	return w.callerLeft
 }
 
 // noAnswer reports whether an errno of a command comes from librados, and not

@@ -36,7 +36,8 @@ type request struct {
 	ID, Handle uint64
 	Kind       callKind
 
-	Login     login
+	Login login
+	// Unbounded is the dialer's noOpTimeout.
 	Unbounded bool
 
 	To       ceph.Target
@@ -191,16 +192,16 @@ func (i *isolator) release(p *process) {
 }
 
 // dial is a dialer. The limits are twice those of librados, which normally ends a call first.
-func (i *isolator) dial(cfg Config, unbounded bool) (handle, error) {
+func (i *isolator) dial(cfg Config, noOpTimeout bool) (handle, error) {
 	p, err := i.acquire()
 	if err != nil {
 		return nil, err
 	}
 	h := remoteHandle{owner: i, process: p, id: p.lastID.Add(1), limit: 2 * cmp.Or(cfg.OpTimeout, DefaultOpTimeout)}
-	if unbounded {
+	if noOpTimeout {
 		h.limit = hungFor
 	}
-	r, err := p.call(request{Handle: h.id, Kind: callOpen, Login: loginOf(cfg), Unbounded: unbounded}, 2*cfg.connectTimeout(), nil)
+	r, err := p.call(request{Handle: h.id, Kind: callOpen, Login: loginOf(cfg), Unbounded: noOpTimeout}, 2*cfg.connectTimeout(), nil)
 	if err != nil {
 		i.release(p)
 		return nil, err
@@ -234,7 +235,9 @@ const (
 
 func (h remoteHandle) command(to ceph.Target, wire, in []byte) ([]byte, string, syscall.Errno, error) {
 	r, err := h.process.call(request{Handle: h.id, Kind: callCommand, To: to, Wire: wire, In: in}, h.limit, nil)
-	if bytes.Count(r.Data, []byte("{"))*membersPerObject+bytes.Count(r.Data, []byte(",")) > maxValues {
+	objects := bytes.Count(r.Data, []byte("{"))
+	commas := bytes.Count(r.Data, []byte(","))
+	if objects*membersPerObject+commas > maxValues {
 		return nil, "the reply has too many values", syscall.EMSGSIZE, nil
 	}
 	return r.Data, r.Text, r.Errno, err
@@ -300,7 +303,8 @@ func (s *server) answer(q request) {
 	var r response
 	var err error
 	stored, _ := s.handles.Load(q.Handle)
-	switch h, _ := stored.(handle); q.Kind {
+	h, _ := stored.(handle) // nil for callOpen
+	switch q.Kind {
 	case callOpen:
 		h, err = s.dial(q.Login.config(), q.Unbounded)
 		if err == nil {

@@ -91,7 +91,9 @@ func (c *Cluster) Mount(ctx context.Context, name string, read func(ceph.Tree) e
 	if err == nil {
 		err = read(remoteTree{child})
 	}
-	switch exit := child.wait(); {
+	// If the child was killed or has failed, that explains more than err does.
+	exit := child.wait()
+	switch {
 	case ctx.Err() != nil:
 		return &ceph.UnreachableError{Prefix: "mount " + name, Err: ctx.Err()}
 	case exit != nil:

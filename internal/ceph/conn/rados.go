@@ -3,7 +3,6 @@
 package conn
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -19,29 +18,32 @@ import (
 
 type radosHandle struct{ c *rados.Conn }
 
-// librados drops its logins in progress at each mon_client_hunt_interval, and starts new ones.
+// While librados hunts for a mon, it drops its unfinished logins at each mon_client_hunt_interval and starts new ones.
 const (
-	// defaultHuntInterval is Ceph's default. A login takes about seven round trips.
+	// defaultHuntInterval is Ceph's default. It suits distant or overloaded mons, since a login takes about seven round trips.
 	defaultHuntInterval = 3 * time.Second
-	// quickHuntInterval connects as soon as starting mons have a quorum. It is tried for quickFor, which outlasts an election.
-	quickHuntInterval   = 500 * time.Millisecond
+	// quickHuntInterval connects as soon as starting mons have a quorum.
+	quickHuntInterval = 500 * time.Millisecond
+	// quickAttemptTimeout limits the attempt with quickHuntInterval. It outlasts an election.
 	quickAttemptTimeout = 6 * time.Second
 )
 
-// dialRados first tries quick logins, unless the cluster may be far away. Overloaded mons get the rest of the time.
-func dialRados(cfg Config, unbounded bool) (handle, error) {
+// dialRados makes up to two attempts to connect. The first uses quickHuntInterval. If that times out, the second uses
+// defaultHuntInterval for the rest of the connect timeout. The first is skipped for an isolated cluster, which may be
+// far away, and if it would leave no time for the second.
+func dialRados(cfg Config, noOpTimeout bool) (handle, error) {
 	timeout := cfg.connectTimeout()
 	if !cfg.Isolated && timeout > quickAttemptTimeout {
-		h, err := connectRados(cfg, unbounded, quickHuntInterval, quickAttemptTimeout)
+		h, err := connectRados(cfg, noOpTimeout, quickHuntInterval, quickAttemptTimeout)
 		if errno, _ := splitErrno(err); errno != syscall.ETIMEDOUT {
 			return h, err
 		}
 		timeout -= quickAttemptTimeout
 	}
-	return connectRados(cfg, unbounded, defaultHuntInterval, timeout)
+	return connectRados(cfg, noOpTimeout, defaultHuntInterval, timeout)
 }
 
-func connectRados(cfg Config, unbounded bool, hunt, timeout time.Duration) (handle, error) {
+func connectRados(cfg Config, noOpTimeout bool, hunt, timeout time.Duration) (handle, error) {
 	c, err := rados.NewConnWithClusterAndUser("ceph", cfg.User)
 	if err != nil {
 		return nil, fmt.Errorf("creating a librados handle for %s: %w", cfg.User, err)
@@ -50,7 +52,7 @@ func connectRados(cfg Config, unbounded bool, hunt, timeout time.Duration) (hand
 	if op <= 0 {
 		op = DefaultOpTimeout
 	}
-	if unbounded {
+	if noOpTimeout {
 		op = 0
 	}
 	seconds := func(d float64) string { return strconv.Itoa(int(math.Ceil(d))) }
@@ -131,7 +133,8 @@ func (h radosHandle) command(to ceph.Target, wire, in []byte) ([]byte, string, s
 	return out, status, errno, err
 }
 
-// splitErrno takes the errno out of a go-ceph error, which carries it negative.
+// splitErrno returns either the errno of a go-ceph error, as a positive number, or an error that has no errno. A
+// failure with an errno therefore comes with a nil error: the call has succeeded only if both results are zero.
 func splitErrno(err error) (syscall.Errno, error) {
 	if err == nil {
 		return 0, nil
@@ -155,30 +158,9 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 	var r objectReply
 	switch op.kind {
 	case objRead:
-		var st rados.ObjectStat
-		if st, err = io.Stat(op.at.Name); err != nil {
-			break
-		}
-		if st.Size > uint64(max(op.max, 0)) {
-			return objectReply{errno: syscall.EFBIG}, nil
-		}
-		if st.Size == 0 {
-			r.data = []byte{}
-			break
-		}
-		buf := make([]byte, st.Size)
-		var n int
-		n, err = io.Read(op.at.Name, buf, 0)
-		r.data = buf[:max(n, 0)]
+		r, err = readObject(io, op.at.Name, op.max)
 	case objWrite:
-		if len(op.data) > 0 { // go-ceph panics otherwise
-			err = io.WriteFull(op.at.Name, op.data)
-		} else {
-			err = io.Create(op.at.Name, rados.CreateIdempotent)
-			if err == nil {
-				err = io.Truncate(op.at.Name, 0)
-			}
-		}
+		err = writeObject(io, op.at.Name, op.data)
 	case objRemove:
 		err = io.Delete(op.at.Name)
 	case objOmap:
@@ -197,6 +179,38 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 	return r, nil
 }
 
+// readObject returns an object's content, or the errno EFBIG in the reply if it has more than limit bytes.
+func readObject(io *rados.IOContext, name string, limit int) (objectReply, error) {
+	stat, err := io.Stat(name)
+	if err != nil {
+		return objectReply{}, err
+	}
+	if stat.Size > uint64(max(limit, 0)) {
+		return objectReply{errno: syscall.EFBIG}, nil
+	}
+	if stat.Size == 0 {
+		return objectReply{data: []byte{}}, nil
+	}
+	buf := make([]byte, stat.Size)
+	n, err := io.Read(name, buf, 0)
+	if err != nil {
+		return objectReply{}, err
+	}
+	return objectReply{data: buf[:max(n, 0)]}, nil
+}
+
+// writeObject replaces an object's content, and creates the object if necessary.
+func writeObject(io *rados.IOContext, name string, data []byte) error {
+	if len(data) > 0 {
+		return io.WriteFull(name, data)
+	}
+	// go-ceph's WriteFull panics on empty data.
+	if err := io.Create(name, rados.CreateIdempotent); err != nil {
+		return err
+	}
+	return io.Truncate(name, 0)
+}
+
 // omapPage is the number of omap entries read in one request.
 const omapPage = 512
 
@@ -204,15 +218,26 @@ func omapOf(io *rados.IOContext, name string) (map[string][]byte, error) {
 	return readOmap(func(after string) (map[string][]byte, error) { return io.GetOmapValues(name, after, "", omapPage) })
 }
 
+// maxRewriteSize limits the content that removeOmapKey passes to a ceph.Rewrite, in bytes.
+const maxRewriteSize = 4096
+
+// removeOmapKey removes a key and rewrites the content in one operation, which fails if the object has changed since
+// it was read. If the rewrite returns no data, the object keeps its old content.
 func removeOmapKey(io *rados.IOContext, op objectOp) error {
-	data := make([]byte, 4096+1)
+	data := make([]byte, maxRewriteSize+1) // the extra byte reveals a larger object
 	n, err := io.Read(op.at.Name, data, 0)
-	if err != nil || n == len(data) {
-		return cmp.Or[error](err, syscall.EFBIG)
+	if err != nil {
+		return err
 	}
-	version, versionErr := io.GetLastVersion()
+	if n > maxRewriteSize {
+		return syscall.EFBIG
+	}
+	version, err := io.GetLastVersion()
+	if err != nil {
+		return err
+	}
 	omap, err := omapOf(io, op.at.Name)
-	if err = cmp.Or(err, versionErr); err != nil {
+	if err != nil {
 		return err
 	}
 	delete(omap, op.key)
@@ -225,8 +250,8 @@ func removeOmapKey(io *rados.IOContext, op objectOp) error {
 		write.WriteFull(data)
 	}
 	err = write.Operate(io, op.at.Name, rados.OperationNoFlag)
-	if failed, ok := errors.AsType[rados.OperationError](err); ok {
-		return cmp.Or(failed.OpError, err)
+	if failed, ok := errors.AsType[rados.OperationError](err); ok && failed.OpError != nil {
+		return failed.OpError
 	}
 	return err
 }

@@ -45,7 +45,7 @@ func TestSlowLoginIsAwaited(t *testing.T) {
 			})
 			c.cfg.MonHost, c.cfg.User = "[v2:"+addr.String()+"]", "client.admin"
 			c.cfg.Key = ceph.NewSecret("AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA==")
-			if _, err := dialRados(loginOf(c.cfg).config(), false); err == nil {
+			if _, err := dialRados(loginOf(c.cfg).config(), withOpTimeout); err == nil {
 				t.Fatal("connected without an answer")
 			}
 			_ = mon.Close()

@@ -24,7 +24,7 @@ const (
 // address that returns an ICMP error, as a Service without endpoints does; this cost 20% of a CPU
 // while the first mons started. It is also slow to notice that they are up.
 func whenReachable(dial dialer) dialer {
-	return func(cfg Config, unbounded bool) (handle, error) {
+	return func(cfg Config, noOpTimeout bool) (handle, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), cfg.connectTimeout())
 		defer cancel()
 		// Anything but a plain address list is left to librados to resolve.
@@ -32,7 +32,7 @@ func whenReachable(dial dialer) dialer {
 		if err := waitForMons(ctx, mons); err != nil {
 			return nil, fmt.Errorf("connecting to %s as %s: %w", cfg.MonHost, cfg.User, err)
 		}
-		return dial(cfg, unbounded)
+		return dial(cfg, noOpTimeout)
 	}
 }
 
@@ -57,8 +57,10 @@ func waitForMons(ctx context.Context, mons [][]monhost.Addr) error {
 	var last error
 	for {
 		open, err := probeAll(ctx, mons)
-		if timeout, ok := errors.AsType[net.Error](err); last == nil || !ok || !timeout.Timeout() {
-			last = err // keep the probe error rather than the overall timeout
+		netErr, isNetErr := errors.AsType[net.Error](err)
+		timedOut := isNetErr && netErr.Timeout()
+		if last == nil || !timedOut {
+			last = err // a timeout, which may be that of ctx, does not replace an earlier error
 		}
 		switch {
 		case open > len(mons)/2:
