@@ -217,7 +217,7 @@ func (p *run) each(ctx context.Context, actions Each, beforeEffect precheck) err
 	return joinErrors(all)
 }
 
-// withCheck returns a confirm that runs outer and then the check of c.
+// withCheck returns a precheck that runs outer and then the check of c.
 func (p *run) withCheck(c Confirmed, outer precheck) precheck {
 	check := p.checkOf(c)
 	return func(ctx context.Context) error {
