@@ -1,0 +1,106 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/objectstore"
+)
+
+// observeGateways probes the store as other controllers will reach it.
+func (c *controller) observeGateways(ctx context.Context, s *state) {
+	connection := s.connection
+	switch {
+	case len(s.Config.Problems) > 0:
+		return
+	case s.Store.Spec.IsExternal():
+		connection = s.Config.Connection
+	case s.deployment == nil || s.deployment.Status.ReadyReplicas == 0 || connection.URL == "":
+		s.probeWait = &kit.Wait{Reason: ReasonNoGateway, Message: "no gateway has answered yet", For: time.Second}
+		return
+	}
+	err := c.ping(ctx, s.Store, connection)
+	if err != nil && s.bypassesService() {
+		connection.URL = s.serviceEndpoint().URL()
+		if c.ping(ctx, s.Store, connection) == nil {
+			s.connection = connection
+			err = nil
+		}
+	}
+	if w, ok := errors.AsType[*kit.WaitError](err); ok {
+		s.probeWait = &w.Wait
+		s.probeWait.For = 2 * time.Second
+	} else if err != nil {
+		s.probeWait = &kit.Wait{Reason: ReasonGatewayError, Message: err.Error(), Blocked: true, For: poll / 2}
+	}
+	s.keysRejected = errors.Is(err, objectstore.ErrKeysRejected)
+}
+
+func (c *controller) ping(ctx context.Context, store *cephv1.CephObjectStore, connection objectstore.Connection) error {
+	opened, err := c.stores.Connect(store, connection)
+	if err != nil {
+		return err
+	}
+	return opened.Ping(ctx)
+}
+
+// serviceEndpoint returns the address of the store's Service, which must exist.
+func (s state) serviceEndpoint() objectstore.Endpoint {
+	endpoint := objectstore.Direct(s.Store)
+	if ip := s.service.Spec.ClusterIP; net.ParseIP(ip) != nil {
+		endpoint.Host = ip // whatever rgw_dns_name is, RGW never takes an address for a bucket
+	}
+	return endpoint
+}
+
+// bypassesService reports whether the operator reaches local gateways at the advertised address, and not at
+// serviceEndpoint. Rook uses the advertised address, and network policies or a service mesh may admit nothing else.
+// So an adopted store keeps that address until the address changes, or fails while the Service answers.
+//
+// No store moves from the Service to the advertised address: in a restored copy of a cluster, that address may lead to the original.
+func (s state) bypassesService() bool {
+	if s.Store.Spec.IsExternal() || s.service == nil {
+		return false
+	}
+	advertised := objectstore.Advertised(s.Store)
+	if advertised == s.serviceEndpoint() {
+		return false
+	}
+	if s.connection.URL == "" {
+		return s.hasFormerPods()
+	}
+	return s.connection.URL == advertised.URL()
+}
+
+// connectionSecret returns the Secret with the connection, once its address and keys are known.
+func (s state) connectionSecret(trust string, service *corev1.Service, settled bool) []kit.Object {
+	c := s.connection
+	if u := s.users[objectstore.AdminUser]; u != nil && len(u.Keys) > 0 {
+		c.AccessKey = u.Keys[0].Access
+		c.SecretKey = u.Keys[0].Secret
+	}
+	if c.AccessKey.IsZero() || s.service == nil {
+		return nil
+	}
+	endpoint := s.serviceEndpoint()
+	for _, port := range service.Spec.Ports {
+		if !settled && strings.HasPrefix(c.URL, port.Name+"://") { // old pods may lack the other protocol
+			endpoint.Port = port.Port
+			endpoint.TLS = port.Name == "https"
+		}
+	}
+	if s.bypassesService() {
+		endpoint = objectstore.Advertised(s.Store)
+	}
+	c.URL = endpoint.URL()
+	c.Trust = trust
+	c.InsecureSkipVerify = s.Config.Connection.InsecureSkipVerify
+	return []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), c.Data())}
+}

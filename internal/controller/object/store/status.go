@@ -1,0 +1,83 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/objectstore"
+	"github.com/castellan-storage/castellan/internal/validate/unhandled"
+)
+
+func (s state) status() *cephv1.CephObjectStore {
+	store := s.Store.DeepCopy()
+	store.Status = cmp.Or(store.Status, &cephv1.ObjectStoreStatus{})
+	status := store.Status
+	g := &store.Spec.Gateway
+	var hosts []string
+	for _, e := range g.ExternalRgwEndpoints {
+		hosts = append(hosts, e.Host())
+	}
+	if s.deployment != nil {
+		hosts = []string{store.ServiceDomainName()}
+		status.Replicas = s.deployment.Status.Replicas
+		status.Selector = labels.Set(spec.Selector(store)).String()
+	}
+	status.Cephx.Daemon = s.keys.Status(status.Cephx.Daemon, s.Cluster.CephVersion, spec.User(store).Entity)
+	if len(hosts) == 0 || len(s.Config.Problems) > 0 {
+		return store
+	}
+	urls := func(port int32, secure bool) (list []string) {
+		for _, host := range hosts {
+			if port != 0 {
+				list = append(list, objectstore.Endpoint{Host: host, Port: port, TLS: secure}.URL())
+			}
+		}
+		return list
+	}
+	status.Endpoints = cephv1.ObjectEndpoints{Insecure: urls(g.EffectivePort(), false), Secure: urls(g.SecurePort, true)}
+	status.Info = map[string]string{"endpoint": objectstore.Advertised(store).URL()}
+	if g.Port != 0 && g.SecurePort != 0 && objectstore.Advertised(store) == objectstore.Direct(store) {
+		status.Info = map[string]string{"endpoint": status.Endpoints.Insecure[0], "secureEndpoint": status.Endpoints.Secure[0]}
+	}
+	return store
+}
+
+// advisories returns the conditions that are present only while they apply.
+func (s state) advisories() []kit.Condition {
+	var ignored, degraded []string
+	if s.Store.Spec.Gateway.ReadAffinity != nil && !spec.ReadAffinityWorks(s.Version()) {
+		ignored = append(ignored, "spec.gateway.readAffinity needs Ceph 20.2.1 or later")
+	}
+	if security := s.Store.Spec.Security; security != nil && len(security.CipherSuites) > 0 && !spec.CipherSuitesWork(s.Version()) {
+		ignored = append(ignored, "spec.security.cipherSuites has no effect before Ceph 19.2.5 or 20.2.3")
+	}
+	for _, field := range unhandled.OfChild(s.Store) {
+		ignored = append(ignored, field.String())
+	}
+	d := s.deployment
+	want := s.Store.Spec.Gateway.EffectiveInstances()
+	if d != nil && d.Status.ReadyReplicas > 0 && d.Status.ReadyReplicas < want {
+		degraded = []string{fmt.Sprintf("%d of %d gateways are ready", d.Status.ReadyReplicas, want)}
+		if cause := diagnose.Deployment(d, s.pods); cause != "" {
+			degraded = append(degraded, cause)
+		}
+	}
+	return []kit.Condition{advisory(names.ConditionSettingsIgnored, ReasonUnsupported, ignored), advisory(names.ConditionDegraded, ReasonNoGateway, degraded)}
+}
+
+// advisory returns a condition that is absent without messages.
+func advisory(kind, reason string, messages []string) kit.Condition {
+	if len(messages) == 0 {
+		return kit.Condition{Type: kind}
+	}
+	return kit.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: reason, Message: strings.Join(messages, "; ")}
+}
