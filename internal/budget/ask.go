@@ -85,7 +85,7 @@ func (s *State) okToStop(ctx context.Context, r Request) (cephosd.StopAnswer, er
 		return cephosd.StopAnswer{}, errors.New("the OSD map lacks one of them")
 	}
 	mayBeGone := func(d daemon) bool {
-		evictable := r.eviction && d.exempt
+		evictable := r.eviction && d.outsidePDBs
 		return d.stopping() || d.statsOutdated || !d.up || evictable
 	}
 	var ids []int

@@ -119,7 +119,7 @@ func noEvictionElsewhere(q question) *kit.Wait {
 		return nil
 	}
 	w := &kit.Wait{Reason: ReasonHeld, Object: "PodDisruptionBudget " + q.pdb.Name}
-	exempt := where(q.elsewhere, func(d daemon) bool { return d.exempt && d.up })
+	exempt := where(q.elsewhere, func(d daemon) bool { return d.outsidePDBs && d.up })
 	switch {
 	case foreignEdit(q.pdb) != "":
 		w.Message = w.Object + " has " + foreignEdit(q.pdb) + ", so the operator cannot hold back evictions"
@@ -329,7 +329,7 @@ const monReturnLimit = 30 * time.Minute
 
 // otherMonsInQuorum waits for the other mons to be in quorum, except for those that the operator cannot bring back.
 func otherMonsInQuorum(q question) *kit.Wait {
-	out := where(q.elsewhere, func(d daemon) bool { return !d.up && !d.skipped && !d.longGone })
+	out := where(q.elsewhere, func(d daemon) bool { return !d.up && !d.unmanaged && !d.longGone })
 	if len(out) == 0 || q.Permanent {
 		return nil
 	}

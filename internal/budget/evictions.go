@@ -88,7 +88,7 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 		e.Waiting = waitingNodes(protected)
 		return e
 	}
-	exempt := sets.New(namesOf(slices.Concat(granted, where(s.daemons, daemon.released)))...)
+	exempt := sets.New(namesOf(slices.Concat(granted, where(s.daemons, daemon.needsNoPDB)))...)
 	e.Plan = s.planPDB(0, where(s.daemons, func(d daemon) bool { return exempt.Has(d.name) }))
 	e.Waiting = waitingNodes(where(s.daemons, func(d daemon) bool { return !exempt.Has(d.name) }))
 	return e
@@ -202,7 +202,7 @@ func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 	}
 	selector := s.pdb.Spec.Selector
 	coversAll := selector != nil && len(selector.MatchExpressions) == 0
-	recordsStops := s.recoveredRecord() != "" || len(s.ledger.byDaemon) > 0
+	recordsStops := s.recoveredRecord() != "" || len(s.grants.byDaemon) > 0
 	keysInDoubt := len(s.keyMissing) > 0 || len(s.keyUntested) > 0
 	if !coversAll || recordsStops || keysInDoubt {
 		return kit.Plan{}, false
@@ -279,7 +279,7 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 	}
 	var exempt []daemon
 	if slices.ContainsFunc(s.daemons, isUp) { // otherwise nothing is known about any of them
-		exempt = where(s.daemons, daemon.released)
+		exempt = where(s.daemons, daemon.needsNoPDB)
 	}
 	return s.planPDB(s.spareMons(tolerated), exempt), nil
 }

@@ -134,7 +134,7 @@ func (b Budget) meta(name, version string) metav1.ObjectMeta {
 // whoever sees the closed PDB also sees the grant, and does not reopen the PDB.
 func (s *State) claim(r Request) []kit.Object {
 	now := s.budget.Now.UTC()
-	g := Grants{byDaemon: maps.Clone(s.ledger.byDaemon), version: s.ledger.version}
+	g := Grants{byDaemon: maps.Clone(s.grants.byDaemon), version: s.grants.version}
 	for _, d := range s.question(r).asked {
 		g.byDaemon[d.name] = grant{
 			Holder:    r.Holder,
@@ -150,7 +150,7 @@ func (s *State) claim(r Request) []kit.Object {
 	}
 	exempt := where(s.daemons, func(d daemon) bool {
 		scaledDownNow := r.ScaleDown && slices.Contains(r.Daemons, d.name)
-		return d.released() || scaledDownNow
+		return d.needsNoPDB() || scaledDownNow
 	})
 	pdb := s.desiredPDB(0, exempt)
 	// The annotation forces a write, and so a conflict, even if the PDB is closed already.

@@ -55,7 +55,7 @@ func (s *State) toProtect(ctx context.Context) (protected []daemon, ok bool) {
 	for _, d := range where(s.daemons, daemon.needsProtection) {
 		nodes.Insert(d.node)
 	}
-	covered := where(s.daemons, func(d daemon) bool { return !d.released() })
+	covered := where(s.daemons, func(d daemon) bool { return !d.needsNoPDB() })
 	protected = where(covered, func(d daemon) bool { return nodes.Has(d.node) })
 	if len(protected) == len(covered) {
 		return nil, false
@@ -74,20 +74,20 @@ func (s *State) toProtect(ctx context.Context) (protected []daemon, ok bool) {
 // planOpen allows one eviction among all but the protected OSDs. An OSD that moves between the two PDBs is added to
 // the new one before it is removed from the old one, so that it is never without a PDB.
 func (s *State) planOpen(protected []daemon) kit.Plan {
-	released := where(s.daemons, daemon.released)
+	exempt := where(s.daemons, daemon.needsNoPDB)
 	ids := sets.New[string]()
 	for _, d := range protected {
 		ids.Insert(idOf(d.name))
 	}
 	if s.protected.IsSuperset(ids) {
 		s.protected = ids
-		return s.planPDB(1, released)
+		return s.planPDB(1, exempt)
 	}
 	if s.maxUnavailable() != 0 { // close OSDPDB first, in case ProtectedPDB cannot be written
-		return s.planPDB(0, released)
+		return s.planPDB(0, exempt)
 	}
 	s.protected = s.protected.Union(ids)
-	p := s.planPDB(1, released)
+	p := s.planPDB(1, exempt)
 	slices.Reverse(p.Apply) // ProtectedPDB first
 	return p
 }

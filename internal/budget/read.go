@@ -48,7 +48,7 @@ func (b Budget) readKubernetes(ctx context.Context, k names.DaemonType, deployme
 			return nil, fmt.Errorf("reading PodDisruptionBudget %s: %w", pdbOf(k), err)
 		}
 	}
-	s.ledger, err = b.readLedger(ctx, b.Live)
+	s.grants, err = b.readLedger(ctx, b.Live)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (s *State) exempts(d *appsv1.Deployment) bool {
 func (s *State) addDaemon(d daemon) {
 	deployment := s.deployments[deploymentOf(d.name)]
 	d.domain = cmp.Or(d.domain, d.name)
-	d.skipped = deployment == nil || kube.Skipped(deployment)
+	d.unmanaged = deployment == nil || kube.Skipped(deployment)
 	if deployment != nil {
 		runsAnyway := d.up && former.HasMgrSidecar(deployment)
 		d.unready = !kube.RolledOut(deployment) && !runsAnyway
@@ -114,12 +114,12 @@ func (s *State) addDaemon(d daemon) {
 		neededWithoutKey := s.keyMissing.Has(deployment.Name) && !d.recovered
 		upWithUntestedKey := s.keyUntested.Has(deployment.Name) && d.up
 		d.keyInDoubt = neededWithoutKey || upWithUntestedKey
-		d.exempt = s.exempts(deployment)
+		d.outsidePDBs = s.exempts(deployment)
 		if since, err := time.Parse(time.RFC3339, deployment.Annotations[names.MonOutSinceAnnotation]); err == nil {
 			d.longGone = d.unready && s.budget.Now.Sub(since) >= monReturnLimit
 		}
 	}
-	if g, ok := s.ledger.byDaemon[d.name]; ok {
+	if g, ok := s.grants.byDaemon[d.name]; ok {
 		d.stopPending = g.pending(instanceOf(deployment), s.budget.Now)
 		if d.stopPending || d.unready {
 			d.holder = g.Holder

@@ -21,7 +21,8 @@ type State struct {
 	budget  Budget
 	kind    names.DaemonType
 	daemons []daemon
-	ledger  Grants
+	// grants is the content of the Ledger ConfigMap.
+	grants Grants
 	// deployments is keyed by name and shared with the cache.
 	deployments map[string]*appsv1.Deployment
 	// keyMissing names the Deployments of the encrypted OSDs that could not open their volumes after a restart.
@@ -59,29 +60,34 @@ type daemon struct {
 	// domain is an OSD's failure domain. Any other daemon is a domain of its own.
 	domain string
 
+	// Every type of daemon.
+
 	// up is Ceph's view: the OSD is up, the mon in quorum, the mgr running or the gateway AVAILABLE.
 	up bool
-	// out means that the OSD is marked out.
-	out bool
-	// recovered means that the OSD is down, and that Ceph has since restored its copies on other OSDs.
-	recovered bool
-
 	// unready means that the daemon's Deployment lacks a ready pod with the current template.
 	unready bool
-	// skipped means that the daemon has no Deployment, or one that the operator leaves alone.
-	skipped bool
-	// longGone means that the mon has no ready pod, and has been out of quorum for monReturnLimit.
-	longGone bool
+	// unmanaged means that the daemon has no Deployment, or one that the operator is told not to reconcile.
+	unmanaged bool
 	// scalingDown means that the Deployment is about to be scaled to zero, or has been and still has a ready pod.
 	scalingDown bool
-	// exempt means that no PDB covers the daemon's pod.
-	exempt bool
-
+	// outsidePDBs means that none of the live PDBs covers the daemon's pod.
+	outsidePDBs bool
 	// holder names the caller that is stopping the daemon or has stopped it, or is "".
 	holder string
 	// stopPending means that the holder has a grant, and that the Deployment does not show the stop yet.
 	stopPending bool
 
+	// Mons only.
+
+	// longGone means that the mon has no ready pod, and has been out of quorum for monReturnLimit.
+	longGone bool
+
+	// OSDs only.
+
+	// out means that the OSD is marked out.
+	out bool
+	// recovered means that the OSD is down, and that Ceph has since restored its copies on other OSDs.
+	recovered bool
 	// node is the hostname label of a pinned OSD's node, or the node name of a portable OSD's pod, or "".
 	node string
 	// cordonedNode names the cordoned node that the OSD is on or may have been evicted from, or is "".
@@ -115,9 +121,10 @@ func (d daemon) missing() bool { return !d.up && !d.recovered }
 // An OSD whose key is in doubt never qualifies, because its pod may still hold its volumes open.
 func (d daemon) fullyStopped() bool { return !d.up && d.unready && !d.keyInDoubt }
 
-// released reports whether the PDB leaves a daemon out. Kubernetes counts the pod of a Deployment that has
-// just been scaled down as a spare one, and would allow another eviction for it.
-func (d daemon) released() bool { return d.fullyStopped() || d.scalingDown }
+// needsNoPDB reports whether the desired PDB exempts a daemon, which it does if the daemon is fully stopped or is
+// being scaled down. If the PDB covered the pod of a Deployment that has just been scaled down, Kubernetes would
+// count that pod as a spare one, and allow another eviction for it.
+func (d daemon) needsNoPDB() bool { return d.fullyStopped() || d.scalingDown }
 
 func (d daemon) String() string {
 	switch {
