@@ -46,7 +46,7 @@ func (c *Maintenance) findSlowStarts(ctx context.Context, cl *cephv1.CephCluster
 		if err != nil {
 			return nil, false, err
 		}
-		if rollout.Starting(d, pods.Items, kit.Now(ctx)) < slowStart {
+		if rollout.StartupDuration(d, pods.Items, kit.Now(ctx)) < slowStart {
 			continue
 		}
 		// The pods of a lost node keep their last status.

@@ -31,7 +31,7 @@ func (m *member) adoptable(want *appsv1.Deployment) bool {
 	if AdoptionRestart(daemonContainer(want), m.Live) != "" {
 		return false
 	}
-	return !m.edited || hasSettings(want, m.Live)
+	return !m.formerMissedEdit || hasSettings(want, m.Live)
 }
 
 // AdoptionRestart returns why adopting live restarts its pods, or "" if it does not. Only the name,

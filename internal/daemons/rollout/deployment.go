@@ -66,22 +66,23 @@ func target(d Daemon, nodeImage string) *appsv1.Deployment {
 // desiredDeployment returns a new Deployment with the desired template.
 func (m *member) desiredDeployment() *appsv1.Deployment { return target(m.Daemon, m.nodeImage) }
 
-// keepingPods returns a new desired Deployment for a daemon that is not outdated.
-func (m *member) keepingPods() *appsv1.Deployment {
-	if m.steady != nil {
-		return m.steady.DeepCopy()
+// newInPlaceUpdate returns a new desired Deployment that keeps the running pods. The daemon must not be outdated.
+func (m *member) newInPlaceUpdate() *appsv1.Deployment {
+	if m.inPlaceUpdate != nil {
+		return m.inPlaceUpdate.DeepCopy()
 	}
-	return m.withoutRestart(m.desiredDeployment())
+	update, _ := m.asInPlaceUpdate(m.desiredDeployment())
+	return update
 }
 
-// withoutRestart modifies want so that applying it keeps the daemon's pods, and returns it. If the desired template
-// has changed, it returns nil and leaves want as it is.
-func (m *member) withoutRestart(want *appsv1.Deployment) *appsv1.Deployment {
+// asInPlaceUpdate modifies want so that applying it keeps the daemon's pods, and returns it. If the desired template
+// has changed, no update can keep them: ok is false, and want is left as it is.
+func (m *member) asInPlaceUpdate(want *appsv1.Deployment) (_ *appsv1.Deployment, ok bool) {
 	live := m.Live
 	nodeImage := m.nodeImage
 	adopt := m.adoptable(want)
 	if !adopt && !pods.UpToDate(live, want) {
-		return nil
+		return nil, false
 	}
 	d := withState(want, live)
 	if adopt {
@@ -90,10 +91,10 @@ func (m *member) withoutRestart(want *appsv1.Deployment) *appsv1.Deployment {
 		d.Spec = *live.Spec.DeepCopy()
 		d.Spec.Replicas = replicas
 		d.Annotations[names.AdoptedAnnotation] = "the pods are those of the former operator until their specification changes"
-		return d
+		return d, true
 	}
 	pods.KeepNodeImage(&d.Spec.Template.Spec, &live.Spec.Template.Spec, nodeImage)
-	return d
+	return d, true
 }
 
 var stateAnnotations = []string{
@@ -137,7 +138,7 @@ func (m *member) unchanged() *appsv1.Deployment {
 		return m.desiredDeployment()
 	}
 	if !m.outdated && !m.unchecked {
-		return m.keepingPods()
+		return m.newInPlaceUpdate()
 	}
 	d := withState(m.desiredDeployment(), m.Live)
 	d.Spec.Template = *m.Live.Spec.Template.DeepCopy()
@@ -153,7 +154,7 @@ func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployme
 		return d
 	}
 	key := names.RolloutRepairedAnnotation
-	brokenByRollout := m.stopped && !m.templateProven
+	brokenByRollout := m.stoppedByRollout && !m.templateProven
 	if running || brokenByRollout {
 		key = names.RolloutStoppedAnnotation
 	}

@@ -44,7 +44,7 @@ func largeGroup(began ...int64) (s State, all []*appsv1.Deployment) {
 			d.Labels[names.RolloutStepLabel], d.Annotations[names.ImageAnnotation] = fmt.Sprint(step+1), "new"
 			d.Annotations[names.RolloutStoppedAnnotation] = time.Unix(began[step], 0).Format(time.RFC3339)
 		}
-		m := &member{Daemon: Daemon{Name: fmt.Sprint(i), Live: d}, managed: true, ready: true, up: true, domain: host, outdated: !done, stopped: done}
+		m := &member{Daemon: Daemon{Name: fmt.Sprint(i), Live: d}, managed: true, ready: true, up: true, domain: host, outdated: !done, stoppedByRollout: done}
 		s.members, all = append(s.members, m), append(all, d)
 	}
 	return s, all

@@ -40,7 +40,7 @@ func (s State) forecast(ctx context.Context, g Group) error {
 	}
 	f := Forecast{Stage: Stage{Type: g.Type}, Deployments: map[string]bool{}}
 	for _, m := range s.where(func(m *member) bool { return m.Live != nil }) {
-		f.Deployments[m.Live.Name] = m.write || m.unchecked || m.rescale
+		f.Deployments[m.Live.Name] = m.applyInPlace || m.unchecked || m.rescale
 	}
 	left := s.where(func(m *member) bool { return m.outdated && !m.scaledDown })
 	if len(left) == 0 {

@@ -39,28 +39,42 @@ func (s *State) observeSoak(ctx context.Context, g Group) error {
 	for i := range list.Items {
 		p := &list.Items[i]
 		for _, m := range index.selecting(p) {
-			young, crashed := s.soaking(p, daemonContainer(m.Live).Name)
-			if young || crashed {
-				m.young = young
-				m.crashed = crashed && m.stopped
+			state := s.soakStateOf(p, daemonContainer(m.Live).Name)
+			if !state.delaysRollout() {
+				continue
 			}
+			m.soaking = state.justStarted || state.justExited
+			// A crash counts against the update only if the rollout took the daemon down, not if it was down already.
+			m.crashed = state.backFromCrash && m.stoppedByRollout
 		}
 	}
 	return nil
 }
 
-// soaking reports whether a pod's daemon became ready within soakTime or has just exited, and whether it became
-// ready after a crash within crashSoakTime.
-func (s State) soaking(p *corev1.Pod, container string) (young, crashed bool) {
+// soakState is what a pod's status says about the soak of its daemon.
+type soakState struct {
+	// justStarted means that the container runs, and started or changed its readiness within soakTime.
+	justStarted bool
+	// backFromCrash means that the container runs again after a crash, and started or changed its readiness
+	// within crashSoakTime.
+	backFromCrash bool
+	// justExited means that the container has exited in a pod that will restart it. The Deployment and Ceph
+	// count the daemon as running for a few more seconds.
+	justExited bool
+}
+
+func (s soakState) delaysRollout() bool { return s.justStarted || s.backFromCrash || s.justExited }
+
+// soakStateOf returns the state of the daemon in the named container of a pod.
+func (s State) soakStateOf(p *corev1.Pod, container string) soakState {
 	for _, c := range p.Status.ContainerStatuses {
 		if c.Name != container {
 			continue
 		}
 		if c.State.Running == nil {
-			// The Deployment and Ceph count a daemon for a few seconds after it has exited.
 			exited := c.State.Terminated != nil || c.LastTerminationState.Terminated != nil
 			superseded := p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded
-			return exited && !superseded, false
+			return soakState{justExited: exited && !superseded}
 		}
 		since := c.State.Running.StartedAt.Time
 		for _, condition := range p.Status.Conditions {
@@ -71,11 +85,9 @@ func (s State) soaking(p *corev1.Pod, container string) (young, crashed bool) {
 		age := s.now.Sub(since).Abs() // the node's clock may be ahead
 		last := c.LastTerminationState.Terminated
 		hasCrashed := last != nil && last.Reason != "Unknown" // Unknown is a reboot
-		young = age < s.soakTime
-		crashed = hasCrashed && age < s.crashSoakTime()
-		return young, crashed
+		return soakState{justStarted: age < s.soakTime, backFromCrash: hasCrashed && age < s.crashSoakTime()}
 	}
-	return false, false
+	return soakState{}
 }
 
 // soakWait returns the wait for the canary, for every mon, and for daemons that have crashed, or nil.
@@ -86,16 +98,16 @@ func (s State) soakWait() *kit.Wait {
 			Object: crashed[0].Name, For: pollBlocked,
 		}
 	}
-	young := s.where(func(m *member) bool { return m.young })
-	if len(young) == 0 {
+	soaking := s.where(func(m *member) bool { return m.soaking })
+	if len(soaking) == 0 {
 		return nil
 	}
-	canaryHasSoaked := len(young) < len(s.where((*member).updated))
+	canaryHasSoaked := len(soaking) < len(s.where((*member).updated))
 	if canaryHasSoaked && s.kind != names.Mon {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v before the next restart", describe(young), s.soakTime),
-		Object: young[0].Name, For: pollRestart}
+	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v before the next restart", describe(soaking), s.soakTime),
+		Object: soaking[0].Name, For: pollRestart}
 }
 
 // observeOverride holds all restarts while daemons could not start with the user's ceph.conf.

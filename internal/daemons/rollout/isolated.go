@@ -17,7 +17,7 @@ import (
 const workingPerFailure = 50
 
 // soaked reports whether the daemon has run with the desired template for long enough.
-func (m *member) soaked() bool { return m.updated() && !m.young && !m.crashed }
+func (m *member) soaked() bool { return m.updated() && !m.soaking && !m.crashed }
 
 // excused reports whether the rollout goes on without the daemon.
 func (m *member) excused() bool { return m.isolated && m.overdue }
@@ -26,7 +26,7 @@ func (m *member) excused() bool { return m.isolated && m.overdue }
 func (m *member) downWithNewTemplate() bool {
 	down := !m.running() && !m.scaledDown && !m.starting
 	broken := down || m.crashed
-	return m.stopped && m.hasDesiredTemplate() && broken
+	return m.stoppedByRollout && m.hasDesiredTemplate() && broken
 }
 
 // observeIsolated finds the OSDs whose failure says nothing about the template.
@@ -80,7 +80,7 @@ func (s *State) observeProof(ctx context.Context, _ Group) error {
 		proven = restarted
 	}
 	for _, m := range slices.DeleteFunc(proven, func(m *member) bool { return m.templateProven }) {
-		d := m.keepingPods()
+		d := m.newInPlaceUpdate()
 		d.Annotations[names.RolloutProvenAnnotation] = "true"
 		d.Annotations[names.AdmittedGenerationAnnotation] = nextGeneration(m.Live)
 		if err := s.writeUnlessRestarts(ctx, m, d); err != nil {

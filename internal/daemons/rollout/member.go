@@ -23,16 +23,18 @@ type member struct {
 	outdated bool
 	// unchecked means that outdated is not known yet, because this reconcile has used up its dry runs.
 	unchecked bool
-	// newImage means that the restart changes the image, and newer that it also raises the Ceph version.
-	newImage, newer bool
+	// newImage means that the restart changes the image, and newerCeph that it also raises the Ceph version.
+	newImage, newerCeph bool
 	// rescale means that the number of replicas differs.
 	rescale bool
-	// edited means that Live belongs to a former operator that has not reconciled the latest spec.
-	edited bool
-	// steady is the desired Deployment that keeps the pods, or nil if Live already matches it.
-	steady *appsv1.Deployment
-	// write means that steady must be applied.
-	write bool
+	// formerMissedEdit means that Live is still a former operator's, and that the user has edited the resource's
+	// spec since an operator last reconciled it.
+	formerMissedEdit bool
+	// inPlaceUpdate is the desired Deployment in a form that is meant to keep the running pods. It is nil if Live
+	// needs no such update.
+	inPlaceUpdate *appsv1.Deployment
+	// applyInPlace means that inPlaceUpdate must be applied. A dry run has shown that it keeps the pods.
+	applyInPlace bool
 
 	// Whether the daemon runs.
 
@@ -52,17 +54,18 @@ type member struct {
 
 	// step is the number of the batch that last restarted the daemon, or 0.
 	step int
-	// stopped mirrors names.RolloutStoppedAnnotation: the rollout took the daemon down.
-	stopped bool
+	// stoppedByRollout mirrors names.RolloutStoppedAnnotation: the rollout took the daemon down. It stays true
+	// after the daemon is back.
+	stoppedByRollout bool
 	// repaired mirrors names.RolloutRepairedAnnotation: the daemon was down already when it got its template.
 	repaired bool
 	// overdue means that StuckAfter has passed since the restart.
 	overdue bool
-	// starting means that the new pod has yet to pass its startup probe: see Starting. After StuckAfter,
+	// starting means that the new pod has yet to pass its startup probe: see StartupDuration. After StuckAfter,
 	// such a daemon is slow instead of overdue.
 	starting, slow bool
-	// young means that the daemon has not run for soakTime since its update.
-	young bool
+	// soaking means that the updated daemon has yet to stay up for soakTime.
+	soaking bool
 	// crashed means that the daemon has crashed since its update, and has not run for crashSoakTime since.
 	crashed bool
 	// templateProven mirrors names.RolloutProvenAnnotation: this OSD or another has soaked with the new template.
@@ -77,7 +80,7 @@ func (m *member) hasDesiredTemplate() bool {
 	return m.managed && m.Live != nil && !m.outdated && !m.unchecked
 }
 
-func (m *member) restarted() bool { return m.stopped || m.repaired }
+func (m *member) restarted() bool { return m.stoppedByRollout || m.repaired }
 func (m *member) back() bool      { return m.ready && m.up }
 func (m *member) running() bool   { return m.ready || m.up }
 func (m *member) failing() bool   { return !m.running() && m.problem != "" && !m.away }
@@ -91,11 +94,13 @@ func (m *member) awaited() bool {
 }
 
 // stoppedAndAwaited reports whether an awaited daemon was running before its restart.
-func (m *member) stoppedAndAwaited() bool { return m.stopped && m.awaited() }
+func (m *member) stoppedAndAwaited() bool { return m.stoppedByRollout && m.awaited() }
 
 // downSinceRestart reports whether a rollout stopped the daemon, and it is down although its node is available.
 // It may have come back in between.
-func (m *member) downSinceRestart() bool { return m.stopped && !m.up && !m.away && !m.scaledDown }
+func (m *member) downSinceRestart() bool {
+	return m.stoppedByRollout && !m.up && !m.away && !m.scaledDown
+}
 
 // upButUnready reports whether Ceph still counts on a daemon whose pod is not ready. Its ok-to-stop
 // answers are then too optimistic.

@@ -92,7 +92,7 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 	}
 	stopped := d.Live.Annotations[names.RolloutStoppedAnnotation]
 	repaired := d.Live.Annotations[names.RolloutRepairedAnnotation]
-	m.stopped = stopped != ""
+	m.stoppedByRollout = stopped != ""
 	m.repaired = repaired != ""
 	m.templateProven = d.Live.Annotations[names.RolloutProvenAnnotation] != ""
 	// A time that is malformed or from a clock that was ahead must not prolong a wait.
@@ -183,7 +183,7 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 		if m.away && !cordoned[host] {
 			m.failedNode = host
 		}
-		m.starting = !m.away && Starting(m.Live, podsOf[m], s.now) > 0
+		m.starting = !m.away && StartupDuration(m.Live, podsOf[m], s.now) > 0
 		if m.starting {
 			m.slow = m.overdue
 			m.overdue = false
@@ -213,14 +213,14 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 		return nil
 	}
 	// While a stopped OSD is not back, the working OSDs keep their records, which show that the template is not at fault.
-	keepEvidence := s.kind == names.OSD && s.has(func(m *member) bool { return m.stopped && !m.back() && !m.scaledDown })
+	keepEvidence := s.kind == names.OSD && s.has(func(m *member) bool { return m.stoppedByRollout && !m.back() && !m.scaledDown })
 	for _, m := range s.where((*member).restarted) {
 		works := m.back() && !keepEvidence
 		done := works || m.scaledDown || m.excused()
 		if !done || s.dryRuns >= maxDryRuns {
 			continue
 		}
-		d := m.keepingPods()
+		d := m.newInPlaceUpdate()
 		copyKeys(&d.Labels, nil, names.RolloutStepLabel)
 		copyKeys(&d.Annotations, nil, stateAnnotations...)
 		if err := s.writeUnlessRestarts(ctx, m, d); err != nil {
@@ -239,8 +239,8 @@ func (s *State) writeUnlessRestarts(ctx context.Context, m *member, d *appsv1.De
 	if restarts {
 		return nil
 	}
-	m.steady = d
-	m.write = true
+	m.inPlaceUpdate = d
+	m.applyInPlace = true
 	return nil
 }
 

@@ -84,7 +84,7 @@ func (s State) Plan() Result {
 			wait = cmp.Or(wait, &kit.Wait{Reason: ReasonRestarting, Message: "creating Deployments", For: time.Second})
 		case slices.Contains(next.batch, m):
 			r.Apply = append(r.Apply, m.restart(s.step+1, s.now, m.up))
-		case m.missing(), m.write, m.outdated && m.rescale:
+		case m.missing(), m.applyInPlace, m.outdated && m.rescale:
 			r.Apply = append(r.Apply, m.unchanged())
 		case m.unchecked:
 			wait = cmp.Or(wait, &kit.Wait{Reason: ReasonRestarting, Message: "updating Deployments", For: time.Second})
@@ -224,7 +224,7 @@ func (s State) nextRunning(running []*member) decision {
 			if !slices.Contains(running, m) {
 				return true
 			}
-			return len(unready) > 1 && !m.stopped
+			return len(unready) > 1 && !m.stoppedByRollout
 		}
 		if slices.ContainsFunc(unready, mustSettleFirst) {
 			return decision{
@@ -266,11 +266,11 @@ func (s State) batchesToAsk(running []*member) [][]*member {
 func (s State) holdsBack(awaited, m *member, canaryBack bool) bool {
 	ranBefore := func(other *member) bool { return other.hasDesiredTemplate() && other.ready && other.step != s.step }
 	failsWithoutQuorum := s.noQuorum && m.failing()
-	partOfRepair := awaited.repaired || m.stopped
+	partOfRepair := awaited.repaired || m.stoppedByRollout
 	switch {
 	case failsWithoutQuorum && awaited.ready && partOfRepair:
 		return false // the awaited daemon cannot be up until enough of its peers are repaired too
-	case failsWithoutQuorum && !m.newer && s.has(ranBefore):
+	case failsWithoutQuorum && !m.newerCeph && s.has(ranBefore):
 		return false // as after a revert: the template is not why the awaited daemon is down, and the quorum may need m
 	case awaited.repaired && awaited.overdue:
 		return !canaryBack && !m.running() // the awaited daemon was down before, so it says nothing about the template
@@ -284,7 +284,7 @@ func (s State) imageGate(m *member) *kit.Wait {
 	switch {
 	case !m.newImage:
 		return nil
-	case m.downSinceRestart() && !m.newer:
+	case m.downSinceRestart() && !m.newerCeph:
 		return s.withdrawn
 	case m.downSinceRestart() || m.failing():
 		return cmp.Or(s.withdrawn, s.order)

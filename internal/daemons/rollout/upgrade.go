@@ -90,7 +90,7 @@ func (s *State) observeVersions(ctx context.Context, g Group) error {
 // observeInherited holds an upgrade that a former operator has left unfinished, because it may have stopped for a reason.
 // Upgrades begin with the mons, so the sign is a mon that runs the accepted version in a pod of the former operator.
 func (s *State) observeInherited(ctx context.Context, g Group) error {
-	behind := s.where(func(m *member) bool { return m.newer && hasFormerPods(m.Live) && !VersionOf(m.Live).IsZero() })
+	behind := s.where(func(m *member) bool { return m.newerCeph && hasFormerPods(m.Live) && !VersionOf(m.Live).IsZero() })
 	if len(behind) == 0 || g.Cluster.Annotations[names.PauseRolloutAnnotation] == "false" {
 		return nil
 	}
