@@ -81,7 +81,7 @@ func openExclusive(path string) (disk, error) {
 // wipe overwrites the disk of OSD uuid and verifies by reading back. uuid is "" for an encrypted disk, whose
 // labels cannot be read.
 func (d disk) wipe(ctx context.Context, uuid string, m method) error {
-	return inspect.Erasing(d.f, func() error { return d.overwrite(ctx, uuid, m) })
+	return inspect.EraseUnlessPartitionInUse(d.f, func() error { return d.overwrite(ctx, uuid, m) })
 }
 
 // overwrite writes the start of the disk last, so that the next run detects an interrupted wipe.

@@ -36,7 +36,9 @@ func (n Node) UsedByPod(ctx context.Context, d device.Device) (bool, error) {
 		if _, err := os.Stat(filepath.Join(n.Root, "sys/class/block", name, "loop")); errors.Is(err, fs.ErrNotExist) {
 			continue // not an attached loop device
 		}
-		below, err := WithTimeout(ctx, "querying it", readTimeout, func() (string, error) { return loopBacking(filepath.Join(n.Root, "dev", name)) }, nil)
+		below, err := WithTimeout(ctx, "querying it", readTimeout, func() (string, error) {
+			return blockDeviceBelowLoop(filepath.Join(n.Root, "dev", name))
+		}, nil)
 		switch {
 		case errors.Is(err, syscall.ENXIO), errors.Is(err, fs.ErrNotExist): // detached meanwhile, or not this node's
 		case err != nil:

@@ -28,7 +28,7 @@ func TestBlockVolumeOfAPodIsNotBlank(t *testing.T) {
 	expect(other)
 
 	// Loop devices may have no partitions, so this one is in a copy of sysfs.
-	number, err := loopBacking(kubelet)
+	number, err := blockDeviceBelowLoop(kubelet)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -210,11 +210,11 @@ func TestErasingRefusesAnOpenPartition(t *testing.T) {
 	}
 	erased := false
 	erase := func() error { erased = true; return nil }
-	if err := Erasing(disk, erase); err == nil || erased {
+	if err := EraseUnlessPartitionInUse(disk, erase); err == nil || erased {
 		t.Errorf("with an open partition: erased %v, %v", erased, err)
 	}
 	_ = partition.Close()
-	if err := Erasing(disk, erase); err != nil || !erased {
+	if err := EraseUnlessPartitionInUse(disk, erase); err != nil || !erased {
 		t.Errorf("with a closed partition: erased %v, %v", erased, err)
 	}
 }

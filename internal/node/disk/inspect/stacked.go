@@ -47,7 +47,7 @@ func (n Node) devicesBelow(ctx context.Context, name string) ([]string, error) {
 	case has("loop"):
 		var number string
 		number, err = WithTimeout(ctx, "querying it", readTimeout, func() (string, error) {
-			return loopStorage(filepath.Join(n.Root, "dev", name))
+			return deviceHoldingLoopData(filepath.Join(n.Root, "dev", name))
 		}, nil)
 		if err == nil {
 			dir, err = os.Readlink(filepath.Join(n.Root, "sys/dev/block", number))

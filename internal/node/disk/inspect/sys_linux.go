@@ -21,9 +21,13 @@ func BlockNumber(info fs.FileInfo) (string, bool) {
 	return majMin(st.Rdev), true
 }
 
-// Erasing calls erase, which removes the BlueStore label of an open disk, unless a phantom partition of
-// the disk is in use. It then makes the kernel forget those partitions, which would look blank.
-func Erasing(disk *os.File, erase func() error) error {
+// EraseUnlessPartitionInUse calls erase, which destroys the BlueStore label of an open disk, unless a partition of
+// the disk is in use.
+//
+// A kernel can mistake a BlueStore label for an Atari or Acorn partition table, and then shows phantom partitions,
+// which are slices of the OSD. After the erasure they would look like blank devices, so the kernel is made to forget them.
+func EraseUnlessPartitionInUse(disk *os.File, erase func() error) error {
+	// This first reread is the in-use check: the kernel refuses it while a partition is open.
 	if err := rereadPartitions(disk); err != nil {
 		return fmt.Errorf("it is left alone: %w", err)
 	}
@@ -50,9 +54,9 @@ func rereadPartitions(disk *os.File) error {
 	return nil
 }
 
-// loopBacking returns "major:minor" of the block device below a loop device, or "" if that is a file.
+// blockDeviceBelowLoop returns "major:minor" of the block device below a loop device, or "" if a file is below it.
 // The path in sysfs would not do: it belongs to another mount namespace.
-func loopBacking(path string) (string, error) {
+func blockDeviceBelowLoop(path string) (string, error) {
 	info, err := loopStatus(path)
 	if err != nil || info.Rdevice == 0 {
 		return "", err
@@ -60,8 +64,9 @@ func loopBacking(path string) (string, error) {
 	return majMin(info.Rdevice), nil
 }
 
-// loopStorage is like loopBacking, but for a file it returns the device of its file system.
-func loopStorage(path string) (string, error) {
+// deviceHoldingLoopData returns "major:minor" of the block device below a loop device or, if a file is below it,
+// of the device of that file's file system.
+func deviceHoldingLoopData(path string) (string, error) {
 	info, err := loopStatus(path)
 	if err != nil {
 		return "", err

@@ -11,6 +11,6 @@ import (
 // the kubectl plugin.
 func BlockNumber(fs.FileInfo) (string, bool) { return "", false }
 
-func loopBacking(string) (string, error) { return "", errors.ErrUnsupported }
+func blockDeviceBelowLoop(string) (string, error) { return "", errors.ErrUnsupported }
 
-func loopStorage(string) (string, error) { return "", errors.ErrUnsupported }
+func deviceHoldingLoopData(string) (string, error) { return "", errors.ErrUnsupported }

@@ -421,7 +421,7 @@ func (m *Maker) wipe(path string, attempt Attempt) error {
 		return fmt.Errorf("opening it exclusively: %w", err)
 	}
 	defer func() { _ = f.Close() }()
-	return inspect.Erasing(f, func() error { return eraseLabels(f, attempt) })
+	return inspect.EraseUnlessPartitionInUse(f, func() error { return eraseLabels(f, attempt) })
 }
 
 func eraseLabels(f *os.File, attempt Attempt) error {

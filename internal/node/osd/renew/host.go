@@ -169,7 +169,7 @@ func (h Host) Erase(ctx context.Context, path string, ours func(uuid string) boo
 		if !ours(l.UUID) {
 			return fmt.Errorf("it is left alone: it carries osd.%d (%s)", l.ID, l.UUID)
 		}
-		return inspect.Erasing(f, func() error { return erase(f, size) })
+		return inspect.EraseUnlessPartitionInUse(f, func() error { return erase(f, size) })
 	})
 }
 
