@@ -215,7 +215,7 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 // ProviderChangeBlocker returns why no resource may change the external cluster, or nil.
 func (c Cluster) ProviderChangeBlocker() *kit.Wait {
 	w := &kit.Wait{Message: "CephCluster " + c.Object.Name, Blocked: true, For: time.Minute}
-	starting := c.Starting()
+	starting := c.StartupWait()
 	switch {
 	case Stopping(c.Object):
 		w.Reason = ReasonDeleting

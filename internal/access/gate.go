@@ -140,11 +140,11 @@ func (c Cluster) Blocked() *kit.Wait {
 	if c.External() {
 		return c.ProviderChangeBlocker()
 	}
-	return cmp.Or(unmanaged(c.Object), c.Starting())
+	return cmp.Or(unmanaged(c.Object), c.StartupWait())
 }
 
-// Starting returns the wait for an existing cluster's identity, Ceph version and first mon, or nil.
-func (c Cluster) Starting() *kit.Wait {
+// StartupWait returns the wait for an existing cluster's identity, Ceph version and first mon, or nil.
+func (c Cluster) StartupWait() *kit.Wait {
 	switch {
 	case c.Import.Problem != nil:
 		w := *c.Import.Problem

@@ -99,6 +99,8 @@ func Define[T kit.Object, S any](r access.Reader, ctl Controller[T, S], opt kit.
 		kit.Watch{Object: &corev1.Secret{}, Map: kube.OnlyNamed(identity.Secret, children), When: kube.Changed()},
 		kit.Watch{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(endpoints.ConfigMap, children), When: kube.Changed()},
 	)
+	// These let the Reader open an external cluster, the provider. A ProfileOnly kind can only query that
+	// cluster. Other kinds can also change it, if its admin key was imported.
 	if _, ok := ctl.(ProfileOnly); ok {
 		r = r.ReadingProviders()
 	} else {
@@ -141,19 +143,19 @@ func (b base[T, S]) New() T { return b.ctl.New() }
 
 // Observe implements kit.Controller.
 func (b base[T, S]) Observe(ctx context.Context, obj T) (s state[S], err error) {
-	if refusal.Names(obj) != nil {
+	if hasRefusedName(obj) {
 		return s, nil
 	}
 	s.cluster, err = b.open(ctx, obj)
 	if err != nil {
 		return s, err
 	}
+	if deleting(obj) && b.skipsTeardown(obj, s.cluster) {
+		return s, nil
+	}
 	if b.standalone(obj, s.cluster) {
 		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
 		return s, err
-	}
-	if deleting(obj) && nothingToTearDown(s.cluster) {
-		return s, nil
 	}
 	if err := awaitCluster(obj, s.cluster); err != nil {
 		return s, err
@@ -165,10 +167,18 @@ func (b base[T, S]) Observe(ctx context.Context, obj T) (s state[S], err error) 
 	return s, awaitCeph(s.cluster, err)
 }
 
+// hasRefusedName reports whether obj refers to its storage by a name that Ceph might take for other storage.
+func hasRefusedName(obj kit.Object) bool { return refusal.Names(obj) != nil }
+
+// skipsTeardown reports whether a deletion of obj goes ahead without the controller's Observe, Plan and Teardown.
+func (b base[T, S]) skipsTeardown(obj T, c access.Cluster) bool {
+	return nothingToTearDown(c) && !b.standalone(obj, c)
+}
+
 // standalone reports whether obj is reconciled without waiting for the cluster or probing Ceph.
 func (b base[T, S]) standalone(obj T, c access.Cluster) bool {
 	if _, ok := b.ctl.(ProfileOnly); ok && c.External() {
-		return deleting(obj) || c.Starting() == nil
+		return deleting(obj) || c.StartupWait() == nil
 	}
 	s, ok := b.ctl.(Standalone[T])
 	return ok && s.Standalone(obj)
@@ -189,7 +199,7 @@ func deleting(obj kit.Object) bool { return !obj.GetDeletionTimestamp().IsZero()
 func awaitCluster(obj kit.Object, c access.Cluster) error {
 	w := c.Blocked()
 	if deleting(obj) && !nothingToTearDown(c) {
-		w = c.Starting()
+		w = c.StartupWait()
 	}
 	if w != nil {
 		return kit.Waiting(*w)
@@ -246,7 +256,7 @@ func (b base[T, S]) Plan(obj T, s state[S]) kit.Plan {
 	if err := refusal.Names(obj); err != nil {
 		return kit.Plan{Err: Refuse(err)}
 	}
-	if deleting(obj) && nothingToTearDown(s.cluster) && !b.standalone(obj, s.cluster) {
+	if deleting(obj) && b.skipsTeardown(obj, s.cluster) {
 		return kit.Plan{} // only a controller with PlanWhileBlocked plans during a deletion
 	}
 	p := b.ctl.Plan(obj, s.cluster, s.observed)
@@ -277,10 +287,10 @@ func ignoredSettings(obj kit.Object) kit.Condition {
 
 // Teardown implements kit.Controller.
 func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
-	if refusal.Names(obj) != nil {
+	if hasRefusedName(obj) {
 		return kit.Plan{} // whatever Ceph has under that name stays
 	}
-	if !nothingToTearDown(s.cluster) || b.standalone(obj, s.cluster) {
+	if !b.skipsTeardown(obj, s.cluster) {
 		return b.ctl.Teardown(obj, s.cluster, s.observed)
 	}
 	var p kit.Plan
@@ -288,7 +298,8 @@ func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
 		p = r.Release(obj)
 	}
 	if cl := s.cluster.Object; cl != nil && cl.Namespace == obj.GetNamespace() {
-		// Volumes may still block the deletion of the cluster, and need the object's daemons.
+		// As the Heir, the CephCluster takes over what obj owns, so that obj's daemons run until the cluster is gone.
+		// Volumes may still block the deletion of the cluster, and need those daemons.
 		p.Heir = new(names.CoOwner(cl, cephv1.SchemeGroupVersion.WithKind("CephCluster")))
 	}
 	return p

@@ -93,7 +93,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, err
 	}
-	if w := cluster.Starting(); w != nil {
+	if w := cluster.StartupWait(); w != nil {
 		return Observed{}, kit.Waiting(*w)
 	}
 	s := Observed{Now: kit.Now(ctx), FSID: cluster.Identity.FSID}
