@@ -89,18 +89,26 @@ func (s state) connectionSecret(trust string, service *corev1.Service, settled b
 	if c.AccessKey.IsZero() || s.service == nil {
 		return nil
 	}
-	endpoint := s.serviceEndpoint()
-	for _, port := range service.Spec.Ports {
-		if !settled && strings.HasPrefix(c.URL, port.Name+"://") { // old pods may lack the other protocol
-			endpoint.Port = port.Port
-			endpoint.TLS = port.Name == "https"
-		}
-	}
-	if s.bypassesService() {
-		endpoint = objectstore.Advertised(s.Store)
-	}
-	c.URL = endpoint.URL()
+	c.URL = s.connectionEndpoint(service, settled).URL()
 	c.Trust = trust
 	c.InsecureSkipVerify = s.Config.Connection.InsecureSkipVerify
 	return []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), c.Data())}
+}
+
+// connectionEndpoint returns the address at which the operator is to reach the gateways. service is the desired Service.
+func (s state) connectionEndpoint(service *corev1.Service, settled bool) objectstore.Endpoint {
+	if s.bypassesService() {
+		return objectstore.Advertised(s.Store)
+	}
+	endpoint := s.serviceEndpoint()
+	if settled {
+		return endpoint
+	}
+	// During a rollout the connection keeps its protocol, because old pods may lack the other one.
+	for _, port := range service.Spec.Ports {
+		if strings.HasPrefix(s.connection.URL, port.Name+"://") {
+			return objectstore.Endpoint{Host: endpoint.Host, Port: port.Port, TLS: port.Name == "https"}
+		}
+	}
+	return endpoint
 }

@@ -64,7 +64,9 @@ func (c *controller) observeRollout(ctx context.Context, s *state, cluster acces
 	if s.hasFormerPods() && *desired.Spec.Replicas == 0 {
 		desired.Spec.Replicas = new(int32(1)) // what 0 means to Rook
 	}
-	if s.stepDown != nil {
+	if s.stepDownWait != nil {
+		// The zone is handing over the master's role. Running gateways would not notice the new period, and would
+		// go on acting as the master's.
 		desired.Spec.Replicas = new(int32(0))
 	}
 	name := "rgw." + s.Store.Name
@@ -105,32 +107,56 @@ func (s state) planGateways(cluster access.Cluster) (p kit.Plan) {
 	} else if s.ownsBudget() {
 		p.Delete = append(p.Delete, s.budget)
 	}
-	p.Await(cmp.Or(s.stepDown, step.Wait, s.unavailable(), s.adminWait, s.probeWait))
+	p.Await(cmp.Or(s.stepDownWait, step.Wait, s.unavailable(), s.adminWait, s.probeWait))
 	return p
 }
 
 // planService returns a Service that reaches both old and new pods until the rollout has settled.
 func (s state) planService(settled bool) *corev1.Service {
-	service := s.Service()
-	ports := service.Spec.Ports
-	for i := range ports {
-		if !s.hasFormerPods() { // Rook's pods do not name their ports
-			ports[i].TargetPort = intstr.FromString(ports[i].Name)
-		}
+	var oldPorts []corev1.ServicePort
+	if !settled && s.service != nil {
+		oldPorts = s.service.Spec.Ports
 	}
-	if settled || s.service == nil {
+	service := s.Service()
+	if s.hasFormerPods() {
+		// Rook's pods do not name their ports, so the Service goes on targeting the ports that it targets now.
+		keepDroppedPorts(service, oldPorts)
+		keepTargetPorts(service, oldPorts)
 		return service
 	}
-	for _, old := range s.service.Spec.Ports {
-		i := slices.IndexFunc(ports, func(p corev1.ServicePort) bool { return p.Name == old.Name || p.Port == old.Port })
-		if i >= 0 && s.hasFormerPods() {
-			ports[i].TargetPort = old.TargetPort
-		} else if i < 0 && (old.Name == "http" || old.Name == "https") {
-			ports = append(ports, old)
+	targetPortsByName(service)
+	keepDroppedPorts(service, oldPorts)
+	return service
+}
+
+func targetPortsByName(service *corev1.Service) {
+	for i, port := range service.Spec.Ports {
+		service.Spec.Ports[i].TargetPort = intstr.FromString(port.Name)
+	}
+}
+
+// keepDroppedPorts adds the http and https ports of oldPorts that service lacks.
+func keepDroppedPorts(service *corev1.Service, oldPorts []corev1.ServicePort) {
+	for _, old := range oldPorts {
+		isGatewayPort := old.Name == "http" || old.Name == "https"
+		if isGatewayPort && indexOfPort(service, old) < 0 {
+			service.Spec.Ports = append(service.Spec.Ports, old)
 		}
 	}
-	service.Spec.Ports = ports
-	return service
+}
+
+// keepTargetPorts gives the ports of service the targets that they have in oldPorts.
+func keepTargetPorts(service *corev1.Service, oldPorts []corev1.ServicePort) {
+	for _, old := range oldPorts {
+		if i := indexOfPort(service, old); i >= 0 {
+			service.Spec.Ports[i].TargetPort = old.TargetPort
+		}
+	}
+}
+
+// indexOfPort returns the index of the first port of service with the name or the number of port, or -1.
+func indexOfPort(service *corev1.Service, port corev1.ServicePort) int {
+	return slices.IndexFunc(service.Spec.Ports, func(p corev1.ServicePort) bool { return p.Name == port.Name || p.Port == port.Port })
 }
 
 // ownsBudget is false for a PodDisruptionBudget that the user created.

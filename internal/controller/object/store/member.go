@@ -24,8 +24,8 @@ import (
 // membership is the observed state of a store in a CephObjectZone.
 type membership struct {
 	zone *cephv1.CephObjectZone
-	// stepDown is set while a failover keeps the gateways stopped.
-	stepDown *kit.Wait
+	// stepDownWait is set while a failover keeps the gateways stopped.
+	stepDownWait *kit.Wait
 	// zoneWait is why the store cannot serve the zone, or nil.
 	zoneWait *kit.Wait
 	// adminWait is set while a secondary zone lacks the operator's user.
@@ -83,7 +83,7 @@ func observeMembership(ctx context.Context, s *state, cluster access.Cluster) er
 		s.zoneWait = invalidSpec(fmt.Sprintf("spec.zone.name: the store serves the buckets in %s, and zone %s has others; "+
 			"restore the setting and create another store", s.record.DomainRoot, s.site.Zone)).Wait
 	case steppingDown(s.zone, *s.realm):
-		s.stepDown = &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval,
+		s.stepDownWait = &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval,
 			Message: "the gateways are stopped until zone " + s.site.Zone + " has the period of its successor as the master",
 			Hint: "if kubectl castellan multisite failover was interrupted, run it again; only if no other zone has been promoted, you can cancel it " +
 				"by removing the annotation " + names.StepDownAnnotation + " from the CephObjectZone"}

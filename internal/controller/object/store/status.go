@@ -45,10 +45,16 @@ func (s state) status() *cephv1.CephObjectStore {
 	}
 	status.Endpoints = cephv1.ObjectEndpoints{Insecure: urls(g.EffectivePort(), false), Secure: urls(g.SecurePort, true)}
 	status.Info = map[string]string{"endpoint": objectstore.Advertised(store).URL()}
-	if g.Port != 0 && g.SecurePort != 0 && objectstore.Advertised(store) == objectstore.Direct(store) {
+	hasBothPorts := g.Port != 0 && g.SecurePort != 0
+	if hasBothPorts && advertisesDirectEndpoint(store) {
 		status.Info = map[string]string{"endpoint": status.Endpoints.Insecure[0], "secureEndpoint": status.Endpoints.Secure[0]}
 	}
 	return store
+}
+
+// advertisesDirectEndpoint reports whether applications are given the gateways' own address, and not another from spec.hosting.
+func advertisesDirectEndpoint(store *cephv1.CephObjectStore) bool {
+	return objectstore.Advertised(store) == objectstore.Direct(store)
 }
 
 // advisories returns the conditions that are present only while they apply.
