@@ -4,18 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
@@ -43,56 +39,42 @@ func (s *State) observeSoak(ctx context.Context, g Group) error {
 	for i := range list.Items {
 		p := &list.Items[i]
 		for _, m := range index.selecting(p) {
-			young, crashed := s.soaking(p, daemonContainer(m.Live).Name)
-			if young || crashed {
-				m.young = young
-				m.crashed = crashed && m.stopped
+			state := s.soakStateOf(p, daemonContainer(m.Live).Name)
+			if !state.delaysRollout() {
+				continue
 			}
+			m.soaking = state.justStarted || state.justExited
+			// A crash counts against the update only if the rollout took the daemon down, not if it was down already.
+			m.crashed = state.backFromCrash && m.stoppedByRollout
 		}
 	}
 	return nil
 }
 
-// startLimit is how long an OSD's startup probe waits.
-const startLimit = 2 * time.Hour
-
-// Starting returns how long ago a rollout stopped a daemon whose new pod runs, has not failed, and has yet to pass
-// its startup probe. It returns 0 for any other daemon, and after startLimit. pods are those of d.
-func Starting(d *appsv1.Deployment, pods []corev1.Pod, now time.Time) time.Duration {
-	stopped, err := time.Parse(time.RFC3339, d.Annotations[names.RolloutStoppedAnnotation])
-	if err != nil {
-		return 0 // no rollout has stopped it
-	}
-	if now.Sub(stopped) >= startLimit {
-		return 0
-	}
-	runs := func(c corev1.ContainerStatus) bool { return c.State.Running != nil }
-	loads := func(c corev1.ContainerStatus) bool {
-		return c.Name == daemonContainer(d).Name && runs(c) && !ptr.Deref(c.Started, false)
-	}
-	for i := range pods {
-		p := &pods[i]
-		initializing := p.Status.Phase == corev1.PodPending && slices.ContainsFunc(p.Status.InitContainerStatuses, runs)
-		busy := initializing || slices.ContainsFunc(p.Status.ContainerStatuses, loads)
-		if busy && p.DeletionTimestamp == nil && diagnose.Pod(p) == "" {
-			return max(now.Sub(stopped), 0)
-		}
-	}
-	return 0
+// soakState is what a pod's status says about the soak of its daemon.
+type soakState struct {
+	// justStarted means that the container runs, and started or changed its readiness within soakTime.
+	justStarted bool
+	// backFromCrash means that the container runs again after a crash, and started or changed its readiness
+	// within crashSoakTime.
+	backFromCrash bool
+	// justExited means that the container has exited in a pod that will restart it. The Deployment and Ceph
+	// count the daemon as running for a few more seconds.
+	justExited bool
 }
 
-// soaking reports whether a pod's daemon became ready within soakTime or has just exited, and whether it became
-// ready after a crash within crashSoakTime.
-func (s State) soaking(p *corev1.Pod, container string) (young, crashed bool) {
+func (s soakState) delaysRollout() bool { return s.justStarted || s.backFromCrash || s.justExited }
+
+// soakStateOf returns the state of the daemon in the named container of a pod.
+func (s State) soakStateOf(p *corev1.Pod, container string) soakState {
 	for _, c := range p.Status.ContainerStatuses {
 		if c.Name != container {
 			continue
 		}
 		if c.State.Running == nil {
-			// The Deployment and Ceph count a daemon for a few seconds after it has exited.
 			exited := c.State.Terminated != nil || c.LastTerminationState.Terminated != nil
 			superseded := p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded
-			return exited && !superseded, false
+			return soakState{justExited: exited && !superseded}
 		}
 		since := c.State.Running.StartedAt.Time
 		for _, condition := range p.Status.Conditions {
@@ -103,11 +85,9 @@ func (s State) soaking(p *corev1.Pod, container string) (young, crashed bool) {
 		age := s.now.Sub(since).Abs() // the node's clock may be ahead
 		last := c.LastTerminationState.Terminated
 		hasCrashed := last != nil && last.Reason != "Unknown" // Unknown is a reboot
-		young = age < s.soakTime
-		crashed = hasCrashed && age < s.crashSoakTime()
-		return young, crashed
+		return soakState{justStarted: age < s.soakTime, backFromCrash: hasCrashed && age < s.crashSoakTime()}
 	}
-	return false, false
+	return soakState{}
 }
 
 // soakWait returns the wait for the canary, for every mon, and for daemons that have crashed, or nil.
@@ -118,16 +98,16 @@ func (s State) soakWait() *kit.Wait {
 			Object: crashed[0].Name, For: pollBlocked,
 		}
 	}
-	young := s.where(func(m *member) bool { return m.young })
-	if len(young) == 0 {
+	soaking := s.where(func(m *member) bool { return m.soaking })
+	if len(soaking) == 0 {
 		return nil
 	}
-	canaryHasSoaked := len(young) < len(s.where((*member).updated))
+	canaryHasSoaked := len(soaking) < len(s.where((*member).updated))
 	if canaryHasSoaked && s.kind != names.Mon {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v before the next restart", describe(young), s.soakTime),
-		Object: young[0].Name, For: pollRestart}
+	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v before the next restart", describe(soaking), s.soakTime),
+		Object: soaking[0].Name, For: pollRestart}
 }
 
 // observeOverride holds all restarts while daemons could not start with the user's ceph.conf.
