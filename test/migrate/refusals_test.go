@@ -27,7 +27,7 @@ func documentedRefusals() (rules []string) {
 func TestEveryRefusalIsDocumented(t *testing.T) {
 	rules := map[string]bool{}
 	for _, file := range append(must(filepath.Glob("../../internal/validate/*/*.go")), "../../internal/plugin/migrate/refusals.go") {
-		for _, call := range regexp.MustCompile(`(?:refusal\.New|return New|\.rule)\("(\w+)"`).FindAllSubmatch(must(os.ReadFile(file)), -1) {
+		for _, call := range regexp.MustCompile(`(?:refusal\.New|return New|\.addError)\("(\w+)"`).FindAllSubmatch(must(os.ReadFile(file)), -1) {
 			rules[string(call[1])] = true
 		}
 	}
