@@ -130,12 +130,12 @@ func readOSDMap[T any](ctx context.Context, c Commander, cmd Command, mayLag boo
 	trusted := v.out != nil && v.counts.outages >= before.outages
 	current = trusted && stat.Epoch <= v.epoch
 	paused := s.Now().Before(v.pausedUntil)
-	switch {
-	case current:
-	case mayLag && paused && v.out != nil && v.counts.changes >= before.changes:
-	case paused && v.failure != nil:
-		return value, false, v.failure
-	default:
+	hasOurChanges := v.out != nil && v.counts.changes >= before.changes
+	lagIsAcceptable := mayLag && paused && hasOurChanges
+	if !current && !lagIsAcceptable {
+		if paused && v.failure != nil {
+			return value, false, v.failure
+		}
 		// The mon finishes the work even if the caller gives up, so the reply is awaited for the next one.
 		started := s.Now()
 		reply, err := s.Mon(context.WithoutCancel(ctx), cmd.WithTimeout(fetchTimeout))

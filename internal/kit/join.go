@@ -94,6 +94,7 @@ func joinErrors(errs []error) error {
 		_, isTerminal := AsTerminal(err)
 		switch {
 		case err == nil:
+			continue
 		case isWait:
 			waits.Await(&wait.Wait)
 		case isTerminal:

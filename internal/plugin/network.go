@@ -43,14 +43,15 @@ func (p *Plugin) CheckNetwork(ctx context.Context, w Target) (report NetworkRepo
 		results = network.ResultsOf(cm)
 		return results.Completed == request, cmp.Or(err, p.Client.Get(ctx, client.ObjectKeyFromObject(cl), cl))
 	})
-	switch c := cl.Status.Components[names.ComponentNetwork]; {
-	case err == nil && len(results.Checks) > 0:
-	case c.Unfinished():
-		return nil, errors.New(c.Text())
-	case err != nil:
-		return nil, Explain(err, "waiting for the results, which need a running operator and an OSD that is up")
-	default:
-		return nil, errors.New("nothing to check: spec.network selects no public network")
+	if err != nil || len(results.Checks) == 0 {
+		switch c := cl.Status.Components[names.ComponentNetwork]; {
+		case c.Unfinished():
+			return nil, errors.New(c.Text())
+		case err != nil:
+			return nil, Explain(err, "waiting for the results, which need a running operator and an OSD that is up")
+		default:
+			return nil, errors.New("nothing to check: spec.network selects no public network")
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(results.Checks)) {
 		problem := results.Checks[name].Problem

@@ -31,7 +31,8 @@ func Kinds() []kit.Object {
 	var kinds []kit.Object
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		switch obj := reflect.New(known[name]).Interface().(type) {
-		case *cephv1.CephCluster, *cephv1.CephCOSIDriver: // the COSI driver belongs to the operator
+		case *cephv1.CephCluster, *cephv1.CephCOSIDriver:
+			continue // the COSI driver belongs to the operator
 		case kit.Object:
 			kinds = append(kinds, obj)
 		}

@@ -55,6 +55,7 @@ func (c *Contents) addDir(t ceph.Tree, dir string) error {
 	for _, e := range entries {
 		switch p := path.Join(dir, e.Name); {
 		case dir == volumesDir && bookkeeping(e):
+			continue
 		case e.Dir && (p == volumesDir || dir == volumesDir):
 			err = c.addDir(t, p)
 		case e.Dir && dir != "/":

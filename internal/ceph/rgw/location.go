@@ -144,6 +144,7 @@ func ReadRoot(ctx context.Context, c ceph.Commander, realmID string) (root Root,
 		case kind != "periods" && kind != "period_config" && kind != "default":
 			root.InUse = true
 		case realmID == "":
+			continue // an empty ID would match the objects of every realm
 		case strings.Contains(rest, realmID):
 			root.Pointers = append(root.Pointers, o)
 		case kind == "periods" || o.Name == "default.realm":

@@ -178,14 +178,17 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s
 		return kit.Plan{Err: kit.Terminal("spec.clusterID", "volumes refer to clusterID %s, which cannot change; restore the value", id)}
 	case clusterIDTaken:
 		return child.Conflict("spec.clusterID", "ClientProfile %s already leads to other storage", id)
-	case cluster.External(): // the pool and the namespace are the provider's
-	case s.Detail.Type == pool.TypeErasure:
-		return kit.Plan{Err: kit.Terminal("spec.blockPoolName", "pool %s is erasure coded; use the replicated pool that holds the images' metadata", s.At.Pool)}
-	case s.Pool == nil:
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoPool, Message: poolField + " does not exist",
-			Hint: "create it, or correct the field", Blocked: true, Refused: true}}
-	case !s.Exists && !s.poolReady():
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonPoolNotReady, Message: poolField + " is not Ready", For: 10 * time.Second}}
+	}
+	if !cluster.External() { // otherwise the pool and the namespace are the provider's
+		switch {
+		case s.Detail.Type == pool.TypeErasure:
+			return kit.Plan{Err: kit.Terminal("spec.blockPoolName", "pool %s is erasure coded; use the replicated pool that holds the images' metadata", s.At.Pool)}
+		case s.Pool == nil:
+			return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoPool, Message: poolField + " does not exist",
+				Hint: "create it, or correct the field", Blocked: true, Refused: true}}
+		case !s.Exists && !s.poolReady():
+			return kit.Plan{Wait: &kit.Wait{Reason: ReasonPoolNotReady, Message: poolField + " is not Ready", For: 10 * time.Second}}
+		}
 	}
 	status := obj.DeepCopy()
 	status.Status.Info = labels.Merge(obj.Status.Info, labels.Set{blocknames.InfoClusterID: id, blocknames.InfoNamespace: obj.NameOrImplicit()})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -121,9 +122,8 @@ func place(pod *corev1.PodSpec, labels map[string]string, d settings.Discover) e
 	switch {
 	case d.Toleration != "":
 		effect := corev1.TaintEffect(d.Toleration)
-		switch effect {
-		case corev1.TaintEffectNoSchedule, corev1.TaintEffectPreferNoSchedule, corev1.TaintEffectNoExecute:
-		default:
+		effects := []corev1.TaintEffect{corev1.TaintEffectNoSchedule, corev1.TaintEffectPreferNoSchedule, corev1.TaintEffectNoExecute}
+		if !slices.Contains(effects, effect) {
 			return &KeyError{"DISCOVER_TOLERATION", fmt.Errorf("%q is not one of NoSchedule, PreferNoSchedule, NoExecute", d.Toleration)}
 		}
 		pod.Tolerations = append(pod.Tolerations, corev1.Toleration{Effect: effect, Key: d.TolerationKey, Operator: corev1.TolerationOpExists})

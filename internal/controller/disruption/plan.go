@@ -113,8 +113,8 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, e budget.Evictions) (p
 	stillDraining := slices.ContainsFunc(e.Draining, func(domain string) bool { return slices.Contains(domains, domain) })
 	superseded := timedOut && !d.OwnsNoOut && !stillDraining
 	mayRecordNew := d.Domain == "" || superseded
-	switch {
-	case mayRecordNew && len(e.Draining) > 0:
+	flagsAreKnown := e.NoOut != nil
+	if mayRecordNew && len(e.Draining) > 0 {
 		// An existing flag is somebody else's.
 		d = drain{Domain: e.Draining[0], Since: observed.Now, OwnsNoOut: !e.NoOut[e.Draining[0]]}
 		if d.OwnsNoOut {
@@ -123,17 +123,18 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, e budget.Evictions) (p
 			p.Do = []kit.Action{cephosd.SetGroup("noout", ours...)}
 		}
 		p.Events = []kit.Event{{Reason: "DrainStarted", Message: "OSDs of " + d.Domain + " are being evicted; other failure domains wait until Ceph has recovered"}}
-	case d.Domain == "" || e.NoOut == nil:
-		// There is no drain, or the flags could not be read: keep the state.
-	case d.OwnsNoOut && len(flagged) > 0 && (allBack || timedOut):
-		p.Do = []kit.Action{cephosd.UnsetGroup("noout", flagged...)}
-	case allBack:
-		p.Events = []kit.Event{{Reason: "DrainFinished", Message: "the drain of " + d.Domain + " is over"}}
-		d = drain{}
-	case timedOut:
-		d.OwnsNoOut = false // the flag has been cleared, so one that is set later is somebody else's
-	case d.OwnsNoOut && len(downWithoutFlag) > 0:
-		p.Do = []kit.Action{cephosd.SetGroup("noout", downWithoutFlag...)}
+	} else if d.Domain != "" && flagsAreKnown {
+		switch {
+		case d.OwnsNoOut && len(flagged) > 0 && (allBack || timedOut):
+			p.Do = []kit.Action{cephosd.UnsetGroup("noout", flagged...)}
+		case allBack:
+			p.Events = []kit.Event{{Reason: "DrainFinished", Message: "the drain of " + d.Domain + " is over"}}
+			d = drain{}
+		case timedOut:
+			d.OwnsNoOut = false // the flag has been cleared, so one that is set later is somebody else's
+		case d.OwnsNoOut && len(downWithoutFlag) > 0:
+			p.Do = []kit.Action{cephosd.SetGroup("noout", downWithoutFlag...)}
+		}
 	}
 	p.Apply, p.Delete = saveDrain(cl, d, observed.HasStateMap)
 	return p

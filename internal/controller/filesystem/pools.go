@@ -73,10 +73,13 @@ func (s *state) validatePools(f *cephv1.CephFilesystem, desired []pools.Desired)
 		mustBeReplicated := i < 2 && s.fs == nil // the metadata pool and the first data pool of a new filesystem
 		taggedForCephFS := len(have.Applications[fs.Application]) > 0
 		mayBeReattached := s.fs != nil && taggedForCephFS
-		switch {
-		case fields[d.Name] != "":
+		if fields[d.Name] != "" {
 			return kit.Terminal(d.Field+".name", "pool %s is already defined by %s", d.Name, fields[d.Name])
-		case exists && s.attached(have): // Ceph has accepted it
+		}
+		fields[d.Name] = d.Field
+		switch {
+		case exists && s.attached(have):
+			continue // Ceph has accepted it
 		case mustBeReplicated && d.Spec.IsErasureCoded():
 			return kit.Terminal(d.Field+".erasureCoded",
 				"the metadata pool and the first data pool must be replicated; add an erasure coded pool as a further data pool")
@@ -85,7 +88,6 @@ func (s *state) validatePools(f *cephv1.CephFilesystem, desired []pools.Desired)
 		case exists && objects > 0 && !mayBeReattached:
 			return kit.Terminal(d.Field+".name", "pool %s already holds data; choose another name, or recover its filesystem with `ceph fs new --recover`", d.Name)
 		}
-		fields[d.Name] = d.Field
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ import (
 func planStep(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
 	switch a.Kind {
 	case plan.Nothing:
+		return nil
 	case plan.Await:
 		p.Await(&kit.Wait{Reason: a.Reason, Message: a.Message, Blocked: a.Blocked, For: pollInterval(observed)})
 		if a.Reason == plan.ReasonRestarting || a.Reason == plan.ReasonSoaking {

@@ -294,7 +294,7 @@ func (o Observed) planStart(cl *cephv1.CephCluster, timedOut bool) kit.Plan {
 		case current == mons && o.Ceph == nil:
 			awaited = fmt.Sprint("the mons: ", o.CephErr)
 		case o.Ceph == nil:
-			// Without Ceph, nothing shows what to wait for.
+			continue // without Ceph, nothing shows what to wait for
 		case current == osds:
 			if down := o.missingOSDs(); len(down) > 0 {
 				awaited = kit.Few(down)

@@ -91,6 +91,7 @@ func (m *Mon) Preserve(live *appsv1.Deployment) {
 	for _, v := range live.Spec.Template.Spec.Volumes {
 		switch {
 		case v.Name != podspec.VolumeData:
+			continue
 		case v.HostPath != nil:
 			m.Claim = nil
 		case v.PersistentVolumeClaim != nil && m.Claim == nil:

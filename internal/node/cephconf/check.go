@@ -33,9 +33,8 @@ func Check(conf string) error {
 			line = strings.TrimRight(line, " \t")
 		}
 		switch {
-		case line == "":
 		case strings.Trim(line, " \t") == "":
-			if !inSection && !loneOption {
+			if line != "" && !inSection && !loneOption {
 				return fmt.Errorf("line %d has only spaces and precedes the first [section]", number)
 			}
 		case loneOption:

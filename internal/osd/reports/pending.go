@@ -34,9 +34,7 @@ func PendingHash(slots []wire.Pending) string {
 func PreservedLabels(of map[string]string) map[string]string {
 	out := map[string]string{}
 	for k, v := range of {
-		switch k {
-		case "app", "status":
-		default:
+		if k != "app" && k != "status" {
 			out[k] = v
 		}
 	}

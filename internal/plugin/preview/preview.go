@@ -70,6 +70,7 @@ func Read(r io.Reader) (objects []*unstructured.Unstructured, _ error) {
 		case err != nil:
 			return nil, err
 		case len(raw) == 0 || string(raw) == "null":
+			continue // an empty document
 		case obj.UnmarshalJSON(raw) != nil || obj.GetAPIVersion() == "" || (!obj.IsList() && obj.GetName() == ""):
 			return nil, fmt.Errorf("document %d needs an apiVersion, a kind and a metadata.name", n)
 		case obj.IsList():

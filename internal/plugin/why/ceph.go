@@ -208,6 +208,7 @@ func (q *inquiry) down(namespace, kind string) []*Finding {
 func (q *inquiry) downInCeph(namespace, kind, id string) string {
 	switch c := q.ceph(namespace); {
 	case c.failure != nil:
+		return ""
 	case kind == "osd" && c.tree["osd."+id].Status != "up":
 		return cmp.Or(c.tree["osd."+id].Status, "not in the OSD map")
 	case kind == "mon" && !slices.Contains(c.status.QuorumNames, id):
@@ -434,6 +435,7 @@ func (q *inquiry) placementGroups(f *Finding, namespace string, p osd.Pool) *Fin
 	for _, g := range pgs {
 		switch {
 		case !strings.HasPrefix(g.ID, prefix):
+			continue
 		case !g.Has("active") || g.Has("stale") || g.Has("laggy"):
 			inactive++
 			states[g.State] = true

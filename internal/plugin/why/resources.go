@@ -86,16 +86,18 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		offline = q.offlineFilesystems(home, cmp.Or(field("spec.filesystemName"), name))
 	}
 	f.needs(offline...)
-	switch {
-	case q.unattended(f, obj):
-	case state == nil || !names.IsProblem(state.Type, state.Status):
-		f.is(OK, "ready")
-	case state.Reason == kit.ReasonInvalidSpec:
-		return f.is(Problem, "%s", state.Message).do("kubectl -n %s edit %s %s", namespace, strings.ToLower(kind), name)
-	case awaitsCluster(state.Reason) && len(offline) == 0 && q.cephCluster(home) != nil:
-		return f.is(Problem, "%s: %s", state.Reason, state.Message).needs(q.cluster(home))
-	default:
-		f.is(Problem, "%s: %s", state.Reason, state.Message).do("kubectl -n %s describe %s %s", namespace, strings.ToLower(kind), name)
+	unattended := q.unattended(f, obj)
+	if !unattended {
+		switch {
+		case state == nil || !names.IsProblem(state.Type, state.Status):
+			f.is(OK, "ready")
+		case state.Reason == kit.ReasonInvalidSpec:
+			return f.is(Problem, "%s", state.Message).do("kubectl -n %s edit %s %s", namespace, strings.ToLower(kind), name)
+		case awaitsCluster(state.Reason) && len(offline) == 0 && q.cephCluster(home) != nil:
+			return f.is(Problem, "%s: %s", state.Reason, state.Message).needs(q.cluster(home))
+		default:
+			f.is(Problem, "%s: %s", state.Reason, state.Message).do("kubectl -n %s describe %s %s", namespace, strings.ToLower(kind), name)
+		}
 	}
 	for _, c := range conditions {
 		if c.Type != names.ConditionReady && c.Type != names.ConditionDeletionIsBlocked && names.IsProblem(c.Type, c.Status) {

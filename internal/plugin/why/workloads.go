@@ -168,6 +168,7 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 	case p.Spec.NodeName != "":
 		f.needs(q.node(p.Spec.NodeName, false).unlessOK())
 	case host == "" || !q.list(f, &nodes, client.MatchingLabels{corev1.LabelHostname: host}):
+		return
 	case len(nodes.Items) == 0:
 		f.needs(about("Node "+host).is(Problem, "does not exist").
 			do("add it again; if it is gone for good and had OSDs: kubectl castellan node remove %s", host))

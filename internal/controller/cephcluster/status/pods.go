@@ -65,7 +65,8 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 			ofJob[job] = append(ofJob[job], *p)
 		}
 		switch why := diagnose.Pod(p); {
-		case p.Status.Phase == corev1.PodFailed: // it has been replaced, or is reported with its Job
+		case p.Status.Phase == corev1.PodFailed:
+			continue // it has been replaced, or is reported with its Job
 		case why != "":
 			found.Insert(why)
 		case withoutSandbox(p):
@@ -83,6 +84,7 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		j := &jobs.Items[i]
 		switch _, succeeded, _ := kube.JobEnd(j); {
 		case succeeded:
+			continue
 		case len(ofJob[j.Name]) == 0:
 			unexplained = append(unexplained, j)
 		default:

@@ -199,16 +199,18 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 		p.Next = resyncInterval
 	}
 	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: v.Reason, Message: v.Message}
-	switch {
-	case !v.Accepted():
-	case !store.Same(s.Published, clusterconfig.BuildDestination(r)):
+	if !v.Accepted() {
+		p.Conditions = append(p.Conditions, ready)
+		return p
+	}
+	if !store.Same(s.Published, clusterconfig.BuildDestination(r)) {
 		ready.Reason = ReasonPublishing
 		ready.Message = "accepted; the destination is being written to config.json"
 		p.Phase = csiv1.ClientProfileReplicationPhasePending
 		status.Status.Message = ready.Message
 		p.Await(&kit.Wait{Reason: ReasonPublishing, Message: ready.Message, Hint: "if this lasts, see the status of ClientProfile " + r.Spec.LocalClientProfile,
 			Object: "ConfigMap " + clusterconfig.ConfigMapName})
-	default:
+	} else {
 		status.Status.Published = store.Since(r.Status.Published, s.Published, s.Now)
 		ready.Status = metav1.ConditionTrue
 		ready.Reason = ReasonPublished

@@ -191,11 +191,8 @@ func evaluate(e evidence) device.Inventory {
 		}
 	}
 	d := e.device
-	switch d.Type {
-	case device.Disk, device.Partition, device.LVM, device.Loop, device.Multipath:
-	default:
-		add(true, device.WrongType)
-	}
+	usableTypes := []device.Type{device.Disk, device.Partition, device.LVM, device.Loop, device.Multipath}
+	add(!slices.Contains(usableTypes, d.Type), device.WrongType)
 	add(d.Size < minSize, device.InsufficientSpace)
 	add(d.ReadOnly, "read-only")
 	add(e.usb, "id_bus")

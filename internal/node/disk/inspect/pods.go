@@ -40,7 +40,8 @@ func (n Node) UsedByPod(ctx context.Context, d device.Device) (bool, error) {
 			return blockDeviceBelowLoop(filepath.Join(n.Root, "dev", name))
 		}, nil)
 		switch {
-		case errors.Is(err, syscall.ENXIO), errors.Is(err, fs.ErrNotExist): // detached meanwhile, or not this node's
+		case errors.Is(err, syscall.ENXIO), errors.Is(err, fs.ErrNotExist):
+			continue // detached meanwhile, or not this node's
 		case err != nil:
 			return false, fmt.Errorf("finding the device below %s: %w", name, err)
 		case below != "" && (name == d.Name || slices.Contains(numbers, below)):

@@ -187,6 +187,7 @@ func ParseTags(text string) (tags map[string]string, lockbox string) {
 		k, v, _ := strings.Cut(t, "=")
 		switch k {
 		case "":
+			continue
 		case secretTag:
 			lockbox = v
 		default:

@@ -58,14 +58,14 @@ func (t *tree) visit(d, on device.Device) {
 	t.visited[d.Name] = true
 	mine := slices.ContainsFunc(d.OSDs, t.ours)
 	children := t.named(d.Children)
-	switch {
-	case mine && d.Type == device.LVM:
-	case len(children) > 0:
-		for _, c := range children {
-			t.visit(c, d)
-		}
-	case mine, d.Type == device.Crypt && slices.ContainsFunc(on.OSDs, t.ours):
-	default:
+	if mine && d.Type == device.LVM {
+		return // whatever is on our LV is ours too
+	}
+	for _, c := range children {
+		t.visit(c, d)
+	}
+	decryptsOurs := d.Type == device.Crypt && slices.ContainsFunc(on.OSDs, t.ours)
+	if len(children) == 0 && !mine && !decryptsOurs {
 		t.others = append(t.others, d.Path)
 	}
 }

@@ -67,17 +67,24 @@ func dataVolumeNames(req wire.Replace, oldUUID string) (vg, lv string) {
 	return "ceph-" + volume.Named("data", req.FSID, first, req.Serial), volume.BlockName(req.FSID, oldUUID)
 }
 
-// decide runs all read-only checks and returns the plan.
-func decide(req wire.Replace, f facts) (plan, error) {
+// checkIDIsFree refuses unless the OSD map lets a new OSD claim the ID.
+func checkIDIsFree(id int, f facts) error {
 	switch f.slot {
 	case wire.SlotDestroyed, wire.SlotGone:
-		// The id is free to be claimed.
+		return nil
 	case wire.SlotNew:
-		return plan{}, refuse(wire.OSDIDClaimed, "osd.%d is claimed by uuid %s, an incomplete attempt: it has to be destroyed again", req.OSD, f.slotUUID)
+		return refuse(wire.OSDIDClaimed, "osd.%d is claimed by uuid %s, an incomplete attempt: it has to be destroyed again", id, f.slotUUID)
 	case wire.SlotUsed:
-		return plan{}, refuse(wire.OSDIDInUse, "osd.%d is a live OSD with uuid %s", req.OSD, f.slotUUID)
+		return refuse(wire.OSDIDInUse, "osd.%d is a live OSD with uuid %s", id, f.slotUUID)
 	default:
-		return plan{}, refuse(wire.NodeUnreadable, "the state of osd.%d in the OSD map is not known", req.OSD)
+		return refuse(wire.NodeUnreadable, "the state of osd.%d in the OSD map is not known", id)
+	}
+}
+
+// decide runs all read-only checks and returns the plan.
+func decide(req wire.Replace, f facts) (plan, error) {
+	if err := checkIDIsFree(req.OSD, f); err != nil {
+		return plan{}, err
 	}
 	p, err := planDataDisk(req, f)
 	if err != nil {
@@ -244,7 +251,7 @@ func (p *plan) planExistingLVs(req wire.Replace, f facts) error {
 			}
 			p.oldLV = &l
 		case inRecordedVG:
-			// A sibling OSD's volume, which is kept.
+			continue // a sibling OSD's volume, which is kept
 		case !ours[l.Name]:
 			return refuse(wire.DiskInUse, "%s holds the volume %s, which does not belong to this replacement", req.Device, l.Full())
 		}

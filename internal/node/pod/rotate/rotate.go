@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -49,13 +50,12 @@ func (p Policy) Config() (string, error) {
 	lines := []string{"missingok", "compress", "copytruncate", "notifempty", fmt.Sprint("rotate ", p.MaxFiles)}
 	// "maxsize" only adds a limit to a period. Alone it leaves logrotate's default of 1 MiB in force.
 	limit := "size "
-	switch p.Period {
-	case "":
-	case "hourly", "daily", "weekly", "monthly":
+	if p.Period != "" {
+		if !slices.Contains([]string{"hourly", "daily", "weekly", "monthly"}, p.Period) {
+			return "", fmt.Errorf("--period: %q is not hourly, daily, weekly or monthly", p.Period)
+		}
 		lines = append(lines, p.Period)
 		limit = "maxsize "
-	default:
-		return "", fmt.Errorf("--period: %q is not hourly, daily, weekly or monthly", p.Period)
 	}
 	if p.MaxBytes > 0 {
 		lines = append(lines, fmt.Sprint(limit, p.MaxBytes))

@@ -175,6 +175,7 @@ func (b Builder) addFiles(pod *corev1.PodSpec) {
 	pod.InitContainers = append(pod.InitContainers, b.helper("install-files", []string{"install", from.MountPath, to.MountPath}, from, to))
 	switch main := &pod.Containers[0]; {
 	case b.Config.Files[caBundleFile] == nil:
+		return
 	case b.Version().Has(release.CABundleByEnvironment):
 		main.Env = append(main.Env, corev1.EnvVar{Name: "CURL_CA_BUNDLE", Value: filesDir + "/" + caBundleFile})
 	default:

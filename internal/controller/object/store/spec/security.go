@@ -126,11 +126,10 @@ func (r *resolver) keystone() {
 	r.set(at+"url", "rgw_keystone_url", address)
 	r.set(at+"acceptedRoles", "rgw_keystone_accepted_roles", strings.Join(k.AcceptedRoles, ","))
 	setIfPresent(r, at+"tokenCacheSize", "rgw_keystone_token_cache_size", k.TokenCacheSize)
-	switch tenants := strings.ToLower(string(k.ImplicitTenants)); tenants {
-	case "":
-	case "true", "false", "swift", "s3":
+	tenants := strings.ToLower(string(k.ImplicitTenants))
+	if slices.Contains([]string{"true", "false", "swift", "s3"}, tenants) {
 		r.set(at+"implicitTenants", "rgw_keystone_implicit_tenants", tenants)
-	default:
+	} else if tenants != "" {
 		r.problem(at+"implicitTenants", "must be true, false, swift or s3")
 	}
 	field := at + "serviceUserSecretName"
