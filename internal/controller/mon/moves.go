@@ -29,7 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// misfit says why a mon does not match the spec and must be replaced by a new mon, its successor.
+// misfit says why a mon does not match the spec and must be replaced by a new mon.
 type misfit struct {
 	// Each of these is a reason for the user, or "".
 	node, volume, network string
@@ -112,7 +112,7 @@ func (c *Controller) wrongVolume(ctx context.Context, cl *cephv1.CephCluster, ob
 	if err != nil {
 		return "", fmt.Errorf("reading the PVC of mon %s: %w", id, err)
 	}
-	// A PVC made from the current template fits, even if admission changed its class: a successor's would be changed too.
+	// A PVC made from the current template fits, even if admission changed its class: a replacement's would be changed too.
 	if pvc == nil || pvc.Annotations[names.MonClaimAnnotation] == claimVersion(observed.Cluster, want) {
 		return "", nil
 	}
@@ -242,7 +242,7 @@ func (s *Observed) currentZone(cl *cephv1.CephCluster, id string) string {
 	return ""
 }
 
-// occupiesNode reports whether a mon has a node, and has not freed it for its successor.
+// occupiesNode reports whether a mon has a node, and has not freed it for its replacement.
 func (s *Observed) occupiesNode(id string) bool {
 	m := s.State.Mons[id]
 	vacated := m.Stopped && !m.VacatedAt.IsZero()

@@ -91,7 +91,7 @@ const (
 	onPVCs  = `mon: {volumeClaimTemplate: {spec: {storageClassName: fast}}}`
 )
 
-// A mon that cannot satisfy an edit gets a successor, and no new template.
+// A mon that cannot satisfy an edit gets a replacement, and no new template.
 func TestWhichMonsMove(t *testing.T) {
 	for name, c := range map[string]struct{ before, on, after, want string }{
 		"no edit":                           {sharing, "111", sharing, ""},
@@ -149,7 +149,7 @@ func TestInjectedTolerationMovesNoMon(t *testing.T) {
 	f := placeMons(t, "", "124")
 	f.live["c"].Spec.Template.Spec.Tolerations = []corev1.Toleration{{Key: "t"}}
 	if moving := f.observe("").State.ToMove(); len(moving) > 0 {
-		t.Errorf("the mons %v move, want none: their successors would get the same toleration", moving)
+		t.Errorf("the mons %v move, want none: their replacements would get the same toleration", moving)
 	}
 }
 

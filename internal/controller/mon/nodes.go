@@ -117,7 +117,7 @@ func (s *Observed) locateMon(id string, m *plan.Mon, nodes nodeIndex) {
 		m.NodeGone = n == nil && pinned
 		m.NodeFit = n != nil && nodeUsable(n)
 		if n != nil && s.onHostNetwork(id) {
-			m.MovedTo = spec.MovedTo(n, m.Addr.Addr())
+			m.NewNodeAddress = spec.MovedTo(n, m.Addr.Addr())
 		}
 		// While a mon that can move has no pod, its original node is the best guess.
 		if pinned || !s.Unschedulable[id] {

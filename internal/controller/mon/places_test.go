@@ -254,7 +254,7 @@ func TestMovedTo(t *testing.T) {
 func TestAMovedMonIsWatchedUntilItLeavesTheQuorum(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a")
 	observed, before := observeWith(t, newStores(t, objs...), cl, ceph)
-	observed.updateMon("a", func(m *plan.Mon) { m.MovedTo = netip.MustParseAddr("192.0.2.9") })
+	observed.updateMon("a", func(m *plan.Mon) { m.NewNodeAddress = netip.MustParseAddr("192.0.2.9") })
 	if after := new(Controller).Plan(cl, observed); after.Next != 5*time.Second || before.Next <= after.Next {
 		t.Errorf("the next check is after %v, and without a move after %v", after.Next, before.Next)
 	}

@@ -25,7 +25,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	for _, m := range observed.State.Mons {
 		// A mon whose node has a new address is about to leave the quorum. It must be recorded as out before
 		// the next node changes its address, or restore-quorum could keep this mon's outdated store.
-		if m.MovedTo.IsValid() && m.InQuorum {
+		if m.NewNodeAddress.IsValid() && m.InQuorum {
 			p.Next = min(p.Next, 5*time.Second)
 		}
 	}

@@ -41,14 +41,14 @@ func planStep(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.P
 		}
 	case plan.Record, plan.RecordJoined, plan.Reserve, plan.RebuildStore:
 		return planEndpoints(observed, a, p)
-	case plan.Retry:
+	case plan.RestartPod:
 		pod := observed.LostStorePods[a.IDs[0]]
 		gone := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID}}
 		p.Do = append(p.Do, kit.Confirmed{Check: StoreGone{Mon: a.IDs[0], Pod: pod.Name}, Then: kit.Delete{Object: gone}})
 		p.Await(&kit.Wait{Reason: plan.ReasonStoreMissing, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second})
 	case plan.Start:
 		planStart(cl, observed, a, p)
-	case plan.MarkOut, plan.MarkIn, plan.Vacate, plan.MarkLeave, plan.CancelRemoval:
+	case plan.MarkOut, plan.MarkIn, plan.Vacate, plan.MarkRemoving, plan.CancelRemoval:
 		planAnnotations(observed, a, p)
 	case plan.Abandon:
 		return planAbandon(cl, observed, a, p)
@@ -96,16 +96,19 @@ func planCanaries(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *k
 // exported address can outlast its deletion, so the next mon must not get the same name.
 func planAbandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
 	list := observed.State.List
-	onPVCs := cl.Spec.Mon.ClaimFor("") != nil ||
+	specUsesPVCs := cl.Spec.Mon.ClaimFor("") != nil ||
 		slices.ContainsFunc(cl.Spec.Mon.EffectiveZones(), func(z cephv1.MonZoneSpec) bool { return z.VolumeClaimTemplate != nil })
+	deletesEmptyPVC := false
 	for _, id := range a.IDs {
 		m := observed.State.Mons[id]
 		meta := metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}
-		// A Service alone does not prove that the PVC is empty.
+		// A canary shows that the mon was only being placed, and the quorum that the list of mons is current.
+		// A mon of which only the Service is left may have a store on its PVC.
+		neverStarted := !m.Listed && m.Canary.Exists && observed.State.Quorum
 		if pvc := observed.EmptyPVCs[id]; !m.Listed && pvc != nil {
 			p.Delete = append(p.Delete, pvc)
-			onPVCs = true
-		} else if onPVCs && observed.State.Quorum && !m.Listed && m.Canary.Exists {
+			deletesEmptyPVC = true
+		} else if specUsesPVCs && neverStarted {
 			p.Delete = append(p.Delete, &corev1.PersistentVolumeClaim{ObjectMeta: meta})
 		}
 		if !m.Listed {
@@ -113,7 +116,7 @@ func planAbandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *ki
 		}
 		p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: spec.CanaryName(id), Namespace: cl.Namespace}})
 	}
-	mayLeaveLeftovers := onPVCs || exportsServices(cl)
+	mayLeaveLeftovers := specUsesPVCs || deletesEmptyPVC || exportsServices(cl)
 	if !slices.Contains(a.IDs, list.Placing) || !mayLeaveLeftovers {
 		return nil
 	}
@@ -195,14 +198,14 @@ func planAnnotations(observed Observed, a plan.Action, p *kit.Plan) {
 		case plan.Vacate:
 			d.Annotations[names.MonStoppedForFailoverAnnotation] = now
 			d.Spec.Replicas = ptr.To[int32](0)
-		case plan.MarkLeave:
+		case plan.MarkRemoving:
 			d.Annotations[names.MonRemovingAnnotation] = now
 		case plan.CancelRemoval:
 			delete(d.Annotations, names.MonRemovingAnnotation)
 		}
 		p.Apply = append(withoutObjects(p.Apply, d.Name), d)
 	}
-	if a.Kind == plan.MarkLeave {
+	if a.Kind == plan.MarkRemoving {
 		p.Events = append(p.Events, kit.Event{Reason: "MonRemoving", Message: "mon " + joinIDs(a.IDs) + " is being removed"})
 	}
 }

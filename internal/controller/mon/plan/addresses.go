@@ -13,7 +13,7 @@ const ReasonAddressChanged = "MonAddressChanged"
 
 // moved returns the mons that are out of quorum on a node whose address has changed.
 func (s State) moved() []string {
-	return slices.DeleteFunc(s.ownIDs(), func(id string) bool { return !s.Mons[id].MovedTo.IsValid() || s.Mons[id].InQuorum })
+	return slices.DeleteFunc(s.ownIDs(), func(id string) bool { return !s.Mons[id].NewNodeAddress.IsValid() || s.Mons[id].InQuorum })
 }
 
 // movedFrom returns the moved mon that is listed with an address, or "".
@@ -31,7 +31,7 @@ func (s State) Moves() string {
 	var parts []string
 	for _, id := range s.moved() {
 		m := s.Mons[id]
-		parts = append(parts, fmt.Sprintf("node %s of mon %s has changed its address from %s to %s", m.Place.Name, id, m.Addr.Addr(), m.MovedTo))
+		parts = append(parts, fmt.Sprintf("node %s of mon %s has changed its address from %s to %s", m.Place.Name, id, m.Addr.Addr(), m.NewNodeAddress))
 	}
 	return kit.FewOf(parts, ", ")
 }
@@ -63,6 +63,6 @@ func (s State) survivor() string {
 	if len(ids) == 0 {
 		return ""
 	}
-	keptAddress := func(id string) bool { return !s.Mons[id].MovedTo.IsValid() }
+	keptAddress := func(id string) bool { return !s.Mons[id].NewNodeAddress.IsValid() }
 	return prefer(ids, keptAddress)[0]
 }

@@ -21,7 +21,7 @@ func replaceMon(s State) (Action, bool) {
 	if !ok {
 		return Action{}, false
 	}
-	if s.surplus(old) { // the replacement is listed
+	if s.zoneHasSurplus(old) { // the replacement is listed
 		return finishReplacement(s, old), true
 	}
 	return startReplacement(s, old), true
@@ -33,7 +33,7 @@ func (s State) nextToReplace() (string, bool) {
 	worst := ""
 	ids := slices.DeleteFunc(s.List.IDs(), func(id string) bool { return !s.overdue(id) || s.failoverHold(id) != "" })
 	// One zone's replacement ends before another's starts, and a full zone delays no other.
-	for _, id := range prefer(ids, s.surplus, s.hasRoom) {
+	for _, id := range prefer(ids, s.zoneHasSurplus, s.hasRoom) {
 		if worst == "" || s.Mons[id].OutSince.Before(s.Mons[worst].OutSince) {
 			worst = id
 		}
@@ -70,14 +70,14 @@ func startReplacement(s State, old string) Action {
 	}
 	newMon := s.Mons[id]
 	noRoom := newMon.Canary.Refused != "" && newMon.Canary.Place == nil && !newMon.Canary.Stale
-	if noRoom && oldMon.MoveRequested && s.mayGiveUp(old) {
-		return Action{Kind: MarkLeave, IDs: []string{old}}
+	if noRoom && oldMon.MoveRequested && s.needsRemovalFirst(old) {
+		return Action{Kind: MarkRemoving, IDs: []string{old}}
 	}
 	if noRoom && s.mayVacate(old) {
 		return vacate(s, old)
 	}
 	if holder := s.movedFrom(newMon.Address); holder != "" && s.removalBlocker(holder) == "" {
-		return Action{Kind: MarkLeave, IDs: []string{holder}} // nodes have exchanged their addresses
+		return Action{Kind: MarkRemoving, IDs: []string{holder}} // nodes have exchanged their addresses
 	}
 	a := addMons(s, []string{id})
 	if a.Reason != "MonUnschedulable" {
@@ -89,7 +89,7 @@ func startReplacement(s State, old string) Action {
 	}
 	if !oldMon.OutSince.IsZero() {
 		a.Message = fmt.Sprintf("mon %s has been out of quorum since %s, and %s", old, oldMon.OutSince.UTC().Format(time.RFC3339), a.Message)
-		if s.mayGiveUp(old) {
+		if s.needsRemovalFirst(old) {
 			a.Message += fmt.Sprintf("; mon %s keeps crashing: to give it up for a new mon on its node, run kubectl castellan mons move %[1]s", old)
 		}
 	}

@@ -5,26 +5,27 @@ import (
 	"time"
 )
 
-// A mon cannot change its address, its volume or the node that has them. It moves as a failed one is
-// replaced: a successor joins the quorum, and then the mon is removed.
+// A mon cannot change its address, its volume or its node. It therefore moves by failover:
+// a replacement joins the quorum, and then the old mon is removed.
 
-// ReasonSoaking is the reason for the short wait between these two steps.
+// ReasonSoaking is the reason while a replacement runs for Spec.Soak, before the old mon is removed.
 const ReasonSoaking = "MonSoaking"
 
-// vacateAgainAfter is how long a healthy mon stays in service after it has freed its node to no effect.
+// vacateAgainAfter is how long to wait before stopping a healthy mon again, if stopping it did not get its
+// replacement scheduled.
 const vacateAgainAfter = time.Hour
 
 func (m Mon) mustMove() bool {
 	return m.WrongNetwork || m.WrongVolume || m.WrongNode || m.MoveRequested
 }
 
-// movesInPlace reports whether the spec asks for a successor that may have the mon's node.
+// movesInPlace reports whether the spec asks for a replacement that may run on the mon's node.
 func (m Mon) movesInPlace() bool {
 	specChanged := m.WrongNetwork || m.WrongVolume
 	return specChanged && !m.WrongNode
 }
 
-// ToMove returns the mons that need a successor although they may be healthy.
+// ToMove returns the mons that need a replacement although they may be healthy.
 func (s State) ToMove() []string {
 	return slices.DeleteFunc(s.ownIDs(), func(id string) bool { return !s.Mons[id].mustMove() || s.Mons[id].Skipped })
 }
@@ -33,8 +34,9 @@ func (s State) ToMove() []string {
 func (s State) nextToMove() string {
 	ids := s.ToMove()
 	if i := slices.IndexFunc(ids, s.vacated); i >= 0 {
-		return ids[i]
+		return ids[i] // finish the move in progress first
 	}
+	// A pause does not interrupt a move whose replacement is already listed.
 	paused := s.Paused && len(s.List.Mons) == s.Spec.Count
 	someOut := slices.ContainsFunc(s.List.IDs(), func(id string) bool { return !s.Mons[id].InQuorum })
 	settled := !s.Restarting && len(s.List.Mons) >= s.Spec.Count && !someOut
@@ -42,10 +44,10 @@ func (s State) nextToMove() string {
 		return ""
 	}
 	requested := func(id string) bool { return s.Mons[id].MoveRequested }
-	return prefer(ids, s.surplus, requested, s.hasRoom)[0]
+	return prefer(ids, s.zoneHasSurplus, requested, s.hasRoom)[0]
 }
 
-// prefer narrows ids by each criterion in turn that some of them meet.
+// prefer filters ids by each criterion in turn. It skips a criterion that none of the remaining ids meets.
 func prefer(ids []string, criteria ...func(string) bool) []string {
 	for _, meets := range criteria {
 		if slices.ContainsFunc(ids, meets) {
@@ -55,7 +57,7 @@ func prefer(ids []string, criteria ...func(string) bool) []string {
 	return ids
 }
 
-// predecessor returns a mon that waits for the new mon id in order to move, or "".
+// predecessor returns the moving mon that the new mon id replaces, or "".
 func (s State) predecessor(id string) string {
 	for _, other := range s.ToMove() {
 		if s.Mons[other].Zone == s.Mons[id].Zone {
@@ -71,27 +73,30 @@ func (s State) newestInZoneOf(id string) string {
 	return ids[len(ids)-1]
 }
 
-// successorScheduled reports whether the replacement of mon id has a node. One that waits for its volume has none.
-func (s State) successorScheduled(id string) bool {
-	return s.surplus(id) && s.Mons[s.newestInZoneOf(id)].Scheduled
+// replacementScheduled reports whether the replacement of mon id has a node. One that waits for its volume has none.
+func (s State) replacementScheduled(id string) bool {
+	return s.zoneHasSurplus(id) && s.Mons[s.newestInZoneOf(id)].Scheduled
 }
 
-// soaking reports whether mon id has yet to prove its template, which must not reach all mons if it crashes them.
-// Ceph reports a crashed mon as in quorum for a few seconds. The node's clock may be ahead.
+// soaking reports whether mon id is unready or has run for less than Spec.Soak. The wait keeps a template
+// that crashes mons from reaching all of them: Ceph reports a crashed mon as in quorum for a few seconds.
 func (s State) soaking(id string) bool {
 	m := s.Mons[id]
-	return !m.Ready || s.Now.Sub(m.Started).Abs() < s.Spec.Soak
+	uptime := s.Now.Sub(m.Started).Abs() // the node's clock may be ahead
+	return !m.Ready || uptime < s.Spec.Soak
 }
 
-// blocksAddress reports whether a successor on the mon's node would need the mon's address.
+// blocksAddress reports whether a replacement on the mon's node would need the mon's address.
 func (s State) blocksAddress(m Mon) bool {
-	return s.Spec.HostNetwork && !m.WrongNetwork && !m.MovedTo.IsValid()
+	return s.Spec.HostNetwork && !m.WrongNetwork && !m.NewNodeAddress.IsValid()
 }
 
 // mayVacate reports whether stopping mon id can make room for its replacement.
 func (s State) mayVacate(id string) bool {
 	m := s.Mons[id]
-	if !m.NodeFit || m.WrongNode || !m.VacatedAt.IsZero() || s.blocksAddress(m) {
+	nodeIsReusable := m.NodeFit && !m.WrongNode && !s.blocksAddress(m)
+	alreadyStopped := !m.VacatedAt.IsZero()
+	if !nodeIsReusable || alreadyStopped {
 		return false
 	}
 	if !m.InQuorum {
@@ -101,9 +106,9 @@ func (s State) mayVacate(id string) bool {
 	return m.movesInPlace() && HasMajorityWithout(s.members(), id) && !recentlyResumed
 }
 
-// mayGiveUp reports whether only the removal of a crashing mon makes room for its replacement. The user decides,
+// needsRemovalFirst reports whether only the removal of a crashing mon makes room for its replacement. The user decides,
 // because the mon could be repairable. See replaceMon for why a stretch cluster cannot do this.
-func (s State) mayGiveUp(id string) bool {
+func (s State) needsRemovalFirst(id string) bool {
 	m := s.Mons[id]
 	broken := m.Crashed && !m.InQuorum
 	return broken && m.NodeFit && !m.WrongNode && s.blocksAddress(m) && s.Spec.Stretch == nil

@@ -35,13 +35,13 @@ const (
 	MarkIn           Kind = "MarkIn"           // remove the out-since annotation from IDs
 	Vacate           Kind = "Vacate"           // stop IDs so that the replacement can have the node
 	Abandon          Kind = "Abandon"          // delete the canaries of IDs, and the other objects of unlisted ones
-	MarkLeave        Kind = "MarkLeave"        // mark IDs as leaving; they run until removed from the monmap
+	MarkRemoving     Kind = "MarkRemoving"     // mark IDs as leaving; they run until removed from the monmap
 	CancelRemoval    Kind = "CancelRemoval"    // remove the leaving annotation from IDs: they are needed again
 	RemoveFromMonmap Kind = "RemoveFromMonmap" // take IDs out of the monmap, only if the rest keeps a quorum
 	SetTiebreaker    Kind = "SetTiebreaker"    // make IDs the tiebreaker, so that the current one can be removed
 	Delete           Kind = "Delete"           // delete what is left of IDs: Deployment, Service, PVC
 	RebuildStore     Kind = "RebuildStore"     // store List, allowing IDs to recreate their lost stores, only if the quorum does not need them
-	Retry            Kind = "Retry"            // delete the pod of IDs so that it picks up the new joined list
+	RestartPod       Kind = "RestartPod"       // delete the pod of IDs so that it picks up the new joined list
 	Await            Kind = "Await"            // nothing can be done but wait; see Reason and Message
 )
 

@@ -175,7 +175,7 @@ func (w *world) do(a Action) {
 			} else {
 				d.stopped, d.refused, d.podMade = false, false, w.now
 			}
-		case Retry:
+		case RestartPod:
 			d.refused, d.podMade = false, w.now
 		case MarkOut:
 			d.outSince = w.now
@@ -188,7 +188,7 @@ func (w *world) do(a Action) {
 			if _, listed := w.list.Mons[id]; !listed {
 				delete(w.svc, id)
 			}
-		case MarkLeave:
+		case MarkRemoving:
 			d.leaving = true
 		case CancelRemoval:
 			d.leaving = false
@@ -556,7 +556,7 @@ func TestSkippedAndExternalAreNeverTouched(t *testing.T) {
 				t.Fatalf("seed %d: %s touches a mon that is to be left alone", seed, a)
 			}
 		}
-		if !s.Quorum && slices.Contains([]Kind{RemoveFromMonmap, Delete, MarkLeave, Vacate}, a.Kind) {
+		if !s.Quorum && slices.Contains([]Kind{RemoveFromMonmap, Delete, MarkRemoving, Vacate}, a.Kind) {
 			t.Fatalf("seed %d: %s without a quorum", seed, a)
 		}
 		if a.Kind == RemoveFromMonmap && !KeepsQuorum(s.members(), a.IDs[0]) {

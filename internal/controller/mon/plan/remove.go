@@ -13,7 +13,7 @@ func shrink(s State) (Action, bool) {
 		return Action{}, false
 	}
 	for _, id := range slices.Backward(s.List.IDs()) {
-		if s.Mons[id].Skipped || s.isExternal(id) || !s.surplus(id) {
+		if s.Mons[id].Skipped || s.isExternal(id) || !s.zoneHasSurplus(id) {
 			continue
 		}
 		return startRemoval(s, id), true
@@ -38,7 +38,7 @@ func dropUnneeded(s State) (Action, bool) {
 			return !o.InQuorum || o.Stopped || o.mustMove()
 		})
 		if m.OutdatedPVC || len(staying) >= s.quota(m.Zone) {
-			return Action{Kind: MarkLeave, IDs: []string{id}}, true
+			return Action{Kind: MarkRemoving, IDs: []string{id}}, true
 		}
 	}
 	return Action{}, false
@@ -49,7 +49,7 @@ func startRemoval(s State, id string) Action {
 	if a := removeFromMonmap(s, id); a.Kind == Await {
 		return a
 	}
-	return Action{Kind: MarkLeave, IDs: []string{id}}
+	return Action{Kind: MarkRemoving, IDs: []string{id}}
 }
 
 // continueRemoval removes a leaving mon from the monmap, then from the endpoints, then deletes its

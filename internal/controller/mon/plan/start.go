@@ -70,7 +70,7 @@ func (s State) vacated(id string) bool {
 	stoppedFor := s.Now.Sub(m.VacatedAt)
 	// A healthy mon that was stopped only to move is needed if another one fails.
 	neededForQuorum := m.movesInPlace() && !s.Quorum && stoppedFor >= time.Minute
-	if neededForQuorum && !s.successorScheduled(id) {
+	if neededForQuorum && !s.replacementScheduled(id) {
 		return false
 	}
 	return stoppedFor < s.vacateTimeout() || s.superseded(id)
@@ -78,7 +78,7 @@ func (s State) vacated(id string) bool {
 
 // superseded reports whether the replacement of mon id is listed, and is starting or in quorum.
 func (s State) superseded(id string) bool {
-	if !s.Quorum || !s.surplus(id) {
+	if !s.Quorum || !s.zoneHasSurplus(id) {
 		return false
 	}
 	newest := s.newestInZoneOf(id)

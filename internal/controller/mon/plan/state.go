@@ -21,7 +21,7 @@ type Spec struct {
 	// CheckInterval is how long a new mon may take before it counts as out of
 	// quorum.
 	CheckInterval time.Duration
-	// Soak is how long a successor must have run before a healthy mon is removed for it.
+	// Soak is how long a replacement must have run before a healthy mon is removed for it.
 	Soak time.Duration
 	// Port is the endpoint port: 3300 with msgr2 only, else 6789.
 	Port uint16
@@ -55,9 +55,9 @@ type Mon struct {
 	MoveRequested bool
 	// ResumedAt is when the mon was started again after it had freed its node to no effect, if the spec is still the same.
 	ResumedAt time.Time
-	// MovedTo is the new address of the mon's node if the mon is on the host network and the node no
+	// NewNodeAddress is the new address of the mon's node if the mon is on the host network and the node no
 	// longer has Addr. The mon cannot start then.
-	MovedTo netip.Addr
+	NewNodeAddress netip.Addr
 	// Created is the Deployment's creation time.
 	Created time.Time
 	// Skipped is set by the label ceph.rook.io/do-not-reconcile on the Deployment or a copy of it.

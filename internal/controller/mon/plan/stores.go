@@ -69,7 +69,7 @@ func rebuildStore(s State) (Action, bool) {
 		if !s.List.HasJoined(id) {
 			// The kubelet takes a minute or more to refresh a ConfigMap volume.
 			if s.Now.Sub(m.PodCreated) >= minPodAgeForRetry {
-				return Action{Kind: Retry, IDs: []string{id}}, true
+				return Action{Kind: RestartPod, IDs: []string{id}}, true
 			}
 			continue
 		}

@@ -54,7 +54,7 @@ func TestLostStoreIsRebuilt(t *testing.T) {
 		kind, _, _ := strings.Cut(l, " ")
 		kinds = append(kinds, kind)
 	}
-	if got := strings.Join(kinds, ","); got != "RebuildStore,Retry,RecordJoined" && got != "MarkOut,RebuildStore,Retry,RecordJoined,MarkIn" {
+	if got := strings.Join(kinds, ","); got != "RebuildStore,RestartPod,RecordJoined" && got != "MarkOut,RebuildStore,RestartPod,RecordJoined,MarkIn" {
 		t.Errorf("steps %s", got)
 	}
 }
@@ -136,7 +136,7 @@ func TestStoreRebuildPreconditions(t *testing.T) {
 		"it leaves":         {func(s *State) { change(s, "b", func(m *Mon) { m.Leaving = true }) }, RemoveFromMonmap},
 		"it is left alone":  {func(s *State) { change(s, "b", func(m *Mon) { m.Skipped = true }) }, Nothing},
 		"no quorum answers": {func(s *State) { s.Quorum = false }, Await},
-		"its pod is old":    {func(s *State) { s.List = s.List.RecordJoined(nil, []string{"b"}) }, Retry},
+		"its pod is old":    {func(s *State) { s.List = s.List.RecordJoined(nil, []string{"b"}) }, RestartPod},
 		"its pod is young": {func(s *State) {
 			s.List = s.List.RecordJoined(nil, []string{"b"})
 			change(s, "b", func(m *Mon) { m.PodCreated = s.Now.Add(-time.Second) })

@@ -27,8 +27,8 @@ func (s State) quota(zone string) int {
 	return max(s.Spec.Count/2, 1)
 }
 
-// surplus reports whether the zone of mon id has too many mons.
-func (s State) surplus(id string) bool {
+// zoneHasSurplus reports whether the zone of mon id has too many mons.
+func (s State) zoneHasSurplus(id string) bool {
 	zone := s.Mons[id].Zone
 	return len(s.inZone(zone)) > s.quota(zone)
 }
@@ -107,7 +107,7 @@ func (s State) hasRoom(id string) bool {
 			free--
 		}
 	}
-	if s.Spec.HostNetwork && s.Mons[id].NodeFit && !s.Mons[id].MovedTo.IsValid() {
+	if s.Spec.HostNetwork && s.Mons[id].NodeFit && !s.Mons[id].NewNodeAddress.IsValid() {
 		free-- // see mayVacate
 	}
 	return free > 0
@@ -119,7 +119,7 @@ func (s State) hasRoom(id string) bool {
 // the arbiter. It could not join the quorum, and the others would no longer be a majority.
 func (s State) failoverHold(id string) string {
 	m := s.Mons[id]
-	if s.Spec.Stretch == nil || m.InQuorum || m.Skipped || s.surplus(id) {
+	if s.Spec.Stretch == nil || m.InQuorum || m.Skipped || s.zoneHasSurplus(id) {
 		return ""
 	}
 	if s.UsableNodes[m.Zone] == 0 {
@@ -155,9 +155,9 @@ func (s State) removalBlocker(id string) string {
 	}
 	m := s.Mons[id]
 	servesZone := m.Zone != "" && m.Listed && m.InQuorum
-	needsSuccessor := id == s.Tiebreaker || servesZone
-	hasSuccessor := m.Zone != "" && s.siblingInQuorum(id) != ""
-	if needsSuccessor && !hasSuccessor {
+	needsReplacement := id == s.Tiebreaker || servesZone
+	hasReplacement := m.Zone != "" && s.siblingInQuorum(id) != ""
+	if needsReplacement && !hasReplacement {
 		return fmt.Sprintf("no other mon of zone %s is in quorum", m.Zone)
 	}
 	return ""

@@ -36,7 +36,9 @@ func trackQuorum(s State) (Action, bool) {
 }
 
 // excusedByMaintenance reports whether mon id may be out of quorum for any time. A failover that has begun is finished.
-func (s State) excusedByMaintenance(id string) bool { return s.Mons[id].Maintenance && !s.surplus(id) }
+func (s State) excusedByMaintenance(id string) bool {
+	return s.Mons[id].Maintenance && !s.zoneHasSurplus(id)
+}
 
 // overdue reports whether mon id has exceeded its out-of-quorum timeout. The timeout is zero if
 // its node was deleted, and doubled if its pod was never scheduled, since a replacement is
@@ -49,7 +51,7 @@ func (s State) overdue(id string) bool {
 	if m.InQuorum || m.OutSince.IsZero() || !s.failsOver(m) {
 		return false
 	}
-	if m.Zone != "" && !s.surplus(id) {
+	if m.Zone != "" && !s.zoneHasSurplus(id) {
 		// When a zone returns, its second mon gets the full timeout to follow the first.
 		siblingStarted := s.Mons[s.siblingInQuorum(id)].Started
 		if siblingStarted.After(m.OutSince) && !siblingStarted.After(s.Now) {
@@ -70,7 +72,7 @@ func (s State) timeout(m Mon) time.Duration {
 		return 0
 	case m.MoveRequested:
 		return s.Spec.CheckInterval
-	case m.MovedTo.IsValid() && m.NodeFit: // a drain or reboot is no evidence that the address is gone
+	case m.NewNodeAddress.IsValid() && m.NodeFit: // a drain or reboot is no evidence that the address is gone
 		return min(s.Spec.OutTimeout, s.Spec.CheckInterval)
 	case !m.Scheduled && !m.Stopped:
 		return 2 * s.Spec.OutTimeout
@@ -84,7 +86,7 @@ func (s State) outFor(m Mon) time.Duration {
 	var started []time.Time
 	members := 0
 	for _, other := range s.Mons {
-		if !other.InMap || other.Created.After(m.OutSince) { // a successor's start says nothing about the quorum's age
+		if !other.InMap || other.Created.After(m.OutSince) { // a replacement's start says nothing about the quorum's age
 			continue
 		}
 		members++
