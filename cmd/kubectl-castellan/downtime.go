@@ -18,7 +18,7 @@ func clusterCmd(c *connection) *cobra.Command {
 	stop.Flags().BoolVar(&force, "force", false, "wait neither for pods nor for Ceph; their I/O hangs until the start")
 	start := verb(c, &cobra.Command{Use: "start", Short: "Start a stopped cluster, or cancel a stop", Args: cobra.NoArgs}, noArgs((*plugin.Plugin).StartCluster))
 	cmd := &cobra.Command{Use: "cluster", Short: "Stop and start a whole cluster"}
-	cmd.AddCommand(waiting(0, stop), waiting(0, start))
+	cmd.AddCommand(withTimeoutFlag(0, stop), withTimeoutFlag(0, start))
 	return cmd
 }
 
@@ -32,6 +32,6 @@ func nodeMaintenanceCmd(c *connection) *cobra.Command {
 			return p.StopNodeMaintenance(ctx, w, args[0])
 		})
 	cmd := &cobra.Command{Use: "maintenance", Short: "Take a node down without rebalancing or mon failover"}
-	cmd.AddCommand(waiting(time.Minute, start), stop)
+	cmd.AddCommand(withTimeoutFlag(time.Minute, start), stop)
 	return cmd
 }

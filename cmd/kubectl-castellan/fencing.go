@@ -22,7 +22,7 @@ func fencingCmds(c *connection) []*cobra.Command {
 		})
 	cmds := []*cobra.Command{fence, unfence}
 	for _, cmd := range cmds {
-		confirmed(&confirmation, waiting(2*time.Minute, cmd))
+		withConfirmFlag(&confirmation, withTimeoutFlag(2*time.Minute, cmd))
 	}
 	return cmds
 }

@@ -257,13 +257,13 @@ have their database on it are rebuilt, with their ids, on their existing data di
 	cmd.Flags().BoolVar(&loss, "accept-loss", false, "with --metadata: if the device is dead, data stored only on it may be lost")
 	cmd.Flags().StringVar(&confirm, "confirm", "",
 		"the confirmation of --accept-loss, yes-really-replace-metadata-of-osd-ID-accept-data-on-it-is-lost, for non-interactive use")
-	watched(cmd, &watch)
+	withWatchFlag(cmd, &watch)
 	status := &cobra.Command{Use: "status", Short: "Show all replacements, removals and migrations", Args: cobra.NoArgs}
 	cmd.AddCommand(verb(c, status, noArgs((*plugin.Plugin).Replacements)), cancelCmd(c), abandonCmd(c))
 	return cmd
 }
 
-func watched(cmd *cobra.Command, watch *bool) {
+func withWatchFlag(cmd *cobra.Command, watch *bool) {
 	cmd.Flags().BoolVarP(watch, "watch", "w", false, "show progress until the operation finishes")
 }
 
@@ -282,7 +282,7 @@ func cancelCmd(c *connection) *cobra.Command {
 			return ask(ctx, p, w, args[0], watch, plugin.RequestCancel)
 		}),
 	}
-	watched(cmd, &watch)
+	withWatchFlag(cmd, &watch)
 	return cmd
 }
 
@@ -310,7 +310,7 @@ undone, so it has to be confirmed.`,
 		}),
 	}
 	cmd.Flags().StringVar(&confirm, "confirm", "", "the confirmation, yes-really-purge-osd-ID, for non-interactive use")
-	watched(cmd, &watch)
+	withWatchFlag(cmd, &watch)
 	return cmd
 }
 

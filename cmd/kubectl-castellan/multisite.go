@@ -36,7 +36,7 @@ func failoverCmd(c *connection) *cobra.Command {
 		}
 		return p.Failover(ctx, w, args[0], other, otherTarget)
 	})
-	return waiting(10*time.Minute, confirmed(&confirmation, cmd))
+	return withTimeoutFlag(10*time.Minute, withConfirmFlag(&confirmation, cmd))
 }
 
 func rotateKeysCmd(c *connection) *cobra.Command {
@@ -45,7 +45,7 @@ func rotateKeysCmd(c *connection) *cobra.Command {
 		Example: "  kubectl castellan --context first multisite rotate-keys realm-a --peer-context second",
 	}
 	openPeer := c.peerFlags(cmd)
-	return waiting(10*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+	return withTimeoutFlag(10*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 		other, otherTarget, err := openPeer()
 		if err != nil {
 			return plugin.Outcome{}, err

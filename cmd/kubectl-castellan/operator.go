@@ -83,5 +83,5 @@ func purgeCmd(c *connection) *cobra.Command {
 		})
 	cmd.Flags().BoolVar(&force, "force", false, "ignored")
 	cmd.Flags().BoolVar(&r.PreservePVCs, "preserve-pvc", false, "keep the PVCs of the OSDs")
-	return confirmed(&r.Confirm, cmd)
+	return withConfirmFlag(&r.Confirm, cmd)
 }

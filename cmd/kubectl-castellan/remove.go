@@ -44,7 +44,7 @@ func removeCmd(c *connection, node bool) *cobra.Command {
 		})
 	}
 	cmd := &cobra.Command{Use: "remove " + operand, Short: "Drain and purge " + what, Args: args, RunE: run(false)}
-	watched(confirmed(&r.Confirm, cmd), &r.Watch)
+	withWatchFlag(withConfirmFlag(&r.Confirm, cmd), &r.Watch)
 	cmd.AddCommand(&cobra.Command{Use: "cancel " + operand, Short: "Cancel the removal of " + what + " before the purge", Args: args, RunE: run(true)})
 	return cmd
 }

@@ -67,8 +67,8 @@ func monsCmd(c *connection) *cobra.Command {
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (recovery.Mons, error) {
 			return recovery.ListMons(ctx, repair.Env(p, w))
 		})
-	for _, sub := range []*cobra.Command{confirmed(&opt.Confirm, restore), confirmed(&opt.Confirm, rebuild), abort, keys, move} {
-		cmd.AddCommand(waiting(repairTimeout, sub))
+	for _, sub := range []*cobra.Command{withConfirmFlag(&opt.Confirm, restore), withConfirmFlag(&opt.Confirm, rebuild), abort, keys, move} {
+		cmd.AddCommand(withTimeoutFlag(repairTimeout, sub))
 	}
 	return cmd
 }
@@ -91,13 +91,13 @@ func maintenanceCmd(c *connection) *cobra.Command {
 			return recovery.StopMaintenance(ctx, repair.Env(p, w), args[0])
 		})
 	cmd := &cobra.Command{Use: "maintenance", Short: "Work on the store of a stopped mon or OSD"}
-	cmd.AddCommand(waiting(repairTimeout, confirmed(&opt.Confirm, start)), waiting(repairTimeout, stop))
+	cmd.AddCommand(withTimeoutFlag(repairTimeout, withConfirmFlag(&opt.Confirm, start)), withTimeoutFlag(repairTimeout, stop))
 	return cmd
 }
 
 func restoreDeletedCmd(c *connection) *cobra.Command {
 	var confirm string
-	return waiting(repairTimeout, confirmed(&confirm, verb(c, &cobra.Command{
+	return withTimeoutFlag(repairTimeout, withConfirmFlag(&confirm, verb(c, &cobra.Command{
 		Use: "restore-deleted RESOURCE [NAME]", Short: "Undo the deletion of a resource that a finalizer still holds", Args: cobra.RangeArgs(1, 2),
 		Example: "  kubectl castellan restore-deleted cephblockpools replicapool", ValidArgsFunction: c.completeFirst(cephResources),
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
@@ -107,7 +107,7 @@ func restoreDeletedCmd(c *connection) *cobra.Command {
 
 func destroyCmd(c *connection) *cobra.Command {
 	var confirm string
-	return waiting(0, confirmed(&confirm, verb(c, &cobra.Command{
+	return withTimeoutFlag(0, withConfirmFlag(&confirm, verb(c, &cobra.Command{
 		Use: "destroy-cluster", Short: "Delete a cluster with all its data, and wait until its disks are wiped", Args: cobra.NoArgs,
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
 		return repair.Destroy(ctx, p, w, orSkipped(confirm, repair.ConfirmDestroy))

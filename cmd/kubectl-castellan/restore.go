@@ -43,5 +43,5 @@ func restoreCmd(c *connection) *cobra.Command {
 	f.BoolVar(&opt.Minority, "accept-minority", false, "start from the newest store although most mons' stores are lost")
 	f.StringVar(&opt.Image, "ceph-image", "", "the Ceph image, if the cluster was upgraded after the backup")
 	f.BoolVar(&abort, "abort", false, "give up the unfinished restore of this backup")
-	return waiting(repairTimeout, confirmed(&opt.Confirm, cmd))
+	return withTimeoutFlag(repairTimeout, withConfirmFlag(&opt.Confirm, cmd))
 }

@@ -41,14 +41,14 @@ func verb[R plugin.Result](c *connection, cmd *cobra.Command, do producer[R]) *c
 	return cmd
 }
 
-// waiting adds the flag --timeout to a verb.
-func waiting(limit time.Duration, cmd *cobra.Command) *cobra.Command {
+// withTimeoutFlag adds the flag --timeout to a verb.
+func withTimeoutFlag(limit time.Duration, cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().Duration("timeout", limit, "how long each wait may take, 0 for no limit; running the command again continues it")
 	return cmd
 }
 
-// confirmed adds the flag --confirm.
-func confirmed(word *string, cmd *cobra.Command) *cobra.Command {
+// withConfirmFlag adds the flag --confirm.
+func withConfirmFlag(word *string, cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(word, "confirm", "", "the confirmation that the prompt asks for, for non-interactive use")
 	return cmd
 }

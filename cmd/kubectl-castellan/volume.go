@@ -50,14 +50,14 @@ func flattenCmd(c *connection) *cobra.Command {
 		return volume.Flatten(ctx, p, client.ObjectKey{Namespace: w.Namespace, Name: args[0]}, inUse)
 	})
 	cmd.Flags().BoolVarP(&inUse, "allow-in-use", "a", false, "also flatten a volume that is attached")
-	return waiting(0, cmd)
+	return withTimeoutFlag(0, cmd)
 }
 
 // openConsumers returns the Kubernetes clusters of --consumer-context.
 func (c *connection) openConsumers(cmd *cobra.Command) (consumers []*plugin.Plugin, _ error) {
 	for _, name := range c.consumers {
 		if name == "" {
-			return nil, errors.New("an argument is empty")
+			return nil, errors.New("--consumer-context: an argument is empty")
 		}
 		consumer, _, err := (&connection{rules: c.rules, overrides: clientcmd.ConfigOverrides{CurrentContext: name}}).open(cmd)
 		if err != nil {
@@ -99,20 +99,22 @@ func undeleteCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "undelete PVC", Short: "Bring a deleted PVC back with its data", Args: cobra.ExactArgs(1)}
 	name := cmd.Flags().String("volume", "", volumeFlagHelp)
 	to := cmd.Flags().String("to", "", "another NAME or NAMESPACE/NAME for the PVC")
-	return waiting(2*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+	return withTimeoutFlag(2*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 		return volume.Undelete(ctx, p, volume.Deletion{PVC: client.ObjectKey{Namespace: w.Namespace, Name: args[0]}, Volume: *name}, *to)
 	}))
 }
 
 func purgeVolumeCmd(c *connection) *cobra.Command {
 	var confirm string
-	cmd := confirmed(&confirm, &cobra.Command{Use: "purge PVC|--all", Short: "Remove the data of a deleted PVC before it expires", Args: cobra.MaximumNArgs(1)})
+	cmd := &cobra.Command{Use: "purge PVC|--all", Short: "Remove the data of a deleted PVC before it expires", Args: cobra.MaximumNArgs(1)}
+	withConfirmFlag(&confirm, cmd)
 	name := cmd.Flags().String("volume", "", volumeFlagHelp)
 	all := cmd.Flags().Bool("all", false, "purge the deleted PVCs of all namespaces and Ceph clusters, and end the protection of all others")
 	cmd.MarkFlagsMutuallyExclusive("all", "volume")
 	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, _ error) {
+		named := len(args) == 1
 		switch {
-		case *all == (len(args) == 1):
+		case *all && named, !*all && !named:
 			return none, errors.New("name a deleted PVC, or pass --all")
 		case *all && w.Explicit:
 			return none, errors.New("--all covers all namespaces: leave out -n")
@@ -159,16 +161,19 @@ func subvolumeCmd(c *connection) *cobra.Command {
 			return fs.Subvolumes(ctx, stale)
 		})
 	list.Flags().BoolVar(&stale, "stale", false, "list only stale subvolumes")
-	cmd := &cobra.Command{Use: "subvolume", Short: "Find and delete stale CephFS subvolumes"}
-	cmd.AddCommand(list, confirmed(&confirm, cephfsVerb(c, &scope, &cobra.Command{
+	deleteCmd := cephfsVerb(c, &scope, &cobra.Command{
 		Use: "delete FILESYSTEM SUBVOLUME [GROUP]", Short: "Delete a stale subvolume; its snapshots remain", Args: cobra.RangeArgs(2, 3),
 		PreRun: func(_ *cobra.Command, args []string) {
 			scope.Filesystem = args[0]
-			scope.Group = append(args, scope.Group)[2]
+			if len(args) == 3 {
+				scope.Group = args[2]
+			}
 		},
 	}, func(ctx context.Context, fs *volume.CephFS, args []string) (plugin.Outcome, error) {
 		return fs.Delete(ctx, args[1], "", confirm)
-	})))
+	})
+	cmd := &cobra.Command{Use: "subvolume", Short: "Find and delete stale CephFS subvolumes"}
+	cmd.AddCommand(list, withConfirmFlag(&confirm, deleteCmd))
 	return cmd
 }
 
@@ -181,11 +186,12 @@ func snapshotCmd(c *connection) *cobra.Command {
 			return fs.Snapshots(ctx, orphaned)
 		})
 	list.Flags().BoolVar(&orphaned, "orphaned", false, "list only orphaned snapshots")
-	cmd := &cobra.Command{Use: "cephfs-snap", Short: "Find and delete orphaned CephFS snapshots"}
-	cmd.AddCommand(list, confirmed(&confirm, cephfsVerb(c, &scope, &cobra.Command{
+	deleteCmd := cephfsVerb(c, &scope, &cobra.Command{
 		Use: "delete SUBVOLUME SNAPSHOT", Short: "Delete an orphaned snapshot", Args: cobra.ExactArgs(2),
 	}, func(ctx context.Context, fs *volume.CephFS, args []string) (plugin.Outcome, error) {
 		return fs.Delete(ctx, args[0], args[1], confirm)
-	})))
+	})
+	cmd := &cobra.Command{Use: "cephfs-snap", Short: "Find and delete orphaned CephFS snapshots"}
+	cmd.AddCommand(list, withConfirmFlag(&confirm, deleteCmd))
 	return cmd
 }

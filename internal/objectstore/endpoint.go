@@ -35,49 +35,59 @@ func ParseEndpoint(address string) (Endpoint, error) {
 // OpenAt is Open for a StorageClass with the parameter endpoint, which may be "". It also returns the
 // address for applications.
 //
-// Requests for a local store never go to the endpoint, so that the endpoint cannot replay them. Requests for an external
-// store go to the endpoint, with that store's key. So do those for a store that does not exist, with the key in the
-// Secret named AdminUser in the store's namespace.
-func (o *Opener) OpenAt(ctx context.Context, key kit.Key, endpoint string) (s *Store, e Endpoint, err error) {
+// Where admin requests go depends on the CephObjectStore:
+//   - A local store is reached directly, so that the endpoint cannot replay its requests.
+//   - An external store is reached at the endpoint, with the store's credentials.
+//   - Without a store, the endpoint gets the credentials in the Secret named AdminUser.
+func (o *Opener) OpenAt(ctx context.Context, storeName kit.Key, endpoint string) (*Store, Endpoint, error) {
 	if endpoint == "" {
-		if s, err = o.Open(ctx, key); err != nil {
-			return nil, e, err
+		store, err := o.Open(ctx, storeName)
+		if err != nil {
+			return nil, Endpoint{}, err
 		}
-		return s, Advertised(s.Object), nil
+		return store, Advertised(store.Object), nil
 	}
-	if e, err = ParseEndpoint(endpoint); err != nil {
-		return nil, e, err
+	address, err := ParseEndpoint(endpoint)
+	if err != nil {
+		return nil, address, err
 	}
-	var c Connection
-	if key.Name != "" {
-		s, err = o.Open(ctx, key)
-		switch {
-		case NotFound(err):
-			// s is nil, so the key is read from the Secret below.
-		case err != nil:
-			return s, e, err
-		case !s.Object.Spec.IsExternal():
-			return s, e, nil
-		default:
-			c = s.connection
-			e.TLS = e.TLS || e.Port == s.Object.Spec.Gateway.SecurePort
-		}
+	if storeName.Name == "" {
+		return o.openWithoutStore(ctx, storeName, endpoint, address)
 	}
-	if s == nil {
-		if c, err = o.externalKey(ctx, key.Namespace, endpoint); err != nil {
-			return nil, e, err
-		}
+	store, err := o.Open(ctx, storeName)
+	if NotFound(err) {
+		return o.openWithoutStore(ctx, storeName, endpoint, address)
 	}
-	// No object can have this name, so the endpoint gets an HTTP client of its own.
-	at := &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name + "@" + endpoint}}
-	at.Spec.Gateway.ExternalRgwEndpoints = []cephv1.EndpointAddress{{Hostname: e.Host}}
-	c.URL = e.URL()
-	s, err = o.Connect(at, c)
-	return s, e, err
+	if err != nil {
+		return store, address, err
+	}
+	if !store.Object.Spec.IsExternal() {
+		return store, address, nil
+	}
+	address.TLS = address.TLS || address.Port == store.Object.Spec.Gateway.SecurePort
+	return o.connectAt(storeName, endpoint, address, store.connection)
 }
 
-// externalKey reads the key that an administrator has provided for external gateways.
-func (o *Opener) externalKey(ctx context.Context, namespace, endpoint string) (c Connection, err error) {
+func (o *Opener) openWithoutStore(ctx context.Context, storeName kit.Key, endpoint string, address Endpoint) (*Store, Endpoint, error) {
+	credentials, err := o.readAdminCredentials(ctx, storeName.Namespace, endpoint)
+	if err != nil {
+		return nil, address, err
+	}
+	return o.connectAt(storeName, endpoint, address, credentials)
+}
+
+// connectAt connects to address, which is endpoint parsed, with the credentials of c.
+func (o *Opener) connectAt(storeName kit.Key, endpoint string, address Endpoint, c Connection) (*Store, Endpoint, error) {
+	// No object can have this name, so the endpoint gets an HTTP client of its own.
+	synthetic := &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: storeName.Namespace, Name: storeName.Name + "@" + endpoint}}
+	synthetic.Spec.Gateway.ExternalRgwEndpoints = []cephv1.EndpointAddress{{Hostname: address.Host}}
+	c.URL = address.URL()
+	store, err := o.Connect(synthetic, c)
+	return store, address, err
+}
+
+// readAdminCredentials reads the S3 keys that an administrator has provided for external gateways.
+func (o *Opener) readAdminCredentials(ctx context.Context, namespace, endpoint string) (c Connection, err error) {
 	var secret corev1.Secret
 	if _, err := kube.Get(ctx, o.Live, kit.Key{Namespace: namespace, Name: AdminUser}, &secret); err != nil {
 		return c, err

@@ -68,8 +68,8 @@ func (c Command) relay(ctx context.Context, r tool.Runner) ([]byte, error) {
 	go func() { _ = server.Serve(listener) }()
 	defer func() { _ = server.Close() }()
 
-	// Without --uid, the tool looks up the key's user in the local zone and fails.
 	c.Via = nil
+	// Without --uid, the tool looks up the key's user in the local zone and fails.
 	c.Flags = slices.Concat(c.Flags, []string{
 		"--url=http://" + listener.Addr().String(), "--access-key=" + token, "--secret=unused", "--uid=" + token,
 	})

@@ -129,12 +129,12 @@ func (p Plugin) controllerPod() corev1.PodTemplateSpec {
 // WritesLogFiles reports whether the plugin also logs to its nodes. Its Driver does not: rotating the files needs
 // the operator's image, which every node would have to pull while it has no plugin.
 func (p Plugin) WritesLogFiles() bool {
-	return flagOf(containerOf(p.nodePod().Spec, nodeApp(p.Type)), "--log_file") != ""
+	return flagOf(containerOf(p.nodePod().Spec, p.driverContainer()), "--log_file") != ""
 }
 
 // Driver returns the Driver with the plugin's settings, without an image set, and why it cannot run, if so.
 // The settings come from the workloads: the operator's ConfigMap lacks the defaults of its release, and
-// the switch overwrites it.
+// the migration overwrites it.
 func (p Plugin) Driver() (*csiv1.Driver, error) {
 	d := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}, Spec: p.driverSpec()}
 	built, err := layout.Build(layout.Input{Name: p.Name, Namespace: p.Namespace, Spec: layout.Merge(d.Spec, nil), Images: layout.BuiltInImages()})
@@ -153,14 +153,17 @@ func (p Plugin) Driver() (*csiv1.Driver, error) {
 	return d, nil
 }
 
+// driverContainer returns the name of ceph-csi's container, which is the same in node and controller pods.
+func (p Plugin) driverContainer() string { return nodeApp(p.Type) }
+
 func (p Plugin) driverSpec() csiv1.DriverSpec {
 	node := p.nodePod().Spec
 	controller := p.controllerPod().Spec
-	plugin := containerOf(node, nodeApp(p.Type))
+	plugin := containerOf(node, p.driverContainer())
 	provisioner := containerOf(controller, "csi-provisioner")
 	spec := csiv1.DriverSpec{
 		Log:              &csiv1.LogSpec{Verbosity: min(numberOf(plugin, "--v"), 5)},
-		ClusterName:      unlessEmpty(flagOf(containerOf(controller, nodeApp(p.Type)), "--clustername")),
+		ClusterName:      unlessEmpty(flagOf(containerOf(controller, p.driverContainer()), "--clustername")),
 		GRpcTimeout:      secondsOf(provisioner, "--timeout"),
 		SnapshotPolicy:   snapshotPolicy(containerOf(controller, "csi-snapshotter")),
 		GenerateOMapInfo: new(containerOf(controller, "csi-omap-generator").Name != ""),
@@ -208,9 +211,9 @@ func (p Plugin) nodeSpec() *csiv1.NodePluginSpec {
 	spec := &csiv1.NodePluginSpec{
 		PodCommonSpec:          p.podSpec(p.nodePod(), "plugin"),
 		KubeletDirPath:         strings.TrimSuffix(socket, "/plugins/"+p.Name+"/csi.sock"),
-		EnableSeLinuxHostMount: new(mountAt(containerOf(pod, nodeApp(p.Type)), "/etc/selinux").Name != ""),
+		EnableSeLinuxHostMount: new(mountAt(containerOf(pod, p.driverContainer()), "/etc/selinux").Name != ""),
 		Resources: csiv1.NodePluginResourcesSpec{
-			Plugin:    resourcesOf(pod, nodeApp(p.Type)),
+			Plugin:    resourcesOf(pod, p.driverContainer()),
 			Registrar: resourcesOf(pod, "driver-registrar"),
 			Liveness:  resourcesOf(pod, "liveness-prometheus"),
 			Addons:    resourcesOf(pod, "csi-addons"),
@@ -219,7 +222,7 @@ func (p Plugin) nodeSpec() *csiv1.NodePluginSpec {
 	if p.Node != nil {
 		spec.UpdateStrategy = &p.Node.Spec.UpdateStrategy
 	}
-	if labels := flagOf(containerOf(pod, nodeApp(p.Type)), "--domainlabels"); labels != "" {
+	if labels := flagOf(containerOf(pod, p.driverContainer()), "--domainlabels"); labels != "" {
 		spec.Topology = &csiv1.TopologySpec{DomainLabels: strings.Split(labels, ",")}
 	}
 	return spec
@@ -231,7 +234,7 @@ func (p Plugin) controllerSpec() *csiv1.ControllerPluginSpec {
 		PodCommonSpec: p.podSpec(p.controllerPod(), "provisioner"),
 		HostNetwork:   new(pod.HostNetwork),
 		Resources: csiv1.ControllerPluginResourcesSpec{
-			Plugin:        resourcesOf(pod, nodeApp(p.Type)),
+			Plugin:        resourcesOf(pod, p.driverContainer()),
 			Provisioner:   resourcesOf(pod, "csi-provisioner"),
 			Attacher:      resourcesOf(pod, "csi-attacher"),
 			Resizer:       resourcesOf(pod, "csi-resizer"),
@@ -255,7 +258,7 @@ func (p Plugin) podSpec(pod corev1.PodTemplateSpec, role string) csiv1.PodCommon
 		Labels:             maps.Clone(pod.Labels),
 		Annotations:        pod.Annotations,
 		Tolerations:        pod.Spec.Tolerations,
-		ImagePullPolicy:    containerOf(pod.Spec, nodeApp(p.Type)).ImagePullPolicy,
+		ImagePullPolicy:    containerOf(pod.Spec, p.driverContainer()).ImagePullPolicy,
 	}
 	delete(spec.Labels, "app")
 	delete(spec.Labels, "contains")
@@ -267,20 +270,23 @@ func (p Plugin) podSpec(pod corev1.PodTemplateSpec, role string) csiv1.PodCommon
 
 // missingVolumes returns the mounts of the driver's container in old that built lacks, or has from another host path.
 func (p Plugin) missingVolumes(old, built corev1.PodSpec) []csiv1.VolumeSpec {
-	plugin := containerOf(old, nodeApp(p.Type))
+	plugin := containerOf(old, p.driverContainer())
+	builtPlugin := containerOf(built, plugin.Name)
 	logDir := path.Dir(flagOf(plugin, "--log_file"))
 	var missing []csiv1.VolumeSpec
 	for i, mount := range plugin.VolumeMounts {
 		volume := volumeOf(old, mount.Name)
-		ours := volumeOf(built, mountAt(containerOf(built, plugin.Name), mount.MountPath).Name)
-		present := ours.Name != "" && hostPathOf(ours) == hostPathOf(volume)
+		builtMount := mountAt(builtPlugin, mount.MountPath)
+		builtVolume := volumeOf(built, builtMount.Name)
+		present := builtVolume.Name != "" && hostPathOf(builtVolume) == hostPathOf(volume)
 		if present || path.Clean(mount.MountPath) == logDir {
 			continue
 		}
-		// In a Driver, a name stands for one mount, and replaces the built-in one.
+		// A Driver's volume has one mount, and replaces the built-in volume of the same name.
+		// Reuse that name to override a volume. Otherwise the name must be unique.
 		repeated := slices.ContainsFunc(missing, func(v csiv1.VolumeSpec) bool { return v.Volume.Name == volume.Name })
-		if ours.Name != "" {
-			volume.Name = ours.Name
+		if builtVolume.Name != "" {
+			volume.Name = builtVolume.Name
 		} else if repeated || volumeOf(built, volume.Name).Name != "" {
 			volume.Name = fmt.Sprintf("%s-%d", volume.Name, i)
 		}
@@ -312,7 +318,9 @@ func stillNeeded(arg, image string, ours corev1.Container) bool {
 	switch name {
 	case "--v": // the sidecars have a level of their own
 		return true
-	case "--log_file", "--logtostderr", "--alsologtostderr", "--forcecephkernelclient", "--domainlabels", "--clustername":
+	case "--log_file", "--logtostderr", "--alsologtostderr": // see WritesLogFiles
+		return false
+	case "--forcecephkernelclient", "--domainlabels", "--clustername": // a Driver has fields for these
 		return false
 	case "--feature-gates": // newer sidecars reject gates that have become the default
 		optIn := value == "HonorPVReclaimPolicy=true" && beforeVersion5.MatchString(image)

@@ -31,14 +31,14 @@ const (
 	detachTime = 5 * time.Minute
 )
 
-// outlook is what happens next with a node, or what prevents it.
-type outlook struct{ Reason, Message, Hint string }
+// explanation is what happens next with a node, or what prevents it.
+type explanation struct{ Reason, Message, Hint string }
 
 // A check returns why a node may not be fenced and released now, or nil.
-type check func(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook
+type check func(s Observed, cl *cephv1.CephCluster, n *suspect) *explanation
 
 // refusal returns the first check that says no. A node that someone else has released is fenced as far as possible.
-func (s Observed) refusal(cl *cephv1.CephCluster, n *suspect, why cause) *outlook {
+func (s Observed) refusal(cl *cephv1.CephCluster, n *suspect, why cause) *explanation {
 	var checks []check
 	switch why {
 	case causeReleased:
@@ -79,11 +79,11 @@ func (s Observed) powerOffHint(node string) string {
 	return diagnose.ReleaseVolumes(node)
 }
 
-func notInMaintenance(_ Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+func notInMaintenance(_ Observed, cl *cephv1.CephCluster, n *suspect) *explanation {
 	if !slices.Contains(downtime.Nodes(cl), n.Name) {
 		return nil
 	}
-	return &outlook{"InMaintenance", "it is in maintenance", fenceHint(cl, n.Name)}
+	return &explanation{"InMaintenance", "it is in maintenance", fenceHint(cl, n.Name)}
 }
 
 // domainOf returns a node's zone, or else its name.
@@ -92,7 +92,7 @@ func domainOf(node *corev1.Node) string {
 }
 
 // fewNodesAreLost also counts fenced nodes, so that an outage that spreads slowly stops the fencing too.
-func fewNodesAreLost(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+func fewNodesAreLost(s Observed, cl *cephv1.CephCluster, n *suspect) *explanation {
 	_, lostAt := readiness(s.Nodes[n.Name])
 	var together []string
 	domains := sets.New[string]()
@@ -109,10 +109,10 @@ func fewNodesAreLost(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
 	}
 	slices.Sort(together)
 	message := fmt.Sprintf("%d nodes were lost together (%s), so the network or the API server may be at fault", len(together), kit.Few(together))
-	return &outlook{"ManyNodesLost", message, fenceHint(cl, n.Name)}
+	return &explanation{"ManyNodesLost", message, fenceHint(cl, n.Name)}
 }
 
-func daemonsAreDown(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+func daemonsAreDown(s Observed, cl *cephv1.CephCluster, n *suspect) *explanation {
 	var alive []string
 	for i := range s.Pods {
 		pod := &s.Pods[i]
@@ -129,7 +129,7 @@ func daemonsAreDown(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
 		return nil
 	}
 	message := "Ceph still hears from its " + kit.Few(sortedUnion(alive)) + ", so only its kubelet may have failed"
-	return &outlook{"StillConnected", message, "repair the kubelet, or " + fenceHint(cl, n.Name)}
+	return &explanation{"StillConnected", message, "repair the kubelet, or " + fenceHint(cl, n.Name)}
 }
 
 // isReplaced reports whether a pod's daemon also has a pod on another node.
@@ -141,14 +141,14 @@ func (s Observed) isReplaced(pod *corev1.Pod) bool {
 	})
 }
 
-func clientsAreDisconnected(_ Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+func clientsAreDisconnected(_ Observed, cl *cephv1.CephCluster, n *suspect) *explanation {
 	if n.LiveClient == "" {
 		return nil
 	}
-	return &outlook{"StillConnected", n.LiveClient, fenceHint(cl, n.Name)}
+	return &explanation{"StillConnected", n.LiveClient, fenceHint(cl, n.Name)}
 }
 
-func clientsAreKnown(s Observed, _ *cephv1.CephCluster, n *suspect) *outlook {
+func clientsAreKnown(s Observed, _ *cephv1.CephCluster, n *suspect) *explanation {
 	var problem string
 	switch {
 	case len(n.Unrecorded) > 0:
@@ -160,15 +160,15 @@ func clientsAreKnown(s Observed, _ *cephv1.CephCluster, n *suspect) *outlook {
 	default:
 		return nil
 	}
-	return &outlook{"AddressUnknown", problem, s.powerOffHint(n.Name)}
+	return &explanation{"AddressUnknown", problem, s.powerOffHint(n.Name)}
 }
 
-func addressesAreItsOwn(s Observed, _ *cephv1.CephCluster, n *suspect) *outlook {
+func addressesAreItsOwn(s Observed, _ *cephv1.CephCluster, n *suspect) *explanation {
 	others := s.othersByAddress(n.Name)
 	for _, ip := range s.addressesOf(n.Name) {
 		if other, shared := others[ip]; shared {
 			message := fmt.Sprintf("its address %s is also that of node %s, which a fence would cut off", ip, other)
-			return &outlook{"AddressShared", message, s.powerOffHint(n.Name)}
+			return &explanation{"AddressShared", message, s.powerOffHint(n.Name)}
 		}
 	}
 	return nil
@@ -204,29 +204,29 @@ func (s Observed) othersByAddress(node string) map[netip.Addr]string {
 	return others
 }
 
-func noForeignVolumes(_ Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+func noForeignVolumes(_ Observed, cl *cephv1.CephCluster, n *suspect) *explanation {
 	if len(n.ForeignVolumes) == 0 {
 		return nil
 	}
 	message := "the taint would also release volume " + kit.Few(n.ForeignVolumes) + ", which this cluster cannot fence"
-	return &outlook{"OtherVolumesAttached", message, "make sure that the machine is off, then " + fenceHint(cl, n.Name)}
+	return &explanation{"OtherVolumesAttached", message, "make sure that the machine is off, then " + fenceHint(cl, n.Name)}
 }
 
-func mayTaint(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+func mayTaint(s Observed, cl *cephv1.CephCluster, n *suspect) *explanation {
 	if s.MayTaint {
 		return nil
 	}
 	hint := "set enableNodeFencing in the chart rook-ceph or apply node-fencing.yaml from the release's manifests; " + fenceHint(cl, n.Name)
-	return &outlook{"PermissionMissing", "the operator may not taint Nodes", hint}
+	return &explanation{"PermissionMissing", "the operator may not taint Nodes", hint}
 }
 
-func noOtherDomainIsMoving(s Observed, _ *cephv1.CephCluster, n *suspect) *outlook {
+func noOtherDomainIsMoving(s Observed, _ *cephv1.CephCluster, n *suspect) *explanation {
 	for _, name := range slices.Sorted(maps.Keys(s.Fences)) {
 		f := s.Fences[name].Value
 		node := s.Nodes[name]
 		moving := s.Now.Sub(f.Since) < detachTime && len(s.oldAttachments(f)) > 0
 		if moving && node != nil && domainOf(node) != domainOf(s.Nodes[n.Name]) {
-			return &outlook{Reason: "WaitingForOtherNode", Message: "the volumes of node " + name + " move first"}
+			return &explanation{Reason: "WaitingForOtherNode", Message: "the volumes of node " + name + " move first"}
 		}
 	}
 	return nil

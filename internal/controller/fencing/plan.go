@@ -38,10 +38,10 @@ const (
 // decision is the plan for one node.
 type decision struct {
 	// State is "" if the node is not listed in status.lostNodes.
-	State     cephv1.LostNodeState
-	Outlook   outlook
-	Addresses []netip.Addr
-	Steps     []kit.Action
+	State       cephv1.LostNodeState
+	Explanation explanation
+	Addresses   []netip.Addr
+	Steps       []kit.Action
 	// NewFence is the fence that Steps begin, if any.
 	NewFence *fence
 	// AnsweredAnnotation names the request annotation from which the node is to be removed, or is "".
@@ -204,7 +204,7 @@ func (s Observed) beginFence(cl *cephv1.CephCluster, n *suspect) decision {
 	}
 	d := decision{State: cephv1.NodeLost, Addresses: s.addressesOf(n.Name), Next: s.pollInterval(cl, n)}
 	if s.CephErr != nil {
-		d.Outlook = s.cephUnreachable()
+		d.Explanation = s.cephUnreachable()
 		return d
 	}
 	addresses := s.ownAddresses(n.Name)
@@ -213,12 +213,12 @@ func (s Observed) beginFence(cl *cephv1.CephCluster, n *suspect) decision {
 		refused = cmp.Or(addressesAreItsOwn(s, cl, n), clientsAreKnown(s, cl, n))
 	}
 	if refused != nil {
-		d.Outlook = *refused
+		d.Explanation = *refused
 		return d
 	}
 	f := s.newFence(n, addresses, why)
 	d.NewFence = &f
-	d.Outlook = outlook{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
+	d.Explanation = explanation{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
 	message := fmt.Sprintf("blocklisting %s of node %s (cause: %s)", kit.Few(addressStrings(addresses)), n.Name, why)
 	event := kit.Event{Warning: true, Reason: "FencingNode", Message: message}
 	d.Steps = []kit.Action{kit.WithEvent{Event: event, Then: kit.Apply{Object: f.configMap(cl)}}}
@@ -270,9 +270,9 @@ func (s Observed) pollInterval(cl *cephv1.CephCluster, n *suspect) time.Duration
 	return pollWaiting
 }
 
-func (s Observed) cephUnreachable() outlook {
+func (s Observed) cephUnreachable() explanation {
 	message := "its fence cannot be set or confirmed: " + s.CephErr.Error()
-	return outlook{"CephUnreachable", message, "restore the mons' quorum first; no volume can be mounted elsewhere until then"}
+	return explanation{"CephUnreachable", message, "restore the mons' quorum first; no volume can be mounted elsewhere until then"}
 }
 
 // maintainFence completes a fence, keeps its entries in place, and lifts it after a reboot.
@@ -284,7 +284,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, n *suspect) decision {
 		d.State = cephv1.NodeFenced
 	}
 	if s.CephErr != nil {
-		d.Outlook = s.cephUnreachable()
+		d.Explanation = s.cephUnreachable()
 		return d
 	}
 	if f.Boot.ended(node) {
@@ -302,34 +302,34 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, n *suspect) decision {
 	switch {
 	case len(d.Steps) > 0:
 		d.State = cephv1.NodeLost
-		d.Outlook = outlook{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
+		d.Explanation = explanation{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
 		return d
 	case inherited != nil:
 		d.State = cephv1.NodeLost
-		d.Outlook = *inherited
+		d.Explanation = *inherited
 		return d
 	case successorIsLost:
 		d.State = cephv1.NodeLost
-		d.Outlook = outlook{"NameReused", "it cannot be fenced while an earlier machine with its name is",
+		d.Explanation = explanation{"NameReused", "it cannot be fenced while an earlier machine with its name is",
 			"if the earlier machine is gone for good, run " + unfenceCommand(cl, n.Name)}
 		return d
 	case !f.Complete:
 		return s.completeFence(cl, n, f)
 	}
 	d.AnsweredAnnotation = names.FenceNodesAnnotation
-	d.Outlook = s.describeFenced(cl, n, f)
-	if d.Outlook.Reason == reasonAwaitingReboot {
+	d.Explanation = s.describeFenced(cl, n, f)
+	if d.Explanation.Reason == reasonAwaitingReboot {
 		d.Next = pollIdle
 	}
 	if gap := s.findGap(cl, n, f); gap != nil && sameBoot {
 		d.State = cephv1.NodeLost
-		d.Outlook = *gap
+		d.Explanation = *gap
 	}
 	return d
 }
 
 // findGap describes an address or a mount that a fence does not cover, so that the node is not fenced, or returns nil.
-func (s Observed) findGap(cl *cephv1.CephCluster, n *suspect, f fence) *outlook {
+func (s Observed) findGap(cl *cephv1.CephCluster, n *suspect, f fence) *explanation {
 	shared := addressesAreItsOwn(s, cl, n)
 	if shared != nil && f.lacks(s.addressesOf(n.Name)) {
 		return shared
@@ -339,7 +339,7 @@ func (s Observed) findGap(cl *cephv1.CephCluster, n *suspect, f fence) *outlook 
 
 // missingEntries returns the addresses of a fence that need an entry. It leaves out those that have passed to another
 // machine, as after the restore of a backup, and describes one of them.
-func (s Observed) missingEntries(cl *cephv1.CephCluster, f fence) (missing []netip.Addr, inherited *outlook) {
+func (s Observed) missingEntries(cl *cephv1.CephCluster, f fence) (missing []netip.Addr, inherited *explanation) {
 	for _, ip := range withoutLastingEntry(s.Blocklist, f.Addresses, s.Now) {
 		heir := s.othersByAddress(f.Node)[ip]
 		node := s.Nodes[f.Node]
@@ -352,13 +352,13 @@ func (s Observed) missingEntries(cl *cephv1.CephCluster, f fence) (missing []net
 			continue
 		}
 		message := fmt.Sprintf("its address %s is not blocklisted, because it is now that of node %s", ip, heir)
-		inherited = &outlook{"AddressShared", message, "make sure that the fenced machine is off, then run " + unfenceCommand(cl, f.Node)}
+		inherited = &explanation{"AddressShared", message, "make sure that the fenced machine is off, then run " + unfenceCommand(cl, f.Node)}
 	}
 	return missing, inherited
 }
 
 // unknownClients describes the mounts that a fence may have missed, also after their attachments are gone.
-func (s Observed) unknownClients(cl *cephv1.CephCluster, n *suspect, f fence) *outlook {
+func (s Observed) unknownClients(cl *cephv1.CephCluster, n *suspect, f fence) *explanation {
 	unknown := slices.DeleteFunc(slices.Clone(f.Unrecorded), func(volume string) bool {
 		_, found := s.Clients[n.Name].Value.Mounts[volume]
 		return found
@@ -387,8 +387,8 @@ func (s Observed) completeFence(cl *cephv1.CephCluster, n *suspect, f fence) dec
 			refused = cmp.Or(refused, noForeignVolumes(s, cl, n))
 		}
 		if refused != nil {
-			d.Outlook = *refused
-			d.Outlook.Message = "it is blocklisted but not released: " + refused.Message
+			d.Explanation = *refused
+			d.Explanation.Message = "it is blocklisted but not released: " + refused.Message
 			return d
 		}
 		taint := kit.Edit("tainting node "+n.Name, node, func(node *corev1.Node) { node.Spec.Taints = append(node.Spec.Taints, ourTaint()) })
@@ -399,7 +399,7 @@ func (s Observed) completeFence(cl *cephv1.CephCluster, n *suspect, f fence) dec
 	release.Steps = append(release.Steps, kit.Apply{Object: f.configMap(cl)})
 	// A failover that Ceph refuses must not hold the volumes back.
 	d.Steps = []kit.Action{append(s.failOver(f.Addresses), release)}
-	d.Outlook = outlook{Reason: "Releasing", Message: "Ceph has confirmed the fence, and its volumes are being released"}
+	d.Explanation = explanation{Reason: "Releasing", Message: "Ceph has confirmed the fence, and its volumes are being released"}
 	return d
 }
 
@@ -438,10 +438,10 @@ func (s Observed) liftAfterReboot(cl *cephv1.CephCluster, n *suspect) decision {
 	switch {
 	case taintedByOthers(node):
 		d.Next = pollIdle
-		d.Outlook = outlook{"TaintRemains", "it has rebooted, but someone else has tainted it out-of-service",
+		d.Explanation = explanation{"TaintRemains", "it has rebooted, but someone else has tainted it out-of-service",
 			fmt.Sprintf("run kubectl taint node %s %s-", n.Name, corev1.TaintNodeOutOfService)}
 	case detaching && s.Now.Sub(returnedAt) < detachTime:
-		d.Outlook = outlook{Reason: "Detaching", Message: "it has rebooted, and is unfenced when Kubernetes has detached volume " + kit.Few(old)}
+		d.Explanation = explanation{Reason: "Detaching", Message: "it has rebooted, and is unfenced when Kubernetes has detached volume " + kit.Few(old)}
 	default:
 		return s.liftFence(n, "it has rebooted")
 	}
@@ -452,7 +452,7 @@ func (s Observed) liftAfterReboot(cl *cephv1.CephCluster, n *suspect) decision {
 func (s Observed) liftFence(n *suspect, why string) decision {
 	saved := s.Fences[n.Name]
 	node := s.Nodes[n.Name]
-	d := decision{State: cephv1.NodeFenced, Addresses: saved.Value.Addresses, Outlook: outlook{Reason: "Unfencing", Message: why}}
+	d := decision{State: cephv1.NodeFenced, Addresses: saved.Value.Addresses, Explanation: explanation{Reason: "Unfencing", Message: why}}
 	for _, ip := range s.withEntries(saved.Value.Addresses) {
 		if s.otherFenceOf(ip, n.Name) == "" {
 			d.Steps = append(d.Steps, cephosd.Unblocklist(ip))
@@ -460,7 +460,7 @@ func (s Observed) liftFence(n *suspect, why string) decision {
 	}
 	if hasTaint(node, isOurs) {
 		if !s.MayTaint {
-			d.Outlook = outlook{"PermissionMissing", why + ", but the operator may no longer remove its taint",
+			d.Explanation = explanation{"PermissionMissing", why + ", but the operator may no longer remove its taint",
 				fmt.Sprintf("run kubectl taint node %s %s-", n.Name, corev1.TaintNodeOutOfService)}
 			return d
 		}

@@ -32,52 +32,53 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 	case s.isReleased(n) || len(n.Detached) > 0:
 		volumes := sortedUnion(s.Clients[n.Name].Value.volumes(), n.HeldVolumes)
 		d.Next = pollWaiting
-		d.Outlook = outlook{
-			Reason:  "ReleasedWithoutFence",
-			Message: "it was tainted out-of-service, or it or its pods were deleted, without a fence; it corrupts volume " + kit.Few(volumes) + " if it still runs",
-			Hint:    fmt.Sprintf("keep the machine off, or run kubectl castellan -n %s node fence %s", cl.Namespace, n.Name),
+		d.Explanation = explanation{
+			Reason: "ReleasedWithoutFence",
+			Message: "it was not fenced before the out-of-service taint or the deletion of its Node or pods; " +
+				"if the machine still runs, it corrupts volume " + kit.Few(volumes),
+			Hint: fmt.Sprintf("keep the machine off, or run kubectl castellan -n %s node fence %s", cl.Namespace, n.Name),
 		}
 	case !isLost(node) || unused:
 		return decision{}
 	case len(n.HeldVolumes) == 0:
-		d.Outlook = outlook{Reason: "Unreachable", Message: "it is unreachable and has daemons, but no volume of this cluster", Hint: "start or replace it"}
+		d.Explanation = explanation{Reason: "Unreachable", Message: "it is unreachable and has daemons, but no volume of this cluster", Hint: "start or replace it"}
 	case timeout == nil || outOfService(node):
-		d.Outlook = outlook{"Unreachable", "it is unreachable and holds volume " + kit.Few(n.HeldVolumes), fenceHint(cl, n.Name)}
+		d.Explanation = explanation{"Unreachable", "it is unreachable and holds volume " + kit.Few(n.HeldVolumes), fenceHint(cl, n.Name)}
 	default:
 		_, lostAt := readiness(node)
 		due := lostAt.Add(timeout.Duration)
 		d.Next = due.Sub(s.Now)
 		message := fmt.Sprintf("it is unreachable and holds volume %s; spec.nodeFencing.timeout ends at %s", kit.Few(n.HeldVolumes), due.UTC().Format(time.RFC3339))
-		d.Outlook = outlook{"WaitingForTimeout", message, fenceHint(cl, n.Name)}
+		d.Explanation = explanation{"WaitingForTimeout", message, fenceHint(cl, n.Name)}
 	}
 	return d
 }
 
 // describeFenced reports a complete fence of a machine that has not rebooted.
-func (s Observed) describeFenced(cl *cephv1.CephCluster, n *suspect, f fence) outlook {
+func (s Observed) describeFenced(cl *cephv1.CephCluster, n *suspect, f fence) explanation {
 	node := s.Nodes[n.Name]
 	old := s.oldAttachments(f)
 	ifGone := "if the machine is gone for good, run " + unfenceCommand(cl, n.Name)
 	switch {
 	case node == nil:
-		return outlook{reasonAwaitingReboot, "its Node is deleted, and Kubernetes moves its volumes six minutes later", ifGone}
+		return explanation{reasonAwaitingReboot, "its Node is deleted, and Kubernetes moves its volumes six minutes later", ifGone}
 	case bootOf(node) != f.Boot:
-		return outlook{reasonAwaitingReboot, "another machine has taken its name, and the fenced one may still run", ifGone}
+		return explanation{reasonAwaitingReboot, "another machine has taken its name, and the fenced one may still run", ifGone}
 	case len(old) > 0 && !outOfService(node):
-		return outlook{"TaintMissing", "it is blocklisted, but keeps volume " + kit.Few(old) + " until it is tainted", "run " + taintCommand(n.Name)}
+		return explanation{"TaintMissing", "it is blocklisted, but keeps volume " + kit.Few(old) + " until it is tainted", "run " + taintCommand(n.Name)}
 	case len(old) > 0 && s.Now.Sub(f.Since) < detachTime:
-		return outlook{Reason: "Detaching", Message: "Kubernetes is detaching volume " + kit.Few(old)}
+		return explanation{Reason: "Detaching", Message: "Kubernetes is detaching volume " + kit.Few(old)}
 	case len(old) > 0:
 		hint := "check kubectl get volumeattachments for the error, and delete any pod that tolerates the taint"
-		return outlook{"DetachStuck", "Kubernetes has not detached volume " + kit.Few(old), hint}
+		return explanation{"DetachStuck", "Kubernetes has not detached volume " + kit.Few(old), hint}
 	case isReady(node):
-		return outlook{reasonAwaitingReboot, "it has returned, but cannot use Ceph until its old mounts are gone", "reboot it"}
+		return explanation{reasonAwaitingReboot, "it has returned, but cannot use Ceph until its old mounts are gone", "reboot it"}
 	}
-	return outlook{reasonAwaitingReboot, "its volumes are released, and it is unfenced when it has rebooted", "reboot it, or " + ifGone}
+	return explanation{reasonAwaitingReboot, "its volumes are released, and it is unfenced when it has rebooted", "reboot it, or " + ifGone}
 }
 
-// findBlocklisted reports a Node without a fence that an entry affects. The address of a node's pod bridge is in no
-// record once it has no mounts, so an entry within its pod CIDR counts too, unless it is known to be another Node's.
+// findBlocklisted reports an unfenced Node that has an address in Ceph's blocklist. Its pod CIDR counts too,
+// because the address of its pod bridge is recorded only while the node has mounts.
 func (s Observed) findBlocklisted(cl *cephv1.CephCluster, name string) decision {
 	node := s.Nodes[name]
 	if node == nil || len(s.Blocklist) == 0 {
@@ -109,7 +110,7 @@ func (s Observed) findBlocklisted(cl *cephv1.CephCluster, name string) decision 
 		return decision{}
 	}
 	message := "Ceph blocklists " + kit.Few(addressStrings(blocked)) + ", so its mounts fail"
-	return decision{State: cephv1.NodeBlocklisted, Addresses: blocked, Outlook: outlook{"Blocklisted", message, strings.Join(sortedUnion(hints), "; ")}}
+	return decision{State: cephv1.NodeBlocklisted, Addresses: blocked, Explanation: explanation{"Blocklisted", message, strings.Join(sortedUnion(hints), "; ")}}
 }
 
 func inPodCIDR(node *corev1.Node, ip netip.Addr) bool {
@@ -155,7 +156,7 @@ func (s Observed) lostNodes(cl *cephv1.CephCluster, decisions map[string]decisio
 		}
 		list = append(list, cephv1.LostNode{
 			Name: name, State: d.State, Since: since, Addresses: addressStrings(d.Addresses),
-			Reason: d.Outlook.Reason, Message: d.Outlook.Message, Hint: d.Outlook.Hint,
+			Reason: d.Explanation.Reason, Message: d.Explanation.Message, Hint: d.Explanation.Hint,
 		})
 	}
 	return list

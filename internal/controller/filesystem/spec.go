@@ -31,7 +31,7 @@ const (
 // mdsID returns the ID of a filesystem's i-th daemon: myfs-a, myfs-b, ...
 func mdsID(filesystem string, i int) string { return filesystem + "-" + endpoints.ID(i) }
 
-// mdsIndex is the inverse of ID. It returns -1 for other IDs.
+// mdsIndex is the inverse of mdsID. It returns -1 for other IDs.
 func mdsIndex(filesystem, id string) int {
 	letters, ok := strings.CutPrefix(id, filesystem+"-")
 	if i, err := endpoints.Index(letters); ok && err == nil {

@@ -52,7 +52,9 @@ func (r *Resolver) resolveNode(node *corev1.Node) resolvedNode {
 	return resolvedNode{request: request, compiled: compiled, resources: entry.Resources, problems: problems}
 }
 
-// strongestSelector returns the one selector that counts for a node, which inherits each of the four separately.
+// strongestSelector returns the one selector that counts for a node. The first that is set wins: devices,
+// deviceFilter, devicePathFilter, useAllDevices. Each falls back to the cluster's value, so the cluster's
+// devices override a node's filter.
 func strongestSelector(cluster, node cephv1.Selection, field string, config wire.Config) (sel wire.Selection, problems []Problem) {
 	sel.Config = config
 	filter := cmp.Or(node.DeviceFilter, cluster.DeviceFilter)
@@ -89,8 +91,8 @@ func namedDevices(devices []cephv1.Device, field string, inherited wire.Config) 
 	return named, problems
 }
 
-// Invalid returns the problems of spec.storage that do not depend on the nodes.
-func Invalid(s *cephv1.StorageScopeSpec) []Problem {
+// Validate returns the problems of spec.storage that do not depend on the nodes.
+func Validate(s *cephv1.StorageScopeSpec) []Problem {
 	check := func(config map[string]string, devices []cephv1.Device, field string) []Problem {
 		_, own := overlay(wire.Config{}, config, field)
 		_, ofDevices := namedDevices(devices, field, wire.Config{})
@@ -106,37 +108,37 @@ func Invalid(s *cephv1.StorageScopeSpec) []Problem {
 	return all
 }
 
-// overlay replaces the settings of c whose keys are in m, the config of the object at field. Invalid
-// values are returned as problems. Keys without effect are left to package unhandled.
-func overlay(c wire.Config, m map[string]string, field string) (wire.Config, []Problem) {
-	given, bad := storageconfig.Parse(m)
+// overlay returns config with overrides applied. field is the path of the object that has the overrides.
+// Invalid values are returned as problems. Keys without effect are left to package unhandled.
+func overlay(config wire.Config, overrides map[string]string, field string) (wire.Config, []Problem) {
+	given, bad := storageconfig.Parse(overrides)
 	var problems []Problem
 	for _, b := range bad {
 		if !b.Unknown {
 			problems = append(problems, Problem{Field: fmt.Sprintf("%s.config[%s]", field, b.Key), Message: b.Problem + "; " + b.Hint})
 		}
 	}
-	for key := range m {
+	for key := range overrides {
 		switch key {
 		case storageconfig.DatabaseSizeMB:
-			c.DatabaseSizeMB = uint64(given.DatabaseSizeMB)
+			config.DatabaseSizeMB = uint64(given.DatabaseSizeMB)
 		case storageconfig.WalSizeMB:
-			c.WALSizeMB = uint64(given.WalSizeMB)
+			config.WALSizeMB = uint64(given.WalSizeMB)
 		case storageconfig.OSDsPerDevice:
-			c.OSDsPerDevice = given.OSDsPerDevice
+			config.OSDsPerDevice = given.OSDsPerDevice
 		case storageconfig.EncryptedDevice:
-			c.Encrypted = given.EncryptedDevice
+			config.Encrypted = given.EncryptedDevice
 		case storageconfig.MetadataDevice:
-			c.MetadataDevice = given.MetadataDevice
+			config.MetadataDevice = given.MetadataDevice
 		case storageconfig.DeviceClass:
-			c.DeviceClass = given.DeviceClass
+			config.DeviceClass = given.DeviceClass
 		case storageconfig.InitialWeight:
-			c.InitialWeight = number(given.InitialWeight)
+			config.InitialWeight = number(given.InitialWeight)
 		case storageconfig.PrimaryAffinity:
-			c.PrimaryAffinity = number(given.PrimaryAffinity)
+			config.PrimaryAffinity = number(given.PrimaryAffinity)
 		}
 	}
-	return c, problems
+	return config, problems
 }
 
 // number formats f for Ceph's command line, or returns "" if f is nil.

@@ -129,7 +129,7 @@ func (in *Installation) checkClusterSpec(cl *cephv1.CephCluster, r objectRefusal
 	mons, _ := endpoints.Parse(in.configMapData(cl.Namespace, endpoints.ConfigMap)) // checkIdentity reports an error
 	r.addError("Network", network.Validate(cl, mons, in.parsedSettings().EnforceHostNetwork))
 	r.addError("StretchLayout", zones.Validate(&cl.Spec))
-	for _, p := range selection.Invalid(&cl.Spec.Storage) {
+	for _, p := range selection.Validate(&cl.Spec.Storage) {
 		r.addError("OSDSetting", errors.New(p.Field+": "+p.Message))
 	}
 	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {

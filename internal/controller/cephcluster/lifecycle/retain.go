@@ -423,3 +423,8 @@ func keysToDelete(deletion *Deletion, pvcs []*corev1.PersistentVolumeClaim) []st
 	}
 	return names
 }
+
+// Do implements kit.Doer for Retain.
+func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.Action) error {
+	return c.retain(ctx, action.(Retain))
+}

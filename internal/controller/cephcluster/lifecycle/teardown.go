@@ -317,7 +317,7 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 	case observed.Recreate != nil:
 		return c.Plan(cl, observed)
 	case deletion == nil:
-		return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: Restorable{}, Then: startTeardown(cl)}}}
+		return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: NoRetainedObjectDeleted{}, Then: startTeardown(cl)}}}
 	case deletion.OlderCluster != "":
 		return kit.Plan{} // nothing was ever created for a second CephCluster
 	case cl.Spec.IsExternal() || deletion.imported():
@@ -340,12 +340,12 @@ func startTeardown(cl *cephv1.CephCluster) kit.Patch {
 	})
 }
 
-// Restorable checks that no deleted retained object will block the teardown. The other controllers
+// NoRetainedObjectDeleted checks that no deleted retained object will block the teardown. The other controllers
 // keep running while one does.
-type Restorable struct{}
+type NoRetainedObjectDeleted struct{}
 
 // String implements kit.Check.
-func (Restorable) String() string { return "no retained object has been deleted" }
+func (NoRetainedObjectDeleted) String() string { return "no retained object has been deleted" }
 
 // blocked returns a plan that waits and sets the DeletionIsBlocked condition. stuck means that the user must act.
 func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.Plan {
@@ -375,14 +375,14 @@ func finishDeletion(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return p
 }
 
-// Confirmed checks that the cleanup confirmation is still set.
-type Confirmed struct{}
+// CleanupConfirmed checks that the cleanup confirmation is still set.
+type CleanupConfirmed struct{}
 
 // String implements kit.Check.
-func (Confirmed) String() string { return "the destruction of data is confirmed" }
+func (CleanupConfirmed) String() string { return "the destruction of data is confirmed" }
 
 // confirmed makes an action depend on the confirmation.
-func confirmed(a kit.Action) kit.Action { return kit.Confirmed{Check: Confirmed{}, Then: a} }
+func confirmed(a kit.Action) kit.Action { return kit.Confirmed{Check: CleanupConfirmed{}, Then: a} }
 
 // destroy takes one step per reconcile, in this order: persist the host list, stop all daemons,
 // clean the hosts, finish the deletion.

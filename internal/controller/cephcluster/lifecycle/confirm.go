@@ -12,14 +12,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Confirm implements kit.Confirmer. It re-reads the cleanup confirmation live before any
-// destructive action.
+// Confirm implements kit.Confirmer. It runs the live checks that precede the steps of a deletion or retention.
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	switch check := check.(type) {
-	case Confirmed:
+	case CleanupConfirmed:
 		return c.confirmCleanup(ctx, cl)
-	case Restorable:
-		return c.confirmRestorable(ctx, cl)
+	case NoRetainedObjectDeleted:
+		return c.confirmNoRetainedObjectDeleted(ctx, cl)
 	case NamespaceActive:
 		return nil, probeNamespace(ctx, check.Name)
 	case NamespaceTerminating:
@@ -42,8 +41,10 @@ func (c *Controller) confirmCleanup(ctx context.Context, cl *cephv1.CephCluster)
 	return nil, nil
 }
 
-// confirmRestorable runs the checks that the first step of the teardown would.
-func (c *Controller) confirmRestorable(ctx context.Context, cl *cephv1.CephCluster) (*kit.Wait, error) {
+// confirmNoRetainedObjectDeleted returns a wait if a retained object was deleted on its own, not with its namespace.
+// It plans the teardown, which has a NamespaceTerminating check for each such object. They share the namespace,
+// so the first check decides.
+func (c *Controller) confirmNoRetainedObjectDeleted(ctx context.Context, cl *cephv1.CephCluster) (*kit.Wait, error) {
 	observed, err := c.observeDeletion(ctx, cl)
 	if err != nil {
 		return nil, err
@@ -55,9 +56,4 @@ func (c *Controller) confirmRestorable(ctx context.Context, cl *cephv1.CephClust
 		}
 	}
 	return nil, nil
-}
-
-// Do implements kit.Doer for Retain.
-func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.Action) error {
-	return c.retain(ctx, action.(Retain))
 }
