@@ -12,11 +12,11 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/cluster/former"
-	"github.com/castellan-storage/castellan/internal/controller/conflict"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -107,7 +107,7 @@ func (p *process) unadoptable(ctx context.Context, s scope) (r refusals, err err
 func (r refusals) gate(next func(kit.Object) *kit.Plan) func(kit.Object) *kit.Plan {
 	return func(obj kit.Object) *kit.Plan {
 		if why := r.byNamespace[obj.GetNamespace()]; why != "" {
-			return &kit.Plan{Wait: &kit.Wait{Reason: conflict.ReasonUnadoptable, Message: why, Blocked: true}}
+			return &kit.Plan{Wait: &kit.Wait{Reason: reasonUnadoptable, Message: why, Blocked: true}}
 		}
 		if next == nil {
 			return nil
@@ -164,7 +164,7 @@ func (p *process) unlessConflict(ctx context.Context, s scope, list []entry, cha
 	var run []entry
 	for _, kind := range []string{"CephCluster", "Driver"} {
 		if i := slices.IndexFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == kind }); i >= 0 {
-			def := conflict.Define(list[i].Primary, standBy)
+			def := defineConflict(list[i].Primary, standBy)
 			run = append(run, entry{def.Options.Name, list[i].group, def})
 		}
 	}
@@ -180,3 +180,44 @@ func (p *process) unlessConflict(ctx context.Context, s scope, list []entry, cha
 	}
 	return run, nil
 }
+
+// reasonFormerOperator is the reason of names.ConditionOperatorConflict.
+const reasonFormerOperator = "FormerOperatorRunning"
+
+// reasonUnadoptable means that the cluster's release of Rook or Ceph cannot be adopted.
+const reasonUnadoptable = "Unadoptable"
+
+// defineConflict returns the conflictController for the objects of one kind. An empty message removes the condition.
+func defineConflict(kind kit.Object, message string) kit.Definition {
+	return kit.Define(conflictController{kind, message}, kit.Options{
+		Name: "conflict-" + strings.ToLower(kit.KindOf(kind)), Concurrency: 1, Report: kit.Report{None: true},
+	})
+}
+
+// conflictController reports that Castellan stands by because a former operator is running, or must run first.
+// It is the only controller that runs then, and it writes nothing but its condition.
+type conflictController struct {
+	kind    kit.Object
+	message string
+}
+
+// New implements kit.Controller.
+func (c conflictController) New() kit.Object { return c.kind.DeepCopyObject().(kit.Object) }
+
+// Observe implements kit.Controller.
+func (conflictController) Observe(context.Context, kit.Object) (struct{}, error) { return struct{}{}, nil }
+
+// Plan implements kit.Controller.
+func (c conflictController) Plan(kit.Object, struct{}) kit.Plan {
+	if c.message == "" {
+		return kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionOperatorConflict}}}
+	}
+	return kit.Plan{
+		Conditions: []kit.Condition{{Type: names.ConditionOperatorConflict, Status: metav1.ConditionTrue, Reason: reasonFormerOperator, Message: c.message}},
+		// The other operator may drop the condition, so it is restored periodically.
+		Wait: &kit.Wait{Reason: reasonFormerOperator, Message: c.message, Blocked: true, For: 30 * time.Second},
+	}
+}
+
+// Teardown implements kit.Controller.
+func (c conflictController) Teardown(obj kit.Object, s struct{}) kit.Plan { return c.Plan(obj, s) }
