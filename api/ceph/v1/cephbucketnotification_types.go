@@ -83,14 +83,6 @@ type NotificationKeyFilterRule struct {
 	Value string `json:"value"`
 }
 
-// GetConditions returns the conditions of the status.
-func (n *CephBucketNotification) GetConditions() []Condition {
-	if n.Status == nil {
-		return nil
-	}
-	return n.Status.Conditions
-}
-
 func init() {
 	SchemeBuilder.Register(&CephBucketNotification{}, &CephBucketNotificationList{})
 }

@@ -148,14 +148,6 @@ type BucketTopicStatus struct {
 	Conditions []Condition `json:"conditions,omitempty"`
 }
 
-// GetConditions returns the conditions of the status.
-func (t *CephBucketTopic) GetConditions() []Condition {
-	if t.Status == nil {
-		return nil
-	}
-	return t.Status.Conditions
-}
-
 func init() {
 	SchemeBuilder.Register(&CephBucketTopic{}, &CephBucketTopicList{})
 }

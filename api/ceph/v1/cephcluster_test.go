@@ -174,23 +174,16 @@ func TestPorts(t *testing.T) {
 }
 
 func TestConditions(t *testing.T) {
-	at := func(s int64) metav1.Time { return metav1.NewTime(time.Unix(s, 0)) }
-	var list []Condition
-	first := Condition{Type: ConditionReady, Status: corev1.ConditionFalse, Reason: "A", LastHeartbeatTime: at(1), LastTransitionTime: at(1)}
-	if !SetCondition(&list, first) || len(list) != 1 || IsConditionTrue(list, ConditionReady) {
-		t.Fatalf("adding a condition: %+v", list)
+	list := []Condition{{Type: ConditionReady, Status: corev1.ConditionFalse}}
+	if IsConditionTrue(list, ConditionReady) {
+		t.Error("IsConditionTrue = true for a false condition")
 	}
-	if SetCondition(&list, Condition{Type: ConditionReady, Status: corev1.ConditionFalse, Reason: "A", LastHeartbeatTime: at(2), LastTransitionTime: at(2)}) {
-		t.Error("a heartbeat alone is no change")
+	list[0].Status = corev1.ConditionTrue
+	if !IsConditionTrue(list, ConditionReady) {
+		t.Error("IsConditionTrue = false for a true condition")
 	}
-	if !SetCondition(&list, Condition{Type: ConditionReady, Status: corev1.ConditionFalse, Reason: "B", LastTransitionTime: at(3)}) || !list[0].LastTransitionTime.Equal(new(at(1))) {
-		t.Errorf("another reason is a change and no transition: %+v", list)
-	}
-	if !SetCondition(&list, Condition{Type: ConditionReady, Status: corev1.ConditionTrue, Reason: "B", LastTransitionTime: at(4)}) || !list[0].LastTransitionTime.Equal(new(at(4))) {
-		t.Errorf("another status is a transition: %+v", list)
-	}
-	if !IsConditionTrue(list, ConditionReady) || FindCondition(list, ConditionDeleting) != nil || len(list) != 1 {
-		t.Errorf("the list: %+v", list)
+	if got := FindCondition(list, ConditionDeleting); got != nil {
+		t.Errorf("FindCondition = %+v for an absent type, want nil", got)
 	}
 }
 

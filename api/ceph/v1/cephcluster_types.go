@@ -326,11 +326,6 @@ func (c *ClusterSpec) IsStretchCluster() bool {
 	return c.Mon.StretchCluster != nil && len(c.Mon.StretchCluster.Zones) > 0
 }
 
-// ZonesRequired reports whether mons are to be spread over named zones.
-func (c *ClusterSpec) ZonesRequired() bool {
-	return c.IsStretchCluster() || len(c.Mon.Zones) > 0
-}
-
 // DefaultOSDWait is how long an update waits for an OSD to be safe to stop if the spec does not
 // set it.
 const DefaultOSDWait = 10 * time.Minute
@@ -343,9 +338,6 @@ func (c *ClusterSpec) EffectiveOSDWait() time.Duration {
 	}
 	return minutes(c.WaitTimeoutForHealthyOSDInMinutes)
 }
-
-// GetConditions returns the conditions of the status.
-func (c *CephCluster) GetConditions() []Condition { return c.Status.Conditions }
 
 func init() {
 	SchemeBuilder.Register(&CephCluster{}, &CephClusterList{})

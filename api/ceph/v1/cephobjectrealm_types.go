@@ -66,14 +66,6 @@ func (r *CephObjectRealm) KeysSecretName() string {
 	return r.Name + "-keys"
 }
 
-// GetConditions returns the conditions of the status.
-func (r *CephObjectRealm) GetConditions() []Condition {
-	if r.Status == nil {
-		return nil
-	}
-	return r.Status.Conditions
-}
-
 func init() {
 	SchemeBuilder.Register(&CephObjectRealm{}, &CephObjectRealmList{})
 }

@@ -11,7 +11,7 @@ func TestObjectStoreNames(t *testing.T) {
 	if got := s.ServiceDomainName(); got != "rook-ceph-rgw-my-store.rook-ceph.svc" {
 		t.Errorf("service %s", got)
 	}
-	metadata, data := PoolNames(s.ZoneName())
+	metadata, data := PoolNames(s.Name)
 	want := []string{
 		"my-store.rgw.control", "my-store.rgw.meta", "my-store.rgw.log", "my-store.rgw.buckets.index",
 		"my-store.rgw.buckets.non-ec", "my-store.rgw.otp",
@@ -23,8 +23,8 @@ func TestObjectStoreNames(t *testing.T) {
 		t.Errorf("data pool %s", data)
 	}
 	s.Spec.Zone.Name = "zone-west"
-	if !s.Spec.IsMultisite() || s.ZoneName() != "zone-west" {
-		t.Error("the zone of a store in multisite is the zone it names")
+	if !s.Spec.IsMultisite() {
+		t.Error("IsMultisite = false for a store that names a zone")
 	}
 }
 

@@ -227,14 +227,6 @@ type ObjectEndpoints struct {
 	Secure []string `json:"secure,omitempty"`
 }
 
-// GetConditions returns the conditions of the status.
-func (s *CephObjectStore) GetConditions() []Condition {
-	if s.Status == nil {
-		return nil
-	}
-	return s.Status.Conditions
-}
-
 // IsMultisite reports whether the store belongs to a CephObjectZone.
 func (s *ObjectStoreSpec) IsMultisite() bool {
 	return s.Zone.Name != ""
@@ -291,14 +283,6 @@ func PoolNames(zone string) (metadata []string, data string) {
 		metadata = append(metadata, zone+"."+part)
 	}
 	return metadata, zone + "." + ObjectDataPool
-}
-
-// ZoneName returns the name of the store's zone in Ceph.
-func (s *CephObjectStore) ZoneName() string {
-	if s.Spec.IsMultisite() {
-		return s.Spec.Zone.Name
-	}
-	return s.Name
 }
 
 // ServiceName returns the name of the Service in front of the gateways.

@@ -123,14 +123,6 @@ func (a *CephObjectStoreAccount) RootUserSecretName() string {
 	return "rook-ceph-object-root-user-" + a.Name
 }
 
-// GetConditions returns the conditions of the status.
-func (a *CephObjectStoreAccount) GetConditions() []Condition {
-	if a.Status == nil {
-		return nil
-	}
-	return a.Status.Conditions
-}
-
 func init() {
 	SchemeBuilder.Register(&CephObjectStoreAccount{}, &CephObjectStoreAccountList{})
 }

@@ -242,14 +242,6 @@ func (u *CephObjectStoreUser) SecretName() string {
 	return "rook-ceph-object-user-" + u.Spec.Store + "-" + u.Name
 }
 
-// GetConditions returns the conditions of the status.
-func (u *CephObjectStoreUser) GetConditions() []Condition {
-	if u.Status == nil {
-		return nil
-	}
-	return u.Status.Conditions
-}
-
 func init() {
 	SchemeBuilder.Register(&CephObjectStoreUser{}, &CephObjectStoreUserList{})
 }

@@ -73,14 +73,6 @@ func (s *ObjectZoneSpec) PoolsPreserved() bool {
 	return s.PreservePoolsOnDelete == nil || *s.PreservePoolsOnDelete
 }
 
-// GetConditions returns the conditions of the status.
-func (z *CephObjectZone) GetConditions() []Condition {
-	if z.Status == nil {
-		return nil
-	}
-	return z.Status.Conditions
-}
-
 func init() {
 	SchemeBuilder.Register(&CephObjectZone{}, &CephObjectZoneList{})
 }

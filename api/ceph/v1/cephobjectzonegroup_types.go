@@ -43,14 +43,6 @@ type ObjectZoneGroupSpec struct {
 	Realm string `json:"realm"`
 }
 
-// GetConditions returns the conditions of the status.
-func (g *CephObjectZoneGroup) GetConditions() []Condition {
-	if g.Status == nil {
-		return nil
-	}
-	return g.Status.Conditions
-}
-
 func init() {
 	SchemeBuilder.Register(&CephObjectZoneGroup{}, &CephObjectZoneGroupList{})
 }

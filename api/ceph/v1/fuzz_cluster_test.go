@@ -9,7 +9,7 @@ func FuzzDecodeCephCluster(f *testing.F) {
 	fuzzDecode(f, func(c *CephCluster) {
 		_ = c.DeepCopy()
 		s := &c.Spec
-		_, _, _, _ = s.IsExternal(), s.IsStretchCluster(), s.ZonesRequired(), s.EffectiveOSDWait()
+		_, _, _ = s.IsExternal(), s.IsStretchCluster(), s.EffectiveOSDWait()
 		_, _, _ = s.Mon.EffectiveZones(), s.Mon.EffectiveFailureDomainLabel(), s.Mon.ArbiterZone()
 		_, _, _ = s.Mon.ClaimFor("a").ToPVC(), s.Mgr.EffectiveCount(), s.Mgr.IsHost(&s.Network)
 		_, _, _ = s.Network.RequiresMsgr2(), s.Network.IsMultus(), s.Network.EffectiveIPFamily()
@@ -48,7 +48,7 @@ func FuzzDecodeCephObjectStore(f *testing.F) {
 		_, _, _ = s.Spec.IsMultisite(), s.Spec.IsExternal(), s.ServiceDomainName()
 		_, _, _ = s.Spec.Gateway.EffectiveInstances(), s.Spec.Gateway.EffectivePort(), s.Spec.Gateway.HasTLS()
 		_, _ = s.Spec.Gateway.IsHost(&NetworkSpec{}), s.Spec.Gateway.IsDashboardEnabled()
-		_, _ = s.Spec.Protocols.IsS3Enabled(), s.GetConditions()
+		_ = s.Spec.Protocols.IsS3Enabled()
 		if p, ok := s.Spec.SharedPools.DefaultPlacement(); !ok && p.Name != "" {
 			panic("a placement that is none has a name")
 		}
@@ -70,43 +70,43 @@ func FuzzDecodeCephObjectStore(f *testing.F) {
 
 func FuzzDecodeCephObjectRealm(f *testing.F) {
 	fuzzDecode(f, func(r *CephObjectRealm) {
-		_, _, _, _ = r.DeepCopy(), r.Spec.IsPullRealm(), r.KeysSecretName(), r.GetConditions()
+		_, _, _ = r.DeepCopy(), r.Spec.IsPullRealm(), r.KeysSecretName()
 	}, `{"spec":{"pull":{"endpoint":"https://a"},"defaultRealm":true},"status":{"phase":"Ready"}}`)
 }
 
 func FuzzDecodeCephObjectZoneGroup(f *testing.F) {
 	fuzzDecode(f, func(g *CephObjectZoneGroup) {
-		_, _ = g.DeepCopy(), g.GetConditions()
+		_ = g.DeepCopy()
 	}, `{"spec":{"realm":"a"}}`)
 }
 
 func FuzzDecodeCephObjectZone(f *testing.F) {
 	fuzzDecode(f, func(z *CephObjectZone) {
-		_, _, _ = z.DeepCopy(), z.Spec.PoolsPreserved(), z.GetConditions()
+		_, _ = z.DeepCopy(), z.Spec.PoolsPreserved()
 	}, `{"spec":{"zoneGroup":"a","metadataPool":{"replicated":{"size":3}},"customEndpoints":["https://a"],"preservePoolsOnDelete":false}}`)
 }
 
 func FuzzDecodeCephObjectStoreUser(f *testing.F) {
 	fuzzDecode(f, func(u *CephObjectStoreUser) {
-		_, _, _, _, _ = u.DeepCopy(), u.StoreNamespace(), u.EffectiveDisplayName(), u.SecretName(), u.GetConditions()
+		_, _, _, _ = u.DeepCopy(), u.StoreNamespace(), u.EffectiveDisplayName(), u.SecretName()
 	}, `{"spec":{"store":"a","quotas":{"maxBuckets":1,"maxSize":"10G","maxObjects":-1},"capabilities":{"amz-cache":"*"},"opMask":["read"],"keys":[{"accessKeyRef":{"name":"a","key":"b"}}],"accountRef":{"name":"a"}},"status":{"keys":[{"name":"a","uid":"b"}]}}`)
 }
 
 func FuzzDecodeCephObjectStoreAccount(f *testing.F) {
 	fuzzDecode(f, func(a *CephObjectStoreAccount) {
-		_, _, _, _, _ = a.DeepCopy(), a.EffectiveName(), a.RootUserWanted(), a.RootUserSecretName(), a.GetConditions()
+		_, _, _, _ = a.DeepCopy(), a.EffectiveName(), a.RootUserWanted(), a.RootUserSecretName()
 	}, `{"spec":{"store":"a","accountID":"RGW12345678901234567","rootUser":{"skipCreate":true}},"status":{"rootAccountSecretName":"a"}}`)
 }
 
 func FuzzDecodeCephBucketTopic(f *testing.F) {
 	fuzzDecode(f, func(b *CephBucketTopic) {
-		_, _ = b.DeepCopy(), b.GetConditions()
+		_ = b.DeepCopy()
 	}, `{"spec":{"objectStoreName":"a","objectStoreNamespace":"b","endpoint":{"kafka":{"uri":"kafka://a","userSecretRef":{"name":"a","key":"b"}}}},"status":{"ARN":"arn","secrets":[{"name":"a"}]}}`)
 }
 
 func FuzzDecodeCephBucketNotification(f *testing.F) {
 	fuzzDecode(f, func(b *CephBucketNotification) {
-		_, _ = b.DeepCopy(), b.GetConditions()
+		_ = b.DeepCopy()
 	}, `{"spec":{"topic":"a","events":["s3:ObjectCreated:*"],"filter":{"keyFilters":[{"name":"prefix","value":"a"}]}}}`)
 }
 

@@ -101,26 +101,6 @@ func IsConditionTrue(conditions []Condition, t ConditionType) bool {
 	return c != nil && c.Status == corev1.ConditionTrue
 }
 
-// SetCondition puts a condition into the list, replacing the one of the same
-// type. LastTransitionTime is kept when the status did not change. When
-// nothing but the heartbeat would change, the list stays as it is, so that a
-// steady object is not written. It reports whether the list changed.
-func SetCondition(conditions *[]Condition, c Condition) bool {
-	old := FindCondition(*conditions, c.Type)
-	if old == nil {
-		*conditions = append(*conditions, c)
-		return true
-	}
-	if old.Status == c.Status {
-		if old.Reason == c.Reason && old.Message == c.Message && old.ObservedGeneration == c.ObservedGeneration {
-			return false
-		}
-		c.LastTransitionTime = old.LastTransitionTime
-	}
-	*old = c
-	return true
-}
-
 // Status is the status of kinds that report nothing but their own progress.
 type Status struct {
 	// Phase summarizes the state: Progressing, Ready, Failure, Deleting, ...

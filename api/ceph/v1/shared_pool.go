@@ -253,11 +253,6 @@ func (p *PoolSpec) IsEmpty() bool {
 	return !p.IsReplicated() && !p.IsErasureCoded()
 }
 
-// IsHybridStoragePool reports whether the primary replica has its own device class.
-func (p *PoolSpec) IsHybridStoragePool() bool {
-	return p.Replicated.HybridStorage != nil
-}
-
 // IsCompressionEnabled reports whether the deprecated field requests a compression mode.
 // Parameters may ask for one without it.
 func (p *PoolSpec) IsCompressionEnabled() bool {
@@ -278,9 +273,4 @@ func (r *ReplicatedSpec) EffectiveSubFailureDomain() string {
 		return DefaultFailureDomain
 	}
 	return r.SubFailureDomain
-}
-
-// SnapshotSchedulesEnabled reports whether mirror snapshots are scheduled.
-func (m *MirroringSpec) SnapshotSchedulesEnabled() bool {
-	return len(m.SnapshotSchedules) > 0
 }

@@ -20,12 +20,6 @@ type CommonStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty" patchStrategy:"merge" patchMergeKey:"type"`
 }
 
-// GetConditions returns the conditions of the object.
-func (s *CommonStatus) GetConditions() []metav1.Condition { return s.Conditions }
-
-// SetConditions replaces the conditions of the object.
-func (s *CommonStatus) SetConditions(c []metav1.Condition) { s.Conditions = c }
-
 // PodCount compares the pods that should run with those that do.
 type PodCount struct {
 	// How many pods should run: the replicas of a Deployment, or the number of
