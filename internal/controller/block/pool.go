@@ -122,10 +122,8 @@ func (c poolController) otherUser(ctx context.Context, obj *cephv1.CephBlockPool
 	if !have.HasApplication("cephfs") {
 		return "", nil
 	}
+	// An unreadable filesystem fails the read, but the others are still listed. One of them may settle the question.
 	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephFilesystemList{}, client.InNamespace(obj.Namespace))
-	if err != nil {
-		return "", err
-	}
 	for i := range list.Items {
 		f := &list.Items[i]
 		if !f.HasPools() {
@@ -135,7 +133,7 @@ func (c poolController) otherUser(ctx context.Context, obj *cephv1.CephBlockPool
 			return kit.Name(f), nil
 		}
 	}
-	return "", nil
+	return "", err
 }
 
 func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolState) kit.Plan {

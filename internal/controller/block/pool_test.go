@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
@@ -18,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/storage/pools"
@@ -285,5 +288,28 @@ func TestUnusedRules(t *testing.T) {
 			return errors.Join(crush.CreateReplicatedRule("used", "default", "host", "").Do(ctx, c),
 				crush.CreateReplicatedRule("unused", "default", "host", "").Do(ctx, c), pool.Set(".mgr", "crush_rule", "used").Do(ctx, c))
 		}), cephHas(c.rules, func(s pools.State) string { return strconv.Itoa(len(s.Crush.Rules)) }), poolHas(".mgr", "rule=used"))
+	}
+}
+
+func TestOwnerIsFoundBesideAnUnreadableFilesystem(t *testing.T) {
+	p := blockPool("p", `replicated: {size: 3}`)
+	p.Status.PoolID = 2
+	owner := &cephv1.CephFilesystem{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: "owner"}}
+	owner.Spec.DataPools = make([]cephv1.NamedPoolSpec, 1)
+	unreadable := &cephv1.CephFilesystem{ObjectMeta: metav1.ObjectMeta{
+		Namespace: p.Namespace, Name: "unreadable", Annotations: map[string]string{names.UnreadableAnnotation: "spec: invalid"},
+	}}
+	f := childtest.New(t)
+	f.Play(t, childtest.Create(owner), childtest.Create(unreadable))
+	c := poolController{access.Reader{Cache: kube.GuardedReader(f.Reader().Live)}}
+	ctx := kube.RequireReadable(t.Context(), p.Namespace)
+	have := pool.Detail{ID: 2, Name: owner.MetadataPoolName(), Applications: map[string]map[string]string{"cephfs": {}}}
+
+	if got, err := c.otherUser(ctx, p, have); err != nil || got != kit.Name(owner) {
+		t.Errorf("otherUser = %q, %v, want %q", got, err, kit.Name(owner))
+	}
+	have.Name = "other"
+	if got, err := c.otherUser(ctx, p, have); err == nil {
+		t.Errorf("otherUser = %q, want an error: the unreadable filesystem may own the pool", got)
 	}
 }
