@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -257,5 +258,30 @@ func TestAMovedMonIsWatchedUntilItLeavesTheQuorum(t *testing.T) {
 	observed.updateMon("a", func(m *plan.Mon) { m.NewNodeAddress = netip.MustParseAddr("192.0.2.9") })
 	if after := new(Controller).Plan(cl, observed); after.Next != 5*time.Second || before.Next <= after.Next {
 		t.Errorf("the next check is after %v, and without a move after %v", after.Next, before.Next)
+	}
+}
+
+func TestOneEmptyPVCDoesNotJustifyDeletingAnother(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a")
+	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
+	abandon := plan.Action{Kind: plan.Abandon, IDs: []string{"b", "c"}}
+	for _, id := range abandon.IDs {
+		observed.updateMon(id, func(m *plan.Mon) { m.Canary.Exists = true })
+	}
+	observed.State.Quorum = true
+	observed.EmptyPVCs["b"] = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: spec.Name("b")}}
+
+	var p kit.Plan
+	if err := planStep(cl, observed, abandon, &p); err != nil {
+		t.Fatal(err)
+	}
+	var deleted []string
+	for _, obj := range p.Delete {
+		if _, isPVC := obj.(*corev1.PersistentVolumeClaim); isPVC {
+			deleted = append(deleted, obj.GetName())
+		}
+	}
+	if got := strings.Join(deleted, " "); got != spec.Name("b") {
+		t.Errorf("deleted PVCs = %q, want only %q", got, spec.Name("b"))
 	}
 }
