@@ -80,7 +80,7 @@ func (r Report) text(shorten func(findings) findings) string {
 	case !sawCluster:
 		b.WriteString("\nNothing that was read blocks. Run this check against the cluster before you migrate.\n")
 	default:
-		b.WriteString("\nReady to migrate. Back up the cluster's identity, set IMAGE to Castellan's image, and run in its source tree:\n")
+		b.WriteString("\nReady to migrate. Back up the cluster's identity, set IMAGE to Castellan's image, and run in its unpacked release:\n")
 		b.WriteString("  " + strings.Join(r.Next, "\n  ") + "\n")
 	}
 	return b.String()
