@@ -70,7 +70,7 @@ func examples() map[string]string {
 		"ceph":                      "osd tree",
 		"rbd":                       "ls replicapool",
 		"rados":                     "df",
-		"radosgw-admin":             "user list",
+		"radosgw-admin":             "user list --rgw-realm=my-store",
 	}
 }
 

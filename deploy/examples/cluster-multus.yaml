@@ -15,6 +15,8 @@ spec:
     count: 3
   mgr:
     count: 2
+  disruptionManagement:
+    managePodBudgets: true
   network:
     provider: multus
     selectors:

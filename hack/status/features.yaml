@@ -240,7 +240,7 @@
     - name: "[Dashboard](guides/dashboard.md), metrics and [alerts](guides/monitoring.md#alerts)"
       tests: TestDashboardInBrowser TestMonitoring
       limits: Five kinds of alert are provoked; the other rules are only evaluated
-      readme: Dashboard, metrics, alerts
+      readme: Dashboard, metrics, alerts; never with ceph-exporter, the Prometheus operator or Grafana
     - name: Exporters, ServiceMonitors, [Grafana dashboards](guides/monitoring.md#grafana-dashboards)
       tests: internal/controller/nodedaemon/TestMonitors
       unproven: true

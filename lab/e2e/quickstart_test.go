@@ -53,5 +53,5 @@ func TestQuickstart(t *testing.T) {
 	// make up has installed the charts. The lab has a single Ceph image, so this upgrade changes nothing.
 	values := t.TempDir() + "/values.yaml"
 	sh.prelude = append(sh.prelude, "PATH=$PWD/hack:$PATH", "helm -n rook-ceph get values rook-ceph-cluster -o yaml >"+values)
-	t.Log(sh.run(t, guide.Upgrade.Section(t, "With Helm, Flux or Argo CD", "values.yaml", values)...))
+	t.Log(sh.run(t, guide.Upgrade.Section(t, "With Helm, Flux or Argo CD", "cluster-values.yaml", values)...))
 }
