@@ -205,7 +205,9 @@ type conflictController struct {
 func (c conflictController) New() kit.Object { return c.kind.DeepCopyObject().(kit.Object) }
 
 // Observe implements kit.Controller.
-func (conflictController) Observe(context.Context, kit.Object) (struct{}, error) { return struct{}{}, nil }
+func (conflictController) Observe(context.Context, kit.Object) (struct{}, error) {
+	return struct{}{}, nil
+}
 
 // Plan implements kit.Controller.
 func (c conflictController) Plan(kit.Object, struct{}) kit.Plan {
