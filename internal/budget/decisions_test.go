@@ -209,6 +209,11 @@ func (f *facts) decide(ctx context.Context) string {
 		names.Mgr:    func() (Answer, error) { return b.AskMgrs(ctx, slices.Sorted(maps.Keys(f.Daemon)), f.Request) },
 		names.NVMeOF: func() (Answer, error) { return b.AskGateways(ctx, nvmegw.Group{}, f.Named, f.Request) },
 	}[f.Type]()
+	for _, obj := range answer.Claim {
+		if pdb, ok := obj.(*policyv1.PodDisruptionBudget); ok {
+			return fmt.Sprintf("granted | %d writes, allow %s", len(answer.Claim), describePDB(pdb))
+		}
+	}
 	if len(answer.Claim) > 0 {
 		return fmt.Sprintf("granted | %d writes", len(answer.Claim))
 	}

@@ -52,6 +52,10 @@ func outcome(s State) string {
 	case r.Wait != nil:
 		summary, _, _ = strings.Cut(decisiontest.Wait(r.Wait, nil), " | ")
 	}
+	shown := []string{
+		names.RolloutStoppedAnnotation, names.RolloutRepairedAnnotation, names.RolloutProvenAnnotation,
+		names.AdmittedGenerationAnnotation, names.AdoptedAnnotation,
+	}
 	var writes []string
 	for _, obj := range r.Apply {
 		text := "apply " + obj.GetName()
@@ -59,7 +63,7 @@ func outcome(s State) string {
 			text += " on " + daemonContainer(d).Image
 		}
 		for _, key := range slices.Sorted(maps.Keys(obj.GetAnnotations())) {
-			if slices.Contains([]string{names.RolloutStoppedAnnotation, names.RolloutRepairedAnnotation, names.AdmittedGenerationAnnotation, names.AdoptedAnnotation}, key) {
+			if slices.Contains(shown, key) {
 				text += " " + strings.TrimPrefix(key, "castellan.ceph.io/")
 			}
 		}
@@ -97,6 +101,9 @@ func TestPlanDecisions(t *testing.T) {
 			switch f.Ask {
 			case "Daemon":
 				return fmt.Sprintf("outdated: %t, writable: %t", f.Outdated("b"), f.Unchanged("b") != nil)
+			case "Isolated":
+				must(t, f.observeIsolated(t.Context(), Group{}))
+				return fmt.Sprint(namesOf(f.where(func(m *member) bool { return m.isolated })))
 			case "Forecast":
 				var got Forecast
 				must(t, f.forecast(OnForecast(t.Context(), func(f Forecast) { got = f }), Group{Cluster: &cephv1.CephCluster{}, Cache: startedIn{}}))

@@ -40,6 +40,14 @@ func TestCapacityCheckIsLinear(t *testing.T) {
 	}
 }
 
+// Turn calls Fits for every OSD in the queue, and must not walk the tree each time.
+func TestIndexIsBuiltOnce(t *testing.T) {
+	c := largeCluster(50).indexed()
+	if got := testing.AllocsPerRun(10, func() { c.indexed() }); got != 0 {
+		t.Errorf("%.0f allocations to index the model again, want none", got)
+	}
+}
+
 // BenchmarkValidateReplacement checks the capacity for one OSD of 3,000.
 func BenchmarkValidateReplacement(b *testing.B) {
 	c := largeCluster(3000)
