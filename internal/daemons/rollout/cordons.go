@@ -29,8 +29,8 @@ func (s *State) observeCordons(ctx context.Context, g Group) error {
 		}
 	}
 	for _, m := range outdated {
-		pod := &m.Live.Spec.Template.Spec
-		if host := pod.NodeSelector[corev1.LabelHostname]; cordoned[host] && !slices.ContainsFunc(pod.Tolerations, toleratesCordon) {
+		host := m.Live.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+		if cordoned[host] && !m.nextPodToleratesCordon() {
 			m.cordoned = true
 			m.problem = "node " + host + " is cordoned"
 		}
@@ -82,6 +82,10 @@ func onlyCordonedFit(m *member, nodes []corev1.Node) string {
 		cordoned = max(cordoned, n.Name)
 	}
 	return cordoned
+}
+
+func (m *member) nextPodToleratesCordon() bool {
+	return slices.ContainsFunc(m.desiredDeployment().Spec.Template.Spec.Tolerations, toleratesCordon)
 }
 
 func toleratesCordon(t corev1.Toleration) bool {
