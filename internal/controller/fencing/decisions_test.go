@@ -1,0 +1,130 @@
+package fencing
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/record"
+	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
+)
+
+// readyNodes returns the nodes a to d, at 10.1.0.1 to 10.1.0.4. Each is in boot 1 of a machine with the node's name.
+func readyNodes() snapshot {
+	s := snapshot{Nodes: map[string]*corev1.Node{}}
+	for i, name := range []string{"a", "b", "c", "d"} {
+		s.Nodes[name] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{
+			NodeInfo:   corev1.NodeSystemInfo{BootID: "1", SystemUUID: name},
+			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: fmt.Sprintf("10.1.0.%d", i+1)}},
+			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(decisiontest.Now)}},
+		}}
+	}
+	return s
+}
+
+// effects describes nested actions in the order in which they run.
+type effects struct{ steps, details []string }
+
+func (e *effects) add(t *testing.T, actions ...kit.Action) {
+	t.Helper()
+	for _, action := range actions {
+		switch a := action.(type) {
+		case kit.Each:
+			e.add(t, a...)
+		case kit.Sequence:
+			e.add(t, a.Steps...)
+		case kit.Confirmed:
+			e.add(t, a.Then)
+		case kit.WithEvent:
+			e.details = append(e.details, "event "+a.Event.Reason+": "+a.Event.Message)
+			e.add(t, a.Then)
+		case kit.Apply:
+			f, err := record.Decode[fence](a.Object.(*corev1.ConfigMap))
+			if err != nil {
+				t.Fatal(err)
+			}
+			e.steps = append(e.steps, "saving")
+			e.details = append(e.details, "fence of boot "+f.Boot.BootID)
+		case kit.Patch:
+			e.steps = append(e.steps, a.String())
+			e.details = append(e.details, fmt.Sprint("annotations ", a.To.GetAnnotations()))
+		default:
+			e.steps = append(e.steps, a.String())
+		}
+	}
+}
+
+func TestPlanDecisions(t *testing.T) {
+	type facts struct {
+		Observed
+		Cluster cephv1.CephCluster
+		A       suspect
+	}
+	decisiontest.Run(t, "testdata/plan.txt", decisiontest.Table[facts]{
+		New: func() *facts {
+			observed := Observed{snapshot: readyNodes(), Now: decisiontest.Now, MayTaint: true, Fences: map[string]stored[fence]{}}
+			return &facts{Observed: observed, A: suspect{Name: "a"}}
+		},
+		Names: map[string]any{"ourTaint": ourTaint, "inTenYears": decisiontest.Now.Add(10 * year)},
+		Decide: func(f *facts) string {
+			f.Suspects = []*suspect{&f.A}
+			p := (&Controller{}).Plan(&f.Cluster, f.Observed)
+			var e effects
+			e.add(t, p.Do...)
+			summary := "unlisted"
+			for _, n := range p.Status.(*cephv1.CephCluster).Status.LostNodes {
+				if n.Name == "a" {
+					summary = fmt.Sprintf("%s %s", n.State, n.Reason)
+					e.details = append(e.details, n.Message+" ("+n.Hint+")")
+				}
+			}
+			if len(p.Do) > 0 {
+				summary += ": " + strings.Join(e.steps, ", ")
+			}
+			for _, obj := range p.IfUnchanged {
+				e.details = append(e.details, "if "+kit.Name(obj)+" is unchanged")
+			}
+			return fmt.Sprintf("%s | %s; next in %v", summary, strings.Join(e.details, "; "), p.Next)
+		},
+	})
+}
+
+func TestRecorderDecisions(t *testing.T) {
+	type facts struct {
+		Survey
+		Candidates []candidate
+	}
+	decisiontest.Run(t, "testdata/recorder.txt", decisiontest.Table[facts]{
+		New: func() *facts { return &facts{Survey: Survey{snapshot: readyNodes()}} },
+		Decide: func(f *facts) string {
+			if len(f.Candidates) == 0 {
+				desired := f.desiredClients("a")
+				return fmt.Sprintf("%v in boot %s", desired.volumes(), desired.Boot.BootID)
+			}
+			var clients []string
+			for _, c := range f.attribute(f.Attachments["a"][0], f.Candidates) {
+				clients = append(clients, fmt.Sprintf("client.%d", c.ID))
+			}
+			return cmp.Or(strings.Join(clients, ", "), "unknown")
+		},
+	})
+}
+
+func TestUnreadableBlocklistIsAnError(t *testing.T) {
+	failure := errors.New("no quorum")
+	mons := ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) { return ceph.Reply{}, failure })
+	guard := blocklisted{Addresses: []netip.Addr{netip.MustParseAddr("10.1.0.1")}}
+	if _, err := guard.Confirm(t.Context(), mons); !errors.Is(err, failure) {
+		t.Errorf("Confirm: error = %v, want %v", err, failure)
+	}
+}
