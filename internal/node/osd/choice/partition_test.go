@@ -21,3 +21,12 @@ func TestUnusablePartitionIsSkippedAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestEncryptedLogicalVolumeNeedsNoBatch(t *testing.T) {
+	for kind, want := range map[device.Type]bool{device.Disk: true, device.LVM: false} {
+		v := Verdict{Device: device.Device{Type: kind}, Config: wire.Config{Encrypted: true}}
+		if got := NeedsBatch(v, nil); got != want {
+			t.Errorf("%s: NeedsBatch = %t, want %t", kind, got, want)
+		}
+	}
+}
