@@ -1,6 +1,7 @@
 package sanitize
 
 import (
+	"os"
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -50,6 +51,44 @@ func TestOnlyVolumesOfAGoneClusterAreWiped(t *testing.T) {
 			if got := isBlank(pod.Volumes[i]); head != nil && got != c.wiped {
 				t.Errorf("%s: %s is wiped: %t, want %t", name, pod.Volumes[i].PVC, got, c.wiped)
 			}
+		}
+	}
+}
+
+// Only the data volume names the cluster, so an interrupted wipe can be resumed only while it has its label.
+func TestForeignDataOutlivesAFailedWipeOfItsDatabase(t *testing.T) {
+	h := newHost(t)
+	data := pvc.Volume{PVC: "data", Role: device.RoleBlock, Path: h.disk("data", 8192, map[int64][]byte{0: block(osd1, "main", theirs, 1)})}
+	db := pvc.Volume{PVC: "db", Role: device.RoleDB, Path: h.disk("db", 8192, map[int64][]byte{0: block(osd1, "bluefs db", "", -1)})}
+	pod := Host{Run: h, Volumes: []pvc.Volume{data, db}}
+	found, err := pod.FindForeignVolumes([]string{ours}, func(pvc.Volume) bool { return false })
+	h.must(err)
+
+	h.must(os.Remove(db.Path))
+	if err := pod.WipeForeignVolumes(t.Context(), inspect.Result{}, found); err == nil {
+		t.Error("WipeForeignVolumes succeeded, want an error for the missing database")
+	}
+	if zero(h.read(data.Path, 0, 4)) {
+		t.Error("the data volume is wiped, want it kept until the database is")
+	}
+}
+
+func TestLabelledVolumeIsNeverTakenForBlank(t *testing.T) {
+	encrypted := luksHeader(ours)
+	copy(encrypted[24:], "pvc_name=old")
+	for name, head := range map[string][]byte{
+		"an unknown OSD's database":        block(osd2, "bluefs db", "", -1),
+		"encrypted by an existing cluster": encrypted,
+	} {
+		h := newHost(t)
+		pod := Host{Run: h, Volumes: []pvc.Volume{
+			{PVC: "data", Role: device.RoleBlock, Path: h.disk("data", 8192, map[int64][]byte{0: block(osd1, "main", theirs, 1)})},
+			{PVC: "db", Role: device.RoleDB, Path: h.disk("db", 8192, map[int64][]byte{0: head})},
+		}}
+		found, err := pod.FindForeignVolumes([]string{ours}, func(pvc.Volume) bool { return true })
+		h.must(err)
+		if len(found) > 0 {
+			t.Errorf("%s: FindForeignVolumes = %+v, want none", name, found)
 		}
 	}
 }
