@@ -26,7 +26,9 @@ type deletedClaim struct {
 	// Replies is keyed by the names of the requests: see RoundTrip.
 	Replies map[string]string
 	Denied  bool
-	sent    []string
+	// Zone makes the store a multisite one.
+	Zone string
+	sent []string
 }
 
 // RoundTrip implements http.RoundTripper. A request is named after the resource it is about.
@@ -60,7 +62,9 @@ func (f *deletedClaim) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 func (f *deletedClaim) decide(ctx context.Context) (kit.Plan, error) {
-	store, err := (&objectstore.Opener{Transport: f}).Connect(objectstoretest.Store(), objectstore.Connection{URL: "http://gateway", AccessKey: ceph.NewSecret("a"), SecretKey: ceph.NewSecret("s")})
+	object := objectstoretest.Store()
+	object.Spec.Zone.Name = f.Zone
+	store, err := (&objectstore.Opener{Transport: f}).Connect(object, objectstore.Connection{URL: "http://gateway", AccessKey: ceph.NewSecret("a"), SecretKey: ceph.NewSecret("s")})
 	if err != nil {
 		return kit.Plan{}, err
 	}
