@@ -596,12 +596,13 @@ func TestInvalidRequestDoesNothing(t *testing.T) {
 	}
 }
 
-// On a real block device, the kernel reports whether it is in use.
-func TestADeviceInUseIsNotTouched(t *testing.T) {
+// heldDevice returns a loop device with the label of osd1 that is open exclusively, and the file behind it.
+func heldDevice(t *testing.T) (holder *os.File, img string) {
+	t.Helper()
 	if os.Getuid() != 0 {
 		t.Skip("loop devices need root")
 	}
-	img := filepath.Join(t.TempDir(), "disk")
+	img = filepath.Join(t.TempDir(), "disk")
 	if err := os.WriteFile(img, append(block(osd1, "main", ours, 1), make([]byte, 64<<20)...), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -611,13 +612,19 @@ func TestADeviceInUseIsNotTouched(t *testing.T) {
 	}
 	dev := strings.TrimSpace(string(out))
 	t.Cleanup(func() { _ = exec.Command("losetup", "-d", dev).Run() })
-	holder, err := os.OpenFile(dev, os.O_RDWR|unix.O_EXCL, 0)
+	holder, err = os.OpenFile(dev, os.O_RDWR|unix.O_EXCL, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = holder.Close() }()
+	t.Cleanup(func() { _ = holder.Close() })
+	return holder, img
+}
+
+// On a real block device, the kernel reports whether it is in use.
+func TestADeviceInUseIsNotTouched(t *testing.T) {
+	holder, img := heldDevice(t)
 	h := newHost(t)
-	h.finds(strings.TrimPrefix(dev, "/dev/"), "raw", osd1, ours, 1, device.RoleBlock)
+	h.finds(strings.TrimPrefix(holder.Name(), "/dev/"), "raw", osd1, ours, 1, device.RoleBlock)
 	clean := func() task.Report {
 		host := h.host()
 		host.Dev = ""

@@ -3,8 +3,10 @@ package sanitize
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"net"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -50,5 +52,20 @@ func TestUnconfirmedCleanupSparesARunningCluster(t *testing.T) {
 	h := newHost(t)
 	if h.fails = "scan 1"; h.host().checkStopped(t.Context(), request()) == nil {
 		t.Error("a host that cannot be scanned counts as stopped")
+	}
+}
+
+// The mapping of an encrypted OSD holds its volume even after the OSD has stopped.
+func TestEncryptedOSDRunsOnlyWhileItsMappingIsHeld(t *testing.T) {
+	holder, _ := heldDevice(t)
+	for held, want := range map[string]error{"vg-data": nil, "uuid-data": errHeld} {
+		h := newHost(t)
+		h.volume("data", osd1, ours, device.RoleBlock).Encrypted = true
+		path := filepath.Join(h.dir, "dev/mapper", held)
+		h.must(os.RemoveAll(path))
+		h.must(os.Symlink(holder.Name(), path))
+		if err := h.host().checkStopped(t.Context(), request()); !errors.Is(err, want) {
+			t.Errorf("with %s held, checkStopped() = %v, want %v", held, err, want)
+		}
 	}
 }
