@@ -27,7 +27,7 @@ const (
 	NodeMaintenanceAnnotation = "castellan.ceph.io/node-maintenance"
 
 	// FenceNodesAnnotation lists nodes, separated by commas, that are to be fenced. The operator removes a node once its
-	// fence is complete, or when the node is Ready.
+	// fence is complete. It also removes one that it does not know, that is Ready, or whose kubelet answers.
 	// +on=CephCluster +setBy=user, plugin +see=operations/lost-node.md
 	FenceNodesAnnotation = "castellan.ceph.io/fence-nodes"
 
