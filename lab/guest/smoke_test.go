@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/castellan-storage/castellan/lab/cluster/state"
 	"github.com/castellan-storage/castellan/lab/guest"
@@ -162,7 +163,12 @@ func TestSmokeCrash(t *testing.T) {
 	if err := <-running; err == nil {
 		t.Error("a command in a killed guest has an exit code")
 	}
-	if _, err := guest.Open("smoke"); err == nil || !strings.Contains(err.Error(), "crashed") {
+	// A dying process closes its connections before it is gone.
+	err = wait.PollUntilContextCancel(ctx, 20*time.Millisecond, true, func(context.Context) (bool, error) {
+		_, err := guest.Open("smoke")
+		return false, err
+	})
+	if err == nil || !strings.Contains(err.Error(), "crashed") {
 		t.Errorf("guest.Open of a crashed guest: %v", err)
 	}
 	for range 2 {

@@ -86,9 +86,7 @@ func sharedDB(t *testing.T, encrypted bool) {
 		n.phase("mapping held open refused, then closed")
 	}
 	// mkfs fails once, after the OSD ID is claimed.
-	guesttest.Must(t, n.g, "mount", "--bind", "/usr/bin/false", "/usr/bin/ceph-osd")
-	r := n.replace(req, "failed", "PrepareFailed")
-	guesttest.Must(t, n.g, "umount", "/usr/bin/ceph-osd")
+	r := n.replaceWithFailingMkfs(req)
 	if len(r.Remade) != 1 || r.Remade[0] != old.DB.VG+"/"+old.DB.LV {
 		t.Errorf("remade %v", r.Remade)
 	}
@@ -248,4 +246,16 @@ func (n *node) reboot(o osd) {
 			guesttest.Must(n.t, n.g, "env", withoutUdev, "lvchange", "-an", p.VG+"/"+p.LV)
 		}
 	}
+}
+
+// replaceWithFailingMkfs runs a replacement with a ceph-osd that can only print its version.
+func (n *node) replaceWithFailingMkfs(req request) replaced {
+	n.t.Helper()
+	version := strings.TrimSpace(guesttest.Must(n.t, n.g, "ceph-osd", "--version"))
+	script := "#!/bin/sh\n[ \"$1\" = --version ] && echo '" + version + "'\n"
+	const path = "/tmp/failing-ceph-osd"
+	guesttest.Must(n.t, n.g, "sh", "-c", `printf %s "$1" >"$0" && chmod 755 "$0"`, path, script)
+	guesttest.Must(n.t, n.g, "mount", "--bind", path, "/usr/bin/ceph-osd")
+	defer guesttest.Must(n.t, n.g, "umount", "/usr/bin/ceph-osd")
+	return n.replace(req, "failed", "PrepareFailed")
 }

@@ -45,9 +45,7 @@ func TestOwnDatabaseDevice(t *testing.T) {
 	d, err := n.g.AddDisk(t.Context(), 10*guesttest.GiB, "NEW1")
 	n.ok(err)
 	req := n.request(old, d.ByID(), "NEW1", nil)
-	guesttest.Must(t, n.g, "mount", "--bind", "/usr/bin/false", "/usr/bin/ceph-osd")
-	r := n.replace(req, "failed", "PrepareFailed")
-	guesttest.Must(t, n.g, "umount", "/usr/bin/ceph-osd")
+	r := n.replaceWithFailingMkfs(req)
 	if len(r.Remade) != 1 || r.Remade[0] != old.DB.VG+"/"+old.DB.LV {
 		t.Errorf("remade %v", r.Remade)
 	}
