@@ -17,12 +17,12 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/castellan-storage/castellan/lab/cluster/state"
 	"github.com/castellan-storage/castellan/lab/guest"
 	"github.com/castellan-storage/castellan/lab/guest/guesttest"
 	"github.com/castellan-storage/castellan/lab/network"
+	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
 const gib = guesttest.GiB
@@ -164,13 +164,16 @@ func TestSmokeCrash(t *testing.T) {
 		t.Error("a command in a killed guest has an exit code")
 	}
 	// A dying process closes its connections before it is gone.
-	err = wait.PollUntilContextCancel(ctx, 20*time.Millisecond, true, func(context.Context) (bool, error) {
+	testlab.Until(t, 30*time.Second, "guest.Open reports the crash", func(context.Context) error {
 		_, err := guest.Open("smoke")
-		return false, err
+		if err == nil {
+			return errors.New("the guest still opens")
+		}
+		if !strings.Contains(err.Error(), "crashed") {
+			t.Errorf("guest.Open of a crashed guest: %v", err)
+		}
+		return nil
 	})
-	if err == nil || !strings.Contains(err.Error(), "crashed") {
-		t.Errorf("guest.Open of a crashed guest: %v", err)
-	}
 	for range 2 {
 		if err := guest.Down(t.Context(), "smoke"); err != nil {
 			t.Fatal(err)
