@@ -49,7 +49,7 @@ func (s *State) protectedPDB() []kit.Object {
 
 // toProtect returns the OSDs that need protection, together with the other OSDs of their nodes, because a drain
 // of such a node could begin but not end. ok means that unprotected OSDs remain, that any one of them may stop,
-// and that the operator may write ProtectedPDB.
+// and that the operator may write ProtectedPDB now.
 func (s *State) toProtect(ctx context.Context) (protected []daemon, ok bool) {
 	nodes := sets.New[string]()
 	for _, d := range where(s.daemons, daemon.needsProtection) {
@@ -57,7 +57,8 @@ func (s *State) toProtect(ctx context.Context) (protected []daemon, ok bool) {
 	}
 	covered := where(s.daemons, func(d daemon) bool { return !d.needsNoPDB() })
 	protected = where(covered, func(d daemon) bool { return nodes.Has(d.node) })
-	if len(protected) == len(covered) {
+	unprotected := where(covered, func(d daemon) bool { return !nodes.Has(d.node) })
+	if len(unprotected) == 0 || s.moveOnlyDisturbsDrains(protected, unprotected) {
 		return nil, false
 	}
 	if refusal := s.decide(Request{eviction: true, exceptProtected: true}, nil); refusal != nil {
@@ -69,6 +70,15 @@ func (s *State) toProtect(ctx context.Context) (protected []daemon, ok bool) {
 	}
 	frozen := pdb != nil && kube.Skipped(pdb)
 	return protected, !frozen
+}
+
+// moveOnlyDisturbsDrains reports whether moving OSDs to ProtectedPDB could make a drain fail, and lets none go on.
+// An OSD has both PDBs while it moves. kubectl drain retries a refused eviction, but gives up on that error.
+func (s *State) moveOnlyDisturbsDrains(protected, unprotected []daemon) bool {
+	moving := where(protected, func(d daemon) bool { return !s.protected.Has(idOf(d.name)) })
+	disturbsDrain := len(waitingNodes(moving)) > 0
+	helpsDrain := len(waitingNodes(unprotected)) > 0
+	return disturbsDrain && !helpsDrain
 }
 
 // planOpen allows one eviction among all but the protected OSDs. An OSD that moves between the two PDBs is added to
