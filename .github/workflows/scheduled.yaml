@@ -9,7 +9,7 @@ permissions:
 jobs:
   gate:
     uses: ./.github/workflows/run.yaml
-    with: {name: gate, command: make gate, minutes: 180, save-cache: true}
+    with: {name: gate, command: make gate, minutes: 300, save-cache: true}
   qualify:
     strategy:
       fail-fast: false
