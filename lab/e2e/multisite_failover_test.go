@@ -78,13 +78,32 @@ issue -subj /CN=rgw -keyout rgw.key -out rgw.crt -CA ca.crt -CAkey ca.key -addex
 	t.Run("unknown CA", func(t *testing.T) {
 		cephObject{f.second, t, realm.kind, realm.name}.expect("Ready", "MasterZoneUnreachable", "unknown authority")
 	})
+	east.kubectl("label", "ceph.rook.io/do-not-reconcile=true")
 	keys.kubectl("patch", trust)
 	cephObject{f.second, t, keys.kind, keys.name}.kubectl("patch", trust)
 	f.sh(t, `admin west user create --uid=tenant --display-name=T --access-key=TENANT --secret=tenant-secret --caps='users=*' >/dev/null
 s3 -X PUT $west/data; put $west first`)
+	cephObject{f.second, t, "CephObjectZone", "east"}.ready()
+	f.whileWestRefuses(t, func() {
+		east.kubectl("label", "ceph.rook.io/do-not-reconcile-")
+		east.expect("Ready", "MasterZoneUnreachable", "refused")
+		time.Sleep(30 * time.Second) // long enough for a gateway to start
+	})
 	east.ready()
 	old := strings.TrimSpace(f.sh(t, `admin west zone get | jq -r '.system_key | .access_key + ":" + .secret_key'`))
 	_ = t.Run("planned", f.planned) && t.Run("forced", f.forced) && t.Run("rotation", func(t *testing.T) { f.rotation(t, old) })
+}
+
+// whileWestRefuses runs do while the Service of west has no endpoints, as when its gateway reloads a period.
+func (f failoverLab) whileWestRefuses(t *testing.T, do func()) {
+	service := cephObject{f.cluster, t, "Service", "rook-ceph-rgw-west"}
+	service.kubectl("label", "ceph.rook.io/do-not-reconcile=true")
+	service.kubectl("patch", `--patch={"spec": {"selector": {"cut": "off"}}}`)
+	const couldNotConnect = "7" // curl's exit code
+	f.sh(t, `until curl -s -m 2 -o /dev/null $west; test $? = `+couldNotConnect+`; do sleep 1; done`)
+	do()
+	service.kubectl("patch", `--patch={"spec": {"selector": {"cut": null}}}`)
+	service.kubectl("label", "ceph.rook.io/do-not-reconcile-")
 }
 
 // planned fails over while a client creates users, buckets and objects in the master zone.
