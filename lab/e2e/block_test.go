@@ -31,6 +31,7 @@ func (c *cluster) newCephObject(t testing.TB, kind, name, spec string) cephObjec
 	o := cephObject{c, t, kind, name}
 	o.apply(spec)
 	t.Cleanup(func() {
+		c.lab.CollectIfFailed(t) // the deletion takes the logs of the object's pods with it
 		for _, args := range [][]string{{"annotate", kind, name, "rook.io/force-deletion=true"}, {"delete", kind, name, "--timeout=60s"}} {
 			_, _ = c.lab.Kubectl(context.Background(), nil, append(args, "-n", o.c.ceph.ClusterNamespace())...) // it may be gone
 		}

@@ -45,16 +45,24 @@ func (l *Lab) collectOnFailure(t testing.TB) {
 		_ = os.MkdirAll(dir, 0o755) // Collect reports the error
 	})
 	t.Cleanup(func() {
-		if watching.Wait(); !t.Failed() {
-			return
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
-		defer cancel()
-		if err := l.Collect(ctx, dir); err != nil {
-			t.Logf("collecting logs: %v", err)
-		}
-		t.Logf("logs, events and objects of the lab are in %s", dir)
+		watching.Wait()
+		l.CollectIfFailed(t)
 	})
+}
+
+// CollectIfFailed writes diagnostics to ArtifactDir if the test has failed. A later call
+// updates them, and keeps the logs of pods that are gone by then.
+func (l *Lab) CollectIfFailed(t testing.TB) {
+	if !t.Failed() {
+		return
+	}
+	dir := l.ArtifactDir(t)
+	ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
+	defer cancel()
+	if err := l.Collect(ctx, dir); err != nil {
+		t.Logf("collecting logs: %v", err)
+	}
+	t.Logf("logs, events and objects of the lab are in %s", dir)
 }
 
 // Collect writes diagnostics to dir: events, pods, nodes, current and previous container logs,
