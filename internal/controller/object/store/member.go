@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -17,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
@@ -30,6 +33,8 @@ type membership struct {
 	zoneWait *kit.Wait
 	// adminWait is set while a secondary zone lacks the operator's user.
 	adminWait *kit.Wait
+	// firstStartWait is set while the store's first gateways wait for the master zone to answer.
+	firstStartWait *kit.Wait
 	// createAdminAt is a gateway of the master zone if the master zone lacks the user too.
 	createAdminAt rgw.Gateway
 }
@@ -151,18 +156,58 @@ func (c *controller) observeMasterAdmin(ctx context.Context, s *state, _ access.
 		return err
 	}
 	master, _, err := link.forRealm(*s.realm).reach(ctx, c.stores, s.realm.Master().Strings("endpoints"))
-	if err == nil {
-		_, err = master(ctx, http.MethodGet, adminPath, nil)
+	if err != nil {
+		s.adminWait = noMaster(*s.realm, err)
+		return c.observeFirstStart(ctx, s)
 	}
+	_, err = master(ctx, http.MethodGet, adminPath, nil)
 	s.adminWait = &kit.Wait{Reason: ReasonAwaitingSync, For: 2 * time.Second,
 		Message: fmt.Sprintf("waiting for user %s to arrive from master zone %s", objectstore.AdminUser, s.realm.Master().Text("name")),
-		Hint:    "if this lasts, check that the gateways can reach " + kit.Few(s.realm.Master().Strings("endpoints"))}
+		Hint:    s.stalledMetadataHint(s.Store.Namespace)}
 	if objectstore.HasCode(err, "NoSuchUser") {
 		s.createAdminAt = master
 	} else if err != nil {
 		s.adminWait = noMaster(*s.realm, err)
 	}
 	return nil
+}
+
+// firstStartTimeout ends the wait for the master zone, because gateways may reach endpoints that the operator cannot.
+const firstStartTimeout = 5 * time.Minute
+
+// observeFirstStart delays the first gateways of a secondary zone whose master does not answer.
+// A gateway of Ceph 20.2.4 that cannot connect to the master when it starts does not sync metadata until it restarts.
+// That is likely for a new zone: its joining makes the master's gateways reload, and fail their readiness probes.
+func (c *controller) observeFirstStart(ctx context.Context, s *state) error {
+	if s.deployment != nil {
+		return nil
+	}
+	// The keyring is created when the gateways could start, so its age is the length of the wait.
+	keyring, err := kube.Lookup[corev1.Secret](ctx, c.reader.Live, s.key(s.Keyring().Name))
+	if err != nil {
+		return err
+	}
+	if keyring == nil || kit.Now(ctx).Sub(keyring.CreationTimestamp.Time) < firstStartTimeout {
+		s.firstStartWait = s.adminWait
+	}
+	return nil
+}
+
+// stalledMetadataHint is the remedy for a secondary zone that gets no metadata although the master answers.
+// See observeFirstStart for the cause.
+func (s storage) stalledMetadataHint(namespace string) string {
+	var deployments []string
+	for _, store := range s.memberStores() {
+		if !store.Spec.Gateway.DisableMultisiteSyncTraffic {
+			deployments = append(deployments, spec.DeploymentName(store))
+		}
+	}
+	if len(deployments) == 0 {
+		return "the zone needs a CephObjectStore without spec.gateway.disableMultisiteSyncTraffic"
+	}
+	slices.Sort(deployments)
+	return fmt.Sprintf("if this lasts, check that the gateways can reach %s, then restart them: kubectl -n %s rollout restart deployment %s",
+		kit.Few(s.realm.Master().Strings("endpoints")), namespace, strings.Join(deployments, " "))
 }
 
 func (s state) planMasterAdmin() (p kit.Plan) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -38,7 +39,9 @@ type peer struct {
 	cluster rgwtest.Cluster
 	// pending is the time of the oldest data log entry that has not been applied, if any.
 	pending time.Time
-	down    bool
+	// pendingMetadata is the same for the metadata log.
+	pendingMetadata time.Time
+	down            bool
 }
 
 func (p *peer) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -59,6 +62,8 @@ func (p *peer) logs(r rgwtest.Request) *rgwtest.Response {
 		return rgwtest.OK(`{"info":{"status":"sync","period":"period-2"},"markers":[{"key":0,"val":{"state":1,"marker":"","timestamp":"0.000000"}}]}`)
 	case data && r.Query.Get("marker") == "7" && !p.pending.IsZero():
 		return rgwtest.OK(`{"entries":[{"log_id":"8","log_timestamp":"` + p.pending.Format(time.RFC3339) + `"}]}`)
+	case !data && !p.pendingMetadata.IsZero():
+		return rgwtest.OK(`{"entries":[{"timestamp":"` + p.pendingMetadata.Format(time.RFC3339) + `"}]}`)
 	}
 	return rgwtest.OK(`{"marker":"","last_update":"0.000000","truncated":false,"entries":[]}`)
 }
@@ -305,6 +310,46 @@ func TestSyncStatus(t *testing.T) {
 	f.peer.down = true
 	f.play(change(), childtest.Expect(zone, names.ConditionSynced, ReasonSyncUnknown, "refused"), isReady(zone),
 		respec(s, `zone: {name: east}, gateway: {disableMultisiteSyncTraffic: true}`), childtest.Expect(zone, names.ConditionSynced, ReasonSyncUnknown, "sync traffic"))
+}
+
+const restartGateways = "kubectl -n rook-ceph rollout restart deployment rook-ceph-rgw-my-store-a"
+
+func TestFirstGatewaysWaitForTheMaster(t *testing.T) {
+	s := newStore("my-store", `zone: {name: east}`)
+	for name, end := range map[string][]kittest.Act{
+		"until it answers": {masterDown(false), childtest.Expect(s, "Ready", ReasonAwaitingSync, restartGateways)},
+		"until the timeout": {do("wait", func(_ context.Context, f *fixture) error {
+			f.World.Env.Clock.(*clocktesting.FakeClock).Step(firstStartTimeout + time.Minute)
+			return nil
+		})},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := twoClusters(t)
+			zone := newZone("east", dedicated)
+			f.play(all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), zone), isReady(zone))
+			f.play(masterDown(true), childtest.Create(s), childtest.Expect(s, "Ready", ReasonNoMaster, "refused"), shows(inventory, "!Deployment"))
+			f.play(end...)
+			f.play(shows(inventory, "Deployment"))
+
+			// Existing gateways are updated without the master.
+			f.play(masterDown(true), respec(s, `zone: {name: east}, gateway: {instances: 2}`), shows(stored(gateways()), `"replicas":2`))
+		})
+	}
+}
+
+func TestStalledMetadataSyncHasARemedy(t *testing.T) {
+	f, zone, _ := runningSecondary(t)
+	f.peer.pending = kittest.Epoch().Add(-5 * time.Minute)
+	f.play(change(), shows(stored(zone), ReasonBehind, "!restart"))
+	f.peer.pendingMetadata = f.peer.pending
+	f.play(change(), childtest.Expect(zone, names.ConditionSynced, ReasonBehind, "metadata from zone west: lag 5m", restartGateways))
+}
+
+// Without a name, the command would restart every Deployment of the namespace.
+func TestZoneWithoutSyncTrafficIsNotToldToRestart(t *testing.T) {
+	s := newStore("my-store", `zone: {name: east}, gateway: {disableMultisiteSyncTraffic: true}`)
+	twoClusters(t).play(all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), newZone("east", dedicated), s),
+		childtest.Expect(s, "Ready", ReasonAwaitingSync, "without spec.gateway.disableMultisiteSyncTraffic"))
 }
 
 func TestZoneDoesNotRejoinWithOldData(t *testing.T) {

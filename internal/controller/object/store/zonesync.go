@@ -74,6 +74,9 @@ func (c *zoneController) observeSync(ctx context.Context, s *zoneState, commande
 		for _, from := range s.sources() {
 			progress, err := c.measure(ctx, s, commander, local, from)
 			reason, text := describeProgress(progress, err, kit.Now(ctx))
+			if from.log == "metadata" && reason == ReasonBehind {
+				text += " (" + s.stalledMetadataHint(s.zone.Namespace) + ")"
+			}
 			reasons = append(reasons, reason)
 			messages = append(messages, fmt.Sprintf("%s from zone %s: %s", from.log, from.zone.Text("name"), text))
 		}
