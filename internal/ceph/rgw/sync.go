@@ -3,6 +3,7 @@ package rgw
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -41,6 +42,9 @@ type syncStatus struct {
 	}
 }
 
+// ErrEarlierPeriod is returned by MetadataProgress until a zone has applied the log of the previous master.
+var ErrEarlierPeriod = errors.New("the zone still reads the log of the earlier period")
+
 // shardReaders limits concurrent requests. Logs have 64 or 128 shards.
 const shardReaders = 8
 
@@ -75,7 +79,7 @@ func (s State) progress(ctx context.Context, local, source Gateway, log url.Valu
 		return p, nil
 	}
 	if at := status.Info.Period; at != "" && at != s.Period.Text("id") {
-		return p, fmt.Errorf("the zone still reads the log of the earlier period %s", at)
+		return p, fmt.Errorf("%w %s", ErrEarlierPeriod, at)
 	}
 	var mu sync.Mutex
 	group, ctx := errgroup.WithContext(ctx)

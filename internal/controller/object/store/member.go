@@ -156,11 +156,9 @@ func (c *controller) observeMasterAdmin(ctx context.Context, s *state, _ access.
 		return err
 	}
 	master, _, err := link.forRealm(*s.realm).reach(ctx, c.stores, s.realm.Master().Strings("endpoints"))
-	if err != nil {
-		s.adminWait = noMaster(*s.realm, err)
-		return c.observeFirstStart(ctx, s)
+	if err == nil {
+		_, err = master(ctx, http.MethodGet, adminPath, nil)
 	}
-	_, err = master(ctx, http.MethodGet, adminPath, nil)
 	s.adminWait = &kit.Wait{Reason: ReasonAwaitingSync, For: 2 * time.Second,
 		Message: fmt.Sprintf("waiting for user %s to arrive from master zone %s", objectstore.AdminUser, s.realm.Master().Text("name")),
 		Hint:    s.stalledMetadataHint(s.Store.Namespace)}
@@ -168,6 +166,7 @@ func (c *controller) observeMasterAdmin(ctx context.Context, s *state, _ access.
 		s.createAdminAt = master
 	} else if err != nil {
 		s.adminWait = noMaster(*s.realm, err)
+		return c.observeFirstStart(ctx, s)
 	}
 	return nil
 }
@@ -188,7 +187,9 @@ func (c *controller) observeFirstStart(ctx context.Context, s *state) error {
 		return err
 	}
 	if keyring == nil || kit.Now(ctx).Sub(keyring.CreationTimestamp.Time) < firstStartTimeout {
-		s.firstStartWait = s.adminWait
+		wait := *s.adminWait
+		wait.Message += fmt.Sprintf("; the gateways start when it answers, or after %.0f minutes", firstStartTimeout.Minutes())
+		s.firstStartWait = &wait
 	}
 	return nil
 }

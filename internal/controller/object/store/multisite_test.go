@@ -41,7 +41,9 @@ type peer struct {
 	pending time.Time
 	// pendingMetadata is the same for the metadata log.
 	pendingMetadata time.Time
-	down            bool
+	// metadataStatus replaces the status of a healthy metadata sync, if set.
+	metadataStatus *rgwtest.Response
+	down           bool
 }
 
 func (p *peer) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -58,6 +60,8 @@ func (p *peer) logs(r rgwtest.Request) *rgwtest.Response {
 		return nil
 	case r.Query.Has("status") && data:
 		return rgwtest.OK(`{"info":{"status":"sync"},"markers":[{"key":0,"val":{"status":"incremental-sync","marker":"7","timestamp":"0.000000"}}]}`)
+	case r.Query.Has("status") && p.metadataStatus != nil:
+		return p.metadataStatus
 	case r.Query.Has("status"):
 		return rgwtest.OK(`{"info":{"status":"sync","period":"period-2"},"markers":[{"key":0,"val":{"state":1,"marker":"","timestamp":"0.000000"}}]}`)
 	case data && r.Query.Get("marker") == "7" && !p.pending.IsZero():
@@ -327,7 +331,7 @@ func TestFirstGatewaysWaitForTheMaster(t *testing.T) {
 			f := twoClusters(t)
 			zone := newZone("east", dedicated)
 			f.play(all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), zone), isReady(zone))
-			f.play(masterDown(true), childtest.Create(s), childtest.Expect(s, "Ready", ReasonNoMaster, "refused"), shows(inventory, "!Deployment"))
+			f.play(masterDown(true), childtest.Create(s), childtest.Expect(s, "Ready", ReasonNoMaster, "refused", "after 5 minutes"), shows(inventory, "!Deployment"))
 			f.play(end...)
 			f.play(shows(inventory, "Deployment"))
 
@@ -343,6 +347,14 @@ func TestStalledMetadataSyncHasARemedy(t *testing.T) {
 	f.play(change(), shows(stored(zone), ReasonBehind, "!restart"))
 	f.peer.pendingMetadata = f.peer.pending
 	f.play(change(), childtest.Expect(zone, names.ConditionSynced, ReasonBehind, "metadata from zone west: lag 5m", restartGateways))
+
+	for text, status := range map[string]*rgwtest.Response{
+		"not started":    {Status: http.StatusNotFound, Body: `{"Code":"NoSuchKey"}`},
+		"earlier period": rgwtest.OK(`{"info":{"status":"sync","period":"period-1"},"markers":[{"key":0,"val":{"state":1}}]}`),
+	} {
+		f.peer.metadataStatus = status
+		f.play(change(), shows(stored(zone), text, restartGateways))
+	}
 }
 
 // Without a name, the command would restart every Deployment of the namespace.

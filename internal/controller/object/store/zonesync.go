@@ -74,7 +74,8 @@ func (c *zoneController) observeSync(ctx context.Context, s *zoneState, commande
 		for _, from := range s.sources() {
 			progress, err := c.measure(ctx, s, commander, local, from)
 			reason, text := describeProgress(progress, err, kit.Now(ctx))
-			if from.log == "metadata" && reason == ReasonBehind {
+			mayBeStalled := reason == ReasonBehind || syncNotStarted(err) || errors.Is(err, rgw.ErrEarlierPeriod)
+			if from.log == "metadata" && mayBeStalled {
 				text += " (" + s.stalledMetadataHint(s.zone.Namespace) + ")"
 			}
 			reasons = append(reasons, reason)
@@ -119,10 +120,13 @@ func (c *zoneController) measure(ctx context.Context, s *zoneState, commander ce
 	return s.realm.DataProgress(ctx, commander, local, peer, from.zone.Text("id"))
 }
 
+// syncNotStarted reports whether a measurement failed because the zone has no sync status yet.
+func syncNotStarted(err error) bool { return objectstore.HasCode(err, "NoSuchKey") }
+
 // describeProgress returns the same text for any normal lag, so that a healthy zone causes no writes.
 func describeProgress(p rgw.Progress, err error, now time.Time) (reason, text string) {
 	switch lag := now.Sub(p.Oldest); {
-	case objectstore.HasCode(err, "NoSuchKey"):
+	case syncNotStarted(err):
 		return ReasonInitialSync, "not started"
 	case err != nil:
 		return ReasonSyncUnknown, err.Error()
