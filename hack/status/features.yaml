@@ -203,7 +203,7 @@
       readme: Object users, bucket claims
     - name: "[Multisite](guides/object-multisite.md) with two zones, and [notifications](guides/bucket-notifications.md) over HTTP"
       tests: TestMultisite
-      limits: One Kubernetes cluster. Several zone groups only in simulation.
+      limits: One Kubernetes cluster. Several zone groups only in simulation. A gateway that starts while the master is down [needs a restart](guides/object-multisite.md#users-and-buckets-do-not-arrive).
       readme: Multisite, bucket notifications
     - name: "[Zone failover](guides/object-multisite.md#fail-over) and rotation of a realm's keys, over HTTPS"
       tests: TestMultisiteFailover
