@@ -19,7 +19,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
@@ -166,7 +165,7 @@ func (c *controller) observeMasterAdmin(ctx context.Context, s *state, _ access.
 		s.createAdminAt = master
 	} else if err != nil {
 		s.adminWait = noMaster(*s.realm, err)
-		return c.observeFirstStart(ctx, s)
+		s.firstStartWait = s.delayFirstStart(*s.adminWait, kit.Now(ctx))
 	}
 	return nil
 }
@@ -174,28 +173,24 @@ func (c *controller) observeMasterAdmin(ctx context.Context, s *state, _ access.
 // firstStartTimeout ends the wait for the master zone, because gateways may reach endpoints that the operator cannot.
 const firstStartTimeout = 5 * time.Minute
 
-// observeFirstStart delays the first gateways of a secondary zone whose master does not answer.
+// delayFirstStart returns the wait of the first gateways of a secondary zone whose master does not answer, or nil.
 // A gateway of Ceph 20.2.4 that cannot connect to the master when it starts does not sync metadata until it restarts.
 // That is likely for a new zone: its joining makes the master's gateways reload, and fail their readiness probes.
-func (c *controller) observeFirstStart(ctx context.Context, s *state) error {
-	if s.deployment != nil {
+func (s state) delayFirstStart(unreachable kit.Wait, now time.Time) *kit.Wait {
+	// The keyring is created when the gateways could start, so its age is the length of the wait.
+	keyring := s.Keyring().Name
+	timedOut := slices.ContainsFunc(s.secrets, func(secret corev1.Secret) bool {
+		return secret.Name == keyring && now.Sub(secret.CreationTimestamp.Time) >= firstStartTimeout
+	})
+	if s.deployment != nil || timedOut {
 		return nil
 	}
-	// The keyring is created when the gateways could start, so its age is the length of the wait.
-	keyring, err := kube.Lookup[corev1.Secret](ctx, c.reader.Live, s.key(s.Keyring().Name))
-	if err != nil {
-		return err
-	}
-	if keyring == nil || kit.Now(ctx).Sub(keyring.CreationTimestamp.Time) < firstStartTimeout {
-		wait := *s.adminWait
-		wait.Message += fmt.Sprintf("; the gateways start when it answers, or after %.0f minutes", firstStartTimeout.Minutes())
-		s.firstStartWait = &wait
-	}
-	return nil
+	unreachable.Message += fmt.Sprintf("; the gateways start when it answers, or after %.0f minutes", firstStartTimeout.Minutes())
+	return &unreachable
 }
 
 // stalledMetadataHint is the remedy for a secondary zone that gets no metadata although the master answers.
-// See observeFirstStart for the cause.
+// See delayFirstStart for the cause.
 func (s storage) stalledMetadataHint(namespace string) string {
 	var deployments []string
 	for _, store := range s.memberStores() {
