@@ -94,16 +94,24 @@ s3 -X PUT $west/data; put $west first`)
 	_ = t.Run("planned", f.planned) && t.Run("forced", f.forced) && t.Run("rotation", func(t *testing.T) { f.rotation(t, old) })
 }
 
+// disconnectService leaves a Service without endpoints, while its pods keep running.
+func disconnectService(service cephObject) (reconnect func()) {
+	service.kubectl("label", "ceph.rook.io/do-not-reconcile=true")
+	service.kubectl("patch", `--patch={"spec": {"selector": {"cut": "off"}}}`)
+	return func() {
+		service.kubectl("patch", `--patch={"spec": {"selector": {"cut": null}}}`)
+		service.kubectl("label", "ceph.rook.io/do-not-reconcile-")
+	}
+}
+
 // whileWestRefuses runs do while the Service of west has no endpoints, as when its gateway reloads a period.
 func (f failoverLab) whileWestRefuses(t *testing.T, do func()) {
 	service := cephObject{f.cluster, t, "Service", "rook-ceph-rgw-west"}
-	service.kubectl("label", "ceph.rook.io/do-not-reconcile=true")
-	service.kubectl("patch", `--patch={"spec": {"selector": {"cut": "off"}}}`)
+	reconnect := disconnectService(service)
 	const couldNotConnect = "7" // curl's exit code
 	f.sh(t, `until curl -s -m 2 -o /dev/null $west; test $? = `+couldNotConnect+`; do sleep 1; done`)
 	do()
-	service.kubectl("patch", `--patch={"spec": {"selector": {"cut": null}}}`)
-	service.kubectl("label", "ceph.rook.io/do-not-reconcile-")
+	reconnect()
 }
 
 // planned fails over while a client creates users, buckets and objects in the master zone.
@@ -139,8 +147,7 @@ func (f failoverLab) forced(t *testing.T) {
 			"--sort-by=.metadata.creationTimestamp", "-o", "jsonpath={.items[-1:].status.podIP}") + ": "
 	}
 	zone.kubectl("label", "ceph.rook.io/do-not-reconcile=true")
-	service.kubectl("label", "ceph.rook.io/do-not-reconcile=true")
-	service.kubectl("patch", `--patch={"spec": {"selector": {"cut": "off"}}}`)
+	reconnect := disconnectService(service)
 	f.expect(t, "", command, 1, "are lost.*--confirm yes-really-promote-west")
 	fmt.Print(f.expect(t, "", command+" --confirm yes-really-promote-west", 0, "zone west is the master"))
 	f.sh(t, `soon -X PUT $west/in-west; put $west during-outage; put $east stranded`+direct()+`
@@ -156,8 +163,7 @@ s3`+direct()+`-X PUT $east/lost; test $(s3 -o /dev/null -w %{http_code} $west/lo
 	cephObject{f.second, t, "Deployment", "rook-ceph-rgw-east-a"}.kubectl("wait", "--for=jsonpath={.status.readyReplicas}=1", "--timeout=3m")
 	// Only a secondary has the master's new bucket, and forwards the creation of another.
 	f.sh(t, `soon`+direct()+`$east/in-west; soon`+direct()+`-X PUT $east/through-east; s3 -I $west/through-east`)
-	service.kubectl("patch", `--patch={"spec": {"selector": {"cut": null}}}`)
-	service.kubectl("label", "ceph.rook.io/do-not-reconcile-")
+	reconnect()
 	store.ready()
 }
 
