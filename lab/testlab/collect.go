@@ -50,10 +50,13 @@ func (l *Lab) collectOnFailure(t testing.TB) {
 	})
 }
 
-// CollectIfFailed writes diagnostics to ArtifactDir if the test has failed. A later call
-// updates them, and keeps the logs of pods that are gone by then.
+// CollectIfFailed writes diagnostics to ArtifactDir if the test has failed. It does so once for each test,
+// because later calls would see what its cleanup has left.
 func (l *Lab) CollectIfFailed(t testing.TB) {
 	if !t.Failed() {
+		return
+	}
+	if _, done := l.collected.LoadOrStore(t, true); done {
 		return
 	}
 	dir := l.ArtifactDir(t)

@@ -19,6 +19,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -100,6 +101,8 @@ type Lab struct {
 	Control    *control.Client
 	config     *rest.Config
 	kube       *kubernetes.Clientset
+	// collected has the tests whose diagnostics have been written.
+	collected sync.Map
 }
 
 // Start starts a lab that is removed when the test ends. If CASTELLAN_LAB_NAME is set, it reuses
