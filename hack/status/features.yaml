@@ -104,6 +104,7 @@
       readme: Ceph upgrades
     - name: "[Node drains](operations/drains.md) and the [disruption budget](reference/disruption-budget.md)"
       tests: TestDisruptionBudget
+      limits: A drain can fail while an OSD moves between two PodDisruptionBudgets, and must then be repeated.
       readme: Managed node drains
     - name: "[Stopping a cluster, node maintenance](operations/stop-and-start.md)"
       tests: TestStopAndStart
@@ -195,7 +196,7 @@
   rows:
     - name: "[Object stores](guides/object-storage.md): S3, TLS, scaling, deletion"
       tests: TestObjectStore TestSharedPools
-      limits: Shared pools and external gateways only in simulation.
+      limits: External gateways only with a bucket claim, in `TestExternalCluster`.
       readme: Object stores
     - name: "[Users, accounts](guides/object-users.md) and [bucket claims](guides/bucket-claims.md)"
       tests: TestObjectTenants
