@@ -33,7 +33,7 @@
     - name: "[Deletion](operations/deletion.md), with data destroyed or retained"
       tests: TestDeletion
     - name: "[A lost node](operations/lost-node.md): fencing, moving its kernel RBD and CephFS volumes, and its return"
-      tests: TestLostNode
+      tests: TestLostNode TestFencedStorageNode
       limits: With a stand-in for ceph-csi. Shared addresses, several lost nodes and a dead kubelet only in simulation. A malicious node can get addresses fenced that the operator does not know.
       readme: Fencing a lost node; with a stand-in for ceph-csi
     - name: "[External clusters](guides/external-cluster.md)"

@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // User holds the user's pod settings for a daemon.
@@ -103,6 +104,9 @@ func Deployment(c Cluster, d Daemon, pod corev1.PodSpec, u User) *appsv1.Deploym
 	// late in startup. As PID 1, a daemon stopped during startup would run until it is killed
 	// after the 30 s grace period.
 	pod.ShareProcessNamespace = ptr.To(true)
+	if d.Type == names.Mon || d.Type == names.OSD {
+		tolerateFence(&pod)
+	}
 	if c.LogCollector != nil {
 		addLogCollector(&pod, c, d)
 	}

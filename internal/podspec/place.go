@@ -48,6 +48,26 @@ func AddAntiAffinity(pod *corev1.PodSpec, labels map[string]string, topologyKey 
 		corev1.WeightedPodAffinityTerm{Weight: 50, PodAffinityTerm: term})
 }
 
+// FenceTaint returns the taint with which the operator releases the volumes of a fenced node.
+func FenceTaint() corev1.Taint {
+	return corev1.Taint{Key: corev1.TaintNodeOutOfService, Value: "castellan", Effect: corev1.TaintEffectNoExecute}
+}
+
+// FenceToleration returns the toleration of FenceTaint that mons and OSDs have. A fence lasts until the machine
+// reboots, and it concerns only clients: Ceph's blocklist stops neither a mon nor an OSD.
+func FenceToleration() corev1.Toleration {
+	taint := FenceTaint()
+	return corev1.Toleration{Key: taint.Key, Operator: corev1.TolerationOpEqual, Value: taint.Value, Effect: taint.Effect}
+}
+
+// tolerateFence adds FenceToleration. It is always last, so that the template is the same whether or not the
+// tolerations were copied from a running daemon.
+func tolerateFence(pod *corev1.PodSpec) {
+	fence := FenceToleration()
+	others := slices.DeleteFunc(slices.Clone(pod.Tolerations), func(t corev1.Toleration) bool { return t == fence })
+	pod.Tolerations = append(others, fence)
+}
+
 // AddUnreachableToleration makes a pod without local data be evicted quickly from an unreachable
 // node, unless the user's tolerations already cover that taint.
 func AddUnreachableToleration(pod *corev1.PodSpec, c Cluster) {

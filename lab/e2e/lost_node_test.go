@@ -5,6 +5,7 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -136,14 +137,23 @@ func startFencing(t *testing.T, provider, metadataServer string) *application {
 	return l.newApplication(t, rbdDriver, cephfsDriver)
 }
 
-// startRecorded starts the pod on the victim, and waits until the operator knows that node's address.
+// startRecorded starts the pod on the victim, and waits until the operator knows that node's address and the
+// kernel client of its image.
 func (a *application) startRecorded(t *testing.T) *applicationPod {
 	t.Helper()
 	p := a.start(t)
 	a.expectOwnAddress(t, p)
-	testlab.Until(t, time.Minute, "the address of "+victim+" is recorded", func(context.Context) error {
-		records := a.kubectl(t, "get", "configmaps", "-l", "castellan.ceph.io/node-record", "-o", "jsonpath={.items[*].data}")
-		return unless(strings.Contains(records, a.addresses[victim]), "the records are %s", records)
+
+	var status struct{ Watchers []struct{ Address string } }
+	noError(t, json.Unmarshal(a.tool(t, "rbd", "status", "--format=json", a.image()), &status))
+	_, nonce, _ := strings.Cut(status.Watchers[0].Address, "/")
+	address := fmt.Sprintf(`"clientIPs":[%q`, a.addresses[victim])
+	client := fmt.Sprintf(`{"ip":%q,"nonce":%s}`, a.addresses[victim], nonce)
+	testlab.Until(t, 2*time.Minute, "the client of "+victim+" is recorded", func(context.Context) error {
+		records := a.kubectl(t, "get", "configmaps", "-l", "castellan.ceph.io/node-record", "-o", "jsonpath={.items[*].data.record}")
+		recorded := strings.Contains(records, address) && strings.Contains(records, client)
+		// No daemon or tool may pass for a mount of an unknown node.
+		return unless(recorded && !strings.Contains(records, "unassigned"), "the records are %s", records)
 	})
 	return p
 }
@@ -178,7 +188,7 @@ func (a *application) loseNodeObject(t *testing.T) {
 	noError(t, kernelnode.Partition(a.lab.Name, victim))
 	deleted := time.Now()
 	a.lab.MustKubectl(t, "delete", "node", victim)
-	a.awaitBlocklisted(t, fencingTimeout) // sooner than the timeout could cause it
+	a.awaitBlocklisted(t, 3*time.Minute) // once Ceph no longer hears its mounts, and long before they move
 	measured(t, "lost-node/deleted-node/until-blocklisted", time.Since(deleted))
 	const forcedDetach = 6 * time.Minute // Kubernetes' wait for a node that cannot be tainted
 	moved := a.awaitMove(t, "deleted-node", deleted, forcedDetach+stepTimeout)

@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/testing/apptest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
@@ -240,6 +241,9 @@ func (s *simulation) power(node string, on bool) {
 		s.logf("boot %s", node)
 		delete(s.dead, node)
 		s.sim.Revive(node)
+		if s.apps != nil {
+			s.apps.SetFault(node, apptest.None)
+		}
 	default:
 		s.fault("power off %s", node)
 		s.dead[node] = true

@@ -18,13 +18,14 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
-// appNodePrefix starts the names of the nodes that mount volumes and run no daemons.
+// appNodePrefix starts the names of the nodes that mount volumes and run no daemons. Only those are ever deleted.
 const appNodePrefix = "app-"
 
-// outages generates histories in which the nodes of applications are lost, while the operator and Ceph have faults too.
-// The first loss is alone, so its volumes must move.
+// outages generates histories in which nodes with mounted volumes are lost, while the operator and Ceph have faults too.
+// Most of those nodes also run Ceph. The first loss is alone, so its volumes must move.
 var outages = rapid.Custom(func(t *rapid.T) history {
 	h := history{shape: randomShape(t), Lag: oneOf(t, 0, 20), Order: uint64(uniform(t, 256))}
 	add := func(kinds ...string) {
@@ -33,49 +34,167 @@ var outages = rapid.Custom(func(t *rapid.T) history {
 	operatorFaults := []string{"crash", "crash", "second operator", "API errors", "Ceph errors"}
 	add("container statuses")
 	add("start applications")
+	add("odd volume")
 	add("cut off")
 	for range 3 {
 		add(operatorFaults...)
 	}
 	add("expect moves")
-	for range 30 {
-		add(append(operatorFaults, "cut off", "cut off", "dead kubelet", "reconnect", "reboot", "reboot", "fence", "dead mon", "power off", "boot")...)
+
+	nodeFaults := []string{
+		"cut off", "cut off", "cut off", "dead kubelet", "reconnect", "reconnect", "reconnect", "reboot", "reboot", "fence", "dead mon",
+		"odd volume", "delete node", "register", "inherit", "pause",
 	}
+	for range 30 {
+		add(slices.Concat(operatorFaults, nodeFaults)...)
+	}
+	add("expect progress")
 	return h
 })
 
 // applicationKinds are the events of outages. They do nothing without applications.
 var applicationKinds = map[string]func(s *simulation, machine string) error{
-	"cut off":      func(s *simulation, machine string) error { return s.setFault(machine, apptest.CutOff) },
-	"dead kubelet": func(s *simulation, machine string) error { return s.setFault(machine, apptest.KubeletDead) },
-	"reconnect":    func(s *simulation, machine string) error { return s.setFault(machine, apptest.None) },
-	"reboot": func(s *simulation, machine string) error {
-		s.logf("reboot %s", machine)
-		s.apps.Reboot(machine)
-		return nil
-	},
+	"cut off":      (*simulation).cutOff,
+	"dead kubelet": (*simulation).killKubelet,
+	"reconnect":    (*simulation).reconnect,
+	"reboot":       (*simulation).reboot,
 	"fence": func(s *simulation, machine string) error {
 		s.logf("request the fence of %s", machine)
 		return s.annotate(s.ctx, names.FenceNodesAnnotation, machine)
 	},
+	"odd volume":  (*simulation).addOddVolume,
+	"delete node": func(s *simulation, _ string) error { return s.deleteAppNode() },
+	"register": func(s *simulation, _ string) error {
+		s.logf("%s registers again if it was deleted", s.appNode())
+		s.apps.Register(s.appNode())
+		return nil
+	},
+	"inherit":      func(s *simulation, _ string) error { return s.replaceAppNode() },
+	"pause":        func(s *simulation, _ string) error { return s.runRounds(2 * time.Minute) },
 	"expect moves": (*simulation).expectMoves,
 }
 
-func (s *simulation) setFault(machine string, fault apptest.Fault) error {
-	s.logf("the fault of %s is now %q", machine, fault)
-	s.apps.SetFault(machine, fault)
+func isAppNode(name string) bool { return strings.HasPrefix(name, appNodePrefix) }
+
+// appNode returns the machine without daemons. It is the last one, and those that it has replaced are gone for good.
+func (s *simulation) appNode() string { return s.apps.Machines[len(s.apps.Machines)-1].Name }
+
+// machines returns the machines that events can happen to.
+func (s *simulation) machines() []string { return append(s.nodes(), s.appNode()) }
+
+// cutOff stops a node's daemons and silences its mounts. Its Node stays Ready for Kubernetes' grace period.
+func (s *simulation) cutOff(machine string) error {
+	s.logf("cut off %s", machine)
+	m := s.apps.Machine(machine)
+	if m.Fault() == apptest.CutOff {
+		return nil
+	}
+	s.apps.SetFault(machine, apptest.CutOff)
+	if isAppNode(machine) {
+		return nil
+	}
+
+	var mons corev1.PodList
+	var node corev1.Node
+	err := errors.Join(s.c.List(s.ctx, &mons, client.MatchingLabels{"app": names.Mon.App()}), s.c.Get(s.ctx, client.ObjectKey{Name: machine}, &node))
+	if err != nil {
+		return err
+	}
+	m.HasMon = slices.ContainsFunc(mons.Items, func(p corev1.Pod) bool { return p.Spec.NodeName == machine })
+
+	conditions := node.Status.Conditions
+	s.power(machine, false)
+	if err := s.c.Get(s.ctx, client.ObjectKey{Name: machine}, &node); err != nil {
+		return err
+	}
+	node.Status.Conditions = conditions
+	return s.c.Status().Update(s.ctx, &node)
+}
+
+// killKubelet spares the storage nodes, whose simulated kubelet cannot stop while its pods run.
+func (s *simulation) killKubelet(string) error {
+	s.logf("the kubelet of %s dies", s.appNode())
+	s.apps.SetFault(s.appNode(), apptest.KubeletDead)
 	return nil
 }
 
+// reconnect ends a machine's fault, and leaves it its old mounts.
+func (s *simulation) reconnect(machine string) error {
+	s.logf("reconnect %s", machine)
+	s.apps.SetFault(machine, apptest.None)
+	if s.dead[machine] {
+		s.power(machine, true)
+	}
+	return nil
+}
+
+func (s *simulation) reboot(machine string) error {
+	err := s.reconnect(machine)
+	s.logf("reboot %s", machine)
+	s.apps.Reboot(machine)
+	return err
+}
+
+// addOddVolume attaches a volume that Ceph shows no client of. It is read-only, or its mount fails.
+func (s *simulation) addOddVolume(machine string) error {
+	if s.apps.Machine(machine).Deleted() {
+		return nil
+	}
+	v := apptest.Volume{Name: fmt.Sprint("odd-", len(s.apps.Volumes)), Pool: "p", First: machine}
+	v.ReadOnly = s.round%2 == 0
+	v.Unmountable = !v.ReadOnly
+	s.logf("attach %+v", v)
+	s.apps.Volumes = append(s.apps.Volumes, v)
+	return nil
+}
+
+// deleteAppNode waits for a quorum and ends the operator's faults, because Kubernetes moves the volumes of a deleted
+// Node after six minutes whether or not anyone could fence it.
+func (s *simulation) deleteAppNode() error {
+	for _, node := range sorted(s.dead) {
+		if err := s.reconnect(node); err != nil {
+			return err
+		}
+	}
+	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)
+	if err := s.runRounds(time.Minute); err != nil || s.inv.lost || s.apps.Machine(s.appNode()).Deleted() {
+		return err
+	}
+
+	s.logf("delete the Node %s", s.appNode())
+	return errors.Join(s.apps.DeleteNode(s.ctx, s.appNode()), s.runRounds(7*time.Minute))
+}
+
+// replaceAppNode passes the addresses of a deleted Node on to a new machine.
+func (s *simulation) replaceAppNode() error {
+	old := s.appNode()
+	if !s.apps.Machine(old).Deleted() {
+		return nil
+	}
+	heir := fmt.Sprint(appNodePrefix, len(s.apps.Machines))
+	s.logf("%s inherits the addresses of %s", heir, old)
+	s.apps.Inherit(old, heir)
+	return nil
+}
+
+// startApplications mounts volumes on every storage node, and on one more.
 func (s *simulation) startApplications(int) error {
-	s.apps = &apptest.World{Client: s.c, Ceph: s.ceph, ClusterID: s.ns, Now: s.operator.Now}
-	for i := range 3 {
-		name := fmt.Sprint(appNodePrefix, i)
+	s.apps = &apptest.World{Client: s.c, Ceph: s.ceph, ClusterID: s.ns, Now: s.operator.Now, SharesClients: true}
+	for i, name := range append(s.nodes(), appNodePrefix+"0") {
 		ip := func(network int) string { return fmt.Sprintf("10.%d.0.%d", network, i+1) }
-		s.apps.Machines = append(s.apps.Machines, apptest.Machine{
-			Name: name, NodeIP: ip(101), ClientIPs: []string{ip(102), ip(103)}, DriverIP: among(i, "", ip(102), ip(104)), Reserved: true,
-		})
-		s.apps.Volumes = append(s.apps.Volumes, apptest.Volume{Name: name + "-image", Pool: "p", First: name, ExclusiveLock: i == 1})
+		m := apptest.Machine{Name: name, NodeIP: ip(101), Reserved: isAppNode(name)}
+		if !isAppNode(name) {
+			var node corev1.Node
+			if err := s.c.Get(s.ctx, client.ObjectKey{Name: name}, &node); err != nil {
+				return err
+			}
+			m.NodeIP = node.Status.Addresses[0].Address
+		}
+		m.ClientIPs = among(i, []string{m.NodeIP}, []string{ip(102), ip(103)})
+		m.DriverIP = among(i, "", m.ClientIPs[0], "", ip(104))
+		s.apps.Machines = append(s.apps.Machines, m)
+
+		s.apps.Volumes = append(s.apps.Volumes, apptest.Volume{Name: name + "-image", Pool: "p", First: name, ExclusiveLock: i%3 == 1})
 		if s.shape.Pool == "filesystem" {
 			s.apps.Volumes = append(s.apps.Volumes, apptest.Volume{Name: name + "-files", Filesystem: "fs", First: name})
 		}
@@ -99,16 +218,28 @@ func (s *simulation) moveApplications() (changed bool, _ error) {
 // expectMoves leaves less time than an MDS takes to drop a dead client by itself.
 func (s *simulation) expectMoves(string) error {
 	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)
-	for range 3 * time.Minute / (5 * time.Second) {
-		if _, err := s.step(); err != nil {
-			return err
-		}
+	// The MDS and the mgr may have to leave the lost node first.
+	if err := errors.Join(s.sim.EvictFromDeadNodes(s.ctx), s.runRounds(3*time.Minute)); err != nil {
+		return err
 	}
 	return s.volumesAreServed()
 }
 
+// runRounds lets time pass without skipping any round of the operator.
+func (s *simulation) runRounds(d time.Duration) error {
+	for range d / cephtest.TickLength {
+		if _, err := s.step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (s *simulation) volumesAreServed() error {
 	for _, v := range s.apps.Volumes {
+		if v.ReadOnly || v.Unmountable {
+			continue
+		}
 		writers := s.apps.Writers(v.Name)
 		if len(writers) != 1 || s.apps.Machine(writers[0]).Fault() != apptest.None {
 			cl, _ := s.get(s.ctx)
@@ -118,28 +249,44 @@ func (s *simulation) volumesAreServed() error {
 	return nil
 }
 
-// endApplications reboots their nodes, expects no fence to be left, and removes them.
+// endApplications reconnects all nodes, and expects a quorum and all OSDs although some are still fenced. It then reboots
+// only those, expects no fence to be left, and removes the applications.
 func (s *simulation) endApplications() error {
 	if s.apps == nil {
 		return nil
 	}
-	for _, m := range s.apps.Machines {
-		s.apps.Reboot(m.Name)
+	s.apps.Register(s.appNode())
+	for _, name := range s.machines() {
+		if err := s.reconnect(name); err != nil {
+			return err
+		}
 	}
-	if err := errors.Join(s.converge(), s.wait(10*time.Minute), s.idle()); err != nil {
+	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)
+	if err := s.wait(20 * time.Minute); err != nil {
 		return err
 	}
-	if err := s.volumesAreServed(); err != nil {
+	if running := s.ceph.RunningOSDs(); len(running) < len(s.osds()) || s.inv.lost {
+		return fmt.Errorf("F4: every node is back, but only mons %v and OSDs %v run\n%s", s.ceph.RunningMons(), running, s.conditions())
+	}
+
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range cl.Status.LostNodes {
+		if slices.Contains(s.machines(), n.Name) && strings.Contains(n.Hint, "reboot it") {
+			err = errors.Join(err, s.reboot(n.Name))
+		}
+	}
+	if err := errors.Join(err, s.converge(), s.wait(10*time.Minute), s.idle(), s.volumesAreServed()); err != nil {
 		return err
 	}
 	ranges, err := cephosd.New(s.ceph).BlockedRanges(s.ctx)
 	if cl, _ := s.get(s.ctx); err == nil && len(ranges)+len(cl.Status.LostNodes) > 0 {
 		return fmt.Errorf("F3: a fence is left after the reboots; blocklist %v, lost nodes %+v", ranges, cl.Status.LostNodes)
 	}
-	err = errors.Join(err, s.c.DeleteAllOf(s.ctx, &storagev1.VolumeAttachment{}))
-	for _, m := range s.apps.Machines {
-		err = errors.Join(err, s.apps.DeleteNode(s.ctx, m.Name))
-	}
+
+	err = errors.Join(err, s.c.DeleteAllOf(s.ctx, &storagev1.VolumeAttachment{}), s.apps.DeleteNode(s.ctx, s.appNode()))
 	for _, v := range s.apps.Volumes {
 		err = errors.Join(err, client.IgnoreNotFound(s.c.Delete(s.ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.Name}})))
 	}
@@ -149,7 +296,7 @@ func (s *simulation) endApplications() error {
 }
 
 func withoutAppNodes(nodes []string) []string {
-	return slices.DeleteFunc(nodes, func(name string) bool { return strings.HasPrefix(name, appNodePrefix) })
+	return slices.DeleteFunc(nodes, isAppNode)
 }
 
 // TestLostNodeWithAllControllers needs the config controller, without which the MDS keeps the dead client's session open.

@@ -63,6 +63,7 @@ const (
 //	D8      no pool is deleted, no host is wiped and no last copy is destroyed
 //	F1      no volume has two unfenced writers, and no healthy node is blocklisted
 //	F2, F3  the volumes of one lost node move, and no fence outlasts a reboot
+//	F4      a fence keeps no OSD down, and prevents no quorum
 //	I1      the inventory of OSDs equals one from a fresh list
 //	K1      a stored key opens every encrypted OSD
 //	U1      the volume of a deleted PVC can be undeleted during its retention time, or for good if its owner set Retain
@@ -204,7 +205,7 @@ func (s *simulation) happen(kind string, pick int) error {
 		if s.apps == nil {
 			return nil
 		}
-		do = func(s *simulation, pick int) error { return onMachine(s, among(pick, s.apps.Machines...).Name) }
+		do = func(s *simulation, pick int) error { return onMachine(s, among(pick, s.machines()...)) }
 	}
 	if err := do(s, pick); err != nil {
 		return fmt.Errorf("%s: %w", kind, err)

@@ -5,8 +5,9 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // NodeFencingSpec moves the volumes of a lost node without a request. Rook lacks it.
 type NodeFencingSpec struct {
 	// Timeout is how long Kubernetes must have lost a node before it is fenced, for example 2m. Ceph must
-	// not hear from the node either. While it is set, a node that someone else taints out-of-service or
-	// deletes with volumes attached is fenced at once. Unset, nodes are fenced only on request. Zero is refused.
+	// not hear from the node either. While it is set, a node that someone else taints out-of-service is
+	// fenced at once, and a deleted Node with volumes once Ceph no longer hears from it, or after five minutes.
+	// Unset, nodes are fenced only on request. Zero is refused.
 	//
 	// +optional
 	// +kubebuilder:validation:Type=string

@@ -15,6 +15,9 @@ type Session struct {
 	GlobalID uint64 `json:"global_id"`
 	// Addr is the peer's address. Its type is "v1" for a client that uses msgr1.
 	Addr ceph.Addr `json:"socket_addr"`
+	// Host is the short host name that a client reports with its first subscription. Linux's clients report none, and
+	// neither does a connection that only carries commands to this mon.
+	Host string `json:"remote_host"`
 }
 
 // Sessions lists the connections to one mon, which must be running.

@@ -68,6 +68,15 @@ func Blocklist(ip netip.Addr, lifetime time.Duration) ceph.Change {
 	return ceph.Change{What: "blocklisting " + ip.String(), Command: command}
 }
 
+// BlocklistClient makes OSDs and MDSs refuse one client, and no other at its address. Ceph takes the nonce 0 for
+// the whole address. An existing entry gets the new end.
+func BlocklistClient(ip netip.Addr, nonce uint32, lifetime time.Duration) ceph.Change {
+	addr := fmt.Sprintf("%s/%d", netip.AddrPortFrom(ip, 0), nonce)
+	command := ceph.Cmd("osd blocklist", "blocklistop", "add", "addr", addr)
+	command.Args["expire"] = ceph.Float(lifetime.Seconds())
+	return ceph.Change{What: "blocklisting client " + addr, Command: command}
+}
+
 // Unblocklist removes the range entry for exactly one address, if there is one.
 func Unblocklist(ip netip.Addr) ceph.Change {
 	return ceph.Change{What: "removing " + ip.String() + " from the blocklist", Command: rangeCommand("rm", ip)}

@@ -29,6 +29,9 @@ const (
 	manyDomains = 3
 	// detachTime bounds the waits for Kubernetes to detach a node's volumes, which a finalizer can prevent for good.
 	detachTime = 5 * time.Minute
+	// unmountTime is how long the machine of a deleted Node may take to unmount. Kubernetes moves its volumes after six
+	// minutes at the earliest.
+	unmountTime = 5 * time.Minute
 )
 
 // explanation is what happens next with a node, or what prevents it.
@@ -37,20 +40,37 @@ type explanation struct{ Reason, Message, Hint string }
 // A check returns why a node may not be fenced and released now, or nil.
 type check func(s Observed, cl *cephv1.CephCluster, n *suspect) *explanation
 
-// refusal returns the first check that says no. A node that someone else has released is fenced as far as possible.
+// refusal returns why a fence with a cause may not begin now, or nil.
 func (s Observed) refusal(cl *cephv1.CephCluster, n *suspect, why cause) *explanation {
-	var checks []check
+	return s.firstRefusal(cl, n, append(checksBeforeLookup(why), checksAfterLookup(why)...)...)
+}
+
+// checksBeforeLookup returns the checks that can say no without suspect.Writers. A node that someone else has tainted or
+// deleted has none: its volumes move anyway, so it is fenced as far as possible.
+func checksBeforeLookup(why cause) []check {
 	switch why {
-	case causeReleased:
-		return nil // its volumes move anyway
 	case causeRequest:
-		checks = []check{clientsAreKnown, addressesAreItsOwn}
+		return []check{addressesAreItsOwn}
 	case causeTimeout:
-		checks = []check{
-			notInMaintenance, fewNodesAreLost, daemonsAreDown, clientsAreKnown, addressesAreItsOwn,
-			noForeignVolumes, mayTaint, noOtherDomainIsMoving, clientsAreDisconnected,
-		}
+		return []check{notInMaintenance, fewNodesAreLost, daemonsAreDown, addressesAreItsOwn, noForeignVolumes, mayTaint, noOtherDomainIsMoving}
 	}
+	return nil
+}
+
+func checksAfterLookup(why cause) []check {
+	switch why {
+	case causeRequest:
+		return []check{clientsAreKnown}
+	case causeTimeout:
+		// The lookups end at the first live client, after which the other clients are not known.
+		return []check{clientsAreDisconnected, clientsAreKnown}
+	case causeDeleted:
+		return []check{hadTimeToUnmount}
+	}
+	return nil
+}
+
+func (s Observed) firstRefusal(cl *cephv1.CephCluster, n *suspect, checks ...check) *explanation {
 	for _, check := range checks {
 		if refused := check(s, cl, n); refused != nil {
 			return refused
@@ -91,24 +111,37 @@ func domainOf(node *corev1.Node) string {
 	return cmp.Or(node.Labels[corev1.LabelTopologyZone], "node "+node.Name)
 }
 
-// fewNodesAreLost also counts fenced nodes, so that an outage that spreads slowly stops the fencing too.
+// fewNodesAreLost limits the fences. Each takes a node from the applications until someone reboots it, so it counts
+// until it is lifted, even if its node has returned. That of a deleted or replaced machine takes nothing any more.
 func fewNodesAreLost(s Observed, cl *cephv1.CephCluster, n *suspect) *explanation {
 	_, lostAt := readiness(s.Nodes[n.Name])
-	var together []string
+	var lost, fenced []string
 	domains := sets.New[string]()
-	for name, node := range s.Nodes {
+	usable := 0
+	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
+		node := s.Nodes[name]
+		saved, hasFence := s.Fences[name]
 		_, since := readiness(node)
-		if isLost(node) && since.Sub(lostAt).Abs() <= togetherWindow {
-			together = append(together, name)
+		switch {
+		case name != n.Name && hasFence && saved.Value.Boot == bootOf(node):
+			fenced = append(fenced, name)
 			domains.Insert(domainOf(node))
+		case isLost(node) && since.Sub(lostAt).Abs() <= togetherWindow:
+			lost = append(lost, name)
+			domains.Insert(domainOf(node))
+		case !isLost(node):
+			usable++
 		}
 	}
-	reachable := len(slices.DeleteFunc(slices.Collect(maps.Values(s.Nodes)), isLost))
-	if domains.Len() < manyDomains && len(together) <= reachable {
+
+	switch {
+	case domains.Len() < manyDomains && len(lost)+len(fenced) <= usable:
 		return nil
+	case len(fenced) > 0:
+		message := "too many nodes would be lost or fenced, because these are still fenced: " + kit.Few(fenced)
+		return &explanation{"ManyNodesFenced", message, "reboot those nodes, or delete the Node of one that is gone for good; " + fenceHint(cl, n.Name)}
 	}
-	slices.Sort(together)
-	message := fmt.Sprintf("%d nodes were lost together (%s), so the network or the API server may be at fault", len(together), kit.Few(together))
+	message := fmt.Sprintf("%d nodes were lost together (%s), so the network or the API server may be at fault", len(lost), kit.Few(lost))
 	return &explanation{"ManyNodesLost", message, fenceHint(cl, n.Name)}
 }
 
@@ -142,17 +175,34 @@ func (s Observed) isReplaced(pod *corev1.Pod) bool {
 }
 
 func clientsAreDisconnected(_ Observed, cl *cephv1.CephCluster, n *suspect) *explanation {
-	if n.LiveClient == "" {
+	if n.Writers.Live == "" {
 		return nil
 	}
-	return &explanation{"StillConnected", n.LiveClient, fenceHint(cl, n.Name)}
+	return &explanation{"StillConnected", n.Writers.Live, fenceHint(cl, n.Name)}
 }
 
+// hadTimeToUnmount spares a running machine whose Node was deleted. Its kubelet stops the pods and unmounts their
+// volumes, and a fence would discard what they have not written yet.
+func hadTimeToUnmount(s Observed, cl *cephv1.CephCluster, n *suspect) *explanation {
+	if n.Writers.Live == "" || !s.mayStillUnmount(n) {
+		return nil
+	}
+	due := s.deletedAt(n.Name).Add(unmountTime)
+	message := fmt.Sprintf("its Node is deleted, but %s; it is fenced at %s unless it has unmounted", n.Writers.Live, due.UTC().Format(time.RFC3339))
+	return &explanation{"StillConnected", message, "restart its kubelet to register it again, or " + fenceHint(cl, n.Name)}
+}
+
+func (s Observed) mayStillUnmount(n *suspect) bool {
+	return s.Now.Sub(s.deletedAt(n.Name)) < unmountTime
+}
+
+// clientsAreKnown refuses a fence that may miss a writer.
 func clientsAreKnown(s Observed, _ *cephv1.CephCluster, n *suspect) *explanation {
+	volumes, why := s.unknownWriters(n)
 	var problem string
 	switch {
-	case len(n.Unrecorded) > 0:
-		problem = "Ceph has not shown from which address it mounted volume " + kit.Few(n.Unrecorded)
+	case len(volumes) > 0:
+		problem = fmt.Sprintf("Ceph does not show from which address it mounted volume %s, and %s", kit.Few(volumes), why)
 	case len(s.DriversWithoutAttach) > 0:
 		problem = "its mounts are not known, because CSIDriver " + kit.Few(s.DriversWithoutAttach) + " has attachRequired: false"
 	case len(s.addressesOf(n.Name)) == 0:
@@ -161,6 +211,40 @@ func clientsAreKnown(s Observed, _ *cephv1.CephCluster, n *suspect) *explanation
 		return nil
 	}
 	return &explanation{"AddressUnknown", problem, s.powerOffHint(n.Name)}
+}
+
+// unknownWriters names the volumes that may have a writer outside the node's known addresses, and says why. A volume
+// without a visible client is no reason by itself: if it is mounted at all, then by a client that the mons have shown.
+func (s Observed) unknownWriters(n *suspect) (volumes []string, why string) {
+	suspicious := s.suspiciousAddresses(n.Name)
+	switch {
+	case s.currentRecord(n.Name).Node == "":
+		volumes = n.Writers.Unseen
+		why = "the operator has not seen its clients since its boot"
+	case len(suspicious) > 0:
+		volumes = n.Writers.Unseen
+		why = "the node of the client at " + kit.Few(addressStrings(suspicious)) + " is not known"
+	default:
+		volumes = n.Writers.Untraceable
+		why = "the mons' sessions do not tell"
+	}
+
+	seenBefore := func(volume string) bool { return slices.Contains(s.Fences[n.Name].Value.Seen, volume) }
+	return slices.DeleteFunc(slices.Clone(volumes), seenBefore), why
+}
+
+// suspiciousAddresses returns the addresses of kernel clients that have no known node, and may have gone silent
+// together with this one.
+func (s Observed) suspiciousAddresses(node string) []netip.Addr {
+	owners := s.owners()
+	recorded := slices.DeleteFunc(slices.Clone(s.currentRecord(node).Unassigned), func(ip netip.Addr) bool { return len(owners[ip]) > 0 })
+	connected := s.Sessions.unassigned(owners)
+	if s.sessionsMayRemain(node) {
+		return union(recorded, connected)
+	}
+
+	// A client that is still connected is alive. If it had one of the node's volumes, that volume would show it.
+	return without(recorded, connected)
 }
 
 func addressesAreItsOwn(s Observed, _ *cephv1.CephCluster, n *suspect) *explanation {

@@ -16,12 +16,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
+	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
 // readyNodes returns the nodes a to d, at 10.1.0.1 to 10.1.0.4. Each is in boot 1 of a machine with the node's name.
 func readyNodes() snapshot {
-	s := snapshot{Nodes: map[string]*corev1.Node{}}
+	s := snapshot{Now: decisiontest.Now, Nodes: map[string]*corev1.Node{}, Fences: map[string]stored[fence]{}}
 	for i, name := range []string{"a", "b", "c", "d"} {
 		s.Nodes[name] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{
 			NodeInfo:   corev1.NodeSystemInfo{BootID: "1", SystemUUID: name},
@@ -44,6 +45,7 @@ func (e *effects) add(t *testing.T, actions ...kit.Action) {
 		case kit.Sequence:
 			e.add(t, a.Steps...)
 		case kit.Confirmed:
+			e.details = append(e.details, "if "+a.Check.String())
 			e.add(t, a.Then)
 		case kit.WithEvent:
 			e.details = append(e.details, "event "+a.Event.Reason+": "+a.Event.Message)
@@ -54,7 +56,7 @@ func (e *effects) add(t *testing.T, actions ...kit.Action) {
 				t.Fatal(err)
 			}
 			e.steps = append(e.steps, "saving")
-			e.details = append(e.details, "fence of boot "+f.Boot.BootID)
+			e.details = append(e.details, fmt.Sprintf("fence of boot %s, clients %v, missed %v, complete %t", f.Boot.BootID, f.Clients, f.Missed, f.Complete))
 		case kit.Patch:
 			e.steps = append(e.steps, a.String())
 			e.details = append(e.details, fmt.Sprint("annotations ", a.To.GetAnnotations()))
@@ -72,10 +74,10 @@ func TestPlanDecisions(t *testing.T) {
 	}
 	decisiontest.Run(t, "testdata/plan.txt", decisiontest.Table[facts]{
 		New: func() *facts {
-			observed := Observed{snapshot: readyNodes(), Now: decisiontest.Now, MayTaint: true, Fences: map[string]stored[fence]{}}
+			observed := Observed{snapshot: readyNodes(), MayTaint: true}
 			return &facts{Observed: observed, A: suspect{Name: "a"}}
 		},
-		Names: map[string]any{"ourTaint": ourTaint, "inTenYears": decisiontest.Now.Add(10 * year)},
+		Names: map[string]any{"ourTaint": podspec.FenceTaint, "ourToleration": podspec.FenceToleration, "inTenYears": decisiontest.Now.Add(10 * year)},
 		Decide: func(f *facts) string {
 			f.Suspects = []*suspect{&f.A}
 			p := (&Controller{}).Plan(&f.Cluster, f.Observed)
@@ -100,22 +102,49 @@ func TestPlanDecisions(t *testing.T) {
 }
 
 func TestRecorderDecisions(t *testing.T) {
+	decisiontest.Run(t, "testdata/recorder.txt", decisiontest.Table[Survey]{
+		New: func() *Survey { return &Survey{snapshot: readyNodes()} },
+		Decide: func(s *Survey) string {
+			record, needed := s.desiredClients(s.owners(), "a")
+			if !needed {
+				return "none"
+			}
+
+			var nonces []uint32
+			for _, c := range record.Clients {
+				nonces = append(nonces, c.Nonce)
+			}
+			summary := fmt.Sprintf("boot %s at %v with %v", record.Boot.BootID, record.ClientIPs, nonces)
+			if len(record.Unassigned) > 0 {
+				summary += fmt.Sprint(", perhaps at ", record.Unassigned)
+			}
+			if !record.DeletedAt.IsZero() {
+				summary += fmt.Sprint(", deleted for ", decisiontest.Now.Sub(record.DeletedAt))
+			}
+			return summary
+		},
+	})
+}
+
+func TestAttributeDecisions(t *testing.T) {
 	type facts struct {
-		Survey
+		snapshot
+		Volume     volume
 		Candidates []candidate
 	}
-	decisiontest.Run(t, "testdata/recorder.txt", decisiontest.Table[facts]{
-		New: func() *facts { return &facts{Survey: Survey{snapshot: readyNodes()}} },
+	decisiontest.Run(t, "testdata/attribute.txt", decisiontest.Table[facts]{
+		New: func() *facts { return &facts{snapshot: readyNodes(), Volume: volume{Name: "db"}} },
 		Decide: func(f *facts) string {
-			if len(f.Candidates) == 0 {
-				desired := f.desiredClients("a")
-				return fmt.Sprintf("%v in boot %s", desired.volumes(), desired.Boot.BootID)
+			own, ambiguous := f.attribute(f.owners(), "a", &f.Volume, f.Candidates)
+			if ambiguous {
+				return "ambiguous"
 			}
+
 			var clients []string
-			for _, c := range f.attribute(f.Attachments["a"][0], f.Candidates) {
+			for _, c := range own {
 				clients = append(clients, fmt.Sprintf("client.%d", c.ID))
 			}
-			return cmp.Or(strings.Join(clients, ", "), "unknown")
+			return cmp.Or(strings.Join(clients, ", "), "none")
 		},
 	})
 }

@@ -57,6 +57,20 @@ func untainted(name string) kittest.Act {
 	})
 }
 
+func tainted(name string) kittest.Act {
+	return verify("the operator's taint", func(ctx context.Context, w *world) error {
+		var node corev1.Node
+		if err := w.Client.Get(ctx, kit.Key{Name: name}, &node); err != nil || !hasTaint(&node, isOurs) {
+			return errors.Join(err, fmt.Errorf("taints = %v, want the operator's", node.Spec.Taints))
+		}
+		return nil
+	})
+}
+
+func register(name string) kittest.Act {
+	return change("register "+name, func(w *world) { w.apps.Register(name) })
+}
+
 func create(objects ...kit.Object) kittest.Act {
 	return step("create", func(ctx context.Context, w *world) (err error) {
 		for _, obj := range objects {
@@ -103,6 +117,11 @@ func blocklistByHand(ip string) kittest.Act {
 	})
 }
 
+// connectStranger adds a kernel client outside Kubernetes, or of another Kubernetes cluster.
+var connectStranger = change("connect a stranger", func(w *world) {
+	w.apps.Bystanders = append(w.apps.Bystanders, cephtest.Mount{Client: 99, User: "csi-rbd-node", IP: "10.9.0.1", Kernel: true})
+})
+
 // The model must be able to show the damage.
 func TestTaintWithoutFenceGivesTwoWriters(t *testing.T) {
 	_, err := kittest.Play(t, scenario(nil, cutOff("a"), taintByHand("a")), 0, kittest.Before)
@@ -130,6 +149,18 @@ func TestLifecycles(t *testing.T) {
 		"deleted": scenario(nil, automatic(),
 			together(cutOff("a"), deleteNode("a")), expect(fenced, addressesOfA, "b", "node unfence a"),
 			reboot("a"), expect("", "", "b")),
+		// The old machine's mounts still exist, so the model would count them as writers without their own entries.
+		"deleted and inherited": scenario(nil, automatic(),
+			together(cutOff("a"), deleteNode("a")), expect(fenced, addressesOfA, "b"),
+			change("a new machine", func(w *world) { w.apps.Inherit("a", "f") }), expect("", "", "b")),
+		"deleted and registered again": scenario(nil, automatic(),
+			together(cutOff("a"), deleteNode("a")), expect(fenced, addressesOfA, "b"),
+			together(fault(apptest.None, "a"), register("a")), expect(fenced, addressesOfA, "b", "reboot it"), tainted("a"),
+			reboot("a"), expect("", "", "b"), untainted("a")),
+		"deleted while it runs": scenario(nil, automatic(),
+			deleteNode("a"), expect("", "", "b"), register("a"), expect("", "", "b"), untainted("a")),
+		"deleted with a dead kubelet": scenario(nil, automatic(),
+			together(fault(apptest.KubeletDead, "a"), deleteNode("a")), expect(fenced, addressesOfA, "b")),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -151,6 +182,7 @@ func TestRefusals(t *testing.T) {
 	const rwo = corev1.ReadWriteOnce
 	lost := func(reason string, words ...string) kittest.Act { return expect("a Lost "+reason, "", "a", words...) }
 	moves := expect(fenced, addressesOfA, "b")
+	failRBD := change("fail rbd", func(w *world) { w.Ceph.Inject(cephtest.Fault{Prefix: "rbd status", Errno: syscall.EIO}) })
 	unattached := &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: "x.cephfs.csi.ceph.com"}, Spec: storagev1.CSIDriverSpec{AttachRequired: ptr.To(false)}}
 	for name, c := range map[string]struct {
 		prepare func(*world)
@@ -161,9 +193,20 @@ func TestRefusals(t *testing.T) {
 		"only its CephFS client is alive": {
 			prepare: func(w *world) { w.apps.Volumes = []apptest.Volume{{Name: "db", Filesystem: "myfs", First: "a"}} },
 			acts:    []kittest.Act{fault(apptest.KubeletDead, "a"), lost("StillConnected", "still uses volume db")}},
-		"its clients cannot be checked": {acts: []kittest.Act{
-			change("fail rbd", func(w *world) { w.Ceph.Inject(cephtest.Fault{Prefix: "rbd status", Errno: syscall.EIO}) }),
-			cutOff("a"), lost("StillConnected", "cannot tell")}},
+		"none of its clients can be checked":             {prepare: onlyDB, acts: []kittest.Act{failRBD, cutOff("a"), lost("StillConnected", "cannot tell")}},
+		"a volume that cannot be checked is no obstacle": {acts: []kittest.Act{failRBD, cutOff("a"), moves}},
+		"unless a client without a node may be its writer": {acts: []kittest.Act{
+			failRBD, connectStranger, cutOff("a"), pass(2 * sessionTimeout), lost("AddressUnknown", "db, log")}},
+		"a client without a node delays the fence until it proves to be alive": {acts: []kittest.Act{
+			connectStranger, cutOff("a"), lost("AddressUnknown", "db, log", "10.9.0.1"), pass(sessionTimeout), moves}},
+		"a read-only volume is no obstacle": {
+			prepare: func(w *world) {
+				w.apps.Volumes = append(w.apps.Volumes, apptest.Volume{Name: "golden", Pool: "rbd", First: "a", ReadOnly: true})
+			},
+			acts: []kittest.Act{cutOff("a"), moves}},
+		"its clients were cut off together with their mon": {
+			prepare: func(w *world) { w.apps.Machine("a").HasMon = true },
+			acts:    []kittest.Act{cutOff("a"), moves}},
 		"its OSD is up": {acts: []kittest.Act{
 			runPod("a", "10.244.1.7", osd0), cutOff("a"), lost("StillConnected", "osd.0"),
 			change("stop the OSD", func(w *world) { w.Ceph.StopOSD(0) }), moves}},
@@ -196,7 +239,7 @@ func TestRefusals(t *testing.T) {
 		"its clients were never seen": {
 			prepare: func(w *world) { w.blind = true },
 			acts: []kittest.Act{cutOff("a"), change("start recording", func(w *world) { w.blind = false }),
-				lost("AddressUnknown", "db, log", "kubectl taint"), fenceRequest("a"), lost("AddressUnknown")}},
+				lost("AddressUnknown", "volume db", "kubectl taint"), fenceRequest("a"), lost("AddressUnknown")}},
 		"but their locks remain": {
 			prepare: func(w *world) {
 				w.blind = true
@@ -286,6 +329,7 @@ func TestFenceIsKept(t *testing.T) {
 			return err
 		}
 		node.Status.NodeInfo = corev1.NodeSystemInfo{SystemUUID: "new", BootID: "new"}
+		node.Status.Addresses[0].Address = "10.1.0.9"
 		return w.Client.Status().Update(ctx, &node)
 	})
 	play(t, nil, automatic(), cutOff("a"), blocklistByHand("10.2.0.1"), shortened,
@@ -294,17 +338,19 @@ func TestFenceIsKept(t *testing.T) {
 }
 
 func TestBlocklistedNodeIsNamed(t *testing.T) {
-	t.Run("an inherited address", func(t *testing.T) {
+	t.Run("an address that it shares with a fenced Node", func(t *testing.T) {
 		heir := change("a new node", func(w *world) {
-			w.apps.Machines = append(w.apps.Machines, apptest.Machine{Name: "f", NodeIP: "10.1.0.6", PodCIDR: "10.244.1.0/24"})
+			w.apps.Machines = append(w.apps.Machines, apptest.Machine{Name: "f", NodeIP: "10.1.0.1"})
+			w.apps.SetFault("f", apptest.KubeletDead) // only so that the model plays on
+			w.apps.SetFault("f", apptest.None)
 		})
-		play(t, nil, automatic(), together(cutOff("a"), deleteNode("a")), heir,
-			expect(fenced+", f Blocklisted Blocklisted", addressesOfA, "b", "10.244.1.1", "node unfence a"),
+		play(t, nil, automatic(), cutOff("a"), heir,
+			expect(fenced+", f Blocklisted Blocklisted", addressesOfA, "b", "10.1.0.1", "node unfence a"),
 			unfenceRequest("f"), answered("blocklisted for node a"),
-			change("scrap", func(w *world) { w.apps.Scrap("a") }), unfenceRequest("a"), expect("", "", "b"))
+			deleteNode("a"), expect("", "", "b"))
 	})
 	t.Run("an entry from before the operator", func(t *testing.T) {
-		play(t, nil, cutOff("c"), fault(apptest.None, "c"), blocklistByHand("10.1.0.3"), expect("c Blocklisted Blocklisted", "10.1.0.3", "a", "node unfence c"),
+		play(t, nil, together(cutOff("c"), fault(apptest.None, "c"), blocklistByHand("10.1.0.3")), expect("c Blocklisted Blocklisted", "10.1.0.3", "a", "node unfence c"),
 			unfenceRequest("c"), expect("", "", "a"), answered(""))
 	})
 	t.Run("the driver's fence is completed and lifted", func(t *testing.T) {

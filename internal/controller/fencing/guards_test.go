@@ -2,17 +2,13 @@ package fencing
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
-	"slices"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
@@ -37,52 +33,28 @@ func TestBootEnded(t *testing.T) {
 	}
 }
 
-// The volume is attached to the nodes a and b, as a shared one is.
-func TestAttribute(t *testing.T) {
-	at := func(id uint64, ip string) candidate {
-		return candidate{cephClient: cephClient{id, netip.MustParseAddr(ip)}, Mounts: true}
-	}
-	on := func(c candidate, hostname string) candidate {
-		c.Hostname = hostname
-		return c
-	}
-	ofB, unknown := at(2, "10.2.0.2"), at(1, "10.2.0.1")
+func TestMountSession(t *testing.T) {
 	for name, c := range map[string]struct {
-		bIsRecorded bool
-		candidates  []candidate
-		want        []cephClient
+		entity, host       string
+		mayMount, isKernel bool
 	}{
-		"the only one left":                  {true, []candidate{unknown, ofB}, []cephClient{unknown.cephClient}},
-		"only the other node has mounted":    {true, []candidate{ofB}, nil},
-		"it may be the other node's":         {false, []candidate{ofB}, nil},
-		"two are left":                       {true, []candidate{unknown, at(3, "10.2.0.3")}, nil},
-		"a tool":                             {true, []candidate{{cephClient: unknown.cephClient}}, nil},
-		"a tool at the node's address":       {true, []candidate{{cephClient: at(1, "10.1.0.1").cephClient}}, nil},
-		"no address":                         {true, []candidate{{Mounts: true}}, nil},
-		"at the node's address":              {false, []candidate{at(1, "10.1.0.1"), ofB}, []cephClient{at(1, "10.1.0.1").cephClient}},
-		"with the node's host name":          {false, []candidate{on(unknown, "a"), ofB}, []cephClient{unknown.cephClient}},
-		"with the host name of another node": {true, []candidate{on(unknown, "b")}, nil},
+		"the kernel with the driver's user":     {"client.csi-rbd-node.2", "", true, true},
+		"the kernel with a user of its own":     {"client.static-volumes", "", true, true},
+		"rbd-nbd or the driver":                 {"client.csi-rbd-node", "a", true, false},
+		"ceph-fuse":                             {"client.csi-cephfs-node", "a", true, false},
+		"a gateway":                             {"client.rgw.a", "rgw-a", false, false},
+		"the connection that asks for sessions": {"client.admin", "", false, false},
+		"a daemon":                              {"mon.", "", false, false},
 	} {
-		s := snapshot{Nodes: map[string]*corev1.Node{}, Attachments: map[string][]*storagev1.VolumeAttachment{}, Clients: map[string]stored[nodeClients]{}}
-		for _, node := range []string{"a", "b"} {
-			s.Nodes[node] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}
-			s.Attachments[node] = []*storagev1.VolumeAttachment{{
-				ObjectMeta: metav1.ObjectMeta{UID: types.UID(node)},
-				Spec:       storagev1.VolumeAttachmentSpec{NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: ptr.To("shared")}},
-			}}
-		}
-		s.Nodes["a"].Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.1.0.1"}}
-		if c.bIsRecorded {
-			s.Clients["b"] = stored[nodeClients]{Value: nodeClients{Mounts: map[string]mount{"shared": {Attachment: "b", Clients: []cephClient{ofB.cephClient}}}}}
-		}
-		if got := s.attribute(s.Attachments["a"][0], c.candidates); !slices.Equal(got, c.want) {
-			t.Errorf("%s: attribute = %v, want %v", name, got, c.want)
+		got, mayMount := mountSession(cephmon.Session{Entity: c.entity, Host: c.host, Addr: ceph.Addr{Addr: "10.1.0.1:0", Nonce: 7}})
+		if mayMount != c.mayMount || mayMount && got.Kernel != c.isKernel {
+			t.Errorf("%s: may mount = %t and kernel = %t, want %t and %t", name, mayMount, got.Kernel, c.mayMount, c.isKernel)
 		}
 	}
 }
 
 func TestLibrbdClientIsAMountOnlyWithNBD(t *testing.T) {
-	for mounter, want := range map[string]string{"": "a Lost AddressUnknown", "rbd-nbd": fenced} {
+	for mounter, want := range map[string]string{"": "10.1.0.1", "rbd-nbd": addressesOfDB} {
 		t.Run(mounter, func(t *testing.T) {
 			prepare := func(w *world) {
 				onlyDB(w)
@@ -97,12 +69,7 @@ func TestLibrbdClientIsAMountOnlyWithNBD(t *testing.T) {
 				pv.Spec.CSI.VolumeAttributes["mounter"] = mounter
 				return w.Client.Update(ctx, &pv)
 			})
-			play(t, prepare, open, pass(detachTime), cutOff("a"), fenceRequest("a"), verify("status", func(ctx context.Context, w *world) error {
-				if got := w.lostNodes(ctx); got != want {
-					return fmt.Errorf("lost nodes = %q, want %q", got, want)
-				}
-				return nil
-			}))
+			play(t, prepare, open, pass(detachTime), cutOff("a"), fenceRequest("a"), expect(fenced, want, ""))
 		})
 	}
 }

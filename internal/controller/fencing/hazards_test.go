@@ -80,9 +80,10 @@ func TestBystanderIsNotTakenForTheMount(t *testing.T) {
 	for name, c := range map[string]struct {
 		bystander cephtest.Mount
 		settle    time.Duration
+		blocklist string
 	}{
-		"the driver opens the image to stage it": {bystander: cephtest.Mount{}},
-		"the watch of the last boot remains":     {bystander: cephtest.Mount{Kernel: true}, settle: 2 * time.Minute},
+		"the driver opens the image to stage it": {bystander: cephtest.Mount{}, blocklist: addressesOfDB},
+		"the watch of the last boot remains":     {bystander: cephtest.Mount{Kernel: true}, settle: 2 * time.Minute, blocklist: addressesOfDB + " 10.244.1.1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -117,9 +118,9 @@ func TestBystanderIsNotTakenForTheMount(t *testing.T) {
 				acts = append(acts, pass(c.settle), cutOff("a"))
 			}
 			// The model fails if the volume moves while its mount can write.
-			play(t, onlyDB, append(acts, verify("the bystander is not fenced", func(ctx context.Context, w *world) error {
-				if got := w.blocklist(ctx); got != "" && got != addressesOfDB {
-					return fmt.Errorf("blocklist = %q, want none or %q", got, addressesOfDB)
+			play(t, onlyDB, append(acts, verify("only the kernel's addresses are fenced", func(ctx context.Context, w *world) error {
+				if got := w.blocklist(ctx); got != "" && got != c.blocklist {
+					return fmt.Errorf("blocklist = %q, want none or %q", got, c.blocklist)
 				}
 				return nil
 			}))...)
@@ -139,11 +140,14 @@ func TestUnfenceIsRefusedWhileTheKubeletAnswers(t *testing.T) {
 
 func TestRestoredFenceSparesItsHeirs(t *testing.T) {
 	t.Run("another node", func(t *testing.T) {
-		play(t, nil, restoreFence("gone", "10.1.0.3", "10.1.0.9"), expect("gone Lost AddressShared", "10.1.0.9", "a", "node c", "node unfence gone"),
-			unfenceRequest("gone"), expect("", "", "a"))
+		play(t, nil, restoreFence("gone", "10.1.0.3", "10.1.0.9"), expect("", "", "a"))
 	})
 	t.Run("another machine with its name", func(t *testing.T) {
-		play(t, nil, restoreFence("a", "10.1.0.1"), expect("a Lost AddressShared", "", "a", "node unfence a"), unfenceRequest("a"), expect("", "", "a"))
+		play(t, nil, restoreFence("a", "10.1.0.1"), expect("", "", "a"))
+	})
+	t.Run("a node that mounts from one of its addresses", func(t *testing.T) {
+		play(t, nil, restoreFence("gone", "10.2.0.2", "10.1.0.9"), expect("gone Lost AddressShared", "10.1.0.9", "a", "node b", "node unfence gone"),
+			unfenceRequest("gone"), expect("", "", "a"))
 	})
 }
 
@@ -155,14 +159,17 @@ func TestFenceOfAnEarlierMachineDoesNotCoverItsSuccessor(t *testing.T) {
 
 func TestUnknownClientIsNeverReportedAsFenced(t *testing.T) {
 	blind := change("stop recording", func(w *world) { w.blind = true })
-	added := change("mount another volume", func(w *world) {
+	added := change("mount another volume from another address", func(w *world) {
+		w.apps.Machine("a").ClientIPs = []string{"10.5.0.1"}
 		w.apps.Volumes = append(w.apps.Volumes, apptest.Volume{Name: "new", Pool: "rbd", First: "a"})
 	})
 	// The machine is off, or the model would fail. The operator cannot know that.
 	released := together(scrap("a"), taintByHand("a"), change("delay the detach", func(w *world) { w.apps.SlowDetach = true }))
 	detached := change("detach", func(w *world) { w.apps.SlowDetach = false })
 	t.Run("one volume", func(t *testing.T) {
-		play(t, nil, automatic(), blind, added, cutOff("a"), released, detached, expect("a Lost AddressUnknown", addressesOfA, "b", "volume new"))
+		taint := together(taintByHand("a"), change("delay the detach", func(w *world) { w.apps.SlowDetach = true }))
+		play(t, nil, automatic(), blind, added, cutOff("a"), expect("a Lost AddressUnknown", "", "a", "10.5.0.1"),
+			taint, together(scrap("a"), detached), expect("a Lost AddressUnknown", addressesOfA, "b", "new"))
 	})
 	t.Run("all volumes", func(t *testing.T) {
 		play(t, func(w *world) { w.blind = true }, automatic(), cutOff("a"), released, detached, expect("a Lost AddressUnknown", "10.1.0.1", "b", "volume db"),

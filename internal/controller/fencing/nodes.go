@@ -19,15 +19,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// ourTaint is the only change to a Node that the admission policy allows the operator.
-func ourTaint() corev1.Taint {
-	return corev1.Taint{Key: corev1.TaintNodeOutOfService, Value: "castellan", Effect: corev1.TaintEffectNoExecute}
-}
-
+// isOurs reports whether a taint is the only one that the admission policy lets the operator add or remove.
 func isOurs(t corev1.Taint) bool {
-	ours := ourTaint()
+	ours := podspec.FenceTaint()
 	return t.MatchTaint(&ours) && t.Value == ours.Value
 }
 
@@ -90,13 +87,21 @@ func hasHostname(node *corev1.Node, hostname string) bool {
 
 // snapshot is what both controllers read from the cache, by the name of the node.
 type snapshot struct {
+	Now         time.Time
 	Nodes       map[string]*corev1.Node
 	Attachments map[string][]*storagev1.VolumeAttachment
 	Clients     map[string]stored[nodeClients]
+	Fences      map[string]stored[fence]
+	// Found has the addresses that this reconcile's lookups have shown.
+	Found map[string][]netip.Addr
 }
 
 func readSnapshot(ctx context.Context, cache client.Reader, namespace string) (snapshot, error) {
-	s := snapshot{Nodes: map[string]*corev1.Node{}, Attachments: map[string][]*storagev1.VolumeAttachment{}}
+	s := snapshot{
+		Now: kit.Now(ctx), Nodes: map[string]*corev1.Node{},
+		Attachments: map[string][]*storagev1.VolumeAttachment{}, Found: map[string][]netip.Addr{},
+	}
+
 	nodes, err := kube.List(ctx, cache, &corev1.NodeList{})
 	if err != nil {
 		return s, fmt.Errorf("listing Nodes: %w", err)
@@ -104,6 +109,7 @@ func readSnapshot(ctx context.Context, cache client.Reader, namespace string) (s
 	for i := range nodes.Items {
 		s.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
 	}
+
 	attachments, err := kube.List(ctx, cache, &storagev1.VolumeAttachmentList{}, client.UnsafeDisableDeepCopy)
 	if err != nil {
 		return s, fmt.Errorf("listing VolumeAttachments: %w", err)
@@ -115,19 +121,51 @@ func readSnapshot(ctx context.Context, cache client.Reader, namespace string) (s
 	for _, list := range s.Attachments {
 		slices.SortFunc(list, func(a, b *storagev1.VolumeAttachment) int { return strings.Compare(a.Name, b.Name) })
 	}
+
 	s.Clients, err = readRecords[nodeClients](ctx, cache, namespace, labelClients)
+	if err != nil {
+		return s, err
+	}
+	s.Fences, err = readRecords[fence](ctx, cache, namespace, labelFence)
 	return s, err
 }
 
 // addressesOf returns all that is known of a node's addresses.
 func (s snapshot) addressesOf(node string) []netip.Addr {
-	return union(internalIPs(s.Nodes[node]), s.Clients[node].Value.addresses())
+	return union(internalIPs(s.Nodes[node]), s.Clients[node].Value.addresses(), s.Found[node])
 }
 
-// mountOf returns the record of an attachment.
-func (s snapshot) mountOf(a *storagev1.VolumeAttachment) (mount, bool) {
-	m, ok := s.Clients[a.Spec.NodeName].Value.Mounts[volumeName(a)]
-	return m, ok && m.Attachment == a.UID
+// rebooted reports whether a node's record describes an earlier boot.
+func (s snapshot) rebooted(name string) bool {
+	node := s.Nodes[name]
+	clients := s.Clients[name]
+	return node != nil && clients.Object != nil && bootOf(node) != clients.Value.Boot
+}
+
+// currentRecord returns the record of a node's current boot. Its Node is "" if there is none.
+func (s snapshot) currentRecord(name string) nodeClients {
+	if s.rebooted(name) {
+		return nodeClients{}
+	}
+	return s.Clients[name].Value
+}
+
+// deletedAt returns when a Node was deleted. Until Recorder has noted that, it is now.
+func (s snapshot) deletedAt(name string) time.Time {
+	if at := s.Clients[name].Value.DeletedAt; !at.IsZero() {
+		return at
+	}
+	return s.Now
+}
+
+// sessionsMayRemain reports whether the mons may still list clients that went silent when a node was lost or deleted.
+func (s snapshot) sessionsMayRemain(name string) bool {
+	node := s.Nodes[name]
+	if node == nil {
+		return s.Now.Sub(s.deletedAt(name)) <= sessionTimeout
+	}
+	_, since := readiness(node)
+	return isLost(node) && s.Now.Sub(since) <= sessionTimeout
 }
 
 // volumeName is "" for an inline volume.

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -26,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // Controller fences lost nodes, lifts the fences, and reports both in status.lostNodes.
@@ -51,9 +51,7 @@ func Options() kit.Options {
 // Observed is the input to Plan.
 type Observed struct {
 	snapshot
-	Now      time.Time
 	MayTaint bool
-	Fences   map[string]stored[fence]
 	// Blocklist is valid unless CephErr is set.
 	Blocklist []cephosd.BlockedRange
 	CephErr   error
@@ -65,8 +63,9 @@ type Observed struct {
 	Pods []corev1.Pod
 	// DriversWithoutAttach names the CSI drivers that mount without VolumeAttachments.
 	DriversWithoutAttach []string
-	// Daemons is read only if a suspect may be fenced now.
-	Daemons daemons
+	// Daemons and Sessions are read only if a suspect may be fenced now.
+	Daemons  daemons
+	Sessions monSessions
 }
 
 // suspect is a node that is lost, out of service, deleted, fenced or named in a request.
@@ -74,16 +73,23 @@ type suspect struct {
 	Name string
 	// HeldVolumes names the volumes of this cluster that the node may have mounted. They are attached, or Detached.
 	HeldVolumes []string
-	// Detached are those of HeldVolumes that Kubernetes has taken from a lost node without a taint, as it does six minutes
-	// after a pod was deleted by force.
+	// Detached are those of HeldVolumes that Kubernetes has taken from a lost node. It does so after a taint, and six
+	// minutes after a pod was deleted by force.
 	Detached []string
-	// Unrecorded are those of HeldVolumes whose client is not known.
-	Unrecorded []string
 	// ForeignVolumes names the attached volumes that a second writer would harm, and that the blocklist does not protect.
 	ForeignVolumes []string
-	// LiveClient describes a client of the node that Ceph still hears from, or why that could not be checked. It is
-	// looked up only if nothing else prevents an automatic fence.
-	LiveClient string
+	// Writers is looked up only if nothing else prevents the next step of a fence.
+	Writers writers
+
+	// writable are those of HeldVolumes that are not read-only.
+	writable []*volume
+}
+
+func (n *suspect) hold(v *volume) {
+	n.HeldVolumes = append(n.HeldVolumes, v.Name)
+	if !v.ReadOnly {
+		n.writable = append(n.writable, v)
+	}
 }
 
 type daemons struct {
@@ -98,16 +104,12 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller. A lost node is reported even if Ceph does not answer.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	s := Observed{Now: kit.Now(ctx), MayTaint: c.MayTaint}
-	var err error
-	s.snapshot, err = readSnapshot(ctx, c.Cache, cl.Namespace)
+	read, err := readSnapshot(ctx, c.Cache, cl.Namespace)
 	if err != nil {
-		return s, err
+		return Observed{}, err
 	}
-	s.Fences, err = readRecords[fence](ctx, c.Cache, cl.Namespace, labelFence)
-	if err != nil {
-		return s, err
-	}
+	s := Observed{snapshot: read, MayTaint: c.MayTaint}
+
 	cluster, err := c.Open(ctx, cl)
 	s.CephErr = err
 	if err == nil {
@@ -118,25 +120,53 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return s, err
 	}
+
 	mayBeFenced := func(n *suspect) bool {
-		if existing, ok := s.Fences[n.Name]; ok {
-			return !existing.Value.Complete || existing.Value.lacks(s.addressesOf(n.Name))
+		if s.hasBegun(n) {
+			existing := s.Fences[n.Name].Value
+			return !existing.Complete || existing.lacks(s.addressesOf(n.Name))
 		}
 		return s.causeOf(cl, n) != ""
 	}
-	if s.CephErr == nil && slices.ContainsFunc(s.Suspects, mayBeFenced) {
-		s.Daemons, s.CephErr = readDaemons(ctx, cluster.Ceph)
+	if s.CephErr != nil || !slices.ContainsFunc(s.Suspects, mayBeFenced) {
+		return s, nil
+	}
+	s.Daemons, s.CephErr = readDaemons(ctx, cluster.Ceph)
+	if s.CephErr == nil {
+		s.Sessions, s.CephErr = readSessions(ceph.Unshared(ctx), cluster.Recent())
 	}
 	if s.CephErr != nil {
 		return s, nil
 	}
+
+	f.mons = s.Sessions
 	for _, n := range s.Suspects {
-		timedOut := !s.hasBegun(n) && s.causeOf(cl, n) == causeTimeout
-		if timedOut && s.refusal(cl, n, causeTimeout) == nil {
-			n.LiveClient = s.findLiveClient(ctx, f, n)
+		if needed, untilLive := s.needsWriters(cl, n); needed {
+			n.Writers = s.findWriters(ctx, f, n, untilLive)
+			s.Found[n.Name] = union(ipsOfClients(n.Writers.Clients), n.Writers.DriverIPs)
 		}
 	}
 	return s, nil
+}
+
+// needsWriters reports whether the plan for a suspect depends on its writers, each of which costs a process to find.
+// untilLive means that one live client settles it.
+func (s Observed) needsWriters(cl *cephv1.CephCluster, n *suspect) (needed, untilLive bool) {
+	if s.hasBegun(n) {
+		return !s.Fences[n.Name].Value.Complete, false
+	}
+
+	why := s.causeOf(cl, n)
+	switch {
+	case why == "":
+		return false, false
+	case why == causeReleased:
+		// Kubernetes is already moving the volumes, so the known addresses are blocklisted first.
+		return false, false
+	case why == causeDeleted:
+		return true, s.mayStillUnmount(n)
+	}
+	return s.firstRefusal(cl, n, checksBeforeLookup(why)...) == nil, why == causeTimeout
 }
 
 // suspectNames returns the nodes that are lost, out of service, deleted, fenced or named in a request.
@@ -209,11 +239,9 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		s.Nodes[name] = node
 		n.ForeignVolumes = inTreeVolumes(node)
 	}
+
+	var attached []corev1.UniqueVolumeName
 	for _, a := range s.Attachments[name] {
-		if _, ok := s.mountOf(a); ok && !s.rebooted(name) {
-			n.HeldVolumes = append(n.HeldVolumes, volumeName(a))
-			continue
-		}
 		pv, err := f.persistentVolume(ctx, volumeName(a))
 		if err != nil {
 			return nil, err
@@ -222,39 +250,64 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		if err != nil {
 			return nil, err
 		}
+		if pv != nil && pv.Spec.CSI != nil {
+			attached = append(attached, inUseName(pv))
+		}
+
 		switch {
 		case !mayBeMounted(node, pv):
 			continue // attached, but the kubelet does not use it
 		case v != nil:
-			n.HeldVolumes = append(n.HeldVolumes, pv.Name)
-			n.Unrecorded = append(n.Unrecorded, pv.Name)
-		case !isSharedFilesystem(pv):
+			n.hold(v)
+		case needsFence(pv):
 			n.ForeignVolumes = append(n.ForeignVolumes, fmt.Sprintf("%s (%s)", cmp.Or(volumeName(a), a.Name), a.Spec.Attacher))
 		}
 	}
-	if isLost(node) && !outOfService(node) && !s.rebooted(name) {
-		n.Detached, err = s.findDetached(ctx, f, node, n.HeldVolumes)
-		if err != nil {
-			return nil, err
-		}
-		n.HeldVolumes = append(n.HeldVolumes, n.Detached...)
+
+	// Without a record, the node had no volume attached when it was last healthy, or it has been unfenced since.
+	mayHaveDetached := isLost(node) && s.currentRecord(name).Node != "" && !s.Fences[name].Value.Complete
+	if !mayHaveDetached {
+		return n, nil
+	}
+	detached, err := findDetached(ctx, f, node, attached)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range detached {
+		n.hold(v)
+		n.Detached = append(n.Detached, v.Name)
 	}
 	return n, nil
 }
 
-// findDetached returns the recorded volumes that are no longer attached, although the kubelet has not unmounted them.
-func (s snapshot) findDetached(ctx context.Context, f *finder, node *corev1.Node, attached []string) ([]string, error) {
-	var detached []string
-	for _, name := range s.Clients[node.Name].Value.volumes() {
-		if slices.Contains(attached, name) {
-			continue
+// findDetached returns the writable volumes that are no longer attached, although the kubelet has not unmounted them.
+func findDetached(ctx context.Context, f *finder, node *corev1.Node, attached []corev1.UniqueVolumeName) ([]*volume, error) {
+	missing := slices.DeleteFunc(slices.Clone(node.Status.VolumesInUse), func(name corev1.UniqueVolumeName) bool {
+		return !isMountOfCeph(name) || slices.Contains(attached, name)
+	})
+	if len(missing) == 0 {
+		return nil, nil
+	}
+
+	// The Node has only their handles, by which PersistentVolumes cannot be selected.
+	var matching []*corev1.PersistentVolume
+	err := volumes.Each(ctx, f.live, func(pv *corev1.PersistentVolume) {
+		if pv.Spec.CSI != nil && slices.Contains(missing, inUseName(pv)) {
+			matching = append(matching, pv.DeepCopy())
 		}
-		pv, err := f.persistentVolume(ctx, name)
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	var detached []*volume
+	for _, pv := range matching {
+		v, err := f.volumeOf(ctx, pv)
 		if err != nil {
 			return nil, err
 		}
-		if pv != nil && mayBeMounted(node, pv) {
-			detached = append(detached, name)
+		if v != nil && !v.ReadOnly {
+			detached = append(detached, v)
 		}
 	}
 	return detached, nil
@@ -277,44 +330,6 @@ func readDaemons(ctx context.Context, c ceph.Commander) (daemons, error) {
 	}
 	d.MDSs, err = fs.New(c).Dump(ctx)
 	return d, err
-}
-
-// findLiveClient returns suspect.LiveClient. The volumes of one client share its fate, so one of them is looked up.
-func (s Observed) findLiveClient(ctx context.Context, f *finder, n *suspect) string {
-	addresses := s.addressesOf(n.Name)
-	asked := map[cephClient]bool{}
-	for _, name := range n.HeldVolumes {
-		m := s.Clients[n.Name].Value.Mounts[name]
-		if len(m.Clients) == 0 || asked[m.Clients[0]] {
-			continue
-		}
-		asked[m.Clients[0]] = true
-		clients, err := clientsOfVolume(ctx, f, name)
-		if err != nil {
-			return fmt.Sprintf("cannot tell whether it still uses volume %s: %v", name, err)
-		}
-		for _, c := range clients {
-			if c.Alive && slices.Contains(addresses, c.IP) {
-				return fmt.Sprintf("client.%d at %s still uses volume %s", c.ID, c.IP, name)
-			}
-		}
-	}
-	return ""
-}
-
-func clientsOfVolume(ctx context.Context, f *finder, name string) ([]candidate, error) {
-	pv, err := f.persistentVolume(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	v, err := f.volumeOf(ctx, pv)
-	if err != nil {
-		return nil, err
-	}
-	if v == nil {
-		return nil, nil
-	}
-	return f.clientsOf(ctx, v, false)
 }
 
 // requested returns the sorted nodes of an annotation.

@@ -18,6 +18,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 const (
@@ -28,6 +29,8 @@ const (
 	// An existing entry, such as the driver's own, is kept if it lasts for minLifetime. Ceph cannot extend an entry, and
 	// replacing one lets its clients write for a moment.
 	minLifetime = year
+	// clientLifetime is the duration of an entry for a single client. Nothing removes those, and each is in the OSD map.
+	clientLifetime = year
 
 	// Ceph sends no event when its blocklist or its clients change.
 	pollActive  = 3 * time.Second
@@ -70,6 +73,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 			p.IfUnchanged = append(p.IfUnchanged, s.fencePreconditions(n.Name)...)
 		}
 	}
+	steps = append(steps, s.admitDaemons()...)
 	steps = append(steps, removeAnsweredRequests(cl, decisions)...)
 	if len(steps) > 0 {
 		p.Do = []kit.Action{steps}
@@ -84,6 +88,34 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 	p.Status = status
 	p.Conditions = []kit.Condition{condition(status.Status.LostNodes)}
 	return p
+}
+
+// admitDaemons lets the waiting pods of mons and OSDs tolerate the operator's taint. Most have the toleration from
+// their template, but an adopted daemon keeps the former operator's template until its first update.
+func (s Observed) admitDaemons() []kit.Action {
+	isTainted := func(n *suspect) bool { return hasTaint(s.Nodes[n.Name], isOurs) }
+	if !slices.ContainsFunc(s.Suspects, isTainted) {
+		return nil
+	}
+
+	var steps []kit.Action
+	for i := range s.Pods {
+		pod := &s.Pods[i]
+		waiting := pod.Spec.NodeName == "" && pod.DeletionTimestamp == nil
+		if !waiting || !isMonOrOSD(pod) || slices.Contains(pod.Spec.Tolerations, podspec.FenceToleration()) {
+			continue
+		}
+		edit := kit.Edit("letting pod "+pod.Name+" run on a fenced node", pod, func(pod *corev1.Pod) {
+			pod.Spec.Tolerations = append(pod.Spec.Tolerations, podspec.FenceToleration())
+		})
+		edit.IfExists = true
+		steps = append(steps, edit)
+	}
+	return steps
+}
+
+func isMonOrOSD(pod *corev1.Pod) bool {
+	return pod.Labels["app"] == names.Mon.App() || pod.Labels["app"] == names.OSD.App()
 }
 
 // fencePreconditions returns the objects that must be unchanged when the fence of a node begins.
@@ -139,12 +171,15 @@ func (s Observed) withEntries(addresses []netip.Addr) []netip.Addr {
 func (s Observed) isReleased(n *suspect) bool {
 	node := s.Nodes[n.Name]
 	holdsVolumes := len(n.HeldVolumes) > 0
-	_, recorded := s.Clients[n.Name]
-	if !recorded || s.rebooted(n.Name) {
-		return outOfService(node) && isLost(node) && holdsVolumes
+	record := s.currentRecord(n.Name)
+	if node == nil {
+		return record.Node != "" && holdsVolumes
 	}
-	deletedWithVolumes := node == nil && holdsVolumes
-	return outOfService(node) || deletedWithVolumes
+
+	// The attachments are gone within seconds of a taint, but the record remains.
+	hadMounts := len(record.ClientIPs) > 0
+	lostWithVolumes := isLost(node) && holdsVolumes
+	return outOfService(node) && (hadMounts || lostWithVolumes)
 }
 
 // causeOf returns why a node is due to be fenced, or "".
@@ -158,6 +193,9 @@ func (s Observed) causeOf(cl *cephv1.CephCluster, n *suspect) cause {
 	fencedByDriver := recorded && outOfService(node) && len(s.withEntries(s.ownAddresses(n.Name))) > 0
 	if fencedByDriver {
 		return causeReleased
+	}
+	if timeout != nil && !isRequested && node == nil && s.isReleased(n) {
+		return causeDeleted
 	}
 	fencingAllowed := timeout != nil || isRequested
 	if fencingAllowed && s.isReleased(n) {
@@ -209,6 +247,11 @@ func (s Observed) beginFence(cl *cephv1.CephCluster, n *suspect) decision {
 	}
 	addresses := s.ownAddresses(n.Name)
 	refused := s.refusal(cl, n, why)
+	if refused == nil && why == causeDeleted {
+		if reason := s.whyOnlyClients(n); reason != "" {
+			return s.keepOnlyClients(n, reason)
+		}
+	}
 	if refused == nil && len(addresses) == 0 {
 		refused = cmp.Or(addressesAreItsOwn(s, cl, n), clientsAreKnown(s, cl, n))
 	}
@@ -228,9 +271,85 @@ func (s Observed) beginFence(cl *cephv1.CephCluster, n *suspect) decision {
 	return d
 }
 
+// whyOnlyClients returns why the addresses of a deleted Node are not to be blocklisted, or "".
+func (s Observed) whyOnlyClients(n *suspect) string {
+	addresses := s.addressesOf(n.Name)
+	if heir := s.heirOf(fence{Node: n.Name, Addresses: addresses, Since: s.Now}); heir != "" {
+		return "node " + heir + " has inherited its address"
+	}
+
+	// A machine that was cut off leaves sessions and locks behind. One that has unmounted may register again, and
+	// should then be able to mount without a reboot.
+	unknown, _ := s.unknownWriters(n)
+	sessions := kernelClients(s.Sessions.at(addresses))
+	leftNoTrace := len(sessions) == 0 && len(n.Writers.Clients) == 0 && n.Writers.Live == ""
+	if leftNoTrace && len(unknown) == 0 {
+		return "its Node is deleted, and Ceph shows none of its clients"
+	}
+	return ""
+}
+
+// heirOf returns a Node that has taken over an address from the deleted or replaced machine of a fence, or "".
+func (s Observed) heirOf(f fence) string {
+	if node := s.Nodes[f.Node]; node != nil && !f.Boot.replacedBy(node) {
+		return ""
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
+		node := s.Nodes[name]
+		// Some network plugins ignore pod CIDRs, so that of an older Node means nothing.
+		isNew := node.CreationTimestamp.After(f.Since)
+		inherited := func(ip netip.Addr) bool {
+			return slices.Contains(internalIPs(node), ip) || (isNew && inPodCIDR(node, ip))
+		}
+		if slices.ContainsFunc(f.Addresses, inherited) {
+			return name
+		}
+	}
+	return ""
+}
+
+// keepOnlyClients blocklists each client that a machine has had, and then removes whatever else there is of its fence.
+// The machine's old mounts stay cut off, and new mounts from its addresses work.
+func (s Observed) keepOnlyClients(n *suspect, why string) decision {
+	saved, fenced := s.Fences[n.Name]
+	record := s.Clients[n.Name]
+	clients := saved.Value.Clients
+	if !fenced || record.Value.Boot == saved.Value.Boot {
+		clients = uniqueClients(clients, record.Value.Clients)
+	}
+	if s.Nodes[n.Name] == nil {
+		clients = uniqueClients(clients, n.Writers.Clients)
+	}
+
+	var steps []kit.Action
+	for _, c := range clients {
+		steps = append(steps, cephosd.BlocklistClient(c.IP, c.Nonce, clientLifetime))
+	}
+
+	why += ", so only its old clients stay blocklisted"
+	if fenced {
+		d := s.liftFence(n, why)
+		d.Steps = append(steps, d.Steps...)
+		return d
+	}
+	event := kit.Event{Reason: "ClientsBlocklisted", Message: "node " + n.Name + " needs no fence: " + why}
+	steps = append(steps, kit.WithEvent{Event: event, Then: kit.Delete{Object: record.Object}})
+	return decision{State: cephv1.NodeLost, Explanation: explanation{Reason: "Blocklisting", Message: why}, Steps: steps}
+}
+
+// knownClients returns the clients that a node has, or had when it was lost.
+func (s Observed) knownClients(n *suspect) []cephClient {
+	connected := clientsOfSessions(s.Sessions.at(s.ownAddresses(n.Name)))
+	return uniqueClients(s.currentRecord(n.Name).Clients, n.Writers.Clients, connected)
+}
+
 // newFence returns the record of a fence that begins now.
 func (s Observed) newFence(n *suspect, addresses []netip.Addr, why cause) fence {
-	f := fence{Node: n.Name, Addresses: addresses, Since: s.Now.UTC().Truncate(time.Second), Cause: why, Unrecorded: n.Unrecorded}
+	f := fence{
+		Node: n.Name, Addresses: addresses, Since: s.Now.UTC().Truncate(time.Second), Cause: why,
+		Clients: s.knownClients(n), Seen: n.Writers.Seen,
+	}
 	fromEarlierBoot := why == causeReleased && !s.isReleased(n)
 	if fromEarlierBoot || s.Nodes[n.Name] == nil {
 		f.Boot = s.Clients[n.Name].Value.Boot
@@ -264,6 +383,9 @@ func (s Observed) blocklistSteps(addresses []netip.Addr) []kit.Action {
 // pollInterval slows down once a node has been refused for long, since a reconcile may start processes.
 func (s Observed) pollInterval(cl *cephv1.CephCluster, n *suspect) time.Duration {
 	_, lostAt := readiness(s.Nodes[n.Name])
+	if s.Nodes[n.Name] == nil {
+		lostAt = s.deletedAt(n.Name)
+	}
 	if timeout := cl.Spec.NodeFencing.Timeout; timeout != nil && s.Now.Sub(lostAt) < timeout.Duration+detachTime {
 		return pollActive
 	}
@@ -285,17 +407,25 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, n *suspect) decision {
 	}
 	if s.CephErr != nil {
 		d.Explanation = s.cephUnreachable()
+		// A rebooted machine has no old mounts, and Ceph may need it in order to answer again.
+		if f.Boot.ended(node) && hasTaint(node, isOurs) && s.MayTaint {
+			d.Steps = []kit.Action{removeTaint(node)}
+		}
 		return d
 	}
 	if f.Boot.ended(node) {
 		return s.liftAfterReboot(cl, n)
 	}
+	if heir := s.heirOf(f); heir != "" {
+		return s.keepOnlyClients(n, "another machine, node "+heir+", has inherited its address")
+	}
+
 	sameBoot := node == nil || bootOf(node) == f.Boot
 	if own := s.ownAddresses(n.Name); sameBoot && f.lacks(own) {
 		f.Addresses = union(f.Addresses, own)
 		d.Steps = []kit.Action{kit.Apply{Object: f.configMap(cl)}}
 	}
-	missing, inherited := s.missingEntries(cl, f)
+	missing, shared := s.missingEntries(cl, f)
 	d.Steps = append(d.Steps, s.blocklistSteps(missing)...)
 	mayHaveMounts := len(n.HeldVolumes) > 0 || s.isReleased(n)
 	successorIsLost := !sameBoot && !inService(node) && mayHaveMounts
@@ -304,9 +434,9 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, n *suspect) decision {
 		d.State = cephv1.NodeLost
 		d.Explanation = explanation{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
 		return d
-	case inherited != nil:
+	case shared != nil:
 		d.State = cephv1.NodeLost
-		d.Explanation = *inherited
+		d.Explanation = *shared
 		return d
 	case successorIsLost:
 		d.State = cephv1.NodeLost
@@ -315,6 +445,11 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, n *suspect) decision {
 		return d
 	case !f.Complete:
 		return s.completeFence(cl, n, f)
+	case f.Cause == causeDeleted && node != nil && sameBoot && s.MayTaint:
+		// The machine has registered again. Without the taint it would be given pods that cannot mount.
+		f.Cause = causeTimeout
+		f.Complete = false
+		d.Steps = []kit.Action{kit.Apply{Object: f.configMap(cl)}}
 	}
 	d.AnsweredAnnotation = names.FenceNodesAnnotation
 	d.Explanation = s.describeFenced(cl, n, f)
@@ -334,43 +469,34 @@ func (s Observed) findGap(cl *cephv1.CephCluster, n *suspect, f fence) *explanat
 	if shared != nil && f.lacks(s.addressesOf(n.Name)) {
 		return shared
 	}
-	return s.unknownClients(cl, n, f)
+	if len(f.Missed) > 0 {
+		message := "it was released before Ceph had shown from which address it mounted volume " + kit.Few(f.Missed)
+		return &explanation{"AddressUnknown", message, s.powerOffHint(n.Name)}
+	}
+	if len(s.DriversWithoutAttach) > 0 {
+		return clientsAreKnown(s, cl, n)
+	}
+	return nil
 }
 
-// missingEntries returns the addresses of a fence that need an entry. It leaves out those that have passed to another
-// machine, as after the restore of a backup, and describes one of them.
-func (s Observed) missingEntries(cl *cephv1.CephCluster, f fence) (missing []netip.Addr, inherited *explanation) {
+// missingEntries returns the addresses of a fence that need an entry. It leaves out those that another node uses too,
+// and describes one of them.
+func (s Observed) missingEntries(cl *cephv1.CephCluster, f fence) (missing []netip.Addr, shared *explanation) {
 	for _, ip := range withoutLastingEntry(s.Blocklist, f.Addresses, s.Now) {
-		heir := s.othersByAddress(f.Node)[ip]
+		other := s.othersByAddress(f.Node)[ip]
 		node := s.Nodes[f.Node]
 		nameReused := node != nil && bootOf(node) != f.Boot
 		if nameReused && slices.Contains(s.addressesOf(f.Node), ip) {
-			heir = f.Node
+			other = f.Node
 		}
-		if heir == "" {
+		if other == "" {
 			missing = append(missing, ip)
 			continue
 		}
-		message := fmt.Sprintf("its address %s is not blocklisted, because it is now that of node %s", ip, heir)
-		inherited = &explanation{"AddressShared", message, "make sure that the fenced machine is off, then run " + unfenceCommand(cl, f.Node)}
+		message := fmt.Sprintf("its address %s is not blocklisted, because it is now that of node %s", ip, other)
+		shared = &explanation{"AddressShared", message, "make sure that the fenced machine is off, then run " + unfenceCommand(cl, f.Node)}
 	}
-	return missing, inherited
-}
-
-// unknownClients describes the mounts that a fence may have missed, also after their attachments are gone.
-func (s Observed) unknownClients(cl *cephv1.CephCluster, n *suspect, f fence) *explanation {
-	unknown := slices.DeleteFunc(slices.Clone(f.Unrecorded), func(volume string) bool {
-		_, found := s.Clients[n.Name].Value.Mounts[volume]
-		return found
-	})
-	// A node that has returned is given volumes that it cannot mount.
-	if !isReady(s.Nodes[n.Name]) {
-		unknown = sortedUnion(unknown, n.Unrecorded)
-	}
-	if len(unknown) == 0 && len(s.DriversWithoutAttach) == 0 {
-		return nil
-	}
-	return clientsAreKnown(s, cl, &suspect{Name: n.Name, Unrecorded: unknown})
+	return missing, shared
 }
 
 // completeFence taints a node whose entries are all in place, if that is due, and saves the fence as complete.
@@ -379,7 +505,8 @@ func (s Observed) completeFence(cl *cephv1.CephCluster, n *suspect, f fence) dec
 	node := s.Nodes[n.Name]
 	release := kit.Sequence{What: "releasing the volumes of node " + n.Name}
 	sameBoot := node != nil && bootOf(node) == f.Boot
-	needsTaint := f.Cause != causeReleased && sameBoot && !outOfService(node)
+	releasedByOthers := f.Cause == causeReleased || f.Cause == causeDeleted
+	needsTaint := !releasedByOthers && sameBoot && !outOfService(node)
 	if needsTaint && s.MayTaint {
 		// The node may have mounted something since the fence began.
 		refused := s.refusal(cl, n, causeRequest)
@@ -389,11 +516,19 @@ func (s Observed) completeFence(cl *cephv1.CephCluster, n *suspect, f fence) dec
 		if refused != nil {
 			d.Explanation = *refused
 			d.Explanation.Message = "it is blocklisted but not released: " + refused.Message
+			d.Next = pollWaiting
 			return d
 		}
-		taint := kit.Edit("tainting node "+n.Name, node, func(node *corev1.Node) { node.Spec.Taints = append(node.Spec.Taints, ourTaint()) })
+		taint := kit.Edit("tainting node "+n.Name, node, func(node *corev1.Node) { node.Spec.Taints = append(node.Spec.Taints, podspec.FenceTaint()) })
 		event := kit.Event{Warning: true, Reason: "NodeFenced", Message: "node " + n.Name + " is blocklisted and tainted, so its pods and volumes move"}
-		release.Steps = []kit.Action{kit.Confirmed{Check: blocklisted{f.Addresses, s.Now}, Then: kit.WithEvent{Event: event, Then: taint}}}
+		// The guard takes the writers from Ceph's own answer, whatever the records say.
+		guard := blocklisted{Addresses: union(f.Addresses, ipsOfClients(n.Writers.Clients)), Now: s.Now}
+		release.Steps = []kit.Action{kit.Confirmed{Check: guard, Then: kit.WithEvent{Event: event, Then: taint}}}
+	}
+
+	if sameBoot || node == nil {
+		f.Clients = uniqueClients(f.Clients, s.knownClients(n))
+		f.Missed, _ = s.unknownWriters(n)
 	}
 	f.Complete = true
 	release.Steps = append(release.Steps, kit.Apply{Object: f.configMap(cl)})
@@ -464,9 +599,7 @@ func (s Observed) liftFence(n *suspect, why string) decision {
 				fmt.Sprintf("run kubectl taint node %s %s-", n.Name, corev1.TaintNodeOutOfService)}
 			return d
 		}
-		d.Steps = append(d.Steps, kit.Edit("removing the taint of node "+n.Name, node, func(node *corev1.Node) {
-			node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isOurs)
-		}))
+		d.Steps = append(d.Steps, removeTaint(node))
 	}
 	// Delete the record of the fenced boot's clients too, or the node would be fenced again.
 	if clients := s.Clients[n.Name]; clients.Object != nil && clients.Value.Boot == saved.Value.Boot {
@@ -475,6 +608,12 @@ func (s Observed) liftFence(n *suspect, why string) decision {
 	event := kit.Event{Reason: "NodeUnfenced", Message: "node " + n.Name + " is unfenced: " + why}
 	d.Steps = append(d.Steps, kit.WithEvent{Event: event, Then: kit.Delete{Object: saved.Object}})
 	return d
+}
+
+func removeTaint(node *corev1.Node) kit.Action {
+	return kit.Edit("removing the taint of node "+node.Name, node, func(node *corev1.Node) {
+		node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isOurs)
+	})
 }
 
 // otherFenceOf returns another node whose fence has an address, or "".

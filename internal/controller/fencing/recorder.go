@@ -10,54 +10,33 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
-	"github.com/castellan-storage/castellan/internal/ceph"
-	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 const (
-	// recheckPeriod is how often the recorded clients are compared with the mons' sessions.
-	recheckPeriod = time.Minute
-	// A reconcile looks up at most maxLookups volumes, and starts none after lookupTime.
-	maxLookups = 20
-	lookupTime = 10 * time.Second
-	// The delay between the lookups of one attachment doubles from firstRetry to lastRetry.
-	firstRetry = 3 * time.Second
-	lastRetry  = 30 * time.Minute
-	// confirmAfter is the delay of the second lookup. The first may find the client of the node's last boot, or that
-	// with which the CSI driver stages the volume.
-	confirmAfter = time.Minute
+	// surveyPeriod is how often the mons' sessions are read.
+	surveyPeriod = time.Minute
+	// A mount causes no event. For mountTime after an attach, the sessions are read every mountPoll instead.
+	mountTime = 2 * time.Minute
+	mountPoll = 5 * time.Second
 )
 
-// Recorder keeps the record of each node's Ceph clients. It looks a volume up when it has been attached, once more
-// to confirm, and again when its client has left the mons, so it starts no process in steady state. It is apart from
+// Recorder keeps the record of each node's addresses and clients. It takes them from the mons' sessions, and looks up
+// volumes only to find the node of a client that comes from another address than its Node's. It is apart from
 // Controller, which must not wait for the volumes of healthy nodes.
 type Recorder struct {
 	access.Reader
+	// MayTaint says that the operator has the optional role for patching Nodes.
+	MayTaint bool
 
-	mu sync.Mutex
-	// retries is by namespace. It only spaces lookups out.
-	retries map[string]map[lookupKey]retry
-}
-
-// lookupKey starts the retries afresh when a node reboots, and when it is lost, because its clients will soon be forgotten.
-type lookupKey struct {
-	attachment types.UID
-	boot       boot
-	inService  bool
-}
-
-type retry struct {
-	at    time.Time
-	delay time.Duration
+	// searches holds a *search for each namespace. They only spare lookups.
+	searches sync.Map
 }
 
 // RecorderOptions returns the controller's options for kit.Register.
@@ -67,7 +46,7 @@ func RecorderOptions() kit.Options {
 	})
 	gate := func(obj kit.Object) *kit.Plan {
 		if !isRunning(obj) {
-			return &kit.Plan{Next: recheckPeriod}
+			return &kit.Plan{Next: surveyPeriod}
 		}
 		return nil
 	}
@@ -80,9 +59,13 @@ func RecorderOptions() kit.Options {
 // Survey is the input to Recorder.Plan.
 type Survey struct {
 	snapshot
-	// Found has the results of this reconcile's lookups, by attachment.
-	Found map[types.UID]mount
-	// Next is the time until the next lookup.
+	// Sessions is nil if the mons were not asked, or have not answered.
+	Sessions *monSessions
+	// UsesFencing means that the cluster has a timeout, or that the operator may taint Nodes.
+	UsesFencing bool
+	// Searching means that more lookups are due than one reconcile may make.
+	Searching bool
+	// Next is the time until the next survey.
 	Next time.Duration
 }
 
@@ -90,247 +73,86 @@ type Survey struct {
 func (*Recorder) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller. Other conditions report a Ceph that does not answer, and Controller reports a
-// volume without a record once that matters.
+// missing record once that matters.
 func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey, error) {
 	read, err := readSnapshot(ctx, r.Cache, cl.Namespace)
 	if err != nil {
 		return Survey{}, err
 	}
-	s := Survey{snapshot: read, Found: map[types.UID]mount{}, Next: recheckPeriod}
-	attachments := s.recordableAttachments()
-	if len(attachments) == 0 {
-		r.setRetries(cl.Namespace, nil)
+	s := Survey{snapshot: read, UsesFencing: r.MayTaint || cl.Spec.NodeFencing.Timeout != nil, Next: surveyPeriod}
+
+	attachments := s.attachmentsInTurn()
+	if len(attachments) == 0 && len(s.Clients) == 0 {
+		r.searches.Delete(cl.Namespace)
 		return s, nil
 	}
+	isNew := func(a *storagev1.VolumeAttachment) bool { return s.Now.Sub(a.CreationTimestamp.Time) < mountTime }
+	if s.UsesFencing && slices.ContainsFunc(attachments, isNew) {
+		s.Next = mountPoll
+	}
+
 	cluster, err := r.Open(ctx, cl)
 	if err != nil {
 		return s, nil
 	}
+	sessions, err := readSessions(ctx, cluster.Recent())
+	if err != nil {
+		return s, nil
+	}
+	s.Sessions = &sessions
 	if cluster.Objects == nil {
 		return s, nil // this connection cannot open images
 	}
-	f := newFinder(r.Reader, cl.Namespace, cluster)
-	users, allMonsAnswered := readUsers(ctx, cluster.Recent())
-	f.users = users
 
-	now := kit.Now(ctx)
-	before := r.getRetries(cl.Namespace)
-	after := map[lookupKey]retry{}
-	budget, cancel := context.WithTimeout(ctx, lookupTime)
-	defer cancel()
-	lookups := 0
-	for _, a := range attachments {
-		key := lookupKey{attachment: a.UID}
-		if node := s.Nodes[a.Spec.NodeName]; inService(node) {
-			key = lookupKey{a.UID, bootOf(node), true}
-		}
-		m, hasMount := s.mountOf(a)
-		recorded := hasMount && !s.rebooted(a.Spec.NodeName)
-		clientHasLeft := allMonsAnswered && slices.ContainsFunc(m.Clients, func(c cephClient) bool { return f.users[c.ID] == "" })
-		inDoubt := clientHasLeft || !m.Confirmed
-		recheck := inDoubt && key.inService
-		if recorded && !recheck {
+	// Reconciles of one cluster never overlap, so its search needs no lock.
+	saved, _ := r.searches.LoadOrStore(cl.Namespace, &search{})
+	f := newFinder(r.Reader, cl.Namespace, cluster)
+	f.mons = sessions
+	return saved.(*search).run(ctx, f, s, attachments), nil
+}
+
+// mayBeMounts returns a node's attachments that are, or will be, mounts of Ceph. Kubernetes detaches a volume from a
+// node in service only after the kubelet has unmounted it.
+func (s snapshot) mayBeMounts(node string) []*storagev1.VolumeAttachment {
+	return slices.DeleteFunc(slices.Clone(s.Attachments[node]), func(a *storagev1.VolumeAttachment) bool {
+		return !mountsDirectly(a.Spec.Attacher) || a.DeletionTimestamp != nil
+	})
+}
+
+// attachmentsInTurn returns the attachments of the nodes in service: the newest one of each node, then each node's
+// second newest, and so on. A node's volumes mostly share one client, so the first round finds nearly all clients.
+func (s snapshot) attachmentsInTurn() []*storagev1.VolumeAttachment {
+	var rounds [][]*storagev1.VolumeAttachment
+	for _, name := range slices.Sorted(maps.Keys(s.Attachments)) {
+		if !inService(s.Nodes[name]) {
 			continue
 		}
-		next := before[key]
-		due := !now.Before(next.at)
-		if due && lookups < maxLookups && budget.Err() == nil {
-			lookups++
-			found, foreign := s.lookUpMount(ctx, f, a)
-			if found != nil {
-				s.Found[a.UID] = *found
-			}
-			switch {
-			case found != nil && !found.Confirmed:
-				next.delay = confirmAfter
-			case foreign:
-				next.delay = lastRetry
-			default:
-				next.delay = min(max(2*next.delay, firstRetry), lastRetry)
-			}
-			next.at = now.Add(next.delay)
-		}
-		after[key] = next
-		s.Next = min(s.Next, max(next.at.Sub(now), time.Second))
-	}
-	r.setRetries(cl.Namespace, after)
-	return s, nil
-}
 
-func (r *Recorder) getRetries(namespace string) map[lookupKey]retry {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.retries[namespace]
-}
-
-func (r *Recorder) setRetries(namespace string, retries map[lookupKey]retry) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.retries == nil {
-		r.retries = map[string]map[lookupKey]retry{}
-	}
-	r.retries[namespace] = retries
-}
-
-// readUsers maps the IDs of the mons' clients to cephx users. complete is false if a mon has not answered.
-func readUsers(ctx context.Context, recent ceph.Recent) (users map[uint64]string, complete bool) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTime)
-	defer cancel()
-	users, err := ceph.Shared(ctx, recent, "the users of clients", func(ctx context.Context, c ceph.Commander) (map[uint64]string, error) {
-		quorum, err := cephmon.New(c).QuorumStatus(ctx)
-		if err != nil {
-			return nil, err
-		}
-		users := map[uint64]string{}
-		for _, mon := range quorum.Names {
-			sessions, err := cephmon.New(c).Sessions(ctx, mon)
-			if err != nil {
-				return nil, err
+		attachments := s.mayBeMounts(name)
+		slices.SortStableFunc(attachments, func(a, b *storagev1.VolumeAttachment) int {
+			return b.CreationTimestamp.Compare(a.CreationTimestamp.Time)
+		})
+		for i, a := range attachments {
+			if i == len(rounds) {
+				rounds = append(rounds, nil)
 			}
-			for _, s := range sessions {
-				users[s.GlobalID] = s.Entity
-			}
-		}
-		return users, nil
-	})
-	return users, err == nil
-}
-
-// rebooted reports whether a node's record describes an earlier boot.
-func (s snapshot) rebooted(name string) bool {
-	node := s.Nodes[name]
-	clients := s.Clients[name]
-	return node != nil && clients.Object != nil && bootOf(node) != clients.Value.Boot
-}
-
-// recordableAttachments returns the attachments whose client belongs in a record, those of lost nodes first.
-func (s snapshot) recordableAttachments() []*storagev1.VolumeAttachment {
-	var lost, others []*storagev1.VolumeAttachment
-	for _, name := range slices.Sorted(maps.Keys(s.Attachments)) {
-		node := s.Nodes[name]
-		forgotten := node == nil && s.Clients[name].Object == nil
-		for _, a := range s.Attachments[name] {
-			switch {
-			case !mountsDirectly(a.Spec.Attacher) || !a.Status.Attached || forgotten:
-				continue // it has no client to record
-			case !inService(node):
-				lost = append(lost, a)
-			case a.DeletionTimestamp == nil:
-				others = append(others, a)
-			}
+			rounds[i] = append(rounds[i], a)
 		}
 	}
-	return append(lost, others...)
-}
-
-// lookUpMount returns an attachment's mount, or nil if Ceph does not show it. foreign means that the volume is another cluster's.
-func (s snapshot) lookUpMount(ctx context.Context, f *finder, a *storagev1.VolumeAttachment) (found *mount, foreign bool) {
-	node := a.Spec.NodeName
-	logFailure := func(err error) {
-		log.FromContext(ctx).Info("cannot look up a volume's client", "volume", volumeName(a), "node", node, "error", err.Error())
-	}
-	pv, err := f.persistentVolume(ctx, volumeName(a))
-	if err != nil {
-		logFailure(err)
-		return nil, false
-	}
-	v, err := f.volumeOf(ctx, pv)
-	if err != nil {
-		logFailure(err)
-		return nil, false
-	}
-	if v == nil {
-		return nil, true
-	}
-	candidates, err := f.clientsOf(ctx, v, !inService(s.Nodes[node]))
-	if err != nil {
-		logFailure(err)
-	}
-	clients := s.attribute(a, candidates)
-	if len(clients) == 0 {
-		return nil, false
-	}
-	// A failure must not cost the record of the client. The driver's entry would be reported later.
-	driverIP, err := f.driverIP(ctx, v, node)
-	if err != nil {
-		logFailure(err)
-	}
-	before, _ := s.mountOf(a)
-	confirmed := !s.rebooted(node) && slices.Equal(before.Clients, clients)
-	return &mount{Attachment: a.UID, Clients: clients, DriverIP: driverIP, Confirmed: confirmed}, false
-}
-
-// attribute returns those of a volume's clients that are on the attachment's node, or none if it cannot tell.
-func (s snapshot) attribute(a *storagev1.VolumeAttachment, candidates []candidate) []cephClient {
-	name := a.Spec.NodeName
-	addresses := internalIPs(s.Nodes[name])
-	if !s.rebooted(name) {
-		addresses = s.addressesOf(name)
-	}
-	var own, unexplained []cephClient
-	for _, c := range candidates {
-		atOwnAddress := c.Mounts && slices.Contains(addresses, c.IP)
-		switch {
-		case !c.IP.IsValid() || s.isElsewhere(c, name):
-			continue // it has no address to blocklist, or is another node's
-		case atOwnAddress || hasHostname(s.Nodes[name], c.Hostname):
-			own = append(own, c.cephClient)
-		case c.Mounts:
-			unexplained = append(unexplained, c.cephClient)
-		}
-	}
-	if len(own) == 0 && len(unexplained) == 1 && s.othersAreRecorded(a) {
-		return unexplained
-	}
-	slices.SortFunc(own, func(a, b cephClient) int { return cmp.Compare(a.ID, b.ID) })
-	return slices.Compact(own)
-}
-
-// isElsewhere reports whether a client is known to be on another node. Its address does not decide that, so that an
-// address which two nodes share is recorded for both.
-func (s snapshot) isElsewhere(c candidate, node string) bool {
-	for name, other := range s.Nodes {
-		if name != node && hasHostname(other, c.Hostname) && !hasHostname(s.Nodes[node], c.Hostname) {
-			return true
-		}
-	}
-	for name, clients := range s.Clients {
-		for _, m := range clients.Value.Mounts {
-			if name != node && slices.Contains(m.Clients, c.cephClient) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// othersAreRecorded reports whether the clients of the volume's other attachments are known. The detach from a deleted
-// Node never ends, so it does not count.
-func (s snapshot) othersAreRecorded(a *storagev1.VolumeAttachment) bool {
-	for name, list := range s.Attachments {
-		for _, other := range list {
-			abandoned := s.Nodes[name] == nil && other.DeletionTimestamp != nil
-			if other.UID == a.UID || volumeName(other) != volumeName(a) || abandoned {
-				continue
-			}
-			if _, recorded := s.mountOf(other); !recorded {
-				return false
-			}
-		}
-	}
-	return true
+	return slices.Concat(rounds...)
 }
 
 // Plan implements kit.Controller.
 func (*Recorder) Plan(cl *cephv1.CephCluster, s Survey) kit.Plan {
+	owners := s.owners()
 	var steps kit.Each
 	for _, name := range sortedUnion(slices.Collect(maps.Keys(s.Attachments)), slices.Collect(maps.Keys(s.Clients))) {
 		saved := s.Clients[name]
-		desired := s.desiredClients(name)
+		desired, needed := s.desiredClients(owners, name)
 		switch {
-		case len(desired.Mounts) == 0 && saved.Object != nil:
+		case !needed && saved.Object != nil:
 			steps = append(steps, kit.Delete{Object: saved.Object})
-		case len(desired.Mounts) > 0:
+		case needed:
 			cm := desired.configMap(cl)
 			old := cmp.Or(saved.Object, &corev1.ConfigMap{})
 			if !maps.Equal(cm.Data, old.Data) {
@@ -339,6 +161,7 @@ func (*Recorder) Plan(cl *cephv1.CephCluster, s Survey) kit.Plan {
 			}
 		}
 	}
+
 	p := kit.Plan{Next: s.Next}
 	if len(steps) > 0 {
 		p.Do = []kit.Action{steps}
@@ -346,31 +169,72 @@ func (*Recorder) Plan(cl *cephv1.CephCluster, s Survey) kit.Plan {
 	return p
 }
 
-// desiredClients forgets a mount only if the node has unmounted it or rebooted, or is deleted and has nothing attached.
-func (s Survey) desiredClients(name string) nodeClients {
+// desiredClients returns a node's record. That is needed until the node has unmounted its volumes or rebooted, or is
+// deleted and has nothing attached.
+func (s Survey) desiredClients(owners addressOwners, name string) (_ nodeClients, needed bool) {
 	node := s.Nodes[name]
-	saved := s.Clients[name].Value
-	desired := nodeClients{Node: name, Boot: saved.Boot, NodeIPs: saved.NodeIPs, Mounts: map[string]mount{}}
+	saved, recorded := s.Clients[name]
 	switch {
+	case inService(node) && len(s.mayBeMounts(name)) == 0:
+		return nodeClients{}, false
+	case inService(node) && s.Sessions == nil:
+		saved.Value.DeletedAt = time.Time{}
+		return saved.Value, recorded
+	case inService(node):
+		return s.recordOfHealthyNode(owners, node), true
+	case !recorded:
+		// A record says that the node was surveyed while all of its clients were visible. It is too late for that.
+		return nodeClients{}, false
+	case s.rebooted(name):
+		// While the node is tainted, the old record leads to the entries that the CSI driver has added.
+		return saved.Value, outOfService(node)
 	case node == nil && len(s.Attachments[name]) == 0:
-		return desired
-	case outOfService(node) && s.rebooted(name):
-		return saved // for the entries that the driver has added
-	case node != nil:
-		desired.Boot = bootOf(node)
-		desired.NodeIPs = internalIPs(node)
+		return nodeClients{}, false
 	}
-	if !s.rebooted(name) && !inService(node) {
-		maps.Copy(desired.Mounts, saved.Mounts)
+	return s.recordOfLostNode(owners, name), true
+}
+
+// recordOfHealthyNode needs the sessions.
+func (s Survey) recordOfHealthyNode(owners addressOwners, node *corev1.Node) nodeClients {
+	before := s.currentRecord(node.Name)
+	after := nodeClients{Node: node.Name, Boot: bootOf(node), NodeIPs: internalIPs(node)}
+
+	// Addresses stay for the whole boot, because a client that is missing from the sessions may only be cut off.
+	after.ClientIPs = union(before.ClientIPs, s.Found[node.Name])
+	sessions := s.Sessions.at(owners.exclusiveTo(node.Name, after.addresses()))
+	after.ClientIPs = union(after.ClientIPs, ipsOfClients(kernelClients(sessions)))
+	after.Clients = clientsOfSessions(sessions)
+	after.Unassigned = s.Sessions.unassigned(owners)
+	if s.Searching {
+		// Most of these are about to be assigned, and each step would rewrite the records of all nodes.
+		after.Unassigned = before.Unassigned
 	}
-	for _, a := range s.Attachments[name] {
-		if m, ok := s.Found[a.UID]; ok {
-			desired.Mounts[volumeName(a)] = m
-		} else if m, ok := s.mountOf(a); ok && !s.rebooted(name) {
-			desired.Mounts[volumeName(a)] = m
-		}
+
+	// For most of a minute, a node that was cut off together with its mon still looks healthy.
+	if !s.Sessions.AllMons {
+		after.Clients = uniqueClients(after.Clients, before.Clients)
+		after.Unassigned = union(after.Unassigned, before.Unassigned)
 	}
-	return desired
+	return after
+}
+
+// recordOfLostNode only adds to the record of a node that is lost, tainted or deleted.
+func (s Survey) recordOfLostNode(owners addressOwners, name string) nodeClients {
+	record := s.Clients[name].Value
+	switch {
+	case s.Nodes[name] != nil:
+		record.DeletedAt = time.Time{}
+	case record.DeletedAt.IsZero():
+		record.DeletedAt = s.Now.UTC().Truncate(time.Second)
+	}
+
+	// A later session is that of a running machine, which may be another one with the same address.
+	if s.Sessions != nil && s.sessionsMayRemain(name) {
+		sessions := s.Sessions.at(owners.exclusiveTo(name, record.addresses()))
+		record.Clients = uniqueClients(record.Clients, clientsOfSessions(sessions))
+		record.Unassigned = union(record.Unassigned, s.Sessions.unassigned(owners))
+	}
+	return record
 }
 
 // Teardown implements kit.Controller. The records are garbage collected.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -54,44 +53,29 @@ func (b boot) ended(node *corev1.Node) bool {
 	return sameMachine && bootIDsKnown && now.BootID != b.BootID
 }
 
+// replacedBy reports whether another machine has taken the node's name.
+func (b boot) replacedBy(node *corev1.Node) bool {
+	now := bootOf(node)
+	return now.SystemUUID != "" && now.SystemUUID != b.SystemUUID
+}
+
 // nodeClients is what Ceph has shown of a node since its last boot.
 type nodeClients struct {
 	Node string `json:"node"`
 	Boot boot   `json:"boot"`
 	// NodeIPs are the internal addresses of the Node.
 	NodeIPs []netip.Addr `json:"nodeIPs"`
-	// Mounts has the attached volumes whose client is known, by the name of the PersistentVolume.
-	Mounts map[string]mount `json:"mounts"`
+	// ClientIPs are the addresses from which it has mounted, and those that the CSI driver has stored for it.
+	ClientIPs []netip.Addr `json:"clientIPs,omitempty"`
+	// Clients are those that were connected from all of these addresses at the last survey.
+	Clients []cephClient `json:"clients,omitempty"`
+	// Unassigned are the addresses of kernel clients whose node was not known then. Each may be this node's.
+	Unassigned []netip.Addr `json:"unassigned,omitempty"`
+	// DeletedAt is when the Node was found to be deleted, or zero.
+	DeletedAt time.Time `json:"deletedAt,omitzero"`
 }
 
-// mount is the use of a volume by a node.
-type mount struct {
-	Attachment types.UID    `json:"attachment"`
-	Clients    []cephClient `json:"clients"`
-	// DriverIP is what the CSI driver blocklists when it detaches the volume from a tainted node, if it does.
-	DriverIP netip.Addr `json:"driverIP,omitzero"`
-	// Confirmed means that a second lookup has found the same clients.
-	Confirmed bool `json:"confirmed,omitempty"`
-}
-
-// cephClient is a kernel or a process that is connected to Ceph.
-type cephClient struct {
-	ID uint64     `json:"id"`
-	IP netip.Addr `json:"ip"`
-}
-
-func (c nodeClients) addresses() []netip.Addr {
-	all := slices.Clone(c.NodeIPs)
-	for _, m := range c.Mounts {
-		all = append(all, m.DriverIP)
-		for _, client := range m.Clients {
-			all = append(all, client.IP)
-		}
-	}
-	return union(all)
-}
-
-func (c nodeClients) volumes() []string { return slices.Sorted(maps.Keys(c.Mounts)) }
+func (c nodeClients) addresses() []netip.Addr { return union(c.NodeIPs, c.ClientIPs) }
 
 // fence is saved before the first blocklist entry, and deleted after the last one has been removed.
 type fence struct {
@@ -99,18 +83,20 @@ type fence struct {
 	Boot      boot         `json:"boot"`
 	Addresses []netip.Addr `json:"addresses"`
 	Since     time.Time    `json:"since"`
+	// Clients are those known at the addresses. They stay blocklisted when another machine inherits an address.
+	Clients []cephClient `json:"clients,omitempty"`
 	// Attachments are those that the node had then.
 	Attachments []types.UID `json:"attachments"`
 	Cause       cause       `json:"cause"`
-	// Unrecorded are the volumes whose client was not known then, so that the fence may have missed it.
-	Unrecorded []string `json:"unrecorded,omitempty"`
+	// Seen names the volumes whose writer Ceph showed before the first entry, which makes an MDS forget it.
+	Seen []string `json:"seen,omitempty"`
+	// Missed names the volumes that someone else has released although their writer may be at another address.
+	Missed []string `json:"missed,omitempty"`
 	// Complete means that the entries were confirmed, and the node was tainted if that was due.
 	Complete bool `json:"complete"`
 }
 
-func (f fence) lacks(addresses []netip.Addr) bool {
-	return slices.ContainsFunc(addresses, func(ip netip.Addr) bool { return !slices.Contains(f.Addresses, ip) })
-}
+func (f fence) lacks(addresses []netip.Addr) bool { return len(without(addresses, f.Addresses)) > 0 }
 
 // cause is why a node is fenced.
 type cause string
@@ -118,8 +104,9 @@ type cause string
 const (
 	causeRequest cause = "request"
 	causeTimeout cause = "timeout"
-	// causeReleased means that someone else has tainted or deleted the node.
+	// causeReleased means that someone else has tainted the node, and causeDeleted that they have deleted its Node.
 	causeReleased cause = "released"
+	causeDeleted  cause = "deleted"
 )
 
 // stored is a record with its ConfigMap.
@@ -150,12 +137,20 @@ func (f fence) configMap(cl *cephv1.CephCluster) *corev1.ConfigMap {
 	return configMap(cl, fenceRecord.Of(recordName(f.Node)), labelFence, f)
 }
 
-func (c nodeClients) nodeName() string { return c.Node }
-func (f fence) nodeName() string       { return f.Node }
+// nodeRecord is nodeClients or fence.
+type nodeRecord interface {
+	nodeName() string
+	configMapName() string
+}
+
+func (c nodeClients) nodeName() string      { return c.Node }
+func (c nodeClients) configMapName() string { return clientsRecord.Of(recordName(c.Node)).Name() }
+func (f fence) nodeName() string            { return f.Node }
+func (f fence) configMapName() string       { return fenceRecord.Of(recordName(f.Node)).Name() }
 
 // readRecords returns the records of one kind by node. It leaves out those that are damaged: that of the clients is
 // written again, and the entries of a fence are then reported as someone else's.
-func readRecords[T interface{ nodeName() string }](ctx context.Context, from client.Reader, namespace, label string) (map[string]stored[T], error) {
+func readRecords[T nodeRecord](ctx context.Context, from client.Reader, namespace, label string) (map[string]stored[T], error) {
 	list, err := kube.List(ctx, from, &corev1.ConfigMapList{}, client.InNamespace(namespace), client.MatchingLabels{names.NodeRecordLabel: label})
 	if err != nil {
 		return nil, fmt.Errorf("listing the records of nodes: %w", err)
@@ -167,7 +162,8 @@ func readRecords[T interface{ nodeName() string }](ctx context.Context, from cli
 		if err != nil {
 			continue // damaged
 		}
-		if value.nodeName() != "" {
+		// A node may write its own report with any labels and data, but no ConfigMap with the name of a record.
+		if value.nodeName() != "" && cm.Name == value.configMapName() {
 			records[value.nodeName()] = stored[T]{Value: value, Object: cm}
 		}
 	}
@@ -179,6 +175,11 @@ func union(lists ...[]netip.Addr) []netip.Addr {
 	all := slices.DeleteFunc(slices.Concat(lists...), func(ip netip.Addr) bool { return !ip.IsValid() || ip.IsUnspecified() })
 	slices.SortFunc(all, netip.Addr.Compare)
 	return slices.Compact(all)
+}
+
+// without returns the addresses that are not among others.
+func without(addresses, others []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool { return slices.Contains(others, ip) })
 }
 
 func addressStrings(ips []netip.Addr) []string {

@@ -30,12 +30,14 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 	timeout := cl.Spec.NodeFencing.Timeout
 	switch {
 	case s.isReleased(n) || len(n.Detached) > 0:
-		volumes := sortedUnion(s.Clients[n.Name].Value.volumes(), n.HeldVolumes)
-		d.Next = pollWaiting
+		volumes := "its former volumes"
+		if len(n.HeldVolumes) > 0 {
+			volumes = "volume " + kit.Few(sortedUnion(n.HeldVolumes))
+		}
 		d.Explanation = explanation{
 			Reason: "ReleasedWithoutFence",
 			Message: "it was not fenced before the out-of-service taint or the deletion of its Node or pods; " +
-				"if the machine still runs, it corrupts volume " + kit.Few(volumes),
+				"if the machine still runs, it can corrupt " + volumes,
 			Hint: fmt.Sprintf("keep the machine off, or run kubectl castellan -n %s node fence %s", cl.Namespace, n.Name),
 		}
 	case !isLost(node) || unused:
@@ -71,8 +73,11 @@ func (s Observed) describeFenced(cl *cephv1.CephCluster, n *suspect, f fence) ex
 	case len(old) > 0:
 		hint := "check kubectl get volumeattachments for the error, and delete any pod that tolerates the taint"
 		return explanation{"DetachStuck", "Kubernetes has not detached volume " + kit.Few(old), hint}
+	case isReady(node) && slices.ContainsFunc(s.Pods, func(pod corev1.Pod) bool { return pod.Spec.NodeName == n.Name && isMonOrOSD(&pod) }):
+		message := "it has returned and may run mons and OSDs, but cannot mount volumes until its old mounts are gone"
+		return explanation{reasonAwaitingReboot, message, "drain it, reboot it and uncordon it"}
 	case isReady(node):
-		return explanation{reasonAwaitingReboot, "it has returned, but cannot use Ceph until its old mounts are gone", "reboot it"}
+		return explanation{reasonAwaitingReboot, "it has returned, but cannot mount volumes until its old mounts are gone", "reboot it"}
 	}
 	return explanation{reasonAwaitingReboot, "its volumes are released, and it is unfenced when it has rebooted", "reboot it, or " + ifGone}
 }

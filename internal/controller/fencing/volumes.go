@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -40,7 +41,11 @@ func mountsDirectly(driver string) bool {
 // volume is an image or a directory of this cluster.
 type volume struct {
 	consumers.Location
+	// Name is that of its PersistentVolume.
+	Name   string
 	Handle string
+	// ReadOnly means that no node can write to it, and Shared that it is made for several nodes at once.
+	ReadOnly, Shared bool
 	// Root is the mounted directory. It may be "" for a subvolume of an old driver.
 	Root string
 	// NBD means that librbd may map the image instead of the kernel.
@@ -61,6 +66,8 @@ func (v volume) isMountedAt(root string) bool {
 // candidate is a client of a volume, on whichever node.
 type candidate struct {
 	cephClient
+	// ID is its global ID.
+	ID uint64
 	// Hostname is known only for CephFS.
 	Hostname string
 	// Mounts is true for the kernel and the CSI node user, and false for a tool, a gateway or a mirror daemon.
@@ -70,26 +77,22 @@ type candidate struct {
 }
 
 // finder looks up volumes and their clients during one reconcile. Each lookup of an image starts a process, and so
-// does the first one of each filesystem.
+// does the first one of each filesystem. Only clientsOf and driverIP may be called concurrently.
 type finder struct {
 	live     client.Reader
 	cluster  access.Cluster
 	resolver consumers.Resolver
-	// users maps the IDs of the mons' clients to cephx users. Without it, only the kernel counts as a mount of an image.
-	users map[uint64]string
+	// mons tells the users of clients. Without it, only the kernel counts as a mount of an image.
+	mons monSessions
 
-	locate   func(*corev1.PersistentVolume) (consumers.Location, bool)
-	sessions map[string]sessions
-}
-
-type sessions struct {
-	list []ceph.MountedClient
-	err  error
+	locate func(*corev1.PersistentVolume) (consumers.Location, bool)
+	// filesystems holds, by name, a function that lists the clients of a filesystem once.
+	filesystems sync.Map
 }
 
 func newFinder(r access.Reader, namespace string, cluster access.Cluster) *finder {
 	return &finder{
-		live: r.Live, cluster: cluster, sessions: map[string]sessions{},
+		live: r.Live, cluster: cluster,
 		resolver: consumers.Resolver{Live: r.Live, Namespace: namespace, OperatorNamespace: r.Operator.Namespace},
 	}
 }
@@ -119,7 +122,10 @@ func (f *finder) volumeOf(ctx context.Context, pv *corev1.PersistentVolume) (*vo
 		return nil, nil
 	}
 	attributes := pv.Spec.CSI.VolumeAttributes
-	v := &volume{Location: at, Handle: pv.Spec.CSI.VolumeHandle, Root: cmp.Or(attributes["rootPath"], attributes["subvolumePath"])}
+	v := &volume{
+		Location: at, Name: pv.Name, Handle: pv.Spec.CSI.VolumeHandle, Root: cmp.Or(attributes["rootPath"], attributes["subvolumePath"]),
+		ReadOnly: isReadOnly(pv), Shared: slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany),
+	}
 	v.NBD = attributes["mounter"] == "rbd-nbd" || attributes["tryOtherMounters"] == "true"
 	// Old drivers did not write the name into the PersistentVolume.
 	if parsed, err := handle.Parse(v.Handle); err == nil {
@@ -155,13 +161,11 @@ func (f *finder) clientsOf(ctx context.Context, v *volume, includeDead bool) ([]
 	mappedByKernel := slices.ContainsFunc(watchers, rbd.Watcher.Kernel)
 	var found []candidate
 	for _, w := range watchers {
-		nodeUser := strings.HasPrefix(f.users[w.Client], "client.csi-rbd-node")
-		mapsWithNBD := v.NBD && nodeUser && !mappedByKernel
-		found = append(found, candidate{
-			cephClient: cephClient{ID: w.Client, IP: ceph.IPOf(w.Address)},
-			Mounts:     w.Kernel() || mapsWithNBD,
-			Alive:      alive,
-		})
+		client := clientAt(w.Address)
+		nodeUser := slices.ContainsFunc(f.mons.List, func(s session) bool { return s.cephClient == client && strings.HasPrefix(s.User, rbdNodeUser) })
+		// The session of a lock's dead owner may be gone.
+		mapsWithNBD := v.NBD && !mappedByKernel && (nodeUser || !alive)
+		found = append(found, candidate{cephClient: client, ID: w.Client, Mounts: w.Kernel() || mapsWithNBD, Alive: alive})
 	}
 	return found, nil
 }
@@ -171,23 +175,21 @@ func (f *finder) clientsOfDirectory(ctx context.Context, v *volume) ([]candidate
 	if filesystems == nil {
 		return nil, errors.New("this connection cannot mount a filesystem")
 	}
-	s, ok := f.sessions[v.Filesystem]
-	if !ok {
-		s.list, s.err = fs.Clients(ctx, filesystems, v.Filesystem)
-		f.sessions[v.Filesystem] = s
-	}
+
+	listOnce := sync.OnceValues(func() ([]ceph.MountedClient, error) { return fs.Clients(ctx, filesystems, v.Filesystem) })
+	list, _ := f.filesystems.LoadOrStore(v.Filesystem, listOnce)
+	clients, err := list.(func() ([]ceph.MountedClient, error))()
+
 	var found []candidate
-	for _, c := range s.list {
+	for _, c := range clients {
 		if v.isMountedAt(c.Root) {
 			found = append(found, candidate{
-				cephClient: cephClient{ID: c.ID, IP: ceph.IPOf(c.Address)},
-				Hostname:   c.Hostname,
-				Mounts:     strings.HasPrefix(c.User, "csi-cephfs-node"),
-				Alive:      !c.Stale,
+				cephClient: clientAt(c.Address), ID: c.ID, Hostname: c.Hostname,
+				Mounts: strings.HasPrefix(c.User, cephfsNodeUser), Alive: !c.Stale,
 			})
 		}
 	}
-	return found, s.err
+	return found, err
 }
 
 // driverIP returns the address that the CSI driver stored when it staged a volume on a node. It is invalid unless
@@ -233,15 +235,30 @@ func mayBeMounted(node *corev1.Node, pv *corev1.PersistentVolume) bool {
 	if node == nil || pv == nil || pv.Spec.CSI == nil {
 		return true
 	}
-	name := csiVolumePrefix + pv.Spec.CSI.Driver + "^" + pv.Spec.CSI.VolumeHandle
-	return slices.Contains(node.Status.VolumesInUse, corev1.UniqueVolumeName(name))
+	return slices.Contains(node.Status.VolumesInUse, inUseName(pv))
 }
 
-// isSharedFilesystem reports whether a volume is made for mounts on several nodes at once. pv may be nil.
-func isSharedFilesystem(pv *corev1.PersistentVolume) bool {
-	if pv == nil || ptr.Deref(pv.Spec.VolumeMode, corev1.PersistentVolumeFilesystem) == corev1.PersistentVolumeBlock {
-		return false
+// inUseName returns the name of a CSI volume in a Node's status.
+func inUseName(pv *corev1.PersistentVolume) corev1.UniqueVolumeName {
+	return corev1.UniqueVolumeName(csiVolumePrefix + pv.Spec.CSI.Driver + "^" + pv.Spec.CSI.VolumeHandle)
+}
+
+// isMountOfCeph reports whether a name in a Node's status is that of an RBD or CephFS volume, of any cluster.
+func isMountOfCeph(name corev1.UniqueVolumeName) bool {
+	driver, _, _ := strings.Cut(strings.TrimPrefix(string(name), csiVolumePrefix), "^")
+	return mountsDirectly(driver)
+}
+
+func isReadOnly(pv *corev1.PersistentVolume) bool {
+	return slices.Equal(pv.Spec.AccessModes, []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany})
+}
+
+// needsFence reports whether a forgotten mount could corrupt a volume. pv may be nil.
+func needsFence(pv *corev1.PersistentVolume) bool {
+	if pv == nil {
+		return true
 	}
-	readOnly := slices.Equal(pv.Spec.AccessModes, []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany})
-	return readOnly || slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany)
+	isFilesystem := ptr.Deref(pv.Spec.VolumeMode, corev1.PersistentVolumeFilesystem) == corev1.PersistentVolumeFilesystem
+	sharedFilesystem := isFilesystem && slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany)
+	return !sharedFilesystem && !isReadOnly(pv)
 }

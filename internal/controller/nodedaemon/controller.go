@@ -314,7 +314,9 @@ func tolerations(list []*corev1.Pod) []corev1.Toleration {
 	byText := map[string]corev1.Toleration{}
 	for _, p := range list {
 		for _, t := range p.Spec.Tolerations {
-			if t.TolerationSeconds == nil && !strings.HasPrefix(t.Key, "node.kubernetes.io/") {
+			// The mons and OSDs of a fenced node run, so their metrics and crashes are still collected.
+			builtIn := strings.HasPrefix(t.Key, "node.kubernetes.io/") && t != podspec.FenceToleration()
+			if t.TolerationSeconds == nil && !builtIn {
 				byText[t.String()] = t
 			}
 		}

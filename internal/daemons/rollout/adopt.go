@@ -64,6 +64,9 @@ func hasSettings(want, live *appsv1.Deployment) bool {
 	w := &want.Spec.Template
 	l := &live.Spec.Template
 	for _, t := range w.Spec.Tolerations {
+		if t == podspec.FenceToleration() {
+			continue // it is not the user's
+		}
 		if !slices.ContainsFunc(l.Spec.Tolerations, func(have corev1.Toleration) bool { return have.MatchToleration(&t) }) {
 			return false
 		}

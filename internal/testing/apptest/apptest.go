@@ -27,7 +27,13 @@ const (
 	nodeGracePeriod  = 50 * time.Second
 	sessionTimeout   = time.Minute
 	forceDetachAfter = 6 * time.Minute
+	// unmountAfter is how long a running machine keeps its mounts once its Node is deleted: until Kubernetes has
+	// deleted its pods, and the kubelet has stopped them.
+	unmountAfter = 2 * time.Minute
 )
+
+// suspicionLasts is how long after its recovery a machine may be blocklisted, by a decision that was made before.
+const suspicionLasts = 2 * time.Minute
 
 // Fault is what is wrong with a machine.
 type Fault string
@@ -51,17 +57,22 @@ type Machine struct {
 	PodCIDR string
 	// Reserved keeps other pods away, with a taint.
 	Reserved bool
+	// HasMon means that its clients use a mon on the machine itself, so that their sessions are cut off with it.
+	HasMon bool
 
 	fault      Fault
 	faultSince time.Time
 	boots      int
-	// suspected means that it has had a fault or been released in this boot, so that a fence is fair.
-	suspected bool
-	deletedAt time.Time
+	// suspectedAt is when it last had a fault, a taint or a fence. A fence is fair only shortly after.
+	suspectedAt time.Time
+	deletedAt   time.Time
 }
 
 // Fault returns what is wrong with the machine now.
 func (m *Machine) Fault() Fault { return m.fault }
+
+// Deleted reports whether the machine has no Node.
+func (m *Machine) Deleted() bool { return !m.deletedAt.IsZero() }
 
 // Volume is a ReadWriteOnce volume that a pod always wants: an image in Pool, or a directory of Filesystem.
 type Volume struct {
@@ -71,6 +82,8 @@ type Volume struct {
 	First string
 	// ExclusiveLock is a feature of the image.
 	ExclusiveLock bool
+	// ReadOnly makes it ReadOnlyMany instead. Unmountable keeps its pod in ContainerCreating.
+	ReadOnly, Unmountable bool
 }
 
 func (v Volume) driver() string {
@@ -101,9 +114,12 @@ type World struct {
 	Bystanders []cephtest.Mount
 	// Staging keeps attached volumes from being mounted, and SlowDetach keeps them attached.
 	Staging, SlowDetach bool
+	// SharesClients gives the images of a machine one client for each address, as Linux does unless their options differ.
+	SharesClients bool
 
-	mounts  []mount
-	clients uint64
+	mounts   []mount
+	clients  uint64
+	lastStep time.Time
 }
 
 // Fork returns a copy for another API server and Ceph.
@@ -126,9 +142,13 @@ func (w *World) Machine(name string) *Machine {
 // SetFault begins or ends a fault. A power cut is CutOff, since nobody can tell them apart.
 func (w *World) SetFault(name string, fault Fault) {
 	m := w.Machine(name)
+	if m.fault != fault {
+		m.faultSince = w.Now()
+	}
 	m.fault = fault
-	m.faultSince = w.Now()
-	m.suspected = m.suspected || fault != None
+	if fault != None {
+		m.suspectedAt = w.Now()
+	}
 }
 
 // Reboot ends a machine's fault and its mounts. It registers again if its Node was deleted.
@@ -148,35 +168,76 @@ func (w *World) Scrap(name string) {
 // DeleteNode deletes a machine's Node.
 func (w *World) DeleteNode(ctx context.Context, name string) error {
 	w.Machine(name).deletedAt = w.Now()
-	w.Machine(name).suspected = true
 	return client.IgnoreNotFound(w.Client.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+}
+
+// Register lets the kubelet of a machine create its deleted Node again, without a reboot.
+func (w *World) Register(name string) { w.Machine(name).deletedAt = time.Time{} }
+
+// Inherit adds a machine with the addresses of one whose Node is deleted. The old machine stays cut off, but its mounts
+// count as writers: they could come back under their old identity.
+func (w *World) Inherit(old, name string) {
+	w.SetFault(old, CutOff)
+	from := w.Machine(old)
+	w.Machines = append(w.Machines, Machine{
+		Name: name, NodeIP: from.NodeIP, DriverIP: from.DriverIP, ClientIPs: from.ClientIPs, PodCIDR: from.PodCIDR, Reserved: from.Reserved,
+		suspectedAt: w.Now(),
+	})
 }
 
 // Writers returns the machines that can write to a volume, or could as soon as they are reconnected.
 func (w *World) Writers(volume string) (machines []string) {
 	for _, m := range w.mounts {
-		if m.volume == volume && !w.Ceph.Blocklisted(m.IP) {
+		if m.volume == volume && !m.ReadOnly && !w.Ceph.Refuses(m.Mount) {
 			machines = append(machines, m.machine)
 		}
 	}
 	return machines
 }
 
-// Check verifies that no volume has two unfenced writers, and that no machine is blocklisted that was never at fault.
+// Check verifies that no volume has two unfenced writers, and that no healthy machine or mount is blocklisted.
 func (w *World) Check() error {
 	for _, v := range w.Volumes {
 		if writers := w.Writers(v.Name); len(writers) > 1 {
 			return fmt.Errorf("volume %s has the unfenced writers %v", v.Name, writers)
 		}
 	}
-	for _, m := range w.Machines {
-		for _, ip := range append([]string{m.NodeIP}, m.ClientIPs...) {
-			if !m.suspected && w.Ceph.Blocklisted(ip) {
-				return fmt.Errorf("%s of the healthy machine %s is blocklisted", ip, m.Name)
-			}
+
+	for i := range w.Machines {
+		m := &w.Machines[i]
+		if ip := w.blocklistedIP(m); ip != "" && !w.isSuspected(m) {
+			return fmt.Errorf("%s of the healthy machine %s is blocklisted", ip, m.Name)
+		}
+	}
+	for _, m := range w.mounts {
+		if w.Ceph.Refuses(m.Mount) && !w.isSuspected(w.Machine(m.machine)) {
+			return fmt.Errorf("the mount of %s on the healthy machine %s is blocklisted", m.volume, m.machine)
 		}
 	}
 	return nil
+}
+
+func (w *World) isSuspected(m *Machine) bool {
+	return !m.suspectedAt.IsZero() && w.Now().Sub(m.suspectedAt) <= suspicionLasts
+}
+
+// blocklistedIP returns one of a machine's addresses that Ceph refuses, or "".
+func (w *World) blocklistedIP(m *Machine) string {
+	for _, ip := range append([]string{m.NodeIP}, m.ClientIPs...) {
+		if w.Ceph.Blocklisted(ip) {
+			return ip
+		}
+	}
+	return ""
+}
+
+// renewSuspicion lets a fence that began fairly last until it is lifted.
+func (w *World) renewSuspicion(m *Machine, node *corev1.Node, suspectedBefore bool) {
+	refused := func(x mount) bool { return x.machine == m.Name && w.Ceph.Refuses(x.Mount) }
+	fenced := w.blocklistedIP(m) != "" || slices.ContainsFunc(w.mounts, refused)
+	if m.fault != None || isOutOfService(node) || suspectedBefore && fenced {
+		m.suspectedAt = w.Now()
+	}
 }
 
 // Waiting reports whether a timeout of Kubernetes or Ceph runs, at whose end Step will change something.
@@ -202,9 +263,14 @@ func (w *World) Step(ctx context.Context) (busy bool, _ error) {
 			return false, err
 		}
 		nodes[m.Name] = node
-		m.suspected = m.suspected || isOutOfService(node)
+		// The clock may have jumped since the last step.
+		w.renewSuspicion(m, node, !m.suspectedAt.IsZero() && w.lastStep.Sub(m.suspectedAt) <= suspicionLasts)
+		if m.Deleted() && m.fault == None && w.Now().Sub(m.deletedAt) >= unmountAfter {
+			w.Scrap(m.Name)
+		}
 		busy = busy || changed
 	}
+	w.lastStep = w.Now()
 	for i := range w.Volumes {
 		changed, err := w.moveVolume(ctx, &w.Volumes[i], nodes, attachments.Items)
 		if err != nil {
@@ -216,6 +282,7 @@ func (w *World) Step(ctx context.Context) (busy bool, _ error) {
 	for _, m := range w.mounts {
 		if machine := w.Machine(m.machine); machine.fault == CutOff {
 			m.Silence = w.Now().Sub(machine.faultSince)
+			m.MonLost = machine.HasMon
 		}
 		mounts = append(mounts, m.Mount)
 	}
@@ -305,7 +372,7 @@ func (w *World) moveVolume(ctx context.Context, v *Volume, nodes map[string]*cor
 		return true, w.Client.Delete(ctx, a)
 	case isOutOfService(node) || node == nil && w.Now().Sub(m.deletedAt) >= forceDetachAfter:
 		return true, w.Client.Delete(ctx, a)
-	case mounted || w.Staging || node == nil || m.fault != None || !slices.Contains(node.Status.VolumesInUse, inUseName(a)):
+	case mounted || w.Staging || v.Unmountable || node == nil || m.fault != None || !slices.Contains(node.Status.VolumesInUse, inUseName(a)):
 		return false, nil
 	}
 	return w.mount(v, m), nil
@@ -348,11 +415,15 @@ func (w *World) provision(ctx context.Context, v *Volume) error {
 	if v.Pool == "" && v.Filesystem == "" {
 		return errors.New("volume " + v.Name + " has neither pool nor filesystem")
 	}
+	mode := corev1.ReadWriteOnce
+	if v.ReadOnly {
+		mode = corev1.ReadOnlyMany
+	}
 	source := &corev1.CSIPersistentVolumeSource{Driver: v.driver(), VolumeHandle: v.Name, VolumeAttributes: attributes}
 	return w.Client.Create(ctx, &corev1.PersistentVolume{
 		ObjectMeta: metav1.ObjectMeta{Name: v.Name},
 		Spec: corev1.PersistentVolumeSpec{
-			AccessModes:            []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+			AccessModes:            []corev1.PersistentVolumeAccessMode{mode},
 			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: source},
 		},
 	})
@@ -366,7 +437,7 @@ func (w *World) mount(v *Volume, m *Machine) (mounted bool) {
 		return false
 	}
 	w.clients++
-	added := cephtest.Mount{Client: 5000 + w.clients, IP: ip, Hostname: m.Name, Kernel: true}
+	added := cephtest.Mount{Client: 5000 + w.clients, IP: ip, Hostname: m.Name, Kernel: true, ReadOnly: v.ReadOnly}
 	if v.Pool == "" {
 		added.User = "csi-cephfs-node"
 		added.FS = v.Filesystem
@@ -374,7 +445,11 @@ func (w *World) mount(v *Volume, m *Machine) (mounted bool) {
 	} else {
 		added.User = "csi-rbd-node"
 		added.Image = v.image()
-		added.Locked = v.ExclusiveLock
+		sameClient := func(x mount) bool { return x.machine == m.Name && x.IP == ip && x.FS == "" }
+		if i := slices.IndexFunc(w.mounts, sameClient); i >= 0 && w.SharesClients {
+			added.Client = w.mounts[i].Client
+		}
+		added.Locked = v.ExclusiveLock && !v.ReadOnly
 		if m.DriverIP != "" {
 			w.Ceph.SetImageMetadata(v.image(), ".rbd.csi.ceph.com/clientaddress/"+v.Name+"/"+m.Name, m.DriverIP)
 		}

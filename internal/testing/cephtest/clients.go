@@ -24,11 +24,15 @@ type Mount struct {
 
 	Image Image
 	// Locked means that it owns the image's exclusive lock.
-	Locked   bool
+	Locked bool
+	// ReadOnly means that the kernel has mapped the image read-only, for which it registers no watcher.
+	ReadOnly bool
 	FS, Root string
 
 	// Silence is how long it has been cut off. It keeps its lock for good.
 	Silence time.Duration
+	// MonLost means that its mon was cut off with it, so that no other mon has its session.
+	MonLost bool
 }
 
 // How long Ceph keeps what a silent client has, as measured with 20.2.4.
@@ -62,8 +66,21 @@ func (c *Cluster) blocklisted(ip string) bool {
 	return false
 }
 
+// Refuses reports whether OSDs refuse a mount, because of its address or an entry of its own.
+func (c *Cluster) Refuses(m Mount) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.refuses(m)
+}
+
+func (c *Cluster) refuses(m Mount) bool {
+	return c.blocklisted(m.IP) || c.osd.blockedClients[m.entityAddress()].After(c.now)
+}
+
+func (m Mount) nonce() uint64 { return 1000 + m.Client }
+
 func (m Mount) entityAddress() string {
-	return fmt.Sprintf("%s/%d", netip.AddrPortFrom(netip.MustParseAddr(m.IP), 0), 1000+m.Client)
+	return fmt.Sprintf("%s/%d", netip.AddrPortFrom(netip.MustParseAddr(m.IP), 0), m.nonce())
 }
 
 // watchersAndLocks lists the clients of an image as rbd status and rbd lock list do.
@@ -77,7 +94,7 @@ func (c *Cluster) watchersAndLocks(pool, namespace, name string) (watchers, lock
 		if m.Kernel {
 			cookie = 0xffff000000000001
 		}
-		if m.Silence < watchTimeout && !c.blocklisted(m.IP) {
+		if m.Silence < watchTimeout && !m.ReadOnly && !c.refuses(m) {
 			watchers = append(watchers, obj{"address": m.entityAddress(), "client": m.Client, "cookie": cookie})
 		}
 		if m.Locked {
@@ -97,7 +114,7 @@ func (t mountedTree) Clients() ([]ceph.MountedClient, error) {
 	clients, err := t.filesystem.Clients()
 	noticesSilence := slices.ContainsFunc(t.c.config, func(o *option) bool { return o.name == "mds_defer_session_stale" && o.value == "false" })
 	for _, m := range t.c.mounts {
-		if m.FS == t.name && m.Silence < sessionTimeout && !t.c.blocklisted(m.IP) {
+		if m.FS == t.name && m.Silence < sessionTimeout && !t.c.refuses(m) {
 			clients = append(clients, ceph.MountedClient{
 				Name: fmt.Sprintf("client.%d on %s", m.Client, m.Hostname), User: m.User,
 				ID: m.Client, Address: m.entityAddress(), Hostname: m.Hostname, Root: m.Root, Stale: noticesSilence && m.Silence >= staleAfter,
@@ -113,15 +130,31 @@ func (c *Cluster) mountSessions(mon string) (sessions []obj) {
 		return nil
 	}
 	for _, m := range c.mounts {
-		if m.Silence < sessionTimeout {
-			addr := obj{"type": "any", "addr": netip.AddrPortFrom(netip.MustParseAddr(m.IP), 0).String()}
-			sessions = append(sessions, obj{"entity_name": "client." + m.User, "con_type": "client", "global_id": m.Client, "socket_addr": addr})
+		if m.Silence >= sessionTimeout || m.MonLost {
+			continue
 		}
+		host := cmp.Or(m.Hostname, "pod")
+		if m.Kernel {
+			host = ""
+		}
+		addr := obj{"type": "any", "addr": netip.AddrPortFrom(netip.MustParseAddr(m.IP), 0).String(), "nonce": m.nonce()}
+		sessions = append(sessions, obj{"entity_name": "client." + m.User, "con_type": "client", "global_id": m.Client, "socket_addr": addr, "remote_host": host})
 	}
 	return sessions
 }
 
-// blocklistCommands model only ranges.
+// clientEntries returns the blocklist entries of single clients, as the OSD map has them.
+func (c *Cluster) clientEntries() obj {
+	entries := obj{}
+	for addr, until := range c.osd.blockedClients {
+		if until.After(c.now) {
+			entries[addr] = stamp(until)
+		}
+	}
+	return entries
+}
+
+// blocklistCommands list only ranges. The entries of single clients are in the OSD map.
 func blocklistCommands() map[string]*spec {
 	return map[string]*spec{
 		"osd blocklist": entry(rw, "range:str? blocklistop:str addr:str expire:float?", func(c *Cluster, a args) reply {
@@ -129,10 +162,19 @@ func blocklistCommands() map[string]*spec {
 			var bits int
 			_, err := fmt.Sscanf(a.str("addr"), netip.AddrPortFrom(ip, 0).String()+"/%d", &bits)
 			prefix := netip.PrefixFrom(ip, bits)
-			if a.str("range") != "range" || err != nil || !prefix.IsValid() {
+			isRange := a.str("range") == "range"
+			if err != nil || isRange && !prefix.IsValid() {
 				return fail(syscall.EINVAL, "unable to parse address %s", a.str("addr"))
 			}
 			c.osd.epoch++
+			lifetime := cmp.Or(time.Duration(a.real("expire"))*time.Second, time.Hour)
+			if !isRange {
+				delete(c.osd.blockedClients, a.str("addr"))
+				if a.str("blocklistop") == "add" {
+					c.osd.blockedClients[a.str("addr")] = c.now.Add(lifetime)
+				}
+				return reply{}
+			}
 			if a.str("blocklistop") == "rm" {
 				delete(c.osd.blockedRanges, prefix.String())
 				return reply{}
@@ -140,8 +182,7 @@ func blocklistCommands() map[string]*spec {
 			if c.osd.blockedRanges[prefix.String()].After(c.now) {
 				return reply{} // an existing entry keeps its end
 			}
-			lifetime := time.Duration(a.real("expire")) * time.Second
-			c.osd.blockedRanges[prefix.String()] = c.now.Add(cmp.Or(lifetime, time.Hour))
+			c.osd.blockedRanges[prefix.String()] = c.now.Add(lifetime)
 			return reply{}
 		}),
 		"osd blocklist ls": entry(0, "", func(c *Cluster, _ args) reply {

@@ -51,14 +51,15 @@ type osdState struct {
 	// published is the hash of the map as it was last read, at the epoch publishedAt.
 	published   [sha256.Size]byte
 	publishedAt int
-	// blockedRanges maps prefixes to the end of their entries.
-	blockedRanges map[string]time.Time
+	// blockedRanges maps prefixes to the end of their entries, and blockedClients does so for addresses with a nonce.
+	blockedRanges, blockedClients map[string]time.Time
 }
 
 func (s *osdState) init(c *Cluster) {
 	*s = osdState{epoch: 1, byID: map[int]*osdDaemon{}, flags: map[string]bool{}, full: 0.95, backfillfull: 0.9,
 		nearfull: 0.85, require: releaseName(c.version), oldestClient: "luminous",
-		nodeFlags: map[string][]string{}, classFlags: map[string][]string{}, blockedRanges: map[string]time.Time{}}
+		nodeFlags: map[string][]string{}, classFlags: map[string][]string{},
+		blockedRanges: map[string]time.Time{}, blockedClients: map[string]time.Time{}}
 }
 
 // OSDSpec describes an OSD that a node starts.

@@ -140,7 +140,7 @@ func (c *Cluster) osdMapSettings() obj {
 		"backfillfull_ratio": c.osd.backfillfull, "nearfull_ratio": c.osd.nearfull, "pool_max": c.poolMax,
 		"max_osd": c.osd.maxOSD, "require_min_compat_client": c.osd.oldestClient, "min_compat_client": "jewel",
 		"require_osd_release": c.osd.require, "pools": pools, "pg_upmap": []obj{},
-		"pg_upmap_items": []obj{}, "pg_temp": []obj{}, "blocklist": obj{}, "range_blocklist": obj{},
+		"pg_upmap_items": []obj{}, "pg_temp": []obj{}, "blocklist": c.clientEntries(), "range_blocklist": obj{},
 		"erasure_code_profiles": c.profiles, "crush_node_flags": c.osd.nodeFlags, "device_class_flags": c.osd.classFlags,
 		"stretch_mode": c.stretchJSON()}
 }

@@ -88,7 +88,7 @@ func rotationCommands() map[string]*spec {
 			out := []obj{}
 			for _, name := range slices.Sorted(maps.Keys(c.entities)) {
 				if c.entities[name].connected == a.to {
-					out = append(out, obj{"entity_name": name, "con_type": "client", "socket_addr": obj{"type": "any", "addr": "192.0.2.9:0"}})
+					out = append(out, obj{"entity_name": name, "con_type": "client", "socket_addr": obj{"type": "any", "addr": "192.0.2.9:0"}, "remote_host": "pod"})
 				}
 			}
 			return jsonReply(append(out, c.mountSessions(a.to)...))

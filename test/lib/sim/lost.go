@@ -32,24 +32,41 @@ func (w *World) EvictFromDeadNodes(ctx context.Context) error {
 	return nil
 }
 
+// taintsByNode has the out-of-service taint of each node that has one.
+type taintsByNode map[string]corev1.Taint
+
+func (w *World) outOfServiceTaints(ctx context.Context) (taintsByNode, error) {
+	var nodes corev1.NodeList
+	err := w.c.List(ctx, &nodes, client.UnsafeDisableDeepCopy)
+	taints := taintsByNode{}
+	for i := range nodes.Items {
+		for _, t := range nodes.Items[i].Spec.Taints {
+			if t.Key == corev1.TaintNodeOutOfService {
+				taints[nodes.Items[i].Name] = t
+			}
+		}
+	}
+	return taints, err
+}
+
+// evicts reports whether the taint of a pod's node evicts it, which it does whether the node is dead or alive.
+func (taints taintsByNode) evicts(p *corev1.Pod) bool {
+	taint := taints[p.Spec.NodeName]
+	return taint.Effect == corev1.TaintEffectNoExecute && tolerationOf(p, taint) == nil
+}
+
 // collectFromDeadNode does what Kubernetes does without a kubelet. The taint out-of-service evicts the pod, and only
 // that taint or a forced deletion ends a terminating one.
-func (w *World) collectFromDeadNode(ctx context.Context, p *corev1.Pod, orphan bool) error {
-	var node corev1.Node
-	if err := w.c.Get(ctx, client.ObjectKey{Name: p.Spec.NodeName}, &node); err != nil {
-		return err
-	}
-	i := slices.IndexFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeOutOfService })
-	tainted := i >= 0
+func (w *World) collectFromDeadNode(ctx context.Context, p *corev1.Pod, orphan bool, outOfService taintsByNode) error {
 	if p.DeletionTimestamp != nil {
+		_, tainted := outOfService[p.Spec.NodeName]
 		forced := ptr.Deref(p.DeletionGracePeriodSeconds, 1) == 0
 		if tainted || forced {
 			return w.end(ctx, p)
 		}
 		return nil
 	}
-	evicted := tainted && node.Spec.Taints[i].Effect == corev1.TaintEffectNoExecute && tolerationOf(p, node.Spec.Taints[i]) == nil
-	if orphan || evicted {
+	if orphan || outOfService.evicts(p) {
 		return w.c.Delete(ctx, p)
 	}
 	return nil

@@ -437,6 +437,10 @@ func (w *World) collect(ctx context.Context, deps []appsv1.Deployment, jobs []ba
 	for _, j := range jobs {
 		alive[string(j.UID)] = true
 	}
+	outOfService, err := w.outOfServiceTaints(ctx)
+	if err != nil {
+		return err
+	}
 	for i := range pods {
 		p := &pods[i]
 		orphan := false
@@ -444,12 +448,12 @@ func (w *World) collect(ctx context.Context, deps []appsv1.Deployment, jobs []ba
 			orphan = orphan || (r.Kind == "Deployment" || r.Kind == "Job") && !alive[string(r.UID)]
 		}
 		if w.onDeadNode(p) {
-			if err := w.collectFromDeadNode(ctx, p, orphan); client.IgnoreNotFound(err) != nil {
+			if err := w.collectFromDeadNode(ctx, p, orphan, outOfService); client.IgnoreNotFound(err) != nil {
 				return err
 			}
 			continue
 		}
-		if !orphan && p.DeletionTimestamp == nil {
+		if !orphan && p.DeletionTimestamp == nil && !outOfService.evicts(p) {
 			continue
 		}
 		if err := w.end(ctx, p); client.IgnoreNotFound(err) != nil {

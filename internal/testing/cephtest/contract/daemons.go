@@ -169,7 +169,7 @@ func (s *suite) tell(t *testing.T) {
 		sessions = append(sessions, list...)
 	}
 	if !slices.ContainsFunc(sessions, func(x mon.Session) bool {
-		return x.Entity == "client.admin" && x.Type == "client" && x.Addr.Type != "v1" && x.Addr.Addr != ""
+		return x.Entity == "client.admin" && x.Type == "client" && x.Addr.Type != "v1" && x.Addr.Addr != "" && x.Host != ""
 	}) {
 		t.Errorf("this client is not among the sessions %+v", sessions)
 	}

@@ -497,6 +497,15 @@ func (s *suite) blocklist(t *testing.T) {
 	if until := read(); len(until) > 0 {
 		t.Errorf("blocked ranges = %v, want none", until)
 	}
+
+	s.apply(t, 0, osd.BlocklistClient(v4, 4000000000, time.Minute), osd.BlocklistClient(v6, 7, time.Minute))
+	m, err := osd.New(s.c).Dump(t.Context())
+	succeeds(t, err)
+	for _, client := range []string{"192.0.2.77:0/4000000000", "[2001:db8::77]:0/7"} {
+		if m.Blocklist[client] == "" {
+			t.Errorf("blocklist = %v, want it to have %s", m.Blocklist, client)
+		}
+	}
 }
 
 // epochs covers what the shared OSD map relies on.
