@@ -54,6 +54,12 @@ func isBlocklisted(n *cephv1.LostNode) bool {
 	return n != nil && (n.State == cephv1.NodeFenced || n.State == cephv1.NodeBlocklisted)
 }
 
+// mayHaveEntries is also true for a node whose fence is incomplete. Such a node is Lost, and has one of these reasons.
+func mayHaveEntries(n *cephv1.LostNode) bool {
+	incomplete := []string{"NameReused", "AddressShared", "AddressUnknown", "OtherVolumesAttached"}
+	return isBlocklisted(n) || (n != nil && slices.Contains(incomplete, n.Reason))
+}
+
 // isReleased reports whether a node is fenced and Kubernetes may move its volumes. node is nil if it is deleted.
 func isReleased(entry *cephv1.LostNode, node *corev1.Node) bool {
 	if entry == nil || entry.State != cephv1.NodeFenced {
@@ -168,7 +174,7 @@ func (p *Plugin) UnfenceNode(ctx context.Context, w Target, name, confirmation s
 		return none, err
 	}
 	entry := LostNode(c, name)
-	if !isBlocklisted(entry) {
+	if !mayHaveEntries(entry) {
 		return none, fmt.Errorf("node %s is neither Fenced nor Blocklisted; kubectl castellan -n %s status lists the nodes that are", name, c.Namespace)
 	}
 	p.Progress("%s", OneLine(DescribeLostNode(entry)))
@@ -180,15 +186,17 @@ func (p *Plugin) UnfenceNode(ctx context.Context, w Target, name, confirmation s
 	if err := p.addRequest(ctx, c, names.UnfenceNodesAnnotation, name); err != nil {
 		return none, err
 	}
+	before := *entry
 	polls := 0
 	err = p.awaitCluster(ctx, c, func(context.Context) (string, error) {
 		entry := LostNode(c, name)
+		unchanged := entry != nil && entry.State == before.State && entry.Reason == before.Reason
 		switch {
 		case isRequested(c, names.UnfenceNodesAnnotation, name) && entry != nil:
 			return "the operator: " + DescribeLostNode(entry), nil
 		case isRequested(c, names.UnfenceNodesAnnotation, name):
 			return "the operator to finish", nil
-		case !isBlocklisted(entry):
+		case !isBlocklisted(entry) && !unchanged:
 			return "", nil
 		case polls < statusLagPolls:
 			polls++

@@ -129,17 +129,22 @@ func TestFenceNode(t *testing.T) {
 func TestUnfenceNode(t *testing.T) {
 	const key = names.UnfenceNodesAnnotation
 	fenced, answered := reported(cephv1.NodeFenced), requests(key, "")
+	nameReused := func(w *world) {
+		w.mergeStatus(w.cluster, `{"lostNodes":[{"name":"n1","state":"Lost","reason":"NameReused"}]}`)
+	}
 	for name, c := range map[string]struct {
 		before           change
 		during           []change
 		annotation, want string
 	}{
-		"gone for good": {together(fenced, nodeDeleted), []change{together(unreported, answered)}, "", "{n1 is no longer blocklisted [] } <nil>"},
-		"status lags":   {reported(cephv1.NodeBlocklisted), []change{answered, reported(cephv1.NodeLost)}, "", "{n1 is no longer blocklisted [] } <nil>"},
-		"not listed":    {nil, nil, "", "neither Fenced nor Blocklisted"},
-		"only lost":     {reported(cephv1.NodeLost), nil, "", "neither Fenced nor Blocklisted"},
-		"refused":       {fenced, []change{answered}, "", "did not unfence the node: n1 is Fenced: message (hint)"},
-		"no answer":     {fenced, []change{unreported}, "n1", "timed out after 1s; the request stays pending"},
+		"gone for good":                  {together(fenced, nodeDeleted), []change{together(unreported, answered)}, "", "{n1 is no longer blocklisted [] } <nil>"},
+		"status lags":                    {reported(cephv1.NodeBlocklisted), []change{answered, reported(cephv1.NodeLost)}, "", "{n1 is no longer blocklisted [] } <nil>"},
+		"not listed":                     {nil, nil, "", "neither Fenced nor Blocklisted"},
+		"only lost":                      {reported(cephv1.NodeLost), nil, "", "neither Fenced nor Blocklisted"},
+		"refused":                        {fenced, []change{answered}, "", "did not unfence the node: n1 is Fenced: message (hint)"},
+		"no answer":                      {fenced, []change{unreported}, "n1", "timed out after 1s; the request stays pending"},
+		"an incomplete fence":            {nameReused, []change{together(unreported, answered)}, "", "{n1 is no longer blocklisted [] } <nil>"},
+		"an incomplete fence is refused": {nameReused, []change{answered}, "", "did not unfence the node: n1 is Lost"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

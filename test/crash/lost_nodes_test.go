@@ -35,6 +35,8 @@ var outages = rapid.Custom(func(t *rapid.T) history {
 	add("container statuses")
 	add("start applications")
 	add("odd volume")
+	// A client that appears at an unknown address just as a node is lost may be that node's, and delays its fence.
+	add("pause")
 	add("cut off")
 	for range 3 {
 		add(operatorFaults...)

@@ -6,7 +6,7 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 type NodeFencingSpec struct {
 	// Timeout is how long Kubernetes must have lost a node before it is fenced, for example 2m. Ceph must
 	// not hear from the node either. While it is set, a node that someone else taints out-of-service is
-	// fenced at once, and a deleted Node with volumes once Ceph no longer hears from it, or after five minutes.
+	// fenced at once, and a deleted Node with volumes once Ceph shows it to be silent, or after five minutes.
 	// Unset, nodes are fenced only on request. Zero is refused.
 	//
 	// +optional

@@ -16,11 +16,20 @@ func (o addressOwners) add(node string, addresses []netip.Addr) {
 	}
 }
 
-// exclusiveTo returns those of the addresses that no other node has.
-func (o addressOwners) exclusiveTo(node string, addresses []netip.Addr) []netip.Addr {
+// exclusiveTo returns those of the addresses that no other node has. An address that only one Node lists is that Node's,
+// even if another node was seen mounting from it.
+func (s snapshot) exclusiveTo(owners addressOwners, node string, addresses []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool {
-		return slices.ContainsFunc(o[ip], func(owner string) bool { return owner != node })
+		if slices.Contains(internalIPs(s.Nodes[node]), ip) {
+			return s.isListedByOther(owners, node, ip)
+		}
+		return slices.ContainsFunc(owners[ip], func(owner string) bool { return owner != node })
 	})
+}
+
+// isListedByOther reports whether an address is an internal one of another Node.
+func (s snapshot) isListedByOther(owners addressOwners, node string, ip netip.Addr) bool {
+	return slices.ContainsFunc(owners[ip], func(owner string) bool { return owner != node && slices.Contains(internalIPs(s.Nodes[owner]), ip) })
 }
 
 // owners indexes the addresses of all Nodes, records and fences. What was recorded before a reboot does not count.

@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 const (
@@ -87,8 +88,14 @@ func unfenceCommand(cl *cephv1.CephCluster, node string) string {
 	return fmt.Sprintf("kubectl castellan -n %s node unfence %s", cl.Namespace, node)
 }
 
+// taintCommand sets the operator's own taint, which mons and OSDs tolerate.
 func taintCommand(node string) string {
-	return fmt.Sprintf("kubectl taint node %s %s=nodeshutdown:NoExecute", node, corev1.TaintNodeOutOfService)
+	taint := podspec.FenceTaint()
+	return fmt.Sprintf("kubectl taint node %s %s", node, taint.ToString())
+}
+
+func untaintCommand(node string) string {
+	return fmt.Sprintf("kubectl taint node %s %s-", node, corev1.TaintNodeOutOfService)
 }
 
 // powerOffHint is the way out when the blocklist cannot protect a volume.
@@ -184,11 +191,19 @@ func clientsAreDisconnected(_ Observed, cl *cephv1.CephCluster, n *suspect) *exp
 // hadTimeToUnmount spares a running machine whose Node was deleted. Its kubelet stops the pods and unmounts their
 // volumes, and a fence would discard what they have not written yet.
 func hadTimeToUnmount(s Observed, cl *cephv1.CephCluster, n *suspect) *explanation {
-	if n.Writers.Live == "" || !s.mayStillUnmount(n) {
+	// A session alone may be that of a silent client, but also that of a read-only image or of an unmount in progress.
+	// A lock or a stale session with an MDS can only be the former.
+	sign := n.Writers.Live
+	onlySession := len(n.Writers.Clients) == 0 && len(kernelClients(s.Sessions.at(s.ownAddresses(n.Name)))) > 0
+	if sign == "" && onlySession {
+		sign = "a mon still has a session with its kernel"
+	}
+	if sign == "" || !s.mayStillUnmount(n) {
 		return nil
 	}
+
 	due := s.deletedAt(n.Name).Add(unmountTime)
-	message := fmt.Sprintf("its Node is deleted, but %s; it is fenced at %s unless it has unmounted", n.Writers.Live, due.UTC().Format(time.RFC3339))
+	message := fmt.Sprintf("its Node is deleted, but %s; it is fenced at %s unless it has unmounted", sign, due.UTC().Format(time.RFC3339))
 	return &explanation{"StillConnected", message, "restart its kubelet to register it again, or " + fenceHint(cl, n.Name)}
 }
 
@@ -238,7 +253,7 @@ func (s Observed) unknownWriters(n *suspect) (volumes []string, why string) {
 func (s Observed) suspiciousAddresses(node string) []netip.Addr {
 	owners := s.owners()
 	recorded := slices.DeleteFunc(slices.Clone(s.currentRecord(node).Unassigned), func(ip netip.Addr) bool { return len(owners[ip]) > 0 })
-	connected := s.Sessions.unassigned(owners)
+	connected := without(s.Sessions.unassigned(owners), s.currentRecord(node).Unrelated)
 	if s.sessionsMayRemain(node) {
 		return union(recorded, connected)
 	}
@@ -269,8 +284,10 @@ func (s Observed) othersByAddress(node string) map[netip.Addr]string {
 			others[ip] = max(others[ip], name)
 		}
 	}
-	for name := range s.Nodes {
-		add(name, s.addressesOf(name)...)
+	for name, other := range s.Nodes {
+		// Another node's mounts from this Node's own address do not make the address any less its own.
+		add(name, without(s.addressesOf(name), internalIPs(s.Nodes[node]))...)
+		add(name, internalIPs(other)...)
 	}
 	for i := range s.Pods {
 		pod := &s.Pods[i]

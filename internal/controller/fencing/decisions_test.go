@@ -111,12 +111,15 @@ func TestRecorderDecisions(t *testing.T) {
 			}
 
 			var nonces []uint32
-			for _, c := range record.Clients {
+			for _, c := range record.allClients() {
 				nonces = append(nonces, c.Nonce)
 			}
 			summary := fmt.Sprintf("boot %s at %v with %v", record.Boot.BootID, record.ClientIPs, nonces)
 			if len(record.Unassigned) > 0 {
 				summary += fmt.Sprint(", perhaps at ", record.Unassigned)
+			}
+			if len(record.Unrelated) > 0 {
+				summary += fmt.Sprint(", not at ", record.Unrelated)
 			}
 			if !record.DeletedAt.IsZero() {
 				summary += fmt.Sprint(", deleted for ", decisiontest.Now.Sub(record.DeletedAt))

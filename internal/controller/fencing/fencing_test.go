@@ -198,7 +198,15 @@ func TestRefusals(t *testing.T) {
 		"unless a client without a node may be its writer": {acts: []kittest.Act{
 			failRBD, connectStranger, cutOff("a"), pass(2 * sessionTimeout), lost("AddressUnknown", "db, log")}},
 		"a client without a node delays the fence until it proves to be alive": {acts: []kittest.Act{
-			connectStranger, cutOff("a"), lost("AddressUnknown", "db, log", "10.9.0.1"), pass(sessionTimeout), moves}},
+			together(cutOff("a"), change("stop recording", func(w *world) { w.blind = true }), connectStranger),
+			lost("AddressUnknown", "db, log", "10.9.0.1"), pass(sessionTimeout), moves}},
+		"but not if it was there when the node's volumes were looked up": {acts: []kittest.Act{connectStranger, cutOff("a"), moves}},
+		"nor does a read-only image at an unknown address of another node": {
+			prepare: func(w *world) {
+				w.apps.Volumes = append(w.apps.Volumes,
+					apptest.Volume{Name: "golden", Pool: "rbd", First: "c", ReadOnly: true}, apptest.Volume{Name: "broken", Pool: "rbd", First: "a", Unmountable: true})
+			},
+			acts: []kittest.Act{cutOff("a"), moves}},
 		"a read-only volume is no obstacle": {
 			prepare: func(w *world) {
 				w.apps.Volumes = append(w.apps.Volumes, apptest.Volume{Name: "golden", Pool: "rbd", First: "a", ReadOnly: true})

@@ -3,9 +3,12 @@ package fencing
 import (
 	"context"
 	"net/netip"
+	"strconv"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
@@ -105,5 +108,35 @@ func TestGuardsOfABegunFence(t *testing.T) {
 			t.Parallel()
 			play(t, c.prepare, c.acts...)
 		})
+	}
+}
+
+func TestFindings(t *testing.T) {
+	stranger := []netip.Addr{netip.MustParseAddr("10.9.0.1")}
+	mounted := lookup{mount: mount{answered: true, done: true}, unassigned: stranger}
+	readOnly := lookup{mount: mount{answered: true, done: true, readOnlyImage: true}, unassigned: stranger}
+	unmounted := lookup{mount: mount{answered: true}, unassigned: stranger, delay: 2 * absenceDelay}
+	for name, c := range map[string]struct {
+		lookups []lookup
+		want    findings
+	}{
+		"every volume has shown its client":             {[]lookup{mounted, readOnly}, findings{Complete: true}},
+		"a volume has shown none for minutes":           {[]lookup{mounted, unmounted}, findings{Complete: true}},
+		"but may come to share a read-only one":         {[]lookup{readOnly, unmounted}, findings{Complete: true, MayShare: true}},
+		"a volume has shown none for a moment":          {[]lookup{{mount: unmounted.mount, unassigned: stranger, delay: firstRetry}}, findings{}},
+		"a lookup has failed":                           {[]lookup{mounted, {unassigned: stranger, delay: lastRetry}}, findings{}},
+		"a volume was looked up before the client came": {[]lookup{{mount: mounted.mount}}, findings{}},
+	} {
+		s := search{lookups: map[types.UID]lookup{}}
+		var attachments []*storagev1.VolumeAttachment
+		for i, l := range c.lookups {
+			a := &storagev1.VolumeAttachment{Spec: storagev1.VolumeAttachmentSpec{NodeName: "a"}}
+			a.UID = types.UID(strconv.Itoa(i))
+			attachments = append(attachments, a)
+			s.lookups[a.UID] = l
+		}
+		if got := s.findings(attachments, stranger)["a"]; got != c.want {
+			t.Errorf("%s: findings = %+v, want %+v", name, got, c.want)
+		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -215,4 +216,21 @@ func TestInTreeVolumeIsForeign(t *testing.T) {
 		status.VolumesInUse = append(status.VolumesInUse, "kubernetes.io/iscsi/10.9.0.1:iqn.2001-04.com.example:0")
 	})
 	play(t, nil, automatic(), together(cutOff("a"), inUse), expect("a Lost OtherVolumesAttached", "", "a", "iscsi"))
+}
+
+// The mons drop a client whose network has failed for five minutes, although its kubelet is Ready.
+func TestDroppedClientIsBlocklistedWhenItsNodeIsDeleted(t *testing.T) {
+	play(t, onlyDB, automatic(), fault(apptest.StorageCutOff, "a"), pass(2*sessionTimeout), deleteNode("a"), expect("", "", "b"))
+}
+
+// A client takes the address of the pod bridge towards a mon on its own node, and its session is lost with that mon.
+func TestUnseenClientOfTheLocalMonIsFenced(t *testing.T) {
+	mount := change("mount while the operator does not look", func(w *world) {
+		w.blind = true
+		w.apps.Machine("a").HasMon = true
+		w.apps.Machine("a").ClientIPs = []string{"10.244.1.1"}
+		w.apps.Volumes = append(w.apps.Volumes, apptest.Volume{Name: "new", Pool: "rbd", First: "a"})
+	})
+	mon := runPod("a", "10.244.1.7", map[string]string{"app": names.Mon.App()})
+	play(t, onlyDB, automatic(), mon, mount, cutOff("a"), expect(fenced, addressesOfDB+" 10.244.1.1", "b"))
 }

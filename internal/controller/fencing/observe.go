@@ -81,15 +81,13 @@ type suspect struct {
 	// Writers is looked up only if nothing else prevents the next step of a fence.
 	Writers writers
 
-	// writable are those of HeldVolumes that are not read-only.
-	writable []*volume
+	// volumes are the HeldVolumes.
+	volumes []*volume
 }
 
 func (n *suspect) hold(v *volume) {
 	n.HeldVolumes = append(n.HeldVolumes, v.Name)
-	if !v.ReadOnly {
-		n.writable = append(n.writable, v)
-	}
+	n.volumes = append(n.volumes, v)
 }
 
 type daemons struct {
@@ -143,7 +141,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	for _, n := range s.Suspects {
 		if needed, untilLive := s.needsWriters(cl, n); needed {
 			n.Writers = s.findWriters(ctx, f, n, untilLive)
-			s.Found[n.Name] = union(ipsOfClients(n.Writers.Clients), n.Writers.DriverIPs)
+			s.Found[n.Name] = union(ipsOfClients(n.Writers.Clients), n.Writers.DriverIPs, s.bridgeAddresses(n))
 		}
 	}
 	return s, nil

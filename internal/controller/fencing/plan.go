@@ -316,7 +316,7 @@ func (s Observed) keepOnlyClients(n *suspect, why string) decision {
 	record := s.Clients[n.Name]
 	clients := saved.Value.Clients
 	if !fenced || record.Value.Boot == saved.Value.Boot {
-		clients = uniqueClients(clients, record.Value.Clients)
+		clients = uniqueClients(clients, record.Value.allClients())
 	}
 	if s.Nodes[n.Name] == nil {
 		clients = uniqueClients(clients, n.Writers.Clients)
@@ -341,7 +341,7 @@ func (s Observed) keepOnlyClients(n *suspect, why string) decision {
 // knownClients returns the clients that a node has, or had when it was lost.
 func (s Observed) knownClients(n *suspect) []cephClient {
 	connected := clientsOfSessions(s.Sessions.at(s.ownAddresses(n.Name)))
-	return uniqueClients(s.currentRecord(n.Name).Clients, n.Writers.Clients, connected)
+	return uniqueClients(s.currentRecord(n.Name).allClients(), n.Writers.Clients, connected)
 }
 
 // newFence returns the record of a fence that begins now.
@@ -389,7 +389,10 @@ func (s Observed) pollInterval(cl *cephv1.CephCluster, n *suspect) time.Duration
 	if timeout := cl.Spec.NodeFencing.Timeout; timeout != nil && s.Now.Sub(lostAt) < timeout.Duration+detachTime {
 		return pollActive
 	}
-	return pollWaiting
+	if s.Now.Sub(lostAt) < time.Hour {
+		return pollWaiting
+	}
+	return pollIdle
 }
 
 func (s Observed) cephUnreachable() explanation {
@@ -408,8 +411,13 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, n *suspect) decision {
 	if s.CephErr != nil {
 		d.Explanation = s.cephUnreachable()
 		// A rebooted machine has no old mounts, and Ceph may need it in order to answer again.
-		if f.Boot.ended(node) && hasTaint(node, isOurs) && s.MayTaint {
+		switch {
+		case !f.Boot.ended(node) || !outOfService(node):
+			return d
+		case hasTaint(node, isOurs) && s.MayTaint:
 			d.Steps = []kit.Action{removeTaint(node)}
+		default:
+			d.Explanation.Hint = "it has rebooted, so let its daemons start: run " + untaintCommand(n.Name)
 		}
 		return d
 	}
@@ -445,8 +453,12 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, n *suspect) decision {
 		return d
 	case !f.Complete:
 		return s.completeFence(cl, n, f)
-	case f.Cause == causeDeleted && node != nil && sameBoot && s.MayTaint:
+	case node != nil && sameBoot && node.CreationTimestamp.After(f.Since) && s.MayTaint:
 		// The machine has registered again. Without the taint it would be given pods that cannot mount.
+		f.Since = s.Now.UTC().Truncate(time.Second)
+		if node.CreationTimestamp.After(f.Since) {
+			f.Since = node.CreationTimestamp.UTC() // the API server's clock is ahead
+		}
 		f.Cause = causeTimeout
 		f.Complete = false
 		d.Steps = []kit.Action{kit.Apply{Object: f.configMap(cl)}}
@@ -574,7 +586,7 @@ func (s Observed) liftAfterReboot(cl *cephv1.CephCluster, n *suspect) decision {
 	case taintedByOthers(node):
 		d.Next = pollIdle
 		d.Explanation = explanation{"TaintRemains", "it has rebooted, but someone else has tainted it out-of-service",
-			fmt.Sprintf("run kubectl taint node %s %s-", n.Name, corev1.TaintNodeOutOfService)}
+			"run " + untaintCommand(n.Name)}
 	case detaching && s.Now.Sub(returnedAt) < detachTime:
 		d.Explanation = explanation{Reason: "Detaching", Message: "it has rebooted, and is unfenced when Kubernetes has detached volume " + kit.Few(old)}
 	default:
@@ -596,7 +608,7 @@ func (s Observed) liftFence(n *suspect, why string) decision {
 	if hasTaint(node, isOurs) {
 		if !s.MayTaint {
 			d.Explanation = explanation{"PermissionMissing", why + ", but the operator may no longer remove its taint",
-				fmt.Sprintf("run kubectl taint node %s %s-", n.Name, corev1.TaintNodeOutOfService)}
+				"run " + untaintCommand(n.Name)}
 			return d
 		}
 		d.Steps = append(d.Steps, removeTaint(node))
@@ -638,7 +650,7 @@ func (s Observed) unfence(cl *cephv1.CephCluster, n *suspect) decision {
 		return d
 	}
 	if fenced {
-		return s.liftFence(n, "it was requested")
+		return s.keepOnlyClients(n, "it was requested")
 	}
 	d := s.findBlocklisted(cl, n.Name)
 	for _, ip := range s.withEntries(d.Addresses) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 const (
@@ -65,6 +67,8 @@ type Survey struct {
 	UsesFencing bool
 	// Searching means that more lookups are due than one reconcile may make.
 	Searching bool
+	// Findings is by node. It is nil unless the search has ended.
+	Findings map[string]findings
 	// Next is the time until the next survey.
 	Next time.Duration
 }
@@ -201,19 +205,37 @@ func (s Survey) recordOfHealthyNode(owners addressOwners, node *corev1.Node) nod
 
 	// Addresses stay for the whole boot, because a client that is missing from the sessions may only be cut off.
 	after.ClientIPs = union(before.ClientIPs, s.Found[node.Name])
-	sessions := s.Sessions.at(owners.exclusiveTo(node.Name, after.addresses()))
-	after.ClientIPs = union(after.ClientIPs, ipsOfClients(kernelClients(sessions)))
+	sessions := s.Sessions.at(s.exclusiveTo(owners, node.Name, after.addresses()))
+	mountIPs := ipsOfClients(kernelClients(sessions))
+	if len(mountIPs) > 0 {
+		// The node is not behind another Node's address after all. That Node had only kept a volume mapped.
+		after.ClientIPs = slices.DeleteFunc(union(after.ClientIPs, mountIPs), func(ip netip.Addr) bool { return s.isListedByOther(owners, node.Name, ip) })
+	}
 	after.Clients = clientsOfSessions(sessions)
-	after.Unassigned = s.Sessions.unassigned(owners)
-	if s.Searching {
-		// Most of these are about to be assigned, and each step would rewrite the records of all nodes.
+	isImage := func(a *storagev1.VolumeAttachment) bool { return volumes.DriverOf(a.Spec.Attacher) == volumes.RBD }
+	if slices.ContainsFunc(s.Attachments[node.Name], isImage) {
+		after.ImageClients = uniqueClients(before.ImageClients, imageClients(sessions))
+	}
+
+	unassigned := s.Sessions.unassigned(owners)
+	switch found := s.Findings[node.Name]; {
+	case s.Searching:
+		// Most addresses are about to be assigned, and each step would rewrite the records of all nodes.
 		after.Unassigned = before.Unassigned
+		after.Unrelated = before.Unrelated
+	case found.MayShare:
+		after.Unassigned = unassigned
+	case found.Complete:
+		after.Unrelated = unassigned
+	default:
+		after.Unassigned = without(unassigned, before.Unrelated)
+		after.Unrelated = without(unassigned, after.Unassigned)
 	}
 
 	// For most of a minute, a node that was cut off together with its mon still looks healthy.
 	if !s.Sessions.AllMons {
 		after.Clients = uniqueClients(after.Clients, before.Clients)
-		after.Unassigned = union(after.Unassigned, before.Unassigned)
+		after.Unassigned = without(union(after.Unassigned, before.Unassigned), after.Unrelated)
 	}
 	return after
 }
@@ -230,9 +252,9 @@ func (s Survey) recordOfLostNode(owners addressOwners, name string) nodeClients 
 
 	// A later session is that of a running machine, which may be another one with the same address.
 	if s.Sessions != nil && s.sessionsMayRemain(name) {
-		sessions := s.Sessions.at(owners.exclusiveTo(name, record.addresses()))
+		sessions := s.Sessions.at(s.exclusiveTo(owners, name, record.addresses()))
 		record.Clients = uniqueClients(record.Clients, clientsOfSessions(sessions))
-		record.Unassigned = union(record.Unassigned, s.Sessions.unassigned(owners))
+		record.Unassigned = union(record.Unassigned, without(s.Sessions.unassigned(owners), record.Unrelated))
 	}
 	return record
 }

@@ -69,11 +69,18 @@ type nodeClients struct {
 	ClientIPs []netip.Addr `json:"clientIPs,omitempty"`
 	// Clients are those that were connected from all of these addresses at the last survey.
 	Clients []cephClient `json:"clients,omitempty"`
-	// Unassigned are the addresses of kernel clients whose node was not known then. Each may be this node's.
+	// ImageClients are the kernel's clients of images since one was first attached. There is usually one. It stays when
+	// the mons have dropped it, because it can still write when its network returns. An MDS evicts such a client instead.
+	ImageClients []cephClient `json:"imageClients,omitempty"`
+	// Unassigned and Unrelated are the addresses of kernel clients whose node was not known at the last survey. The node
+	// may write from one of Unassigned. Its volumes were all looked up, and it does not write from any of Unrelated.
 	Unassigned []netip.Addr `json:"unassigned,omitempty"`
+	Unrelated  []netip.Addr `json:"unrelated,omitempty"`
 	// DeletedAt is when the Node was found to be deleted, or zero.
 	DeletedAt time.Time `json:"deletedAt,omitzero"`
 }
+
+func (c nodeClients) allClients() []cephClient { return uniqueClients(c.Clients, c.ImageClients) }
 
 func (c nodeClients) addresses() []netip.Addr { return union(c.NodeIPs, c.ClientIPs) }
 

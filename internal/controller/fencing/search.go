@@ -22,6 +22,8 @@ const (
 	// While a volume shows no client, the delay between its lookups doubles from firstRetry to lastRetry.
 	firstRetry = 3 * time.Second
 	lastRetry  = 30 * time.Minute
+	// Once that delay exceeds absenceDelay, the lookups have spanned more time than Kubernetes takes to notice a lost node.
+	absenceDelay = time.Minute
 )
 
 // search finds out which node a client is on, by looking up who has mounted that node's volumes. Its state only
@@ -29,34 +31,43 @@ const (
 type search struct {
 	// placed has the connected clients whose node is known.
 	placed map[cephClient]bool
-	// unassigned are the addresses without a node, as of the last reconcile.
-	unassigned []netip.Addr
-	// lookups has the attachments that were looked up since the last of those addresses appeared.
+	// lookups has the last lookup of each attachment.
 	lookups map[types.UID]lookup
 }
 
 type lookup struct {
-	// done means that the volume has shown its client, or cannot have one that writes.
-	done bool
+	mount
 	// boot is that of its node. An attachment outlasts a reboot, and its mount does not.
-	boot  boot
-	next  time.Time
-	delay time.Duration
+	boot boot
+	// unassigned are the addresses that had no node at the time.
+	unassigned []netip.Addr
+	next       time.Time
+	delay      time.Duration
+}
+
+// lastLookup returns the zero value if an address has appeared since, from which the volume may have been mounted again.
+func (search *search) lastLookup(a *storagev1.VolumeAttachment, unassigned []netip.Addr) lookup {
+	last := search.lookups[a.UID]
+	if len(without(unassigned, last.unassigned)) > 0 {
+		return lookup{}
+	}
+	return last
 }
 
 // run makes the lookups that are due, in the order of attachments. It returns s with their results.
 func (search *search) run(ctx context.Context, f *finder, s Survey, attachments []*storagev1.VolumeAttachment) Survey {
 	owners := s.owners()
-	search.forgetOutdated(s, owners, attachments)
+	search.forgetOutdated(s, attachments)
 	budget, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
 
 	count := 0
 	open := search.openClients(s, owners)
+	unassigned := s.Sessions.unassigned(owners)
 	hasClient := s.nodesWithClients(owners)
 	for _, a := range attachments {
 		node := a.Spec.NodeName
-		last := search.lookups[a.UID]
+		last := search.lastLookup(a, unassigned)
 
 		// A node without any client may be behind the address of another. Without fencing, only such a node is looked at.
 		needed := len(open) > 0 && !hasClient[node]
@@ -81,7 +92,7 @@ func (search *search) run(ctx context.Context, f *finder, s Survey, attachments 
 			log.FromContext(ctx).Info("cannot look up a volume's client", "volume", volumeName(a), "node", node, "error", err.Error())
 		}
 		delay := min(max(2*last.delay, firstRetry), lastRetry)
-		search.lookups[a.UID] = lookup{done: found.done, boot: bootOf(s.Nodes[node]), next: s.Now.Add(delay), delay: delay}
+		search.lookups[a.UID] = lookup{mount: found, boot: bootOf(s.Nodes[node]), unassigned: unassigned, next: s.Now.Add(delay), delay: delay}
 		if !found.done {
 			s.Next = min(s.Next, delay)
 		}
@@ -95,15 +106,46 @@ func (search *search) run(ctx context.Context, f *finder, s Survey, attachments 
 		for _, c := range found.clients {
 			search.placed[c] = true
 		}
-		search.unassigned = without(search.unassigned, s.Found[node])
+		unassigned = without(unassigned, s.Found[node])
 		open = search.openClients(s, owners)
 	}
+
+	s.Findings = search.findings(attachments, unassigned)
 	return s
 }
 
-// forgetOutdated drops what is known of clients and attachments that are gone. A new address starts the search
-// afresh, because any volume may have been mounted again from there.
-func (search *search) forgetOutdated(s Survey, owners addressOwners, attachments []*storagev1.VolumeAttachment) {
+// findings is what the lookups of a node's volumes say about the unassigned addresses.
+type findings struct {
+	// Complete means that each volume has shown its client, or has long shown none, since those addresses appeared.
+	Complete bool
+	// MayShare means that the node has a read-only image, whose client is invisible, and a volume that is still to be
+	// mounted, which would share that client.
+	MayShare bool
+}
+
+func (search *search) findings(attachments []*storagev1.VolumeAttachment, unassigned []netip.Addr) map[string]findings {
+	incomplete := map[string]bool{}
+	unmounted := map[string]bool{}
+	readOnly := map[string]bool{}
+	for _, a := range attachments {
+		node := a.Spec.NodeName
+		last := search.lastLookup(a, unassigned)
+		// A client that has just been cut off is invisible too, while its Node is still Ready.
+		lastingAbsence := last.answered && last.delay > absenceDelay
+		incomplete[node] = incomplete[node] || (!last.done && !lastingAbsence)
+		unmounted[node] = unmounted[node] || !last.done
+		readOnly[node] = readOnly[node] || last.readOnlyImage
+	}
+
+	byNode := map[string]findings{}
+	for node := range incomplete {
+		byNode[node] = findings{Complete: !incomplete[node], MayShare: unmounted[node] && readOnly[node]}
+	}
+	return byNode
+}
+
+// forgetOutdated drops what is known of clients and mounts that are gone.
+func (search *search) forgetOutdated(s Survey, attachments []*storagev1.VolumeAttachment) {
 	placed := map[cephClient]bool{}
 	for _, session := range s.Sessions.List {
 		if search.placed[session.cephClient] {
@@ -112,16 +154,12 @@ func (search *search) forgetOutdated(s Survey, owners addressOwners, attachments
 	}
 	search.placed = placed
 
-	unassigned := s.Sessions.unassigned(owners)
 	lookups := map[types.UID]lookup{}
-	if len(without(unassigned, search.unassigned)) == 0 {
-		for _, a := range attachments {
-			if last, ok := search.lookups[a.UID]; ok && last.boot == bootOf(s.Nodes[a.Spec.NodeName]) {
-				lookups[a.UID] = last
-			}
+	for _, a := range attachments {
+		if last, ok := search.lookups[a.UID]; ok && last.boot == bootOf(s.Nodes[a.Spec.NodeName]) {
+			lookups[a.UID] = last
 		}
 	}
-	search.unassigned = unassigned
 	search.lookups = lookups
 }
 
@@ -164,8 +202,9 @@ type mount struct {
 	clients []cephClient
 	// driverIP is what the CSI driver blocklists when it detaches the volume from a tainted node, if it does.
 	driverIP netip.Addr
-	// done is false if another lookup may show more.
-	done bool
+	// answered is false if the lookup failed, and done is false if another one may show more.
+	answered, done bool
+	readOnlyImage  bool
 }
 
 // lookUpMount returns what Ceph shows of an attachment. The result is valid even with an error.
@@ -178,17 +217,17 @@ func (s snapshot) lookUpMount(ctx context.Context, f *finder, owners addressOwne
 	if err != nil {
 		return mount{}, err
 	}
-	if v == nil || v.ReadOnly {
-		return mount{done: true}, nil
+	if v == nil || v.isInvisible() {
+		return mount{answered: true, done: true, readOnlyImage: v != nil}, nil
 	}
 
 	candidates, err := f.clientsOf(ctx, v, false)
 	if err != nil {
 		return mount{}, err
 	}
-	own, _ := s.attribute(owners, a.Spec.NodeName, v, candidates)
+	own, ambiguous := s.attribute(owners, a.Spec.NodeName, v, candidates)
 	if len(own) == 0 {
-		return mount{}, nil
+		return mount{answered: !ambiguous}, nil
 	}
 
 	// If the volume has moved since the cache was read, these are the clients of its next node.
@@ -197,9 +236,9 @@ func (s snapshot) lookUpMount(ctx context.Context, f *finder, owners addressOwne
 		return mount{}, err
 	}
 	if live == nil || live.UID != a.UID || live.DeletionTimestamp != nil {
-		return mount{done: true}, nil
+		return mount{answered: true, done: true}, nil
 	}
 
 	driverIP, err := f.driverIP(ctx, v, a.Spec.NodeName)
-	return mount{clients: clientsOfCandidates(own), driverIP: driverIP, done: true}, err
+	return mount{clients: clientsOfCandidates(own), driverIP: driverIP, answered: true, done: true}, err
 }

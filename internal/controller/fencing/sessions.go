@@ -138,3 +138,8 @@ func clientsOfSessions(sessions []session) []cephClient {
 func kernelClients(sessions []session) []cephClient {
 	return clientsOfSessions(slices.DeleteFunc(slices.Clone(sessions), func(s session) bool { return !s.Kernel }))
 }
+
+// imageClients returns the kernel clients that may have images mapped.
+func imageClients(sessions []session) []cephClient {
+	return kernelClients(slices.DeleteFunc(slices.Clone(sessions), func(s session) bool { return strings.HasPrefix(s.User, cephfsNodeUser) }))
+}

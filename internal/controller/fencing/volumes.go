@@ -56,6 +56,9 @@ func (v volume) image() images.Image {
 	return images.Image{Location: images.Location{Pool: v.Pool, Namespace: v.RadosNamespace}, Name: v.Image}
 }
 
+// isInvisible reports whether Ceph never shows the volume's clients. The kernel neither watches nor locks a read-only image.
+func (v volume) isInvisible() bool { return v.ReadOnly && v.Image != "" }
+
 func (v volume) isMountedAt(root string) bool {
 	if v.Root != "" {
 		return path.Clean(root) == path.Clean(v.Root)
@@ -182,12 +185,13 @@ func (f *finder) clientsOfDirectory(ctx context.Context, v *volume) ([]candidate
 
 	var found []candidate
 	for _, c := range clients {
-		if v.isMountedAt(c.Root) {
-			found = append(found, candidate{
-				cephClient: clientAt(c.Address), ID: c.ID, Hostname: c.Hostname,
-				Mounts: strings.HasPrefix(c.User, cephfsNodeUser), Alive: !c.Stale,
-			})
+		if !v.isMountedAt(c.Root) {
+			continue
 		}
+		client := clientAt(c.Address)
+		kernel := slices.ContainsFunc(f.mons.List, func(s session) bool { return s.cephClient == client && s.Kernel })
+		mounts := kernel || strings.HasPrefix(c.User, cephfsNodeUser)
+		found = append(found, candidate{cephClient: client, ID: c.ID, Hostname: c.Hostname, Mounts: mounts, Alive: !c.Stale})
 	}
 	return found, err
 }

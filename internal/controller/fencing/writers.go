@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -26,7 +29,7 @@ type writers struct {
 	DriverIPs []netip.Addr
 	// Live describes a client that Ceph still hears from, or why that could not be checked. It is "" otherwise.
 	Live string
-	// Seen names the volumes of Clients. Unseen names the others, which were never mounted or are images without a lock.
+	// Seen names the volumes of Clients. Unseen names the other writable ones, which were never mounted or are images without a lock.
 	Seen, Unseen []string
 	// Untraceable are those of Unseen whose client may be at an address that the mons' sessions do not give away.
 	Untraceable []string
@@ -36,21 +39,22 @@ type writers struct {
 type volumeWriters struct {
 	own       []candidate
 	ambiguous bool
+	answered  bool
 	driverIP  netip.Addr
 	err       error
 }
 
-// findWriters looks up the writable volumes of a suspect. With untilLive, it ends at the first client that Ceph hears from.
+// findWriters looks up the volumes of a suspect. With untilLive, it ends at the first client that Ceph hears from.
 func (s Observed) findWriters(ctx context.Context, f *finder, n *suspect, untilLive bool) writers {
 	ctx, cancel := context.WithTimeout(ctx, writersTime)
 	defer cancel()
 
 	owners := s.owners()
-	results := make([]volumeWriters, len(n.writable))
+	results := make([]volumeWriters, len(n.volumes))
 	var enough atomic.Bool
 	var group errgroup.Group
 	group.SetLimit(parallelLookups)
-	for i, v := range n.writable {
+	for i, v := range n.volumes {
 		if enough.Load() {
 			break
 		}
@@ -64,17 +68,21 @@ func (s Observed) findWriters(ctx context.Context, f *finder, n *suspect, untilL
 	}
 	_ = group.Wait() // each result has its own error
 
-	return summarizeWriters(n.writable, results, len(s.Sessions.unassigned(owners)) > 0)
+	strangers := without(s.Sessions.unassigned(owners), s.currentRecord(n.Name).Unrelated)
+	return summarizeWriters(n.volumes, results, len(strangers) > 0)
 }
 
 func (s Observed) findVolumeWriters(ctx context.Context, f *finder, owners addressOwners, node string, v *volume) volumeWriters {
-	candidates, err := f.clientsOf(ctx, v, true)
-	if err != nil {
-		return volumeWriters{err: err}
+	var result volumeWriters
+	if !v.isInvisible() {
+		candidates, err := f.clientsOf(ctx, v, true)
+		if err != nil {
+			return volumeWriters{err: err}
+		}
+		result.own, result.ambiguous = s.attribute(owners, node, v, candidates)
+		result.answered = true
 	}
 
-	var result volumeWriters
-	result.own, result.ambiguous = s.attribute(owners, node, v, candidates)
 	// Without the driver's address, its entry is reported as someone else's after the reboot. No data depends on it.
 	result.driverIP, _ = f.driverIP(ctx, v, node)
 	return result
@@ -98,6 +106,10 @@ func summarizeWriters(volumes []*volume, results []volumeWriters, strangersConne
 			continue
 		}
 
+		if v.ReadOnly {
+			continue // no client can corrupt it
+		}
+
 		// A failed lookup does not mean that there is no writer. But each live one has a session with a mon, so it is
 		// covered as long as all sessions come from known addresses. Those of rbd-nbd cannot be told from the driver's.
 		w.Unseen = append(w.Unseen, v.Name)
@@ -108,9 +120,37 @@ func summarizeWriters(volumes []*volume, results []volumeWriters, strangersConne
 	}
 
 	// The volumes of a node share its fate, so any answer tells whether the node is still connected.
-	answered := slices.ContainsFunc(results, func(r volumeWriters) bool { return r.err == nil })
-	if len(volumes) > 0 && !answered {
-		w.Live = fmt.Sprintf("cannot tell whether it still uses volume %s: %v", volumes[0].Name, results[0].err)
+	answered := slices.ContainsFunc(results, func(r volumeWriters) bool { return r.answered })
+	failed := slices.IndexFunc(results, func(r volumeWriters) bool { return r.err != nil })
+	if failed >= 0 && !answered {
+		w.Live = fmt.Sprintf("cannot tell whether it still uses volume %s: %v", volumes[failed].Name, results[failed].err)
 	}
 	return w
+}
+
+// bridgeAddresses returns the addresses that a node's pod bridge usually has, if they are needed. A client takes that
+// address towards a mon on its own node, so its session is lost with the node, and the last survey may have missed it.
+func (s Observed) bridgeAddresses(n *suspect) []netip.Addr {
+	node := s.Nodes[n.Name]
+	hasMon := slices.ContainsFunc(s.Pods, func(pod corev1.Pod) bool {
+		return pod.Spec.NodeName == n.Name && pod.Labels["app"] == names.Mon.App() && !pod.Spec.HostNetwork
+	})
+	if node == nil || !hasMon || len(n.Writers.Unseen) == 0 {
+		return nil
+	}
+
+	// Some network plugins ignore pod CIDRs, so the address may be anyone's.
+	others := s.othersByAddress(n.Name)
+	var bridges []netip.Addr
+	for _, cidr := range node.Spec.PodCIDRs {
+		prefix, err := netip.ParsePrefix(cidr)
+		if err != nil {
+			continue
+		}
+		ip := prefix.Masked().Addr().Next()
+		if others[ip] == "" && len(s.Sessions.at([]netip.Addr{ip})) == 0 {
+			bridges = append(bridges, ip)
+		}
+	}
+	return bridges
 }

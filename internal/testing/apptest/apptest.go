@@ -39,12 +39,13 @@ const suspicionLasts = 2 * time.Minute
 type Fault string
 
 // Faults. With KubeletDead, the machine's mounts keep working. With NotReady, the kubelet also answers, as it does
-// just after a boot.
+// just after a boot. With StorageCutOff, only the mounts are cut off.
 const (
-	None        Fault = ""
-	CutOff      Fault = "cut off"
-	KubeletDead Fault = "kubelet dead"
-	NotReady    Fault = "not ready"
+	None          Fault = ""
+	CutOff        Fault = "cut off"
+	KubeletDead   Fault = "kubelet dead"
+	NotReady      Fault = "not ready"
+	StorageCutOff Fault = "storage cut off"
 )
 
 // Machine is a node.
@@ -120,6 +121,8 @@ type World struct {
 	mounts   []mount
 	clients  uint64
 	lastStep time.Time
+	// staged names the attachments for which the CSI driver has stored its address. Only those make it blocklist.
+	staged []string
 }
 
 // Fork returns a copy for another API server and Ceph.
@@ -131,6 +134,7 @@ func (w *World) Fork(c client.Client, cluster *cephtest.Cluster, now func() time
 	f.Machines = slices.Clone(w.Machines)
 	f.Volumes = slices.Clone(w.Volumes)
 	f.mounts = slices.Clone(w.mounts)
+	f.staged = slices.Clone(w.staged)
 	return &f
 }
 
@@ -280,7 +284,7 @@ func (w *World) Step(ctx context.Context) (busy bool, _ error) {
 	}
 	mounts := slices.Clone(w.Bystanders)
 	for _, m := range w.mounts {
-		if machine := w.Machine(m.machine); machine.fault == CutOff {
+		if machine := w.Machine(m.machine); machine.fault == CutOff || machine.fault == StorageCutOff {
 			m.Silence = w.Now().Sub(machine.faultSince)
 			m.MonLost = machine.HasMon
 		}
@@ -324,7 +328,7 @@ func (w *World) syncNode(ctx context.Context, m *Machine, attachments []storagev
 		ready = corev1.ConditionFalse
 	}
 	switch {
-	case m.fault == None || m.fault == NotReady:
+	case m.fault == None || m.fault == NotReady || m.fault == StorageCutOff:
 		node.Status.NodeInfo = corev1.NodeSystemInfo{SystemUUID: m.Name, BootID: fmt.Sprint("boot-", m.boots)}
 		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: m.NodeIP}}
 		node.Status.VolumesInUse = nil
@@ -364,11 +368,12 @@ func (w *World) moveVolume(ctx context.Context, v *Volume, nodes map[string]*cor
 	switch {
 	case isOutOfService(node) && w.SlowDetach:
 		return false, nil
-	case isOutOfService(node) && m.DriverIP != "":
+	case isOutOfService(node) && m.DriverIP != "" && slices.Contains(w.staged, a.Name):
 		const threeYears = 3 * 365 * 24 * time.Hour
 		if err := osd.Blocklist(ceph.IPOf(m.DriverIP+":0"), threeYears).Do(ctx, w.Ceph); err != nil {
 			return false, nil // the detach is tried again
 		}
+		w.staged = slices.DeleteFunc(w.staged, func(name string) bool { return name == a.Name })
 		return true, w.Client.Delete(ctx, a)
 	case isOutOfService(node) || node == nil && w.Now().Sub(m.deletedAt) >= forceDetachAfter:
 		return true, w.Client.Delete(ctx, a)
@@ -452,6 +457,7 @@ func (w *World) mount(v *Volume, m *Machine) (mounted bool) {
 		added.Locked = v.ExclusiveLock && !v.ReadOnly
 		if m.DriverIP != "" {
 			w.Ceph.SetImageMetadata(v.image(), ".rbd.csi.ceph.com/clientaddress/"+v.Name+"/"+m.Name, m.DriverIP)
+			w.staged = append(w.staged, v.Name+"-"+m.Name)
 		}
 	}
 	w.mounts = append(w.mounts, mount{Mount: added, volume: v.Name, machine: m.Name})
