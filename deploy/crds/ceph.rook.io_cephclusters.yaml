@@ -1436,8 +1436,9 @@ spec:
                   timeout:
                     description: |-
                       Timeout is how long Kubernetes must have lost a node before it is fenced, for example 2m. Ceph must
-                      not hear from the node either. While it is set, a node that someone else taints out-of-service or
-                      deletes with volumes attached is fenced at once. Unset, nodes are fenced only on request. Zero is refused.
+                      not hear from the node either. While it is set, a node that someone else taints out-of-service is
+                      fenced at once, and a deleted Node with volumes once Ceph shows it to be silent, or after five minutes.
+                      Unset, nodes are fenced only on request. Zero is refused.
                     pattern: ^[1-9][0-9]{0,4}[hms]([0-9]{1,4}[ms]){0,2}$
                     type: string
                 type: object
