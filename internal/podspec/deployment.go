@@ -104,7 +104,7 @@ func Deployment(c Cluster, d Daemon, pod corev1.PodSpec, u User) *appsv1.Deploym
 	// late in startup. As PID 1, a daemon stopped during startup would run until it is killed
 	// after the 30 s grace period.
 	pod.ShareProcessNamespace = ptr.To(true)
-	if d.Type == names.Mon || d.Type == names.OSD {
+	if d.Type == names.Mon || d.Type == names.OSD || d.Type == names.Exporter || d.Type == names.CrashCollector {
 		tolerateFence(&pod)
 	}
 	if c.LogCollector != nil {

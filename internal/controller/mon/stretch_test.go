@@ -68,7 +68,7 @@ func TestStretchPods(t *testing.T) {
 	cl, observed, _ := observeStretched(t, func(s *cephv1.ClusterSpec) {
 		s.Placement = cephv1.PlacementSpec{"all": {Tolerations: []corev1.Toleration{{Key: "all"}}}, "arbiter": {Tolerations: []corev1.Toleration{{Key: "own"}}}}
 	})
-	for id, want := range map[string]string{"a": "zone=eu-west [eu.west] 1 all", "c": "zone=arbiter [arbiter] 1 own"} {
+	for id, want := range map[string]string{"a": "zone=eu-west [eu.west] 2 all", "c": "zone=arbiter [arbiter] 2 own"} {
 		pod := observed.desiredDeployment(cl, id).Spec.Template.Spec
 		args, term := pod.Containers[0].Args, pod.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms[0]
 		location := args[slices.Index(args, "--set-crush-location")+1]

@@ -314,9 +314,7 @@ func tolerations(list []*corev1.Pod) []corev1.Toleration {
 	byText := map[string]corev1.Toleration{}
 	for _, p := range list {
 		for _, t := range p.Spec.Tolerations {
-			// The mons and OSDs of a fenced node run, so their metrics and crashes are still collected.
-			builtIn := strings.HasPrefix(t.Key, "node.kubernetes.io/") && t != podspec.FenceToleration()
-			if t.TolerationSeconds == nil && !builtIn {
+			if t.TolerationSeconds == nil && !strings.HasPrefix(t.Key, "node.kubernetes.io/") {
 				byText[t.String()] = t
 			}
 		}

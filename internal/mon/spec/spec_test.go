@@ -133,7 +133,7 @@ func TestPinnedMonFitsItsNodeDespitePlacement(t *testing.T) {
 		if n := len(pod.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution); n != map[bool]int{true: 2, false: 1}[tc.free] {
 			t.Errorf("%s: %d terms keep it away from others", tc.name, n)
 		}
-		if !tc.free && !slices.Equal(pod.Tolerations, []corev1.Toleration{added, old}) {
+		if !tc.free && !slices.Equal(pod.Tolerations, []corev1.Toleration{added, old, podspec.FenceToleration()}) {
 			t.Errorf("%s: tolerates %v", tc.name, pod.Tolerations)
 		}
 		// The canary follows the spec's placement.

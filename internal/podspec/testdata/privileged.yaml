@@ -288,6 +288,10 @@ spec:
         key: node.kubernetes.io/unreachable
         operator: Exists
         tolerationSeconds: 5
+      - effect: NoExecute
+        key: node.kubernetes.io/out-of-service
+        operator: Equal
+        value: castellan
       volumes:
       - name: rook-config-override
         projected:
