@@ -160,6 +160,10 @@ spec:
         operator: Exists
       - key: more
         operator: Exists
+      - effect: NoExecute
+        key: node.kubernetes.io/out-of-service
+        operator: Equal
+        value: castellan
       volumes:
       - name: rook-config-override
         projected:

@@ -174,6 +174,10 @@ spec:
       tolerations:
       - key: storage
         operator: Exists
+      - effect: NoExecute
+        key: node.kubernetes.io/out-of-service
+        operator: Equal
+        value: castellan
       volumes:
       - name: rook-config-override
         projected:
