@@ -257,7 +257,7 @@ func TestOneOnEachNodeWithDaemons(t *testing.T) {
 		t.Fatal(err)
 	}
 	pod := d.Spec.Template.Spec
-	if diff := cmp.Diff([]corev1.Toleration{{Key: "mon", Operator: "Exists"}, {Key: "osd", Operator: "Exists"}}, pod.Tolerations); diff != "" {
+	if diff := cmp.Diff([]corev1.Toleration{{Key: "mon", Operator: "Exists"}, {Key: "osd", Operator: "Exists"}, podspec.FenceToleration()}, pod.Tolerations); diff != "" {
 		t.Errorf("tolerations (-want +got):\n%s", diff)
 	}
 	if pod.NodeSelector[corev1.LabelHostname] != "host-n1" || *pod.Containers[0].SecurityContext.RunAsUser != 167 {
