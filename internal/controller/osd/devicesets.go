@@ -28,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // readDeviceSets reads the input of deviceset.Plan. bootstrap holds the bootstrap keyring.
@@ -62,6 +63,7 @@ func (c *Provisioner) readDeviceSets(
 	for _, class := range classes.Items {
 		observed.Expandable[class.Name] = ptr.Deref(class.AllowVolumeExpansion, false)
 	}
+	observed.Refused = refusedSets(cl, volumes.FindOwnClasses(classes.Items, cl.Namespace))
 	observed.WipeExcept, observed.WipeErr = c.clustersToSpare(ctx, cl, observed.Inventory)
 	// If the plan has any effect, read again live. PVC names are random, so a stale cache would create too many.
 	if p := deviceset.Plan(cl, observed); !uncached && len(p.Do)+len(p.Delete) == 0 {
@@ -73,6 +75,17 @@ func (c *Provisioner) readDeviceSets(
 	observed.WipeExcept, observed.WipeErr = c.clustersToSpare(ctx, cl, observed.Inventory)
 	err = c.generateRandomInputs(&observed, bootstrap)
 	return observed, err
+}
+
+// refusedSets returns deviceset.Observed.Refused.
+func refusedSets(cl *cephv1.CephCluster, own volumes.OwnClasses) map[string]string {
+	refused := map[string]string{}
+	for _, s := range cl.Spec.Storage.StorageClassDeviceSets {
+		if set, err := deviceset.Resolve(&cl.Spec, s.Name); err == nil { // deviceset.Plan reports an invalid set
+			refused[s.Name] = set.Refusal(own.Refusal)
+		}
+	}
+	return refused
 }
 
 // hasUncachedPVCs looks for the PVCs of a former operator. Without device sets it does so only once.

@@ -45,6 +45,8 @@ type Observed struct {
 	Secrets []corev1.Secret
 	// Expandable holds the names of the StorageClasses that allow volume expansion.
 	Expandable map[string]bool
+	// Refused holds Set.Refusal by the name of the set.
+	Refused map[string]string
 	// Unlockable holds the data PVCs whose encryption key works (see osdkey.Available).
 	Unlockable sets.Set[string]
 	// WipeExcept is as in wire.PreparePVC. It is empty if WipeErr has kept it from being read.
@@ -151,6 +153,7 @@ func (p *planner) planSet(set Set) {
 	nextIndex := 0
 	unprepared := 0
 	template := set.hash()
+	refusal := p.Refused[set.Name]
 	for _, m := range members {
 		nextIndex = max(nextIndex, m.Volumes.Index+1)
 		if m.UUID == "" {
@@ -173,13 +176,26 @@ func (p *planner) planSet(set Set) {
 			p.do(patch("counting", m.PVC, func(to *claim) { metav1.SetMetaDataAnnotation(&to.ObjectMeta, names.PVCRecordAnnotation, m.encode()) }))
 		case p.expand(set, m):
 			continue // its PVCs are being patched
+		case m.UUID == "" && refusal != "":
+			continue // reported below
 		case m.UUID == "":
 			p.prepare(set, m)
 		default:
 			p.reportUnappliedSettings(set, m)
 		}
 	}
-	for i := range min(set.Count-len(members), maxUnprepared-unprepared) {
+
+	// A refused set gets no new OSD. It blocks nothing as long as it needs none.
+	missing := min(set.Count-len(members), maxUnprepared-unprepared)
+	if refusal != "" {
+		p.reportDifference("%s", refusal)
+		if missing > 0 || unprepared > 0 {
+			p.Broken = append(p.Broken, refusal)
+		}
+		missing = 0
+	}
+
+	for i := range missing {
 		r := set.newRecord(nextIndex+i, p.Seed)
 		r.CountedBy = p.cl.UID
 		p.do(kit.Create{Object: set.pvc(p.Cluster, r, device.RoleBlock, r.Volumes.Data)})

@@ -32,6 +32,16 @@ func Resolve(cluster *cephv1.ClusterSpec, name string) (Set, error) {
 	return Set{set}, err
 }
 
+// Refusal returns why the set must get no new OSD, or "". It names the field. refuse returns the reason for one PVC.
+func (s Set) Refusal(refuse func(*corev1.PersistentVolumeClaim) string) string {
+	for _, role := range []device.Role{device.RoleBlock, device.RoleDB, device.RoleWAL} {
+		if why := refuse(s.Templates[role].ToPVC()); why != "" {
+			return fmt.Sprintf("%s.volumeClaimTemplates (%s): %s", s.Field, templateName(role), why)
+		}
+	}
+	return ""
+}
+
 // hash is the value of Record.Template.
 func (s Set) hash() string {
 	value, err := wire.Encode([]any{s.Templates, s.Portable, s.Encrypted})

@@ -38,6 +38,7 @@ func (s *facts) readPVCs(v *view.View, d *appsv1.Deployment, observed *Observed)
 		s.PVCs.SetProblem = err.Error()
 		return
 	}
+	s.PVCs.SetProblem = set.Refusal(v.OwnClasses.Refusal)
 	// A replacement goes ahead, because it is the way to save the data when a KMS is lost.
 	if s.Operation == spec.Migrate && set.Encrypted && s.kmsFailing {
 		s.PVCs.SetProblem = osdkey.Unavailable

@@ -31,6 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // CephTimeout limits the Ceph queries of one reconcile. The disruption budget sends a mgr, which may be slow, up to eight.
@@ -77,6 +78,8 @@ type View struct {
 	// Pods and Jobs are those of the namespace. Jobs is keyed by name.
 	Pods []corev1.Pod
 	Jobs map[string]*batchv1.Job
+	// OwnClasses is read only if the spec has device sets.
+	OwnClasses volumes.OwnClasses
 	// DiskWriters names the Job or pod that is using a host's disks, by hostname label.
 	DiskWriters map[string]string
 	// Unreachable explains why the OSD map could not be read; "" if OSDMap is valid.
@@ -143,6 +146,11 @@ func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor 
 	}
 	if err := v.readObjects(cachedCtx, r.Cache); err != nil {
 		return nil, err
+	}
+	if len(cl.Spec.Storage.StorageClassDeviceSets) > 0 {
+		if v.OwnClasses, err = volumes.ReadOwnClasses(cachedCtx, r.Cache, cl.Namespace); err != nil {
+			return nil, err
+		}
 	}
 	if liveFor != nil {
 		if err := v.readNode(ctx, r.Live, liveFor); err != nil {

@@ -1,0 +1,80 @@
+package volumes
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// OwnClasses knows the StorageClasses whose volumes are in one Ceph cluster. A mon or OSD of that cluster on such a
+// volume could not start until the cluster runs. The zero value has none.
+type OwnClasses struct {
+	names map[string]bool
+	// defaultClass is the default StorageClass, whether or not it is among names.
+	defaultClass string
+}
+
+// ReadOwnClasses returns the OwnClasses of the cluster in a namespace.
+func ReadOwnClasses(ctx context.Context, from client.Reader, namespace string) (OwnClasses, error) {
+	classes, err := kube.List(ctx, from, &storagev1.StorageClassList{})
+	if err != nil {
+		return OwnClasses{}, fmt.Errorf("listing StorageClasses: %w", err)
+	}
+	return FindOwnClasses(classes.Items, namespace), nil
+}
+
+// FindOwnClasses is ReadOwnClasses for a list of all StorageClasses.
+func FindOwnClasses(classes []storagev1.StorageClass, namespace string) OwnClasses {
+	own := OwnClasses{names: map[string]bool{}}
+	var chosen *storagev1.StorageClass
+	for i := range classes {
+		class := &classes[i]
+		if DriverOf(class.Provisioner) != "" && RefersTo(class.Parameters, namespace) {
+			own.names[class.Name] = true
+		}
+		if isDefault(class) && (chosen == nil || outranks(class, chosen)) {
+			chosen = class
+			own.defaultClass = class.Name
+		}
+	}
+	return own
+}
+
+func isDefault(class *storagev1.StorageClass) bool {
+	return class.Annotations["storageclass.kubernetes.io/is-default-class"] == "true" ||
+		class.Annotations["storageclass.beta.kubernetes.io/is-default-class"] == "true"
+}
+
+// outranks orders several default classes as Kubernetes does: the newest wins, and then the first by name.
+func outranks(a, b *storagev1.StorageClass) bool {
+	if a.CreationTimestamp.Equal(&b.CreationTimestamp) {
+		return a.Name < b.Name
+	}
+	return a.CreationTimestamp.After(b.CreationTimestamp.Time)
+}
+
+// Refusal returns why a daemon must not be stored on a PVC, or "". The text follows the name of the field that
+// has the PVC's template. pvc may be nil.
+func (o OwnClasses) Refusal(pvc *corev1.PersistentVolumeClaim) string {
+	if pvc == nil {
+		return ""
+	}
+
+	kind, class := "the default StorageClass", o.defaultClass
+	if legacy, set := pvc.Annotations[corev1.BetaStorageClassAnnotation]; set {
+		kind, class = "StorageClass", legacy
+	} else if pvc.Spec.StorageClassName != nil {
+		kind, class = "StorageClass", *pvc.Spec.StorageClassName
+	}
+
+	if !o.names[class] {
+		return ""
+	}
+	return fmt.Sprintf("%s %q keeps its volumes in this Ceph cluster, which could not start from them; set storageClassName to a class of other storage",
+		kind, class)
+}
