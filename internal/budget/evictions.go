@@ -251,8 +251,8 @@ func (s *State) noOut() map[string]bool {
 }
 
 // MonEvictions plans the mons' PDB. inQuorum has an entry for each mon by its ID; none is true without a
-// quorum. In steady state it reads only the cache.
-func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stretched bool) (kit.Plan, error) {
+// quorum. The new mons in unjoined are not in the monmap, so the PDB leaves them out. In steady state it reads only the cache.
+func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stretched bool, unjoined ...string) (kit.Plan, error) {
 	noneToSpare := len(inQuorum) < 3
 	waitingCannotHelp := noneToSpare && b.Cluster.Spec.Mon.EffectiveCount() < 3
 	if waitingCannotHelp || !b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
@@ -280,6 +280,9 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 	var exempt []daemon
 	if slices.ContainsFunc(s.daemons, isUp) { // otherwise nothing is known about any of them
 		exempt = where(s.daemons, daemon.needsNoPDB)
+	}
+	for _, id := range unjoined {
+		exempt = append(exempt, daemon{name: string(names.Mon) + "." + id})
 	}
 	return s.planPDB(s.spareMons(tolerated), exempt), nil
 }

@@ -32,6 +32,8 @@ const (
 	PlacingKey = "placingMon"
 	// FormerKey holds List.Former.
 	FormerKey = "formerMons"
+	// FailedMoveKey holds List.FailedMove.
+	FailedMoveKey = "failedMove"
 	// VersionKey holds List.CephVersion.
 	VersionKey = "cephVersion"
 )
@@ -79,6 +81,9 @@ type List struct {
 	// Former holds the placements of removed mons. Their stores may remain on disk, and cluster
 	// cleanup has no other record of them.
 	Former map[string]Place
+	// FailedMove records a move of the mons that has failed, or is "". It has a hash of the settings that
+	// asked for the move, a space, and the cause.
+	FailedMove string
 	// CephVersion is the last accepted Ceph version, or "" if not recorded. It duplicates the
 	// CephCluster status, which the ConfigMap outlives.
 	CephVersion string
@@ -275,6 +280,9 @@ func (l List) Data(csi string) (map[string]string, error) {
 		}
 		data[FormerKey] = string(former)
 	}
+	if l.FailedMove != "" {
+		data[FailedMoveKey] = l.FailedMove
+	}
 	if l.CephVersion != "" {
 		data[VersionKey] = l.CephVersion
 	}
@@ -302,6 +310,7 @@ func Parse(data map[string]string) (List, error) {
 		}
 	}
 	l.CephVersion = data[VersionKey]
+	l.FailedMove = data[FailedMoveKey]
 	if s := data[FormerKey]; s != "" {
 		if err := json.Unmarshal([]byte(s), &l.Former); err != nil {
 			return List{}, fmt.Errorf("%s: %w", FormerKey, err)

@@ -117,19 +117,14 @@ const (
 	// +on=mon Deployment +setBy=operator
 	MonStoppedForFailoverAnnotation = "castellan.ceph.io/mon-stopped-for-failover"
 
-	// MoveMonAnnotation asks for a successor of the mon on another node, if it is "true".
+	// MoveMonAnnotation asks for a successor of the mon on another node, if it is "true". The operator removes it
+	// if the move fails.
 	// +on=mon Deployment +setBy=user, plugin +see=operations/mons.md#move-a-mon
 	MoveMonAnnotation = "castellan.ceph.io/move-mon"
 
-	// MonResumedAnnotation holds the CephCluster's generation and the time at which the mon was started again, after
-	// it had freed its node to no effect.
+	// MonAdoptedAnnotation marks a mon that did not satisfy the spec when it was adopted. It moves only on request.
 	// +on=mon Deployment +setBy=operator
-	MonResumedAnnotation = "castellan.ceph.io/mon-resumed"
-
-	// MonAdoptedSpecAnnotation is the hash of the settings that a mon did not satisfy when it was adopted. It is not
-	// moved until they change.
-	// +on=mon Deployment +setBy=operator
-	MonAdoptedSpecAnnotation = "castellan.ceph.io/mon-adopted-spec"
+	MonAdoptedAnnotation = "castellan.ceph.io/mon-adopted"
 
 	// StoppedForRepairAnnotation marks a daemon that a repair has stopped. It lists whether the daemon was already
 	// stopped or labelled do-not-reconcile.

@@ -80,10 +80,14 @@ const (
 	// +on=CephCluster +polarity=problem +cluster=degrades
 	ConditionIdentityDeleted = "IdentityDeleted"
 
-	// ConditionMonMoveHeld is present while a mon that should move stays, because it was adopted like this or
-	// rollouts are paused.
+	// ConditionMonMoveHeld is present while a mon that should move stays, because a move has failed, it was
+	// adopted like this, or rollouts are paused.
 	// +on=CephCluster +polarity=problem +see=operations/mons.md#move-a-mon
 	ConditionMonMoveHeld = "MonMoveHeld"
+
+	// ConditionMonVolumeRefused is present while a volumeClaimTemplate of the mons has a StorageClass of their own cluster.
+	// +on=CephCluster +polarity=problem +cluster=degrades +see=reference/mons.md#volumes
+	ConditionMonVolumeRefused = "MonVolumeRefused"
 
 	// ConditionMonMessengerV1 is present while older mons still accept msgr1.
 	// +on=CephCluster +polarity=problem +cluster=degrades

@@ -22,6 +22,7 @@ var conditions = []condition{
 	{"MonEndpointsDeleted", "problem", true},
 	{"IdentityDeleted", "problem", true},
 	{"MonMoveHeld", "problem", false},
+	{"MonVolumeRefused", "problem", true},
 	{"MonMessengerV1", "problem", true},
 	{"CSIConnected", "healthy", true},
 	{"CSIPoolsMapped", "healthy", true},

@@ -40,14 +40,15 @@ func (p *Plugin) MoveMon(ctx context.Context, w Target, id string, cancel bool) 
 	if err := p.requestMove(ctx, d, true); err != nil {
 		return none, err
 	}
-	p.Progress("The request stays until the mon has moved. To withdraw it, run kubectl castellan -n %s mons move %s --cancel", c.Namespace, id)
+	p.Progress("The request stays until the mon has moved or the move has failed. To withdraw it, run kubectl castellan -n %s mons move %s --cancel", c.Namespace, id)
 	err = p.awaitOperator(ctx, c, componentProgress(names.ComponentMon), func() (bool, error) {
 		d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
 		if err != nil {
 			return false, Explain(err, "reading the Deployment of mon "+id)
 		}
 		if d != nil && d.Annotations[names.MoveMonAnnotation] == "" {
-			return false, fmt.Errorf("the request to move mon %s has been withdrawn", id)
+			return false, fmt.Errorf("mon %s stays: its successor has failed, or the request was cancelled "+
+				"(see the event MonMoveFailed in kubectl -n %s describe cephcluster; to try again, repeat this command)", id, c.Namespace)
 		}
 		return d == nil && c.Status.Components[names.ComponentMon].State == cephv1.ComponentReady, nil
 	})

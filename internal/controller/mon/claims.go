@@ -28,7 +28,7 @@ func (c *Controller) readPVCs(ctx context.Context, cl *cephv1.CephCluster, obser
 	for _, id := range slices.Sorted(maps.Keys(observed.State.Mons)) {
 		m := observed.State.Mons[id]
 		placing := m.Canary.Exists && !m.Listed && !m.Deployed && !m.InMap
-		pending := m.Listed && observed.Unschedulable[id] && !m.Skipped && !m.Leaving
+		pending := m.Listed && m.Unschedulable && !m.Skipped && !m.Leaving
 		mayGetNewPVC := pending && observed.State.MayStartEmpty(id) && guardsEmptyPVC(observed.Deployments[id])
 		if !placing && !mayGetNewPVC {
 			continue
@@ -50,7 +50,7 @@ func (c *Controller) readPVCs(ctx context.Context, cl *cephv1.CephCluster, obser
 		if placing || neverUsed {
 			observed.EmptyPVCs[id] = pvc
 			observed.updateMon(id, func(m *plan.Mon) {
-				m.OutdatedPVC = version != claimVersion(observed.Cluster, cl.Spec.Mon.ClaimFor(observed.zoneOf(cl, id)))
+				m.OutdatedPVC = version != claimVersion(observed.Cluster, observed.claimFor(cl, observed.zoneOf(cl, id)))
 			})
 		}
 	}

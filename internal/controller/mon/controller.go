@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -36,6 +37,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // Controller runs the mons of CephClusters.
@@ -58,6 +60,7 @@ func Options() kit.Options {
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.App, byLabel), When: podChanged()},
 			{Object: &corev1.Node{}, Map: byLabel, When: nodeChanged()},
+			{Object: &storagev1.StorageClass{}, Map: byLabel, When: kube.Changed()},
 			access.WatchKeys(&cephv1.CephClusterList{}),
 		},
 	}
@@ -87,15 +90,16 @@ type Observed struct {
 	Services map[string]*corev1.Service
 	// NodeSelectors holds spec.Mon.NodeSelector by mon ID.
 	NodeSelectors map[string]map[string]string
-	// Nodes holds, by mon ID, the node that the mon is pinned to or runs on, if it exists. PodNodes has the names of the pods' nodes.
-	Nodes    map[string]*corev1.Node
-	PodNodes map[string]string
-	// Pinned is the set of mons that can run only on their node.
-	Pinned map[string]bool
+	// Nodes holds, by mon ID, the node that the mon is pinned to or runs on, if it exists.
+	Nodes map[string]*corev1.Node
 	// Misfits holds, by mon ID, what the spec asks for that the mon cannot satisfy.
 	Misfits map[string]misfit
-	// Unschedulable is the set of mons whose pod cannot be scheduled.
-	Unschedulable map[string]bool
+	// OwnClasses is read only if spec.mon has a volumeClaimTemplate.
+	OwnClasses volumes.OwnClasses
+	// Fallbacks holds, by zone, the storage of new mons where the spec's is refused or has failed. Nil is a host path.
+	Fallbacks map[string]*cephv1.VolumeClaimTemplate
+	// OnPVC holds, for each listed mon without a Deployment whose store can be located, whether the store is on a PVC.
+	OnPVC map[string]bool
 	// MissingPVCs lists the mons whose PVC must be recreated.
 	MissingPVCs []string
 	// EmptyPVCs holds, by mon ID, the PVCs that were created for a new mon and cannot hold a store.
@@ -129,10 +133,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		LostStorePods: map[string]*corev1.Pod{},
 		Services:      map[string]*corev1.Service{},
 		Nodes:         map[string]*corev1.Node{},
-		PodNodes:      map[string]string{},
-		Pinned:        map[string]bool{},
 		Misfits:       map[string]misfit{},
-		Unschedulable: map[string]bool{},
+		Fallbacks:     map[string]*cephv1.VolumeClaimTemplate{},
+		OnPVC:         map[string]bool{},
 		EmptyPVCs:     map[string]*corev1.PersistentVolumeClaim{},
 	}
 	cluster, err := c.Open(ctx, cl)
@@ -173,10 +176,10 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			p.Place = m.Place
 		})
 	}
-	// The readers add to observed. readNodes needs the Deployments and pods, and
+	// The readers add to observed. readNodes needs the Deployments, pods and storage, and
 	// readQuorum needs the Deployments and what readNodes found about maintenance.
 	readers := []func(context.Context, *cephv1.CephCluster, *Observed) error{
-		c.readDeploymentsAndServices, c.readPods, c.readNodes, c.readQuorum, c.readEndpointsDeletion,
+		c.readDeploymentsAndServices, c.readPods, c.readStorage, c.readNodes, c.readQuorum, c.readEndpointsDeletion,
 	}
 	for _, read := range readers {
 		if err := read(ctx, cl, &observed); err != nil {
@@ -187,6 +190,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	observed.ZoneError = observed.assignZones(cl)
 	observed.State.Frozen = observed.ZoneError != nil
 	if err := c.observeMisfits(ctx, cl, &observed); err != nil {
+		return Observed{}, err
+	}
+	if err := c.readFallbacks(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
 	if err := c.readPVCs(ctx, cl, &observed); err != nil {

@@ -57,7 +57,7 @@ func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster
 			m.Skipped = m.Skipped || kube.Skipped(d)
 			m.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0
 			m.MoveRequested = d.Annotations[names.MoveMonAnnotation] == "true"
-			m.ResumedAt = resumedAt(cl, d)
+			m.SharedNode = d.Spec.Template.Spec.NodeName
 			m.Leaving = d.Annotations[names.MonRemovingAnnotation] != ""
 			m.OutSince = annotationTime(d, names.MonOutSinceAnnotation, observed.Now)
 			m.VacatedAt = annotationTime(d, names.MonStoppedForFailoverAnnotation, observed.Now)

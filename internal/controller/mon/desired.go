@@ -29,7 +29,7 @@ func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 		NodeSelector: s.NodeSelectors[id],
 		ZoneLabel:    cl.Spec.Mon.EffectiveFailureDomainLabel(), Zone: s.zoneOf(cl, id),
 	}
-	b.Claim = cl.Spec.Mon.ClaimFor(b.Zone)
+	b.Claim = s.claimFor(cl, b.Zone)
 	if s.State.Spec.Stretch != nil {
 		b.Bucket = zones.Bucket(b.Zone)
 	}
@@ -37,10 +37,19 @@ func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 	b.KeyVersion = s.KeyVersion
 	onHostPath := b.Claim == nil
 	b.Preserve(s.Deployments[id])
+	if onPVC, known := s.OnPVC[id]; known && onPVC == onHostPath {
+		b.Claim = nil // the mon keeps its store, whatever the spec asks of new mons
+		if onPVC {
+			b.Claim = &cephv1.VolumeClaimTemplate{}
+		}
+	}
 	if !m.Listed {
 		b.Avoid = s.reservedNodes()
 	} else if len(s.neighbours(id)) > 0 {
 		b.AllowMultiplePerNode = true // a mon that shares its node could not restart with the anti-affinity
+	}
+	if m.Listed {
+		b.NodeName = s.State.NodeToShare(id)
 	}
 	if s.Misfits[id].node != "" {
 		b.PlacedLike = &s.Deployments[id].Spec.Template.Spec // keep the old placement: the mon's PVC may tie it to its node

@@ -22,7 +22,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/selection"
@@ -33,8 +32,7 @@ import (
 type misfit struct {
 	// Each of these is a reason for the user, or "".
 	node, volume, network string
-	// adopted means that a former operator or admission caused the mismatch, and that the settings have not changed
-	// since. Such a mon moves only on request.
+	// adopted means that a former operator or admission caused the mismatch. Such a mon moves only on request.
 	adopted bool
 }
 
@@ -42,36 +40,60 @@ func (m misfit) cause() string { return cmp.Or(m.node, m.volume, m.network) }
 
 // observeMisfits compares each mon with the spec, and tells the planner which ones to move.
 func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	observed.expireFailedMove(cl)
+
 	for _, id := range observed.State.List.IDs() {
 		live := observed.Deployments[id]
-		if live == nil || observed.State.Frozen {
+		if live == nil {
 			continue
 		}
+		wasAdopted := live.Annotations[names.MonAdoptedAnnotation] != ""
+		if observed.State.Frozen {
+			observed.Misfits[id] = misfit{adopted: wasAdopted}
+			continue
+		}
+
 		volume, err := c.wrongVolume(ctx, cl, observed, id)
 		if err != nil {
 			return err
 		}
 		found := misfit{node: observed.wrongNode(cl, id), volume: volume, network: observed.wrongNetwork(cl, id)}
-		adopting := rollout.Foreign(live) && found.cause() != "" && !kit.Edited(ctx)
-		found.adopted = adopting || live.Annotations[names.MonAdoptedSpecAnnotation] == observed.misfitSettingsHash(cl, id)
+		// A mon that has come to fit the spec follows later edits like any other. Without its node, that is unknown.
+		fits := found.cause() == "" && (observed.Nodes[id] != nil || !wasAdopted)
+		found.adopted = (wasAdopted || rollout.Foreign(live)) && !fits
 		observed.Misfits[id] = found
-		if found.adopted && !observed.State.Mons[id].MoveRequested {
-			continue
-		}
+
 		observed.updateMon(id, func(m *plan.Mon) {
 			m.WrongNode = found.node != ""
 			m.WrongVolume = found.volume != ""
 			m.WrongNetwork = found.network != ""
+			m.MoveHeld = found.adopted || observed.State.List.FailedMove != ""
 		})
 	}
 	return nil
 }
 
-// misfitSettingsHash identifies the settings that a misfit depends on.
-func (s *Observed) misfitSettingsHash(cl *cephv1.CephCluster, id string) string {
-	settings := []any{cl.Spec.Mon, s.podSettings(cl, id).Placement, s.State.Spec.HostNetwork, exportsServices(cl)}
+// moveSettingsHash identifies the settings that can make a mon move.
+func (s *Observed) moveSettingsHash(cl *cephv1.CephCluster) string {
+	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
+	settings := []any{cl.Spec.Mon, user.Placement, cl.Spec.Placement[cephv1.KeyMonArbiter], user.Resources, s.State.Spec.HostNetwork, exportsServices(cl)}
 	text, _ := json.Marshal(settings) //nolint:errchkjson // they were decoded from JSON
 	return names.Hash(string(text))
+}
+
+// expireFailedMove forgets a failed move once the user has changed the settings or has requested another attempt.
+func (s *Observed) expireFailedMove(cl *cephv1.CephCluster) {
+	hash, _, failed := strings.Cut(s.State.List.FailedMove, " ")
+	if !failed {
+		return
+	}
+	requested := slices.ContainsFunc(s.State.List.IDs(), func(id string) bool {
+		m := s.State.Mons[id]
+		return m.MoveRequested && !m.Skipped
+	})
+	if requested || hash != s.moveSettingsHash(cl) {
+		s.State.List.FailedMove = ""
+	}
 }
 
 // wrongNetwork returns why a mon needs another address, or "". It may lack its exported address, or still
@@ -90,13 +112,13 @@ func (s *Observed) wrongNetwork(cl *cephv1.CephCluster, id string) string {
 
 // wrongVolume returns how a mon's storage differs from the spec, or "".
 func (c *Controller) wrongVolume(ctx context.Context, cl *cephv1.CephCluster, observed *Observed, id string) (string, error) {
-	volumes := observed.Deployments[id].Spec.Template.Spec.Volumes
-	i := slices.IndexFunc(volumes, func(v corev1.Volume) bool { return v.Name == podspec.VolumeData })
-	if i < 0 {
+	zone := observed.zoneOf(cl, id)
+	volume := dataVolume(observed.Deployments[id])
+	if volume == nil || observed.refusal(cl, zone) != "" {
 		return "", nil
 	}
-	have := volumes[i].PersistentVolumeClaim
-	want := cl.Spec.Mon.ClaimFor(observed.zoneOf(cl, id))
+	have := volume.PersistentVolumeClaim
+	want := cl.Spec.Mon.ClaimFor(zone)
 	switch {
 	case have == nil && want != nil:
 		return "it is on a host path, and spec.mon has a volumeClaimTemplate", nil
@@ -105,12 +127,9 @@ func (c *Controller) wrongVolume(ctx context.Context, cl *cephv1.CephCluster, ob
 	case have == nil, want.Spec.StorageClassName == nil:
 		return "", nil
 	}
-	key := kit.Key{Namespace: cl.Namespace, Name: have.ClaimName}
-	pvc, err := kit.Unwatched(ctx, "PVC "+key.Name, func() (*corev1.PersistentVolumeClaim, error) {
-		return kube.Lookup[corev1.PersistentVolumeClaim](ctx, kube.CacheFirst(c.Cache, c.Live), key)
-	})
+	pvc, err := c.readDataPVC(ctx, observed.Deployments[id])
 	if err != nil {
-		return "", fmt.Errorf("reading the PVC of mon %s: %w", id, err)
+		return "", err
 	}
 	// A PVC made from the current template fits, even if admission changed its class: a replacement's would be changed too.
 	if pvc == nil || pvc.Annotations[names.MonClaimAnnotation] == claimVersion(observed.Cluster, want) {
@@ -233,7 +252,7 @@ func (s *Observed) currentZone(cl *cephv1.CephCluster, id string) string {
 		return p.Zone
 	}
 	label := cl.Spec.Mon.EffectiveFailureDomainLabel()
-	if zone := spec.LocationOf(s.Deployments[id], path.Base(label)); zone != "" && !s.Pinned[id] {
+	if zone := spec.LocationOf(s.Deployments[id], path.Base(label)); zone != "" && !s.State.Mons[id].Pinned {
 		return zone
 	}
 	if node := s.Nodes[id]; node != nil {
@@ -295,22 +314,13 @@ func (s *Observed) reservedNodes() []string {
 	exclusive := !s.State.Spec.AllowMultiplePerNode || s.State.Spec.HostNetwork
 	var nodes []string
 	for _, id := range s.State.List.IDs() {
-		needsNode := s.Pinned[id] && (exclusive || repelsMons(s.Deployments[id]))
+		needsNode := s.State.Mons[id].Pinned && (exclusive || repelsMons(s.Deployments[id]))
 		if s.occupiesNode(id) && (needsNode || s.State.Mons[id].MoveRequested) {
 			nodes = append(nodes, s.Nodes[id].Name)
 		}
 	}
 	slices.Sort(nodes)
 	return slices.Compact(nodes)
-}
-
-// resumedPrefix precedes the time in names.MonResumedAnnotation.
-func resumedPrefix(cl *cephv1.CephCluster) string { return fmt.Sprintf("%d/", cl.Generation) }
-
-// resumedAt returns the time in names.MonResumedAnnotation, or zero if it was written for another generation of the spec.
-func resumedAt(cl *cephv1.CephCluster, d *appsv1.Deployment) time.Time {
-	at, _ := time.Parse(time.RFC3339, strings.TrimPrefix(d.Annotations[names.MonResumedAnnotation], resumedPrefix(cl)))
-	return at
 }
 
 // describeMoves says which mons must move, and why the first one must. ids must not be empty.
@@ -342,11 +352,40 @@ func (s *Observed) heldMoves() kit.Condition {
 	if len(moving) > 0 && s.State.Paused {
 		return held(rollout.ReasonPaused, moving, "remove the annotation "+names.PauseRolloutAnnotation+" from the CephCluster")
 	}
-	adopted := slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {
-		return !s.Misfits[id].adopted || s.Misfits[id].cause() == "" || slices.Contains(moving, id)
+
+	staying := slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {
+		m := s.State.Mons[id]
+		return !m.Misfit() || !m.MoveHeld || m.MoveRequested
 	})
-	if len(adopted) > 0 {
-		return held("Adopted", adopted, "it was adopted or placed like this: run kubectl castellan mons move "+adopted[0])
+	if len(staying) == 0 {
+		return kit.Condition{Type: names.ConditionMonMoveHeld}
 	}
-	return kit.Condition{Type: names.ConditionMonMoveHeld}
+	command := "run kubectl castellan mons move " + staying[0]
+	if _, cause, failed := strings.Cut(s.State.List.FailedMove, " "); failed {
+		return held(reasonMoveFailed, staying, cause+"; correct or revert the spec, or to try again, "+command)
+	}
+	return held("Adopted", staying, "it was adopted or placed like this: "+command)
+}
+
+const reasonMoveFailed = "MonMoveFailed"
+
+// planGiveUp records a failed move, and withdraws the request for it.
+func planGiveUp(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
+	id := a.IDs[0]
+	p.Events = append(p.Events, kit.Event{
+		Warning: true, Reason: reasonMoveFailed, Message: a.Message + "; to try again, run kubectl castellan mons move " + id,
+	})
+	if observed.State.Mons[id].MoveRequested {
+		withdraw := func(d *appsv1.Deployment) { delete(d.Annotations, names.MoveMonAnnotation) }
+		p.Do = append(p.Do, kit.Edit("withdrawing the request to move mon "+id, observed.Deployments[id], withdraw))
+	}
+
+	// Only the moves that the spec asks for would start again by themselves.
+	list := observed.State.List
+	if !slices.ContainsFunc(list.IDs(), func(id string) bool { return observed.State.Mons[id].Misfit() }) {
+		return nil
+	}
+	list.FailedMove = observed.moveSettingsHash(cl) + " " + a.Message
+	a.List = &list
+	return planEndpoints(observed, a, p)
 }

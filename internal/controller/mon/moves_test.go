@@ -55,6 +55,7 @@ func placeMons(t *testing.T, fields, on string) *placedMons {
 	}
 	f.nodes[3].Spec.Taints = []corev1.Taint{{Key: "t", Effect: corev1.TaintEffectNoSchedule}}
 	observed := f.observe(fields)
+	clear(observed.OnPVC) // these mons are new
 	for _, id := range observed.State.List.IDs() {
 		f.live[id] = observed.desiredDeployment(f.cl, id)
 		if m := observed.monSpec(f.cl, id); m.Claim != nil {
@@ -136,12 +137,12 @@ func TestAdoptionMovesNoMon(t *testing.T) {
 		}
 		f.live["a"] = observed.desiredDeployment(f.cl, "a")
 	}
-	if !f.observe(notOnN1 + ", " + sharing).State.Mons["a"].WrongNode {
-		t.Error("mon a stays after an edit, want it to move")
+	if moving := f.observe(notOnN1 + ", " + sharing).State.ToMove(); len(moving) > 0 {
+		t.Errorf("the mons %v move after an edit, want none", moving)
 	}
 	f.live["a"].Annotations[names.MoveMonAnnotation] = "true"
-	if !f.observe(notOnN1).State.Mons["a"].WrongNode {
-		t.Error("mon a stays after a request, want it to move")
+	if moving := joinIDs(f.observe(notOnN1).State.ToMove()); moving != "a" {
+		t.Errorf("the mons %q move after a request, want a", moving)
 	}
 }
 
@@ -168,6 +169,7 @@ func TestCanaryNeverTakesAMonsPlace(t *testing.T) {
 	} {
 		f := placeMons(t, c.fields, "123")
 		observed := f.observe(c.fields)
+		c.b.Pinned = true
 		observed.State.Mons["b"] = c.b
 		affinity := nodeaffinity.GetRequiredNodeAffinity(spec.Canary(observed.Cluster, observed.monSpec(f.cl, "d"), observed.podSettings(f.cl, "d")))
 		var open []string
@@ -199,21 +201,6 @@ func TestOutageOnlyIfWaitingCannotHelp(t *testing.T) {
 		if got := observed.outageUnavoidable(f.cl, "a"); got != c.want {
 			t.Errorf("%s: an outage is accepted: %t, want %t", name, got, c.want)
 		}
-	}
-}
-
-func TestResumedMonIsRememberedUntilAnEdit(t *testing.T) {
-	f := placeMons(t, "", "123")
-	observed := f.observe(onPVCs)
-	observed.updateMon("a", func(m *plan.Mon) { m.VacatedAt = observed.Now })
-	var p kit.Plan
-	planStart(f.cl, *observed, plan.Action{IDs: []string{"a"}}, &p)
-	observed.Deployments["a"] = p.Apply[0].(*appsv1.Deployment)
-	for _, want := range []time.Time{observed.Now, {}} {
-		if got := resumedAt(f.cl, observed.desiredDeployment(f.cl, "a")); !got.Equal(want) {
-			t.Errorf("in generation %d, resumed at %v, want %v", f.cl.Generation, got, want)
-		}
-		f.cl.Generation++
 	}
 }
 

@@ -64,7 +64,7 @@ func (c *Controller) readNodes(ctx context.Context, cl *cephv1.CephCluster, obse
 		observed.updateMon(id, func(m *plan.Mon) {
 			observed.locateCanary(cl, m, nodes)
 			observed.locateMon(id, m, nodes)
-			m.Maintenance = mayBeInMaintenance(*m, observed.Pinned[id], inMaintenance)
+			m.Maintenance = mayBeInMaintenance(*m, inMaintenance)
 		})
 	}
 	return nil
@@ -92,7 +92,8 @@ func (s *Observed) locateCanary(cl *cephv1.CephCluster, m *plan.Mon, nodes nodeI
 	// With an ambiguous label, a mon on a host path could land on another node and start with an empty store.
 	sameHostname := nodes.namesByHostname[place.Hostname]
 	ambiguous := len(sameHostname) > 1 || place.Hostname == ""
-	if ambiguous && cl.Spec.Mon.ClaimFor(place.Zone) == nil {
+	mayUseHostPath := cl.Spec.Mon.ClaimFor(place.Zone) == nil || s.refusal(cl, place.Zone) != "" || s.State.List.FailedMove != ""
+	if ambiguous && mayUseHostPath {
 		slices.Sort(sameHostname)
 		m.Canary.Place = nil
 		m.Canary.Refused = fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own",
@@ -100,7 +101,7 @@ func (s *Observed) locateCanary(cl *cephv1.CephCluster, m *plan.Mon, nodes nodeI
 	}
 }
 
-// locateMon sets a mon's entries in Pinned, Nodes and NodeSelectors, and the fields of m that describe its node.
+// locateMon sets a mon's entries in Nodes and NodeSelectors, and the fields of m that describe its node.
 func (s *Observed) locateMon(id string, m *plan.Mon, nodes nodeIndex) {
 	hasHostname := m.Place != nil && m.Place.Hostname != ""
 	var customLabel string
@@ -108,7 +109,7 @@ func (s *Observed) locateMon(id string, m *plan.Mon, nodes nodeIndex) {
 		customLabel = customHostLabel(*m.Place, s.Deployments[id], nodes.byName[m.Place.Name], s.Stored.Settings.HostnameLabel)
 	}
 	pinned := isPinnedToHost(s.Deployments[id], cmp.Or(customLabel, corev1.LabelHostname))
-	s.Pinned[id] = pinned
+	m.Pinned = pinned
 	if hasHostname {
 		n := nodes.byHostname[m.Place.Hostname]
 		if customLabel != "" {
@@ -120,11 +121,11 @@ func (s *Observed) locateMon(id string, m *plan.Mon, nodes nodeIndex) {
 			m.NewNodeAddress = spec.MovedTo(n, m.Addr.Addr())
 		}
 		// While a mon that can move has no pod, its original node is the best guess.
-		if pinned || !s.Unschedulable[id] {
+		if pinned || !m.Unschedulable {
 			s.Nodes[id] = n
 		}
 	}
-	if n := nodes.byName[s.PodNodes[id]]; n != nil && !pinned {
+	if n := nodes.byName[m.PodNode]; n != nil && !pinned {
 		s.Nodes[id] = n
 		m.NodeFit = nodeUsable(n)
 	}
@@ -132,8 +133,8 @@ func (s *Observed) locateMon(id string, m *plan.Mon, nodes nodeIndex) {
 
 // mayBeInMaintenance reports whether a mon's node may be among inMaintenance. On entry, m.Maintenance says
 // whether one of the mon's pods is on such a node.
-func mayBeInMaintenance(m plan.Mon, pinned bool, inMaintenance []string) bool {
-	if pinned {
+func mayBeInMaintenance(m plan.Mon, inMaintenance []string) bool {
+	if m.Pinned {
 		return m.Place != nil && slices.Contains(inMaintenance, m.Place.Name)
 	}
 	// The mon's PVC may tie it to a node, and only a scheduled pod shows which one.

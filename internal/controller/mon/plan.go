@@ -20,6 +20,11 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if !observed.Stored.Bootstrapped || !observed.HasKeyring || observed.Version == "" {
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
+	if refusal := observed.firstRefusal(cl); refusal != "" && len(observed.State.List.Mons) == 0 {
+		// This is no terminal error, because a change of the StorageClasses ends it too.
+		wait := &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: refusal, Blocked: true, For: time.Minute}
+		return kit.Plan{Wait: wait, Conditions: advisoryConditions(cl, observed)}
+	}
 	p := kit.Plan{Apply: steadyObjects(cl, observed), Next: observed.State.Spec.CheckInterval, Conditions: advisoryConditions(cl, observed)}
 	p.IfUnchanged = observed.Stored.Sources
 	for _, m := range observed.State.Mons {

@@ -68,21 +68,23 @@ func (s *Observed) addMonPod(cl *cephv1.CephCluster, p *corev1.Pod) {
 	s.updateMon(id, func(m *plan.Mon) {
 		m.Scheduled = m.Scheduled || p.Spec.NodeName != ""
 		m.Maintenance = m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
+		if p.Spec.NodeName != "" && !kube.PodEnded(p) {
+			m.PodNode = p.Spec.NodeName
+			m.ScheduledAt = scheduledAt(p)
+		}
 	})
-	if p.Spec.NodeName != "" && !kube.PodEnded(p) {
-		s.PodNodes[id] = p.Spec.NodeName
-	}
 	if p.DeletionTimestamp != nil {
 		return
 	}
-	if kube.Unschedulable(p) != "" {
-		s.Unschedulable[id] = true
-	}
+
+	diagnosis := diagnose.Inspect(p)
 	s.updateMon(id, func(m *plan.Mon) {
+		m.Unschedulable = m.Unschedulable || kube.Unschedulable(p) != ""
+		m.Problem = cmp.Or(m.Problem, diagnosis.String())
 		m.Ready = m.Ready || podReady(p)
 		m.Started = cmp.Or(monStartTime(p), m.Started)
 		m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(p))
-		m.Crashed = m.Crashed || diagnose.Inspect(p).Crashed
+		m.Crashed = m.Crashed || diagnosis.Crashed
 		if storeGone(p) {
 			s.LostStorePods[id] = p
 			m.StoreGone = true
@@ -135,6 +137,16 @@ func monStartTime(p *corev1.Pod) time.Time {
 		}
 	}
 	return time.Time{}
+}
+
+// scheduledAt returns when a pod got its node.
+func scheduledAt(p *corev1.Pod) time.Time {
+	for _, c := range p.Status.Conditions {
+		if c.Type == corev1.PodScheduled && !c.LastTransitionTime.IsZero() {
+			return c.LastTransitionTime.Time
+		}
+	}
+	return p.CreationTimestamp.Time
 }
 
 func podReady(p *corev1.Pod) bool {

@@ -51,8 +51,8 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 	observed.State.Restarting = r.InFlight
 	observed.State.TemplateFailed = r.CanaryFailed
 	// An unschedulable mon that is in quorum is restarting: Ceph has yet to notice that its previous pod is gone.
-	for id := range observed.Unschedulable {
-		observed.State.Restarting = observed.State.Restarting || observed.State.Mons[id].InQuorum
+	for _, m := range observed.State.Mons {
+		observed.State.Restarting = observed.State.Restarting || (m.Unschedulable && m.InQuorum)
 	}
 	return err
 }
@@ -98,11 +98,11 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 		// The canary got this tainted node through a toleration that admission added. Accept the node, because
 		// a replacement mon would get the same toleration.
 		if node := s.Nodes[id]; node != nil && !selection.Tolerates(node, user.Placement) {
-			d.Annotations[names.MonAdoptedSpecAnnotation] = s.misfitSettingsHash(cl, id)
+			d.Annotations[names.MonAdoptedAnnotation] = "true"
 		}
 		return d
 	}
-	if !pods.UpToDate(live, d) && !s.Unschedulable[id] {
+	if !pods.UpToDate(live, d) && !s.State.Mons[id].Unschedulable {
 		// Do not restart a scheduled mon only to drop placement constraints.
 		m.AsPlaced = true
 		if placed := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage); pods.UpToDate(live, placed) {
@@ -110,16 +110,13 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 		}
 	}
 	// Only steps change the state annotations and the replicas.
-	for _, a := range []string{names.MonRemovingAnnotation, names.MonOutSinceAnnotation, names.MonStoppedForFailoverAnnotation, names.MonResumedAnnotation} {
+	for _, a := range []string{names.MonRemovingAnnotation, names.MonOutSinceAnnotation, names.MonStoppedForFailoverAnnotation} {
 		if v := live.Annotations[a]; v != "" {
 			d.Annotations[a] = v
 		}
 	}
-	if s.Misfits[id].cause() == "" {
-		delete(d.Annotations, names.MonResumedAnnotation) // the annotation only serves to delay a move
-	}
 	if s.Misfits[id].adopted {
-		d.Annotations[names.MonAdoptedSpecAnnotation] = s.misfitSettingsHash(cl, id)
+		d.Annotations[names.MonAdoptedAnnotation] = "true"
 	}
 	if s.State.Mons[id].Stopped {
 		d.Spec.Replicas = ptr.To[int32](0)
@@ -131,8 +128,15 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
 	b := c.Budget(ctx, cl, observed.Stored.Ceph)
 	inQuorum := map[string]bool{}
+	var unjoined []string
 	for _, id := range observed.State.List.IDs() {
-		inQuorum[id] = observed.State.Mons[id].InQuorum
+		m := observed.State.Mons[id]
+		// A mon that is not in the monmap does not count for the quorum, so it must not hold up a drain.
+		if observed.State.Quorum && !m.InMap && observed.neverJoined(id) {
+			unjoined = append(unjoined, id)
+			continue
+		}
+		inQuorum[id] = m.InQuorum
 	}
 	if len(inQuorum) == 0 {
 		return nil
@@ -141,7 +145,7 @@ func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, 
 		inQuorum[m.ID] = observed.State.Quorum && !m.OutOfQuorum
 	}
 	stretched := observed.State.Spec.Stretch != nil || observed.Monmap.StretchMode
-	observed.Evictions, err = b.MonEvictions(ctx, inQuorum, stretched)
+	observed.Evictions, err = b.MonEvictions(ctx, inQuorum, stretched, unjoined...)
 	if err != nil {
 		return err
 	}

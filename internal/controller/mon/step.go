@@ -47,7 +47,9 @@ func planStep(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.P
 		p.Do = append(p.Do, kit.Confirmed{Check: StoreGone{Mon: a.IDs[0], Pod: pod.Name}, Then: kit.Delete{Object: gone}})
 		p.Await(&kit.Wait{Reason: plan.ReasonStoreMissing, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second})
 	case plan.Start:
-		planStart(cl, observed, a, p)
+		planStart(observed, a, p)
+	case plan.GiveUpMove:
+		return planGiveUp(cl, observed, a, p)
 	case plan.MarkOut, plan.MarkIn, plan.Vacate, plan.MarkRemoving, plan.CancelRemoval:
 		planAnnotations(observed, a, p)
 	case plan.Abandon:
@@ -96,8 +98,6 @@ func planCanaries(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *k
 // exported address can outlast its deletion, so the next mon must not get the same name.
 func planAbandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
 	list := observed.State.List
-	specUsesPVCs := cl.Spec.Mon.ClaimFor("") != nil ||
-		slices.ContainsFunc(cl.Spec.Mon.EffectiveZones(), func(z cephv1.MonZoneSpec) bool { return z.VolumeClaimTemplate != nil })
 	deletesEmptyPVC := false
 	for _, id := range a.IDs {
 		m := observed.State.Mons[id]
@@ -108,7 +108,7 @@ func planAbandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *ki
 		if pvc := observed.EmptyPVCs[id]; !m.Listed && pvc != nil {
 			p.Delete = append(p.Delete, pvc)
 			deletesEmptyPVC = true
-		} else if specUsesPVCs && neverStarted {
+		} else if specUsesPVCs(cl) && neverStarted {
 			p.Delete = append(p.Delete, &corev1.PersistentVolumeClaim{ObjectMeta: meta})
 		}
 		if !m.Listed {
@@ -116,7 +116,7 @@ func planAbandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *ki
 		}
 		p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: spec.CanaryName(id), Namespace: cl.Namespace}})
 	}
-	mayLeaveLeftovers := specUsesPVCs || deletesEmptyPVC || exportsServices(cl)
+	mayLeaveLeftovers := specUsesPVCs(cl) || deletesEmptyPVC || exportsServices(cl)
 	if !slices.Contains(a.IDs, list.Placing) || !mayLeaveLeftovers {
 		return nil
 	}
@@ -168,12 +168,13 @@ func pollInterval(observed Observed) time.Duration {
 }
 
 // planStart creates the mons' Deployments, or scales them up.
-func planStart(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) {
+func planStart(observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
 		d := observed.Rollout.Unchanged(namePrefix + id)
 		d.Spec.Replicas = ptr.To[int32](1)
-		if observed.State.Quorum && !observed.State.Mons[id].VacatedAt.IsZero() {
-			d.Annotations[names.MonResumedAnnotation] = resumedPrefix(cl) + observed.Now.UTC().Format(time.RFC3339)
+		// A mon that gets its node back also gets a new timeout, or it would be failed over before it has started.
+		if !observed.State.Mons[id].VacatedAt.IsZero() && observed.State.List.HasJoined(id) {
+			delete(d.Annotations, names.MonOutSinceAnnotation)
 		}
 		delete(d.Annotations, names.MonStoppedForFailoverAnnotation)
 		p.Apply = append(withoutObjects(p.Apply, d.Name), d)

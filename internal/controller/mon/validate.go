@@ -55,7 +55,7 @@ func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Conditi
 		v1.Message = fmt.Sprintf("spec.network.connections began to require msgr2 after the creation of mon %s, so port %d still accepts "+
 			"unencrypted msgr1 connections there. Only new mons use msgr2 alone: run kubectl castellan mons move for each", joinIDs(old), endpoints.PortV1)
 	}
-	return []kit.Condition{deleted, v1, observed.heldMoves()}
+	return []kit.Condition{deleted, v1, observed.heldMoves(), observed.refusedVolumes(cl)}
 }
 
 // msgr1Mons returns the mons that accept msgr1 although the spec requires msgr2.

@@ -75,6 +75,8 @@ type Mon struct {
 	AsPlaced bool
 	// PlacedLike, if set, is the pod whose placement a mon that is not pinned keeps instead of the spec's.
 	PlacedLike *corev1.PodSpec
+	// NodeName, if set, binds the pod to a node without the scheduler, whose anti-affinity would keep it off.
+	NodeName string
 	// Avoid names the nodes that the canary must leave to other mons.
 	Avoid []string
 }
@@ -133,6 +135,7 @@ func Deployment(c podspec.Cluster, m Mon, u podspec.User) *appsv1.Deployment {
 		},
 		Containers: []corev1.Container{container(c, d, m, u)},
 		Volumes:    append(podspec.Volumes(c, d), joinedListVolume()),
+		NodeName:   m.NodeName,
 	}
 	init := &pod.InitContainers[1]
 	init.VolumeMounts = append(init.VolumeMounts, corev1.VolumeMount{Name: joinedVolume, MountPath: joinedDir, ReadOnly: true})

@@ -44,6 +44,8 @@ func TestDecisions(t *testing.T) {
 				return fmt.Sprintf("%q", s.MembershipChange())
 			case "MayStartEmpty":
 				return fmt.Sprint(s.MayStartEmpty("b"))
+			case "NodeToShare":
+				return fmt.Sprintf("%q", s.NodeToShare("b"))
 			case "ZoneFor":
 				return fmt.Sprintf("%q", s.ZoneFor("b"))
 			}

@@ -1,23 +1,20 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
-	"time"
 )
 
 // A mon cannot change its address, its volume or its node. It therefore moves by failover:
-// a replacement joins the quorum, and then the old mon is removed.
+// a replacement joins the quorum, and then the old mon is removed. Unlike a failover, a move is tried only once.
 
 // ReasonSoaking is the reason while a replacement runs for Spec.Soak, before the old mon is removed.
 const ReasonSoaking = "MonSoaking"
 
-// vacateAgainAfter is how long to wait before stopping a healthy mon again, if stopping it did not get its
-// replacement scheduled.
-const vacateAgainAfter = time.Hour
+// Misfit reports whether the spec asks for a replacement of the mon.
+func (m Mon) Misfit() bool { return m.WrongNetwork || m.WrongVolume || m.WrongNode }
 
-func (m Mon) mustMove() bool {
-	return m.WrongNetwork || m.WrongVolume || m.WrongNode || m.MoveRequested
-}
+func (m Mon) mustMove() bool { return m.MoveRequested || (m.Misfit() && !m.MoveHeld) }
 
 // movesInPlace reports whether the spec asks for a replacement that may run on the mon's node.
 func (m Mon) movesInPlace() bool {
@@ -43,8 +40,46 @@ func (s State) nextToMove() string {
 	if len(ids) == 0 || paused || !settled {
 		return ""
 	}
-	requested := func(id string) bool { return s.Mons[id].MoveRequested }
-	return prefer(ids, s.zoneHasSurplus, requested, s.hasRoom)[0]
+	return prefer(ids, s.zoneHasSurplus, s.moveRequested, s.hasRoom)[0]
+}
+
+func (s State) moveRequested(id string) bool { return s.Mons[id].MoveRequested }
+
+// giveUpMove ends the moves once a replacement has not reached the quorum in time. That includes the replacement of
+// a failed mon, because it was made from the same spec. The other steps then remove the replacement.
+func giveUpMove(s State) (Action, bool) {
+	isStopped := func(id string) bool { return s.Mons[id].Stopped }
+	for _, id := range prefer(s.ToMove(), s.zoneHasSurplus, isStopped, s.moveRequested) {
+		newest := s.newestInZoneOf(id)
+		m := s.Mons[newest]
+		// A replacement that must move itself was made for an earlier spec, and says nothing about this one.
+		if !s.zoneHasSurplus(id) || m.InQuorum || m.Skipped || m.mustMove() {
+			continue
+		}
+		// The request for a mon that is down asks for a repair.
+		if old := s.Mons[id]; !old.InQuorum && !old.Misfit() {
+			continue
+		}
+		if s.timedOut(m) || s.overdue(newest) {
+			return s.failedMove(id), true
+		}
+	}
+	return Action{}, false
+}
+
+// failedMove returns the step that gives up the move of mon id, with the cause.
+func (s State) failedMove(id string) Action {
+	newest := s.newestInZoneOf(id)
+	var cause string
+	switch {
+	case s.quorumIsLost():
+		cause = "the mons lost their quorum while mon " + id + " was stopped for its successor"
+	case s.zoneHasSurplus(id) && newest != id:
+		cause = "the successor of mon " + id + " did not join the quorum: " + cmp.Or(s.Mons[newest].Problem, "mon "+newest+" timed out")
+	default:
+		cause = "the successor of mon " + id + " got no node: " + cmp.Or(s.Mons[s.List.Placing].Canary.Refused, "its canary timed out")
+	}
+	return Action{Kind: GiveUpMove, IDs: []string{id}, Message: cause}
 }
 
 // prefer filters ids by each criterion in turn. It skips a criterion that none of the remaining ids meets.
@@ -73,11 +108,6 @@ func (s State) newestInZoneOf(id string) string {
 	return ids[len(ids)-1]
 }
 
-// replacementScheduled reports whether the replacement of mon id has a node. One that waits for its volume has none.
-func (s State) replacementScheduled(id string) bool {
-	return s.zoneHasSurplus(id) && s.Mons[s.newestInZoneOf(id)].Scheduled
-}
-
 // soaking reports whether mon id is unready or has run for less than Spec.Soak. The wait keeps a template
 // that crashes mons from reaching all of them: Ceph reports a crashed mon as in quorum for a few seconds.
 func (s State) soaking(id string) bool {
@@ -100,10 +130,10 @@ func (s State) mayVacate(id string) bool {
 		return false
 	}
 	if !m.InQuorum {
-		return true
+		// A mon that is just getting its node back from an earlier replacement may still recover.
+		return m.Stopped || (m.Scheduled && s.scheduledFor(m) >= min(startTime, s.timeout(m)))
 	}
-	recentlyResumed := s.Now.Sub(m.ResumedAt).Abs() < vacateAgainAfter
-	return m.movesInPlace() && HasMajorityWithout(s.members(), id) && !recentlyResumed
+	return m.movesInPlace() && HasMajorityWithout(s.members(), id)
 }
 
 // needsRemovalFirst reports whether only the removal of a crashing mon makes room for its replacement. The user decides,

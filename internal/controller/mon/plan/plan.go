@@ -6,7 +6,8 @@
 // mons but removes nothing. It never lets enough mons start with empty stores to form a quorum,
 // which would replace the cluster with an empty one (see stores.go).
 //
-// Next, in this file, puts the steps in order. The steps are in add.go, start.go, failover.go, remove.go and wait.go.
+// Next, in this file, puts the steps in order. The steps are in add.go, start.go, failover.go, moves.go, rivals.go,
+// remove.go and wait.go.
 package plan
 
 import (
@@ -33,7 +34,8 @@ const (
 	Start            Kind = "Start"            // run the Deployments of IDs
 	MarkOut          Kind = "MarkOut"          // set the out-since annotation on IDs
 	MarkIn           Kind = "MarkIn"           // remove the out-since annotation from IDs
-	Vacate           Kind = "Vacate"           // stop IDs so that the replacement can have the node
+	Vacate           Kind = "Vacate"           // stop IDs so that another mon can have the node
+	GiveUpMove       Kind = "GiveUpMove"       // record that the move of IDs has failed, so that it is not tried again
 	Abandon          Kind = "Abandon"          // delete the canaries of IDs, and the other objects of unlisted ones
 	MarkRemoving     Kind = "MarkRemoving"     // mark IDs as leaving; they run until removed from the monmap
 	CancelRemoval    Kind = "CancelRemoval"    // remove the leaving annotation from IDs: they are needed again
@@ -84,6 +86,9 @@ func Next(s State) Action {
 	if ids := s.toStart(); len(ids) > 0 {
 		return startMons(s, ids)
 	}
+	if a, ok := returnNode(s); ok {
+		return a
+	}
 	if !s.Quorum {
 		return awaitQuorum(s)
 	}
@@ -94,6 +99,8 @@ func Next(s State) Action {
 		resolveUnlisted,
 		continueRemoval,
 		rebuildStore,
+		giveUpMove,
+		endSharing,
 		dropUnneeded,
 		replaceMon,
 		abandonPrepared,

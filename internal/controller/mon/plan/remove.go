@@ -21,7 +21,7 @@ func shrink(s State) (Action, bool) {
 	return Action{}, false
 }
 
-// dropUnneeded removes a new mon that has not reached the monmap if its PVC is outdated, or if
+// dropUnneeded removes a new mon that has not reached the monmap if it was made for an earlier spec, or if
 // enough others are in quorum, as after the count was lowered again. Such a mon may never start.
 func dropUnneeded(s State) (Action, bool) {
 	for _, id := range slices.Backward(s.ownIDs()) {
@@ -30,14 +30,16 @@ func dropUnneeded(s State) (Action, bool) {
 			continue
 		}
 		// A running mon may enter the monmap just before it is stopped.
-		if m.Scheduled && !s.majorityAfterGrowthWithout(id) {
+		outdated := m.OutdatedPVC || m.mustMove()
+		stuck := outdated && !m.runs()
+		if m.Scheduled && !stuck && !s.majorityAfterGrowthWithout(id) {
 			continue
 		}
 		staying := slices.DeleteFunc(s.Siblings(id), func(other string) bool {
 			o := s.Mons[other]
 			return !o.InQuorum || o.Stopped || o.mustMove()
 		})
-		if m.OutdatedPVC || len(staying) >= s.quota(m.Zone) {
+		if outdated || len(staying) >= s.quota(m.Zone) {
 			return Action{Kind: MarkRemoving, IDs: []string{id}}, true
 		}
 	}

@@ -15,6 +15,13 @@ func startMons(s State, ids []string) Action {
 			"mon %s is running but missing from ConfigMap %s, while listed mon %s is not running and the listed mons are unreachable; "+
 				"starting it could create a second cluster: restore the endpoints of the running mons", id, endpoints.ConfigMap, ids[0])
 	}
+
+	// The failure is recorded first, or the mon would be stopped for the same move again.
+	for _, id := range ids {
+		if m := s.Mons[id]; m.mustMove() && !m.VacatedAt.IsZero() {
+			return s.failedMove(id)
+		}
+	}
 	return Action{Kind: Start, IDs: ids}
 }
 
@@ -35,13 +42,14 @@ func (s State) unlistedRunning(ids []string) (string, bool) {
 	return "", false
 }
 
-// toStart returns listed mons that need starting. Mons that are leaving, have vacated their node
-// or are superseded stay stopped.
+// toStart returns listed mons that need starting. Mons that have vacated their node or are superseded
+// stay stopped. So does one that is leaving, unless the quorum may need it: it can still be in the monmap.
 func (s State) toStart() []string {
 	var ids []string
 	for _, id := range s.List.IDs() {
 		m := s.Mons[id]
-		if m.Skipped || m.Leaving || s.isExternal(id) {
+		dispensable := m.Leaving && !s.quorumIsLost()
+		if m.Skipped || dispensable || s.isExternal(id) {
 			continue
 		}
 		failedOver := s.overdue(id) && s.superseded(id)
@@ -61,19 +69,29 @@ func (s State) justStopped(m Mon) bool {
 	return s.Quorum && stoppedByUser && !s.outForCheckInterval(m)
 }
 
-// vacated reports whether mon id should stay stopped for its replacement.
+// vacated reports whether mon id should stay stopped for the mon that is to get its node.
 func (s State) vacated(id string) bool {
 	m := s.Mons[id]
 	if m.VacatedAt.IsZero() {
 		return false
 	}
+
 	stoppedFor := s.Now.Sub(m.VacatedAt)
-	// A healthy mon that was stopped only to move is needed if another one fails.
-	neededForQuorum := m.movesInPlace() && !s.Quorum && stoppedFor >= time.Minute
-	if neededForQuorum && !s.replacementScheduled(id) {
+	moveHasEnded := m.stoppedWhileHealthy() && !m.mustMove()
+	switch {
+	case stoppedFor < handoverTime:
+		return true
+	case s.quorumIsLost():
 		return false
+	case moveHasEnded:
+		return s.superseded(id) && s.Mons[s.newestInZoneOf(id)].InQuorum
 	}
 	return stoppedFor < s.vacateTimeout() || s.superseded(id)
+}
+
+// stoppedWhileHealthy reports whether the mon has freed its node for a move, and not for a failover.
+func (m Mon) stoppedWhileHealthy() bool {
+	return !m.VacatedAt.IsZero() && (m.OutSince.IsZero() || !m.OutSince.Before(m.VacatedAt))
 }
 
 // superseded reports whether the replacement of mon id is listed, and is starting or in quorum.
@@ -85,13 +103,20 @@ func (s State) superseded(id string) bool {
 	if newest == id {
 		return false
 	}
+
+	// The replacement of a failed mon may need each of its attempts to copy a large store.
 	m := s.Mons[newest]
-	starting := m.OutSince.IsZero() || s.outFor(m) < s.vacateTimeout()
-	return m.InQuorum || starting
+	copying := m.runs() && !s.Mons[id].stoppedWhileHealthy() && s.outFor(m) < s.joinTimeout(newest)
+	return m.InQuorum || !s.timedOut(m) || copying
+}
+
+// timedOut reports whether a new mon has had the time for which an old mon stays stopped.
+func (s State) timedOut(m Mon) bool {
+	return !m.OutSince.IsZero() && s.outFor(m) >= s.vacateTimeout()
 }
 
 // vacateTimeout is how long a mon stays stopped until its replacement is listed. Its pod has to end
 // first, however short the spec's timeout is.
 func (s State) vacateTimeout() time.Duration {
-	return max(cmp.Or(s.Spec.OutTimeout, 10*time.Minute), time.Minute)
+	return max(cmp.Or(s.Spec.OutTimeout, 10*time.Minute), handoverTime)
 }

@@ -53,8 +53,8 @@ type Mon struct {
 	WrongVolume, WrongNode bool
 	// MoveRequested is set by the user's annotation.
 	MoveRequested bool
-	// ResumedAt is when the mon was started again after it had freed its node to no effect, if the spec is still the same.
-	ResumedAt time.Time
+	// MoveHeld means that the mon stays although it does not fit the spec: it was adopted like this, or a move has failed.
+	MoveHeld bool
 	// NewNodeAddress is the new address of the mon's node if the mon is on the host network and the node no
 	// longer has Addr. The mon cannot start then.
 	NewNodeAddress netip.Addr
@@ -66,6 +66,17 @@ type Mon struct {
 	Leaving bool
 	// Scheduled and Ready describe the mon's pod.
 	Scheduled, Ready bool
+	// Unschedulable means that the scheduler finds no node for that pod. PodNode is the node that the pod has, and
+	// ScheduledAt since when.
+	Unschedulable bool
+	PodNode       string
+	ScheduledAt   time.Time
+	// Pinned means that the mon can run only on the node of Place.
+	Pinned bool
+	// SharedNode is the node to which the mon's pod is bound without the scheduler, or "". See State.NodeToShare.
+	SharedNode string
+	// Problem says why the pod does not run, or is "".
+	Problem string
 	// Crashed means that a container of that pod keeps exiting with an error.
 	Crashed bool
 	// Started is when the running mon container started, if known.
@@ -87,8 +98,7 @@ type Mon struct {
 	Maintenance bool
 	// OutSince is when the mon was annotated as out of quorum.
 	OutSince time.Time
-	// VacatedAt is when the mon was stopped to free its node for the replacement, from an
-	// annotation.
+	// VacatedAt is when the mon was stopped to free its node for another mon, from an annotation.
 	VacatedAt time.Time
 	// Canary is the pod that finds a node for a mon that is not listed yet.
 	Canary Canary

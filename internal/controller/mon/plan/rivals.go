@@ -1,0 +1,146 @@
+package plan
+
+import (
+	"slices"
+	"time"
+)
+
+// Without a spare node, the newest mon and an older one can need the same node. The steps in this file keep
+// either from locking out the other. They need no quorum, because the mon that is locked out may be what the quorum lacks.
+
+const (
+	// handoverTime is how long a mon stays stopped at least, so that its pod ends and another can be scheduled.
+	handoverTime = time.Minute
+	// startTime is how long a mon may have a node without running before it has to give the node to its rival.
+	startTime = 2 * time.Minute
+)
+
+// runs reports whether the mon's process runs. It may still be opening its store.
+func (m Mon) runs() bool { return m.Ready || (!m.Started.IsZero() && !m.Crashed) }
+
+func (s State) scheduledFor(m Mon) time.Duration { return s.Now.Sub(m.ScheduledAt).Abs() }
+
+// quorumIsLost reports whether the mons do not answer, and their pods explain why. An election or one
+// lost reply is no reason to interrupt a move.
+func (s State) quorumIsLost() bool {
+	if s.Quorum {
+		return false
+	}
+
+	members, ready := 0, 0
+	for _, id := range s.List.IDs() {
+		m := s.Mons[id]
+		// A new mon is not in the monmap yet, but one that crashes may have entered it unnoticed.
+		if !s.List.HasJoined(id) && !m.Crashed {
+			continue
+		}
+		members++
+		if m.Ready {
+			ready++
+		}
+	}
+	return 2*ready <= members
+}
+
+// rival returns the mon that keeps mon id from being scheduled, or "".
+func (s State) rival(id string) string {
+	m := s.Mons[id]
+	if !m.Unschedulable || m.Scheduled || m.Stopped || m.Skipped {
+		return ""
+	}
+
+	newest := s.newestInZoneOf(id)
+	for _, other := range s.Siblings(id) {
+		o := s.Mons[other]
+		holdsNode := o.PodNode != "" && o.NodeFit && !o.Stopped
+		onItsNode := m.Place != nil && m.Place.Name == o.PodNode
+		switch {
+		case !holdsNode || o.Skipped:
+			continue
+		case other == newest && s.List.HasJoined(id):
+			// A mon on a PVC may have left the node that it was placed on.
+			isNew := s.zoneHasSurplus(id) || !s.List.HasJoined(other)
+			if isNew && (onItsNode || !m.Pinned) {
+				return other
+			}
+		case id == newest && s.zoneHasSurplus(id) && onItsNode:
+			return other
+		}
+	}
+	return ""
+}
+
+// returnNode stops a mon that does not work, so that its rival can have the node. Step Start undoes that.
+func returnNode(s State) (Action, bool) {
+	for _, id := range s.ownIDs() {
+		if holder := s.rival(id); holder != "" && s.mustYield(holder, id) {
+			return Action{Kind: Vacate, IDs: []string{holder}, Message: "mon " + id + " needs its node"}, true
+		}
+	}
+	return Action{}, false
+}
+
+// mustYield reports whether mon holder has to give its node to mon waiting.
+func (s State) mustYield(holder, waiting string) bool {
+	m := s.Mons[holder]
+	if m.InQuorum || s.scheduledFor(m) < startTime {
+		return false
+	}
+
+	isNew := holder == s.newestInZoneOf(holder)
+	if !s.Quorum {
+		// Nobody can tell now whether a mon that runs is in the monmap. See NodeToShare.
+		return !m.runs() && (isNew || s.quorumIsLost())
+	}
+	if !isNew || m.InMap {
+		return false
+	}
+
+	// A failover goes first for as long as its replacement makes progress.
+	if s.overdue(waiting) {
+		return s.timedOut(m) && !m.runs()
+	}
+	return s.timedOut(m) || !m.runs()
+}
+
+// NodeToShare returns the node to which the pod of mon id must be bound against the mons' anti-affinity, or "".
+// Between the arrival of a replacement and the removal of the mon whose node it took, the monmap has both. If a
+// third mon fails then, the quorum needs both.
+func (s State) NodeToShare(id string) string {
+	if node := s.Mons[id].SharedNode; node != "" {
+		if s.nodeMate(id) == "" {
+			return ""
+		}
+		return node
+	}
+
+	holder := s.Mons[s.rival(id)]
+	needSamePorts := s.Spec.HostNetwork && !s.Mons[id].WrongNetwork && !holder.WrongNetwork
+	if !s.quorumIsLost() || !holder.Ready || needSamePorts {
+		return ""
+	}
+	return holder.PodNode
+}
+
+// nodeMate returns the other mon on the SharedNode of mon id, or "".
+func (s State) nodeMate(id string) string {
+	node := s.Mons[id].SharedNode
+	siblings := s.Siblings(id)
+	i := slices.IndexFunc(siblings, func(other string) bool { return node != "" && s.Mons[other].PodNode == node })
+	if i < 0 {
+		return ""
+	}
+	return siblings[i]
+}
+
+// endSharing removes a mon that shares a node only to restore the quorum. It goes before the mon that has failed,
+// whose replacement or return then gives each mon a node of its own.
+func endSharing(s State) (Action, bool) {
+	for _, id := range s.ownIDs() {
+		mate := s.Mons[s.nodeMate(id)]
+		if mate.InQuorum && !s.Mons[id].Skipped && s.zoneHasSurplus(id) && s.removalBlocker(id) == "" {
+			return Action{Kind: MarkRemoving, IDs: []string{id}}, true
+		}
+	}
+	return Action{}, false
+}

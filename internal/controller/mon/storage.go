@@ -1,0 +1,175 @@
+package mon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/mon/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
+)
+
+// specZones returns the zones that can have a volumeClaimTemplate. "" stands for a cluster without zones.
+func specZones(cl *cephv1.CephCluster) []string {
+	var zones []string
+	for _, z := range cl.Spec.Mon.EffectiveZones() {
+		zones = append(zones, z.Name)
+	}
+	if len(zones) == 0 {
+		return []string{""}
+	}
+	return zones
+}
+
+func specUsesPVCs(cl *cephv1.CephCluster) bool {
+	return slices.ContainsFunc(specZones(cl), func(zone string) bool { return cl.Spec.Mon.ClaimFor(zone) != nil })
+}
+
+// readStorage reads the StorageClasses, and locates the stores of the listed mons that have no Deployment.
+func (c *Controller) readStorage(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
+	if specUsesPVCs(cl) || observed.State.List.FailedMove != "" {
+		if observed.OwnClasses, err = volumes.ReadOwnClasses(ctx, c.Cache, cl.Namespace); err != nil {
+			return err
+		}
+	}
+
+	for _, id := range observed.State.List.IDs() {
+		if observed.Deployments[id] != nil {
+			continue
+		}
+		pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: spec.Name(id)})
+		if err != nil {
+			return fmt.Errorf("looking for the volume of mon %s: %w", id, err)
+		}
+		// A mon that has no store yet, or no node that could have one, follows the spec.
+		mayBeOnHost := observed.State.Mons[id].Place != nil && !observed.neverJoined(id)
+		if pvc != nil || mayBeOnHost {
+			observed.OnPVC[id] = pvc != nil
+		}
+	}
+	return nil
+}
+
+// refusal returns why no mon may get the volumeClaimTemplate of a zone, or "". It names the field.
+func (s *Observed) refusal(cl *cephv1.CephCluster, zone string) string {
+	template := cl.Spec.Mon.ClaimFor(zone)
+	why := s.OwnClasses.Refusal(template.ToPVC())
+	if why == "" {
+		return ""
+	}
+	if template == cl.Spec.Mon.VolumeClaimTemplate {
+		return "spec.mon.volumeClaimTemplate: " + why
+	}
+
+	field := "spec.mon.zones"
+	if stretch := cl.Spec.Mon.StretchCluster; stretch != nil && len(stretch.Zones) > 0 {
+		field = "spec.mon.stretchCluster.zones"
+	}
+	return fmt.Sprintf("%s[%d].volumeClaimTemplate: %s", field, slices.Index(specZones(cl), zone), why)
+}
+
+// firstRefusal returns the refusal of any zone, or "".
+func (s *Observed) firstRefusal(cl *cephv1.CephCluster) string {
+	for _, zone := range specZones(cl) {
+		if why := s.refusal(cl, zone); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// refusedVolumes returns the condition for a refused volumeClaimTemplate.
+func (s *Observed) refusedVolumes(cl *cephv1.CephCluster) kit.Condition {
+	c := kit.Condition{Type: names.ConditionMonVolumeRefused, Message: s.firstRefusal(cl)}
+	if c.Message != "" {
+		c.Status = metav1.ConditionTrue
+		c.Reason = "OwnStorageClass"
+	}
+	return c
+}
+
+// claimFor returns the storage of a new mon in a zone. Nil is a host path.
+func (s *Observed) claimFor(cl *cephv1.CephCluster, zone string) *cephv1.VolumeClaimTemplate {
+	if fallback, ok := s.Fallbacks[zone]; ok {
+		return fallback
+	}
+	return cl.Spec.Mon.ClaimFor(zone)
+}
+
+// readFallbacks lets a failover go on while the spec's storage is refused or has failed: a new mon then gets
+// storage like that of an existing one.
+func (c *Controller) readFallbacks(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	zones := specZones(cl)
+	for _, id := range observed.State.List.IDs() {
+		zones = append(zones, observed.zoneOf(cl, id)) // the mon may be in a zone that the spec no longer has
+	}
+	slices.Sort(zones)
+
+	for _, zone := range slices.Compact(zones) {
+		model := observed.storageModel(cl, zone)
+		hasFailed := observed.State.List.FailedMove != "" && observed.Misfits[model].volume != ""
+		if !hasFailed && observed.refusal(cl, zone) == "" {
+			continue
+		}
+
+		pvc, err := c.readDataPVC(ctx, observed.Deployments[model])
+		if err != nil {
+			return err
+		}
+		observed.Fallbacks[zone] = nil
+		if pvc != nil && observed.OwnClasses.Refusal(pvc) == "" {
+			observed.Fallbacks[zone] = &cephv1.VolumeClaimTemplate{Spec: corev1.PersistentVolumeClaimSpec{
+				StorageClassName: pvc.Spec.StorageClassName, AccessModes: pvc.Spec.AccessModes, Resources: pvc.Spec.Resources,
+			}}
+		}
+	}
+	return nil
+}
+
+// storageModel returns the oldest deployed mon of a zone or, if the zone has none, of the cluster. It may be "".
+func (s *Observed) storageModel(cl *cephv1.CephCluster, zone string) string {
+	ids := slices.DeleteFunc(s.State.List.IDs(), func(id string) bool { return s.Deployments[id] == nil })
+	if len(ids) == 0 {
+		return ""
+	}
+	return ids[max(slices.IndexFunc(ids, func(id string) bool { return s.zoneOf(cl, id) == zone }), 0)]
+}
+
+// dataVolume returns the volume with a mon's store, or nil. d may be nil.
+func dataVolume(d *appsv1.Deployment) *corev1.Volume {
+	if d == nil {
+		return nil
+	}
+	for i, v := range d.Spec.Template.Spec.Volumes {
+		if v.Name == podspec.VolumeData {
+			return &d.Spec.Template.Spec.Volumes[i]
+		}
+	}
+	return nil
+}
+
+// readDataPVC returns the PVC with a mon's store, or nil if there is none. d may be nil.
+func (c *Controller) readDataPVC(ctx context.Context, d *appsv1.Deployment) (*corev1.PersistentVolumeClaim, error) {
+	volume := dataVolume(d)
+	if volume == nil || volume.PersistentVolumeClaim == nil {
+		return nil, nil
+	}
+
+	key := kit.Key{Namespace: d.Namespace, Name: volume.PersistentVolumeClaim.ClaimName}
+	pvc, err := kit.Unwatched(ctx, "PVC "+key.Name, func() (*corev1.PersistentVolumeClaim, error) {
+		return kube.Lookup[corev1.PersistentVolumeClaim](ctx, kube.CacheFirst(c.Cache, c.Live), key)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("reading PVC %s: %w", key.Name, err)
+	}
+	return pvc, nil
+}
