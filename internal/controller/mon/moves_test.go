@@ -9,6 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
@@ -18,6 +19,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/mon/spec"
@@ -143,6 +145,41 @@ func TestAdoptionMovesNoMon(t *testing.T) {
 	f.live["a"].Annotations[names.MoveMonAnnotation] = "true"
 	if moving := joinIDs(f.observe(notOnN1).State.ToMove()); moving != "a" {
 		t.Errorf("the mons %q move after a request, want a", moving)
+	}
+}
+
+func TestOwnClassIsRefusedOnlyInItsZone(t *testing.T) {
+	f := placeMons(t, "mon: {zones: [{name: z1}, {name: z2}]}", "123")
+	f.objs = append(f.objs, &storagev1.StorageClass{
+		ObjectMeta: metav1.ObjectMeta{Name: "own"}, Provisioner: "rook-ceph.rbd.csi.ceph.com", Parameters: map[string]string{"clusterID": f.cl.Namespace},
+	})
+	observed := f.observe(`mon: {volumeClaimTemplate: {}, zones: [{name: z1}, {name: z2, volumeClaimTemplate: {spec: {storageClassName: own}}}]}`)
+
+	if moving := joinIDs(observed.State.ToMove()); moving != "a, b" {
+		t.Errorf("the mons %q move, want those of z1", moving)
+	}
+	if claim := observed.claimFor(f.cl, "z2"); claim != nil {
+		t.Errorf("a new mon in z2 gets %+v, want a host path", claim)
+	}
+	if got := observed.refusedVolumes(f.cl).Message; !strings.HasPrefix(got, "spec.mon.zones[1].volumeClaimTemplate: ") {
+		t.Errorf("the condition says %q, want it to name the zone's template", got)
+	}
+}
+
+func TestFailedMoveHoldsUntilTheMonsAreEdited(t *testing.T) {
+	f := placeMons(t, "", "123")
+	list := f.objs[slices.IndexFunc(f.objs, func(o client.Object) bool { return o.GetName() == endpoints.ConfigMap })].(*corev1.ConfigMap)
+	failed := f.observe(onPVCs)
+	list.Data[endpoints.FailedMoveKey] = failed.moveSettingsHash(f.cl) + " the cause"
+
+	for fields, want := range map[string]string{
+		onPVCs:                       "",
+		onPVCs + ", mgr: {count: 2}": "",
+		strings.Replace(onPVCs, "fast", "slow", 1): "a, b, c",
+	} {
+		if moving := joinIDs(f.observe(fields).State.ToMove()); moving != want {
+			t.Errorf("with %s, the mons %q move, want %q", fields, moving, want)
+		}
 	}
 }
 
