@@ -47,6 +47,8 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 		count := min(among(pick, 3, 5), (len(s.nodes())-1)|1)
 		return s.change(fmt.Sprint(count, " mons"), func(c *cephv1.ClusterSpec) { c.Mon.Count = count })
 	},
+	"mon volumes": (*simulation).editMonVolumes,
+	"network":     (*simulation).switchNetwork,
 	"rotate cephx keys": func(s *simulation, _ int) error {
 		return s.change("rotate the cephx keys", func(c *cephv1.ClusterSpec) {
 			c.Security.CephX.Daemon = cephv1.CephxConfig{KeyRotationPolicy: "KeyGeneration", KeyGeneration: max(c.Security.CephX.Daemon.KeyGeneration, 1) + 1}

@@ -124,5 +124,5 @@ func (s *simulation) endLastingFaults() error {
 			return err
 		}
 	}
-	return s.keepMonsOff("")
+	return errors.Join(s.keepMonsOff(""), s.endMonEdits())
 }

@@ -44,7 +44,7 @@ type task struct {
 //
 //	P1  a drain ends if ok-to-stop accepts the node and a quorum remains
 //	P2  an update reaches every daemon that can run and that Ceph can spare
-//	P3  the mons reach their count and placement if enough nodes exist
+//	P3  the mons reach their count, placement, volumes and network if enough nodes exist
 //	P4  a replacement or removal ends if its data has somewhere to go
 //
 // The rules ask the fake Ceph and the nodes, never the disruption budget or a condition.
@@ -203,7 +203,7 @@ func (v survey) findDeadCanaries() (map[string]bool, error) {
 
 func (v survey) tasks() []task {
 	if len(v.inQuorum) == 0 {
-		return []task{{what: "there is no quorum"}}
+		return []task{{what: "there is no quorum"}} // R1 demands one as soon as it is possible
 	}
 	return slices.Concat(v.drainTasks(), v.updateTasks(), v.monTasks(), v.replacementTasks())
 }
@@ -357,13 +357,16 @@ func (v survey) monTasks() []task {
 		hosts[p.Spec.NodeName] = true
 	}
 	count := v.cluster.Spec.Mon.Count
+	usable := slices.DeleteFunc(v.nodes(), func(node string) bool { return node == excluded || !hosts[node] && !v.takesPods(node) })
 	if len(hosts) == count && v.monCount == count && !hosts[excluded] {
+		return v.moveTasks(usable)
+	}
+	if len(hosts) == count && v.monCount == count && v.moveMayHaveFailed() {
 		return nil
 	}
-	usable := slices.DeleteFunc(v.nodes(), func(node string) bool { return node == excluded || !hosts[node] && !v.takesPods(node) })
-	if v.shape.has(onHostNetwork) { // a mon that crashes keeps the ports and the address of its node
+	if usesHostNetwork(v.cluster) { // a mon that crashes keeps the ports and the address of its node
 		for _, p := range v.podsWhere(v.isCrashingMon) {
-			usable = slices.DeleteFunc(usable, func(node string) bool { return node == p.Spec.NodeName })
+			usable = slices.DeleteFunc(usable, func(node string) bool { return node == p.Spec.NodeName && p.Spec.HostNetwork })
 		}
 	}
 	// Maintenance is the user's request to wait for a node's mon.

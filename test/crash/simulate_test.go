@@ -160,7 +160,7 @@ var routines = rapid.Custom(func(t *rapid.T) history {
 	add("dead disk", "dead disk", "cordon", "cordon", "power off", "dead mon")
 	add("dead disk", "cordon", "slow mgr", "slow starts", "unclean pool", "maintenance", "write", "write")
 	add("weekend")
-	work := [][]string{{"drain"}, {"upgrade", "edit"}, {"replace", "replace", "mon count", "mon placement"}}
+	work := [][]string{{"drain"}, {"upgrade", "edit"}, {"replace", "replace", "replace", "mon count", "mon placement", "mon volumes", "mon volumes", "network"}}
 	for _, kinds := range rapid.Permutation(work).Draw(t, "") {
 		add(kinds...)
 		add("part way")

@@ -44,6 +44,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 	"github.com/castellan-storage/castellan/test/lib/operator"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
@@ -70,6 +71,8 @@ const (
 //	U2      and is removed afterwards
 //	B1      once the faults end, a scheduled backup has the current keys, mons and OSDs
 //	P1-P4   work that is possible ends while faults last: see expectProgress
+//	R1, R2  a quorum forms and daemons run again whenever they can: see returns
+//	R3      no daemon gets a volume of its own cluster
 //	C3      once the faults end, the cluster becomes what its spec says
 //	C2      and then nothing is written
 //	C8      its objects are those of a new cluster with that spec
@@ -93,6 +96,8 @@ type simulation struct {
 	mgrLatency sim.Latency
 	// operating is true while the operator, not the simulation, makes requests.
 	operating bool
+	// hadNoQuorum describes the previous round.
+	hadNoQuorum bool
 	// restored is true once etcd has been restored.
 	restored bool
 	// dead and unschedulable hold nodes, and cordoned those of the latter that are being drained.
@@ -107,6 +112,8 @@ type simulation struct {
 	deadDisk  string
 	snapshots []snapshot
 	claims    claims
+	returns   returns
+	monEdits  monEdits
 	// apps is nil unless applications mount volumes.
 	apps *apptest.World
 	// outside has no files until backups are scheduled.
@@ -274,7 +281,7 @@ func (s *simulation) step() (busy bool, err error) {
 	s.operating = true
 	acted, err := s.operator.Round(s.ctx)
 	s.operating = false
-	return busy || changed || moved || acted, errors.Join(err, s.inv.flush(), s.inventoryIsFresh())
+	return busy || changed || moved || acted, errors.Join(err, s.inv.flush(), s.inventoryIsFresh(), s.checkReturns(), s.checkMonEdits())
 }
 
 // available checks that nothing but a fault has made data unavailable.
@@ -283,9 +290,11 @@ func (s *simulation) available(excused bool) error {
 		return nil
 	}
 	_, err := cephmon.New(s.ceph).QuorumStatus(s.ctx)
-	if s.inv.lost = err != nil; s.inv.lost {
-		s.lastFault = s.round // OSDs cannot boot, and the operator cannot ask Ceph
+	s.inv.lost = err != nil
+	if s.hadNoQuorum && !s.inv.lost { // Ceph learns only now which OSDs have failed meanwhile
+		s.lastFault, excused = s.round, true
 	}
+	s.hadNoQuorum = s.inv.lost
 	inactive := 0
 	for state, n := range s.pgStates() {
 		words := strings.Split(state, "+")
@@ -459,6 +468,9 @@ func (s *simulation) wait(d time.Duration) error {
 // skip moves the clocks on without running the operator.
 func (s *simulation) skip(d time.Duration) {
 	const maxTicks = 150 // longer than any of Ceph's own timeouts
+	if s.awaitsReturn() {
+		d = min(d, time.Minute)
+	}
 	s.operator.Advance(d)
 	s.backUp()
 	s.ceph.Tick(min(int(d/cephtest.TickLength), maxTicks))
@@ -499,7 +511,7 @@ func (s *simulation) converge() error {
 			err = errors.Join(s.withdraw(), s.followAdvice(), s.recreateMons(), s.excludeDeadCanary(), s.moveCrashingMon())
 		}
 		s.shrinkWidePool()
-		if err = errors.Join(err, s.happen("speed up", 0), s.replaceDeadDisk(), s.happen("swap", 0), s.wait(pause), s.idle()); err != nil {
+		if err = errors.Join(err, s.happen("speed up", 0), s.replaceDeadDisk(), s.happen("swap", 0), s.retryMove(), s.wait(pause), s.idle()); err != nil {
 			return err
 		}
 		if unhealthy = s.healthy(); unhealthy == nil && len(s.cancellable()) == 0 {
@@ -553,13 +565,10 @@ var monToMove = regexp.MustCompile(`castellan mons move (\w+)`)
 // moveCrashingMon follows the advice for a mon on the host network whose successor has no free node.
 func (s *simulation) moveCrashingMon() error {
 	advised := monToMove.FindStringSubmatch(s.conditions())
-	if advised == nil || !s.shape.has(onHostNetwork) {
+	if advised == nil || !strings.Contains(s.conditions(), "keeps crashing") {
 		return nil
 	}
-	s.logf("move mon %s, as advised", advised[1])
-	mon := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph-mon-" + advised[1]}}
-	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, names.MoveMonAnnotation)
-	return s.c.Patch(s.ctx, mon, client.RawPatch(types.MergePatchType, patch))
+	return s.requestMove(advised[1])
 }
 
 var heldMons = regexp.MustCompile(`delete the Deployments of (.*?) to recreate`)
@@ -653,6 +662,7 @@ func (s *simulation) healthy() error {
 			expect(c.Reason != rollout.ReasonRestarting, "%s: %s", name, c.Text())
 		}
 	}
+	expect(statustest.Find(cl, names.ConditionMonMoveHeld) == nil, "a mon does not move")
 	mons := s.ceph.RunningMons()
 	expect(len(mons) == cl.Spec.Mon.Count && len(quorum.Monmap.Mons) == len(mons), "mons %v run, of %d in the map", mons, len(quorum.Monmap.Mons))
 	for _, o := range osds.OSDs {

@@ -107,6 +107,17 @@ func (c *Cluster) RunningMons() []string {
 	return out
 }
 
+// Mons lists the mons in the map, with or without a quorum.
+func (c *Cluster) Mons() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var out []string
+	for _, m := range c.mon.mons {
+		out = append(out, m.name)
+	}
+	return out
+}
+
 func (c *Cluster) addMon(m *monDaemon) {
 	c.mon.mons = append(c.mon.mons, m)
 	// Mons are ranked by address.

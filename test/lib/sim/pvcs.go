@@ -25,6 +25,8 @@ const (
 	// ExhaustedClass provides no volume, and UsedClass volumes that have a filesystem.
 	ExhaustedClass = "exhausted"
 	UsedClass      = "used"
+	// UnwritableClass provides volumes on which no daemon starts.
+	UnwritableClass = "unwritable"
 )
 
 // bind provisions or expands the volumes of an OSD's or mon's pod, and reports whether it has them all.
@@ -64,6 +66,9 @@ func (w *World) Bind(ctx context.Context, pvc *corev1.PersistentVolumeClaim) (*D
 	d, size := w.pvs[pvc.Name], pvc.Spec.Resources.Requests.Storage()
 	if ptr.Deref(pvc.Spec.StorageClassName, "") == UsedClass {
 		d.FSType = "ext4"
+	}
+	if ptr.Deref(pvc.Spec.StorageClassName, "") == UnwritableClass {
+		w.broken["volume "+pvc.Name] = true
 	}
 	if d.Size = uint64(size.Value()); pvc.Status.Capacity.Storage().Equal(*size) {
 		return d, nil

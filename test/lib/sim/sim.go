@@ -624,6 +624,9 @@ func (w *World) CanRun(p *corev1.Pod) bool {
 	uuid := uuidOf(p)
 	broken := w.broken[daemonOf(p)] || w.broken[uuid] || w.broken[p.Spec.Containers[0].Image] || p.Annotations[BrokenAnnotation] != ""
 	broken = broken || w.unattached[p.Name] || lacksImage(p) || w.broken["address "+arg(p, "--public-addr=")]
+	for _, v := range p.Spec.Volumes {
+		broken = broken || v.PersistentVolumeClaim != nil && w.broken["volume "+v.PersistentVolumeClaim.ClaimName]
+	}
 	return n != nil && n.Alive && p.DeletionTimestamp == nil && !broken && n.hasVolumes(uuid)
 }
 

@@ -64,6 +64,18 @@ func (w *World) moveStore(id string, lose bool) error {
 	return fmt.Errorf("mon %s has no store", id)
 }
 
+// HasLostStore reports whether a store of a mon is lost.
+func (w *World) HasLostStore(id string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for store := range w.lostStores.Lost {
+		if store == id || strings.HasPrefix(store, id+"@") {
+			return true
+		}
+	}
+	return false
+}
+
 // SecondCluster reports whether mons with empty stores formed a quorum, replacing the cluster with
 // an empty one.
 func (w *World) SecondCluster() bool {

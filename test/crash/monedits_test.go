@@ -1,0 +1,207 @@
+package crash
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+const (
+	// ownClass is a StorageClass of the simulated cluster itself.
+	ownClass = "ceph-block"
+	// hostPath stands for mons without a volumeClaimTemplate.
+	hostPath = "host path"
+)
+
+// monEdits is what the simulation knows about the edits that move mons.
+type monEdits struct {
+	// settings are the latest ones. disturbed means that they have met a fault, which may make a move fail.
+	settings  string
+	disturbed bool
+	// hasOwnClass is true once ownClass has been created.
+	hasOwnClass bool
+}
+
+func (s *simulation) editMonVolumes(pick int) error {
+	return s.storeMonsOn(among(pick, "fast", sim.ExhaustedClass, sim.UnwritableClass, ownClass, "fast", hostPath))
+}
+
+func (s *simulation) storeMonsOn(class string) error {
+	if class == ownClass {
+		s.monEdits.hasOwnClass = true
+		err := s.c.Create(s.ctx, &storagev1.StorageClass{
+			ObjectMeta: metav1.ObjectMeta{Name: ownClass}, Provisioner: "rook-ceph.rbd.csi.ceph.com", Parameters: map[string]string{"clusterID": s.ns},
+		})
+		if client.IgnoreAlreadyExists(err) != nil {
+			return err
+		}
+	}
+	return s.change("store the mons on: "+class, func(c *cephv1.ClusterSpec) {
+		c.Mon.VolumeClaimTemplate = nil
+		if class != hostPath {
+			c.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: &class}}
+		}
+	})
+}
+
+func (s *simulation) switchNetwork(int) error {
+	return s.change("switch between the pod and host networks", func(c *cephv1.ClusterSpec) {
+		if c.Network.Provider == cephv1.NetworkProviderHost {
+			c.Network.Provider = ""
+		} else {
+			c.Network.Provider = cephv1.NetworkProviderHost
+		}
+	})
+}
+
+func usesHostNetwork(cl *cephv1.CephCluster) bool {
+	return cl.Spec.Network.Provider == cephv1.NetworkProviderHost
+}
+
+// monClass returns the StorageClass that the spec asks for, or hostPath.
+func monClass(cl *cephv1.CephCluster) string {
+	if template := cl.Spec.Mon.VolumeClaimTemplate; template != nil {
+		return ptr.Deref(template.Spec.StorageClassName, "")
+	}
+	return hostPath
+}
+
+// classWorks reports whether a mon can and may run on a class.
+func classWorks(class string) bool {
+	return !slices.Contains([]string{sim.ExhaustedClass, sim.UnwritableClass, ownClass}, class)
+}
+
+// classOf returns the StorageClass of a mon's pod, or hostPath.
+func (s *simulation) classOf(pod corev1.PodSpec) string {
+	for _, v := range pod.Volumes {
+		var pvc corev1.PersistentVolumeClaim
+		if claim := v.PersistentVolumeClaim; claim != nil && s.c.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: claim.ClaimName}, &pvc) == nil {
+			return ptr.Deref(pvc.Spec.StorageClassName, "")
+		}
+	}
+	return hostPath
+}
+
+// checkMonEdits is a part of each round. It checks R3: no daemon gets a volume of its own cluster.
+func (s *simulation) checkMonEdits() error {
+	if !s.inv.blocked {
+		return nil
+	}
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		return err
+	}
+
+	e := &s.monEdits
+	if settings, _ := json.Marshal([]any{cl.Spec.Mon, cl.Spec.Placement, cl.Spec.Network}); string(settings) != e.settings {
+		e.settings, e.disturbed = string(settings), false
+	}
+	nodesAreAway := len(s.dead)+len(s.unschedulable) > 0
+	heldByPerson := downtime.Requested(cl) || cl.Spec.Annotations["mon"][sim.BrokenAnnotation] != ""
+	e.disturbed = e.disturbed || nodesAreAway || heldByPerson || s.round-s.lastFault <= graceRounds
+
+	if !e.hasOwnClass {
+		return nil
+	}
+	var pvcs corev1.PersistentVolumeClaimList
+	err = s.c.List(s.ctx, &pvcs, client.InNamespace(s.ns), client.UnsafeDisableDeepCopy)
+	for _, pvc := range pvcs.Items {
+		if ptr.Deref(pvc.Spec.StorageClassName, "") == ownClass {
+			return fmt.Errorf("R3: a daemon gets a volume of its own cluster; PVC %s", pvc.Name)
+		}
+	}
+	return err
+}
+
+// moveMayHaveFailed reports whether the operator has given up a move for which a fault or the StorageClass is to blame.
+func (v survey) moveMayHaveFailed() bool {
+	var list corev1.ConfigMap
+	err := v.c.Get(v.ctx, client.ObjectKey{Namespace: v.ns, Name: endpoints.ConfigMap}, &list)
+	return err == nil && list.Data[endpoints.FailedMoveKey] != "" && (v.monEdits.disturbed || !classWorks(monClass(v.cluster)))
+}
+
+// moveTasks demands the spec's volumes and network of the mons. usable are the nodes that have a mon or could take one.
+func (v survey) moveTasks(usable []string) (tasks []task) {
+	class, host := monClass(v.cluster), usesHostNetwork(v.cluster)
+	if class != ownClass && !classWorks(class) || v.moveMayHaveFailed() {
+		return nil
+	}
+
+	count := v.cluster.Spec.Mon.Count
+	for _, p := range v.podsWhere(v.isMonInQuorum) {
+		wrongVolume := class != ownClass && v.classOf(p.Spec) != class
+		if !wrongVolume && p.Spec.HostNetwork == host {
+			continue
+		}
+		// Without a spare node, the successor needs the mon's own node, but cannot have its address there.
+		hasSpareNode := len(usable) > count
+		canFreeNode := len(usable) == count && v.takesPods(p.Spec.NodeName) && (!host || !p.Spec.HostNetwork)
+		what := fmt.Sprintf("P3: the mons do not get their volumes and network: %s is not replaced", podDaemon(p))
+		tasks = append(tasks, task{what, hasSpareNode || canFreeNode, stallLimit})
+	}
+
+	// The mons move in an order that the operator chooses, so one that cannot move may hold the others.
+	if slices.ContainsFunc(tasks, func(t task) bool { return !t.possible }) {
+		for i := range tasks {
+			tasks[i].possible = false
+		}
+	}
+	return tasks
+}
+
+// endMonEdits corrects the mons' volumes. Mons on the host network cannot change theirs without a spare node, so those
+// get the pod network.
+func (s *simulation) endMonEdits() error {
+	cl, err := s.get(s.ctx)
+	var mons appsv1.DeploymentList
+	if err = errors.Join(err, s.c.List(s.ctx, &mons, client.MatchingLabels{"app": names.Mon.App()})); err != nil {
+		return err
+	}
+
+	class := monClass(cl)
+	if !classWorks(class) {
+		class = hostPath
+		err = s.storeMonsOn(class)
+	}
+	mustMove := slices.ContainsFunc(mons.Items, func(d appsv1.Deployment) bool { return s.classOf(d.Spec.Template.Spec) != class })
+	if mustMove && usesHostNetwork(cl) && len(s.nodes()) <= cl.Spec.Mon.Count {
+		err = errors.Join(err, s.switchNetwork(0))
+	}
+	return errors.Join(err, client.IgnoreNotFound(s.c.Delete(s.ctx, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: ownClass}})))
+}
+
+// retryMove follows the advice for a move that has failed.
+func (s *simulation) retryMove() error {
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		return err
+	}
+	held := statustest.Find(cl, names.ConditionMonMoveHeld)
+	if held == nil || !monToMove.MatchString(held.Message) {
+		return nil
+	}
+	return client.IgnoreNotFound(s.requestMove(monToMove.FindStringSubmatch(held.Message)[1]))
+}
+
+func (s *simulation) requestMove(id string) error {
+	s.logf("move mon %s, as advised", id)
+	mon := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph-mon-" + id}}
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, names.MoveMonAnnotation)
+	return s.c.Patch(s.ctx, mon, client.RawPatch(types.MergePatchType, patch))
+}
