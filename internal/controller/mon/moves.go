@@ -375,16 +375,21 @@ func planGiveUp(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit
 	p.Events = append(p.Events, kit.Event{
 		Warning: true, Reason: reasonMoveFailed, Message: a.Message + "; to try again, run kubectl castellan mons move " + id,
 	})
-	if observed.State.Mons[id].MoveRequested {
-		withdraw := func(d *appsv1.Deployment) { delete(d.Annotations, names.MoveMonAnnotation) }
-		p.Do = append(p.Do, kit.Edit("withdrawing the request to move mon "+id, observed.Deployments[id], withdraw))
-	}
 
-	// Only the moves that the spec asks for would start again by themselves.
+	// Only the moves that the spec asks for would start again by themselves, so only those need a record. Any
+	// request that stays would erase the record.
 	list := observed.State.List
-	if !slices.ContainsFunc(list.IDs(), func(id string) bool { return observed.State.Mons[id].Misfit() }) {
+	needsRecord := slices.ContainsFunc(list.IDs(), func(id string) bool { return observed.State.Mons[id].Misfit() })
+	for _, other := range list.IDs() {
+		if m := observed.State.Mons[other]; m.MoveRequested && !m.Skipped && (other == id || needsRecord) {
+			withdraw := func(d *appsv1.Deployment) { delete(d.Annotations, names.MoveMonAnnotation) }
+			p.Do = append(p.Do, kit.Edit("withdrawing the request to move mon "+other, observed.Deployments[other], withdraw))
+		}
+	}
+	if !needsRecord {
 		return nil
 	}
+
 	list.FailedMove = observed.moveSettingsHash(cl) + " " + a.Message
 	a.List = &list
 	return planEndpoints(observed, a, p)

@@ -50,6 +50,7 @@ func (s *Observed) addCanaryPod(p *corev1.Pod) {
 	s.Canaries[id] = p.Annotations[names.TemplateHashAnnotation]
 	s.updateMon(id, func(m *plan.Mon) {
 		m.Canary.Exists = true
+		m.Canary.Created = p.CreationTimestamp.Time
 		if p.Spec.NodeName != "" {
 			m.Canary.Place = &endpoints.Place{Name: p.Spec.NodeName, Hostname: p.Spec.NodeName}
 		}

@@ -76,6 +76,12 @@ func startReplacement(s State, old string) Action {
 	if noRoom && s.mayVacate(old) {
 		return vacate(s, old)
 	}
+	// On the host network the canary also waits for the volume. Once the move to that volume is given up, the
+	// failover gets the storage of the running mons.
+	stuck := noRoom && s.Spec.HostNetwork && s.overdue(old) && s.Now.Sub(newMon.Canary.Created) >= s.vacateTimeout()
+	if stuck && oldMon.WrongVolume && !oldMon.MoveHeld && !oldMon.MoveRequested {
+		return s.failedMove(old)
+	}
 	if holder := s.movedFrom(newMon.Address); holder != "" && s.removalBlocker(holder) == "" {
 		return Action{Kind: MarkRemoving, IDs: []string{holder}} // nodes have exchanged their addresses
 	}

@@ -111,6 +111,8 @@ type Canary struct {
 	Place *endpoints.Place
 	// Refused is the scheduler's reason when it has found no node.
 	Refused string
+	// Created is the pod's creation time.
+	Created time.Time
 	// Stale means that the canary or its PVC was made for an earlier spec.
 	Stale bool
 }
