@@ -40,7 +40,7 @@ func (p *Plugin) MoveMon(ctx context.Context, w Target, id string, cancel bool) 
 	if err := p.requestMove(ctx, d, true); err != nil {
 		return none, err
 	}
-	p.Progress("The request stays until the mon has moved or the move has failed. To withdraw it, run kubectl castellan -n %s mons move %s --cancel", c.Namespace, id)
+	p.Progress("The request stays until the move ends or fails. To withdraw it, run kubectl castellan -n %s mons move %s --cancel", c.Namespace, id)
 	err = p.awaitOperator(ctx, c, componentProgress(names.ComponentMon), func() (bool, error) {
 		d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
 		if err != nil {
