@@ -50,7 +50,8 @@ func TestSteadyState(t *testing.T) {
 		g := tenant(func(g *group) { g.Name, g.Spec.FilesystemName = f.Name, f.Name })
 		create, verify = append(create, childtest.Create(f), childtest.Create(g)), append(verify, ready(f), ready(g))
 	}
-	play(t, together(create...), together(verify...),
+	allowMorePGs := inCeph(func(c *cephtest.Cluster) { c.SetOption("global", "mon_max_pg_per_osd", "500") })
+	play(t, allowMorePGs, together(create...), together(verify...),
 		step("reset", func(_ context.Context, f *fixture) error {
 			f.Ceph.Reset()
 			f.Store.ResetWrites()

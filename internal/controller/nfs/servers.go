@@ -29,6 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/storage/pools"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
 
@@ -93,7 +94,7 @@ func (s *state) planPrerequisites() (p kit.Plan) {
 		p.Wait = &kit.Wait{Reason: ReasonNoPool, Message: "CephBlockPool " + s.poolOwner + " has not created pool " + ganesha.Pool, For: time.Second}
 	case s.pool == nil:
 		// One PG is enough for a few small objects, and becomes active soonest.
-		step(pool.Create(pool.Spec{Name: ganesha.Pool, Type: "replicated", PGNum: 1, PGNumMin: 1}))
+		step(pools.Create{Change: pool.Create(pool.Spec{Name: ganesha.Pool, Type: "replicated", PGNum: 1, PGNumMin: 1})})
 	case s.pool.Type != pool.TypeReplicated:
 		p.Wait = child.Blocked(ReasonNoPool, "pool "+ganesha.Pool+" is erasure coded", "replace it with a replicated pool")
 	case len(s.pool.Applications) == 0:

@@ -21,6 +21,7 @@ import (
 const (
 	ReasonDataMovement = "DataMovement"
 	ReasonNoOSDs       = "WaitingForOSDs"
+	ReasonTooManyPGs   = "TooManyPGs"
 )
 
 const profileSuffix = "_ecprofile"
@@ -127,7 +128,7 @@ func (s State) create(d Desired) (do []kit.Action) {
 	if spec.PGNum > 0 {
 		field += ".parameters.pg_num"
 	}
-	return append(append(do, creation...), pool.Create(spec).For(field))
+	return append(append(do, creation...), Create{pool.Create(spec).For(field)})
 }
 
 // ensureProfile creates the profile of a new pool. A different one from an earlier attempt is

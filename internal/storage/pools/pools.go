@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"strconv"
 	"syscall"
+	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -17,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/validate/poolparams"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
@@ -190,6 +192,23 @@ func (s State) recorded(p pool.Detail) (r applied, found bool) {
 		return applied{PoolID: p.ID}, false
 	}
 	return r, true
+}
+
+// Create wraps a pool.Create, and turns Ceph's refusal to exceed mon_max_pg_per_osd into a wait with the remedy.
+type Create struct{ ceph.Change }
+
+// Do implements access.Action.
+func (a Create) Do(ctx context.Context, c ceph.Commander) error {
+	err := a.Change.Do(ctx, c)
+	if ceph.Errno(err) != syscall.ERANGE {
+		return err
+	}
+
+	// The section is global because the OSDs use the option too: they do not activate PGs far beyond it.
+	return kit.Waiting(kit.Wait{
+		Reason: ReasonTooManyPGs, Message: a.What + ": " + err.Error(), Blocked: true, For: 15 * time.Second,
+		Hint: "add OSDs, or run ceph config set global mon_max_pg_per_osd N, with N above that number of PGs per OSD",
+	})
 }
 
 // AddRule adds a CRUSH rule for which Ceph has no command.

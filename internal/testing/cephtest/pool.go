@@ -250,9 +250,11 @@ func (c *Cluster) poolCreate(a args) reply {
 		}
 		size = n
 	}
-	osds := max(len(c.osd.byID), 1)
-	if limit := c.optionInt("mon_max_pg_per_osd", 500) * osds; c.pgTotal()+pgNum*size > limit {
-		return fail(syscall.ERANGE, "pg_num %d size %d for this pool would result in %d cumulative PGs per OSD", pgNum, size, (c.pgTotal()+pgNum*size)/osds)
+	// Ceph assumes at least three OSDs.
+	perOSD := (c.pgTotal() + pgNum*size) / max(len(c.osd.byID), 3)
+	if limit := c.optionInt("mon_max_pg_per_osd", 250); perOSD > limit {
+		return fail(syscall.ERANGE, "pg_num %d size %d for this pool would result in %d cumulative PGs per OSD which exceeds the mon_max_pg_per_osd value of %d",
+			pgNum, size, perOSD, limit)
 	}
 	p := c.newPool(name, pgNum, size, rule)
 	p.erasure, p.profile, p.k = erasure, profile, k

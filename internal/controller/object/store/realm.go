@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
 type realmController struct {
@@ -193,7 +194,7 @@ func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Clust
 	}
 	root, exists := s.pools.Pool(rgw.RootPool)
 	if !exists { // with Ceph's default size and rule, until a zone has others
-		p.Do = append(p.Do, pool.Create(pool.Spec{Name: rgw.RootPool, PGNum: 8}))
+		p.Do = append(p.Do, pools.Create{Change: pool.Create(pool.Spec{Name: rgw.RootPool, PGNum: 8})})
 	}
 	if !root.HasApplication("rgw") {
 		p.Do = append(p.Do, tagRootPool())
