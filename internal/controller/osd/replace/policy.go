@@ -146,11 +146,18 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	if err != nil {
 		return PolicyState{}, err
 	}
+	keptDown, err := readKeptDown(ctx, v)
+	if err != nil {
+		return PolicyState{}, err
+	}
 	osdsUnfinished := cl.Status.Components[names.ComponentOSD].State != cephv1.ComponentReady
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		o := readPolicyOSD(cl, v, id)
 		if !bool(o.Up) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0 {
 			o.Excuse = whyDown(o.Deployment, v.Pods, unlockable)
+		}
+		if keptDown.Has(id) {
+			o.Excuse = cmp.Or(o.Excuse, "Ceph's flag noup keeps it down (see ceph health detail, and unset the flag)")
 		}
 		// An update that is blocked from its start has annotated no Deployment. A recreated Deployment still
 		// gets the update's untried template, which may be why the OSD is down.
@@ -192,6 +199,41 @@ func (c *Policy) readHold(ctx context.Context, cl *cephv1.CephCluster) (string, 
 		return "updates are paused by the annotation " + names.PauseRolloutAnnotation, nil
 	}
 	return "", nil
+}
+
+// readKeptDown returns the OSDs that are down and cannot boot, because the flag noup is set on the cluster,
+// or on the OSD, its device class or a CRUSH bucket above it.
+func readKeptDown(ctx context.Context, v *view.View) (sets.Set[int], error) {
+	m := v.OSDMap
+	noUp := func(flags []string) bool { return slices.Contains(flags, "noup") }
+
+	// The tree is large, and only the flag of a bucket or class needs it.
+	var tree cephosd.Tree
+	groupFlags := slices.AppendSeq(slices.Collect(maps.Values(m.CrushNodeFlags)), maps.Values(m.DeviceClassFlags))
+	if slices.ContainsFunc(groupFlags, noUp) {
+		var err error
+		tree, err = cephosd.New(v.Cluster.Ceph).Tree(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("reading the OSD tree: %w", err)
+		}
+	}
+
+	locations := tree.Locations()
+	keptDown := sets.New[int]()
+	for _, o := range m.OSDs {
+		if o.Up {
+			continue
+		}
+		node, _ := tree.OSD(o.ID)
+		flags := slices.Concat(m.FlagsSet, o.State, m.DeviceClassFlags[node.DeviceClass])
+		for _, bucket := range locations[o.ID] {
+			flags = append(flags, m.CrushNodeFlags[bucket]...)
+		}
+		if noUp(flags) {
+			keptDown.Insert(o.ID)
+		}
+	}
+	return keptDown, nil
 }
 
 // readPolicyOSD returns what the policies need to know about OSD id.

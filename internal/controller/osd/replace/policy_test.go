@@ -55,6 +55,7 @@ func TestObserveDecisions(t *testing.T) {
 		Key        *corev1.Secret
 		Failure    *corev1.ConfigMap
 		Map        cephosd.Map
+		Tree       cephosd.Tree
 		Answer     cephosd.SafeAnswer
 		PGs        string
 	}
@@ -70,7 +71,7 @@ func TestObserveDecisions(t *testing.T) {
 				record, _ := json.Marshal(f.Record)
 				f.Deployment.Annotations[names.OSDRecordAnnotation] = string(record)
 			}
-			ceph := f.Ceph(map[string]any{"osd dump": f.Map, "osd safe-to-destroy": f.Answer, "pg stat": decisiontest.PGStat(f.PGs)})
+			ceph := f.Ceph(map[string]any{"osd dump": f.Map, "osd tree": f.Tree, "osd safe-to-destroy": f.Answer, "pg stat": decisiontest.PGStat(f.PGs)})
 			objects := append([]client.Object{&f.Deployment, f.Pod, f.Node, f.Key, f.Failure}, stored...)
 			c := Policy{Reader: childtest.Reader(f.Reader(objects...), ceph, pods.Operator{})}
 			observed, err := c.Observe(kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now}), &f.Cluster)
