@@ -104,7 +104,7 @@
       readme: Ceph upgrades
     - name: "[Node drains](operations/drains.md) and the [disruption budget](reference/disruption-budget.md)"
       tests: TestDisruptionBudget
-      limits: A drain can fail while an OSD moves between two PodDisruptionBudgets, and must then be repeated.
+      limits: The turns of several cordoned nodes were tested only against the fake Ceph.
       readme: Managed node drains
     - name: "[Stopping a cluster, node maintenance](operations/stop-and-start.md)"
       tests: TestStopAndStart

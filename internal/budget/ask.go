@@ -85,7 +85,7 @@ func (s *State) okToStop(ctx context.Context, r Request) (cephosd.StopAnswer, er
 		return cephosd.StopAnswer{}, errors.New("the OSD map lacks one of them")
 	}
 	mayBeGone := func(d daemon) bool {
-		evictable := r.eviction && d.outsidePDBs
+		evictable := r.eviction && d.outsidePDB
 		return d.stopping() || d.statsOutdated || !d.up || evictable
 	}
 	var ids []int

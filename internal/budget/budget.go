@@ -76,11 +76,11 @@ type Request struct {
 	RequireClean bool
 	// IgnorePGs skips the checks of the PGs. Stops in other failure domains still block.
 	IgnorePGs bool
+	// YieldToDrains gives cordoned nodes a turn now and then. It is for a caller that stops one OSD after another.
+	YieldToDrains bool
 
 	// eviction marks the request of a node drain.
 	eviction bool
-	// exceptProtected limits a request without daemons to the OSDs that need no protection. See daemon.needsProtection.
-	exceptProtected bool
 }
 
 // Answer is the reply to a Request.
@@ -119,7 +119,10 @@ func (s *State) refusal(ctx context.Context, r Request) (*kit.Wait, error) {
 	if err != nil {
 		return nil, fmt.Errorf("asking Ceph whether %s may stop: %w", kit.Few(r.Daemons), err)
 	}
-	return s.decide(r, &answer), nil
+	if w := s.decide(r, &answer); w != nil || !r.YieldToDrains {
+		return w, nil
+	}
+	return s.drainsGoFirst(ctx), nil
 }
 
 // Unanswered returns the refusal for a failed read or Ask.

@@ -288,12 +288,13 @@ func TestOSDs(t *testing.T) {
 		"statistics miss a restart":     {func(w *world) { w.ceph.FreezePGStats(true); recovering(w) }, osd2, "older than the last start or stop of osd.0", "0"},
 		"no quorum":                     {func(w *world) { w.ceph.StopMon("a"); w.ceph.StopMon("b") }, osd2, ReasonCheckFailed, "0"},
 		"its key is available":          {func(w *world) { w.encrypt("osd.2", osdkey.Ready) }, osd2, "", "1"},
-		"its key is not":                {func(w *world) { w.encrypt("osd.2", "Mismatch") }, unchecked, ReasonKey, "1 except 2 3"},
+		"its key is not":                {func(w *world) { w.encrypt("osd.2", "Mismatch") }, unchecked, ReasonKey, "0"},
 		"a drain meets a locked OSD":    {func(w *world) { w.encrypt("osd.2", "Mismatch"); w.cordon("n1"); w.stop(3) }, osd2, ReasonKey, "0 except 3"},
 		"a locked OSD is down":          {func(w *world) { w.encrypt("osd.2", "Mismatch"); lose(w, 2) }, osd2, ReasonKey, "0"},
 		"a locked OSD is replaced":      {func(w *world) { w.encrypt("osd.2", "Mismatch"); lose(w, 2) }, with(func(r *Request) { r.Permanent = true }), "", "0"},
-		"its key is from an old backup": {func(w *world) { w.encrypt("osd.2", osdkey.Ready); w.Now = w.Now.Add(osdkey.RotationInterval) }, osd2, ReasonKey, "1 except 2 3"},
-		"another OSD is protected":      {func(w *world) { w.encrypt("osd.0", "Mismatch"); w.evictions() }, osd2, "", "1 except 0 1"},
+		"its key is from an old backup": {func(w *world) { w.encrypt("osd.2", osdkey.Ready); w.Now = w.Now.Add(osdkey.RotationInterval) }, osd2, ReasonKey, "0"},
+		"another OSD is locked":         {func(w *world) { w.encrypt("osd.0", "Mismatch"); w.evictions() }, osd2, "", "0"},
+		"a cordon beside a locked OSD":  {func(w *world) { w.encrypt("osd.0", "Mismatch"); w.cordon("n2"); w.evictions() }, osd2, "allows the eviction of osd.4", "0 except 4 5"},
 		"a pool that tolerates nothing": {func(w *world) {
 			w.command("osd pool set", "pool", "data", "var", "min_size", "val", "3")
 			w.cordon("n1")

@@ -87,6 +87,14 @@ func (s *State) question(r Request) question {
 	return q
 }
 
+// candidates returns the daemons that the request may stop: all of them if it names none.
+func (q question) candidates() []daemon {
+	if len(q.Daemons) == 0 {
+		return q.daemons
+	}
+	return q.asked
+}
+
 // servesNothing reports whether the requested daemons are out of service already, so that no check applies.
 // A mon or OSD that is down but has a ready pod does not qualify, because it may be back at any moment.
 // A gateway that is not AVAILABLE does, because it may need the restart to serve at all.
@@ -119,7 +127,11 @@ func noEvictionElsewhere(q question) *kit.Wait {
 		return nil
 	}
 	w := &kit.Wait{Reason: ReasonHeld, Object: "PodDisruptionBudget " + q.pdb.Name}
-	exempt := where(q.elsewhere, func(d daemon) bool { return d.outsidePDBs && d.up })
+	exempt := where(q.elsewhere, func(d daemon) bool {
+		// Opening the PDB ends an offer, so an offer is no reason to keep the PDB closed.
+		endsNow := len(q.Daemons) == 0 && q.offered(d)
+		return d.outsidePDB && d.up && !endsNow
+	})
 	switch {
 	case foreignEdit(q.pdb) != "":
 		w.Message = w.Object + " has " + foreignEdit(q.pdb) + ", so the operator cannot hold back evictions"
@@ -137,12 +149,8 @@ func noEvictionElsewhere(q question) *kit.Wait {
 
 // keysOpenVolumes refuses to stop an encrypted OSD that might not start again.
 func keysOpenVolumes(q question) *kit.Wait {
-	candidates := q.asked
-	if len(q.Daemons) == 0 {
-		candidates = q.daemons
-	}
-	inDoubt := where(candidates, func(d daemon) bool { return d.keyInDoubt })
-	if len(inDoubt) == 0 || q.Permanent || q.exceptProtected {
+	inDoubt := where(q.candidates(), func(d daemon) bool { return d.keyInDoubt })
+	if len(inDoubt) == 0 || q.Permanent {
 		return nil
 	}
 	return &kit.Wait{Reason: ReasonKey, Object: inDoubt[0].name, Blocked: true, Message: describe(inDoubt) + " could not start again: " + osdkey.Unavailable}
@@ -224,10 +232,7 @@ func (q question) degradedPGsUnaffected() bool {
 	if !q.degradedLocated || userDecides || slices.ContainsFunc(q.elsewhere, daemon.awaited) {
 		return false
 	}
-	if len(q.Daemons) == 0 {
-		return q.exceptProtected
-	}
-	return !slices.ContainsFunc(q.asked, func(d daemon) bool { return d.neededByDegraded })
+	return !slices.ContainsFunc(q.candidates(), func(d daemon) bool { return d.neededByDegraded })
 }
 
 // statisticsCurrent refuses while the PG statistics miss a start or stop in another failure domain. OSDs report

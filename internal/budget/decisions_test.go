@@ -42,10 +42,10 @@ type facts struct {
 	Ask     string
 	Cluster cephv1.CephCluster
 	// Daemon is keyed by ID. The OSDs 0 and 1 are on node n0, 2 and 3 on n1, and so on.
-	Daemon         map[string]*daemonFacts
-	PDB, Protected *policyv1.PodDisruptionBudget
-	Key            *corev1.Secret
-	Cordoned       []string
+	Daemon   map[string]*daemonFacts
+	PDB      *policyv1.PodDisruptionBudget
+	Key      *corev1.Secret
+	Cordoned []string
 	// Ledger replaces the grants, and Named limits the gateways to some Deployments.
 	Ledger string
 	Named  []string
@@ -76,7 +76,7 @@ type daemonFacts struct {
 func nodeOf(id string) string { return "n" + strconv.Itoa(int(id[0]-'0')/2) }
 
 func (f *facts) kubernetes() client.Reader {
-	objects, grants := []client.Object{f.PDB, f.Protected, f.Key}, map[string]grant{}
+	objects, grants := []client.Object{f.PDB, f.Key}, map[string]grant{}
 	for _, id := range slices.Sorted(maps.Keys(f.Daemon)) {
 		d, name := f.Daemon[id], string(f.Type)+"."+id
 		labels := map[string]string{"app": f.Type.App(), names.OSDIDLabel: id}
@@ -164,10 +164,6 @@ func planned(p kit.Plan) string {
 	var detail string
 	for _, obj := range p.Apply {
 		pdb := obj.(*policyv1.PodDisruptionBudget)
-		if pdb.Name == ProtectedPDB {
-			summary = append(summary, fmt.Sprint("keep ", pdb.Spec.MinAvailable, " of ", pdb.Spec.Selector.MatchExpressions[0].Values))
-			continue
-		}
 		summary = append(summary, "allow "+describePDB(pdb))
 		detail = fmt.Sprintf("%s; annotations %v", metav1.FormatLabelSelector(pdb.Spec.Selector), pdb.Annotations)
 	}
@@ -223,6 +219,9 @@ func (f *facts) decide(ctx context.Context) string {
 func TestDecisions(t *testing.T) {
 	for _, file := range []string{"testdata/osds.txt", "testdata/others.txt"} {
 		decisiontest.Run(t, file, decisiontest.Table[facts]{
+			Names: map[string]any{
+				"n0Before5s": "2026-11-30T11:59:55Z n0", "n0Before1m": "2026-11-30T11:59:00Z n0", "n0Before5m": "2026-11-30T11:55:00Z n0",
+			},
 			Decide: func(f *facts) string {
 				outcome := f.decide(t.Context())
 				return outcome + "; sent: " + strings.Join(f.sent, ", ")

@@ -19,15 +19,17 @@ import (
 
 // Evictions is what a node drain may do to the OSDs.
 type Evictions struct {
-	// Plan updates the PDBs.
+	// Plan updates the PDB.
 	Plan kit.Plan
-	// Closed is why not every OSD may be evicted, or nil. If Protected names any OSDs, Closed applies only to those.
-	Closed    *kit.Wait
-	Protected []string
+	// Closed is why not every OSD may be evicted, or nil.
+	Closed *kit.Wait
+	// Offered names the cordoned node whose drain may begin despite Closed, or is "".
+	Offered string
 	// Down lists the failure domains that lack an OSD. Draining lists those of the node whose drain has
 	// begun, starting with one that is in Down. Both are empty if Closed is nil.
 	Draining, Down []string
-	// Blocked is why the rest of that node may not be evicted, or nil.
+	// Blocked is why the rest of that node may not be evicted or, before a drain has begun, why a cordoned node
+	// gets no offer. It may be nil.
 	Blocked *kit.Wait
 	// Waiting lists the cordoned nodes with OSDs that may not be evicted.
 	Waiting []string
@@ -38,9 +40,9 @@ type Evictions struct {
 // openTimeout limits each command while the PDB allows an eviction, so that a hung Ceph closes it soon.
 const openTimeout = 5 * time.Second
 
-// Evictions allows one eviction among the OSDs that may stop. The first eviction then chooses the node,
-// because some tools cordon all nodes before they drain any. The rest of that node follows once Ceph can
-// spare it. A failed read is returned as a refusal.
+// Evictions allows one eviction if any OSD may stop. The first eviction then chooses the node, because some
+// tools cordon all nodes before they drain any. The rest of that node follows once Ceph can spare it. If only
+// some OSDs may stop, the cordoned nodes take turns: see turns.go. A failed read is returned as a refusal.
 func (b Budget) Evictions(ctx context.Context) Evictions {
 	s, err := b.readKubernetes(ctx, names.OSD, b.Cache)
 	if err != nil {
@@ -52,6 +54,15 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 	if err := s.readOSDs(ctx); err != nil {
 		return Evictions{Plan: s.planPDB(0, nil), Closed: Unanswered("an OSD", err)}
 	}
+	return s.planEvictions(ctx)
+}
+
+// planEvictions is Evictions once the OSDs have been read. It updates s.turn.
+func (s *State) planEvictions(ctx context.Context) Evictions {
+	if len(s.nodesToDrain()) == 0 {
+		s.turn = turn{}
+	}
+
 	// A drain often evicts the active mgr, and must be recognized without its PG statistics.
 	e := Evictions{NoOut: s.noOut()}
 	pgErr := s.readPGs(ctx)
@@ -61,14 +72,16 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 		e.Closed = s.decide(Request{eviction: true}, nil)
 	}
 	if e.Closed == nil {
-		e.Plan = s.planOpen(nil)
+		e.Plan = s.planOpen()
 		return e
 	}
+
 	down := domainsOf(where(s.daemons, daemon.absent))
 	drained := s.osdsOfDrainedNode(down)
 	e.Down = sets.List(down)
 	draining := domainsOf(drained)
 	e.Draining = slices.Concat(sets.List(draining.Intersection(down)), sets.List(draining.Difference(down)))
+
 	var granted []daemon
 	switch {
 	case pgErr != nil:
@@ -76,18 +89,12 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 	case len(drained) > 0:
 		granted, e.Blocked = s.askForDrain(ctx, drained)
 	default:
-		protected, ok := s.toProtect(ctx)
-		if !ok {
-			break // the PDB stays closed for all OSDs
+		granted, e.Blocked = s.offer(ctx)
+		if len(granted) > 0 {
+			e.Offered = s.turn.node
 		}
-		if len(protected) == 0 {
-			return Evictions{Plan: s.planOpen(nil), NoOut: e.NoOut}
-		}
-		e.Plan = s.planOpen(protected)
-		e.Protected = namesOf(protected)
-		e.Waiting = waitingNodes(protected)
-		return e
 	}
+
 	exempt := sets.New(namesOf(slices.Concat(granted, where(s.daemons, daemon.needsNoPDB)))...)
 	e.Plan = s.planPDB(0, where(s.daemons, func(d daemon) bool { return exempt.Has(d.name) }))
 	e.Waiting = waitingNodes(where(s.daemons, func(d daemon) bool { return !exempt.Has(d.name) }))
@@ -102,7 +109,7 @@ func (b Budget) closeFromCache(ctx context.Context) kit.Plan {
 	}
 	s := &State{budget: b, kind: names.OSD, pdb: pdb}
 	if pdb != nil {
-		s.protected = protectedBy(pdb)
+		s.turn = turnOf(pdb)
 	}
 	return s.planPDB(0, nil)
 }
@@ -202,7 +209,7 @@ func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 	}
 	selector := s.pdb.Spec.Selector
 	coversAll := selector != nil && len(selector.MatchExpressions) == 0
-	recordsStops := s.recoveredRecord() != "" || len(s.grants.byDaemon) > 0
+	recordsStops := s.recoveredRecord() != "" || len(s.grants.byDaemon) > 0 || !s.turn.since.IsZero()
 	keysInDoubt := len(s.keyMissing) > 0 || len(s.keyUntested) > 0
 	if !coversAll || recordsStops || keysInDoubt {
 		return kit.Plan{}, false

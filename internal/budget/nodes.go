@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 )
 
-// readNodes sets daemon.node and daemon.cordonedNode. podsOf is keyed by the name of the OSD.
+// readNodes sets daemon.cordonedNode. podsOf is keyed by the name of the OSD.
 func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) error {
 	nodes, err := kube.List(ctx, s.budget.Cache, &corev1.NodeList{})
 	if err != nil {
@@ -37,14 +37,9 @@ func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) 
 		if deployment == nil {
 			continue
 		}
-		d.node = deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
-		if d.node != "" {
-			d.cordonedNode = cordonedByHostname[d.node]
+		if hostname := deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; hostname != "" {
+			d.cordonedNode = cordonedByHostname[hostname]
 			continue
-		}
-		// A portable OSD can have two pods. max prefers a scheduled one, whatever the order of the list.
-		for _, p := range podsOf[d.name] {
-			d.node = max(d.node, p.Spec.NodeName)
 		}
 		d.cordonedNode = cordonOfPortable(deployment, podsOf[d.name], cordoned)
 	}

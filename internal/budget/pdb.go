@@ -6,7 +6,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -53,7 +52,7 @@ func (s *State) podLabels() map[string]string {
 	return map[string]string{"app": s.kind.App(), names.ClusterLabel: s.budget.Cluster.Namespace}
 }
 
-// desiredPDB selects all daemons but the exempt and protected ones, so that a new daemon is covered at once. It keeps
+// desiredPDB selects all daemons but the exempt ones, so that a new daemon is covered at once. It keeps
 // Kubernetes' default policy for unready pods, because the daemon of an unready pod may still serve.
 func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDisruptionBudget {
 	selector := &metav1.LabelSelector{MatchLabels: s.podLabels()}
@@ -67,6 +66,9 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 	if recovered := s.desiredRecoveredRecord(); recovered != "" {
 		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.RecoveredOSDsAnnotation, recovered)
 	}
+	if turn := s.turn.String(); turn != "" {
+		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.DrainTurnAnnotation, turn)
+	}
 	ids := metav1.LabelSelectorRequirement{Key: names.OSDIDLabel, Operator: metav1.LabelSelectorOpNotIn}
 	if s.kind == names.OSD {
 		pdb.Labels = s.podLabels()
@@ -78,10 +80,6 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 	}
 	for _, d := range exempt {
 		ids.Values = append(ids.Values, idOf(d.name))
-	}
-	if len(s.protected) > 0 {
-		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.ProtectedOSDsAnnotation, strings.Join(sets.List(s.protected), " "))
-		ids.Values = append(ids.Values, sets.List(s.protected)...)
 	}
 	if len(ids.Values) > 0 {
 		selector.MatchExpressions = append(selector.MatchExpressions, ids)
@@ -104,15 +102,12 @@ func foreignEdit(pdb *policyv1.PodDisruptionBudget) string {
 	return ""
 }
 
-// planPDB returns the plan that writes the PDBs. It also removes the exempt daemons from s.protected.
+// planPDB returns the plan that writes the PDB.
 func (s *State) planPDB(maxUnavailable int, exempt []daemon) kit.Plan {
 	if s.pdb != nil && foreignEdit(s.pdb) != "" && !kube.Skipped(s.pdb) {
 		return kit.Plan{Delete: []kit.Object{s.pdb}} // the next reconcile recreates it
 	}
-	for _, d := range exempt {
-		s.protected.Delete(idOf(d.name))
-	}
-	return kit.Plan{Apply: append([]kit.Object{s.desiredPDB(maxUnavailable, exempt)}, s.protectedPDB()...)}
+	return kit.Plan{Apply: []kit.Object{s.desiredPDB(maxUnavailable, exempt)}}
 }
 
 // maxUnavailable returns the PDB's maxUnavailable, or -1 if there is no PDB or the field is not set.

@@ -68,12 +68,12 @@ func (b Budget) readKubernetes(ctx context.Context, k names.DaemonType, deployme
 	return s, s.readKeys(ctx)
 }
 
-// interpretPDB sets pdbSelector, protected and evictionInFlight from the PDB and the Deployments.
+// interpretPDB sets pdbSelector, turn and evictionInFlight from the PDB and the Deployments.
 func (s *State) interpretPDB() {
 	if selector, err := metav1.LabelSelectorAsSelector(s.pdb.Spec.Selector); err == nil {
 		s.pdbSelector = selector
 	}
-	s.protected = protectedBy(s.pdb)
+	s.turn = turnOf(s.pdb)
 	s.evictionInFlight = len(s.pdb.Status.DisruptedPods) > 0 || s.pdbCountInDoubt()
 }
 
@@ -96,10 +96,9 @@ func (s *State) pdbCountInDoubt() bool {
 	return outdated || status.CurrentHealthy < ready
 }
 
-// exempts reports whether no PDB covers the pod of a Deployment.
+// exempts reports whether the PDB leaves out the pod of a Deployment.
 func (s *State) exempts(d *appsv1.Deployment) bool {
-	pod := labels.Set(d.Spec.Template.Labels)
-	return !s.pdbSelector.Matches(pod) && !s.protected.Has(pod[names.OSDIDLabel])
+	return !s.pdbSelector.Matches(labels.Set(d.Spec.Template.Labels))
 }
 
 // addDaemon appends a daemon to s.daemons. d holds Ceph's view, to which addDaemon adds what the Deployment and the Ledger say.
@@ -114,7 +113,7 @@ func (s *State) addDaemon(d daemon) {
 		neededWithoutKey := s.keyMissing.Has(deployment.Name) && !d.recovered
 		upWithUntestedKey := s.keyUntested.Has(deployment.Name) && d.up
 		d.keyInDoubt = neededWithoutKey || upWithUntestedKey
-		d.outsidePDBs = s.exempts(deployment)
+		d.outsidePDB = s.exempts(deployment)
 		if since, err := time.Parse(time.RFC3339, deployment.Annotations[names.MonOutSinceAnnotation]); err == nil {
 			d.longGone = d.unready && s.budget.Now.Sub(since) >= monReturnLimit
 		}

@@ -40,8 +40,8 @@ type State struct {
 	osdMap cephosd.Map
 	tree   cephosd.Tree
 	rules  []crush.Rule
-	// protected holds the IDs of the OSDs that ProtectedPDB covers instead of pdb.
-	protected sets.Set[string]
+	// turn is read from pdb, and is written to the desired PDB. Planning the evictions updates it.
+	turn turn
 	// pgs is nil until readPGs has run.
 	pgs *pg.Stat
 	// degradedLocated means that locateDegraded has set daemon.neededByDegraded for every OSD that is up.
@@ -70,8 +70,8 @@ type daemon struct {
 	unmanaged bool
 	// scalingDown means that the Deployment is about to be scaled to zero, or has been and still has a ready pod.
 	scalingDown bool
-	// outsidePDBs means that none of the live PDBs covers the daemon's pod.
-	outsidePDBs bool
+	// outsidePDB means that the live PDB does not cover the daemon's pod.
+	outsidePDB bool
 	// holder names the caller that is stopping the daemon or has stopped it, or is "".
 	holder string
 	// stopPending means that the holder has a grant, and that the Deployment does not show the stop yet.
@@ -88,8 +88,6 @@ type daemon struct {
 	out bool
 	// recovered means that the OSD is down, and that Ceph has since restored its copies on other OSDs.
 	recovered bool
-	// node is the hostname label of a pinned OSD's node, or the node name of a portable OSD's pod, or "".
-	node string
 	// cordonedNode names the cordoned node that the OSD is on or may have been evicted from, or is "".
 	cordonedNode string
 	// keyInDoubt means that Ceph needs the OSD, and that its encryption key might not open its volumes after a restart.
@@ -99,9 +97,6 @@ type daemon struct {
 	// neededByDegraded means that PGs which lack copies depend on the OSD.
 	neededByDegraded bool
 }
-
-// needsProtection reports whether an OSD must not stop, for a reason that does not keep other OSDs from stopping.
-func (d daemon) needsProtection() bool { return d.keyInDoubt || d.neededByDegraded }
 
 // awaited reports whether Ceph waits for a missing OSD to return, instead of recovering its data.
 func (d daemon) awaited() bool { return d.missing() && !d.out }

@@ -141,9 +141,10 @@ const (
 	// +on=PodDisruptionBudget +setBy=operator
 	RecoveredOSDsAnnotation = "castellan.ceph.io/recovered-osds"
 
-	// ProtectedOSDsAnnotation lists the OSDs that the PodDisruptionBudget rook-ceph-osd-protected covers instead.
+	// DrainTurnAnnotation is the time at which cordoned nodes last had a turn to be drained, and the node if only
+	// one could be.
 	// +on=PodDisruptionBudget +setBy=operator
-	ProtectedOSDsAnnotation = "castellan.ceph.io/protected-osds"
+	DrainTurnAnnotation = "castellan.ceph.io/drain-turn"
 
 	// FailedOverAnnotation is the time at which the operator failed the mgr over because it did not answer.
 	// +on=mgr pod +setBy=operator

@@ -62,6 +62,7 @@ func TestDisruptionBudget(t *testing.T) {
 		{"drain during a rollout", b.drainDuringRollout},
 		{"drain during recovery", b.drainDuringRecovery},
 		{"all nodes in turn", b.drainAllNodes},
+		{"drain beside held OSDs", b.drainBesideHeldOSDs},
 		{"foreground deletion", b.deleteInForeground},
 	} {
 		ok := t.Run(step.name, func(t *testing.T) {
@@ -184,8 +185,12 @@ func (b *budgetLab) drainDuringRollout(t *testing.T) {
 func (b *budgetLab) expectDrainToWait(t *testing.T, node string) {
 	t.Helper()
 	before := b.podUIDs(t, "app=rook-ceph-osd")
-	if b.drain(t, node, 20*time.Second) == nil || !maps.Equal(before, b.podUIDs(t, "app=rook-ceph-osd")) {
+	err := b.drain(t, node, 20*time.Second)
+	if err == nil || !maps.Equal(before, b.podUIDs(t, "app=rook-ceph-osd")) {
 		t.Fatalf("OSDs of %s were evicted", node)
+	}
+	if strings.Contains(err.Error(), "more than one PodDisruptionBudget") {
+		t.Fatalf("the drain gave up, want it to wait: %v", err)
 	}
 	b.pluginShows(t, []string{"status"}, "waiting: the drain of node "+node, "no OSD may be evicted")
 	b.pluginShows(t, []string{"why", "node", node}, "PodDisruptionBudget rook-ceph-osd", "no OSD may be evicted")
@@ -298,6 +303,33 @@ func (b *budgetLab) drainAllNodes(t *testing.T) {
 		b.lab.MustKubectl(t, "uncordon", node)
 	}
 	measured(t, "budget/all-nodes-in-turn/three-drains", draining)
+}
+
+// drainBesideHeldOSDs has a pool that wants three copies on the two OSDs of one node. Those must not stop, so the
+// PDB stays closed, and another node is drained when the PDB leaves it out.
+func (b *budgetLab) drainBesideHeldOSDs(t *testing.T) {
+	held, free := b.others[0], b.others[1]
+	b.mustCeph(t, "osd", "crush", "rule", "create-replicated", "held", held, "osd")
+	b.mustCeph(t, "osd", "pool", "create", "held", "4", "4", "replicated", "held", "--size=3", "--autoscale-mode=off")
+	testlab.Until(t, stepTimeout, "the undersized pool closes the PDB", func(ctx context.Context) error {
+		s, err := b.state(ctx)
+		if _, message := s.condition("disruption"); err == nil && !strings.Contains(message, "undersized") {
+			err = fmt.Errorf("the budget says %q", message)
+		}
+		return err
+	})
+
+	b.expectDrainToWait(t, held)
+	b.lab.MustKubectl(t, "uncordon", held)
+
+	noError(t, b.drain(t, free, rolloutTimeout))
+	if pdbs := b.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pdb", "-o", "name"); strings.Count(pdbs, "/rook-ceph-osd") != 1 {
+		t.Errorf("the PDBs are %q, want one for the OSDs", pdbs)
+	}
+	b.lab.MustKubectl(t, "uncordon", free)
+
+	b.mustCeph(t, "osd", "pool", "rm", "held", "held", "--yes-i-really-really-mean-it")
+	b.mustCeph(t, "osd", "crush", "rule", "rm", "held")
 }
 
 // deleteInForeground prunes the CephCluster as Argo CD does. The budget must go on working.

@@ -42,7 +42,7 @@ const (
 // cephTimeout limits all queries of a reconcile together, and allows for a slow mgr. Package budget limits each one.
 const cephTimeout = 90 * time.Second
 
-// Controller reconciles the OSD PDBs of CephClusters.
+// Controller reconciles the OSDs' PDB of CephClusters.
 type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
@@ -97,6 +97,8 @@ type Observed struct {
 	Evictions budget.Evictions
 	// PDBs identifies the existing PDBs of OSDs that the cluster owns.
 	PDBs []metav1.ObjectMeta
+	// PDBUnwritable means that an apply of budget.OSDPDB would be skipped, because of its label or its deletion.
+	PDBUnwritable bool
 	// Drain is the content of StateMap, which exists if HasStateMap is set.
 	Drain       drain
 	HasStateMap bool
@@ -153,6 +155,9 @@ func (c *Controller) readPDBsAndDrain(ctx context.Context, cl *cephv1.CephCluste
 		return fmt.Errorf("listing disruption budgets: %w", err)
 	}
 	for _, b := range budgets.Items {
+		if b.Name == budget.OSDPDB {
+			observed.PDBUnwritable = kube.Skipped(&b) || b.DeletionTimestamp != nil
+		}
 		owned := names.OwnedBy(&b, "CephCluster", cl)
 		if owned && (b.Name == App || strings.HasPrefix(b.Name, App+"-")) {
 			observed.PDBs = append(observed.PDBs, metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name, UID: b.UID})

@@ -2,7 +2,9 @@ package disruption
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,6 +16,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/sets"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -23,6 +27,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -298,6 +303,87 @@ func TestOff(t *testing.T) {
 	if err := w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "rook-ceph-osd-users-own"}, &policyv1.PodDisruptionBudget{}); err != nil {
 		t.Errorf("the user's own budget: %v", err)
 	}
+}
+
+// Rook has one PDB for each other failure domain during a drain, and an earlier build had a second one for some OSDs.
+func TestOtherPDBsGoWithoutAGap(t *testing.T) {
+	type selection struct {
+		name     string
+		operator metav1.LabelSelectorOperator
+		ids      []string
+	}
+	main := selection{App, metav1.LabelSelectorOpNotIn, []string{"0", "1"}}
+	second := selection{App + "-protected", metav1.LabelSelectorOpIn, []string{"0", "1"}}
+	perDomain := []selection{
+		{App + "-host-b", metav1.LabelSelectorOpIn, []string{"2", "3"}}, {App + "-host-c", metav1.LabelSelectorOpIn, []string{"4", "5"}},
+	}
+	for name, c := range map[string]struct {
+		before []selection
+		labels map[string]string
+		left   int
+	}{
+		"one for each failure domain": {before: perDomain, left: 1},
+		"a second one":                {before: []selection{main, second}, left: 1},
+		"the first is not reconciled": {before: []selection{main, second}, labels: map[string]string{names.DoNotReconcileLabel: "true"}, left: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var w *world
+			var covered []string
+			inherit := kittest.Act{Name: "inherit", Do: func(ctx context.Context, k *kittest.World) error {
+				var cl cephv1.CephCluster
+				err := errors.Join(create(true).Do(ctx, k), w.c.Get(ctx, client.ObjectKey{Namespace: ns, Name: "my"}, &cl))
+				for _, s := range c.before {
+					pdb := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: s.name, OwnerReferences: []metav1.OwnerReference{pods.Owner(&cl)}}}
+					if s.name == App {
+						pdb.Labels = c.labels
+					}
+					pdb.Spec.MaxUnavailable = new(intstr.FromInt(0))
+					pdb.Spec.Selector = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "ceph-osd-id", Operator: s.operator, Values: s.ids}}}
+					err = errors.Join(err, w.c.Create(ctx, pdb))
+				}
+				covered = w.coveredOSDs(t)
+				return err
+			}}
+			setUp := func(t testing.TB) *kittest.World {
+				w = newWorld(t)
+				w.Check = func(_ context.Context, e kit.Effect) error {
+					if now := w.coveredOSDs(t); !sets.New(now...).HasAll(covered...) {
+						return fmt.Errorf("after %s, OSDs %v have a PDB, want at least %v", e.What, now, covered)
+					}
+					return nil
+				}
+				return w.World
+			}
+
+			if _, err := kittest.Play(t, kittest.Scenario{World: setUp, Acts: []kittest.Act{inherit}}, 0, kittest.Before); err != nil {
+				t.Fatal(err)
+			}
+			if got := w.budgets(t); len(got) != c.left || got[App] == "" {
+				t.Errorf("PDBs = %v, want %d, with %s", got, c.left, App)
+			}
+		})
+	}
+}
+
+// coveredOSDs returns the IDs of the OSDs that any PDB selects.
+func (w *world) coveredOSDs(t testing.TB) (ids []string) {
+	t.Helper()
+	var list policyv1.PodDisruptionBudgetList
+	if err := w.c.List(t.Context(), &list, client.InNamespace(ns)); err != nil {
+		t.Fatal(err)
+	}
+
+	for osd := range 6 {
+		id := strconv.Itoa(osd)
+		selects := func(b policyv1.PodDisruptionBudget) bool {
+			selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+			return err == nil && selector.Matches(labelSet{"app": App, "rook_cluster": ns, "ceph-osd-id": id})
+		}
+		if slices.ContainsFunc(list.Items, selects) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // Polling a healthy cluster costs one small query.

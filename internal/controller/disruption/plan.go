@@ -60,8 +60,9 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		e = budget.Evictions{NoOut: e.NoOut, Closed: readFailure(e)}
 	}
 	for _, pdb := range observed.PDBs {
-		// Delete every PDB that is not desired, such as a previous operator's, which had one per failure domain.
-		replaced := len(e.Plan.Apply) > 0 && !slices.ContainsFunc(e.Plan.Apply, func(o kit.Object) bool { return o.GetName() == pdb.Name })
+		// The OSDs have one PDB, where a previous operator may have left more. Deletions follow the apply, so the
+		// others go only once that PDB has taken their OSDs over.
+		replaced := pdb.Name != budget.OSDPDB && len(e.Plan.Apply) > 0 && !observed.PDBUnwritable
 		if replaced || !settings.ManagePodBudgets {
 			p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: pdb})
 		}
@@ -185,8 +186,8 @@ func budgetWait(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *k
 		parts = append(parts, "only OSDs of "+kit.Few(e.Draining)+" may be evicted")
 	case cause != nil:
 		held := "no OSD may be evicted: "
-		if len(e.Protected) > 0 {
-			held = kit.Few(e.Protected) + " may not be evicted: "
+		if e.Offered != "" {
+			held = "only OSDs of node " + e.Offered + " may be evicted: "
 		}
 		parts = append(parts, held+cause.Message)
 		w.Hint = cause.Hint
@@ -200,7 +201,7 @@ func budgetWait(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *k
 	if len(parts) == 0 {
 		return nil
 	}
-	if len(waiting) == 0 && len(holders) == 0 {
+	if len(waiting) == 0 && len(holders) == 0 && e.Offered == "" {
 		w.For = pollIdle // a cordon triggers a reconcile, and a recovery can take days
 	}
 	w.Message = strings.Join(parts, "; ")

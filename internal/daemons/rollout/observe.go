@@ -297,7 +297,7 @@ func (g Group) askToStop(ctx context.Context, batch []*member) (budget.Answer, e
 	if g.MayStop == nil {
 		return budget.Answer{}, nil
 	}
-	return g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: namesOf(batch), AcceptOutage: true})
+	return g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: namesOf(batch), AcceptOutage: true, YieldToDrains: true})
 }
 
 func (s *State) observeDomains(ctx context.Context, g Group) error {

@@ -64,7 +64,7 @@ func (s *Status) heldNodes(ctx context.Context, pdb *policyv1.PodDisruptionBudge
 // refusalOf returns the reason why a PDB allows no eviction.
 func (s *Status) refusalOf(ctx context.Context, pdb *policyv1.PodDisruptionBudget) string {
 	var clusters cephv1.CephClusterList
-	if pdb.Name == budget.OSDPDB || pdb.Name == budget.ProtectedPDB {
+	if pdb.Name == budget.OSDPDB {
 		_ = s.cache.List(ctx, &clusters, client.InNamespace(pdb.Namespace), client.UnsafeDisableDeepCopy) // the general reason will do
 	}
 	for i := range clusters.Items {

@@ -65,7 +65,7 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 		for _, b := range budgets.Items {
 			if s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil && s.Matches(labels.Set(pod.Labels)) && b.Status.DisruptionsAllowed == 0 {
 				use := ""
-				if b.Name == budget.OSDPDB || b.Name == budget.ProtectedPDB {
+				if b.Name == budget.OSDPDB {
 					use = q.budgetUse(pod.Namespace)
 				}
 				f.needs(about("PodDisruptionBudget "+b.Name).is(Problem, "blocks the eviction of pod %s%s", pod.Name, use).
