@@ -404,12 +404,6 @@ func (s *simulation) flags(command string, flags ...string) error {
 		}
 		if _, err := s.ceph.Mon(s.ctx, ceph.Cmd(command, "key", flag)); err == nil {
 			s.logf("ceph %s %s", command, flag)
-			for _, o := range s.osds() {
-				s.heldDown[o.uuid] = s.heldDown[o.uuid] || s.noup && spec.Remove.Automatic(o.Deployment)
-			}
-			if flag == "noup" {
-				s.noup = command == "osd set"
-			}
 		}
 	}
 	return nil

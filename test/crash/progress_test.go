@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// stallLimit is how long no task may end although one is possible. It exceeds the longest chain of timeouts: a
+	// stallLimit is how long a task may wait although it is possible. It exceeds the longest chain of timeouts: a
 	// drain's noout, Ceph marking OSDs out, and a mon failover.
 	stallLimit = 90 * time.Minute
 	// drainStallLimit applies to a drain while no other node lacks a daemon, so that none of those timeouts matters.
@@ -54,6 +54,7 @@ func (s *simulation) expectProgress(int) error {
 		return err
 	}
 	var before []task
+	var clocks taskClocks
 	advanced := s.operator.Now()
 	for rounds := range maxProgressRounds {
 		busy, err := s.step()
@@ -71,20 +72,18 @@ func (s *simulation) expectProgress(int) error {
 			return err
 		}
 		tasks := v.tasks()
+		starting := slices.ContainsFunc(v.pods, s.sim.Starting)
+		if err := clocks.update(s.operator.Now(), tasks, starting); err != nil {
+			return fmt.Errorf("%w; PGs %v\n%s", err, s.pgStates(), s.conditions())
+		}
 		if len(tasks) == 0 {
 			return nil
 		}
-		starting := slices.ContainsFunc(v.pods, s.sim.Starting)
 		if starting || !slices.Equal(tasks, before) {
 			before = tasks
 			advanced = s.operator.Now()
 		}
 		stalled := s.operator.Now().Sub(advanced)
-		for _, t := range tasks {
-			if t.possible && stalled > t.limit {
-				return fmt.Errorf("%s after %v; PGs %v\n%s", t.what, stalled.Round(time.Minute), s.pgStates(), s.conditions())
-			}
-		}
 		if stalled > stallLimit {
 			s.logf("  not possible: %v", tasks)
 			return nil
@@ -386,8 +385,9 @@ func (v survey) replacementTasks() (tasks []task) {
 		}
 		node := spec.HostOf(o.Deployment)
 		nodeWorks := v.takesPods(node)
-		if v.shape.onPVCs() { // the new volume may have to be on any node
-			nodeWorks = len(v.dead)+len(v.unschedulable) == 0
+		if v.shape.onPVCs() { // the old pod must be able to end, and the new volume can be on any node
+			stuck := v.podsWhere(func(p *corev1.Pod) bool { return podDaemon(p) == fmt.Sprint("osd.", o.id) && v.dead[p.Spec.NodeName] })
+			nodeWorks = len(stuck) == 0 && slices.ContainsFunc(v.nodes(), v.takesPods)
 		}
 		tasks = append(tasks, task{fmt.Sprintf("P4: a replacement or removal does not end: osd.%d", o.id), nodeWorks && v.canEmpty(o.id), stallLimit})
 	}

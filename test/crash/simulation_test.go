@@ -65,6 +65,7 @@ const (
 //	F1      no volume has two unfenced writers, and no healthy node is blocklisted
 //	F2, F3  the volumes of one lost node move, and no fence outlasts a reboot
 //	F4      a fence keeps no OSD down, and prevents no quorum
+//	E1      no pod has two PodDisruptionBudgets, not even between two writes
 //	I1      the inventory of OSDs equals one from a fresh list
 //	K1      a stored key opens every encrypted OSD
 //	U1      the volume of a deleted PVC can be undeleted during its retention time, or for good if its owner set Retain
@@ -104,10 +105,6 @@ type simulation struct {
 	dead, unschedulable, cordoned map[string]bool
 	// undersized is true while widePool cannot get clean.
 	undersized bool
-	// noup is Ceph's flag. OSDs that it keeps down look like failed ones; heldDown has the uuids of those
-	// whose automatic removal began meanwhile.
-	noup     bool
-	heldDown map[string]bool
 	// deadDisk is the uuid of the OSD whose disk has failed and is not swapped yet.
 	deadDisk  string
 	snapshots []snapshot
@@ -125,7 +122,7 @@ type simulation struct {
 }
 
 func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Time) *simulation {
-	s := &simulation{fixture: b, shape: shape, dead: map[string]bool{}, cordoned: map[string]bool{}, heldDown: map[string]bool{}, round: 4 * graceRounds}
+	s := &simulation{fixture: b, shape: shape, dead: map[string]bool{}, cordoned: map[string]bool{}, round: 4 * graceRounds}
 	s.unschedulable = map[string]bool{}
 	s.claims.keepUntil = map[string]time.Time{}
 	s.ctx = log.IntoContext(t.Context(), logr.Discard())
@@ -144,7 +141,7 @@ func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Ti
 		}
 		err := errors.Join(s.excuseStop(e), b.inv.after(ctx, e))
 		if err == nil && e.Kind != "status" {
-			err = s.keysOpen()
+			err = errors.Join(s.keysOpen(), s.oneBudgetEach(e))
 		}
 		return err
 	}
@@ -263,7 +260,7 @@ func (s *simulation) step() (busy bool, err error) {
 		}
 	}
 	// A PodDisruptionBudget can only be as recent as the operator's last successful write.
-	staleBudget := s.round-s.lastEviction <= graceRounds && s.round-max(s.apiErrors, s.cephErrors) <= 2*graceRounds
+	staleBudget := s.round-s.lastEviction <= graceRounds && s.round-s.apiErrors <= 2*graceRounds
 	excused := s.round-s.lastFault <= graceRounds || staleBudget
 	s.inv.lost = s.inv.lost || excused
 	changed, err := s.fixture.step(s.ctx)
@@ -387,7 +384,7 @@ func (s *simulation) command(_ ceph.Target, cmd ceph.Command) {
 // requested reports whether the user has asked for an OSD to leave, or has let a failed one be removed.
 func (s *simulation) requested(o osd) bool {
 	if spec.Remove.Automatic(o.Deployment) {
-		return o.uuid == s.deadDisk || s.noup || s.heldDown[o.uuid]
+		return o.uuid == s.deadDisk
 	}
 	return o.Annotations[names.ReplaceAnnotation] != "" || o.Annotations[names.RemoveAnnotation] != ""
 }

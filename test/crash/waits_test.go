@@ -2,7 +2,6 @@ package crash
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -64,7 +62,6 @@ func TestLockedOSDHoldsOnlyItsNode(t *testing.T) {
 	delete(key.Labels, names.DoNotReconcileLabel)
 	s.must(s.c.Update(s.ctx, &key), s.cordon(s.node(2), false))
 	s.drains(s.node(1))
-	s.expect("the second PDB is left", slices.Contains(s.pdbNames(), budget.ProtectedPDB), false)
 	s.must(s.edit(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.DisruptionManagement.ManagePodBudgets = false }), s.idle())
 	s.expect("PDBs without managePodBudgets", len(s.pdbNames()), 0)
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -14,7 +15,7 @@ import (
 )
 
 // Evict is one attempt of kubectl drain on a cordoned node. It deletes the daemon pods whose eviction the
-// API server would admit, and returns their names.
+// API server would admit, and returns their names. Like kubectl drain, it fails for a pod with two budgets.
 func (w *World) Evict(ctx context.Context, node string) (evicted []string, err error) {
 	var budgets policyv1.PodDisruptionBudgetList
 	var deployments appsv1.DeploymentList
@@ -26,7 +27,14 @@ func (w *World) Evict(ctx context.Context, node string) (evicted []string, err e
 	}
 	for i := range pods.Items {
 		p := &pods.Items[i]
-		if p.Spec.NodeName != node || p.DeletionTimestamp != nil || daemonOf(p) == "" || !evictable(p, budgets.Items, deployments.Items, pods.Items) {
+		if p.Spec.NodeName != node || p.DeletionTimestamp != nil || daemonOf(p) == "" {
+			continue
+		}
+		b, err := budgetOf(p, budgets.Items)
+		if err != nil {
+			return evicted, err
+		}
+		if b != nil && !evictable(p, b, deployments.Items, pods.Items) {
 			continue
 		}
 		if err := w.c.Delete(ctx, p); err != nil {
@@ -37,13 +45,41 @@ func (w *World) Evict(ctx context.Context, node string) (evicted []string, err e
 	return evicted, nil
 }
 
-// evictable follows the eviction API and the disruption controller, for budgets that are given as numbers.
-func evictable(p *corev1.Pod, budgets []policyv1.PodDisruptionBudget, deployments []appsv1.Deployment, pods []corev1.Pod) bool {
-	budgets = slices.DeleteFunc(slices.Clone(budgets), func(b policyv1.PodDisruptionBudget) bool { return !covers(&b, p.Labels) })
-	if len(budgets) != 1 {
-		return len(budgets) == 0
+// CheckBudgets returns an error if an eviction would fail now because a pod has two budgets.
+func (w *World) CheckBudgets(ctx context.Context) error {
+	var budgets policyv1.PodDisruptionBudgetList
+	var pods corev1.PodList
+	for _, list := range []client.ObjectList{&budgets, &pods} {
+		if err := w.c.List(ctx, list, client.InNamespace(w.ns), client.UnsafeDisableDeepCopy); err != nil {
+			return err
+		}
 	}
-	b := &budgets[0]
+
+	for i := range pods.Items {
+		if _, err := budgetOf(&pods.Items[i], budgets.Items); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// budgetOf returns the budget that covers a pod, or nil. The eviction API fails if there are several.
+func budgetOf(p *corev1.Pod, budgets []policyv1.PodDisruptionBudget) (found *policyv1.PodDisruptionBudget, _ error) {
+	for i := range budgets {
+		b := &budgets[i]
+		if !covers(b, p.Labels) {
+			continue
+		}
+		if found != nil {
+			return nil, fmt.Errorf("pod %s has more than one PodDisruptionBudget: %s and %s", p.Name, found.Name, b.Name)
+		}
+		found = b
+	}
+	return found, nil
+}
+
+// evictable follows the eviction API and the disruption controller, for a budget that is given as a number.
+func evictable(p *corev1.Pod, b *policyv1.PodDisruptionBudget, deployments []appsv1.Deployment, pods []corev1.Pod) bool {
 	if !healthy(p) && ptr.Deref(b.Spec.UnhealthyPodEvictionPolicy, "") == policyv1.AlwaysAllow {
 		return true
 	}

@@ -1,0 +1,92 @@
+package crash
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// drainStartAllowance is how long a drain may wait for OSDs that start slowly: for those that are starting
+// already, and for those of one more step of a rollout.
+const drainStartAllowance = 2*slowStart + slowStart/2
+
+// taskClock measures how long one task has waited without advancing.
+type taskClock struct {
+	task
+	// waited excludes excused, the time in which the task had to wait for slow starts.
+	waited, excused time.Duration
+}
+
+// taskClocks gives each task its own clock, so that work which advances cannot hide work that it starves.
+type taskClocks struct {
+	clocks []taskClock
+	// updated is the time of the last update, and starting whether an OSD was in a slow start then.
+	updated  time.Time
+	starting bool
+}
+
+func (t task) rule() string { return t.what[:strings.IndexAny(t.what, ": ")] }
+
+func (t task) isDrain() bool { return t.rule() == "P1" }
+
+// queue names the tasks that take turns with t by design: the updates of one type of daemon, or the replacements.
+func (t task) queue() string {
+	if t.rule() == "P2" || t.rule() == "P4" {
+		return t.what[:strings.LastIndex(t.what, ": ")]
+	}
+	return t.what
+}
+
+// update moves the clocks on to now, and returns an error if a task has waited for longer than its limit.
+func (c *taskClocks) update(now time.Time, tasks []task, starting bool) error {
+	advancedQueues := map[string]bool{}
+	left := map[string]taskClock{}
+	for _, clock := range c.clocks {
+		if slices.ContainsFunc(tasks, func(t task) bool { return t.what == clock.what }) {
+			left[clock.what] = clock.after(now.Sub(c.updated), c.starting)
+			continue
+		}
+
+		// A drain that a rollout starves is possible only between two of its steps, which no survey may see.
+		// That the drain has advanced shows that it was possible.
+		if clock.isDrain() && clock.waited > clock.limit {
+			return clock.overdue()
+		}
+		advancedQueues[clock.queue()] = true
+	}
+
+	c.clocks, c.updated, c.starting = nil, now, starting
+	for _, t := range tasks {
+		clock := left[t.what]
+		if advancedQueues[t.queue()] || clock.limit != t.limit {
+			clock = taskClock{}
+		}
+		clock.task = t
+		if t.possible && clock.waited > t.limit {
+			return clock.overdue()
+		}
+		c.clocks = append(c.clocks, clock)
+	}
+	return nil
+}
+
+// after returns the clock after some time, in which OSDs may have been starting.
+func (c taskClock) after(d time.Duration, starting bool) taskClock {
+	// The mons' count and placement do not depend on OSDs.
+	awaitsStart := starting && c.rule() != "P3"
+	allowanceSpent := c.isDrain() && c.excused >= drainStartAllowance
+	switch {
+	case awaitsStart && !allowanceSpent:
+		c.excused += d
+	case awaitsStart || c.possible:
+		c.waited += d
+	default:
+		return taskClock{task: c.task}
+	}
+	return c
+}
+
+func (c taskClock) overdue() error {
+	return fmt.Errorf("%s after %v, and %v of slow starts", c.what, c.waited.Round(time.Minute), c.excused.Round(time.Minute))
+}
