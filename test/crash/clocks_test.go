@@ -44,7 +44,7 @@ func (c *taskClocks) update(now time.Time, tasks []task, starting bool) error {
 	left := map[string]taskClock{}
 	for _, clock := range c.clocks {
 		if slices.ContainsFunc(tasks, func(t task) bool { return t.what == clock.what }) {
-			left[clock.what] = clock.after(now.Sub(c.updated), c.starting)
+			left[clock.what] = clock.after(now.Sub(c.updated), c.starting, starting)
 			continue
 		}
 
@@ -71,17 +71,18 @@ func (c *taskClocks) update(now time.Time, tasks []task, starting bool) error {
 	return nil
 }
 
-// after returns the clock after some time, in which OSDs may have been starting.
-func (c taskClock) after(d time.Duration, starting bool) taskClock {
+// after returns the clock after some time, at whose beginning and end OSDs may have been starting.
+func (c taskClock) after(d time.Duration, starting, startingAtEnd bool) taskClock {
 	// The mons' count and placement do not depend on OSDs.
 	awaitsStart := starting && c.rule() != "P3"
 	allowanceSpent := c.isDrain() && c.excused >= drainStartAllowance
+	betweenSteps := startingAtEnd || d < time.Minute
 	switch {
 	case awaitsStart && !allowanceSpent:
 		c.excused += d
 	case awaitsStart || c.possible:
 		c.waited += d
-	default:
+	case !betweenSteps: // the task is held by something that lasts
 		return taskClock{task: c.task}
 	}
 	return c

@@ -27,6 +27,9 @@ var pastFailures = map[string]history{
 	"a broken edit is not a failed disk": {shape{5, "shared metadata device", "size 2"}, 0, 171, []event{
 		{"break", 8, 8}, {"remove failed OSDs", 19, 8}, {"wait", 11, 8},
 	}},
+	"noup is not a failed disk": {shape{4, "raw", "size 3"}, 0, 0, []event{
+		{"remove failed OSDs", 0, 4}, {"slow down", 0, 1}, {"power off", 3, 4}, {"boot", 0, 4}, {"wait", 3, 0}, {"wait", 3, 0},
+	}},
 	"a blocked deletion keeps its objects": {shape{3, "shared metadata device", "size 3"}, 0, 49, []event{
 		{"slow down", 41, 1}, {"prune", 40, 0}, {"delete", 43, 4},
 	}},

@@ -11,6 +11,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -383,15 +384,29 @@ func (v survey) replacementTasks() (tasks []task) {
 		if !spec.Replacing(o.Annotations) && (!requested || expired) {
 			continue
 		}
-		node := spec.HostOf(o.Deployment)
-		nodeWorks := v.takesPods(node)
-		if v.shape.onPVCs() { // the old pod must be able to end, and the new volume can be on any node
-			stuck := v.podsWhere(func(p *corev1.Pod) bool { return podDaemon(p) == fmt.Sprint("osd.", o.id) && v.dead[p.Spec.NodeName] })
-			nodeWorks = len(stuck) == 0 && slices.ContainsFunc(v.nodes(), v.takesPods)
+		nodeWorks := v.takesPods(spec.HostOf(o.Deployment))
+		if v.shape.has(portable) {
+			nodeWorks = v.canMove(o)
 		}
 		tasks = append(tasks, task{fmt.Sprintf("P4: a replacement or removal does not end: osd.%d", o.id), nodeWorks && v.canEmpty(o.id), stallLimit})
 	}
 	return tasks
+}
+
+// canMove reports whether the pod of a portable OSD can end, and a node of its zone takes a new one.
+func (v survey) canMove(o osd) bool {
+	var nodes corev1.NodeList
+	var pods corev1.PodList // unlike v.pods, also the terminating ones
+	if err := errors.Join(v.c.List(v.ctx, &nodes), v.c.List(v.ctx, &pods, client.MatchingLabels{names.OSDIDLabel: strconv.Itoa(o.id)})); err != nil {
+		v.t.Fatal(err)
+	}
+
+	stuck := slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return v.dead[p.Spec.NodeName] })
+	affinity := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: o.Spec.Template.Spec})
+	return !stuck && slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool {
+		fits, _ := affinity.Match(&n)
+		return fits && v.takesPods(n.Name)
+	})
 }
 
 // canEmpty tries on a copy of Ceph whether an OSD becomes safe to destroy once it is out and stopped.

@@ -48,18 +48,11 @@ func TestUnusedOfferPassesToTheNextNode(t *testing.T) {
 
 // Each step of the rollout takes 20 minutes, and the next one could begin in the moment in which it ends.
 func TestRolloutDoesNotStarveADrain(t *testing.T) {
-	for order := range uint64(3) {
-		t.Run(fmt.Sprint("order ", order), func(t *testing.T) {
-			s, err := history{shape: shape{6, "raw", "size 3"}, Order: order}.begin(t)
-			if err != nil {
-				t.Fatal(err)
-			}
-			err = s.play([]event{{"container statuses", 0, 4}, {"slow starts", 0, 0}, {"edit", 0, 8}, {"wait", 1, 0}, {"wait", 1, 0}, {"drain", 5, 0}, {"expect progress", 0, 0}})
-			if err != nil {
-				t.Error(err)
-			}
-		})
-	}
+	s := storyOf(t, shape{6, "raw", "size 3"})
+	s.must(s.play([]event{{"container statuses", 0, 4}, {"slow starts", 0, 0}, {"edit", 0, 8}, {"wait", 1, 0}, {"wait", 1, 0}}))
+
+	s.must(s.cordon(s.node(6), true), s.expectProgress(0))
+	s.expect("daemons on the drained node", len(s.daemonsOn(s.node(6))), 0)
 }
 
 func TestCordonedNodeDoesNotStarveARollout(t *testing.T) {
