@@ -114,9 +114,11 @@ func TestRejectedParameterIsNamedAndOthersApply(t *testing.T) {
 
 func TestTooManyPGsNamesARemedyThatWorks(t *testing.T) {
 	f, p := newFixture(t), blockPool("p", size3+", parameters: {pg_num: '1024'}")
-	f.Play(t, childtest.Create(p), childtest.Expect(p, "Ready", "TooManyPGs", "PGs per OSD", "ceph config set global mon_max_pg_per_osd"))
+	reconcilePool(t, f, acts{childtest.Create(p)}, acts{
+		childtest.Expect(p, "Ready", "TooManyPGs", "PGs per OSD", "ceph config set global mon_max_pg_per_osd"),
+	})
 
-	f.Ceph.SetOption("global", "mon_max_pg_per_osd", "2000")
+	f.Ceph.SetOption("global", "mon_max_pg_per_osd", "1100")
 	playFor(t, f, time.Minute, childtest.Create(blockPool("next", size3)), ready(p))
 }
 

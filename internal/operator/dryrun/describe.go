@@ -191,6 +191,8 @@ func (c *reconciliation) step(ctx context.Context, action kit.Action, checks []s
 		return c.write(ctx, a, "update", a.Object)
 	case kit.Delete:
 		return c.write(ctx, a, "delete", a.Object)
+	case pools.Create:
+		return c.step(ctx, a.Change, checks)
 	case ceph.Change:
 		described.Command = a.Command.String()
 		if slices.Contains([]string{"osd crush reweight", "osd crush set-device-class", "osd crush move", "mon enable_stretch_mode"}, a.Command.Prefix) {

@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -17,6 +18,26 @@ func TestMultiStepRuleNeedsCeph19(t *testing.T) {
 		if p := s.Plan(d); err != nil || (len(p.Do) == 0) != refused || strings.Contains(p.String(), "needs Ceph 19") != refused {
 			t.Errorf("%s: %s, %v", version, p, err)
 		}
+	}
+}
+
+func TestPoolsCreatedTogetherNameTheLimitOfPGs(t *testing.T) {
+	fake := cephtest.Healthy(t, 3, 1)
+	small, large := Desired{Name: "small", Field: "spec"}, Desired{Name: "large", Field: "spec"}
+	small.Spec.Replicated.Size, large.Spec.Replicated.Size = 3, 3
+	large.Spec.Parameters = map[string]string{"pg_num": "256"}
+	s, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, small, large)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	do := s.PlanTogether(small, large).Do
+	if len(do) != 1 {
+		t.Fatalf("actions = %v, want one for both pools", do)
+	}
+	err = carryOut(t.Context(), fake, do[0])
+	if w, ok := errors.AsType[*kit.WaitError](err); !ok || w.Wait.Reason != ReasonTooManyPGs {
+		t.Errorf("error = %v, want a wait with the reason %s", err, ReasonTooManyPGs)
 	}
 }
 

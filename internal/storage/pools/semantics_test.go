@@ -101,7 +101,7 @@ func TestRookSemantics(t *testing.T) {
 func carryOut(ctx context.Context, c ceph.Commander, action kit.Action) error {
 	each, ok := action.(kit.Each)
 	if !ok {
-		return action.(ceph.Change).Do(ctx, c)
+		return action.(change).Do(ctx, c)
 	}
 	for _, step := range each {
 		if err := carryOut(ctx, c, step); err != nil {

@@ -33,20 +33,27 @@ func (s State) PlanTogether(desired ...Desired) kit.Plan {
 	return p
 }
 
-// splitLeadingChanges splits actions before the first one that is not a plain ceph.Change.
-func splitLeadingChanges(actions []kit.Action) (leading []ceph.Change, rest []kit.Action) {
+// change is an action that needs only Ceph.
+type change interface {
+	kit.Action
+	Do(ctx context.Context, c ceph.Commander) error
+}
+
+// splitLeadingChanges splits actions before the first one that is not a single command.
+func splitLeadingChanges(actions []kit.Action) (leading []change, rest []kit.Action) {
 	for i, action := range actions {
-		change, ok := action.(ceph.Change)
-		if !ok {
+		switch action.(type) {
+		case ceph.Change, Create:
+			leading = append(leading, action.(change))
+		default:
 			return leading, actions[i:]
 		}
-		leading = append(leading, change)
 	}
 	return leading, nil
 }
 
 // together runs independent sequences of changes concurrently.
-type together [][]ceph.Change
+type together [][]change
 
 // String implements kit.Action.
 func (t together) String() string { return fmt.Sprintf("configuring %d pools", len(t)) }
