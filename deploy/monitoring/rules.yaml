@@ -1068,6 +1068,20 @@ spec:
           namespace: rook-ceph
           severity: warning
           type: ceph_default
+      - alert: CastellanZoneSyncStalled
+        annotations:
+          description: 'Changes to users, keys and bucket policies do not reach zone {{
+            $labels.name }}. For details, run: kubectl -n rook-ceph describe cephobjectzone
+            {{ $labels.name }}'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanzonesyncstalled
+          summary: Changes to users, keys and bucket policies do not reach zone {{ $labels.name
+            }}
+        expr: max by (name) (last_over_time(max without (instance, pod) (castellan_zone_sync_stalled{cluster_namespace="rook-ceph"})[2m:10s]))
+        for: 15m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
     - name: osd
       rules:
       - alert: CephDeviceFailurePredicted

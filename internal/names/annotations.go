@@ -208,6 +208,10 @@ const (
 	// +on=RGW pod +setBy=operator
 	ConfigVersionAnnotation = "castellan.ceph.io/config-version"
 
+	// SyncRestartAnnotation is the time at which the operator restarted the gateways because their zone's metadata sync had stalled.
+	// +on=RGW pod +setBy=operator
+	SyncRestartAnnotation = "castellan.ceph.io/sync-restarted-at"
+
 	// InheritedImageAnnotation holds the image that the gateway group had under a former operator.
 	// +on=NVMe-oF gateway Deployment +setBy=operator
 	InheritedImageAnnotation = "castellan.ceph.io/inherited-image"

@@ -43,6 +43,8 @@ var (
 		"1 for each OSD that is being replaced, removed or migrated.", "name", "ceph_daemon", "operation", "phase", "hostname", "serial")
 	MetricBackupStale = statusMetric("backup_stale",
 		"1 if the latest scheduled backup is missing or stale, and 0 if it is current. It is absent while they are off.", "name")
+	MetricZoneSyncStalled = statusMetric("zone_sync_stalled",
+		"1 for each CephObjectZone whose metadata sync has not caught up since the operator restarted its gateways.", "name")
 	MetricMemoryWanted = statusMetric("operator_memory_wanted_bytes",
 		"The memory limit to set for the operator. It is absent while the present limit is enough.", "name")
 )

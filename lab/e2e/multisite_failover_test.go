@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -84,12 +85,35 @@ issue -subj /CN=rgw -keyout rgw.key -out rgw.crt -CA ca.crt -CAkey ca.key -addex
 	f.sh(t, `admin west user create --uid=tenant --display-name=T --access-key=TENANT --secret=tenant-secret --caps='users=*' >/dev/null
 s3 -X PUT $west/data; put $west first`)
 	cephObject{f.second, t, "CephObjectZone", "east"}.ready()
+
+	t.Log("a gateway that starts while the master refuses syncs no metadata, until the operator restarts it")
+	gateways := cephObject{f.second, t, "Deployment", "rook-ceph-rgw-east-a"}
+	expectRevision := func(want string) {
+		if got := gateways.kubectl("get", `-o=jsonpath={.metadata.annotations.deployment\.kubernetes\.io/revision}`); got != want {
+			t.Errorf("the gateways have revision %s, want %s", got, want)
+		}
+	}
 	f.whileWestRefuses(t, func() {
 		east.kubectl("label", "ceph.rook.io/do-not-reconcile-")
 		east.expect("Ready", "MasterZoneUnreachable", "refused")
-		time.Sleep(30 * time.Second) // long enough for a gateway to start
+		testlab.Until(t, stepTimeout, "the gateway has failed to start its metadata sync", func(ctx context.Context) error {
+			log, err := c.lab.Kubectl(ctx, nil, "-n", ceph.SiteNamespace, "logs", "deployment/"+gateways.name, "-c", "rgw")
+			if err == nil && !strings.Contains(log.Stdout, "fetch master log info") {
+				err = errors.New("its log does not say so")
+			}
+			return err
+		})
+		expectRevision("1")
 	})
+	begun := time.Now()
 	east.ready()
+	measured(t, "multisite/stalled-until-ready", time.Since(begun))
+	expectRevision("2")
+	if gateways.kubectl("get", `-o=jsonpath={.spec.template.metadata.annotations.castellan\.ceph\.io/sync-restarted-at}`) == "" {
+		t.Error("the gateways were not restarted for the stall, want the annotation of that restart")
+	}
+	f.sh(t, `check $east`)
+
 	old := strings.TrimSpace(f.sh(t, `admin west zone get | jq -r '.system_key | .access_key + ":" + .secret_key'`))
 	_ = t.Run("planned", f.planned) && t.Run("forced", f.forced) && t.Run("rotation", func(t *testing.T) { f.rotation(t, old) })
 }

@@ -268,6 +268,11 @@ operator:
     critical: true
     describe: *resource
     summary: "Mirroring of {{ $labels.kind }} {{ $labels.name }} is unhealthy"
+  CastellanZoneSyncStalled:
+    expr: max by (name) (castellan_zone_sync_stalled{})
+    for: 15m
+    describe: "cephobjectzone {{ $labels.name }}"
+    summary: "Changes to users, keys and bucket policies do not reach zone {{ $labels.name }}"
 # From ceph-exporter. These series use "namespace" for the RADOS namespace and are selected by "cluster".
 rbdmirror:
   CephRBDMirrorImagesPerDaemonHigh:

@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
 func describe(m names.Metric) *prometheus.Desc {
@@ -41,6 +42,7 @@ var (
 	operationMetric = describe(names.MetricOSDOperation)
 	lostNodeMetric  = describe(names.MetricLostNode)
 	backupMetric    = describe(names.MetricBackupStale)
+	zoneMetric      = describe(names.MetricZoneSyncStalled)
 	memoryMetric    = describe(names.MetricMemoryWanted)
 )
 
@@ -73,7 +75,7 @@ func NewStatus(cache client.Client, kinds []kit.Object, memoryWanted func() int6
 func (*Status) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		resourcesMetric, blockedMetric, degradedMetric, stoppedMetric, rolloutMetric, drainMetric, operationMetric, backupMetric, memoryMetric,
-		lostNodeMetric, healthMetric,
+		lostNodeMetric, healthMetric, zoneMetric,
 	} {
 		out <- d
 	}
@@ -119,6 +121,9 @@ func (s *Status) collect(out chan<- prometheus.Metric, kind string, obj kit.Obje
 	}
 	if at, reason := rolloutProgress(resultsOf(obj, conditions)); !at.IsZero() {
 		out <- gauge(rolloutMetric, at.Unix(), obj.GetNamespace(), kind, obj.GetName(), reason)
+	}
+	if c := cephv1.FindCondition(conditions, names.ConditionSynced); c != nil && c.Reason == objectstore.ReasonSyncStalled {
+		out <- gauge(zoneMetric, 1, obj.GetNamespace(), obj.GetName())
 	}
 	if cluster, ok := obj.(*cephv1.CephCluster); ok {
 		s.collectCluster(out, cluster)

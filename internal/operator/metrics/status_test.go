@@ -137,8 +137,14 @@ func TestCollect(t *testing.T) {
 	}}
 	cluster.Status.LostNodes = []cephv1.LostNode{{Name: "a", State: cephv1.NodeLost}, {Name: "b", State: cephv1.NodeFenced}}
 	must(t, store.Client().Status().Update(t.Context(), cluster))
+	for name, synced := range map[string]string{"slow": "Behind", "stalled": "MetadataSyncStalled"} {
+		zone := &cephv1.CephObjectZone{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
+		must(t, store.Client().Create(t.Context(), zone))
+		zone.Status = &cephv1.Status{Conditions: conditions("Ready/True/x Synced/False/" + synced)}
+		must(t, store.Client().Status().Update(t.Context(), zone))
+	}
 
-	status, err := NewStatus(store.Client(), []kit.Object{cluster, cluster, other}, func() int64 { return 1024 })
+	status, err := NewStatus(store.Client(), []kit.Object{cluster, cluster, other, &cephv1.CephObjectZone{}}, func() int64 { return 1024 })
 	must(t, err)
 	registry := prometheus.NewPedanticRegistry()
 	must(t, registry.Register(status))
@@ -167,7 +173,11 @@ castellan_resource_blocked cluster_namespace=ns kind=CephCluster name=c reason=I
 castellan_resources cluster_namespace=ns kind=CephCluster state=blocked 1
 castellan_resources cluster_namespace=ns kind=CephCluster state=progressing 0
 castellan_resources cluster_namespace=ns kind=CephCluster state=ready 0
-castellan_rollout_last_progress_timestamp_seconds cluster_namespace=ns kind=CephCluster name=c reason=DaemonNotRecovered 100`
+castellan_resources cluster_namespace=ns kind=CephObjectZone state=blocked 0
+castellan_resources cluster_namespace=ns kind=CephObjectZone state=progressing 0
+castellan_resources cluster_namespace=ns kind=CephObjectZone state=ready 2
+castellan_rollout_last_progress_timestamp_seconds cluster_namespace=ns kind=CephCluster name=c reason=DaemonNotRecovered 100
+castellan_zone_sync_stalled cluster_namespace=ns name=stalled 1`
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

@@ -215,6 +215,20 @@ tests:
           - {labels: '{alertname="CastellanNodeBlocklisted",node="n3"}', value: 1}
       - {expr: 'count(ALERTS{node="n1"})', eval_time: 14m, exp_samples: []}
 
+  - name: a restart ends the stall of one zone, and another stays stalled across a change of the operator's pod
+    interval: 1m
+    input_series:
+      - {series: 'castellan_zone_sync_stalled{cluster_namespace="rook-ceph",name="healed"}', values: 1+0x4 stale}
+      - {series: 'castellan_zone_sync_stalled{cluster_namespace="rook-ceph",name="stuck",pod="a"}', values: 1+0x7 stale}
+      - {series: 'castellan_zone_sync_stalled{cluster_namespace="rook-ceph",name="stuck",pod="b"}', values: _x9 1+0x11 stale}
+      - {series: 'castellan_zone_sync_stalled{cluster_namespace="other",name="foreign"}', values: 1+0x25}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="CastellanZoneSyncStalled",alertstate="firing"})', eval_time: 14m, exp_samples: []}
+      - expr: count by (name) (ALERTS{alertname="CastellanZoneSyncStalled",alertstate="firing"})
+        eval_time: 17m
+        exp_samples: [{labels: '{name="stuck"}', value: 1}]
+      - {expr: 'count(ALERTS{alertname="CastellanZoneSyncStalled"})', eval_time: 25m, exp_samples: []}
+
   - name: unfound objects and stale PGs after a dead OSD was marked out
     interval: 1m
     input_series:

@@ -84,9 +84,6 @@ func (s state) planGateways(cluster access.Cluster) (p kit.Plan) {
 	if s.rollout == nil {
 		return p
 	}
-	if s.firstStartWait != nil {
-		return kit.Plan{Wait: s.firstStartWait}
-	}
 	step := s.rollout.Plan()
 	files := s.Files()
 	if len(files.Data) > 0 {

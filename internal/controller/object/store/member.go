@@ -6,10 +6,8 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -32,8 +30,6 @@ type membership struct {
 	zoneWait *kit.Wait
 	// adminWait is set while a secondary zone lacks the operator's user.
 	adminWait *kit.Wait
-	// firstStartWait is set while the store's first gateways wait for the master zone to answer.
-	firstStartWait *kit.Wait
 	// createAdminAt is a gateway of the master zone if the master zone lacks the user too.
 	createAdminAt rgw.Gateway
 }
@@ -66,8 +62,20 @@ func (c *controller) observeSite(ctx context.Context, s *state) error {
 	}
 	s.zone = zone
 	s.site = r.Site
-	s.Zone = spec.Zone{Site: r.Site, CustomEndpoints: zone.Spec.CustomEndpoints}
+	s.Zone = spec.Zone{Site: r.Site, CustomEndpoints: zone.Spec.CustomEndpoints, RestartedAt: s.syncRestart(r.Stall)}
 	return err
+}
+
+// syncRestart returns the time of the latest restart for a stalled sync that concerns this store. The pod template
+// keeps its value if the zone's record is lost, because removing it would restart the gateways too.
+func (s state) syncRestart(stall syncStall) string {
+	if stall.RestartedAt != "" && !s.Store.Spec.Gateway.DisableMultisiteSyncTraffic {
+		return stall.RestartedAt
+	}
+	if s.deployment == nil {
+		return ""
+	}
+	return s.deployment.Spec.Template.Annotations[names.SyncRestartAnnotation]
 }
 
 // observeMembership checks the zone in Ceph. Its resource need not be Ready, so that the gateways are
@@ -165,45 +173,8 @@ func (c *controller) observeMasterAdmin(ctx context.Context, s *state, _ access.
 		s.createAdminAt = master
 	} else if err != nil {
 		s.adminWait = noMaster(*s.realm, err)
-		s.firstStartWait = s.delayFirstStart(*s.adminWait, kit.Now(ctx))
 	}
 	return nil
-}
-
-// firstStartTimeout ends the wait for the master zone, because gateways may reach endpoints that the operator cannot.
-const firstStartTimeout = 5 * time.Minute
-
-// delayFirstStart returns the wait of the first gateways of a secondary zone whose master does not answer, or nil.
-// A gateway of Ceph 20.2.4 that cannot connect to the master when it starts does not sync metadata until it restarts.
-// That is likely for a new zone: its joining makes the master's gateways reload, and fail their readiness probes.
-func (s state) delayFirstStart(unreachable kit.Wait, now time.Time) *kit.Wait {
-	// The keyring is created when the gateways could start, so its age is the length of the wait.
-	keyring := s.Keyring().Name
-	timedOut := slices.ContainsFunc(s.secrets, func(secret corev1.Secret) bool {
-		return secret.Name == keyring && now.Sub(secret.CreationTimestamp.Time) >= firstStartTimeout
-	})
-	if s.deployment != nil || timedOut {
-		return nil
-	}
-	unreachable.Message += fmt.Sprintf("; the gateways start when it answers, or after %.0f minutes", firstStartTimeout.Minutes())
-	return &unreachable
-}
-
-// stalledMetadataHint is the remedy for a secondary zone that gets no metadata although the master answers.
-// See delayFirstStart for the cause.
-func (s storage) stalledMetadataHint(namespace string) string {
-	var deployments []string
-	for _, store := range s.memberStores() {
-		if !store.Spec.Gateway.DisableMultisiteSyncTraffic {
-			deployments = append(deployments, spec.DeploymentName(store))
-		}
-	}
-	if len(deployments) == 0 {
-		return "the zone needs a CephObjectStore without spec.gateway.disableMultisiteSyncTraffic"
-	}
-	slices.Sort(deployments)
-	return fmt.Sprintf("if this lasts, check that the gateways can reach %s, then restart them: kubectl -n %s rollout restart deployment %s",
-		kit.Few(s.realm.Master().Strings("endpoints")), namespace, strings.Join(deployments, " "))
 }
 
 func (s state) planMasterAdmin() (p kit.Plan) {

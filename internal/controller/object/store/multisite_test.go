@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -314,47 +313,6 @@ func TestSyncStatus(t *testing.T) {
 	f.peer.down = true
 	f.play(change(), childtest.Expect(zone, names.ConditionSynced, ReasonSyncUnknown, "refused"), isReady(zone),
 		respec(s, `zone: {name: east}, gateway: {disableMultisiteSyncTraffic: true}`), childtest.Expect(zone, names.ConditionSynced, ReasonSyncUnknown, "sync traffic"))
-}
-
-const restartGateways = "kubectl -n rook-ceph rollout restart deployment rook-ceph-rgw-my-store-a"
-
-func TestFirstGatewaysWaitForTheMaster(t *testing.T) {
-	s := newStore("my-store", `zone: {name: east}`)
-	for name, end := range map[string][]kittest.Act{
-		"until it answers": {masterDown(false), childtest.Expect(s, "Ready", ReasonAwaitingSync, restartGateways)},
-		"until the timeout": {do("wait", func(_ context.Context, f *fixture) error {
-			f.World.Env.Clock.(*clocktesting.FakeClock).Step(firstStartTimeout + time.Minute)
-			return nil
-		})},
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := twoClusters(t)
-			zone := newZone("east", dedicated)
-			f.play(all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), zone), isReady(zone))
-			f.play(masterDown(true), childtest.Create(s), childtest.Expect(s, "Ready", ReasonNoMaster, "refused", "after 5 minutes"), shows(inventory, "!Deployment"))
-			f.play(end...)
-			f.play(shows(inventory, "Deployment"))
-
-			// Existing gateways are updated without the master.
-			f.play(masterDown(true), respec(s, `zone: {name: east}, gateway: {instances: 2}`), shows(stored(gateways()), `"replicas":2`))
-		})
-	}
-}
-
-func TestStalledMetadataSyncHasARemedy(t *testing.T) {
-	f, zone, _ := runningSecondary(t)
-	f.peer.pending = kittest.Epoch().Add(-5 * time.Minute)
-	f.play(change(), shows(stored(zone), ReasonBehind, "!restart"))
-	f.peer.pendingMetadata = f.peer.pending
-	f.play(change(), childtest.Expect(zone, names.ConditionSynced, ReasonBehind, "metadata from zone west: lag 5m", restartGateways))
-
-	for text, status := range map[string]*rgwtest.Response{
-		"not started":    {Status: http.StatusNotFound, Body: `{"Code":"NoSuchKey"}`},
-		"earlier period": rgwtest.OK(`{"info":{"status":"sync","period":"period-1"},"markers":[{"key":0,"val":{"state":1}}]}`),
-	} {
-		f.peer.metadataStatus = status
-		f.play(change(), shows(stored(zone), text, restartGateways))
-	}
 }
 
 // Without a name, the command would restart every Deployment of the namespace.

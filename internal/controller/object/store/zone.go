@@ -58,6 +58,8 @@ type zoneProgress struct {
 	// Adopted is the version of the spec with which an existing zone was adopted. Until the spec changes,
 	// the period stays as it is.
 	Adopted string `json:"adoptedVersion,omitempty"`
+	// Stall limits the restarts for a stalled metadata sync.
+	Stall syncStall `json:"stall,omitzero"`
 }
 
 // Values of zoneProgress.State.
@@ -115,7 +117,7 @@ type zoneState struct {
 	systemKeyUnknown bool
 	systemUser       *rgw.User
 	rotation         rotation
-	sync             kit.Condition
+	sync             syncMeasurement
 	// contacts are the other zones that this reconcile has tried to reach, by name.
 	contacts map[string]contact
 }
@@ -147,7 +149,7 @@ func (s zoneState) recordObject(r zoneProgress) *corev1.ConfigMap {
 
 // save returns the action that stores the record with the given state.
 func (s zoneState) save(state string) kit.Action {
-	r := zoneProgress{Site: s.site, ID: cmp.Or(s.realm.Zone.Text("id"), s.record.ID), State: state}
+	r := zoneProgress{Site: s.site, ID: cmp.Or(s.realm.Zone.Text("id"), s.record.ID), State: state, Stall: s.nextStall()}
 	if s.unchangedSinceAdoption() {
 		r.Adopted = s.specVersion()
 	}
@@ -166,7 +168,8 @@ func (*zoneController) New() *cephv1.CephObjectZone { return &cephv1.CephObjectZ
 func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster) (s zoneState, err error) {
 	s.zone = zone
 	s.owners = podspec.ChildOwners("CephObjectZone", zone)
-	s.sync.Type = names.ConditionSynced
+	s.now = kit.Now(ctx)
+	s.sync.condition.Type = names.ConditionSynced
 	s.record, s.recorded, err = readZoneRecord(ctx, c.reader, zone)
 	if err != nil {
 		return s, err
@@ -335,7 +338,6 @@ func (c *zoneController) observeMaster(ctx context.Context, s *zoneState, comman
 		period rgw.Document
 	)
 	if !s.realm.Secondary() {
-		s.now = kit.Now(ctx)
 		master, period, s.unverifiedSuccessor = c.findSuccessor(ctx, s)
 		if master != nil {
 			if s.serving, err = c.servingDeployments(ctx, s); err != nil {

@@ -39,7 +39,7 @@ func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, s zoneSt
 	if s.realm != nil && steppingDown(s.zone, *s.realm) {
 		p.Next = stepDownInterval
 	}
-	p.Conditions = append(p.Conditions, s.sync,
+	p.Conditions = append(p.Conditions, s.syncedCondition(),
 		advisory(names.ConditionSettingsIgnored, ReasonKept, ignored), advisory(names.ConditionRotatingKeys, ReasonRotating, rotating))
 	return keepPolling(p)
 }
@@ -99,7 +99,7 @@ func (s zoneState) plan() kit.Plan {
 	if !refused(config) && s.poolsExist() && !refused(s.unusablePools()) {
 		config = kit.Join(s.planSystemUser(), s.planConfig(state))
 	}
-	p := kit.Join(kit.Plan{Do: []kit.Action{s.save(state)}}, storage, config)
+	p := kit.Join(kit.Plan{Do: []kit.Action{s.withRestartEvent(s.save(state))}}, storage, config)
 	if !s.inUse() && p.Wait == nil {
 		p.Await(&kit.Wait{Reason: ReasonProvisioning, Message: "creating the pools and adding the zone to realm " + s.site.Realm, For: time.Second})
 	}

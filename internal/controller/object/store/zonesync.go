@@ -60,48 +60,83 @@ func (s zoneState) sources() (all []source) {
 	return all
 }
 
+// syncMeasurement is how far the zone lags behind its sources.
+type syncMeasurement struct {
+	condition kit.Condition
+	metadata  metadataState
+}
+
 func (c *zoneController) observeSync(ctx context.Context, s *zoneState, commander ceph.Commander) (err error) {
 	if !s.inUse() || len(s.sources()) == 0 {
 		return nil
 	}
+
 	local, localErr := c.localGateway(ctx, s)
 	inputs := []any{kit.Now(ctx).Truncate(syncInterval / 2).Unix(), s.realm.Period, localErr == nil}
-	s.sync, err = kit.Memo(ctx, "sync", inputs, func() (kit.Condition, error) {
+	s.sync, err = kit.Memo(ctx, "sync", inputs, func() (syncMeasurement, error) {
 		if localErr != nil {
-			return syncCondition([]string{ReasonSyncUnknown}, []string{localErr.Error()}), nil
+			metadata, err := c.measureWithoutGateway(ctx, s, localErr)
+			return syncMeasurement{syncCondition([]string{ReasonSyncUnknown}, []string{localErr.Error()}), metadata}, err
 		}
+
 		var reasons, messages []string
+		metadata := metadataUnknown
 		for _, from := range s.sources() {
 			progress, err := c.measure(ctx, s, commander, local, from)
 			reason, text := describeProgress(progress, err, kit.Now(ctx))
-			mayBeStalled := reason == ReasonBehind || syncNotStarted(err) || errors.Is(err, rgw.ErrEarlierPeriod)
-			if from.log == "metadata" && mayBeStalled {
-				text += " (" + s.stalledMetadataHint(s.zone.Namespace) + ")"
+			if from.log == "metadata" {
+				metadata = metadataStateOf(reason, err)
 			}
 			reasons = append(reasons, reason)
 			messages = append(messages, fmt.Sprintf("%s from zone %s: %s", from.log, from.zone.Text("name"), text))
 		}
-		return syncCondition(reasons, messages), nil
+		return syncMeasurement{syncCondition(reasons, messages), metadata}, nil
 	})
 	return err
 }
 
+// metadataStateOf interprets the reason of describeProgress and the error of measure, which reaches the master first.
+func metadataStateOf(reason string, err error) metadataState {
+	switch {
+	case reason == ReasonCaughtUp:
+		return metadataCurrent
+	case reason == ReasonBehind, reason == ReasonInitialSync, errors.Is(err, rgw.ErrEarlierPeriod):
+		return metadataLagging
+	}
+	return metadataUnknown
+}
+
+// Errors of localGateway. A store gets its connection once the zone has the operator's user.
+var (
+	errNoGateway    = errors.New("the zone has no ready CephObjectStore with sync traffic and the admin API")
+	errNotConnected = errors.New("no CephObjectStore of the zone is ready yet")
+)
+
 // localGateway prefers a store that is Ready. Only gateways that sync can tell their progress.
-func (c *zoneController) localGateway(ctx context.Context, s *zoneState) (gateway rgw.Gateway, err error) {
+func (c *zoneController) localGateway(ctx context.Context, s *zoneState) (gateway rgw.Gateway, _ error) {
+	problem := errNoGateway
 	for _, member := range s.memberStores() {
-		store, err := c.stores.Open(ctx, client.ObjectKeyFromObject(member))
-		if err != nil || member.Spec.Gateway.DisableMultisiteSyncTraffic {
+		if member.Spec.Gateway.DisableMultisiteSyncTraffic {
 			continue
 		}
+		store, err := c.stores.Open(ctx, client.ObjectKeyFromObject(member))
+		if w, ok := errors.AsType[*kit.WaitError](err); ok && w.Wait.Reason == objectstore.ReasonNotReady {
+			problem = errNotConnected
+		}
+		if err != nil {
+			continue
+		}
+
 		ready := member.Status != nil && member.Status.Phase == cephv1.ConditionReady
 		if gateway == nil || ready {
 			gateway = store.As(rgw.SystemKey(s.realm.Zone))
 		}
 	}
+
 	if gateway == nil {
-		err = errors.New("the zone has no ready CephObjectStore with sync traffic and the admin API")
+		return nil, problem
 	}
-	return gateway, err
+	return gateway, nil
 }
 
 func (c *zoneController) measure(ctx context.Context, s *zoneState, commander ceph.Commander, local rgw.Gateway, from source) (rgw.Progress, error) {

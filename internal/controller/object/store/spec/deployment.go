@@ -56,6 +56,9 @@ func (b Builder) Deployment(startupOptions map[string]string, mimeTypes string, 
 	dep.Spec.Replicas = new(g.EffectiveInstances())
 	dep.Spec.Strategy = strategy(g.EffectiveInstances(), pods)
 	dep.Spec.Template.Annotations[names.ConfigVersionAnnotation] = b.fingerprint(startupOptions, mimeTypes, b.Config.Mounted)
+	if b.Zone.RestartedAt != "" {
+		dep.Spec.Template.Annotations[names.SyncRestartAnnotation] = b.Zone.RestartedAt
+	}
 	return dep
 }
 

@@ -39,6 +39,8 @@ type Zone struct {
 	Site rgw.Site
 	// CustomEndpoints are those of the CephObjectZone, if there is one.
 	CustomEndpoints []string
+	// RestartedAt is the value of names.SyncRestartAnnotation, or "".
+	RestartedAt string
 }
 
 // EndpointFormat describes what EndpointHost accepts.

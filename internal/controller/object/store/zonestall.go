@@ -1,0 +1,147 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/objectstore"
+)
+
+// A gateway of Ceph 20.2.4 that cannot connect to the master zone when it starts does not sync metadata until it restarts.
+// A slow sync looks the same, but a restart does not harm it, because it resumes from its markers.
+const (
+	// restartLaggingAfter leaves time for a failover, and for new gateways to get the locks of their predecessors.
+	restartLaggingAfter = 10 * time.Minute
+	// restartEmptyAfter is short, because a zone without users has no clients. It is also the likely one to stall: its
+	// joining makes the master's gateways reload, and fail their readiness probes.
+	restartEmptyAfter = time.Minute
+)
+
+// metadataState is what a measurement says about the metadata sync of a secondary zone.
+type metadataState int
+
+const (
+	// metadataUnknown means that the zone is the master, or that its own gateways or the master's do not answer.
+	metadataUnknown metadataState = iota
+	metadataCurrent
+	// metadataLagging means that the master answers, and has changes that the zone has not applied.
+	metadataLagging
+	// metadataEmpty means that the master answers, and that the zone's running gateways still lack the operator's user.
+	metadataEmpty
+)
+
+func (m metadataState) mayBeStalled() bool { return m == metadataLagging || m == metadataEmpty }
+
+// syncStall is the part of a zone's record that allows one restart for each stall of the metadata sync.
+type syncStall struct {
+	// Since is the time from which every measurement has shown a possible stall.
+	Since time.Time `json:"since,omitzero"`
+	// RestartedAt is the time of the latest restart, in RFC 3339. The stores copy it into their pod templates.
+	RestartedAt string `json:"restartedAt,omitempty"`
+	// Unresolved means that the zone has not caught up since that restart.
+	Unresolved bool `json:"unresolved,omitempty"`
+}
+
+// after returns the record that follows from a measurement.
+func (r syncStall) after(measured metadataState, now time.Time) syncStall {
+	patience := restartLaggingAfter
+	if measured == metadataEmpty {
+		patience = restartEmptyAfter
+	}
+
+	switch {
+	case measured == metadataCurrent:
+		return syncStall{RestartedAt: r.RestartedAt}
+	case measured == metadataUnknown || r.Unresolved:
+		// Only catching up allows another restart, so that a master that comes and goes causes no series of them.
+		r.Since = time.Time{}
+	case r.Since.IsZero():
+		r.Since = now.UTC().Truncate(time.Second)
+	case now.Sub(r.Since).Abs() >= patience:
+		return syncStall{RestartedAt: now.UTC().Format(time.RFC3339), Unresolved: true}
+	}
+	return r
+}
+
+func (s zoneState) nextStall() syncStall { return s.record.Stall.after(s.sync.metadata, s.now) }
+
+// withRestartEvent announces the restart that saving the record begins, if there is one.
+func (s zoneState) withRestartEvent(save kit.Action) kit.Action {
+	if s.nextStall().RestartedAt == s.record.Stall.RestartedAt {
+		return save
+	}
+	message := "metadata from master zone " + s.realm.Master().Text("name") + " does not arrive; restarting the gateways once"
+	return kit.WithEvent{Event: kit.Event{Warning: true, Reason: "GatewaysRestarted", Message: message}, Then: save}
+}
+
+// syncedCondition returns the measured condition, with the remedy for a possible stall.
+func (s zoneState) syncedCondition() kit.Condition {
+	c := s.sync.condition
+	switch {
+	case !s.sync.metadata.mayBeStalled():
+	case s.record.Stall.Unresolved:
+		c.Status = metav1.ConditionFalse
+		c.Reason = objectstore.ReasonSyncStalled
+		c.Message += fmt.Sprintf("; the operator asked for one restart of the gateways at %s (%s)",
+			s.record.Stall.RestartedAt, s.stalledMetadataHint(s.zone.Namespace))
+	default:
+		c.Message += "; if the metadata sync does not catch up, the operator restarts the gateways once"
+	}
+	return c
+}
+
+// measureWithoutGateway tells a new zone that gets no metadata from one whose gateways are down. openErr is the
+// error of localGateway.
+func (c *zoneController) measureWithoutGateway(ctx context.Context, s *zoneState, openErr error) (metadataState, error) {
+	if !s.realm.Secondary() || !errors.Is(openErr, errNotConnected) {
+		return metadataUnknown, nil
+	}
+
+	running := false
+	for _, name := range s.syncingDeployments() {
+		d, err := kube.Lookup[appsv1.Deployment](ctx, c.reader.Cache, kit.Key{Namespace: s.zone.Namespace, Name: name})
+		if err != nil {
+			return metadataUnknown, err
+		}
+		running = running || (d != nil && d.Status.ReadyReplicas > 0)
+	}
+	if !running {
+		return metadataUnknown, nil
+	}
+
+	if _, _, err := c.contact(ctx, s, s.realm.Master()); err != nil {
+		return metadataUnknown, nil
+	}
+	return metadataEmpty, nil
+}
+
+// syncingDeployments returns the sorted names of the Deployments whose gateways sync the zone.
+func (s storage) syncingDeployments() (deployments []string) {
+	for _, store := range s.memberStores() {
+		if !store.Spec.Gateway.DisableMultisiteSyncTraffic {
+			deployments = append(deployments, spec.DeploymentName(store))
+		}
+	}
+	slices.Sort(deployments)
+	return deployments
+}
+
+// stalledMetadataHint is the remedy for a secondary zone that gets no metadata although the master answers.
+func (s storage) stalledMetadataHint(namespace string) string {
+	deployments := s.syncingDeployments()
+	if len(deployments) == 0 {
+		return "the zone needs a CephObjectStore without spec.gateway.disableMultisiteSyncTraffic"
+	}
+	return fmt.Sprintf("if this lasts, check that the gateways can reach %s, then restart them: kubectl -n %s rollout restart deployment %s",
+		kit.Few(s.realm.Master().Strings("endpoints")), namespace, strings.Join(deployments, " "))
+}
