@@ -204,11 +204,11 @@
       readme: Object users, bucket claims
     - name: "[Multisite](guides/object-multisite.md) with two zones, and [notifications](guides/bucket-notifications.md) over HTTP"
       tests: TestMultisite
-      limits: One Kubernetes cluster. Several zone groups only in simulation. A gateway that starts while the master is down [needs a restart](guides/object-multisite.md#users-and-buckets-do-not-arrive).
+      limits: One Kubernetes cluster. Several zone groups only in simulation.
       readme: Multisite, bucket notifications
     - name: "[Zone failover](guides/object-multisite.md#fail-over) and rotation of a realm's keys, over HTTPS"
       tests: TestMultisiteFailover
-      limits: Two zones in one Kubernetes cluster
+      limits: Two zones in one Kubernetes cluster. The [restart for a stalled sync](guides/object-multisite.md#users-and-buckets-do-not-arrive) ran only for a new zone.
     - name: "[SSE-KMS and SSE-S3](guides/object-encryption.md), [Swift and S3 with Keystone](guides/object-keystone.md), notifications to RabbitMQ"
       tests: TestObjectIntegrations
       limits: Real Vault, Keystone and RabbitMQ
@@ -236,7 +236,7 @@
 
 - title: Monitoring and tools
   rows:
-    - name: "[Crash reports](guides/monitoring.md#crash-reports), log rotation"
+    - name: "[Crash reports](guides/monitoring.md#crash-reports), log rotation, the failover of [a hung mgr or MDS](operations/troubleshooting.md#a-mgr-or-mds-hangs)"
       tests: TestDaemons
     - name: "[Dashboard](guides/dashboard.md), metrics and [alerts](guides/monitoring.md#alerts)"
       tests: TestDashboardInBrowser TestMonitoring

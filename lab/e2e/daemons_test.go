@@ -19,11 +19,16 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// TestDaemons covers crash collectors, log rotation, metrics, the dashboard and settings of
-// running OSDs.
+// TestDaemons covers crash collectors, log rotation, metrics, the dashboard, settings of
+// running OSDs, and hung daemons.
 func TestDaemons(t *testing.T) {
 	c := start(t, "e2edaemons", 3)
 	c.up(t)
+	// The operator leaves a young MDS pod alone, so the pods age during the earlier subtests.
+	filesystem := c.newCephObject(t, "CephFilesystem", "hung",
+		"metadataPool: "+hungPool+", dataPools: ["+hungPool+"], metadataServer: {activeCount: 1, activeStandby: true}")
+	filesystem.ready()
+
 	for _, p := range []struct {
 		name string
 		run  func(*testing.T, *cluster)
@@ -32,6 +37,8 @@ func TestDaemons(t *testing.T) {
 		{"class, weight and affinity of OSDs", testOSDSettings},
 		{"metrics of the mgr", testMetrics},
 		{"the dashboard", testDashboard},
+		{"a hung mgr is failed over", testHungMgr},
+		{"a hung MDS is restarted", func(t *testing.T, c *cluster) { testHungMDS(t, c, filesystem.name) }},
 		{"log files are rotated", testLogRotation},
 	} {
 		t.Run(p.name, func(t *testing.T) {
@@ -47,11 +54,7 @@ func TestDaemons(t *testing.T) {
 // labels.
 func (c *cluster) signal(t *testing.T, selector, program string, s syscall.Signal) {
 	t.Helper()
-	pods, err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).List(t.Context(), metav1.ListOptions{LabelSelector: selector})
-	if err != nil || len(pods.Items) != 1 {
-		t.Fatalf("%d pods have %s: %v", len(pods.Items), selector, err)
-	}
-	pid, err := pidIn(&pods.Items[0], program)
+	pid, err := pidIn(c.onlyPod(t, selector), program)
 	noError(t, err)
 	noError(t, syscall.Kill(pid, s))
 }
