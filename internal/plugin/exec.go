@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -46,6 +47,9 @@ func (p *Plugin) OperatorNamespaceOf(ctx context.Context, namespace string) (str
 		return p.OperatorNamespace, nil
 	}
 	pods, err := p.Pods(ctx, namespace, client.HasLabels{names.OperatorNamespaceLabel}, client.Limit(1))
+	if err == nil && len(pods) == 0 { // the first may have been a mirror pod
+		pods, err = p.Pods(ctx, namespace, client.HasLabels{names.OperatorNamespaceLabel})
+	}
 	if err != nil {
 		return "", err
 	}
@@ -55,12 +59,13 @@ func (p *Plugin) OperatorNamespaceOf(ctx context.Context, namespace string) (str
 	return namespace, nil
 }
 
-// Pods lists pods in a namespace.
+// Pods lists pods in a namespace, without mirror pods.
 func (p *Plugin) Pods(ctx context.Context, namespace string, opts ...client.ListOption) ([]corev1.Pod, error) {
 	var list corev1.PodList
 	if err := p.Client.List(ctx, &list, append(opts, client.InNamespace(namespace))...); err != nil {
 		return nil, Explain(err, "listing pods in namespace "+namespace)
 	}
+	kube.DropMirrorPods(&list)
 	return list.Items, nil
 }
 
