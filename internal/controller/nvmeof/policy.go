@@ -9,10 +9,13 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
@@ -20,8 +23,7 @@ import (
 const driverSuffix = "nvmeof.csi.ceph.com-ctrlplugin"
 
 // observeManagers finds who may manage the gateways: the namespaces of the cluster, the operator and the
-// CSI drivers, and the nodes if a driver uses their network. The cache has only the operator's own
-// Deployments, so a tenant cannot pose as a driver.
+// CSI drivers, and the nodes if a driver uses their network.
 func (c controller) observeManagers(ctx context.Context, s *state) error {
 	deployments, err := kube.List(ctx, c.reader.Cache, &appsv1.DeploymentList{})
 	if err != nil {
@@ -30,7 +32,12 @@ func (c controller) observeManagers(ctx context.Context, s *state) error {
 	namespaces := sets.New(s.gw.Namespace, c.reader.Operator.Namespace).Delete("")
 	onHost := false
 	for i := range deployments.Items {
-		if d := &deployments.Items[i]; strings.HasSuffix(d.Name, driverSuffix) && ownedByDriver(d) {
+		d := &deployments.Items[i]
+		isDriver, err := c.belongsToDriver(ctx, d)
+		if err != nil {
+			return err
+		}
+		if isDriver {
 			namespaces.Insert(d.Namespace)
 			onHost = onHost || d.Spec.Template.Spec.HostNetwork
 		}
@@ -56,9 +63,19 @@ func (c controller) observeManagers(ctx context.Context, s *state) error {
 	return err
 }
 
-func ownedByDriver(d *appsv1.Deployment) bool {
+// belongsToDriver reports whether d is the controller plugin of an NVMe-oF Driver. The Driver must exist, because an
+// operator that watches all namespaces also sees the Deployments of tenants, who choose their labels and owners.
+func (c controller) belongsToDriver(ctx context.Context, d *appsv1.Deployment) (bool, error) {
 	owner := metav1.GetControllerOf(d)
-	return owner != nil && owner.Kind == "Driver"
+	if !strings.HasSuffix(d.Name, driverSuffix) || owner == nil || owner.Kind != "Driver" {
+		return false, nil
+	}
+
+	driver, err := kube.Lookup[csiv1.Driver](ctx, c.reader.Live, client.ObjectKey{Namespace: d.Namespace, Name: owner.Name})
+	if meta.IsNoMatchError(err) {
+		return false, nil
+	}
+	return driver != nil, err
 }
 
 // policy closes the two management ports, which have no authentication, to all but s.managers. Other

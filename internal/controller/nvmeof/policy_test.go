@@ -74,3 +74,21 @@ func TestManagementPortsAreClosedToTenants(t *testing.T) {
 		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Ports = &cephv1.NVMeOFGatewayPorts{GatewayPort: 5600} }), ready(),
 		admits("[drivers rook-ceph 10.1.0.1/32]", 5599, 5600), admits("[all]", 5500))
 }
+
+func TestTenantCannotPoseAsADriver(t *testing.T) {
+	// The garbage collector does not remove the forgery, because it also has an owner that exists.
+	anchor := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "anchor"}}
+	absent := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "nvmeof.csi.ceph.com", UID: "absent"}}
+	forged := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "tenant", Name: absent.Name + "-ctrlplugin", Labels: map[string]string{names.OwnedLabel: "true"},
+	}}
+	forged.Spec.Template.Spec.Containers = []corev1.Container{{Name: "plugin"}}
+	forge := ct.Step("a tenant's Deployment", func(ctx context.Context, f *ct.Fixture) error {
+		err := f.Client.Create(ctx, anchor)
+		forged.OwnerReferences = []metav1.OwnerReference{
+			*metav1.NewControllerRef(absent, csiv1.SchemeGroupVersion.WithKind("Driver")), {APIVersion: "v1", Kind: "ConfigMap", Name: anchor.Name, UID: anchor.UID},
+		}
+		return errors.Join(err, f.Client.Create(ctx, forged))
+	})
+	newFixture(t).Play(t, forge, ct.Create(newGateway()), ready(), admits("[rook-ceph]", 5499, 5500))
+}
