@@ -418,6 +418,14 @@ spec:
   validations:
     - expression: variables.nodes.exists(n, object.metadata.name in ['rook-ceph-osd-' + n + '-status', 'local-device-' + n])
       message: rook-ceph-osd writes only the ConfigMaps rook-ceph-osd-<node>-status and local-device-<node> of the node in its token
+    # With another label, a report could pass for a record of the operator, or of any program that selects ConfigMaps.
+    - expression: >-
+        object.metadata.?labels.orValue({}).all(k,
+        (oldObject != null && oldObject.metadata.?labels[?k] == object.metadata.labels[?k]) ||
+        (k == 'app' && object.metadata.labels[k] == (object.metadata.name.startsWith('local-device-') ? 'rook-discover' : 'rook-ceph-osd')) ||
+        k in ['status', 'node', 'rook.io/node', 'rook_cluster', 'castellan.ceph.io/owned', 'castellan.ceph.io/request', 'castellan.ceph.io/pending',
+        'castellan.ceph.io/after-watch', 'castellan.ceph.io/after-attempt', 'castellan.ceph.io/after-restart'])
+      message: rook-ceph-osd sets only the labels of a report; if a mutating webhook adds others, exempt this ServiceAccount from it
     - expression: >-
         object.metadata.?ownerReferences.orValue([]) == (oldObject == null ? [] : oldObject.metadata.?ownerReferences.orValue([]))
       message: rook-ceph-osd does not change ownerReferences

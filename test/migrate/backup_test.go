@@ -42,6 +42,8 @@ const applications = `{apiVersion: v1, kind: Namespace, metadata: {name: app, la
 {apiVersion: v1, kind: Secret, metadata: {name: other-token, namespace: rook-ceph}, type: kubernetes.io/service-account-token}
 {apiVersion: v1, kind: Secret, metadata: {name: other-release, namespace: rook-ceph}, type: helm.sh/release.v1}
 {apiVersion: v1, kind: ConfigMap, metadata: {name: csi-kms-connection-details, namespace: rook-ceph}, data: {tenants: '{"secretName": "passphrase"}'}}
+{apiVersion: v1, kind: ConfigMap, metadata: {name: local-device-other, namespace: rook-ceph}, data: {config.json: '{"tenants": {"secretName": "other"}}'}}
+{apiVersion: v1, kind: ConfigMap, metadata: {name: rook-ceph-osd-other-status, namespace: rook-ceph, labels: {app: rook-ceph-osd}}, data: {record: forged}}
 {apiVersion: ceph.rook.io/v1, kind: CephObjectStoreUser, metadata: {name: tenant, namespace: app}, spec: {store: my-store, clusterNamespace: rook-ceph, keys: [{accessKeyRef: {name: s3, key: a}, secretKeyRef: {name: s3, key: b}}]}}
 {apiVersion: ceph.rook.io/v1, kind: CephObjectStoreUser, metadata: {name: other, namespace: app}, spec: {store: my-store, clusterNamespace: other}}
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: block}, provisioner: rook-ceph.rbd.csi.ceph.com, parameters: {clusterID: rook-ceph, csi.storage.k8s.io/provisioner-secret-name: provisioner, csi.storage.k8s.io/provisioner-secret-namespace: app}}

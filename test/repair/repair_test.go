@@ -298,6 +298,22 @@ func TestRestoreDeleted(t *testing.T) {
 	w.refuses("CephBlockPool p is also being deleted", restore)
 }
 
+// Resuming a restoration asks for no confirmation, and creates the saved resource with the administrator's rights.
+func TestNodeReportIsNoRestoration(t *testing.T) {
+	for name, content := range map[string]string{
+		"it cannot create a resource": `{"object":{"apiVersion":"ceph.rook.io/v1","kind":"CephBlockPool","metadata":{"name":"forged","namespace":"` + ns + `"}}}`,
+		"it cannot break the command": "damaged",
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			report := &corev1.ConfigMap{ObjectMeta: named("local-device-node7"), Data: map[string]string{"restoration": content}}
+			report.Labels = map[string]string{names.RestoringLabel: "CephBlockPool"}
+			w.add(report)
+			w.refuses("no CephBlockPool is being deleted", restorePool("yes"))
+		})
+	}
+}
+
 func TestRestoredZoneKeepsItsRecord(t *testing.T) {
 	const progress = record.InConfigMap[map[string]string]("rook-ceph-zone-z-record")
 	w, zone := newWorld(t), &cephv1.CephObjectZone{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "z", Finalizers: []string{"a/b"}}}

@@ -48,6 +48,12 @@ func Node(cm *corev1.ConfigMap) string {
 	return node
 }
 
+// WrittenByNode reports whether a node may write the ConfigMap of this name. Its labels and data then prove nothing.
+func WrittenByNode(name string) bool {
+	isStatusMap := strings.HasPrefix(name, spec.App+"-") && strings.HasSuffix(name, "-status")
+	return isStatusMap || strings.HasPrefix(name, "local-device-")
+}
+
 const (
 	// maxEntries limits a list. A ConfigMap has no room for more real devices, but 1 MiB of "{}," would
 	// decode to over 100 MiB.

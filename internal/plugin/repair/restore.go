@@ -28,6 +28,8 @@ import (
 )
 
 const (
+	// savedPrefix begins the name of the ConfigMap that holds a restoration.
+	savedPrefix = "restoring-"
 	// savedKey is the key of the restoration's JSON in its ConfigMap.
 	savedKey = "restoration"
 	// restoring is the value of names.DoNotReconcileLabel on the resource that is being restored.
@@ -64,6 +66,9 @@ func findRestorations(ctx context.Context, p *plugin.Plugin, namespace string, k
 		}
 	}
 	for _, cm := range saved.Items {
+		if !strings.HasPrefix(cm.Name, savedPrefix) {
+			continue // a label proves nothing, because nodes write ConfigMaps too
+		}
 		r := &restoration{p: p, saved: &cm}
 		decoded := json.Unmarshal([]byte(cm.Data[savedKey]), r) == nil && r.Old != nil
 		if !decoded || r.Old.GroupVersionKind() != kind || r.Old.GetNamespace() != namespace {
@@ -212,7 +217,7 @@ func (r *restoration) begin(ctx context.Context, confirm string) error {
 		return err
 	}
 	r.saved = &corev1.ConfigMap{Data: map[string]string{savedKey: string(text)}, ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: names.Fit("restoring-%s", strings.ToLower(r.Old.GetKind())+"-"+r.Old.GetName(), 253),
+		Namespace: namespace, Name: names.Fit(savedPrefix+"%s", strings.ToLower(r.Old.GetKind())+"-"+r.Old.GetName(), 253),
 		Labels: map[string]string{names.RestoringLabel: r.Old.GetKind()},
 	}}
 	return r.p.Client.Create(ctx, r.saved)

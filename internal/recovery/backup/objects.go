@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/lenient"
 	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
@@ -166,6 +167,9 @@ func keepConfigMap(u *object) bool {
 		return true
 	case identity.CleanupConfigMap, RecordName, RestoreRecordName, "kube-root-ca.crt", "openshift-service-ca.crt":
 		return false
+	}
+	if reports.WrittenByNode(u.GetName()) {
+		return false // it could pose as a record, or as the KMS settings that choose the Secrets to back up
 	}
 	labels := u.GetLabels()
 	derived := labels[names.OwnedLabel] != "" || labels[names.RestoringLabel] != "" || strings.HasPrefix(labels["app"], "rook-")

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -118,6 +119,9 @@ func nodeSettings(nodes []Override, common Override) (opts map[options.Option]op
 		}
 	}
 	for _, cm := range nodes {
+		if reports.WrittenByNode(cm.Name) {
+			continue // a node must not be able to raise a problem for the whole cluster
+		}
 		node, ok := strings.CutPrefix(cm.Name, nodePrefix)
 		if !ok || node == "" {
 			problems = append(problems, fmt.Sprintf("ConfigMap %s: it has the label %s, but its name is not %s<node>", cm.Name, names.NodeConfigLabel, nodePrefix))

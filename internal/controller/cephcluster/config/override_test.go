@@ -32,6 +32,7 @@ func TestNodeSettings(t *testing.T) {
 	opts, problems := nodeSettings([]Override{
 		{"rook-config-override-node1.example.com", "[global]\nosd_memory_target = 4G\n[osd]\nosd_max_backfills = 2\nosd_recovery_sleep = 1\n[osd.3]\ndebug_osd = 5\n[mon]\ndebug_mon = 5\n"},
 		{"something-else", ""},
+		{"local-device-node1", "[osd.3]\ndebug_osd = 20\n"},
 		{"rook-config-override-node2", "what\n"},
 	}, Override{"rook-config-override", "[osd]\nosd recovery sleep = 0\n"})
 	got := map[options.Option]string{}
