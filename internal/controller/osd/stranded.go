@@ -52,7 +52,10 @@ func (c *Daemons) findStranded(ctx context.Context, cl *cephv1.CephCluster, obse
 		if keyRejected(p) {
 			observed.KeyRejected[id] = true
 		}
-		if n := observed.Nodes[p.Spec.NodeName]; n != nil && kube.NodeReady(n) && cannotStart(p) {
+		// A cordoned node would get no new pod, while this one may still start, as when the disk returns under its old name.
+		n := observed.Nodes[p.Spec.NodeName]
+		takesNewPod := n != nil && kube.NodeReady(n) && !n.Spec.Unschedulable
+		if takesNewPod && cannotStart(p) {
 			observed.Stranded = append(observed.Stranded, Stranded{ID: id, Pod: p})
 		}
 	}

@@ -63,6 +63,7 @@ func TestStrandedOSDGetsNewPod(t *testing.T) {
 		{"is on a PVC", pod(corev1.ConditionFalse, 60, 61, backoff), onPVC(nil), true},
 		{"keeps a deleted PVC", pod(corev1.ConditionFalse, 60, 61, backoff), onPVC(new(at(30))), false},
 		{"its node does not answer", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonObserved) { s.Nodes["n1"].Status.Conditions = nil }, false},
+		{"its node would get no new pod", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonObserved) { s.Nodes["n1"].Spec.Unschedulable = true }, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			scheme := runtime.NewScheme()
