@@ -48,6 +48,7 @@ nav:
           - concepts/what-runs-where.md
           - concepts/osd-lifecycle.md
           - concepts/disruption-budget.md
+          - concepts/automatic-actions.md
           - concepts/scope.md
   - Getting started:
       - getting-started/quickstart.md
