@@ -211,9 +211,28 @@ func (o outage) stoppedByPerson(daemon string) bool {
 	}
 
 	specIsBroken := o.cluster.Spec.Annotations[cephv1.KeyType(kind)][sim.BrokenAnnotation] != ""
-	revertIsHeld := d.Spec.Template.Annotations[sim.BrokenAnnotation] != "" && rollout.Paused(o.cluster)
+	// The rollout knows that an edit has broken a daemon only if it has restarted that daemon itself.
+	recreatedBroken := !rollout.Stopped(d) && o.hasDeadCanary(kind)
+	revertIsHeld := d.Spec.Template.Annotations[sim.BrokenAnnotation] != "" && (rollout.Paused(o.cluster) || recreatedBroken)
 	isLeaving := spec.Replacing(d.Annotations)
 	return specIsBroken || revertIsHeld || isLeaving || kube.Skipped(d) || o.returns.scaledByHand[daemon]
+}
+
+// hasDeadCanary reports whether a rollout has stopped a daemon of a type, and that daemon has failed by itself. That
+// looks like another bad edit, so a person has to let the correction go on.
+func (o outage) hasDeadCanary(kind string) bool {
+	for i := range o.pods {
+		p := &o.pods[i]
+		d := o.returns.known[podDaemon(p)]
+		if d == nil || podType(p) != kind || !rollout.Stopped(d) {
+			continue
+		}
+		hasWorkingNode := p.Spec.NodeName != "" && p.DeletionTimestamp == nil && !o.dead[p.Spec.NodeName]
+		if hasWorkingNode && p.Annotations[sim.BrokenAnnotation] == "" && !o.sim.CanRun(p) {
+			return true
+		}
+	}
+	return false
 }
 
 // couldRun reports whether a daemon's disk works, and a node that it can use is alive and is not cordoned or in maintenance.

@@ -272,8 +272,10 @@ func (s State) holdsBack(awaited, m *member, canaryBack bool) bool {
 		return false // the awaited daemon cannot be up until enough of its peers are repaired too
 	case failsWithoutQuorum && !m.newerCeph && s.has(ranBefore):
 		return false // as after a revert: the template is not why the awaited daemon is down, and the quorum may need m
-	case m.failing() && !m.newerCeph && awaited.overdue:
+	case failsWithoutQuorum && !m.newerCeph && awaited.overdue && partOfRepair:
 		return false // the awaited daemon may be down for another reason, and m has nothing to lose
+	case m.downSinceRestart() && m.failing() && !m.newerCeph && awaited.overdue:
+		return false // an earlier template has taken m down, so it has nothing to lose either
 	case awaited.repaired && awaited.overdue:
 		return !canaryBack && !m.running() // the awaited daemon was down before, so it says nothing about the template
 	}
