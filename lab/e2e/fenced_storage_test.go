@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,7 +71,7 @@ func (a *application) makeVictimAStorageNode(t *testing.T) {
 	noError(t, err)
 	disks, err := g.Disks(t.Context())
 	noError(t, err)
-	if len(disks) == 0 {
+	if !slices.ContainsFunc(disks, func(d guest.Disk) bool { return d.Slot == 1 }) {
 		_, err = g.AddDiskIn(t.Context(), guest.DiskOptions{Slot: 1, Size: kernelDiskSize})
 		noError(t, err)
 	}
