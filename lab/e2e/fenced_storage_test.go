@@ -22,10 +22,15 @@ const alsoOnVictim = `{"tolerations":[{"key":"` + kernelnode.Taint + `","operato
 	"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[
 		{"matchExpressions":[{"key":"kubernetes.io/hostname","operator":"NotIn","values":["` + survivor + `"]}]}]}}}`
 
+// daemonsOnVictim lets mons and OSDs run on the victim. That node is slow, and probes would cost it more than they do.
+const daemonsOnVictim = `"placement":{"mon":` + alsoOnVictim + `,"osd":` + alsoOnVictim + `,"prepareosd":` + alsoOnVictim + `},
+	"healthCheck":{"livenessProbe":{"mon":{"disabled":true},"osd":{"disabled":true}},
+		"startupProbe":{"mon":{"probe":{"periodSeconds":5,"timeoutSeconds":60}},"osd":{"probe":{"periodSeconds":5,"timeoutSeconds":60}}}}`
+
 // TestFencedStorageNode cuts off one of three nodes with a mon and an OSD each, which also has a mounted volume. On the
 // host network, the fence covers the address of that mon and OSD. The node returns without a reboot.
 func TestFencedStorageNode(t *testing.T) {
-	l := startMoveLab(t, "host")
+	l := startMoveLab(t, "host", daemonsOnVictim)
 	l.lab.MustKubectl(t, "apply", "--server-side", "-f", filepath.Join(repository, "deploy", "node-fencing.yaml"))
 	l.runDrivers(t, false, rbdDriver)
 	a := l.newApplication(t, rbdDriver)
@@ -64,7 +69,7 @@ func TestFencedStorageNode(t *testing.T) {
 	a.awaitAllCopies(t)
 }
 
-// makeVictimAStorageNode gives the victim the third mon and the third OSD, and the pool a copy on each host.
+// makeVictimAStorageNode gives the victim the third mon and the third OSD, and each pool a copy on each host.
 func (a *application) makeVictimAStorageNode(t *testing.T) {
 	t.Helper()
 	g, err := kernelnode.Open(a.lab.Name, victim)
@@ -76,14 +81,13 @@ func (a *application) makeVictimAStorageNode(t *testing.T) {
 		noError(t, err)
 	}
 
-	// The node is slow, and probes would cost it more than the daemons do.
-	a.patch(t, fmt.Sprintf(`{"spec":{"mon":{"count":3,"allowMultiplePerNode":false},
-		"placement":{"mon":%[1]s,"osd":%[1]s,"prepareosd":%[1]s},
-		"healthCheck":{"livenessProbe":{"mon":{"disabled":true},"osd":{"disabled":true}},
-			"startupProbe":{"mon":{"probe":%[2]s},"osd":{"probe":%[2]s}}}}}`, alsoOnVictim, `{"periodSeconds":10,"timeoutSeconds":60}`))
+	a.patch(t, `{"metadata":{"annotations":{"castellan.ceph.io/rescan":"victim"}},"spec":{"mon":{"count":3}}}`)
 	a.kubectl(t, "patch", "cephblockpool/replicapool", "--type=merge", "-p", `{"spec":{"failureDomain":"host","replicated":{"size":3}}}`)
-	a.awaitAllCopies(t)
-	testlab.Until(t, kernelTimeout, "the daemons have their new templates", a.ready)
+	for _, pool := range strings.Fields(string(a.tool(t, "ceph", "osd", "pool", "ls"))) {
+		if pool != "replicapool" {
+			a.tool(t, "ceph", "osd", "pool", "set", pool, "size", "3")
+		}
+	}
 	a.awaitAllCopies(t)
 }
 

@@ -42,12 +42,14 @@ type moveLab struct {
 	addresses map[string]string
 }
 
-// startMoveLab creates a cluster with the given network provider, and the RBD driver.
-func startMoveLab(t *testing.T, provider string) *moveLab {
+// startMoveLab creates a cluster with the given network provider, and the RBD driver. fields are further
+// members of its spec, as JSON.
+func startMoveLab(t *testing.T, provider string, fields ...string) *moveLab {
 	t.Helper()
 	l := &moveLab{cluster: start(t, "e2elost", 2), addresses: map[string]string{}}
 	l.ceph.Config = []string{"osd_pool_default_size = 1", "mon_warn_on_pool_no_redundancy = false"}
-	l.ceph.Patch = fmt.Sprintf(`{"spec":{"mon":{"count":1},"mgr":{"count":1},"network":{"provider":%q}}}`, provider)
+	spec := fmt.Sprintf(`"mon":{"count":1},"mgr":{"count":1},"network":{"provider":%q}`, provider)
+	l.ceph.Patch = `{"spec":{` + strings.Join(append(fields, spec), ",") + `}}`
 	if l.preexisting {
 		if got := l.kubectl(t, "get", "cephcluster/rook-ceph", "-o", "jsonpath={.spec.network.provider}"); got != provider {
 			t.Fatalf("the cluster has the network provider %q, want %q: use another lab", got, provider)
