@@ -184,7 +184,7 @@ func (s *simulation) startApplications(int) error {
 	s.apps = &apptest.World{Client: s.c, Ceph: s.ceph, ClusterID: s.ns, Now: s.operator.Now, SharesClients: true}
 	for i, name := range append(s.nodes(), appNodePrefix+"0") {
 		ip := func(network int) string { return fmt.Sprintf("10.%d.0.%d", network, i+1) }
-		m := apptest.Machine{Name: name, NodeIP: ip(101), Reserved: isAppNode(name)}
+		m := apptest.Machine{Name: name, NodeIP: ip(101), Reserved: isAppNode(name), HasOSD: !isAppNode(name)}
 		if !isAppNode(name) {
 			var node corev1.Node
 			if err := s.c.Get(s.ctx, client.ObjectKey{Name: name}, &node); err != nil {

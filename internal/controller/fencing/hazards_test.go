@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
@@ -233,4 +234,27 @@ func TestUnseenClientOfTheLocalMonIsFenced(t *testing.T) {
 	})
 	mon := runPod("a", "10.244.1.7", map[string]string{"app": names.Mon.App()})
 	play(t, onlyDB, automatic(), mon, mount, cutOff("a"), expect(fenced, addressesOfDB+" 10.244.1.1", "b"))
+}
+
+// The lookup itself starts the timeout of a dead client's watch, if the image's PG has peered.
+func TestWatchesAfterPeeringDoNotDelayTheFence(t *testing.T) {
+	prepare := func(w *world) {
+		w.apps.Machine("a").HasOSD = true
+		for i := range 20 {
+			w.apps.Volumes = append(w.apps.Volumes, apptest.Volume{Name: fmt.Sprint("v", i), Pool: "rbd", First: "a"})
+		}
+	}
+	prompt := verify("the fence began with the timeout", func(ctx context.Context, w *world) error {
+		var node corev1.Node
+		fences, err := readRecords[fence](ctx, w.Client, childtest.Namespace, labelFence)
+		if err := errors.Join(err, w.Client.Get(ctx, kit.Key{Name: "a"}, &node)); err != nil {
+			return err
+		}
+		_, lostAt := readiness(&node)
+		if after := fences["a"].Value.Since.Sub(lostAt); after > 45*time.Second {
+			return fmt.Errorf("the fence began %v after the loss, want the timeout of 30s", after)
+		}
+		return nil
+	})
+	play(t, prepare, automatic(), cutOff("a"), pass(5*time.Minute), expect(fenced, addressesOfA, "b"), prompt)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -124,7 +125,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			existing := s.Fences[n.Name].Value
 			return !existing.Complete || existing.lacks(s.addressesOf(n.Name))
 		}
-		return s.causeOf(cl, n) != ""
+		return s.causeOf(cl, n) != "" || s.isAlmostDue(cl, n)
 	}
 	if s.CephErr != nil || !slices.ContainsFunc(s.Suspects, mayBeFenced) {
 		return s, nil
@@ -157,14 +158,30 @@ func (s Observed) needsWriters(cl *cephv1.CephCluster, n *suspect) (needed, unti
 	why := s.causeOf(cl, n)
 	switch {
 	case why == "":
-		return false, false
+		return s.isAlmostDue(cl, n), false
 	case why == causeReleased:
 		// Kubernetes is already moving the volumes, so the known addresses are blocklisted first.
 		return false, false
 	case why == causeDeleted:
 		return true, s.mayStillUnmount(n)
 	}
-	return s.firstRefusal(cl, n, checksBeforeLookup(why)...) == nil, why == causeTimeout
+
+	// Each watch has a timeout of its own, so all of them are started before one live client is taken to settle it.
+	longOverdue := why == causeTimeout && s.Now.Sub(s.dueAt(cl, n)) > 2*watchTime
+	return s.firstRefusal(cl, n, checksBeforeLookup(why)...) == nil, longOverdue
+}
+
+// dueAt returns when the timeout of a lost node ends. The cluster must have a timeout.
+func (s Observed) dueAt(cl *cephv1.CephCluster, n *suspect) time.Time {
+	_, lostAt := readiness(s.Nodes[n.Name])
+	return lostAt.Add(cl.Spec.NodeFencing.Timeout.Duration)
+}
+
+// isAlmostDue reports whether a node's volumes are to be looked up ahead of its timeout. When the node had an OSD, their
+// PGs have peered. The next access to an image then loads the dead client's watch again, and only starts its timeout.
+func (s Observed) isAlmostDue(cl *cephv1.CephCluster, n *suspect) bool {
+	waiting := cl.Spec.NodeFencing.Timeout != nil && isLost(s.Nodes[n.Name]) && len(n.HeldVolumes) > 0
+	return waiting && s.Now.Before(s.dueAt(cl, n)) && s.dueAt(cl, n).Sub(s.Now) <= watchTime
 }
 
 // suspectNames returns the nodes that are lost, out of service, deleted, fenced or named in a request.

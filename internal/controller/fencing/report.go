@@ -47,9 +47,11 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 	case timeout == nil || outOfService(node):
 		d.Explanation = explanation{"Unreachable", "it is unreachable and holds volume " + kit.Few(n.HeldVolumes), fenceHint(cl, n.Name)}
 	default:
-		_, lostAt := readiness(node)
-		due := lostAt.Add(timeout.Duration)
+		due := s.dueAt(cl, n)
 		d.Next = due.Sub(s.Now)
+		if d.Next > watchTime {
+			d.Next -= watchTime // see isAlmostDue
+		}
 		message := fmt.Sprintf("it is unreachable and holds volume %s; spec.nodeFencing.timeout ends at %s", kit.Few(n.HeldVolumes), due.UTC().Format(time.RFC3339))
 		d.Explanation = explanation{"WaitingForTimeout", message, fenceHint(cl, n.Name)}
 	}

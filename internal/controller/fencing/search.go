@@ -225,6 +225,12 @@ func (s snapshot) lookUpMount(ctx context.Context, f *finder, owners addressOwne
 	if err != nil {
 		return mount{}, err
 	}
+	// The watch of a client that died long ago comes back when its PG peers, and may be that of the image's previous node.
+	if v.Image != "" && len(candidates) > 1 {
+		candidates = slices.DeleteFunc(candidates, func(c candidate) bool {
+			return !slices.ContainsFunc(f.mons.List, func(s session) bool { return s.cephClient == c.cephClient })
+		})
+	}
 	own, ambiguous := s.attribute(owners, a.Spec.NodeName, v, candidates)
 	if len(own) == 0 {
 		return mount{answered: !ambiguous}, nil

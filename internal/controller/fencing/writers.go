@@ -19,6 +19,8 @@ const (
 	parallelLookups = 4
 	// writersTime bounds those lookups, so that a pool without active PGs does not hold back the volumes of the others.
 	writersTime = 20 * time.Second
+	// watchTime is how long an OSD keeps the watch of a silent client, which is 30 s, and a margin.
+	watchTime = 40 * time.Second
 )
 
 // writers is what Ceph shows, live, of the clients that write to a node's volumes.

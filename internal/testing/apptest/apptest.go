@@ -25,6 +25,7 @@ import (
 // The defaults of Kubernetes and Ceph.
 const (
 	nodeGracePeriod  = 50 * time.Second
+	osdGracePeriod   = 20 * time.Second
 	sessionTimeout   = time.Minute
 	forceDetachAfter = 6 * time.Minute
 	// unmountAfter is how long a running machine keeps its mounts once its Node is deleted: until Kubernetes has
@@ -60,6 +61,8 @@ type Machine struct {
 	Reserved bool
 	// HasMon means that its clients use a mon on the machine itself, so that their sessions are cut off with it.
 	HasMon bool
+	// HasOSD means that the PGs of its images peer when it is cut off.
+	HasOSD bool
 
 	fault      Fault
 	faultSince time.Time
@@ -287,6 +290,7 @@ func (w *World) Step(ctx context.Context) (busy bool, _ error) {
 		if machine := w.Machine(m.machine); machine.fault == CutOff || machine.fault == StorageCutOff {
 			m.Silence = w.Now().Sub(machine.faultSince)
 			m.MonLost = machine.HasMon
+			m.Repeered = machine.HasOSD && m.Silence >= osdGracePeriod
 		}
 		mounts = append(mounts, m.Mount)
 	}

@@ -33,6 +33,9 @@ type Mount struct {
 	Silence time.Duration
 	// MonLost means that its mon was cut off with it, so that no other mon has its session.
 	MonLost bool
+	// Repeered means that its image's PG has peered since, as when an OSD was cut off with it. The OSD then loads the
+	// watch again at the next access to the image, and starts its timeout afresh.
+	Repeered bool
 }
 
 // How long Ceph keeps what a silent client has, as measured with 20.2.4.
@@ -94,7 +97,7 @@ func (c *Cluster) watchersAndLocks(pool, namespace, name string) (watchers, lock
 		if m.Kernel {
 			cookie = 0xffff000000000001
 		}
-		if m.Silence < watchTimeout && !m.ReadOnly && !c.refuses(m) {
+		if c.watchRemains(m) && !m.ReadOnly && !c.refuses(m) {
 			watchers = append(watchers, obj{"address": m.entityAddress(), "client": m.Client, "cookie": cookie})
 		}
 		if m.Locked {
@@ -102,6 +105,20 @@ func (c *Cluster) watchersAndLocks(pool, namespace, name string) (watchers, lock
 		}
 	}
 	return watchers, locks
+}
+
+// watchRemains is an access to the image of a mount.
+func (c *Cluster) watchRemains(m Mount) bool {
+	key := fmt.Sprint(m.Client, " ", m.Image.Name)
+	loadedAt, loaded := c.osd.watchesLoaded[key]
+	switch {
+	case !m.Repeered:
+		return m.Silence < watchTimeout
+	case !loaded || m.Silence < loadedAt:
+		c.osd.watchesLoaded[key] = m.Silence
+		return true
+	}
+	return m.Silence < loadedAt+watchTimeout
 }
 
 // mountedTree adds the sessions of Mounts to a filesystem.

@@ -53,13 +53,15 @@ type osdState struct {
 	publishedAt int
 	// blockedRanges maps prefixes to the end of their entries, and blockedClients does so for addresses with a nonce.
 	blockedRanges, blockedClients map[string]time.Time
+	// watchesLoaded has, for each watch that was loaded after peering, how long its client had been silent by then.
+	watchesLoaded map[string]time.Duration
 }
 
 func (s *osdState) init(c *Cluster) {
 	*s = osdState{epoch: 1, byID: map[int]*osdDaemon{}, flags: map[string]bool{}, full: 0.95, backfillfull: 0.9,
 		nearfull: 0.85, require: releaseName(c.version), oldestClient: "luminous",
 		nodeFlags: map[string][]string{}, classFlags: map[string][]string{},
-		blockedRanges: map[string]time.Time{}, blockedClients: map[string]time.Time{}}
+		blockedRanges: map[string]time.Time{}, blockedClients: map[string]time.Time{}, watchesLoaded: map[string]time.Duration{}}
 }
 
 // OSDSpec describes an OSD that a node starts.
