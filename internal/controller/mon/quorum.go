@@ -3,11 +3,13 @@ package mon
 import (
 	"context"
 	"net/netip"
+	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+	"github.com/castellan-storage/castellan/internal/kit"
 )
 
 // readQuorum reads the quorum status. Unreachable mons are input to the plan, not a reconcile error.
@@ -16,8 +18,11 @@ func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, obse
 		return nil
 	}
 	q, err := cephmon.New(observed.Stored.Ceph).QuorumStatus(ctx)
+	// A restart of the operator forgets this time, which only delays the steps that depend on it.
+	since, _ := kit.Memo(ctx, "when the mons began or ceased to answer", err == nil, func() (time.Time, error) { return observed.Now, nil })
 	if err != nil {
 		observed.State.Unreachable = err.Error()
+		observed.State.UnreachableFor = observed.Now.Sub(since)
 		return nil
 	}
 	observed.State.Quorum = true

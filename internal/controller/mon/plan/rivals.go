@@ -13,6 +13,8 @@ const (
 	handoverTime = time.Minute
 	// startTime is how long a mon may have a node without running before it has to give the node to its rival.
 	startTime = 2 * time.Minute
+	// electionTime is longer than any election takes.
+	electionTime = time.Minute
 )
 
 // runs reports whether the mon's process runs. It may still be opening its store.
@@ -20,11 +22,15 @@ func (m Mon) runs() bool { return m.Ready || (!m.Started.IsZero() && !m.Crashed)
 
 func (s State) scheduledFor(m Mon) time.Duration { return s.Now.Sub(m.ScheduledAt).Abs() }
 
-// quorumIsLost reports whether the mons do not answer, and their pods explain why. An election or one
-// lost reply is no reason to interrupt a move.
+// quorumIsLost reports whether the mons do not answer, and that has lasted or their pods explain it. An election
+// or one lost reply is no reason to interrupt a move.
 func (s State) quorumIsLost() bool {
 	if s.Quorum {
 		return false
+	}
+	// A pod is ready even if its mon cannot reach the others.
+	if s.UnreachableFor >= electionTime {
+		return true
 	}
 
 	members, ready := 0, 0

@@ -124,6 +124,8 @@ type State struct {
 	// Quorum reports whether the mons responded; otherwise Unreachable holds the reason.
 	Quorum      bool
 	Unreachable string
+	// UnreachableFor is how long the mons have not responded, as far as this operator process knows.
+	UnreachableFor time.Duration
 	// List holds the stored mon endpoints. Mons covers every mon that is listed, is in the monmap
 	// or has Kubernetes objects.
 	List endpoints.List
