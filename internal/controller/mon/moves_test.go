@@ -288,3 +288,15 @@ func TestMonMovesToItsExportedAddress(t *testing.T) {
 		t.Errorf("the mons %q move, want b", got)
 	}
 }
+
+func TestEndedPodHoldsNoNode(t *testing.T) {
+	for _, phase := range []corev1.PodPhase{corev1.PodFailed, corev1.PodSucceeded} {
+		f := placeMons(t, "", "123")
+		pod := monPod("b", nil, nil)
+		pod.Status.Phase = phase
+		f.objs = append(f.objs, pod)
+		if f.observe("").State.Mons["b"].Scheduled {
+			t.Errorf("a mon whose only pod has %s counts as scheduled, want it to be able to ask for its node", phase)
+		}
+	}
+}

@@ -64,12 +64,17 @@ func (s *Observed) addCanaryPod(p *corev1.Pod) {
 // addMonPod merges one pod into the state of its mon, which may have several.
 func (s *Observed) addMonPod(cl *cephv1.CephCluster, p *corev1.Pod) {
 	id := p.Labels["mon"]
+	// A graceful node shutdown or an eviction leaves a pod behind that holds no node, and says nothing about the next pod.
+	if kube.PodEnded(p) {
+		return
+	}
+
 	// Count terminating pods: on a dead node the old pod lingers and the new one stays
 	// pending, but the mon was scheduled.
 	s.updateMon(id, func(m *plan.Mon) {
 		m.Scheduled = m.Scheduled || p.Spec.NodeName != ""
 		m.Maintenance = m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
-		if p.Spec.NodeName != "" && !kube.PodEnded(p) {
+		if p.Spec.NodeName != "" {
 			m.PodNode = p.Spec.NodeName
 			m.ScheduledAt = scheduledAt(p)
 		}
