@@ -51,6 +51,8 @@ type Place struct {
 	Hostname string `json:"Hostname"`
 	Address  string `json:"Address"`
 	Zone     string `json:"zone,omitempty"`
+	// OnPVC means that the mon's store is on a PVC, and not on the node.
+	OnPVC bool `json:"pvc,omitempty"`
 }
 
 // Mon is one entry.

@@ -186,6 +186,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			return Observed{}, err
 		}
 	}
+	observed.updatePlaces()
 	observed.followExports(cl)
 	observed.ZoneError = observed.assignZones(cl)
 	observed.State.Frozen = observed.ZoneError != nil

@@ -3,6 +3,7 @@ package mon
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -51,12 +52,31 @@ func (c *Controller) readStorage(ctx context.Context, cl *cephv1.CephCluster, ob
 			return fmt.Errorf("looking for the volume of mon %s: %w", id, err)
 		}
 		// A mon that has no store yet, or no node that could have one, follows the spec.
-		mayBeOnHost := observed.State.Mons[id].Place != nil && !observed.neverJoined(id)
-		if pvc != nil || mayBeOnHost {
-			observed.OnPVC[id] = pvc != nil
+		place := observed.State.Mons[id].Place
+		switch {
+		case pvc != nil:
+			observed.OnPVC[id] = true
+		case place != nil && !observed.neverJoined(id):
+			observed.OnPVC[id] = place.OnPVC // a missing PVC may yet be restored
 		}
 	}
 	return nil
+}
+
+// updatePlaces records in the endpoints what a mon's Deployment says about its store.
+func (s *Observed) updatePlaces() {
+	s.State.List.Mons = maps.Clone(s.State.List.Mons) // Stored.List has the same map
+	for id, entry := range s.State.List.Mons {
+		volume := dataVolume(s.Deployments[id])
+		if entry.Place == nil || volume == nil {
+			continue
+		}
+
+		place := *entry.Place
+		place.OnPVC = volume.PersistentVolumeClaim != nil
+		entry.Place = &place
+		s.State.List.Mons[id] = entry
+	}
 }
 
 // refusal returns why no mon may get the volumeClaimTemplate of a zone, or "". It names the field.
