@@ -300,3 +300,17 @@ func TestEndedPodHoldsNoNode(t *testing.T) {
 		}
 	}
 }
+
+// The canary of a mon on a PVC does not decide where the mon runs.
+func TestEndpointsHaveTheNodeOnWhichAMonHasRun(t *testing.T) {
+	for ready, want := range map[corev1.ConditionStatus]string{corev1.ConditionTrue: "n4", corev1.ConditionFalse: "n2"} {
+		f := placeMons(t, onPVCs, "123")
+		pod := monPod("b", nil, nil)
+		pod.Spec.NodeName = "n4"
+		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}
+		f.objs = append(f.objs, pod)
+		if got := f.observe(onPVCs).State.List.Mons["b"].Place.Name; got != want {
+			t.Errorf("with Ready=%s, mon b is recorded on %s, want %s", ready, got, want)
+		}
+	}
+}

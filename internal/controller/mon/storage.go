@@ -63,7 +63,7 @@ func (c *Controller) readStorage(ctx context.Context, cl *cephv1.CephCluster, ob
 	return nil
 }
 
-// updatePlaces records in the endpoints what a mon's Deployment says about its store.
+// updatePlaces records in the endpoints where each mon's store is, and the node on which a mon that can move has last run.
 func (s *Observed) updatePlaces() {
 	s.State.List.Mons = maps.Clone(s.State.List.Mons) // Stored.List has the same map
 	for id, entry := range s.State.List.Mons {
@@ -74,6 +74,12 @@ func (s *Observed) updatePlaces() {
 
 		place := *entry.Place
 		place.OnPVC = volume.PersistentVolumeClaim != nil
+		m := s.State.Mons[id]
+		if node := s.Nodes[id]; place.OnPVC && !m.Pinned && m.Ready && node != nil && node.Name == m.PodNode {
+			place.Name = node.Name
+			place.Hostname = node.Labels[corev1.LabelHostname]
+			place.Address = spec.NodeIP(node, s.Cluster.IPv6)
+		}
 		entry.Place = &place
 		s.State.List.Mons[id] = entry
 	}

@@ -20,6 +20,9 @@ const (
 // runs reports whether the mon's process runs. It may still be opening its store.
 func (m Mon) runs() bool { return m.Ready || (!m.Started.IsZero() && !m.Crashed) }
 
+// belongsOn reports whether the mon is pinned to a node, or has last run there.
+func (m Mon) belongsOn(node string) bool { return m.Place != nil && m.Place.Name == node }
+
 func (s State) scheduledFor(m Mon) time.Duration { return s.Now.Sub(m.ScheduledAt).Abs() }
 
 // quorumIsLost reports whether the mons do not answer, and that has lasted or their pods explain it. An election
@@ -59,14 +62,15 @@ func (s State) rival(id string) string {
 	for _, other := range s.Siblings(id) {
 		o := s.Mons[other]
 		holdsNode := o.PodNode != "" && o.NodeFit && !o.Stopped
-		onItsNode := m.Place != nil && m.Place.Name == o.PodNode
+		onItsNode := m.belongsOn(o.PodNode)
 		switch {
 		case !holdsNode || o.Skipped:
 			continue
 		case other == newest && s.List.HasJoined(id):
-			// A mon on a PVC may have left the node that it was placed on.
+			// A mon on a PVC may be able to use another node than its last. Only a lost quorum justifies that guess.
+			mayFit := !m.Pinned && s.quorumIsLost()
 			isNew := s.zoneHasSurplus(id) || !s.List.HasJoined(other)
-			if isNew && (onItsNode || !m.Pinned) {
+			if isNew && (onItsNode || mayFit) {
 				return other
 			}
 		case id == newest && s.zoneHasSurplus(id) && onItsNode:
@@ -113,16 +117,20 @@ func (s State) mustYield(holder, waiting string) bool {
 // Between the arrival of a replacement and the removal of the mon whose node it took, the monmap has both. If a
 // third mon fails then, the quorum needs both.
 func (s State) NodeToShare(id string) string {
-	if node := s.Mons[id].SharedNode; node != "" {
-		if s.nodeMate(id) == "" {
+	m := s.Mons[id]
+	if m.SharedNode != "" {
+		// The scheduler may have a better node for a mon that does not start on this one.
+		doesNotStart := !m.Pinned && m.PodNode != "" && !m.runs() && s.scheduledFor(m) >= startTime
+		if doesNotStart || s.nodeMate(id) == "" {
 			return ""
 		}
-		return node
+		return m.SharedNode
 	}
 
 	holder := s.Mons[s.rival(id)]
-	needSamePorts := s.Spec.HostNetwork && !s.Mons[id].WrongNetwork && !holder.WrongNetwork
-	if !s.quorumIsLost() || !holder.Ready || needSamePorts {
+	needSamePorts := s.Spec.HostNetwork && !m.WrongNetwork && !holder.WrongNetwork
+	// Without the scheduler, nothing checks that another node could mount the mon's volume.
+	if !s.quorumIsLost() || !holder.Ready || needSamePorts || !m.belongsOn(holder.PodNode) {
 		return ""
 	}
 	return holder.PodNode
