@@ -89,7 +89,8 @@ func (s *Observed) expireFailedMove(cl *cephv1.CephCluster) {
 	}
 	requested := slices.ContainsFunc(s.State.List.IDs(), func(id string) bool {
 		m := s.State.Mons[id]
-		return m.MoveRequested && !m.Skipped
+		// The request for a mon that is down asks for a repair, which needs storage that works.
+		return m.MoveRequested && !m.Skipped && m.InQuorum && !m.Crashed
 	})
 	if requested || hash != s.moveSettingsHash(cl) {
 		s.State.List.FailedMove = ""

@@ -314,3 +314,22 @@ func TestEndpointsHaveTheNodeOnWhichAMonHasRun(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestForAMonThatIsDownKeepsTheFallbackStorage(t *testing.T) {
+	for _, down := range []bool{false, true} {
+		f := placeMons(t, "", "123")
+		hash := f.observe(onPVCs).moveSettingsHash(f.cl)
+		for _, o := range f.objs {
+			if cm, ok := o.(*corev1.ConfigMap); ok && cm.Name == endpoints.ConfigMap {
+				cm.Data[endpoints.FailedMoveKey] = hash + " no volume"
+			}
+		}
+		f.live["b"].Annotations[names.MoveMonAnnotation] = "true"
+		if down {
+			f.ceph.StopMon("b")
+		}
+		if onHost := f.observe(onPVCs).claimFor(f.cl, "") == nil; onHost != down {
+			t.Errorf("mon b is down: %t; its successor gets a host path: %t, want %[1]t", down, onHost)
+		}
+	}
+}
