@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/storage/volumes"
+	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
 // specZones returns the zones that can have a volumeClaimTemplate. "" stands for a cluster without zones.
@@ -38,7 +38,8 @@ func specUsesPVCs(cl *cephv1.CephCluster) bool {
 // readStorage reads the StorageClasses, and locates the stores of the listed mons that have no Deployment.
 func (c *Controller) readStorage(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
 	if specUsesPVCs(cl) || observed.State.List.FailedMove != "" {
-		if observed.OwnClasses, err = volumes.ReadOwnClasses(ctx, c.Cache, cl.Namespace); err != nil {
+		resolver := consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}
+		if observed.OwnClasses, err = resolver.OwnClasses(ctx, c.Cache); err != nil {
 			return err
 		}
 	}

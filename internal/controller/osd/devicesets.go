@@ -28,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/storage/consumers"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
@@ -63,7 +64,12 @@ func (c *Provisioner) readDeviceSets(
 	for _, class := range classes.Items {
 		observed.Expandable[class.Name] = ptr.Deref(class.AllowVolumeExpansion, false)
 	}
-	observed.Refused = refusedSets(cl, volumes.FindOwnClasses(classes.Items, cl.Namespace))
+	resolver := consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}
+	own, err := resolver.OwnClasses(ctx, c.Cache)
+	if err != nil {
+		return observed, err
+	}
+	observed.Refused = refusedSets(cl, own)
 	observed.WipeExcept, observed.WipeErr = c.clustersToSpare(ctx, cl, observed.Inventory)
 	// If the plan has any effect, read again live. PVC names are random, so a stale cache would create too many.
 	if p := deviceset.Plan(cl, observed); !uncached && len(p.Do)+len(p.Delete) == 0 {

@@ -1,14 +1,11 @@
 package volumes
 
 import (
-	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 // OwnClasses knows the StorageClasses whose volumes are in one Ceph cluster. A mon or OSD of that cluster on such a
@@ -19,22 +16,13 @@ type OwnClasses struct {
 	defaultClass string
 }
 
-// ReadOwnClasses returns the OwnClasses of the cluster in a namespace.
-func ReadOwnClasses(ctx context.Context, from client.Reader, namespace string) (OwnClasses, error) {
-	classes, err := kube.List(ctx, from, &storagev1.StorageClassList{})
-	if err != nil {
-		return OwnClasses{}, fmt.Errorf("listing StorageClasses: %w", err)
-	}
-	return FindOwnClasses(classes.Items, namespace), nil
-}
-
-// FindOwnClasses is ReadOwnClasses for a list of all StorageClasses.
-func FindOwnClasses(classes []storagev1.StorageClass, namespace string) OwnClasses {
+// FindOwnClasses returns the OwnClasses of the cluster that has clusterIDs. classes are all StorageClasses.
+func FindOwnClasses(classes []storagev1.StorageClass, clusterIDs ...string) OwnClasses {
 	own := OwnClasses{names: map[string]bool{}}
 	var chosen *storagev1.StorageClass
 	for i := range classes {
 		class := &classes[i]
-		if DriverOf(class.Provisioner) != "" && RefersTo(class.Parameters, namespace) {
+		if DriverOf(class.Provisioner) != "" && slices.Contains(clusterIDs, class.Parameters["clusterID"]) {
 			own.names[class.Name] = true
 		}
 		if isDefault(class) && (chosen == nil || outranks(class, chosen)) {

@@ -31,6 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/storage/consumers"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
@@ -148,7 +149,8 @@ func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor 
 		return nil, err
 	}
 	if len(cl.Spec.Storage.StorageClassDeviceSets) > 0 {
-		if v.OwnClasses, err = volumes.ReadOwnClasses(cachedCtx, r.Cache, cl.Namespace); err != nil {
+		resolver := consumers.Resolver{Live: r.Live, Namespace: cl.Namespace, OperatorNamespace: r.Operator.Namespace}
+		if v.OwnClasses, err = resolver.OwnClasses(cachedCtx, r.Cache); err != nil {
 			return nil, err
 		}
 	}
