@@ -28,6 +28,13 @@ func awaitQuorum(s State) Action {
 	if foreign := s.describeForeignStores(); foreign != "" {
 		return blocked(ReasonStoreForeign, "the mons have no quorum: %s", foreign)
 	}
+	// A mon gets a shared node with a new pod template, and a pause holds back every template.
+	for _, id := range s.ownIDs() {
+		if node := s.NodeToShare(id); s.Paused && node != "" && s.Mons[id].SharedNode == "" {
+			return blocked("NoQuorum", "the mons have no quorum: mon %s must share node %s with mon %s, but rollouts are paused "+
+				"(remove the annotation %s from the CephCluster)", id, node, s.rival(id), names.PauseRolloutAnnotation)
+		}
+	}
 	return await("NoQuorum", "the mons %s have no quorum: %s; %s (run kubectl castellan why cluster if this lasts)",
 		s.List.Pairs(), s.describeNotRunning(), cmp.Or(s.Unreachable, "no answer"))
 }
