@@ -405,11 +405,14 @@ func TestFailoverWithoutASpareNodeMakesRoom(t *testing.T) {
 	}
 }
 
-func TestADeletedNodeIsNotWaitedFor(t *testing.T) {
+func TestADeletedNodeHasFiveMinutesToRegisterAgain(t *testing.T) {
 	w := newWorld(t, 3, 4)
 	w.settle()
 	delete(w.nodes, "node2")
-	w.wait(2 * time.Minute)
+	if a := w.wait(4 * time.Minute); a.Reason != "MonOutOfQuorum" {
+		t.Errorf("the step after four minutes is %s, want a wait for mon b", a)
+	}
+	w.wait(3 * time.Minute)
 	w.want("a,c,d")
 }
 

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// registerTime is how long a machine whose Node was deleted has to register again.
+const registerTime = 5 * time.Minute
+
 // trackQuorum maintains the out-since annotations. An excused mon has none, so that its timeout begins
 // when the maintenance ends.
 func trackQuorum(s State) (Action, bool) {
@@ -40,9 +43,7 @@ func (s State) excusedByMaintenance(id string) bool {
 	return s.Mons[id].Maintenance && !s.zoneHasSurplus(id)
 }
 
-// overdue reports whether mon id has exceeded its out-of-quorum timeout. The timeout is zero if
-// its node was deleted, and doubled if its pod was never scheduled, since a replacement is
-// unlikely to schedule either.
+// overdue reports whether mon id has exceeded its out-of-quorum timeout. See timeout.
 func (s State) overdue(id string) bool {
 	m := s.Mons[id]
 	if m.Skipped || m.Leaving || s.isExternal(id) {
@@ -68,10 +69,10 @@ func (s State) failsOver(m Mon) bool { return s.Spec.OutTimeout > 0 || m.MoveReq
 // for the end of a drain.
 func (s State) timeout(m Mon) time.Duration {
 	switch {
-	case m.NodeGone:
-		return 0
 	case m.MoveRequested:
 		return s.Spec.CheckInterval
+	case m.NodeGone:
+		return min(s.Spec.OutTimeout, registerTime)
 	case m.NewNodeAddress.IsValid() && m.NodeFit: // a drain or reboot is no evidence that the address is gone
 		return min(s.Spec.OutTimeout, s.Spec.CheckInterval)
 	case !m.Scheduled && !m.Stopped:
