@@ -384,6 +384,10 @@ func (v survey) replacementTasks() (tasks []task) {
 		if !spec.Replacing(o.Annotations) && (!requested || expired) {
 			continue
 		}
+		// A restore of etcd can make a replacement forget the OSD that it has prepared. A person must then vouch for that OSD.
+		if current, found := v.osdMap.Find(o.id); v.restored && found && current.UUID != o.uuid && !current.Is("destroyed") {
+			continue
+		}
 		nodeWorks := v.takesPods(spec.HostOf(o.Deployment))
 		if v.shape.has(portable) {
 			nodeWorks = v.canMove(o)
