@@ -156,13 +156,13 @@ func (s Observed) needsWriters(cl *cephv1.CephCluster, n *suspect) (needed, unti
 	}
 
 	why := s.causeOf(cl, n)
-	switch {
-	case why == "":
+	switch why {
+	case "":
 		return s.isAlmostDue(cl, n), false
-	case why == causeReleased:
+	case causeReleased:
 		// Kubernetes is already moving the volumes, so the known addresses are blocklisted first.
 		return false, false
-	case why == causeDeleted:
+	case causeDeleted:
 		return true, s.mayStillUnmount(n)
 	}
 
