@@ -54,9 +54,9 @@ type syncStall struct {
 
 // after returns the record that follows from a measurement.
 func (r syncStall) after(measured metadataState, now time.Time) syncStall {
-	patience := restartLaggingAfter
+	timeout := restartLaggingAfter
 	if measured == metadataEmpty {
-		patience = restartEmptyAfter
+		timeout = restartEmptyAfter
 	}
 
 	switch {
@@ -67,7 +67,7 @@ func (r syncStall) after(measured metadataState, now time.Time) syncStall {
 		r.Since = time.Time{}
 	case r.Since.IsZero():
 		r.Since = now.UTC().Truncate(time.Second)
-	case now.Sub(r.Since).Abs() >= patience:
+	case now.Sub(r.Since).Abs() >= timeout:
 		return syncStall{RestartedAt: now.UTC().Format(time.RFC3339), Unresolved: true}
 	}
 	return r
