@@ -90,6 +90,10 @@ var pastFailures = map[string]history{
 		{"mon count", 3, 0}, {"part way", 54, 0}, {"crash", 0, 0}, {"expect progress", 41, 0}, {"boot", 3, 0},
 		{"upgrade", 26, 0}, {"part way", 24, 0}, {"dead disk", 18, 0}, {"expect progress", 36, 0},
 	}},
+	"a revert while an upgrade waits for a cordoned mon": {shape{4, "shared metadata device", "erasure coded"}, 0, 97, []event{
+		{"container statuses", 0, 0}, {"write", 21, 4}, {"unclean pool", 22, 4}, {"break", 44, 1}, {"power off", 5, 0}, {"cordon", 26, 0},
+		{"weekend", 0, 0}, {"upgrade", 0, 0}, {"part way", 25, 0}, {"API errors", 32, 0}, {"expect progress", 0, 0},
+	}},
 	"a node is deleted just after its volumes were detached": {
 		shape{4, "PVCs, zones, portable, mixed domains, host network", "filesystem"}, 20, 222, []event{
 			{"start applications", 36, 8}, {"cut off", 3, 4}, {"second operator", 11, 2}, {"crash", 56, 4}, {"crash", 49, 0},

@@ -66,6 +66,35 @@ func target(d Daemon, nodeImage string) *appsv1.Deployment {
 // desiredDeployment returns a new Deployment with the desired template.
 func (m *member) desiredDeployment() *appsv1.Deployment { return target(m.Daemon, m.nodeImage) }
 
+// withLiveImage returns a new Deployment with the desired template, but with the Ceph image of Live.
+func (m *member) withLiveImage() *appsv1.Deployment {
+	d := m.desiredDeployment()
+	desired, live := imageOf(d), imageOf(m.Live)
+
+	pod := &d.Spec.Template.Spec
+	for _, containers := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
+		for i := range containers {
+			replaceImage(&containers[i], desired, live)
+		}
+	}
+
+	d.Annotations[names.ImageAnnotation] = live
+	copyKeys(&d.Labels, m.Live.Labels, names.CephVersionLabel)
+	return pods.Stamp(d, m.nodeImage)
+}
+
+// replaceImage changes a container's image, and the variable that tells Ceph about it.
+func replaceImage(c *corev1.Container, from, to string) {
+	if c.Image == from {
+		c.Image = to
+	}
+	for i := range c.Env {
+		if c.Env[i].Value == from {
+			c.Env[i].Value = to
+		}
+	}
+}
+
 // newInPlaceUpdate returns a new desired Deployment that keeps the running pods. The daemon must not be outdated.
 func (m *member) newInPlaceUpdate() *appsv1.Deployment {
 	if m.inPlaceUpdate != nil {
@@ -150,9 +179,13 @@ func (m *member) unchanged() *appsv1.Deployment {
 // restart returns the Deployment with the new template and the record of the restart.
 func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployment {
 	d := m.desiredDeployment()
+	if m.keepsImage {
+		d = m.withLiveImage()
+	}
 	if m.scaledDown {
 		return d
 	}
+
 	key := names.RolloutRepairedAnnotation
 	brokenByRollout := m.stoppedByRollout && !m.templateProven
 	if running || brokenByRollout {

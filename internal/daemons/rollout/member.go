@@ -25,6 +25,9 @@ type member struct {
 	unchecked bool
 	// newImage means that the restart changes the image, and newerCeph that it also raises the Ceph version.
 	newImage, newerCeph bool
+	// keepsImage means that the restart gives the daemon the desired template with the image that it has now.
+	// newImage and newerCeph are then false. See observeHeldRepairs.
+	keepsImage bool
 	// rescale means that the number of replicas differs.
 	rescale bool
 	// formerMissedEdit means that Live is still a former operator's, and that the user has edited the resource's

@@ -62,7 +62,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	// The order matters: each observer may use what the earlier ones have set, and observeBatch runs the planner.
 	observers := []func(context.Context, Group) error{
 		s.observeDaemons, s.observeEvicted, s.observeSoak, s.observeIsolated, s.observeAwayMons, s.observeCordons,
-		s.observeOverride, s.observeGates, s.observeCompletion, s.observeBatch, s.observeProof,
+		s.observeOverride, s.observeGates, s.observeHeldRepairs, s.observeCompletion, s.observeBatch, s.observeProof,
 	}
 	for _, observe := range observers {
 		if err := observe(ctx, g); err != nil {

@@ -367,6 +367,27 @@ func TestNewAndDownDaemonsWaitForTheMons(t *testing.T) {
 	}
 }
 
+func TestRevertDoesNotWaitForAnUpgrade(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b")
+	w.Cluster.Status.CephVersion.Version = "19.2.3-0"
+	w.expect("", "")
+	w.customize = func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Args = []string{"--bad"} }
+	w.expect("a", ReasonNotRecovered)
+
+	w.Ceph = gateCeph{mon: "19.2.3"}
+	w.setImage("v2")
+	w.expect("", "3 mon at 19.2.3")
+
+	w.customize = func(*appsv1.Deployment) {}
+	w.expect("a", "3 mon at 19.2.3")
+	if a := w.get("a"); w.crashes(a) || daemonContainer(a).Image != "v1" || VersionOf(a).Label() != "19.2.3-0" {
+		t.Errorf("a has %+v and the version %s, want no arguments and the former image", daemonContainer(a), VersionOf(a))
+	}
+
+	w.Ceph = gateCeph{mon: "20.2.4", muted: true}
+	w.expect("a b", "")
+}
+
 func TestSkippedDaemonOnAnotherVersionIsListed(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b")
 	w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })

@@ -66,6 +66,21 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 	return nil
 }
 
+// observeHeldRepairs finds the failing daemons that may not get the accepted image yet, and whose template has changed
+// in other ways too. They get those changes at once. Otherwise the revert of a broken edit would wait for an
+// upgrade, which can be held for days.
+func (s *State) observeHeldRepairs(context.Context, Group) error {
+	for _, m := range s.where((*member).failing) {
+		if s.imageGate(m) == nil || pods.UpToDate(m.Live, m.withLiveImage()) {
+			continue
+		}
+		m.keepsImage = true
+		m.newImage = false
+		m.newerCeph = false
+	}
+	return nil
+}
+
 // observeVersions sets the gates order and create from the versions of the running daemons.
 func (s *State) observeVersions(ctx context.Context, g Group) error {
 	running, err := Running(ctx, g.Ceph)

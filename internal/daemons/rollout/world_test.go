@@ -27,7 +27,7 @@ import (
 )
 
 // world runs daemons named after their host and slot ("a0") on an API server. Deployment status,
-// pods and nodes are modelled. An image whose name starts with "bad" crashes.
+// pods and nodes are modelled. An image whose name starts with "bad" crashes, and so does the argument --bad.
 type world struct {
 	Group
 	t     *testing.T
@@ -108,7 +108,7 @@ func (w *world) desired(name string) *appsv1.Deployment {
 }
 
 func (w *world) crashes(d *appsv1.Deployment) bool {
-	return w.dead[d.Name] || strings.HasPrefix(daemonContainer(d).Image, "bad")
+	return w.dead[d.Name] || strings.HasPrefix(daemonContainer(d).Image, "bad") || slices.Contains(daemonContainer(d).Args, "--bad")
 }
 
 func (w *world) deployments() []appsv1.Deployment {
