@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/controller/disruption"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
@@ -449,7 +450,16 @@ func (s *simulation) outsideEtcd() string {
 	for _, pvc := range pvcs.Items {
 		pvcNames[pvc.Name] = true
 	}
-	return fmt.Sprint(s.osdCommands, osds.CrushNodeFlags, s.inv.maxID, s.inv.listed, pvcNames, s.claims.changes, cl.Spec.CephVersion.Image, mdsKeys)
+	// A drain flags CRUSH buckets, or single OSDs if a pool has the failure domain osd.
+	var drain corev1.ConfigMap
+	if err := s.c.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: disruption.StateMap}, &drain); client.IgnoreNotFound(err) != nil {
+		s.t.Fatal(err)
+	}
+	var flags any = osds.CrushNodeFlags
+	if drain.Data["set-no-out"] == "true" {
+		flags = []any{flags, drain.Data["draining-failure-domain"]}
+	}
+	return fmt.Sprint(s.osdCommands, flags, s.inv.maxID, s.inv.listed, pvcNames, s.claims.changes, cl.Spec.CephVersion.Image, mdsKeys)
 }
 
 // restore restores a backup of the last day, and restarts the operator.
