@@ -64,22 +64,29 @@ func target(d Daemon, nodeImage string) *appsv1.Deployment {
 }
 
 // desiredDeployment returns a new Deployment with the desired template.
-func (m *member) desiredDeployment() *appsv1.Deployment { return target(m.Daemon, m.nodeImage) }
+func (m *member) desiredDeployment() *appsv1.Deployment {
+	if m.interim != (cephImage{}) {
+		return m.desiredWith(m.interim)
+	}
+	return target(m.Daemon, m.nodeImage)
+}
 
-// withLiveImage returns a new Deployment with the desired template, but with the Ceph image of Live.
-func (m *member) withLiveImage() *appsv1.Deployment {
-	d := m.desiredDeployment()
-	desired, live := imageOf(d), imageOf(m.Live)
+// cephImage is an image, and its version in the form of names.CephVersionLabel.
+type cephImage struct{ name, version string }
+
+// desiredWith returns a new Deployment with the desired template, but with another Ceph image.
+func (m *member) desiredWith(image cephImage) *appsv1.Deployment {
+	d := target(m.Daemon, m.nodeImage)
 
 	pod := &d.Spec.Template.Spec
 	for _, containers := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
 		for i := range containers {
-			replaceImage(&containers[i], desired, live)
+			replaceImage(&containers[i], imageOf(d), image.name)
 		}
 	}
 
-	d.Annotations[names.ImageAnnotation] = live
-	copyKeys(&d.Labels, m.Live.Labels, names.CephVersionLabel)
+	d.Annotations[names.ImageAnnotation] = image.name
+	copyKeys(&d.Labels, map[string]string{names.CephVersionLabel: image.version}, names.CephVersionLabel)
 	return pods.Stamp(d, m.nodeImage)
 }
 
@@ -179,9 +186,6 @@ func (m *member) unchanged() *appsv1.Deployment {
 // restart returns the Deployment with the new template and the record of the restart.
 func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployment {
 	d := m.desiredDeployment()
-	if m.keepsImage {
-		d = m.withLiveImage()
-	}
 	if m.scaledDown {
 		return d
 	}

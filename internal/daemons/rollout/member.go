@@ -25,9 +25,9 @@ type member struct {
 	unchecked bool
 	// newImage means that the restart changes the image, and newerCeph that it also raises the Ceph version.
 	newImage, newerCeph bool
-	// keepsImage means that the restart gives the daemon the desired template with the image that it has now.
-	// newImage and newerCeph are then false. See observeHeldRepairs.
-	keepsImage bool
+	// interim is the image that the daemon gets in place of the accepted one, which it may not run yet. newImage
+	// and newerCeph are false if it is set. See observeInterimImages.
+	interim cephImage
 	// rescale means that the number of replicas differs.
 	rescale bool
 	// formerMissedEdit means that Live is still a former operator's, and that the user has edited the resource's
@@ -67,6 +67,8 @@ type member struct {
 	// starting means that the new pod has yet to pass its startup probe: see StartupDuration. After StuckAfter,
 	// such a daemon is slow instead of overdue.
 	starting, slow bool
+	// awaitsProbe is like starting, but without a time limit, and also for a daemon that was down before its restart.
+	awaitsProbe bool
 	// soaking means that the updated daemon has yet to stay up for soakTime.
 	soaking bool
 	// crashed means that the daemon has crashed since its update, and has not run for crashSoakTime since.

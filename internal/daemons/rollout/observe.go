@@ -62,7 +62,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	// The order matters: each observer may use what the earlier ones have set, and observeBatch runs the planner.
 	observers := []func(context.Context, Group) error{
 		s.observeDaemons, s.observeEvicted, s.observeSoak, s.observeIsolated, s.observeAwayMons, s.observeCordons,
-		s.observeOverride, s.observeGates, s.observeHeldRepairs, s.observeCompletion, s.observeBatch, s.observeProof,
+		s.observeOverride, s.observeGates, s.observeInterimImages, s.observeCompletion, s.observeBatch, s.observeProof,
 	}
 	for _, observe := range observers {
 		if err := observe(ctx, g); err != nil {
@@ -183,6 +183,7 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 		if m.away && !cordoned[host] {
 			m.failedNode = host
 		}
+		m.awaitsProbe = !m.away && awaitsStartupProbe(m.Live, podsOf[m])
 		m.starting = !m.away && StartupDuration(m.Live, podsOf[m], s.now) > 0
 		if m.starting {
 			m.slow = m.overdue

@@ -267,6 +267,7 @@ func (s State) holdsBack(awaited, m *member, canaryBack bool) bool {
 	ranBefore := func(other *member) bool { return other.hasDesiredTemplate() && other.ready && other.step != s.step }
 	failsWithoutQuorum := s.noQuorum && m.failing()
 	partOfRepair := awaited.repaired || m.stoppedByRollout
+	takesLongToStart := awaited.awaitsProbe && (awaited.overdue || awaited.slow)
 	switch {
 	case failsWithoutQuorum && awaited.ready && partOfRepair:
 		return false // the awaited daemon cannot be up until enough of its peers are repaired too
@@ -276,6 +277,8 @@ func (s State) holdsBack(awaited, m *member, canaryBack bool) bool {
 		return false // the awaited daemon may be down for another reason, and m has nothing to lose
 	case m.downSinceRestart() && m.failing() && !m.newerCeph && awaited.overdue:
 		return false // an earlier template has taken m down, so it has nothing to lose either
+	case m.failing() && !m.newerCeph && takesLongToStart:
+		return false // nothing speaks against the template, and a start can take hours
 	case awaited.repaired && awaited.overdue:
 		return !canaryBack && !m.running() // the awaited daemon was down before, so it says nothing about the template
 	}

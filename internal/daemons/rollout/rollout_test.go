@@ -388,6 +388,24 @@ func TestRevertDoesNotWaitForAnUpgrade(t *testing.T) {
 	w.expect("a b", "")
 }
 
+func TestMissingOSDStartsWithTheMonsRelease(t *testing.T) {
+	mons := newWorld(t, names.Mon, "m")
+	mons.Cluster.Status.CephVersion.Version = "19.2.3-0"
+	mons.expect("", "")
+	w := worldOn(t, mons.api, "ns", names.OSD, "a")
+	w.Cluster.Status.CephVersion.Version = "19.2.3-0"
+	w.expect("", "")
+
+	w.names = []string{"a", "b"}
+	w.Ceph = gateCeph{mon: "19.2.3"}
+	w.setImage("v2")
+	w.expect("", ReasonOrder)
+
+	if b := w.get("b"); b == nil || daemonContainer(b).Image != "v1" || VersionOf(b).Major != 19 {
+		t.Errorf("b = %+v, want it to have the mons' image", b)
+	}
+}
+
 func TestSkippedDaemonOnAnotherVersionIsListed(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b")
 	w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })

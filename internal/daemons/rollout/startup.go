@@ -23,20 +23,26 @@ func StartupDuration(d *appsv1.Deployment, pods []corev1.Pod, now time.Time) tim
 	if err != nil {
 		return 0 // no rollout has stopped it
 	}
-	if now.Sub(stopped) >= startLimit {
+	if now.Sub(stopped) >= startLimit || !awaitsStartupProbe(d, pods) {
 		return 0
 	}
+	return max(now.Sub(stopped), 0)
+}
+
+// awaitsStartupProbe reports whether one of d's pods runs, has not failed, and has yet to pass its startup probe.
+func awaitsStartupProbe(d *appsv1.Deployment, pods []corev1.Pod) bool {
 	runs := func(c corev1.ContainerStatus) bool { return c.State.Running != nil }
-	awaitsStartupProbe := func(c corev1.ContainerStatus) bool {
+	hasNotStarted := func(c corev1.ContainerStatus) bool {
 		return c.Name == daemonContainer(d).Name && runs(c) && !ptr.Deref(c.Started, false)
 	}
+
 	for i := range pods {
 		p := &pods[i]
 		initializing := p.Status.Phase == corev1.PodPending && slices.ContainsFunc(p.Status.InitContainerStatuses, runs)
-		starting := initializing || slices.ContainsFunc(p.Status.ContainerStatuses, awaitsStartupProbe)
+		starting := initializing || slices.ContainsFunc(p.Status.ContainerStatuses, hasNotStarted)
 		if starting && p.DeletionTimestamp == nil && diagnose.Pod(p) == "" {
-			return max(now.Sub(stopped), 0)
+			return true
 		}
 	}
-	return 0
+	return false
 }

@@ -66,18 +66,36 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 	return nil
 }
 
-// observeHeldRepairs finds the failing daemons that may not get the accepted image yet, and whose template has changed
-// in other ways too. They get those changes at once. Otherwise the revert of a broken edit would wait for an
-// upgrade, which can be held for days.
-func (s *State) observeHeldRepairs(context.Context, Group) error {
+// observeInterimImages finds the daemons that do not run, and that may not get the accepted image yet. An upgrade can
+// be held for days, so they are started with the image from before it, and are upgraded in their turn.
+func (s *State) observeInterimImages(ctx context.Context, g Group) error {
+	// A failing daemon gains from a restart only if its template has changed in other ways too, as by a revert.
 	for _, m := range s.where((*member).failing) {
-		if s.imageGate(m) == nil || pods.UpToDate(m.Live, m.withLiveImage()) {
+		if s.imageGate(m) == nil {
 			continue
 		}
-		m.keepsImage = true
-		m.newImage = false
-		m.newerCeph = false
+		own := cephImage{imageOf(m.Live), m.Live.Labels[names.CephVersionLabel]}
+		if !pods.UpToDate(m.Live, m.desiredWith(own)) {
+			m.interim = own
+			m.newImage = false
+			m.newerCeph = false
+		}
 	}
+
+	// An OSD's store may not go back to an older release, so a missing OSD waits once any has left that release.
+	hasNewRelease := func(m *member) bool { return m.Live != nil && VersionOf(m.Live).Major >= s.version.Major }
+	if s.kind != names.OSD || s.create == nil || s.has(hasNewRelease) {
+		return nil
+	}
+	accepted := podspec.Cluster{Namespace: g.Cluster.Namespace, CephImage: s.image, CephVersion: s.version.Label()}
+	former, err := ForNewOSDs(ctx, g.Cache, accepted)
+	if err != nil || former.CephImage == s.image {
+		return err
+	}
+	for _, m := range s.where((*member).missing) {
+		m.interim = cephImage{former.CephImage, former.CephVersion}
+	}
+	s.create = nil
 	return nil
 }
 
