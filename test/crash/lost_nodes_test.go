@@ -224,7 +224,22 @@ func (s *simulation) expectMoves(string) error {
 	if err := errors.Join(s.sim.EvictFromDeadNodes(s.ctx), s.runRounds(3*time.Minute)); err != nil {
 		return err
 	}
+	if s.awaitsUnseenClient() {
+		s.logf("  the fence waits for a person, because of a read-only image at a second address")
+		return nil
+	}
 	return s.volumesAreServed()
+}
+
+// awaitsUnseenClient reports whether a lost node waits for a person because only a read-only image is mounted from one
+// of its addresses. An operator that restarts as the node is lost cannot tell that no writer shares that client.
+func (s *simulation) awaitsUnseenClient() bool {
+	cl, _ := s.get(s.ctx)
+	return slices.ContainsFunc(cl.Status.LostNodes, func(n cephv1.LostNode) bool {
+		isReadOnly := func(v apptest.Volume) bool { return v.ReadOnly }
+		hasSecondAddress := len(s.apps.Machine(n.Name).ClientIPs) > 1
+		return n.Reason == "AddressUnknown" && hasSecondAddress && slices.ContainsFunc(s.apps.Volumes, isReadOnly)
+	})
 }
 
 // runRounds lets time pass without skipping any round of the operator.

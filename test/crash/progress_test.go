@@ -421,6 +421,14 @@ func (v survey) canEmpty(id int) bool {
 		return false
 	}
 	trial.Tick(recoveryTicks)
+
+	// Once it stops, another OSD that is being drained could take its PGs over, but not in the failure domain that they lack.
+	usage, err := cephosd.New(trial).DF(v.ctx)
+	stillServes := func(n cephosd.NodeUsage) bool { return n.ID == id && n.Status == "up" && n.PGs > 0 }
+	if err != nil || slices.ContainsFunc(usage.Nodes, stillServes) {
+		return false
+	}
+
 	trial.StopOSD(id)
 	trial.Tick(2)
 	answer, err := cephosd.New(trial).SafeToDestroy(v.ctx, id)
