@@ -101,6 +101,7 @@ func Next(s State) Action {
 		rebuildStore,
 		giveUpMove,
 		endSharing,
+		dropLockedOut,
 		dropUnneeded,
 		replaceMon,
 		abandonPrepared,

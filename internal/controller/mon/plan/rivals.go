@@ -158,3 +158,20 @@ func endSharing(s State) (Action, bool) {
 	}
 	return Action{}, false
 }
+
+// dropLockedOut removes an older mon whose node the newest mon has taken, once that works. The older mon cannot
+// return, so waiting for its timeout would only keep the quorum narrow, and delay the failover of another mon.
+func dropLockedOut(s State) (Action, bool) {
+	for _, id := range s.ownIDs() {
+		holder := s.rival(id)
+		if holder == "" || holder != s.newestInZoneOf(id) {
+			continue
+		}
+
+		holderWorks := s.Mons[holder].InQuorum && !s.soaking(holder)
+		if holderWorks && s.zoneHasSurplus(id) && s.removalBlocker(id) == "" {
+			return Action{Kind: MarkRemoving, IDs: []string{id}}, true
+		}
+	}
+	return Action{}, false
+}
