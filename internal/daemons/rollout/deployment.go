@@ -183,16 +183,16 @@ func (m *member) unchanged() *appsv1.Deployment {
 	return d
 }
 
-// restart returns the Deployment with the new template and the record of the restart.
-func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployment {
+// restart returns the Deployment with the new template and the record of the restart. With stopped, the rollout
+// answers for the daemon being down.
+func (m *member) restart(step int, now time.Time, stopped bool) *appsv1.Deployment {
 	d := m.desiredDeployment()
 	if m.scaledDown {
 		return d
 	}
 
 	key := names.RolloutRepairedAnnotation
-	brokenByRollout := m.stoppedByRollout && !m.templateProven
-	if running || brokenByRollout {
+	if stopped {
 		key = names.RolloutStoppedAnnotation
 	}
 	d.Annotations[key] = now.UTC().Format(time.RFC3339)

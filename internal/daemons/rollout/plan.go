@@ -83,7 +83,7 @@ func (s State) Plan() Result {
 		case m.missing() && len(r.Apply) >= maxCreations:
 			wait = cmp.Or(wait, &kit.Wait{Reason: ReasonRestarting, Message: "creating Deployments", For: time.Second})
 		case slices.Contains(next.batch, m):
-			r.Apply = append(r.Apply, m.restart(s.step+1, s.now, m.up))
+			r.Apply = append(r.Apply, m.restart(s.step+1, s.now, m.up || s.brokenByRollout(m)))
 		case m.missing(), m.applyInPlace, m.outdated && m.rescale:
 			r.Apply = append(r.Apply, m.unchanged())
 		case m.unchecked:
@@ -147,14 +147,14 @@ func (s State) next() decision {
 		return decision{wait: &kit.Wait{Reason: ReasonRestarting, Message: "a restart has just begun", For: time.Second}}
 	}
 	awaited := s.where((*member).awaited)
-	canaryBack := s.canaryBack()
+	templateWorks := s.templateWorks()
 	eligible := filter(outdated, func(m *member) bool {
-		holdsThisBack := func(a *member) bool { return s.holdsBack(a, m, canaryBack) }
+		holdsThisBack := func(a *member) bool { return s.holdsBack(a, m, templateWorks) }
 		return s.imageGate(m) == nil && !slices.ContainsFunc(awaited, holdsThisBack)
 	})
 	if len(eligible) == 0 {
 		first := outdated[0]
-		holders := filter(awaited, func(a *member) bool { return s.holdsBack(a, first, canaryBack) })
+		holders := filter(awaited, func(a *member) bool { return s.holdsBack(a, first, templateWorks) })
 		return decision{wait: cmp.Or(notBackWait(holders), s.imageGate(first))}
 	}
 	if broken := s.toRepair(eligible); len(broken) > 0 {
@@ -168,7 +168,6 @@ func (s State) next() decision {
 		return d
 	}
 	onlyDownAreLeft := !slices.ContainsFunc(outdated, (*member).running)
-	templateWorks := s.templateWorks()
 	down := filter(eligible, func(m *member) bool {
 		if m.failing() {
 			return true
@@ -263,7 +262,7 @@ func (s State) batchesToAsk(running []*member) [][]*member {
 }
 
 // holdsBack reports whether m must wait for an awaited daemon before it gets the new template.
-func (s State) holdsBack(awaited, m *member, canaryBack bool) bool {
+func (s State) holdsBack(awaited, m *member, templateWorks bool) bool {
 	ranBefore := func(other *member) bool { return other.hasDesiredTemplate() && other.ready && other.step != s.step }
 	failsWithoutQuorum := s.noQuorum && m.failing()
 	partOfRepair := awaited.repaired || m.stoppedByRollout
@@ -280,7 +279,7 @@ func (s State) holdsBack(awaited, m *member, canaryBack bool) bool {
 	case m.failing() && !m.newerCeph && takesLongToStart:
 		return false // nothing speaks against the template, and a start can take hours
 	case awaited.repaired && awaited.overdue:
-		return !canaryBack && !m.running() // the awaited daemon was down before, so it says nothing about the template
+		return !templateWorks && !m.running() // the awaited daemon was down before, so it says nothing about the template
 	}
 	return true
 }
@@ -297,6 +296,12 @@ func (s State) imageGate(m *member) *kit.Wait {
 		return cmp.Or(s.withdrawn, s.order)
 	}
 	return cmp.Or(s.withdrawn, s.order, s.health)
+}
+
+// brokenByRollout reports whether an earlier template may be why m is down. It is not if a daemon of a later batch works.
+func (s State) brokenByRollout(m *member) bool {
+	worksAndCameLater := func(other *member) bool { return other.stoppedByRollout && other.step > m.step && other.back() }
+	return m.stoppedByRollout && !m.templateProven && !s.has(worksAndCameLater)
 }
 
 // canaryBack reports whether any daemon has been restarted with the desired template and is back.

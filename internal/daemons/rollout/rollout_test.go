@@ -139,6 +139,35 @@ func TestDeadDaemonsGoLast(t *testing.T) {
 	w.expect("b0", "")
 }
 
+func TestDiskThatDiesBetweenTwoRolloutsIsNoCanary(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b c")
+	w.refused["c"] = true
+	w.setImage("v2")
+	w.expect("a b", "NotOkToStop")
+
+	w.dead["a"] = true
+	clear(w.refused)
+	w.setImage("v3")
+	w.expect("a", ReasonNotRecovered)
+
+	w.now = w.now.Add(StuckAfter)
+	w.expect("b c", "")
+}
+
+func TestFailingDaemonGetsARevertBesideADeadOne(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b c")
+	w.dead["a"], w.dead["b"] = true, true
+	w.customize = func(d *appsv1.Deployment) {
+		if d.Name != "c" {
+			d.Spec.Template.Spec.Containers[0].Args = []string{"--corrected"}
+		}
+	}
+	w.expect("a", ReasonNotRecovered)
+
+	w.now = w.now.Add(StuckAfter)
+	w.expect("b", "")
+}
+
 func TestSeveralFailuresAfterComingBackHoldTheRollout(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b c d")
 	w.refused["d"] = true
