@@ -11,6 +11,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -261,5 +262,10 @@ func (o outage) couldRun(daemon string) bool {
 // isBooting reports whether a daemon's process runs, and is in a slow start or is an OSD that waits for the mons.
 func (o outage) isBooting(daemon string, hasQuorum bool) bool {
 	waitsForMons := !hasQuorum && strings.HasPrefix(daemon, "osd.")
+	// The Deployment of an OSD is built from Ceph's map, so one that a person has deleted waits for the mons too.
+	err := o.c.Get(o.ctx, client.ObjectKeyFromObject(o.returns.known[daemon]), &appsv1.Deployment{})
+	if waitsForMons && apierrors.IsNotFound(err) {
+		return true
+	}
 	return slices.ContainsFunc(o.podsOf(daemon), func(p *corev1.Pod) bool { return o.sim.CanRun(p) && (waitsForMons || o.sim.Starting(p)) })
 }

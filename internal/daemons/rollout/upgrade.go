@@ -155,9 +155,13 @@ func (s *State) observeOrder(ctx context.Context, g Group) error {
 		var pending []string
 		for i := range list.Items {
 			d := &list.Items[i]
-			if kube.Skipped(d) || replicas(d) <= 0 {
+			// A mon that has stopped for its replacement starts again if that fails.
+			mayStartAgain := t == names.Mon && d.Annotations[names.MonRemovingAnnotation] == ""
+			staysStopped := replicas(d) <= 0 && !mayStartAgain
+			if kube.Skipped(d) || staysStopped {
 				continue
 			}
+
 			// An OSD may be down for good. Mons and mgrs are replaced or updated in the end.
 			downOSD := t == names.OSD && d.Status.ReadyReplicas <= 0
 			old := imageOf(d) != s.image && !downOSD
