@@ -88,6 +88,8 @@ type OSD struct {
 	ClusterAddrs    ceph.Addrs `json:"cluster_addrs"`
 	// UpFrom is the epoch of the last boot, 0 for an OSD that never was up.
 	UpFrom int `json:"up_from"`
+	// DownAt is the epoch in which it was last marked down, or 0.
+	DownAt int `json:"down_at"`
 	// State holds flags such as exists, up, new, destroyed, autoout, noout.
 	State []string `json:"state"`
 }

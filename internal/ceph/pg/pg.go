@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -28,8 +29,28 @@ type PG struct {
 	Acting        []int `json:"acting"`
 	UpPrimary     int   `json:"up_primary"`
 	ActingPrimary int   `json:"acting_primary"`
-	// ReportedEpoch is the OSD map epoch of its last report. Only OnOSD sets it.
-	ReportedEpoch int `json:"reported_epoch"`
+	// ReportedEpoch is the OSD map epoch of its last report. Dump does not set it, or Objects.
+	ReportedEpoch int     `json:"reported_epoch"`
+	Objects       Objects `json:"stat_sum"`
+}
+
+// Objects counts the objects of a PG.
+type Objects struct {
+	// Unfound objects are known to exist, but no OSD that is up has their latest version.
+	Unfound int64 `json:"num_objects_unfound"`
+}
+
+// NoOSD stands in the acting set of an erasure-coded PG for a shard that no OSD serves (CRUSH_ITEM_NONE).
+const NoOSD = 1<<31 - 1
+
+// Pool returns the ID of the PG's pool, or -1 if the PG's ID is malformed.
+func (p PG) Pool() int {
+	pool, _, _ := strings.Cut(p.ID, ".")
+	id, err := strconv.Atoi(pool)
+	if err != nil {
+		return -1
+	}
+	return id
 }
 
 // Has reports whether a flag is in the PG's state.
@@ -138,7 +159,13 @@ func (c Client) Stat(ctx context.Context) (Stat, error) {
 // Dump reads the state and placement of every PG. If the mgr is not ready it returns a
 // *ceph.DecodeError.
 func (c Client) Dump(ctx context.Context) ([]PG, error) {
-	cmd := ceph.Query("pg dump", "dumpcontents", []string{"pgs_brief"})
+	return c.list(ctx, ceph.Query("pg dump", "dumpcontents", []string{"pgs_brief"}))
+}
+
+// List is Dump with all fields. Its reply has about 2 KiB per PG.
+func (c Client) List(ctx context.Context) ([]PG, error) { return c.list(ctx, ceph.Query("pg ls")) }
+
+func (c Client) list(ctx context.Context, cmd ceph.Command) ([]PG, error) {
 	r, err := ceph.MgrJSON[struct {
 		Ready bool `json:"pg_ready"`
 		PGs   []PG `json:"pg_stats"`

@@ -31,6 +31,7 @@ type osdDaemon struct {
 	booted    bool
 	upFrom    int
 	downAt    time.Time
+	downEpoch int
 	spec      OSDSpec
 	version   string
 	osdHost   string
@@ -184,7 +185,7 @@ func (c *Cluster) StopOSD(id int) {
 	}
 	o.running = false
 	if o.up && !c.osd.flags["nodown"] {
-		o.up, o.downAt = false, c.now
+		o.up, o.downAt, o.downEpoch = false, c.now, c.osd.epoch+1
 		c.bumpOSD()
 	}
 }
@@ -341,7 +342,7 @@ func osdCommands() map[string]*spec {
 			if !o.up {
 				return fmt.Sprintf("osd.%d is already down. ", o.id)
 			}
-			o.up, o.downAt = false, c.now
+			o.up, o.downAt, o.downEpoch = false, c.now, c.osd.epoch+1
 			return fmt.Sprintf("marked down osd.%d. ", o.id)
 		})),
 		"osd destroy":   entry(onMgr|rw|pgs, "id:int force:bool? yes_i_really_mean_it:bool?", osdRemoval((*Cluster).destroy)),

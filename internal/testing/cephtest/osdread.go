@@ -104,7 +104,7 @@ func (c *Cluster) osdInfos() []osdInfo {
 		e := c.osd.byID[id].mapEntry()
 		all, legacy := e.addrs()
 		infos = append(infos, osdInfo{
-			osdEntry: e, UpThru: e.UpFrom,
+			osdEntry: e, UpThru: e.UpFrom, DownAt: c.osd.byID[id].downEpoch,
 			PublicAddrs: all, ClusterAddrs: all, BackAddrs: all, FrontAddrs: all,
 			PublicAddr: legacy, ClusterAddr: legacy, BackAddr: legacy, FrontAddr: legacy,
 		})

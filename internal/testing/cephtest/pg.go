@@ -3,6 +3,7 @@ package cephtest
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -30,7 +31,7 @@ func (c *Cluster) syncPGs() {
 		if r == nil {
 			r = &rule{root: "default", domain: "host"}
 		}
-		pools = append(pools, pgmodel.Pool{ID: p.id, PGNum: p.pgNum, Size: p.size, MinSize: p.minSize,
+		pools = append(pools, pgmodel.Pool{ID: p.id, PGNum: p.pgNum, Size: p.size, MinSize: p.minSize, DataShards: p.k,
 			Root: r.root, Class: r.class, Domain: r.domain, Objects: p.objects, Bytes: p.bytes})
 	}
 	c.pg.Sync(osds, pools)
@@ -81,7 +82,7 @@ func hasWord(state, w string) bool { return slices.Contains(strings.Split(state,
 // byOSD counts, for an OSD, PGs it serves or should serve, and PGs it stores.
 func (c *Cluster) byOSD(id int) (mapped, stored int) {
 	for _, p := range c.reportedPGs() {
-		if slices.Contains(p.Acting, id) || slices.Contains(p.Up, id) {
+		if slices.Contains(p.LastActing, id) || slices.Contains(p.Up, id) {
 			mapped++
 		}
 		if slices.Contains(p.Copies, id) {
@@ -153,6 +154,7 @@ func pgCommands() map[string]*spec {
 			return jsonReply(obj{"pg_ready": true, "pg_summary": s})
 		}),
 		"pg dump":        entry(onMgr|pgs, "dumpcontents:strs?", (*Cluster).pgDump),
+		"pg ls":          entry(onMgr|pgs, "", (*Cluster).pgLs),
 		"pg ls-by-osd":   entry(onMgr|pgs, "osd:int pool:int? states:strs?", (*Cluster).pgLsByOSD),
 		"osd ok-to-stop": entry(onMgr|pgs, "ids:strs max:int?", (*Cluster).okToStop),
 		"osd safe-to-destroy": entry(onMgr|pgs, "ids:strs", func(c *Cluster, a args) reply {
@@ -244,6 +246,24 @@ func (c *Cluster) pgDump(a args) reply {
 	r := jsonReply(obj{"pg_ready": true, "pg_stats": out})
 	r.status = "dumped pgs_brief"
 	return r
+}
+
+func (c *Cluster) pgLs(args) reply {
+	out := []obj{}
+	for _, p := range c.reportedPGs() {
+		p.Acting = slices.Clone(p.LastActing)
+		if pool := c.poolByID(p.Pool); pool != nil && pool.erasure {
+			for len(p.Acting) < pool.size {
+				p.Acting = append(p.Acting, math.MaxInt32) // CRUSH_ITEM_NONE
+			}
+		}
+
+		row := pgJSON(p)
+		row["reported_epoch"] = cmp.Or(c.frozenPGs, &pgReport{epoch: c.osd.epoch}).epoch
+		row["stat_sum"] = obj{"num_objects": p.Objects, "num_objects_unfound": p.Unfound}
+		out = append(out, row)
+	}
+	return jsonReply(obj{"pg_ready": true, "pg_stats": out})
 }
 
 func (c *Cluster) pgLsByOSD(a args) reply {

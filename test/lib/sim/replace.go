@@ -62,6 +62,9 @@ func (w *World) Pull(node, name string) *Disk {
 	for i, d := range n.Disks {
 		if d.Name == name {
 			n.Disks = slices.Delete(n.Disks, i, i+1)
+			if d.OSD != nil && n.Needs[d.OSD.UUID] == nil {
+				n.needs(d.OSD.UUID, device.RoleBlock)
+			}
 			w.needsStep.Store(true)
 			return d
 		}

@@ -37,7 +37,11 @@ func (d *Disk) volume(uuid string, role device.Role) *Volume {
 // OSDs that are not on volumes of this node are not judged.
 func (n *Node) hasVolumes(uuid string) bool {
 	for _, want := range n.Needs[uuid] {
-		if !slices.ContainsFunc(n.Disks, func(d *Disk) bool { return d.volume(uuid, want) != nil }) {
+		holds := func(d *Disk) bool {
+			whole := d.OSD != nil && d.OSD.UUID == uuid && d.OSD.Role == want
+			return whole || d.volume(uuid, want) != nil
+		}
+		if !slices.ContainsFunc(n.Disks, holds) {
 			return false
 		}
 	}

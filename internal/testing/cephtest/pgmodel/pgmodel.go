@@ -38,6 +38,8 @@ type OSD struct {
 // Pool is what placement needs to know of one pool.
 type Pool struct {
 	ID, PGNum, Size, MinSize int
+	// DataShards is k of an erasure-coded pool, whose data is lost with fewer shards than that. It is 0 for replicas.
+	DataShards int
 	// Root, Class and Domain are those of the pool's CRUSH rule.
 	Root, Class, Domain string
 	Objects, Bytes      int64
@@ -50,6 +52,8 @@ type PG struct {
 	// State is a list of flags joined by plus signs, in Ceph's order.
 	State      string
 	Up, Acting []int
+	// LastActing is Acting, except for a stale PG: no OSD reports it, so the mgr keeps the last acting set.
+	LastActing []int
 	// Copies are the OSDs with a full and current copy, up or not.
 	Copies []int
 	// Objects in this PG, and how many copies of objects are missing or in the
@@ -69,6 +73,7 @@ type pg struct {
 	fromLog bool
 	up      []int
 	acting  []int
+	served  []int // the last acting set that was not empty
 	have    map[int]bool
 	moving  map[int]string // target to backfilling, backfill_wait or _toofull
 	last    string
@@ -108,6 +113,9 @@ func (m *Model) Sync(osds map[int]OSD, pools []Pool) {
 		p.up = up
 		acting := m.chooseActing(p, pool)
 		touched = touched || !slices.Equal(acting, p.acting)
+		if len(p.acting) > 0 {
+			p.served = p.acting
+		}
 		p.acting = acting
 		if touched && p.created {
 			p.peering = true
@@ -121,7 +129,8 @@ func (m *Model) dropCopies(p *pg, pool Pool, old map[int]OSD) (changed bool) {
 	if !p.created {
 		return false
 	}
-	had := len(p.have) > 0
+	enough := max(pool.DataShards, 1)
+	had := len(p.have) >= enough
 	live := 0
 	for o := range p.have {
 		if now, ok := m.osds[o]; !ok || now.UUID != old[o].UUID {
@@ -139,7 +148,7 @@ func (m *Model) dropCopies(p *pg, pool Pool, old map[int]OSD) (changed bool) {
 			}
 		}
 	}
-	if had && len(p.have) == 0 {
+	if had && len(p.have) < enough {
 		p.lost = true
 	}
 	return changed
@@ -215,7 +224,7 @@ func (m *Model) Step(budget int, recovery bool) {
 // plan lists what has to be copied where.
 func (m *Model) plan(p *pg) {
 	p.moving = map[int]string{}
-	if len(m.live(p)) == 0 {
+	if len(m.live(p)) < max(m.pools[p.pool].DataShards, 1) {
 		return
 	}
 	for _, o := range slices.Concat(p.up, p.acting) {
@@ -326,6 +335,10 @@ func (m *Model) PGs() []PG {
 			Up: slices.Clone(p.up), Acting: slices.Clone(p.acting),
 			Objects: perPG(pool.Objects, pool.PGNum, p.seed),
 		}
+		r.LastActing = r.Acting
+		if len(r.Acting) == 0 {
+			r.LastActing = slices.Clone(p.served)
+		}
 		for o := range p.have {
 			r.Copies = append(r.Copies, o)
 		}
@@ -370,6 +383,9 @@ func (m *Model) state(p *pg, pool Pool) string {
 		return p.last
 	case p.peering:
 		p.last = "peering"
+		return p.last
+	case len(m.live(p)) < pool.DataShards:
+		p.last = "down"
 		return p.last
 	case p.fromLog && len(p.acting) >= pool.MinSize:
 		if p.last = "active+recovering+degraded"; len(m.live(p)) == 0 {
