@@ -314,8 +314,8 @@ spec:
         object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
         object.metadata.?finalizers == oldObject.metadata.?finalizers &&
         [variables.before, variables.after].all(m, m.all(k,
-        k in ["osd.rook.io/remove","osd.rook.io/preserve-pvc"] || variables.before[?k] == variables.after[?k]))
-      message: this ServiceAccount changes only the annotations osd.rook.io/remove and osd.rook.io/preserve-pvc of objects labelled app=rook-ceph-osd
+        k in ["osd.rook.io/remove","osd.rook.io/replace","osd.rook.io/preserve-pvc"] || variables.before[?k] == variables.after[?k]))
+      message: this ServiceAccount changes only the annotations osd.rook.io/remove, osd.rook.io/replace and osd.rook.io/preserve-pvc of objects labelled app=rook-ceph-osd
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -466,7 +466,7 @@ spec:
         !variables.before[?'mapping'].orValue('').startsWith('{"node":{"')
       message: this would overwrite the mons of the Ceph cluster in this namespace; import the external cluster into another one
 ---
-# The purge Job asks the operator to remove OSDs.
+# The purge Job asks the operator to remove OSDs, or to replace them if it is forced.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:

@@ -59,6 +59,9 @@ func preparePVC(ctx context.Context, req wire.PreparePVC) (report string, err er
 	if err := wipeForeignVolumes(ctx, node, p, req); err != nil {
 		return "", fmt.Errorf("%s%w", wire.WipeFailed, err)
 	}
+	if req.CheckOnly {
+		return "", p.Check(ctx, req)
+	}
 	osd, err := p.Prepare(ctx, req)
 	if err != nil {
 		return "", err

@@ -74,7 +74,7 @@ func closeMappings(ctx context.Context, req wire.Close) error {
 		if err := swap.VerifyLost(ctx, renew.Host{Root: "/", Node: inspect.Node{Root: "/", Run: h.Run}, Host: h}, *req.Lost); err != nil {
 			return fmt.Errorf("osd.%d: %w", req.OSD, err)
 		}
-		fmt.Printf("osd.%d: its metadata device is lost\n", req.OSD)
+		fmt.Printf("osd.%d: its device is lost\n", req.OSD)
 	}
 	fmt.Printf("osd.%d: closed %d mappings [%s]; none of its %d volumes is mapped\n", req.OSD, len(closed), strings.Join(closed, " "), len(req.LVs))
 	return nil

@@ -89,9 +89,6 @@ func purgeCmd() *cobra.Command {
 			if namespace == "" || len(ids) == 0 {
 				return errors.New("--osd-ids and the variable POD_NAMESPACE are required")
 			}
-			if force != "false" {
-				cmd.Println("--force-osd-removal is ignored: an OSD is purged only when it is safe to destroy")
-			}
 			cfg, err := ctrl.GetConfig()
 			if err != nil {
 				return err
@@ -100,12 +97,13 @@ func purgeCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return (&plugin.Plugin{Client: c, Out: cmd.OutOrStdout()}).Purge(cmd.Context(), namespace, ids, preserve != "false")
+			removal := plugin.Removal{IDs: ids, PreservePVCs: preserve != "false", Force: force == "true"}
+			return (&plugin.Plugin{Client: c, Out: cmd.OutOrStdout()}).Purge(cmd.Context(), namespace, removal)
 		},
 	}
 	remove.Flags().IntSliceVar(&ids, "osd-ids", nil, "comma-separated OSD ids")
 	// These are strings because the manifest passes their values as separate arguments.
-	remove.Flags().StringVar(&force, "force-osd-removal", "false", "ignored")
+	remove.Flags().StringVar(&force, "force-osd-removal", "false", "replace an OSD in place if its data has nowhere to go")
 	remove.Flags().StringVar(&preserve, "preserve-pvc", "false", "keep the PVCs of the OSDs")
 	osd := &cobra.Command{Use: "osd", Short: "Manage OSDs"}
 	osd.AddCommand(remove)

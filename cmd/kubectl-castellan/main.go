@@ -212,12 +212,15 @@ func osdCmd(c *connection) *cobra.Command {
 
 func replaceCmd(c *connection) *cobra.Command {
 	var with, confirm string
-	var watch, metadata, loss bool
+	var watch, metadata, fewer, loss bool
 	cmd := &cobra.Command{
 		Use: "replace ID...", Short: "Replace the disk of an OSD, or its metadata device; OSDs keep their ids",
 		Long: `Replace the disk of an OSD, which keeps its id: its data is moved to other OSDs, it is
 destroyed, and an event reports when the disk may be pulled. The new disk is detected when it
 is plugged in, or named by --with. If several OSDs share the disk, list them all.
+
+If the data has nowhere to go, the OSD is replaced in place: it is destroyed once the new disk
+is there and Ceph has all data without the old one. A working disk then needs --one-copy-fewer.
 
 With --metadata the device that holds the OSD's database is replaced, and all OSDs that
 have their database on it are rebuilt, with their ids, on their existing data disks.`,
@@ -228,22 +231,34 @@ have their database on it are rebuilt, with their ids, on their existing data di
 		Args: cobra.MinimumNArgs(1),
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
 			switch {
-			case loss && !metadata:
-				return errors.New("--accept-loss requires --metadata")
+			case loss && fewer:
+				return errors.New("--one-copy-fewer is for a working disk and --accept-loss for a dead one: choose one")
 			case metadata && len(args) > 1:
 				return errors.New("--metadata takes one OSD: the others on its metadata device are included automatically")
 			}
-			request := func(o plugin.OSD) (plugin.Request, error) { return plugin.RequestReplace(o, with) }
-			if metadata {
-				id, err := osdID(args[0])
-				if err != nil {
-					return err
-				}
-				opt := plugin.MetadataOptions{With: with, Loss: loss, Confirm: confirm}
-				if request, err = p.SubmitMetadataSiblings(ctx, w, id, opt); err != nil {
+			ids := make([]int, len(args))
+			for i, arg := range args {
+				var err error
+				if ids[i], err = osdID(arg); err != nil {
 					return err
 				}
 			}
+
+			opt := plugin.ReplaceOptions{With: with, Confirm: confirm}
+			if fewer {
+				opt.Consent = spec.OneCopyFewer
+			}
+			if loss {
+				opt.Consent = spec.AcceptLoss
+			}
+			request := p.DiskRequest(ids, opt)
+			if metadata {
+				var err error
+				if request, err = p.SubmitMetadataSiblings(ctx, w, ids[0], opt); err != nil {
+					return err
+				}
+			}
+
 			for i, arg := range args {
 				if err := ask(ctx, p, w, arg, watch && i == len(args)-1, request); err != nil {
 					return err
@@ -254,9 +269,9 @@ have their database on it are rebuilt, with their ids, on their existing data di
 	}
 	cmd.Flags().StringVar(&with, "with", "", "the new disk, as /dev/disk/by-id/... (default: detect it)")
 	cmd.Flags().BoolVar(&metadata, "metadata", false, "replace the device that holds the OSD's database, with all OSDs on it")
-	cmd.Flags().BoolVar(&loss, "accept-loss", false, "with --metadata: if the device is dead, data stored only on it may be lost")
-	cmd.Flags().StringVar(&confirm, "confirm", "",
-		"the confirmation of --accept-loss, yes-really-replace-metadata-of-osd-ID-accept-data-on-it-is-lost, for non-interactive use")
+	cmd.Flags().BoolVar(&fewer, "one-copy-fewer", false, "if a working disk cannot be drained, run with one copy fewer until the new disk is filled")
+	cmd.Flags().BoolVar(&loss, "accept-loss", false, "if the device is dead, data stored only on it may be lost")
+	cmd.Flags().StringVar(&confirm, "confirm", "", "the confirmation that --accept-loss asks for, for non-interactive use")
 	withWatchFlag(cmd, &watch)
 	status := &cobra.Command{Use: "status", Short: "Show all replacements, removals and migrations", Args: cobra.NoArgs}
 	cmd.AddCommand(verb(c, status, noArgs((*plugin.Plugin).Replacements)), cancelCmd(c), abandonCmd(c))

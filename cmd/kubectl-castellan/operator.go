@@ -65,7 +65,6 @@ func rookCmd(c *connection) *cobra.Command {
 
 func purgeCmd(c *connection) *cobra.Command {
 	r := plugin.Removal{}
-	force := false
 	cmd := verb(c, &cobra.Command{Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does", Args: cobra.ExactArgs(1)},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 			for text := range strings.SplitSeq(args[0], ",") {
@@ -75,13 +74,10 @@ func purgeCmd(c *connection) *cobra.Command {
 				}
 				r.IDs = append(r.IDs, id)
 			}
-			if force {
-				p.Progress("--force is ignored: an OSD is purged only when it is safe to destroy")
-			}
 			r.Confirm = orSkipped(r.Confirm, "yes-really-remove-osd-"+args[0])
 			return p.RemoveStopped(ctx, w, r)
 		})
-	cmd.Flags().BoolVar(&force, "force", false, "ignored")
+	cmd.Flags().BoolVar(&r.Force, "force", false, "replace an OSD in place if its data has nowhere to go")
 	cmd.Flags().BoolVar(&r.PreservePVCs, "preserve-pvc", false, "keep the PVCs of the OSDs")
 	return withConfirmFlag(&r.Confirm, cmd)
 }

@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -19,6 +20,8 @@ import (
 // operator may be down.
 const operatorTimeout = 15 * time.Second
 
+var errRefused = errors.New("the request was refused")
+
 // Progress is the result of polling a replacement once.
 type Progress struct {
 	// Phase is the last observed phase, or "".
@@ -33,6 +36,8 @@ type Progress struct {
 	abandoned bool
 	// removed is the same for a removal.
 	removed bool
+	// intact is true if the OSD was last seen waiting for its disk in place, so that it was not destroyed.
+	intact bool
 	// missingSince is when the Deployment and the status entry were first both absent.
 	missingSince time.Time
 }
@@ -44,11 +49,16 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 	if o.Deployment == nil && o.Replacement == nil {
 		return evaluateMissing(name, previous, now)
 	}
-	v := evaluatePresent(name, o, previous.Phase, begun, now)
+	last := previous.Phase
+	if previous.intact && last == cephv1.OSDReplacementReadyForSwap {
+		last = cephv1.OSDReplacementAccepted // the replacement can still end without a new disk
+	}
+	v := evaluatePresent(name, o, last, begun, now)
 	v.abandoned = previous.abandoned
 	v.removed = previous.removed
 	if o.Deployment != nil {
 		v.removed = o.operation() == spec.Remove
+		v.intact = o.accepted().InPlace || (previous.intact && !o.underway() && !o.rebuilt())
 		v.abandoned = o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID)
 	}
 	return v
@@ -78,7 +88,7 @@ func evaluatePresent(name string, o OSD, last cephv1.OSDReplacementPhase, begun,
 	switch {
 	case o.phase() == cephv1.OSDReplacementRefused:
 		cancel := fmt.Sprintf("kubectl castellan osd %s cancel %d", spec.Operation(o.Replacement.Operation).Verb(), o.ID)
-		err := fmt.Errorf("%s: the request was refused: %s; withdraw it with %s", name, o.Replacement.WaitingFor, cancel)
+		err := fmt.Errorf("%s: %w: %s; withdraw it with %s", name, errRefused, o.Replacement.WaitingFor, cancel)
 		return Progress{Phase: o.phase(), Done: true, Err: err}
 	case o.Replacement != nil:
 		return ongoing(o.phase(), Line(*o.Replacement, now), strings.Join([]string{string(o.phase()), o.Replacement.Progress, o.Replacement.WaitingFor}, "|"))

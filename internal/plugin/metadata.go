@@ -15,43 +15,55 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// MetadataOptions are the flags of osd replace --metadata.
-type MetadataOptions struct {
+// ReplaceOptions are the flags of osd replace.
+type ReplaceOptions struct {
 	// With is the new device's path, or "".
-	With string
-	// Loss accepts data loss if the device is dead. Confirm is the value of --confirm.
-	Loss    bool
+	With    string
+	Consent spec.Consent
+	// Confirm is the value of --confirm, which spec.AcceptLoss requires.
 	Confirm string
+}
+
+// DiskRequest returns the request to submit for each of the OSDs with these ids, whose data disk is to be replaced.
+func (p *Plugin) DiskRequest(ids []int, opt ReplaceOptions) func(OSD) (Request, error) {
+	return p.confirmingLoss(ids, spec.Confirmation(ids[0]), opt, RequestReplace)
+}
+
+// confirmingLoss returns a request that asks once for a confirmation before it accepts a loss.
+func (p *Plugin) confirmingLoss(
+	ids []int, confirmation string, opt ReplaceOptions, build func(OSD, string, spec.Consent) (Request, error),
+) func(OSD) (Request, error) {
+	confirm := sync.OnceValue(func() error {
+		what := fmt.Sprintf("If the device is dead, the OSDs %v are destroyed, and data with no copy on another OSD is lost.", ids)
+		return p.Confirm(what, spec.AcceptLoss.Added(confirmation), opt.Confirm)
+	})
+	return func(o OSD) (Request, error) {
+		r, err := build(o, opt.With, opt.Consent)
+		if err != nil {
+			return r, err
+		}
+		if opt.Consent == spec.AcceptLoss && !r.Empty() {
+			return r, confirm()
+		}
+		return r, nil
+	}
 }
 
 // SubmitMetadataSiblings requests the replacement of OSD id's metadata device on the other OSDs that use
 // it, and returns the request to submit for id. It changes nothing unless all of them can take it.
-func (p *Plugin) SubmitMetadataSiblings(ctx context.Context, w Target, id int, opt MetadataOptions) (func(OSD) (Request, error), error) {
+func (p *Plugin) SubmitMetadataSiblings(ctx context.Context, w Target, id int, opt ReplaceOptions) (func(OSD) (Request, error), error) {
 	all, err := p.onMetadataDevice(ctx, w, id)
 	if err != nil {
 		return nil, err
 	}
 	var ids []int
 	for _, o := range all {
-		if _, err := RequestMetadata(o, opt.With, opt.Loss); err != nil {
+		if _, err := RequestMetadata(o, opt.With, opt.Consent); err != nil {
 			return nil, err
 		}
 		ids = append(ids, o.ID)
 	}
-	confirm := sync.OnceValue(func() error {
-		what := fmt.Sprintf("If the metadata device of osd.%d is dead, the OSDs %v are destroyed, and data with no copy on another OSD is lost.", id, ids)
-		return p.Confirm(what, spec.LossConfirmation(id), opt.Confirm)
-	})
-	request := func(o OSD) (Request, error) {
-		r, err := RequestMetadata(o, opt.With, opt.Loss)
-		if err != nil {
-			return r, err
-		}
-		if opt.Loss && !r.Empty() {
-			return r, confirm()
-		}
-		return r, nil
-	}
+	request := p.confirmingLoss(ids, spec.MetadataConfirmation(id), opt, RequestMetadata)
 	for _, o := range all[1:] {
 		if _, err := p.Submit(ctx, w, o.ID, request); err != nil {
 			return nil, err

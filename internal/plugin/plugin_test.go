@@ -87,7 +87,7 @@ func attempted(failed string) *appsv1.Deployment {
 
 func TestRequests(t *testing.T) {
 	replace := func(with string) func(OSD) (Request, error) {
-		return func(o OSD) (Request, error) { return RequestReplace(o, with) }
+		return func(o OSD) (Request, error) { return RequestReplace(o, with, spec.NoConsent) }
 	}
 	fenced := deployment()
 	fenced.Labels[names.DoNotReconcileLabel] = "true"
@@ -146,7 +146,7 @@ func TestRequests(t *testing.T) {
 		{"replace an OSD that does not come up on its new disk", replace(""),
 			OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)},
 			map[string]string{names.ReplaceAnnotation: "yes-really-replace-osd-5"}, nil, ""},
-		{"the same by its metadata device", func(o OSD) (Request, error) { return RequestMetadata(o, "", false) },
+		{"the same by its metadata device", func(o OSD) (Request, error) { return RequestMetadata(o, "", spec.NoConsent) },
 			OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)},
 			map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.MetadataConfirmation(5)}, nil, ""},
 		{"take that request back at once", RequestCancel, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)},
@@ -465,9 +465,11 @@ func TestMetadataDevice(t *testing.T) {
 	withdrawn := []string{names.ReplacementStateAnnotation, saved, names.ReplaceInProgressAnnotation, "true"}
 	member := append(slices.Clone(withdrawn), names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(5))
 	ask := func(loss bool) func(OSD) (Request, error) {
-		return func(o OSD) (Request, error) { return RequestMetadata(o, "", loss) }
+		return func(o OSD) (Request, error) {
+			return RequestMetadata(o, "", map[bool]spec.Consent{true: spec.AcceptLoss}[loss])
+		}
 	}
-	plain := func(o OSD) (Request, error) { return RequestReplace(o, "") }
+	plain := func(o OSD) (Request, error) { return RequestReplace(o, "", spec.NoConsent) }
 	for _, c := range []struct {
 		name  string
 		pairs []string
@@ -479,7 +481,7 @@ func TestMetadataDevice(t *testing.T) {
 		{"new", nil, ask(false), map[string]string{names.ReplaceMetadataDeviceAnnotation: "yes-really-replace-metadata-of-osd-5"}, nil, ""},
 		{"new, with loss", nil, ask(true),
 			map[string]string{names.ReplaceMetadataDeviceAnnotation: "yes-really-replace-metadata-of-osd-5-accept-data-on-it-is-lost"}, nil, ""},
-		{"loss afterwards", member, ask(true), map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.LossConfirmation(5)}, nil, ""},
+		{"loss afterwards", member, ask(true), map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.AcceptLoss.Added(spec.MetadataConfirmation(5))}, nil, ""},
 		{"again", member, ask(false), nil, nil, ""},
 		{"while its disk is replaced", []string{names.ReplaceAnnotation, spec.Confirmation(5)}, ask(false), nil, nil, "on its own"},
 		{"its disk, while its metadata device is replaced", member, plain, nil, nil, "metadata device of osd.5 is being replaced"},

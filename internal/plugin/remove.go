@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -56,6 +57,23 @@ func requestRemovalByID(o OSD, preservePVCs bool) (Request, error) {
 	return r, nil
 }
 
+// lacksRoom reports whether the operator has refused to remove the OSD because its data has nowhere to go.
+func (o OSD) lacksRoom() bool {
+	reason, _, _ := strings.Cut(o.annotation(names.ReplaceRefusedAnnotation), ":")
+	return o.hasAnnotation(names.RemoveAnnotation) && reason == spec.InsufficientCapacity
+}
+
+// replaceInstead turns a removal that lacks room into a replacement in place. Rook's users force a purge to swap such a
+// disk. The replacement does that too, but destroys nothing until the new disk is there and Ceph has all data.
+func replaceInstead(o OSD) Request {
+	return Request{
+		Set:    map[string]string{names.ReplaceAnnotation: spec.OneCopyFewer.Added(spec.Confirmation(o.ID))},
+		Remove: []string{names.RemoveAnnotation},
+		Message: "its data has nowhere to go, so it is replaced in place instead of being purged; " +
+			"swap its disk when kubectl castellan osd replace status says so",
+	}
+}
+
 // cancelRemoval builds a request that withdraws a removal.
 func cancelRemoval(o OSD) (Request, error) {
 	if spec.Shrinking(o.Deployment) {
@@ -79,6 +97,8 @@ type Removal struct {
 	Cancel, Watch bool
 	// OnlyStopped refuses a running OSD. PreservePVCs keeps the PVCs of those in IDs.
 	OnlyStopped, PreservePVCs bool
+	// Force is Rook's flag for an OSD whose data has nowhere to go. See replaceInstead.
+	Force bool
 }
 
 // request builds the request for one of the selected OSDs.
@@ -139,7 +159,7 @@ func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
 }
 
 // RemoveStopped removes the OSDs in r.IDs, which must not be running, and waits. Progress goes to Err.
-// It returns an error unless all are gone, so also if a removal is cancelled or ctx ends.
+// It returns an error unless all are gone or replaced instead, so also if a removal is cancelled or ctx ends.
 func (p *Plugin) RemoveStopped(ctx context.Context, w Target, r Removal) (Outcome, error) {
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
@@ -150,20 +170,36 @@ func (p *Plugin) RemoveStopped(ctx context.Context, w Target, r Removal) (Outcom
 	progress.Terminal = false
 	r.Watch = true
 	r.OnlyStopped = true
-	if err := progress.Remove(ctx, w, r); err != nil {
-		return Outcome{}, err
+	removeErr := progress.Remove(ctx, w, r)
+	mayReplace := r.Force && errors.Is(removeErr, errRefused)
+	if removeErr != nil && !mayReplace {
+		return Outcome{}, removeErr
 	}
 	if err := ctx.Err(); err != nil {
 		return Outcome{}, err
 	}
+
+	var replaced []string
 	for _, id := range r.IDs {
 		o, err := p.readOSD(ctx, c, id)
 		if err != nil {
 			return Outcome{}, err
 		}
-		if o.Deployment != nil {
-			return Outcome{}, fmt.Errorf("osd.%d exists: its removal was cancelled, or a new OSD has taken its id", id)
+		if o.Deployment == nil {
+			continue
 		}
+		if !r.Force || !o.lacksRoom() {
+			return Outcome{}, cmp.Or(removeErr, fmt.Errorf("osd.%d exists: its removal was cancelled, or a new OSD has taken its id", id))
+		}
+		request := replaceInstead(o)
+		if err := p.patch(ctx, o.Deployment, request); err != nil {
+			return Outcome{}, err
+		}
+		replaced = append(replaced, fmt.Sprintf("osd.%d: %s", id, request.Message))
+	}
+
+	if len(replaced) > 0 {
+		return Done("%s", strings.Join(replaced, "\n")), nil
 	}
 	return Done("osd.%s: removed", joinIDs(r.IDs, ", osd.")), nil
 }
@@ -184,15 +220,15 @@ func (p *Plugin) osdsOnHost(ctx context.Context, namespace, host string) ([]int,
 // Purge implements Rook's purge Job: it requests the removal of each OSD that is not running and
 // waits until the operator is done. A failure for one OSD does not affect the others. It only gets
 // and patches Deployments.
-func (p *Plugin) Purge(ctx context.Context, namespace string, ids []int, preservePVCs bool) error {
+func (p *Plugin) Purge(ctx context.Context, namespace string, r Removal) error {
 	var errs []error
 	waiting := map[int]types.UID{}
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
-	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	ids := slices.Compact(slices.Sorted(slices.Values(r.IDs)))
 	for {
 		ids = slices.DeleteFunc(ids, func(id int) bool {
-			message, done, err := p.purgeStep(ctx, namespace, id, preservePVCs, waiting)
+			message, done, err := p.purgeStep(ctx, namespace, id, r, waiting)
 			if apierrors.IsConflict(err) {
 				return false
 			}
@@ -216,7 +252,7 @@ func (p *Plugin) Purge(ctx context.Context, namespace string, ids []int, preserv
 }
 
 // purgeStep polls one OSD. waiting holds the Deployment UIDs of the requests made so far.
-func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, preservePVCs bool, waiting map[int]types.UID) (message string, done bool, err error) {
+func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, removal Removal, waiting map[int]types.UID) (message string, done bool, err error) {
 	o := OSD{ID: id, Deployment: &appsv1.Deployment{}}
 	d := o.Deployment
 	err = p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, d)
@@ -233,6 +269,9 @@ func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, preser
 	case requested && !o.hasAnnotation(names.RemoveAnnotation):
 		// After a failure, the Job's next pod would request the removal again.
 		return "skipped because its removal was cancelled", true, nil
+	case requested && removal.Force && o.lacksRoom():
+		r := replaceInstead(o)
+		return r.Message, true, p.patch(ctx, d, r)
 	case requested && o.hasAnnotation(names.ReplaceRefusedAnnotation):
 		// Withdraw the request, which would otherwise take effect after the Job has failed.
 		err := p.patch(ctx, d, Request{Remove: []string{names.RemoveAnnotation}})
@@ -243,7 +282,7 @@ func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, preser
 		// A manifest that is applied again must not remove a new OSD that has reused the id.
 		return "skipped because it is running; scale its Deployment to 0, or use kubectl castellan osd remove", true, nil
 	}
-	r, err := requestRemovalByID(o, preservePVCs)
+	r, err := requestRemovalByID(o, removal.PreservePVCs)
 	if err != nil {
 		return "", false, err
 	}

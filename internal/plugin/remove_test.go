@@ -37,7 +37,7 @@ func TestRemove(t *testing.T) {
 			t.Errorf("%+v: annotation %q, error %v", c.r, got, err)
 		}
 	}
-	if _, err := plugin.RequestReplace(plugin.OSD{ID: 5, Deployment: w.osd}, ""); err == nil {
+	if _, err := plugin.RequestReplace(plugin.OSD{ID: 5, Deployment: w.osd}, "", spec.NoConsent); err == nil {
 		t.Error("a replacement is requested during a removal")
 	}
 }
@@ -49,6 +49,7 @@ func (f onWrite) Write(b []byte) (int, error) { f(string(b)); return len(b), nil
 
 func TestPurgeJob(t *testing.T) {
 	w := newWorld(t)
+	force := false
 	purge := func(ready int32, operator func(), ids ...int) string {
 		w.annotations()
 		w.osd.Status = appsv1.DeploymentStatus{Replicas: 1, ReadyReplicas: ready}
@@ -64,7 +65,7 @@ func TestPurgeJob(t *testing.T) {
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		err := w.plugin.Purge(ctx, w.ns, ids, true)
+		err := w.plugin.Purge(ctx, w.ns, plugin.Removal{IDs: ids, PreservePVCs: true, Force: force})
 		return fmt.Sprint(out, err)
 	}
 	if got := purge(1, func() { t.Fatal("a running OSD is removed") }, 5); !strings.Contains(got, "skipped") {
@@ -83,6 +84,17 @@ func TestPurgeJob(t *testing.T) {
 	if !strings.Contains(refused, "refused: InsufficientCapacity") || w.annotations()[names.RemoveAnnotation] != "" {
 		t.Error(refused, w.annotations())
 	}
+
+	force = true
+	forced := purge(0, func() { w.annotate(names.ReplaceRefusedAnnotation, "InsufficientCapacity: only 2 are left") }, 5)
+	if a := w.annotations(); a[names.RemoveAnnotation] != "" || a[names.ReplaceAnnotation] != "yes-really-replace-osd-5-with-one-copy-fewer" {
+		t.Errorf("a forced purge without room left %v and printed %q, want a replacement in place", a, forced)
+	}
+	force = false
+	w.annotations()
+	delete(w.osd.Annotations, names.ReplaceAnnotation)
+	withdraw()
+
 	got := purge(0, func() {
 		if err := w.Delete(t.Context(), w.osd); err != nil {
 			t.Fatal(err)

@@ -60,7 +60,7 @@ func (o OSD) replacesMetadata() bool {
 }
 
 func (o OSD) replaceRequested() bool {
-	return o.annotation(names.ReplaceAnnotation) == spec.Confirmation(o.ID)
+	return spec.DiskRequested(o.Deployment.Annotations, o.ID)
 }
 
 // hasRequest reports whether any request annotation is present, with any value.
@@ -86,7 +86,7 @@ func (o OSD) rebuilt() bool {
 
 // destroyed reports whether the OSD is known to be destroyed, so that it is too late to cancel.
 func (o OSD) destroyed() bool {
-	if o.rebuilt() {
+	if o.rebuilt() || o.accepted().InPlace {
 		return false
 	}
 	afterDestruction := []cephv1.OSDReplacementPhase{cephv1.OSDReplacementReadyForSwap, cephv1.OSDReplacementProvisioning, cephv1.OSDReplacementAbandoning}
@@ -106,8 +106,8 @@ func (o OSD) checkDeployment() error {
 }
 
 // RequestReplace builds a request to replace the OSD's disk. with is the new disk's path, or "" to
-// detect it. Repeating the request can only change that path.
-func RequestReplace(o OSD, with string) (Request, error) {
+// detect it. Repeating the request can only change that path, or give another consent.
+func RequestReplace(o OSD, with string, consent spec.Consent) (Request, error) {
 	if err := o.checkDeployment(); err != nil {
 		return Request{}, err
 	}
@@ -121,14 +121,25 @@ func RequestReplace(o OSD, with string) (Request, error) {
 		return Request{}, err
 	}
 	r := Request{Set: map[string]string{}}
-	if !o.replaceRequested() {
-		r.Set[names.ReplaceAnnotation] = spec.Confirmation(o.ID)
-		r.Message = fmt.Sprintf("osd.%d: replacement requested", o.ID)
+	if !o.replaceRequested() || o.lacks(consent) {
+		r.Set[names.ReplaceAnnotation] = consent.Added(spec.Confirmation(o.ID))
+		r.Message = fmt.Sprintf("osd.%d: replacement requested%s", o.ID, consequences[consent])
 	} else {
 		r.Message = fmt.Sprintf("osd.%d: its replacement was already requested", o.ID)
 	}
 	o.addNewDevice(&r, with)
 	return r, nil
+}
+
+// consequences ends the message about a request with a consent.
+var consequences = map[spec.Consent]string{
+	spec.OneCopyFewer: "; if it cannot be drained, its data has one copy fewer until the new disk is filled",
+	spec.AcceptLoss:   "; data stored only on it may be lost, if it is dead",
+}
+
+// lacks reports whether the OSD's request has yet to get a consent. A request without one withdraws none.
+func (o OSD) lacks(consent spec.Consent) bool {
+	return consent != spec.NoConsent && consent != spec.ConsentOf(o.Deployment.Annotations, o.ID)
 }
 
 // addNewDevice adds the replace-with annotation to r.
@@ -140,8 +151,8 @@ func (o OSD) addNewDevice(r *Request, with string) {
 }
 
 // RequestMetadata builds a request to replace the OSD's metadata device. Each OSD on it needs one. with
-// is the new device's path, or "". loss accepts data loss if the device is dead.
-func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
+// is the new device's path, or "".
+func RequestMetadata(o OSD, with string, consent spec.Consent) (Request, error) {
 	if err := o.checkDeployment(); err != nil {
 		return Request{}, err
 	}
@@ -155,19 +166,11 @@ func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
 		return Request{}, err
 	}
 	r := Request{Set: map[string]string{}}
-	want := spec.MetadataConfirmation(o.ID)
-	if loss {
-		want = spec.LossConfirmation(o.ID)
-	}
-	have := o.annotation(names.ReplaceMetadataDeviceAnnotation)
-	if have == want || have == spec.LossConfirmation(o.ID) {
-		r.Message = fmt.Sprintf("osd.%d: the replacement of its metadata device was already requested", o.ID)
+	if !spec.MetadataRequested(o.Deployment.Annotations, o.ID) || o.lacks(consent) {
+		r.Set[names.ReplaceMetadataDeviceAnnotation] = consent.Added(spec.MetadataConfirmation(o.ID))
+		r.Message = fmt.Sprintf("osd.%d: requested the replacement of its metadata device%s", o.ID, consequences[consent])
 	} else {
-		r.Set[names.ReplaceMetadataDeviceAnnotation] = want
-		r.Message = fmt.Sprintf("osd.%d: requested the replacement of its metadata device", o.ID)
-		if loss {
-			r.Message += "; data stored only on it may be lost, if it is dead"
-		}
+		r.Message = fmt.Sprintf("osd.%d: the replacement of its metadata device was already requested", o.ID)
 	}
 	o.addNewDevice(&r, with)
 	return r, nil

@@ -129,7 +129,7 @@ func show(p *plugin.Plugin, format plugin.Format) func(plugin.Result, error) err
 }
 
 func replace(with string) func(plugin.OSD) (plugin.Request, error) {
-	return func(o plugin.OSD) (plugin.Request, error) { return plugin.RequestReplace(o, with) }
+	return func(o plugin.OSD) (plugin.Request, error) { return plugin.RequestReplace(o, with, spec.NoConsent) }
 }
 
 // Requesting, naming a disk, a late cancel and abandoning change only the expected annotations.
@@ -423,20 +423,20 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 			t.Errorf("%s: requests %v, want %v", when, got, want)
 		}
 	}
-	if _, err := w.plugin.SubmitMetadataSiblings(t.Context(), w.where(), 5, plugin.MetadataOptions{Loss: true}); err == nil {
+	if _, err := w.plugin.SubmitMetadataSiblings(t.Context(), w.where(), 5, plugin.ReplaceOptions{Consent: spec.AcceptLoss}); err == nil {
 		t.Error("the loss was accepted without a confirmation")
 	}
 	expect("unconfirmed")
-	request, err := w.plugin.SubmitMetadataSiblings(t.Context(), w.where(), 5, plugin.MetadataOptions{Loss: true, Confirm: spec.LossConfirmation(5)})
+	request, err := w.plugin.SubmitMetadataSiblings(t.Context(), w.where(), 5, plugin.ReplaceOptions{Consent: spec.AcceptLoss, Confirm: spec.AcceptLoss.Added(spec.MetadataConfirmation(5))})
 	if err == nil {
 		_, err = w.plugin.Submit(t.Context(), w.where(), 5, request)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect("confirmed", spec.LossConfirmation(5), spec.LossConfirmation(6))
+	expect("confirmed", spec.AcceptLoss.Added(spec.MetadataConfirmation(5)), spec.AcceptLoss.Added(spec.MetadataConfirmation(6)))
 	if err := w.plugin.CancelMetadataSiblings(t.Context(), w.where(), 5); err != nil {
 		t.Fatal(err)
 	}
-	expect("the others cancelled", spec.LossConfirmation(5))
+	expect("the others cancelled", spec.AcceptLoss.Added(spec.MetadataConfirmation(5)))
 }

@@ -56,7 +56,7 @@ func TestPurgeJobOnlyRequestsRemovals(t *testing.T) {
 	patch := func(name, text string) error {
 		return job.Patch(t.Context(), &appsv1.Deployment{ObjectMeta: named(name)}, merge(text))
 	}
-	const request = `{"metadata":{"annotations":{"osd.rook.io/remove":"x","osd.rook.io/preserve-pvc":"true"}}}`
+	const request = `{"metadata":{"annotations":{"osd.rook.io/remove":"x","osd.rook.io/replace":"x","osd.rook.io/preserve-pvc":"true"}}}`
 	deniedBy(t, "castellan-purge-requests", "a mon", func() error { return patch("rook-ceph-mon-0", request) })
 	for _, text := range []string{
 		`{"spec":{"replicas":0}}`, `{"metadata":{"labels":{"a":"b"}}}`, `{"metadata":{"annotations":{"castellan.ceph.io/osd-record":"{}"}}}`,

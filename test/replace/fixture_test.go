@@ -50,6 +50,8 @@ type fixture struct {
 	meta, metaNode string
 	// lost are OSDs whose loss the user has accepted.
 	lost map[int]bool
+	// pulled holds the disk that was taken out of a node, by node.
+	pulled map[string]sim.Disk
 	// protected holds the serials of disks that must not change.
 	protected map[string]bool
 	broken    []string
@@ -132,7 +134,7 @@ func (bs fixtures) scenario(o options, acts ...kittest.Act) kittest.Scenario {
 func (fixtures) world(t testing.TB, o options) *kittest.World {
 	t.Helper()
 	b := &fixture{t: t, ns: "rook-ceph", op: pods.Operator{Image: "castellan:one", Version: "one", Namespace: "rook-ceph"},
-		asked: map[int]bool{}, lost: map[int]bool{}, disk: map[int]string{}, protected: map[string]bool{}, before: map[int]place{}, uuid: map[int]string{}}
+		asked: map[int]bool{}, lost: map[int]bool{}, pulled: map[string]sim.Disk{}, disk: map[int]string{}, protected: map[string]bool{}, before: map[int]place{}, uuid: map[int]string{}}
 	b.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Recovery(8))
 	store, err := kittest.NewStore(operator.Scheme(t))
 	if err != nil {
@@ -188,7 +190,7 @@ func (b *fixture) fork(t testing.TB) *fixture {
 	f.fail, f.lie, f.keeper = nil, nil, b.keeper.fork()
 	f.c = f.store.Client()
 	f.sim = b.sim.Fork(t, f.c, f.ceph)
-	f.lost, f.disk = maps.Clone(b.lost), maps.Clone(b.disk)
+	f.lost, f.disk, f.pulled = maps.Clone(b.lost), maps.Clone(b.disk), maps.Clone(b.pulled)
 	f.asked, f.protected, f.before, f.uuid = maps.Clone(b.asked), maps.Clone(b.protected), maps.Clone(b.before), maps.Clone(b.uuid)
 	f.broken, f.events = slices.Clone(b.broken), slices.Clone(b.events)
 	f.when = slices.Clone(b.when)

@@ -2,12 +2,14 @@ package replace
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 
+	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -194,10 +196,8 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 			continue
 		}
 		if _, forced := cmd.Args["yes_i_really_mean_it"]; forced {
-			// The simulated rollback purges. The operator may force a destroy only if loss was
-			// accepted.
-			if cmd.Prefix == "osd destroy" && !b.lost[id] {
-				b.violation("D2: %s: the loss of osd.%d was not accepted", cmd, id)
+			if cmd.Prefix == "osd destroy" { // the simulated rollback purges
+				b.checkForcedDestroy(ctx, id)
 			}
 			continue
 		}
@@ -219,6 +219,25 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 		case len(list.Items) > 0:
 			b.violation("D2: %s: pod %s is there", cmd, list.Items[0].Name)
 		}
+	}
+}
+
+// checkForcedDestroy checks a destroy that skips Ceph's own check: the OSD has no pod, and its node has a blank disk.
+// check finds out whether data was lost.
+func (b *fixture) checkForcedDestroy(ctx context.Context, id int) {
+	var d appsv1.Deployment
+	var pods corev1.PodList
+	err := errors.Join(
+		b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d),
+		b.c.List(ctx, &pods, client.InNamespace(b.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)}),
+	)
+	if err != nil || len(pods.Items) > 0 {
+		b.violation("D2: osd.%d is destroyed by force with %d pods, want none (%v)", id, len(pods.Items), err)
+	}
+
+	blank := func(d *sim.Disk) bool { return d.OSD == nil && len(d.Volumes) == 0 && d.FSType == "" }
+	if d.Labels[names.PVCLabel] == "" && !slices.ContainsFunc(b.sim.Disks(spec.HostOf(&d)), blank) {
+		b.violation("D2: osd.%d is destroyed by force before its new disk is there", id)
 	}
 }
 
@@ -258,7 +277,7 @@ func (b *fixture) check(ctx context.Context, e kit.Effect) error {
 			}
 		}
 	})
-	if lost := b.ceph.DataLost(); len(lost) > 0 {
+	if lost := b.ceph.DataLost(); len(lost) > 0 && !slices.Contains(slices.Collect(maps.Values(b.lost)), true) {
 		b.violation("data lost: %v", lost)
 	}
 	if len(b.broken) == 0 {

@@ -27,7 +27,6 @@ func (bs fixtures) askMetadata(confirmation func(id int) string) kittest.Act {
 		return b.change(ctx, id, func(d *appsv1.Deployment) {
 			if delete(d.Annotations, names.ReplaceMetadataDeviceAnnotation); confirmation != nil {
 				d.Annotations[names.ReplaceMetadataDeviceAnnotation] = confirmation(id)
-				b.lost[id] = confirmation(id) == spec.LossConfirmation(id)
 			}
 		})
 	})
@@ -134,64 +133,30 @@ func three(o options) options {
 	return o
 }
 
-// Without the second confirmation nothing is destroyed; with it the OSDs are, since their
-// device is dead, and come back.
+// A dead metadata device whose data has nowhere to go needs no further confirmation. Its OSDs are destroyed only once
+// the new device is there.
 func TestMetadataDeviceDead(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	b, _ := bs.play(t, three(fast), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation),
-		bs.is(0, cephv1.OSDReplacementRefused, spec.LossConfirmation(0)),
-		bs.each("nothing is destroyed", func(ctx context.Context, b *fixture, id int) error {
-			m, err := cephosd.New(b.ceph).Dump(ctx)
-			if o, _ := m.Find(id); err != nil || o.Destroyed() || o.UUID != b.uuid[id] {
-				return fmt.Errorf("%+v, %w", o, err)
-			}
-			return nil
-		}),
-		bs.askMetadata(spec.LossConfirmation), bs.is(0, cephv1.OSDReplacementDraining, "in case one recovers"), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
-	if n := b.countEvents(spec.Name(0), "OSDReplaceDestroyedUnsafely", "dead"); n != 1 {
-		t.Errorf("reported %d times: %v", n, b.events)
-	}
+	bs.crash(t, three(fast), bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation),
+		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.intact(), bs.newMeta(), bs.allDone(), bs.dataOn(false), bs.allCopies())
 }
 
-// All OSDs are down but their metadata device is readable. None is destroyed despite the loss
-// confirmation, and a cancel restarts them.
-func TestAcceptLossRejectsPresentDevice(t *testing.T) {
+func TestMetadataDeviceInPlace(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	broken := func(broken bool) kittest.Act {
-		return bs.act(fmt.Sprintf("its OSDs do not start: %v", broken), func(_ context.Context, b *fixture) error {
-			for _, id := range b.set() {
-				b.sim.Break(fmt.Sprintf("osd.%d", id), broken)
-			}
-			return nil
-		})
-	}
-	bs.play(t, three(fast), bs.trackSet(isDB), bs.dataOn(true), broken(true), bs.minute(), bs.askMetadata(spec.LossConfirmation),
-		bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(),
-		bs.allAre(cephv1.OSDReplacementDestroying, "has not confirmed that its metadata device is lost"),
-		broken(false), bs.askMetadata(nil),
-		bs.each("they run as before", func(ctx context.Context, b *fixture, id int) error {
-			m, err := cephosd.New(b.ceph).Dump(ctx)
-			if o, _ := m.Find(id); err != nil || o.UUID != b.uuid[id] || !bool(o.Up) || !bool(o.In) {
-				return fmt.Errorf("osd.%d: %+v, %s, %w", id, o, b.phase(ctx, id), err)
-			}
-			return nil
-		}))
-}
-
-func TestCrashMetadataDeviceDead(t *testing.T) {
-	testlevel.Slow(t)
-	bs := fixtures{}
-	bs.crash(t, three(fast), bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.LossConfirmation), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(),
-		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
+	confirmed := func(id int) string { return spec.OneCopyFewer.Added(spec.MetadataConfirmation(id)) }
+	bs.play(t, three(sealed), bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation),
+		bs.is(0, cephv1.OSDReplacementRefused, "osd replace 0 --metadata --one-copy-fewer"), bs.askMetadata(confirmed),
+		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.intact(), bs.swapShared(isDB), bs.allDone(), bs.dataOn(false), bs.allCopies())
 }
 
 // The loss confirmation has no effect while the device works, regardless of capacity.
 func TestAcceptLossRejectsWorkingDevice(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	bs.play(t, three(fast), bs.trackSet(isDB), bs.askMetadata(spec.LossConfirmation), bs.is(0, cephv1.OSDReplacementRefused, "only 2 are left"),
+	loss := func(id int) string { return spec.AcceptLoss.Added(spec.MetadataConfirmation(id)) }
+	bs.play(t, three(fast), bs.trackSet(isDB), bs.askMetadata(loss), bs.is(0, cephv1.OSDReplacementRefused, "only 2 are left"),
 		bs.each("all run", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			if o, _ := m.Find(id); err != nil || !bool(o.Up) || !bool(o.In) {

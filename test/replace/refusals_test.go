@@ -57,11 +57,15 @@ func refusedRequests() map[string][]func(*check.Request) {
 			func(r *check.Request) { r.Others[1].DB.Serial = "HDD5" },
 			metadata(func(r *check.Request) { r.JoinBlockers = map[int]string{6: "fenced"} }),
 		},
-		"NoMetadataDevice":     {metadata(func(r *check.Request) { r.Record.DB = nil })},
-		"MultipleDevices":      {metadata(func(r *check.Request) { r.Others[1].DB.Serial = "FAST2" })},
-		"NotOnLVM":             {metadata(func(r *check.Request) { r.Others[1].Mode = "raw" })},
-		"NoDatabase":           {metadata(func(r *check.Request) { r.Others[1].WAL, r.Others[1].DB = r.Others[1].DB, nil })},
-		"InsufficientCapacity": {func(r *check.Request) { r.Room, r.Hint = "only 2 are left", "add a host" }, metadata(func(r *check.Request) { r.Room = "only 2 are left" })},
+		"NoMetadataDevice": {metadata(func(r *check.Request) { r.Record.DB = nil })},
+		"MultipleDevices":  {metadata(func(r *check.Request) { r.Others[1].DB.Serial = "FAST2" })},
+		"NotOnLVM":         {metadata(func(r *check.Request) { r.Others[1].Mode = "raw" })},
+		"NoDatabase":       {metadata(func(r *check.Request) { r.Others[1].WAL, r.Others[1].DB = r.Others[1].DB, nil })},
+		spec.InsufficientCapacity: {
+			func(r *check.Request) { r.Room, r.Hint, r.DeviceWorks = "only 2 are left", "add a host", true },
+			metadata(func(r *check.Request) { r.Room, r.DeviceWorks = "only 2 are left", true }),
+		},
+		"DataAtRisk": {func(r *check.Request) { r.Room, r.Needed = "only 2 are left", "1 of the 8 PGs" }},
 	}
 }
 

@@ -52,6 +52,8 @@ type PreparePVC struct {
 	Encrypted   bool   `json:"encrypted,omitempty"`
 	// Adopt accepts any OSD of the cluster that is on the volumes already.
 	Adopt bool `json:"adopt,omitempty"`
+	// CheckOnly writes nothing, and succeeds if the volumes could take the OSD.
+	CheckOnly bool `json:"checkOnly,omitempty"`
 	// WipeExcept lists the fsids of the clusters that still exist. If the volumes hold an OSD of any other
 	// cluster, it is wiped first. An empty list wipes nothing.
 	WipeExcept []string `json:"wipeExcept,omitempty"`

@@ -18,7 +18,7 @@ type Disk struct {
 	Rotational bool   `json:"rotational,omitempty"`
 }
 
-// Pending is a destroyed OSD awaiting a disk. OSDs with the same Old shared a disk and will share
+// Pending is an OSD awaiting a disk. OSDs with the same Old shared a disk and will share
 // its replacement.
 type Pending struct {
 	OSD int `json:"osd"`

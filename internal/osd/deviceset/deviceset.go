@@ -121,6 +121,15 @@ func (in Inventory) membersOf(set string) []Member {
 	return slices.DeleteFunc(slices.Clone(in.Members), func(m Member) bool { return m.Volumes.Set != set || replaced.Has(m.Volumes.Data) })
 }
 
+// SuccessorOf returns the member that replaces an OSD, or false if there is none.
+func (in Inventory) SuccessorOf(old wire.OSD) (Member, bool) {
+	i := slices.IndexFunc(in.Members, func(m Member) bool { return m.Replaces == old.Volumes.Data })
+	if i < 0 {
+		return Member{}, false
+	}
+	return in.Members[i], true
+}
+
 // Records adds the prepared OSDs of cluster fsid to those that nodes have reported. A node also finds
 // the volumes that are attached to it; those reports are dropped.
 func (in Inventory) Records(fsid string, reported []reports.Record) []reports.Record {

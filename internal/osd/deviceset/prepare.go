@@ -37,6 +37,10 @@ func (p *planner) prepare(set Set, m Member) {
 	report := func(list *[]string, format string, args ...any) {
 		*list = append(*list, "PVC "+name+": "+fmt.Sprintf(format, args...))
 	}
+	checkOnly := p.awaitsDestroy(m)
+	if checkOnly && !spec.DiskRequested(p.deployments[m.Replaces].Annotations, m.ID) {
+		return // the replacement is being cancelled, which deletes these PVCs
+	}
 	var job *batchv1.Job
 	if i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Labels[names.PVCLabel] == name }); i >= 0 {
 		job = &p.Jobs[i]
@@ -72,7 +76,7 @@ func (p *planner) prepare(set Set, m Member) {
 	}
 	// No report was recorded above. A Job that has succeeded has therefore lost its pod, and with it the report.
 	_, succeeded, _ := kube.JobEnd(job)
-	reportLost := succeeded && !podActive
+	reportLost := succeeded && !podActive && !checkOnly
 	outdated := job != nil && (reportLost || !allPVCsExist || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
 	policy := jobs.Policy{Retry: retryAfter, OtherRequest: outdated}
 	if outdated && !podRunning && wipeWithdrawn(job, p.WipeExcept) {
@@ -99,6 +103,8 @@ func (p *planner) prepare(set Set, m Member) {
 	case run.Delete != nil:
 		p.Delete = append(p.Delete, run.Delete)
 		report(&p.Busy, "its prepare Job is being recreated")
+	case checkOnly && succeeded:
+		report(&p.Busy, "it is blank, and is prepared once osd.%d is destroyed", m.ID)
 	case len(unbound) > 0 && p.Now.Sub(m.PVC.CreationTimestamp.Time) < pendingAfter:
 		p.Busy = append(p.Busy, strings.Join(unbound, ", "))
 	case len(unbound) > 0:
@@ -111,6 +117,17 @@ func (p *planner) prepare(set Set, m Member) {
 	default:
 		report(&p.Busy, "%s", cmp.Or(run.Problem, "its OSD is being prepared"))
 	}
+}
+
+// awaitsDestroy reports whether a member replaces an OSD in place that is not destroyed yet. Its Job then only
+// checks the volumes. It takes a pod to show that they are there, because most volumes are bound for their first pod.
+func (p *planner) awaitsDestroy(m Member) bool {
+	old := p.deployments[m.Replaces]
+	if old == nil {
+		return false
+	}
+	accepted, _ := spec.AcceptedOf(old.Annotations)
+	return accepted.InPlace
 }
 
 // wipeWithdrawn reports whether a Job may wipe volumes that the current wire.PreparePVC.WipeExcept spares.
@@ -161,6 +178,7 @@ func (p *planner) buildPrepareJob(set Set, m Member, refused []string) (*batchv1
 	}
 	if p.deployments[m.Replaces] != nil {
 		req.ID = m.ID
+		req.CheckOnly = p.awaitsDestroy(m)
 		req.DeviceClass = m.DeviceClass
 	} else {
 		v.Host = ""

@@ -15,12 +15,15 @@ type Accepted struct {
 	OnMetadataDevice map[int]string
 	// PrepareFailed is true if the last attempt to prepare a new disk has failed.
 	PrepareFailed bool
+	// InPlace is true while the OSD waits for its new disk without being destroyed.
+	InPlace bool
 }
 
 // AcceptedOf reads the annotations of an OSD's Deployment. It returns false if there is no readable state.
 func AcceptedOf(annotations map[string]string) (Accepted, bool) {
 	var saved struct {
 		Operation Operation
+		InPlace   bool
 		Attempt   struct{ Failed string }
 		Set       struct {
 			Kind    string
@@ -33,7 +36,7 @@ func AcceptedOf(annotations map[string]string) (Accepted, bool) {
 	if json.Unmarshal([]byte(annotations[names.ReplacementStateAnnotation]), &saved) != nil {
 		return Accepted{}, false
 	}
-	a := Accepted{Operation: saved.Operation, PrepareFailed: saved.Attempt.Failed != ""}
+	a := Accepted{Operation: saved.Operation, InPlace: saved.InPlace, PrepareFailed: saved.Attempt.Failed != ""}
 	if saved.Set.Kind == "metadata" {
 		a.OnMetadataDevice = map[int]string{}
 		for _, m := range saved.Set.Members {

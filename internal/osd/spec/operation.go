@@ -72,6 +72,9 @@ func (o Operation) Automatic(d *appsv1.Deployment) bool {
 // Requested reports whether d, the Deployment of OSD id, has a valid request for the operation.
 // cluster may be nil unless the request is Automatic.
 func (o Operation) Requested(d *appsv1.Deployment, id int, cluster *cephv1.ClusterSpec) bool {
+	if o == Replace {
+		return DiskRequested(d.Annotations, id)
+	}
 	if o == Remove && Shrinking(d) {
 		n, err := strconv.Atoi(strings.TrimPrefix(d.Annotations[names.RemoveAnnotation], shrinkPrefix))
 		set := SetOf(cluster, d.Labels[names.DeviceSetLabel])

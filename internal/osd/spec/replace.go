@@ -25,11 +25,43 @@ func MetadataConfirmation(id int) string {
 	return "yes-really-replace-metadata-of-osd-" + strconv.Itoa(id)
 }
 
-// LossConfirmation is like MetadataConfirmation but also accepts the loss of data that has no
-// other copy. It applies only if the device is found to have failed.
-func LossConfirmation(id int) string {
-	return MetadataConfirmation(id) + "-accept-data-on-it-is-lost"
+// Consent is what a user accepts beyond the replacement itself. Its value is the suffix of the confirmation.
+// It has no effect while the OSD can be drained.
+type Consent string
+
+// The values of Consent.
+const (
+	NoConsent Consent = ""
+	// OneCopyFewer allows stopping a working OSD whose data has nowhere to go.
+	OneCopyFewer Consent = "-with-one-copy-fewer"
+	// AcceptLoss allows destroying an OSD that PGs still need, if its device is lost.
+	AcceptLoss Consent = "-accept-data-on-it-is-lost"
+)
+
+// Added returns a confirmation with the consent.
+func (c Consent) Added(confirmation string) string { return confirmation + string(c) }
+
+// ParseConsent returns the consent in an annotation's value, and whether the value is the confirmation at all.
+func ParseConsent(value, confirmation string) (Consent, bool) {
+	for _, c := range []Consent{NoConsent, OneCopyFewer, AcceptLoss} {
+		if value == c.Added(confirmation) {
+			return c, true
+		}
+	}
+	return NoConsent, false
 }
+
+// ConsentOf returns the consent in the request to replace the disk or the metadata device of OSD id.
+func ConsentOf(annotations map[string]string, id int) Consent {
+	if c, ok := ParseConsent(annotations[names.ReplaceMetadataDeviceAnnotation], MetadataConfirmation(id)); ok {
+		return c
+	}
+	c, _ := ParseConsent(annotations[names.ReplaceAnnotation], Confirmation(id))
+	return c
+}
+
+// InsufficientCapacity is the reason of a refusal because an OSD's data has nowhere to go.
+const InsufficientCapacity = "InsufficientCapacity"
 
 // AbandonConfirmation returns the value names.ReplaceAbandonAnnotation must have for OSD id.
 func AbandonConfirmation(id int) string { return "yes-really-purge-osd-" + strconv.Itoa(id) }
@@ -47,8 +79,14 @@ func Replacing(annotations map[string]string) bool {
 
 // MetadataRequested reports whether the annotations of OSD id request the replacement of its metadata device.
 func MetadataRequested(annotations map[string]string, id int) bool {
-	value := annotations[names.ReplaceMetadataDeviceAnnotation]
-	return value == MetadataConfirmation(id) || value == LossConfirmation(id)
+	_, ok := ParseConsent(annotations[names.ReplaceMetadataDeviceAnnotation], MetadataConfirmation(id))
+	return ok
+}
+
+// DiskRequested reports whether the annotations of OSD id request the replacement of its data disk or PVCs.
+func DiskRequested(annotations map[string]string, id int) bool {
+	_, ok := ParseConsent(annotations[names.ReplaceAnnotation], Confirmation(id))
+	return ok
 }
 
 // App labels and name prefixes of replacement Jobs.

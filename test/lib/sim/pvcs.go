@@ -131,6 +131,10 @@ func (w *World) pvcJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) err
 		}
 		w.mu.Unlock()
 	}
+	if req.CheckOnly && d.OSD == nil && d.FSType == "" {
+		pod.Status.Phase = corev1.PodSucceeded
+		return cmp.Or(w.ended(ctx, pod, corev1.ContainerStatus{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}}), w.endJob(ctx, j, true))
+	}
 	if d.OSD == nil && d.FSType == "" {
 		id, err := cephtest.NewOSDOfClass(ctx, w.Ceph, req.UUID, req.ID, ceph.NewSecret(string(key.Data[wire.KeyFile])), req.DeviceClass)
 		w.mu.Lock()

@@ -1,5 +1,5 @@
 {{- include "castellan.prepare" . -}}
-# The purge Job asks the operator to remove OSDs.
+# The purge Job asks the operator to remove OSDs, or to replace them if it is forced.
 {{ include "rook-ceph.policy" (list . "castellan-purge-requests") }}
   matchConstraints:
     resourceRules:
@@ -18,8 +18,8 @@
         object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
         object.metadata.?finalizers == oldObject.metadata.?finalizers &&
         [variables.before, variables.after].all(m, m.all(k,
-        k in ["osd.rook.io/remove","osd.rook.io/preserve-pvc"] || variables.before[?k] == variables.after[?k]))
-      message: this ServiceAccount changes only the annotations osd.rook.io/remove and osd.rook.io/preserve-pvc of objects labelled app=rook-ceph-osd
+        k in ["osd.rook.io/remove","osd.rook.io/replace","osd.rook.io/preserve-pvc"] || variables.before[?k] == variables.after[?k]))
+      message: this ServiceAccount changes only the annotations osd.rook.io/remove, osd.rook.io/replace and osd.rook.io/preserve-pvc of objects labelled app=rook-ceph-osd
 ---
 # Outside its namespaces, which are those where it may watch them, the operator writes only the Secrets and
 # ConfigMaps of bucket claims and object users. A restored one may have lost its owner, but keeps its label.

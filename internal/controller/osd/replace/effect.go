@@ -54,7 +54,7 @@ func Effect(cl *cephv1.CephCluster, observed observe.Observed, a plan.Action) ki
 		action = kit.IfStillPlanned(action)
 	}
 	p := kit.Plan{Do: []kit.Action{action}, Events: b.events(b.event, b.message)}
-	if a.Kind == plan.Stop {
+	if a.Kind == plan.Stop || a.Kind == plan.StopWorkingOSD {
 		p.Apply = observed.BudgetClaim
 	}
 	for _, w := range b.warnings {
@@ -141,7 +141,16 @@ func unset(annotation string) func(*builder) { return func(b *builder) { b.unset
 
 func scaleDown(b *builder) { b.patched.Spec.Replicas = new(int32(0)) }
 
-func scaleUp(b *builder) { b.patched.Spec.Replicas = new(b.saved.Before.Replicas) }
+// restart also forgets a recorded failure, so that the OSD gets the time to start.
+func restart(b *builder) {
+	b.patched.Spec.Replicas = new(b.saved.Before.Replicas)
+	b.saved.Dead = nil
+}
+
+func endInPlace(b *builder) {
+	b.saved.InPlace = false
+	b.saved.Dead = nil
+}
 
 func fence(b *builder) {
 	b.set(names.ReplaceInProgressAnnotation, "true")
@@ -294,8 +303,11 @@ func destroy(b *builder) kit.Action {
 }
 
 func forceDestroy(b *builder) kit.Action {
-	b.message = "destroyed in Ceph although it was not safe, since its metadata device is dead and the loss of data was accepted; " +
-		"its id, weight and CRUSH location are kept"
+	b.message = "destroyed in Ceph, which has all data without it; its id, weight and CRUSH location are kept"
+	if b.LosesData() {
+		b.event = warning("OSDReplaceDestroyedUnsafely")
+		b.message = "destroyed in Ceph, since it is dead and the loss of data was accepted: " + b.DataWhy
+	}
 	return b.described("destroying osd.%d although Ceph does not report it safe", cephosd.DestroyUnchecked(b.ID))
 }
 

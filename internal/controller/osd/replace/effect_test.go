@@ -43,7 +43,7 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 	events := 0
 	for _, k := range []plan.Kind{plan.Refuse, plan.ClearRefusal, plan.Accept, plan.Fence, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.Out, plan.Stop, plan.StopDestroyedOSD, plan.Down, plan.Destroy, plan.MarkReadyForSwap,
 		plan.RecordNodeDisks, plan.ClaimDisk, plan.RecordPrepareFailure, plan.RecordIDLost, plan.Reclaim, plan.Handover, plan.Complete, plan.DropSavedState, plan.In, plan.Reweight, plan.Release, plan.Purge, plan.DeleteDeployment,
-		plan.RecordMetadataDeviceFailure, plan.ClearMetadataDeviceFailure, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.SetOverrideWeight} {
+		plan.RecordInPlace, plan.StopWorkingOSD, plan.OfferSwap, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.SetOverrideWeight} {
 		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: k, Message: "what is done"})
 		if p.Err != nil {
 			t.Errorf("%s: %v", k, p.Err)

@@ -72,7 +72,7 @@ type OverviewState struct {
 	Entries []Entry
 	// Watches are the watch Jobs by name.
 	Watches map[string]*batchv1.Job
-	// Pending are the destroyed OSDs that wait for a disk, by node.
+	// Pending are the OSDs that wait for a disk, by node.
 	Pending map[string][]wire.Pending
 	// Hosts holds the hostname labels by node name, and Reports the status ConfigMaps by their name.
 	Hosts   map[string]string

@@ -55,7 +55,7 @@ func steps() map[plan.Kind]step {
 		plan.Out:              {replan, markOut, normal("OSDReplaceDraining")},
 		plan.ZeroCrushWeight:  {replan, func(b *builder) kit.Action { return b.crushWeight(0) }, none},
 		plan.Stop:             {replan, patch(scaleDown), normal("OSDReplaceDrained")},
-		plan.Restart:          {replan, patch(scaleUp), warning("OSDReplaceRestarted")},
+		plan.Restart:          {replan, save(restart), warning("OSDReplaceRestarted")},
 		plan.Down:             {replan, command(cephosd.Down), none},
 		plan.StartCloseJob:    {replan, startJob(jobs.Close), none},
 		plan.DeleteCloseJob:   {version, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Close) }, none},
@@ -70,11 +70,18 @@ func steps() map[plan.Kind]step {
 		plan.Destroy:          {replan, destroy, normal("OSDReplaceDestroyed")},
 		plan.StopDestroyedOSD: {version, patch(scaleDown), none},
 
-		// Give up a dead metadata device.
-		plan.RecordMetadataDeviceFailure: {version, save(func(b *builder) { b.saved.Dead = new(b.observed.Now.UTC()) }), warning("OSDReplaceDeviceDead")},
-		plan.ClearMetadataDeviceFailure:  {version, save(func(b *builder) { b.saved.Dead = nil }), none},
-		plan.StopFailedOSD:               {replan, patch(scaleDown), warning("OSDReplaceDeviceDead")},
-		plan.ForceDestroy:                {replan, forceDestroy, warning("OSDReplaceDestroyedUnsafely")},
+		// Replace in place.
+		plan.RecordInPlace:  {replan, save(func(b *builder) { b.saved.InPlace = true }), normal("OSDReplaceInPlace")},
+		plan.LeaveInPlace:   {replan, save(endInPlace), none},
+		plan.RecordFailure:  {version, save(func(b *builder) { b.saved.Dead = new(b.observed.Now.UTC()) }), none},
+		plan.ClearFailure:   {version, save(func(b *builder) { b.saved.Dead = nil }), none},
+		plan.StopWorkingOSD: {replan, patch(scaleDown), normal("OSDReplaceStopped")},
+		plan.StopFailedOSD:  {replan, patch(scaleDown), normal("OSDReplaceStopped")},
+		plan.OfferSwap:      {replan, patch(readyForSwap), normal("OSDReplaceReadyForSwap")},
+		plan.ForceDestroy:   {replan, forceDestroy, normal("OSDReplaceDestroyed")},
+		plan.OutDestroyed:   {replan, command(cephosd.Out), none},
+		plan.EndInPlace:     {replan, save(endInPlace), none},
+		plan.DiscardNewPVC:  {replan, func(b *builder) kit.Action { return deviceset.Delete(b.observed.UnusedPVC) }, normal("OSDReplacePVCDeleted")},
 
 		// Find a disk.
 		plan.MarkReadyForSwap: {replan, patch(readyForSwap), normal("OSDReplaceReadyForSwap")},

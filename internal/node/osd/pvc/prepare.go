@@ -67,12 +67,27 @@ func (p Preparer) Prepare(ctx context.Context, req wire.PreparePVC) (wire.OSD, e
 	return osd, err
 }
 
+// Check returns nil if the volumes could take a new OSD. It writes nothing.
+func (p Preparer) Check(ctx context.Context, req wire.PreparePVC) error {
+	_, err := p.checkedStore(ctx, req)
+	return err
+}
+
 func (p Preparer) create(ctx context.Context, req wire.PreparePVC) error {
+	store, err := p.checkedStore(ctx, req)
+	if err != nil {
+		return err
+	}
+	return p.Make(ctx, store)
+}
+
+// checkedStore returns the store to make, or why a volume must not be written.
+func (p Preparer) checkedStore(ctx context.Context, req wire.PreparePVC) (rawosd.Store, error) {
 	store := rawosd.Store{ID: req.ID, UUID: req.UUID, Key: p.Key, Class: req.DeviceClass, Devices: map[device.Role]device.Device{}}
 	for _, v := range p.Volumes {
 		l, size, err := v.Read()
 		if err != nil {
-			return err
+			return rawosd.Store{}, err
 		}
 		d := device.Device{Name: v.PVC, Path: v.Path, Size: size}
 		store.Devices[v.Role] = d
@@ -87,10 +102,10 @@ func (p Preparer) create(ctx context.Context, req wire.PreparePVC) error {
 			err = fmt.Errorf("PVC %s is not used: it holds a part of OSD %s; do not wipe it while `ceph osd dump` of any cluster lists that", v.PVC, l.UUID)
 		}
 		if err != nil {
-			return err
+			return rawosd.Store{}, err
 		}
 	}
-	return p.Make(ctx, store)
+	return store, nil
 }
 
 // CheckBlank is the check for rawosd.Maker. A volume may be any type of device, and only the data

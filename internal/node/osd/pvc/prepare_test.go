@@ -58,7 +58,7 @@ func TestPrepareWritesOnlyToItsOwnVolumes(t *testing.T) {
 		if err := write(c.data, c.db); err != nil {
 			t.Fatal(err)
 		}
-		osd, err := Preparer{
+		p := Preparer{
 			Volumes: []Volume{{PVC: "db", Role: device.RoleDB, Path: dir + "/db"}, {PVC: "data", Role: device.RoleBlock, Path: dir + "/data"}},
 			Inventory: func(_ context.Context, path string) (device.Inventory, error) {
 				b, err := os.ReadFile(path)
@@ -68,7 +68,12 @@ func TestPrepareWritesOnlyToItsOwnVolumes(t *testing.T) {
 				made = true
 				return write(data(s.UUID, "ours"), db(s.UUID))
 			},
-		}.Prepare(t.Context(), wire.PreparePVC{FSID: "ours", UUID: own, Adopt: c.adopt})
+		}
+		req := wire.PreparePVC{FSID: "ours", UUID: own, Adopt: c.adopt}
+		if err := p.Check(t.Context(), req); made || (err == nil) != c.made {
+			t.Errorf("%s: Check = %v and made = %t, want it to write nothing and to pass only if an OSD can be made", name, err, made)
+		}
+		osd, err := p.Prepare(t.Context(), req)
 		got := osd.UUID
 		if err != nil {
 			got = err.Error()

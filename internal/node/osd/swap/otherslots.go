@@ -109,7 +109,7 @@ func (f *finder) pairUnambiguous(groups []*group, disks []int, fits func(*group,
 				continue // the disk also fits another group
 			}
 			d := f.all[disks[mine]]
-			f.claim(g, disks[mine], fmt.Sprintf("the old disk (serial %s) is gone, and this one (serial %s) came after the OSD was destroyed", g.old.Serial, d.Serial))
+			f.claim(g, disks[mine], fmt.Sprintf("the old disk (serial %s) is gone, and this one (serial %s) came after the swap was asked for", g.old.Serial, d.Serial))
 			groups = slices.Delete(slices.Clone(groups), gi, gi+1)
 			disks = slices.Delete(slices.Clone(disks), mine, mine+1)
 			again = true

@@ -55,8 +55,11 @@ type Request struct {
 	// Hint is the remedy. Both come from capacity.Model.
 	Room string
 	Hint string
-	// DeviceDead is true if no OSD on the metadata device is running although the node is ready.
-	DeviceDead bool
+	// DeviceWorks is true if an OSD on the device runs. Consent is what all OSDs on the device have, and Needed
+	// names the PGs that Ceph cannot serve without them. They only matter for a replacement that lacks Room.
+	DeviceWorks bool
+	Consent     spec.Consent
+	Needed      string
 	// DedicatedDB is true if the OSD's metadata in Ceph shows a separate database device.
 	DedicatedDB bool
 }
@@ -88,6 +91,7 @@ func refuse(reason, format string, args ...any) *plan.Refusal {
 
 func confirmation(r Request) *plan.Refusal {
 	want := r.Operation.Confirmation(r.ID)
+	_, metadataConfirmed := spec.ParseConsent(r.Value, spec.MetadataConfirmation(r.ID))
 	switch {
 	case len(r.OtherOperations) > 0:
 		return refuse("ConflictingRequests", "both a %s and a %s are requested for osd.%d; remove one of the annotations",
@@ -95,14 +99,13 @@ func confirmation(r Request) *plan.Refusal {
 	case r.BothAnnotations:
 		return refuse("ConflictingRequests", "both %s and %s are set on osd.%d; replace one after the other",
 			names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, r.ID)
-	case r.Metadata && r.Value != spec.MetadataConfirmation(r.ID) && r.Value != spec.LossConfirmation(r.ID):
-		return refuse("WrongConfirmation",
-			"the annotation %s of osd.%d is %q; it is confirmed by %s, or by %s if its device is dead and data stored only on it may be lost",
-			names.ReplaceMetadataDeviceAnnotation, r.ID, shorten(r.Value), spec.MetadataConfirmation(r.ID), spec.LossConfirmation(r.ID))
+	case r.Metadata && !metadataConfirmed:
+		return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; it is confirmed by %s",
+			names.ReplaceMetadataDeviceAnnotation, r.ID, shorten(r.Value), spec.MetadataConfirmation(r.ID))
 	case r.Metadata, r.Value == want, r.Confirmed:
 		return nil
 	}
-	return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; the only value that confirms it is %s",
+	return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; it is confirmed by %s",
 		r.Operation.Annotation(), r.ID, shorten(r.Value), want)
 }
 
@@ -209,24 +212,30 @@ func osdNames(ids []int) string {
 	return strings.Join(parts, ", ")
 }
 
+// room refuses an OSD that cannot be drained, unless it can be replaced in place.
 func room(r Request) *plan.Refusal {
 	switch {
-	case r.Room == "" || r.lossAllowed():
+	case r.Room == "":
 		return nil
+	case r.Operation == spec.Remove && len(r.Leaving) == 1:
+		return refuse(spec.InsufficientCapacity, "the cluster cannot lose %s: %s; %s; or, to swap its disk, cancel this and run kubectl castellan osd replace %d",
+			osdNames(r.Leaving), r.Room, r.Hint, r.ID)
 	case r.Operation == spec.Remove:
-		return refuse("InsufficientCapacity", "the cluster cannot lose %s: %s; %s", osdNames(r.Leaving), r.Room, r.Hint)
-	case r.Metadata && r.DeviceDead:
-		return refuse("InsufficientCapacity",
-			"%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: "+
-				"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
-			r.drainedOSDNames(), r.Room, r.Hint, r.ID, names.ReplaceMetadataDeviceAnnotation, spec.LossConfirmation(r.ID))
+		return refuse(spec.InsufficientCapacity, "the cluster cannot lose %s: %s; %s", osdNames(r.Leaving), r.Room, r.Hint)
+	case r.Operation == spec.Migrate:
+		return refuse(spec.InsufficientCapacity, "%s can never become safe to destroy: %s; %s", r.drainedOSDNames(), r.Room, r.Hint)
 	}
-	return refuse("InsufficientCapacity", "%s can never become safe to destroy: %s; %s", r.drainedOSDNames(), r.Room, r.Hint)
-}
 
-// lossAllowed reports whether data loss is accepted and the device is dead.
-func (r Request) lossAllowed() bool {
-	return r.Metadata && r.DeviceDead && r.Value == spec.LossConfirmation(r.ID)
+	remedies := plan.Remedies{ID: r.ID, Set: Set(r)}
+	lossAllowed := r.Consent == spec.AcceptLoss && !r.DeviceWorks
+	switch {
+	case r.Needed != "" && !lossAllowed:
+		return refuse("DataAtRisk", "%s cannot be drained (%s), and Ceph needs it for %s; %s",
+			r.drainedOSDNames(), r.Room, r.Needed, remedies.DataAtRisk(r.DeviceWorks))
+	case r.DeviceWorks && r.Consent != spec.OneCopyFewer:
+		return refuse(spec.InsufficientCapacity, "%s cannot be drained: %s; %s; or %s", r.drainedOSDNames(), r.Room, r.Hint, remedies.OneCopyFewer())
+	}
+	return nil
 }
 
 // onRecordedPVCs reports whether the OSD's record names its PVCs.

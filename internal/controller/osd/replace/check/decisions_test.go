@@ -20,7 +20,7 @@ func TestRequestDecisions(t *testing.T) {
 	}
 	decisiontest.Run(t, "testdata/requests.txt", decisiontest.Table[facts]{
 		Names: map[string]any{
-			"Remove": spec.Remove, "Migrate": spec.Migrate, "acceptLoss": spec.LossConfirmation(5), "long": fmt.Sprintf("%090d", 0),
+			"Remove": spec.Remove, "Migrate": spec.Migrate, "AcceptLoss": spec.AcceptLoss, "OneCopyFewer": spec.OneCopyFewer, "long": fmt.Sprintf("%090d", 0),
 			"onDisk": func() check.Request { return request() }, "onMetadata": func() check.Request { return metadata(spec.MetadataConfirmation(5)) },
 		},
 		Decide: func(f *facts) string {

@@ -60,21 +60,11 @@ func TestMetadataSet(t *testing.T) {
 		{"a WAL elsewhere", func(r *check.Request) {
 			r.Others[1].WAL = &wire.Part{Serial: "FAST2", VG: "vg-FAST2", LV: "wal", Size: 1}
 		}, "MultipleDevices"},
-		{"no room", func(r *check.Request) { r.Room = "only 2 are left" }, "InsufficientCapacity"},
-		{"no room, and a loss accepted of a living device", func(r *check.Request) { r.Room, r.Value = "only 2 are left", spec.LossConfirmation(5) }, "InsufficientCapacity"},
-		{"no room, and a dead device", func(r *check.Request) { r.Room, r.DeviceDead = "only 2 are left", true }, "InsufficientCapacity"},
-		{"no room, a dead device, and a loss accepted", func(r *check.Request) {
-			r.Room, r.DeviceDead, r.Value = "only 2 are left", true, spec.LossConfirmation(5)
-		}, ""},
 	} {
 		refusal := check.Check(metadata(spec.MetadataConfirmation(5), c.change))
 		if got := refusal != nil; got != (c.reason != "") || got && refusal.Reason != c.reason {
 			t.Errorf("%s: %+v, want %q", c.name, refusal, c.reason)
 		}
-	}
-	refusal := check.Check(metadata(spec.MetadataConfirmation(5), func(r *check.Request) { r.Room, r.DeviceDead = "only 2 are left", true }))
-	if !strings.Contains(refusal.Message, spec.LossConfirmation(5)) {
-		t.Errorf("the message has no remedy: %s", refusal.Message)
 	}
 }
 

@@ -3,6 +3,7 @@ package guard_test
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -18,12 +19,15 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/guard"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
@@ -34,9 +38,16 @@ type world struct {
 	decisiontest.Fault
 	OSD                                       map[int]*osd
 	Machine                                   *corev1.Node
-	Prepare, Scan, Close                      *batchv1.Job
+	Prepare, Scan, Close, Watch               *batchv1.Job
 	NoMons, NoRoom, AnotherCluster, PolicyOff bool
 	PGs                                       string
+	// List is the reply to pg ls, and Pools are those of the OSD map.
+	List  []pg.PG
+	Pools []cephosd.Pool
+	// NewDisk is the disk that the node has matched for osd.0, and Serial that of the one disk that it reports.
+	NewDisk, Serial string
+	// PVC replaces the PVC "old".
+	PVC *corev1.PersistentVolumeClaim
 	// Alone and Together are the first answer of safe-to-destroy, and the later ones.
 	Alone, Together cephosd.SafeAnswer
 	// Later replaces the OSDs of the map after its first reading.
@@ -84,6 +95,19 @@ func (w *world) cluster() *cephv1.CephCluster {
 	return cl
 }
 
+func (w *world) report() *corev1.ConfigMap {
+	if w.Serial == "" {
+		return nil
+	}
+	return &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: spec.StatusMap("n1")},
+		Data: map[string]string{
+			"devices": fmt.Sprintf(`[{"path":"/dev/sdb","serial":%q}]`, w.Serial),
+			"swaps":   fmt.Sprintf(`{"matches":{"0":{"device":%q}}}`, w.NewDisk),
+		},
+	}
+}
+
 // open returns the world's API server and Ceph.
 func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 	stored := childtest.Bootstrapped(t, "ns")
@@ -91,11 +115,11 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	objects := []client.Object{w.cluster(), stored[0], w.Machine, w.Prepare, w.Scan, w.Close}
+	objects := []client.Object{w.cluster(), stored[0], w.Machine, w.Prepare, w.Scan, w.Close, w.Watch, w.PVC, w.report()}
 	if !w.NoMons {
 		objects = append(objects, stored[1])
 	}
-	m, usage, tree := cephosd.Map{FSID: id.FSID}, cephosd.Usage{}, cephosd.Tree{}
+	m, usage, tree := cephosd.Map{FSID: id.FSID, Pools: w.Pools}, cephosd.Usage{}, cephosd.Tree{}
 	if w.AnotherCluster {
 		m.FSID = "another"
 	}
@@ -109,18 +133,26 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 	if w.NoRoom {
 		usage.Nodes = []cephosd.NodeUsage{{KB: 1, KBUsedData: 1}}
 	}
-	later := cephosd.Map{FSID: m.FSID, OSDs: *cmp.Or(w.Later, &m.OSDs)}
+	later := cephosd.Map{FSID: m.FSID, Pools: w.Pools, OSDs: *cmp.Or(w.Later, &m.OSDs)}
 	return w.Reader(objects...), w.Ceph(map[string]any{
 		"osd dump": firstThen(m, later), "osd safe-to-destroy": firstThen(w.Alone, w.Together), "pg stat": decisiontest.PGStat(w.PGs),
 		"osd df": usage, "osd tree": tree, "osd crush rule dump": []any{}, "config dump": []any{}, "pg ls-by-osd": map[string]any{},
-		"osd ok-to-stop": errors.New("no answer"),
+		"pg ls": map[string]any{"pg_ready": true, "pg_stats": w.List}, "osd ok-to-stop": errors.New("no answer"),
 	})
 }
 
 func tableNames() map[string]any {
 	return map[string]any{
 		"Remove": spec.Remove, "Migrate": spec.Migrate, "migrate0": spec.Migrate.Confirmation(0), "automatic": spec.AutoRemove,
-		"acceptLoss0": spec.LossConfirmation(0), "acceptLoss1": spec.LossConfirmation(1),
+		"acceptLoss0": spec.AcceptLoss.Added(spec.MetadataConfirmation(0)), "acceptLoss1": spec.AcceptLoss.Added(spec.MetadataConfirmation(1)),
+		"oneCopyFewer": spec.OneCopyFewer.Added(spec.Confirmation(0)), "acceptLoss": spec.AcceptLoss.Added(spec.Confirmation(0)),
+		"watchJob": spec.WatchName("n1"), "checkJob": spec.JobName("new"),
+		"successor": func() *corev1.PersistentVolumeClaim {
+			record, _ := wire.Encode(deviceset.Record{OSD: wire.OSD{Volumes: &wire.Volumes{PVCs: wire.PVCs{Data: "new"}}}, Replaces: "old"})
+			return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+				Name: "new", Labels: map[string]string{names.DeviceSetPVCIDLabel: "x"}, Annotations: map[string]string{names.PVCRecordAnnotation: record},
+			}}
+		},
 		"prepareJob": spec.MakeName(0), "scanJob": spec.JobName("n1"), "closeJob": spec.CloseName(0), "abandon0": spec.AbandonConfirmation(0),
 	}
 }

@@ -37,7 +37,7 @@ func checksOf(step plan.Kind) []check {
 	case plan.PurgeDrained, plan.RecordDrained: // RecordDrained is what later permits DeletePVC
 		return []check{sameState, requested, siblingsStopped, stopped, osdIs(intact, out, down), safeWithSet}
 	case plan.ForceDestroy:
-		return []check{sameState, requested, siblingsStopped, lossAccepted, stopped, deviceLost, osdIs(intact, out, down)}
+		return []check{sameState, requested, inPlace, siblingsStopped, stopped, cryptClosed, newDiskThere, deadOrConfirmed, dataElsewhereOrGivenUp}
 	case plan.Reclaim:
 		return []check{sameState, noPrepareJob, stopped, osdIs(theNewOne, neverRan, down), safeOrEmpty}
 	case plan.Purge:
@@ -46,6 +46,8 @@ func checksOf(step plan.Kind) []check {
 	// Pull, overwrite or delete what held the data.
 	case plan.MarkReadyForSwap:
 		return []check{sameState, siblingsDestroyed, noScan, stopped, osdIs(vacant)}
+	case plan.DiscardNewPVC: // the new PVCs cannot have got an id that is still in use
+		return []check{sameState, inPlace, osdIs(intact)}
 	case plan.StartPrepareJob:
 		return []check{sameState, stopped, osdIs(vacant)}
 	case plan.StartRebuildJob:
@@ -63,7 +65,9 @@ func checksOf(step plan.Kind) []check {
 	case plan.SetCrushWeight, plan.SetOverrideWeight:
 		return []check{osdIs(theNewOne)}
 	case plan.Release:
-		return []check{noSecondPod}
+		return []check{noSecondPod, noNewPVC}
+	case plan.LeaveInPlace:
+		return []check{noNewPVC}
 	}
 	return nil
 }

@@ -159,7 +159,7 @@ func deviceLost(ctx context.Context, l *live) error {
 		return err
 	}
 	if !jobs.ChecksDeviceLost(job) {
-		return unmet("the node has not confirmed that the metadata device is lost")
+		return unmet("the node has not confirmed that the device is lost")
 	}
 	return nil
 }

@@ -31,17 +31,17 @@ type Inputs struct {
 	Report *corev1.ConfigMap
 	// Others are the OSDs that the node has reported.
 	Others []wire.OSD
-	// Pending are the node's destroyed OSDs that wait for a disk.
+	// Pending are the node's OSDs that wait for a disk.
 	Pending []wire.Pending
 	// DiskNamed is true if the user has named the new disk.
 	DiskNamed bool
 }
 
-// Close builds the Job that closes the OSD's dm-crypt mappings. Before a forced destroy, it also
-// verifies that the metadata device is lost.
+// Close builds the Job that closes the OSD's dm-crypt mappings. Before data is given up, it also
+// verifies that the device is lost.
 func Close(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
 	req := wire.Close{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LVs()}
-	if s.NeedsForcedDestroy() {
+	if s.NeedsLostDevice() {
 		req.Lost = new(s.Saved.Pending(""))
 	}
 	job, err := in.build(cl, s, spec.NodeJob{Name: spec.CloseName(s.ID), App: spec.CloseApp, Command: "close", Request: req, Retries: 1, Deadline: closeDeadline})
@@ -104,9 +104,7 @@ func (in Inputs) replaceRequest(s plan.State) wire.Replace {
 		DeviceClass: saved.Before.Class, AllowLoop: in.AllowLoop,
 	}
 	if !in.DiskNamed {
-		// The OSD keeps its old weight, so a smaller disk would be overfilled. Allow 1% for vendor
-		// differences.
-		r.MinSize = saved.Record.Data.Size - saved.Record.Data.Size/100
+		r.MinSize = saved.MinDataSize()
 	}
 	adjustForSet(&r, *saved, s)
 	if saved.Operation == spec.Migrate {

@@ -45,8 +45,7 @@ const (
 	hungAfter = time.Minute
 )
 
-// ChecksDeviceLost reports whether the success of close Job j confirms that the metadata device is
-// lost.
+// ChecksDeviceLost reports whether the success of close Job j confirms that the old device is lost.
 func ChecksDeviceLost(j *batchv1.Job) bool {
 	return j != nil && j.Annotations[names.DeviceLostAnnotation] == "true"
 }

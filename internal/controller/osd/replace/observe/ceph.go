@@ -52,6 +52,7 @@ func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.Ce
 			return nil
 		}
 	}
+	intact := s.Saved != nil && s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID
 	switch {
 	case s.Saved == nil && s.Requested && !s.InProgress && !s.ReadyForSwap:
 		return s.readNewRequest(ctx, live, cl, v, d)
@@ -60,7 +61,10 @@ func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.Ce
 	case s.Saved.Replaced != "":
 		s.readDesiredWeight(ctx, v)
 		return nil
-	case s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID:
+	case intact && s.Saved.InPlace:
+		s.queryInPlace(ctx, v)
+		return nil
+	case intact:
 		return s.readDrain(ctx, v)
 	}
 	mayBePurged := s.Abandon == plan.ConfirmedAbandon || s.New || s.Operation == spec.Remove
@@ -141,6 +145,7 @@ func (s *facts) readDrain(ctx context.Context, v *view.View) error {
 		if s.In {
 			s.QueueReason = v.QueueReason(c, s.Saved, s.Remaining())
 		}
+		s.readRoom(c)
 	}
 	if s.In {
 		return nil
@@ -155,26 +160,43 @@ func (s *facts) readDrain(ctx context.Context, v *view.View) error {
 		return nil
 	}
 	if stat, err := pg.New(v.Cluster.Ceph).Stat(ctx); err == nil {
-		s.DrainStalled = overdue && s.Safety == plan.Unsafe && s.Up && stat.AllClean()
-		s.PGsSettled = overdue && view.Settled(stat)
+		s.DrainStalled = overdue && s.stalled(stat)
 		s.LacksData = stat.LacksData()
 	}
 	return nil
+}
+
+// stalled reports whether waiting will not make an OSD that is out safe to destroy.
+func (s *facts) stalled(stat pg.Stat) bool {
+	if s.Operation == spec.Replace && !s.DeviceWorks() {
+		return view.Settled(stat) // Ceph has recovered what it can
+	}
+	tooFull := view.Settled(stat) && view.LacksRoom(stat)
+	nowhereToGo := stat.AllClean() || tooFull
+	return s.Safety == plan.Unsafe && s.Up && nowhereToGo
 }
 
 // askBudget asks the disruption budget whether a running OSD may stop. Call it only after safe-to-destroy
 // has passed, which shows that the PG statistics are newer than `osd out`. An OSD that is down needs no
 // budget: for it, safe-to-destroy already requires clean PGs.
 func (s *facts) askBudget(ctx context.Context, v *view.View) {
+	if s.Up && s.Replicas > 0 {
+		s.requestStop(ctx, v, budget.Request{Daemons: []string{ceph.OSDName(s.ID)}, Permanent: true})
+	}
+}
+
+// requestStop completes a request to the disruption budget, and records the answer.
+func (s *facts) requestStop(ctx context.Context, v *view.View, r budget.Request) {
 	// A recheck does not ask again. Claiming the budget has just changed the PodDisruptionBudget, and the
 	// budget would refuse until Kubernetes has processed that change.
-	if !s.Up || s.Replicas == 0 || v.Recheck {
+	if v.Recheck {
 		return
 	}
+
 	name := ceph.OSDName(s.ID)
-	answer, err := v.Budget.AskOSDs(ctx, budget.Request{
-		Holder: "the " + s.Operation.Noun() + " of " + name, Daemons: []string{name}, Permanent: true, ScaleDown: true,
-	})
+	r.Holder = "the " + s.Operation.Noun() + " of " + name
+	r.ScaleDown = true
+	answer, err := v.Budget.AskOSDs(ctx, r)
 	if err != nil {
 		answer.Refusal = budget.Unanswered(name, err)
 	}

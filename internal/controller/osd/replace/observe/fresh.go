@@ -112,7 +112,6 @@ func (s *facts) validate(
 	set := []int{s.ID}
 	if s.Initial.Set != nil {
 		set = s.Initial.Set.IDs()
-		req.DeviceDead = req.Metadata && v.DeviceDead(s.Initial.Set, s.Initial.Node)
 	}
 	if req.Record != nil && req.Record.DB == nil {
 		m, err := cephosd.New(v.Cluster.Ceph).MetadataOf(ctx, s.ID)
@@ -124,6 +123,13 @@ func (s *facts) validate(
 	}
 	if s.Operation != spec.Remove {
 		req.Room, req.Hint = c.Eventual().Fits(set)
+	}
+	if s.Operation == spec.Replace && req.Room != "" {
+		req.DeviceWorks = v.AnyRuns(set)
+		req.Consent = v.Consent(set)
+		if answer, why := v.DataElsewhere(ctx, set); answer == plan.Unsafe {
+			req.Needed = why
+		}
 	}
 	s.Refusal = check.Check(req)
 	refusedUUID := d.Annotations[names.ReplaceRefusedUUIDAnnotation]

@@ -32,7 +32,7 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 	}{
 		{"no request", nil, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"exists", "new"}}, false},
 		{"by its disk", map[string]string{names.ReplaceAnnotation: "x"}, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"exists", "new"}}, true},
-		{"by its metadata device", map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.LossConfirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", In: true}, true},
+		{"by its metadata device", map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.AcceptLoss.Added(spec.MetadataConfirmation(4))}, cephosd.OSD{ID: 4, UUID: "v4", In: true}, true},
 		{"up and in: that one ends first", map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", Up: true, In: true}, false},
 		{"another OSD by now", map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "w4"}, false},
 		{"destroyed manually", map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"destroyed"}}, false},

@@ -145,6 +145,9 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	if observed.JobInputs.DiskNamed && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
 		s.MinSize = 0 // the user named the disk, and so accepts its size
 	}
+	if saved.InPlace && saved.Set == nil && !observed.JobInputs.DiskNamed {
+		s.MinSize = saved.MinDataSize() // the node would find out only after the OSD is destroyed
+	}
 	cm := observed.JobInputs.Report
 	hash := reports.PendingHash(slots)
 	s.ScanPending = cm == nil || observed.Jobs.ScanRunning || hash == "" || cm.Labels[names.PendingReplacementsLabel] != hash
@@ -157,7 +160,11 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	s.ScanPending = watch == nil || ended || watch.Labels[names.PendingReplacementsLabel] != hash
 	if devices, err := reports.Devices(cm); err == nil {
 		s.Disks = wire.Identities(devices)
+		serial := saved.PartToPull().Serial
+		listed := slices.ContainsFunc(devices, func(d wire.Device) bool { return d.Serial == serial })
+		s.OldDiskGone = serial != "" && len(devices) > 0 && !listed
 	}
+	s.SlotTakenBy = osdInSlot(v, *saved)
 	found, err := reports.Swaps(cm)
 	if err != nil {
 		s.DiskQuestion = err.Error()
@@ -172,6 +179,19 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	if observed.JobInputs.DiskNamed || !isOldDisk {
 		s.Match = &match
 	}
+}
+
+// osdInSlot names an OSD of the cluster whose data is on another disk in the slot of the disk to pull, or returns "".
+func osdInSlot(v *view.View, saved plan.SavedState) string {
+	old := saved.PartToPull()
+	for _, r := range v.OSDs.DisksOn(saved.Node) {
+		inSlot := old.ByPath != "" && r.Data.ByPath == old.ByPath && r.Data.Serial != old.Serial
+		rebuiltHere := r.ID == saved.Record.ID || (saved.Set != nil && slices.Contains(saved.Set.IDs(), r.ID))
+		if inSlot && !rebuiltHere && inOSDMap(v, r) {
+			return fmt.Sprintf("osd.%d", r.ID)
+		}
+	}
+	return ""
 }
 
 // reportOf returns the node's report of the OSD's last attempt. If there is none, why describes

@@ -41,8 +41,8 @@ type Observed struct {
 	// Replaced is the node's report of the last attempt; nil if there is none or the attempt had
 	// no problem.
 	Replaced *wire.Replaced
-	// OldPVC is State.PVCs.Old, and NewPVC the data PVC to create.
-	OldPVC, NewPVC *corev1.PersistentVolumeClaim
+	// OldPVC is State.PVCs.Old, NewPVC the data PVC to create, and UnusedPVC is State.PVCs.Unused.
+	OldPVC, NewPVC, UnusedPVC *corev1.PersistentVolumeClaim
 	// BudgetClaim takes the disruption budget for stopping the OSD.
 	BudgetClaim []kit.Object
 	// Recheck is that of view.View.
@@ -83,6 +83,9 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 		s.readPVCs(v, d, &observed)
 	} else if s.Saved != nil {
 		s.readNode(v, d, &observed)
+	}
+	if s.Saved != nil {
+		s.readInPlace(v)
 	}
 	if s.onlyCleanupLeft() && v.Nodes[s.Saved.Node] == nil {
 		n, err := kube.Lookup[corev1.Node](ctx, live, client.ObjectKey{Name: s.Saved.Node})

@@ -4,6 +4,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
@@ -22,10 +23,13 @@ func (s *facts) readPVCs(v *view.View, d *appsv1.Deployment, observed *Observed)
 		s.PVCs.Old = left[0].Name
 		observed.OldPVC = left[0]
 	}
-	for _, m := range v.Sets.Members {
-		if m.Replaces == old.Volumes.Data {
-			s.PVCs.New = m.Volumes.Data
-			s.NewOSDFound = m.ID == s.ID && m.UUID != "" && m.UUID == s.UUID
+	if m, ok := v.Sets.SuccessorOf(old); ok {
+		s.PVCs.New = m.Volumes.Data
+		s.NewOSDFound = m.ID == s.ID && m.UUID != "" && m.UUID == s.UUID
+		if unused := v.Sets.Remaining(m.OSD); s.Saved.InPlace && m.UUID == "" && len(unused) > 0 {
+			_, s.PVCs.NewUsable, _ = kube.JobEnd(v.Jobs[spec.JobName(m.Volumes.Data)])
+			s.PVCs.Unused = unused[0].Name
+			observed.UnusedPVC = unused[0]
 		}
 	}
 	for _, r := range v.OSDs[s.ID].Disks {

@@ -14,15 +14,10 @@ import (
 // readSet observes the OSD's siblings.
 func (s *facts) readSet(v *view.View) {
 	saved := s.Saved
-	if saved.Dead != nil {
-		s.GraceEnds = saved.Dead.Add(view.DeadAfter)
-		s.GraceElapsed = !v.Now.Before(s.GraceEnds)
-	}
 	s.MinSize = minNewDiskSize(*saved, v)
 	if saved.Set == nil {
 		return
 	}
-	s.DataLossAccepted = view.LossAccepted(saved.Set, v.Deployments, v.OSDMap)
 	s.NonMembers = check.NonMembers(*saved, osdsOnNode(v, saved.Node))
 	for _, m := range saved.Set.Members {
 		if m.ID == s.ID {

@@ -31,12 +31,12 @@ func TestEveryOSDMustAcceptTheLoss(t *testing.T) {
 		h.v.Deployments[id].Annotations[names.ReplaceMetadataDeviceAnnotation] = spec.MetadataConfirmation(id)
 	}
 	for _, id := range []int{6, 5} {
-		if h.state(5).DataLossAccepted || h.state(6).DataLossAccepted {
+		if h.state(5).Consent != spec.NoConsent || h.state(6).Consent != spec.NoConsent {
 			t.Errorf("the loss counts as accepted without the confirmation of osd.%d", id)
 		}
-		h.v.Deployments[id].Annotations[names.ReplaceMetadataDeviceAnnotation] = spec.LossConfirmation(id)
+		h.v.Deployments[id].Annotations[names.ReplaceMetadataDeviceAnnotation] = spec.AcceptLoss.Added(spec.MetadataConfirmation(id))
 	}
-	if !h.state(5).DataLossAccepted {
+	if h.state(5).Consent != spec.AcceptLoss {
 		t.Error("the loss is confirmed on both, and does not count as accepted")
 	}
 }

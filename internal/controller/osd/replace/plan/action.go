@@ -78,3 +78,5 @@ func atTime(at time.Time) string {
 	}
 	return " at " + timeOfDay(at)
 }
+
+func timeOfDay(t time.Time) string { return t.UTC().Format("15:04:05") + " UTC" }

@@ -15,6 +15,8 @@ func (s State) planCancel() Action {
 		return s.awaitJob(phase, "Cancelling", "the Job that closes dm-crypt mappings is being deleted")
 	case s.Close != NoJob:
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closes dm-crypt mappings")
+	case s.Saved.InPlace && s.PVCs.Unused != "":
+		return s.do(DiscardNewPVC, phase, "deleting the unused PVC "+s.PVCs.Unused)
 	case s.Operation == spec.Remove && s.CrushWeight == 0 && s.Saved.Before.CrushWeight > 0:
 		return s.do(RestoreCrushWeight, phase, "restoring the OSD's CRUSH weight")
 	case s.Saved.Before.In && !s.In:

@@ -20,9 +20,9 @@ type facts struct {
 func TestDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
 		Names: map[string]any{
-			"Remove": spec.Remove, "Migrate": spec.Migrate, "Safe": plan.Safe, "Unsafe": plan.Unsafe, "Confirmed": plan.ConfirmedAbandon, "Wrong": plan.WrongAbandon,
+			"Remove": spec.Remove, "Migrate": spec.Migrate, "AcceptLoss": spec.AcceptLoss, "OneCopyFewer": spec.OneCopyFewer, "Safe": plan.Safe, "Unsafe": plan.Unsafe, "Confirmed": plan.ConfirmedAbandon, "Wrong": plan.WrongAbandon,
 			"Running": plan.Running, "Succeeded": plan.Succeeded, "Expired": plan.Expired, "Failed": plan.Failed, "Retry": plan.Retry, "Terminating": plan.Terminating, "Stale": plan.Stale,
-			"replaceDisk": spec.Confirmation(5), "replaceMetadata": spec.MetadataConfirmation(5), "acceptLoss": spec.LossConfirmation(5),
+			"replaceDisk": spec.Confirmation(5), "replaceMetadata": spec.MetadataConfirmation(5), "acceptLoss": spec.AcceptLoss.Added(spec.MetadataConfirmation(5)),
 		},
 		Decide: func(f *facts) string {
 			s := f.State
@@ -39,8 +39,6 @@ func TestDecisions(t *testing.T) {
 					return fmt.Sprint(weight)
 				}
 				return "unchanged"
-			case "NeedsForcedDestroy":
-				return fmt.Sprint(s.NeedsForcedDestroy())
 			case "Set":
 				return fmt.Sprint("remaining ", s.Remaining(), ", shares ", s.Shares())
 			case "Same":

@@ -9,7 +9,7 @@ import (
 
 // planStoppedOSD plans for an OSD that is scaled down but not destroyed yet.
 func (s State) planStoppedOSD(phase cephv1.OSDReplacementPhase) Action {
-	notStopped := s.siblingNames(func(m Sibling) bool { return !m.OldOSDGone && !m.Stopped })
+	awaitSiblings, siblingsLeft := s.awaitSiblingsStopped(phase)
 	switch {
 	case len(s.Pods) > 0:
 		return s.awaitPodsGone(phase)
@@ -19,9 +19,9 @@ func (s State) planStoppedOSD(phase cephv1.OSDReplacementPhase) Action {
 		return s.do(Restart, cephv1.OSDReplacementDraining, "Ceph lacks data that the stopped OSD may hold: starting it again")
 	case s.Up:
 		return s.do(Down, phase, "marking the stopped OSD down")
-	case notStopped != "":
-		return s.wait(phase, "SiblingsNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.sharedDevice(), notStopped))
-	case s.Safety != Safe && !s.mayForceDestroy():
+	case siblingsLeft:
+		return awaitSiblings
+	case s.Safety != Safe:
 		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.safetyReason()).poll(PollData)
 		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the " +
 			s.Operation.Noun() + " continues when safe-to-destroy succeeds; cancelling starts the OSD again"
@@ -32,17 +32,16 @@ func (s State) planStoppedOSD(phase cephv1.OSDReplacementPhase) Action {
 	return s.sequence().retire(s, phase)
 }
 
-// mayHoldLackingData reports whether Ceph needs an OSD that this operation has stopped, and whose
-// device has not failed.
+// mayHoldLackingData reports whether Ceph needs an OSD that this operation has stopped.
 func (s State) mayHoldLackingData() bool {
-	return s.LacksData && s.Safety != Safe && s.Saved.Before.Replicas > 0 && s.Saved.Dead == nil
+	return s.LacksData && s.Safety != Safe && s.Saved.Before.Replicas > 0
 }
 
 // planDestroy destroys a stopped OSD, after any check on its node.
 func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
-	needsNodeCheck := s.encrypted() || s.NeedsForcedDestroy()
+	needsNodeCheck := s.encrypted() || s.NeedsLostDevice()
 	if needsNodeCheck {
-		ranOtherCheck := s.CloseChecksDeviceLost != s.NeedsForcedDestroy()
+		ranOtherCheck := s.CloseChecksDeviceLost != s.NeedsLostDevice()
 		if s.Close.deletable() && ranOtherCheck {
 			return s.do(DeleteCloseJob, phase, "deleting the Job that ran a different check")
 		}
@@ -50,14 +49,17 @@ func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
 			return s.planCloseJob(phase)
 		}
 	}
-	if s.NeedsForcedDestroy() {
-		return s.do(ForceDestroy, phase, "destroying the OSD with its dead metadata device because data loss was accepted: "+s.safetyReason())
+	if s.LosesData() {
+		return s.do(ForceDestroy, phase, "destroying the OSD because the loss of data was accepted: "+s.DataWhy)
+	}
+	if s.Saved.InPlace {
+		return s.do(ForceDestroy, phase, "destroying the OSD, since the new disk is there and Ceph has all data without the old one")
 	}
 	return s.do(Destroy, phase, "destroying the OSD; its id, weight and CRUSH location are kept")
 }
 
-// planCloseJob runs the Job that confirms that the OSD has no open dm-crypt mapping and, before a
-// forced destroy, that its metadata device is lost.
+// planCloseJob runs the Job that confirms that the OSD has no open dm-crypt mapping and, before data
+// is given up, that its device is lost.
 func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 	switch s.Close {
 	case NoJob:
@@ -65,8 +67,8 @@ func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 			return s.block(phase, "NodeUnavailable", "the dm-crypt mappings of the OSD must be closed on its node before it is destroyed: "+
 				s.NodeProblem, "bring the node back, or cancel by removing the annotation "+s.annotation())
 		}
-		if s.NeedsForcedDestroy() {
-			return s.do(StartCloseJob, phase, "verifying on the node that the metadata device is lost")
+		if s.NeedsLostDevice() {
+			return s.do(StartCloseJob, phase, "verifying on the node that the device is lost")
 		}
 		return s.do(StartCloseJob, phase, "closing the dm-crypt mappings on the node")
 	case Failed:
@@ -86,14 +88,14 @@ func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 		return s.awaitJob(phase, "Closing", "an earlier Job is being deleted")
 	}
 	if s.CloseChecksDeviceLost {
-		return s.awaitJob(phase, "Closing", fmt.Sprintf("node %s is checking whether the metadata device is lost (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
+		return s.awaitJob(phase, "Closing", fmt.Sprintf("node %s is checking whether the device is lost (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
 	}
 	return s.awaitJob(phase, "Closing", fmt.Sprintf("the dm-crypt mappings of the OSD are being closed on node %s (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
 }
 
 func (s State) closeFailureText() string {
 	if s.CloseChecksDeviceLost {
-		return fmt.Sprintf("the OSD is not destroyed: node %s has not confirmed that its metadata device is lost: %s", s.Saved.Node, s.CloseProblem)
+		return fmt.Sprintf("the OSD is not destroyed: node %s has not confirmed that its device is lost: %s", s.Saved.Node, s.CloseProblem)
 	}
 	return fmt.Sprintf("the dm-crypt mappings of the OSD could not be closed on node %s: %s", s.Saved.Node, s.CloseProblem)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -12,23 +11,31 @@ import (
 func (s State) planIntactOSD() Action {
 	draining := cephv1.OSDReplacementDraining
 	switch {
-	case s.ReadyForSwap:
+	case s.ReadyForSwap && !s.mayBePulledIntact():
 		return s.do(ClearReadyForSwap, draining, "the OSD is not destroyed: its disk must not be pulled")
 	case !s.Requested:
 		return s.planCancel()
 	case !s.InProgress || !s.Fenced:
 		return s.do(Fence, draining, "restoring the replacement's label and annotation")
-	case s.Saved.Dead != nil && !s.lossAllowed():
-		return s.do(ClearMetadataDeviceFailure, draining, "clearing the recorded metadata device failure: "+s.whyLossNotAllowed())
 	}
 	if a, ok := s.sequence().prepare(s, s.inferredPhase()); ok {
 		return a
 	}
+
+	if s.Saved.InPlace {
+		return s.planInPlace()
+	}
+	if why := s.whyInPlace(); why != "" {
+		return s.do(RecordInPlace, s.inferredPhase(), "the OSD is replaced in place, without a drain: "+why)
+	}
+
 	// Ceph marks a failed OSD in again when it boots. Its drain then starts over, so that a cancel marks it in.
 	cameBackIn := s.In && !s.Saved.Before.In
 	drainUnrecorded := s.Saved.Drain == nil || cameBackIn
 	switch {
-	case s.In && s.QueueReason != "" && !s.lossAllowed():
+	case s.In && s.NoRoom != "":
+		return s.awaitConsent()
+	case s.In && s.QueueReason != "":
 		return s.wait(cephv1.OSDReplacementAccepted, "Queued", s.QueueReason).poll(PollData)
 	case drainUnrecorded && !s.UsageKnown:
 		return s.wait(draining, "CephUnreachable", "waiting for Ceph to report the OSD's usage (ceph osd df), which is recorded before it is marked out")
@@ -42,14 +49,6 @@ func (s State) planIntactOSD() Action {
 	return s.planStoppedOSD(cephv1.OSDReplacementDestroying)
 }
 
-// whyLossNotAllowed explains why data loss is no longer allowed.
-func (s State) whyLossNotAllowed() string {
-	if !s.DataLossAccepted {
-		return "the data loss confirmation was withdrawn"
-	}
-	return s.whyDeviceNotDead()
-}
-
 // planDrain waits until no data is on the OSD any more.
 func (s State) planDrain(phase cephv1.OSDReplacementPhase) Action {
 	if s.allDrained() && s.StopRefused != nil {
@@ -58,31 +57,18 @@ func (s State) planDrain(phase cephv1.OSDReplacementPhase) Action {
 	if s.allDrained() {
 		return s.do(Stop, cephv1.OSDReplacementDestroying, "the OSD is drained: stopping it")
 	}
-	if a, ok := s.planMetadataDeviceFailure(phase); ok {
-		return a
-	}
 	switch {
 	case s.Safety == Safe:
 		draining := s.siblingNames(Sibling.draining)
 		return s.wait(phase, "SiblingsDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", draining)).poll(PollData)
-	case s.DrainStalled && s.setKind() == OnMetadata:
-		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
-			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s; "+
-				"data loss can be accepted only for a dead device, but %s", s.annotation(), s.whyDeviceNotDead())).poll(PollData)
 	case s.DrainStalled:
-		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
-			"add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation "+s.annotation()).poll(PollData)
+		hint := "add OSDs, delete data, or lower the size of the pools; or cancel by removing the annotation " + s.annotation()
+		if s.Operation == spec.Replace {
+			hint += "; or " + s.remedies().OneCopyFewer()
+		}
+		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other OSD can take them", hint).poll(PollData)
 	case s.Safety == Unknown:
 		return s.wait(phase, "SafetyUnknown", "Ceph cannot determine yet whether the OSD is safe to destroy: "+s.safetyReason())
-	case s.metadataDeviceDead():
-		a := s.wait(phase, "MetadataDeviceSuspect",
-			"its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; "+
-				"and Ceph does not report the OSD safe to destroy: "+s.safetyReason())
-		a.Blocked = s.PGsSettled
-		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, "+
-			"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
-			s.ID, names.ReplaceMetadataDeviceAnnotation, spec.LossConfirmation(s.ID))
-		return a
 	}
 	return s.wait(phase, "Draining", "data is being moved to other OSDs: "+s.safetyReason()).poll(PollData)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 var update = flag.Bool("update", false, "update the golden files")
@@ -67,10 +68,17 @@ func messages() []messageCase {
 		n.Attempt = &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW", Failed: "preparing the new disk /dev/sdx (serial NEW) failed: DiskMissing: this node has no /dev/sdx"}
 	}
 	resigned := func(s *plan.State) {
-		s.DataLossAccepted, s.GraceElapsed, s.PGsSettled = true, true, true
+		s.Consent, s.DataElsewhere, s.OldDiskGone, s.ReadyForSwap = spec.AcceptLoss, plan.Unsafe, true, true
+		s.Match = &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
 		pair(s, plan.OnMetadata)
 		deviceFailed(s.Saved)
-		sibling(s, func(m *plan.Sibling) { m.FailureRecorded, m.Stopped = true, true })
+		sibling(s, func(m *plan.Sibling) { m.InPlace, m.Stopped = true, true })
+	}
+	dead := func(change func(*plan.State)) plan.State {
+		return base(func(s *plan.State) {
+			s.Up, s.DataElsewhere, s.Saved = false, plan.Safe, note(full, settled, deviceFailed)
+			change(s)
+		})
 	}
 	const hint = "node n1 is unreachable, so the pod may still be running: switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back"
 	return []messageCase{
@@ -247,24 +255,15 @@ func messages() []messageCase {
 			s.Saved.Attempt.Verified = newUUID
 			sibling(s, func(m *plan.Sibling) { m.OldOSDGone = true })
 		})},
-		{"a dead device, not confirmed", base(func(s *plan.State) { s.Up = false; pair(s, plan.OnMetadata); sibling(s, func(*plan.Sibling) {}) })},
-		{"a dead device, not confirmed, and nothing moves any more", base(func(s *plan.State) {
-			s.Up, s.PGsSettled = false, true
-			pair(s, plan.OnMetadata)
-			sibling(s, func(*plan.Sibling) {})
+		{"a working disk that cannot be drained", base(func(s *plan.State) { s.In, s.NoRoom = true, "only 2 hosts are left" })},
+		{"a dead disk that PGs need", dead(func(s *plan.State) { s.DataElsewhere, s.DataWhy = plan.Unsafe, `5 of the 16 PGs of pool "scratch"` })},
+		{"a dead disk, and old statistics", dead(func(s *plan.State) {
+			s.DataElsewhere, s.DataWhy = plan.Unknown, "no PG has been reported since the OSD went down"
 		})},
-		{"a dead device, found just now", base(func(s *plan.State) {
-			s.Up, s.DataLossAccepted, s.GraceEnds = false, true, at
-			pair(s, plan.OnMetadata)
-			deviceFailed(s.Saved)
-			sibling(s, func(*plan.Sibling) {})
-		})},
-		{"a dead device, other copies are used", base(func(s *plan.State) {
-			s.Up, s.DataLossAccepted, s.GraceElapsed = false, true, true
-			pair(s, plan.OnMetadata)
-			deviceFailed(s.Saved)
-			sibling(s, func(*plan.Sibling) {})
-		})},
+		{"a dead disk may be pulled", dead(func(s *plan.State) { s.ReadyForSwap = true })},
+		{"a dead disk's slot has another OSD", dead(func(s *plan.State) { s.ReadyForSwap, s.SlotTakenBy = true, "osd.3" })},
+		{"a disk that may not be dead", dead(func(s *plan.State) { s.ReadyForSwap, s.Match, s.GraceEnds = true, &wire.Match{Device: "/dev/sdx"}, at })},
+		{"a dead PVC", dead(func(s *plan.State) { s.Saved.Record.Volumes, s.PVCs.New = &wire.Volumes{}, "set-data-0-x" })},
 		{"a dead device, and the node is asked", stopped(func(s *plan.State) { resigned(s); s.Close, s.CloseChecksDeviceLost = plan.Running, true })},
 		{"a dead device that can be read", stopped(func(s *plan.State) {
 			resigned(s)

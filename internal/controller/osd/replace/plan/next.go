@@ -14,61 +14,68 @@ type Kind string
 
 // The steps. Each one except Wait and None has exactly one effect.
 const (
-	None                        Kind = "None"                        // no replacement, nothing to do
-	Wait                        Kind = "Wait"                        // something must happen first
-	Refuse                      Kind = "Refuse"                      // store and report why the request is invalid
-	ClearRefusal                Kind = "ClearRefusal"                // remove a stored refusal
-	Accept                      Kind = "Accept"                      // write the label, annotation and saved state in one update
-	Fence                       Kind = "Fence"                       // restore the do-not-reconcile label and in-progress annotation
-	ClearReadyForSwap           Kind = "ClearReadyForSwap"           // remove ready-for-swap from an OSD that is not destroyed
-	RecordDrainStart            Kind = "RecordDrainStart"            // save the amount of data to drain
-	Out                         Kind = "Out"                         // mark the OSD out
-	Stop                        Kind = "Stop"                        // scale to 0 after a live safe-to-destroy check
-	Restart                     Kind = "Restart"                     // scale a stopped OSD up again, because Ceph lacks data
-	StopDestroyedOSD            Kind = "StopDestroyedOSD"            // scale an already destroyed OSD to 0
-	Down                        Kind = "Down"                        // mark the stopped OSD down
-	StartCloseJob               Kind = "StartCloseJob"               // close the dm-crypt mappings
-	DeleteCloseJob              Kind = "DeleteCloseJob"              // delete the close Job
-	Destroy                     Kind = "Destroy"                     // destroy the OSD after a live safety check
-	MarkReadyForSwap            Kind = "MarkReadyForSwap"            // report that the disk may be pulled
-	RecordNodeDisks             Kind = "RecordNodeDisks"             // save the node's disks before the swap
-	ClaimDisk                   Kind = "ClaimDisk"                   // save which disk is about to be prepared
-	StartPrepareJob             Kind = "StartPrepareJob"             // prepare the claimed disk
-	RecordPrepareFailure        Kind = "RecordPrepareFailure"        // save and report a failed attempt
-	DeletePrepareJob            Kind = "DeletePrepareJob"            // delete the prepare Job
-	RecordIDLost                Kind = "RecordIDLost"                // save and report that the id has left the OSD map
-	Reclaim                     Kind = "Reclaim"                     // destroy an id that a failed attempt left claimed
-	Handover                    Kind = "Handover"                    // return the Deployment to the osd controller
-	Complete                    Kind = "Complete"                    // remove the saved state and report success
-	DropSavedState              Kind = "DropSavedState"              // end a replacement whose new OSD was removed
-	In                          Kind = "In"                          // cancel: mark in again
-	Reweight                    Kind = "Reweight"                    // cancel: restore the override weight
-	Release                     Kind = "Release"                     // cancel: restore replicas, annotations and labels in one update
-	Purge                       Kind = "Purge"                       // abandon: purge the id
-	StartZapJob                 Kind = "StartZapJob"                 // abandon: wipe leftover volumes
-	DeleteZapJob                Kind = "DeleteZapJob"                // abandon: delete the zap Job
-	StartVerifyJob              Kind = "StartVerifyJob"              // verify an OSD found by a device scan
-	RecordVerified              Kind = "RecordVerified"              // save that the node verified the OSD
-	DeleteStaleDeployment       Kind = "DeleteStaleDeployment"       // the id now belongs to another OSD
-	DeleteDeployment            Kind = "DeleteDeployment"            // Ceph no longer has the id
-	RecordMetadataDeviceFailure Kind = "RecordMetadataDeviceFailure" // save when all OSDs on the device were down
-	ClearMetadataDeviceFailure  Kind = "ClearMetadataDeviceFailure"  // remove that timestamp
-	StopFailedOSD               Kind = "StopFailedOSD"               // scale an OSD with a dead metadata device to 0
-	ForceDestroy                Kind = "ForceDestroy"                // destroy without safe-to-destroy; loss was accepted
-	SetCrushWeight              Kind = "SetCrushWeight"              // set the new OSD's CRUSH weight
-	SetOverrideWeight           Kind = "SetOverrideWeight"           // copy the old override weight to the new OSD
-	ZeroCrushWeight             Kind = "ZeroCrushWeight"             // remove: move the data to where it belongs after the purge
-	RestoreCrushWeight          Kind = "RestoreCrushWeight"          // cancel: undo that
-	PurgeDrained                Kind = "PurgeDrained"                // remove: purge the OSD after a live safety check
-	RemoveBucket                Kind = "RemoveBucket"                // remove: delete an empty CRUSH bucket
-	RemoveOption                Kind = "RemoveOption"                // remove: delete a Ceph option of the purged id
-	RecordZapped                Kind = "RecordZapped"                // remove: save that the leftover volumes are wiped
-	CompleteRemoval             Kind = "CompleteRemoval"             // remove: delete the Deployment
-	RecordDrained               Kind = "RecordDrained"               // PVC: save that its volumes are no longer needed
-	CreatePVC                   Kind = "CreatePVC"                   // PVC: create the new OSD's data PVC
-	DeletePVC                   Kind = "DeletePVC"                   // PVC: delete one of the old OSD's
-	ReleasePVC                  Kind = "ReleasePVC"                  // PVC: leave one of the old OSD's to the user
-	StartRebuildJob             Kind = "StartRebuildJob"             // migrate: recreate the OSD on its own disk
+	None                  Kind = "None"                  // no replacement, nothing to do
+	Wait                  Kind = "Wait"                  // something must happen first
+	Refuse                Kind = "Refuse"                // store and report why the request is invalid
+	ClearRefusal          Kind = "ClearRefusal"          // remove a stored refusal
+	Accept                Kind = "Accept"                // write the label, annotation and saved state in one update
+	Fence                 Kind = "Fence"                 // restore the do-not-reconcile label and in-progress annotation
+	ClearReadyForSwap     Kind = "ClearReadyForSwap"     // remove ready-for-swap from an OSD that is not destroyed
+	RecordDrainStart      Kind = "RecordDrainStart"      // save the amount of data to drain
+	Out                   Kind = "Out"                   // mark the OSD out
+	Stop                  Kind = "Stop"                  // scale to 0 after a live safe-to-destroy check
+	Restart               Kind = "Restart"               // scale a stopped OSD up again, because Ceph lacks data
+	StopDestroyedOSD      Kind = "StopDestroyedOSD"      // scale an already destroyed OSD to 0
+	Down                  Kind = "Down"                  // mark the stopped OSD down
+	StartCloseJob         Kind = "StartCloseJob"         // close the dm-crypt mappings
+	DeleteCloseJob        Kind = "DeleteCloseJob"        // delete the close Job
+	Destroy               Kind = "Destroy"               // destroy the OSD after a live safety check
+	MarkReadyForSwap      Kind = "MarkReadyForSwap"      // report that the disk may be pulled
+	RecordNodeDisks       Kind = "RecordNodeDisks"       // save the node's disks before the swap
+	ClaimDisk             Kind = "ClaimDisk"             // save which disk is about to be prepared
+	StartPrepareJob       Kind = "StartPrepareJob"       // prepare the claimed disk
+	RecordPrepareFailure  Kind = "RecordPrepareFailure"  // save and report a failed attempt
+	DeletePrepareJob      Kind = "DeletePrepareJob"      // delete the prepare Job
+	RecordIDLost          Kind = "RecordIDLost"          // save and report that the id has left the OSD map
+	Reclaim               Kind = "Reclaim"               // destroy an id that a failed attempt left claimed
+	Handover              Kind = "Handover"              // return the Deployment to the osd controller
+	Complete              Kind = "Complete"              // remove the saved state and report success
+	DropSavedState        Kind = "DropSavedState"        // end a replacement whose new OSD was removed
+	In                    Kind = "In"                    // cancel: mark in again
+	Reweight              Kind = "Reweight"              // cancel: restore the override weight
+	Release               Kind = "Release"               // cancel: restore replicas, annotations and labels in one update
+	Purge                 Kind = "Purge"                 // abandon: purge the id
+	StartZapJob           Kind = "StartZapJob"           // abandon: wipe leftover volumes
+	DeleteZapJob          Kind = "DeleteZapJob"          // abandon: delete the zap Job
+	StartVerifyJob        Kind = "StartVerifyJob"        // verify an OSD found by a device scan
+	RecordVerified        Kind = "RecordVerified"        // save that the node verified the OSD
+	DeleteStaleDeployment Kind = "DeleteStaleDeployment" // the id now belongs to another OSD
+	DeleteDeployment      Kind = "DeleteDeployment"      // Ceph no longer has the id
+	RecordInPlace         Kind = "RecordInPlace"         // in place: save that the OSD is not drained
+	LeaveInPlace          Kind = "LeaveInPlace"          // in place: undo that, because the OSD works again and can be drained
+	RecordFailure         Kind = "RecordFailure"         // in place: save since when the OSD is down on a ready node
+	ClearFailure          Kind = "ClearFailure"          // in place: remove that timestamp
+	StopWorkingOSD        Kind = "StopWorkingOSD"        // in place: scale to 0 within the disruption budget
+	StopFailedOSD         Kind = "StopFailedOSD"         // in place: scale a dead OSD to 0
+	OfferSwap             Kind = "OfferSwap"             // in place: report that the disk may be pulled
+	ForceDestroy          Kind = "ForceDestroy"          // in place: destroy without safe-to-destroy
+	OutDestroyed          Kind = "OutDestroyed"          // in place: mark the destroyed OSD out
+	EndInPlace            Kind = "EndInPlace"            // in place: continue like any other replacement
+	DiscardNewPVC         Kind = "DiscardNewPVC"         // in place, cancel: delete a PVC that the new OSD was to get
+	SetCrushWeight        Kind = "SetCrushWeight"        // set the new OSD's CRUSH weight
+	SetOverrideWeight     Kind = "SetOverrideWeight"     // copy the old override weight to the new OSD
+	ZeroCrushWeight       Kind = "ZeroCrushWeight"       // remove: move the data to where it belongs after the purge
+	RestoreCrushWeight    Kind = "RestoreCrushWeight"    // cancel: undo that
+	PurgeDrained          Kind = "PurgeDrained"          // remove: purge the OSD after a live safety check
+	RemoveBucket          Kind = "RemoveBucket"          // remove: delete an empty CRUSH bucket
+	RemoveOption          Kind = "RemoveOption"          // remove: delete a Ceph option of the purged id
+	RecordZapped          Kind = "RecordZapped"          // remove: save that the leftover volumes are wiped
+	CompleteRemoval       Kind = "CompleteRemoval"       // remove: delete the Deployment
+	RecordDrained         Kind = "RecordDrained"         // PVC: save that its volumes are no longer needed
+	CreatePVC             Kind = "CreatePVC"             // PVC: create the new OSD's data PVC
+	DeletePVC             Kind = "DeletePVC"             // PVC: delete one of the old OSD's
+	ReleasePVC            Kind = "ReleasePVC"            // PVC: leave one of the old OSD's to the user
+	StartRebuildJob       Kind = "StartRebuildJob"       // migrate: recreate the OSD on its own disk
 )
 
 // Action is the next step and the status reported for it.
@@ -124,6 +131,8 @@ func (s State) next() Action {
 		return s.planStart()
 	case s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID:
 		return s.planIntactOSD()
+	case s.Saved.InPlace:
+		return s.planEndInPlace()
 	}
 	return s.sequence().retired(s)
 }

@@ -11,6 +11,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -105,29 +106,30 @@ func check(s plan.State, a plan.Action) error {
 	case plan.Accept:
 		return all(need(s.Requested, "asked"), need(s.Refusal == nil && s.Unchecked == "", "checked"), need(!s.Fenced, "left alone by its user"), need(s.InitialProblem == "", "the disk is recorded"))
 	case plan.Out:
-		return all(need(old, "the OSD is the noted one"), need(s.Requested && s.InProgress && s.Fenced, "requested, marked and fenced"), need(s.QueueReason == "" || s.DataLossAccepted && deadSet(s), "its turn"), need(s.Saved.Drain != nil, "the start is noted"),
+		return all(need(old, "the OSD is the noted one"), need(s.Requested && s.InProgress && s.Fenced, "requested, marked and fenced"), need(s.QueueReason == "", "its turn"), need(s.Saved.Drain != nil, "the start is noted"),
 			need(s.Saved.Before.In, "a cancel marks it in"), need(gathered(s), "all of the set are claimed and asked for"))
 	case plan.Stop:
 		return all(need(old && !s.In, "out"), need(s.Requested, "asked"), need(s.Safety == plan.Safe, "safe to destroy"), need(s.Replicas > 0, "running"),
 			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Sibling) bool { return !m.In && m.Safe == plan.Safe }), "the whole set is out and safe"))
+	case plan.StopWorkingOSD:
+		return all(need(old && s.Saved.InPlace && s.Requested && gathered(s), "asked"), need(s.Consent == spec.OneCopyFewer, "confirmed"),
+			need(s.StopRefused == nil && s.QueueReason == "", "its turn"), need(s.DataElsewhere == plan.Safe, "all data is elsewhere"))
 	case plan.StopFailedOSD:
-		return all(need(old && !s.In, "out"), need(s.Requested && gathered(s), "asked"), need(s.Replicas > 0, "not scaled down"), need(s.DataLossAccepted && deadSet(s), "accepted, and dead"),
-			need(s.Saved.Dead != nil && s.GraceElapsed, "dead for long"), need(s.PGsSettled, "all is saved that can be"))
+		return all(need(old && s.Saved.InPlace && s.Requested && gathered(s), "asked"), need(noneRuns(s), "down"), need(s.OldDiskGone || s.GraceElapsed, "dead"), need(s.Match != nil, "the new disk is there"))
+	case plan.OfferSwap:
+		return all(need(old && s.Saved.InPlace && s.Requested && gathered(s), "asked"), need(noneRuns(s), "down"), need(s.DataElsewhere == plan.Safe || s.Consent == spec.AcceptLoss, "not needed"))
 	case plan.ForceDestroy:
-		return all(need(old && !s.In && !s.Up, "out and down"), need(s.Requested && s.InProgress && s.Fenced && gathered(s), "requested, marked and fenced"), need(!s.ReadyForSwap, "not ready for swap"),
-			need(s.DataLossAccepted && deadSet(s), "accepted, and dead"), need(s.Saved.Dead != nil && s.GraceElapsed, "dead for long, by its own"), need(s.PGsSettled, "all is saved that can be"),
-			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(every(s, func(m plan.Sibling) bool { return m.FailureRecorded && m.Stopped && !m.Running }), "the whole set is dead and stopped"),
-			need(s.Close == plan.Succeeded && s.CloseChecksDeviceLost, "mappings proven closed, and the device lost"), need(s.Safety != plan.Safe, "needed"))
-	case plan.RecordMetadataDeviceFailure:
-		return all(need(old && s.DataLossAccepted && deadSet(s), "accepted, and dead"), need(s.Replicas > 0, "not scaled down"), need(s.Saved.Dead == nil, "not noted"), need(!s.In, "out"))
-	case plan.ClearMetadataDeviceFailure:
-		return need(old && s.Saved.Dead != nil && (!s.DataLossAccepted || !deadSet(s)), "alive, or not accepted any more")
+		givenUp := s.Consent == spec.AcceptLoss && s.Close == plan.Succeeded && s.CloseChecksDeviceLost
+		return all(need(old && s.Saved.InPlace && noneRuns(s), "in place and down"), need(s.Requested && s.InProgress && s.Fenced && gathered(s), "requested, marked and fenced"),
+			need(s.OldDiskGone || s.GraceElapsed || s.Consent == spec.OneCopyFewer, "dead, or confirmed"), need(s.Match != nil && !s.ScanPending, "the new disk is there"),
+			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(every(s, func(m plan.Sibling) bool { return m.Stopped }), "the whole set is stopped"),
+			need(!s.Saved.Record.Encrypted || s.Close == plan.Succeeded, "mappings proven closed"), need(s.DataElsewhere == plan.Safe || givenUp, "all data is elsewhere, or given up with a lost device"))
 	case plan.SetOverrideWeight:
 		return all(need(s.Saved.Replaced != "" && s.Exists && s.Up && s.In, "the new OSD"), need(s.Saved.Before.Reweight < 1 && s.Weight == 1, "another weight"))
 	case plan.SetCrushWeight:
 		return all(need(s.Saved.Replaced != "" && s.Exists && s.Up && s.In, "the new OSD"), need(s.DesiredWeight > 0, "another weight"))
 	case plan.Down:
-		return all(need(old && !s.In && s.Requested, "out and asked"), need(s.Replicas == 0 && len(s.Pods) == 0, "stopped"))
+		return all(need(old && (!s.In || s.Saved.InPlace) && s.Requested, "out or in place, and asked"), need(s.Replicas == 0 && len(s.Pods) == 0, "stopped"))
 	case plan.Destroy:
 		return all(
 			need(old, "the OSD is the noted one"), need(s.Requested && s.InProgress && s.Fenced, "requested, marked and fenced"),
@@ -136,7 +138,7 @@ func check(s plan.State, a plan.Action) error {
 			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Sibling) bool { return m.Stopped }), "the whole set is stopped"),
 		)
 	case plan.StartCloseJob:
-		return all(need(old && s.Requested && (s.Saved.Record.Encrypted || s.Safety != plan.Safe && s.DataLossAccepted && deadSet(s)), "an encrypted OSD, or one with a dead device, that is replaced"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"), need(s.Close == plan.NoJob, "no other Job"))
+		return all(need(old && s.Requested && (s.Saved.Record.Encrypted || s.Consent == spec.AcceptLoss && noneRuns(s)), "an encrypted OSD, or one with a dead device, that is replaced"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"), need(s.Close == plan.NoJob, "no other Job"))
 	case plan.MarkReadyForSwap:
 		return all(need(!s.Exists || s.Destroyed, "destroyed"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Close == plan.NoJob, "the closing Job is gone"),
 			need(every(s, func(plan.Sibling) bool { return false }), "no OSD is left on it"), need(!s.NodeBusy, "the node is idle"))
@@ -158,7 +160,10 @@ func check(s plan.State, a plan.Action) error {
 	case plan.Complete:
 		return all(need(s.Saved.Replaced != "", "rebuilt"), need(s.Up && s.In, "up and in"), need(s.Prepare == plan.NoJob || s.Prepare == plan.Terminating, "no Job is left"))
 	case plan.In, plan.Reweight:
-		return all(need(old && !s.Requested, "taken back"), need(s.Saved.Before.In, "in before"), need(s.Close == plan.NoJob, "no Job closes mappings"))
+		if s.Requested {
+			return need(old && s.Saved.InPlace && s.Saved.Before.In && s.Replicas > 0, "a working OSD whose drain is given up")
+		}
+		return all(need(old, "the OSD is the noted one"), need(s.Saved.Before.In, "in before"), need(s.Close == plan.NoJob, "no Job closes mappings"))
 	case plan.Release:
 		return all(need(old && !s.Requested, "taken back"), need(s.Close == plan.NoJob, "no Job closes mappings"), need(!s.ReadyForSwap, "no marks"), need(s.In || !s.Saved.Before.In, "in as before"),
 			need(s.Replicas > 0 || len(s.Pods) == 0 || s.Saved.Before.Replicas == 0, "only one pod of it"))
@@ -185,9 +190,9 @@ func check(s plan.State, a plan.Action) error {
 	return nil
 }
 
-// deadSet reports whether no OSD of the set runs although the node is ready.
-func deadSet(s plan.State) bool {
-	return s.Saved.Set != nil && s.Saved.Set.Kind == plan.OnMetadata && s.NodeProblem == "" && !s.Up && !s.PodReady && every(s, func(m plan.Sibling) bool { return !m.Running })
+// noneRuns reports whether no OSD of the set runs.
+func noneRuns(s plan.State) bool {
+	return !s.Up && every(s, func(m plan.Sibling) bool { return !m.Running })
 }
 
 // every reports whether f is true for all siblings that are not destroyed.
@@ -392,7 +397,7 @@ func (w *world) do(a plan.Action) {
 	case plan.Down:
 		s.Up = false
 	case plan.StartCloseJob:
-		s.Close, s.CloseChecksDeviceLost = plan.Running, s.NeedsForcedDestroy()
+		s.Close, s.CloseChecksDeviceLost = plan.Running, s.NeedsLostDevice()
 	case plan.DeleteCloseJob:
 		s.Close = plan.Terminating
 	case plan.Destroy, plan.Reclaim:

@@ -9,7 +9,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// PendingByNode returns the ready-for-swap replacements by node. deployments is keyed by OSD ID.
+// PendingByNode returns the replacements that wait for a disk, by node. deployments is keyed by OSD ID.
 func PendingByNode(deployments map[int]*appsv1.Deployment) map[string][]wire.Pending {
 	out := map[string][]wire.Pending{}
 	for id, d := range deployments {
@@ -17,7 +17,10 @@ func PendingByNode(deployments map[int]*appsv1.Deployment) map[string][]wire.Pen
 		if err != nil || saved == nil {
 			continue
 		}
-		if _, ready := d.Annotations[names.ReadyForSwapAnnotation]; !ready {
+		// A disk that is replaced in place may have been swapped already, and no scan must take the new one.
+		_, ready := d.Annotations[names.ReadyForSwapAnnotation]
+		awaitsDisk := ready || saved.InPlace
+		if !awaitsDisk || saved.Record.Volumes != nil {
 			continue
 		}
 		out[saved.Node] = append(out[saved.Node], saved.Pending(d.Annotations[names.ReplaceWithAnnotation]))

@@ -12,6 +12,10 @@ type PVCs struct {
 	// Old is the next PVC of the old OSD to dispose of, and New the data PVC that replaces them. Each is
 	// "" if there is none.
 	Old, New string
+	// NewUsable is true if a Job has found the new PVCs blank. Unused is the next of them to delete if the
+	// replacement is cancelled. Both are only set for a replacement in place.
+	NewUsable bool
+	Unused    string
 	// SetProblem is why the OSD's device set cannot provide new PVCs, or "".
 	SetProblem string
 	// Preserve is true if the user keeps the old PVCs.

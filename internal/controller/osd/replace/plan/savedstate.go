@@ -41,10 +41,12 @@ type SavedState struct {
 	Set *Set `json:"set,omitempty"`
 	// Drain is the OSD's usage when it was marked out; nil until then.
 	Drain *Drain `json:"drain,omitempty"`
-	// Dead is when all OSDs on the metadata device were first observed down while this one was
-	// still scaled up; nil unless data loss was accepted.
+	// InPlace is set from the decision not to drain the OSD until it is destroyed. See inplace.go.
+	InPlace bool `json:"inPlace,omitempty"`
+	// Dead is since when an OSD that is replaced in place has been down on a ready node, without the
+	// replacement having stopped it.
 	Dead *time.Time `json:"deadSince,omitempty"`
-	// Disks lists the node's disks just after the OSD was destroyed, in the format of
+	// Disks lists the node's disks from when the swap was asked for, in the format of
 	// wire.Pending.Before; nil until then. It distinguishes existing spares from the new disk.
 	Disks []string `json:"disks,omitempty"`
 	// DiskSize is the size in bytes of the disk to pull, or 0 if unreported. Record only has
@@ -143,6 +145,10 @@ func (n SavedState) Plain() bool {
 	r := n.Record
 	return r.Mode == "raw" && !r.Encrypted && !n.Encrypt && r.DB == nil && r.WAL == nil
 }
+
+// MinDataSize returns the minimum size in bytes of a new data disk that the user has not named. The OSD keeps its
+// old weight, so a smaller disk would be overfilled. It allows 1% for vendor differences.
+func (n SavedState) MinDataSize() uint64 { return n.Record.Data.Size - n.Record.Data.Size/100 }
 
 // NeedsCloseJob reports whether the OSD's dm-crypt mappings outlast its pod. Those of PVCs do not.
 func (n SavedState) NeedsCloseJob() bool { return n.Record.Encrypted && n.Record.Volumes == nil }

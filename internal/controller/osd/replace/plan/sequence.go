@@ -63,6 +63,13 @@ func (s State) planSwappedDisk() Action {
 	if !s.ReadyForSwap {
 		return s.markReady(cephv1.OSDReplacementReadyForSwap)
 	}
+
+	// A device that is replaced in place is swapped before its OSDs are destroyed. The node stops matching
+	// the new device once the first OSD is prepared on it.
+	left := s.siblingNames(func(m Sibling) bool { return !m.OldOSDGone && m.InPlace })
+	if left != "" {
+		return s.wait(cephv1.OSDReplacementDestroying, "SiblingsNotDestroyed", "the new disk is prepared once "+left+" is destroyed too")
+	}
 	return s.planNewDisk()
 }
 

@@ -46,7 +46,7 @@ func (s *Set) Same(o *Set) bool {
 // Requested reports whether the annotations of OSD id request the replacement of this kind of device.
 func (k SetKind) Requested(annotations map[string]string, id int) bool {
 	if k == OnDisk {
-		return annotations[names.ReplaceAnnotation] == spec.Confirmation(id)
+		return spec.DiskRequested(annotations, id)
 	}
 	return spec.MetadataRequested(annotations, id)
 }
@@ -85,8 +85,8 @@ type Sibling struct {
 	Stopped bool
 	// Safe is Ceph's answer for the sibling when all remaining OSDs of the set are checked together.
 	Safe Answer
-	// FailureRecorded is true if its SavedState.Dead is set.
-	FailureRecorded bool
+	// InPlace is its SavedState.InPlace.
+	InPlace bool
 	// Attempt is its latest attempt.
 	Attempt *Attempt
 	// MayStartAttempt is true if it has an attempt that has not failed, and no prepare Job yet.
@@ -96,6 +96,9 @@ type Sibling struct {
 }
 
 func (m Sibling) String() string { return fmt.Sprintf("osd.%d", m.ID) }
+
+// runs reports whether the sibling's old OSD is running.
+func (m Sibling) runs() bool { return !m.OldOSDGone && m.Running }
 
 // draining reports whether the sibling is still in, or not safe to destroy yet.
 func (m Sibling) draining() bool {
@@ -185,4 +188,13 @@ func (s State) awaitSetDestroyed(phase cephv1.OSDReplacementPhase) (Action, bool
 		return Action{}, false
 	}
 	return s.wait(phase, "SiblingsNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.sharedDevice(), left)), true
+}
+
+// awaitSiblingsStopped waits until no remaining sibling is scaled up or has a pod.
+func (s State) awaitSiblingsStopped(phase cephv1.OSDReplacementPhase) (Action, bool) {
+	left := s.siblingNames(func(m Sibling) bool { return !m.OldOSDGone && !m.Stopped })
+	if left == "" {
+		return Action{}, false
+	}
+	return s.wait(phase, "SiblingsNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.sharedDevice(), left)), true
 }

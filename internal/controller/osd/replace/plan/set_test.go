@@ -2,13 +2,13 @@ package plan_test
 
 import (
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -20,7 +20,8 @@ func together(kind plan.SetKind) func(*plan.SavedState) {
 	}
 }
 
-func deviceFailed(n *plan.SavedState) { at := time.Unix(0, 0); n.Dead = &at }
+func deviceFailed(n *plan.SavedState) { at := time.Unix(0, 0); n.InPlace, n.Dead = true, &at }
+func inPlace(n *plan.SavedState)      { n.InPlace = true }
 
 // notesOf enumerates saved states of set members, including each change on its own.
 func notesOf(changes ...func(*plan.SavedState)) field {
@@ -53,8 +54,8 @@ func siblings() field {
 		m(func(m *plan.Sibling) { m.Stopped, m.Safe = true, plan.Safe }),
 		m(func(m *plan.Sibling) { m.Stopped, m.Safe = true, plan.Unknown }),
 		m(func(m *plan.Sibling) { m.Safe = plan.Unsafe }),
-		m(func(m *plan.Sibling) { m.FailureRecorded, m.Safe = true, plan.Unsafe }),
-		m(func(m *plan.Sibling) { m.FailureRecorded, m.Stopped = true, true }),
+		m(func(m *plan.Sibling) { m.InPlace, m.Safe = true, plan.Unsafe }),
+		m(func(m *plan.Sibling) { m.InPlace, m.Stopped = true, true }),
 		m(func(m *plan.Sibling) { m.OldOSDGone, m.Stopped = true, true }),
 		m(func(m *plan.Sibling) {
 			m.OldOSDGone, m.Stopped, m.Attempt, m.MayStartAttempt = true, true, attempt, true
@@ -67,9 +68,9 @@ func siblings() field {
 }
 
 var (
-	loss       = either(func(s *plan.State, v bool) { s.DataLossAccepted = v })
+	consent    = set([]spec.Consent{spec.NoConsent, spec.OneCopyFewer, spec.AcceptLoss}, func(s *plan.State, v spec.Consent) { s.Consent = v })
 	longDead   = either(func(s *plan.State, v bool) { s.GraceElapsed = v })
-	still      = either(func(s *plan.State, v bool) { s.PGsSettled = v })
+	elsewhere  = set([]plan.Answer{plan.Unknown, plan.Unsafe, plan.Safe}, func(s *plan.State, v plan.Answer) { s.DataElsewhere = v })
 	nonMembers = set([][]string{nil, {"osd.9"}}, func(s *plan.State, v []string) { s.NonMembers = v })
 	podReady   = either(func(s *plan.State, v bool) { s.PodReady = v })
 	accepted   = always(func(s *plan.State) { s.CephAnswered, s.InProgress, s.Fenced, s.UsageKnown = true, true, true, true })
@@ -89,8 +90,9 @@ func TestEveryStateOfASet(t *testing.T) {
 		name   string
 		fields []field
 	}{
-		{"old disk", []field{accepted, asked, ready, osd(oldOSD), notesOf(encrypted, deviceFailed, wasOut, func(n *plan.SavedState) { encrypted(n); deviceFailed(n) }), siblings(), up, in, safety, loss, longDead, still, node, running, podsThere, closed, nonMembers}},
-		{"turn", []field{accepted, asked, osd(oldOSD), notesOf(deviceFailed), siblings(), up, podReady, in, turn, stuck, loss, safety, node, running}},
+		{"old disk", []field{accepted, asked, ready, osd(oldOSD), notesOf(encrypted, wasOut), siblings(), up, in, safety, consent, node, running, podsThere, closed, nonMembers}},
+		{"in place", []field{accepted, asked, ready, osd(oldOSD), notesOf(inPlace, deviceFailed, func(n *plan.SavedState) { encrypted(n); deviceFailed(n) }), siblings(), up, in, consent, elsewhere, longDead, matched, running, podsThere, closed}},
+		{"turn", []field{accepted, asked, osd(oldOSD), notesOf(deviceFailed), siblings(), up, podReady, in, turn, stuck, consent, safety, node, running}},
 		{"slot", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed, lost, settled), siblings(), running, podsThere, makingFew, matched, question, disks, nonMembers,
 			set([]uint64{0, 1 << 40}, func(s *plan.State, v uint64) { s.MinSize = v })}},
 		{"further device", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed), siblings(), makingFew, matched, question, either(func(s *plan.State, v bool) { s.NewDeviceInUse = v })}},
@@ -113,7 +115,7 @@ func TestEveryStateOfASet(t *testing.T) {
 		t.Logf("%s: %d states", part.name, count-begun)
 	}
 	t.Logf("%d states", count)
-	for _, k := range []plan.Kind{plan.RecordMetadataDeviceFailure, plan.ClearMetadataDeviceFailure, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.Stop, plan.Destroy, plan.Out, plan.MarkReadyForSwap, plan.ClaimDisk, plan.StartPrepareJob, plan.Handover, plan.StartZapJob, plan.DeleteDeployment} {
+	for _, k := range []plan.Kind{plan.RecordInPlace, plan.RecordFailure, plan.ClearFailure, plan.OfferSwap, plan.StopWorkingOSD, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.Stop, plan.Destroy, plan.Out, plan.MarkReadyForSwap, plan.ClaimDisk, plan.StartPrepareJob, plan.Handover, plan.StartZapJob, plan.DeleteDeployment} {
 		if kinds[k] == 0 {
 			t.Errorf("no state leads to %s", k)
 		}
@@ -123,9 +125,6 @@ func TestEveryStateOfASet(t *testing.T) {
 // pair is a set of two OSDs, each with a world of its own.
 type pair struct {
 	w [2]*world
-	// dead: the metadata device does not answer.
-	dead bool
-	age  int
 }
 
 // old0 is the uuid that an OSD had at first.
@@ -153,15 +152,13 @@ func (p *pair) syncSiblings() {
 			OldOSDGone: !o.Exists || o.Destroyed || o.UUID != old, Joined: o.Saved != nil && o.Saved.Replaced == "", Stopped: o.Replicas == 0 && len(o.Pods) == 0 && !o.Up}
 		m.Prepared = o.Exists && !o.Destroyed && o.UUID != old && o.NewOSDFound
 		if o.Saved != nil {
-			m.FailureRecorded, m.Attempt = o.Saved.Dead != nil, o.Saved.Attempt
+			m.Attempt = o.Saved.Attempt
 			m.MayStartAttempt = o.Prepare == plan.NoJob && o.Saved.Attempt != nil && o.Saved.Attempt.Failed == ""
 		}
 		if s.DiskWriter = ""; o.Prepare == plan.Running || o.Prepare == plan.Terminating {
 			s.DiskWriter = "the other's Job"
 		}
 		s.Siblings = []plan.Sibling{m}
-		s.PGsSettled = p.age > 6
-		s.GraceElapsed = s.Saved != nil && s.Saved.Dead != nil && p.age > 8
 	}
 }
 
@@ -173,16 +170,6 @@ func (p *pair) do(i int, a plan.Action) {
 		n = *w.s.Saved
 	}
 	switch a.Kind {
-	case plan.RecordMetadataDeviceFailure:
-		at := time.Unix(0, 0)
-		n.Dead, w.s.Saved = &at, &n
-	case plan.ClearMetadataDeviceFailure:
-		n.Dead, w.s.Saved = nil, &n
-	case plan.StopFailedOSD:
-		w.s.Replicas = 0
-	case plan.ForceDestroy:
-		w.s.Destroyed, w.s.UUID = true, zero
-		w.destroyed++
 	case plan.ClaimDisk:
 		w.do(a)
 		if m := w.s.Match; m == nil {
@@ -195,7 +182,6 @@ func (p *pair) do(i int, a plan.Action) {
 }
 
 func (p *pair) advance(r *rand.Rand, failures *int) {
-	p.age++
 	for i, w := range p.w {
 		old := old0(w.s.ID)
 		// world knows one old uuid.
@@ -206,10 +192,6 @@ func (p *pair) advance(r *rand.Rand, failures *int) {
 		w.advance(r, failures)
 		if w.s.UUID == oldUUID {
 			w.s.UUID = old
-		}
-		if p.dead && w.s.UUID == old {
-			w.s.Up = false
-			w.s.Safety, w.s.SafetyWhy = plan.Unsafe, "the only copy is on it"
 		}
 		both := p.w[0].s.ReadyForSwap && p.w[1].s.ReadyForSwap
 		if !both && w.s.Saved != nil && w.s.Saved.Attempt == nil {
@@ -227,21 +209,14 @@ func (p *pair) advance(r *rand.Rand, failures *int) {
 	}
 }
 
-// TestSetFlow runs complete replacements of two OSDs, with crashes before and after any step,
-// failing disks and a dead metadata device. Neither OSD is stopped or destroyed before both are
-// ready, and both come back.
+// TestSetFlow runs complete replacements of two OSDs, with crashes before and after any step
+// and failing disks. Neither OSD is stopped or destroyed before both are ready, and both come back.
 func TestSetFlow(t *testing.T) {
-	for name, c := range map[string]struct {
-		kind plan.SetKind
-		dead bool
-	}{"disk": {plan.OnDisk, false}, "metadata": {plan.OnMetadata, false}, "dead metadata": {plan.OnMetadata, true}} {
+	for name, kind := range map[string]plan.SetKind{"disk": plan.OnDisk, "metadata": plan.OnMetadata} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(1500) {
 				r := rand.New(rand.NewPCG(seed, 7))
-				p, failures := newPair(c.kind), int(seed%3)
-				if p.dead = c.dead; c.dead {
-					p.w[0].s.DataLossAccepted, p.w[1].s.DataLossAccepted = true, true
-				}
+				p, failures := newPair(kind), int(seed%3)
 				var trail []string
 				idle := 0
 				for step := 0; idle < 2; step++ {
@@ -270,10 +245,6 @@ func TestSetFlow(t *testing.T) {
 					if s := w.s; !s.Up || !s.In || s.InProgress || s.Fenced || s.ReadyForSwap || s.Saved != nil {
 						t.Fatalf("seed %d ends with %+v\n%s", seed, s, strings.Join(trail, "\n"))
 					}
-				}
-				forced := slices.ContainsFunc(trail, func(l string) bool { return strings.Contains(l, " ForceDestroy ") })
-				if forced != c.dead {
-					t.Fatalf("seed %d: forced %v\n%s", seed, forced, strings.Join(trail, "\n"))
 				}
 			}
 		})

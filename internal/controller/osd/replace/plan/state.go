@@ -6,7 +6,7 @@
 // against live state just before it runs.
 //
 // next.go lists the steps and selects the phase. Each phase has a file; in order, they are accept.go,
-// drain.go, destroy.go, swap.go (with attempt.go), handover.go and start.go. cancel.go ends an operation
+// drain.go or inplace.go, destroy.go, swap.go (with attempt.go), handover.go and start.go. cancel.go ends an operation
 // before the OSD is destroyed, and abandon.go after that.
 //
 // A Deployment is "fenced" when it has the do-not-reconcile label. A "set" is a group of OSDs that
@@ -51,7 +51,7 @@ func JobStates() []JobState {
 	return []JobState{NoJob, Running, Succeeded, Expired, Failed, Retry, Terminating, Stale}
 }
 
-// Answer is Ceph's answer to safe-to-destroy.
+// Answer says whether an OSD can be destroyed without losing data.
 type Answer int
 
 // The answers. The zero value means that Ceph has not answered.
@@ -138,18 +138,22 @@ type State struct {
 	// and the OSD map shows it destroyed, or never in or never up under this uuid. It then holds
 	// no data, whatever the state of other PGs.
 	NoData bool
-	// DrainStalled is true if all PGs are active+clean but some are still mapped to the OSD.
+	// DrainStalled is true if the OSD is out and not safe to destroy, and no data is moving any more.
 	DrainStalled bool
 	// PodReady is true if the Deployment has a ready pod, regardless of the OSD map.
 	PodReady bool
-	// PGsSettled is true if no PG is moving, recovering or peering.
-	PGsSettled bool
-	// StopRefused is the disruption budget's answer for a running OSD that is safe to destroy, or nil.
+	// StopRefused is the disruption budget's answer for a running OSD that is otherwise ready to stop, or nil.
 	StopRefused *Refusal
 	// LacksData is true if objects are unfound, or PGs wait for an OSD that is down.
 	LacksData bool
 	// QueueReason explains why the OSD must wait before it is marked out; empty if it may proceed.
 	QueueReason string
+	// NoRoom explains why the other OSDs cannot take the data of a replacement, or is "".
+	NoRoom string
+	// DataElsewhere is whether Ceph has all data without the OSD and its siblings. DataWhy names the PGs that
+	// need them, or explains why that is not known. Both are only read for a replacement in place.
+	DataElsewhere Answer
+	DataWhy       string
 	// PGs and Bytes are the OSD's current usage, saved at the start of the drain.
 	PGs   int
 	Bytes int64
@@ -168,7 +172,7 @@ type State struct {
 	// volumes of an abandoned OSD.
 	Close, Prepare, Zap                      JobState
 	CloseProblem, PrepareProblem, ZapProblem string
-	// CloseChecksDeviceLost is true if the existing close Job also has the node confirm that the metadata
+	// CloseChecksDeviceLost is true if the existing close Job also has the node confirm that the
 	// device is lost.
 	CloseChecksDeviceLost bool
 	// CloseRetryAt and ZapRetryAt are the next retry times; zero if none is scheduled.
@@ -188,6 +192,10 @@ type State struct {
 	Match *wire.Match
 	// DiskQuestion describes an ambiguity that the user must resolve.
 	DiskQuestion string
+	// SlotTakenBy names another OSD of the cluster that is in the old disk's slot, or is "".
+	SlotTakenBy string
+	// OldDiskGone is true if the node's current device scan lacks the serial number of the disk to pull.
+	OldDiskGone bool
 	// Disks are the disks reported by the device scan for this replacement.
 	Disks []string
 	// NewOSDFound is true if the node reports a disk with the id's current uuid and has not reported
@@ -210,6 +218,8 @@ type State struct {
 	MinSize uint64
 	// NodeProblem explains why the node cannot run Jobs.
 	NodeProblem string
+	// NodeCordoned is true if the node is cordoned, so that a drain may be why the OSD is down.
+	NodeCordoned bool
 	// NodeGone is true if a live read shows that the Node was deleted. It is only checked when
 	// needed.
 	NodeGone bool
@@ -235,9 +245,8 @@ type State struct {
 	NewDeviceInUse bool
 	// NonMembers are OSDs on the set's device that are not in the set.
 	NonMembers []string
-	// DataLossAccepted is true if every remaining OSD of the set has the annotation by which the user accepts
-	// losing data that is stored only on the set.
-	DataLossAccepted bool
+	// Consent is the consent that the OSD and all its remaining siblings have.
+	Consent spec.Consent
 	// GraceElapsed is true once the grace period after SavedState.Dead has elapsed.
 	GraceElapsed bool
 	// GraceEnds is the end of that grace period.

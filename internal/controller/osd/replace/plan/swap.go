@@ -75,7 +75,6 @@ func (s State) markReady(phase cephv1.OSDReplacementPhase) Action {
 
 // planNewDisk plans for a destroyed OSD that needs a new disk, whether or not Ceph still has its id.
 func (s State) planNewDisk() Action {
-	phase := cephv1.OSDReplacementReadyForSwap
 	provisioning := cephv1.OSDReplacementProvisioning
 	s = s.withAssignedDisk()
 	last := s.Saved.Attempt
@@ -96,28 +95,51 @@ func (s State) planNewDisk() Action {
 		return s.awaitRetry(provisioning, last)
 	case s.Prepare != NoJob:
 		return s.do(DeletePrepareJob, provisioning, "deleting the Job of the earlier attempt")
+	}
 
-	// No new disk is identified.
-	case s.DiskQuestion != "":
-		return s.block(phase, "NewDiskAmbiguous", s.DiskQuestion, s.namingHint())
-	case s.Match == nil && len(s.Saved.Disks) == 0 && len(s.Disks) > 0:
-		return s.do(RecordNodeDisks, phase, "recording the node's current disks")
-	case s.Match == nil && s.NodeProblem != "":
-		return s.block(phase, "NodeUnavailable", "a new disk for "+s.Saved.DescribeDisk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; "+
-			"or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID)))
-	case s.Match == nil:
-		return s.awaitSwap()
+	if a, ok := s.awaitMatch(); ok {
+		return a
+	}
 
+	switch {
 	// The next attempt, on s.Match.
-	case s.Match.Size > 0 && s.Match.Size < s.MinSize:
-		return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.contentToHold(), s.MinSize),
-			"insert a larger disk")
 	case last == nil || s.differentDisk(last) || failureSaved:
 		return s.do(ClaimDisk, provisioning, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
 	case s.siblingToAwait() != "":
 		return s.wait(provisioning, "SiblingsPreparing", "the new disk "+attemptedDisk(last)+" is prepared for one OSD at a time: "+s.siblingToAwait())
 	}
 	return s.do(StartPrepareJob, provisioning, "preparing "+s.Match.Device)
+}
+
+// awaitMatch waits until a new disk is identified that is large enough.
+func (s State) awaitMatch() (Action, bool) {
+	phase := cephv1.OSDReplacementReadyForSwap
+	switch {
+	case s.Match == nil && s.SlotTakenBy != "":
+		return s.block(phase, "SlotInUse", fmt.Sprintf("the disk in the slot of osd.%d already serves this cluster as %s", s.ID, s.SlotTakenBy),
+			"to keep it that way, "+s.endingHint()+"; or put a blank disk into another slot and "+s.namingHint()), true
+	case s.DiskQuestion != "":
+		return s.block(phase, "NewDiskAmbiguous", s.DiskQuestion, s.namingHint()), true
+	case s.Match == nil && len(s.Saved.Disks) == 0 && len(s.Disks) > 0:
+		return s.do(RecordNodeDisks, phase, "recording the node's current disks"), true
+	case s.Match == nil && s.NodeProblem != "":
+		return s.block(phase, "NodeUnavailable", "a new disk for "+s.Saved.DescribeDisk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; "+
+			"or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))), true
+	case s.Match == nil:
+		return s.awaitSwap(), true
+	case s.Match.Size > 0 && s.Match.Size < s.MinSize:
+		return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.contentToHold(), s.MinSize),
+			"insert a larger disk"), true
+	}
+	return Action{}, false
+}
+
+// endingHint returns the commands that end a replacement and leave nothing of the OSD.
+func (s State) endingHint() string {
+	if s.Saved.InPlace {
+		return fmt.Sprintf("run kubectl castellan osd replace cancel %[1]d and then kubectl castellan osd remove %[1]d", s.ID)
+	}
+	return fmt.Sprintf("run kubectl castellan osd replace abandon %d", s.ID)
 }
 
 // awaitSwap asks for the old disk to be pulled only if it is certain that no new one has taken its place.
@@ -133,6 +155,8 @@ func (s State) awaitSwap() Action {
 		a = s.awaitJob(phase, "Scanning", "the old disk "+s.Saved.DescribeDisk()+" is no longer needed; the node is being scanned for a new one")
 	case last != nil:
 		a.Message = "node " + s.Saved.Node + " no longer has the new disk " + attemptedDisk(last) + ": insert a blank one"
+	case s.Saved.InPlace:
+		a.Hint = "keep the old disk until all PGs are clean; the OSD is destroyed only once the new disk is there"
 	}
 	if s.ScanPending && a.Hint == "" {
 		a.Hint = "if this lasts, see status.components.provisioning"

@@ -146,7 +146,7 @@ func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 
 // awaitsAcceptance reports whether d has a confirmed request for a replacement that can still be accepted.
 func awaitsAcceptance(d *appsv1.Deployment, id int) bool {
-	confirmed := d.Annotations[names.ReplaceAnnotation] == spec.Confirmation(id)
+	confirmed := spec.DiskRequested(d.Annotations, id)
 	refused := d.Annotations[names.ReplaceRefusedAnnotation] != ""
 	return confirmed && !refused && !kube.Skipped(d) && !spec.Replacing(d.Annotations)
 }

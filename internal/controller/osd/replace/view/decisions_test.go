@@ -24,9 +24,10 @@ func TestDecisions(t *testing.T) {
 		Saved   *plan.SavedState
 		Safety  cephosd.Safety
 		PGs     pg.Stat
+		List    []pg.PG
 	}
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
-		Names: map[string]any{"acceptLoss": spec.LossConfirmation(0), "prepareJob": spec.MakeName(0)},
+		Names: map[string]any{"acceptLoss": spec.AcceptLoss.Added(spec.MetadataConfirmation(0)), "prepareJob": spec.MakeName(0)},
 		Decide: func(f *facts) string {
 			if d := f.Deployments[0]; d != nil && f.Saved != nil {
 				f.Saved.Record.UUID = f.Saved.UUID
@@ -39,10 +40,13 @@ func TestDecisions(t *testing.T) {
 				return fmt.Sprint(NoData(o, f.Safety))
 			case "Settled":
 				return fmt.Sprint(Settled(f.PGs))
-			case "Dead":
-				return fmt.Sprint(f.DeviceDead(&f.Set, "n1"))
-			case "LossAccepted":
-				return fmt.Sprint(LossAccepted(&f.Set, f.Deployments, f.OSDMap))
+			case "AnyRuns":
+				return fmt.Sprint(f.AnyRuns(f.Set.IDs()))
+			case "Consent":
+				return fmt.Sprintf("%q", f.Consent(f.Set.IDs()))
+			case "DataElsewhere":
+				answer, why := dataElsewhere(f.OSDMap, f.List, []int{0})
+				return map[plan.Answer]string{plan.Safe: "safe", plan.Unsafe: "needed", plan.Unknown: "unknown"}[answer] + " | " + why
 			}
 			s := f.Sibling(f.Set.Members[0], &plan.SavedState{Set: &f.Set})
 			return fmt.Sprintf("claimed=%t gone=%t running=%t stopped=%t prepared=%t free=%t | %s", s.Joined, s.OldOSDGone, s.Running, s.Stopped, s.Prepared, s.MayStartAttempt, s.NotJoinedReason)

@@ -1,6 +1,8 @@
 package view
 
 import (
+	"slices"
+
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 )
@@ -36,19 +38,20 @@ func provenEmpty(o cephosd.OSD) bool {
 	return o.New() && outOrNeverUp
 }
 
-// unsettledStates are the states of a PG that is still changing, or may be.
-var unsettledStates = []string{
-	"recovering", "recovery_wait", "backfilling", "backfill_wait", "peering", "activating", "creating", "unknown", "forced_recovery", "forced_backfill",
+// Settled reports whether PGs exist and none is peering or moving data. A PG that waits for room is not moving.
+func Settled(stat pg.Stat) bool {
+	moving := func(c pg.Count) bool {
+		busy := hasAny(c.Name, "recovering", "recovery_wait", "backfilling", "backfill_wait", "peering", "activating", "creating")
+		return c.Num > 0 && busy && !lacksRoom(c)
+	}
+	return stat.NumPGs > 0 && !slices.ContainsFunc(stat.ByState, moving)
 }
 
-// Settled reports whether PGs exist and none is recovering, backfilling, peering or unknown.
-func Settled(stat pg.Stat) bool {
-	for _, n := range stat.ByState {
-		for _, word := range unsettledStates {
-			if pg.HasState(n.Name, word) && n.Num > 0 {
-				return false
-			}
-		}
-	}
-	return stat.NumPGs > 0
+// LacksRoom reports whether PGs wait for an OSD that is too full to take them.
+func LacksRoom(stat pg.Stat) bool { return slices.ContainsFunc(stat.ByState, lacksRoom) }
+
+func lacksRoom(c pg.Count) bool { return hasAny(c.Name, "backfill_toofull", "recovery_toofull") }
+
+func hasAny(state string, words ...string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return pg.HasState(state, word) })
 }

@@ -9,7 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -17,8 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// DeadAfter is how long all OSDs of a metadata device must be down, while scaled up on a ready
-// node, before the device counts as dead. A node reboot or a long log replay takes minutes.
+// DeadAfter is how long an OSD whose disk is still there must be down on a ready node before it counts as dead.
+// A long log replay takes minutes.
 const DeadAfter = 5 * time.Minute
 
 // Sibling returns the state of member m of the set in mine, which is the saved state of the calling OSD.
@@ -51,7 +50,7 @@ func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 		out.NotJoinedReason = cmp.Or(JoinBlocker(d, saved, err), out.NotJoinedReason)
 		return out
 	}
-	out.FailureRecorded = saved.Dead != nil
+	out.InPlace = saved.InPlace
 	out.Attempt = saved.Attempt
 	out.Prepared = found
 	out.MayStartAttempt = v.Jobs[spec.MakeName(m.ID)] == nil && saved.Attempt != nil && saved.Attempt.Failed == ""
@@ -80,37 +79,29 @@ func JoinBlocker(d *appsv1.Deployment, saved *plan.SavedState, err error) string
 	return ""
 }
 
-// DeviceDead reports whether no OSD of a set is running although their node is ready. That justifies
-// stopping them; destroying them also requires the node to confirm that the device is lost.
-func (v *View) DeviceDead(set *plan.Set, node string) bool {
-	n := v.Nodes[node]
-	if n == nil || !kube.NodeReady(n) {
-		return false
-	}
-	for _, m := range set.Members {
-		o, _ := v.OSDMap.Find(m.ID)
-		d := v.Deployments[m.ID]
+// AnyRuns reports whether one of the OSDs is up or has a ready pod.
+func (v *View) AnyRuns(ids []int) bool {
+	return slices.ContainsFunc(ids, func(id int) bool {
+		o, _ := v.OSDMap.Find(id)
+		d := v.Deployments[id]
 		podReady := d != nil && d.Status.ReadyReplicas > 0
-		if bool(o.Up) || podReady {
-			return false
-		}
-	}
-	return true
+		return bool(o.Up) || podReady
+	})
 }
 
-// LossAccepted reports whether the set is on a metadata device, and the Deployment of every member that
-// is intact in the OSD map m confirms that data may be lost. It is false if no member is intact.
-func LossAccepted(set *plan.Set, deployments map[int]*appsv1.Deployment, m cephosd.Map) bool {
-	accepted := false
-	for _, member := range set.Members {
-		if _, intact := Intact(m, member.ID, member.UUID); !intact {
-			continue
+// Consent returns the consent that the requests for all the OSDs have in common.
+func (v *View) Consent(ids []int) spec.Consent {
+	common := spec.NoConsent
+	for i, id := range ids {
+		d := v.Deployments[id]
+		if d == nil {
+			return spec.NoConsent
 		}
-		d := deployments[member.ID]
-		accepted = d != nil && d.Annotations[names.ReplaceMetadataDeviceAnnotation] == spec.LossConfirmation(member.ID)
-		if !accepted {
-			return false
+		consent := spec.ConsentOf(d.Annotations, id)
+		if i > 0 && consent != common {
+			return spec.NoConsent
 		}
+		common = consent
 	}
-	return accepted && set.Kind == plan.OnMetadata
+	return common
 }

@@ -1,0 +1,233 @@
+package guard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// This file guards the one step that destroys an OSD with data although safe-to-destroy has not passed.
+// It repeats the rule of plan/inplace.go, and on purpose shares no code with view.DataElsewhere.
+
+func inPlace(_ context.Context, l *live) error {
+	if l.Operation != spec.Replace || !savedOn(l.deployment, l.ID).InPlace {
+		return unmet("the OSD is not being replaced in place")
+	}
+	return nil
+}
+
+// newDiskThere checks that the node has a disk for the OSD, or that a Job has found its new PVCs blank.
+func newDiskThere(ctx context.Context, l *live) error {
+	saved := savedOn(l.deployment, l.ID)
+	if saved.Record.Volumes != nil {
+		return newPVCsChecked(ctx, l, saved.Record)
+	}
+
+	report, err := currentReport(ctx, l)
+	if err != nil {
+		return err
+	}
+	found, err := reports.Swaps(report)
+	if err != nil {
+		return err
+	}
+	if found.Matches[l.ID].Device == "" {
+		return unmet("node %s has no new disk for osd.%d", l.Node, l.ID)
+	}
+	return nil
+}
+
+// currentReport returns the node's device report, unless its disks may have changed since.
+func currentReport(ctx context.Context, l *live) (*corev1.ConfigMap, error) {
+	report, err := lookup[corev1.ConfigMap](ctx, l, spec.StatusMap(l.Node))
+	if err != nil {
+		return nil, err
+	}
+	watch, err := lookup[batchv1.Job](ctx, l, spec.WatchName(l.Node))
+	if err != nil {
+		return nil, err
+	}
+	if _, _, ended := kube.JobEnd(watch); report == nil || watch == nil || ended {
+		return nil, unmet("the disks of node %s may have changed since its last scan", l.Node)
+	}
+	return report, nil
+}
+
+func newPVCsChecked(ctx context.Context, l *live, old wire.OSD) error {
+	sets, err := deviceset.Read(ctx, l.access.Live, l.Namespace)
+	if err != nil {
+		return err
+	}
+	successor, ok := sets.SuccessorOf(old)
+	if !ok {
+		return unmet("osd.%d has no new PVC", l.ID)
+	}
+
+	job, err := lookup[batchv1.Job](ctx, l, spec.JobName(successor.Volumes.Data))
+	if err != nil {
+		return err
+	}
+	if _, succeeded, _ := kube.JobEnd(job); !succeeded {
+		return unmet("PVC %s has not been found blank", successor.Volumes.Data)
+	}
+	return nil
+}
+
+// noNewPVC checks that a replacement in place that ends early leaves no PVC behind, which the cache may have missed.
+func noNewPVC(ctx context.Context, l *live) error {
+	saved := savedOn(l.deployment, l.ID)
+	if !saved.InPlace || saved.Record.Volumes == nil {
+		return nil
+	}
+
+	sets, err := deviceset.Read(ctx, l.access.Live, l.Namespace)
+	if err != nil {
+		return err
+	}
+	if successor, ok := sets.SuccessorOf(saved.Record); ok {
+		return unmet("PVC %s is still there", successor.Volumes.Data)
+	}
+	return nil
+}
+
+// deadOrConfirmed checks that the user has agreed to give up a working copy, or that the OSD has been down for long
+// enough, or that its disk has left the node.
+func deadOrConfirmed(ctx context.Context, l *live) error {
+	saved := savedOn(l.deployment, l.ID)
+	confirmed := spec.ConsentOf(l.deployment.Annotations, l.ID) == spec.OneCopyFewer
+	downForLong := saved.Dead != nil && kit.Now(ctx).Sub(*saved.Dead) >= view.DeadAfter
+	if confirmed || downForLong {
+		return nil
+	}
+
+	mayWork := unmet("osd.%d is not known to be dead", l.ID)
+	serial := saved.PartToPull().Serial
+	if serial == "" || saved.Record.Volumes != nil {
+		return mayWork
+	}
+	report, err := currentReport(ctx, l)
+	if err != nil {
+		return err
+	}
+	devices, err := reports.Devices(report)
+	if err != nil {
+		return err
+	}
+	if len(devices) == 0 || slices.ContainsFunc(devices, func(d wire.Device) bool { return d.Serial == serial }) {
+		return mayWork
+	}
+	return nil
+}
+
+// dataElsewhereOrGivenUp checks that the OSD is intact and down, and that Ceph serves all data without it. Failing
+// that, the user must have accepted the loss.
+func dataElsewhereOrGivenUp(ctx context.Context, l *live) error {
+	if err := l.readOSDMap(ctx); err != nil {
+		return err
+	}
+	pgs, listErr := pg.New(l.ceph).List(ctx)
+
+	// The map is read again after the PGs, so that it has every failure that they might not show.
+	if err := osdIs(intact, down)(ctx, l); err != nil {
+		return err
+	}
+	own, _ := l.osdMap.Find(l.ID)
+	members := []cephosd.OSD{own}
+	if l.Set != nil {
+		members = l.intactMembers()
+	}
+
+	problem := listErr
+	if problem == nil {
+		problem = allServed(l.osdMap, pgs, members)
+	}
+	if problem == nil || spec.ConsentOf(l.deployment.Annotations, l.ID) != spec.AcceptLoss {
+		return problem
+	}
+	return lossAccepted(ctx, l, members)
+}
+
+// allServed returns a wait unless every PG is shown to be active, with all its objects, on other OSDs than members.
+func allServed(m cephosd.Map, pgs []pg.PG, members []cephosd.OSD) error {
+	downAt := 0
+	for _, o := range members {
+		if o.Up {
+			return unmet("osd.%d is up", o.ID)
+		}
+		downAt = max(downAt, o.DownAt)
+	}
+
+	listed := map[int]int{}
+	newest := 0
+	for _, p := range pgs {
+		if why := whyNotServed(m, p, downAt); why != "" {
+			return notSafe("PG %s %s", p.ID, why)
+		}
+		listed[p.Pool()]++
+		newest = max(newest, p.ReportedEpoch)
+	}
+
+	for _, pool := range m.Pools {
+		if listed[pool.ID] < pool.PGNum {
+			return notSafe("the mgr lists only %d of the %d PGs of pool %q", listed[pool.ID], pool.PGNum, pool.Name)
+		}
+	}
+	if len(pgs) > 0 && newest < downAt {
+		return notSafe("the PG statistics are older than the OSD's stop")
+	}
+	return nil
+}
+
+// whyNotServed returns why a PG's report does not prove that OSDs which are up have all its data, or "".
+func whyNotServed(m cephosd.Map, p pg.PG, downAt int) string {
+	switch {
+	case !p.Has("active") || p.Has("stale"):
+		return "is " + p.State
+	case p.Objects.Unfound > 0 || p.Has("recovery_unfound") || p.Has("backfill_unfound"):
+		return "has unfound objects"
+	case !pg.Redundant(p.State) && p.ReportedEpoch < downAt:
+		return "lacks copies, and has not been reported since the OSD stopped"
+	}
+
+	for _, id := range p.Acting {
+		o, _ := m.Find(id)
+		upSinceReport := bool(o.Up) && o.UpFrom <= p.ReportedEpoch
+		if id != pg.NoOSD && !upSinceReport {
+			return fmt.Sprintf("was last reported on osd.%d, which has been down since", id)
+		}
+	}
+	return ""
+}
+
+// lossAccepted checks that the loss is accepted for every member, and that the node has just found the device lost.
+// The old PVCs of an OSD are kept instead.
+func lossAccepted(ctx context.Context, l *live, members []cephosd.OSD) error {
+	for _, o := range members {
+		d, err := lookup[appsv1.Deployment](ctx, l, spec.Name(o.ID))
+		if err != nil {
+			return err
+		}
+		if d == nil || spec.ConsentOf(d.Annotations, o.ID) != spec.AcceptLoss {
+			return unmet("the loss of data is not accepted for osd.%d", o.ID)
+		}
+	}
+
+	if savedOn(l.deployment, l.ID).Record.Volumes != nil {
+		return nil
+	}
+	return deviceLost(ctx, l)
+}

@@ -1,0 +1,48 @@
+package plan
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// Remedies words the ways forward for OSDs that cannot be drained. Refusals and waits share them.
+type Remedies struct {
+	ID int
+	// Set is the OSD's set, or nil.
+	Set *Set
+}
+
+func (s State) remedies() Remedies { return Remedies{ID: s.ID, Set: s.Saved.Set} }
+
+// OneCopyFewer says how to confirm that a working OSD is stopped.
+func (r Remedies) OneCopyFewer() string {
+	return "confirm running with one copy fewer until the new disk is filled: " + r.confirm("--one-copy-fewer", spec.OneCopyFewer)
+}
+
+// DataAtRisk says what to do about PGs that need the OSD. running is whether any OSD on the device runs.
+func (r Remedies) DataAtRisk(running bool) string {
+	const others = "start any other OSD that is down"
+	if running {
+		return others + ", give those pools more copies than their min_size, or delete them"
+	}
+	return "put the old disk back if it still works, " + others + ", or lower the min_size of those pools to the copies that are left; " +
+		"if the disk is lost for good, accept losing that data: " + r.confirm("--accept-loss", spec.AcceptLoss)
+}
+
+// confirm returns the command that gives a consent, and the annotation that does the same.
+func (r Remedies) confirm(flag string, c spec.Consent) string {
+	arguments := fmt.Sprint(r.ID)
+	annotation := OnDisk.Annotation() + "=" + c.Added(spec.Confirmation(r.ID))
+	switch {
+	case r.Set == nil:
+		return fmt.Sprintf("run kubectl castellan osd replace %s %s, or set %s", arguments, flag, annotation)
+	case r.Set.Kind == OnMetadata:
+		arguments += " --metadata"
+		annotation = OnMetadata.Annotation() + "=" + c.Added(spec.MetadataConfirmation(r.ID))
+	default:
+		arguments = strings.Trim(fmt.Sprint(r.Set.IDs()), "[]")
+	}
+	return fmt.Sprintf("run kubectl castellan osd replace %s %s, or annotate each OSD on the device like this one: %s", arguments, flag, annotation)
+}

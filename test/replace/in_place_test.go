@@ -1,0 +1,279 @@
+package replace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+// single has three hosts with one disk each, so that no OSD can be drained. osd.N is on disk sdb of node N+1.
+var (
+	single          = options{nodes: 3, disks: 1}
+	singleEncrypted = options{nodes: 3, disks: 1, name: "encrypted", change: storage("encryptedDevice", "true")}
+	singleShared    = options{nodes: 3, disks: 1, name: "shared", change: storage("osdsPerDevice", "2")}
+)
+
+const (
+	accepted     = cephv1.OSDReplacementAccepted
+	refused      = cephv1.OSDReplacementRefused
+	readyForSwap = cephv1.OSDReplacementReadyForSwap
+	destroying   = cephv1.OSDReplacementDestroying
+)
+
+// consent requests the replacement of OSDs with a consent.
+func (bs fixtures) consent(c spec.Consent, ids ...int) kittest.Act {
+	return bs.act(fmt.Sprintf("replace %v%s", ids, c), func(ctx context.Context, b *fixture) (err error) {
+		for _, id := range ids {
+			b.track(ctx, id)
+			b.asked[id], b.lost[id] = true, c == spec.AcceptLoss
+			err = errors.Join(err, b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceAnnotation] = c.Added(spec.Confirmation(id)) }))
+		}
+		return err
+	})
+}
+
+// unplug pulls the disk of an OSD, and keeps it for putBack.
+func (bs fixtures) unplug(id int) kittest.Act {
+	return bs.act(fmt.Sprintf("pull the disk of osd.%d", id), func(ctx context.Context, b *fixture) error {
+		b.track(ctx, id)
+		node, disk := b.pull(id)
+		b.pulled[node] = *disk
+		return nil
+	})
+}
+
+// putBack returns the pulled disk of a node to its slot, in place of any other.
+func (bs fixtures) putBack(node string) kittest.Act {
+	return bs.act("put back the disk of "+node, func(_ context.Context, b *fixture) error {
+		disk := b.pulled[node]
+		b.emptySlot(node, disk.Name)
+		b.sim.Put(node, &disk)
+		return nil
+	})
+}
+
+// insert puts a new disk into the first slot of a node, in place of any other.
+func (bs fixtures) insert(node string, changes ...func(*sim.Disk)) kittest.Act {
+	return bs.act("insert a disk into "+node, func(_ context.Context, b *fixture) error {
+		b.emptySlot(node, "sdb")
+		disk := b.plug(node, "sdb", 0)
+		for _, change := range changes {
+			b.sim.Replacing(func(*sim.Replacements) { change(disk) })
+		}
+		return nil
+	})
+}
+
+// emptySlot empties the slot of the disk with that name.
+func (b *fixture) emptySlot(node, name string) {
+	if slices.ContainsFunc(b.sim.Disks(node), func(d *sim.Disk) bool { return d.Name == name }) {
+		b.sim.Pull(node, name)
+	}
+}
+
+func (bs fixtures) broken(id int, broken bool) kittest.Act {
+	return bs.act(fmt.Sprintf("osd.%d is broken: %t", id, broken), func(_ context.Context, b *fixture) error {
+		b.sim.Break(ceph.OSDName(id), broken)
+		return nil
+	})
+}
+
+func (bs fixtures) freezeStats(frozen bool) kittest.Act {
+	return bs.act(fmt.Sprintf("PG statistics are frozen: %t", frozen), func(_ context.Context, b *fixture) error {
+		b.ceph.FreezePGStats(frozen)
+		return nil
+	})
+}
+
+// pool adds a pool with data.
+func (bs fixtures) pool(name string, args ...any) kittest.Act {
+	return bs.act("add pool "+name, func(ctx context.Context, b *fixture) error {
+		_, err := b.ceph.Mon(ctx, ceph.Cmd("osd pool create", append([]any{"pool", name, "pg_num", 8, "pgp_num", 8, "autoscale_mode", "off"}, args...)...))
+		if err != nil {
+			return err
+		}
+		b.ceph.Settle()
+		b.ceph.PutData(name, 8000, 1<<28)
+		return nil
+	})
+}
+
+func (bs fixtures) minutes(n int) []kittest.Act { return slices.Repeat([]kittest.Act{bs.minute()}, n) }
+
+// intact asserts that no tracked OSD has been destroyed.
+func (bs fixtures) intact() kittest.Act {
+	return bs.expect("nothing is destroyed", func(ctx context.Context, b *fixture) error {
+		m, err := cephosd.New(b.ceph).Dump(ctx)
+		for id, uuid := range b.uuid {
+			if o, _ := m.Find(id); o.UUID != uuid {
+				return fmt.Errorf("osd.%d is %+v in %q, want it to keep the uuid %s", id, o, b.phase(ctx, id), uuid)
+			}
+		}
+		return err
+	})
+}
+
+func (bs fixtures) allCopies() kittest.Act {
+	return bs.expect("all copies are back", func(ctx context.Context, b *fixture) error {
+		stat, err := pg.New(b.ceph).Stat(ctx)
+		if !stat.AllClean() {
+			return fmt.Errorf("the PGs are %v, want all to be clean: %w", stat.ByState, err)
+		}
+		return nil
+	})
+}
+
+func (bs fixtures) replicas(id int, want int32) kittest.Act {
+	return bs.expect(fmt.Sprintf("osd.%d has %d replicas", id, want), func(ctx context.Context, b *fixture) error {
+		var d appsv1.Deployment
+		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d); err != nil {
+			return err
+		}
+		if got := *d.Spec.Replicas; got != want {
+			return fmt.Errorf("osd.%d has %d replicas in %q, want %d", id, got, b.phase(ctx, id), want)
+		}
+		return nil
+	})
+}
+
+func steps(acts ...kittest.Act) []kittest.Act { return acts }
+
+// Each story runs with crashes of the operator, and with stale caches.
+func TestInPlace(t *testing.T) {
+	bs := fixtures{}
+	deadDisk := steps(bs.guard(true), bs.unplug(2), bs.insert("n3"), bs.replace(2), bs.done(2), bs.osds(3, 3), bs.allCopies())
+	bs.stories(t, "a dead disk", map[string]story{
+		"a dead disk":           {single, deadDisk},
+		"a dead encrypted disk": {singleEncrypted, deadDisk},
+		"the request comes first": {single, steps(bs.guard(true), bs.unplug(2), bs.replace(2), bs.is(2, readyForSwap, "keep the old disk"),
+			bs.intact(), bs.replicas(2, 1), bs.insert("n3"), bs.rescan(), bs.done(2), bs.allCopies())},
+		"a working disk": {single, steps(bs.guard(true), bs.replace(0), bs.is(0, refused, "kubectl castellan osd replace 0 --one-copy-fewer"),
+			bs.consent(spec.OneCopyFewer, 0), bs.is(0, readyForSwap, "pull the disk"), bs.intact(), bs.swap(0), bs.done(0), bs.allCopies())},
+		"a working disk with two OSDs": {singleShared, steps(bs.guard(true), bs.consent(spec.OneCopyFewer, 0, 1), bs.allAre(readyForSwap, "pull the disk"),
+			bs.intact(), bs.swapShared(isBlock), bs.allDone(), bs.allCopies())},
+		"cancelled": {single, steps(bs.guard(true), bs.consent(spec.OneCopyFewer, 0), bs.is(0, readyForSwap, ""), bs.withdraw(0), bs.asBefore(0), bs.allCopies())},
+	})
+}
+
+func (bs fixtures) playAll(t *testing.T, all map[string]story) {
+	for name, s := range all {
+		t.Run(name, func(t *testing.T) { bs.play(t, s.o, s.acts...) })
+	}
+}
+
+func TestInPlaceWaitsForItsTurn(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	larger := func(d *sim.Disk) { d.Size *= 2 }
+	fill := bs.act("the disks are 70 % full", func(_ context.Context, b *fixture) error {
+		_, d := b.sim.DiskOfOSD(b.uuid[0])
+		b.ceph.PutData("data", 100000, int64(d.Size)*2*7/10)
+		return nil
+	})
+	track := bs.expect("track osd.0", func(ctx context.Context, b *fixture) error { b.track(ctx, 0); return nil })
+	bs.playAll(t, map[string]story{
+		"three larger disks in turn": {single, steps(bs.consent(spec.OneCopyFewer, 0, 1, 2), bs.is(0, readyForSwap, ""), bs.is(1, accepted, "one at a time"),
+			bs.holdData(), bs.insert("n1", larger), bs.is(1, accepted, "not all PGs are active and clean"), bs.replicas(1, 1), bs.replicas(2, 1),
+			bs.moveData(), bs.is(1, readyForSwap, ""), bs.replicas(2, 1), bs.insert("n2", larger), bs.is(2, readyForSwap, ""), bs.insert("n3", larger),
+			bs.osds(3, 3), bs.allCopies())},
+		"a dead disk of two that are 70 % full": {small, steps(track, fill, bs.unplug(0), bs.replace(0), bs.minute(), bs.minute(),
+			bs.is(0, readyForSwap, "pull the disk"), bs.intact(), bs.insert("n1"), bs.done(0))},
+		"a drain that stalls for lack of room": {small, steps(bs.holdData(), bs.replace(0), fill, bs.moveData(), bs.minute(),
+			bs.is(0, cephv1.OSDReplacementDraining, "osd replace 0 --one-copy-fewer"))},
+		"with room, the confirmation changes nothing": {small, steps(bs.holdData(), bs.consent(spec.OneCopyFewer, 0),
+			bs.is(0, cephv1.OSDReplacementDraining, ""), bs.replicas(0, 1), bs.moveData(), bs.swap(0), bs.done(0))},
+	})
+}
+
+func TestInPlaceBadInput(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	awaitsSwap := steps(bs.unplug(2), bs.replace(2), bs.is(2, readyForSwap, "pull the disk"))
+	sizeOne := steps(bs.pool("scratch", "pool_type", "replicated", "size", 1))
+	erasure := steps(bs.send("osd erasure-code-profile set", "name", "ec", "profile", []string{"k=2", "m=1", "crush-failure-domain=host"}),
+		bs.pool("ec", "pool_type", "erasure", "erasure_code_profile", "ec"))
+	scaleDown := bs.act("scale osd.0 to 0", func(ctx context.Context, b *fixture) error {
+		return b.change(ctx, 0, func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) })
+	})
+	spare := bs.act("a spare disk is named", func(ctx context.Context, b *fixture) error {
+		disk := b.plug("n3", "sdc", 1)
+		return b.change(ctx, 2, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceWithAnnotation] = disk.Links[0] })
+	})
+	of := func(parts ...[]kittest.Act) story { return story{single, slices.Concat(parts...)} }
+
+	bs.playAll(t, map[string]story{
+		"the wrong disk is pulled and put back": of(steps(bs.consent(spec.OneCopyFewer, 0), bs.unplug(1), bs.insert("n2"),
+			bs.is(0, accepted, "Ceph needs the old disk"), bs.replicas(0, 1), bs.intact(), bs.putBack("n2"),
+			bs.is(0, readyForSwap, "pull the disk"), bs.swap(0), bs.done(0), bs.osds(3, 3), bs.allCopies())),
+		"the old disk returns": of(awaitsSwap, steps(bs.putBack("n3"), bs.is(2, accepted, "the device works"), bs.allCopies(), bs.withdraw(2), bs.asBefore(2))),
+		"a second OSD fails before the destroy": of(awaitsSwap, steps(bs.broken(1, true), bs.insert("n3"), bs.is(2, accepted, `PGs of pool "data"`), bs.intact(),
+			bs.broken(1, false), bs.done(2), bs.allCopies())),
+		"the statistics miss the failure": of(steps(bs.freezeStats(true), bs.unplug(2), bs.insert("n3"), bs.replace(2), bs.is(2, accepted, "ceph mgr fail"),
+			bs.intact(), bs.freezeStats(false), bs.done(2))),
+		"the statistics miss a restart of another OSD": of(awaitsSwap, steps(bs.freezeStats(true), bs.broken(1, true), bs.broken(1, false), bs.insert("n3"),
+			bs.is(2, readyForSwap, "ceph mgr fail"), bs.intact(), bs.freezeStats(false), bs.done(2))),
+		"a pool of size 1 on a working disk": of(sizeOne, steps(bs.consent(spec.OneCopyFewer, 2), bs.is(2, refused, `PGs of pool "scratch"`),
+			bs.consent(spec.AcceptLoss, 2), bs.is(2, refused, `PGs of pool "scratch"`), bs.replicas(2, 1))),
+		"a pool of size 1 on a dead disk": of(sizeOne, steps(bs.unplug(2), bs.insert("n3"), bs.replace(2), bs.is(2, refused, `PGs of pool "scratch"`),
+			bs.is(2, refused, "osd replace 2 --accept-loss"), bs.intact(), bs.consent(spec.AcceptLoss, 2), bs.done(2))),
+		"a loss is not accepted for a readable disk": of(sizeOne, steps(bs.broken(2, true), bs.consent(spec.AcceptLoss, 2), spare), bs.minutes(5),
+			steps(bs.is(2, destroying, "has not confirmed that its device is lost"), bs.intact(), bs.broken(2, false), bs.withdraw(2), bs.asBefore(2))),
+		"erasure coding with one disk dead": of(erasure, awaitsSwap, steps(bs.insert("n3"), bs.done(2), bs.allCopies())),
+		"erasure coding with two disks down": of(erasure, steps(bs.broken(1, true), bs.unplug(2), bs.insert("n3"), bs.replace(2),
+			bs.is(2, refused, `PGs of pool "ec"`), bs.intact(), bs.broken(1, false), bs.done(2), bs.allCopies())),
+		"a controller hides the disks": of(awaitsSwap, bs.minutes(10), steps(bs.intact(), bs.putBack("n3"), bs.withdraw(2), bs.asBefore(2), bs.allCopies())),
+		"the new disk is smaller": of(awaitsSwap, steps(bs.insert("n3", func(d *sim.Disk) { d.Size = d.Size * 3 / 4 }),
+			bs.is(2, readyForSwap, "insert a larger disk"), bs.intact(), bs.insert("n3"), bs.done(2))),
+		"the new disk holds data": of(awaitsSwap, steps(bs.insert("n3", func(d *sim.Disk) { d.FSType = "ext4" }),
+			bs.is(2, readyForSwap, "holds a ext4 signature"), bs.intact(), bs.insert("n3"), bs.done(2))),
+		"an OSD that only restarts is not dead": of(steps(bs.broken(2, true), bs.replace(2), spare, bs.is(2, readyForSwap, "counts as dead if"),
+			bs.broken(2, false)), bs.minutes(5), steps(bs.intact(), bs.osds(3, 3), bs.broken(2, true), bs.intact()), bs.minutes(5), steps(bs.broken(2, false), bs.done(2))),
+		"the first attempt on the new disk fails": of(awaitsSwap, steps(bs.failing(1), bs.insert("n3"), bs.is(2, cephv1.OSDReplacementProvisioning, "mkfs"),
+			bs.deleteJob(spec.MakeName(2)), bs.done(2), bs.allCopies())),
+		"the OSD was scaled down first": of(steps(scaleDown, bs.consent(spec.OneCopyFewer, 0), bs.is(0, readyForSwap, ""), bs.swap(0), bs.done(0), bs.allCopies())),
+		"a scan has made the new disk another OSD": of(steps(bs.unplug(2), bs.insert("n3"), bs.rescan(), bs.osds(4, 4), bs.replace(2),
+			bs.is(2, readyForSwap, "kubectl castellan osd replace abandon 2"), bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(2), 2),
+			bs.osds(3, 3), bs.allCopies())),
+	})
+}
+
+func TestInPlaceOnPVCs(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	o := onPVCs(false)
+	four := o.change
+	o.nodes, o.name = 3, "three on PVCs"
+	o.change = func(cl *cephv1.CephCluster) {
+		four(cl)
+		cl.Spec.Storage.StorageClassDeviceSets[0].Count = 3
+	}
+	class := func(name string) kittest.Act {
+		return bs.editSet(func(s *deviceSet) { s.VolumeClaimTemplates[0] = template("data", name, "10Gi") })
+	}
+
+	// The two old PVCs are kept.
+	bs.stories(t, "", map[string]story{
+		"a working volume": {o, steps(bs.consent(spec.OneCopyFewer, 1), bs.done(1), bs.allCopies(), bs.pvcs(8, 0))},
+		"no volume, and cancelled": {o, steps(class(sim.ExhaustedClass), bs.consent(spec.OneCopyFewer, 1), bs.is(1, destroying, "has a blank volume"),
+			bs.intact(), bs.withdraw(1), bs.asBefore(1), bs.pvcs(6, 0))},
+	})
+	bs.playAll(t, map[string]story{
+		"a dead volume":             {o, slices.Concat(steps(bs.broken(1, true), bs.replace(1), bs.intact()), bs.minutes(5), steps(bs.broken(1, false), bs.done(1), bs.allCopies()))},
+		"the new volume holds data": {o, steps(class(sim.UsedClass), bs.consent(spec.OneCopyFewer, 1), bs.is(1, destroying, "has a blank volume"), bs.intact())},
+	})
+}
