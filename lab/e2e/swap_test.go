@@ -1,0 +1,131 @@
+//go:build lab
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/cluster/control"
+	"github.com/castellan-storage/castellan/lab/testlab"
+)
+
+// TestSwapOnly replaces disks whose data has nowhere to go, on three nodes with one disk each and under
+// checksummed writes: first a dead disk, then all three for larger ones.
+func TestSwapOnly(t *testing.T) {
+	r := &replacements{cluster: start(t, "e2eswap", 3)}
+	r.up(t)
+	r.fill(t)
+	r.blockStorage(t)
+	r.seen = r.follow(t)
+	pvc := r.createPVC(t, "pvc-rbd.yaml")
+	w := r.startWriter(t, pvc, "node1")
+
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T, *replacements)
+	}{
+		{"a dead disk", testSwapDeadDisk},
+		{"larger disks", testSwapLargerDisks},
+	} {
+		if !t.Run(step.name, func(t *testing.T) { step.run(t, r) }) {
+			t.FailNow()
+		}
+		w.progress(t)
+	}
+
+	r.verify(t, pvc, "node2", w.stop(t))
+	r.readAll(t)
+}
+
+// testSwapDeadDisk swaps a disk first, and then runs the one command.
+func testSwapDeadDisk(t *testing.T, r *replacements) {
+	o := r.osd(t, 2)
+	r.lab.SwapDisk(t, o.node, o.device, control.Swap{})
+
+	// A real disk would return errors now; a lab disk does so only when it is reopened.
+	r.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", o.id), "--grace-period=1", "--wait=false")
+	r.untilOSD(t, o.id, "is down", func(m osdMapEntry) bool { return !m.up })
+
+	begun := time.Now()
+	r.terminal(t).run(t, fmt.Sprintf("kubectl castellan osd replace %d", o.id))
+	r.untilOnNewDisk(t, o)
+	measured(t, "swap-dead/until-up", time.Since(begun))
+
+	r.untilAllCopies(t)
+}
+
+// testSwapLargerDisks requests all three replacements at once. The operator must offer one disk at a time.
+func testSwapLargerDisks(t *testing.T, r *replacements) {
+	const larger = 15 << 30
+	old := []osd{r.osd(t, 0), r.osd(t, 1), r.osd(t, 2)}
+	sh := r.terminal(t)
+	sh.expect(t, "kubectl castellan osd replace 0 --watch", 1, "kubectl castellan osd replace 0 --one-copy-fewer")
+	sh.run(t, "kubectl castellan osd replace 0 --one-copy-fewer")
+	r.deploymentUntil(t, 0, "accepted", has(runningAnnotation))
+	sh.run(t, "kubectl castellan osd replace 1 2 --one-copy-fewer")
+
+	for i, o := range old {
+		testlab.Until(t, stepTimeout, fmt.Sprintf("the disk of osd.%d may be pulled", o.id), func(ctx context.Context) error {
+			phase, waitsFor, err := r.replacement(ctx, o.id)
+			if err == nil && !strings.Contains(waitsFor, "pull the disk") {
+				err = fmt.Errorf("%s: %s", phase, waitsFor)
+			}
+			return err
+		})
+		r.untilOSD(t, o.id, "is stopped, but not destroyed", func(m osdMapEntry) bool { return !m.up && m.uuid == o.uuid })
+		for _, next := range old[i+1:] {
+			if m, err := r.seen.osd(next.id); err != nil || !m.up {
+				t.Fatalf("osd.%d is %+v (%v), want it to run until all copies are back", next.id, m, err)
+			}
+		}
+
+		begun := time.Now()
+		r.lab.SwapDisk(t, o.node, o.device, control.Swap{Size: larger})
+		r.untilOnNewDisk(t, o)
+		measured(t, fmt.Sprintf("swap-larger-%d/until-up", o.id), time.Since(begun))
+	}
+
+	r.untilAllCopies(t)
+	for _, o := range old {
+		if got := r.weight(t, o.id); got < 1.4*o.weight {
+			t.Errorf("osd.%d has the CRUSH weight %v, want about 1.5 times %v", o.id, got, o.weight)
+		}
+	}
+}
+
+func (r *replacements) untilOSD(t *testing.T, id int, what string, is func(osdMapEntry) bool) {
+	t.Helper()
+	testlab.Until(t, stepTimeout, fmt.Sprintf("osd.%d %s", id, what), func(context.Context) error {
+		m, err := r.seen.osd(id)
+		if err == nil && !is(m) {
+			err = fmt.Errorf("it is %+v", m)
+		}
+		return err
+	})
+}
+
+func (r *replacements) untilOnNewDisk(t *testing.T, o osd) {
+	t.Helper()
+	r.untilOSD(t, o.id, "is up and in on the new disk", func(m osdMapEntry) bool { return m.up && m.in && m.uuid != o.uuid })
+}
+
+// untilAllCopies waits until every replacement has ended and all PGs are clean.
+func (r *replacements) untilAllCopies(t *testing.T) {
+	t.Helper()
+	for id := range r.ceph.OSDs {
+		r.deploymentUntil(t, id, "no mark is left", func(d *appsv1.Deployment) error {
+			return errors.Join(unmarked(d), not(has(replacedAnnotation)(d)))
+		})
+	}
+	testlab.Until(t, stepTimeout, "all PGs are active and clean", func(context.Context) error { return r.seen.isClean() })
+	r.sameOSDs(t)
+	r.readAll(t)
+}
