@@ -115,6 +115,9 @@
     - name: "[Disk replacement](operations/osd-replacement.md) on raw devices: failed disks, cancelling, interruptions"
       tests: TestReplacement
       readme: Disk replacement
+    - name: "[Replacement in place](operations/osd-replacement.md#when-the-data-has-nowhere-to-go) on three hosts with one disk each"
+      tests: TestSwapOnly test/replace/TestInPlace test/replace/TestInPlaceBadInput test/replace/TestInPlaceOnPVCs
+      limits: Encryption, metadata devices, PVCs, erasure coding and an accepted loss only in simulation
     - name: "[Inherited selectors and device classes](guides/osd-provisioning.md#which-setting-applies), an override without a final newline"
       tests: TestDiskSelection
       limits: The default class of NVMe disks has only unit tests
