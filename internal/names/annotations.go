@@ -286,7 +286,7 @@ const (
 	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
 	DeploymentGenerationAnnotation = "castellan.ceph.io/deployment-generation"
 
-	// DeviceLostAnnotation identifies a Job that succeeds only if the metadata device is lost.
+	// DeviceLostAnnotation identifies a Job that succeeds only if the old device is lost.
 	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
 	DeviceLostAnnotation = "castellan.ceph.io/device-lost"
 
