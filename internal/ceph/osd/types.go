@@ -2,6 +2,7 @@ package osd
 
 import (
 	"slices"
+	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -204,6 +205,13 @@ type Metadata struct {
 	BackAddr     string `json:"back_addr"`
 	DefaultClass string `json:"default_device_class"`
 	KernelString string `json:"kernel_version"`
+	CreatedAt    string `json:"created_at"`
+}
+
+// Created returns when the OSD's store was made. It is zero for an OSD that is older than Ceph 17.
+func (m Metadata) Created() time.Time {
+	at, _ := time.Parse(time.RFC3339, m.CreatedAt)
+	return at
 }
 
 // Usage is the output of `osd df`; sizes in KiB.

@@ -26,6 +26,7 @@ type mgrState struct {
 	enabled  []string
 	services map[string]string
 	crashes  []crashReport
+	devices  map[string]*scrapedDevice
 }
 
 // alwaysOn and optional are the modules of a Ceph 20.2.4 without its
@@ -40,6 +41,7 @@ var (
 
 func (c *Cluster) initMgr() {
 	c.mgr = mgrState{epoch: 1, nextGID: 4100, enabled: []string{"iostat", "nfs", "nvmeof"}, services: map[string]string{}}
+	c.mgr.devices = map[string]*scrapedDevice{}
 }
 
 func (m *mgrState) serving() bool { return m.active != nil && m.active.running }
@@ -317,10 +319,12 @@ func (c *Cluster) moduleDisable(a args) reply {
 }
 
 type crashReport struct {
-	ID        string `json:"crash_id"`
-	Daemon    string `json:"entity_name"`
-	Timestamp string `json:"timestamp"`
-	archived  bool
+	ID          string `json:"crash_id"`
+	Daemon      string `json:"entity_name"`
+	Timestamp   string `json:"timestamp"`
+	IOError     bool   `json:"io_error,omitempty"`
+	IOErrorPath string `json:"io_error_path,omitempty"`
+	archived    bool
 }
 
 func (c *Cluster) crashPost(a args) reply {

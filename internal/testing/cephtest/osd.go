@@ -29,6 +29,7 @@ type osdDaemon struct {
 	affinity  float64
 	flags     map[string]bool
 	booted    bool
+	createdAt time.Time
 	upFrom    int
 	downAt    time.Time
 	downEpoch int
@@ -141,6 +142,9 @@ func (c *Cluster) BootOSD(id int, uuid string, spec OSDSpec, opts ...DaemonOptio
 	}
 	if spec.Class == "" {
 		spec.Class = "ssd"
+	}
+	if !o.booted {
+		o.createdAt = c.now
 	}
 	o.running, o.booted, o.spec, o.version, o.osdHost = true, true, spec, d.version, spec.Host
 	w := spec.InitialWeight

@@ -255,7 +255,7 @@ var commonMetadata = obj{
 	"bluestore_bdev_optimal_io_size": "0", "bluestore_bdev_rotational": "1", "bluestore_bdev_support_discard": "1",
 	"bluestore_bdev_type": "hdd", "bluestore_min_alloc_size": "4096", "bluestore_onode_segmentation": "inactive",
 	"bluestore_write_mode": "classic", "ceph_version_when_created": versionLine("20.2.4"), "cpu": "Intel(R) Xeon(R) Processor",
-	"created_at": "2026-11-30T00:00:00.000000Z", "distro": "debian", "distro_description": "Debian GNU/Linux forky/sid", "front_iface": "",
+	"distro": "debian", "distro_description": "Debian GNU/Linux forky/sid", "front_iface": "",
 	"journal_rotational": "1", "kernel_description": "#1 SMP PREEMPT_DYNAMIC", "kernel_version": "6.18.0", "mem_swap_kb": "0",
 	"mem_total_kb": "25165824", "network_numa_unknown_ifaces": "back_iface,front_iface", "objectstore_numa_unknown_devices": "loop0",
 	"os": "Linux", "osdspec_affinity": "",
@@ -276,7 +276,7 @@ func (c *Cluster) metadataJSON(o *osdDaemon) obj {
 		"osd_objectstore": "bluestore", "devices": o.spec.Devices, "device_ids": o.spec.DeviceIDs, "device_paths": "",
 		"rotational": fmt.Sprint(bit(o.spec.Class == "hdd")), "bluestore_bdev_size": fmt.Sprint(o.spec.Bytes),
 		"bluestore_bdev_partition_path": "/dev/" + o.spec.Devices, "bluefs_dedicated_db": fmt.Sprint(bit(o.spec.DB)),
-		"bluefs_dedicated_wal": "0", "default_device_class": o.spec.Class})
+		"bluefs_dedicated_wal": "0", "default_device_class": o.spec.Class, "created_at": o.createdAt.UTC().Format(crashTimeLayout)})
 	return d
 }
 

@@ -3,6 +3,7 @@ package cephtest
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -43,9 +44,23 @@ func NewUser(ctx context.Context, c ceph.Commander, name string, caps auth.Caps)
 	return users[0], err
 }
 
+// crashTimeLayout is the format of a crash's time, and of created_at in an OSD's metadata.
+const crashTimeLayout = "2006-01-02T15:04:05.000000Z"
+
 // PostCrash reports a crash of a daemon, as a crash collector does.
 func PostCrash(ctx context.Context, c ceph.Commander, daemon string, at time.Time) error {
-	timestamp := at.UTC().Format("2006-01-02T15:04:05.000000Z")
-	report, _ := json.Marshal(crashReport{ID: timestamp + "_" + daemon, Daemon: daemon, Timestamp: timestamp}) // strings always encode
+	return postCrash(ctx, c, crashReport{Daemon: daemon}, at)
+}
+
+// PostIOError reports that an OSD has crashed from an I/O error on its file block, block.db or block.wal.
+func PostIOError(ctx context.Context, c ceph.Commander, daemon, file string, at time.Time) error {
+	path := "/var/lib/ceph/osd/ceph-" + strings.TrimPrefix(daemon, "osd.") + "/" + file
+	return postCrash(ctx, c, crashReport{Daemon: daemon, IOError: true, IOErrorPath: path}, at)
+}
+
+func postCrash(ctx context.Context, c ceph.Commander, r crashReport, at time.Time) error {
+	r.Timestamp = at.UTC().Format(crashTimeLayout)
+	r.ID = r.Timestamp + "_" + r.Daemon
+	report, _ := json.Marshal(r) // plain values always encode
 	return ceph.Discard(c.Mgr(ctx, ceph.Cmd("crash post").WithIn(report)))
 }

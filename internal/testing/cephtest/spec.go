@@ -140,7 +140,7 @@ func entry(flags int, sig string, run func(*Cluster, args) reply) *spec {
 // descriptions.
 var commands = tables(monCommands(), mgrCommands(), osdCommands(), crushCommands(), pgCommands(), nvmeCommands(),
 	poolCommands(), authCommands(), rotationCommands(), configCommands(), statusCommands(), fsCommands(), groupCommands(), subvolumeCommands(),
-	rbdMirrorCommands(), nfsCommands(), fsMirrorCommands(), fsScheduleCommands(), blocklistCommands())
+	rbdMirrorCommands(), nfsCommands(), fsMirrorCommands(), fsScheduleCommands(), blocklistCommands(), deviceCommands())
 
 // Prefixes returns the sorted prefixes of the commands that the fake implements.
 func Prefixes() []string { return slices.Sorted(maps.Keys(commands)) }

@@ -85,7 +85,8 @@ func Run(t *testing.T, c ceph.Commander, o Options) {
 		name string
 		run  func(*testing.T)
 	}{
-		{"status", s.status}, {"mon", s.mon}, {"mgr", s.mgr}, {"config", s.config}, {"auth", s.auth}, {"ciphers", s.ciphers},
+		{"status", s.status}, {"devices", s.devices},
+		{"mon", s.mon}, {"mgr", s.mgr}, {"config", s.config}, {"auth", s.auth}, {"ciphers", s.ciphers},
 		{"pending keys", s.pendingKeys}, {"tell", s.tell}, {"nvmeof", s.nvmeof},
 		{"osd", s.osd}, {"blocklist", s.blocklist}, {"epochs", s.epochs},
 		{"crush", s.crush}, {"pool", s.pool}, {"pg", s.pg}, {"objects", s.objects}, {"fs", s.fs}, {"mds", s.mds}, {"strict", s.strict},
