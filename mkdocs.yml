@@ -83,6 +83,7 @@ nav:
           - guides/osd-provisioning.md
           - guides/discovery.md
           - guides/osds-on-pvcs.md
+          - operations/disk-health.md
           - operations/osd-replacement.md
           - operations/osd-removal.md
       - Configuration:

@@ -118,6 +118,9 @@
     - name: "[Replacement in place](operations/osd-replacement.md#when-the-data-has-nowhere-to-go) on three hosts with one disk each"
       tests: TestSwapOnly test/replace/TestInPlace test/replace/TestInPlaceBadInput test/replace/TestInPlaceOnPVCs
       limits: Encryption, metadata devices, PVCs, erasure coding and an accepted loss only in simulation
+    - name: "[Naming a failing disk](operations/disk-health.md)"
+      tests: test/operator/TestDiskThatFailsSMARTIsNamed test/operator/TestDiskWithIOErrorsIsNamedUntilItIsReplaced
+      limits: Never with a real failing disk, or with real SMART data
     - name: "[Inherited selectors and device classes](guides/osd-provisioning.md#which-setting-applies), an override without a final newline"
       tests: TestDiskSelection
       limits: The default class of NVMe disks has only unit tests

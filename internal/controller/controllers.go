@@ -39,6 +39,7 @@ import (
 	rgwstore "github.com/castellan-storage/castellan/internal/controller/object/store"
 	objectuser "github.com/castellan-storage/castellan/internal/controller/object/user"
 	"github.com/castellan-storage/castellan/internal/controller/osd"
+	"github.com/castellan-storage/castellan/internal/controller/osd/diskhealth"
 	"github.com/castellan-storage/castellan/internal/controller/osd/encryption"
 	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
@@ -110,6 +111,7 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&fencing.Recorder{Reader: r, MayTaint: d.TaintsNodes}, fencing.RecorderOptions()),
 		kit.Define(&fencing.Controller{Reader: r, MayTaint: d.TaintsNodes}, fencing.Options()),
 		kit.Define(&osdsettings.Controller{Reader: r}, osdsettings.Options()),
+		kit.Define(&diskhealth.Controller{Reader: r}, diskhealth.Options()),
 		kit.Define(&discover.Controller{Reader: r}, discover.Options(r.Operator.Namespace)),
 		kit.Define(&status.Controller{Reader: r, MemoryWarning: d.MemoryWarning, Retention: retained.Conditions}, status.Options()),
 		kit.Define(&users.Controller{Reader: r}, users.Options()),

@@ -41,6 +41,8 @@ var (
 		"1 for each node in a CephCluster's status.lostNodes, by state: Lost, Fenced or Blocklisted.", "name", "node", "state")
 	MetricOSDOperation = statusMetric("osd_operation",
 		"1 for each OSD that is being replaced, removed or migrated.", "name", "ceph_daemon", "operation", "phase", "hostname", "serial")
+	MetricDiskFailing = statusMetric("disk_failing",
+		"1 for each OSD on a disk in a CephCluster's status.diskHealth.failing.", "name", "ceph_daemon", "hostname", "serial", "slot")
 	MetricBackupStale = statusMetric("backup_stale",
 		"1 if the latest scheduled backup is missing or stale, and 0 if it is current. It is absent while they are off.", "name")
 	MetricZoneSyncStalled = statusMetric("zone_sync_stalled",

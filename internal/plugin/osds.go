@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
@@ -19,6 +20,8 @@ import (
 // OSDList is the output of "osd ls".
 type OSDList struct {
 	OSDs []ListedOSD `json:"osds"`
+	// FailingDisks is the CephCluster's status.diskHealth.failing.
+	FailingDisks []cephv1.FailingDisk `json:"failingDisks,omitempty"`
 	// Problems says what could not be read.
 	Problems []string `json:"problems,omitempty"`
 }
@@ -38,6 +41,8 @@ type ListedOSD struct {
 	State string `json:"state"`
 	// Replacement is the phase of a replacement, removal or migration.
 	Replacement string `json:"replacement,omitempty"`
+	// DiskHealth is a summary such as "SMART passed, 3% worn", "no SMART data" or "FAILING: SMART failed".
+	DiskHealth string `json:"diskHealth"`
 }
 
 // ListOSDs joins the OSDs' Deployments and the nodes' reports with Ceph's view. It goes on if Ceph does not answer.
@@ -64,7 +69,7 @@ func (p *Plugin) ListOSDs(ctx context.Context, w Target) (OSDList, error) {
 	}
 	for id, row := range rows {
 		if row.Workload.Exists() {
-			byID[id] = listedFromRecord(id, currentDisk(row), stateIfAbsent)
+			byID[id] = listedFromRecord(id, row.CurrentDisk(), stateIfAbsent)
 		}
 	}
 	if tree != nil {
@@ -76,8 +81,9 @@ func (p *Plugin) ListOSDs(ctx context.Context, w Target) (OSDList, error) {
 		}
 	}
 
-	list := OSDList{OSDs: []ListedOSD{}}
+	list := OSDList{OSDs: []ListedOSD{}, FailingDisks: c.Status.DiskHealth.Failing}
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		byID[id].DiskHealth = DiskHealthOf(c.Status.DiskHealth, id)
 		list.OSDs = append(list.OSDs, *byID[id])
 	}
 	for _, problem := range append(problems, err) {
@@ -107,18 +113,6 @@ func (p *Plugin) osdsInCeph(ctx context.Context, namespace string) (*osd.Tree, o
 		return &tree, osd.Usage{}, fmt.Errorf("asking the mgr for the use: %w", err)
 	}
 	return &tree, usage, nil
-}
-
-// currentDisk prefers the node's report of the Deployment's disk, whose name can have changed since.
-func currentDisk(row inventory.OSD) reports.Record {
-	own := row.Workload.Record
-	for _, disk := range row.Disks {
-		sameHost := own.Host == "" || disk.Host == own.Host
-		if disk.UUID == own.UUID && sameHost {
-			return disk
-		}
-	}
-	return own
 }
 
 func listedFromRecord(id int, r reports.Record, state string) *ListedOSD {
@@ -158,9 +152,9 @@ func addCeph(byID map[int]*ListedOSD, tree osd.Tree, usage osd.Usage) {
 	}
 }
 
-// Render writes a table, and then what could not be read.
+// Render writes a table, then where the failing disks are, and then what could not be read.
 func (l OSDList) Render(out io.Writer) error {
-	rows := [][]string{{"ID", "NODE", "DISK", "SERIAL", "CLASS", "USE", "STATE"}}
+	rows := [][]string{{"ID", "NODE", "DISK", "SERIAL", "CLASS", "USE", "STATE", "DISK HEALTH"}}
 	for _, o := range l.OSDs {
 		use := "-"
 		if o.Size > 0 {
@@ -170,9 +164,16 @@ func (l OSDList) Render(out io.Writer) error {
 		if o.Replacement != "" {
 			state += " (" + o.Replacement + ")"
 		}
-		rows = append(rows, []string{fmt.Sprint(o.ID), cmp.Or(o.Node, "-"), cmp.Or(o.Disk, "-"), cmp.Or(o.Serial, "-"), cmp.Or(o.Class, "-"), use, state})
+		rows = append(rows, []string{
+			fmt.Sprint(o.ID), cmp.Or(o.Node, "-"), cmp.Or(o.Disk, "-"), cmp.Or(o.Serial, "-"), cmp.Or(o.Class, "-"), use, state, o.DiskHealth,
+		})
 	}
 	err := Table(out, rows...)
+	for _, d := range l.FailingDisks {
+		if err == nil {
+			_, err = fmt.Fprintln(out, OneLine("Failing "+DiskName(d)+": "+DescribeFailingDisk(d)))
+		}
+	}
 	for _, problem := range l.Problems {
 		if err == nil {
 			_, err = fmt.Fprintln(out, "Not read:", OneLine(problem))

@@ -32,7 +32,7 @@ import (
 )
 
 // maxCommands is the Ceph command budget for one steady-state reconcile of all controllers.
-const maxCommands = 19
+const maxCommands = 23
 
 const namespace = "rook-ceph"
 

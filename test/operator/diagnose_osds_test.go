@@ -29,20 +29,20 @@ func TestListOSDs(t *testing.T) {
 			t.Errorf("want %q in:\n%s", want, &text)
 		}
 	}
-	expect(`ID +NODE +DISK +SERIAL +CLASS +USE +STATE\n0 +n\d +/dev/\w+ +\w\S* +\w+ +\d+% of \S+ [GT]iB +up, in\n`)
+	expect(`ID +NODE +DISK +SERIAL +CLASS +USE +STATE +DISK HEALTH\n0 +n\d +/dev/\w+ +\w\S* +\w+ +\d+% of \S+ [GT]iB +up, in +no SMART data\n`)
 
 	_, err := w.ceph.Mon(t.Context(), ceph.Cmd("osd out", "ids", []string{"1"}))
 	w.must(err)
-	expect(`\n1 .* up, out\n`)
+	expect(`\n1 .* up, out `)
 
 	second := &appsv1.Deployment{}
 	second.Namespace = ns
 	second.Name = "rook-ceph-osd-2"
 	w.must(w.c.Delete(t.Context(), second))
-	expect(`\n2 +- +- +- +\w+ .*, in\n`)
+	expect(`\n2 +- +- +- +\w+ .*, in `)
 
 	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {
 		return errors.New("forbidden")
 	}
-	expect(`(?s)\n0 +n\d +/dev/\w+ [^\n]* - +unknown\n.*Not read: connecting to the operator`)
+	expect(`(?s)\n0 +n\d +/dev/\w+ [^\n]* - +unknown .*Not read: connecting to the operator`)
 }

@@ -63,6 +63,8 @@ type ClusterStatus struct {
 	Cephx *ClusterCephxStatus `json:"cephx,omitempty"`
 	// CephStorage is the status of OSDs and their disks.
 	CephStorage *CephStorage `json:"storage,omitempty"`
+	// DiskHealth is what Ceph knows about the disks of the OSDs.
+	DiskHealth DiskHealth `json:"diskHealth,omitzero"`
 	// CephVersion is the Ceph release that is deployed.
 	CephVersion *ClusterVersion `json:"version,omitempty"`
 	// Network holds the network settings in use.

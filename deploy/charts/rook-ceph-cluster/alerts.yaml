@@ -27,8 +27,6 @@ cluster:
     for: 30s
     critical: true
     summary: Objects are unfound although all OSDs that are in are up
-  CephCertificateError: {check: CEPHADM_CERT_ERROR, for: 1m, critical: true, summary: A certificate is invalid}
-  CephCertificateWarning: {check: CEPHADM_CERT_WARNING, for: 1m, summary: A certificate expires soon}
 mon:
   CephMonDownQuorumAtRisk:
     oid: "3.1"
@@ -87,9 +85,6 @@ osd:
   CephOSDTimeoutsClusterNetwork: {check: OSD_SLOW_PING_TIME_BACK, for: 1m, summary: OSD heartbeats are slow on the cluster network}
   CephOSDInternalDiskSizeMismatch: {check: BLUESTORE_DISK_SIZE_MISMATCH, for: 1m, summary: An OSD's recorded size differs from its device}
   CephOSDReadErrors: {check: BLUESTORE_SPURIOUS_READ_ERRORS, for: 30s, summary: An OSD's reads succeed only when retried}
-  CephDeviceFailurePredicted: {check: DEVICE_HEALTH, for: 1m, summary: A disk is expected to fail}
-  CephDeviceFailurePredictionTooHigh: {oid: "4.7", check: DEVICE_HEALTH_TOOMANY, for: 1m, critical: true, summary: More disks are expected to fail than can be drained}
-  CephDeviceFailureRelocationIncomplete: {check: DEVICE_HEALTH_IN_USE, for: 1m, summary: A disk that is expected to fail still holds data}
   CephOSDFlapping:
     oid: "4.4"
     expr: >-
@@ -192,13 +187,6 @@ nodes:
   CephNodeInconsistentMTU:
     expr: (node_network_mtu_bytes and node_network_up == 1) != on (device) group_left () quantile by (device) (0.5, node_network_mtu_bytes and node_network_up == 1)
     summary: "The MTU of {{ $labels.device }} on {{ $labels.instance }} differs from other nodes"
-hardware:
-  HardwareStorageError: {check: HARDWARE_STORAGE, for: 30s, critical: true, summary: A host reports a storage fault}
-  HardwareMemoryError: {check: HARDWARE_MEMORY, for: 30s, critical: true, summary: A host reports a memory fault}
-  HardwareProcessorError: {check: HARDWARE_PROCESSOR, for: 30s, critical: true, summary: A host reports a processor fault}
-  HardwareNetworkError: {check: HARDWARE_NETWORK, for: 30s, critical: true, summary: A host reports a network adapter fault}
-  HardwarePowerError: {check: HARDWARE_POWER, for: 30s, critical: true, summary: A host reports a power supply fault}
-  HardwareFanError: {check: HARDWARE_FANS, for: 30s, critical: true, summary: A host reports a fan fault}
 operator:
   CastellanOperatorMetricsMissing:
     # Rook's values do not scrape the operator, so it must be a target or have had metrics. It may run in any namespace.
@@ -253,6 +241,12 @@ operator:
   CastellanNodeBlocklisted:
     expr: max by (node, state) (castellan_lost_node{state=~"Fenced|Blocklisted"})
     summary: "Ceph blocklists node {{ $labels.node }}, so it cannot use volumes"
+  CastellanDiskFailing:
+    expr: max by (ceph_daemon, hostname, serial, slot) (castellan_disk_failing{})
+    for: 5m
+    summary: >-
+      A disk of {{ $labels.ceph_daemon }} is failing{{ with $labels.hostname }} on {{ . }}{{ end }}{{ with $labels.serial }},
+      serial {{ . }}{{ end }}{{ with $labels.slot }}, slot {{ . }}{{ end }}
   CastellanDiskReadyForSwap:
     expr: max by (ceph_daemon, hostname, serial) (castellan_osd_operation{operation="Replace",phase="ReadyForSwap"})
     summary: "The disk of {{ $labels.ceph_daemon }} on {{ $labels.hostname }} can be swapped{{ with $labels.serial }} (serial {{ . }}){{ end }}"

@@ -41,6 +41,7 @@ var (
 	rolloutMetric   = describe(names.MetricRolloutProgress)
 	operationMetric = describe(names.MetricOSDOperation)
 	lostNodeMetric  = describe(names.MetricLostNode)
+	diskMetric      = describe(names.MetricDiskFailing)
 	backupMetric    = describe(names.MetricBackupStale)
 	zoneMetric      = describe(names.MetricZoneSyncStalled)
 	memoryMetric    = describe(names.MetricMemoryWanted)
@@ -75,7 +76,7 @@ func NewStatus(cache client.Client, kinds []kit.Object, memoryWanted func() int6
 func (*Status) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		resourcesMetric, blockedMetric, degradedMetric, stoppedMetric, rolloutMetric, drainMetric, operationMetric, backupMetric, memoryMetric,
-		lostNodeMetric, healthMetric, zoneMetric,
+		lostNodeMetric, healthMetric, zoneMetric, diskMetric,
 	} {
 		out <- d
 	}
@@ -153,12 +154,27 @@ func (s *Status) collectCluster(out chan<- prometheus.Metric, cluster *cephv1.Ce
 	for _, n := range cluster.Status.LostNodes {
 		out <- gauge(lostNodeMetric, 1, cluster.Namespace, cluster.Name, n.Name, string(n.State))
 	}
+	collectFailingDisks(out, cluster)
 	if cluster.Status.CephStorage == nil {
 		return
 	}
 	for _, r := range cluster.Status.CephStorage.Replacements {
 		out <- gauge(operationMetric, 1, cluster.Namespace, cluster.Name, "osd."+strconv.Itoa(r.ID),
 			cmp.Or(r.Operation, "Replace"), string(r.Phase), r.Node, cmp.Or(r.Disk, &cephv1.OSDDisk{}).Serial)
+	}
+}
+
+func collectFailingDisks(out chan<- prometheus.Metric, cluster *cephv1.CephCluster) {
+	// Two disks of an OSD have the same labels if neither has a serial number, and a duplicate would fail the whole scrape.
+	sent := map[[4]string]bool{}
+	for _, d := range cluster.Status.DiskHealth.Failing {
+		for _, id := range d.OSDs {
+			daemon := "osd." + strconv.Itoa(id)
+			if key := [4]string{daemon, d.Node, d.Serial, d.Slot}; !sent[key] {
+				sent[key] = true
+				out <- gauge(diskMetric, 1, cluster.Namespace, cluster.Name, daemon, d.Node, d.Serial, d.Slot)
+			}
+		}
 	}
 }
 

@@ -135,6 +135,10 @@ func TestCollect(t *testing.T) {
 		{ID: 1, Node: "n", Phase: cephv1.OSDReplacementReadyForSwap, Disk: &cephv1.OSDDisk{Serial: "S"}},
 		{ID: 2, Node: "n", Phase: "Draining", Operation: "Remove"},
 	}}
+	cluster.Status.DiskHealth.Failing = []cephv1.FailingDisk{
+		{OSDs: []int{3, 4}, Node: "n", OSDDisk: cephv1.OSDDisk{Serial: "S", Slot: "ata-2"}},
+		{OSDs: []int{5}}, {OSDs: []int{5}, MetadataDevice: true},
+	}
 	cluster.Status.LostNodes = []cephv1.LostNode{{Name: "a", State: cephv1.NodeLost}, {Name: "b", State: cephv1.NodeFenced}}
 	must(t, store.Client().Status().Update(t.Context(), cluster))
 	for name, synced := range map[string]string{"slow": "Behind", "stalled": "MetadataSyncStalled"} {
@@ -164,6 +168,9 @@ func TestCollect(t *testing.T) {
 castellan_backup_stale cluster_namespace=ns name=c 1
 castellan_ceph_health cluster_namespace=ns name=c state=unknown 1
 castellan_cluster_degraded cluster_namespace=ns name=c reason=PodNotRunning 1
+castellan_disk_failing ceph_daemon=osd.3 cluster_namespace=ns hostname=n name=c serial=S slot=ata-2 1
+castellan_disk_failing ceph_daemon=osd.4 cluster_namespace=ns hostname=n name=c serial=S slot=ata-2 1
+castellan_disk_failing ceph_daemon=osd.5 cluster_namespace=ns hostname= name=c serial= slot= 1
 castellan_lost_node cluster_namespace=ns name=c node=a state=Lost 1
 castellan_lost_node cluster_namespace=ns name=c node=b state=Fenced 1
 castellan_operator_memory_wanted_bytes cluster_namespace=ns name=c 1024

@@ -30,6 +30,18 @@ type OSD struct {
 	Workload Workload
 }
 
+// CurrentDisk returns the record of the Deployment's disk. It prefers the node's report, because the disk's name can have changed since.
+func (o OSD) CurrentDisk() reports.Record {
+	own := o.Workload.Record
+	for _, disk := range o.Disks {
+		sameHost := own.Host == "" || disk.Host == own.Host
+		if disk.UUID == own.UUID && sameHost {
+			return disk
+		}
+	}
+	return own
+}
+
 // State is an OSD's entry in the OSD map. It is zero if there is none, and also if the map was not read.
 type State struct {
 	Exists    bool

@@ -220,6 +220,9 @@ func (q *inquiry) downInCeph(namespace, kind, id string) string {
 // daemon explains a daemon. If it runs, that includes what Ceph and the operator report about it.
 func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 	f := q.daemonState(namespace, kind, id)
+	if kind == "osd" {
+		f = withDisks(f, q.cephCluster(namespace), id)
+	}
 	c := q.ceph(namespace)
 	if f.State == Problem {
 		return f

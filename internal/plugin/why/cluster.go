@@ -63,7 +63,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		if len(summaries) > 0 && !inProgress && len(about("").needs(f.DependsOn...).roots(false)) == 0 {
 			f.needs(summaries[0])
 		}
-		return f.problemsFirst()
+		return f.needs(failingDisks(cl)...).problemsFirst()
 	})
 }
 

@@ -54,6 +54,7 @@ tests:
       - {series: 'castellan_cluster_degraded{cluster_namespace="rook-ceph"}', values: 1+0x60}
       - {series: 'castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",name="stuck"}', values: 0+0x40}
       - {series: 'castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",name="advancing"}', values: 0+60x40}
+      - {series: 'castellan_disk_failing{cluster_namespace="rook-ceph",ceph_daemon="osd.3",hostname="n",serial="S",slot="ata-2"}', values: 1+0x40}
       - {series: 'castellan_osd_operation{cluster_namespace="rook-ceph",ceph_daemon="osd.1",operation="Replace",phase="ReadyForSwap"}', values: 1+0x40}
       - {series: 'castellan_osd_operation{cluster_namespace="rook-ceph",ceph_daemon="osd.2",operation="Migrate",phase="ReadyForSwap"}', values: 1+0x40}
       - {series: 'castellan_rbd_mirror_lag_seconds{cluster_namespace="rook-ceph",name="behind"}', values: 1000+60x40}
@@ -68,6 +69,7 @@ tests:
           - {labels: '{alertname="CastellanResourceBlocked"}', value: 1}
           - {labels: '{alertname="CastellanBackupStale"}', value: 1}
           - {labels: '{alertname="CastellanRolloutStalled"}', value: 1}
+          - {labels: '{alertname="CastellanDiskFailing"}', value: 1}
           - {labels: '{alertname="CastellanDiskReadyForSwap"}', value: 1}
           - {labels: '{alertname="CastellanMirrorLagHigh"}', value: 1}
           - {labels: '{alertname="CastellanMirrorUnhealthy"}', value: 1}

@@ -781,7 +781,7 @@ func (w *World) osds(runs map[string]*corev1.Pod) {
 			continue // no such disk on this node
 		}
 		// If Ceph refuses, the test observes that the OSD does not come up.
-		_ = w.Ceph.BootOSD(id, uuid, cephtest.OSDSpec{Location: location(arg(p, "--crush-location="), "root", "host"), Host: p.Spec.NodeName, Devices: disk.Name, Bytes: int64(size)}, w.version(p)...)
+		_ = w.Ceph.BootOSD(id, uuid, cephtest.OSDSpec{Location: location(arg(p, "--crush-location="), "root", "host"), Host: p.Spec.NodeName, Devices: disk.Name, DeviceIDs: disk.Name + "=SIM_" + disk.Serial, Bytes: int64(size)}, w.version(p)...)
 	}
 }
 

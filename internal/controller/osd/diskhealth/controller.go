@@ -1,0 +1,199 @@
+// Package diskhealth reports in status.diskHealth what Ceph knows about the OSDs' disks: SMART's verdict, wear, and
+// crashes from I/O errors. It adds the node, serial number and slot from the inventory. It only reports: it
+// never touches a disk or changes Ceph, and no other controller acts on its result.
+//
+// A reconcile sends the same few commands however many OSDs there are, and one more for each OSD that has
+// crashed from an I/O error. SMART samples are large, so a reconcile reads those of one disk at most.
+package diskhealth
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/osd/inventory"
+)
+
+const (
+	pollPeriod = time.Minute
+	// smartPeriod is how long a disk's verdict is reused. Ceph takes a new sample once a day.
+	smartPeriod = 6 * time.Hour
+)
+
+// Controller maintains status.diskHealth.
+type Controller struct{ access.Reader }
+
+// Options returns the controller's options for kit.Register.
+func Options() kit.Options {
+	return kit.Options{Name: "disk-health", Gate: access.IfBootstrapped, When: access.When(), Report: kit.Report{None: true}}
+}
+
+// Observed is the input to Plan.
+type Observed struct {
+	// Read is false if a read has failed. The other fields are then empty.
+	Read bool
+	OSDs inventory.Rows
+	// Devices are the disks that OSDs use.
+	Devices []osd.Device
+	// Verdicts is keyed by device ID. It lacks the disks whose turn has not come yet.
+	Verdicts map[string]verdict
+	// IOErrors holds the crashes from I/O errors by OSD ID, without those of an earlier OSD with the same ID.
+	IOErrors map[int][]status.Crash
+}
+
+// New implements kit.Controller.
+func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+
+// Observe implements kit.Controller. Other controllers report a Ceph that does not answer.
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed, err := c.read(ctx, cl)
+	if err != nil && !ceph.Unreachable(err) {
+		log.FromContext(ctx).Error(err, "reading the health of disks")
+	}
+	return observed, nil
+}
+
+func (c *Controller) read(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	cluster, err := c.Open(ctx, cl)
+	if err != nil {
+		return Observed{}, err
+	}
+	osdMap, err := osd.Recent(ctx, cluster.Recent())
+	if err != nil {
+		return Observed{}, err
+	}
+	if len(osdMap.OSDs) == 0 {
+		return Observed{Read: true}, nil // a new cluster may not have a mgr yet
+	}
+
+	// Ceph still lists the old disk of an OSD that is destroyed, or whose successor has not booted yet.
+	hasDisk := map[int]bool{}
+	for _, o := range osdMap.OSDs {
+		hasDisk[o.ID] = !o.Destroyed() && !o.New()
+	}
+	observed := Observed{Read: true}
+	if observed.Devices, err = readDevices(ctx, cluster.Ceph, hasDisk); err != nil {
+		return Observed{}, err
+	}
+	if observed.IOErrors, err = readIOErrors(ctx, cluster.Ceph, hasDisk); err != nil {
+		return Observed{}, err
+	}
+
+	objects, err := inventory.Read(ctx, c.Cache, cl.Namespace)
+	if err != nil {
+		return Observed{}, err
+	}
+	// Without its node's report, an OSD still has the record on its Deployment.
+	observed.OSDs, _ = c.Inventory.Join(objects, osdMap.FSID)
+
+	observed.Verdicts = readVerdicts(ctx, cluster.Ceph, observed.Devices, !hasInactivePGs(cl))
+	return observed, nil
+}
+
+// readDevices returns the disks of the given OSDs, without their other daemons.
+func readDevices(ctx context.Context, c ceph.Commander, hasDisk map[int]bool) ([]osd.Device, error) {
+	all, err := osd.New(c).Devices(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	var used []osd.Device
+	for _, d := range all {
+		d.Daemons = slices.DeleteFunc(d.Daemons, func(daemon string) bool {
+			id, isOSD := osd.IDOf(daemon)
+			return !isOSD || !hasDisk[id]
+		})
+		if len(d.Daemons) > 0 {
+			used = append(used, d)
+		}
+	}
+	return used, nil
+}
+
+func readIOErrors(ctx context.Context, c ceph.Commander, hasDisk map[int]bool) (map[int][]status.Crash, error) {
+	crashes, err := status.New(c).NewCrashes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	byOSD := map[int][]status.Crash{}
+	for _, crash := range crashes {
+		if id, isOSD := osd.IDOf(crash.Daemon); isOSD && hasDisk[id] && crash.IOError {
+			byOSD[id] = append(byOSD[id], crash)
+		}
+	}
+
+	// A replacement keeps the OSD's ID, and the crashes of the old disk must not count against the new one.
+	for id, own := range byOSD {
+		metadata, err := osd.New(c).MetadataOf(ctx, id)
+		if err != nil && !ceph.NotFound(err) {
+			return nil, fmt.Errorf("reading when osd.%d was created: %w", id, err)
+		}
+		byOSD[id] = slices.DeleteFunc(own, func(crash status.Crash) bool { return crash.Time().Before(metadata.Created()) })
+	}
+	return byOSD, nil
+}
+
+// hasInactivePGs reports whether a read of SMART samples, which are stored in a pool, could hang in the mgr.
+func hasInactivePGs(cl *cephv1.CephCluster) bool {
+	if cl.Status.CephStatus == nil {
+		return false
+	}
+	_, raised := cl.Status.CephStatus.Details["PG_AVAILABILITY"]
+	return raised
+}
+
+// errNotItsTurn keeps kit.Memo from remembering anything about a disk that was not read.
+var errNotItsTurn = errors.New("the disk is read in a later reconcile")
+
+// readVerdicts returns the remembered verdicts. If mayRead is true, it adds that of one disk that is due.
+func readVerdicts(ctx context.Context, c ceph.Commander, devices []osd.Device, mayRead bool) map[string]verdict {
+	now := kit.Now(ctx)
+	verdicts := map[string]verdict{}
+
+	// A large cluster has more disks than a period has reconciles. The first in line rotates, so that each gets its turn.
+	first := int(now.Unix() / int64(pollPeriod/time.Second))
+	for i := range devices {
+		id := devices[(first+i)%len(devices)].ID
+		v, err := kit.Memo(ctx, id, now.Truncate(smartPeriod).Unix(), func() (verdict, error) {
+			if !mayRead {
+				return noVerdict, errNotItsTurn
+			}
+			mayRead = false
+
+			// A failure is remembered too, so that commands do not pile up in a mgr that does not answer them.
+			samples, err := osd.New(c).SMARTSamples(ctx, id)
+			if err != nil {
+				log.FromContext(ctx).Error(err, "reading SMART data", "device", id)
+				return unreadable, nil
+			}
+			return verdictOf(samples, now), nil
+		})
+		if err == nil {
+			verdicts[id] = v
+		}
+	}
+	return verdicts
+}
+
+// Plan implements kit.Controller. After a failed read, the status stays as it is.
+func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if !observed.Read {
+		return kit.Plan{Next: pollPeriod}
+	}
+	next := cl.DeepCopy()
+	next.Status.DiskHealth = report(observed, cl.Status.DiskHealth)
+	return kit.Plan{Status: next, Next: pollPeriod}
+}
+
+// Teardown implements kit.Controller.
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

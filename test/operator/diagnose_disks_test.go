@@ -1,0 +1,160 @@
+package operator_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clocktesting "k8s.io/utils/clock/testing"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+// diskOf returns the node and the disk of an OSD.
+func (w *world) diskOf(id int) (string, *sim.Disk) {
+	m, err := osd.New(w.ceph).Dump(w.Context())
+	w.must(err)
+	entry, _ := m.Find(id)
+	return w.sim.DiskOfOSD(entry.UUID)
+}
+
+func (w *world) scrape(id int, smartctl string) {
+	_, disk := w.diskOf(id)
+	w.ceph.ScrapeDevice("SIM_"+disk.Serial, w.run.Start, smartctl)
+}
+
+// pollDisks runs only the controller disk-health, once a minute, and returns how often it has read SMART samples.
+func (w *world) pollDisks(minutes int) (smartReads int) {
+	w.Helper()
+	env := w.run.Env
+	env.Hook = nil
+	for range minutes {
+		w.run.Start = w.run.Start.Add(time.Minute)
+		env.Clock = clocktesting.NewFakePassiveClock(w.run.Start)
+		w.ceph.Reset()
+		for _, driver := range w.run.Drivers {
+			if r := driver(env); r.Name == "disk-health" {
+				_, err := r.Reconcile.Reconcile(w.Context(), reconcile.Request{NamespacedName: kit.Key{Namespace: ns, Name: "rook-ceph"}})
+				w.must(err)
+			}
+		}
+
+		reads := 0
+		for _, c := range w.ceph.Commands() {
+			if c.Prefix == "device get-health-metrics" {
+				reads++
+			}
+		}
+		if changes := w.ceph.Counters().Mutations; reads > 1 || changes > 0 {
+			w.Errorf("a reconcile read the samples of %d disks and made %d changes in Ceph, want at most one disk and no change", reads, changes)
+		}
+		smartReads += reads
+	}
+	return smartReads
+}
+
+// listed checks the output of "osd ls" against a pattern.
+func (w *world) listed(want string) {
+	w.Helper()
+	list, err := w.plugin.ListOSDs(w.Context(), plugin.Target{Namespace: ns})
+	w.must(err)
+	var text strings.Builder
+	w.must(list.Render(&text))
+	if !regexp.MustCompile(want).MatchString(text.String()) {
+		w.Errorf("want %q in:\n%s", want, &text)
+	}
+}
+
+func TestDiskThatFailsSMARTIsNamed(t *testing.T) {
+	w := newWorld(t)
+	w.scrape(0, cephtest.SMARTPassed)
+	w.scrape(1, cephtest.SMARTFailed)
+	w.scrape(2, cephtest.SMARTError)
+	w.run.Start = w.run.Start.Add(6 * time.Hour)
+
+	unavailable := func(details map[string]cephv1.CephHealthMessage) {
+		w.editStatus(func(s *cephv1.ClusterStatus) { s.CephStatus.Details = details })
+	}
+	unavailable(map[string]cephv1.CephHealthMessage{"PG_AVAILABILITY": {}})
+	if reads := w.pollDisks(1); reads != 0 {
+		t.Errorf("%d reads of samples while PGs are inactive, want none", reads)
+	}
+	unavailable(nil)
+	if reads := w.pollDisks(10); reads != 6 {
+		t.Errorf("%d reads of samples, want one for each of the 6 disks", reads)
+	}
+
+	node, disk := w.diskOf(1)
+	problem := fmt.Sprintf("SMART failed; node %s, serial %s, slot %s", node, disk.Serial, disk.Slot)
+	w.listed(`\n0 .* SMART passed, 3% worn\n1 .* FAILING: SMART failed\n2 .* no SMART data\n3 .* no SMART data\n(?s:.*)\nFailing disk of osd.1: ` + problem + `\n$`)
+	w.plugin.Client = byNode{w.c}
+	for _, subject := range []string{"cluster", "osd.1", "node/" + node} {
+		w.why(subject, "warning|disk of osd.1: "+problem+" => kubectl castellan -n rook-ceph osd replace 1")
+	}
+	w.status("Diagnosis +warning: disk of osd.1", "")
+	answer, err := why.Ask(t.Context(), w.plugin, plugin.Target{Namespace: ns}, "osd.2")
+	if err != nil || answer.Chain.Message != "up; no SMART data" {
+		t.Errorf("why osd.2 = %+v, %v, want it to say that there is no SMART data", answer.Chain, err)
+	}
+
+	// Neither a restart of the operator nor a failed read changes the report.
+	revision := w.store.Revision()
+	w.run.Env.Memos = &kit.Memos{}
+	w.pollDisks(7)
+	for _, prefix := range []string{"device ls", "crash ls-new"} {
+		w.ceph.Inject(cephtest.Fault{Prefix: prefix, Times: 1, Errno: syscall.EIO})
+		w.pollDisks(2)
+	}
+	if writes := w.store.Revision() - revision; writes > 0 {
+		t.Errorf("%d writes after a restart and failed reads, want none", writes)
+	}
+}
+
+func TestDiskWithIOErrorsIsNamedUntilItIsReplaced(t *testing.T) {
+	w := newWorld(t)
+	node, disk := w.diskOf(1)
+	w.must(cephtest.PostCrash(t.Context(), w.ceph, "osd.0", w.ceph.Now()))
+	w.must(cephtest.PostIOError(t.Context(), w.ceph, "osd.1", "block", w.ceph.Now()))
+	w.must(cephtest.PostIOError(t.Context(), w.ceph, "osd.2", "block", w.ceph.Now()))
+	w.pollDisks(1)
+	w.listed(`\n0 .* no SMART data\n1 .* FAILING: 1 crash from an I/O error\n2 .* FAILING`)
+
+	w.must(status.New(w.ceph).ArchiveCrashes(t.Context(), "osd.2"))
+	w.pollDisks(1)
+	w.listed(`\n2 .* no SMART data\n`)
+
+	w.sim.Break("osd.1", true)
+	w.react()
+	problem := fmt.Sprintf("1 crash from an I/O error; node %s, serial %s, slot %s", node, disk.Serial, disk.Slot)
+	w.why("osd.1", "problem|*|disk of osd.1: "+problem+" => check the node's kernel log;*osd replace 1;*")
+
+	var d appsv1.Deployment
+	w.must(w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "rook-ceph-osd-1"}, &d))
+	metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.ReplaceAnnotation, "yes-really-replace-osd-1")
+	w.must(w.c.Update(t.Context(), &d))
+	w.settle()
+	w.pollDisks(1)
+	w.listed(`\n1 .* destroyed \(ReadyForSwap\) +no SMART data\n`)
+
+	w.sim.Break("osd.1", false)
+	w.sim.Pull(node, disk.Name)
+	w.sim.AddDisk(node, disk.Name)
+	w.settle()
+	w.pollDisks(1)
+	w.listed(`\n1 .* up, in +no SMART data\n`)
+}
