@@ -36,6 +36,12 @@ const (
 	// +on=CephCluster +setBy=user, plugin +see=operations/lost-node.md
 	UnfenceNodesAnnotation = "castellan.ceph.io/unfence-nodes"
 
+	// GoneNodesAnnotation lists nodes, separated by commas, whose machines are switched off for good. The operator fences
+	// such a node, and lifts the fence once no volume, OSD or mon is left on it. It then removes the node from the list, and
+	// also if its kubelet answers.
+	// +on=CephCluster +setBy=user, plugin +see=operations/node-replacement.md
+	GoneNodesAnnotation = "castellan.ceph.io/gone-nodes"
+
 	// RescanAnnotation triggers a device scan on every node whenever its value changes.
 	// +on=CephCluster +setBy=user
 	RescanAnnotation = "castellan.ceph.io/rescan"

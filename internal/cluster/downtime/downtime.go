@@ -79,8 +79,13 @@ func StartHint(cl *cephv1.CephCluster) string {
 }
 
 // Nodes returns the sorted names of the nodes in maintenance.
-func Nodes(cl *cephv1.CephCluster) []string {
-	nodes := strings.Fields(strings.ReplaceAll(cl.Annotations[names.NodeMaintenanceAnnotation], ",", " "))
+func Nodes(cl *cephv1.CephCluster) []string { return listedNodes(cl, names.NodeMaintenanceAnnotation) }
+
+// GoneNodes returns the sorted names of the nodes whose machines the user has declared to be off for good.
+func GoneNodes(cl *cephv1.CephCluster) []string { return listedNodes(cl, names.GoneNodesAnnotation) }
+
+func listedNodes(cl *cephv1.CephCluster, annotation string) []string {
+	nodes := strings.Fields(strings.ReplaceAll(cl.Annotations[annotation], ",", " "))
 	slices.Sort(nodes)
 	return slices.Compact(nodes)
 }

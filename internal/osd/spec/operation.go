@@ -61,8 +61,13 @@ func (o Operation) EventReason(reason string) string {
 }
 
 // NodeConfirmation returns the names.RemoveAnnotation value for all OSDs of the node with the given
-// hostname label. Such a request is refused unless the cluster can lose the whole node.
+// hostname label. Such a request waits until the cluster can lose the whole node.
 func NodeConfirmation(host string) string { return "yes-really-remove-node-" + host }
+
+// LeavesWithNode reports whether d, the Deployment of an OSD, has such a request.
+func LeavesWithNode(d *appsv1.Deployment) bool {
+	return d.Annotations[names.RemoveAnnotation] == NodeConfirmation(HostOf(d))
+}
 
 // Automatic reports whether d has a request for the operation that the operator made.
 func (o Operation) Automatic(d *appsv1.Deployment) bool {

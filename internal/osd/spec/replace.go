@@ -63,6 +63,9 @@ func ConsentOf(annotations map[string]string, id int) Consent {
 // InsufficientCapacity is the reason of a refusal because an OSD's data has nowhere to go.
 const InsufficientCapacity = "InsufficientCapacity"
 
+// AwaitingRoom is that reason for the removal of a whole node, which waits for the node's successor instead of being refused.
+const AwaitingRoom = "AwaitingRoom"
+
 // AbandonConfirmation returns the value names.ReplaceAbandonAnnotation must have for OSD id.
 func AbandonConfirmation(id int) string { return "yes-really-purge-osd-" + strconv.Itoa(id) }
 
