@@ -2561,6 +2561,11 @@ spec:
                     format: int32
                     minimum: 1
                     type: integer
+                  replaceSwappedDisks:
+                    description: |-
+                      ReplaceSwappedDisks starts the replacement of a dead OSD when another, blank disk is in the slot of
+                      its disk. It never stops a running OSD or accepts a loss of data. Rook lacks it. Default: false.
+                    type: boolean
                   scheduleAlways:
                     description: |-
                       ScheduleAlways starts OSD pods also on nodes that are not ready or unschedulable. Default:
@@ -4381,6 +4386,80 @@ spec:
                       type: string
                   type: object
                 type: array
+              diskHealth:
+                description: DiskHealth is what Ceph knows about the disks of the
+                  OSDs.
+                properties:
+                  failing:
+                    description: |-
+                      Failing lists the disks that have failed their SMART check, are worn out, or have crashed an OSD with an
+                      I/O error. It has at most 200 entries.
+                    items:
+                      description: FailingDisk is a disk that should be replaced.
+                      properties:
+                        deviceID:
+                          description: DeviceID is the disk's name in `ceph device
+                            ls`. It is set if the disk has failed its SMART check
+                            or is worn out.
+                          type: string
+                        ioErrorCrashes:
+                          description: IOErrorCrashes counts the crashes from I/O
+                            errors whose reports are not archived.
+                          type: integer
+                        metadataDevice:
+                          description: MetadataDevice is true if the disk holds the
+                            OSDs' databases or WALs, and not their data.
+                          type: boolean
+                        model:
+                          description: Model of the disk.
+                          type: string
+                        node:
+                          description: Node is the host that holds the disk.
+                          type: string
+                        osds:
+                          description: OSDs are the IDs of the OSDs that are affected.
+                          items:
+                            type: integer
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        path:
+                          description: Path of the disk on the node, a stable one
+                            if there is any.
+                          type: string
+                        serial:
+                          description: Serial number that is printed on the disk.
+                          type: string
+                        slot:
+                          description: Slot of the disk in its enclosure, if the node
+                            knows it.
+                          type: string
+                        smartFailed:
+                          description: SMARTFailed is true if the disk itself reports
+                            that it is failing.
+                          type: boolean
+                        wearPercent:
+                          description: WearPercent is how much of its rated life the
+                            disk has used. From 100, the disk is worn out. It is set
+                            with DeviceID.
+                          type: integer
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  smartPassed:
+                    description: SMARTPassed lists the IDs of the OSDs whose data
+                      disk has passed its latest SMART check, in ascending order.
+                    items:
+                      type: integer
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  wearPercent:
+                    additionalProperties:
+                      type: integer
+                    description: WearPercent is how much of its rated life an OSD's
+                      data disk has used, by OSD ID. Only SSDs report it.
+                    type: object
+                    x-kubernetes-map-type: atomic
+                type: object
               lostNodes:
                 description: LostNodes lists the nodes that are lost, fenced or blocklisted,
                   by name.

@@ -14,36 +14,6 @@ spec:
   groups:
     - name: cluster
       rules:
-      - alert: CephCertificateError
-        annotations:
-          description: 'A certificate is invalid. For details, run: kubectl -n rook-ceph
-            describe cephcluster'
-          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephcertificateerror
-          summary: A certificate is invalid
-        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
-          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_ERROR"})[2m:10s]))
-          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
-        for: 1m
-        labels:
-          cluster: rook-ceph
-          namespace: rook-ceph
-          severity: critical
-          type: ceph_default
-      - alert: CephCertificateWarning
-        annotations:
-          description: 'A certificate expires soon. For details, run: kubectl -n rook-ceph
-            describe cephcluster'
-          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephcertificatewarning
-          summary: A certificate expires soon
-        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
-          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_WARNING"})[2m:10s]))
-          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
-        for: 1m
-        labels:
-          cluster: rook-ceph
-          namespace: rook-ceph
-          severity: warning
-          type: ceph_default
       - alert: CephDaemonCrash
         annotations:
           description: 'A daemon crashed and its report is not archived. For details,
@@ -137,98 +107,6 @@ spec:
           cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
-          type: ceph_default
-    - name: hardware
-      rules:
-      - alert: HardwareFanError
-        annotations:
-          description: 'A host reports a fan fault. For details, run: kubectl -n rook-ceph
-            describe cephcluster'
-          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarefanerror
-          summary: A host reports a fan fault
-        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
-          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_FANS"})[2m:10s]))
-          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
-        for: 30s
-        labels:
-          cluster: rook-ceph
-          namespace: rook-ceph
-          severity: critical
-          type: ceph_default
-      - alert: HardwareMemoryError
-        annotations:
-          description: 'A host reports a memory fault. For details, run: kubectl -n rook-ceph
-            describe cephcluster'
-          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarememoryerror
-          summary: A host reports a memory fault
-        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
-          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_MEMORY"})[2m:10s]))
-          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
-        for: 30s
-        labels:
-          cluster: rook-ceph
-          namespace: rook-ceph
-          severity: critical
-          type: ceph_default
-      - alert: HardwareNetworkError
-        annotations:
-          description: 'A host reports a network adapter fault. For details, run: kubectl
-            -n rook-ceph describe cephcluster'
-          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarenetworkerror
-          summary: A host reports a network adapter fault
-        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
-          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_NETWORK"})[2m:10s]))
-          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
-        for: 30s
-        labels:
-          cluster: rook-ceph
-          namespace: rook-ceph
-          severity: critical
-          type: ceph_default
-      - alert: HardwarePowerError
-        annotations:
-          description: 'A host reports a power supply fault. For details, run: kubectl
-            -n rook-ceph describe cephcluster'
-          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarepowererror
-          summary: A host reports a power supply fault
-        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
-          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_POWER"})[2m:10s]))
-          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
-        for: 30s
-        labels:
-          cluster: rook-ceph
-          namespace: rook-ceph
-          severity: critical
-          type: ceph_default
-      - alert: HardwareProcessorError
-        annotations:
-          description: 'A host reports a processor fault. For details, run: kubectl -n
-            rook-ceph describe cephcluster'
-          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwareprocessorerror
-          summary: A host reports a processor fault
-        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
-          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_PROCESSOR"})[2m:10s]))
-          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
-        for: 30s
-        labels:
-          cluster: rook-ceph
-          namespace: rook-ceph
-          severity: critical
-          type: ceph_default
-      - alert: HardwareStorageError
-        annotations:
-          description: 'A host reports a storage fault. For details, run: kubectl -n rook-ceph
-            describe cephcluster'
-          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarestorageerror
-          summary: A host reports a storage fault
-        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
-          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_STORAGE"})[2m:10s]))
-          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
-        for: 30s
-        labels:
-          cluster: rook-ceph
-          namespace: rook-ceph
-          severity: critical
           type: ceph_default
     - name: mds
       rules:
@@ -934,6 +812,23 @@ spec:
           namespace: rook-ceph
           severity: warning
           type: ceph_default
+      - alert: CastellanDiskFailing
+        annotations:
+          description: 'A disk of {{ $labels.ceph_daemon }} is failing{{ with $labels.hostname
+            }} on {{ . }}{{ end }}{{ with $labels.serial }}, serial {{ . }}{{ end }}{{
+            with $labels.slot }}, slot {{ . }}{{ end }}. For details, run: kubectl -n
+            rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellandiskfailing
+          summary: A disk of {{ $labels.ceph_daemon }} is failing{{ with $labels.hostname
+            }} on {{ . }}{{ end }}{{ with $labels.serial }}, serial {{ . }}{{ end }}{{
+            with $labels.slot }}, slot {{ . }}{{ end }}
+        expr: max by (ceph_daemon, hostname, serial, slot) (last_over_time(max without
+          (instance, pod) (castellan_disk_failing{cluster_namespace="rook-ceph"})[2m:10s]))
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
       - alert: CastellanDiskReadyForSwap
         annotations:
           description: 'The disk of {{ $labels.ceph_daemon }} on {{ $labels.hostname }}
@@ -1084,52 +979,6 @@ spec:
           type: ceph_default
     - name: osd
       rules:
-      - alert: CephDeviceFailurePredicted
-        annotations:
-          description: 'A disk is expected to fail. For details, run: kubectl -n rook-ceph
-            describe cephcluster'
-          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurepredicted
-          summary: A disk is expected to fail
-        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
-          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH"})[2m:10s]))
-          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
-        for: 1m
-        labels:
-          cluster: rook-ceph
-          namespace: rook-ceph
-          severity: warning
-          type: ceph_default
-      - alert: CephDeviceFailurePredictionTooHigh
-        annotations:
-          description: 'More disks are expected to fail than can be drained. For details,
-            run: kubectl -n rook-ceph describe cephcluster'
-          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurepredictiontoohigh
-          summary: More disks are expected to fail than can be drained
-        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
-          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_TOOMANY"})[2m:10s]))
-          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
-        for: 1m
-        labels:
-          cluster: rook-ceph
-          namespace: rook-ceph
-          oid: 1.3.6.1.4.1.50495.1.2.1.4.7
-          severity: critical
-          type: ceph_default
-      - alert: CephDeviceFailureRelocationIncomplete
-        annotations:
-          description: 'A disk that is expected to fail still holds data. For details,
-            run: kubectl -n rook-ceph describe cephcluster'
-          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurerelocationincomplete
-          summary: A disk that is expected to fail still holds data
-        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
-          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_IN_USE"})[2m:10s]))
-          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
-        for: 1m
-        labels:
-          cluster: rook-ceph
-          namespace: rook-ceph
-          severity: warning
-          type: ceph_default
       - alert: CephOSDBackfillFull
         annotations:
           description: 'An OSD is too full to accept backfill. For details, run: kubectl

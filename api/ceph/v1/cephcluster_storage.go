@@ -56,6 +56,9 @@ type StorageScopeSpec struct {
 	// AllowOsdCrushWeightUpdate raises an OSD's CRUSH weight after its volume grew. Data moves
 	// with it. Default: false.
 	AllowOsdCrushWeightUpdate bool `json:"allowOsdCrushWeightUpdate,omitempty"`
+	// ReplaceSwappedDisks starts the replacement of a dead OSD when another, blank disk is in the slot of
+	// its disk. It never stops a running OSD or accepts a loss of data. Rook lacks it. Default: false.
+	ReplaceSwappedDisks bool `json:"replaceSwappedDisks,omitempty"`
 	// FullRatio is the usage ratio of an OSD from 0 to 1 at which Ceph rejects writes. Ceph
 	// default: 0.95.
 	//

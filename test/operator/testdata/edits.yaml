@@ -27,6 +27,7 @@ exceptions:
     - osdMaintenanceTimeout
     - daemonHealth.mon.timeout
     - removeOSDsIfOutAndSafeToRemove
+    - replaceSwappedDisks
     - keepPriorKeyCountMax
     - rbdMirrorPeer.keyType
     - CephCluster.security.keyRotation.*
