@@ -120,6 +120,9 @@ spec:
   storage:
     useAllNodes: false
     useAllDevices: false
+    # A blank disk in the slot of a dead OSD replaces that OSD's disk, without a
+    # command. See docs/operations/osd-replacement.md.
+    replaceSwappedDisks: true
     config:
       # Every data disk of a node puts its database on the node's NVMe.
       databaseSizeMB: "65536"
@@ -130,7 +133,7 @@ spec:
           metadataDevice: /dev/disk/by-id/nvme-Example_A1
         devices:
           # Paths by id stay the same when the node reboots, names like sdb
-          # may not.
+          # may not. After a swap, the status says which line to change.
           - name: /dev/disk/by-id/wwn-0x5000c500a1b2c301
           - name: /dev/disk/by-id/wwn-0x5000c500a1b2c302
             config:

@@ -117,6 +117,8 @@
       readme: Disk replacement
     - name: "[Replacement in place](operations/osd-replacement.md#when-the-data-has-nowhere-to-go) on three hosts with one disk each"
       tests: TestSwapOnly test/replace/TestInPlace test/replace/TestInPlaceBadInput test/replace/TestInPlaceOnPVCs
+    - name: "[A swapped disk](operations/osd-replacement.md#just-swap-the-disk) starts its OSD's replacement"
+      tests: TestSwapOnly test/replace/TestSwapIsTheRequest test/replace/TestSwapBadInput test/replace/TestSwapWithoutTheField
       limits: Encryption, metadata devices, PVCs, erasure coding and an accepted loss only in simulation
     - name: "[Naming a failing disk](operations/disk-health.md)"
       tests: test/operator/TestDiskThatFailsSMARTIsNamed test/operator/TestDiskWithIOErrorsIsNamedUntilItIsReplaced

@@ -155,7 +155,7 @@ func WokenBy(d kit.Definition) cephwatch.Change {
 	switch d.Options.Name {
 	case "status":
 		return cephwatch.Mons | cephwatch.Mgr | cephwatch.OSDs | cephwatch.Health
-	case "osd", "osd-settings", "disruption", "stretch", "config", "mgr":
+	case "osd", "osd-policy", "osd-settings", "disruption", "stretch", "config", "mgr":
 		return cephwatch.Mons | cephwatch.Mgr | cephwatch.OSDs
 	}
 	return cephwatch.Mons | cephwatch.Mgr

@@ -266,6 +266,11 @@ const (
 	// +on=OSD Deployment +setBy=operator
 	OSDOutSinceAnnotation = "castellan.ceph.io/osd-out-since"
 
+	// SwappedDiskAnnotation holds the uuid of a dead OSD, a space, and the new disk for which its replacement has been
+	// requested. The operator does not request it again for that disk, so that a cancellation lasts.
+	// +on=OSD Deployment +setBy=operator
+	SwappedDiskAnnotation = "castellan.ceph.io/swapped-disk"
+
 	// ReplacementStateAnnotation holds the state of a replacement, removal or migration, as JSON.
 	// +on=OSD Deployment +setBy=operator
 	ReplacementStateAnnotation = "castellan.ceph.io/osd-replacement"

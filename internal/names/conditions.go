@@ -144,6 +144,11 @@ const (
 	// +on=CephCluster +polarity=healthy +see=operations/osd-removal.md#remove-failed-osds-automatically
 	ConditionOSDAutoRemoval = "OSDAutoRemoval"
 
+	// ConditionDiskSwapped lists the OSDs that are down and have another disk in their slot, and the command that
+	// rebuilds each.
+	// +on=CephCluster +polarity=problem +see=operations/osd-replacement.md#just-swap-the-disk
+	ConditionDiskSwapped = "DiskSwapped"
+
 	// ConditionDeviceSetsApplied is False while existing OSDs differ from their device set, or a finalizer holds a
 	// deleted PVC.
 	// +on=CephCluster +polarity=healthy +see=guides/osds-on-pvcs.md#troubleshooting

@@ -34,6 +34,7 @@ var conditions = []condition{
 	{"CephxKeysRotated", "healthy", false},
 	{"BackupCurrent", "healthy", false},
 	{"OSDAutoRemoval", "healthy", false},
+	{"DiskSwapped", "problem", false},
 	{"DeviceSetsApplied", "healthy", false},
 	{"OSDSettingsPending", "info", false},
 	{"DisksAwaitConsent", "problem", false},

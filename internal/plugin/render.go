@@ -213,7 +213,7 @@ func (v View) clusterRows() (rows [][]string) {
 	if budget := s.Components[names.ComponentDisruption]; running && budget.Unfinished() {
 		row("Disruptions", budget.Text())
 	}
-	for _, r := range [][2]string{{"Stop", names.ConditionStopped}, {"Maintenance", names.ConditionNodeMaintenance}} {
+	for _, r := range [][2]string{{"Stop", names.ConditionStopped}, {"Maintenance", names.ConditionNodeMaintenance}, {"Swapped", names.ConditionDiskSwapped}} {
 		if c := cephv1.FindCondition(s.Conditions, cephv1.ConditionType(r[1])); c != nil && c.Message != s.Message {
 			row(r[0], c.Message)
 		}

@@ -137,8 +137,12 @@ var consequences = map[spec.Consent]string{
 	spec.AcceptLoss:   "; data stored only on it may be lost, if it is dead",
 }
 
-// lacks reports whether the OSD's request has yet to get a consent. A request without one withdraws none.
+// lacks reports whether the OSD's request has yet to get a consent, or is only the operator's, which it may withdraw.
+// A request without a consent withdraws none.
 func (o OSD) lacks(consent spec.Consent) bool {
+	if spec.Replace.Automatic(o.Deployment) {
+		return true
+	}
 	return consent != spec.NoConsent && consent != spec.ConsentOf(o.Deployment.Annotations, o.ID)
 }
 

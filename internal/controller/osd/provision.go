@@ -153,6 +153,9 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	if observed.Volumes, err = c.readVolumes(ctx, scan.Due(cl, observed), nodes.Items); err != nil {
 		return scan.Observed{}, err
 	}
+	if observed.Occupants, err = c.readOccupants(ctx, cl, cluster, observed); err != nil {
+		return scan.Observed{}, err
+	}
 	if observed.HasBootstrapKey {
 		return observed, nil // no need to query Ceph
 	}

@@ -32,6 +32,8 @@ type Provision struct {
 	Reserved map[string]string `json:"reserved,omitempty"`
 	// Pending are OSDs of this node that wait for another disk.
 	Pending []Pending `json:"pending,omitempty"`
+	// Occupants are the node's other OSDs.
+	Occupants []Occupant `json:"occupants,omitempty"`
 	// Volumes are the PersistentVolumes that may be block devices of this node.
 	Volumes []PersistentVolume `json:"volumes,omitempty"`
 	// Adopted is set for a node that the cluster had when it was adopted.

@@ -39,6 +39,35 @@ type Pending struct {
 	// Keep is the OSD's data disk when Metadata is set. It stays reserved even while blank between
 	// attempts.
 	Keep Disk `json:"keep,omitzero"`
+	// MetadataDisk is the disk with the OSD's DB, unless Metadata is set. It may have been swapped too.
+	MetadataDisk Disk `json:"metadataDisk,omitzero"`
+}
+
+// Occupant is an OSD that awaits no disk. If its disk has been swapped all the same, the new one must
+// not become another OSD.
+type Occupant struct {
+	OSD  int    `json:"osd"`
+	UUID string `json:"uuid"`
+	// UpFrom is the epoch of the OSD's last boot, or 0 if that is unknown.
+	UpFrom int `json:"upFrom,omitempty"`
+	// Data is where its data was last found, and Metadata its DB or WAL if that is another disk.
+	Data     Disk `json:"data"`
+	Metadata Disk `json:"metadata,omitzero"`
+}
+
+// Swapped is the disk that a scan has found in the slot of an Occupant's missing disk.
+type Swapped struct {
+	// UUID and UpFrom are those of the Occupant.
+	UUID   string `json:"uuid"`
+	UpFrom int    `json:"upFrom,omitempty"`
+	// Metadata is true if the missing disk is the metadata device, and the data disk is still there.
+	Metadata bool `json:"metadata,omitempty"`
+	// Device is as in Match. It is "" if there are several candidates.
+	Device string `json:"device,omitempty"`
+	// NeedsName is true if a replacement takes the disk only when it is named.
+	NeedsName bool `json:"needsName,omitempty"`
+	// Doubt is why only the user can decide to rebuild the OSD on the disk, or "".
+	Doubt string `json:"doubt,omitempty"`
 }
 
 // Match is a disk that is verified to be the replacement of an OSD's disk.
@@ -54,6 +83,9 @@ type Match struct {
 	Proof string `json:"evidence"`
 	// Warnings lists tolerated differences in size or class.
 	Warnings []string `json:"warnings,omitempty"`
+	// MetadataDevice and MetadataSerial identify the successor of Pending.MetadataDisk, if that was swapped too.
+	MetadataDevice string `json:"metadataDevice,omitempty"`
+	MetadataSerial string `json:"metadataSerial,omitempty"`
 }
 
 // Outcome is the result of swap.Find. A pending OSD in none of the maps is still waiting for a disk
@@ -65,6 +97,8 @@ type Outcome struct {
 	Reserved map[string]string `json:"reserved,omitempty"`
 	// Questions are for the user, by OSD.
 	Questions map[int]string `json:"questions,omitempty"`
+	// Swapped is about the occupants, by OSD.
+	Swapped map[int]Swapped `json:"swapped,omitempty"`
 }
 
 // DiskKey formats the attributes by which package watch detects a changed device.
@@ -81,6 +115,11 @@ func Identity(serial, wwn, path string, size uint64) string {
 		return "wwn " + wwn
 	}
 	return "place " + DiskKey(path, "", size)
+}
+
+// Location returns the identity and slot of the disk below a part. It leaves out the size, which may be a volume's.
+func (p Part) Location() Disk {
+	return Disk{Serial: p.Serial, WWN: p.WWN, ByPath: p.ByPath, Enclosure: p.Enclosure, Bay: p.Bay, ByID: p.ByID}
 }
 
 // Place returns where in an enclosure a disk was, or is; "" where that is not known.

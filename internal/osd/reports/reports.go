@@ -153,11 +153,14 @@ func OnDeployment(d *appsv1.Deployment) (Record, bool) {
 	return OnHost(r, spec.HostOf(d)), true
 }
 
+// SwapsKey is the key of a status ConfigMap that has the result of the search for new disks.
+const SwapsKey = "swaps"
+
 // Swaps returns the node's scan result for pending replacements. A missing entry yields an empty
 // outcome; a malformed one is an error.
 func Swaps(cm *corev1.ConfigMap) (wire.Outcome, error) {
 	var o wire.Outcome
-	value := cm.Data["swaps"]
+	value := cm.Data[SwapsKey]
 	if value == "" {
 		return o, nil
 	}

@@ -16,6 +16,7 @@ import (
 const (
 	AutoRemove  = "spec.removeOSDsIfOutAndSafeToRemove"
 	AutoMigrate = "spec.storage.migration"
+	AutoReplace = "spec.storage.replaceSwappedDisks"
 )
 
 const shrinkPrefix = "spec.storage.storageClassDeviceSets.count<"
@@ -71,7 +72,26 @@ func LeavesWithNode(d *appsv1.Deployment) bool {
 
 // Automatic reports whether d has a request for the operation that the operator made.
 func (o Operation) Automatic(d *appsv1.Deployment) bool {
+	if o == Replace {
+		return SwapRequest(d.Annotations) != ""
+	}
 	return strings.HasPrefix(d.Annotations[o.Annotation()], "spec.")
+}
+
+// SwapRequest returns the name of the annotation that has the value AutoReplace, or "".
+func SwapRequest(annotations map[string]string) string {
+	for _, name := range []string{names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation} {
+		if annotations[name] == AutoReplace {
+			return name
+		}
+	}
+	return ""
+}
+
+// SwapRevoked reports whether d has such a request although the spec no longer allows it. cluster may be nil
+// if it has none.
+func SwapRevoked(d *appsv1.Deployment, cluster *cephv1.ClusterSpec) bool {
+	return SwapRequest(d.Annotations) != "" && !cluster.Storage.ReplaceSwappedDisks
 }
 
 // Requested reports whether d, the Deployment of OSD id, has a valid request for the operation.

@@ -42,13 +42,14 @@ const (
 func (c Consent) Added(confirmation string) string { return confirmation + string(c) }
 
 // ParseConsent returns the consent in an annotation's value, and whether the value is the confirmation at all.
+// AutoReplace stands for the confirmation, and never has a consent.
 func ParseConsent(value, confirmation string) (Consent, bool) {
 	for _, c := range []Consent{NoConsent, OneCopyFewer, AcceptLoss} {
 		if value == c.Added(confirmation) {
 			return c, true
 		}
 	}
-	return NoConsent, false
+	return NoConsent, value == AutoReplace
 }
 
 // ConsentOf returns the consent in the request to replace the disk or the metadata device of OSD id.

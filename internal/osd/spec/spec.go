@@ -97,6 +97,7 @@ func RequestHash(req wire.Provision, reason string) string {
 	req.MonHost = ""
 	req.Labels = nil
 	req.Reserved = nil
+	req.Occupants = nil
 	req.Volumes = nil // changes to these must not trigger a rescan
 	b, err := json.Marshal(req)
 	if err != nil {

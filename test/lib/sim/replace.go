@@ -322,11 +322,12 @@ func found(node *Node) []device.Found {
 
 // pendingFacts adds the reservations of pending replacements to the device selection input.
 func pendingFacts(facts choice.Facts, req wire.Provision, devices []device.Device) (choice.Facts, *wire.Outcome) {
-	if len(req.Pending) == 0 {
-		return facts, nil
-	}
 	out := swap.Find(req.Pending, devices, req.Volumes...)
 	out = swap.Withhold(out, req.Pending, devices, req.Adopted)
+	out = swap.AddSwapped(out, req.Occupants, devices, req.Adopted, req.Volumes...)
+	if len(req.Pending)+len(out.Swapped) == 0 {
+		return facts, nil
+	}
 	held := map[string]string{}
 	for k, v := range out.Reserved {
 		held[k] = v

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -154,6 +155,8 @@ func (n *Node) database(req wire.Replace) (*Disk, error) {
 			return v.VG == req.DB.VG && v.Name == req.DB.Name && v.UUID == req.DB.UUID && v.OSD.UUID == req.OldUUID
 		}):
 			return d, nil
+		case req.DBDevice == "" && strings.HasPrefix(req.DB.Device, "/dev/disk/by-id/") && d.Matches(req.DB.Device) && d.OSD == nil:
+			return d, nil // the node recreates what is missing on the old device
 		}
 	}
 	return nil, fmt.Errorf("the volume group %s of the database is not on this node", req.DB.VG)

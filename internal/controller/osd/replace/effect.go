@@ -216,8 +216,13 @@ func readyForSwap(b *builder) {
 // claimDisk claims the matched disk, or the last attempt's if the node no longer reports one.
 func claimDisk(b *builder) {
 	last := ptr.Deref(b.saved.Attempt, plan.Attempt{})
-	disk := ptr.Deref(b.Match, wire.Match{Device: last.Device, Serial: last.Serial, Proof: last.Proof})
-	b.saved.Attempt = &plan.Attempt{Number: last.Number + 1, Device: disk.Device, Serial: disk.Serial, Proof: disk.Proof, Set: b.Shares()}
+	disk := ptr.Deref(b.Match, wire.Match{
+		Device: last.Device, Serial: last.Serial, Proof: last.Proof, MetadataDevice: last.MetadataDevice, MetadataSerial: last.MetadataSerial,
+	})
+	b.saved.Attempt = &plan.Attempt{
+		Number: last.Number + 1, Device: disk.Device, Serial: disk.Serial, Proof: disk.Proof, Set: b.Shares(),
+		MetadataDevice: disk.MetadataDevice, MetadataSerial: disk.MetadataSerial,
+	}
 	b.warnings = disk.Warnings
 }
 

@@ -49,6 +49,7 @@ func OverviewOptions() kit.Options {
 		Owns:   []kit.Object{&batchv1.Job{}},
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, When: kube.Changed(), Map: view.ToClusters},
+			{Object: &appsv1.Deployment{}, When: readinessChanged(), Map: kube.OnlyApp(spec.App, toSwappingClusters)},
 			{Object: &corev1.ConfigMap{}, When: kube.Changed(), Map: kube.OnlyApp(spec.App, clusters)},
 		},
 	}
@@ -63,6 +64,8 @@ type Entry struct {
 	// PGsLeft is the number of PGs still on a draining OSD; it is valid if PGsCounted is true.
 	PGsLeft    int
 	PGsCounted bool
+	// SpecAdvice is the result of View.SpecAdvice.
+	SpecAdvice string
 }
 
 // OverviewState holds the inputs of one reconcile.
@@ -74,6 +77,10 @@ type OverviewState struct {
 	Watches map[string]*batchv1.Job
 	// Pending are the OSDs that wait for a disk, by node.
 	Pending map[string][]wire.Pending
+	// AwaitsSwap is true if spec.storage.replaceSwappedDisks is set and an OSD does not run. SwapNodes names the
+	// nodes of such OSDs that can be watched.
+	AwaitsSwap bool
+	SwapNodes  []string
 	// Hosts holds the hostname labels by node name, and Reports the status ConfigMaps by their name.
 	Hosts   map[string]string
 	Reports map[string]*corev1.ConfigMap
@@ -99,7 +106,9 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 	for i := range watches.Items {
 		observed.Watches[watches.Items[i].Name] = &watches.Items[i]
 	}
-	if !slices.ContainsFunc(deps.Items, func(d appsv1.Deployment) bool { return view.Involved(&d) }) {
+	swapHosts := hostsAwaitingSwap(cl, deps.Items)
+	observed.AwaitsSwap = len(swapHosts) > 0
+	if !observed.AwaitsSwap && !slices.ContainsFunc(deps.Items, func(d appsv1.Deployment) bool { return view.Involved(&d) }) {
 		return observed, nil
 	}
 	v, err := view.Read(ctx, c.Reader, cl)
@@ -111,6 +120,9 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 	observed.Pending = plan.PendingByNode(v.Deployments)
 	for name, n := range v.Nodes {
 		observed.Hosts[name] = n.Labels[corev1.LabelHostname]
+		if swapHosts.Has(observed.Hosts[name]) && canWatch(n, v.Reports[spec.StatusMap(name)]) {
+			observed.SwapNodes = append(observed.SwapNodes, name)
+		}
 	}
 	for _, j := range v.Jobs {
 		if _, _, ended := kube.JobEnd(j); !ended && slices.Contains([]string{spec.PrepareApp, spec.MakeApp}, j.Labels["app"]) {
@@ -127,6 +139,9 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 			return OverviewState{}, err
 		}
 		e := Entry{State: one.State, Action: plan.Next(one.State), Deployment: d}
+		if saved := e.State.Saved; saved != nil && saved.Operation == spec.Replace {
+			e.SpecAdvice = v.SpecAdvice(cl, saved.Host, saved.PartToPull(), newDeviceOf(e.State))
+		}
 		if e.Action.Phase == cephv1.OSDReplacementDraining && e.State.Up && e.State.CephAnswered {
 			if pgs, err := pg.New(v.Cluster.Ceph).OnOSD(ctx, id); err == nil {
 				e.PGsLeft = len(pgs)
@@ -139,6 +154,17 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 		observed.Entries = append(observed.Entries, e)
 	}
 	return observed, nil
+}
+
+// newDeviceOf returns the path of the disk that a replacement has claimed or matched, or "".
+func newDeviceOf(s plan.State) string {
+	switch {
+	case s.Saved.Attempt != nil:
+		return s.Saved.Attempt.Device
+	case s.Match != nil:
+		return s.Match.Device
+	}
+	return ""
 }
 
 // Plan implements kit.Controller.
@@ -159,6 +185,9 @@ func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan
 	}
 	p.Conditions = []kit.Condition{condition(observed, names.ConditionOSDReplacement), condition(observed, names.ConditionOSDRemoval)}
 	p.Events = newlyBlockedEvents(listed, old)
+	if observed.AwaitsSwap {
+		p.Next = 30 * time.Second // Nodes are not watched
+	}
 	for _, e := range observed.Entries {
 		if e.Action.Kind == plan.None {
 			continue
@@ -215,6 +244,9 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 			}
 		} else {
 			r.Progress = ""
+		}
+		if e.SpecAdvice != "" {
+			r.WaitingFor += "; " + e.SpecAdvice
 		}
 		out = append(out, r)
 	}

@@ -36,7 +36,7 @@ import (
 )
 
 // This file requests the OSD removals and migrations that follow from the CephCluster spec, and
-// withdraws them when their cause is gone.
+// withdraws them when their cause is gone. swapped.go does the same for replacements.
 //
 // It only writes annotations, as a user would. Controller validates each request and makes
 // every safety check.
@@ -59,6 +59,8 @@ func PolicyOptions() kit.Options {
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, When: kube.Changed(), Map: view.ToClusters},
 			{Object: &appsv1.Deployment{}, When: kube.SpecChanged(), Map: deviceset.OnlyMembers(toAll)},
+			{Object: &appsv1.Deployment{}, When: readinessChanged(), Map: kube.OnlyApp(spec.App, toSwappingClusters)},
+			{Object: &corev1.ConfigMap{}, When: swappedChanged(), Map: kube.OnlyApp(spec.App, toAll)},
 			deviceset.Watch(toAll),
 		},
 	}
@@ -83,6 +85,7 @@ type PolicyOSD struct {
 	Blocker string
 	// Shrink is the value of names.RemoveAnnotation that a lowered count of its device set calls for, or "".
 	Shrink string
+	Swap   Swap
 }
 
 // PolicyState holds the inputs of one reconcile.
@@ -125,9 +128,13 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 		shrinking := shrink[d.Name] != "" || spec.Shrinking(&d)
 		policyOn := migrationConfirmed(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
 		annotated := a[names.OSDOutSinceAnnotation] != "" || a[names.RemoveAnnotation] == spec.AutoRemove || a[names.MigrateAnnotation] == spec.AutoMigrate
-		return shrinking || policyOn || annotated
+		return shrinking || policyOn || annotated || concernsSwaps(cl, &d)
 	}
-	if !slices.ContainsFunc(deps.Items, concernsPolicy) {
+	swapReported, err := c.anySwapReported(ctx, cl.Namespace)
+	if err != nil {
+		return PolicyState{}, err
+	}
+	if !swapReported && !slices.ContainsFunc(deps.Items, concernsPolicy) {
 		return observed, nil
 	}
 	v, err := view.Read(ctx, c.Reader, cl)
@@ -170,6 +177,7 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 				"(see status.components.osd; if no update is left, remove its annotation "+names.RolloutStoppedAnnotation+")")
 		}
 		o.Shrink = shrink[o.Deployment.Name]
+		o.Swap = readSwap(cl, v, o)
 		since, outRecorded := o.outSince()
 		outLongEnough := outRecorded && observed.Now.Sub(since) >= autoRemoveAfter
 		if outLongEnough && o.idle() && o.failed() {
@@ -394,9 +402,14 @@ func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold string
 func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	p := planMigration(cl, observed)
 	p.Conditions = append(p.Conditions, removalCondition(cl, observed))
+	p.Conditions = append(p.Conditions, swappedCondition(cl, observed)...)
 	var changes kit.Each
 	for _, o := range observed.OSDs {
-		if a := o.nextChange(cl, observed.Now, observed.Hold); a != nil {
+		a := o.nextSwapChange(cl)
+		if a == nil {
+			a = o.nextChange(cl, observed.Now, observed.Hold)
+		}
+		if a != nil {
 			changes = append(changes, a)
 		}
 	}
@@ -404,7 +417,8 @@ func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 		p.Do = []kit.Action{changes} // a migration starts in the next reconcile
 	}
 	policyOn := migrationConfirmed(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
-	if p.Next == 0 && policyOn {
+	swapped := slices.ContainsFunc(observed.OSDs, func(o PolicyOSD) bool { return o.Swap.Found != nil })
+	if p.Next == 0 && (policyOn || swapped) {
 		p.Next = time.Minute
 	}
 	return p

@@ -5,11 +5,16 @@ import (
 	"maps"
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -19,13 +24,35 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// planWatchJobs keeps one watch Job on each node that waits for a disk and has been scanned for its
+// hostsAwaitingSwap returns the hostname labels of the nodes on which a swap would start a replacement. No pod watches
+// a node while all its OSDs run.
+func hostsAwaitingSwap(cl *cephv1.CephCluster, deployments []appsv1.Deployment) sets.Set[string] {
+	hosts := sets.New[string]()
+	if !cl.Spec.Storage.ReplaceSwappedDisks {
+		return hosts
+	}
+	for i := range deployments {
+		d := &deployments[i]
+		failed := ptr.Deref(d.Spec.Replicas, 1) > 0 && d.Status.ReadyReplicas == 0
+		if failed && d.Labels[names.PVCLabel] == "" && !view.Involved(d) && !kube.Skipped(d) {
+			hosts.Insert(spec.HostOf(d))
+		}
+	}
+	return hosts
+}
+
+// canWatch reports whether a node could be scanned after a change, and has reported disks to compare with. report may be nil.
+func canWatch(node *corev1.Node, report *corev1.ConfigMap) bool {
+	return kube.NodeReady(node) && !node.Spec.Unschedulable && report != nil && scan.ReadReport(report).HasDevices
+}
+
+// planWatchJobs keeps one watch Job on each node that waits for a disk or a swap, and has been scanned for its
 // pending replacements. A finished watch triggers a device scan, after which it is deleted and a
 // new one starts.
 func planWatchJobs(cl *cephv1.CephCluster, observed OverviewState) kit.Plan {
 	var p kit.Plan
 	desired := map[string]bool{}
-	for _, node := range slices.Sorted(maps.Keys(observed.Pending)) {
+	for _, node := range sets.List(sets.KeySet(observed.Pending).Insert(observed.SwapNodes...)) {
 		name := spec.WatchName(node)
 		hash := reports.PendingHash(observed.Pending[node])
 		job := observed.Watches[name]

@@ -138,6 +138,7 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	req := wire.Provision{
 		Namespace: cl.Namespace, Node: n.Name, ConfigMap: spec.StatusMap(n.Name), FSID: observed.Cluster.FSID, MonHost: observed.MonHost,
 		Selection: n.Selection, AllowLoop: observed.AllowLoop, Pending: observed.Slots[n.Name], Volumes: observed.Volumes[n.Name],
+		Occupants: observed.Occupants[n.Name],
 	}
 	for _, fsid := range observed.WipeableFSIDs {
 		if slices.Contains(observed.Reports[n.Name].Foreign, fsid) {
@@ -147,8 +148,13 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	// Rescan if the machine was reinstalled or replaced under the same node name, or if the
 	// CephCluster was recreated: the disks may have changed in between.
 	reason := cl.Annotations[names.RescanAnnotation] + "/" + observed.DeviceHashes[n.Name] + n.Machine + "/" + string(cl.UID)
+	var triggers Triggers
 	if len(req.Pending) > 0 {
-		reason += observed.Triggers[n.Name].String()
+		triggers = observed.Triggers[n.Name]
+		reason += triggers.String()
+	} else if cl.Spec.Storage.ReplaceSwappedDisks {
+		triggers.After = observed.Triggers[n.Name].After
+		reason += triggers.After
 	}
 	restart := max(observed.Restarts[n.Name], lastRestart(observed, n))
 	if restart > 0 {
@@ -167,7 +173,7 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	if restart > 0 {
 		req.Labels[names.AfterRestartLabel] = strconv.FormatInt(restart, 10)
 	}
-	observed.Triggers[n.Name].label(req)
+	triggers.label(req)
 	return req, hash
 }
 

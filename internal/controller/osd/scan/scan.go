@@ -65,6 +65,8 @@ type Observed struct {
 	Slots     map[string][]wire.Pending
 	Triggers  map[string]Triggers
 	Preparing map[string]bool
+	// Occupants lists the other OSDs of the nodes that Starting returns, by node.
+	Occupants map[string][]wire.Occupant
 	// Unscanned explains, by node name, why the spec leaves out a node on which a replacement waits for a disk.
 	Unscanned map[string]string
 	// DiskWriters names the Job or pod that is using a host's disks.

@@ -55,7 +55,8 @@ func withoutPulledDisks(named []string, slots []wire.Pending) []string {
 
 // Triggers are the events that cause a rescan while a slot (an OSD ID reserved for a
 // replacement disk) is waiting: a watch Job detected a change, or a prepare attempt ended. Each is
-// stored as a label on the resulting report so that it fires only once.
+// stored as a label on the resulting report so that it fires only once. With spec.storage.replaceSwappedDisks,
+// a watch Job also runs without such a slot.
 type Triggers struct {
 	Slots, After, Attempt string
 }
@@ -66,7 +67,7 @@ func (r Triggers) String() string { return "/" + r.After + "/" + r.Attempt }
 // label adds the triggers to the labels of the request's report.
 func (r Triggers) label(req wire.Provision) {
 	for k, v := range map[string]string{names.PendingReplacementsLabel: r.Slots, names.AfterWatchLabel: r.After, names.AfterAttemptLabel: r.Attempt} {
-		if v != "" && len(req.Pending) > 0 {
+		if v != "" {
 			req.Labels[k] = v
 		}
 	}

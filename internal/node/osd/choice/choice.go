@@ -44,6 +44,8 @@ type Facts struct {
 	// Pending lists OSDs awaiting a replacement disk. The disks that package swap finds for them
 	// are reserved first.
 	Pending []wire.Pending
+	// Occupants lists the other OSDs. A blank disk in the slot of one of them is reserved too.
+	Occupants []wire.Occupant
 	// Volumes are PersistentVolumes, with their paths resolved. Their devices are used only if named.
 	Volumes []wire.PersistentVolume
 	// Adopted names the devices that need the user's consent. It may be nil.
@@ -52,7 +54,10 @@ type Facts struct {
 
 // FactsOf returns the facts in a request. The paths of its volumes are not resolved.
 func FactsOf(req wire.Provision) Facts {
-	return Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved, Pending: req.Pending, Volumes: req.Volumes, Adopted: req.Adopted}
+	return Facts{
+		FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved, Pending: req.Pending, Occupants: req.Occupants,
+		Volumes: req.Volumes, Adopted: req.Adopted,
+	}
 }
 
 // Verdict is the decision for one device, or for a spec entry that matches no device (then Device

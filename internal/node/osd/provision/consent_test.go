@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/osd/choice"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -22,7 +23,7 @@ func TestReplacementTakesNoDiskThatWasUnusedAtAdoption(t *testing.T) {
 		out := findReplacementDisks(choice.Facts{
 			Pending: []wire.Pending{{OSD: 1, UUID: "old", With: c.with, Old: wire.Disk{Serial: "OLD", ByPath: slot}}},
 			Adopted: &wire.Adopted{Scanned: true, Unused: []wire.UnusedDisk{{Serial: c.unused, Size: spare.Size}}},
-		}, []device.Device{spare})
+		}, inspect.Result{Devices: []device.Device{spare}})
 		_, taken := out.Matches[1]
 		_, asked := out.Questions[1]
 		if taken != c.taken || asked == c.taken {

@@ -40,7 +40,7 @@ type Report struct {
 	Devices []wire.Device `json:"devices"`
 	// Problems are non-fatal errors that need attention.
 	Problems []string `json:"problems,omitempty"`
-	// Swaps is the result of the search for replacement disks; nil if no OSD awaits one.
+	// Swaps is the result of the search for replacement disks; nil if no OSD awaits one or has had its disk swapped.
 	Swaps *wire.Outcome `json:"swaps,omitempty"`
 }
 
@@ -101,7 +101,7 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 	r := Report{
 		State:    Completed,
 		OSDs:     osds,
-		Swaps:    reportedSwaps(facts, observed.Devices),
+		Swaps:    reportedSwaps(facts, observed),
 		Devices:  reportedDevices(verdicts),
 		Problems: append(problems, skipped...),
 	}
@@ -123,7 +123,7 @@ func scanAndSelect(ctx context.Context, node Node, sel choice.Selection, facts c
 	if err != nil {
 		return inspect.Result{}, nil, err
 	}
-	facts.Reserved = mergeReservations(facts.Reserved, findReplacementDisks(facts, observed.Devices).Reserved)
+	facts.Reserved = mergeReservations(facts.Reserved, findReplacementDisks(facts, observed).Reserved)
 	verdicts := choice.Choose(observed.Devices, sel, facts)
 	inventoried := false
 	observed.Devices = slices.Clone(observed.Devices)

@@ -22,18 +22,19 @@ func ActiveOSDs(observed inspect.Result, fsid string, pending []wire.Pending) (o
 	return slices.DeleteFunc(osds, func(o wire.OSD) bool { return slices.Contains(old, o.UUID) }), skipped
 }
 
-// reportedSwaps returns the outcome for the report.
-func reportedSwaps(facts choice.Facts, devices []device.Device) *wire.Outcome {
-	if len(facts.Pending) == 0 {
+// reportedSwaps returns the outcome for the report, or nil if there is nothing to report.
+func reportedSwaps(facts choice.Facts, scanned inspect.Result) *wire.Outcome {
+	out := findReplacementDisks(facts, scanned)
+	if len(facts.Pending)+len(out.Swapped) == 0 {
 		return nil
 	}
-	out := findReplacementDisks(facts, devices)
 	return &out
 }
 
 // findReplacementDisks calls swap.Find, treating disks with only leftovers of an interrupted replacement as blank.
 // The next attempt clears them.
-func findReplacementDisks(facts choice.Facts, devices []device.Device) wire.Outcome {
+func findReplacementDisks(facts choice.Facts, scanned inspect.Result) wire.Outcome {
+	devices := scanned.Devices
 	observed := slices.Clone(devices)
 	for i := range observed {
 		if holdsOnlyLeftovers(observed[i], devices, facts.Pending, facts.FSID) {
@@ -43,7 +44,15 @@ func findReplacementDisks(facts choice.Facts, devices []device.Device) wire.Outc
 		}
 	}
 	found := swap.Find(facts.Pending, observed, facts.Volumes...)
-	return swap.Withhold(found, facts.Pending, observed, facts.Adopted)
+	found = swap.Withhold(found, facts.Pending, observed, facts.Adopted)
+
+	// A failed disk shows no OSD either, and must not pass for one that was wiped.
+	for i, d := range observed {
+		if err := scanned.Unreadable[d.Name]; err != nil {
+			observed[i].Inventory = &device.Inventory{Rejected: []string{err.Error()}}
+		}
+	}
+	return swap.AddSwapped(found, facts.Occupants, observed, facts.Adopted, facts.Volumes...)
 }
 
 // holdsOnlyLeftovers reports whether a disk holds only data from attempts at pending replacements: raw OSDs

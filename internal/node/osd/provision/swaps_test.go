@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 	"github.com/castellan-storage/castellan/internal/node/osd/choice"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -98,7 +99,7 @@ func TestLeftoversOfAnAttempt(t *testing.T) {
 			d.Links, d.FSType, d.Children = []string{"/dev/disk/by-path/slot-1"}, "LVM2_member", []string{"dm-0"}
 			d.OSDs = []device.OSD{{ID: 7, UUID: "new", FSID: fsid, Role: device.RoleBlock}}
 			c.change(&d, &lv)
-			out := findReplacementDisks(choice.Facts{FSID: fsid, Pending: []wire.Pending{waiting()}}, []device.Device{d, lv})
+			out := findReplacementDisks(choice.Facts{FSID: fsid, Pending: []wire.Pending{waiting()}}, inspect.Result{Devices: []device.Device{d, lv}})
 			if _, ok := out.Matches[7]; ok != c.match {
 				t.Errorf("%+v", out)
 			}

@@ -422,6 +422,7 @@ func (f *finder) matchFor(p wire.Pending, g *group) wire.Match {
 		kind := map[bool]string{true: "rotating", false: "solid-state"}
 		m.Warnings = append(m.Warnings, fmt.Sprintf("it is a %s disk, and the old one was %s", kind[d.Rotational], kind[g.old.Rotational]))
 	}
+	f.addMetadataSuccessor(&m, p)
 	return m
 }
 

@@ -60,7 +60,8 @@ func hasValidRequest(ctx context.Context, l *live) error {
 	if l.Set != nil {
 		valid = l.Set.Kind.Requested(l.deployment.Annotations, l.ID)
 	}
-	if !valid {
+	revoked := l.Operation == spec.Replace && spec.SwapRevoked(l.deployment, &cl.Spec)
+	if !valid || revoked {
 		return unmet("the request was withdrawn")
 	}
 	return nil

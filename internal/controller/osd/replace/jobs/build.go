@@ -102,6 +102,7 @@ func (in Inputs) replaceRequest(s plan.State) wire.Replace {
 		OSD: s.ID, OldUUID: saved.UUID, Attempt: s.Saved.Attempt.Number, Device: s.Saved.Attempt.Device, Serial: s.Saved.Attempt.Serial,
 		Mode: saved.Record.Mode, Encrypted: saved.Record.Encrypted, DB: plan.LV(saved.Record.DB), WAL: plan.LV(saved.Record.WAL),
 		DeviceClass: saved.Before.Class, AllowLoop: in.AllowLoop,
+		DBDevice: saved.Attempt.MetadataDevice, DBSerial: saved.Attempt.MetadataSerial,
 	}
 	if !in.DiskNamed {
 		r.MinSize = saved.MinDataSize()

@@ -176,6 +176,10 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 	} else if s.Saved != nil {
 		s.Requested = s.Operation.Requested(d, s.ID, s.cluster)
 	}
+	s.OnlyIfDead = spec.Replace.Automatic(d)
+	if s.Operation == spec.Replace && spec.SwapRevoked(d, s.cluster) {
+		s.Requested = false
+	}
 	s.PodReady = d.Status.ReadyReplicas > 0
 	if v, ok := d.Annotations[names.ReplaceAbandonAnnotation]; ok {
 		s.Abandon = plan.WrongAbandon

@@ -15,6 +15,8 @@ func (s State) planIntactOSD() Action {
 		return s.do(ClearReadyForSwap, draining, "the OSD is not destroyed: its disk must not be pulled")
 	case !s.Requested:
 		return s.planCancel()
+	case s.OnlyIfDead && s.DeviceWorks():
+		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered", "the device works again, so the operator withdraws its request")
 	case !s.InProgress || !s.Fenced:
 		return s.do(Fence, draining, "restoring the replacement's label and annotation")
 	}

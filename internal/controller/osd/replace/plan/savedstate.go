@@ -89,6 +89,9 @@ type Attempt struct {
 	Device string `json:"device"`
 	Serial string `json:"serial,omitempty"`
 	Proof  string `json:"evidence,omitempty"`
+	// MetadataDevice and MetadataSerial are as in wire.Match.
+	MetadataDevice string `json:"metadataDevice,omitempty"`
+	MetadataSerial string `json:"metadataSerial,omitempty"`
 	// Set lists the old uuids of all OSDs that share this disk; empty if the OSD gets the whole
 	// disk.
 	Set []string `json:"set,omitempty"`
@@ -190,9 +193,10 @@ func (n SavedState) Pending(with string) wire.Pending {
 		DBLV: n.Record.DB != nil || n.Record.WAL != nil, Before: n.Disks,
 	}
 	if n.Set != nil && n.Set.Kind == OnMetadata {
-		d := n.Record.Data
 		p.Metadata = true
-		p.Keep = wire.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID}
+		p.Keep = n.Record.Data.Location()
+	} else if part := n.Record.MetadataPart(); part != nil {
+		p.MetadataDisk = part.Location()
 	}
 	return p
 }

@@ -93,6 +93,8 @@ type State struct {
 	// holds only while the OSD is down and out.
 	Operation spec.Operation
 	OnlyIfOut bool
+	// OnlyIfDead is true if the request follows from a swap, and so holds only while no OSD on the device runs.
+	OnlyIfDead bool
 	// Requested is true if its annotation is set. After acceptance, any value other than the
 	// confirmation string cancels the request.
 	Requested bool

@@ -1,0 +1,278 @@
+package replace
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	ctrlevent "sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// This file is the part of Policy that requests the replacement of a dead OSD whose disk has been swapped, or else
+// tells the user the command.
+//
+// The swap is known only from a node's report, which is untrusted. A report therefore counts only for the OSDs that are
+// pinned to that node and do not run. The request carries no consent, and is withdrawn if the OSD runs again.
+
+// Swap is what is known of the slot of an OSD's disk.
+type Swap struct {
+	// Runs is true if the OSD is up or has a ready pod.
+	Runs bool
+	// Found is the disk that Node has found in the slot since the OSD's last boot, or nil.
+	Found *wire.Swapped
+	Node  string
+	// Matched is the disk that the node has matched for a replacement in progress, or "".
+	Matched string
+	// SpecAdvice is the result of View.SpecAdvice.
+	SpecAdvice string
+}
+
+// devicePath matches the paths that may go from a report into an annotation, and into a command for the user to copy.
+var devicePath = regexp.MustCompile(`^/dev/[\w/:.+@=,-]{1,250}$`)
+
+// toSwappingClusters maps an object to the clusters of its namespace that have spec.storage.replaceSwappedDisks.
+func toSwappingClusters(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+	return slices.DeleteFunc(kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, obj.GetNamespace()), func(key kit.Key) bool {
+		cl, err := kube.Lookup[cephv1.CephCluster](ctx, cache, key)
+		return err == nil && cl != nil && !cl.Spec.Storage.ReplaceSwappedDisks
+	})
+}
+
+// readinessChanged filters the updates of Deployments for those in which a pod has become ready or unready.
+func readinessChanged() predicate.Predicate {
+	return predicate.Funcs{UpdateFunc: func(e ctrlevent.UpdateEvent) bool {
+		a, okA := e.ObjectOld.(*appsv1.Deployment)
+		b, okB := e.ObjectNew.(*appsv1.Deployment)
+		return okA && okB && a.Status.ReadyReplicas != b.Status.ReadyReplicas
+	}}
+}
+
+// swappedChanged filters the events of reports for those that concern the search for new disks.
+func swappedChanged() predicate.Predicate {
+	swaps := func(obj client.Object) string {
+		if cm, ok := obj.(*corev1.ConfigMap); ok {
+			return cm.Data[reports.SwapsKey]
+		}
+		return ""
+	}
+	p := predicate.NewPredicateFuncs(func(obj client.Object) bool { return swaps(obj) != "" })
+	p.UpdateFunc = func(e ctrlevent.UpdateEvent) bool { return swaps(e.ObjectOld) != swaps(e.ObjectNew) }
+	return p
+}
+
+// concernsSwaps reports whether d may need a change although no node reports a swapped disk.
+func concernsSwaps(cl *cephv1.CephCluster, d *appsv1.Deployment) bool {
+	replacing := cl.Spec.Storage.ReplaceSwappedDisks && spec.Replacing(d.Annotations)
+	return replacing || spec.Replace.Automatic(d) || d.Annotations[names.SwappedDiskAnnotation] != ""
+}
+
+func (c *Policy) anySwapReported(ctx context.Context, namespace string) (bool, error) {
+	all, err := reports.StatusMaps(ctx, c.Cache, namespace)
+	for _, cm := range all {
+		if found, _ := reports.Swaps(cm); len(found.Swapped) > 0 { // the replacements report an unreadable one
+			return true, nil
+		}
+	}
+	return false, err
+}
+
+// readSwap reads what the OSD's own node reports about its slot.
+func readSwap(cl *cephv1.CephCluster, v *view.View, o PolicyOSD) Swap {
+	swap := Swap{Runs: v.AnyRuns([]int{o.ID})}
+	if swap.Runs || !o.Intact {
+		return swap
+	}
+	own := v.OSDs[o.ID].Workload
+	swap.Node = nodeOfHost(v, own.Host)
+	report := v.Reports[spec.StatusMap(swap.Node)]
+	if report == nil || own.OnPVC {
+		return swap
+	}
+
+	outcome, _ := reports.Swaps(report)
+	if matched := outcome.Matches[o.ID].Device; devicePath.MatchString(matched) {
+		swap.Matched = matched
+	}
+
+	// An OSD that has booted since the scan has got its disk back.
+	found, reported := outcome.Swapped[o.ID]
+	current := found.UUID == o.UUID && (found.UpFrom == 0 || found.UpFrom == o.UpFrom)
+	if !reported || !current {
+		return swap
+	}
+	if !devicePath.MatchString(found.Device) {
+		found.Device = ""
+	}
+	swap.Found = &found
+
+	old := &own.Record.Data
+	if found.Metadata {
+		old = own.Record.MetadataPart()
+	}
+	if old != nil {
+		swap.SpecAdvice = v.SpecAdvice(cl, own.Host, *old, found.Device)
+	}
+	return swap
+}
+
+// nodeOfHost returns the name of the one node with a hostname label, or "". A node can set that label itself.
+func nodeOfHost(v *view.View, host string) string {
+	var found []string
+	for name, n := range v.Nodes {
+		if host != "" && n.Labels[corev1.LabelHostname] == host {
+			found = append(found, name)
+		}
+	}
+	if len(found) != 1 {
+		return ""
+	}
+	return found[0]
+}
+
+// swapRecord returns the value of names.SwappedDiskAnnotation for a new disk.
+func (o PolicyOSD) swapRecord(device string) string { return o.UUID + " " + device }
+
+// startsReplacement reports whether the swap of the OSD's disk is a request that has yet to be written.
+func (o PolicyOSD) startsReplacement(cl *cephv1.CephCluster) bool {
+	found := o.Swap.Found
+	if !cl.Spec.Storage.ReplaceSwappedDisks || found == nil {
+		return false
+	}
+	certain := found.Device != "" && found.Doubt == ""
+	cancelled := o.Deployment.Annotations[names.SwappedDiskAnnotation] == o.swapRecord(found.Device)
+	return certain && !cancelled && o.idle() && o.NodeReadySince != nil
+}
+
+// nextSwapChange returns the next change that follows from spec.storage.replaceSwappedDisks, or nil.
+func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
+	d := o.Deployment
+	a := d.Annotations
+	request := spec.SwapRequest(a)
+	causeGone := !cl.Spec.Storage.ReplaceSwappedDisks || o.Swap.Runs
+	superseded := len(spec.Requests(a)) > 1
+	cancellable := o.Intact || !spec.Replacing(a)
+
+	// The user's own request is recorded too, or the operator would repeat it after a cancellation.
+	newDisk := o.Swap.Matched
+	if o.Swap.Found != nil {
+		newDisk = o.Swap.Found.Device
+	}
+	unrecorded := newDisk != "" && a[names.SwappedDiskAnnotation] != o.swapRecord(newDisk)
+
+	switch {
+	case kube.Skipped(d) && !spec.Replacing(a):
+		return nil // the user has set the do-not-reconcile label
+	case request != "" && cancellable && (causeGone || superseded):
+		return Patch(d, o.ID, "withdrawing its replacement", func(d *appsv1.Deployment) {
+			delete(d.Annotations, request)
+			forgetSwap(d)
+		})
+	case request == "" && causeGone && a[names.SwappedDiskAnnotation] != "":
+		return o.annotate("forgetting its swapped disk", names.SwappedDiskAnnotation, nil)
+	case o.startsReplacement(cl):
+		return Patch(d, o.ID, "requesting its replacement, because its disk was swapped", o.requestReplacement)
+	case !causeGone && unrecorded && slices.Contains(spec.Requests(a), spec.Replace):
+		return o.annotate("recording its new disk", names.SwappedDiskAnnotation, new(o.swapRecord(newDisk)))
+	}
+	return nil
+}
+
+func (o PolicyOSD) requestReplacement(d *appsv1.Deployment) {
+	found := o.Swap.Found
+	forgetSwap(d)
+
+	annotation := names.ReplaceAnnotation
+	if found.Metadata {
+		annotation = names.ReplaceMetadataDeviceAnnotation
+	}
+	metav1.SetMetaDataAnnotation(&d.ObjectMeta, annotation, spec.AutoReplace)
+	d.Annotations[names.SwappedDiskAnnotation] = o.swapRecord(found.Device)
+	if found.NeedsName {
+		d.Annotations[names.ReplaceWithAnnotation] = found.Device
+	}
+}
+
+// forgetSwap removes the record of a new disk, and the annotation that names that disk.
+func forgetSwap(d *appsv1.Deployment) {
+	_, device, _ := strings.Cut(d.Annotations[names.SwappedDiskAnnotation], " ")
+	if d.Annotations[names.ReplaceWithAnnotation] == device {
+		delete(d.Annotations, names.ReplaceWithAnnotation)
+	}
+	delete(d.Annotations, names.SwappedDiskAnnotation)
+}
+
+// swappedCondition gives the command for each swapped disk whose replacement does not start by itself.
+func swappedCondition(cl *cephv1.CephCluster, observed PolicyState) []kit.Condition {
+	// The OSDs of one disk are requested together.
+	type disk struct{ node, device, doubt string }
+	onDisk := map[disk][]PolicyOSD{}
+	for _, o := range observed.OSDs {
+		if found := o.Swap.Found; found != nil && !view.Involved(o.Deployment) && !o.startsReplacement(cl) {
+			key := disk{o.Swap.Node, found.Device, found.Doubt}
+			onDisk[key] = append(onDisk[key], o)
+		}
+	}
+
+	var lines []string
+	for _, osds := range slices.SortedFunc(maps.Values(onDisk), func(a, b []PolicyOSD) int { return a[0].ID - b[0].ID }) {
+		lines = append(lines, describeSwap(osds))
+	}
+
+	c := kit.Condition{Type: names.ConditionDiskSwapped}
+	switch {
+	case len(lines) > 0:
+		c.Status = metav1.ConditionTrue
+		c.Reason = "AwaitingRequest"
+		c.Message = kit.FewOf(lines, "; ")
+	case cephv1.FindCondition(cl.Status.Conditions, names.ConditionDiskSwapped) == nil:
+		return nil
+	}
+	return []kit.Condition{c}
+}
+
+// describeSwap describes the swap of the disk that some OSDs were on.
+func describeSwap(osds []PolicyOSD) string {
+	swap := osds[0].Swap
+	var ids []string
+	for _, o := range osds {
+		ids = append(ids, strconv.Itoa(o.ID))
+	}
+
+	part := "disk"
+	command := "kubectl castellan osd replace " + strings.Join(ids, " ")
+	if swap.Found.Metadata {
+		part = "metadata device"
+		command = "kubectl castellan osd replace " + ids[0] + " --metadata"
+	}
+	if swap.Found.NeedsName && swap.Found.Device != "" {
+		command += " --with " + swap.Found.Device
+	}
+
+	state := "the blank disk " + swap.Found.Device + " is in its slot"
+	if swap.Found.Doubt != "" {
+		state = fmt.Sprintf("%.300s", swap.Found.Doubt)
+	}
+	text := fmt.Sprintf("the %s of osd.%s on node %s is gone, and %s: run `%s`", part, strings.Join(ids, ", osd."), swap.Node, state, command)
+	if swap.SpecAdvice != "" {
+		text += "; " + swap.SpecAdvice
+	}
+	return text
+}
