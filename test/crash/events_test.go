@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/controller/disruption"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -260,7 +261,7 @@ func (s *simulation) request(o osd, op spec.Operation) error {
 	}
 	s.logf("%s osd.%d", op.Verb(), o.id)
 	d := o.DeepCopy()
-	d.Annotations[op.Annotation()] = op.Confirmation(o.id)
+	d.Annotations[op.Annotation()] = s.confirmation(o, op)
 	return s.c.Update(s.ctx, d)
 }
 
@@ -288,40 +289,56 @@ func (s *simulation) cancel(o osd) error {
 		return nil
 	}
 	s.logf("cancel the request for osd.%d", o.id)
+	s.cancelled[o.uuid] = true
 	d := o.DeepCopy()
 	delete(d.Annotations, names.ReplaceAnnotation)
 	delete(d.Annotations, names.RemoveAnnotation)
 	return s.c.Update(s.ctx, d)
 }
 
-// withdraw cancels all requests but an accepted one for a failed disk.
+// withdraw cancels all requests but the accepted ones that need no room.
 func (s *simulation) withdraw() (err error) {
 	for _, o := range s.cancellable() {
-		if o.uuid != s.deadDisk || o.Annotations[names.ReplaceRefusedAnnotation] != "" {
+		needsNoRoom := s.lostDisk(o) || o.mayLoseACopy()
+		if !needsNoRoom || o.Annotations[names.ReplaceRefusedAnnotation] != "" {
 			err = errors.Join(err, s.cancel(o))
 		}
 	}
 	return err
 }
 
+// replaceDeadDisk requests the replacement of each lost disk, unless swapping it is enough.
 func (s *simulation) replaceDeadDisk() error {
-	if i := slices.IndexFunc(s.osds(), func(o osd) bool { return o.uuid == s.deadDisk }); i >= 0 {
-		// The operator refuses a replacement while the automatic removal is on.
+	for _, o := range s.osds() {
+		if !s.lostDisk(o) {
+			continue
+		}
+		// An automatic removal would get ahead of the replacement.
 		err := s.edit(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = false })
-		return errors.Join(err, s.request(s.osds()[i], spec.Replace))
+		if !s.swapSuffices(o) {
+			err = errors.Join(err, s.request(o, spec.Replace))
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// swap exchanges every disk that the operator says may be pulled.
+// swap exchanges every disk that the operator says may be pulled. Where that is the request, it also exchanges a dead one.
 func (s *simulation) swap(int) error {
 	for _, o := range s.osds() {
-		if node, disk := s.sim.DiskOfOSD(o.uuid); disk != nil && o.Annotations[names.ReadyForSwapAnnotation] != "" {
-			s.logf("swap the disk of osd.%d", o.id)
-			s.sim.Pull(node, disk.Name)
-			s.plug(node, disk.Name)
-			s.inv.disks = s.sim.OSDsByDisk()
+		offered := o.Annotations[names.ReadyForSwapAnnotation] != "" && !slices.Contains(s.ceph.RunningOSDs(), o.id)
+		unasked := s.shape.has(swapIsRequest) && o.uuid == s.deadDisk && o.Annotations[names.RemoveAnnotation] == ""
+		node, disk := s.sim.DiskOfOSD(o.uuid)
+		if disk == nil || !offered && !unasked {
+			continue
 		}
+		s.logf("swap the disk of osd.%d", o.id)
+		s.sim.Pull(node, disk.Name)
+		s.plug(node, disk.Name)
+		s.pulled[o.uuid] = true
+		s.inv.disks = s.sim.OSDsByDisk()
 	}
 	return nil
 }
@@ -345,7 +362,9 @@ func (s *simulation) prune(pick int) error {
 	}
 	var objects []client.Object
 	for _, d := range deployments.Items {
-		if !spec.Replacing(d.Annotations) {
+		// Once a disk is pulled, only the Deployment still records its slot.
+		record, _ := reports.OnDeployment(&d)
+		if !spec.Replacing(d.Annotations) && !s.pulled[record.UUID] {
 			objects = append(objects, &d)
 		}
 	}
@@ -362,16 +381,23 @@ func (s *simulation) write(pick int) {
 	s.logf("clients write")
 	s.edits++
 	for _, pool := range s.ceph.Pools() {
-		s.ceph.PutData(pool, int64(100+pick+60*s.edits), 1<<20)
+		bytes := int64(1 << 20)
+		if pool == "p" {
+			bytes = max(bytes, s.volumeBytes)
+		}
+		s.ceph.PutData(pool, int64(100+pick+60*s.edits), bytes)
 	}
 }
 
-// killDisk fails an OSD's disk for good, unless another has failed or it holds a last copy.
+// killDisk fails an OSD's disk for good, unless another has failed or been given up, or it holds a last copy.
 func (s *simulation) killDisk(pick int) error {
 	o := among(pick, s.osds()...)
 	m, err := cephosd.New(s.ceph).Dump(s.ctx)
 	inUse := err != nil || slices.ContainsFunc(m.OSDs, func(o cephosd.OSD) bool { return o.UUID == s.deadDisk })
 	if o.Deployment == nil || s.deadDisk != "" && inUse || slices.ContainsFunc(s.osds(), func(o osd) bool { return o.uuid == s.deadDisk }) {
+		return nil
+	}
+	if slices.ContainsFunc(s.osds(), s.givenUp) {
 		return nil
 	}
 	trial := s.ceph.Fork(s.t)

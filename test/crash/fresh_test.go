@@ -58,7 +58,7 @@ var (
 	// records matches what is meant to outlast a restart, a drain, a mon failover or a cephx rotation.
 	// A mon's PVC gets the spec's annotations only when it is created.
 	records = regexp.MustCompile(`^ConfigMap rook-ceph-(disruption-budget|pdbstatemap|cephx-rotation|mon-endpoints data.(formerMons|placingMon))|` +
-		`^Job .* spec|admitted-generation|^PersistentVolumeClaim rook-ceph-mon-# .*(applied-hash|` + editAnnotation + `)|` +
+		`^Job .* spec|admitted-generation|-status labels.*after-watch|^PersistentVolumeClaim rook-ceph-mon-# .*(applied-hash|` + editAnnotation + `)|` +
 		`^Secret rook-ceph-osd-#.*-keyring|^Deployment rook-ceph-osd-# .*(keyring|/etc/castellan/keys|secret.defaultMode)|cephx-key-identifier`)
 )
 

@@ -43,7 +43,7 @@ func (s *simulation) delayStarts(int) error {
 func (s *simulation) addWidePool(int) error {
 	size := s.shape.Nodes + 1
 	if s.shape.has(portable) { // each OSD is a CRUSH host
-		size = 2*s.shape.Nodes + 1
+		size = s.shape.osdsPerNode()*s.shape.Nodes + 1
 	}
 	if size > maxPoolSize || slices.Contains(s.ceph.Pools(), widePool) {
 		return nil

@@ -46,7 +46,7 @@ type task struct {
 //	P1  a drain ends if ok-to-stop accepts the node and a quorum remains
 //	P2  an update reaches every daemon that can run and that Ceph can spare
 //	P3  the mons reach their count, placement, volumes and network if enough nodes exist
-//	P4  a replacement or removal ends if its data has somewhere to go
+//	P4  a replacement or removal ends if its data has somewhere to go, and a replacement also if Ceph can do without the disk
 //
 // The rules ask the fake Ceph and the nodes, never the disruption budget or a condition.
 func (s *simulation) expectProgress(int) error {
@@ -380,6 +380,7 @@ func (v survey) monTasks() []task {
 func (v survey) replacementTasks() (tasks []task) {
 	for _, o := range v.osds() {
 		requested := cmp.Or(o.Annotations[names.ReplaceAnnotation], o.Annotations[names.RemoveAnnotation]) != ""
+		requested = requested || v.pulled[o.uuid] && v.swapSuffices(o)
 		expired := strings.Contains(o.Annotations[names.ReplaceRefusedAnnotation], "RequestTooOld")
 		if !spec.Replacing(o.Annotations) && (!requested || expired) {
 			continue
@@ -392,7 +393,8 @@ func (v survey) replacementTasks() (tasks []task) {
 		if v.shape.has(portable) {
 			nodeWorks = v.canMove(o)
 		}
-		tasks = append(tasks, task{fmt.Sprintf("P4: a replacement or removal does not end: osd.%d", o.id), nodeWorks && v.canEmpty(o.id), stallLimit})
+		possible := nodeWorks && (v.canReplaceInPlace(o) || v.canEmpty(o.id))
+		tasks = append(tasks, task{fmt.Sprintf("P4: a replacement or removal does not end: osd.%d", o.id), possible, stallLimit})
 	}
 	return tasks
 }

@@ -58,6 +58,12 @@ const (
 	mixedDomains = "mixed domains"
 	// onSquid starts with Ceph 19.2.3, so that the upgrade is one to another major release.
 	onSquid = "Ceph 19"
+	// oneDisk gives each of three nodes one OSD, so that none can be drained.
+	oneDisk = "one disk"
+	// wellFilled fills the OSDs to 70 %.
+	wellFilled = "well filled"
+	// swapIsRequest sets spec.storage.replaceSwappedDisks.
+	swapIsRequest = "swap is the request"
 )
 
 // has reports whether the shape has a layout or trait.
@@ -211,7 +217,7 @@ func TestSimulate(t *testing.T) {
 }
 
 func simulate(t *testing.T, seed int) {
-	h := historyOf(seed).sometimesRestored(seed).sometimesOnSquid(seed)
+	h := historyOf(seed).sometimesRestored(seed).sometimesOnSquid(seed).sometimesCramped(seed)
 	defer created.Delete(h.shape) // there are too many shapes to keep
 	log, err := h.play(t)
 	if err != nil && os.Getenv("SHRINK") != "false" {
@@ -295,7 +301,7 @@ func (h history) begin(t testing.TB) (*simulation, error) {
 	s.random, s.inv.blocked = rand.NewChaCha8([32]byte{byte(h.Order)}), true
 	s.operator.Restart()
 	s.write(0)
-	return s, nil
+	return s, s.fill()
 }
 
 // create creates a cluster whose spec has a change, and its pools.
@@ -322,14 +328,15 @@ func (s shape) create(t testing.TB, change func(*cephv1.ClusterSpec)) (*simulati
 
 // cluster plugs in the disks, and returns the CephCluster that uses them.
 func (s shape) cluster(b *fixture) *cephv1.CephCluster {
-	cl, disks := b.cluster(s.Nodes, managePodBudgets), 2
+	cl, disks := b.cluster(s.Nodes, managePodBudgets), s.osdsPerNode()
+	cl.Spec.Storage.ReplaceSwappedDisks = s.has(swapIsRequest)
 	cl.Spec.DisruptionManagement.ManagePodBudgets = !s.has(noBudgets)
 	if s.has(onHostNetwork) {
 		cl.Spec.Network.Provider = cephv1.NetworkProviderHost
 	}
 	switch s.layout() {
 	case "shared metadata device":
-		cl.Spec.Storage.Config, disks = map[string]string{"metadataDevice": "sdd"}, 3
+		cl.Spec.Storage.Config, disks = map[string]string{"metadataDevice": "sd" + string(rune('b'+disks))}, disks+1
 	case "encrypted":
 		cl.Spec.Storage.Config = map[string]string{"encryptedDevice": "true"}
 	case "PVCs", "encrypted PVCs":
@@ -339,7 +346,7 @@ func (s shape) cluster(b *fixture) *cephv1.CephCluster {
 			Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("10Gi")}},
 		}}
 		cl.Spec.Storage, disks = cephv1.StorageScopeSpec{StorageClassDeviceSets: []cephv1.StorageClassDeviceSet{{
-			Name: "set", Count: 2 * s.Nodes, Encrypted: s.has("encrypted PVCs"), Portable: s.has(portable),
+			Name: "set", Count: s.osdsPerNode() * s.Nodes, Encrypted: s.has("encrypted PVCs"), Portable: s.has(portable),
 			VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{data},
 		}}}, 0
 	}

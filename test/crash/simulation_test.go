@@ -106,7 +106,12 @@ type simulation struct {
 	// undersized is true while widePool cannot get clean.
 	undersized bool
 	// deadDisk is the uuid of the OSD whose disk has failed and is not swapped yet.
-	deadDisk  string
+	deadDisk string
+	// pulled holds the uuids of the OSDs whose disks were swapped, and cancelled those whose request the user withdrew.
+	pulled, cancelled map[string]bool
+	// volumeBytes is how much the pool p holds in a cluster that is well filled.
+	volumeBytes int64
+
 	snapshots []snapshot
 	claims    claims
 	returns   returns
@@ -124,6 +129,8 @@ type simulation struct {
 func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Time) *simulation {
 	s := &simulation{fixture: b, shape: shape, dead: map[string]bool{}, cordoned: map[string]bool{}, round: 4 * graceRounds}
 	s.unschedulable = map[string]bool{}
+	s.pulled = map[string]bool{}
+	s.cancelled = map[string]bool{}
 	s.claims.keepUntil = map[string]time.Time{}
 	s.ctx = log.IntoContext(t.Context(), logr.Discard())
 	b.connect = func() ceph.Commander {
@@ -386,6 +393,9 @@ func (s *simulation) requested(o osd) bool {
 	if spec.Remove.Automatic(o.Deployment) {
 		return o.uuid == s.deadDisk
 	}
+	if spec.Replace.Automatic(o.Deployment) {
+		return s.pulled[o.uuid]
+	}
 	return o.Annotations[names.ReplaceAnnotation] != "" || o.Annotations[names.RemoveAnnotation] != ""
 }
 
@@ -490,7 +500,8 @@ func (s *simulation) idle() error {
 }
 
 // converge ends all faults, does what the operator asks of the user, and expects a healthy cluster. A
-// request for which the cluster has no room may stay blocked, if the status says so; it is then withdrawn.
+// request may stay blocked if the status says so, and is then withdrawn. That excuses neither a lost disk nor a
+// replacement that may run with one copy fewer.
 func (s *simulation) converge() error {
 	s.logf("the faults end")
 	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)

@@ -1,0 +1,147 @@
+package crash
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+)
+
+// This file has the clusters in which the data of an OSD has nowhere to go, and what the rules expect of them.
+
+// sometimesCramped gives half of the clusters of three nodes one disk each, fills a fifth of the small clusters, and
+// makes the swap the request in three sevenths of those with disks. It draws nothing, so each seed keeps its events.
+func (h history) sometimesCramped(seed int) history {
+	if h.Nodes == 3 && !h.has(mixedDomains) && seed/2%2 == 0 {
+		h.OSDs += ", " + oneDisk
+	}
+	if h.Nodes <= 5 && seed/4%5 == 0 {
+		h.OSDs += ", " + wellFilled
+	}
+	if !h.onPVCs() && seed%7 < 3 {
+		h.OSDs += ", " + swapIsRequest
+	}
+	return h
+}
+
+func (s shape) osdsPerNode() int {
+	if s.has(oneDisk) {
+		return 1
+	}
+	return 2
+}
+
+// fill writes to the pool p until the OSDs are 70 % full. With so few PGs they fill unevenly, and none may pass 80 %.
+func (s *simulation) fill() error {
+	if !s.shape.has(wellFilled) {
+		return nil
+	}
+	const sample = 1 << 30
+	s.volumeBytes = sample
+	s.write(0)
+	usage, err := cephosd.New(s.ceph).DF(s.ctx)
+	if err != nil {
+		return err
+	}
+
+	fullest := 0.0
+	for _, o := range usage.Nodes {
+		fullest = max(fullest, o.Utilization)
+	}
+	s.volumeBytes = int64(sample * min(70/usage.Summary.AverageUtilization, 80/fullest))
+	s.write(0)
+	return nil
+}
+
+// confirmation returns the value that requests an operation. In a cramped cluster, the user knows that a working disk
+// may have nowhere to drain to.
+func (s *simulation) confirmation(o osd, op spec.Operation) string {
+	cramped := s.shape.has(oneDisk) || s.shape.has(wellFilled)
+	if cramped && op == spec.Replace && !s.lostDisk(o) {
+		return spec.OneCopyFewer.Added(op.Confirmation(o.id))
+	}
+	return op.Confirmation(o.id)
+}
+
+func (o osd) mayLoseACopy() bool { return spec.ConsentOf(o.Annotations, o.id) == spec.OneCopyFewer }
+
+// lostDisk reports whether the OSD will never run on its old disk again.
+func (s *simulation) lostDisk(o osd) bool { return o.uuid == s.deadDisk || s.pulled[o.uuid] }
+
+// givenUp reports whether the OSD's disk has been or may be pulled without a drain.
+func (s *simulation) givenUp(o osd) bool {
+	accepted, _ := spec.AcceptedOf(o.Annotations)
+	if accepted.InPlace {
+		return true
+	}
+	m, err := cephosd.New(s.ceph).Dump(s.ctx)
+	current, _ := m.Find(o.id)
+	return s.pulled[o.uuid] && (err != nil || current.UUID == o.uuid)
+}
+
+// swapSuffices reports whether swapping the OSD's disk must replace it without a command. After a cancellation,
+// or during the node's maintenance, the status may give the command instead.
+func (s *simulation) swapSuffices(o osd) bool {
+	if !s.shape.has(swapIsRequest) {
+		return false
+	}
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDiskSwapped)
+	advised := c != nil && strings.Contains(c.Message, fmt.Sprintf("osd replace %d`", o.id))
+	held := s.cancelled[o.uuid] || cl.Annotations[names.NodeMaintenanceAnnotation] == spec.HostOf(o.Deployment)
+	return !advised || !held
+}
+
+// canReplaceInPlace reports whether a replacement can end although the OSD's data may have nowhere to go.
+func (v survey) canReplaceInPlace(o osd) bool {
+	if o.Annotations[names.RemoveAnnotation] != "" {
+		return false
+	}
+	if current, found := v.osdMap.Find(o.id); found && current.UUID != o.uuid {
+		return true // it is destroyed already
+	}
+
+	states := v.pgStates()
+	for state := range states {
+		words := strings.Split(state, "+")
+		if !slices.Contains(words, "active") || slices.Contains(words, "stale") || strings.Contains(state, "unfound") {
+			return false
+		}
+	}
+	if v.lostDisk(o) {
+		return true
+	}
+
+	// A working disk is given up only while nothing else is away.
+	undisturbed := len(v.dead)+len(v.unschedulable) == 0 && len(v.inQuorum) == v.monCount
+	return o.mayLoseACopy() && undisturbed && len(states) == 1 && states["active+clean"] > 0
+}
+
+// Every history ends with a swap of the lost disks, after which all PGs must be clean.
+func TestSwappedDiskRestoresAllCopies(t *testing.T) {
+	testlevel.Slow(t)
+	deadDisk := []event{{"container statuses", 0, 0}, {"dead disk", 1, 4}, {"API errors", 3, 2}, {"expect progress", 0, 0}}
+	for name, h := range map[string]history{
+		"with a command":        {shape{3, "raw, one disk", "size 3"}, 20, 1, deadDisk},
+		"without a command":     {shape{3, "shared metadata device, one disk, swap is the request", "size 3"}, 20, 1, deadDisk},
+		"two well filled disks": {shape{3, "encrypted, well filled, swap is the request", "size 3"}, 0, 1, deadDisk},
+		"a working disk during an upgrade": {shape{3, "encrypted, one disk", "size 3"}, 20, 2, []event{
+			{"upgrade", 0, 4}, {"replace", 0, 8}, {"crash", 0, 8}, {"swap", 0, 4}, {"replace", 1, 8}, {"expect progress", 0, 0},
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if log, err := h.play(t); err != nil {
+				t.Errorf("%v\n%s", err, log)
+			}
+		})
+	}
+}
