@@ -11,6 +11,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/lab/ceph"
 	"github.com/castellan-storage/castellan/lab/cluster/control"
@@ -18,7 +19,7 @@ import (
 )
 
 // TestSwapOnly replaces disks whose data has nowhere to go, on three nodes with one disk each and under
-// checksummed writes: first a dead disk, then all three for larger ones.
+// checksummed writes: first a dead disk, without any command, then all three for larger ones.
 func TestSwapOnly(t *testing.T) {
 	r := &replacements{cluster: start(t, "e2eswap", 3)}
 	r.up(t)
@@ -45,21 +46,50 @@ func TestSwapOnly(t *testing.T) {
 	r.readAll(t)
 }
 
-// testSwapDeadDisk swaps a disk first, and then runs the one command.
+// testSwapDeadDisk lets a disk die, swaps it, and runs no command.
 func testSwapDeadDisk(t *testing.T, r *replacements) {
+	r.patch(t, `{"spec":{"storage":{"replaceSwappedDisks":true}}}`)
 	o := r.osd(t, 2)
-	r.lab.SwapDisk(t, o.node, o.device, control.Swap{})
+	slot := r.diskOf(t, o).Slot
+	r.lab.PullDisk(t, o.node, o.device)
 
 	// A real disk would return errors now; a lab disk does so only when it is reopened.
 	r.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", o.id), "--grace-period=1", "--wait=false")
 	r.untilOSD(t, o.id, "is down", func(m osdMapEntry) bool { return !m.up })
+	r.untilSlotIsSeenEmpty(t, o)
 
 	begun := time.Now()
-	r.terminal(t).run(t, fmt.Sprintf("kubectl castellan osd replace %d", o.id))
+	if _, err := r.lab.Control.AddDisk(t.Context(), o.node, control.NewDisk{Size: 10 << 30, Slot: slot}); err != nil {
+		t.Fatal(err)
+	}
+	r.deploymentUntil(t, o.id, "the swap is accepted as the request", has(runningAnnotation))
+	measured(t, "swap-dead/until-accepted", time.Since(begun))
 	r.untilOnNewDisk(t, o)
 	measured(t, "swap-dead/until-up", time.Since(begun))
 
 	r.untilAllCopies(t)
+}
+
+// untilSlotIsSeenEmpty waits for what the operator does long before a person arrives with the new disk: it has
+// scanned the node after the old disk left, and watches the node again.
+func (r *replacements) untilSlotIsSeenEmpty(t *testing.T, o osd) {
+	t.Helper()
+	testlab.Until(t, stepTimeout, "node "+o.node+" is scanned and watched", func(ctx context.Context) error {
+		report, err := r.lab.Kube().CoreV1().ConfigMaps(ceph.Namespace).Get(ctx, "rook-ceph-osd-"+o.node+"-status", metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		watch, err := r.lab.Kube().BatchV1().Jobs(ceph.Namespace).Get(ctx, "rook-ceph-osd-watch-"+o.node, metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+
+		scannedAfter := report.Labels["castellan.ceph.io/after-watch"]
+		if scannedAfter == "" || scannedAfter == string(watch.UID) || watch.Status.Active == 0 {
+			return fmt.Errorf("the last scan followed the watch %q, and the watch %s has the status %+v", scannedAfter, watch.UID, watch.Status)
+		}
+		return nil
+	})
 }
 
 // testSwapLargerDisks requests all three replacements at once. The operator must offer one disk at a time.
