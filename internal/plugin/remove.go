@@ -65,9 +65,10 @@ func (o OSD) lacksRoom() bool {
 
 // replaceInstead turns a removal that lacks room into a replacement in place. Rook's users force a purge to swap such a
 // disk. The replacement does that too, but destroys nothing until the new disk is there and Ceph has all data.
+// The OSD is down already, so it takes no consent, and the purge Job's admission policy allows none.
 func replaceInstead(o OSD) Request {
 	return Request{
-		Set:    map[string]string{names.ReplaceAnnotation: spec.OneCopyFewer.Added(spec.Confirmation(o.ID))},
+		Set:    map[string]string{names.ReplaceAnnotation: spec.Confirmation(o.ID)},
 		Remove: []string{names.RemoveAnnotation},
 		Message: "its data has nowhere to go, so it is replaced in place instead of being purged; " +
 			"swap its disk when kubectl castellan osd replace status says so",

@@ -10,6 +10,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -87,7 +88,7 @@ func TestPurgeJob(t *testing.T) {
 
 	force = true
 	forced := purge(0, func() { w.annotate(names.ReplaceRefusedAnnotation, "InsufficientCapacity: only 2 are left") }, 5)
-	if a := w.annotations(); a[names.RemoveAnnotation] != "" || a[names.ReplaceAnnotation] != "yes-really-replace-osd-5-with-one-copy-fewer" {
+	if a := w.annotations(); a[names.RemoveAnnotation] != "" || a[names.ReplaceAnnotation] != "yes-really-replace-osd-5" {
 		t.Errorf("a forced purge without room left %v and printed %q, want a replacement in place", a, forced)
 	}
 	force = false
@@ -123,5 +124,22 @@ func TestRemoveStopped(t *testing.T) {
 	contains(t, remove(func() error { return w.Delete(t.Context(), w.osd) }), "osd.5: removed", "<nil>")
 	if out := w.out.String(); out != "" {
 		t.Errorf("progress would corrupt the JSON on standard output: %s", out)
+	}
+}
+
+func TestForcedPurgeWithoutRoomBecomesAReplacement(t *testing.T) {
+	w := newWorld(t)
+	w.plugin.Err = onWrite(func(line string) {
+		if strings.Contains(line, "requested") {
+			w.annotate(names.ReplaceRefusedAnnotation, "InsufficientCapacity: no room")
+			w.report(cephv1.OSDReplacement{ID: 5, Operation: string(spec.Remove), Phase: cephv1.OSDReplacementRefused, WaitingFor: "no room"})
+		}
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+
+	_, err := w.plugin.RemoveStopped(ctx, w.where(), plugin.Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5", Force: true})
+	if a := w.annotations(); err != nil || a[names.RemoveAnnotation] != "" || a[names.ReplaceAnnotation] != spec.Confirmation(5) {
+		t.Errorf("RemoveStopped = %v and left %v, want only a request for a replacement, without a consent", err, a)
 	}
 }

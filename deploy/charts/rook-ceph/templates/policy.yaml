@@ -20,6 +20,10 @@
         [variables.before, variables.after].all(m, m.all(k,
         k in ["osd.rook.io/remove","osd.rook.io/replace","osd.rook.io/preserve-pvc"] || variables.before[?k] == variables.after[?k]))
       message: this ServiceAccount changes only the annotations osd.rook.io/remove, osd.rook.io/replace and osd.rook.io/preserve-pvc of objects labelled app=rook-ceph-osd
+    - expression: >-
+        variables.before[?'osd.rook.io/replace'] == variables.after[?'osd.rook.io/replace'] ||
+        variables.after[?'osd.rook.io/replace'].orValue('').matches('^yes-really-replace-osd-[0-9]+$')
+      message: this ServiceAccount requests a replacement, but cannot cancel one, or agree to fewer copies or a loss of data
 ---
 # Outside its namespaces, which are those where it may watch them, the operator writes only the Secrets and
 # ConfigMaps of bucket claims and object users. A restored one may have lost its owner, but keeps its label.
