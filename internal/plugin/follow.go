@@ -36,6 +36,8 @@ type Progress struct {
 	abandoned bool
 	// removed is the same for a removal.
 	removed bool
+	// amended is true if the request took the place of a refused one.
+	amended bool
 	// intact is true if the OSD was last seen waiting for its disk in place, so that it was not destroyed.
 	intact bool
 	// missingSince is when the Deployment and the status entry were first both absent.
@@ -49,11 +51,21 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 	if o.Deployment == nil && o.Replacement == nil {
 		return evaluateMissing(name, previous, now)
 	}
+
+	// The status shows the refusal of the earlier request until the operator has checked the new one.
+	if previous.amended && o.Deployment != nil && o.phase() == cephv1.OSDReplacementRefused {
+		current := strings.HasSuffix(o.annotation(names.ReplaceRefusedAnnotation), o.Replacement.WaitingFor)
+		if !current && now.Sub(begun) <= operatorTimeout {
+			o.Replacement = nil
+		}
+	}
+
 	last := previous.Phase
 	if previous.intact && last == cephv1.OSDReplacementReadyForSwap {
 		last = cephv1.OSDReplacementAccepted // the replacement can still end without a new disk
 	}
 	v := evaluatePresent(name, o, last, begun, now)
+	v.amended = previous.amended
 	v.abandoned = previous.abandoned
 	v.removed = previous.removed
 	if o.Deployment != nil {

@@ -1,6 +1,7 @@
 package plugin
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,5 +38,26 @@ func TestNamingTheDiskKeepsTheConsent(t *testing.T) {
 	r, err := RequestReplace(awaitingSwapInPlace(), "/dev/disk/by-id/new", spec.NoConsent)
 	if _, changed := r.Set[names.ReplaceAnnotation]; err != nil || changed {
 		t.Errorf("RequestReplace = %+v, %v, want only the new disk to be set", r, err)
+	}
+}
+
+func TestConsentOutdatesTheRefusal(t *testing.T) {
+	o := OSD{
+		ID:          5,
+		Deployment:  deployment(names.ReplaceAnnotation, spec.Confirmation(5), names.ReplaceRefusedAnnotation, "InsufficientCapacity: no room"),
+		Replacement: &cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementRefused, WaitingFor: "no room"},
+	}
+	r, err := RequestReplace(o, "", spec.OneCopyFewer)
+	if err != nil || !slices.Contains(r.Remove, names.ReplaceRefusedSinceAnnotation) {
+		t.Errorf("RequestReplace = %+v, %v, want the age of the refusal to be removed", r, err)
+	}
+
+	now := time.Now()
+	if p := Evaluate(o, Progress{amended: true}, now, now); p.Err == nil {
+		t.Errorf("Evaluate = %+v, want a refusal that the operator has stored again to end the command", p)
+	}
+	delete(o.Deployment.Annotations, names.ReplaceRefusedAnnotation)
+	if p := Evaluate(o, Progress{amended: true}, now, now); p.Done {
+		t.Errorf("Evaluate = %+v, want it to wait until the operator has checked the new request", p)
 	}
 }

@@ -235,6 +235,7 @@ func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int, subm
 	s := &screen{out: p.Out, terminal: p.Terminal, width: p.Width}
 	begun := p.Now()
 	last := Progress{abandoned: submitted.Set[names.ReplaceAbandonAnnotation] != "", removed: submitted.Set[names.RemoveAnnotation] != ""}
+	last.amended = slices.Contains(submitted.Remove, names.ReplaceRefusedAnnotation)
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
 	for {

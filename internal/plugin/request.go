@@ -123,6 +123,7 @@ func RequestReplace(o OSD, with string, consent spec.Consent) (Request, error) {
 	r := Request{Set: map[string]string{}}
 	if !o.replaceRequested() || o.lacks(consent) {
 		r.Set[names.ReplaceAnnotation] = consent.Added(spec.Confirmation(o.ID))
+		r.Remove = o.outdatedRefusal()
 		r.Message = fmt.Sprintf("osd.%d: replacement requested%s", o.ID, consequences[consent])
 	} else {
 		r.Message = fmt.Sprintf("osd.%d: its replacement was already requested", o.ID)
@@ -144,6 +145,15 @@ func (o OSD) lacks(consent spec.Consent) bool {
 		return true
 	}
 	return consent != spec.NoConsent && consent != spec.ConsentOf(o.Deployment.Annotations, o.ID)
+}
+
+// outdatedRefusal returns the annotations to remove when a request changes. It is a new request, which must not
+// expire because the earlier one was refused long ago.
+func (o OSD) outdatedRefusal() []string {
+	if !o.hasAnnotation(names.ReplaceRefusedAnnotation) {
+		return nil
+	}
+	return []string{names.ReplaceRefusedAnnotation, names.ReplaceRefusedSinceAnnotation, names.ReplaceRefusedUUIDAnnotation}
 }
 
 // addNewDevice adds the replace-with annotation to r.
@@ -172,6 +182,7 @@ func RequestMetadata(o OSD, with string, consent spec.Consent) (Request, error) 
 	r := Request{Set: map[string]string{}}
 	if !spec.MetadataRequested(o.Deployment.Annotations, o.ID) || o.lacks(consent) {
 		r.Set[names.ReplaceMetadataDeviceAnnotation] = consent.Added(spec.MetadataConfirmation(o.ID))
+		r.Remove = o.outdatedRefusal()
 		r.Message = fmt.Sprintf("osd.%d: requested the replacement of its metadata device%s", o.ID, consequences[consent])
 	} else {
 		r.Message = fmt.Sprintf("osd.%d: the replacement of its metadata device was already requested", o.ID)
