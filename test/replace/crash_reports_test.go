@@ -9,14 +9,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
-func TestRemovalArchivesCrashReports(t *testing.T) {
+func TestCrashReportsOfAnOldDiskAreArchived(t *testing.T) {
 	bs := fixtures{}
 	crash := bs.act("two OSDs crash", func(ctx context.Context, b *fixture) error {
-		return errors.Join(cephtest.PostCrash(ctx, b.ceph, "osd.2", b.sim.Clock()), cephtest.PostCrash(ctx, b.ceph, "osd.3", b.sim.Clock()))
+		return errors.Join(cephtest.PostCrash(ctx, b.ceph, "osd.1", b.sim.Clock()), cephtest.PostCrash(ctx, b.ceph, "osd.2", b.sim.Clock()))
 	})
-	b, _ := bs.play(t, small, crash, bs.guard(true, 3), bs.remove(3), bs.removed(3))
-	left, err := ceph.MgrJSON[[]map[string]string](t.Context(), b.ceph, ceph.Query("crash ls-new"))
-	if err != nil || len(left) != 1 || left[0]["entity_name"] != "osd.2" {
-		t.Errorf("new crash reports: %v, %v; want only that of osd.2", left, err)
+	for name, s := range map[string]story{
+		"removed":           {small, steps(crash, bs.guard(true, 2), bs.remove(2), bs.removed(2))},
+		"replaced":          {small, steps(crash, bs.replace(2), bs.swap(2), bs.done(2))},
+		"replaced in place": {single, steps(crash, bs.unplug(2), bs.replace(2), bs.insert("n3"), bs.done(2))},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b, _ := bs.play(t, s.o, s.acts...)
+			left, err := ceph.MgrJSON[[]map[string]any](t.Context(), b.ceph, ceph.Query("crash ls-new"))
+			if err != nil || len(left) != 1 || left[0]["entity_name"] != "osd.1" {
+				t.Errorf("new crash reports: %v, %v; want only that of osd.1", left, err)
+			}
+		})
 	}
 }

@@ -27,8 +27,8 @@ type Command struct {
 	// ProvenEmpty records that Change skips Ceph's safety check because the OSD cannot hold data. It does
 	// not affect Do.
 	ProvenEmpty bool
-	// Purges names the OSD that Change purges, if it does.
-	Purges string
+	// Retires names the OSD whose disk leaves the cluster with Change, if any.
+	Retires string
 }
 
 // String implements kit.Action.
@@ -42,14 +42,14 @@ func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
 	if err := c.Change.Do(ctx, commander); err != nil {
 		return waitIfRefused(err)
 	}
-	if c.Purges == "" {
+	if c.Retires == "" {
 		return nil
 	}
-	// The crash reports of a purged OSD would keep the health warning RECENT_CRASH raised. They are archived
-	// after the purge, so that the purge directly follows its safety check (package guard). A failure is
+	// The crash reports of the old disk would keep the health warning RECENT_CRASH raised. They are archived
+	// after the change, so that the change directly follows its safety check (package guard). A failure is
 	// only logged, because the OSD is already gone.
-	if err := status.New(commander).ArchiveCrashes(ctx, c.Purges); err != nil {
-		log.FromContext(ctx).Error(err, "archiving crash reports", "daemon", c.Purges)
+	if err := status.New(commander).ArchiveCrashes(ctx, c.Retires); err != nil {
+		log.FromContext(ctx).Error(err, "archiving crash reports", "daemon", c.Retires)
 	}
 	return nil
 }

@@ -304,7 +304,11 @@ func (b *builder) described(format string, c ceph.Change) Command {
 // destroy omits the force flag, so that the mgr repeats its own safety check.
 func destroy(b *builder) kit.Action {
 	b.message = "destroyed in Ceph; its id, weight and CRUSH location are kept"
-	return change(cephosd.Destroy(b.ID))
+	c := change(cephosd.Destroy(b.ID))
+	if b.Operation == spec.Replace { // a migration keeps the disk
+		c.Retires = ceph.OSDName(b.ID)
+	}
+	return c
 }
 
 func forceDestroy(b *builder) kit.Action {
@@ -313,7 +317,9 @@ func forceDestroy(b *builder) kit.Action {
 		b.event = warning("OSDReplaceDestroyedUnsafely")
 		b.message = "destroyed in Ceph, since it is dead and the loss of data was accepted: " + b.DataWhy
 	}
-	return b.described("destroying osd.%d although Ceph does not report it safe", cephosd.DestroyUnchecked(b.ID))
+	c := b.described("destroying osd.%d although Ceph does not report it safe", cephosd.DestroyUnchecked(b.ID))
+	c.Retires = ceph.OSDName(b.ID)
+	return c
 }
 
 func reclaim(b *builder) kit.Action {
@@ -321,7 +327,7 @@ func reclaim(b *builder) kit.Action {
 }
 
 func purgeDrained(b *builder) kit.Action {
-	return Command{Change: cephosd.Purge(b.ID), Purges: ceph.OSDName(b.ID)}
+	return Command{Change: cephosd.Purge(b.ID), Retires: ceph.OSDName(b.ID)}
 }
 
 func purgeDestroyed(b *builder) kit.Action {
@@ -329,7 +335,7 @@ func purgeDestroyed(b *builder) kit.Action {
 		b.message = "purged from Ceph, as " + names.ReplaceAbandonAnnotation + " confirms"
 	}
 	c := b.ofEmptyOSD("purging osd.%d", cephosd.Purge(b.ID), cephosd.PurgeUnchecked(b.ID))
-	c.Purges = ceph.OSDName(b.ID)
+	c.Retires = ceph.OSDName(b.ID)
 	return c
 }
 
