@@ -187,7 +187,7 @@ func cleanIfRequired(q question) *kit.Wait {
 		return nil
 	}
 	w := &kit.Wait{Reason: ReasonNotClean, Message: "not all PGs are active and clean (" + unclean + ")"}
-	if q.RequireClean {
+	if q.RequireClean && !q.ScaleDown { // a replacement requires clean PGs whatever the spec says
 		w.Hint = "spec.upgradeOSDRequiresHealthyPGs is set"
 	}
 	return w

@@ -180,24 +180,55 @@ func TestInPlaceWaitsForItsTurn(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	larger := func(d *sim.Disk) { d.Size *= 2 }
-	fill := bs.act("the disks are 70 % full", func(_ context.Context, b *fixture) error {
-		_, d := b.sim.DiskOfOSD(b.uuid[0])
-		b.ceph.PutData("data", 100000, int64(d.Size)*2*7/10)
-		return nil
+	out := bs.act("the user marks two OSDs out", func(ctx context.Context, b *fixture) error {
+		b.asked[0], b.asked[1] = true, true
+		return errors.Join(cephosd.Out(0).Do(ctx, b.ceph), cephosd.Out(1).Do(ctx, b.ceph))
 	})
-	track := bs.expect("track osd.0", func(ctx context.Context, b *fixture) error { b.track(ctx, 0); return nil })
 	bs.playAll(t, map[string]story{
 		"three larger disks in turn": {single, steps(bs.consent(spec.OneCopyFewer, 0, 1, 2), bs.is(0, readyForSwap, ""), bs.is(1, accepted, "one at a time"),
 			bs.holdData(), bs.insert("n1", larger), bs.is(1, accepted, "not all PGs are active and clean"), bs.replicas(1, 1), bs.replicas(2, 1),
 			bs.moveData(), bs.is(1, readyForSwap, ""), bs.replicas(2, 1), bs.insert("n2", larger), bs.is(2, readyForSwap, ""), bs.insert("n3", larger),
 			bs.osds(3, 3), bs.allCopies())},
-		"a dead disk of two that are 70 % full": {small, steps(track, fill, bs.unplug(0), bs.replace(0), bs.minute(), bs.minute(),
-			bs.is(0, readyForSwap, "pull the disk"), bs.intact(), bs.insert("n1"), bs.done(0))},
-		"a drain that stalls for lack of room": {small, steps(bs.holdData(), bs.replace(0), fill, bs.moveData(), bs.minute(),
-			bs.is(0, cephv1.OSDReplacementDraining, "osd replace 0 --one-copy-fewer"))},
+		"two OSDs that are out do not wait for each other": {single, steps(out, bs.consent(spec.OneCopyFewer, 0, 1),
+			bs.is(0, readyForSwap, "pull the disk"), bs.is(1, accepted, "one at a time"))},
 		"with room, the confirmation changes nothing": {small, steps(bs.holdData(), bs.consent(spec.OneCopyFewer, 0),
 			bs.is(0, cephv1.OSDReplacementDraining, ""), bs.replicas(0, 1), bs.moveData(), bs.swap(0), bs.done(0))},
 	})
+}
+
+// fill stores data until the six disks of the cluster small are full to that percentage.
+func (bs fixtures) fill(percent int64) kittest.Act {
+	return bs.act(fmt.Sprintf("the disks are %d %% full", percent), func(_ context.Context, b *fixture) error {
+		b.ceph.PutData("data", 100000, int64(b.sim.Disks("n1")[0].Size)*2*percent/100)
+		return nil
+	})
+}
+
+// With two disks per host, the other disk cannot take all the data once they are about 45 % full.
+func TestInPlaceOnFullDisks(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	markedOut := bs.act("the mons mark osd.0 out", func(ctx context.Context, b *fixture) error {
+		b.asked[0] = true
+		return cephosd.Out(0).Do(ctx, b.ceph)
+	})
+	swapped := steps(bs.minute(), bs.is(0, readyForSwap, "pull the disk"), bs.insert("n1"), bs.done(0), bs.osds(6, 6), bs.allCopies())
+
+	all := map[string]story{
+		"a drain that stalls for lack of room": {small, slices.Concat(steps(bs.holdData(), bs.replace(0), bs.fill(70), bs.moveData(), bs.minute(),
+			bs.is(0, cephv1.OSDReplacementDraining, "osd replace 0 --one-copy-fewer"), bs.consent(spec.OneCopyFewer, 0)), swapped)},
+		"a working disk is refused": {small, steps(bs.fill(70), bs.replace(0), bs.is(0, refused, "osd replace 0 --one-copy-fewer"))},
+	}
+	for _, percent := range []int64{45, 55, 70} {
+		for name, request := range map[string][]kittest.Act{
+			"a dead disk":             steps(bs.unplug(0), bs.replace(0)),
+			"a dead disk that is out": steps(bs.unplug(0), markedOut, bs.replace(0)),
+			"a working disk":          steps(bs.consent(spec.OneCopyFewer, 0)),
+		} {
+			all[fmt.Sprintf("%s at %d percent", name, percent)] = story{small, slices.Concat(steps(bs.fill(percent)), request, swapped)}
+		}
+	}
+	bs.playAll(t, all)
 }
 
 func TestInPlaceBadInput(t *testing.T) {
@@ -214,6 +245,38 @@ func TestInPlaceBadInput(t *testing.T) {
 		disk := b.plug("n3", "sdc", 1)
 		return b.change(ctx, 2, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceWithAnnotation] = disk.Links[0] })
 	})
+	oldDiskBeside := bs.act("the old disk is put into another slot", func(_ context.Context, b *fixture) error {
+		disk := b.pulled["n3"]
+		disk.Name, disk.Slot = "sdc", "pci-0000:00:1f.2-ata-2"
+		disk.Links = []string{disk.Links[0], "/dev/disk/by-path/" + disk.Slot}
+		b.sim.Put("n3", &disk)
+		b.protected[disk.Serial] = true
+		return nil
+	})
+	failAtTheStop := bs.act("osd.1 fails when osd.2 is scaled down", func(_ context.Context, b *fixture) error {
+		b.tamper = func(ctx context.Context) {
+			var d appsv1.Deployment
+			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(2)}, &d); err == nil && *d.Spec.Replicas == 0 {
+				b.sim.Break(ceph.OSDName(1), true)
+				b.tamper = nil
+			}
+		}
+		return nil
+	})
+	var hidden []*sim.Disk
+	hide := bs.act("a controller hides both disks of n1", func(_ context.Context, b *fixture) error {
+		hidden = []*sim.Disk{b.sim.Pull("n1", "sdb"), b.sim.Pull("n1", "sdc")}
+		return nil
+	})
+	reveal := bs.act("the controller works again", func(_ context.Context, b *fixture) error {
+		for _, disk := range hidden {
+			b.sim.Put("n1", disk)
+		}
+		return nil
+	})
+	minSize := func(pool, n string) kittest.Act {
+		return bs.send("osd pool set", "pool", pool, "var", "min_size", "val", n)
+	}
 	of := func(parts ...[]kittest.Act) story { return story{single, slices.Concat(parts...)} }
 
 	bs.playAll(t, map[string]story{
@@ -221,6 +284,17 @@ func TestInPlaceBadInput(t *testing.T) {
 			bs.is(0, accepted, "Ceph needs the old disk"), bs.replicas(0, 1), bs.intact(), bs.putBack("n2"),
 			bs.is(0, readyForSwap, "pull the disk"), bs.swap(0), bs.done(0), bs.osds(3, 3), bs.allCopies())),
 		"the old disk returns": of(awaitsSwap, steps(bs.putBack("n3"), bs.is(2, accepted, "the device works"), bs.allCopies(), bs.withdraw(2), bs.asBefore(2))),
+		"the wrong disk is pulled in place of the dead one": of(steps(bs.broken(2, true), bs.replace(2), bs.is(2, readyForSwap, "pull the disk"),
+			bs.unplug(1), bs.insert("n2"), bs.is(2, accepted, "start any other OSD that is down"), bs.intact(), bs.putBack("n2"),
+			bs.is(2, readyForSwap, "pull the disk"), bs.swap(2), bs.broken(2, false), bs.done(2), bs.osds(3, 3), bs.allCopies())),
+		"the old disk returns after the destroy": of(awaitsSwap, steps(bs.failing(1), bs.insert("n3"), bs.is(2, cephv1.OSDReplacementProvisioning, "mkfs"),
+			oldDiskBeside, bs.deleteJob(spec.MakeName(2)), bs.done(2), bs.osds(3, 3), bs.allCopies())),
+		"a second OSD fails between the stop and the destroy": of(awaitsSwap, steps(failAtTheStop, bs.insert("n3"),
+			bs.is(2, accepted, "Ceph needs the old disk"), bs.intact(), bs.replicas(2, 1), bs.broken(1, false), bs.done(2), bs.allCopies())),
+		"a second OSD fails while a working one is stopped": of(steps(bs.consent(spec.OneCopyFewer, 2), bs.is(2, readyForSwap, "pull the disk"),
+			bs.broken(1, true), bs.replicas(2, 1), bs.intact(), bs.broken(1, false), bs.is(2, readyForSwap, "pull the disk"), bs.swap(2), bs.done(2), bs.allCopies())),
+		"two of three disks are dead": of(steps(bs.unplug(1), bs.unplug(2), bs.insert("n3"), bs.replace(2), bs.is(2, refused, "lower the min_size"), bs.intact(),
+			minSize("data", "1"), bs.done(2), minSize("data", "2"), bs.replace(1), bs.insert("n2"), bs.done(1), bs.allCopies())),
 		"a second OSD fails before the destroy": of(awaitsSwap, steps(bs.broken(1, true), bs.insert("n3"), bs.is(2, accepted, `PGs of pool "data"`), bs.intact(),
 			bs.broken(1, false), bs.done(2), bs.allCopies())),
 		"the statistics miss the failure": of(steps(bs.freezeStats(true), bs.unplug(2), bs.insert("n3"), bs.replace(2), bs.is(2, accepted, "ceph mgr fail"),
@@ -230,13 +304,17 @@ func TestInPlaceBadInput(t *testing.T) {
 		"a pool of size 1 on a working disk": of(sizeOne, steps(bs.consent(spec.OneCopyFewer, 2), bs.is(2, refused, `PGs of pool "scratch"`),
 			bs.consent(spec.AcceptLoss, 2), bs.is(2, refused, `PGs of pool "scratch"`), bs.replicas(2, 1))),
 		"a pool of size 1 on a dead disk": of(sizeOne, steps(bs.unplug(2), bs.insert("n3"), bs.replace(2), bs.is(2, refused, `PGs of pool "scratch"`),
-			bs.is(2, refused, "osd replace 2 --accept-loss"), bs.intact(), bs.consent(spec.AcceptLoss, 2), bs.done(2))),
+			bs.is(2, refused, "MiB)"), bs.is(2, refused, "osd replace 2 --accept-loss"), bs.intact(), bs.consent(spec.AcceptLoss, 2), bs.done(2))),
 		"a loss is not accepted for a readable disk": of(sizeOne, steps(bs.broken(2, true), bs.consent(spec.AcceptLoss, 2), spare), bs.minutes(5),
 			steps(bs.is(2, destroying, "has not confirmed that its device is lost"), bs.intact(), bs.broken(2, false), bs.withdraw(2), bs.asBefore(2))),
 		"erasure coding with one disk dead": of(erasure, awaitsSwap, steps(bs.insert("n3"), bs.done(2), bs.allCopies())),
+		"erasure coding with a working disk": of(erasure, steps(bs.consent(spec.OneCopyFewer, 2), bs.is(2, readyForSwap, "pull the disk"),
+			bs.swap(2), bs.done(2), bs.allCopies())),
 		"erasure coding with two disks down": of(erasure, steps(bs.broken(1, true), bs.unplug(2), bs.insert("n3"), bs.replace(2),
 			bs.is(2, refused, `PGs of pool "ec"`), bs.intact(), bs.broken(1, false), bs.done(2), bs.allCopies())),
 		"a controller hides the disks": of(awaitsSwap, bs.minutes(10), steps(bs.intact(), bs.putBack("n3"), bs.withdraw(2), bs.asBefore(2), bs.allCopies())),
+		"a controller hides both disks of a node": {small, slices.Concat(steps(bs.guard(true), hide, bs.replace(0, 1)), bs.minutes(10),
+			steps(bs.is(0, readyForSwap, "you can cancel"), bs.intact(), bs.withdraw(0, 1), reveal, bs.asBefore(0, 1), bs.allCopies()))},
 		"the new disk is smaller": of(awaitsSwap, steps(bs.insert("n3", func(d *sim.Disk) { d.Size = d.Size * 3 / 4 }),
 			bs.is(2, readyForSwap, "insert a larger disk"), bs.intact(), bs.insert("n3"), bs.done(2))),
 		"the new disk holds data": of(awaitsSwap, steps(bs.insert("n3", func(d *sim.Disk) { d.FSType = "ext4" }),
@@ -245,7 +323,7 @@ func TestInPlaceBadInput(t *testing.T) {
 			bs.broken(2, false)), bs.minutes(5), steps(bs.intact(), bs.osds(3, 3), bs.broken(2, true), bs.intact()), bs.minutes(5), steps(bs.broken(2, false), bs.done(2))),
 		"the first attempt on the new disk fails": of(awaitsSwap, steps(bs.failing(1), bs.insert("n3"), bs.is(2, cephv1.OSDReplacementProvisioning, "mkfs"),
 			bs.deleteJob(spec.MakeName(2)), bs.done(2), bs.allCopies())),
-		"the OSD was scaled down first": of(steps(scaleDown, bs.consent(spec.OneCopyFewer, 0), bs.is(0, readyForSwap, ""), bs.swap(0), bs.done(0), bs.allCopies())),
+		"the OSD was scaled down first": of(steps(scaleDown, bs.replace(0), bs.is(0, readyForSwap, ""), bs.swap(0), bs.done(0), bs.allCopies())),
 		"a scan has made the new disk another OSD": of(steps(bs.unplug(2), bs.insert("n3"), bs.rescan(), bs.osds(4, 4), bs.replace(2),
 			bs.is(2, readyForSwap, "kubectl castellan osd replace abandon 2"), bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(2), 2),
 			bs.osds(3, 3), bs.allCopies())),

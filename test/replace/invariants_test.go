@@ -181,6 +181,10 @@ func (b *fixture) violation(format string, args ...any) {
 }
 
 // command checks each Ceph command against D2 and D3 as it is sent.
+//
+//	D2  An OSD is destroyed or purged only when it is down, has no pod and is safe to destroy. The exception is a
+//	    replacement in place: the new disk is there, and Ceph has all data without the OSD or the user accepts the loss.
+//	D3  No OSD is marked out without a request.
 func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 	switch cmd.Prefix {
 	case "osd out", "osd in", "osd down", "osd destroy", "osd purge", "osd reweight":

@@ -36,6 +36,8 @@ type PG struct {
 
 // Objects counts the objects of a PG.
 type Objects struct {
+	// Bytes is their size, without replication.
+	Bytes int64 `json:"num_bytes"`
 	// Unfound objects are known to exist, but no OSD that is up has their latest version.
 	Unfound int64 `json:"num_objects_unfound"`
 }

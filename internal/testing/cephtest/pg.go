@@ -252,15 +252,17 @@ func (c *Cluster) pgLs(args) reply {
 	out := []obj{}
 	for _, p := range c.reportedPGs() {
 		p.Acting = slices.Clone(p.LastActing)
-		if pool := c.poolByID(p.Pool); pool != nil && pool.erasure {
-			for len(p.Acting) < pool.size {
+		var bytes int64
+		if pool := c.poolByID(p.Pool); pool != nil {
+			bytes = pool.bytes / int64(pool.pgNum)
+			for pool.erasure && len(p.Acting) < pool.size {
 				p.Acting = append(p.Acting, math.MaxInt32) // CRUSH_ITEM_NONE
 			}
 		}
 
 		row := pgJSON(p)
 		row["reported_epoch"] = cmp.Or(c.frozenPGs, &pgReport{epoch: c.osd.epoch}).epoch
-		row["stat_sum"] = obj{"num_objects": p.Objects, "num_objects_unfound": p.Unfound}
+		row["stat_sum"] = obj{"num_bytes": bytes, "num_objects_unfound": p.Unfound}
 		out = append(out, row)
 	}
 	return jsonReply(obj{"pg_ready": true, "pg_stats": out})

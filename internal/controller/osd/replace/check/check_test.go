@@ -27,6 +27,7 @@ func TestOrder(t *testing.T) {
 		r.Value, r.Destroyed, r.PVC, r.Room, r.Record = "x", true, "claim", "no room", nil
 		r.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true
 		r.Copies = []string{"Deployment copy"}
+		r.DeviceWorks = true
 	})
 	var got []string
 	for _, fix := range []func(){

@@ -46,6 +46,8 @@ type world struct {
 	Pools []cephosd.Pool
 	// NewDisk is the disk that the node has matched for osd.0, and Serial that of the one disk that it reports.
 	NewDisk, Serial string
+	// NoDevices empties the report's list of disks. SiblingReturns starts osd.1 when the PGs are listed.
+	NoDevices, SiblingReturns bool
 	// PVC replaces the PVC "old".
 	PVC *corev1.PersistentVolumeClaim
 	// Alone and Together are the first answer of safe-to-destroy, and the later ones.
@@ -99,10 +101,14 @@ func (w *world) report() *corev1.ConfigMap {
 	if w.Serial == "" {
 		return nil
 	}
+	devices := fmt.Sprintf(`[{"path":"/dev/sdb","serial":%q}]`, w.Serial)
+	if w.NoDevices {
+		devices = "[]"
+	}
 	return &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Name: spec.StatusMap("n1")},
 		Data: map[string]string{
-			"devices": fmt.Sprintf(`[{"path":"/dev/sdb","serial":%q}]`, w.Serial),
+			"devices": devices,
 			"swaps":   fmt.Sprintf(`{"matches":{"0":{"device":%q}}}`, w.NewDisk),
 		},
 	}
@@ -134,10 +140,16 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 		usage.Nodes = []cephosd.NodeUsage{{KB: 1, KBUsedData: 1}}
 	}
 	later := cephosd.Map{FSID: m.FSID, Pools: w.Pools, OSDs: *cmp.Or(w.Later, &m.OSDs)}
+	list := func() any {
+		if w.SiblingReturns {
+			m.OSDs[1].Up = true
+		}
+		return map[string]any{"pg_ready": true, "pg_stats": w.List}
+	}
 	return w.Reader(objects...), w.Ceph(map[string]any{
 		"osd dump": firstThen(m, later), "osd safe-to-destroy": firstThen(w.Alone, w.Together), "pg stat": decisiontest.PGStat(w.PGs),
 		"osd df": usage, "osd tree": tree, "osd crush rule dump": []any{}, "config dump": []any{}, "pg ls-by-osd": map[string]any{},
-		"pg ls": map[string]any{"pg_ready": true, "pg_stats": w.List}, "osd ok-to-stop": errors.New("no answer"),
+		"pg ls": list, "osd ok-to-stop": errors.New("no answer"),
 	})
 }
 

@@ -151,18 +151,6 @@ func dataElsewhereOrGivenUp(ctx context.Context, l *live) error {
 		members = l.intactMembers()
 	}
 
-	problem := listErr
-	if problem == nil {
-		problem = allServed(l.osdMap, pgs, members)
-	}
-	if problem == nil || spec.ConsentOf(l.deployment.Annotations, l.ID) != spec.AcceptLoss {
-		return problem
-	}
-	return lossAccepted(ctx, l, members)
-}
-
-// allServed returns a wait unless every PG is shown to be active, with all its objects, on other OSDs than members.
-func allServed(m cephosd.Map, pgs []pg.PG, members []cephosd.OSD) error {
 	downAt := 0
 	for _, o := range members {
 		if o.Up {
@@ -171,10 +159,33 @@ func allServed(m cephosd.Map, pgs []pg.PG, members []cephosd.OSD) error {
 		downAt = max(downAt, o.DownAt)
 	}
 
+	problem := listErr
+	if problem == nil {
+		problem = allServed(l.osdMap, pgs, downAt)
+	}
+	if problem == nil || spec.ConsentOf(l.deployment.Annotations, l.ID) != spec.AcceptLoss {
+		return problem
+	}
+	return lossAccepted(ctx, l, members)
+}
+
+// allServed returns a wait unless every PG is shown to be active, with all its objects, on OSDs that are up. downAt
+// is the epoch in which the last OSD on the old device went down.
+func allServed(m cephosd.Map, pgs []pg.PG, downAt int) error {
+	upFrom := map[int]int{}
+	lastFailure := 0
+	for _, o := range m.OSDs {
+		if o.Up {
+			upFrom[o.ID] = o.UpFrom
+		} else {
+			lastFailure = max(lastFailure, o.DownAt)
+		}
+	}
+
 	listed := map[int]int{}
 	newest := 0
 	for _, p := range pgs {
-		if why := whyNotServed(m, p, downAt); why != "" {
+		if why := whyNotServed(p, upFrom, lastFailure); why != "" {
 			return notSafe("PG %s %s", p.ID, why)
 		}
 		listed[p.Pool()]++
@@ -192,20 +203,25 @@ func allServed(m cephosd.Map, pgs []pg.PG, members []cephosd.OSD) error {
 	return nil
 }
 
-// whyNotServed returns why a PG's report does not prove that OSDs which are up have all its data, or "".
-func whyNotServed(m cephosd.Map, p pg.PG, downAt int) string {
+// whyNotServed returns why a PG's report does not prove that OSDs which are up have all its data, or "". upFrom
+// holds the epoch in which each of those started.
+//
+// The age of the report alone is no reason, because Ceph need not report an idle PG again.
+func whyNotServed(p pg.PG, upFrom map[int]int, lastFailure int) string {
+	// Only a recovery reads from OSDs outside the acting set, which the report does not name.
+	recovers := p.Has("recovering") || p.Has("recovery_wait") || p.Has("recovery_toofull")
 	switch {
 	case !p.Has("active") || p.Has("stale"):
 		return "is " + p.State
 	case p.Objects.Unfound > 0 || p.Has("recovery_unfound") || p.Has("backfill_unfound"):
 		return "has unfound objects"
-	case !pg.Redundant(p.State) && p.ReportedEpoch < downAt:
-		return "lacks copies, and has not been reported since the OSD stopped"
+	case recovers && p.ReportedEpoch < lastFailure:
+		return "recovers objects, and has not been reported since an OSD went down"
 	}
 
 	for _, id := range p.Acting {
-		o, _ := m.Find(id)
-		upSinceReport := bool(o.Up) && o.UpFrom <= p.ReportedEpoch
+		since, up := upFrom[id]
+		upSinceReport := up && since <= p.ReportedEpoch
 		if id != pg.NoOSD && !upSinceReport {
 			return fmt.Sprintf("was last reported on osd.%d, which has been down since", id)
 		}

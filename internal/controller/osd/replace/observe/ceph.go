@@ -169,7 +169,7 @@ func (s *facts) readDrain(ctx context.Context, v *view.View) error {
 // stalled reports whether waiting will not make an OSD that is out safe to destroy.
 func (s *facts) stalled(stat pg.Stat) bool {
 	if s.Operation == spec.Replace && !s.DeviceWorks() {
-		return view.Settled(stat) // Ceph has recovered what it can
+		return view.Settled(stat) || view.LacksRoom(stat) // Ceph has recovered what it can, or will not finish
 	}
 	tooFull := view.Settled(stat) && view.LacksRoom(stat)
 	nowhereToGo := stat.AllClean() || tooFull

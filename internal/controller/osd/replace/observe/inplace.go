@@ -63,8 +63,8 @@ func (s *facts) askToStopWorkingOSD(ctx context.Context, v *view.View) {
 	}
 
 	// The budget alone would let two disks of one failure domain stop at the same moment.
-	if ahead := v.Ahead(s.ID, s.Saved); len(ahead) > 0 {
-		s.QueueReason = fmt.Sprintf("it waits for osd.%d: disks are replaced in place one at a time", ahead[0])
+	if other, ok := v.StopsFirst(s.ID, s.Saved); ok {
+		s.QueueReason = fmt.Sprintf("it waits for osd.%d: disks are replaced in place one at a time", other)
 		return
 	}
 

@@ -761,7 +761,7 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 		reason, has string
 	}{
 		{base(func(s *plan.State) { s.Safety, s.SafetyWhy, s.Up = plan.Unsafe, "PGs are mapped to it", true }), cephv1.OSDReplacementDraining, "Draining", "PGs are mapped to it"},
-		{base(func(s *plan.State) { s.Safety, s.DrainStalled = plan.Unsafe, true }), cephv1.OSDReplacementDraining, "DrainStalled", "failure domain"},
+		{base(func(s *plan.State) { s.Safety, s.DrainStalled, s.Up = plan.Unsafe, true, true }), cephv1.OSDReplacementDraining, "DrainStalled", "no other OSD"},
 		{base(func(s *plan.State) { s.In, s.QueueReason = true, "it waits for osd.3" }), cephv1.OSDReplacementAccepted, "Queued", "osd.3"},
 		{base(func(s *plan.State) { s.CephAnswered, s.Unreachable = false, "timed out" }), cephv1.OSDReplacementDraining, "CephUnreachable", "timed out"},
 		{base(func(s *plan.State) { s.Replicas, s.Pods, s.PodsHint = 0, []string{"p1"}, "node n1 does not answer" }), cephv1.OSDReplacementDestroying, "PodsTerminating", "node n1 does not answer"},

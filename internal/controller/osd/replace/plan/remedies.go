@@ -25,7 +25,7 @@ func (r Remedies) OneCopyFewer() string {
 func (r Remedies) DataAtRisk(running bool) string {
 	const others = "start any other OSD that is down"
 	if running {
-		return others + ", give those pools more copies than their min_size, or delete them"
+		return others + ", run ceph pg repair for any inconsistent PG, and give those pools more copies than their min_size or delete them"
 	}
 	return "put the old disk back if it still works, " + others + ", or lower the min_size of those pools to the copies that are left; " +
 		"if the disk is lost for good, accept losing that data: " + r.confirm("--accept-loss", spec.AcceptLoss)

@@ -156,7 +156,7 @@ func (s State) awaitSwap() Action {
 	case last != nil:
 		a.Message = "node " + s.Saved.Node + " no longer has the new disk " + attemptedDisk(last) + ": insert a blank one"
 	case s.Saved.InPlace:
-		a.Hint = "keep the old disk until all PGs are clean; the OSD is destroyed only once the new disk is there"
+		a.Hint = "keep the old disk until all PGs are clean; the OSD is destroyed only once the new disk is there, so you can cancel until then"
 	}
 	if s.ScanPending && a.Hint == "" {
 		a.Hint = "if this lasts, see status.components.provisioning"

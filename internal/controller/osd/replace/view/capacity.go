@@ -9,6 +9,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
@@ -142,6 +143,30 @@ func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 		ids[i] = o.id
 	}
 	return ids
+}
+
+// StopsFirst returns an OSD on another device that the working OSD id must wait for before it is replaced in place:
+// one that is stopped for that already, or whose request with the same consent was accepted earlier. Unlike Ahead, it
+// ignores whether OSDs are out, because two that the user has marked out would wait for each other.
+func (v *View) StopsFirst(id int, mine *plan.SavedState) (int, bool) {
+	for _, other := range slices.Sorted(maps.Keys(v.Deployments)) {
+		d := v.Deployments[other]
+		saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], other)
+		if other == id || err != nil || saved == nil || mine.Set.Same(saved.Set) {
+			continue
+		}
+		if _, intact := Intact(v.OSDMap, other, saved.UUID); !intact {
+			continue
+		}
+
+		stopped := saved.InPlace && ptr.Deref(d.Spec.Replicas, 1) == 0
+		confirmed := spec.ConsentOf(d.Annotations, other) == spec.OneCopyFewer
+		earlier := cmp.Or(saved.Accepted.Compare(mine.Accepted), other-id) < 0
+		if stopped || (confirmed && earlier) {
+			return other, true
+		}
+	}
+	return 0, false
 }
 
 // awaitsAcceptance reports whether d has a confirmed request for a replacement that can still be accepted.

@@ -22,9 +22,16 @@ func (v *View) DataElsewhere(ctx context.Context, ids []int) (answer plan.Answer
 }
 
 func dataElsewhere(m cephosd.Map, pgs []pg.PG, ids []int) (answer plan.Answer, why string) {
-	downAt := 0
-	for _, id := range ids {
-		if o, _ := m.Find(id); !o.Up {
+	// downAt is the epoch in which the last of these OSDs went down, and lastFailure the same for all OSDs.
+	var downAt, lastFailure int
+	osds := map[int]cephosd.OSD{}
+	for _, o := range m.OSDs {
+		osds[o.ID] = o
+		if o.Up {
+			continue
+		}
+		lastFailure = max(lastFailure, o.DownAt)
+		if slices.Contains(ids, o.ID) {
 			downAt = max(downAt, o.DownAt)
 		}
 	}
@@ -35,14 +42,15 @@ func dataElsewhere(m cephosd.Map, pgs []pg.PG, ids []int) (answer plan.Answer, w
 
 	var needed, outdated []string
 	for _, pool := range m.Pools {
-		count := map[plan.Answer]int{}
+		byAnswer := map[plan.Answer][]pg.PG{}
 		for _, p := range byPool[pool.ID] {
-			count[servedWithout(m, pool, p, ids, downAt)]++
+			a := servedWithout(osds, pool, p, ids, lastFailure)
+			byAnswer[a] = append(byAnswer[a], p)
 		}
-		if n := count[plan.Unsafe]; n > 0 {
-			needed = append(needed, fmt.Sprintf("%d of the %d PGs of pool %q", n, pool.PGNum, pool.Name))
+		if atRisk := byAnswer[plan.Unsafe]; len(atRisk) > 0 {
+			needed = append(needed, describePGs(pool, atRisk))
 		}
-		if count[plan.Unknown] > 0 || len(byPool[pool.ID]) < pool.PGNum {
+		if len(byAnswer[plan.Unknown]) > 0 || len(byPool[pool.ID]) < pool.PGNum {
 			outdated = append(outdated, fmt.Sprintf("%q", pool.Name))
 		}
 	}
@@ -52,31 +60,60 @@ func dataElsewhere(m cephosd.Map, pgs []pg.PG, ids []int) (answer plan.Answer, w
 	case len(needed) > 0:
 		return plan.Unsafe, kit.Few(needed)
 	case len(outdated) > 0:
-		return plan.Unknown, "PGs of pool " + kit.Few(outdated) + " are peering, or have not been reported since an OSD started or stopped"
+		return plan.Unknown, "PGs of pool " + kit.Few(outdated) + " are not active yet, or have not been reported since an OSD started or stopped"
 	case len(pgs) > 0 && !reportedSince:
 		return plan.Unknown, "no PG has been reported since the OSD went down"
 	}
 	return plan.Safe, ""
 }
 
-// servedWithout judges one PG. downAt is the epoch in which the last of the OSDs went down, or 0.
-func servedWithout(m cephosd.Map, pool cephosd.Pool, p pg.PG, ids []int, downAt int) plan.Answer {
-	// Ceph need not report a PG again that the failure has not touched, so one with all its copies may be older.
-	outdated := p.Has("stale") || (!pg.Redundant(p.State) && p.ReportedEpoch < downAt)
-	others := 0
+// describePGs says how much of a pool is at stake. The size leaves out PGs that take writes, so that the text is stable.
+func describePGs(pool cephosd.Pool, pgs []pg.PG) string {
+	var bytes int64
+	for _, p := range pgs {
+		if !p.Has("active") || p.Has("stale") {
+			bytes += p.Objects.Bytes
+		}
+	}
+
+	text := fmt.Sprintf("%d of the %d PGs of pool %q", len(pgs), pool.PGNum, pool.Name)
+	if bytes > 0 {
+		text += " (" + kit.Bytes(float64(bytes)) + ")"
+	}
+	return text
+}
+
+// servedWithout judges whether one PG can do without the OSDs with these ids.
+func servedWithout(osds map[int]cephosd.OSD, pool cephosd.Pool, p pg.PG, ids []int, lastFailure int) plan.Answer {
+	// Ceph need not report an idle PG again, so an old report holds while its OSDs stay up. The exception is a PG
+	// that recovers objects, because it may fetch them from an OSD outside its acting set.
+	recovers := hasAny(p.State, "recovering", "recovery_wait", "recovery_toofull")
+	outdated := p.Has("stale") || (recovers && p.ReportedEpoch < lastFailure)
+	var leaving, others int
 	for _, id := range p.Acting {
 		if id == pg.NoOSD {
 			continue
 		}
-		o, _ := m.Find(id)
+		o := osds[id]
 		outdated = outdated || !bool(o.Up) || p.ReportedEpoch < o.UpFrom
-		if bool(o.Up) && !slices.Contains(ids, id) {
+		switch {
+		case !bool(o.Up):
+		case slices.Contains(ids, id):
+			leaving++
+		default:
 			others++
 		}
 	}
 
 	// A new mgr knows no PG at first. A PG whose only OSD is down stays unknown.
 	transient := hasAny(p.State, "peering", "activating", "creating", "premerge") || (p.Has("unknown") && pool.Size > 1)
+	lacksData := p.Objects.Unfound > 0 || hasAny(p.State, "down", "incomplete", "peered", "recovery_unfound", "backfill_unfound")
+
+	// A running OSD may have the only good copy of a damaged object. Once it is down, the PG cannot be repaired
+	// until the new disk is filled, so waiting would not help.
+	mayHoldGoodCopy := leaving > 0 && p.Has("inconsistent")
+
+	// The order matters: a PG with too few running OSDs needs the old disk, however old its report is.
 	switch {
 	case transient:
 		return plan.Unknown
@@ -84,8 +121,10 @@ func servedWithout(m cephosd.Map, pool cephosd.Pool, p pg.PG, ids []int, downAt 
 		return plan.Unsafe
 	case outdated:
 		return plan.Unknown
-	case !p.Has("active") || p.Objects.Unfound > 0 || hasAny(p.State, "recovery_unfound", "backfill_unfound"):
+	case lacksData || mayHoldGoodCopy:
 		return plan.Unsafe
+	case !p.Has("active"):
+		return plan.Unknown
 	}
 	return plan.Safe
 }

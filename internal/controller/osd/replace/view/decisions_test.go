@@ -27,7 +27,8 @@ func TestDecisions(t *testing.T) {
 		List    []pg.PG
 	}
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
-		Names: map[string]any{"acceptLoss": spec.AcceptLoss.Added(spec.MetadataConfirmation(0)), "prepareJob": spec.MakeName(0)},
+		Names: map[string]any{"acceptLoss": spec.AcceptLoss.Added(spec.MetadataConfirmation(0)), "prepareJob": spec.MakeName(0),
+			"oneCopyFewer": spec.OneCopyFewer.Added(spec.Confirmation(0))},
 		Decide: func(f *facts) string {
 			if d := f.Deployments[0]; d != nil && f.Saved != nil {
 				f.Saved.Record.UUID = f.Saved.UUID
@@ -42,6 +43,8 @@ func TestDecisions(t *testing.T) {
 				return fmt.Sprint(Settled(f.PGs))
 			case "AnyRuns":
 				return fmt.Sprint(f.AnyRuns(f.Set.IDs()))
+			case "StopsFirst":
+				return fmt.Sprint(f.StopsFirst(1, &plan.SavedState{Accepted: decisiontest.Now}))
 			case "Consent":
 				return fmt.Sprintf("%q", f.Consent(f.Set.IDs()))
 			case "DataElsewhere":
