@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -98,22 +99,15 @@ func testSwapLargerDisks(t *testing.T, r *replacements) {
 	old := []osd{r.osd(t, 0), r.osd(t, 1), r.osd(t, 2)}
 	sh := r.terminal(t)
 	sh.expect(t, "kubectl castellan osd replace 0 --watch", 1, "kubectl castellan osd replace 0 --one-copy-fewer")
-	sh.run(t, "kubectl castellan osd replace 0 --one-copy-fewer")
-	r.deploymentUntil(t, 0, "accepted", has(runningAnnotation))
-	sh.run(t, "kubectl castellan osd replace 1 2 --one-copy-fewer")
+	sh.run(t, "kubectl castellan osd replace 0 1 2 --one-copy-fewer")
 
-	for i, o := range old {
-		testlab.Until(t, stepTimeout, fmt.Sprintf("the disk of osd.%d may be pulled", o.id), func(ctx context.Context) error {
-			phase, waitsFor, err := r.replacement(ctx, o.id)
-			if err == nil && !strings.Contains(waitsFor, "pull the disk") {
-				err = fmt.Errorf("%s: %s", phase, waitsFor)
-			}
-			return err
-		})
+	for left := slices.Clone(old); len(left) > 0; {
+		o := r.untilOffered(t, left)
+		left = slices.DeleteFunc(left, func(other osd) bool { return other.id == o.id })
 		r.untilOSD(t, o.id, "is stopped, but not destroyed", func(m osdMapEntry) bool { return !m.up && m.uuid == o.uuid })
-		for _, next := range old[i+1:] {
-			if m, err := r.seen.osd(next.id); err != nil || !m.up {
-				t.Fatalf("osd.%d is %+v (%v), want it to run until all copies are back", next.id, m, err)
+		for _, other := range old {
+			if m, err := r.seen.osd(other.id); other.id != o.id && err == nil && !m.up {
+				t.Fatalf("osd.%d is %+v, want it to run while osd.%d is stopped", other.id, m, o.id)
 			}
 		}
 
@@ -131,12 +125,31 @@ func testSwapLargerDisks(t *testing.T, r *replacements) {
 	}
 }
 
+// untilOffered returns the first of the OSDs whose disk the status asks to pull.
+func (r *replacements) untilOffered(t *testing.T, osds []osd) (offered osd) {
+	t.Helper()
+	testlab.Until(t, stepTimeout, "the next disk may be pulled", func(ctx context.Context) error {
+		var waits []error
+		for _, o := range osds {
+			phase, waitsFor, err := r.replacement(ctx, o.id)
+			if strings.HasPrefix(waitsFor, "pull the disk") {
+				offered = o
+				return nil
+			}
+			waits = append(waits, err, fmt.Errorf("osd.%d is %s: %s", o.id, phase, waitsFor))
+		}
+		return errors.Join(waits...)
+	})
+	return offered
+}
+
 func (r *replacements) untilOSD(t *testing.T, id int, what string, is func(osdMapEntry) bool) {
 	t.Helper()
-	testlab.Until(t, stepTimeout, fmt.Sprintf("osd.%d %s", id, what), func(context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("osd.%d %s", id, what), func(ctx context.Context) error {
 		m, err := r.seen.osd(id)
 		if err == nil && !is(m) {
-			err = fmt.Errorf("it is %+v", m)
+			phase, waitsFor, _ := r.replacement(ctx, id) // there may be none
+			err = fmt.Errorf("it is %+v, and its replacement is %q: %s", m, phase, waitsFor)
 		}
 		return err
 	})
