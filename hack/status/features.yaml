@@ -116,10 +116,11 @@
       tests: TestReplacement
       readme: Disk replacement
     - name: "[Replacement in place](operations/osd-replacement.md#when-the-data-has-nowhere-to-go) on three hosts with one disk each"
-      tests: TestSwapOnly test/replace/TestInPlace test/replace/TestInPlaceBadInput test/replace/TestInPlaceOnPVCs
+      tests: TestSwapOnly test/replace/TestInPlace test/replace/TestInPlaceOnFullDisks test/replace/TestInPlaceBadInput test/replace/TestInPlaceOnPVCs
+      limits: Two full disks per host, encryption, metadata devices, PVCs, erasure coding and an accepted loss only in simulation
     - name: "[A swapped disk](operations/osd-replacement.md#just-swap-the-disk) starts its OSD's replacement"
       tests: TestSwapOnly test/replace/TestSwapIsTheRequest test/replace/TestSwapBadInput test/replace/TestSwapWithoutTheField
-      limits: Encryption, metadata devices, PVCs, erasure coding and an accepted loss only in simulation
+      limits: Encryption and metadata devices only in simulation
     - name: "[Naming a failing disk](operations/disk-health.md)"
       tests: test/operator/TestDiskThatFailsSMARTIsNamed test/operator/TestDiskWithIOErrorsIsNamedUntilItIsReplaced
       limits: Never with a real failing disk, or with real SMART data
