@@ -263,6 +263,16 @@ func TestInPlaceBadInput(t *testing.T) {
 		}
 		return nil
 	})
+	addDisk := bs.act("a disk is added in another slot", func(_ context.Context, b *fixture) error {
+		b.plug("n3", "sdc", 1)
+		return nil
+	})
+	moveToOldSlot := bs.act("that disk is moved to the old slot", func(_ context.Context, b *fixture) error {
+		disk, old := b.sim.Pull("n3", "sdc"), b.pulled["n3"]
+		disk.Slot, disk.Links = old.Slot, []string{disk.Links[0], old.Links[1]}
+		b.sim.Put("n3", disk)
+		return nil
+	})
 	var hidden []*sim.Disk
 	hide := bs.act("a controller hides both disks of n1", func(_ context.Context, b *fixture) error {
 		hidden = []*sim.Disk{b.sim.Pull("n1", "sdb"), b.sim.Pull("n1", "sdc")}
@@ -281,7 +291,7 @@ func TestInPlaceBadInput(t *testing.T) {
 
 	bs.playAll(t, map[string]story{
 		"the wrong disk is pulled and put back": of(steps(bs.consent(spec.OneCopyFewer, 0), bs.unplug(1), bs.insert("n2"),
-			bs.is(0, accepted, "Ceph needs the old disk"), bs.replicas(0, 1), bs.intact(), bs.putBack("n2"),
+			bs.is(0, accepted, "not all PGs are active and clean"), bs.replicas(0, 1), bs.intact(), bs.putBack("n2"),
 			bs.is(0, readyForSwap, "pull the disk"), bs.swap(0), bs.done(0), bs.osds(3, 3), bs.allCopies())),
 		"the old disk returns": of(awaitsSwap, steps(bs.putBack("n3"), bs.is(2, accepted, "the device works"), bs.allCopies(), bs.withdraw(2), bs.asBefore(2))),
 		"the wrong disk is pulled in place of the dead one": of(steps(bs.broken(2, true), bs.replace(2), bs.is(2, readyForSwap, "pull the disk"),
@@ -294,13 +304,13 @@ func TestInPlaceBadInput(t *testing.T) {
 		"a second OSD fails while a working one is stopped": of(steps(bs.consent(spec.OneCopyFewer, 2), bs.is(2, readyForSwap, "pull the disk"),
 			bs.broken(1, true), bs.replicas(2, 1), bs.intact(), bs.broken(1, false), bs.is(2, readyForSwap, "pull the disk"), bs.swap(2), bs.done(2), bs.allCopies())),
 		"two of three disks are dead": of(steps(bs.unplug(1), bs.unplug(2), bs.insert("n3"), bs.replace(2), bs.is(2, refused, "lower the min_size"), bs.intact(),
-			minSize("data", "1"), bs.done(2), minSize("data", "2"), bs.replace(1), bs.insert("n2"), bs.done(1), bs.allCopies())),
+			minSize("data", "1"), minSize(".mgr", "1"), bs.done(2), minSize("data", "2"), minSize(".mgr", "2"), bs.replace(1), bs.insert("n2"), bs.done(1), bs.allCopies())),
 		"a second OSD fails before the destroy": of(awaitsSwap, steps(bs.broken(1, true), bs.insert("n3"), bs.is(2, accepted, `PGs of pool "data"`), bs.intact(),
 			bs.broken(1, false), bs.done(2), bs.allCopies())),
 		"the statistics miss the failure": of(steps(bs.freezeStats(true), bs.unplug(2), bs.insert("n3"), bs.replace(2), bs.is(2, accepted, "ceph mgr fail"),
 			bs.intact(), bs.freezeStats(false), bs.done(2))),
 		"the statistics miss a restart of another OSD": of(awaitsSwap, steps(bs.freezeStats(true), bs.broken(1, true), bs.broken(1, false), bs.insert("n3"),
-			bs.is(2, readyForSwap, "ceph mgr fail"), bs.intact(), bs.freezeStats(false), bs.done(2))),
+			bs.is(2, accepted, "ceph mgr fail"), bs.intact(), bs.freezeStats(false), bs.done(2))),
 		"a pool of size 1 on a working disk": of(sizeOne, steps(bs.consent(spec.OneCopyFewer, 2), bs.is(2, refused, `PGs of pool "scratch"`),
 			bs.consent(spec.AcceptLoss, 2), bs.is(2, refused, `PGs of pool "scratch"`), bs.replicas(2, 1))),
 		"a pool of size 1 on a dead disk": of(sizeOne, steps(bs.unplug(2), bs.insert("n3"), bs.replace(2), bs.is(2, refused, `PGs of pool "scratch"`),
@@ -310,8 +320,10 @@ func TestInPlaceBadInput(t *testing.T) {
 		"erasure coding with one disk dead": of(erasure, awaitsSwap, steps(bs.insert("n3"), bs.done(2), bs.allCopies())),
 		"erasure coding with a working disk": of(erasure, steps(bs.consent(spec.OneCopyFewer, 2), bs.is(2, readyForSwap, "pull the disk"),
 			bs.swap(2), bs.done(2), bs.allCopies())),
-		"erasure coding with two disks down": of(erasure, steps(bs.broken(1, true), bs.unplug(2), bs.insert("n3"), bs.replace(2),
+		"erasure coding with two disks down": of(erasure, steps(bs.unplug(2), bs.broken(1, true), bs.insert("n3"), bs.replace(2),
 			bs.is(2, refused, `PGs of pool "ec"`), bs.intact(), bs.broken(1, false), bs.done(2), bs.allCopies())),
+		"erasure coding with an outdated shard": of(erasure, steps(bs.broken(1, true), bs.unplug(2), bs.broken(1, false), bs.insert("n3"), bs.replace(2),
+			bs.is(2, refused, `PGs of pool "ec"`), bs.intact(), bs.putBack("n3"), bs.withdraw(2), bs.asBefore(2), bs.allCopies())),
 		"a controller hides the disks": of(awaitsSwap, bs.minutes(10), steps(bs.intact(), bs.putBack("n3"), bs.withdraw(2), bs.asBefore(2), bs.allCopies())),
 		"a controller hides both disks of a node": {small, slices.Concat(steps(bs.guard(true), hide, bs.replace(0, 1)), bs.minutes(10),
 			steps(bs.is(0, readyForSwap, "you can cancel"), bs.intact(), bs.withdraw(0, 1), reveal, bs.asBefore(0, 1), bs.allCopies()))},
@@ -323,8 +335,9 @@ func TestInPlaceBadInput(t *testing.T) {
 			bs.broken(2, false)), bs.minutes(5), steps(bs.intact(), bs.osds(3, 3), bs.broken(2, true), bs.intact()), bs.minutes(5), steps(bs.broken(2, false), bs.done(2))),
 		"the first attempt on the new disk fails": of(awaitsSwap, steps(bs.failing(1), bs.insert("n3"), bs.is(2, cephv1.OSDReplacementProvisioning, "mkfs"),
 			bs.deleteJob(spec.MakeName(2)), bs.done(2), bs.allCopies())),
-		"the OSD was scaled down first": of(steps(scaleDown, bs.replace(0), bs.is(0, readyForSwap, ""), bs.swap(0), bs.done(0), bs.allCopies())),
-		"a scan has made the new disk another OSD": of(steps(bs.unplug(2), bs.insert("n3"), bs.rescan(), bs.osds(4, 4), bs.replace(2),
+		"the OSD was scaled down first":   of(steps(scaleDown, bs.replace(0), bs.is(0, readyForSwap, ""), bs.swap(0), bs.done(0), bs.allCopies())),
+		"a scan comes before the request": of(steps(bs.unplug(2), bs.insert("n3"), bs.rescan(), bs.replace(2), bs.done(2), bs.osds(3, 3), bs.allCopies())),
+		"the disk in the slot is another OSD already": of(steps(bs.unplug(2), addDisk, bs.rescan(), bs.osds(4, 4), moveToOldSlot, bs.replace(2),
 			bs.is(2, readyForSwap, "kubectl castellan osd replace abandon 2"), bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(2), 2),
 			bs.osds(3, 3), bs.allCopies())),
 	})
