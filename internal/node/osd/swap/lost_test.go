@@ -55,7 +55,7 @@ func TestOnlyALostDeviceIsLost(t *testing.T) {
 		"it does not answer":               {node{devices: []device.Device{fast}, heads: map[string]error{fast.Path: errors.New("no answer within 30s")}}, wire.Disk{Serial: "FAST"}, "is not known"},
 		"a disk hangs":                     {node{unread: map[string]error{"sdb": inspect.ErrStalled}}, wire.Disk{Serial: "FAST"}, "sdb: it does not answer"},
 		"the device scan fails":            {node{scan: errors.New("lsblk: no answer")}, wire.Disk{Serial: "FAST"}, "is not known"},
-		"one without a serial may be it":   {node{devices: []device.Device{nameless}}, wire.Disk{ByPath: "/dev/disk/by-path/p"}, "may be, the metadata device"},
+		"one without a serial may be it":   {node{devices: []device.Device{nameless}}, wire.Disk{ByPath: "/dev/disk/by-path/p"}, "may be, the old device"},
 		"it has its OSD's database, still": {node{devices: []device.Device{with(func(d *device.Device) { d.Serial, d.OSDs = "X", []device.OSD{{ID: 5, UUID: "u5", Role: device.RoleDB}} })}}, wire.Disk{Serial: "FAST"}, "can be read"},
 	} {
 		err := VerifyLost(t.Context(), c.node, wire.Pending{OSD: 5, UUID: "u5", Metadata: true, Old: c.old})
