@@ -3,6 +3,7 @@ package operator_test
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -36,6 +37,12 @@ func (w *world) diskOf(id int) (string, *sim.Disk) {
 func (w *world) scrape(id int, smartctl string) {
 	_, disk := w.diskOf(id)
 	w.ceph.ScrapeDevice("SIM_"+disk.Serial, w.run.Start, smartctl)
+}
+
+// startSMARTPeriod advances the operator's clock to the time at which all disks' samples are next due.
+func (w *world) startSMARTPeriod() {
+	const period = 6 * time.Hour
+	w.run.Start = w.run.Start.Truncate(period).Add(period)
 }
 
 // pollDisks runs only the controller disk-health, once a minute, and returns how often it has read SMART samples.
@@ -85,7 +92,7 @@ func TestDiskThatFailsSMARTIsNamed(t *testing.T) {
 	w.scrape(0, cephtest.SMARTPassed)
 	w.scrape(1, cephtest.SMARTFailed)
 	w.scrape(2, cephtest.SMARTError)
-	w.run.Start = w.run.Start.Add(6 * time.Hour)
+	w.startSMARTPeriod()
 
 	unavailable := func(details map[string]cephv1.CephHealthMessage) {
 		w.editStatus(func(s *cephv1.ClusterStatus) { s.CephStatus.Details = details })
@@ -128,6 +135,7 @@ func TestDiskThatFailsSMARTIsNamed(t *testing.T) {
 func TestDiskWithIOErrorsIsNamedUntilItIsReplaced(t *testing.T) {
 	w := newWorld(t)
 	node, disk := w.diskOf(1)
+	crashed := w.ceph.Now()
 	w.must(cephtest.PostCrash(t.Context(), w.ceph, "osd.0", w.ceph.Now()))
 	w.must(cephtest.PostIOError(t.Context(), w.ceph, "osd.1", "block", w.ceph.Now()))
 	w.must(cephtest.PostIOError(t.Context(), w.ceph, "osd.2", "block", w.ceph.Now()))
@@ -150,11 +158,48 @@ func TestDiskWithIOErrorsIsNamedUntilItIsReplaced(t *testing.T) {
 	w.settle()
 	w.pollDisks(1)
 	w.listed(`\n1 .* destroyed \(ReadyForSwap\) +no SMART data\n`)
+	crashes, err := status.New(w.ceph).NewCrashes(t.Context())
+	if err != nil || len(crashes) != 1 || crashes[0].Daemon != "osd.0" {
+		t.Errorf("new crashes = %+v, %v, want only that of osd.0, because osd.1 is destroyed", crashes, err)
+	}
 
 	w.sim.Break("osd.1", false)
 	w.sim.Pull(node, disk.Name)
 	w.sim.AddDisk(node, disk.Name)
 	w.settle()
+
+	// A crash of the old disk is posted late.
+	w.must(cephtest.PostIOError(t.Context(), w.ceph, "osd.1", "block", crashed))
 	w.pollDisks(1)
 	w.listed(`\n1 .* up, in +no SMART data\n`)
+}
+
+func TestDiskHealthSendsNoCommandPerOSD(t *testing.T) {
+	w := newWorld(t)
+	for id := range 6 {
+		w.must(cephtest.PostIOError(t.Context(), w.ceph, fmt.Sprint("osd.", id), "block", w.ceph.Now()))
+	}
+	w.startSMARTPeriod()
+	w.pollDisks(7)
+
+	for _, c := range w.ceph.Commands() {
+		if !slices.Contains([]string{"device ls", "crash ls-new", "osd dump", "osd stat"}, c.Prefix) {
+			t.Errorf("a steady-state reconcile sent %s, want only commands about the whole cluster", c.Command)
+		}
+	}
+}
+
+// Four hung commands would block all others to the mgr, and with them replacements.
+func TestSMARTReadsStopWhenOneHangs(t *testing.T) {
+	w := newWorld(t)
+	w.startSMARTPeriod()
+	w.ceph.Inject(cephtest.Fault{Prefix: "device get-health-metrics", Times: 1, ReplyLost: true})
+	if reads := w.pollDisks(10); reads != 1 {
+		t.Errorf("%d reads of samples, want none after the first has got no answer", reads)
+	}
+
+	w.startSMARTPeriod()
+	if reads := w.pollDisks(10); reads != 6 {
+		t.Errorf("%d reads of samples in the next period, want one for each of the 6 disks", reads)
+	}
 }

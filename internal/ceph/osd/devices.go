@@ -61,7 +61,7 @@ func (c Client) Devices(ctx context.Context) ([]Device, error) {
 // SMARTSample is the result of one run of smartctl.
 type SMARTSample struct {
 	Time time.Time
-	// Passed is the disk's own verdict. It is nil if smartctl has failed or the disk has no SMART.
+	// Passed is the disk's own verdict. It is nil if smartctl has failed, or if the disk has no SMART or has it turned off.
 	Passed *bool
 }
 
@@ -76,6 +76,10 @@ func (c Client) SMARTSamples(ctx context.Context, deviceID string) ([]SMARTSampl
 		Status struct {
 			Passed *bool `json:"passed"`
 		} `json:"smart_status"`
+		// Support is missing before smartctl 7.3.
+		Support struct {
+			Enabled *bool `json:"enabled"`
+		} `json:"smart_support"`
 	}
 	byTime, err := ceph.MgrJSON[map[string]smartctl](ctx, c.c, ceph.Query("device get-health-metrics", "devid", deviceID))
 	if err != nil {
@@ -85,7 +89,15 @@ func (c Client) SMARTSamples(ctx context.Context, deviceID string) ([]SMARTSampl
 	var samples []SMARTSample
 	for _, key := range slices.Sorted(maps.Keys(byTime)) {
 		at, _ := time.Parse(smartSampleLayout, key) // a sample without a time counts as old
-		samples = append(samples, SMARTSample{Time: at, Passed: byTime[key].Status.Passed})
+		passed := byTime[key].Status.Passed
+
+		// smartctl lets a SCSI disk pass even if the disk is set never to report a failure.
+		enabled := byTime[key].Support.Enabled
+		turnedOff := enabled != nil && !*enabled
+		if turnedOff && passed != nil && *passed {
+			passed = nil
+		}
+		samples = append(samples, SMARTSample{Time: at, Passed: passed})
 	}
 	return samples, nil
 }

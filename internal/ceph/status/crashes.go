@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -13,10 +14,21 @@ type Crash struct {
 	// Daemon is a name such as "osd.3".
 	Daemon    string `json:"entity_name"`
 	Timestamp string `json:"timestamp"`
-	// IOError means that a device has failed a request. IOErrorPath is then the file that the OSD had
-	// opened, which ends in block, block.db or block.wal.
+	// IOError means that a device has failed an asynchronous request. IOErrorPath is then the file that the
+	// OSD had opened, which ends in block, block.db or block.wal.
 	IOError     bool   `json:"io_error"`
 	IOErrorPath string `json:"io_error_path"`
+	// AssertFunc is the signature of the function that has aborted, and AssertCondition is what it expected.
+	AssertFunc      string `json:"assert_func"`
+	AssertCondition string `json:"assert_condition"`
+}
+
+// FromIOError reports whether a device has caused the crash by failing a request. Ceph marks only failed asynchronous
+// requests, but a dying disk may first fail a flush, or a read of the database. Those crashes do not name the device.
+func (c Crash) FromIOError() bool {
+	flushFailed := strings.Contains(c.AssertFunc, "KernelDevice::flush(")
+	readFailed := strings.Contains(c.AssertFunc, "BlueFS::_read") && c.AssertCondition == "r == 0"
+	return c.IOError || flushFailed || readFailed
 }
 
 // Time returns when the daemon crashed. It is zero for the format that Ceph used before release 15.

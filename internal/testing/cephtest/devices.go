@@ -13,14 +13,17 @@ import (
 
 // The replies in this file are written from Ceph's source (DeviceState::dump, and the mgr module devicehealth).
 
-// Samples for ScrapeDevice. The first three have a few of the fields that smartctl 7 prints. The last is what an
-// OSD returns if smartctl does not run.
+// Samples for ScrapeDevice, with a few of the fields that smartctl 7 prints. SMARTPassed is from an NVMe disk, SMARTFailed
+// from an ATA disk, and the next three are from SCSI disks. SMARTError is what an OSD returns if smartctl does not run.
 const (
 	SMARTPassed = `{"json_format_version":[1,0],"smartctl":{"version":[7,1],"exit_status":0},"device":{"type":"nvme","protocol":"NVMe"},
 		"smart_status":{"passed":true,"nvme":{"value":0}},
 		"nvme_smart_health_information_log":{"critical_warning":0,"available_spare":100,"percentage_used":3,"media_errors":0}}`
 	SMARTFailed = `{"json_format_version":[1,0],"rotation_rate":5400,"smart_support":{"available":true,"enabled":true},"smart_status":{"passed":false},
 		"ata_smart_data":{"self_test":{"status":{"value":0,"string":"completed without error","passed":true}}}}`
+	SMARTFailedSCSI = `{"json_format_version":[1,0],"smart_support":{"available":true,"enabled":true},
+		"smart_status":{"passed":false,"scsi":{"asc":93,"ascq":0,"ie_string":"FAILURE PREDICTION THRESHOLD EXCEEDED"}}}`
+	SMARTTurnedOff   = `{"json_format_version":[1,0],"smart_support":{"available":true,"enabled":false},"smart_status":{"passed":true}}`
 	SMARTUnsupported = `{"json_format_version":[1,0],"smart_support":{"available":false}}`
 	SMARTError       = `{"dev":"/dev/vdb","error":"smartctl failed","nvme_vendor":"unknown","smartctl_error_code":-22,
 		"smartctl_output":"smartctl returned an error (1): stderr:\nsudo: exit status: 1\nstdout:\n"}`

@@ -2,8 +2,8 @@
 // crashes from I/O errors. It adds the node, serial number and slot from the inventory. It only reports: it
 // never touches a disk or changes Ceph, and no other controller acts on its result.
 //
-// A reconcile sends the same few commands however many OSDs there are, and one more for each OSD that has
-// crashed from an I/O error. SMART samples are large, so a reconcile reads those of one disk at most.
+// A steady-state reconcile sends the same few commands however many OSDs there are. SMART samples are large, so a
+// reconcile reads those of one disk at most.
 package diskhealth
 
 import (
@@ -77,15 +77,18 @@ func (c *Controller) read(ctx context.Context, cl *cephv1.CephCluster) (Observed
 	}
 
 	// Ceph still lists the old disk of an OSD that is destroyed, or whose successor has not booted yet.
-	hasDisk := map[int]bool{}
+	uuids := map[int]string{}
 	for _, o := range osdMap.OSDs {
-		hasDisk[o.ID] = !o.Destroyed() && !o.New()
+		if !o.Destroyed() && !o.New() {
+			uuids[o.ID] = o.UUID
+		}
 	}
+
 	observed := Observed{Read: true}
-	if observed.Devices, err = readDevices(ctx, cluster.Ceph, hasDisk); err != nil {
+	if observed.Devices, err = readDevices(ctx, cluster.Ceph, uuids); err != nil {
 		return Observed{}, err
 	}
-	if observed.IOErrors, err = readIOErrors(ctx, cluster.Ceph, hasDisk); err != nil {
+	if observed.IOErrors, err = readIOErrors(ctx, cluster.Ceph, uuids); err != nil {
 		return Observed{}, err
 	}
 
@@ -100,8 +103,8 @@ func (c *Controller) read(ctx context.Context, cl *cephv1.CephCluster) (Observed
 	return observed, nil
 }
 
-// readDevices returns the disks of the given OSDs, without their other daemons.
-func readDevices(ctx context.Context, c ceph.Commander, hasDisk map[int]bool) ([]osd.Device, error) {
+// readDevices returns the disks of the OSDs in uuids, without their other daemons.
+func readDevices(ctx context.Context, c ceph.Commander, uuids map[int]string) ([]osd.Device, error) {
 	all, err := osd.New(c).Devices(ctx)
 	if err != nil {
 		return nil, err
@@ -111,7 +114,7 @@ func readDevices(ctx context.Context, c ceph.Commander, hasDisk map[int]bool) ([
 	for _, d := range all {
 		d.Daemons = slices.DeleteFunc(d.Daemons, func(daemon string) bool {
 			id, isOSD := osd.IDOf(daemon)
-			return !isOSD || !hasDisk[id]
+			return !isOSD || uuids[id] == ""
 		})
 		if len(d.Daemons) > 0 {
 			used = append(used, d)
@@ -120,25 +123,29 @@ func readDevices(ctx context.Context, c ceph.Commander, hasDisk map[int]bool) ([
 	return used, nil
 }
 
-func readIOErrors(ctx context.Context, c ceph.Commander, hasDisk map[int]bool) (map[int][]status.Crash, error) {
+// readIOErrors returns the crashes from I/O errors of the OSDs in uuids.
+func readIOErrors(ctx context.Context, c ceph.Commander, uuids map[int]string) (map[int][]status.Crash, error) {
 	crashes, err := status.New(c).NewCrashes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	byOSD := map[int][]status.Crash{}
 	for _, crash := range crashes {
-		if id, isOSD := osd.IDOf(crash.Daemon); isOSD && hasDisk[id] && crash.IOError {
+		if id, isOSD := osd.IDOf(crash.Daemon); isOSD && uuids[id] != "" && crash.FromIOError() {
 			byOSD[id] = append(byOSD[id], crash)
 		}
 	}
 
-	// A replacement keeps the OSD's ID, and the crashes of the old disk must not count against the new one.
+	// A replacement keeps the OSD's ID. A crash of the old disk can be posted late, and must not count against the new disk.
 	for id, own := range byOSD {
-		metadata, err := osd.New(c).MetadataOf(ctx, id)
+		created, err := kit.Memo(ctx, ceph.OSDName(id), uuids[id], func() (time.Time, error) {
+			metadata, err := osd.New(c).MetadataOf(ctx, id)
+			return metadata.Created(), err
+		})
 		if err != nil && !ceph.NotFound(err) {
 			return nil, fmt.Errorf("reading when osd.%d was created: %w", id, err)
 		}
-		byOSD[id] = slices.DeleteFunc(own, func(crash status.Crash) bool { return crash.Time().Before(metadata.Created()) })
+		byOSD[id] = slices.DeleteFunc(own, func(crash status.Crash) bool { return crash.Time().Before(created) })
 	}
 	return byOSD, nil
 }
@@ -152,37 +159,53 @@ func hasInactivePGs(cl *cephv1.CephCluster) bool {
 	return raised
 }
 
-// errNotItsTurn keeps kit.Memo from remembering anything about a disk that was not read.
-var errNotItsTurn = errors.New("the disk is read in a later reconcile")
+// errDue keeps kit.Memo from remembering anything about a disk that was not read.
+var errDue = errors.New("the disk's samples have not been read in this period")
 
 // readVerdicts returns the remembered verdicts. If mayRead is true, it adds that of one disk that is due.
 func readVerdicts(ctx context.Context, c ceph.Commander, devices []osd.Device, mayRead bool) map[string]verdict {
 	now := kit.Now(ctx)
+	period := now.Truncate(smartPeriod).Unix()
+
 	verdicts := map[string]verdict{}
+	var due []string
+	for _, d := range devices {
+		v, err := kit.Memo(ctx, d.ID, period, func() (verdict, error) { return noVerdict, errDue })
+		if err != nil {
+			due = append(due, d.ID)
+			continue
+		}
+		verdicts[d.ID] = v
 
-	// A large cluster has more disks than a period has reconciles. The first in line rotates, so that each gets its turn.
-	first := int(now.Unix() / int64(pollPeriod/time.Second))
-	for i := range devices {
-		id := devices[(first+i)%len(devices)].ID
-		v, err := kit.Memo(ctx, id, now.Truncate(smartPeriod).Unix(), func() (verdict, error) {
-			if !mayRead {
-				return noVerdict, errNotItsTurn
-			}
+		// A few hung commands block every other command to the mgr (package conn), so the first ends this period's reads.
+		if v == unanswered {
 			mayRead = false
-
-			// A failure is remembered too, so that commands do not pile up in a mgr that does not answer them.
-			samples, err := osd.New(c).SMARTSamples(ctx, id)
-			if err != nil {
-				log.FromContext(ctx).Error(err, "reading SMART data", "device", id)
-				return unreadable, nil
-			}
-			return verdictOf(samples, now), nil
-		})
-		if err == nil {
-			verdicts[id] = v
 		}
 	}
+	if !mayRead || len(due) == 0 {
+		return verdicts
+	}
+
+	// A large cluster has more disks than a period has reconciles. The choice rotates, so that each disk gets its turn.
+	id := due[int(now.Unix()/int64(pollPeriod/time.Second))%len(due)]
+	verdicts[id], _ = kit.Memo(ctx, id, period, func() (verdict, error) { return readVerdict(ctx, c, id, now), nil }) // cannot fail
 	return verdicts
+}
+
+func readVerdict(ctx context.Context, c ceph.Commander, deviceID string, now time.Time) verdict {
+	samples, err := osd.New(c).SMARTSamples(ctx, deviceID)
+	if err == nil {
+		return verdictOf(samples, now)
+	}
+	if ceph.Again(err) {
+		return unreadable // a new cluster lacks the mgr's pool
+	}
+
+	log.FromContext(ctx).Error(err, "reading SMART data", "device", deviceID)
+	if ceph.Unreachable(err) {
+		return unanswered
+	}
+	return unreadable
 }
 
 // Plan implements kit.Controller. After a failed read, the status stays as it is.

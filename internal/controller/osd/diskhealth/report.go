@@ -31,8 +31,9 @@ const (
 	noVerdict verdict = iota
 	passed
 	failed
-	// unreadable means that Ceph did not return the samples.
+	// unreadable means that Ceph has returned an error instead of the samples, and unanswered that it has returned nothing.
 	unreadable
+	unanswered
 )
 
 // verdictOf judges samples, which are sorted oldest first. A dying disk often stops answering smartctl, so a
@@ -69,7 +70,7 @@ func report(observed Observed, previous cephv1.DiskHealth) cephv1.DiskHealth {
 	failing := failingDisks{}
 	for _, d := range observed.Devices {
 		v, read := observed.Verdicts[d.ID]
-		noNews := !read || v == unreadable
+		noNews := !read || v == unreadable || v == unanswered
 		smartFailed := v == failed || (noNews && failedBefore[d.ID])
 		wear, hasWear := d.WearPercent()
 
@@ -143,13 +144,16 @@ var partitionSuffix = regexp.MustCompile(`-part\d+$`)
 // wholeDisk returns the link in /dev/disk to the disk that a partition is on.
 func wholeDisk(link string) string { return partitionSuffix.ReplaceAllString(link, "") }
 
-// partAt returns the part of an OSD behind one of its files, or nil if the record lacks it.
+// partAt returns the part of an OSD behind one of its files, or nil if that is not certain. file is "" if it is unknown.
 func partAt(file string, r reports.Record) (_ *wire.Part, metadata bool) {
 	switch path.Base(file) {
 	case "block.db":
 		return r.DB, true
 	case "block.wal":
 		return r.WAL, true
+	}
+	if file == "" && (r.DB != nil || r.WAL != nil) {
+		return nil, false
 	}
 	return &r.Data, false
 }

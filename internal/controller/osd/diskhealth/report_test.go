@@ -26,6 +26,8 @@ func TestVerdict(t *testing.T) {
 		"never scraped":                  {want: noVerdict},
 		"smartctl does not run":          {samples: []string{cephtest.SMARTError}, want: noVerdict},
 		"a disk without SMART":           {samples: []string{cephtest.SMARTUnsupported}, want: noVerdict},
+		"SMART is turned off":            {samples: []string{cephtest.SMARTTurnedOff}, want: noVerdict},
+		"a SCSI disk fails":              {samples: []string{cephtest.SMARTFailedSCSI}, want: failed},
 		"a pass":                         {samples: []string{cephtest.SMARTError, cephtest.SMARTPassed}, want: passed},
 		"a failure":                      {samples: []string{cephtest.SMARTPassed, cephtest.SMARTFailed}, want: failed},
 		"a disk passes again":            {samples: []string{cephtest.SMARTFailed, cephtest.SMARTPassed}, want: passed},
@@ -79,6 +81,7 @@ func TestReport(t *testing.T) {
 		"no samples are no pass":              {devices: onlyA, verdicts: map[string]verdict{"M_A": noVerdict}, previous: passedA},
 		"unreadable samples are no pass":      {devices: onlyA, verdicts: map[string]verdict{"M_A": unreadable}, previous: passedA},
 		"unreadable samples keep a failure":   {devices: onlyA, verdicts: map[string]verdict{"M_A": unreadable}, previous: failedA, want: failedA},
+		"no answer keeps a failure":           {devices: onlyA, verdicts: map[string]verdict{"M_A": unanswered}, previous: failedA, want: failedA},
 		"a restart keeps a failure":           {devices: onlyA, previous: failedA, want: failedA},
 		"a restart keeps a pass":              {devices: onlyA, previous: passedA, want: passedA},
 		"a pass ends a failure":               {devices: onlyA, verdicts: map[string]verdict{"M_A": passed}, previous: failedA, want: passedA},
@@ -107,6 +110,13 @@ func TestReport(t *testing.T) {
 				OSDs: []int{2}, Node: "n", DeviceID: "V_M_Z1", SMARTFailed: true,
 				OSDDisk: cephv1.OSDDisk{Serial: "V_M_Z1", Path: "/dev/disk/by-path/sas-2", Slot: `"2" of enclosure e`},
 			}}},
+		},
+		"a crash that names no device names a disk only if the OSD has no other": {
+			devices:  `[]`,
+			ioErrors: map[int][]status.Crash{0: {{}}, 1: {{}}},
+			want: cephv1.DiskHealth{Failing: []cephv1.FailingDisk{
+				{OSDs: []int{0}, Node: "n", OSDDisk: diskA, IOErrorCrashes: 1}, {OSDs: []int{1}, Node: "n", IOErrorCrashes: 1},
+			}},
 		},
 		"OSDs without records do not share an entry": {
 			devices:  `[]`,
