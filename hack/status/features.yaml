@@ -122,8 +122,8 @@
       tests: TestSwapOnly test/replace/TestSwapIsTheRequest test/replace/TestSwapBadInput test/replace/TestSwapWithoutTheField
       limits: Encryption and metadata devices only in simulation
     - name: "[Naming a failing disk](operations/disk-health.md)"
-      tests: test/operator/TestDiskThatFailsSMARTIsNamed test/operator/TestDiskWithIOErrorsIsNamedUntilItIsReplaced
-      limits: Never with a real failing disk, or with real SMART data
+      tests: TestKernelNode TestSMART test/operator/TestDiskThatFailsSMARTIsNamed test/operator/TestDiskWithIOErrorsIsNamedUntilItIsReplaced
+      limits: Never with a physical disk or an upstream Ceph image; wear only in simulation
     - name: "[Inherited selectors and device classes](guides/osd-provisioning.md#which-setting-applies), an override without a final newline"
       tests: TestDiskSelection
       limits: The default class of NVMe disks has only unit tests

@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -306,8 +308,9 @@ func (k *kernelCluster) reboot(t *testing.T, b kernelnode.Boot) {
 	}
 }
 
-// replaceFailed replaces a plain OSD that has crashed on I/O errors.
+// replaceFailed replaces a plain OSD that has crashed on I/O errors, once the plugin has named its disk.
 func (k *kernelCluster) replaceFailed(t *testing.T) {
+	k.collectCrashes(t)
 	id := k.osdIn(t, plainA).ID
 	noError(t, k.g.SetFault(t.Context(), k.diskIn(t, plainA).Serial, guest.Failing))
 	k.fill(t)
@@ -315,7 +318,18 @@ func (k *kernelCluster) replaceFailed(t *testing.T) {
 		up, err := k.upSince(ctx)
 		return errors.Join(err, unless(up[id] == 0, "it is up"))
 	})
+
+	disk := k.diskIn(t, plainA)
+	where := fmt.Sprintf("node %s, serial %s, slot %s", kernelnode.Name, disk.Serial, path.Base(disk.ByPath()))
+	k.untilNamed(t, id, `\d+ crash(es)? from (an )?I/O errors?; `+regexp.QuoteMeta(where))
+
+	// Ceph is healthy afterwards only if the replacement has archived the crash.
 	k.replace(t, plainA)
+	k.untilListed(t, "the new disk is not failing", fmt.Sprintf(`(?m)^%d .* up, in +no SMART data$`, id))
+
+	// Later steps crash OSDs that are not replaced.
+	k.patch(t, `{"spec":{"crashCollector":{"disable":true}}}`)
+	k.expectData(t)
 }
 
 // replace replaces the OSDs in some slots, whose disks are all swapped at once. No other OSD restarts.
