@@ -151,11 +151,14 @@ func TestDiskWithIOErrorsIsNamedUntilItIsReplaced(t *testing.T) {
 	problem := fmt.Sprintf("1 crash from an I/O error; node %s, serial %s, slot %s", node, disk.Serial, disk.Slot)
 	w.why("osd.1", "problem|*|disk of osd.1: "+problem+" => check the node's kernel log;*osd replace 1;*")
 
-	var d appsv1.Deployment
-	w.must(w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "rook-ceph-osd-1"}, &d))
-	metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.ReplaceAnnotation, "yes-really-replace-osd-1")
-	w.must(w.c.Update(t.Context(), &d))
-	w.settle()
+	annotate := func(name, value string) {
+		var d appsv1.Deployment
+		w.must(w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "rook-ceph-osd-1"}, &d))
+		metav1.SetMetaDataAnnotation(&d.ObjectMeta, name, value)
+		w.must(w.c.Update(t.Context(), &d))
+		w.settle()
+	}
+	annotate(names.ReplaceAnnotation, "yes-really-replace-osd-1")
 	w.pollDisks(1)
 	w.listed(`\n1 .* destroyed \(ReadyForSwap\) +no SMART data\n`)
 	crashes, err := status.New(w.ceph).NewCrashes(t.Context())
@@ -165,8 +168,10 @@ func TestDiskWithIOErrorsIsNamedUntilItIsReplaced(t *testing.T) {
 
 	w.sim.Break("osd.1", false)
 	w.sim.Pull(node, disk.Name)
-	w.sim.AddDisk(node, disk.Name)
-	w.settle()
+	annotate(names.ReplaceWithAnnotation, w.sim.AddDisk(node, disk.Name).Path)
+	if left := w.cluster().Status.CephStorage.Replacements; len(left) > 0 {
+		t.Fatalf("replacements = %+v, want that of osd.1 to have ended", left)
+	}
 
 	// A crash of the old disk is posted late.
 	w.must(cephtest.PostIOError(t.Context(), w.ceph, "osd.1", "block", crashed))
