@@ -177,7 +177,7 @@ func TestSwapBadInput(t *testing.T) {
 
 	bs.playAll(t, map[string]story{
 		"a cancellation lasts until the next disk": on(single, held, steps(bs.withdraw(2), bs.freezeStats(false)), bs.minutes(2),
-			steps(bs.unrequested(2), bs.osds(3, 3), bs.reports(command), bs.insert("n3"), bs.done(2), bs.nothingLeft())),
+			steps(bs.unrequested(2), bs.intact(), bs.reports(command), bs.insert("n3"), bs.done(2), bs.nothingLeft())),
 		"a cancellation of the user's request lasts too": on(single, steps(bs.freezeStats(true), bs.unplug(2), bs.replace(2), bs.insert("n3"), bs.withdraw(2),
 			bs.freezeStats(false), bs.minute(), bs.unrequested(2), bs.reports(command))),
 		"the field is turned off": on(single, held, steps(bs.replaceSwapped(false), bs.freezeStats(false), bs.unrequested(2), bs.intact(),
