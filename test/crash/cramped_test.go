@@ -1,10 +1,14 @@
 package crash
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -59,6 +63,15 @@ func (s *simulation) fill() error {
 	return nil
 }
 
+// anyOSDFull reports whether a recovery has filled an OSD. That is an error in Ceph's health, which holds an upgrade.
+func (v survey) anyOSDFull() bool {
+	if !v.shape.has(wellFilled) {
+		return false
+	}
+	usage, _ := cephosd.New(v.ceph).DF(v.ctx)
+	return slices.ContainsFunc(usage.Nodes, func(o cephosd.NodeUsage) bool { return o.Utilization >= 95 })
+}
+
 // confirmation returns the value that requests an operation. In a cramped cluster, the user knows that a working disk
 // may have nowhere to drain to.
 func (s *simulation) confirmation(o osd, op spec.Operation) string {
@@ -71,13 +84,17 @@ func (s *simulation) confirmation(o osd, op spec.Operation) string {
 
 func (o osd) mayLoseACopy() bool { return spec.ConsentOf(o.Annotations, o.id) == spec.OneCopyFewer }
 
+func (o osd) inPlace() bool {
+	accepted, _ := spec.AcceptedOf(o.Annotations)
+	return accepted.InPlace
+}
+
 // lostDisk reports whether the OSD will never run on its old disk again.
 func (s *simulation) lostDisk(o osd) bool { return o.uuid == s.deadDisk || s.pulled[o.uuid] }
 
 // givenUp reports whether the OSD's disk has been or may be pulled without a drain.
 func (s *simulation) givenUp(o osd) bool {
-	accepted, _ := spec.AcceptedOf(o.Annotations)
-	if accepted.InPlace {
+	if o.inPlace() {
 		return true
 	}
 	m, err := cephosd.New(s.ceph).Dump(s.ctx)
@@ -124,6 +141,19 @@ func (v survey) canReplaceInPlace(o osd) bool {
 	// A working disk is given up only while nothing else is away.
 	undisturbed := len(v.dead)+len(v.unschedulable) == 0 && len(v.inQuorum) == v.monCount
 	return o.mayLoseACopy() && undisturbed && len(states) == 1 && states["active+clean"] > 0
+}
+
+// deleteKeptPVCs deletes the old PVCs of OSDs that were replaced in place, as the guide says to once all PGs are clean.
+func (s *simulation) deleteKeptPVCs() error {
+	var pvcs corev1.PersistentVolumeClaimList
+	err := s.c.List(s.ctx, &pvcs, client.HasLabels{names.DeviceSetLabel})
+	for _, pvc := range pvcs.Items {
+		if pvc.Labels[names.DeviceSetPVCIDLabel] == "" && s.replacedInPlace {
+			s.logf("delete the kept PVC %s", pvc.Name)
+			err = errors.Join(err, s.c.Delete(s.ctx, &pvc), s.idle())
+		}
+	}
+	return err
 }
 
 // Every history ends with a swap of the lost disks, after which all PGs must be clean.

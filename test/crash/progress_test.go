@@ -336,6 +336,7 @@ func (v survey) updateTasks() (tasks []task) {
 		} else if oldImage(p) && len(v.inQuorum) < v.monCount {
 			notItsTurn = true // Ceph needs every mon upgraded first, and P3 demands the missing one
 		}
+		notItsTurn = notItsTurn || oldImage(p) && v.anyOSDFull()
 		possible := !notItsTurn && v.takesPods(p.Spec.NodeName) && v.canSpare(p)
 		tasks = append(tasks, task{fmt.Sprintf("P2: an update does not reach each %s: %s is outdated", podType(p), podDaemon(p)), possible, stallLimit})
 	}
@@ -431,6 +432,9 @@ func (v survey) canEmpty(id int) bool {
 		return false
 	}
 
+	if strings.Contains(trial.String(), "toofull") {
+		return false // Ceph calls no stopped OSD safe to destroy until those PGs get room
+	}
 	trial.StopOSD(id)
 	trial.Tick(2)
 	answer, err := cephosd.New(trial).SafeToDestroy(v.ctx, id)

@@ -109,6 +109,8 @@ type simulation struct {
 	deadDisk string
 	// pulled holds the uuids of the OSDs whose disks were swapped, and cancelled those whose request the user withdrew.
 	pulled, cancelled map[string]bool
+	// replacedInPlace is true once an OSD has been destroyed without a drain.
+	replacedInPlace bool
 	// volumeBytes is how much the pool p holds in a cluster that is well filled.
 	volumeBytes int64
 
@@ -183,7 +185,7 @@ func (h history) play(t testing.TB) (string, error) {
 	}
 	events, restore := s.splitRestore(h.Events)
 	err = s.play(events)
-	for _, next := range []func() error{s.endApplications, s.converge, s.backupIsCurrent, s.endClaims, s.steady, s.sameAsFresh, restore, s.finishDeletion} {
+	for _, next := range []func() error{s.endApplications, s.converge, s.deleteKeptPVCs, s.backupIsCurrent, s.endClaims, s.steady, s.sameAsFresh, restore, s.finishDeletion} {
 		if err == nil {
 			err = next()
 		}
@@ -378,6 +380,7 @@ func (s *simulation) command(_ ceph.Target, cmd ceph.Command) {
 		defer s.asSimulation()()
 		s.logf("  %s", cmd)
 		s.osdCommands++
+		s.replacedInPlace = s.replacedInPlace || slices.ContainsFunc(s.osds(), osd.inPlace)
 		ids, _ := cmd.Args["ids"].([]string)
 		for _, id := range append(slices.Clone(ids), fmt.Sprint(cmd.Args["id"])) {
 			i := slices.IndexFunc(s.osds(), func(o osd) bool { return fmt.Sprint(o.id) == id })
