@@ -432,7 +432,7 @@ func (v survey) canEmpty(id int) bool {
 		return false
 	}
 
-	if strings.Contains(trial.String(), "toofull") {
+	if v.anyPG("toofull") || strings.Contains(trial.String(), "toofull") {
 		return false // Ceph calls no stopped OSD safe to destroy until those PGs get room
 	}
 	trial.StopOSD(id)
