@@ -26,6 +26,16 @@ func (s State) movedFrom(addr netip.Addr) string {
 	return ""
 }
 
+// addressInherited reports whether the replacement of the failed mon old is placed on another node that has taken over
+// the address of old. The monmap cannot hold both, and old cannot return.
+func (s State) addressInherited(old string, replacement Mon) bool {
+	m := s.Mons[old]
+	place := replacement.Canary.Place
+	onOtherNode := place != nil && !replacement.Canary.Stale && !m.belongsOn(place.Name)
+	sameAddress := replacement.Address.IsValid() && replacement.Address == m.Addr.Addr()
+	return s.Spec.HostNetwork && onOtherNode && sameAddress && !m.InQuorum && !m.NodeFit
+}
+
 // Moves describes the changed addresses, or returns "".
 func (s State) Moves() string {
 	var parts []string

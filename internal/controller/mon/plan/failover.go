@@ -85,6 +85,9 @@ func startReplacement(s State, old string) Action {
 	if holder := s.movedFrom(newMon.Address); holder != "" && s.removalBlocker(holder) == "" {
 		return Action{Kind: MarkRemoving, IDs: []string{holder}} // nodes have exchanged their addresses
 	}
+	if s.addressInherited(old, newMon) && s.removalBlocker(old) == "" {
+		return Action{Kind: MarkRemoving, IDs: []string{old}}
+	}
 	a := addMons(s, []string{id})
 	if a.Reason != "MonUnschedulable" {
 		return a
