@@ -84,6 +84,10 @@ func fenceHint(cl *cephv1.CephCluster, node string) string {
 	return fmt.Sprintf("to move its volumes now, run kubectl castellan -n %s node fence %s", cl.Namespace, node)
 }
 
+func removeHint(cl *cephv1.CephCluster, node string) string {
+	return fmt.Sprintf("if the machine is gone for good, run kubectl castellan -n %s node remove %s", cl.Namespace, node)
+}
+
 func unfenceCommand(cl *cephv1.CephCluster, node string) string {
 	return fmt.Sprintf("kubectl castellan -n %s node unfence %s", cl.Namespace, node)
 }

@@ -11,7 +11,8 @@
 //	look up the writers -> save the fence -> blocklist -> look up again -> confirm -> fail over mgr and MDSs -> taint
 //
 // It lifts the fence in the order entries, taint, record, once the machine has rebooted or on request. If another
-// machine inherits an address, entries for the old clients replace those for the addresses.
+// machine inherits an address, or the user has declared the machine gone (gone.go), entries for the old clients
+// replace those for the addresses.
 //
 // Nodes are not trusted. What they report about themselves, to Kubernetes or to Ceph, can prevent a fence, but an
 // address that is also known for another node is never blocklisted.

@@ -147,7 +147,7 @@ func TestLifecycles(t *testing.T) {
 			reboot("a"), expect("a Fenced TaintRemains", addressesOfA+" 10.4.0.1", "b"),
 			editNode("a", func(node *corev1.Node) { node.Spec.Taints = nil }), expect("", "", "b")),
 		"deleted": scenario(nil, automatic(),
-			together(cutOff("a"), deleteNode("a")), expect(fenced, addressesOfA, "b", "node unfence a"),
+			together(cutOff("a"), deleteNode("a")), expect(fenced, addressesOfA, "b", "node remove a"),
 			reboot("a"), expect("", "", "b")),
 		// The old machine's mounts still exist, so the model would count them as writers without their own entries.
 		"deleted and inherited": scenario(nil, automatic(),

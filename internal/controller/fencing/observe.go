@@ -23,6 +23,7 @@ import (
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -81,6 +82,8 @@ type suspect struct {
 	ForeignVolumes []string
 	// Writers is looked up only if nothing else prevents the next step of a fence.
 	Writers writers
+	// PinnedDaemons names its mons and OSDs. It is read only for a node that is declared gone.
+	PinnedDaemons []string
 
 	// volumes are the HeldVolumes.
 	volumes []*volume
@@ -187,6 +190,7 @@ func (s Observed) isAlmostDue(cl *cephv1.CephCluster, n *suspect) bool {
 // suspectNames returns the nodes that are lost, out of service, deleted, fenced or named in a request.
 func (s Observed) suspectNames(cl *cephv1.CephCluster) []string {
 	suspects := sortedUnion(slices.Collect(maps.Keys(s.Fences)), requested(cl, names.FenceNodesAnnotation), requested(cl, names.UnfenceNodesAnnotation))
+	suspects = append(suspects, downtime.GoneNodes(cl)...)
 	for name, node := range s.Nodes {
 		if !inService(node) {
 			suspects = append(suspects, name)
@@ -241,7 +245,7 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 	_, fenced := s.Fences[name]
 	_, recorded := s.Clients[name]
 	mayHaveMounts := recorded || len(s.Attachments[name]) > 0
-	if !fenced && !mayHaveMounts && !fenceRequested(cl, name) {
+	if !fenced && !mayHaveMounts && !fenceRequested(cl, name) && !declaredGone(cl, name) {
 		return n, nil // it has nothing to fence, as with most of the nodes that have been off for months
 	}
 	node, err := kube.Lookup[corev1.Node](ctx, c.Live, kit.Key{Name: name})
@@ -253,6 +257,12 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 	} else {
 		s.Nodes[name] = node
 		n.ForeignVolumes = inTreeVolumes(node)
+	}
+	if declaredGone(cl, name) {
+		n.PinnedDaemons, err = readPinnedDaemons(ctx, c.Cache, cl.Namespace, s.hostnameOf(name))
+		if err != nil {
+			return nil, err
+		}
 	}
 
 	var attached []corev1.UniqueVolumeName

@@ -68,6 +68,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 			steps = append(steps, kit.Sequence{What: "updating the fence of node " + n.Name, Steps: d.Steps})
 			p.Next = min(p.Next, pollActive)
 		}
+		steps = append(steps, s.releasePods(cl, n)...)
 		if d.NewFence != nil {
 			s.Fences[n.Name] = stored[fence]{Value: *d.NewFence} // for noOtherDomainIsMoving
 			p.IfUnchanged = append(p.IfUnchanged, s.fencePreconditions(n.Name)...)
@@ -135,6 +136,14 @@ func (s Observed) fencePreconditions(name string) []kit.Object {
 func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
 
 func (s Observed) decide(cl *cephv1.CephCluster, n *suspect) decision {
+	d := s.decideFence(cl, n)
+	if declaredGone(cl, n.Name) {
+		return s.retire(cl, n, d)
+	}
+	return d
+}
+
+func (s Observed) decideFence(cl *cephv1.CephCluster, n *suspect) decision {
 	switch {
 	case unfenceRequested(cl, n.Name) && s.CephErr == nil:
 		return s.unfence(cl, n)
@@ -186,7 +195,7 @@ func (s Observed) isReleased(n *suspect) bool {
 func (s Observed) causeOf(cl *cephv1.CephCluster, n *suspect) cause {
 	node := s.Nodes[n.Name]
 	timeout := cl.Spec.NodeFencing.Timeout
-	isRequested := fenceRequested(cl, n.Name)
+	isRequested := s.wantsFence(cl, n)
 
 	// Adopting the driver's fence completes it, and lifts it later.
 	_, recorded := s.Clients[n.Name]
@@ -294,7 +303,11 @@ func (s Observed) heirOf(f fence) string {
 	if node := s.Nodes[f.Node]; node != nil && !f.Boot.replacedBy(node) {
 		return ""
 	}
+	return s.inheritorOf(f, "")
+}
 
+// inheritorOf returns a Node, other than except, that has an address of a fence, or "".
+func (s Observed) inheritorOf(f fence, except string) string {
 	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
 		node := s.Nodes[name]
 		// Some network plugins ignore pod CIDRs, so that of an older Node means nothing.
@@ -302,7 +315,7 @@ func (s Observed) heirOf(f fence) string {
 		inherited := func(ip netip.Addr) bool {
 			return slices.Contains(internalIPs(node), ip) || (isNew && inPodCIDR(node, ip))
 		}
-		if slices.ContainsFunc(f.Addresses, inherited) {
+		if name != except && slices.ContainsFunc(f.Addresses, inherited) {
 			return name
 		}
 	}
@@ -522,7 +535,7 @@ func (s Observed) completeFence(cl *cephv1.CephCluster, n *suspect, f fence) dec
 	if needsTaint && s.MayTaint {
 		// The node may have mounted something since the fence began.
 		refused := s.refusal(cl, n, causeRequest)
-		if f.Cause == causeTimeout && !fenceRequested(cl, n.Name) {
+		if f.Cause == causeTimeout && !s.wantsFence(cl, n) {
 			refused = cmp.Or(refused, noForeignVolumes(s, cl, n))
 		}
 		if refused != nil {
@@ -670,7 +683,7 @@ func (s Observed) unfence(cl *cephv1.CephCluster, n *suspect) decision {
 func removeAnsweredRequests(cl *cephv1.CephCluster, decisions map[string]decision) []kit.Action {
 	edited := cl.DeepCopy()
 	var refusals []string
-	for _, annotation := range []string{names.FenceNodesAnnotation, names.UnfenceNodesAnnotation} {
+	for _, annotation := range []string{names.FenceNodesAnnotation, names.UnfenceNodesAnnotation, names.GoneNodesAnnotation} {
 		var pending []string
 		for _, name := range requested(cl, annotation) {
 			if d := decisions[name]; d.AnsweredAnnotation != annotation {

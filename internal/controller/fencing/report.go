@@ -43,7 +43,7 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 	case !isLost(node) || unused:
 		return decision{}
 	case len(n.HeldVolumes) == 0:
-		d.Explanation = explanation{Reason: "Unreachable", Message: "it is unreachable and has daemons, but no volume of this cluster", Hint: "start or replace it"}
+		d.Explanation = explanation{"Unreachable", "it is unreachable and has daemons, but no volume of this cluster", "start it, or " + removeHint(cl, n.Name)}
 	case timeout == nil || outOfService(node):
 		d.Explanation = explanation{"Unreachable", "it is unreachable and holds volume " + kit.Few(n.HeldVolumes), fenceHint(cl, n.Name)}
 	default:
@@ -62,12 +62,13 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 func (s Observed) describeFenced(cl *cephv1.CephCluster, n *suspect, f fence) explanation {
 	node := s.Nodes[n.Name]
 	old := s.oldAttachments(f)
-	ifGone := "if the machine is gone for good, run " + unfenceCommand(cl, n.Name)
+	ifGone := removeHint(cl, n.Name)
 	switch {
 	case node == nil:
 		return explanation{reasonAwaitingReboot, "its Node is deleted, and Kubernetes moves its volumes six minutes later", ifGone}
 	case bootOf(node) != f.Boot:
-		return explanation{reasonAwaitingReboot, "another machine has taken its name, and the fenced one may still run", ifGone}
+		return explanation{reasonAwaitingReboot, "another machine has taken its name, and the fenced one may still run",
+			"if the fenced machine is gone for good, run " + unfenceCommand(cl, n.Name)}
 	case len(old) > 0 && !outOfService(node):
 		return explanation{"TaintMissing", "it is blocklisted, but keeps volume " + kit.Few(old) + " until it is tainted", "run " + taintCommand(n.Name)}
 	case len(old) > 0 && s.Now.Sub(f.Since) < detachTime:
