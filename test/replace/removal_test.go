@@ -168,7 +168,7 @@ func TestRemovalCases(t *testing.T) {
 		"options":                {small, []kittest.Act{measured("osd.2"), measured("osd.3"), measured("osd.5"), inSpec, bs.remove(3, 5), bs.removed(3, 5), optionsLeft}},
 		"another id":             {small, []kittest.Act{bs.request(spec.Remove, "yes-really-remove-osd-4", 3), bs.reports("OSDRemoval=False Refused: osd.3: the annotation osd.rook.io/remove"), bs.osds(6, 6)}},
 		"another node":           {two, []kittest.Act{bs.request(spec.Remove, spec.NodeConfirmation("n1"), 3), refused(3, "yes-really-remove-osd-3")}},
-		"a needed node":          {small, []kittest.Act{bs.request(spec.Remove, spec.NodeConfirmation("n2"), 2), refused(2, "cannot lose osd.2, osd.3"), bs.osds(6, 6)}},
+		"a needed node":          {small, []kittest.Act{bs.request(spec.Remove, spec.NodeConfirmation("n2"), 2), bs.is(2, cephv1.OSDReplacementAccepted, "waits until the cluster can lose osd.2, osd.3"), bs.osds(6, 6)}},
 		"one too many":           {small, []kittest.Act{bs.remove(2, 3), bs.removed(2), refused(3, "only 2 are left"), bs.osds(5, 5)}},
 		"two requests":           {small, []kittest.Act{bs.request(spec.Migrate, "no", 3), bs.remove(3), refused(3, "both a removal and a migration")}},
 		"one of a shared disk":   {shared, []kittest.Act{bs.guard(true, 3), bs.remove(3), bs.rescan(), bs.removed(3), bs.osds(11, 11)}},

@@ -164,6 +164,9 @@ func unfence(b *builder) {
 }
 
 func refuse(b *builder) {
+	if b.Refusal.Reason == spec.AwaitingRoom {
+		b.event = event{} // Overview reports the wait
+	}
 	b.set(names.ReplaceRefusedAnnotation, b.Refusal.Text())
 	if b.RefusedText == "" {
 		b.set(names.ReplaceRefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))

@@ -26,6 +26,8 @@ type Request struct {
 	Confirmed bool
 	// Leaving lists the OSDs that the cluster must be able to lose. It is set only for a removal.
 	Leaving []int
+	// WholeNode is true if the removal is that of the OSD's node.
+	WholeNode bool
 	// MigrationBlocker is why the OSD cannot be recreated on its own disk, or "".
 	MigrationBlocker string
 	// Metadata is true if the request is for the metadata device rather than the data disk.
@@ -217,6 +219,8 @@ func room(r Request) *plan.Refusal {
 	switch {
 	case r.Room == "":
 		return nil
+	case r.WholeNode:
+		return refuse(spec.AwaitingRoom, "the removal waits until the cluster can lose %s: %s; %s", osdNames(r.Leaving), r.Room, r.Hint)
 	case r.Operation == spec.Remove && len(r.Leaving) == 1:
 		return refuse(spec.InsufficientCapacity, "the cluster cannot lose %s: %s; %s; or, to swap its disk, cancel this and run kubectl castellan osd replace %d",
 			osdNames(r.Leaving), r.Room, r.Hint, r.ID)

@@ -172,8 +172,8 @@ func (s *facts) stalled(stat pg.Stat) bool {
 		return view.Settled(stat) || view.LacksRoom(stat) // Ceph has recovered what it can, or will not finish
 	}
 	tooFull := view.Settled(stat) && view.LacksRoom(stat)
-	nowhereToGo := stat.AllClean() || tooFull
-	return s.Safety == plan.Unsafe && s.Up && nowhereToGo
+	nowhereToGo := (s.Up && stat.AllClean()) || tooFull
+	return s.Safety == plan.Unsafe && nowhereToGo
 }
 
 // askBudget asks the disruption budget whether a running OSD may stop. Call it only after safe-to-destroy

@@ -76,6 +76,7 @@ func (s *facts) readOperationInputs(cl *cephv1.CephCluster, v *view.View, c capa
 	switch s.Operation {
 	case spec.Remove:
 		req.Leaving = v.Leaving(cl, s.ID)
+		req.WholeNode = spec.LeavesWithNode(v.Deployments[s.ID])
 		s.Initial.Forecast = &cephv1.OSDRemovalForecast{}
 		*s.Initial.Forecast, req.Room, req.Hint = c.Shrink(s.ID, req.Leaving)
 	case spec.Migrate:
@@ -138,7 +139,8 @@ func (s *facts) validate(
 		s.Refusal = &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request was made for an earlier osd.%d (uuid %s): remove its annotation",
 			s.ID, refusedUUID)}
 	}
-	if s.Refusal == nil && !s.Operation.Automatic(d) {
+	// Whoever removes a node does expect its successor to start the drain, however late it comes.
+	if s.Refusal == nil && !s.Operation.Automatic(d) && !req.WholeNode {
 		s.Refusal = refuseIfTooOld(d.Annotations, v.Now)
 	}
 	return nil

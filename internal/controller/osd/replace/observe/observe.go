@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
@@ -87,12 +88,12 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 	if s.Saved != nil {
 		s.readInPlace(v)
 	}
-	if s.onlyCleanupLeft() && v.Nodes[s.Saved.Node] == nil {
+	if s.onlyCleanupLeft() && !nodeReady(v, s.Saved.Node) {
 		n, err := kube.Lookup[corev1.Node](ctx, live, client.ObjectKey{Name: s.Saved.Node})
 		if err != nil {
 			return Observed{}, err
 		}
-		s.NodeGone = n == nil
+		s.NodeGone = n == nil || (kube.NodeUnreachable(n) && slices.Contains(downtime.GoneNodes(cl), n.Name))
 	}
 	if s.CephAnswered {
 		if err := s.queryCeph(ctx, live, cl, v, d); err != nil {
@@ -219,7 +220,8 @@ func (s *facts) readPods(v *view.View) {
 		s.Pods = append(s.Pods, p.Name)
 		if p.DeletionTimestamp != nil && !nodeReady(v, p.Spec.NodeName) {
 			s.PodsHint = fmt.Sprintf("node %s is unreachable, so the pod may still be running: "+
-				"switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back", p.Spec.NodeName)
+				"switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back; "+
+				"if it is gone for good, run kubectl castellan node remove %[1]s", p.Spec.NodeName)
 		}
 	}
 	slices.Sort(s.Pods)

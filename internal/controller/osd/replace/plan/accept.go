@@ -2,6 +2,7 @@ package plan
 
 import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // FencedReason refuses a request on a Deployment that the user has labeled do-not-reconcile. The
@@ -11,6 +12,10 @@ const FencedReason = "Fenced"
 // planRequest plans for a Deployment with no replacement in progress.
 func (s State) planRequest() Action {
 	refused := cephv1.OSDReplacementRefused
+	if s.Refusal != nil && s.Refusal.Reason == spec.AwaitingRoom && !s.Fenced {
+		refused = cephv1.OSDReplacementAccepted // nothing is wrong with the request
+	}
+
 	switch {
 	case !s.Requested && s.RefusedText != "":
 		return s.do(ClearRefusal, "", "clearing the refusal of a withdrawn request")

@@ -222,8 +222,8 @@ type State struct {
 	NodeProblem string
 	// NodeCordoned is true if the node is cordoned, so that a drain may be why the OSD is down.
 	NodeCordoned bool
-	// NodeGone is true if a live read shows that the Node was deleted. It is only checked when
-	// needed.
+	// NodeGone is true if a live read shows that the Node was deleted, or is unreachable and declared gone.
+	// It is only checked when needed.
 	NodeGone bool
 	// NodeBusy is true while the node's regular prepare Job runs. A Job started before
 	// ready-for-swap is unaware of the replacement and would provision the new disk as a new OSD.

@@ -77,7 +77,7 @@ func (v *View) QueueReason(c capacity.Model, mine *plan.SavedState, ids []int) s
 // that are not validated yet, the lower id is the earlier.
 func (v *View) Leaving(cl *cephv1.CephCluster, id int) []int {
 	host := spec.HostOf(v.Deployments[id])
-	wholeNode := v.Deployments[id].Annotations[names.RemoveAnnotation] == spec.NodeConfirmation(host)
+	wholeNode := spec.LeavesWithNode(v.Deployments[id])
 	var ids []int
 	for other, d := range v.Deployments {
 		validatedFirst := other < id && d.Annotations[names.ReplaceRefusedAnnotation] == "" && !kube.Skipped(d)
