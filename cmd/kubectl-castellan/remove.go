@@ -20,10 +20,12 @@ func removeCmd(c *connection, node bool) *cobra.Command {
 	var r plugin.Removal
 	operand := "ID..."
 	what := "OSDs"
+	short := "Drain and purge OSDs"
 	args := cobra.MinimumNArgs(1)
 	if node {
 		operand = "HOSTNAME"
-		what = "all OSDs of a node"
+		what = "a node"
+		short = "Take the OSDs, mon and fence of a node out of the cluster"
 		args = cobra.ExactArgs(1)
 	}
 	run := func(cancel bool) func(*cobra.Command, []string) error {
@@ -43,7 +45,7 @@ func removeCmd(c *connection, node bool) *cobra.Command {
 			return p.Remove(ctx, w, r)
 		})
 	}
-	cmd := &cobra.Command{Use: "remove " + operand, Short: "Drain and purge " + what, Args: args, RunE: run(false)}
+	cmd := &cobra.Command{Use: "remove " + operand, Short: short, Args: args, RunE: run(false)}
 	withWatchFlag(withConfirmFlag(&r.Confirm, cmd), &r.Watch)
 	cmd.AddCommand(&cobra.Command{Use: "cancel " + operand, Short: "Cancel the removal of " + what + " before the purge", Args: args, RunE: run(true)})
 	return cmd

@@ -114,15 +114,7 @@ func (p *Plugin) FenceNode(ctx context.Context, w Target, name, confirmation str
 	} else if LostNode(c, name) == nil && len(fenceable)+len(others) == 0 {
 		return none, fmt.Errorf("there is no node %s, and neither a VolumeAttachment nor status.lostNodes names it", name)
 	}
-	if len(fenceable) == 0 {
-		p.Progress("No RBD or CephFS volume of this cluster is attached to %s.", name)
-	} else {
-		p.Progress("These volumes can move once Ceph has blocklisted %s:\n  %s", name, strings.Join(fenceable, "\n  "))
-	}
-	if len(others) > 0 {
-		p.Progress("WARNING: this cluster cannot fence these volumes, but the taint frees them too. "+
-			"They can be corrupted unless %s is switched off:\n  %s", name, strings.Join(others, "\n  "))
-	}
+	p.announceVolumes(name, fenceable, others)
 	if err := p.Confirm("This cuts "+name+" off from Ceph until it has rebooted, and evicts its pods", name, confirmation); err != nil {
 		return none, err
 	}
@@ -133,6 +125,19 @@ func (p *Plugin) FenceNode(ctx context.Context, w Target, name, confirmation str
 		return none, stillRequested(err, c, names.FenceNodesAnnotation, name)
 	}
 	return Done("%s", DescribeLostNode(LostNode(c, name))), nil
+}
+
+// announceVolumes lists the volumes that the fence of a node releases.
+func (p *Plugin) announceVolumes(name string, fenceable, others []string) {
+	if len(fenceable) == 0 {
+		p.Progress("No RBD or CephFS volume of this cluster is attached to %s.", name)
+	} else {
+		p.Progress("These volumes can move once Ceph has blocklisted %s:\n  %s", name, strings.Join(fenceable, "\n  "))
+	}
+	if len(others) > 0 {
+		p.Progress("WARNING: this cluster cannot fence these volumes, but the taint frees them too. "+
+			"They can be corrupted unless %s is switched off:\n  %s", name, strings.Join(others, "\n  "))
+	}
 }
 
 // statusLagPolls is for how many polls the status may lag behind the removal of a request. They are two writes.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -89,7 +89,7 @@ func cancelRemoval(o OSD) (Request, error) {
 
 // Removal selects OSDs to remove.
 type Removal struct {
-	// IDs lists the OSDs, unless Host, the hostname label of a node, selects all of its OSDs.
+	// IDs lists the OSDs, unless Host, the hostname label or the name of a node, selects that whole node. See removeNode.
 	IDs  []int
 	Host string
 	// Confirm is the value of --confirm.
@@ -118,45 +118,61 @@ func (r Removal) request(o OSD) (Request, error) {
 // Remove requests or cancels removals. It changes nothing if any of the OSDs is unknown or cannot
 // take the request.
 func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
+	if r.Host != "" {
+		return p.removeNode(ctx, w, r)
+	}
+
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
 		return err
 	}
-	if r.Host != "" {
-		if r.IDs, err = p.osdsOnHost(ctx, c.Namespace, r.Host); err != nil {
-			return err
-		}
-	}
-	var submitted Request
-	for _, id := range r.IDs {
-		o, err := p.existingOSD(ctx, c, id)
-		if err != nil {
-			return err
-		}
-		if submitted, err = r.request(o); err != nil {
-			return err
-		}
+	submitted, err := p.checkRemovals(ctx, c, r.IDs, r)
+	if err != nil {
+		return err
 	}
 	if !r.Cancel {
 		word := "yes-really-remove-osd-" + joinIDs(r.IDs, ",")
-		if r.Host != "" {
-			word = spec.NodeConfirmation(r.Host)
-		}
 		if err := p.Confirm("osd."+joinIDs(r.IDs, ", osd.")+" will be drained and permanently purged", word, r.Confirm); err != nil {
 			return err
 		}
 	}
+
 	for _, id := range r.IDs {
 		if _, err := p.Submit(ctx, w, id, r.request); err != nil {
 			return err
 		}
 	}
-	for _, id := range r.IDs {
-		if r.Watch && ctx.Err() == nil {
-			err = errors.Join(err, p.Follow(ctx, c, id, submitted))
+	if !r.Watch {
+		return nil
+	}
+	return p.followAll(ctx, c, r.IDs, submitted)
+}
+
+// checkRemovals returns an error unless each of the OSDs can take the request. It returns the request of the last one.
+func (p *Plugin) checkRemovals(ctx context.Context, c *cephv1.CephCluster, ids []int, r Removal) (Request, error) {
+	var last Request
+	for _, id := range ids {
+		o, err := p.existingOSD(ctx, c, id)
+		if err != nil {
+			return Request{}, err
+		}
+		last, err = r.request(o)
+		if err != nil {
+			return Request{}, err
 		}
 	}
-	return err
+	return last, nil
+}
+
+// followAll follows the OSDs in turn, until ctx ends.
+func (p *Plugin) followAll(ctx context.Context, c *cephv1.CephCluster, ids []int, submitted Request) error {
+	var errs []error
+	for _, id := range ids {
+		if ctx.Err() == nil {
+			errs = append(errs, p.Follow(ctx, c, id, submitted))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // RemoveStopped removes the OSDs in r.IDs, which must not be running, and waits. Progress goes to Err.
@@ -203,19 +219,6 @@ func (p *Plugin) RemoveStopped(ctx context.Context, w Target, r Removal) (Outcom
 		return Done("%s", strings.Join(replaced, "\n")), nil
 	}
 	return Done("osd.%s: removed", joinIDs(r.IDs, ", osd.")), nil
-}
-
-// osdsOnHost returns the sorted ids of a node's OSDs. Having none is an error.
-func (p *Plugin) osdsOnHost(ctx context.Context, namespace, host string) ([]int, error) {
-	all, err := p.osdDeployments(ctx, namespace)
-	if err != nil {
-		return nil, err
-	}
-	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(id int) bool { return spec.HostOf(all[id]) != host })
-	if len(ids) == 0 {
-		return nil, fmt.Errorf("no OSD in namespace %s is on a node with the label kubernetes.io/hostname=%s", namespace, host)
-	}
-	return ids, nil
 }
 
 // Purge implements Rook's purge Job: it requests the removal of each OSD that is not running and

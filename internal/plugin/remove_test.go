@@ -9,6 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -22,6 +23,7 @@ func TestRemove(t *testing.T) {
 	if err := w.Update(t.Context(), w.osd); err != nil {
 		t.Fatal(err)
 	}
+	w.create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1.example.com", Labels: map[string]string{corev1.LabelHostname: "n1"}}})
 	for _, c := range []struct {
 		r         plugin.Removal
 		err, want string
@@ -30,7 +32,7 @@ func TestRemove(t *testing.T) {
 		{plugin.Removal{IDs: []int{5, 9}, Confirm: "yes-really-remove-osd-5,9"}, "no osd.9", ""},
 		{plugin.Removal{Host: "n2", Confirm: "yes-really-remove-node-n2"}, "hostname=n2", ""},
 		{plugin.Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5"}, "<nil>", "yes-really-remove-osd-5"},
-		{plugin.Removal{Host: "n1", Cancel: true}, "<nil>", ""},
+		{plugin.Removal{Host: "n1.example.com", Cancel: true}, "<nil>", ""},
 		{plugin.Removal{Host: "n1", Confirm: "yes-really-remove-node-n1"}, "<nil>", "yes-really-remove-node-n1"},
 	} {
 		err := w.plugin.Remove(t.Context(), w.where(), c.r)

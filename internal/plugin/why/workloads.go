@@ -171,7 +171,7 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 		return
 	case len(nodes.Items) == 0:
 		f.needs(about("Node "+host).is(Problem, "does not exist").
-			do("add it again; if it is gone for good and had OSDs: kubectl castellan node remove %s", host))
+			do("add it again; if it is gone for good: kubectl castellan node remove %s", host))
 	default:
 		f.needs(q.node(nodes.Items[0].Name, true).unlessOK())
 	}
