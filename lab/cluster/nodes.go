@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -36,6 +37,7 @@ type labNode struct {
 	hostPid     int
 	partitioned bool
 	exited      []string
+	reinstalls  int
 	disks       []*plugged
 	started     chan error // receives the result of startup
 }
@@ -72,8 +74,8 @@ func (s *supervisor) startNode(n *labNode) error {
 	for _, o := range s.nodes {
 		all = append(all, o.plan)
 	}
+	id := sha256.Sum256([]byte(s.Lab.ID + n.plan.Name + strings.Repeat("+", n.reinstalls)))
 	s.mu.Unlock()
-	id := sha256.Sum256([]byte(s.Lab.ID + n.plan.Name))
 	spec := node.Spec{
 		Name: s.registered(n.plan).Name, MachineID: hex.EncodeToString(id[:16]), Dir: nodeDir(s.dir, n.plan.Name),
 		Addr: n.plan.Addr, PodCIDR: n.plan.PodCIDR, Routes: network.NodeRoutes(n.plan, all), Server: nodeServerURL(s.Port),
@@ -206,9 +208,24 @@ func (s *supervisor) nodeVerb(ctx context.Context, name, verb string) error {
 			return refuse("only a stopped node can get another address")
 		}
 		return s.readdress(n)
+	case control.Reinstall:
+		if now != control.Stopped {
+			return refuse("only a stopped node can be reinstalled")
+		}
+		return s.reinstall(n)
 	default:
 		return fmt.Errorf("unknown node action %q", verb)
 	}
+}
+
+// reinstall gives a stopped node a new machine ID and erases its state. It keeps its disks and its images.
+func (s *supervisor) reinstall(n *labNode) error {
+	s.mu.Lock()
+	n.reinstalls++
+	s.mu.Unlock()
+
+	dir := nodeDir(s.dir, n.plan.Name)
+	return errors.Join(os.RemoveAll(filepath.Join(dir, "var/lib/kubelet")), os.RemoveAll(filepath.Join(dir, "var/lib/rook")))
 }
 
 // readdress changes a stopped node's address and certificate, and the other nodes' routes.

@@ -155,6 +155,7 @@ const (
 	Partition = "partition" // cut its network
 	Heal      = "heal"      // undo Partition
 	Readdress = "readdress" // give a stopped node its other address
+	Reinstall = "reinstall" // empty a stopped node's system, but not its disks
 )
 
 // Node applies one of these actions to a node.

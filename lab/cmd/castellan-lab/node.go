@@ -22,6 +22,7 @@ func newNodeCmd() *cobra.Command {
 		{control.Partition, "Disconnect a running node from the network", "is partitioned"},
 		{control.Heal, "Reconnect a partitioned node", "is back on the network"},
 		{control.Readdress, "Give a stopped node another address, or its first one back", "will start with another address"},
+		{control.Reinstall, "Erase a stopped node's dataDirHostPath and kubelet state, and change its machine ID", "will start as a new installation"},
 	} {
 		sub := &cobra.Command{
 			Use: v.verb + " NODE", Short: v.short, Args: cobra.ExactArgs(1),
@@ -76,6 +77,6 @@ func kernelNodeVerb(ctx context.Context, lab, node, verb string, boot kernelnode
 	case control.Heal:
 		return kernelnode.Heal(lab, node)
 	default:
-		return errors.New("a kernel node cannot change its address")
+		return errors.New("a kernel node cannot change its address or be reinstalled")
 	}
 }
