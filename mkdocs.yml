@@ -86,6 +86,7 @@ nav:
           - operations/disk-health.md
           - operations/osd-replacement.md
           - operations/osd-removal.md
+          - operations/node-replacement.md
       - Configuration:
           - guides/ceph-settings.md
           - guides/networking.md

@@ -121,6 +121,9 @@
     - name: "[A swapped disk](operations/osd-replacement.md#just-swap-the-disk) starts its OSD's replacement"
       tests: TestSwapOnly test/replace/TestSwapIsTheRequest test/replace/TestSwapBadInput test/replace/TestSwapWithoutTheField
       limits: Encryption and metadata devices only in simulation
+    - name: "[Replacing a node](operations/node-replacement.md) of three: a reinstalled machine, or a successor"
+      tests: TestReplaceNode test/operator/TestSuccessorOfALostNode test/operator/TestReinstalledNode
+      limits: The host network, a working old node, and volumes on the old node only in simulation
     - name: "[Naming a failing disk](operations/disk-health.md)"
       tests: TestKernelNode TestSMART test/operator/TestDiskThatFailsSMARTIsNamed test/operator/TestDiskWithIOErrorsIsNamedUntilItIsReplaced
       limits: Never with a physical disk or an upstream Ceph image; wear only in simulation
