@@ -67,6 +67,7 @@ type Machine struct {
 	fault      Fault
 	faultSince time.Time
 	boots      int
+	machineID  string
 	// suspectedAt is when it last had a fault, a taint or a fence. A fence is fair only shortly after.
 	suspectedAt time.Time
 	deletedAt   time.Time
@@ -165,6 +166,13 @@ func (w *World) Reboot(name string) {
 	m.fault = None
 	m.deletedAt = time.Time{}
 	m.boots++
+}
+
+// Reinstall is Reboot into a new installation.
+func (w *World) Reinstall(name string) {
+	w.Reboot(name)
+	m := w.Machine(name)
+	m.machineID = fmt.Sprint("installed-at-boot-", m.boots)
 }
 
 // Scrap ends the mounts of a machine that is gone for good.
@@ -333,7 +341,7 @@ func (w *World) syncNode(ctx context.Context, m *Machine, attachments []storagev
 	}
 	switch {
 	case m.fault == None || m.fault == NotReady || m.fault == StorageCutOff:
-		node.Status.NodeInfo = corev1.NodeSystemInfo{SystemUUID: m.Name, BootID: fmt.Sprint("boot-", m.boots)}
+		node.Status.NodeInfo = corev1.NodeSystemInfo{SystemUUID: m.Name, MachineID: m.machineID, BootID: fmt.Sprint("boot-", m.boots)}
 		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: m.NodeIP}}
 		node.Status.VolumesInUse = nil
 		for _, a := range attachments {

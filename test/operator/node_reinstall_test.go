@@ -1,0 +1,101 @@
+package operator_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// loseDisks leaves blank disks in all slots of the old node: its own if putBack is set, and otherwise new ones.
+func (r *nodeRig) loseDisks(putBack bool) {
+	for slot, d := range slices.Clone(r.Sim.Disks(oldNode)) {
+		r.Sim.Pull(oldNode, d.Name)
+		if d.OSD != nil {
+			r.Ceph.WipeOSD(d.OSD.ID)
+		}
+		for _, v := range d.Volumes {
+			r.Ceph.WipeOSD(v.OSD.ID)
+		}
+
+		if putBack {
+			d.OSD = nil
+			d.Volumes = nil
+			r.Sim.Put(oldNode, d)
+		} else {
+			r.plug(oldNode, slot)
+		}
+	}
+}
+
+func (r *nodeRig) swapDisks() { r.loseDisks(false) }
+func (r *nodeRig) wipeDisks() { r.loseDisks(true) }
+
+// stayAway lasts until the operator has tried to replace the mon.
+func (r *nodeRig) stayAway() {
+	r.Operator.Advance(time.Hour)
+	r.says("cannot schedule mon d")
+}
+
+func (r *nodeRig) reinstall() {
+	r.T.Helper()
+	r.apps.Reinstall(oldNode)
+	r.must(r.Sim.Reinstall(r.T.Context(), oldNode))
+}
+
+func (r *nodeRig) expectRebuilt() {
+	r.T.Helper()
+	r.Eventually(8*time.Minute, "the node to serve again", func() error {
+		return errors.Join(r.threeMons(), r.allCopies(), r.noFence(), r.writerIs("n1", "n2", oldNode), r.healthy())
+	})
+	if r.Sim.SecondCluster() {
+		r.T.Error("mons with empty stores have formed a quorum, want the store to be copied")
+	}
+}
+
+func replaceSwappedDisks(cl *cephv1.CephCluster) { cl.Spec.Storage.ReplaceSwappedDisks = true }
+
+func TestReinstalledNode(t *testing.T) {
+	type steps []func(*nodeRig)
+	swap, wipe, deleteNode, stayAway := (*nodeRig).swapDisks, (*nodeRig).wipeDisks, (*nodeRig).deleteOldNode, (*nodeRig).stayAway
+	for name, c := range map[string]struct {
+		layout threeNodes
+		steps  steps
+	}{
+		"intact disks":                  {threeNodes{automaticFencing: true}, nil},
+		"new disk":                      {threeNodes{}, steps{swap}},
+		"wiped disk, after the timeout": {threeNodes{hostNetwork: true, automaticFencing: true}, steps{stayAway, wipe}},
+		"new Node and new disks":        {threeNodes{disks: 2, automaticFencing: true}, steps{deleteNode, stayAway, swap}},
+		"new Node and wiped disks":      {threeNodes{disks: 2, hostNetwork: true, automaticFencing: true}, steps{deleteNode, stayAway, wipe}},
+		"new metadata device too":       {threeNodes{disks: 2, metadataDevice: true}, steps{swap}},
+		"wiped metadata device too":     {threeNodes{disks: 2, metadataDevice: true}, steps{wipe}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newNodeRig(t, c.layout, replaceSwappedDisks)
+			r.cutOff()
+			for _, step := range c.steps {
+				step(r)
+			}
+			r.reinstall()
+			r.expectRebuilt()
+		})
+	}
+}
+
+func TestReinstalledNodeNeedsOneCommandWithoutTheSetting(t *testing.T) {
+	r := newNodeRig(t, threeNodes{})
+	id := r.Sim.Disks(oldNode)[0].OSD.ID
+	r.cutOff()
+	r.swapDisks()
+	r.reinstall()
+	r.says("run `kubectl castellan osd replace ")
+
+	request := func(o plugin.OSD) (plugin.Request, error) { return plugin.RequestReplace(o, "", spec.NoConsent) }
+	_, err := r.plugin.Submit(t.Context(), plugin.Target{Namespace: r.Namespace}, id, request)
+	r.must(err)
+	r.expectRebuilt()
+}

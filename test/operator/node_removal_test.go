@@ -1,0 +1,168 @@
+package operator_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/testing/apptest"
+)
+
+func (r *nodeRig) runRemove(removal plugin.Removal) error {
+	removal.Host = oldNode
+	return r.plugin.Remove(r.T.Context(), plugin.Target{Namespace: r.Namespace}, removal)
+}
+
+func (r *nodeRig) removeDeadNode() {
+	r.T.Helper()
+	r.must(r.runRemove(plugin.Removal{Confirm: plugin.GoneConfirmation(oldNode)}))
+}
+
+func (r *nodeRig) removeLiveNode() {
+	r.T.Helper()
+	r.must(r.runRemove(plugin.Removal{Confirm: spec.NodeConfirmation(oldNode)}))
+}
+
+func (r *nodeRig) addSuccessor() {
+	r.Sim.AddNode(successor)
+	r.equip(successor)
+	r.pass(30 * time.Second)
+}
+
+// addHeir adds a successor that has the old node's address.
+func (r *nodeRig) addHeir() {
+	r.Sim.AddHeir(successor, oldNode)
+	r.equip(successor)
+
+	// The fence covers the new machine until the operator has noticed it.
+	r.apps.SetFault(successor, apptest.NotReady)
+	r.apps.SetFault(successor, apptest.None)
+	r.pass(30 * time.Second)
+}
+
+// waitForDays expects the status to name what the removal waits for, also after other requests would have expired.
+func (r *nodeRig) waitForDays() {
+	r.T.Helper()
+	waits := []string{"Accepted AwaitingRoom: the removal waits until the cluster can lose osd.", "add a host with OSDs", "cannot schedule mon d"}
+	r.says(waits...)
+	r.Operator.Advance(72 * time.Hour)
+	r.pass(20 * time.Second)
+	r.says(waits...)
+}
+
+func (r *nodeRig) putInMaintenance() {
+	r.Edit(func(cl *cephv1.CephCluster) {
+		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.NodeMaintenanceAnnotation, oldNode)
+	})
+	r.pass(10 * time.Second)
+}
+
+func (r *nodeRig) expectReplaced(writers ...string) {
+	r.T.Helper()
+	r.Eventually(8*time.Minute, "the successor to take over", func() error {
+		return errors.Join(r.nothingOnOldNode(), r.threeMons(), r.allCopies(), r.noFence(), r.writerIs(writers...), r.healthy())
+	})
+}
+
+// The old machine is only cut off, so its mount must stay refused when no fence remains.
+func TestSuccessorOfALostNode(t *testing.T) {
+	type steps []func(*nodeRig)
+	remove, join, deleteNode := (*nodeRig).removeDeadNode, (*nodeRig).addSuccessor, (*nodeRig).deleteOldNode
+	for name, c := range map[string]struct {
+		layout threeNodes
+		steps  steps
+	}{
+		"removed days before the successor joins": {threeNodes{}, steps{remove, (*nodeRig).waitForDays, join}},
+		"removed after the successor has joined":  {threeNodes{hostNetwork: true, automaticFencing: true}, steps{join, remove}},
+		"Node deleted first":                      {threeNodes{disks: 2}, steps{deleteNode, remove, join}},
+		"Node fenced and deleted first":           {threeNodes{disks: 2, hostNetwork: true, automaticFencing: true}, steps{deleteNode, join, remove}},
+		"Node deleted while the removal waits":    {threeNodes{automaticFencing: true}, steps{remove, (*nodeRig).waitForDays, deleteNode, join}},
+		"successor inherits the address":          {threeNodes{hostNetwork: true}, steps{remove, (*nodeRig).waitForDays, (*nodeRig).addHeir}},
+		"databases that cannot be wiped":          {threeNodes{disks: 2, metadataDevice: true}, steps{join, remove}},
+		"node in maintenance":                     {threeNodes{}, steps{(*nodeRig).putInMaintenance, remove, join}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newNodeRig(t, c.layout)
+			r.cutOff()
+			for _, step := range c.steps {
+				step(r)
+			}
+			r.expectReplaced("n1", "n2", successor)
+		})
+	}
+}
+
+// Without a mount there is no fence, and so no taint that would end the OSD's pod.
+func TestSuccessorOfALostNodeWithoutVolumes(t *testing.T) {
+	r := newNodeRig(t, threeNodes{})
+	r.moveVolumeAway()
+	r.cutOff()
+	r.removeDeadNode()
+	r.says("node n3 is lost: its machine is off for good, and it waits for other nodes to take over from mon.")
+	r.addSuccessor()
+	r.expectReplaced("n1")
+}
+
+func TestSuccessorOfAWorkingNode(t *testing.T) {
+	for name, layout := range map[string]threeNodes{"pod network": {}, "host network": {disks: 2, hostNetwork: true}} {
+		t.Run(name, func(t *testing.T) {
+			r := newNodeRig(t, layout)
+			r.removeLiveNode()
+			r.waitForDays()
+			r.must(errors.Join(r.allCopies(), r.threeMons()))
+
+			r.addSuccessor()
+			r.expectReplaced(oldNode)
+		})
+	}
+}
+
+func TestALostNodeIsNotRemovedUnlessDeclaredOff(t *testing.T) {
+	r := newNodeRig(t, threeNodes{})
+	r.cutOff()
+	r.deleteOldNode()
+
+	revision := r.Store.Revision()
+	err := r.runRemove(plugin.Removal{Confirm: spec.NodeConfirmation(oldNode)})
+	if err == nil || !strings.Contains(err.Error(), "yes-n3-is-off-for-good") || r.Store.Revision() != revision {
+		t.Errorf("error = %v after %d writes, want it to ask for the declaration, and no write", err, r.Store.Revision()-revision)
+	}
+}
+
+func TestANodeThatWasDeclaredOffStaysFencedWhenItReturns(t *testing.T) {
+	r := newNodeRig(t, threeNodes{})
+	r.cutOff()
+	r.removeDeadNode()
+	r.says("node n3 is fenced: its machine is off for good")
+
+	r.apps.SetFault(oldNode, apptest.None)
+	r.Sim.Revive(oldNode)
+	r.addSuccessor()
+	r.Eventually(8*time.Minute, "its daemons to leave", func() error { return errors.Join(r.nothingOnOldNode(), r.threeMons(), r.allCopies()) })
+	r.says("node n3 is fenced: it has returned")
+
+	r.apps.Reboot(oldNode)
+	r.expectReplaced("n1", "n2")
+}
+
+func TestCancelledNodeRemovalKeepsTheNode(t *testing.T) {
+	r := newNodeRig(t, threeNodes{})
+	r.cutOff()
+	r.removeDeadNode()
+	r.waitForDays()
+	r.must(r.runRemove(plugin.Removal{Cancel: true}))
+	r.says("it is unfenced when it has rebooted")
+
+	r.apps.Reboot(oldNode)
+	r.Sim.Revive(oldNode)
+	r.Eventually(5*time.Minute, "the node to serve again", func() error {
+		return errors.Join(r.threeMons(), r.allCopies(), r.noFence(), r.healthy())
+	})
+}
