@@ -1,6 +1,7 @@
 package operator_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -43,6 +44,16 @@ type nodeRig struct {
 	plugin *plugin.Plugin
 }
 
+// withoutApplicationPods answers the plugin's search for the pods of a node. The in-memory API server has no field selectors.
+type withoutApplicationPods struct{ client.Client }
+
+func (c withoutApplicationPods) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	if (&client.ListOptions{}).ApplyOptions(opts).FieldSelector != nil {
+		return nil
+	}
+	return c.Client.List(ctx, list, opts...)
+}
+
 const (
 	oldNode   = "n3"
 	successor = "n4"
@@ -51,7 +62,7 @@ const (
 func newNodeRig(t *testing.T, layout threeNodes, change ...func(*cephv1.CephCluster)) *nodeRig {
 	layout.disks = max(layout.disks, 1)
 	r := &nodeRig{clusterRig: newRig(t, 0, 0), layout: layout}
-	r.plugin = plugintest.Connect(t, r.Client, "operators", remote.Server{})
+	r.plugin = plugintest.Connect(t, withoutApplicationPods{r.Client}, "operators", remote.Server{})
 	r.plugin.Out = io.Discard
 	r.apps = &apptest.World{Client: r.Client, Ceph: r.Ceph, ClusterID: r.Namespace, Now: r.Operator.Now}
 	r.Eventually = r.eventually

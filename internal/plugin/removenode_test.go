@@ -1,0 +1,56 @@
+package plugin_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func TestWatchedNodeRemovalEndsWithTheMon(t *testing.T) {
+	for name, c := range map[string]struct {
+		monLeaves bool
+		want      string
+	}{
+		"the mon is replaced": {true, "node n1: removed"},
+		"its move fails":      {false, "mon c stays on node n1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}})
+			mon := w.osd.DeepCopy()
+			mon.ObjectMeta = metav1.ObjectMeta{Namespace: w.ns, Name: "rook-ceph-mon-c", Labels: map[string]string{"app": names.Mon.App(), "mon": "c"}}
+			mon.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
+			w.create(mon)
+
+			w.plugin.Err = onWrite(func(line string) {
+				if !strings.Contains(line, "waiting for mon c to be replaced") {
+					return
+				}
+				err := w.Patch(t.Context(), mon, client.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"annotations":null}}`)))
+				if err == nil && c.monLeaves {
+					err = w.Delete(t.Context(), mon)
+				}
+				if err != nil {
+					t.Error(err)
+				}
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+
+			err := w.plugin.Remove(ctx, w.where(), plugin.Removal{Host: "n1", Confirm: "yes-really-remove-node-n1", Watch: true})
+			got := w.out.String()
+			if err != nil {
+				got += err.Error()
+			}
+			contains(t, got, "mon c: move requested", c.want)
+		})
+	}
+}
