@@ -1,0 +1,23 @@
+package observe
+
+import (
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+func TestRemovalOfADeadOSDStallsOnlyForLackOfRoom(t *testing.T) {
+	dead := facts{State: plan.State{Operation: spec.Remove, Safety: plan.Unsafe}}
+	for state, want := range map[string]bool{
+		"active+undersized+degraded+remapped+backfill_toofull": true,
+		"active+undersized+degraded+remapped+backfilling":      false,
+		"active+clean": false,
+	} {
+		stat := pg.Stat{NumPGs: 1, ByState: []pg.Count{{Name: state, Num: 1}}}
+		if got := dead.stalled(stat); got != want {
+			t.Errorf("stalled = %t with a PG that is %s, want %t", got, state, want)
+		}
+	}
+}
