@@ -35,8 +35,9 @@ func (r *nodeRig) loseDisks(putBack bool) {
 func (r *nodeRig) swapDisks() { r.loseDisks(false) }
 func (r *nodeRig) wipeDisks() { r.loseDisks(true) }
 
-// stayAway lasts until the operator has tried to replace the mon.
+// stayAway lasts until the volume has moved, and the operator has tried to replace the mon.
 func (r *nodeRig) stayAway() {
+	r.Eventually(8*time.Minute, "the volume to move", func() error { return r.writerIs("n1", "n2") })
 	r.Operator.Advance(time.Hour)
 	r.says("cannot schedule mon d")
 }

@@ -45,25 +45,30 @@ func (s snapshot) hostnameOf(name string) string {
 	return name
 }
 
-// readPinnedDaemons names the mons and OSDs that can run only on a host.
-func readPinnedDaemons(ctx context.Context, cache client.Reader, namespace, hostname string) ([]string, error) {
+// readPinnedDaemons names the mons and OSDs that can run only on a host. One whose pod has outlived its Deployment counts too.
+func readPinnedDaemons(ctx context.Context, cache client.Reader, namespace, hostname string, pods []corev1.Pod) ([]string, error) {
 	list, err := kube.List(ctx, cache, &appsv1.DeploymentList{}, client.InNamespace(namespace))
 	if err != nil {
 		return nil, fmt.Errorf("listing Deployments: %w", err)
 	}
 
 	var pinned []string
-	for i := range list.Items {
-		d := &list.Items[i]
-		if d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname] != hostname {
-			continue
+	add := func(labels map[string]string, pod *corev1.PodSpec) {
+		if pod.NodeSelector[corev1.LabelHostname] != hostname {
+			return
 		}
-		switch d.Labels["app"] {
+		switch labels["app"] {
 		case names.Mon.App():
-			pinned = append(pinned, "mon."+d.Labels["mon"])
+			pinned = append(pinned, "mon."+labels["mon"])
 		case names.OSD.App():
-			pinned = append(pinned, "osd."+d.Labels[names.OSDIDLabel])
+			pinned = append(pinned, "osd."+labels[names.OSDIDLabel])
 		}
+	}
+	for i := range list.Items {
+		add(list.Items[i].Labels, &list.Items[i].Spec.Template.Spec)
+	}
+	for i := range pods {
+		add(pods[i].Labels, &pods[i].Spec)
 	}
 	return sortedUnion(pinned), nil
 }

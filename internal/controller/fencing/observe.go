@@ -259,7 +259,7 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		n.ForeignVolumes = inTreeVolumes(node)
 	}
 	if declaredGone(cl, name) {
-		n.PinnedDaemons, err = readPinnedDaemons(ctx, c.Cache, cl.Namespace, s.hostnameOf(name))
+		n.PinnedDaemons, err = readPinnedDaemons(ctx, c.Cache, cl.Namespace, s.hostnameOf(name), s.Pods)
 		if err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -24,7 +25,7 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 	node := s.Nodes[n.Name]
 	d := decision{State: cephv1.NodeLost, Addresses: s.addressesOf(n.Name)}
 	hasDaemons := slices.ContainsFunc(s.Pods, func(pod corev1.Pod) bool {
-		return pod.Spec.NodeName == n.Name && pod.Status.Phase == corev1.PodRunning
+		return pod.Spec.NodeName == n.Name && pod.Status.Phase == corev1.PodRunning && !servesOnlyItsNode(&pod)
 	})
 	unused := len(n.HeldVolumes) == 0 && !hasDaemons
 	timeout := cl.Spec.NodeFencing.Timeout
@@ -56,6 +57,13 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 		d.Explanation = explanation{"WaitingForTimeout", message, fenceHint(cl, n.Name)}
 	}
 	return d
+}
+
+// servesOnlyItsNode reports whether the cluster misses nothing without a pod. Such a pod stays on a removed node until
+// its Node is deleted.
+func servesOnlyItsNode(pod *corev1.Pod) bool {
+	app := pod.Labels["app"]
+	return app == names.Exporter.App() || app == names.CrashCollector.App() || pod.Labels[batchv1.JobNameLabel] != ""
 }
 
 // describeFenced reports a complete fence of a machine that has not rebooted.
