@@ -550,3 +550,13 @@ func hashString(s string) uint64 {
 
 // unit maps a hash to (0, 1).
 func unit(x uint64) float64 { return (float64(x>>11) + 0.5) / (1 << 53) }
+
+// AnyBackfillFull reports whether an OSD took no new copies at the last Sync.
+func (m *Model) AnyBackfillFull() bool {
+	for _, o := range m.osds {
+		if o.BackfillFull {
+			return true
+		}
+	}
+	return false
+}
