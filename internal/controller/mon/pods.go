@@ -74,7 +74,8 @@ func (s *Observed) addMonPod(cl *cephv1.CephCluster, p *corev1.Pod) {
 	s.updateMon(id, func(m *plan.Mon) {
 		m.Scheduled = m.Scheduled || p.Spec.NodeName != ""
 		m.Maintenance = m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
-		if p.Spec.NodeName != "" {
+		isFirstOrCurrent := m.PodNode == "" || p.DeletionTimestamp == nil
+		if p.Spec.NodeName != "" && isFirstOrCurrent {
 			m.PodNode = p.Spec.NodeName
 			m.ScheduledAt = scheduledAt(p)
 		}

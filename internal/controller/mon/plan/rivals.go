@@ -20,6 +20,9 @@ const (
 // runs reports whether the mon's process runs. It may still be opening its store.
 func (m Mon) runs() bool { return m.Ready || (!m.Started.IsZero() && !m.Crashed) }
 
+// holdsNode reports whether the mon's pod has a working node, and the operator could stop it.
+func (m Mon) holdsNode() bool { return m.PodNode != "" && m.NodeFit && !m.Stopped && !m.Skipped }
+
 // belongsOn reports whether the mon is pinned to a node, or has last run there.
 func (m Mon) belongsOn(node string) bool { return m.Place != nil && m.Place.Name == node }
 
@@ -61,10 +64,9 @@ func (s State) rival(id string) string {
 	newest := s.newestInZoneOf(id)
 	for _, other := range s.Siblings(id) {
 		o := s.Mons[other]
-		holdsNode := o.PodNode != "" && o.NodeFit && !o.Stopped
 		onItsNode := m.belongsOn(o.PodNode)
 		switch {
-		case !holdsNode || o.Skipped:
+		case !o.holdsNode():
 			continue
 		case other == newest && s.List.HasJoined(id):
 			// A mon on a PVC may be able to use another node than its last. Only a lost quorum justifies that guess.
@@ -74,6 +76,22 @@ func (s State) rival(id string) string {
 				return other
 			}
 		case id == newest && s.zoneHasSurplus(id) && onItsNode:
+			return other
+		}
+	}
+	return s.idleHolder(id)
+}
+
+// idleHolder returns a mon on a PVC that has a node without running there, if the lost quorum needs mon id, which
+// is on a PVC too. The holder may be waiting for a volume that is still attached to a dead node.
+func (s State) idleHolder(id string) string {
+	if s.Mons[id].Pinned || !s.List.HasJoined(id) || !s.quorumIsLost() {
+		return ""
+	}
+
+	for _, other := range s.Siblings(id) {
+		o := s.Mons[other]
+		if o.holdsNode() && !o.Pinned && !o.runs() {
 			return other
 		}
 	}
