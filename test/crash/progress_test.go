@@ -11,6 +11,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -181,6 +182,8 @@ func (s *simulation) survey() (survey, error) {
 func (v survey) findDeadCanaries() (map[string]bool, error) {
 	var list appsv1.DeploymentList
 	err := v.c.List(v.ctx, &list, client.UnsafeDisableDeepCopy)
+	// A key rotation is an update of its own.
+	groupOf := func(pod metav1.ObjectMeta) string { return pod.Labels["app"] + pod.Annotations[spec.CephxAnnotation] }
 	updated := map[string][]string{}
 	for i := range list.Items {
 		d := &list.Items[i]
@@ -188,13 +191,14 @@ func (v survey) findDeadCanaries() (map[string]bool, error) {
 		daemonType := cephv1.KeyType(strings.TrimPrefix(d.Labels["app"], "rook-ceph-"))
 		hasNewestEdit := d.Spec.Template.Annotations[editAnnotation] == v.cluster.Spec.Annotations[daemonType][editAnnotation]
 		if d.Annotations[names.RolloutStoppedAnnotation] != "" && hasNewestEdit {
-			updated[d.Labels["app"]] = append(updated[d.Labels["app"]], d.Spec.Template.Labels["ceph_daemon_id"])
+			group := groupOf(d.Spec.Template.ObjectMeta)
+			updated[group] = append(updated[group], d.Spec.Template.Labels["ceph_daemon_id"])
 		}
 	}
 	dead := map[string]bool{}
 	for _, p := range v.pods {
 		diedByItself := !v.sim.CanRun(p) && !v.dead[p.Spec.NodeName] && p.Annotations[sim.BrokenAnnotation] == ""
-		if diedByItself && slices.Equal(updated[p.Labels["app"]], []string{podID(p)}) {
+		if diedByItself && slices.Equal(updated[groupOf(p.ObjectMeta)], []string{podID(p)}) {
 			dead[podType(p)] = true
 		}
 	}
