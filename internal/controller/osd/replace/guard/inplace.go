@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -163,6 +164,9 @@ func dataElsewhereOrGivenUp(ctx context.Context, l *live) error {
 	if problem == nil {
 		problem = allServed(l.osdMap, pgs, downAt)
 	}
+	if problem == nil {
+		problem = actingPodsReady(ctx, l, pgs)
+	}
 	if problem == nil || spec.ConsentOf(l.deployment.Annotations, l.ID) != spec.AcceptLoss {
 		return problem
 	}
@@ -203,6 +207,24 @@ func allServed(m cephosd.Map, pgs []pg.PG, downAt int) error {
 	return nil
 }
 
+// actingPodsReady checks that Kubernetes agrees that the OSDs of the PGs run. Ceph keeps the OSDs of a lost host up for
+// 15 minutes if only one other host is left to report them.
+func actingPodsReady(ctx context.Context, l *live, pgs []pg.PG) error {
+	deployments, err := inventory.Deployments(ctx, l.access.Live, l.Namespace)
+	if err != nil {
+		return err
+	}
+
+	for _, p := range pgs {
+		for _, id := range p.Acting {
+			if d := deployments[id]; d != nil && d.Status.ReadyReplicas == 0 {
+				return notSafe("PG %s is on osd.%d, whose pod is not ready", p.ID, id)
+			}
+		}
+	}
+	return nil
+}
+
 // whyNotServed returns why a PG's report does not prove that OSDs which are up have all its data, or "". upFrom
 // holds the epoch in which each of those started.
 //
@@ -211,7 +233,7 @@ func whyNotServed(p pg.PG, upFrom map[int]int, lastFailure int) string {
 	// Only a recovery reads from OSDs outside the acting set, which the report does not name.
 	recovers := p.Has("recovering") || p.Has("recovery_wait") || p.Has("recovery_toofull")
 	switch {
-	case !p.Has("active") || p.Has("stale"):
+	case !p.Has("active") || p.Has("stale") || p.Has("laggy"):
 		return "is " + p.State
 	case p.Objects.Unfound > 0 || p.Has("recovery_unfound") || p.Has("backfill_unfound"):
 		return "has unfound objects"

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -18,7 +19,29 @@ func (v *View) DataElsewhere(ctx context.Context, ids []int) (answer plan.Answer
 	if err != nil {
 		return plan.Unknown, err.Error()
 	}
-	return dataElsewhere(v.OSDMap, pgs, ids)
+	return v.judgePGs(pgs, ids)
+}
+
+// judgePGs is DataElsewhere for PGs that have been read. It counts an OSD as down once its pod is not ready, because
+// the mons wait for reports from two other hosts, or for 15 minutes. With one of three hosts down, they get only one.
+func (v *View) judgePGs(pgs []pg.PG, ids []int) (answer plan.Answer, why string) {
+	m := v.OSDMap
+	m.OSDs = slices.Clone(m.OSDs)
+	var unready []string
+	for i, o := range m.OSDs {
+		d := v.Deployments[o.ID]
+		podUnready := d != nil && d.Status.ReadyReplicas == 0
+		if podUnready && bool(o.Up) && !slices.Contains(ids, o.ID) {
+			m.OSDs[i].Up = false
+			unready = append(unready, ceph.OSDName(o.ID))
+		}
+	}
+
+	answer, why = dataElsewhere(m, pgs, ids)
+	if answer != plan.Safe && len(unready) > 0 {
+		why += ", counting " + kit.Few(unready) + " as down for lack of a ready pod"
+	}
+	return answer, why
 }
 
 func dataElsewhere(m cephosd.Map, pgs []pg.PG, ids []int) (answer plan.Answer, why string) {
@@ -89,6 +112,10 @@ func servedWithout(osds map[int]cephosd.OSD, pool cephosd.Pool, p pg.PG, ids []i
 	// that recovers objects, because it may fetch them from an OSD outside its acting set.
 	recovers := hasAny(p.State, "recovering", "recovery_wait", "recovery_toofull")
 	outdated := p.Has("stale") || (recovers && p.ReportedEpoch < lastFailure)
+
+	// One OSD of a laggy PG does not answer, and the report does not say which.
+	outdated = outdated || p.Has("laggy")
+
 	var leaving, others int
 	for _, id := range p.Acting {
 		if id == pg.NoOSD {

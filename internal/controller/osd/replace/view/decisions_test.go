@@ -48,7 +48,7 @@ func TestDecisions(t *testing.T) {
 			case "Consent":
 				return fmt.Sprintf("%q", f.Consent(f.Set.IDs()))
 			case "DataElsewhere":
-				answer, why := dataElsewhere(f.OSDMap, f.List, []int{0})
+				answer, why := f.judgePGs(f.List, []int{0})
 				return map[plan.Answer]string{plan.Safe: "safe", plan.Unsafe: "needed", plan.Unknown: "unknown"}[answer] + " | " + why
 			}
 			s := f.Sibling(f.Set.Members[0], &plan.SavedState{Set: &f.Set})
