@@ -46,12 +46,15 @@ func (v *View) judgePGs(pgs []pg.PG, ids []int) (answer plan.Answer, why string)
 
 func dataElsewhere(m cephosd.Map, pgs []pg.PG, ids []int) (answer plan.Answer, why string) {
 	// downAt is the epoch in which the last of these OSDs went down, and lastFailure the same for all OSDs.
-	var downAt, lastFailure int
+	var downAt, lastFailure, down int
 	osds := map[int]cephosd.OSD{}
 	for _, o := range m.OSDs {
 		osds[o.ID] = o
 		if o.Up {
 			continue
+		}
+		if !o.Destroyed() {
+			down++
 		}
 		lastFailure = max(lastFailure, o.DownAt)
 		if slices.Contains(ids, o.ID) {
@@ -67,7 +70,7 @@ func dataElsewhere(m cephosd.Map, pgs []pg.PG, ids []int) (answer plan.Answer, w
 	for _, pool := range m.Pools {
 		byAnswer := map[plan.Answer][]pg.PG{}
 		for _, p := range byPool[pool.ID] {
-			a := servedWithout(osds, pool, p, ids, lastFailure)
+			a := servedWithout(osds, pool, p, ids, lastFailure, down)
 			byAnswer[a] = append(byAnswer[a], p)
 		}
 		if atRisk := byAnswer[plan.Unsafe]; len(atRisk) > 0 {
@@ -106,8 +109,8 @@ func describePGs(pool cephosd.Pool, pgs []pg.PG) string {
 	return text
 }
 
-// servedWithout judges whether one PG can do without the OSDs with these ids.
-func servedWithout(osds map[int]cephosd.OSD, pool cephosd.Pool, p pg.PG, ids []int, lastFailure int) plan.Answer {
+// servedWithout judges whether one PG can do without the OSDs with these ids. down counts all OSDs that are down.
+func servedWithout(osds map[int]cephosd.OSD, pool cephosd.Pool, p pg.PG, ids []int, lastFailure, down int) plan.Answer {
 	// Ceph need not report an idle PG again, so an old report holds while its OSDs stay up. The exception is a PG
 	// that recovers objects, because it may fetch them from an OSD outside its acting set.
 	recovers := hasAny(p.State, "recovering", "recovery_wait", "recovery_toofull")
@@ -132,8 +135,11 @@ func servedWithout(osds map[int]cephosd.OSD, pool cephosd.Pool, p pg.PG, ids []i
 		}
 	}
 
-	// A new mgr knows no PG at first. A PG whose only OSD is down stays unknown.
-	transient := hasAny(p.State, "peering", "activating", "creating", "premerge") || (p.Has("unknown") && pool.Size > 1)
+	// A new mgr knows no PG at first. A PG whose OSDs are all down stays unknown, or stale in its last state.
+	mayHaveNoOSD := pool.Size <= max(down, 1)
+	unreported := p.Has("unknown") && !mayHaveNoOSD
+	peers := hasAny(p.State, "peering", "activating", "creating", "premerge") && !p.Has("stale")
+	transient := unreported || peers
 	lacksData := p.Objects.Unfound > 0 || hasAny(p.State, "down", "incomplete", "peered", "recovery_unfound", "backfill_unfound")
 
 	// A running OSD may have the only good copy of a damaged object. Once it is down, the PG cannot be repaired
