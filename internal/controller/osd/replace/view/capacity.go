@@ -149,21 +149,43 @@ func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 // one that is stopped for that already, or whose request with the same consent was accepted earlier. Unlike Ahead, it
 // ignores whether OSDs are out, because two that the user has marked out would wait for each other.
 func (v *View) StopsFirst(id int, mine *plan.SavedState) (int, bool) {
+	type turn struct {
+		id       int
+		accepted time.Time
+		stopped  bool
+	}
+	earlier := func(a, b turn) bool { return cmp.Or(a.accepted.Compare(b.accepted), a.id-b.id) < 0 }
+
+	// The OSDs of a device share one turn. Otherwise two devices whose ids alternate would wait for each other.
+	first := turn{id: id, accepted: mine.Accepted}
+	begun := false
+	var others []turn
 	for _, other := range slices.Sorted(maps.Keys(v.Deployments)) {
 		d := v.Deployments[other]
 		saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], other)
-		if other == id || err != nil || saved == nil || mine.Set.Same(saved.Set) {
+		if other == id || err != nil || saved == nil {
 			continue
 		}
 		if _, intact := Intact(v.OSDMap, other, saved.UUID); !intact {
 			continue
 		}
 
-		stopped := saved.InPlace && ptr.Deref(d.Spec.Replicas, 1) == 0
-		confirmed := spec.ConsentOf(d.Annotations, other) == spec.OneCopyFewer
-		earlier := cmp.Or(saved.Accepted.Compare(mine.Accepted), other-id) < 0
-		if stopped || (confirmed && earlier) {
-			return other, true
+		t := turn{id: other, accepted: saved.Accepted, stopped: saved.InPlace && ptr.Deref(d.Spec.Replicas, 1) == 0}
+		switch {
+		case mine.Set.Same(saved.Set):
+			begun = begun || t.stopped
+			if earlier(t, first) {
+				first = t
+			}
+		case t.stopped || spec.ConsentOf(d.Annotations, other) == spec.OneCopyFewer:
+			others = append(others, t)
+		}
+	}
+
+	for _, t := range others {
+		ahead := !begun && earlier(t, first)
+		if t.stopped || ahead {
+			return t.id, true
 		}
 	}
 	return 0, false

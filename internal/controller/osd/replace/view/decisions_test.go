@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -15,13 +17,14 @@ import (
 )
 
 func TestDecisions(t *testing.T) {
-	// facts is a View with osd.0, which is in Set and has the state Saved.
+	// facts is a View with osd.0, which is in Set and has the state Saved. Others are the states of further OSDs.
 	type facts struct {
 		View
 		Records []reports.Record
 		Ask     string
 		Set     plan.Set
 		Saved   *plan.SavedState
+		Others  map[int]*plan.SavedState
 		Safety  cephosd.Safety
 		PGs     pg.Stat
 		List    []pg.PG
@@ -34,6 +37,10 @@ func TestDecisions(t *testing.T) {
 				f.Saved.Record.UUID = f.Saved.UUID
 				d.Annotations[names.ReplacementStateAnnotation] = f.Saved.Encode()
 			}
+			for id, saved := range f.Others {
+				saved.Record.ID, saved.Record.UUID = id, saved.UUID
+				metav1.SetMetaDataAnnotation(&f.Deployments[id].ObjectMeta, names.ReplacementStateAnnotation, saved.Encode())
+			}
 			f.OSDs = inventory.Rows{}
 			f.OSDs.AddDisks(f.Records...)
 			switch o, _ := f.OSDMap.Find(0); f.Ask {
@@ -44,7 +51,7 @@ func TestDecisions(t *testing.T) {
 			case "AnyRuns":
 				return fmt.Sprint(f.AnyRuns(f.Set.IDs()))
 			case "StopsFirst":
-				return fmt.Sprint(f.StopsFirst(1, &plan.SavedState{Accepted: decisiontest.Now}))
+				return fmt.Sprint(f.StopsFirst(1, &plan.SavedState{Accepted: decisiontest.Now, Set: &f.Set}))
 			case "Consent":
 				return fmt.Sprintf("%q", f.Consent(f.Set.IDs()))
 			case "DataElsewhere":
