@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -73,6 +75,36 @@ func replaceInstead(o OSD) Request {
 		Message: "its data has nowhere to go, so it is replaced in place instead of being purged; " +
 			"swap its disk when kubectl castellan osd replace status says so",
 	}
+}
+
+// acceptancePolls limits the wait for the operator's answer to replaceInstead. An earlier refusal is no answer: it
+// may be that of the removal, or may end when the other OSDs of a shared disk are requested.
+const acceptancePolls = 60
+
+// awaitAcceptance fails unless the operator accepts any replacement that is requested for an OSD. Rook's users wipe
+// the disk once a purge has succeeded, so it must not succeed while Ceph needs that disk.
+func (p *Plugin) awaitAcceptance(ctx context.Context, namespace string, id int) error {
+	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
+	defer tick.Stop()
+
+	refusal := ""
+	for range acceptancePolls {
+		o := OSD{ID: id, Deployment: &appsv1.Deployment{}}
+		if err := p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, o.Deployment); err != nil {
+			return client.IgnoreNotFound(err)
+		}
+		if !o.replaceRequested() || o.underway() {
+			return nil
+		}
+		refusal = o.annotation(names.ReplaceRefusedAnnotation)
+
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-tick.C:
+		}
+	}
+	return fmt.Errorf("osd.%d: its replacement is requested but not accepted, so do not wipe its disk: %s", id, cmp.Or(refusal, "the operator does not answer"))
 }
 
 // cancelRemoval builds a request that withdraws a removal.
@@ -215,6 +247,11 @@ func (p *Plugin) RemoveStopped(ctx context.Context, w Target, r Removal) (Outcom
 		replaced = append(replaced, fmt.Sprintf("osd.%d: %s", id, request.Message))
 	}
 
+	for _, id := range r.IDs {
+		if err := p.awaitAcceptance(ctx, c.Namespace, id); err != nil {
+			return Outcome{}, err
+		}
+	}
 	if len(replaced) > 0 {
 		return Done("%s", strings.Join(replaced, "\n")), nil
 	}
@@ -245,7 +282,7 @@ func (p *Plugin) Purge(ctx context.Context, namespace string, r Removal) error {
 			return done || err != nil
 		})
 		if len(ids) == 0 {
-			return errors.Join(errs...)
+			break
 		}
 		select {
 		case <-ctx.Done():
@@ -253,6 +290,11 @@ func (p *Plugin) Purge(ctx context.Context, namespace string, r Removal) error {
 		case <-tick.C:
 		}
 	}
+
+	for _, id := range slices.Sorted(maps.Keys(waiting)) {
+		errs = append(errs, p.awaitAcceptance(ctx, namespace, id))
+	}
+	return errors.Join(errs...)
 }
 
 // purgeStep polls one OSD. waiting holds the Deployment UIDs of the requests made so far.

@@ -10,6 +10,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -93,6 +94,7 @@ func TestPurgeJob(t *testing.T) {
 	if a := w.annotations(); a[names.RemoveAnnotation] != "" || a[names.ReplaceAnnotation] != "yes-really-replace-osd-5" {
 		t.Errorf("a forced purge without room left %v and printed %q, want a replacement in place", a, forced)
 	}
+	contains(t, forced, "do not wipe its disk")
 	force = false
 	w.annotations()
 	delete(w.osd.Annotations, names.ReplaceAnnotation)
@@ -129,19 +131,40 @@ func TestRemoveStopped(t *testing.T) {
 	}
 }
 
-func TestForcedPurgeWithoutRoomBecomesAReplacement(t *testing.T) {
-	w := newWorld(t)
-	w.plugin.Err = onWrite(func(line string) {
-		if strings.Contains(line, "requested") {
-			w.annotate(names.ReplaceRefusedAnnotation, "InsufficientCapacity: no room")
-			w.report(cephv1.OSDReplacement{ID: 5, Operation: string(spec.Remove), Phase: cephv1.OSDReplacementRefused, WaitingFor: "no room"})
-		}
-	})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+// answering is an operator that sets an annotation once a replacement is requested.
+type answering struct {
+	client.Client
+	key, value string
+}
 
-	_, err := w.plugin.RemoveStopped(ctx, w.where(), plugin.Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5", Force: true})
-	if a := w.annotations(); err != nil || a[names.RemoveAnnotation] != "" || a[names.ReplaceAnnotation] != spec.Confirmation(5) {
-		t.Errorf("RemoveStopped = %v and left %v, want only a request for a replacement, without a consent", err, a)
+func (c answering) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+	err := c.Client.Get(ctx, key, obj, opts...)
+	if a := obj.GetAnnotations(); a[names.ReplaceAnnotation] != "" {
+		a[c.key] = c.value
+	}
+	return err
+}
+
+func TestForcedPurgeWithoutRoomBecomesAReplacement(t *testing.T) {
+	for _, c := range []struct{ key, value, want string }{
+		{names.ReplaceInProgressAnnotation, "true", "<nil>"},
+		{names.ReplaceRefusedAnnotation, "DataAtRisk: Ceph needs it", "do not wipe its disk: DataAtRisk"},
+	} {
+		w := newWorld(t)
+		w.plugin.Client = answering{w.Client, c.key, c.value}
+		w.plugin.Err = onWrite(func(line string) {
+			if strings.Contains(line, "requested") {
+				w.annotate(names.ReplaceRefusedAnnotation, "InsufficientCapacity: no room")
+				w.report(cephv1.OSDReplacement{ID: 5, Operation: string(spec.Remove), Phase: cephv1.OSDReplacementRefused, WaitingFor: "no room"})
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		_, err := w.plugin.RemoveStopped(ctx, w.where(), plugin.Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5", Force: true})
+		cancel()
+
+		contains(t, fmt.Sprint(err), c.want)
+		if a := w.annotations(); a[names.RemoveAnnotation] != "" || a[names.ReplaceAnnotation] != spec.Confirmation(5) {
+			t.Errorf("RemoveStopped left %v, want only a request for a replacement, without a consent", a)
+		}
 	}
 }
