@@ -94,6 +94,20 @@ var pastFailures = map[string]history{
 		{"container statuses", 0, 0}, {"write", 21, 4}, {"unclean pool", 22, 4}, {"break", 44, 1}, {"power off", 5, 0}, {"cordon", 26, 0},
 		{"weekend", 0, 0}, {"upgrade", 0, 0}, {"part way", 25, 0}, {"API errors", 32, 0}, {"expect progress", 0, 0},
 	}},
+	"a mon starts again after its replacement has its node": {shape{5, "PVCs", "erasure coded"}, 20, 164, []event{
+		{"container statuses", 0, 0}, {"mon count", 27, 0}, {"network", 1, 8}, {"replace", 17, 8}, {"power off", 18, 0},
+		{"rotate cephx keys", 18, 0}, {"uncordon", 8, 0}, {"retention", 37, 0}, {"write", 31, 8}, {"retention", 30, 8}, {"power off", 45, 4},
+		{"retention", 30, 0}, {"power off", 21, 4}, {"restore etcd", 20, 0}, {"dead mon", 30, 0}, {"cordon", 29, 0}, {"weekend", 12, 0},
+		{"drain", 37, 0}, {"part way", 2, 0}, {"power off", 14, 0}, {"expect progress", 42, 0}, {"uncordon", 20, 0}, {"drain in turn", 36, 0},
+		{"edit", 40, 0}, {"part way", 5, 0}, {"Ceph errors", 48, 0}, {"expect progress", 34, 0}, {"boot", 30, 0}, {"mon volumes", 59, 0},
+		{"part way", 18, 0}, {"Ceph errors", 17, 0}, {"expect progress", 10, 0}, {"boot", 17, 0}, {"lose Kubernetes", 17, 0},
+	}},
+	"a mon without its volume holds the only free node": {shape{4, "PVCs", "size 3"}, 20, 82, []event{
+		{"container statuses", 0, 0}, {"cordon", 38, 4}, {"mon volumes", 10, 0}, {"claim", 35, 0}, {"restore etcd", 36, 2}, {"cordon", 2, 0},
+		{"cordon", 18, 0}, {"weekend", 20, 0}, {"mon volumes", 31, 0}, {"part way", 7, 0}, {"drain", 12, 0}, {"expect progress", 1, 0},
+		{"uncordon", 58, 0}, {"drain", 56, 0}, {"part way", 32, 0}, {"power off", 3, 0}, {"expect progress", 50, 0}, {"uncordon", 39, 0},
+		{"drain in turn", 40, 0}, {"edit", 34, 0}, {"part way", 26, 0}, {"crash", 46, 0}, {"expect progress", 28, 0}, {"uncordon", 49, 0},
+	}},
 	"a node is deleted just after its volumes were detached": {
 		shape{4, "PVCs, zones, portable, mixed domains, host network", "filesystem"}, 20, 222, []event{
 			{"start applications", 36, 8}, {"cut off", 3, 4}, {"second operator", 11, 2}, {"crash", 56, 4}, {"crash", 49, 0},
