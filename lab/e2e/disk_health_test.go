@@ -61,7 +61,7 @@ func (k *kernelCluster) plugFailingSCSIDisk(t *testing.T) string {
 
 	k.onNode(t, "python3", "-c", predictFailure, device)
 	// smartctl's exit code is not 0 for a failing disk.
-	if health := k.onNode(t, "sh", "-c", "smartctl --info --health "+device+" || true"); !strings.Contains(health, "THRESHOLD EXCEEDED") {
+	if health := k.onNode(t, "sh", "-c", "smartctl --info --health "+device+" || true"); !strings.Contains(health, "[asc=5d,") {
 		t.Fatalf("want smartctl on the node to report a predicted failure:\n%s", health)
 	}
 	return device
