@@ -162,33 +162,34 @@ func hasInactivePGs(cl *cephv1.CephCluster) bool {
 // errDue keeps kit.Memo from remembering anything about a disk that was not read.
 var errDue = errors.New("the disk's samples have not been read in this period")
 
-// readVerdicts returns the remembered verdicts. If mayRead is true, it adds that of one disk that is due.
+// readVerdicts returns the verdicts of this period. The disks are read in turn, one in each reconcile if mayRead is true.
 func readVerdicts(ctx context.Context, c ceph.Commander, devices []osd.Device, mayRead bool) map[string]verdict {
 	now := kit.Now(ctx)
 	period := now.Truncate(smartPeriod).Unix()
 
+	// A large cluster has more disks than a period has reconciles, so each period begins where the last one may have ended.
+	first := int(period / int64(pollPeriod/time.Second))
+
 	verdicts := map[string]verdict{}
-	var due []string
-	for _, d := range devices {
-		v, err := kit.Memo(ctx, d.ID, period, func() (verdict, error) { return noVerdict, errDue })
+	for i := range devices {
+		id := devices[(first+i)%len(devices)].ID
+		v, err := kit.Memo(ctx, id, period, func() (verdict, error) {
+			if !mayRead {
+				return noVerdict, errDue
+			}
+			mayRead = false
+			return readVerdict(ctx, c, id, now), nil
+		})
 		if err != nil {
-			due = append(due, d.ID)
-			continue
+			break // neither this disk nor the later ones have had their turn
 		}
-		verdicts[d.ID] = v
+		verdicts[id] = v
 
 		// A few hung commands block every other command to the mgr (package conn), so the first ends this period's reads.
 		if v == unanswered {
 			mayRead = false
 		}
 	}
-	if !mayRead || len(due) == 0 {
-		return verdicts
-	}
-
-	// A large cluster has more disks than a period has reconciles. The choice rotates, so that each disk gets its turn.
-	id := due[int(now.Unix()/int64(pollPeriod/time.Second))%len(due)]
-	verdicts[id], _ = kit.Memo(ctx, id, period, func() (verdict, error) { return readVerdict(ctx, c, id, now), nil }) // cannot fail
 	return verdicts
 }
 
