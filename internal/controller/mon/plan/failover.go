@@ -85,7 +85,8 @@ func startReplacement(s State, old string) Action {
 	if holder := s.movedFrom(newMon.Address); holder != "" && s.removalBlocker(holder) == "" {
 		return Action{Kind: MarkRemoving, IDs: []string{holder}} // nodes have exchanged their addresses
 	}
-	if s.addressInherited(old, newMon) && s.removalBlocker(old) == "" {
+	// See replaceMon for why a stretch cluster cannot remove the failed mon first.
+	if s.addressInherited(old, newMon) && s.Spec.Stretch == nil && s.removalBlocker(old) == "" {
 		return Action{Kind: MarkRemoving, IDs: []string{old}}
 	}
 	a := addMons(s, []string{id})

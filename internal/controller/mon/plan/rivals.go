@@ -13,6 +13,8 @@ const (
 	handoverTime = time.Minute
 	// startTime is how long a mon may have a node without running before it has to give the node to its rival.
 	startTime = 2 * time.Minute
+	// attachTime is how long a mon may wait for its volume. Kubernetes takes six minutes to detach it by force.
+	attachTime = 10 * time.Minute
 	// electionTime is longer than any election takes.
 	electionTime = time.Minute
 )
@@ -91,7 +93,7 @@ func (s State) idleHolder(id string) string {
 
 	for _, other := range s.Siblings(id) {
 		o := s.Mons[other]
-		if o.holdsNode() && !o.Pinned && !o.runs() {
+		if o.holdsNode() && !o.Pinned && !o.runs() && s.scheduledFor(o) >= attachTime {
 			return other
 		}
 	}
