@@ -417,6 +417,15 @@ func TestRevertDoesNotWaitForAnUpgrade(t *testing.T) {
 	w.expect("a b", "")
 }
 
+func TestCrashingDaemonGetsNoUntriedTemplateWhileAnUpgradeWaits(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b")
+	w.dead["a"] = true
+	w.Ceph = gateCeph{mon: "19.2.3"}
+	w.customize = func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Args = []string{"--bad"} }
+	w.setImage("v2")
+	w.expect("", "3 mon at 19.2.3")
+}
+
 func TestMissingOSDStartsWithTheMonsRelease(t *testing.T) {
 	mons := newWorld(t, names.Mon, "m")
 	mons.Cluster.Status.CephVersion.Version = "19.2.3-0"

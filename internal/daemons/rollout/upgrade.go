@@ -69,9 +69,10 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 // observeInterimImages finds the daemons that do not run, and that may not get the accepted image yet. An upgrade can
 // be held for days, so they are started with the image from before it, and are upgraded in their turn.
 func (s *State) observeInterimImages(ctx context.Context, g Group) error {
-	// A failing daemon gains from a restart only if its template has changed in other ways too, as by a revert.
+	// A daemon that a rollout has broken gains from a restart only if its template has changed in other ways too, as by
+	// a revert. One that fails for another reason waits, because no canary would protect it from a bad template.
 	for _, m := range s.where((*member).failing) {
-		if s.imageGate(m) == nil {
+		if !m.downSinceRestart() || s.imageGate(m) == nil {
 			continue
 		}
 		own := cephImage{imageOf(m.Live), m.Live.Labels[names.CephVersionLabel]}
