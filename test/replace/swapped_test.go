@@ -3,6 +3,7 @@ package replace
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -83,7 +84,7 @@ func (bs fixtures) nothingLeft() kittest.Act {
 	return bs.expect("nothing is left of the swap", func(ctx context.Context, b *fixture) error {
 		var watches batchv1.JobList
 		if err := b.c.List(ctx, &watches, client.MatchingLabels{"app": spec.WatchApp}); err != nil || len(watches.Items) > 0 {
-			return fmt.Errorf("there are %d watch Jobs (%v), want none", len(watches.Items), err)
+			return errors.Join(err, fmt.Errorf("there are %d watch Jobs, want none", len(watches.Items)))
 		}
 		if text := b.conditions(ctx); strings.Contains(text, names.ConditionDiskSwapped) {
 			return fmt.Errorf("want no condition %s:\n%s", names.ConditionDiskSwapped, text)

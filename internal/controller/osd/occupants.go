@@ -15,7 +15,9 @@ import (
 
 // readOccupants returns the OSDs whose slots the next scans must keep for them, by node name. Those that are up are
 // included, because Ceph may learn of a swap later than the scan does.
-func (c *Provisioner) readOccupants(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed scan.Observed) (map[string][]wire.Occupant, error) {
+func (c *Provisioner) readOccupants(
+	ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed scan.Observed,
+) (map[string][]wire.Occupant, error) {
 	nodes := slices.DeleteFunc(scan.Starting(cl, observed), func(n selection.Node) bool { return !observed.OSDHosts[n.Host] })
 	if len(nodes) == 0 {
 		return nil, nil

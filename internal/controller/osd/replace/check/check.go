@@ -221,7 +221,8 @@ func room(r Request) *plan.Refusal {
 		return nil
 	case r.WholeNode:
 		// Hint may suggest another OSD on the same host, which would count as leaving too.
-		return refuse(spec.AwaitingRoom, "the removal waits until the cluster can lose %s: %s; add a host with OSDs, or disks to the other hosts if only space is short",
+		return refuse(spec.AwaitingRoom,
+			"the removal waits until the cluster can lose %s: %s; add a host with OSDs, or disks to the other hosts if only space is short",
 			osdNames(r.Leaving), r.Room)
 	case r.Operation == spec.Remove && len(r.Leaving) == 1:
 		return refuse(spec.InsufficientCapacity, "the cluster cannot lose %s: %s; %s; or, to swap its disk, cancel this and run kubectl castellan osd replace %d",
