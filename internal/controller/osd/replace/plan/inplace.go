@@ -93,6 +93,8 @@ func (s State) planInPlace() Action {
 		return s.awaitJob(phase, "Closing", "an earlier Job is being deleted")
 	case restart != "":
 		return s.do(Restart, phase, "starting the OSD again: "+restart)
+	case unconfirmed && s.NoRoom == "" && s.PVCs.Unused != "":
+		return s.do(DiscardNewPVC, phase, "the OSD works again and can be drained: deleting the unused PVC "+s.PVCs.Unused)
 	case unconfirmed && s.NoRoom == "" && s.PVCs.New == "":
 		return s.do(LeaveInPlace, phase, "the device works again, so the OSD is drained")
 	case unconfirmed:

@@ -61,7 +61,7 @@ const (
 	ForceDestroy          Kind = "ForceDestroy"          // in place: destroy without safe-to-destroy
 	OutDestroyed          Kind = "OutDestroyed"          // in place: mark the destroyed OSD out
 	EndInPlace            Kind = "EndInPlace"            // in place: continue like any other replacement
-	DiscardNewPVC         Kind = "DiscardNewPVC"         // in place, cancel: delete a PVC that the new OSD was to get
+	DiscardNewPVC         Kind = "DiscardNewPVC"         // in place, when that ends early: delete a PVC that the new OSD was to get
 	SetCrushWeight        Kind = "SetCrushWeight"        // set the new OSD's CRUSH weight
 	SetOverrideWeight     Kind = "SetOverrideWeight"     // copy the old override weight to the new OSD
 	ZeroCrushWeight       Kind = "ZeroCrushWeight"       // remove: move the data to where it belongs after the purge
