@@ -296,9 +296,19 @@ spec:
                       of that Prometheus. Default: false.'
                     type: boolean
                   ssl:
-                    description: 'SSL serves HTTPS with a self-signed certificate.
-                      Default: false; set it to true explicitly.'
+                    description: 'SSL serves HTTPS, with a self-signed certificate
+                      unless sslCertificateRef is set. Default: false; set it to true
+                      explicitly.'
                     type: boolean
+                  sslCertificateRef:
+                    description: |-
+                      SSLCertificateRef is a Secret of type kubernetes.io/tls in the cluster's namespace, whose certificate the
+                      dashboard serves if ssl is true. A renewed certificate is applied by itself. If the field is removed, a
+                      self-signed certificate replaces the Secret's.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
                   urlPrefix:
                     description: URLPrefix is the path under which it is served, for
                       a proxy in front.

@@ -238,6 +238,22 @@ spec:
                   must allow users from other namespaces.
                 maxLength: 8192
                 type: string
+              defaultPlacement:
+                description: |-
+                  DefaultPlacement is the placement of the user's new buckets, unless a bucket names its own. It must
+                  exist in the store. Existing buckets stay where they are. If the field is removed, the user keeps the placement.
+                maxLength: 2048
+                minLength: 1
+                pattern: ^[a-zA-Z0-9._-]+$
+                type: string
+              defaultStorageClass:
+                description: |-
+                  DefaultStorageClass is the storage class of objects in the user's new buckets, unless an object names its own.
+                  It must exist in defaultPlacement. If the field is removed, the user keeps the class until the placement changes.
+                maxLength: 2048
+                minLength: 1
+                pattern: ^[a-zA-Z0-9._-]+$
+                type: string
               displayName:
                 description: 'DisplayName is the user''s display name. Default: metadata.name.'
                 maxLength: 8192
@@ -340,6 +356,9 @@ spec:
                 maxLength: 8192
                 type: string
             type: object
+            x-kubernetes-validations:
+            - message: defaultStorageClass requires defaultPlacement
+              rule: '!has(self.defaultStorageClass) || has(self.defaultPlacement)'
           status:
             default:
               observedGeneration: 0

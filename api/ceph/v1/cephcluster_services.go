@@ -35,8 +35,16 @@ type DashboardSpec struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	Port int `json:"port,omitempty"`
-	// SSL serves HTTPS with a self-signed certificate. Default: false; set it to true explicitly.
+	// SSL serves HTTPS, with a self-signed certificate unless sslCertificateRef is set. Default: false; set it to true explicitly.
 	SSL bool `json:"ssl,omitempty"`
+	// SSLCertificateRef is a Secret of type kubernetes.io/tls in the cluster's namespace, whose certificate the
+	// dashboard serves if ssl is true. A renewed certificate is applied by itself. If the field is removed, a
+	// self-signed certificate replaces the Secret's.
+	//
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`
+	SSLCertificateRef string `json:"sslCertificateRef,omitempty"`
 	// PrometheusEndpoint is the URL of the Prometheus from which the dashboard
 	// shows graphs.
 	PrometheusEndpoint string `json:"prometheusEndpoint,omitempty"`

@@ -39,6 +39,8 @@ type CephObjectStoreUserList struct {
 }
 
 // ObjectStoreUserSpec is the desired state of a user.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.defaultStorageClass) || has(self.defaultPlacement)",message="defaultStorageClass requires defaultPlacement"
 type ObjectStoreUserSpec struct {
 	// Store is the CephObjectStore that the user belongs to.
 	Store string `json:"store,omitempty"`
@@ -63,6 +65,20 @@ type ObjectStoreUserSpec struct {
 	// +kubebuilder:validation:items:Enum=read;write;delete
 	// +listType=set
 	OpMask []ObjectUserOpMask `json:"opMask,omitempty"`
+	// DefaultPlacement is the placement of the user's new buckets, unless a bucket names its own. It must
+	// exist in the store. Existing buckets stay where they are. If the field is removed, the user keeps the placement.
+	//
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=2048
+	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9._-]+$`
+	DefaultPlacement string `json:"defaultPlacement,omitempty"`
+	// DefaultStorageClass is the storage class of objects in the user's new buckets, unless an object names its own.
+	// It must exist in defaultPlacement. If the field is removed, the user keeps the class until the placement changes.
+	//
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=2048
+	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9._-]+$`
+	DefaultStorageClass string `json:"defaultStorageClass,omitempty"`
 	// Keys are user-supplied access keys, read from Secrets. They replace all other keys of the
 	// user. Default: one generated key pair.
 	Keys []ObjectUserKey `json:"keys,omitempty"`
