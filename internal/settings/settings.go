@@ -54,6 +54,8 @@ type Settings struct {
 	RolloutSoak time.Duration
 	// KernelMountOptions is the default of a CephCluster's spec.csi.cephfs.kernelMountOptions.
 	KernelMountOptions string
+	// SkipCSIResources is true if the operator writes no CephConnection and no ClientProfile.
+	SkipCSIResources bool
 	// Discover specifies how the discovery daemon's pods are placed.
 	Discover Discover
 	Claims   Claims
@@ -185,6 +187,12 @@ func (s *Settings) setter(key string) (func(string) error, bool) {
 		"ROOK_DELETE_UNUSED_CRUSH_RULES":           boolean(&s.DeleteUnusedCrushRules),
 		"ROOK_SKIP_OSD_TOPOLOGY_CHECK":             boolean(&s.SkipTopologyCheck),
 		"ROOK_UNREACHABLE_NODE_TOLERATION_SECONDS": number(&s.UnreachableSeconds, 0, 86400),
+		"ROOK_CREATE_CSI_OPERATOR_RESOURCES": func(v string) error {
+			create := true
+			err := boolean(&create)(v)
+			s.SkipCSIResources = !create
+			return err
+		},
 		"ROOK_REVISION_HISTORY_LIMIT": func(v string) error {
 			var n int64
 			if err := number(&n, 0, 1000)(v); err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
@@ -102,7 +103,8 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 		s.At.Pool = blocknames.Pool(s.Pool)
 	}
 	profile := kit.Key{Namespace: c.reader.Operator.Namespace, Name: blocknames.ClusterID(obj)}
-	if s.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), profile); err != nil {
+	s.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), profile)
+	if err != nil && !meta.IsNoMatchError(err) {
 		return s, err
 	}
 	var all pool.Map
@@ -198,6 +200,9 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s
 	p := kit.Plan{Status: status}
 	if !s.Exists && !cluster.External() {
 		p.Do = append(p.Do, rbd.NewNamespace{At: s.At})
+	}
+	if cluster.Settings.SkipCSIResources {
+		return p
 	}
 	provisionerSecret := s.Secrets.Annotated(clientprofile.RBDProvisionerAnnotation, s.At.Namespace)
 	nodeSecret := s.Secrets.Annotated(clientprofile.RBDNodeAnnotation, s.At.Namespace)

@@ -278,7 +278,7 @@ func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) k
 	case cluster.External():
 		updated := g.DeepCopy()
 		updated.Status.Info = map[string]string{infoClusterID: g.ClusterID(), infoName: g.GroupName()}
-		return kit.Plan{Apply: s.desiredProfile(g, ref.Imported(cluster.List, s.imported)), Status: updated}
+		return kit.Plan{Apply: s.desiredProfile(g, cluster, ref.Imported(cluster.List, s.imported)), Status: updated}
 	case s.parent == nil:
 		return kit.Plan{Wait: child.Blocked(ReasonNotFound, fmt.Sprintf("spec.filesystemName: there is no CephFilesystem %s in namespace %s",
 			g.Spec.FilesystemName, g.Namespace),
@@ -299,7 +299,7 @@ func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) k
 		p = s.planSettings(g)
 	}
 	if len(p.Do) == 0 {
-		p.Apply = append(p.Apply, s.desiredProfile(g, ref)...)
+		p.Apply = append(p.Apply, s.desiredProfile(g, cluster, ref)...)
 	}
 	updated := g.DeepCopy()
 	updated.Status.Info = map[string]string{
@@ -311,9 +311,10 @@ func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) k
 	return p
 }
 
-// desiredProfile returns the group's profile, unless that also serves RBD and so has another author.
-func (s *groupState) desiredProfile(g *group, ref clientprofile.Cluster) []kit.Object {
-	if s.profile != nil && s.profile.Spec.Rbd != nil {
+// desiredProfile returns the group's profile, unless the operator writes none, or it also serves RBD and so has another author.
+func (s *groupState) desiredProfile(g *group, cluster access.Cluster, ref clientprofile.Cluster) []kit.Object {
+	servesRBD := s.profile != nil && s.profile.Spec.Rbd != nil
+	if cluster.Settings.SkipCSIResources || servesRBD {
 		return nil
 	}
 	secret := s.imported.Annotated(clientprofile.CephFSProvisionerAnnotation, g.Spec.FilesystemName)

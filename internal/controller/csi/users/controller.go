@@ -43,6 +43,7 @@ import (
 // Reasons of the conditions.
 const (
 	ReasonCRDsMissing       = "CSICRDsMissing"
+	ReasonNotUpdated        = "ConnectionNotUpdated"
 	ReasonNoDrivers         = "NoDrivers"
 	ReasonDriverUnavailable = "CSIDriverUnavailable"
 	ReasonWithheld          = "ReadAffinityWithheld"
@@ -108,8 +109,11 @@ type Observed struct {
 	// MirrorDaemons is the number of rbd-mirror daemons, 0 for none.
 	MirrorDaemons int
 	Drivers       Drivers
-	// KernelMountOptions is the operator setting.
+	// KernelMountOptions and SkipResources are operator settings.
 	KernelMountOptions string
+	SkipResources      bool
+	// Abandoned is true if SkipResources is, and the CephConnection that the operator wrote earlier still exists.
+	Abandoned bool
 	// Imported and ProviderFailure are set only for an external cluster.
 	Imported        clientprofile.Secrets
 	ProviderFailure *kit.Wait
@@ -131,7 +135,13 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if observed.MissingKind, err = c.findMissingKind(ctx); err != nil {
 		return Observed{}, err
 	}
-	if observed.Drivers, err = c.observeDrivers(ctx, cl.Namespace); err != nil {
+	observed.SkipResources = cluster.Settings.SkipCSIResources
+	if observed.SkipResources {
+		observed.Abandoned, err = c.hasOwnConnection(ctx, cl)
+	} else {
+		observed.Drivers, err = c.observeDrivers(ctx, cl.Namespace)
+	}
+	if err != nil {
 		return Observed{}, err
 	}
 	if observed.MirrorDaemons, err = c.countMirrorDaemons(ctx, cl.Namespace); err != nil {
@@ -182,6 +192,16 @@ func (c *Controller) findMissingKind(ctx context.Context) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// hasOwnConnection reports whether there is a CephConnection that the operator has written for the cluster.
+func (c *Controller) hasOwnConnection(ctx context.Context, cl *cephv1.CephCluster) (bool, error) {
+	var connection csiv1.CephConnection
+	_, err := kube.Get(ctx, c.Cache, kit.Key{Namespace: c.Operator.Namespace, Name: cl.Namespace}, &connection)
+	if err != nil && !meta.IsNoMatchError(err) {
+		return false, err
+	}
+	return connection.Annotations[names.CephClusterAnnotation] != "", nil
 }
 
 // countMirrorDaemons counts the rbd-mirror daemons: those of the oldest CephRBDMirror, since others run none.
@@ -318,6 +338,14 @@ func cipherWait(keyType string) *kit.Wait {
 func (c *Controller) planConnection(cl *cephv1.CephCluster, observed Observed, version release.Version, p *kit.Plan) kit.Condition {
 	cond := kit.Condition{Type: names.ConditionCSIConnected, Status: metav1.ConditionFalse}
 	switch {
+	case observed.Abandoned:
+		cond.Reason = ReasonNotUpdated
+		cond.Message = "CephConnection " + cl.Namespace + " no longer follows the mons, because ROOK_CREATE_CSI_OPERATOR_RESOURCES is false: " +
+			"set it to true, or delete the connection, or remove its annotation " + names.CephClusterAnnotation + " and update it yourself"
+		p.Next = time.Minute // an annotation is not watched
+		return cond
+	case observed.SkipResources:
+		return kit.Condition{Type: names.ConditionCSIConnected}
 	case observed.MissingKind != "":
 		cond.Reason = ReasonCRDsMissing
 		cond.Message = "kind " + observed.MissingKind + " of csi.ceph.io is not installed: install its CRD so that CSI drivers can connect to this cluster; " +
