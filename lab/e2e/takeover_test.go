@@ -154,8 +154,8 @@ func (c takeover) measurePause(t *testing.T) {
 	})
 	pause := time.Since(begun)
 	measured(t, "csi-takeover/until-attached", pause)
-	if pause > time.Minute {
-		t.Errorf("provisioning and attaching paused for %v, want under a minute", pause)
+	if pause > 20*time.Second {
+		t.Errorf("provisioning and attaching paused for %v, want under 20 s although the log collectors ignore SIGTERM", pause)
 	}
 	_, err := c.ceph.WaitPod(stepContext(t), pod, corev1.PodSucceeded)
 	noError(t, err)

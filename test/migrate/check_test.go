@@ -148,13 +148,13 @@ func TestCheckPredictsRestarts(t *testing.T) {
 	f, changed := installed(t), map[string]bool{}
 	workloads := f.workloads()
 	for _, d := range list(f, &appsv1.Deployment{}) {
-		if app := d.Spec.Template.Labels["app"]; workloads[d.Name] != "" && !changed[app] {
+		if app := d.Spec.Template.Labels["app"]; workloads[d.Name] != "" && !changed[app] && !strings.HasSuffix(app, "-ctrlplugin") { // a Driver follows its pods
 			changed[app], d.Spec.Template.Spec.Containers[0].Resources.Limits = true, corev1.ResourceList{"memory": resource.MustParse("9Gi")}
 			f.check(f.Client.Update(t.Context(), d))
 			f.Settle()
 		}
 	}
-	f.patch(configMap("rook-csi-operator-image-set-configmap"), `data: {registrar: "registrar:v2"}`)
+	f.patch(configMap("rook-csi-operator-image-set-configmap"), `data: {registrar: "mirror/registrar:v1"}`)
 	var predicted []string
 	for _, r := range f.report().Restarts {
 		kind, name, _ := strings.Cut(r.Object, " "+ns+"/")

@@ -393,7 +393,7 @@ func TestAdoptedDriver(t *testing.T) {
 	f.CSI()
 	f.attachVolume("mounter: rbd-nbd")
 	f.equal("the check passes while the node plugin stays", true, f.report().Ready)
-	f.patch(configMap(former.ChartImageSet), `data: {registrar: "registrar:v2"}`)
+	f.patch(configMap(former.ChartImageSet), `data: {registrar: "mirror/registrar:v1"}`)
 	f.equal("the check passes if it restarts", false, f.report().Ready)
 
 	policy := &networkingv1.NetworkPolicy{ObjectMeta: meta(rbdDriver + "-ctrlplugin")}

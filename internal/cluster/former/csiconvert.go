@@ -316,11 +316,11 @@ var beforeVersion5 = regexp.MustCompile(`:v[0-4]\.`)
 func stillNeeded(arg, image string, ours corev1.Container) bool {
 	name, value, _ := strings.Cut(arg, "=")
 	switch name {
-	case "--v": // the sidecars have a level of their own
-		return true
+	case "--v": // the sidecars have a level of their own, which is 0 without the flag
+		return value != cmp.Or(flagOf(ours, name), "0")
 	case "--log_file", "--logtostderr", "--alsologtostderr": // see WritesLogFiles
 		return false
-	case "--forcecephkernelclient", "--domainlabels", "--clustername": // a Driver has fields for these
+	case "--forcecephkernelclient", "--domainlabels", "--clustername", "--enable-fencing": // a Driver has fields for these
 		return false
 	case "--feature-gates": // newer sidecars reject gates that have become the default
 		optIn := value == "HonorPVReclaimPolicy=true" && beforeVersion5.MatchString(image)

@@ -35,8 +35,8 @@ type Takeover struct {
 	HasNodePlugin bool
 	// Objects are to be deleted.
 	Objects []kit.Object
-	// Pods have to end.
-	Pods []corev1.Pod
+	// NodePods and ControllerPods have to end.
+	NodePods, ControllerPods []corev1.Pod
 	// Leases are to be released once the pods have ended. Stopped sidecars keep them, so new sidecars would wait until they expire.
 	Leases []*coordinationv1.Lease
 }
@@ -59,6 +59,9 @@ func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key, runni
 		if t.Objects, err = plugins.List[i].readObjects(ctx, live); err != nil {
 			return nil, err
 		}
+		if err := t.readPods(ctx, live, driver, plugins.List[i].Type); err != nil {
+			return nil, err
+		}
 		t.HasNodePlugin = plugins.List[i].Node != nil
 		t.Blockers, err = plugins.Blockers(ctx, live, plugins.List[i])
 		return t, err
@@ -70,16 +73,24 @@ func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key, runni
 	if err != nil {
 		return nil, err
 	}
-	if t.Pods, err = readPluginPods(ctx, live, driver, kind, nodeApp(kind), controllerApp(kind)); err != nil {
+	if err := t.readPods(ctx, live, driver, kind); err != nil {
 		return nil, err
 	}
-	for i := range t.Pods {
-		if pod := &t.Pods[i]; len(pod.OwnerReferences) == 0 && pod.DeletionTimestamp == nil {
-			t.Blockers = append(t.Blockers, Blocker{pod, "it has outlived its workload", "delete it once no FUSE or nbd volume is mounted on its node"})
+	for _, pod := range slices.Concat(t.NodePods, t.ControllerPods) {
+		if len(pod.OwnerReferences) == 0 && pod.DeletionTimestamp == nil {
+			t.Blockers = append(t.Blockers, Blocker{&pod, "it has outlived its workload", "delete it once no FUSE or nbd volume is mounted on its node"})
 		}
 	}
 	t.Leases, err = readLeases(ctx, live, driver)
 	return t, err
+}
+
+func (t *Takeover) readPods(ctx context.Context, live client.Reader, driver kit.Key, kind csiv1.DriverType) (err error) {
+	if t.NodePods, err = readPluginPods(ctx, live, driver, kind, nodeApp(kind)); err != nil {
+		return err
+	}
+	t.ControllerPods, err = readPluginPods(ctx, live, driver, kind, controllerApp(kind))
+	return err
 }
 
 func (p Plugin) workloads() []kit.Object {
@@ -106,20 +117,12 @@ func (p Plugin) readObjects(ctx context.Context, live client.Reader) ([]kit.Obje
 	return append([]kit.Object{metrics}, p.workloads()...), nil
 }
 
-func readPluginPods(ctx context.Context, live client.Reader, driver kit.Key, t csiv1.DriverType, apps ...string) ([]corev1.Pod, error) {
-	var pods []corev1.Pod
-	for _, app := range apps {
-		list, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(driver.Namespace), client.MatchingLabels{"app": app})
-		if err != nil {
-			return nil, fmt.Errorf("listing the pods of %s: %w", app, err)
-		}
-		for _, pod := range list.Items {
-			if driverOf(pod.Spec, t) == driver.Name && !kube.PodEnded(&pod) {
-				pods = append(pods, pod)
-			}
-		}
+func readPluginPods(ctx context.Context, live client.Reader, driver kit.Key, t csiv1.DriverType, app string) ([]corev1.Pod, error) {
+	list, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(driver.Namespace), client.MatchingLabels{"app": app})
+	if err != nil {
+		return nil, fmt.Errorf("listing the pods of %s: %w", app, err)
 	}
-	return pods, nil
+	return slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool { return driverOf(pod.Spec, t) != driver.Name || kube.PodEnded(&pod) }), nil
 }
 
 // readLeases returns the held Leases of the provisioner, attacher, resizer, snapshotter and csi-addons sidecars.

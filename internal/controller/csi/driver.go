@@ -39,7 +39,7 @@ const prerequisitePoll = 5 * time.Second
 
 // driverController reconciles Drivers.
 type driverController struct {
-	client client.Reader
+	client client.Client
 	live   client.Reader
 	files  *store.Store
 	opt    Options

@@ -47,6 +47,9 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" exists but is not owned by a Driver",
 			fmt.Sprintf(`delete the workloads that serve it, then annotate it with %s={"Namespace":%q,"Name":%q}`, layout.OwnerRefAnnotation, d.Namespace, d.Name))
 	}
+	if adoption := s.planAdoption(d); len(adoption.Do) > 0 {
+		return adoption
+	}
 	in := s.layoutInput(d)
 	objects, err := s.build(d, &in)
 	if err != nil {
@@ -89,7 +92,7 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	} else {
 		p.Apply = append(p.Apply, objects.CSIDriver)
 	}
-	p.Conditions = []kit.Condition{warning(objects.Warnings)}
+	p.Conditions = []kit.Condition{warning(append(imageSetWarnings(d), objects.Warnings...))}
 	s.report(&p, status)
 	return kit.Join(p, s.lostPods.Plan())
 }

@@ -2,12 +2,15 @@ package csi
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
@@ -90,7 +93,9 @@ func (c *driverController) observeTakeover(ctx context.Context, d *csiv1.Driver,
 	if s.takeover == nil {
 		return nil
 	}
-	s.takeover.Pods = slices.DeleteFunc(s.takeover.Pods, func(pod corev1.Pod) bool { return !stopping(&pod, kit.Now(ctx)) })
+	notAwaited := func(pod corev1.Pod) bool { return !stopping(&pod, kit.Now(ctx)) }
+	s.takeover.NodePods = slices.DeleteFunc(s.takeover.NodePods, notAwaited)
+	s.takeover.ControllerPods = slices.DeleteFunc(s.takeover.ControllerPods, notAwaited)
 	return nil
 }
 
@@ -109,6 +114,7 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 		return &kit.Wait{Reason: ReasonTakingOver, Message: message, For: time.Second}
 	}
 	ownPodsMayLead := s.deployment != nil || s.csiDriverHasOwner()
+	pods := slices.Concat(t.NodePods, t.ControllerPods)
 	var actions []kit.Action
 	switch {
 	case len(t.Blockers) > 0:
@@ -122,12 +128,22 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 		// Rook's registrars remove the shared socket when they stop, so ours have to start after that.
 		return []kit.Action{kit.Delete{Object: s.daemonSet}}, step("stopping the node plugin, because Rook has started its own again")
 	case len(t.Objects) > 0:
+		// The kubelet keeps to the grace period of a pod's first deletion, so ours has to precede the garbage collector's.
+		// A DaemonSet replaces a pod only when it is gone, but a Deployment does so at once.
 		for _, obj := range t.Objects {
-			actions = append(actions, kit.Delete{Object: obj})
+			remove := []kit.Action{kit.Delete{Object: obj}}
+			switch obj.(type) {
+			case *appsv1.Deployment:
+				remove = append(remove, stopPods(t.ControllerPods)...)
+			case *appsv1.DaemonSet:
+				remove = append(stopPods(t.NodePods), remove...)
+			}
+			actions = append(actions, remove...)
 		}
 		return actions, step("stopping Rook's pods")
-	case len(t.Pods) > 0:
-		return nil, step("Rook's pod " + t.Pods[0].Name + " is still stopping")
+	case len(pods) > 0:
+		// If the garbage collector was first, a shorter grace period still ends the wait sooner.
+		return stopPods(pods), step("Rook's pod " + pods[0].Name + " is still stopping")
 	case len(t.Leases) > 0 && !ownPodsMayLead:
 		for _, lease := range t.Leases {
 			actions = append(actions, kit.Edit("releasing "+kit.Name(lease), lease, func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = nil }))
@@ -135,6 +151,35 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 		return actions, step("releasing the Leases of Rook's pods")
 	}
 	return nil, nil
+}
+
+// takeoverGrace is the grace period of Rook's pods, in seconds. The driver and its sidecars exit on SIGTERM, but the log
+// collector ignores it, and would hold up every new mount for 30 seconds.
+const takeoverGrace = 2
+
+// stopPod deletes one of Rook's pods with takeoverGrace.
+type stopPod struct{ Pod *corev1.Pod }
+
+// String implements kit.Action.
+func (a stopPod) String() string { return "stopping " + kit.Name(a.Pod) }
+
+// stopPods returns an action for each pod that does not have takeoverGrace yet.
+func stopPods(pods []corev1.Pod) (actions []kit.Action) {
+	for _, pod := range pods {
+		if pod.DeletionTimestamp == nil || ptr.Deref(pod.DeletionGracePeriodSeconds, 0) > takeoverGrace {
+			actions = append(actions, stopPod{&pod})
+		}
+	}
+	return actions
+}
+
+// Do implements kit.Doer.
+func (c *driverController) Do(ctx context.Context, _ *csiv1.Driver, action kit.Action) error {
+	stop, ok := action.(stopPod)
+	if !ok {
+		return fmt.Errorf("unknown action %T", action)
+	}
+	return client.IgnoreNotFound(c.client.Delete(ctx, stop.Pod, client.GracePeriodSeconds(takeoverGrace), client.Preconditions{UID: &stop.Pod.UID}))
 }
 
 func takeoverBlocked(blockers []former.Blocker) *kit.Wait {

@@ -231,10 +231,9 @@ func (d driver) elected() []string {
 }
 
 func (d driver) provisioner() corev1.Container {
-	topology := d.kind == csiv1.RBDDriver && d.Spec.NodePlugin.Topology != nil
 	return d.sidecar("csi-provisioner", ImageProvisioner, d.Spec.ControllerPlugin.Resources.Provisioner, append(d.elected(),
 		"--retry-interval-start=500ms", "--default-fstype=ext4", "--prevent-volume-mode-conversion=true",
-		fmt.Sprintf("--feature-gates=Topology=%t", topology), when(d.kind != csiv1.NFSDriver, "--extra-create-metadata=true"))...)
+		fmt.Sprintf("--feature-gates=Topology=%t", d.domainLabels() != ""), when(d.kind != csiv1.NFSDriver, "--extra-create-metadata=true"))...)
 }
 
 // resizer omits the feature gate RecoverVolumeExpansionFailure: it is on by default since

@@ -21,17 +21,17 @@ const (
 type Images map[string]string
 
 // BuiltInImages are used for keys that no image set names: the versions that
-// ceph-csi-operator v1.1 ships with.
+// Rook 1.21 ships with.
 func BuiltInImages() Images {
 	return Images{
-		ImagePlugin:           "quay.io/cephcsi/cephcsi:v3.17.0",
-		ImageProvisioner:      "registry.k8s.io/sig-storage/csi-provisioner:v6.2.0",
-		ImageAttacher:         "registry.k8s.io/sig-storage/csi-attacher:v4.12.0",
-		ImageResizer:          "registry.k8s.io/sig-storage/csi-resizer:v2.1.0",
-		ImageSnapshotter:      "registry.k8s.io/sig-storage/csi-snapshotter:v8.5.0",
-		ImageRegistrar:        "registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.17.0",
+		ImagePlugin:           "quay.io/cephcsi/cephcsi:v3.18.1",
+		ImageProvisioner:      "registry.k8s.io/sig-storage/csi-provisioner:v6.3.0",
+		ImageAttacher:         "registry.k8s.io/sig-storage/csi-attacher:v4.13.0",
+		ImageResizer:          "registry.k8s.io/sig-storage/csi-resizer:v2.2.1",
+		ImageSnapshotter:      "registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0",
+		ImageRegistrar:        "registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.18.0",
 		ImageSnapshotMetadata: "registry.k8s.io/sig-storage/csi-snapshot-metadata:v1.0.0",
-		ImageAddons:           "quay.io/csiaddons/k8s-sidecar:v0.14.0",
+		ImageAddons:           "quay.io/csiaddons/k8s-sidecar:v0.15.1",
 	}
 }
 

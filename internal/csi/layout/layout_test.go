@@ -442,22 +442,77 @@ func TestRotatorIsConfiguredByArguments(t *testing.T) {
 	}
 }
 
-func TestDifference(t *testing.T) {
-	live := corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Args: []string{"--options=b=1,a=", "--old"}}}}}
-	for want, edit := range map[string]func(*corev1.PodSpec){
-		"":                                      func(p *corev1.PodSpec) { p.Containers[0].Args = []string{"--new", "--options=a,b=1"} },
-		"flag --options of container c changes": func(p *corev1.PodSpec) { p.Containers[0].Args = []string{"--options=a,b=2"} },
-		"the ServiceAccount changes to x":       func(p *corev1.PodSpec) { p.ServiceAccountName = "x" },
-		"the priority class changes":            func(p *corev1.PodSpec) { p.PriorityClassName = "x" },
-		"the placement changes":                 func(p *corev1.PodSpec) { p.Tolerations = []corev1.Toleration{{Key: "x"}} },
-		"container x is added":                  func(p *corev1.PodSpec) { p.Containers[0].Name = "x" },
-		"the image of container c changes to x": func(p *corev1.PodSpec) { p.Containers[0].Image = "x" },
-		"the resources of container c change":   func(p *corev1.PodSpec) { p.Containers[0].Resources = *need("1m", "1Mi") },
+func TestChanges(t *testing.T) {
+	live := corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i", Args: []string{"--options=b=1,a="}}}}}
+	args := func(list ...string) func(*corev1.PodSpec) {
+		return func(p *corev1.PodSpec) { p.Containers[0].Args = list }
+	}
+	for want, c := range map[string]struct {
+		edit     func(*corev1.PodSpec)
+		restarts bool
+	}{
+		"": {edit: func(p *corev1.PodSpec) {
+			args("--options=a,b=1", "--enable-fencing=false", "--feature-gates=Topology=false")(p)
+			p.TerminationGracePeriodSeconds = new(int64(30))
+			p.Containers[0].ImagePullPolicy = corev1.PullIfNotPresent
+		}},
+		"flag --options of container c changes from a,b=1 to a,b=2": {args("--options=a,b=2"), true},
+		"flag --options of container c is removed":                  {edit: args()},
+		"feature gate X of container c is set to true":              {edit: args("--options=a,b=1", "--feature-gates=X=true")},
+		"serviceAccountName is set to x":                            {func(p *corev1.PodSpec) { p.ServiceAccountName = "x" }, true},
+		"priorityClassName is set to x":                             {func(p *corev1.PodSpec) { p.PriorityClassName = "x" }, true},
+		`tolerations is set to [{"key":"x"}]`:                       {func(p *corev1.PodSpec) { p.Tolerations = []corev1.Toleration{{Key: "x"}} }, true},
+		"hostNetwork is set to true":                                {edit: func(p *corev1.PodSpec) { p.HostNetwork = true }},
+		"container c is removed":                                    {edit: func(p *corev1.PodSpec) { p.Containers = nil }},
+		"container c is removed; container x is added":              {func(p *corev1.PodSpec) { p.Containers[0].Name = "x" }, true},
+		"image of container c changes from i to x":                  {func(p *corev1.PodSpec) { p.Containers[0].Image = "x" }, true},
+		`resources of container c is set to {"limits":{"memory":"1Mi"},"requests":{"cpu":"1m"}}`: {
+			func(p *corev1.PodSpec) { p.Containers[0].Resources = *need("1m", "1Mi") }, true},
+		"mount /a of container c is set to hostPath /b": {edit: func(p *corev1.PodSpec) {
+			p.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/b/"}}}}
+			p.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "v", MountPath: "/a"}}
+		}},
 	} {
 		desired := live.DeepCopy()
-		edit(&desired.Spec)
-		if got := layout.Difference(*desired, live); got != want {
-			t.Errorf("got %q, want %q", got, want)
+		c.edit(&desired.Spec)
+		if got := layout.Describe(layout.Changes(*desired, live)); got != want {
+			t.Errorf("the changes are %q, want %q", got, want)
+		}
+		if restarts := layout.Difference(*desired, live) != ""; restarts != c.restarts {
+			t.Errorf("%s: the pods restart: %t, want %t", want, restarts, c.restarts)
+		}
+	}
+}
+
+func TestNewerImagesGetNoRetiredFlags(t *testing.T) {
+	extra := map[string][]string{
+		"csi-rbdplugin": {"--setmetadata=true"}, "csi-provisioner": {"--feature-gates=HonorPVReclaimPolicy=true"},
+		"csi-snapshotter": {"--enable-volume-group-snapshots=true"}, "csi-addons": {"--v=0"},
+	}
+	spec := func(s *csiv1.DriverSpec) {
+		s.DeployCsiAddons = new(true)
+		s.ControllerPlugin = &csiv1.ControllerPluginSpec{PodCommonSpec: csiv1.PodCommonSpec{ContainerExtraArgs: extra}}
+	}
+	for name, c := range map[string]struct {
+		images   map[string]string
+		passed   bool
+		warnings int
+	}{
+		"default images":   {warnings: len(extra)},
+		"old images":       {map[string]string{"plugin": "a:v3.16.2", "provisioner": "b:v4.0.1", "snapshotter": "c:v7.0.2", "addons": "d:v0.8.0"}, true, 1},
+		"unknown versions": {map[string]string{"plugin": "a:canary", "provisioner": "b@sha256:12", "snapshotter": "c", "addons": "d:main"}, true, 0},
+	} {
+		o, err := layout.Build(input(csiv1.RBDDriver, option{spec: spec, images: c.images}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, container := range o.Deployment.Spec.Template.Spec.Containers {
+			if args := extra[container.Name]; args != nil && slices.Contains(container.Args, args[0]) != c.passed {
+				t.Errorf("%s: %s has %v, want %s passed: %t", name, container.Name, container.Args, args[0], c.passed)
+			}
+		}
+		if len(o.Warnings) != c.warnings {
+			t.Errorf("%s: the warnings are %q, want %d", name, o.Warnings, c.warnings)
 		}
 	}
 }

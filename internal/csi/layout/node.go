@@ -25,6 +25,11 @@ func (d driver) stagingPath() string {
 	return "--stagingpath=" + d.kubelet("/plugins/kubernetes.io/csi/")
 }
 
+// domainLabels returns the labels of the topology, joined by commas. An empty list turns a default topology off.
+func (d driver) domainLabels() string {
+	return when(d.kind == csiv1.RBDDriver, strings.Join(orEmpty(d.Spec.NodePlugin.Topology).DomainLabels, ","))
+}
+
 func (d driver) updateStrategy() appsv1.DaemonSetUpdateStrategy {
 	if s := d.Spec.NodePlugin.UpdateStrategy; s != nil {
 		return *s
@@ -122,9 +127,7 @@ func (d driver) nodePlugin(mounts []corev1.VolumeMount) corev1.Container {
 		fuse := clusterconfig.MountOptions(d.Spec.FuseMountOptions)
 		list = append(list, when(kernel != "", "--kernelmountoptions="+kernel), when(fuse != "", "--fusemountoptions="+fuse))
 	}
-	if d.kind == csiv1.RBDDriver && n.Topology != nil {
-		list = append(list, when(len(n.Topology.DomainLabels) > 0, "--domainlabels="+strings.Join(n.Topology.DomainLabels, ",")))
-	}
+	list = append(list, when(d.domainLabels() != "", "--domainlabels="+d.domainLabels()))
 	return corev1.Container{
 		Name: name, Image: d.Images[ImagePlugin], ImagePullPolicy: n.ImagePullPolicy,
 		Args:      args(name, n.ContainerExtraArgs, append(list, d.logFile(name)...)...),

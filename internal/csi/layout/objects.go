@@ -48,10 +48,14 @@ func Build(in Input) (*Objects, error) {
 	if d.liveness() {
 		o.Liveness = d.livenessService()
 	}
+
+	pods := []*corev1.PodSpec{&o.Deployment.Spec.Template.Spec, &o.DaemonSet.Spec.Template.Spec}
 	if d.addons() {
 		o.AddonsDaemonSet = d.addonsDaemonSet()
 		o.AddonsPolicy = d.addonsPolicy()
+		pods = append(pods, &o.AddonsDaemonSet.Spec.Template.Spec)
 	}
+	o.Warnings = append(o.Warnings, d.dropRetiredFlags(pods...)...)
 	return o, nil
 }
 
@@ -74,6 +78,9 @@ func (o *Objects) Absent(in Input) []metav1.Object {
 
 func (d driver) warnings() []string {
 	var list []string
+	if d.outdated() {
+		list = append(list, d.Images[ImagePlugin]+" is older than ceph-csi v3.17: update the image set, or unpin it in the values of the chart rook-ceph")
+	}
 	if d.rotates() && d.OperatorImage == "" {
 		list = append(list, "log files are not rotated because the operator image is unknown: set OPERATOR_IMAGE")
 	}

@@ -6,6 +6,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
+// RotatorContainer names the container that rotates log files.
+const RotatorContainer = "log-rotator"
+
 func (d driver) checkRotation() error {
 	if !d.rotates() {
 		return nil
@@ -47,11 +50,10 @@ func (d driver) rotator(pull corev1.PullPolicy, extra map[string][]string, r *co
 	if !d.rotates() || d.OperatorImage == "" {
 		return nil
 	}
-	const name = "log-rotator"
 	return []corev1.Container{{
-		Name: name, Image: d.Images[ImagePlugin], ImagePullPolicy: pull,
+		Name: RotatorContainer, Image: d.Images[ImagePlugin], ImagePullPolicy: pull,
 		Command:   []string{binDir + "/castellan-node"},
-		Args:      args(name, extra, d.rotateArgs()...),
+		Args:      args(RotatorContainer, extra, d.rotateArgs()...),
 		Resources: resources(r), SecurityContext: s,
 		VolumeMounts: []corev1.VolumeMount{
 			mount("logs-dir", "/csi-logs"),

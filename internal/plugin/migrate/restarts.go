@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -87,6 +88,12 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 		r.Unfinished.warn(d, "its pods do not exist; Castellan will create them")
 		return
 	}
+	kept := in.running(d).Keep()
+	if len(kept.Edits) > 0 {
+		r.Unsupported.warn(d, "its pods differ from its spec, which therefore gets {%s}; if your files set these fields, change them there too",
+			strings.Join(kept.Edits, ", "))
+	}
+
 	input := in.driverInput(d)
 	controllerAccounts, nodeAccounts := layout.AccountCandidates(input,
 		controller.Spec.Template.Spec.ServiceAccountName, node.Spec.Template.Spec.ServiceAccountName)
@@ -104,7 +111,8 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 		r.Unsupported.block(d, "%v", err)
 		return
 	}
-	in.addRestart(r, controller, controller.Spec.Selector, layout.Difference(want.Deployment.Spec.Template, controller.Spec.Template))
+
+	in.compareWorkload(r, controller, controller.Spec.Selector, want.Deployment.Spec.Template, controller.Spec.Template)
 	rolls := want.DaemonSet.Spec.UpdateStrategy.Type != appsv1.OnDeleteDaemonSetStrategyType
 	if rolls && layout.Difference(want.DaemonSet.Spec.Template, node.Spec.Template) != "" {
 		in.addBlockers(d.Name, r)
@@ -114,12 +122,22 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 			continue
 		}
 		if live := objectNamed[*appsv1.DaemonSet](in, d.Namespace, ds.Name); live != nil {
-			in.addRestart(r, live, live.Spec.Selector, layout.Difference(ds.Spec.Template, live.Spec.Template))
+			in.compareWorkload(r, live, live.Spec.Selector, ds.Spec.Template, live.Spec.Template)
 		}
 	}
 }
 
-func (in *Installation) driverInput(d *csiv1.Driver) layout.Input {
+// compareWorkload names every difference between a driver's pods and their successors, whenever those start.
+func (in *Installation) compareWorkload(r *Report, workload client.Object, selector *metav1.LabelSelector, want, live corev1.PodTemplateSpec) {
+	if why := layout.Difference(want, live); why != "" {
+		in.addRestart(r, workload, selector, why)
+	} else if changes := layout.Changes(want, live); len(changes) > 0 {
+		r.Unsupported.warn(workload, "its pods stay, but with their next update, %s", layout.Describe(changes))
+	}
+}
+
+// running returns a Driver with its defaults, its images and its workloads.
+func (in *Installation) running(d *csiv1.Driver) former.Running {
 	var defaults *csiv1.DriverSpec
 	if config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
 		defaults = config.Spec.DriverSpecDefaults
@@ -131,8 +149,22 @@ func (in *Installation) driverInput(d *csiv1.Driver) layout.Input {
 	if d.Spec.ImageSet != nil {
 		images = append(images, in.configMapData(d.Namespace, d.Spec.ImageSet.Name))
 	}
+	return former.Running{
+		Driver: d, Defaults: defaults, Images: layout.Overlay(images...),
+		Controller: objectNamed[*appsv1.Deployment](in, d.Namespace, d.Name+"-ctrlplugin"),
+		Node:       objectNamed[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin"),
+	}
+}
+
+// driverInput returns the settings and images that a Driver has once it is adopted, also before the switch.
+func (in *Installation) driverInput(d *csiv1.Driver) layout.Input {
+	running := in.running(d)
+	kept := running.Keep()
+	if kept.ImageSet != nil {
+		running.Images = kept.ImageSet.Data
+	}
 	return layout.Input{
-		Name: d.Name, Namespace: d.Namespace, Spec: layout.Merge(d.Spec, defaults), Images: layout.Overlay(images...),
+		Name: d.Name, Namespace: d.Namespace, Spec: layout.Merge(kept.Driver.Spec, running.Defaults), Images: running.Images,
 		OperatorImage: "castellan", // only init containers use it, and they are not compared
 	}
 }

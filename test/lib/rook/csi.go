@@ -18,6 +18,9 @@ import (
 //go:embed testdata/plugin.yaml
 var pluginManifest string
 
+//go:embed testdata/driver.yaml
+var driverManifest string
+
 // CSI adds the drivers as the release runs them by default. Rook's operator and the mons must exist.
 func (b *Builder) CSI() {
 	b.object("rbac.authorization.k8s.io/v1 Role csi-leases", `rules: [{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [update]}]`)
@@ -34,13 +37,27 @@ func (b *Builder) CSI() {
 		b.Settle()
 		return
 	}
-	b.Driver("ceph-csi-")
-	if b.Before(20) { // Rook writes the Driver, with empty affinities, and a volume apart from its mount
-		driver := &csiv1.Driver{}
-		b.check(b.Client.Get(b.ctx(), client.ObjectKey{Namespace: b.ns(), Name: b.ns() + ".rbd.csi.ceph.com"}, driver))
-		b.check(yaml.Unmarshal([]byte(`{controllerPlugin: {affinity: {nodeAffinity: {}}}, nodePlugin: {affinity: {nodeAffinity: {}},
+	b.object("v1 ConfigMap ceph-csi-config", "")
+	if !b.Before(20) {
+		b.Driver("ceph-csi-")
+		return
+	}
+
+	// Rook writes the Driver, with empty affinities, and a volume apart from its mount. enableMetadata still has an effect.
+	b.Driver("ceph-csi-", "- --controllerserver=true", "- --controllerserver=true\n            - --setmetadata=true",
+		"- {name: host-run-mount, hostPath", "- {name: nix, hostPath: {path: /nix}}\n        - {name: host-run-mount, hostPath",
+		"- {name: host-run-mount, mountPath", "- {name: nix, mountPath: /nix}\n            - {name: host-run-mount, mountPath")
+	driver := &csiv1.Driver{}
+	b.check(b.Client.Get(b.ctx(), client.ObjectKey{Namespace: b.ns(), Name: b.ns() + ".rbd.csi.ceph.com"}, driver))
+	b.check(yaml.Unmarshal([]byte(`{controllerPlugin: {affinity: {nodeAffinity: {}}}, nodePlugin: {affinity: {nodeAffinity: {}},
   volumes: [{volume: {name: nix, hostPath: {path: /nix}}}, {mount: {name: nix, mountPath: /nix}}]}}`), &driver.Spec))
-		b.check(b.Client.Update(b.ctx(), driver, client.FieldOwner(b.Manager)))
+	b.check(b.Client.Update(b.ctx(), driver, client.FieldOwner(b.Manager)))
+
+	if !b.Before(19) { // ceph-csi-operator ignores this default
+		config := &csiv1.OperatorConfig{}
+		b.check(b.Client.Get(b.ctx(), client.ObjectKey{Namespace: b.ns(), Name: csiv1.OperatorConfigDefaultName}, config))
+		config.Spec.DriverSpecDefaults.ControllerPlugin.HostNetwork = new(true)
+		b.check(b.Client.Update(b.ctx(), config, client.FieldOwner(b.Manager)))
 	}
 }
 

@@ -6,8 +6,10 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -163,16 +165,10 @@ func (b *Builder) store(store, spec string, site rgw.Site) {
 
 // Driver adds the RBD driver as ceph-csi-operator runs it, with ServiceAccounts of the given prefix.
 // Its images are those of the ConfigMap rook-csi-operator-image-set-configmap, which must exist.
-func (b *Builder) Driver(accountPrefix string) {
+// edits are pairs of old and new text for the manifest of its workloads.
+func (b *Builder) Driver(accountPrefix string, edits ...string) {
 	var imageSet corev1.ConfigMap
 	b.check(b.Client.Get(b.ctx(), client.ObjectKey{Namespace: b.ns(), Name: "rook-csi-operator-image-set-configmap"}, &imageSet))
-	images := imageSet.Data
-	sidecars := func(names ...string) (list string) {
-		for i := 0; i < len(names); i += 2 {
-			list += fmt.Sprintf(", {name: %s, image: %q}", names[i+1], images[names[i]])
-		}
-		return list
-	}
 	name := b.ns() + ".rbd.csi.ceph.com"
 	b.object("csi.ceph.io/v1 OperatorConfig ceph-csi-operator-config", `spec: {driverSpecDefaults: {imageSet: {name: rook-csi-operator-image-set-configmap}, log: {verbosity: 0},
 		cephFsClientType: kernel, deployCsiAddons: false, enableMetadata: true, fsGroupPolicy: File, generateOMapInfo: false,
@@ -182,16 +178,18 @@ func (b *Builder) Driver(accountPrefix string) {
 	own.Manager = "manager"
 	own.ownedBy(nil).object("storage.k8s.io/v1 CSIDriver "+name, `metadata: {annotations: {csi.ceph.io/ownerref: '{"Namespace":"$NS","Name":"%s"}'}},
 		spec: {attachRequired: true, podInfoOnMount: false, seLinuxMount: true, fsGroupPolicy: File}`, name)
-	for _, w := range [][5]string{
-		{"DaemonSet", "nodeplugin", "system-node-critical", sidecars("registrar", "driver-registrar")},
-		{"Deployment", "ctrlplugin", "system-cluster-critical",
-			sidecars("provisioner", "csi-provisioner", "resizer", "csi-resizer", "attacher", "csi-attacher", "snapshotter", "csi-snapshotter"), "replicas: 1, strategy: {type: Recreate}"},
-	} {
-		app, account := name+"-"+w[1], accountPrefix+"rbd-"+w[1]+"-sa"
-		b.object("v1 ServiceAccount "+account, "")
-		own.object("apps/v1 "+w[0]+" "+app, `spec: {selector: {matchLabels: {app: %s}}, template: {metadata: {labels: {app: %[1]s}},
-			spec: {serviceAccountName: %s, priorityClassName: %s, containers: [{name: csi-rbdplugin, image: %q, args: [--type=rbd, --enable-fencing=false]}%s]}}, %s}`,
-			app, account, w[2], images["plugin"], w[3], w[4])
+	b.object("v1 ServiceAccount "+accountPrefix+"rbd-nodeplugin-sa", "")
+	b.object("v1 ServiceAccount "+accountPrefix+"rbd-ctrlplugin-sa", "")
+
+	values := []string{"$NS", b.ns(), "$DRIVER", name, "$PREFIX", accountPrefix}
+	for key, image := range imageSet.Data {
+		values = append(values, "$"+key, image)
+	}
+	manifest := strings.NewReplacer(values...).Replace(strings.NewReplacer(edits...).Replace(driverManifest))
+	for document := range strings.SplitSeq(manifest, "\n---\n") {
+		u := &unstructured.Unstructured{}
+		b.check(yaml.Unmarshal([]byte(document), u))
+		own.create(u.GetName(), u)
 	}
 	b.Settle()
 }

@@ -45,7 +45,7 @@ var requirements = []requirement{
 }
 
 // releaseTag matches the last element of an image whose tag is a release, and captures its major and minor version.
-var releaseTag = regexp.MustCompile(`^[^:@]+:v?(\d{1,4})\.(\d{1,4})\.\d+(@.+)?$`)
+var releaseTag = regexp.MustCompile(`^[^:@]+:v?(\d{1,4})\.(\d{1,4})\.\d+(-rocky\d+)?(@.+)?$`)
 
 // metBy judges an image by its tag. Another major version is Unknown, because vendors number their builds differently.
 func (r requirement) metBy(image string) metav1.ConditionStatus {

@@ -43,6 +43,7 @@ func TestDriverSupport(t *testing.T) {
 		"canary":             {drivers{driver("cephcsi:canary", "")}, unknown, "cephcsi:canary"},
 		"digest only":        {drivers{driver("cephcsi@sha256:3170", "")}, unknown, ""},
 		"no tag":             {drivers{driver("mirror:5000/cephcsi", "")}, unknown, ""},
+		"for older CPUs":     {drivers{driver("cephcsi:v3.18.2-rocky9", "")}, recent, ""},
 		"patched build":      {drivers{driver("cephcsi:v3.17.0-patched", "")}, unknown, ""},
 		"a vendor's numbers": {drivers{driver("vendor/cephcsi:v4.19.0", "")}, unknown, ""},
 		"one of three is old": {

@@ -58,7 +58,7 @@ spec:
             - {name: csi-log, mountPath: /var/lib/rook/$DRIVER/log/node-plugin}
         - name: log-collector
           image: quay.io/cephcsi/cephcsi:v3.14.2
-          command: [/bin/sh, -c, "while true; do sleep 900; done"]
+          command: [/bin/sh, -c, "trap '' TERM; while true; do sleep 900; done"] # it outlasts any grace period
       volumes:
         - {name: host-dev, hostPath: {path: /dev}}
         - {name: host-sys, hostPath: {path: /sys}}
@@ -181,7 +181,7 @@ spec:
             - {name: csi-log, mountPath: /var/lib/rook/$DRIVER/log/controller-plugin}
         - name: log-collector
           image: quay.io/cephcsi/cephcsi:v3.14.2
-          command: [/bin/sh, -c, "while true; do sleep 900; done"]
+          command: [/bin/sh, -c, "trap '' TERM; while true; do sleep 900; done"] # it outlasts any grace period
       volumes:
         - {name: host-dev, hostPath: {path: /dev}}
         - {name: host-sys, hostPath: {path: /sys}}

@@ -50,7 +50,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/csiaddons/k8s-sidecar:v0.14.0
+        image: quay.io/csiaddons/k8s-sidecar:v0.15.1
         imagePullPolicy: IfNotPresent
         name: csi-addons
         ports:
@@ -187,7 +187,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: IfNotPresent
         name: csi-cephfsplugin
         resources: {}
@@ -227,7 +227,7 @@ spec:
         - --v=0
         - --kubelet-registration-path=/var/lib/kubelet/plugins/rook-ceph.cephfs.csi.ceph.com/csi.sock
         - --csi-address=/csi/csi.sock
-        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.17.0
+        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.18.0
         imagePullPolicy: IfNotPresent
         name: driver-registrar
         resources: {}
@@ -350,7 +350,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: IfNotPresent
         name: csi-cephfsplugin
         resources: {}
@@ -382,7 +382,7 @@ spec:
         - --prevent-volume-mode-conversion=true
         - --feature-gates=Topology=false
         - --extra-create-metadata=true
-        image: registry.k8s.io/sig-storage/csi-provisioner:v6.2.0
+        image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
         imagePullPolicy: IfNotPresent
         name: csi-provisioner
         resources: {}
@@ -399,7 +399,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --handle-volume-inuse-error=false
-        image: registry.k8s.io/sig-storage/csi-resizer:v2.1.0
+        image: registry.k8s.io/sig-storage/csi-resizer:v2.2.1
         imagePullPolicy: IfNotPresent
         name: csi-resizer
         resources: {}
@@ -415,7 +415,7 @@ spec:
         - --v=0
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
-        image: registry.k8s.io/sig-storage/csi-attacher:v4.12.0
+        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.0
         imagePullPolicy: IfNotPresent
         name: csi-attacher
         resources: {}
@@ -432,7 +432,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --extra-create-metadata=true
-        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.5.0
+        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0
         imagePullPolicy: IfNotPresent
         name: csi-snapshotter
         resources: {}
@@ -471,7 +471,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/csiaddons/k8s-sidecar:v0.14.0
+        image: quay.io/csiaddons/k8s-sidecar:v0.15.1
         imagePullPolicy: IfNotPresent
         name: csi-addons
         ports:

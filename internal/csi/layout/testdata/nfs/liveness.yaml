@@ -70,7 +70,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: IfNotPresent
         name: csi-nfsplugin
         resources: {}
@@ -108,7 +108,7 @@ spec:
         - --v=0
         - --kubelet-registration-path=/var/lib/kubelet/plugins/rook-ceph.nfs.csi.ceph.com/csi.sock
         - --csi-address=/csi/csi.sock
-        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.17.0
+        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.18.0
         imagePullPolicy: IfNotPresent
         name: driver-registrar
         resources: {}
@@ -135,7 +135,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: status.podIP
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: IfNotPresent
         name: liveness-prometheus
         resources: {}
@@ -252,7 +252,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: IfNotPresent
         name: csi-nfsplugin
         resources: {}
@@ -283,7 +283,7 @@ spec:
         - --default-fstype=ext4
         - --prevent-volume-mode-conversion=true
         - --feature-gates=Topology=false
-        image: registry.k8s.io/sig-storage/csi-provisioner:v6.2.0
+        image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
         imagePullPolicy: IfNotPresent
         name: csi-provisioner
         resources: {}
@@ -300,7 +300,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --handle-volume-inuse-error=false
-        image: registry.k8s.io/sig-storage/csi-resizer:v2.1.0
+        image: registry.k8s.io/sig-storage/csi-resizer:v2.2.1
         imagePullPolicy: IfNotPresent
         name: csi-resizer
         resources: {}
@@ -316,7 +316,7 @@ spec:
         - --v=0
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
-        image: registry.k8s.io/sig-storage/csi-attacher:v4.12.0
+        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.0
         imagePullPolicy: IfNotPresent
         name: csi-attacher
         resources: {}
@@ -332,7 +332,7 @@ spec:
         - --v=0
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
-        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.5.0
+        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0
         imagePullPolicy: IfNotPresent
         name: csi-snapshotter
         resources: {}
@@ -352,7 +352,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: status.podIP
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: IfNotPresent
         name: liveness-prometheus
         resources: {}

@@ -68,7 +68,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: Always
         name: csi-nfsplugin
         resources: {}
@@ -109,7 +109,7 @@ spec:
         - --kubelet-registration-path=/opt/kubelet/plugins/rook-ceph.nfs.csi.ceph.com/csi.sock
         - --csi-address=/csi/csi.sock
         - --extra
-        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.17.0
+        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.18.0
         imagePullPolicy: Always
         name: driver-registrar
         resources: {}
@@ -243,7 +243,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: Always
         name: csi-nfsplugin
         resources: {}
@@ -277,7 +277,7 @@ spec:
         - --prevent-volume-mode-conversion=true
         - --feature-gates=Topology=false
         - --kube-api-qps=50
-        image: registry.k8s.io/sig-storage/csi-provisioner:v6.2.0
+        image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
         imagePullPolicy: Always
         name: csi-provisioner
         resources: {}
@@ -294,7 +294,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=30s
         - --handle-volume-inuse-error=false
-        image: registry.k8s.io/sig-storage/csi-resizer:v2.1.0
+        image: registry.k8s.io/sig-storage/csi-resizer:v2.2.1
         imagePullPolicy: Always
         name: csi-resizer
         resources: {}
@@ -310,7 +310,7 @@ spec:
         - --v=0
         - --csi-address=unix:///csi/csi.sock
         - --timeout=30s
-        image: registry.k8s.io/sig-storage/csi-attacher:v4.12.0
+        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.0
         imagePullPolicy: Always
         name: csi-attacher
         resources: {}
@@ -326,7 +326,7 @@ spec:
         - --v=0
         - --csi-address=unix:///csi/csi.sock
         - --timeout=30s
-        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.5.0
+        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0
         imagePullPolicy: Always
         name: csi-snapshotter
         resources: {}

@@ -45,7 +45,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: IfNotPresent
         name: csi-nfsplugin
         resources: {}
@@ -86,7 +86,7 @@ spec:
         - --v=0
         - --kubelet-registration-path=/var/lib/kubelet/plugins/rook-ceph.nfs.csi.ceph.com/csi.sock
         - --csi-address=/csi/csi.sock
-        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.17.0
+        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.18.0
         imagePullPolicy: IfNotPresent
         name: driver-registrar
         resources: {}

@@ -87,7 +87,7 @@ spec:
         - --v=0
         - --kubelet-registration-path=/var/lib/kubelet/plugins/rook-ceph.nvmeof.csi.ceph.com/csi.sock
         - --csi-address=/csi/csi.sock
-        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.17.0
+        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.18.0
         imagePullPolicy: IfNotPresent
         name: driver-registrar
         resources: {}
@@ -245,7 +245,7 @@ spec:
         - --prevent-volume-mode-conversion=true
         - --feature-gates=Topology=false
         - --extra-create-metadata=true
-        image: registry.k8s.io/sig-storage/csi-provisioner:v6.2.0
+        image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
         imagePullPolicy: IfNotPresent
         name: csi-provisioner
         resources: {}
@@ -262,7 +262,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --handle-volume-inuse-error=false
-        image: registry.k8s.io/sig-storage/csi-resizer:v2.1.0
+        image: registry.k8s.io/sig-storage/csi-resizer:v2.2.1
         imagePullPolicy: IfNotPresent
         name: csi-resizer
         resources: {}
@@ -279,7 +279,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --default-fstype=ext4
-        image: registry.k8s.io/sig-storage/csi-attacher:v4.12.0
+        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.0
         imagePullPolicy: IfNotPresent
         name: csi-attacher
         resources: {}
@@ -296,7 +296,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --extra-create-metadata=true
-        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.5.0
+        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0
         imagePullPolicy: IfNotPresent
         name: csi-snapshotter
         resources: {}

@@ -50,7 +50,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/csiaddons/k8s-sidecar:v0.14.0
+        image: quay.io/csiaddons/k8s-sidecar:v0.15.1
         imagePullPolicy: IfNotPresent
         name: csi-addons
         ports:
@@ -188,7 +188,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: IfNotPresent
         name: csi-rbdplugin
         resources: {}
@@ -229,7 +229,7 @@ spec:
         - --v=0
         - --kubelet-registration-path=/var/lib/kubelet/plugins/rook-ceph.rbd.csi.ceph.com/csi.sock
         - --csi-address=/csi/csi.sock
-        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.17.0
+        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.18.0
         imagePullPolicy: IfNotPresent
         name: driver-registrar
         resources: {}
@@ -356,7 +356,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: IfNotPresent
         name: csi-rbdplugin
         resources: {}
@@ -391,7 +391,7 @@ spec:
         - --prevent-volume-mode-conversion=true
         - --feature-gates=Topology=false
         - --extra-create-metadata=true
-        image: registry.k8s.io/sig-storage/csi-provisioner:v6.2.0
+        image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
         imagePullPolicy: IfNotPresent
         name: csi-provisioner
         resources: {}
@@ -408,7 +408,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --handle-volume-inuse-error=false
-        image: registry.k8s.io/sig-storage/csi-resizer:v2.1.0
+        image: registry.k8s.io/sig-storage/csi-resizer:v2.2.1
         imagePullPolicy: IfNotPresent
         name: csi-resizer
         resources: {}
@@ -425,7 +425,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --default-fstype=ext4
-        image: registry.k8s.io/sig-storage/csi-attacher:v4.12.0
+        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.0
         imagePullPolicy: IfNotPresent
         name: csi-attacher
         resources: {}
@@ -442,7 +442,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --extra-create-metadata=true
-        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.5.0
+        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0
         imagePullPolicy: IfNotPresent
         name: csi-snapshotter
         resources: {}
@@ -481,7 +481,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/csiaddons/k8s-sidecar:v0.14.0
+        image: quay.io/csiaddons/k8s-sidecar:v0.15.1
         imagePullPolicy: IfNotPresent
         name: csi-addons
         ports:

@@ -69,7 +69,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: Always
         name: csi-rbdplugin
         resources: {}
@@ -113,7 +113,7 @@ spec:
         - --kubelet-registration-path=/opt/kubelet/plugins/rook-ceph.rbd.csi.ceph.com/csi.sock
         - --csi-address=/csi/csi.sock
         - --extra
-        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.17.0
+        image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.18.0
         imagePullPolicy: Always
         name: driver-registrar
         resources: {}
@@ -255,7 +255,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: Always
         name: csi-rbdplugin
         resources: {}
@@ -293,7 +293,7 @@ spec:
         - --feature-gates=Topology=false
         - --extra-create-metadata=true
         - --kube-api-qps=50
-        image: registry.k8s.io/sig-storage/csi-provisioner:v6.2.0
+        image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
         imagePullPolicy: Always
         name: csi-provisioner
         resources: {}
@@ -310,7 +310,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=30s
         - --handle-volume-inuse-error=false
-        image: registry.k8s.io/sig-storage/csi-resizer:v2.1.0
+        image: registry.k8s.io/sig-storage/csi-resizer:v2.2.1
         imagePullPolicy: Always
         name: csi-resizer
         resources: {}
@@ -327,7 +327,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=30s
         - --default-fstype=ext4
-        image: registry.k8s.io/sig-storage/csi-attacher:v4.12.0
+        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.0
         imagePullPolicy: Always
         name: csi-attacher
         resources: {}
@@ -344,7 +344,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=30s
         - --extra-create-metadata=true
-        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.5.0
+        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0
         imagePullPolicy: Always
         name: csi-snapshotter
         resources: {}
@@ -363,7 +363,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        image: quay.io/cephcsi/cephcsi:v3.17.0
+        image: quay.io/cephcsi/cephcsi:v3.18.1
         imagePullPolicy: Always
         name: csi-omap-generator
         resources: {}

@@ -1,0 +1,41 @@
+package csi
+
+import (
+	"strings"
+	"time"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// ReasonSettingsKept is the reason of the event that lists what a Driver has taken from its pods.
+const ReasonSettingsKept = "SettingsKept"
+
+// planAdoption writes into the Driver what the pods of ceph-csi-operator do although its spec says otherwise. The plan
+// has no actions if there is nothing to write. It has to be complete before the workloads are adopted, which ends it.
+func (s driverState) planAdoption(d *csiv1.Driver) kit.Plan {
+	kept := former.Running{Driver: d, Defaults: s.defaults, Images: layout.Overlay(s.imageSets...), Controller: s.deployment, Node: s.daemonSet}.Keep()
+	if len(kept.Edits) == 0 {
+		return kit.Plan{}
+	}
+
+	p := kit.Plan{Wait: &kit.Wait{Reason: ReasonTakingOver, Message: "adopting the pods of ceph-csi-operator", For: time.Second}}
+	if kept.ImageSet != nil {
+		p.Do = append(p.Do, kit.Apply{Object: kept.ImageSet})
+	}
+	p.Do = append(p.Do, kit.Patch{What: "keeping the settings of the pods of " + kit.Name(d), From: d, To: kept.Driver})
+	p.Events = []kit.Event{{Reason: ReasonSettingsKept, Message: "the spec now says what the running pods do: " + strings.Join(kept.Edits, "; ")}}
+	return p
+}
+
+// imageSetWarnings reports an image set that no upgrade changes, and that the user has not asked for.
+func imageSetWarnings(d *csiv1.Driver) []string {
+	if d.Spec.ImageSet == nil || !former.IsKeptImageSet(d.Spec.ImageSet.Name) {
+		return nil
+	}
+	return []string{"ConfigMap " + d.Spec.ImageSet.Name + " holds the images at their versions from before the migration: to get updates, " +
+		"change spec.imageSet (" + names.DocsURL + "reference/csi-takeover.md#images)"}
+}
