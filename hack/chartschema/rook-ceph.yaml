@@ -68,6 +68,7 @@ values:
     serviceMonitor: {enabled: bool, labels: $labels, interval: string, tlsConfig: any}
   csi!:
     installCsiOperator!: switch
+    createCsiOperatorResources: bool
     cephFSKernelMountOptions: string
     cephcsi: $csiImage
     registrar: $csiImage

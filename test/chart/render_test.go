@@ -32,7 +32,7 @@ var cases = map[string]renderCase{
 		Deployment/rook-ceph-operator ..resources {"requests":{"cpu":"100m","memory":"128Mi"}}
 		Deployment/rook-ceph-operator ..containers[0].securityContext['runAsUser','fsGroup'] 2016
 		ConfigMap/rook-ceph-operator-config .data['ROOK_ENABLE_DISCOVERY_DAEMON','ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS'] true 30
-		ConfigMap/rook-csi-operator-image-set-configmap .data.plugin quay.io/cephcsi/cephcsi:v3.17.0`},
+		ConfigMap/rook-csi-operator-image-set-configmap .data.plugin quay.io/cephcsi/cephcsi:v3.18.1`},
 	"a user's cluster": {cluster, "", "--values=" + userValues[cluster], `
 		CephCluster/rook-ceph .spec.cephVersion.image quay.io/ceph/ceph:v19.2.3
 		CephCluster/rook-ceph .spec.mgr {"allowMultiplePerNode":false,"count":2,"modules":[{"enabled":true,"name":"pg_autoscaler"}]}
@@ -196,6 +196,11 @@ networkPolicy: {enabled: true, nodeCIDRs: [10.1.0.0/16], clients: [{ipBlock: {ci
 		Driver/rook-ceph.nfs.csi.ceph.com absent
 		OperatorConfig/ceph-csi-operator-config ..rotation {"maxFiles":7,"maxLogSize":"10G","periodicity":"daily"}
 		Role/rook-ceph-rbd-csi-ceph-com-nodeplugin-r .rules[?(@.resources[0]=="secrets")].resourceNames[*] rook-csi-rbd-node`},
+	"a driver that is only configured": {drivers, `drivers: {nfs: {name: rook-ceph.nfs.csi.ceph.com}, nvmeof: {labels: {}}}`, "", `
+		Driver/rook-ceph.nfs.csi.ceph.com .kind Driver
+		Driver/nvmeof.csi.ceph.com absent`},
+	"without CSI resources": {operator, `csi: {createCsiOperatorResources: false}`, noCRDs, `
+		ConfigMap/rook-ceph-operator-config .data.ROOK_CREATE_CSI_OPERATOR_RESOURCES false`},
 	"drivers with all values": {drivers, "", "--values=testdata/drivers-values.yaml " + snapshots, `
 		Driver/storage.cephfs.csi.ceph.com .spec.kernelMountOptions {"ms_mode":"secure","noatime":""}
 		Driver/storage.nvmeof.csi.ceph.com .spec.snapshotPolicy none

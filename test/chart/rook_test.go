@@ -48,9 +48,8 @@ data: {CSI_PLUGIN_TOLERATIONS: "- key: a\n  operator: Exists"}
 `+formerOperator)
 	former = append(former, a.create(t, `{apiVersion: ceph.rook.io/v1, kind: CephCluster, metadata: {name: old, namespace: old}, spec: {}}
 ---
-{apiVersion: ceph.rook.io/v1, kind: CephCOSIDriver, metadata: {name: ceph-cosi-driver, namespace: old}, spec: {}}
----
-{apiVersion: v1, kind: ConfigMap, metadata: {name: rook-csi-operator-image-set-configmap, namespace: old}, data: {plugin: mine}}`)...)
+{apiVersion: ceph.rook.io/v1, kind: CephCOSIDriver, metadata: {name: ceph-cosi-driver, namespace: old}, spec: {}}`)...)
+	a.create(t, `{apiVersion: v1, kind: ConfigMap, metadata: {name: rook-csi-operator-image-set-configmap, namespace: old}, data: {plugin: mine}}`)
 	users := a.create(t, fmt.Sprintf(workload, "Deployment", "mon", "app: rook-ceph-mon, rook-version: v1.18.1, ceph-version: 18.2.7-0"))
 	obstacles := a.create(t, fmt.Sprintf(workload, "Deployment", "osd", "app: rook-ceph-osd, rook-version: v1.13.1, ceph-version: 17.2.7-0")+"\n---\n"+
 		fmt.Sprintf(workload, "DaemonSet", "csi-rbdplugin-holder-old", "")+`
@@ -63,11 +62,13 @@ data: {CSI_PLUGIN_TOLERATIONS: "- key: a\n  operator: Exists"}
 		must(t, a.Delete(t.Context(), obj))
 	}
 
-	for _, tolerations := range []string{`- key: a\n  operator: Exists`, ""} { // only Rook needs them
+	// Only Rook needs the tolerations, and the images follow the chart from the upgrade after the switch.
+	for _, want := range [][2]string{{`- key: a\n  operator: Exists`, "mine"}, {"", "quay.io/cephcsi/cephcsi:v3.18.1"}} {
+		tolerations, image := want[0], want[1]
 		a.install(t, operator, values)
+		expect(t, a.list(t, "v1", "ConfigMap"), "ConfigMap/rook-csi-operator-image-set-configmap .data.plugin "+image)
 		expect(t, append(a.survivors(t, former), a.list(t, "rbac.authorization.k8s.io/v1", "ClusterRoleBinding")...), `
 			ClusterRoleBinding/old-kept-csi-keys .subjects[*].name rook-csi-rbd-plugin-sa
-			ConfigMap/rook-csi-operator-image-set-configmap .data.plugin mine
 			ConfigMap/rook-ceph-operator-config .data.ROOK_DELETE_UNUSED_CRUSH_RULES false
 			ConfigMap/rook-ceph-operator-config .data.CSI_PLUGIN_TOLERATIONS `+tolerations)
 	}

@@ -16,6 +16,8 @@ drivers:
   cephfs:
     name: rook-ceph.cephfs.csi.ceph.com
   nfs:
+    enabled: false
     name: rook-ceph.nfs.csi.ceph.com
   nvmeof:
+    enabled: false
     name: rook-ceph.nvmeof.csi.ceph.com

@@ -61,15 +61,16 @@ drivers:
     snapshotPolicy: ""
     cephFsClientType: kernel
   nfs:
-    # Unset: off, unless an earlier revision of this release installed the driver.
+    # Unset: on if any other key of this driver is set, or an earlier revision of this release installed it.
     enabled:
-    name: nfs.csi.ceph.com
+    # Empty: nfs.csi.ceph.com.
+    name: ""
     labels: {}
     annotations: {}
     snapshotPolicy: ""
   nvmeof:
     enabled:
-    name: nvmeof.csi.ceph.com
+    name: ""
     labels: {}
     annotations: {}
     snapshotPolicy: ""

@@ -159,16 +159,19 @@ monitoring:
 csi:
   # Run the controllers of csi.ceph.io, which are part of the operator.
   installCsiOperator: true
+  # Write the CephConnection and ClientProfiles of each CephCluster. A cluster with only object storage needs none.
+  createCsiOperatorResources: true
   # The default of spec.csi.cephfs.kernelMountOptions in every CephCluster.
   cephFSKernelMountOptions: ""
   # The images in the ConfigMap rook-csi-operator-image-set-configmap.
-  cephcsi: {repository: quay.io/cephcsi/cephcsi, tag: v3.17.0}
-  registrar: {repository: registry.k8s.io/sig-storage/csi-node-driver-registrar, tag: v2.17.0}
-  provisioner: {repository: registry.k8s.io/sig-storage/csi-provisioner, tag: v6.2.0}
-  snapshotter: {repository: registry.k8s.io/sig-storage/csi-snapshotter, tag: v8.5.0}
-  attacher: {repository: registry.k8s.io/sig-storage/csi-attacher, tag: v4.12.0}
-  resizer: {repository: registry.k8s.io/sig-storage/csi-resizer, tag: v2.1.0}
-  csiAddons: {repository: quay.io/csiaddons/k8s-sidecar, tag: v0.14.0}
+  # ceph-csi v3.18 is reported to need an x86-64-v3 CPU. For older ones, use the tag v3.18.2-rocky9.
+  cephcsi: {repository: quay.io/cephcsi/cephcsi, tag: v3.18.1}
+  registrar: {repository: registry.k8s.io/sig-storage/csi-node-driver-registrar, tag: v2.18.0}
+  provisioner: {repository: registry.k8s.io/sig-storage/csi-provisioner, tag: v6.3.0}
+  snapshotter: {repository: registry.k8s.io/sig-storage/csi-snapshotter, tag: v8.6.0}
+  attacher: {repository: registry.k8s.io/sig-storage/csi-attacher, tag: v4.13.0}
+  resizer: {repository: registry.k8s.io/sig-storage/csi-resizer, tag: v2.2.1}
+  csiAddons: {repository: quay.io/csiaddons/k8s-sidecar, tag: v0.15.1}
   # Scrapes the drivers that set "liveness".
   serviceMonitor:
     enabled: false

@@ -60,8 +60,10 @@ snapshots, metadata, encryption, spec, labels, annotations}.
 {{- $live = lookup "csi.ceph.io/v1" "Driver" $root.Release.Namespace $name -}}
 {{- end -}}
 {{- $enabled := $d.enabled -}}
-{{- if and (kindIs "invalid" $enabled) $d.name $live -}}
-{{- $enabled = eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $live) $root.Release.Name -}}
+{{- /* ceph-csi-operator's chart enables every driver by default, so its users only configure those that they need. */ -}}
+{{- if and (kindIs "invalid" $enabled) $d -}}
+{{- $configured := values $d | compact -}}
+{{- $enabled = or $configured (eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $live) $root.Release.Name) -}}
 {{- end -}}
 {{- if $enabled -}}
 {{- if not (regexMatch (printf "^(.+\\.)?%s\\.csi\\.ceph\\.com$" $type) $name) -}}

@@ -82,3 +82,13 @@ spec:
 {{- define "rook-ceph.isAccount" -}}
 request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith('{{ . }}')
 {{- end }}
+
+{{/* The CSI images of the values, by the keys of an image set, as YAML. The pins of a migration take precedence. */}}
+{{- define "rook-ceph.imageSet" -}}
+{{- $images := dict }}
+{{- range $value, $key := include "rook-ceph.csiImages" . | fromYaml }}
+{{- $image := get $.Values.csi $value | default dict }}
+{{- if and $image.repository $image.tag }}{{ $_ := set $images $key (include "castellan.image" (list $image.repository $image.tag)) }}{{ end }}
+{{- end }}
+{{- merge dict (.Values.migration.csiImages | default dict) $images | toYaml }}
+{{- end }}

@@ -2,7 +2,8 @@
 What this chart knows about the Rook releases that it replaces; see docs/reference/csi-takeover.md. The same
 facts are in internal/cluster/former.
 
-Sets .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings and .castellan.foreignImageSet.
+Sets .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings, and for csi.yaml
+.castellan.rooksImages, .castellan.claimImageSet and .castellan.foreignImageSet.
 */}}
 {{- define "rook-ceph.checkRook" -}}
 {{- $v := .Values }}
@@ -36,9 +37,20 @@ Sets .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings
 
 {{- include "rook-ceph.findCSIAccounts" . }}
 
-{{- /* Rook 1.18 to 1.19.4 creates this ConfigMap itself. */}}
+{{- /* The upgrade that replaces Rook changes no driver's version. Rook 1.18 to 1.19.4 creates this ConfigMap outside the release. */}}
 {{- with lookup "v1" "ConfigMap" $namespace "rook-csi-operator-image-set-configmap" }}
-{{- if not (include "rook-ceph.inRelease" (list $ .)) }}
+{{- $inRelease := include "rook-ceph.inRelease" (list $ .) }}
+{{- $unowned := not (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) }}
+{{- if and (contains `"ceph","operator"` (toJson $operator.spec)) .data (or $inRelease $unowned) }}
+{{- $_ := set $.castellan "rooksImages" .data }}
+{{- $_ := set $.castellan "claimImageSet" $unowned }}
+{{- $running := .data }}
+{{- range $key, $image := include "rook-ceph.imageSet" $ | fromYaml }}
+{{- if ne $image (get $running $key | default $image) }}
+{{- include "castellan.warn" (list $ "the CSI drivers keep their images for now, and the next upgrade gives them those under csi: to prevent that, add the output of `kubectl castellan migrate values`") }}
+{{- end }}
+{{- end }}
+{{- else if not $inRelease }}
 {{- $_ := set $.castellan "foreignImageSet" true }}
 {{- include "castellan.warn" (list $ (printf "the images under csi have no effect while ConfigMap %s is not part of this release: edit it, or give it the label app.kubernetes.io/managed-by=Helm and the annotations meta.helm.sh/release-name=%s and meta.helm.sh/release-namespace=%s" .metadata.name $.Release.Name $namespace)) }}
 {{- end }}

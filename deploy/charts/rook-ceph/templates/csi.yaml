@@ -5,13 +5,20 @@ kind: ConfigMap
 metadata:
   name: rook-csi-operator-image-set-configmap
   namespace: {{ .Release.Namespace }}
+  {{- if .castellan.claimImageSet }}
+  {{- /* Helm refuses to adopt Rook's object, but a hook replaces it with one that the next upgrade adopts. */}}
+  labels: {app.kubernetes.io/managed-by: Helm}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation
+    meta.helm.sh/release-name: {{ quote .Release.Name }}
+    meta.helm.sh/release-namespace: {{ quote .Release.Namespace }}
+  {{- else }}
   {{ include "castellan.labels" . }}
-data:
-  {{- range $value, $key := include "rook-ceph.csiImages" . | fromYaml }}
-  {{- $image := get $.Values.csi $value | default dict }}
-  {{- if and $image.repository $image.tag }}
-  {{ $key }}: {{ include "castellan.image" (list $image.repository $image.tag) | quote }}
   {{- end }}
+data:
+  {{- range $key, $image := merge dict (.castellan.rooksImages | default dict) (include "rook-ceph.imageSet" . | fromYaml) }}
+  {{ $key }}: {{ quote $image }}
   {{- end }}
 {{- end }}
 {{- if and (.Values.monitoring).enabled (.Values.csi.serviceMonitor).enabled }}

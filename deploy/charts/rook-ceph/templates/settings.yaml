@@ -47,11 +47,12 @@ metadata:
     (list "ROOK_OBC_PROVISIONER_NAME_PREFIX" $v.obcProvisionerNamePrefix "")
     (list "ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS" $v.obcAllowAdditionalConfigFields "maxObjects,maxSize")
     (list "ROOK_OBC_WATCH_OPERATOR_NAMESPACE" $v.enableOBCWatchOperatorNamespace "true")
+    (list "ROOK_CREATE_CSI_OPERATOR_RESOURCES" $v.csi.createCsiOperatorResources "true")
     (list $mountOptions ($v.csi.cephFSKernelMountOptions | default (get .castellan.csiSettings $mountOptions)) "")
   }}
   {{- $lines = append $lines (include "rook-ceph.setting" .) }}
   {{- end }}
-  {{- range $key, $value := omit .castellan.csiSettings $mountOptions }}
+  {{- range $key, $value := omit .castellan.csiSettings $mountOptions "ROOK_CREATE_CSI_OPERATOR_RESOURCES" }}
   {{- $lines = append $lines (printf "%s: %s" $key (quote $value)) }}
   {{- end }}
 {{ if not (regexMatch "(?m)^[A-Z]" (join "\n" $lines)) }}# {{ end }}data:
