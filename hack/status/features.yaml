@@ -177,7 +177,7 @@
       limits: One image, and no packet loss. Never with CephFS mirroring or multisite.
     - name: "[ClientProfileReplication](guides/csi-replication.md)"
       tests: lab/csi/TestCSI
-      limits: Only a stand-in has read the destination. ceph-csi v3.17, the default, [ignores it](guides/csi-replication.md#driver-versions).
+      limits: Only a stand-in has read the destination. ceph-csi v3.17 and older [ignore it](guides/csi-replication.md#driver-versions).
     - name: "[NVMe-oF gateways](guides/nvmeof.md)"
       tests: TestNetworkPolicies internal/controller/nvmeof/TestLifecycle
       unproven: true
