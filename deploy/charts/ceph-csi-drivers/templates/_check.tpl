@@ -6,6 +6,7 @@
 {{- $kms := or $rbac.nodeSecrets $rbac.secretNamespaces ($rbac.kmsTenants).namespaces ($rbac.kmsTenants).clusterWide }}
 {{- range $d := include "ceph-csi-drivers.list" . | fromYamlArray }}
 {{- $dropped = without $dropped .name }}
+{{- include "ceph-csi-drivers.checkSecondDriver" (list $ $d) }}
 {{- /* Only in ceph-csi-operator's chart does this role cover Secrets. */}}
 {{- $rules := (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" (print .base "-ctrlplugin-cr")).rules }}
 {{- if and $rbac.create (not $rbac.secretsClusterWide) (contains `"secrets"` (toJson $rules)) }}
@@ -26,6 +27,23 @@
 {{- if has (toString (.spec.csi).driver) $dropped }}
 {{- $dropped = without $dropped .spec.csi.driver }}
 {{- include "castellan.refuse" (list $ (printf "this upgrade would delete Driver %s, which PersistentVolume %s uses: keep drivers.<type>.name and drivers.<type>.enabled as they were" .spec.csi.driver .metadata.name)) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Announces a new driver beside one of its type that the release lacks, as after a switch from Rook. Takes (list root driver). */}}
+{{- define "ceph-csi-drivers.checkSecondDriver" -}}
+{{- $root := first . }}
+{{- $d := last . }}
+{{- $default := print $d.type ".csi.ceph.com" }}
+{{- if and ($root.Capabilities.APIVersions.Has "csi.ceph.io/v1/Driver") (not (lookup "csi.ceph.io/v1" "Driver" $root.Release.Namespace $d.name)) }}
+{{- range (lookup "csi.ceph.io/v1" "Driver" $root.Release.Namespace "").items }}
+{{- /* Rook 1.19 annotates its Drivers for this release, so only the label shows that the chart has installed one. */}}
+{{- $installed := eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $root.Release.Name }}
+{{- if and (hasSuffix $default .metadata.name) (not $installed) }}
+{{- $message := printf "%s is a second %s driver beside %s: to manage that one instead, use the output of `kubectl castellan migrate values --chart ceph-csi-drivers`, and --take-ownership" $d.name $d.type .metadata.name }}
+{{- include (eq $d.name $default | ternary "castellan.refuse" "castellan.warn") (list $root $message) }}
 {{- end }}
 {{- end }}
 {{- end }}
