@@ -12,7 +12,7 @@ values:
   image!: {repository!: string, tag: string, pullPolicy!: string}
   imagePullSecrets: [{name: string}]
   crds!: {enabled: switch, csi!: bool}
-  migration!: {checked: bool, csiServiceAccounts: [string]}
+  migration!: {checked: bool, csiServiceAccounts: [string], csiImages: $labels}
   nodeImage: {repository: string, tag: string}
   resources: crd:cephfilesystems.metadataServer.resources
   nodeSelector: $labels

@@ -174,7 +174,8 @@ func TestMigrateCheckFindsTheChart(t *testing.T) {
 	}
 	var text strings.Builder
 	must(t, migrateCheck(t, "testdata/users/flux.yaml", tempFile(t, "csi: {enableLiveness: null, nfs: {enabled: true}}")).Render(&text))
-	if want := "Blockers: none\nChanges and warnings:\n  chart rook-ceph: csi.nfs has no effect: it moved to drivers.nfs.enabled in the chart ceph-csi-drivers\n" +
+	if want := "Blockers: none\nChanges and warnings:\n  chart rook-ceph: csi.nfs: no longer read. The Drivers keep what is in effect, " +
+		"and `kubectl castellan migrate values --chart ceph-csi-drivers` converts that for the chart that now configures them\n" +
 		"  chart rook-ceph-cluster: monitoring.rulesNamespace has no effect"; !strings.HasPrefix(text.String(), want) {
 		t.Errorf("got:\n%swant:\n%s", &text, want)
 	}

@@ -22,13 +22,15 @@ crds:
   # csi.ceph.io, unless csi.installCsiOperator is false.
   csi: true
 
-# For the switch from Rook; "kubectl castellan migrate values" prints both.
+# For the switch from Rook. "kubectl castellan migrate values" prints these, and the migration's last step removes them.
 migration:
   # "migrate check" has passed, so the chart skips its own checks of Rook's daemons and mounts.
   checked: false
   # The ServiceAccounts of Rook 1.19 or older that CSI pods use, to keep with their permissions. Only
   # read where Helm cannot look them up, as under Argo CD.
   csiServiceAccounts: []
+  # The CSI images that run, by the keys of the image set. They take precedence over those under "csi".
+  csiImages: {}
 
 ## The operator's pod
 

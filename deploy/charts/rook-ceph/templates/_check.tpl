@@ -16,10 +16,6 @@
 {{- end }}
 {{- if not $repository }}{{ $_ := set $v.image "repository" $default }}{{ end }}
 
-{{- /* Not kubeVersion in Chart.yaml, which "helm template" compares with Helm's own default. */}}
-{{- if and (semverCompare "<1.32.0-0" .Capabilities.KubeVersion.Version) (include "castellan.online" .) }}
-{{- include "castellan.warn" (list . (printf "Kubernetes %s is not supported: upgrade it to 1.32 or later" .Capabilities.KubeVersion.Version)) }}
-{{- end }}
 {{- if $v.monRunAsRoot }}
 {{- include "castellan.warn" (list . "monRunAsRoot has no effect: mons always run as Ceph's user") }}
 {{- end }}
@@ -38,6 +34,17 @@
 {{- end }}
 {{- end }}
 {{- include "rook-ceph.checkRook" . }}
+{{- include "rook-ceph.foldCSIWarnings" . }}
+
+{{- /* Not kubeVersion in Chart.yaml, which "helm template" compares with Helm's own default. */}}
+{{- if and (semverCompare "<1.32.0-0" .Capabilities.KubeVersion.Version) (include "castellan.online" .) }}
+{{- $problem := printf "Kubernetes %s is not supported: upgrade to 1.32 or newer" .Capabilities.KubeVersion.Version }}
+{{- if .castellan.replacesRook }}
+{{- include "castellan.refuse" (list . (print $problem " first, which needs Rook 1.16 or newer")) }}
+{{- else }}
+{{- include "castellan.warn" (list . $problem) }}
+{{- end }}
+{{- end }}
 {{- range $account := include "castellan.released" (list . "v1/ServiceAccount") | fromJsonArray }}
 {{- if and (hasSuffix "plugin-sa" .) (not (has . $.castellan.csiAccounts)) }}
 {{- range (lookup "apps/v1" "DaemonSet" $.Release.Namespace "").items }}

@@ -2,7 +2,7 @@
 What this chart knows about the Rook releases that it replaces; see docs/reference/csi-takeover.md. The same
 facts are in internal/cluster/former.
 
-Sets .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings, and for csi.yaml
+Sets .castellan.replacesRook, .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings, and for csi.yaml
 .castellan.rooksImages, .castellan.claimImageSet and .castellan.foreignImageSet.
 */}}
 {{- define "rook-ceph.checkRook" -}}
@@ -15,7 +15,8 @@ Sets .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings
 {{- end }}
 
 {{- $operator := lookup "apps/v1" "Deployment" $namespace "rook-ceph-operator" }}
-{{- if contains `"ceph","operator"` (toJson $operator.spec) }}
+{{- $_ := set .castellan "replacesRook" (contains `"ceph","operator"` (toJson $operator.spec)) }}
+{{- if .castellan.replacesRook }}
 {{- /* A Rook that still runs would rebuild its plugins or Drivers with default settings. */}}
 {{- range $key, $value := $settings }}
 {{- if contains "CSI" $key }}{{ $_ := set $.castellan.csiSettings $key $value }}{{ end }}
@@ -41,7 +42,7 @@ Sets .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings
 {{- with lookup "v1" "ConfigMap" $namespace "rook-csi-operator-image-set-configmap" }}
 {{- $inRelease := include "rook-ceph.inRelease" (list $ .) }}
 {{- $unowned := not (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) }}
-{{- if and (contains `"ceph","operator"` (toJson $operator.spec)) .data (or $inRelease $unowned) }}
+{{- if and $.castellan.replacesRook .data (or $inRelease $unowned) }}
 {{- $_ := set $.castellan "rooksImages" .data }}
 {{- $_ := set $.castellan "claimImageSet" $unowned }}
 {{- $running := .data }}
@@ -62,6 +63,20 @@ Sets .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings
 {{- if and (include "rook-ceph.inRelease" (list . $account)) (lookup "ceph.rook.io/v1" "CephCOSIDriver" $namespace "").items }}
 {{- $_ := set $v "enableCOSI" true }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Replaces the warnings about the CSI settings of Rook 1.19 and older with a single one. */}}
+{{- define "rook-ceph.foldCSIWarnings" -}}
+{{- $keys := list }}
+{{- range keys .castellan.warnings | sortAlpha }}
+{{- if regexMatch `^csi\.(\w+|csiAddons\.enabled) has no effect: (there is no such key|did you mean)` . }}
+{{- $keys = splitList " " . | first | append $keys }}
+{{- $_ := unset $.castellan.warnings . }}
+{{- end }}
+{{- end }}
+{{- with $keys }}
+{{- include "castellan.warn" (list $ (printf "%s: no longer read. The Drivers keep what is in effect, and `kubectl castellan migrate values --chart ceph-csi-drivers` converts that for the chart that now configures them" (join ", " .))) }}
 {{- end }}
 {{- end }}
 
@@ -159,8 +174,6 @@ Sets .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings
 {{- $_ := set .castellan "csiAccounts" (uniq $accounts | sortAlpha) }}
 {{- if and $accounts (not .Values.csi.installCsiOperator) }}
 {{- include "castellan.refuse" (list . "nothing would give the CSI pods of this release the mons' addresses: set csi.installCsiOperator to true") }}
-{{- else if $accounts }}
-{{- include "castellan.warn" (list . "the CSI drivers keep their settings, and Rook's ServiceAccounts, which may read all Secrets: from now on, edit the Drivers or use the chart ceph-csi-drivers (https://github.com/castellan-storage/castellan/blob/main/docs/reference/csi-takeover.md)") }}
 {{- end }}
 {{- end }}
 
