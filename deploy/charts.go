@@ -1,4 +1,4 @@
-// Package deploy gives the kubectl plugin the charts, so that it checks values with their own templates.
+// Package deploy gives the kubectl plugin the charts and CRDs, so that it checks an installation against the real ones.
 package deploy
 
 import "embed"
@@ -7,3 +7,8 @@ import "embed"
 //
 //go:embed all:charts
 var Charts embed.FS
+
+// CRDs holds the directory crds.
+//
+//go:embed crds/*.yaml
+var CRDs embed.FS

@@ -36,8 +36,15 @@ func migrateCmd(c *connection) *cobra.Command {
 		return in.Check(), nil
 	})
 	var chart string
-	values := yamlCmd("values", "Print Helm values that keep the CSI images and the watched namespaces",
-		func(in *migrate.Installation) (any, error) { return in.ValuesOf(chart) })
+	var final bool
+	values := yamlCmd("values", "Print Helm values that keep what runs now, before or after the switch",
+		func(in *migrate.Installation) (any, error) {
+			if final && chart == "rook-ceph" { // the drivers' values have nothing temporary
+				return in.FinalValues()
+			}
+			return in.ValuesOf(chart)
+		})
+	values.Flags().BoolVar(&final, "final", false, "clear the temporary values, such as the pinned CSI images, once the drivers chart is installed")
 	values.Flags().StringVar(&chart, "chart", "rook-ceph", "the chart to print values for: rook-ceph or ceph-csi-drivers")
 	cmd := &cobra.Command{Use: "migrate", Short: "Prepare the migration from Rook; changes nothing"}
 	cmd.AddCommand(withValues(c, check),

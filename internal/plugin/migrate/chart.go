@@ -37,8 +37,25 @@ var charts = []chart{operatorChart, clusterChart, driversChart}
 
 // Get returns a file of the chart. Like Helm, it returns "" for one that is missing.
 func (c chart) Get(name string) string {
+	if path.Dir(name) == crdLink {
+		b, _ := fs.ReadFile(deploy.CRDs, path.Join("crds", path.Base(name)))
+		return string(b)
+	}
 	b, _ := fs.ReadFile(deploy.Charts, path.Join("charts", string(c), name))
 	return string(b)
+}
+
+// crdLink is the operator chart's symbolic link to the CRDs.
+const crdLink = "definitions"
+
+// Glob returns the matching CRD files as the keys of a map. The charts call .Files.Glob for nothing else.
+func (c chart) Glob(pattern string) (object, error) {
+	files, err := fs.Glob(deploy.CRDs, path.Join("crds", path.Base(pattern)))
+	found := object{}
+	for _, file := range files {
+		found[path.Join(crdLink, path.Base(file))] = true
+	}
+	return found, err
 }
 
 // helmRelease is what the templates see of a release and its cluster. Without a client they see what
@@ -46,6 +63,8 @@ func (c chart) Get(name string) string {
 type helmRelease struct {
 	name, namespace string
 	client          client.Client
+	// noLookup hides the cluster's objects but not its kinds, as Argo CD does.
+	noLookup bool
 }
 
 // Has reports whether the cluster serves "group/version/Kind".
@@ -62,7 +81,7 @@ func (r helmRelease) Has(kind string) (bool, error) {
 }
 
 func (r helmRelease) lookup(ctx context.Context, apiVersion, kind, namespace, name string) (object, error) {
-	if r.client == nil {
+	if r.client == nil || r.noLookup {
 		return object{}, nil
 	}
 	if name == "" {
@@ -101,6 +120,36 @@ func (e evaluation) into(target any, text string) error {
 	return yaml.Unmarshal([]byte(b.String()), target)
 }
 
+// render returns the objects of the chart c, which e is an evaluation of, also if the chart refuses its values.
+func (e evaluation) render(c chart) (objects []*unstructured.Unstructured, err error) {
+	valueAt[object](e.root, "castellan")["refusals"] = object{}
+	files, err := fs.Glob(deploy.Charts, "charts/"+string(c)+"/templates/*.yaml")
+	if err != nil {
+		return nil, err
+	}
+
+	for _, file := range files {
+		if _, err := e.templates.ParseFS(deploy.Charts, file); err != nil {
+			return nil, err
+		}
+		var b strings.Builder
+		if err := e.templates.ExecuteTemplate(&b, path.Base(file), e.root); err != nil {
+			return nil, err
+		}
+
+		for document := range strings.SplitSeq(strings.ReplaceAll(b.String(), "<no value>", ""), "\n---") {
+			u := &unstructured.Unstructured{}
+			if err := yaml.Unmarshal([]byte(document), &u.Object); err != nil {
+				return nil, fmt.Errorf("decoding the output of %s: %w", file, err)
+			}
+			if u.GetKind() != "" {
+				objects = append(objects, u)
+			}
+		}
+	}
+	return objects, nil
+}
+
 // check runs the template castellan.check.
 func (c chart) check(ctx context.Context, r helmRelease, values object) (evaluation, error) {
 	t := template.New("").Option("missingkey=zero")
@@ -113,10 +162,11 @@ func (c chart) check(ctx context.Context, r helmRelease, values object) (evaluat
 	if _, err := t.ParseFS(deploy.Charts, shared+"_shared.tpl", shared+"_values.tpl", "charts/"+string(c)+"/templates/_*.tpl"); err != nil {
 		return evaluation{}, fmt.Errorf("loading the chart %s: %w", c, err)
 	}
+	metadata := decode[object](c.Get("Chart.yaml"))
 	root := object{
 		"Values": merge(decode[object](c.Get("values.yaml")), values), "Files": c,
-		"Chart":   object{"Name": string(c), "AppVersion": decode[object](c.Get("Chart.yaml"))["appVersion"], "IsRoot": true},
-		"Release": object{"Name": r.name, "Namespace": r.namespace, "IsUpgrade": r.client != nil},
+		"Chart":   object{"Name": string(c), "Version": metadata["version"], "AppVersion": metadata["appVersion"], "Sources": metadata["sources"], "IsRoot": true},
+		"Release": object{"Name": r.name, "Namespace": r.namespace, "IsUpgrade": r.client != nil, "Service": "Helm"},
 		// The version of Kubernetes is not a value, so it is left to Helm.
 		"Capabilities": object{"APIVersions": r, "KubeVersion": object{"Version": "v2.0.0"}},
 	}

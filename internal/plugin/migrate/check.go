@@ -34,7 +34,9 @@ import (
 // Report is the result of Check. In its JSON form no list is null.
 type Report struct {
 	// Ready is true if no finding is blocking.
-	Ready     bool     `json:"ready"`
+	Ready bool `json:"ready"`
+	// Switched is true if Castellan has replaced Rook. The findings then concern only the commands in Finish.
+	Switched  bool     `json:"switched"`
 	Operators []string `json:"operators"`
 	// Unsupported lists the fields and settings in use that Castellan does not act on.
 	Unsupported findings `json:"unsupported"`
@@ -44,8 +46,10 @@ type Report struct {
 	Restarts findings `json:"restarts"`
 	// Unread lists what the check could not take into account.
 	Unread findings `json:"unread"`
-	// Next holds the shell commands of the migration. It is empty unless Ready.
-	Next []string `json:"next"`
+	// Next holds the shell commands of the switch, and Finish those that make the result an ordinary
+	// installation. Both are empty unless Ready.
+	Next   []string `json:"next"`
+	Finish []string `json:"finish"`
 }
 
 // Finding is one entry of a Report.
@@ -54,6 +58,8 @@ type Finding struct {
 	Object   string `json:"object"`
 	Message  string `json:"message"`
 	Blocking bool   `json:"blocking"`
+	// Unchanged marks advice about something that was the same under Rook.
+	Unchanged bool `json:"unchanged,omitempty"`
 	// Pods is set in Report.Restarts.
 	Pods []string `json:"pods,omitempty"`
 }
@@ -70,35 +76,63 @@ func (f *findings) warn(obj client.Object, format string, args ...any) {
 	f.add(obj, false, format, args...)
 }
 
+// advise adds a finding about something that the migration does not change.
+func (f *findings) advise(obj client.Object, format string, args ...any) {
+	*f = append(*f, Finding{Object: kit.Name(obj), Unchanged: true, Message: fmt.Sprintf(format, args...)})
+}
+
 func (f *findings) add(obj client.Object, blocking bool, format string, args ...any) {
 	*f = append(*f, Finding{Object: kit.Name(obj), Blocking: blocking, Message: fmt.Sprintf(format, args...)})
 }
 
 // Check reports what stands in the way of the migration, and what the migration would do.
 func (in *Installation) Check() Report {
-	r := Report{Unsupported: findings{}, Unfinished: findings{}, Restarts: findings{}, Next: []string{}}
+	r := Report{Switched: in.switched(), Operators: []string{}, Next: []string{}, Finish: []string{}}
+	r.Unsupported, r.Unfinished, r.Restarts, r.Unread = findings{}, findings{}, findings{}, findings{}
+	if r.Switched {
+		in.checkFinish(&r)
+	} else {
+		in.checkSwitch(&r)
+	}
+
+	r.Ready = !slices.ContainsFunc(slices.Concat(r.Unsupported, r.Unfinished), func(f Finding) bool { return f.Blocking })
+	if !r.Ready {
+		return r
+	}
+
+	if !r.Switched {
+		r.Next = in.switchCommands()
+	}
+	r.Finish = in.finishCommands()
+	return r
+}
+
+// checkSwitch examines the replacement of Rook's operator.
+func (in *Installation) checkSwitch(r *Report) {
 	for _, o := range in.operators {
 		r.Operators = append(r.Operators, o.String())
 	}
-	in.checkRelease(&r)
+	in.checkRelease(r)
 	in.checkKubernetes(&r.Unsupported)
 	in.checkBucketClaims(&r.Unsupported)
+	in.checkPruned(&r.Unsupported)
+	in.checkServiceMonitors(&r.Unsupported)
 	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
 		in.checkSupport(cl, &r.Unsupported)
 		in.checkIdentity(cl, &r.Unfinished)
 		in.checkWorkloads(cl, &r.Unfinished)
 		checkStatus(cl, &r.Unfinished)
-		in.checkDaemons(cl, &r)
+		in.checkDaemons(cl, r)
 	}
 	in.checkAdoptable(&r.Unsupported)
 	in.checkRefusals(&r.Unsupported)
 	for _, d := range objectsOf[*csiv1.Driver](in, "") {
-		in.checkDriver(d, &r)
+		in.checkDriver(d, r)
 	}
 	for _, driver := range objectsOf[*cephv1.CephCOSIDriver](in, in.namespace) {
 		if d := objectNamed[*appsv1.Deployment](in, in.namespace, driver.Name); d != nil {
 			want := corev1.Container{Name: "ceph-cosi-driver", Image: cmp.Or(driver.Spec.Image, release.COSIDriverImage), Resources: driver.Spec.Resources}
-			in.addRestart(&r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
+			in.addRestart(r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
 		}
 	}
 	for _, obj := range in.resources {
@@ -107,34 +141,38 @@ func (in *Installation) Check() Report {
 		for _, field := range unhandled.OfChild(obj) {
 			r.Unsupported.warn(obj, "%s", field)
 		}
-		checkReconciled(obj, &r.Unfinished)
+		in.checkReconciled(obj, &r.Unfinished)
 	}
 	if ds := objectNamed[*appsv1.DaemonSet](in, in.namespace, "rook-discover"); ds != nil {
-		in.addRestart(&r, ds, ds.Spec.Selector, "it runs Rook's own program, and serves no I/O")
+		in.addRestart(r, ds, ds.Spec.Selector, "it runs Rook's own program, and serves no I/O")
 	}
-	r.Unread = findings{{Object: "Ceph and the disks", Message: "the check relies on the status that Rook wrote"}}
-	in.checkCharts(&r)
-	in.checkCSI(&r)
+	r.Unread = append(r.Unread, Finding{Object: "Ceph and the disks", Message: "the check relies on the status that Rook wrote"})
+	in.checkCharts(r)
+	in.checkFlux(r)
+	in.checkCSI(r)
 	in.checkSettings(&r.Unsupported)
-	r.Ready = !slices.ContainsFunc(slices.Concat(r.Unsupported, r.Unfinished), func(f Finding) bool { return f.Blocking })
-	if r.Ready {
-		r.Next = in.commands()
-	}
-	return r
 }
 
 // checkReconciled reports a resource on which Rook's work is not finished.
-func checkReconciled(obj client.Object, f *findings) {
+func (in *Installation) checkReconciled(obj client.Object, f *findings) {
 	switch {
 	case !obj.GetDeletionTimestamp().IsZero():
 		f.block(obj, "it is being deleted, and Castellan would go on with that; finish the deletion or restore it")
 	case kube.Skipped(obj):
 		f.warn(obj, "it is not adopted while it has the label %s", names.DoNotReconcileLabel)
-	case kit.Unreconciled(obj):
+	case kit.Unreconciled(obj) && !in.lagsByFinalizer(obj):
 		f.block(obj, "Rook has not finished applying generation %d of its spec; wait for that, or fix the spec", obj.GetGeneration())
 	default:
 		checkPhase(obj, f)
 	}
+}
+
+// lagsByFinalizer reports whether a Ready resource is one generation behind because of Rook itself. Until 1.16, Rook notes
+// the generation and then adds its finalizer, which rewrites the spec. Nothing makes it reconcile the resource again.
+func (in *Installation) lagsByFinalizer(obj client.Object) bool {
+	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(obj) // an unreadable status has no phase
+	oneBehind := valueAt[int64](fields, "status", "observedGeneration") == obj.GetGeneration()-1
+	return in.rookRelease() < 17 && oneBehind && valueAt[string](fields, "status", "phase") == "Ready"
 }
 
 // checkPhase reports a resource that Rook has not made Ready. Its generation says nothing about that,
@@ -154,7 +192,7 @@ func checkPhase(obj client.Object, f *findings) {
 	case "":
 		f.warn(obj, "Rook has not reconciled it; Castellan will apply its spec")
 	default:
-		f.warn(obj, "its phase is %s; see its events, because Castellan will try its spec again", phase)
+		f.advise(obj, "its phase is %s; see its events, because Castellan will try its spec again", phase)
 	}
 }
 
@@ -183,11 +221,11 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		if verdict := release.Supported(v, cl.Spec.CephVersion.AllowUnsupported); !verdict.OK() {
 			f.block(cl, "spec.cephVersion.image: %s", cmp.Or(former.CephRefusal(cl.Status.CephVersion.Version), verdict.Refusal))
 		} else if old := release.Outdated(v); old != "" {
-			f.warn(cl, "spec.cephVersion.image: %s after the migration", old)
+			f.advise(cl, "spec.cephVersion.image: %s after the migration", old)
 		}
 	}
 	for _, defect := range pods.KnownDefects(cl) {
-		f.warn(cl, "spec.cephVersion.image: %s", defect)
+		f.advise(cl, "spec.cephVersion.image: %s", defect)
 	}
 	if cm := objectNamed[*corev1.ConfigMap](in, cl.Namespace, "rook-ceph-osd-env-override"); cm != nil && len(cm.Data) > 0 {
 		f.warn(cm, "OSDs lose these environment variables at their next update")
@@ -207,7 +245,13 @@ func checkNetwork(cl *cephv1.CephCluster, f *findings) {
 
 // checkDifferences finds the specs of child resources that Castellan applies in another way.
 func checkDifferences(obj client.Object, f *findings) {
-	if o, ok := obj.(*cephv1.CephBucketNotification); ok {
+	switch o := obj.(type) {
+	case *cephv1.CephObjectStore:
+		if hosting := o.Spec.Hosting; hosting != nil && hosting.AdvertiseEndpoint != nil && !o.Spec.IsExternal() {
+			f.warn(o, "spec.hosting.advertiseEndpoint: Castellan keeps using this address, but reaches a store that is created anew at its Service; "+
+				"let network policies admit the pods app=%s to the gateways' port in Service rook-ceph-rgw-%s", former.RookDeployment, o.Name)
+		}
+	case *cephv1.CephBucketNotification:
 		if filter := o.Spec.Filter; filter != nil && len(filter.MetadataFilters)+len(filter.TagFilters) > 0 {
 			f.warn(o, "spec.filter: Rook ignores metadata and tag filters; Castellan applies them, so fewer events arrive")
 		}
@@ -297,7 +341,7 @@ func checkDeployment(d *appsv1.Deployment, f *findings) {
 	case kube.Skipped(d):
 		f.block(d, "it has the label %s; finish the manual work and remove the label", names.DoNotReconcileLabel)
 	case scaledToZero && d.Labels["app"] == osdspec.App:
-		f.warn(d, "it is scaled to 0, and stays so")
+		f.advise(d, "it is scaled to 0, and stays so")
 	case scaledToZero:
 		f.block(d, "it is scaled to 0, as during an MDS upgrade or a mon failover; let Rook finish, or scale it up")
 	}
@@ -318,7 +362,11 @@ func checkStatus(cl *cephv1.CephCluster, f *findings) {
 	}
 	ceph := ptr.Deref(status.CephStatus, cephv1.CephStatus{})
 	if ceph.Health != "HEALTH_OK" && ceph.Health != "" {
-		f.add(cl, ceph.Health == "HEALTH_ERR", "Ceph reports %s (%s); see `ceph health detail`", ceph.Health, kit.Few(slices.Sorted(maps.Keys(ceph.Details))))
+		report := f.advise
+		if ceph.Health == "HEALTH_ERR" {
+			report = f.block
+		}
+		report(cl, "Ceph reports %s (%s); see `ceph health detail`", ceph.Health, kit.Few(slices.Sorted(maps.Keys(ceph.Details))))
 	}
 	if v := ceph.Versions; v != nil && len(v.Overall) > 1 {
 		f.block(cl, "its daemons run %d Ceph versions; let Rook finish the upgrade", len(v.Overall))

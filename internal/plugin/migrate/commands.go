@@ -3,7 +3,6 @@ package migrate
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -13,12 +12,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// releaseAnnotation names the Helm release that an object belongs to.
-const releaseAnnotation = "meta.helm.sh/release-name"
+// These annotations name the Helm release or the Argo CD Application that an object belongs to.
+const (
+	releaseAnnotation          = "meta.helm.sh/release-name"
+	releaseNamespaceAnnotation = "meta.helm.sh/release-namespace"
+	trackingAnnotation         = "argocd.argoproj.io/tracking-id"
+)
 
 // Settings returns the operator's ConfigMap, including the settings that Rook has in its environment.
 func (in *Installation) Settings() *corev1.ConfigMap {
@@ -28,60 +32,11 @@ func (in *Installation) Settings() *corev1.ConfigMap {
 	}
 }
 
-// Values returns the values of the chart rook-ceph that keep what its defaults would change: the CSI
-// images, the COSI driver's RBAC, access to resources outside the namespaces of clusters, and the
-// settings that daemons and buckets depend on, which may have been set with kubectl.
-func (in *Installation) Values() map[string]any {
-	csi := map[string]any{}
-	images := in.csiImages()
-	for key, value := range map[string]string{
-		"plugin": "cephcsi", "addons": "csiAddons", "registrar": "registrar",
-		"provisioner": "provisioner", "snapshotter": "snapshotter", "attacher": "attacher", "resizer": "resizer",
-	} {
-		if i := strings.LastIndex(images[key], ":"); i > 0 { // the chart joins the halves again, also those of a digest
-			csi[value] = map[string]string{"repository": images[key][:i], "tag": images[key][i+1:]}
-		}
-	}
-	if options := in.parsedSettings().KernelMountOptions; options != "" {
-		csi["cephFSKernelMountOptions"] = options
-	}
-	if len(in.csi.plugins.List) > 0 {
-		csi["installCsiOperator"] = true
-	}
-	values := map[string]any{"csi": csi, "migration": in.migrationValues()}
-	live := in.settings()
-	for key, value := range map[string]string{
-		"ROOK_ENFORCE_HOST_NETWORK": "enforceHostNetwork", "ROOK_HOSTPATH_REQUIRES_PRIVILEGED": "hostpathRequiresPrivileged",
-		"ROOK_CEPH_ALLOW_LOOP_DEVICES": "allowLoopDevices", "ROOK_DELETE_UNUSED_CRUSH_RULES": "deleteUnusedCrushRules",
-		"ROOK_OBC_WATCH_OPERATOR_NAMESPACE": "enableOBCWatchOperatorNamespace",
-	} {
-		if on, err := strconv.ParseBool(live[key]); err == nil {
-			values[value] = on
-		}
-	}
-	for key, value := range map[string]string{
-		"ROOK_CUSTOM_HOSTNAME_LABEL": "customHostnameLabel", "ROOK_OBC_PROVISIONER_NAME_PREFIX": "obcProvisionerNamePrefix",
-		"ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS": "obcAllowAdditionalConfigFields",
-	} {
-		if live[key] != "" {
-			values[value] = live[key]
-		}
-	}
-	if in.needsAllNamespaces() {
-		values["rbacClusterWide"] = true
-	}
-	if in.usesCOSI() {
-		values["enableCOSI"] = true
-	}
-	return values
-}
-
 // inOperatorRelease reports whether obj belongs to the same Helm release as Rook's operator.
 func (in *Installation) inOperatorRelease(obj client.Object) bool {
-	const namespace = "meta.helm.sh/release-namespace"
 	a := obj.GetAnnotations()
 	b := in.operators[0].Object.GetAnnotations()
-	return a[releaseAnnotation] != "" && a[releaseAnnotation] == b[releaseAnnotation] && a[namespace] == b[namespace]
+	return a[releaseAnnotation] != "" && a[releaseAnnotation] == b[releaseAnnotation] && a[releaseNamespaceAnnotation] == b[releaseNamespaceAnnotation]
 }
 
 func (in *Installation) usesCOSI() bool { return len(objectsOf[*cephv1.CephCOSIDriver](in, "")) > 0 }
@@ -92,63 +47,195 @@ func (in *Installation) needsAllNamespaces() bool {
 	return slices.ContainsFunc(in.otherNamespaces("Driver"), func(namespace string) bool { return !slices.Contains(clusters, namespace) })
 }
 
-// commands returns the steps of docs/getting-started/migrate-from-rook.md for this installation.
-func (in *Installation) commands() (list []string) {
-	const apply = "kubectl apply --server-side --force-conflicts"
-	add := func(format string, args ...any) {
-		list = append(list, strings.ReplaceAll(fmt.Sprintf(format, args...), "{ns}", in.namespace))
-	}
-	// A running Rook would react to the new settings and RBAC, and be replaced halfway through.
-	stop := func(operators []former.Operator) {
-		for _, o := range operators {
-			add("kubectl -n %s scale deployment %s --replicas=0", o.Object.GetNamespace(), o.Object.GetName())
-		}
-		add("kubectl -n {ns} wait pod -l app=%s --for=delete --timeout=2m", former.RookDeployment)
-	}
+// The flags with which Helm takes fields back from Rook and kubectl, and those that set Castellan's image.
+const (
+	helmForce = "--server-side=true --force-conflicts"
+	helmHint  = "# With Helm 3, omit --server-side and --force-conflicts."
+	helmFiles = `-f rook-values.yaml -f migration-values.yaml --set-string "image.repository=${IMAGE%:*},image.tag=${IMAGE##*:}"`
+	apply     = "kubectl apply --server-side --force-conflicts"
+)
+
+// tool is how the operator is installed, which decides the steps of the migration.
+type tool int
+
+const (
+	withManifests tool = iota
+	withHelm
+	withFlux
+	withUmbrella
+	// withArgoCD also stands for any other use of `helm template`, which records no release.
+	withArgoCD
+)
+
+func (in *Installation) tool() tool {
 	operator := in.operators[0].Object
-	labels := operator.GetLabels()
 	release := operator.GetAnnotations()[releaseAnnotation]
-	change := "the source of the chart rook-ceph in its application" // `helm template` records no release
+
+	// The order matters, because each of these also has the annotations of those below it.
 	switch {
 	case slices.ContainsFunc(in.resources, in.inOperatorRelease):
-		change = "the dependency rook-ceph of your umbrella chart"
-	case labels["helm.toolkit.fluxcd.io/name"] != "": // Flux would undo a `helm upgrade`
-		change = "the chart source of the existing HelmRelease"
-	case len(validation.IsDNS1123Subdomain(release)) == 0:
-		add("helm -n {ns} get values %s -o yaml > rook-values.yaml", release)
-		add("kubectl castellan -n {ns} migrate values > migration-values.yaml")
-		stop(in.operators)
-		add("# With Helm 3, omit --server-side and --force-conflicts.")
-		add(`helm -n {ns} upgrade %s deploy/charts/rook-ceph --server-side=true --force-conflicts -f rook-values.yaml -f migration-values.yaml `+
-			`--set-string "image.repository=${IMAGE%%:*},image.tag=${IMAGE##*:}"`, release)
-		return list
+		return withUmbrella
+	case in.fluxRelease().Name != "": // Flux would undo a `helm upgrade`
+		return withFlux
+	case isName(release):
+		return withHelm
+	case release != "" || operator.GetLabels()["helm.sh/chart"] != "":
+		return withArgoCD
 	}
-	if release != "" || labels["helm.sh/chart"] != "" {
-		add("kubectl castellan -n {ns} migrate values > migration-values.yaml")
-		add("# Set scaleDownOperator: true in the values of Rook's chart, and apply that first.")
-		stop(in.operators[1:])
-		add("# Change %s, remove scaleDownOperator, and add these values and the image.", change)
-		return list
+	return withManifests
+}
+
+// isName reports whether text from an annotation can be part of a command.
+func isName(text string) bool { return len(validation.IsDNS1123Subdomain(text)) == 0 }
+
+// script collects shell commands. In their formats, {ns} stands for the operator's namespace.
+type script struct {
+	namespace string
+	lines     []string
+}
+
+func (s *script) add(format string, args ...any) {
+	s.lines = append(s.lines, strings.ReplaceAll(fmt.Sprintf(format, args...), "{ns}", s.namespace))
+}
+
+// stop scales operators down. A running Rook would react to the new settings and RBAC, and be replaced halfway through.
+func (s *script) stop(operators []former.Operator) {
+	for _, o := range operators {
+		s.add("kubectl -n %s scale deployment %s --replicas=0", o.Object.GetNamespace(), o.Object.GetName())
 	}
-	if labels["kustomize.toolkit.fluxcd.io/name"]+operator.GetAnnotations()["argocd.argoproj.io/tracking-id"] != "" {
-		add("# Suspend Flux or Argo CD first. The migration guide lists the objects that they must not prune.")
+	s.add("kubectl -n {ns} wait pod -l app=%s --for=delete --timeout=2m", former.RookDeployment)
+}
+
+// switchCommands returns step 2 of docs/getting-started/migrate-from-rook.md for this installation.
+func (in *Installation) switchCommands() []string {
+	const saveValues = "kubectl castellan -n {ns} migrate values > migration-values.yaml"
+	s := &script{namespace: in.namespace}
+
+	switch tool := in.tool(); tool {
+	case withManifests:
+		in.switchManifests(s)
+	case withHelm:
+		release := in.operators[0].Object.GetAnnotations()[releaseAnnotation]
+		s.add("helm -n {ns} get values %s -o yaml > rook-values.yaml", release)
+		s.add(saveValues)
+		s.stop(in.operators)
+		s.add(helmHint)
+		s.add("helm -n {ns} upgrade %s deploy/charts/rook-ceph %s %s", release, helmForce, helmFiles)
+	case withFlux:
+		release := in.fluxRelease()
+		s.add(saveValues)
+		s.add("flux -n %s suspend helmrelease %s", release.Namespace, release.Name)
+		s.add("# In one commit, change the chart source of the existing HelmRelease, add these values and the image, and turn off upgrade.remediation.")
+		s.add("# Go on when Flux has applied that commit, and only if the check passes.")
+		s.add("kubectl castellan -n {ns} migrate check")
+		s.stop(in.operators)
+		s.add("flux -n %s resume helmrelease %s", release.Namespace, release.Name)
+	case withUmbrella, withArgoCD:
+		change := "the source of the chart rook-ceph in its application"
+		if tool == withUmbrella {
+			change = "the dependency rook-ceph of your umbrella chart"
+		}
+		s.add(saveValues)
+		s.add("# Set scaleDownOperator: true in the values of Rook's chart, and apply that first.")
+		s.stop(in.operators[1:])
+		s.add("# Change %s, remove scaleDownOperator, and add these values and the image.", change)
+	}
+	return s.lines
+}
+
+func (in *Installation) switchManifests(s *script) {
+	operator := in.operators[0].Object
+	if operator.GetLabels()["kustomize.toolkit.fluxcd.io/name"]+operator.GetAnnotations()[trackingAnnotation] != "" {
+		s.add("# Suspend Flux or Argo CD first. The migration guide lists the objects that they must not prune.")
 	}
 	if in.namespace != "rook-ceph" {
-		add("sed -i.orig 's/rook-ceph # namespace:/{ns} # namespace:/' deploy/*.yaml")
+		s.add("sed -i.orig 's/rook-ceph # namespace:/{ns} # namespace:/' deploy/*.yaml")
 	}
 	if operator.(*appsv1.Deployment).Spec.Strategy.Type == appsv1.RollingUpdateDeploymentStrategyType { // an apply cannot remove its defaults
-		add(`kubectl -n {ns} patch deployment %s --type=merge -p '{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}'`, former.RookDeployment)
+		s.add(`kubectl -n {ns} patch deployment %s --type=merge -p '{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}'`, former.RookDeployment)
 	}
-	add("kubectl castellan -n {ns} migrate settings > settings.yaml")
-	stop(in.operators)
-	add(apply + " --field-manager=settings -f settings.yaml")
-	add(apply + " -f deploy/crds -f deploy/common.yaml -f deploy/bucket-claims.yaml")
+
+	s.add("kubectl castellan -n {ns} migrate settings > settings.yaml")
+	s.stop(in.operators)
+
+	s.add(apply + " --field-manager=settings -f settings.yaml")
+	s.add(apply + " -f deploy/crds -f deploy/common.yaml -f deploy/bucket-claims.yaml")
 	for _, namespace := range in.otherNamespaces("CephCluster") {
-		add("sed s/rook-ceph-secondary/%s/ deploy/common-second-cluster.yaml | "+apply+" -f -", namespace)
+		s.add("sed s/rook-ceph-secondary/%s/ deploy/common-second-cluster.yaml | "+apply+" -f -", namespace)
 	}
 	if in.needsAllNamespaces() {
-		add("kubectl create clusterrolebinding castellan-all-namespaces --clusterrole=rook-ceph-cluster-mgmt --serviceaccount={ns}:rook-ceph-system")
+		s.add("kubectl create clusterrolebinding castellan-all-namespaces --clusterrole=rook-ceph-cluster-mgmt --serviceaccount={ns}:rook-ceph-system")
 	}
-	add(`sed "s|image: .*|image: $IMAGE|" deploy/operator.yaml | ` + apply + " -f -")
-	return list
+	s.add(`sed "s|image: .*|image: $IMAGE|" deploy/operator.yaml | ` + apply + " -f -")
+}
+
+// finishCommands returns step 4 of the guide for this installation. The drivers come first, because
+// the value "migration" may hold the ServiceAccounts of their old pods.
+func (in *Installation) finishCommands() []string {
+	s := &script{namespace: in.namespace}
+	tool := in.tool()
+	s.add("kubectl castellan -n {ns} migrate check")
+	if len(in.drivers()) > 0 {
+		in.finishDrivers(s, tool)
+	}
+
+	switch tool {
+	case withManifests:
+		s.add("# Keep drivers.yaml and the Drivers' image set with your manifests. Images that you delete from that ConfigMap follow the operator.")
+		if in.monitored() {
+			s.add("# Castellan's own alerts need its metrics: see deploy/monitoring/operator.yaml.")
+		}
+	case withHelm:
+		in.finishReleases(s)
+	case withFlux, withUmbrella, withArgoCD:
+		s.add("# Delete the value migration of the chart rook-ceph, which unpins the CSI images. Switch the chart rook-ceph-cluster, if you use it.")
+	}
+	return s.lines
+}
+
+func (in *Installation) finishDrivers(s *script, tool tool) {
+	s.add("kubectl castellan -n {ns} migrate values --chart ceph-csi-drivers > drivers-values.yaml")
+	if slices.ContainsFunc(in.csi.classes, usesKMS) {
+		s.add("# The drivers get new ServiceAccounts. If your KMS knows the old ones by name, add the new ones there first.")
+	}
+
+	switch tool {
+	case withManifests:
+		s.add("helm -n {ns} template ceph-csi-drivers deploy/charts/ceph-csi-drivers -f drivers-values.yaml > drivers.yaml")
+		s.add(apply + " -f drivers.yaml")
+	case withHelm:
+		release := string(driversChart)
+		for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+			if name := d.Annotations[releaseAnnotation]; isName(name) {
+				release = name
+			}
+		}
+		s.add(helmHint)
+		s.add("helm -n {ns} upgrade --install %s deploy/charts/ceph-csi-drivers %s --take-ownership -f drivers-values.yaml", release, helmForce)
+	case withFlux:
+		s.add("# Add or switch the HelmRelease of the chart ceph-csi-drivers, with these values. The next step can be part of the same commit.")
+		return
+	case withUmbrella, withArgoCD:
+		s.add("# Add or switch the chart ceph-csi-drivers, with these values, and apply that first.")
+	}
+	s.add("kubectl -n {ns} wait drivers.csi.ceph.io --all --for=condition=Ready --timeout=20m")
+}
+
+// finishReleases removes the temporary values of the operator's release, and switches those of the clusters.
+func (in *Installation) finishReleases(s *script) {
+	s.add("kubectl castellan -n {ns} migrate values --final > migration-values.yaml")
+	s.add("helm -n {ns} upgrade %s deploy/charts/rook-ceph %s %s", in.operators[0].Object.GetAnnotations()[releaseAnnotation], helmForce, helmFiles)
+
+	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+		release := cl.Annotations[releaseAnnotation]
+		if !isName(release) {
+			continue
+		}
+		file := "cluster-values.yaml"
+		if cl.Namespace != in.namespace {
+			file = cl.Namespace + "-" + file
+		}
+		s.add("helm -n %s get values %s -o yaml > %s", cl.Namespace, release, file)
+		s.add("helm -n %s upgrade %s deploy/charts/rook-ceph-cluster %s -f %s", cl.Namespace, release, helmForce, file)
+	}
 }

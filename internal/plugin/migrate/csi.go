@@ -1,22 +1,18 @@
 package migrate
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/sets"
+	storagev1 "k8s.io/api/storage/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
-	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
@@ -24,9 +20,12 @@ import (
 // csiState is what the checks of CSI need besides the installation's objects.
 type csiState struct {
 	plugins former.Plugins
+	// successors are the objects that will replace the plugins.
+	successors []client.Object
 	// blockers has, by driver name, the reasons not to replace its node plugin.
 	blockers  map[string][]former.Blocker
 	alphaCRDs []client.Object
+	classes   []storagev1.StorageClass
 }
 
 func (in *Installation) readCSI(ctx context.Context, c client.Reader) (csiState, error) {
@@ -40,11 +39,19 @@ func (in *Installation) readCSI(ctx context.Context, c client.Reader) (csiState,
 	if s.plugins, err = former.ReadPlugins(ctx, c, in.namespace); err != nil {
 		return s, err
 	}
+	if s.successors, err = s.plugins.Successors(ctx, c); err != nil {
+		return s, err
+	}
 	for _, p := range s.plugins.List {
 		if s.blockers[p.Name], err = s.plugins.Blockers(ctx, c, p); err != nil {
 			return s, err
 		}
 	}
+	classes, err := kube.List(ctx, c, &storagev1.StorageClassList{})
+	if err != nil {
+		return s, fmt.Errorf("listing StorageClasses: %w", err)
+	}
+	s.classes = classes.Items
 	s.alphaCRDs, err = former.AlphaCRDs(ctx, c)
 	return s, err
 }
@@ -85,6 +92,16 @@ func (in *Installation) checkPlugin(p former.Plugin, r *Report) {
 	}
 }
 
+// checkFinish reports the mounts that the last steps would end by restarting the node plugins.
+func (in *Installation) checkFinish(r *Report) {
+	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+		node := objectNamed[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
+		if node != nil && node.Spec.UpdateStrategy.Type != appsv1.OnDeleteDaemonSetStrategyType {
+			in.addBlockers(d.Name, r)
+		}
+	}
+}
+
 // addBlockers reports the reasons not to replace a driver's node plugin.
 func (in *Installation) addBlockers(driver string, r *Report) {
 	for _, b := range in.csi.blockers[driver] {
@@ -113,90 +130,9 @@ func (in *Installation) checkSettings(f *findings) {
 			f.warn(in.Settings(), "%s: %s", p.Key, p.Message)
 		}
 	}
-	if ofCSI > 0 {
-		f.warn(in.Settings(), "%d CSI_* and ROOK_CSI* keys are not read, as by Rook 1.20; the Drivers keep what is in effect, so edit those", ofCSI)
+	// The chart says the same about the values that these settings come from.
+	if ofCSI > 0 && in.givenValues[operatorChart] == nil {
+		f.warn(in.Settings(), "%d CSI_* and ROOK_CSI* keys: no longer read. The Drivers keep what is in effect, "+
+			"and `kubectl castellan migrate values --chart %s` converts that for the chart that now configures them", ofCSI, driversChart)
 	}
-}
-
-// csiImages returns the images that the drivers run, by the keys of an image set.
-func (in *Installation) csiImages() map[string]string {
-	images := map[string]string{}
-	maps.Copy(images, in.configMapData(in.namespace, former.ChartImageSet))
-	maps.Copy(images, in.csi.plugins.Images())
-	return images
-}
-
-// migrationValues returns what the chart rook-ceph cannot look up under Argo CD.
-func (in *Installation) migrationValues() object {
-	values := object{"checked": in.Check().Ready}
-	used := sets.New[string]()
-	for _, d := range objectsOf[*appsv1.Deployment](in, in.namespace) {
-		used.Insert(d.Spec.Template.Spec.ServiceAccountName)
-	}
-	for _, d := range objectsOf[*appsv1.DaemonSet](in, in.namespace) {
-		used.Insert(d.Spec.Template.Spec.ServiceAccountName)
-	}
-	// They are listed even for a Helm release, whose annotations stay when Argo CD takes it over.
-	if kept := slices.DeleteFunc(sets.List(used), func(name string) bool { return !former.IsCSIAccount(name) }); len(kept) > 0 {
-		values["csiServiceAccounts"] = kept
-	}
-	return values
-}
-
-// ValuesOf returns Values for the chart rook-ceph. For ceph-csi-drivers it returns the values that give the drivers in
-// the operator's namespace their current names and settings, and that chart's own ServiceAccounts.
-func (in *Installation) ValuesOf(name string) (map[string]any, error) {
-	switch chart(name) {
-	case operatorChart:
-		return in.Values(), nil
-	case driversChart:
-		return in.driverValues()
-	}
-	return nil, fmt.Errorf("there are no values for the chart %q: name %s or %s", name, operatorChart, driversChart)
-}
-
-func (in *Installation) driverValues() (object, error) {
-	byName := map[string]*csiv1.Driver{}
-	for _, p := range in.csi.plugins.List {
-		d, err := p.Driver()
-		if err != nil {
-			return nil, fmt.Errorf("driver %s: %w", p.Name, err)
-		}
-		d.Spec.ImageSet = &corev1.LocalObjectReference{Name: former.ChartImageSet}
-		byName[d.Name] = d
-	}
-	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
-		byName[d.Name] = d
-	}
-	var imageSet *corev1.LocalObjectReference
-	if config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil && config.Spec.DriverSpecDefaults != nil {
-		imageSet = config.Spec.DriverSpecDefaults.ImageSet
-	}
-	drivers := object{}
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		kind, err := layout.TypeOf(name)
-		if err != nil {
-			return nil, err
-		}
-		if drivers[string(kind)] != nil {
-			return nil, fmt.Errorf("there are several %s drivers, and a release of the chart %s has only one: write its values by hand", kind, driversChart)
-		}
-		spec := in.driverInput(byName[name]).Spec
-		spec.ImageSet = cmp.Or(spec.ImageSet, imageSet)
-		spec.ControllerPlugin.ServiceAccountName = nil
-		spec.NodePlugin.ServiceAccountName = nil
-		values, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&spec)
-		if err != nil {
-			return nil, fmt.Errorf("encoding driver %s: %w", name, err)
-		}
-		values["name"] = name
-		values["enabled"] = true
-		drivers[string(kind)] = values
-	}
-	disabled := object{"enabled": false}
-	return object{
-		"drivers": merge(object{"rbd": disabled, "cephfs": disabled}, drivers),
-		// Each driver has all its settings, so no default of the chart may reach it.
-		"operatorConfig": object{"create": false, "driverSpecDefaults": object{"log": object{"rotation": nil}}},
-	}, nil
 }

@@ -30,18 +30,37 @@ func (in *Installation) fromHelmTemplate(obj client.Object) bool {
 	}
 	operator := in.operators[0].Object
 	fromChart := operator.GetLabels()["helm.sh/chart"] != ""
-	tracked := obj.GetAnnotations()["argocd.argoproj.io/tracking-id"] != ""
+	tracked := obj.GetAnnotations()[trackingAnnotation] != ""
 	withoutRelease := tracked || operator.GetAnnotations()[releaseAnnotation] == ""
 	return fromChart && withoutRelease
+}
+
+// chartOf returns the chart that has installed obj, if obj is of a kind in chartOfKind, or else "".
+func (in *Installation) chartOf(obj client.Object) chart {
+	c := chartOfKind[kit.KindOf(obj)]
+
+	// Until 1.19 Rook writes the Drivers itself, and from 1.19.5 it annotates them as if a release had them.
+	rookWritesDrivers := in.rookRelease().Before(20) && in.settings()["ROOK_CSI_DISABLE_DRIVER"] != "true"
+	if c == driversChart && rookWritesDrivers {
+		return ""
+	}
+	if obj.GetAnnotations()[releaseAnnotation] == "" && !in.fromHelmTemplate(obj) {
+		return ""
+	}
+	return c
+}
+
+// chartObjects returns the objects by which the installed charts are recognized.
+func (in *Installation) chartObjects() []client.Object {
+	all := append([]client.Object{in.operators[0].Object}, in.resources...)
+	return slices.DeleteFunc(all, func(obj client.Object) bool { return chartOfKind[kit.KindOf(obj)] == "" || in.chartOf(obj) == "" })
 }
 
 // checkCharts names the charts whose values were not given, and the values that a chart needs if it cannot see the cluster.
 func (in *Installation) checkCharts(r *Report) {
 	unread := sets.New[string]()
-	for _, obj := range append([]client.Object{in.operators[0].Object}, in.resources...) {
-		c := chartOfKind[kit.KindOf(obj)]
-		fromChart := obj.GetAnnotations()[releaseAnnotation] != "" || in.fromHelmTemplate(obj)
-		if c != "" && fromChart && in.givenValues[c] == nil {
+	for _, obj := range in.chartObjects() {
+		if c := in.chartOf(obj); in.givenValues[c] == nil {
 			unread.Insert(string(c))
 		}
 	}
@@ -57,7 +76,7 @@ func (in *Installation) checkCharts(r *Report) {
 	for _, d := range objectsOf[*csiv1.Driver](in, "") {
 		policy := d.Spec.FsGroupPolicy
 		isDefault := policy == "" || policy == storagev1.FileFSGroupPolicy
-		if in.fromHelmTemplate(d) && !isDefault && in.givenValues[driversChart] == nil {
+		if in.chartOf(d) != "" && in.fromHelmTemplate(d) && !isDefault && in.givenValues[driversChart] == nil {
 			r.Unsupported.warn(d, "if you switch the chart %s, set fsGroupPolicy: %s for this driver, or the kubelet changes the group of files",
 				driversChart, policy)
 		}

@@ -132,13 +132,14 @@ func TestCheckOfChartsAgainstTheCluster(t *testing.T) {
 	}
 }
 
-func TestLargeReportFitsOneScreen(t *testing.T) {
-	r := Report{Operators: []string{"Rook"}}
+func TestReportCutsOffNoChange(t *testing.T) {
+	r := Report{Operators: []string{"Rook"}, Unsupported: findings{{Object: "cluster", Message: "Ceph is old", Unchanged: true}}}
 	for i := range 1000 {
 		r.Restarts = append(r.Restarts, Finding{Object: fmt.Sprint("osd-", i), Message: "its image differs"})
 		r.Unsupported = append(r.Unsupported, Finding{Object: "pool", Message: fmt.Sprint("change ", i)})
 	}
+	r.Unsupported = append(r.Unsupported, Finding{Object: "store", Message: "change 999"})
 	r.Unfinished = findings{{Object: "mon\na", Message: "it is\ndown", Blocking: true}}
-	expectScreen(t, r, "Blockers:\n  mon a: it is down\nRestarts:\n  osd-0 and 999 more: its image differs\nChanges",
-		"change 7\n  and 992 more: read them with -o json\nCould not read")
+	expectScreen(t, r, "Blockers:\n  mon a: it is down\nRestarts:\n  osd-0 and 999 more: its image differs\nChanges and warnings:\n  pool: change 0\n",
+		"pool, store: change 999\n  cluster: Ceph is old\nCould not read")
 }

@@ -29,7 +29,7 @@ const rotatorSecret = "rook-ceph-admin-rotator-keyring"
 
 // Installation is one Rook operator and everything that it manages.
 type Installation struct {
-	// operators are Deployments; the first is Rook's.
+	// operators are Deployments; the first is Rook's or, after the switch, Castellan's.
 	operators []former.Operator
 	namespace string
 	// resources are the custom resources of Ceph and CSI.
@@ -37,6 +37,7 @@ type Installation struct {
 	// objects are the resources, the bucket claims, and the workloads and other built-in kinds of the installation's namespaces.
 	objects []client.Object
 	nodes   []corev1.Node
+	untyped untyped
 	// givenValues holds the values that the user has passed for each chart.
 	givenValues map[chart]object
 	csi         csiState
@@ -57,8 +58,12 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 		return o.Product != former.Rook || inOtherNamespace
 	})}
 	if len(in.operators) == 0 {
-		return nil, errors.New("no Deployment " + former.RookDeployment + " runs Rook: " +
-			"name the operator's namespace with -n, and run this before installing Castellan")
+		if in.operators, err = findCastellan(ctx, c, namespace, explicit); err != nil {
+			return nil, err
+		}
+	}
+	if len(in.operators) == 0 {
+		return nil, errors.New("there is no Deployment " + former.RookDeployment + ": name the operator's namespace with -n")
 	}
 	if len(in.operators) > 1 {
 		return nil, fmt.Errorf("there are several operators; choose one with -n: %v", in.operators)
@@ -96,8 +101,33 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 	if in.csi, err = in.readCSI(ctx, c); err != nil {
 		return nil, fmt.Errorf("examining the CSI drivers: %w", err)
 	}
+	if in.untyped, err = in.readUntyped(ctx, c); err != nil {
+		return nil, err
+	}
 	return in, nil
 }
+
+// castellan is the product of the operator after the switch.
+const castellan former.Product = "Castellan"
+
+// findCastellan returns the Deployments with the operator's name, for a cluster in which none of them runs Rook.
+func findCastellan(ctx context.Context, c client.Reader, namespace string, explicit bool) (found []former.Operator, err error) {
+	if !explicit {
+		namespace = ""
+	}
+	list, err := kube.List(ctx, c, &appsv1.DeploymentList{}, client.MatchingFields{"metadata.name": former.RookDeployment}, client.InNamespace(namespace))
+	if err != nil {
+		return nil, fmt.Errorf("looking for Deployment %s: %w", former.RookDeployment, err)
+	}
+
+	for i := range list.Items {
+		found = append(found, former.Operator{Product: castellan, Object: &list.Items[i]})
+	}
+	return found, nil
+}
+
+// switched reports whether Castellan has replaced Rook's operator.
+func (in *Installation) switched() bool { return in.operators[0].Product == castellan }
 
 // addCSIOperators adds the ceph-csi-operators that watch the managed namespaces. Any other belongs to another
 // installation, so its Drivers are dropped from in.resources.

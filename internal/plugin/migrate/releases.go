@@ -93,7 +93,7 @@ func (in *Installation) checkKubernetes(f *findings) {
 		}
 	}
 	if newest != nil && newest.LessThan(version.MustParseGeneric(oldestKubernetes)) {
-		f.block(in.operators[0].Object, "the nodes run Kubernetes %s; upgrade to %s or newer first", newest, oldestKubernetes)
+		f.block(in.operators[0].Object, "the nodes run Kubernetes %s; upgrade to %s or newer first, which needs Rook 1.16 or newer", newest, oldestKubernetes)
 	}
 }
 

@@ -17,41 +17,38 @@ func (r Report) Err() error {
 	return nil
 }
 
-// sectionLines is how many findings Render prints in each section, so that all four fit on a screen.
-const sectionLines = 8
-
-// Render writes a summary of the report for a person.
+// Render writes the report for a person. Findings with the same message share a line.
 func (r Report) Render(out io.Writer) error {
-	_, err := io.WriteString(out, r.text(summarize))
+	_, err := io.WriteString(out, r.String())
 	return err
 }
 
-// String returns the report with every finding on a line of its own.
-func (r Report) String() string {
-	return r.text(func(list findings) findings { return list })
-}
-
-// Render writes a summary of the values and the cluster for a person.
+// Render writes the report on the values and the cluster for a person.
 func (r ValuesReport) Render(out io.Writer) error {
 	whole := Report{Ready: r.Err() == nil, Unread: findings{{Object: "the cluster", Message: r.NoCluster}}}
 	if r.Cluster != nil {
 		whole = *r.Cluster
 	}
-	// The charts' warnings are mostly about keys that had no effect under Rook either, so they come last.
+	// The charts' warnings are mostly about keys that had no effect under Rook either, so they follow the changes.
 	whole.Unsupported = slices.Concat(r.Effects, whole.Unsupported, r.Values)
 	whole.Unread = slices.Concat(r.Unread, whole.Unread)
 	return whole.Render(out)
 }
 
-func (r Report) text(shorten func(findings) findings) string {
-	var blocks, changes findings
+// String returns the text that Render writes.
+func (r Report) String() string {
+	var blocks, changes, unchanged findings
 	for _, f := range slices.Concat(r.Unsupported, r.Unfinished) {
-		if f.Blocking {
+		switch {
+		case f.Blocking:
 			blocks = append(blocks, f)
-		} else {
+		case f.Unchanged:
+			unchanged = append(unchanged, f)
+		default:
 			changes = append(changes, f)
 		}
 	}
+
 	var b strings.Builder
 	section := func(title string, list findings) {
 		if len(list) == 0 {
@@ -59,35 +56,42 @@ func (r Report) text(shorten func(findings) findings) string {
 			return
 		}
 		fmt.Fprintf(&b, "%s:\n", title)
-		for _, f := range shorten(list) {
+		for _, f := range list {
 			// Findings quote object fields, which must not be able to forge a line of commands.
 			fmt.Fprintf(&b, "  %s\n", strings.Join(strings.Fields(f.Object+": "+f.Message), " "))
 		}
 	}
-	sawCluster := len(r.Operators) > 0
-	if sawCluster {
+	commands := func(intro string, list []string) {
+		fmt.Fprintf(&b, "\n%s:\n  %s\n", intro, strings.Join(list, "\n  "))
+	}
+
+	replacesRook := len(r.Operators) > 0
+	if replacesRook {
 		fmt.Fprintf(&b, "Replaces %s\n\n", strings.Join(r.Operators, ", "))
 	}
-	section("Blockers", blocks)
-	if sawCluster {
-		section("Restarts", r.Restarts)
+	section("Blockers", fold(blocks, allNames))
+	if replacesRook {
+		section("Restarts", fold(r.Restarts, firstName))
 	}
-	section("Changes and warnings", changes)
-	section("Could not read", r.Unread)
+	section("Changes and warnings", fold(slices.Concat(changes, unchanged), allNames))
+	section("Could not read", fold(r.Unread, allNames))
+
 	switch {
 	case !r.Ready:
 		b.WriteString("\nNot ready to migrate. Resolve the blockers and run this check again.\n")
-	case !sawCluster:
-		b.WriteString("\nNothing that was read blocks. Run this check against the cluster before you migrate.\n")
+	case r.Switched:
+		commands("Castellan has replaced Rook. These last steps restart the CSI pods, and can be repeated", r.Finish)
+	case replacesRook:
+		commands("Ready to migrate. Back up the cluster's identity, set IMAGE to Castellan's image, and run in its unpacked release", r.Next)
+		commands("When the cluster is Ready, finish with these steps, which restart the CSI pods", r.Finish)
 	default:
-		b.WriteString("\nReady to migrate. Back up the cluster's identity, set IMAGE to Castellan's image, and run in its unpacked release:\n")
-		b.WriteString("  " + strings.Join(r.Next, "\n  ") + "\n")
+		b.WriteString("\nNothing that was read blocks. Run this check against the cluster before you migrate.\n")
 	}
 	return b.String()
 }
 
-// summarize folds the findings that have the same message, and keeps the first sectionLines.
-func summarize(list findings) (short findings) {
+// fold joins the findings that have the same message. name describes their objects.
+func fold(list findings, name func(objects []string) string) (folded findings) {
 	var messages []string
 	objects := map[string][]string{}
 	for _, f := range list {
@@ -96,15 +100,19 @@ func summarize(list findings) (short findings) {
 		}
 		objects[f.Message] = append(objects[f.Message], f.Object)
 	}
-	for i, message := range messages {
-		if i == sectionLines {
-			return append(short, Finding{Object: fmt.Sprintf("and %d more", len(messages)-i), Message: "read them with -o json"})
-		}
-		name := objects[message][0]
-		if others := len(objects[message]) - 1; others > 0 {
-			name += fmt.Sprintf(" and %d more", others)
-		}
-		short = append(short, Finding{Object: name, Message: message})
+
+	for _, message := range messages {
+		folded = append(folded, Finding{Object: name(objects[message]), Message: message})
 	}
-	return short
+	return folded
+}
+
+func allNames(objects []string) string { return strings.Join(objects, ", ") }
+
+// firstName suits restarts, where one reason can apply to every OSD.
+func firstName(objects []string) string {
+	if len(objects) == 1 {
+		return objects[0]
+	}
+	return fmt.Sprintf("%s and %d more", objects[0], len(objects)-1)
 }

@@ -127,15 +127,27 @@ func (v ValuesFiles) Check(ctx context.Context, namespace string) (ValuesReport,
 // CheckWith also checks the installation, and what upgrading its Helm releases would delete or change.
 func (v ValuesFiles) CheckWith(ctx context.Context, c client.Client, in *Installation) (ValuesReport, error) {
 	r, err := v.check(ctx, in, func(name chart) helmRelease { return in.releaseOf(name, v.values[name], c) })
+	if err != nil {
+		return r, err
+	}
+
+	deleted, unread, err := in.deletedObjects(ctx, c, v.values)
+	if err != nil {
+		return r, fmt.Errorf("looking for the objects that the charts would delete: %w", err)
+	}
+	r.Effects = append(r.Effects, deleted...)
+	r.Unread = append(r.Unread, unread...)
+
 	withValues := *in
 	withValues.givenValues = v.values
 	cluster := withValues.Check()
 	if r.Err() != nil {
 		cluster.Ready = false
 		cluster.Next = []string{}
+		cluster.Finish = []string{}
 	}
 	r.Cluster = &cluster
-	return r, err
+	return r, nil
 }
 
 func (v ValuesFiles) check(ctx context.Context, in *Installation, releaseOf func(chart) helmRelease) (ValuesReport, error) {
@@ -177,7 +189,7 @@ func (in *Installation) releaseOf(name chart, values object, c client.Client) he
 	var found, named []helmRelease
 	for _, obj := range append([]client.Object{in.operators[0].Object}, in.resources...) {
 		a := obj.GetAnnotations()
-		r := helmRelease{name: a[releaseAnnotation], namespace: a["meta.helm.sh/release-namespace"], client: c}
+		r := helmRelease{name: a[releaseAnnotation], namespace: a[releaseNamespaceAnnotation], client: c}
 		if chartOfKind[kit.KindOf(obj)] != name || r.name == "" || r.namespace == "" {
 			continue
 		}

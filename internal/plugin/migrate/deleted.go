@@ -1,0 +1,199 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+const rbacVersion = "rbac.authorization.k8s.io/v1"
+
+// chartKinds are the kinds that a chart may have installed, besides Castellan's own and their CRDs, by API version.
+var chartKinds = map[string][]string{
+	"v1":                           {"ConfigMap", "Service", "ServiceAccount"},
+	"apps/v1":                      {"Deployment", "DaemonSet"},
+	"storage.k8s.io/v1":            {"StorageClass", "VolumeAttributesClass"},
+	"snapshot.storage.k8s.io/v1":   {"VolumeSnapshotClass"},
+	"networking.k8s.io/v1":         {"Ingress", "NetworkPolicy"},
+	"gateway.networking.k8s.io/v1": {"HTTPRoute"},
+	"monitoring.coreos.com/v1":     {"PrometheusRule", "ServiceMonitor"},
+	rbacVersion:                    {"Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"},
+}
+
+// owner is the Helm release or Argo CD Application that deletes an object when its charts no longer render it.
+type owner struct {
+	helm bool
+	// namespace is empty for an Application.
+	namespace, name string
+}
+
+// ownerOf returns the zero value for an object that has none.
+func (in *Installation) ownerOf(obj client.Object) owner {
+	annotations := obj.GetAnnotations()
+	labels := obj.GetLabels()
+	application, tracked, _ := strings.Cut(annotations[trackingAnnotation], ":")
+	application = cmp.Or(application, labels["argocd.argoproj.io/instance"])
+
+	// The order matters, because Helm's annotations stay when Argo CD takes a release over.
+	switch {
+	case tracked != "" && !strings.HasSuffix(tracked, "/"+obj.GetName()):
+		return owner{} // a controller has copied the annotation from another object
+	case application != "":
+		return owner{name: application}
+	case annotations[releaseAnnotation] != "":
+		return owner{helm: true, namespace: annotations[releaseNamespaceAnnotation], name: annotations[releaseAnnotation]}
+	case len(obj.GetOwnerReferences()) > 0:
+		return owner{} // operators use the next label too
+	case labels["app.kubernetes.io/instance"] != "":
+		return owner{name: labels["app.kubernetes.io/instance"]}
+	case kit.KindOf(obj) == "Driver":
+		return owner{name: string(in.chartOf(obj))} // the output of `helm template` may have no mark at all
+	}
+	return owner{}
+}
+
+// keeps reports whether an object is exempt from deletion by this owner.
+func (o owner) keeps(obj client.Object) bool {
+	if o.helm {
+		return obj.GetAnnotations()[keepAnnotation] == "keep"
+	}
+	return strings.Contains(obj.GetAnnotations()["argocd.argoproj.io/sync-options"], "Prune=false")
+}
+
+// successor is what the new charts make of one owner's values.
+type successor struct {
+	charts []chart
+	// rendered holds "Kind name". Namespaces are left out, because templates may omit them.
+	rendered sets.Set[string]
+}
+
+// deletedObjects names the live objects of the installed charts that the new charts do not render from the given values.
+func (in *Installation) deletedObjects(ctx context.Context, c client.Client, given map[chart]object) (deleted, unread findings, err error) {
+	successors, unread := in.renderSuccessors(ctx, c, given)
+	if len(successors) == 0 {
+		return nil, unread, nil
+	}
+
+	live, err := in.readChartKinds(ctx, c)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	var permissions findings
+	for _, u := range live {
+		o := in.ownerOf(u)
+		s := successors[o]
+		if s == nil || s.rendered.Has(u.GetKind()+" "+u.GetName()) || o.keeps(u) {
+			continue
+		}
+
+		// An Application or an umbrella chart may have objects from elsewhere.
+		fate := "the upgrade of Helm release " + o.name + " deletes it"
+		if !o.helm || len(s.charts) > 1 {
+			fate = o.name + " loses it, unless your own templates or sources have it"
+		}
+
+		// There are many of these, and they concern only those who have bound their own accounts to them.
+		if u.GetAPIVersion() == rbacVersion || u.GetKind() == "ServiceAccount" {
+			permissions.warn(u, "the new chart has other RBAC, so %s", fate)
+		} else {
+			deleted.warn(u, "the new chart does not render it, so %s", fate)
+		}
+	}
+	return slices.Concat(deleted, permissions), unread, nil
+}
+
+// renderSuccessors renders each chart whose values are given, for the owner that has installed it.
+func (in *Installation) renderSuccessors(ctx context.Context, c client.Client, given map[chart]object) (successors map[owner]*successor, unread findings) {
+	successors = map[owner]*successor{}
+	var incomplete []owner
+	for _, name := range charts {
+		installed := in.installedBy(name, given[name])
+		switch {
+		case given[name] == nil: // checkCharts asks for the values
+			incomplete = append(incomplete, sets.KeySet(installed).UnsortedList()...)
+			continue
+		case len(installed) > 1:
+			unread = append(unread, name.finding(false, "what it would delete, because several releases could be meant"))
+			continue
+		}
+
+		for o, namespace := range installed {
+			objects, err := in.renderFor(ctx, name, helmRelease{name: o.name, namespace: namespace, client: c, noLookup: !o.helm}, given[name])
+			if err != nil {
+				unread = append(unread, name.finding(false, "what it would delete: "+err.Error()))
+				incomplete = append(incomplete, o)
+				continue
+			}
+
+			s := cmp.Or(successors[o], &successor{rendered: sets.New[string]()})
+			s.charts = append(s.charts, name)
+			for _, u := range objects {
+				s.rendered.Insert(u.GetKind() + " " + u.GetName())
+			}
+			successors[o] = s
+		}
+	}
+
+	for _, o := range incomplete {
+		delete(successors, o)
+	}
+	return successors, unread
+}
+
+// installedBy returns the owners that have installed a chart, and the namespace of each. If the values name a cluster, only its owner counts.
+func (in *Installation) installedBy(name chart, values object) map[owner]string {
+	all := map[owner]string{}
+	named := map[owner]string{}
+	for _, obj := range in.chartObjects() {
+		o := in.ownerOf(obj)
+		if in.chartOf(obj) != name || o == (owner{}) {
+			continue
+		}
+		all[o] = obj.GetNamespace()
+		if values["clusterName"] == obj.GetName() {
+			named[o] = obj.GetNamespace()
+		}
+	}
+
+	if len(named) > 0 {
+		return named
+	}
+	return all
+}
+
+// renderFor renders a chart as the migration installs it.
+func (in *Installation) renderFor(ctx context.Context, name chart, release helmRelease, values object) ([]*unstructured.Unstructured, error) {
+	if name == operatorChart {
+		values = merge(values, in.Values())
+	}
+
+	e, err := name.check(ctx, release, values)
+	if err != nil {
+		return nil, err
+	}
+	return e.render(name)
+}
+
+// readChartKinds returns the objects of all namespaces that a chart may have installed.
+func (in *Installation) readChartKinds(ctx context.Context, c client.Reader) ([]*unstructured.Unstructured, error) {
+	live := slices.Concat(in.untyped.crds, in.untyped.resources)
+	for _, version := range sets.List(sets.KeySet(chartKinds)) {
+		for _, kind := range chartKinds[version] {
+			objects, err := listKind(ctx, c, schema.FromAPIVersionAndKind(version, kind))
+			if err != nil {
+				return nil, err
+			}
+			live = append(live, objects...)
+		}
+	}
+	return live, nil
+}

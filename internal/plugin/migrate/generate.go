@@ -1,0 +1,382 @@
+package migrate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+)
+
+// keepAnnotation, with the value "keep", stops Helm from deleting an object.
+const keepAnnotation = "helm.sh/resource-policy"
+
+// ValuesOf returns Values for the chart rook-ceph. For ceph-csi-drivers it returns the values that give the drivers in
+// the operator's namespace their current names and settings, and that chart's own ServiceAccounts.
+func (in *Installation) ValuesOf(name string) (map[string]any, error) {
+	switch chart(name) {
+	case operatorChart:
+		return in.Values(), nil
+	case driversChart:
+		return in.driversChartValues()
+	}
+	return nil, fmt.Errorf("there are no values for the chart %q: name %s or %s", name, operatorChart, driversChart)
+}
+
+// Values returns the values of the chart rook-ceph that keep what its defaults would change. Those under "migration"
+// are temporary. Before and after the switch, they describe the same installation.
+func (in *Installation) Values() map[string]any {
+	values := in.lastingValues()
+	values["migration"] = in.migrationValues()
+	return values
+}
+
+// FinalValues returns Values without the temporary ones. The null also clears a copy of them in the user's own file,
+// which `helm get values` makes if it is repeated after the switch.
+func (in *Installation) FinalValues() (map[string]any, error) {
+	if !in.switched() {
+		return nil, errors.New("the operator is still Rook: switch without --final first, so that the CSI drivers keep their version meanwhile")
+	}
+
+	values := in.lastingValues()
+	values["migration"] = nil
+	return values, nil
+}
+
+// lastingValues keep the COSI driver's RBAC, access to resources outside the namespaces of clusters, and the settings
+// that daemons and buckets depend on, which may have been set with kubectl. They also let Castellan's alerts fire.
+func (in *Installation) lastingValues() object {
+	values := object{}
+	live := in.settings()
+	for key, value := range map[string]string{
+		"ROOK_ENFORCE_HOST_NETWORK": "enforceHostNetwork", "ROOK_HOSTPATH_REQUIRES_PRIVILEGED": "hostpathRequiresPrivileged",
+		"ROOK_CEPH_ALLOW_LOOP_DEVICES": "allowLoopDevices", "ROOK_DELETE_UNUSED_CRUSH_RULES": "deleteUnusedCrushRules",
+		"ROOK_OBC_WATCH_OPERATOR_NAMESPACE": "enableOBCWatchOperatorNamespace",
+	} {
+		if on, err := strconv.ParseBool(live[key]); err == nil {
+			values[value] = on
+		}
+	}
+	for key, value := range map[string]string{
+		"ROOK_CUSTOM_HOSTNAME_LABEL": "customHostnameLabel", "ROOK_OBC_PROVISIONER_NAME_PREFIX": "obcProvisionerNamePrefix",
+		"ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS": "obcAllowAdditionalConfigFields",
+	} {
+		if live[key] != "" {
+			values[value] = live[key]
+		}
+	}
+
+	csi := object{}
+	if options := in.parsedSettings().KernelMountOptions; options != "" {
+		csi["cephFSKernelMountOptions"] = options
+	}
+	if on, err := strconv.ParseBool(live["ROOK_CREATE_CSI_OPERATOR_RESOURCES"]); err == nil {
+		csi["createCsiOperatorResources"] = on
+	}
+	// The ConfigMap of the pods that Rook ran itself outlives their takeover.
+	takenOver := in.switched() && in.configMapData(in.namespace, former.PluginConfigMap) != nil
+	if len(in.csi.plugins.List) > 0 || takenOver {
+		csi["installCsiOperator"] = true
+	}
+	if len(csi) > 0 {
+		values["csi"] = csi
+	}
+
+	if in.needsAllNamespaces() {
+		values["rbacClusterWide"] = true
+	}
+	if in.usesCOSI() {
+		values["enableCOSI"] = true
+	}
+	if in.monitored() {
+		maps.Copy(values, in.monitoringValues())
+	}
+	return values
+}
+
+// monitored reports whether a ServiceMonitor has Prometheus scrape Ceph.
+func (in *Installation) monitored() bool { return len(in.untyped.monitors) > 0 }
+
+// monitoringValues have the same Prometheus scrape the operator. It selects ServiceMonitors by the labels that the user gave those of Ceph.
+func (in *Installation) monitoringValues() object {
+	labels := object{}
+	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+		for key, value := range cl.Spec.Labels["monitoring"] {
+			labels[key] = value
+		}
+	}
+	values := object{"monitoring": object{"serviceMonitor": object{"enabled": true, "labels": labels}}}
+
+	// Rook's values turn the metrics off with "0". On the host network only the user knows a free port, and the chart asks for one.
+	pod := in.operators[0].Object.(*appsv1.Deployment).Spec.Template.Spec
+	needsDefault := in.settings()["ROOK_OPERATOR_METRICS_BIND_ADDRESS"] == "0"
+	if in.switched() {
+		// The chart's default is printed again, because it may be what overrides a "0" in the user's file.
+		args := pod.Containers[0].Args
+		needsDefault = slices.Contains(args, "--metrics-bind-address=0") || !slices.Contains(args, "--metrics-secure=false")
+	}
+	if needsDefault && !pod.HostNetwork {
+		values["operatorMetricsBindAddress"] = ""
+	}
+	return values
+}
+
+// migrationValues returns the pinned images, and what the chart rook-ceph cannot look up under Argo CD.
+func (in *Installation) migrationValues() object {
+	values := object{"checked": in.switched() || in.Check().Ready}
+	if pinned := in.pinnedImages(); len(pinned) > 0 {
+		values["csiImages"] = pinned
+	}
+
+	// They are listed even for a Helm release, whose annotations stay when Argo CD takes it over.
+	var kept []any
+	for _, name := range sets.List(in.usedAccounts("")) {
+		if former.IsCSIAccount(name) {
+			kept = append(kept, name)
+		}
+	}
+	if len(kept) > 0 {
+		values["csiServiceAccounts"] = kept
+	}
+	return values
+}
+
+// usedAccounts returns the ServiceAccounts of the workloads in the operator's namespace whose names contain a text.
+func (in *Installation) usedAccounts(text string) sets.Set[string] {
+	used := sets.New[string]()
+	for _, d := range objectsOf[*appsv1.Deployment](in, in.namespace) {
+		if strings.Contains(d.Name, text) {
+			used.Insert(d.Spec.Template.Spec.ServiceAccountName)
+		}
+	}
+	for _, d := range objectsOf[*appsv1.DaemonSet](in, in.namespace) {
+		if strings.Contains(d.Name, text) {
+			used.Insert(d.Spec.Template.Spec.ServiceAccountName)
+		}
+	}
+	return used
+}
+
+// pinnedImages returns the images that the drivers run, by the keys of an image set, except for the chart's defaults.
+func (in *Installation) pinnedImages() object {
+	running := map[string]string{}
+	maps.Copy(running, in.configMapData(in.namespace, former.ChartImageSet))
+	maps.Copy(running, in.csi.plugins.Images())
+
+	pinned := object{}
+	defaults := layout.BuiltInImages()
+	for key, image := range running {
+		if image != "" && image != defaults[key] {
+			pinned[key] = image
+		}
+	}
+	return pinned
+}
+
+// drivers returns the Drivers of the operator's namespace by name, including those that will replace Rook's own pods.
+func (in *Installation) drivers() map[string]*csiv1.Driver {
+	byName := map[string]*csiv1.Driver{}
+	for _, obj := range in.csi.successors {
+		if d, ok := obj.(*csiv1.Driver); ok {
+			byName[d.Name] = d
+		}
+	}
+
+	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+		byName[d.Name] = d
+	}
+	return byName
+}
+
+func (in *Installation) driversChartValues() (object, error) {
+	byName := in.drivers()
+	defaults := &csiv1.DriverSpec{}
+	if config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
+		defaults = cmp.Or(config.Spec.DriverSpecDefaults, defaults)
+	}
+
+	// Each driver gets all its settings. The OperatorConfig is needed only for Drivers elsewhere, and for an image set below a Driver's own.
+	needsDefaults := len(in.otherNamespaces("Driver")) > 0
+	drivers := object{}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		d := byName[name]
+		kind, err := layout.TypeOf(name)
+		if err != nil {
+			return nil, err
+		}
+		if drivers[string(kind)] != nil {
+			return nil, fmt.Errorf("there are several %s drivers, and a release of the chart %s has only one: write its values by hand", kind, driversChart)
+		}
+
+		if drivers[string(kind)], err = in.driverValues(d, defaults); err != nil {
+			return nil, fmt.Errorf("encoding driver %s: %w", name, err)
+		}
+		layered := d.Spec.ImageSet != nil && defaults.ImageSet != nil && *d.Spec.ImageSet != *defaults.ImageSet
+		needsDefaults = needsDefaults || layered
+	}
+
+	defaultValues := object{"log": object{"rotation": nil}}
+	if needsDefaults {
+		live, err := runtime.DefaultUnstructuredConverter.ToUnstructured(defaults)
+		if err != nil {
+			return nil, fmt.Errorf("encoding the OperatorConfig: %w", err)
+		}
+		defaultValues = merge(defaultValues, live)
+	}
+
+	disabled := object{"enabled": false}
+	values := object{
+		"drivers":        merge(object{"rbd": disabled, "cephfs": disabled}, drivers),
+		"operatorConfig": object{"create": needsDefaults, "driverSpecDefaults": defaultValues},
+	}
+	maps.Copy(values, in.accountValues(byName))
+	maps.Copy(values, in.releasedProfiles())
+	return values, nil
+}
+
+// driverValues returns the entry of the value "drivers" for a Driver.
+func (in *Installation) driverValues(d *csiv1.Driver, defaults *csiv1.DriverSpec) (object, error) {
+	spec := in.driverInput(d).Spec
+	spec.ImageSet = cmp.Or(spec.ImageSet, defaults.ImageSet)
+	if spec.ImageSet != nil && former.IsKeptImageSet(spec.ImageSet.Name) && in.tool() != withManifests {
+		spec.ImageSet = &corev1.LocalObjectReference{Name: former.ChartImageSet} // no file has the ConfigMap that the operator made
+	}
+
+	// The chart creates the accounts that the values do not name. It replaces Rook's, and leaves the user's own.
+	chartPrefix := strings.ReplaceAll(strings.ToLower(d.Name), ".", "-")
+	for _, pod := range []*csiv1.PodCommonSpec{&spec.ControllerPlugin.PodCommonSpec, &spec.NodePlugin.PodCommonSpec} {
+		name := ptr.Deref(pod.ServiceAccountName, "")
+		if former.IsCSIAccount(name) || name == chartPrefix+"-ctrlplugin-sa" || name == chartPrefix+"-nodeplugin-sa" {
+			pod.ServiceAccountName = nil
+		}
+	}
+
+	values, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&spec)
+	if err != nil {
+		return nil, err
+	}
+	values["name"] = d.Name
+	values["enabled"] = true
+
+	// The chart fills what a driver's log section omits from the defaults.
+	log := object{"verbosity": spec.Log.Verbosity}
+	if spec.Log.Rotation == nil && defaults.Log != nil && defaults.Log.Rotation != nil {
+		log["rotation"] = object{"enabled": false}
+	}
+	values = merge(values, object{"log": log})
+
+	annotations := object{}
+	if value, ok := d.Annotations[csiv1.VolumeConditionAnnotation]; ok {
+		annotations[csiv1.VolumeConditionAnnotation] = value
+	}
+	// Flux uninstalls a release before it retries a failed installation, which would delete the running drivers.
+	if in.fluxRelease().Name != "" {
+		annotations[keepAnnotation] = "keep"
+	}
+	if len(annotations) > 0 {
+		values["annotations"] = annotations
+	}
+	return values, nil
+}
+
+func usesKMS(class storagev1.StorageClass) bool {
+	return class.Parameters["encryptionKMSID"] != "" || class.Parameters["encrypted"] == "true"
+}
+
+// accountValues give the chart's ServiceAccounts what the drivers need of that which their current ones have. The chart
+// finds some of it in the StorageClasses, but not under Argo CD, and not on a cluster that is being rebuilt.
+func (in *Installation) accountValues(drivers map[string]*csiv1.Driver) object {
+	rbac := object{}
+	namespaces := sets.New[string]()
+	nodeSecrets := sets.New[string]()
+	for _, class := range in.csi.classes {
+		if drivers[class.Provisioner] == nil {
+			continue
+		}
+
+		// Only the user knows where a KMS keeps its credentials, and a wrong guess would make volumes unmountable.
+		if usesKMS(class) {
+			rbac["secretsClusterWide"] = true
+			rbac["kmsTenants"] = object{"clusterWide": true}
+		}
+		for key, value := range class.Parameters {
+			ofNodes := strings.Contains(key, "/node-") && strings.HasSuffix(key, "-secret-name")
+			switch {
+			case !ofNodes && !strings.HasSuffix(key, "-secret-namespace"):
+			case strings.Contains(value, "$"):
+				rbac["secretsClusterWide"] = true
+			case ofNodes:
+				nodeSecrets.Insert(value)
+			default:
+				namespaces.Insert(value)
+			}
+		}
+	}
+	for value, found := range map[string]sets.Set[string]{
+		"secretNamespaces": namespaces.Delete(in.namespace),
+		"nodeSecrets":      nodeSecrets.Delete("rook-csi-rbd-node", "rook-csi-cephfs-node"),
+	} {
+		if len(found) > 0 && rbac["secretsClusterWide"] == nil {
+			rbac[value] = sets.List(found)
+		}
+	}
+
+	pullSecrets := sets.New[string]()
+	for name := range in.usedAccounts("plugin") {
+		for _, secret := range ptr.Deref(objectNamed[*corev1.ServiceAccount](in, in.namespace, name), corev1.ServiceAccount{}).ImagePullSecrets {
+			// OpenShift generates such a Secret for each account, and deletes it with that account.
+			if !strings.HasPrefix(secret.Name, name+"-dockercfg-") {
+				pullSecrets.Insert(secret.Name)
+			}
+		}
+	}
+
+	values := object{}
+	if len(rbac) > 0 {
+		values["rbac"] = rbac
+	}
+	if len(pullSecrets) > 0 {
+		var list []any
+		for _, name := range sets.List(pullSecrets) {
+			list = append(list, object{"name": name})
+		}
+		values["imagePullSecrets"] = list
+	}
+	if in.untyped.openShift {
+		values["openshift"] = object{"enabled": true}
+	}
+	return values
+}
+
+// releasedProfiles returns the connections and profiles that the drivers chart has installed, which it would otherwise delete.
+func (in *Installation) releasedProfiles() object {
+	lists := map[string]string{
+		"CephConnection": "cephConnections", "ClientProfile": "clientProfiles",
+		"ClientProfileMapping": "clientProfileMappings", "ClientProfileReplication": "clientProfileReplications",
+	}
+	owners := in.installedBy(driversChart, nil)
+
+	values := object{}
+	for _, u := range in.untyped.resources {
+		list := lists[u.GetKind()]
+		_, released := owners[in.ownerOf(u)]
+		if list != "" && released && u.GetNamespace() == in.namespace {
+			values[list] = append(valueAt[[]any](values, list), object{"name": u.GetName(), "spec": u.Object["spec"]})
+		}
+	}
+	return values
+}
