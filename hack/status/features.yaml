@@ -81,7 +81,7 @@
       tests: TestGitOps
       limits: Flux's libraries; never Flux or Argo CD themselves
     - name: "[Migration from Rook](getting-started/migrate-from-rook.md) 1.14 to 1.21, and back"
-      tests: test/migrate/TestGuide test/migrate/TestAdoptEveryKind test/migrate/TestAdoptReleases
+      tests: test/migrate/TestGuide test/migrate/TestAdoptEveryKind test/migrate/TestAdoptReleases test/migrate/TestRebuildAfterSwitch
       limits: Rook runs in no test. An earlier version was tried [once by hand](#run-once-by-hand).
       readme: Adopting a running Rook cluster; an earlier version once by hand
     - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent

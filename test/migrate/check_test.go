@@ -102,7 +102,7 @@ func TestCheck(t *testing.T) {
 		{patch(pool, `spec: {mirroring: {enabled: true, peers: {secretNames: [a, b]}}}`), false, "spec.mirroring.peers.secretNames"},
 		{patch(&cephv1.CephBucketNotification{ObjectMeta: meta("uploads")}, `spec: {filter: {tagFilters: [{name: a}]}}`), true, "fewer events"},
 		{patch(daemon("operator"), "metadata: {"+released+"}"), true, "helm -n rook-ceph upgrade storage"},
-		{patch(daemon("operator"), "metadata: {"+released+", labels: {helm.toolkit.fluxcd.io/name: a}}"), true, "existing HelmRelease"},
+		{patch(daemon("operator"), "metadata: {"+released+", labels: {helm.toolkit.fluxcd.io/name: a, helm.toolkit.fluxcd.io/namespace: b}}"), true, "existing HelmRelease"},
 		{patch(daemon("operator"), "metadata: {labels: {kustomize.toolkit.fluxcd.io/name: a}}"), true, "Suspend Flux"},
 		{func() {
 			f.patch(daemon("operator"), "metadata: {"+released+"}")
@@ -135,7 +135,6 @@ func TestValues(t *testing.T) {
 	f.check(errors.Join(f.Client.Create(t.Context(), unrelated), f.Client.Create(t.Context(), driver)))
 
 	values := must(migrate.Read(t.Context(), f.Client, ns, true)).Values()
-	delete(values, "csi")
 	delete(values, "migration")
 	delete(values, "enableCOSI")
 	f.equal("values", map[string]any{"enforceHostNetwork": true, "obcProvisionerNamePrefix": "mine", "enableOBCWatchOperatorNamespace": true}, values)

@@ -371,8 +371,8 @@ func TestCheckAndValuesOfRooksPlugins(t *testing.T) {
 	}
 	f.equal("workloads that restart", 2, len(f.report().Restarts))
 	f.expectText("the check", f.report().String(), "3 CSI_* and ROOK_CSI* keys")
-	f.expectText("the operator's values", values("rook-ceph"), "tag:v3.14.2", "cephFSKernelMountOptions:ms_mode=crc",
-		"checked:true csiServiceAccounts:[rook-csi-rbd-plugin-sa rook-csi-rbd-provisioner-sa]")
+	f.expectText("the operator's values", values("rook-ceph"), "plugin:quay.io/cephcsi/cephcsi:v3.14.2", "cephFSKernelMountOptions:ms_mode=crc",
+		"checked:true", "csiServiceAccounts:[rook-csi-rbd-plugin-sa rook-csi-rbd-provisioner-sa]")
 	f.expectText("the drivers' values", values("ceph-csi-drivers"), "name:"+rbdDriver, "key:dedicated", "memory:512Mi", "cephfs:map[enabled:false]")
 	drivers := must(must(migrate.Read(t.Context(), f.Client, ns, true)).ValuesOf("ceph-csi-drivers"))
 	file := t.TempDir() + "/values.yaml"

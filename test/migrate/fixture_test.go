@@ -194,7 +194,11 @@ func (f *fixture) reconcile() {
 	deps.Peers = func(cfg conn.Config) (ceph.Commander, func()) { return f.ceph.As(cfg.User, cfg.Key), func() {} }
 	// The package of the other CSI controllers tests their adoption.
 	drivers := slices.DeleteFunc(controller.CSI(deps, store.Direct(f.operator, f.operator), csi.Options{OperatorNamespace: ns, OperatorImage: "castellan:test"}),
-		func(d kit.Definition) bool { return !f.allCSI && d.Options.Name != "csi-driver" })
+		func(d kit.Definition) bool {
+			unwanted := !f.allCSI && d.Options.Name != "csi-driver"
+			needsIndex := d.Options.Name == "csi-connection" || d.Options.Name == "csi-profile" // a real API server has none
+			return unwanted || needsIndex && f.store == nil
+		})
 	for _, d := range slices.Concat(controller.Ceph(deps), drivers) {
 		if f.writeCSI && (d.Options.Name == "csi-config" || d.Options.Name == "csi-mapping-config") {
 			d.Options.Keys = func(context.Context, client.Reader) ([]kit.Key, error) {

@@ -45,10 +45,7 @@ func rookCRDs() (out []byte) {
 // controllers run with the RBAC that those commands have installed.
 func TestGuide(t *testing.T) {
 	testlevel.Integration(t)
-	bin := t.TempDir()
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../../cmd/kubectl-castellan").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	bin := buildPlugin(t)
 	const chart = "helm -n rook-ceph install rook-ceph ./chart --set logLevel=DEBUG,unreachableNodeTolerationSeconds=30,image.tag=v1.20.6"
 	for name, c := range map[string]struct{ method, install string }{
 		// A later server-side apply conflicts with what was created, and prunes what was applied.
@@ -66,29 +63,76 @@ var (
 	changesOperator   = regexp.MustCompile(`^helm .* upgrade |kubectl apply `)
 )
 
-func followGuide(t *testing.T, bin, method, install string) {
-	server, dir, root := &envtestx.Server{NoRepositoryCRDs: true}, t.TempDir(), must(filepath.Abs("../.."))
-	t.Cleanup(server.Stop)
-	f, account := newFixture(t, server.Client(t, operator.Scheme(t))), server.Config(t)
-	account.Impersonate.UserName = "system:serviceaccount:rook-ceph:rook-ceph-system"
-	f.operator = envtestx.NewClient(t, account, operator.Scheme(t))
-	env := append(os.Environ(), "KUBECONFIG="+envtestx.Kubeconfig(t, server.Config(t)), "KUBECACHEDIR="+dir, "ROOT="+root, "IMAGE=example.com:5000/castellan:v0.1.0", "REVISION=1",
-		"PATH="+strings.Join([]string{bin, root + "/hack", os.Getenv("KUBEBUILDER_ASSETS"), os.Getenv("PATH")}, ":"))
-	sh := func(lines ...string) (out []byte) {
-		t.Helper()
-		for _, line := range lines {
-			var err error
-			cmd := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", line)
-			cmd.Dir, cmd.Env = dir, env
-			if out, err = cmd.CombinedOutput(); err != nil {
-				t.Fatalf("%s: %v\n%s", line, err, out)
-			}
-			if startsOrStopsPods.MatchString(line) {
-				f.Settle()
-			}
-		}
-		return out
+// buildPlugin returns a directory with kubectl-castellan.
+func buildPlugin(t *testing.T) string {
+	bin := t.TempDir()
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../../cmd/kubectl-castellan").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
+	return bin
+}
+
+// terminal is a fixture on an empty API server, with a shell in a directory that looks like an unpacked release.
+type terminal struct {
+	*fixture
+	dir string
+	env []string
+}
+
+func newTerminal(t *testing.T, bin, cephVersion string) terminal {
+	server := &envtestx.Server{NoRepositoryCRDs: true}
+	t.Cleanup(server.Stop)
+	root := must(filepath.Abs("../.."))
+	term := terminal{fixture: newFixtureOn(t, server.Client(t, operator.Scheme(t)), cephVersion), dir: t.TempDir()}
+
+	account := server.Config(t)
+	account.Impersonate.UserName = "system:serviceaccount:rook-ceph:rook-ceph-system"
+	term.operator = envtestx.NewClient(t, account, operator.Scheme(t))
+
+	term.env = append(os.Environ(), "KUBECONFIG="+envtestx.Kubeconfig(t, server.Config(t)), "KUBECACHEDIR="+term.dir, "ROOT="+root,
+		"IMAGE=example.com:5000/castellan:v0.1.0", "REVISION=1",
+		"PATH="+strings.Join([]string{bin, root + "/hack", os.Getenv("KUBEBUILDER_ASSETS"), os.Getenv("PATH")}, ":"))
+	term.sh(`ln -s "$ROOT/deploy" "$ROOT/hack" . && cp -r "$ROOT/test/migrate/testdata/rook" chart && ln -s chart/templates rook && kubectl create namespace rook-ceph`)
+	return term
+}
+
+// sh runs commands, and returns the output of the last one.
+func (term terminal) sh(lines ...string) (out []byte) {
+	term.T.Helper()
+	for _, line := range lines {
+		if strings.Contains(line, " wait drivers") {
+			gitOps{fixture: term.fixture}.reconcile()
+		}
+
+		var err error
+		cmd := exec.CommandContext(term.T.Context(), "bash", "-eo", "pipefail", "-c", strings.Replace(line, "--timeout=20m", "--timeout=10s", 1))
+		cmd.Dir, cmd.Env = term.dir, term.env
+		if out, err = cmd.CombinedOutput(); err != nil {
+			term.T.Fatalf("%s: %v\n%s", line, err, out)
+		}
+		if startsOrStopsPods.MatchString(line) {
+			term.Settle()
+		}
+	}
+	return out
+}
+
+// checkJSON returns the plugin's report, without the comments among its commands.
+func (term terminal) checkJSON() (report migrate.Report) {
+	term.T.Helper()
+	term.check(json.Unmarshal(term.sh("kubectl castellan migrate check -o json"), &report))
+	isComment := func(line string) bool { return strings.HasPrefix(line, "#") }
+	report.Next = slices.DeleteFunc(report.Next, isComment)
+	report.Finish = slices.DeleteFunc(report.Finish, isComment)
+	return report
+}
+
+// awaitCRDs is needed because kubectl wait fails at once on a CRD that has no conditions yet.
+const awaitCRDs = "timeout 120 sh -c 'until kubectl wait crd --all --for=condition=Established; do sleep 1; done'"
+
+func followGuide(t *testing.T, bin, method, install string) {
+	term := newTerminal(t, bin, "20.2.4")
+	f, dir, sh := term.fixture, term.dir, term.sh
 	running := func() (n int) {
 		for _, o := range must(former.Find(t.Context(), f.Client, ns)) {
 			if _, ok := o.Object.(*appsv1.Deployment); ok && o.Running {
@@ -97,10 +141,8 @@ func followGuide(t *testing.T, bin, method, install string) {
 		}
 		return n
 	}
-	sh(`ln -s "$ROOT/deploy" "$ROOT/hack" . && cp -r "$ROOT/test/migrate/testdata/rook" chart && ln -s chart/templates rook && kubectl create namespace rook-ceph`)
 	f.check(os.WriteFile(dir+"/rook/crds.yaml", rookCRDs(), 0o600))
-	// kubectl wait fails at once on a CRD that has no conditions yet.
-	sh(install, "timeout 120 sh -c 'until kubectl wait crd --all --for=condition=Established; do sleep 1; done'")
+	sh(install, awaitCRDs)
 	if method == "Helm" {
 		sh(`chart="$ROOT/test/migrate/testdata/rook-cluster"; helm -n rook-ceph install rook-ceph-cluster "$chart" -f "$chart/values.yaml"`)
 	}
@@ -110,14 +152,17 @@ func followGuide(t *testing.T, bin, method, install string) {
 	sh("kubectl -n rook-ceph create secret generic rook-ceph-admin-rotator-keyring", "kubectl castellan migrate check && exit 1; test $? = 2",
 		"kubectl -n rook-ceph delete secret rook-ceph-admin-rotator-keyring")
 	sh(guide.Migration.Section(t, "1. Check and back up")...)
-	var report migrate.Report
-	f.check(json.Unmarshal(sh("kubectl castellan migrate check -o json"), &report))
+	report := term.checkJSON()
 	forth, back := guide.Adoption.Section(t, "With manifests"), guide.Adoption.Section(t, "Back to Rook's manifests")
 	if method == "Helm" {
 		forth, back = guide.Migration.Section(t, "With Helm"), guide.Adoption.Section(t, "Back to Rook's chart")
 	}
-	report.Next = slices.DeleteFunc(report.Next, func(line string) bool { return strings.HasPrefix(line, "#") })
 	f.equal("the commands of the check", forth, report.Next)
+	finish := guide.Adoption.Section(t, "Finish with manifests")
+	if method == "Helm" {
+		finish = slices.Concat(finishWithHelm(t), guide.Migration.Section(t, "Switch the cluster chart"))
+	}
+	f.equal("the last commands of the check", finish, report.Finish)
 
 	for _, line := range report.Next {
 		if changesOperator.MatchString(line) {
@@ -132,11 +177,14 @@ func followGuide(t *testing.T, bin, method, install string) {
 	f.equal("settings", rookSettings, f.settings())
 	f.adopt()
 	sh(guide.Migration.Section(t, "3. Verify")...)
-	if method == "manifests" {
+	restarts := "mgr-a mgr-b"
+	if method == "manifests" { // TestRebuildAfterSwitch finishes with Helm
+		sh(finish...)
+		restarts += " " + rbdDriver + "-ctrlplugin " + rbdDriver + "-nodeplugin"
 		sh(guide.Adoption.Section(t, "Remove the rest of Rook's manifests")...)
 	} else {
 		// Rook has become the manager of the fields that it has rewritten.
-		steps := guide.Adoption.Section(t, "Switch the other charts")
+		steps := guide.Migration.Section(t, "Switch the cluster chart")
 		if out := sh(steps[0], "! "+strings.Replace(steps[1], "--force-conflicts", "", 1)); !strings.Contains(string(out), `conflicts with "rook"`) {
 			t.Errorf("without --force-conflicts: %s", out)
 		}
@@ -155,7 +203,7 @@ func followGuide(t *testing.T, bin, method, install string) {
 	f.equal("former operators", 2, running())
 	f.equal("Rook's pod", rookPod, get(f, daemon("operator")).Spec.Template)
 	f.equal("settings", rookSettings, f.settings())
-	f.equal("restarted", "mgr-a mgr-b", f.restarted(workloads))
+	f.equal("restarted", restarts, f.restarted(workloads))
 	for _, kind := range []kit.Object{&csiv1.Driver{}, &cephv1.CephObjectRealm{}, &cephv1.CephObjectZoneGroup{}, &cephv1.CephBucketNotification{}} {
 		f.equal("finalizers of "+kit.KindOf(kind), 0, len(list(f, kind)[0].GetFinalizers()))
 	}

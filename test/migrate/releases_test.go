@@ -56,6 +56,9 @@ func ofRelease(t *testing.T, o origin) *fixture {
 	if !f.Before(19) {
 		f.NVMeOF()
 	}
+	if f.Before(17) { // its finalizer rewrites the spec after Rook has noted the generation
+		f.patch(&cephv1.CephBlockPool{ObjectMeta: meta("replicapool")}, `spec: {erasureCoded: {codingChunks: 0, dataChunks: 0}, quotas: {}, crushRoot: default}`)
+	}
 	f.Settle()
 	return f
 }
@@ -243,9 +246,15 @@ func TestCheckReleases(t *testing.T) {
 		blocked, standsBy bool
 		want              string
 	}{
-		"too old":            {func() { label("", "rook-version: v1.13.10") }, true, true, "upgrade to Rook 1.14 first"},
-		"too new":            {func() { label("", "rook-version: v1.22.0") }, true, true, "use a newer Castellan"},
-		"newest":             {change: func() { label("", "rook-version: v1.21.0") }},
+		"too old": {func() { label("", "rook-version: v1.13.10") }, true, true, "upgrade to Rook 1.14 first"},
+		"too new": {func() { label("", "rook-version: v1.22.0") }, true, true, "use a newer Castellan"},
+		"a pool is two generations behind": {func() {
+			f.patch(&cephv1.CephBlockPool{ObjectMeta: meta("replicapool")}, `spec: {deviceClass: ssd}`)
+		}, true, false, "has not finished applying generation 3"},
+		"newest": {change: func() {
+			label("", "rook-version: v1.21.0")
+			f.patch(&cephv1.CephBlockPool{ObjectMeta: meta("replicapool")}, `status: {observedGeneration: 2}`)
+		}},
 		"unknown":            {change: func() { label("", "rook-version: 0.0.0") }, want: "Rook 1.14 to 1.21"},
 		"a mirror's own tag": {change: func() { image("mirror:5000/storage:v1.2.3") }},
 		"upgrade not begun":  {func() { image("rook/ceph:v1.17.0") }, true, false, "let Rook finish its upgrade"},
