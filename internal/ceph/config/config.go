@@ -109,7 +109,10 @@ func (c Client) ExportKeys(ctx context.Context) (map[string][]byte, error) {
 	return values, nil
 }
 
-// SetKey stores a value, at most 64 KiB (mon_config_key_max_entry_size; EFBIG above). It is sent
+// MaxKeySize is the default of mon_config_key_max_entry_size, in bytes.
+const MaxKeySize = 64 << 10
+
+// SetKey stores a value of at most MaxKeySize (EFBIG above). It is sent
 // in the input buffer to keep it out of the audit log.
 func SetKey(key string, value []byte) ceph.Change {
 	return ceph.Change{What: "setting config key " + key, Command: ceph.Cmd("config-key set", "key", key).WithIn(value)}

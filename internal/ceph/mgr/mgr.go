@@ -146,10 +146,16 @@ func SetDashboardPassword(name string, password ceph.Secret) ceph.Change {
 	return ceph.Change{What: "setting the password of dashboard user " + name, To: ceph.ToMgr, Command: cmd.WithIn([]byte(password.Reveal()))}
 }
 
+// The config keys of the dashboard's certificate chain and private key, in PEM. The dashboard reads them when it starts.
+const (
+	DashboardCertificateKey = "mgr/dashboard/crt"
+	DashboardPrivateKeyKey  = "mgr/dashboard/key"
+)
+
 // HasDashboardCertificate asks the mons whether the dashboard has a cluster-wide certificate,
 // self-signed or user-provided.
 func (c Client) HasDashboardCertificate(ctx context.Context) (bool, error) {
-	err := ceph.Discard(c.c.Mon(ctx, ceph.Query("config-key exists", "key", "mgr/dashboard/crt")))
+	err := ceph.Discard(c.c.Mon(ctx, ceph.Query("config-key exists", "key", DashboardCertificateKey)))
 	if ceph.NotFound(err) {
 		return false, nil
 	}

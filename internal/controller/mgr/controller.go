@@ -64,6 +64,7 @@ type Observed struct {
 	Modules     cephmgr.Modules
 	Config      []config.Option
 	Dashboard   Dashboard
+	Supplied    SuppliedCertificate
 	Mgrs        daemons.State
 	LostPods    daemons.LostPods
 	// OldestClient is Ceph's require_min_compat_client. It is read only for the read balancer.
@@ -112,6 +113,9 @@ func (c *Controller) readCephAndMgrs(ctx context.Context, cl *cephv1.CephCluster
 			return fmt.Errorf("reading the OSD map: %w", err)
 		}
 		observed.OldestClient = osds.RequireMinCompatClient
+	}
+	if observed.Supplied, err = c.observeCertificate(ctx, cl, config.New(cluster.Ceph)); err != nil {
+		return err
 	}
 	observed.Ready = true
 	if err := c.observeMgrs(ctx, cl, cluster, keys, observed); err != nil {

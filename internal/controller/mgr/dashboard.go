@@ -125,7 +125,8 @@ func planDashboard(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (prob
 	if !observed.Modules.On(dashboard) || !observed.Stat.Available {
 		return problem
 	}
-	if cl.Spec.Dashboard.SSL && !d.Certificate {
+	// A self-signed certificate also serves until a Secret that the spec names is usable.
+	if cl.Spec.Dashboard.SSL && !d.Certificate && !observed.Supplied.usable() {
 		p.Do = append(p.Do, cephmgr.CreateDashboardCertificate())
 	}
 	if !d.Password.IsZero() && !d.PasswordMatches {

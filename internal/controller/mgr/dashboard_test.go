@@ -67,7 +67,8 @@ func newDashboardFixture(t testing.TB) *dashboardFixture {
 		}
 	}
 	l.World = &kittest.World{
-		Env: kit.Env{Client: l.c},
+		Env:  kit.Env{Client: l.c},
+		Data: l.ceph,
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
 			operator := pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"}
 			return &Controller{Reader: childtest.Reader(env.Client, l.ceph, operator), Random: constantReader{}}

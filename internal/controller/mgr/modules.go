@@ -143,6 +143,9 @@ func planModules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	if problem := planDashboard(cl, observed, p); problem != "" {
 		problems = append(problems, problem)
 	}
+	if problem := observed.Supplied.problem; problem != "" {
+		problems = append(problems, problem)
+	}
 	if p.Wait == nil && observed.Stat.Available { // otherwise a failure would hide the wait
 		for i := firstModuleAction; i < len(p.Do); i++ {
 			p.Do[i] = Optional{p.Do[i]}
@@ -160,7 +163,7 @@ func planModules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	p.Conditions = append(p.Conditions, c)
 }
 
-// planModuleOptions plans the changes to the modules' options, which run in order.
+// planModuleOptions plans the changes to the modules' options and the dashboard's certificate, which run in order.
 func planModuleOptions(cl *cephv1.CephCluster, observed Observed, wantDashboard, noReadBalancer bool, p *kit.Plan) {
 	changes := slices.DeleteFunc(changedSettings(cl, observed.Config), func(o Setting) bool {
 		// Ceph rejects the options of a module that no mgr has loaded.
@@ -168,12 +171,14 @@ func planModuleOptions(cl *cephv1.CephCluster, observed Observed, wantDashboard,
 		unsupportedMode := noReadBalancer && o.Name == balancerMode
 		return wouldBeRejected || unsupportedMode
 	})
-	needsRestart := slices.ContainsFunc(changes, func(o Setting) bool { return readAtStart(observed.Config, o.Name) })
+	certificate, newCertificate := planCertificate(cl, observed.Supplied)
+	needsRestart := newCertificate || slices.ContainsFunc(changes, func(o Setting) bool { return readAtStart(observed.Config, o.Name) })
 	if observed.Modules.On(dashboard) && wantDashboard && needsRestart {
 		// Disable the dashboard first, so that it never runs with stale options even if this
 		// reconcile is interrupted. The next reconcile enables it again.
 		p.Do = append(p.Do, cephmgr.DisableModule(dashboard))
 	}
+	p.Do = append(p.Do, certificate...)
 	for _, o := range changes {
 		p.Do = append(p.Do, o.change())
 		if mgrValue(observed.Config, o.Name) != "" {

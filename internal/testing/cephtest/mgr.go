@@ -1,6 +1,7 @@
 package cephtest
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -27,6 +28,8 @@ type mgrState struct {
 	services map[string]string
 	crashes  []crashReport
 	devices  map[string]*scrapedDevice
+	// certificate is the one that the dashboard has read when it started.
+	certificate string
 }
 
 // alwaysOn and optional are the modules of a Ceph 20.2.4 without its
@@ -112,6 +115,7 @@ func (c *Cluster) failActive() {
 
 func (c *Cluster) serveModules() {
 	c.mgr.services = map[string]string{}
+	c.mgr.certificate = ""
 	if c.mgr.active == nil {
 		return
 	}
@@ -125,6 +129,7 @@ func (c *Cluster) serveModules() {
 		} else if p := c.optionFor("mgr", "mgr/dashboard/ssl_server_port"); p != "" {
 			port = p
 		}
+		c.mgr.certificate = c.keys["mgr/dashboard/crt"]
 		c.mgr.services["dashboard"] = fmt.Sprintf("%s://%s:%s/", scheme, c.mgr.active.name, port)
 	}
 	if slices.Contains(c.mgr.enabled, "prometheus") {
@@ -211,7 +216,8 @@ func mgrCommands() map[string]*spec {
 			return c.dashboardUser(a.str("username"))
 		})),
 		"dashboard create-self-signed-cert": entry(onMgr|rw, "", dashboardCmd(func(c *Cluster, _ args) reply {
-			c.keys["mgr/dashboard/crt"], c.keys["mgr/dashboard/key"] = "certificate", "key"
+			c.keys["mgr/dashboard/crt"], c.keys["mgr/dashboard/key"] = SelfSignedCertificate, "key"
+			c.mgr.certificate = cmp.Or(c.mgr.certificate, SelfSignedCertificate) // a dashboard without one waits for it
 			return done("Self-signed certificate created")
 		})),
 	}
@@ -236,6 +242,17 @@ func (c *Cluster) dashboardUser(name string) reply {
 		return fail(syscall.EINVAL, "%v", err)
 	}
 	return jsonReply(obj{"username": name, "password": string(hash), "roles": []string{"administrator"}, "enabled": true, "name": nil, "email": nil})
+}
+
+// SelfSignedCertificate stands for the certificate that `dashboard create-self-signed-cert` stores.
+const SelfSignedCertificate = "certificate"
+
+// DashboardCertificate returns the certificate that the dashboard serves, or "". One that was stored since
+// the dashboard started has no effect.
+func (c *Cluster) DashboardCertificate() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mgr.certificate
 }
 
 // DashboardPassword returns the password a dashboard user was given.

@@ -84,6 +84,8 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 	add(spec.CrashCollector.DaysToRetain > MaxCrashDays, "spec.crashCollector.daysToRetain",
 		fmt.Sprintf("it is negative or above %d, so crash reports are kept forever; use a value such as 30, or remove it", MaxCrashDays))
 	modules(spec, add)
+	add(spec.Dashboard.Enabled && spec.Dashboard.SSLCertificateRef != "" && !spec.Dashboard.SSL, "spec.dashboard.sslCertificateRef",
+		"it has no effect unless spec.dashboard.ssl is true")
 	add(!spec.IsExternal() && len(spec.Monitoring.ExternalMgrEndpoints) > 0, "spec.monitoring.externalMgrEndpoints", "it applies only to external clusters")
 	add(!spec.IsExternal() && spec.Monitoring.ExternalMgrPrometheusPort != 0, "spec.monitoring.externalMgrPrometheusPort", "it applies only to external clusters")
 	add(msgr2Mode.MatchString(spec.CSI.CephFS.KernelMountOptions) && !spec.IsExternal() && !spec.Network.RequiresMsgr2(), "spec.csi.cephfs.kernelMountOptions",

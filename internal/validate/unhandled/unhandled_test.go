@@ -42,6 +42,9 @@ var cases = []struct {
 	{"spec.monitoring.interval", false, func(s *cephv1.ClusterSpec) { s.Monitoring.Interval = negative }},
 	{"spec.crashCollector.daysToRetain", false, func(s *cephv1.ClusterSpec) { s.CrashCollector.DaysToRetain = MaxCrashDays + 1 }},
 	{"spec.mgr.modules[0]", false, func(s *cephv1.ClusterSpec) { s.Mgr.Modules = []cephv1.Module{{Name: "rook", Enabled: true}} }},
+	{"spec.dashboard.sslCertificateRef", false, func(s *cephv1.ClusterSpec) {
+		s.Dashboard = cephv1.DashboardSpec{Enabled: true, SSLCertificateRef: "tls"}
+	}},
 	{"spec.mgr.modules[0]", false, func(s *cephv1.ClusterSpec) { s.Mgr.Modules = []cephv1.Module{{Name: "dashboard", Enabled: true}} }},
 	{"spec.mgr.modules[0]", false, func(s *cephv1.ClusterSpec) { s.Mgr.Modules = []cephv1.Module{{Name: "prometheus"}} }},
 	{"spec.mgr.modules[0]", false, func(s *cephv1.ClusterSpec) { s.Mgr.Modules = []cephv1.Module{{Name: "crash"}} }},

@@ -157,6 +157,18 @@ func (s *suite) dashboard(t *testing.T) {
 	prints(t, "false")(m.HasDashboardCertificate(ctx))
 	s.apply(t, 0, mgr.CreateDashboardCertificate())
 	prints(t, "true")(m.HasDashboardCertificate(ctx))
+
+	// The operator replaces and removes the certificate through its config keys.
+	for _, key := range []string{mgr.DashboardCertificateKey, mgr.DashboardPrivateKeyKey} {
+		s.eventually(t, "config key "+key+" has a value", func() bool {
+			value, err := config.New(s.c).GetKey(ctx, key)
+			return err == nil && !value.IsZero()
+		})
+		s.apply(t, 0, config.RemoveKey(key))
+	}
+	prints(t, "false")(m.HasDashboardCertificate(ctx))
+	s.apply(t, 0, mgr.CreateDashboardCertificate())
+	prints(t, "true")(m.HasDashboardCertificate(ctx))
 }
 
 // tell covers the commands to single daemons.

@@ -1,0 +1,134 @@
+package mgr
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// certificateSourceKey is the config key that names the Secret from which the dashboard's certificate came.
+// Rook uses the same key, so either operator can remove a certificate that the other has stored.
+const certificateSourceKey = "rook/dashboard/sslCertificateRef"
+
+// keyPair is a certificate chain and its private key, both in PEM.
+type keyPair struct{ chain, key ceph.Secret }
+
+// equal ignores the white space at the ends, which is not worth a restart.
+func (p keyPair) equal(other keyPair) bool {
+	same := func(a, b ceph.Secret) bool { return strings.TrimSpace(a.Reveal()) == strings.TrimSpace(b.Reveal()) }
+	return same(p.chain, other.chain) && same(p.key, other.key)
+}
+
+// SuppliedCertificate is the observed state of spec.dashboard.sslCertificateRef. It is empty unless the dashboard uses TLS.
+type SuppliedCertificate struct {
+	// source is the value of certificateSourceKey, or "".
+	source string
+	// desired is the Secret's pair, and stored is Ceph's. Both are read only if the Secret is usable.
+	desired, stored keyPair
+	// problem says why the Secret is not usable, or is "".
+	problem string
+}
+
+func (s SuppliedCertificate) usable() bool { return !s.desired.chain.IsZero() }
+
+// observeCertificate reads the Secret and what the mons have stored. The Secret is the user's and is not
+// in the cache, so the periodic reconcile is what finds a renewal.
+func (c *Controller) observeCertificate(ctx context.Context, cl *cephv1.CephCluster, keys config.Client) (s SuppliedCertificate, err error) {
+	d := cl.Spec.Dashboard
+	if !d.Enabled || !d.SSL {
+		return s, nil
+	}
+
+	source, err := readKey(ctx, keys, certificateSourceKey)
+	if err != nil {
+		return s, err
+	}
+	s.source = source.Reveal()
+	if d.SSLCertificateRef == "" {
+		return s, nil
+	}
+
+	secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: d.SSLCertificateRef})
+	if err != nil {
+		return s, fmt.Errorf("reading the dashboard's certificate: %w", err)
+	}
+	if why := whyUnusable(secret, kit.Now(ctx)); why != "" {
+		s.problem = "spec.dashboard.sslCertificateRef: Secret " + d.SSLCertificateRef + " " + why
+		return s, nil
+	}
+	s.desired = keyPair{ceph.NewSecret(string(secret.Data[corev1.TLSCertKey])), ceph.NewSecret(string(secret.Data[corev1.TLSPrivateKeyKey]))}
+
+	if s.stored.chain, err = readKey(ctx, keys, cephmgr.DashboardCertificateKey); err != nil {
+		return s, err
+	}
+	s.stored.key, err = readKey(ctx, keys, cephmgr.DashboardPrivateKeyKey)
+	return s, err
+}
+
+// readKey returns the value of a config key, which is empty if the key does not exist.
+func readKey(ctx context.Context, keys config.Client, key string) (ceph.Secret, error) {
+	value, err := keys.GetKey(ctx, key)
+	if err != nil && !ceph.NotFound(err) {
+		return value, fmt.Errorf("reading config key %s: %w", key, err)
+	}
+	return value, nil
+}
+
+// whyUnusable returns why a Secret must not replace the dashboard's certificate, with the remedy, or "". secret may be nil.
+func whyUnusable(secret *corev1.Secret, now time.Time) string {
+	if secret == nil {
+		return "does not exist (create it, or correct the field)"
+	}
+
+	chain, key := secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey]
+	pair, err := tls.X509KeyPair(chain, key)
+	switch {
+	case err != nil:
+		return "has no valid pair of tls.crt and tls.key (create it with kubectl create secret tls)"
+	case max(len(chain), len(key)) > config.MaxKeySize:
+		return "has a tls.crt or tls.key above Ceph's limit of 64 KiB (keep only the server's own chain)"
+	case now.After(pair.Leaf.NotAfter):
+		return "has a certificate that expired on " + pair.Leaf.NotAfter.UTC().Format(time.DateOnly) + " (renew it)"
+	}
+	return ""
+}
+
+// planCertificate returns the changes that store the Secret's certificate, or remove one whose field is gone.
+// The dashboard reads its certificate only when it starts, so restart says whether it must be off meanwhile.
+//
+// The source is written first and removed last, so that an interrupted change is resumed.
+func planCertificate(cl *cephv1.CephCluster, s SuppliedCertificate) (changes []kit.Action, restart bool) {
+	name := cl.Spec.Dashboard.SSLCertificateRef
+	if name == "" && s.source != "" {
+		// planDashboard creates a self-signed certificate once there is none.
+		for _, key := range []string{cephmgr.DashboardCertificateKey, cephmgr.DashboardPrivateKeyKey, certificateSourceKey} {
+			changes = append(changes, config.RemoveKey(key))
+		}
+		return changes, true
+	}
+	if !s.usable() {
+		return nil, false
+	}
+
+	if s.source != name {
+		changes = append(changes, config.SetKey(certificateSourceKey, []byte(name)))
+	}
+	if s.stored.equal(s.desired) {
+		return changes, false
+	}
+	return append(changes,
+		config.SetKey(cephmgr.DashboardPrivateKeyKey, []byte(s.desired.key.Reveal())),
+		config.SetKey(cephmgr.DashboardCertificateKey, []byte(s.desired.chain.Reveal())),
+	), true
+}

@@ -1,0 +1,126 @@
+package mgr
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/cert"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+)
+
+func newTLSSecret(t *testing.T) *corev1.Secret {
+	t.Helper()
+	chain, key, err := cert.GenerateSelfSignedCertKeyWithOptions(cert.SelfSignedCertKeyOptions{Host: "dashboard.example", MaxAge: 100 * 365 * 24 * time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "tls"},
+		Data:       map[string][]byte{corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
+	}
+}
+
+func putSecret(name string, s *corev1.Secret) kittest.Act {
+	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error {
+		if err := w.Env.Client.Delete(ctx, s.DeepCopy()); client.IgnoreNotFound(err) != nil {
+			return err
+		}
+		return w.Env.Client.Create(ctx, s.DeepCopy())
+	}}
+}
+
+func useCertificate(name string) kittest.Act {
+	return kittest.Act{Name: "sslCertificateRef: " + name, Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true, SSLCertificateRef: name})}
+}
+
+func cephOf(w *kittest.World) *cephtest.Cluster { return w.Data.(*cephtest.Cluster) }
+
+func serves(chain []byte) kittest.Act {
+	return kittest.Act{Name: "check the served certificate", ReadOnly: true, Do: func(_ context.Context, w *kittest.World) error {
+		if got := cephOf(w).DashboardCertificate(); strings.TrimSpace(got) != string(bytes.TrimSpace(chain)) {
+			return fmt.Errorf("the dashboard serves %.80q, want %.80q", got, chain)
+		}
+		return nil
+	}}
+}
+
+// The dashboard ends with the right certificate, whichever effect the operator crashes at.
+func TestCertificateLifecycle(t *testing.T) {
+	first, renewed, broken := newTLSSecret(t), newTLSSecret(t), newTLSSecret(t)
+	broken.Data[corev1.TLSPrivateKeyKey] = first.Data[corev1.TLSPrivateKeyKey]
+	selfSigned := []byte(cephtest.SelfSignedCertificate)
+
+	kittest.Run(t, kittest.Scenario{
+		World: func(t testing.TB) *kittest.World { return newDashboardFixture(t).World },
+		Acts: []kittest.Act{
+			{Name: "off", Do: change(func(*cephv1.CephCluster) {}), Setup: true},
+			useCertificate("tls"), serves(selfSigned),
+			putSecret("issue", first), serves(first.Data[corev1.TLSCertKey]),
+			putSecret("renew", renewed), serves(renewed.Data[corev1.TLSCertKey]),
+			putSecret("the key of another certificate", broken), serves(renewed.Data[corev1.TLSCertKey]),
+			useCertificate(""), serves(selfSigned),
+		},
+		Settle: time.Minute,
+	})
+}
+
+// A certificate that Rook or an administrator has stored stays, and the dashboard is not restarted for it.
+func TestStoredCertificateIsKept(t *testing.T) {
+	secret := newTLSSecret(t)
+	chain := secret.Data[corev1.TLSCertKey]
+	store := kittest.Act{Name: "store it", Do: func(ctx context.Context, w *kittest.World) error {
+		for _, c := range []ceph.Change{
+			config.SetKey(cephmgr.DashboardCertificateKey, bytes.TrimSpace(chain)),
+			config.SetKey(cephmgr.DashboardPrivateKeyKey, secret.Data[corev1.TLSPrivateKeyKey]),
+		} {
+			if err := c.Do(ctx, cephOf(w)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}
+
+	l := play(t, store, putSecret("issue", secret), useCertificate(""), serves(chain), useCertificate("tls"), serves(chain))
+	if slices.ContainsFunc(l.ceph.Commands(), func(s cephtest.Sent) bool { return s.Prefix == "mgr module disable" }) {
+		t.Error("the dashboard was restarted, want it to keep running")
+	}
+}
+
+func TestUnusableCertificateIsReported(t *testing.T) {
+	valid := newTLSSecret(t)
+	huge := valid.DeepCopy()
+	huge.Data[corev1.TLSCertKey] = bytes.Repeat(valid.Data[corev1.TLSCertKey], 64)
+	for name, tc := range map[string]struct {
+		secret *corev1.Secret
+		now    time.Time
+		want   string
+	}{
+		"missing":             {nil, time.Now(), "does not exist"},
+		"empty":               {&corev1.Secret{}, time.Now(), "no valid pair"},
+		"too large for a mon": {huge, time.Now(), "64 KiB"},
+		"expired":             {valid, time.Now().AddDate(101, 0, 0), "expired on"},
+	} {
+		cl := &cephv1.CephCluster{}
+		cl.Spec.Dashboard = cephv1.DashboardSpec{Enabled: true, SSL: true, SSLCertificateRef: "tls"}
+		var p kit.Plan
+		planModules(cl, Observed{Supplied: SuppliedCertificate{problem: whyUnusable(tc.secret, tc.now)}}, &p)
+		if c := p.Conditions[0]; c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, tc.want) {
+			t.Errorf("%s: the condition is %s with %q, want False with %q", name, c.Status, c.Message, tc.want)
+		}
+	}
+}
