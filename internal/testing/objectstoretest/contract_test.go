@@ -16,6 +16,42 @@ func onEachRelease(t *testing.T, contract func(*testing.T, *Fixture)) {
 	}
 }
 
+// TestPlacementContract pins how a user's default placement and storage class are set.
+func TestPlacementContract(t *testing.T) { onEachRelease(t, placementContract) }
+
+func placementContract(t *testing.T, f *Fixture) {
+	const (
+		modify    = "POST /admin/user?uid=ann&default-placement=default-placement"
+		placed    = `"default_placement":"default-placement"`
+		withClass = `"default_storage_class":"STANDARD"`
+	)
+	f.Play(t,
+		Call("", "GET /admin/config?type=zone&format=json", `"placement_pools":[{"key":"default-placement","val":{`, `"storage_classes":{"STANDARD":{`, "!zone_params"),
+		Call("", "PUT /admin/user?uid=ann&display-name=A&default-placement=missing", "InvalidArgument"),
+		Call("", "GET /admin/user?uid=ann", "NoSuchUser"),
+		Call("", "PUT /admin/user?uid=ann&display-name=A&default-placement=default-placement", placed),
+		Call("", "POST /admin/user?uid=ann&default-placement=missing", "InvalidArgument"),
+		Call("", modify+"%2FMISSING", "InvalidArgument"),
+		Call("", "POST /admin/user?uid=ann&display-name=B", placed),
+	)
+
+	// Ceph 19 has accounts, but takes the class as Ceph 18 does.
+	_, err := f.Call(t.Context(), "", modify+"%2FSTANDARD")
+	classInRule := err == nil
+	if f.Reef && !classInRule {
+		t.Errorf("a rule with a class: %v, want Ceph 18 to take it", err)
+	}
+	if classInRule {
+		f.Play(t, Call("", "GET /admin/user?uid=ann", placed, withClass), Call("", modify+"&default-storage-class=MISSING", placed, "!MISSING"))
+		return
+	}
+	f.Play(t,
+		Call("", modify+"%2FSTANDARD", "InvalidArgument"),
+		Call("", modify+"&default-storage-class=MISSING", "InvalidArgument"),
+		Call("", modify+"&default-storage-class=STANDARD", placed, withClass),
+	)
+}
+
 func gatewayContract(t *testing.T, f *Fixture) {
 	const account = "RGW00000000000000007"
 	decoded := `"a b+c"` // twice

@@ -84,6 +84,9 @@ func (g *Gateway) adminUser(method string, q url.Values) *Response {
 			q.Set(name, again)
 		}
 	}
+	if !g.resolvePlacement(q) {
+		return Fail(http.StatusBadRequest, "InvalidArgument", "")
+	}
 	// The real gateway, too, acts on the key's user if the named one does not exist.
 	keyOwner := g.keyOwner(q.Get("access-key"))
 	// "$ann" is ann in the empty tenant.
@@ -122,6 +125,36 @@ func (g *Gateway) adminUser(method string, q url.Values) *Response {
 	return OK("")
 }
 
+// adminZone returns the zone's placements, without their pools.
+func (g *Gateway) adminZone() *Response {
+	type object = map[string]any
+	var placements []object
+	for _, name := range slices.Sorted(maps.Keys(g.Placements)) {
+		classes := object{"STANDARD": object{}}
+		for _, class := range g.Placements[name] {
+			classes[class] = object{}
+		}
+		placements = append(placements, object{"key": name, "val": object{"storage_classes": classes}})
+	}
+	return asJSON(object{"placement_pools": placements})
+}
+
+// resolvePlacement reports whether the placement of a request, if any, exists. Up to Ceph 19 the class is a
+// part of default-placement, and default-storage-class is ignored; q is rewritten to the form of Ceph 20.
+func (g *Gateway) resolvePlacement(q url.Values) bool {
+	name, class := q.Get("default-placement"), q.Get("default-storage-class")
+	if name == "" {
+		return true
+	}
+	if g.Reef {
+		name, class, _ = strings.Cut(name, "/")
+		q.Set("default-placement", name)
+		q.Set("default-storage-class", class)
+	}
+	classes, exists := g.Placements[name]
+	return exists && (class == "" || class == "STANDARD" || slices.Contains(classes, class))
+}
+
 func (g *Gateway) createUser(q url.Values) *Response {
 	u := &admin.User{ID: q.Get("uid"), AccountID: q.Get("account-id"), Type: "rgw", MaxBuckets: new(1000), OpMask: "read, write, delete", UserQuota: quota(nil)}
 	switch {
@@ -144,6 +177,9 @@ func (g *Gateway) createUser(q url.Values) *Response {
 func modifyUser(u *admin.User, q url.Values) {
 	u.DisplayName, u.Email, u.OpMask = cmp.Or(q.Get("display-name"), u.DisplayName), cmp.Or(q.Get("email"), u.Email), cmp.Or(q.Get("op-mask"), u.OpMask)
 	u.MaxBuckets = new(max(-1, int(number(q, "max-buckets", int64(*u.MaxBuckets)))))
+	if name := q.Get("default-placement"); name != "" {
+		u.DefaultPlacement, u.DefaultStorageClass = name, q.Get("default-storage-class")
+	}
 }
 
 func addKey(u *admin.User, q url.Values) {

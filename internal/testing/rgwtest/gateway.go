@@ -25,6 +25,8 @@ type Gateway struct {
 	Users    map[string]*admin.User
 	Buckets  map[string]*Bucket
 	Accounts map[string]*admin.Account
+	// Placements holds the storage classes of each placement, other than STANDARD.
+	Placements map[string][]string
 	// Reef selects the behaviour of Ceph 18.2.7 instead of 20.2.4.
 	Reef bool
 	// Extensions see each authenticated request first, and return nil to pass it on.
@@ -71,6 +73,7 @@ func Fail(status int, code, message string) *Response {
 // NewGateway returns a gateway with one user.
 func NewGateway(user, accessKey, secretKey string) *Gateway {
 	g := &Gateway{Users: map[string]*admin.User{}, Buckets: map[string]*Bucket{}, Accounts: map[string]*admin.Account{}, lastOwner: map[string]string{}}
+	g.Placements = map[string][]string{"default-placement": nil}
 	g.createUser(url.Values{"uid": {user}, "access-key": {accessKey}, "secret-key": {secretKey}})
 	return g
 }
@@ -111,6 +114,8 @@ func (g *Gateway) serve(r Request) *Response {
 		return g.adminBucket(r.Method, r.Query)
 	case "admin/account":
 		return g.adminAccount(r.Method, r.Query)
+	case "admin/config":
+		return g.adminZone()
 	case "admin/metadata/user":
 		return asJSON(slices.Sorted(maps.Keys(g.Users)))
 	case "admin/metadata/account":

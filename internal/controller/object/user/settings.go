@@ -39,6 +39,11 @@ func (s userState) planSettings(u *cephv1.CephObjectStoreUser) (p kit.Plan) {
 	if err != nil {
 		return kit.Plan{Err: err}
 	}
+	if !placementOf(have).satisfies(desiredPlacement(u)) {
+		if err := s.zone.check(desiredPlacement(u)); err != nil {
+			return kit.Plan{Err: err}
+		}
+	}
 	haveCaps := capSet(have.Caps)
 	wantCaps := capSet(capabilities(u.Spec.Capabilities))
 	add := strings.Join(sets.List(wantCaps.Difference(haveCaps)), ";")
@@ -57,6 +62,9 @@ func (s userState) planSettings(u *cephv1.CephObjectStoreUser) (p kit.Plan) {
 		if len(s.Supplied) > 0 {
 			want.Keys = []admin.UserKeySpec{{AccessKey: s.Supplied[0].Access.Reveal(), SecretKey: s.Supplied[0].Secret.Reveal()}}
 		}
+		// The class follows in a request of its own, whose form depends on the gateway's version.
+		want.DefaultPlacement = u.Spec.DefaultPlacement
+		have.DefaultPlacement = u.Spec.DefaultPlacement
 		p.Do = append(p.Do, rgwuser.Create(want))
 	case s.account != "" && have.AccountID != s.account:
 		p.Err = kit.Terminal("spec.accountRef", "the user exists outside this account; create another user")
@@ -65,7 +73,8 @@ func (s userState) planSettings(u *cephv1.CephObjectStoreUser) (p kit.Plan) {
 	}
 	if p.Err == nil {
 		p.Do = slices.Concat(p.Do, quota.Set(have.UserQuota, u.Name, ""),
-			changeCaps("revoking", (*admin.API).RemoveUserCap, u.Name, remove), changeCaps("granting", (*admin.API).AddUserCap, u.Name, add))
+			changeCaps("revoking", (*admin.API).RemoveUserCap, u.Name, remove), changeCaps("granting", (*admin.API).AddUserCap, u.Name, add),
+			setPlacement(u.Name, placementOf(have), desiredPlacement(u)))
 	}
 	return p
 }

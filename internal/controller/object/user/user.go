@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ceph/go-ceph/rgw/admin"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -70,6 +71,8 @@ type userState struct {
 	// shared means that Rook gave the same RGW user to an object in another namespace.
 	shared  bool
 	account string
+	// zone is read only if the user's default placement has to change.
+	zone zone
 	// sources are the Secrets of spec.keys. keyError is a terminal error about them.
 	sources  []cephv1.SecretReference
 	keyError error
@@ -122,6 +125,11 @@ func (c users) Observe(ctx context.Context, u *cephv1.CephObjectStoreUser, clust
 	}
 	if s.account, err = c.observeAccount(ctx, u); err != nil {
 		return s, err
+	}
+	if !placementOf(ptr.Deref(s.User, admin.User{})).satisfies(desiredPlacement(u)) {
+		if s.zone, err = readZone(ctx, store); err != nil {
+			return s, err
+		}
 	}
 	err = c.observeKeys(ctx, u, store, &s)
 	if _, invalid := kit.AsTerminal(err); invalid {
@@ -266,6 +274,7 @@ func (users) Plan(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userState) 
 	keys, settled := s.Plan(s.secret(u, "user"))
 	status := statusOf(u)
 	status.Info = map[string]string{child.InfoSecret: u.SecretName(), child.InfoStore: u.Spec.Store, child.InfoStoreNamespace: u.StoreNamespace()}
+	placementOf(*s.User).addTo(status.Info)
 	if len(s.sources) > 0 {
 		status.Keys = s.sources
 		p.Next = poll
