@@ -89,6 +89,10 @@ const (
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=reference/mons.md#volumes
 	ConditionMonVolumeRefused = "MonVolumeRefused"
 
+	// ConditionMonVolumesApplied is False while the PVC of a mon differs from its volumeClaimTemplate, as when it cannot grow.
+	// +on=CephCluster +polarity=healthy +see=reference/mons.md#volumes
+	ConditionMonVolumesApplied = "MonVolumesApplied"
+
 	// ConditionMonMessengerV1 is present while older mons still accept msgr1.
 	// +on=CephCluster +polarity=problem +cluster=degrades
 	ConditionMonMessengerV1 = "MonMessengerV1"

@@ -23,6 +23,7 @@ var conditions = []condition{
 	{"IdentityDeleted", "problem", true},
 	{"MonMoveHeld", "problem", false},
 	{"MonVolumeRefused", "problem", true},
+	{"MonVolumesApplied", "healthy", false},
 	{"MonMessengerV1", "problem", true},
 	{"CSIConnected", "healthy", true},
 	{"CSIPoolsMapped", "healthy", true},

@@ -104,6 +104,10 @@ type Observed struct {
 	MissingPVCs []string
 	// EmptyPVCs holds, by mon ID, the PVCs that were created for a new mon and cannot hold a store.
 	EmptyPVCs map[string]*corev1.PersistentVolumeClaim
+	// KeptPVCs holds, by mon ID, the PVCs that follow their volumeClaimTemplate without a move.
+	KeptPVCs map[string]*corev1.PersistentVolumeClaim
+	// Expandable holds the StorageClasses that allow expansion. It is read only if spec.mon has a volumeClaimTemplate.
+	Expandable map[string]bool
 	// OutOfQuorum is how many listed mons are out of quorum.
 	OutOfQuorum int
 	// ListDeleted reports whether the endpoints ConfigMap is terminating, held only by its
@@ -197,6 +201,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	if err := c.readPVCs(ctx, cl, &observed); err != nil {
+		return Observed{}, err
+	}
+	if err := c.readKeptPVCs(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
 	observed.markStaleCanaries(cl)

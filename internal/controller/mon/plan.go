@@ -77,6 +77,12 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	deleteMisaddressed(cl, observed, &p)
 	p.Do = append(p.Do, recreateServices(observed)...)
+	// Expansions come last, so that one which the API server refuses holds up no other step.
+	expansions, volumes := observed.planVolumes(cl)
+	if len(expansions) > 0 {
+		p.Do = append(p.Do, expansions)
+	}
+	p.Conditions = append(p.Conditions, volumes)
 	if specErr != nil {
 		p.Wait = invalidSpecWait(specErr, p)
 	}

@@ -88,20 +88,24 @@ func (s *Observed) updatePlaces() {
 
 // refusal returns why no mon may get the volumeClaimTemplate of a zone, or "". It names the field.
 func (s *Observed) refusal(cl *cephv1.CephCluster, zone string) string {
-	template := cl.Spec.Mon.ClaimFor(zone)
-	why := s.OwnClasses.Refusal(template.ToPVC())
+	why := s.OwnClasses.Refusal(cl.Spec.Mon.ClaimFor(zone).ToPVC())
 	if why == "" {
 		return ""
 	}
-	if template == cl.Spec.Mon.VolumeClaimTemplate {
-		return "spec.mon.volumeClaimTemplate: " + why
+	return templateField(cl, zone) + ": " + why
+}
+
+// templateField returns the path of the volumeClaimTemplate that applies in a zone.
+func templateField(cl *cephv1.CephCluster, zone string) string {
+	if cl.Spec.Mon.ClaimFor(zone) == cl.Spec.Mon.VolumeClaimTemplate {
+		return "spec.mon.volumeClaimTemplate"
 	}
 
 	field := "spec.mon.zones"
 	if stretch := cl.Spec.Mon.StretchCluster; stretch != nil && len(stretch.Zones) > 0 {
 		field = "spec.mon.stretchCluster.zones"
 	}
-	return fmt.Sprintf("%s[%d].volumeClaimTemplate: %s", field, slices.Index(specZones(cl), zone), why)
+	return fmt.Sprintf("%s[%d].volumeClaimTemplate", field, slices.Index(specZones(cl), zone))
 }
 
 // firstRefusal returns the refusal of any zone, or "".

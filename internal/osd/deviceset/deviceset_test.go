@@ -14,6 +14,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/pvctemplate"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -179,7 +180,7 @@ func TestTemplateMetadataNeedsNoMigration(t *testing.T) {
 	template := pvc.DeepCopy()
 	template.Labels = map[string]string{"chart": "2", "encrypted": "yes"}
 	template.Annotations = map[string]string{"crushDeviceClass": "ssd"}
-	if !followsTemplate(pvc, template) {
+	if !pvctemplate.Follows(pvc, template) {
 		t.Error("a label asks for a migration, want none")
 	}
 	if got := editableDifferences(pvc, template); !slices.Equal(got, []string{"label chart"}) {

@@ -9,16 +9,15 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/pvctemplate"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
@@ -236,25 +235,16 @@ func (p *planner) expand(set Set, m Member) (changed bool) {
 	for role, name := range m.Volumes.All() {
 		pvc := p.PVCs[name]
 		template := set.Templates[role]
-		if pvc == nil || template == nil || pvc.Status.Phase != corev1.ClaimBound || kube.Skipped(pvc) {
+		if pvc == nil || template == nil || kube.Skipped(pvc) {
 			continue
 		}
-		want := template.Spec.Resources.Requests.Storage()
-		requested := pvc.Spec.Resources.Requests.Storage()
-		have := pvc.Status.Capacity.Storage()
-		class := ptr.Deref(pvc.Spec.StorageClassName, "")
-		switch {
-		case want.Cmp(*requested) < 0:
-			p.reportDifference("%s.volumeClaimTemplates: PVC %s cannot shrink from %s to %s; restore the size, or replace its OSD", set.Field, name, requested, want)
-		case want.Cmp(*have) <= 0:
-			continue // the volume is large enough
-		case want.Equal(*requested):
-			p.reportDifference("PVC %s is being expanded from %s to %s by its storage driver", name, have, want)
-		case !p.Expandable[class]:
-			p.reportDifference("%s.volumeClaimTemplates: PVC %s cannot grow to %s; set allowVolumeExpansion in StorageClass %q, or replace its OSD",
-				set.Field, name, want, class)
-		default:
-			p.do(patch("expanding", pvc, func(to *claim) { to.Spec.Resources.Requests[corev1.ResourceStorage] = *want }))
+
+		grow, difference := pvctemplate.Resize(pvc, template.ToPVC(), p.Expandable, "replace its OSD")
+		if difference != "" {
+			p.reportDifference("%s.volumeClaimTemplates: %s", set.Field, difference)
+		}
+		if grow {
+			p.do(patch("expanding", pvc, func(to *claim) { pvctemplate.Grow(to, template.ToPVC()) }))
 			changed = true
 		}
 	}
@@ -274,7 +264,7 @@ func (p *planner) reportUnappliedSettings(set Set, m Member) {
 	same := len(pvcs) == len(set.Templates)
 	for role, t := range set.Templates {
 		pvc := p.PVCs[pvcs[role]]
-		same = same && pvcs[role] != "" && (pvc == nil || followsTemplate(pvc, t.ToPVC()))
+		same = same && pvcs[role] != "" && (pvc == nil || pvctemplate.Follows(pvc, t.ToPVC()))
 	}
 	if !same {
 		fields = append(fields, "volumeClaimTemplates")
@@ -294,33 +284,11 @@ func (p *planner) reportUnappliedSettings(set Set, m Member) {
 	}
 }
 
-// followsTemplate reports whether a PVC has the immutable fields that its template sets.
-func followsTemplate(pvc, template *corev1.PersistentVolumeClaim) bool {
-	want := corev1.PersistentVolumeClaimSpec{
-		AccessModes:      template.Spec.AccessModes,
-		Selector:         template.Spec.Selector,
-		StorageClassName: template.Spec.StorageClassName,
-	}
-	return equality.Semantic.DeepDerivative(want, pvc.Spec) // ignores what want leaves unset
-}
-
 // editableDifferences names what a template sets, its PVC lacks, and the user can change in place.
-func editableDifferences(pvc, template *corev1.PersistentVolumeClaim) (found []string) {
-	for key, value := range template.Labels {
+func editableDifferences(pvc, template *corev1.PersistentVolumeClaim) []string {
+	return pvctemplate.Lacking(pvc, template, func(key string) bool {
 		setByOperator := key == "encrypted" || strings.HasPrefix(key, "ceph.rook.io/")
-		if !setByOperator && pvc.Labels[key] != value {
-			found = append(found, "label "+key)
-		}
-	}
-	for key, value := range template.Annotations {
 		readFromTemplate := strings.HasPrefix(key, "crush")
-		if !readFromTemplate && pvc.Annotations[key] != value {
-			found = append(found, "annotation "+key)
-		}
-	}
-	if !equality.Semantic.DeepDerivative(template.Spec.VolumeAttributesClassName, pvc.Spec.VolumeAttributesClassName) {
-		found = append(found, "volumeAttributesClassName")
-	}
-	slices.Sort(found)
-	return found
+		return setByOperator || readFromTemplate
+	})
 }

@@ -1,0 +1,104 @@
+package mon
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/pvctemplate"
+	"github.com/castellan-storage/castellan/internal/mon/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// readKeptPVCs reads the PVCs on which mons stay, and which StorageClasses can expand them.
+func (c *Controller) readKeptPVCs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if !specUsesPVCs(cl) || observed.State.Frozen {
+		return nil
+	}
+
+	observed.KeptPVCs = map[string]*corev1.PersistentVolumeClaim{}
+	for _, id := range observed.State.List.IDs() {
+		// Other conditions report a mon that needs another kind of volume, and a template that is refused.
+		m, zone := observed.State.Mons[id], observed.zoneOf(cl, id)
+		if m.Skipped || m.Leaving || m.WrongVolume || cl.Spec.Mon.ClaimFor(zone) == nil || observed.refusal(cl, zone) != "" {
+			continue
+		}
+		pvc, err := c.readDataPVC(ctx, observed.Deployments[id])
+		if err != nil {
+			return err
+		}
+		if pvc != nil && !kube.Skipped(pvc) {
+			observed.KeptPVCs[id] = pvc
+		}
+	}
+
+	classes, err := kube.List(ctx, c.Cache, &storagev1.StorageClassList{})
+	if err != nil {
+		return fmt.Errorf("listing StorageClasses: %w", err)
+	}
+	observed.Expandable = map[string]bool{}
+	for _, class := range classes.Items {
+		observed.Expandable[class.Name] = ptr.Deref(class.AllowVolumeExpansion, false)
+	}
+	return nil
+}
+
+// planVolumes expands the mons' PVCs to the size of their templates, and returns the condition that names the
+// remaining differences. It needs neither a quorum nor the disruption budget: it stops no mon, and a full
+// volume may be why a mon is down.
+func (s *Observed) planVolumes(cl *cephv1.CephCluster) (expansions kit.Each, c kit.Condition) {
+	var differences []string
+	for _, id := range s.State.List.IDs() {
+		pvc := s.KeptPVCs[id]
+		if pvc == nil {
+			continue
+		}
+		zone := s.zoneOf(cl, id)
+		claim := cl.Spec.Mon.ClaimFor(zone)
+		template := claim.ToPVC()
+		move := "run kubectl castellan mons move " + id
+
+		grow, difference := pvctemplate.Resize(pvc, template, s.Expandable, move)
+		if grow {
+			expansions = append(expansions, kit.Edit("expanding PVC "+pvc.Name, pvc, func(to *corev1.PersistentVolumeClaim) { pvctemplate.Grow(to, template) }))
+		}
+
+		// If a PVC was made from the current template, admission has made any other difference, and would make it again.
+		if difference == "" && pvc.Annotations[names.MonClaimAnnotation] != claimVersion(s.Cluster, claim) {
+			difference = s.otherDifference(id, pvc, template, move)
+		}
+		if difference != "" {
+			differences = append(differences, templateField(cl, zone)+": "+difference)
+		}
+	}
+
+	c.Type = names.ConditionMonVolumesApplied
+	if len(differences) > 0 {
+		c.Status = metav1.ConditionFalse
+		c.Reason = "PVCsDiffer"
+		c.Message = kit.FewOf(differences, "; ")
+	}
+	return expansions, c
+}
+
+// otherDifference says how a mon's PVC differs from its template apart from the size, or returns "".
+func (s *Observed) otherDifference(id string, pvc, template *corev1.PersistentVolumeClaim, move string) string {
+	if !pvctemplate.Follows(pvc, template) {
+		return "PVC " + pvc.Name + " keeps its earlier accessModes or selector; " + move
+	}
+
+	own := podspec.Labels(s.Cluster, spec.Daemon(s.Cluster, spec.Mon{ID: id}))
+	setByOperator := func(key string) bool { return own[key] != "" || key == names.MonClaimAnnotation }
+	if found := pvctemplate.Lacking(pvc, template, setByOperator); len(found) > 0 {
+		return "PVC " + pvc.Name + " lacks the template's " + kit.Few(found) + "; use kubectl edit pvc"
+	}
+	return ""
+}
