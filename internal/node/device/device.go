@@ -70,6 +70,12 @@ const WrongType = "Device type is not acceptable. It should be raw device or par
 // no such check.
 const PodVolume = "Is the block volume of a PVC, or otherwise used through a loop device"
 
+// MultipathPath is the rejection reason for a device that udev has marked for multipath. The mark is not on the disk.
+const MultipathPath = "Is marked as a path of a multipath device"
+
+// MultipathSignature is the FSType that stands for that mark.
+const MultipathSignature = "mpath_member"
+
 // Device is one block device of a node.
 type Device struct {
 	// Name is the kernel's name (sdb, dm-3), without a directory.

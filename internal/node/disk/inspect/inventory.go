@@ -224,7 +224,11 @@ func evaluate(e evidence) device.Inventory {
 	}
 	lvm := kind == "LVM2_member" || d.FSType == "LVM2_member"
 	add(lvm, "LVM detected")
-	add(!lvm && (kind != "" || d.FSType != "" || e.signatures["USAGE"] != ""), "Has a FileSystem")
+	// Multipath's mark hides any signature from udev, but not from blkid.
+	marked := d.FSType == device.MultipathSignature
+	add(marked, device.MultipathPath)
+	knownToUdev := d.FSType != "" && !marked
+	add(!lvm && (kind != "" || knownToUdev || e.signatures["USAGE"] != ""), "Has a FileSystem")
 	slices.Sort(why)
 	return device.Inventory{Available: len(why) == 0, Rejected: why, BeingReplaced: replaced}
 }

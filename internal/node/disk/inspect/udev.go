@@ -36,7 +36,7 @@ func (n Node) Changed(d device.Device) error {
 // find, and reports whether both now agree that there is none. udev misses a write made while it probes.
 func (n Node) forgetErased(ctx context.Context, d device.Device) bool {
 	inUse := len(d.Children) > 0 || len(d.Mounts) > 0
-	if d.FSType == "" || d.FSType == "mpath_member" || inUse { // multipath's claim is not on the disk
+	if d.FSType == "" || d.FSType == device.MultipathSignature || inUse { // multipath's claim is not on the disk
 		return false
 	}
 	signatures, err := n.probeSignatures(ctx, d.Path)

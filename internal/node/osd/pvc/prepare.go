@@ -121,7 +121,9 @@ func (p Preparer) CheckBlank(ctx context.Context, d device.Device) error {
 	}
 	why := slices.DeleteFunc(inventory.Rejected, func(reason string) bool {
 		smallMetadataVolume := reason == device.InsufficientSpace && d.Name != p.dataVolume().PVC
-		return reason == device.PodVolume || reason == device.WrongType || smallMetadataVolume
+		// udev may mark any new SAN volume for multipath. One that multipath really uses has holders.
+		expectedOfPVC := reason == device.PodVolume || reason == device.WrongType || reason == device.MultipathPath
+		return expectedOfPVC || smallMetadataVolume
 	})
 	if len(why) > 0 {
 		return fmt.Errorf("PVC %s is not used: %s", d.Name, strings.Join(why, "; "))

@@ -41,6 +41,7 @@ func TestPrepareWritesOnlyToItsOwnVolumes(t *testing.T) {
 		"blank":                {made: true, want: own},
 		"RAID, small database": {data: []byte(device.WrongType), db: []byte(device.InsufficientSpace), made: true, want: own},
 		"given to this pod":    {data: []byte(device.PodVolume), made: true, want: own},
+		"marked for multipath": {data: []byte(device.MultipathPath), made: true, want: own},
 		"interrupted":          {data: bluestore(own, "main"), db: db(own), made: true, want: own},
 		"finished":             {data: data(own, "ours"), db: db(own), want: own},
 		"adopted":              {data: data(other, "ours"), db: db(other), adopt: true, want: other},

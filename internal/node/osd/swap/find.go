@@ -157,9 +157,6 @@ func unavailableReason(d device.Device) string {
 	return ""
 }
 
-// multipathSignature is udev's signature for one path of a multipath device.
-const multipathSignature = "mpath_member"
-
 // noMultipath is the remedy for a multipath disk. multipathd can remove a path at any time, and
 // the multipath device has no serial or slot to verify.
 const noMultipath = "multipath devices are not taken as replacements: " +
@@ -172,7 +169,7 @@ func (f *finder) multipathOf(d device.Device) string {
 			return o.Path
 		}
 	}
-	if d.FSType == multipathSignature {
+	if d.FSType == device.MultipathSignature {
 		return "a multipath device"
 	}
 	return ""

@@ -37,7 +37,7 @@ func canBackLVs(d device.Device) bool {
 // mayBeMember reports whether d may be a member of an old device that had no serial: an unassembled RAID
 // member, or a path while multipathd is stopped.
 func (g *group) mayBeMember(d device.Device, all []device.Device) bool {
-	hasMemberSignature := d.FSType == multipathSignature || strings.HasSuffix(d.FSType, "_raid_member")
+	hasMemberSignature := d.FSType == device.MultipathSignature || strings.HasSuffix(d.FSType, "_raid_member")
 	if g.old.Serial != "" || g.old.WWN != "" || !hasMemberSignature {
 		return false
 	}
