@@ -17,7 +17,7 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 		for _, o := range d.OSDs {
 			if o.FSID == facts.FSID || facts.FSID == "" {
 				ours[o.UUID] = true
-			} else if o.FSID != "" && o.UUID != "" && !isStacked(d) {
+			} else if o.FSID != "" && o.UUID != "" && !judgedByDisk(d, devices) {
 				osds[o.UUID] = o.FSID
 			}
 		}
@@ -30,7 +30,7 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 	for before := -1; before != len(osds); {
 		before = len(osds)
 		for i, d := range devices {
-			if len(d.OSDs) == 0 || isStacked(d) {
+			if len(d.OSDs) == 0 || judgedByDisk(d, devices) {
 				continue
 			}
 			_, selected := selects(d, named[i].Ref, sel, facts)
@@ -53,5 +53,14 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 	return osds
 }
 
-// isStacked reports whether a device is an LV or a dm-crypt mapping. Wipeable judges those by the disk below.
-func isStacked(d device.Device) bool { return d.Type == device.LVM || d.Type == device.Crypt }
+// judgedByDisk reports whether Wipeable leaves the decision about a device to the disk below it. That is so for a
+// dm-crypt mapping, and for an LV of ceph-volume, whose disks carry its OSD too. A raw OSD is on its LV alone,
+// and wiping it touches nothing else in the volume group.
+func judgedByDisk(d device.Device, all []device.Device) bool {
+	if d.Type != device.LVM {
+		return d.Type == device.Crypt
+	}
+	return slices.ContainsFunc(all, func(other device.Device) bool {
+		return other.Name != d.Name && slices.ContainsFunc(other.OSDs, func(o device.OSD) bool { return slices.Contains(d.OSDs, o) })
+	})
+}

@@ -54,3 +54,39 @@ func TestWipeable(t *testing.T) {
 		}
 	}
 }
+
+// A raw OSD on a logical volume is wiped if the spec names that volume, whatever else its volume group holds.
+func TestRawOSDOnAVolumeIsWipedAlone(t *testing.T) {
+	volume := func(name, uuid, fsid string) device.Device {
+		osds := []device.OSD{{UUID: uuid, FSID: fsid}}
+		return device.Device{Name: name, Path: "/dev/" + name, Type: device.LVM, Size: MinSize, HasNode: true, Parents: []string{"sda"}, OSDs: osds}
+	}
+	devices := []device.Device{
+		volume("dm-0", "a", "old"), volume("dm-1", "b", "old"), volume("dm-2", "c", "ours"),
+		{Name: "sda", Path: "/dev/sda", Type: device.Disk, HasNode: true, Children: []string{"dm-0", "dm-1", "dm-2"}},
+	}
+	named := wire.Selection{Named: []wire.Named{{Ref: "/dev/dm-0"}, {Ref: "/dev/dm-2"}}}
+	for name, tc := range map[string]struct {
+		selection wire.Selection
+		adopted   *wire.Adopted
+		want      string
+		withheld  bool
+	}{
+		"named":                  {selection: named, want: "a"},
+		"all devices":            {selection: wire.Selection{UseAll: true}},
+		"only its disk is named": {selection: wire.Selection{Named: []wire.Named{{Ref: "/dev/sda"}}}},
+		"unused at adoption":     {selection: named, adopted: &wire.Adopted{Selection: named}, withheld: true},
+	} {
+		sel, err := Compile(tc.selection)
+		if err != nil {
+			t.Fatal(err)
+		}
+		facts := Facts{FSID: "ours", Adopted: tc.adopted}
+		if got := strings.Join(slices.Sorted(maps.Keys(Wipeable(devices, sel, facts))), " "); got != tc.want {
+			t.Errorf("%s: wipes %q, want %q", name, got, tc.want)
+		}
+		if got := Choose(devices, sel, facts)[0].Withheld; got != tc.withheld {
+			t.Errorf("%s: Withheld = %t, want %t", name, got, tc.withheld)
+		}
+	}
+}
