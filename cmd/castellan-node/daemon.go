@@ -77,16 +77,23 @@ func logFile(daemonType, id, file, period string, maxSize int64) (logs.File, err
 	if err != nil {
 		return logs.File{}, fmt.Errorf("--period: %w", err)
 	}
-	keep := logsKept
-	if daemonType == "rbd-mirror" {
-		keep = logsKeptMirror
-	}
-	return logs.File{Path: file, Period: p, MaxSize: maxSize, Keep: keep, Reopen: func(context.Context) error {
-		if daemonType == "rgw" || strings.HasSuffix(daemonType, "-mirror") { // their sockets are named by process
+
+	f := logs.File{Path: file, Period: p, MaxSize: maxSize, Keep: logsKept}
+	switch daemonType {
+	case "rbd-mirror":
+		// It connects to its own cluster and to each peer once per pool. Every connection has its own socket,
+		// and may log to a file: the daemon's, or one that is named after the peer.
+		f.Keep = logsKeptMirror
+		f.Also = "*-client.rbd-mirror-peer*.log"
+		f.Reopen = func(context.Context) error { return reopenGateways("/run/ceph/*client.rbd-mirror*") }
+	case "rgw", "fs-mirror": // their sockets are named by process
+		f.Reopen = func(context.Context) error {
 			return reopenGateways("/run/ceph/" + strings.TrimSuffix(filepath.Base(file), ".log"))
 		}
-		return reopen(asok.Path(daemonType, id))
-	}}, nil
+	default:
+		f.Reopen = func(context.Context) error { return reopen(asok.Path(daemonType, id)) }
+	}
+	return f, nil
 }
 
 // reopen makes a daemon reopen its log file. The reply is empty or starts with ERROR.

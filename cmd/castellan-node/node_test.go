@@ -78,6 +78,9 @@ func TestRotateLogsArguments(t *testing.T) {
 		if f.Keep != keep || f.Period != 7*24*time.Hour || f.MaxSize != 1<<20 || f.Path != "/var/log/ceph/x.log" {
 			t.Errorf("%s: %+v", daemon, f)
 		}
+		if got, _ := filepath.Match(f.Also, "9e67de2a-client.rbd-mirror-peer.log"); got != (daemon == "rbd-mirror") {
+			t.Errorf("%s rotates the log of a mirroring peer: %t, want only rbd-mirror to", daemon, got)
+		}
 	}
 }
 

@@ -27,6 +27,8 @@ const stampLayout = "20060102T150405Z"
 type File struct {
 	// Path of the file that the daemon writes.
 	Path string
+	// Also, if set, is a pattern for further files of the daemon in the same directory, whose names are not known in advance.
+	Also string
 	// Period after which it is rotated.
 	Period time.Duration
 	// MaxSize is the size in bytes that triggers early rotation; 0 means unlimited.
@@ -53,19 +55,44 @@ func Period(word string) (time.Duration, error) {
 	return 0, fmt.Errorf("the period of log rotation is hourly, daily, weekly, monthly, 1h, 24h or 1d, not %q", word)
 }
 
-// Run calls RunOnce at each tick until ctx ends. Failures are reported and retried at the next
-// tick.
+// Run calls RunOnce for each of the daemon's files at each tick, until ctx ends. Failures are reported
+// and retried at the next tick.
 func (f File) Run(ctx context.Context, ticks <-chan time.Time, started time.Time, report func(error)) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-ticks:
-			if err := f.RunOnce(ctx, now, started); err != nil {
-				report(err)
+			for _, file := range f.all() {
+				if err := file.RunOnce(ctx, now, started); err != nil {
+					report(err)
+				}
 			}
 		}
 	}
+}
+
+// all returns f and the files that match Also. That includes a file which exists only under its rotated
+// name, because the daemon keeps writing to it until it is told to reopen.
+func (f File) all() []File {
+	files := []File{f}
+	if f.Also == "" {
+		return files
+	}
+
+	pattern := filepath.Join(filepath.Dir(f.Path), f.Also)
+	paths, _ := filepath.Glob(pattern) // only a malformed pattern is an error
+	moved, _ := filepath.Glob(pattern + "-*Z")
+	for _, name := range moved {
+		paths = append(paths, name[:strings.LastIndex(name, "-")])
+	}
+
+	slices.Sort(paths)
+	for _, path := range slices.Compact(paths) {
+		f.Path = path
+		files = append(files, f)
+	}
+	return files
 }
 
 // RunOnce rotates the file if due and completes any interrupted rotation. The age of a file that

@@ -281,3 +281,28 @@ func TestPeriod(t *testing.T) {
 		}
 	}
 }
+
+func TestFurtherFilesAreRotated(t *testing.T) {
+	_, f := start(t)
+	f.Also, f.MaxSize = "*-client.peer.log", 1
+	dir := filepath.Dir(f.Path)
+	for _, name := range []string{"east-client.peer.log", "west-client.peer.log-20260101T000000Z", "ceph-osd.2.log"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("text"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	ticks := make(chan time.Time)
+	go func() {
+		ticks <- t0
+		cancel()
+	}()
+	f.Run(ctx, ticks, t0, func(err error) { t.Error(err) })
+
+	for _, name := range []string{"east-client.peer.log-20260102T030405Z.gz", "west-client.peer.log-20260101T000000Z.gz", "ceph-osd.2.log"} {
+		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
+			t.Errorf("want the file %s: %v", name, err)
+		}
+	}
+}
