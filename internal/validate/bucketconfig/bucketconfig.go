@@ -97,6 +97,9 @@ func Parse(config map[string]string, allowed []string) (Config, []validate.Probl
 				Hint: "remove it, or ask the administrator to add it to " + AllowSetting})
 			continue
 		}
+		if key == BucketPolicy {
+			value = config[key] // the gateway stores the text as it is, with the line break of a YAML block
+		}
 		problem, hint, known := c.set(key, value)
 		switch {
 		case !known:

@@ -141,6 +141,16 @@ func TestLifecycle(t *testing.T) {
 	)
 }
 
+func TestOnlyPolicyIsStoredAsWritten(t *testing.T) {
+	written := strings.ReplaceAll(allow("s3:GetObject", "first"), ",", ",\n  ") + "\n"
+	withID := strings.Replace(written, "{", `{"Id": "edited", `, 1)
+	obc := newClaim("app", "delete", "photos", "bucketPolicy", written)
+	fixture(t).Play(t,
+		create(obc), bound(obc), callAs(keysOf(obc), "GET /photos?policy", written),
+		configure(obc, "bucketPolicy", withID), bound(obc), callAs(keysOf(obc), "GET /photos?policy", withID),
+	)
+}
+
 func TestSettingsOfOthersStay(t *testing.T) {
 	obc := newClaim("app", "delete", "photos")
 	keys := keysOf(obc)

@@ -24,6 +24,8 @@ type policy struct {
 	// header holds the members other than Statement.
 	header     map[string]json.RawMessage
 	statements []statement
+	// text is the document that was parsed, or "".
+	text string
 }
 
 // statement keeps its text, so that a statement of someone else is written back as it was.
@@ -46,6 +48,7 @@ func parsePolicy(text string) (p policy, err error) {
 	if err := json.Unmarshal([]byte(text), &p.header); err != nil {
 		return p, err
 	}
+	p.text = text
 	var list []json.RawMessage
 	if raw := p.header["Statement"]; json.Unmarshal(raw, &list) != nil {
 		list = []json.RawMessage{raw} // a single statement needs no list
@@ -80,6 +83,16 @@ func (p policy) merge(managed sets.Set[string], want policy) (text string, chang
 			list = append(list, st.text)
 		}
 	}
+
+	// A policy that has nothing of anyone else is stored as it was written.
+	wanted := sets.New[string]()
+	for _, st := range want.statements {
+		wanted.Insert(st.canonical)
+	}
+	if want.text != "" && len(list) > 0 && wanted.Equal(after) {
+		return want.text, p.text != want.text
+	}
+
 	if len(list) > 0 {
 		members := map[string]json.RawMessage{"Version": []byte(`"2012-10-17"`), "Statement": []byte("[" + strings.Join(list, ",") + "]")}
 		maps.Copy(members, p.header)
