@@ -63,8 +63,10 @@ func (a Adoption) adoptedFor(n selection.Node) *wire.Adopted {
 
 // isUnused reports whether a device is neither in use nor about to become an OSD. That includes a device
 // that is not blank or could not be read, because either may change without an edit of the spec.
+// A device without a device node is not one of this node's disks.
 func isUnused(d wire.Device) bool {
-	return d.Size > 0 && !slices.Contains([]wire.DeviceReason{wire.Selected, wire.InUse, wire.Mounted, wire.UnsupportedDeviceType}, d.Reason)
+	others := []wire.DeviceReason{wire.Selected, wire.InUse, wire.Mounted, wire.UnsupportedDeviceType, wire.NoDeviceNode}
+	return d.Size > 0 && !slices.Contains(others, d.Reason)
 }
 
 // PlanConsent records the first scan of each adopted node, lists the withheld disks in a condition, and
