@@ -214,6 +214,8 @@
       tests: TestObjectTenants
       limits: No claims in accounts, and no read-only claims
       readme: Object users, bucket claims
+    - name: "A user's [default placement and storage class](guides/object-users.md#choose-where-a-users-data-goes)"
+      tests: TestCertificateAndPlacement
     - name: "[Multisite](guides/object-multisite.md) with two zones, and [notifications](guides/bucket-notifications.md) over HTTP"
       tests: TestMultisite
       limits: One Kubernetes cluster. Several zone groups only in simulation.
@@ -254,6 +256,9 @@
       tests: TestDashboardInBrowser TestMonitoring
       limits: Five kinds of alert are provoked; the other rules are only evaluated
       readme: Dashboard, metrics, alerts; never with ceph-exporter, the Prometheus operator or Grafana
+    - name: "[The dashboard's own certificate](guides/dashboard.md#use-your-own-certificate), and its renewal"
+      tests: TestCertificateAndPlacement
+      limits: One mgr, and an RSA key
     - name: Exporters, ServiceMonitors, [Grafana dashboards](guides/monitoring.md#grafana-dashboards)
       tests: internal/controller/nodedaemon/TestMonitors
       unproven: true
