@@ -57,6 +57,8 @@ func (c crdSchema) validate(ctx context.Context, obj, old *unstructured.Unstruct
 type specField struct {
 	name   string
 	schema structuralschema.Structural
+	// inCollection is true for the value of a map and the item of a list.
+	inCollection bool
 }
 
 // editsWhole reports whether the table has an object or list as the value of a field, which then counts as a leaf.
@@ -71,28 +73,50 @@ func (table editTable) editsWhole(name string) bool {
 
 // fields returns every leaf, with the first item of each list and the given keys of each map.
 func (c crdSchema) fields(table editTable) (all []specField) {
-	var walk func(name string, s structuralschema.Structural)
-	walk = func(name string, s structuralschema.Structural) {
-		switch {
-		case table.editsWhole(name):
-			all = append(all, specField{name, s})
+	var walk func(f specField)
+	walk = func(f specField) {
+		switch s := f.schema; {
+		case table.editsWhole(f.name):
+			all = append(all, f)
 		case s.Items != nil:
-			walk(name+".0", *s.Items)
+			walk(specField{f.name + ".0", *s.Items, true})
 		case s.AdditionalProperties != nil:
-			pattern, _ := findPattern(slices.Collect(maps.Keys(table.Keys)), name)
+			pattern, _ := findPattern(slices.Collect(maps.Keys(table.Keys)), f.name)
 			for _, key := range table.Keys[pattern] {
-				walk(name+"."+key, *s.AdditionalProperties.Structural)
+				walk(specField{f.name + "." + key, *s.AdditionalProperties.Structural, true})
 			}
 		case len(s.Properties) > 0:
 			for _, key := range slices.Sorted(maps.Keys(s.Properties)) {
-				walk(name+"."+key, s.Properties[key])
+				walk(specField{f.name + "." + key, s.Properties[key], false})
 			}
 		default:
-			all = append(all, specField{name, s})
+			all = append(all, f)
 		}
 	}
-	walk(c.kind, *c.structural)
+	walk(specField{name: c.kind, schema: *c.structural})
 	return all
+}
+
+// inside returns the leaves that can be edited once the field has been given a value: those of an object or
+// list, or the field itself if it is an entry that the first edit has added to a map or list.
+func (f specField) inside(value any) (all []specField) {
+	switch value := value.(type) {
+	case []any:
+		return specField{f.name + ".0", *f.schema.Items, true}.inside(value[0])
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(value)) {
+			schema, isProperty := f.schema.Properties[key]
+			if !isProperty {
+				schema = *f.schema.AdditionalProperties.Structural
+			}
+			all = append(all, specField{f.name + "." + key, schema, true}.inside(value[key])...)
+		}
+		return all
+	}
+	if f.inCollection {
+		return []specField{f}
+	}
+	return nil
 }
 
 // fieldMatches reports whether a name ends with a pattern, in which * stands for any text.
@@ -164,6 +188,9 @@ func (f specField) otherValue(current any, values map[string]any) any {
 		return max(was+1, 2)
 	case "number":
 		return 0.7
+	}
+	if current == "other" {
+		return "another"
 	}
 	return "other"
 }

@@ -36,6 +36,8 @@ type editTable struct {
 	Exceptions map[string][]string
 	Keys       map[string][]string
 	Values     map[string]any
+	Again      map[string]any
+	Together   []string
 	Variants   []editVariant
 }
 
@@ -48,6 +50,7 @@ type editVariant struct {
 
 // Each field of the CRD is changed alone, on a copy of a running cluster. Then the operator must change
 // something in Kubernetes or Ceph, or name the field in a condition, or the API server must refuse the edit.
+// What an edit has added to a map or list is then edited again, leaf by leaf.
 func TestEveryEditHasAnEffect(t *testing.T) {
 	var table editTable
 	if err := yaml.UnmarshalStrict(must(os.ReadFile("testdata/edits.yaml")), &table); err != nil {
@@ -60,7 +63,10 @@ func TestEveryEditHasAnEffect(t *testing.T) {
 		byVariant := map[int][]specField{}
 		for _, f := range crd.fields(table) {
 			all = append(all, f.name)
-			if _, excepted := findPattern(slices.Concat(slices.Collect(maps.Values(table.Exceptions))...), f.name); !excepted {
+			for _, leaf := range f.inside(f.otherValue(nil, table.Values)) {
+				all = append(all, leaf.name)
+			}
+			if !table.excepts(f) {
 				i := table.variantOf(kind, f)
 				byVariant[i] = append(byVariant[i], f)
 			}
@@ -76,9 +82,7 @@ func TestEveryEditHasAnEffect(t *testing.T) {
 				if effect := base.fork(t, kind).effectOfNoEdit(); effect != "" {
 					t.Fatalf("a new generation of the same spec must have no effect, got: %s", effect)
 				}
-				for _, f := range byVariant[i] {
-					t.Run(f.name, func(t *testing.T) { base.fork(t, kind).checkEdit(crd, f, table.Values) })
-				}
+				base.checkEdits(crd, byVariant[i], table)
 			})
 		}
 	}
@@ -88,6 +92,11 @@ func TestEveryEditHasAnEffect(t *testing.T) {
 		}
 	}
 	t.Logf("%d fields", len(all))
+}
+
+func (table editTable) excepts(f specField) bool {
+	_, found := findPattern(slices.Concat(slices.Collect(maps.Values(table.Exceptions))...), f.name)
+	return found
 }
 
 // variantOf returns the index of the first variant for a field, or -1.
@@ -128,7 +137,9 @@ func newEditWorld(t *testing.T, variant editVariant) *editWorld {
 		if obj.GetKind() == variant.Kind {
 			obj = withSpec(obj, variant.Spec)
 		}
-		obj.SetNamespace(ns)
+		if obj.GetKind() != "StorageClass" {
+			obj.SetNamespace(ns)
+		}
 		w.check(w.store.Client().Create(t.Context(), obj))
 	}
 	certificate, key, err := cert.GenerateSelfSignedCertKey("s3.example", nil, nil)
@@ -284,7 +295,49 @@ func (w *editWorld) effectOfNoEdit() string {
 	return w.effect([]string{"spec"})
 }
 
-func (w *editWorld) checkEdit(crd crdSchema, f specField, values map[string]any) {
+// checkEdits edits each field, and then each leaf inside its new value.
+func (w *editWorld) checkEdits(crd crdSchema, fields []specField, table editTable) {
+	var together []specField
+	for _, f := range fields {
+		w.t.Run(f.name, func(t *testing.T) {
+			// A refusal or a message also covers what is inside the field.
+			if applied := w.fork(t, w.kind).checkEdit(crd, f, table.Values); !applied {
+				return
+			}
+			if _, shared := findPattern(table.Together, f.name); shared {
+				together = append(together, f)
+			} else {
+				w.fork(t, w.kind).checkEditsInside(crd, []specField{f}, table)
+			}
+		})
+	}
+	w.fork(w.t, w.kind).checkEditsInside(crd, together, table)
+}
+
+// checkEditsInside gives the fields their values, lets the world settle, and edits each leaf of those values.
+func (w *editWorld) checkEditsInside(crd crdSchema, fields []specField, table editTable) {
+	obj := w.edited()
+	var leaves []specField
+	for _, f := range fields {
+		leaves = append(leaves, slices.DeleteFunc(f.inside(f.change(obj, table.Values)), table.excepts)...)
+	}
+	if len(leaves) == 0 {
+		return
+	}
+
+	w.check(w.store.Client().Update(w.t.Context(), obj))
+	w.settle()
+	if effect := w.fork(w.t, w.kind).effectOfNoEdit(); effect != "" {
+		w.t.Fatalf("the first edit must have ended before the next, got: %s", effect)
+	}
+
+	for _, leaf := range leaves {
+		w.t.Run("then "+leaf.name, func(t *testing.T) { w.fork(t, w.kind).checkEdit(crd, leaf, table.Again) })
+	}
+}
+
+// checkEdit reports whether the operator has changed something for the edit.
+func (w *editWorld) checkEdit(crd crdSchema, f specField, values map[string]any) (applied bool) {
 	old := w.edited()
 	obj := old.DeepCopy()
 	value := f.change(obj, values)
@@ -293,8 +346,9 @@ func (w *editWorld) checkEdit(crd crdSchema, f specField, values map[string]any)
 	}
 	if errs := crd.validate(w.t.Context(), obj, old); len(errs) > 0 {
 		w.t.Logf("%v: refused by the API server: %v", value, errs)
-		return
+		return false
 	}
+
 	before := w.messages()
 	w.check(w.store.Client().Update(w.t.Context(), obj))
 	// The message about a pool's placement describes the rule, and names only the field that applies it.
@@ -304,4 +358,5 @@ func (w *editWorld) checkEdit(crd crdSchema, f specField, values map[string]any)
 		w.t.Fatalf("%v: want a change, or a condition that names the field; the new conditions are %q", value, changed)
 	}
 	w.t.Logf("%v: %s", value, effect)
+	return !slices.Contains(w.messages(), effect)
 }

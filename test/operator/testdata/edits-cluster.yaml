@@ -20,6 +20,12 @@ kind: Secret
 metadata: {name: other}
 data: {first: Mw==, token: Mw==}
 ---
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {name: first}
+provisioner: example.com/disks
+allowVolumeExpansion: true
+---
 apiVersion: ceph.rook.io/v1
 kind: CephCluster
 metadata: {name: rook-ceph}

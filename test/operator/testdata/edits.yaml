@@ -76,6 +76,7 @@ keys:
 
 # New values, where the field's type does not give a useful one. The longest pattern wins.
 # An object or list is one edit: a type of Kubernetes that is handed on, or fields that are valid only together.
+# Once that edit has been applied, each leaf that the value has here is edited too.
 values:
   hybridStorage: {primaryDeviceClass: ssd, secondaryDeviceClass: hdd}
   metadataPool.erasureCoded: &chunks {dataChunks: 2, codingChunks: 1}
@@ -83,10 +84,12 @@ values:
   floatingMon: {name: c, configmapName: other}
   stretchCluster: {zones: [{name: a}, {name: b}, {name: c, arbiter: true}]}
   externalMgrEndpoints: [{ip: 127.0.0.1}]
-  volumeClaimTemplate: &claim {spec: {resources: {requests: {storage: 10Gi}}}}
+  volumeClaimTemplate: &claim
+    metadata: {labels: {example: first}, annotations: {example: first}}
+    spec: {storageClassName: first, volumeAttributesClassName: first, accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}
   storage.volumeClaimTemplates: [*claim]
   nodes.0.volumeClaimTemplates: [*claim]
-  nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: NotIn, values: [n1]}]}]}}
+  nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [n2, n3, n4, n5]}]}]}}
   pod*Affinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1, podAffinityTerm: {topologyKey: example}}]}
   tolerations: [{key: example, operator: Exists}]
   topologySpreadConstraints: [{maxSkew: 1, topologyKey: example, whenUnsatisfiable: ScheduleAnyway}]
@@ -148,6 +151,32 @@ values:
   s3.enabled: false
   dashboardEnabled: false
   compressionMode: force
+  dashboard.sslCertificateRef: tls
+
+# The values for the second edit of a leaf, where its type does not give a useful one. The longest pattern wins.
+again:
+  storage: 50Gi
+  cpu: 1500m
+  accessModes.0: ReadWriteOncePod
+  matchExpressions.0.operator: NotIn
+  matchExpressions.0.values.0: n1
+  tolerations.0.operator: Equal
+  whenUnsatisfiable: DoNotSchedule
+  ip: 127.0.0.2
+  directories.0: /another
+  addressRanges.*: 198.51.100.0/24
+  VAULT_ADDR: http://another
+  "*SizeMB": "4096"
+  encryptedDevice: "false"
+  metadataDevice: sdd
+  osdsPerDevice: "3"
+  primaryAffinity: "0.25"
+  osd_max_scrubs: "8"
+  pg_num_min: "2"
+  rgw_thread_pool_size: "78"
+
+# The fields that get their first values at once, before the second edits. Each would otherwise cost a rollout.
+together: [annotations.*, labels.*, placement.*, priorityClassNames.*, probe, resources.*]
 
 # Other running states than edits-cluster.yaml, for the fields that matter only there. spec is a merge
 # patch. With fresh, the resource is created with it. The first variant that matches wins.
@@ -177,6 +206,9 @@ variants:
             volumeClaimTemplates:
               - metadata: {name: data}
                 spec: {volumeMode: Block, accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}
+  - kind: CephCluster
+    fields: [dashboard.sslCertificateRef]
+    spec: {dashboard: {ssl: true}}
   - kind: CephCluster
     fields: [mon.zones.*, mon.failureDomainLabel]
     spec: {mon: {zones: [{name: a}, {name: b}, {name: c}]}}
