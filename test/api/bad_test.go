@@ -99,6 +99,8 @@ func manifests() []manifest {
 		// --- users, topics
 		{"a display name like a flag", "cephobjectstoreusers", `{displayName: --purge-data}`, "", ""},
 		{"a display name on two lines", "cephobjectstoreusers", `{displayName: "a\nb"}`, "", ""},
+		{"a storage class without a placement", "cephobjectstoreusers", `{defaultStorageClass: COLD}`, "spec", "requires defaultPlacement"},
+		{"a storage class of a placement", "cephobjectstoreusers", `{defaultPlacement: fast, defaultStorageClass: COLD}`, "", ""},
 		{"a display name", "cephobjectstoreusers", `{store: my-store, displayName: "Zoë O'Hara (team A)"}`, "", ""},
 		{"an account like a flag", "cephobjectstoreaccounts", `{store: s, name: --id}`, "", ""},
 		{"a root user like a flag", "cephobjectstoreaccounts", `{store: s, rootUser: {displayName: --system}}`, "", ""},

@@ -35,6 +35,9 @@ var (
 // kubernetesFields matches fields that newer Kubernetes releases add to embedded core types.
 var kubernetesFields = regexp.MustCompile(`\.volumeSource\.|\.volumes\[\]\.(volume|mount)\.`)
 
+// releasedFields matches the fields that Rook 1.21 gained between the contract's data and its release.
+var releasedFields = regexp.MustCompile(`^spec\.(dashboard\.sslCertificateRef|defaultPlacement|defaultStorageClass)$`)
+
 // documented reports whether a page names a path, or one that it is part of.
 func documented(page, path string) bool {
 	for {
@@ -107,7 +110,7 @@ func TestCompareWithContract(t *testing.T) {
 				if newStatus && path == "status" {
 					continue
 				}
-				if !kubernetesFields.MatchString(path) && !documented(string(docs), path) {
+				if !kubernetesFields.MatchString(path) && !releasedFields.MatchString(path) && !documented(string(docs), path) {
 					t.Errorf("%s: %s is ours and docs/reference/differences.md does not say so", name, path)
 				}
 			}
@@ -143,7 +146,7 @@ func TestCELRuleCount(t *testing.T) {
 	}
 	sort.Strings(lines)
 	t.Logf("%d CEL rules\n%s", total, strings.Join(lines, "\n"))
-	if total != 50 {
-		t.Errorf("%d CEL rules, want the 50 of the contract", total)
+	if total != 51 {
+		t.Errorf("%d CEL rules, want the 50 of the contract and the one for defaultStorageClass", total)
 	}
 }
