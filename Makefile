@@ -32,6 +32,11 @@ endif
 ifdef CSI_IMAGE
 export CASTELLAN_LAB_CSI_IMAGE := $(CSI_IMAGE)
 endif
+ifdef CSI_ADDONS_IMAGE
+export CASTELLAN_LAB_CSI_ADDONS_IMAGE := $(CSI_ADDONS_IMAGE)
+export CASTELLAN_LAB_CSI_ADDONS_CONTROLLER_IMAGE := $(or $(CSI_ADDONS_CONTROLLER_IMAGE),$(subst k8s-sidecar,k8s-controller,$(CSI_ADDONS_IMAGE)))
+export CASTELLAN_LAB_CSI_ADDONS_MANIFESTS := $(abspath $(CSI_ADDONS_MANIFESTS))
+endif
 LAB_BUILD = $(if $(CASTELLAN_LAB_CEPH_IMAGE)$(CASTELLAN_LAB_CSI_IMAGE),hack/packages skopeo && )$(LAB) build
 
 $(LAB): FORCE
@@ -72,11 +77,24 @@ qualify-deps: packages lab binaries csi-standin kubectl-plugin $(TOOLS)/gotestsu
 QUALIFY = hack/qualify $(TOOLS)/gotestsum
 SHARDS  = $(shell grep -oE '^[0-9]+' hack/suites.txt | uniq)
 
-gate: qualify-deps ## the release gate: race, a sample of crashes, and the main paths on real Ceph; resumes (SINCE=commit, CEPH_IMAGE, CSI_IMAGE)
+gate: qualify-deps ## the release gate: race, a sample of crashes, and the main paths on real Ceph; resumes (SINCE=commit, CEPH_IMAGE)
 	@$(QUALIFY) gate
 
 qualify: qualify-deps ## the other lab tests: all, one SHARD of hack/suites.txt, or TESTS; resumes
 	@$(QUALIFY) $(or $(TESTS),$(SHARD),$(SHARDS))
+
+.PHONY: test-csi
+test-csi: ## the volume tests with the real ceph-csi (CSI_IMAGE), and disaster recovery with csi-addons (CSI_ADDONS_IMAGE, CSI_ADDONS_MANIFESTS)
+	@test -n "$(CSI_IMAGE)" || { echo "set CSI_IMAGE to ceph-csi, such as quay.io/cephcsi/cephcsi:v3.17.0 or oci-archive:FILE"; exit 2; }
+ifdef CSI_ADDONS_IMAGE
+	@test -f "$(CSI_ADDONS_MANIFESTS)/crds.yaml" || \
+		{ echo "set CSI_ADDONS_MANIFESTS to a directory with crds.yaml, rbac.yaml and setup-controller.yaml of that csi-addons release"; exit 2; }
+	@test "$$CASTELLAN_LAB_CSI_ADDONS_CONTROLLER_IMAGE" != "$(CSI_ADDONS_IMAGE)" || \
+		{ echo "CSI_ADDONS_IMAGE is the sidecar: set CSI_ADDONS_CONTROLLER_IMAGE to the controller's image"; exit 2; }
+else
+	@echo "skipping disaster recovery, which needs CSI_ADDONS_IMAGE"
+endif
+	@$(MAKE) -s qualify TESTS="$(or $(TESTS),csi $(if $(CSI_ADDONS_IMAGE),csi-addons))"
 
 .PHONY: record
 record: ## add the results of make gate, qualify and soak, or FILES, to docs/results.tsv, docs/status.md and README.md

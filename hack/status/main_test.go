@@ -32,6 +32,7 @@ func TestStates(t *testing.T) {
 		"all of it was fixed": {"tests: TestA", part("fail", "02"), line("pass", "02"), "| Works |"},
 		"flaky":               {"tests: TestA", "", line("fail", "02") + line("pass", "02"), "| Works |"},
 		"interrupted":         {"tests: TestA", line("fail", "02"), line("interrupted", "03"), "| **Lab test failed** |"},
+		"with other images":   {"tests: TestA", "", strings.Replace(line("pass", "02"), "abc", "abc+images-123456", 1), "| Works |"},
 		"uncommitted":         {"tests: TestA", "", strings.Replace(line("pass", "02"), "abc", "abc+123456", 1), "| No recorded result |"},
 		"stand-in":            {"tests: TestA, unproven: true", line("pass", "02"), "", "| Unproven |"},
 		"simulated":           {"tests: test/a/TestA", line("pass", "02"), "", "| Simulation only | Simulation: `TestA` |"},

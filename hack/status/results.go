@@ -27,6 +27,13 @@ func (r result) wholeTest() string {
 	return name
 }
 
+// version splits the commit column. otherImages is true if the test did not run with the lab's own images and
+// stand-ins. The note then names the images.
+func (r result) version() (commit string, otherImages bool) {
+	commit, _, otherImages = strings.Cut(r.commit, "+images-")
+	return commit, otherImages
+}
+
 // results are sorted by whole test, then from oldest to newest: by the commit's date, and for one commit by line.
 type results []result
 
@@ -45,7 +52,8 @@ func record(files []string) (results, error) {
 				return nil, fmt.Errorf("%s: %q: %w", file, line, err)
 			}
 			finished := r.outcome == "pass" || r.outcome == "fail"
-			committed := !strings.Contains(r.commit, "+")
+			commit, _ := r.version()
+			committed := !strings.Contains(commit, "+")
 			if finished && committed {
 				all = append(all, r)
 			}
@@ -69,8 +77,11 @@ func record(files []string) (results, error) {
 
 // replacedBy reports whether later is the same line again, or a newer pass of a test that r passed.
 func (r result) replacedBy(later result) bool {
-	bothPassed := r.test == later.test && r.outcome == "pass" && later.outcome == "pass"
-	return bothPassed || r == later
+	_, other := r.version()
+	_, laterOther := later.version()
+	sameTest := r.test == later.test && other == laterOther
+	bothPassed := r.outcome == "pass" && later.outcome == "pass"
+	return (sameTest && bothPassed) || r == later
 }
 
 // newest returns the newest result of each whole test. A part that has failed since fails its test
@@ -102,7 +113,7 @@ func (all results) failures() string {
 func parse(line string) (r result, err error) {
 	f := strings.Split(line, "\t")
 	if len(f) == 5 {
-		commit, _, _ := strings.Cut(f[0], "+") // a suffix stands for uncommitted changes
+		commit, _, _ := strings.Cut(f[0], "+") // a suffix stands for uncommitted changes or other images
 		date, err := exec.CommandContext(context.Background(), "git", "log", "-1", "--format=%cI", "--end-of-options", commit, "--").Output()
 		if err != nil {
 			return r, fmt.Errorf("looking up the commit: %w", err)
@@ -122,7 +133,8 @@ func parse(line string) (r result, err error) {
 func summary(recorded map[string]result) string {
 	counts := map[string]map[string]int{}
 	for _, r := range recorded {
-		key := r.date.UTC().Format("2006-01-02 15:04") + " | `" + r.commit + "`"
+		commit, _ := r.version()
+		key := r.date.UTC().Format("2006-01-02 15:04") + " | `" + commit + "`"
 		if counts[key] == nil {
 			counts[key] = map[string]int{}
 		}

@@ -19,10 +19,23 @@ const (
 	EnvCephImage = "CASTELLAN_LAB_CEPH_IMAGE"
 	// EnvCSIImage becomes ImageCSI.
 	EnvCSIImage = "CASTELLAN_LAB_CSI_IMAGE"
+	// EnvAddonsImage becomes ImageAddons.
+	EnvAddonsImage = "CASTELLAN_LAB_CSI_ADDONS_IMAGE"
+	// EnvAddonsControllerImage becomes ImageAddonsController.
+	EnvAddonsControllerImage = "CASTELLAN_LAB_CSI_ADDONS_CONTROLLER_IMAGE"
 )
 
-// ImageCSI is the image of EnvCSIImage on the nodes.
-const ImageCSI = "localhost/cephcsi:other"
+// The names of those images on the nodes.
+const (
+	// ImageCSI is ceph-csi.
+	ImageCSI = "localhost/cephcsi:other"
+	// ImageCSIUpdate is ImageCSI under another tag, so that a test can update the drivers.
+	ImageCSIUpdate = "localhost/cephcsi:update"
+	// ImageAddons is the sidecar of csi-addons.
+	ImageAddons = "localhost/csi-addons-sidecar:other"
+	// ImageAddonsController is the controller of csi-addons.
+	ImageAddonsController = "localhost/csi-addons-controller:other"
+)
 
 // imageDebianCeph keeps the layers of the lab's own Ceph image on nodes where ImageCeph is another. The stand-ins need them.
 const imageDebianCeph = "localhost/ceph:debian"
@@ -39,6 +52,9 @@ func OtherCeph() bool { return os.Getenv(EnvCephImage) != "" }
 // OtherCSI reports whether the drivers run ImageCSI.
 func OtherCSI() bool { return os.Getenv(EnvCSIImage) != "" }
 
+// OtherAddons reports whether the drivers run ImageAddons.
+func OtherAddons() bool { return os.Getenv(EnvAddonsImage) != "" }
+
 // OtherImage is an image that the environment names.
 type OtherImage struct {
 	// Name is the image's name on the nodes. Digest is that of its manifest in the OCI format.
@@ -48,7 +64,12 @@ type OtherImage struct {
 
 // requestedImages returns the other images, without their digests.
 func requestedImages(cacheDir string) (all []OtherImage) {
-	for _, o := range []OtherImage{{Name: ImageCeph, Source: os.Getenv(EnvCephImage)}, {Name: ImageCSI, Source: os.Getenv(EnvCSIImage)}} {
+	for _, o := range []OtherImage{
+		{Name: ImageCeph, Source: os.Getenv(EnvCephImage)},
+		{Name: ImageCSI, Source: os.Getenv(EnvCSIImage)},
+		{Name: ImageAddons, Source: os.Getenv(EnvAddonsImage)},
+		{Name: ImageAddonsController, Source: os.Getenv(EnvAddonsControllerImage)},
+	} {
 		if o.Source != "" {
 			o.dir = filepath.Join(cacheDir, otherDir, string(cache.NewKey(o.Name, o.Source)))
 			all = append(all, o)
@@ -115,23 +136,32 @@ func Store() (string, error) {
 func otherPart(others []OtherImage) *part {
 	return &part{
 		name: partOther, title: "containerd root with the other images", lane: packages,
-		recipe: append([]string{"other 1"}, recipeOf(others)...), needs: []string{partContainerd, partImages, partBase}, space: 4 << 30,
+		recipe: append([]string{"other 2"}, recipeOf(others)...), needs: []string{partContainerd, partImages, partBase}, space: 4 << 30,
 		make: func(ctx context.Context, j *job) error {
 			root := filepath.Join(j.dir, goldenRoot)
 			if err := image.SeedRoot(filepath.Join(j.deps[partBase], goldenRoot), root); err != nil {
 				return err
 			}
-			alias, err := debianAlias(filepath.Join(j.dir, "alias"), j.deps[partImages])
+			debian, err := alias(filepath.Join(j.dir, "debian"), imageDebianCeph, j.deps[partImages], ImageCeph)
 			if err != nil {
 				return err
 			}
-			layouts := []*image.Layout{alias}
+			layouts := []*image.Layout{debian}
 			for _, o := range others {
 				l, err := image.OpenLayout(o.dir)
 				if err != nil {
 					return err
 				}
 				layouts = append(layouts, l)
+				if o.Name != ImageCSI {
+					continue
+				}
+
+				update, err := alias(filepath.Join(j.dir, "update"), ImageCSIUpdate, o.dir, ImageCSI)
+				if err != nil {
+					return err
+				}
+				layouts = append(layouts, update)
 			}
 			j.note("importing")
 			return image.Containerd{Bin: j.deps[partContainerd], Log: j.log}.ImportInto(ctx, root, layouts...)
@@ -139,18 +169,18 @@ func otherPart(others []OtherImage) *part {
 	}
 }
 
-// debianAlias writes a layout with imageDebianCeph.
-func debianAlias(dir, images string) (*image.Layout, error) {
-	own, err := image.OpenLayout(images)
+// alias writes a layout to dir, in which the image baseName of the layout in baseDir has another name.
+func alias(dir, name, baseDir, baseName string) (*image.Layout, error) {
+	base, err := image.OpenLayout(baseDir)
 	if err != nil {
 		return nil, err
 	}
-	alias, err := image.CreateLayout(dir)
+	l, err := image.CreateLayout(dir)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := alias.AddOnTop(imageDebianCeph, own, ImageCeph, image.Config{}, nil); err != nil {
-		return nil, fmt.Errorf("creating %s: %w", imageDebianCeph, err)
+	if _, err := l.AddOnTop(name, base, baseName, image.Config{}, nil); err != nil {
+		return nil, fmt.Errorf("creating %s: %w", name, err)
 	}
-	return alias, nil
+	return l, nil
 }

@@ -49,10 +49,13 @@ func (l *Lab) helm(ctx context.Context, chart string, values []string, args ...s
 	switch chart {
 	case OperatorChart:
 		if build.OtherCSI() {
-			layers = append(layers, otherCSIValues())
+			layers = append(layers, CSIImageValues(build.ImageCSI))
 		}
 	case DriversChart:
 		args = append(args, "--values", filepath.Join(dir, "values-rook.yaml"))
+		if build.OtherCSI() {
+			layers = append(layers, "operatorConfig: "+onKernelNodes())
+		}
 	case ClusterChart:
 		cluster, err := l.clusterValues()
 		if err != nil {

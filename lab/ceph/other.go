@@ -2,13 +2,11 @@ package ceph
 
 import (
 	"bytes"
-	"context"
 	"regexp"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/castellan-storage/castellan/lab/build"
+	"github.com/castellan-storage/castellan/lab/kernelnode"
 )
 
 // classDir matches the line of ceph.conf that repairs Debian's build, and its comment.
@@ -23,35 +21,40 @@ func ForCephImage(conf []byte) []byte {
 	return classDir.ReplaceAll(conf, nil)
 }
 
-// forCSIImage makes ImageSet name the other CSI image, if there is one.
+// forCSIImage makes ImageSet name the other CSI images, if there are any.
 func forCSIImage(manifests []byte) []byte {
-	if !build.OtherCSI() {
-		return manifests
+	if build.OtherCSI() {
+		manifests = bytes.ReplaceAll(manifests, []byte("plugin: "+DriverImage), []byte("plugin: "+build.ImageCSI))
 	}
-	return bytes.ReplaceAll(manifests, []byte("plugin: "+DriverImage), []byte("plugin: "+build.ImageCSI))
+	if build.OtherAddons() {
+		manifests = bytes.ReplaceAll(manifests, []byte("addons: "+DriverImage), []byte("addons: "+build.ImageAddons))
+	}
+	return manifests
 }
 
-// otherCSIValues are the values of OperatorChart for the other CSI image.
-func otherCSIValues() string {
-	repository, tag, _ := strings.Cut(build.ImageCSI, ":")
+// CSIImageValues returns the values of OperatorChart that make the drivers run an image.
+func CSIImageValues(name string) string {
+	repository, tag, _ := strings.Cut(name, ":")
 	return "csi: {cephcsi: {repository: " + repository + ", tag: " + tag + "}}"
 }
 
-// FirstClaim sets up BlockStorage and provisions the example PVC, without mounting it. ceph-csi maps volumes with krbd,
-// which only a kernel node has. bin holds csi-standin, which still replaces the sidecar of csi-addons.
-func (l *Lab) FirstClaim(ctx context.Context, bin string) error {
-	if err := LoadDriver(ctx, bin); err != nil {
-		return err
+// NodePluginsOn returns a Driver's spec.nodePlugin, as JSON, that keeps the node plugins on some nodes.
+func NodePluginsOn(nodes ...string) string {
+	return `{"tolerations":[{"operator":"Exists"}],"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[` +
+		`{"matchExpressions":[{"key":"kubernetes.io/hostname","operator":"In","values":["` + strings.Join(nodes, `","`) + `"]}]}]}}}}`
+}
+
+// onKernelNodes returns the member driverSpecDefaults of an OperatorConfig's spec for the other CSI image, as JSON.
+// ceph-csi's RBD plugin exits on a node without the kernel module rbd, which only the kernel nodes are sure to have.
+func onKernelNodes() string {
+	return `{"driverSpecDefaults":{"nodePlugin":` + NodePluginsOn(kernelnode.Names()...) + `}}`
+}
+
+// driverSettings returns the manifest of the OperatorConfig.
+func driverSettings() ([]byte, error) {
+	settings, err := files.ReadFile("files/csi.yaml")
+	if err != nil || !build.OtherCSI() {
+		return settings, err
 	}
-	if err := l.BlockStorage(ctx); err != nil {
-		return err
-	}
-	if err := l.ApplyExamples(ctx, "pvc-rbd.yaml"); err != nil {
-		return err
-	}
-	if _, err := l.WaitBound(ctx, PVC{metav1.NamespaceDefault, "rbd-pvc"}); err != nil {
-		return err
-	}
-	l.logf("the volume was not mounted: ceph-csi needs a kernel node for that")
-	return nil
+	return patched(settings, `{"spec":`+onKernelNodes()+`}`)
 }

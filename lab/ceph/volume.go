@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -117,7 +118,7 @@ func (l *Lab) applyDriver(ctx context.Context, driver string) error {
 	if l.Helm {
 		return l.InstallChart(ctx, DriversChart, "drivers: {"+driver+": {enabled: true}}")
 	}
-	settings, err := files.ReadFile("files/csi.yaml")
+	settings, err := driverSettings()
 	if err != nil {
 		return err
 	}
@@ -163,6 +164,24 @@ func (l *Lab) WaitReady(ctx context.Context, resource, name string) error {
 		}
 		l.logf("%s %s is Ready", o.GetKind(), name)
 		return nil
+	})
+}
+
+// WaitRegistered waits until the kubelet of a node has registered a driver, such as "rbd". On a kernel node, that can
+// be many seconds after the driver's pod is ready.
+func (l *Lab) WaitRegistered(ctx context.Context, driver, node string) error {
+	api, err := l.client()
+	if err != nil {
+		return err
+	}
+
+	name := Namespace + "." + driver + ".csi.ceph.com"
+	return retry(ctx, name+" on "+node, func() error {
+		n, err := api.StorageV1().CSINodes().Get(ctx, node, metav1.GetOptions{})
+		if err == nil && !slices.ContainsFunc(n.Spec.Drivers, func(d storagev1.CSINodeDriver) bool { return d.Name == name }) {
+			err = errors.New("it is not registered")
+		}
+		return err
 	})
 }
 

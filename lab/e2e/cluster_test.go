@@ -29,6 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/ceph"
 	labstate "github.com/castellan-storage/castellan/lab/cluster/state"
 	"github.com/castellan-storage/castellan/lab/image"
+	"github.com/castellan-storage/castellan/lab/kernelnode"
 	"github.com/castellan-storage/castellan/lab/load"
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
@@ -64,6 +65,20 @@ type cluster struct {
 	log bytes.Buffer
 	// canary is the content of an object that must always be readable.
 	canary []byte
+}
+
+// volumeNodes returns the nodes on which volumes can be mounted.
+func volumeNodes() []string {
+	if build.OtherCSI() {
+		return kernelnode.Names()
+	}
+	return []string{"node1", "node2", "node3"}
+}
+
+// nextVolumeNode returns another one of volumeNodes, which has to read from Ceph what node has written.
+func nextVolumeNode(node string) string {
+	nodes := volumeNodes()
+	return nodes[(slices.Index(nodes, node)+1)%len(nodes)]
 }
 
 // start starts a lab with the operator image. Each node has one disk, plus one per mention in

@@ -114,6 +114,7 @@ func TestDisasterRecovery(t *testing.T) {
 	c.blockStorage(t)
 	d := &drill{cluster: c, primary: c.addSite(t), secondary: &c.ceph}
 	d.pair(t)
+	d.lab.Apply(t, drServer+d.lab.MustKubectl(t, "-n", ceph.SiteNamespace, "get", "secret", "rook-csi-rbd-provisioner", "-o", "jsonpath={.data}"))
 	_ = t.Run("failover", func(t *testing.T) {
 		d.protect(t)
 		d.failOver(t)
@@ -233,7 +234,6 @@ func (d *drill) pair(t *testing.T) {
 		return err
 	})
 	measured(t, "dr/pairing-to-mappings-published", time.Since(begun))
-	d.lab.Apply(t, drServer+d.lab.MustKubectl(t, "-n", ceph.SiteNamespace, "get", "secret", "rook-csi-rbd-provisioner", "-o", "jsonpath={.data}"))
 }
 
 // testAbort ends the operator's connections to both peers as an assertion in librados does.

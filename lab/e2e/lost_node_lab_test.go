@@ -63,7 +63,16 @@ func startMoveLab(t *testing.T, provider string, fields ...string) *moveLab {
 	l.up(t)
 	noError(t, l.ceph.ApplyExamples(t.Context(), "pool-test.yaml"))
 	l.lab.Apply(t, readExample(t, "storageclass-rbd.yaml", "layering,fast-diff,object-map,deep-flatten,exclusive-lock", "layering"))
-	for _, name := range kernelnode.Names() {
+	l.joinKernelNodes(t, kernelnode.Names()...)
+	noError(t, l.ceph.PrepareDriver(stepContext(t), rbdDriver))
+	noError(t, l.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", "replicapool"))
+	return l
+}
+
+// joinKernelNodes adds those of the kernel nodes that the lab lacks.
+func (l *moveLab) joinKernelNodes(t *testing.T, names ...string) {
+	t.Helper()
+	for _, name := range names {
 		g, err := kernelnode.Open(l.lab.Name, name)
 		if errors.Is(err, guest.ErrNotUp) {
 			g, err = kernelnode.Join(t.Context(), l.lab.Name, name)
@@ -71,9 +80,6 @@ func startMoveLab(t *testing.T, provider string, fields ...string) *moveLab {
 		noError(t, err)
 		l.addresses[name] = g.Address().Addr().String()
 	}
-	noError(t, l.ceph.PrepareDriver(stepContext(t), rbdDriver))
-	noError(t, l.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", "replicapool"))
-	return l
 }
 
 // revive reconnects or boots the kernel nodes that an earlier run has left lost.
@@ -116,12 +122,21 @@ func (l *moveLab) runDrivers(t *testing.T, fencing bool, drivers ...string) {
 	for _, driver := range drivers {
 		l.lab.Apply(t, fmt.Sprintf(moveDriver, driver, fencing))
 	}
+	l.awaitDrivers(t, drivers...)
+}
+
+// awaitDrivers waits until the pods of the drivers match their current spec.
+func (l *moveLab) awaitDrivers(t *testing.T, drivers ...string) {
+	t.Helper()
 	for _, driver := range drivers {
 		name := ceph.Namespace + "." + driver + ".csi.ceph.com"
 		generation := l.kubectl(t, "get", "drivers.csi.ceph.io/"+name, "-o", "jsonpath={.metadata.generation}")
 		l.waitForField(t, ceph.Namespace, "drivers.csi.ceph.io/"+name, ".status.observedGeneration", generation)
 		l.kubectl(t, "rollout", "status", "daemonset/"+name+"-nodeplugin", "--timeout="+stepTimeout.String())
 		l.kubectl(t, "rollout", "status", "deployment/"+name+"-ctrlplugin", "--timeout="+stepTimeout.String())
+		for node := range l.addresses {
+			noError(t, l.ceph.WaitRegistered(stepContext(t), driver, node))
+		}
 	}
 }
 

@@ -69,7 +69,9 @@ func TestOtherImages(t *testing.T) {
 	if conf := sh.run(t, kubectl+"get configmap rook-config-override -o yaml"); strings.Contains(conf, "osd_class_dir") {
 		t.Errorf("the other image gets the repair of Debian's:\n%s", conf)
 	}
-	sh.expect(t, "kubectl get pvc rbd-pvc", 0, "Bound")
+	if !regexp.MustCompile(`rook-ceph-block +read +kernel +\S+ +passed`).Match(up) {
+		t.Error("make up has not read a volume on the kernel node")
+	}
 	if after, err := build.Lookup("golden"); err != nil || after.Golden != own.Golden {
 		t.Errorf("labs with the usual images now start from %q (%v), want %s", after.Golden, err, own.Golden)
 	}

@@ -111,11 +111,12 @@ func (c *cluster) checkCopies(t *testing.T, pvc ceph.PVC, driver string, writers
 	c.lab.MustKubectl(t, "-n", pvc.Namespace, "exec", writers[0].pod.Name, "--", "dd", "if=/dev/zero", "of=after-snapshot", "count=1", "conv=fsync")
 
 	restored := c.createPVCIn(t, pvc.Namespace, "pvc-"+driver+"-restore.yaml", classes...)
-	c.verify(t, restored, "node2", beforeSnapshot...)
-	c.runOnVolume(t, restored, "node2", "test", "!", "-e", "after-snapshot")
+	nodes := volumeNodes()
+	c.verify(t, restored, nodes[1], beforeSnapshot...)
+	c.runOnVolume(t, restored, nodes[1], "test", "!", "-e", "after-snapshot")
 
 	beforeClone := progressOf(t, writers)
-	c.verify(t, c.createPVCIn(t, pvc.Namespace, "pvc-"+driver+"-clone.yaml", classes...), "node3", beforeClone...)
+	c.verify(t, c.createPVCIn(t, pvc.Namespace, "pvc-"+driver+"-clone.yaml", classes...), nodes[len(nodes)-1], beforeClone...)
 }
 
 func progressOf(t *testing.T, writers []*writer) (reports []writerReport) {
@@ -186,7 +187,6 @@ type disruption struct {
 // survive runs each disruption as a subtest with a new writer on each of nodes,
 // then verifies each writer's records on the next node.
 func (c *cluster) survive(t *testing.T, pvc ceph.PVC, nodes []string, disruptions ...disruption) {
-	next := map[string]string{"node1": "node2", "node2": "node3", "node3": "node1"}
 	for _, d := range disruptions {
 		ok := t.Run(d.name, func(t *testing.T) {
 			var writers []*writer
@@ -197,7 +197,7 @@ func (c *cluster) survive(t *testing.T, pvc ceph.PVC, nodes []string, disruption
 			var longest time.Duration
 			for i, w := range writers {
 				r := w.stop(t)
-				c.verify(t, pvc, next[nodes[i]], r)
+				c.verify(t, pvc, nextVolumeNode(nodes[i]), r)
 				longest = max(longest, r.LongestPause)
 			}
 			measured(t, pvc.Name+"/"+strings.ReplaceAll(d.name, " ", "-")+"/longest-pause", longest)

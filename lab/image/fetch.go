@@ -14,8 +14,8 @@ import (
 	"github.com/castellan-storage/castellan/lab/command"
 )
 
-// archivePrefix marks a source that is a file.
-const archivePrefix = "oci-archive:"
+// ArchivePrefix marks a source that is a file.
+const ArchivePrefix = "oci-archive:"
 
 // Fetch makes dir a layout with one image, under the given name. source is a reference to a registry, such as
 // quay.io/ceph/ceph:v19.2.3, or oci-archive:FILE. It runs skopeo, which picks this machine's architecture, uses the
@@ -25,7 +25,7 @@ func Fetch(ctx context.Context, source, dir, name string) error {
 		return err
 	}
 	from := source
-	if !strings.HasPrefix(source, archivePrefix) {
+	if !strings.HasPrefix(source, ArchivePrefix) {
 		from = "docker://" + source
 	}
 	args := []string{"skopeo", "copy", "--quiet", "--remove-signatures", from, "oci:" + dir + ":" + name}

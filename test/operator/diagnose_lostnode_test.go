@@ -42,9 +42,9 @@ func TestWhyNamesTheLostNode(t *testing.T) {
 {apiVersion: storage.k8s.io/v1, kind: VolumeAttachment, metadata: {name: %[1]s},
   spec: {attacher: %[1]s.csi.ceph.com, nodeName: worker, source: {persistentVolumeName: %[1]s}}}`, driver))
 		w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: `+driver+`.csi.ceph.com-ctrlplugin, namespace: csi}}`, `{"readyReplicas":1}`)
+		w.nodePlugin(driver, "n1", ready)
 	}
 	w.createWithStatus(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: shop}, spec: {volumeName: rbd}}`, `{"phase":"Bound"}`)
-	w.createWithStatus(`{apiVersion: v1, kind: Pod, metadata: {name: rbd, namespace: csi, labels: {app: rbd.csi.ceph.com-nodeplugin}}, spec: {nodeName: n1}}`, ready)
 	w.createWithStatus(`{apiVersion: v1, kind: Pod, metadata: {name: old, namespace: shop}, spec: {nodeName: worker}}`, ready)
 	w.createWithStatus(`{apiVersion: v1, kind: Pod, metadata: {name: new, namespace: shop},
   spec: {nodeName: n1, volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}`, `{"phase":"Pending"}`)

@@ -113,6 +113,35 @@ func (w *world) whyOfSecrets() {
 	}
 }
 
+// nodePlugin creates a driver's node plugin with a status, such as podReady.
+func (w *world) nodePlugin(driver, node, status string) {
+	w.createWithStatus(fmt.Sprintf(`{apiVersion: v1, kind: Pod, metadata: {name: %s-%s, namespace: csi, labels: {app: %[1]s.csi.ceph.com-nodeplugin}},
+  spec: {nodeName: %[2]s}}`, driver, node), status)
+}
+
+const podReady = `{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}`
+
+// A PVC without a pod has no node yet, but it needs a node plugin somewhere.
+func TestWhyChecksNodePluginsWithoutANode(t *testing.T) {
+	const crashing = `{"phase":"Running","containerStatuses":[{"name":"csi-rbdplugin","state":{"waiting":{"reason":"CrashLoopBackOff"}},
+		"lastState":{"terminated":{"exitCode":255,"message":"error occurred while running modprobe args: [rbd]"}}}]}`
+	w := newWorld(t)
+	w.create(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: csi}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}`)
+	w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`, `{"readyReplicas":1}`)
+	w.settle()
+	w.pvc("data", "rbd", ns, "vms")
+	w.why("sc/data", "problem|CSI driver rbd.csi.ceph.com: has no node plugin on any node => *spec.nodePlugin*")
+
+	const cause = "|Pod csi/rbd-n1: failed *modprobe* => install the kernel module rbd on node n1*"
+	w.nodePlugin("rbd", "n1", crashing)
+	w.why("sc/data", "problem"+cause)
+
+	w.nodePlugin("rbd", "n2", podReady)
+	w.why("sc/data", "warning"+cause)
+}
+
 func TestWhyAndHealth(t *testing.T) {
 	w := newWorld(t)
 	w.create(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: csi}}
@@ -127,6 +156,7 @@ func TestWhyAndHealth(t *testing.T) {
 	controller := w.parse(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`)[0]
 	w.must(w.c.Create(t.Context(), controller))
 	w.must(w.c.Status().Patch(t.Context(), controller, client.RawPatch(types.MergePatchType, []byte(`{"status":{"readyReplicas":1}}`))))
+	w.nodePlugin("rbd", "client", podReady)
 	w.why("cephblockpool/fast", "problem|CephBlockPool rook-ceph/fast: the operator has not reconciled it*")
 	w.settle()
 	w.health(why.OK)

@@ -33,6 +33,37 @@ func TestDriverPodIsDiagnosed(t *testing.T) {
 	}
 }
 
+// A controller that is not ready for another reason must not hide why no volume can be mounted.
+func TestCrashingNodePluginsAreNoRollout(t *testing.T) {
+	labels := func(plugin string) map[string]string { return map[string]string{"app": "rbd.csi.ceph.com-" + plugin} }
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: labels("nodeplugin")}}
+	crash := &corev1.ContainerStateTerminated{ExitCode: 255, Message: "modprobe: FATAL: Module rbd not found"}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{LastTerminationState: corev1.ContainerState{Terminated: crash}}}
+	api, err := kittest.NewStore(clientgoscheme.Scheme, pod)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
+	s := driverState{
+		deployment: &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: labels("ctrlplugin")}}},
+		daemonSet: &appsv1.DaemonSet{
+			Spec:   appsv1.DaemonSetSpec{Selector: &metav1.LabelSelector{MatchLabels: pod.Labels}},
+			Status: appsv1.DaemonSetStatus{DesiredNumberScheduled: 3},
+		},
+	}
+	s.setPodCounts(&d.Status)
+
+	if err := (&driverController{live: api.Client()}).observePods(t.Context(), d, &s); err != nil {
+		t.Fatal(err)
+	}
+	var p kit.Plan
+	s.report(&p, d)
+
+	if p.Wait.Reason != ReasonPodsFailing || !p.Wait.Blocked || !strings.Contains(p.Wait.Message, crash.Message) {
+		t.Errorf("the wait is %+v, want it blocked by PodsFailing with the driver's error", p.Wait)
+	}
+}
+
 // With the strategy Recreate, the pod would keep an update from starting any controller.
 func TestControllerPodOfALostNodeIsDeleted(t *testing.T) {
 	for ready, wantForced := range map[corev1.ConditionStatus]bool{corev1.ConditionUnknown: true, corev1.ConditionTrue: false} {

@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/daemons"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -32,6 +33,7 @@ const (
 	ReasonKMSConfigNotFound      = "KMSConfigNotFound"
 	ReasonNameTaken              = "DriverNameTaken"
 	ReasonRollingOut             = "RollingOut"
+	ReasonPodsFailing            = "PodsFailing"
 )
 
 // prerequisitePoll is how often a missing prerequisite of the pods is looked for. It is not watched.
@@ -66,8 +68,10 @@ type driverState struct {
 	deployment *appsv1.Deployment
 	daemonSet  *appsv1.DaemonSet
 	addons     *appsv1.DaemonSet
-	// diagnosis explains the first pod that does not run.
-	diagnosis string
+	// denied is why the API server refuses to create the controller's pods.
+	denied string
+	// diagnoses explain the first pod of each workload that does not run.
+	diagnoses []diagnose.Diagnosis
 	// lostPods are the controller plugin's pods on lost nodes. They are looked for only while its Deployment is stuck.
 	lostPods daemons.LostPods
 	// oldPod names a pod of a deleted node plugin DaemonSet that may still run.

@@ -51,37 +51,50 @@ func (c *driverController) Observe(ctx context.Context, d *csiv1.Driver) (driver
 	return s, nil
 }
 
-// observePods diagnoses a workload that has not advanced since the last reconcile. Driver pods are
+// observePods diagnoses the workloads that have not advanced since the last reconcile. Driver pods are
 // not cached, so they are not listed at every step of a rollout.
 func (c *driverController) observePods(ctx context.Context, d *csiv1.Driver, s *driverState) error {
 	stuck := func(now, was *csiv1.PodCount) bool {
 		return now != nil && was != nil && *now == *was && !now.Complete()
 	}
-	var selector *metav1.LabelSelector
-	controllerStuck := stuck(countDeployment(s.deployment), d.Status.ControllerPlugin)
-	switch {
-	case controllerStuck:
-		selector = s.deployment.Spec.Selector
-		s.diagnosis = diagnose.Deployment(s.deployment, nil)
-	case stuck(countDaemonSet(s.daemonSet), d.Status.NodePlugin):
-		selector = s.daemonSet.Spec.Selector
-	case stuck(countDaemonSet(s.addons), d.Status.NodePluginAddons):
-		selector = s.addons.Spec.Selector
-	default:
-		return nil
-	}
-	list, err := kube.List(ctx, c.live, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels(selector.MatchLabels))
-	if err != nil {
-		return fmt.Errorf("listing the driver's pods: %w", err)
-	}
-	for i := 0; i < len(list.Items) && s.diagnosis == ""; i++ {
-		s.diagnosis = diagnose.Pod(&list.Items[i])
-	}
-	if controllerStuck {
+
+	if stuck(countDeployment(s.deployment), d.Status.ControllerPlugin) {
+		s.denied = diagnose.Deployment(s.deployment, nil)
+		pods, err := c.diagnosePods(ctx, d.Namespace, s.deployment.Spec.Selector, s)
+		if err != nil {
+			return err
+		}
+
 		// Its sidecars act only while they hold their leases. The cache has only the metadata of nodes.
-		s.lostPods, err = daemons.ObserveLostPods(ctx, access.Reader{Cache: c.live, Live: c.live}, list.Items, 0)
+		s.lostPods, err = daemons.ObserveLostPods(ctx, access.Reader{Cache: c.live, Live: c.live}, pods, 0)
+		if err != nil {
+			return err
+		}
+	}
+
+	var err error
+	if stuck(countDaemonSet(s.daemonSet), d.Status.NodePlugin) {
+		_, err = c.diagnosePods(ctx, d.Namespace, s.daemonSet.Spec.Selector, s)
+	} else if stuck(countDaemonSet(s.addons), d.Status.NodePluginAddons) {
+		_, err = c.diagnosePods(ctx, d.Namespace, s.addons.Spec.Selector, s)
 	}
 	return err
+}
+
+// diagnosePods returns the pods of a workload, and records the diagnosis of the first one that does not run.
+func (c *driverController) diagnosePods(ctx context.Context, namespace string, selector *metav1.LabelSelector, s *driverState) ([]corev1.Pod, error) {
+	list, err := kube.List(ctx, c.live, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels(selector.MatchLabels))
+	if err != nil {
+		return nil, fmt.Errorf("listing the driver's pods: %w", err)
+	}
+
+	for i := range list.Items {
+		if diagnosis := diagnose.Inspect(&list.Items[i]); diagnosis.Problem != "" {
+			s.diagnoses = append(s.diagnoses, diagnosis)
+			break
+		}
+	}
+	return list.Items, nil
 }
 
 // observeOldPods looks for the pods of a deleted DaemonSet, which must end before new ones start. A stopping

@@ -34,12 +34,27 @@ func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 	if s.addons != nil {
 		check("node plugin csi-addons", st.NodePluginAddons)
 	}
-	if len(pending) > 0 {
-		st.Message = strings.TrimSuffix(strings.Join(append(pending, s.diagnosis), "; "), "; ")
-		p.Await(&kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 30 * time.Second})
+	if len(pending) == 0 {
+		st.Message = "all pods are running"
 		return
 	}
-	st.Message = "all pods are running"
+
+	// A pod that crashes, or cannot be created or scheduled, is no rollout that will end by itself.
+	var failures []string
+	if s.denied != "" {
+		failures = append(failures, s.denied)
+	}
+	for _, diagnosis := range s.diagnoses {
+		failures = append(failures, diagnosis.String())
+	}
+
+	st.Message = strings.Join(append(pending, failures...), "; ")
+	wait := &kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 15 * time.Second}
+	if len(failures) > 0 {
+		wait.Reason = ReasonPodsFailing
+		wait.Blocked = true
+	}
+	p.Await(wait)
 }
 
 // countDeployment returns nil while the Deployment's controller has not seen its current spec.

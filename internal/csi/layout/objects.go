@@ -51,8 +51,22 @@ func Build(in Input) (*Objects, error) {
 	if d.addons() {
 		o.AddonsDaemonSet = d.addonsDaemonSet()
 		o.AddonsPolicy = d.addonsPolicy()
+		keepLastLogLines(&o.AddonsDaemonSet.Spec.Template.Spec)
 	}
+
+	keepLastLogLines(&o.Deployment.Spec.Template.Spec)
+	keepLastLogLines(&o.DaemonSet.Spec.Template.Spec)
 	return o, nil
+}
+
+// keepLastLogLines makes the kubelet copy the end of a failed container's log into the pod's status. A driver says
+// only there why it cannot start.
+func keepLastLogLines(pod *corev1.PodSpec) {
+	for _, containers := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
+		for i := range containers {
+			containers[i].TerminationMessagePolicy = corev1.TerminationMessageFallbackToLogsOnError
+		}
+	}
 }
 
 // Absent returns name-only objects, for deletion, for the nil fields of o.

@@ -37,11 +37,11 @@ func fieldsOf(labels map[string]string) fields {
 			plugin = "spec.controllerPlugin"
 		}
 		return fields{
-			placement: plugin + ".affinity and tolerations",
-			resources: plugin + ".resources",
-			metadata:  plugin,
-			probes:    "spec.liveness",
-			image:     "spec.imageSet",
+			placement: plugin + ".affinity and tolerations of the Driver",
+			resources: plugin + ".resources of the Driver",
+			metadata:  plugin + " of the Driver",
+			probes:    "spec.liveness of the Driver",
+			image:     "spec.imageSet of the Driver or the operator chart's value csi",
 		}
 	case labels[names.DeviceSetLabel] != "":
 		f := fieldsOf(map[string]string{"app": labels["app"]})
@@ -163,7 +163,7 @@ func Inspect(p *corev1.Pod) Diagnosis {
 		problem := fmt.Sprintf("was stopped by node %s: %s: %s", p.Spec.NodeName, p.Status.Reason, clean(p.Status.Message))
 		return Diagnosis{Pod: p.Name, Problem: problem, Remedy: "check the node and " + fieldsOf(p.Labels).resources}
 	}
-	for _, list := range [][]corev1.ContainerStatus{p.Status.InitContainerStatuses, p.Status.ContainerStatuses} {
+	for _, list := range [][]corev1.ContainerStatus{p.Status.InitContainerStatuses, mainFirst(p)} {
 		for i := range list {
 			if d := inspectContainer(p, &list[i]); d.Problem != "" {
 				return d
@@ -174,6 +174,21 @@ func Inspect(p *corev1.Pod) Diagnosis {
 		return Diagnosis{Pod: p.Name, Problem: "lost its sandbox while it started, probably because node " + p.Spec.NodeName + " restarted", Remedy: "delete the pod"}
 	}
 	return Diagnosis{}
+}
+
+// mainFirst returns the statuses of a pod's containers, beginning with the first of its spec. The kubelet sorts them
+// by name, and sidecars fail as a consequence when the main container does.
+func mainFirst(p *corev1.Pod) []corev1.ContainerStatus {
+	statuses := p.Status.ContainerStatuses
+	if len(p.Spec.Containers) == 0 {
+		return statuses
+	}
+
+	i := slices.IndexFunc(statuses, func(s corev1.ContainerStatus) bool { return s.Name == p.Spec.Containers[0].Name })
+	if i <= 0 {
+		return statuses
+	}
+	return slices.Concat(statuses[i:i+1], statuses[:i], statuses[i+1:])
 }
 
 // ReleaseVolumes returns the step that makes Kubernetes detach the volumes of an unreachable node.
@@ -289,9 +304,15 @@ func explainCrash(p *corev1.Pod, container string, end *corev1.ContainerStateTer
 	problem = strings.TrimSuffix(fmt.Sprintf("failed in container %s with exit code %d: %s", container, end.ExitCode, errorLine(end.Message)), ": ")
 	isDaemon := container == p.Labels["ceph_daemon_type"]
 	signal := map[int32]string{exitSIGABRT: "an abort", exitSIGSEGV: "a segmentation fault"}[end.ExitCode]
+	module := missingModule.FindStringSubmatch(problem)
 	switch {
 	case strings.Contains(problem, "exec format error"):
 		remedy = otherArchitecture(p, image)
+	case strings.Contains(problem, "CPU does not support"): // glibc's words
+		remedy = "change " + image + " to an image for older CPUs; if node " + p.Spec.NodeName + " is a virtual machine, give it the host's CPU type instead"
+	case module != nil:
+		remedy = "install the kernel module " + module[1] + " on node " + p.Spec.NodeName + " and load it at boot; if the node needs no such volumes, exclude it with " +
+			fieldsOf(p.Labels).placement
 	case strings.Contains(problem, "Input/output error") && container != "activate":
 		remedy = "check the daemon's disk and the kernel's log on node " + p.Spec.NodeName
 	case isDaemon && signal != "":
@@ -390,10 +411,12 @@ func Denied(subject string, podLabels map[string]string, refusal string) string 
 }
 
 var (
-	// logPrefix is the timestamp, thread and level of a Ceph log line.
-	logPrefix = regexp.MustCompile(`^.*?\d{4}-\d\d-\d\dT\S+ [0-9a-f]+ +-?\d+ `)
-	errorWord = regexp.MustCompile(`(?i)error|fail|unable|cannot|denied|assert|caught signal| -1 `)
-	cephxKey  = regexp.MustCompile(`A[Qg][A-Za-z0-9+/]{36,}=+`)
+	// logPrefix is the timestamp, thread and level of a Ceph log line, or the header of a line of klog.
+	logPrefix = regexp.MustCompile(`^.*?\d{4}-\d\d-\d\dT\S+ [0-9a-f]+ +-?\d+ |^[IWEF]\d{4} [\d:.]+ +\d+ \S+:\d+\] `)
+	// missingModule matches ceph-csi's error when modprobe fails, and captures the module.
+	missingModule = regexp.MustCompile(`running modprobe args: \[([\w-]+)\]`)
+	errorWord     = regexp.MustCompile(`(?i)error|fail|unable|cannot|denied|assert|caught signal| -1 `)
+	cephxKey      = regexp.MustCompile(`A[Qg][A-Za-z0-9+/]{36,}=+`)
 )
 
 // errorLine returns the last line of a log that reads like an error, or else the last line.

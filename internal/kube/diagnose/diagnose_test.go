@@ -64,6 +64,38 @@ func TestPod(t *testing.T) {
 	}
 }
 
+func TestDriverThatCannotStart(t *testing.T) {
+	// The first log is that of ceph-csi v3.17.0, and the second has the words of glibc.
+	const (
+		noModule = `E0101 11:17:02.118245    4711 rbd_util.go:330] modprobe failed
+F0101 11:17:02.118301    4711 driver.go:171] modprobe of kernel module "rbd" failed (an error (exit status 1) occurred while running modprobe args: [rbd]): ` +
+			"modprobe: FATAL: Module rbd not found in directory /lib/modules/6.8.0\n"
+		oldCPU = "Fatal glibc error: CPU does not support x86-64-v3\n"
+	)
+	for _, c := range []struct{ name, app, log, want string }{
+		{"a missing kernel module is named without the log's time", "nodeplugin", noModule,
+			`csi-rbdplugin with exit code 255: modprobe of .*Module rbd not found.*\(install the kernel module rbd on node n1.*spec.nodePlugin.affinity`},
+		{"an old CPU is named, and not the sidecar that waits for the driver", "ctrlplugin", oldCPU,
+			`csi-rbdplugin with exit code 255: .*x86-64-v3 \(change spec.imageSet .* for older CPUs; if node n1 is a virtual machine`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			sidecar := ended(1, "Error", "Failed to connect to the CSI driver").ContainerStatuses[0]
+			sidecar.Name = "csi-attacher"
+			driver := ended(255, "Error", c.log).ContainerStatuses[0]
+			driver.Name = "csi-rbdplugin"
+			pod := &corev1.Pod{
+				ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: map[string]string{"app": "rbd.csi.ceph.com-" + c.app}},
+				Spec:       corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: driver.Name}, {Name: sidecar.Name}}},
+				Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{sidecar, driver}},
+			}
+
+			if got := Pod(pod); !regexp.MustCompile(c.want).MatchString(got) {
+				t.Errorf("the diagnosis is %q, want it to match %s", got, c.want)
+			}
+		})
+	}
+}
+
 func TestDeployment(t *testing.T) {
 	meta := metav1.ObjectMeta{Labels: map[string]string{"app": "rook-ceph-mgr"}}
 	d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: meta.Labels}, Template: corev1.PodTemplateSpec{ObjectMeta: meta}}}

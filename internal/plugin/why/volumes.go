@@ -226,14 +226,33 @@ func (q *inquiry) driver(name, node string) (*Finding, string) {
 		return f.is(Problem, "has no controller plugin").needs(q.resource("Driver", namespace, name)), namespace
 	}
 	f.needs(controller.unlessOK())
-	var pods corev1.PodList
-	nodePlugin := client.MatchingLabels{"app": name + "-nodeplugin"}
-	onNode := client.MatchingFields{"spec.nodeName": node}
-	if node != "" && q.list(f, &pods, client.InNamespace(namespace), nodePlugin, onNode) {
-		f.needs(follow(unready(pods.Items), q.pod)...)
-		if len(pods.Items) == 0 {
-			f.is(Problem, "has no node plugin on %s", node).do("check the affinity and tolerations in spec.nodePlugin of Driver %s/%s", namespace, name)
-		}
+	return q.withNodePlugins(f, &drivers.Items[i], node), namespace
+}
+
+// withNodePlugins adds the node plugin that a volume needs on node. If node is "", any node plugin will do.
+func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string) *Finding {
+	options := []client.ListOption{client.InNamespace(driver.Namespace), client.MatchingLabels{"app": driver.Name + "-nodeplugin"}}
+	if node != "" {
+		options = append(options, client.MatchingFields{"spec.nodeName": node})
 	}
-	return f, namespace
+	var pods corev1.PodList
+	if !q.list(f, &pods, options...) {
+		return f
+	}
+	if len(pods.Items) == 0 {
+		return f.is(Problem, "has no node plugin on %s", cmp.Or(node, "any node")).
+			do("check the affinity and tolerations in spec.nodePlugin of Driver %s/%s", driver.Namespace, driver.Name)
+	}
+
+	failing := unready(pods.Items)
+	if len(failing) == 0 {
+		return f
+	}
+
+	// The volume can still be mounted on the other nodes.
+	plugins := about("node plugins").is(Problem, "%d of %d are not ready", len(failing), len(pods.Items)).needs(follow(failing, q.pod)...)
+	if len(failing) < len(pods.Items) {
+		plugins = plugins.tolerated()
+	}
+	return f.needs(plugins)
 }

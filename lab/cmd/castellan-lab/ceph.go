@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/lab/build"
 	"github.com/castellan-storage/castellan/lab/ceph"
 	"github.com/castellan-storage/castellan/lab/cluster"
+	"github.com/castellan-storage/castellan/lab/guest"
+	"github.com/castellan-storage/castellan/lab/kernelnode"
 	"github.com/castellan-storage/castellan/lab/load"
 )
 
@@ -65,20 +68,8 @@ func newCephUpCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if volume && build.OtherCSI() {
-			volume = false
-			if err := lab.FirstClaim(ctx, bin); err != nil {
-				return err
-			}
-		}
 		if volume {
-			if err := ceph.LoadDriver(ctx, bin); err != nil {
-				return err
-			}
-			if err := lab.BlockStorage(ctx); err != nil {
-				return err
-			}
-			if err := lab.Verify(ctx, bin); err != nil {
+			if err := verifyVolume(ctx, l.Name, bin, &lab); err != nil {
 				return err
 			}
 		}
@@ -104,6 +95,31 @@ To stop the lab and delete its data:
 		return nil
 	}
 	return c
+}
+
+// verifyVolume installs the RBD driver with a pool and a StorageClass, and runs the plugin's verify.
+func verifyVolume(ctx context.Context, name, bin string, lab *ceph.Lab) error {
+	if err := ceph.LoadDriver(ctx, bin); err != nil {
+		return err
+	}
+
+	// ceph-csi maps volumes with krbd, which only a kernel node has.
+	if _, err := kernelnode.Open(name, kernelnode.Name); build.OtherCSI() && errors.Is(err, guest.ErrNotUp) {
+		_, _ = fmt.Fprintf(lab.Out, "%6.1fs  starting the node %s, on which ceph-csi can mount volumes\n", time.Since(lab.Begun).Seconds(), kernelnode.Name)
+		if _, err := kernelnode.Join(ctx, name, kernelnode.Name); err != nil {
+			return err
+		}
+	}
+
+	if err := lab.BlockStorage(ctx); err != nil {
+		return err
+	}
+	if build.OtherCSI() {
+		if err := lab.WaitRegistered(ctx, "rbd", kernelnode.Name); err != nil {
+			return err
+		}
+	}
+	return lab.Verify(ctx, bin)
 }
 
 // loadOperator builds the operator image for new nodes and sets lab.Load to import it into running

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"sort"
 	"strings"
 	"text/tabwriter"
@@ -110,7 +111,7 @@ func newImageRemoveCmd() *cobra.Command {
 
 func newImageOthersCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "others", Short: "Print the images of " + build.EnvCephImage + " and " + build.EnvCSIImage + ", with their digests", Args: cobra.NoArgs,
+		Use: "others", Short: "Print the images that " + build.EnvCephImage + " and similar variables name, with their digests", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			dir, err := cache.Dir()
 			if err != nil {
@@ -118,7 +119,12 @@ func newImageOthersCmd() *cobra.Command {
 			}
 			others, err := build.OtherImages(dir)
 			for _, o := range others {
-				fmt.Printf("%s is %s (%s)\n", o.Name, o.Source, o.Digest)
+				// The line is recorded with a test's result, where a directory of this machine means nothing.
+				source := o.Source
+				if file, ok := strings.CutPrefix(source, image.ArchivePrefix); ok {
+					source = "the archive " + filepath.Base(file)
+				}
+				fmt.Printf("%s is %s (%s)\n", o.Name, source, o.Digest)
 			}
 			return err
 		},
