@@ -33,9 +33,9 @@
     - name: "[Deletion](operations/deletion.md), with data destroyed or retained"
       tests: TestDeletion
     - name: "[A lost node](operations/lost-node.md): fencing, moving its kernel RBD and CephFS volumes, and its return"
-      tests: TestLostNode TestFencedStorageNode
-      limits: With a stand-in for ceph-csi. Shared addresses, several lost nodes and a dead kubelet only in simulation. A malicious node can get addresses fenced that the operator does not know.
-      readme: Fencing a lost node; with a stand-in for ceph-csi
+      tests: TestLostNode TestFencedStorageNode TestCephCSI
+      limits: With ceph-csi itself, only a power cut. Shared addresses, several lost nodes and a dead kubelet only in simulation. A malicious node can get addresses fenced that the operator does not know.
+      readme: Fencing a lost node
     - name: "[External clusters](guides/external-cluster.md)"
       tests: TestExternalCluster
       limits: The provider is Castellan's. Never with Rook's import scripts.
@@ -162,16 +162,19 @@
       limits: Hybrid pools only in simulation
       readme: Block pools, RADOS namespaces, clients
     - name: "[CSI drivers](guides/csi-drivers.md), and RBD and CephFS volumes: expand, snapshot, restore, clone"
-      tests: TestBlockVolumes TestSharedVolumes TestKernelMount TestDriverLeftovers
-      limits: "**No test has ceph-csi:** upstream sidecars around a [stand-in](development/lab-csi.md). It has run [once by hand](#run-once-by-hand)."
-      readme: CSI drivers and volumes; with ceph-csi itself only once by hand
+      tests: TestBlockVolumes TestSharedVolumes TestKernelMount TestDriverLeftovers TestCephCSI
+      limits: Only `TestCephCSI` has the [real driver](#real-drivers). The others have a [stand-in](development/lab-csi.md).
+      readme: CSI drivers and volumes; with ceph-csi built from source
+    - name: Shared raw block, `ReadOnlyMany` and encrypted volumes, trim, and an update of the driver under writes
+      tests: TestCephCSI
+      limits: Kernel clients only. The passphrase is in a Secret, never in a KMS.
     - name: "[Undeleting a PVC](guides/undelete.md), [space and load by PVC](guides/volume-usage.md)"
-      tests: TestUndelete TestVolumeUsage
-      limits: With ceph-csi, only undelete and the list of volumes, [once by hand](#run-once-by-hand). No load for CephFS volumes.
+      tests: TestUndelete TestVolumeUsage TestCephCSI
+      limits: Space and load only with the stand-in. No load for CephFS volumes.
     - name: "[RBD mirroring](guides/disaster-recovery.md) by snapshots, failover and failback"
-      tests: TestDisasterRecovery
-      limits: With ceph-csi and csi-addons only [once by hand](#run-once-by-hand), without a peer. Other modes only in simulation.
-      readme: RBD mirroring; never between two clusters with csi-addons
+      tests: TestDisasterRecovery TestVolumeReplication
+      limits: Both Ceph clusters are in one Kubernetes cluster. Never with Ramen. Other modes only in simulation.
+      readme: RBD mirroring
     - name: An RBD mirroring peer and an external cluster across a round trip of 300 ms
       tests: TestDistantPeer
       limits: One image, and no packet loss. Never with CephFS mirroring or multisite.
@@ -202,7 +205,10 @@
       limits: MIT's KDC and the kernel's client. Never with Active Directory.
     - name: NFS with SSSD or the host network
       tests: internal/controller/nfs/TestSecurity internal/controller/nfs/TestHostNetwork
-    - name: The NFS CSI driver, NFS exports of buckets
+    - name: "[The NFS CSI driver](guides/nfs.md#volumes-through-nfs)"
+      tests: TestCephCSI
+      limits: Never with snapshots
+    - name: NFS exports of buckets
 
 - title: Object storage
   rows:
@@ -263,8 +269,8 @@
       limits: The progress of upgrades in `status` only in simulation
       readme: kubectl plugin
     - name: "[`verify`](operations/verify.md) for block, file and bucket classes"
-      tests: TestVerify
-      limits: Never with ceph-csi, or for NFS and NVMe-oF classes
+      tests: TestVerify TestCephCSI
+      limits: Never for NVMe-oF classes
     - name: "[`mons restore-quorum`, `mons rebuild`](operations/mons.md) with several MDS ranks, [other repairs](operations/repairs.md)"
       tests: TestRepairs
       since: 2026-12-26T21:23:55Z

@@ -321,13 +321,15 @@ func (r realDriver) trim(t *testing.T) {
 	_, err := r.ceph.WaitPod(stepContext(t), pod, corev1.PodRunning)
 	noError(t, err)
 
+	image := "replicapool/" + r.volumeOf(t, pvc).VolumeAttributes["imageName"]
 	usedMiB := func() int64 {
 		var usage struct {
 			Images []struct {
 				Used int64 `json:"used_size"`
 			}
 		}
-		out, err := r.ceph.Tool(stepContext(t), nil, "rbd", "du", "--format=json", "replicapool/"+r.volumeOf(t, pvc).VolumeAttributes["imageName"])
+		// Without --exact, the objects that a trim has emptied count in full.
+		out, err := r.ceph.Tool(stepContext(t), nil, "rbd", "du", "--exact", "--format=json", image)
 		noError(t, errors.Join(err, json.Unmarshal(out, &usage)))
 		return usage.Images[0].Used >> 20
 	}
@@ -335,7 +337,6 @@ func (r realDriver) trim(t *testing.T) {
 	before := usedMiB()
 	r.inPod(t, pod, "fstrim .")
 
-	// Only whole objects of 4 MiB are counted, and the file system keeps a part of some.
 	if after := usedMiB(); before < 64 || after > before-48 {
 		t.Errorf("the image uses %d MiB after 64 MiB were deleted, and %d MiB after the trim; want at least 48 MiB back", before, after)
 	}
