@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/version"
+	utilversion "k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/castellan-storage/castellan/lab/build"
 	"github.com/castellan-storage/castellan/lab/ceph"
@@ -122,7 +122,7 @@ func (r *replicationDrill) replicate(t *testing.T) {
 
 // compareDestination requires the driver to give csi-addons the handle that "csi destination" has printed.
 func (r *replicationDrill) compareDestination(t *testing.T, driver string) {
-	if v, err := version.ParseGeneric(driver); err == nil && v.LessThan(version.MajorMinor(3, 18)) {
+	if v, err := utilversion.ParseGeneric(driver); err == nil && v.LessThan(utilversion.MajorMinor(3, 18)) {
 		t.Skipf("ceph-csi %s does not read a ClientProfileReplication; v3.18 does", driver)
 	}
 	testlab.Until(t, stepTimeout, "the VolumeReplication has the destination", func(context.Context) error {

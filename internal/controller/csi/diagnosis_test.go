@@ -64,6 +64,49 @@ func TestCrashingNodePluginsAreNoRollout(t *testing.T) {
 	}
 }
 
+func TestWhichControllerPodsAreFailing(t *testing.T) {
+	crashing := corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
+		LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1}},
+	}}}
+	unschedulable := corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: "False", Reason: corev1.PodReasonUnschedulable}}}
+	for _, c := range []struct {
+		name, node, lastReason string
+		status                 corev1.PodStatus
+		// available is the count now, and wasAvailable the count in the status.
+		available, wasAvailable int32
+		want                    bool
+	}{
+		{name: "a crashing standby fails", node: "n1", status: crashing, available: 1, wasAvailable: 1, want: true},
+		{name: "a crash loop keeps failing although the count changes", node: "n1", status: crashing, wasAvailable: 1, lastReason: ReasonPodsFailing, want: true},
+		{name: "an evicted pod has been replaced", node: "n1", status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}},
+		{name: "a standby may wait for a node", status: unschedulable, available: 1, wasAvailable: 1},
+		{name: "the only controller may not", status: unschedulable, want: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			pod := &corev1.Pod{ObjectMeta: named("p"), Spec: corev1.PodSpec{NodeName: c.node}, Status: c.status}
+			pod.Labels = map[string]string{"app": "rbd.csi.ceph.com-ctrlplugin"}
+			api, err := kittest.NewStore(clientgoscheme.Scheme, pod)
+			if err != nil {
+				t.Fatal(err)
+			}
+			d := &csiv1.Driver{ObjectMeta: named("rbd.csi.ceph.com")}
+			d.Status.ControllerPlugin = &csiv1.PodCount{Desired: 2, Available: c.wasAvailable}
+			d.Status.Conditions = []metav1.Condition{{Type: "Ready", Reason: c.lastReason}}
+			s := driverState{deployment: &appsv1.Deployment{
+				Spec:   appsv1.DeploymentSpec{Replicas: new(int32(2)), Selector: &metav1.LabelSelector{MatchLabels: pod.Labels}},
+				Status: appsv1.DeploymentStatus{AvailableReplicas: c.available},
+			}}
+
+			if err := (&driverController{live: api.Client()}).observePods(t.Context(), d, &s); err != nil {
+				t.Fatal(err)
+			}
+			if s.podsFailing != c.want {
+				t.Errorf("podsFailing = %t with %q, want %t", s.podsFailing, s.diagnoses, c.want)
+			}
+		})
+	}
+}
+
 // With the strategy Recreate, the pod would keep an update from starting any controller.
 func TestControllerPodOfALostNodeIsDeleted(t *testing.T) {
 	for ready, wantForced := range map[corev1.ConditionStatus]bool{corev1.ConditionUnknown: true, corev1.ConditionTrue: false} {

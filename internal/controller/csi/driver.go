@@ -22,7 +22,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/daemons"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -68,10 +67,10 @@ type driverState struct {
 	deployment *appsv1.Deployment
 	daemonSet  *appsv1.DaemonSet
 	addons     *appsv1.DaemonSet
-	// denied is why the API server refuses to create the controller's pods.
-	denied string
 	// diagnoses explain the first pod of each workload that does not run.
-	diagnoses []diagnose.Diagnosis
+	diagnoses []string
+	// podsFailing is true if one of those pods needs a person, so that this is no rollout that will end by itself.
+	podsFailing bool
 	// lostPods are the controller plugin's pods on lost nodes. They are looked for only while its Deployment is stuck.
 	lostPods daemons.LostPods
 	// oldPod names a pod of a deleted node plugin DaemonSet that may still run.

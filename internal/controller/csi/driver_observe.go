@@ -8,6 +8,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -20,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Observe implements kit.Controller.
@@ -54,47 +56,79 @@ func (c *driverController) Observe(ctx context.Context, d *csiv1.Driver) (driver
 // observePods diagnoses the workloads that have not advanced since the last reconcile. Driver pods are
 // not cached, so they are not listed at every step of a rollout.
 func (c *driverController) observePods(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+	// A crashing pod counts as available for a moment after each start, so changed counts are no progress then.
+	ready := meta.FindStatusCondition(d.Status.Conditions, names.ConditionReady)
+	wasFailing := ready != nil && ready.Reason == ReasonPodsFailing
 	stuck := func(now, was *csiv1.PodCount) bool {
-		return now != nil && was != nil && *now == *was && !now.Complete()
+		unchanged := now != nil && was != nil && *now == *was
+		return now != nil && !now.Complete() && (unchanged || wasFailing)
 	}
 
 	if stuck(countDeployment(s.deployment), d.Status.ControllerPlugin) {
-		s.denied = diagnose.Deployment(s.deployment, nil)
-		pods, err := c.diagnosePods(ctx, d.Namespace, s.deployment.Spec.Selector, s)
-		if err != nil {
-			return err
-		}
-
-		// Its sidecars act only while they hold their leases. The cache has only the metadata of nodes.
-		s.lostPods, err = daemons.ObserveLostPods(ctx, access.Reader{Cache: c.live, Live: c.live}, pods, 0)
-		if err != nil {
+		if err := c.observeControllerPods(ctx, d, s); err != nil {
 			return err
 		}
 	}
 
-	var err error
-	if stuck(countDaemonSet(s.daemonSet), d.Status.NodePlugin) {
-		_, err = c.diagnosePods(ctx, d.Namespace, s.daemonSet.Spec.Selector, s)
-	} else if stuck(countDaemonSet(s.addons), d.Status.NodePluginAddons) {
-		_, err = c.diagnosePods(ctx, d.Namespace, s.addons.Spec.Selector, s)
+	var selector *metav1.LabelSelector
+	switch {
+	case stuck(countDaemonSet(s.daemonSet), d.Status.NodePlugin):
+		selector = s.daemonSet.Spec.Selector
+	case stuck(countDaemonSet(s.addons), d.Status.NodePluginAddons):
+		selector = s.addons.Spec.Selector
+	default:
+		return nil
 	}
+	pods, err := c.listPods(ctx, d.Namespace, selector)
+	if err != nil {
+		return err
+	}
+	if diagnosis, _ := firstDiagnosis(pods); diagnosis != "" {
+		s.diagnoses = append(s.diagnoses, diagnosis)
+		s.podsFailing = true
+	}
+	return nil
+}
+
+func (c *driverController) observeControllerPods(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+	pods, err := c.listPods(ctx, d.Namespace, s.deployment.Spec.Selector)
+	if err != nil {
+		return err
+	}
+
+	if denied := diagnose.Deployment(s.deployment, nil); denied != "" {
+		s.diagnoses = append(s.diagnoses, denied)
+		s.podsFailing = true
+	} else if diagnosis, pod := firstDiagnosis(pods); diagnosis != "" {
+		// A standby finds no node while one of two nodes is drained. Volumes work without it.
+		standbyWithoutNode := pod.Spec.NodeName == "" && s.deployment.Status.AvailableReplicas > 0
+		s.diagnoses = append(s.diagnoses, diagnosis)
+		s.podsFailing = !standbyWithoutNode
+	}
+
+	// Its sidecars act only while they hold their leases. The cache has only the metadata of nodes.
+	s.lostPods, err = daemons.ObserveLostPods(ctx, access.Reader{Cache: c.live, Live: c.live}, pods, 0)
 	return err
 }
 
-// diagnosePods returns the pods of a workload, and records the diagnosis of the first one that does not run.
-func (c *driverController) diagnosePods(ctx context.Context, namespace string, selector *metav1.LabelSelector, s *driverState) ([]corev1.Pod, error) {
+func (c *driverController) listPods(ctx context.Context, namespace string, selector *metav1.LabelSelector) ([]corev1.Pod, error) {
 	list, err := kube.List(ctx, c.live, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels(selector.MatchLabels))
 	if err != nil {
 		return nil, fmt.Errorf("listing the driver's pods: %w", err)
 	}
+	return list.Items, nil
+}
 
-	for i := range list.Items {
-		if diagnosis := diagnose.Inspect(&list.Items[i]); diagnosis.Problem != "" {
-			s.diagnoses = append(s.diagnoses, diagnosis)
-			break
+// firstDiagnosis explains the first pod that does not run, or returns "". It skips evicted pods, which are kept
+// after they have been replaced.
+func firstDiagnosis(pods []corev1.Pod) (string, *corev1.Pod) {
+	for i := range pods {
+		pod := &pods[i]
+		if diagnosis := diagnose.Pod(pod); diagnosis != "" && !kube.PodEnded(pod) {
+			return diagnosis, pod
 		}
 	}
-	return list.Items, nil
+	return "", nil
 }
 
 // observeOldPods looks for the pods of a deleted DaemonSet, which must end before new ones start. A stopping

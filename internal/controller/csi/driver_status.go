@@ -39,18 +39,9 @@ func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 		return
 	}
 
-	// A pod that crashes, or cannot be created or scheduled, is no rollout that will end by itself.
-	var failures []string
-	if s.denied != "" {
-		failures = append(failures, s.denied)
-	}
-	for _, diagnosis := range s.diagnoses {
-		failures = append(failures, diagnosis.String())
-	}
-
-	st.Message = strings.Join(append(pending, failures...), "; ")
-	wait := &kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 15 * time.Second}
-	if len(failures) > 0 {
+	st.Message = strings.Join(append(pending, s.diagnoses...), "; ")
+	wait := &kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 30 * time.Second}
+	if s.podsFailing {
 		wait.Reason = ReasonPodsFailing
 		wait.Blocked = true
 	}
