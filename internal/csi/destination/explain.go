@@ -32,7 +32,7 @@ func Explain(cfg Config, id string, poolName PoolNamer) (string, error) {
 	for i, p := range places {
 		why := "from the handle"
 		if p.Mapped {
-			why = "by " + clusterconfig.MappingKey + ", from a profile or pool that no longer exists"
+			why = "by " + clusterconfig.MappingKey + ", for a volume that has failed over"
 		}
 		fmt.Fprintf(&b, "place %d   client profile %q, pool id %d: %s\n", i+1, p.Profile, p.Pool, why)
 		explainPlace(&b, cfg, Source{Handle: h, Location: p}, poolName)

@@ -33,7 +33,7 @@ result    ` + secondary + `
 `},
 		{"pool not known", "0001-0004-gone-0000000000000009-" + u, unknown, `handle    0001-0004-gone-0000000000000009-` + u + `
 source    client profile "gone", pool id 9, uuid ` + u + `, format version 1
-place 1   client profile "primary-cluster", pool id 1: by cluster-mapping.json, from a profile or pool that no longer exists
+place 1   client profile "primary-cluster", pool id 1: by cluster-mapping.json, for a volume that has failed over
 remote    client profile "secondary-cluster"
 pool      its name is not known
 result    ` + secondary + `
