@@ -32,6 +32,7 @@ const (
 	ReasonKMSConfigNotFound      = "KMSConfigNotFound"
 	ReasonNameTaken              = "DriverNameTaken"
 	ReasonRollingOut             = "RollingOut"
+	ReasonPodsFailing            = "PodsFailing"
 )
 
 // prerequisitePoll is how often a missing prerequisite of the pods is looked for. It is not watched.
@@ -66,8 +67,10 @@ type driverState struct {
 	deployment *appsv1.Deployment
 	daemonSet  *appsv1.DaemonSet
 	addons     *appsv1.DaemonSet
-	// diagnosis explains the first pod that does not run.
-	diagnosis string
+	// diagnoses explain the first pod of each workload that does not run.
+	diagnoses []string
+	// podsFailing is true if one of those pods needs a person, so that this is no rollout that will end by itself.
+	podsFailing bool
 	// lostPods are the controller plugin's pods on lost nodes. They are looked for only while its Deployment is stuck.
 	lostPods daemons.LostPods
 	// oldPod names a pod of a deleted node plugin DaemonSet that may still run.

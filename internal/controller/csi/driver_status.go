@@ -34,12 +34,18 @@ func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 	if s.addons != nil {
 		check("node plugin csi-addons", st.NodePluginAddons)
 	}
-	if len(pending) > 0 {
-		st.Message = strings.TrimSuffix(strings.Join(append(pending, s.diagnosis), "; "), "; ")
-		p.Await(&kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 30 * time.Second})
+	if len(pending) == 0 {
+		st.Message = "all pods are running"
 		return
 	}
-	st.Message = "all pods are running"
+
+	st.Message = strings.Join(append(pending, s.diagnoses...), "; ")
+	wait := &kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 30 * time.Second}
+	if s.podsFailing {
+		wait.Reason = ReasonPodsFailing
+		wait.Blocked = true
+	}
+	p.Await(wait)
 }
 
 // countDeployment returns nil while the Deployment's controller has not seen its current spec.

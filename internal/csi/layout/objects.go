@@ -55,8 +55,22 @@ func Build(in Input) (*Objects, error) {
 		o.AddonsPolicy = d.addonsPolicy()
 		pods = append(pods, &o.AddonsDaemonSet.Spec.Template.Spec)
 	}
+
+	for _, pod := range pods {
+		keepLastLogLines(pod)
+	}
 	o.Warnings = append(o.Warnings, d.dropRetiredFlags(pods...)...)
 	return o, nil
+}
+
+// keepLastLogLines makes the kubelet copy the end of a failed container's log into the pod's status. A driver says
+// only there why it cannot start.
+func keepLastLogLines(pod *corev1.PodSpec) {
+	for _, containers := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
+		for i := range containers {
+			containers[i].TerminationMessagePolicy = corev1.TerminationMessageFallbackToLogsOnError
+		}
+	}
 }
 
 // Absent returns name-only objects, for deletion, for the nil fields of o.
