@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin/migrate"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
@@ -129,6 +130,7 @@ func TestAdoptedDriverChangesItsVersionInAStepOfItsOwn(t *testing.T) {
 	plugin := func() corev1.Container { return get(f, adoptedController()).Spec.Template.Spec.Containers[0] }
 	f.equal("the image after the switch", "quay.io/cephcsi/cephcsi:v3.16.0", plugin().Image)
 	f.expectText("the conditions", fmt.Sprint(get(f, adoptedDriver()).Status.Conditions), "change spec.imageSet", "older than ceph-csi v3.17")
+	f.expectText("the operator's values", fmt.Sprint(must(migrate.Read(t.Context(), f.Client, ns, true)).Values()), "cephcsi:v3.16.0")
 
 	f.patch(adoptedDriver(), "spec: {imageSet: null}")
 	f.reconcile()

@@ -177,6 +177,13 @@ func (in *Installation) pinnedImages() object {
 	maps.Copy(running, in.configMapData(in.namespace, former.ChartImageSet))
 	maps.Copy(running, in.csi.plugins.Images())
 
+	// The drivers chart points these Drivers to the chart's image set, which must not change their versions yet.
+	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+		if input := in.driverInput(d); input.Spec.ImageSet != nil && former.IsKeptImageSet(input.Spec.ImageSet.Name) {
+			maps.Copy(running, input.Images)
+		}
+	}
+
 	pinned := object{}
 	defaults := layout.BuiltInImages()
 	for key, image := range running {
