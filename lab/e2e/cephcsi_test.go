@@ -47,13 +47,13 @@ func TestCephCSI(t *testing.T) {
 		name string
 		run  func(*testing.T)
 	}{
+		{"trim", r.trim},
+		{"NFS", r.mountNFS},
 		{"verify", r.verifyAllNodes},
 		{"copies", r.copyVolumes},
 		{"shared raw block", r.shareRawBlock},
 		{"encrypted", r.encrypt},
-		{"trim", r.trim},
 		{"undelete", r.undelete},
-		{"NFS", r.mountNFS},
 		{"disruptions", r.disrupt},
 		{"lost node", r.loseNode},
 		{"restore", r.restoreOnNewKubernetes},
@@ -139,15 +139,15 @@ func (r realDriver) hasKernelNodes() bool {
 	return err == nil
 }
 
-// lackKernelModule runs the node plugins on an ordinary node, where RBD's cannot start.
+// lackKernelModule runs the node plugins on the ordinary nodes, where RBD's cannot start.
 func (r realDriver) lackKernelModule(t *testing.T) {
 	if _, err := os.Stat("/sys/module/rbd"); err == nil {
 		t.Skip("this machine has the kernel module rbd")
 	}
-	r.installDrivers(t, "operatorConfig: {driverSpecDefaults: {nodePlugin: "+ceph.NodePluginsOn("node3")+"}}")
+	r.installDrivers(t, "operatorConfig: {driverSpecDefaults: {nodePlugin: "+ceph.NodePluginsOn("node1", "node2", "node3")+"}}")
 	begun := time.Now()
 
-	const cause = `modprobe.*install the kernel module rbd on node node3`
+	const cause = `modprobe.*install the kernel module rbd on node node\d`
 	testlab.Until(t, stepTimeout, "the Driver names the module", func(context.Context) error {
 		const ready = `{.status.conditions[?(@.type=="Ready")]`
 		got := r.kubectl(t, "get", "drivers.csi.ceph.io/rook-ceph.rbd.csi.ceph.com", "-o", "jsonpath="+ready+".reason}: "+ready+".message}")
