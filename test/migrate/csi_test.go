@@ -195,6 +195,7 @@ func TestUsersDriverTakesOver(t *testing.T) {
 	f.expectTakenOver()
 	f.equal("the ServiceAccount", "mine", get(f, newNodePlugin()).Spec.Template.Spec.ServiceAccountName)
 
+	f.create(`{apiVersion: v1, kind: Pod, metadata: {name: new, namespace: rook-ceph, labels: {app: ` + rbdDriver + `-ctrlplugin}}}`)
 	f.patch(&coordinationv1.Lease{ObjectMeta: meta("rook-ceph-rbd-csi-ceph-com")}, "spec: {holderIdentity: new}")
 	f.check(f.Client.Delete(t.Context(), newNodePlugin()))
 	f.takeOver()

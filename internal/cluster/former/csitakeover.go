@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -37,8 +36,6 @@ type Takeover struct {
 	Objects []kit.Object
 	// NodePods and ControllerPods have to end.
 	NodePods, ControllerPods []corev1.Pod
-	// Leases are to be released once the pods have ended. Stopped sidecars keep them, so new sidecars would wait until they expire.
-	Leases []*coordinationv1.Lease
 }
 
 // Blocker is an object because of which a plugin's pods must not stop.
@@ -81,8 +78,7 @@ func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key, runni
 			t.Blockers = append(t.Blockers, Blocker{&pod, "it has outlived its workload", "delete it once no FUSE or nbd volume is mounted on its node"})
 		}
 	}
-	t.Leases, err = readLeases(ctx, live, driver)
-	return t, err
+	return t, nil
 }
 
 func (t *Takeover) readPods(ctx context.Context, live client.Reader, driver kit.Key, kind csiv1.DriverType) (err error) {
@@ -123,22 +119,6 @@ func readPluginPods(ctx context.Context, live client.Reader, driver kit.Key, t c
 		return nil, fmt.Errorf("listing the pods of %s: %w", app, err)
 	}
 	return slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool { return driverOf(pod.Spec, t) != driver.Name || kube.PodEnded(&pod) }), nil
-}
-
-// readLeases returns the held Leases of the provisioner, attacher, resizer, snapshotter and csi-addons sidecars.
-func readLeases(ctx context.Context, live client.Reader, driver kit.Key) ([]*coordinationv1.Lease, error) {
-	base := strings.ReplaceAll(driver.Name, ".", "-")
-	var leases []*coordinationv1.Lease
-	for _, format := range []string{"%s", "external-attacher-leader-%s", "external-resizer-%s", "external-snapshotter-leader-%s", "%s-csi-addons"} {
-		lease, err := kube.Lookup[coordinationv1.Lease](ctx, live, kit.Key{Namespace: driver.Namespace, Name: fmt.Sprintf(format, base)})
-		if err != nil {
-			return nil, err
-		}
-		if lease != nil && lease.Spec.HolderIdentity != nil {
-			leases = append(leases, lease)
-		}
-	}
-	return leases, nil
 }
 
 // Blockers returns the reasons not to replace the pods of p, one of the plugins. live must not be a cache.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -75,6 +76,8 @@ type driverState struct {
 	lostPods daemons.LostPods
 	// oldPod names a pod of a deleted node plugin DaemonSet that may still run.
 	oldPod string
+	// abandonedLeases are held by none of the controller plugin's pods.
+	abandonedLeases []*coordinationv1.Lease
 	// policies are the NetworkPolicies of the workloads.
 	policies []*networkingv1.NetworkPolicy
 	// takeover is nil unless the Driver is replacing pods that Rook runs itself.

@@ -43,6 +43,7 @@ func (c *driverController) Observe(ctx context.Context, d *csiv1.Driver) (driver
 		c.observePods,
 		c.observeOldPods,
 		c.observePolicies,
+		c.observeLeases,
 		c.observeTakeover, // must be last
 	}
 	for _, read := range steps {

@@ -92,6 +92,7 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	} else {
 		p.Apply = append(p.Apply, objects.CSIDriver)
 	}
+	p.Do = append(p.Do, s.releaseLeases()...)
 	p.Conditions = []kit.Condition{warning(append(imageSetWarnings(d), objects.Warnings...))}
 	s.report(&p, status)
 	return kit.Join(p, s.lostPods.Plan())

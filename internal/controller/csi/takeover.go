@@ -8,7 +8,6 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -113,7 +112,6 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 	step := func(message string) *kit.Wait {
 		return &kit.Wait{Reason: ReasonTakingOver, Message: message, For: time.Second}
 	}
-	ownPodsMayLead := s.deployment != nil || s.csiDriverHasOwner()
 	pods := slices.Concat(t.NodePods, t.ControllerPods)
 	var actions []kit.Action
 	switch {
@@ -144,11 +142,6 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 	case len(pods) > 0:
 		// If the garbage collector was first, a shorter grace period still ends the wait sooner.
 		return stopPods(pods), step("Rook's pod " + pods[0].Name + " is still stopping")
-	case len(t.Leases) > 0 && !ownPodsMayLead:
-		for _, lease := range t.Leases {
-			actions = append(actions, kit.Edit("releasing "+kit.Name(lease), lease, func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = nil }))
-		}
-		return actions, step("releasing the Leases of Rook's pods")
 	}
 	return nil, nil
 }

@@ -1,0 +1,80 @@
+package csi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// leaseFormats give the names of the Leases of the provisioner, attacher, resizer, snapshotter and csi-addons sidecars.
+// They take the driver's name with hyphens for dots.
+var leaseFormats = [...]string{"%s", "external-attacher-leader-%s", "external-resizer-%s", "external-snapshotter-leader-%s", "%s-csi-addons"}
+
+// observeLeases finds the Leases that former controller pods have left. A sidecar keeps its Lease when it stops, so
+// nothing would be provisioned or attached until that expires, which takes 137 seconds after ceph-csi-operator or Rook.
+func (c *driverController) observeLeases(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+	// The previous status counts too, because the old pod may have ended only just before the new one became available.
+	complete := func(count *csiv1.PodCount) bool { return count != nil && count.Complete() }
+	settled := complete(countDeployment(s.deployment)) && complete(d.Status.ControllerPlugin)
+	app := d.Name + "-ctrlplugin"
+	refused := len(validation.IsValidLabelValue(app)) > 0
+	mayReadLeases := d.Namespace == c.opt.OperatorNamespace
+	if settled || refused || !mayReadLeases {
+		return nil
+	}
+
+	var held []*coordinationv1.Lease
+	for _, format := range leaseFormats {
+		key := kit.Key{Namespace: d.Namespace, Name: fmt.Sprintf(format, strings.ReplaceAll(d.Name, ".", "-"))}
+		lease, err := kube.Lookup[coordinationv1.Lease](ctx, c.live, key)
+		if err != nil {
+			return err
+		}
+		if lease != nil && lease.Spec.HolderIdentity != nil {
+			held = append(held, lease)
+		}
+	}
+	if len(held) == 0 {
+		return nil
+	}
+
+	// The pods are read after the Leases, so that a holder which still exists is among them.
+	pods, err := kube.List(ctx, c.live, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels{"app": app})
+	if err != nil {
+		return fmt.Errorf("listing the driver's pods: %w", err)
+	}
+	s.abandonedLeases = slices.DeleteFunc(held, func(lease *coordinationv1.Lease) bool {
+		return slices.ContainsFunc(pods.Items, func(pod corev1.Pod) bool { return mayHold(&pod, lease) })
+	})
+	return nil
+}
+
+// mayHold reports whether a pod can be the holder of a Lease. The holder's identity does not tell, because the provisioner's
+// is random. So it compares two of the API server's own times: a pod that was created after the last write has not made it.
+func mayHold(pod *corev1.Pod, lease *coordinationv1.Lease) bool {
+	if kube.PodEnded(pod) {
+		return false
+	}
+
+	sinceCreation := func(write metav1.ManagedFieldsEntry) bool { return !write.Time.Before(&pod.CreationTimestamp) }
+	return len(lease.ManagedFields) == 0 || slices.ContainsFunc(lease.ManagedFields, sinceCreation)
+}
+
+// releaseLeases returns patches that fail if a Lease was renewed after it was read.
+func (s driverState) releaseLeases() (actions []kit.Action) {
+	for _, lease := range s.abandonedLeases {
+		actions = append(actions, kit.Edit("releasing "+kit.Name(lease), lease, func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = nil }))
+	}
+	return actions
+}
