@@ -107,6 +107,10 @@ soak: qualify-deps ## search: overlapping faults on real Ceph under block, file 
 		CASTELLAN_SOAK=$(MINUTES)m CASTELLAN_E2E_SEED=$$seed \
 		RERUN=1 TIMEOUT=$$(($(MINUTES) + 45))m NOTE="MINUTES=$(MINUTES) SEED=$$seed" $(QUALIFY) soak
 
+.PHONY: test-switch
+test-switch: ## migrate from a real Rook, operate the cluster and go back (ROOK_IMAGE, CSI_OPERATOR_IMAGE, ROOK_CHARTS, CSI_IMAGE, KEEP=1)
+	@hack/test-switch $(TOOLS)/gotestsum
+
 .PHONY: demo-dr
 demo-dr: packages lab binaries csi-standin kubectl-plugin ## mirror a volume to a second Ceph cluster, fail over and fail back
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -vet=off -count=1 -timeout 40m -v -run '^TestDisasterRecovery$$/^failover$$' ./e2e

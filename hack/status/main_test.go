@@ -76,3 +76,22 @@ func TestStates(t *testing.T) {
 		})
 	}
 }
+
+func TestEachReleaseOfRookKeepsItsNewestPass(t *testing.T) {
+	line := func(version, day string) string {
+		return "abc\te2e/TestA\tpass\t1\tRook " + version + " from an archive\t2026-01-" + day + "T00:00:00Z\n"
+	}
+	t.Chdir(t.TempDir())
+	_ = os.Mkdir("docs", 0o755)
+	if err := os.WriteFile(resultsFile, []byte("header\n"+line("1.19.5", "01")+line("1.20.6", "02")+line("1.19.10", "03")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	kept, err := record(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(kept) != 2 || !strings.Contains(kept[0].note, "1.20.6") || !strings.Contains(kept[1].note, "1.19.10") {
+		t.Errorf("kept %v, want the passes with 1.20.6 and 1.19.10", kept)
+	}
+}

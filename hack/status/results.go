@@ -7,13 +7,14 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 )
 
 // resultsFile has the columns of qualify/results.tsv, and the commit's date. It keeps every failure,
-// and the newest pass of each test.
+// and the newest pass of each test with each release of Rook.
 const resultsFile = "docs/results.tsv"
 
 type result struct {
@@ -33,6 +34,11 @@ func (r result) version() (commit string, otherImages bool) {
 	commit, _, otherImages = strings.Cut(r.commit, "+images-")
 	return commit, otherImages
 }
+
+var rookRelease = regexp.MustCompile(`^Rook \d+\.\d+`)
+
+// rook returns the release that a run of make test-switch has used, such as "Rook 1.20", and "" for other runs.
+func (r result) rook() string { return rookRelease.FindString(r.note) }
 
 // results are sorted by whole test, then from oldest to newest: by the commit's date, and for one commit by line.
 type results []result
@@ -75,11 +81,11 @@ func record(files []string) (results, error) {
 	return kept, os.WriteFile(resultsFile, text, 0o644)
 }
 
-// replacedBy reports whether later is the same line again, or a newer pass of a test that r passed.
+// replacedBy reports whether later is the same line again, or a newer pass of a test that r passed with the same Rook.
 func (r result) replacedBy(later result) bool {
 	_, other := r.version()
 	_, laterOther := later.version()
-	sameTest := r.test == later.test && other == laterOther
+	sameTest := r.test == later.test && other == laterOther && r.rook() == later.rook()
 	bothPassed := r.outcome == "pass" && later.outcome == "pass"
 	return (sameTest && bothPassed) || r == later
 }

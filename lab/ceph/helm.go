@@ -77,18 +77,30 @@ func (l *Lab) helm(ctx context.Context, chart string, values []string, args ...s
 // clusterValues converts the lab's CephCluster and ceph.conf to values of ClusterChart.
 func (l *Lab) clusterValues() ([]byte, error) {
 	cluster, err1 := l.clusterManifest()
-	settings, err2 := l.settings()
-	objects, err3 := decode(fmt.Appendf(nil, "%s\n---\n%s", cluster, settings))
+	conf, err2 := l.ConfigOverride()
+	objects, err3 := decode(cluster)
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return nil, err
 	}
-	values := map[string]any{}
+	values := map[string]any{"configOverride": conf}
 	for _, o := range objects {
 		if o.GetKind() == "CephCluster" {
 			values["cephClusterSpec"] = o.Object["spec"]
-		} else if o.GetName() == "rook-config-override" {
-			values["configOverride"], _, _ = unstructured.NestedString(o.Object, "data", "config")
 		}
 	}
 	return yaml.Marshal(values)
+}
+
+// ConfigOverride returns the lab's ceph.conf.
+func (l *Lab) ConfigOverride() (string, error) {
+	settings, err := l.settings()
+	if err != nil {
+		return "", err
+	}
+	objects, err := decode(settings)
+	if err != nil {
+		return "", err
+	}
+	conf, _, err := unstructured.NestedString(objects[len(objects)-1].Object, "data", "config")
+	return conf, err
 }

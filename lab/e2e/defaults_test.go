@@ -90,22 +90,29 @@ const (
 // and Python has no bytecode, so that every start compiles its modules.
 func loadUpstreamLikeImage(t *testing.T) {
 	t.Helper()
+	config := image.Config{Env: []string{"PYTHONPYCACHEPREFIX=/nonexistent", "PYTHONDONTWRITEBYTECODE=1"}}
+	adds := []image.Add{{Source: upstreamUserLayer(t), Destination: "/", Keep: true}}
+	_, _, err := load.Image(t.Context(), upstreamLikeImage, "ceph", config, adds, build.Options{NoInstall: true})
+	noError(t, err)
+	t.Cleanup(func() { noError(t, build.Unload(context.WithoutCancel(t.Context()), upstreamLikeImage)) })
+}
+
+// upstreamUserLayer returns a directory with the files that make the user ceph of the lab's Ceph image upstreamUID.
+func upstreamUserLayer(t *testing.T) string {
+	t.Helper()
 	paths, err := build.Lookup("ceph")
 	noError(t, err)
 	home, err := os.Stat(filepath.Join(paths.CephRoot, "var/lib/ceph"))
 	noError(t, err)
 	debianUID := home.Sys().(*syscall.Stat_t).Uid
+
 	layer := t.TempDir()
 	terminal{dir: paths.CephRoot}.run(t,
 		"cp -a --parents etc/passwd etc/group var/lib/ceph var/log/ceph "+layer,
 		"cd "+layer,
 		fmt.Sprintf("sed -i /^ceph:/s/%d/%d/g etc/passwd etc/group", debianUID, upstreamUID),
 		fmt.Sprintf("chown -R %[1]d:%[1]d var/lib/ceph var/log/ceph", upstreamUID))
-	config := image.Config{Env: []string{"PYTHONPYCACHEPREFIX=/nonexistent", "PYTHONDONTWRITEBYTECODE=1"}}
-	adds := []image.Add{{Source: layer, Destination: "/", Keep: true}}
-	_, _, err = load.Image(t.Context(), upstreamLikeImage, "ceph", config, adds, build.Options{NoInstall: true})
-	noError(t, err)
-	t.Cleanup(func() { noError(t, build.Unload(context.WithoutCancel(t.Context()), upstreamLikeImage)) })
+	return layer
 }
 
 // labClusterValues name the lab's images and disks. The toolbox is for the test's own commands.

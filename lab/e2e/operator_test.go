@@ -33,7 +33,8 @@ type process struct {
 	pid int
 	// started is counted from the machine's boot.
 	started time.Duration
-	cpu     time.Duration
+	// cpu is the process's own time, and childCPU that of its exited children.
+	cpu, childCPU time.Duration
 	// childFaults counts page faults of exited children. Any subprocess increases it.
 	childFaults int
 	children    string
@@ -120,6 +121,7 @@ func readProcess(dir string) (process, error) {
 	}
 	p.childFaults = int(number(11) + number(13))
 	p.cpu = time.Duration(number(14)+number(15)) * time.Second / clockTicks
+	p.childCPU = time.Duration(number(16)+number(17)) * time.Second / clockTicks
 	p.started = time.Duration(number(22)) * time.Second / clockTicks
 	if err != nil {
 		return p, err

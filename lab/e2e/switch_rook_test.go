@@ -1,0 +1,246 @@
+//go:build lab
+
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/castellan-storage/castellan/lab/build"
+	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/guest/guesttest"
+	"github.com/castellan-storage/castellan/lab/image"
+	"github.com/castellan-storage/castellan/lab/kernelnode"
+	"github.com/castellan-storage/castellan/lab/load"
+	"github.com/castellan-storage/castellan/lab/testlab"
+)
+
+// This file installs the Rook that TestSwitchFromRook begins with.
+
+// hack/test-switch sets these variables. The images are in a form that image.Fetch accepts.
+const (
+	envRookImage        = "CASTELLAN_E2E_ROOK_IMAGE"
+	envCSIOperatorImage = "CASTELLAN_E2E_CSI_OPERATOR_IMAGE"
+	// envRookCharts is a directory with Rook's packaged charts.
+	envRookCharts = "CASTELLAN_E2E_ROOK_CHARTS"
+)
+
+// The images that the test adds to the nodes.
+const (
+	rookImage        = "localhost/rook:other"
+	csiOperatorImage = "localhost/ceph-csi-operator:other"
+	// cephImageForRook and resizerForRook are the lab's own, with a layer from testdata/switch.
+	cephImageForRook = "localhost/ceph:for-rook"
+	resizerForRook   = "localhost/csi-resizer:for-rook"
+)
+
+// rookChart returns the package of one of Rook's charts, or "" if the release does not have it.
+func rookChart(t *testing.T, chart string) string {
+	t.Helper()
+	packages, err := filepath.Glob(filepath.Join(os.Getenv(envRookCharts), chart+"-[v0-9]*.tgz"))
+	noError(t, err)
+	if len(packages) > 1 {
+		t.Fatalf("found the packages %v, want one of the chart %s", packages, chart)
+	}
+	return strings.Join(packages, "")
+}
+
+// loadRook gives the ordinary nodes the images that only Rook needs. The lab's cache stays as it is.
+func (s *rookSwitch) loadRook(t *testing.T) {
+	paths, err := build.Lookup("images", "containerd")
+	noError(t, err)
+	layouts := []*image.Layout{adaptedImages(t, paths.Images)}
+	for name, variable := range map[string]string{rookImage: envRookImage, csiOperatorImage: envCSIOperatorImage} {
+		dir := t.TempDir()
+		noError(t, image.Fetch(t.Context(), os.Getenv(variable), dir, name))
+		layout, err := image.OpenLayout(dir)
+		noError(t, err)
+		digest, err := layout.Digest(name)
+		noError(t, err)
+		t.Logf("%s is %s (%s)", name, os.Getenv(variable), digest)
+		layouts = append(layouts, layout)
+	}
+
+	nodes, err := load.RunningNodes(t.Context())
+	noError(t, err)
+	nodes = slices.DeleteFunc(nodes, func(n load.Node) bool { return n.Lab != s.lab.Name || n.Node == kernelnode.Name })
+	for _, layout := range layouts {
+		noError(t, load.Into(t.Context(), paths.Containerd, layout, nodes))
+	}
+
+	if build.OtherCSI() {
+		_, err := kernelnode.Join(t.Context(), s.lab.Name, kernelnode.Name)
+		noError(t, err)
+	}
+}
+
+// adaptedImages returns a layout with cephImageForRook and resizerForRook.
+func adaptedImages(t *testing.T, images string) *image.Layout {
+	t.Helper()
+	own, err := image.OpenLayout(images)
+	noError(t, err)
+	adapted, err := image.CreateLayout(t.TempDir())
+	noError(t, err)
+
+	layer := upstreamUserLayer(t)
+	terminal{dir: layer}.run(t, "source "+inRepository(t, "lab/e2e/testdata/switch/ceph-layer.sh"))
+	_, err = adapted.AddOnTop(cephImageForRook, own, build.ImageCeph, image.Config{}, []image.Add{{Source: layer, Destination: "/", Keep: true}})
+	noError(t, err)
+
+	wrapper := image.Add{Source: "testdata/switch/resizer.sh", Destination: "/resizer.sh"}
+	_, err = adapted.AddOnTop(resizerForRook, own, "localhost/csi-resizer:lab", image.Config{Entrypoint: []string{wrapper.Destination}}, []image.Add{wrapper})
+	noError(t, err)
+	return adapted
+}
+
+// upstreamImage matches an image of a public registry. The group is its repository.
+var upstreamImage = regexp.MustCompile(`\b((?:docker\.io|ghcr\.io|quay\.io|registry\.k8s\.io)/[a-z0-9/-]+):\w[\w.-]*`)
+
+// nameImages gives the nodes' images the names that a chart uses, because the nodes cannot pull. So no values have to
+// name an image, and the drivers follow the charts' defaults as they do for most users.
+func (s *rookSwitch) nameImages(t *testing.T, chart string) {
+	t.Helper()
+	plugin := ceph.DriverImage
+	if build.OtherCSI() {
+		plugin = build.ImageCSI
+	}
+	nodePlugin := map[string]string{"cephcsi": plugin, "csi-node-driver-registrar": "localhost/csi-node-driver-registrar:lab"}
+	others := map[string]string{
+		"ceph": rookImage, "ceph-csi-operator": csiOperatorImage, "csi-resizer": resizerForRook,
+		"csi-attacher": "localhost/csi-attacher:lab", "csi-provisioner": "localhost/csi-provisioner:lab", "csi-snapshotter": "localhost/csi-snapshotter:lab",
+	}
+
+	const tag = "/opt/k8s/ctr --namespace " + image.Namespace + " images tag --local --force %s %s\n"
+	var forNodePlugin, forOthers string
+	manifests := s.sh.run(t, "helm -n rook-ceph template rook-ceph "+chart)
+	for _, match := range upstreamImage.FindAllStringSubmatch(manifests, -1) {
+		name, repository := match[0], match[1]
+		if source, ok := nodePlugin[path.Base(repository)]; ok {
+			forNodePlugin += fmt.Sprintf(tag, source, name)
+		}
+		// The descriptions in the CRDs name Ceph's image, which also ends in "ceph".
+		if source, ok := others[path.Base(repository)]; ok && repository != "quay.io/ceph/ceph" {
+			forOthers += fmt.Sprintf(tag, source, name)
+		}
+	}
+
+	for _, node := range switchNodes {
+		s.lab.MustExec(t, node, "sh", "-ec", forNodePlugin+forOthers)
+	}
+	if build.OtherCSI() {
+		g, err := kernelnode.Open(s.lab.Name, kernelnode.Name)
+		noError(t, err)
+		guesttest.Must(t, g, "sh", "-ec", forNodePlugin)
+	}
+}
+
+// installRook installs Rook's charts, and waits until it has created the cluster.
+func (s *rookSwitch) installRook(t *testing.T) {
+	s.nameImages(t, rookChart(t, ceph.OperatorChart))
+	paths, err := build.Lookup(build.PartsCSI()...)
+	noError(t, err)
+	s.sh.run(t, "for crd in "+paths.SnapshotManifests+"/crds/snapshot.*; do kubectl apply --server-side -f $crd; done")
+
+	// Until Rook 1.19, the operator's chart configures the drivers. ceph-csi's node plugins run only on the kernel node.
+	operator := []string{"allowLoopDevices: true"}
+	drivers := []string{switchValues(t, ceph.DriversChart)}
+	hasDriversChart := rookChart(t, ceph.DriversChart) != ""
+	if !hasDriversChart {
+		operator = append(operator, "csi: {provisionerReplicas: 1}")
+	}
+	if build.OtherCSI() && !hasDriversChart {
+		operator = append(operator, "csi: {pluginNodeAffinity: kubernetes.io/hostname="+kernelnode.Name+", pluginTolerations: [{operator: Exists}]}")
+	}
+	if build.OtherCSI() {
+		drivers = append(drivers, fmt.Sprintf("drivers: {rbd: {nodePlugin: %s}, cephfs: {nodePlugin: %[1]s}}", ceph.NodePluginsOn(kernelnode.Name)))
+	}
+
+	s.installRookChart(t, ceph.OperatorChart, operator...)
+	if hasDriversChart {
+		s.installRookChart(t, ceph.DriversChart, drivers...)
+	}
+	s.installRookChart(t, ceph.ClusterChart, switchValues(t, ceph.ClusterChart), s.cephValues(t))
+	s.untilRookHasFinished(t)
+}
+
+func switchValues(t *testing.T, chart string) string {
+	t.Helper()
+	values, err := os.ReadFile("testdata/switch/" + chart + ".yaml")
+	noError(t, err)
+	return string(values)
+}
+
+// cephValues returns the cluster chart's values for the Ceph image and the lab's ceph.conf.
+func (s *rookSwitch) cephValues(t *testing.T) string {
+	t.Helper()
+	name := cephImageForRook
+	if build.OtherCeph() {
+		name = build.ImageCeph
+	}
+	repository, tag, _ := strings.Cut(name, ":")
+
+	conf, err := s.ceph.ConfigOverride()
+	noError(t, err)
+	values, err := yaml.Marshal(map[string]any{"cephImage": map[string]string{"repository": repository, "tag": tag}, "configOverride": conf})
+	noError(t, err)
+	return string(values)
+}
+
+func (s *rookSwitch) installRookChart(t *testing.T, chart string, values ...string) {
+	t.Helper()
+	s.write(t, "values.yaml", strings.Join(values, "\n---\n"))
+	s.follow(t, "helm -n rook-ceph upgrade --install --create-namespace --force-conflicts --hide-notes -f values.yaml "+chart+" "+rookChart(t, chart))
+}
+
+// untilRookHasFinished waits until Rook has reconciled the CephCluster, and everything has settled. Rook's status
+// says Ready while it is still restarting daemons, so only its log tells.
+func (s *rookSwitch) untilRookHasFinished(t *testing.T) {
+	t.Helper()
+	testlab.Until(t, 2*rolloutTimeout, "Rook has reconciled the CephCluster", func(ctx context.Context) error {
+		time.Sleep(2 * time.Second) // Rook needs the cores
+		if err := s.retryUnschedulableMons(ctx); err != nil {
+			return err
+		}
+		pod, err := s.operatorPod(ctx)
+		if err != nil {
+			return err
+		}
+		log, err := s.lab.Kube().CoreV1().Pods(ceph.Namespace).GetLogs(pod.Name, &corev1.PodLogOptions{}).DoRaw(ctx)
+		if err != nil {
+			return err
+		}
+		return unless(strings.Contains(string(log), "done reconciling ceph cluster"), "its log ends with:\n%s", log[max(len(log)-2000, 0):])
+	})
+	s.untilSettled(t)
+}
+
+// retryUnschedulableMons deletes the pod of a mon that the scheduler has refused beside Rook's canary pod. The scheduler
+// can miss that the canary has gone, and then tries again only after five minutes.
+func (s *rookSwitch) retryUnschedulableMons(ctx context.Context) error {
+	pods := s.lab.Kube().CoreV1().Pods(ceph.Namespace)
+	pending, err := pods.List(ctx, metav1.ListOptions{LabelSelector: "app=rook-ceph-mon,!mon_canary", FieldSelector: "spec.nodeName="})
+	if err != nil {
+		return err
+	}
+	for _, pod := range pending.Items {
+		if time.Since(pod.CreationTimestamp.Time) < 15*time.Second {
+			continue
+		}
+		if err := pods.Delete(ctx, pod.Name, metav1.DeleteOptions{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
