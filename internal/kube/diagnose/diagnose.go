@@ -311,8 +311,8 @@ func explainCrash(p *corev1.Pod, container string, end *corev1.ContainerStateTer
 	case strings.Contains(problem, "CPU does not support"): // glibc's words
 		remedy = "change " + image + " to an image for older CPUs; if node " + p.Spec.NodeName + " is a virtual machine, give it the host's CPU type instead"
 	case module != nil:
-		remedy = "install the kernel module " + module[1] + " on node " + p.Spec.NodeName + " and load it at boot; if the node needs no such volumes, exclude it with " +
-			fieldsOf(p.Labels).placement
+		remedy = "install the kernel module " + module[1] + " on node " + p.Spec.NodeName + " and load it at boot; " +
+			"if the node needs no such volumes, exclude it with " + fieldsOf(p.Labels).placement
 	case strings.Contains(problem, "Input/output error") && container != "activate":
 		remedy = "check the daemon's disk and the kernel's log on node " + p.Spec.NodeName
 	case isDaemon && signal != "":
