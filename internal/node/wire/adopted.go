@@ -33,6 +33,8 @@ type UnusedDisk struct {
 	Partition bool   `json:"partition,omitempty"`
 	// Selected is true if the spec selected it under the name that it had then.
 	Selected bool `json:"selected,omitempty"`
+	// Foreign, if set, limits the entry to devices that hold an OSD of the cluster with this fsid.
+	Foreign string `json:"foreign,omitempty"`
 }
 
 // MayBe reports whether d may be this device, or a partition of it. Without a serial number or WWN to
@@ -41,6 +43,8 @@ func (u UnusedDisk) MayBe(d device.Device) bool {
 	haveSerials := u.Serial != "" && d.Serial != ""
 	haveWWNs := u.WWN != "" && d.WWN != ""
 	switch {
+	case u.Foreign != "" && !slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return o.FSID == u.Foreign }):
+		return false
 	case u.Partition && u.Size != d.Size:
 		return false // the partitions of a disk share its serial number
 	case haveSerials && u.Serial == d.Serial, haveWWNs && u.WWN == d.WWN:

@@ -63,9 +63,15 @@ func (a Adoption) adoptedFor(n selection.Node) *wire.Adopted {
 
 // isUnused reports whether a device is neither in use nor about to become an OSD. That includes a device
 // that is not blank or could not be read, because either may change without an edit of the spec.
-// A device without a device node is not one of this node's disks.
 func isUnused(d wire.Device) bool {
-	others := []wire.DeviceReason{wire.Selected, wire.InUse, wire.Mounted, wire.UnsupportedDeviceType, wire.NoDeviceNode}
+	// A missing device node may appear later. But if nothing shows that the device is one of this node's disks,
+	// its record would only withhold every new disk of its size.
+	isDisk := d.Serial != "" || d.WWN != "" || d.Type == device.LVM || d.Type == device.Multipath
+	if d.Reason == wire.NoDeviceNode && !isDisk {
+		return false
+	}
+
+	others := []wire.DeviceReason{wire.Selected, wire.InUse, wire.Mounted, wire.UnsupportedDeviceType}
 	return d.Size > 0 && !slices.Contains(others, d.Reason)
 }
 
@@ -79,7 +85,7 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	next.Nodes = maps.Clone(next.Nodes)
 	changed := false
-	var withheld withheldDisks
+	var withheld, unlisted withheldDisks
 	for _, n := range observed.Resolved.Nodes {
 		req, hash := requestFor(cl, observed, n)
 		report := observed.Reports[n.Name]
@@ -94,12 +100,17 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			wouldBeWritten := d.Foreign == "" || slices.Contains(observed.WipeableFSIDs, d.Foreign)
 			if d.Withheld && wouldBeWritten {
 				withheld = append(withheld, withheldDisk{Device: d, node: n.Name})
+			} else if d.Withheld {
+				unlisted = append(unlisted, withheldDisk{Device: d, node: n.Name})
 			}
 		}
 	}
 	consented := len(withheld) > 0 && cl.Annotations[names.UseDisksAnnotation] == withheld.token()
 	switch {
 	case consented:
+		for _, d := range unlisted {
+			next.Nodes[d.node] = next.Nodes[d.node].stillWithholding(d.Device)
+		}
 		for _, d := range withheld {
 			next.Nodes[d.node] = next.Nodes[d.node].afterConsentTo(d.Device)
 		}
@@ -123,17 +134,31 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 func firstScan(machine string, report Report) AdoptedNode {
 	node := AdoptedNode{Machine: machine, Scanned: true}
 	for _, d := range report.Unused {
-		disk := wire.UnusedDisk{Serial: d.Serial, WWN: d.WWN, Size: d.Size, Partition: d.Type == device.Partition, Selected: d.Withheld}
-		if !slices.Contains(node.Unused, disk) {
+		if disk := unusedDisk(d); !slices.Contains(node.Unused, disk) {
 			node.Unused = append(node.Unused, disk)
 		}
 	}
 	return node
 }
 
+func unusedDisk(d wire.Device) wire.UnusedDisk {
+	return wire.UnusedDisk{Serial: d.Serial, WWN: d.WWN, Size: d.Size, Partition: d.Type == device.Partition, Selected: d.Withheld}
+}
+
+// stillWithholding returns the node with an entry for the foreign OSD on d. Devices that cannot be told apart, such as
+// logical volumes of one size, share an entry, so the consent to another device would otherwise allow wiping d.
+func (n AdoptedNode) stillWithholding(d wire.Device) AdoptedNode {
+	disk := unusedDisk(d)
+	disk.Foreign = d.Foreign
+	if !slices.Contains(n.Unused, disk) {
+		n.Unused = append(slices.Clone(n.Unused), disk)
+	}
+	return n
+}
+
 // afterConsentTo returns the node after the user has agreed to the use of d.
 func (n AdoptedNode) afterConsentTo(d wire.Device) AdoptedNode {
-	agreed := device.Device{Serial: d.Serial, WWN: d.WWN, Size: d.Size}
+	agreed := device.Device{Serial: d.Serial, WWN: d.WWN, Size: d.Size, OSDs: []device.OSD{{FSID: d.Foreign}}}
 	n.Unused = slices.DeleteFunc(slices.Clone(n.Unused), func(u wire.UnusedDisk) bool { return u.MayBe(agreed) })
 	n.Consents++
 	return n
