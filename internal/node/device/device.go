@@ -120,6 +120,8 @@ type Device struct {
 	// Inventory is nil if the device was not inspected.
 	Inventory *Inventory `json:"inventory,omitempty"`
 	OSDs      []OSD      `json:"osds,omitempty"`
+	// RawLV is true for a logical volume whose OSD was found by its label and not by ceph-volume's tags.
+	RawLV bool `json:"rawLV,omitempty"`
 }
 
 // ByID returns the most readable /dev/disk/by-id link, or "". It prefers model and serial to a

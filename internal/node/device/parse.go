@@ -201,6 +201,7 @@ func Merge(devices []Device, found []Found) []Device {
 			}
 			if i >= 0 && !slices.Contains(merged[i].OSDs, f.OSD) {
 				merged[i].OSDs = append(merged[i].OSDs, f.OSD)
+				merged[i].RawLV = merged[i].Type == LVM && f.Mode == "raw"
 			}
 		}
 	}

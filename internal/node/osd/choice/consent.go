@@ -46,7 +46,7 @@ func withholdWithoutConsent(verdicts []Verdict, devices []device.Device, sel Sel
 	wipeableWithConsent := Wipeable(devices, sel, facts)
 	out := slices.Clone(verdicts)
 	for i, v := range verdicts {
-		if d := v.Device; len(d.OSDs) > 0 && need[i] && !judgedByDisk(d, devices) {
+		if d := v.Device; len(d.OSDs) > 0 && need[i] && !judgedByDisk(d) {
 			out[i].Foreign = wipeableWithConsent[d.OSDs[0].UUID]
 			out[i].Withheld = out[i].Foreign != ""
 		}

@@ -12,17 +12,17 @@ import (
 // that one cluster.
 func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]string {
 	osds := map[string]string{}
-	ours := map[string]bool{}
+	kept := map[string]bool{}
 	for _, d := range devices {
 		for _, o := range d.OSDs {
-			if o.FSID == facts.FSID || facts.FSID == "" {
-				ours[o.UUID] = true
-			} else if o.FSID != "" && o.UUID != "" && !judgedByDisk(d, devices) {
+			if o.FSID == facts.FSID || facts.FSID == "" || onUnknownDisks(d, devices) {
+				kept[o.UUID] = true
+			} else if o.FSID != "" && o.UUID != "" && !judgedByDisk(d) {
 				osds[o.UUID] = o.FSID
 			}
 		}
 	}
-	maps.DeleteFunc(osds, func(uuid, _ string) bool { return ours[uuid] })
+	maps.DeleteFunc(osds, func(uuid, _ string) bool { return kept[uuid] })
 	named, _ := resolveNamed(devices, sel)
 	meta := metadataDevices(devices, sel)
 	withheld := needConsent(devices, facts)
@@ -30,7 +30,7 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 	for before := -1; before != len(osds); {
 		before = len(osds)
 		for i, d := range devices {
-			if len(d.OSDs) == 0 || judgedByDisk(d, devices) {
+			if len(d.OSDs) == 0 || judgedByDisk(d) {
 				continue
 			}
 			_, selected := selects(d, named[i].Ref, sel, facts)
@@ -42,7 +42,8 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 				independent := len(c.OSDs) == 0 || c.Type == device.Partition
 				return independent && slices.Contains(d.Children, c.Name)
 			})
-			unselected := !selected && !meta[i]
+			metadataDisk := meta[i] && d.Type != device.LVM // a raw OSD on an LV is data, so devices must name it
+			unselected := !selected && !metadataDisk
 			if unselected || isUnusable || mixedOwners || hasOtherContent || withheld[i] {
 				for _, o := range d.OSDs {
 					delete(osds, o.UUID)
@@ -54,13 +55,16 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 }
 
 // judgedByDisk reports whether Wipeable leaves the decision about a device to the disk below it. That is so for a
-// dm-crypt mapping, and for an LV of ceph-volume, whose disks carry its OSD too. A raw OSD is on its LV alone,
-// and wiping it touches nothing else in the volume group.
-func judgedByDisk(d device.Device, all []device.Device) bool {
-	if d.Type != device.LVM {
-		return d.Type == device.Crypt
-	}
-	return slices.ContainsFunc(all, func(other device.Device) bool {
-		return other.Name != d.Name && slices.ContainsFunc(other.OSDs, func(o device.OSD) bool { return slices.Contains(d.OSDs, o) })
+// dm-crypt mapping, and for an LV of ceph-volume. A raw OSD is on its LV alone, and wiping it touches nothing else
+// in the volume group.
+func judgedByDisk(d device.Device) bool {
+	return d.Type == device.Crypt || (d.Type == device.LVM && !d.RawLV)
+}
+
+// onUnknownDisks reports whether d is an LV of ceph-volume whose disks do not carry its OSD, so that they cannot be
+// judged. LVM lists only internal volumes below a thin, RAID or cached LV.
+func onUnknownDisks(d device.Device, all []device.Device) bool {
+	return d.Type == device.LVM && !d.RawLV && !slices.ContainsFunc(all, func(disk device.Device) bool {
+		return slices.Contains(disk.Children, d.Name) && len(disk.OSDs) > 0
 	})
 }

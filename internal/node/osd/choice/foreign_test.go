@@ -59,7 +59,7 @@ func TestWipeable(t *testing.T) {
 func TestRawOSDOnAVolumeIsWipedAlone(t *testing.T) {
 	volume := func(name, uuid, fsid string) device.Device {
 		osds := []device.OSD{{UUID: uuid, FSID: fsid}}
-		return device.Device{Name: name, Path: "/dev/" + name, Type: device.LVM, Size: MinSize, HasNode: true, Parents: []string{"sda"}, OSDs: osds}
+		return device.Device{Name: name, Path: "/dev/" + name, Type: device.LVM, Size: MinSize, HasNode: true, Parents: []string{"sda"}, OSDs: osds, RawLV: true}
 	}
 	devices := []device.Device{
 		volume("dm-0", "a", "old"), volume("dm-1", "b", "old"), volume("dm-2", "c", "ours"),
@@ -75,6 +75,7 @@ func TestRawOSDOnAVolumeIsWipedAlone(t *testing.T) {
 		"named":                  {selection: named, want: "a"},
 		"all devices":            {selection: wire.Selection{UseAll: true}},
 		"only its disk is named": {selection: wire.Selection{Named: []wire.Named{{Ref: "/dev/sda"}}}},
+		"only as metadataDevice": {selection: wire.Selection{UseAll: true, Config: wire.Config{MetadataDevice: "/dev/dm-0"}}},
 		"unused at adoption":     {selection: named, adopted: &wire.Adopted{Selection: named}, withheld: true},
 	} {
 		sel, err := Compile(tc.selection)
@@ -87,6 +88,30 @@ func TestRawOSDOnAVolumeIsWipedAlone(t *testing.T) {
 		}
 		if got := Choose(devices, sel, facts)[0].Withheld; got != tc.withheld {
 			t.Errorf("%s: Withheld = %t, want %t", name, got, tc.withheld)
+		}
+	}
+}
+
+// LVM does not list the disks below a thin LV, so nothing shows that they are selected and hold nothing else.
+func TestTaggedVolumeOnUnknownDisksIsKept(t *testing.T) {
+	devices := []device.Device{
+		{Name: "dm-0", Path: "/dev/vg/lv", Type: device.LVM, HasNode: true},
+		{Name: "sdb", Path: "/dev/sdb", Type: device.Disk, HasNode: true},
+	}
+	osd := device.OSD{UUID: "a", FSID: "old", Role: device.RoleBlock}
+	thin := device.Found{OSD: osd, Path: "/dev/vg/lv", Mode: "lvm"}
+	database := device.Found{OSD: device.OSD{UUID: "a", Role: device.RoleDB, FSID: "old"}, Path: "/dev/sdb", Mode: "raw"}
+	for name, tc := range map[string]struct {
+		found []device.Found
+		want  int
+	}{
+		"raw":                     {[]device.Found{{OSD: osd, Path: "/dev/vg/lv", Mode: "raw"}}, 1},
+		"tagged":                  {[]device.Found{thin}, 0},
+		"tagged, with a database": {[]device.Found{thin, database}, 0},
+	} {
+		sel := Selection{Named: []wire.Named{{Ref: "/dev/vg/lv"}, {Ref: "/dev/sdb"}}}
+		if got := Wipeable(device.Merge(devices, tc.found), sel, Facts{FSID: "ours"}); len(got) != tc.want {
+			t.Errorf("%s: wipes %v, want %d OSDs", name, got, tc.want)
 		}
 	}
 }
