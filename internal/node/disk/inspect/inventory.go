@@ -44,6 +44,8 @@ type evidence struct {
 	usb bool
 	// pod is the result of UsedByPod.
 	pod bool
+	// usedPaths is the result of otherPathsInUse.
+	usedPaths []string
 }
 
 // Inventory checks whether a device can become an OSD, without using earlier scans. It covers the
@@ -103,6 +105,9 @@ func (n Node) gatherEvidence(ctx context.Context, path string) (evidence, error)
 		return e, err
 	}
 	if e.pod, err = n.UsedByPod(ctx, e.device); err != nil {
+		return e, err
+	}
+	if e.usedPaths, err = n.otherPathsInUse(ctx, e.device); err != nil {
 		return e, err
 	}
 	e.signatures, err = n.probeSignatures(ctx, path)
@@ -227,6 +232,7 @@ func evaluate(e evidence) device.Inventory {
 	// Multipath's mark hides any signature from udev, but not from blkid.
 	marked := d.FSType == device.MultipathSignature
 	add(marked, device.MultipathPath)
+	add(len(e.usedPaths) > 0, "Is the same disk as "+strings.Join(e.usedPaths, ", ")+", which is in use (give each disk one volume)")
 	knownToUdev := d.FSType != "" && !marked
 	add(!lvm && (kind != "" || knownToUdev || e.signatures["USAGE"] != ""), "Has a FileSystem")
 	slices.Sort(why)

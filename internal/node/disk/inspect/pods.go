@@ -50,3 +50,31 @@ func (n Node) UsedByPod(ctx context.Context, d device.Device) (bool, error) {
 	}
 	return false, nil
 }
+
+// otherPathsInUse returns the other paths to the disk of d that have holders or belong to a pod, which includes this pod.
+// It looks only if udev has marked d for multipath. Without a multipath device, nothing else connects the paths.
+func (n Node) otherPathsInUse(ctx context.Context, d device.Device) (paths []string, err error) {
+	if d.FSType != device.MultipathSignature {
+		return nil, nil
+	}
+	devices, err := n.listDevices(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, other := range devices {
+		// A partition has the WWN of its disk, so the type and size must match too.
+		sameID := other.WWN == d.WWN && (d.WWN != "" || other.Serial == d.Serial)
+		if other.Name == d.Name || !sameID || other.Type != d.Type || other.Size != d.Size {
+			continue
+		}
+		used, err := n.UsedByPod(ctx, other)
+		if err != nil {
+			return nil, err
+		}
+		if used || len(other.Children) > 0 {
+			paths = append(paths, other.Path)
+		}
+	}
+	return paths, nil
+}

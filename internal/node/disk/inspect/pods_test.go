@@ -1,9 +1,11 @@
 package inspect
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -40,5 +42,37 @@ func TestBlockVolumeOfAPodIsNotBlank(t *testing.T) {
 	}
 	if used, err := (Node{Root: dir}).UsedByPod(t.Context(), device.Device{Name: "sdb1", Type: device.Partition, MajMin: "259:1"}); !used {
 		t.Errorf("a partition of the volume is unused: %v", err)
+	}
+}
+
+// Without a multipath device, two PersistentVolumes can be on two paths of one disk.
+func TestPathOfADiskInUseIsNotBlank(t *testing.T) {
+	image := filepath.Join(root(t, make([]byte, 1<<20), nil), "dev/sdb")
+	kubelet := attachLoop(t, attachLoop(t, image))
+	podVolume, err := blockDeviceBelowLoop(kubelet)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	const entry = `{"kname":%q,"type":"disk","size":10737418240,"fstype":"mpath_member","wwn":%q,"maj:min":%q,"children":[%s]}`
+	for name, tc := range map[string]struct {
+		wwn, number, holder string
+		want                bool
+	}{
+		"the other path is idle":           {wwn: "0x5", number: "8:32"},
+		"the other path is a pod's volume": {wwn: "0x5", number: podVolume, want: true},
+		"the other path has a holder":      {wwn: "0x5", number: "8:32", holder: `{"kname":"dm-0","type":"mpath"}`, want: true},
+		"another disk is a pod's volume":   {wwn: "0x6", number: podVolume},
+	} {
+		dir := root(t, make([]byte, 1<<20), map[string]string{"sys/class/block/loop0/loop/.": ""})
+		if err := os.Symlink(kubelet, filepath.Join(dir, "dev/loop0")); err != nil {
+			t.Fatal(err)
+		}
+		lsblk := `{"blockdevices":[` + fmt.Sprintf(entry, "sdb", "0x5", "8:16", "") + "," + fmt.Sprintf(entry, "sdc", tc.wwn, tc.number, tc.holder) + "]}"
+
+		inventory, err := Node{Root: dir, Run: answers{"lsblk": {out: lsblk}, "blkid": {code: blkidNothing}}}.Inventory(t.Context(), "/dev/sdb")
+		if got := strings.Contains(strings.Join(inventory.Rejected, ";"), "same disk as /dev/sdc"); err != nil || got != tc.want {
+			t.Errorf("%s: rejected for %q, %v; want /dev/sdc among the reasons: %t", name, inventory.Rejected, err, tc.want)
+		}
 	}
 }

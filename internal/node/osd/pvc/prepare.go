@@ -121,7 +121,8 @@ func (p Preparer) CheckBlank(ctx context.Context, d device.Device) error {
 	}
 	why := slices.DeleteFunc(inventory.Rejected, func(reason string) bool {
 		smallMetadataVolume := reason == device.InsufficientSpace && d.Name != p.dataVolume().PVC
-		// udev may mark any new SAN volume for multipath. One that multipath really uses has holders.
+		// udev may mark any new SAN volume for multipath. One that multipath really uses has holders, and
+		// one that is in use through another path has a reason of its own.
 		expectedOfPVC := reason == device.PodVolume || reason == device.WrongType || reason == device.MultipathPath
 		return expectedOfPVC || smallMetadataVolume
 	})
