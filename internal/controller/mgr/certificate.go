@@ -3,6 +3,7 @@ package mgr
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"strings"
 	"time"
@@ -13,13 +14,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/release"
 )
 
 // certificateSourceKey is the config key that names the Secret from which the dashboard's certificate came.
 // Rook uses the same key, so either operator can remove a certificate that the other has stored.
 const certificateSourceKey = "rook/dashboard/sslCertificateRef"
+
+// lastRSAOnlyMajor is the last Ceph release whose dashboard fails with a key other than RSA: its verify_tls_files
+// calls pyOpenSSL's PKey.check. Ceph's main branch no longer does.
+const lastRSAOnlyMajor = 20
 
 // keyPair is a certificate chain and its private key, both in PEM.
 type keyPair struct{ chain, key ceph.Secret }
@@ -44,7 +51,9 @@ func (s SuppliedCertificate) usable() bool { return !s.desired.chain.IsZero() }
 
 // observeCertificate reads the Secret and what the mons have stored. The Secret is the user's and is not
 // in the cache, so the periodic reconcile is what finds a renewal.
-func (c *Controller) observeCertificate(ctx context.Context, cl *cephv1.CephCluster, keys config.Client) (s SuppliedCertificate, err error) {
+func (c *Controller) observeCertificate(
+	ctx context.Context, cl *cephv1.CephCluster, cephVersion string, keys config.Client,
+) (s SuppliedCertificate, err error) {
 	d := cl.Spec.Dashboard
 	if !d.Enabled || !d.SSL {
 		return s, nil
@@ -63,7 +72,7 @@ func (c *Controller) observeCertificate(ctx context.Context, cl *cephv1.CephClus
 	if err != nil {
 		return s, fmt.Errorf("reading the dashboard's certificate: %w", err)
 	}
-	if why := whyUnusable(secret, kit.Now(ctx)); why != "" {
+	if why := whyUnusable(secret, pods.ServedVersion(cl, cephVersion), kit.Now(ctx)); why != "" {
 		s.problem = "spec.dashboard.sslCertificateRef: Secret " + d.SSLCertificateRef + " " + why
 		return s, nil
 	}
@@ -86,7 +95,7 @@ func readKey(ctx context.Context, keys config.Client, key string) (ceph.Secret, 
 }
 
 // whyUnusable returns why a Secret must not replace the dashboard's certificate, with the remedy, or "". secret may be nil.
-func whyUnusable(secret *corev1.Secret, now time.Time) string {
+func whyUnusable(secret *corev1.Secret, version release.Version, now time.Time) string {
 	if secret == nil {
 		return "does not exist (create it, or correct the field)"
 	}
@@ -96,6 +105,9 @@ func whyUnusable(secret *corev1.Secret, now time.Time) string {
 	switch {
 	case err != nil:
 		return "has no valid pair of tls.crt and tls.key (create it with kubectl create secret tls)"
+	case pair.Leaf.PublicKeyAlgorithm != x509.RSA && version.Major <= lastRSAOnlyMajor:
+		return fmt.Sprintf("has an %s key, but the dashboard of Ceph %d and older needs RSA "+
+			"(issue the certificate with an RSA key; in cert-manager, set spec.privateKey.algorithm to RSA)", pair.Leaf.PublicKeyAlgorithm, lastRSAOnlyMajor)
 	case max(len(chain), len(key)) > config.MaxKeySize:
 		return "has a tls.crt or tls.key above Ceph's limit of 64 KiB (keep only the server's own chain)"
 	case now.After(pair.Leaf.NotAfter):

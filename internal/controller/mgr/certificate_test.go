@@ -3,6 +3,13 @@ package mgr
 import (
 	"bytes"
 	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
@@ -118,9 +126,37 @@ func TestUnusableCertificateIsReported(t *testing.T) {
 		cl := &cephv1.CephCluster{}
 		cl.Spec.Dashboard = cephv1.DashboardSpec{Enabled: true, SSL: true, SSLCertificateRef: "tls"}
 		var p kit.Plan
-		planModules(cl, Observed{Supplied: SuppliedCertificate{problem: whyUnusable(tc.secret, tc.now)}}, &p)
+		planModules(cl, Observed{Supplied: SuppliedCertificate{problem: whyUnusable(tc.secret, release.V(20, 2, 4), tc.now)}}, &p)
 		if c := p.Conditions[0]; c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, tc.want) {
 			t.Errorf("%s: the condition is %s with %q, want False with %q", name, c.Status, c.Message, tc.want)
+		}
+	}
+}
+
+func TestKeyThatTheDashboardCannotLoadIsRefused(t *testing.T) {
+	ecdsaKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, key := range map[string]crypto.Signer{"ECDSA": ecdsaKey, "Ed25519": ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))} {
+		certificate, err := cert.NewSelfSignedCACert(cert.Config{CommonName: "dashboard.example"}, key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		encoded, err := x509.MarshalPKCS8PrivateKey(key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		secret := &corev1.Secret{Data: map[string][]byte{
+			corev1.TLSCertKey:       pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Raw}),
+			corev1.TLSPrivateKeyKey: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded}),
+		}}
+
+		if got := whyUnusable(secret, release.V(20, 2, 4), time.Now()); !strings.Contains(got, name) || !strings.Contains(got, "algorithm to RSA") {
+			t.Errorf("%s on Ceph 20: %q, want a refusal that names the key's type and the remedy", name, got)
+		}
+		if got := whyUnusable(secret, release.V(21, 2, 0), time.Now()); got != "" {
+			t.Errorf("%s on Ceph 21: %q, want no refusal", name, got)
 		}
 	}
 }

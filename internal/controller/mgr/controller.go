@@ -114,7 +114,7 @@ func (c *Controller) readCephAndMgrs(ctx context.Context, cl *cephv1.CephCluster
 		}
 		observed.OldestClient = osds.RequireMinCompatClient
 	}
-	if observed.Supplied, err = c.observeCertificate(ctx, cl, config.New(cluster.Ceph)); err != nil {
+	if observed.Supplied, err = c.observeCertificate(ctx, cl, cluster.Pods.CephVersion, config.New(cluster.Ceph)); err != nil {
 		return err
 	}
 	observed.Ready = true
