@@ -42,7 +42,8 @@ func placementContract(t *testing.T, f *Fixture) {
 		t.Errorf("a rule with a class: %v, want Ceph 18 to take it", err)
 	}
 	if classInRule {
-		f.Play(t, Call("", "GET /admin/user?uid=ann", placed, withClass), Call("", modify+"&default-storage-class=MISSING", placed, "!MISSING"))
+		const noClass = `"default_storage_class":""` // these releases drop STANDARD
+		f.Play(t, Call("", "GET /admin/user?uid=ann", placed, noClass), Call("", modify+"&default-storage-class=MISSING", placed, "!MISSING"))
 		return
 	}
 	f.Play(t,

@@ -148,6 +148,9 @@ func (g *Gateway) resolvePlacement(q url.Values) bool {
 	}
 	if g.Reef {
 		name, class, _ = strings.Cut(name, "/")
+		if class == "STANDARD" {
+			class = "" // RGW passes the rule on as text, in which it omits this class
+		}
 		q.Set("default-placement", name)
 		q.Set("default-storage-class", class)
 	}
