@@ -151,6 +151,17 @@ func TestOnlyPolicyIsStoredAsWritten(t *testing.T) {
 	)
 }
 
+// Another claim of the bucket may have the same statements in other words.
+func TestRewordedPolicyIsNotOverwritten(t *testing.T) {
+	written := allow("s3:GetObject", "first")
+	reworded := strings.Replace(written, "{", `{"Id":"theirs",`, 1)
+	obc := newClaim("app", "delete", "photos", "bucketPolicy", written)
+	fixture(t).Play(t,
+		create(obc), bound(obc), callAs(keysOf(obc), "PUT /photos?policy "+reworded),
+		configure(obc, "bucketPolicy", written, "maxSize", "2Mi"), bound(obc), callAs(keysOf(obc), "GET /photos?policy", reworded),
+	)
+}
+
 func TestSettingsOfOthersStay(t *testing.T) {
 	obc := newClaim("app", "delete", "photos")
 	keys := keysOf(obc)

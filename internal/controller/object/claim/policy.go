@@ -69,6 +69,7 @@ func (p policy) has(sid string) bool {
 }
 
 // merge replaces the managed statements with those of want. It returns "" for an empty policy.
+// changed is true if the statements differ.
 func (p policy) merge(managed sets.Set[string], want policy) (text string, changed bool) {
 	foreign := slices.DeleteFunc(slices.Clone(p.statements), func(st statement) bool { return managed.Has(st.item()) })
 	before := sets.New[string]()
@@ -90,7 +91,7 @@ func (p policy) merge(managed sets.Set[string], want policy) (text string, chang
 		wanted.Insert(st.canonical)
 	}
 	if want.text != "" && len(list) > 0 && wanted.Equal(after) {
-		return want.text, p.text != want.text
+		return want.text, !before.Equal(after)
 	}
 
 	if len(list) > 0 {
@@ -134,12 +135,22 @@ func readPolicy(ctx context.Context, store *objectstore.Store, bucket *admin.Buc
 	return p, nil
 }
 
+// policyEdited reports whether the claim's bucketPolicy differs from the one that was last applied.
+func (s state) policyEdited() bool {
+	return s.claim.Spec.AdditionalConfig[bucketconfig.BucketPolicy] != s.ob.Spec.Endpoint.AdditionalConfig[bucketconfig.BucketPolicy]
+}
+
 // writePolicy returns the action, if any is needed, that merges want into the bucket's policy. S3
 // has no conditional write for policies, so the claims of a bucket take turns and read it again.
 func (s state) writePolicy(managed sets.Set[string], want policy) []kit.Action {
-	if _, changed := s.policy.merge(managed, want); !changed {
+	merged, changed := s.policy.merge(managed, want)
+	// Other text for the same statements is written only after an edit of the claim. Two claims of one bucket
+	// would otherwise overwrite each other forever.
+	reworded := want.text != "" && merged == want.text && merged != s.policy.text
+	if !changed && (!reworded || !s.policyEdited()) {
 		return nil
 	}
+
 	run := func(ctx context.Context, store *objectstore.Store) error {
 		api, err := asOwner(ctx, store, s.bucket)
 		if err != nil {
