@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -19,10 +21,10 @@ func migrateCmd(c *connection) *cobra.Command {
 					return err
 				}
 				document, err := of(in)
-				if err != nil {
+				if err != nil && !errors.Is(err, migrate.ErrNotFinal) {
 					return err
 				}
-				return plugin.PrintYAML(p.Out, document)
+				return cmp.Or(plugin.PrintYAML(p.Out, document), err)
 			}),
 		}
 	}

@@ -2,6 +2,7 @@ package chart
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -26,6 +27,23 @@ func TestSwitchWithoutLookup(t *testing.T) {
 		RoleBinding/rook-ceph-kept-csi-election .subjects[*].name ceph-csi-rbd-ctrlplugin-sa
 		SecurityContextConstraints/rook-ceph-csi .users[0] system:serviceaccount:rook-ceph:ceph-csi-rbd-ctrlplugin-sa
 		ConfigMap/rook-ceph-operator-config .data.CSI_CEPHFS_KERNEL_MOUNT_OPTIONS ms_mode=crc`)
+}
+
+// imageSetOfRook119 renders the switch of a release that is not named as Rook 1.19.5 assumes when it annotates the image set.
+func (a api) imageSetOfRook119(t *testing.T) {
+	a.installFormer(t, operator, formerOperator)
+	a.create(t, `{apiVersion: v1, kind: ConfigMap, data: {plugin: live, resizer: live},
+  metadata: {name: rook-csi-operator-image-set-configmap, namespace: `+a.namespace+`, annotations: {meta.helm.sh/release-name: rook-ceph}}}`)
+
+	out, err := helm(t, "{migration: {checked: true, csiImages: {resizer: pinned}}}", "template", "storage", operator, "--values=-", "--dry-run=server",
+		"--take-ownership", "--show-only=templates/csi.yaml", "--kubeconfig", a.kubeconfig, "--namespace", a.namespace)
+	must(t, err)
+	expect(t, objects(t, out), `
+		ConfigMap/rook-csi-operator-image-set-configmap .data.plugin live
+		ConfigMap/rook-csi-operator-image-set-configmap .data.resizer pinned`)
+	if !strings.Contains(out, `meta.helm.sh/release-name: "storage"`) {
+		t.Errorf("want the release storage to claim the image set:\n%s", out)
+	}
 }
 
 // operatorFromOldRook changes only the chart of a release of Rook 1.19 or older.

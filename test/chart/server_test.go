@@ -69,6 +69,7 @@ func TestWithAPIServer(t *testing.T) {
 	must(t, err)
 	a.survivors(t, former[:1])
 	t.Run("operator from an old Rook", a.in(t, "old").operatorFromOldRook)
+	t.Run("image set of Rook 1.19", a.in(t, "renamed").imageSetOfRook119)
 }
 
 func (a api) in(t *testing.T, namespace string) api {

@@ -82,6 +82,8 @@ type fixture struct {
 	now      time.Time
 	// allCSI runs every CSI controller, and not only that of the drivers. writeCSI includes those that write ceph-csi-config.
 	allCSI, writeCSI bool
+	// onlyCSI leaves out the controllers of Ceph, which are slow on a real API server.
+	onlyCSI          bool
 	operatorSettings map[string]string
 }
 
@@ -199,7 +201,10 @@ func (f *fixture) reconcile() {
 			needsIndex := d.Options.Name == "csi-connection" || d.Options.Name == "csi-profile" // a real API server has none
 			return unwanted || needsIndex && f.store == nil
 		})
-	for _, d := range slices.Concat(controller.Ceph(deps), drivers) {
+	if !f.onlyCSI {
+		drivers = slices.Concat(controller.Ceph(deps), drivers)
+	}
+	for _, d := range drivers {
 		if f.writeCSI && (d.Options.Name == "csi-config" || d.Options.Name == "csi-mapping-config") {
 			d.Options.Keys = func(context.Context, client.Reader) ([]kit.Key, error) {
 				return []kit.Key{{Namespace: ns, Name: "ceph-csi-config"}}, nil

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
@@ -105,11 +106,13 @@ func (term terminal) sh(lines ...string) (out []byte) {
 		}
 
 		var err error
+		begun := time.Now()
 		cmd := exec.CommandContext(term.T.Context(), "bash", "-eo", "pipefail", "-c", strings.Replace(line, "--timeout=20m", "--timeout=10s", 1))
 		cmd.Dir, cmd.Env = term.dir, term.env
 		if out, err = cmd.CombinedOutput(); err != nil {
 			term.T.Fatalf("%s: %v\n%s", line, err, out)
 		}
+		term.T.Logf("%s (%.1fs)", line, time.Since(begun).Seconds())
 		if startsOrStopsPods.MatchString(line) {
 			term.Settle()
 		}
@@ -199,7 +202,9 @@ func followGuide(t *testing.T, bin, method, install string) {
 		`labels: {ceph.rook.io/DeviceSet: a, ceph.rook.io/DeviceSetPVCId: a}, annotations: {castellan.ceph.io/pvc-record: a, castellan.ceph.io/data-pvc: a}}}' | sed '1i ---' | kubectl -n rook-ceph create -f -`
 	sh(fmt.Sprintf(claim, "kept"), fmt.Sprintf(claim, "deleted"), "kubectl -n rook-ceph delete pvc deleted --wait=false",
 		"(! hack/prepare-rollback rook-ceph 2>&1) | grep 'would be lost.*: deleted$'", "kubectl -n rook-ceph patch pvc deleted --type merge -p 'metadata: {finalizers: null}'")
+	f.patch(adoptedDriver(), "spec: {imageSet: {name: rook-csi-images-"+rbdDriver+"}}")
 	sh(back...)
+	f.equal("the Driver has the image set of the adoption", false, get(f, adoptedDriver()).Spec.ImageSet != nil)
 	f.equal("former operators", 2, running())
 	f.equal("Rook's pod", rookPod, get(f, daemon("operator")).Spec.Template)
 	f.equal("settings", rookSettings, f.settings())

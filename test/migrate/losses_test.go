@@ -84,9 +84,10 @@ func TestCheckNamesWhatTheChartsDelete(t *testing.T) {
 		} {
 			f.create(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: ` + name + `, ` + metadata + `}, provisioner: ` + rbdDriver + `}`)
 		}
+		f.create(`{apiVersion: v1, kind: Secret, metadata: {name: tls, namespace: rook-ceph, ` + inHelm("cluster") + `}}`)
 
 		f.expectScreen(f.screenWith("rook-ceph-cluster", "toolbox: {enabled: true}"),
-			"\n  StorageClass fast: the new chart does not render it, so the upgrade of Helm release cluster deletes it\n", "!what it would delete")
+			"\n  StorageClass fast, Secret rook-ceph/tls: the new chart does not render it, so the upgrade of Helm release cluster deletes it\n", "!what it would delete")
 	})
 	t.Run("the operator's release loses a CRD and RBAC", func(*testing.T) {
 		f.Client = f.store.Fork().Client()
@@ -150,10 +151,7 @@ func TestValuesPinOnlyWhatDiffers(t *testing.T) {
 	f := installed(t)
 	f.patch(configMap(former.ChartImageSet), `data: {plugin: "`+layout.BuiltInImages()[layout.ImagePlugin]+`"}`)
 	f.expectScreen(fmt.Sprint(f.installation().Values()), "resizer:example.com/resizer:v1", "!cephcsi/cephcsi")
-
-	if _, err := f.installation().FinalValues(); err == nil {
-		t.Error("want the final values to be refused while Rook runs")
-	}
+	f.expectPinsStay("while Rook runs")
 }
 
 func TestDriversValuesKeepWhatTheAccountsNeed(t *testing.T) {
@@ -175,10 +173,12 @@ func TestDriversValuesKeepWhatTheAccountsNeed(t *testing.T) {
 
 func TestLastStepsWaitForUserspaceMounts(t *testing.T) {
 	f := installed(t)
-	f.patch(daemon("operator"), `spec: {template: {spec: {containers: [{name: o, image: castellan, command: [castellan], args: [operator]}]}}}`)
+	f.replaceOperator()
 	f.attachVolume("mounter: rbd-nbd")
 	f.expectScreen(f.report().String(), "Blockers:\n  PersistentVolume data", "!drivers-values.yaml")
+	f.expectPinsStay("while an nbd volume is attached")
 
 	f.detachVolume()
 	f.expectScreen(f.report().String(), "Castellan has replaced Rook", "drivers-values.yaml", "!--replicas=0")
+	f.equal("the final value migration", nil, must(f.installation().FinalValues())["migration"])
 }

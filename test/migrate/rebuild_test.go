@@ -49,6 +49,7 @@ func TestRebuildAfterSwitch(t *testing.T) {
 			old.finish()
 
 			rebuilt := newTerminal(t, bin, o.ceph)
+			rebuilt.onlyCSI = true
 			rebuilt.allCSI = true
 			rebuilt.writeCSI = true
 			rebuilt.create(serviceMonitorCRD)
@@ -72,6 +73,7 @@ func TestRebuildAfterSwitch(t *testing.T) {
 func installRook(t *testing.T, bin string, o origin) terminal {
 	term := newTerminal(t, bin, o.ceph)
 	term.Release = o.rook
+	term.onlyCSI = true // TestGuide adopts Ceph
 	term.allCSI = true
 	term.writeCSI = true
 	term.Cluster.Spec.Labels = cephv1.LabelsSpec{"monitoring": {"release": "prometheus"}}
@@ -150,6 +152,13 @@ func (term terminal) finish() {
 	term.reconcile()
 	if !term.Before(20) {
 		get(term.fixture, &csiv1.CephConnection{ObjectMeta: meta("east")})
+	}
+
+	if !term.Before(18) && term.Before(20) {
+		before := term.workloads()
+		term.sh("kubectl castellan migrate check | grep -o 'kubectl -n rook-ceph delete operatorconfigs[^`]*' | bash")
+		term.reconcile()
+		term.equal("restarted without Rook's OperatorConfig", "", term.restarted(before))
 	}
 }
 

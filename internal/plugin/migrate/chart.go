@@ -72,6 +72,9 @@ func (r helmRelease) Has(kind string) (bool, error) {
 	if r.client == nil {
 		return false, nil
 	}
+	if kind == "security.openshift.io/v1" { // the only API version that the charts ask for without a kind
+		kind += "/SecurityContextConstraints"
+	}
 	gvk := schema.FromAPIVersionAndKind(path.Dir(kind), path.Base(kind))
 	_, err := r.client.RESTMapper().RESTMapping(gvk.GroupKind(), gvk.Version)
 	if meta.IsNoMatchError(err) {

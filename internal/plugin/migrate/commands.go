@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,6 +15,8 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -23,6 +26,9 @@ const (
 	releaseNamespaceAnnotation = "meta.helm.sh/release-namespace"
 	trackingAnnotation         = "argocd.argoproj.io/tracking-id"
 )
+
+// applicationLabel names the Application if Argo CD tracks its objects by a label of their own.
+const applicationLabel = "argocd.argoproj.io/instance"
 
 // Settings returns the operator's ConfigMap, including the settings that Rook has in its environment.
 func (in *Installation) Settings() *corev1.ConfigMap {
@@ -50,9 +56,15 @@ func (in *Installation) needsAllNamespaces() bool {
 // The flags with which Helm takes fields back from Rook and kubectl, and those that set Castellan's image.
 const (
 	helmForce = "--server-side=true --force-conflicts"
-	helmHint  = "# With Helm 3, omit --server-side and --force-conflicts."
+	helmHint  = "# With Helm 3, use 3.18 or newer, and omit --server-side and --force-conflicts."
 	helmFiles = `-f rook-values.yaml -f migration-values.yaml --set-string "image.repository=${IMAGE%:*},image.tag=${IMAGE##*:}"`
 	apply     = "kubectl apply --server-side --force-conflicts"
+)
+
+// These commands occur in several steps.
+const (
+	runCheck     = "kubectl castellan -n {ns} migrate check"
+	awaitDrivers = "kubectl -n {ns} wait drivers.csi.ceph.io --all --for=condition=Ready --timeout=20m"
 )
 
 // tool is how the operator is installed, which decides the steps of the migration.
@@ -77,7 +89,7 @@ func (in *Installation) tool() tool {
 		return withUmbrella
 	case in.fluxRelease().Name != "": // Flux would undo a `helm upgrade`
 		return withFlux
-	case isName(release):
+	case isName(release) && managedByHelm(operator):
 		return withHelm
 	case release != "" || operator.GetLabels()["helm.sh/chart"] != "":
 		return withArgoCD
@@ -126,8 +138,8 @@ func (in *Installation) switchCommands() []string {
 		s.add(saveValues)
 		s.add("flux -n %s suspend helmrelease %s", release.Namespace, release.Name)
 		s.add("# In one commit, change the chart source of the existing HelmRelease, add these values and the image, and turn off upgrade.remediation.")
-		s.add("# Go on when Flux has applied that commit, and only if the check passes.")
-		s.add("kubectl castellan -n {ns} migrate check")
+		s.add("# Go on only when the live HelmRelease shows that commit, its new source is Ready, and the check passes.")
+		s.add(runCheck)
 		s.stop(in.operators)
 		s.add("flux -n %s resume helmrelease %s", release.Namespace, release.Name)
 	case withUmbrella, withArgoCD:
@@ -174,7 +186,8 @@ func (in *Installation) switchManifests(s *script) {
 func (in *Installation) finishCommands() []string {
 	s := &script{namespace: in.namespace}
 	tool := in.tool()
-	s.add("kubectl castellan -n {ns} migrate check")
+	s.add("# To see what a chart would change or delete, also run the check with --values CHART=FILE.")
+	s.add(runCheck)
 	if len(in.drivers()) > 0 {
 		in.finishDrivers(s, tool)
 	}
@@ -182,20 +195,24 @@ func (in *Installation) finishCommands() []string {
 	switch tool {
 	case withManifests:
 		s.add("# Keep drivers.yaml and the Drivers' image set with your manifests. Images that you delete from that ConfigMap follow the operator.")
-		if in.monitored() {
-			s.add("# Castellan's own alerts need its metrics: see deploy/monitoring/operator.yaml.")
-		}
 	case withHelm:
-		in.finishReleases(s)
+		in.removePins(s, tool)
+		in.switchClusterReleases(s)
 	case withFlux, withUmbrella, withArgoCD:
-		s.add("# Delete the value migration of the chart rook-ceph, which unpins the CSI images. Switch the chart rook-ceph-cluster, if you use it.")
+		in.removePins(s, tool)
+		s.add("# Switch the chart rook-ceph-cluster, if you use it.")
+	}
+
+	// The chart's values see to this only where a ServiceMonitor scrapes Ceph.
+	if tool == withManifests || !in.monitored() {
+		s.add("# If you scrape Ceph, scrape the operator too, or Castellan's own alerts cannot fire: %sguides/monitoring.md", names.DocsURL)
 	}
 	return s.lines
 }
 
 func (in *Installation) finishDrivers(s *script, tool tool) {
 	s.add("kubectl castellan -n {ns} migrate values --chart ceph-csi-drivers > drivers-values.yaml")
-	if slices.ContainsFunc(in.csi.classes, usesKMS) {
+	if slices.ContainsFunc(in.csi.consumers, consumer.usesKMS) {
 		s.add("# The drivers get new ServiceAccounts. If your KMS knows the old ones by name, add the new ones there first.")
 	}
 
@@ -218,17 +235,39 @@ func (in *Installation) finishDrivers(s *script, tool tool) {
 	case withUmbrella, withArgoCD:
 		s.add("# Add or switch the chart ceph-csi-drivers, with these values, and apply that first.")
 	}
-	s.add("kubectl -n {ns} wait drivers.csi.ceph.io --all --for=condition=Ready --timeout=20m")
+	s.add(awaitDrivers)
 }
 
-// finishReleases removes the temporary values of the operator's release, and switches those of the clusters.
-func (in *Installation) finishReleases(s *script) {
-	s.add("kubectl castellan -n {ns} migrate values --final > migration-values.yaml")
-	s.add("helm -n {ns} upgrade %s deploy/charts/rook-ceph %s %s", in.operators[0].Object.GetAnnotations()[releaseAnnotation], helmForce, helmFiles)
+// removePins removes the temporary values of the operator's chart, which upgrades the drivers.
+func (in *Installation) removePins(s *script, tool tool) {
+	hasDrivers := len(in.drivers()) > 0
+	if pinned := in.pinnedImages(); hasDrivers && len(pinned) > 0 {
+		s.add("# The next step UPGRADES the CSI images whose tag your values do not set. A repository that you have set stays, and needs the new tag.")
+		for _, key := range slices.Sorted(maps.Keys(pinned)) {
+			if next := layout.BuiltInImages()[key]; next != "" {
+				s.add("#   %q becomes %q", pinned[key], next)
+			}
+		}
+		s.add("# The new ceph-csi needs an x86-64-v3 CPU, and group snapshots need CRDs that serve v1: %sguides/csi-drivers.md#versions", names.DocsURL)
+	}
 
+	if tool == withHelm {
+		s.add("kubectl castellan -n {ns} migrate values --final > migration-values.yaml")
+		s.add("helm -n {ns} upgrade %s deploy/charts/rook-ceph %s %s", in.operators[0].Object.GetAnnotations()[releaseAnnotation], helmForce, helmFiles)
+	} else {
+		s.add(runCheck)
+		s.add("# Only if the check passes, delete the value migration of the chart rook-ceph, and apply that.")
+	}
+	if hasDrivers {
+		s.add(awaitDrivers)
+	}
+}
+
+// switchClusterReleases upgrades the Helm releases of the clusters to Castellan's chart.
+func (in *Installation) switchClusterReleases(s *script) {
 	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
 		release := cl.Annotations[releaseAnnotation]
-		if !isName(release) {
+		if !isName(release) || !managedByHelm(cl) {
 			continue
 		}
 		file := "cluster-values.yaml"

@@ -2,17 +2,13 @@ package migrate
 
 import (
 	"context"
-	"fmt"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
@@ -25,7 +21,7 @@ type csiState struct {
 	// blockers has, by driver name, the reasons not to replace its node plugin.
 	blockers  map[string][]former.Blocker
 	alphaCRDs []client.Object
-	classes   []storagev1.StorageClass
+	consumers []consumer
 }
 
 func (in *Installation) readCSI(ctx context.Context, c client.Reader) (csiState, error) {
@@ -47,11 +43,9 @@ func (in *Installation) readCSI(ctx context.Context, c client.Reader) (csiState,
 			return s, err
 		}
 	}
-	classes, err := kube.List(ctx, c, &storagev1.StorageClassList{})
-	if err != nil {
-		return s, fmt.Errorf("listing StorageClasses: %w", err)
+	if s.consumers, err = readConsumers(ctx, c); err != nil {
+		return s, err
 	}
-	s.classes = classes.Items
 	s.alphaCRDs, err = former.AlphaCRDs(ctx, c)
 	return s, err
 }
@@ -89,16 +83,6 @@ func (in *Installation) checkPlugin(p former.Plugin, r *Report) {
 	in.addRestart(r, p.Node, p.Node.Spec.Selector, replaced)
 	if p.WritesLogFiles() {
 		r.Unsupported.warn(driver, "its pods log only to their output; set its spec.log.rotation to get files on the nodes again")
-	}
-}
-
-// checkFinish reports the mounts that the last steps would end by restarting the node plugins.
-func (in *Installation) checkFinish(r *Report) {
-	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
-		node := objectNamed[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
-		if node != nil && node.Spec.UpdateStrategy.Type != appsv1.OnDeleteDaemonSetStrategyType {
-			in.addBlockers(d.Name, r)
-		}
 	}
 }
 

@@ -18,13 +18,16 @@ const rbacVersion = "rbac.authorization.k8s.io/v1"
 
 // chartKinds are the kinds that a chart may have installed, besides Castellan's own and their CRDs, by API version.
 var chartKinds = map[string][]string{
-	"v1":                           {"ConfigMap", "Service", "ServiceAccount"},
+	"v1":                           {"ConfigMap", "Secret", "Service", "ServiceAccount"},
+	"batch/v1":                     {"Job"},
+	"policy/v1":                    {"PodDisruptionBudget"},
+	"security.openshift.io/v1":     {"SecurityContextConstraints"},
 	"apps/v1":                      {"Deployment", "DaemonSet"},
 	"storage.k8s.io/v1":            {"StorageClass", "VolumeAttributesClass"},
 	"snapshot.storage.k8s.io/v1":   {"VolumeSnapshotClass"},
 	"networking.k8s.io/v1":         {"Ingress", "NetworkPolicy"},
 	"gateway.networking.k8s.io/v1": {"HTTPRoute"},
-	"monitoring.coreos.com/v1":     {"PrometheusRule", "ServiceMonitor"},
+	"monitoring.coreos.com/v1":     {"PodMonitor", "PrometheusRule", "ServiceMonitor"},
 	rbacVersion:                    {"Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"},
 }
 
@@ -35,12 +38,18 @@ type owner struct {
 	namespace, name string
 }
 
+// managedByHelm reports whether an object belongs to a Helm release that Argo CD has not taken over.
+func managedByHelm(obj client.Object) bool {
+	annotations := obj.GetAnnotations()
+	return annotations[releaseAnnotation] != "" && annotations[trackingAnnotation] == "" && obj.GetLabels()[applicationLabel] == ""
+}
+
 // ownerOf returns the zero value for an object that has none.
 func (in *Installation) ownerOf(obj client.Object) owner {
 	annotations := obj.GetAnnotations()
 	labels := obj.GetLabels()
 	application, tracked, _ := strings.Cut(annotations[trackingAnnotation], ":")
-	application = cmp.Or(application, labels["argocd.argoproj.io/instance"])
+	application = cmp.Or(application, labels[applicationLabel])
 
 	// The order matters, because Helm's annotations stay when Argo CD takes a release over.
 	switch {
@@ -183,16 +192,24 @@ func (in *Installation) renderFor(ctx context.Context, name chart, release helmR
 	return e.render(name)
 }
 
-// readChartKinds returns the objects of all namespaces that a chart may have installed.
+// readChartKinds returns the objects that a chart may have installed.
 func (in *Installation) readChartKinds(ctx context.Context, c client.Reader) ([]*unstructured.Unstructured, error) {
 	live := slices.Concat(in.untyped.crds, in.untyped.resources)
 	for _, version := range sets.List(sets.KeySet(chartKinds)) {
 		for _, kind := range chartKinds[version] {
-			objects, err := listKind(ctx, c, schema.FromAPIVersionAndKind(version, kind))
-			if err != nil {
-				return nil, err
+			// The check has no business with the Secrets of applications.
+			namespaces := []string{""}
+			if kind == "Secret" {
+				namespaces = append(in.otherNamespaces("CephCluster"), in.namespace)
 			}
-			live = append(live, objects...)
+
+			for _, namespace := range namespaces {
+				objects, err := listKind(ctx, c, schema.FromAPIVersionAndKind(version, kind), client.InNamespace(namespace))
+				if err != nil {
+					return nil, err
+				}
+				live = append(live, objects...)
+			}
 		}
 	}
 	return live, nil

@@ -25,7 +25,7 @@ var chartOfKind = map[string]chart{"Deployment": operatorChart, "CephCluster": c
 
 // fromHelmTemplate reports whether obj seems to come from `helm template`, as under Argo CD, where a chart cannot see it.
 func (in *Installation) fromHelmTemplate(obj client.Object) bool {
-	if obj.GetAnnotations()[releaseAnnotation] != "" {
+	if managedByHelm(obj) {
 		return false
 	}
 	operator := in.operators[0].Object

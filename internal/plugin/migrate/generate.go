@@ -11,7 +11,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
@@ -45,14 +44,23 @@ func (in *Installation) Values() map[string]any {
 	return values
 }
 
+// ErrNotFinal is the error of FinalValues.
+var ErrNotFinal = errors.New("the values still have their temporary part")
+
 // FinalValues returns Values without the temporary ones. The null also clears a copy of them in the user's own file,
 // which `helm get values` makes if it is repeated after the switch.
+//
+// If it is too early for that, FinalValues returns Values with ErrNotFinal. The shell has already emptied the
+// user's file, and an upgrade with an empty file would remove the pins and the lasting values.
 func (in *Installation) FinalValues() (map[string]any, error) {
+	values := in.Values()
 	if !in.switched() {
-		return nil, errors.New("the operator is still Rook: switch without --final first, so that the CSI drivers keep their version meanwhile")
+		return values, fmt.Errorf("%w, because the operator is still Rook: replace it first", ErrNotFinal)
+	}
+	if !in.Check().Ready {
+		return values, fmt.Errorf("%w, because removing it would harm running pods: resolve the blockers that `migrate check` names", ErrNotFinal)
 	}
 
-	values := in.lastingValues()
 	values["migration"] = nil
 	return values, nil
 }
@@ -155,7 +163,7 @@ func (in *Installation) migrationValues() object {
 	return values
 }
 
-// usedAccounts returns the ServiceAccounts of the workloads in the operator's namespace whose names contain a text.
+// usedAccounts returns the ServiceAccounts of the workloads and pods in the operator's namespace whose names contain a text.
 func (in *Installation) usedAccounts(text string) sets.Set[string] {
 	used := sets.New[string]()
 	for _, d := range objectsOf[*appsv1.Deployment](in, in.namespace) {
@@ -168,13 +176,19 @@ func (in *Installation) usedAccounts(text string) sets.Set[string] {
 			used.Insert(d.Spec.Template.Spec.ServiceAccountName)
 		}
 	}
+	for _, pod := range objectsOf[*corev1.Pod](in, in.namespace) {
+		if strings.Contains(pod.Name, text) {
+			used.Insert(pod.Spec.ServiceAccountName)
+		}
+	}
 	return used
 }
 
 // pinnedImages returns the images that the drivers run, by the keys of an image set, except for the chart's defaults.
 func (in *Installation) pinnedImages() object {
+	chartSet := in.configMapData(in.namespace, former.ChartImageSet)
 	running := map[string]string{}
-	maps.Copy(running, in.configMapData(in.namespace, former.ChartImageSet))
+	maps.Copy(running, chartSet)
 	maps.Copy(running, in.csi.plugins.Images())
 
 	// The drivers chart points these Drivers to the chart's image set, which must not change their versions yet.
@@ -187,7 +201,9 @@ func (in *Installation) pinnedImages() object {
 	pinned := object{}
 	defaults := layout.BuiltInImages()
 	for key, image := range running {
-		if image != "" && image != defaults[key] {
+		// In the switch, the chart keeps what its image set has, so even a default needs a pin to replace that.
+		replaces := chartSet[key] != "" && chartSet[key] != image
+		if image != "" && (image != defaults[key] || replaces) {
 			pinned[key] = image
 		}
 	}
@@ -300,27 +316,23 @@ func (in *Installation) driverValues(d *csiv1.Driver, defaults *csiv1.DriverSpec
 	return values, nil
 }
 
-func usesKMS(class storagev1.StorageClass) bool {
-	return class.Parameters["encryptionKMSID"] != "" || class.Parameters["encrypted"] == "true"
-}
-
 // accountValues give the chart's ServiceAccounts what the drivers need of that which their current ones have. The chart
 // finds some of it in the StorageClasses, but not under Argo CD, and not on a cluster that is being rebuilt.
 func (in *Installation) accountValues(drivers map[string]*csiv1.Driver) object {
 	rbac := object{}
 	namespaces := sets.New[string]()
 	nodeSecrets := sets.New[string]()
-	for _, class := range in.csi.classes {
-		if drivers[class.Provisioner] == nil {
+	for _, c := range in.csi.consumers {
+		if drivers[c.driver] == nil {
 			continue
 		}
 
 		// Only the user knows where a KMS keeps its credentials, and a wrong guess would make volumes unmountable.
-		if usesKMS(class) {
+		if c.usesKMS() {
 			rbac["secretsClusterWide"] = true
 			rbac["kmsTenants"] = object{"clusterWide": true}
 		}
-		for key, value := range class.Parameters {
+		for key, value := range c.parameters {
 			ofNodes := strings.Contains(key, "/node-") && strings.HasSuffix(key, "-secret-name")
 			switch {
 			case !ofNodes && !strings.HasSuffix(key, "-secret-namespace"):

@@ -80,10 +80,10 @@ func (r Report) String() string {
 	case !r.Ready:
 		b.WriteString("\nNot ready to migrate. Resolve the blockers and run this check again.\n")
 	case r.Switched:
-		commands("Castellan has replaced Rook. These last steps restart the CSI pods, and can be repeated", r.Finish)
+		commands("Castellan has replaced Rook. These last steps restart the CSI pods, may upgrade them, and can be repeated", r.Finish)
 	case replacesRook:
 		commands("Ready to migrate. Back up the cluster's identity, set IMAGE to Castellan's image, and run in its unpacked release", r.Next)
-		commands("When the cluster is Ready, finish with these steps, which restart the CSI pods", r.Finish)
+		commands("When the cluster is Ready, finish with these steps, which restart the CSI pods and may upgrade them", r.Finish)
 	default:
 		b.WriteString("\nNothing that was read blocks. Run this check against the cluster before you migrate.\n")
 	}

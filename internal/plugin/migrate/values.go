@@ -190,7 +190,7 @@ func (in *Installation) releaseOf(name chart, values object, c client.Client) he
 	for _, obj := range append([]client.Object{in.operators[0].Object}, in.resources...) {
 		a := obj.GetAnnotations()
 		r := helmRelease{name: a[releaseAnnotation], namespace: a[releaseNamespaceAnnotation], client: c}
-		if chartOfKind[kit.KindOf(obj)] != name || r.name == "" || r.namespace == "" {
+		if chartOfKind[kit.KindOf(obj)] != name || !managedByHelm(obj) || r.namespace == "" {
 			continue
 		}
 		if name != operatorChart && in.inOperatorRelease(obj) {

@@ -38,14 +38,16 @@ Sets .castellan.replacesRook, .castellan.csiAccounts, the ServiceAccounts to kee
 
 {{- include "rook-ceph.findCSIAccounts" . }}
 
-{{- /* The upgrade that replaces Rook changes no driver's version. Rook 1.18 to 1.19.4 creates this ConfigMap outside the release. */}}
+{{- /* The upgrade that replaces Rook changes no driver's version. Rook 1.18 and 1.19 create this ConfigMap outside the release. */}}
 {{- with lookup "v1" "ConfigMap" $namespace "rook-csi-operator-image-set-configmap" }}
 {{- $inRelease := include "rook-ceph.inRelease" (list $ .) }}
-{{- $unowned := not (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) }}
+{{- /* Since 1.19.5, Rook annotates it for the release rook-ceph, whatever the name of its own release is. */}}
+{{- $unowned := and (not $inRelease) (has (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) (list "" "rook-ceph")) }}
 {{- if and $.castellan.replacesRook .data (or $inRelease $unowned) }}
-{{- $_ := set $.castellan "rooksImages" .data }}
+{{- /* The pins also have the versions of Drivers that do not use this ConfigMap yet. */}}
+{{- $running := merge dict ($v.migration.csiImages | default dict) .data }}
+{{- $_ := set $.castellan "rooksImages" $running }}
 {{- $_ := set $.castellan "claimImageSet" $unowned }}
-{{- $running := .data }}
 {{- range $key, $image := include "rook-ceph.imageSet" $ | fromYaml }}
 {{- if ne $image (get $running $key | default $image) }}
 {{- include "castellan.warn" (list $ "the CSI drivers keep their images for now, and the next upgrade gives them those under csi: to prevent that, add the output of `kubectl castellan migrate values`") }}

@@ -1,0 +1,84 @@
+package migrate
+
+import (
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/utils/ptr"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+)
+
+// checkFinish reports what the last steps would take from running pods, and what they leave behind.
+func (in *Installation) checkFinish(r *Report) {
+	// Helm and Flux look the pods up, and keep their accounts. With manifests, nothing deletes an account.
+	prunesAccounts := in.tool() != withManifests && in.tool() != withFlux && !managedByHelm(in.operators[0].Object)
+
+	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+		node := objectNamed[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
+		if node != nil && node.Spec.UpdateStrategy.Type != appsv1.OnDeleteDaemonSetStrategyType {
+			in.addBlockers(d.Name, r)
+		}
+		if prunesAccounts {
+			in.checkFormerAccounts(d, &r.Unfinished)
+		}
+	}
+	in.checkOperatorConfig(&r.Unsupported)
+}
+
+// checkFormerAccounts reports the pods that still use an account of Rook which their Driver no longer names.
+// With the update strategy OnDelete, the Driver is Ready all the same.
+func (in *Installation) checkFormerAccounts(d *csiv1.Driver, f *findings) {
+	spec := layout.Merge(d.Spec, in.running(d).Defaults)
+	for _, pod := range objectsOf[*corev1.Pod](in, d.Namespace) {
+		workload, ofDriver := strings.CutPrefix(pod.Labels["app"], d.Name+"-")
+		used := pod.Spec.ServiceAccountName
+		if !ofDriver || !former.IsCSIAccount(used) || pod.DeletionTimestamp != nil {
+			continue
+		}
+
+		named := ptr.Deref(spec.NodePlugin.ServiceAccountName, "")
+		if workload == "ctrlplugin" {
+			named = ptr.Deref(spec.ControllerPlugin.ServiceAccountName, "")
+		}
+		if named != "" && named != used {
+			f.block(pod, "it still uses ServiceAccount %s, which is pruned with the value migration; "+
+				"wait for the rollout or, with the update strategy OnDelete, drain its node and delete the pod", used)
+		}
+	}
+}
+
+// checkOperatorConfig reports an OperatorConfig that is not the drivers chart's, once the Drivers do without it. Adopting
+// it would not help, because an apply leaves the fields that Rook has written.
+func (in *Installation) checkOperatorConfig(f *findings) {
+	config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName)
+	if config == nil || config.Labels["app.kubernetes.io/name"] == string(driversChart) {
+		return
+	}
+	for _, d := range objectsOf[*csiv1.Driver](in, "") {
+		if in.needsDefaults(d) {
+			return
+		}
+	}
+
+	f.warn(config, "no Driver needs it any more, but it would bring back a setting that you remove from a Driver; unless your own files have it, "+
+		"run `kubectl -n %s delete operatorconfigs.csi.ceph.io %s`", config.Namespace, config.Name)
+}
+
+// needsDefaults reports whether the objects of a Driver would change without the OperatorConfig, or cannot be built.
+func (in *Installation) needsDefaults(d *csiv1.Driver) bool {
+	input := in.driverInput(d)
+	with, err := layout.Build(input)
+	if err != nil {
+		return true
+	}
+
+	input.Spec = layout.Merge(d.Spec, nil)
+	input.Images = layout.Overlay(in.configMapData(d.Namespace, ptr.Deref(d.Spec.ImageSet, corev1.LocalObjectReference{}).Name))
+	without, err := layout.Build(input)
+	return err != nil || !equality.Semantic.DeepEqual(with, without)
+}

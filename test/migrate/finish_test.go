@@ -1,0 +1,107 @@
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/plugin/migrate"
+)
+
+const (
+	helmAnnotations = "meta.helm.sh/release-name: rook-ceph, meta.helm.sh/release-namespace: rook-ceph"
+	argoAnnotation  = `argocd.argoproj.io/tracking-id: "storage:apps/Deployment:rook-ceph/rook-ceph-operator"`
+)
+
+// replaceOperator makes the operator's Deployment look like Castellan's.
+func (f *fixture) replaceOperator() {
+	f.patch(daemon("operator"), `spec: {template: {spec: {containers: [{name: o, image: castellan, command: [castellan], args: [operator]}]}}}`)
+}
+
+func (f *fixture) expectPinsStay(when string) {
+	f.T.Helper()
+	values, err := f.installation().FinalValues()
+	if !errors.Is(err, migrate.ErrNotFinal) || values["migration"] == nil {
+		f.T.Errorf("the final values %s are %v with the error %v, want ErrNotFinal and the value migration", when, values, err)
+	}
+}
+
+func TestArgoCDThatTookOverFromHelmGetsItsOwnSteps(t *testing.T) {
+	f := installed(t)
+	f.patch(daemon("operator"), "metadata: {labels: {helm.sh/chart: rook-ceph}, annotations: {"+helmAnnotations+", "+argoAnnotation+"}}")
+	f.patch(cluster(), "metadata: {annotations: {meta.helm.sh/release-name: cluster, argocd.argoproj.io/tracking-id: cluster}}")
+	f.expectScreen(f.report().String(), "Set scaleDownOperator: true", "rookDefaults", "!helm -n")
+}
+
+func TestLastStepsKeepTheAccountsOfRunningPods(t *testing.T) {
+	const account = "ceph-csi-rbd-nodeplugin-sa"
+	f := withDriver(t, "", "")
+	f.replaceOperator()
+	f.patch(daemon("operator"), "metadata: {annotations: {"+helmAnnotations+", "+argoAnnotation+"}}")
+	f.create(`{apiVersion: v1, kind: Pod, metadata: {name: plugin, namespace: rook-ceph, labels: {app: ` + rbdDriver + `-nodeplugin}},
+  spec: {serviceAccountName: ` + account + `}}`)
+	f.equal("ready before the drivers chart", true, f.report().Ready)
+
+	f.patch(adoptedDriver(), "spec: {nodePlugin: {serviceAccountName: new}}")
+	f.patch(newNodePlugin(), "spec: {updateStrategy: {type: OnDelete}, template: {spec: {serviceAccountName: new}}}")
+	f.expectScreen(f.report().String(), "Blockers:\n  Pod rook-ceph/plugin: it still uses ServiceAccount "+account)
+	f.expectPinsStay("while a pod has the old account")
+	f.expectText("the values", fmt.Sprint(f.installation().Values()), account)
+
+	f.patch(daemon("operator"), "metadata: {annotations: {argocd.argoproj.io/tracking-id: null}}")
+	f.equal("ready with Helm, which sees the pod", true, f.report().Ready)
+}
+
+func TestLastStepsNameTheUpgradeAndTheAlerts(t *testing.T) {
+	f := withDriver(t, "", "")
+	f.replaceOperator()
+	f.patch(daemon("operator"), "metadata: {annotations: {"+helmAnnotations+"}}")
+	upgrade := fmt.Sprintf("%q becomes %q", "quay.io/cephcsi/cephcsi:v3.16.0", layout.BuiltInImages()[layout.ImagePlugin])
+	f.expectScreen(f.report().String(), upgrade, "x86-64-v3", "scrape the operator too")
+}
+
+func TestOperatorConfigMayGoOnlyWhenNoDriverNeedsIt(t *testing.T) {
+	const advice = "delete operatorconfigs.csi.ceph.io " + csiv1.OperatorConfigDefaultName
+	f := withDriver(t, "", "")
+	f.reconcile()
+	f.replaceOperator()
+	config := &csiv1.OperatorConfig{ObjectMeta: meta(csiv1.OperatorConfigDefaultName)}
+	f.patch(config, "spec: {driverSpecDefaults: null}")
+	f.patch(config, "spec: {driverSpecDefaults: {clusterName: east, imageSet: {name: "+former.ChartImageSet+"}}}")
+
+	for spec, want := range map[string]string{
+		"clusterName: east, imageSet: null":                                 "!" + advice,
+		"clusterName: null, imageSet: {name: " + former.ChartImageSet + "}": "!" + advice,
+		"clusterName: east, imageSet: {name: " + former.ChartImageSet + "}": advice,
+	} {
+		f.patch(adoptedDriver(), "spec: {"+spec+"}")
+		f.expectScreen(f.report().String(), want)
+	}
+}
+
+func TestValuesPinADefaultThatTheImageSetLacks(t *testing.T) {
+	plugin := layout.BuiltInImages()[layout.ImagePlugin]
+	f := withDriver(t, "imageSet: null", "", "quay.io/cephcsi/cephcsi:v3.16.0", plugin)
+	f.expectText("the values", fmt.Sprint(f.installation().Values()), "plugin:"+plugin)
+}
+
+func TestDriversValuesCoverVolumesWithoutAClass(t *testing.T) {
+	const volume = `{apiVersion: v1, kind: PersistentVolume, metadata: {name: a, annotations: {%s}}, spec: {csi: {driver: ` + rbdDriver + `, volumeHandle: h, %s}}}`
+	f := withPlugin(t)
+	for manifest, want := range map[string]string{
+		fmt.Sprintf(volume, "", "nodeStageSecretRef: {name: static, namespace: east}"):              "nodeSecrets:\n- static\nsecretNamespaces:\n- east\n",
+		fmt.Sprintf(volume, "volume.kubernetes.io/provisioner-deletion-secret-namespace: west", ""): "secretNamespaces:\n- west\n",
+		fmt.Sprintf(volume, "", `volumeAttributes: {encrypted: "true"}`):                            "kmsTenants:\n  clusterWide: true\nsecretsClusterWide: true\n",
+		`{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshotClass, metadata: {name: a}, driver: ` + rbdDriver + `,
+  parameters: {csi.storage.k8s.io/snapshotter-secret-namespace: north}}`: "secretNamespaces:\n- north\n",
+	} {
+		f.Client = f.store.Fork().Client()
+		f.create(manifest)
+		f.equal("rbac for "+manifest, want, string(must(yaml.Marshal(must(f.installation().ValuesOf("ceph-csi-drivers"))["rbac"]))))
+	}
+}
