@@ -216,10 +216,10 @@ func (s *rookSwitch) goBack(t *testing.T) {
 	s.follow(t, guide.Adoption.Section(t, "Back to Rook's chart", "$REVISION", "$(cat revision)")...)
 }
 
-// untilRookIsBack lets the writers run while Rook restarts the daemons.
+// untilRookIsBack expects old and new volumes to work under Rook. Until Rook has finished, the node plugins can restart at any time.
 func (s *rookSwitch) untilRookIsBack(t *testing.T) {
-	s.startWriters(t)
 	s.untilRookHasFinished(t)
+	s.startWriters(t)
 	s.checkWriters(t, "go-back")
 
 	_, err := s.timeVolume(t.Context(), true)
