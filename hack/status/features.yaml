@@ -81,9 +81,9 @@
       tests: TestGitOps
       limits: Flux's libraries; never Flux or Argo CD themselves
     - name: "[Migration from Rook](getting-started/migrate-from-rook.md) 1.14 to 1.21, and back"
-      tests: test/migrate/TestGuide test/migrate/TestAdoptEveryKind test/migrate/TestAdoptReleases test/migrate/TestRebuildAfterSwitch
-      limits: Rook runs in no test. An earlier version was tried [once by hand](#run-once-by-hand).
-      readme: Adopting a running Rook cluster; an earlier version once by hand
+      tests: TestSwitchFromRook test/migrate/TestGuide test/migrate/TestAdoptEveryKind test/migrate/TestAdoptReleases test/migrate/TestRebuildAfterSwitch
+      limits: "[Rook 1.19 and 1.20, built from source](#real-rook), and not yet in one uninterrupted run. Other releases, object stores and manifests only in simulation."
+      readme: Adopting a running Rook cluster; tested with 1.19 and 1.20, built from source
     - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent
       tests: test/migrate/TestAdoptionTakesNoDisk
     - name: "[Taking over the CSI pods](reference/csi-takeover.md) of Rook 1.14 to 1.19"
