@@ -86,7 +86,7 @@ func TestOperatorConfigMayGoOnlyWhenNoDriverNeedsIt(t *testing.T) {
 
 func TestValuesPinADefaultThatTheImageSetLacks(t *testing.T) {
 	plugin := layout.BuiltInImages()[layout.ImagePlugin]
-	f := withDriver(t, "imageSet: null", "", "quay.io/cephcsi/cephcsi:v3.16.0", plugin)
+	f := withDriver(t, "imageSet: null", "", "$plugin", plugin)
 	f.expectText("the values", fmt.Sprint(f.installation().Values()), "plugin:"+plugin)
 }
 
