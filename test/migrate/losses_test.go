@@ -148,8 +148,9 @@ func TestFluxMayNotRollBackTheSwitch(t *testing.T) {
 }
 
 func TestValuesPinOnlyWhatDiffers(t *testing.T) {
-	f := installed(t)
-	f.patch(configMap(former.ChartImageSet), `data: {plugin: "`+layout.BuiltInImages()[layout.ImagePlugin]+`"}`)
+	plugin := layout.BuiltInImages()[layout.ImagePlugin]
+	f := withDriver(t, "", "", "$plugin", plugin)
+	f.patch(configMap(former.ChartImageSet), `data: {plugin: "`+plugin+`"}`)
 	f.expectScreen(fmt.Sprint(f.installation().Values()), "resizer:example.com/resizer:v1", "!cephcsi/cephcsi")
 	f.expectPinsStay("while Rook runs")
 }
