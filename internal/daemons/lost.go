@@ -131,7 +131,7 @@ func (lost LostPods) Plan() (p kit.Plan) {
 		}
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.pod.Namespace, Name: l.pod.Name, UID: l.pod.UID}}
 		p.Do = append(p.Do, kit.WithEvent{
-			Then:  kit.Delete{Object: pod, Force: true, IgnoreSkipLabel: true},
+			Then:  kit.Delete{Object: pod, GraceSeconds: new(int64(0)), IgnoreSkipLabel: true},
 			Event: kit.Event{Warning: true, Reason: ReasonNodeLost, Message: "deleting " + what},
 		})
 	}

@@ -213,7 +213,7 @@ func (p *run) delete(ctx context.Context, d Delete, beforeEffect precheck) error
 		return nil // same name, different object
 	}
 	gracePeriod := live.GetDeletionGracePeriodSeconds()
-	shortensGracePeriod := d.Force && (gracePeriod == nil || *gracePeriod > 0)
+	shortensGracePeriod := d.GraceSeconds != nil && (gracePeriod == nil || *gracePeriod > *d.GraceSeconds)
 	if isDeleting(live) && !shortensGracePeriod {
 		p.terminating = name
 		return nil
@@ -227,8 +227,8 @@ func (p *run) delete(ctx context.Context, d Delete, beforeEffect precheck) error
 		pre.ResourceVersion = &rv
 	}
 	opts := []client.DeleteOption{client.Preconditions(pre), client.PropagationPolicy(cmp.Or(d.Propagation, metav1.DeletePropagationBackground))}
-	if d.Force {
-		opts = append(opts, client.GracePeriodSeconds(0))
+	if d.GraceSeconds != nil {
+		opts = append(opts, client.GracePeriodSeconds(*d.GraceSeconds))
 	}
 	return p.effect(ctx, "delete", "deleting "+name, func(ctx context.Context) error {
 		return client.IgnoreNotFound(p.env.Client.Delete(ctx, live, opts...))

@@ -90,17 +90,26 @@ func (c gracePeriods) Delete(ctx context.Context, obj client.Object, opts ...cli
 	return c.Client.Delete(ctx, obj, opts...)
 }
 
-func TestOnlyForceDeletesATerminatingPod(t *testing.T) {
-	for force, want := range map[bool][]int64{false: nil, true: {0}} {
+func TestOnlyAGracePeriodDeletesATerminatingPod(t *testing.T) {
+	for name, c := range map[string]struct {
+		grace *int64
+		want  []int64
+	}{
+		"without one, it is left alone": {},
+		"by force":                      {new(int64(0)), []int64{0}},
+		"with a short one":              {new(int64(2)), []int64{2}},
+	} {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a", Finalizers: []string{"test/hold"}}}
-		c := stored(t, pod)
-		if err := c.Delete(t.Context(), pod); err != nil {
+		api := stored(t, pod)
+		if err := api.Delete(t.Context(), pod); err != nil {
 			t.Fatal(err)
 		}
+
 		var seen []int64
 		pod.ResourceVersion = ""
-		if err := kittest.Execute(t.Context(), gracePeriods{c, &seen}, kit.Delete{Object: pod, Force: force}, nil); err != nil || !slices.Equal(seen, want) {
-			t.Errorf("force %v: grace periods %v, %v", force, seen, err)
+		err := kittest.Execute(t.Context(), gracePeriods{api, &seen}, kit.Delete{Object: pod, GraceSeconds: c.grace}, nil)
+		if err != nil || !slices.Equal(seen, c.want) {
+			t.Errorf("%s: deleted with the grace periods %v and the error %v, want %v", name, seen, err, c.want)
 		}
 	}
 }

@@ -191,9 +191,9 @@ type Delete struct {
 	// IgnoreSkipLabel deletes the object despite kube.SkipLabel. Use it when the operator set that
 	// label itself.
 	IgnoreSkipLabel bool
-	// Force deletes a pod without a grace period, even if it is terminating already. Its containers
-	// may keep running.
-	Force bool
+	// GraceSeconds replaces a pod's grace period, or shortens it if the pod is terminating already. With 0, the
+	// pod is deleted by force, and its containers may keep running.
+	GraceSeconds *int64
 }
 
 // String implements Action.

@@ -41,7 +41,7 @@ const prerequisitePoll = 5 * time.Second
 
 // driverController reconciles Drivers.
 type driverController struct {
-	client client.Client
+	client client.Reader
 	live   client.Reader
 	files  *store.Store
 	opt    Options

@@ -2,7 +2,6 @@ package csi
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -150,29 +149,16 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 // collector ignores it, and would hold up every new mount for 30 seconds.
 const takeoverGrace = 2
 
-// stopPod deletes one of Rook's pods with takeoverGrace.
-type stopPod struct{ Pod *corev1.Pod }
-
-// String implements kit.Action.
-func (a stopPod) String() string { return "stopping " + kit.Name(a.Pod) }
-
 // stopPods returns an action for each pod that does not have takeoverGrace yet.
 func stopPods(pods []corev1.Pod) (actions []kit.Action) {
 	for _, pod := range pods {
 		if pod.DeletionTimestamp == nil || ptr.Deref(pod.DeletionGracePeriodSeconds, 0) > takeoverGrace {
-			actions = append(actions, stopPod{&pod})
+			// The garbage collector and the kubelet change these pods too, and a conflict would only lose time.
+			pod.ResourceVersion = ""
+			actions = append(actions, kit.Delete{Object: &pod, GraceSeconds: new(int64(takeoverGrace))})
 		}
 	}
 	return actions
-}
-
-// Do implements kit.Doer.
-func (c *driverController) Do(ctx context.Context, _ *csiv1.Driver, action kit.Action) error {
-	stop, ok := action.(stopPod)
-	if !ok {
-		return fmt.Errorf("unknown action %T", action)
-	}
-	return client.IgnoreNotFound(c.client.Delete(ctx, stop.Pod, client.GracePeriodSeconds(takeoverGrace), client.Preconditions{UID: &stop.Pod.UID}))
 }
 
 func takeoverBlocked(blockers []former.Blocker) *kit.Wait {

@@ -1,14 +1,13 @@
 package csi
 
 import (
-	"context"
 	"fmt"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
+	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -24,7 +23,7 @@ func TestRooksPodsGetAShortGracePeriod(t *testing.T) {
 	}
 	controller := &appsv1.Deployment{ObjectMeta: named("controller")}
 	node := &appsv1.DaemonSet{ObjectMeta: named("node")}
-	stop := func(name string) kit.Action { return stopPod{&running(name)[0]} }
+	stop := func(name string) kit.Action { return kit.Delete{Object: &running(name)[0]} }
 
 	for name, c := range map[string]struct {
 		takeover former.Takeover
@@ -45,24 +44,12 @@ func TestRooksPodsGetAShortGracePeriod(t *testing.T) {
 		if fmt.Sprint(got) != fmt.Sprint(c.want) || wait == nil {
 			t.Errorf("%s: the actions are %v and the wait is %v, want %v and a wait", name, got, wait, c.want)
 		}
-	}
 
-	api := &lastDeletion{}
-	if err := (&driverController{client: api}).Do(t.Context(), nil, stop("old")); err != nil {
-		t.Fatal(err)
+		for _, action := range got {
+			d := action.(kit.Delete)
+			if _, isPod := d.Object.(*corev1.Pod); isPod && ptr.Deref(d.GraceSeconds, 0) != takeoverGrace {
+				t.Errorf("%s: %v has the grace period %d s, want %d s", name, d, ptr.Deref(d.GraceSeconds, 0), takeoverGrace)
+			}
+		}
 	}
-	if grace := api.options.GracePeriodSeconds; grace == nil || *grace != takeoverGrace {
-		t.Errorf("the pod is deleted with %+v, want a grace period of %d s", api.options, takeoverGrace)
-	}
-}
-
-// lastDeletion records the options of a deletion.
-type lastDeletion struct {
-	client.Client
-	options client.DeleteOptions
-}
-
-func (c *lastDeletion) Delete(_ context.Context, _ client.Object, opts ...client.DeleteOption) error {
-	c.options.ApplyOptions(opts)
-	return nil
 }

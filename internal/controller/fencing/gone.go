@@ -150,7 +150,7 @@ func (s Observed) releasePods(cl *cephv1.CephCluster, n *suspect) []kit.Action {
 		forcedAlready := pod.DeletionGracePeriodSeconds != nil && *pod.DeletionGracePeriodSeconds == 0
 		if pinned && pod.DeletionTimestamp != nil && !forcedAlready {
 			stuck := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}}
-			steps = append(steps, kit.Delete{Object: stuck, Force: true, IgnoreSkipLabel: true})
+			steps = append(steps, kit.Delete{Object: stuck, GraceSeconds: new(int64(0)), IgnoreSkipLabel: true})
 		}
 	}
 	return steps
