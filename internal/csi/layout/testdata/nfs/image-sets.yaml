@@ -57,6 +57,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /dev
           name: host-dev
@@ -92,6 +93,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: plugin-dir
@@ -205,6 +207,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-nfsplugin
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -236,6 +239,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-provisioner
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -253,6 +257,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-resizer
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -269,6 +274,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-attacher
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -285,6 +291,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-snapshotter
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir

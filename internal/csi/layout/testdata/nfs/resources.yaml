@@ -89,6 +89,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /dev
           name: host-dev
@@ -130,6 +131,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: plugin-dir
@@ -161,6 +163,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: plugin-dir
@@ -183,6 +186,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
@@ -210,6 +214,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -333,6 +338,7 @@ spec:
             memory: 9Mi
           requests:
             cpu: 9m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -370,6 +376,7 @@ spec:
             memory: 4Mi
           requests:
             cpu: 4m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -391,6 +398,7 @@ spec:
             memory: 3Mi
           requests:
             cpu: 3m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -411,6 +419,7 @@ spec:
             memory: 1Mi
           requests:
             cpu: 1m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -431,6 +440,7 @@ spec:
             memory: 2Mi
           requests:
             cpu: 2m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -455,6 +465,7 @@ spec:
             memory: 6Mi
           requests:
             cpu: 6m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -472,6 +483,7 @@ spec:
             memory: 8Mi
           requests:
             cpu: 8m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
@@ -498,6 +510,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin

@@ -59,6 +59,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /dev
           name: host-dev
@@ -97,6 +98,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: plugin-dir
@@ -219,6 +221,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-rbdplugin
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -254,6 +257,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-provisioner
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -271,6 +275,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-resizer
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -288,6 +293,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-attacher
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -305,6 +311,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-snapshotter
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir

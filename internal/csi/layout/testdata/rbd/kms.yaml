@@ -58,6 +58,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /dev
           name: host-dev
@@ -99,6 +100,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: plugin-dir
@@ -226,6 +228,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-rbdplugin
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -264,6 +267,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-provisioner
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -281,6 +285,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-resizer
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -298,6 +303,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-attacher
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -315,6 +321,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-snapshotter
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir

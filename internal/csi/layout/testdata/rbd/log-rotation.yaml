@@ -64,6 +64,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: plugin-dir
@@ -85,6 +86,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
@@ -111,6 +113,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -257,6 +260,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /dev
           name: host-dev
@@ -297,6 +301,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: plugin-dir
@@ -318,6 +323,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
@@ -346,6 +352,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -477,6 +484,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -514,6 +522,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-provisioner
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -531,6 +540,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-resizer
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -548,6 +558,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-attacher
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -565,6 +576,7 @@ spec:
         imagePullPolicy: IfNotPresent
         name: csi-snapshotter
         resources: {}
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -614,6 +626,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -635,6 +648,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
@@ -661,6 +675,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin

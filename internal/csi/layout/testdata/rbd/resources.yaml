@@ -67,6 +67,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: plugin-dir
@@ -91,6 +92,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
@@ -117,6 +119,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -272,6 +275,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /dev
           name: host-dev
@@ -316,6 +320,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: plugin-dir
@@ -347,6 +352,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: plugin-dir
@@ -369,6 +375,7 @@ spec:
             drop:
             - ALL
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
@@ -397,6 +404,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -528,6 +536,7 @@ spec:
             memory: 9Mi
           requests:
             cpu: 9m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -569,6 +578,7 @@ spec:
             memory: 4Mi
           requests:
             cpu: 4m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -590,6 +600,7 @@ spec:
             memory: 3Mi
           requests:
             cpu: 3m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -611,6 +622,7 @@ spec:
             memory: 1Mi
           requests:
             cpu: 1m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -632,6 +644,7 @@ spec:
             memory: 2Mi
           requests:
             cpu: 2m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -679,6 +692,7 @@ spec:
             memory: 7Mi
           requests:
             cpu: 7m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -703,6 +717,7 @@ spec:
             memory: 5Mi
           requests:
             cpu: 5m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/ceph-csi-config
           name: ceph-csi-config
@@ -729,6 +744,7 @@ spec:
             memory: 6Mi
           requests:
             cpu: 6m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi
           name: socket-dir
@@ -746,6 +762,7 @@ spec:
             memory: 8Mi
           requests:
             cpu: 8m
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
@@ -772,6 +789,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
