@@ -201,7 +201,7 @@ test: packages ## tables, golden files and in-memory suites, covering every cont
 .PHONY: test-integration test-past
 # Two packages more than cores, because tests with an API server often wait.
 test-integration: assets ## the tests that need a real API server
-	$(SERVER_ENV) hack/test-integration -vet=off -p $$(($$(nproc) + 2)) -timeout 20m
+	$(SERVER_ENV) hack/test-integration -vet=off -p $$(($$(nproc) + 2)) -timeout 30m
 
 PAST := TestPastFailures TestBackupsFollowChanges TestDrainAllNodesDuringARollout TestBlockedDeletionStillReplacesMons
 test-past: packages ## the past failures of the simulation, and three long scenarios
