@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -50,7 +51,7 @@ stringData: {tls.crt: %q, tls.key: %q}`, ceph.Namespace, chain, key))
 			}
 			status, _ := c.lab.Kubectl(ctx, nil, "-n", ceph.Namespace, "get", "cephcluster/rook-ceph", "-o",
 				`jsonpath={.status.message} {.status.conditions[?(@.type=="MgrModulesConfigured")].message}`)
-			return fmt.Errorf("the subject is %q, curl ends with %v, and the cluster says: %s", served, err, status.Stdout)
+			return errors.Join(err, fmt.Errorf("the subject is %q, and the cluster says: %s", served, status.Stdout))
 		})
 		measured(t, "dashboard/"+name, time.Since(begun))
 	}

@@ -106,6 +106,8 @@ func clientCases(reef bool) []kittest.Act {
 		method("ListUsersBuckets", "ann", `["one"]`),
 		method("RemoveBucket", one), method("GetBucketInfo", one, "NoSuchBucket"),
 		method("RemoveUser", ann), Call("", "GET /admin/user?uid=ann", "NoSuchUser"),
+
+		Call("", "GET /admin/config?type=zone&format=json", `"placement_pools":[{"key":"default-placement","val":{`, `"storage_classes":{"STANDARD":{`, "!zone_params"),
 	}
 	if reef {
 		return cases

@@ -26,7 +26,6 @@ func placementContract(t *testing.T, f *Fixture) {
 		withClass = `"default_storage_class":"STANDARD"`
 	)
 	f.Play(t,
-		Call("", "GET /admin/config?type=zone&format=json", `"placement_pools":[{"key":"default-placement","val":{`, `"storage_classes":{"STANDARD":{`, "!zone_params"),
 		Call("", "PUT /admin/user?uid=ann&display-name=A&default-placement=missing", "InvalidArgument"),
 		Call("", "GET /admin/user?uid=ann", "NoSuchUser"),
 		Call("", "PUT /admin/user?uid=ann&display-name=A&default-placement=default-placement", placed),
