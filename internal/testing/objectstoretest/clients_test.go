@@ -161,6 +161,6 @@ func TestEveryRequestHasACase(t *testing.T) {
 		})
 	}
 	contract.FindUses(t, "../../..", gatewayCalls).RequireCases(t, hasCase,
-		map[string]string{"/admin/log": multisite, "/admin/config": multisite, "/admin/realm": multisite, "/admin/realm/period": multisite},
+		map[string]string{"/admin/log": multisite, "/admin/realm": multisite, "/admin/realm/period": multisite},
 		"GetUser", "AddUserCap", "CreateBucket", "CreateTopic", "?notification")
 }
