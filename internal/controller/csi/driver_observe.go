@@ -80,7 +80,7 @@ func (c *driverController) observePods(ctx context.Context, d *csiv1.Driver, s *
 	default:
 		return nil
 	}
-	pods, err := c.listPods(ctx, d.Namespace, selector)
+	pods, err := c.listPods(ctx, d.Namespace, selector.MatchLabels)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (c *driverController) observePods(ctx context.Context, d *csiv1.Driver, s *
 }
 
 func (c *driverController) observeControllerPods(ctx context.Context, d *csiv1.Driver, s *driverState) error {
-	pods, err := c.listPods(ctx, d.Namespace, s.deployment.Spec.Selector)
+	pods, err := c.listPods(ctx, d.Namespace, s.deployment.Spec.Selector.MatchLabels)
 	if err != nil {
 		return err
 	}
@@ -112,8 +112,8 @@ func (c *driverController) observeControllerPods(ctx context.Context, d *csiv1.D
 	return err
 }
 
-func (c *driverController) listPods(ctx context.Context, namespace string, selector *metav1.LabelSelector) ([]corev1.Pod, error) {
-	list, err := kube.List(ctx, c.live, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels(selector.MatchLabels))
+func (c *driverController) listPods(ctx context.Context, namespace string, labels client.MatchingLabels) ([]corev1.Pod, error) {
+	list, err := kube.List(ctx, c.live, &corev1.PodList{}, client.InNamespace(namespace), labels)
 	if err != nil {
 		return nil, fmt.Errorf("listing the driver's pods: %w", err)
 	}
@@ -139,11 +139,11 @@ func (c *driverController) observeOldPods(ctx context.Context, d *csiv1.Driver, 
 	if s.daemonSet != nil || len(validation.IsValidLabelValue(app)) > 0 { // Plan refuses such a name
 		return nil
 	}
-	list, err := kube.List(ctx, c.live, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels{"app": app})
+	pods, err := c.listPods(ctx, d.Namespace, client.MatchingLabels{"app": app})
 	if err != nil {
-		return fmt.Errorf("listing the driver's pods: %w", err)
+		return err
 	}
-	for _, pod := range list.Items {
+	for _, pod := range pods {
 		if stopping(&pod, kit.Now(ctx)) { // the new DaemonSet adopts an orphan
 			s.oldPod = pod.Name
 		}

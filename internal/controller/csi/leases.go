@@ -50,12 +50,12 @@ func (c *driverController) observeLeases(ctx context.Context, d *csiv1.Driver, s
 	}
 
 	// The pods are read after the Leases, so that a holder which still exists is among them.
-	pods, err := kube.List(ctx, c.live, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels{"app": app})
+	pods, err := c.listPods(ctx, d.Namespace, client.MatchingLabels{"app": app})
 	if err != nil {
-		return fmt.Errorf("listing the driver's pods: %w", err)
+		return err
 	}
 	s.abandonedLeases = slices.DeleteFunc(held, func(lease *coordinationv1.Lease) bool {
-		return slices.ContainsFunc(pods.Items, func(pod corev1.Pod) bool { return mayHold(&pod, lease) })
+		return slices.ContainsFunc(pods, func(pod corev1.Pod) bool { return mayHold(&pod, lease) })
 	})
 	return nil
 }
