@@ -248,7 +248,7 @@ func checkDifferences(obj client.Object, f *findings) {
 	switch o := obj.(type) {
 	case *cephv1.CephObjectStore:
 		if hosting := o.Spec.Hosting; hosting != nil && hosting.AdvertiseEndpoint != nil && !o.Spec.IsExternal() {
-			f.warn(o, "spec.hosting.advertiseEndpoint: Castellan keeps using this address, but reaches a store that is created anew at its Service; "+
+			f.warn(o, "spec.hosting.advertiseEndpoint: Castellan keeps using this address, but reaches a recreated store at its Service; "+
 				"let network policies admit the pods app=%s to the gateways' port in Service rook-ceph-rgw-%s", former.RookDeployment, o.Name)
 		}
 	case *cephv1.CephBucketNotification:

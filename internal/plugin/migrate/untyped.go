@@ -211,7 +211,7 @@ func (in *Installation) checkServiceMonitors(f *findings) {
 
 	for _, monitor := range in.untyped.monitors {
 		if slices.ContainsFunc(valueAt[[]any](monitor.Object, "spec", "endpoints"), lacksCluster) {
-			f.warn(monitor, "its series get the label cluster=%s and so start anew; that label takes precedence over an external label of the same name",
+			f.warn(monitor, "its series get the label cluster=%s and so become new series; that label takes precedence over an external label of the same name",
 				monitor.GetNamespace())
 		}
 	}
