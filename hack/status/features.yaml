@@ -88,6 +88,7 @@
       tests: test/migrate/TestAdoptionTakesNoDisk
     - name: "[Taking over the CSI pods](reference/csi-takeover.md) of Rook 1.14 to 1.19"
       tests: TestCSITakeover
+      since: 2027-01-01T11:00:00Z
       limits: RBD with the stand-in, in workloads modeled on Rook 1.17; the rest only in simulation
     - name: Operator updates without daemon restarts, the small node image
       tests: TestOperatorUpdate TestRelease
