@@ -1,6 +1,6 @@
-// Package build downloads or compiles the parts of a lab: Kubernetes, etcd and CoreDNS (prebuilt
-// if micromamba is installed), containerd, runc and the CNI plugins (Go modules), the Ceph image
-// and storage guest (Debian packages), and the golden containerd root that nodes are cloned from.
+// Package build downloads or compiles the parts of a lab: Kubernetes and CoreDNS (prebuilt if micromamba is
+// installed), etcd, containerd, runc, the CNI plugins, the Ceph image and the storage guest (Debian packages),
+// the CSI sidecars (Go modules), and the golden containerd root that nodes are cloned from.
 // Each part is cached under a hash of its inputs.
 //
 // It does not start labs.

@@ -23,7 +23,7 @@ import (
 func source(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	for _, m := range []string{partKubernetes, partContainerd, partRunc, partCNI, partMultus, partKubeRouter, partCoreDNS, partSidecars} {
+	for _, m := range []string{partKubernetes, partMultus, partKubeRouter, partCoreDNS, partSidecars} {
 		for _, f := range []string{"go.mod", "go.sum", "main.go"} {
 			path := filepath.Join(dir, "modules", m, f)
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -132,7 +132,6 @@ func TestKeysFollowContent(t *testing.T) {
 		{"Kubernetes' pins", edit("kubernetes/go.sum"), []string{partBin, partKubernetes}},
 		{"CoreDNS' plugins", edit("coredns/main.go"), []string{partBase, partCoreDNS, partGolden, partImages}},
 		{"a sidecar's version", edit("sidecars/go.mod"), []string{partBase, partGolden, partImages, partSidecars}},
-		{"runc's version", edit("runc/go.mod"), []string{partBin, partRunc}},
 		{"a loaded image", keys(t, src, []LoadedImage{{Name: "localhost/a:1", Digest: "sha256:1"}}), []string{partGolden}},
 	}
 	for _, tt := range tests {

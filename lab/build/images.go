@@ -193,10 +193,10 @@ func copyProgram(from, to string) error {
 func binPart() *part {
 	return &part{
 		name: partBin, title: "node binaries", lane: compiler,
-		recipe: []string{"bin 1"}, needs: []string{partKubernetes, partContainerd, partRunc, partCNI},
+		recipe: []string{"bin 1"}, needs: []string{partKubernetes, partContainerd, partRunc},
 		host: labPackages[:],
 		make: func(_ context.Context, j *job) error {
-			for _, n := range []string{partKubernetes, partContainerd, partRunc, partCNI} {
+			for _, n := range []string{partKubernetes, partContainerd, partRunc} {
 				if err := linkEntries(j.deps[n], j.dir); err != nil {
 					return err
 				}

@@ -13,9 +13,6 @@ import (
 // Versions of the source builds, as pinned in modules/*/go.mod.
 const (
 	versionKubernetes = "v1.37.2"
-	versionContainerd = "v2.4.2"
-	versionRunc       = "v1.5.3"
-	versionCNI        = "v1.10.0"
 	versionCoreDNS    = "v1.15.0"
 )
 
@@ -113,7 +110,7 @@ func (m goModule) part(name, title string) (*part, error) {
 	}
 	p := &part{name: name, title: title, lane: compiler, recipe: r, space: 300 << 20, fetch: m.download, make: m.build}
 	if m.cgo {
-		p.host = []string{"gcc", "libc6-dev", "libseccomp-dev", "pkg-config"}
+		p.host = []string{"gcc", "libc6-dev"}
 	}
 	return p, nil
 }
@@ -157,35 +154,6 @@ func kubernetesPart(src string) (*part, error) {
 		return nil
 	}
 	return p, nil
-}
-
-func containerdPart(src string) (*part, error) {
-	const b = "github.com/containerd/containerd/v2"
-	return goModule{
-		dir:      filepath.Join(src, "modules", "containerd"),
-		packages: []string{b + "/cmd/containerd", b + "/cmd/containerd-shim-runc-v2", b + "/cmd/ctr"},
-		tags:     "no_btrfs no_devmapper no_zfs no_tracing no_grpc_tracing",
-		ldflags:  "-s -w -X " + b + "/version.Version=" + versionContainerd + " -X " + b + "/version.Revision=x",
-	}.part(partContainerd, "containerd "+versionContainerd)
-}
-
-func runcPart(src string) (*part, error) {
-	return goModule{
-		dir:      filepath.Join(src, "modules", "runc"),
-		packages: []string{"github.com/opencontainers/runc"}, output: "runc",
-		tags:    "seccomp netgo osusergo",
-		ldflags: `-s -w -linkmode external -extldflags "-static" -X main.version=` + strings.TrimPrefix(versionRunc, "v"),
-		cgo:     true,
-	}.part(partRunc, "runc "+versionRunc)
-}
-
-func cniPart(src string) (*part, error) {
-	const b = "github.com/containernetworking/plugins/plugins"
-	return goModule{
-		dir:      filepath.Join(src, "modules", "cni"),
-		packages: []string{b + "/main/bridge", b + "/ipam/host-local", b + "/main/loopback"}, sub: "cni",
-		ldflags: "-s -w",
-	}.part(partCNI, "CNI plugins "+versionCNI)
 }
 
 // multusPart enables cgo, and pins the operator's versions, to share its compiled packages.

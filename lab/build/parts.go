@@ -5,7 +5,6 @@ const (
 	partKubernetes = "kubernetes"
 	partContainerd = "containerd"
 	partRunc       = "runc"
-	partCNI        = "cni"
 	partMultus     = "multus"
 	partKubeRouter = "kube-router"
 	partCoreDNS    = "coredns"
@@ -51,9 +50,9 @@ func PartsPolicies() []string { return []string{partKubeRouter} }
 // labParts returns all parts in dependency order. Within a lane, quick parts come first so that
 // failures show early.
 func labParts(src string, loaded []LoadedImage, others ...OtherImage) ([]*part, error) {
-	var out []*part
+	out := []*part{containerdPart(), runcPart()}
 	for _, f := range []func(string) (*part, error){
-		containerdPart, runcPart, cniPart, multusPart, kubeRouterPart, corednsPart, sidecarsPart, kubernetesPart,
+		multusPart, kubeRouterPart, corednsPart, sidecarsPart, kubernetesPart,
 	} {
 		p, err := f(src)
 		if err != nil {
@@ -75,7 +74,7 @@ func labParts(src string, loaded []LoadedImage, others ...OtherImage) ([]*part, 
 // PartNames returns the names of all parts.
 func PartNames() []string {
 	return []string{
-		partKubernetes, partContainerd, partRunc, partCNI, partMultus, partKubeRouter, partCoreDNS, partSidecars, partBin,
+		partKubernetes, partContainerd, partRunc, partMultus, partKubeRouter, partCoreDNS, partSidecars, partBin,
 		partCeph, partGuest, partMultipath, partKerberos, partImages, partBase, partGolden, partReef, partReefImage, partGoImage,
 	}
 }

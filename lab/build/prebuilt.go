@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -48,7 +49,7 @@ func prebuiltKubernetesPart() *part {
 			if err := installConda(ctx, j, specs, kubernetesPrograms[:]...); err != nil {
 				return err
 			}
-			return installEtcd(ctx, j)
+			return extractPrograms(ctx, j, debian{suite: etcdSuite}, []string{"etcd-server"}, map[string]string{"etcd": "usr/bin/etcd"})
 		},
 	}
 }
@@ -77,16 +78,60 @@ func installConda(ctx context.Context, j *job, specs []string, programs ...strin
 	return os.RemoveAll(prefix)
 }
 
-// installEtcd puts Debian's etcd into j.dir. The extract variant runs no
-// maintainer scripts, so it needs neither a chroot nor root.
-func installEtcd(ctx context.Context, j *job) error {
-	root := filepath.Join(j.dir, "root")
-	args := append(mmdebstrap("chrootless", "extract", "etcd-server"), "--skip=check/chrootless")
-	if err := command.Run(ctx, command.Cmd{Args: append(args, etcdSuite, root), Env: []string{systemPath}, Log: j.log}); err != nil {
-		return fmt.Errorf("downloading etcd from Debian %s: %w", etcdSuite, err)
+// containerdPart has containerd and the CNI plugins. They come from Debian testing even if Ceph does not, because no
+// stable release has containerd 2 yet. They are written in Go, and so run with Debian 12's glibc.
+func containerdPart() *part {
+	from := debian{suite: defaultSuite, archive: os.Getenv(EnvDebianArchive)}
+	return debianPart(partContainerd, "containerd and CNI plugins", from, []string{"containerd", "containernetworking-plugins"}, map[string]string{
+		"containerd":              "usr/bin/containerd",
+		"containerd-shim-runc-v2": "usr/bin/containerd-shim-runc-v2",
+		"ctr":                     "usr/bin/ctr",
+		"cni/bridge":              "usr/lib/cni/bridge",
+		"cni/host-local":          "usr/lib/cni/host-local",
+		"cni/loopback":            "usr/lib/cni/loopback",
+	})
+}
+
+// runcPart takes runc from Debian 12, because newer builds need a newer glibc or libseccomp than the host has.
+// The package is not installed, because it conflicts with Docker's.
+func runcPart() *part {
+	p := debianPart(partRunc, "runc", debian{suite: "bookworm"}, []string{"runc"}, map[string]string{"runc": "usr/sbin/runc"})
+	p.host = append(p.host, "libseccomp2")
+	return p
+}
+
+// debianPart returns a part that holds programs of Debian packages. See extractPrograms.
+func debianPart(name, title string, from debian, include []string, programs map[string]string) *part {
+	return &part{
+		name: name, title: title + " (Debian " + from.suite + ")", lane: downloads,
+		recipe: slices.Concat(from.recipe(), include, slices.Sorted(maps.Keys(programs))), space: 400 << 20,
+		host: []string{"mmdebstrap", "debian-archive-keyring"},
+		make: func(ctx context.Context, j *job) error { return extractPrograms(ctx, j, from, include, programs) },
 	}
-	if err := os.Rename(filepath.Join(root, "usr/bin/etcd"), filepath.Join(j.dir, "etcd")); err != nil {
-		return err
+}
+
+// extractPrograms puts programs of Debian packages into j.dir. programs maps each path in j.dir to the path in a package.
+// The extract variant runs no maintainer scripts, so it needs neither a chroot nor root.
+func extractPrograms(ctx context.Context, j *job, from debian, include []string, programs map[string]string) error {
+	root := filepath.Join(j.dir, "root")
+	args := slices.Concat(mmdebstrap("chrootless", "extract", include...), []string{"--skip=check/chrootless"}, from.arguments(root))
+	if err := command.Run(ctx, command.Cmd{Args: args, Env: []string{systemPath}, Log: j.log}); err != nil {
+		return fmt.Errorf("downloading %s from Debian %s: %w", strings.Join(include, " and "), from.suite, err)
+	}
+
+	for name, packaged := range programs {
+		program := filepath.Join(j.dir, name)
+		if err := os.MkdirAll(filepath.Dir(program), 0o755); err != nil {
+			return err
+		}
+		if err := os.Rename(filepath.Join(root, packaged), program); err != nil {
+			return err
+		}
+
+		// A later build in Debian testing may need a newer glibc. Without this check, the cache would keep a program that cannot start.
+		if err := command.Run(ctx, command.Cmd{Args: []string{program, "--help"}, Log: j.log}); err != nil {
+			return fmt.Errorf("%s of Debian %s does not run on this machine; choose an earlier archive with %s: %w", name, from.suite, EnvDebianArchive, err)
+		}
 	}
 	return os.RemoveAll(root)
 }

@@ -53,9 +53,6 @@ func TestVersionsArePinned(t *testing.T) {
 	}
 	for _, tt := range []struct{ module, require, version string }{
 		{partKubernetes, "k8s.io/kubernetes", versionKubernetes},
-		{partContainerd, "github.com/containerd/containerd/v2", versionContainerd},
-		{partRunc, "github.com/opencontainers/runc", versionRunc},
-		{partCNI, "github.com/containernetworking/plugins", versionCNI},
 		{partCoreDNS, "github.com/coredns/coredns", versionCoreDNS},
 	} {
 		b, err := os.ReadFile(filepath.Join(src, "modules", tt.module, "go.mod"))

@@ -78,7 +78,7 @@ func loadImages(t *testing.T) {
 	if os.Geteuid() != 0 {
 		unavailable(errors.New("a lab needs root"))
 	}
-	if _, err := build.Lookup("bin", "cni", "golden", "images"); err != nil {
+	if _, err := build.Lookup("bin", "golden", "images"); err != nil {
 		unavailable(err)
 	}
 	dir := binDir()

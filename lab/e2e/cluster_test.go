@@ -206,7 +206,7 @@ func loadOperator(t testing.TB) {
 	if os.Geteuid() != 0 {
 		unavailable(t, errors.New("a lab needs root"))
 	}
-	if _, err := build.Lookup("bin", "cni", "golden", "images"); err != nil {
+	if _, err := build.Lookup("bin", "golden", "images"); err != nil {
 		unavailable(t, err)
 	}
 	if _, _, err := build.Load(t.Context(), ceph.OperatorImage, build.BaseCluster, ceph.OperatorConfig(), binaries(t),

@@ -160,7 +160,7 @@ func connect(ctx context.Context, l state.Lab, dir string, g *guest.Guest, pods 
 
 // mount mounts the lab's programs and the state disk.
 func mount(ctx context.Context, g *guest.Guest) error {
-	paths, err := build.Lookup("bin", "cni")
+	paths, err := build.Lookup("bin")
 	if err != nil {
 		return err
 	}

@@ -103,8 +103,7 @@ const cniFormat = `{
 // containerdFormat takes the socket and the sandbox image.
 //
 // restrict_oom_score_adj is set because lowering the score needs CAP_SYS_RESOURCE.
-// stats_collect_period matches the kubelet's 10 s; the default reads about thirty cgroup files per
-// container every second. use_internal_loopback saves running a CNI plugin for each pod.
+// use_internal_loopback saves running a CNI plugin for each pod.
 const containerdFormat = `version = 3
 root = "/var/lib/containerd"
 state = "/run/containerd"
@@ -130,7 +129,6 @@ disabled_plugins = [
 [plugins.'io.containerd.cri.v1.runtime']
   enable_selinux = false
   restrict_oom_score_adj = true
-  stats_collect_period = "10s"
   [plugins.'io.containerd.cri.v1.runtime'.cni]
     use_internal_loopback = true
     bin_dirs = ["/opt/cni/bin"]

@@ -161,7 +161,7 @@ func start(t testing.TB, name string, o Options) state.Lab {
 	if os.Geteuid() != 0 {
 		unavailable(t, errors.New("a lab needs root"))
 	}
-	p, err := build.Lookup("bin", "cni", "golden")
+	p, err := build.Lookup("bin", "golden")
 	if err != nil {
 		unavailable(t, err)
 	}

@@ -112,7 +112,7 @@ func labPaths() (cluster.Paths, error) {
 	if err := state.CheckRoot(); err != nil {
 		return cluster.Paths{}, err
 	}
-	p, err := build.Lookup("bin", "golden", "cni")
+	p, err := build.Lookup("bin", "golden")
 	if err != nil {
 		return cluster.Paths{}, err
 	}
