@@ -134,7 +134,7 @@ smoke-ceph: packages lab binaries csi-standin kubectl-plugin ## real Ceph: from 
 # The oldest version that README.md and the operator chart allow.
 .PHONY: test-oldest
 test-oldest: export CASTELLAN_LAB_KUBERNETES = 1.32.3
-test-oldest: packages lab binaries csi-standin kubectl-plugin ## the API tests and TestSmoke on the oldest supported Kubernetes (needs micromamba)
+test-oldest: packages lab binaries csi-standin kubectl-plugin ## the API tests and TestSmoke on the oldest supported Kubernetes
 	"$$($(LAB) assets)/kube-apiserver" --version | grep -F "v$$CASTELLAN_LAB_KUBERNETES"
 	KUBEBUILDER_ASSETS="$$($(LAB) assets)" go test -vet=off -count=1 -timeout 20m ./test/api ./test/integration
 	cd lab && CASTELLAN_LAB_REQUIRE=1 ../hack/test-named ./e2e TestSmoke -tags lab -vet=off -count=1 -timeout 25m
@@ -241,7 +241,7 @@ VULNDB ?= https://vuln.go.dev
 govulncheck: ## fail if the released programs call code with a known vulnerability (VULNDB=file:///DIR for a local copy)
 	go run golang.org/x/vuln/cmd/govulncheck@v1.8.0 -db $(VULNDB) ./cmd/...
 
-assets: packages $(if $(KUBEBUILDER_ASSETS),,$(LAB)) ## install etcd and kube-apiserver for envtest, unless KUBEBUILDER_ASSETS is set
+assets: packages $(if $(KUBEBUILDER_ASSETS),,$(LAB)) ## install etcd and kube-apiserver for envtest, unless KUBEBUILDER_ASSETS is set (needs micromamba)
 	@test -x "$(ASSETS)/kube-apiserver" || { echo "no kube-apiserver for envtest: check KUBEBUILDER_ASSETS"; exit 1; }
 
 # go vet runs with the linter. GOGC trades memory for CPU in the linker, the tests

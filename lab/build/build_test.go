@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -23,7 +22,7 @@ import (
 func source(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	for _, m := range []string{partKubernetes, partMultus, partKubeRouter, partCoreDNS, partSidecars} {
+	for _, m := range []string{partMultus, partKubeRouter, partSidecars} {
 		for _, f := range []string{"go.mod", "go.sum", "main.go"} {
 			path := filepath.Join(dir, "modules", m, f)
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -62,26 +61,8 @@ func changed(a, b map[string]cache.Key) []string {
 	return out
 }
 
-func TestPrebuiltNeedsMicromamba(t *testing.T) {
-	if runtime.GOARCH != "amd64" {
-		t.Skip("prebuilt binaries are only used on amd64")
-	}
-	src, path := source(t), t.TempDir()
-	t.Setenv("PATH", path)
-	t.Setenv(EnvFromSource, "")
-	t.Setenv(EnvKubernetes, "")
-	compiled := keys(t, src, nil)
-	if err := os.WriteFile(filepath.Join(path, "micromamba"), nil, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	want := []string{partBase, partBin, partCoreDNS, partGolden, partImages, partKubernetes}
-	if diff := cmp.Diff(want, changed(compiled, keys(t, src, nil))); diff != "" {
-		t.Errorf("parts changed by micromamba (-want +got):\n%s", diff)
-	}
-	t.Setenv(EnvFromSource, "1")
-	if d := changed(compiled, keys(t, src, nil)); d != nil {
-		t.Errorf("%s is ignored for %v", EnvFromSource, d)
-	}
+func TestAnotherKubernetesIsCachedSeparately(t *testing.T) {
+	src := source(t)
 	t.Setenv(EnvKubernetes, "1.32.2")
 	older := keys(t, src, nil)
 	t.Setenv(EnvKubernetes, "1.32.3")
@@ -102,8 +83,6 @@ func TestCheckCephVersion(t *testing.T) {
 }
 
 func TestKeysFollowContent(t *testing.T) {
-	t.Setenv(EnvFromSource, "1")
-	t.Setenv(EnvKubernetes, "")
 	src := source(t)
 	before := keys(t, src, nil)
 	if d := changed(before, keys(t, src, nil)); d != nil {
@@ -129,8 +108,7 @@ func TestKeysFollowContent(t *testing.T) {
 		keys map[string]cache.Key
 		want []string
 	}{
-		{"Kubernetes' pins", edit("kubernetes/go.sum"), []string{partBin, partKubernetes}},
-		{"CoreDNS' plugins", edit("coredns/main.go"), []string{partBase, partCoreDNS, partGolden, partImages}},
+		{"kube-router's program", edit("kube-router/main.go"), []string{partKubeRouter}},
 		{"a sidecar's version", edit("sidecars/go.mod"), []string{partBase, partGolden, partImages, partSidecars}},
 		{"a loaded image", keys(t, src, []LoadedImage{{Name: "localhost/a:1", Digest: "sha256:1"}}), []string{partGolden}},
 	}

@@ -21,8 +21,8 @@ import (
 // labPackages are the host packages that nodes and tests need. The bin part installs them.
 var labPackages = [...]string{"nftables", "iproute2", "util-linux", "libnfs-utils"}
 
-// goSpace is the growth of Go's caches, in bytes, when Kubernetes is first compiled.
-const goSpace = 4 << 30
+// goSpace is the growth of Go's caches, in bytes, when the CSI sidecars are first compiled.
+const goSpace = 2 << 30
 
 // preflight checks privileges, disk space and Go, and installs missing packages.
 func preflight(ctx context.Context, cacheDir, source string, missing []*part, o Options) error {
@@ -62,7 +62,7 @@ func checkSpace(cacheDir string, missing []*part) error {
 	compiles := false
 	for _, p := range missing {
 		need += p.space
-		compiles = compiles || p.name == partKubernetes && p.lane == compiler
+		compiles = compiles || p.name == partSidecars
 	}
 	vols := []volume{{"the lab's cache", cacheDir, need}}
 	if compiles {
@@ -147,7 +147,7 @@ func checkGo(ctx context.Context, source string, missing []*part) error {
 		}
 		_, err := command.Output(ctx, command.Cmd{Args: []string{goCommand(), "list", "-m"}, Dir: dir, Env: []string{"GOWORK=off", "GOFLAGS=-mod=readonly"}})
 		if err != nil {
-			return fmt.Errorf("this Go cannot build %s (Go 1.26.8 or newer is needed): %w", p.name, err)
+			return fmt.Errorf("this Go cannot build %s (Go 1.26 or newer is needed): %w", p.name, err)
 		}
 	}
 	return nil

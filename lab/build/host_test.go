@@ -93,6 +93,13 @@ esac`})
 	}
 }
 
+func TestNoMicromamba(t *testing.T) {
+	fakePath(t, nil)
+	if err := corednsPart().make(t.Context(), &job{dir: t.TempDir()}); err == nil || !strings.Contains(err.Error(), "install micromamba") {
+		t.Errorf("error = %v, want advice to install micromamba", err)
+	}
+}
+
 func TestNoGo(t *testing.T) {
 	if _, err := os.Stat("/usr/local/go/bin/go"); err == nil {
 		t.Skip("Go is where its archive installs it, so it is always found")

@@ -8,20 +8,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/castellan-storage/castellan/lab/command"
 )
 
-// EnvFromSource names the environment variable that, when not empty, compiles
-// Kubernetes and CoreDNS from lab/modules even if micromamba is installed. The
-// modules pin newer versions than conda-forge has.
-const EnvFromSource = "CASTELLAN_LAB_FROM_SOURCE"
-
 // EnvKubernetes names the environment variable that chooses another of conda-forge's Kubernetes
-// versions, such as "1.32.3". It needs micromamba, and takes precedence over EnvFromSource.
+// versions, such as "1.32.3".
 const EnvKubernetes = "CASTELLAN_LAB_KUBERNETES"
 
 const (
@@ -33,12 +27,10 @@ const (
 	etcdSuite = "trixie"
 )
 
-func usePrebuilt() bool {
-	_, err := exec.LookPath("micromamba")
-	return err == nil && runtime.GOARCH == "amd64" && os.Getenv(EnvFromSource) == ""
-}
+// kubernetesPrograms are the Kubernetes binaries that a lab runs.
+var kubernetesPrograms = [...]string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kubectl"}
 
-func prebuiltKubernetesPart() *part {
+func kubernetesPart() *part {
 	version := cmp.Or(os.Getenv(EnvKubernetes), condaKubernetes)
 	specs := []string{"kubernetes-server=" + version, "kubernetes-node=" + version, "kubernetes-client=" + version}
 	return &part{
@@ -54,7 +46,7 @@ func prebuiltKubernetesPart() *part {
 	}
 }
 
-func prebuiltCoreDNSPart() *part {
+func corednsPart() *part {
 	specs := []string{"coredns=" + condaCoreDNS}
 	return &part{
 		name: partCoreDNS, title: "CoreDNS v" + condaCoreDNS + " (conda-forge)", lane: downloads,
@@ -65,10 +57,14 @@ func prebuiltCoreDNSPart() *part {
 
 // installConda puts the named programs of conda-forge packages into j.dir.
 func installConda(ctx context.Context, j *job, specs []string, programs ...string) error {
+	if _, err := exec.LookPath("micromamba"); err != nil {
+		return fmt.Errorf("%s comes from conda-forge: install micromamba (https://mamba.readthedocs.io), and add it to the PATH", specs[0])
+	}
+
 	prefix := filepath.Join(j.dir, "prefix")
 	args := []string{"micromamba", "create", "--yes", "--no-deps", "--override-channels", "--channel", "conda-forge", "--prefix", prefix}
 	if err := command.Run(ctx, command.Cmd{Args: append(args, specs...), Log: j.log}); err != nil {
-		return fmt.Errorf("installing %s (set %s=1 to compile instead): %w", strings.Join(specs, " "), EnvFromSource, err)
+		return fmt.Errorf("installing %s: %w", strings.Join(specs, " "), err)
 	}
 	for _, name := range programs {
 		if err := os.Rename(filepath.Join(prefix, "bin", name), filepath.Join(j.dir, name)); err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -41,27 +40,6 @@ class MgrModule(ceph_module.BaseMgrModule, MgrModuleLoggingMixin):
 	} {
 		if _, err := addNotifyTypes([]byte(src)); err == nil {
 			t.Errorf("%s: no error", name)
-		}
-	}
-}
-
-// The version constants must match the modules' go.mod files.
-func TestVersionsArePinned(t *testing.T) {
-	src, err := Source()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, tt := range []struct{ module, require, version string }{
-		{partKubernetes, "k8s.io/kubernetes", versionKubernetes},
-		{partCoreDNS, "github.com/coredns/coredns", versionCoreDNS},
-	} {
-		b, err := os.ReadFile(filepath.Join(src, "modules", tt.module, "go.mod"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		re := regexp.MustCompile(`(?m)^\s*(require )?` + regexp.QuoteMeta(tt.require+" "+tt.version) + `\b`)
-		if !re.Match(b) {
-			t.Errorf("%s's go.mod does not require %s %s", tt.module, tt.require, tt.version)
 		}
 	}
 }

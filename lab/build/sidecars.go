@@ -20,12 +20,12 @@ const (
 // PartsCSI returns the parts needed to install a CSI driver.
 func PartsCSI() []string { return []string{partSidecars} }
 
-// sidecarsPart builds the upstream CSI sidecars and the snapshot controller. It
-// enables cgo only to share compiled packages with the operator.
+// sidecarsPart builds the upstream CSI sidecars and the snapshot controller. Neither Debian
+// nor conda-forge has them.
 func sidecarsPart(src string) (*part, error) {
 	m := goModule{
 		dir:      filepath.Join(src, "modules", partSidecars),
-		packages: []string{"tool"}, sub: sidecarBinaries, ldflags: "-s -w", cgo: true,
+		packages: []string{"tool"}, sub: sidecarBinaries,
 	}
 	p, err := m.part(partSidecars, "CSI sidecars")
 	if err != nil {

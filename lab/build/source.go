@@ -14,7 +14,7 @@ import (
 const EnvSource = "CASTELLAN_LAB_SOURCE"
 
 // marker is a file that only the lab's source directory has.
-const marker = "modules/kubernetes/go.mod"
+const marker = "modules/sidecars/go.mod"
 
 // Source returns the repository's lab directory: $CASTELLAN_LAB_SOURCE, or the first one found
 // upwards from the working directory, the executable or this source file.

@@ -35,6 +35,7 @@ func machine(t *testing.T, changes map[string]string) string {
 		"bin/id":              "echo 0",
 		"bin/df":              "echo; echo disk 0 0 30000000",
 		"bin/go":              `case $1 in env | list) ;; *) echo compiling ;; esac`,
+		"bin/micromamba":      "true",
 		"bin/pidof":           "false",
 		"bin/dpkg-query":      "echo install ok installed",
 		"bin/stat":            "echo ext4",
@@ -83,6 +84,7 @@ func TestMakeUpRefusesBeforeItBegins(t *testing.T) {
 	}{
 		"not root":         {map[string]string{"bin/id": "echo 1000"}, "sudo env"},
 		"no Go":            {map[string]string{"bin/go": "exit 127"}, "Install Go"},
+		"no micromamba":    {map[string]string{"bin/micromamba": "exit 127"}, "Install micromamba"},
 		"little memory":    {map[string]string{"proc/meminfo": "MemAvailable: 2097152 kB"}, "2048 MiB of memory"},
 		"little disk":      {map[string]string{"bin/df": fiveGiB}, "needs at least 10. Free some space"},
 		"overlay":          {map[string]string{"bin/stat": "echo overlayfs"}, "on one volume"},

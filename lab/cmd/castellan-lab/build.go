@@ -22,8 +22,7 @@ func newBuildCmd() *cobra.Command {
 needs root, network access and about 10 GB of disk, and installs missing Debian
 packages. The storage guest is built on first use.
 
-If micromamba is installed, Kubernetes and CoreDNS come from conda-forge. Without
-it, or with CASTELLAN_LAB_FROM_SOURCE=1, newer versions are compiled from source.
+Kubernetes and CoreDNS come from conda-forge, which needs micromamba.
 
 With ` + build.EnvCephImage + ` or ` + build.EnvCSIImage + `, it also fetches
 those images with skopeo: a reference to a registry, or oci-archive:FILE.
