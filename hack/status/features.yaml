@@ -86,7 +86,7 @@
       limits: Flux's libraries; never Flux or Argo CD themselves
     - name: "[Migration from Rook](getting-started/migrate-from-rook.md) 1.14 to 1.21, and back"
       tests: TestSwitchFromRook test/migrate/TestGuide test/migrate/TestAdoptEveryKind test/migrate/TestAdoptReleases test/migrate/TestRebuildAfterSwitch
-      limits: "[Rook 1.19 and 1.20, built from source](#real-rook), and with neither has the whole test passed in one run. Other releases, object stores and manifests only in simulation."
+      limits: "[Rook 1.19 and 1.20, built from source](#real-rook). Other releases, object stores and manifests only in simulation."
       readme: adopting a running Rook cluster; tested with 1.19 and 1.20, built from source
     - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent
       tests: test/migrate/TestAdoptionTakesNoDisk
