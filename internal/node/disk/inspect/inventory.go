@@ -26,6 +26,8 @@ const (
 	replacedHeader = "CEPH_DEVICE_BEING_REPLACED"
 	// blkidNothing is blkid's exit code when it finds no signature.
 	blkidNothing = 2
+	// signatureArea is how many bytes blkid searches at each end of a device.
+	signatureArea = 4 << 20
 )
 
 // evidence holds the data needed to decide whether a device is blank.
@@ -123,12 +125,12 @@ func (n Node) gatherEvidence(ctx context.Context, path string) (evidence, error)
 		return facts, err
 	}
 
-	facts.signatures, err = n.probeSignatures(ctx, path)
+	facts.signatures, err = n.probeSignatures(ctx, path, int64(facts.device.Size))
 	return facts, err
 }
 
-// probeSignatures returns the signatures that blkid finds, bypassing its cache.
-func (n Node) probeSignatures(ctx context.Context, path string) (map[string]string, error) {
+// probeSignatures returns the signatures that blkid finds on a device of size bytes, bypassing its cache.
+func (n Node) probeSignatures(ctx context.Context, path string, size int64) (map[string]string, error) {
 	// blkid exits with an error when it finds nothing, which is believed only if it also printed nothing. Every other
 	// failure is an error, including exit code 8 for a device with several conflicting signatures.
 	out, err := n.Run.Run(ctx, "blkid", "-p", "-o", "export", path)
@@ -142,7 +144,26 @@ func (n Node) probeSignatures(ctx context.Context, path string) (map[string]stri
 			tags[key] = value
 		}
 	}
+
+	// blkid also finds nothing after a read error. A member of a RAID has its signature at the end of the disk, and would
+	// pass as blank if that end could not be read.
+	if tags["TYPE"] == "" {
+		if err := n.checkEndsReadable(ctx, path, size); err != nil {
+			return nil, err
+		}
+	}
 	return tags, nil
+}
+
+// checkEndsReadable fails unless both ends of a device, where the signatures are, can be read.
+func (n Node) checkEndsReadable(ctx context.Context, path string, size int64) error {
+	length := min(size, signatureArea)
+	if _, err := n.readAt(ctx, "reading the start of "+path, path, 0, length); err != nil {
+		return err
+	}
+
+	_, err := n.readAt(ctx, "reading the end of "+path, path, size-length, length)
+	return err
 }
 
 // listHolders returns the kernel names of what is built on a device (LVM, RAID, dm-crypt).

@@ -147,6 +147,17 @@ func root(t *testing.T, content []byte, more map[string]string) string {
 	return dir
 }
 
+// sizeOfSDB is the size that lsblkSDB reports, in bytes.
+const sizeOfSDB = 10 << 30
+
+// growSDB extends the device below dir with zeros.
+func growSDB(t *testing.T, dir string, size int64) {
+	t.Helper()
+	if err := os.Truncate(filepath.Join(dir, "dev/sdb"), size); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestInventory(t *testing.T) {
 	nothing := answer{code: blkidNothing}
 	for name, tc := range map[string]struct {
@@ -155,6 +166,8 @@ func TestInventory(t *testing.T) {
 		more  map[string]string
 		want  device.Inventory
 		fails string
+		// onlyHead makes everything after head unreadable.
+		onlyHead bool
 	}{
 		"blank":    {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, label.Size), want: device.Inventory{Available: true}},
 		"ext4":     {run: answers{"lsblk": {out: lsblkSDB}, "blkid": {out: "DEVNAME=/dev/sdb\nTYPE=ext4\nUSAGE=filesystem\n"}}, head: make([]byte, label.Size), want: device.Inventory{Rejected: []string{"Has a FileSystem"}}},
@@ -166,13 +179,24 @@ func TestInventory(t *testing.T) {
 		"no blkid": {run: answers{"lsblk": {out: lsblkSDB}}, head: make([]byte, label.Size), fails: "blkid"},
 		"no lsblk": {run: answers{"blkid": nothing}, head: make([]byte, label.Size), fails: "lsblk"},
 		"other":    {run: answers{"lsblk": {out: strings.ReplaceAll(lsblkSDB, "sdb", "sdc")}, "blkid": nothing}, head: make([]byte, label.Size), fails: "did not list the requested device"},
-		"short":    {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, 100), fails: "reading the head"},
+		"short":    {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, 100), onlyHead: true, fails: "reading the head"},
+		"a disk with an unreadable end is not blank": {
+			run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, signatureArea), onlyHead: true, fails: "reading the end of /dev/sdb",
+		},
+		"a disk with an unreadable start is not blank": {
+			run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, label.Size), onlyHead: true, fails: "reading the start of /dev/sdb",
+		},
 		"two exits": {
 			run: answers{"lsblk": {out: lsblkSDB}, "blkid": {out: "TYPE=ext4\n", code: blkidNothing}}, head: make([]byte, label.Size), fails: "looking for signatures",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := Node{Root: root(t, tc.head, tc.more), Run: tc.run}.Inventory(t.Context(), "/dev/sdb")
+			dir := root(t, tc.head, tc.more)
+			if !tc.onlyHead {
+				growSDB(t, dir, sizeOfSDB)
+			}
+
+			got, err := Node{Root: dir, Run: tc.run}.Inventory(t.Context(), "/dev/sdb")
 			if tc.fails != "" {
 				if err == nil || !strings.Contains(err.Error(), tc.fails) || got.Available {
 					t.Errorf("got %+v, %v; want an error with %q", got, err, tc.fails)

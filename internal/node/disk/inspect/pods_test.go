@@ -64,7 +64,8 @@ func TestPathOfADiskInUseIsNotBlank(t *testing.T) {
 		"the other path has a holder":      {wwn: "0x5", number: "8:32", holder: `{"kname":"dm-0","type":"mpath"}`, want: true},
 		"another disk is a pod's volume":   {wwn: "0x6", number: podVolume},
 	} {
-		dir := root(t, make([]byte, 1<<20), map[string]string{"sys/class/block/loop0/loop/.": ""})
+		dir := root(t, nil, map[string]string{"sys/class/block/loop0/loop/.": ""})
+		growSDB(t, dir, sizeOfSDB)
 		if err := os.Symlink(kubelet, filepath.Join(dir, "dev/loop0")); err != nil {
 			t.Fatal(err)
 		}

@@ -15,8 +15,6 @@ import (
 const (
 	reprobeInterval = 250 * time.Millisecond
 	reprobeTimeout  = 30 * time.Second
-	// signatureArea is how many bytes blkid searches at each end of a device.
-	signatureArea = 4 << 20
 )
 
 // Changed triggers a change uevent, which makes udev probe the device again.
@@ -42,21 +40,8 @@ func (n Node) forgetErased(ctx context.Context, dev device.Device) bool {
 		return false
 	}
 
-	signatures, err := n.probeSignatures(ctx, dev.Path)
-	return err == nil && signatures["TYPE"] == "" && n.endsReadable(ctx, dev) && n.AwaitErased(ctx, dev) == nil
-}
-
-// endsReadable reports whether both ends of a device, where the signatures are, can be read. blkid also reports no signature
-// after a read error, which must not be taken for an erased disk.
-func (n Node) endsReadable(ctx context.Context, d device.Device) bool {
-	size := int64(d.Size)
-	length := min(size, signatureArea)
-	for _, offset := range []int64{0, size - length} {
-		if _, err := n.readAt(ctx, "reading "+d.Path, d.Path, offset, length); err != nil {
-			return false
-		}
-	}
-	return true
+	signatures, err := n.probeSignatures(ctx, dev.Path, int64(dev.Size))
+	return err == nil && signatures["TYPE"] == "" && n.AwaitErased(ctx, dev) == nil
 }
 
 // AwaitErased waits until udev has forgotten the signature of a device that was just erased. Until
