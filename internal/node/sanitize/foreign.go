@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
@@ -33,6 +34,12 @@ func (h Host) Foreign(ctx context.Context, observed inspect.Result, fsid string,
 
 // checkNotRunning fails unless every OSD of a cluster on the host can be opened exclusively.
 func (h Host) checkNotRunning(observed inspect.Result, fsid string) error {
+	// The scan cannot list an OSD on a disk that it could not read, and that OSD may be the one that still runs.
+	if problems := observed.Problems(); len(problems) > 0 {
+		return fmt.Errorf("the cluster may still run on a disk that cannot be read (%s). Repair or remove that disk, or wipe the cluster's disks by hand",
+			strings.Join(problems, "; "))
+	}
+
 	for _, found := range observed.Found {
 		// An encrypted LV is held by its mapping even after the OSD has stopped. The scan lists an open mapping as a raw
 		// OSD, so the mapping is tested instead.

@@ -117,16 +117,24 @@ func (h Host) cleanDisks(ctx context.Context, req task.Request, how method) []ta
 // wipeParts overwrites the parts, removes their LVs, and returns one item for each part.
 func (h Host) wipeParts(ctx context.Context, req task.Request, parts []part, how method) []task.Item {
 	items := make([]task.Item, len(parts))
-	var wg sync.WaitGroup
 	slots := make(chan struct{}, maxParallel)
-	for i, p := range parts {
-		wg.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			items[i] = h.overwritePart(ctx, req, p, how)
-		})
+
+	// The DBs and WALs are wiped first. Their labels name no cluster, so after an interruption the next run may be able to
+	// identify them only by the label of their OSD's data device.
+	for _, wipeData := range []bool{false, true} {
+		var wg sync.WaitGroup
+		for i, p := range parts {
+			if isData := p.Role == device.RoleBlock; isData != wipeData {
+				continue
+			}
+			wg.Go(func() {
+				slots <- struct{}{}
+				defer func() { <-slots }()
+				items[i] = h.overwritePart(ctx, req, p, how)
+			})
+		}
+		wg.Wait()
 	}
-	wg.Wait()
 
 	return h.zapLVs(ctx, req, parts, items)
 }

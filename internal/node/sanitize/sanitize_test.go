@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -318,6 +319,40 @@ func TestADatabaseIsKnownByItsOSD(t *testing.T) {
 	}
 	if !zero(h.read(mine, 0, 64)) || zero(h.read(other, 0, 64)) {
 		t.Error("the wrong database was wiped")
+	}
+}
+
+// watching is a context that calls observe ahead of each chunk that is written or read back.
+type watching struct {
+	context.Context
+	observe func()
+}
+
+func (w watching) Err() error {
+	w.observe()
+	return nil
+}
+
+func TestDataOutlivesItsDatabase(t *testing.T) {
+	h := newHost(t)
+	data := h.disk("sdb", label.Size, map[int64][]byte{0: block(osd1, "main", ours, 1)})
+	database := h.disk("nvme0n1p1", 64<<20, map[int64][]byte{0: block(osd1, "bluefs db", "", -1)})
+	h.finds("sdb", "raw", osd1, ours, 1, device.RoleBlock)
+	h.finds("nvme0n1p1", "raw", osd1, "", -1, device.RoleDB)
+
+	var orphaned atomic.Bool
+	ctx := watching{t.Context(), func() {
+		if zero(h.read(data, 0, 64)) && !zero(h.read(database, 0, 64)) {
+			orphaned.Store(true)
+		}
+	}}
+	report, err := h.host().Clean(ctx, request())
+	if err != nil || len(report.Failures()) > 0 {
+		t.Fatalf("Clean = %v, %v; want no failure", report, err)
+	}
+
+	if orphaned.Load() {
+		t.Error("the data device was wiped before its DB, which the next run could not identify after an interruption")
 	}
 }
 

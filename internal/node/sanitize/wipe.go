@@ -169,9 +169,14 @@ func (d disk) hasLabelAt(offset int64, uuid string) (bool, error) {
 		return false, nil
 	}
 
+	block := make([]byte, label.Size)
+	if _, err := d.file.ReadAt(block, offset); err != nil {
+		return false, fmt.Errorf("looking for the label of the OSD at byte %d: %w", offset, err)
+	}
+
 	// Ordinary data at the offset of a copy can begin like a label and then fail to parse. Only at the start of the disk is
-	// a label that cannot be read an error.
-	found, err := label.Read(io.NewSectionReader(d.file, offset, label.Size))
+	// a label that cannot be parsed an error.
+	found, err := label.Parse(block)
 	switch {
 	case errors.Is(err, label.ErrNone):
 		return false, nil

@@ -68,6 +68,15 @@ func TestDamagedLabelIsDataUnlessItIsTheFirst(t *testing.T) {
 	}
 }
 
+func TestUnreadableCopyIsNotTakenForWiped(t *testing.T) {
+	d := newHost(t).open(edgeSize, nil)
+	d.size = 2 << 30 // The file ends before the first copy, so reading the copy fails.
+
+	if err := d.verifyNoLabel(osd1); err == nil {
+		t.Error("verifyNoLabel succeeded, want an error for the copy that it could not read")
+	}
+}
+
 func TestWipeNoticesEveryFailure(t *testing.T) {
 	l, quick := block(osd1, "main", ours, 1), method{iterations: 1}
 	interrupt := func(*os.File) error { return context.Canceled }
