@@ -218,7 +218,8 @@
       tests: TestCephCSI
       limits: Never with snapshots
     - name: NFS exports of buckets
-      tests: TestNFSBucketExport
+      missing: true
+      limits: An export made with `ceph nfs export create rgw` did not work when it was tried
 
 - title: Object storage
   rows:
