@@ -220,6 +220,7 @@
     - name: NFS exports of buckets
       missing: true
       limits: An export made with `ceph nfs export create rgw` did not work when it was tried
+      readme: NFS exports of buckets
 
 - title: Object storage
   rows:
