@@ -50,7 +50,8 @@ func (s Observed) refusal(cl *cephv1.CephCluster, suspect *suspect, why cause) *
 // writers is skipped. The first refusal in the list is the one that the user sees.
 //
 // A request overrides the checks that doubt whether the node is really lost, but never those that protect another node's
-// address or look for unknown writers. A node that someone else has tainted or deleted has no checks here: its volumes move
+// address or look for unknown writers of this cluster's volumes. It also overrides noForeignVolumes, and so may release
+// volumes that no blocklist protects. A node that someone else has tainted or deleted has no checks here: its volumes move
 // anyway, so it is fenced as far as possible.
 func checksBeforeLookup(why cause) []check {
 	switch why {

@@ -59,11 +59,12 @@ func readiness(node *corev1.Node) (status corev1.ConditionStatus, since time.Tim
 func isReady(node *corev1.Node) bool { return node != nil && kube.NodeReady(node) }
 
 // isLost reports whether the kubelet is unreachable. A node that is merely NotReady is not lost, because its kubelet still
-// stops pods.
+// answers. That kubelet cannot stop pods while its container runtime is down.
 func isLost(node *corev1.Node) bool { return node != nil && kube.NodeUnreachable(node) }
 
-// inService reports whether a node is neither lost, tainted out-of-service nor deleted. Only then does a detached volume
-// prove that the volume was unmounted.
+// inService reports whether a node is neither lost, tainted out-of-service nor deleted. Only then is a detached volume
+// taken to be unmounted. That is no proof for a NotReady node, from which Kubernetes also detaches a volume by force, six
+// minutes after its pod was deleted by force.
 func inService(node *corev1.Node) bool { return node != nil && !isLost(node) && !outOfService(node) }
 
 // internalIPs returns the internal addresses of a Node. It leaves out external addresses, because nodes behind one gateway
