@@ -54,7 +54,8 @@ type evidence struct {
 // Inventory checks whether a device can become an OSD, without using earlier scans. It covers the
 // checks and reason strings of `ceph-volume inventory`, without Python. It looks for holders,
 // exclusive opens and signatures; blkid's low-level probe also finds those at the end of a device
-// (backup partition tables, RAID members).
+// (RAID members). It finds a backup GPT only while the protective MBR exists, so a GPT disk whose start
+// was zeroed can pass as blank.
 //
 // A check that cannot be run is an error, never an available device.
 func (n Node) Inventory(ctx context.Context, path string) (device.Inventory, error) {
