@@ -118,7 +118,7 @@ func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey,
 }
 
 // mayBeMounts returns a node's attachments that are, or will be, mounts of Ceph. Kubernetes detaches a volume from a
-// node in service only after the kubelet has unmounted it.
+// Ready node only after the kubelet has unmounted it. See inService for a NotReady node.
 func (s snapshot) mayBeMounts(node string) []*storagev1.VolumeAttachment {
 	return slices.DeleteFunc(slices.Clone(s.Attachments[node]), func(a *storagev1.VolumeAttachment) bool {
 		return !mountsDirectly(a.Spec.Attacher) || a.DeletionTimestamp != nil
