@@ -96,12 +96,18 @@ func startReplacement(s State, old string) Action {
 
 	// Two mons cannot have one address, so a mon that is listed with the replacement's address has to leave first. That
 	// happens when nodes have exchanged their addresses, or when a new node has inherited the address of a dead one.
-	if holder := s.movedFrom(newMon.Address); holder != "" && s.removalBlocker(holder) == "" {
-		return Action{Kind: MarkRemoving, IDs: []string{holder}}
+	holder := s.movedFrom(newMon.Address)
+	if holder == "" && s.addressInherited(old, newMon) {
+		holder = old
 	}
-	// See replaceMon for why a stretch cluster cannot remove the failed mon first.
-	if s.addressInherited(old, newMon) && s.Spec.Stretch == nil && s.removalBlocker(old) == "" {
-		return Action{Kind: MarkRemoving, IDs: []string{old}}
+
+	// See replaceMon for why a stretch cluster cannot remove a mon first.
+	if holder != "" && s.Spec.Stretch != nil {
+		return blocked("MonAddressTaken", "mon %s cannot have address %s: mon %s has it, and removing that mon first can crash the mons of a stretch cluster",
+			id, newMon.Address, holder).withHint("restore the nodes' old addresses, or give the node with %s an address that no mon has", newMon.Address)
+	}
+	if holder != "" && s.removalBlocker(holder) == "" {
+		return Action{Kind: MarkRemoving, IDs: []string{holder}}
 	}
 
 	action := addMons(s, []string{id})
