@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -154,6 +155,7 @@ func TestForeign(t *testing.T) {
 	}{
 		"another of its disks may be in use": {unopenable(theirs, false), "dev/sdz: no such file"},
 		"a disk cannot be read":              {func(h *host) { h.bad = map[string]error{"sdz": inspect.ErrStalled} }, "a disk that cannot be read (sdz"},
+		"a card reader is empty":             {func(h *host) { h.bad = map[string]error{"sdy": syscall.ENOMEDIUM} }, ""},
 		"an encrypted volume is held":        {unopenable(theirs, true), ""},
 		"a disk of ours is in use":           {unopenable(ours, false), ""},
 		"the disk has changed":               {func(h *host) { h.disk("sdb", label.Size, map[int64][]byte{0: block(osd2, "main", ours, 2)}) }, "something else"},
@@ -161,7 +163,8 @@ func TestForeign(t *testing.T) {
 		h := newHost(t)
 		wanted, other := h.rawDisk("sdb", osd1, theirs), h.rawDisk("sdc", osd2, theirs)
 		c.before(h)
-		err := h.host().Foreign(t.Context(), inspect.Result{Found: h.found, Unreadable: h.bad}, theirs, map[string]string{osd1: theirs})
+		devices := []device.Device{{Name: "sdy"}, {Name: "sdz", Size: 1 << 40}}
+		err := h.host().Foreign(t.Context(), inspect.Result{Devices: devices, Found: h.found, Unreadable: h.bad}, theirs, map[string]string{osd1: theirs})
 		if (err == nil) != (c.failure == "") || !strings.Contains(fmt.Sprint(err), c.failure) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -35,6 +36,13 @@ func (h Host) Foreign(ctx context.Context, observed inspect.Result, fsid string,
 // checkNotRunning fails unless every OSD of a cluster on the host can be opened exclusively.
 func (h Host) checkNotRunning(observed inspect.Result, fsid string) error {
 	// The scan cannot list an OSD on a disk that it could not read, and that OSD may be the one that still runs.
+	// An empty card reader or floppy drive can never be read, but is too small for an OSD.
+	observed.Unreadable = maps.Clone(observed.Unreadable)
+	for _, dev := range observed.Devices {
+		if dev.Size < edgeSize {
+			delete(observed.Unreadable, dev.Name)
+		}
+	}
 	if problems := observed.Problems(); len(problems) > 0 {
 		return fmt.Errorf("the cluster may still run on a disk that cannot be read (%s). Repair or remove that disk, or wipe the cluster's disks by hand",
 			strings.Join(problems, "; "))

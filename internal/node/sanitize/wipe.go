@@ -150,11 +150,8 @@ func (d disk) wipeLabelCopies(ctx context.Context, uuid string, from, to int64) 
 			continue
 		}
 
-		found, err := d.hasLabelAt(offset, uuid)
-		if err != nil {
-			return err
-		}
-		if found {
+		// A sector that cannot be read may hold a copy. Writing to it usually makes the disk remap it.
+		if found, err := d.hasLabelAt(offset, uuid); found || err != nil {
 			if err := d.fill(ctx, offset, offset+label.Size, zeroOnce); err != nil {
 				return err
 			}

@@ -77,6 +77,15 @@ func TestUnreadableCopyIsNotTakenForWiped(t *testing.T) {
 	}
 }
 
+func TestUnreadableCopyIsOverwritten(t *testing.T) {
+	d := newHost(t).open(edgeSize, nil)
+	d.size = 2 << 30 // The file ends before the first copy, so the copy can be read only after a write.
+
+	if err := d.wipe(t.Context(), osd1, method{iterations: 1}); err != nil {
+		t.Errorf("wipe = %v, want it to overwrite the copy that it could not read", err)
+	}
+}
+
 func TestWipeNoticesEveryFailure(t *testing.T) {
 	l, quick := block(osd1, "main", ours, 1), method{iterations: 1}
 	interrupt := func(*os.File) error { return context.Canceled }
