@@ -66,7 +66,7 @@
       limits: Built with buildah on the lab's base images, never with Docker
     - name: "A [release](development/release.md), [installed](getting-started/install-offline.md) from a registry with a password"
       tests: TestRelease
-      limits: Only amd64, and on the lab's base images. `make test-arm64`, which starts the programs for arm64 under qemu-user, has not run yet. The GitHub workflows have never run.
+      limits: Only amd64, and on the lab's base images. The programs for arm64 are only started under qemu-user, by `make test-arm64`. The GitHub workflows have never run.
     - name: "[Other Ceph and CSI images](development/lab.md#other-images) in the lab"
       tests: TestOtherImages
       limits: Only with copies of the lab's own images. The [workflow for the upstream images](development/testing.md#upstream-images) has never run.
