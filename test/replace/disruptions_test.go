@@ -394,6 +394,15 @@ func (bs fixtures) during(t *testing.T, e event, k int) {
 			if _, d := b.sim.DiskOfOSD(b.uuid[3]); d == nil || b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cephv1.CephCluster{}) != nil {
 				return nil
 			}
+
+			// If the event has cancelled the replacement, the OSD runs on its old disk, and nobody is told to pull that.
+			osdMap, err := cephosd.New(b.ceph).Dump(ctx)
+			if err != nil {
+				return err
+			}
+			if old, _ := osdMap.Find(3); old.UUID == b.uuid[3] && !old.Destroyed() {
+				return nil
+			}
 			return bs.swap(3).Do(ctx, &kittest.World{Data: b})
 		})
 	}
