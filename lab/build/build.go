@@ -1,5 +1,5 @@
 // Package build downloads or compiles the parts of a lab: Kubernetes and CoreDNS (conda-forge); etcd, containerd,
-// runc, the CNI plugins, the Ceph image and the storage guest (Debian); the CSI sidecars, Multus and kube-router
+// the CNI plugins, the Ceph image and the storage guest (Debian); runc, the CSI sidecars, Multus and kube-router
 // (Go modules); and the golden containerd root that nodes are cloned from. Each part is cached under a hash of its inputs.
 //
 // It does not start labs.

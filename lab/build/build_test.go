@@ -22,7 +22,7 @@ import (
 func source(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	for _, m := range []string{partMultus, partKubeRouter, partSidecars} {
+	for _, m := range []string{partRunc, partMultus, partKubeRouter, partSidecars} {
 		for _, f := range []string{"go.mod", "go.sum", "main.go"} {
 			path := filepath.Join(dir, "modules", m, f)
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -110,6 +110,7 @@ func TestKeysFollowContent(t *testing.T) {
 	}{
 		{"kube-router's program", edit("kube-router/main.go"), []string{partKubeRouter}},
 		{"a sidecar's version", edit("sidecars/go.mod"), []string{partBase, partGolden, partImages, partSidecars}},
+		{"runc's version", edit("runc/go.mod"), []string{partBin, partRunc}},
 		{"a loaded image", keys(t, src, []LoadedImage{{Name: "localhost/a:1", Digest: "sha256:1"}}), []string{partGolden}},
 	}
 	for _, tt := range tests {

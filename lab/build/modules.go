@@ -15,14 +15,15 @@ import (
 type goModule struct {
 	dir      string // the module
 	packages []string
-	output   string // a file in the part's directory, or "" for one per package
-	sub      string // output subdirectory
+	flags    []string // flags of go build, such as tags
+	output   string   // a file in the part's directory, or "" for one per package
+	sub      string   // output subdirectory
 }
 
 // recipe returns the inputs of the cache key. It omits the Go version so that a Go upgrade does
 // not recompile the module.
 func (m goModule) recipe() ([]string, error) {
-	out := []string{"go module", strings.Join(m.packages, " "), m.output, m.sub}
+	out := []string{"go module", strings.Join(slices.Concat(m.flags, m.packages), " "), m.output, m.sub}
 	for _, name := range []string{"go.mod", "go.sum", "main.go"} {
 		b, err := os.ReadFile(filepath.Join(m.dir, name))
 		if os.IsNotExist(err) && name == "main.go" {
@@ -42,7 +43,7 @@ func (m goModule) env() []string {
 }
 
 func (m goModule) args(verb string, more ...string) []string {
-	return slices.Concat([]string{goCommand(), verb}, more, m.packages)
+	return slices.Concat([]string{goCommand(), verb}, more, m.flags, m.packages)
 }
 
 // download gets every module that the packages need.
@@ -97,6 +98,22 @@ func (m goModule) part(name, title string) (*part, error) {
 		name: name, title: title, lane: compiler, recipe: r, space: 300 << 20,
 		host: []string{"gcc", "libc6-dev"}, fetch: m.download, make: m.build,
 	}, nil
+}
+
+// runcPart compiles runc, because no packaged build is suitable. Those of conda-forge and Debian 13 need a newer libseccomp or
+// glibc than Debian 12 has. Debian 12's own is compiled with Go 1.19.8, and raises each container's limit of open files. That
+// would hide a daemon that is left with the limit of a real node.
+func runcPart(src string) (*part, error) {
+	p, err := goModule{
+		dir:      filepath.Join(src, "modules", partRunc),
+		packages: []string{"github.com/opencontainers/runc"}, flags: []string{"-tags=seccomp"}, output: partRunc,
+	}.part(partRunc, "runc")
+	if err != nil {
+		return nil, err
+	}
+
+	p.host = append(p.host, "libseccomp-dev", "pkg-config")
+	return p, nil
 }
 
 // multusPart pins the operator's versions, to share its compiled packages.

@@ -50,8 +50,8 @@ func PartsPolicies() []string { return []string{partKubeRouter} }
 // labParts returns all parts in dependency order. Within a lane, quick parts come first so that
 // failures show early.
 func labParts(src string, loaded []LoadedImage, others ...OtherImage) ([]*part, error) {
-	out := []*part{containerdPart(), runcPart(), corednsPart(), kubernetesPart()}
-	for _, f := range []func(string) (*part, error){multusPart, kubeRouterPart, sidecarsPart} {
+	out := []*part{containerdPart(), corednsPart(), kubernetesPart()}
+	for _, f := range []func(string) (*part, error){runcPart, multusPart, kubeRouterPart, sidecarsPart} {
 		p, err := f(src)
 		if err != nil {
 			return nil, err

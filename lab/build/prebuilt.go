@@ -78,28 +78,18 @@ func installConda(ctx context.Context, j *job, specs []string, programs ...strin
 // stable release has containerd 2 yet. They are written in Go, and so run with Debian 12's glibc.
 func containerdPart() *part {
 	from := debian{suite: defaultSuite, archive: os.Getenv(EnvDebianArchive)}
-	return debianPart(partContainerd, "containerd and CNI plugins", from, []string{"containerd", "containernetworking-plugins"}, map[string]string{
+	include := []string{"containerd", "containernetworking-plugins"}
+	programs := map[string]string{
 		"containerd":              "usr/bin/containerd",
 		"containerd-shim-runc-v2": "usr/bin/containerd-shim-runc-v2",
 		"ctr":                     "usr/bin/ctr",
 		"cni/bridge":              "usr/lib/cni/bridge",
 		"cni/host-local":          "usr/lib/cni/host-local",
 		"cni/loopback":            "usr/lib/cni/loopback",
-	})
-}
+	}
 
-// runcPart takes runc from Debian 12, because newer builds need a newer glibc or libseccomp than the host has.
-// The package is not installed, because it conflicts with Docker's.
-func runcPart() *part {
-	p := debianPart(partRunc, "runc", debian{suite: "bookworm"}, []string{"runc"}, map[string]string{"runc": "usr/sbin/runc"})
-	p.host = append(p.host, "libseccomp2")
-	return p
-}
-
-// debianPart returns a part that holds programs of Debian packages. See extractPrograms.
-func debianPart(name, title string, from debian, include []string, programs map[string]string) *part {
 	return &part{
-		name: name, title: title + " (Debian " + from.suite + ")", lane: downloads,
+		name: partContainerd, title: "containerd and CNI plugins (Debian " + from.suite + ")", lane: downloads,
 		recipe: slices.Concat(from.recipe(), include, slices.Sorted(maps.Keys(programs))), space: 400 << 20,
 		host: []string{"mmdebstrap", "debian-archive-keyring"},
 		make: func(ctx context.Context, j *job) error { return extractPrograms(ctx, j, from, include, programs) },
