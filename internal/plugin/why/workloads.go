@@ -222,6 +222,7 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 	}
 
 	if id := p.Labels[names.OSDIDLabel]; id != "" && diagnosis.Crashed {
+		q.explainOSDCrash(f, p)
 		if disk := q.diskOfOSD(p.Namespace, id); disk != "" {
 			f.title += ", disk with " + disk
 		}

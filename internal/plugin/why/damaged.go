@@ -1,0 +1,91 @@
+package why
+
+import (
+	"cmp"
+	"io"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// After a crash, Ceph dumps up to 10,000 recent events, and may do so twice. These limits reach back beyond that.
+const (
+	crashLogLines = 30000
+	crashLogBytes = 16 << 20
+)
+
+// explainOSDCrash quotes the reason for which an OSD's container crashes. If its store is damaged, the remedy is to rebuild it.
+func (q *inquiry) explainOSDCrash(f *Finding, p *corev1.Pod) {
+	container := mainContainer(p)
+	end := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
+	if container.Name != "osd" || end == nil {
+		return
+	}
+
+	reason, damaged := diagnose.OSDCrash(cmp.Or(q.crashLog(p, container), end.Message))
+	if reason == "" {
+		return
+	}
+	f.Message = "crashes: " + reason
+	if !damaged {
+		return
+	}
+	f.Message = "cannot use its store, which is damaged: " + reason
+
+	// A rebuild erases the store. Until the data is known to be elsewhere, that store may be all that is left of it.
+	id := p.Labels[names.OSDIDLabel]
+	command := "kubectl castellan osd replace " + id
+	switch {
+	case !q.servedWithout(p.Namespace, id):
+		f.Remedy = "keep its disk as it is, because Ceph is not known to have all data without it: start the other OSDs and the mgr, and ask again"
+	case p.Labels[names.PVCLabel] != "":
+		f.Remedy = forUser("Ceph has all data without it, so rebuild it on new PVCs: "+command, p.Namespace)
+	default:
+		f.Remedy = forUser("Ceph has all data without it, so rebuild it on its own disk: "+command+" --same-disk", p.Namespace)
+	}
+}
+
+// crashLog returns the log of a container's last run that has ended, or "" if that cannot be read.
+func (q *inquiry) crashLog(p *corev1.Pod, container corev1.ContainerStatus) string {
+	if q.Logs == nil {
+		return ""
+	}
+
+	return once(q, "crash log "+p.Namespace+"/"+p.Name, func() string {
+		stream, err := q.Logs(q.ctx, p, &corev1.PodLogOptions{
+			Container:  container.Name,
+			Previous:   container.State.Terminated == nil,
+			TailLines:  new(int64(crashLogLines)),
+			LimitBytes: new(int64(crashLogBytes)),
+		})
+		if err != nil {
+			return ""
+		}
+		defer func() { _ = stream.Close() }()
+
+		log, _ := io.ReadAll(stream) // the beginning of the log may already have the reason
+		return string(log)
+	})
+}
+
+// servedWithout reports whether Ceph has an OSD down and still serves all objects. The operator checks that again, and
+// more strictly, before it destroys the OSD.
+func (q *inquiry) servedWithout(namespace, id string) bool {
+	c := q.ceph(namespace)
+	if c.failure != nil || q.mgr(namespace) != nil || q.downInCeph(namespace, "osd", id) == "" {
+		return false
+	}
+
+	// Ceph can take 15 minutes to notice the loss of a second host, and the PGs look active until then.
+	unnoticed := func(other string) bool { return q.downInCeph(namespace, "osd", other) == "" }
+	lacking := func(s status.StateCount) bool {
+		return !pg.HasState(s.State, "active") || pg.HasState(s.State, "stale") || pg.HasState(s.State, "laggy")
+	}
+	pgs := c.status.PGMap
+	return pgs.UnfoundObjects == 0 && !slices.ContainsFunc(pgs.ByState, lacking) && !slices.ContainsFunc(q.outage(namespace, "osd").ids, unnoticed)
+}

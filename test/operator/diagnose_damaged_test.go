@@ -1,0 +1,46 @@
+package operator_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+func TestWhyOfADamagedStore(t *testing.T) {
+	const reason = "bluefs _open_super bad crc on superblock"
+	w := newWorld(t)
+	w.plugin.Logs = func(_ context.Context, _ *corev1.Pod, opt *corev1.PodLogOptions) (io.ReadCloser, error) {
+		if !opt.Previous {
+			return nil, errors.New("the container is waiting to start")
+		}
+		return io.NopCloser(strings.NewReader("debug 2027-01-02T10:00:00.000+0000 7f2a -1 " + reason + "\n--- begin dump of recent events ---\n")), nil
+	}
+
+	crash := func(ids ...string) {
+		for _, id := range ids {
+			w.sim.Break("osd."+id, true)
+		}
+		w.react()
+
+		var pods corev1.PodList
+		w.must(w.c.List(t.Context(), &pods, client.MatchingLabels{names.OSDIDLabel: "0"}))
+		status := corev1.ContainerStatus{Name: "osd"}
+		status.State.Waiting = &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}
+		status.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 134, Message: "--- end dump of recent events ---"}
+		pods.Items[0].Status.ContainerStatuses = []corev1.ContainerStatus{status}
+		w.must(w.c.Status().Update(t.Context(), &pods.Items[0]))
+	}
+
+	crash("0")
+	w.why("osd.0", "problem|*: cannot use its store, which is damaged: "+reason+" => *: kubectl castellan -n rook-ceph osd replace 0 --same-disk")
+
+	crash("2", "3")
+	w.why("osd.0", "problem|*: cannot use its store, which is damaged: "+reason+" => keep its disk as it is*")
+}
