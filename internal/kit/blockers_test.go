@@ -35,7 +35,7 @@ func emptyConfigMap(name string) *corev1.ConfigMap {
 }
 
 func TestBlockedDeletion(t *testing.T) {
-	const rooms = "room 1, room 2, room 3, room 4, room 5 and 2 more (delete them, or move out)"
+	const rooms = "room 1, room 2, room 3, room 4, room 5 and 2 more (remedy: delete them, or move out)"
 	for name, c := range map[string]struct {
 		dependent, upkeep bool
 		observeErr        error
@@ -45,7 +45,7 @@ func TestBlockedDeletion(t *testing.T) {
 		"both":        {dependent: true, want: "ConfigMap ns/guest; " + rooms},
 		"with upkeep": {dependent: true, upkeep: true, want: "ConfigMap ns/guest; " + rooms},
 		"failed read": {dependent: true, observeErr: errors.New("timeout"),
-			want: "ConfigMap ns/guest (delete them); also: cannot check for other blockers: timeout"},
+			want: "ConfigMap ns/guest (remedy: delete them); also: cannot check for other blockers: timeout"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			opt, keep, guest := keepOptions(), newKeep("ns", "a", 1), emptyConfigMap("guest")

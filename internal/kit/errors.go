@@ -3,6 +3,8 @@ package kit
 import (
 	"errors"
 	"fmt"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
 // TerminalError is a spec error that only the user can fix. It is reported in a condition that
@@ -56,7 +58,7 @@ type PanicError struct {
 
 // Error implements error. The stack is logged, not shown to the user.
 func (e *PanicError) Error() string {
-	return fmt.Sprintf("panic: %v (this is a bug: report it with the output of kubectl castellan support-bundle)", e.Value)
+	return cephv1.WithHint(fmt.Sprint("panic: ", e.Value), "this is a bug: report it with the output of kubectl castellan support-bundle")
 }
 
 // ImmutableError reports that an apply failed on an immutable field, such as a Deployment's

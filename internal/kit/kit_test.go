@@ -548,7 +548,7 @@ func TestDeletionWaitsForDependentsAndNamesThem(t *testing.T) {
 		t.Errorf("only the status may be written (-want +got):\n%s", d)
 	}
 	c := b.condition("DeletionIsBlocked")
-	if c.Status != metav1.ConditionTrue || c.Reason != kit.ReasonHasDependents || c.Message != "deletion waits for ConfigMap ns/guest-1, ConfigMap ns/guest-2 (delete them)" {
+	if c.Status != metav1.ConditionTrue || c.Reason != kit.ReasonHasDependents || c.Message != "deletion waits for ConfigMap ns/guest-1, ConfigMap ns/guest-2 (remedy: delete them)" {
 		t.Errorf("DeletionIsBlocked is %+v", c)
 	}
 	if b.keep().Status.Phase != "Deleting" {
@@ -941,7 +941,7 @@ apply ConfigMap ns/a
 apply Deployment ns/a
 do: deleting Deployment ns/a, if nobody is in a
 condition X=True Y: z
-wait: W: for it (wait)
+wait: W: for it (remedy: wait)
 error: spec.x: no`
 	if d := cmp.Diff(want, p.String()); d != "" {
 		t.Errorf("(-want +got):\n%s", d)

@@ -7,6 +7,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
 // Plan describes, as values, what a reconcile will do. The zero Plan means that everything is up
@@ -247,18 +249,11 @@ func (w Wait) refused() bool { return w.Refused || w.Reason == ReasonInvalidSpec
 
 // String returns the wait in one line.
 func (w Wait) String() string {
-	var b strings.Builder
-	b.WriteString(w.Reason)
+	message := w.Reason
 	if w.Message != "" {
-		b.WriteString(": " + w.Message)
+		message += ": " + w.Message
 	}
-	if w.Hint != "" {
-		b.WriteString(" (" + w.Hint + ")")
-	}
-	if w.Also != "" {
-		b.WriteString("; also: " + w.Also)
-	}
-	return b.String()
+	return cephv1.ComponentStatus{Message: message, Hint: w.Hint, Also: w.Also}.Text()
 }
 
 // Name formats an object for messages: "Secret rook-ceph/rook-ceph-mon". If the object has no

@@ -49,6 +49,8 @@ type Reconciler struct {
 	again, attempts workqueue.TypedRateLimiter[Key]
 	// written maps a Key to the resourceVersion of its last status write, until the cache shows it.
 	written sync.Map
+	// loggedWaits maps a Key to the reason of the wait that was last logged at the normal level.
+	loggedWaits sync.Map
 }
 
 // NewReconciler returns a reconciler without a manager, for tests and dry runs. Use Register for
@@ -199,6 +201,7 @@ func (r *Reconciler) forget(key Key) reconcile.Result {
 	r.again.Forget(key)
 	r.attempts.Forget(key)
 	r.written.Delete(key)
+	r.loggedWaits.Delete(key)
 	r.env.Memos.all.Delete(memoOwner{r.opt.Name, key})
 	return reconcile.Result{}
 }
@@ -489,7 +492,8 @@ func (p *run) retry(err error) (reconcile.Result, error) {
 	return reconcile.Result{}, err
 }
 
-// log logs the outcome, at debug level unless it needs attention.
+// log logs the outcome, at debug level unless it needs attention or changes what the object waits for. Events
+// expire within hours, so only the log can show later what the operator waited for.
 func (p *run) log(ctx context.Context, e runResult) {
 	l := log.FromContext(ctx)
 	switch e.outcome {
@@ -500,7 +504,15 @@ func (p *run) log(ctx context.Context, e runResult) {
 			l.Info("panic", "value", fmt.Sprint(pe.Value), "stack", pe.Stack)
 		}
 	case waiting:
-		l.V(1).Info("waiting", "reason", e.wait.Reason, "message", e.wait.Message)
+		if previous, _ := p.loggedWaits.Swap(p.key, e.wait.Reason); previous == e.wait.Reason {
+			l = l.V(1)
+		}
+		l.Info("waiting", "reason", e.wait.Reason, "message", e.wait.text(), "blocked", e.wait.Blocked)
+	case done, gone:
+		if reason, waited := p.loggedWaits.LoadAndDelete(p.key); waited {
+			l.Info("no longer waiting", "reason", reason)
+		}
+		fallthrough
 	default:
 		l.V(1).Info("reconciled", "outcome", string(e.outcome), "effects", p.effects)
 	}

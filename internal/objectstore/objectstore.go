@@ -162,7 +162,7 @@ func (o *Opener) Open(ctx context.Context, key kit.Key) (*Store, error) {
 		return nil, err
 	}
 	if store == nil {
-		return nil, waiting(key, ReasonNotFound, "does not exist (create it, or correct the name that refers to it)", true)
+		return nil, waiting(key, ReasonNotFound, cephv1.WithHint("does not exist", "create it, or correct the name that refers to it"), true)
 	}
 	if !Serves(store, "admin") {
 		return nil, waiting(key, ReasonNoAdminAPI, "does not list admin in spec.protocols.enableAPIs", true)

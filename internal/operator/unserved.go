@@ -3,7 +3,6 @@ package operator
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"time"
 
@@ -60,15 +59,16 @@ func unclaimed(cl *cephv1.CephCluster) bool {
 }
 
 func whyUnserved(own, namespace string, wanted scope) string {
+	operator := "the operator in namespace " + own
 	switch {
 	case len(wanted.namespaces) == 0 || slices.Contains(wanted.namespaces, namespace):
-		return fmt.Sprintf("the operator in namespace %s has no permissions in namespace %s "+
-			"(install the chart rook-ceph-cluster there, or apply common-second-cluster.yaml from the release's manifests for it)", own, namespace)
+		return cephv1.WithHint(operator+" has no permissions in namespace "+namespace,
+			"install the chart rook-ceph-cluster there, or apply common-second-cluster.yaml from the release's manifests for it")
 	case len(wanted.namespaces) == 1:
-		return fmt.Sprintf("the operator in namespace %s watches only its own namespace "+
-			"(set %s or the chart value currentNamespaceOnly to false, or install an operator in namespace %s)", own, envCurrentOnly, namespace)
+		return cephv1.WithHint(operator+" watches only its own namespace",
+			"set "+envCurrentOnly+" or the chart value currentNamespaceOnly to false, or install an operator in namespace "+namespace)
 	}
-	return fmt.Sprintf("the operator in namespace %s does not watch namespace %s (add it to %s or the chart value watchNamespaces)", own, namespace, envWatch)
+	return cephv1.WithHint(operator+" does not watch namespace "+namespace, "add it to "+envWatch+" or the chart value watchNamespaces")
 }
 
 func setUnserved(ctx context.Context, c client.Client, cl *cephv1.CephCluster, message string) error {

@@ -37,10 +37,7 @@ func DescribeLostNode(n *cephv1.LostNode) string {
 	if n.Message != "" {
 		text += ": " + n.Message
 	}
-	if n.Hint != "" {
-		text += " (" + n.Hint + ")"
-	}
-	return text
+	return cephv1.WithHint(text, n.Hint)
 }
 
 // CanFence reports whether blocklisting a node cuts it off from a volume. NFS and NVMe-oF clients reach Ceph

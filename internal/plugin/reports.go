@@ -18,7 +18,7 @@ type Report struct {
 	Component bool
 	// Object is what it is about, such as osd.5, or "".
 	Object string
-	// Hint is "" if the message includes it.
+	// Message does not include Hint.
 	Reason, Message, Hint string
 	Since                 time.Time
 	// Waiting means that the operator expects to finish without help.
@@ -33,11 +33,10 @@ func Reports(c *cephv1.CephCluster) (reports []Report) {
 			continue
 		}
 		object, _, _ := strings.Cut(result.Object, ", ")
-		hint := result.Hint
-		result.Hint = ""
+		message, hint := cephv1.SplitHint(result.Text())
 		reports = append(reports, Report{
 			Source: name, Title: "component " + name, Component: true, Object: object,
-			Reason: result.Reason, Message: result.Text(), Hint: hint, Since: result.Since.Time,
+			Reason: result.Reason, Message: message, Hint: hint, Since: result.Since.Time,
 			Waiting: result.State == cephv1.ComponentWaiting && result.Reason != kit.ReasonInvalidSpec,
 		})
 	}
@@ -46,9 +45,10 @@ func Reports(c *cephv1.CephCluster) (reports []Report) {
 		if repeatsComponent || !names.IsProblem(condition.Type, condition.Status) {
 			continue
 		}
+		message, hint := cephv1.SplitHint(condition.Message)
 		reports = append(reports, Report{
 			Source: condition.Type, Title: "condition " + condition.Type,
-			Reason: condition.Reason, Message: condition.Message, Since: condition.LastTransitionTime.Time,
+			Reason: condition.Reason, Message: message, Hint: hint, Since: condition.LastTransitionTime.Time,
 		})
 	}
 	return reports

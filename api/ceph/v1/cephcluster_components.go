@@ -59,12 +59,9 @@ func (c ComponentStatus) Problem() string {
 
 // Text returns the problem, the hint and the other waits in one line.
 func (c ComponentStatus) Text() string {
-	text := c.Problem()
-	if c.Hint != "" {
-		text += " (" + c.Hint + ")"
-	}
+	text := WithHint(c.Problem(), c.Hint)
 	if c.Also != "" {
-		text += "; also: " + c.Also
+		text += alsoMarker + c.Also
 	}
 	return text
 }

@@ -151,9 +151,9 @@ func (u *usage) readImages(ctx context.Context, r images.Reader, at images.Locat
 func (u *usage) readPool(ctx context.Context, objects ceph.Objects, s pools.State, p pool.Detail) error {
 	switch {
 	case p.HasFlag("nodelete"):
-		u.Protection = "it has the nodelete flag (run kubectl castellan ceph osd pool set " + p.Name + " nodelete false)"
+		u.Protection = cephv1.WithHint("it has the nodelete flag", "run kubectl castellan ceph osd pool set "+p.Name+" nodelete false")
 	case s.Option("mon_allow_pool_delete") == "false":
-		u.Protection = "mon_allow_pool_delete is false (set it to true in spec.cephConfig.global of the CephCluster)"
+		u.Protection = cephv1.WithHint("mon_allow_pool_delete is false", "set it to true in spec.cephConfig.global of the CephCluster")
 	}
 	for _, snapshot := range p.Snapshots {
 		u.PoolSnapshots = append(u.PoolSnapshots, snapshot.Name)

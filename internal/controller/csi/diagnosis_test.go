@@ -27,7 +27,7 @@ func TestDriverPodIsDiagnosed(t *testing.T) {
 		if err := (&driverController{live: api.Client()}).observePods(t.Context(), d, &s); err != nil {
 			t.Fatal(err)
 		}
-		if s.report(&kit.Plan{}, d); strings.Contains(d.Status.Message, "ErrImagePull (check spec.imageSet") != stuck {
+		if s.report(&kit.Plan{}, d); strings.Contains(d.Status.Message, "ErrImagePull (remedy: check spec.imageSet") != stuck {
 			t.Errorf("stuck %v: %s", stuck, d.Status.Message)
 		}
 	}

@@ -215,8 +215,6 @@ func condition(list []cephv1.LostNode) kit.Condition {
 	if len(others) > 0 {
 		message += "; status.lostNodes also has " + kit.Few(others)
 	}
-	if first.Hint != "" {
-		message += " (" + first.Hint + ")"
-	}
+	message = cephv1.WithHint(message, first.Hint)
 	return kit.Condition{Type: names.ConditionNodeLost, Status: metav1.ConditionTrue, Reason: "Node" + string(first.State), Message: message}
 }

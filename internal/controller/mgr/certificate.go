@@ -106,19 +106,19 @@ func readKey(ctx context.Context, keys config.Client, key string) (ceph.Secret, 
 // whyUnusable returns why a Secret must not replace the dashboard's certificate, with the remedy, or "". secret may be nil.
 func whyUnusable(secret *corev1.Secret, version release.Version) string {
 	if secret == nil {
-		return "does not exist (create it, or correct the field)"
+		return cephv1.WithHint("does not exist", "create it, or correct the field")
 	}
 
 	chain, key := secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey]
 	pair, err := tls.X509KeyPair(chain, key)
 	switch {
 	case err != nil:
-		return "has no valid pair of tls.crt and tls.key (create it with kubectl create secret tls)"
+		return cephv1.WithHint("has no valid pair of tls.crt and tls.key", "create it with kubectl create secret tls")
 	case pair.Leaf.PublicKeyAlgorithm != x509.RSA && version.Major <= lastRSAOnlyMajor:
-		return fmt.Sprintf("has an %s key, but the dashboard of Ceph %d and older needs RSA "+
-			"(issue the certificate with an RSA key; in cert-manager, set spec.privateKey.algorithm to RSA)", pair.Leaf.PublicKeyAlgorithm, lastRSAOnlyMajor)
+		problem := fmt.Sprintf("has an %s key, but the dashboard of Ceph %d and older needs RSA", pair.Leaf.PublicKeyAlgorithm, lastRSAOnlyMajor)
+		return cephv1.WithHint(problem, "issue the certificate with an RSA key; in cert-manager, set spec.privateKey.algorithm to RSA")
 	case max(len(chain), len(key)) > config.MaxKeySize:
-		return "has a tls.crt or tls.key above Ceph's limit of 64 KiB (keep only the server's own chain)"
+		return cephv1.WithHint("has a tls.crt or tls.key above Ceph's limit of 64 KiB", "keep only the server's own chain")
 	}
 	return ""
 }

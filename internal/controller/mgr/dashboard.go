@@ -118,7 +118,7 @@ func planDashboard(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (prob
 	d := observed.Dashboard
 	switch {
 	case d.SecretEmpty:
-		problem = "Secret " + PasswordSecret + " has no password (delete it to generate a new one)"
+		problem = cephv1.WithHint("Secret "+PasswordSecret+" has no password", "put one into its key password, or delete the Secret to generate a new one")
 	case d.Password.IsZero():
 		p.Create = append(p.Create, cephx.Opaque(observed.Cluster, PasswordSecret, map[string][]byte{"password": []byte(d.NewPassword.Reveal())}))
 	}

@@ -121,14 +121,14 @@ func planModules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	firstModuleAction := len(p.Do)
 	for _, name := range removedModules(cl) { // Ceph keeps listing them as enabled
 		if want[name] {
-			problems = append(problems, "spec.mgr.modules: Ceph 20 has removed the module "+name+" (delete its entry)")
+			problems = append(problems, cephv1.WithHint("spec.mgr.modules: Ceph 20 has removed the module "+name, "delete its entry"))
 		}
 		want[name] = false
 	}
 	version := pods.ServedVersion(cl, observed.Cluster.CephVersion)
 	noReadBalancer := balancesReads(cl) && !version.Has(release.ReadBalancer)
 	if noReadBalancer {
-		problems = append(problems, "spec.mgr.modules: the balancerMode read or upmap-read needs Ceph 19 or later (upgrade Ceph, or use upmap)")
+		problems = append(problems, cephv1.WithHint("spec.mgr.modules: the balancerMode read or upmap-read needs Ceph 19 or later", "upgrade Ceph, or use upmap"))
 	}
 	planModuleOptions(cl, observed, want[dashboard], noReadBalancer, p)
 	// The actions from here on run even if one of them fails.
@@ -199,12 +199,12 @@ func switchModules(observed Observed, want map[string]bool) (do []kit.Action, pr
 		}
 		switch {
 		case slices.Contains(observed.Modules.AlwaysOn, name):
-			problems = append(problems, "spec.mgr.modules: "+name+" is always on and cannot be disabled (delete its entry)")
+			problems = append(problems, cephv1.WithHint("spec.mgr.modules: "+name+" is always on and cannot be disabled", "delete its entry"))
 		case !want[name]:
 			do = append(do, cephmgr.DisableModule(name))
 		case modulesListed:
 			if why := cannotRun(observed.Modules, name); why != "" {
-				problems = append(problems, "mgr module "+name+": "+why+" (change "+fieldOf(name)+" or spec.cephVersion.image)")
+				problems = append(problems, cephv1.WithHint("mgr module "+name+": "+why, "change "+fieldOf(name)+" or spec.cephVersion.image"))
 			} else if observed.Stat.Available {
 				do = append(do, cephmgr.EnableModule(name, false))
 			}

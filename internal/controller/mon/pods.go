@@ -56,7 +56,7 @@ func (s *Observed) addCanaryPod(p *corev1.Pod) {
 		}
 		if kube.Unschedulable(p) != "" {
 			d := diagnose.Inspect(p)
-			m.Canary.Refused = "its canary " + d.Problem + " (" + d.Remedy + ")"
+			m.Canary.Refused = cephv1.WithHint("its canary "+d.Problem, d.Remedy)
 		}
 	})
 }

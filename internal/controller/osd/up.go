@@ -28,7 +28,7 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 		if hours := cl.Spec.Storage.FlappingRestartIntervalHours; hours > 0 {
 			hint += fmt.Sprintf("; spec.storage.flappingRestartIntervalHours keeps a flapping OSD down for %d hours, or until its pod is deleted", hours)
 		}
-		parts[0] += " (" + hint + ")"
+		parts[0] = cephv1.WithHint(parts[0], hint)
 	}
 	kubectl := "kubectl -n " + observed.Cluster.Namespace
 	for _, id := range observed.OSDs.IDs() {
@@ -49,7 +49,8 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 		case live.Stopped:
 			add("OSDStopped", "osd.%d is scaled to 0: start it with `%s scale deployment %s --replicas=1`", id, kubectl, spec.Name(id))
 		case !live.Exists() && known.Booted && observed.Desired[id] == nil:
-			add("OSDDown", "osd.%d is down and no node reports its disk (attach the disk, or see %soperations/troubleshooting.md#an-osd-is-down)", id, names.DocsURL)
+			hint := "attach the disk, or see " + names.DocsURL + "operations/troubleshooting.md#an-osd-is-down"
+			add("OSDDown", "%s", cephv1.WithHint(fmt.Sprintf("osd.%d is down and no node reports its disk", id), hint))
 		}
 	}
 	for _, m := range observed.Sets.Members {

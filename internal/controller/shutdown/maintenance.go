@@ -139,10 +139,11 @@ func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.
 		p.Conditions = nil // kit reports the wait or a failure
 	} else if len(nodes) > 0 {
 		p.Next = pollIdle
+		problem := fmt.Sprintf("the mons of %s are not replaced, and noout is set on %s",
+			kit.Few(nodes), cmp.Or(kit.Few(slices.Sorted(maps.Keys(observed.OSDs))), "no OSD"))
 		p.Conditions[0] = kit.Condition{
 			Type: names.ConditionNodeMaintenance, Status: metav1.ConditionTrue, Reason: "InMaintenance",
-			Message: fmt.Sprintf("the mons of %s are not replaced, and noout is set on %s (run kubectl castellan -n %s node maintenance stop NODE to end it)",
-				kit.Few(nodes), cmp.Or(kit.Few(slices.Sorted(maps.Keys(observed.OSDs))), "no OSD"), cl.Namespace),
+			Message: cephv1.WithHint(problem, "run kubectl castellan -n "+cl.Namespace+" node maintenance stop NODE to end it"),
 		}
 	}
 	return p

@@ -6,7 +6,6 @@ package jobs
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -104,7 +104,7 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 	endedAt, succeeded, ended := kube.JobEnd(live)
 	if work := findOutlived(live, pods); !ended && work.sidecar != "" {
 		s.Sidecar = work.sidecar
-		s.Problem = cmp.Or(s.Problem, fmt.Sprintf("container %s keeps Job %s from ending (exclude the pod from sidecar injection)", s.Sidecar, name))
+		s.Problem = cmp.Or(s.Problem, cephv1.WithHint("container "+s.Sidecar+" keeps Job "+name+" from ending", "exclude the pod from sidecar injection"))
 		if !policy.AwaitPod {
 			endedAt = work.endedAt
 			succeeded = work.succeeded
@@ -114,7 +114,7 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 	s.EndedAt = endedAt
 	suspended := !ended && !active && ptr.Deref(live.Spec.Suspend, false)
 	if suspended {
-		s.Problem = "Job " + name + " is suspended (set its spec.suspend to false, and exclude it from any queueing system)"
+		s.Problem = cephv1.WithHint("Job "+name+" is suspended", "set its spec.suspend to false, and exclude it from any queueing system")
 		s.Stuck = true
 		s.HasRemedy = true
 	}

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 )
@@ -118,13 +119,10 @@ type Diagnosis struct {
 
 // String returns the diagnosis as a message, or "".
 func (d Diagnosis) String() string {
-	switch {
-	case d.Problem == "":
+	if d.Problem == "" {
 		return ""
-	case d.Remedy == "":
-		return "pod " + d.Pod + " " + d.Problem
 	}
-	return "pod " + d.Pod + " " + d.Problem + " (" + d.Remedy + ")"
+	return cephv1.WithHint("pod "+d.Pod+" "+d.Problem, d.Remedy)
 }
 
 // Pod returns the message of Inspect.
@@ -443,9 +441,9 @@ func Event(e *corev1.Event, podLabels map[string]string) string {
 	case "FailedCreate":
 		return Denied("the pod of "+e.InvolvedObject.Kind+" "+e.InvolvedObject.Name, podLabels, e.Message)
 	case "FailedMount", "FailedAttachVolume":
-		return fmt.Sprintf("pod %s cannot mount a volume: %s (for a host path, check spec.dataDirHostPath)", e.InvolvedObject.Name, clean(e.Message))
+		return cephv1.WithHint("pod "+e.InvolvedObject.Name+" cannot mount a volume: "+clean(e.Message), "for a host path, check spec.dataDirHostPath")
 	case "FailedCreatePodSandBox":
-		return fmt.Sprintf("pod %s cannot be set up: %s (check the node's network plugin and spec.network)", e.InvolvedObject.Name, clean(e.Message))
+		return cephv1.WithHint("pod "+e.InvolvedObject.Name+" cannot be set up: "+clean(e.Message), "check the node's network plugin and spec.network")
 	}
 	return ""
 }
@@ -465,7 +463,7 @@ func Denied(subject string, podLabels map[string]string, refusal string) string 
 	case strings.Contains(refusal, "serviceaccount"):
 		remedy = "create the ServiceAccounts in this namespace: see " + names.DocsURL + "guides/operator.md#manage-other-namespaces"
 	}
-	return fmt.Sprintf("%s was denied: %s (%s)", subject, clean(refusal), remedy)
+	return cephv1.WithHint(subject+" was denied: "+clean(refusal), remedy)
 }
 
 var (

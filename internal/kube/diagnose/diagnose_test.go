@@ -50,16 +50,16 @@ func TestPod(t *testing.T) {
 		{"mon", recovered, `^$`},
 		{"mon", unschedulable("untolerated taint. preemption: no"), `taint\. \(.*spec.placement.mon`},
 		{"detect-version", unschedulable("3 Insufficient cpu"), `Insufficient cpu.*spec.resources.cmd-reporter`},
-		{"mon", unschedulable("1 node(s) were unschedulable, 2 anti-affinity rules. no new claims to deallocate, preemption: no"), `rules\. \(uncordon`},
+		{"mon", unschedulable("1 node(s) were unschedulable, 2 anti-affinity rules. no new claims to deallocate, preemption: no"), `rules\. \(remedy: uncordon`},
 		{"mgr", waiting("ErrImagePull", "not found"), `not found.*spec.cephVersion.image`},
 		{"detect-version", waiting("ErrImagePull", "no match for platform in manifest: not found"), `spec.cephVersion.image .*CPU architecture`},
 		{"detect-version", ended(1, "Error", "fork/exec /usr/bin/ceph-mon: exec format error"), `spec.cephVersion.image .*CPU architecture`},
 		{"osd-prepare", ended(137, "OOMKilled", ""), `out of memory.*spec.resources.prepareosd`},
 		{"mds", ended(137, "OOMKilled", ""), `spec.metadataServer.resources`},
 		{"osd", ended(0, "Completed", ""), `livenessProbe`},
-		{"osd", segfault, `139, a segmentation fault \(read .* crash ls-new`},
+		{"osd", segfault, `139, a segmentation fault \(remedy: read .* crash ls-new`},
 		{"mon", ended(1, "Error", "error opening mon data directory: (5) Input/output error"), `check the daemon's disk`},
-		{"osd", noDisk, `no disk \(reattach .*osd replace`},
+		{"osd", noDisk, `no disk \(remedy: reattach .*osd replace`},
 		{"mon", inDaemon("mon", "error: monitor data filesystem reached concerning levels of available storage space"), `free space .*dataDirHostPath`},
 		{"mon", inDaemon("mon", "global_init: error reading config file. parse error: expected '<empty_line>' in line 2"), `rook-config-override`},
 		{"osd", inDaemon("osd", "failed to fetch mon config (--no-mon-config to skip)"), `reaches them on TCP ports 3300`},
@@ -86,9 +86,9 @@ F0101 11:17:02.118301    4711 driver.go:171] modprobe of kernel module "rbd" fai
 	)
 	for _, c := range []struct{ name, app, log, want string }{
 		{"a missing kernel module is named without the log's time", "nodeplugin", noModule,
-			`csi-rbdplugin with exit code 255: modprobe of .*Module rbd not found.*\(install the kernel module rbd on node n1.*spec.nodePlugin.affinity`},
+			`csi-rbdplugin with exit code 255: modprobe of .*Module rbd not found.*\(remedy: install the kernel module rbd on node n1.*spec.nodePlugin.affinity`},
 		{"an old CPU is named, and not the sidecar that waits for the driver", "ctrlplugin", oldCPU,
-			`csi-rbdplugin with exit code 255: .*x86-64-v3 \(change spec.imageSet .* for older CPUs; if node n1 is a virtual machine`},
+			`csi-rbdplugin with exit code 255: .*x86-64-v3 \(remedy: change spec.imageSet .* for older CPUs; if node n1 is a virtual machine`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			sidecar := ended(1, "Error", "Failed to connect to the CSI driver").ContainerStatuses[0]
@@ -117,7 +117,7 @@ func TestDeployment(t *testing.T) {
 		t.Error("only the newest pod must count")
 	}
 	d.Status.Conditions = []appsv1.DeploymentCondition{{Type: appsv1.DeploymentReplicaFailure, Status: "True", Message: `pods "x-1" is forbidden: exceeded quota`}}
-	if got := Deployment(d, nil); !strings.Contains(got, "denied: exceeded quota (check spec.resources.mgr") {
+	if got := Deployment(d, nil); !strings.Contains(got, "denied: exceeded quota (remedy: check spec.resources.mgr") {
 		t.Error(got)
 	}
 }

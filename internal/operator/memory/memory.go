@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
 // LimitEnv holds the container's memory limit in bytes.
@@ -74,8 +76,8 @@ func (m *Monitor) Warning() string {
 	if wanted == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the operator needs more than %d%% of its memory limit of %dMi, and may be killed "+
-		"(set resources.limits.memory to %dMi in the rook-ceph chart or in Deployment rook-ceph-operator)", warnPercent, m.limit>>20, wanted>>20)
+	problem := fmt.Sprintf("the operator needs more than %d%% of its memory limit of %dMi, and may be killed", warnPercent, m.limit>>20)
+	return cephv1.WithHint(problem, fmt.Sprintf("set resources.limits.memory to %dMi in the rook-ceph chart or in Deployment rook-ceph-operator", wanted>>20))
 }
 
 // inUse returns the bytes that a garbage collection would not free: Go's live heap, and all anonymous memory outside

@@ -17,7 +17,7 @@ func TestWarningNamesTheLimitAndDoesNotFlap(t *testing.T) {
 		want         string
 	}{
 		{0, 350, ""},
-		{1, 370, "limit of 512Mi, and may be killed (set resources.limits.memory to 768Mi"},
+		{1, 370, "limit of 512Mi, and may be killed (remedy: set resources.limits.memory to 768Mi"},
 		{2, 400, "to 1024Mi"},
 		{16, 100, "to 1024Mi"},
 		{18, 370, "to 768Mi"},

@@ -432,7 +432,7 @@ func (q *inquiry) weightless(f *Finding, namespace string, id int) {
 func (q *inquiry) movedMons(namespace string) *Finding {
 	return once(q, "moved mons "+namespace, func() *Finding {
 		if r := plugin.FindReport(q.cephCluster(namespace), names.ComponentMon); r != nil && r.Reason == "MonAddressChanged" {
-			return about(r.Title).is(Problem, "%s: %s", r.Reason, r.Message).do("%s", r.Hint)
+			return about(r.Title).is(Problem, "%s: %s", r.Reason, r.Message).advises(namespace, r.Hint)
 		}
 		return nil
 	})
@@ -441,7 +441,7 @@ func (q *inquiry) movedMons(namespace string) *Finding {
 // unresponsiveMgr returns the operator's report of an active mgr that does not answer, or nil.
 func (q *inquiry) unresponsiveMgr(namespace string) *Finding {
 	if r := plugin.FindReport(q.cephCluster(namespace), names.ConditionMgrUnresponsive); r != nil {
-		return about(r.Title).is(Problem, "%s", r.Message).do("%s", r.Hint)
+		return about(r.Title).is(Problem, "%s", r.Message).advises(namespace, r.Hint)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/health"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
@@ -26,15 +27,15 @@ func TestPeeringIsAProblemUnlessRoutine(t *testing.T) {
 	}
 }
 
-func TestAdviceInAMessageBecomesTheRemedy(t *testing.T) {
-	for _, c := range []struct{ name, text, message, remedy string }{
-		{"a remark is no advice", "can place only 1 (by host)", "can place only 1 (by host)", ""},
-		{"advice with parentheses", "no disk (1 of 2) (run annotate rescan=$(date +%s))", "no disk (1 of 2)", "run annotate rescan=$(date +%s)"},
-		{"other waits follow", "no Secret (create it); also: no pool", "no Secret; also: no pool", "create it"},
-		{"advice to ask again is dropped", "osd.1 went down (run kubectl castellan why osd.1 if this lasts)", "osd.1 went down", ""},
+func TestHintOfTheOperatorBecomesTheRemedy(t *testing.T) {
+	for hint, want := range map[string]string{
+		"either rename it, or create it":                "either rename it, or create it",
+		"run kubectl castellan mons move a":             "run kubectl castellan -n ceph mons move a",
+		"run kubectl castellan why osd.1 if this lasts": "",
+		"run kubectl castellan -n ceph why cluster":     "",
 	} {
-		if got := about("x").is(Problem, "%s", c.text); got.Message != c.message || got.Remedy != c.remedy {
-			t.Errorf("%s: the message is %q and the remedy %q, want %q and %q", c.name, got.Message, got.Remedy, c.message, c.remedy)
+		if got := about("x").reports(Problem, "ceph", cephv1.WithHint("broken", hint)); got.Message != "broken" || got.Remedy != want {
+			t.Errorf("%s: the message is %q and the remedy %q, want %q and %q", hint, got.Message, got.Remedy, "broken", want)
 		}
 	}
 }

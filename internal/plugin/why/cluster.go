@@ -106,9 +106,7 @@ func routine(cl *cephv1.CephCluster) bool {
 
 // reportFinding states one of the operator's reports, without its causes.
 func reportFinding(cl *cephv1.CephCluster, r plugin.Report) *Finding {
-	f := about(r.Title).is(Problem, "%s: %s", r.Reason, r.Message).do("%s", r.Hint)
-	f.dropCircularRemedy()
-	f.Remedy = forUser(f.Remedy, cl.Namespace)
+	f := about(r.Title).is(Problem, "%s: %s", r.Reason, r.Message).advises(cl.Namespace, r.Hint)
 
 	waiting := r.Waiting || r.Reason == "SpecChanged"
 	if (waiting && routine(cl)) || r.Source == names.ComponentNodeDaemons {
@@ -154,7 +152,7 @@ func saysMoreThanThePod(reason string) bool {
 func stoppedCluster(cl *cephv1.CephCluster) *Finding {
 	f := about("Ceph").is(Problem, "%s", downtime.Paused(cl).Message)
 	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionStopped); c != nil {
-		f.is(Problem, "%s", c.Message)
+		f.reports(Problem, cl.Namespace, c.Message)
 	}
 	if downtime.Requested(cl) {
 		return f.do("%s", downtime.StartHint(cl))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -47,15 +48,11 @@ type Finding struct {
 
 func about(subject string) *Finding { return &Finding{Subject: subject, State: OK} }
 
-// hint matches the advice with which conditions and package diagnose end a message. The advice may contain
-// parentheses of its own, as in $(date +%s), and the other waits of a condition may follow it.
-var hint = regexp.MustCompile(`(?s)^(.*?) \(((?:add|annotate|apply|attach|back up|change|check|correct|create|delete|fence|fix|for a|free|give|if|install|` +
-	`keep|label|list|lower|put|raise|read|reattach|remove|repair|replace|restore|run|see|set|start|stop|to|trigger|uncordon|unmount|upgrade|use|wait) ` +
-	`(?:[^()]|\([^()]*\))*)\)(; also: .*)?$`)
-
 var (
 	// pluginCommand matches the beginning of a command of the plugin that has no namespace.
 	pluginCommand = regexp.MustCompile(`kubectl castellan ([^-])`)
+	// adviceToAsk matches a hint that only points at this command.
+	adviceToAsk = regexp.MustCompile(`^run kubectl castellan (-n \S+ )?why `)
 	// guidePath matches the path of a guide in the repository.
 	guidePath = regexp.MustCompile(`(^| )docs/`)
 )
@@ -66,26 +63,31 @@ func forUser(remedy, namespace string) string {
 	return guidePath.ReplaceAllString(remedy, "${1}"+names.DocsURL)
 }
 
-// is sets the verdict. Advice at the end of the message becomes the remedy.
+// is sets the verdict.
 func (f *Finding) is(state State, format string, args ...any) *Finding {
 	f.State = state
 	f.Message = fmt.Sprintf(format, args...)
-	if m := hint.FindStringSubmatch(f.Message); m != nil {
-		f.Message = m[1] + m[3]
-		f.Remedy = m[2]
-		f.dropCircularRemedy()
-	}
 	return f
 }
 
-// dropCircularRemedy removes the operator's advice to run the command that prints it.
-func (f *Finding) dropCircularRemedy() {
-	if strings.HasPrefix(f.Remedy, "run kubectl castellan why ") {
-		f.Remedy = ""
-	}
+// reports is like is, for a text of the operator of a namespace, which may include a remedy. Do not use it for
+// events and logs: others write those, and must not be able to put a command into a remedy.
+func (f *Finding) reports(state State, namespace, text string) *Finding {
+	f.State = state
+	message, hint := cephv1.SplitHint(text)
+	f.Message = message
+	return f.advises(namespace, hint)
 }
 
-// do sets the remedy, unless the message came with one.
+// advises is like do, for a hint of the operator of a namespace. It drops the advice to run the command that prints it.
+func (f *Finding) advises(namespace, hint string) *Finding {
+	if adviceToAsk.MatchString(hint) {
+		return f
+	}
+	return f.do("%s", forUser(hint, namespace))
+}
+
+// do sets the remedy, unless there is one.
 func (f *Finding) do(format string, args ...any) *Finding {
 	f.Remedy = cmp.Or(f.Remedy, fmt.Sprintf(format, args...))
 	return f

@@ -92,15 +92,14 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		case state == nil || !names.IsProblem(state.Type, state.Status):
 			f.is(OK, "ready")
 		case state.Reason == kit.ReasonInvalidSpec:
-			return f.is(Problem, "%s", state.Message).do("correct that field: kubectl -n %s edit %s %s", namespace, strings.ToLower(kind), name)
+			return f.reports(Problem, home, state.Message).do("correct that field: kubectl -n %s edit %s %s", namespace, strings.ToLower(kind), name)
 		case awaitsCluster(state.Reason) && len(offline) == 0 && q.cephCluster(home) != nil:
 			if state.Reason == "WaitingForOSDs" {
 				f.needs(q.wastedDisks(home)...)
 			}
-			return f.is(Problem, "%s: %s", state.Reason, state.Message).needs(q.cluster(home))
+			return f.reports(Problem, home, state.Reason+": "+state.Message).needs(q.cluster(home))
 		default:
-			f.is(Problem, "%s: %s", state.Reason, state.Message)
-			f.Remedy = forUser(f.Remedy, home)
+			f.reports(Problem, home, state.Reason+": "+state.Message)
 		}
 	}
 	for _, c := range conditions {
@@ -110,9 +109,9 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		case c.Type == names.ConditionCertificateExpiring && f.State == OK: // otherwise it would hide the resource's own problem
 			f.needs(expiringCertificate(obj))
 		case c.Type == names.ConditionRedundancyReduced && q.cephCluster(home) != nil:
-			f.needs(about("condition "+c.Type).is(Warning, "%s", c.Message).needs(q.daemons(home, "osd", q.ceph(home).weightlessOSDs())...))
+			f.needs(about("condition "+c.Type).reports(Warning, home, c.Message).needs(q.daemons(home, "osd", q.ceph(home).weightlessOSDs())...))
 		default:
-			f.needs(about("condition "+c.Type).is(Warning, "%s", c.Message))
+			f.needs(about("condition "+c.Type).reports(Warning, home, c.Message))
 		}
 	}
 	for _, parent := range [][2]string{

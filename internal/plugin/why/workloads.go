@@ -213,9 +213,9 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 			f.do("read its events: kubectl -n %s events --for pod/%s", p.Namespace, p.Name)
 		}
 	case p.Labels[names.ClusterLabel] == "" && !strings.Contains(p.Labels["app"], driverSuffix):
-		f.is(Problem, "%s", diagnosis.Problem).Remedy = "" // the advice names fields of Ceph resources
+		f.is(Problem, "%s", diagnosis.Problem) // the advice names fields of Ceph resources
 	default:
-		f.is(Problem, "%s", diagnosis.Problem).Remedy = forUser(diagnosis.Remedy, p.Namespace)
+		f.is(Problem, "%s", diagnosis.Problem).advises(p.Namespace, diagnosis.Remedy)
 	}
 	if diagnose.Started(p) {
 		f.do("read its log: kubectl -n %s logs %s --all-containers --ignore-errors", p.Namespace, p.Name)
@@ -271,7 +271,7 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 			return f.is(OK, "%d of %d pods ready", ready, want)
 		}
 		if denied := diagnose.Deployment(&d, nil); denied != "" {
-			f.is(Problem, "%s", denied)
+			f.reports(Problem, namespace, denied)
 		} else {
 			var pods corev1.PodList
 			q.list(f, &pods, client.InNamespace(namespace), client.MatchingLabels(d.Spec.Selector.MatchLabels))

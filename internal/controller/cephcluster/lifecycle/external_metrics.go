@@ -69,7 +69,7 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 	case spec.Enabled && (err != nil || !monitor.Installed):
 		valid.Status = metav1.ConditionFalse
 		valid.Reason = "NoServiceMonitors"
-		const missingCRD = "the ServiceMonitor CRD is not installed (install the Prometheus operator, or set the field to false)"
+		missingCRD := cephv1.WithHint("the ServiceMonitor CRD is not installed", "install the Prometheus operator, or set the field to false")
 		valid.Message = "spec.monitoring.enabled: " + cmp.Or(err, errors.New(missingCRD)).Error()
 	case spec.Enabled || monitor.Ours:
 		want(daemonspec.ServiceMonitor(observed.Cluster, daemonspec.MgrMonitor, metricsPort, spec.Interval, cl.Spec.Labels.ForDaemon(cephv1.KeyMonitoring)), true)

@@ -132,7 +132,7 @@ func (c *controller) tryExports(ctx context.Context, cl *cephv1.CephCluster, s *
 	for _, n := range t.clients {
 		s.checks.run(check{name: "client node " + n.Name, node: n.Name, from: from, targets: targets, input: fmt.Sprint(targets)})
 	}
-	c.tryOperator(ctx, &s.checks, targets, " (spec.network.multiClusterService)")
+	c.tryOperator(ctx, &s.checks, targets, "check spec.network.multiClusterService")
 	return nil
 }
 

@@ -81,7 +81,7 @@ func (c *controller) observeChecks(ctx context.Context, cl *cephv1.CephCluster, 
 	for _, e := range public {
 		targets = append(targets, e.target(e.public))
 	}
-	c.tryOperator(ctx, k, targets, " (it manages pools and buckets through the OSDs; set useOperatorHostNetwork or attach its pod)")
+	c.tryOperator(ctx, k, targets, "set useOperatorHostNetwork or attach its pod, because it manages pools and buckets through the OSDs")
 	return nil
 }
 
@@ -95,7 +95,7 @@ func (c *controller) tryOperator(ctx context.Context, k *checks, targets []netch
 		return c.net.Reach(ctx, targets), nil
 	})
 	if problem != "" {
-		problem += remedy
+		problem = cephv1.WithHint(problem, remedy)
 	}
 	k.record("the operator", network.Result{Problem: problem})
 }

@@ -106,7 +106,7 @@ func assess(cl *cephv1.CephCluster, all []component, observed Observed) (work, p
 	if len(observed.SkippedDeployments) > 0 {
 		problems = append(problems, finding{
 			reason:  kit.ReasonSkipped,
-			message: "the label " + names.DoNotReconcileLabel + " pauses Deployment " + kit.Few(observed.SkippedDeployments) + " (remove it to resume)",
+			message: cephv1.WithHint("the label "+names.DoNotReconcileLabel+" pauses Deployment "+kit.Few(observed.SkippedDeployments), "remove it to resume"),
 		})
 	}
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() && !cl.Spec.IsExternal() {
@@ -121,7 +121,8 @@ func assess(cl *cephv1.CephCluster, all []component, observed Observed) (work, p
 		errs := healthDetails(observed.Health)
 		maps.DeleteFunc(errs, func(_ string, m cephv1.CephHealthMessage) bool { return m.Severity != cephstatus.HealthErr })
 		problems = append(problems, finding{
-			reason: "CephHealthError", message: "Ceph reports HEALTH_ERR: " + describeChecks(errs) + " (run kubectl castellan -n " + cl.Namespace + " why cluster)",
+			reason:  "CephHealthError",
+			message: cephv1.WithHint("Ceph reports HEALTH_ERR: "+describeChecks(errs), "run kubectl castellan -n "+cl.Namespace+" why cluster"),
 		})
 	}
 	if f := unhandled.Blocking(&cl.Spec); f != nil && !cl.Spec.IsExternal() {
@@ -214,7 +215,7 @@ func healthNote(h cephstatus.Health, external bool) string {
 	if !external {
 		others := slices.DeleteFunc(slices.Clone(codes), diagnose.AESKeyCheck)
 		if len(others) == 0 && len(codes) > 0 {
-			return "; Ceph reports HEALTH_WARN because " + diagnose.AESKeys + " (" + diagnose.AESKeysRemedy + ")"
+			return cephv1.WithHint("; Ceph reports HEALTH_WARN because "+diagnose.AESKeys, diagnose.AESKeysRemedy)
 		}
 		codes = others
 	}

@@ -114,7 +114,7 @@ func TestDeniedJobIsDiagnosed(t *testing.T) {
 	if err := c.observePods(t.Context(), "ns", &observed); err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprint(observed.PodProblems); !strings.Contains(got, "needs an owner (check the key prepareosd") {
+	if got := fmt.Sprint(observed.PodProblems); !strings.Contains(got, "needs an owner (remedy: check the key prepareosd") {
 		t.Error(got)
 	}
 }
@@ -134,7 +134,7 @@ func TestOnlyReadyRepeatsTheRemedy(t *testing.T) {
 				t.Errorf("Degraded says %q, want it to refer to %s", c.Message, reference)
 			}
 		}
-		if got := planned(t, cl, observed).Status.Message; got != cause+" ("+remedy+")" {
+		if got := planned(t, cl, observed).Status.Message; got != cephv1.WithHint(cause, remedy) {
 			t.Errorf("with %s False, status.message is %q", kind, got)
 		}
 	}
@@ -163,7 +163,7 @@ func TestDegradedStaysShort(t *testing.T) {
 	cl, observed := all(t)
 	observed.PodProblems, observed.SkippedDeployments = []string{"p1", "p2"}, []string{"d1", "d2", "d3"}
 	_, problems := assess(cl, components(cl), observed)
-	if got := listFindings(problems); !strings.HasSuffix(got, "Deployment d1, d2, d3 (remove it to resume)") {
+	if got := listFindings(problems); !strings.HasSuffix(got, "Deployment d1, d2, d3 (remedy: remove it to resume)") {
 		t.Error(got)
 	}
 	observed.PodProblems = append(observed.PodProblems, "p3", "p4")

@@ -260,12 +260,13 @@ func notReadyReason(all []component, observed Observed) *kit.Wait {
 	m := observed.Ceph.OSDMap
 	switch {
 	case !observed.Reachable:
-		return &kit.Wait{Reason: "MonsNotReady", For: fastRequeue, Message: fmt.Sprintf(
-			"the mons %s do not answer: %s (check their pods, and the route from the operator's pod)", observed.Mons, observed.Unreachable)}
+		return &kit.Wait{Reason: "MonsNotReady", For: fastRequeue,
+			Message: fmt.Sprintf("the mons %s do not answer: %s", observed.Mons, observed.Unreachable),
+			Hint:    "check their pods, and the route from the operator's pod"}
 	case m.NumOSDs == 0:
-		return &kit.Wait{Reason: "NoOSDs", Message: "no OSD exists yet (run kubectl castellan status --devices to see why each disk is unused)", For: fastRequeue}
+		return &kit.Wait{Reason: "NoOSDs", Message: "no OSD exists yet", Hint: "run kubectl castellan status --devices to see why each disk is unused", For: fastRequeue}
 	case m.NumUp == 0:
-		return &kit.Wait{Reason: "OSDsNotUp", Message: fmt.Sprintf("none of %d OSDs is up (run kubectl castellan why cluster)", m.NumOSDs), For: fastRequeue}
+		return &kit.Wait{Reason: "OSDsNotUp", Message: fmt.Sprintf("none of %d OSDs is up", m.NumOSDs), Hint: "run kubectl castellan why cluster", For: fastRequeue}
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -83,6 +84,6 @@ func stuckMessage(node *corev1.Node, pods []*corev1.Pod) string {
 	if len(steps) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s cannot leave unreachable node %s, which may still write to the volumes (%s)",
-		kit.Few(sets.List(daemons)), node.Name, strings.Join(steps, ", and "))
+	problem := fmt.Sprintf("%s cannot leave unreachable node %s, which may still write to the volumes", kit.Few(sets.List(daemons)), node.Name)
+	return cephv1.WithHint(problem, strings.Join(steps, ", and "))
 }

@@ -331,7 +331,8 @@ func (o Observed) allows(t cephv1.CephxKeyType) bool {
 // cipherWait waits for the config controller, which owns the allowed ciphers.
 func cipherWait(keyType string) *kit.Wait {
 	return &kit.Wait{Reason: ReasonCipherNotAllowed, For: time.Second,
-		Message: "the mons do not allow " + keyType + " keys yet, which CSI needs; the operator changes that setting (see status.components.config if this lasts)"}
+		Message: "the mons do not allow " + keyType + " keys yet, which CSI needs; the operator changes that setting",
+		Hint:    "see status.components.config if this lasts"}
 }
 
 // planConnection adds the connection and profile to the plan and returns their condition.

@@ -29,7 +29,8 @@ func (c *Controller) planExternal(cl *cephv1.CephCluster, observed Observed) kit
 	if observed.ProviderFailure != nil {
 		return kit.Plan{Wait: &kit.Wait{
 			Reason:  ReasonMonsNotReady,
-			Message: "the external Ceph cluster cannot be queried, so the CSI drivers keep their mon endpoints (see status.components.lifecycle)",
+			Message: "the external Ceph cluster cannot be queried, so the CSI drivers keep their mon endpoints",
+			Hint:    "see status.components.lifecycle",
 			For:     access.ProviderRetry,
 		}}
 	}

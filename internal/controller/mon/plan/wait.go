@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -36,8 +37,8 @@ func awaitQuorum(s State) Action {
 		}
 	}
 
-	return await("NoQuorum", "the mons %s have no quorum: %s; %s (run kubectl castellan why cluster if this lasts)",
-		s.List.Pairs(), s.describeNotRunning(), cmp.Or(s.Unreachable, "no answer"))
+	return await("NoQuorum", "the mons %s have no quorum: %s; %s", s.List.Pairs(), s.describeNotRunning(), cmp.Or(s.Unreachable, "no answer")).
+		withHint("run kubectl castellan why cluster if this lasts")
 }
 
 // describeNotRunning describes the mons that are down according to Kubernetes.
@@ -123,7 +124,7 @@ func (s State) describeOutlook(id string) string {
 	case mon.OutSince.IsZero():
 		return ""
 	case mon.Stopped && mon.VacatedAt.IsZero() && !replacedFirst:
-		return fmt.Sprintf("the operator starts it again after %v (to move it, run kubectl castellan mons move %s)", s.Spec.CheckInterval, id)
+		return cephv1.WithHint(fmt.Sprint("the operator starts it again after ", s.Spec.CheckInterval), "to move it, run kubectl castellan mons move "+id)
 	case !s.failsOver(mon):
 		return "failover is disabled (timeout 0)"
 	case s.TemplateFailed:

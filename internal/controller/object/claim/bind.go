@@ -116,23 +116,28 @@ func (s state) checkBinding() error {
 	spec := s.claim.Spec
 	for _, existing := range s.publishedObjects() {
 		if !rgwuser.MayOverwrite(existing, s.claim, provisionerLabel) {
-			return blocked(child.ReasonConflict, "metadata.name: %s exists and does not belong to this claim (create the claim with another name)", kit.Name(existing))
+			return blockedUntil(child.ReasonConflict, "create the claim with another name",
+				"metadata.name: %s exists and does not belong to this claim", kit.Name(existing))
 		}
 	}
 	handedOver := s.changesOwner() && s.bucketOwnedBy(s.successor) && s.markerMatches()
 	switch {
 	case spec.StorageClassName != s.ob.Spec.StorageClassName:
-		return blocked(kit.ReasonInvalidSpec, "spec.storageClassName: cannot change from %s (restore that value)", s.ob.Spec.StorageClassName)
+		return blockedUntil(kit.ReasonInvalidSpec, "restore that value",
+			"spec.storageClassName: cannot change from %s", s.ob.Spec.StorageClassName)
 	case !s.Granted && spec.BucketName != "" && spec.BucketName != s.Bucket:
-		return blocked(kit.ReasonInvalidSpec, "spec.bucketName: cannot change from %s (restore that value)", s.Bucket)
+		return blockedUntil(kit.ReasonInvalidSpec, "restore that value",
+			"spec.bucketName: cannot change from %s", s.Bucket)
 	case s.bucket == nil && (s.Granted || s.wasBound()):
-		return blocked(ReasonNoBucket, "bucket %s does not exist in %s (create it, or use a StorageClass that names no bucket)",
+		return blockedUntil(ReasonNoBucket, "create it, or use a StorageClass that names no bucket",
+			"bucket %s does not exist in %s",
 			s.Bucket, cmp.Or(s.Endpoint, "CephObjectStore "+s.Store.String()))
 	case s.bucket != nil && !s.Granted && !s.createdBucket() && !handedOver:
-		return blocked(ReasonNotOwned,
-			"spec.bucketName: bucket %s exists and does not belong to this claim (change the name, or use a StorageClass that names the bucket)", s.Bucket)
+		return blockedUntil(ReasonNotOwned, "change the name, or use a StorageClass that names the bucket",
+			"spec.bucketName: bucket %s exists and does not belong to this claim", s.Bucket)
 	case s.Granted && !s.markerMatches():
-		return blocked(ReasonNotOwned, "bucket %s was deleted, and another one has its name (create the claim again to use that one)", s.Bucket)
+		return blockedUntil(ReasonNotOwned, "create the claim again to use that one",
+			"bucket %s was deleted, and another one has its name", s.Bucket)
 	case s.Granted && !s.wasBound() && s.config.customGrant:
 		return blocked(kit.ReasonInvalidSpec, "%s: a claim cannot set the policy of a bucket that it did not create", configField+bucketconfig.BucketPolicy)
 	}
@@ -148,7 +153,8 @@ func (s state) checkBucketOwner() error {
 		return blocked(kit.ReasonInvalidSpec, "%s: cannot change for a bucket that the claim did not create", ownerField)
 	case s.successor == nil && hasOrHadBucketOwner:
 		// The claim must not create this user, even after the field was removed: it would get whatever policies grant to that name.
-		return blocked(child.ReasonNotFound, "%s: the store has no user %q (create it, or correct the field)", ownerField, s.successorID())
+		return blockedUntil(child.ReasonNotFound, "create it, or correct the field",
+			"%s: the store has no user %q", ownerField, s.successorID())
 	case s.config.BucketOwner == "":
 		return nil
 	case len(objectstore.Keys(s.successor)) == 0:

@@ -124,7 +124,12 @@ func (c *controller) Observe(ctx context.Context, obc *bucketClaim) (state, erro
 }
 
 func blocked(reason, format string, args ...any) error {
-	return kit.Waiting(kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Blocked: true})
+	return blockedUntil(reason, "", format, args...)
+}
+
+// blockedUntil is like blocked, and names the remedy.
+func blockedUntil(reason, hint, format string, args ...any) error {
+	return kit.Waiting(kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Hint: hint, Blocked: true})
 }
 
 // observeObjects reads the claim's Kubernetes objects, and derives s.ob and s.Binding from them.
@@ -165,7 +170,8 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 	case ob != nil:
 		s.ob = ob.DeepCopy()
 	case s.class == nil:
-		return blocked(ReasonNoClass, "spec.storageClassName: StorageClass %q does not exist (create it, or correct the field)", obc.Spec.StorageClassName)
+		return blockedUntil(ReasonNoClass, "create it, or correct the field",
+			"spec.storageClassName: StorageClass %q does not exist", obc.Spec.StorageClassName)
 	case storeUnknown:
 		return kit.Terminal("spec.storageClassName", "%s has no parameter objectStoreName", kit.Name(s.class))
 	default:

@@ -37,9 +37,9 @@ func TestProgress(t *testing.T) {
 func TestDrainBlockerIsReported(t *testing.T) {
 	for _, c := range []struct{ reason, want string }{
 		{"Draining", "its data is being moved to other OSDs"},
-		{"MetadataDeviceSuspect", "the message (the hint)"},
-		{"SafetyUnknown", "the message (the hint)"},
-		{"DrainStalled", "the message (the hint)"},
+		{"MetadataDeviceSuspect", "the message (remedy: the hint)"},
+		{"SafetyUnknown", "the message (remedy: the hint)"},
+		{"DrainStalled", "the message (remedy: the hint)"},
 	} {
 		observed := OverviewState{Now: time.Unix(1790000000, 0), Entries: []Entry{{State: plan.State{ID: 5}, Action: plan.Action{Kind: plan.Wait, Phase: cephv1.OSDReplacementDraining, Reason: c.reason, Message: "the message", Hint: "the hint"}}}}
 		if got := replacements(observed, nil); len(got) != 1 || got[0].WaitingFor != c.want {

@@ -171,13 +171,13 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 			osd.Excuse = whyDown(osd.Deployment, v.Pods, unlockable)
 		}
 		if keptDown.Has(id) {
-			osd.Excuse = cmp.Or(osd.Excuse, "Ceph's flag noup keeps it down (see ceph health detail, and unset the flag)")
+			osd.Excuse = cmp.Or(osd.Excuse, cephv1.WithHint("Ceph's flag noup keeps it down", "see ceph health detail, and unset the flag"))
 		}
 
 		// An update that is blocked from its start has annotated no Deployment. A recreated Deployment still
 		// gets the update's untried template, which may be why the OSD is down.
 		if osdsUnfinished && osd.idle() {
-			osd.Excuse = cmp.Or(osd.Excuse, "status.components.osd is not Ready (resolve that, or request the removal yourself)")
+			osd.Excuse = cmp.Or(osd.Excuse, cephv1.WithHint("status.components.osd is not Ready", "resolve that, or request the removal yourself"))
 		}
 
 		// Until an update is complete, an OSD may be down only because of the template that it still has.

@@ -200,11 +200,10 @@ func (list withheldDisks) String() string {
 }
 
 func (list withheldDisks) condition(cl *cephv1.CephCluster) kit.Condition {
+	hint := fmt.Sprintf("deselect those to keep; kubectl castellan status --devices shows all; "+
+		"to format them, run `kubectl -n %s annotate --overwrite cephcluster %s %s=%s`", cl.Namespace, cl.Name, names.UseDisksAnnotation, list.token())
 	return kit.Condition{
 		Type: names.ConditionDisksAwaitConsent, Status: metav1.ConditionTrue, Reason: "UnusedAtAdoption",
-		Message: fmt.Sprintf("spec.storage selects disks that were unused when the cluster was adopted: %s "+
-			"(deselect those to keep; kubectl castellan status --devices shows all; "+
-			"to format them, run `kubectl -n %s annotate --overwrite cephcluster %s %s=%s`)",
-			list, cl.Namespace, cl.Name, names.UseDisksAnnotation, list.token()),
+		Message: cephv1.WithHint("spec.storage selects disks that were unused when the cluster was adopted: "+list.String(), hint),
 	}
 }

@@ -79,7 +79,7 @@ func planNode(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *ki
 	case run.Stuck:
 		return nodeBroken, run.Problem, nil
 	case rep.Lingering(job) != "":
-		return nodeBusy, rep.Lingering(job) + " (" + spec.StalledRemedy + ")", nil
+		return nodeBusy, cephv1.WithHint(rep.Lingering(job), spec.StalledRemedy), nil
 	}
 	return nodeBusy, describeRunningJob(job, hash, observed.Now), nil
 }

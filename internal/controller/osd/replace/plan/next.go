@@ -97,10 +97,7 @@ type Action struct {
 
 // Text returns the message followed by the hint.
 func (a Action) Text() string {
-	if a.Hint == "" {
-		return a.Message
-	}
-	return a.Message + " (" + a.Hint + ")"
+	return cephv1.WithHint(a.Message, a.Hint)
 }
 
 // Next returns the next step of a replacement. It depends only on s.
