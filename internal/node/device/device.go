@@ -73,6 +73,10 @@ const PodVolume = "Is the block volume of a PVC, or otherwise used through a loo
 // HasFilesystem is the rejection reason for a device with a filesystem or another signature that blkid knows.
 const HasFilesystem = "Has a FileSystem"
 
+// HasBackupGPT is the rejection reason for a disk that has only the backup of a GPT, at its end. ceph-volume has no
+// such check, and udev does not record that backup.
+const HasBackupGPT = "Has the backup of a GPT at its end"
+
 // MultipathPath is the rejection reason for a device that udev has marked for multipath. The mark is not on the disk.
 const MultipathPath = "Is marked as a path of a multipath device"
 

@@ -120,11 +120,16 @@ func (h Host) wipeParts(ctx context.Context, req task.Request, parts []part, how
 	slots := make(chan struct{}, maxParallel)
 
 	// The DBs and WALs are wiped first. Their labels name no cluster, so after an interruption the next run may be able to
-	// identify them only by the label of their OSD's data device.
+	// identify them only by the label of their OSD's data device. For the same reason, that device is kept if their wipe fails.
+	failedMetadata := map[string]string{} // the path of a DB or WAL, by the OSD's uuid
 	for _, wipeData := range []bool{false, true} {
 		var wg sync.WaitGroup
 		for i, p := range parts {
 			if isData := p.Role == device.RoleBlock; isData != wipeData {
+				continue
+			}
+			if path := failedMetadata[p.UUID]; path != "" {
+				items[i] = p.item(task.Failed, "it is kept until %s can be wiped, because only its label shows which cluster that device belongs to", path)
 				continue
 			}
 			wg.Go(func() {
@@ -134,6 +139,13 @@ func (h Host) wipeParts(ctx context.Context, req task.Request, parts []part, how
 			})
 		}
 		wg.Wait()
+
+		// The tags of an LV name its cluster, so only a raw part depends on the data device.
+		for i, p := range parts {
+			if p.Mode == "raw" && items[i].Outcome == task.Failed {
+				failedMetadata[p.UUID] = p.Path
+			}
+		}
 	}
 
 	return h.zapLVs(ctx, req, parts, items)

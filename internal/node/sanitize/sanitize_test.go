@@ -356,6 +356,29 @@ func TestDataOutlivesItsDatabase(t *testing.T) {
 	}
 }
 
+func TestDataIsKeptIfItsDatabaseCannotBeWiped(t *testing.T) {
+	h := newHost(t)
+	kept := h.disk("sdb", 64<<20, map[int64][]byte{0: block(osd1, "main", ours, 1)})
+	h.disk("sdc", 64<<20, map[int64][]byte{0: block(osd2, "main", ours, 2)})
+	h.finds("sdb", "raw", osd1, ours, 1, device.RoleBlock)
+	h.finds("sdc", "raw", osd2, ours, 2, device.RoleBlock)
+	h.finds("nvme0n1p1", "raw", osd1, "", -1, device.RoleDB) // it cannot be opened
+
+	want := map[string]task.Outcome{"osd.1 /dev/sdb": task.Failed, "db of osd.1 /dev/nvme0n1p1": task.Failed, "osd.2 /dev/sdc": task.Cleaned}
+	if diff := cmp.Diff(want, outcomes(h.clean(request()))); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+	if zero(h.read(kept, 0, 64)) {
+		t.Fatal("the data device was wiped, so the next run cannot identify its DB")
+	}
+
+	database := h.disk("nvme0n1p1", 64<<20, map[int64][]byte{0: block(osd1, "bluefs db", "", -1)})
+	h.clean(request())
+	if !zero(h.read(kept, 0, 64)) || !zero(h.read(database, 0, 64)) {
+		t.Error("the next run has not wiped both devices")
+	}
+}
+
 func TestMissingOSDs(t *testing.T) {
 	h := newHost(t)
 	r := h.clean(request(task.OSD{ID: 1, UUID: osd1}))

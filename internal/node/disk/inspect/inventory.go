@@ -28,6 +28,10 @@ const (
 	blkidNothing = 2
 	// signatureArea is how many bytes blkid searches at each end of a device.
 	signatureArea = 4 << 20
+	// gptSignature begins a GPT header. The backup header is in a disk's last sector (UEFI specification, 5.3.1).
+	gptSignature = "EFI PART"
+	// smallSector and largeSector are the sector sizes of disks, in bytes.
+	smallSector, largeSector = 512, 4096
 )
 
 // evidence holds the data needed to decide whether a device is blank.
@@ -37,6 +41,8 @@ type evidence struct {
 	signatures map[string]string
 	// head is the device's first block.
 	head []byte
+	// backupGPT is true if the device ends with a GPT header. It is looked for only if blkid finds nothing else.
+	backupGPT bool
 	// parentHead is the first block of a partition's disk. It is nil for other types of device.
 	parentHead []byte
 	// holders are the kernel names of the devices that are built on this device.
@@ -54,8 +60,7 @@ type evidence struct {
 // Inventory checks whether a device can become an OSD, without using earlier scans. It covers the
 // checks and reason strings of `ceph-volume inventory`, without Python. It looks for holders,
 // exclusive opens and signatures; blkid's low-level probe also finds those at the end of a device
-// (RAID members). It finds a backup GPT only while the protective MBR exists, so a GPT disk whose start
-// was zeroed can pass as blank.
+// (RAID members).
 //
 // A check that cannot be run is an error, never an available device.
 func (n Node) Inventory(ctx context.Context, path string) (device.Inventory, error) {
@@ -126,8 +131,31 @@ func (n Node) gatherEvidence(ctx context.Context, path string) (evidence, error)
 		return facts, err
 	}
 
-	facts.signatures, err = n.probeSignatures(ctx, path, int64(facts.device.Size))
-	return facts, err
+	if facts.signatures, err = n.probeSignatures(ctx, path, int64(facts.device.Size)); err != nil {
+		return facts, err
+	}
+
+	// blkid ignores a GPT whose protective MBR is gone. The partitions of a disk whose start was zeroed still hold their data,
+	// and the backup of the table can restore them. A header at the end of a partition belongs to the partition's disk.
+	looksBlank := facts.signatures["TYPE"] == "" && facts.signatures["PTTYPE"] == ""
+	if !looksBlank || facts.device.Type == device.Partition || facts.device.Size < EndSize {
+		return facts, nil
+	}
+	end, err := n.readAt(ctx, "reading the end of "+path, path, int64(facts.device.Size)-EndSize, EndSize)
+	if err != nil {
+		return facts, err
+	}
+	facts.backupGPT = IsBackupGPT(end)
+	return facts, nil
+}
+
+// EndSize is how many bytes at the end of a disk IsBackupGPT needs.
+const EndSize = largeSector
+
+// IsBackupGPT reports whether the last EndSize bytes of a disk hold a GPT header. It tries both sector sizes, because
+// another controller may have shown the disk with the other size.
+func IsBackupGPT(end []byte) bool {
+	return bytes.HasPrefix(end, []byte(gptSignature)) || bytes.HasPrefix(end[EndSize-smallSector:], []byte(gptSignature))
 }
 
 // probeSignatures returns the signatures that blkid finds on a device of size bytes, bypassing its cache.
@@ -270,6 +298,7 @@ func evaluate(facts evidence) device.Inventory {
 	probedType := facts.signatures["TYPE"]
 	if dev.Type != device.Partition {
 		rejectIf(probedTable == "gpt" || dev.PartTable == "gpt", "Has GPT headers")
+		rejectIf(facts.backupGPT, device.HasBackupGPT)
 		rejectIf(probedTable != "" && probedTable != "gpt", "Has a "+probedTable+" partition table")
 		rejectIf(probedTable == "" && dev.PartTable != "" && dev.PartTable != "gpt", "Has a "+dev.PartTable+" partition table")
 	} else {

@@ -335,3 +335,24 @@ func TestWithTimeout(t *testing.T) {
 		t.Errorf("%d, %v", n, err)
 	}
 }
+
+func TestGPTDiskWithAZeroedStartIsNotBlank(t *testing.T) {
+	for _, sector := range []int64{smallSector, largeSector} {
+		dir := root(t, make([]byte, label.Size), nil)
+		growSDB(t, dir, sizeOfSDB-sector)
+		f, err := os.OpenFile(filepath.Join(dir, "dev/sdb"), os.O_WRONLY|os.O_APPEND, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = f.WriteString("EFI PART")
+		if err := errors.Join(err, f.Truncate(sizeOfSDB), f.Close()); err != nil {
+			t.Fatal(err)
+		}
+
+		node := Node{Root: dir, Run: answers{"lsblk": {out: lsblkSDB}, "blkid": {code: blkidNothing}}}
+		got, err := node.Inventory(t.Context(), "/dev/sdb")
+		if diff := cmp.Diff(device.Inventory{Rejected: []string{device.HasBackupGPT}}, got); err != nil || diff != "" {
+			t.Errorf("sectors of %d bytes: error %v, inventory (-want +got):\n%s", sector, err, diff)
+		}
+	}
+}

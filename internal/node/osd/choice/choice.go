@@ -349,6 +349,8 @@ func whyNotBlank(d device.Device) (explanation, bool) {
 		return explanation{wire.Unavailable, "it is the block volume of a PVC, or otherwise used through a loop device"}, true
 	case slices.Equal(d.Inventory.Rejected, []string{device.HasFilesystem}): // udev has not seen the signature
 		return explanation{wire.HasData, "it holds a filesystem or another signature"}, true
+	case slices.Equal(d.Inventory.Rejected, []string{device.HasBackupGPT}):
+		return explanation{wire.HasData, "it holds the backup of a gpt partition table at its end, so its partitions may still hold data"}, true
 	case !d.Inventory.Available:
 		msg := "ceph-volume reports it unavailable without a reason"
 		if len(d.Inventory.Rejected) > 0 {

@@ -61,6 +61,9 @@ func TestNothingButABlankDeviceIsUsed(t *testing.T) {
 		{"mounted", with("sdb", func(d *device.Device) { d.Mounts = []string{"/data"} }), wire.Mounted, "/data"},
 		{"file system", with("sdb", func(d *device.Device) { d.FSType = "xfs" }), wire.HasData, "xfs"},
 		{"partition table", with("sdb", func(d *device.Device) { d.PartTable = "gpt" }), wire.HasData, "gpt"},
+		{"backup of a partition table", with("sdb", func(d *device.Device) {
+			d.Inventory = &device.Inventory{Rejected: []string{device.HasBackupGPT}}
+		}), wire.HasData, "backup of a gpt"},
 		{"holders", with("sdb", func(d *device.Device) { d.Children = []string{"sdb1"} }), wire.HasHolders, "sdb1"},
 		{"small", with("sdb", func(d *device.Device) { d.Size = 4 << 30 }), wire.TooSmall, "5 GiB"},
 		{"our OSD", with("sdb", func(d *device.Device) { d.OSDs = osd(ours) }), wire.InUse, "osd.3"},

@@ -160,7 +160,6 @@ func (h Host) Erase(ctx context.Context, path string, ours func(uuid string) boo
 		if err != nil {
 			return err
 		}
-		size -= size % align
 
 		// The label is read through the descriptor that will write, so that the check and the erasure concern the same disk.
 		head := alignedBuffer(HeadSize)
@@ -175,8 +174,29 @@ func (h Host) Erase(ctx context.Context, path string, ours func(uuid string) boo
 			return fmt.Errorf("it is left alone: it carries osd.%d (%s)", l.ID, l.UUID)
 		}
 
-		return inspect.EraseUnlessPartitionInUse(f, func() error { return erase(f, size) })
+		return inspect.EraseUnlessPartitionInUse(f, func() error {
+			if err := eraseBackupGPT(f, size); err != nil {
+				return err
+			}
+			return erase(f, size-size%align)
+		})
 	})
+}
+
+// eraseBackupGPT erases the backup of a GPT from before the disk became an OSD. The OSD may never have written to the last
+// sector, and with that backup the erased disk would not count as blank.
+func eraseBackupGPT(f *os.File, size int64) error {
+	end := alignedBuffer(inspect.EndSize)
+	if _, err := f.ReadAt(end, size-inspect.EndSize); err != nil {
+		return fmt.Errorf("reading its end: %w", err)
+	}
+	if !inspect.IsBackupGPT(end) {
+		return nil
+	}
+
+	clear(end)
+	_, err := f.WriteAt(end, size-inspect.EndSize)
+	return err
 }
 
 // syncWriter is an open device.

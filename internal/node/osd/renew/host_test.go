@@ -93,6 +93,23 @@ func TestErase(t *testing.T) {
 	}
 }
 
+func TestEraseRemovesTheBackupOfAnEarlierGPT(t *testing.T) {
+	h, p := file(t, 20<<20+512)
+	content, _ := os.ReadFile(p)
+	copy(content, labelOf(oldID, 5, true))
+	copy(content[len(content)-512:], "EFI PART")
+	if err := os.WriteFile(p, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := h.Erase(t.Context(), "/disk", func(string) bool { return true }); err != nil {
+		t.Fatal(err)
+	}
+	if after, _ := os.ReadFile(p); bytes.Contains(after, []byte("EFI PART")) {
+		t.Error("the backup is still there, so the disk does not count as blank")
+	}
+}
+
 // writeLog records the offsets of writes, and synced for each Sync.
 type writeLog []int64
 
