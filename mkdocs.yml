@@ -88,6 +88,7 @@ nav:
           - operations/disk-health.md
           - operations/osd-replacement.md
           - operations/osd-removal.md
+          - operations/move-a-disk.md
           - operations/node-replacement.md
       - Configuration:
           - guides/ceph-settings.md

@@ -249,8 +249,9 @@ const (
 	// +on=OSD Deployment +setBy=operator
 	OSDRecordAnnotation = "castellan.ceph.io/osd-record"
 
-	// CrushLocationAnnotation holds the CRUSH location that the OSD was created with.
-	// +on=OSD Deployment +setBy=operator
+	// CrushLocationAnnotation holds the CRUSH location that the OSD joins when it starts. The operator changes it only
+	// when the OSD's disk has moved to another node.
+	// +on=OSD Deployment +setBy=operator, user +see=operations/move-a-disk.md
 	CrushLocationAnnotation = "castellan.ceph.io/crush-location"
 
 	// KeyringAnnotation names the Secret with the OSD's cephx key, even while the pods are still Rook's.

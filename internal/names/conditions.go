@@ -43,6 +43,11 @@ const (
 	// +on=CephCluster +polarity=healthy +cluster=degrades
 	ConditionOSDsUp = "OSDsUp"
 
+	// ConditionCRUSHHostMismatch is present while a node has OSDs of several CRUSH hosts, so that redundancy is lower than
+	// Ceph reports, or while a moved disk cannot join the CRUSH host of its new node.
+	// +on=CephCluster +polarity=problem +cluster=degrades +see=operations/move-a-disk.md
+	ConditionCRUSHHostMismatch = "CRUSHHostMismatch"
+
 	// ConditionStretchDegraded is present while a stretch cluster has lost a zone, or is not prepared to lose one.
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=guides/stretch-cluster.md#when-a-zone-fails
 	ConditionStretchDegraded = "StretchDegraded"

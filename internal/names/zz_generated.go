@@ -12,6 +12,7 @@ var conditions = []condition{
 	{"OperatorConflict", "problem", false},
 	{"CertificateExpiring", "problem", false},
 	{"OSDsUp", "healthy", true},
+	{"CRUSHHostMismatch", "problem", true},
 	{"StretchDegraded", "problem", true},
 	{"MgrModulesConfigured", "healthy", true},
 	{"MgrUnschedulable", "problem", true},

@@ -76,6 +76,11 @@ type DaemonObserved struct {
 	HostLabel string
 	// Warnings name the topology labels that new Deployments leave out.
 	Warnings []string
+	// Moves are the OSDs that are to join another CRUSH host. MovesHeld is why they keep their old hosts for now, or "".
+	Moves     []move
+	MovesHeld string
+	// SplitNodes are the nodes that have OSDs of several CRUSH hosts.
+	SplitNodes []splitNode
 	// Desired holds the desired Deployments by OSD ID. Problems explains any that could not be
 	// built.
 	Desired   map[int]*rollout.Recipe
@@ -143,6 +148,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 		return DaemonObserved{}, err
 	}
 	observed.buildDesired(cl)
+	observed.holdMovesWithoutRoom(ctx, cluster)
 	observed.Soak = cluster.Settings.RolloutSoak
 	err = c.observeRollout(ctx, cl, cluster.Ceph, &observed)
 	return observed, err
@@ -239,7 +245,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 	if observed.Unreachable != "" {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
-	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(cl, observed)}}
+	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(cl, observed), mismatchCondition(observed)}}
 	problems := slices.Clone(observed.Problems)
 	for _, d := range observed.Decisions {
 		switch d.Action {

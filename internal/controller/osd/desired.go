@@ -3,7 +3,6 @@ package osd
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -28,6 +27,7 @@ func (s *DaemonObserved) buildDesired(cl *cephv1.CephCluster) {
 	locator := s.newLocator(resolver)
 	classes := deviceClasses(s.Tree)
 	cluster := s.Cluster
+	s.SplitNodes = s.findSplitNodes(locator)
 	for _, d := range s.Decisions {
 		managed := d.Action == plan.Create || d.Action == plan.Keep || d.Action == plan.Rebuild
 		if !managed || d.Record.UUID == "" {
@@ -45,12 +45,8 @@ func (s *DaemonObserved) buildDesired(cl *cephv1.CephCluster) {
 			s.Problems = append(s.Problems, fmt.Sprintf("osd.%d: %v", d.ID, err))
 			continue
 		}
-		if want.osd.Location == "" && !d.Record.OnPVC() {
-			location, warning := locator.locate(d.ID, d.Record.Host)
-			want.osd.Location = location.String()
-			if warning != "" && !slices.Contains(s.Warnings, warning) {
-				s.Warnings = append(s.Warnings, warning)
-			}
+		if !d.Record.OnPVC() {
+			s.place(locator, d, want)
 		}
 		live := s.Deployments[d.ID]
 		if d.Action == plan.Rebuild {
@@ -73,6 +69,8 @@ type daemonInputs struct {
 	rookResources *corev1.ResourceRequirements
 	// unscanned is as in reports.Record.
 	unscanned bool
+	// heldLocation is the CRUSH location that the OSD belongs in but cannot join yet, or "".
+	heldLocation string
 }
 
 // deployment builds the Deployment. live is the existing one for the same disk, or nil. Its pods never
@@ -99,6 +97,9 @@ func (in *daemonInputs) render(user podspec.User, live *appsv1.Deployment) *apps
 	want := spec.Deployment(*in.cluster, in.osd, user)
 	spec.AddRookRecord(want, in.osd, live)
 	spec.AddKeyring(want, in.keys)
+	if in.heldLocation != "" {
+		want.Annotations[names.CrushLocationAnnotation] = in.heldLocation
+	}
 	if in.unscanned {
 		delete(want.Annotations, names.OSDRecordAnnotation) // a replacement must not rely on it
 	}
@@ -121,7 +122,7 @@ func (s *DaemonObserved) resolveInputs(cl *cephv1.CephCluster, resolver *selecti
 	}}
 	in.rookResources = rookResources(cl, resolver, o, settings)
 	if live != nil {
-		// Both only matter when the OSD joins the CRUSH map, so it is not restarted for them.
+		// The OSD is in the CRUSH map already, so it is not restarted for another weight in the spec or other labels of its node.
 		in.osd.InitialWeight = spec.FlagOf(live, spec.WeightFlag)
 		in.osd.Location = spec.LocationOf(live)
 	} else if o.New && settings.Invalid != nil {

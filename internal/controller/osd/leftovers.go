@@ -50,7 +50,11 @@ func (c *Provisioner) findLeftovers(
 		}
 	}
 	dump := sync.OnceValues(func() (cephosd.Map, string) { return readOSDMap(ctx, cluster) })
+	moved := sync.OnceValue(func() sets.Set[string] { return reportedUUIDs(statusMaps, keptMaps) })
 	needed := func(r reports.Record) bool {
+		if moved().Has(r.UUID) {
+			return false // its disk is in another node now
+		}
 		m, unreachable := dump()
 		o, _ := m.Find(r.ID)
 		return unreachable != "" || m.FSID != r.FSID || o.UUID == r.UUID
@@ -90,4 +94,19 @@ func (c *Provisioner) nodesInUse(ctx context.Context, cl *cephv1.CephCluster, ho
 		}
 	}
 	return names, nil
+}
+
+// reportedUUIDs returns the UUIDs of the OSDs in the named reports.
+func reportedUUIDs(statusMaps map[string]*corev1.ConfigMap, named sets.Set[string]) sets.Set[string] {
+	uuids := sets.New[string]()
+	for name, cm := range statusMaps {
+		if !named.Has(name) {
+			continue
+		}
+		records, _ := reports.Records(cm) // an unreadable report shows no disk
+		for _, r := range records {
+			uuids.Insert(r.UUID)
+		}
+	}
+	return uuids
 }

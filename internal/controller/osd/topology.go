@@ -61,8 +61,8 @@ func refuseMisplaced(ctx context.Context, commander ceph.Commander, resolver *se
 	return nodes, nil
 }
 
-// locator finds the CRUSH location of host OSDs that get a new Deployment. Nodes are identified by
-// their kubernetes.io/hostname label.
+// locator finds the CRUSH location of host OSDs that get a new Deployment or move to another node. Nodes are
+// identified by their kubernetes.io/hostname label.
 type locator struct {
 	resolver *selection.Resolver
 	// placed holds the hosts in the CRUSH tree by name, and namesake the node that each name refers to.

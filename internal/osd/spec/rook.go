@@ -20,8 +20,10 @@ const (
 	// CephxAnnotation on an OSD's pods is the cephv1.CephxStatus of its key, as JSON.
 	CephxAnnotation = "cephx-status"
 
-	typeLabel    = "device-type"
-	locationFlag = "--crush-location="
+	// LocationFlag is the argument of ceph-osd with the CRUSH location that it joins when it starts.
+	LocationFlag = "--crush-location="
+
+	typeLabel = "device-type"
 )
 
 // envOf returns the first value that the daemon or an init container has for a variable, or "".
@@ -48,9 +50,9 @@ func FlagOf(d *appsv1.Deployment, flag string) string {
 	return ""
 }
 
-// LocationOf returns the CRUSH location that an OSD was created with, or "".
+// LocationOf returns the CRUSH location in which an OSD belongs, or "".
 func LocationOf(d *appsv1.Deployment) string {
-	return cmp.Or(d.Annotations[names.CrushLocationAnnotation], FlagOf(d, locationFlag))
+	return cmp.Or(d.Annotations[names.CrushLocationAnnotation], FlagOf(d, LocationFlag))
 }
 
 func blockPath(d *appsv1.Deployment) string {

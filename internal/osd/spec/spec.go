@@ -323,7 +323,7 @@ func labels(dep *appsv1.Deployment, o OSD) {
 }
 
 func container(c podspec.Cluster, d podspec.Daemon, o OSD, env []corev1.EnvVar, mounts []corev1.VolumeMount, u podspec.User) corev1.Container {
-	args := []string{"--foreground", "--id", d.ID, "--fsid", c.FSID, "--setuser", "ceph", "--setgroup", "ceph", locationFlag + o.Location}
+	args := []string{"--foreground", "--id", d.ID, "--fsid", c.FSID, "--setuser", "ceph", "--setgroup", "ceph", LocationFlag + o.Location}
 	if o.InitialWeight != "" {
 		args = append(args, WeightFlag+o.InitialWeight)
 	}

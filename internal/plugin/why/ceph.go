@@ -292,7 +292,7 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 		f.needs(about("health checks of OSDs").is(Unknown, "only a mgr knows them, and none answers"))
 	}
 	if kind == "osd" {
-		f.needs(c.outdatedMap())
+		f.needs(c.outdatedMap(), q.crushMismatchOfOSD(namespace, id))
 	}
 	return q.withChecks(f, namespace, c.daemonSubject(kind, id))
 }

@@ -68,7 +68,7 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 	if full := q.fullPool(namespace, p); full != nil {
 		return full.needs(f.DependsOn...)
 	}
-	return q.withChecks(q.placementGroups(namespace, p).needs(f.DependsOn...), namespace, c.poolSubject(p))
+	return q.withChecks(q.placementGroups(namespace, p).needs(q.crushMismatch(namespace)).needs(f.DependsOn...), namespace, c.poolSubject(p))
 }
 
 // fullPool explains a pool that takes no more writes, or returns nil.
@@ -168,10 +168,9 @@ func (q *inquiry) placementGroups(namespace string, p osd.Pool) *Finding {
 		return f.is(Problem, "I/O may block: Ceph still counts on OSDs whose pods are not ready")
 	case count.unclean > 0 || len(down) > 0:
 		f.is(Warning, "serves I/O; %d of %d PGs are degraded or moving", count.unclean, p.PGNum)
-	case len(own(c.weightlessOSDs())) > 0: // such an OSD keeps the copies that have nowhere to go, so the PGs look clean
-		return cmp.Or(q.shortage(namespace, p, Warning), f.is(OK, "all PGs are active and clean"))
 	default:
-		return f.is(OK, "all PGs are active and clean")
+		// An OSD that has lost its weight or has moved to another host keeps the copies that have nowhere to go, so the PGs look clean.
+		return cmp.Or(q.shortage(namespace, p, Warning), f.is(OK, "all PGs are active and clean"))
 	}
 
 	if len(down) > 0 {

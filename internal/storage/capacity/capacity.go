@@ -1,5 +1,6 @@
 // Package capacity estimates where data goes when OSDs leave, and whether it fits. OSD replacement asks it whether
-// a drain can finish, and the plugin whether pools could recover from losing a failure domain. It does no I/O.
+// a drain can finish, the osd controller whether a moved disk may join its new host, and the plugin whether pools could
+// recover from losing a failure domain. It does no I/O.
 package capacity
 
 import (

@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // Action is what to do with an OSD.
@@ -91,6 +92,10 @@ func decide(id int, o inventory.OSD, mapRead bool) Decision {
 		d.Why = fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; "+
 			"if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes",
 			id, current[0].UUID, nodesOf(current), names.RescanAnnotation)
+		if i := slices.IndexFunc(current, func(r reports.Record) bool { return r.Host == live.Host }); i >= 0 {
+			d.Why += fmt.Sprintf("; if node %s is down or cordoned and so cannot be scanned, delete its outdated report, ConfigMap %s",
+				current[i].Node, spec.StatusMap(current[i].Node))
+		}
 		if hasDeployment {
 			d.Record = live.Record
 		}

@@ -1,0 +1,211 @@
+package osd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/storage/capacity"
+)
+
+// An OSD puts itself into the CRUSH location of its argument whenever it starts. The annotation of its Deployment says where
+// it belongs. The argument follows the annotation once the data that Ceph then moves has room.
+
+// move is an OSD that is to join another CRUSH host.
+type move struct {
+	id       int
+	from, to string
+	inputs   *daemonInputs
+}
+
+func hostOf(location string) string { return selection.ParseLocation(location)["host"] }
+
+// place sets the CRUSH location of an OSD on a node's disk, and records a move if that changes its CRUSH host.
+func (s *DaemonObserved) place(l locator, d plan.Decision, in *daemonInputs) {
+	live := s.OSDs[d.ID].Workload
+
+	// Only a CRUSH host that is named after the disk's former node is given up. Any other name may be the user's choice.
+	movedAway := live.Host != "" && live.Host != d.Record.Host
+	if in.osd.Location == "" || (movedAway && l.isNamedAfter(hostOf(in.osd.Location), live.Host)) {
+		location, warning := l.locate(d.ID, d.Record.Host)
+		in.osd.Location = location.String()
+		if warning != "" && !slices.Contains(s.Warnings, warning) {
+			s.Warnings = append(s.Warnings, warning)
+		}
+	}
+
+	bucket := l.bucketOf[d.ID]
+	if bucket == "" || bucket == hostOf(in.osd.Location) {
+		return // no data moves
+	}
+
+	// If the OSD has the argument already, it is about to start with it, or the user keeps it from moving.
+	from := l.placed[bucket].String()
+	if live.Exists() {
+		from = cmp.Or(spec.FlagOf(live.Deployment, spec.LocationFlag), from)
+	}
+	if hostOf(from) != hostOf(in.osd.Location) {
+		s.Moves = append(s.Moves, move{id: d.ID, from: from, to: in.osd.Location, inputs: in})
+	}
+}
+
+// isNamedAfter reports whether a CRUSH host has the name that the operator gives to that of a node.
+func (l locator) isNamedAfter(bucket, host string) bool {
+	return bucket == l.resolver.CRUSHHost(host) || bucket == podspec.HostLabel(host)
+}
+
+// holdMovesWithoutRoom keeps the OSDs of s.Moves in their old CRUSH hosts unless the data is known to fit afterwards. They
+// still start on their new nodes, because their copies are needed. The moves are judged together, so that two nodes can
+// exchange disks.
+func (s *DaemonObserved) holdMovesWithoutRoom(ctx context.Context, cluster access.Cluster) {
+	if len(s.Moves) == 0 {
+		return
+	}
+
+	usage, usageErr := cephosd.New(cluster.Ceph).DF(ctx)
+	rules, rulesErr := crush.New(cluster.Ceph).Rules(ctx)
+	pools, poolsErr := cephstatus.RecentDF(ctx, cluster.Recent())
+	if err := cmp.Or(usageErr, rulesErr, poolsErr); err != nil {
+		s.MovesHeld = "the free space is unknown: " + err.Error()
+	} else {
+		s.MovesHeld = capacity.Model{Map: s.Map, Tree: s.Tree, Usage: usage, Rules: rules}.Move(s.destinations(), pools)
+	}
+	if s.MovesHeld == "" {
+		return
+	}
+
+	for _, m := range s.Moves {
+		m.inputs.osd.Location = m.from
+		m.inputs.heldLocation = m.to
+	}
+}
+
+// destinations returns the buckets that the OSDs of s.Moves will be in, by ID.
+func (s *DaemonObserved) destinations() map[int]map[string]string {
+	placed := hostLocations(s.Tree)
+	locations := map[int]map[string]string{}
+	for _, m := range s.Moves {
+		// Ceph ignores the levels above a CRUSH host that exists.
+		locations[m.id] = selection.ParseLocation(m.to)
+		if existing := placed[hostOf(m.to)]; existing != nil {
+			locations[m.id] = existing
+		}
+	}
+	return locations
+}
+
+// splitNode is a node whose OSDs are in several CRUSH hosts.
+type splitNode struct {
+	// host is the node's hostname label.
+	host string
+	// osds holds the node's OSDs by CRUSH host.
+	osds map[string][]int
+	// own is the location that they should all have, and stray the first OSD that lacks it.
+	own   selection.Location
+	stray int
+}
+
+// findSplitNodes compares the nodes that OSDs are pinned to with the CRUSH tree. It leaves out portable OSDs, whose data
+// is not on their node. CRUSH hosts under different roots, such as one for each type of disk, hold no copies of the same data.
+func (s *DaemonObserved) findSplitNodes(l locator) []splitNode {
+	type group struct{ host, root string }
+	groups := map[group]map[string][]int{}
+	for _, d := range s.Decisions {
+		o, bucket := s.OSDs[d.ID], l.bucketOf[d.ID]
+		if o.Workload.Host == "" || bucket == "" || !o.Ceph.In || o.Ceph.Destroyed {
+			continue
+		}
+
+		g := group{o.Workload.Host, l.placed[bucket]["root"]}
+		if groups[g] == nil {
+			groups[g] = map[string][]int{}
+		}
+		groups[g][bucket] = append(groups[g][bucket], d.ID)
+	}
+
+	var split []splitNode
+	for g, osds := range groups {
+		if len(osds) < 2 {
+			continue
+		}
+
+		// The location of an OSD on a PVC cannot be changed, so the others have to join it.
+		buckets := slices.Sorted(maps.Keys(osds))
+		own := slices.IndexFunc(buckets, func(b string) bool { return s.OSDs[osds[b][0]].Workload.OnPVC })
+		if own < 0 {
+			own = max(slices.IndexFunc(buckets, func(b string) bool { return l.isNamedAfter(b, g.host) }), 0)
+		}
+		other := buckets[(own+1)%len(buckets)]
+		split = append(split, splitNode{host: g.host, osds: osds, own: l.placed[buckets[own]], stray: osds[other][0]})
+	}
+
+	slices.SortFunc(split, func(a, b splitNode) int { return cmp.Compare(a.stray, b.stray) })
+	return split
+}
+
+// mismatchCondition returns the condition CRUSHHostMismatch.
+func mismatchCondition(observed DaemonObserved) kit.Condition {
+	c := kit.Condition{Type: names.ConditionCRUSHHostMismatch}
+	var parts []string
+	var remedy string
+	for _, n := range observed.SplitNodes {
+		c.Reason = "RedundancyLowerThanReported"
+		parts = append(parts, n.String())
+		remedy = cmp.Or(remedy, n.remedy(observed))
+	}
+	message := kit.FewOf(parts, "; ")
+
+	// The operator's own move ends the mismatch as soon as it can, so its obstacle decides the remedy.
+	if observed.MovesHeld != "" {
+		first := observed.Moves[0]
+		c.Reason = cmp.Or(c.Reason, "MoveHeld")
+		held := fmt.Sprintf("%s stays in CRUSH host %s instead of joining %s, because %s",
+			ceph.OSDName(first.id), hostOf(first.from), hostOf(first.to), observed.MovesHeld)
+		message = strings.TrimPrefix(message+"; "+held, "; ")
+		remedy = "add a disk to the node that has lost one, delete data, or put the disk back"
+	}
+
+	if c.Reason != "" {
+		c.Status = metav1.ConditionTrue
+		c.Message = cephv1.WithHint(message, remedy)
+	}
+	return c
+}
+
+// String describes the problem.
+func (n splitNode) String() string {
+	var buckets []string
+	for _, bucket := range slices.Sorted(maps.Keys(n.osds)) {
+		buckets = append(buckets, osdNames(n.osds[bucket])+" in CRUSH host "+bucket)
+	}
+	return fmt.Sprintf("node %s has %s, so it can hold several copies of the same data, and redundancy is lower than Ceph reports",
+		n.host, strings.Join(buckets, " and "))
+}
+
+// remedy returns the command that brings the stray OSD into the node's own CRUSH host.
+func (n splitNode) remedy(observed DaemonObserved) string {
+	namespace := observed.Cluster.Namespace
+
+	// An OSD that has the right argument was moved by hand, or osd_crush_update_on_start is off.
+	if hostOf(spec.LocationOf(observed.OSDs[n.stray].Workload.Deployment)) == n.own["host"] {
+		return fmt.Sprintf("run kubectl castellan -n %s ceph osd crush move %s host=%s", namespace, ceph.OSDName(n.stray), n.own["host"])
+	}
+	return fmt.Sprintf("run kubectl -n %s annotate --overwrite deployment %s %s='%s'", namespace, spec.Name(n.stray), names.CrushLocationAnnotation, n.own)
+}

@@ -1,0 +1,102 @@
+package capacity
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+)
+
+// Move returns why OSDs cannot go to other CRUSH locations together, or "". locations maps an OSD's ID to its new
+// buckets by type. A move is refused if it gives more data to an OSD that would then be above the nearfull ratio.
+//
+// A pool that is left with fewer failure domains than copies is no obstacle, because no OSD gets more than one copy.
+func (c Model) Move(locations map[int]map[string]string, df status.DF) (why string) {
+	// An OSD that Ceph has marked out while its disk was away comes back in when it starts, in either location.
+	before := c.indexed()
+	before.osds = maps.Clone(before.osds)
+	after := before
+	after.osds = maps.Clone(before.osds)
+	for id, location := range locations {
+		o := before.osds[id]
+		o.out = false
+		before.osds[id] = o
+		o.location = location
+		after.osds[id] = o
+	}
+
+	limit := cmp.Or(c.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
+	had, gets := before.expectedKiB(df), after.expectedKiB(df)
+	for _, id := range slices.Sorted(maps.Keys(gets)) {
+		o := after.osds[id]
+		// Ceph reports no size for an OSD that is down and out. Its weight is the size in TiB.
+		size := cmp.Or(float64(o.usage.KB), o.node.CrushWeight*(1<<30))
+		gain := gets[id] - had[id]
+
+		// The gain is added to the present usage, which includes BlueStore's overhead and the unevenness of CRUSH.
+		const negligible = 0.001
+		usage := max(gets[id], float64(o.usage.KBUsed)+gain) / size
+		if gain/size > negligible && usage > limit {
+			return fmt.Sprintf("%s would become %.0f%% full, above the nearfull ratio of %.0f%%", ceph.OSDName(id), 100*usage, 100*limit)
+		}
+	}
+	return ""
+}
+
+// expectedKiB returns, by ID, how much of the pools' data CRUSH gives each OSD that is in.
+func (c Model) expectedKiB(df status.DF) map[int]float64 {
+	expected := map[int]float64{}
+	for _, pool := range c.Map.Pools {
+		i := slices.IndexFunc(df.Pools, func(d status.PoolDF) bool { return d.ID == pool.ID })
+		if i < 0 {
+			continue // just created
+		}
+
+		// The spreads of a stretched pool describe the same copies twice, so they are not added up.
+		copies := map[int]float64{}
+		for _, s := range c.spreads(pool) {
+			for id, share := range c.copiesByOSD(s) {
+				copies[id] = max(copies[id], share)
+			}
+		}
+		for id, share := range copies {
+			expected[id] += share * copyKiB(pool, df.Pools[i])
+		}
+	}
+	return expected
+}
+
+// copyKiB returns the size of one of a pool's copies or chunks.
+func copyKiB(pool cephosd.Pool, usage status.PoolDF) float64 {
+	bytes := float64(usage.Stats.Used) / float64(max(pool.Size, 1))
+
+	// The raw usage leaves out the copies that are missing at the moment.
+	const replicated = 1
+	if pool.Type == replicated {
+		bytes = max(bytes, float64(usage.Stats.Stored))
+	}
+	return bytes / 1024
+}
+
+// copiesByOSD returns which part of one copy, 0 to 1, each OSD that is in holds under a spread.
+func (c Model) copiesByOSD(s spread) map[int]float64 {
+	domains := map[int]string{}
+	weights := map[string]float64{}
+	for _, o := range c.Map.OSDs {
+		if domain := c.domainOf(o.ID, s.root, s.class, s.domain); domain != "" && !c.isOut(o.ID) {
+			domains[o.ID] = domain
+			weights[domain] += c.osds[o.ID].node.CrushWeight
+		}
+	}
+
+	shares := sharesOfData(weights, s.copies)
+	copies := map[int]float64{}
+	for id, domain := range domains {
+		copies[id] = float64(s.copies) * shares[domain] * c.osds[id].node.CrushWeight / weights[domain]
+	}
+	return copies
+}
