@@ -341,10 +341,8 @@ func (s State) stillRunning(id string) string {
 		}
 		return ""
 	}
-	for _, pod := range s.Pods[id] {
-		if pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded {
-			return "pod " + pod.Name
-		}
+	if pods := s.Pods[id]; len(pods) > 0 {
+		return "pod " + pods[0].Name
 	}
 	return ""
 }

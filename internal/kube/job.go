@@ -26,11 +26,6 @@ func JobEnd(j *batchv1.Job) (at time.Time, ok, ended bool) {
 	return time.Time{}, false, false
 }
 
-// PodEnded reports whether a pod is in a terminal phase.
-func PodEnded(p *corev1.Pod) bool {
-	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-}
-
 // DiskWriters names, by hostname label, the Job that may be writing to a node's disks, or the pod that
 // has outlived such a Job. Of several on one node it names the last in alphabetical order, for a stable message.
 func DiskWriters(jobs []batchv1.Job, pods []corev1.Pod) map[string]string {

@@ -21,14 +21,14 @@ const pageSize = 500
 
 // Each calls visit for every object of the kind of the empty list, reading one page at a time. Use it for kinds
 // whose number the operator does not control, such as PersistentVolumes. live must be the API server.
-// Like List, it leaves out mirror pods.
+// Like List, it leaves out the pods that FilterPods removes.
 func Each[T client.Object](ctx context.Context, live client.Reader, empty client.ObjectList, visit func(T), opts ...client.ListOption) error {
 	_, err := eachPage(pagesOf(ctx, live, empty, opts), func(item runtime.Object) error {
 		obj, ok := item.(T)
 		if !ok {
 			return fmt.Errorf("%T holds a %T", empty, item)
 		}
-		if pod, ok := item.(*corev1.Pod); ok && isMirror(pod.Annotations) {
+		if pod, ok := item.(*corev1.Pod); ok && isFiltered(pod, opts) {
 			return nil
 		}
 		obj.SetManagedFields(nil)

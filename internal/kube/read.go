@@ -56,7 +56,7 @@ func Lookup[T any, P interface {
 	return obj, nil
 }
 
-// List fills and returns list. Errors name the kind. It leaves out mirror pods.
+// List fills and returns list. Errors name the kind. It leaves out the pods that FilterPods removes.
 //
 // Deployments, pods, Jobs, nodes and ConfigMaps, whose number grows with the cluster, share their
 // maps, slices and pointers with the cache and with each other, and have no managedFields even if they
@@ -73,23 +73,8 @@ func List[L client.ObjectList](ctx context.Context, r client.Reader, list L, opt
 	if err := r.List(ctx, list, opts...); err != nil {
 		return list, fmt.Errorf("listing %T: %w", list, err)
 	}
-	DropMirrorPods(list)
+	FilterPods(list, opts...)
 	return list, nil
-}
-
-// DropMirrorPods removes the mirror pods from a list of pods, and leaves other lists alone. Every kubelet may create
-// such a pod in any namespace, with any labels and status, so it must never be taken for a daemon or the operator.
-func DropMirrorPods(list client.ObjectList) {
-	if pods, ok := list.(*corev1.PodList); ok {
-		pods.Items = slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return isMirror(p.Annotations) })
-	}
-}
-
-// isMirror reports whether a pod's annotations are those of a mirror pod. Kubernetes requires this annotation of a
-// kubelet's pods, and does not let it change.
-func isMirror(annotations map[string]string) bool {
-	_, ok := annotations[corev1.MirrorPodAnnotationKey]
-	return ok
 }
 
 func dropManagedFields(list client.ObjectList) {
@@ -211,7 +196,7 @@ func (b bypassable) List(ctx context.Context, list client.ObjectList, opts ...cl
 	return b.reader(ctx).List(ctx, list, opts...)
 }
 
-// Objects lists the objects of the same kind as like.
+// Objects lists the objects of the same kind as like. It leaves out the pods that FilterPods removes.
 func Objects(ctx context.Context, r client.Reader, scheme *runtime.Scheme, like client.Object, opts ...client.ListOption) ([]client.Object, error) {
 	list, err := NewList(scheme, like)
 	if err != nil {
@@ -220,6 +205,8 @@ func Objects(ctx context.Context, r client.Reader, scheme *runtime.Scheme, like 
 	if err := r.List(ctx, list, opts...); err != nil {
 		return nil, err
 	}
+	FilterPods(list, opts...)
+
 	var objs []client.Object
 	err = meta.EachListItem(list, func(item runtime.Object) error {
 		obj, ok := item.(client.Object)

@@ -138,7 +138,7 @@ func (p *Plugin) podsWithVolumes(ctx context.Context, c *cephv1.CephCluster) (st
 	claims := sets.New(slices.Collect(maps.Values(byVolume))...)
 	var users []string
 	err = kube.Each(ctx, p.Client, &corev1.PodList{}, func(pod *corev1.Pod) {
-		if pod.Spec.NodeName != "" && !kube.PodEnded(pod) && claims.HasAny(pvcsOf(pod)...) {
+		if pod.Spec.NodeName != "" && claims.HasAny(pvcsOf(pod)...) {
 			users = append(users, pod.Namespace+"/"+pod.Name)
 		}
 	})

@@ -47,7 +47,7 @@ func (p *Plugin) OperatorNamespaceOf(ctx context.Context, namespace string) (str
 		return p.OperatorNamespace, nil
 	}
 	pods, err := p.Pods(ctx, namespace, client.HasLabels{names.OperatorNamespaceLabel}, client.Limit(1))
-	if err == nil && len(pods) == 0 { // the first may have been a mirror pod
+	if err == nil && len(pods) == 0 { // the first may have been filtered out
 		pods, err = p.Pods(ctx, namespace, client.HasLabels{names.OperatorNamespaceLabel})
 	}
 	if err != nil {
@@ -59,13 +59,13 @@ func (p *Plugin) OperatorNamespaceOf(ctx context.Context, namespace string) (str
 	return namespace, nil
 }
 
-// Pods lists pods in a namespace, without mirror pods.
+// Pods lists pods in a namespace, without those that kube.FilterPods removes.
 func (p *Plugin) Pods(ctx context.Context, namespace string, opts ...client.ListOption) ([]corev1.Pod, error) {
 	var list corev1.PodList
 	if err := p.Client.List(ctx, &list, append(opts, client.InNamespace(namespace))...); err != nil {
 		return nil, Explain(err, "listing pods in namespace "+namespace)
 	}
-	kube.DropMirrorPods(&list)
+	kube.FilterPods(&list, opts...)
 	return list.Items, nil
 }
 

@@ -275,8 +275,8 @@ func (p *Plugin) attachedVolumes(ctx context.Context, c *cephv1.CephCluster, nod
 	if err != nil {
 		return nil, nil, Explain(err, "listing VolumeAttachments")
 	}
-	var pods corev1.PodList
-	if err := p.Client.List(ctx, &pods, client.MatchingFields{"spec.nodeName": node}); err != nil {
+	pods, err := kube.List(ctx, p.Client, &corev1.PodList{}, client.MatchingFields{"spec.nodeName": node})
+	if err != nil {
 		return nil, nil, Explain(err, "listing the pods of node "+node)
 	}
 	for _, a := range attachments {
@@ -311,7 +311,7 @@ func (p *Plugin) describeAttachment(ctx context.Context, a *storagev1.VolumeAtta
 	pvc := kit.Key{Namespace: pv.Spec.ClaimRef.Namespace, Name: pv.Spec.ClaimRef.Name}
 	var users []string
 	for i := range pods {
-		if pod := &pods[i]; !kube.PodEnded(pod) && slices.Contains(pvcsOf(pod), pvc) {
+		if pod := &pods[i]; slices.Contains(pvcsOf(pod), pvc) {
 			users = append(users, pod.Name)
 		}
 	}

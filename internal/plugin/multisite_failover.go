@@ -16,7 +16,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -327,9 +326,7 @@ func (z *zone) runningGateways(ctx context.Context) (string, error) {
 		return "", err
 	}
 	for _, pod := range pods {
-		if !kube.PodEnded(&pod) {
-			add("pod "+pod.Name, pod.Spec)
-		}
+		add("pod "+pod.Name, pod.Spec)
 	}
 	if len(running) == 0 {
 		return "", nil

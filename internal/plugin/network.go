@@ -114,7 +114,7 @@ func (p *Plugin) DeleteNetworkChecks(ctx context.Context, w Target) (Outcome, er
 	if err != nil {
 		return Outcome{}, err
 	}
-	pods, err := p.Pods(ctx, cl.Namespace, client.MatchingLabels{"app": network.CheckApp})
+	pods, err := p.Pods(ctx, cl.Namespace, client.MatchingLabels{"app": network.CheckApp}, kube.WithEndedPods{})
 	if err != nil {
 		return Outcome{}, err
 	}

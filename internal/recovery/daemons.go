@@ -17,7 +17,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
@@ -96,7 +95,7 @@ func (c cluster) pods(ctx context.Context) (map[string][]corev1.Pod, error) {
 		if strings.HasPrefix(pod.Name, name+copySuffix+"-") {
 			name += copySuffix
 		}
-		if !kube.PodEnded(&pod) && pod.Labels[names.MonCanaryLabel] == "" {
+		if pod.Labels[names.MonCanaryLabel] == "" {
 			pods[name] = append(pods[name], pod)
 		}
 	}

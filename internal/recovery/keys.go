@@ -20,7 +20,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
@@ -83,7 +82,7 @@ func (c cluster) markStoppedOSDsDown(ctx context.Context) error {
 	for _, pod := range list {
 		// Unlike the pod's Ready condition, the container's status does not change when a node is merely unreachable.
 		stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == "osd" && !s.Ready })
-		if stopped && !kube.PodEnded(&pod) {
+		if stopped {
 			ids = append(ids, pod.Labels[names.OSDIDLabel])
 		}
 	}

@@ -123,7 +123,7 @@ func (r *fromBackup) surveyPVCs(ctx context.Context) error {
 func (r *fromBackup) survey(ctx context.Context, pods map[string]*corev1.Pod, onPVC bool, args ...string) (err error) {
 	var mu sync.Mutex
 	defer func() {
-		left, listErr := r.Pods(context.WithoutCancel(ctx), r.namespace, client.MatchingLabels{"app": surveyApp})
+		left, listErr := r.Pods(context.WithoutCancel(ctx), r.namespace, client.MatchingLabels{"app": surveyApp}, kube.WithEndedPods{})
 		err = cmp.Or(err, listErr, cli.Each(left, func(pod corev1.Pod) error {
 			return client.IgnoreNotFound(r.Client.Delete(context.WithoutCancel(ctx), &pod))
 		}))
@@ -133,7 +133,7 @@ func (r *fromBackup) survey(ctx context.Context, pods map[string]*corev1.Pod, on
 		return cli.Explain(err, "starting the pods that read the disks")
 	}
 	if err := r.Await(ctx, func(ctx context.Context) (string, error) {
-		live, err := r.Pods(ctx, r.namespace, client.MatchingLabels{"app": surveyApp})
+		live, err := r.Pods(ctx, r.namespace, client.MatchingLabels{"app": surveyApp}, kube.WithEndedPods{})
 		var left []string
 		for _, subject := range subjects {
 			if i := slices.IndexFunc(live, func(pod corev1.Pod) bool { return pod.Name == pods[subject].Name }); i >= 0 {

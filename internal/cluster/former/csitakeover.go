@@ -118,7 +118,7 @@ func readPluginPods(ctx context.Context, live client.Reader, driver kit.Key, t c
 	if err != nil {
 		return nil, fmt.Errorf("listing the pods of %s: %w", app, err)
 	}
-	return slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool { return driverOf(pod.Spec, t) != driver.Name || kube.PodEnded(&pod) }), nil
+	return slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool { return driverOf(pod.Spec, t) != driver.Name }), nil
 }
 
 // Blockers returns the reasons not to replace the pods of p, one of the plugins. live must not be a cache.
@@ -275,9 +275,7 @@ func mayHavePod(ctx context.Context, live client.Reader, pv *corev1.PersistentVo
 		for _, v := range pod.Spec.Volumes {
 			named := v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim.Name
 			generated := v.Ephemeral != nil && pod.Name+"-"+v.Name == claim.Name
-			if named || generated {
-				used = used || !kube.PodEnded(pod)
-			}
+			used = used || named || generated
 		}
 	}, client.InNamespace(claim.Namespace))
 	if apierrors.IsForbidden(err) {

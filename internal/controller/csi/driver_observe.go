@@ -120,12 +120,11 @@ func (c *driverController) listPods(ctx context.Context, namespace string, label
 	return list.Items, nil
 }
 
-// firstDiagnosis explains the first pod that does not run, or returns "". It skips evicted pods, which are kept
-// after they have been replaced.
+// firstDiagnosis explains the first pod that does not run, or returns "".
 func firstDiagnosis(pods []corev1.Pod) (string, *corev1.Pod) {
 	for i := range pods {
 		pod := &pods[i]
-		if diagnosis := diagnose.Pod(pod); diagnosis != "" && !kube.PodEnded(pod) {
+		if diagnosis := diagnose.Pod(pod); diagnosis != "" {
 			return diagnosis, pod
 		}
 	}

@@ -24,9 +24,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 )
 
-// readPods reads canaries and the mons' own pods.
+// readPods reads canaries and the mons' own pods. A canary that has ended still has to be deleted.
 func (c *Controller) readPods(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App}, kube.WithEndedPods{})
 	if err != nil {
 		return fmt.Errorf("listing the mons' pods: %w", err)
 	}

@@ -110,7 +110,7 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 		}
 	}
 	// Only steps change the state annotations and the replicas.
-	for _, a := range []string{names.MonRemovingAnnotation, names.MonOutSinceAnnotation, names.MonStoppedForFailoverAnnotation} {
+	for _, a := range stateAnnotations {
 		if v := live.Annotations[a]; v != "" {
 			d.Annotations[a] = v
 		}

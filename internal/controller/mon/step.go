@@ -2,6 +2,7 @@ package mon
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -182,6 +183,9 @@ func planStart(observed Observed, a plan.Action, p *kit.Plan) {
 	p.Await(&kit.Wait{Reason: "MonStarting", Message: "waiting for mon " + joinIDs(a.IDs) + " to start", For: 500 * time.Millisecond})
 }
 
+// stateAnnotations hold the state of a mon on its Deployment.
+var stateAnnotations = []string{names.MonRemovingAnnotation, names.MonOutSinceAnnotation, names.MonStoppedForFailoverAnnotation}
+
 // planAnnotations updates the state annotations of Deployments without changing their templates.
 func planAnnotations(observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
@@ -205,6 +209,17 @@ func planAnnotations(observed Observed, a plan.Action, p *kit.Plan) {
 			delete(d.Annotations, names.MonRemovingAnnotation)
 		}
 		p.Apply = append(withoutObjects(p.Apply, d.Name), d)
+
+		// An apply removes only what the operator owns. After a restore by another tool, that tool owns the annotation, and
+		// this step would be repeated forever instead of any other.
+		if live := observed.Deployments[id]; a.Kind == plan.MarkIn || a.Kind == plan.CancelRemoval {
+			patch := kit.Edit("clearing the state of mon "+id, live, func(to *appsv1.Deployment) {
+				maps.DeleteFunc(to.Annotations, func(key, _ string) bool { return slices.Contains(stateAnnotations, key) && d.Annotations[key] == "" })
+			})
+			patch.Unconditional = true
+			patch.IfExists = true
+			p.Do = append(p.Do, patch)
+		}
 	}
 	if a.Kind == plan.MarkRemoving {
 		p.Events = append(p.Events, kit.Event{Reason: "MonRemoving", Message: "mon " + joinIDs(a.IDs) + " is being removed"})

@@ -67,12 +67,8 @@ func podMoved() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*corev1.Pod)
 		b, okB := e.ObjectNew.(*corev1.Pod)
-		return !okA || !okB || a.Spec.NodeName != b.Spec.NodeName || podEnded(a) != podEnded(b) || a.Labels["app"] == spec.FactsApp
+		return !okA || !okB || a.Spec.NodeName != b.Spec.NodeName || kube.PodEnded(a) != kube.PodEnded(b) || a.Labels["app"] == spec.FactsApp
 	}}
-}
-
-func podEnded(p *corev1.Pod) bool {
-	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
 }
 
 // firstReady matches a cluster first becoming ready and changes to the accepted image.
@@ -197,7 +193,7 @@ func (c *Controller) readPodsAndNodes(ctx context.Context, cl *cephv1.CephCluste
 	}
 	for i := range list.Items {
 		p := &list.Items[i]
-		if isDaemon(p.Labels["app"]) && p.Labels[names.MonCanaryLabel] != "true" && p.Spec.NodeName != "" && !podEnded(p) {
+		if isDaemon(p.Labels["app"]) && p.Labels[names.MonCanaryLabel] != "true" && p.Spec.NodeName != "" {
 			observed.Daemons[p.Spec.NodeName] = append(observed.Daemons[p.Spec.NodeName], p)
 		}
 	}
@@ -351,7 +347,7 @@ func (c *Controller) readImageFacts(ctx context.Context, cl *cephv1.CephCluster,
 		return nil
 	}
 	observed.Job = job
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.FactsApp})
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.FactsApp}, kube.WithEndedPods{})
 	if err != nil {
 		return fmt.Errorf("listing the image facts pods: %w", err)
 	}

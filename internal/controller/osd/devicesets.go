@@ -115,7 +115,7 @@ func (c *Provisioner) hasUncachedPVCs(ctx context.Context, namespace string, inU
 func readSets(ctx context.Context, from client.Reader, namespace string, observed *deviceset.Observed) error {
 	preparing := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{"app": spec.PrepareApp}, client.HasLabels{names.PVCLabel}}
 	jobs, jobErr := kube.List(ctx, from, &batchv1.JobList{}, preparing...)
-	pods, podErr := kube.List(ctx, from, &corev1.PodList{}, preparing...)
+	pods, podErr := kube.List(ctx, from, &corev1.PodList{}, append(preparing, kube.WithEndedPods{})...)
 	keys, keyErr := kube.List(ctx, from, &corev1.SecretList{}, preparing...)
 	inventory, err := deviceset.Read(ctx, from, namespace)
 	observed.Jobs = jobs.Items

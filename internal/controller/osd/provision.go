@@ -236,7 +236,7 @@ func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster
 
 // preparePods returns the pods of prepare Jobs, by Job UID.
 func (c *Provisioner) preparePods(ctx context.Context, ns string) (map[types.UID][]corev1.Pod, error) {
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(ns), client.MatchingLabels{"app": spec.PrepareApp})
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(ns), client.MatchingLabels{"app": spec.PrepareApp}, kube.WithEndedPods{})
 	byJob := map[types.UID][]corev1.Pod{}
 	for i := range list.Items {
 		for _, r := range list.Items[i].OwnerReferences {

@@ -155,7 +155,7 @@ func (c *Controller) readDaemons(ctx context.Context, cl *cephv1.CephCluster, ob
 		return nil
 	}
 	return kube.Each(ctx, c.Live, &corev1.PodList{}, func(p *corev1.Pod) {
-		if typeOf(p) != "" && p.DeletionTimestamp != nil && !kube.PodEnded(p) {
+		if typeOf(p) != "" && p.DeletionTimestamp != nil {
 			observed.Terminating = append(observed.Terminating, p.ObjectMeta)
 		}
 	}, client.InNamespace(cl.Namespace))

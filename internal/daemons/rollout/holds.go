@@ -78,8 +78,7 @@ func (s State) soakStateOf(pod *corev1.Pod, container string) soakState {
 
 		if status.State.Running == nil {
 			exited := status.State.Terminated != nil || status.LastTerminationState.Terminated != nil
-			superseded := pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
-			return soakState{justExited: exited && !superseded}
+			return soakState{justExited: exited && pod.DeletionTimestamp == nil}
 		}
 
 		// The soak counts from the later of the container's start and the pod's last change of readiness, because a daemon

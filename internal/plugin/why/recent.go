@@ -53,7 +53,7 @@ func (q *inquiry) livePods(namespace, selector string) podList {
 		var list corev1.PodList
 		q.list(&found.unread, &list, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: parsed}, client.Limit(maxListed))
 		for i := range list.Items {
-			if pod := &list.Items[i]; pod.DeletionTimestamp == nil && pod.Status.Phase != corev1.PodFailed {
+			if pod := &list.Items[i]; pod.DeletionTimestamp == nil {
 				found.pods = append(found.pods, pod)
 			}
 		}

@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -181,6 +182,7 @@ func (q *inquiry) list(f *Finding, into client.ObjectList, opts ...client.ListOp
 		f.needs(about("Kubernetes").is(Unknown, "%v", err))
 		return false
 	}
+	kube.FilterPods(into, opts...)
 	return true
 }
 

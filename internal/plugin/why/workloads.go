@@ -277,7 +277,7 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 			q.list(f, &pods, client.InNamespace(namespace), client.MatchingLabels(d.Spec.Selector.MatchLabels))
 			list := unready(pods.Items)
 			slices.SortFunc(list, func(a, b *corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
-			list = list[:min(len(list), int(want-ready))] // evicted pods are kept after they have been replaced
+			list = list[:min(len(list), int(want-ready))] // a pod that is terminating may have been replaced
 			f.is(Problem, "%d of %d pods ready", ready, want).do("kubectl -n %s describe deployment %s", namespace, name).needs(follow(list, q.pod)...)
 		}
 		if ready > 0 {

@@ -238,10 +238,8 @@ func (s *Observed) readPods(ctx context.Context, live client.Reader) error {
 		return err
 	}
 	for i := range pods.Items {
-		if pod := &pods.Items[i]; pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed {
-			for _, name := range mountedSecrets(pod) {
-				s.pods[name] = append(s.pods[name], pod)
-			}
+		for _, name := range mountedSecrets(&pods.Items[i]) {
+			s.pods[name] = append(s.pods[name], &pods.Items[i])
 		}
 	}
 	return nil

@@ -176,7 +176,7 @@ func (c *Controller) readCleanupJobs(ctx context.Context, cl *cephv1.CephCluster
 	for i := range jobList.Items {
 		byName[jobList.Items[i].Name] = &jobList.Items[i]
 	}
-	podList, err := kube.List(ctx, c.Live, &corev1.PodList{}, match...)
+	podList, err := kube.List(ctx, c.Live, &corev1.PodList{}, append(match, kube.WithEndedPods{})...)
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing the pods of cleanup Jobs: %w", err)
 	}
@@ -234,7 +234,7 @@ func (c *Controller) readWorkloads(ctx context.Context, cl *cephv1.CephCluster) 
 	var workloads []kit.Object
 	var daemons []corev1.Pod
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &batchv1.CronJobList{}, &batchv1.JobList{}, &corev1.PodList{}} {
-		if _, err := kube.List(ctx, c.Live, list, client.InNamespace(cl.Namespace)); err != nil {
+		if _, err := kube.List(ctx, c.Live, list, client.InNamespace(cl.Namespace), kube.WithEndedPods{}); err != nil {
 			return nil, nil, fmt.Errorf("finding the cluster's workloads: %w", err)
 		}
 		err := meta.EachListItem(list, func(item runtime.Object) error {

@@ -80,7 +80,7 @@ func (c *Controller) readVersionJob(ctx context.Context, cl *cephv1.CephCluster,
 	if !found {
 		return nil
 	}
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": VersionJob})
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": VersionJob}, kube.WithEndedPods{})
 	if err != nil {
 		return fmt.Errorf("listing the version Job's pods: %w", err)
 	}

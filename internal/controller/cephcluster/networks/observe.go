@@ -117,7 +117,7 @@ func (c *controller) loadChecks(ctx context.Context, cl *cephv1.CephCluster, k *
 	if sets := cl.Spec.Storage.StorageClassDeviceSets; len(sets) > 0 {
 		k.user.Placement = k.user.Placement.Merge(sets[0].Placement)
 	}
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": network.CheckApp})
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": network.CheckApp}, kube.WithEndedPods{})
 	for i := range list.Items {
 		k.pods[list.Items[i].Name] = &list.Items[i]
 	}

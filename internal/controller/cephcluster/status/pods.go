@@ -26,6 +26,9 @@ import (
 const (
 	// startGrace is how long a pod may take to appear and start before its events are read.
 	startGrace = 20 * time.Second
+	// failureRelevance is how long a failed Job is reported. A controller that needs the Job runs it again, or reports
+	// the failure itself. Any other Job is a leftover, such as the last failure that a CronJob keeps.
+	failureRelevance = time.Hour
 	// maxEventReads bounds the live reads of one reconcile.
 	maxEventReads = 3
 )
@@ -52,7 +55,7 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 	deployments := &appsv1.DeploymentList{}
 	jobs := &batchv1.JobList{}
 	for _, list := range []client.ObjectList{pods, deployments, jobs} {
-		if _, err := kube.List(ctx, c.Cache, list, client.InNamespace(namespace), client.MatchingLabels{names.ClusterLabel: namespace}); err != nil {
+		if _, err := kube.List(ctx, c.Cache, list, client.InNamespace(namespace), client.MatchingLabels{names.ClusterLabel: namespace}, kube.WithEndedPods{}); err != nil {
 			return fmt.Errorf("listing the cluster's workloads: %w", err)
 		}
 	}
@@ -82,8 +85,8 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 	}
 	for i := range jobs.Items {
 		j := &jobs.Items[i]
-		switch _, succeeded, _ := kube.JobEnd(j); {
-		case succeeded:
+		switch endedAt, succeeded, ended := kube.JobEnd(j); {
+		case succeeded, ended && observed.Now.Sub(endedAt) > failureRelevance:
 			continue
 		case len(ofJob[j.Name]) == 0:
 			unexplained = append(unexplained, j)

@@ -159,7 +159,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	rotations := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.RotationApp}}
 	jobs, jobsErr := kube.List(ctx, c.Cache, &batchv1.JobList{}, rotations...)
-	pods, podsErr := kube.List(ctx, c.Cache, &corev1.PodList{}, rotations...)
+	pods, podsErr := kube.List(ctx, c.Cache, &corev1.PodList{}, append(rotations, kube.WithEndedPods{})...)
 	cluster, err := c.Open(ctx, cl)
 	o.Jobs = jobs.Items
 	o.Pods = pods.Items

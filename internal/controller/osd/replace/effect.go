@@ -8,6 +8,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -24,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -197,6 +199,9 @@ func accept(b *builder) {
 	clearRefusal(b)
 	b.unset(names.ReplacedAnnotation)
 	b.set(names.ReplacementStateAnnotation, b.Initial.Encode())
+
+	// Only an accepted replacement can be abandoned, so this confirmation was given for an earlier one.
+	b.unset(names.ReplaceAbandonAnnotation)
 
 	b.message = "the disk " + b.Initial.DescribeDisk() + " is going to be replaced" + siblingsSuffix(b.Initial.Set, b.ID)
 	if b.Operation != spec.Replace {
@@ -393,6 +398,21 @@ func createPVC(b *builder) kit.Action {
 
 // deleteJob deletes a Job. An unfinished Job is deleted only if its resourceVersion is unchanged, because
 // it may have started to write since it was observed.
+// deleteOldPVC first deletes the pods that have ended, such as an evicted one. Kubernetes keeps a PVC for as long as any
+// such pod refers to it, and nothing else would delete them while their Deployment exists.
+func deleteOldPVC(b *builder) kit.Action {
+	deletion := deviceset.Delete(b.observed.OldPVC)
+	if len(b.observed.EndedPods) == 0 {
+		return deletion
+	}
+
+	var steps []kit.Action
+	for _, p := range b.observed.EndedPods {
+		steps = append(steps, kit.Delete{Object: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, UID: p.UID}}})
+	}
+	return kit.Sequence{What: deletion.String(), Steps: append(steps, deletion)}
+}
+
 func deleteJob(j *batchv1.Job) kit.Action {
 	ref := runner.Ref(j)
 	if _, _, ended := kube.JobEnd(j); !ended {

@@ -168,7 +168,7 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 
 		// An OSD that is down is removed automatically only if nothing but its disk can be the cause.
 		if !bool(osd.Up) && ptr.Deref(osd.Deployment.Spec.Replicas, 1) > 0 {
-			osd.Excuse = whyDown(osd.Deployment, v.Pods, unlockable)
+			osd.Excuse = whyDown(osd.Deployment, v.PodsOf(osd.ID), unlockable)
 		}
 		if keptDown.Has(id) {
 			osd.Excuse = cmp.Or(osd.Excuse, cephv1.WithHint("Ceph's flag noup keeps it down", "see ceph health detail, and unset the flag"))
@@ -272,8 +272,8 @@ func readPolicyOSD(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 
 	if record.OnPVC() && record.Volumes.Portable {
 		// Only a pod that has got its volumes shows that the OSD itself has failed.
-		for i := range v.Pods {
-			if p := &v.Pods[i]; p.Labels[names.OSDIDLabel] == strconv.Itoa(id) && gotVolumes(p) {
+		for _, p := range v.PodsOf(id) {
+			if gotVolumes(&p) {
 				record.Node = p.Spec.NodeName
 			}
 		}

@@ -101,7 +101,7 @@ func steps() map[plan.Kind]step {
 		// Exchange PVCs.
 		plan.RecordDrained: {replan, save(func(b *builder) { b.saved.Drained = true }), none},
 		plan.CreatePVC:     {replan, createPVC, normal("OSDReplaceProvisioning")},
-		plan.DeletePVC:     {replan, func(b *builder) kit.Action { return deviceset.Delete(b.observed.OldPVC) }, normal("OSDReplacePVCDeleted")},
+		plan.DeletePVC:     {replan, deleteOldPVC, normal("OSDReplacePVCDeleted")},
 		plan.ReleasePVC:    {replan, func(b *builder) kit.Action { return deviceset.Release(b.observed.OldPVC) }, warning("OSDReplacePVCKept")},
 
 		// Start.

@@ -3,10 +3,12 @@ package observe
 import (
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -27,6 +29,37 @@ func TestEvictedPodsAreDiagnosed(t *testing.T) {
 	for field, got := range map[string]string{"spec.resources.osd": s.PodProblem, "spec.resources.prepareosd": s.ZapProblem} {
 		if !strings.Contains(got, "Evicted") || !strings.Contains(got, field) {
 			t.Errorf("%q does not name the eviction and %s", got, field)
+		}
+	}
+}
+
+func TestPodThatNothingEndsHasARemedy(t *testing.T) {
+	deletedAgo := func(d time.Duration) func(*corev1.Pod) {
+		return func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{Time: begun.Add(-d)} }
+	}
+	for name, c := range map[string]struct {
+		change func(*corev1.Pod)
+		waits  bool
+		hint   string
+	}{
+		"its Deployment is about to delete it": {func(*corev1.Pod) {}, true, ""},
+		"it is terminating":                    {deletedAgo(time.Second), true, ""},
+		"it should have terminated":            {deletedAgo(time.Hour), true, "restart the node"},
+		"it has another owner":                 {func(p *corev1.Pod) { p.OwnerReferences[0].Name = "rook-ceph-osd-5-debug-abc" }, true, "delete that pod"},
+		"it was evicted":                       {func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }, false, ""},
+		"it has completed":                     {func(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded }, false, ""},
+	} {
+		h := newHalf(t)
+		pod := corev1.Pod{Spec: corev1.PodSpec{NodeName: "n1"}}
+		pod.Labels = map[string]string{names.OSDIDLabel: "5", "pod-template-hash": "abc"}
+		pod.OwnerReferences = []metav1.OwnerReference{{Name: "rook-ceph-osd-5-abc"}}
+		c.change(&pod)
+		h.v.Pods = []corev1.Pod{pod}
+
+		s := h.state(5)
+		s.readPods(h.v, h.v.Deployments[5])
+		if waits := len(s.Pods) > 0; waits != c.waits || (s.PodsHint == "") != (c.hint == "") || !strings.Contains(s.PodsHint, c.hint) {
+			t.Errorf("%s: waits = %t with the remedy %q, want %t and %q", name, waits, s.PodsHint, c.waits, c.hint)
 		}
 	}
 }

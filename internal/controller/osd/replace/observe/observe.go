@@ -5,6 +5,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -44,6 +46,8 @@ type Observed struct {
 	Replaced *wire.Replaced
 	// OldPVC is State.PVCs.Old, NewPVC the data PVC to create, and UnusedPVC is State.PVCs.Unused.
 	OldPVC, NewPVC, UnusedPVC *corev1.PersistentVolumeClaim
+	// EndedPods are the pods of an OSD on PVCs that have ended. They keep Kubernetes from deleting OldPVC.
+	EndedPods []*corev1.Pod
 	// BudgetClaim takes the disruption budget for stopping the OSD.
 	BudgetClaim []kit.Object
 	// Recheck is that of view.View.
@@ -81,7 +85,7 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 		Now: v.Now, Cluster: v.PodInputs, Generation: d.Generation, MonHost: v.Cluster.List.MonHost(), AllowLoop: v.Settings.AllowLoopDevices,
 	}
 
-	s.readPods(v)
+	s.readPods(v, d)
 	if s.Saved != nil && s.Saved.Record.Volumes != nil {
 		s.readPVCs(v, d, &observed)
 	} else if s.Saved != nil {
@@ -228,22 +232,39 @@ func savedStateOf(d *appsv1.Deployment, id int) (*plan.SavedState, error) {
 	return handedOver, nil
 }
 
-// readPods lists all pods with the OSD's id, regardless of owner.
-func (s *facts) readPods(v *view.View) {
-	for i := range v.Pods {
-		p := &v.Pods[i]
-		if p.Labels[names.OSDIDLabel] != fmt.Sprint(s.ID) {
-			continue
-		}
+// readPods lists all pods that may run the OSD, regardless of owner.
+func (s *facts) readPods(v *view.View, d *appsv1.Deployment) {
+	for _, p := range v.PodsOf(s.ID) {
 		s.Pods = append(s.Pods, p.Name)
-		if p.DeletionTimestamp != nil && !nodeReady(v, p.Spec.NodeName) {
-			s.PodsHint = fmt.Sprintf("node %s is unreachable, so the pod may still be running: "+
-				"switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back; "+
-				"if it is gone for good, run kubectl castellan node remove %[1]s", p.Spec.NodeName)
-		}
+		s.PodsHint = cmp.Or(s.PodsHint, stepThatEnds(&p, v, d))
 	}
 
 	slices.Sort(s.Pods)
+}
+
+// terminationOverdue is how long after the end of its grace period a pod counts as stuck.
+const terminationOverdue = time.Minute
+
+// stepThatEnds returns what the user must do for a pod to end once the OSD's Deployment d is scaled down, or "" if it
+// ends by itself.
+func stepThatEnds(p *corev1.Pod, v *view.View, d *appsv1.Deployment) string {
+	ofDeployment := slices.ContainsFunc(p.OwnerReferences, func(owner metav1.OwnerReference) bool {
+		return owner.Name == d.Name || owner.Name == d.Name+"-"+p.Labels[appsv1.DefaultDeploymentUniqueLabelKey]
+	})
+
+	switch {
+	case p.DeletionTimestamp == nil && ofDeployment:
+		return ""
+	case p.DeletionTimestamp == nil:
+		return fmt.Sprintf("pod %s has the OSD's label but does not belong to Deployment %s: delete that pod and whatever created it", p.Name, d.Name)
+	case p.Spec.NodeName != "" && !nodeReady(v, p.Spec.NodeName):
+		return fmt.Sprintf("node %s is unreachable, so the pod may still be running: "+
+			"switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back; "+
+			"if it is gone for good, run kubectl castellan node remove %[1]s", p.Spec.NodeName)
+	case v.Now.Sub(p.DeletionTimestamp.Time) > terminationOverdue:
+		return fmt.Sprintf("pod %s on node %s should have terminated; %s", p.Name, p.Spec.NodeName, spec.StalledRemedy)
+	}
+	return ""
 }
 
 func nodeReady(v *view.View, name string) bool {

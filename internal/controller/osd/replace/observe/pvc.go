@@ -6,6 +6,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -23,6 +24,11 @@ func (s *facts) readPVCs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	if left := v.Sets.Remaining(old); len(left) > 0 {
 		s.PVCs.Old = left[0].Name
 		observed.OldPVC = left[0]
+		for i := range v.Pods {
+			if p := &v.Pods[i]; p.Labels[names.PVCLabel] == old.Volumes.Data && kube.PodEnded(p) {
+				observed.EndedPods = append(observed.EndedPods, p)
+			}
+		}
 	}
 
 	if successor, ok := v.Sets.SuccessorOf(old); ok {

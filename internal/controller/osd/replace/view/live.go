@@ -31,7 +31,7 @@ func (v *View) readNode(ctx context.Context, live client.Reader, saved *plan.Sav
 			return err
 		}
 		label := strconv.Itoa(member)
-		pods, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(v.Namespace), client.MatchingLabels{names.OSDIDLabel: label})
+		pods, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(v.Namespace), client.MatchingLabels{names.OSDIDLabel: label}, kube.WithEndedPods{})
 		if err != nil {
 			return err
 		}

@@ -2,12 +2,10 @@ package view
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -34,7 +32,7 @@ func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 	deployment := v.Deployments[member.ID]
 	if deployment == nil {
 		sibling.NotJoinedReason = "it has no Deployment"
-		sibling.Stopped = !v.hasPods(member.ID)
+		sibling.Stopped = len(v.PodsOf(member.ID)) == 0
 		sibling.Prepared = recreated
 		return sibling
 	}
@@ -42,7 +40,7 @@ func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 	// Ceph and Kubernetes each lag behind the other at times. The sibling runs if either says so, and is stopped only if
 	// both do.
 	sibling.Running = sibling.Running || deployment.Status.ReadyReplicas > 0
-	sibling.Stopped = deployment.Spec.Replicas != nil && *deployment.Spec.Replicas == 0 && !v.hasPods(member.ID) && !bool(osd.Up)
+	sibling.Stopped = deployment.Spec.Replicas != nil && *deployment.Spec.Replicas == 0 && len(v.PodsOf(member.ID)) == 0 && !bool(osd.Up)
 
 	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], member.ID)
 	sibling.Joined = err == nil && saved != nil && saved.UUID == member.UUID && mine.Set.Same(saved.Set)
@@ -66,10 +64,6 @@ func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 	sibling.Prepared = found
 	sibling.MayStartAttempt = v.Jobs[spec.MakeName(member.ID)] == nil && saved.Attempt != nil && saved.Attempt.Failed == ""
 	return sibling
-}
-
-func (v *View) hasPods(id int) bool {
-	return slices.ContainsFunc(v.Pods, func(p corev1.Pod) bool { return p.Labels[names.OSDIDLabel] == fmt.Sprint(id) })
 }
 
 // JoinBlocker returns what other than its request keeps an OSD from joining a set, or "". saved and err

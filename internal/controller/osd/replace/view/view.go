@@ -9,6 +9,7 @@ package view
 import (
 	"cmp"
 	"context"
+	"strconv"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -76,7 +77,8 @@ type View struct {
 	inventory.Objects
 	// OSDs is joined from the Objects and OSDMap.
 	OSDs inventory.Rows
-	// Pods and Jobs are those of the namespace. Jobs is keyed by name.
+	// Pods and Jobs are those of the namespace. Jobs is keyed by name. Pods includes those that have ended, because they
+	// hold the results of Jobs; use PodsOf for the pods of an OSD.
 	Pods []corev1.Pod
 	Jobs map[string]*batchv1.Job
 	// OwnClasses is read only if the spec has device sets.
@@ -176,7 +178,7 @@ func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor 
 func AllowCache(ctx context.Context) context.Context { return kube.BypassCache(ctx, false) }
 
 func (v *View) readObjects(ctx context.Context, c client.Reader) error {
-	podList, err := kube.List(ctx, c, &corev1.PodList{}, client.InNamespace(v.Namespace))
+	podList, err := kube.List(ctx, c, &corev1.PodList{}, client.InNamespace(v.Namespace), kube.WithEndedPods{})
 	if err != nil {
 		return err
 	}
@@ -193,6 +195,18 @@ func (v *View) readObjects(ctx context.Context, c client.Reader) error {
 
 	v.Objects, err = inventory.Read(ctx, c, v.Namespace)
 	return err
+}
+
+// PodsOf returns the pods of any owner that have an OSD's id and have not ended.
+func (v *View) PodsOf(id int) []corev1.Pod {
+	var pods []corev1.Pod
+	label := strconv.Itoa(id)
+	for i := range v.Pods {
+		if p := &v.Pods[i]; p.Labels[names.OSDIDLabel] == label && !kube.PodEnded(p) {
+			pods = append(pods, *p)
+		}
+	}
+	return pods
 }
 
 // join sets v.OSDs. It skips the records of an unreadable node report; the osd controller reports that error.

@@ -1,0 +1,44 @@
+package kube
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// PodEnded reports whether a pod is in a terminal phase.
+func PodEnded(p *corev1.Pod) bool {
+	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+}
+
+// WithEndedPods is the option of a list that includes the pods that have ended. It is for callers that read
+// a pod's result, such as that of a Job, or that delete such pods.
+type WithEndedPods struct{}
+
+// ApplyToList implements client.ListOption. The option changes nothing in the request.
+func (WithEndedPods) ApplyToList(*client.ListOptions) {}
+
+// FilterPods removes two kinds of pods from a list that was read with opts, and leaves other lists alone:
+//
+//   - Pods that have ended, unless opts has WithEndedPods. After an eviction or a graceful node shutdown, Kubernetes
+//     keeps the old pod beside its successor, usually for good. That pod runs nothing and says nothing about its daemon.
+//   - Mirror pods. Every kubelet may create such a pod in any namespace, with any labels and status, so it must
+//     never be taken for a daemon or the operator.
+func FilterPods(list client.ObjectList, opts ...client.ListOption) {
+	if pods, ok := list.(*corev1.PodList); ok {
+		pods.Items = slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return isFiltered(&p, opts) })
+	}
+}
+
+func isFiltered(p *corev1.Pod, opts []client.ListOption) bool {
+	// Kubernetes requires this annotation of a kubelet's pods, and does not let it change.
+	if _, isMirror := p.Annotations[corev1.MirrorPodAnnotationKey]; isMirror {
+		return true
+	}
+
+	return PodEnded(p) && !slices.ContainsFunc(opts, func(o client.ListOption) bool {
+		_, withEnded := o.(WithEndedPods)
+		return withEnded
+	})
+}
