@@ -76,6 +76,7 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 	"remove":        (*simulation).remove,
 	"cancel":        func(s *simulation, pick int) error { return s.cancel(among(pick, s.cancellable()...)) },
 	"swap":          (*simulation).swap,
+	"move disk":     (*simulation).moveDisk,
 	"delete":        (*simulation).deleteResource,
 	"prune":         (*simulation).prune,
 	"retention": func(s *simulation, pick int) error {
@@ -123,6 +124,7 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 	"boot":         func(s *simulation, pick int) error { s.power(among(pick, sorted(s.dead)...), true); return nil },
 	"restore etcd": (*simulation).restore,
 	"dead disk":    (*simulation).killDisk,
+	"evict":        (*simulation).evict,
 	"dead mon":     (*simulation).killMon,
 	"slow down":    func(s *simulation, pick int) error { return s.flags("osd set", among(pick, "noup", "norecover")) },
 	"speed up":     func(s *simulation, _ int) error { return s.flags("osd unset", "noup", "norecover") },
@@ -136,6 +138,7 @@ var livenessKinds = map[string]func(s *simulation, pick int) error{
 	"container statuses": func(s *simulation, _ int) error { s.sim.ReportContainers(); return nil },
 	"expect progress":    (*simulation).expectProgress,
 	"start applications": (*simulation).startApplications,
+	"leftovers":          (*simulation).addLeftovers,
 	"part way":           (*simulation).partWay,
 	"drain in turn":      (*simulation).drainInTurn,
 	"weekend": func(s *simulation, _ int) error {

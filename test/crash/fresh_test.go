@@ -92,7 +92,7 @@ func outline(store *kittest.Store) sets.Set[string] {
 	}
 	counts, nodesWithDaemons := map[string]int{}, sets.New[string]()
 	for _, u := range store.All() {
-		if node, _, _ := unstructured.NestedString(u.Object, "spec", "nodeName"); node != "" && daemonApp.MatchString(u.GetLabels()["app"]) {
+		if node, _, _ := unstructured.NestedString(u.Object, "spec", "nodeName"); node != "" && !isEvicted(u) && daemonApp.MatchString(u.GetLabels()["app"]) {
 			nodesWithDaemons.Insert(node)
 		}
 		if slices.Contains([]string{"Pod", "Node", "PersistentVolume"}, u.GetKind()) || strings.HasPrefix(u.GetAPIVersion(), "ceph.rook.io") {

@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -294,6 +295,8 @@ func (i *invariants) osdPods(ctx context.Context) error {
 	if err := i.b.c.List(ctx, &list, client.InNamespace(i.b.ns), client.HasLabels{"ceph-osd-id"}, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
+	kube.FilterPods(&list)
+
 	seen := map[string]string{}
 	for _, p := range list.Items {
 		if p.Spec.NodeName == "" || i.b.sim.AwaitsVolume(&p) {

@@ -16,6 +16,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
@@ -102,7 +103,7 @@ func (s *simulation) cutOff(machine string) error {
 	if err != nil {
 		return err
 	}
-	m.HasMon = slices.ContainsFunc(mons.Items, func(p corev1.Pod) bool { return p.Spec.NodeName == machine })
+	m.HasMon = slices.ContainsFunc(mons.Items, func(p corev1.Pod) bool { return p.Spec.NodeName == machine && !kube.PodEnded(&p) })
 
 	conditions := node.Status.Conditions
 	s.power(machine, false)

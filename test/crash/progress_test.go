@@ -18,6 +18,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/test/lib/sim"
@@ -163,7 +164,7 @@ func (s *simulation) survey() (survey, error) {
 	v := survey{simulation: s, cluster: cl}
 	for i := range pods.Items {
 		p := &pods.Items[i]
-		placed := p.Spec.NodeName != "" && p.DeletionTimestamp == nil
+		placed := p.Spec.NodeName != "" && p.DeletionTimestamp == nil && !kube.PodEnded(p)
 		if placed && daemonApp.MatchString(p.Labels["app"]) && p.Labels[names.MonCanaryLabel] == "" {
 			v.pods = append(v.pods, p)
 		}
@@ -412,7 +413,7 @@ func (v survey) canMove(o osd) bool {
 		v.t.Fatal(err)
 	}
 
-	stuck := slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return v.dead[p.Spec.NodeName] })
+	stuck := slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return v.dead[p.Spec.NodeName] && !kube.PodEnded(&p) })
 	affinity := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: o.Spec.Template.Spec})
 	return !stuck && slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool {
 		fits, _ := affinity.Match(&n)

@@ -147,6 +147,7 @@ func (s *simulation) dueToReturn() (due []string, _ error) {
 	if err = errors.Join(err, s.c.List(s.ctx, &pods, client.UnsafeDisableDeepCopy), s.c.List(s.ctx, &nodes, client.UnsafeDisableDeepCopy)); err != nil {
 		return nil, err
 	}
+	kube.FilterPods(&pods)
 	o := outage{s, cl, pods.Items, nodes.Items, map[string]bool{}}
 	for _, id := range members {
 		if node := o.nodeOf("mon." + id); node != "" {

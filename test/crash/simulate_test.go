@@ -217,7 +217,7 @@ func TestSimulate(t *testing.T) {
 }
 
 func simulate(t *testing.T, seed int) {
-	h := historyOf(seed).sometimesRestored(seed).sometimesOnSquid(seed).sometimesCramped(seed)
+	h := historyOf(seed).sometimesRestored(seed).sometimesOnSquid(seed).sometimesCramped(seed).sometimesWithLeftovers(seed)
 	defer created.Delete(h.shape) // there are too many shapes to keep
 	log, err := h.play(t)
 	if err != nil && os.Getenv("SHRINK") != "false" {

@@ -76,6 +76,8 @@ const (
 //	no-own-volumes      no daemon gets a volume of its own cluster
 //	end-state           once the faults end, the cluster becomes what its spec says
 //	steady-state        and then nothing is written
+//	crush-host          an OSD is in the CRUSH host of its node, unless that would overfill an OSD and the status says so
+//	harmless-leftovers  pods and Jobs that have ended change nothing in the status
 //	same-as-new         its objects are those of a new cluster with that spec
 //	backup-restores     the latest backup restores it on an empty Kubernetes cluster
 //	deletion-ends       a deletion finishes once the volume is gone
@@ -111,6 +113,8 @@ type simulation struct {
 	deadDisk string
 	// pulled holds the uuids of the OSDs whose disks were swapped, and cancelled those whose request the user withdrew.
 	pulled, cancelled map[string]bool
+	// movedDisk is the disk that the user has put into another node, or nil.
+	movedDisk *movedDisk
 	// replacedInPlace is true once an OSD has been destroyed without a drain.
 	replacedInPlace bool
 	// volumeBytes is how much the pool p holds in a cluster that is well filled.
@@ -187,7 +191,9 @@ func (h history) play(t testing.TB) (string, error) {
 	}
 	events, restore := s.splitRestore(h.Events)
 	err = s.play(events)
-	for _, next := range []func() error{s.endApplications, s.converge, s.deleteKeptPVCs, s.backupIsCurrent, s.endClaims, s.steady, s.sameAsFresh, restore, s.finishDeletion} {
+	for _, next := range []func() error{
+		s.endApplications, s.converge, s.deleteKeptPVCs, s.backupIsCurrent, s.endClaims, s.steady, s.removeLeftovers, s.sameAsFresh, restore, s.finishDeletion,
+	} {
 		if err == nil {
 			err = next()
 		}
@@ -524,7 +530,7 @@ func (s *simulation) converge() error {
 			err = errors.Join(s.withdraw(), s.followAdvice(), s.recreateMons(), s.excludeDeadCanary(), s.moveCrashingMon())
 		}
 		s.shrinkWidePool()
-		if err = errors.Join(err, s.happen("speed up", 0), s.replaceDeadDisk(), s.happen("swap", 0), s.retryMove(), s.wait(pause), s.idle()); err != nil {
+		if err = errors.Join(err, s.happen("speed up", 0), s.returnDisk(), s.replaceDeadDisk(), s.happen("swap", 0), s.retryMove(), s.wait(pause), s.idle()); err != nil {
 			return err
 		}
 		if unhealthy = s.healthy(); unhealthy == nil && len(s.cancellable()) == 0 {
@@ -618,6 +624,9 @@ func namesBlocker(cl *cephv1.CephCluster) bool {
 func (s *simulation) conditions() string {
 	var b strings.Builder
 	for _, u := range s.store.All() {
+		if isEvicted(u) {
+			continue
+		}
 		conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
 		for _, c := range conditions {
 			c := c.(map[string]any)
@@ -681,6 +690,7 @@ func (s *simulation) healthy() error {
 	for _, o := range osds.OSDs {
 		expect(bool(o.Up) && bool(o.In), "osd.%d is up: %v, in: %v", o.ID, o.Up, o.In)
 	}
+	errs = append(errs, s.checkCRUSHHosts(false))
 	expect(len(s.pgStates()) == 1 && s.pgStates()["active+clean"] > 0, "the PGs are %v", s.pgStates())
 	expect(len(osds.CrushNodeFlags)+len(s.noOut(s.ctx)) == 0, "flags are left: %v %v", osds.CrushNodeFlags, s.noOut(s.ctx))
 	filesystems, _ := fs.New(s.ceph).Dump(s.ctx)

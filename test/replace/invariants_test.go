@@ -217,6 +217,7 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 		}
 		var list corev1.PodList
 		err = b.c.List(ctx, &list, client.InNamespace(b.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)})
+		kube.FilterPods(&list)
 		switch {
 		case err != nil:
 			b.violation("rule safe-destroy: %s: listing pods: %v", cmd, err)
@@ -235,6 +236,7 @@ func (b *fixture) checkForcedDestroy(ctx context.Context, id int) {
 		b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d),
 		b.c.List(ctx, &pods, client.InNamespace(b.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)}),
 	)
+	kube.FilterPods(&pods)
 	if err != nil || len(pods.Items) > 0 {
 		b.violation("rule safe-destroy: osd.%d is destroyed by force with %d pods, want none (%v)", id, len(pods.Items), err)
 	}
@@ -254,7 +256,7 @@ func (b *fixture) pods(ctx context.Context) {
 	}
 	seen := map[string]string{}
 	for _, p := range list.Items {
-		if p.Spec.NodeName == "" {
+		if p.Spec.NodeName == "" || kube.PodEnded(&p) {
 			continue
 		}
 		if other := seen[p.Labels[names.OSDIDLabel]]; other != "" {
@@ -410,7 +412,7 @@ func (r *rig) onePodEach() {
 	}
 	seen := map[string]string{}
 	for _, p := range list.Items {
-		if p.Spec.NodeName == "" {
+		if p.Spec.NodeName == "" || kube.PodEnded(&p) {
 			continue
 		}
 		if other := seen[p.Labels[names.OSDIDLabel]]; other != "" {

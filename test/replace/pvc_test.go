@@ -102,6 +102,28 @@ func TestPVCLifecycle(t *testing.T) {
 	})
 }
 
+// Kubernetes keeps a PVC for as long as any pod refers to it, even a pod that has ended.
+func TestEvictedPodKeepsNoOldPVC(t *testing.T) {
+	bs := fixtures{}
+	var old string
+	evicted := bs.member(1, "an eviction has left a pod", func(ctx context.Context, b *fixture, m deviceset.Member) error {
+		old = m.PVC.Name
+		var pods corev1.PodList
+		if err := b.c.List(ctx, &pods, client.MatchingLabels{names.OSDIDLabel: "1"}); err != nil {
+			return err
+		}
+		return b.sim.AddEvictedPod(ctx, &pods.Items[0], pods.Items[0].Spec.NodeName, corev1.PodFailed)
+	})
+	released := bs.expect("no pod refers to the old PVC", func(ctx context.Context, b *fixture) error {
+		var pods corev1.PodList
+		if err := b.c.List(ctx, &pods, client.MatchingLabels{names.PVCLabel: old}); err != nil || len(pods.Items) == 0 {
+			return err
+		}
+		return fmt.Errorf("pod %s keeps PVC %s from being deleted", pods.Items[0].Name, old)
+	})
+	bs.play(t, onPVCs(false), evicted, bs.replace(1), bs.done(1), released)
+}
+
 func TestPVCCases(t *testing.T) {
 	testlevel.Slow(t)
 	bs, pinned, portable := fixtures{}, onPVCs(false), onPVCs(true)

@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 // Evict is one attempt of kubectl drain on a cordoned node. It deletes the daemon pods whose eviction the
@@ -25,6 +27,8 @@ func (w *World) Evict(ctx context.Context, node string) (evicted []string, err e
 			return nil, err
 		}
 	}
+	kube.FilterPods(&pods) // a pod that has ended needs no budget
+
 	for i := range pods.Items {
 		p := &pods.Items[i]
 		if p.Spec.NodeName != node || p.DeletionTimestamp != nil || daemonOf(p) == "" {

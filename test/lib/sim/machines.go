@@ -2,6 +2,8 @@ package sim
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +19,16 @@ func (w *World) AddHeir(name, of string) {
 	w.ips["node "+name] = ip
 	w.mu.Unlock()
 	w.AddNode(name)
+}
+
+// Move takes a disk out of a node, and puts it into the bay of another node that belongs to a device name.
+func (w *World) Move(from string, d *Disk, to, name string) {
+	w.Pull(from, d.Name)
+	d.Name, d.Path = name, "/dev/"+name
+	d.Links = slices.DeleteFunc(slices.Clone(d.Links), func(link string) bool { return strings.HasSuffix(link, d.Slot) })
+	d.Slot = fmt.Sprintf("slot-%s-%s", to, name)
+	d.Links = append(d.Links, "/dev/disk/by-path/"+d.Slot)
+	w.Put(to, d)
 }
 
 // ForgetNode deletes the Node of a dead machine, and its pods, as Kubernetes does. The machine keeps its disks.

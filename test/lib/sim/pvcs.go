@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/selection"
@@ -93,7 +94,7 @@ func crowding(p *corev1.Pod, node string, nodes map[string]*corev1.Node, all []c
 		selector, _ := metav1.LabelSelectorAsSelector(term.PodAffinityTerm.LabelSelector)
 		key := term.PodAffinityTerm.TopologyKey
 		for i := range all {
-			if n := nodes[all[i].Spec.NodeName]; n != nil && n.Labels[key] == nodes[node].Labels[key] && all[i].Status.Phase != corev1.PodSucceeded && selector.Matches(labels.Set(all[i].Labels)) {
+			if n := nodes[all[i].Spec.NodeName]; n != nil && n.Labels[key] == nodes[node].Labels[key] && !kube.PodEnded(&all[i]) && selector.Matches(labels.Set(all[i].Labels)) {
 				weight += int(term.Weight)
 			}
 		}

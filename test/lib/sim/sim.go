@@ -24,11 +24,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	daemonspec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/osd/choice"
 	"github.com/castellan-storage/castellan/internal/node/osd/prepare"
@@ -36,6 +38,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
@@ -447,7 +450,7 @@ func (w *World) collect(ctx context.Context, deps []appsv1.Deployment, jobs []ba
 		for _, r := range p.OwnerReferences {
 			orphan = orphan || (r.Kind == "Deployment" || r.Kind == "Job") && !alive[string(r.UID)]
 		}
-		if w.onDeadNode(p) {
+		if w.onDeadNode(p) && !kube.PodEnded(p) { // a pod that has ended is deleted without its kubelet
 			if err := w.collectFromDeadNode(ctx, p, orphan, outOfService); client.IgnoreNotFound(err) != nil {
 				return err
 			}
@@ -497,6 +500,7 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 		p := &pods[i]
 		switch {
 		case !slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == d.UID }):
+		case kube.PodEnded(p): // Kubernetes neither counts nor deletes it
 		case p.DeletionTimestamp == nil || !w.onDeadNode(p):
 			mine = append(mine, p)
 		case p.Annotations["sim/template"] != hash && d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType:
@@ -627,7 +631,7 @@ func (w *World) CanRun(p *corev1.Pod) bool {
 	for _, v := range p.Spec.Volumes {
 		broken = broken || v.PersistentVolumeClaim != nil && w.broken["volume "+v.PersistentVolumeClaim.ClaimName]
 	}
-	return n != nil && n.Alive && p.DeletionTimestamp == nil && !broken && n.hasVolumes(uuid)
+	return n != nil && n.Alive && p.DeletionTimestamp == nil && !kube.PodEnded(p) && !broken && n.hasVolumes(uuid)
 }
 
 // daemonOf is Ceph's name of a pod's daemon, "" for other pods.
@@ -713,21 +717,10 @@ func (w *World) removed(id string, p *corev1.Pod) bool {
 	return err == nil && !slices.ContainsFunc(q.Monmap.Mons, func(m cephmon.Mon) bool { return m.Name == id })
 }
 
-// location parses a CRUSH location without the given types.
-func location(text string, except ...string) map[string]string {
-	out := map[string]string{}
-	for pair := range strings.FieldsSeq(text) {
-		if kind, name, _ := strings.Cut(pair, "="); !slices.Contains(except, kind) {
-			out[kind] = name
-		}
-	}
-	return out
-}
-
 func monLocation(p *corev1.Pod) map[string]string {
 	args := p.Spec.Containers[0].Args
 	if i := slices.Index(args, "--set-crush-location"); i >= 0 {
-		return location(args[i+1])
+		return selection.ParseLocation(args[i+1])
 	}
 	return nil
 }
@@ -781,7 +774,7 @@ func (w *World) osds(runs map[string]*corev1.Pod) {
 			continue // no such disk on this node
 		}
 		// If Ceph refuses, the test observes that the OSD does not come up.
-		_ = w.Ceph.BootOSD(id, uuid, cephtest.OSDSpec{Location: location(arg(p, "--crush-location="), "root", "host"), Host: p.Spec.NodeName, Devices: disk.Name, DeviceIDs: disk.Name + "=SIM_" + disk.Serial, Bytes: int64(size)}, w.version(p)...)
+		_ = w.Ceph.BootOSD(id, uuid, cephtest.OSDSpec{Location: selection.ParseLocation(arg(p, "--crush-location=")), Host: p.Spec.NodeName, Devices: disk.Name, DeviceIDs: disk.Name + "=SIM_" + disk.Serial, Bytes: int64(size)}, w.version(p)...)
 	}
 }
 
@@ -825,18 +818,12 @@ func (w *World) diskOf(node, uuid string) (*Disk, uint64) {
 
 // job runs the Jobs that the operator makes.
 func (w *World) job(ctx context.Context, j *batchv1.Job, pods []corev1.Pod) error {
-	for _, c := range j.Status.Conditions {
-		if c.Status == corev1.ConditionTrue && (c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed) {
-			return nil
-		}
+	pod, evictions := podOfJob(j, pods)
+	if _, succeeded, ended := kube.JobEnd(j); ended {
+		return w.finishPod(ctx, pod, succeeded)
 	}
-	var pod *corev1.Pod
-	for i := range pods {
-		for _, r := range pods[i].OwnerReferences {
-			if r.UID == j.UID {
-				pod = &pods[i]
-			}
-		}
+	if pod == nil && evictions > ptr.Deref(j.Spec.BackoffLimit, defaultBackoffLimit) {
+		return w.endJob(ctx, j, false)
 	}
 	if pod == nil {
 		w.mu.Lock()

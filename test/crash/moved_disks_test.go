@@ -1,0 +1,169 @@
+package crash
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+)
+
+// spareBay is the name that a disk has in another node.
+const spareBay = "sdz"
+
+// movedDisk is a disk that is in the spare bay of another node.
+type movedDisk struct {
+	// node and name are where it was.
+	node, name string
+	to         string
+}
+
+// isMovable reports whether an OSD runs, and nobody has asked for anything else to happen to its disk.
+func (s *simulation) isMovable(o osd) bool {
+	requested := o.Annotations[names.ReplaceAnnotation]+o.Annotations[names.RemoveAnnotation] != "" || spec.Replacing(o.Annotations)
+	return !requested && !s.lostDisk(o) && slices.Contains(s.ceph.RunningOSDs(), o.id)
+}
+
+// moveDisk puts the disk of an OSD into another node and requests a rescan. The user moves one disk at most, only between
+// nodes that take pods, and not without its metadata device.
+func (s *simulation) moveDisk(pick int) error {
+	o, to := among(pick, s.osds()...), among(pick/7, s.nodes()...)
+	if s.movedDisk != nil || s.shape.onPVCs() || s.shape.has("shared metadata device") || o.Deployment == nil || !s.isMovable(o) {
+		return nil
+	}
+	from, disk := s.sim.DiskOfOSD(o.uuid)
+	if from == to || s.dead[to] || s.unschedulable[to] || s.unschedulable[from] {
+		return nil
+	}
+
+	s.movedDisk = &movedDisk{node: from, name: disk.Name, to: to}
+	return s.carry(o, to, spareBay)
+}
+
+// carry moves the disk of an OSD to the bay of a node that belongs to a device name.
+func (s *simulation) carry(o osd, node, name string) error {
+	s.fault("move the disk of osd.%d to %s", o.id, node)
+	from, disk := s.sim.DiskOfOSD(o.uuid)
+	s.sim.Move(from, disk, node, name)
+	s.inv.disks = s.sim.OSDsByDisk()
+	s.snapshots = nil // after a restore of etcd, the user would have to request the rescan again
+
+	s.edits++
+	return s.annotate(s.ctx, names.RescanAnnotation, fmt.Sprint(s.edits))
+}
+
+// returnDisk puts the moved disk, or the disk that has replaced it, back as soon as its OSD runs. Three hosts need it.
+func (s *simulation) returnDisk() error {
+	for _, o := range s.osds() {
+		node, disk := s.sim.DiskOfOSD(o.uuid)
+		if s.movedDisk == nil || disk == nil || node != s.movedDisk.to || disk.Name != spareBay || !s.isMovable(o) {
+			continue
+		}
+
+		home := *s.movedDisk
+		s.movedDisk = nil
+		if err := errors.Join(s.wait(2*time.Minute), s.idle()); err != nil {
+			return err
+		}
+		return errors.Join(s.checkCRUSHHosts(true), s.carry(o, home.node, home.name), s.idle())
+	}
+	return nil
+}
+
+// checkCRUSHHosts compares the CRUSH host of each running OSD with the node that has its disk. If mayBeReported is
+// true, the status may say instead that they differ.
+func (s *simulation) checkCRUSHHosts(mayBeReported bool) error {
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		return err
+	}
+	tree, noQuorum := cephosd.New(s.ceph).Tree(s.ctx)
+	reported := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCRUSHHostMismatch) != nil
+	if noQuorum != nil || reported && mayBeReported {
+		return nil
+	}
+
+	buckets := tree.Buckets("host")
+	for _, o := range s.osds() {
+		node, disk := s.sim.DiskOfOSD(o.uuid)
+		if bucket := buckets[fmt.Sprint("osd.", o.id)]; disk != nil && bucket != node && slices.Contains(s.ceph.RunningOSDs(), o.id) {
+			return fmt.Errorf("rule crush-host: osd.%d runs on %s and is in CRUSH host %s", o.id, node, bucket)
+		}
+	}
+	if reported {
+		return errors.New("rule crush-host: the status reports a mismatch that has ended")
+	}
+	return nil
+}
+
+// moveToFirstNode moves a disk of the last node, and returns its OSD once nothing more happens.
+func moveToFirstNode(t *testing.T, sh shape) (*simulation, osd) {
+	t.Helper()
+	s, err := history{shape: sh, Order: 1}.begin(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := s.osds()
+	o := all[slices.IndexFunc(all, func(o osd) bool { return spec.HostOf(o.Deployment) == s.node(sh.Nodes) })]
+
+	if err := errors.Join(s.carry(o, s.node(1), spareBay), s.wait(5*time.Minute), s.idle()); err != nil {
+		t.Fatalf("%v\n%s", err, s.log.String())
+	}
+	if !slices.Contains(s.ceph.RunningOSDs(), o.id) {
+		t.Fatalf("osd.%d does not run on its new node\n%s", o.id, s.conditions())
+	}
+	return s, o
+}
+
+// mismatch returns the message of the condition CRUSHHostMismatch, or "".
+func (s *simulation) mismatch() string {
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCRUSHHostMismatch); c != nil {
+		return c.Message
+	}
+	return ""
+}
+
+func TestMovedDiskJoinsTheCRUSHHostOfItsNode(t *testing.T) {
+	s, _ := moveToFirstNode(t, shape{3, "raw, one disk", "size 3"})
+	if err := s.checkCRUSHHosts(false); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestMovedDiskJoinsTheZoneOfItsNode(t *testing.T) {
+	testlevel.Slow(t)
+	s, o := moveToFirstNode(t, shape{3, "encrypted, zones", "size 3"})
+	tree, err := cephosd.New(s.ceph).Tree(s.ctx)
+	if got := tree.Location(o.id); err != nil || got["zone"] != "z1" || got["host"] != s.node(1) {
+		t.Errorf("osd.%d is at %v, error %v; want it in zone z1 and host %s", o.id, got, err, s.node(1))
+	}
+}
+
+func TestMovedDiskWaitsUntilItsOldHostHasRoom(t *testing.T) {
+	s, o := moveToFirstNode(t, shape{3, "raw, well filled", "size 3"})
+	for _, want := range []string{"redundancy is lower than Ceph reports", "above the nearfull ratio", fmt.Sprintf("osd.%d stays", o.id)} {
+		if !strings.Contains(s.mismatch(), want) {
+			t.Errorf("the condition says %q, want it to contain %q", s.mismatch(), want)
+		}
+	}
+	if s.checkCRUSHHosts(false) == nil {
+		t.Fatal("the OSD has left its CRUSH host, whose other disk cannot hold the data")
+	}
+
+	// The advice is to add a disk to the node that has lost one.
+	s.plug(s.node(3), "sdy")
+	if err := errors.Join(s.annotate(s.ctx, names.RescanAnnotation, "added"), s.wait(15*time.Minute), s.idle(), s.checkCRUSHHosts(false)); err != nil {
+		t.Errorf("%v\n%s", err, s.conditions())
+	}
+}

@@ -1,0 +1,103 @@
+package operator_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+)
+
+// answerAbout returns the output of why.
+func (w *world) answerAbout(subject string) string {
+	w.Helper()
+	answer, err := why.Ask(w.Context(), w.plugin, plugin.Target{Namespace: ns}, subject)
+	w.must(err)
+	var text strings.Builder
+	w.must(answer.Render(&text))
+	return text.String()
+}
+
+func TestWhyIgnoresEvictedPods(t *testing.T) {
+	w := newWorld(t)
+	var pods corev1.PodList
+	w.must(w.c.List(w.Context(), &pods))
+	for i, p := range pods.Items {
+		w.must(w.sim.AddEvictedPod(w.Context(), &p, "n1", []corev1.PodPhase{corev1.PodFailed, corev1.PodSucceeded}[i%2]))
+	}
+	w.settle()
+
+	for _, subject := range []string{"cluster", "osd.0", "osd.1", "mon.a", "mon.b", "pool/vms"} {
+		if answer := w.answerAbout(subject); !strings.Contains(answer, "No problem found") {
+			t.Errorf("why %s finds a problem:\n%s", subject, answer)
+		}
+	}
+}
+
+// The operator reports a CRUSH host that it has not chosen, leaves it alone, and gives a command that ends the mismatch.
+func TestNodeWithTwoCRUSHHostsIsReported(t *testing.T) {
+	const warning = "redundancy is lower than Ceph reports"
+	w := newWorld(t)
+	node, _ := w.diskOf(0)
+	elsewhere := 1
+	for other, _ := w.diskOf(elsewhere); other == node; other, _ = w.diskOf(elsewhere) {
+		elsewhere++
+	}
+	setLocation := func(location string) {
+		var d appsv1.Deployment
+		w.must(w.c.Get(w.Context(), client.ObjectKey{Namespace: ns, Name: spec.Name(0)}, &d))
+		d.Annotations[names.CrushLocationAnnotation] = location
+		w.must(w.c.Update(w.Context(), &d))
+	}
+	moveInCeph := func(args ...string) {
+		_, err := w.ceph.Mon(w.Context(), ceph.Cmd("osd crush move", "name", "osd.0", "args", args))
+		w.must(err)
+	}
+	expect := func(host string, reported bool) {
+		t.Helper()
+		w.settle()
+		w.settle()
+		tree, err := cephosd.New(w.ceph).Tree(w.Context())
+		if got := tree.Location(0)["host"]; err != nil || got != host {
+			t.Fatalf("osd.0 is in CRUSH host %s, error %v; want %s", got, err, host)
+		}
+		for subject, want := range map[string]bool{"cluster": reported, "pool/vms": reported, "osd.0": reported, fmt.Sprint("osd.", elsewhere): false} {
+			if answer := w.answerAbout(subject); strings.Contains(answer, warning) != want {
+				t.Errorf("want %q in why %s: %t\n%s", warning, subject, want, answer)
+			}
+		}
+	}
+	advised := func(pattern string) string {
+		t.Helper()
+		answer := w.answerAbout("cluster")
+		match := regexp.MustCompile("Do: .*" + pattern).FindStringSubmatch(answer)
+		if match == nil {
+			t.Fatalf("want the advice %q in:\n%s", pattern, answer)
+		}
+		return match[1]
+	}
+
+	setLocation("root=default host=shelf")
+	expect("shelf", true)
+	setLocation(advised(`annotate --overwrite deployment rook-ceph-osd-0 castellan.ceph.io/crush-location='(.*)'`))
+	expect(node, false)
+
+	moveInCeph("host=shelf")
+	expect("shelf", true)
+	moveInCeph(advised(`ceph osd crush move osd.0 (\S+)`))
+	expect(node, false)
+
+	// No pool takes copies from both roots.
+	moveInCeph("host=fast", "root=ssd")
+	expect("fast", false)
+}
