@@ -155,10 +155,10 @@ func TestAdoptionTakesNoDisk(t *testing.T) {
 	})
 	t.Run("that could not be used at first", func(t *testing.T) {
 		s := withSpares(t, "node1/sdc", "node2/sdc")
-		s.disks["node1/sdc"].Inventory = nil
+		s.disks["node1/sdc"].ReadError = "input/output error"
 		s.patch(cluster(), `spec: {storage: {nodes: [{name: node1}, {name: node2, config: {osdsPerDevice: many}}, {name: node3}]}}`)
 		s.expect("", "")
-		s.disks["node1/sdc"].Inventory = &device.Inventory{Available: true}
+		s.disks["node1/sdc"].ReadError = ""
 		s.patch(cluster(), `spec: {storage: {nodes: [{name: node1}, {name: node2}, {name: node3}]}}`)
 		s.rescan()
 		s.expect("", "node1/sdc node2/sdc")

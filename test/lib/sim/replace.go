@@ -16,8 +16,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
-	"github.com/castellan-storage/castellan/internal/node/osd/choice"
 	"github.com/castellan-storage/castellan/internal/node/osd/provision"
 	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/osd/swap"
@@ -122,7 +120,7 @@ func (w *World) replaceJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 			return true, err
 		}
 		w.mu.Lock()
-		fails := w.replacements.FailClose > 0 || req.Lost != nil && len(swap.Remains(*req.Lost, w.scanDevices(node))) > 0
+		fails := w.replacements.FailClose > 0 || req.Lost != nil && len(swap.Remains(*req.Lost, node.scan().Devices)) > 0
 		if w.replacements.FailClose > 0 {
 			w.replacements.FailClose--
 		} else {
@@ -186,7 +184,7 @@ func (w *World) makeJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod, no
 	}
 	report := provision.Report{State: provision.Completed}
 	w.mu.Lock()
-	osds, _ := provision.ActiveOSDs(inspect.Result{Found: found(node), Devices: w.scanDevices(node)}, req.FSID, append(req.Pending, wire.Pending{OSD: req.OSD, UUID: req.OldUUID}))
+	osds, _ := provision.ActiveOSDs(node.scan(), req.FSID, append(req.Pending, wire.Pending{OSD: req.OSD, UUID: req.OldUUID}))
 	w.mu.Unlock()
 	report.OSDs = osds
 	m, merr := statusmap.Map(statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}, report)
@@ -238,12 +236,12 @@ func (w *World) make(ctx context.Context, node *Node, req wire.Replace, replaced
 	}
 	o, exists := m.Find(req.OSD)
 	claimed := exists && !o.Destroyed() && o.UUID != req.OldUUID
-	if claimed && slices.ContainsFunc(found(node), func(f device.Found) bool { return f.ID == req.OSD && f.UUID == o.UUID && f.Role == device.RoleBlock }) {
+	if claimed && slices.ContainsFunc(node.scan().Found, func(f device.Found) bool { return f.ID == req.OSD && f.UUID == o.UUID && f.Role == device.RoleBlock }) {
 		replaced.UUID, replaced.Slot, replaced.SlotUUID = o.UUID, wire.SlotNew, o.UUID // made by an earlier run
 		return nil
 	}
-	if req.EraseOld && o.Destroyed() && disk != nil && disk.OSD != nil && disk.OSD.UUID == req.OldUUID {
-		disk.OSD = nil
+	if (req.EraseOld || req.Data != nil) && o.Destroyed() && disk != nil && disk.OSD != nil && disk.OSD.UUID == req.OldUUID {
+		disk.OSD, req.Data = nil, nil
 	}
 	switch {
 	case claimed:
@@ -298,49 +296,4 @@ func (w *World) fail(ctx context.Context, f Failure, id int, uuid string, key ce
 		}
 	}
 	return errors.New(f.Message)
-}
-
-// found lists what is on a node's disks.
-func found(node *Node) []device.Found {
-	var out []device.Found
-	for _, d := range node.Disks {
-		for _, v := range d.Volumes {
-			out = append(out, device.Found{OSD: v.OSD, Path: "/dev/" + v.VG + "/" + v.Name, Mode: "lvm", Encrypted: v.Encrypted,
-				VG: v.VG, LV: v.Name, LVUUID: v.UUID, LVSize: v.Size, DeviceClass: v.Class, Devices: []string{d.Path}})
-		}
-		if d.OSD == nil {
-			continue
-		}
-		mode := "raw"
-		if d.Encrypted {
-			mode = "lvm"
-		}
-		out = append(out, device.Found{OSD: *d.OSD, Path: d.Path, Mode: mode, Encrypted: d.Encrypted})
-	}
-	return out
-}
-
-// pendingFacts adds the reservations of pending replacements to the device selection input.
-func pendingFacts(facts choice.Facts, req wire.Provision, devices []device.Device) (choice.Facts, *wire.Outcome) {
-	out := swap.Find(req.Pending, devices, req.Volumes...)
-	out = swap.Withhold(out, req.Pending, devices, req.Adopted)
-	out = swap.AddSwapped(out, req.Occupants, devices, req.Adopted, req.Volumes...)
-	if len(req.Pending)+len(out.Swapped) == 0 {
-		return facts, nil
-	}
-	held := map[string]string{}
-	for k, v := range out.Reserved {
-		held[k] = v
-	}
-	for k, v := range req.Reserved {
-		held[k] = v
-	}
-	facts.Reserved = held
-	return facts, &out
-}
-
-// withoutReplaced drops the old OSDs of pending replacements.
-func withoutReplaced(results []wire.OSD, slots []wire.Pending) []wire.OSD {
-	old := swap.OldUUIDs(slots)
-	return slices.DeleteFunc(results, func(r wire.OSD) bool { return slices.Contains(old, r.UUID) })
 }

@@ -33,7 +33,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/osd/choice"
-	"github.com/castellan-storage/castellan/internal/node/osd/prepare"
 	"github.com/castellan-storage/castellan/internal/node/osd/provision"
 	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
@@ -52,6 +51,10 @@ type Disk struct {
 	Volumes []Volume
 	// Keys is set for the encrypted volume of a PVC whose key is in a Secret.
 	Keys KeySlots
+	// ReadError, if set, is the error of every read. No OSD runs on such a disk, and none is found on it.
+	ReadError string
+	// id distinguishes disks that have the same serial number, or none.
+	id string
 	// claim is the PVC for which a volume was provisioned.
 	claim types.UID
 }
@@ -269,6 +272,7 @@ func (w *World) AddDisk(node, name string) *Disk {
 		Name: name, Path: "/dev/" + name, Type: device.Disk, Size: 10 << 30, HasNode: true, Serial: fmt.Sprintf("SERIAL%d", w.serial),
 		Slot: fmt.Sprintf("slot-%s-%s", node, name), Inventory: &device.Inventory{Available: true},
 	}}
+	d.id = d.Serial
 	w.nodes[node].Disks = append(w.nodes[node].Disks, d)
 	w.needsStep.Store(true)
 	return d
@@ -631,7 +635,7 @@ func (w *World) CanRun(p *corev1.Pod) bool {
 	for _, v := range p.Spec.Volumes {
 		broken = broken || v.PersistentVolumeClaim != nil && w.broken["volume "+v.PersistentVolumeClaim.ClaimName]
 	}
-	return n != nil && n.Alive && p.DeletionTimestamp == nil && !kube.PodEnded(p) && !broken && n.hasVolumes(uuid)
+	return n != nil && n.Alive && p.DeletionTimestamp == nil && !kube.PodEnded(p) && !broken && n.hasVolumes(uuid) && !n.failsToRead(uuid)
 }
 
 // daemonOf is Ceph's name of a pod's daemon, "" for other pods.
@@ -942,18 +946,18 @@ func (w *World) provision(ctx context.Context, node *Node, req wire.Provision) (
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	wipeable := choice.Wipeable(w.scanDevices(node), sel, choice.FactsOf(req))
+	wipeable := choice.Wipeable(node.scan().Devices, sel, choice.FactsOf(req))
 	for _, d := range node.Disks {
 		if d.OSD != nil && slices.Contains(req.Wipe, wipeable[d.OSD.UUID]) {
 			d.OSD = nil
 		}
 	}
-	devices := w.scanDevices(node)
-	facts, swaps := pendingFacts(choice.FactsOf(req), req, devices)
-	verdicts := choice.Choose(devices, sel, facts)
-	r := provision.Report{State: provision.Completed, Swaps: swaps}
-	for _, v := range verdicts {
-		r.Devices = append(r.Devices, wire.Device{Path: v.Device.Path, Type: v.Device.Type, Size: v.Device.Size, Serial: v.Device.Serial, Use: v.Use, Reason: v.Reason, Message: v.Message, Foreign: v.Foreign, Withheld: v.Withheld})
+	selected, err := provision.Select(ctx, hardware{node}, sel, choice.FactsOf(req))
+	if err != nil {
+		return provision.Report{}, err
+	}
+	r := provision.Report{State: provision.Completed, Swaps: selected.Swaps, Devices: selected.Devices()}
+	for _, v := range selected.Verdicts {
 		if !v.Use {
 			continue
 		}
@@ -980,26 +984,9 @@ func (w *World) provision(ctx context.Context, node *Node, req wire.Provision) (
 			}
 		}
 	}
-	r.OSDs, r.Problems = prepare.Results(found(node), w.scanDevices(node), req.FSID)
-	r.OSDs = withoutReplaced(r.OSDs, req.Pending)
+	r.OSDs, r.Problems = provision.ActiveOSDs(node.scan(), req.FSID, req.Pending)
+	r.Problems = append(selected.Observed.Problems(), r.Problems...)
 	return r, nil
-}
-
-func (w *World) scanDevices(node *Node) []device.Device {
-	var devices []device.Device
-	for _, d := range node.Disks {
-		x := d.Device
-		if d.OSD != nil {
-			x.OSDs, x.FSType = []device.OSD{*d.OSD}, "ceph_bluestore"
-			x.Inventory = &device.Inventory{Rejected: []string{"Has BlueStore device label"}}
-		}
-		for _, v := range d.Volumes {
-			x.OSDs, x.FSType = append(x.OSDs, v.OSD), "LVM2_member"
-			x.Inventory = &device.Inventory{Rejected: []string{"LVM detected"}}
-		}
-		devices = append(devices, x)
-	}
-	return devices
 }
 
 // Eventually waits until try succeeds.

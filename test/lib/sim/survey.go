@@ -32,8 +32,8 @@ func (w *World) Survey(p *corev1.Pod, current wire.FoundStore) (survey wire.Surv
 		survey.Stores = append(survey.Stores, store)
 	}
 	if pvc == nil {
-		node := w.nodes[p.Spec.NodeName]
-		survey.OSDs, _ = prepare.Results(found(node), w.scanDevices(node), current.FSID)
+		scanned := w.nodes[p.Spec.NodeName].scan()
+		survey.OSDs, _ = prepare.Results(scanned.Found, scanned.Devices, current.FSID)
 	}
 	return survey
 }

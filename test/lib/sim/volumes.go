@@ -49,6 +49,14 @@ func (n *Node) hasVolumes(uuid string) bool {
 	return true
 }
 
+// failsToRead reports whether a disk with a part of an OSD is unreadable.
+func (n *Node) failsToRead(uuid string) bool {
+	return slices.ContainsFunc(n.Disks, func(d *Disk) bool {
+		whole := d.OSD != nil && d.OSD.UUID == uuid
+		return d.ReadError != "" && (whole || d.volume(uuid, device.RoleBlock) != nil || d.volume(uuid, device.RoleDB) != nil)
+	})
+}
+
 func (n *Node) needs(uuid string, roles ...device.Role) {
 	if n.Needs == nil {
 		n.Needs = map[string][]device.Role{}
@@ -79,11 +87,11 @@ func (w *World) volumes(ctx context.Context, node *Node, v choice.Verdict, fsid 
 			return err
 		}
 		osd := device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: device.RoleBlock}
-		disk.Volumes = append(disk.Volumes, Volume{OSD: osd, VG: "ceph-" + disk.Serial, Name: "osd-block-" + uuid, UUID: "lv-" + uuid, Size: disk.Size / uint64(per), Encrypted: v.Config.Encrypted})
+		disk.Volumes = append(disk.Volumes, Volume{OSD: osd, VG: disk.volumeGroup(), Name: "osd-block-" + uuid, UUID: "lv-" + uuid, Size: disk.Size / uint64(per), Encrypted: v.Config.Encrypted})
 		node.needs(uuid, device.RoleBlock)
 		if meta != nil {
 			osd.Role = device.RoleDB
-			meta.Volumes = append(meta.Volumes, Volume{OSD: osd, VG: "ceph-" + meta.Serial, Name: "osd-db-" + uuid, UUID: "lv-db-" + uuid, Size: 1 << 30, Encrypted: v.Config.Encrypted})
+			meta.Volumes = append(meta.Volumes, Volume{OSD: osd, VG: meta.volumeGroup(), Name: "osd-db-" + uuid, UUID: "lv-db-" + uuid, Size: 1 << 30, Encrypted: v.Config.Encrypted})
 			node.needs(uuid, device.RoleBlock, device.RoleDB)
 		}
 	}
@@ -94,7 +102,7 @@ func (w *World) volumes(ctx context.Context, node *Node, v choice.Verdict, fsid 
 // the DB on a new one. It rejects the same requests as castellan-node.
 func (w *World) rebuild(ctx context.Context, node *Node, disk *Disk, req wire.Replace, uuid string, key ceph.Secret, replaced *wire.Replaced) error {
 	osd := device.OSD{ID: req.OSD, UUID: uuid, FSID: req.FSID, Role: device.RoleBlock}
-	block := Volume{OSD: osd, VG: "ceph-" + disk.Serial, Name: volume.BlockName(req.FSID, req.OldUUID), UUID: "lv-" + uuid, Size: disk.Size, Encrypted: req.Encrypted}
+	block := Volume{OSD: osd, VG: disk.volumeGroup(), Name: volume.BlockName(req.FSID, req.OldUUID), UUID: "lv-" + uuid, Size: disk.Size, Encrypted: req.Encrypted}
 	keep := disk.Volumes
 	if req.Data != nil {
 		i := slices.IndexFunc(disk.Volumes, func(v Volume) bool { return v.VG == req.Data.VG && v.Name == req.Data.Name })
@@ -128,7 +136,7 @@ func (w *World) rebuild(ctx context.Context, node *Node, disk *Disk, req wire.Re
 	if db != nil {
 		osd.Role = device.RoleDB
 		db.Volumes = slices.DeleteFunc(db.Volumes, func(v Volume) bool { return v.OSD.UUID == req.OldUUID })
-		db.Volumes = append(db.Volumes, Volume{OSD: osd, VG: "ceph-" + db.Serial, Name: req.DB.Name, UUID: "lv-db-" + uuid, Size: req.DB.Size, Encrypted: req.Encrypted})
+		db.Volumes = append(db.Volumes, Volume{OSD: osd, VG: db.volumeGroup(), Name: req.DB.Name, UUID: "lv-db-" + uuid, Size: req.DB.Size, Encrypted: req.Encrypted})
 		node.needs(uuid, device.RoleBlock, device.RoleDB)
 	}
 	replaced.UUID = uuid
@@ -147,7 +155,7 @@ func (n *Node) database(req wire.Replace) (*Disk, error) {
 	for _, d := range n.Disks {
 		switch {
 		case req.DBDevice != "" && d.Matches(req.DBDevice):
-			if req.DBSerial != "" && d.Serial != req.DBSerial || d.OSD != nil || slices.ContainsFunc(d.Volumes, func(v Volume) bool { return v.OSD.Role == device.RoleBlock || v.VG != "ceph-"+d.Serial }) {
+			if req.DBSerial != "" && d.Serial != req.DBSerial || d.OSD != nil || slices.ContainsFunc(d.Volumes, func(v Volume) bool { return v.OSD.Role == device.RoleBlock || v.VG != d.volumeGroup() }) {
 				return nil, fmt.Errorf("%s is not the metadata device that is meant", req.DBDevice)
 			}
 			return d, nil

@@ -47,10 +47,15 @@ type Report struct {
 // Reporter stores the report where the operator reads it.
 type Reporter func(ctx context.Context, r Report) error
 
-// Node provides the device operations that provisioning needs.
-type Node interface {
+// Scanner reads a node's devices.
+type Scanner interface {
 	Scan(ctx context.Context) (inspect.Result, error)
 	Inventory(ctx context.Context, path string) (device.Inventory, error)
+}
+
+// Node provides the device operations that provisioning needs.
+type Node interface {
+	Scanner
 	CheckUnused(ctx context.Context, d device.Device) error
 	// Hold verifies a device's identity and prevents reuse of its name until release is called.
 	Hold(ctx context.Context, d device.Device) (release func(), err error)
@@ -78,14 +83,15 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 
 	// Unfinished attempts are rolled back before the scan, so that their disks are blank again and can be chosen.
 	recoveryProblems := preparer.Recover(ctx)
-	observed, verdicts, err := scanAndSelect(ctx, node, sel, facts)
+	selected, err := Select(ctx, node, sel, facts)
 	if err != nil {
 		failed := Report{State: Failed, Message: err.Error()}
 		return failed, errors.Join(err, report(ctx, failed))
 	}
+	observed := selected.Observed
 	problems := append(recoveryProblems, observed.Problems()...)
 
-	commands := prepare.Commands(verdicts, observed.Devices)
+	commands := prepare.Commands(selected.Verdicts, observed.Devices)
 	wanted := 0
 	for _, c := range commands {
 		wanted += c.OSDs
@@ -98,7 +104,7 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 	before := observed
 	if len(commands) > 0 {
 		if observed, err = node.Scan(ctx); err != nil {
-			failed := Report{State: Failed, Message: "after preparing: " + err.Error(), Devices: reportedDevices(verdicts), Problems: problems}
+			failed := Report{State: Failed, Message: "after preparing: " + err.Error(), Devices: selected.Devices(), Problems: problems}
 			return failed, errors.Join(err, report(ctx, failed))
 		}
 	}
@@ -107,8 +113,8 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 	final := Report{
 		State:    Completed,
 		OSDs:     osds,
-		Swaps:    reportedSwaps(facts, observed),
-		Devices:  reportedDevices(verdicts),
+		Swaps:    selected.Swaps,
+		Devices:  selected.Devices(),
 		Problems: append(problems, skipped...),
 	}
 	if made := countNewOSDs(before, observed, facts.FSID); made < wanted {
@@ -124,15 +130,24 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 	return final, nil
 }
 
-// scanAndSelect scans the devices, inventories the candidates and returns the verdicts.
-func scanAndSelect(ctx context.Context, node Node, sel choice.Selection, facts choice.Facts) (inspect.Result, []choice.Verdict, error) {
+// Selected is what a scan has found and decided, before anything is written.
+type Selected struct {
+	Observed inspect.Result
+	Verdicts []choice.Verdict
+	// Swaps is as in Report.
+	Swaps *wire.Outcome
+}
+
+// Select scans the devices, finds the disks of replacements, and gives every device a verdict. It writes nothing.
+func Select(ctx context.Context, node Scanner, sel choice.Selection, facts choice.Facts) (Selected, error) {
 	observed, err := node.Scan(ctx)
 	if err != nil {
-		return inspect.Result{}, nil, err
+		return Selected{}, err
 	}
 
 	// The disks of replacements are reserved before anything is chosen, or they would become new OSDs.
-	facts.Reserved = mergeReservations(facts.Reserved, findReplacementDisks(facts, observed).Reserved)
+	swaps := findReplacementDisks(facts, observed)
+	facts.Reserved = mergeReservations(facts.Reserved, swaps.Reserved)
 	verdicts := choice.Choose(observed.Devices, sel, facts)
 
 	// The first choice only shows which devices are worth an inventory. A device whose inventory fails counts as rejected.
@@ -159,7 +174,12 @@ func scanAndSelect(ctx context.Context, node Node, sel choice.Selection, facts c
 	if inventoried {
 		verdicts = choice.Choose(observed.Devices, sel, facts)
 	}
-	return observed, verdicts, nil
+
+	selected := Selected{Observed: observed, Verdicts: verdicts}
+	if len(facts.Pending)+len(swaps.Swapped) > 0 {
+		selected.Swaps = &swaps
+	}
+	return selected, nil
 }
 
 // executeAll runs the raw commands concurrently, since each has its own device, then the others
@@ -315,9 +335,10 @@ func countNewOSDs(before, after inspect.Result, fsid string) int {
 	return n
 }
 
-func reportedDevices(verdicts []choice.Verdict) []wire.Device {
-	devices := make([]wire.Device, 0, len(verdicts))
-	for _, v := range verdicts {
+// Devices returns the verdicts as the report lists them.
+func (s Selected) Devices() []wire.Device {
+	devices := make([]wire.Device, 0, len(s.Verdicts))
+	for _, v := range s.Verdicts {
 		d := v.Device
 		devices = append(devices, wire.Device{
 			Path: d.Path, Type: d.Type, Size: d.Size, Serial: d.Serial, WWN: d.WWN, Model: d.Model, ByID: d.ByID(), Slot: d.Slot, Enclosure: d.Enclosure, Bay: d.Bay,

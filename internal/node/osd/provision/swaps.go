@@ -22,15 +22,6 @@ func ActiveOSDs(observed inspect.Result, fsid string, pending []wire.Pending) (o
 	return slices.DeleteFunc(osds, func(o wire.OSD) bool { return slices.Contains(old, o.UUID) }), skipped
 }
 
-// reportedSwaps returns the outcome for the report, or nil if there is nothing to report.
-func reportedSwaps(facts choice.Facts, scanned inspect.Result) *wire.Outcome {
-	out := findReplacementDisks(facts, scanned)
-	if len(facts.Pending)+len(out.Swapped) == 0 {
-		return nil
-	}
-	return &out
-}
-
 // findReplacementDisks calls swap.Find, treating disks with only leftovers of an interrupted replacement as blank.
 // The next attempt clears them.
 func findReplacementDisks(facts choice.Facts, scanned inspect.Result) wire.Outcome {
