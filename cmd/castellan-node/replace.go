@@ -47,10 +47,10 @@ func writeTermination(err error) error {
 	return err
 }
 
-// closeCmd closes the dm-crypt mappings of a stopped OSD.
+// closeCmd closes the dm-crypt mappings of a stopped OSD, and makes the last checks before it is destroyed.
 func closeCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "close", Short: "Close the dm-crypt mappings of an OSD's volumes", Args: cobra.NoArgs,
+		Use: "close", Short: "Close the dm-crypt mappings of an OSD's volumes, and check its new disk", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var req wire.Close
 			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
@@ -76,8 +76,23 @@ func closeMappings(ctx context.Context, req wire.Close) error {
 		}
 		fmt.Printf("osd.%d: its device is lost\n", req.OSD)
 	}
+	if req.Check != nil {
+		if err := checkNewDisk(ctx, *req.Check); err != nil {
+			return fmt.Errorf("osd.%d: %w", req.OSD, err)
+		}
+		fmt.Printf("osd.%d: its new disk has passed the checks\n", req.OSD)
+	}
 	fmt.Printf("osd.%d: closed %d mappings [%s]; none of its %d volumes is mapped\n", req.OSD, len(closed), strings.Join(closed, " "), len(req.LVs))
 	return nil
+}
+
+func checkNewDisk(ctx context.Context, req wire.Replace) error {
+	node, runner, err := renewHost(ctx, req)
+	if err != nil {
+		return err
+	}
+	req.Volumes = resolve(req.Volumes)
+	return renew.Check(ctx, node, runner, req)
 }
 
 func cryptHost() crypt.Host {
@@ -98,28 +113,37 @@ func replaceCmd() *cobra.Command {
 	}
 }
 
-func replaceOSD(ctx context.Context, req wire.Replace) error {
+// renewHost sets up the tools that recreate an OSD.
+func renewHost(ctx context.Context, req wire.Replace) (renew.Host, run.Exec, error) {
 	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(req.AllowLoop)}
 	scanner, err := inspect.Node{Root: "/", Run: runner}.AvoidStalled(ctx)
 	if err != nil {
-		return err
+		return renew.Host{}, runner, err
 	}
 	if err := setUpCephTools(ctx, scanner, req.FSID, req.MonHost); err != nil {
+		return renew.Host{}, runner, err
+	}
+
+	uid, gid, err := cephUser()
+	node := renew.Host{
+		Root: "/", Node: scanner, Host: cryptHost(),
+		Raw:  &rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, CheckBlank: scanner.CheckBlank},
+		Keys: runner,
+	}
+	return node, runner, err
+}
+
+func replaceOSD(ctx context.Context, req wire.Replace) error {
+	node, runner, err := renewHost(ctx, req)
+	if err != nil {
 		return err
 	}
 	client, err := statusmap.InCluster()
 	if err != nil {
 		return err
 	}
-	uid, gid, err := cephUser()
-	if err != nil {
-		return err
-	}
-	node := renew.Host{
-		Root: "/", Node: scanner, Host: cryptHost(),
-		Raw:  &rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, CheckBlank: scanner.CheckBlank},
-		Keys: runner,
-	}
+
+	req.Volumes = resolve(req.Volumes)
 	out, err := renew.Run(ctx, node, runner, req, time.Now)
 	if err := cryptHost().RemoveDead(ctx); err != nil {
 		out.Warnings = append(out.Warnings, err.Error())
@@ -179,12 +203,19 @@ func watchCmd() *cobra.Command {
 			}
 			tick := time.NewTicker(pollInterval)
 			defer tick.Stop()
-			what, err := watch.Host{Root: "/"}.Wait(cmd.Context(), req.Known, events, tick.C)
+
+			ctx := cmd.Context()
+			if req.TimeoutSeconds > 0 {
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(ctx, time.Duration(req.TimeoutSeconds)*time.Second)
+				defer cancel()
+			}
+			what, err := watch.Host{Root: "/"}.Wait(ctx, req.Known, events, tick.C)
 			if err != nil {
 				return writeTermination(err)
 			}
 			if what == "" {
-				what = "terminated"
+				what = "terminated, or due for a scan"
 			}
 			fmt.Println(what)
 			return nil

@@ -212,7 +212,7 @@ func osdCmd(c *connection) *cobra.Command {
 
 func replaceCmd(c *connection) *cobra.Command {
 	var with, confirm string
-	var watch, metadata, fewer, loss bool
+	var watch, metadata, sameDisk, fewer, loss bool
 	cmd := &cobra.Command{
 		Use: "replace ID...", Short: "Replace the disk of an OSD, or its metadata device; OSDs keep their ids",
 		Long: `Replace the disk of an OSD, which keeps its id: its data is moved to other OSDs, it is
@@ -222,10 +222,14 @@ is plugged in, or named by --with. If several OSDs share the disk, list them all
 If the data has nowhere to go, the OSD is replaced in place: it is destroyed once the new disk
 is there and Ceph has all data without the old one. A working disk then needs --one-copy-fewer.
 
+With --same-disk no disk is swapped. The OSD is erased and rebuilt on its own disk, after
+the same checks. Use it if the OSD's store is damaged and the disk is sound.
+
 With --metadata the device that holds the OSD's database is replaced, and all OSDs that
 have their database on it are rebuilt, with their ids, on their existing data disks.`,
 		Example: `  kubectl castellan osd replace 5 --watch
   kubectl castellan osd replace 3 4
+  kubectl castellan osd replace 5 --same-disk
   kubectl castellan osd replace 5 --metadata
   kubectl castellan osd replace status`,
 		Args: cobra.MinimumNArgs(1),
@@ -233,6 +237,8 @@ have their database on it are rebuilt, with their ids, on their existing data di
 			switch {
 			case loss && fewer:
 				return errors.New("--one-copy-fewer is for a working disk and --accept-loss for a dead one: choose one")
+			case sameDisk && (with != "" || metadata || loss):
+				return errors.New("--same-disk rebuilds an OSD whose data is elsewhere on its own disk: it takes no --with, --metadata or --accept-loss")
 			case metadata && len(args) > 1:
 				return errors.New("--metadata takes one OSD: the others on its metadata device are included automatically")
 			}
@@ -245,6 +251,9 @@ have their database on it are rebuilt, with their ids, on their existing data di
 			}
 
 			opt := plugin.ReplaceOptions{With: with, Confirm: confirm}
+			if sameDisk {
+				opt.With = spec.SameDisk
+			}
 			if fewer {
 				opt.Consent = spec.OneCopyFewer
 			}
@@ -268,6 +277,7 @@ have their database on it are rebuilt, with their ids, on their existing data di
 		}),
 	}
 	cmd.Flags().StringVar(&with, "with", "", "the new disk, as /dev/disk/by-id/... (default: detect it)")
+	cmd.Flags().BoolVar(&sameDisk, "same-disk", false, "erase the OSD and rebuild it on its own disk")
 	cmd.Flags().BoolVar(&metadata, "metadata", false, "replace the device that holds the OSD's database, with all OSDs on it")
 	cmd.Flags().BoolVar(&fewer, "one-copy-fewer", false, "if a working disk cannot be drained, run with one copy fewer until the new disk is filled")
 	cmd.Flags().BoolVar(&loss, "accept-loss", false, "if the device is dead, data stored only on it may be lost")

@@ -302,6 +302,10 @@ const (
 	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
 	DeviceLostAnnotation = "castellan.ceph.io/device-lost"
 
+	// CheckedAttemptAnnotation identifies a Job that succeeds only if the new disk of the attempt with this number is usable.
+	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
+	CheckedAttemptAnnotation = "castellan.ceph.io/checked-attempt"
+
 	// RequestedAtAnnotation is the Job's creation time by the operator's clock.
 	// +on=Job of an OSD replacement +setBy=operator
 	RequestedAtAnnotation = "castellan.ceph.io/requested-at"

@@ -12,7 +12,8 @@ const (
 	// +on=OSD Deployment +setBy=user
 	ReplaceMetadataDeviceAnnotation = "osd.rook.io/replace-metadata-device"
 
-	// ReplaceWithAnnotation names the new disk, by a path under /dev.
+	// ReplaceWithAnnotation names the new disk, by a path under /dev. The value same-disk erases the OSD and rebuilds it
+	// on its own disk.
 	// +on=OSD Deployment +setBy=user
 	ReplaceWithAnnotation = "osd.rook.io/replace-with"
 

@@ -36,6 +36,8 @@ type Progress struct {
 	abandoned bool
 	// removed is the same for a removal.
 	removed bool
+	// sameDisk is true if the request, when it was last seen, was to rebuild the OSD on its own disk.
+	sameDisk bool
 	// amended is true if the request took the place of a refused one.
 	amended bool
 	// intact is true if the OSD was last seen waiting for its disk in place, so that it was not destroyed.
@@ -64,7 +66,15 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 	if previous.intact && last == cephv1.OSDReplacementReadyForSwap {
 		last = cephv1.OSDReplacementAccepted // the replacement can still end without a new disk
 	}
+	sameDisk := previous.sameDisk
+	if o.Deployment != nil && o.hasRequest() {
+		sameDisk = spec.OnSameDisk(o.Deployment.Annotations)
+	}
 	v := evaluatePresent(name, o, last, begun, now)
+	v.sameDisk = sameDisk
+	if v.Done && sameDisk {
+		v.Line = strings.Replace(v.Line, "its new disk", "its own disk", 1)
+	}
 	v.amended = previous.amended
 	v.abandoned = previous.abandoned
 	v.removed = previous.removed

@@ -17,7 +17,7 @@ import (
 
 // ReplaceOptions are the flags of osd replace.
 type ReplaceOptions struct {
-	// With is the new device's path, or "".
+	// With is the new device's path, spec.SameDisk, or "".
 	With    string
 	Consent spec.Consent
 	// Confirm is the value of --confirm, which spec.AcceptLoss requires.

@@ -105,14 +105,18 @@ func (o OSD) checkDeployment() error {
 	return nil
 }
 
-// RequestReplace builds a request to replace the OSD's disk. with is the new disk's path, or "" to
+// RequestReplace builds a request to replace the OSD's disk. with is the new disk's path, spec.SameDisk, or "" to
 // detect it. Repeating the request can only change that path, or give another consent.
 func RequestReplace(o OSD, with string, consent spec.Consent) (Request, error) {
 	if err := o.checkDeployment(); err != nil {
 		return Request{}, err
 	}
-	if err := checkDevice(with); err != nil {
+	if err := checkDevice(with); err != nil && with != spec.SameDisk {
 		return Request{}, err
+	}
+	if with == spec.SameDisk && o.accepted().Together && !o.replacesMetadata() {
+		return Request{}, fmt.Errorf("osd.%d is being replaced together with the other OSDs on its disk: cancel that first, "+
+			"or, if they are destroyed, wipe the disk and name it with --with", o.ID)
 	}
 	if o.replacesMetadata() {
 		return Request{}, fmt.Errorf("the metadata device of osd.%d is being replaced: replace its disk when that is done", o.ID)
@@ -123,12 +127,22 @@ func RequestReplace(o OSD, with string, consent spec.Consent) (Request, error) {
 	r := Request{Set: map[string]string{}}
 	if !o.replaceRequested() || o.lacks(consent) {
 		r.Set[names.ReplaceAnnotation] = consent.Added(spec.Confirmation(o.ID))
-		r.Remove = o.outdatedRefusal()
 		r.Message = fmt.Sprintf("osd.%d: replacement requested%s", o.ID, consequences[consent])
 	} else {
 		r.Message = fmt.Sprintf("osd.%d: its replacement was already requested", o.ID)
 	}
 	o.addNewDevice(&r, with)
+
+	// A request without --same-disk is one for a swap. Only the consent to stop a working OSD adds to a rebuild.
+	addsConsent := consent == spec.OneCopyFewer && o.replaceRequested()
+	if with == "" && spec.OnSameDisk(o.Deployment.Annotations) && !addsConsent {
+		r.Remove = append(r.Remove, names.ReplaceWithAnnotation)
+		r.Message += ", and is no longer on the same disk"
+	}
+
+	if !r.Empty() {
+		r.Remove = append(r.Remove, o.outdatedRefusal()...)
+	}
 	return r, nil
 }
 
@@ -160,7 +174,7 @@ func (o OSD) outdatedRefusal() []string {
 func (o OSD) addNewDevice(r *Request, with string) {
 	if with != "" && o.annotation(names.ReplaceWithAnnotation) != with {
 		r.Set[names.ReplaceWithAnnotation] = with
-		r.Message += fmt.Sprintf(", using %s", with)
+		r.Message += ", using " + strings.Replace(with, spec.SameDisk, "its own disk, which is erased", 1)
 	}
 }
 

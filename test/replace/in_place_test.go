@@ -327,7 +327,7 @@ func TestInPlaceBadInput(t *testing.T) {
 		"a controller hides the disks": of(awaitsSwap, bs.minutes(10), steps(bs.intact(), bs.putBack("n3"), bs.withdraw(2), bs.asBefore(2), bs.allCopies())),
 		"a controller hides both disks of a node": {small, slices.Concat(steps(bs.guard(true), hide, bs.replace(0, 1)), bs.minutes(10),
 			steps(bs.is(0, readyForSwap, "you can cancel"), bs.intact(), bs.withdraw(0, 1), reveal, bs.asBefore(0, 1), bs.allCopies()))},
-		"the new disk is smaller": of(awaitsSwap, steps(bs.insert("n3", func(d *sim.Disk) { d.Size = d.Size * 3 / 4 }),
+		"the new disk is too small": of(steps(bs.fillSingle(70)), awaitsSwap, steps(bs.insert("n3", func(d *sim.Disk) { d.Size = d.Size * 3 / 4 }),
 			bs.is(2, readyForSwap, "insert a larger disk"), bs.intact(), bs.insert("n3"), bs.done(2))),
 		"the new disk holds data": of(awaitsSwap, steps(bs.insert("n3", func(d *sim.Disk) { d.FSType = "ext4" }),
 			bs.is(2, readyForSwap, "holds a ext4 signature"), bs.intact(), bs.insert("n3"), bs.done(2))),
@@ -343,9 +343,8 @@ func TestInPlaceBadInput(t *testing.T) {
 	})
 }
 
-func TestInPlaceOnPVCs(t *testing.T) {
-	testlevel.Slow(t)
-	bs := fixtures{}
+// threeOnPVCs has three hosts with one OSD on PVCs each.
+func threeOnPVCs() options {
 	o := onPVCs(false)
 	four := o.change
 	o.nodes, o.name = 3, "three on PVCs"
@@ -353,6 +352,13 @@ func TestInPlaceOnPVCs(t *testing.T) {
 		four(cl)
 		cl.Spec.Storage.StorageClassDeviceSets[0].Count = 3
 	}
+	return o
+}
+
+func TestInPlaceOnPVCs(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	o := threeOnPVCs()
 	class := func(name string) kittest.Act {
 		return bs.editSet(func(s *deviceSet) { s.VolumeClaimTemplates[0] = template("data", name, "10Gi") })
 	}

@@ -227,7 +227,7 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 	}
 }
 
-// checkForcedDestroy checks a destroy that skips Ceph's own check: the OSD has no pod, and its node has a blank disk.
+// checkForcedDestroy checks a destroy that skips Ceph's own check: the OSD has no pod, and its node has a usable disk for it.
 // check finds out whether data was lost.
 func (b *fixture) checkForcedDestroy(ctx context.Context, id int) {
 	var d appsv1.Deployment
@@ -241,8 +241,12 @@ func (b *fixture) checkForcedDestroy(ctx context.Context, id int) {
 		b.violation("rule safe-destroy: osd.%d is destroyed by force with %d pods, want none (%v)", id, len(pods.Items), err)
 	}
 
-	blank := func(d *sim.Disk) bool { return d.OSD == nil && len(d.Volumes) == 0 && d.FSType == "" }
-	if d.Labels[names.PVCLabel] == "" && !slices.ContainsFunc(b.sim.Disks(spec.HostOf(&d)), blank) {
+	usable := func(disk *sim.Disk) bool {
+		own := spec.OnSameDisk(d.Annotations)
+		blank := disk.OSD == nil && len(disk.Volumes) == 0 && disk.FSType+disk.PartTable == ""
+		return (own || blank) && disk.ReadError+disk.WriteError == ""
+	}
+	if d.Labels[names.PVCLabel] == "" && !slices.ContainsFunc(b.sim.Disks(spec.HostOf(&d)), usable) {
 		b.violation("rule safe-destroy: osd.%d is destroyed by force before its new disk is there", id)
 	}
 }

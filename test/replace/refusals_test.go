@@ -42,6 +42,7 @@ func refusedRequests() map[string][]func(*check.Request) {
 		"NotMigratable": {func(r *check.Request) {
 			r.Operation, r.Confirmed, r.MigrationBlocker = spec.Migrate, true, "a partition"
 		}},
+		"NotRebuildable":   {func(r *check.Request) { r.SameDisk, r.MigrationBlocker = true, "a partition" }},
 		"NoSuchOSD":        {func(r *check.Request) { r.Exists = false }},
 		"AlreadyDestroyed": {func(r *check.Request) { r.Destroyed = true }},
 		"OnPVC":            {func(r *check.Request) { r.PVC = "data-0" }},

@@ -126,8 +126,8 @@ func unknownSlots(ctx context.Context, cluster access.Cluster, deps map[int]*app
 		if !exists || o.Destroyed() || hasOtherUUID {
 			out[spec.HostOf(d)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; "+
 				"to replace it manually, remove the annotation %s, or purge the OSD", id, names.ReplaceAnnotation)
-			// A migrating OSD's own disk is blank for a moment, so it must not be scanned either.
-			if ops := spec.Requests(d.Annotations); len(ops) > 0 && ops[0] != spec.Replace {
+			// The own disk of an OSD that is migrated or rebuilt is blank for a moment, so it must not be scanned either.
+			if ops := spec.Requests(d.Annotations); len(ops) > 0 && (ops[0] != spec.Replace || spec.OnSameDisk(d.Annotations)) {
 				out[spec.HostOf(d)] = fmt.Sprintf("the %s of osd.%d has to finish first", ops[0].Noun(), id)
 			}
 		}

@@ -57,6 +57,8 @@ type Inventory struct {
 	// BeingReplaced is set when ceph-volume found its own "being replaced"
 	// header on the device.
 	BeingReplaced bool `json:"beingReplaced,omitempty"`
+	// Failed is set if the device could not be read. Rejected then has the error.
+	Failed bool `json:"failed,omitempty"`
 }
 
 // InsufficientSpace is ceph-volume's rejection reason for a device too small for OSD data. A DB
@@ -69,6 +71,12 @@ const WrongType = "Device type is not acceptable. It should be raw device or par
 // PodVolume is the rejection reason for a device that the kubelet has given to a pod. ceph-volume has
 // no such check.
 const PodVolume = "Is the block volume of a PVC, or otherwise used through a loop device"
+
+// Locked is ceph-volume's rejection reason for a device that the kernel or a process holds exclusively.
+const Locked = "locked"
+
+// OnUSB is ceph-volume's rejection reason for a device that is attached by USB.
+const OnUSB = "id_bus"
 
 // HasFilesystem is the rejection reason for a device with a filesystem or another signature that blkid knows.
 const HasFilesystem = "Has a FileSystem"
@@ -109,10 +117,12 @@ type Device struct {
 	FSType string `json:"fsType,omitempty"`
 	// PartTable is the kind of partition table (gpt, dos), empty where none.
 	PartTable string `json:"partTable,omitempty"`
-	Serial    string `json:"serial,omitempty"`
-	WWN       string `json:"wwn,omitempty"`
-	Model     string `json:"model,omitempty"`
-	Vendor    string `json:"vendor,omitempty"`
+	// Probed is what udev alone has recorded of FSType and PartTable. Package watch can read it without opening the device.
+	Probed string `json:"-"`
+	Serial string `json:"serial,omitempty"`
+	WWN    string `json:"wwn,omitempty"`
+	Model  string `json:"model,omitempty"`
+	Vendor string `json:"vendor,omitempty"`
 	// Slot is udev's ID_PATH: the place the device is plugged in.
 	Slot string `json:"slot,omitempty"`
 	// Enclosure is the enclosure's id and Bay the kernel's name for the slot. Both or neither are
@@ -178,6 +188,17 @@ func (d Device) Matches(ref string) bool {
 // Find returns the index of the device that matches ref, or -1.
 func Find(devices []Device, ref string) int {
 	return slices.IndexFunc(devices, func(d Device) bool { return d.Matches(ref) })
+}
+
+// Tree returns d and all devices that are built on it.
+func Tree(d Device, all []Device) []Device {
+	tree := []Device{d}
+	for _, other := range all {
+		if slices.Contains(d.Children, other.Name) {
+			tree = append(tree, Tree(other, all)...)
+		}
+	}
+	return tree
 }
 
 // FindPartition returns the index of the partition whose udev link has this PARTUUID, or -1 if

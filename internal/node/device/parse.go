@@ -156,6 +156,7 @@ func ApplyUdev(d *Device, entry []byte) {
 	d.Slot = first(d.Slot, "ID_PATH")
 	d.FSType = first(d.FSType, "ID_FS_TYPE")
 	d.PartTable = first(d.PartTable, "ID_PART_TABLE_TYPE")
+	d.Probed = strings.TrimSpace(props["ID_FS_TYPE"] + " " + props["ID_PART_TABLE_TYPE"])
 }
 
 // Found is an OSD's data, DB or WAL device, as identified by its label or LV tags.

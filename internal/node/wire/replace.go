@@ -28,8 +28,11 @@ type Watch struct {
 	ConfigMap string    `json:"configMap"`
 	FSID      string    `json:"fsid"`
 	Pending   []Pending `json:"pending,omitempty"`
-	// Known are the disks of the last report: Known(data.devices).
+	// Known are the disks of the last report: Known(data.devices). Each is a DiskKey, followed by a tab and
+	// Device.Probed if there is that.
 	Known []string `json:"known,omitempty"`
+	// TimeoutSeconds, if not 0, ends the wait although nothing has changed.
+	TimeoutSeconds int `json:"timeoutSeconds,omitempty"`
 }
 
 // Replace asks a node to recreate an OSD id on a new disk. The node stores a Replaced in the
@@ -62,9 +65,8 @@ type Replace struct {
 	// per disk.
 	Set []string `json:"set,omitempty"`
 	// Data, if set, is the destroyed OSD's data LV on Device. The disk is kept and the LV
-	// recreated, to rebuild an OSD that is migrated or lost its metadata device.
-	// The LV's uuid and tags must
-	// match the OSD.
+	// recreated, for an OSD that is migrated, is damaged or has lost its metadata device.
+	// The LV's uuid and tags must match the OSD.
 	Data *LV `json:"data,omitempty"`
 	// EraseOld allows Device to hold the destroyed raw OSD, identified by OldUUID, which is erased.
 	EraseOld bool `json:"eraseOld,omitempty"`
@@ -79,9 +81,11 @@ type Replace struct {
 	// Pending lists the node's other OSDs awaiting a disk. Their old uuids are not reported and
 	// their devices are not touched.
 	Pending []Pending `json:"pending,omitempty"`
+	// Volumes are as in Provision. A disk that belongs to one of them is refused.
+	Volumes []PersistentVolume `json:"volumes,omitempty"`
 }
 
-// Close asks a node to close the dm-crypt mappings of an OSD's volumes.
+// Close asks a node to close the dm-crypt mappings of an OSD's volumes, and for the last checks before the OSD is destroyed.
 type Close struct {
 	OSD  int    `json:"osd"`
 	UUID string `json:"uuid"`
@@ -89,4 +93,7 @@ type Close struct {
 	// Lost, if set, identifies the OSD's metadata device, which the node must verify is lost. It
 	// is used before destroying an OSD that holds the only copy of some data.
 	Lost *Pending `json:"lost,omitempty"`
+	// Check, if set, is the request that will follow the destroy. The node must verify that it would not refuse it. If
+	// its Device is "", only the new metadata device is checked.
+	Check *Replace `json:"check,omitempty"`
 }

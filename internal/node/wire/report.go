@@ -2,6 +2,7 @@ package wire
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
@@ -66,6 +67,8 @@ type Device struct {
 	Use       bool         `json:"use"`
 	Reason    DeviceReason `json:"reason"`
 	Message   string       `json:"message"`
+	// Probed is the signature and the partition table in udev's record, or "".
+	Probed string `json:"probed,omitempty"`
 	// Foreign is the fsid of the other cluster whose OSDs keep a selected device from being used.
 	Foreign string `json:"foreign,omitempty"`
 	// Withheld means that the device is not formatted, or if Foreign is set not wiped, without the user's consent.
@@ -111,7 +114,7 @@ func Known(devices []Device) []string {
 	var known []string
 	for _, d := range devices {
 		if d.whole() {
-			known = append(known, DiskKey(d.Path, d.Serial, d.Size))
+			known = append(known, strings.TrimSuffix(DiskKey(d.Path, d.Serial, d.Size)+"\t"+d.Probed, "\t"))
 		}
 	}
 	slices.Sort(known)

@@ -28,6 +28,9 @@ type Pending struct {
 	Class string `json:"class,omitempty"`
 	// With is the device that the user has named (osd.rook.io/replace-with), or "".
 	With string `json:"with,omitempty"`
+	// Swapped is true if the swap itself is the request. The OSD's data had then left its slot before, so a blank disk there
+	// is meant even if it has the old serial number.
+	Swapped bool `json:"swapped,omitempty"`
 	// DBLV is true if the OSD has a database or WAL volume on another device.
 	DBLV bool `json:"dbLV,omitempty"`
 	// Before lists the node's disks when the OSD was destroyed (Identities), to
@@ -41,6 +44,8 @@ type Pending struct {
 	Keep Disk `json:"keep,omitzero"`
 	// MetadataDisk is the disk with the OSD's DB, unless Metadata is set. It may have been swapped too.
 	MetadataDisk Disk `json:"metadataDisk,omitzero"`
+	// MetadataBytes is the size of the OSD's volumes on MetadataDisk.
+	MetadataBytes uint64 `json:"metadataBytes,omitempty"`
 }
 
 // Occupant is an OSD that awaits no disk. If its disk has been swapped all the same, the new one must
@@ -64,7 +69,7 @@ type Swapped struct {
 	Metadata bool `json:"metadata,omitempty"`
 	// Device is as in Match. It is "" if there are several candidates.
 	Device string `json:"device,omitempty"`
-	// NeedsName is true if a replacement takes the disk only when it is named.
+	// NeedsName is true if the user's request takes the disk only when it is named.
 	NeedsName bool `json:"needsName,omitempty"`
 	// Doubt is why only the user can decide to rebuild the OSD on the disk, or "".
 	Doubt string `json:"doubt,omitempty"`
@@ -99,6 +104,8 @@ type Outcome struct {
 	Questions map[int]string `json:"questions,omitempty"`
 	// Swapped is about the occupants, by OSD.
 	Swapped map[int]Swapped `json:"swapped,omitempty"`
+	// Refused is true if a candidate cannot be written. The user may correct that without a change that the watch can see.
+	Refused bool `json:"refused,omitempty"`
 }
 
 // DiskKey formats the attributes by which package watch detects a changed device.

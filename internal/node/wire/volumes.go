@@ -31,6 +31,16 @@ func VolumeOn(d device.Device, volumes []PersistentVolume) string {
 	return ""
 }
 
+// VolumeWithin is like VolumeOn, but also finds a volume that is a partition or logical volume of the device.
+func VolumeWithin(d device.Device, all []device.Device, volumes []PersistentVolume) string {
+	for _, part := range device.Tree(d, all) {
+		if name := VolumeOn(part, volumes); name != "" {
+			return name
+		}
+	}
+	return ""
+}
+
 // squeeze evens out spellings: the EBS volume vol-0a1b has the serial number vol0a1b.
 func squeeze(id string) string {
 	return strings.ReplaceAll(strings.ToLower(id), "-", "")

@@ -17,6 +17,8 @@ type Accepted struct {
 	PrepareFailed bool
 	// InPlace is true while the OSD waits for its new disk without being destroyed.
 	InPlace bool
+	// Together is true if the OSD is replaced together with the others on its device.
+	Together bool
 }
 
 // AcceptedOf reads the annotations of an OSD's Deployment. It returns false if there is no readable state.
@@ -36,7 +38,7 @@ func AcceptedOf(annotations map[string]string) (Accepted, bool) {
 	if json.Unmarshal([]byte(annotations[names.ReplacementStateAnnotation]), &saved) != nil {
 		return Accepted{}, false
 	}
-	a := Accepted{Operation: saved.Operation, InPlace: saved.InPlace, PrepareFailed: saved.Attempt.Failed != ""}
+	a := Accepted{Operation: saved.Operation, Together: saved.Set.Kind != "", InPlace: saved.InPlace, PrepareFailed: saved.Attempt.Failed != ""}
 	if saved.Set.Kind == "metadata" {
 		a.OnMetadataDevice = map[int]string{}
 		for _, m := range saved.Set.Members {

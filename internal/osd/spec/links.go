@@ -12,10 +12,10 @@ import (
 )
 
 // mountLinks lets a prepare pod follow the links that local PersistentVolumes name, such as
-// /mnt/disks/a. It returns the mounts of their directories and changes the request's paths to match.
-func mountLinks(req *wire.Provision) (volumes []corev1.Volume, mounts []corev1.VolumeMount) {
-	req.Volumes = slices.Clone(req.Volumes)
-	for i, v := range req.Volumes {
+// /mnt/disks/a. It returns the mounts of their directories and changes the paths in pvs to match.
+func mountLinks(pvs *[]wire.PersistentVolume) (volumes []corev1.Volume, mounts []corev1.VolumeMount) {
+	*pvs = slices.Clone(*pvs)
+	for i, v := range *pvs {
 		if v.Path == "" || strings.HasPrefix(v.Path, "/dev/") {
 			continue
 		}
@@ -27,7 +27,7 @@ func mountLinks(req *wire.Provision) (volumes []corev1.Volume, mounts []corev1.V
 			volumes = append(volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: dir}}})
 			mounts = append(mounts, corev1.VolumeMount{Name: name, MountPath: "/" + name, ReadOnly: true})
 		}
-		req.Volumes[i].Path = path.Join(mounts[j].MountPath, path.Base(v.Path))
+		(*pvs)[i].Path = path.Join(mounts[j].MountPath, path.Base(v.Path))
 	}
 	return volumes, mounts
 }

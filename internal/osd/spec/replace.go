@@ -61,6 +61,16 @@ func ConsentOf(annotations map[string]string, id int) Consent {
 	return c
 }
 
+// SameDisk is the value of names.ReplaceWithAnnotation that has an OSD erased and rebuilt on its own disk. A path never means
+// that, because it can be meant for the next disk in the slot.
+const SameDisk = "same-disk"
+
+// OnSameDisk reports whether the annotations of an OSD ask for it to be rebuilt on its own disk.
+func OnSameDisk(annotations map[string]string) bool {
+	_, metadata := annotations[names.ReplaceMetadataDeviceAnnotation]
+	return annotations[names.ReplaceWithAnnotation] == SameDisk && !metadata
+}
+
 // InsufficientCapacity is the reason of a refusal because an OSD's data has nowhere to go.
 const InsufficientCapacity = "InsufficientCapacity"
 
@@ -105,7 +115,7 @@ const (
 const StalledRemedy = "if this lasts, a process is blocked on an unresponsive disk, which dmesg on that node names: " +
 	"reconnect or pull that disk, or restart the node"
 
-// CloseName returns the name of the Job that closes OSD id's dm-crypt mappings.
+// CloseName returns the name of the Job that closes OSD id's dm-crypt mappings and checks its new disk.
 func CloseName(id int) string { return CloseApp + "-" + strconv.Itoa(id) }
 
 // MakeName returns the name of the Job that prepares OSD id's new disk.
@@ -125,6 +135,8 @@ type NodeJob struct {
 	// Command is the castellan-node subcommand, and Request is its input.
 	Command string
 	Request any
+	// Volumes points to the PersistentVolumes in Request, if it has any. Their paths are changed to those in the pod.
+	Volumes *[]wire.PersistentVolume
 	// UUID identifies the target OSD, if any.
 	UUID string
 	User podspec.User
@@ -141,6 +153,11 @@ func JobUUID(j *batchv1.Job) string { return j.Labels[names.OSDUUIDLabel] }
 
 // NodeJobOf builds the Job for n. Like the prepare Job, it mounts the host's devices.
 func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
+	var linkVolumes []corev1.Volume
+	var linkMounts []corev1.VolumeMount
+	if n.Volumes != nil {
+		linkVolumes, linkMounts = mountLinks(n.Volumes)
+	}
 	value, err := wire.Encode(n.Request)
 	if err != nil {
 		return nil, err
@@ -159,6 +176,8 @@ func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 		corev1.Volume{Name: "ceph-conf", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		podspec.ConfigVolume(),
 	)
+	mounts = append(mounts, linkMounts...)
+	volumes = append(volumes, linkVolumes...)
 	env := []corev1.EnvVar{{Name: wire.Env, Value: value}}
 	if n.Writes {
 		env = append(env, podspec.MonEnv()...)

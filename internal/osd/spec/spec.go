@@ -118,7 +118,7 @@ type Prepare struct {
 // Job builds a node's prepare Job. It has access to all of the node's devices. Its credentials are
 // the bootstrap key and a ServiceAccount token for storing its report.
 func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
-	volumes, mounts := mountLinks(&p.Request)
+	volumes, mounts := mountLinks(&p.Request.Volumes)
 	pod, err := preparePod(c, "provision", p.Request, p.User)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
@@ -59,6 +60,7 @@ func (d *Disk) scanned() device.Device {
 		seen.FSType = "ceph_bluestore"
 	}
 
+	seen.Probed = strings.TrimSpace(seen.FSType + " " + seen.PartTable)
 	for _, part := range d.found() {
 		seen.OSDs = append(seen.OSDs, part.OSD)
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -16,6 +17,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+	"github.com/castellan-storage/castellan/internal/node/disk/watch"
 	"github.com/castellan-storage/castellan/internal/node/osd/provision"
 	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/osd/swap"
@@ -119,15 +122,12 @@ func (w *World) replaceJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 		if err := wire.Decode(value, &req); err != nil {
 			return true, err
 		}
-		w.mu.Lock()
-		fails := w.replacements.FailClose > 0 || req.Lost != nil && len(swap.Remains(*req.Lost, node.scan().Devices)) > 0
-		if w.replacements.FailClose > 0 {
-			w.replacements.FailClose--
-		} else {
-			w.replacements.Closed = append(w.replacements.Closed, req.OSD)
+		if err := w.close(node, req); err != nil {
+			pod.Status.Phase = corev1.PodFailed
+			end := &corev1.ContainerStateTerminated{ExitCode: 1, Message: err.Error()}
+			return true, cmp.Or(w.ended(ctx, pod, corev1.ContainerStatus{State: corev1.ContainerState{Terminated: end}}), w.endJob(ctx, j, false))
 		}
-		w.mu.Unlock()
-		return true, w.endJob(ctx, j, !fails)
+		return true, w.endJob(ctx, j, true)
 	case "rook-ceph-osd-zap":
 		if dead {
 			return true, nil
@@ -150,21 +150,98 @@ func (w *World) replaceJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 	return false, nil
 }
 
-// watchJob completes once the node's disks differ from those in the request.
+// close simulates castellan-node close.
+func (w *World) close(node *Node, req wire.Close) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.replacements.FailClose > 0 {
+		w.replacements.FailClose--
+		return errors.New("a mapping is in use")
+	}
+	w.replacements.Closed = append(w.replacements.Closed, req.OSD)
+
+	if req.Lost != nil {
+		for _, d := range swap.Remains(*req.Lost, node.scan().Devices) {
+			if node.disk(d.Path).ReadError == "" {
+				return fmt.Errorf("%s can be read", swap.Describe(d))
+			}
+		}
+	}
+	if req.Check == nil {
+		return nil
+	}
+	_, err := node.refusal(*req.Check)
+	return err
+}
+
+// refusal makes the checks of package renew that precede its first write, and returns the first that fails.
+func (n *Node) refusal(req wire.Replace) (wire.Reason, error) {
+	for _, f := range n.scan().Found {
+		ofAttempt := f.LV == volume.BlockName(req.FSID, req.OldUUID) || req.DB != nil && f.LV == req.DB.Name
+		if req.Mode == "lvm" && f.LV != "" && f.ID == req.OSD && f.UUID != req.OldUUID && !ofAttempt {
+			return wire.VolumeExposed, fmt.Errorf("%s belongs to another osd.%d: pull its disk during the replacement", f.Path, req.OSD)
+		}
+	}
+	if db, err := n.database(req); err != nil {
+		return wire.DBMissing, err
+	} else if db != nil && req.DBDevice != "" {
+		if reason, err := db.refusal(req, len(db.Volumes) == 0); err != nil {
+			return reason, err
+		}
+	}
+	if req.Device == "" {
+		return "", nil
+	}
+
+	disk := n.disk(req.Device)
+	ownOSD := disk != nil && disk.OSD != nil && disk.OSD.UUID == req.OldUUID && (req.EraseOld || req.Data != nil)
+	switch {
+	case disk == nil:
+		return wire.DiskMissing, fmt.Errorf("there is no disk %s", req.Device)
+	case disk.OSD != nil && !ownOSD || len(disk.Volumes) > 0 && req.Data == nil && len(req.Set) == 0:
+		return wire.DiskInUse, fmt.Errorf("%s carries an OSD", req.Device)
+	case req.Serial != "" && req.Serial != disk.Serial:
+		return wire.WrongDisk, fmt.Errorf("%s has serial %s, not %s", req.Device, disk.Serial, req.Serial)
+	case disk.Size < req.MinSize:
+		return wire.DiskTooSmall, fmt.Errorf("%s is too small", req.Device)
+	}
+	return disk.refusal(req, disk.OSD == nil && len(disk.Volumes) == 0)
+}
+
+// refusal checks that a disk can be written, and that it is blank if it has to be.
+func (d *Disk) refusal(req wire.Replace, mustBeBlank bool) (wire.Reason, error) {
+	inventory, err := d.inventory()
+	switch pv := wire.VolumeOn(d.Device, req.Volumes); {
+	case pv != "":
+		return wire.DiskInUse, fmt.Errorf("%s belongs to the PersistentVolume %s", d.Path, pv)
+	case err != nil:
+		return wire.DiskIOError, err
+	case mustBeBlank && !inventory.Available:
+		return wire.DiskInUse, fmt.Errorf("%s is not blank: %s", d.Path, strings.Join(inventory.Rejected, "; "))
+	case d.WriteError != "":
+		return wire.DiskIOError, fmt.Errorf("trying %s: %s", d.Path, d.WriteError)
+	}
+	return "", nil
+}
+
+// watchJob completes once the node's disks differ from those in the request, or its time is up.
 func (w *World) watchJob(ctx context.Context, j *batchv1.Job, node *Node, value string) error {
 	var req wire.Watch
 	if err := wire.Decode(value, &req); err != nil {
 		return err
 	}
+
+	var now []wire.Device
 	w.mu.Lock()
-	var now []string
-	for _, d := range node.Disks {
-		now = append(now, wire.DiskKey(d.Path, d.Serial, d.Size))
+	for _, d := range node.scan().Devices {
+		now = append(now, wire.Device{Path: d.Path, Type: d.Type, Size: d.Size, Serial: d.Serial, Probed: d.Probed})
 	}
 	w.mu.Unlock()
-	slices.Sort(now)
-	if slices.Equal(now, req.Known) {
-		return nil
+
+	difference, err := watch.Difference(req.Known, wire.Known(now))
+	timedOut := req.TimeoutSeconds > 0 && w.now().Sub(j.CreationTimestamp.Time) >= time.Duration(req.TimeoutSeconds)*time.Second
+	if err != nil || difference == "" && !timedOut {
+		return err
 	}
 	return w.endJob(ctx, j, true)
 }
@@ -219,12 +296,6 @@ func (w *World) makeJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod, no
 func (w *World) make(ctx context.Context, node *Node, req wire.Replace, replaced *wire.Replaced) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var disk *Disk
-	for _, d := range node.Disks {
-		if d.Matches(req.Device) {
-			disk = d
-		}
-	}
 	refuse := func(reason wire.Reason, format string, args ...any) error {
 		replaced.Result, replaced.Reason = wire.Refused, reason
 		return fmt.Errorf(format, args...)
@@ -240,9 +311,6 @@ func (w *World) make(ctx context.Context, node *Node, req wire.Replace, replaced
 		replaced.UUID, replaced.Slot, replaced.SlotUUID = o.UUID, wire.SlotNew, o.UUID // made by an earlier run
 		return nil
 	}
-	if (req.EraseOld || req.Data != nil) && o.Destroyed() && disk != nil && disk.OSD != nil && disk.OSD.UUID == req.OldUUID {
-		disk.OSD, req.Data = nil, nil
-	}
 	switch {
 	case claimed:
 		replaced.Slot, replaced.SlotUUID = wire.SlotNew, o.UUID
@@ -250,14 +318,15 @@ func (w *World) make(ctx context.Context, node *Node, req wire.Replace, replaced
 	case exists && !o.Destroyed():
 		replaced.Slot, replaced.SlotUUID = wire.SlotUsed, o.UUID
 		return refuse(wire.OSDIDInUse, "osd.%d is not destroyed", req.OSD)
-	case disk == nil:
-		return refuse(wire.DiskMissing, "there is no disk %s", req.Device)
-	case disk.OSD != nil || len(disk.Volumes) > 0 && req.Data == nil && len(req.Set) == 0:
-		return refuse(wire.DiskInUse, "%s carries an OSD", req.Device)
-	case req.Serial != "" && req.Serial != disk.Serial:
-		return refuse(wire.WrongDisk, "%s has serial %s, not %s", req.Device, disk.Serial, req.Serial)
-	case disk.Size < req.MinSize:
-		return refuse(wire.DiskTooSmall, "%s is too small", req.Device)
+	}
+	if reason, err := node.refusal(req); err != nil {
+		return refuse(reason, "%w", err)
+	}
+
+	// What is left on the disk is the old OSD, which the request allows to be erased.
+	disk := node.disk(req.Device)
+	if disk.OSD != nil || len(disk.Volumes) == 0 {
+		disk.OSD, req.Data = nil, nil
 	}
 	uuid := w.Ceph.NewUUID()
 	key, err := w.newOSDKey()

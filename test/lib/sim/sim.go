@@ -53,6 +53,8 @@ type Disk struct {
 	Keys KeySlots
 	// ReadError, if set, is the error of every read. No OSD runs on such a disk, and none is found on it.
 	ReadError string
+	// WriteError, if set, is the error of every write. No scan finds that out.
+	WriteError string
 	// id distinguishes disks that have the same serial number, or none.
 	id string
 	// claim is the PVC for which a volume was provisioned.

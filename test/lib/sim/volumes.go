@@ -134,6 +134,15 @@ func (w *World) rebuild(ctx context.Context, node *Node, disk *Disk, req wire.Re
 	disk.Volumes = append(keep, block)
 	node.needs(uuid, device.RoleBlock)
 	if db != nil {
+		used := req.DB.Size
+		for _, v := range db.Volumes {
+			if v.OSD.UUID != req.OldUUID {
+				used += v.Size
+			}
+		}
+		if used > db.Size {
+			w.t.Errorf("the databases on %s have %d bytes, and the disk only %d", db.Path, used, db.Size)
+		}
 		osd.Role = device.RoleDB
 		db.Volumes = slices.DeleteFunc(db.Volumes, func(v Volume) bool { return v.OSD.UUID == req.OldUUID })
 		db.Volumes = append(db.Volumes, Volume{OSD: osd, VG: db.volumeGroup(), Name: req.DB.Name, UUID: "lv-db-" + uuid, Size: req.DB.Size, Encrypted: req.Encrypted})

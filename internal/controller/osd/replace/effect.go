@@ -151,15 +151,21 @@ func unset(annotation string) func(*builder) { return func(b *builder) { b.unset
 
 func scaleDown(b *builder) { b.patched.Spec.Replicas = new(int32(0)) }
 
-// restart also forgets a recorded failure, so that the OSD gets the time to start.
+// restart also forgets a recorded failure, so that the OSD gets the time to start, and a disk that was claimed meanwhile.
 func restart(b *builder) {
 	b.patched.Spec.Replicas = new(b.saved.Before.Replicas)
 	b.saved.Dead = nil
+	b.saved.Attempt = nil
 }
 
 func endInPlace(b *builder) {
 	b.saved.InPlace = false
 	b.saved.Dead = nil
+
+	// A claimed disk is prepared only after the destroy. An OSD that works again or was purged by hand has no use for it.
+	if !b.Destroyed {
+		b.saved.Attempt = nil
+	}
 }
 
 // setInProgress sets the annotation and the label that keep other controllers away from the Deployment.
@@ -204,6 +210,9 @@ func accept(b *builder) {
 	b.unset(names.ReplaceAbandonAnnotation)
 
 	b.message = "the disk " + b.Initial.DescribeDisk() + " is going to be replaced" + siblingsSuffix(b.Initial.Set, b.ID)
+	if b.Initial.OnSameDisk(b.patched.Annotations) {
+		b.message = "the OSD is going to be erased and rebuilt on its disk " + b.Initial.DescribeDisk()
+	}
 	if b.Operation != spec.Replace {
 		b.message = b.action.Message + " for the disk " + b.Initial.DescribeDisk()
 	}
@@ -226,7 +235,7 @@ func release(b *builder) {
 	clearInProgress(b)
 	b.unset(b.Operation.Annotation())
 	if b.Operation == spec.Replace {
-		b.unset(names.ReplaceMetadataDeviceAnnotation)
+		b.unset(names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation) // The disk was named for this request only.
 	}
 
 	b.patched.Spec.Replicas = new(b.saved.Before.Replicas)
@@ -242,11 +251,11 @@ func readyForSwap(b *builder) {
 func claimDisk(b *builder) {
 	last := ptr.Deref(b.saved.Attempt, plan.Attempt{})
 	disk := ptr.Deref(b.Match, wire.Match{
-		Device: last.Device, Serial: last.Serial, Proof: last.Proof, MetadataDevice: last.MetadataDevice, MetadataSerial: last.MetadataSerial,
+		Device: last.Device, Serial: last.Serial, Size: last.Size, MetadataDevice: last.MetadataDevice, MetadataSerial: last.MetadataSerial,
 	})
 
 	b.saved.Attempt = &plan.Attempt{
-		Number: last.Number + 1, Device: disk.Device, Serial: disk.Serial, Proof: disk.Proof, Set: b.Shares(),
+		Number: last.Number + 1, Device: disk.Device, Serial: disk.Serial, Size: disk.Size, Set: b.Shares(),
 		MetadataDevice: disk.MetadataDevice, MetadataSerial: disk.MetadataSerial,
 	}
 	b.warnings = disk.Warnings
@@ -301,7 +310,7 @@ func handover(b *builder) {
 func complete(b *builder) {
 	b.unset(names.ReplacedAnnotation)
 	disk := "new"
-	if b.Operation == spec.Migrate && b.saved.Record.Volumes == nil {
+	if a := b.saved.Attempt; a != nil && a.Serial == b.saved.Record.Data.Serial && a.Device == b.saved.OwnDisk() && a.Size == b.saved.Record.Data.Size {
 		disk = "own"
 	}
 	b.message = fmt.Sprintf("up and in on its %s disk (uuid %s instead of %s)", disk, b.saved.Replaced, b.saved.UUID)

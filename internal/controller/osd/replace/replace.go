@@ -200,7 +200,12 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (obser
 
 	// The disruption budget lists the whole cluster, so it uses the cache even during a recheck. It makes
 	// its own live reads.
-	return observe.Collect(view.AllowCache(ctx), c.Live, cl, v, id, d)
+	observed, err := observe.Collect(view.AllowCache(ctx), c.Live, cl, v, id, d)
+	if err != nil {
+		return observe.Observed{}, err
+	}
+	err = observed.ReadVolumes(ctx, c.Live, v)
+	return observed, err
 }
 
 // Plan implements kit.Controller. It returns at most one action.

@@ -187,7 +187,7 @@ func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
 	case request != "" && cancellable && (causeGone || superseded):
 		return Patch(d, o.ID, "withdrawing its replacement", func(d *appsv1.Deployment) {
 			delete(d.Annotations, request)
-			forgetSwap(d)
+			delete(d.Annotations, names.SwappedDiskAnnotation)
 		})
 	case request == "" && causeGone && annotations[names.SwappedDiskAnnotation] != "":
 		return o.annotate("forgetting its swapped disk", names.SwappedDiskAnnotation, nil)
@@ -201,7 +201,9 @@ func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
 
 func (o PolicyOSD) requestReplacement(d *appsv1.Deployment) {
 	found := o.Swap.Found
-	forgetSwap(d)
+
+	// A disk that is named without a request is left over from an earlier one. It is no consent to use that disk now.
+	delete(d.Annotations, names.ReplaceWithAnnotation)
 
 	annotation := names.ReplaceAnnotation
 	if found.Metadata {
@@ -209,18 +211,6 @@ func (o PolicyOSD) requestReplacement(d *appsv1.Deployment) {
 	}
 	metav1.SetMetaDataAnnotation(&d.ObjectMeta, annotation, spec.AutoReplace)
 	d.Annotations[names.SwappedDiskAnnotation] = o.swapRecord(found.Device)
-	if found.NeedsName {
-		d.Annotations[names.ReplaceWithAnnotation] = found.Device
-	}
-}
-
-// forgetSwap removes the record of a new disk, and the annotation that names that disk.
-func forgetSwap(d *appsv1.Deployment) {
-	_, device, _ := strings.Cut(d.Annotations[names.SwappedDiskAnnotation], " ")
-	if d.Annotations[names.ReplaceWithAnnotation] == device {
-		delete(d.Annotations, names.ReplaceWithAnnotation)
-	}
-	delete(d.Annotations, names.SwappedDiskAnnotation)
 }
 
 // swappedCondition gives the command for each swapped disk whose replacement does not start by itself.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -23,6 +24,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
+
+// rescanRefusedAfter is how often a node is scanned while a disk that may be the new one cannot be written.
+const rescanRefusedAfter = 10 * time.Minute
 
 // hostsAwaitingSwap returns the hostname labels of the nodes on which a swap would start a replacement. No pod watches
 // a node while all its OSDs run.
@@ -101,6 +105,11 @@ func buildWatchJob(cl *cephv1.CephCluster, observed OverviewState, node string, 
 
 	req := wire.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: cm.Name, FSID: observed.Cluster.FSID, Pending: observed.Pending[node]}
 	req.Known = wire.Known(devices)
+
+	// The watch does not see a disk being unlocked or unmounted, or its PersistentVolume being deleted.
+	if found, _ := reports.Swaps(cm); found.Refused { // the replacements report an unreadable one
+		req.TimeoutSeconds = int(rescanRefusedAfter.Seconds())
+	}
 
 	user := spec.PrepareUser(&cl.Spec)
 	// The pod can sleep for days, so it reserves little. It keeps the user's limits, which a quota may require.

@@ -21,7 +21,8 @@ import (
 func Due(cl *cephv1.CephCluster, observed Observed) []string {
 	var due []string
 	for _, n := range Starting(cl, observed) {
-		if picks := len(n.Selection.Named) == 0 || len(observed.Slots[n.Name]) > 0; picks {
+		replaces := len(observed.Slots[n.Name]) > 0 || cl.Spec.Storage.ReplaceSwappedDisks
+		if len(n.Selection.Named) == 0 || replaces {
 			due = append(due, n.Name)
 		}
 	}

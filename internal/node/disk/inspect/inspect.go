@@ -115,6 +115,7 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 	for i, dev := range result.Devices {
 		if n.Reprobe && unlabelled[dev.Name] && n.forgetErased(ctx, dev) {
 			result.Devices[i].FSType = ""
+			result.Devices[i].Probed = ""
 		}
 	}
 

@@ -272,10 +272,10 @@ func evaluate(facts evidence) device.Inventory {
 	rejectIf(!slices.Contains(usableTypes, dev.Type), device.WrongType)
 	rejectIf(dev.Size < minSize, device.InsufficientSpace)
 	rejectIf(dev.ReadOnly, "read-only")
-	rejectIf(facts.usb, "id_bus")
+	rejectIf(facts.usb, device.OnUSB)
 
 	// Nothing may be using the device.
-	rejectIf(facts.busy, "locked")
+	rejectIf(facts.busy, device.Locked)
 	rejectIf(facts.usedByPod, device.PodVolume)
 	rejectIf(len(dev.Mounts) > 0, "Has a mounted FileSystem")
 	rejectIf(len(facts.holders) > 0, "Has holders: "+strings.Join(facts.holders, ", "))

@@ -33,6 +33,18 @@ type Host struct{ Root string }
 type disk struct {
 	serial string
 	size   uint64
+	// probed is as in device.Device.
+	probed string
+}
+
+// Difference describes the first change between two results of wire.Known, as Wait would, or returns "".
+func Difference(known, now []string) (string, error) {
+	want, err := parseKnownDisks(known)
+	if err != nil {
+		return "", err
+	}
+	have, err := parseKnownDisks(now)
+	return firstDifference(want, have), err
 }
 
 // Wait returns a description of the first difference from known, or "" when ctx ends. It rescans
@@ -91,11 +103,12 @@ func drain(events <-chan struct{}) {
 	}
 }
 
-// parseKnownDisks reads wire.DiskKey's lines: path, serial (may hold blanks or be empty), size.
+// parseKnownDisks reads the lines of wire.Known: path, serial (may hold blanks or be empty), size, and any signature.
 func parseKnownDisks(known []string) (map[string]disk, error) {
 	disks := map[string]disk{}
 	for _, k := range known {
-		path, rest, ok := strings.Cut(k, " ")
+		key, probed, _ := strings.Cut(k, "\t")
+		path, rest, ok := strings.Cut(key, " ")
 		i := strings.LastIndexByte(rest, ' ')
 		if !ok || i < 0 {
 			return nil, fmt.Errorf("parsing the known disks: %q is not a path, serial and size", k)
@@ -104,7 +117,7 @@ func parseKnownDisks(known []string) (map[string]disk, error) {
 		if err != nil {
 			return nil, fmt.Errorf("parsing the known disks: %q: %w", k, err)
 		}
-		disks[path] = disk{serial: rest[:i], size: size}
+		disks[path] = disk{serial: rest[:i], size: size, probed: probed}
 	}
 	return disks, nil
 }
@@ -127,6 +140,11 @@ func firstDifference(want, have map[string]disk) string {
 			note(p, fmt.Sprintf("has %d bytes, it had %d", h.size, w.size))
 		case h.serial != "" && w.serial != "" && h.serial != w.serial:
 			note(p, fmt.Sprintf("has serial %s, it had %s", h.serial, w.serial))
+
+		// A wipe is noticed this way, and so is a swap for a disk that has the serial number of its slot. A signature that
+		// appears is ignored, because preparing the new disk causes one.
+		case w.probed != "" && h.probed != w.probed:
+			note(p, "no longer holds "+w.probed)
 		}
 	}
 	for p, h := range have {
@@ -181,8 +199,20 @@ func (h Host) readDisk(dir, name string) (disk, bool, error) {
 	if sectors == 0 || !h.hasDeviceNode("/dev/"+name, text["dev"]) {
 		return disk{}, false, nil
 	}
-	serial, err := h.readSerial(dir, text["dev"])
-	return disk{serial: serial, size: sectors * 512}, err == nil, err
+	entry, err := os.ReadFile(filepath.Join(h.Root, "run/udev/data", "b"+text["dev"]))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return disk{}, false, fmt.Errorf("reading udev's data: %w", err)
+	}
+	var udev device.Device
+	device.ApplyUdev(&udev, entry)
+
+	// The serial is taken from udev, or else from sysfs, as the report does.
+	found := disk{serial: udev.Serial, size: sectors * 512, probed: udev.Probed}
+	if found.serial == "" {
+		found.serial, err = readSerial(dir)
+		return found, err == nil, err
+	}
+	return found, true, nil
 }
 
 // isBeingRemoved reports whether err means that the device is being removed.
@@ -200,17 +230,8 @@ func (h Host) hasDeviceNode(path, number string) bool {
 	return fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)) == number
 }
 
-// readSerial returns the serial from udev, or else from sysfs, as the report does.
-func (h Host) readSerial(dir, number string) (string, error) {
-	entry, err := os.ReadFile(filepath.Join(h.Root, "run/udev/data", "b"+number)) //nolint:gosec // udev's file of a device that the kernel lists
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("reading udev's data: %w", err)
-	}
-	var d device.Device
-	device.ApplyUdev(&d, entry)
-	if d.Serial != "" {
-		return d.Serial, nil
-	}
+// readSerial returns the serial in a disk's directory of sysfs, or "".
+func readSerial(dir string) (string, error) {
 	for _, f := range []string{"device/serial", "serial"} {
 		b, err := os.ReadFile(filepath.Join(dir, f)) //nolint:gosec // a fixed file of a device that the kernel lists
 		if err == nil {

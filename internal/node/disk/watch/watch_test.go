@@ -86,6 +86,29 @@ func TestDifferences(t *testing.T) {
 	}
 }
 
+// A wipe changes neither the size nor the serial number.
+func TestWipeIsNoticed(t *testing.T) {
+	for name, c := range map[string]struct{ known, udev, want string }{
+		"a partition table is wiped": {"\tgpt", "", "/dev/sdb no longer holds gpt"},
+		"a filesystem is wiped":      {"\txfs", "", "/dev/sdb no longer holds xfs"},
+		"it is still there":          {"\tgpt", "E:ID_PART_TABLE_TYPE=gpt\n", ""},
+		"the disk is being prepared": {"", "E:ID_FS_TYPE=ceph_bluestore\n", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFake(t)
+			f.plug("sdb", 16, "SB", 2048)
+			f.write("run/udev/data/b8:16", "E:ID_SERIAL_SHORT=SB\n"+c.udev)
+			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
+			defer cancel()
+
+			got, err := Host{f.root}.Wait(ctx, []string{"/dev/sdb SB 1048576" + c.known}, nil, nil)
+			if err != nil || got != c.want {
+				t.Errorf("Wait = %q, %v, want %q", got, err, c.want)
+			}
+		})
+	}
+}
+
 // Wait scans on each tick and returns the difference.
 func TestWaitScansOnTick(t *testing.T) {
 	f := newFake(t)

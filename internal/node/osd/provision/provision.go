@@ -146,11 +146,11 @@ func Select(ctx context.Context, node Scanner, sel choice.Selection, facts choic
 	}
 
 	// The disks of replacements are reserved before anything is chosen, or they would become new OSDs.
-	swaps := findReplacementDisks(facts, observed)
+	swaps := inspectReplacementDisks(ctx, node, facts, observed)
 	facts.Reserved = mergeReservations(facts.Reserved, swaps.Reserved)
 	verdicts := choice.Choose(observed.Devices, sel, facts)
 
-	// The first choice only shows which devices are worth an inventory. A device whose inventory fails counts as rejected.
+	// The first choice only shows which devices are worth an inventory.
 	inventoried := false
 	observed.Devices = slices.Clone(observed.Devices)
 	for _, v := range verdicts {
@@ -161,12 +161,8 @@ func Select(ctx context.Context, node Scanner, sel choice.Selection, facts choic
 			continue
 		}
 
-		item, err := node.Inventory(ctx, d.Path)
-		if err != nil {
-			item = device.Inventory{Rejected: []string{err.Error()}}
-		}
 		if i := slices.IndexFunc(observed.Devices, func(o device.Device) bool { return o.Name == d.Name }); i >= 0 {
-			observed.Devices[i].Inventory = &item
+			observed.Devices[i].Inventory = inventoryOf(ctx, node, d)
 			inventoried = true
 		}
 	}
@@ -342,7 +338,7 @@ func (s Selected) Devices() []wire.Device {
 		d := v.Device
 		devices = append(devices, wire.Device{
 			Path: d.Path, Type: d.Type, Size: d.Size, Serial: d.Serial, WWN: d.WWN, Model: d.Model, ByID: d.ByID(), Slot: d.Slot, Enclosure: d.Enclosure, Bay: d.Bay,
-			Use: v.Use, Reason: v.Reason, Message: v.Message, Foreign: v.Foreign, Withheld: v.Withheld,
+			Probed: d.Probed, Use: v.Use, Reason: v.Reason, Message: v.Message, Foreign: v.Foreign, Withheld: v.Withheld,
 		})
 	}
 	return devices

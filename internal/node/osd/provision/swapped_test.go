@@ -39,7 +39,7 @@ func TestDiskInTheSlotOfAnOccupant(t *testing.T) {
 		"an anonymous disk is unreadable": {devices: []device.Device{disk("sdb", "")}, anonymous: true, unreadable: true},
 		"a blank disk":                    {devices: []device.Device{disk("sdb", "NEW")}, want: &wire.Swapped{}, reserved: "/dev/sdb"},
 		"the disk was wiped":              {devices: []device.Device{disk("sdb", "OLD")}, want: &wire.Swapped{NeedsName: true}, reserved: "/dev/sdb"},
-		"a disk with data":                {devices: []device.Device{used}, want: &wire.Swapped{Doubt: "ext4"}},
+		"a disk with data":                {devices: []device.Device{used}, want: &wire.Swapped{Doubt: "ext4"}, reserved: "/dev/sdb"},
 		"no serial number": {
 			devices: []device.Device{disk("sdb", "")}, anonymous: true, want: &wire.Swapped{NeedsName: true, Doubt: "cannot distinguish"}, reserved: "/dev/sdb",
 		},

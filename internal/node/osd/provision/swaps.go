@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"context"
 	"maps"
 	"path"
 	"slices"
@@ -22,28 +23,59 @@ func ActiveOSDs(observed inspect.Result, fsid string, pending []wire.Pending) (o
 	return slices.DeleteFunc(osds, func(o wire.OSD) bool { return slices.Contains(old, o.UUID) }), skipped
 }
 
+// inspectReplacementDisks is findReplacementDisks with an inventory of the candidates. An OSD that is replaced in place is
+// destroyed on the strength of a match, so a disk that the inventory rejects must not match.
+func inspectReplacementDisks(ctx context.Context, node Scanner, facts choice.Facts, scanned inspect.Result) wire.Outcome {
+	// Every disk that could match is reserved, so a first search shows which are worth an inventory.
+	first := findReplacementDisks(facts, scanned)
+	scanned.Devices = slices.Clone(scanned.Devices)
+	for i, d := range scanned.Devices {
+		ownerKnown := len(d.OSDs) > 0 || wire.VolumeWithin(d, scanned.Devices, facts.Volumes) != ""
+		if first.Reserved[d.Path] != "" && !ownerKnown && scanned.Unreadable[d.Name] == nil {
+			scanned.Devices[i].Inventory = inventoryOf(ctx, node, d)
+		}
+	}
+
+	// A disk that the inventory has ruled out stays reserved, because the user may yet correct it.
+	found := findReplacementDisks(facts, scanned)
+	found.Reserved = mergeReservations(found.Reserved, first.Reserved)
+	return found
+}
+
+// inventoryOf inspects a device. A device whose inventory fails counts as rejected.
+func inventoryOf(ctx context.Context, node Scanner, d device.Device) *device.Inventory {
+	item, err := node.Inventory(ctx, d.Path)
+	if err != nil {
+		return failedInventory(err)
+	}
+	return &item
+}
+
+func failedInventory(err error) *device.Inventory {
+	return &device.Inventory{Failed: true, Rejected: []string{err.Error()}}
+}
+
 // findReplacementDisks calls swap.Find, treating disks with only leftovers of an interrupted replacement as blank.
 // The next attempt clears them.
 func findReplacementDisks(facts choice.Facts, scanned inspect.Result) wire.Outcome {
 	devices := scanned.Devices
 	observed := slices.Clone(devices)
-	for i := range observed {
-		if holdsOnlyLeftovers(observed[i], devices, facts.Pending, facts.FSID) {
+	for i, d := range observed {
+		if holdsOnlyLeftovers(d, devices, facts.Pending, facts.FSID) {
 			observed[i].OSDs = nil
 			observed[i].Children = nil
 			observed[i].FSType = ""
+			observed[i].Inventory = nil
+		}
+
+		// A failed disk shows no OSD either, and must not pass for one that is blank.
+		if err := scanned.Unreadable[d.Name]; err != nil {
+			observed[i].Inventory = failedInventory(err)
 		}
 	}
 
 	found := swap.Find(facts.Pending, observed, facts.Volumes...)
 	found = swap.Withhold(found, facts.Pending, observed, facts.Adopted)
-
-	// A failed disk shows no OSD either, and must not pass for one that was wiped.
-	for i, d := range observed {
-		if err := scanned.Unreadable[d.Name]; err != nil {
-			observed[i].Inventory = &device.Inventory{Rejected: []string{err.Error()}}
-		}
-	}
 	return swap.AddSwapped(found, facts.Occupants, observed, facts.Adopted, facts.Volumes...)
 }
 

@@ -114,7 +114,7 @@ func TestAPersistentVolumeIsNoReplacement(t *testing.T) {
 	}{
 		{name: "in the old slot", slot: "slot-1", question: "PersistentVolume database"},
 		{name: "in another slot", slot: "slot-2"},
-		{name: "named", slot: "slot-2", with: "/dev/sdb"},
+		{name: "named", slot: "slot-2", with: "/dev/sdb", question: "PersistentVolume database"},
 	} {
 		f, p := node("sdb"), waiting()
 		f.devices[0].Links, p.With = []string{"/dev/disk/by-path/" + c.slot}, c.with
@@ -124,7 +124,7 @@ func TestAPersistentVolumeIsNoReplacement(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, matched := r.Swaps.Matches[7]
-		if matched != (c.with != "") || len(f.ran) > 0 || !strings.Contains(r.Swaps.Questions[7], c.question) {
+		if matched || len(f.ran) > 0 || !strings.Contains(r.Swaps.Questions[7], c.question) {
 			t.Errorf("%s: ran %v, %+v", c.name, f.ran, r.Swaps)
 		}
 	}

@@ -94,9 +94,16 @@ func (j *job) activateMetadataVGs(ctx context.Context, p plan) error {
 	return nil
 }
 
-// removeObsoleteLV removes the data LV of the destroyed OSD or of an earlier attempt, unless its header
-// names a live OSD.
+// removeObsoleteLV removes the data LV of the destroyed OSD or of an earlier attempt.
 func (j *job) removeObsoleteLV(ctx context.Context, lv volume.LV, live map[string]bool) error {
+	if err := j.checkObsolete(ctx, lv, live); err != nil {
+		return err
+	}
+	return j.runLVM(ctx, "lvremove", "--yes", lv.Full())
+}
+
+// checkObsolete refuses a data LV that cannot be read, or whose header names a live OSD.
+func (j *job) checkObsolete(ctx context.Context, lv volume.LV, live map[string]bool) error {
 	if err := j.activateVG(ctx, lv.VG); err != nil {
 		return err
 	}
@@ -105,11 +112,7 @@ func (j *job) removeObsoleteLV(ctx context.Context, lv volume.LV, live map[strin
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", lv.Full(), err)
 	}
-	if err := j.checkNotReused(lv, head, live, wire.DiskInUse); err != nil {
-		return err
-	}
-
-	return j.runLVM(ctx, "lvremove", "--yes", lv.Full())
+	return j.checkNotReused(lv, head, live, wire.DiskInUse)
 }
 
 // checkNotReused refuses an LV whose header names an OSD in the OSD map. Creating a raw OSD
@@ -294,7 +297,7 @@ func (j *job) checkHeld(ctx context.Context, d device.Device) error {
 // holdDisks keeps all target disks open until the run ends, so that their names cannot be reused.
 func (j *job) holdDisks(ctx context.Context, p plan) error {
 	for _, d := range p.targetDisks() {
-		if j.held[d.Path] != nil {
+		if d.Path == "" || j.held[d.Path] != nil { // Check may leave out the data disk
 			continue
 		}
 		release, err := j.node.Hold(ctx, d)

@@ -92,13 +92,25 @@ func decide(req wire.Replace, f facts) (plan, error) {
 		return plan{}, err
 	}
 	p.live = f.live
-	if err := checkRollbackSafe(req, f.lvs, f.live); err != nil {
+	if err := p.planMetadata(req, f); err != nil {
 		return plan{}, err
+	}
+
+	if f.slot == wire.SlotGone {
+		p.warnings = append(p.warnings, fmt.Sprintf("Ceph has no osd.%d any more: its CRUSH location and weight are reset to those of a new OSD", req.OSD))
+	}
+	return p, nil
+}
+
+// planMetadata checks the volumes outside the data disk that ceph-volume writes, or that its rollback would.
+func (p *plan) planMetadata(req wire.Replace, f facts) error {
+	if err := checkRollbackSafe(req, f.lvs, f.live); err != nil {
+		return err
 	}
 
 	// The new metadata device is planned first, because planMetadataLV needs to know whether its VG will be created.
 	if err := p.planNewMetadataDevice(req, f); err != nil {
-		return plan{}, err
+		return err
 	}
 	for _, part := range []*wire.LV{req.DB, req.WAL} {
 		if part == nil {
@@ -106,17 +118,25 @@ func decide(req wire.Replace, f facts) (plan, error) {
 		}
 		missing, err := p.planMetadataLV(req, *part, f)
 		if err != nil {
-			return plan{}, err
+			return err
 		}
 		if missing {
 			p.missingLVs = append(p.missingLVs, *part)
 		}
 	}
 
-	if f.slot == wire.SlotGone {
-		p.warnings = append(p.warnings, fmt.Sprintf("Ceph has no osd.%d any more: its CRUSH location and weight are reset to those of a new OSD", req.OSD))
+	if p.dbDisk == nil {
+		return nil
 	}
-	return p, nil
+	return checkNoVolume(req, *p.dbDisk, f.observed.Devices)
+}
+
+// checkNoVolume refuses the disk of a PersistentVolume, which may have been created since the disk was matched.
+func checkNoVolume(req wire.Replace, disk device.Device, all []device.Device) error {
+	if pv := wire.VolumeWithin(disk, all, req.Volumes); pv != "" {
+		return refuse(wire.DiskInUse, "%s belongs to the PersistentVolume %s", disk.Path, pv)
+	}
+	return nil
 }
 
 // checkRollbackSafe refuses if a failure could destroy unrelated data. ceph-volume's rollback
@@ -173,6 +193,15 @@ func planDataDisk(req wire.Replace, f facts) (plan, error) {
 		return plan{}, refuse(wire.DiskInUse, "%s is mounted at %s", req.Device, strings.Join(disk.Mounts, ", "))
 	case f.observed.Unreadable[disk.Name] != nil:
 		return plan{}, refuse(wire.DiskIOError, "%s: %w", req.Device, f.observed.Unreadable[disk.Name])
+	}
+
+	// Only an OSD's own LV is written on a disk that keeps its VG, so the VG's other LVs may be PersistentVolumes.
+	all := f.observed.Devices
+	if req.Data != nil {
+		all = nil
+	}
+	if err := checkNoVolume(req, disk, all); err != nil {
+		return plan{}, err
 	}
 
 	p := plan{disk: disk, osdsInVG: max(len(req.Set), 1), metadataDisks: map[string][]device.Device{}}

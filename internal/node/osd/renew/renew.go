@@ -149,11 +149,18 @@ func (j *job) timed(name string, step func() error) error {
 	return err
 }
 
+func checkComplete(req wire.Replace) error {
+	knownMode := req.Mode == "raw" || req.Mode == "lvm"
+	if req.OldUUID == "" || req.FSID == "" || req.OSD < 0 || !knownMode {
+		return refuse(wire.NodeUnreadable, "the request is incomplete: id %d, old uuid %q, cluster %q, mode %q", req.OSD, req.OldUUID, req.FSID, req.Mode)
+	}
+	return nil
+}
+
 // replace runs the steps of a replacement. If an earlier run has created the OSD, it only reports that OSD.
 func (j *job) replace(ctx context.Context) error {
-	knownMode := j.req.Mode == "raw" || j.req.Mode == "lvm"
-	if j.req.OldUUID == "" || j.req.FSID == "" || j.req.OSD < 0 || !knownMode {
-		return refuse(wire.NodeUnreadable, "the request is incomplete: id %d, old uuid %q, cluster %q, mode %q", j.req.OSD, j.req.OldUUID, j.req.FSID, j.req.Mode)
+	if err := checkComplete(j.req); err != nil {
+		return err
 	}
 
 	var f facts

@@ -103,6 +103,7 @@ func TestRefusals(t *testing.T) {
 		"another OSD":              {func(w *world) { w.raw[newDev] = labelOf(sibID, 6, true) }, nil, wire.DiskInUse},
 		"the old OSD":              {func(w *world) { w.raw[newDev] = labelOf(oldID, 5, true) }, nil, wire.DiskInUse},
 		"rejected by ceph-volume":  {func(w *world) { w.rejects[newDev] = "locked" }, nil, wire.DiskInUse},
+		"a PersistentVolume":       {nil, func(r *wire.Replace) { r.Volumes = []wire.PersistentVolume{{Name: "vm", Path: newDev}} }, wire.DiskInUse},
 		"cannot be read":           {func(w *world) { w.broken[newDev] = true }, nil, wire.DiskIOError},
 		"mapping in use":           {func(w *world) { w.open["m"] = "fast/db5"; w.held["m"] = true }, nil, wire.MappingOpen},
 		"the metadata device gone": {func(w *world) { clear(w.vgs); clear(w.lvs) }, nil, wire.DBMissing},
@@ -131,6 +132,13 @@ func TestRefusals(t *testing.T) {
 				c.ask(&r)
 			}
 			slot, db, sib, lvs := w.slot, fmt.Sprint(w.lvs["fast/db5"]), w.sibling(), len(w.lvs)
+
+			// The others concern the id, which is not destroyed yet, the mappings, which the same Job closes, and ceph-volume.
+			foreseeable := !slices.Contains([]wire.Reason{wire.OSDIDInUse, wire.OSDIDClaimed, wire.MappingOpen, wire.PrepareFailed}, c.want)
+			if foreseeable && Check(t.Context(), w, w, r) == nil {
+				t.Errorf("Check passes, want it to foresee the refusal %s", c.want)
+			}
+
 			out, err := Run(t.Context(), w, w, r, now)
 			if err == nil || out.Result != wire.Refused || out.Reason != c.want || out.Message == "" {
 				t.Errorf("%s %s %q, %v; want refused, %s", out.Result, out.Reason, out.Message, err, c.want)

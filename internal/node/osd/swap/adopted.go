@@ -20,7 +20,7 @@ func Withhold(outcome wire.Outcome, pending []wire.Pending, devices []device.Dev
 			named := slices.ContainsFunc(pending, func(p wire.Pending) bool { return d.Matches(p.With) })
 			if d.Matches(match.Device) && adopted.Had(d) && !named {
 				delete(outcome.Matches, id)
-				outcome.Questions[id] = Describe(d) + " was unused when the cluster was adopted; name it with osd.rook.io/replace-with to use it"
+				outcome.Questions[id] = Describe(d) + " was unused when the cluster was adopted; name it with osd.rook.io/replace-with=" + match.Device + " to use it"
 			}
 		}
 	}

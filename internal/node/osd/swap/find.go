@@ -24,12 +24,10 @@ const (
 //   - a disk added in another slot after the OSD was destroyed, if the old disk is
 //     verifiably gone; several are matched by class, then by size.
 //
-// Only blank disks match. An ambiguous candidate produces a question for the user and stays
-// reserved until it is resolved. A disk that is one of the volumes matches only by name.
+// Only a disk that could take the OSD matches, even if it is named. An ambiguous or unusable candidate produces a question
+// for the user and stays reserved until it is resolved.
 func Find(pending []wire.Pending, devices []device.Device, volumes ...wire.PersistentVolume) wire.Outcome {
-	f := finder{all: devices, volumes: volumes, claimed: map[int][]*group{}}
-	f.groupByOldDisk(pending)
-	f.indexWholeDisks()
+	f := newFinder(pending, devices, volumes)
 
 	// The rules run from the strongest evidence to the weakest. Each leaves alone the groups and disks that an earlier
 	// rule has settled.
@@ -37,6 +35,7 @@ func Find(pending []wire.Pending, devices []device.Device, volumes ...wire.Persi
 	f.matchBySlot()
 	f.matchInOtherSlots()
 	f.reserveAddedDisks()
+	f.matchMetadataDevices()
 
 	return f.outcome()
 }
@@ -84,6 +83,15 @@ type finder struct {
 	whole []int
 	// claimed maps a disk to the groups that it is assigned to.
 	claimed map[int][]*group
+	// successors holds the new metadata devices, by OSD.
+	successors map[int]device.Device
+}
+
+func newFinder(pending []wire.Pending, devices []device.Device, volumes []wire.PersistentVolume) *finder {
+	f := &finder{all: devices, volumes: volumes, claimed: map[int][]*group{}, successors: map[int]device.Device{}}
+	f.groupByOldDisk(pending)
+	f.indexWholeDisks()
+	return f
 }
 
 // groupByOldDisk brings the OSDs of one disk together, in the order of their ids, so that the
@@ -144,74 +152,17 @@ func (f *finder) formerGroupOf(i int) *group {
 	return nil
 }
 
-// unavailableReason returns why a disk cannot be written, or "" if it appears blank. The order of the cases only
-// selects the most telling reason. A disk without an inventory passes, because the Job that writes to the disk checks
-// it again.
-func unavailableReason(d device.Device) string {
-	switch {
-	case len(d.OSDs) > 0:
-		return fmt.Sprintf("holds the %s of osd.%d", d.OSDs[0].Role, d.OSDs[0].ID)
-	case len(d.Mounts) > 0:
-		return "is mounted at " + strings.Join(d.Mounts, ", ")
-	case len(d.Children) > 0:
-		return "has partitions or volumes on it: " + strings.Join(d.Children, ", ")
-	case d.FSType != "":
-		return "holds a " + d.FSType + " signature"
-	case d.PartTable != "":
-		return "holds a " + d.PartTable + " partition table"
-	case d.ReadOnly:
-		return "is read-only"
-	case d.Size < minSize:
-		return fmt.Sprintf("has %d bytes, and an OSD needs %d", d.Size, uint64(minSize))
-	case d.Inventory != nil && !d.Inventory.Available:
-		return "is rejected by ceph-volume: " + strings.Join(d.Inventory.Rejected, "; ")
-	}
-	return ""
-}
-
-// noMultipath is the remedy for a multipath disk. multipathd can remove a path at any time, and
-// the multipath device has no serial or slot to verify.
-const noMultipath = "multipath devices are not taken as replacements: " +
-	"leave the disk out of multipath (blacklist in /etc/multipath.conf of this node), or put in one with a single path"
-
-// multipathOf returns the multipath device that d is a path of, or "".
-func (f *finder) multipathOf(d device.Device) string {
-	for _, other := range f.all {
-		if other.Type == device.Multipath && slices.Contains(d.Children, other.Name) {
-			return other.Path
-		}
-	}
-
-	// udev also marks a path whose multipath device is not set up at the moment.
-	if d.FSType == device.MultipathSignature {
-		return "a multipath device"
-	}
-	return ""
-}
-
-// describeMultipath describes a device's multipath role for messages.
-func (f *finder) describeMultipath(d device.Device) string {
-	if d.Type == device.Multipath {
-		return "a multipath device"
-	}
-	return "a path of " + f.multipathOf(d)
-}
-
-// wipeAdvice returns the remedy for a non-blank disk. It never advises unconditionally wiping an
-// OSD.
-func wipeAdvice(d device.Device) string {
-	if len(d.OSDs) > 0 {
-		return "leave it alone, unless no cluster needs that OSD any more and you wipe it"
-	}
-	return "wipe it"
-}
-
 // Describe formats a disk's path and serial for messages.
 func Describe(d device.Device) string {
 	if d.Serial != "" {
 		return fmt.Sprintf("%s (serial %s)", d.Path, d.Serial)
 	}
 	return d.Path + " (no serial)"
+}
+
+// naming returns the advice that selects a disk. The path in it survives a reboot.
+func (f *finder) naming(d device.Device) string {
+	return "name it with osd.rook.io/replace-with=" + Stable(d, f.all)
 }
 
 // claim assigns a disk to a group.
@@ -250,16 +201,18 @@ func (f *finder) matchNamedDisks() {
 		disk := device.Find(f.all, ref)
 		switch {
 		case disk < 0:
-			g.ask("%s is named, which this node does not have", ref)
-		case f.all[disk].Type == device.Multipath || f.multipathOf(f.all[disk]) != "":
-			g.ask("%s is named, which is %s; %s", ref, f.describeMultipath(f.all[disk]), noMultipath)
-		case !slices.Contains(f.whole, disk):
-			g.ask("%s is named, which is not a whole disk", ref)
+			g.ask("%s is named, which this node does not have; insert it, or name another disk", ref)
+		case !slices.Contains(f.whole, disk) && f.all[disk].Type != device.Multipath:
+			g.ask("%s is named, which is not a whole disk; name another disk", ref)
 		case f.isKept(disk):
-			g.ask("%s is named, which holds the data of an OSD that is rebuilt: it cannot hold databases too", Describe(f.all[disk]))
-		case unavailableReason(f.all[disk]) != "":
+			g.ask("%s is named, which holds the data of an OSD that is rebuilt: it cannot hold databases too; name another disk", Describe(f.all[disk]))
+		case g.heldBy(f.all[disk]):
+			g.ask("%s is named, but it is the old disk and %s; swap it, name another disk, or rebuild the OSD on it with --same-disk",
+				Describe(f.all[disk]), contentsOf(f.all[disk]))
+		case !f.usable(f.all[disk]):
 			// The disk is reserved, so that it does not become a new OSD when the user wipes it.
-			g.ask("%s is named, but it %s; %s or name another disk", Describe(f.all[disk]), unavailableReason(f.all[disk]), wipeAdvice(f.all[disk]))
+			o := f.obstacleOf(f.all[disk])
+			g.ask("%s is named, but it %s; %s", Describe(f.all[disk]), o.problem, o.advice("name another disk"))
 			g.candidates = []int{disk}
 		case g.compareWithOld(f.all[disk]) == sameDisk:
 			f.claim(g, disk, "named by the user", "it is the disk that the OSD was on before")
@@ -290,6 +243,16 @@ func (f *finder) revokeConflictingClaims() {
 
 func place(d device.Device) string { return device.Place(d.Enclosure, d.Bay) }
 
+func (g *group) isAtPath(d device.Device) bool {
+	return g.old.ByPath != "" && slices.Contains(d.Links, g.old.ByPath)
+}
+
+func (g *group) isInBay(d device.Device) bool {
+	return g.old.Place() != "" && g.old.Place() == place(d)
+}
+
+func (g *group) isInSlot(d device.Device) bool { return g.isAtPath(d) || g.isInBay(d) }
+
 // matchBySlot matches disks in the old disk's slot. The by-path link is usually stable per slot, but
 // behind some expanders it includes the disk's address. The enclosure bay is the label printed on
 // the chassis.
@@ -299,8 +262,8 @@ func (f *finder) matchBySlot() {
 			continue
 		}
 
-		atPath := f.wholeDisksWhere(func(d device.Device) bool { return g.old.ByPath != "" && slices.Contains(d.Links, g.old.ByPath) })
-		inBay := f.wholeDisksWhere(func(d device.Device) bool { return g.old.Place() != "" && g.old.Place() == place(d) })
+		atPath := f.wholeDisksWhere(g.isAtPath)
+		inBay := f.wholeDisksWhere(g.isInBay)
 		path := strings.TrimPrefix(g.old.ByPath, "/dev/disk/by-path/")
 
 		// A disk is considered only if the path and the bay do not contradict each other. The order matters: after the first
@@ -320,8 +283,8 @@ func (f *finder) matchBySlot() {
 			g.candidates = append(inBay, atPath...)
 		case len(inBay) == 0 && g.old.Place() != "" && place(f.all[atPath[0]]) != "" && g.compareWithOld(f.all[atPath[0]]) != sameDisk:
 			// The old bay is empty, and the path now leads into another bay.
-			g.ask("its path (%s) now leads to %s, which is in the slot %s, and it was in %s; name it with osd.rook.io/replace-with to use it",
-				path, Describe(f.all[atPath[0]]), place(f.all[atPath[0]]), g.old.Place())
+			g.ask("its path (%s) now leads to %s, which is in the slot %s, and it was in %s; %s to use it",
+				path, Describe(f.all[atPath[0]]), place(f.all[atPath[0]]), g.old.Place(), f.naming(f.all[atPath[0]]))
 			g.candidates = atPath
 
 		default:
@@ -352,58 +315,60 @@ func (f *finder) matchDiskInSlot(g *group, index int, slotName string) {
 	// The old disk of another group may have been put back into the wrong slot. It differs from this group's old disk, but
 	// is not a new one.
 	if former := f.formerGroupOf(index); former != nil && former != g {
-		g.ask("the disk in its slot is %s, which previously held %s; name it with osd.rook.io/replace-with to use it", Describe(disk), former.name())
+		g.ask("the disk in its slot is %s, which previously held %s; %s to use it", Describe(disk), former.name(), f.naming(disk))
 		g.candidates = []int{index}
 		return
 	}
 
-	unavailable := unavailableReason(disk)
-	switch g.compareWithOld(disk) {
-	case sameDisk:
-		// While the old disk still has its contents, the swap has simply not happened yet. Once it is wiped, the user may
-		// want to use it again, but it is not taken unasked, because it was to be replaced.
-		if unavailable == "" {
-			g.ask("the disk in its slot is still the old one, %s, wiped; pull it, or name it with osd.rook.io/replace-with to use it again", Describe(disk))
-			g.candidates = []int{index}
-		}
+	const anotherDisk = "put a blank one into another slot and name it with osd.rook.io/replace-with"
+	likeness := g.compareWithOld(disk)
+	o := f.obstacleOf(disk)
+	usable := o.problem == ""
+	requestedBySwap := !slices.ContainsFunc(g.members, func(m wire.Pending) bool { return !m.Swapped })
 
-	case indistinguishable:
-		g.ask("cannot distinguish the disk in its slot, %s, from the old one; name it with osd.rook.io/replace-with if it is another", Describe(disk))
-		g.candidates = []int{index}
+	// A hypervisor may derive the serial number from the slot, so only its contents show that a disk is still the old one.
+	// A disk that cannot be read is the old one unless it is known to be another.
+	stillOld := slices.ContainsFunc(device.Tree(disk, f.all), g.heldBy) || (unreadable(disk) && likeness != otherDisk)
 
-	case otherDisk:
-		if f.multipathOf(disk) != "" {
-			g.ask("the disk in its slot is another one, %s, but it is %s; %s", Describe(disk), f.describeMultipath(disk), noMultipath)
-			g.candidates = []int{index}
-			return
-		}
-
-		// A PersistentVolume's disk can look blank, and must not be written all the same.
-		if pv := wire.VolumeOn(disk, f.volumes); pv != "" {
-			g.ask("the disk in its slot is another one, %s, but it belongs to the PersistentVolume %s; "+
-				"put a blank one into another slot and name it with osd.rook.io/replace-with", Describe(disk), pv)
-			return
-		}
-
-		if unavailable != "" {
-			g.ask("the disk in its slot is another one, %s, but it %s; %s, or put a blank one into another slot and name it with osd.rook.io/replace-with",
-				Describe(disk), unavailable, wipeAdvice(disk))
-			g.candidates = []int{index}
-			return
-		}
-
+	switch {
+	case stillOld:
+		return // The swap has not happened yet.
+	case usable && likeness == otherDisk:
 		f.claim(g, index, fmt.Sprintf("it is in the old disk's slot (%s) and is another disk: %s", slotName, describeDifference(g.old, disk)))
+		return
+	case usable && likeness == sameDisk && requestedBySwap:
+		f.claim(g, index, fmt.Sprintf("it is in the old disk's slot (%s) and is blank", slotName))
+		return
+
+	// The user may want to use the wiped old disk again, but it is not taken unasked, because it was to be replaced.
+	case usable && likeness == sameDisk:
+		g.ask("the blank disk in its slot, %s, has the old serial number, and may be the old disk, wiped; pull it, or %s to use it", Describe(disk), f.naming(disk))
+	case usable:
+		g.ask("cannot distinguish the disk in its slot, %s, from the old one; %s if it is another", Describe(disk), f.naming(disk))
+	case likeness == otherDisk:
+		g.ask("the disk in its slot is another one, %s, but it %s; %s", Describe(disk), o.problem, o.advice(anotherDisk))
+	default:
+		g.ask("the disk in its slot, %s, may be the old one, but does not show the OSD and %s; if it is the old one, swap it; otherwise, %s",
+			Describe(disk), o.problem, o.advice(anotherDisk))
 	}
+	g.candidates = []int{index}
 }
 
+// describeDisks describes the candidates of a question, each with the path by which to name it, or its obstacle.
 func (f *finder) describeDisks(disks []int) string {
 	var names []string
 	for _, i := range disks {
-		n := Describe(f.all[i])
-		if unavailable := unavailableReason(f.all[i]); unavailable != "" {
-			n += ", which " + unavailable
+		d := f.all[i]
+		name := Describe(d)
+		switch o := f.obstacleOf(d); {
+		case o.remedy != "":
+			name += ", which " + o.problem + " (" + o.remedy + ")"
+		case o.problem != "":
+			name += ", which " + o.problem
+		case Stable(d, f.all) != d.Path:
+			name += " at " + Stable(d, f.all)
 		}
-		names = append(names, n)
+		names = append(names, name)
 	}
 	return strings.Join(names, "; ")
 }
@@ -415,7 +380,7 @@ func (f *finder) outcome() wire.Outcome {
 	reserve := func(i int, g *group) {
 		if holders := out.Reserved[f.all[i].Path]; holders == "" {
 			out.Reserved[f.all[i].Path] = g.name()
-		} else if holders != g.name() {
+		} else if !strings.HasSuffix(holders, g.name()) {
 			out.Reserved[f.all[i].Path] = holders + ", " + g.name()
 		}
 	}
@@ -424,12 +389,22 @@ func (f *finder) outcome() wire.Outcome {
 		for _, i := range f.whole {
 			// The old disk and a kept data disk may be blank by now. A PersistentVolume's disk may have taken the name by which
 			// the spec selected the old disk.
-			if g.compareWithOld(f.all[i]) == sameDisk || g.keeps(f.all[i]) || wire.VolumeOn(f.all[i], f.volumes) != "" {
+			if g.compareWithOld(f.all[i]) == sameDisk || g.keeps(f.all[i]) || wire.VolumeWithin(f.all[i], f.all, f.volumes) != "" {
 				reserve(i, g)
+			}
+		}
+
+		// While a named disk is missing or refused, the disk in the slot may be the one that the user names next.
+		if g.disk == noDisk {
+			for _, i := range f.wholeDisksWhere(g.isInSlot) {
+				if len(f.all[i].OSDs) == 0 && len(f.claimed[i]) == 0 {
+					reserve(i, g)
+				}
 			}
 		}
 		for _, i := range g.candidates {
 			reserve(i, g)
+			out.Refused = out.Refused || (g.question != "" && !f.usable(f.all[i]))
 		}
 
 		for _, m := range g.members {
@@ -451,7 +426,7 @@ func (f *finder) outcome() wire.Outcome {
 }
 
 // matchFor describes the group's new disk for one of its OSDs. A difference in size or kind is only a warning here: the
-// operator and the prepare Job refuse a disk that is too small.
+// operator refuses a disk that is too small for the data.
 func (f *finder) matchFor(osd wire.Pending, g *group) wire.Match {
 	disk := f.all[g.disk]
 	match := wire.Match{OSD: osd.OSD, Device: Stable(disk, f.all), Serial: disk.Serial, Size: disk.Size, Proof: g.proof, Warnings: slices.Clone(g.warnings)}
@@ -472,7 +447,10 @@ func (f *finder) matchFor(osd wire.Pending, g *group) wire.Match {
 		match.Warnings = append(match.Warnings, fmt.Sprintf("it is a %s disk, and the old one was %s", kind[disk.Rotational], kind[g.old.Rotational]))
 	}
 
-	f.addMetadataSuccessor(&match, osd)
+	if successor, ok := f.successors[osd.OSD]; ok {
+		match.MetadataDevice = Stable(successor, f.all)
+		match.MetadataSerial = successor.Serial
+	}
 	return match
 }
 

@@ -166,7 +166,7 @@ func TestFind(t *testing.T) {
 		{name: "named: the old one, wiped", pending: []wire.Pending{pend(5, 1, with("sdb"))}, devices: []device.Device{disk(1, "OLD5")},
 			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}},
 		{name: "named: not there, and the disk in the slot is not taken instead", pending: []wire.Pending{pend(5, 1, with("/dev/sdz"))}, devices: []device.Device{disk(1, "NEW")},
-			want: brief{Asked: []int{5}}, wantMessage: "/dev/sdz"},
+			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "/dev/sdz"},
 		{name: "named: not blank", pending: []wire.Pending{pend(5, 1, with("sdd"))}, devices: []device.Device{disk(3, "NEW", fs)},
 			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "wipe"},
 		{name: "named: a partition", pending: []wire.Pending{pend(5, 1, with("sdd1"))},
@@ -179,7 +179,7 @@ func TestFind(t *testing.T) {
 		{name: "several OSDs of one disk", pending: []wire.Pending{pend(5, 1), pend(6, 1, func(p *wire.Pending) { p.Old = pend(5, 1).Old })}, devices: []device.Device{disk(1, "NEW")},
 			want: brief{Matches: []string{"5=sdb", "6=sdb"}, Reserved: []string{"sdb osd.5, osd.6"}}},
 		{name: "several OSDs of one disk, named differently", pending: []wire.Pending{pend(5, 1, with("sdb")), pend(6, 1, with("sdc"), func(p *wire.Pending) { p.Old = pend(5, 1).Old })},
-			devices: []device.Device{disk(1, "NEW"), disk(2, "NEW2")}, want: brief{Asked: []int{5, 6}}},
+			devices: []device.Device{disk(1, "NEW"), disk(2, "NEW2")}, want: brief{Reserved: []string{"sdb osd.5, osd.6"}, Asked: []int{5, 6}}},
 		{name: "devices that are not swappable", pending: []wire.Pending{pend(5, 1)},
 			devices: []device.Device{
 				{Name: "dm-3", Path: "/dev/mapper/x", Type: device.LVM, Size: tb, HasNode: true}, {Name: "sr0", Path: "/dev/sr0", Type: device.ROM, Size: tb, HasNode: true},
@@ -281,8 +281,8 @@ func TestProperties(t *testing.T) {
 				fail("the match of osd.%d is no device", p.OSD)
 			}
 			d := devices[i]
-			if unavailableReason(d) != "" {
-				fail("osd.%d gets a disk that %s", p.OSD, unavailableReason(d))
+			if o := newFinder(nil, devices, nil).obstacleOf(d); o.problem != "" {
+				fail("osd.%d gets a disk that %s", p.OSD, o.problem)
 			}
 			if got.Reserved[d.Path] == "" {
 				fail("the disk of osd.%d is not reserved", p.OSD)
@@ -362,7 +362,7 @@ func TestAQuestionAboutADiskWithAnOSD(t *testing.T) {
 	}{
 		"in the slot":                {pend(5, 1), disk(1, "NEW", osd(9)), "leave it alone"},
 		"named":                      {pend(5, 1, with("/dev/sdb")), disk(1, "NEW", osd(9)), "leave it alone"},
-		"in the slot, a file system": {pend(5, 1), disk(1, "NEW", fs), "wipe it, or put a blank one into another slot"},
+		"in the slot, a file system": {pend(5, 1), disk(1, "NEW", fs), "`wipefs --all /dev/disk/by-id/ata-X_NEW`; or put a blank one into another slot"},
 	} {
 		if q := Find([]wire.Pending{c.pending}, []device.Device{c.disk}).Questions[5]; !strings.Contains(q, c.has) {
 			t.Errorf("%s: %q", name, q)

@@ -21,15 +21,8 @@ const (
 // so the order of the checks matters.
 func (g *group) compareWithOld(d device.Device) likeness {
 	// A disk that still carries the OSD is the old one, whatever its serial number says.
-	for _, m := range g.members {
-		// The old disk held the OSD's DB or WAL if a metadata device is being replaced, and otherwise its data.
-		isReplacedPart := func(part device.OSD) bool {
-			isMetadata := part.Role != device.RoleBlock
-			return part.UUID == m.UUID && isMetadata == m.Metadata
-		}
-		if slices.ContainsFunc(d.OSDs, isReplacedPart) {
-			return sameDisk
-		}
+	if g.heldBy(d) {
+		return sameDisk
 	}
 
 	old := g.old
@@ -50,11 +43,22 @@ func (g *group) compareWithOld(d device.Device) likeness {
 	// Without a common identifier, the disk can only be shown to be another one, never to be the same.
 	case old.Size > 0 && old.Size != d.Size:
 		return otherDisk
-	case unavailableReason(d) != "":
+	case contentsOf(d) != "" && !unreadable(d):
 		// It holds other data, so it is neither the intact nor the wiped old disk.
 		return otherDisk
 	}
 	return indistinguishable
+}
+
+// heldBy reports whether d carries the part of one of the group's OSDs that is being replaced.
+func (g *group) heldBy(d device.Device) bool {
+	return slices.ContainsFunc(g.members, func(m wire.Pending) bool {
+		// The old disk held the OSD's DB or WAL if a metadata device is being replaced, and otherwise its data.
+		return slices.ContainsFunc(d.OSDs, func(part device.OSD) bool {
+			isMetadata := part.Role != device.RoleBlock
+			return part.UUID == m.UUID && isMetadata == m.Metadata
+		})
+	})
 }
 
 // keeps reports whether d is the data disk of a member whose metadata device is being replaced. That disk stays with

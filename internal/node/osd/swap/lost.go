@@ -40,7 +40,7 @@ func VerifyLost(ctx context.Context, node LostProbe, osd wire.Pending) error {
 		switch {
 		case err == nil:
 			return fmt.Errorf("%s can be read, and is, or may be, the old device or a part of it: its data is not lost; "+
-				"find out why its OSDs are down, or pull it to abandon the data", Describe(d))
+				"find out why its OSDs are down; if it is the old device, pull it to abandon the data", Describe(d))
 		case !isDeviceFailure(err):
 			return fmt.Errorf("whether %s is lost is not known; pull it to abandon its data: %w", Describe(d), err)
 		}

@@ -51,7 +51,7 @@ func (f *finder) mayPair(groups []*group, candidates []int) bool {
 		// A disk without a serial number or WWN is known only by its path and size. It would seem new after a mere change of
 		// its kernel name.
 		anonymous := d.Serial == "" && d.WWN == ""
-		if anonymous || unavailableReason(d) != "" {
+		if anonymous || !f.usable(d) {
 			return false
 		}
 		if slices.ContainsFunc(groups, func(g *group) bool { return g.arrivalOf(d) != arrivedAfter }) {
@@ -67,7 +67,7 @@ func (f *finder) addedDisks(groups []*group) []int {
 	for _, i := range f.whole {
 		disk := f.all[i]
 		spokenFor := f.isKept(i) || len(f.claimed[i]) > 0 || f.formerGroupOf(i) != nil || f.isCandidate(i)
-		if spokenFor || wire.VolumeOn(disk, f.volumes) != "" {
+		if spokenFor || wire.VolumeWithin(disk, f.all, f.volumes) != "" {
 			continue
 		}
 
@@ -77,7 +77,7 @@ func (f *finder) addedDisks(groups []*group) []int {
 			isNew := arrived == arrivedAfter && len(disk.OSDs) == 0
 			// Without a record of the earlier disks, assume that a disk in use was already
 			// present.
-			mayBeNew := arrived == arrivalUnknown && unavailableReason(disk) == ""
+			mayBeNew := arrived == arrivalUnknown && contentsOf(disk) == "" && disk.Size >= minSize && !disk.ReadOnly
 			if isNew || mayBeNew {
 				found = append(found, i)
 				break
@@ -159,7 +159,7 @@ func (f *finder) reserveAddedDisks() {
 
 		var added []int
 		for _, i := range f.addedDisks([]*group{g}) {
-			if unavailableReason(f.all[i]) == "" {
+			if f.usable(f.all[i]) {
 				added = append(added, i)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 // that are not being replaced, and the metadata devices of pending OSDs. A disk in another slot is never considered.
 
 // AddSwapped adds to an outcome the occupants that have lost a disk and have another in its slot. It reserves such a
-// disk if it is blank, so that it does not become a new OSD. A disk that is already matched stays with its pending OSD.
+// disk, so that it does not become a new OSD. A disk that is already matched stays with its pending OSD.
 func AddSwapped(result wire.Outcome, occupants []wire.Occupant, devices []device.Device, adopted *wire.Adopted, volumes ...wire.PersistentVolume) wire.Outcome {
 	result.Reserved = maps.Clone(result.Reserved)
 	for _, occupant := range occupants {
@@ -31,21 +31,25 @@ func AddSwapped(result wire.Outcome, occupants []wire.Occupant, devices []device
 		}
 
 		// There is nothing to report if the slot is empty, still has the old disk, or has one that is matched.
-		found, blank := lookIntoSlot(missing, devices, adopted, volumes)
-		blank = slices.DeleteFunc(blank, func(d device.Device) bool { return isMatched(d, result) })
-		nothingToReport := found.Doubt == "" && len(blank) == 0
+		f, g := searchSlot(missing, devices, volumes)
+		found, candidates := f.lookIntoSlot(g, adopted)
+		candidates = slices.DeleteFunc(candidates, func(d device.Device) bool { return isMatched(d, result) })
+		nothingToReport := found.Doubt == "" && len(candidates) == 0
 		if nothingToReport {
 			continue
 		}
 
 		if lostMetadata && !hasData && found.Doubt == "" {
-			if _, usable := metadataSuccessor(occupant.Metadata, devices, volumes); !usable {
-				found.Doubt = "its metadata device is gone too, and needs a blank disk in its slot first"
+			var successor int
+			if successor, found.Doubt = f.metadataSuccessor(occupant.Metadata); successor != noDisk {
+				candidates = append(candidates, devices[successor])
 			}
 		}
 
-		for _, d := range blank {
-			if result.Reserved[d.Path] == "" {
+		// A disk that is not usable yet is reserved too, which has the scan inspect it.
+		for _, d := range candidates {
+			result.Refused = result.Refused || (found.Doubt != "" && !f.usable(d))
+			if result.Reserved[d.Path] == "" && len(d.OSDs) == 0 {
 				result.Reserved[d.Path] = fmt.Sprintf("osd.%d", occupant.OSD)
 			}
 		}
@@ -87,44 +91,41 @@ func isMatched(d device.Device, out wire.Outcome) bool {
 
 // searchSlot applies the rule for the old slot, and no other, to one missing disk.
 func searchSlot(missing wire.Pending, devices []device.Device, volumes []wire.PersistentVolume) (*finder, *group) {
-	f := &finder{all: devices, volumes: volumes, claimed: map[int][]*group{}}
-	f.groupByOldDisk([]wire.Pending{missing})
-	f.indexWholeDisks()
+	f := newFinder([]wire.Pending{missing}, devices, volumes)
 	f.matchBySlot()
 	return f, f.groups[0]
 }
 
-// lookIntoSlot describes what has taken the place of a missing disk, and returns the blank candidates.
-func lookIntoSlot(missing wire.Pending, devices []device.Device, adopted *wire.Adopted, volumes []wire.PersistentVolume) (wire.Swapped, []device.Device) {
-	f, g := searchSlot(missing, devices, volumes)
-	candidates := g.candidates
+// lookIntoSlot describes what has taken the place of a group's missing disk, and returns the candidates.
+func (f *finder) lookIntoSlot(g *group, adopted *wire.Adopted) (wire.Swapped, []device.Device) {
+	missing := g.members[0]
+	indexes := g.candidates
 	if g.disk != noDisk {
-		candidates = []int{g.disk}
+		indexes = []int{g.disk}
 	}
-	var blank []device.Device
-	for _, i := range candidates {
-		if unavailableReason(devices[i]) == "" {
-			blank = append(blank, devices[i])
-		}
+	var candidates []device.Device
+	for _, i := range indexes {
+		candidates = append(candidates, f.all[i])
 	}
+	anyUsable := slices.ContainsFunc(candidates, f.usable)
 
 	// Without a serial number, a disk that is not blank may be the old one, and merely unreadable.
 	anonymous := missing.Old.Serial == "" && missing.Old.WWN == ""
-	if anonymous && len(blank) == 0 {
+	if anonymous && !anyUsable {
 		return wire.Swapped{}, nil
 	}
 
 	found := wire.Swapped{Metadata: missing.Metadata, Doubt: g.question}
-	if len(candidates) != 1 || len(blank) != 1 {
-		return found, blank
+	if len(candidates) != 1 || !anyUsable {
+		return found, candidates
 	}
 
-	disk := blank[0]
-	found.Device = Stable(disk, devices)
+	disk := candidates[0]
+	found.Device = Stable(disk, f.all)
 	found.NeedsName = g.disk == noDisk
 
 	// Find asks about a wiped old disk. Here that is no reason for doubt, unless one of the first two cases applies.
-	oldDiskElsewhere := slices.ContainsFunc(f.whole, func(i int) bool { return i != candidates[0] && g.compareWithOld(devices[i]) == sameDisk })
+	oldDiskElsewhere := slices.ContainsFunc(f.whole, func(i int) bool { return i != indexes[0] && g.compareWithOld(f.all[i]) == sameDisk })
 	switch {
 	case oldDiskElsewhere:
 		found.Doubt = "its old disk is still in the node"
@@ -135,47 +136,5 @@ func lookIntoSlot(missing wire.Pending, devices []device.Device, adopted *wire.A
 		found.Doubt = "" // The old disk has been wiped, as when the machine is reinstalled.
 	}
 
-	return found, blank
-}
-
-// metadataSuccessor returns the disk in the slot of a lost metadata device if it can take databases: it is blank, or
-// has only those of the OSDs that were rebuilt before. The Job that uses it checks whose they are.
-func metadataSuccessor(old wire.Disk, devices []device.Device, volumes []wire.PersistentVolume) (device.Device, bool) {
-	_, g := searchSlot(wire.Pending{Old: old, Metadata: true}, devices, volumes)
-	if g.disk != noDisk {
-		return devices[g.disk], true
-	}
-
-	// No blank new disk is in the slot. The disk there may already hold the databases of other OSDs, or the old device may
-	// have been wiped.
-	i := slices.IndexFunc(devices, func(d device.Device) bool { return g.compareWithOld(d) == sameDisk })
-	if len(g.candidates) == 1 {
-		i = g.candidates[0]
-	}
-	if i < 0 {
-		return device.Device{}, false
-	}
-
-	d := devices[i]
-	onlyDatabases := len(d.OSDs) > 0 && !slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return o.Role == device.RoleBlock })
-	wiped := g.compareWithOld(d) == sameDisk && unavailableReason(d) == ""
-	return d, onlyDatabases || wiped
-}
-
-// addMetadataSuccessor completes the match of an OSD whose metadata device has been swapped together with its data
-// disk. On the old device, the Job recreates what is missing by itself.
-func (f *finder) addMetadataSuccessor(match *wire.Match, osd wire.Pending) {
-	_, hasMetadata := partsOf(osd.UUID, f.all)
-	if osd.MetadataDisk == (wire.Disk{}) || hasMetadata {
-		return
-	}
-
-	old := group{old: osd.MetadataDisk}
-	if slices.ContainsFunc(f.whole, func(i int) bool { return old.compareWithOld(f.all[i]) == sameDisk }) {
-		return
-	}
-	if d, usable := metadataSuccessor(osd.MetadataDisk, f.all, f.volumes); usable {
-		match.MetadataDevice = Stable(d, f.all)
-		match.MetadataSerial = d.Serial
-	}
+	return found, candidates
 }

@@ -32,6 +32,8 @@ type Request struct {
 	MigrationBlocker string
 	// Metadata is true if the request is for the metadata device rather than the data disk.
 	Metadata bool
+	// SameDisk is true if the OSD is to be rebuilt on its own disk, which is then not pulled.
+	SameDisk bool
 	// Value is the value of osd.rook.io/replace, or of osd.rook.io/replace-metadata-device if
 	// Metadata is set. BothAnnotations is true if both annotations are present.
 	Value           string
@@ -76,6 +78,10 @@ func Check(r Request) *plan.Refusal {
 		spec.Replace: {confirmation, exists, adopted, settings, notUnderMaintenance, recorded, recreatable, foreignData, sharedDataDisk, sharedMetadataDevice, room},
 		spec.Remove:  {confirmation, exists, adopted, notUnderMaintenance, recorded, room},
 		spec.Migrate: {confirmation, exists, adopted, notUnderMaintenance, recorded, recreatable, migratable, room},
+	}
+
+	if r.SameDisk {
+		checks[spec.Replace] = []func(Request) *plan.Refusal{confirmation, exists, adopted, settings, notUnderMaintenance, recorded, recreatable, rebuildable, room}
 	}
 
 	// An OSD on PVCs is recreated on new PVCs, so the checks of a node's disks do not apply to it.
@@ -158,6 +164,10 @@ func deviceSet(r Request) *plan.Refusal {
 		return refuse("OnPVC", "all PVCs of osd.%d are replaced together; use the annotation %s", r.ID, names.ReplaceAnnotation)
 	}
 
+	if r.SameDisk {
+		return refuse("OnPVC", "the PVCs of osd.%d are never erased; to rebuild it on new ones, run kubectl castellan osd replace %[1]d", r.ID)
+	}
+
 	if _, err := selection.ResolveDeviceSet(r.Spec, r.Record.Volumes.Set); err != nil {
 		return refuse("InvalidDeviceSet", "osd.%d could not be recreated: %v", r.ID, err)
 	}
@@ -196,7 +206,8 @@ func recreatable(r Request) *plan.Refusal {
 	for _, p := range []*wire.Part{r.Record.DB, r.Record.WAL} {
 		if p != nil && p.LV == "" {
 			return refuse("NotOnLVM", "osd.%d has its database or WAL on %s, which is not an LVM volume, so the new OSD could not reuse it: "+
-				"move it to a volume first (ceph-volume lvm migrate), or purge the OSD and let the new disk become another one", r.ID, p.Path)
+				"move it to a volume first with ceph-volume lvm migrate; or cancel this, run kubectl castellan osd remove %[1]d, "+
+				"and let the new disk become another OSD", r.ID, p.Path)
 		}
 	}
 
@@ -213,6 +224,16 @@ func migratable(r Request) *plan.Refusal {
 		return nil
 	}
 	return refuse("NotMigratable", "osd.%d cannot be recreated in place: %s; remove the OSD and wipe its device instead", r.ID, r.MigrationBlocker)
+}
+
+// rebuildable refuses an OSD that the node could not erase and recreate by itself.
+func rebuildable(r Request) *plan.Refusal {
+	if r.MigrationBlocker == "" {
+		return nil
+	}
+	return refuse("NotRebuildable", "osd.%d cannot be rebuilt on its own disk: %s; to swap the disk, run kubectl castellan osd replace %[1]d; "+
+		"to keep it, if the OSD is down and all PGs are active: cancel this, run kubectl castellan osd remove %[1]d, wipe the OSD's device, and "+rescanHint,
+		r.ID, r.MigrationBlocker)
 }
 
 // foreignData refuses a disk that also holds something other than this cluster's OSDs, which would be pulled with it.

@@ -13,7 +13,7 @@ import (
 // Set returns the OSDs that must be replaced together for r. It returns nil if the OSD can be
 // replaced alone or has no disk record.
 func Set(r Request) *plan.Set {
-	if r.Record == nil {
+	if r.Record == nil || r.SameDisk {
 		return nil
 	}
 
@@ -39,6 +39,15 @@ func Set(r Request) *plan.Set {
 	// Every member saves its own copy of the set, and the copies must be equal.
 	slices.SortFunc(set.Members, func(a, b plan.Member) int { return a.ID - b.ID })
 	return set
+}
+
+// OthersOnDisk names the other OSDs that have any part on the data disk of the request's OSD.
+func OthersOnDisk(r Request) (names []string) {
+	onDisk := func(o wire.OSD) bool { return wire.SameDisk(o.Data, r.Record.Data) || o.HasMetadataOn(r.Record.Data) }
+	for _, id := range sortedIDs(otherOSDs(r.ID, r.Others, onDisk)) {
+		names = append(names, fmt.Sprintf("osd.%d", id))
+	}
+	return names
 }
 
 // osdsOnDataDisk returns the other OSDs that share the data disk of an OSD.

@@ -34,11 +34,11 @@ func checksOf(step plan.Kind) []check {
 	switch step {
 	// Destroy and purge.
 	case plan.Destroy:
-		return []check{sameState, requested, siblingsStopped, stopped, cryptClosed, osdIs(intact, out, down), safeWithSet}
+		return []check{sameState, requested, siblingsStopped, stopped, cryptClosed, attemptChecked, osdIs(intact, out, down), safeWithSet}
 	case plan.PurgeDrained, plan.RecordDrained: // RecordDrained is what later permits DeletePVC
 		return []check{sameState, requested, siblingsStopped, stopped, osdIs(intact, out, down), safeWithSet}
 	case plan.ForceDestroy:
-		return []check{sameState, requested, inPlace, siblingsStopped, stopped, cryptClosed, newDiskThere, deadOrConfirmed, dataElsewhereOrGivenUp}
+		return []check{sameState, requested, inPlace, siblingsStopped, stopped, cryptClosed, newDiskThere, attemptChecked, deadOrConfirmed, dataElsewhereOrGivenUp}
 	case plan.Reclaim:
 		return []check{sameState, noPrepareJob, stopped, osdIs(theNewOne, neverRan, down), safeOrEmpty}
 	case plan.Purge:
@@ -52,7 +52,7 @@ func checksOf(step plan.Kind) []check {
 	case plan.StartPrepareJob:
 		return []check{sameState, stopped, osdIs(vacant)}
 	case plan.StartRebuildJob:
-		return []check{sameState, noScan, stopped, osdIs(vacant, uuidGone)}
+		return []check{sameState, onSameDisk, noScan, stopped, osdIs(vacant, uuidGone)}
 	case plan.StartVerifyJob:
 		return []check{sameState, stopped, osdIs(recreated)}
 	case plan.StartZapJob:

@@ -32,11 +32,17 @@ func inPlace(_ context.Context, l *live) error {
 	return nil
 }
 
-// newDiskThere checks that the node has a disk for the OSD, or that a Job has found its new PVCs blank.
+// newDiskThere checks that the node has the disk that is claimed for the OSD, or that a Job has found its new PVCs blank.
 func newDiskThere(ctx context.Context, l *live) error {
 	saved := savedOn(l.deployment, l.ID)
 	if saved.Record.Volumes != nil {
 		return newPVCsChecked(ctx, l, saved.Record)
+	}
+	if saved.Attempt == nil {
+		return unmet("no disk is claimed for osd.%d", l.ID)
+	}
+	if saved.OnSameDisk(l.deployment.Annotations) && saved.Attempt.Device == saved.OwnDisk() {
+		return nil // No scan looks for that disk. attemptChecked shows that it is there.
 	}
 
 	report, err := currentReport(ctx, l)
@@ -47,7 +53,7 @@ func newDiskThere(ctx context.Context, l *live) error {
 	if err != nil {
 		return err
 	}
-	if found.Matches[l.ID].Device == "" {
+	if match := found.Matches[l.ID]; match.Device == "" || match.Device != saved.Attempt.Device || match.Serial != saved.Attempt.Serial {
 		return unmet("node %s has no new disk for osd.%d", l.Node, l.ID)
 	}
 	return nil

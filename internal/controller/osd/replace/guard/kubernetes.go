@@ -160,6 +160,31 @@ func cryptClosed(ctx context.Context, l *live) error {
 	return err
 }
 
+// attemptChecked checks that the node has just found the claimed disk usable, if one is claimed before the destroy.
+func attemptChecked(ctx context.Context, l *live) error {
+	attempt := savedOn(l.deployment, l.ID).Attempt
+	if attempt == nil {
+		return nil
+	}
+
+	job, err := succeededCloseJob(ctx, l)
+	if err != nil {
+		return err
+	}
+	if !jobs.ChecksAttempt(job, attempt) {
+		return unmet("the node has not checked %s", attempt.Device)
+	}
+	return nil
+}
+
+// onSameDisk checks that the user has asked for the OSD's own disk to be erased.
+func onSameDisk(_ context.Context, l *live) error {
+	if !savedOn(l.deployment, l.ID).OnSameDisk(l.deployment.Annotations) {
+		return unmet("the OSD is not to be recreated on its own disk")
+	}
+	return nil
+}
+
 // deviceLost checks that the node has just found the old device missing or unreadable.
 func deviceLost(ctx context.Context, l *live) error {
 	job, err := succeededCloseJob(ctx, l)

@@ -33,26 +33,41 @@ type Inputs struct {
 	Others []wire.OSD
 	// Pending are the node's OSDs that wait for a disk.
 	Pending []wire.Pending
-	// DiskNamed is true if the user has named the new disk.
-	DiskNamed bool
+	// Volumes are the PersistentVolumes that may be devices of the node.
+	Volumes []wire.PersistentVolume
 }
 
-// Close builds the Job that closes the OSD's dm-crypt mappings. Before data is given up, it also
-// verifies that the device is lost.
+// Close builds the Job that closes the OSD's dm-crypt mappings. It also checks the disk of an attempt and,
+// before data is given up, verifies that the device is lost.
 func Close(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
 	req := wire.Close{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LVs()}
 	if s.NeedsLostDevice() {
 		req.Lost = new(s.Saved.Pending(""))
 	}
 
-	job, err := in.build(cl, s, spec.NodeJob{Name: spec.CloseName(s.ID), App: spec.CloseApp, Command: "close", Request: req, Retries: 1, Deadline: closeDeadline})
+	nodeJob := spec.NodeJob{Name: spec.CloseName(s.ID), App: spec.CloseApp, Command: "close", Request: &req, Retries: 1, Deadline: closeDeadline}
+	if s.Saved.Attempt != nil {
+		req.Check = new(in.replaceRequest(s))
+		nodeJob.Volumes = &req.Check.Volumes
+		nodeJob.Writes = true
+
+		// An OSD that has lost its data disk too cannot be rebuilt, and must not hold up the others on its metadata device.
+		if s.Saved.Set != nil && s.Saved.Set.Kind == plan.OnMetadata {
+			req.Check.Device = ""
+		}
+	}
+
+	job, err := in.build(cl, s, nodeJob)
 	if err != nil {
 		return nil, err
 	}
 
-	// The annotation lets the planner and the guard tell which checks the Job's success stands for.
+	// The annotations let the planner and the guard tell which checks the Job's success stands for.
 	if req.Lost != nil {
 		job.Annotations[names.DeviceLostAnnotation] = "true"
+	}
+	if req.Check != nil {
+		job.Annotations[names.CheckedAttemptAnnotation] = strconv.Itoa(req.Check.Attempt)
 	}
 	return job, nil
 }
@@ -74,11 +89,13 @@ func Prepare(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, err
 		}
 	}
 
+	req := in.replaceRequest(s)
 	return in.build(cl, s, spec.NodeJob{
 		Name:     spec.MakeName(s.ID),
 		App:      spec.MakeApp,
 		Command:  "replace",
-		Request:  in.replaceRequest(s),
+		Request:  &req,
+		Volumes:  &req.Volumes,
 		Deadline: makeDeadline,
 		Writes:   true,
 		Reports:  true,
@@ -110,19 +127,14 @@ func (in Inputs) replaceRequest(s plan.State) wire.Replace {
 		OSD: s.ID, OldUUID: saved.UUID, Attempt: s.Saved.Attempt.Number, Device: s.Saved.Attempt.Device, Serial: s.Saved.Attempt.Serial,
 		Mode: saved.Record.Mode, Encrypted: saved.Record.Encrypted, DB: plan.LV(saved.Record.DB), WAL: plan.LV(saved.Record.WAL),
 		DeviceClass: saved.Before.Class, AllowLoop: in.AllowLoop,
-		DBDevice: saved.Attempt.MetadataDevice, DBSerial: saved.Attempt.MetadataSerial,
+		DBDevice: saved.Attempt.MetadataDevice, DBSerial: saved.Attempt.MetadataSerial, Volumes: in.Volumes,
+		MinSize: saved.Attempt.Size, // A disk without a serial number may have been swapped since its size was checked.
 	}
+	adjustForSet(&req, *saved)
 
-	// A user who names the disk accepts its size.
-	if !in.DiskNamed {
-		req.MinSize = saved.MinDataSize()
-	}
-	adjustForSet(&req, *saved, s)
-
-	// A migration reuses the OSD's own disk, so the node has to remove the old OSD from it first. On a node's disk, an
-	// encrypted OSD is always created with LVM.
-	if saved.Operation == spec.Migrate {
-		req.MinSize = 0
+	// On the OSD's own disk, the node has to remove the old OSD first. On a node's disk, an encrypted OSD is always created
+	// with LVM.
+	if s.SameDisk {
 		req.Data = plan.LV(&saved.Record.Data)
 		req.EraseOld = saved.Record.Mode == "raw"
 		if saved.Encrypt {
@@ -145,7 +157,7 @@ func (in Inputs) replaceRequest(s plan.State) wire.Replace {
 }
 
 // adjustForSet adjusts the request for a device shared by several OSDs.
-func adjustForSet(req *wire.Replace, saved plan.SavedState, s plan.State) {
+func adjustForSet(req *wire.Replace, saved plan.SavedState) {
 	if saved.Set == nil {
 		return
 	}
@@ -160,11 +172,11 @@ func adjustForSet(req *wire.Replace, saved plan.SavedState, s plan.State) {
 		req.Serial = saved.Record.Data.Serial
 		req.MinSize = 0
 		req.Data = plan.LV(&saved.Record.Data)
+		if req.DB != nil {
+			req.DB.Size = saved.DBSize(saved.Attempt.Size)
+		}
 	default:
 		req.Set = saved.Attempt.Set
-		if req.MinSize > 0 {
-			req.MinSize = s.MinSize
-		}
 	}
 }
 

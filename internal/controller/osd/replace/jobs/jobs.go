@@ -1,5 +1,5 @@
 // Package jobs builds the Jobs of a replacement and interprets their status. The close Job closes
-// the old disk's dm-crypt mappings, the prepare Job prepares the new disk, and the zap Job wipes
+// the old disk's dm-crypt mappings and checks the new disk, the prepare Job prepares that disk, and the zap Job wipes
 // an abandoned OSD's volumes.
 //
 // It does no I/O. Package plan decides when each Job runs.
@@ -48,6 +48,11 @@ const (
 // ChecksDeviceLost reports whether the success of close Job j confirms that the old device is lost.
 func ChecksDeviceLost(j *batchv1.Job) bool {
 	return j != nil && j.Annotations[names.DeviceLostAnnotation] == "true"
+}
+
+// ChecksAttempt reports whether the success of close Job j confirms that the disk of an attempt is usable. attempt may be nil.
+func ChecksAttempt(j *batchv1.Job, attempt *plan.Attempt) bool {
+	return attempt != nil && j.Annotations[names.CheckedAttemptAnnotation] == strconv.Itoa(attempt.Number)
 }
 
 // Found holds the Jobs of one replacement; missing Jobs are nil.

@@ -55,6 +55,10 @@ func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.Ce
 		}
 	}
 
+	if s.Saved != nil && s.Saved.Replaced == "" {
+		s.readMinSize(ctx, v)
+	}
+
 	// The cases follow the phases of plan.Next, and each reads only what its phase needs.
 	intact := s.Saved != nil && s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID
 	switch {

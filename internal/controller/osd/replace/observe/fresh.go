@@ -75,6 +75,12 @@ func (s *facts) readNewRequest(ctx context.Context, live client.Reader, cl *ceph
 		s.Initial.DiskSize = diskSize(v, s.Initial)
 	}
 
+	// A rebuild leaves the other OSDs of its disk alone. They are saved, in case the user asks for a swap later.
+	if req.SameDisk {
+		req.MigrationBlocker = v.RebuildBlocker(record)
+		s.Initial.Record.Data.Beside = slices.Concat(record.Data.Beside, check.OthersOnDisk(req))
+	}
+
 	return s.validate(ctx, live, cl, v, model, d, req)
 }
 
@@ -258,7 +264,8 @@ func osdsOnNode(v *view.View, node string) []wire.OSD {
 func requestOf(v *view.View, id int, record reports.Record, d *appsv1.Deployment) check.Request {
 	_, metadata := d.Annotations[names.ReplaceMetadataDeviceAnnotation]
 	req := check.Request{
-		ID: id, Metadata: metadata, Record: &record.OSD, Others: osdsOnNode(v, record.Node), Requested: map[int]bool{}, JoinBlockers: map[int]string{},
+		ID: id, Metadata: metadata, SameDisk: spec.OnSameDisk(d.Annotations), Record: &record.OSD, Others: osdsOnNode(v, record.Node),
+		Requested: map[int]bool{}, JoinBlockers: map[int]string{},
 	}
 	set := check.Set(req)
 	host := ""

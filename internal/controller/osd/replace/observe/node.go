@@ -8,6 +8,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -23,17 +24,31 @@ import (
 )
 
 // readNode reads the node's report and Jobs. The order matters: findNewOSD uses the Job states from
-// readJobs, and findNewDisk uses the Job inputs from findNewOSD and may reset the MinSize from readSet.
+// readJobs, and findNewDisk uses the Job inputs from findNewOSD.
 func (s *facts) readNode(v *view.View, d *appsv1.Deployment, observed *Observed) {
+	s.SameDisk = s.Saved.OnSameDisk(d.Annotations)
 	report := s.readJobs(v, d, observed)
 	s.findNewOSD(v, report, observed)
 	s.readSet(v)
 
-	switch s.Operation {
-	case spec.Replace:
+	switch data := s.Saved.Record.Data; {
+	case s.SameDisk:
+		s.Match = &wire.Match{OSD: s.ID, Device: s.Saved.OwnDisk(), Serial: data.Serial, Size: data.Size, Proof: "it is the OSD's own disk"}
+	case s.Operation == spec.Replace:
 		s.findNewDisk(v, observed)
-	case spec.Migrate:
-		s.Match = &wire.Match{OSD: s.ID, Device: s.Saved.OwnDisk(), Serial: s.Saved.Record.Data.Serial, Proof: "it is the OSD's own disk"}
+	}
+}
+
+// expireCloseJob marks a close Job as stale if it was started for other checks than those that are needed now. It must follow
+// the queries of Ceph, which decide whether a loss is accepted.
+func (s *facts) expireCloseJob(job *batchv1.Job) {
+	if job == nil || s.Saved == nil || s.CloseJob == plan.NoJob || s.CloseJob == plan.Terminating {
+		return
+	}
+
+	otherDisk := s.ChecksNewDisk() && !jobs.ChecksAttempt(job, s.Saved.Attempt)
+	if otherDisk || jobs.ChecksDeviceLost(job) != s.NeedsLostDevice() {
+		s.CloseJob = plan.Stale
 	}
 }
 
@@ -60,7 +75,6 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	s.CloseJob = closing.State
 	s.CloseProblem = closing.Problem
 	s.CloseRetryAt = closing.RetryAt
-	s.CloseChecksDeviceLost = jobs.ChecksDeviceLost(observed.Jobs.Close)
 
 	zap := withSettings(observed.Jobs.Zap, jobs.ZapStatus(s.ID, observed.Jobs.Zap, v.Pods, saved.UUID, v.Now))
 	s.ZapJob = zap.State
@@ -154,22 +168,6 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	saved := s.Saved
 	pending := observed.JobInputs.Pending
-	observed.JobInputs.DiskNamed = slices.ContainsFunc(pending, func(p wire.Pending) bool {
-		inSameSet := saved.Set != nil && saved.Set.Has(p.OSD, p.UUID)
-		concernsThisOSD := p.OSD == s.ID || inSameSet
-		return p.With != "" && concernsThisOSD
-	})
-
-	// A user who names the disk accepts its size.
-	if observed.JobInputs.DiskNamed && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
-		s.MinSize = 0
-	}
-
-	// The size is normally left to the prepare Job. In place, that Job runs only after the OSD is destroyed, which is too
-	// late.
-	if saved.InPlace && saved.Set == nil && !observed.JobInputs.DiskNamed {
-		s.MinSize = saved.MinDataSize()
-	}
 
 	// A report counts only if its scan knew of exactly the replacements that are pending now.
 	report := observed.JobInputs.Report
@@ -203,18 +201,32 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 		return
 	}
 
-	// The old disk is accepted as its own replacement only if the user has named it, whatever the node reports.
-	isOldDisk := match.Serial != "" && match.Serial == saved.PartToPull().Serial
-	if observed.JobInputs.DiskNamed || !isOldDisk {
+	// A disk with the old serial number is accepted only if the user has named it, or if the swap is the request, whatever the
+	// node reports. Disks that share a serial number are told apart by their WWNs.
+	old := saved.PartToPull()
+	mayBeOldDisk := match.Serial != "" && match.Serial == old.Serial && !hasOtherWWN(report, match, old)
+	allowed := slices.ContainsFunc(pending, func(p wire.Pending) bool {
+		concernsThisOSD := p.OSD == s.ID || (saved.Set != nil && saved.Set.Has(p.OSD, p.UUID))
+		return concernsThisOSD && (p.With != "" || p.Swapped)
+	})
+	if allowed || !mayBeOldDisk {
 		s.Match = &match
 	}
 }
 
-// osdInSlot names an OSD of the cluster whose data is on another disk in the slot of the disk to pull, or returns "".
+// hasOtherWWN reports whether the node has a disk with the serial number of a match, but none with the old disk's WWN.
+func hasOtherWWN(report *corev1.ConfigMap, match wire.Match, old wire.Part) bool {
+	devices, _ := reports.Devices(report) // an unreadable list shows no other disk
+	devices = slices.DeleteFunc(devices, func(d wire.Device) bool { return d.Serial != match.Serial })
+	mayBeOld := func(d wire.Device) bool { return d.WWN == "" || d.WWN == old.WWN }
+	return old.WWN != "" && len(devices) > 0 && !slices.ContainsFunc(devices, mayBeOld)
+}
+
+// osdInSlot names an OSD of the cluster that is not being replaced, and whose data is in the slot of the disk to pull, or returns "".
 func osdInSlot(v *view.View, saved plan.SavedState) string {
 	old := saved.PartToPull()
 	for _, r := range v.OSDs.DisksOn(saved.Node) {
-		inSlot := old.ByPath != "" && r.Data.ByPath == old.ByPath && r.Data.Serial != old.Serial
+		inSlot := old.ByPath != "" && r.Data.ByPath == old.ByPath
 		rebuiltHere := r.ID == saved.Record.ID || (saved.Set != nil && slices.Contains(saved.Set.IDs(), r.ID))
 		if inSlot && !rebuiltHere && inOSDMap(v, r) {
 			return fmt.Sprintf("osd.%d", r.ID)

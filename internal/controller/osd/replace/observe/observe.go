@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -110,11 +111,30 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 		if err := s.queryCeph(ctx, live, cl, v, d); err != nil {
 			return Observed{}, err
 		}
+		s.expireCloseJob(observed.Jobs.Close)
 	}
 
 	observed.State = s.State
 	observed.BudgetClaim = s.claim
 	return observed, nil
+}
+
+// ReadVolumes adds the node's PersistentVolumes to the inputs of a Job that is about to start. They are not cached, so they
+// are read only then.
+func (o *Observed) ReadVolumes(ctx context.Context, live client.Reader, v *view.View) error {
+	s := o.State
+	if s.Saved == nil || v.Nodes[s.Saved.Node] == nil {
+		return nil
+	}
+	next := plan.Next(s).Kind
+	checks := next == plan.StartCloseJob && s.ChecksNewDisk()
+	if !checks && next != plan.StartPrepareJob && next != plan.StartRebuildJob {
+		return nil
+	}
+
+	volumes, err := scan.ReadVolumes(ctx, live, []string{s.Saved.Node}, []corev1.Node{*v.Nodes[s.Saved.Node]})
+	o.JobInputs.Volumes = volumes[s.Saved.Node]
+	return err
 }
 
 // facts is the state under construction.

@@ -1,12 +1,16 @@
 package observe
 
 import (
+	"cmp"
+
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -36,6 +40,7 @@ func (s *facts) readPVCs(v *view.View, d *appsv1.Deployment, observed *Observed)
 		s.NewOSDFound = successor.ID == s.ID && successor.UUID != "" && successor.UUID == s.UUID
 		if unused := v.Sets.Remaining(successor.OSD); s.Saved.InPlace && successor.UUID == "" && len(unused) > 0 {
 			_, s.PVCs.NewUsable, _ = kube.JobEnd(v.Jobs[spec.JobName(successor.Volumes.Data)])
+			s.DiskQuestion = checkFailure(v, successor.Volumes.Data)
 			s.PVCs.Unused = unused[0].Name
 			observed.UnusedPVC = unused[0]
 		}
@@ -64,4 +69,31 @@ func (s *facts) readPVCs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	old.DeviceClass = s.Saved.Before.Class
 	old.Encrypted = old.Encrypted && s.Operation != spec.Migrate
 	observed.NewPVC = set.Successor(v.PodInputs, v.Sets, old)
+
+	if s.Operation != spec.Remove && s.UUID == old.UUID {
+		s.Match = newVolume(v.Sets.PVCs[old.Volumes.Data], cmp.Or(v.Sets.PVCs[s.PVCs.New], observed.NewPVC))
+	}
+}
+
+// newVolume returns the size of the volume that replaces that of a PVC, or nil if that is not known. old may be nil.
+func newVolume(old, successor *corev1.PersistentVolumeClaim) *wire.Match {
+	if size := successor.Status.Capacity.Storage(); !size.IsZero() {
+		return &wire.Match{Device: "PVC " + successor.Name, Size: uint64(size.Value())}
+	}
+
+	// A local volume can be far larger than the request, so the request counts only if it has been lowered.
+	request := successor.Spec.Resources.Requests.Storage()
+	if old == nil || request.Cmp(*old.Spec.Resources.Requests.Storage()) >= 0 {
+		return nil
+	}
+	return &wire.Match{Device: "the new data PVC", Size: uint64(request.Value())}
+}
+
+// checkFailure returns why the Job that checks a new PVC has failed, or "".
+func checkFailure(v *view.View, pvc string) string {
+	job := v.Jobs[spec.JobName(pvc)]
+	if _, succeeded, ended := kube.JobEnd(job); succeeded || !ended {
+		return ""
+	}
+	return "Job " + job.Name + " " + cmp.Or(diagnose.Job(job, v.Pods).Problem, "has failed")
 }

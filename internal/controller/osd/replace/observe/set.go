@@ -6,16 +6,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // readSet observes the OSD's siblings.
 func (s *facts) readSet(v *view.View) {
 	saved := s.Saved
-	s.MinSize = minNewDiskSize(*saved, v)
 	if saved.Set == nil {
+		if s.Operation == spec.Replace && !s.SameDisk {
+			s.NonMembers = saved.Record.Data.Beside // only a request for the same disk is accepted with any
+		}
 		return
 	}
 
@@ -53,49 +55,4 @@ func hasMetadataOnAttemptDisk(r wire.OSD, a plan.Attempt) bool {
 		named := a.Device == p.ByID || a.Device == p.ByPath || byKernelName
 		return a.Device != "" && named
 	})
-}
-
-// minNewDiskSize returns the minimum size in bytes of a set's new disk: the space its OSDs used on the
-// old one.
-func minNewDiskSize(saved plan.SavedState, v *view.View) uint64 {
-	if saved.Set == nil {
-		return 0
-	}
-
-	var total uint64
-	for _, member := range saved.Set.Members {
-		record := saved.Record
-		if member.ID != saved.Record.ID {
-			d := v.Deployments[member.ID]
-			if d == nil {
-				continue
-			}
-			other, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], member.ID)
-			if err != nil || other == nil || !saved.Set.Same(other.Set) {
-				continue // abandoned or already replaced
-			}
-			record = other.Record
-		}
-
-		if saved.Set.Kind == plan.OnDisk {
-			total += record.Data.Size
-			continue
-		}
-		total += metadataSize(record)
-	}
-
-	if saved.Set.Kind == plan.OnDisk {
-		total -= total / 100 // allow 1% for vendor differences
-	}
-	return total
-}
-
-// metadataSize returns the bytes that an OSD needs on a metadata device.
-func metadataSize(rec wire.OSD) (total uint64) {
-	for _, p := range []*wire.Part{rec.DB, rec.WAL} {
-		if p != nil {
-			total += p.Size
-		}
-	}
-	return total
 }

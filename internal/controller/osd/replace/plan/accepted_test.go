@@ -20,8 +20,8 @@ func TestAcceptedMatchesSavedState(t *testing.T) {
 		{plan.SavedState{Operation: spec.Remove}, spec.Accepted{Operation: spec.Remove}},
 		{plan.SavedState{Attempt: &plan.Attempt{Number: 1}}, spec.Accepted{}},
 		{plan.SavedState{Attempt: &plan.Attempt{Failed: "mkfs failed"}}, spec.Accepted{PrepareFailed: true}},
-		{plan.SavedState{Set: &plan.Set{Kind: plan.OnDisk, Members: members}}, spec.Accepted{}},
-		{plan.SavedState{Set: &plan.Set{Kind: plan.OnMetadata, Members: members}}, spec.Accepted{OnMetadataDevice: map[int]string{4: "u4", 5: "u5"}}},
+		{plan.SavedState{Set: &plan.Set{Kind: plan.OnDisk, Members: members}}, spec.Accepted{Together: true}},
+		{plan.SavedState{Set: &plan.Set{Kind: plan.OnMetadata, Members: members}}, spec.Accepted{Together: true, OnMetadataDevice: map[int]string{4: "u4", 5: "u5"}}},
 	} {
 		got, ok := spec.AcceptedOf(map[string]string{names.ReplacementStateAnnotation: c.saved.Encode()})
 		if diff := cmp.Diff(c.want, got); !ok || diff != "" {

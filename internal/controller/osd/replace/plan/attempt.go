@@ -28,6 +28,10 @@ func (s State) awaitRetry(phase cephv1.OSDReplacementPhase, attempt *Attempt) Ac
 	switch {
 	case s.Operation == spec.Migrate:
 		hint += "; to give up the OSD, set " + names.ReplaceAbandonAnnotation + "=" + spec.AbandonConfirmation(s.ID)
+	case s.SameDisk:
+		hint += "; " + s.swapHint()
+	case s.RetryAt.IsZero() && (attempt.Serial == "" || attempt.Serial == s.Saved.PartToPull().Serial):
+		hint += "; delete it too after you put another blank disk in its place"
 	case s.RetryAt.IsZero():
 		hint += "; another blank disk in its place would be used automatically"
 	}
@@ -40,12 +44,18 @@ func (s State) awaitRetry(phase cephv1.OSDReplacementPhase, attempt *Attempt) Ac
 	return s.block(phase, "PrepareFailed", problem, hint).poll(PollNode)
 }
 
+// swapHint says how to turn a rebuild on the OSD's own disk into a swap.
+func (s State) swapHint() string {
+	return fmt.Sprintf("if the disk has failed, run kubectl castellan osd replace %d to swap it", s.ID)
+}
+
 // retryDue reports whether a failed attempt is to be followed by another one. Besides a scheduled retry, the user can
-// ask for one by deleting the Job or by inserting another disk.
+// ask for one by deleting the Job, by inserting another disk, or by asking for a swap after an attempt on the OSD's own disk.
 func (s State) retryDue(attempt *Attempt) bool {
 	jobDeleted := s.PrepareJob == NoJob && attempt.Failed != ""
 	diskChanged := s.PrepareJob == Failed && s.DiskQuestion == "" && s.differentDisk(attempt)
-	return s.PrepareJob == Retry || jobDeleted || diskChanged
+	swapRequested := s.PrepareJob == Failed && !s.SameDisk && !s.ReadyForSwap && attempt.Device == s.Saved.OwnDisk()
+	return s.PrepareJob == Retry || jobDeleted || diskChanged || swapRequested
 }
 
 // retryHint says what starts the next prepare Job.
@@ -61,8 +71,17 @@ func (s State) differentDisk(attempt *Attempt) bool {
 	if s.Match == nil {
 		return false
 	}
-	return attempt == nil || s.Match.Device != attempt.Device || s.Match.Serial != attempt.Serial
+	if attempt == nil {
+		return true
+	}
+
+	// Disks without a serial number of their own can still differ in size.
+	resized := attempt.Size > 0 && s.Match.Size != attempt.Size
+	return s.Match.Device != attempt.Device || s.Match.Serial != attempt.Serial || resized
 }
+
+// Claimed reports whether the last attempt uses the matched disk.
+func (s State) Claimed() bool { return s.Match != nil && !s.differentDisk(s.Saved.Attempt) }
 
 // preparingText describes the running prepare Job.
 func (s State) preparingText() string {

@@ -52,22 +52,28 @@ func (s State) mayHoldLackingData() bool {
 	return s.LacksData && s.Safety != Safe && s.Saved.Before.Replicas > 0
 }
 
+// ChecksNewDisk reports whether the node is to check the new disk before the destroy. It can if that disk is known by then.
+// New PVCs are checked by their own prepare Job.
+func (s State) ChecksNewDisk() bool { return !s.onPVCs() && (s.Saved.InPlace || s.SameDisk) }
+
 // planDestroy destroys a stopped OSD, after any check on its node.
 func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
-	// A dm-crypt mapping that stays open makes ceph-volume keep the old key, which Ceph discards with the OSD. And data
-	// may be given up only if the device is really lost. One Job on the node checks both.
-	needsNodeCheck := s.encrypted() || s.NeedsLostDevice()
-	if needsNodeCheck {
-		// The need for the second check can change while the Job exists. A Job that only closed mappings must not pass as
-		// proof that the device is lost.
-		ranOtherCheck := s.CloseChecksDeviceLost != s.NeedsLostDevice()
-		if s.CloseJob.deletable() && ranOtherCheck {
-			return s.do(DeleteCloseJob, phase, "deleting the Job that ran a different check")
-		}
+	// The size is checked last of all here, because the data may have grown during a drain.
+	if a, ok := s.awaitSize(phase); ok {
+		return a
+	}
 
-		if s.CloseJob != Succeeded {
-			return s.planCloseJob(phase)
-		}
+	// The disk is saved before the node checks it, so that the check and the attempt are known to concern the same disk.
+	if s.ChecksNewDisk() && s.differentDisk(s.Saved.Attempt) {
+		return s.claim(phase)
+	}
+
+	// A dm-crypt mapping that stays open makes ceph-volume keep the old key, which Ceph discards with the OSD. Data may be
+	// given up only if the device is really lost. And a disk that would be refused must be refused now. One Job on the node
+	// checks all three.
+	needsNodeCheck := s.encrypted() || s.NeedsLostDevice() || s.ChecksNewDisk()
+	if needsNodeCheck && s.CloseJob != Succeeded {
+		return s.planCloseJob(phase)
 	}
 
 	// LosesData implies InPlace, so it is tested first. Both skip safe-to-destroy, which cannot pass while the data has
@@ -76,54 +82,79 @@ func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
 		return s.do(ForceDestroy, phase, "destroying the OSD because the loss of data was accepted: "+s.DataWhy)
 	}
 	if s.Saved.InPlace {
-		return s.do(ForceDestroy, phase, "destroying the OSD, since the new disk is there and Ceph has all data without the old one")
+		return s.do(ForceDestroy, phase, "destroying the OSD, since "+s.newDiskIsThere()+" and Ceph has all data without it")
 	}
 	return s.do(Destroy, phase, "destroying the OSD; its id, weight and CRUSH location are kept")
 }
 
-// planCloseJob runs the Job that confirms that the OSD has no open dm-crypt mapping and, before data
-// is given up, that its device is lost.
+// planCloseJob runs the Job that confirms that the OSD has no open dm-crypt mapping, that a new disk which is
+// known already is usable and, before data is given up, that its device is lost.
 func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 	switch s.CloseJob {
 	case NoJob:
 		if s.NodeProblem != "" {
-			return s.block(phase, "NodeUnavailable", "the dm-crypt mappings of the OSD must be closed on its node before it is destroyed: "+
+			step := "the dm-crypt mappings of the OSD must be closed"
+			if s.ChecksNewDisk() {
+				step = "the OSD's disks must be checked"
+			}
+			return s.block(phase, "NodeUnavailable", step+" on its node before it is destroyed: "+
 				s.NodeProblem, "bring the node back, or cancel by removing the annotation "+s.annotation())
 		}
 		if s.NeedsLostDevice() {
 			return s.do(StartCloseJob, phase, "verifying on the node that the device is lost")
 		}
+		if s.ChecksNewDisk() {
+			return s.do(StartCloseJob, phase, "checking on the node that the disk can take the OSD")
+		}
 		return s.do(StartCloseJob, phase, "closing the dm-crypt mappings on the node")
 
 	case Failed:
-		if s.CloseChecksDeviceLost {
-			return s.block(phase, "DeviceNotLost", s.closeFailureText(),
-				fmt.Sprintf("the check is retried%s, or immediately when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again",
-					atTime(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation())).poll(PollNode)
-		}
-		return s.block(phase, "CloseFailed", s.closeFailureText(),
-			fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; something else on the node may hold the volume open: dmsetup ls --tree",
-				atTime(s.CloseRetryAt), spec.CloseName(s.ID))).poll(PollNode)
+		return s.awaitCloseRetry(phase).poll(PollNode)
 
 	// A Job runs only once, so it is repeated by deleting it. The case NoJob then creates it again.
 	case Retry:
-		return s.do(DeleteCloseJob, phase, "deleting the Job that could not close dm-crypt mappings, to try again")
+		return s.do(DeleteCloseJob, phase, "deleting the Job that failed on the node, to try again")
 	case Expired, Stale:
-		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings, to repeat the check")
+		return s.do(DeleteCloseJob, phase, "deleting the Job whose check on the node is outdated, to repeat it")
 	case Terminating:
 		return s.awaitJob(phase, "Closing", "an earlier Job is being deleted")
 	}
 
 	// The Job is running. Callers do not get here once it has succeeded.
-	if s.CloseChecksDeviceLost {
+	if s.NeedsLostDevice() {
 		return s.awaitJob(phase, "Closing", fmt.Sprintf("node %s is checking whether the device is lost (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
+	}
+	if s.ChecksNewDisk() {
+		return s.awaitJob(phase, "Closing", fmt.Sprintf("node %s is checking that the disk can take the OSD (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
 	}
 	return s.awaitJob(phase, "Closing", fmt.Sprintf("the dm-crypt mappings of the OSD are being closed on node %s (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
 }
 
-func (s State) closeFailureText() string {
-	if s.CloseChecksDeviceLost {
-		return fmt.Sprintf("the OSD is not destroyed: node %s has not confirmed that its device is lost: %s", s.Saved.Node, s.CloseProblem)
+// awaitCloseRetry explains a close Job that has failed. Its message says which of the checks that was.
+func (s State) awaitCloseRetry(phase cephv1.OSDReplacementPhase) Action {
+	retry := fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", atTime(s.CloseRetryAt), spec.CloseName(s.ID))
+
+	switch {
+	case s.NeedsLostDevice():
+		hint := retry + "; cancel by removing the annotation " + s.annotation() + ", which starts the OSDs again"
+		if old := s.Saved.PartToPull(); old.Serial == "" && old.WWN == "" {
+			hint = "the old disk has no serial number, so any blank disk of its size may be it: use one of another size; " + hint
+		}
+		return s.block(phase, "DeviceNotLost",
+			fmt.Sprintf("the OSD is not destroyed: node %s has not confirmed that its device is lost: %s", s.Saved.Node, s.CloseProblem), hint)
+
+	case s.ChecksNewDisk():
+		hint := "correct that, or use another disk; " + retry
+		if s.SameDisk {
+			hint = "correct that; " + retry + "; " + s.swapHint()
+		}
+		if s.Operation == spec.Migrate {
+			hint = "correct that, or cancel by removing the annotation " + s.annotation() + "; " + retry
+		}
+		return s.block(phase, "DiskCheckFailed",
+			fmt.Sprintf("the OSD is not destroyed, because it could not be recreated on %s: %s", attemptedDisk(s.Saved.Attempt), s.CloseProblem), hint)
 	}
-	return fmt.Sprintf("the dm-crypt mappings of the OSD could not be closed on node %s: %s", s.Saved.Node, s.CloseProblem)
+
+	return s.block(phase, "CloseFailed", fmt.Sprintf("the dm-crypt mappings of the OSD could not be closed on node %s: %s", s.Saved.Node, s.CloseProblem),
+		retry+"; something else on the node may hold the volume open: dmsetup ls --tree")
 }

@@ -56,13 +56,13 @@ func (s State) planRecreatedOSD() Action {
 	// replacement did not claim may belong to an OSD that another node is creating.
 	case ranIncomplete && s.Abandon != ConfirmedAbandon:
 		return s.block(phase, "NotVerified", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, attempt.Failed),
-			fmt.Sprintf("it has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk",
-				s.ID)).poll(PollNode)
+			fmt.Sprintf("it has already run, so it is not destroyed automatically: "+
+				"once all PGs are active without it, run ceph osd destroy %d --force to have it recreated on a matched or named disk", s.ID)).poll(PollNode)
 	case neverStarted && s.ForeignUUID:
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone",
 			s.ID, s.UUID),
 			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation "+
-				names.RescanAnnotation+" of the CephCluster); if no such OSD exists, run ceph osd destroy %d to continue the replacement", s.ID))
+				names.RescanAnnotation+" of the CephCluster); if no such OSD exists, run ceph osd destroy %d --force to continue the replacement", s.ID))
 
 	// The id is reclaimed only when there is a use for it, because each destroy changes the OSD map.
 	case neverStarted && attempt != nil && s.retryDue(attempt):
@@ -107,7 +107,8 @@ func (s State) planVerifyJob(phase cephv1.OSDReplacementPhase) Action {
 	case attempt == nil:
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d (uuid %s) is on a disk of node %s that this replacement has not prepared",
 			s.ID, s.UUID, s.Saved.Node),
-			fmt.Sprintf("to run it, delete Deployment %s, which ends the replacement; to discard it, run ceph osd destroy %d", spec.Name(s.ID), s.ID))
+			fmt.Sprintf("to run it, delete Deployment %s, which ends the replacement; to discard it, "+
+				"wait until all PGs are active without it, and run ceph osd destroy %d --force", spec.Name(s.ID), s.ID))
 	case s.Abandon == ConfirmedAbandon && s.New && !s.Up && !s.ForeignUUID:
 		return s.planReclaim(phase, "to abandon it")
 

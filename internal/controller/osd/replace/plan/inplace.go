@@ -45,7 +45,7 @@ func (s State) NeedsLostDevice() bool { return s.LosesData() && !s.onPVCs() }
 
 // mayBePulledIntact reports whether ready-for-swap may stay on an OSD that is not destroyed.
 func (s State) mayBePulledIntact() bool {
-	return s.Saved.InPlace && s.Requested && !s.DeviceWorks() && !s.dataAtRisk()
+	return s.Saved.InPlace && !s.SameDisk && s.Requested && !s.DeviceWorks() && !s.dataAtRisk()
 }
 
 // whyInPlace returns why an OSD that was to be drained is replaced in place instead, or "".
@@ -196,6 +196,9 @@ func (s State) planDownOSD(phase cephv1.OSDReplacementPhase) Action {
 	if mayReturn && s.NodeCordoned {
 		return s.block(phase, "OSDMayReturn", "the OSD may be down only because node "+s.Saved.Node+" is cordoned", "uncordon it")
 	}
+	if mayReturn && s.SameDisk {
+		return s.wait(phase, "OSDMayReturn", "the OSD may yet start; it counts as dead, and is rebuilt, if it is still down"+atTime(s.GraceEnds))
+	}
 	if mayReturn {
 		return s.wait(phase, "OSDMayReturn", "the new disk is there, but so is the old one; the OSD counts as dead if it is still down"+atTime(s.GraceEnds))
 	}
@@ -203,12 +206,19 @@ func (s State) planDownOSD(phase cephv1.OSDReplacementPhase) Action {
 	// A dead OSD has stayed scaled up until now, so that it could return with its disk.
 	destroying := cephv1.OSDReplacementDestroying
 	if s.Replicas > 0 {
-		return s.do(StopFailedOSD, destroying, "the OSD is dead and its new disk is there: stopping it")
+		return s.do(StopFailedOSD, destroying, "the OSD is dead and "+s.newDiskIsThere()+": stopping it")
 	}
 	if a, ok := s.awaitSiblingsStopped(destroying); ok {
 		return a
 	}
 	return s.planDestroy(destroying)
+}
+
+func (s State) newDiskIsThere() string {
+	if s.SameDisk {
+		return "it is to be rebuilt on its own disk"
+	}
+	return "its new disk is there"
 }
 
 // awaitData waits until Ceph is known to have all data without the OSD.
@@ -229,12 +239,10 @@ func (s State) awaitNewDisk(phase cephv1.OSDReplacementPhase) (Action, bool) {
 		return s.block(phase, "NodeUnavailable", "the OSD cannot be recreated: "+s.NodeProblem,
 			"bring the node back, or cancel by removing the annotation "+s.annotation()), true
 
-	case s.onPVCs() && s.PVCs.New == "":
-		return s.do(CreatePVC, phase, "creating the PVC of the new OSD"), true
+	case s.SameDisk:
+		return Action{}, false
 	case s.onPVCs():
-		a := s.wait(phase, "AwaitingVolume", "the OSD is destroyed once PVC "+s.PVCs.New+" has a blank volume").poll(PollNode)
-		a.Hint = "status.components.provisioning shows its progress"
-		return a, !s.PVCs.NewUsable
+		return s.awaitNewPVCs(phase)
 
 	// A scan that began before the replacement knows nothing of it, and would turn the new disk into a new OSD.
 	case !s.ReadyForSwap && s.NodeBusy:

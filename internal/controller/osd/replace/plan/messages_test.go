@@ -72,6 +72,7 @@ func messages() []messageCase {
 		s.Match = &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
 		pair(s, plan.OnMetadata)
 		deviceFailed(s.Saved)
+		s.Saved.Attempt = &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW"}
 		sibling(s, func(m *plan.Sibling) { m.InPlace, m.Stopped = true, true })
 	}
 	dead := func(change func(*plan.State)) plan.State {
@@ -264,10 +265,10 @@ func messages() []messageCase {
 		{"a dead disk's slot has another OSD", dead(func(s *plan.State) { s.ReadyForSwap, s.SlotTakenBy = true, "osd.3" })},
 		{"a disk that may not be dead", dead(func(s *plan.State) { s.ReadyForSwap, s.Match, s.GraceEnds = true, &wire.Match{Device: "/dev/sdx"}, at })},
 		{"a dead PVC", dead(func(s *plan.State) { s.Saved.Record.Volumes, s.PVCs.New = &wire.Volumes{}, "set-data-0-x" })},
-		{"a dead device, and the node is asked", stopped(func(s *plan.State) { resigned(s); s.CloseJob, s.CloseChecksDeviceLost = plan.Running, true })},
+		{"a dead device, and the node is asked", stopped(func(s *plan.State) { resigned(s); s.CloseJob = plan.Running })},
 		{"a dead device that can be read", stopped(func(s *plan.State) {
 			resigned(s)
-			s.CloseJob, s.CloseChecksDeviceLost, s.CloseRetryAt = plan.Failed, true, at
+			s.CloseJob, s.CloseRetryAt = plan.Failed, at
 			s.CloseProblem = "osd.5: /dev/nvme0n1 (serial NVME) can be read, and is, or may be, the metadata device or a part of it: what is on it is not lost; look why its OSDs do not run, or pull it to give it up"
 		})},
 		{"the new metadata device has failed", slot(func(s *plan.State) {

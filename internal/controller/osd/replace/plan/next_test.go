@@ -119,11 +119,11 @@ func check(s plan.State, a plan.Action) error {
 	case plan.OfferSwap:
 		return all(need(old && s.Saved.InPlace && s.Requested && gathered(s), "asked"), need(noneRuns(s), "down"), need(s.DataElsewhere == plan.Safe || s.Consent == spec.AcceptLoss, "not needed"))
 	case plan.ForceDestroy:
-		givenUp := s.Consent == spec.AcceptLoss && s.CloseJob == plan.Succeeded && s.CloseChecksDeviceLost
+		givenUp := s.Consent == spec.AcceptLoss && s.CloseJob == plan.Succeeded
 		return all(need(old && s.Saved.InPlace && noneRuns(s), "in place and down"), need(s.Requested && s.InProgress && s.DoNotReconcile && gathered(s), "requested, annotated and labeled"),
 			need(s.OldDiskGone || s.GraceElapsed || s.Consent == spec.OneCopyFewer, "dead, or confirmed"), need(s.Match != nil && !s.ScanPending, "the new disk is there"),
 			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(every(s, func(m plan.Sibling) bool { return m.Stopped }), "the whole set is stopped"),
-			need(!s.Saved.Record.Encrypted || s.CloseJob == plan.Succeeded, "mappings proven closed"), need(s.DataElsewhere == plan.Safe || givenUp, "all data is elsewhere, or given up with a lost device"))
+			need(s.Claimed() && s.CloseJob == plan.Succeeded, "the new disk is checked, and mappings proven closed"), need(s.DataElsewhere == plan.Safe || givenUp, "all data is elsewhere, or given up with a lost device"))
 	case plan.SetOverrideWeight:
 		return all(need(s.Saved.Replaced != "" && s.Exists && s.Up && s.In, "the new OSD"), need(s.Saved.Before.Reweight < 1 && s.Weight == 1, "another weight"))
 	case plan.SetCrushWeight:
@@ -138,11 +138,14 @@ func check(s plan.State, a plan.Action) error {
 			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Sibling) bool { return m.Stopped }), "the whole set is stopped"),
 		)
 	case plan.StartCloseJob:
-		return all(need(old && s.Requested && (s.Saved.Record.Encrypted || s.Consent == spec.AcceptLoss && noneRuns(s)), "an encrypted OSD, or one with a dead device, that is replaced"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"), need(s.CloseJob == plan.NoJob, "no other Job"))
+		return all(need(old && s.Requested && (s.Saved.Record.Encrypted || s.Saved.InPlace && s.Claimed() && noneRuns(s)), "an encrypted OSD, or one whose new disk is claimed"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"), need(s.CloseJob == plan.NoJob, "no other Job"))
 	case plan.MarkReadyForSwap:
 		return all(need(!s.Exists || s.Destroyed, "destroyed"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.CloseJob == plan.NoJob, "the closing Job is gone"),
 			need(every(s, func(plan.Sibling) bool { return false }), "no OSD is left on it"), need(!s.NodeBusy, "the node is idle"))
 	case plan.ClaimDisk, plan.StartPrepareJob:
+		if a.Kind == plan.ClaimDisk && old && s.Saved.InPlace {
+			return all(need(s.Match != nil && s.DiskQuestion == "", "a proven disk"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"))
+		}
 		if at := s.Saved.Attempt; s.Match == nil && s.Saved.Set != nil && at != nil && (s.Saved.Set.Kind == plan.OnMetadata || slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Prepared })) {
 			// The previously claimed disk, which may already hold siblings.
 			s.Match, s.DiskQuestion = &wire.Match{Device: at.Device, Serial: at.Serial}, ""
@@ -399,7 +402,7 @@ func (w *world) do(a plan.Action) {
 	case plan.Down:
 		s.Up = false
 	case plan.StartCloseJob:
-		s.CloseJob, s.CloseChecksDeviceLost = plan.Running, s.NeedsLostDevice()
+		s.CloseJob = plan.Running
 	case plan.DeleteCloseJob:
 		s.CloseJob = plan.Terminating
 	case plan.Destroy, plan.Reclaim:
@@ -773,7 +776,7 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 		{free(func(*plan.State) {}), cephv1.OSDReplacementReadyForSwap, "AwaitingSwap", "serial OLD, /dev/sdb on node n1"},
 		{free(func(s *plan.State) {
 			s.DiskQuestion = "two disks could be meant"
-		}), cephv1.OSDReplacementReadyForSwap, "NewDiskAmbiguous", "osd.rook.io/replace-with="},
+		}), cephv1.OSDReplacementReadyForSwap, "NewDiskAmbiguous", "osd replace 5 --with"},
 		{free(func(s *plan.State) { s.Saved, s.PrepareJob = note(failed), plan.Failed }), cephv1.OSDReplacementProvisioning, "PrepareFailed", "mkfs failed"},
 	} {
 		a := plan.Next(c.s)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // PendingByNode returns the replacements that wait for a disk, by node. deployments is keyed by OSD ID.
@@ -21,12 +22,14 @@ func PendingByNode(deployments map[int]*appsv1.Deployment) map[string][]wire.Pen
 		// A disk that is replaced in place may have been swapped already, so it counts before ready-for-swap is set.
 		// Otherwise a scan could turn the new disk into a new OSD. An OSD on PVCs waits for no disk of the node.
 		_, ready := deployment.Annotations[names.ReadyForSwapAnnotation]
-		awaitsDisk := ready || saved.InPlace
+		awaitsDisk := ready || (saved.InPlace && !saved.OnSameDisk(deployment.Annotations))
 		if !awaitsDisk || saved.Record.Volumes != nil {
 			continue
 		}
 
-		pending[saved.Node] = append(pending[saved.Node], saved.Pending(deployment.Annotations[names.ReplaceWithAnnotation]))
+		osd := saved.Pending(deployment.Annotations[names.ReplaceWithAnnotation])
+		osd.Swapped = spec.Replace.Automatic(deployment)
+		pending[saved.Node] = append(pending[saved.Node], osd)
 	}
 
 	// The list is hashed to decide whether the node needs a new scan, so its order must be stable.

@@ -26,10 +26,35 @@ func (s State) onPVCs() bool { return s.Saved != nil && s.Saved.Record.Volumes !
 
 // awaitDeviceSet keeps an OSD from being destroyed while it could not be recreated.
 func (s State) awaitDeviceSet(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	if s.PVCs.SetProblem == "" {
-		return Action{}, false
+	if s.PVCs.SetProblem != "" {
+		return s.block(phase, "InvalidDeviceSet", "the OSD cannot be recreated: "+s.PVCs.SetProblem, ""), true
 	}
-	return s.block(phase, "InvalidDeviceSet", "the OSD cannot be recreated: "+s.PVCs.SetProblem, ""), true
+
+	// An OSD that works is neither drained nor stopped for a volume that is too small. One that is down must be able to start
+	// again, so its volume is refused later.
+	if s.runs() && s.Replicas > 0 {
+		return s.awaitSize(phase)
+	}
+	return Action{}, false
+}
+
+// awaitNewPVCs creates the PVCs of an OSD that is replaced in place, and waits until they could take the OSD.
+func (s State) awaitNewPVCs(phase cephv1.OSDReplacementPhase) (Action, bool) {
+	if a, ok := s.awaitSize(phase); ok {
+		return a, true
+	}
+	if s.PVCs.New == "" {
+		return s.do(CreatePVC, phase, "creating the PVC of the new OSD"), true
+	}
+
+	message := "the OSD is destroyed once PVC " + s.PVCs.New + " has a blank volume"
+	if s.DiskQuestion != "" {
+		return s.block(phase, "DiskCheckFailed", message+": "+s.DiskQuestion,
+			"correct that, and the check is repeated within five minutes; or cancel, change the device set's volumeClaimTemplates, and start again"), true
+	}
+	a := s.wait(phase, "AwaitingVolume", message).poll(PollNode)
+	a.Hint = "status.components.provisioning shows its progress"
+	return a, !s.PVCs.NewUsable
 }
 
 // planOldPVC disposes of one old PVC. The PVC is deleted only if the OSD is known to have been drained. After a
@@ -86,7 +111,7 @@ func (s State) planNewPVCs() Action {
 		return s.planReusedID(phase)
 	case s.PVCs.New == "":
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, and no PVC carries it", s.ID, s.UUID),
-			fmt.Sprintf("if its PVC was deleted while it was being prepared, run ceph osd destroy %d to continue", s.ID))
+			fmt.Sprintf("if its PVC was deleted while it was being prepared, run ceph osd destroy %d --force to continue", s.ID))
 	}
 
 	a := s.wait(phase, "Preparing", "waiting for the new OSD on PVC "+s.PVCs.New).poll(PollNode)

@@ -52,7 +52,8 @@ type SavedState struct {
 	// DiskSize is the size in bytes of the disk to pull, or 0 if unreported. Record only has
 	// volume sizes.
 	DiskSize uint64 `json:"diskSize,omitempty"`
-	// Attempt is the latest attempt to prepare a new disk, or nil.
+	// Attempt is the latest attempt to prepare a new disk, or nil. If the disk is known before the destroy, the attempt
+	// begins then, with a check of that disk.
 	Attempt *Attempt `json:"attempt,omitempty"`
 	// SlotLost is set once ceph-volume's removal of the id has been reported.
 	SlotLost bool `json:"slotLost,omitempty"`
@@ -88,7 +89,8 @@ type Attempt struct {
 	Number int    `json:"number"`
 	Device string `json:"device"`
 	Serial string `json:"serial,omitempty"`
-	Proof  string `json:"evidence,omitempty"`
+	// Size is that of the disk in bytes, or 0 if it is unknown.
+	Size uint64 `json:"size,omitempty"`
 	// MetadataDevice and MetadataSerial are as in wire.Match.
 	MetadataDevice string `json:"metadataDevice,omitempty"`
 	MetadataSerial string `json:"metadataSerial,omitempty"`
@@ -154,10 +156,13 @@ func (saved SavedState) IsRawUnencrypted() bool {
 	return record.Mode == "raw" && !record.Encrypted && !saved.Encrypt && record.DB == nil && record.WAL == nil
 }
 
-// MinDataSize returns the minimum size in bytes of a new data disk that the user has not named. The OSD keeps its
-// old weight, so a smaller disk would be overfilled. It allows 1% for vendor differences.
-func (saved SavedState) MinDataSize() uint64 {
-	return saved.Record.Data.Size - saved.Record.Data.Size/100
+// OnSameDisk reports whether the OSD is recreated on its own disk, given the annotations of its Deployment. The user can
+// choose between that and a swap at any time, unless the OSDs of a device are already being replaced together.
+func (saved SavedState) OnSameDisk(annotations map[string]string) bool {
+	if saved.Record.Volumes != nil || saved.Set != nil {
+		return false
+	}
+	return saved.Operation == spec.Migrate || (saved.Operation == spec.Replace && spec.OnSameDisk(annotations))
 }
 
 // NeedsCloseJob reports whether the OSD's dm-crypt mappings outlast its pod. Those of PVCs do not.
@@ -216,6 +221,7 @@ func (saved SavedState) Pending(namedDisk string) wire.Pending {
 		pending.Keep = saved.Record.Data.Location()
 	} else if part := saved.Record.MetadataPart(); part != nil {
 		pending.MetadataDisk = part.Location()
+		pending.MetadataBytes = saved.MetadataBytes()
 	}
 
 	return pending

@@ -43,6 +43,16 @@ func (s State) sequence() sequence {
 		}
 	}
 
+	if s.SameDisk {
+		return sequence{
+			prepare: State.awaitMembers,
+			retire:  State.planDestroy,
+			retired: State.planRecreation,
+			disk:    State.planOwnDisk,
+			vacant:  cephv1.OSDReplacementProvisioning,
+		}
+	}
+
 	return sequence{
 		prepare: State.awaitMembers,
 		retire:  State.planDestroy,
@@ -96,7 +106,7 @@ func (s State) planOwnDisk() Action {
 		return s.do(ClearReadyForSwap, phase, "the OSD is being recreated on its disk, which must not be pulled")
 	}
 
-	// A migration makes and retries its attempts like a replacement. Only the start of the Job differs: StartRebuildJob
+	// Attempts are made and retried as on a new disk. Only the start of the Job differs: StartRebuildJob
 	// overwrites the old disk, and so has a stricter guard.
 	if a := s.planNewDisk(); a.Kind != StartPrepareJob {
 		return a

@@ -138,6 +138,12 @@ func (s State) siblingNames(matches func(Sibling) bool) string {
 // awaitMembers waits for missing members before any of them is changed. It returns false once
 // the set is complete.
 func (s State) awaitMembers(phase cephv1.OSDReplacementPhase) (Action, bool) {
+	// Only the OSD's own volume was to be rebuilt, so nobody has confirmed that its disk may be pulled.
+	if len(s.NonMembers) > 0 && s.setKind() == "" {
+		return s.block(phase, "SharedDeviceChanged", "the disk cannot be pulled, because it holds "+strings.Join(s.NonMembers, ", ")+" too",
+			fmt.Sprintf("go on with kubectl castellan osd replace %d --same-disk; or %s, and then replace all OSDs on the disk", s.ID, s.stopHint())), true
+	}
+
 	// Nobody has confirmed the loss of an OSD that came to the device later, and it would be pulled with the others.
 	if len(s.NonMembers) > 0 {
 		return s.block(phase, "SharedDeviceChanged", fmt.Sprintf("%s of the set holds %s too, which was not there when the replacement was accepted",

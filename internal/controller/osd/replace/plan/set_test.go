@@ -76,11 +76,7 @@ var (
 	accepted   = always(func(s *plan.State) {
 		s.CephAnswered, s.InProgress, s.DoNotReconcile, s.UsageKnown = true, true, true, true
 	})
-	closed = set([]plan.JobState{plan.NoJob, plan.Succeeded, plan.Expired, -plan.Succeeded, -plan.Failed}, func(s *plan.State, v plan.JobState) {
-		if s.CloseJob, s.CloseChecksDeviceLost = v, v < 0; v < 0 {
-			s.CloseJob = -v
-		}
-	})
+	closed    = set([]plan.JobState{plan.NoJob, plan.Succeeded, plan.Expired, plan.Stale, plan.Failed}, func(s *plan.State, v plan.JobState) { s.CloseJob = v })
 	makingFew = set([]plan.JobState{plan.NoJob, plan.Running, plan.Failed, plan.Retry, plan.Succeeded}, func(s *plan.State, v plan.JobState) { s.PrepareJob = v })
 )
 

@@ -17,7 +17,7 @@ func (s State) withAssignedDisk() State {
 
 	siblingPrepared := slices.ContainsFunc(s.Siblings, func(m Sibling) bool { return m.Prepared })
 	if s.setKind() == OnMetadata || siblingPrepared {
-		s.Match = &wire.Match{OSD: s.ID, Device: attempt.Device, Serial: attempt.Serial, Proof: attempt.Proof}
+		s.Match = &wire.Match{OSD: s.ID, Device: attempt.Device, Serial: attempt.Serial, Size: attempt.Size, Proof: "the last attempt used it"}
 		s.DiskQuestion = ""
 	}
 	return s

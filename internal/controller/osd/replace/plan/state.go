@@ -97,6 +97,8 @@ type State struct {
 	OnlyIfOut bool
 	// OnlyIfDead is true if the request follows from a swap, and so holds only while no OSD on the device runs.
 	OnlyIfDead bool
+	// SameDisk is SavedState.OnSameDisk.
+	SameDisk bool
 	// Requested is true if its annotation is set. After acceptance, any value other than the
 	// confirmation string cancels the request.
 	Requested bool
@@ -115,7 +117,7 @@ type State struct {
 	RefusedText string
 
 	// Refusal is set if a new request fails validation; Unchecked is the read error that prevented
-	// validation.
+	// validation, or the check of the new disk's size.
 	Refusal   *Refusal
 	Unchecked string
 
@@ -172,12 +174,10 @@ type State struct {
 	// StaleOption is an option that Ceph still has for the purged id, and StaleWho its section and mask.
 	StaleWho, StaleOption string
 
-	// CloseJob closes dm-crypt mappings, PrepareJob prepares the new disk, and ZapJob wipes the volumes of a purged OSD.
+	// CloseJob closes dm-crypt mappings and makes the last checks before the destroy. PrepareJob prepares the new disk, and
+	// ZapJob wipes the volumes of a purged OSD.
 	CloseJob, PrepareJob, ZapJob             JobState
 	CloseProblem, PrepareProblem, ZapProblem string
-	// CloseChecksDeviceLost is true if the existing close Job also has the node confirm that the
-	// device is lost.
-	CloseChecksDeviceLost bool
 	// CloseRetryAt and ZapRetryAt are the next retry times; zero if none is scheduled.
 	CloseRetryAt, ZapRetryAt time.Time
 	// HungPod describes a pod on the node that is stuck terminating, and JobTrouble the trouble that a Job
@@ -191,7 +191,7 @@ type State struct {
 	// RetryAt is when a failed preparation is retried; zero if no retry is scheduled.
 	RetryAt time.Time
 
-	// Match is the disk identified as the replacement, or nil.
+	// Match is the disk identified as the replacement, or nil. For PVCs, it has only the size of the new data volume.
 	Match *wire.Match
 	// DiskQuestion describes an ambiguity that the user must resolve.
 	DiskQuestion string
@@ -217,7 +217,7 @@ type State struct {
 	// FailureIsFinal is true if the node reports that the last attempt ran and failed. It is not retried until
 	// its Job is deleted or another disk appears, because each attempt changes the OSD map.
 	FailureIsFinal bool
-	// MinSize is the minimum size of the new disk in bytes; 0 leaves the check to the node.
+	// MinSize is the size in bytes that the new disk needs for its share of the data. It may be 0 if Match is large enough.
 	MinSize uint64
 	// NodeProblem explains why the node cannot run Jobs.
 	NodeProblem string
@@ -246,7 +246,7 @@ type State struct {
 	// NewDeviceInUse is true once the new metadata device holds a rebuilt OSD's database and is no
 	// longer blank.
 	NewDeviceInUse bool
-	// NonMembers are OSDs on the set's device that are not in the set.
+	// NonMembers are the OSDs on the device to pull that are not being replaced with this one.
 	NonMembers []string
 	// Consent is the consent that the OSD and all its remaining siblings have.
 	Consent spec.Consent

@@ -127,12 +127,17 @@ func (s State) planNewDisk() Action {
 	// The next attempt uses s.Match. The disk is saved before the Job starts, so that the Job and its report can be tied
 	// to the attempt after a restart of the operator.
 	case last == nil || s.differentDisk(last) || failureSaved:
-		return s.do(ClaimDisk, provisioning, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
+		return s.claim(provisioning)
 	case s.siblingToAwait() != "":
 		return s.wait(provisioning, "SiblingsPreparing", "the new disk "+attemptedDisk(last)+" is prepared for one OSD at a time: "+s.siblingToAwait())
 	}
 
 	return s.do(StartPrepareJob, provisioning, "preparing "+s.Match.Device)
+}
+
+// claim begins an attempt on the matched disk.
+func (s State) claim(phase cephv1.OSDReplacementPhase) Action {
+	return s.do(ClaimDisk, phase, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
 }
 
 // awaitMatch waits until a new disk is identified that is large enough.
@@ -143,9 +148,9 @@ func (s State) awaitMatch() (Action, bool) {
 	// This case precedes the next, because the node also asks about such a disk, but cannot name the remedy.
 	case s.Match == nil && s.SlotTakenBy != "":
 		return s.block(phase, "SlotInUse", fmt.Sprintf("the disk in the slot of osd.%d already serves this cluster as %s", s.ID, s.SlotTakenBy),
-			"to keep it that way, "+s.endingHint()+"; or put a blank disk into another slot and "+s.namingHint()), true
+			"to keep it that way, "+s.endingHint()+"; or put a blank disk into another slot and name it; "+s.namingHint()), true
 	case s.DiskQuestion != "":
-		return s.block(phase, "NewDiskAmbiguous", s.DiskQuestion, s.namingHint()), true
+		return s.block(phase, "NewDiskAmbiguous", s.DiskQuestion, "do what this message advises; "+s.namingHint()), true
 
 	// The disks that the node has now are saved, so that a spare which was there all along is not taken for the new disk.
 	case s.Match == nil && len(s.Saved.Disks) == 0 && len(s.Disks) > 0:
@@ -155,14 +160,40 @@ func (s State) awaitMatch() (Action, bool) {
 			"or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))), true
 	case s.Match == nil:
 		return s.awaitSwap(), true
-
-	// A disk is matched. If its size is unknown, the check is left to the prepare Job.
-	case s.Match.Size > 0 && s.Match.Size < s.MinSize:
-		return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.contentToHold(), s.MinSize),
-			"insert a larger disk"), true
 	}
 
-	return Action{}, false
+	return s.awaitSize(phase)
+}
+
+// awaitSize waits while the matched disk is too small for its share of the data.
+func (s State) awaitSize(phase cephv1.OSDReplacementPhase) (Action, bool) {
+	if s.Match == nil || s.Match.Size == 0 || s.Match.Size >= s.MinSize {
+		return Action{}, false
+	}
+	if s.Unchecked != "" {
+		return s.wait(phase, "NotChecked", s.matchedDisk()+" is smaller than the old one, and it is not known yet whether the data fits: "+s.Unchecked), true
+	}
+
+	purpose := "for its share of the data to fit below the nearfull ratio"
+	hint := "insert a larger disk in its place, or delete data"
+	switch {
+	case s.setKind() == OnMetadata:
+		purpose = "for the content of the old metadata device"
+		hint = "insert a larger disk in its place"
+	case s.onPVCs() && s.PVCs.New != "":
+		hint = "delete data; or cancel, raise the request of the data PVC in the device set's volumeClaimTemplates, and start again"
+	case s.onPVCs():
+		hint = "raise the request of the data PVC in the device set's volumeClaimTemplates, or delete data"
+	}
+	return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and needs %d %s", s.matchedDisk(), s.Match.Size, s.MinSize, purpose), hint), true
+}
+
+// stopHint returns the command that stops a replacement at its present step.
+func (s State) stopHint() string {
+	if s.UUID == s.Saved.UUID {
+		return fmt.Sprintf("run kubectl castellan osd replace cancel %d", s.ID)
+	}
+	return fmt.Sprintf("run kubectl castellan osd replace abandon %d", s.ID)
 }
 
 // endingHint returns the commands that end a replacement and leave nothing of the OSD.
@@ -177,6 +208,9 @@ func (s State) endingHint() string {
 func (s State) awaitSwap() Action {
 	phase := cephv1.OSDReplacementReadyForSwap
 	last := s.Saved.Attempt
+	if last != nil && last.Serial != "" && last.Device == s.Saved.OwnDisk() {
+		last = nil // The OSD was to be rebuilt on its own disk, which is now the one to pull.
+	}
 
 	wait := s.block(phase, "AwaitingSwap", "pull the disk "+s.Saved.DescribeDisk()+" and insert a new one", "")
 	switch {
@@ -209,13 +243,9 @@ func (s State) awaitSwap() Action {
 
 // namingHint returns the command that selects the new disk.
 func (s State) namingHint() string {
-	return fmt.Sprintf("name the disk: kubectl annotate deployment %s %s=/dev/disk/by-id/...", spec.Name(s.ID), names.ReplaceWithAnnotation)
-}
-
-// contentToHold names what the new disk must have room for.
-func (s State) contentToHold() string {
+	command := fmt.Sprintf("kubectl castellan osd replace %d", s.ID)
 	if s.setKind() == OnMetadata {
-		return "the content of the old metadata device"
+		command += " --metadata"
 	}
-	return "the content of the old disk"
+	return "to name a disk, run " + command + " --with /dev/disk/by-id/..."
 }

@@ -43,9 +43,16 @@ func (v *View) NeedsEncryption(cl *cephv1.CephCluster, record reports.Record) bo
 	return selected && !settings.Unlisted && settings.Config.Encrypted
 }
 
-// MigrationBlocker returns why the node could not recreate an OSD on its own disk, or "". It must be
-// known before the OSD is destroyed.
+// MigrationBlocker is RebuildBlocker for an OSD that works. Nothing is lost by leaving it as it is, so its disk must have a
+// serial number.
 func (v *View) MigrationBlocker(record reports.Record) string {
+	record.Data.ByPath = ""
+	return v.RebuildBlocker(record)
+}
+
+// RebuildBlocker returns why the node could not recreate an OSD on its own disk, or "". It must be
+// known before the OSD is drained.
+func (v *View) RebuildBlocker(record reports.Record) string {
 	if record.Volumes != nil {
 		return "" // it gets new PVCs
 	}
@@ -76,7 +83,7 @@ func (v *View) MigrationBlocker(record reports.Record) string {
 		return "its node still has the logical volume of an earlier OSD with the same id (wipe that, then rescan)"
 	case !whole:
 		return "its node does not report it on a whole disk"
-	case record.Data.Serial == "":
+	case record.Data.Serial == "" && record.Data.ByPath == "":
 		return "its disk has no serial number to identify it once it is erased"
 	case record.Mode == "raw" && encryptedOrSplit:
 		return "it is a raw OSD with encryption or a metadata device"

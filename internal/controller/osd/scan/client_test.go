@@ -1,4 +1,4 @@
-package osd
+package scan
 
 import (
 	"testing"
@@ -10,7 +10,6 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
@@ -42,8 +41,7 @@ func TestEveryVolumeThatMayBeADeviceIsKept(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c := &Provisioner{Reader: access.Reader{Live: store.Client()}}
-	got, err := c.readVolumes(t.Context(), []string{"n1"}, []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, {ObjectMeta: metav1.ObjectMeta{Name: "n2"}}})
+	got, err := ReadVolumes(t.Context(), store.Client(), []string{"n1"}, []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, {ObjectMeta: metav1.ObjectMeta{Name: "n2"}}})
 	want := map[string][]wire.PersistentVolume{"n1": {
 		{Name: "host", Path: "/dev/xc"}, {Name: "local", Path: "/dev/xb"}, {Name: "san", IDs: []string{"iqn.1"}}, {Name: "here", IDs: []string{"here", "vol-1"}},
 	}}

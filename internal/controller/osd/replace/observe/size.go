@@ -1,0 +1,132 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"sort"
+
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/storage/capacity"
+)
+
+// This file has the one size check of a new disk or volume, however it was chosen: its share of the data fits below the
+// nearfull ratio.
+
+// sizeStep is the precision of the size that a refusal asks for, in bytes.
+const sizeStep = 1 << 30
+
+// readMinSize sets MinSize if the matched disk is too small, or may be.
+func (s *facts) readMinSize(ctx context.Context, v *view.View) {
+	// A disk that was accepted before the destroy is not refused after it, when that would only keep the copies missing.
+	if s.Match == nil || s.Match.Size == 0 || (s.UUID != s.Saved.UUID && s.Claimed()) {
+		return
+	}
+
+	sharing := savedStatesOnDevice(*s.Saved, v)
+	if s.Saved.Set != nil && s.Saved.Set.Kind == plan.OnMetadata {
+		s.MinSize = plan.MinMetadataSize(sharing)
+		return
+	}
+
+	var oldSize uint64
+	for _, saved := range sharing {
+		oldSize += dataSize(saved, v)
+	}
+	if s.Match.Size >= oldSize {
+		return // No OSD gets fuller than it was.
+	}
+
+	// Without an estimate, only the old size is known to be enough. That also holds for an id that CRUSH has lost.
+	s.MinSize = oldSize
+	if !s.Exists {
+		return
+	}
+	fits, err := readFit(ctx, v, sharing)
+	switch {
+	case err != nil:
+		s.Unchecked = err.Error()
+	case fits(s.Match.Size):
+		s.MinSize = 0
+	default:
+		first := s.Match.Size/sizeStep + 1
+		more := sort.Search(int(oldSize/sizeStep+1-first), func(i int) bool { return fits((first + uint64(i)) * sizeStep) })
+		s.MinSize = min((first+uint64(more))*sizeStep, oldSize)
+	}
+}
+
+// readFit returns a function that reports whether a disk of a size in bytes will do for the OSDs that share it.
+func readFit(ctx context.Context, v *view.View, sharing []plan.SavedState) (func(size uint64) bool, error) {
+	model, why := v.Capacity(ctx)
+	if why != "" {
+		return nil, errors.New(why)
+	}
+	df, err := status.New(v.Cluster.Ceph).DF(ctx)
+	if err != nil {
+		return nil, err
+	}
+	stat, err := pg.New(v.Cluster.Ceph).Stat(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	// Ceph counts an OSD's database towards its size.
+	sizeOf := func(saved plan.SavedState, data uint64) capacity.Size {
+		bytes := data
+		if db := saved.Record.DB; db != nil {
+			bytes += db.Size
+		}
+		node, _ := model.Tree.OSD(saved.Record.ID)
+		weight, changes := saved.Weight(node.CrushWeight, int64(bytes))
+		if !changes {
+			weight = node.CrushWeight
+		}
+		return capacity.Size{KiB: float64(bytes) / 1024, Weight: weight}
+	}
+
+	old := map[int]capacity.Size{}
+	for _, saved := range sharing {
+		old[saved.Record.ID] = sizeOf(saved, dataSize(saved, v))
+	}
+	filling, err := model.FillingOf(old, df, float64(stat.DegradedObjects)/float64(max(stat.DegradedTotal, 1)))
+
+	return func(size uint64) bool {
+		sizes := map[int]capacity.Size{}
+		for _, saved := range sharing {
+			sizes[saved.Record.ID] = sizeOf(saved, size/uint64(len(sharing)))
+		}
+		return filling.Fits(sizes)
+	}, err
+}
+
+// dataSize returns the size in bytes of an old OSD's data volume. A PVC may have been expanded since it was recorded.
+func dataSize(saved plan.SavedState, v *view.View) uint64 {
+	size := saved.Record.Data.Size
+	if volumes := saved.Record.Volumes; volumes != nil && v.Sets.PVCs[volumes.Data] != nil {
+		size = max(size, uint64(v.Sets.PVCs[volumes.Data].Status.Capacity.Storage().Value()))
+	}
+	return size
+}
+
+// savedStatesOnDevice returns the saved states of the OSDs that will share the new device, beginning with this one's.
+func savedStatesOnDevice(saved plan.SavedState, v *view.View) []plan.SavedState {
+	all := []plan.SavedState{saved}
+	if saved.Set == nil {
+		return all
+	}
+
+	for _, member := range saved.Set.Members {
+		d := v.Deployments[member.ID]
+		if member.ID == saved.Record.ID || d == nil {
+			continue
+		}
+		other, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], member.ID)
+		if err == nil && other != nil && saved.Set.Same(other.Set) { // otherwise it is abandoned or already replaced
+			all = append(all, *other)
+		}
+	}
+	return all
+}

@@ -1,0 +1,55 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// This file divides a new metadata device. The databases keep their sizes if they can. They usually take the whole old
+// device, so on a slightly smaller one they shrink. BlueStore keeps on the data disk what a database has no room for.
+
+const (
+	// shrinkPercent is by how much a database may shrink.
+	shrinkPercent = 10
+	// extent is LVM's unit of allocation, in bytes. LVM keeps up to two extents of a disk for itself.
+	extent = 4 << 20
+)
+
+// MetadataBytes returns the bytes that the OSD had on its metadata device.
+func (saved SavedState) MetadataBytes() (total uint64) {
+	for _, p := range []*wire.Part{saved.Record.DB, saved.Record.WAL} {
+		if p != nil {
+			total += p.Size
+		}
+	}
+	return total
+}
+
+// MinMetadataSize returns the minimum size in bytes of a metadata device for these OSDs.
+func MinMetadataSize(osds []SavedState) uint64 {
+	var total uint64
+	for _, osd := range osds {
+		total += osd.MetadataBytes()
+	}
+
+	// Each OSD is rebuilt without knowing the others, so only equal databases can agree on smaller sizes.
+	unequal := slices.ContainsFunc(osds, func(osd SavedState) bool {
+		return osd.MetadataBytes() != osds[0].MetadataBytes() || osd.Record.WAL != nil
+	})
+	if unequal {
+		return total
+	}
+	return total - total/100*(shrinkPercent-1) // The last percent allows for LVM's rounding.
+}
+
+// DBSize returns the size in bytes of the OSD's database on a new metadata device of deviceSize bytes.
+func (saved SavedState) DBSize(deviceSize uint64) uint64 {
+	old := saved.Record.DB.Size
+	extents := max(deviceSize/extent, 2) - 2
+	share := extents / uint64(len(saved.Set.Members)) * extent
+	if share >= old || share < old-old/100*shrinkPercent || saved.Record.WAL != nil {
+		return old
+	}
+	return share
+}

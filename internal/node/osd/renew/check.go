@@ -1,0 +1,119 @@
+package renew
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// Check returns the error with which Run would refuse the request once the old OSD is destroyed, or nil. The old OSD must be
+// stopped. Check changes neither Ceph nor the contents of a disk.
+//
+// If req.Device is "", only the new metadata device is checked.
+func Check(ctx context.Context, node Node, runner run.Runner, req wire.Replace) error {
+	if err := checkComplete(req); err != nil {
+		return err
+	}
+	j := &job{node: node, run: runner, req: withNewMetadataVG(req), held: map[string]func(){}}
+	defer j.releaseDisks()
+
+	f, err := j.readFacts(ctx)
+	if err != nil {
+		return err
+	}
+	f.slot = wire.SlotDestroyed
+	delete(f.live, req.OldUUID)
+
+	p := plan{metadataDisks: map[string][]device.Device{}}
+	if req.Device == "" {
+		err = p.planMetadata(j.req, f)
+	} else if err = j.checkOwnDisk(ctx, f); err == nil {
+		p, err = decide(j.req, f)
+	}
+	if err != nil {
+		return err
+	}
+
+	// These are the tests of preflight, except for those that need the old OSD to be erased first.
+	if err := j.holdDisks(ctx, p); err != nil {
+		return err
+	}
+	if err := j.checkLVs(ctx, p, f); err != nil {
+		return err
+	}
+	if p.dbDisk != nil {
+		if err := j.testDisk(ctx, *p.dbDisk); err != nil {
+			return err
+		}
+	}
+	switch {
+	case req.Device == "" || p.vgExists:
+		return nil
+	case p.staleRaw:
+		return j.testLabeledDisk(ctx, p.disk)
+	}
+	return j.testDisk(ctx, p.disk)
+}
+
+// checkLVs reads the headers of the LVs that Run removes, reuses or compares.
+func (j *job) checkLVs(ctx context.Context, p plan, f facts) error {
+	if err := j.activateMetadataVGs(ctx, p); err != nil {
+		return err
+	}
+	if p.oldLV != nil {
+		if err := j.checkObsolete(ctx, *p.oldLV, f.live); err != nil {
+			return err
+		}
+	}
+
+	_, err := j.snapshotHeaders(ctx, p, f)
+	return err
+}
+
+// checkOwnDisk checks that a disk which is to be used again is still the OSD's own.
+func (j *job) checkOwnDisk(ctx context.Context, f facts) error {
+	i := device.Find(f.observed.Devices, j.req.Device)
+	if i < 0 || (!j.req.EraseOld && j.req.Data == nil) {
+		return nil
+	}
+	disk := f.observed.Devices[i]
+
+	// Erase goes by the label, and so does not touch a disk whose label cannot be parsed.
+	if f.observed.Unreadable[disk.Name] != nil && j.req.EraseOld {
+		if head, err := j.node.Head(ctx, disk.Path); err == nil && bytes.Contains(head, []byte(j.req.OldUUID)) {
+			return refuse(wire.DiskInUse, "the label of osd.%d is damaged; erase it on the node with `wipefs --all %s`", j.req.OSD, j.req.Device)
+		}
+	}
+
+	// Without a serial number, a path can lead to another blank disk after a reboot.
+	holdsOldOSD := slices.ContainsFunc(disk.OSDs, func(o device.OSD) bool { return o.UUID == j.req.OldUUID })
+	if j.req.Serial == "" && !holdsOldOSD {
+		return refuse(wire.WrongDisk, "%s has no serial number and does not hold osd.%d, so it is not known to be its disk", j.req.Device, j.req.OSD)
+	}
+	return nil
+}
+
+// testLabeledDisk is testDisk for a disk whose BlueStore label is yet to be erased.
+func (j *job) testLabeledDisk(ctx context.Context, d device.Device) error {
+	inv, err := j.node.Inventory(ctx, d.Path)
+	if err != nil {
+		return err
+	}
+
+	// Phantom partitions go with the label too. The scan has shown that the disk has no others.
+	lasting := slices.DeleteFunc(inv.Rejected, func(reason string) bool { return strings.HasPrefix(reason, "Has ") })
+	if len(lasting) > 0 {
+		return refuse(wire.DiskInUse, "%s is rejected: %s", d.Path, strings.Join(lasting, "; "))
+	}
+
+	if err := j.node.Probe(ctx, d.Path); err != nil {
+		return fmt.Errorf("trying %s: %w", d.Path, err)
+	}
+	return nil
+}

@@ -1,0 +1,94 @@
+package swap
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// This file is about OSDs that have lost their metadata device together with their data disk.
+
+// metadataSuccessor returns the disk in the slot of a lost metadata device, or noDisk. It can take databases if problem is
+// "": it is blank, or has only those of the OSDs that were rebuilt before. The Job that uses it checks whose they are.
+func (f *finder) metadataSuccessor(old wire.Disk) (index int, problem string) {
+	_, g := searchSlot(wire.Pending{Old: old, Metadata: true}, f.all, f.volumes)
+	if g.disk != noDisk {
+		return g.disk, ""
+	}
+
+	// No blank new disk is in the slot. The disk there may already hold the databases of other OSDs, or the old device may
+	// have been wiped.
+	index = slices.IndexFunc(f.all, func(d device.Device) bool { return g.compareWithOld(d) == sameDisk })
+	if len(g.candidates) == 1 {
+		index = g.candidates[0]
+	}
+	if index < 0 {
+		return noDisk, "its metadata device is gone too, and needs a blank disk in its slot first"
+	}
+
+	d := f.all[index]
+	onlyDatabases := len(d.OSDs) > 0 && !slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return o.Role == device.RoleBlock })
+	wiped := g.compareWithOld(d) == sameDisk && f.usable(d)
+	if onlyDatabases || wiped {
+		return index, ""
+	}
+
+	problem = "its metadata device is gone too, and needs a blank disk in its slot first: " + Describe(d)
+	if o := f.obstacleOf(d); o.problem != "" {
+		return index, problem + " " + o.problem + "; " + o.advice("put another disk there once nothing uses this one")
+	}
+	return index, problem + " is not known to be a new one"
+}
+
+// lacksMetadataDevice reports whether an OSD's metadata device has left the node. On the old device, the Job recreates
+// what is missing by itself.
+func (f *finder) lacksMetadataDevice(osd wire.Pending) bool {
+	_, hasMetadata := partsOf(osd.UUID, f.all)
+	if osd.MetadataDisk == (wire.Disk{}) || hasMetadata {
+		return false
+	}
+
+	old := group{old: osd.MetadataDisk}
+	return !slices.ContainsFunc(f.whole, func(i int) bool { return old.compareWithOld(f.all[i]) == sameDisk })
+}
+
+// matchMetadataDevices finds the successors of lost metadata devices. It revokes the match of a data disk if there is none,
+// because the OSD could not be created.
+func (f *finder) matchMetadataDevices() {
+	needed := map[wire.Disk]uint64{}
+	for _, g := range f.groups {
+		for _, osd := range g.members {
+			needed[osd.MetadataDisk] += osd.MetadataBytes
+		}
+	}
+
+	for _, g := range f.groups {
+		for _, osd := range g.members {
+			if g.disk == noDisk || !f.lacksMetadataDevice(osd) {
+				continue
+			}
+
+			index, problem := f.metadataSuccessor(osd.MetadataDisk)
+			if index != noDisk {
+				g.candidates = append(g.candidates, index)
+			}
+			if need := needed[osd.MetadataDisk]; problem == "" && f.all[index].Size < need {
+				problem = fmt.Sprintf("the new metadata device %s has %d bytes, and the databases need %d; insert a larger disk in its place",
+					Describe(f.all[index]), f.all[index].Size, need)
+			}
+
+			// A device without a serial number or WWN may still be there. The check before the destroy finds that out.
+			identified := osd.MetadataDisk.Serial != "" || osd.MetadataDisk.WWN != ""
+			switch {
+			case problem == "":
+				f.successors[osd.OSD] = f.all[index]
+			case identified:
+				g.candidates = append(g.candidates, g.disk)
+				g.disk = noDisk
+				g.ask("%s", problem)
+			}
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package swap
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// This file decides whether a disk could take an OSD. The rules of Find decide only which disk is meant, and none of them
+// waives a check in this file.
+
+// obstacle is why a disk cannot be written. The zero value means that it can.
+type obstacle struct {
+	// problem continues a sentence that starts with the disk.
+	problem string
+	// remedy makes this disk usable. It is "" if only another disk helps.
+	remedy string
+}
+
+// advice returns the remedy followed by the alternative, which is to use another disk.
+func (o obstacle) advice(anotherDisk string) string {
+	if o.remedy == "" {
+		return anotherDisk
+	}
+	return o.remedy + "; or " + anotherDisk
+}
+
+// noMultipath is the remedy for a multipath disk. multipathd can remove a path at any time, and
+// the multipath device has no serial or slot to verify.
+const noMultipath = "multipath devices are not taken as replacements: leave the disk out of multipath (blacklist in /etc/multipath.conf of this node)"
+
+// usable reports whether a disk has no obstacle.
+func (f *finder) usable(d device.Device) bool { return f.obstacleOf(d) == obstacle{} }
+
+// obstacleOf returns why a disk cannot be written. The cases that forbid a wipe come before those that advise one. A disk
+// without an inventory passes, because the scan asks again once it has inspected the candidates.
+func (f *finder) obstacleOf(d device.Device) obstacle {
+	contents := contentsOf(d)
+	var rejected []string
+	if d.Inventory != nil {
+		rejected = d.Inventory.Rejected
+	}
+
+	switch pv := wire.VolumeWithin(d, f.all, f.volumes); {
+	case pv != "":
+		return obstacle{problem: "belongs to the PersistentVolume " + pv} // Such a disk can look blank, and be in use.
+	case d.Type == device.Multipath:
+		return obstacle{"is a multipath device", noMultipath}
+	case f.multipathOf(d) != "":
+		return obstacle{"is a path of " + f.multipathOf(d), noMultipath}
+	case unreadable(d):
+		return obstacle{"cannot be read: " + strings.Join(rejected, "; "), "check its cable, and unlock it if it is locked"}
+	case len(d.OSDs) > 0:
+		return obstacle{contents, "leave it alone, unless no cluster needs that OSD any more and you wipe it"}
+	case d.ReadOnly:
+		return obstacle{problem: "is read-only"}
+	case d.Size < minSize:
+		return obstacle{problem: fmt.Sprintf("has %d bytes, and an OSD needs %d", d.Size, uint64(minSize))}
+	case slices.Contains(rejected, device.OnUSB):
+		return obstacle{problem: "is attached by USB"}
+	case f.inUse(d):
+		problem := strings.Join(append([]string{"is in use"}, nonEmpty(contents, strings.Join(rejected, ", "))...), ": ")
+		return obstacle{problem, "leave it alone, unless nothing needs what is on it and you release and wipe it"}
+	case contents != "":
+		return obstacle{contents, f.wipeAdvice(d)}
+	case slices.Contains(rejected, device.HasFilesystem):
+		return obstacle{"is rejected by ceph-volume: " + strings.Join(rejected, "; "), f.wipeAdvice(d)}
+	case d.Inventory != nil && !d.Inventory.Available:
+		return obstacle{problem: "is rejected by ceph-volume: " + strings.Join(rejected, "; ")}
+	}
+	return obstacle{}
+}
+
+func nonEmpty(texts ...string) []string {
+	return slices.DeleteFunc(texts, func(text string) bool { return text == "" })
+}
+
+// unreadable reports whether a disk has failed a read. Nothing is then known of its contents.
+func unreadable(d device.Device) bool { return d.Inventory != nil && d.Inventory.Failed }
+
+// contentsOf describes what a disk is known to hold, or returns "".
+func contentsOf(d device.Device) string {
+	switch {
+	case len(d.OSDs) > 0:
+		return fmt.Sprintf("holds the %s of osd.%d", d.OSDs[0].Role, d.OSDs[0].ID)
+	case len(d.Mounts) > 0:
+		return "is mounted at " + strings.Join(d.Mounts, ", ")
+	case len(d.Children) > 0:
+		return "has partitions or volumes on it: " + strings.Join(d.Children, ", ")
+	case d.FSType != "":
+		return "holds a " + d.FSType + " signature"
+	case d.PartTable != "":
+		return "holds a " + d.PartTable + " partition table"
+	}
+	return ""
+}
+
+// inUse reports whether anything but idle partitions is on a disk. The pod does not see the host's mounts, which show
+// only in the inventory.
+func (f *finder) inUse(d device.Device) bool {
+	if d.Inventory != nil && (slices.Contains(d.Inventory.Rejected, device.Locked) || slices.Contains(d.Inventory.Rejected, device.PodVolume)) {
+		return true
+	}
+	return slices.ContainsFunc(device.Tree(d, f.all), func(part device.Device) bool {
+		mapped := part.Name != d.Name && part.Type != device.Partition
+		return mapped || len(part.Mounts) > 0 || len(part.OSDs) > 0
+	})
+}
+
+// wipeAdvice returns the remedy for old data. The command is left out for a disk that has only a kernel name, because that
+// can lead to another disk by the time it is run. wipefs refuses a disk that is in use.
+func (f *finder) wipeAdvice(d device.Device) string {
+	const advice = "if its data is not needed, wipe it"
+	if path := Stable(d, f.all); path != d.Path {
+		return advice + " on the node with `wipefs --all " + path + "`"
+	}
+	return advice
+}
+
+// multipathOf returns the multipath device that d is a path of, or "".
+func (f *finder) multipathOf(d device.Device) string {
+	for _, other := range f.all {
+		if other.Type == device.Multipath && slices.Contains(d.Children, other.Name) {
+			return other.Path
+		}
+	}
+
+	// udev also marks a path whose multipath device is not set up at the moment.
+	if d.FSType == device.MultipathSignature {
+		return "a multipath device"
+	}
+	return ""
+}

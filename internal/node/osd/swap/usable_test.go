@@ -1,0 +1,83 @@
+package swap
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+func rejected(reason string) func(*device.Device) {
+	return func(d *device.Device) { d.Inventory = &device.Inventory{Rejected: []string{reason}} }
+}
+
+// No way of choosing a disk waives a check, and the command to wipe it is printed only where it can do no harm.
+func TestUnusableDisks(t *testing.T) {
+	partitioned := func(d *device.Device) { d.PartTable, d.Children = "gpt", []string{"sdb1"} }
+	partition := device.Device{Name: "sdb1", Path: "/dev/sdb1", Type: device.Partition, Size: tb}
+	mounted, mapped := partition, partition
+	mounted.Mounts = []string{"/data"}
+	mapped.Type = device.LVM
+
+	for name, c := range map[string]struct {
+		change func(*device.Device)
+		child  device.Device
+		volume string
+		want   string
+		wipe   bool
+	}{
+		"a filesystem":        {change: fs, want: "xfs", wipe: true},
+		"idle partitions":     {change: partitioned, child: partition, want: "sdb1", wipe: true},
+		"a mounted partition": {change: partitioned, child: mounted, want: "is in use"},
+		"a logical volume":    {change: partitioned, child: mapped, want: "is in use"},
+		"mounted on the host": {change: func(d *device.Device) { fs(d); rejected(device.Locked)(d) }, want: "is in use"},
+		"used by a pod":       {change: rejected(device.PodVolume), want: "is in use"},
+		"another OSD":         {change: osd(7), want: "osd.7"},
+		"a PersistentVolume":  {change: fs, volume: path(1), want: "PersistentVolume vm"},
+		"a partition is one":  {change: partitioned, child: partition, volume: "/dev/sdb1", want: "PersistentVolume vm"},
+		"attached by USB":     {change: rejected(device.OnUSB), want: "USB"},
+		"too small for any":   {change: size(1 << 30), want: "an OSD needs"},
+		"unreadable":          {change: func(d *device.Device) { d.Inventory = &device.Inventory{Failed: true, Rejected: []string{"EIO"}} }, want: "EIO"},
+	} {
+		devices := []device.Device{disk(1, "NEW", c.change), c.child}
+		var volumes []wire.PersistentVolume
+		if c.volume != "" {
+			volumes = []wire.PersistentVolume{{Name: "vm", Path: c.volume}}
+		}
+
+		for how, pending := range map[string]wire.Pending{
+			"in the slot": pend(5, 1),
+			"named":       pend(5, 2, with(path(1))),
+			"swapped":     pend(5, 1, func(p *wire.Pending) { p.Swapped = true }),
+		} {
+			got := Find([]wire.Pending{pending}, devices, volumes...)
+			question := got.Questions[5]
+			if len(got.Matches) > 0 || !got.Refused || !strings.Contains(question, c.want) {
+				t.Errorf("%s, %s: %+v, want a refusal with %q", name, how, got, c.want)
+			}
+			if advised := strings.Contains(question, "`wipefs --all /dev/disk/by-id/ata-X_NEW`"); advised != c.wipe {
+				t.Errorf("%s, %s: the question is %q, want the wipe command: %t", name, how, question, c.wipe)
+			}
+		}
+	}
+}
+
+// An OSD whose metadata device has gone too could not be created, so its new data disk must not lead to a destroy.
+func TestMatchNeedsAMetadataDevice(t *testing.T) {
+	pending := pend(5, 1, func(p *wire.Pending) {
+		p.MetadataDisk = wire.Disk{Serial: "FAST", ByPath: path(3)}
+		p.MetadataBytes = tb
+	})
+	for want, successor := range map[string]device.Device{
+		"":                     disk(3, "FASTER"),
+		"is gone too":          {},
+		"wipefs":               disk(3, "FASTER", fs),
+		"insert a larger disk": disk(3, "FASTER", size(tb/2)),
+	} {
+		got := Find([]wire.Pending{pending}, []device.Device{disk(1, "NEW"), successor})
+		if matched := got.Matches[5].MetadataSerial == "FASTER"; matched != (want == "") || !strings.Contains(got.Questions[5], want) {
+			t.Errorf("with %+v: %+v, want the question %q, or a match if there is none", successor, got, want)
+		}
+	}
+}

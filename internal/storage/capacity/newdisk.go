@@ -1,0 +1,163 @@
+package capacity
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+)
+
+// minorPool is the part of all data below which a pool is left out of an estimate. Each estimate assumes that all data
+// follows the pool's rule, which is far from true for a pool such as .mgr.
+const minorPool = 0.01
+
+// Size is the size of an OSD in KiB, and its CRUSH weight.
+type Size struct {
+	KiB, Weight float64
+}
+
+// Filling estimates how full the OSDs get once some of them are recreated with another size.
+type Filling struct {
+	model   Model
+	old     map[int]Size
+	spreads []spread
+	// data holds the raw data of each spread, in KiB.
+	data []float64
+}
+
+// FillingOf prepares the estimates for the OSDs in old, which holds the sizes that they had. degraded is the part of all
+// copies, 0 to 1, that is missing now. It fails if the mgr lacks the statistics of an OSD that runs.
+func (c Model) FillingOf(old map[int]Size, df status.DF, degraded float64) (Filling, error) {
+	c = c.indexed()
+	if c.Raw().Unreported > 0 {
+		return Filling{}, errors.New("the mgr has no statistics of some OSDs yet")
+	}
+	if degraded >= 1 {
+		return Filling{}, fmt.Errorf("%.0f%% of the copies are missing", 100*degraded)
+	}
+
+	// Ceph reports no usage for a dead OSD. Its data shows only in the copies that are missing.
+	var used float64
+	for id, o := range c.osds {
+		if c.running(id) {
+			used += float64(o.usage.KBUsed)
+		}
+	}
+	missing := used * degraded / (1 - degraded)
+
+	f := Filling{model: c, old: old}
+	for _, s := range c.majorSpreads(df) {
+		holdsData := func(id int) bool { return c.domainOf(id, s.root, s.class, s.domain) != "" }
+		if slices.ContainsFunc(slices.Collect(maps.Keys(old)), holdsData) {
+			f.spreads = append(f.spreads, s)
+			f.data = append(f.data, f.dataOf(s, missing))
+		}
+	}
+	return f, nil
+}
+
+// majorSpreads returns the distinct spreads of the pools that are not minor.
+func (c Model) majorSpreads(df status.DF) []spread {
+	stored := map[int]float64{}
+	var total float64
+	for _, p := range df.Pools {
+		stored[p.ID] = float64(p.Stats.Stored)
+		total += stored[p.ID]
+	}
+
+	var spreads []spread
+	for _, p := range c.Map.Pools {
+		for _, s := range c.spreads(p) {
+			s.name = ""
+			if stored[p.ID] >= minorPool*total && !slices.Contains(spreads, s) {
+				spreads = append(spreads, s)
+			}
+		}
+	}
+	return spreads
+}
+
+// dataOf returns the KiB that the OSDs of a spread hold once nothing is missing.
+func (f Filling) dataOf(s spread, missing float64) float64 {
+	byDomain := map[string]float64{}
+	for id, domain := range f.takers(s) {
+		byDomain[domain] += 0
+		if f.model.running(id) {
+			byDomain[domain] += float64(f.model.osds[id].usage.KBUsed)
+		}
+	}
+
+	total, largest := missing, 0.0
+	for _, used := range byDomain {
+		total += used
+		largest = max(largest, used)
+	}
+
+	// If each domain has one copy, a complete domain gives the answer. That is more exact, because Ceph counts missing copies in
+	// objects and not in bytes.
+	if len(byDomain) == s.copies && s.copies > 1 {
+		return largest * float64(s.copies)
+	}
+	return total
+}
+
+// takers returns the failure domains of the OSDs that will hold a spread's data, by ID.
+func (f Filling) takers(s spread) map[int]string {
+	domains := map[int]string{}
+	for _, o := range f.model.Map.OSDs {
+		_, recreated := f.old[o.ID]
+		domain := f.model.domainOf(o.ID, s.root, s.class, s.domain)
+		if domain != "" && (recreated || bool(o.In) || f.model.Returning[o.ID]) {
+			domains[o.ID] = domain
+		}
+	}
+	return domains
+}
+
+// Fits reports whether the new sizes take no OSD past the nearfull ratio. That includes the OSDs that get what a smaller
+// disk no longer takes. An OSD may stay past the ratio if it gets no fuller than with the old sizes, or a cluster that is
+// nearly full could not get its missing copies back.
+func (f Filling) Fits(sizes map[int]Size) bool {
+	const rounding = 1e-6
+	limit := cmp.Or(f.model.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
+
+	for i, s := range f.spreads {
+		before := f.usage(s, f.data[i], f.old)
+		for id, usage := range f.usage(s, f.data[i], sizes) {
+			if usage >= limit && usage > before[id]+rounding {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// usage returns how full each OSD of a spread gets, 0 to 1 or more. sizes overrides what Ceph reports.
+func (f Filling) usage(s spread, data float64, sizes map[int]Size) map[int]float64 {
+	sizeOf := func(id int) Size {
+		if size, ok := sizes[id]; ok {
+			return size
+		}
+
+		// Ceph reports no size for a missing disk. Its weight is the size in TiB.
+		o := f.model.osds[id]
+		return Size{KiB: cmp.Or(float64(o.usage.KB), o.node.CrushWeight*(1<<30)), Weight: o.node.CrushWeight}
+	}
+
+	takers := f.takers(s)
+	weights := map[string]float64{}
+	for id, domain := range takers {
+		weights[domain] += sizeOf(id).Weight
+	}
+	shares := sharesOfData(weights, s.copies)
+
+	usage := map[int]float64{}
+	for id, domain := range takers {
+		size := sizeOf(id)
+		usage[id] = data * shares[domain] * size.Weight / weights[domain] / size.KiB
+	}
+	return usage
+}
