@@ -103,9 +103,9 @@ func (s *simulation) givenUp(o osd) bool {
 }
 
 // swapSuffices reports whether swapping the OSD's disk must replace it without a command. After a cancellation,
-// or during the node's maintenance, the status may give the command instead.
+// or during the node's maintenance, the status may give the command instead. So it does without serial numbers.
 func (s *simulation) swapSuffices(o osd) bool {
-	if !s.shape.has(swapIsRequest) {
+	if !s.shape.has(swapIsRequest) || s.shape.has(noSerials) || o.uuid == s.swaps.damaged {
 		return false
 	}
 	cl, err := s.get(s.ctx)

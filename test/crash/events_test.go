@@ -247,6 +247,7 @@ func (s *simulation) power(node string, on bool) {
 	case on:
 		s.logf("boot %s", node)
 		delete(s.dead, node)
+		s.renameDisks(node)
 		s.sim.Revive(node)
 		if s.apps != nil {
 			s.apps.SetFault(node, apptest.None)
@@ -265,6 +266,11 @@ func (s *simulation) request(o osd, op spec.Operation) error {
 	s.logf("%s osd.%d", op.Verb(), o.id)
 	d := o.DeepCopy()
 	d.Annotations[op.Annotation()] = s.confirmation(o, op)
+	if op == spec.Replace && o.uuid == s.swaps.damaged {
+		s.logf("  on its own disk")
+		d.Annotations[names.ReplaceWithAnnotation] = spec.SameDisk
+		s.inv.rebuilt = o.uuid
+	}
 	return s.c.Update(s.ctx, d)
 }
 
@@ -334,16 +340,13 @@ func (s *simulation) swap(int) error {
 		offered := o.Annotations[names.ReadyForSwapAnnotation] != "" && !slices.Contains(s.ceph.RunningOSDs(), o.id)
 		unasked := s.shape.has(swapIsRequest) && o.uuid == s.deadDisk && o.Annotations[names.RemoveAnnotation] == ""
 		node, disk := s.sim.DiskOfOSD(o.uuid)
-		if disk == nil || !offered && !unasked {
+		if disk == nil || !offered && (!unasked || o.uuid == s.swaps.damaged) {
 			continue
 		}
-		s.logf("swap the disk of osd.%d", o.id)
-		s.sim.Pull(node, disk.Name)
-		s.plug(node, disk.Name)
+		s.swapDisk(o, node, disk)
 		s.pulled[o.uuid] = true
-		s.inv.disks = s.sim.OSDsByDisk()
 	}
-	return nil
+	return s.followDiskAdvice()
 }
 
 // deleteResource deletes the pool or the CephCluster by mistake. The pool's volume blocks both.
@@ -410,6 +413,7 @@ func (s *simulation) killDisk(pick int) error {
 	}
 	s.fault("the disk of osd.%d fails", o.id)
 	s.deadDisk = o.uuid
+	s.chooseFailure(o, pick)
 	s.sim.Break(o.uuid, true)
 	s.ceph.StopOSD(o.id)
 	s.ceph.WipeOSD(o.id)

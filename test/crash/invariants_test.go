@@ -65,6 +65,8 @@ type invariants struct {
 	listed map[string]bool
 	// disks maps node and disk name to the OSD observed on it.
 	disks map[string]string
+	// rebuilt is the uuid of an OSD that the user has asked to be erased.
+	rebuilt string
 	// ranOldImage holds the daemons that an upgrade has to restart.
 	ranOldImage map[string]bool
 	// bootstrapped: a quorum has formed. deleting: the cluster is being deleted. confirmed: its
@@ -279,6 +281,9 @@ func (i *invariants) checkDisks() {
 	now := i.b.sim.OSDsByDisk()
 	for disk, osd := range i.disks {
 		if now[disk] == osd || osd == "" {
+			continue
+		}
+		if i.rebuilt != "" && strings.HasSuffix(osd, i.rebuilt) {
 			continue
 		}
 		if now[disk] == "" && i.deleting && i.confirmed {

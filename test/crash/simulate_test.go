@@ -217,7 +217,7 @@ func TestSimulate(t *testing.T) {
 }
 
 func simulate(t *testing.T, seed int) {
-	h := historyOf(seed).sometimesRestored(seed).sometimesOnSquid(seed).sometimesCramped(seed).sometimesWithLeftovers(seed)
+	h := historyOf(seed).sometimesRestored(seed).sometimesOnSquid(seed).sometimesCramped(seed).sometimesRealDisks(seed).sometimesWithLeftovers(seed)
 	defer created.Delete(h.shape) // there are too many shapes to keep
 	log, err := h.play(t)
 	if err != nil && os.Getenv("SHRINK") != "false" {
@@ -299,6 +299,7 @@ func (h history) begin(t testing.TB) (*simulation, error) {
 	}
 	s := newSimulation(t, h.shape, original.fork(t), options{ownedOnly: true, lag: h.Lag, seed: h.Order}, original.now)
 	s.random, s.inv.blocked = rand.NewChaCha8([32]byte{byte(h.Order)}), true
+	s.swaps.count = int(h.Order)
 	s.operator.Restart()
 	s.write(0)
 	return s, s.fill()
@@ -352,7 +353,7 @@ func (s shape) cluster(b *fixture) *cephv1.CephCluster {
 	}
 	for node := range s.Nodes {
 		for disk := range disks {
-			b.plug(b.node(node+1), "sd"+string(rune('b'+disk)))
+			s.plugFirst(b, node+1, "sd"+string(rune('b'+disk)))
 		}
 	}
 	return cl

@@ -121,6 +121,7 @@ type simulation struct {
 	volumeBytes int64
 
 	snapshots []snapshot
+	swaps     diskSwaps
 	claims    claims
 	returns   returns
 	monEdits  monEdits

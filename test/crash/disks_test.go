@@ -1,0 +1,259 @@
+package crash
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	batchv1 "k8s.io/api/batch/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+// This file has the disks that users really have, and a user who does with them exactly what the status says.
+
+// Traits of a shape's disks.
+const (
+	// realDisks differ in size, change their kernel names at a boot, and come from the shelf when they are swapped.
+	realDisks = "real disks"
+	// noSerials and slotSerials are what hypervisors give their disks.
+	noSerials   = "no serial numbers"
+	slotSerials = "serial numbers of slots"
+)
+
+// sometimesRealDisks gives real disks to ten in eleven of the clusters with disks. It draws nothing, so each seed keeps its events.
+func (h history) sometimesRealDisks(seed int) history {
+	if h.onPVCs() || seed%11 == 0 {
+		return h
+	}
+	h.OSDs += ", " + realDisks
+	if identity := among(seed/3, "", noSerials, "", slotSerials); identity != "" {
+		h.OSDs += ", " + identity
+	}
+	return h
+}
+
+// newDisk is what is wrong with a disk from the shelf.
+type newDisk struct {
+	name   string
+	change func(*sim.Disk)
+}
+
+var shelf = []newDisk{
+	{"a used disk", func(d *sim.Disk) { d.PartTable = "gpt" }},
+	{"a slightly smaller disk", func(d *sim.Disk) { d.Size = d.Size / 100 * 96 }},
+	{"an unreadable disk", func(d *sim.Disk) { d.ReadError = "input/output error" }},
+	{"a much smaller disk with a filesystem", func(d *sim.Disk) { d.Size, d.FSType = d.Size/100*55, "ext4" }},
+	{"a disk that cannot be written", func(d *sim.Disk) { d.WriteError = "input/output error" }},
+	{"a larger disk", func(d *sim.Disk) { d.Size = d.Size / 4 * 5 }},
+}
+
+// diskSwaps is what the user has done with disks.
+type diskSwaps struct {
+	// count selects the next disk from the shelf.
+	count int
+	// slots holds the slot of each OSD whose disk was swapped, by ID.
+	slots map[int]string
+	// followed holds the last advice that was followed for each OSD. A status takes time to change.
+	followed map[int]string
+	// damaged is the uuid of a dead OSD whose disk is sound.
+	damaged string
+}
+
+// equip gives a new disk its slot, and the identity that disks have in this shape.
+func (s shape) equip(d *sim.Disk, slot string) {
+	d.Slot = slot
+	switch {
+	case s.has(noSerials):
+		d.Serial = ""
+	case s.has(slotSerials):
+		d.Serial = "drive-" + slot
+	}
+
+	d.Links = []string{"/dev/disk/by-path/" + slot}
+	if d.Serial != "" {
+		d.Links = slices.Insert(d.Links, 0, "/dev/disk/by-id/ata-SIM_"+d.Serial)
+	}
+}
+
+// plugFirst puts one of a new cluster's disks into a node. The nodes were bought at different times.
+func (s shape) plugFirst(b *fixture, node int, name string) {
+	d := b.sim.AddDisk(b.node(node), name)
+	s.equip(d, d.Slot)
+	if s.has(realDisks) {
+		d.Size = d.Size / 100 * among[uint64](node, 100, 104, 97)
+	}
+}
+
+// exchange puts a blank disk of the same size in the place of another one.
+func (s *simulation) exchange(node string, old *sim.Disk) *sim.Disk {
+	s.sim.Pull(node, old.Name)
+	d := s.sim.AddDisk(node, old.Name)
+	d.Size = old.Size
+	s.shape.equip(d, old.Slot)
+	s.inv.disks = s.sim.OSDsByDisk()
+	return d
+}
+
+// swapDisk exchanges an OSD's disk for the next one from the shelf.
+func (s *simulation) swapDisk(o osd, node string, old *sim.Disk) {
+	d := s.exchange(node, old)
+	if !s.shape.has(realDisks) {
+		s.logf("swap the disk of osd.%d", o.id)
+		return
+	}
+
+	next := among(s.swaps.count, shelf...)
+	next.change(d)
+	s.logf("swap the disk of osd.%d for %s", o.id, next.name)
+
+	if s.swaps.slots == nil {
+		s.swaps.slots = map[int]string{}
+		s.swaps.followed = map[int]string{}
+	}
+	s.swaps.count++
+	s.swaps.slots[o.id] = old.Slot
+	delete(s.swaps.followed, o.id)
+}
+
+// renameDisks lets the kernel of a booting node find its disks in another order.
+func (s *simulation) renameDisks(node string) {
+	if s.shape.has(realDisks) {
+		s.sim.RenameDisks(node)
+		s.inv.disks = s.sim.OSDsByDisk()
+	}
+}
+
+// chooseFailure decides what has killed an OSD: in one of three cases only its store is damaged.
+func (s *simulation) chooseFailure(o osd, pick int) {
+	_, disk := s.sim.DiskOfOSD(o.uuid)
+	if !s.shape.has(realDisks) || disk == nil {
+		return
+	}
+
+	switch pick / 7 % 3 {
+	case 0:
+		s.logf("  only its store is damaged")
+		s.swaps.damaged = o.uuid
+	case 1:
+		s.logf("  it fails every read")
+		s.sim.Replacing(func(*sim.Replacements) { disk.ReadError = "input/output error" })
+	}
+}
+
+// The remedies that concern a new disk.
+var (
+	wipeAdvice    = regexp.MustCompile("`wipefs --all (\\S+)`")
+	namingAdvice  = regexp.MustCompile(`name it with osd\.rook\.io/replace-with=(\S+)`)
+	anotherAdvice = regexp.MustCompile(`insert a larger disk|cannot be read|input/output error`)
+)
+
+// followDiskAdvice does what the status says about each swapped disk.
+func (s *simulation) followDiskAdvice() error {
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		return client.IgnoreNotFound(err)
+	}
+
+	for _, o := range s.osds() {
+		node := spec.HostOf(o.Deployment)
+		disks := s.sim.Disks(node)
+		i := slices.IndexFunc(disks, func(d *sim.Disk) bool { return d.Slot == s.swaps.slots[o.id] })
+		text := adviceFor(cl, o.id)
+		if i < 0 || !s.pulled[o.uuid] || s.dead[node] || text == s.swaps.followed[o.id] {
+			continue
+		}
+
+		s.swaps.followed[o.id] = text
+		err = errors.Join(err, s.follow(text, o, node, disks[i]))
+	}
+	return err
+}
+
+// adviceFor returns what the status says about an OSD's new disk.
+func adviceFor(cl *cephv1.CephCluster, id int) string {
+	if storage := cl.Status.CephStorage; storage != nil {
+		for _, r := range storage.Replacements {
+			if r.ID == id {
+				return r.WaitingFor
+			}
+		}
+	}
+
+	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDiskSwapped); c != nil {
+		return regexp.MustCompile(fmt.Sprintf("the disk of osd.%d on .*?: run `", id)).FindString(c.Message)
+	}
+	return ""
+}
+
+func (s *simulation) follow(text string, o osd, node string, disk *sim.Disk) error {
+	unused := disk.OSD == nil && len(disk.Volumes) == 0
+
+	if m := wipeAdvice.FindStringSubmatch(text); m != nil {
+		s.logf("wipe %s, as advised", m[1])
+		if !disk.Matches(m[1]) || !unused {
+			return fmt.Errorf("rule harmless-advice: osd.%d: the disk to wipe is not its unused new disk: %s", o.id, text)
+		}
+		return s.sim.Wipe(node, m[1])
+	}
+
+	if anotherAdvice.MatchString(text) && unused {
+		s.logf("insert a better disk for osd.%d, as advised", o.id)
+		sizes := map[uint64]bool{}
+		for _, other := range s.nodes() {
+			for _, d := range s.sim.Disks(other) {
+				sizes[d.Size] = true
+			}
+		}
+		s.exchange(node, disk).Size = slices.Max(slices.Collect(maps.Keys(sizes)))
+
+		if !strings.Contains(text, "delete it too") {
+			return nil
+		}
+		job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: spec.MakeName(o.id)}}
+		return client.IgnoreNotFound(s.c.Delete(s.ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground)))
+	}
+
+	if m := namingAdvice.FindStringSubmatch(text); m != nil && spec.Replacing(o.Annotations) {
+		s.logf("name %s for osd.%d, as advised", m[1], o.id)
+		d := o.DeepCopy()
+		d.Annotations[names.ReplaceWithAnnotation] = m[1]
+		return s.c.Update(s.ctx, d)
+	}
+	return nil
+}
+
+// Whatever disk comes from the shelf, following the status restores all copies.
+func TestRealDisksAreReplaced(t *testing.T) {
+	testlevel.Slow(t)
+	const damaged, unreadable = 1, 8
+	for _, osds := range []string{
+		"raw, one disk, well filled, swap is the request",
+		"encrypted, one disk, well filled, " + noSerials,
+		"shared metadata device, swap is the request, " + slotSerials,
+	} {
+		for first, disk := range shelf {
+			t.Run(osds+"/"+disk.name, func(t *testing.T) {
+				h := history{shape{3, osds + ", " + realDisks, "size 3"}, 0, uint64(first), []event{
+					{"dead disk", unreadable, 2}, {"power off", 0, 2}, {"boot", 0, 2}, {"expect progress", 0, 0},
+				}}
+				if first == 0 {
+					h.Events = append(h.Events, event{"replace", 0, 8}, event{"dead disk", damaged, 2})
+				}
+				if log, err := h.play(t); err != nil {
+					t.Errorf("%v\n%s", err, log)
+				}
+			})
+		}
+	}
+}
