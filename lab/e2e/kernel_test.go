@@ -64,12 +64,14 @@ func TestKernelNode(t *testing.T) {
 		{"create", k.createOnSharedDevices},
 		{"power cut", func(t *testing.T) { k.cutPower(t, kernelnode.Boot{RenameDisks: true}) }},
 		{"replace encrypted", func(t *testing.T) { k.replace(t, encryptedA) }},
+		{"encrypted in place", k.replaceInPlace},
+		{"encrypted rebuild", k.rebuildOnOwnDisk},
 		{"replace failed", k.replaceFailed},
 		{"swap two", func(t *testing.T) { k.replace(t, plainA, plainB) }},
 		{"wrong disk", k.pullWrongDisk},
 		{"stalled sibling", k.swapBesideStalledSibling},
 		{"power cut during a swap", k.cutPowerDuringSwap},
-		{"grow", k.growDisks}, // after the swaps, whose new disks would be too small
+		{"grow", k.growDisks}, // after the swaps, whose new disks have the first size
 		{"power cut without LVM", func(t *testing.T) { k.cutPower(t, kernelnode.Boot{RenameDisks: true, WithoutLVM: true}) }},
 		{"krbd", k.mapImage},
 		{"cleanup", k.cleanUp},
@@ -350,6 +352,73 @@ func (k *kernelCluster) replace(t *testing.T, slots ...int) {
 	if !maps.Equal(before, now) {
 		t.Errorf("the other OSDs were up since the epochs %v, and now since %v", before, now)
 	}
+}
+
+// withoutRoom gives the data a copy on each OSD until the test ends, so that no OSD can be drained.
+func (k *kernelCluster) withoutRoom(t *testing.T) {
+	resize := func(ctx context.Context, size string) {
+		_, err := k.ceph.Tool(ctx, nil, "ceph", "osd", "pool", "set", "lab", "size", size)
+		noError(t, err)
+	}
+	resize(t.Context(), "4")
+	t.Cleanup(func() { resize(context.WithoutCancel(t.Context()), "2") })
+	k.expectData(t)
+}
+
+// untilWaitsFor waits until the status of an OSD's replacement has a text, and returns that status.
+func (k *kernelCluster) untilWaitsFor(t *testing.T, id int, text string) (waitsFor string) {
+	t.Helper()
+	k.until(t, fmt.Sprintf("the replacement of osd.%d says %q", id, text), func(ctx context.Context) error {
+		phase, now, err := k.replacement(ctx, id)
+		waitsFor = now
+		return errors.Join(err, unless(strings.Contains(now, text), "it is %s: %s", phase, now))
+	})
+	t.Logf("osd.%d: %s", id, waitsFor)
+	return waitsFor
+}
+
+// replaceInPlace replaces an encrypted OSD that cannot be drained. Its new disk has been used before, and is wiped as advised.
+func (k *kernelCluster) replaceInPlace(t *testing.T) {
+	k.withoutRoom(t)
+	old := k.osdIn(t, encryptedA)
+	sh := k.terminal(t)
+	sh.run(t, fmt.Sprintf("kubectl castellan osd replace %d --one-copy-fewer", old.ID))
+	k.untilWaitsFor(t, old.ID, "pull the disk")
+
+	// The disk gets its signature in a slot where it does not count as the new disk yet.
+	const spareSlot = keyInVault
+	k.plugBlank(t, spareSlot)
+	used := k.diskIn(t, spareSlot)
+	k.onNode(t, "mkswap", used.ByPath())
+	_, err := k.g.PullDisk(t.Context(), used.Serial)
+	noError(t, err)
+	_, err = k.g.PullDisk(t.Context(), old.Data.Serial)
+	noError(t, errors.Join(err, k.g.DropDisk(old.Data.Serial)))
+	_, err = k.g.PlugDisk(t.Context(), used.Serial, encryptedA)
+	noError(t, err)
+
+	advice := k.untilWaitsFor(t, old.ID, "`wipefs ")
+	if out, err := k.ceph.Tool(t.Context(), nil, "ceph", "osd", "info", fmt.Sprint(old.ID)); !strings.Contains(string(out), old.UUID) {
+		t.Fatalf("osd.%d is %s (%v), want it intact while its new disk is refused", old.ID, out, err)
+	}
+
+	begun := time.Now()
+	k.onNode(t, strings.Fields(strings.Split(advice, "`")[1])...)
+	k.untilRestarted(t, nil, old.ID)
+	measured(t, "kernel-in-place/from-wipe-to-up", time.Since(begun))
+	k.expectReplaced(t, map[int]osdRecord{encryptedA: old})
+}
+
+// rebuildOnOwnDisk rebuilds an encrypted OSD that shares its metadata device, without a swap.
+func (k *kernelCluster) rebuildOnOwnDisk(t *testing.T) {
+	k.withoutRoom(t)
+	old := k.osdIn(t, encryptedB)
+	before, err := k.upSince(t.Context())
+	noError(t, err)
+
+	k.terminal(t).run(t, fmt.Sprintf("kubectl castellan osd replace %d --same-disk --one-copy-fewer", old.ID))
+	k.untilRestarted(t, before, old.ID)
+	k.expectReplaced(t, map[int]osdRecord{encryptedB: old})
 }
 
 // pullWrongDisk pulls the disk of a sibling, which returns when the disk does, and then swaps the right one.
