@@ -126,6 +126,9 @@
     - name: "[A swapped disk](operations/osd-replacement.md#just-swap-the-disk) starts its OSD's replacement"
       tests: TestSwapOnly test/replace/TestSwapIsTheRequest test/replace/TestSwapBadInput test/replace/TestSwapWithoutTheField
       limits: Encryption and metadata devices only in simulation
+    - name: "[Checks of the new disk](reference/osd-replacement.md#checks-of-the-new-disk) before the destroy, and [a rebuild on the same disk](operations/osd-replacement.md#rebuild-a-damaged-osd-on-its-own-disk)"
+      tests: TestKernelNode test/replace/TestNewDiskIsCheckedBeforeTheDestroy test/replace/TestSizeOfEveryNewDisk test/replace/TestRebuildOnTheSameDisk test/crash/TestRealDisksAreReplaced
+      limits: Unreadable disks, disks without a serial number, and the sizes of PVCs and metadata devices only in simulation
     - name: "[Replacing a node](operations/node-replacement.md) of three: a reinstalled machine, or a successor"
       tests: TestReplaceNode test/operator/TestSuccessorOfALostNode test/operator/TestReinstalledNode
       limits: The host network, a working old node, and volumes on the old node only in simulation
