@@ -128,7 +128,8 @@ func (s *simulation) swapDisk(o osd, node string, old *sim.Disk) {
 
 // renameDisks lets the kernel of a booting node find its disks in another order.
 func (s *simulation) renameDisks(node string) {
-	if s.shape.has(realDisks) {
+	// A moved disk and its empty bay are known by their names.
+	if s.shape.has(realDisks) && s.movedDisk == nil {
 		s.sim.RenameDisks(node)
 		s.inv.disks = s.sim.OSDsByDisk()
 	}

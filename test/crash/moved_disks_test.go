@@ -39,7 +39,8 @@ func (s *simulation) moveDisk(pick int) error {
 		return nil
 	}
 	from, disk := s.sim.DiskOfOSD(o.uuid)
-	if from == to || s.dead[to] || s.unschedulable[to] || s.unschedulable[from] {
+	renamed := !strings.HasSuffix(disk.Slot, disk.Name)
+	if from == to || renamed || s.dead[to] || s.unschedulable[to] || s.unschedulable[from] {
 		return nil
 	}
 
@@ -52,6 +53,7 @@ func (s *simulation) carry(o osd, node, name string) error {
 	s.fault("move the disk of osd.%d to %s", o.id, node)
 	from, disk := s.sim.DiskOfOSD(o.uuid)
 	s.sim.Move(from, disk, node, name)
+	s.shape.equip(disk, disk.Slot)
 	s.inv.disks = s.sim.OSDsByDisk()
 	s.snapshots = nil // after a restore of etcd, the user would have to request the rescan again
 

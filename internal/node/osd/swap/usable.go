@@ -66,8 +66,9 @@ func (f *finder) obstacleOf(d device.Device) obstacle {
 		return obstacle{problem, "leave it alone, unless nothing needs what is on it and you release and wipe it"}
 	case contents != "":
 		return obstacle{contents, f.wipeAdvice(d)}
-	case slices.Contains(rejected, device.HasFilesystem):
-		return obstacle{"is rejected by ceph-volume: " + strings.Join(rejected, "; "), f.wipeAdvice(d)}
+	case slices.Contains(rejected, device.HasFilesystem), slices.Contains(rejected, device.HasBackupGPT):
+		// udev has no record of these, so the watch does not see the wipe.
+		return obstacle{"is not blank: " + strings.Join(rejected, "; "), f.wipeAdvice(d) + ", which is noticed within ten minutes"}
 	case d.Inventory != nil && !d.Inventory.Available:
 		return obstacle{problem: "is rejected by ceph-volume: " + strings.Join(rejected, "; ")}
 	}

@@ -28,6 +28,7 @@ func TestUnusableDisks(t *testing.T) {
 		wipe   bool
 	}{
 		"a filesystem":        {change: fs, want: "xfs", wipe: true},
+		"only a backup GPT":   {change: rejected(device.HasBackupGPT), want: "GPT", wipe: true},
 		"idle partitions":     {change: partitioned, child: partition, want: "sdb1", wipe: true},
 		"a mounted partition": {change: partitioned, child: mounted, want: "is in use"},
 		"a logical volume":    {change: partitioned, child: mapped, want: "is in use"},
