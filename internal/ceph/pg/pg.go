@@ -164,6 +164,12 @@ func (c Client) Dump(ctx context.Context) ([]PG, error) {
 	return c.list(ctx, ceph.Query("pg dump", "dumpcontents", []string{"pgs_brief"}))
 }
 
+// Unclean is Dump for the PGs that are not Clean, which is a much smaller reply in a large cluster.
+func (c Client) Unclean(ctx context.Context) ([]PG, error) {
+	// With the threshold 0, a PG is stuck as soon as it has left a state.
+	return c.list(ctx, ceph.Query("pg dump_stuck", "stuckops", []string{"inactive", "unclean", "stale"}, "threshold", 0))
+}
+
 // List is Dump with all fields. Its reply has about 2 KiB per PG.
 func (c Client) List(ctx context.Context) ([]PG, error) { return c.list(ctx, ceph.Query("pg ls")) }
 
@@ -171,6 +177,7 @@ func (c Client) list(ctx context.Context, cmd ceph.Command) ([]PG, error) {
 	r, err := ceph.MgrJSON[struct {
 		Ready bool `json:"pg_ready"`
 		PGs   []PG `json:"pg_stats"`
+		Stuck []PG `json:"stuck_pg_stats"`
 	}](ctx, c.c, cmd)
 	if err != nil {
 		return nil, err
@@ -178,7 +185,7 @@ func (c Client) list(ctx context.Context, cmd ceph.Command) ([]PG, error) {
 	if !r.Ready {
 		return nil, &ceph.DecodeError{Prefix: cmd.Prefix, Err: errNotReady}
 	}
-	return r.PGs, nil
+	return append(r.PGs, r.Stuck...), nil
 }
 
 // OnOSD reads the PGs that have the OSD in their up or acting set. EAGAIN: it

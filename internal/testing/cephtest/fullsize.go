@@ -10,14 +10,17 @@ import (
 // pgStatBytes is about the size of one PG in the replies to `pg ls` and `pg ls-by-osd`.
 const pgStatBytes = 2 << 10
 
+// replicas is the size of the pools that PGsPerOSD stands for.
+const replicas = 3
+
 // PGsPerOSD gives the lists of all PGs the size that they have with n PGs per OSD, for benchmarks. The PG model is too
 // slow for that many, so the lists repeat its PGs.
 func PGsPerOSD(n int) Option { return func(c *Cluster) { c.pgsPerOSD = n } }
 
-// pgList returns a reply with these PGs, repeated until there are count.
-func pgList(pgs []obj, count int) reply {
+// pgList returns a reply with these PGs under a key, repeated until there are count.
+func pgList(key string, pgs []obj, count int) reply {
 	if len(pgs) == 0 || len(pgs) >= count {
-		return jsonReply(obj{"pg_ready": true, "pg_stats": pgs})
+		return jsonReply(obj{"pg_ready": true, key: pgs})
 	}
 
 	var encoded [][]byte
@@ -27,7 +30,7 @@ func pgList(pgs []obj, count int) reply {
 	for i := len(pgs); i < count; i++ {
 		encoded = append(encoded, encoded[i%len(pgs)])
 	}
-	return reply{out: fmt.Appendf(nil, `{"pg_ready":true,"pg_stats":[%s]}`, bytes.Join(encoded, []byte(",")))}
+	return reply{out: fmt.Appendf(nil, `{"pg_ready":true,%q:[%s]}`, key, bytes.Join(encoded, []byte(",")))}
 }
 
 // allPGs is the number of PGs that PGsPerOSD asks for.

@@ -154,6 +154,7 @@ func pgCommands() map[string]*spec {
 			return jsonReply(obj{"pg_ready": true, "pg_summary": s})
 		}),
 		"pg dump":        entry(onMgr|pgs, "dumpcontents:strs?", (*Cluster).pgDump),
+		"pg dump_stuck":  entry(onMgr|pgs, "stuckops:strs? threshold:int?", (*Cluster).pgDumpStuck),
 		"pg ls":          entry(onMgr|pgs, "", (*Cluster).pgLs),
 		"pg ls-by-osd":   entry(onMgr|pgs, "osd:int pool:int? states:strs?", (*Cluster).pgLsByOSD),
 		"osd ok-to-stop": entry(onMgr|pgs, "ids:strs max:int?", (*Cluster).okToStop),
@@ -243,9 +244,35 @@ func (c *Cluster) pgDump(a args) reply {
 	for _, p := range c.reportedPGs() {
 		out = append(out, pgJSON(p))
 	}
-	r := pgList(out, c.allPGs())
+	r := pgList("pg_stats", out, c.allPGs())
 	r.status = "dumped pgs_brief"
 	return r
+}
+
+func (c *Cluster) pgDumpStuck(a args) reply {
+	if !slices.Equal(a.list("stuckops"), []string{"inactive", "unclean", "stale"}) || a.num("threshold") != 0 {
+		c.t.Errorf("cephtest: pg dump_stuck knows only inactive, unclean and stale together, with the threshold 0")
+		return fail(syscall.EINVAL, "not known")
+	}
+	var out []obj
+	for _, p := range c.reportedPGs() {
+		words := strings.Split(p.State, "+")
+		if !slices.Contains(words, "active") || !slices.Contains(words, "clean") || slices.Contains(words, "stale") {
+			out = append(out, pgJSON(p))
+		}
+	}
+	if len(out) == 0 {
+		return jsonReply(obj{"pg_ready": true})
+	}
+
+	// Each OSD that is down or out has had its share of the PGs.
+	missing := 0
+	for _, o := range c.osd.byID {
+		if !o.up || o.weight == 0 {
+			missing++
+		}
+	}
+	return pgList("stuck_pg_stats", out, min(c.allPGs(), missing*replicas*c.pgsPerOSD))
 }
 
 func (c *Cluster) pgLs(args) reply {
@@ -265,7 +292,7 @@ func (c *Cluster) pgLs(args) reply {
 		row["stat_sum"] = obj{"num_bytes": bytes, "num_objects_unfound": p.Unfound}
 		out = append(out, c.withStats(row))
 	}
-	return pgList(out, c.allPGs())
+	return pgList("pg_stats", out, c.allPGs())
 }
 
 func (c *Cluster) pgLsByOSD(a args) reply {
@@ -281,8 +308,7 @@ func (c *Cluster) pgLsByOSD(a args) reply {
 		}
 	}
 
-	const replicas = 3
-	return pgList(out, replicas*c.pgsPerOSD)
+	return pgList("pg_stats", out, replicas*c.pgsPerOSD)
 }
 
 type stopReport struct {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
@@ -86,6 +87,7 @@ func (s *suite) replace(t *testing.T) {
 		"size", 3, "autoscale_mode", "off"))
 	s.apply(t, 0, pool.EnableApplication("contract-r", "rbd", false))
 	s.eventually(t, "all PGs are clean", func() bool { return s.allClean(t) })
+	s.uncleanPGs(t)
 	safe := func() tree {
 		cmd := ceph.Cmd("osd safe-to-destroy", "ids", one)
 		s.eventually(t, "all PGs are known", func() bool {
@@ -152,4 +154,23 @@ func (s *suite) replace(t *testing.T) {
 		t.Errorf("osd.%d is still in the CRUSH map", id)
 	}
 	s.apply(t, 0, pool.Delete("contract-r"))
+}
+
+// uncleanPGs checks that the PGs of the clean pool contract-r are listed while it wants more copies than there are OSDs.
+func (s *suite) uncleanPGs(t *testing.T) {
+	listed := func(want int) func() bool {
+		return func() bool {
+			pgs, err := pg.New(s.c).Unclean(t.Context())
+			return err == nil && len(pgs) == want
+		}
+	}
+	resize := func(size string) {
+		s.monOK(t, ceph.Cmd("osd pool set", "pool", "contract-r", "var", "size", "val", size))
+	}
+
+	s.eventually(t, "no PG is listed as unclean", listed(0))
+	resize("10")
+	s.eventually(t, "the pool's PGs are listed as unclean", listed(16))
+	resize("3")
+	s.eventually(t, "all PGs are clean again", func() bool { return s.allClean(t) })
 }
