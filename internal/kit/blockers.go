@@ -5,6 +5,10 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
 const (
@@ -40,6 +44,20 @@ func (b Blockers) Wait(hint string) *Wait {
 		Reason: ReasonHasDependents, Message: blockersIntro + b.String(), Hint: hint,
 		For: 10 * time.Second, Blocked: true, BlocksDeletion: true,
 	}
+}
+
+// UndoDeletion puts the way back before the hint for a deletion that has not finished, because following that hint
+// may destroy data. It returns the hint unchanged for a kind that the kubectl plugin cannot restore.
+func UndoDeletion(obj Object, kind schema.GroupVersionKind, hint string) string {
+	if kind.Group != cephv1.SchemeGroupVersion.Group {
+		return hint
+	}
+	undo := fmt.Sprintf("if the deletion was a mistake, undo it with kubectl castellan -n %s restore-deleted %s %s",
+		obj.GetNamespace(), strings.ToLower(kind.Kind), obj.GetName())
+	if hint == "" {
+		return undo
+	}
+	return undo + "; otherwise " + hint
 }
 
 // mergeBlockers combines two waits that block a deletion. The first gives the reason.

@@ -138,6 +138,24 @@ func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, pla
 	return e
 }
 
+// offerUndo begins the remedy of a blocked deletion with the way back, unless a cluster's teardown has begun.
+func (p *run) offerUndo(e runResult) runResult {
+	kind, err := apiutil.GVKForObject(p.obj, p.env.Client.Scheme())
+	if err != nil || p.obj.GetAnnotations()[names.TeardownAnnotation] == string(p.obj.GetUID()) {
+		return e
+	}
+
+	if e.outcome == waiting && e.wait.Blocked {
+		e.wait.Hint = UndoDeletion(p.obj, kind, e.wait.Hint)
+	}
+	if e.deletion != nil && e.deletion.blocker != nil {
+		blocker := *e.deletion.blocker
+		blocker.Hint = UndoDeletion(p.obj, kind, blocker.Hint)
+		e.deletion = &deletion{&blocker}
+	}
+	return e
+}
+
 // dependentsOf names the dependents of one kind. It reads live, because teardown is irreversible.
 func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error) {
 	scheme := p.env.Client.Scheme()

@@ -244,7 +244,7 @@ func (p *run) work(ctx context.Context) (e runResult) {
 		return p.classify(p.planUnreadable(), nil)
 	}
 	if p.tearingDown() {
-		return p.workDeleting(ctx)
+		return p.offerUndo(p.workDeleting(ctx))
 	}
 	if err := p.addFinalizer(ctx); err != nil {
 		return p.classify(Plan{Err: err}, nil)

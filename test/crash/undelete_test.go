@@ -168,7 +168,7 @@ func (s *simulation) undelete(pick int) error {
 	switch promised := s.operator.Now().Before(s.claims.keepUntil[pv.Name]); {
 	case err == nil || strings.Contains(err.Error(), "interrupted"):
 		s.claims.keepUntil[pv.Name] = forever
-	case promised && !strings.Contains(err.Error(), "again: delete it"):
+	case promised && !strings.Contains(err.Error(), "again: choose another name"):
 		return fmt.Errorf("rule undelete-works: the undelete failed within the retention time: %w", err)
 	}
 	return nil

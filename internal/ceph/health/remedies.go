@@ -144,8 +144,8 @@ var (
 	}
 	oddPGCount     = remedy{advice: "set parameters.pg_num in the pool's spec to a power of two"}
 	targetTooLarge = remedy{advice: "lower or remove parameters.target_size_bytes in the pools' specs"}
-	tooManyPGs     = remedy{advice: "delete unused pools or add OSDs; if each OSD has 4 GiB of memory, you can instead raise mon_max_pg_per_osd to 500 " +
-		"in spec.cephConfig.global"}
+	tooManyPGs     = remedy{advice: "add OSDs or, if each OSD has 4 GiB of memory, raise mon_max_pg_per_osd to 500 in spec.cephConfig.global; " +
+		"deleting a pool that holds no data helps too"}
 )
 
 // Filesystems

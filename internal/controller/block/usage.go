@@ -304,7 +304,7 @@ func (u usage) teardownBlocker(subject, contents string, force bool, notEmpty ce
 			"restore spec.sharedPools of its store, or remove an abandoned zone with `radosgw-admin zone delete`")
 	}
 	for _, outside := range countAndList(u.OutsideDependents, "other image") {
-		block(ReasonInUse, "holds the data or parent of "+outside, "delete them first, or flatten or migrate them")
+		block(ReasonInUse, "holds the data or parent of "+outside, "flatten or migrate them, or delete them")
 	}
 	const forceHint = "remove the data, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy it"
 	if contents != "" && !force {
@@ -319,7 +319,7 @@ func (u usage) teardownBlocker(subject, contents string, force bool, notEmpty ce
 	}
 	for _, mirrored := range countAndList(u.Mirrored, "mirrored image") {
 		block(ReasonInUse, "holds "+mirrored+", never removed by force because that would also remove the peer's copies",
-			"delete the images, or disable their mirroring")
+			"disable their mirroring, or delete the images")
 	}
 	if u.Protection != "" {
 		block(ReasonProtected, "cannot be deleted: "+u.Protection, "")

@@ -194,7 +194,7 @@ func (*configWriter) Plan(cm *corev1.ConfigMap, s configState) kit.Plan {
 	want, err := s.desired()
 	if errors.Is(err, clusterconfig.ErrBroken) {
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonConfigInvalid, Message: err.Error(), Blocked: true, For: time.Hour,
-			Hint: "fix the file, or delete the key " + clusterconfig.ConfigKey + " to regenerate it"}}
+			Hint: "fix the file, or delete the key " + clusterconfig.ConfigKey + " to regenerate it, which drops the entries that others have added"}}
 	}
 	if err != nil {
 		return kit.Plan{Err: err}

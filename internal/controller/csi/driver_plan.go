@@ -42,10 +42,11 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 		return blocked(p, status, ReasonImageSetNotFound, message, "create it, or change spec.imageSet")
 	case s.otherOwner != "":
 		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" belongs to Driver "+s.otherOwner,
-			"delete that Driver, or use another name")
+			"use another name, or delete that Driver, after which its volumes cannot be mounted until this one runs")
 	case s.csiDriver != nil && !s.csiDriverHasOwner() && s.takeover == nil:
 		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" exists but is not owned by a Driver",
-			fmt.Sprintf(`delete the workloads that serve it, then annotate it with %s={"Namespace":%q,"Name":%q}`, layout.OwnerRefAnnotation, d.Namespace, d.Name))
+			fmt.Sprintf(`use another name; to take over its volumes instead, delete the workloads that serve it, which breaks FUSE and nbd mounts, `+
+				`then annotate it with %s={"Namespace":%q,"Name":%q}`, layout.OwnerRefAnnotation, d.Namespace, d.Name))
 	}
 	if adoption := s.planAdoption(d); len(adoption.Do) > 0 {
 		return adoption

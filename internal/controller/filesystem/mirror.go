@@ -258,7 +258,7 @@ func (s *mirrorState) planDisable(f *cephv1.CephFilesystem) kit.Plan {
 	}
 	if remaining := peerNames(s.fs); len(remaining) > 0 {
 		return kit.Plan{Wait: child.Blocked(ReasonManualPeers, "spec.mirroring.enabled: disabling would drop peers that were added by hand: "+kit.Few(remaining),
-			"remove them with `ceph fs snapshot mirror peer_remove`")}
+			"turn it on again to keep them, or remove them with `ceph fs snapshot mirror peer_remove`")}
 	}
 	if s.fs.Mirror != nil {
 		p.Do = append(p.Do, s.mirror.Disable())

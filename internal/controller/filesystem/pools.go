@@ -221,10 +221,10 @@ func (c *controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem
 	}
 	if len(users) > 0 {
 		message := fmt.Sprintf("spec.dataPools: cannot remove pool %s: it is used by %s", name, users.Blockers())
-		return child.Blocked(ReasonPoolInUse, message, "delete them, or put the pool back in the list"), nil
+		return child.Blocked(ReasonPoolInUse, message, "put the pool back in the list, or delete them"), nil
 	}
 	why := "it holds file data"
-	hint := "move or delete the files, or put the pool back in the list"
+	hint := "put the pool back in the list, or move or delete the files"
 	empty, err := poolIsEmpty(ctx, cluster, name)
 	if err != nil {
 		return nil, err

@@ -82,7 +82,7 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 	hint := "delete them; the data is preserved"
 	current, err := fs.New(cluster.Ceph).Get(ctx, f.Name)
 	if !f.PreservedOnDelete() {
-		hint = "delete them; instead of deleting data, you can " + hintPreserve
+		hint = hintPreserve + ", or delete them"
 		if err == nil {
 			found.Add("mirroring peer", peerNames(&current)...)
 			err = findData(ctx, f, cluster, current.MDSMap, &found)

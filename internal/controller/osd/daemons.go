@@ -255,7 +255,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 				p.Await(&kit.Wait{
 					Reason: "OldPodExists", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
 					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice", ceph.OSDName(d.ID), pod),
-					Hint:    fmt.Sprintf("if the pod's node is permanently lost, run kubectl -n %s delete pod %s --force", cl.Namespace, podName),
+					Hint:    fmt.Sprintf("start the pod's node; only if that is switched off for good, run kubectl -n %s delete pod %s --force", cl.Namespace, podName),
 				})
 				continue
 			}

@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -17,19 +18,21 @@ import (
 func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition {
 	c := kit.Condition{Type: names.ConditionOSDsUp}
 	var parts []string
-	add := func(reason, format string, args ...any) {
+	add := func(reason, problem, hint string) {
 		c.Status = metav1.ConditionFalse
 		c.Reason = cmp.Or(c.Reason, reason)
-		parts = append(parts, fmt.Sprintf(format, args...))
+		parts = append(parts, cephv1.WithHint(problem, hint))
 	}
 	if _, down := osdsNotUp(observed); len(down) > 0 {
-		add("OSDDown", "%s went down", osdNames(down))
 		hint := fmt.Sprintf("run kubectl castellan why osd.%d if this lasts", down[0])
 		if hours := cl.Spec.Storage.FlappingRestartIntervalHours; hours > 0 {
 			hint += fmt.Sprintf("; spec.storage.flappingRestartIntervalHours keeps a flapping OSD down for %d hours, or until its pod is deleted", hours)
 		}
-		parts[0] = cephv1.WithHint(parts[0], hint)
+		add("OSDDown", osdNames(down)+" went down", hint)
 	}
+
+	// An OSD that was destroyed or purged by mistake still has its data on its disk.
+	const keepDisk = "keep its disk as it is until all PGs are active+clean, because it may have the only copy of some; then "
 	kubectl := "kubectl -n " + observed.Cluster.Namespace
 	for _, id := range observed.OSDs.IDs() {
 		known := observed.OSDs[id].Ceph
@@ -37,26 +40,25 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 		if live.Replacing || known.Up {
 			continue
 		}
+
+		name := ceph.OSDName(id)
+		deleteDeployment := kubectl + " delete deployment " + spec.Name(id)
 		switch {
 		case known.Destroyed:
-			add("OSDDestroyed",
-				"osd.%[1]d was destroyed outside a replacement. To reprovision its wiped or new disk, "+
-					"run `kubectl castellan -n %[6]s ceph osd purge %[1]d --yes-i-really-mean-it`, "+
-					"`%[2]s delete deployment %[3]s` and `%[2]s annotate --overwrite cephcluster %[4]s %[5]s=$(date +%%s)`",
-				id, kubectl, spec.Name(id), observed.Cluster.Name, names.RescanAnnotation, observed.Cluster.Namespace)
+			add("OSDDestroyed", name+" was destroyed outside a replacement", keepDisk+fmt.Sprintf("wipe or swap the disk, and run "+
+				"`kubectl castellan -n %s ceph osd purge %d --yes-i-really-mean-it`, `%s` and `%s annotate --overwrite cephcluster %s %s=$(date +%%s)`",
+				observed.Cluster.Namespace, id, deleteDeployment, kubectl, observed.Cluster.Name, names.RescanAnnotation))
 		case !known.Exists && live.Exists():
-			add("OSDPurged", "osd.%d no longer exists in Ceph: run `%s delete deployment %s`", id, kubectl, spec.Name(id))
+			add("OSDPurged", name+" no longer exists in Ceph", keepDisk+"run `"+deleteDeployment+"`")
 		case live.Stopped:
-			add("OSDStopped", "osd.%d is scaled to 0: start it with `%s scale deployment %s --replicas=1`", id, kubectl, spec.Name(id))
+			add("OSDStopped", name+" is scaled to 0", "start it with `"+kubectl+" scale deployment "+spec.Name(id)+" --replicas=1`")
 		case !live.Exists() && known.Booted && observed.Desired[id] == nil:
-			hint := "attach the disk, or see " + names.DocsURL + "operations/troubleshooting.md#an-osd-is-down"
-			add("OSDDown", "%s", cephv1.WithHint(fmt.Sprintf("osd.%d is down and no node reports its disk", id), hint))
+			add("OSDDown", name+" is down and no node reports its disk", "attach the disk, or see "+names.DocsURL+"operations/troubleshooting.md#an-osd-is-down")
 		}
 	}
 	for _, m := range observed.Sets.Members {
 		if m.UUID != "" && m.FSID == observed.Cluster.FSID && m.Deployment == nil && observed.MapRead && observed.OSDs[m.ID].Ceph.UUID != m.UUID {
-			add("OSDPurged", "PVC %s holds an osd.%d that Ceph no longer has: once all PGs are active+clean, delete the OSD's PVCs to get a new OSD",
-				m.Volumes.Data, m.ID)
+			add("OSDPurged", fmt.Sprintf("PVC %s holds an osd.%d that Ceph no longer has", m.Volumes.Data, m.ID), keepDisk+"delete the OSD's PVCs to get a new OSD")
 		}
 	}
 	c.Message = kit.FewOf(parts, "; ")

@@ -23,7 +23,7 @@ const (
 	// minCapacity is the least that a volume counts as, which also limits their number.
 	minCapacity = 1 << 30
 
-	limitHint = "wait for an expiry, run kubectl castellan volume purge, or raise " + names.KeepDeletedLimitAnnotation + " on the StorageClass"
+	limitHint = "raise " + names.KeepDeletedLimitAnnotation + " on the StorageClass, wait for an expiry, or run kubectl castellan volume purge"
 )
 
 // limitOf returns a class's limit in bytes. With an error, it returns the default.

@@ -225,7 +225,7 @@ func (o Observed) planStop(cl *cephv1.CephCluster, elapsed time.Duration, force 
 		return o.stepPlan(reason, fmt.Sprintf("the stop waits up to %v for %s", inFlightTimeout, kit.Few(o.InFlight)))
 	case waitsForCeph && o.CephErr != nil:
 		p := o.stepPlan(reason, fmt.Sprintf("the stop waits up to %v for Ceph, to set noout and flush the filesystems: %v", stopTimeout, o.CephErr))
-		p.Wait.Hint = "run kubectl castellan -n " + cl.Namespace + " cluster stop --force to go on without that"
+		p.Wait.Hint = "bring Ceph back, or run kubectl castellan -n " + cl.Namespace + " cluster stop --force to go on without that"
 		return p
 	case o.Ceph != nil:
 		// Taking a filesystem down closes its sessions, so it stays up if it has clients: they can then reconnect after the start.

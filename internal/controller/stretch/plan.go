@@ -169,7 +169,7 @@ func (s Observed) outsideDataZones() *kit.Wait {
 	switch {
 	case len(osds) > 0:
 		return blocked("OSDOutsideDataZones",
-			"OSDs outside %s: %s. Remove them or, if the node was labelled late, run `ceph osd crush move <host> %s=<name> root=<root>`",
+			"OSDs outside %s: %s. If the node was labelled late, run `ceph osd crush move <host> %s=<name> root=<root>`; otherwise remove them",
 			strings.Join(s.Data, " and "), kit.Few(osds), s.Type)
 	case len(buckets) > 0:
 		return blocked("ExtraZone", "Ceph allows only two buckets of type %s; remove %s with `ceph osd crush rm`", s.Type, kit.Few(buckets))

@@ -37,7 +37,7 @@ func encode(value any) []byte {
 func decode[T any](where string, data []byte) (value T, err error) {
 	if err := json.Unmarshal(data, &value); err != nil {
 		var zero T
-		return zero, fmt.Errorf("%s is damaged; repair or delete it: %w", where, err)
+		return zero, fmt.Errorf("%s is damaged; repair it, or save a copy and delete it: %w", where, err)
 	}
 	return value, nil
 }

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/label"
@@ -74,7 +75,8 @@ func (h Host) Clean(ctx context.Context, req task.Request) (task.Report, error) 
 	// stopped OSDs of a running cluster would be wiped, and the directories of its running OSDs removed.
 	if h.Unconfirmed {
 		if err := h.checkStopped(ctx, req); err != nil {
-			return task.Report{}, fmt.Errorf("nothing was cleaned: %w. Delete that cluster first, or remove its mons and OSDs from this host", err)
+			return task.Report{}, fmt.Errorf("nothing was cleaned: %w. To keep that cluster, list this host in the annotation %s; "+
+				"otherwise delete that cluster first, or remove its mons and OSDs from this host", err, names.SkipCleanupAnnotation)
 		}
 	}
 

@@ -154,7 +154,8 @@ func (in Inventory) Sizes(pvcs wire.PVCs) (string, error) {
 	for role, name := range pvcs.All() {
 		switch pvc := in.PVCs[name]; {
 		case pvc == nil:
-			return "", fmt.Errorf("its PVC %s is missing, or has not been adopted yet; if it is lost, replace or remove the OSD", name)
+			return "", fmt.Errorf("its PVC %s is missing, or has not been adopted yet; if its volume still exists, recreate the PVC "+
+				"(see %sguides/osds-on-pvcs.md); otherwise replace or remove the OSD", name, names.DocsURL)
 		case pvc.DeletionTimestamp != nil:
 			return "", fmt.Errorf("its PVC %s is being deleted; recreate it (see "+names.DocsURL+"guides/osds-on-pvcs.md), or replace or remove the OSD", name)
 		default:

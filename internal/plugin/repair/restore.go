@@ -75,7 +75,7 @@ func findRestorations(ctx context.Context, p *plugin.Plugin, namespace string, k
 			return nil, fmt.Errorf("the ConfigMap %s does not hold a %s of its namespace", cm.Name, kind.Kind)
 		}
 		if again := found[r.Old.GetName()]; again != nil && again.Old.GetUID() != r.Old.GetUID() {
-			return nil, fmt.Errorf("the ConfigMap %s is left from an earlier restoration: delete it", cm.Name)
+			return nil, fmt.Errorf("the ConfigMap %s is left from an earlier restoration: save a copy, and delete it", cm.Name)
 		}
 		found[r.Old.GetName()] = r
 	}

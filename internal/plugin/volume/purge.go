@@ -95,7 +95,7 @@ func chooseVolumesToPurge(all []corev1.PersistentVolume, d *Deletion) (chosen []
 	}
 	for _, pv := range chosen {
 		if other := volumes.SharedWith(pv, all); other != "" {
-			return nil, fmt.Errorf("PersistentVolume %s uses the data of %s: delete it, or keep the data with kubectl label pv %[2]s %[3]s-",
+			return nil, fmt.Errorf("PersistentVolume %s uses the data of %s: keep the data with kubectl label pv %[2]s %[3]s-, or delete that volume",
 				other, pv.Name, names.RetentionLabel)
 		}
 	}

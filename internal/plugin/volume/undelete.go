@@ -170,7 +170,7 @@ func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.Obje
 		return nil, true, nil
 	}
 	if pvc != nil && len(found) > 0 {
-		return nil, false, fmt.Errorf("there is a PVC %s again: delete it, or choose another name with --to", to)
+		return nil, false, fmt.Errorf("there is a PVC %s again: choose another name with --to, or delete that PVC if its data is not needed", to)
 	}
 	pv, err := d.exactlyOne(found)
 	return pv, false, err

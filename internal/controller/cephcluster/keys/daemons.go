@@ -218,7 +218,8 @@ func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
 	case len(unissued) == 0 && !pending && diskIsCurrent:
 		return nil
 	case d == nil || kube.Skipped(d):
-		return held("remove the label "+names.DoNotReconcileLabel+" if it is set, or purge the OSD", "%s is not managed by the operator", e.Name)
+		return held("remove the label "+names.DoNotReconcileLabel+" if it is set, or attach the OSD's disk; only if that is gone for good, remove the OSD",
+			"%s is not managed by the operator", e.Name)
 	case len(unissued) > 0 && !pending:
 		// Both keys are published together, so that the OSD restarts once.
 		if i := slices.IndexFunc(unissued, func(e auth.Entity) bool { return e.PendingKey.IsZero() }); i >= 0 {

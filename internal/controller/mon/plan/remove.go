@@ -135,7 +135,8 @@ func reportUnknownMon(s State) (Action, bool) {
 		known := mon.Listed || mon.InMap || mon.Leaving
 		if mon.Deployed && !known && !mon.Skipped && !s.isExternal(id) {
 			return blocked("MonUnknown", "mon %s has a Deployment, but neither the monmap nor ConfigMap %s names it", id, endpoints.ConfigMap).
-				withHint("delete Deployment rook-ceph-mon-%s if the mon is not needed", id), true
+				withHint("if an older ConfigMap was restored, restore the current one; "+
+					"otherwise keep the mon's store, and delete Deployment rook-ceph-mon-%s", id), true
 		}
 	}
 	return Action{}, false

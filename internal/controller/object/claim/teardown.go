@@ -130,7 +130,7 @@ func (s state) reclaim() kit.Plan {
 	case deletesBucket && len(s.sharers) > 0:
 		p.Wait = &kit.Wait{Reason: kit.ReasonHasDependents, Blocked: true, For: 10 * time.Second,
 			Message: "bucket " + s.Bucket + " is also used by " + kit.Few(s.sharers),
-			Hint:    "delete them, or set spec.reclaimPolicy of " + kit.Name(s.ob) + " to Retain"}
+			Hint:    "to keep the bucket, set spec.reclaimPolicy of " + kit.Name(s.ob) + " to Retain; to destroy it, delete them"}
 	case deletesBucket && s.objectCount() > purgeBatch:
 		// One large bucket at a time leaves the store's other request slots free.
 		p.Do = append(p.Do, exclusive{s.purge(), "purge"})

@@ -93,7 +93,7 @@ func (s zoneState) deletionBlocker() *kit.Wait {
 	var followers kit.Blockers
 	followers.Add("zone", s.realm.Followers()...)
 	p := kit.Plan{Wait: s.awaitStores()}
-	p.Await(followers.Wait("delete the other zones, or make one of them the master"))
+	p.Await(followers.Wait("make one of the other zones the master, or delete them"))
 	buckets := s.contents.blockers
 	switch {
 	case len(s.realm.Peers(s.site.Zone)) > 0:

@@ -297,7 +297,7 @@ func (users) Teardown(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userSta
 	case !established(u) && s.User.Email != markerEmail(u):
 		return kit.Plan{} // it was never adopted
 	case len(s.buckets) > 0:
-		return s.awaitBuckets("delete them, or link them to another user")
+		return s.awaitBuckets("link them to another user, or delete them")
 	}
 	return kit.Plan{Do: []kit.Action{rgwuser.Remove(u.Name)}}
 }

@@ -29,7 +29,7 @@ func (o Existing) disk() string { return o.Host + " " + cmp.Or(o.Record.Data.Dis
 // difference is a part of the spec that does not apply to some OSDs by itself.
 type difference struct{ problem, remedy string }
 
-const recreate = "use `kubectl castellan osd remove` on one disk at a time, wipe it and add it again (a partition may not be accepted)"
+const recreate = "revert the edit, or use `kubectl castellan osd remove` on one disk at a time, wipe it and add it again (a partition may not be accepted)"
 
 // differences compares an OSD with the spec. onDisk is the number of OSDs that share its disk.
 func differences(o Existing, onDisk int, observed Observed) (found []difference) {
