@@ -129,6 +129,7 @@ nav:
       - guides/dashboard.md
   - Reference:
       - reference/glossary.md
+      - reference/failures.md
       - reference/ceph-versions.md
       - reference/charts.md
       - reference/benchmarks.md

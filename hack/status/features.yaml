@@ -289,8 +289,8 @@
       limits: The progress of upgrades in `status` only in simulation
       readme: the kubectl plugin
     - name: "The [advice of `why`](operations/troubleshooting.md) ends common faults"
-      tests: TestAdviceWorks
-      limits: With the stand-in for ceph-csi. No clock skew, failing hardware or slow network; the remedies of those were not tried
+      tests: TestAdviceWorks TestVolumeAdviceWorks
+      limits: With the stand-in for ceph-csi. No clock skew, failing hardware or slow network. Most [known messages](reference/failures.md) were tested only as text
     - name: "[`verify`](operations/verify.md) for block, file and bucket classes"
       tests: TestVerify TestCephCSI
       limits: Never for NVMe-oF classes

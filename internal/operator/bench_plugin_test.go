@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -72,6 +73,7 @@ func (r *scaleRig) connectPlugin() *plugin.Plugin {
 // timePlugin prints how long a command takes, and returns how many dumps of the OSD map it has caused.
 func (r *scaleRig) timePlugin(name string, command func() any) (dumps int) {
 	before, _ := r.requests(false)
+	cpuBefore := r.allCPU()
 	var took []time.Duration
 	var result any
 	for range 3 {
@@ -79,12 +81,22 @@ func (r *scaleRig) timePlugin(name string, command func() any) (dumps int) {
 		result = command()
 		took = append(took, time.Since(began))
 	}
+	cpu := (r.allCPU() - cpuBefore) / float64(len(took))
 	after, _ := r.requests(false)
 
 	slices.Sort(took)
 	dumps = after["plugin osd dump"] - before["plugin osd dump"]
-	fmt.Printf("  %s: %.2f s, median of 3, at most %.2f s, %d dumps (%v)\n", name, took[1].Seconds(), took[2].Seconds(), dumps, result)
+	fmt.Printf("  %s: %.2f s, median of 3, at most %.2f s, %.2f CPU s in all processes, %d dumps (%v)\n",
+		name, took[1].Seconds(), took[2].Seconds(), cpu, dumps, result)
 	return dumps
+}
+
+// allCPU returns the CPU seconds of the operator, the API server, etcd and this process, which has the plugin and the fakes.
+func (r *scaleRig) allCPU() float64 {
+	var own syscall.Rusage
+	r.must(syscall.Getrusage(syscall.RUSAGE_SELF, &own))
+	operator, servers := r.cpu()
+	return operator + servers + time.Duration(own.Utime.Nano()+own.Stime.Nano()).Seconds()
 }
 
 // diagnose times status and why, which must not dump the OSD map.

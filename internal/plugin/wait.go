@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 )
 
 // Await polls until pending returns "" or an error, or p.Timeout has passed. Otherwise pending says
@@ -66,17 +69,36 @@ func (p *Plugin) Require(ctx context.Context, namespace string, permissions ...s
 	return nil
 }
 
-// LastWarning returns the message of an object's latest warning event, or "".
-func (p *Plugin) LastWarning(ctx context.Context, obj client.Object) (string, error) {
+// Events returns the events of an object, the latest first.
+func (p *Plugin) Events(ctx context.Context, obj client.Object) ([]corev1.Event, error) {
 	var events corev1.EventList
 	err := p.Client.List(ctx, &events, client.InNamespace(obj.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(obj.GetUID())})
-	var latest time.Time
-	message := ""
-	for _, e := range events.Items {
-		if at := cmp.Or(e.LastTimestamp.Time, e.CreationTimestamp.Time); e.Type == corev1.EventTypeWarning && !at.Before(latest) {
-			latest = at
-			message = e.Message
+
+	// Times are in seconds. The list is sorted by name, which ends with the time of creation in nanoseconds.
+	slices.Reverse(events.Items)
+	slices.SortStableFunc(events.Items, func(a, b corev1.Event) int { return EventTime(&b).Compare(EventTime(&a)) })
+	return events.Items, err
+}
+
+// EventTime returns when an event last happened.
+func EventTime(e *corev1.Event) time.Time {
+	if e.Series != nil {
+		return e.Series.LastObservedTime.Time
+	}
+	return cmp.Or(e.LastTimestamp.Time, e.CreationTimestamp.Time)
+}
+
+// LastWarning returns the message of the first warning among events, or "". It prefers one that has a cause of its own.
+func LastWarning(events []corev1.Event) string {
+	followUp := ""
+	for _, e := range events {
+		switch {
+		case e.Type != corev1.EventTypeWarning:
+		case diagnose.FollowUp(e.Message):
+			followUp = cmp.Or(followUp, e.Message)
+		default:
+			return e.Message
 		}
 	}
-	return message, err
+	return followUp
 }

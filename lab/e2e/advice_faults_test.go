@@ -176,7 +176,7 @@ func (a *adviceLab) clientFaults() []commonFault {
 			a.createExample(t, "default", "storageclass-rbd.yaml", "rook-ceph-block", "typo", "replicapool", "replica-pool")
 			createClaim(t, "typo", "typo")
 		},
-		subject: "pvc/typo", named: "pool replica-pool: does not exist", advice: "recreate the StorageClass",
+		subject: "pvc/typo", named: "pool replica-pool: does not exist", advice: "correct pool in a new StorageClass typo",
 		repair: func(t *testing.T, _ string) {
 			a.lab.MustKubectl(t, "delete", "storageclass", "typo")
 			a.createExample(t, "default", "storageclass-rbd.yaml", "rook-ceph-block", "typo")

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -38,7 +39,6 @@ func (w *world) setHistory(kind, id string, started time.Time, before *corev1.Co
 
 func TestFlappingOSDIsAProblemWhileItIsUp(t *testing.T) {
 	w := newWorld(t)
-	w.plugin.Client = byNode{w.c}
 	node := w.setHistory("osd", "1", w.ceph.Now().Add(-time.Hour), nil)
 	w.must(osd.Down(1).Do(t.Context(), w.ceph))
 	markedDown := w.ceph.Now()
@@ -117,7 +117,6 @@ func TestPoolWithoutEnoughHostsNamesTheEdit(t *testing.T) {
 
 func TestUsedDiskIsNamedWhenOSDsAreLacking(t *testing.T) {
 	w := newWorld(t)
-	w.plugin.Client = byNode{w.c}
 	all, err := reports.StatusMaps(t.Context(), w.c, ns)
 	w.must(err)
 	for _, report := range all {
@@ -130,7 +129,7 @@ func TestUsedDiskIsNamedWhenOSDsAreLacking(t *testing.T) {
 		}
 	}
 	const named = "warning|disk /dev/sde of node n2, serial E: is not used: it holds a ext4 signature => " +
-		"only if nothing on the disk is needed*wipefs --all /dev/disk/by-id/e on node n2*castellan.ceph.io/rescan=*"
+		"to keep its data*only if nothing on the disk is needed*wipefs --all /dev/disk/by-id/e on node n2*castellan.ceph.io/rescan=*"
 
 	w.why("cluster", "ok")
 	w.why("node/n1", "ok")
@@ -168,4 +167,33 @@ func TestDownOSDDoesNotHideUnfoundObjects(t *testing.T) {
 	w.react()
 	w.ceph.SetHealth("OBJECT_UNFOUND", "HEALTH_WARN", "1/9 objects unfound")
 	w.why("cluster", "problem|OBJECT_UNFOUND: * => *wipe no disk*")
+}
+
+func TestBlockedDeletionFirstOffersTheWayBack(t *testing.T) {
+	w := newWorld(t)
+	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephBlockPoolRadosNamespace, metadata: {name: team, namespace: rook-ceph}, spec: {blockPoolName: vms}}`)
+	w.settle()
+	w.must(w.c.Delete(t.Context(), w.parse(`{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: vms, namespace: rook-ceph}}`)[0]))
+	w.why("cephblockpool/vms", "problem|CephBlockPool rook-ceph/vms: is being deleted* => if the deletion was a mistake*")
+	w.must(w.c.Delete(t.Context(), w.cluster()))
+	w.settle()
+
+	const undo = " => if the deletion was a mistake, undo it with kubectl castellan -n rook-ceph restore-deleted "
+	w.why("cephblockpool/vms", "problem|CephBlockPool rook-ceph/vms: *deletion waits for*"+undo+"cephblockpool vms; otherwise delete them")
+	w.status("restore-deleted cephcluster rook-ceph; otherwise delete them", "")
+}
+
+func TestSpecWithoutEffectIsNotOK(t *testing.T) {
+	w := newWorld(t)
+	w.must(w.c.Patch(t.Context(), w.cluster(), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"placement":{"osds":{}}}}`))))
+	w.settle()
+	w.why("cluster", "warning|condition FieldsIgnored: *osds* => correct these fields*")
+}
+
+func TestMgrThatCephDoesNotKnowIsNotOK(t *testing.T) {
+	w := newWorld(t)
+	w.why("mgr.a", "ok")
+	w.ceph.StopMgr("a")
+	w.ceph.Tick(60)
+	w.why("mgr.a", "problem|mgr.a on node *: runs, but is neither active nor a standby => *")
 }

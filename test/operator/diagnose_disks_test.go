@@ -109,7 +109,6 @@ func TestDiskThatFailsSMARTIsNamed(t *testing.T) {
 	node, disk := w.diskOf(1)
 	problem := fmt.Sprintf("SMART failed; node %s, serial %s, slot %s", node, disk.Serial, disk.Slot)
 	w.listed(`\n0 .* SMART passed, 3% worn\n1 .* FAILING: SMART failed\n2 .* no SMART data\n3 .* no SMART data\n(?s:.*)\nFailing disk of osd.1: ` + problem + `\n$`)
-	w.plugin.Client = byNode{w.c}
 	for _, subject := range []string{"cluster", "osd.1", "node/" + node} {
 		w.why(subject, "warning|disk of osd.1: "+problem+" => kubectl castellan -n rook-ceph osd replace 1")
 	}

@@ -16,22 +16,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
-// byNode adds the field selector spec.nodeName, which the in-memory API server lacks.
-type byNode struct{ client.Client }
-
-func (c byNode) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
-	opt := (&client.ListOptions{}).ApplyOptions(opts)
-	pods, ok := list.(*corev1.PodList)
-	if !ok || opt.FieldSelector == nil {
-		return c.Client.List(ctx, list, opts...)
-	}
-	node, _ := opt.FieldSelector.RequiresExactMatch("spec.nodeName")
-	opt.FieldSelector = nil
-	err := c.Client.List(ctx, pods, opt)
-	pods.Items = slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return p.Spec.NodeName != node || p.Status.Phase == "" })
-	return err
-}
-
 func (w *world) editStatus(edit func(*cephv1.ClusterStatus)) {
 	cl := w.cluster()
 	edit(&cl.Status)
@@ -40,7 +24,6 @@ func (w *world) editStatus(edit func(*cephv1.ClusterStatus)) {
 
 func TestNoTargetIsOKWhileACheckConcernsIt(t *testing.T) {
 	w := newWorld(t)
-	w.plugin.Client = byNode{w.c}
 	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephFilesystem, metadata: {name: myfs, namespace: rook-ceph},
   spec: {metadataServer: {activeCount: 1}, metadataPool: {replicated: {size: 3}}, dataPools: [{replicated: {size: 3}}]}}
 ---
@@ -52,7 +35,8 @@ func TestNoTargetIsOKWhileACheckConcernsIt(t *testing.T) {
 {apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}
 ---
 {apiVersion: v1, kind: PersistentVolume, metadata: {name: rbd},
-  spec: {csi: {driver: rbd.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: rook-ceph, pool: vms}}}}`)
+  spec: {csi: {driver: rbd.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: rook-ceph, pool: vms},
+    nodeStageSecretRef: {namespace: rook-ceph, name: rook-csi-rbd-node}}}}`)
 	w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`, `{"readyReplicas":1}`)
 	w.nodePlugin("rbd", "client", podReady)
 	w.createWithStatus(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: rook-ceph}, spec: {volumeName: rbd}}`,

@@ -37,7 +37,8 @@ func TestWhyNamesTheLostNode(t *testing.T) {
 		w.create(fmt.Sprintf(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: %s.csi.ceph.com, namespace: csi}}
 ---
 {apiVersion: v1, kind: PersistentVolume, metadata: {name: %[1]s},
-  spec: {csi: {driver: %[1]s.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: rook-ceph, pool: vms}}}}
+  spec: {csi: {driver: %[1]s.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: rook-ceph, pool: vms},
+    nodeStageSecretRef: {namespace: rook-ceph, name: rook-csi-rbd-node}}}}
 ---
 {apiVersion: storage.k8s.io/v1, kind: VolumeAttachment, metadata: {name: %[1]s},
   spec: {attacher: %[1]s.csi.ceph.com, nodeName: worker, source: {persistentVolumeName: %[1]s}}}`, driver))
@@ -79,7 +80,7 @@ func TestWhyNamesTheLostNode(t *testing.T) {
 	w.must(w.c.Delete(t.Context(), &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "external", Name: "external"}}))
 
 	w.createWithStatus(worker, `{"conditions":[{"type":"Ready","status":"True"}]}`)
-	w.why("pvc/data", "ok")
+	w.why("pv/rbd", "ok")
 	w.why("pod/old", "ok")
 
 	report(cephv1.NodeBlocklisted, "hint")

@@ -76,7 +76,8 @@ func (w *world) status(want, unwanted string) {
 func (w *world) pvc(name, driver, clusterID, pool string) {
 	w.create(fmt.Sprintf(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: %s, namespace: shop}, spec: {storageClassName: %[1]s}}
 ---
-{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: %[1]s}, provisioner: %s.csi.ceph.com, parameters: {clusterID: %s, pool: %s}}`, name, driver, clusterID, pool))
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: %[1]s}, provisioner: %s.csi.ceph.com, parameters: {clusterID: %s, pool: %s, %s}}`,
+		name, driver, clusterID, pool, secretParameters("rbd")))
 }
 
 // react lets pods and Ceph follow a failure, without the operator.
@@ -108,7 +109,7 @@ func (w *world) whyOfSecrets() {
 		secret.Name = name
 		w.must(w.c.Create(w.Context(), secret))
 		w.create(fmt.Sprintf(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: %s}, provisioner: rbd.csi.ceph.com, parameters: {
-  clusterID: rook-ceph, csi.storage.k8s.io/provisioner-secret-name: %[1]s, csi.storage.k8s.io/provisioner-secret-namespace: csi}}`, name))
+  clusterID: rook-ceph, pool: vms, csi.storage.k8s.io/secret-name: %[1]s, csi.storage.k8s.io/secret-namespace: csi}}`, name))
 		w.why("sc/"+name, c.want)
 	}
 }
@@ -117,6 +118,10 @@ func (w *world) whyOfSecrets() {
 func (w *world) nodePlugin(driver, node, status string) {
 	w.createWithStatus(fmt.Sprintf(`{apiVersion: v1, kind: Pod, metadata: {name: %s-%s, namespace: csi, labels: {app: %[1]s.csi.ceph.com-nodeplugin}},
   spec: {nodeName: %[2]s}}`, driver, node), status)
+
+	registration := w.parse(`{apiVersion: storage.k8s.io/v1, kind: CSINode, metadata: {name: ` + node + `},
+  spec: {drivers: [{name: rbd.csi.ceph.com}, {name: nvmeof.csi.ceph.com}]}}`)[0]
+	w.must(client.IgnoreAlreadyExists(w.c.Create(w.Context(), registration)))
 }
 
 const podReady = `{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}`
@@ -160,13 +165,14 @@ func TestWhyAndHealth(t *testing.T) {
 	w.why("cephblockpool/fast", "problem|CephBlockPool rook-ceph/fast: the operator has not reconciled it*")
 	w.settle()
 	w.health(why.Warning) // of the invalid pool
+	w.why("cluster", "warning|CephBlockPool rook-ceph/fast: *requireSafeReplicaSize*")
 	w.pvc("data", "rbd", ns, "vms")
 	w.pvc("driver", "typo", ns, "vms")
 	w.pvc("profile", "rbd", "typo", "vms")
 	w.pvc("pool", "rbd", ns, "typo")
 	w.pvc("spec", "rbd", ns, "fast")
 	for subject, want := range map[string]string{
-		"cluster": "warning|CephBlockPool rook-ceph/fast: *requireSafeReplicaSize*", "osd.0": "ok", "mon/a": "ok", "cephbp/vms": "ok", "sc/data": "ok",
+		"osd.0": "ok", "mon/a": "ok", "cephbp/vms": "ok", "sc/data": "ok",
 		"pvc/driver":  "problem|CSI driver typo.csi.ceph.com: is not installed; installed are: rbd.csi.ceph.com*",
 		"pvc/profile": "problem|ClientProfile csi/typo: does not exist*",
 		"pvc/pool":    "problem|pool typo: does not exist*vms*",

@@ -2,10 +2,12 @@ package operator_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -51,6 +53,19 @@ func (c connection) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, erro
 	return sim.Bootstrapped{Cluster: c.Cluster.Cluster, As: c.fsid}.Mon(ctx, cmd)
 }
 
+// withoutJobPods lists no pod of a simulated Job. Those pods have no status, also after their Job has finished.
+type withoutJobPods struct{ client.Client }
+
+func (c withoutJobPods) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	err := c.Client.List(ctx, list, opts...)
+	if pods, ok := list.(*corev1.PodList); ok {
+		pods.Items = slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool {
+			return p.Status.Phase == "" && len(p.OwnerReferences) > 0 && p.OwnerReferences[0].Kind == "Job"
+		})
+	}
+	return err
+}
+
 func newWorld(t *testing.T) *world { return worldOf(t, "20.2.4") }
 
 func worldOf(t *testing.T, version string) *world {
@@ -78,7 +93,7 @@ func worldOf(t *testing.T, version string) *world {
 		return w.sim.Step(ctx)
 	}
 	w.planner = &dryrun.Planner{Deps: parts.Deps(w.run.Env), Controllers: controller.Ceph}
-	w.plugin = plugintest.Connect(t, w.c, "operators", remote.Server{Preview: w.planner.Preview, Ceph: func(context.Context, string) (ceph.Commander, error) { return w.ceph, nil }})
+	w.plugin = plugintest.Connect(t, withoutJobPods{w.c}, "operators", remote.Server{Preview: w.planner.Preview, Ceph: func(context.Context, string) (ceph.Commander, error) { return w.ceph, nil }})
 	w.create(`
 apiVersion: ceph.rook.io/v1
 kind: CephCluster

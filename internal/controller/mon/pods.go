@@ -91,7 +91,7 @@ func (s *Observed) addMonPod(cl *cephv1.CephCluster, p *corev1.Pod) {
 		m.Ready = m.Ready || podReady(p)
 		m.Started = cmp.Or(monStartTime(p), m.Started)
 		m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(p))
-		m.Crashed = m.Crashed || diagnosis.Crashed
+		m.Crashed = m.Crashed || diagnosis.Crashed != ""
 		if storeGone(p) {
 			s.LostStorePods[id] = p
 			m.StoreGone = true

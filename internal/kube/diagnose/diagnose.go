@@ -68,6 +68,24 @@ func fieldsOf(labels map[string]string) fields {
 		return clusterFields("cmdreporter", "cmd-reporter")
 	case strings.HasPrefix(app, "osd-"):
 		return clusterFields("prepareosd", "prepareosd")
+	case app == "operator":
+		const of = " in the values of the chart rook-ceph"
+		return fields{
+			placement: "nodeSelector and tolerations" + of,
+			resources: "resources" + of,
+			metadata:  "annotations and priorityClassName" + of,
+			probes:    "the operator's log",
+			image:     "image" + of,
+		}
+	case !strings.HasPrefix(labels["app"], "rook-"): // an application
+		const of = " in the pod's template"
+		return fields{
+			placement: "the nodeSelector, affinity and tolerations" + of,
+			resources: "the pod's template",
+			metadata:  "the pod's template",
+			probes:    "the probes" + of,
+			image:     "the image" + of,
+		}
 	}
 	return clusterFields(app, app)
 }
@@ -113,8 +131,8 @@ type Diagnosis struct {
 	Pod string
 	// Problem continues a sentence that starts with the pod. Remedy may be empty.
 	Problem, Remedy string
-	// Crashed is true if a container has exited with an error of its own.
-	Crashed bool
+	// Crashed names the container that has exited with an error of its own, if that is the problem.
+	Crashed string
 }
 
 // String returns the diagnosis as a message, or "".
@@ -308,17 +326,17 @@ func explainEnd(p *corev1.Pod, container string, end *corev1.ContainerStateTermi
 		}
 	}
 	problem, remedy := explainCrash(p, container, end, f.image)
-	return Diagnosis{Pod: p.Name, Problem: problem, Remedy: remedy, Crashed: true}
+	return Diagnosis{Pod: p.Name, Problem: problem, Remedy: remedy, Crashed: container}
 }
 
 // explainStartFailure is for a container that the kubelet cannot create. image is the field that sets its image.
 func explainStartFailure(p *corev1.Pod, container string, waiting *corev1.ContainerStateWaiting, image string) Diagnosis {
 	d := Diagnosis{Pod: p.Name}
 	d.Problem = strings.TrimSuffix("cannot start container "+container+": "+waiting.Reason+": "+clean(waiting.Message), ": ")
-	switch {
-	case strings.Contains(waiting.Message, "no match for platform"):
-		d.Remedy = otherArchitecture(p, image)
-	case strings.Contains(waiting.Reason, "Image"):
+	if cause, remedy := Exit(p, container, waiting.Message); cause != "" {
+		d.Problem = "cannot start container " + container + ", because " + cause
+		d.Remedy = remedy
+	} else if strings.Contains(waiting.Reason, "Image") {
 		d.Remedy = "check " + image + " and the ServiceAccount's imagePullSecrets"
 	}
 	return d
@@ -334,38 +352,29 @@ func explainCrash(p *corev1.Pod, container string, end *corev1.ContainerStateTer
 	if problem != "" {
 		return problem, remedy
 	}
-	problem = strings.TrimSuffix(fmt.Sprintf("failed in container %s with exit code %d: %s", container, end.ExitCode, errorLine(end.Message)), ": ")
+
+	// Some programs exit before they have written their log.
+	failed := fmt.Sprintf("failed in container %s with exit code %d", container, end.ExitCode)
+	exitLine := fmt.Sprint("exit code ", end.ExitCode)
+	if cause, remedy := Exit(p, container, end.Message+"\n"+exitLine); cause != "" {
+		return failed + ", because " + strings.TrimSuffix(cause, ": "+exitLine), remedy
+	}
+
+	problem = strings.TrimSuffix(failed+": "+errorLine(end.Message), ": ")
 	isDaemon := container == p.Labels["ceph_daemon_type"]
 	signal := map[int32]string{exitSIGABRT: "an abort", exitSIGSEGV: "a segmentation fault"}[end.ExitCode]
-	module := missingModule.FindStringSubmatch(problem)
 	switch {
-	case strings.Contains(problem, "exec format error"):
-		remedy = otherArchitecture(p, image)
-	case strings.Contains(problem, "CPU does not support"): // glibc's words
-		remedy = "change " + image + " to an image for older CPUs; if node " + p.Spec.NodeName + " is a virtual machine, give it the host's CPU type instead"
-	case module != nil:
-		remedy = "install the kernel module " + module[1] + " on node " + p.Spec.NodeName + " and load it at boot; " +
-			"if the node needs no such volumes, exclude it with " + fieldsOf(p.Labels).placement
 	case container == "activate":
-		remedy = "reattach the OSD's disk to node " + p.Spec.NodeName + "; " + replaceDisk(p)
-	case strings.Contains(problem, "Input/output error") && p.Labels["ceph_daemon_type"] == "osd":
-		remedy = "check the disk's cable and the kernel's log on node " + p.Spec.NodeName + "; " + replaceDisk(p)
-	case strings.Contains(problem, "Input/output error"):
-		remedy = "check the daemon's disk and the kernel's log on node " + p.Spec.NodeName
-	case isDaemon && noSpace.MatchString(problem) && container != "osd":
-		remedy = "free space on the filesystem of spec.dataDirHostPath on node " + p.Spec.NodeName + ", or expand the daemon's PVC if it has one"
+		remedy = expandForPod(p, container, "reattach the OSD's disk to node {node}; "+replaceDisk)
 	case container == "osd" && end.ExitCode == exitSIGABRT && memoryLimitTooLow(p):
 		problem = "cannot start, because Ceph aborts with a memory limit below " + leastOSDMemory
 		remedy = "raise the memory limit in " + fieldsOf(p.Labels).resources + "; 4Gi is usual"
 	case isDaemon && signal != "":
 		if !errorWord.MatchString(end.Message) { // Ceph's dump of recent events has displaced the cause
-			problem = fmt.Sprintf("failed in container %s with exit code %d, %s", container, end.ExitCode, signal)
+			problem = failed + ", " + signal
 		}
-		remedy = "read its crash report with ceph crash info; to list the reports: kubectl castellan ceph crash ls-new"
-	case isDaemon && badSetting.MatchString(problem):
-		remedy = "correct that setting in ConfigMap rook-config-override or spec.cephConfig"
-	case isDaemon && strings.Contains(problem, "failed to fetch mon config"):
-		remedy = "check that the mons have quorum, and that node " + p.Spec.NodeName + " reaches them on TCP ports 3300 and 6789"
+		remedy = "undo the last change of " + image + " or of Ceph's settings, unless it was an upgrade to another release; " +
+			"otherwise look for a patch release that fixes the crash, whose report this lists: kubectl castellan ceph crash ls-new"
 	case end.Reason == "StartError":
 		remedy = "check " + image
 	}
@@ -380,14 +389,6 @@ func memoryLimitTooLow(p *corev1.Pod) bool {
 		limit := c.Resources.Limits.Memory()
 		return c.Name == "osd" && !limit.IsZero() && limit.Cmp(resource.MustParse(leastOSDMemory)) < 0
 	})
-}
-
-func replaceDisk(osd *corev1.Pod) string {
-	return "if the disk has failed, replace it: kubectl castellan osd replace " + osd.Labels["ceph_daemon_id"]
-}
-
-func otherArchitecture(p *corev1.Pod, image string) string {
-	return "change " + image + " to one that is built for the CPU architecture of node " + p.Spec.NodeName
 }
 
 // Deployment explains why a Deployment has no running pod. pods may include unrelated ones.
@@ -469,13 +470,8 @@ func Denied(subject string, podLabels map[string]string, refusal string) string 
 var (
 	// logPrefix is the timestamp, thread and level of a Ceph log line, or the header of a line of klog.
 	logPrefix = regexp.MustCompile(`^.*?\d{4}-\d\d-\d\dT\S+ [0-9a-f]+ +-?\d+ |^[IWEF]\d{4} [\d:.]+ +\d+ \S+:\d+\] `)
-	// missingModule matches ceph-csi's error when modprobe fails, and captures the module.
-	missingModule = regexp.MustCompile(`running modprobe args: \[([\w-]+)\]`)
 	// stackFrame matches a line of Ceph's backtraces, whose function names often sound like errors.
 	stackFrame = regexp.MustCompile(`^ \d+: `)
-	// noSpace includes the words with which a mon refuses to start below mon_data_avail_crit.
-	noSpace    = regexp.MustCompile(`No space left|concerning levels of available storage`)
-	badSetting = regexp.MustCompile(`(?i)error (reading|parsing) config|parse[_ ]error|unable to parse|unrecognized (arg|option)`)
 	errorWord  = regexp.MustCompile(`(?i)error|fail|unable|cannot|denied|assert|caught signal| -1 `)
 	cephxKey   = regexp.MustCompile(`A[Qg][A-Za-z0-9+/]{36,}=+`)
 )
@@ -489,7 +485,7 @@ func errorLine(log string) string {
 			found = line
 		}
 	}
-	return clean(logPrefix.ReplaceAllString(found, ""))
+	return quote(found)
 }
 
 // clean returns the first line of s, without cephx keys and at most 400 bytes long.

@@ -57,7 +57,7 @@ func TestPod(t *testing.T) {
 		{"osd-prepare", ended(137, "OOMKilled", ""), `out of memory.*spec.resources.prepareosd`},
 		{"mds", ended(137, "OOMKilled", ""), `spec.metadataServer.resources`},
 		{"osd", ended(0, "Completed", ""), `livenessProbe`},
-		{"osd", segfault, `139, a segmentation fault \(remedy: read .* crash ls-new`},
+		{"osd", segfault, `139, a segmentation fault \(remedy: undo .* crash ls-new`},
 		{"mon", ended(1, "Error", "error opening mon data directory: (5) Input/output error"), `check the daemon's disk`},
 		{"osd", noDisk, `no disk \(remedy: reattach .*osd replace`},
 		{"mon", inDaemon("mon", "error: monitor data filesystem reached concerning levels of available storage space"), `free space .*dataDirHostPath`},
@@ -86,9 +86,9 @@ F0101 11:17:02.118301    4711 driver.go:171] modprobe of kernel module "rbd" fai
 	)
 	for _, c := range []struct{ name, app, log, want string }{
 		{"a missing kernel module is named without the log's time", "nodeplugin", noModule,
-			`csi-rbdplugin with exit code 255: modprobe of .*Module rbd not found.*\(remedy: install the kernel module rbd on node n1.*spec.nodePlugin.affinity`},
+			`csi-rbdplugin with exit code 255, because .*: modprobe of .*Module rbd not found.*\(remedy: install the kernel module rbd on node n1.*spec.nodePlugin.affinity`},
 		{"an old CPU is named, and not the sidecar that waits for the driver", "ctrlplugin", oldCPU,
-			`csi-rbdplugin with exit code 255: .*x86-64-v3 \(remedy: change spec.imageSet .* for older CPUs; if node n1 is a virtual machine`},
+			`csi-rbdplugin with exit code 255, because .*x86-64-v3 \(remedy: change spec.imageSet .* for older CPUs; if node n1 is a virtual machine`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			sidecar := ended(1, "Error", "Failed to connect to the CSI driver").ContainerStatuses[0]

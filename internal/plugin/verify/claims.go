@@ -67,8 +67,8 @@ func (r *run) blocker(ctx context.Context, obj client.Object) string {
 			return message
 		}
 	}
-	warning, _ := r.LastWarning(ctx, obj) // the wait goes on without it
-	return warning
+	events, _ := r.Events(ctx, obj) // the wait goes on without them
+	return plugin.LastWarning(events)
 }
 
 func (c *classRun) createBucket(ctx context.Context) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/health"
+	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
@@ -50,8 +51,9 @@ type cephState struct {
 	rules     []crush.Rule
 	tree      map[string]osd.Node
 	byID      map[int]osd.Node
-	pgs       func() ([]pg.PG, error)
-	fsmap     func() (fs.Map, error)
+	// pgs returns at least the PGs that are not clean, or laggy.
+	pgs   func() ([]pg.PG, error)
+	fsmap func() (fs.Map, error)
 }
 
 func (q *inquiry) ceph(namespace string) *cephState {
@@ -147,10 +149,14 @@ func (s *cephState) read(ctx context.Context, c ceph.Commander, operator *remote
 	}
 	s.fsmap = sync.OnceValues(func() (fs.Map, error) { return fs.New(c).Dump(ctx) })
 	s.pgs = sync.OnceValues(func() ([]pg.PG, error) {
-		if s.status.PGMap.AllClean() {
-			return nil, nil // the list is large
+		// The list of all PGs is large, but only it has those that are clean and yet serve no reads.
+		if laggy, _ := s.status.PGMap.Except(func(state string) bool { return !pg.HasState(state, "laggy") }); laggy != "" {
+			return pg.New(c).Dump(ctx)
 		}
-		return pg.New(c).Dump(ctx)
+		if s.status.PGMap.AllClean() {
+			return nil, nil
+		}
+		return pg.New(c).Unclean(ctx)
 	})
 	return nil
 }
@@ -369,7 +375,14 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 			f.is(OK, "reports to the mons")
 		}
 	case kind == "mgr":
-		f.is(OK, "running").needs(q.unresponsiveMgr(namespace))
+		if mgrs, err := mgr.New(c.commander).Dump(q.ctx); err != nil {
+			f.is(Unknown, "%v", err)
+		} else if !mgrs.Runs(id) {
+			f.is(Problem, "runs, but is neither active nor a standby").do("%s", q.unreachableRemedy(namespace, kind, pod))
+		} else {
+			f.is(OK, "is active or a standby")
+		}
+		f.needs(q.unresponsiveMgr(namespace))
 	case kind == "mon":
 		f.is(OK, "in quorum")
 	case inTree && node.Reweight == 0:

@@ -68,31 +68,59 @@ func (q *inquiry) cluster(namespace string) *Finding {
 	})
 }
 
-// wholeCluster explains a cluster, and its pools, filesystems, gateways and drivers that report a problem.
-// Those are only warnings of the cluster, and are left out while they may follow from a problem of its own.
+// wholeCluster explains a cluster, its resources that report a problem, and its PVCs that are stuck. Those are only
+// warnings of the cluster, and are not followed while they may result from a problem of its own.
 func (q *inquiry) wholeCluster(namespace string) *Finding {
 	f := *q.cluster(namespace)
-	if len(f.roots(false)) > 0 || q.cephCluster(namespace) == nil {
+	if q.cephCluster(namespace) == nil {
 		return &f
 	}
 	f.DependsOn = slices.Clone(f.DependsOn)
+	if len(f.roots(false)) > 0 {
+		return f.needs(q.stuckPVCs(namespace, false).unlessOK())
+	}
+	return f.needs(q.unappliedSpec(namespace)...).needs(q.troubledResources(namespace), q.stuckPVCs(namespace, true))
+}
 
+// unappliedSpec warns of the parts of a cluster's spec that have no effect. They leave the cluster Ready.
+func (q *inquiry) unappliedSpec(namespace string) (findings []*Finding) {
+	for _, c := range kube.Conditions(q.cephCluster(namespace)) {
+		remedy, applies := map[string]string{
+			names.ConditionFieldsIgnored:      "correct these fields, or take them out of the CephCluster",
+			names.ConditionOSDSettingsPending: "revert the edit, or apply it to the existing OSDs as in docs/guides/osd-provisioning.md#edits-and-existing-osds",
+		}[c.Type]
+		if applies && c.Status == metav1.ConditionTrue {
+			findings = append(findings, about("condition "+c.Type).reports(Warning, namespace, c.Message).advises(namespace, remedy))
+		}
+	}
+	return findings
+}
+
+// troubledResources explains the resources in a cluster's namespace that report a problem, or that the operator has not
+// seen. It leaves out the kinds that belong to applications, such as object users, of which there may be thousands.
+func (q *inquiry) troubledResources(namespace string) *Finding {
+	f := about("pools, filesystems, gateways and drivers")
 	var troubled []unstructured.Unstructured
-	for _, kind := range []string{"CephBlockPool", "CephFilesystem", "CephObjectStore", "CephNFS", "Driver"} {
+	for _, kind := range []string{
+		"CephBlockPool", "CephBlockPoolRadosNamespace", "CephFilesystem", "CephFilesystemSubVolumeGroup", "CephObjectStore", "CephObjectZone",
+		"CephNFS", "CephNVMeOFGateway", "CephRBDMirror", "CephFilesystemMirror", "Driver",
+	} {
 		gvk, _ := kindOf(q.Plugin, kind)
 		var list unstructured.UnstructuredList
 		list.SetGroupVersionKind(gvk.GroupVersion().WithKind(kind + "List"))
-		q.list(&f, &list, client.InNamespace(namespace))
+		q.list(f, &list, client.InNamespace(namespace))
 
 		for _, obj := range list.Items {
-			if slices.ContainsFunc(kube.Conditions(&obj), func(c metav1.Condition) bool { return names.IsProblem(c.Type, c.Status) }) {
+			conditions := kube.Conditions(&obj)
+			unseen := len(conditions) == 0 && q.Now().Sub(obj.GetCreationTimestamp().Time) > usualDelay
+			if unseen || slices.ContainsFunc(conditions, func(c metav1.Condition) bool { return names.IsProblem(c.Type, c.Status) }) {
 				troubled = append(troubled, obj)
 			}
 		}
 	}
 
-	if len(troubled) == 0 {
-		return f.needs(about("pools, filesystems, gateways and drivers").is(OK, "none in this namespace reports a problem"))
+	if len(troubled)+len(f.DependsOn) == 0 {
+		return f.is(OK, "none in this namespace reports a problem")
 	}
 	return f.needs(follow(troubled, func(obj unstructured.Unstructured) *Finding {
 		return q.resource(obj.GetKind(), namespace, obj.GetName()).asWarning()

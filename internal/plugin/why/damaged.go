@@ -19,20 +19,37 @@ const (
 	crashLogBytes = 16 << 20
 )
 
-// explainOSDCrash quotes the reason for which an OSD's container crashes. If its store is damaged, the remedy is to rebuild it.
-func (q *inquiry) explainOSDCrash(f *Finding, p *corev1.Pod) {
-	container := mainContainer(p)
-	end := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
-	if container.Name != "osd" || end == nil {
-		return
-	}
+// applicationLogLines is how many of an application's last lines may have the reason for its exit.
+const applicationLogLines = 20
 
-	reason, damaged := diagnose.OSDCrash(cmp.Or(q.crashLog(p, container), end.Message))
+// explainCrash looks in a container's log for the reason of its crash, which the pod's status often lacks. If an OSD's
+// store is damaged, the remedy is to rebuild it.
+func (q *inquiry) explainCrash(f *Finding, p *corev1.Pod, name string) {
+	statuses := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
+	container := statuses[slices.IndexFunc(statuses, func(s corev1.ContainerStatus) bool { return s.Name == name })]
+	end := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
+
+	var reason string
+	var damaged bool
+	switch {
+	case isCephDaemon(p) && name == mainContainer(p).Name, name == "osd":
+		reason, damaged = diagnose.OSDCrash(cmp.Or(q.crashLog(p, container, crashLogLines), end.Message))
+	case !isCephDaemon(p) && len(pvcsOf(p)) > 0:
+		if cause, remedy := diagnose.Exit(p, name, q.crashLog(p, container, applicationLogLines)); cause != "" {
+			f.Message = "crashes, because " + cause
+			f.Remedy = remedy
+		}
+	}
 	if reason == "" {
 		return
 	}
-	f.Message = "crashes: " + reason
-	if !damaged {
+
+	if !damaged || name != "osd" {
+		f.Message = "crashes: " + reason
+		if cause, remedy := diagnose.Exit(p, name, reason); cause != "" {
+			f.Message = "crashes, because " + cause
+			f.Remedy = forUser(remedy, p.Namespace)
+		}
 		return
 	}
 	f.Message = "cannot use its store, which is damaged: " + reason
@@ -50,8 +67,8 @@ func (q *inquiry) explainOSDCrash(f *Finding, p *corev1.Pod) {
 	}
 }
 
-// crashLog returns the log of a container's last run that has ended, or "" if that cannot be read.
-func (q *inquiry) crashLog(p *corev1.Pod, container corev1.ContainerStatus) string {
+// crashLog returns the last lines of a container's last run that has ended, or "" if that cannot be read.
+func (q *inquiry) crashLog(p *corev1.Pod, container corev1.ContainerStatus, lines int64) string {
 	if q.Logs == nil {
 		return ""
 	}
@@ -60,7 +77,7 @@ func (q *inquiry) crashLog(p *corev1.Pod, container corev1.ContainerStatus) stri
 		stream, err := q.Logs(q.ctx, p, &corev1.PodLogOptions{
 			Container:  container.Name,
 			Previous:   container.State.Terminated == nil,
-			TailLines:  new(int64(crashLogLines)),
+			TailLines:  &lines,
 			LimitBytes: new(int64(crashLogBytes)),
 		})
 		if err != nil {

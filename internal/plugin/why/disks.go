@@ -126,16 +126,17 @@ func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding)
 
 	const guide = names.DocsURL + "guides/osd-provisioning.md"
 	rescan := fmt.Sprintf("request a scan: kubectl -n %s annotate --overwrite cephcluster %s %s=%d", namespace, cl.Name, names.RescanAnnotation, q.Now().Unix())
+	const keep = "to keep its data, leave the disk out of spec.storage; "
 	for _, d := range n.devices {
 		f := about(strings.TrimSuffix("disk "+d.Path+" of node "+n.node+", serial "+d.Serial, ", serial ")).is(Problem, "is not used: %s", d.Message)
 		switch {
 		case d.Reason == wire.HasData && d.ByID != "":
-			f.do("only if nothing on the disk is needed, destroy its data by running wipefs --all %s on node %s, and %s", d.ByID, n.node, rescan)
+			f.do(keep+"only if nothing on the disk is needed, destroy its data by running wipefs --all %s on node %s, and %s", d.ByID, n.node, rescan)
 		case d.Reason == wire.HasData: // since the scan, the kernel may have given its name to the disk of an OSD
-			f.do("find the disk with lsblk -f on node %s, where its name may have changed; only if nothing on it is needed, erase it with wipefs, and %s",
+			f.do(keep+"otherwise find the disk with lsblk -f on node %s, where its name may have changed; only if nothing on it is needed, erase it with wipefs, and %s",
 				n.node, rescan)
 		case d.Reason == wire.HasHolders && !n.hasOSD(): // otherwise one of its partitions may hold an OSD
-			f.do("only if nothing on the disk is needed, delete its partitions or volumes and its signatures, and %s", rescan)
+			f.do(keep+"only if nothing on the disk is needed, delete its partitions or volumes and its signatures, and %s", rescan)
 		case d.Reason == wire.ForeignOSD && d.Foreign != "":
 			f.do("only if that cluster's data is not needed, see %s#reuse-the-disks-of-another-cluster", guide)
 		case d.Reason == wire.NoSuchDevice:

@@ -57,9 +57,12 @@ var (
 	guidePath = regexp.MustCompile(`(^| )docs/`)
 )
 
-// forUser makes a remedy usable as it is printed: it adds -n to the plugin's commands, and turns the paths of guides into links.
+// forUser makes a remedy usable as it is printed: it adds the cluster's namespace, if that is known, to the plugin's
+// commands, and turns the paths of guides into links.
 func forUser(remedy, namespace string) string {
-	remedy = pluginCommand.ReplaceAllString(remedy, "kubectl castellan -n "+namespace+" $1")
+	if namespace != "" {
+		remedy = pluginCommand.ReplaceAllString(remedy, "kubectl castellan -n "+namespace+" $1")
+	}
 	return guidePath.ReplaceAllString(remedy, "${1}"+names.DocsURL)
 }
 
@@ -137,13 +140,22 @@ func (f *Finding) asWarning() *Finding {
 	return c
 }
 
+// blockedByDependencies makes a wait that is harmless by itself a problem, if something that it needs has one.
+func (f *Finding) blockedByDependencies() *Finding {
+	if len(about("").needs(f.DependsOn...).roots(false)) > 0 {
+		f.State = Problem
+	}
+	return f
+}
+
 // roots returns the deepest problems. It passes through warnings, and includes them, only if asked to.
 func (f *Finding) roots(warnings bool) (roots []Finding) {
 	if f.State == Warning && !warnings {
 		return nil
 	}
 	for _, d := range f.DependsOn {
-		for _, r := range d.roots(warnings) {
+		// A warning is not the cause of a problem, and must not hide it.
+		for _, r := range d.roots(warnings && f.State != Problem) {
 			if !slices.ContainsFunc(roots, func(o Finding) bool { return o.Subject == r.Subject }) {
 				roots = append(roots, r)
 			}

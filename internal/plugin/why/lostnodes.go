@@ -58,26 +58,32 @@ func (q *inquiry) lostNode(name string) *Finding {
 	return nil
 }
 
-// attachments explains the nodes that hold a volume of the cluster and cannot use it.
-func (q *inquiry) attachments(cl *cephv1.CephCluster, pv *corev1.PersistentVolume) []*Finding {
+// attachments explains the nodes that hold a volume of a cluster and cannot use it, or cannot release it.
+func (q *inquiry) attachments(v volume, pv *corev1.PersistentVolume) []*Finding {
 	type index struct {
-		nodesByVolume map[string][]string
-		err           error
+		byVolume map[string][]*storagev1.VolumeAttachment
+		err      error
 	}
 	attached := once(q, "attachments", func() index {
-		nodes := map[string][]string{}
+		byVolume := map[string][]*storagev1.VolumeAttachment{}
 		err := kube.Each(q.ctx, q.Client, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
-			volume := ptr.Deref(a.Spec.Source.PersistentVolumeName, "")
-			nodes[volume] = append(nodes[volume], a.Spec.NodeName)
+			name := ptr.Deref(a.Spec.Source.PersistentVolumeName, "")
+			byVolume[name] = append(byVolume[name], a)
 		})
-		return index{nodes, err}
+		return index{byVolume, err}
 	})
 	if attached.err != nil {
 		return []*Finding{about("VolumeAttachments").is(Unknown, "%v", attached.err)}
 	}
+
 	var found []*Finding
-	for _, node := range attached.nodesByVolume[pv.Name] {
-		if f := q.attachment(cl, pv, node); f != nil {
+	for _, a := range attached.byVolume[pv.Name] {
+		f := q.attachment(q.cephCluster(v.cluster), pv, a.Spec.NodeName)
+		if failure := a.Status.DetachError; f == nil && failure != nil { // no event reports this
+			f = about("attachment to node "+a.Spec.NodeName).quotes(Problem, "is not released", failure.Message, v,
+				"keep the VolumeAttachment, and restart the driver's controller: {restart controller}")
+		}
+		if f != nil {
 			found = append(found, f)
 		}
 	}

@@ -60,7 +60,7 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 		}
 		f.absent = true
 		return f.is(Problem, "does not exist; Ceph has %s", cmp.Or(kit.Few(names), "no pools")).
-			do("create the pool, for example as a CephBlockPool in namespace %s, or recreate the StorageClass with another pool", namespace).
+			do("create the pool, for example as a CephBlockPool in namespace %s", namespace).
 			needs(q.blockPool(f, namespace, name))
 	}
 
@@ -69,6 +69,18 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 		return full.needs(f.DependsOn...)
 	}
 	return q.withChecks(q.placementGroups(namespace, p).needs(q.crushMismatch(namespace)).needs(f.DependsOn...), namespace, c.poolSubject(p))
+}
+
+// poolAndOwner explains a pool, and what its CephBlockPool reports. A pool that works may still differ from its spec.
+func (q *inquiry) poolAndOwner(namespace, name string) *Finding {
+	f := q.pool(namespace, name)
+	if f.State != OK {
+		return f
+	}
+	if owner := q.blockPool(f, namespace, name); owner != nil {
+		f.needs(owner.asWarning().unlessOK())
+	}
+	return f
 }
 
 // fullPool explains a pool that takes no more writes, or returns nil.
@@ -223,7 +235,7 @@ func (q *inquiry) shortage(namespace string, p osd.Pool, state State) *Finding {
 type pgCount struct {
 	inactive, unclean int
 	inactiveStates    map[string]bool
-	// states has the states of all the pool's PGs, such as "active+clean".
+	// states has the states of the PGs that were listed, such as "active+degraded".
 	states sets.Set[string]
 }
 

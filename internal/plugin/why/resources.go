@@ -70,10 +70,7 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	if !found {
 		return f
 	}
-	field := func(path string) string {
-		value, _, _ := unstructured.NestedString(obj.Object, strings.Split(path, ".")...)
-		return value
-	}
+	field := func(path string) string { return text(obj, path) }
 	home := cmp.Or(field("spec.clusterNamespace"), field("spec.objectStoreNamespace"), namespace)
 	conditions := kube.Conditions(obj)
 	state := meta.FindStatusCondition(conditions, names.ConditionReady)
@@ -87,9 +84,15 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	}
 	f.needs(offline...)
 	unattended := q.unattended(f, obj)
+	if unattended && obj.GetDeletionTimestamp() != nil {
+		f.Message = "is being deleted, and " + f.Message
+		f.Remedy = kit.UndoDeletion(obj, gvk, f.Remedy)
+	}
 	if !unattended {
 		switch {
-		case state == nil || !names.IsProblem(state.Type, state.Status):
+		case state == nil || state.Status == metav1.ConditionUnknown:
+			f.is(Unknown, "the operator has not reported whether it is ready")
+		case !names.IsProblem(state.Type, state.Status):
 			f.is(OK, "ready")
 		case state.Reason == kit.ReasonInvalidSpec:
 			return f.reports(Problem, home, state.Message).do("correct that field: kubectl -n %s edit %s %s", namespace, strings.ToLower(kind), name)

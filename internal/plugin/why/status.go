@@ -35,14 +35,27 @@ func (h Health) Err() error {
 // Status implements "kubectl castellan status". It replaces what the CephCluster says about Ceph, which may be out of
 // date, with Ceph's own answers, and adds the verdict of "why cluster".
 func Status(ctx context.Context, p *plugin.Plugin, w plugin.Target) (plugin.View, error) {
-	v, err := p.Status(ctx, w)
-	if err != nil || v.Cluster.Status.CephStatus == nil || downtime.Paused(v.Cluster) != nil {
-		return v, err
+	cl, err := p.Cluster(ctx, w)
+	if err != nil {
+		return plugin.View{}, err
 	}
-	namespace := v.Cluster.Namespace
+	if cl.Status.CephStatus == nil || downtime.Paused(cl) != nil {
+		return p.Status(ctx, w)
+	}
+
+	// Each half reads thousands of objects in a large cluster.
+	var v plugin.View
+	var reading errgroup.Group
+	reading.Go(func() (err error) { v, err = p.Status(ctx, w); return err })
+	namespace := cl.Namespace
 	q := newInquiry(ctx, p, w)
 	defer q.end()
-	v.Diagnosis = summary(answer(q.wholeCluster(namespace)), namespace)
+	diagnosis := summary(answer(q.wholeCluster(namespace)), namespace)
+	if err := reading.Wait(); err != nil || v.Cluster.Status.CephStatus == nil {
+		return v, err
+	}
+
+	v.Diagnosis = diagnosis
 	c := q.ceph(namespace)
 	if c.failure != nil {
 		v.SetUnknown(c.failure.Message)

@@ -3,10 +3,8 @@ package why
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -14,256 +12,384 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/auth"
-	"github.com/castellan-storage/castellan/internal/ceph/health"
-	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-const driverSuffix = "csi.ceph.com"
+// volume is what is known about a volume that exists, or that a StorageClass would create. For another driver than
+// Ceph's, it has only the names of the objects.
+type volume struct {
+	diagnose.Volume
+	kind       csiv1.DriverType
+	parameters map[string]string
+	// cluster is the namespace of its CephCluster, or "" if none was found.
+	cluster string
+	// growing means that its PVC asks for more than it has.
+	growing bool
+}
 
-// pvc explains a PVC that is mounted on node, or nowhere if that is "".
-func (q *inquiry) pvc(namespace, name, node string) *Finding {
-	var pvc corev1.PersistentVolumeClaim
-	f, found := q.get("PersistentVolumeClaim", namespace, name, &pvc)
-	class := ptr.Deref(pvc.Spec.StorageClassName, "")
-	switch {
-	case !found:
-		return f
-	case pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer):
-		return f.is(Problem, "deleted, and held for its data").do("recreate it, or replace its OSD: see " + names.DocsURL + "guides/osds-on-pvcs.md")
-	case pvc.DeletionTimestamp != nil:
-		return f.is(Problem, "terminating, held by %s", kit.Few(pvc.Finalizers)).
-			do("delete the pods that use it: kubectl -n %s describe pvc %s", namespace, name)
-	case pvc.Status.Phase == corev1.ClaimBound:
-		return f.is(OK, "Bound").needs(q.pv(pvc.Spec.VolumeName, node))
+// forUser fills in the names in a remedy, and makes it usable as it is printed.
+func (v volume) forUser(remedy string) string { return forUser(v.Expand(remedy), v.cluster) }
+
+func (v volume) isBlockDriver() bool {
+	return v.kind == csiv1.RBDDriver || v.kind == csiv1.NVMeoFDriver
+}
+
+// driverType returns "" for a driver that is not one of Ceph's.
+func driverType(name string) csiv1.DriverType {
+	kind, _ := layout.TypeOf(name)
+	return kind
+}
+
+// newVolume describes a volume of a driver. The namespace of its Secrets leads to the cluster if the clusterID does not.
+func (q *inquiry) newVolume(driver string, parameters map[string]string, secretNamespace string) volume {
+	if !strings.HasSuffix(driver, "csi.ceph.com") {
+		return volume{}
 	}
-	f.is(Problem, "%s", strings.TrimSuffix(string(pvc.Status.Phase)+": "+q.lastWarning(f, &pvc), ": "))
-	switch {
-	case pvc.Spec.VolumeName != "":
-		return f.do("compare its size, access modes and class with the volume's").needs(q.pv(pvc.Spec.VolumeName, node))
-	case class == "":
-		return f.is(Problem, "Pending: it has no StorageClass").do("set spec.storageClassName, or make a class the default")
+
+	v := volume{Volume: diagnose.Volume{Driver: driver}, kind: driverType(driver), parameters: parameters}
+	if d := q.driverNamed(driver); d != nil {
+		v.DriverNamespace = d.Namespace
 	}
-	var sc storagev1.StorageClass
-	if _, found := q.get("StorageClass", "", class, &sc); found && ptr.Deref(sc.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer &&
-		pvc.Annotations["volume.kubernetes.io/selected-node"] == "" {
-		f.is(Warning, "Pending until a pod that uses it is scheduled").do("create that pod, or ask why it is not scheduled")
-		if len(q.class(class).roots(false)) > 0 {
-			f.State = Problem
+	for _, namespace := range []string{parameters["clusterID"], secretNamespace} {
+		if v.cluster == "" && namespace != "" && q.cephCluster(namespace) != nil {
+			v.cluster = namespace
 		}
 	}
-	return f.do("%s", q.provisionerRemedy(&pvc, f.Message, sc.Provisioner)).needs(q.class(class))
+	return v
 }
 
-// hanging matches what the CSI sidecars and the kubelet report while a driver gets no answer from Ceph.
-var hanging = regexp.MustCompile(`(?i)deadline ?exceeded|an operation with the given .* already exists|timed out`)
-
-// cephPorts ends a sentence about a client's network.
-const cephPorts = "the mons on " + health.MonPorts + " and the OSDs on " + health.OSDPorts + ", through firewalls and NetworkPolicies"
-
-// provisionerRemedy is for a pending PVC whose class and pool have no problem. message includes its latest warning.
-func (q *inquiry) provisionerRemedy(pvc *corev1.PersistentVolumeClaim, message, driver string) string {
-	_, namespace := q.driver(driver, "")
-	if namespace == "" {
-		return "read the log of the provisioner " + driver
-	}
-	deployment := "deployment/" + driver + "-ctrlplugin"
-
-	// A provisioner that hangs says nothing until its timeout of 150 s. One that works needs a few seconds.
-	silent := message == string(corev1.ClaimPending)
-	switch {
-	case silent && q.Now().Sub(pvc.CreationTimestamp.Time) < 30*time.Second:
-		return "wait a few seconds while its volume is created"
-	case silent || hanging.MatchString(message):
-		return "let the driver's controller pods reach " + cephPorts + "; then end their hung requests: kubectl -n " + namespace + " rollout restart " + deployment
-	}
-	return "correct what the message names in the PVC or its StorageClass, and allow five minutes for the next attempt; " +
-		"the driver's log has more: kubectl -n " + namespace + " logs " + deployment + " --all-pods --all-containers --tail=50"
+func (q *inquiry) volumeOfClass(sc *storagev1.StorageClass) volume {
+	v := q.newVolume(sc.Provisioner, sc.Parameters, classLogin(sc.Parameters, "provisioner").ref.Namespace)
+	v.Class = sc.Name
+	return v
 }
 
-func (q *inquiry) pv(name, node string) *Finding {
-	var pv corev1.PersistentVolume
-	f, found := q.get("PersistentVolume", "", name, &pv)
-	csi := pv.Spec.CSI
-	if !found {
+func (q *inquiry) volumeOfPV(pv *corev1.PersistentVolume) (v volume) {
+	if csi := pv.Spec.CSI; csi != nil {
+		v = q.newVolume(csi.Driver, csi.VolumeAttributes, ptr.Deref(csi.NodeStageSecretRef, corev1.SecretReference{}).Namespace)
+	}
+	v.PV = pv.Name
+	v.Class = pv.Spec.StorageClassName
+	return v
+}
+
+// volumeOfPVC describes the PVC's volume, or else the one that its class would create. The findings of those objects
+// report a failed read.
+func (q *inquiry) volumeOfPVC(pvc *corev1.PersistentVolumeClaim) (v volume) {
+	if pv, _ := q.persistentVolume(pvc.Spec.VolumeName); pv != nil {
+		v = q.volumeOfPV(pv)
+	} else if class, _ := q.storageClass(classOf(pvc)); class != nil {
+		v = q.volumeOfClass(class)
+	}
+	v.Namespace = pvc.Namespace
+	v.PVC = pvc.Name
+	v.Class = classOf(pvc)
+	return v
+}
+
+// getOnce is get for a cluster-scoped object that several findings need. The object is nil unless it was found.
+func getOnce[T any, P interface {
+	*T
+	client.Object
+}](q *inquiry, kind, name string) (P, *Finding) {
+	type result struct {
+		object P
+		read   Finding
+	}
+	if name == "" {
+		return nil, about(kind).is(Unknown, "none is named")
+	}
+
+	r := once(q, kind+" "+name, func() result {
+		object := P(new(T))
+		f, found := q.get(kind, "", name, object)
+		if !found {
+			object = nil
+		}
+		return result{object, *f}
+	})
+	return r.object, &r.read
+}
+
+func (q *inquiry) persistentVolume(name string) (*corev1.PersistentVolume, *Finding) {
+	return getOnce[corev1.PersistentVolume](q, "PersistentVolume", name)
+}
+
+func (q *inquiry) storageClass(name string) (*storagev1.StorageClass, *Finding) {
+	return getOnce[storagev1.StorageClass](q, "StorageClass", name)
+}
+
+func awaitsDeletion(pv *corev1.PersistentVolume) bool {
+	released := pv.Status.Phase == corev1.VolumeReleased || pv.Status.Phase == corev1.VolumeFailed
+	return released && pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain
+}
+
+// pv explains a PersistentVolume. use says on which node it is mounted and whether it has to grow, and may be empty.
+func (q *inquiry) pv(name string, use volume) *Finding {
+	pv, f := q.persistentVolume(name)
+	if pv == nil {
 		return f
 	}
-	f.is(OK, "%s", pv.Status.Phase)
-	awaitsDeletion := pv.Status.Phase == corev1.VolumeReleased && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete
-	if awaitsDeletion || pv.Status.Phase == corev1.VolumeFailed {
-		f.is(Problem, "%s", strings.TrimSuffix("released but not deleted: "+q.lastWarning(f, &pv), ": ")).do("kubectl describe pv %s", name)
+	v := q.volumeOfPV(pv)
+	v.Node = use.Node
+	v.growing = use.growing
+	owner := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
+
+	switch released := pv.Status.Phase == corev1.VolumeReleased; {
+	case awaitsDeletion(pv):
+		f.quotes(Problem, "released, and its data is yet to be deleted", plugin.LastWarning(q.events(f, pv)), v, "wait a minute; if it stays, restart its provisioner")
+		f.Remedy = v.forUser(keepData) + f.Remedy
+	case released && pv.Labels[names.RetentionLabel] != "":
+		return f.is(Warning, "its PVC %s/%s was deleted, and the volume is kept for %s", owner.Namespace, owner.Name, pv.Labels[names.RetentionLabel]).
+			do("to bring the PVC back: kubectl castellan -n %s volume undelete %s", owner.Namespace, owner.Name)
+	case released:
+		return f.is(Warning, "its PVC %s/%s was deleted, and no other can be bound to it yet", owner.Namespace, owner.Name).
+			do(`to let a new PVC of that name have its data: kubectl patch pv %s -p '{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}'`, name)
+	case pv.DeletionTimestamp != nil:
+		f.is(Problem, "deleted, so it cannot be attached again, and goes with its PVC").
+			do("%s", v.forUser("to keep it, replace the object with an unchanged copy as in "+diagnose.ChangeVolume))
+	default:
+		f.is(OK, "%s", pv.Status.Phase)
 	}
-	if csi == nil || !strings.HasSuffix(csi.Driver, driverSuffix) {
-		return f.is(f.State, "%s; not a Ceph volume", f.Message)
+	if v.Driver == "" {
+		return f.is(f.State, "%s; not a Ceph volume, so its storage was not checked", f.Message)
 	}
-	secret := ptr.Deref(csi.NodeStageSecretRef, corev1.SecretReference{})
-	if namespace := q.clusterOf(csi.VolumeAttributes["clusterID"], secret.Namespace); namespace != "" {
-		f.needs(q.attachments(q.cephCluster(namespace), &pv)...)
+
+	if v.cluster != "" {
+		f.needs(q.attachments(v, pv)...)
 	}
-	return q.volume(f, csi.Driver, csi.VolumeAttributes, secret, node)
+	if v.parameters["clusterID"] == "" {
+		return f.is(Problem, "has no attribute clusterID").do("%s", v.forUser("set it to the namespace of the CephCluster {where}"))
+	}
+	return f.needs(q.driver(v), q.profile(v)).needs(q.logins(v, volumeLogins(v, pv))...).needs(q.storage(v)...)
 }
 
 func (q *inquiry) class(name string) *Finding {
 	return once(q, "class "+name, func() *Finding {
-		var sc storagev1.StorageClass
-		f, found := q.get("StorageClass", "", name, &sc)
+		sc, f := q.storageClass(name)
 		if f.absent {
 			f.Remedy = "create the StorageClass, or recreate the claim with one that exists: kubectl get storageclasses"
 		}
-		if !found {
+		if sc == nil {
 			return f
 		}
+
 		f.is(OK, "provisioner %s", sc.Provisioner)
+		v := q.volumeOfClass(sc)
 		switch prefix, buckets := strings.CutSuffix(sc.Provisioner, names.BucketProvisioner); {
 		case buckets && sc.Parameters["objectStoreName"] == "":
 			return f.is(Problem, "has no parameter objectStoreName").do("recreate it with that parameter")
 		case buckets:
 			namespace := cmp.Or(sc.Parameters["objectStoreNamespace"], strings.TrimSuffix(prefix, "."), q.home(q.target.Namespace))
 			return f.needs(q.resource("CephObjectStore", namespace, sc.Parameters["objectStoreName"]))
-		case !strings.HasSuffix(sc.Provisioner, driverSuffix):
+		case v.Driver == "":
 			return f.is(Unknown, "its provisioner %s is not one of Ceph's", sc.Provisioner)
 		}
-		const secret = "csi.storage.k8s.io/provisioner-secret-name"
-		return q.volume(f, sc.Provisioner, sc.Parameters, corev1.SecretReference{Name: sc.Parameters[secret], Namespace: sc.Parameters[secret+"space"]}, "")
+
+		f.needs(q.driver(v))
+		for _, bad := range diagnose.Parameters(v.kind, sc.Parameters) {
+			f.needs(v.parameter(bad.Name).is(Problem, "%s", bad.Problem).do("%s", v.forUser(bad.Remedy)))
+		}
+		if v.kind == "" || sc.Parameters["clusterID"] == "" {
+			return f // the other checks need both
+		}
+		return f.needs(q.profile(v)).needs(q.logins(v, classLogins(v, ptr.Deref(sc.AllowVolumeExpansion, false)))...).needs(q.storage(v)...)
 	})
 }
 
-// volume adds what a StorageClass or PersistentVolume needs.
-func (q *inquiry) volume(f *Finding, driver string, parameters map[string]string, secret corev1.SecretReference, node string) *Finding {
-	id := parameters["clusterID"]
-	driverFinding, driverNamespace := q.driver(driver, node)
-	f.needs(driverFinding)
-	if id == "" {
-		return f.is(Problem, "has no parameter clusterID").do("recreate it with the namespace of the CephCluster as its clusterID")
-	}
-	namespace := q.clusterOf(id, secret.Namespace)
-	var setup []*Finding
-	if driverNamespace != "" {
-		setup = append(setup, q.profile(driverNamespace, id))
-	}
-	if secret.Name != "" && !strings.Contains(secret.Name+secret.Namespace, "${") {
-		setup = append(setup, q.secret(secret, namespace))
-	}
-	f.needs(setup...)
-	if namespace == "" {
-		return f.needs(about("Ceph").is(Unknown, "found no CephCluster for clusterID %s", id))
-	}
-	cluster := q.cephCluster(namespace)
-	if cluster.Status.ObservedGeneration == 0 || plugin.FindReport(cluster, names.ComponentCSI) != nil {
-		for _, s := range setup {
-			if s.absent { // the operator has yet to create it
-				s.needs(q.cluster(namespace))
-			}
-		}
-	}
-	if name := parameters["fsName"]; name != "" && cluster.Spec.IsExternal() {
-		filesystem := about("filesystem " + name).needs(q.filesystemPools(namespace, name)...)
-		f.needs(q.withFilesystemChecks(filesystem, namespace, name).unlessOK(), q.mgr(namespace))
-	} else if name != "" {
-		f.needs(q.resource("CephFilesystem", namespace, name), q.mgr(namespace))
-		for _, other := range q.offlineFilesystems(namespace, name) {
-			f.needs(other.tolerated()) // mounted volumes keep working
-		}
-	}
-	if name := parameters["nfsCluster"]; name != "" {
-		f.needs(q.resource("CephNFS", namespace, name))
-	}
-	for _, key := range []string{"pool", "dataPool"} {
-		if name := parameters[key]; name != "" {
-			f.needs(q.pool(namespace, name))
-		}
+// parameter starts the finding about a parameter of the volume's class.
+func (v volume) parameter(name string) *Finding {
+	return about("parameter " + name + " of StorageClass " + v.Class)
+}
+
+// namedBy fits the remedy for something that does not exist to the parameter that names it. The name in an existing
+// volume was right once, so what it names has been deleted since.
+func (f *Finding) namedBy(v volume, parameter, create string) *Finding {
+	switch {
+	case !f.absent:
+	case v.PV != "":
+		f.Remedy = v.forUser("if it was deleted, " + create + " again, and restore a backup if its data went with it; " +
+			"for a volume that was written by hand, correct " + parameter + " as in " + diagnose.ChangeVolume)
+	default:
+		f.Remedy = v.forUser(create + ", or correct " + parameter + " {where}")
 	}
 	return f
 }
 
-// secret explains the Secret with which a driver logs in to the cluster in a namespace, which may be "".
-func (q *inquiry) secret(ref corev1.SecretReference, namespace string) *Finding {
-	var secret corev1.Secret
-	f, found := q.get("Secret", ref.Namespace, ref.Name, &secret)
-	if !found {
-		return f
+// storage explains the filesystem, the NFS server and the pools of a volume.
+func (q *inquiry) storage(v volume) (findings []*Finding) {
+	if v.cluster == "" {
+		return []*Finding{about("Ceph").is(Unknown, "found no CephCluster for clusterID %s", v.parameters["clusterID"])}
 	}
-	f.is(OK, "exists")
-	if namespace == "" || q.cephCluster(namespace).Spec.IsExternal() {
-		return f // a provider does not let its consumers read keys
-	}
-	c := q.ceph(namespace)
-	if c.failure != nil {
-		return f // the pools report that
-	}
-	const remedy = "restore it, or let the StorageClass name the operator's own Secrets, which begin with rook-csi-"
-	user := "client." + former.UserID(&secret)
-	key := strings.TrimSpace(cmp.Or(string(secret.Data["userKey"]), string(secret.Data["adminKey"])))
-	if user == "client." || key == "" {
-		return f.is(Problem, "has no userID or no userKey").do(remedy)
-	}
-	entity, err := auth.New(c.commander).Get(q.ctx, user)
-	switch {
-	case ceph.NotFound(err):
-		return f.is(Problem, "names the user %s, which does not exist in Ceph", user).do(remedy)
-	case err != nil:
-		return f.is(Unknown, "its key was not checked: %v", err)
-	case key != entity.Key.Reveal() && key != entity.PendingKey.Reveal():
-		return f.is(Problem, "does not have the key of %s", user).do(remedy)
-	}
-	return f.is(OK, "has the key of %s", user)
-}
 
-// clusterOf returns the first of the namespaces that has a CephCluster, or "".
-func (q *inquiry) clusterOf(namespaces ...string) string {
-	for _, namespace := range namespaces {
-		if namespace != "" && q.cephCluster(namespace) != nil {
-			return namespace
+	if name := v.parameters["fsName"]; name != "" {
+		findings = append(findings, q.filesystem(v.cluster, name).namedBy(v, "fsName", "apply the CephFilesystem"), q.mgr(v.cluster))
+		for _, other := range q.offlineFilesystems(v.cluster, name) {
+			findings = append(findings, other.tolerated()) // mounted volumes keep working
 		}
 	}
-	return ""
+	if name := v.parameters["nfsCluster"]; name != "" {
+		findings = append(findings, q.resource("CephNFS", v.cluster, name).namedBy(v, "nfsCluster", "apply the CephNFS"), q.nfsService(v))
+	}
+
+	for _, parameter := range []string{"pool", "dataPool"} {
+		if name := v.parameters[parameter]; name != "" {
+			findings = append(findings, q.volumePool(v, parameter, name))
+		}
+	}
+	if v.PV == "" { // a volume has only the pool that was chosen for it
+		for _, name := range diagnose.TopologyPools(v.parameters["topologyConstrainedPools"]) {
+			findings = append(findings, q.volumePool(v, "topologyConstrainedPools", name))
+		}
+	}
+	return findings
 }
 
-func (q *inquiry) profile(namespace, id string) *Finding {
-	f := q.resource("ClientProfile", namespace, id)
+// filesystem explains a filesystem. That of an external cluster has no CephFilesystem.
+func (q *inquiry) filesystem(namespace, name string) *Finding {
+	if !q.cephCluster(namespace).Spec.IsExternal() {
+		return q.resource("CephFilesystem", namespace, name)
+	}
+
+	f := about("filesystem " + name)
+	if c := q.ceph(namespace); c.failure == nil && len(c.filesystemPools(name, "metadata")) == 0 {
+		f.absent = true
+		return f.is(Problem, "does not exist")
+	}
+	return q.withFilesystemChecks(f.needs(q.filesystemPools(namespace, name)...), namespace, name)
+}
+
+// filesystemPools returns the names of a filesystem's pools that have a role, which is "metadata" or "data".
+func (s *cephState) filesystemPools(filesystem, role string) (pools []string) {
+	for _, p := range s.osdMap.Pools {
+		if p.Applications["cephfs"][role] == filesystem {
+			pools = append(pools, p.Name)
+		}
+	}
+	return pools
+}
+
+// nfsService explains the Service in the parameter server. It returns nil for a name that is not the operator's.
+func (q *inquiry) nfsService(v volume) *Finding {
+	name, domain, _ := strings.Cut(v.parameters["server"], ".")
+	namespace, _, _ := strings.Cut(domain, ".")
+	if !strings.HasPrefix(name, "rook-ceph-nfs-") || cmp.Or(namespace, v.DriverNamespace) == "" {
+		return nil
+	}
+
+	// The node plugin resolves a short name in its own namespace.
+	f, _ := q.get("Service", cmp.Or(namespace, v.DriverNamespace), name, &corev1.Service{})
+	if f.absent {
+		f.Remedy = v.forUser(fmt.Sprintf("set server to rook-ceph-nfs-%s-a.%s.svc {where}", v.parameters["nfsCluster"], v.cluster))
+	}
+	return f
+}
+
+// volumePool explains the pool in a parameter, and whether the driver can use it for that.
+func (q *inquiry) volumePool(v volume, parameter, name string) *Finding {
+	c := q.ceph(v.cluster)
+	i := slices.IndexFunc(c.osdMap.Pools, func(p osd.Pool) bool { return p.Name == name })
+	const erasureCoded = 3
+	isErasureCoded := i >= 0 && c.osdMap.Pools[i].Type == erasureCoded
+	dataPools := c.filesystemPools(v.parameters["fsName"], "data")
+
+	switch wrong := v.parameter(parameter); {
+	case v.PV != "":
+	case !v.isBlockDriver() && v.parameters["fsName"] != "" && len(dataPools) > 0 && !slices.Contains(dataPools, name):
+		return wrong.is(Problem, "names %s, which is not a data pool of filesystem %s", name, v.parameters["fsName"]).
+			do("%s", v.forUser("set it to "+kit.FewOf(dataPools, " or ")+" {where}"))
+	case v.isBlockDriver() && isErasureCoded && parameter != "dataPool":
+		return wrong.is(Problem, "names the erasure-coded pool %s, which cannot hold the metadata of images", name).
+			do("%s", v.forUser("name a replicated pool there, and "+name+" in dataPool, {where}"))
+	case isErasureCoded && !strings.Contains(c.osdMap.Pools[i].FlagsNames, "ec_overwrites"):
+		return wrong.is(Problem, "names the erasure-coded pool %s, which does not allow overwrites", name).
+			do("allow them: kubectl castellan -n %s ceph osd pool set %s allow_ec_overwrites true", v.cluster, name)
+	}
+
+	create := "apply a CephBlockPool of that name in namespace " + v.cluster
+	if !v.isBlockDriver() {
+		create = "list the pool in spec.dataPools of the CephFilesystem"
+	}
+	return q.pool(v.cluster, name).namedBy(v, parameter, create)
+}
+
+// profile explains the configuration that a driver has for a clusterID. It returns nil if the driver is unknown.
+func (q *inquiry) profile(v volume) *Finding {
+	if v.DriverNamespace == "" {
+		return nil
+	}
+	id := v.parameters["clusterID"]
+	f := q.resource("ClientProfile", v.DriverNamespace, id)
 	if !f.absent {
 		return f
 	}
+
 	var cm corev1.ConfigMap
-	config, found := q.get("ConfigMap", namespace, clusterconfig.ConfigMapName, &cm)
+	config, found := q.get("ConfigMap", v.DriverNamespace, clusterconfig.ConfigMapName, &cm)
 	if found && strings.Contains(cm.Data[clusterconfig.ConfigKey], `"`+id+`"`) {
 		return config.is(OK, "has clusterID %s", id)
 	}
-	f.Remedy = "recreate the StorageClass with one of these names as its clusterID: kubectl -n " + namespace + " get clientprofiles"
-	return f
+	f.namedBy(v, "clusterID", "apply the CephCluster, CephBlockPoolRadosNamespace or CephFilesystemSubVolumeGroup that has this clusterID")
+	f.Remedy += "; to list the clusterIDs: kubectl -n " + v.DriverNamespace + " get clientprofiles"
+	return f.needs(q.setupOfCSI(v.cluster))
 }
 
-// driver explains the pods of a driver that a volume on node needs, and returns their namespace.
-func (q *inquiry) driver(name, node string) (*Finding, string) {
-	f := about("CSI driver " + name)
-	var drivers csiv1.DriverList
-	if !q.list(f, &drivers) {
-		return f.is(Unknown, "not checked"), ""
+// driverList holds the Drivers of all namespaces. unread holds a failed read.
+type driverList struct {
+	csiv1.DriverList
+	unread Finding
+}
+
+func (q *inquiry) drivers() driverList {
+	return once(q, "drivers", func() (all driverList) {
+		q.list(&all.unread, &all.DriverList)
+		return all
+	})
+}
+
+// driverNamed returns a Driver, or nil if there is none or it is unreadable.
+func (q *inquiry) driverNamed(name string) *csiv1.Driver {
+	all := q.drivers().Items
+	if i := slices.IndexFunc(all, func(d csiv1.Driver) bool { return d.Name == name }); i >= 0 {
+		return &all[i]
 	}
-	i := slices.IndexFunc(drivers.Items, func(d csiv1.Driver) bool { return d.Name == name })
-	if i < 0 {
-		if registered, _ := q.get("CSIDriver", "", name, &storagev1.CSIDriver{}); !registered.absent {
-			return f.is(Unknown, "not managed by Castellan"), ""
+	return nil
+}
+
+// driver explains the pods of a driver that a volume needs.
+func (q *inquiry) driver(v volume) *Finding {
+	f := about("CSI driver " + v.Driver).needs(q.drivers().unread.DependsOn...)
+	if len(f.DependsOn) > 0 {
+		return f.is(Unknown, "not checked")
+	}
+
+	driver := q.driverNamed(v.Driver)
+	if driver == nil {
+		if registered, _ := q.get("CSIDriver", "", v.Driver, &storagev1.CSIDriver{}); !registered.absent {
+			return f.is(Unknown, "not managed by Castellan")
 		}
 		var names []string
-		for _, d := range drivers.Items {
+		for _, d := range q.drivers().Items {
 			names = append(names, d.Name)
 		}
-		return f.is(Problem, "is not installed; installed are: %s", cmp.Or(kit.Few(names), "none")).
-			do("create a Driver of this name, or recreate the StorageClass with another provisioner"), ""
+		remedy := "install a driver of this name as in docs/guides/csi-drivers.md"
+		if v.PV == "" {
+			remedy += ", or correct the provisioner {where}"
+		}
+		return f.is(Problem, "is not installed; installed are: %s", cmp.Or(kit.Few(names), "none")).do("%s", v.forUser(remedy))
 	}
-	namespace := drivers.Items[i].Namespace
-	controller := q.deployment(namespace, name+"-ctrlplugin")
+
+	controller := q.deployment(driver.Namespace, driver.Name+"-ctrlplugin")
 	if controller.absent {
-		return f.is(Problem, "has no controller plugin").needs(q.resource("Driver", namespace, name)), namespace
+		return f.is(Problem, "has no controller plugin").needs(q.resource("Driver", driver.Namespace, driver.Name))
 	}
-	f.needs(controller.unlessOK())
-	return q.withNodePlugins(f, &drivers.Items[i], node), namespace
+	return q.withNodePlugins(f.needs(controller.unlessOK()), driver, v.Node)
 }
 
 // withNodePlugins adds the node plugin that a volume needs on node. If node is "", any node plugin will do.
@@ -277,20 +403,64 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 		return f
 	}
 	if len(pods.Items) == 0 {
+		f.absent = true
 		return f.is(Problem, "has no node plugin on %s", cmp.Or(node, "any node")).
 			do("change the affinity and tolerations in spec.nodePlugin of Driver %s/%s, or their defaults in its OperatorConfig, so that they include %s",
 				driver.Namespace, driver.Name, cmp.Or(node, "the applications' nodes"))
 	}
 
-	failing := unready(pods.Items)
+	// A node plugin that has registered with the wrong kubelet directory is ready all the same.
+	failing := slices.DeleteFunc(pointers(pods.Items), func(p *corev1.Pod) bool { return plugin.PodReady(p) && q.registered(f, driver.Name, p.Spec.NodeName) })
 	if len(failing) == 0 {
 		return f.is(OK, "its node plugin is ready on %s", cmp.Or(node, fmt.Sprintf("%d nodes", len(pods.Items))))
 	}
 
+	plugins := about("node plugins").is(Problem, "%d of %d are not ready", len(failing), len(pods.Items))
+	plugins.needs(follow(failing, func(p *corev1.Pod) *Finding {
+		if !plugin.PodReady(p) {
+			return q.pod(p)
+		}
+		return about(podTitle(p)).is(Problem, "runs, but has not registered the driver with the kubelet").
+			do("%s", diagnose.Volume{Driver: driver.Name}.Expand(diagnose.RegisterRemedy))
+	})...)
+
 	// The volume can still be mounted on the other nodes.
-	plugins := about("node plugins").is(Problem, "%d of %d are not ready", len(failing), len(pods.Items)).needs(follow(failing, q.pod)...)
 	if len(failing) < len(pods.Items) {
 		plugins = plugins.tolerated()
 	}
 	return f.needs(plugins)
+}
+
+// registered reports whether a node's kubelet knows a driver. If that cannot be read, it says so in f and returns true.
+func (q *inquiry) registered(f *Finding, driver, node string) bool {
+	type index struct {
+		drivers map[[2]string]bool
+		unread  Finding
+	}
+	all := once(q, "csinodes", func() index {
+		found := index{drivers: map[[2]string]bool{}}
+		var list storagev1.CSINodeList
+		q.list(&found.unread, &list)
+		for _, n := range list.Items {
+			for _, d := range n.Spec.Drivers {
+				found.drivers[[2]string{n.Name, d.Name}] = true
+			}
+		}
+		return found
+	})
+
+	if unread := all.unread.DependsOn; len(unread) > 0 {
+		if !slices.Contains(f.DependsOn, unread[0]) {
+			f.needs(unread...)
+		}
+		return true
+	}
+	return all.drivers[[2]string{node, driver}]
+}
+
+func pointers(pods []corev1.Pod) (all []*corev1.Pod) {
+	for i := range pods {
+		all = append(all, &pods[i])
+	}
+	return all
 }

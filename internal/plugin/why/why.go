@@ -67,13 +67,13 @@ func kindOf(p *plugin.Plugin, word string) (schema.GroupVersionKind, bool) {
 	word, _, _ = strings.Cut(strings.ToLower(word), ".")
 	word = cmp.Or(map[string]string{
 		"pvc": "persistentvolumeclaim", "pv": "persistentvolume", "sc": "storageclass", "obc": "objectbucketclaim",
-		"po": "pod", "no": "node", "deploy": "deployment",
+		"vs": "volumesnapshot", "po": "pod", "no": "node", "deploy": "deployment",
 		"cephbp": "cephblockpool", "cephfs": "cephfilesystem", "cephos": "cephobjectstore", "ceph": "cephcluster",
 	}[word], word)
 	spellings := []string{word, strings.TrimSuffix(word, "s"), strings.TrimSuffix(word, "es"), "ceph" + word}
 	core := corev1.SchemeGroupVersion.WithKind
 	for _, gvk := range append(plugin.OwnKinds(p.Client.Scheme()), core("PersistentVolumeClaim"), core("PersistentVolume"), core("Pod"), core("Node"),
-		appsv1.SchemeGroupVersion.WithKind("Deployment"), storagev1.SchemeGroupVersion.WithKind("StorageClass")) {
+		appsv1.SchemeGroupVersion.WithKind("Deployment"), storagev1.SchemeGroupVersion.WithKind("StorageClass"), snapshotAPI.WithKind("VolumeSnapshot")) {
 		if kind := strings.ToLower(gvk.Kind); kind != "objectbucket" && slices.Contains(spellings, kind) {
 			return gvk, true
 		}
@@ -115,7 +115,7 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 	inCeph := word == "pool" || slices.Contains(daemonTypes(), word)
 	if (!known && !inCeph) || (name == "" && gvk.Kind != "CephCluster") {
 		return nil, fmt.Errorf("cannot explain %q: expected cluster, a daemon such as osd.3, "+
-			"or KIND/NAME for a pvc, obc, pod, pv, storageclass, node, deployment, pool, or Ceph or CSI resource", subject)
+			"or KIND/NAME for a pvc, obc, pod, pv, volumesnapshot, storageclass, node, deployment, pool, or Ceph or CSI resource", subject)
 	}
 	if gvk.Kind == "CephCluster" {
 		q.target.Name = cmp.Or(name, q.target.Name)
@@ -126,7 +126,7 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 		case err != nil:
 			return nil, err
 		case word == "pool":
-			return q.pool(cluster.Namespace, name), nil
+			return q.poolAndOwner(cluster.Namespace, name), nil
 		case inCeph:
 			return q.daemon(cluster.Namespace, word, name), nil
 		}
@@ -135,9 +135,11 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 	namespace := namespaceFor(q.ctx, q.Plugin, q.target, gvk)
 	switch gvk.Kind {
 	case "PersistentVolumeClaim":
-		return q.pvc(namespace, name, ""), nil
+		return q.pvcAndPods(namespace, name), nil
 	case "PersistentVolume":
-		return q.pv(name, ""), nil
+		return q.pv(name, volume{}), nil
+	case "VolumeSnapshot":
+		return q.snapshot(namespace, name), nil
 	case "StorageClass":
 		return q.class(name), nil
 	case "Node":
@@ -147,7 +149,7 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 		if f, found := q.get("Deployment", namespace, name, &d); !found {
 			return f, nil
 		}
-		return q.withDaemon(q.deployment(namespace, name), &d), nil
+		return q.withDaemon(q.deploymentAndVolumes(&d), &d), nil
 	case "Pod":
 		var pod corev1.Pod
 		if f, found := q.get("Pod", namespace, name, &pod); !found {
@@ -173,6 +175,20 @@ func (q *inquiry) get(kind, namespace, name string, into client.Object) (f *Find
 		f.is(Unknown, "%v", err)
 	}
 	return f, err == nil
+}
+
+// unlessCircular runs explain, unless the subject of f is being explained already. A daemon can have a volume of its
+// own cluster, and a PVC can be its own source.
+func (q *inquiry) unlessCircular(f *Finding, explain func()) *Finding {
+	key := "explaining " + f.Subject
+	if q.memo[key] == true {
+		return f.is(Unknown, "depends on itself")
+	}
+
+	q.memo[key] = true
+	defer delete(q.memo, key)
+	explain()
+	return f
 }
 
 // list fills a list, or marks f as incomplete and returns false.
@@ -203,7 +219,7 @@ func follow[T any](items []T, explain func(T) *Finding) (findings []*Finding) {
 
 // Complete returns the subjects, or the beginnings of subjects, that start with prefix.
 func Complete(ctx context.Context, p *plugin.Plugin, w plugin.Target, prefix string) []string {
-	all := []string{"cluster", "pvc/", "obc/", "pod/", "pv/", "storageclass/", "node/", "pool/", "mon.", "mgr.", "osd.", "mds."}
+	all := []string{"cluster", "pvc/", "obc/", "pod/", "pv/", "volumesnapshot/", "storageclass/", "node/", "pool/", "mon.", "mgr.", "osd.", "mds."}
 	for _, gvk := range plugin.OwnKinds(p.Client.Scheme()) {
 		if _, ok := kindOf(p, gvk.Kind); ok {
 			all = append(all, strings.ToLower(gvk.Kind)+"/")

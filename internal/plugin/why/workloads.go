@@ -17,6 +17,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -32,6 +33,9 @@ func (q *inquiry) node(name string, scheduling bool) *Finding {
 	}
 	var n corev1.Node
 	f, found := q.get("Node", "", name, &n)
+	if f.absent {
+		f.Remedy = "add it again; if it is gone for good: kubectl castellan node remove " + name
+	}
 	if !found {
 		return f
 	}
@@ -66,7 +70,8 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 		return f
 	}
 	if f.State == OK {
-		return f.needs(q.runningDaemons(pods.Items)...).needs(q.unreadyPods(pods.Items)...).needs(q.podsAwaiting(f, name)...).needs(q.disksOfNode(name)...)
+		f.needs(q.runningDaemons(pods.Items)...).needs(q.unreadyPods(pods.Items)...).needs(q.podsAwaiting(f, name)...)
+		return f.needs(q.disksOfNode(name)...).needs(q.driversOfNode(name)...)
 	}
 	for _, pod := range pods.Items {
 		budgets := once(q, "budgets "+pod.Namespace, func() (list policyv1.PodDisruptionBudgetList) {
@@ -85,6 +90,18 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 		}
 	}
 	return f
+}
+
+// driversOfNode explains the node plugins on a node that have something to report. A node need not have any.
+func (q *inquiry) driversOfNode(node string) []*Finding {
+	all := q.drivers()
+	found := slices.Clone(all.unread.DependsOn)
+	for i := range all.Items {
+		if f := q.withNodePlugins(about("CSI driver "+all.Items[i].Name), &all.Items[i], node); !f.absent {
+			found = append(found, f.unlessOK())
+		}
+	}
+	return found
 }
 
 // unreadyPods explains the pods that are not ready. A flapping OSD's own pod would only hide the cause.
@@ -164,56 +181,119 @@ func unready(pods []corev1.Pod) (found []*corev1.Pod) {
 	return found
 }
 
-// lastWarning returns the message of an object's latest warning event, or "".
-func (q *inquiry) lastWarning(f *Finding, obj client.Object) string {
-	message, err := q.LastWarning(q.ctx, obj)
-	if err != nil {
-		f.needs(about("Kubernetes").is(Unknown, "%v", err))
-	}
-	return message
-}
-
 func (q *inquiry) pod(p *corev1.Pod) *Finding {
 	f := about("Pod "+p.Namespace+"/"+p.Name).is(OK, "%s", p.Status.Phase)
-	if q.memo[f.Subject] == true {
-		return f.is(Unknown, "depends on itself") // a daemon on a volume of its own cluster
-	}
 	f.title = podTitle(p)
-	q.memo[f.Subject] = true
-	defer delete(q.memo, f.Subject)
-	if plugin.PodTroubled(p) {
-		q.podProblem(f, p)
-	} else if !kube.PodEnded(p) {
-		f.needs(q.lostNode(p.Spec.NodeName))
+	if p.Status.Phase == corev1.PodSucceeded {
+		return f
 	}
-	for _, v := range p.Spec.Volumes {
-		if v.PersistentVolumeClaim != nil {
-			f.needs(q.pvc(p.Namespace, v.PersistentVolumeClaim.ClaimName, p.Spec.NodeName))
-		} else if v.Ephemeral != nil {
-			f.needs(q.pvc(p.Namespace, p.Name+"-"+v.Name, p.Spec.NodeName))
+
+	return q.unlessCircular(f, func() {
+		if plugin.PodTroubled(p) || p.DeletionTimestamp != nil {
+			q.podProblem(f, p)
+		} else {
+			q.readyPod(f, p)
+		}
+		for _, name := range pvcsOf(p) {
+			if !diagnose.Started(p) && !kube.PodEnded(p) {
+				f.needs(q.otherUser(f, p, name))
+			}
+			f.needs(q.pvc(p.Namespace, name, p.Spec.NodeName))
+		}
+	})
+}
+
+// readyPod adds what is wrong with a pod although it is ready.
+func (q *inquiry) readyPod(f *Finding, p *corev1.Pod) {
+	f.needs(q.lostNode(p.Spec.NodeName))
+	if !isCephDaemon(p) { // the daemon's own finding covers its last hour
+		f.needs(q.restarted(p))
+	}
+
+	i := slices.IndexFunc(p.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady })
+	if message := q.currentWarning(f, p, p.Status.Conditions[i].LastTransitionTime.Time); message != "" {
+		f.quotes(Warning, "Running, with a current warning", message, q.volumeOfPod(p, message), "if the application has errors, replace the pod")
+	}
+}
+
+func isCephDaemon(p *corev1.Pod) bool { return p.Labels["ceph_daemon_type"] != "" }
+
+// volumeOfPod describes the volume that a message about a pod names, or else the pod's first one.
+func (q *inquiry) volumeOfPod(p *corev1.Pod, message string) (chosen volume) {
+	for _, name := range pvcsOf(p) {
+		var pvc corev1.PersistentVolumeClaim
+		if _, found := q.get("PersistentVolumeClaim", p.Namespace, name, &pvc); !found {
+			continue
+		}
+		if v := q.volumeOfPVC(&pvc); chosen.PVC == "" || strings.Contains(message, `"`+v.PV+`"`) {
+			chosen = v
 		}
 	}
-	return f
+
+	// A Secret or ConfigMap can time out too, which says nothing about Ceph.
+	if strings.Contains(message, `for volume "`) && !strings.Contains(message, `"`+chosen.PV+`"`) {
+		chosen = volume{}
+	}
+	chosen.Namespace = p.Namespace
+	chosen.Pod = p.Name
+	chosen.Node = p.Spec.NodeName
+	return chosen
+}
+
+// startingPod explains a pod that is not ready, and whose status has no reason for that.
+func (q *inquiry) startingPod(f *Finding, p *corev1.Pod) {
+	events := q.events(f, p)
+	if p.Spec.NodeName != "" {
+		events = withoutReason(events, "FailedScheduling")
+	}
+	if diagnose.Started(p) { // so its volumes and its network are there
+		events = withoutReason(events, "FailedAttachVolume", "FailedMount", "FailedMapVolume", "FailedCreatePodSandBox")
+	}
+	message := plugin.LastWarning(events)
+	v := q.volumeOfPod(p, message)
+
+	var fallback string
+	switch {
+	case message == "" && q.Now().Sub(p.CreationTimestamp.Time) < time.Minute:
+		fallback = "wait a minute while it starts"
+	case diagnose.Started(p): // its log comes next
+	case p.Spec.NodeName == "":
+		fallback = "start the scheduler that the pod names, or remove its schedulingGates"
+	case message == "":
+		fallback = "a large image or a mount that hangs is reported only after minutes; if nothing is, restart the kubelet of node {node}"
+	case v.Driver != "":
+		fallback = "try another node, by cordoning {node} and deleting the pod; the driver's log has details: " +
+			"kubectl -n {driver namespace} logs -l app={driver}-nodeplugin --all-containers --prefix --tail=50"
+	default:
+		fallback = "try another node, by cordoning {node} and deleting the pod"
+	}
+	f.quotes(Problem, "created "+q.ago(p.CreationTimestamp.Time)+" and not ready", cmp.Or(message, "no failure is reported"), v, fallback)
+}
+
+// terminatingPod explains a pod that is being deleted. Its deletion timestamp is the end of its grace period.
+func (q *inquiry) terminatingPod(f *Finding, p *corev1.Pod) {
+	f.is(Problem, "terminating")
+	switch {
+	case q.Now().Sub(p.DeletionTimestamp.Time) < usualDelay:
+		f.do("wait for the end of its grace period")
+	case len(p.Finalizers) > 0:
+		f.is(Problem, "terminating, held by %s", kit.Few(p.Finalizers)).do("start the program that has set that finalizer")
+	default:
+		f.is(Problem, "terminating, but node %s does not stop it or does not unmount its volumes", p.Spec.NodeName).
+			do("let the node reach Ceph, so that it can write what is left; otherwise reboot it; " +
+				"do not delete the pod with --force, because it may still write")
+	}
 }
 
 func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 	diagnosis := diagnose.Inspect(p)
 	switch {
 	case p.DeletionTimestamp != nil:
-		f.is(Problem, "terminating").do("wait for its grace period; if it stays, its events say why: kubectl -n %s describe pod %s", p.Namespace, p.Name)
+		q.terminatingPod(f, p)
 	case diagnosis.Problem == "":
-		warning := q.lastWarning(f, p)
-		f.is(Problem, "created %s and not ready: %s", q.ago(p.CreationTimestamp.Time), cmp.Or(warning, "no failure is reported"))
-		switch {
-		case strings.Contains(warning, "MountVolume") && hanging.MatchString(warning):
-			f.do("let node %s reach %s", p.Spec.NodeName, cephPorts)
-		case warning == "" && q.Now().Sub(p.CreationTimestamp.Time) < time.Minute:
-			f.do("wait a minute while it starts")
-		case !diagnose.Started(p):
-			f.do("read its events: kubectl -n %s events --for pod/%s", p.Namespace, p.Name)
-		}
-	case p.Labels[names.ClusterLabel] == "" && !strings.Contains(p.Labels["app"], driverSuffix):
-		f.is(Problem, "%s", diagnosis.Problem) // the advice names fields of Ceph resources
+		q.startingPod(f, p)
+	case p.Spec.NodeName == "": // the scheduler's message may be about a volume
+		f.quotes(Problem, "is unschedulable", strings.TrimPrefix(diagnosis.Problem, "is unschedulable: "), q.volumeOfPod(p, ""), diagnosis.Remedy)
 	default:
 		f.is(Problem, "%s", diagnosis.Problem).advises(p.Namespace, diagnosis.Remedy)
 	}
@@ -221,8 +301,10 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 		f.do("read its log: kubectl -n %s logs %s --all-containers --ignore-errors", p.Namespace, p.Name)
 	}
 
-	if id := p.Labels[names.OSDIDLabel]; id != "" && diagnosis.Crashed {
-		q.explainOSDCrash(f, p)
+	if diagnosis.Crashed != "" {
+		q.explainCrash(f, p, diagnosis.Crashed)
+	}
+	if id := p.Labels[names.OSDIDLabel]; id != "" && diagnosis.Crashed != "" {
 		if disk := q.diskOfOSD(p.Namespace, id); disk != "" {
 			f.title += ", disk with " + disk
 		}
@@ -234,6 +316,8 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 		f.needs(q.node(p.Spec.NodeName, false).unlessOK())
 	case host == "" || !q.list(f, &nodes, client.MatchingLabels{corev1.LabelHostname: host}):
 		return
+	case len(nodes.Items) == 0 && p.Labels[names.ClusterLabel] == "":
+		f.needs(about("Node "+host).is(Problem, "does not exist").do("add it again, or change the nodeSelector in the pod's template"))
 	case len(nodes.Items) == 0:
 		f.needs(about("Node "+host).is(Problem, "does not exist").
 			do("add it again; if it is gone for good: kubectl castellan node remove %s", host))
@@ -249,42 +333,87 @@ func untoleratedTaint(node *corev1.Node, pod *corev1.Pod) *Finding {
 		if taint.Effect == corev1.TaintEffectPreferNoSchedule || podspec.Tolerates(pod.Spec.Tolerations, taint) {
 			continue
 		}
+		where := "the pod's template"
+		if pod.Labels[names.ClusterLabel] != "" {
+			where = "spec.placement.all of the CephCluster"
+		}
 		return about("Node "+node.Name).is(Problem, "has the taint %s, which the pod does not tolerate", taint.ToString()).
-			do("tolerate it in spec.placement.all of the CephCluster, or remove it: kubectl taint node %s %s:%s-", node.Name, taint.Key, taint.Effect)
+			do("tolerate it in %s, or remove it: kubectl taint node %s %s:%s-", where, node.Name, taint.Key, taint.Effect)
 	}
 	return nil
 }
 
-// deployment explains whether a Deployment has all its pods.
+// deployment explains whether a Deployment has all its pods, and whether they have its latest template.
 func (q *inquiry) deployment(namespace, name string) *Finding {
 	return once(q, "deployment "+namespace+"/"+name, func() *Finding {
 		var d appsv1.Deployment
 		f, found := q.get("Deployment", namespace, name, &d)
 		want := ptr.Deref(d.Spec.Replicas, 1)
 		ready := d.Status.ReadyReplicas
+		outdated := d.Status.Replicas - d.Status.UpdatedReplicas
 		switch {
 		case !found:
 			return f
 		case want == 0:
 			return q.stopped(f, &d)
-		case ready >= want:
+		case ready >= want && outdated <= 0:
 			return f.is(OK, "%d of %d pods ready", ready, want)
+		}
+
+		f.is(Problem, "%d of %d pods ready", ready, want)
+		if ready >= want {
+			f.is(Problem, "its rollout has not finished, and %d pods have the old template", outdated)
 		}
 		if denied := diagnose.Deployment(&d, nil); denied != "" {
 			f.reports(Problem, namespace, denied)
+		} else if d.Spec.Paused {
+			f.do("its rollout is paused: kubectl -n %s rollout resume deployment %s", namespace, name)
 		} else {
-			var pods corev1.PodList
-			q.list(f, &pods, client.InNamespace(namespace), client.MatchingLabels(d.Spec.Selector.MatchLabels))
-			list := unready(pods.Items)
+			list := slices.DeleteFunc(q.podsOf(f, &d), func(p *corev1.Pod) bool { return !plugin.PodTroubled(p) && p.DeletionTimestamp == nil })
 			slices.SortFunc(list, func(a, b *corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
-			list = list[:min(len(list), int(want-ready))] // a pod that is terminating may have been replaced
-			f.is(Problem, "%d of %d pods ready", ready, want).do("kubectl -n %s describe deployment %s", namespace, name).needs(follow(list, q.pod)...)
+			list = list[:min(len(list), max(int(want-ready), 1))] // a pod that is terminating may have been replaced
+			f.do("wait a few seconds for its new pods; if none appears, start Kubernetes' controller manager").needs(follow(list, q.pod)...)
 		}
 		if ready > 0 {
 			return f.tolerated()
 		}
 		return f
 	})
+}
+
+func (q *inquiry) podsOf(f *Finding, d *appsv1.Deployment) []*corev1.Pod {
+	selector, err := metav1.LabelSelectorAsSelector(d.Spec.Selector)
+	if err != nil {
+		return nil // the API server accepts no such selector
+	}
+	var pods corev1.PodList
+	q.list(f, &pods, client.InNamespace(d.Namespace), client.MatchingLabelsSelector{Selector: selector})
+	return pointers(pods.Items)
+}
+
+// deploymentAndVolumes explains a Deployment, and those of its ready pods that have PVCs. A pod stays ready while its I/O hangs.
+func (q *inquiry) deploymentAndVolumes(d *appsv1.Deployment) *Finding {
+	f := *q.deployment(d.Namespace, d.Name)
+	if f.State != OK {
+		return &f
+	}
+	f.DependsOn = slices.Clone(f.DependsOn)
+	return f.needs(follow(slices.DeleteFunc(q.podsOf(&f, d), func(p *corev1.Pod) bool { return !plugin.PodReady(p) || len(pvcsOf(p)) == 0 }), q.pod)...)
+}
+
+// deploymentOf returns the Deployment of a pod, or nil if there is none or it is unreadable.
+func (q *inquiry) deploymentOf(p *corev1.Pod) *appsv1.Deployment {
+	owner := metav1.GetControllerOf(p)
+	if owner == nil || owner.Kind != "ReplicaSet" {
+		return nil
+	}
+
+	var d appsv1.Deployment
+	name := strings.TrimSuffix(owner.Name, "-"+p.Labels[appsv1.DefaultDeploymentUniqueLabelKey])
+	if _, found := q.get("Deployment", p.Namespace, name, &d); !found {
+		return nil
+	}
+	return &d
 }
 
 // stopped advises starting a Deployment only if nothing else explains why it was stopped.
@@ -298,7 +427,7 @@ func (q *inquiry) stopped(f *Finding, d *appsv1.Deployment) *Finding {
 	case osdspec.Replacing(d.Annotations):
 		return f.is(Problem, "stopped for a replacement or removal").do("kubectl castellan -n %s osd replace status", d.Namespace)
 	case d.Annotations[names.MonRemovingAnnotation] != "":
-		return f.is(Problem, "stopped for a mon failover").do("see status.components.mon of the CephCluster")
+		return f.is(Problem, "stopped for a mon failover").do("wait while the operator replaces the mon; for the progress: kubectl castellan -n %s status", d.Namespace)
 	case kube.Skipped(d) || !maintenance.absent:
 		return f.is(Problem, "scaled to 0, possibly for a repair").do("finish the repair before you start it")
 	}

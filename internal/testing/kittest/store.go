@@ -476,7 +476,9 @@ func fieldsMatch(lo client.ListOptions, u *unstructured.Unstructured) (bool, err
 			have["involvedObject.uid"], _, _ = unstructured.NestedString(u.Object, "involvedObject", "uid")
 		}
 		if u.GetKind() == "Pod" {
-			have["status.podIP"], _, _ = unstructured.NestedString(u.Object, "status", "podIP")
+			for _, field := range []string{"status.podIP", "status.phase", "spec.nodeName"} {
+				have[field], _, _ = unstructured.NestedString(u.Object, strings.Split(field, ".")...)
+			}
 		}
 		if strings.HasPrefix(req.Field, "spec.") && u.GroupVersionKind().Group == "csi.ceph.io" { // the cache's indexes
 			have[req.Field], _, _ = unstructured.NestedString(u.Object, strings.Split(req.Field, ".")...)

@@ -1,0 +1,184 @@
+package diagnose
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/ceph/health"
+)
+
+// exits are the reasons for which a container ends at its start. A pattern is matched against each line of the log,
+// after a word for the program and a colon: the type of a Ceph daemon, "activate", "driver", "application" or "other".
+//
+// A cause comes before its consequences, because a daemon logs both. The texts are those of Ceph 20.2.4 and ceph-csi.
+var exits = []failure{
+	// The image and the node
+	when(`exec format error|no match for platform`,
+		"the image is for another CPU architecture", "change {image} to one that is built for the CPU architecture of node {node}"),
+	when(`CPU does not support|Illegal instruction|exit code 132$`,
+		"the node's CPU is too old for the image",
+		"change {image} to an image for older CPUs; if node {node} is a virtual machine, give it the host's CPU type instead"),
+	when(`is not a shared (or slave )?mount`,
+		"mounts cannot propagate between the pod and the node", "run mount --make-rshared / on node {node}, also at each boot, before its kubelet starts"),
+	when(`(secret|configmap) "[^"]*" not found|couldn't find key \S+ in (Secret|ConfigMap)`,
+		"a Secret or ConfigMap that it needs is missing or incomplete", "restore it, or correct its name in {metadata}"),
+	when(`pthread_create failed|Thread::try_create|Thread.cc.*FAILED ceph_assert\(ret == 0\)|can't start new thread`,
+		"it may not start more threads", "raise podPidsLimit in the kubelet's configuration of node {node} to 4096 or more"),
+	when(`Too many open files|too many open files`,
+		"it may not open more files",
+		"raise LimitNOFILE of the container runtime on node {node} to 1048576, and its sysctl fs.inotify.max_user_instances to 8192"),
+	when(`bad_alloc|Cannot allocate memory`, "it gets no more memory", "free memory on node {node}, or raise the memory in {resources}"),
+
+	// Applications
+	when(`^application: .*(No space left on device|no space left on device|Disk quota exceeded)`,
+		"its volume is probably full", "raise spec.resources.requests.storage of its PVC"),
+	when(`^application: .*(?i:read-only file system|input/output error|transport endpoint)`,
+		"its volume is probably read-only or broken, as after an outage of Ceph",
+		"unless the pod mounts it with readOnly, stop all pods that use the PVC on node {node}, so that it is mounted again"),
+	when(`^application: .*(lost\+found|exists but is not empty)`,
+		"it wants an empty directory, and a new ext4 volume has lost+found", "mount the volume with a subPath, and move any existing data there first"),
+	when(`^application: .*(?i:(mkdir|open|chown|chmod|touch|creat|writ|director|folder).*(permission denied|not permitted))`,
+		"its user probably may not write to its volume, which belongs to root", "set securityContext.fsGroup in the pod's template to the user's group"),
+
+	// The CSI drivers
+	when(`running modprobe args: \[(?P<module>[\w-]+)\]`,
+		"the node lacks a kernel module",
+		"install the kernel module {module} on node {node} and load it at boot; if the node needs no such volumes, exclude it with {placement}"),
+	when(`^driver: .*(flag provided but not defined|unknown flag|unrecognized feature gate)`,
+		"the image does not know one of its arguments", "use the chart's versions in {image}, or remove the argument from containerExtraArgs of the Driver"),
+	when(`^driver: .*missing domain labels`,
+		"the node lacks a topology label", "give node {node} each label in spec.nodePlugin.topology.domainLabels of the Driver"),
+	when(`^driver: .*is forbidden: User`,
+		"its ServiceAccount lacks a permission", "upgrade the chart ceph-csi-drivers, or apply the driver's file in deploy/csi/rbac"),
+	when(`^driver: .*(dial tcp \S+:6?443: |stopped leading|leader election lost)`,
+		"it does not reach the API server in time", "let the pods of node {node} reach the API server, through its network plugin, firewalls and NetworkPolicies"),
+	when(`^driver: .*(Registration process failed|Failed to connect to the CSI driver)`,
+		"the driver or the kubelet does not answer on its socket",
+		"set spec.nodePlugin.kubeletDirPath of the Driver to the --root-dir of the kubelet of node {node}; if it is right, restart that kubelet"),
+
+	// Settings
+	when(daemon+`(?i:error (reading|parsing) config|parse[_ ]error|unable to parse|unrecognized (arg|option))`,
+		"Ceph cannot read a setting", "correct that setting in ConfigMap rook-config-override or spec.cephConfig"),
+	when(`unable to find any IP(v[46])? address in networks|Failed to pick (public|cluster) address`,
+		"the node has no address in Ceph's network",
+		"give node {node} an address in that network, or correct spec.network.addressRanges and ipFamily, or public_network and cluster_network in Ceph's settings"),
+	when(`on disk data includes unsupported features|The disk uses features unsupported|recorded min_mon_release|not writeable with daemon features`,
+		"its data is of another Ceph release", "keep its data, and set {image} back to the release that last ran; Ceph cannot be downgraded"),
+
+	// Disks
+	when(`io_setup\(2\) failed`, "the node has no asynchronous I/O contexts left", "raise the sysctl fs.aio-max-nr on node {node} to 1048576"),
+	when(`is another ceph-osd still running|failed to lock \S*block|While lock file: `,
+		"another process has its store open", "delete no lock; stop the other pod or program on node {node} that has it open, which fuser names"),
+	when(`^osd: .*(enospc|ENOSPC|No space left)`,
+		"its disk is too full to start",
+		"wipe nothing, and stop the applications that write; enlarge its disk or PVC, or add OSDs until Ceph has all data without it, "+
+			"and only then replace it: kubectl castellan osd replace {id}"),
+	when(daemon+`(No space left|concerning levels of available storage)|^mon: exit code 28$`,
+		"its filesystem is nearly full",
+		"free space on the filesystem of spec.dataDirHostPath on node {node}, but delete nothing in that directory; or expand the daemon's PVC if it has one"),
+	when(`^osd: .*Input/output error`, "it cannot read or write its disk", "check the disk's cable and the kernel's log on node {node}; "+replaceDisk),
+	when(`^(mon|mgr|mds): .*(Input/output error|Read-only file system)`,
+		"it cannot read or write its directory", "check the daemon's disk and the kernel's log on node {node}"),
+	when(`open got: \((1|13)\)|(data directory|/var/(lib|log|run)/ceph).*(Permission denied|Operation not permitted)`,
+		"it may not open its disk or directory",
+		"with SELinux, set hostpathRequiresPrivileged in the chart rook-ceph; "+
+			"otherwise remove the udev rule or the Ceph package on node {node} that changes the owner, and delete the pod"),
+	when(`missing 'type' file|unable to open OSD superblock|monitor data directory at .* (does not exist|is empty)`,
+		"its directory has been emptied, or is not mounted",
+		"mount the filesystem of spec.dataDirHostPath on node {node} if it has one; then delete the pod, whose init containers check the directory again"),
+
+	// The daemon's place in the cluster
+	when(`must have been removed|removed from monmap`,
+		"the mon was removed from the monmap",
+		"keep its store, and leave it to the operator, which replaces it if the others have quorum; otherwise see docs/operations/mons.md"),
+	when(`osdmap says I am destroyed`, "the OSD was destroyed in Ceph", "keep its disk until all PGs are active+clean, and then follow the condition OSDsUp"),
+	when(`unable to update_crush_location|mon_cmd_maybe_osd_create fail`,
+		"the mons refuse its place in the CRUSH map",
+		"give the topology labels of node {node} values that no bucket of another type has, such as a zone that is named like a region"),
+	when(`unable to obtain rotating service keys`, "its tickets are not valid yet, or no longer", "synchronize the clock of node {node} with those of the mons"),
+	when(`type=key .*Malformed input`,
+		"its Ceph release cannot read its key", "set {image} back to a release that knows the key type aes256k"),
+	when(`handle_auth_bad_method|init authentication failed|unable to find a keyring|keyring not found`,
+		"the mons do not accept its key",
+		"wait a minute while the operator gives it Ceph's key, and then delete the pod if it still fails; "+
+			"after a restore of etcd, see docs/operations/key-rotation.md#after-restoring-an-etcd-snapshot"),
+	when(`failed to fetch mon config|authenticate timed out`,
+		"the mons do not answer it", "check that the mons have quorum, and that node {node} reaches them on "+health.MonPorts),
+
+	// Gateways
+	when(`failed to (use|add) ssl_(certificate|private_key)|no ssl_certificate configured`,
+		"it cannot use its certificate", "put a PEM certificate with its own unencrypted key into the Secret of spec.gateway.sslCertificateRef"),
+	when(`failed to load (zone|realm)|[Cc]annot find zone`,
+		"Ceph lacks the gateway's zone", "restore the pool .rgw.root if it was deleted, or apply the CephObjectRealm, CephObjectZoneGroup and CephObjectZone"),
+	when(`Initialization timeout, failed to initialize|Couldn't init storage provider|Recovery backend initialization failed|Failed to connect to cluster|`+
+		`Unable to connect to cluster`,
+		"its pools do not answer", "start the OSDs that are down, and let node {node} reach them on "+health.OSDPorts),
+	when(`^nfs: .*(Error while parsing|Error setting parameters|Errors found in configuration)`,
+		"Ganesha cannot read its configuration", "undo what was last added with ceph nfs cluster config set or ceph nfs export apply"),
+	when(`^mds: .*(MDCache|MDLog|Server|journal|InoTable|SessionMap)\.cc.*(FAILED ceph_assert|ceph_abort)`,
+		"it has met metadata that it cannot process",
+		"reset no journal, and stop the clients; try the latest patch release in {image}; "+
+			"before any repair, export the journal as in https://docs.ceph.com/en/latest/cephfs/disaster-recovery-experts/"),
+}
+
+const (
+	// daemon begins a pattern that applies only to Ceph's daemons.
+	daemon      = `^(?:mon|mgr|osd|mds|rgw|nfs|rbd-mirror|fs-mirror|nvmeof): .*`
+	replaceDisk = "if the disk has failed, replace it: kubectl castellan osd replace {id}"
+)
+
+// Exit looks for a known reason in what a container of a pod has logged before it ended. It returns the cause, followed
+// by the line that shows it, and the remedy. Both are "" if there is none.
+func Exit(p *corev1.Pod, container, log string) (cause, remedy string) {
+	program := programOf(p, container)
+	lines := strings.Split(log, "\n")
+	for _, row := range exits {
+		for _, line := range lines {
+			match := row.pattern.FindStringSubmatch(program + ": " + line)
+			if match == nil {
+				continue
+			}
+			remedy = expandForPod(p, container, row.remedy)
+			if i := row.pattern.SubexpIndex("module"); i > 0 {
+				remedy = strings.ReplaceAll(remedy, "{module}", match[i])
+			}
+			return row.cause + ": " + quote(line), remedy
+		}
+	}
+	return "", ""
+}
+
+// programOf returns the word for a container in the patterns of exits.
+func programOf(p *corev1.Pod, container string) string {
+	hasPVC := slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil || v.Ephemeral != nil })
+	switch app := p.Labels["app"]; {
+	case container == "activate":
+		return container
+	case strings.Contains(app, ".csi.ceph.com-"):
+		return "driver"
+	case hasPVC && !strings.HasPrefix(app, "rook-"):
+		return "application"
+	}
+	return cmp.Or(p.Labels["ceph_daemon_type"], "other")
+}
+
+// expandForPod replaces the names in braces in a remedy for a container.
+func expandForPod(p *corev1.Pod, container, remedy string) string {
+	f := containerFields(p, container)
+	return strings.NewReplacer(
+		"{node}", p.Spec.NodeName, "{id}", p.Labels["ceph_daemon_id"],
+		"{image}", f.image, "{resources}", f.resources, "{placement}", f.placement, "{metadata}", f.metadata,
+	).Replace(remedy)
+}
+
+// volatile matches the colors in a line of Ceph's log, and the addresses that differ with each start.
+var volatile = regexp.MustCompile("\x1b\\[[\\d;]*m|0x[0-9a-f]{12} ")
+
+// quote returns a line of a log as a message shows it.
+func quote(line string) string {
+	return clean(volatile.ReplaceAllString(logPrefix.ReplaceAllString(line, ""), ""))
+}

@@ -1,0 +1,193 @@
+package diagnose
+
+import (
+	"cmp"
+	"flag"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/test/lib/guide"
+)
+
+var update = flag.Bool("update", false, "write the generated sections of docs/reference/failures.md")
+
+const stage = `MountVolume.MountDevice failed for volume "pvc-1" : `
+
+// unabridged expands a message of testdata.
+var unabridged = strings.NewReplacer(
+	"PROVISION ", `failed to provision volume with StorageClass "fast": `,
+	"ATTACH ", `AttachVolume.Attach failed for volume "pvc-1" : `,
+	"STAGE ", stage,
+	"PUBLISH ", `MountVolume.SetUp failed for volume "pvc-1" : `,
+	"MAP ", stage+"rpc error: code = Internal desc = rbd: map failed with error an error (exit status 1) occurred while running rbd args: "+
+		"[--id csi-rbd-node -m 10.96.0.7:3300 --keyfile=***stripped*** map replicapool/csi-vol-1 --device-type krbd --options noudev], "+
+		"rbd error output: rbd: sysfs write failed\n",
+	"MOUNT ", stage+"rpc error: code = Internal desc = an error (exit status 32) occurred while running mount args: "+
+		"[-t ceph 10.96.0.7:3300:/volumes/csi/csi-vol-1/2 /globalmount -o name=csi-cephfs-node,secretfile=/tmp/csi/keys/keyfile-1,mds_namespace=myfs,_netdev] "+
+		"stderr: unable to get monitor info from DNS SRV with service name: ceph-mon\n"+
+		"2027-01-02T10:00:00.000+0000 7f2a -1 failed for service _ceph-mon._tcp\n",
+	"LOG ", "debug 2027-01-02T10:00:00.000+0000 7f514a6b9cc0 ",
+	`\n`, "\n", "«", "", "»", "",
+)
+
+// examples returns the lines of a file in testdata, without its comments.
+func examples(t *testing.T, name string) []string {
+	text, err := os.ReadFile("testdata/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return line == "" || strings.HasPrefix(line, "# ") })
+}
+
+// marked returns the part of a message that the reference shows.
+func marked(message string) string {
+	if part := regexp.MustCompile(`«(.*)»`).FindStringSubmatch(message); part != nil {
+		return "`" + part[1] + "`"
+	}
+	return ""
+}
+
+// requireExamples fails for each row of a table whose cause no example has given.
+func requireExamples(t *testing.T, page string, table []failure) {
+	for _, row := range table {
+		if !strings.Contains(page, Volume{}.Expand(row.cause)) {
+			t.Errorf("no example in testdata has the cause %q", row.cause)
+		}
+	}
+}
+
+func TestVolumeMessages(t *testing.T) {
+	var page strings.Builder
+	for _, line := range examples(t, "messages.txt") {
+		if step, isHeading := strings.CutPrefix(line, "## "); isHeading {
+			page.WriteString("\n### Messages: " + strings.ToLower(step) + "\n\n| The message contains | Drivers | Cause | Remedy |\n|---|---|---|---|\n")
+			continue
+		}
+
+		drivers, abridged, _ := strings.Cut(line, " | ")
+		message := unabridged.Replace(abridged)
+		var v Volume
+		if drivers != "None" {
+			v.Driver = "DRIVER"
+		}
+		if strings.Contains(message, "pvc-1") && !strings.HasPrefix(abridged, "PROVISION") {
+			v.PV = "PV"
+		}
+
+		cause, remedy := v.Explain(message)
+		if cause == "" || remedy == "" || regexp.MustCompile(`\{[a-z ]+\}`).MatchString(cause+remedy) {
+			t.Errorf("Explain(%q) = %q, %q, want a cause and a remedy without placeholders", message, cause, remedy)
+		}
+		if !strings.Contains(page.String(), "| "+marked(abridged)+" | "+drivers+" | "+cause) {
+			page.WriteString(guide.Row(marked(abridged), drivers, cause, remedy))
+		}
+	}
+
+	requireExamples(t, page.String(), slices.Concat(kubernetesFailures, driverFailures))
+	guide.Failures.Generated(t, "messages", page.String(), *update)
+}
+
+func TestTimeoutOfAnotherDriverIsNotAboutCeph(t *testing.T) {
+	if cause, _ := (Volume{}).Explain(stage + "context deadline exceeded"); cause != "" {
+		t.Errorf("the cause is %q, want none", cause)
+	}
+}
+
+func TestExits(t *testing.T) {
+	var page strings.Builder
+	page.WriteString("\n| The log contains | Example | Cause | Remedy |\n|---|---|---|---|\n")
+	for _, line := range examples(t, "exits.txt") {
+		fields := strings.SplitN(line+" ", " | ", 3)
+		program, code, log := fields[0], fields[1], strings.TrimSpace(fields[2])
+		exitCode, _ := strconv.Atoi(code)
+
+		p := &corev1.Pod{Status: ended(int32(exitCode), "Error", unabridged.Replace(log))}
+		if exitCode == 0 { // the kubelet could not create the container
+			p.Status = waiting("CreateContainerError", unabridged.Replace(log))
+		}
+		p.Status.ContainerStatuses[0].Name = program
+		p.Spec.NodeName = "NODE"
+		switch program {
+		case "driver":
+			p.Labels = map[string]string{"app": "rbd.csi.ceph.com-nodeplugin"}
+		case "application":
+			p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}}}
+		default:
+			p.Labels = map[string]string{"app": "rook-ceph-" + program, "ceph_daemon_type": program, "ceph_daemon_id": "ID"}
+		}
+
+		d := Inspect(p)
+		_, explained, _ := strings.Cut(d.Problem, ", because ")
+		cause, _, _ := strings.Cut(explained, ": ")
+		if cause == "" || d.Remedy == "" || strings.Contains(d.Remedy, "{") || strings.Contains(d.Problem, "2027-") || strings.Contains(d.Problem, "0x") {
+			t.Errorf("%s: the diagnosis is %q, want a cause and a remedy, without placeholders, times and addresses", line, d)
+		}
+		page.WriteString(guide.Row(cmp.Or(marked(log), "Nothing, and the exit code is "+code), program, cause, d.Remedy))
+	}
+
+	requireExamples(t, page.String(), exits)
+	guide.Failures.Generated(t, "exits", page.String(), *update)
+}
+
+func TestParameters(t *testing.T) {
+	const valid = `clusterID=c pool=p fsName=f nfsCluster=n server=s dataPool=d volumeNamePrefix=v- encrypted=true encryptionType=file backingSnapshot=false
+		imageFeatures=layering,fast-diff,object-map,deep-flatten,exclusive-lock objectSize=4194304 secTypes=sys,krb5i csi.storage.k8s.io/fstype=xfs
+		mapOptions=krbd:crush_location=zone:a;nbd:try-netlink unmapOptions=force csi.storage.k8s.io/node-stage-secret-namespace=n unknown=ignored`
+
+	// Each change is "name=value", or only a name to remove it. It makes one parameter bad.
+	refused := map[string]bool{}
+	for driver, changes := range map[csiv1.DriverType]map[string]string{
+		csiv1.RBDDriver: {
+			"": "", "mounter=rbd-nbd imageFeatures=layering,exclusive-lock,journaling": "", `pool topologyConstrainedPools=[{"poolName":"a"}]`: "",
+			"clusterID": "clusterID", "pool": "pool", "dataPool=": "dataPool", "topologyConstrainedPools=a,b": "topologyConstrainedPools",
+			"imageFeatures=layering,fast-diff": "imageFeatures", "imageFeatures=striping": "imageFeatures", "imageFeatures=": "imageFeatures",
+			"imageFeatures=exclusive-lock,journaling": "imageFeatures", "stripeUnit=4096": "stripeCount", "stripeUnit=4k stripeCount=8": "stripeUnit",
+			"objectSize=3000": "objectSize", "mapOptions=crush_location=zone:a": "mapOptions", "unmapOptions=rbd:force": "unmapOptions",
+			"csi.storage.k8s.io/fstype=ntfs": "csi.storage.k8s.io/fstype", "encryptionType=luks": "encryptionType", "encrypted=yes": "encrypted",
+			"volumeNamePrefix=": "volumeNamePrefix", "csi.storage.k8s.io/fsType=ext4": "csi.storage.k8s.io/fsType",
+		},
+		csiv1.CephFSDriver: {"pool server": "", "fsName": "fsName", "mounter=rbd-nbd": "mounter", "backingSnapshot=no": "backingSnapshot"},
+		csiv1.NFSDriver:    {"pool": "", "nfsCluster": "nfsCluster", "server": "server", "secTypes=kerberos": "secTypes"},
+	} {
+		for change, want := range changes {
+			all := parameters{}
+			for _, setting := range strings.Fields(valid + " " + change) {
+				name, value, isSet := strings.Cut(setting, "=")
+				all[name] = value
+				if !isSet {
+					delete(all, name)
+				}
+			}
+
+			var got []string
+			for _, bad := range Parameters(driver, all) {
+				got = append(got, bad.Name)
+			}
+			if strings.Join(got, " ") != want {
+				t.Errorf("%s with %q: the bad parameters are %q, want %q", driver, change, got, want)
+			}
+			refused[want] = true
+		}
+	}
+
+	var page strings.Builder
+	page.WriteString("\n| Parameter | Drivers | Must be |\n|---|---|---|\n")
+	for _, p := range classParameters {
+		if !refused[p.name] {
+			t.Errorf("no case has a bad value for %s", p.name)
+		}
+		var drivers []string
+		for _, d := range p.drivers {
+			drivers = append(drivers, string(d))
+		}
+		page.WriteString(guide.Row("`"+p.name+"`", strings.Join(drivers, ", "), p.expected))
+	}
+	guide.Failures.Generated(t, "parameters", page.String(), *update)
+}

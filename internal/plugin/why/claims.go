@@ -1,0 +1,471 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// selectedNodeAnnotation is set by the scheduler once a PVC of a class with WaitForFirstConsumer is to be provisioned.
+const selectedNodeAnnotation = "volume.kubernetes.io/selected-node"
+
+// pvc explains a PVC that is mounted on node, or nowhere if that is "".
+func (q *inquiry) pvc(namespace, name, node string) *Finding {
+	var pvc corev1.PersistentVolumeClaim
+	f, found := q.get("PersistentVolumeClaim", namespace, name, &pvc)
+	if f.absent {
+		f.Remedy = "if it was deleted by mistake, see " + names.DocsURL + deletedByMistake + "; otherwise create it, or correct the name that refers to it"
+	}
+	if !found {
+		return f
+	}
+
+	return q.unlessCircular(f, func() {
+		v := q.volumeOfPVC(&pvc)
+		v.Node = node
+		switch {
+		case pvc.DeletionTimestamp != nil:
+			q.deletedPVC(f, &pvc, v)
+		case pvc.Status.Phase == corev1.ClaimLost:
+			f.is(Problem, "Lost: its PersistentVolume %s was deleted, or belongs to another PVC", pvc.Spec.VolumeName).
+				do("keep the PVC, because the data may still be in Ceph, and create the PersistentVolume again as in %soperations/troubleshooting.md#a-pvc-is-lost",
+					names.DocsURL)
+		case pvc.Status.Phase == corev1.ClaimBound:
+			q.boundPVC(f, &pvc, v)
+		case pvc.Spec.VolumeName != "":
+			q.unboundPVC(f, &pvc, v)
+		default:
+			q.pendingPVC(f, &pvc, v)
+		}
+	})
+}
+
+// pvcAndPods explains a PVC, and the pods that use it and do not start. A volume that is Bound may still not mount.
+func (q *inquiry) pvcAndPods(namespace, name string) *Finding {
+	f := q.pvc(namespace, name, "")
+	if f.State == Problem || f.State == Unknown {
+		return f
+	}
+
+	stuck := slices.DeleteFunc(q.podsUsing(f, namespace, name), func(p *corev1.Pod) bool { return !q.stuckStarting(p) })
+	if len(stuck) == 0 {
+		return f
+	}
+
+	// Each pod has the PVC again, as its own node sees it.
+	return about(f.Subject).is(Problem, "%s, and a pod that uses it does not start", f.Message).needs(follow(stuck, q.pod)...)
+}
+
+// stuckStarting reports whether a pod has waited unusually long for its first container.
+func (q *inquiry) stuckStarting(p *corev1.Pod) bool {
+	return !diagnose.Started(p) && !kube.PodEnded(p) && q.Now().Sub(p.CreationTimestamp.Time) > usualDelay
+}
+
+// podsUsing returns the pods that name a PVC, including those that have ended.
+func (q *inquiry) podsUsing(f *Finding, namespace, pvc string) (users []*corev1.Pod) {
+	all := once(q, "all pods "+namespace, func() (found podList) {
+		var list corev1.PodList
+		q.list(&found.unread, &list, client.InNamespace(namespace), kube.WithEndedPods{})
+		for i := range list.Items {
+			found.pods = append(found.pods, &list.Items[i])
+		}
+		return found
+	})
+
+	f.needs(all.unread.DependsOn...)
+	return slices.DeleteFunc(slices.Clone(all.pods), func(p *corev1.Pod) bool { return !slices.Contains(pvcsOf(p), pvc) })
+}
+
+// pvcsOf returns the names of a pod's PVCs.
+func pvcsOf(p *corev1.Pod) (pvcs []string) {
+	for _, v := range p.Spec.Volumes {
+		if v.PersistentVolumeClaim != nil {
+			pvcs = append(pvcs, v.PersistentVolumeClaim.ClaimName)
+		} else if v.Ephemeral != nil {
+			pvcs = append(pvcs, p.Name+"-"+v.Name)
+		}
+	}
+	return pvcs
+}
+
+func classOf(pvc *corev1.PersistentVolumeClaim) string {
+	return cmp.Or(pvc.Annotations[corev1.BetaStorageClassAnnotation], ptr.Deref(pvc.Spec.StorageClassName, ""))
+}
+
+func isBlock(mode *corev1.PersistentVolumeMode) bool {
+	return ptr.Deref(mode, corev1.PersistentVolumeFilesystem) == corev1.PersistentVolumeBlock
+}
+
+// pendingPVC explains a PVC that waits for a new volume.
+func (q *inquiry) pendingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v volume) {
+	if v.Class == "" {
+		remedy := "create the PersistentVolume that it is meant for, or recreate the PVC with a StorageClass"
+		if pvc.Spec.StorageClassName == nil { // only then may the field still be set
+			remedy = "make a StorageClass the default, or give the PVC one: kubectl -n {namespace} patch pvc {pvc} -p " +
+				`'{"spec":{"storageClassName":"` + cmp.Or(q.classFor(f, pvc), "CLASS") + `"}}'`
+		}
+		f.is(Problem, "Pending: it has no StorageClass").do("%s", v.forUser(remedy))
+		return
+	}
+
+	// No repair of a class helps a PVC that needs another kind of class.
+	if needed, why := neededDriver(pvc); v.kind != "" && needed != "" && (needed == csiv1.RBDDriver) != v.isBlockDriver() {
+		remedy := "create such a class as in docs/guides/file-storage.md or docs/guides/block-storage.md, and recreate the PVC with it"
+		if other := q.classFor(f, pvc); other != "" {
+			remedy = "recreate the PVC, which has no data yet, with storageClassName " + other
+		}
+		f.is(Problem, "Pending: %s, and StorageClass %s has the driver %s", why, v.Class, v.Driver).do("%s", v.forUser(remedy))
+		return
+	}
+
+	f.needs(q.class(v.Class), q.source(pvc))
+	if q.awaitsConsumer(pvc) {
+		f.is(Warning, "Pending until a pod that uses it is scheduled").do("create that pod, without setting its nodeName").blockedByDependencies()
+		return
+	}
+
+	events := q.events(f, pvc)
+	message := plugin.LastWarning(events)
+	fallback := "recreate the PVC with a class that is known to work, such as those of docs/guides/block-storage.md, " +
+		"and add your own settings one by one; the driver's log has details: {controller log}"
+	switch {
+	case v.Driver == "":
+		fallback = "the provisioner of StorageClass {class} is not one of Ceph's; start it, or correct its name {where}"
+	case message != "":
+	case q.Now().Sub(pvc.CreationTimestamp.Time) < usualDelay:
+		fallback = "wait a few seconds while its volume is created"
+	case len(withReason(events, "Provisioning")) > 0: // a provisioner that hangs says no more until its timeout of 150 s
+		fallback = diagnose.ControllerHangsRemedy
+	default:
+		message = "the provisioner has not begun to work on it"
+		fallback = "let the driver's controller pods reach the API server, with the RBAC of the chart ceph-csi-drivers; then restart them: {restart controller}"
+	}
+	f.quotes(Problem, "Pending", message, v, fallback)
+}
+
+func (q *inquiry) awaitsConsumer(pvc *corev1.PersistentVolumeClaim) bool {
+	class, _ := q.storageClass(classOf(pvc))
+	return class != nil && ptr.Deref(class.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer &&
+		pvc.Annotations[selectedNodeAnnotation] == ""
+}
+
+// neededDriver returns the only kind of driver that can serve a PVC, and why. It returns "" if any kind will do.
+func neededDriver(pvc *corev1.PersistentVolumeClaim) (csiv1.DriverType, string) {
+	switch {
+	case isBlock(pvc.Spec.VolumeMode):
+		return csiv1.RBDDriver, "a raw block device needs an RBD class"
+	case slices.Contains(pvc.Spec.AccessModes, corev1.ReadWriteMany):
+		return csiv1.CephFSDriver, "a shared filesystem (ReadWriteMany) needs a CephFS class"
+	}
+	return "", ""
+}
+
+// classFor returns a Ceph StorageClass that can serve a PVC, or "".
+func (q *inquiry) classFor(f *Finding, pvc *corev1.PersistentVolumeClaim) string {
+	needed, _ := neededDriver(pvc)
+	var classes storagev1.StorageClassList
+	q.list(f, &classes)
+	for _, class := range classes.Items {
+		if driverType(class.Provisioner) == cmp.Or(needed, csiv1.RBDDriver) {
+			return class.Name
+		}
+	}
+	return ""
+}
+
+// source explains the snapshot or PVC that a new volume is copied from. It returns nil if there is none.
+func (q *inquiry) source(pvc *corev1.PersistentVolumeClaim) *Finding {
+	switch source := ptr.Deref(pvc.Spec.DataSource, corev1.TypedLocalObjectReference{}); source.Kind {
+	case "VolumeSnapshot":
+		return q.snapshot(pvc.Namespace, source.Name)
+	case "PersistentVolumeClaim":
+		return q.pvc(pvc.Namespace, source.Name, "")
+	}
+	return nil
+}
+
+// unboundPVC explains a PVC that names a PersistentVolume, and is not bound to it.
+func (q *inquiry) unboundPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v volume) {
+	pv, _ := q.persistentVolume(pvc.Spec.VolumeName)
+	if pv == nil {
+		f.is(Problem, "Pending").needs(q.pv(pvc.Spec.VolumeName, v))
+		return
+	}
+
+	owner := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
+	sameName := owner.Namespace == pvc.Namespace && owner.Name == pvc.Name
+	taken := owner.Name != "" && (!sameName || (owner.UID != "" && owner.UID != pvc.UID))
+	switch field, value := mismatch(pvc, pv); {
+	case taken && pv.Status.Phase == corev1.VolumeBound:
+		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
+			do("use that PVC, or recreate this one without spec.volumeName to get a new volume")
+	case taken:
+		f.is(Problem, "Pending: PersistentVolume %s is still reserved for the earlier PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
+			do(`to give this PVC the data of that one: kubectl patch pv %s -p `+
+				`'{"spec":{"claimRef":{"namespace":"%s","name":"%s","uid":null,"resourceVersion":null}}}'`, pv.Name, pvc.Namespace, pvc.Name)
+	case field != "":
+		f.is(Problem, "Pending: its %s does not fit PersistentVolume %s", field, pv.Name).
+			do("recreate the PVC, which is not bound yet, with the %s %s", field, value)
+	default:
+		f.is(Warning, "Pending").do("wait a few seconds while Kubernetes binds it").needs(q.pv(pv.Name, v)).blockedByDependencies()
+	}
+}
+
+// mismatch returns the field that keeps a PVC from being bound to a volume, with the volume's value, or "".
+func mismatch(pvc *corev1.PersistentVolumeClaim, pv *corev1.PersistentVolume) (field, value string) {
+	switch {
+	case classOf(pvc) != pv.Spec.StorageClassName:
+		return "storageClassName", fmt.Sprintf("%q", pv.Spec.StorageClassName)
+	case pvc.Spec.Resources.Requests.Storage().Cmp(*pv.Spec.Capacity.Storage()) > 0:
+		return "size", pv.Spec.Capacity.Storage().String()
+	case isBlock(pvc.Spec.VolumeMode) != isBlock(pv.Spec.VolumeMode):
+		return "volumeMode", string(ptr.Deref(pv.Spec.VolumeMode, corev1.PersistentVolumeFilesystem))
+	case slices.ContainsFunc(pvc.Spec.AccessModes, func(m corev1.PersistentVolumeAccessMode) bool { return !slices.Contains(pv.Spec.AccessModes, m) }):
+		return "accessModes", fmt.Sprint(pv.Spec.AccessModes)
+	}
+	return "", ""
+}
+
+// boundPVC explains a PVC that has a volume.
+func (q *inquiry) boundPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v volume) {
+	f.is(OK, "Bound")
+	v.growing = lacksSize(pvc)
+	f.needs(q.pv(pvc.Spec.VolumeName, v))
+
+	if v.growing {
+		q.growingPVC(f, pvc, v)
+	} else if modify := pvc.Status.ModifyVolumeStatus; modify != nil {
+		message := plugin.LastWarning(withReason(q.events(f, pvc), "VolumeModifyFailed"))
+		f.quotes(Warning, "Bound, but lacks the VolumeAttributesClass "+modify.TargetVolumeAttributesClassName, message, v,
+			"create that class with parameters that the driver knows, or set spec.volumeAttributesClassName back")
+	} else if message := q.currentWarning(f, pvc, time.Time{}); message != "" {
+		f.quotes(Warning, "Bound, with a current warning", message, v, "if applications have errors, restart the pods that use the PVC, which mounts it again")
+	}
+}
+
+// lacksSize reports whether a bound PVC is smaller than it asks for.
+func lacksSize(pvc *corev1.PersistentVolumeClaim) bool {
+	return pvc.Spec.Resources.Requests.Storage().Cmp(*pvc.Status.Capacity.Storage()) > 0
+}
+
+// growingPVC explains a PVC that is smaller than it asks for. The controller plugin grows the volume first, and then
+// the node grows the filesystem in it.
+func (q *inquiry) growingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v volume) {
+	what := fmt.Sprintf("has %s of the requested %s", pvc.Status.Capacity.Storage(), pvc.Spec.Resources.Requests.Storage())
+	conditions := map[corev1.PersistentVolumeClaimConditionType]string{}
+	for _, c := range pvc.Status.Conditions {
+		conditions[c.Type] = c.Message
+	}
+
+	pv, _ := q.persistentVolume(pvc.Spec.VolumeName)
+	if pv == nil || pv.Spec.Capacity.Storage().Cmp(*pvc.Spec.Resources.Requests.Storage()) < 0 {
+		message := cmp.Or(conditions[corev1.PersistentVolumeClaimControllerResizeError], plugin.LastWarning(withReason(q.events(f, pvc), "VolumeResizeFailed")))
+		switch {
+		case v.Driver == "":
+			f.quotes(Problem, what, message, v, "start or repair the resizer of the volume's driver, which is not one of Ceph's")
+		case message == "":
+			f.is(Warning, "%s", what).do("%s", v.forUser("wait a minute while it grows; if it does not, "+diagnose.ControllerHangsRemedy)).blockedByDependencies()
+		default:
+			f.quotes(Problem, what, message, v, "lower the request to a size just above the present one; the driver's log has details: {controller log}")
+		}
+		return
+	}
+
+	what += ", because its filesystem has not grown yet"
+	running := slices.DeleteFunc(q.podsUsing(f, pvc.Namespace, pvc.Name), kube.PodEnded)
+	if len(running) == 0 {
+		f.is(Warning, "%s", what).do("start a pod that uses the PVC: the filesystem grows when it is mounted")
+		return
+	}
+
+	v.Node = running[0].Spec.NodeName
+	const remount = "stop the pods that use the PVC, and start them again: the filesystem also grows when it is mounted"
+	failures := withReason(q.events(f, running[0]), "VolumeResizeFailed", "FileSystemResizeFailed")
+	if message := cmp.Or(conditions[corev1.PersistentVolumeClaimNodeResizeError], plugin.LastWarning(failures)); message != "" {
+		f.quotes(Problem, what, message, v, remount)
+	} else {
+		f.is(Warning, "%s", what).do("wait two minutes for the kubelet; if it does not grow, %s", remount)
+	}
+}
+
+// deletedByMistake is the guide to keeping the data of a deleted PVC.
+const deletedByMistake = "operations/troubleshooting.md#a-pvc-was-deleted-by-mistake"
+
+// keepData begins the remedy for a deletion that is yet to destroy a volume's data. It is for volume.forUser.
+const keepData = `if the PVC was deleted by mistake, first keep its data with kubectl patch pv {pv} -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}', ` +
+	"and see docs/" + deletedByMistake + "; otherwise "
+
+// deletedPVC explains what holds a PVC that is being deleted.
+func (q *inquiry) deletedPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v volume) {
+	if slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer) {
+		f.is(Problem, "deleted, and held for its data").do("recreate it, or replace its OSD: see " + names.DocsURL + "guides/osds-on-pvcs.md")
+		return
+	}
+
+	// Kubernetes also counts the pods that have ended.
+	var users []string
+	for _, p := range q.podsUsing(f, pvc.Namespace, pvc.Name) {
+		if p.Spec.NodeName != "" {
+			users = append(users, p.Name)
+		}
+	}
+
+	holder := "the finalizer " + kit.Few(pvc.Finalizers)
+	remedy := "start the program that has set that finalizer"
+	switch {
+	case len(users) > 0:
+		holder = "pod " + kit.Few(users)
+		remedy = "delete those pods, or the workloads that create them"
+	case slices.Contains(pvc.Finalizers, "snapshot.storage.kubernetes.io/pvc-as-source-protection"):
+		holder = "a snapshot of it that is not ready"
+		remedy = "let that snapshot finish, or delete it; to find it: kubectl -n {namespace} get volumesnapshots"
+	case slices.Contains(pvc.Finalizers, "provisioner.storage.kubernetes.io/cloning-protection"):
+		holder = "a clone of it that is not bound"
+		remedy = "let that clone finish, or delete it; to find it: kubectl -n {namespace} get pvc"
+	case slices.Contains(pvc.Finalizers, names.UndeleteFinalizer):
+		f.needs(q.operator(q.home(cmp.Or(v.cluster, pvc.Namespace))).unlessOK())
+		remedy = "give the operator its permissions for volumes again, as in docs/guides/undelete.md#what-can-go-wrong"
+	}
+	if v.PV != "" {
+		remedy = keepData + remedy
+	}
+	f.is(Problem, "deleted, and held by %s", holder).do("%s", v.forUser(remedy))
+}
+
+// otherUser explains the pod that holds a PVC which only one node or pod may use, for a pod that has not started. It returns
+// nil if there is none. The event about this is sent only once, and expires.
+func (q *inquiry) otherUser(f *Finding, p *corev1.Pod, name string) *Finding {
+	var pvc corev1.PersistentVolumeClaim
+	if _, found := q.get("PersistentVolumeClaim", p.Namespace, name, &pvc); !found {
+		return nil // the PVC's own finding says so
+	}
+	pv, _ := q.persistentVolume(pvc.Spec.VolumeName)
+	if pv == nil || slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany) || slices.Contains(pv.Spec.AccessModes, corev1.ReadOnlyMany) {
+		return nil
+	}
+
+	onePod := slices.Contains(pvc.Spec.AccessModes, corev1.ReadWriteOncePod)
+	for _, other := range q.podsUsing(f, p.Namespace, name) {
+		elsewhere := p.Spec.NodeName != "" && other.Spec.NodeName != p.Spec.NodeName
+		conflicts := other.Name != p.Name && (onePod || elsewhere)
+		if !conflicts || !diagnose.Started(other) || kube.PodEnded(other) {
+			continue
+		}
+
+		// A pod that is stuck on its way out, or on a node that is down, has a cause of its own.
+		var node corev1.Node
+		_, found := q.get("Node", "", other.Spec.NodeName, &node)
+		held := about("PersistentVolume "+pv.Name).is(Problem, "is %s, and pod %s uses it on node %s", pv.Spec.AccessModes[0], other.Name, other.Spec.NodeName)
+		held.title = "PVC " + p.Namespace + "/" + name
+		switch {
+		case found && !kube.NodeReady(&node):
+			return nil // see attachments
+		case other.DeletionTimestamp != nil:
+			return held.needs(q.pod(other))
+		case found:
+			held.Message += ", which is healthy"
+		}
+		return held.do("%s", q.sharingRemedy(p, other, onePod))
+	}
+	return nil
+}
+
+// sharingRemedy is for two pods that want a volume which only one of them can have.
+func (q *inquiry) sharingRemedy(p, other *corev1.Pod, onePod bool) string {
+	const shared = "for a volume that several nodes share, use a ReadWriteMany PVC of a CephFS class"
+	d, ofOther := q.deploymentOf(p), q.deploymentOf(other)
+	sameDeployment := d != nil && ofOther != nil && d.Name == ofOther.Name
+	switch {
+	case sameDeployment && ptr.Deref(d.Spec.Replicas, 1) > 1:
+		return fmt.Sprintf("all replicas of Deployment %s have the same PVC; for one volume each, use a StatefulSet, and %s; "+
+			"until then, run one replica: kubectl -n %s scale deployment %[1]s --replicas=1", d.Name, shared, d.Namespace)
+	case sameDeployment:
+		return fmt.Sprintf("a rolling update keeps the old pod until the new one is ready, so give the Deployment the strategy Recreate, also in its manifest: "+
+			`kubectl -n %s patch deployment %s -p '{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}'`, d.Namespace, d.Name)
+	case onePod:
+		return "stop pod " + other.Name + " first; " + shared
+	}
+	return "run this pod on node " + other.Spec.NodeName + " too, or stop pod " + other.Name + " first; " + shared
+}
+
+// stuckPVCs warns of the PVCs of a cluster that do not get, mount, grow or release their volume. It explains them only
+// if explain is set.
+func (q *inquiry) stuckPVCs(namespace string, explain bool) *Finding {
+	f := about("PVCs")
+	var starting corev1.PodList
+	err := q.Client.List(q.ctx, &starting, client.MatchingFields{"status.phase": string(corev1.PodPending)}, client.Limit(maxListed))
+	awaited := map[client.ObjectKey]bool{}
+	for i := range starting.Items {
+		// A pod that lacks a node or its image is not waiting for a volume.
+		if p := &starting.Items[i]; q.stuckStarting(p) && p.Spec.NodeName != "" && diagnose.Inspect(p).Problem == "" {
+			for _, name := range pvcsOf(p) {
+				awaited[client.ObjectKey{Namespace: p.Namespace, Name: name}] = true
+			}
+		}
+	}
+
+	var stuck []string
+	err = cmp.Or(err, kube.Each(q.ctx, q.Client, &corev1.PersistentVolumeClaimList{}, func(pvc *corev1.PersistentVolumeClaim) {
+		if key := client.ObjectKeyFromObject(pvc); (awaited[key] || q.isStuck(pvc)) && q.mayBelongTo(pvc, namespace) {
+			stuck = append(stuck, key.String())
+		}
+	}))
+	switch {
+	case err != nil:
+		f.skipped = true // an administrator of the cluster's namespace need not be allowed to see the applications
+		return f.is(Unknown, "not checked: %v", err)
+	case len(stuck) == 0:
+		return f.is(OK, "none is stuck")
+	}
+
+	f.is(Warning, "%d stuck: %s", len(stuck), kit.Few(stuck))
+	if !explain {
+		return f
+	}
+	return f.needs(follow(stuck, func(key string) *Finding {
+		namespace, name, _ := strings.Cut(key, "/")
+		return q.pvcAndPods(namespace, name)
+	})...)
+}
+
+// isStuck reports whether a PVC has differed from its spec for longer than is usual.
+func (q *inquiry) isStuck(pvc *corev1.PersistentVolumeClaim) bool {
+	switch {
+	case pvc.DeletionTimestamp != nil:
+		return q.Now().Sub(pvc.DeletionTimestamp.Time) > 2*usualDelay // its pod gets 30 s to stop
+	case pvc.Status.Phase == corev1.ClaimBound:
+		// The filesystem of a volume that is not in use grows at the next mount.
+		awaitsMount := slices.ContainsFunc(pvc.Status.Conditions, func(c corev1.PersistentVolumeClaimCondition) bool {
+			return c.Type == corev1.PersistentVolumeClaimFileSystemResizePending
+		})
+		failed := slices.ContainsFunc(pvc.Status.Conditions, func(c corev1.PersistentVolumeClaimCondition) bool {
+			return c.Type == corev1.PersistentVolumeClaimNodeResizeError
+		})
+		return lacksSize(pvc) && (!awaitsMount || failed)
+	}
+	return q.Now().Sub(pvc.CreationTimestamp.Time) > usualDelay && !q.awaitsConsumer(pvc)
+}
+
+// mayBelongTo reports whether a PVC is meant for the cluster in a namespace, or for a Ceph cluster or class that does not exist.
+func (q *inquiry) mayBelongTo(pvc *corev1.PersistentVolumeClaim, namespace string) bool {
+	v := q.volumeOfPVC(pvc)
+	if v.Driver != "" {
+		return v.cluster == namespace || v.cluster == ""
+	}
+	class, _ := q.storageClass(v.Class)
+	return class == nil && pvc.Status.Phase == corev1.ClaimPending
+}

@@ -1,0 +1,224 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// login is the Secret with which a driver logs in to Ceph for one step.
+type login struct {
+	// step is the word in a class's parameter, such as node-stage.
+	step string
+	ref  corev1.SecretReference
+	// required means that the step fails without a Secret. It fails in any case with a Secret that does not exist.
+	required bool
+	// minor means that volumes work without the step.
+	minor bool
+	// rename, for volume.forUser, says how to make the object name another Secret. It is "" if that needs a new object.
+	rename string
+}
+
+// classLogin returns the Secret that the parameters of a class name for a step.
+func classLogin(parameters map[string]string, step string) login {
+	deprecated := map[string]string{
+		"provisioner": "csiProvisionerSecretName", "node-stage": "csiNodeStageSecretName", "snapshotter": "csiSnapshotterSecretName",
+	}[step]
+	for _, key := range []string{"csi.storage.k8s.io/" + step + "-secret-name", deprecated, "csi.storage.k8s.io/secret-name"} {
+		if ref := (corev1.SecretReference{Name: parameters[key], Namespace: parameters[key+"space"]}); ref != (corev1.SecretReference{}) {
+			return login{step: step, ref: ref}
+		}
+	}
+	return login{step: step}
+}
+
+// classLogins returns the logins of a StorageClass.
+func classLogins(v volume, expandable bool) (logins []login) {
+	for _, step := range []string{"provisioner", "node-stage", "controller-publish", "node-publish", "controller-expand", "node-expand"} {
+		l := classLogin(v.parameters, step)
+		l.required = step == "provisioner" || step == "controller-expand" || (step == "node-stage" && v.kind != csiv1.NFSDriver)
+		l.minor = strings.HasSuffix(step, "-expand")
+		if expandable || !l.minor {
+			logins = append(logins, l)
+		}
+	}
+	return logins
+}
+
+// volumeLogins returns the logins that a PersistentVolume needs now. It has its own copy of each Secret's name.
+func volumeLogins(v volume, pv *corev1.PersistentVolume) []login {
+	csi := pv.Spec.CSI
+	of := func(step string, ref *corev1.SecretReference) login {
+		return login{step: step, ref: ptr.Deref(ref, corev1.SecretReference{})}
+	}
+
+	if awaitsDeletion(pv) {
+		const annotation = "volume.kubernetes.io/provisioner-deletion-secret-name"
+		l := of("provisioner", &corev1.SecretReference{Name: pv.Annotations[annotation], Namespace: pv.Annotations[annotation+"space"]})
+		l.rename = keepData + v.annotateWithSecret("pv {pv}", annotation)
+		return []login{l}
+	}
+
+	stage := of("node-stage", csi.NodeStageSecretRef)
+	stage.required = v.kind != csiv1.NFSDriver
+	logins := []login{stage, of("controller-publish", csi.ControllerPublishSecretRef), of("node-publish", csi.NodePublishSecretRef)}
+	if !v.growing {
+		return logins
+	}
+
+	// This is the only reference that Kubernetes lets anyone add later.
+	expand := of("controller-expand", csi.ControllerExpandSecretRef)
+	expand.required = true
+	if csi.ControllerExpandSecretRef == nil {
+		own := v.ownSecret(expand.step)
+		expand.rename = "name the Secret in the StorageClass for future volumes, and in this volume, which then grows within five minutes: " +
+			fmt.Sprintf(`kubectl patch pv {pv} -p '{"spec":{"csi":{"controllerExpandSecretRef":{"namespace":"%s","name":"%s"}}}}'`, own.Namespace, own.Name)
+	}
+	return append(logins, expand, of("node-expand", csi.NodeExpandSecretRef))
+}
+
+// ownSecret returns the operator's Secret for a step.
+func (v volume) ownSecret(step string) corev1.SecretReference {
+	provisioner, node := clientprofile.SecretCephFSProvisioner, clientprofile.SecretCephFSNode
+	if v.isBlockDriver() {
+		provisioner, node = clientprofile.SecretRBDProvisioner, clientprofile.SecretRBDNode
+	}
+
+	ref := corev1.SecretReference{Name: provisioner, Namespace: cmp.Or(v.cluster, "CLUSTER_NAMESPACE")}
+	if strings.HasPrefix(step, "node-") {
+		ref.Name = node
+	}
+	return ref
+}
+
+// annotateWithSecret returns the remedy for an object that names its Secret in an annotation, and the namespace in a second one.
+func (v volume) annotateWithSecret(object, annotation string) string {
+	own := v.ownSecret("provisioner")
+	return fmt.Sprintf("name the operator's Secret: kubectl annotate --overwrite %s %s=%s %[2]sspace=%[4]s", object, annotation, own.Name, own.Namespace)
+}
+
+// logins explains the Secrets of a class or volume, each of them once.
+func (q *inquiry) logins(v volume, logins []login) (findings []*Finding) {
+	for _, l := range logins {
+		f := q.login(v, l)
+		if f == nil || slices.ContainsFunc(findings, func(o *Finding) bool { return o.Subject == f.Subject && worseFirst(o.State, f.State) <= 0 }) {
+			continue
+		}
+		if l.minor {
+			f = f.tolerated()
+		}
+		findings = append(findings, f)
+	}
+	return findings
+}
+
+// login explains a Secret. It returns nil if there is none to check.
+func (q *inquiry) login(v volume, l login) *Finding {
+	own := v.ownSecret(l.step)
+	rename := v.forUser(cmp.Or(l.rename, fmt.Sprintf("name the Secret %s of namespace %s for %s {where}", own.Name, own.Namespace, l.step)))
+	switch {
+	case l.ref == corev1.SecretReference{} && !l.required:
+		return nil
+	case l.ref.Name == "" || l.ref.Namespace == "":
+		return about("Secret for "+l.step).is(Problem, "is not named with both its name and its namespace, so the driver cannot log in for that step").do("%s", rename)
+	case strings.Contains(l.ref.Name+l.ref.Namespace, "${"):
+		return &Finding{Subject: "Secret for " + l.step, State: Unknown, Message: "not checked, because each PVC has its own", skipped: true}
+	}
+
+	var secret corev1.Secret
+	f, found := q.get("Secret", l.ref.Namespace, l.ref.Name, &secret)
+	user := "client." + former.UserID(&secret)
+	if found && !fits(user, v, l.step) {
+		return f.is(Problem, "has the user %s, which lacks the permissions for %s of this driver", user, l.step).do("%s", rename)
+	}
+	if found {
+		q.checkKey(f, &secret, v.cluster)
+	}
+	if f.State != Problem {
+		return f
+	}
+
+	f.Remedy = rename
+	switch {
+	case l.ref == own:
+		f.Remedy = "the operator keeps this Secret; for an external cluster, import it as in " + names.DocsURL + "guides/external-cluster.md"
+		f.needs(q.setupOfCSI(v.cluster))
+	case v.PV != "" && l.rename == "" && v.cluster != "":
+		f.Remedy = copySecret(own, l.ref)
+	}
+	return f
+}
+
+// fits reports whether a Ceph user may do a step. Only the permissions of the operator's own users are known.
+func fits(user string, v volume, step string) bool {
+	switch {
+	case strings.HasPrefix(user, "client.csi-rbd-"):
+		return v.isBlockDriver()
+	case strings.HasPrefix(user, "client.csi-cephfs-provisioner"): // it may not write to the data pools
+		return !v.isBlockDriver() && (step != "node-stage" || v.kind == csiv1.NFSDriver)
+	case strings.HasPrefix(user, "client.csi-cephfs-"):
+		return !v.isBlockDriver()
+	}
+	return true
+}
+
+// copySecret is the remedy for a PersistentVolume whose Secret is missing or outdated. The key passes only through pipes.
+func copySecret(from, to corev1.SecretReference) string {
+	advice := "correct the StorageClass for future volumes; this volume keeps the name, so give it a copy of the operator's Secret, again after each key rotation"
+	if to.Namespace != from.Namespace {
+		advice += "; namespace " + to.Namespace + " must exist, and whoever may read its Secrets can then access all volumes"
+	}
+	patch := fmt.Sprintf(`[{"op":"replace","path":"/metadata","value":{"namespace":"%s","name":"%s"}}]`, to.Namespace, to.Name)
+	return fmt.Sprintf("%s: kubectl -n %s get secret %s -o json | kubectl patch --local -f - --type=json -p '%s' -o json | "+
+		"kubectl apply --server-side --force-conflicts -f -", advice, from.Namespace, from.Name, patch)
+}
+
+// checkKey compares a Secret with the user in the cluster of a namespace, which may be "".
+func (q *inquiry) checkKey(f *Finding, secret *corev1.Secret, namespace string) {
+	user := "client." + former.UserID(secret)
+	key := strings.TrimSpace(cmp.Or(string(secret.Data["userKey"]), string(secret.Data["adminKey"])))
+	if user == "client." || key == "" {
+		f.is(Problem, "has no userID or no userKey")
+		return
+	}
+
+	// A provider does not let its consumers read keys, and the pools report a cluster that does not answer.
+	if namespace == "" || q.cephCluster(namespace).Spec.IsExternal() || q.ceph(namespace).failure != nil {
+		f.is(OK, "has a key for %s, which was not compared with Ceph's", user)
+		return
+	}
+
+	switch entity, err := auth.New(q.ceph(namespace).commander).Get(q.ctx, user); {
+	case ceph.NotFound(err):
+		f.is(Problem, "names the user %s, which does not exist in Ceph", user)
+	case err != nil:
+		f.is(Unknown, "its key was not checked: %v", err)
+	case key != entity.Key.Reveal() && key != entity.PendingKey.Reveal():
+		f.is(Problem, "does not have the key of %s", user)
+	default:
+		f.is(OK, "has the key of %s", user)
+	}
+}
+
+// setupOfCSI explains the cluster of a namespace if the operator has yet to create its Secrets and profile, or returns nil.
+func (q *inquiry) setupOfCSI(namespace string) *Finding {
+	if namespace == "" {
+		return nil
+	}
+	if cl := q.cephCluster(namespace); cl.Status.ObservedGeneration == 0 || plugin.FindReport(cl, names.ComponentCSI) != nil {
+		return q.cluster(namespace)
+	}
+	return q.operator(namespace).unlessOK()
+}

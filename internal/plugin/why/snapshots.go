@@ -1,0 +1,134 @@
+package why
+
+import (
+	"cmp"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+var snapshotAPI = schema.GroupVersion{Group: names.SnapshotGroup, Version: "v1"}
+
+const startSnapshotController = "install or start the snapshot controller of https://github.com/kubernetes-csi/external-snapshotter, which no chart includes"
+
+// text returns the string at a path such as "status.error.message", or "".
+func text(obj *unstructured.Unstructured, path string) string {
+	value, _, _ := unstructured.NestedString(obj.Object, strings.Split(path, ".")...)
+	return value
+}
+
+// getSnapshotObject is get for a kind of the snapshot API.
+func (q *inquiry) getSnapshotObject(kind, namespace, name string) (*unstructured.Unstructured, *Finding, bool) {
+	obj := &unstructured.Unstructured{}
+	obj.SetGroupVersionKind(snapshotAPI.WithKind(kind))
+	f, found := q.get(kind, namespace, name, obj)
+	return obj, f, found
+}
+
+// snapshot explains a VolumeSnapshot.
+func (q *inquiry) snapshot(namespace, name string) *Finding {
+	snapshot, f, found := q.getSnapshotObject("VolumeSnapshot", namespace, name)
+	if !found {
+		return f
+	}
+	ready, _, _ := unstructured.NestedBool(snapshot.Object, "status", "readyToUse")
+	if ready && snapshot.GetDeletionTimestamp() == nil {
+		return f.is(OK, "ready")
+	}
+	return q.unlessCircular(f, func() { q.unfinishedSnapshot(f, snapshot) })
+}
+
+// unfinishedSnapshot explains a VolumeSnapshot that is not ready, or is being deleted. The snapshot controller creates
+// a VolumeSnapshotContent for it, on which the driver's sidecar then works.
+func (q *inquiry) unfinishedSnapshot(f *Finding, snapshot *unstructured.Unstructured) {
+	deleted := snapshot.GetDeletionTimestamp() != nil
+	v := volume{Volume: diagnose.Volume{Namespace: snapshot.GetNamespace()}}
+
+	var pvc corev1.PersistentVolumeClaim
+	if name := text(snapshot, "spec.source.persistentVolumeClaimName"); name != "" && !deleted {
+		if _, found := q.get("PersistentVolumeClaim", v.Namespace, name, &pvc); found {
+			v = q.volumeOfPVC(&pvc)
+		}
+		f.needs(q.pvc(v.Namespace, name, ""))
+	}
+
+	// The content has its own copy of the class's Secret, so the class matters only until the content exists.
+	message := cmp.Or(text(snapshot, "status.error.message"), plugin.LastWarning(q.events(f, snapshot)))
+	contentName := text(snapshot, "status.boundVolumeSnapshotContentName")
+	if contentName != "" {
+		content, read, found := q.getSnapshotObject("VolumeSnapshotContent", "", contentName)
+		if found {
+			v = q.snapshotContent(read, content, v)
+			message = cmp.Or(text(content, "status.error.message"), message, plugin.LastWarning(q.events(f, content)))
+		}
+		if !read.absent || !deleted {
+			f.needs(read)
+		}
+	} else if class := text(snapshot, "spec.volumeSnapshotClassName"); class != "" {
+		_, read, _ := q.getSnapshotObject("VolumeSnapshotClass", "", class)
+		f.needs(read)
+	}
+
+	if deleted {
+		remedy := "let the PVCs that are restored from it finish; if there are none, " + startSnapshotController
+		if contentName != "" {
+			remedy = "if it was deleted by mistake, first set deletionPolicy of VolumeSnapshotContent " + contentName + " to Retain; otherwise " + remedy
+		}
+		f.quotes(Problem, "deleted, and held by "+kit.Few(snapshot.GetFinalizers()), message, v, remedy)
+		return
+	}
+
+	fallback := "take a new snapshot with a class like those of docs/guides/block-storage.md#snapshots-clones-and-other-pools"
+	switch {
+	case message != "":
+	case q.Now().Sub(snapshot.GetCreationTimestamp().Time) < usualDelay:
+		fallback = "wait a few seconds while it is taken"
+	case contentName == "":
+		message = "the snapshot controller has not begun to work on it"
+		fallback = startSnapshotController
+	case v.Driver != "":
+		fallback = diagnose.ControllerHangsRemedy
+	}
+	f.quotes(Problem, "not ready", message, v, fallback)
+}
+
+// snapshotContent explains the driver and the Secret of a VolumeSnapshotContent. source is the volume that it was taken
+// of, as far as that is known. The result is source, or else what the content says about the driver.
+func (q *inquiry) snapshotContent(f *Finding, content *unstructured.Unstructured, source volume) volume {
+	const annotation = "snapshot.storage.kubernetes.io/deletion-secret-name" // also used to create the snapshot
+	ref := corev1.SecretReference{Name: content.GetAnnotations()[annotation], Namespace: content.GetAnnotations()[annotation+"space"]}
+	driver := text(content, "spec.driver")
+	className := text(content, "spec.volumeSnapshotClassName")
+	f.is(OK, "of driver %s", driver)
+
+	if source.Driver != "" && driver != source.Driver {
+		f.is(Problem, "its VolumeSnapshotClass %s has the driver %s, but the volume has %s", className, driver, source.Driver).
+			do("take a new snapshot with a class whose driver is %s", source.Driver)
+		return source
+	}
+	v := source
+	if v.Driver == "" {
+		v = q.newVolume(driver, nil, ref.Namespace)
+	}
+	if v.Driver == "" {
+		return v
+	}
+
+	if d := q.driverNamed(v.Driver); d != nil && d.Spec.SnapshotPolicy == csiv1.NoneSnapshotPolicy {
+		f.needs(about(kit.Name(d)).is(Problem, "takes no snapshots, because its snapshotPolicy is none").
+			do(`change that, also in the chart's values: kubectl -n %s patch drivers.csi.ceph.io %s --type=merge -p '{"spec":{"snapshotPolicy":"%s"}}'`,
+				d.Namespace, d.Name, csiv1.VolumeSnapshotPolicy))
+	}
+
+	rename := "correct VolumeSnapshotClass " + className + " for future snapshots, and " + v.annotateWithSecret("volumesnapshotcontent "+content.GetName(), annotation)
+	f.needs(q.driver(v)).needs(q.logins(v, []login{{step: "snapshotter", ref: ref, required: true, rename: rename}})...)
+	return v
+}

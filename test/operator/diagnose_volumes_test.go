@@ -1,0 +1,212 @@
+package operator_test
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	jsonpatch "github.com/evanphx/json-patch/v5"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+	"github.com/castellan-storage/castellan/test/lib/guide"
+)
+
+var updateFailures = flag.Bool("update", false, "write the generated section of docs/reference/failures.md")
+
+// soundObjects are an application and all that its volume needs, without any fault. See testdata/volume-faults.txt.
+var soundObjects = map[string]string{
+	"driver": `{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: csi},
+  status: {conditions: [{type: Ready, status: "True", observedGeneration: 9}]}}`,
+	"controller": `{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}, status: {readyReplicas: 1}}`,
+	"plugin": `{apiVersion: v1, kind: Pod, metadata: {name: rbd-n1, namespace: csi, labels: {app: rbd.csi.ceph.com-nodeplugin}}, spec: {nodeName: n1},
+  status: ` + podReady + `}`,
+	"csinode": `{apiVersion: storage.k8s.io/v1, kind: CSINode, metadata: {name: n1},
+  spec: {drivers: [{name: rbd.csi.ceph.com}, {name: cephfs.csi.ceph.com}, {name: nfs.csi.ceph.com}]}}`,
+	"class": `{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: fast}, provisioner: rbd.csi.ceph.com, allowVolumeExpansion: true,
+  parameters: {clusterID: rook-ceph, pool: vms, ` + secretParameters("rbd") + `}}`,
+	"pv": `{apiVersion: v1, kind: PersistentVolume, metadata: {name: pvc-1}, status: {phase: Bound}, spec: {
+  capacity: {storage: 300Mi}, accessModes: [ReadWriteOnce], storageClassName: fast, persistentVolumeReclaimPolicy: Delete, claimRef: {namespace: shop, name: data},
+  csi: {driver: rbd.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: rook-ceph, pool: vms},
+    nodeStageSecretRef: {namespace: rook-ceph, name: rook-csi-rbd-node}, controllerExpandSecretRef: {namespace: rook-ceph, name: rook-csi-rbd-provisioner}}}}`,
+	"pvc": `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: shop}, status: {phase: Bound, capacity: {storage: 300Mi}},
+  spec: {volumeName: pvc-1, storageClassName: fast, accessModes: [ReadWriteOnce], resources: {requests: {storage: 300Mi}}}}`,
+	"deployment": `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: shop}, spec: {selector: {matchLabels: {app: web}}},
+  status: {replicas: 1, updatedReplicas: 1, readyReplicas: 1}}`,
+	"pod": `{apiVersion: v1, kind: Pod, status: ` + podReady + `, spec: {nodeName: n1, volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]},
+  metadata: {name: web-1-a, namespace: shop, labels: {app: web, pod-template-hash: "1"},
+    ownerReferences: [{apiVersion: apps/v1, kind: ReplicaSet, name: web-1, uid: r, controller: true}]}}`,
+}
+
+// secretParameters returns the parameters with which a StorageClass names the operator's Secrets for a driver.
+func secretParameters(driver string) string {
+	var parameters []string
+	for step, role := range map[string]string{"provisioner": "provisioner", "controller-expand": "provisioner", "node-stage": "node"} {
+		parameters = append(parameters,
+			fmt.Sprintf("csi.storage.k8s.io/%s-secret-name: rook-csi-%s-%s, csi.storage.k8s.io/%[1]s-secret-namespace: rook-ceph", step, driver, role))
+	}
+	return strings.Join(parameters, ", ")
+}
+
+// scene holds the objects of one fault as JSON, by the names that testdata/volume-faults.txt uses.
+type scene struct {
+	*world
+	objects map[string][]byte
+	// events has the name of an object, the reason and the message of each warning, oldest first.
+	events [][3]string
+	macros map[string][]string
+}
+
+// change applies one line of testdata/volume-faults.txt.
+func (s *scene) change(line string) {
+	verb, rest, _ := strings.Cut(line, " ")
+	name, argument, _ := strings.Cut(rest, " ")
+	switch verb {
+	case "without":
+		for _, name := range strings.Fields(rest) {
+			delete(s.objects, name)
+		}
+	case "copy":
+		s.objects[argument] = s.objects[name]
+	case "warn":
+		reason, message, _ := strings.Cut(argument, " ")
+		s.events = append(s.events, [3]string{name, reason, message})
+	case "use":
+		for _, line := range s.macros[name] {
+			s.change(line)
+		}
+	default:
+		patch, err := yaml.YAMLToJSON([]byte(strings.ReplaceAll(rest, "CEPHFS_SECRETS", secretParameters("cephfs"))))
+		s.must(err)
+		s.objects[verb], err = jsonpatch.MergePatch([]byte(cmp.Or(string(s.objects[verb]), "{}")), patch)
+		s.must(err)
+	}
+}
+
+// play creates the objects, runs ask, and removes them. An object with finalizers is created as deleted.
+func (s *scene) play(ask func()) {
+	created := map[string]*unstructured.Unstructured{}
+	create := func(name string, manifest []byte) {
+		obj := &unstructured.Unstructured{}
+		s.must(obj.UnmarshalJSON(manifest))
+		status, err := json.Marshal(map[string]any{"status": obj.Object["status"]})
+		s.must(err)
+		hasStatus := obj.Object["status"] != nil
+		s.must(s.c.Create(s.Context(), obj))
+		if hasStatus {
+			s.must(s.c.Status().Patch(s.Context(), obj, client.RawPatch(types.MergePatchType, status)))
+		}
+		if len(obj.GetFinalizers()) > 0 {
+			s.must(s.c.Delete(s.Context(), obj))
+		}
+		created[name] = obj
+	}
+	for name, manifest := range s.objects {
+		create(name, manifest)
+	}
+	for i, e := range s.events {
+		kind := "Warning"
+		if e[1] == "Provisioning" {
+			kind = "Normal"
+		}
+		create(fmt.Sprint("event ", i), fmt.Appendf(nil, `{"apiVersion":"v1","kind":"Event","metadata":{"name":"e%d","namespace":"shop"},`+
+			`"involvedObject":{"uid":%q},"type":%q,"reason":%q,"message":%q}`, i, created[e[0]].GetUID(), kind, e[1], e[2]))
+	}
+
+	ask()
+	for _, obj := range created {
+		s.must(s.c.Patch(s.Context(), obj, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))))
+		s.must(client.IgnoreNotFound(s.c.Delete(s.Context(), obj)))
+	}
+}
+
+// circularRemedy matches advice that only leads back to what why has quoted.
+var circularRemedy = regexp.MustCompile(`describe |read its events|what the message|kubectl castellan (-n \S+ )?why `)
+
+// TestVolumeFaults asks about each fault of testdata/volume-faults.txt. The reference lists the answers, so a change to one shows there.
+func TestVolumeFaults(t *testing.T) {
+	w := newWorld(t)
+	w.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}
+---
+{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: ec, namespace: rook-ceph}, spec: {erasureCoded: {dataChunks: 2, codingChunks: 1}}}
+---
+{apiVersion: ceph.rook.io/v1, kind: CephFilesystem, metadata: {name: myfs, namespace: rook-ceph},
+  spec: {metadataPool: {replicated: {size: 3}}, dataPools: [{replicated: {size: 3}}], metadataServer: {activeCount: 1}}}`)
+	w.settle()
+	w.plugin.Now = func() time.Time { return w.run.Env.Clock.Now().Add(5 * time.Minute) }
+	w.plugin.Logs = func(context.Context, *corev1.Pod, *corev1.PodLogOptions) (io.ReadCloser, error) {
+		return io.NopCloser(strings.NewReader("starting\nmkdir /data/db: permission denied\n")), nil
+	}
+
+	text, err := os.ReadFile("testdata/volume-faults.txt")
+	w.must(err)
+	var page strings.Builder
+	macros := map[string][]string{}
+	for _, paragraph := range strings.Split(strings.TrimSpace(string(text)), "\n\n") {
+		lines := strings.Split(paragraph, "\n")
+		title := lines[0]
+		if name, isMacro := strings.CutPrefix(title, "let "); isMacro {
+			macros[name] = lines[1:]
+			continue
+		}
+		if strings.HasPrefix(title, "## ") {
+			page.WriteString("\n#" + title + "\n\n| Situation | `why` says | Remedy |\n|---|---|---|\n")
+		}
+		if strings.HasPrefix(title, "#") {
+			continue
+		}
+
+		s := &scene{world: w, objects: map[string][]byte{}, macros: macros}
+		for name, manifest := range soundObjects {
+			s.change(name + " " + manifest)
+		}
+		for _, line := range lines[1 : len(lines)-1] {
+			s.change(line)
+		}
+		s.play(func() { page.WriteString(w.askAbout(title, lines[len(lines)-1])) })
+	}
+	guide.Failures.Generated(t, "states", page.String(), *updateFailures)
+}
+
+// askAbout checks a line such as "why pvc/data pod/web => problem: text", and returns the fault's row for the reference.
+// Each subject must have one root cause, which contains the text.
+func (w *world) askAbout(title, line string) (row string) {
+	subjects, expected, _ := strings.Cut(strings.TrimPrefix(line, "why "), " => ")
+	state, text, _ := strings.Cut(expected, ": ")
+	for i, subject := range strings.Fields(subjects) {
+		a, err := why.Ask(w.Context(), w.plugin, plugin.Target{Namespace: "shop"}, subject)
+		w.must(err)
+		var chain strings.Builder
+		w.must(a.Render(&chain))
+
+		// What is wrong with an application does not make the cluster or a running Deployment unusable.
+		tolerates := a.State == why.Warning && (subject == "cluster" || strings.HasPrefix(subject, "deploy/"))
+		switch {
+		case state == "ok" && a.State == why.OK:
+		case string(a.State) != state && !tolerates, len(a.RootCauses) != 1:
+			w.Errorf("%s: why %s must be %s, with one cause:\n%s", title, subject, state, &chain)
+		case !strings.Contains(a.RootCauses[0].CauseAndRemedy(), text):
+			w.Errorf("%s: why %s must say %q:\n%s", title, subject, text, &chain)
+		case a.RootCauses[0].Remedy == "" || circularRemedy.MatchString(a.RootCauses[0].Remedy):
+			w.Errorf("%s: why %s must have a remedy that changes something:\n%s", title, subject, &chain)
+		case i == 0:
+			cause := a.RootCauses[0]
+			message, _, _ := strings.Cut(cause.Message, "; the message is: ")
+			row = guide.Row(title, cause.Subject+": "+message, cause.Remedy)
+		}
+	}
+	return row
+}
