@@ -96,9 +96,10 @@ func (o *Opener) readAdminCredentials(ctx context.Context, namespace, endpoint s
 	c.AccessKey = field("accessKey")
 	c.SecretKey = field("secretKey")
 	if c.AccessKey.IsZero() || c.SecretKey.IsZero() {
-		return c, kit.Waiting(kit.Wait{Reason: ReasonNotReady, Blocked: true, For: retryAfter, Message: fmt.Sprintf(
-			"there is no key for the gateway at %s. Create Secret %s/%s with accessKey and secretKey, or the CephObjectStore that the StorageClass names",
-			endpoint, namespace, AdminUser)})
+		return c, kit.Waiting(kit.Wait{Reason: ReasonNotReady, Blocked: true, For: retryAfter,
+			Message: "there is no key for the gateway at " + endpoint,
+			Hint:    "create Secret " + namespace + "/" + AdminUser + " with accessKey and secretKey, or the CephObjectStore that the StorageClass names",
+		})
 	}
 	return c, nil
 }

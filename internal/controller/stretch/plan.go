@@ -85,8 +85,8 @@ func waiting(reason, format string, args ...any) *kit.Wait {
 	return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), For: pollWaiting}
 }
 
-func blocked(reason, format string, args ...any) *kit.Wait {
-	return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), For: 15 * time.Second, Blocked: true}
+func blocked(reason, message, hint string) *kit.Wait {
+	return &kit.Wait{Reason: reason, Message: message, Hint: hint, For: 15 * time.Second, Blocked: true}
 }
 
 // monsInQuorum returns the mons of a zone that are in quorum.
@@ -113,8 +113,8 @@ func (s Observed) externalMon(cl *cephv1.CephCluster) *kit.Wait {
 	for _, id := range cl.Spec.Mon.ExternalMonIDs {
 		if _, joined := s.Quorum.Monmap.Find(id); joined {
 			return blocked("ExternalMon",
-				"spec.mon.externalMonIDs: a stretch cluster does not support mon %s, because with an extra mon one data zone and the arbiter may be no majority; "+
-					"remove it from this field, and stop it once the operator has removed it from the monmap", id)
+				"spec.mon.externalMonIDs: a stretch cluster does not support mon "+id+", because with an extra mon one data zone and the arbiter may be no majority",
+				"remove it from this field, and stop it once the operator has removed it from the monmap")
 		}
 	}
 	return nil
@@ -169,10 +169,10 @@ func (s Observed) outsideDataZones() *kit.Wait {
 	switch {
 	case len(osds) > 0:
 		return blocked("OSDOutsideDataZones",
-			"OSDs outside %s: %s. If the node was labelled late, run `ceph osd crush move <host> %s=<name> root=<root>`; otherwise remove them",
-			strings.Join(s.Data, " and "), kit.Few(osds), s.Type)
+			"OSDs outside "+strings.Join(s.Data, " and ")+": "+kit.Few(osds),
+			"if the node was labelled late, run `ceph osd crush move <host> "+s.Type+"=<name> root=<root>`; otherwise remove them")
 	case len(buckets) > 0:
-		return blocked("ExtraZone", "Ceph allows only two buckets of type %s; remove %s with `ceph osd crush rm`", s.Type, kit.Few(buckets))
+		return blocked("ExtraZone", "Ceph allows only two buckets of type "+s.Type, "remove "+kit.Few(buckets)+" with `ceph osd crush rm`")
 	}
 	return nil
 }
@@ -222,8 +222,9 @@ func (s Observed) ruleDiffers() *kit.Wait {
 		return nil
 	}
 	return blocked("RuleDiffers",
-		"%s.subFailureDomain: CRUSH rule %s does not separate replicas by %s, and is not changed because all data would move; restore the value or edit the rule",
-		zones.Field, zones.Rule, s.SubType)
+		fmt.Sprintf("%s.subFailureDomain: CRUSH rule %s does not separate replicas by %s, and is not changed because all data would move",
+			zones.Field, zones.Rule, s.SubType),
+		"restore the value, or edit the rule")
 }
 
 // poolBlocker reports a pool for which Ceph would refuse stretch mode, or whose data stretch mode would move unasked.
@@ -236,10 +237,11 @@ func (s Observed) poolBlocker() *kit.Wait {
 	for _, p := range s.OSDMap.Pools {
 		switch {
 		case p.Type == pool.TypeErasure:
-			return blocked("PoolNotStretched", "pool %s is erasure coded, which stretch mode does not support", p.Name)
+			return blocked("PoolNotStretched", "pool "+p.Name+" is erasure coded, which stretch mode does not support",
+				"copy its data into a replicated pool, and only then delete it")
 		case p.CrushRule != rule.ID && !strings.HasPrefix(p.Name, "."):
-			return blocked("PoolNotStretched", "pool %s would be moved and get %d replicas; if there is room, run `ceph osd pool set %[1]s crush_rule %[3]s`",
-				p.Name, zones.Replicas, zones.Rule)
+			return blocked("PoolNotStretched", fmt.Sprintf("pool %s would be moved and get %d replicas", p.Name, zones.Replicas),
+				"if there is room, run `ceph osd pool set "+p.Name+" crush_rule "+zones.Rule+"`")
 		}
 	}
 	return nil
@@ -248,7 +250,8 @@ func (s Observed) poolBlocker() *kit.Wait {
 func (s Observed) unprotectedPool() *kit.Wait {
 	for _, p := range s.OSDMap.Pools {
 		if p.Size < zones.Replicas {
-			return blocked("PoolNotStretched", "pool %s has only %d replicas; run `ceph osd pool set %[1]s size %[3]d`", p.Name, p.Size, zones.Replicas)
+			return blocked("PoolNotStretched", fmt.Sprintf("pool %s has only %d replicas", p.Name, p.Size),
+				fmt.Sprintf("run `ceph osd pool set %s size %d`", p.Name, zones.Replicas))
 		}
 	}
 	return nil

@@ -291,7 +291,8 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	if len(problems) > 0 {
 		// User Secrets and ConfigMaps are not watched, so poll.
-		p.Await(&kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(problems, "; "), Blocked: true, For: 30 * time.Second})
+		p.Await(&kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(problems, "; "),
+			Hint: "correct or remove these settings", Blocked: true, For: 30 * time.Second})
 	}
 	return p
 }
