@@ -958,7 +958,7 @@ func (w *World) provision(ctx context.Context, node *Node, req wire.Provision) (
 	if err != nil {
 		return provision.Report{}, err
 	}
-	r := provision.Report{State: provision.Completed, Swaps: selected.Swaps, Devices: selected.Devices()}
+	r := provision.Report{State: provision.Completed, Swaps: selected.Swaps}
 	for _, v := range selected.Verdicts {
 		if !v.Use {
 			continue
@@ -986,7 +986,9 @@ func (w *World) provision(ctx context.Context, node *Node, req wire.Provision) (
 			}
 		}
 	}
-	r.OSDs, r.Problems = provision.ActiveOSDs(node.scan(), req.FSID, req.Pending)
+	now := node.scan()
+	r.Devices = selected.Devices(now)
+	r.OSDs, r.Problems = provision.ActiveOSDs(now, req.FSID, req.Pending)
 	r.Problems = append(selected.Observed.Problems(), r.Problems...)
 	return r, nil
 }

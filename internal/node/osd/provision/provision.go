@@ -104,7 +104,7 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 	before := observed
 	if len(commands) > 0 {
 		if observed, err = node.Scan(ctx); err != nil {
-			failed := Report{State: Failed, Message: "after preparing: " + err.Error(), Devices: selected.Devices(), Problems: problems}
+			failed := Report{State: Failed, Message: "after preparing: " + err.Error(), Devices: selected.Devices(before), Problems: problems}
 			return failed, errors.Join(err, report(ctx, failed))
 		}
 	}
@@ -114,7 +114,7 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 		State:    Completed,
 		OSDs:     osds,
 		Swaps:    selected.Swaps,
-		Devices:  selected.Devices(),
+		Devices:  selected.Devices(observed),
 		Problems: append(problems, skipped...),
 	}
 	if made := countNewOSDs(before, observed, facts.FSID); made < wanted {
@@ -331,11 +331,16 @@ func countNewOSDs(before, after inspect.Result, fsid string) int {
 	return n
 }
 
-// Devices returns the verdicts as the report lists them.
-func (s Selected) Devices() []wire.Device {
+// Devices returns the verdicts as the report lists them. now is the scan that follows any preparation.
+func (s Selected) Devices(now inspect.Result) []wire.Device {
 	devices := make([]wire.Device, 0, len(s.Verdicts))
 	for _, v := range s.Verdicts {
 		d := v.Device
+
+		// The watch notices a swap by the loss of the new OSD's signature, if the two disks look the same otherwise.
+		if i := device.Find(now.Devices, d.Path); i >= 0 {
+			d.Probed = now.Devices[i].Probed
+		}
 		devices = append(devices, wire.Device{
 			Path: d.Path, Type: d.Type, Size: d.Size, Serial: d.Serial, WWN: d.WWN, Model: d.Model, ByID: d.ByID(), Slot: d.Slot, Enclosure: d.Enclosure, Bay: d.Bay,
 			Probed: d.Probed, Use: v.Use, Reason: v.Reason, Message: v.Message, Foreign: v.Foreign, Withheld: v.Withheld,
