@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 )
 
 // This file is the part of Policy that requests the replacement of a dead OSD whose disk has been swapped, or else
@@ -242,6 +243,9 @@ func swappedCondition(cl *cephv1.CephCluster, observed PolicyState) []kit.Condit
 	return []kit.Condition{c}
 }
 
+// maxDoubt limits the text of a node in the condition, in bytes. It leaves room for a remedy with a long path.
+const maxDoubt = 600
+
 // describeSwap describes the swap of the disk that some OSDs were on.
 func describeSwap(osds []PolicyOSD) string {
 	swap := osds[0].Swap
@@ -262,7 +266,7 @@ func describeSwap(osds []PolicyOSD) string {
 
 	state := "the blank disk " + swap.Found.Device + " is in its slot"
 	if swap.Found.Doubt != "" {
-		state = fmt.Sprintf("%.300s", swap.Found.Doubt)
+		state = plan.Truncate(swap.Found.Doubt, maxDoubt)
 	}
 	text := fmt.Sprintf("the %s of osd.%s on node %s is gone, and %s: run `%s`", part, strings.Join(ids, ", osd."), swap.Node, state, command)
 	if swap.SpecAdvice != "" {

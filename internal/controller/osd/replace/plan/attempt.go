@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -12,8 +13,19 @@ import (
 // one size limit.
 const MaxSavedText = 512
 
-// Truncate returns text cut to at most the given number of bytes.
-func Truncate(text string, bytes int) string { return text[:min(len(text), bytes)] }
+// Truncate returns text cut to at most the given number of bytes. It never leaves a part of a command in backquotes,
+// because a part of a path can name another disk.
+func Truncate(text string, bytes int) string {
+	if len(text) <= bytes {
+		return text
+	}
+
+	text = text[:bytes]
+	if strings.Count(text, "`")%2 == 1 {
+		return text[:strings.LastIndex(text, "`")]
+	}
+	return text
+}
 
 // awaitRetry waits for the next attempt or for another disk. It never advises pulling the new disk: the
 // cause may be elsewhere.
