@@ -171,7 +171,17 @@ func (s *simulation) followDiskAdvice() error {
 		disks := s.sim.Disks(node)
 		i := slices.IndexFunc(disks, func(d *sim.Disk) bool { return d.Slot == s.swaps.slots[o.id] })
 		text := adviceFor(cl, o.id)
-		if i < 0 || !s.pulled[o.uuid] || s.dead[node] || text == s.swaps.followed[o.id] {
+		if i < 0 || !s.pulled[o.uuid] || s.dead[node] {
+			continue
+		}
+
+		// Without a serial number of its own, a disk that cannot be read looks like the dead one, and is swapped like it.
+		looksDead := text == "" || strings.HasPrefix(text, "pull the disk")
+		anonymous := s.shape.has(noSerials) || s.shape.has(slotSerials)
+		if looksDead && anonymous && disks[i].ReadError != "" {
+			text = "it cannot be read"
+		}
+		if text == s.swaps.followed[o.id] {
 			continue
 		}
 
