@@ -134,6 +134,9 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 			u.SetResourceVersion(live.GetResourceVersion()) // adoption advances it
 		}
 		log.FromContext(ctx).V(1).Info("differs", "object", name, "field", difference)
+		if err := p.deleteEndedPods(ctx, live); err != nil {
+			return err
+		}
 	} else if err := p.confirmNoMissedDeletion(ctx, u); err != nil {
 		return err
 	}

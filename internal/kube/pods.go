@@ -3,13 +3,22 @@ package kube
 import (
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 // PodEnded reports whether a pod is in a terminal phase.
 func PodEnded(p *corev1.Pod) bool {
 	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+}
+
+// BelongsTo reports whether a pod is one of a Deployment's. It goes by the name of the pod's ReplicaSet.
+func BelongsTo(p *corev1.Pod, d *appsv1.Deployment) bool {
+	return slices.ContainsFunc(p.OwnerReferences, func(owner metav1.OwnerReference) bool {
+		return owner.Name == d.Name || owner.Name == d.Name+"-"+p.Labels[appsv1.DefaultDeploymentUniqueLabelKey]
+	})
 }
 
 // WithEndedPods is the option of a list that includes the pods that have ended. It is for callers that read

@@ -118,6 +118,8 @@ type World struct {
 	// daemonPods are those of all daemons, by their names in Ceph.
 	daemonPods map[string]types.UID
 	templates  map[types.UID]template
+	// recreating holds the generation for which a Deployment has deleted its old pod and has yet to create the new one.
+	recreating map[types.UID]int64
 	// processes is nil without ReportContainers, and startTimes without SlowStart.
 	processes  map[types.UID]process
 	startTimes map[string]time.Duration
@@ -146,7 +148,7 @@ func Stepped(t testing.TB, c client.Client, ns string, ceph *cephtest.Cluster, n
 		t: t, ns: ns, Ceph: ceph, Image: "ceph version 20.2.4 (0123456789abcdef0123456789abcdef01234567) tentacle (stable)",
 		nodes: map[string]*Node{}, pvs: map[string]*Disk{}, broken: map[string]bool{}, hold: map[string]bool{}, dirty: map[string]string{}, cleaned: map[string]task.Request{},
 		mgrsUp: map[string]bool{}, mdsUp: map[string]bool{}, done: make(chan struct{}), writes: &counting{Client: c}, ips: map[string]string{}, stores: map[string]bool{}, lostStores: newLostStores(), monPods: map[string]types.UID{},
-		daemonPods: map[string]types.UID{}, templates: map[types.UID]template{},
+		daemonPods: map[string]types.UID{}, templates: map[types.UID]template{}, recreating: map[types.UID]int64{},
 	}
 	w.c = w.writes
 	for _, n := range nodes {
@@ -501,12 +503,13 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 	}
 	hash := w.templates[d.UID].hash
 	var mine []*corev1.Pod
-	var heldUp bool
+	var heldUp, hasEndedPod bool
 	for i := range pods {
 		p := &pods[i]
 		switch {
 		case !slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == d.UID }):
-		case kube.PodEnded(p): // Kubernetes neither counts nor deletes it
+		case kube.PodEnded(p): // Kubernetes does not count it as a replica, and does not delete it
+			hasEndedPod = true
 		case p.DeletionTimestamp == nil || !w.onDeadNode(p):
 			mine = append(mine, p)
 		case p.Annotations["sim/template"] != hash && d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType:
@@ -521,6 +524,9 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 			if p.DeletionTimestamp == nil {
 				if err := w.c.Delete(ctx, p); err != nil {
 					return err
+				}
+				if want > 0 && d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType {
+					w.recreating[d.UID] = d.Generation
 				}
 			}
 			if w.daemonPods[daemonOf(p)] != p.UID {
@@ -559,7 +565,12 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 			ready++
 		}
 	}
+	// Kubernetes goes on with a Recreate when the Deployment's last pod is deleted, even one that has ended. Otherwise
+	// it does so only at the progress deadline, which is not simulated, so that no test accepts that delay.
+	generation, recreating := w.recreating[d.UID]
+	heldUp = heldUp || recreating && generation == d.Generation && hasEndedPod
 	if want > 0 && len(mine) == 0 && !heldUp {
+		delete(w.recreating, d.UID)
 		return w.c.Create(ctx, w.podFor(d, hash))
 	}
 	st := appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: int32(len(mine)), ReadyReplicas: ready, AvailableReplicas: ready}

@@ -14,7 +14,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -268,12 +267,8 @@ const terminationOverdue = time.Minute
 // stepThatEnds returns what the user must do for a pod to end once the OSD's Deployment d is scaled down, or "" if it
 // ends by itself.
 func stepThatEnds(p *corev1.Pod, v *view.View, d *appsv1.Deployment) string {
-	ofDeployment := slices.ContainsFunc(p.OwnerReferences, func(owner metav1.OwnerReference) bool {
-		return owner.Name == d.Name || owner.Name == d.Name+"-"+p.Labels[appsv1.DefaultDeploymentUniqueLabelKey]
-	})
-
 	switch {
-	case p.DeletionTimestamp == nil && ofDeployment:
+	case p.DeletionTimestamp == nil && kube.BelongsTo(p, d):
 		return ""
 	case p.DeletionTimestamp == nil:
 		return fmt.Sprintf("pod %s has the OSD's label but does not belong to Deployment %s: delete that pod and whatever created it", p.Name, d.Name)
