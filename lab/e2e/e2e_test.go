@@ -447,7 +447,7 @@ func (c *cluster) nodeOf(t testing.TB, selector string) string {
 		t.Fatal(err)
 	}
 	for _, p := range pods.Items {
-		if p.DeletionTimestamp == nil {
+		if p.DeletionTimestamp == nil && !ended(&p) {
 			return p.Spec.NodeName
 		}
 	}
