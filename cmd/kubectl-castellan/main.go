@@ -220,7 +220,9 @@ destroyed, and an event reports when the disk may be pulled. The new disk is det
 is plugged in, or named by --with. If several OSDs share the disk, list them all.
 
 If the data has nowhere to go, the OSD is replaced in place: it is destroyed once the new disk
-is there and Ceph has all data without the old one. A working disk then needs --one-copy-fewer.
+is there and Ceph has all data without the old one. A working disk then needs --one-copy-fewer,
+which is for one disk at a time. If that disk is not swapped within osdMaintenanceTimeout
+(30 minutes by default), its OSD starts again.
 
 With --same-disk no disk is swapped. The OSD is erased and rebuilt on its own disk, after
 the same checks. Use it if the OSD's store is damaged and the disk is sound.
@@ -259,6 +261,9 @@ have their database on it are rebuilt, with their ids, on their existing data di
 			}
 			if loss {
 				opt.Consent = spec.AcceptLoss
+			}
+			if err := p.CheckOneDisk(ctx, w, ids, opt); err != nil {
+				return err
 			}
 			request := p.DiskRequest(ids, opt)
 			if metadata {

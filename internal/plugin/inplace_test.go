@@ -1,10 +1,14 @@
 package plugin
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -59,5 +63,20 @@ func TestConsentOutdatesTheRefusal(t *testing.T) {
 	delete(o.Deployment.Annotations, names.ReplaceRefusedAnnotation)
 	if p := Evaluate(o, Progress{amended: true}, now, now); p.Done {
 		t.Errorf("Evaluate = %+v, want it to wait until the operator has checked the new request", p)
+	}
+}
+
+func TestConsentIsForOneDisk(t *testing.T) {
+	on := func(id int, host, serial string) *appsv1.Deployment {
+		d := deployment(names.OSDRecordAnnotation, fmt.Sprintf(`{"id":%d,"uuid":"u%[1]d","data":{"path":"/dev/vg/lv%[1]d","disk":"sd%[2]s","serial":%[2]q}}`, id, serial))
+		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: host}
+		return d
+	}
+	deployments := map[int]*appsv1.Deployment{0: on(0, "n1", "a"), 1: on(1, "n1", "a"), 2: on(2, "n1", "b"), 3: on(3, "n2", "a")}
+
+	for other, wantRefused := range map[int]bool{1: false, 2: true, 3: true, 9: false} {
+		if err := onOneDisk(deployments, []int{0, other}); (err != nil) != wantRefused {
+			t.Errorf("osd.0 and osd.%d: the error is %v, want one: %v", other, err, wantRefused)
+		}
 	}
 }

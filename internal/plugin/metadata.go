@@ -1,6 +1,7 @@
 package plugin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -27,6 +29,44 @@ type ReplaceOptions struct {
 // DiskRequest returns the request to submit for each of the OSDs with these ids, whose data disk is to be replaced.
 func (p *Plugin) DiskRequest(ids []int, opt ReplaceOptions) func(OSD) (Request, error) {
 	return p.confirmingLoss(ids, spec.Confirmation(ids[0]), opt, RequestReplace)
+}
+
+// CheckOneDisk returns an error if the consent to one copy fewer is given for OSDs on several disks. The operator would
+// keep it for only one of them.
+func (p *Plugin) CheckOneDisk(ctx context.Context, w Target, ids []int, opt ReplaceOptions) error {
+	if opt.Consent != spec.OneCopyFewer || len(ids) < 2 {
+		return nil
+	}
+	c, err := p.Cluster(ctx, w)
+	if err != nil {
+		return err
+	}
+	deployments, err := p.osdDeployments(ctx, c.Namespace)
+	if err != nil {
+		return err
+	}
+	return onOneDisk(deployments, ids)
+}
+
+func onOneDisk(deployments map[int]*appsv1.Deployment, ids []int) error {
+	var first *reports.Record
+	for _, id := range ids {
+		if deployments[id] == nil {
+			continue // its request reports that
+		}
+		record, known := reports.OnDeployment(deployments[id])
+		if !known {
+			continue
+		}
+
+		first = cmp.Or(first, &record)
+		sameDisk := !record.OnPVC() && record.Host == first.Host && wire.SameDisk(record.Data, first.Data)
+		if record.ID != first.ID && !sameDisk {
+			return fmt.Errorf("--one-copy-fewer is for one disk at a time, and osd.%d is on another disk than osd.%d: "+
+				"replace one disk, and run the command for the next when all PGs are clean", record.ID, first.ID)
+		}
+	}
+	return nil
 }
 
 // confirmingLoss returns a request that asks once for a confirmation before it accepts a loss.

@@ -148,8 +148,9 @@ func RequestReplace(o OSD, with string, consent spec.Consent) (Request, error) {
 
 // consequences ends the message about a request with a consent.
 var consequences = map[spec.Consent]string{
-	spec.OneCopyFewer: "; if it cannot be drained, its data has one copy fewer until the new disk is filled",
-	spec.AcceptLoss:   "; data stored only on it may be lost, if it is dead",
+	spec.OneCopyFewer: "; if it cannot be drained, it is stopped for the swap, and its data has one copy fewer until the new disk is filled. " +
+		"Swap the disk within osdMaintenanceTimeout (30 minutes by default), or the OSD starts again",
+	spec.AcceptLoss: "; data stored only on it may be lost, if it is dead",
 }
 
 // lacks reports whether the OSD's request has yet to get a consent, or is only the operator's, which it may withdraw.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -93,17 +92,18 @@ func (r *replacements) untilSlotIsSeenEmpty(t *testing.T, o osd) {
 	})
 }
 
-// testSwapLargerDisks requests all three replacements at once. The operator must offer one disk at a time.
+// testSwapLargerDisks gives the consent for one disk after the other. Each OSD must have noout while it is stopped.
 func testSwapLargerDisks(t *testing.T, r *replacements) {
 	const larger = 15 << 30
 	old := []osd{r.osd(t, 0), r.osd(t, 1), r.osd(t, 2)}
 	sh := r.terminal(t)
 	sh.expect(t, "kubectl castellan osd replace 0 --watch", 1, "kubectl castellan osd replace 0 --one-copy-fewer")
-	sh.run(t, "kubectl castellan osd replace 0 1 2 --one-copy-fewer")
+	sh.expect(t, "kubectl castellan osd replace 0 1 2 --one-copy-fewer", 1, "one disk at a time")
 
-	for left := slices.Clone(old); len(left) > 0; {
-		o := r.untilOffered(t, left)
-		left = slices.DeleteFunc(left, func(other osd) bool { return other.id == o.id })
+	for _, o := range old {
+		sh.run(t, fmt.Sprintf("kubectl castellan osd replace %d --one-copy-fewer", o.id))
+		r.untilOffered(t, []osd{o})
+		sh.expect(t, "kubectl castellan ceph health detail", 0, fmt.Sprintf(`osd\.%d has flags noout`, o.id))
 		r.untilOSD(t, o.id, "is stopped, but not destroyed", func(m osdMapEntry) bool { return !m.up && m.uuid == o.uuid })
 		for _, other := range old {
 			if m, err := r.seen.osd(other.id); other.id != o.id && err == nil && !m.up {
@@ -115,9 +115,15 @@ func testSwapLargerDisks(t *testing.T, r *replacements) {
 		r.lab.SwapDisk(t, o.node, o.device, control.Swap{Size: larger})
 		r.untilOnNewDisk(t, o)
 		measured(t, fmt.Sprintf("swap-larger-%d/until-up", o.id), time.Since(begun))
+		r.untilAllCopies(t)
 	}
 
-	r.untilAllCopies(t)
+	testlab.Until(t, stepTimeout, "noout is cleared", func(context.Context) error {
+		if health := sh.run(t, "kubectl castellan ceph health detail"); strings.Contains(health, "noout") {
+			return errors.New(health)
+		}
+		return nil
+	})
 	for _, o := range old {
 		if got := r.weight(t, o.id); got < 1.4*o.weight {
 			t.Errorf("osd.%d has the CRUSH weight %v, want about 1.5 times %v", o.id, got, o.weight)

@@ -63,7 +63,19 @@ func (s *simulation) fill() error {
 	return nil
 }
 
-// anyOSDFull reports whether a recovery has filled an OSD. That is an error in Ceph's health, which holds an upgrade.
+// grow is a write that adds 2 % to the pool p, three times at most. An OSD that was 80 % full stays below the nearfull
+// ratio, but one that a backfill has filled becomes full.
+func (s *simulation) grow(pick int) error {
+	if s.growths < 3 && !s.ceph.WritesStop("p") {
+		s.volumeBytes += s.volumeBytes / 50
+		s.growths++
+		s.people.filledByOthers = s.people.filledByOthers || s.people.nearfullRounds == 0
+	}
+	s.write(pick)
+	return nil
+}
+
+// anyOSDFull reports whether a recovery after a fault, and writes, have filled an OSD. That is an error in Ceph's health, which holds an upgrade.
 func (v survey) anyOSDFull() bool {
 	if !v.shape.has(wellFilled) {
 		return false
@@ -90,7 +102,7 @@ func (o osd) inPlace() bool {
 }
 
 // lostDisk reports whether the OSD will never run on its old disk again.
-func (s *simulation) lostDisk(o osd) bool { return o.uuid == s.deadDisk || s.pulled[o.uuid] }
+func (s *simulation) lostDisk(o osd) bool { return s.deadDisks[o.uuid] || s.pulled[o.uuid] }
 
 // givenUp reports whether the OSD's disk has been or may be pulled without a drain.
 func (s *simulation) givenUp(o osd) bool {
@@ -103,7 +115,8 @@ func (s *simulation) givenUp(o osd) bool {
 }
 
 // swapSuffices reports whether swapping the OSD's disk must replace it without a command. After a cancellation,
-// or during the node's maintenance, the status may give the command instead. So it does without serial numbers.
+// during the node's maintenance, or while another disk is due, the status may give the command instead. So it does without
+// serial numbers.
 func (s *simulation) swapSuffices(o osd) bool {
 	if !s.shape.has(swapIsRequest) || s.shape.has(noSerials) || o.uuid == s.swaps.damaged {
 		return false
@@ -114,7 +127,12 @@ func (s *simulation) swapSuffices(o osd) bool {
 	}
 	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDiskSwapped)
 	advised := c != nil && strings.Contains(c.Message, fmt.Sprintf("osd replace %d`", o.id))
-	held := s.cancelled[o.uuid] || cl.Annotations[names.NodeMaintenanceAnnotation] == spec.HostOf(o.Deployment)
+	otherIsDue := slices.ContainsFunc(s.osds(), func(other osd) bool {
+		sameHost := spec.HostOf(other.Deployment) == spec.HostOf(o.Deployment)
+		due := !slices.Contains(s.ceph.RunningOSDs(), other.id) || other.Annotations[names.ReplaceAnnotation] != ""
+		return !s.pulled[other.uuid] && (s.deadDisks[other.uuid] || sameHost && due)
+	})
+	held := otherIsDue || s.cancelled[o.uuid] || cl.Annotations[names.NodeMaintenanceAnnotation] == spec.HostOf(o.Deployment)
 	return !advised || !held
 }
 
@@ -140,7 +158,7 @@ func (v survey) canReplaceInPlace(o osd) bool {
 
 	// A working disk is given up only while nothing else is away.
 	undisturbed := len(v.dead)+len(v.unschedulable) == 0 && len(v.inQuorum) == v.monCount
-	return o.mayLoseACopy() && undisturbed && len(states) == 1 && states["active+clean"] > 0
+	return (o.mayLoseACopy() || v.awaitsConsent(o)) && undisturbed && len(states) == 1 && states["active+clean"] > 0
 }
 
 // deleteKeptPVCs deletes the old PVCs of OSDs that were replaced in place, as the guide says to once all PGs are clean.

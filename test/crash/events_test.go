@@ -91,7 +91,10 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 		s.logf("in maintenance: %q", node)
 		return s.annotate(s.ctx, names.NodeMaintenanceAnnotation, node)
 	},
-	"write": func(s *simulation, pick int) error { s.write(pick); return nil },
+	"write":      (*simulation).grow,
+	"leave":      (*simulation).leave,
+	"wrong disk": (*simulation).pullWrongDisk,
+	"put back":   func(*simulation, int) error { return nil }, // see noticesWrongDisk
 	"wait": func(s *simulation, pick int) error {
 		d := among(pick, 2*time.Minute, 15*time.Minute, 15*time.Minute, 100*time.Minute, 100*time.Minute, 50*time.Hour)
 		s.logf("wait %v", d)
@@ -260,6 +263,9 @@ func (s *simulation) power(node string, on bool) {
 }
 
 func (s *simulation) request(o osd, op spec.Operation) error {
+	if o.Deployment != nil && op == spec.Replace && !s.lostDisk(o) && s.awaitsConsent(o) {
+		return s.consent(o)
+	}
 	if o.Deployment == nil || o.Annotations[names.ReplaceAnnotation]+o.Annotations[names.RemoveAnnotation]+o.Annotations[names.ReplaceRefusedAnnotation] != "" || spec.Replacing(o.Annotations) {
 		return nil
 	}
@@ -338,7 +344,7 @@ func (s *simulation) replaceDeadDisk() error {
 func (s *simulation) swap(int) error {
 	for _, o := range s.osds() {
 		offered := o.Annotations[names.ReadyForSwapAnnotation] != "" && !slices.Contains(s.ceph.RunningOSDs(), o.id)
-		unasked := s.shape.has(swapIsRequest) && o.uuid == s.deadDisk && o.Annotations[names.RemoveAnnotation] == ""
+		unasked := s.shape.has(swapIsRequest) && s.deadDisks[o.uuid] && o.Annotations[names.RemoveAnnotation] == ""
 		node, disk := s.sim.DiskOfOSD(o.uuid)
 		if disk == nil || !offered && (!unasked || o.uuid == s.swaps.damaged) {
 			continue
@@ -387,32 +393,47 @@ func (s *simulation) write(pick int) {
 	s.logf("clients write")
 	s.edits++
 	for _, pool := range s.ceph.Pools() {
-		bytes := int64(1 << 20)
-		if pool == "p" {
-			bytes = max(bytes, s.volumeBytes)
+		if s.ceph.WritesStop(pool) {
+			s.logf("  a full OSD stops the writes to pool %s", pool)
+			continue
 		}
-		s.ceph.PutData(pool, int64(100+pick+60*s.edits), bytes)
+
+		// A well filled pool has too many objects to recover from the PGs' logs.
+		objects, bytes := int64(100+pick+60*s.edits), int64(1<<20)
+		if pool == "p" && s.volumeBytes > 0 {
+			objects, bytes = objects+100000, s.volumeBytes
+		}
+		s.ceph.PutData(pool, objects, bytes)
 	}
 }
 
-// killDisk fails an OSD's disk for good, unless another has failed or been given up, or it holds a last copy.
+// killDisk fails an OSD's disk for good, unless it holds a last copy. If another disk has failed or been given up, that one
+// must be in a replacement in place, and all pools must have three copies.
 func (s *simulation) killDisk(pick int) error {
 	o := among(pick, s.osds()...)
 	m, err := cephosd.New(s.ceph).Dump(s.ctx)
-	inUse := err != nil || slices.ContainsFunc(m.OSDs, func(o cephosd.OSD) bool { return o.UUID == s.deadDisk })
-	if o.Deployment == nil || s.deadDisk != "" && inUse || slices.ContainsFunc(s.osds(), func(o osd) bool { return o.uuid == s.deadDisk }) {
+	if o.Deployment == nil || s.lostDisk(o) || o.Annotations[names.ReadyForSwapAnnotation] != "" {
 		return nil
 	}
-	if slices.ContainsFunc(s.osds(), s.givenUp) {
+
+	others := slices.DeleteFunc(s.osds(), func(o osd) bool { return !s.deadDisks[o.uuid] && !s.givenUp(o) })
+	threeCopies := !slices.Contains([]string{"size 2", "erasure coded"}, s.shape.Pool)
+	secondDisk := len(others) == 1 && others[0].id != o.id && others[0].inPlace() && threeCopies && err == nil
+	deadInUse := len(s.deadDisks) > 0 && err != nil || slices.ContainsFunc(m.OSDs, func(o cephosd.OSD) bool { return s.deadDisks[o.UUID] })
+	if (len(others) > 0 || deadInUse) && !secondDisk {
 		return nil
 	}
+
 	trial := s.ceph.Fork(s.t)
-	trial.StopOSD(o.id)
-	if trial.WipeOSD(o.id); len(trial.DataLost()) > 0 || o.Annotations[names.ReadyForSwapAnnotation] != "" {
+	for _, lost := range append(others, o) {
+		trial.StopOSD(lost.id)
+		trial.WipeOSD(lost.id)
+	}
+	if len(trial.DataLost()) > 0 {
 		return nil
 	}
 	s.fault("the disk of osd.%d fails", o.id)
-	s.deadDisk = o.uuid
+	s.deadDisks[o.uuid] = true
 	s.chooseFailure(o, pick)
 	s.sim.Break(o.uuid, true)
 	s.ceph.StopOSD(o.id)

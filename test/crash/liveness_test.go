@@ -119,7 +119,7 @@ func (s story) drains(node string) {
 
 func (s story) failDisk(o osd) {
 	s.fault("the disk of osd.%d fails", o.id)
-	s.deadDisk = o.uuid
+	s.deadDisks[o.uuid] = true
 	s.sim.Break(o.uuid, true)
 	s.ceph.StopOSD(o.id)
 	s.ceph.WipeOSD(o.id)

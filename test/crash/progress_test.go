@@ -67,7 +67,7 @@ func (s *simulation) expectProgress(int) error {
 		if busy && rounds%40 != 39 || s.round <= max(s.apiErrors, s.cephErrors) {
 			continue
 		}
-		if err := s.swap(0); err != nil {
+		if err := errors.Join(s.swap(0), s.consentAgain()); err != nil {
 			return err
 		}
 		v, err := s.survey()
@@ -421,7 +421,8 @@ func (v survey) canMove(o osd) bool {
 	})
 }
 
-// canEmpty tries on a copy of Ceph whether an OSD becomes safe to destroy once it is out and stopped.
+// canEmpty tries on a copy of Ceph whether an OSD becomes safe to destroy once it is out and stopped, and no other
+// becomes nearfull.
 func (v survey) canEmpty(id int) bool {
 	const recoveryTicks = 60
 	trial := v.ceph.Fork(v.t)
@@ -433,7 +434,8 @@ func (v survey) canEmpty(id int) bool {
 	// Once it stops, another OSD that is being drained could take its PGs over, but not in the failure domain that they lack.
 	usage, err := cephosd.New(trial).DF(v.ctx)
 	stillServes := func(n cephosd.NodeUsage) bool { return n.ID == id && n.Status == "up" && n.PGs > 0 }
-	if err != nil || slices.ContainsFunc(usage.Nodes, stillServes) {
+	nearfull := func(n cephosd.NodeUsage) bool { return n.Utilization > 100*v.osdMap.NearfullRatio }
+	if err != nil || slices.ContainsFunc(usage.Nodes, stillServes) || slices.ContainsFunc(usage.Nodes, nearfull) {
 		return false
 	}
 

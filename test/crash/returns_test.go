@@ -216,8 +216,11 @@ func (o outage) stoppedByPerson(daemon string) bool {
 	// The rollout knows that an edit has broken a daemon only if it has restarted that daemon itself.
 	recreatedBroken := !rollout.Stopped(d) && o.hasDeadCanary(kind)
 	revertIsHeld := d.Spec.Template.Annotations[sim.BrokenAnnotation] != "" && (rollout.Paused(o.cluster) || recreatedBroken)
-	isLeaving := spec.Replacing(d.Annotations)
-	return specIsBroken || revertIsHeld || isLeaving || kube.Skipped(d) || o.returns.scaledByHand[daemon]
+	if spec.Replacing(d.Annotations) { // its label do-not-reconcile is the operator's
+		id, _ := spec.IDOf(d)
+		return specIsBroken || revertIsHeld || o.mayStayStopped(id)
+	}
+	return specIsBroken || revertIsHeld || kube.Skipped(d) || o.returns.scaledByHand[daemon]
 }
 
 // hasDeadCanary reports whether a rollout has stopped a daemon of a type, and that daemon has failed by itself. That

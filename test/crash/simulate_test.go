@@ -164,12 +164,15 @@ var routines = rapid.Custom(func(t *rapid.T) history {
 	h := randomHistory(t, 1)
 	add := func(kinds ...string) { h.Events = append(h.Events, event{oneOf(t, kinds...), uniform(t, 60), 0}) }
 	add("dead disk", "dead disk", "cordon", "cordon", "power off", "dead mon")
-	add("dead disk", "cordon", "slow mgr", "slow starts", "unclean pool", "maintenance", "write", "write")
+	add("dead disk", "cordon", "slow mgr", "slow starts", "unclean pool", "maintenance", "write", "write", "wrong disk")
 	add("weekend")
 	work := [][]string{{"drain"}, {"upgrade", "edit"}, {"replace", "replace", "replace", "mon count", "mon placement", "mon volumes", "mon volumes", "network"}}
 	for _, kinds := range rapid.Permutation(work).Draw(t, "") {
 		add(kinds...)
 		add("part way")
+		if kinds[0] == "replace" {
+			add("leave", "wrong disk", "dead disk", "write")
+		}
 		add("dead disk", "power off", "power off", "dead mon", "drain", "API errors", "API errors", "Ceph errors", "crash")
 		add("expect progress")
 		add("boot", "uncordon")

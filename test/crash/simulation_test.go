@@ -60,6 +60,7 @@ const (
 // simulation plays one history on a fixture. Beyond the fixture's invariants it checks:
 //
 //	requested-out       no OSD is marked out, destroyed or purged without a standing request
+//	below-nearfull      no step of the operator leaves an OSD past the nearfull ratio, directly or through what Ceph then does
 //	active-pgs          no PG becomes inactive, except right after a fault or a step of a requested stop
 //	quorum-stays        the quorum is not lost, with the same exceptions
 //	confirmed-deletion  no pool is deleted, no host is wiped and no last copy is destroyed
@@ -109,8 +110,8 @@ type simulation struct {
 	dead, unschedulable, cordoned map[string]bool
 	// undersized is true while widePool cannot get clean.
 	undersized bool
-	// deadDisk is the uuid of the OSD whose disk has failed and is not swapped yet.
-	deadDisk string
+	// deadDisks holds the uuids of the OSDs whose disks have failed.
+	deadDisks map[string]bool
 	// pulled holds the uuids of the OSDs whose disks were swapped, and cancelled those whose request the user withdrew.
 	pulled, cancelled map[string]bool
 	// movedDisk is the disk that the user has put into another node, or nil.
@@ -119,11 +120,14 @@ type simulation struct {
 	replacedInPlace bool
 	// volumeBytes is how much the pool p holds in a cluster that is well filled.
 	volumeBytes int64
+	// growths counts the writes that have added to that.
+	growths int64
 
 	snapshots []snapshot
 	swaps     diskSwaps
 	claims    claims
 	returns   returns
+	people    people
 	monEdits  monEdits
 	// apps is nil unless applications mount volumes.
 	apps *apptest.World
@@ -138,6 +142,8 @@ type simulation struct {
 func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Time) *simulation {
 	s := &simulation{fixture: b, shape: shape, dead: map[string]bool{}, cordoned: map[string]bool{}, round: 4 * graceRounds}
 	s.unschedulable = map[string]bool{}
+	s.deadDisks = map[string]bool{}
+	s.people = people{consents: map[string]time.Time{}, emptied: map[int]bool{}}
 	s.pulled = map[string]bool{}
 	s.cancelled = map[string]bool{}
 	s.claims.keepUntil = map[string]time.Time{}
@@ -229,6 +235,9 @@ func (s *simulation) happen(kind string, pick int) error {
 		}
 		do = func(s *simulation, pick int) error { return onMachine(s, among(pick, s.machines()...)) }
 	}
+	if slices.Contains(noticesWrongDisk, kind) {
+		s.putBack()
+	}
 	if err := do(s, pick); err != nil {
 		return fmt.Errorf("%s: %w", kind, err)
 	}
@@ -296,7 +305,7 @@ func (s *simulation) step() (busy bool, err error) {
 	s.operating = true
 	acted, err := s.operator.Round(s.ctx)
 	s.operating = false
-	return busy || changed || moved || acted, errors.Join(err, s.inv.flush(), s.inventoryIsFresh(), s.checkReturns(), s.checkMonEdits())
+	return busy || changed || moved || acted, errors.Join(err, s.inv.flush(), s.inventoryIsFresh(), s.checkPeople(), s.checkReturns(), s.checkMonEdits())
 }
 
 // available checks that nothing but a fault has made data unavailable.
@@ -393,6 +402,9 @@ func (s *simulation) command(_ ceph.Target, cmd ceph.Command) {
 		ids, _ := cmd.Args["ids"].([]string)
 		for _, id := range append(slices.Clone(ids), fmt.Sprint(cmd.Args["id"])) {
 			i := slices.IndexFunc(s.osds(), func(o osd) bool { return fmt.Sprint(o.id) == id })
+			if i >= 0 && cmd.Prefix == "osd out" && slices.Contains(s.ceph.RunningOSDs(), s.osds()[i].id) {
+				s.people.emptied[s.osds()[i].id] = true
+			}
 			if id != "<nil>" && (i < 0 || !s.requested(s.osds()[i])) {
 				s.inv.fail(fmt.Errorf("rule requested-out: %s without a standing request", cmd))
 			}
@@ -403,7 +415,7 @@ func (s *simulation) command(_ ceph.Target, cmd ceph.Command) {
 // requested reports whether the user has asked for an OSD to leave, or has let a failed one be removed.
 func (s *simulation) requested(o osd) bool {
 	if spec.Remove.Automatic(o.Deployment) {
-		return o.uuid == s.deadDisk
+		return s.deadDisks[o.uuid]
 	}
 	if spec.Replace.Automatic(o.Deployment) {
 		return s.pulled[o.uuid]
@@ -516,6 +528,7 @@ func (s *simulation) idle() error {
 // replacement that may run with one copy fewer.
 func (s *simulation) converge() error {
 	s.logf("the faults end")
+	s.putBack()
 	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)
 	err := errors.Join(s.endLastingFaults(), s.start(), s.annotate(s.ctx, names.NodeMaintenanceAnnotation, ""), s.happen("revert", 0), s.idle())
 	var unhealthy error
@@ -528,10 +541,10 @@ func (s *simulation) converge() error {
 				return fmt.Errorf("rule reported-waits: the status names no blocker, but %w", unhealthy)
 			}
 			s.logf("the cluster is blocked")
-			err = errors.Join(s.withdraw(), s.followAdvice(), s.recreateMons(), s.excludeDeadCanary(), s.moveCrashingMon())
+			err = errors.Join(s.lowerMinSize(), s.withdraw(), s.followAdvice(), s.recreateMons(), s.excludeDeadCanary(), s.moveCrashingMon())
 		}
 		s.shrinkWidePool()
-		if err = errors.Join(err, s.happen("speed up", 0), s.returnDisk(), s.replaceDeadDisk(), s.happen("swap", 0), s.retryMove(), s.wait(pause), s.idle()); err != nil {
+		if err = errors.Join(err, s.happen("speed up", 0), s.returnDisk(), s.replaceDeadDisk(), s.consentAgain(), s.happen("swap", 0), s.retryMove(), s.wait(pause), s.idle()); err != nil {
 			return err
 		}
 		if unhealthy = s.healthy(); unhealthy == nil && len(s.cancellable()) == 0 {
@@ -567,7 +580,7 @@ func (s *simulation) followAdvice() (err error) {
 func (s *simulation) excludeDeadCanary() error {
 	for _, o := range s.osds() {
 		advised := regexp.MustCompile(fmt.Sprintf(`not back after the update: osd\.%d\b.*label its Deployment`, o.id))
-		if o.uuid != s.deadDisk || spec.Replacing(o.Annotations) || !advised.MatchString(s.conditions()) {
+		if !s.deadDisks[o.uuid] || spec.Replacing(o.Annotations) || !advised.MatchString(s.conditions()) {
 			continue
 		}
 		label := func(value string) error {

@@ -176,26 +176,6 @@ func (bs fixtures) playAll(t *testing.T, all map[string]story) {
 	}
 }
 
-func TestInPlaceWaitsForItsTurn(t *testing.T) {
-	testlevel.Slow(t)
-	bs := fixtures{}
-	larger := func(d *sim.Disk) { d.Size *= 2 }
-	out := bs.act("the user marks two OSDs out", func(ctx context.Context, b *fixture) error {
-		b.asked[0], b.asked[1] = true, true
-		return errors.Join(cephosd.Out(0).Do(ctx, b.ceph), cephosd.Out(1).Do(ctx, b.ceph))
-	})
-	bs.playAll(t, map[string]story{
-		"three larger disks in turn": {single, steps(bs.consent(spec.OneCopyFewer, 0, 1, 2), bs.is(0, readyForSwap, ""), bs.is(1, accepted, "one at a time"),
-			bs.holdData(), bs.insert("n1", larger), bs.is(1, accepted, "not all PGs are active and clean"), bs.replicas(1, 1), bs.replicas(2, 1),
-			bs.moveData(), bs.is(1, readyForSwap, ""), bs.replicas(2, 1), bs.insert("n2", larger), bs.is(2, readyForSwap, ""), bs.insert("n3", larger),
-			bs.osds(3, 3), bs.allCopies())},
-		"two OSDs that are out do not wait for each other": {single, steps(out, bs.consent(spec.OneCopyFewer, 0, 1),
-			bs.is(0, readyForSwap, "pull the disk"), bs.is(1, accepted, "one at a time"))},
-		"with room, the confirmation changes nothing": {small, steps(bs.holdData(), bs.consent(spec.OneCopyFewer, 0),
-			bs.is(0, cephv1.OSDReplacementDraining, ""), bs.replicas(0, 1), bs.moveData(), bs.swap(0), bs.done(0))},
-	})
-}
-
 // fill stores data until the six disks of the cluster small are full to that percentage.
 func (bs fixtures) fill(percent int64) kittest.Act {
 	return bs.act(fmt.Sprintf("the disks are %d %% full", percent), func(_ context.Context, b *fixture) error {
@@ -215,8 +195,8 @@ func TestInPlaceOnFullDisks(t *testing.T) {
 	swapped := steps(bs.minute(), bs.is(0, readyForSwap, "pull the disk"), bs.insert("n1"), bs.done(0), bs.osds(6, 6), bs.allCopies())
 
 	all := map[string]story{
-		"a drain that stalls for lack of room": {small, slices.Concat(steps(bs.holdData(), bs.replace(0), bs.fill(70), bs.moveData(), bs.minute(),
-			bs.is(0, cephv1.OSDReplacementDraining, "osd replace 0 --one-copy-fewer"), bs.consent(spec.OneCopyFewer, 0)), swapped)},
+		"a drain that runs out of room": {small, slices.Concat(steps(bs.holdData(), bs.replace(0), bs.fill(70), bs.moveData(), bs.minute(),
+			bs.is(0, accepted, "osd replace 0 --one-copy-fewer"), bs.consent(spec.OneCopyFewer, 0)), swapped)},
 		"a working disk is refused": {small, steps(bs.fill(70), bs.replace(0), bs.is(0, refused, "osd replace 0 --one-copy-fewer"))},
 	}
 	for _, percent := range []int64{45, 55, 70} {
@@ -293,8 +273,8 @@ func TestInPlaceBadInput(t *testing.T) {
 		"the wrong disk is pulled and put back": of(steps(bs.consent(spec.OneCopyFewer, 0), bs.unplug(1), bs.insert("n2"),
 			bs.is(0, accepted, "not all PGs are active and clean"), bs.replicas(0, 1), bs.intact(), bs.putBack("n2"),
 			bs.is(0, readyForSwap, "pull the disk"), bs.swap(0), bs.done(0), bs.osds(3, 3), bs.allCopies())),
-		"the old disk returns": of(awaitsSwap, steps(bs.putBack("n3"), bs.is(2, accepted, "the device works"), bs.allCopies(), bs.withdraw(2), bs.asBefore(2))),
-		"the wrong disk is pulled in place of the dead one": of(steps(bs.broken(2, true), bs.replace(2), bs.is(2, readyForSwap, "pull the disk"),
+		"the old disk returns": of(awaitsSwap, steps(bs.putBack("n3"), bs.is(2, refused, "--one-copy-fewer"), bs.allCopies(), bs.withdraw(2), bs.asBefore(2))),
+		"the wrong disk is pulled in place of the dead one": of(steps(bs.broken(2, true), bs.replace(2)), bs.minutes(4), steps(bs.is(2, readyForSwap, "pull the disk"),
 			bs.unplug(1), bs.insert("n2"), bs.is(2, accepted, "start any other OSD that is down"), bs.intact(), bs.putBack("n2"),
 			bs.is(2, readyForSwap, "pull the disk"), bs.swap(2), bs.broken(2, false), bs.done(2), bs.osds(3, 3), bs.allCopies())),
 		"the old disk returns after the destroy": of(awaitsSwap, steps(bs.failing(1), bs.insert("n3"), bs.is(2, cephv1.OSDReplacementProvisioning, "mkfs"),
@@ -331,11 +311,11 @@ func TestInPlaceBadInput(t *testing.T) {
 			bs.is(2, readyForSwap, "insert a larger disk"), bs.intact(), bs.insert("n3"), bs.done(2))),
 		"the new disk holds data": of(awaitsSwap, steps(bs.insert("n3", func(d *sim.Disk) { d.FSType = "ext4" }),
 			bs.is(2, readyForSwap, "holds a ext4 signature"), bs.intact(), bs.insert("n3"), bs.done(2))),
-		"an OSD that only restarts is not dead": of(steps(bs.broken(2, true), bs.replace(2), spare, bs.is(2, readyForSwap, "counts as dead if"),
-			bs.broken(2, false)), bs.minutes(5), steps(bs.intact(), bs.osds(3, 3), bs.broken(2, true), bs.intact()), bs.minutes(5), steps(bs.broken(2, false), bs.done(2))),
+		"an OSD that only restarts is not dead": of(steps(bs.broken(2, true), bs.replace(2), bs.is(2, accepted, "counts as dead if"),
+			bs.broken(2, false)), bs.minutes(5), steps(bs.intact(), bs.osds(3, 3), bs.broken(2, true), spare, bs.intact()), bs.minutes(5), steps(bs.broken(2, false), bs.done(2))),
 		"the first attempt on the new disk fails": of(awaitsSwap, steps(bs.failing(1), bs.insert("n3"), bs.is(2, cephv1.OSDReplacementProvisioning, "mkfs"),
 			bs.deleteJob(spec.MakeName(2)), bs.done(2), bs.allCopies())),
-		"the OSD was scaled down first":   of(steps(scaleDown, bs.replace(0), bs.is(0, readyForSwap, ""), bs.swap(0), bs.done(0), bs.allCopies())),
+		"the OSD was scaled down first":   of(steps(scaleDown, bs.consent(spec.OneCopyFewer, 0), bs.is(0, readyForSwap, ""), bs.swap(0), bs.done(0), bs.allCopies())),
 		"a scan comes before the request": of(steps(bs.unplug(2), bs.insert("n3"), bs.rescan(), bs.replace(2), bs.done(2), bs.osds(3, 3), bs.allCopies())),
 		"the disk in the slot is another OSD already": of(steps(bs.unplug(2), addDisk, bs.rescan(), bs.osds(4, 4), moveToOldSlot, bs.replace(2),
 			bs.is(2, readyForSwap, "kubectl castellan osd replace abandon 2"), bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(2), 2),

@@ -214,8 +214,8 @@ func TestRebuildBadInput(t *testing.T) {
 		"another copy is down":       of(steps(bs.broken(1, true)), requested, bs.minutes(6), steps(bs.intact(), bs.broken(1, false)), bs.minutes(6), bs.restored(2)),
 		"its path does not erase it": of(steps(bs.damage(2), bs.replace(2), ownPath), bs.minutes(6), steps(bs.is(2, readyForSwap, "--same-disk"), bs.intact())),
 		"the disk has failed after all": of(steps(bs.alter("n3", unwritable)), requested, bs.minutes(6), steps(
-			bs.is(2, destroying, "run kubectl castellan osd replace 2 to swap it"), bs.intact(), swapInstead(2), bs.is(2, readyForSwap, "pull the disk"), bs.insert("n3")),
-			bs.restored(2)),
+			bs.is(2, destroying, "run kubectl castellan osd replace 2 to swap it"), bs.intact(), swapInstead(2)),
+			bs.minutes(5), steps(bs.is(2, readyForSwap, "pull the disk"), bs.insert("n3")), bs.restored(2)),
 		"the disk fails after the destroy": of(steps(bs.failing(1)), requested, bs.minutes(6), steps(
 			bs.is(2, cephv1.OSDReplacementProvisioning, "to swap it"), swapInstead(2), bs.insert("n3")), bs.restored(2)),
 		"the disk is shared and is to be swapped after all": {singleShared, steps(bs.damage(0), bs.holdData(), bs.sameDisk(0), swapInstead(0),

@@ -93,6 +93,8 @@ type Pool struct {
 	PGNum     int    `json:"pg_num"`
 	// Type is 1 for replicated and 3 for erasure-coded.
 	Type int `json:"type"`
+	// ErasureCodeProfile is a key of Map.ErasureCodeProfiles if the pool is erasure-coded.
+	ErasureCodeProfile string `json:"erasure_code_profile"`
 	// FlagsNames is a list of flags joined by commas: full, full_quota, ...
 	FlagsNames string `json:"flags_names"`
 	// Applications maps rbd, rgw, cephfs, ... to their metadata.

@@ -6,6 +6,7 @@ package pg
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,9 +78,14 @@ func Clean(state string) bool {
 // Redundant reports whether a PG of that state is active and every object has all its copies. Unlike
 // Clean, it accepts a backfill that only moves them.
 func Redundant(state string) bool {
-	lacking := []string{"degraded", "undersized", "stale", "recovering", "recovery_wait", "recovery_toofull", "recovery_unfound", "backfill_unfound"}
 	return HasState(state, "active") && !slices.ContainsFunc(lacking, func(word string) bool { return HasState(state, word) })
 }
+
+// lacking holds the flags with which even an active PG may lack a copy, and inactive the flags of PGs that are not active.
+var (
+	lacking  = []string{"degraded", "undersized", "stale", "recovering", "recovery_wait", "recovery_toofull", "recovery_unfound", "backfill_unfound"}
+	inactive = []string{"creating", "peering", "activating", "peered", "premerge", "down", "incomplete"}
+)
 
 // AwaitsRecovery reports whether a PG of that state serves no I/O until a recovery has made more copies.
 func AwaitsRecovery(state string) bool {
@@ -170,8 +176,46 @@ func (c Client) Unclean(ctx context.Context) ([]PG, error) {
 	return c.list(ctx, ceph.Query("pg dump_stuck", "stuckops", []string{"inactive", "unclean", "stale"}, "threshold", 0))
 }
 
-// List is Dump with all fields. Its reply has about 2 KiB per PG.
-func (c Client) List(ctx context.Context) ([]PG, error) { return c.list(ctx, ceph.Query("pg ls")) }
+// NotRedundant reads the PGs that are not Redundant, with all fields, and how many PGs the mgr knows in all. The reply has
+// about 2 KiB for each PG that it lists. It fails if the PGs change so that the list may be incomplete.
+func (c Client) NotRedundant(ctx context.Context) (pgs []PG, total int, err error) {
+	pgs, err = c.list(ctx, ceph.Query("pg ls", "states", slices.Concat(lacking, inactive)))
+	if err != nil {
+		return nil, 0, err
+	}
+
+	// The summary is read second, so that it counts every PG that has failed in the meantime.
+	stat, err := c.Stat(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	expected := 0
+	for _, count := range stat.ByState {
+		total += count.Num
+		if !Redundant(count.Name) {
+			expected += count.Num
+		}
+	}
+
+	// An unknown PG has no flag at all, so Ceph finds it only if nothing else is asked for.
+	if slices.ContainsFunc(stat.ByState, func(count Count) bool { return count.Name == "unknown" }) {
+		unknown, err := c.list(ctx, ceph.Query("pg ls", "states", []string{"unknown"}))
+		if err != nil {
+			return nil, 0, err
+		}
+		pgs = append(pgs, unknown...)
+	}
+
+	if len(pgs) < expected {
+		return nil, 0, fmt.Errorf("the mgr does not list all PGs that are %s", stat.Except(Redundant))
+	}
+	return pgs, total, nil
+}
+
+// Remapped reads the PGs that are not yet where CRUSH puts them, with all fields.
+func (c Client) Remapped(ctx context.Context) ([]PG, error) {
+	return c.list(ctx, ceph.Query("pg ls", "states", []string{"remapped"}))
+}
 
 func (c Client) list(ctx context.Context, cmd ceph.Command) ([]PG, error) {
 	r, err := ceph.MgrJSON[struct {

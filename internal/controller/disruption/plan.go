@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/noout"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -105,17 +106,7 @@ func readFailure(evictions budget.Evictions) *kit.Wait {
 func planDrain(cl *cephv1.CephCluster, observed Observed, evictions budget.Evictions) (plan kit.Plan) {
 	state := observed.Drain
 	domains := strings.Fields(state.Domain)
-	var flagged, downWithoutFlag []string
-	allBack := true
-	for _, domain := range domains {
-		down := slices.Contains(evictions.Down, domain)
-		allBack = allBack && !down
-		if evictions.NoOut[domain] {
-			flagged = append(flagged, domain)
-		} else if down {
-			downWithoutFlag = append(downWithoutFlag, domain)
-		}
-	}
+	allBack := !slices.ContainsFunc(domains, func(domain string) bool { return slices.Contains(evictions.Down, domain) })
 
 	timedOut := observed.Now.Sub(state.Since) >= cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
 
@@ -126,29 +117,42 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, evictions budget.Evict
 	flagsAreKnown := evictions.NoOut != nil
 
 	if mayRecordNew && len(evictions.Draining) > 0 {
-		// A flag that is set already belongs to someone else, and is never removed. kit writes the record before it runs the
-		// command, so a crash cannot leave a flag without an owner.
-		state = drain{Domain: evictions.Draining[0], Since: observed.Now, OwnsNoOut: !evictions.NoOut[evictions.Draining[0]]}
+		var flags []noout.Flag
+		for _, domain := range evictions.Draining {
+			flags = append(flags, noout.Flag{Who: domain, Set: evictions.NoOut[domain], Desired: true})
+		}
+		next := noout.Plan(flags)
+
+		// The record says of all its domains together whether their flags are the operator's, and the first domain decides.
+		// kit writes the record before it runs the command.
+		state = drain{Domain: evictions.Draining[0], Since: observed.Now, OwnsNoOut: slices.Contains(next.Record, evictions.Draining[0])}
 		if state.OwnsNoOut {
-			ours := slices.DeleteFunc(slices.Clone(evictions.Draining), func(domain string) bool { return evictions.NoOut[domain] })
-			state.Domain = strings.Join(ours, " ")
-			plan.Do = []kit.Action{cephosd.SetGroup("noout", ours...)}
+			state.Domain = strings.Join(next.Record, " ")
+			plan.Do = []kit.Action{cephosd.SetGroup("noout", next.Set...)}
 		}
 		message := "OSDs of " + state.Domain + " are being evicted; other failure domains wait until Ceph has recovered"
 		plan.Events = []kit.Event{{Reason: "DrainStarted", Message: message}}
 	} else if state.Domain != "" && flagsAreKnown {
+		// The flags of a node's domains are cleared together, once all its OSDs are back.
+		var flags []noout.Flag
+		for _, domain := range domains {
+			desired := state.OwnsNoOut && !timedOut && slices.Contains(evictions.Down, domain)
+			flags = append(flags, noout.Flag{Who: domain, Set: evictions.NoOut[domain], Recorded: state.OwnsNoOut, Desired: desired, Down: !allBack, TimedOut: timedOut})
+		}
+		next := noout.Plan(flags)
+
 		// The order matters: the flags are removed first, and the record changes only when a later reconcile finds them gone.
 		switch {
-		case state.OwnsNoOut && len(flagged) > 0 && (allBack || timedOut):
-			plan.Do = []kit.Action{cephosd.UnsetGroup("noout", flagged...)}
+		case len(next.Unset) > 0:
+			plan.Do = []kit.Action{cephosd.UnsetGroup("noout", next.Unset...)}
 		case allBack:
 			plan.Events = []kit.Event{{Reason: "DrainFinished", Message: "the drain of " + state.Domain + " is over"}}
 			state = drain{}
 		case timedOut:
 			state.OwnsNoOut = false // the flag has been cleared, so one that is set later is somebody else's
-		case state.OwnsNoOut && len(downWithoutFlag) > 0:
+		case len(next.Set) > 0:
 			// The flag is missing, as after a crash between the record and the command.
-			plan.Do = []kit.Action{cephosd.SetGroup("noout", downWithoutFlag...)}
+			plan.Do = []kit.Action{cephosd.SetGroup("noout", next.Set...)}
 		}
 	}
 

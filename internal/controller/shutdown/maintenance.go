@@ -29,17 +29,22 @@ const maintenanceRecord = record.InCeph[cephChanges]("castellan/node-maintenance
 
 // Maintenance sets noout on the OSDs of the nodes in maintenance. It stops nothing; a drain does, with the disruption
 // budget. It flags each OSD and not the host, because the host's flag belongs to the disruption controller and expires.
-// It also flags the OSDs that are slow to start after an update, so that an OSD's flag has one owner.
+// It also flags the OSDs that are slow to start after an update, and those that a replacement stops without a drain, so
+// that an OSD's flag has one owner.
 type Maintenance struct{ access.Reader }
 
 // MaintenanceOptions returns the controller's options for kit.Register.
 func MaintenanceOptions() kit.Options {
+	toClusters := kube.OnlyApp(osdspec.App, kube.ToAll(&cephv1.CephClusterList{}))
 	return kit.Options{
 		Name: "node-maintenance", Gate: whileRunning(names.ConditionNodeMaintenance), When: access.When(),
 		Report: kit.SharedReport(names.ConditionNodeMaintenance),
 		Watches: []kit.Watch{{
 			Object: &appsv1.Deployment{}, When: predicate.And(kube.SpecChanged(), predicate.NewPredicateFuncs(inRollout)),
-			Map: kube.OnlyApp(osdspec.App, kube.ToAll(&cephv1.CephClusterList{})),
+			Map: toClusters,
+		}, {
+			Object: &appsv1.Deployment{}, When: predicate.And(kube.Changed(), predicate.NewPredicateFuncs(inReplacement)),
+			Map: toClusters,
 		}},
 	}
 }
@@ -49,7 +54,8 @@ type MaintenanceState struct {
 	Now time.Time
 	// Ceph is nil if it could not be read, and no node is in maintenance.
 	Ceph *cephState
-	// OSDs holds the OSDs that need noout, keyed like "osd.3": those pinned to a node in maintenance, and those slow to start.
+	// OSDs holds the OSDs that need noout, keyed like "osd.3": those pinned to a node in maintenance, those slow to start,
+	// and those that are replaced in place.
 	OSDs map[string]nooutHold
 	// Restarting means that a rollout waits for an OSD.
 	Restarting bool
@@ -60,13 +66,23 @@ func (*Maintenance) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (MaintenanceState, error) {
-	slow, restarting, err := c.findSlowStarts(ctx, cl)
+	list, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": osdspec.App})
+	if err != nil {
+		return MaintenanceState{}, err
+	}
+	slow, restarting, err := c.findSlowStarts(ctx, cl, list.Items)
 	if err != nil {
 		return MaintenanceState{}, err
 	}
 	observed := MaintenanceState{Now: kit.Now(ctx), OSDs: slow, Restarting: restarting}
 	nodes := downtime.Nodes(cl)
-	observed.Ceph, err = c.readCeph(ctx, cl, len(nodes)+len(slow) > 0)
+	replacing := slices.DeleteFunc(slices.Clone(list.Items), func(d appsv1.Deployment) bool { return !inReplacement(&d) })
+	observed.Ceph, err = c.readCeph(ctx, cl, len(nodes)+len(slow)+len(replacing) > 0)
+	if err == nil {
+		for _, name := range observed.Ceph.undrainedOSDs(replacing) {
+			observed.OSDs[name] = nooutHold{}
+		}
+	}
 	if len(nodes) == 0 {
 		return observed, nil // other conditions report a cluster that does not answer
 	}
@@ -90,10 +106,6 @@ func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (Main
 		if slices.Contains(nodes, h.Node) {
 			observed.OSDs[name] = nooutHold{Node: h.Node}
 		}
-	}
-	list, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": osdspec.App})
-	if err != nil {
-		return observed, err
 	}
 	for i := range list.Items {
 		node := byHostname[list.Items[i].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]
@@ -127,12 +139,13 @@ func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.
 	flags := observed.Ceph.planFlags(cl, observed.OSDs, observed.Now)
 	p.Do = append(observed.Ceph.save(maintenanceRecord, cephChanges{NoOut: flags.Holds}), flags.Do...)
 	p.Wait = flags.Wait
-	if observed.Restarting {
+	// Nothing else wakes the controller when such an OSD is back.
+	if observed.Restarting || len(flags.Holds) > 0 {
 		p.Next = pollIdle
 	}
 	forNode := func(h nooutHold) bool { return h.Node != "" }
 	if len(nodes) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(observed.Ceph.Changes.NoOut)), forNode) {
-		return p // the rollout reports slow starts
+		return p // the rollout and the replacements report their OSDs
 	}
 	ending := len(nodes) == 0 && p.Wait != nil
 	if len(p.Do) > 0 || ending {

@@ -1,16 +1,19 @@
 package shutdown
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/noout"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
@@ -82,43 +85,39 @@ type flagPlan struct {
 	Wait *kit.Wait
 }
 
-// planFlags sets the desired flags that are missing. A recorded flag that is no longer desired is cleared only once its
-// OSDs are up, or after osdMaintenanceTimeout, because Ceph would at once mark out an OSD that has been down for long.
+// planFlags plans the desired and the recorded flags. osdMaintenanceTimeout counts from when a flag is no longer desired.
 func (s cephState) planFlags(cl *cephv1.CephCluster, desired map[string]nooutHold, now time.Time) flagPlan {
 	p := flagPlan{Holds: map[string]nooutHold{}}
 	timeout := cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
 	flagged, down := s.flagsAndDownOSDs()
-	var set, unset, awaited []string
-	for _, who := range slices.Sorted(maps.Keys(desired)) {
+
+	var flags []noout.Flag
+	for _, who := range sets.List(sets.KeySet(desired).Union(sets.KeySet(s.Changes.NoOut))) {
 		isSet, exists := flagged[who]
 		if !exists {
 			continue
 		}
-		// A flag that is set but not recorded is somebody else's.
-		if _, ours := s.Changes.NoOut[who]; ours || !isSet {
-			p.Holds[who] = desired[who]
-		}
-		if !isSet {
-			set = append(set, who)
-		}
+		recorded, isRecorded := s.Changes.NoOut[who]
+		_, isDesired := desired[who]
+		timedOut := !recorded.Released.IsZero() && now.Sub(recorded.Released).Abs() >= timeout
+		flags = append(flags, noout.Flag{Who: who, Set: isSet, Recorded: isRecorded, Desired: isDesired, Down: len(down[who]) > 0, TimedOut: timedOut})
 	}
-	for _, who := range slices.Sorted(maps.Keys(s.Changes.NoOut)) {
-		h := s.Changes.NoOut[who]
-		if _, isDesired := desired[who]; isDesired || !flagged[who] {
-			continue
+	next := noout.Plan(flags)
+
+	var awaited []string
+	for _, who := range next.Record {
+		hold, isDesired := desired[who]
+		if !isDesired {
+			hold = s.Changes.NoOut[who]
 		}
-		timedOut := !h.Released.IsZero() && now.Sub(h.Released).Abs() >= timeout
-		if len(down[who]) == 0 || timedOut {
-			unset = append(unset, who)
-		} else {
+		if !isDesired && !slices.Contains(next.Unset, who) {
 			awaited = append(awaited, down[who]...)
-			if h.Released.IsZero() {
-				h.Released = now.UTC().Truncate(time.Second)
-			}
+			hold.Released = cmp.Or(hold.Released, now.UTC().Truncate(time.Second))
 		}
-		p.Holds[who] = h
+		p.Holds[who] = hold
 	}
-	p.Do = slices.Concat(flagCommands(set, cephosd.SetFlag, cephosd.SetGroup), flagCommands(unset, cephosd.UnsetFlag, cephosd.UnsetGroup))
+
+	p.Do = slices.Concat(flagCommands(next.Set, cephosd.SetFlag, cephosd.SetGroup), flagCommands(next.Unset, cephosd.UnsetFlag, cephosd.UnsetGroup))
 	if len(awaited) > 0 {
 		p.Wait = &kit.Wait{
 			Reason: "WaitingForOSDs", For: 5 * time.Second,

@@ -28,14 +28,12 @@ func inRollout(obj client.Object) bool {
 
 // findSlowStarts returns the OSDs that a rollout has restarted and that are slow to start. restarting means
 // that any is not back yet.
-func (c *Maintenance) findSlowStarts(ctx context.Context, cl *cephv1.CephCluster) (slow map[string]nooutHold, restarting bool, _ error) {
-	list, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
-	if err != nil {
-		return nil, false, err
-	}
+func (c *Maintenance) findSlowStarts(
+	ctx context.Context, cl *cephv1.CephCluster, osds []appsv1.Deployment,
+) (slow map[string]nooutHold, restarting bool, _ error) {
 	slow = map[string]nooutHold{}
-	for i := range list.Items {
-		d := &list.Items[i]
+	for i := range osds {
+		d := &osds[i]
 		id, err := spec.IDOf(d)
 		if err != nil || !rollout.Stopped(d) || kube.RolledOut(d) {
 			continue

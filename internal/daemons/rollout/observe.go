@@ -207,7 +207,7 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 		}
 
 		// A daemon that is still starting after StuckAfter is only slow, until startLimit has passed too.
-		daemon.awaitsProbe = !daemon.away && awaitsStartupProbe(daemon.Live, podsOf[daemon])
+		daemon.awaitsProbe = !daemon.away && AwaitsStartupProbe(daemon.Live, podsOf[daemon])
 		daemon.starting = !daemon.away && StartupDuration(daemon.Live, podsOf[daemon], s.now) > 0
 		if daemon.starting {
 			daemon.slow = daemon.overdue

@@ -24,14 +24,14 @@ func StartupDuration(d *appsv1.Deployment, pods []corev1.Pod, now time.Time) tim
 		return 0 // no rollout has stopped it
 	}
 
-	if now.Sub(stopped) >= startLimit || !awaitsStartupProbe(d, pods) {
+	if now.Sub(stopped) >= startLimit || !AwaitsStartupProbe(d, pods) {
 		return 0
 	}
 	return max(now.Sub(stopped), 0)
 }
 
-// awaitsStartupProbe reports whether one of d's pods runs, has not failed, and has yet to pass its startup probe.
-func awaitsStartupProbe(d *appsv1.Deployment, pods []corev1.Pod) bool {
+// AwaitsStartupProbe reports whether one of d's pods runs, has not failed, and has yet to pass its startup probe.
+func AwaitsStartupProbe(d *appsv1.Deployment, pods []corev1.Pod) bool {
 	runs := func(c corev1.ContainerStatus) bool { return c.State.Running != nil }
 	hasNotStarted := func(c corev1.ContainerStatus) bool {
 		return c.Name == daemonContainer(d).Name && runs(c) && !ptr.Deref(c.Started, false)

@@ -94,8 +94,40 @@ func (c Model) usedKiB(id int) int64 {
 	if n := c.osds[id].usage; n.KB > 0 {
 		return n.KBUsedData
 	}
-	return c.Held[id]
+	if c.isOut(id) {
+		return c.Held[id]
+	}
+
+	// The mgr has no statistics of an OSD that is destroyed, or has been down since the mgr started. Its share of the data
+	// is like that of the other OSDs of its class.
+	var used, weight float64
+	for _, n := range c.Usage.Nodes {
+		if other := c.osds[n.ID].node; n.KB > 0 && other.DeviceClass == c.osds[id].node.DeviceClass {
+			used += float64(n.KBUsedData)
+			weight += other.CrushWeight
+		}
+	}
+	if weight == 0 {
+		return 0
+	}
+	return int64(used / weight * c.osds[id].node.CrushWeight)
 }
+
+// sizeKiB returns the size of an OSD that takes data, in KiB, and 0 for any other.
+func (c Model) sizeKiB(id int) int64 {
+	o := c.osds[id]
+	switch {
+	case o.usage.KB > 0 && !o.out:
+		return o.usage.KB
+	case c.countsAsReturned(id):
+		return int64(o.node.CrushWeight * (1 << 30)) // Ceph reports no size for a missing disk. The weight is the size in TiB.
+	}
+	return 0
+}
+
+// drainLimit returns the usage, 0 to 1, past which the operator fills no OSD: the nearfull ratio, or else its default. Ceph
+// itself goes on to the backfillfull ratio, which leaves clients little room before all their writes stop.
+func (c Model) drainLimit() float64 { return min(cmp.Or(c.Map.NearfullRatio, 0.85), c.backfillLimit()) }
 
 // backfillLimit returns the usage, 0 to 1, at which an OSD takes no more data from others. The numbers are Ceph's defaults.
 func (c Model) backfillLimit() float64 {
@@ -183,37 +215,37 @@ func largestFirst(sizes map[string]float64) []string {
 	return slices.SortedFunc(maps.Keys(sizes), func(a, b string) int { return cmp.Or(cmp.Compare(sizes[b], sizes[a]), cmp.Compare(a, b)) })
 }
 
-// usageWithout estimates the usage, 0 to 1 or more, of the fullest failure domain once the OSDs that leave are gone.
+// usageWithout estimates the usage, 0 to 1 or more, of the fullest failure domain that takes data from the OSDs that leave.
 // It is 0 if no leaving OSD has a failure domain. With 0 copies, it returns the average usage of all domains.
 func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(id int) string) float64 {
 	used := map[string]float64{}
 	size := map[string]float64{}
 	var allUsed, allSize float64
-	someLeave := false
+	losing := map[string]bool{}
 	for _, n := range c.Usage.Nodes {
 		domain := domainOf(n.ID)
 		switch {
 		case domain == "":
 			continue
 		case leaves(n.ID):
-			someLeave = true
+			losing[domain] = true
 			used[domain] += float64(c.usedKiB(n.ID))
 			allUsed += float64(c.usedKiB(n.ID))
-		case !c.isOut(n.ID) && n.KB > 0:
+		case c.sizeKiB(n.ID) > 0:
 			used[domain] += float64(n.KBUsed)
-			size[domain] += float64(n.KB)
+			size[domain] += float64(c.sizeKiB(n.ID))
 			allUsed += float64(n.KBUsed)
-			allSize += float64(n.KB)
+			allSize += float64(c.sizeKiB(n.ID))
 		}
 	}
 	switch {
-	case allSize == 0 || !someLeave:
+	case allSize == 0 || len(losing) == 0:
 		return 0
 	case copies == 0 || len(size) < copies:
 		return allUsed / allSize
 	case len(used) == copies: // each domain has a full copy, so no data moves between them
 		fullest := 0.0
-		for domain := range size {
+		for domain := range losing {
 			fullest = max(fullest, used[domain]/size[domain])
 		}
 		return fullest

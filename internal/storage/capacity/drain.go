@@ -1,15 +1,16 @@
 package capacity
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
 )
 
 // Eventual returns the model after all current replacements have finished. An OSD whose data does not fit
@@ -37,14 +38,72 @@ func (c Model) Fits(set []int) (why, hint string) {
 			}
 		}
 	}
-	return c.fitsFreeSpace(set)
+
+	if why, hint := c.fitsFreeSpace(set); why != "" {
+		return why, hint
+	}
+	if !slices.ContainsFunc(set, func(id int) bool { return !c.isOut(id) }) {
+		return "", "" // their data has moved already, or is moving
+	}
+	return c.FitsBelowNearfull(set)
 }
 
-// fitsFailureDomains checks that a pool has as many failure domains as copies without the set, and room in them.
-func (c Model) fitsFailureDomains(s spread, set []int) (why, hint string) {
-	// Both are in KiB, by failure domain.
-	toMove := map[string]int64{}
-	remaining := map[string]int64{}
+const addSpace = "add OSDs, or delete data"
+
+// FitsBelowNearfull is the part of Fits that keeps the other OSDs below the nearfull ratio without the OSDs in set. It
+// ignores pools that then lack a failure domain, because their data does not move. The estimate is an average, which
+// single OSDs exceed; see Overfilled.
+func (c Model) FitsBelowNearfull(set []int) (why, hint string) {
+	c = c.indexed()
+	leaves := func(id int) bool { return slices.Contains(set, id) }
+	usage := 0.0
+	for _, p := range c.Map.Pools {
+		for _, s := range c.spreads(p) {
+			if _, remaining := c.domainsWithout(s, set); len(remaining) >= s.copies {
+				usage = max(usage, c.usageWithout(leaves, s.copies, func(id int) string { return c.domainOf(id, s.root, s.class, s.domain) }))
+			}
+		}
+	}
+
+	if usage <= c.drainLimit() {
+		return "", ""
+	}
+	return fmt.Sprintf("the OSDs that take the data would be %.0f%% full, above the nearfull ratio of %.0f%%", 100*usage, 100*c.drainLimit()), addSpace
+}
+
+// Overfilled returns which OSD the backfill of these PGs takes past the nearfull ratio, or "". Unlike Fits, it knows where
+// CRUSH puts each PG, but only once the OSDs to drain are out. It needs only the model's Map and Usage.
+func (c Model) Overfilled(pgs []pg.PG) string {
+	// An OSD gets a whole copy of a replicated PG, and one of the k data shards of an erasure-coded one.
+	shards := map[int]int{}
+	for _, p := range c.Map.Pools {
+		shards[p.ID], _ = strconv.Atoi(c.Map.ErasureCodeProfiles[p.ErasureCodeProfile]["k"])
+	}
+
+	// A backfill that is under way counts in full, although a part of it is in the OSD's usage already.
+	incomingKiB := map[int]int64{}
+	for _, p := range pgs {
+		for _, id := range p.Up {
+			if !slices.Contains(p.Acting, id) {
+				incomingKiB[id] += p.Objects.Bytes / 1024 / int64(max(shards[p.Pool()], 1))
+			}
+		}
+	}
+
+	for _, n := range c.Usage.Nodes {
+		usage := float64(n.KBUsed+incomingKiB[n.ID]) / float64(max(n.KB, 1))
+		if incomingKiB[n.ID] > 0 && n.KB > 0 && usage > c.drainLimit() {
+			return fmt.Sprintf("the drain would make %s %.0f%% full, above the nearfull ratio of %.0f%%", ceph.OSDName(n.ID), 100*usage, 100*c.drainLimit())
+		}
+	}
+	return ""
+}
+
+// domainsWithout returns the data of the OSDs in set, and the free space of the other OSDs that take data. Both are in KiB,
+// by failure domain.
+func (c Model) domainsWithout(s spread, set []int) (toMove, remaining map[string]int64) {
+	toMove = map[string]int64{}
+	remaining = map[string]int64{}
 	for _, o := range c.Map.OSDs {
 		domain := c.domainOf(o.ID, s.root, s.class, s.domain)
 		if domain == "" {
@@ -58,6 +117,12 @@ func (c Model) fitsFailureDomains(s spread, set []int) (why, hint string) {
 			remaining[domain] += c.freeKiB(o.ID)
 		}
 	}
+	return toMove, remaining
+}
+
+// fitsFailureDomains checks that a pool has as many failure domains as copies without the set, and room in them.
+func (c Model) fitsFailureDomains(s spread, set []int) (why, hint string) {
+	toMove, remaining := c.domainsWithout(s, set)
 	if len(toMove) == 0 {
 		return "", "" // the pool does not use the set
 	}
@@ -75,15 +140,14 @@ func (c Model) fitsFailureDomains(s spread, set []int) (why, hint string) {
 	// With exactly as many failure domains as copies, data must stay within its domain.
 	for domain, kb := range toMove {
 		if free, ok := remaining[domain]; ok && free < kb {
-			why = fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the backfillfull ratio", gib(kb), s.domain, domain, gib(free))
+			why = fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the nearfull ratio", gib(kb), s.domain, domain, gib(free))
 			return why, fmt.Sprintf("add an OSD to that %s, or another %s", s.domain, s.domain)
 		}
 	}
 	return "", ""
 }
 
-// Shrink is Fits for OSDs that will not return, with a forecast for the OSD id. The others must stay
-// below the nearfull ratio, because the estimate is an average and single OSDs exceed it.
+// Shrink is Fits for OSDs that will not return, with a forecast for the OSD id.
 func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast, why, hint string) {
 	c = c.indexed()
 	leaves := func(id int) bool { return slices.Contains(leaving, id) }
@@ -94,13 +158,10 @@ func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast
 		}
 	}
 	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.usedKiB(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
-	limit := cmp.Or(c.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
-	dataMustMove := slices.ContainsFunc(leaving, func(id int) bool { return !c.isOut(id) })
-	why, hint = c.Fits(leaving)
-	if why == "" && dataMustMove && usage > limit {
-		why = fmt.Sprintf("the OSDs that take the data would be %d%% full, above the nearfull ratio of %.0f%%",
-			forecast.UsedPercentAfter, 100*limit)
-		hint = "add OSDs, or delete data"
+
+	// Even OSDs that are out move data when they are purged, because the weight of their host changes.
+	if why, hint = c.Fits(leaving); why == "" {
+		why, hint = c.FitsBelowNearfull(leaving)
 	}
 	return forecast, why, hint
 }
@@ -118,23 +179,15 @@ func (c Model) fitsFreeSpace(set []int) (why, hint string) {
 	if need <= free {
 		return "", ""
 	}
-	return fmt.Sprintf("%d GiB must go elsewhere, and the other OSDs have %d GiB below the backfillfull ratio", gib(need), gib(free)), "add OSDs, or delete data"
+	return fmt.Sprintf("%d GiB must go elsewhere, and the other OSDs have %d GiB below the nearfull ratio", gib(need), gib(free)), addSpace
 }
 
 // gib converts KiB to GiB, rounding up.
 func gib(kb int64) int64 { return (kb + 1<<20 - 1) >> 20 }
 
-// freeKiB returns an OSD's free space below the backfillfull ratio, in KiB.
+// freeKiB returns an OSD's free space below the nearfull ratio, in KiB.
 func (c Model) freeKiB(id int) int64 {
-	ratio := c.backfillLimit()
-	if n := c.osds[id].usage; n.KB > 0 {
-		return max(int64(float64(n.KB)*ratio)-n.KBUsed, 0)
-	}
-	// Ceph reports no size for a missing disk. Use the weight, which is the size in TiB.
-	if c.countsAsReturned(id) {
-		return int64(c.osds[id].node.CrushWeight * (1 << 30) * ratio)
-	}
-	return 0
+	return max(int64(float64(c.sizeKiB(id))*c.drainLimit())-c.osds[id].usage.KBUsed, 0)
 }
 
 // Turn returns why the OSDs in mine must wait for capacity before they are marked out, or "".

@@ -8,6 +8,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
@@ -48,6 +49,9 @@ func TestRoom(t *testing.T) {
 		{"the other OSD of the host is too full", hostsOf(3, []int64{60, 60}, []int64{10, 10}, []int64{10, 10}), []int{0}, "must stay in host ha"},
 		{"the whole host", hostsOf(3, []int64{10, 10}, []int64{10, 10}, []int64{10, 10}), []int{0, 1}, "only 2 are left"},
 		{"too full everywhere", hostsOf(2, []int64{89}, []int64{89}, []int64{89}), []int{0}, "must go elsewhere"},
+		{"four hosts at 66 percent", hostsOf(3, []int64{66}, []int64{66}, []int64{66}, []int64{66}), []int{0}, "below the nearfull ratio"},
+		{"a small host gets a whole copy", hostsOf(3, []int64{40, 40}, []int64{40, 40}, []int64{40, 40}, []int64{40}), []int{0, 1}, "93% full"},
+		{"a full host that takes nothing", hostsOf(3, []int64{30, 30, 30}, []int64{88}, []int64{88}), []int{0}, ""},
 		{"two of five hosts", hostsOf(3, []int64{10}, []int64{10}, []int64{10}, []int64{10}, []int64{10}), []int{0, 1}, ""},
 		{"three of five hosts", hostsOf(3, []int64{10}, []int64{10}, []int64{10}, []int64{10}, []int64{10}), []int{0, 1, 2}, "only 2 are left"},
 	} {
@@ -100,15 +104,37 @@ func TestTurn(t *testing.T) {
 
 // Ceph reports no usage for a draining OSD, so the saved usage is used.
 func TestHeld(t *testing.T) {
-	c := hostsOf(2, []int64{60}, []int64{60}, []int64{60}, []int64{60})
+	c := hostsOf(2, []int64{55}, []int64{55}, []int64{55}, []int64{55})
 	c.Map.OSDs[0].In = false
 	c.Usage.Nodes[0] = cephosd.NodeUsage{ID: 0}
 	if why, _ := c.Fits([]int{0, 1}); why != "" {
 		t.Fatalf("without the note: %s", why)
 	}
-	c.Held[0] = 60 << 20
-	if why, _ := c.Fits([]int{0, 1}); !strings.Contains(why, "120 GiB") {
+	c.Held[0] = 55 << 20
+	if why, _ := c.Fits([]int{0, 1}); !strings.Contains(why, "110 GiB") {
 		t.Errorf("with the note: %q", why)
+	}
+}
+
+func TestOverfilled(t *testing.T) {
+	c := hostsOf(3, []int64{70}, []int64{70}, []int64{90}, []int64{70})
+	c.Map.Pools = append(c.Map.Pools, cephosd.Pool{ID: 2, ErasureCodeProfile: "ec"})
+	c.Map.ErasureCodeProfiles = map[string]map[string]string{"ec": {"k": "2"}}
+	moving := func(id string, gib int64) pg.PG {
+		return pg.PG{ID: id, Acting: []int{0, 2, 3}, Up: []int{1, 2, 3}, Objects: pg.Objects{Bytes: gib << 30}}
+	}
+
+	for name, test := range map[string]struct {
+		pgs  []pg.PG
+		want string
+	}{
+		"it fits, and the full OSD gets nothing": {[]pg.PG{moving("1.0", 10)}, ""},
+		"two PGs go to one OSD":                  {[]pg.PG{moving("1.0", 10), moving("1.1", 10)}, "osd.1 90% full"},
+		"a shard is a part of its PG":            {[]pg.PG{moving("2.0", 20)}, ""},
+	} {
+		if got := c.Overfilled(test.pgs); (got == "") != (test.want == "") || !strings.Contains(got, test.want) {
+			t.Errorf("%s: Overfilled = %q, want %q", name, got, test.want)
+		}
 	}
 }
 
@@ -121,7 +147,7 @@ func TestShrink(t *testing.T) {
 	}{
 		"spread over all hosts":          {[][]int64{{40}, {40}, {40}, {40}, {40}}, []int{0}, 50, ""},
 		"kept within its host":           {[][]int64{{30, 30}, {30, 30}, {30, 30}}, []int{0}, 60, ""},
-		"fits, but above nearfull":       {[][]int64{{44, 44}, {44, 44}, {44, 44}}, []int{0}, 88, "88% full"},
+		"fits, but above nearfull":       {[][]int64{{44, 44}, {44, 44}, {44, 44}}, []int{0}, 88, "free below the nearfull ratio"},
 		"a small host gets a whole copy": {[][]int64{{45, 45}, {45, 45}, {45, 45}, {45}}, []int{0, 1}, 105, "105% full"},
 		"too few hosts":                  {[][]int64{{10}, {10}, {10}}, []int{0}, 15, "only 2 are left"},
 	} {

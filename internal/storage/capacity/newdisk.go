@@ -122,7 +122,7 @@ func (f Filling) takers(s spread) map[int]string {
 // nearly full could not get its missing copies back.
 func (f Filling) Fits(sizes map[int]Size) bool {
 	const rounding = 1e-6
-	limit := cmp.Or(f.model.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
+	limit := f.model.drainLimit()
 
 	for i, s := range f.spreads {
 		before := f.usage(s, f.data[i], f.old)

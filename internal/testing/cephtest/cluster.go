@@ -213,10 +213,6 @@ func (c *Cluster) tick() {
 	c.tickFS()
 	frozen := c.osd.flags["norecover"] || c.osd.flags["nobackfill"] || c.osd.flags["norebalance"]
 	c.pg.Step(c.recovery, !frozen)
-	// An OSD that has handed copies over takes new ones again, without any change of the map.
-	if c.pg.AnyBackfillFull() {
-		c.syncPGs()
-	}
 }
 
 // Settle ticks until every PG is clean, and fails the test when that does not

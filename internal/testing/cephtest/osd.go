@@ -281,21 +281,16 @@ func (o *osdDaemon) used(stored int64) float64 {
 // baseUsed is the space used by an empty BlueStore.
 const baseUsed = 46 << 20
 
-// stored is how many bytes of data each OSD holds.
-func (c *Cluster) stored() map[int]int64 {
-	on := map[int]int64{}
-	for _, p := range c.pg.PGs() {
-		if pool := c.poolByID(p.Pool); pool != nil {
-			for _, id := range p.Copies {
-				on[id] += pool.bytesPerCopy() / int64(max(pool.pgNum, 1))
-			}
-		}
+// room is how many bytes of data an OSD holds when it is full to a ratio, or 0 if it has never reported its size.
+func (o *osdDaemon) room(ratio float64) int64 {
+	if o.spec.Bytes == 0 {
+		return 0
 	}
-	return on
+	return max(int64(ratio*float64(o.spec.Bytes))-baseUsed, 1)
 }
 
 func (c *Cluster) capacity() (total, used int64, osds int) {
-	on := c.stored()
+	on := c.pg.Stored()
 	for _, o := range c.osd.byID {
 		if o.booted && !o.destroyed && o.weight > 0 {
 			total += o.spec.Bytes

@@ -304,7 +304,7 @@ func (c *Cluster) osdMetadata(a args) reply {
 }
 
 func (c *Cluster) osdDF(args) reply {
-	nodes, on := []obj{}, c.stored()
+	nodes, on := []obj{}, c.pg.Stored()
 	mapped := map[int]int{}
 	for _, p := range c.pg.PGs() {
 		for _, id := range p.Acting {
@@ -393,7 +393,7 @@ func (c *Cluster) newOSD(uuid string, id int, s osdSecrets) (int, reply) {
 	o := &osdDaemon{id: id, uuid: uuid, isNew: true, weight: 1, affinity: 1, flags: map[string]bool{}}
 	if old != nil {
 		o.weight, o.oldWeight, o.affinity, o.spec = old.weight, old.oldWeight, old.affinity, old.spec
-		o.flags = old.flags
+		o.flags, o.upFrom, o.downEpoch = old.flags, old.upFrom, old.downEpoch
 	} else if id < 0 {
 		for o.id = 0; c.osd.byID[o.id] != nil; o.id++ {
 		}

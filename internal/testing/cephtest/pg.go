@@ -14,7 +14,7 @@ import (
 
 // syncPGs updates the PG model from the current maps.
 func (c *Cluster) syncPGs() {
-	osds, on := map[int]pgmodel.OSD{}, c.stored()
+	osds := map[int]pgmodel.OSD{}
 	for id, o := range c.osd.byID {
 		it := c.crush.items[id]
 		if it == nil {
@@ -22,7 +22,7 @@ func (c *Cluster) syncPGs() {
 		}
 		osds[id] = pgmodel.OSD{
 			UUID: o.uuid, Up: o.up, Reweight: o.weight, CrushWeight: float64(it.weight) / 65536,
-			Class: it.class, Location: c.locationOf(id), BackfillFull: o.used(on[id]) > c.osd.backfillfull,
+			Class: it.class, Location: c.locationOf(id), BackfillLimit: o.room(c.osd.backfillfull),
 		}
 	}
 	var pools []pgmodel.Pool
@@ -155,7 +155,7 @@ func pgCommands() map[string]*spec {
 		}),
 		"pg dump":        entry(onMgr|pgs, "dumpcontents:strs?", (*Cluster).pgDump),
 		"pg dump_stuck":  entry(onMgr|pgs, "stuckops:strs? threshold:int?", (*Cluster).pgDumpStuck),
-		"pg ls":          entry(onMgr|pgs, "", (*Cluster).pgLs),
+		"pg ls":          entry(onMgr|pgs, "states:strs?", (*Cluster).pgLs),
 		"pg ls-by-osd":   entry(onMgr|pgs, "osd:int pool:int? states:strs?", (*Cluster).pgLsByOSD),
 		"osd ok-to-stop": entry(onMgr|pgs, "ids:strs max:int?", (*Cluster).okToStop),
 		"osd safe-to-destroy": entry(onMgr|pgs, "ids:strs", func(c *Cluster, a args) reply {
@@ -275,24 +275,17 @@ func (c *Cluster) pgDumpStuck(a args) reply {
 	return pgList("stuck_pg_stats", out, min(c.allPGs(), missing*replicas*c.pgsPerOSD))
 }
 
-func (c *Cluster) pgLs(args) reply {
+// pgLs lists the PGs that have any of the states.
+func (c *Cluster) pgLs(a args) reply {
+	states := a.list("states")
+	all := c.reportedPGs()
 	out := []obj{}
-	for _, p := range c.reportedPGs() {
-		p.Acting = slices.Clone(p.LastActing)
-		var bytes int64
-		if pool := c.poolByID(p.Pool); pool != nil {
-			bytes = pool.bytes / int64(pool.pgNum)
-			for pool.erasure && len(p.Acting) < pool.size {
-				p.Acting = append(p.Acting, math.MaxInt32) // CRUSH_ITEM_NONE
-			}
+	for _, p := range all {
+		if len(states) == 0 || slices.ContainsFunc(states, func(word string) bool { return hasWord(p.State, word) }) {
+			out = append(out, c.pgStats(p))
 		}
-
-		row := pgJSON(p)
-		row["reported_epoch"] = cmp.Or(c.frozenPGs, &pgReport{epoch: c.osd.epoch}).epoch
-		row["stat_sum"] = obj{"num_bytes": bytes, "num_objects_unfound": p.Unfound}
-		out = append(out, c.withStats(row))
 	}
-	return pgList("pg_stats", out, c.allPGs())
+	return pgList("pg_stats", out, c.allPGs()*len(out)/max(len(all), 1))
 }
 
 func (c *Cluster) pgLsByOSD(a args) reply {
@@ -302,13 +295,28 @@ func (c *Cluster) pgLsByOSD(a args) reply {
 	out := []obj{}
 	for _, p := range c.reportedPGs() {
 		if slices.Contains(p.Up, a.num("osd")) || slices.Contains(p.Acting, a.num("osd")) {
-			row := pgJSON(p)
-			row["reported_epoch"] = cmp.Or(c.frozenPGs, &pgReport{epoch: c.osd.epoch}).epoch
-			out = append(out, c.withStats(row))
+			out = append(out, c.pgStats(p))
 		}
 	}
 
 	return pgList("pg_stats", out, replicas*c.pgsPerOSD)
+}
+
+// pgStats is a PG with its statistics, as in the replies to pg ls and pg ls-by-osd.
+func (c *Cluster) pgStats(p pgmodel.PG) obj {
+	p.Acting = slices.Clone(p.LastActing)
+	var bytes int64
+	if pool := c.poolByID(p.Pool); pool != nil {
+		bytes = pool.bytes / int64(pool.pgNum)
+		for pool.erasure && len(p.Acting) < pool.size {
+			p.Acting = append(p.Acting, math.MaxInt32) // CRUSH_ITEM_NONE
+		}
+	}
+
+	row := pgJSON(p)
+	row["reported_epoch"] = cmp.Or(c.frozenPGs, &pgReport{epoch: c.osd.epoch}).epoch
+	row["stat_sum"] = obj{"num_bytes": bytes, "num_objects_unfound": p.Unfound}
+	return c.withStats(row)
 }
 
 type stopReport struct {

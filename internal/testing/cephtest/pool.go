@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest/pgmodel"
 )
 
 type poolInfo struct {
@@ -41,6 +42,15 @@ func (p *poolInfo) bytesPerCopy() int64 {
 		return p.bytes / int64(p.k)
 	}
 	return p.bytes
+}
+
+// WritesStop reports whether Ceph refuses writes to a pool, because an OSD that serves it is full.
+func (c *Cluster) WritesStop(pool string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	info, stored := c.findPool(pool), c.pg.Stored()
+	isFull := func(id int) bool { return c.osd.byID[id].used(stored[id]) >= c.osd.full }
+	return info != nil && slices.ContainsFunc(c.pg.PGs(), func(p pgmodel.PG) bool { return p.Pool == info.id && slices.ContainsFunc(p.Acting, isFull) })
 }
 
 // PutData sets the amount of data in a pool.

@@ -57,7 +57,7 @@ func (c *Cluster) healthChecks() checks {
 
 func (c *Cluster) osdChecks(k checks) {
 	var down []string
-	n, on := 0, c.stored()
+	n, on := 0, c.pg.Stored()
 	for _, id := range sortedIDs(c.osd.byID) {
 		o := c.osd.byID[id]
 		if o.destroyed {
@@ -261,7 +261,7 @@ func (c *Cluster) dfJSON() obj {
 	}
 	all := obj{"total_bytes": total, "total_avail_bytes": total - used, "total_used_bytes": used,
 		"total_used_raw_bytes": used, "total_used_raw_ratio": ratio, "num_osds": n, "num_per_pool_osds": n, "num_per_pool_omap_osds": n}
-	classes, on := map[string][2]int64{}, c.stored()
+	classes, on := map[string][2]int64{}, c.pg.Stored()
 	for id, o := range c.osd.byID {
 		if it := c.crush.items[id]; it != nil && o.booted && !o.destroyed && o.weight > 0 {
 			x := classes[it.class]

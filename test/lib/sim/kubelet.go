@@ -154,13 +154,14 @@ func (w *World) alive(p *corev1.Pod) bool {
 	return n != nil && n.Alive
 }
 
-// condition returns a pod's next condition, which with ReportContainers has the time of its last transition.
+// condition returns a pod's next condition, which with ReportContainers has the time of its last transition. A pod
+// that is not ready always says since when.
 func (w *World) condition(p *corev1.Pod, kind corev1.PodConditionType, holds bool) corev1.PodCondition {
 	next := corev1.PodCondition{Type: kind, Status: corev1.ConditionFalse}
 	if holds {
 		next.Status = corev1.ConditionTrue
 	}
-	if w.processes == nil {
+	if w.processes == nil && (holds || kind != corev1.PodReady) {
 		return next
 	}
 	next.LastTransitionTime = metav1.NewTime(w.now())

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -151,6 +152,18 @@ func unset(annotation string) func(*builder) { return func(b *builder) { b.unset
 
 func scaleDown(b *builder) { b.patched.Spec.Replicas = new(int32(0)) }
 
+// stop also saves what cannot be observed without the OSD's pod: whether it was dead.
+func stop(b *builder) {
+	scaleDown(b)
+	b.saved.Dead = b.observed.DeadSince
+}
+
+// stopWorkingOSD restarts the time of the consent, so that the user has all of it for the swap.
+func stopWorkingOSD(b *builder) {
+	stop(b)
+	recordConsent(b)
+}
+
 // restart also forgets a recorded failure, so that the OSD gets the time to start, and a disk that was claimed meanwhile.
 func restart(b *builder) {
 	b.patched.Spec.Replicas = new(b.saved.Before.Replicas)
@@ -158,9 +171,34 @@ func restart(b *builder) {
 	b.saved.Attempt = nil
 }
 
+func recordConsent(b *builder) {
+	if b.Consent != spec.OneCopyFewer {
+		dropConsent(b) // it ends for all OSDs of a device together
+		return
+	}
+	b.saved.Consented = new(b.observed.Now.UTC())
+}
+
+// dropConsent leaves the request itself in place. It forgets the time in the same write, because the user may give the
+// consent again at once.
+func dropConsent(b *builder) {
+	for _, annotation := range []string{names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation} {
+		if request, consented := strings.CutSuffix(b.patched.Annotations[annotation], string(spec.OneCopyFewer)); consented {
+			b.set(annotation, request)
+		}
+	}
+
+	if b.Saved != nil {
+		b.saved.Consented = nil
+		b.set(names.ReplacementStateAnnotation, b.saved.Encode())
+	}
+}
+
 func endInPlace(b *builder) {
 	b.saved.InPlace = false
 	b.saved.Dead = nil
+	b.saved.Consented = nil
+	b.saved.LastBoot = b.observed.UpFrom
 
 	// A claimed disk is prepared only after the destroy. An OSD that works again or was purged by hand has no use for it.
 	if !b.Destroyed {
@@ -200,6 +238,12 @@ func clearRefusal(b *builder) {
 	b.unset(names.ReplaceRefusedAnnotation, names.ReplaceRefusedSinceAnnotation, names.ReplaceRefusedUUIDAnnotation)
 }
 
+// forgetRequest removes what is left of a refused request that the user has withdrawn.
+func forgetRequest(b *builder) {
+	clearRefusal(b)
+	b.unset(names.ReplaceWithAnnotation)
+}
+
 func accept(b *builder) {
 	setInProgress(b)
 	clearRefusal(b)
@@ -231,14 +275,26 @@ func drainStart(b *builder) {
 	}
 }
 
+func recordNoRoom(b *builder) {
+	b.saved.Drain = new(*b.saved.Drain)
+	b.saved.Drain.NoRoom = b.NoRoom
+}
+
 func release(b *builder) {
 	clearInProgress(b)
-	b.unset(b.Operation.Annotation())
+	b.patched.Spec.Replicas = new(b.saved.Before.Replicas)
+
+	// A request that still stands has only lost its acceptance.
+	if b.Requested {
+		b.event = warning("OSDReplaceSuspended")
+		b.message = "the disk may work, and is not given up without consent: the OSD returns to service, and its request is checked again"
+		return
+	}
+
+	b.unset(b.Operation.Annotation(), names.OSDOutSinceAnnotation)
 	if b.Operation == spec.Replace {
 		b.unset(names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation) // The disk was named for this request only.
 	}
-
-	b.patched.Spec.Replicas = new(b.saved.Before.Replicas)
 	b.message = "the " + b.Operation.Noun() + " is cancelled and the OSD is restored to its previous state"
 }
 

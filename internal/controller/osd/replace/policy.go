@@ -7,14 +7,12 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -23,15 +21,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
-	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
-	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -73,11 +69,9 @@ type PolicyOSD struct {
 	// Intact is true if the OSD in the map is the one that the Deployment was made for.
 	Intact    bool
 	Encrypted bool
-	// Excuse is a reason why the OSD may be down although its disk is sound, or "". It prevents automatic removal.
-	Excuse string
-	// NodeReadySince is nil if its node is missing, not ready, cordoned or in maintenance.
-	NodeReadySince *time.Time
-	// Safe is true if it has been down and out for long enough and is safe to destroy.
+	// Failure is only read for an OSD that is Intact. Any Excuse prevents automatic removal.
+	view.Failure
+	// Safe is true if it is dead, has been out for long enough and is safe to destroy.
 	Safe bool
 	// Migrate is true if it differs from the spec and migration is confirmed. Blocker is why it
 	// cannot be migrated, or "".
@@ -153,25 +147,12 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	if observed.Hold, err = c.readHold(ctx, cl); err != nil {
 		return PolicyState{}, err
 	}
-	unlockable, err := osdkey.Available(ctx, c.Cache, cl.Namespace)
-	if err != nil {
-		return PolicyState{}, err
-	}
-	keptDown, err := readKeptDown(ctx, v)
-	if err != nil {
-		return PolicyState{}, err
-	}
 
 	osdsUnfinished := cl.Status.Components[names.ComponentOSD].State != cephv1.ComponentReady
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
-		osd := readPolicyOSD(cl, v, id)
-
-		// An OSD that is down is removed automatically only if nothing but its disk can be the cause.
-		if !bool(osd.Up) && ptr.Deref(osd.Deployment.Spec.Replicas, 1) > 0 {
-			osd.Excuse = whyDown(osd.Deployment, v.PodsOf(osd.ID), unlockable)
-		}
-		if keptDown.Has(id) {
-			osd.Excuse = cmp.Or(osd.Excuse, cephv1.WithHint("Ceph's flag noup keeps it down", "see ceph health detail, and unset the flag"))
+		osd, err := readPolicyOSD(ctx, cl, v, id)
+		if err != nil {
+			return PolicyState{}, err
 		}
 
 		// An update that is blocked from its start has annotated no Deployment. A recreated Deployment still
@@ -187,17 +168,17 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 		}
 
 		osd.Shrink = shrink[osd.Deployment.Name]
-		osd.Swap = readSwap(cl, v, osd)
 
 		// A failed query only leaves Safe false. Returning the error would also delay the withdrawal of other requests.
-		since, outRecorded := osd.outSince()
+		since, outRecorded := osd.OutSince(osd.Deployment, osd.UpFrom)
 		outLongEnough := outRecorded && observed.Now.Sub(since) >= autoRemoveAfter
-		if outLongEnough && osd.idle() && osd.failed() {
+		if outLongEnough && osd.idle() && osd.failed() && osd.Liveness == plan.Dead {
 			safety, err := cephosd.New(v.Cluster.Ceph).Safety(ctx, id)
 			osd.Safe = err == nil && safety.Safe
 		}
 		observed.OSDs = append(observed.OSDs, osd)
 	}
+	doubtSwaps(observed.OSDs, v)
 
 	if slices.ContainsFunc(observed.OSDs, func(osd PolicyOSD) bool { return osd.Migrate }) {
 		stat, err := pg.New(v.Cluster.Ceph).Stat(ctx)
@@ -223,63 +204,18 @@ func (c *Policy) readHold(ctx context.Context, cl *cephv1.CephCluster) (string, 
 	return "", nil
 }
 
-// readKeptDown returns the OSDs that are down and cannot boot, because the flag noup is set on the cluster,
-// or on the OSD, its device class or a CRUSH bucket above it.
-func readKeptDown(ctx context.Context, v *view.View) (sets.Set[int], error) {
-	m := v.OSDMap
-	noUp := func(flags []string) bool { return slices.Contains(flags, "noup") }
-
-	// The tree is large, and only the flag of a bucket or class needs it.
-	var tree cephosd.Tree
-	groupFlags := slices.AppendSeq(slices.Collect(maps.Values(m.CrushNodeFlags)), maps.Values(m.DeviceClassFlags))
-	if slices.ContainsFunc(groupFlags, noUp) {
-		var err error
-		tree, err = cephosd.New(v.Cluster.Ceph).Tree(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("reading the OSD tree: %w", err)
-		}
-	}
-
-	locations := tree.Locations()
-	keptDown := sets.New[int]()
-	for _, o := range m.OSDs {
-		if o.Up {
-			continue
-		}
-		node, _ := tree.OSD(o.ID)
-		flags := slices.Concat(m.FlagsSet, o.State, m.DeviceClassFlags[node.DeviceClass])
-		for _, bucket := range locations[o.ID] {
-			flags = append(flags, m.CrushNodeFlags[bucket]...)
-		}
-		if noUp(flags) {
-			keptDown.Insert(o.ID)
-		}
-	}
-	return keptDown, nil
-}
-
 // readPolicyOSD returns what the policies need to know about OSD id.
-func readPolicyOSD(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
-	osd := PolicyOSD{Deployment: v.Deployments[id]}
+func readPolicyOSD(ctx context.Context, cl *cephv1.CephCluster, v *view.View, id int) (PolicyOSD, error) {
+	osd := PolicyOSD{Deployment: v.Deployments[id], Swap: Swap{Runs: v.AnyRuns([]int{id})}}
 	osd.OSD, _ = v.OSDMap.Find(id)
 	osd.ID = id
 
 	// If the Deployment was made for another OSD than the one in the map, no policy applies.
 	record, known := v.AnyRecord(id, osd.Deployment, osd.UUID, false)
 	if w := v.OSDs[id].Workload; w.Scanned() && w.Record.UUID != osd.UUID {
-		return osd
+		return osd, nil
 	}
 
-	if record.OnPVC() && record.Volumes.Portable {
-		// Only a pod that has got its volumes shows that the OSD itself has failed.
-		for _, p := range v.PodsOf(id) {
-			if gotVolumes(&p) {
-				record.Node = p.Spec.NodeName
-			}
-		}
-	}
-
-	osd.NodeReadySince = nodeReadySince(cl, v, record.Node)
 	osd.Encrypted = record.Encrypted
 	onUnadoptedPVC := osd.Deployment.Labels[names.PVCLabel] != "" && !record.OnPVC()
 	osd.Intact = known && !onUnadoptedPVC
@@ -288,82 +224,31 @@ func readPolicyOSD(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 	if osd.Migrate {
 		osd.Blocker = v.MigrationBlocker(record)
 	}
-	return osd
-}
 
-// nodeReadySince returns when a node became ready, or nil if it may be unable to run its OSDs.
-func nodeReadySince(cl *cephv1.CephCluster, v *view.View, name string) *time.Time {
-	node := v.Nodes[name]
-	inMaintenance := slices.Contains(downtime.Nodes(cl), name)
-	if node == nil || node.Spec.Unschedulable || inMaintenance {
-		return nil
-	}
-	if v.OSDMap.StretchMode.Degraded != 0 {
-		return nil // the nodes of a zone that is cut off from the other may look ready
+	// The disk that may have left the node is the metadata device if the swap or the request concerns that.
+	osd.Swap = readSwap(cl, v, osd)
+	disk := record.Data
+	_, metadataRequested := osd.Deployment.Annotations[names.ReplaceMetadataDeviceAnnotation]
+	metadataSwapped := osd.Swap.Found != nil && osd.Swap.Found.Metadata
+	if part := record.MetadataPart(); part != nil && (metadataRequested || metadataSwapped) {
+		disk = *part
 	}
 
-	var since *time.Time
-	for _, c := range node.Status.Conditions {
-		if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
-			since = &c.LastTransitionTime.Time
-		}
-	}
-	return since
-}
-
-// gotVolumes reports whether one of a pod's init containers is ready, which requires its volumes.
-func gotVolumes(p *corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Ready })
-}
-
-// whyDown returns a sign that an OSD is down because of the spec, Kubernetes or a key, or "".
-func whyDown(d *appsv1.Deployment, pods []corev1.Pod, unlockable sets.Set[string]) string {
-	if pvc := osdkey.Needed(d.Labels); pvc != "" && !unlockable.Has(pvc) {
-		return osdkey.Unavailable
-	}
-	if denied := diagnose.Deployment(d, nil); denied != "" {
-		return denied
-	}
-
-	// The OSD has an excuse until one of its pods is seen to have started.
-	why := "its pod has not started, so nothing has tried its disk"
-	for i := range pods {
-		p := &pods[i]
-		if p.Labels["app"] != spec.App || p.Labels[names.OSDIDLabel] != d.Labels[names.OSDIDLabel] {
-			continue
-		}
-		if diagnose.Misconfigured(p) {
-			return diagnose.Pod(p)
-		}
-		if diagnose.Started(p) {
-			why = ""
-		}
-	}
-
-	return why
+	var err error
+	osd.Failure, err = v.Failure(ctx, cl, id, record.Node, disk)
+	return osd, err
 }
 
 // failed reports whether the OSD is down and out although its node could run it. The disks of a node
 // that is merely away are sound, and purging would discard their keys.
 func (o PolicyOSD) failed() bool {
-	return o.Intact && !bool(o.Up) && !bool(o.In) && o.NodeReadySince != nil && o.Excuse == ""
+	downAndOut := !bool(o.Up) && !bool(o.In)
+	return o.Intact && downAndOut && o.Liveness != plan.MayWork && o.NodeReadySince != nil && o.Excuse == ""
 }
 
 // idle reports whether the OSD is neither part of an operation nor paused or stopped by the user.
 func (o PolicyOSD) idle() bool {
 	return !view.Involved(o.Deployment) && !kube.Skipped(o.Deployment) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0
-}
-
-// outSince returns since when the OSD has been down and out on a ready node: the later of the time in
-// names.OSDOutSinceAnnotation and NodeReadySince. It returns false if the annotation is missing or invalid,
-// or if the OSD has booted since it was written.
-func (o PolicyOSD) outSince() (time.Time, bool) {
-	at, epoch, _ := strings.Cut(o.Deployment.Annotations[names.OSDOutSinceAnnotation], " ")
-	since, err := time.Parse(time.RFC3339, at)
-	if o.NodeReadySince != nil && o.NodeReadySince.After(since) {
-		since = *o.NodeReadySince
-	}
-	return since, err == nil && epoch == strconv.Itoa(o.UpFrom)
 }
 
 // annotate returns the action that sets an annotation, or removes it if value is nil.
@@ -396,7 +281,7 @@ func (o PolicyOSD) shouldWithdraw(op spec.Operation, value string, wanted bool) 
 func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold string) kit.Action {
 	d := o.Deployment
 	remove := autoRemovalEnabled(cl) && o.failed()
-	_, outRecorded := o.outSince()
+	_, outRecorded := o.OutSince(d, o.UpFrom)
 	shrinkUnrequested := o.Shrink != "" && o.Shrink != d.Annotations[names.RemoveAnnotation]
 	otherOperation := view.Involved(d) && !spec.Shrinking(d)
 
@@ -404,7 +289,7 @@ func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold string
 	switch {
 	case kube.Skipped(d) && !spec.Replacing(d.Annotations):
 		return nil // the user has set the do-not-reconcile label
-	case o.shouldWithdraw(spec.Remove, spec.AutoRemove, remove):
+	case o.shouldWithdraw(spec.Remove, spec.AutoRemove, remove && o.Liveness == plan.Dead):
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
 	case o.shouldWithdraw(spec.Migrate, spec.AutoMigrate, o.Migrate):
 		return o.annotate("withdrawing its migration", names.MigrateAnnotation, nil)
@@ -415,6 +300,8 @@ func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold string
 		return o.annotate("requesting its removal", names.RemoveAnnotation, &o.Shrink)
 
 	// The remaining cases remove a failed OSD. Its hour starts again after anything that interrupts it.
+	case remove && d.Annotations[names.RemoveAnnotation] == spec.AutoRemove:
+		return nil // the recorded time stays, because it shows that the OSD is dead
 	case !remove || !o.idle() || hold != "":
 		if d.Annotations[names.OSDOutSinceAnnotation] != "" {
 			return o.annotate("clearing the time since which it is out", names.OSDOutSinceAnnotation, nil)

@@ -45,16 +45,17 @@ func steps() map[plan.Kind]step {
 	return map[plan.Kind]step{
 		// Accept.
 		plan.Refuse:            {version, patch(refuse), warning("OSDReplaceRefused")},
-		plan.ClearRefusal:      {version, patch(clearRefusal), none},
+		plan.ClearRefusal:      {version, patch(forgetRequest), none},
 		plan.Accept:            {version, patch(accept), normal("OSDReplaceAccepted")},
 		plan.RestoreInProgress: {version, patch(setInProgress), none},
 		plan.ClearReadyForSwap: {version, patch(unset(names.ReadyForSwapAnnotation)), warning("OSDReplaceNotReady")},
 
 		// Drain and stop.
 		plan.RecordDrainStart: {version, save(drainStart), none},
+		plan.RecordNoRoom:     {replan, save(recordNoRoom), warning("OSDReplaceDrainEnded")},
 		plan.Out:              {replan, markOut, normal("OSDReplaceDraining")},
 		plan.ZeroCrushWeight:  {replan, func(b *builder) kit.Action { return b.crushWeight(0) }, none},
-		plan.Stop:             {replan, patch(scaleDown), normal("OSDReplaceDrained")},
+		plan.Stop:             {replan, save(stop), normal("OSDReplaceDrained")},
 		plan.Restart:          {replan, save(restart), warning("OSDReplaceRestarted")},
 		plan.Down:             {replan, command(cephosd.Down), none},
 		plan.StartCloseJob:    {replan, startJob(jobs.Close), none},
@@ -72,14 +73,12 @@ func steps() map[plan.Kind]step {
 
 		// Replace in place.
 		plan.RecordInPlace:  {replan, save(func(b *builder) { b.saved.InPlace = true }), normal("OSDReplaceInPlace")},
-		plan.LeaveInPlace:   {replan, save(endInPlace), none},
-		plan.RecordFailure:  {version, save(func(b *builder) { b.saved.Dead = new(b.observed.Now.UTC()) }), none},
-		plan.ClearFailure:   {version, save(func(b *builder) { b.saved.Dead = nil }), none},
-		plan.StopWorkingOSD: {replan, patch(scaleDown), normal("OSDReplaceStopped")},
-		plan.StopFailedOSD:  {replan, patch(scaleDown), normal("OSDReplaceStopped")},
+		plan.RecordConsent:  {version, save(recordConsent), none},
+		plan.DropConsent:    {replan, patch(dropConsent), warning("OSDReplaceConsentEnded")},
+		plan.StopWorkingOSD: {replan, save(stopWorkingOSD), normal("OSDReplaceStopped")},
+		plan.StopFailedOSD:  {replan, save(stop), normal("OSDReplaceStopped")},
 		plan.OfferSwap:      {replan, patch(readyForSwap), normal("OSDReplaceReadyForSwap")},
 		plan.ForceDestroy:   {replan, forceDestroy, normal("OSDReplaceDestroyed")},
-		plan.OutDestroyed:   {replan, command(cephosd.Out), none},
 		plan.EndInPlace:     {replan, save(endInPlace), none},
 		plan.DiscardNewPVC:  {replan, func(b *builder) kit.Action { return deviceset.Delete(b.observed.UnusedPVC) }, normal("OSDReplacePVCDeleted")},
 

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -31,7 +32,8 @@ import (
 // tells the user the command.
 //
 // The swap is known only from a node's report, which is untrusted. A report therefore counts only for the OSDs that are
-// pinned to that node and do not run. The request carries no consent, and is withdrawn if the OSD runs again.
+// pinned to that node and are dead, and only while nothing contradicts it. The request carries no consent, and is
+// withdrawn if the OSD may work again.
 
 // Swap is what is known of the slot of an OSD's disk.
 type Swap struct {
@@ -97,7 +99,7 @@ func (c *Policy) anySwapReported(ctx context.Context, namespace string) (bool, e
 
 // readSwap reads what the OSD's own node reports about its slot.
 func readSwap(cl *cephv1.CephCluster, v *view.View, o PolicyOSD) Swap {
-	swap := Swap{Runs: v.AnyRuns([]int{o.ID})}
+	swap := o.Swap
 	if swap.Runs || !o.Intact {
 		return swap
 	}
@@ -135,6 +137,45 @@ func readSwap(cl *cephv1.CephCluster, v *view.View, o PolicyOSD) Swap {
 	return swap
 }
 
+// doubtSwaps sets the Doubt of each swapped disk that may not have been dead.
+func doubtSwaps(osds []PolicyOSD, v *view.View) {
+	unswapped := slices.DeleteFunc(slices.Clone(osds), func(o PolicyOSD) bool { return !o.awaitsDisk() })
+	for _, o := range osds {
+		found := o.Swap.Found
+		if found == nil || found.Doubt != "" {
+			continue
+		}
+
+		// The usual mistakes are the wrong slot of the right machine, and the right slot of the wrong machine.
+		own := v.OSDs[o.ID].Workload
+		meant := slices.IndexFunc(unswapped, func(other PolicyOSD) bool {
+			w := v.OSDs[other.ID].Workload
+			sameSlot := own.Record.Data.ByPath != "" && w.Record.Data.ByPath == own.Record.Data.ByPath
+			return w.Host == own.Host || (sameSlot && other.Liveness == plan.Dead)
+		})
+
+		switch {
+		case o.Liveness == plan.MayWork:
+			found.Doubt = "the OSD is not known to be dead, because " + o.Why + "; to replace it anyway"
+		case meant >= 0:
+			id := unswapped[meant].ID
+			found.Doubt = fmt.Sprintf("osd.%d on %s is down or is to be replaced, and has no new disk; if you have pulled the wrong disk, put it back; otherwise",
+				id, v.OSDs[id].Workload.Host)
+		}
+	}
+}
+
+// awaitsDisk reports whether an OSD is down or is to be replaced, and no other disk has been inserted for it.
+func (o PolicyOSD) awaitsDisk() bool {
+	annotations := o.Deployment.Annotations
+	due := !o.Swap.Runs || slices.Contains(spec.Requests(annotations), spec.Replace)
+
+	saved, _ := plan.ParseSavedState(annotations[names.ReplacementStateAnnotation], o.ID) // the replacement reports an unreadable one
+	claimed := saved != nil && saved.Attempt != nil
+	inserted := o.Swap.Found != nil || o.Swap.Matched != "" || claimed || annotations[names.ReplacedAnnotation] != ""
+	return due && !inserted
+}
+
 // nodeOfHost returns the name of the one node with a hostname label, or "". A node can set that label itself.
 func nodeOfHost(v *view.View, host string) string {
 	var found []string
@@ -162,7 +203,7 @@ func (o PolicyOSD) startsReplacement(cl *cephv1.CephCluster) bool {
 	// If this disk is recorded already although there is no request, the user has cancelled its replacement.
 	certain := found.Device != "" && found.Doubt == ""
 	cancelled := o.Deployment.Annotations[names.SwappedDiskAnnotation] == o.swapRecord(found.Device)
-	return certain && !cancelled && o.idle() && o.NodeReadySince != nil
+	return certain && !cancelled && o.idle() && o.Liveness == plan.Dead && o.NodeReadySince != nil
 }
 
 // nextSwapChange returns the next change that follows from spec.storage.replaceSwappedDisks, or nil.
@@ -171,6 +212,7 @@ func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
 	annotations := d.Annotations
 	request := spec.SwapRequest(annotations)
 	causeGone := !cl.Spec.Storage.ReplaceSwappedDisks || o.Swap.Runs
+	contradicted := o.Liveness == plan.MayWork
 	superseded := len(spec.Requests(annotations)) > 1
 	cancellable := o.Intact || !spec.Replacing(annotations)
 
@@ -185,7 +227,7 @@ func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
 	switch {
 	case kube.Skipped(d) && !spec.Replacing(annotations):
 		return nil // the user has set the do-not-reconcile label
-	case request != "" && cancellable && (causeGone || superseded):
+	case request != "" && cancellable && (causeGone || contradicted || superseded):
 		return Patch(d, o.ID, "withdrawing its replacement", func(d *appsv1.Deployment) {
 			delete(d.Annotations, request)
 			delete(d.Annotations, names.SwappedDiskAnnotation)

@@ -109,10 +109,12 @@ func (s *suite) replace(t *testing.T) {
 	s.apply(t, syscall.EBUSY, osd.Destroy(id))
 	s.apply(t, syscall.EBUSY, osd.Purge(id))
 	before := s.read(t, ceph.ToMon, ceph.Cmd("osd tree")).must("nodes", "id", id)
+	s.stopInPlace(t, id)
 
 	s.apply(t, 0, osd.Out(id))
 	s.eventually(t, "the OSD is drained", func() bool { return len(safe().strings("safe_to_destroy")) == 1 })
 	s.apply(t, syscall.EBUSY, osd.Destroy(id)) // still up
+	s.apply(t, 0, osd.SetGroup("noout", ceph.OSDName(id)))
 	s.monOK(t, ceph.Cmd("osd set", "key", "noup"))
 	s.apply(t, 0, osd.Down(id))
 	s.apply(t, 0, osd.Down(id))
@@ -123,7 +125,8 @@ func (s *suite) replace(t *testing.T) {
 	}
 	o := s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).must("osds", "osd", id)
 	o.is("uuid", zeroUUID)
-	o.is("state", []string{"destroyed", "exists"})
+	lastBoot := o.at("up_from")
+	o.is("state", []string{"destroyed", "exists", "noout"})
 	o.is("in", 0)
 	s.refused(t, syscall.ENOENT, ceph.Cmd("auth get", "entity", ceph.OSDName(id)))
 	tr := s.read(t, ceph.ToMon, ceph.Cmd("osd tree", "states", []string{"destroyed"}))
@@ -139,7 +142,8 @@ func (s *suite) replace(t *testing.T) {
 	s.read(t, ceph.ToMon, claim).is("osdid", id)
 	o = s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).must("osds", "osd", id)
 	o.is("uuid", uuid(9))
-	o.is("state", []string{"exists", "new"})
+	o.is("state", []string{"exists", "new", "noout"})
+	o.is("up_from", lastBoot)
 	o.is("in", 0)
 	s.read(t, ceph.ToMon, ceph.Cmd("osd tree", "states", []string{"destroyed"})).is("nodes", []string{})
 	n = s.read(t, ceph.ToMon, ceph.Cmd("osd tree")).must("nodes", "id", id)
@@ -172,5 +176,36 @@ func (s *suite) uncleanPGs(t *testing.T) {
 	resize("10")
 	s.eventually(t, "the pool's PGs are listed as unclean", listed(16))
 	resize("3")
+	s.eventually(t, "all PGs are clean again", func() bool { return s.allClean(t) })
+}
+
+// stopInPlace keeps an OSD down for a moment, and expects its PGs to be listed as those that lack a copy.
+func (s *suite) stopInPlace(t *testing.T, id int) {
+	pgs := pg.New(s.c)
+	s.eventually(t, "no PG lacks a copy", func() bool {
+		lacking, total, err := pgs.NotRedundant(t.Context())
+		return err == nil && len(lacking) == 0 && total >= 16
+	})
+	s.read(t, ceph.ToMgr, ceph.Cmd("pg ls", "states", []string{"unknown"})).is("pg_ready", true)
+	if moving, err := pgs.Remapped(t.Context()); err != nil || len(moving) > 0 {
+		t.Errorf("%d PGs are remapped, want none: %v", len(moving), err)
+	}
+	own, err := pgs.OnOSD(t.Context(), id)
+	if err != nil || len(own) == 0 {
+		t.Fatalf("osd.%d has %d PGs, want some: %v", id, len(own), err)
+	}
+
+	s.monOK(t, ceph.Cmd("osd set", "key", "noup"))
+	s.apply(t, 0, osd.Down(id))
+	s.eventually(t, "the mgr maps no PG to the OSD", func() bool {
+		answer, err := osd.New(s.c).SafeToDestroy(t.Context(), id)
+		return err == nil && len(answer.Active) == 0
+	})
+	s.eventually(t, "exactly its PGs lack a copy", func() bool {
+		lacking, _, err := pgs.NotRedundant(t.Context())
+		return err == nil && len(lacking) == len(own)
+	})
+
+	s.monOK(t, ceph.Cmd("osd unset", "key", "noup"))
 	s.eventually(t, "all PGs are clean again", func() bool { return s.allClean(t) })
 }

@@ -393,6 +393,8 @@ func (s *suite) pg(t *testing.T) {
 	s.send(t, ceph.ToMgr, syscall.EAGAIN, ceph.Cmd("pg ls-by-osd", "osd", 77))
 	s.read(t, ceph.ToMgr, ceph.Cmd("pg ls")).has("pg_ready", "pg_stats.0.pgid", "pg_stats.0.state", "pg_stats.0.acting.0",
 		"pg_stats.0.reported_epoch", "pg_stats.0.stat_sum.num_bytes", "pg_stats.0.stat_sum.num_objects_unfound")
+	s.read(t, ceph.ToMgr, ceph.Cmd("pg ls-by-osd", "osd", int(primary.(float64)))).has("pg_stats.0.up.0", "pg_stats.0.acting.0",
+		"pg_stats.0.reported_epoch", "pg_stats.0.stat_sum.num_bytes", "pg_stats.0.stat_sum.num_objects_unfound")
 
 	ok := s.read(t, ceph.ToMgr, ceph.Cmd("osd ok-to-stop", "ids", []string{"77"}))
 	ok.is("ok_to_stop", true)

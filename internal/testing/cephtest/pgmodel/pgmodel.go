@@ -31,8 +31,8 @@ type OSD struct {
 	// Location is bucket type to bucket name, e.g. host, rack, root; empty for
 	// an OSD that is not in the CRUSH map.
 	Location map[string]string
-	// BackfillFull stops new copies from coming.
-	BackfillFull bool
+	// BackfillLimit is how many bytes of copies it takes before it reaches the backfillfull ratio. 0 means any number.
+	BackfillLimit int64
 }
 
 // Pool is what placement needs to know of one pool.
@@ -43,6 +43,11 @@ type Pool struct {
 	// Root, Class and Domain are those of the pool's CRUSH rule.
 	Root, Class, Domain string
 	Objects, Bytes      int64
+}
+
+// copyBytes is the size of one copy or shard of a PG.
+func (p Pool) copyBytes() int64 {
+	return p.Bytes / int64(max(p.DataShards, 1)) / int64(max(p.PGNum, 1))
 }
 
 // PG is the state of one placement group.
@@ -75,6 +80,7 @@ type pg struct {
 	acting  []int
 	served  []int // the last acting set that was not empty
 	have    map[int]bool
+	stale   []int          // OSDs whose copies have missed writes, but still take up space
 	moving  map[int]string // target to backfilling, backfill_wait or _toofull
 	last    string
 }
@@ -131,6 +137,7 @@ func (m *Model) dropCopies(p *pg, pool Pool, old map[int]OSD) (changed bool) {
 	}
 	enough := max(pool.DataShards, 1)
 	had := len(p.have) >= enough
+	p.stale = slices.DeleteFunc(p.stale, func(o int) bool { return m.osds[o].UUID != old[o].UUID })
 	live := 0
 	for o := range p.have {
 		if now, ok := m.osds[o]; !ok || now.UUID != old[o].UUID {
@@ -145,6 +152,7 @@ func (m *Model) dropCopies(p *pg, pool Pool, old map[int]OSD) (changed bool) {
 			changed = true
 			if live >= pool.MinSize {
 				delete(p.have, o) // writes go on without it
+				p.stale = append(p.stale, o)
 			}
 		}
 	}
@@ -197,6 +205,7 @@ func (m *Model) syncPools(pools []Pool) {
 // With recovery off no data moves.
 func (m *Model) Step(budget int, recovery bool) {
 	m.report = nil
+	stored := m.Stored()
 	for _, id := range m.ids {
 		p := m.pgs[id]
 		pool := m.pools[p.pool]
@@ -210,19 +219,34 @@ func (m *Model) Step(budget int, recovery bool) {
 			}
 		case p.peering:
 			p.peering = false
-			m.plan(p)
+			m.plan(p, stored)
 		default:
-			m.plan(p)
+			m.plan(p, stored)
 			if recovery {
-				budget = m.recover(p, pool, budget)
+				budget = m.recover(p, pool, budget, stored)
 			}
 		}
 		p.acting = m.chooseActing(p, pool)
 	}
 }
 
-// plan lists what has to be copied where.
-func (m *Model) plan(p *pg) {
+// Stored returns how many bytes of copies each OSD holds.
+func (m *Model) Stored() map[int]int64 {
+	stored := map[int]int64{}
+	for _, p := range m.pgs {
+		bytes := m.pools[p.pool].copyBytes()
+		for o := range p.have {
+			stored[o] += bytes
+		}
+		for _, o := range p.stale {
+			stored[o] += bytes
+		}
+	}
+	return stored
+}
+
+// plan lists what has to be copied where. As in Ceph, an OSD refuses a backfill that would take it past its limit.
+func (m *Model) plan(p *pg, stored map[int]int64) {
 	p.moving = map[int]string{}
 	if len(m.live(p)) < max(m.pools[p.pool].DataShards, 1) {
 		return
@@ -230,14 +254,22 @@ func (m *Model) plan(p *pg) {
 	for _, o := range slices.Concat(p.up, p.acting) {
 		if !p.have[o] {
 			p.moving[o] = "backfill_wait"
-			if m.osds[o].BackfillFull {
+			if limit := m.osds[o].BackfillLimit; limit > 0 && stored[o]+p.lackingBytes(o, m.pools[p.pool]) > limit {
 				p.moving[o] = "backfill_toofull"
 			}
 		}
 	}
 }
 
-func (m *Model) recover(p *pg, pool Pool, budget int) int {
+// lackingBytes is how much more space a copy takes on an OSD that has no current one.
+func (p *pg) lackingBytes(osd int, pool Pool) int64 {
+	if slices.Contains(p.stale, osd) {
+		return 0
+	}
+	return pool.copyBytes()
+}
+
+func (m *Model) recover(p *pg, pool Pool, budget int, stored map[int]int64) int {
 	for _, o := range slices.Concat(p.up, p.acting) {
 		if p.moving[o] != "backfill_wait" {
 			continue
@@ -250,6 +282,8 @@ func (m *Model) recover(p *pg, pool Pool, budget int) int {
 			budget--
 		}
 		p.have[o] = true
+		stored[o] += p.lackingBytes(o, pool)
+		p.stale = slices.DeleteFunc(p.stale, func(other int) bool { return other == o })
 		delete(p.moving, o)
 	}
 	for _, o := range p.up {
@@ -266,6 +300,7 @@ func (m *Model) recover(p *pg, pool Pool, budget int) int {
 	if len(p.up) == pool.Size && len(p.moving) == 0 && len(m.live(p)) > 0 {
 		// All copies are where they belong: strays are removed.
 		p.have = map[int]bool{}
+		p.stale = slices.DeleteFunc(p.stale, func(o int) bool { return m.osds[o].Up })
 		for _, o := range p.up {
 			p.have[o] = true
 		}
@@ -491,6 +526,10 @@ func under(o OSD, root string) bool {
 // place is CRUSH, coarsely: the pool's size of failure domains by weighted
 // rendezvous hashing, and one OSD in each. OSDs that are out are passed over;
 // OSDs that are down keep their place and leave a hole.
+//
+// If the first choice in a domain is out, a replicated pool starts again at the root
+// (chooseleaf_descend_once), so its data spreads over all domains. An erasure-coded pool
+// tries the same domain again (set_chooseleaf_tries).
 func place(pool Pool, seed int, from []candidate) []int {
 	type domain struct {
 		name   string
@@ -498,20 +537,25 @@ func place(pool Pool, seed int, from []candidate) []int {
 		score  float64
 		best   int // index into from, -1 for none
 		low    float64
+		// inWeight leaves out the OSDs that are passed over, and lowOut is the best draw of those.
+		inWeight, lowOut float64
 	}
 	key := hash(uint64(pool.ID)<<32 | uint64(seed))
 	domains := map[string]*domain{}
 	for i, o := range from {
 		d := domains[o.domain]
 		if d == nil {
-			d = &domain{name: o.domain, best: -1}
+			d = &domain{name: o.domain, best: -1, lowOut: math.Inf(1)}
 			domains[o.domain] = d
 		}
 		d.weight += o.weight
+		s := -math.Log(unit(hash(key^uint64(o.id)*3))) / o.weight
 		if o.reweight <= 0 || o.reweight < 1 && unit(hash(key^uint64(o.id)*3+1)) > o.reweight {
+			d.lowOut = min(d.lowOut, s)
 			continue
 		}
-		if s := -math.Log(unit(hash(key^uint64(o.id)*3))) / o.weight; d.best < 0 || s < d.low {
+		d.inWeight += o.weight
+		if d.best < 0 || s < d.low {
 			d.best, d.low = i, s
 		}
 	}
@@ -519,6 +563,9 @@ func place(pool Pool, seed int, from []candidate) []int {
 	for _, d := range domains {
 		if d.best >= 0 {
 			d.score = -math.Log(unit(hash(key^hashString(d.name)))) / d.weight
+			if d.lowOut < d.low && pool.DataShards == 0 {
+				d.score -= math.Log(unit(hash(key^hashString(d.name)+1))) / d.inWeight
+			}
 			order = append(order, d)
 		}
 	}
@@ -550,13 +597,3 @@ func hashString(s string) uint64 {
 
 // unit maps a hash to (0, 1).
 func unit(x uint64) float64 { return (float64(x>>11) + 0.5) / (1 << 53) }
-
-// AnyBackfillFull reports whether an OSD took no new copies at the last Sync.
-func (m *Model) AnyBackfillFull() bool {
-	for _, o := range m.osds {
-		if o.BackfillFull {
-			return true
-		}
-	}
-	return false
-}

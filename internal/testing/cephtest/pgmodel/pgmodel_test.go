@@ -199,16 +199,23 @@ func TestClassAndDomainOSD(t *testing.T) {
 func TestBackfillFullStops(t *testing.T) {
 	m, three := New(), slices.Clone(three)
 	three[0].Objects = 16 * (logEntries + 1) // too many to recover from the log
+	three[0].Bytes = 16 << 20
 	o := hosts(4)
 	m.Sync(o, three)
 	settle(m, 2)
+	before := m.Stored()
 	for i := range o {
-		o = with(o, i, func(x *OSD) { x.BackfillFull = true })
+		o = with(o, i, func(x *OSD) { x.BackfillLimit = 13 << 20 })
 	}
 	m.Sync(with(o, 1, func(x *OSD) { x.Reweight = 0 }), three)
 	settle(m, 10)
 	if got := count(m); got["active+remapped+backfill_toofull"] == 0 {
 		t.Fatalf("%v", got)
+	}
+	for id, bytes := range m.Stored() {
+		if bytes > max(before[id], 13<<20) {
+			t.Errorf("osd.%d holds %d MiB, want the backfill to stop at 13", id, bytes>>20)
+		}
 	}
 }
 

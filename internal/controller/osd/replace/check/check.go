@@ -64,6 +64,8 @@ type Request struct {
 	DeviceWorks bool
 	Consent     spec.Consent
 	Needed      string
+	// Excuse is a cause other than its disk for which the device is down, or "".
+	Excuse string
 	// DedicatedDB is true if the OSD's metadata in Ceph shows a separate database device.
 	DedicatedDB bool
 }
@@ -291,6 +293,9 @@ func room(r Request) *plan.Refusal {
 			r.drainedOSDNames(), r.Room, r.Needed, remedies.DataAtRisk(r.DeviceWorks))
 	case r.DeviceWorks && r.Consent != spec.OneCopyFewer:
 		return refuse(spec.InsufficientCapacity, "%s cannot be drained: %s; %s; or %s", r.drainedOSDNames(), r.Room, r.Hint, remedies.OneCopyFewer())
+	case r.Excuse != "" && r.Consent != spec.OneCopyFewer:
+		return refuse(spec.InsufficientCapacity, "%s cannot be drained (%s), and is not known to be dead: %s; correct that, or %s",
+			r.drainedOSDNames(), r.Room, r.Excuse, remedies.OneCopyFewer())
 	}
 
 	return nil

@@ -93,7 +93,7 @@ func checkSafety(ctx context.Context, l *live, orEmpty bool) error {
 
 	o, _ := l.osdMap.Find(l.ID)
 	reportedSafe := answer.Exists && answer.Safe
-	provenEmpty := orEmpty && view.NoData(o, answer)
+	provenEmpty := orEmpty && view.NoData(o, savedOn(l.deployment, l.ID).LastBoot, answer)
 	harmless := reportedSafe || provenEmpty
 	if answer.Up || !harmless {
 		return notSafe("osd.%d is not safe to destroy: %s", l.ID, answer.Why)

@@ -28,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
@@ -61,13 +62,17 @@ type osd struct {
 	Map             *cephosd.OSD
 	Deployment      *appsv1.Deployment
 	Saved, Replaced *plan.SavedState
-	Pod             bool
+	// Pod has not started, and Failing is a pod that has been failing for long.
+	Pod, Failing bool
 }
 
 func (o *osd) objects(id int) (objects []client.Object) {
 	meta := metav1.ObjectMeta{Name: spec.Name(id), Labels: map[string]string{"app": spec.App, names.OSDIDLabel: strconv.Itoa(id)}}
 	if o.Pod {
 		objects = append(objects, &corev1.Pod{ObjectMeta: meta})
+	}
+	if o.Failing {
+		objects = append(objects, &corev1.Pod{ObjectMeta: meta, Spec: corev1.PodSpec{NodeName: "n1"}, Status: corev1.PodStatus{Phase: corev1.PodRunning}})
 	}
 	if o.Deployment == nil {
 		return objects
@@ -121,7 +126,8 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	objects := []client.Object{w.cluster(), stored[0], w.Machine, w.Prepare, w.Scan, w.Close, w.Watch, w.PVC, w.report()}
+	report := w.report()
+	objects := []client.Object{w.cluster(), stored[0], w.Machine, w.Prepare, w.Scan, w.Close, w.Watch, w.PVC, report}
 	if !w.NoMons {
 		objects = append(objects, stored[1])
 	}
@@ -135,6 +141,11 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 			o.Map.ID = id
 			m.OSDs = append(m.OSDs, *o.Map)
 		}
+	}
+	if report != nil && w.Watch != nil { // the node has been scanned for the replacement of osd.0
+		hash := reports.PendingHash(plan.PendingByNode(map[int]*appsv1.Deployment{0: w.OSD[0].Deployment})["n1"])
+		report.Labels = map[string]string{"app": spec.App, "status": "provisioning", names.PendingReplacementsLabel: hash}
+		w.Watch.Labels = map[string]string{names.PendingReplacementsLabel: hash}
 	}
 	if w.NoRoom {
 		usage.Nodes = []cephosd.NodeUsage{{KB: 1, KBUsedData: 1}}

@@ -67,8 +67,6 @@ func checksOf(step plan.Kind) []check {
 		return []check{osdIs(theNewOne)}
 	case plan.Release:
 		return []check{noSecondPod, noNewPVC}
-	case plan.LeaveInPlace:
-		return []check{noNewPVC}
 	}
 	return nil
 }

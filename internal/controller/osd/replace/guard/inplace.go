@@ -157,7 +157,7 @@ func dataElsewhereOrGivenUp(ctx context.Context, l *live) error {
 	}
 
 	// A failure to list the PGs is not returned yet, because an accepted loss does not depend on them.
-	pgs, listErr := pg.New(l.ceph).List(ctx)
+	pgs, listErr := pgsLackingCopies(ctx, l)
 
 	// The map is read again after the PGs, so that it has every failure that they might not show.
 	if err := osdIs(intact, down)(ctx, l); err != nil {
@@ -191,7 +191,41 @@ func dataElsewhereOrGivenUp(ctx context.Context, l *live) error {
 	return lossAccepted(ctx, l, members)
 }
 
-// allServed returns a wait unless every PG is shown to be active, with all its objects, on OSDs that are up. downAt
+// pgsLackingCopies returns the PGs that may need the old device. It returns a wait unless all other PGs are known to have
+// all their copies elsewhere.
+func pgsLackingCopies(ctx context.Context, l *live) ([]pg.PG, error) {
+	ids := []int{l.ID}
+	if l.Set != nil {
+		ids = nil
+		for _, o := range l.intactMembers() {
+			ids = append(ids, o.ID)
+		}
+	}
+
+	// A PG that the mgr still maps to the device has not been reported since the stop, and may look clean.
+	answer, err := cephosd.New(l.ceph).SafeToDestroy(ctx, ids...)
+	if err != nil {
+		return nil, err
+	}
+	if len(answer.Active) > 0 {
+		return nil, notSafe("PGs were last reported on osd.%d", answer.Active[0])
+	}
+
+	pgs, known, err := pg.New(l.ceph).NotRedundant(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all := 0
+	for _, pool := range l.osdMap.Pools {
+		all += pool.PGNum
+	}
+	if known < all {
+		return nil, notSafe("the mgr knows only %d of the %d PGs", known, all)
+	}
+	return pgs, nil
+}
+
+// allServed returns a wait unless each of the PGs is shown to be active, with all its objects, on OSDs that are up. downAt
 // is the epoch in which the last OSD on the old device went down.
 func allServed(osdMap cephosd.Map, pgs []pg.PG, downAt int) error {
 	upFrom := map[int]int{}
@@ -204,21 +238,12 @@ func allServed(osdMap cephosd.Map, pgs []pg.PG, downAt int) error {
 		}
 	}
 
-	listed := map[int]int{}
 	newest := 0
 	for _, p := range pgs {
 		if why := whyNotServed(p, upFrom, lastFailure); why != "" {
 			return notSafe("PG %s %s", p.ID, why)
 		}
-		listed[p.Pool()]++
 		newest = max(newest, p.ReportedEpoch)
-	}
-
-	// A PG that is missing from the list has not been checked above.
-	for _, pool := range osdMap.Pools {
-		if listed[pool.ID] < pool.PGNum {
-			return notSafe("the mgr lists only %d of the %d PGs of pool %q", listed[pool.ID], pool.PGNum, pool.Name)
-		}
 	}
 
 	// A single PG may have an old report. But if none is as new as the OSD's stop, the mgr has not yet seen its effects.

@@ -69,11 +69,9 @@ func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.Ce
 	case s.Saved.Replaced != "":
 		s.readDesiredWeight(ctx, v)
 		return nil
-	case intact && s.Saved.InPlace:
-		s.queryInPlace(ctx, v)
-		return nil
 	case intact:
-		return s.readDrain(ctx, v)
+		s.readIntactOSD(ctx, cl, v)
+		return nil
 	}
 
 	// The old OSD is gone. Ceph is asked only if the id may have to be purged, or reclaimed from a failed attempt.
@@ -81,7 +79,33 @@ func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.Ce
 	if s.Exists && mayBePurged {
 		s.readSafety(ctx, v)
 	}
+	if s.Destroyed && s.In && s.Abandon == plan.ConfirmedAbandon {
+		s.readRoomForPurge(ctx, v)
+	}
 	return nil
+}
+
+// readRoomForPurge sets NoRoom for a destroyed OSD that is still in.
+func (s *facts) readRoomForPurge(ctx context.Context, v *view.View) {
+	model, why := v.Capacity(ctx)
+	if why != "" {
+		s.NoRoom = "cannot read the free capacity from Ceph: " + why
+		return
+	}
+	s.NoRoom, _ = model.FitsBelowNearfull([]int{s.ID})
+}
+
+// readIntactOSD queries Ceph about an accepted request whose OSD still has its old disk.
+func (s *facts) readIntactOSD(ctx context.Context, cl *cephv1.CephCluster, v *view.View) {
+	s.Consent = v.Consent(s.Remaining())
+	s.readLiveness(ctx, cl, v, s.Remaining(), s.Saved.Node, s.Saved.PartToPull())
+
+	if s.Saved.InPlace {
+		s.queryInPlace(ctx, v)
+	} else {
+		s.readDrain(ctx, v)
+	}
+	s.checkConsent(cl, v)
 }
 
 // readRemoval reads what a removal depends on: the published forecast, the CRUSH weight, and what the OSD
@@ -150,14 +174,14 @@ func (s *facts) readStaleOption(ctx context.Context, cl *cephv1.CephCluster, v *
 	return err
 }
 
-// readDrain queries an OSD that still has its old disk.
-func (s *facts) readDrain(ctx context.Context, v *view.View) error {
+// readDrain queries an OSD that is to be drained.
+func (s *facts) readDrain(ctx context.Context, v *view.View) {
 	// The capacity decides whether the drain may start, so it is not read again once the drain is under way.
 	if s.In || s.Saved.Drain == nil {
 		model, why := v.Capacity(ctx)
 		if why != "" {
 			s.QueueReason = "cannot read the free capacity from Ceph: " + why
-			return nil
+			return
 		}
 		s.readUsage(ctx, v, model)
 		if s.In {
@@ -165,34 +189,41 @@ func (s *facts) readDrain(ctx context.Context, v *view.View) error {
 		}
 		s.readRoom(model)
 	}
+	if drain := s.Saved.Drain; drain != nil && drain.NoRoom != "" {
+		s.NoRoom = drain.NoRoom
+	}
 
 	if s.In {
-		return nil
+		return
 	}
 
 	s.readSafety(ctx, v)
 	if s.Safety == plan.Safe {
 		s.askBudget(ctx, v)
-		return nil
+		return
+	}
+
+	// Only a drain that this operation has started is its to end.
+	if s.Up && s.Saved.Before.In && s.Saved.Drain != nil && s.NoRoom == "" {
+		s.NoRoom = v.Overfilled(ctx, s.Remaining())
 	}
 
 	// The PG states are needed only to detect a stalled drain, or that Ceph needs an OSD which is already stopped.
 	overdue := s.Saved.Drain != nil && v.Now.Sub(s.Saved.Drain.Since) > stuckAfter
 	if !overdue && s.Replicas > 0 {
-		return nil
+		return
 	}
 	if stat, err := pg.New(v.Cluster.Ceph).Stat(ctx); err == nil {
 		s.DrainStalled = overdue && s.stalled(stat)
 		s.LacksData = stat.LacksData()
 	}
-	return nil
 }
 
 // stalled reports whether waiting will not make an OSD that is out safe to destroy.
 func (s *facts) stalled(stat pg.Stat) bool {
 	// The data of a dead device is recovered from other copies. The wait is over once Ceph has recovered what it can, or
 	// lacks the room to finish.
-	if s.Operation == spec.Replace && !s.DeviceWorks() {
+	if s.Operation == spec.Replace && s.Liveness != plan.MayWork {
 		return view.Settled(stat) || view.LacksRoom(stat)
 	}
 
@@ -322,7 +353,7 @@ func (s *facts) readSafety(ctx context.Context, v *view.View) {
 	}
 
 	if o, ok := v.OSDMap.Find(s.ID); ok && s.Safety == plan.Unsafe {
-		s.NoData = view.NoData(o, answer)
+		s.NoData = view.NoData(o, s.Saved.LastBoot, answer)
 	}
 	if left := s.Remaining(); len(left) > 1 && s.Safety == plan.Safe {
 		s.readSetSafety(ctx, v, left)

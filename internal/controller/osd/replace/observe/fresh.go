@@ -132,6 +132,7 @@ func (s *facts) validate(
 	if s.Initial.Set != nil {
 		set = s.Initial.Set.IDs()
 	}
+	s.Consent = v.Consent(set)
 
 	// Ceph's metadata shows whether a record without a database is incomplete. An OSD that has no metadata has never run,
 	// and so has no data.
@@ -150,8 +151,12 @@ func (s *facts) validate(
 		req.Room, req.Hint = model.Eventual().Fits(set)
 	}
 	if s.Operation == spec.Replace && req.Room != "" {
+		s.readLiveness(ctx, cl, v, set, s.Initial.Node, s.Initial.PartToPull())
 		req.DeviceWorks = v.AnyRuns(set)
-		req.Consent = v.Consent(set)
+		req.Consent = s.Consent
+		if s.Liveness == plan.MayWork && !req.DeviceWorks {
+			req.Excuse = s.WhyNotDead
+		}
 		if answer, why := v.DataElsewhere(ctx, set); answer == plan.Unsafe {
 			req.Needed = why
 		}
@@ -167,8 +172,11 @@ func (s *facts) validate(
 	}
 
 	// An automatic request does not expire, because it is withdrawn when its cause is gone. Neither does the removal of a
-	// node: the user expects its successor to start the drain, however late that comes.
-	if s.Refusal == nil && !s.Operation.Automatic(d) && !req.WholeNode {
+	// node: the user expects its successor to start the drain, however late that comes. A consent to one copy fewer is
+	// always recent, because a refused request loses it. And a dead disk may be replaced in place at any time.
+	deadInPlace := s.Liveness == plan.Dead && s.Consent == spec.NoConsent
+	expires := !s.Operation.Automatic(d) && !req.WholeNode && s.Consent != spec.OneCopyFewer && !deadInPlace
+	if s.Refusal == nil && expires {
 		s.Refusal = refuseIfTooOld(d.Annotations, v.Now)
 	}
 	return nil

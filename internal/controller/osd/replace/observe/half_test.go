@@ -80,7 +80,7 @@ func (h *half) state(id int) facts {
 	s := facts{State: plan.State{ID: id, CephAnswered: true, Saved: h.notes[id]}}
 	h.v.OSDs.AddCeph(h.v.OSDMap)
 	s.readSet(h.v)
-	s.readInPlace(h.v)
+	s.Consent = h.v.Consent(s.Remaining())
 	return s
 }
 

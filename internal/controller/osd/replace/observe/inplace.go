@@ -5,22 +5,40 @@ import (
 	"context"
 	"fmt"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
-// readInPlace reads what Kubernetes has of the conditions for a replacement in place. It must follow readSet.
-func (s *facts) readInPlace(v *view.View) {
-	s.Consent = v.Consent(s.Remaining())
-	if node := v.Nodes[s.Saved.Node]; node != nil {
-		s.NodeCordoned = node.Spec.Unschedulable
-	}
-	if since := s.Saved.Dead; since != nil {
-		s.GraceEnds = since.Add(view.DeadAfter)
-		s.GraceElapsed = !v.Now.Before(s.GraceEnds)
+// readLiveness finds out whether the OSDs with these ids, which share a disk on a node, are dead.
+func (s *facts) readLiveness(ctx context.Context, cl *cephv1.CephCluster, v *view.View, ids []int, node string, disk wire.Part) {
+	s.Liveness = plan.Dead
+	for _, id := range ids {
+		if v.Deployments[id] == nil {
+			continue // the set waits for it
+		}
+		failure, err := v.Failure(ctx, cl, id, node, disk)
+		if err != nil {
+			failure = view.Failure{Liveness: plan.Undecided, Why: err.Error()}
+		}
+
+		if id == s.ID {
+			s.deadSince = failure.Since
+		} else {
+			failure.Why = "the device also holds " + ceph.OSDName(id) + ", and " + failure.Why
+		}
+
+		// One OSD that may work decides for the whole device.
+		firstDoubt := s.Liveness == plan.Dead && failure.Liveness != plan.Dead
+		if firstDoubt || failure.Liveness == plan.MayWork {
+			s.Liveness = failure.Liveness
+			s.WhyNotDead = failure.Why
+		}
 	}
 }
 
@@ -32,40 +50,47 @@ func (s *facts) readRoom(c capacity.Model) {
 	s.NoRoom, _ = c.Eventual().Fits(s.Remaining())
 
 	// A dead device gains nothing by waiting for its turn, because its copies are missing already.
-	if !s.DeviceWorks() {
+	if s.Liveness != plan.MayWork {
 		s.NoRoom = cmp.Or(s.NoRoom, s.QueueReason)
+	}
+}
+
+// checkConsent sets Refusal if the request cannot keep its consent to one copy fewer.
+func (s *facts) checkConsent(cl *cephv1.CephCluster, v *view.View) {
+	if s.Consent != spec.OneCopyFewer {
+		return
+	}
+
+	limit := cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
+	if since := s.Saved.Consented; since != nil && v.Now.Sub(*since).Abs() >= limit {
+		s.Refusal = &plan.Refusal{Message: fmt.Sprintf("it lasts only for %v (spec.disruptionManagement.osdMaintenanceTimeout)", limit)}
+		return
+	}
+
+	// The disruption budget alone would let two disks of one failure domain stop at the same moment.
+	needed := s.Saved.InPlace || s.NoRoom != ""
+	if !needed {
+		return
+	}
+	if other, held := v.ConsentHolder(s.Remaining()); held {
+		s.Refusal = &plan.Refusal{Message: fmt.Sprintf("it is for one disk at a time, and osd.%d comes first", other)}
 	}
 }
 
 // queryInPlace queries Ceph about an OSD that is replaced in place and is not destroyed yet.
 func (s *facts) queryInPlace(ctx context.Context, v *view.View) {
 	s.DataElsewhere, s.DataWhy = v.DataElsewhere(ctx, s.Remaining())
-	switch {
-	case !s.DeviceWorks():
-		return
-	case s.Consent == spec.OneCopyFewer:
+	if s.Consent == spec.OneCopyFewer && s.Replicas > 0 && s.Liveness != plan.Dead {
 		s.askToStopWorkingOSD(ctx, v)
-		return
 	}
-
-	// The device works again without the user's consent. The capacity decides whether it is drained after all.
-	c, why := v.Capacity(ctx)
-	if why != "" {
-		s.NoRoom = "cannot read the free capacity from Ceph: " + why
-		return
-	}
-	s.readRoom(c)
 }
 
-// askToStopWorkingOSD finds out whether it is the turn of a working OSD to run with one copy fewer.
+// askToStopWorkingOSD finds out whether a working OSD may stop, so that its data has one copy fewer.
 func (s *facts) askToStopWorkingOSD(ctx context.Context, v *view.View) {
-	if s.Replicas == 0 {
-		return
-	}
-
-	// The budget alone would let two disks of one failure domain stop at the same moment.
-	if other, ok := v.StopsFirst(s.ID, s.Saved); ok {
-		s.QueueReason = fmt.Sprintf("it waits for osd.%d: disks are replaced in place one at a time", other)
+	// Ten minutes after the stop, Ceph would mark the OSD out, and begin the drain for which there is no room. Package
+	// shutdown sets the flag against that.
+	if osd, _ := v.OSDMap.Find(s.ID); s.In && !osd.Is("noout") {
+		s.StopRefused = &plan.Refusal{Reason: "SettingNoOut", Message: "the flag noout is being set on " + ceph.OSDName(s.ID)}
 		return
 	}
 

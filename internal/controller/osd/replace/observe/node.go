@@ -184,9 +184,6 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 
 	if devices, err := reports.Devices(report); err == nil {
 		s.Disks = wire.Identities(devices)
-		serial := saved.PartToPull().Serial
-		listed := slices.ContainsFunc(devices, func(d wire.Device) bool { return d.Serial == serial })
-		s.OldDiskGone = serial != "" && len(devices) > 0 && !listed
 	}
 	s.SlotTakenBy = osdInSlot(v, *saved)
 

@@ -48,6 +48,9 @@ type Observed struct {
 	OldPVC, NewPVC, UnusedPVC *corev1.PersistentVolumeClaim
 	// EndedPods are the pods of an OSD on PVCs that have ended. They keep Kubernetes from deleting OldPVC.
 	EndedPods []*corev1.Pod
+	// DeadSince is the Since of the OSD's view.Failure, and UpFrom the OSD map epoch in which its id last started.
+	DeadSince *time.Time
+	UpFrom    int
 	// BudgetClaim takes the disruption budget for stopping the OSD.
 	BudgetClaim []kit.Object
 	// Recheck is that of view.View.
@@ -63,8 +66,8 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 		kmsFailing: osdkey.KMSFailing(cl),
 	}
 	s.readDeployment(d)
+	osd, exists := v.OSDMap.Find(id)
 	if s.CephAnswered {
-		osd, exists := v.OSDMap.Find(id)
 		s.Exists = exists
 		s.Destroyed = osd.Destroyed()
 		s.New = osd.New()
@@ -75,7 +78,7 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 	}
 	s.detectRepeatedRequest(d)
 
-	observed := Observed{Deployment: d, Now: v.Now, Recheck: v.Recheck}
+	observed := Observed{Deployment: d, Now: v.Now, Recheck: v.Recheck, UpFrom: osd.UpFrom}
 	node := ""
 	if s.Saved != nil {
 		node = s.Saved.Node
@@ -90,9 +93,6 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 		s.readPVCs(v, d, &observed)
 	} else if s.Saved != nil {
 		s.readNode(v, d, &observed)
-	}
-	if s.Saved != nil {
-		s.readInPlace(v)
 	}
 
 	// If the node is gone, the cleanup ends without wiping its volumes. That cannot be taken back, so the Node is read
@@ -115,6 +115,7 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 
 	observed.State = s.State
 	observed.BudgetClaim = s.claim
+	observed.DeadSince = s.deadSince
 	return observed, nil
 }
 
@@ -143,8 +144,9 @@ type facts struct {
 	kmsFailing bool
 	// previous is the saved state of the previous replacement, if a new one is requested after
 	// handover but before the OSD came up; otherwise nil.
-	previous *plan.SavedState
-	claim    []kit.Object
+	previous  *plan.SavedState
+	claim     []kit.Object
+	deadSince *time.Time
 	// prepareAge is the time since the prepare Job finished.
 	prepareAge time.Duration
 }
@@ -209,7 +211,6 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 	// Before acceptance, any value counts as a request, so that a wrong one gets a refusal. After acceptance, any value
 	// but the confirmation cancels the request.
 	s.Requested = len(requests) > 0
-	s.OnlyIfOut = d.Annotations[names.RemoveAnnotation] == spec.AutoRemove
 	if s.Saved != nil && s.Saved.Set != nil {
 		s.Requested = s.Saved.Set.Kind.Requested(d.Annotations, s.ID)
 	} else if s.Saved != nil {
@@ -217,6 +218,9 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 	}
 
 	s.OnlyIfDead = spec.Replace.Automatic(d)
+	if s.Operation == spec.Remove {
+		s.OnlyIfDead = d.Annotations[names.RemoveAnnotation] == spec.AutoRemove
+	}
 	if s.Operation == spec.Replace && spec.SwapRevoked(d, s.cluster) {
 		s.Requested = false
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -22,6 +23,11 @@ func (s State) planAbandon(phase cephv1.OSDReplacementPhase) Action {
 		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of a destroyed OSD")
 	case len(s.Pods) > 0:
 		return s.awaitPodsGone(phase)
+
+	// An id that was replaced in place is still in, and its purge starts the drain for which there was no room.
+	case s.Exists && s.NoRoom != "":
+		return s.block(phase, spec.InsufficientCapacity, "the destroyed OSD is not purged: "+s.NoRoom,
+			"add OSDs or delete data; or remove the annotation "+names.ReplaceAbandonAnnotation+" and give the OSD a new disk")
 
 	// While PGs are not clean, safe-to-destroy fails for every OSD that is down, even a destroyed one. NoData shows that
 	// this is Ceph's only objection.

@@ -35,6 +35,10 @@ func (s State) planRequest() Action {
 	case s.Unchecked != "":
 		return s.wait(cephv1.OSDReplacementAccepted, "NotChecked", "the request cannot be checked: "+s.Unchecked)
 
+	// A refused request proceeds by itself once it is valid, which its consent must not do.
+	case s.Refusal != nil && s.Consent == spec.OneCopyFewer:
+		return s.dropConsent(refused)
+
 	// A refusal is written only when its text changes, so that a refused request causes no further writes or events.
 	case s.Refusal != nil && s.Refusal.Text() != s.RefusedText:
 		return Action{Kind: Refuse, Phase: refused, Reason: s.Refusal.Reason, Message: s.Refusal.Message, Blocked: true}

@@ -23,7 +23,7 @@ func (s State) planCancel() Action {
 
 	// Only what the operation has changed is restored, so an OSD that was out before the request is not marked in. Marking
 	// an OSD in also sets its override weight, so that weight is corrected afterwards.
-	case s.Operation == spec.Remove && s.CrushWeight == 0 && s.Saved.Before.CrushWeight > 0:
+	case s.lacksCrushWeight():
 		return s.do(RestoreCrushWeight, phase, "restoring the OSD's CRUSH weight")
 	case s.Saved.Before.In && !s.In:
 		return s.do(In, phase, "marking the OSD in again")
@@ -37,6 +37,11 @@ func (s State) planCancel() Action {
 	}
 
 	return s.do(Release, phase, "returning the OSD to service")
+}
+
+// lacksCrushWeight reports whether a removal has set the OSD's CRUSH weight to 0.
+func (s State) lacksCrushWeight() bool {
+	return s.Operation == spec.Remove && s.CrushWeight == 0 && s.Saved.Before.CrushWeight > 0
 }
 
 // sameWeight compares override weights. It allows for rounding, because Ceph stores them in steps of 1/65536.

@@ -21,6 +21,7 @@ func TestDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
 		Names: map[string]any{
 			"Remove": spec.Remove, "Migrate": spec.Migrate, "AcceptLoss": spec.AcceptLoss, "OneCopyFewer": spec.OneCopyFewer, "Safe": plan.Safe, "Unsafe": plan.Unsafe, "Confirmed": plan.ConfirmedAbandon, "Wrong": plan.WrongAbandon,
+			"MayWork": plan.MayWork, "NodeAway": plan.NodeAway, "Dead": plan.Dead,
 			"Running": plan.Running, "Succeeded": plan.Succeeded, "Expired": plan.Expired, "Failed": plan.Failed, "Retry": plan.Retry, "Terminating": plan.Terminating, "Stale": plan.Stale,
 			"replaceDisk": spec.Confirmation(5), "replaceMetadata": spec.MetadataConfirmation(5), "acceptLoss": spec.AcceptLoss.Added(spec.MetadataConfirmation(5)),
 		},

@@ -19,12 +19,20 @@ func (s State) planIntactOSD() Action {
 
 	case !s.Requested:
 		return s.planCancel()
-	case s.OnlyIfDead && s.DeviceWorks():
+	case s.OnlyIfDead && s.Operation == spec.Replace && s.mayWork():
 		// The policy controller made this request, and removes it again. The case above then cancels the replacement.
-		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered", "the device works again, so the operator withdraws its request")
+		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered", "the device may work again, so the operator withdraws its request")
 	case !s.InProgress || !s.DoNotReconcile:
 		// The label and the annotation keep the osd controller from updating the Deployment or starting the OSD again.
 		return s.do(RestoreInProgress, draining, "restoring the replacement's label and annotation")
+	}
+
+	// These two come before any wait, so that nothing keeps a working OSD stopped.
+	if a, ok := s.planConsent(); ok {
+		return a
+	}
+	if a, ok := s.planRestart(); ok {
+		return a
 	}
 
 	if a, ok := s.sequence().prepare(s, s.inferredPhase()); ok {
@@ -36,6 +44,10 @@ func (s State) planIntactOSD() Action {
 	}
 	if why := s.whyInPlace(); why != "" {
 		return s.do(RecordInPlace, s.inferredPhase(), "the OSD is replaced in place, without a drain: "+why)
+	}
+
+	if a, ok := s.planOverfillingDrain(); ok {
+		return a
 	}
 
 	// Ceph marks a failed OSD in again when it boots. Its drain then starts over, so that a cancel marks it in.
@@ -63,6 +75,34 @@ func (s State) planIntactOSD() Action {
 	}
 
 	return s.planStoppedOSD(cephv1.OSDReplacementDestroying)
+}
+
+// planOverfillingDrain takes back a drain that would fill another OSD past the nearfull ratio. The forecast is only an
+// average, and clients keep writing. It returns false for any other drain.
+func (s State) planOverfillingDrain() (Action, bool) {
+	// An OSD that is down and out has no copies to return to, and Ceph recovers its data in any case.
+	drain := s.Saved.Drain
+	if drain == nil || (!s.Up && !s.In) {
+		return Action{}, false
+	}
+
+	phase := cephv1.OSDReplacementDraining
+	switch {
+	case drain.NoRoom == "" && s.NoRoom != "" && !s.In:
+		return s.do(RecordNoRoom, phase, "ending the drain: "+s.NoRoom), true
+	case drain.NoRoom == "":
+		return Action{}, false
+	case !s.In:
+		return s.do(In, phase, "marking the OSD in again"), true
+	case s.lacksCrushWeight():
+		return s.do(RestoreCrushWeight, phase, "restoring the OSD's CRUSH weight"), true
+	}
+
+	hint := "add OSDs or delete data, then cancel by removing the annotation " + s.annotation() + ", and make the request again"
+	if s.Operation == spec.Replace {
+		hint += "; or " + s.remedies().OneCopyFewer()
+	}
+	return s.block(cephv1.OSDReplacementAccepted, spec.InsufficientCapacity, "the OSD is in again, because "+drain.NoRoom, hint), true
 }
 
 // planDrain waits until the OSD and its siblings hold no data that Ceph needs, and then stops the OSD. The wait has no

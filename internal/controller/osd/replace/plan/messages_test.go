@@ -68,7 +68,7 @@ func messages() []messageCase {
 		n.Attempt = &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW", Failed: "preparing the new disk /dev/sdx (serial NEW) failed: DiskMissing: this node has no /dev/sdx"}
 	}
 	resigned := func(s *plan.State) {
-		s.Consent, s.DataElsewhere, s.OldDiskGone, s.ReadyForSwap = spec.AcceptLoss, plan.Unsafe, true, true
+		s.Consent, s.DataElsewhere, s.Liveness, s.ReadyForSwap = spec.AcceptLoss, plan.Unsafe, plan.Dead, true
 		s.Match = &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
 		pair(s, plan.OnMetadata)
 		deviceFailed(s.Saved)
@@ -77,7 +77,8 @@ func messages() []messageCase {
 	}
 	dead := func(change func(*plan.State)) plan.State {
 		return base(func(s *plan.State) {
-			s.Up, s.DataElsewhere, s.Saved = false, plan.Safe, note(full, settled, deviceFailed)
+			s.Up, s.DataElsewhere, s.Saved = false, plan.Safe, note(full, settled, inPlace)
+			s.Liveness = plan.Dead
 			change(s)
 		})
 	}
@@ -256,14 +257,27 @@ func messages() []messageCase {
 			s.Saved.Attempt.Verified = newUUID
 			sibling(s, func(m *plan.Sibling) { m.OldOSDGone = true })
 		})},
-		{"a working disk that cannot be drained", base(func(s *plan.State) { s.In, s.NoRoom = true, "only 2 hosts are left" })},
+		{"a working disk that cannot be drained", base(func(s *plan.State) { s.In, s.NoRoom, s.Saved = true, "only 2 hosts are left", note(full, drained) })},
+		{"a drain that would overfill another OSD", base(func(s *plan.State) {
+			s.In, s.Saved = true, note(full, drained)
+			s.Saved.Drain.NoRoom = "the drain would make osd.4 91% full, above the nearfull ratio of 85%"
+		})},
+		{"a working disk may be pulled", dead(func(s *plan.State) {
+			s.Liveness, s.Consent, s.Replicas, s.ReadyForSwap = plan.Undecided, spec.OneCopyFewer, 0, true
+			consented(s.Saved)
+		})},
+		{"a disk on a cordoned node", dead(func(s *plan.State) {
+			s.Liveness, s.WhyNotDead = plan.NodeAway, "node n1 is not ready, is cordoned or is in maintenance"
+		})},
 		{"a dead disk that PGs need", dead(func(s *plan.State) { s.DataElsewhere, s.DataWhy = plan.Unsafe, `5 of the 16 PGs of pool "scratch"` })},
 		{"a dead disk, and old statistics", dead(func(s *plan.State) {
 			s.DataElsewhere, s.DataWhy = plan.Unknown, "no PG has been reported since the OSD went down"
 		})},
 		{"a dead disk may be pulled", dead(func(s *plan.State) { s.ReadyForSwap = true })},
 		{"a dead disk's slot has another OSD", dead(func(s *plan.State) { s.ReadyForSwap, s.SlotTakenBy = true, "osd.3" })},
-		{"a disk that may not be dead", dead(func(s *plan.State) { s.ReadyForSwap, s.Match, s.GraceEnds = true, &wire.Match{Device: "/dev/sdx"}, at })},
+		{"a disk that may not be dead", dead(func(s *plan.State) {
+			s.Liveness, s.WhyNotDead = plan.Undecided, "it counts as dead if it is still down at 12:05:00 UTC"
+		})},
 		{"a dead PVC", dead(func(s *plan.State) { s.Saved.Record.Volumes, s.PVCs.New = &wire.Volumes{}, "set-data-0-x" })},
 		{"a dead device, and the node is asked", stopped(func(s *plan.State) { resigned(s); s.CloseJob = plan.Running })},
 		{"a dead device that can be read", stopped(func(s *plan.State) {

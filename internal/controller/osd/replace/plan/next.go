@@ -23,6 +23,7 @@ const (
 	RestoreInProgress     Kind = "Fence"                 // restore the in-progress annotation and the do-not-reconcile label
 	ClearReadyForSwap     Kind = "ClearReadyForSwap"     // remove ready-for-swap from an OSD that is not destroyed
 	RecordDrainStart      Kind = "RecordDrainStart"      // save the amount of data to drain
+	RecordNoRoom          Kind = "RecordNoRoom"          // save that the drain would overfill another OSD
 	Out                   Kind = "Out"                   // mark the OSD out
 	Stop                  Kind = "Stop"                  // scale to 0 after a live safe-to-destroy check
 	Restart               Kind = "Restart"               // scale a stopped OSD up again, because Ceph lacks data
@@ -53,14 +54,12 @@ const (
 	DeleteStaleDeployment Kind = "DeleteStaleDeployment" // the id now belongs to another OSD
 	DeleteDeployment      Kind = "DeleteDeployment"      // Ceph no longer has the id
 	RecordInPlace         Kind = "RecordInPlace"         // in place: save that the OSD is not drained
-	LeaveInPlace          Kind = "LeaveInPlace"          // in place: undo that, because the OSD works again and can be drained
-	RecordFailure         Kind = "RecordFailure"         // in place: save since when the OSD is down on a ready node
-	ClearFailure          Kind = "ClearFailure"          // in place: remove that timestamp
+	RecordConsent         Kind = "RecordConsent"         // save when the consent to one copy fewer was given
+	DropConsent           Kind = "DropConsent"           // remove that consent from the request
 	StopWorkingOSD        Kind = "StopWorkingOSD"        // in place: scale to 0 within the disruption budget
 	StopFailedOSD         Kind = "StopFailedOSD"         // in place: scale a dead OSD to 0
 	OfferSwap             Kind = "OfferSwap"             // in place: report that the disk may be pulled
 	ForceDestroy          Kind = "ForceDestroy"          // in place: destroy without safe-to-destroy
-	OutDestroyed          Kind = "OutDestroyed"          // in place: mark the destroyed OSD out
 	EndInPlace            Kind = "EndInPlace"            // in place: continue like any other replacement
 	DiscardNewPVC         Kind = "DiscardNewPVC"         // in place, when that ends early: delete a PVC that the new OSD was to get
 	SetCrushWeight        Kind = "SetCrushWeight"        // set the new OSD's CRUSH weight
@@ -142,9 +141,10 @@ func (s State) next() Action {
 		// The uuid shows that this is still the OSD for which the request was made. The id alone may have been reused.
 		return s.planIntactOSD()
 
-	// The old OSD is gone: it has been destroyed or purged.
+	// The old OSD is gone: it has been destroyed or purged. An id that was replaced in place stays in, because Ceph would
+	// otherwise move its data to OSDs that have no room for it.
 	case s.Saved.InPlace:
-		return s.planEndInPlace()
+		return s.do(EndInPlace, cephv1.OSDReplacementDestroying, "recording that the old OSD is gone")
 	}
 
 	return s.sequence().retired(s)

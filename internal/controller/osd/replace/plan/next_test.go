@@ -113,15 +113,16 @@ func check(s plan.State, a plan.Action) error {
 			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Sibling) bool { return !m.In && m.Safe == plan.Safe }), "the whole set is out and safe"))
 	case plan.StopWorkingOSD:
 		return all(need(old && s.Saved.InPlace && s.Requested && gathered(s), "asked"), need(s.Consent == spec.OneCopyFewer, "confirmed"),
-			need(s.StopRefused == nil && s.QueueReason == "", "its turn"), need(s.DataElsewhere == plan.Safe, "all data is elsewhere"))
+			need(s.StopRefused == nil && s.Refusal == nil, "the budget allows it, and the consent stands"), need(s.DataElsewhere == plan.Safe, "all data is elsewhere"))
 	case plan.StopFailedOSD:
-		return all(need(old && s.Saved.InPlace && s.Requested && gathered(s), "asked"), need(noneRuns(s), "down"), need(s.OldDiskGone || s.GraceElapsed, "dead"), need(s.Match != nil, "the new disk is there"))
+		return all(need(old && s.Saved.InPlace && s.Requested && gathered(s), "asked"), need(noneRuns(s), "down"), need(s.Liveness == plan.Dead, "dead"), need(s.Match != nil, "the new disk is there"))
 	case plan.OfferSwap:
-		return all(need(old && s.Saved.InPlace && s.Requested && gathered(s), "asked"), need(noneRuns(s), "down"), need(s.DataElsewhere == plan.Safe || s.Consent == spec.AcceptLoss, "not needed"))
+		return all(need(old && s.Saved.InPlace && s.Requested && gathered(s), "asked"), need(noneRuns(s), "down"), need(s.DataElsewhere == plan.Safe || s.Consent == spec.AcceptLoss, "not needed"),
+			need(s.Liveness == plan.Dead || s.Consent == spec.OneCopyFewer && s.Replicas == 0, "dead, or stopped with consent"))
 	case plan.ForceDestroy:
 		givenUp := s.Consent == spec.AcceptLoss && s.CloseJob == plan.Succeeded
 		return all(need(old && s.Saved.InPlace && noneRuns(s), "in place and down"), need(s.Requested && s.InProgress && s.DoNotReconcile && gathered(s), "requested, annotated and labeled"),
-			need(s.OldDiskGone || s.GraceElapsed || s.Consent == spec.OneCopyFewer, "dead, or confirmed"), need(s.Match != nil && !s.ScanPending, "the new disk is there"),
+			need(s.Liveness == plan.Dead || s.Consent == spec.OneCopyFewer, "dead, or confirmed"), need(s.Match != nil && !s.ScanPending, "the new disk is there"),
 			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(every(s, func(m plan.Sibling) bool { return m.Stopped }), "the whole set is stopped"),
 			need(s.Claimed() && s.CloseJob == plan.Succeeded, "the new disk is checked, and mappings proven closed"), need(s.DataElsewhere == plan.Safe || givenUp, "all data is elsewhere, or given up with a lost device"))
 	case plan.SetOverrideWeight:
@@ -163,12 +164,12 @@ func check(s plan.State, a plan.Action) error {
 	case plan.Complete:
 		return all(need(s.Saved.Replaced != "", "rebuilt"), need(s.Up && s.In, "up and in"), need(s.PrepareJob == plan.NoJob || s.PrepareJob == plan.Terminating, "no Job is left"))
 	case plan.In, plan.Reweight:
-		if s.Requested {
+		if s.Requested && !withoutConsent(s) {
 			return need(old && s.Saved.InPlace && s.Saved.Before.In && s.Replicas > 0, "a working OSD whose drain is given up")
 		}
 		return all(need(old, "the OSD is the noted one"), need(s.Saved.Before.In, "in before"), need(s.CloseJob == plan.NoJob, "no Job closes mappings"))
 	case plan.Release:
-		return all(need(old && !s.Requested, "taken back"), need(s.CloseJob == plan.NoJob, "no Job closes mappings"), need(!s.ReadyForSwap, "no marks"), need(s.In || !s.Saved.Before.In, "in as before"),
+		return all(need(old && (!s.Requested || withoutConsent(s)), "taken back, or lacking consent"), need(s.CloseJob == plan.NoJob, "no Job closes mappings"), need(!s.ReadyForSwap, "no marks"), need(s.In || !s.Saved.Before.In, "in as before"),
 			need(s.Replicas > 0 || len(s.Pods) == 0 || s.Saved.Before.Replicas == 0, "only one pod of it"))
 	case plan.Reclaim:
 		return all(need(s.Exists && s.New && !s.Up && s.UUID != s.Saved.UUID, "never started"), need(s.Safety == plan.Safe || s.NoData, "safe, or without data"), need(s.Saved.Attempt != nil, "ours"), need(!s.NewOSDFound || !s.Verified && s.Abandon == plan.ConfirmedAbandon, "on no disk"),
@@ -191,6 +192,12 @@ func check(s plan.State, a plan.Action) error {
 		return need(s.Requested || !old, "asked")
 	}
 	return nil
+}
+
+// withoutConsent reports whether a device that may work cannot be drained, and the user has not agreed to give it up.
+func withoutConsent(s plan.State) bool {
+	mayWork := !noneRuns(s) || s.PodReady || s.Liveness == plan.MayWork
+	return mayWork && (s.Saved.InPlace || s.NoRoom != "") && s.Consent != spec.OneCopyFewer
 }
 
 // noneRuns reports whether no OSD of the set runs.

@@ -27,7 +27,8 @@ func (r Remedies) DataAtRisk(running bool) string {
 
 	// Accepting a loss never stops a working OSD, so that remedy is offered only for a device that is down.
 	if running {
-		return others + ", run ceph pg repair for any inconsistent PG, and give those pools more copies than their min_size or delete them"
+		return others + ", wait for any recovery, and run ceph pg repair for any inconsistent PG; " +
+			"if that does not help, give those pools more copies than their min_size"
 	}
 	return "put the old disk back if it still works, " + others + ", or lower the min_size of those pools to the copies that are left; " +
 		"if the disk is lost for good, accept losing that data: " + r.confirm("--accept-loss", spec.AcceptLoss)

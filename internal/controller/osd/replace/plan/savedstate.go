@@ -43,9 +43,14 @@ type SavedState struct {
 	Drain *Drain `json:"drain,omitempty"`
 	// InPlace is set from the decision not to drain the OSD until it is destroyed. See inplace.go.
 	InPlace bool `json:"inPlace,omitempty"`
-	// Dead is since when an OSD that is replaced in place has been down on a ready node, without the
-	// replacement having stopped it.
+	// Dead is set when an OSD is stopped that has been failing for long enough to count as dead, and is when that began.
 	Dead *time.Time `json:"deadSince,omitempty"`
+	// Consented is when the time limit of the consent to one copy fewer began: when the consent was first seen, and again
+	// when the OSD was stopped. It is nil without that consent.
+	Consented *time.Time `json:"consentedAt,omitempty"`
+	// LastBoot is the OSD map epoch in which an OSD that was replaced in place last started. Ceph keeps it for the id until
+	// the new OSD starts.
+	LastBoot int `json:"lastBoot,omitempty"`
 	// Disks lists the node's disks from when the swap was asked for, in the format of
 	// wire.Pending.Before; nil until then. It distinguishes existing spares from the new disk.
 	Disks []string `json:"disks,omitempty"`
@@ -82,6 +87,8 @@ type Drain struct {
 	// PGs and Bytes that were on the OSD.
 	PGs   int   `json:"pgs"`
 	Bytes int64 `json:"bytes"`
+	// NoRoom is why the drain was ended early, or "". The forecast did not show that, and would start the drain again.
+	NoRoom string `json:"noRoom,omitempty"`
 }
 
 // Attempt is one attempt to prepare a new disk for the OSD.

@@ -122,15 +122,15 @@ func (s State) planOwnDisk() Action {
 // prepareRemoval prepares the drain of an OSD that will not return. Marking it out leaves its host's weight
 // unchanged, so the purge would move data a second time unless its CRUSH weight is 0.
 func (s State) prepareRemoval(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	failedOnReadyNode := !s.Up && !s.In && s.NodeProblem == ""
+	deadAndOut := s.Liveness == Dead && !s.Up && !s.In && s.NodeProblem == ""
 	markedOut := s.Saved.Drain != nil && !s.In
 	mayHoldData := s.Up || s.Safety == Unsafe
 
 	switch {
-	case s.OnlyIfOut && !failedOnReadyNode:
+	case s.OnlyIfDead && !deadAndOut:
 		// The policy controller made this request, and removes it again.
 		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered",
-			"the OSD is no longer down and out on a ready node, so the operator withdraws its request"), true
+			"the OSD is no longer dead and out on a ready node, so the operator withdraws its request"), true
 	case s.Saved.Drain == nil && !s.ForecastPublished:
 		return s.wait(phase, "PublishingForecast", "publishing the forecast before any data moves"), true
 	case markedOut && s.CrushWeight > 0 && mayHoldData:

@@ -21,6 +21,7 @@ func together(kind plan.SetKind) func(*plan.SavedState) {
 }
 
 func deviceFailed(n *plan.SavedState) { at := time.Unix(0, 0); n.InPlace, n.Dead = true, &at }
+func consented(n *plan.SavedState)    { at := time.Unix(0, 0); n.InPlace, n.Consented = true, &at }
 func inPlace(n *plan.SavedState)      { n.InPlace = true }
 
 // notesOf enumerates saved states of set members, including each change on its own.
@@ -69,7 +70,7 @@ func siblings() field {
 
 var (
 	consent    = set([]spec.Consent{spec.NoConsent, spec.OneCopyFewer, spec.AcceptLoss}, func(s *plan.State, v spec.Consent) { s.Consent = v })
-	longDead   = either(func(s *plan.State, v bool) { s.GraceElapsed = v })
+	longDead   = set([]plan.Liveness{plan.Undecided, plan.MayWork, plan.NodeAway, plan.Dead}, func(s *plan.State, v plan.Liveness) { s.Liveness = v })
 	elsewhere  = set([]plan.Answer{plan.Unknown, plan.Unsafe, plan.Safe}, func(s *plan.State, v plan.Answer) { s.DataElsewhere = v })
 	nonMembers = set([][]string{nil, {"osd.9"}}, func(s *plan.State, v []string) { s.NonMembers = v })
 	podReady   = either(func(s *plan.State, v bool) { s.PodReady = v })
@@ -89,7 +90,7 @@ func TestEveryStateOfASet(t *testing.T) {
 		fields []field
 	}{
 		{"old disk", []field{accepted, asked, ready, osd(oldOSD), notesOf(encrypted, wasOut), siblings(), up, in, safety, consent, node, running, podsThere, closed, nonMembers}},
-		{"in place", []field{accepted, asked, ready, osd(oldOSD), notesOf(inPlace, deviceFailed, func(n *plan.SavedState) { encrypted(n); deviceFailed(n) }), siblings(), up, in, consent, elsewhere, longDead, matched, running, podsThere, closed}},
+		{"in place", []field{accepted, asked, ready, osd(oldOSD), notesOf(consented, deviceFailed, func(n *plan.SavedState) { encrypted(n); deviceFailed(n) }), siblings(), up, in, consent, elsewhere, longDead, matched, running, podsThere, closed}},
 		{"turn", []field{accepted, asked, osd(oldOSD), notesOf(deviceFailed), siblings(), up, podReady, in, turn, stuck, consent, safety, node, running}},
 		{"slot", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed, lost, settled), siblings(), running, podsThere, makingFew, matched, question, disks, nonMembers,
 			set([]uint64{0, 1 << 40}, func(s *plan.State, v uint64) { s.MinSize = v })}},
@@ -113,7 +114,7 @@ func TestEveryStateOfASet(t *testing.T) {
 		t.Logf("%s: %d states", part.name, count-begun)
 	}
 	t.Logf("%d states", count)
-	for _, k := range []plan.Kind{plan.RecordInPlace, plan.RecordFailure, plan.ClearFailure, plan.OfferSwap, plan.StopWorkingOSD, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.Stop, plan.Destroy, plan.Out, plan.MarkReadyForSwap, plan.ClaimDisk, plan.StartPrepareJob, plan.Handover, plan.StartZapJob, plan.DeleteDeployment} {
+	for _, k := range []plan.Kind{plan.RecordInPlace, plan.RecordConsent, plan.Restart, plan.Release, plan.OfferSwap, plan.StopWorkingOSD, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.Stop, plan.Destroy, plan.Out, plan.MarkReadyForSwap, plan.ClaimDisk, plan.StartPrepareJob, plan.Handover, plan.StartZapJob, plan.DeleteDeployment} {
 		if kinds[k] == 0 {
 			t.Errorf("no state leads to %s", k)
 		}

@@ -6,7 +6,7 @@
 // against live state just before it runs.
 //
 // next.go lists the steps and selects the phase. Each phase has a file; in order, they are accept.go,
-// drain.go or inplace.go, destroy.go, swap.go (with attempt.go), handover.go and start.go. cancel.go ends an operation
+// drain.go or inplace.go (with consent.go), destroy.go, swap.go (with attempt.go), handover.go and start.go. cancel.go ends an operation
 // before the OSD is destroyed, and abandon.go after that.
 //
 // Next returns one step at a time, and is asked again after each. A switch therefore reads as a list of
@@ -63,6 +63,20 @@ const (
 	Safe
 )
 
+// Liveness says whether an OSD is dead. view.Failure has the definition.
+type Liveness int
+
+// The values of Liveness.
+const (
+	// Undecided means that the OSD has not been down for long, and may be restarting.
+	Undecided Liveness = iota
+	// MayWork means that the OSD runs, or that something other than its disk keeps it down.
+	MayWork
+	// NodeAway means that the OSD's node is not in service, so that nothing is known of its disk.
+	NodeAway
+	Dead
+)
+
 // Abandon is the parsed osd.rook.io/replace-abandon annotation.
 type Abandon int
 
@@ -91,11 +105,9 @@ type State struct {
 
 	// From the Deployment.
 
-	// Operation is the saved operation, or else the requested one. OnlyIfOut is true if the request
-	// holds only while the OSD is down and out.
+	// Operation is the saved operation, or else the requested one.
 	Operation spec.Operation
-	OnlyIfOut bool
-	// OnlyIfDead is true if the request follows from a swap, and so holds only while no OSD on the device runs.
+	// OnlyIfDead is true if the operator has made the request because the OSD is dead: after a swap, or as an automatic removal.
 	OnlyIfDead bool
 	// SameDisk is SavedState.OnSameDisk.
 	SameDisk bool
@@ -116,8 +128,8 @@ type State struct {
 	// RefusedText is the last stored refusal.
 	RefusedText string
 
-	// Refusal is set if a new request fails validation; Unchecked is the read error that prevented
-	// validation, or the check of the new disk's size.
+	// Refusal is set if a new request fails validation, or if an accepted one cannot keep its consent to one copy fewer.
+	// Unchecked is the read error that prevented validation, or the check of the new disk's size.
 	Refusal   *Refusal
 	Unchecked string
 
@@ -154,7 +166,7 @@ type State struct {
 	LacksData bool
 	// QueueReason explains why the OSD must wait before it is marked out; empty if it may proceed.
 	QueueReason string
-	// NoRoom explains why the other OSDs cannot take the data of a replacement, or is "".
+	// NoRoom explains why the other OSDs cannot take the data of a replacement or of a drain under way, or is "".
 	NoRoom string
 	// DataElsewhere is whether Ceph has all data without the OSD and its siblings. DataWhy names the PGs that
 	// need them, or explains why that is not known. Both are only read for a replacement in place.
@@ -197,8 +209,6 @@ type State struct {
 	DiskQuestion string
 	// SlotTakenBy names another OSD of the cluster that is in the old disk's slot, or is "".
 	SlotTakenBy string
-	// OldDiskGone is true if the node's current device scan lacks the serial number of the disk to pull.
-	OldDiskGone bool
 	// Disks are the disks reported by the device scan for this replacement.
 	Disks []string
 	// NewOSDFound is true if the node reports a disk with the id's current uuid and has not reported
@@ -221,8 +231,6 @@ type State struct {
 	MinSize uint64
 	// NodeProblem explains why the node cannot run Jobs.
 	NodeProblem string
-	// NodeCordoned is true if the node is cordoned, so that a drain may be why the OSD is down.
-	NodeCordoned bool
 	// NodeGone is true if a live read shows that the Node was deleted, or is unreachable and declared gone.
 	// It is only checked when needed.
 	NodeGone bool
@@ -250,10 +258,9 @@ type State struct {
 	NonMembers []string
 	// Consent is the consent that the OSD and all its remaining siblings have.
 	Consent spec.Consent
-	// GraceElapsed is true once the grace period after SavedState.Dead has elapsed.
-	GraceElapsed bool
-	// GraceEnds is the end of that grace period.
-	GraceEnds time.Time
+	// Liveness is Dead only if the OSD and all its remaining siblings are. WhyNotDead explains any other value.
+	Liveness   Liveness
+	WhyNotDead string
 }
 
 // encrypted reports whether the OSD's volumes have dm-crypt mappings that a Job must close.

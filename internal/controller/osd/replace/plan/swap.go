@@ -223,6 +223,9 @@ func (s State) awaitSwap() Action {
 		wait.Message = "node " + s.Saved.Node + " no longer has the new disk " + attemptedDisk(last) + ": insert a blank one"
 	case s.Saved.InPlace:
 		wait.Hint = "keep the old disk until all PGs are clean; the OSD is destroyed only once the new disk is there, so you can cancel until then"
+		if s.Saved.Consented != nil && s.Liveness != Dead {
+			wait.Hint += "; the OSD was stopped at " + timeOfDay(*s.Saved.Consented) + ", and starts again after spec.disruptionManagement.osdMaintenanceTimeout"
+		}
 	}
 
 	if s.ScanPending && wait.Hint == "" {

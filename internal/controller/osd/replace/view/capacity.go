@@ -9,11 +9,11 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -56,6 +56,25 @@ func (v *View) Capacity(ctx context.Context) (model capacity.Model, why string) 
 	}
 
 	return model, ""
+}
+
+// Overfilled returns which OSD the drain of the OSDs with these ids takes past the nearfull ratio, or "". It also returns ""
+// if Ceph does not answer, because the drain is checked again at its next poll.
+func (v *View) Overfilled(ctx context.Context, ids []int) string {
+	// A PG that is undersized may have lost its copy on these OSDs while they were down.
+	pgs, err := pg.New(v.Cluster.Ceph).Remapped(ctx)
+	pgs = slices.DeleteFunc(pgs, func(p pg.PG) bool {
+		served := slices.ContainsFunc(p.Acting, func(id int) bool { return slices.Contains(ids, id) })
+		return !served && !pg.HasState(p.State, "undersized")
+	})
+	if err != nil || len(pgs) == 0 {
+		return ""
+	}
+	usage, err := cephosd.New(v.Cluster.Ceph).DF(ctx)
+	if err != nil {
+		return ""
+	}
+	return capacity.Model{Map: v.OSDMap, Usage: usage}.Overfilled(pgs)
 }
 
 // QueueReason returns why the OSDs with the given ids must not be marked out yet, or "". mine is the saved
@@ -161,54 +180,6 @@ func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 		ids[i] = o.id
 	}
 	return ids
-}
-
-// StopsFirst returns an OSD on another device that the working OSD id must wait for before it is replaced in place:
-// one that is stopped for that already, or whose request with the same consent was accepted earlier. Unlike Ahead, it
-// ignores whether OSDs are out, because two that the user has marked out would wait for each other.
-func (v *View) StopsFirst(id int, mine *plan.SavedState) (int, bool) {
-	type turn struct {
-		id       int
-		accepted time.Time
-		stopped  bool
-	}
-	earlier := func(a, b turn) bool { return cmp.Or(a.accepted.Compare(b.accepted), a.id-b.id) < 0 }
-
-	// The OSDs of a device share one turn. Otherwise two devices whose ids alternate would wait for each other.
-	first := turn{id: id, accepted: mine.Accepted}
-	begun := false
-	var others []turn
-	for _, other := range slices.Sorted(maps.Keys(v.Deployments)) {
-		deployment := v.Deployments[other]
-		saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], other)
-		if other == id || err != nil || saved == nil {
-			continue
-		}
-		if _, intact := Intact(v.OSDMap, other, saved.UUID); !intact {
-			continue
-		}
-
-		t := turn{id: other, accepted: saved.Accepted, stopped: saved.InPlace && ptr.Deref(deployment.Spec.Replicas, 1) == 0}
-		switch {
-		case mine.Set.Same(saved.Set):
-			begun = begun || t.stopped
-			if earlier(t, first) {
-				first = t
-			}
-		case t.stopped || spec.ConsentOf(deployment.Annotations, other) == spec.OneCopyFewer:
-			others = append(others, t)
-		}
-	}
-
-	// Once one OSD of this device has stopped, the others follow without waiting for earlier requests. The device could
-	// otherwise stay half stopped while those requests wait for it.
-	for _, t := range others {
-		ahead := !begun && earlier(t, first)
-		if t.stopped || ahead {
-			return t.id, true
-		}
-	}
-	return 0, false
 }
 
 // awaitsAcceptance reports whether d has a confirmed request for a replacement that can still be accepted.

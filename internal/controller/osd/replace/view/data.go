@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,16 +16,70 @@ import (
 // DataElsewhere reads whether Ceph can serve all data without the OSDs, which may still run. Unless the answer is
 // Safe, why names the PGs that need them, or what is not known.
 func (v *View) DataElsewhere(ctx context.Context, ids []int) (answer plan.Answer, why string) {
-	pgs, err := pg.New(v.Cluster.Ceph).List(ctx)
+	// Only two kinds of PGs are read: those on the OSDs, and those that lack a copy and so may need them. All PGs together
+	// have 200 MB at 3,000 OSDs.
+	down := slices.DeleteFunc(slices.Clone(ids), func(id int) bool { return v.OSDs[id].Ceph.Up })
+	stale := v.whyStopsUnreported(ctx, down)
+	own, err := v.pgsOn(ctx, ids)
 	if err != nil {
 		return plan.Unknown, err.Error()
 	}
-	return v.judgePGs(pgs, ids)
+	lacking, total, err := pg.New(v.Cluster.Ceph).NotRedundant(ctx)
+	if err != nil {
+		return plan.Unknown, err.Error()
+	}
+
+	answer, why = v.judgePGs(distinct(append(lacking, own...)), total, ids)
+	if answer == plan.Safe && stale != "" {
+		return plan.Unknown, stale
+	}
+	return answer, why
 }
 
-// judgePGs is DataElsewhere for PGs that have been read. It counts an OSD as down once its pod is not ready, because
-// the mons wait for reports from two other hosts, or for 15 minutes. With one of three hosts down, they get only one.
-func (v *View) judgePGs(pgs []pg.PG, ids []int) (answer plan.Answer, why string) {
+// whyStopsUnreported returns "" only if the mgr maps no PG to these OSDs, which are down. Until then, some of their PGs
+// still look as if they had all their copies.
+func (v *View) whyStopsUnreported(ctx context.Context, down []int) string {
+	if len(down) == 0 {
+		return ""
+	}
+
+	// The mgr does not list the PGs of an OSD that is down. This reply at least says whether there are any.
+	answer, err := cephosd.New(v.Cluster.Ceph).SafeToDestroy(ctx, down...)
+	if err != nil {
+		return err.Error()
+	}
+	if len(answer.Active) > 0 {
+		return "PGs have not been reported since " + ceph.OSDName(answer.Active[0]) + " went down"
+	}
+	return ""
+}
+
+// pgsOn reads the PGs that are on those of the OSDs that are up, or are moving there.
+func (v *View) pgsOn(ctx context.Context, ids []int) ([]pg.PG, error) {
+	var all []pg.PG
+	for _, id := range ids {
+		if !v.OSDs[id].Ceph.Up {
+			continue
+		}
+		pgs, err := pg.New(v.Cluster.Ceph).OnOSD(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, pgs...)
+	}
+	return distinct(all), nil
+}
+
+// distinct keeps the first entry of each PG.
+func distinct(pgs []pg.PG) []pg.PG {
+	slices.SortStableFunc(pgs, func(a, b pg.PG) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.CompactFunc(pgs, func(a, b pg.PG) bool { return a.ID == b.ID })
+}
+
+// judgePGs is DataElsewhere for PGs that have been read, of the total that the mgr knows. It counts an OSD as down once
+// its pod is not ready, because the mons wait for reports from two other hosts, or for 15 minutes. With one of three
+// hosts down, they get only one.
+func (v *View) judgePGs(pgs []pg.PG, total int, ids []int) (answer plan.Answer, why string) {
 	osdMap := v.OSDMap
 	osdMap.OSDs = slices.Clone(osdMap.OSDs)
 	var unready []string
@@ -37,7 +92,7 @@ func (v *View) judgePGs(pgs []pg.PG, ids []int) (answer plan.Answer, why string)
 		}
 	}
 
-	answer, why = dataElsewhere(osdMap, pgs, ids)
+	answer, why = dataElsewhere(osdMap, pgs, total, ids)
 	if answer != plan.Safe && len(unready) > 0 {
 		why += ", counting " + kit.Few(unready) + " as down for lack of a ready pod"
 	}
@@ -45,7 +100,7 @@ func (v *View) judgePGs(pgs []pg.PG, ids []int) (answer plan.Answer, why string)
 }
 
 // dataElsewhere judges every PG, and returns the worst answer.
-func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, ids []int) (answer plan.Answer, why string) {
+func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, total int, ids []int) (answer plan.Answer, why string) {
 	// downAt is the epoch in which the last of these OSDs went down, and lastFailure the same for all OSDs.
 	var downAt, lastFailure, down int
 	osds := map[int]cephosd.OSD{}
@@ -69,7 +124,9 @@ func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, ids []int) (answer plan.Answ
 	}
 
 	var needed, outdated []string
+	missing := -total
 	for _, pool := range osdMap.Pools {
+		missing += pool.PGNum
 		byAnswer := map[plan.Answer][]pg.PG{}
 		for _, p := range byPool[pool.ID] {
 			a := servedWithout(osds, pool, p, ids, lastFailure, down)
@@ -78,8 +135,7 @@ func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, ids []int) (answer plan.Answ
 		if atRisk := byAnswer[plan.Unsafe]; len(atRisk) > 0 {
 			needed = append(needed, describePGs(pool, atRisk))
 		}
-		// A PG that the mgr does not list is unknown too.
-		if len(byAnswer[plan.Unknown]) > 0 || len(byPool[pool.ID]) < pool.PGNum {
+		if len(byAnswer[plan.Unknown]) > 0 {
 			outdated = append(outdated, fmt.Sprintf("%q", pool.Name))
 		}
 	}
@@ -91,6 +147,8 @@ func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, ids []int) (answer plan.Answ
 		return plan.Unsafe, kit.Few(needed)
 	case len(outdated) > 0:
 		return plan.Unknown, "PGs of pool " + kit.Few(outdated) + " are not active yet, or have not been reported since an OSD started or stopped"
+	case missing > 0:
+		return plan.Unknown, fmt.Sprintf("the mgr lacks %d PGs", missing)
 	case len(pgs) > 0 && !reportedSince:
 		return plan.Unknown, "no PG has been reported since the OSD went down"
 	}

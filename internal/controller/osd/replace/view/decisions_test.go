@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -28,10 +31,12 @@ func TestDecisions(t *testing.T) {
 		Safety  cephosd.Safety
 		PGs     pg.Stat
 		List    []pg.PG
+		IDs     []int
 	}
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
 		Names: map[string]any{"acceptLoss": spec.AcceptLoss.Added(spec.MetadataConfirmation(0)), "prepareJob": spec.MakeName(0),
-			"oneCopyFewer": spec.OneCopyFewer.Added(spec.Confirmation(0))},
+			"oneCopyFewer": spec.OneCopyFewer.Added(spec.Confirmation(0)), "oneCopyFewer2": spec.OneCopyFewer.Added(spec.Confirmation(2)),
+			"ownDisk": `[{"path":"/dev/sdb","serial":"OWN"}]`, "otherDisk": `[{"path":"/dev/sdb","serial":"OTHER"}]`},
 		Decide: func(f *facts) string {
 			if d := f.Deployments[0]; d != nil && f.Saved != nil {
 				f.Saved.Record.UUID = f.Saved.UUID
@@ -45,17 +50,29 @@ func TestDecisions(t *testing.T) {
 			f.OSDs.AddDisks(f.Records...)
 			switch o, _ := f.OSDMap.Find(0); f.Ask {
 			case "NoData":
-				return fmt.Sprint(NoData(o, f.Safety))
+				return fmt.Sprint(NoData(o, 0, f.Safety))
 			case "Settled":
 				return fmt.Sprint(Settled(f.PGs))
 			case "AnyRuns":
 				return fmt.Sprint(f.AnyRuns(f.Set.IDs()))
-			case "StopsFirst":
-				return fmt.Sprint(f.StopsFirst(1, &plan.SavedState{Accepted: decisiontest.Now, Set: &f.Set}))
+			case "ConsentHolder":
+				return fmt.Sprint(f.ConsentHolder(f.IDs))
+			case "Failure":
+				f.Now, f.keptDown = decisiontest.Now, sets.New[int]()
+				f.OSDs.AddCeph(f.OSDMap)
+				failure, err := f.Failure(t.Context(), &cephv1.CephCluster{}, 0, "n1", wire.Part{Serial: "OWN"})
+				if err != nil {
+					t.Fatal(err)
+				}
+				summary := map[plan.Liveness]string{plan.Undecided: "undecided", plan.MayWork: "may work", plan.NodeAway: "node away", plan.Dead: "dead"}[failure.Liveness]
+				if failure.Since != nil {
+					summary += " for long"
+				}
+				return summary + " | " + failure.Why
 			case "Consent":
 				return fmt.Sprintf("%q", f.Consent(f.Set.IDs()))
 			case "DataElsewhere":
-				answer, why := f.judgePGs(f.List, []int{0})
+				answer, why := f.judgePGs(f.List, len(f.List), []int{0})
 				return map[plan.Answer]string{plan.Safe: "safe", plan.Unsafe: "needed", plan.Unknown: "unknown"}[answer] + " | " + why
 			}
 			s := f.Sibling(f.Set.Members[0], &plan.SavedState{Set: &f.Set})

@@ -22,19 +22,22 @@ func Recreated(m cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
 // NoData reports whether an OSD that fails safe-to-destroy can still be destroyed without loss:
 // the OSD map shows that it has no data (see provenEmpty), and the mgr knows of no PG on it. The mgr's
 // only objection is then that a down OSD has not reported while other PGs are unclean or unknown.
-func NoData(o cephosd.OSD, a cephosd.Safety) bool { return provenEmpty(o) && a.Unreported }
+// lastBoot is SavedState.LastBoot.
+func NoData(o cephosd.OSD, lastBoot int, a cephosd.Safety) bool {
+	return provenEmpty(o, lastBoot) && a.Unreported
+}
 
 // provenEmpty reports whether the OSD map proves that an OSD has no data: it is destroyed, or it has the
-// "new" flag (cleared when marked in) and is out or has never been up. Both cases are needed: a
-// first-time id starts in, and a reused id was up as the previous OSD.
-func provenEmpty(o cephosd.OSD) bool {
+// "new" flag (cleared when marked in) and is out or has never been up. A reused id still shows the
+// start of the previous OSD, in the epoch lastBoot.
+func provenEmpty(o cephosd.OSD, lastBoot int) bool {
 	if bool(o.Up) {
 		return false
 	}
 	if o.Destroyed() {
 		return true
 	}
-	outOrNeverUp := !bool(o.In) || o.UpFrom == 0
+	outOrNeverUp := !bool(o.In) || o.UpFrom == 0 || o.UpFrom == lastBoot
 	return o.New() && outOrNeverUp
 }
 

@@ -19,6 +19,7 @@ func TestNoData(t *testing.T) {
 	}{
 		{"destroyed", cephosd.OSD{UpFrom: 7, State: []string{"destroyed", "exists"}}, true},
 		{"claimed after it was destroyed", cephosd.OSD{UpFrom: 7, State: []string{"exists", "new"}}, true},
+		{"claimed after it was replaced in place", cephosd.OSD{In: true, UpFrom: 7, State: []string{"exists", "new"}}, true},
 		{"claimed for the first time", cephosd.OSD{In: true, State: []string{"exists", "new"}}, true},
 		{"claimed for the first time, and it has been up without being marked in", cephosd.OSD{In: true, UpFrom: 9, State: []string{"exists", "new"}}, false},
 		{"claimed, and up", cephosd.OSD{Up: true, UpFrom: 9, State: []string{"exists", "new", "up"}}, false},
@@ -26,7 +27,7 @@ func TestNoData(t *testing.T) {
 		{"down and out by itself", cephosd.OSD{UpFrom: 7, State: []string{"autoout", "exists"}}, false},
 		{"down", cephosd.OSD{In: true, UpFrom: 7, State: []string{"exists"}}, false},
 	} {
-		if got := provenEmpty(c.osd); got != c.want {
+		if got := provenEmpty(c.osd, 7); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
 	}
@@ -73,7 +74,7 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return s.Safe, NoData(find(id), s)
+		return s.Safe, NoData(find(id), 0, s)
 	}
 	if safe, nothing := ask(0); safe || !nothing {
 		t.Errorf("the destroyed slot: safe %v, without data %v", safe, nothing)
@@ -100,13 +101,13 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 		f.Prefix, f.Times = "osd safe-to-destroy", 1
 		mem.Inject(f)
 		s, err := osds.Safety(ctx, 0)
-		if nothing := NoData(find(0), s); nothing || (err != nil) != (f.Errno != 0) {
+		if nothing := NoData(find(0), 0, s); nothing || (err != nil) != (f.Errno != 0) {
 			t.Errorf("%s: %v, %v", name, nothing, err)
 		}
 	}
 	mem.Inject(cephtest.Fault{Prefix: "osd safe-to-destroy", Times: 1, Errno: syscall.EAGAIN})
 	s, err := osds.Safety(ctx, 0)
-	if nothing := NoData(find(0), s); !nothing || err != nil {
+	if nothing := NoData(find(0), 0, s); !nothing || err != nil {
 		t.Errorf("PGs of others have not been reported: %v, %v", nothing, err)
 	}
 	if err := cephosd.Destroy(0).Do(ctx, mem); err == nil {

@@ -3,7 +3,6 @@ package view
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 
@@ -13,10 +12,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
-
-// DeadAfter is how long an OSD whose disk is still there must be down on a ready node before it counts as dead.
-// A long log replay takes minutes.
-const DeadAfter = 5 * time.Minute
 
 // Sibling returns the state of one member of the set in mine, which is the saved state of the calling OSD.
 func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
@@ -92,22 +87,4 @@ func (v *View) AnyRuns(ids []int) bool {
 		podReady := d != nil && d.Status.ReadyReplicas > 0
 		return bool(o.Up) || podReady
 	})
-}
-
-// Consent returns the consent that the requests for all the OSDs have in common. Neither consent includes the other, so
-// OSDs that differ have none.
-func (v *View) Consent(ids []int) spec.Consent {
-	common := spec.NoConsent
-	for i, id := range ids {
-		d := v.Deployments[id]
-		if d == nil {
-			return spec.NoConsent
-		}
-		consent := spec.ConsentOf(d.Annotations, id)
-		if i > 0 && consent != common {
-			return spec.NoConsent
-		}
-		common = consent
-	}
-	return common
 }

@@ -15,6 +15,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -91,6 +92,11 @@ type View struct {
 	// resolver is made on first use. selected holds the hostname labels of its storage nodes, by node name.
 	resolver *selection.Resolver
 	selected map[string]string
+	// keptDown and unlockable are read on first use, the latter from cache. They hold the OSDs that have the flag noup, and
+	// the encrypted PVCs whose key is available.
+	keptDown   sets.Set[int]
+	unlockable sets.Set[string]
+	cache      client.Reader
 }
 
 // Read builds a View. It returns Kubernetes and settings errors; a Ceph failure is stored in
@@ -139,7 +145,7 @@ func ReadFor(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, id in
 func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor *plan.SavedState) (*View, error) {
 	v := &View{
 		Now: kit.Now(ctx), Namespace: cl.Namespace, Recheck: kube.BypassesCache(ctx), JobSettings: spec.PrepareUser(&cl.Spec),
-		Jobs: map[string]*batchv1.Job{},
+		Jobs: map[string]*batchv1.Job{}, cache: r.Cache,
 	}
 
 	var err error

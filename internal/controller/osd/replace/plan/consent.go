@@ -1,0 +1,55 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// This file limits the consent to run with one copy fewer. The consent is for one device at a time, and for the time
+// that a person needs to swap it. A consent that cannot be used is removed from the request, so that it never stops an
+// OSD later, when nobody is there. The user has to give it again.
+
+// mayWork reports whether the device runs, or is down for a reason other than its disk.
+func (s State) mayWork() bool { return s.DeviceWorks() || s.Liveness == MayWork }
+
+// lacksConsent reports whether a replacement in place would give up a working copy without the user's consent.
+func (s State) lacksConsent() bool { return s.mayWork() && s.Consent != spec.OneCopyFewer }
+
+// planConsent keeps the consent of an accepted request up to date. It returns false if there is nothing to do.
+func (s State) planConsent() (Action, bool) {
+	phase := s.inferredPhase()
+	consented := s.Consent == spec.OneCopyFewer
+
+	// A drain that has begun is not started over, and a set must stay together once one of its OSDs is destroyed.
+	undrainable := s.Saved.InPlace || (s.NoRoom != "" && s.In && s.Saved.Drain == nil)
+	canStartOver := !slices.ContainsFunc(s.Siblings, func(m Sibling) bool { return m.OldOSDGone })
+
+	switch {
+	case consented && s.Refusal != nil:
+		return s.dropConsent(phase), true
+	case consented != (s.Saved.Consented != nil):
+		return s.do(RecordConsent, phase, "recording whether the user agrees to run with one copy fewer"), true
+
+	// The OSD returns to service, and to updates. Its request stays, and is checked like a new one: the OSD is drained
+	// if there is room by now, and otherwise the request is refused.
+	case s.lacksConsent() && undrainable && canStartOver:
+		return s.planCancel(), true
+	}
+
+	return Action{}, false
+}
+
+// dropConsent removes the consent from the request, because of s.Refusal.
+func (s State) dropConsent(phase cephv1.OSDReplacementPhase) Action {
+	return s.do(DropConsent, phase, "the consent to run with one copy fewer has ended, and must be given again if it is still needed: "+s.Refusal.Message)
+}
+
+// awaitConsent blocks the replacement of a working device that cannot be drained.
+func (s State) awaitConsent() Action {
+	why := cmp.Or(s.NoRoom, "another OSD on it is destroyed already")
+	return s.block(cephv1.OSDReplacementAccepted, spec.InsufficientCapacity, "the device may work, and is not drained: "+why,
+		"to keep it, cancel by removing the annotation "+s.annotation()+"; to replace it anyway, "+s.remedies().OneCopyFewer())
+}

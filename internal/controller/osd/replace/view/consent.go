@@ -1,0 +1,74 @@
+package view
+
+import (
+	"maps"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// Consent returns the consent that the requests for all the OSDs have in common. Neither consent includes the other, so
+// OSDs that differ have none.
+func (v *View) Consent(ids []int) spec.Consent {
+	common := spec.NoConsent
+	for i, id := range ids {
+		d := v.Deployments[id]
+		if d == nil {
+			return spec.NoConsent
+		}
+		consent := spec.ConsentOf(d.Annotations, id)
+		if i > 0 && consent != common {
+			return spec.NoConsent
+		}
+		common = consent
+	}
+	return common
+}
+
+// ConsentHolder returns an OSD on another device that keeps the OSDs with these sorted ids from using their consent to
+// one copy fewer. A device that has been stopped holds the consent. Until then, the one with the lowest id does.
+func (v *View) ConsentHolder(ids []int) (int, bool) {
+	// Once one OSD of this device has stopped, the others follow. The device would otherwise stay half stopped.
+	begun := slices.ContainsFunc(ids, func(id int) bool {
+		_, stopped := v.usesConsent(id)
+		return stopped
+	})
+	if begun {
+		return 0, false
+	}
+
+	for _, other := range slices.Sorted(maps.Keys(v.Deployments)) {
+		uses, stopped := v.usesConsent(other)
+		comesFirst := stopped || other < ids[0]
+		if uses && comesFirst && !slices.Contains(ids, other) {
+			return other, true
+		}
+	}
+	return 0, false
+}
+
+// usesConsent reports whether OSD id is given up with the user's consent or is about to be, and whether the replacement has
+// stopped it.
+func (v *View) usesConsent(id int) (uses, stopped bool) {
+	d := v.Deployments[id]
+	if d == nil || spec.ConsentOf(d.Annotations, id) != spec.OneCopyFewer {
+		return false, false
+	}
+
+	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
+	if err != nil || saved == nil {
+		awaitsAcceptance := d.Annotations[names.ReplaceRefusedAnnotation] == "" && !kube.Skipped(d)
+		return awaitsAcceptance, false
+	}
+
+	// The consent has no effect on an OSD that is drained, or destroyed already.
+	_, intact := Intact(v.OSDMap, id, saved.UUID)
+	drained := saved.Drain != nil && !saved.InPlace
+	uses = intact && !drained
+	return uses, uses && saved.InPlace && ptr.Deref(d.Spec.Replicas, 1) == 0
+}

@@ -1,0 +1,301 @@
+package view
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/daemons/rollout"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/osdkey"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// This file holds the one definition of a dead OSD. Every step that gives up an OSD's data without the user's consent
+// uses it: a replacement in place, the request that follows from a swap, and an automatic removal.
+//
+// An OSD is dead if it does not run, no other node reports its disk, and one of these holds:
+//
+//   - Its disk has left its node.
+//   - Its pod has been failing for DeadAfter on a node that is in service, and nothing but the disk explains that.
+
+// DeadAfter is how long an OSD whose disk is still there must fail before it counts as dead. A long log replay takes minutes.
+const DeadAfter = 5 * time.Minute
+
+// Failure is what is known about why an OSD does not run.
+type Failure struct {
+	Liveness plan.Liveness
+	// Why explains any Liveness but plan.Dead.
+	Why string
+	// Excuse is a cause other than its disk for which the OSD may be down, or "". It is also set if that has not lasted
+	// long enough to decide Liveness, or if the disk has left the node.
+	Excuse string
+	// NodeReadySince is nil if the OSD's node is missing, not ready, cordoned or in maintenance.
+	NodeReadySince *time.Time
+	// Since is when the OSD began to fail. It is nil unless the length of that failure shows that the OSD is dead.
+	Since *time.Time
+}
+
+// Failure judges whether OSD id, which must have a Deployment, is dead. node is the node of its record, and disk is the
+// part of it that may have left that node. The error is that of a read.
+func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node string, disk wire.Part) (Failure, error) {
+	d := v.Deployments[id]
+	runs := v.AnyRuns([]int{id})
+	var pods []corev1.Pod
+	if !runs {
+		pods = slices.DeleteFunc(v.PodsOf(id), func(p corev1.Pod) bool { return p.Labels["app"] != spec.App })
+	}
+
+	// A portable OSD has no node of its own. It is on the node where its pod has got its volumes, if there is one.
+	hasNode := spec.HostOf(d) != ""
+	for i := range pods {
+		if spec.HostOf(d) == "" && diagnose.Started(&pods[i]) {
+			node = pods[i].Spec.NodeName
+			hasNode = true
+		}
+	}
+
+	f := Failure{NodeReadySince: v.nodeReadySince(cl, node)}
+	if runs {
+		return f.is(plan.MayWork, "it runs"), nil
+	}
+
+	// A disk that was moved, or that a loose cable has hidden for a while, is not dead, whatever this node says.
+	if other := v.otherNodeOf(id, node); other != "" {
+		f.Excuse = cephv1.WithHint("node "+other+" reports its disk", "if the disk is not there, rescan that node")
+		return f.is(plan.MayWork, f.Excuse), nil
+	}
+
+	if ptr.Deref(d.Spec.Replicas, 1) == 0 {
+		return v.failureOfStopped(f, id, v.diskGone(node, disk)), nil
+	}
+
+	var err error
+	if f.Excuse, err = v.excuse(ctx, id, pods); err != nil {
+		return Failure{}, err
+	}
+
+	// A user who accepts the loss of the OSD's data has declared it dead, whatever else may keep it down.
+	excused := f.Excuse != "" && v.Consent([]int{id}) != spec.AcceptLoss
+	away := hasNode && f.NodeReadySince == nil
+	since := failingSince(d, pods, f.NodeReadySince)
+	osd, _ := v.OSDMap.Find(id)
+	if out, recorded := f.OutSince(d, osd.UpFrom); recorded && out.Before(since) {
+		since = out // an automatic removal has watched it fail, perhaps in earlier pods
+	}
+	recent := v.Now.Sub(since) < DeadAfter
+
+	// The order matters. A missing disk is evidence enough. And every pod has an excuse while it starts, so an excuse
+	// counts only once it has lasted.
+	switch {
+	case !away && !recent && !excused:
+		f.Since = &since
+		return f.is(plan.Dead, ""), nil
+	case v.diskGone(node, disk):
+		return f.is(plan.Dead, ""), nil
+	case away:
+		return f.is(plan.NodeAway, "node "+node+" is not ready, is cordoned or is in maintenance"), nil
+	case recent:
+		return f.is(plan.Undecided, "it counts as dead if it is still down at "+since.Add(DeadAfter).UTC().Format("15:04:05")+" UTC"), nil
+	}
+	return f.is(plan.MayWork, f.Excuse), nil
+}
+
+// OutSince returns since when an OSD has been down and out on a ready node: the later of the time in
+// names.OSDOutSinceAnnotation and NodeReadySince. It returns false if the annotation is missing or invalid,
+// or if the OSD has booted since it was written. upFrom is the OSD map epoch of its last boot.
+func (f Failure) OutSince(d *appsv1.Deployment, upFrom int) (time.Time, bool) {
+	at, epoch, _ := strings.Cut(d.Annotations[names.OSDOutSinceAnnotation], " ")
+	since, err := time.Parse(time.RFC3339, at)
+	if f.NodeReadySince != nil && f.NodeReadySince.After(since) {
+		since = *f.NodeReadySince
+	}
+	return since, err == nil && epoch == strconv.Itoa(upFrom)
+}
+
+func (f Failure) is(liveness plan.Liveness, why string) Failure {
+	f.Liveness = liveness
+	f.Why = why
+	return f
+}
+
+// failureOfStopped completes f for an OSD that is scaled to 0. Without a pod, nothing tries its disk.
+func (v *View) failureOfStopped(f Failure, id int, diskGone bool) Failure {
+	saved, _ := plan.ParseSavedState(v.Deployments[id].Annotations[names.ReplacementStateAnnotation], id) // the planner reports an unreadable one
+	stoppedHere := saved != nil && saved.Before.Replicas > 0
+
+	switch {
+	case stoppedHere && saved.Dead != nil:
+		f.Since = saved.Dead
+		return f.is(plan.Dead, "")
+	case diskGone:
+		return f.is(plan.Dead, "")
+	case stoppedHere:
+		return f.is(plan.Undecided, "it was stopped, and its disk may work")
+	}
+	return f.is(plan.MayWork, cephv1.WithHint("its Deployment is scaled to 0, so nothing tries its disk", "scale it to 1 to find out"))
+}
+
+// failingSince returns since when an OSD has been trying to run on its node. A new pod and a reboot each give the OSD
+// its time to start again.
+func failingSince(d *appsv1.Deployment, pods []corev1.Pod, nodeReadySince *time.Time) time.Time {
+	times := []time.Time{ptr.Deref(nodeReadySince, time.Time{}), d.CreationTimestamp.Time}
+	for _, p := range pods {
+		times = append(times, p.CreationTimestamp.Time)
+		for _, c := range p.Status.Conditions {
+			if c.Type == corev1.PodReady {
+				times = append(times, c.LastTransitionTime.Time)
+			}
+		}
+	}
+
+	// Between two pods, the Deployment shows when the OSD was last available.
+	for _, c := range d.Status.Conditions {
+		if c.Type == appsv1.DeploymentAvailable {
+			times = append(times, c.LastTransitionTime.Time)
+		}
+	}
+	return slices.MaxFunc(times, time.Time.Compare)
+}
+
+// diskGone reports whether the last device scan of a node lacks a disk. That takes a serial number.
+func (v *View) diskGone(node string, disk wire.Part) bool {
+	report := v.Reports[spec.StatusMap(node)]
+	if report == nil || disk.Serial == "" {
+		return false
+	}
+
+	// The list is also empty during a scan, and after one that has failed. A scan that has looked for new disks is complete.
+	devices, err := reports.Devices(report)
+	complete := err == nil && (len(devices) > 0 || report.Data[reports.SwapsKey] != "")
+	return complete && !slices.ContainsFunc(devices, func(d wire.Device) bool { return d.Serial == disk.Serial })
+}
+
+// otherNodeOf returns an existing node other than this one that reports the disk of OSD id, or "".
+func (v *View) otherNodeOf(id int, node string) string {
+	osd := v.OSDs[id]
+	for _, r := range osd.Disks {
+		if r.UUID == osd.Ceph.UUID && !r.OnPVC() && r.Node != node && v.Nodes[r.Node] != nil {
+			return r.Node
+		}
+	}
+	return ""
+}
+
+// nodeReadySince returns when a node became ready, or nil if it may be unable to run its OSDs.
+func (v *View) nodeReadySince(cl *cephv1.CephCluster, name string) *time.Time {
+	node := v.Nodes[name]
+	inMaintenance := slices.Contains(downtime.Nodes(cl), name)
+	if node == nil || node.Spec.Unschedulable || inMaintenance {
+		return nil
+	}
+	if v.OSDMap.StretchMode.Degraded != 0 {
+		return nil // the nodes of a zone that is cut off from the other may look ready
+	}
+
+	var since *time.Time
+	for _, c := range node.Status.Conditions {
+		if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
+			since = &c.LastTransitionTime.Time
+		}
+	}
+	return since
+}
+
+// excuse returns a sign that an OSD is down because of the spec, Kubernetes, a key or a flag, or "". pods are its own.
+func (v *View) excuse(ctx context.Context, id int, pods []corev1.Pod) (string, error) {
+	var err error
+	if v.keptDown == nil {
+		if v.unlockable, err = osdkey.Available(AllowCache(ctx), v.cache, v.Namespace); err != nil {
+			return "", err
+		}
+		if v.keptDown, err = v.readKeptDown(ctx); err != nil {
+			return "", err
+		}
+	}
+
+	d := v.Deployments[id]
+	pvc := osdkey.Needed(d.Labels)
+	switch {
+	case pvc != "" && !v.unlockable.Has(pvc):
+		return osdkey.Unavailable, nil
+	case v.keptDown.Has(id):
+		return cephv1.WithHint("Ceph's flag noup keeps it down", "see ceph health detail, and unset the flag"), nil
+	}
+
+	excuse := cmp.Or(diagnose.Deployment(d, nil), excuseOfPods(d, pods))
+	if excuse == "" && rollout.Stopped(d) {
+		excuse = cephv1.WithHint("an update that is not complete has restarted it", "see status.components.osd")
+	}
+	return excuse, nil
+}
+
+// excuseOfPods returns "" only if one of an OSD's pods has started and failed, for no reason that lies in its spec.
+func excuseOfPods(d *appsv1.Deployment, pods []corev1.Pod) string {
+	excuse := "its pod has not started, so nothing has tried its disk"
+	for i := range pods {
+		if diagnose.Misconfigured(&pods[i]) {
+			return diagnose.Pod(&pods[i])
+		}
+		if diagnose.Started(&pods[i]) {
+			excuse = ""
+		}
+	}
+
+	if rollout.AwaitsStartupProbe(d, pods) {
+		return "it is still starting"
+	}
+	return excuse
+}
+
+// readKeptDown returns the OSDs that are down and cannot boot, because the flag noup is set on the cluster,
+// or on the OSD, its device class or a CRUSH bucket above it.
+func (v *View) readKeptDown(ctx context.Context) (sets.Set[int], error) {
+	m := v.OSDMap
+	noUp := func(flags []string) bool { return slices.Contains(flags, "noup") }
+
+	// The tree is large, and only the flag of a bucket or class needs it.
+	var tree cephosd.Tree
+	groupFlags := slices.AppendSeq(slices.Collect(maps.Values(m.CrushNodeFlags)), maps.Values(m.DeviceClassFlags))
+	if slices.ContainsFunc(groupFlags, noUp) {
+		var err error
+		tree, err = cephosd.New(v.Cluster.Ceph).Tree(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("reading the OSD tree: %w", err)
+		}
+	}
+
+	locations := tree.Locations()
+	keptDown := sets.New[int]()
+	for _, o := range m.OSDs {
+		if o.Up {
+			continue
+		}
+		node, _ := tree.OSD(o.ID)
+		flags := slices.Concat(m.FlagsSet, o.State, m.DeviceClassFlags[node.DeviceClass])
+		for _, bucket := range locations[o.ID] {
+			flags = append(flags, m.CrushNodeFlags[bucket]...)
+		}
+		if noUp(flags) {
+			keptDown.Insert(o.ID)
+		}
+	}
+	return keptDown, nil
+}

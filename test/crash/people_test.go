@@ -1,0 +1,253 @@
+package crash
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+// This file has what people do around a replacement, and the rule below-nearfull.
+
+// people is the state of both.
+type people struct {
+	// consents holds since when each OSD's request has had the consent to one copy fewer, by uuid.
+	consents map[string]time.Time
+	// wrongDisk is the disk that was pulled by mistake from the node wrongNode, or nil.
+	wrongDisk *sim.Disk
+	wrongNode string
+	// emptied holds the ids of the OSDs that the operator has marked out while they ran, or was allowed to stop.
+	emptied map[int]bool
+	// filledByOthers is true while a fault or the clients may be why an OSD is nearfull. Otherwise nearfullRounds counts for
+	// how long one has been.
+	filledByOthers bool
+	nearfullRounds int
+}
+
+// leave lets one to three days pass in which nobody does anything.
+func (s *simulation) leave(pick int) error {
+	days := 1 + pick%3
+	s.logf("the user leaves for %d days", days)
+	return s.wait(time.Duration(days) * 24 * time.Hour)
+}
+
+// pullWrongDisk swaps the working neighbour of a disk that is dead or may be pulled.
+func (s *simulation) pullWrongDisk(pick int) error {
+	cl, err := s.get(s.ctx)
+	// An automatic removal cannot tell a pulled disk from a dead one.
+	if err != nil || s.shape.onPVCs() || s.people.wrongDisk != nil || s.movedDisk != nil || cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
+		return err
+	}
+
+	var neighbours []osd
+	for _, meant := range s.osds() {
+		due := s.deadDisks[meant.uuid] || meant.Annotations[names.ReadyForSwapAnnotation] != ""
+		if !due || s.pulled[meant.uuid] || meant.Annotations[names.RemoveAnnotation] != "" {
+			continue
+		}
+		neighbours = append(neighbours, slices.DeleteFunc(s.osds(), func(o osd) bool {
+			requested := len(spec.Requests(o.Annotations)) > 0 || spec.Replacing(o.Annotations)
+			return spec.HostOf(o.Deployment) != spec.HostOf(meant.Deployment) || requested || !slices.Contains(s.ceph.RunningOSDs(), o.id)
+		})...)
+	}
+	if len(neighbours) == 0 {
+		return nil
+	}
+
+	o := among(pick, neighbours...)
+	node, disk := s.sim.DiskOfOSD(o.uuid)
+	s.fault("swap the disk of osd.%d by mistake", o.id)
+	s.people.wrongNode = node
+	s.people.wrongDisk = new(*disk)
+	s.exchange(node, disk)
+	return nil
+}
+
+// noticesWrongDisk holds the events before which the user looks at the disks, and puts a wrong one back.
+var noticesWrongDisk = []string{"put back", "swap", "replace", "remove", "cancel", "remove failed OSDs", "dead disk", "move disk", "prune", "restore etcd", "expect progress"}
+
+func (s *simulation) putBack() {
+	disk := s.people.wrongDisk
+	if disk == nil {
+		return
+	}
+	s.logf("put the wrong disk back")
+	for _, other := range s.sim.Disks(s.people.wrongNode) {
+		if other.Slot == disk.Slot {
+			disk.Name = other.Name // a boot may have renamed the disks
+			s.sim.Pull(s.people.wrongNode, other.Name)
+			break
+		}
+	}
+	s.sim.Put(s.people.wrongNode, disk)
+	s.people.wrongDisk = nil
+	s.inv.disks = s.sim.OSDsByDisk()
+}
+
+// awaitsConsent reports whether the user has requested the replacement of an OSD, and would give the consent that the status asks for.
+func (s *simulation) awaitsConsent(o osd) bool {
+	if o.Annotations[names.ReplaceAnnotation] != spec.Confirmation(o.id) || !s.shape.has(oneDisk) && !s.shape.has(wellFilled) {
+		return false
+	}
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return cl.Status.CephStorage != nil && slices.ContainsFunc(cl.Status.CephStorage.Replacements, func(r cephv1.OSDReplacement) bool {
+		return r.ID == o.id && strings.Contains(r.WaitingFor, "--one-copy-fewer")
+	})
+}
+
+// consentAgain gives the consent for one disk, as a user does who is present and has waited for the previous disk.
+func (s *simulation) consentAgain() error {
+	if slices.ContainsFunc(s.osds(), osd.mayLoseACopy) {
+		return nil
+	}
+	clean := len(s.pgStates()) == 1 && s.pgStates()["active+clean"] > 0
+	for _, o := range s.osds() {
+		if (clean || s.lostDisk(o)) && s.awaitsConsent(o) {
+			return s.consent(o)
+		}
+	}
+	return nil
+}
+
+func (s *simulation) consent(o osd) error {
+	s.logf("agree to one copy fewer for osd.%d", o.id)
+	d := o.DeepCopy()
+	d.Annotations[names.ReplaceAnnotation] = spec.OneCopyFewer.Added(spec.Confirmation(o.id))
+	return s.c.Update(s.ctx, d)
+}
+
+// mayStayStopped reports whether an accepted request excuses a working OSD from running: its data has moved, it is
+// destroyed, or the user's consent is recent. The consent lasts once until the stop, and once more after it.
+func (s *simulation) mayStayStopped(id int) bool {
+	i := slices.IndexFunc(s.osds(), func(o osd) bool { return o.id == id })
+	m, err := cephosd.New(s.ceph).Dump(s.ctx)
+	if i < 0 || err != nil {
+		return true
+	}
+
+	o := s.osds()[i]
+	current, _ := m.Find(id)
+	drained := !bool(current.In) && !o.inPlace()
+	since, consented := s.people.consents[o.uuid]
+	return drained || current.UUID != o.uuid || consented && s.operator.Now().Sub(since) < 2*cephv1.DefaultOSDMaintenanceTimeout
+}
+
+// lowerMinSize follows the advice for two lost disks in pools of size 3, and replaces them.
+func (s *simulation) lowerMinSize() error {
+	lost := slices.DeleteFunc(s.osds(), func(o osd) bool { return !s.lostDisk(o) })
+	m, err := cephosd.New(s.ceph).Dump(s.ctx)
+	if err != nil || len(lost) < 2 || !strings.Contains(s.conditions(), "lower the min_size") {
+		return nil
+	}
+
+	setMinSize := func(size func(cephosd.Pool) int) (err error) {
+		for _, p := range m.Pools {
+			err = errors.Join(err, ceph.Discard(s.ceph.Mon(s.ctx, ceph.Cmd("osd pool set", "pool", p.Name, "var", "min_size", "val", fmt.Sprint(size(p))))))
+		}
+		return err
+	}
+	s.logf("lower the min_size, as advised")
+	err = errors.Join(setMinSize(func(cephosd.Pool) int { return 1 }), s.wait(2*time.Minute))
+	for range lost {
+		err = errors.Join(err, s.replaceDeadDisk(), s.wait(10*time.Minute), s.swap(0), s.wait(2*time.Minute), s.idle())
+	}
+	return errors.Join(err, setMinSize(func(p cephosd.Pool) int { return p.MinSize }))
+}
+
+// checkPeople is a part of each round. It notes the consents, and checks the rule below-nearfull.
+func (s *simulation) checkPeople() error {
+	p := &s.people
+	for _, o := range s.osds() {
+		_, known := p.consents[o.uuid]
+		if !o.mayLoseACopy() {
+			delete(p.consents, o.uuid)
+		} else if !known {
+			p.consents[o.uuid] = s.operator.Now()
+		}
+		if o.mayLoseACopy() && o.inPlace() {
+			p.emptied[o.id] = true
+		}
+		if s.deadDisks[o.uuid] || s.cancelled[o.uuid] {
+			delete(p.emptied, o.id)
+		}
+	}
+	if !s.shape.has(wellFilled) || !s.inv.blocked {
+		return nil
+	}
+	return s.checkNearfull()
+}
+
+// nearfullLimit is for how many rounds an OSD may be nearfull by the operator's doing. The fake Ceph moves a tenth of a disk
+// in one round, which is sooner than the operator can end a drain.
+const nearfullLimit = 20
+
+func (s *simulation) checkNearfull() error {
+	m, mapErr := cephosd.New(s.ceph).Dump(s.ctx)
+	usage, err := cephosd.New(s.ceph).DF(s.ctx)
+	if mapErr != nil || err != nil {
+		return nil // Ceph moves no data without a quorum
+	}
+
+	p := &s.people
+	faultMovesData := slices.ContainsFunc(m.OSDs, func(o cephosd.OSD) bool { return !bool(o.In) && !p.emptied[o.ID] })
+	for _, o := range m.OSDs {
+		requested := func(d osd) bool { return d.id == o.ID && len(spec.Requests(d.Annotations)) > 0 }
+		if p.emptied[o.ID] && bool(o.Up && o.In) && !slices.ContainsFunc(s.osds(), requested) {
+			delete(p.emptied, o.ID)
+		}
+	}
+
+	i := slices.IndexFunc(usage.Nodes, func(o cephosd.NodeUsage) bool { return o.Utilization > 100*m.NearfullRatio })
+	p.filledByOthers = faultMovesData || p.filledByOthers && i >= 0
+	if i < 0 || p.filledByOthers || s.round-s.lastFault <= graceRounds || s.round <= max(s.apiErrors, s.cephErrors) {
+		p.nearfullRounds = 0
+		return nil
+	}
+
+	p.nearfullRounds++
+	if p.nearfullRounds > nearfullLimit {
+		return fmt.Errorf("rule below-nearfull: the operator has filled an OSD; osd.%d is %.0f %% full; %s\n%s", usage.Nodes[i].ID, usage.Nodes[i].Utilization, s.ceph, s.conditions())
+	}
+	return nil
+}
+
+func TestPeopleAroundAReplacement(t *testing.T) {
+	testlevel.Slow(t)
+	progress := event{"expect progress", 0, 0}
+	for name, h := range map[string]history{
+		"the user leaves after the consent": {shape{3, "raw, well filled", "size 3"}, 0, 1, []event{{"replace", 0, 8}, {"leave", 1, 8}, progress}},
+		"a drain would overfill":            {shape{4, "raw, well filled", "size 3"}, 0, 1, []event{{"replace", 1, 40}, {"leave", 0, 8}, progress}},
+		"the wrong disk": {shape{3, "encrypted, well filled, swap is the request", "size 3"}, 0, 1, []event{
+			{"dead disk", 0, 4}, {"wrong disk", 0, 30}, {"leave", 0, 0}, {"put back", 0, 8}, progress,
+		}},
+		"the wrong disk after the consent": {shape{3, "raw, well filled, swap is the request", "size 3"}, 20, 1, []event{
+			{"replace", 0, 20}, {"wrong disk", 0, 30}, {"leave", 0, 0}, {"put back", 0, 8}, progress,
+		}},
+		"a second disk dies after the stop": {shape{3, "raw, one disk", "size 3"}, 0, 1, []event{{"replace", 0, 20}, {"dead disk", 1, 8}, progress}},
+		"a second disk dies after the first": {shape{3, "raw, one disk", "size 3"}, 0, 1, []event{
+			{"dead disk", 0, 4}, {"replace", 0, 8}, {"dead disk", 1, 8}, progress,
+		}},
+		"Ceph runs out of room before the destroy": {shape{3, "encrypted, Ceph 19, well filled, swap is the request", "size 2"}, 0, 78, []event{
+			{"dead disk", 37, 4}, {"drain", 35, 8}, progress,
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if log, err := h.play(t); err != nil {
+				t.Errorf("%v\n%s", err, log)
+			}
+		})
+	}
+}
