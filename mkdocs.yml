@@ -112,6 +112,7 @@ nav:
   - Recovery:
       - In one cluster:
           - operations/backup.md
+          - operations/restore-without-backup.md
           - operations/lost-node.md
           - operations/mons.md
           - operations/repairs.md

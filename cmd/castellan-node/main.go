@@ -40,6 +40,9 @@ func exitCode(err error) int {
 	if foreign := (monmap.StoreForeign{}); errors.As(err, &foreign) {
 		return foreign.ExitCode()
 	}
+	if errors.Is(err, errStoresFound) {
+		return monmap.ExitStoreForeign
+	}
 	if errors.Is(err, crypt.ErrWrongKey) {
 		return wire.WrongKeyExitCode
 	}
@@ -54,7 +57,7 @@ func root() *cobra.Command {
 	cmd.AddCommand(copyCmd(), versionCmd(), probeCmd(), execCmd(), chownCmd(), provisionCmd(), preparePVCCmd(), activateCmd(), cleanupCmd())
 	cmd.AddCommand(pauseCmd(), rotateLogsCmd(), toolboxCmd(), rotate.Command(), substituteCmd(), socketCmd())
 	cmd.AddCommand(holdFlappingCmd(), networkCmd(), closeCmd(), watchCmd(), replaceCmd(), zapCmd())
-	cmd.AddCommand(collectCrashesCmd(), imageFactsCmd(), discoverCmd(), makeMonCmd(), monStoreCmd(), surveyCmd())
+	cmd.AddCommand(collectCrashesCmd(), imageFactsCmd(), discoverCmd(), makeMonCmd(), monStoreCmd(), surveyCmd(), findStoresCmd())
 	cmd.AddCommand(gatewayCmd(), mdsCmd(), exporterCmd(), mirrorProgressCmd(), luksCmd(), verifyCmd())
 	return cmd
 }

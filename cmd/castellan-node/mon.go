@@ -54,7 +54,7 @@ func makeMonCmd() *cobra.Command {
 			if rebuilt || err != nil {
 				return writeTermination(err)
 			}
-			return makeMon(cmd.Context(), id, fsid, exists, command)
+			return makeMon(cmd.Context(), id, fsid, joinedFile, exists, command)
 		},
 	}
 	cmd.Flags().StringVar(&id, "id", "", "mon id")
@@ -64,8 +64,12 @@ func makeMonCmd() *cobra.Command {
 }
 
 // makeMon creates the store, with the initial monmap if mon id is an initial mon.
-func makeMon(ctx context.Context, id, fsid string, exists bool, command []string) error {
-	mons := monmap.InitialMons(id, os.Getenv("ROOK_CEPH_MON_INITIAL_MEMBERS"), os.Getenv("ROOK_CEPH_MON_HOST"))
+func makeMon(ctx context.Context, id, fsid, joinedFile string, exists bool, command []string) error {
+	joined, err := readJoined(joinedFile)
+	if err != nil {
+		return err
+	}
+	mons := monmap.InitialMons(id, os.Getenv("ROOK_CEPH_MON_INITIAL_MEMBERS"), os.Getenv("ROOK_CEPH_MON_HOST"), joined)
 	if mons == nil || !inPath("monmaptool") {
 		return execProgram(command)
 	}

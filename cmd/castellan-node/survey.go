@@ -2,6 +2,9 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +18,7 @@ import (
 // surveyCmd is what kubectl castellan restore runs before it changes anything.
 func surveyCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "survey DIR [FSID]", Short: "List the mon stores in DIR, and the OSDs of a cluster on this node's disks", Args: cobra.RangeArgs(1, 2),
+		Use: "survey DIR [FSID|all]", Short: "List the mon stores in DIR, and the OSDs of a cluster on this node's disks", Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			ctx := cmd.Context()
 			runner := run.Exec{Env: volumeEnv(true)}
@@ -35,9 +38,43 @@ func surveyCmd() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				found.OSDs, _ = prepare.Results(scanned.Found, scanned.Devices, args[1])
+				found.OSDs = prepare.Survey(scanned.Found, scanned.Devices, args[1])
+			}
+			if len(args) > 1 && args[1] == wire.AllClusters {
+				found.MonKeys = map[string]string{}
+				for _, s := range found.Stores {
+					found.MonKeys[s.ID] = monstore.MonKey(args[0], s.ID)
+				}
 			}
 			return json.NewEncoder(cmd.OutOrStdout()).Encode(found)
 		},
 	}
 }
+
+// findStoresCmd runs on each node before a cluster is bootstrapped. It fails if it finds a store, so that the kubelet repeats it.
+func findStoresCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: "find-stores DIR", Short: "Report the mon stores in DIR as the termination message", Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			found, err := monstore.Find(args[0])
+			if err != nil {
+				return fmt.Errorf("looking for mon stores: %w", err)
+			}
+
+			message, err := json.Marshal(found)
+			if err != nil {
+				return err
+			}
+			if err := os.WriteFile(terminationLog, message, 0o644); err != nil {
+				return fmt.Errorf("writing the termination message: %w", err)
+			}
+
+			if len(found.Stores) > 0 {
+				return errStoresFound
+			}
+			return nil
+		},
+	}
+}
+
+var errStoresFound = errors.New("this node holds the mon store of an earlier cluster: run kubectl castellan why cluster")

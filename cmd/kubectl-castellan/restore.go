@@ -2,13 +2,20 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/repair"
 	"github.com/castellan-storage/castellan/internal/recovery"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
 	"github.com/castellan-storage/castellan/internal/recovery/restore"
 )
 
@@ -16,32 +23,60 @@ func restoreCmd(c *connection) *cobra.Command {
 	var opt restore.Options
 	var keyFile string
 	var osds []int
+	var attach map[string]string
 	var abort bool
 	cmd := verb(c, &cobra.Command{
-		Use: "restore FILE", Short: "Bring a cluster and its volumes back from its disks and a backup, in a new Kubernetes cluster", Args: cobra.ExactArgs(1),
-		Example:           "  kubectl castellan restore ceph.age --identity backup.key",
+		Use: "restore [FILE]", Short: "Bring a cluster and its volumes back from its disks, with or without a backup, in a new Kubernetes cluster",
+		Args:              cobra.MaximumNArgs(1),
+		Example:           "  kubectl castellan restore ceph.age --identity backup.key\n  kubectl castellan restore",
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		a, err := plugin.OpenBackup(args[0], keyFile)
-		if err != nil {
-			return plugin.Outcome{}, err
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, err error) {
+		var a *backup.Archive
+		if len(args) > 0 {
+			a, err = plugin.OpenBackup(args[0], keyFile)
+		} else if keyFile != "" {
+			err = errors.New("--identity: name the backup file that this key opens")
 		}
+		if err != nil {
+			return none, err
+		}
+		if opt.Attach, err = parseAttach(attach); err != nil {
+			return none, err
+		}
+
 		if abort {
 			return recovery.AbortRestore(ctx, repair.Env(p, w), a)
 		}
 		for _, id := range osds {
 			opt.Skip = append(opt.Skip, ceph.OSDName(id))
 		}
-		return recovery.RestoreBackup(ctx, repair.Env(p, w), a, opt)
+		return recovery.Restore(ctx, repair.Env(p, w), a, opt)
 	})
 	f := cmd.Flags()
 	f.StringVarP(&keyFile, "identity", "i", "", "file with the backup's private key")
 	f.StringToStringVar(&opt.Nodes, "node", nil, "OLD=NEW: the new hostname label of a node, where its disks do not show it")
-	f.StringSliceVar(&opt.Skip, "skip", nil, "what is lost for good: names of nodes, daemons such as mon.a or osd.3, and objects as KIND/NAMESPACE/NAME")
+	f.StringSliceVar(&opt.Skip, "skip", nil, "what is lost for good: names of nodes, daemons such as mon.a or osd.3, objects as KIND/NAMESPACE/NAME, "+
+		"and without a backup the names of pools, filesystems, object stores, volumes and buckets")
 	f.IntSliceVar(&osds, "skip-osd", nil, "the same as --skip for OSDs, by ID")
-	f.BoolVar(&opt.Rebuild, "rebuild-mons", false, "rebuild the mons from the OSDs and the backup, because all their stores are lost")
+	f.BoolVar(&opt.Rebuild, "rebuild-mons", false, "rebuild the mons from the OSDs and any backup, because all their stores are lost")
 	f.BoolVar(&opt.Minority, "accept-minority", false, "start from the newest store although most mons' stores are lost")
 	f.StringVar(&opt.Image, "ceph-image", "", "the Ceph image, if the cluster was upgraded after the backup")
-	f.BoolVar(&abort, "abort", false, "give up the unfinished restore of this backup")
+	f.StringVar(&opt.FSID, "fsid", "", "without a backup: the cluster to restore, if the nodes have several")
+	f.StringToStringVar(&attach, "attach", nil, "NAME=NAMESPACE/CLAIM, without a backup: give an image, subvolume or bucket to this claim")
+	f.BoolVar(&abort, "abort", false, "give up the unfinished restore")
 	return withTimeoutFlag(repairTimeout, withConfirmFlag(&opt.Confirm, cmd))
+}
+
+// parseAttach checks the values of --attach.
+func parseAttach(flags map[string]string) (map[string]types.NamespacedName, error) {
+	claims := map[string]types.NamespacedName{}
+	for stored, claim := range flags {
+		namespace, name, _ := strings.Cut(claim, "/")
+		key := types.NamespacedName{Namespace: namespace, Name: name}
+		if !names.ValidKey(key) {
+			return nil, fmt.Errorf("--attach %s: %q is not of the form NAMESPACE/CLAIM", stored, claim)
+		}
+		claims[path.Base(stored)] = key
+	}
+	return claims, nil
 }

@@ -304,3 +304,6 @@
     - name: "[Backups, also scheduled, and `restore`](operations/backup.md) on a new Kubernetes cluster"
       tests: TestRestoreOnNewKubernetes
       limits: Never with snapshots, mons on PVCs or the host network, a stretch cluster or a KMS
+    - name: "[`restore` without a backup](operations/restore-without-backup.md), and no new cluster over an old one"
+      tests: TestRestoreWithoutBackup
+      limits: Not for OSDs on PVCs. Never with NFS, encrypted or raw block volumes, multisite or a stretch cluster

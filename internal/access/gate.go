@@ -27,6 +27,7 @@ const (
 	ReasonNoMons    = "MonsNotReady"
 	ReasonUnhealthy = "CephUnhealthy"
 	ReasonMonRepair = "MonRepair"
+	ReasonRestoring = "RestoringVolumes"
 	ReasonLockedOut = "AdminKeyRejected"
 )
 
@@ -112,11 +113,22 @@ func UnderRepair(cl *cephv1.CephCluster) *kit.Wait {
 	if command == "" {
 		return nil
 	}
-	if command != downtime.RestoreCommand {
+	if command != downtime.RestoreCommand && command != downtime.RestoreFromDisksCommand {
 		command = "mons " + command
 	}
 	return &kit.Wait{Reason: ReasonMonRepair, Message: "paused while the mons are being repaired", Blocked: true, For: 15 * time.Second,
 		Hint: "if the repair was interrupted, run kubectl castellan -n " + cl.Namespace + " " + command}
+}
+
+// RestoringVolumes returns the wait of whatever would create a volume or bucket while a restore has yet to find the old ones,
+// or nil. cl may be nil.
+func RestoringVolumes(cl *cephv1.CephCluster) *kit.Wait {
+	if cl == nil || cl.Annotations[names.RestoringVolumesAnnotation] == "" {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonRestoring, Blocked: true, For: 15 * time.Second,
+		Message: "no volume or bucket is created until the restore has given the old ones back to their claims",
+		Hint:    "if the restore was interrupted, run kubectl castellan -n " + cl.Namespace + " " + downtime.RestoreFromDisksCommand}
 }
 
 // LockedOut returns the wait for a request that failed because the mons reject the operator's key, or

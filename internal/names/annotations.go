@@ -51,6 +51,11 @@ const (
 	// +on=CephCluster +setBy=user +see=getting-started/migrate-from-rook.md#unused-disks
 	UseDisksAnnotation = "castellan.ceph.io/use-disks"
 
+	// StartEmptyAnnotation bootstraps a new cluster although nodes hold the mon stores of an earlier one, or cannot be
+	// checked for them. Its value must be metadata.uid, so that it covers no later CephCluster.
+	// +on=CephCluster +setBy=user +see=operations/restore-without-backup.md#start-an-empty-cluster-instead
+	StartEmptyAnnotation = "castellan.ceph.io/start-empty"
+
 	// SkipCleanupAnnotation lists permanently lost hosts, separated by commas, to exclude from cleanup. Their data is
 	// left in place.
 	// +on=CephCluster +setBy=user
@@ -97,6 +102,11 @@ const (
 	// MonRepairProgressAnnotation records how far the unfinished repair of the mons has come, as JSON.
 	// +on=CephCluster +setBy=plugin
 	MonRepairProgressAnnotation = "castellan.ceph.io/mon-repair-progress"
+
+	// RestoringVolumesAnnotation keeps the cluster from the CSI drivers and from new bucket claims, until a restore without
+	// a backup has given the old volumes and buckets back to their claims.
+	// +on=CephCluster +setBy=plugin +see=operations/restore-without-backup.md
+	RestoringVolumesAnnotation = "castellan.ceph.io/restoring-volumes"
 
 	// StopStateAnnotation is "stopping" or "starting", a space, and the time at which that began. It pauses all other
 	// controllers of the cluster.

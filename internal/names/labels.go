@@ -79,6 +79,10 @@ const (
 	// +on=Secret with the copy of a deleted Secret or ConfigMap +setBy=operator
 	RecreatingLabel = "castellan.ceph.io/recreating"
 
+	// RestoredLabel is "true" on a PersistentVolume that a restore without a backup has created.
+	// +on=PersistentVolume +setBy=plugin +see=operations/restore-without-backup.md
+	RestoredLabel = "castellan.ceph.io/restored"
+
 	// RestoringLabel holds the kind of the resource that is being restored.
 	// +on=ConfigMap of an unfinished restoration +setBy=plugin
 	RestoringLabel = "castellan.ceph.io/restoring"

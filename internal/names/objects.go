@@ -9,6 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
@@ -93,3 +94,11 @@ func OwnedBy(obj metav1.Object, kind string, owner metav1.Object) bool {
 		return r.UID == owner.GetUID() || (r.Kind == "ConfigMap" && r.Name == Anchor(kind, owner.GetName()))
 	})
 }
+
+// ValidKey reports whether a PVC, or an object of another kind with the usual rules, can have this namespace and name.
+func ValidKey(key types.NamespacedName) bool {
+	return len(validation.IsDNS1123Label(key.Namespace)) == 0 && len(validation.IsDNS1123Subdomain(key.Name)) == 0
+}
+
+// VersionJob is the name and app label of the Job that detects an image's Ceph version.
+const VersionJob = "rook-ceph-detect-version"

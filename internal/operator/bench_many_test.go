@@ -29,6 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/objectstore"
+	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/envtestx"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
@@ -249,7 +250,7 @@ func (r *tenantRig) bareClaim(n int) {
 	ob := &bucketv1alpha1.ObjectBucket{ObjectMeta: metav1.ObjectMeta{Name: name, Finalizers: []string{bucketv1alpha1.Finalizer}}}
 	ob.Spec = bucketv1alpha1.ObjectBucketSpec{
 		StorageClassName: "healthy-bucket", ClaimRef: &corev1.ObjectReference{Namespace: "baseline", Name: name, UID: obc.GetUID()},
-		Endpoint: &bucketv1alpha1.Endpoint{BucketName: name}, AdditionalState: map[string]string{objectstore.StateUser: name},
+		Endpoint: &bucketv1alpha1.Endpoint{BucketName: name}, AdditionalState: map[string]string{bucketnames.StateUser: name},
 	}
 	r.check(r.c.Create(ctx, ob))
 	r.send("a", "PUT "+user+"&display-name=u&secret-key=s&access-key="+name, "GET "+user)

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/storage/earlier"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -115,6 +117,7 @@ func TestDeployedRBAC(t *testing.T) {
 		t.Fatal(err)
 	}
 	completeVersionJob(ctx, t, c, ns)
+	completeStoreCheck(ctx, t, c, ns)
 	eventually(t, "the mon's canary", func() error {
 		pod := &corev1.Pod{}
 		if err := c.Get(ctx, types.NamespacedName{Namespace: ns, Name: "rook-ceph-mon-a-canary"}, pod); err != nil {
@@ -209,6 +212,21 @@ func completeVersionJob(ctx context.Context, t *testing.T, c client.Client, ns s
 	if err := c.Status().Update(ctx, pod); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// completeStoreCheck simulates the pod that finds no earlier cluster on the node.
+func completeStoreCheck(ctx context.Context, t *testing.T, c client.Client, ns string) {
+	t.Helper()
+	eventually(t, "the check of the node", func() error {
+		var pods corev1.PodList
+		if err := c.List(ctx, &pods, client.InNamespace(ns), client.MatchingLabels{"app": earlier.App}); err != nil || len(pods.Items) == 0 {
+			return cmp.Or(err, errors.New("no pod"))
+		}
+		pod := &pods.Items[0]
+		end := &corev1.ContainerStateTerminated{Message: "{}", FinishedAt: metav1.Now()}
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: pod.Spec.Containers[0].Name, State: corev1.ContainerState{Terminated: end}}}
+		return c.Status().Update(ctx, pod)
+	})
 }
 
 func conditions(ctx context.Context, c client.Client, cl *cephv1.CephCluster) []string {

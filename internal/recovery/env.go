@@ -1,5 +1,5 @@
-// Package recovery brings a broken cluster back: it restores a backup, repairs the mons, and runs the maintenance
-// pods that both need. The plugin and the simulation run it through an Env.
+// Package recovery brings a broken cluster back: it restores one from its disks, with or without a backup, repairs
+// the mons, and runs the maintenance pods that both need. The plugin and the simulation run it through an Env.
 //
 // The operator keeps running: labels and annotations tell it what to leave alone. Each command checks
 // its input and the caller's permissions first, and keeps its progress in the API server, so that running
@@ -18,6 +18,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 )
 
 // quorumTimeout is how long a question waits for the mons. It covers one election.
@@ -37,6 +38,8 @@ type Env struct {
 	Namespace func(context.Context) (string, error)
 	// Connect reaches Ceph with the operator's credentials.
 	Connect func(ctx context.Context, namespace string) (_ ceph.Commander, disconnect func(), _ error)
+	// Volumes is provisioned.List with the operator's credentials.
+	Volumes func(ctx context.Context, namespace string, q provisioned.Query) ([]provisioned.Volume, error)
 	// ClusterIDs returns the CSI clusterIDs that lead to the cluster in a namespace.
 	ClusterIDs func(ctx context.Context, namespace string) (sets.Set[string], error)
 	// ToolNotFound reports whether ToolOutput failed with ENOENT.

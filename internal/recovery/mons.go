@@ -53,11 +53,14 @@ type progress struct {
 	Step  string `json:"step"`
 	// Address is set if the node of a mon on the host network has got a new one.
 	Address netip.Addr `json:"address,omitzero"`
-	// Epoch is that of the OSD map that a rebuild starts from.
+	// Epoch is that of the OSD map that a rebuild or restore starts from.
 	Epoch int      `json:"epoch,omitempty"`
 	Notes []string `json:"notes,omitempty"`
-	// Restoring names the backup if the repair is a part of its restore.
+	// Restoring names the backup, or is fromDisks, if the repair is a part of a restore.
 	Restoring string `json:"restoring,omitempty"`
+	// FSID and Version are those of the cluster and of its image in a restore without a backup.
+	FSID    string                `json:"fsid,omitempty"`
+	Version cephv1.ClusterVersion `json:"version,omitzero"`
 	// Hosts maps the old hostname labels of a restore to the new ones.
 	Hosts map[string]string `json:"hosts,omitempty"`
 	// Older has the mons, such as "mon.a", whose stores a restore has found and not chosen.
@@ -72,6 +75,8 @@ type progress struct {
 
 func (p progress) command() string {
 	switch {
+	case p.Restoring == fromDisks:
+		return downtime.RestoreFromDisksCommand
 	case p.Restoring != "":
 		return downtime.RestoreCommand
 	case p.NeedsBackup:
@@ -83,7 +88,7 @@ func (p progress) command() string {
 }
 
 // errRestoring refuses the commands that would take a restore for an ordinary repair.
-var errRestoring = errors.New("a backup is being restored: run `restore` again with its file, and add --abort to give it up")
+var errRestoring = errors.New("a restore is unfinished: run `restore` again, with its file if it had one, and add --abort to give it up")
 
 // monRepair is a running repair. Both kinds leave one mon, to which the operator then adds new ones.
 type monRepair struct {
@@ -306,10 +311,15 @@ func (r *monRepair) save(ctx context.Context, next string) error {
 		metav1.SetMetaDataAnnotation(&c.ObjectMeta, names.MonRepairProgressAnnotation, string(text))
 		c.Annotations[names.MonRepairAnnotation] = r.command()
 		finished := next == ""
-		if finished || next == stepDaemons { // the operator resumes
+		if finished || next == stepDaemons || next == stepVolumes { // the operator resumes
 			delete(c.Annotations, names.MonRepairAnnotation)
 		}
+		if r.Restoring == fromDisks && next == stepObjects {
+			c.Annotations[names.RestoringVolumesAnnotation] = "true"
+			delete(c.Annotations, names.StartEmptyAnnotation) // after an abort, it would start yet another cluster
+		}
 		if finished {
+			delete(c.Annotations, names.RestoringVolumesAnnotation)
 			delete(c.Annotations, names.MonRepairProgressAnnotation)
 		}
 		return nil

@@ -13,10 +13,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -36,7 +38,7 @@ const (
 )
 
 // readNodes finds the nodes that may have a part of the cluster. Their names say nothing, so that is all of them.
-func (r *fromBackup) readNodes(ctx context.Context) error {
+func (r *restoreRun) readNodes(ctx context.Context) error {
 	var list corev1.NodeList
 	if err := r.Client.List(ctx, &list); err != nil {
 		return cli.Explain(err, "listing nodes")
@@ -69,7 +71,7 @@ func (r *fromBackup) readNodes(ctx context.Context) error {
 
 // surveyPod returns a pod that can read the mon stores in a volume. It has the operator's image, because nothing that
 // the backup names may run before the user has confirmed it.
-func (r *fromBackup) surveyPod(subject, mountPath string, source corev1.VolumeSource) *corev1.Pod {
+func (r *restoreRun) surveyPod(subject, mountPath string, source corev1.VolumeSource) *corev1.Pod {
 	pod := &corev1.Pod{ObjectMeta: r.meta(surveyApp + "-" + names.Hash(subject + strconv.FormatInt(r.Now().UnixNano(), 10))[:10]), Spec: corev1.PodSpec{
 		ServiceAccountName: osdspec.ServiceAccount, AutomountServiceAccountToken: new(false), RestartPolicy: corev1.RestartPolicyNever,
 		ActiveDeadlineSeconds: new(int64(time.Hour.Seconds())), TerminationGracePeriodSeconds: new(int64(1)),
@@ -87,7 +89,7 @@ func (r *fromBackup) surveyPod(subject, mountPath string, source corev1.VolumeSo
 }
 
 // surveyNodes reads every node's mon stores and disks.
-func (r *fromBackup) surveyNodes(ctx context.Context) error {
+func (r *restoreRun) surveyNodes(ctx context.Context) error {
 	pods := map[string]*corev1.Pod{}
 	for _, n := range r.nodes {
 		pod := r.surveyPod(n.Name, surveyDir, corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: r.saved.Spec.DataDirHostPath}})
@@ -97,18 +99,18 @@ func (r *fromBackup) surveyNodes(ctx context.Context) error {
 		pod.Spec.Volumes = append(pod.Spec.Volumes, osdspec.DeviceVolumes()...)
 		pod.Spec.Containers[0].VolumeMounts = append(pod.Spec.Containers[0].VolumeMounts, osdspec.DeviceMounts()...)
 	}
-	return r.survey(ctx, pods, false, r.plan.Archive.FSID)
+	return r.survey(ctx, pods, false, cmp.Or(r.plan.Archive.FSID, wire.AllClusters))
 }
 
 // monPVCs returns the mons whose PVCs are in the backup.
-func (r *fromBackup) monPVCs() []string {
+func (r *restoreRun) monPVCs() []string {
 	return slices.DeleteFunc(r.plan.Mons.IDs(), func(id string) bool {
 		return r.plan.Archive.Find("PersistentVolumeClaim", r.namespace, monspec.Name(id)) == nil || r.plan.Skipped("mon."+id)
 	})
 }
 
 // surveyPVCs reads the stores on the mons' PVCs, which must have been restored.
-func (r *fromBackup) surveyPVCs(ctx context.Context) error {
+func (r *restoreRun) surveyPVCs(ctx context.Context) error {
 	pods := map[string]*corev1.Pod{}
 	for _, id := range r.monPVCs() {
 		source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: monspec.Name(id)}}
@@ -120,7 +122,7 @@ func (r *fromBackup) surveyPVCs(ctx context.Context) error {
 }
 
 // survey runs pods, which are keyed by the name that --skip takes, and adds what they find to the plan.
-func (r *fromBackup) survey(ctx context.Context, pods map[string]*corev1.Pod, onPVC bool, args ...string) (err error) {
+func (r *restoreRun) survey(ctx context.Context, pods map[string]*corev1.Pod, onPVC bool, args ...string) (err error) {
 	var mu sync.Mutex
 	defer func() {
 		left, listErr := r.Pods(context.WithoutCancel(ctx), r.namespace, client.MatchingLabels{"app": surveyApp}, kube.WithEndedPods{})
@@ -167,7 +169,7 @@ func (r *fromBackup) survey(ctx context.Context, pods map[string]*corev1.Pod, on
 }
 
 // addFound checks the parts of a node's answer that become names and paths.
-func (r *fromBackup) addFound(node string, found wire.Survey, onPVC bool) error {
+func (r *restoreRun) addFound(node string, found wire.Survey, onPVC bool) error {
 	host := ""
 	for label, n := range r.nodes {
 		if n.Name == node {
@@ -178,12 +180,15 @@ func (r *fromBackup) addFound(node string, found wire.Survey, onPVC bool) error 
 		return errors.New("it ran on " + node + ", which is skipped")
 	}
 	for _, s := range found.Stores {
+		if !isFSID(s.FSID) {
+			return fmt.Errorf("%q is no fsid", s.FSID)
+		}
 		if _, err := endpoints.Index(s.ID); err == nil {
-			r.plan.Stores = append(r.plan.Stores, restore.Store{FoundStore: s, Host: host, PVC: onPVC})
+			r.plan.Stores = append(r.plan.Stores, restore.Store{FoundStore: s, Host: host, PVC: onPVC, MonKey: ceph.NewSecret(found.MonKeys[s.ID])})
 		}
 	}
 	for _, o := range found.OSDs {
-		validID := o.ID >= 0 && len(validation.IsDNS1123Label(o.UUID)) == 0
+		validID := o.ID >= 0 && len(validation.IsDNS1123Label(o.UUID)) == 0 && isFSID(o.FSID)
 		onDisk := o.Volumes == nil && !onPVC
 		if !validID || !onDisk {
 			return fmt.Errorf("osd.%d (%q) is no OSD on a disk", o.ID, o.UUID)
@@ -191,4 +196,10 @@ func (r *fromBackup) addFound(node string, found wire.Survey, onPVC bool) error 
 		r.plan.Disks = append(r.plan.Disks, reports.Record{OSD: o, Node: node, Host: host})
 	}
 	return nil
+}
+
+// isFSID accepts "", which stands for an unknown one.
+func isFSID(text string) bool {
+	parsed, err := uuid.Parse(text)
+	return text == "" || (err == nil && parsed.String() == text)
 }

@@ -68,16 +68,21 @@ func (l *Lab) FileStorage(ctx context.Context) error {
 }
 
 func (l *Lab) installDriver(ctx context.Context, driver, storageExample string) error {
+	if err := l.ApplyStorage(ctx, driver, storageExample); err != nil {
+		return err
+	}
+	return l.WaitReady(ctx, "drivers.csi.ceph.io", Namespace+"."+driver+".csi.ceph.com")
+}
+
+// ApplyStorage applies a driver, its example classes and an example such as pool.yaml. It does not wait for them.
+func (l *Lab) ApplyStorage(ctx context.Context, driver, storageExample string) error {
 	if err := l.ApplyExamples(ctx, storageExample); err != nil {
 		return err
 	}
 	if err := l.applyDriver(ctx, driver); err != nil {
 		return err
 	}
-	if err := l.ApplyExamples(ctx, "storageclass-"+driver+".yaml", "snapshotclass-"+driver+".yaml"); err != nil {
-		return err
-	}
-	return l.WaitReady(ctx, "drivers.csi.ceph.io", Namespace+"."+driver+".csi.ceph.com")
+	return l.ApplyExamples(ctx, "storageclass-"+driver+".yaml", "snapshotclass-"+driver+".yaml")
 }
 
 // InstallSnapshotController installs Kubernetes' snapshot controller with its CRDs.

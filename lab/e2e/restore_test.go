@@ -11,8 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/castellan-storage/castellan/lab/build"
 	"github.com/castellan-storage/castellan/lab/ceph"
 	labcluster "github.com/castellan-storage/castellan/lab/cluster"
+	"github.com/castellan-storage/castellan/lab/guest"
 	"github.com/castellan-storage/castellan/lab/guide"
 	"github.com/castellan-storage/castellan/lab/kernelnode"
 	"github.com/castellan-storage/castellan/lab/testlab"
@@ -20,12 +22,23 @@ import (
 
 var restoreBlock = ceph.PVC{Namespace: "default", Name: "rbd-pvc"}
 
+// slowOSDConfig allows for an OSD on the kernel node, which is slow.
+var slowOSDConfig = []string{
+	"osd_heartbeat_grace = 120", "mon_warn_on_slow_ping_time = 120000",
+	"bluestore_slow_ops_warn_threshold = 1000000", "bdev_stalled_read_warn_threshold = 1000000",
+}
+
+// slowOSDSpec has the members of the CephCluster's spec for that OSD, as JSON.
+const slowOSDSpec = `"placement":{"osd":` + onKernelNode + `,"prepareosd":` + onKernelNode + `},
+	"healthCheck":{"livenessProbe":{"osd":{"disabled":true}},"startupProbe":{"osd":{"probe":{"periodSeconds":5,"timeoutSeconds":60}}}}`
+
 // lostKubernetes is a cluster with OSDs on the disks of node1 and node2, on a PVC of node3, and encrypted on the kernel node.
 type lostKubernetes struct {
 	diagnosis
 	sh terminal
 	// suffix ends the nodes' present names in Kubernetes.
-	suffix string
+	suffix        string
+	hasKernelNode bool
 	// firstVolume is the time from a new CephCluster to a pod that has written to a volume.
 	firstVolume time.Duration
 	// placement lists the OSDs of each PG, and bucketKey is the claim's S3 key.
@@ -36,10 +49,7 @@ type lostKubernetes struct {
 func TestRestoreOnNewKubernetes(t *testing.T) {
 	l := &lostKubernetes{diagnosis: diagnosis{startWith(t, "e2erestore", testlab.Options{Nodes: 3}, "node1", "node2")}}
 	l.ceph.OSDs = 4
-	l.ceph.Config = []string{ // the kernel node is slow, and that is no fault
-		"osd_heartbeat_grace = 120", "mon_warn_on_slow_ping_time = 120000",
-		"bluestore_slow_ops_warn_threshold = 1000000", "bdev_stalled_read_warn_threshold = 1000000",
-	}
+	l.ceph.Config = slowOSDConfig
 	installPackages(t, "age")
 	l.sh = l.terminal(t)
 	l.sh.run(t, guide.Backup.Command(t, "age-keygen -o"), "age-keygen -o other.key")
@@ -54,17 +64,14 @@ func TestRestoreOnNewKubernetes(t *testing.T) {
 }
 
 func (l *lostKubernetes) create(t *testing.T) {
-	g, err := kernelnode.Join(t.Context(), l.lab.Name, kernelnode.Name)
-	noError(t, err)
-	(&kernelCluster{g: g}).plugBlank(t, plainA)
+	l.joinKernelNode(t).plugBlank(t, plainA)
 	l.lab.AddBlockVolume(t, "fast", "10Gi", "node3")
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
-	l.ceph.Patch = fmt.Sprintf(`{"spec":{"mgr":{"count":1},"placement":{"osd":%[1]s,"prepareosd":%[1]s},
-		"healthCheck":{"livenessProbe":{"osd":{"disabled":true}},"startupProbe":{"osd":{"probe":{"periodSeconds":5,"timeoutSeconds":60}}}},
+	l.ceph.Patch = fmt.Sprintf(`{"spec":{"mgr":{"count":1},%[1]s,
 		"storage":{"useAllNodes":false,"nodes":[{"name":"node1"},{"name":"node2"},{"name":%[2]q,"config":{"encryptedDevice":"true"}}],
 		"storageClassDeviceSets":[{"name":"set","count":1,"volumeClaimTemplates":[{"metadata":{"name":"data"},
 		"spec":{"storageClassName":"fast","volumeMode":"Block","accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"10Gi"}}}}]}]}}}`,
-		onKernelNode, kernelnode.Name)
+		slowOSDSpec, kernelnode.Name)
 	l.install(t)
 	ctx, cancel := context.WithTimeout(t.Context(), kernelTimeout)
 	defer cancel()
@@ -80,13 +87,19 @@ func (l *lostKubernetes) create(t *testing.T) {
 	measured(t, "restore/new-cluster-to-first-volume", l.firstVolume)
 	noError(t, <-up)
 
+	l.applyBucket(t)
+	noError(t, l.ceph.FileStorage(stepContext(t)))
+	l.createPVCIn(t, repairFile.Namespace, "pvc-cephfs.yaml")
+	l.write(t, "before")
+}
+
+// applyBucket applies an object store, its class and a claim.
+func (l *lostKubernetes) applyBucket(t *testing.T) {
+	t.Helper()
 	const pool = `{replicated: {size: 3}, parameters: {pg_num: "1", pg_autoscale_mode: "off"}}`
 	l.lab.Apply(t, cephManifest("CephObjectStore", "store", "{metadataPool: "+pool+", dataPool: "+pool+"}")+`---
 {apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim, metadata: {name: bucket, namespace: default}, spec: {storageClassName: buckets, generateBucketName: app}}`)
 	tenants{cluster: l.cluster, t: t}.class("buckets", "store", "")
-	noError(t, l.ceph.FileStorage(stepContext(t)))
-	l.createPVCIn(t, repairFile.Namespace, "pvc-cephfs.yaml")
-	l.write(t, "before")
 }
 
 // writeChecksummed returns a script that writes random data to a file, and its checksum to another.
@@ -105,9 +118,17 @@ func (l *lostKubernetes) s3(t *testing.T, script string) {
 func (l *lostKubernetes) write(t *testing.T, name string) {
 	t.Helper()
 	for _, pvc := range []ceph.PVC{restoreBlock, repairFile} {
-		l.runOnVolume(t, pvc, "node1"+l.suffix, "sh", "-ec", writeChecksummed(name))
+		l.runOnVolume(t, pvc, l.volumeNode("node1"), "sh", "-ec", writeChecksummed(name))
 	}
 	l.s3(t, writeChecksummed(name)+fmt.Sprintf("; for f in %[1]s %[1]s.sum; do try -X PUT -H Content-Type:a/b --data-binary @$f $object$f; done", name))
+}
+
+// volumeNode returns the present name of a node, or the kernel node if only that can mount volumes.
+func (l *lostKubernetes) volumeNode(name string) string {
+	if build.OtherCSI() {
+		return kernelnode.Name
+	}
+	return name + l.suffix
 }
 
 // install leaves Kubernetes as the guide expects it before a restore.
@@ -146,7 +167,9 @@ func (l *lostKubernetes) backUp(t *testing.T, name string) {
 // lose erases etcd. The kernel node stays off.
 func (l *lostKubernetes) lose(t *testing.T) {
 	t.Helper()
-	noError(t, kernelnode.PowerOff(t.Context(), l.lab.Name, kernelnode.Name))
+	if l.hasKernelNode {
+		noError(t, kernelnode.PowerOff(t.Context(), l.lab.Name, kernelnode.Name))
+	}
 	noError(t, l.lab.Control.Reset(t.Context()))
 	if l.suffix == "" {
 		l.suffix = labcluster.RenamedSuffix
@@ -154,6 +177,18 @@ func (l *lostKubernetes) lose(t *testing.T) {
 		l.suffix = ""
 	}
 	l.install(t)
+}
+
+func (l *lostKubernetes) joinKernelNode(t *testing.T) *kernelCluster {
+	t.Helper()
+	open := kernelnode.Open
+	if !l.hasKernelNode {
+		open = func(lab, name string) (*guest.Guest, error) { return kernelnode.Join(t.Context(), lab, name) }
+	}
+	g, err := open(l.lab.Name, kernelnode.Name)
+	noError(t, err)
+	l.hasKernelNode = true
+	return &kernelCluster{g: g}
 }
 
 func (l *lostKubernetes) bootKernelNode(t *testing.T) {
@@ -174,6 +209,27 @@ func (l *lostKubernetes) refuses(t *testing.T, line, pattern string) string {
 	return out
 }
 
+// runUntil shows the output of a command, and kills the command once that has a text.
+func (l *lostKubernetes) runUntil(t *testing.T, line, until string) string {
+	t.Helper()
+	begun := time.Now()
+	cmd, out := l.sh.start(t, line)
+	printed := 0
+	testlab.Until(t, kernelTimeout, until, func(context.Context) error {
+		text := out.String()
+		if text[printed:] != "" {
+			fmt.Printf("%.0fs %s", time.Since(begun).Seconds(), text[printed:])
+		}
+		printed = len(text)
+		if strings.Contains("\n"+text, "\nerror:") && !strings.Contains(text, until) {
+			t.FailNow()
+		}
+		return unless(strings.Contains(text, until), "not yet")
+	})
+	_, _ = cmd.Process.Kill(), cmd.Wait()
+	return out.String()
+}
+
 // restore kills the plugin once it has printed interruptAt, runs it again, and returns the time until a pod has read the
 // first volume. If refused is set, a quota refuses the PVC repairFile until then.
 func (l *lostKubernetes) restore(t *testing.T, line, interruptAt string, refused bool, files ...string) time.Duration {
@@ -184,20 +240,7 @@ func (l *lostKubernetes) restore(t *testing.T, line, interruptAt string, refused
 		end = "PersistentVolumeClaim default/cephfs-pvc was not created"
 	}
 	for _, until := range []string{interruptAt, end} {
-		cmd, out := l.sh.start(t, line)
-		printed := 0
-		testlab.Until(t, kernelTimeout, until, func(context.Context) error {
-			text := out.String()
-			if text[printed:] != "" {
-				fmt.Printf("%.0fs %s", time.Since(begun).Seconds(), text[printed:])
-			}
-			printed = len(text)
-			if strings.Contains("\n"+text, "\nerror:") && !strings.Contains(text, until) {
-				t.FailNow()
-			}
-			return unless(strings.Contains(text, until), "not yet")
-		})
-		_, _ = cmd.Process.Kill(), cmd.Wait()
+		l.runUntil(t, line, until)
 	}
 	check := "for f in " + strings.Join(files, " ") + "; do %s sha256sum -c $f.sum; done"
 	noError(t, l.ceph.WaitReady(stepContext(t), "drivers.csi.ceph.io", ceph.Namespace+".rbd.csi.ceph.com"))

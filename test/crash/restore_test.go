@@ -19,6 +19,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	cephpool "github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -84,6 +86,11 @@ func (s *simulation) restoreLatestBackup(pick int) error {
 	if err := admin.restore(archive, pick); err != nil {
 		return err
 	}
+	return s.checkRestored(before)
+}
+
+// checkRestored waits until the cluster is healthy and steady, and compares its survivors with those from before the loss.
+func (s *simulation) checkRestored(before string) error {
 	// No advice is followed, and no timeout of a failover runs out.
 	for pauses := 0; pauses < 6 && s.healthy() != nil; pauses++ {
 		if err := errors.Join(s.wait(settle), s.idle()); err != nil {
@@ -148,9 +155,13 @@ type administrator struct {
 	s *simulation
 	// store is what the stores of the mons hold.
 	store wire.FoundStore
+	// keys is the identity in these stores.
+	keys identity.Identity
 	// interruptAt begins the line of progress after which the next write fails.
 	interruptAt string
 	interrupted bool
+	// onProgress, if set, is called with each line of progress.
+	onProgress func(string)
 }
 
 func (a *administrator) restore(archive *backup.Archive, pick int) error {
@@ -160,6 +171,12 @@ func (a *administrator) restore(archive *backup.Archive, pick int) error {
 	env.Containers = a
 	env.Now = s.operator.Now
 	env.Connect = func(context.Context, string) (ceph.Commander, func(), error) { return s.ceph, func() {}, nil }
+	env.Volumes = func(ctx context.Context, _ string, q provisioned.Query) ([]provisioned.Volume, error) {
+		return provisioned.List(ctx, s.ceph, q)
+	}
+	if archive == nil {
+		env.Connect = a.logIn
+	}
 	env.Client = s.store.Failing(func(verb, _ string, _ kit.Key) error {
 		if a.interrupted && verb == "patch" {
 			return errInterrupted
@@ -169,7 +186,7 @@ func (a *administrator) restore(archive *backup.Archive, pick int) error {
 	options := restore.Options{Confirm: recovery.ConfirmRestore}
 	if pick%2 == 1 {
 		a.interruptAt = among(pick/2, "[2/", "[4/", "[7/")
-		if _, err := recovery.RestoreBackup(s.ctx, env, archive, options); !errors.Is(err, errInterrupted) {
+		if _, err := recovery.Restore(s.ctx, env, archive, options); !errors.Is(err, errInterrupted) {
 			return errors.Join(errors.New("the restore has ended before its interruption"), err)
 		}
 		a.interruptAt = ""
@@ -185,7 +202,7 @@ func (a *administrator) restore(archive *backup.Archive, pick int) error {
 			return err
 		}
 	}
-	done, err := recovery.RestoreBackup(s.ctx, env, archive, options)
+	done, err := recovery.Restore(s.ctx, env, archive, options)
 	s.logf("%v", done)
 	return cmp.Or(err, done.Err())
 }
@@ -194,6 +211,9 @@ func (a *administrator) Progress(format string, args ...any) {
 	a.s.logf("  "+format, args...)
 	if a.interruptAt != "" && strings.HasPrefix(fmt.Sprintf(format, args...), a.interruptAt) {
 		a.interrupted = true
+	}
+	if a.onProgress != nil {
+		a.onProgress(fmt.Sprintf(format, args...))
 	}
 }
 
@@ -236,7 +256,9 @@ func (a *administrator) OperatorPod(context.Context, string) (*corev1.Pod, error
 func (a *administrator) Run(_ context.Context, pod *corev1.Pod, in io.Reader, out io.Writer, command ...string) error {
 	switch {
 	case command[1] == "survey":
-		return json.NewEncoder(out).Encode(a.s.sim.Survey(pod, a.store))
+		return json.NewEncoder(out).Encode(a.s.sim.Survey(pod, command[len(command)-1], a.store))
+	case command[0] == "tar" || command[0] == "ceph":
+		return a.revealKey(command[0], out)
 	case command[2] == "isolate": // it changes only a copy
 		return nil
 	case command[2] != "commit":

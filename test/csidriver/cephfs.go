@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -130,7 +131,8 @@ func (*cephfsBackend) locate(c *cluster, parameters map[string]string) (int64, e
 func (b *cephfsBackend) create(c *cluster, v newVolume) (map[string]string, error) {
 	attributes := map[string]string{"subvolumeName": v.name()}
 	return attributes, c.withGroup(v.handle, func(g group, j journal) (err error) {
-		backed, entry := v.readOnly && v.source != nil && v.source.prefix == snapshotPrefix, map[string]string{}
+		backed := v.readOnly && v.source != nil && v.source.prefix == snapshotPrefix
+		entry := map[string]string{keyOwner: v.parameters[keyNamespace]}
 		if backed {
 			entry[keyBackingSnapshot] = v.source.String()
 		}
@@ -149,11 +151,29 @@ func (b *cephfsBackend) create(c *cluster, v newVolume) (map[string]string, erro
 				err = b.resize(c, v.handle, v.size)
 			}
 		}
+		if err == nil && !backed {
+			err = g.record("subvolume", arguments{"sub_name": v.name()}, v.parameters)
+		}
 		if err == nil {
 			attributes["subvolumePath"], err = g.root(j, v.handle)
 		}
 		return err
 	})
+}
+
+// record puts the names of the Kubernetes objects into the metadata of a "subvolume" or "subvolume snapshot".
+func (g group) record(kind string, target arguments, parameters map[string]string) error {
+	for _, key := range slices.Concat(volumeKeys, snapshotKeys) {
+		if parameters[key] == "" {
+			continue
+		}
+		args := arguments{"key_name": key, "value": parameters[key]}
+		maps.Copy(args, target)
+		if err := g.run(kind+" metadata set", args, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // clone starts a copy and returns Aborted until it is complete. A volume is
@@ -192,12 +212,15 @@ func (g group) createSnapshot(subvolume, snapshot string) error {
 	return ignoreErrno(g.run("subvolume snapshot create", arguments{"sub_name": subvolume, "snap_name": snapshot}, nil), syscall.EEXIST)
 }
 
-func (*cephfsBackend) snapshot(c *cluster, volume, snapshot handle, request string) (int64, error) {
+func (*cephfsBackend) snapshot(c *cluster, volume, snapshot handle, r *csi.CreateSnapshotRequest) (int64, error) {
 	return 0, c.withGroup(volume, func(g group, j journal) error {
 		if err := g.createSnapshot(volume.name(), snapshot.name()); err != nil {
 			return err
 		}
-		return j.add(snapshot, request, map[string]string{keySource: volume.name()})
+		if err := j.add(snapshot, r.GetName(), map[string]string{keySource: volume.name()}); err != nil {
+			return err
+		}
+		return g.record("subvolume snapshot", arguments{"sub_name": volume.name(), "snap_name": snapshot.name()}, r.GetParameters())
 	})
 }
 

@@ -124,7 +124,7 @@ func (d *driver) CreateSnapshot(_ context.Context, r *csi.CreateSnapshotRequest)
 		}
 		h := newHandle(snapshotPrefix, volume.clusterID, volume.location, r.GetName())
 		s.SnapshotId = h.String()
-		s.SizeBytes, err = d.backend.snapshot(c, volume, h, r.GetName())
+		s.SizeBytes, err = d.backend.snapshot(c, volume, h, r)
 		return err
 	})
 }

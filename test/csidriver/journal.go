@@ -10,9 +10,21 @@ import (
 // Keys of a journal entry.
 const (
 	keyImageName       = "csi.imagename"
+	keyImageID         = "csi.imageid"
+	keyOwner           = "csi.volume.owner"
 	keySource          = "csi.source"
 	keyBackingSnapshot = "csi.volume.backingsnapshotid"
 )
+
+// The parameters that the sidecars add with --extra-create-metadata. ceph-csi copies them to the metadata of what it creates.
+var (
+	volumeKeys   = []string{keyNamespace, "csi.storage.k8s.io/pvc/name", "csi.storage.k8s.io/pv/name"}
+	snapshotKeys = []string{
+		"csi.storage.k8s.io/volumesnapshot/namespace", "csi.storage.k8s.io/volumesnapshot/name", "csi.storage.k8s.io/volumesnapshotcontent/name",
+	}
+)
+
+const keyNamespace = "csi.storage.k8s.io/pvc/namespace"
 
 // journal is ceph-csi's record of its volumes and snapshots. Each has an entry, which is an object, and a key
 // in a directory object that is never removed.
@@ -26,12 +38,14 @@ func (h handle) journalNames() (directory, prefix, requestKey string) {
 	return "csi.volumes.default", "csi.volume.", "csi.volname"
 }
 
-// add records h under the name of its request, with more keys.
+// add records h under the name of its request, with more keys. It omits the empty ones.
 func (j journal) add(h handle, request string, more map[string]string) error {
 	directory, prefix, requestKey := h.journalNames()
 	entry := map[string][]byte{requestKey: []byte(request), keyImageName: []byte(h.name())}
 	for key, value := range more {
-		entry[key] = []byte(value)
+		if value != "" {
+			entry[key] = []byte(value)
+		}
 	}
 	if err := j.SetOmap(prefix+h.uuid, entry); err != nil {
 		return err

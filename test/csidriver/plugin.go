@@ -26,7 +26,7 @@ type backend interface {
 	// create creates a volume and returns additional PersistentVolume attributes.
 	create(c *cluster, volume newVolume) (map[string]string, error)
 	// snapshot returns the size needed to restore the snapshot, or 0 if unknown.
-	snapshot(c *cluster, volume, snapshot handle, request string) (int64, error)
+	snapshot(c *cluster, volume, snapshot handle, r *csi.CreateSnapshotRequest) (int64, error)
 	resize(c *cluster, volume handle, size int64) error
 	// remove deletes a volume or a snapshot.
 	remove(c *cluster, h handle) error

@@ -3,7 +3,9 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -13,7 +15,10 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 )
 
-const tempSuffix = "-temp"
+const (
+	tempSuffix = "-temp"
+	keyMounter = "csi.ceph.com/mounter"
+)
 
 // rbdBackend lays out images as ceph-csi does, but never flattens one. A snapshot is a clone of its volume
 // with one RBD snapshot, and a clone of a volume goes through the intermediate image NAME-temp.
@@ -79,29 +84,60 @@ func (b *rbdBackend) create(c *cluster, v newVolume) (map[string]string, error) 
 		attributes["radosNamespace"] = c.RBD.RadosNamespace
 	}
 	return attributes, c.withPool(v.handle, func(pool *rados.IOContext) error {
-		if err := (journal{pool}).add(v.handle, v.request, nil); err != nil {
+		if err := (journal{pool}).add(v.handle, v.request, map[string]string{keyOwner: v.parameters[keyNamespace]}); err != nil {
 			return err
 		}
-		if v.source == nil {
-			return ignoreErrno(rbd.CreateImage(pool, v.name(), uint64(v.size), options), syscall.EEXIST)
-		}
-		from := v.source.name()
-		if err := c.withPool(*v.source, func(fromPool *rados.IOContext) error {
-			if v.source.prefix == snapshotPrefix {
-				return clone(fromPool, from, from, pool, v.name(), options)
-			}
-			if err := cloneNow(fromPool, from, pool, v.name()+tempSuffix, options); err != nil {
-				return err
-			}
-			return cloneNow(pool, v.name()+tempSuffix, pool, v.name(), options)
-		}); err != nil {
+		if err := b.createImage(c, pool, v, options); err != nil {
 			return err
 		}
-		return b.resize(c, v.handle, v.size)
+		metadata := maps.Clone(v.parameters)
+		metadata[keyMounter] = "rbd"
+		return recordImage(pool, v.handle, metadata)
 	})
 }
 
-func (*rbdBackend) snapshot(c *cluster, volume, snapshot handle, request string) (int64, error) {
+func (b *rbdBackend) createImage(c *cluster, pool *rados.IOContext, v newVolume, options *rbd.ImageOptions) error {
+	if v.source == nil {
+		return ignoreErrno(rbd.CreateImage(pool, v.name(), uint64(v.size), options), syscall.EEXIST)
+	}
+	from := v.source.name()
+	if err := c.withPool(*v.source, func(fromPool *rados.IOContext) error {
+		if v.source.prefix == snapshotPrefix {
+			return clone(fromPool, from, from, pool, v.name(), options)
+		}
+		if err := cloneNow(fromPool, from, pool, v.name()+tempSuffix, options); err != nil {
+			return err
+		}
+		return cloneNow(pool, v.name()+tempSuffix, pool, v.name(), options)
+	}); err != nil {
+		return err
+	}
+	return b.resize(c, v.handle, v.size)
+}
+
+// recordImage puts an image's ID into the journal, and the names of its Kubernetes objects into its metadata. Those that a
+// clone has inherited are removed.
+func recordImage(pool *rados.IOContext, h handle, parameters map[string]string) error {
+	return withImage(pool, h.name(), func(image *rbd.Image) error {
+		id, err := image.GetId()
+		if err != nil {
+			return err
+		}
+		_, prefix, _ := h.journalNames()
+		err = pool.SetOmap(prefix+h.uuid, map[string][]byte{keyImageID: []byte(id)})
+
+		for _, key := range slices.Concat(volumeKeys, snapshotKeys, []string{keyMounter}) {
+			if value := parameters[key]; value != "" {
+				err = errors.Join(err, image.SetMetadata(key, value))
+			} else {
+				err = errors.Join(err, ignoreErrno(image.RemoveMetadata(key), syscall.ENOENT))
+			}
+		}
+		return err
+	})
+}
+
+func (*rbdBackend) snapshot(c *cluster, volume, snapshot handle, r *csi.CreateSnapshotRequest) (int64, error) {
 	options := rbd.NewRbdImageOptions()
 	defer options.Destroy()
 	var size uint64
@@ -109,7 +145,14 @@ func (*rbdBackend) snapshot(c *cluster, volume, snapshot handle, request string)
 		if err := cloneNow(pool, volume.name(), pool, snapshot.name(), options); err != nil {
 			return err
 		}
-		if err := (journal{pool}).add(snapshot, request, map[string]string{keySource: volume.name()}); err != nil {
+		owner, err := journal{pool}.value(volume, keyOwner)
+		if err != nil {
+			return err
+		}
+		if err := (journal{pool}).add(snapshot, r.GetName(), map[string]string{keySource: volume.name(), keyOwner: owner}); err != nil {
+			return err
+		}
+		if err := recordImage(pool, snapshot, r.GetParameters()); err != nil {
 			return err
 		}
 		return withImage(pool, snapshot.name(), func(image *rbd.Image) (err error) {

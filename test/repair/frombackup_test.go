@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -44,6 +45,8 @@ type lost struct {
 	// found is what each node answers. Its survey pod is ready at once, and no write to it counts.
 	found  map[string]*wire.Survey
 	survey []corev1.Pod
+	// volumes is what the CSI drivers have recorded in Ceph.
+	volumes []provisioned.Volume
 }
 
 func withoutKubernetes(t *testing.T) *lost {
@@ -166,7 +169,9 @@ func (l *lost) logIn(context.Context, string) (ceph.Commander, error) {
 }
 
 func (l *lost) restore(*world) (plugin.Outcome, error) {
-	return recovery.RestoreBackup(l.t.Context(), repair.Env(l.p, target), l.archive, l.options)
+	env := repair.Env(l.p, target)
+	env.Volumes = func(context.Context, string, provisioned.Query) ([]provisioned.Volume, error) { return l.volumes, nil }
+	return recovery.Restore(l.t.Context(), env, l.archive, l.options)
 }
 
 func (l *lost) loseStores() {
@@ -230,6 +235,14 @@ func TestRestoreGivesAPendingPVCItsVolume(t *testing.T) {
 	l.contains(get[corev1.PersistentVolumeClaim](l.world, "data").Spec.VolumeName, "old")
 }
 
+// The operator has not bootstrapped it, because of the stores on the nodes.
+func TestRestoreTakesOverAWaitingCephCluster(t *testing.T) {
+	l := withoutKubernetes(t)
+	l.add(&cephv1.CephCluster{ObjectMeta: named("c")})
+	l.succeeds(l.restore)
+	l.checkHarmless()
+}
+
 func TestRestoreAfterKeyRotation(t *testing.T) {
 	l := withoutKubernetes(t)
 	l.id.Key, _ = identity.NewKey(rand.Reader, identity.AES, time.Now())
@@ -279,14 +292,17 @@ func TestRestoreRefuses(t *testing.T) {
 		"is of another cluster":                        func(l *lost) { l.found = nil },
 		"mon a on new0 is running":                     func(l *lost) { l.found["new0"].Stores[0].InUse = true },
 		"is no OSD on a disk":                          func(l *lost) { l.found["new0"].OSDs[0].UUID = "../.." },
-		"a restore never replaces one":                 func(l *lost) { l.add(&cephv1.CephCluster{ObjectMeta: named("c")}) },
-		"not ready, and may have disks or mons: late":  func(l *lost) { l.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "late"}}) },
-		"--node: no ready node":                        func(l *lost) { l.options.Nodes = map[string]string{"old0": "typo"} },
-		"add -n tenant":                                func(l *lost) { l.archive.Namespace = "tenant" },
-		"need it in other":                             func(l *lost) { l.archive.OperatorNamespace = "other" },
-		"damaged":                                      func(l *lost) { l.archive.FSID = "other" },
-		"must create persistentvolumes":                func(l *lost) { l.denied = "persistentvolumes" },
-		"belongs to another Ceph cluster":              func(l *lost) { l.add(&corev1.Secret{ObjectMeta: named(identity.Secret)}) },
+		"a restore never replaces one": func(l *lost) {
+			l.add(&cephv1.CephCluster{ObjectMeta: named("c")}, &corev1.Secret{ObjectMeta: named(identity.Secret), Data: l.id.Data()})
+		},
+		"apply only to a restore without a backup":    func(l *lost) { l.options.FSID = l.id.FSID },
+		"not ready, and may have disks or mons: late": func(l *lost) { l.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "late"}}) },
+		"--node: no ready node":                       func(l *lost) { l.options.Nodes = map[string]string{"old0": "typo"} },
+		"add -n tenant":                               func(l *lost) { l.archive.Namespace = "tenant" },
+		"need it in other":                            func(l *lost) { l.archive.OperatorNamespace = "other" },
+		"damaged":                                     func(l *lost) { l.archive.FSID = "other" },
+		"must create persistentvolumes":               func(l *lost) { l.denied = "persistentvolumes" },
+		"belongs to another Ceph cluster":             func(l *lost) { l.add(&corev1.Secret{ObjectMeta: named(identity.Secret)}) },
 		"not written by Castellan": func(l *lost) {
 			l.archive.Objects = append(l.archive.Objects, &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "PersistentVolume"}})
 		},
@@ -304,8 +320,8 @@ func TestUnfinishedRestoreExcludesOthers(t *testing.T) {
 	l.budget = 6
 	_, _ = l.restore(l.world)
 	l.budget = -1
-	l.refuses("a backup is being restored", abort)
-	l.refuses("a backup is being restored", rebuild)
+	l.refuses("a restore is unfinished", abort)
+	l.refuses("a restore is unfinished", rebuild)
 	l.archive.Created = l.archive.Created.Add(time.Hour)
 	l.refuses("run it again with that file", l.restore)
 }

@@ -27,6 +27,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/endpoints"
@@ -44,7 +45,7 @@ var (
 	errKilled = errors.New("killed")
 	scheme    = sync.OnceValue(func() *runtime.Scheme {
 		s := runtime.NewScheme()
-		_, _, _ = clientgoscheme.AddToScheme(s), cephv1.AddToScheme(s), csiv1.AddToScheme(s)
+		_ = errors.Join(clientgoscheme.AddToScheme(s), cephv1.AddToScheme(s), csiv1.AddToScheme(s), bucketv1alpha1.AddToScheme(s))
 		return s
 	})
 )
@@ -86,6 +87,9 @@ func newWorld(t *testing.T) *world {
 		kind, id, _ := strings.Cut(name, "-")
 		d := &appsv1.Deployment{ObjectMeta: named("rook-ceph-" + name), Spec: appsv1.DeploymentSpec{Replicas: new(int32(1))}}
 		d.Labels = map[string]string{"app": "rook-ceph-" + kind, kind: id, "ceph_daemon_id": id, "ceph-" + kind + "-id": id}
+		if kind == "operator" {
+			delete(d.Labels, "ceph_daemon_id")
+		}
 		d.Spec.Template.Labels, d.Spec.Template.Spec.Containers = d.Labels, []corev1.Container{{Name: kind}}
 		d.Spec.Template.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "ROOK_OSD_UUID", Value: "uuid-" + id}}
 		w.add(d, &corev1.Service{ObjectMeta: named(d.Name)})

@@ -125,6 +125,9 @@ type SubvolumeInfo struct {
 	State string `json:"state"`
 	Quota Quota  `json:"bytes_quota"`
 	Used  uint64 `json:"bytes_used"`
+	// Path is the directory with its data, and DataPool the pool of that directory.
+	Path     string `json:"path"`
+	DataPool string `json:"data_pool"`
 }
 
 // Subvolume reads a subvolume. ENOENT: it does not exist.

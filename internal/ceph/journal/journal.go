@@ -7,6 +7,7 @@ package journal
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -18,6 +19,10 @@ const (
 	snapshotPrefix = "csi.snap."
 
 	keyName            = "csi.imagename"
+	keyRequest         = "csi.volname"
+	keyOwner           = "csi.volume.owner"
+	keyKMS             = "csi.volume.encryptKMS"
+	keyNFSCluster      = "csi.nfs.cluster"
 	keySource          = "csi.source"
 	keyBackingSnapshot = "csi.volume.backingsnapshotid"
 )
@@ -44,6 +49,30 @@ func entry(at Location, prefix, name string) (ceph.Object, bool) {
 		return ceph.Object{}, false
 	}
 	return ceph.Object{Pool: at.Pool, Namespace: at.Namespace, Name: prefix + name[len(name)-uuidLength:]}, true
+}
+
+// Volume is the entry of an image or subvolume.
+type Volume struct {
+	// Request is the name of its PersistentVolume, and Namespace that of its PVC or "".
+	Request, Namespace string
+	// KMS is the encryptionKMSID of a volume that the driver encrypts.
+	KMS string
+	// Exported is true for a subvolume of the NFS driver.
+	Exported bool
+}
+
+// ReadVolume returns the entry of an image or subvolume, and false if the drivers have not created it as a volume.
+func ReadVolume(ctx context.Context, objects ceph.Objects, at Location, name string) (Volume, bool, error) {
+	keys, err := read(ctx, objects, at, volumePrefix, name)
+	if err != nil {
+		return Volume{}, false, err
+	}
+	v := Volume{Request: string(keys[keyRequest]), Namespace: string(keys[keyOwner]), KMS: string(keys[keyKMS]), Exported: len(keys[keyNFSCluster]) > 0}
+
+	// The first releases did not record the name, and had only one prefix.
+	recorded := string(keys[keyName])
+	sameName := recorded == name || (recorded == "" && strings.HasPrefix(name, "csi-vol-"))
+	return v, v.Request != "" && sameName, nil
 }
 
 // Snapshot is a snapshot of a CephFS subvolume.

@@ -29,6 +29,11 @@ const changeTimeout = 4 * time.Minute
 // zone and pools called "default".
 type Site struct{ Realm, Group, Zone string }
 
+// Flags returns the flags of radosgw-admin that select the site.
+func (s Site) Flags() []string {
+	return []string{"--rgw-realm=" + s.Realm, "--rgw-zonegroup=" + s.Group, "--rgw-zone=" + s.Zone}
+}
+
 // Backend is what the connection behind a Commander must offer to this package.
 type Backend interface {
 	tool.Runner
@@ -135,8 +140,8 @@ func (c Command) run(ctx context.Context, r tool.Runner, timeout time.Duration) 
 	if c.Via != nil {
 		return c.relay(ctx, r)
 	}
-	site := []string{"--rgw-realm=" + c.Site.Realm, "--rgw-zonegroup=" + c.Site.Group, "--rgw-zone=" + c.Site.Zone}
-	out, err := r.Run(ctx, tool.Call{Program: "radosgw-admin", Args: slices.Concat(strings.Fields(c.Verb), c.Flags, site), Input: c.Input, Timeout: timeout})
+	args := slices.Concat(strings.Fields(c.Verb), c.Flags, c.Site.Flags())
+	out, err := r.Run(ctx, tool.Call{Program: "radosgw-admin", Args: args, Input: c.Input, Timeout: timeout})
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("%w; look for inactive PGs in `ceph health detail`", err)
 	}

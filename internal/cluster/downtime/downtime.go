@@ -18,8 +18,11 @@ const (
 	Force = "force"
 )
 
-// RestoreCommand is the value of names.MonRepairAnnotation while a backup is being restored.
-const RestoreCommand = "restore FILE"
+// Values of names.MonRepairAnnotation during a restore, with and without a backup.
+const (
+	RestoreCommand          = "restore FILE"
+	RestoreFromDisksCommand = "restore"
+)
 
 // Requested reports whether the user wants the cluster stopped.
 func Requested(cl *cephv1.CephCluster) bool {

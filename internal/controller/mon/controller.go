@@ -37,6 +37,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/storage/earlier"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
@@ -59,6 +60,7 @@ func Options() kit.Options {
 		OwnsNamed: kube.Named(spec.App, spec.App+"-", "rook-ceph-mons-keyring", endpoints.Secret, endpoints.Service+"-"),
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.App, byLabel), When: podChanged()},
+			{Object: &corev1.Pod{}, Map: kube.OnlyApp(earlier.App, byLabel), When: kube.Changed()},
 			{Object: &corev1.Node{}, Map: byLabel, When: nodeChanged()},
 			{Object: &storagev1.StorageClass{}, Map: byLabel, When: kube.Changed()},
 			access.WatchKeys(&cephv1.CephClusterList{}),
@@ -171,6 +173,16 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	} else if observed.Stored.Bootstrapped && observed.Stored.BootstrappedFor != cl.UID {
 		observed.State.Ran = "Secret " + identity.Secret + " belongs to a cluster that predates this CephCluster"
 		observed.State.Inherited = true
+	}
+	if cluster.Bootstrapped && len(observed.Stored.List.Mons) == 0 {
+		stores, err := earlier.Observe(ctx, c.Cache, cl, cluster.Pods)
+		if err != nil {
+			return Observed{}, err
+		}
+		observed.State.FirstID = stores.FirstMon()
+		if w := stores.Wait(); w != nil {
+			observed.State.EarlierStores = &plan.Action{Kind: plan.Await, Reason: w.Reason, Message: w.Message, Hint: w.Hint, Blocked: w.Blocked}
+		}
 	}
 	for _, id := range observed.Stored.List.IDs() {
 		m := observed.Stored.List.Mons[id]

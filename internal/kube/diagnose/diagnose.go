@@ -64,7 +64,7 @@ func fieldsOf(labels map[string]string) fields {
 			probes:    "the driver's log",
 			image:     "spec.image and spec.objectProvisionerImage",
 		}
-	case app == "detect-version" || app == "image-facts" || app == "network-check":
+	case app == "detect-version" || app == "image-facts" || app == "network-check" || app == "store-check":
 		return clusterFields("cmdreporter", "cmd-reporter")
 	case strings.HasPrefix(app, "osd-"):
 		return clusterFields("prepareosd", "prepareosd")

@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 )
 
 // QuorumTimeout is how long a diagnosis waits for the mons. It covers one election.
@@ -205,6 +206,27 @@ func (s session) BackingSnapshot(call JournalCall, result *journal.Snapshot) err
 // BackingSnapshot is journal.BackingSnapshot, run by the operator.
 func (c *Client) BackingSnapshot(ctx context.Context, volume JournalCall) (journal.Snapshot, error) {
 	return call[journal.Snapshot](ctx, c, "BackingSnapshot", volume)
+}
+
+// VolumesCall selects volumes of the cluster in Namespace.
+type VolumesCall struct {
+	Namespace string
+	provisioned.Query
+}
+
+// Volumes reads the CSI drivers' records of their volumes.
+func (s session) Volumes(call VolumesCall, result *[]provisioned.Volume) error {
+	c, err := s.server.Ceph(s.ctx, call.Namespace)
+	if err != nil {
+		return err
+	}
+	*result, err = provisioned.List(s.ctx, c, call.Query)
+	return err
+}
+
+// Volumes is provisioned.List, run by the operator.
+func (c *Client) Volumes(ctx context.Context, namespace string, q provisioned.Query) ([]provisioned.Volume, error) {
+	return call[[]provisioned.Volume](ctx, c, "Volumes", VolumesCall{namespace, q})
 }
 
 // Relay copies between a socket and the given streams until either side ends.

@@ -7,6 +7,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/recovery"
 )
@@ -29,6 +30,14 @@ func Env(p *plugin.Plugin, w plugin.Target) recovery.Env {
 				return nil, nil, err
 			}
 			return operator.Ceph(namespace), operator.Close, nil
+		},
+		Volumes: func(ctx context.Context, namespace string, q provisioned.Query) ([]provisioned.Volume, error) {
+			operator, err := p.Connect(ctx, namespace)
+			if err != nil {
+				return nil, err
+			}
+			defer operator.Close()
+			return operator.Volumes(ctx, namespace, q)
 		},
 	}
 }

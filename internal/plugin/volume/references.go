@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -18,10 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-var uuidPattern = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
-
 // uuidOf returns the UUID that ends every name and handle that CSI makes, or "".
-func uuidOf(name string) string { return uuidPattern.FindString(name[max(len(name)-36, 0):]) }
+func uuidOf(name string) string { return strings.Join(volumes.UUIDs(name[max(len(name)-36, 0):]), "") }
 
 // references records what Kubernetes objects refer to. It ignores drivers and clusterIDs, which differ
 // between consumers: a UUID is unique anyway.
@@ -39,7 +37,7 @@ type directory struct{ filesystem, path string }
 
 // add records that an object refers to every UUID in texts.
 func (r *references) add(object string, texts ...any) {
-	for _, uuid := range uuidPattern.FindAllString(fmt.Sprintln(texts...), -1) {
+	for _, uuid := range volumes.UUIDs(fmt.Sprintln(texts...)) {
 		r.byUUID[uuid] = object
 	}
 }

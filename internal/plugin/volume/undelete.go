@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -66,7 +65,7 @@ func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (non
 	if namespace, name, ok := strings.Cut(to, "/"); ok {
 		key = client.ObjectKey{Namespace: namespace, Name: name}
 	}
-	if problems := append(validation.IsDNS1123Label(key.Namespace), validation.IsDNS1123Subdomain(key.Name)...); len(problems) > 0 {
+	if !names.ValidKey(key) {
 		return none, fmt.Errorf("%q is not a valid namespace and name of a PVC", key)
 	}
 	if err := retry.RetryOnConflict(retry.DefaultRetry, func() error { return Rebind(ctx, p, d, key) }); err != nil {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/google/uuid"
 	appsv1 "k8s.io/api/apps/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -137,6 +138,9 @@ func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding)
 				n.node, rescan)
 		case d.Reason == wire.HasHolders && !n.hasOSD(): // otherwise one of its partitions may hold an OSD
 			f.do(keep+"only if nothing on the disk is needed, delete its partitions or volumes and its signatures, and %s", rescan)
+		case d.Reason == wire.ForeignOSD && uuid.Validate(d.Foreign) == nil && (cl.Status.OSD == nil || cl.Status.OSD.Total == 0):
+			f.do("to get that cluster and its volumes back from its disks and any mon stores in %s, run kubectl castellan -n %s restore --fsid %s; "+
+				"only if its data is not needed, see %s#reuse-the-disks-of-another-cluster", cl.Spec.DataDirHostPath, namespace, d.Foreign, guide)
 		case d.Reason == wire.ForeignOSD && d.Foreign != "":
 			f.do("only if that cluster's data is not needed, see %s#reuse-the-disks-of-another-cluster", guide)
 		case d.Reason == wire.NoSuchDevice:

@@ -52,7 +52,8 @@ func Decode(saved *unstructured.Unstructured, into any) error {
 	return json.Unmarshal(Decoder().Repair(raw), into)
 }
 
-var cephKinds = sync.OnceValue(func() (kinds []string) {
+// CephKinds returns the kinds of the group ceph.rook.io, sorted.
+var CephKinds = sync.OnceValue(func() (kinds []string) {
 	for kind := range scheme().KnownTypes(cephv1.SchemeGroupVersion) {
 		if scheme().Recognizes(cephv1.SchemeGroupVersion.WithKind(kind + "List")) {
 			kinds = append(kinds, kind)
@@ -66,7 +67,7 @@ var cephKinds = sync.OnceValue(func() (kinds []string) {
 // whenever a spec that a backup holds from there does.
 func Generations(ctx context.Context, cache client.Reader, namespace string) (map[types.UID]int64, error) {
 	generations := map[types.UID]int64{}
-	for _, kind := range cephKinds() {
+	for _, kind := range CephKinds() {
 		if kind == "CephCOSIDriver" { // it belongs to the operator
 			continue
 		}

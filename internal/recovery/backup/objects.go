@@ -141,7 +141,7 @@ func (c *collector) addClusterObjects(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, kind := range cephKinds() {
+	for _, kind := range CephKinds() {
 		active := func(u *object) bool { return kind != "CephCluster" || u.GetName() == c.Cluster.Name }
 		if err := c.addMatching(ctx, cephv1.SchemeGroupVersion.String(), kind, c.namespace, active); err != nil {
 			return err

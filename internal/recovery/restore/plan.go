@@ -1,5 +1,8 @@
-// Package restore plans how a backup and the disks that were found become a cluster again. It is pure; package
-// recovery reads the nodes and runs the plan.
+// Package restore plans how the disks that were found become a cluster again, and how claims get their data back. It is
+// pure; package recovery reads the nodes and runs the plan.
+//
+// A restore has one of two sources. A backup has the cluster's objects. Without a backup, the user's manifests have
+// most of them, the mons' stores say what to expect (disks.go), and the volumes are found in Ceph (volumes.go, buckets.go).
 //
 // The disks say what exists: they may be newer than the backup, and their nodes may have any name. Whatever the
 // backup expects and no node has is an error until the user skips it, because that node may merely be late.
@@ -13,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -29,7 +33,8 @@ import (
 type Options struct {
 	// Nodes maps old hostname labels to new ones, where the disks do not show that.
 	Nodes map[string]string
-	// Skip lists what is lost for good: nodes by name, daemons as mon.a or osd.3, and objects by SkipName.
+	// Skip lists what is lost for good: nodes by name, daemons as mon.a or osd.3, and objects by SkipName. Without a
+	// backup, it also lists the pools, filesystems, object stores, volumes and buckets that are to get no claim.
 	Skip []string
 	// Rebuild builds a mon's store from the OSDs.
 	Rebuild bool
@@ -38,6 +43,11 @@ type Options struct {
 	// Image replaces the backup's Ceph image.
 	Image   string
 	Confirm string
+
+	// FSID and Attach apply only without a backup. FSID chooses the cluster. Attach has the claims that the user has chosen
+	// for images, subvolumes and buckets, by their names in Ceph.
+	FSID   string
+	Attach map[string]types.NamespacedName
 }
 
 // Store is a mon's store on the node with the hostname label Host, or on a PVC that was read there.
@@ -45,6 +55,8 @@ type Store struct {
 	wire.FoundStore
 	Host string
 	PVC  bool
+	// MonKey is the key of "mon." beside the store. It is read only without a backup.
+	MonKey ceph.Secret
 }
 
 // String names the store.
@@ -58,7 +70,9 @@ func (s Store) String() string {
 // Plan holds the inputs of a restore. Its methods derive the rest.
 type Plan struct {
 	Options
-	Archive *backup.Archive
+	// FromDisks means that there is no backup. Archive then has no objects, and UseCluster fills in the rest.
+	FromDisks bool
+	Archive   *backup.Archive
 	// Mons are the backup's mon endpoints.
 	Mons endpoints.List
 	// Stores and Disks are what the nodes have.
@@ -72,7 +86,7 @@ func (p *Plan) Skipped(name string) bool { return slices.Contains(p.Skip, name) 
 // CheckStopped fails if the old cluster is alive.
 func (p *Plan) CheckStopped() error {
 	for _, s := range p.Stores {
-		if s.InUse {
+		if s.InUse && (s.FSID == p.Archive.FSID || s.FSID == "") {
 			return fmt.Errorf("%s is running, so that cluster is alive: stop the old cluster's containers, for example by rebooting its nodes", s)
 		}
 	}
@@ -87,12 +101,13 @@ func (p *Plan) ChooseStore() (*Store, error) {
 		if p.Rebuild {
 			return nil, nil
 		}
-		return nil, fmt.Errorf("no store of the mons %s was found that is readable and as new as the backup: add the nodes that are missing, "+
-			"or, if all stores are lost for good, add --rebuild-mons", p.Mons.Members())
+		lacking := fmt.Sprintf("no store of the mons %s was found that is readable and as new as the backup", p.Mons.Members())
+		if p.FromDisks {
+			lacking = fmt.Sprintf("no mon store of cluster %s was found that is readable and up to date", p.Archive.FSID)
+		}
+		return nil, fmt.Errorf("%s: add the nodes that are missing, or, if all stores are lost for good, add --rebuild-mons", lacking)
 	}
-	newest := slices.MaxFunc(usable, func(a, b Store) int {
-		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Version, b.Version), cmp.Compare(b.ID, a.ID))
-	})
+	newest := slices.MaxFunc(usable, byAge)
 	if p.Rebuild {
 		return nil, fmt.Errorf("%s has a store, which loses less than a rebuild: omit --rebuild-mons, or add --skip mon.%s if it is damaged", newest, newest.ID)
 	}
@@ -116,11 +131,19 @@ func (p *Plan) ChooseStore() (*Store, error) {
 	return &newest, nil
 }
 
+// byAge orders stores, the oldest first.
+func byAge(a, b Store) int {
+	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Version, b.Version), cmp.Compare(b.ID, a.ID))
+}
+
 // isOutdated reports whether a store is older than the backup, or was left behind by a mon that was removed before the backup.
 func (p *Plan) isOutdated(s Store) bool {
 	_, removed := p.Mons.Former[s.ID]
 	return removed || int64(s.Epoch) < int64(p.Archive.OSDMap.Epoch) // an epoch has 32 bits
 }
+
+// unknownMons is more mons than a cluster is likely to have used up in failovers.
+const unknownMons = 100
 
 // MaxMonIndex returns the index of the highest mon ID that may have a store on some node. New mons need higher IDs,
 // or they would start from such an old store.
@@ -143,6 +166,11 @@ func (p *Plan) MaxMonIndex() int {
 		if i, err := endpoints.Index(id); err == nil {
 			highest = max(highest, i)
 		}
+	}
+
+	// Nothing says which mons the cluster has had, and a node with one of their stores may still come back.
+	if p.FromDisks && p.Rebuild {
+		return highest + unknownMons
 	}
 	return highest
 }
@@ -170,6 +198,9 @@ func (p *Plan) OSDs() ([]reports.Record, error) {
 		switch {
 		case p.Rebuild && len(found) > 1:
 			return nil, fmt.Errorf("%s is both on %s and on %s: detach the disk that was replaced", name, r.Node, found[1].Node)
+		case p.Rebuild && keyInMons && p.FromDisks:
+			return nil, fmt.Errorf("%s is encrypted, and only a mon's store or a backup has its key: bring a store back and omit --rebuild-mons, "+
+				"restore a backup, or give that OSD up with --skip %[1]s", name)
 		case p.Rebuild && keyInMons && !keyInBackup:
 			return nil, fmt.Errorf("the backup is too old: it lacks the dm-crypt key of %s; use a newer one, or give that OSD up with --skip %[1]s", name)
 		case len(found) == 1:

@@ -5,6 +5,7 @@ package volumes
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -55,6 +56,11 @@ func DriverOf(name string) string {
 	}
 	return ""
 }
+
+var uuidPattern = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+
+// UUIDs returns the UUIDs in a text. Every name, handle and path that Ceph CSI makes has the UUID of its volume.
+func UUIDs(text string) []string { return uuidPattern.FindAllString(text, -1) }
 
 // Find returns the sorted names of the PersistentVolumes that match, in any phase.
 func Find(ctx context.Context, live client.Reader, match func(*corev1.PersistentVolume) bool) ([]string, error) {

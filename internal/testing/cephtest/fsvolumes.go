@@ -240,7 +240,8 @@ func subvolumeCommands() map[string]*spec {
 			if f.files[p].retained {
 				return jsonReply(obj{"state": "snapshot-retained"})
 			}
-			return jsonReply(obj{"state": "complete", "bytes_quota": "infinite", "bytes_used": 0})
+			data := path.Join(p, "data") // Ceph names it by a UUID
+			return jsonReply(obj{"state": "complete", "bytes_quota": "infinite", "bytes_used": 0, "path": data, "data_pool": f.mkdirAll(data).pool})
 		}),
 		"fs subvolume metadata ls": existing(0, "group_name:str? sub_name:str", func(f *filesystem, p string, _ args) reply {
 			return jsonReply(f.files[p].metadata)

@@ -27,6 +27,7 @@ const (
 	Replacement Page = "operations/osd-replacement.md"
 	Upgrade     Page = "operations/upgrading.md"
 	Backup      Page = "operations/backup.md"
+	FromDisks   Page = "operations/restore-without-backup.md"
 )
 
 // Command returns the first command that contains a text, with old, new string pairs replaced.

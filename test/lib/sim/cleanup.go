@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"strings"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -75,6 +76,9 @@ func (w *World) cleanupJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 			d.OSD = nil
 			n++
 		}
+	}
+	if req.PVCs == nil {
+		maps.DeleteFunc(w.stores, func(store string, _ bool) bool { return strings.HasSuffix(store, "@"+node.Name) })
 	}
 	w.cleaned[node.Name] = req
 	w.mu.Unlock()

@@ -243,7 +243,7 @@ func (f *LargeWorld) syncPod(ctx context.Context, name string) error {
 		return client.IgnoreNotFound(f.end(ctx, &p))
 	}
 	if p.Spec.NodeName != "" {
-		return nil
+		return f.storeCheck(ctx, &p)
 	}
 	var exclusive []corev1.Pod
 	if p.Spec.Affinity != nil && p.Spec.Affinity.PodAntiAffinity != nil {

@@ -4,6 +4,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -109,6 +110,8 @@ type World struct {
 	writes *counting
 	// stores are the mons' stores that have been in use.
 	stores map[string]bool
+	// foreignStores has the fsids of other clusters' stores, by node and mon.
+	foreignStores map[string]map[string]string
 	// logins holds the keys that pods started with, by entity. It is nil without CheckKeys.
 	logins map[types.UID]map[string]string
 	// lostStores tracks lost mon stores.
@@ -148,7 +151,7 @@ func Stepped(t testing.TB, c client.Client, ns string, ceph *cephtest.Cluster, n
 		t: t, ns: ns, Ceph: ceph, Image: "ceph version 20.2.4 (0123456789abcdef0123456789abcdef01234567) tentacle (stable)",
 		nodes: map[string]*Node{}, pvs: map[string]*Disk{}, broken: map[string]bool{}, hold: map[string]bool{}, dirty: map[string]string{}, cleaned: map[string]task.Request{},
 		mgrsUp: map[string]bool{}, mdsUp: map[string]bool{}, done: make(chan struct{}), writes: &counting{Client: c}, ips: map[string]string{}, stores: map[string]bool{}, lostStores: newLostStores(), monPods: map[string]types.UID{},
-		daemonPods: map[string]types.UID{}, templates: map[types.UID]template{}, recreating: map[types.UID]int64{},
+		daemonPods: map[string]types.UID{}, templates: map[types.UID]template{}, recreating: map[types.UID]int64{}, foreignStores: map[string]map[string]string{},
 	}
 	w.c = w.writes
 	for _, n := range nodes {
@@ -419,7 +422,7 @@ func (w *World) step(ctx context.Context) error {
 			if err := w.schedule(ctx, p, podList.Items); err != nil {
 				return err
 			}
-		} else if err := w.networkCheck(ctx, p); err != nil {
+		} else if err := cmp.Or(w.networkCheck(ctx, p), w.storeCheck(ctx, p)); err != nil {
 			return err
 		}
 	}

@@ -42,6 +42,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/storage/earlier"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
@@ -88,9 +89,9 @@ func ownedKinds() []kit.Object {
 	}
 }
 
-// jobPods maps the pods of this controller's Jobs to their CephClusters.
+// jobPods maps this controller's pods, and those of its Jobs, to their CephClusters.
 func jobPods(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	if app := obj.GetLabels()["app"]; app != VersionJob && app != cleanup.App {
+	if app := obj.GetLabels()["app"]; app != names.VersionJob && app != cleanup.App && app != earlier.App {
 		return nil
 	}
 	return kube.ToAll(&cephv1.CephClusterList{})(ctx, cache, obj)
@@ -103,6 +104,8 @@ type Observed struct {
 	Stored  access.Cluster
 	// Traces is the evidence of an earlier cluster, which forbids bootstrapping a new one.
 	Traces identity.Evidence
+	// Stores is the search for an earlier cluster on the nodes, which lasts until the first mons are listed.
+	Stores earlier.Check
 	// OlderCluster names an older CephCluster in the same namespace, if any.
 	OlderCluster string
 	// DataDirConflict describes another CephCluster that uses the same data directory on a node,
@@ -180,7 +183,8 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	observed.Cluster.CephImage = pods.DesiredImage(cl)
 	observed.Cluster.CephVersion = ""
 	reads := []func(context.Context, *cephv1.CephCluster, *Observed) error{
-		c.findOlderCluster, c.findDataDirConflict, c.findEarlierCluster, c.readVersionJob, c.readUpgradeState, c.findStillOwned, c.findMonPVCChanges,
+		c.findOlderCluster, c.findDataDirConflict, c.findEarlierCluster, c.findEarlierStores,
+		c.readVersionJob, c.readUpgradeState, c.findStillOwned, c.findMonPVCChanges,
 	}
 	for _, read := range reads {
 		if err := read(ctx, cl, &observed); err != nil {
@@ -275,11 +279,17 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	v, ok := planVersion(cl, observed, &p)
 	p.Conditions = append(p.Conditions, releaseOld(v))
-	if !ok {
-		return p
+
+	// The version is not accepted either while the nodes object. That would start the other controllers, and would
+	// forbid going back to the release that the earlier cluster has run.
+	if w := observed.Stores.Wait(); w != nil && !observed.Stored.Bootstrapped {
+		p.Status = nil
+		p.Events = nil
+		p.Await(w)
+	} else if ok {
+		planIdentity(cl, observed, v, &p)
 	}
-	planIdentity(cl, observed, v, &p)
-	return p
+	return kit.Join(p, observed.Stores.Plan())
 }
 
 // validateSpec returns a terminal error naming the first invalid spec field.

@@ -216,7 +216,7 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 	specErr := validateSpec(cl)
 	switch {
 	case !runsDaemons(observed.Stored) || !imageChanged(cl):
-		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: VersionJob, Namespace: cl.Namespace}})
+		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: names.VersionJob, Namespace: cl.Namespace}})
 	case specErr != nil:
 		refuse(kit.ReasonInvalidSpec, specErr.Error())
 	case parseErr != nil:

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -21,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/storage/earlier"
 )
 
 // generateIdentity generates the identity for a new cluster. This is not an effect: the identity
@@ -76,6 +78,18 @@ func (c *Controller) findEarlierCluster(ctx context.Context, cl *cephv1.CephClus
 		observed.Traces.Ran = fmt.Sprintf("%d Deployments of OSDs", len(osds.Items))
 	}
 	return nil
+}
+
+// findEarlierStores reads the check of the nodes while a new cluster has no mons.
+func (c *Controller) findEarlierStores(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
+	noIdentity, _ := observed.Traces.CanBootstrap()
+	noMons := observed.Stored.BootstrappedFor == cl.UID && len(observed.Stored.List.Mons) == 0 && access.NeverRan(cl)
+	if noIdentity || noMons {
+		observed.Stores, err = earlier.Observe(ctx, c.Cache, cl, observed.Cluster)
+	} else {
+		observed.Stores, err = earlier.Finished(ctx, c.Cache, cl)
+	}
+	return err
 }
 
 // planIdentity creates the identity once and applies the keyring Secrets derived from it.
@@ -149,6 +163,11 @@ func planBootstrap(cl *cephv1.CephCluster, observed Observed, v release.Version,
 		Reason:  "ClusterBootstrapped",
 		Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.NewIdentity.FSID, v),
 	})
+	if nodes := observed.Stores.Unchecked(); len(nodes) > 0 {
+		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "NodesNotChecked", Message: fmt.Sprintf(
+			"these nodes could not be checked for an earlier cluster: %s; if they hold one, see %soperations/restore-without-backup.md",
+			kit.Few(nodes), names.DocsURL)})
+	}
 }
 
 // annotateIdentity adds annotations to the identity Secret among sources. The Secret is patched, never applied,

@@ -22,16 +22,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// VersionJob is the name and app label of the Job that detects an image's Ceph version.
-const VersionJob = "rook-ceph-detect-version"
-
 // versionRetry is how long a version Job without a usable result is kept.
 const versionRetry = 30 * time.Second
 
 // detectVersion runs the version Job for the desired image.
 func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	image := pods.DesiredImage(cl)
-	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + VersionJob}
+	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + names.VersionJob}
 	next := observed.JobStatus.Plan(NewVersionJob(cl, observed.Cluster), observed.Now)
 	p.Create = append(p.Create, next.Create...)
 	p.Delete = append(p.Delete, next.Delete...)
@@ -61,7 +58,7 @@ func NewVersionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 		Volumes: []corev1.Volume{{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 	}
 	podspec.Place(&pod, u.Placement)
-	job := podspec.Job(c, VersionJob, map[string]string{"app": VersionJob, names.ClusterLabel: c.Namespace}, pod, u, 3, 15*time.Minute)
+	job := podspec.Job(c, names.VersionJob, map[string]string{"app": names.VersionJob, names.ClusterLabel: c.Namespace}, pod, u, 3, 15*time.Minute)
 	job.Annotations[names.ImageAnnotation] = c.CephImage
 	return job
 }
@@ -73,14 +70,15 @@ func (c *Controller) readVersionJob(ctx context.Context, cl *cephv1.CephCluster,
 	if imageChanged(cl) {
 		from = kube.CacheFirst(c.Cache, c.Live) // Rook may have left a Job of this name
 	}
-	found, err := kube.Get(ctx, from, types.NamespacedName{Namespace: cl.Namespace, Name: VersionJob}, &job)
+	found, err := kube.Get(ctx, from, types.NamespacedName{Namespace: cl.Namespace, Name: names.VersionJob}, &job)
 	if err != nil {
 		return fmt.Errorf("reading the version Job: %w", err)
 	}
 	if !found {
 		return nil
 	}
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": VersionJob}, kube.WithEndedPods{})
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{},
+		client.InNamespace(cl.Namespace), client.MatchingLabels{"app": names.VersionJob}, kube.WithEndedPods{})
 	if err != nil {
 		return fmt.Errorf("listing the version Job's pods: %w", err)
 	}
@@ -89,7 +87,7 @@ func (c *Controller) readVersionJob(ctx context.Context, cl *cephv1.CephCluster,
 		OtherRequest:  job.Annotations[names.ImageAnnotation] != pods.DesiredImage(cl),
 		OtherSettings: podspec.SettingsChanged(&job, NewVersionJob(cl, observed.Cluster)),
 	}
-	run := jobs.Evaluate(VersionJob, &job, list.Items, observed.Now, policy)
+	run := jobs.Evaluate(names.VersionJob, &job, list.Items, observed.Now, policy)
 	if policy.OtherRequest {
 		run = jobs.Status{State: run.State, Delete: run.Delete} // the rest is about another image
 	}

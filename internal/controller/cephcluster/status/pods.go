@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/storage/earlier"
 )
 
 const (
@@ -70,6 +71,8 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		switch why := diagnose.Pod(p); {
 		case p.Status.Phase == corev1.PodFailed:
 			continue // it has been replaced, or is reported with its Job
+		case p.Labels["app"] == earlier.App && p.Status.Phase == corev1.PodRunning:
+			continue // it fails while it finds a store, which the lifecycle controller explains
 		case why != "":
 			found.Insert(why)
 		case withoutSandbox(p):

@@ -230,6 +230,10 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if !pods.Bootstrapped(cl) {
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
+	// With the Secrets and the connection, the drivers would give each pending PVC an empty volume.
+	if w := access.RestoringVolumes(cl); w != nil {
+		return kit.Plan{Wait: w}
+	}
 	p := kit.Plan{Next: resyncInterval}
 	for i := range observed.Secrets {
 		p.IfUnchanged = append(p.IfUnchanged, &observed.Secrets[i])

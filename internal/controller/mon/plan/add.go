@@ -19,9 +19,13 @@ func bootstrap(s State) Action {
 			withGuide("the-secret-or-configmap-was-deleted")
 	}
 
+	if s.EarlierStores != nil {
+		return *s.EarlierStores
+	}
+
 	ids := make([]string, s.Spec.Count)
 	for i := range ids {
-		ids[i] = endpoints.ID(i)
+		ids[i] = endpoints.ID(s.FirstID + i)
 		if s.isExternal(ids[i]) {
 			return blocked("InvalidSpec", "spec.mon.externalMonIDs: %s is the name of one of the operator's own mons; use a name such as ext-1", ids[i])
 		}

@@ -143,6 +143,10 @@ type State struct {
 	External []string
 	// Ran describes other evidence that the cluster has had mons, or is "".
 	Ran string
+	// EarlierStores is the wait for the search for an earlier cluster's stores, or nil. FirstID is the index of the first
+	// initial mon, which is above those of such stores. Both matter only while no mon is listed.
+	EarlierStores *Action
+	FirstID       int
 	// Inherited means that the identity is an earlier CephCluster's, and that its mons have never answered this one.
 	Inherited bool
 	// Restarting means that a mon's restart is under way, and TemplateFailed that the first mon with the new pod template

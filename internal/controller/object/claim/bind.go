@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
+	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
 
@@ -259,7 +260,7 @@ func (s state) handOver() (p kit.Plan) {
 		p.Do = append(p.Do, rgwuser.Remove(s.User))
 	}
 	p.Do = append(p.Do, edit(s.ob, func(ob *objectBucket) {
-		ob.Spec.AdditionalState[objectstore.StateUser] = next
+		ob.Spec.AdditionalState[bucketnames.StateUser] = next
 		ob.Spec.AdditionalState[stateOwner] = next
 	})...)
 	return p

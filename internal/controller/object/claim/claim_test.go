@@ -141,6 +141,17 @@ func TestLifecycle(t *testing.T) {
 	)
 }
 
+func TestNoBucketIsCreatedDuringARestore(t *testing.T) {
+	obc := newClaim("app", "delete", "photos")
+	restoring := func(value string) kittest.Act {
+		return change(childtest.Cluster(), `{metadata: {annotations: {`+names.RestoringVolumesAnnotation+`: `+value+`}}}`)
+	}
+	fixture(t).Play(t,
+		restoring(`"true"`), create(obc), expect(obc, "Ready", access.ReasonRestoring), gone(recordOf(obc)), call("", getPhotos, "NoSuchBucket"),
+		restoring("null"), bound(obc),
+	)
+}
+
 func TestOnlyPolicyIsStoredAsWritten(t *testing.T) {
 	written := strings.ReplaceAll(allow("s3:GetObject", "first"), ",", ",\n  ") + "\n"
 	withID := strings.Replace(written, "{", `{"Id": "edited", `, 1)

@@ -35,6 +35,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 )
 
 // Reasons of waits, in addition to those of packages objectstore and child.
@@ -172,7 +173,7 @@ func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucke
 	}
 	key := client.ObjectKeyFromObject(obc)
 	class := obc.Spec.StorageClassName
-	for _, name := range objectstore.BucketNames(key) {
+	for _, name := range bucketnames.ObjectBuckets(key) {
 		ob, err := kube.Lookup[objectBucket](ctx, from, kit.Key{Name: name})
 		if err != nil {
 			return s, err
@@ -215,7 +216,7 @@ func (s *source) preferRecordedStore() {
 	if recordsStore && b.Store.Namespace != "" {
 		s.storeKey = b.Store
 	}
-	writtenByRook := s.stored.Spec.AdditionalState[objectstore.StateAccess] == ""
+	writtenByRook := s.stored.Spec.AdditionalState[bucketnames.StateAccess] == ""
 	e := s.stored.Spec.Endpoint
 	if !writtenByRook {
 		s.address = b.Endpoint

@@ -91,7 +91,7 @@ func TestCostOfATenant(t *testing.T) {
 	// A user's reconciles and actions each list the namespace's one CephCluster.
 	check("a new user", costOf(t, f, objectuser.Define, ann), cost{2, 2, 3, 6, getUser + ", PUT /admin/user, " + getUser})
 	check("the poll of a user", costOf(t, f, objectuser.Define, ann), cost{1, 1, 0, 2, getUser})
-	check("a new claim", costOf(t, f, claims, obc), cost{3, 10, 6, 5, getBoth + ", PUT /admin/user, " + getUser + ", PUT /photos, " + getBoth + ", " + getBoth})
+	check("a new claim", costOf(t, f, claims, obc), cost{3, 10, 6, 6, getBoth + ", PUT /admin/user, " + getUser + ", PUT /photos, " + getBoth + ", " + getBoth})
 	check("the poll of a claim", costOf(t, f, claims, obc), cost{1, 2, 0, 1, getBoth})
 
 	costOf(t, f, objectuser.Define, bob)

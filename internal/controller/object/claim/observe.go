@@ -21,6 +21,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
@@ -28,10 +29,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
+	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
 
-// Keys of an ObjectBucket's spec.additionalState, in addition to those of package objectstore.
+// Keys of an ObjectBucket's spec.additionalState, in addition to those of package bucketnames.
 const (
 	// stateOwner is Rook's. It is set if the user was not generated for the claim.
 	stateOwner = "bucketOwner"
@@ -90,7 +92,7 @@ func (s state) userIsGenerated() bool {
 }
 
 func generatedUser(obc *bucketClaim) string {
-	return fmt.Sprintf("obc-%s-%s-%s", obc.Namespace, obc.Name, obc.UID)
+	return bucketnames.User(client.ObjectKeyFromObject(obc), obc.UID)
 }
 
 // successorID returns the user that the spec asks for. As with Rook, removing bucketOwner changes no owner.
@@ -180,10 +182,10 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 		}
 	}
 	s.ob.Spec.ClaimRef.UID = obc.UID
-	s.ob.Spec.AdditionalState[objectstore.StateStoreNamespace] = s.storeKey.Namespace
-	s.ob.Spec.AdditionalState[objectstore.StateStoreName] = s.storeKey.Name
+	s.ob.Spec.AdditionalState[bucketnames.StateStoreNamespace] = s.storeKey.Namespace
+	s.ob.Spec.AdditionalState[bucketnames.StateStoreName] = s.storeKey.Name
 	if s.address != "" {
-		s.ob.Spec.AdditionalState[objectstore.StateEndpoint] = s.address
+		s.ob.Spec.AdditionalState[bucketnames.StateEndpoint] = s.address
 	}
 	s.Binding = objectstore.BindingOf(s.ob)
 	return nil
@@ -195,7 +197,7 @@ var bucketName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{2,254}$`)
 
 func (s state) newObjectBucket() (*objectBucket, error) {
 	obc := s.claim
-	how := objectstore.AccessOwner
+	how := bucketnames.AccessOwner
 	name := obc.Spec.BucketName
 	field := "spec.bucketName"
 	existing := s.class.Parameters["bucketName"]
@@ -203,7 +205,7 @@ func (s state) newObjectBucket() (*objectBucket, error) {
 	case existing != "":
 		name = existing
 		field = "spec.storageClassName"
-		how = objectstore.AccessGrant
+		how = bucketnames.AccessGrant
 	case name == "" && obc.Spec.GenerateBucketName == "":
 		return nil, kit.Terminal(field, "set it or spec.generateBucketName")
 	case name == "":
@@ -223,13 +225,23 @@ func (s state) newObjectBucket() (*objectBucket, error) {
 			StorageClassName: s.class.Name, ReclaimPolicy: new(ptr.Deref(s.class.ReclaimPolicy, corev1.PersistentVolumeReclaimDelete)),
 			ClaimRef:        &corev1.ObjectReference{APIVersion: claimKind().GroupVersion().String(), Kind: claimKind().Kind, Namespace: obc.Namespace, Name: obc.Name},
 			Endpoint:        &bucketv1alpha1.Endpoint{BucketName: name},
-			AdditionalState: map[string]string{objectstore.StateUser: generatedUser(obc), objectstore.StateAccess: how},
+			AdditionalState: map[string]string{bucketnames.StateUser: generatedUser(obc), bucketnames.StateAccess: how},
 		},
 	}, nil
 }
 
 // observeGateway reads the claim's user, bucket and settings from RGW. It needs s.ob.
 func (c *controller) observeGateway(ctx context.Context, s *state) error {
+	if s.stored == nil {
+		cl, err := access.Active(ctx, c.reader.Cache, s.Store.Namespace)
+		if err != nil {
+			return err
+		}
+		if w := access.RestoringVolumes(cl); w != nil {
+			return kit.Waiting(*w)
+		}
+	}
+
 	store, endpoint, err := c.stores.OpenAt(ctx, s.Store, s.Endpoint)
 	if s.deleting() && objectstore.NotFound(err) {
 		return nil
@@ -244,7 +256,7 @@ func (c *controller) observeGateway(ctx context.Context, s *state) error {
 	if s.bucket, err = store.Bucket(ctx, s.Bucket); err != nil {
 		return err
 	}
-	writtenByRook := s.ob.Spec.AdditionalState[objectstore.StateAccess] == ""
+	writtenByRook := s.ob.Spec.AdditionalState[bucketnames.StateAccess] == ""
 	if writtenByRook {
 		if err := s.adoptFromRook(ctx, store); err != nil {
 			return err
@@ -310,9 +322,9 @@ func (s *state) adoptFromRook(ctx context.Context, store *objectstore.Store) err
 		}
 	}
 	record := s.ob.Spec.AdditionalState
-	record[objectstore.StateAccess] = objectstore.AccessOwner
+	record[bucketnames.StateAccess] = bucketnames.AccessOwner
 	if s.Granted {
-		record[objectstore.StateAccess] = objectstore.AccessGrant
+		record[bucketnames.StateAccess] = bucketnames.AccessGrant
 	} else if !s.userIsGenerated() && s.bucketOwnedBy(s.user) {
 		record[stateMarker] = s.bucket.Marker
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
+	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 )
 
 // ownedByPredecessor reports whether the bucket's owner may have been generated for an earlier claim of this name.
@@ -60,7 +61,7 @@ func (c *controller) observeRetained(ctx context.Context, s *state, store *objec
 		return nil
 	}
 	s.User = s.bucket.Owner
-	s.ob.Spec.AdditionalState[objectstore.StateUser] = s.User
+	s.ob.Spec.AdditionalState[bucketnames.StateUser] = s.User
 	s.user, err = store.User(ctx, s.User)
 	return err
 }

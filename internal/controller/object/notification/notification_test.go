@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
+	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
@@ -108,7 +109,7 @@ func bound(name, store, access string) kittest.Act {
 		err := errors.Join(userErr, bucketErr, f.Client.Create(ctx, c))
 		ob := &bucketv1alpha1.ObjectBucket{ObjectMeta: metav1.ObjectMeta{Name: "obc-team-" + name}, Spec: bucketv1alpha1.ObjectBucketSpec{
 			ClaimRef: &corev1.ObjectReference{UID: c.UID}, Endpoint: &bucketv1alpha1.Endpoint{BucketName: name},
-			AdditionalState: map[string]string{objectstore.StateStoreName: store, objectstore.StateStoreNamespace: childtest.Namespace, objectstore.StateAccess: access, objectstore.StateUser: name},
+			AdditionalState: map[string]string{bucketnames.StateStoreName: store, bucketnames.StateStoreNamespace: childtest.Namespace, bucketnames.StateAccess: access, bucketnames.StateUser: name},
 		}}
 		err = errors.Join(err, f.Client.Create(ctx, ob))
 		ob.Status.Phase = bucketv1alpha1.ObjectBucketBound
@@ -117,7 +118,7 @@ func bound(name, store, access string) kittest.Act {
 }
 
 func owned(name string) kittest.Act {
-	return bound(name, objectstoretest.StoreName, objectstore.AccessOwner)
+	return bound(name, objectstoretest.StoreName, bucketnames.AccessOwner)
 }
 
 func bucketHas(name string, words ...string) kittest.Act {
@@ -325,7 +326,7 @@ func TestBadNotification(t *testing.T) {
 		childtest.Create(n), childtest.Expect(n, "Ready", kit.ReasonInvalidSpec, "keyFilters[0].value"),
 		edit(`topic: t, filter: {tagFilters: [{name: a, value: b}, {name: a, value: c}]}`), childtest.Expect(n, "Ready", kit.ReasonInvalidSpec, "tagFilters[1].name"),
 		briefly(edit(`topic: t, events: ["s3:ObjectRestore:*"]`)), childtest.Expect(n, "Ready", kit.ReasonInvalidSpec, "spec.events", since19(f, "Unknown Event")), bucketHas("photos", "!images"),
-		edit(`topic: t`), bound("granted", objectstoretest.StoreName, objectstore.AccessGrant), label("granted", n.Name), bound("far", "other", objectstore.AccessOwner), label("far", n.Name),
+		edit(`topic: t`), bound("granted", objectstoretest.StoreName, bucketnames.AccessGrant), label("granted", n.Name), bound("far", "other", bucketnames.AccessOwner), label("far", n.Name),
 		owned("typo"), label("typo", "true"), childtest.Create(claim("pending")), label("pending", n.Name),
 		childtest.Expect(n, "Ready", ReasonNoClaim, "granted does not own", "far is in another", "typo needs the label", "pending is not bound"),
 		bucketHas("photos", "images"), bucketHas("granted", "!images"), childtest.Delete(n), childtest.Delete(topic), childtest.Gone(topic))

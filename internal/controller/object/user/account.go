@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
+	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 )
 
 const forceHint = "delete them, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy the account with its data"
@@ -106,7 +107,7 @@ func (c accounts) Observe(ctx context.Context, a *cephv1.CephObjectStoreAccount,
 	}
 	switch {
 	case deleting && child.Forced(a) && !s.store.Spec.IsExternal():
-		s.purgeSite, err = c.siteOf(ctx, s.store)
+		s.purgeSite, err = bucketnames.SiteOf(ctx, c.reader.Live, s.store)
 	case deleting && s.User != nil:
 		s.buckets, err = store.Admin.ListUsersBuckets(ctx, s.User.ID)
 	case !deleting && (s.account == nil || s.account.Name != a.EffectiveName()):
@@ -118,7 +119,7 @@ func (c accounts) Observe(ctx context.Context, a *cephv1.CephObjectStoreAccount,
 		return s, err
 	}
 	if !deleting && managesQuotas(a) && !s.store.Spec.IsExternal() {
-		s.quotaSite, err = c.siteOf(ctx, s.store)
+		s.quotaSite, err = bucketnames.SiteOf(ctx, c.reader.Live, s.store)
 	}
 	return s, err
 }
@@ -147,19 +148,6 @@ func readAccount(ctx context.Context, store *objectstore.Store, a *cephv1.CephOb
 // limits are left alone: under Rook they could only be set by hand.
 func managesQuotas(a *cephv1.CephObjectStoreAccount) bool {
 	return a.Spec.Quotas != nil || (a.Status != nil && a.Status.QuotasManaged)
-}
-
-func (c accounts) siteOf(ctx context.Context, store *cephv1.CephObjectStore) (*rgw.Site, error) {
-	if !store.Spec.IsMultisite() {
-		return &rgw.Site{Realm: store.Name, Group: store.Name, Zone: store.Name}, nil
-	}
-	var zone cephv1.CephObjectZone
-	var group cephv1.CephObjectZoneGroup
-	if err := c.reader.Live.Get(ctx, kit.Key{Namespace: store.Namespace, Name: store.Spec.Zone.Name}, &zone); err != nil {
-		return nil, err
-	}
-	err := c.reader.Live.Get(ctx, kit.Key{Namespace: store.Namespace, Name: zone.Spec.ZoneGroup}, &group)
-	return &rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: zone.Name}, err
 }
 
 // Plan implements child.Controller.

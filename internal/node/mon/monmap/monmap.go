@@ -79,7 +79,7 @@ func (e StoreForeign) Error() string {
 		whose = "a mon of the cluster with fsid " + e.FSID
 	}
 	is := "is new"
-	advice := "If that cluster is no longer needed, delete the directory; otherwise choose another dataDirHostPath"
+	advice := "To get that cluster and its data back, run kubectl castellan restore. Only if it is no longer needed, delete the directory"
 	if e.Joined {
 		is = "has been in the quorum of this cluster"
 		advice = "Restore the mon's own store, and do not delete the other one while its cluster is needed"
@@ -129,15 +129,22 @@ type Mon struct {
 // InitialMons parses mon_initial_members and mon_host, which must list the same mons in the same
 // order. It returns nil if they do not, if id is not listed, or if the names are not the bootstrap
 // sequence a, b, c, ... Later mons get the monmap from the running ones.
-func InitialMons(id, members, hosts string) []Mon {
+//
+// Beside the stores of an earlier cluster, that sequence begins with a later letter. It then counts only while no mon
+// has joined, because failovers lead to such sequences too.
+func InitialMons(id, members, hosts string, joined []string) []Mon {
 	names := monhost.Split(members)
 	addrs := monhost.Split(hosts)
 	if len(names) != len(addrs) || !slices.Contains(names, id) {
 		return nil
 	}
+	first := 0
+	if joined != nil && len(joined) == 0 {
+		first, _ = endpoints.Index(names[0]) // an invalid name is refused below
+	}
 	var mons []Mon
 	for i, name := range names {
-		if name != endpoints.ID(i) || !monhost.Vector(addrs[i]) {
+		if name != endpoints.ID(first+i) || !monhost.Vector(addrs[i]) {
 			return nil
 		}
 		mons = append(mons, Mon{Name: name, Addrs: addrs[i]})

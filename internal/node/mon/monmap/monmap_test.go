@@ -47,10 +47,21 @@ func TestInitialMons(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			members, hosts := list(t, tc.mons)
-			if diff := cmp.Diff(tc.want, InitialMons(tc.id, members, hosts)); diff != "" {
+			if diff := cmp.Diff(tc.want, InitialMons(tc.id, members, hosts, nil)); diff != "" {
 				t.Errorf("of %s at %s (-want +got):\n%s", members, hosts, diff)
 			}
 		})
+	}
+}
+
+// Mons that start from a monmap of their own could form a second cluster once any mon has joined.
+func TestInitialMonsBesideAnEarlierCluster(t *testing.T) {
+	members, hosts := list(t, map[string]string{"d": "10.0.0.1:6789", "e": "10.0.0.2:6789", "f": "10.0.0.3:6789"})
+	if got := InitialMons("e", members, hosts, []string{}); len(got) != 3 {
+		t.Errorf("before any mon has joined: got %v, want three mons", got)
+	}
+	if got := InitialMons("e", members, hosts, []string{"d"}); got != nil {
+		t.Errorf("after a mon has joined: got %v, want none", got)
 	}
 }
 
@@ -59,7 +70,7 @@ func TestNoMonmapForMismatchedLists(t *testing.T) {
 		{"", ""}, {"a", ""}, {"a,b", "[v2:10.0.0.1:3300]"}, {"a", "[v2:10.0.0.1:3300],[v2:10.0.0.2:3300]"},
 		{"a", "10.0.0.1"}, {"a", "10.0.0.1:6789"}, {"a", "[v2:10.0.0.1:3300"}, {"a", "mon.example.com"},
 	} {
-		if got := InitialMons("a", tc[0], tc[1]); got != nil {
+		if got := InitialMons("a", tc[0], tc[1], nil); got != nil {
 			t.Errorf("%q at %q: %v", tc[0], tc[1], got)
 		}
 	}
@@ -97,7 +108,7 @@ func TestLast(t *testing.T) {
 		{"alone", "a", map[string]string{"a": "10.0.0.1:3300"}, nil, false},
 	} {
 		members, hosts := list(t, tc.mons)
-		others, last := Last(tc.id, InitialMons(tc.id, members, hosts))
+		others, last := Last(tc.id, InitialMons(tc.id, members, hosts, nil))
 		if diff := cmp.Diff(tc.others, others, cmpopts.EquateComparable(netip.AddrPort{})); diff != "" || last != tc.last {
 			t.Errorf("%s: last %v, others (-want +got):\n%s", tc.name, last, diff)
 		}

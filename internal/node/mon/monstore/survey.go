@@ -3,16 +3,19 @@ package monstore
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -20,22 +23,24 @@ import (
 
 // Survey describes the stores in a dataDirHostPath, which may be read-only.
 func Survey(ctx context.Context, runner run.Runner, root string) (stores []wire.FoundStore, _ error) {
-	entries, err := os.ReadDir(root)
-	for _, e := range entries {
-		id, isMon := strings.CutPrefix(e.Name(), "mon-")
-		db := filepath.Join(root, e.Name(), "data", storeDB)
-		if !isMon || !e.IsDir() || absent(db) {
-			continue
-		}
+	ids, err := storeIDs(root)
+	for _, id := range ids {
+		db := filepath.Join(dataDir(root, id), storeDB)
 		s := wire.FoundStore{ID: id, InUse: inUse(db)}
-		if !s.InUse {
-			if err := describeStore(ctx, runner, db, &s); err != nil {
-				s = wire.FoundStore{ID: id, Problem: err.Error()}
-			}
+		if s.InUse {
+			s.FSID = searchFSID(db)
+		} else if err := describeStore(ctx, runner, db, &s); err != nil {
+			s = wire.FoundStore{ID: id, Problem: err.Error()}
 		}
 		stores = append(stores, s)
 	}
 	return stores, err
+}
+
+// MonKey returns the key of "mon." beside a mon's store in a dataDirHostPath, or "" if it cannot be read. It is a secret.
+func MonKey(root, id string) string {
+	keyring, _ := os.ReadFile(filepath.Join(dataDir(root, id), "keyring")) //nolint:gosec // in a mon's directory
+	return cephconf.Keys(string(keyring))["mon."]
 }
 
 // inUse reports whether a process of this machine holds RocksDB's lock.
@@ -78,11 +83,37 @@ func describeStore(ctx context.Context, runner run.Runner, db string, s *wire.Fo
 	s.FSID = monmap.FSID(string(out))
 	for _, entry := range parseMonmapEntries(string(out)) {
 		s.Members = append(s.Members, entry.name)
+		if entry.name == s.ID {
+			s.Address = entry.address()
+		}
 	}
 	if match := regexp.MustCompile(`(?m)^min_mon_release (\d+)`).FindSubmatch(out); match != nil {
 		s.Release, _ = strconv.Atoi(string(match[1])) // digits
 	}
-	return nil
+	s.OSDs, err = bootedOSDs(ctx, runner, copied, s.Epoch, file)
+	return err
+}
+
+// bootedOSDs returns the OSDs that may hold data according to an OSD map. It overwrites file.
+func bootedOSDs(ctx context.Context, runner run.Runner, db string, epoch uint64, file string) (ids []int, _ error) {
+	if _, err := runner.Run(ctx, "ceph-kvstore-tool", "rocksdb", db, "get", "osdmap", fmt.Sprint("full_", epoch), "out", file); err != nil {
+		return nil, err
+	}
+	out, err := runner.Run(ctx, "osdmaptool", file, "--dump", "json")
+	if err != nil {
+		return nil, err
+	}
+
+	var m osd.Map
+	if err := json.Unmarshal(ceph.StandardJSON(out), &m); err != nil {
+		return nil, fmt.Errorf("decoding its OSD map: %w", err)
+	}
+	for _, o := range m.OSDs {
+		if o.UpFrom > 0 && !o.Destroyed() {
+			ids = append(ids, o.ID)
+		}
+	}
+	return ids, nil
 }
 
 // monmapEntry is one mon in the output of monmaptool --print.
@@ -90,6 +121,15 @@ type monmapEntry struct {
 	name string
 	// line has the mon's rank, addresses and name.
 	line string
+}
+
+// address returns the last address of the mon, which is that of msgr1 if it has one.
+func (e monmapEntry) address() string {
+	all := regexp.MustCompile(`v[12]:([^/]+)/`).FindAllStringSubmatch(e.line, -1)
+	if len(all) == 0 {
+		return ""
+	}
+	return all[len(all)-1][1]
 }
 
 // parseMonmapEntries returns the mons in the output of monmaptool --print.

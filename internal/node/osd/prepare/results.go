@@ -80,6 +80,20 @@ func Results(found []device.Found, devices []device.Device, fsid string) (osds [
 	return osds, skipped
 }
 
+// Survey returns the OSDs of one cluster, or for wire.AllClusters those of every cluster.
+func Survey(found []device.Found, devices []device.Device, fsid string) (all []wire.OSD) {
+	var clusters []string
+	for _, part := range found {
+		selected := part.FSID == fsid || (fsid == wire.AllClusters && part.FSID != "")
+		if selected && !slices.Contains(clusters, part.FSID) {
+			clusters = append(clusters, part.FSID)
+			osds, _ := Results(found, devices, part.FSID)
+			all = append(all, osds...)
+		}
+	}
+	return all
+}
+
 func ptr(p wire.Part) *wire.Part { return &p }
 
 func rolesOf(p map[device.Role]device.Found) string {

@@ -3,6 +3,7 @@ package contract
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"strings"
 	"syscall"
 	"testing"
@@ -108,8 +109,8 @@ func (s *suite) groups(t *testing.T) {
 	expect("7:8 40750 contractfs-extra 1000000000")
 	s.apply(t, 0, g.SetQuota(0), g.Create())
 	expect("0:0 40755 contractfs-extra 0")
-	if path, err := fs.FindLayout(t.Context(), ceph.FilesystemsOf(s.c), mdsFS, "contractfs-extra"); err != nil || path != "/volumes/settings" {
-		t.Errorf("layout: %q, %v", path, err)
+	if dir, err := fs.FindLayout(t.Context(), ceph.FilesystemsOf(s.c), mdsFS, "contractfs-extra"); err != nil || dir != "/volumes/settings" {
+		t.Errorf("layout: %q, %v", dir, err)
 	}
 	s.apply(t, 0, g.Remove(), g.Remove())
 	if info, err := g.Info(t.Context(), s.c); info != nil || err != nil {
@@ -151,9 +152,11 @@ func (s *suite) retained(t *testing.T, g fs.Group) {
 	prints(t, "["+g.Name+"]")(fs.Groups(t.Context(), s.c, g.FS))
 	s.mgrOK(t, ceph.Cmd("fs subvolume create", at...))
 	s.mgrOK(t, ceph.Cmd("fs subvolume snapshot create", append(at, "snap_name", "s")...))
-	prints(t, "{complete 0 0}")(g.Subvolume(t.Context(), s.c, "r"))
+	info, infoErr := g.Subvolume(t.Context(), s.c, "r")
+	info.Path = path.Dir(info.Path)
+	prints(t, "{complete 0 0 /volumes/g/r contractfs-data}")(info, infoErr)
 	s.apply(t, 0, remove, remove)
-	prints(t, "{snapshot-retained 0 0}")(g.Subvolume(t.Context(), s.c, "r"))
+	prints(t, "{snapshot-retained 0 0  }")(g.Subvolume(t.Context(), s.c, "r"))
 	prints(t, "[r]")(g.Subvolumes(t.Context(), s.c))
 	prints(t, "[s]")(g.Snapshots(t.Context(), s.c, "r"))
 	s.apply(t, 0, g.RemoveSnapshot("r", "s"))

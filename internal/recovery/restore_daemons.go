@@ -40,7 +40,7 @@ import (
 )
 
 // deleteDaemons removes the Deployments of an earlier run.
-func (r *fromBackup) deleteDaemons(ctx context.Context) error {
+func (r *restoreRun) deleteDaemons(ctx context.Context) error {
 	earlier, err := r.daemons(ctx, monspec.App, osdspec.App)
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (r *fromBackup) deleteDaemons(ctx context.Context) error {
 
 // createDaemons creates the stopped Deployments of one mon and the OSDs. They are built from the disks and not saved in the
 // backup, where they would be outdated, and could ask for an OSD's removal. store is nil for a rebuild.
-func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, osds []reports.Record) error {
+func (r *restoreRun) createDaemons(ctx context.Context, store *restore.Store, osds []reports.Record) error {
 	var config corev1.ConfigMap
 	id, _, err := r.readIdentity(ctx)
 	if err != nil {
@@ -67,7 +67,7 @@ func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, os
 		return err
 	}
 	set, _ := settings.Parse(config.Data) // the operator reports problems
-	accepted := ptr.Deref(r.object.Status.CephVersion, cephv1.ClusterVersion{})
+	accepted := cmp.Or(r.Version, ptr.Deref(r.object.Status.CephVersion, cephv1.ClusterVersion{}))
 	c := pods.Cluster(r.object, r.operator, set, id.FSID, accepted.Version)
 	c.CephImage = cmp.Or(r.plan.Image, accepted.Image, c.CephImage)
 	m, err := r.placeMon(ctx, c, store)
@@ -76,6 +76,9 @@ func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, os
 	}
 	r.Mon = m.ID
 	r.Rebuild = store == nil
+	if store != nil {
+		r.Epoch = int(uint32(store.Epoch)) // an epoch has 32 bits
+	}
 	list := endpoints.List{
 		Joined: []string{m.ID}, Former: map[string]endpoints.Place{}, MaxID: r.plan.MaxMonIndex(), CephVersion: r.plan.Mons.CephVersion,
 	}
@@ -91,10 +94,7 @@ func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, os
 	if err != nil {
 		return err
 	}
-	if err := cli.Edit(ctx, r.Client, &corev1.ConfigMap{ObjectMeta: r.meta(endpoints.ConfigMap)}, func(live *corev1.ConfigMap) error {
-		live.Data = cm.Data
-		return nil
-	}); err != nil {
+	if err := r.saveConfigMap(ctx, endpoints.ConfigMap, cm.Data); err != nil {
 		return err
 	}
 	override := &corev1.ConfigMap{ObjectMeta: r.meta(podspec.ConfigOverride), Data: map[string]string{"config": ""}}
@@ -122,7 +122,7 @@ func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, os
 	})
 }
 
-func (r *fromBackup) monUser() podspec.User {
+func (r *restoreRun) monUser() podspec.User {
 	u := podspec.UserOf(&r.saved.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	if r.object != nil { // it has the nodes' new names
 		u = podspec.UserOf(&r.object.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
@@ -132,7 +132,7 @@ func (r *fromBackup) monUser() podspec.User {
 }
 
 // monHost returns the node for a rebuilt mon: one that had a mon, or else any that may run it.
-func (r *fromBackup) monHost() (string, error) {
+func (r *restoreRun) monHost() (string, error) {
 	var candidates []string
 	hosts := r.plan.RenamedHosts()
 	tolerations := r.monUser().Placement.Tolerations
@@ -154,7 +154,7 @@ func (r *fromBackup) monHost() (string, error) {
 }
 
 // placeMon settles the ID, node and address of the mon to start with.
-func (r *fromBackup) placeMon(ctx context.Context, c podspec.Cluster, store *restore.Store) (m monspec.Mon, err error) {
+func (r *restoreRun) placeMon(ctx context.Context, c podspec.Cluster, store *restore.Store) (m monspec.Mon, err error) {
 	spec := &r.object.Spec
 	if store == nil {
 		store = &restore.Store{}
@@ -199,7 +199,7 @@ func (r *fromBackup) placeMon(ctx context.Context, c podspec.Cluster, store *res
 }
 
 // createService gives a mon its old address if that is in range and free, and else any.
-func (r *fromBackup) createService(ctx context.Context, c podspec.Cluster, id string, old netip.AddrPort) (netip.Addr, error) {
+func (r *restoreRun) createService(ctx context.Context, c podspec.Cluster, id string, old netip.AddrPort) (netip.Addr, error) {
 	var families []corev1.IPFamily
 	if c.IPv6 {
 		families = []corev1.IPFamily{corev1.IPv6Protocol}
@@ -224,7 +224,7 @@ func (r *fromBackup) createService(ctx context.Context, c podspec.Cluster, id st
 	return netip.ParseAddr(s.Spec.ClusterIP)
 }
 
-func (r *fromBackup) osdDeployment(c podspec.Cluster, found reports.Record) *appsv1.Deployment {
+func (r *restoreRun) osdDeployment(c podspec.Cluster, found reports.Record) *appsv1.Deployment {
 	spec := &r.object.Spec
 	var nodes []corev1.Node
 	if node := r.nodes[found.Host]; node != nil {
@@ -248,9 +248,14 @@ func (r *fromBackup) osdDeployment(c podspec.Cluster, found reports.Record) *app
 }
 
 // restoreSteps are those of the repair, except that no other daemon runs yet.
-func (r *fromBackup) restoreSteps() (steps []step) {
+func (r *restoreRun) restoreSteps() (steps []step) {
 	for _, s := range r.steps() {
 		switch s.name {
+		case stepStage:
+			if r.plan.Minority && !r.Rebuild {
+				s.run = r.stageUnlessOutdated
+			}
+			steps = append(steps, s)
 		case stepQuorum:
 			s.run = r.startMonAndRecoverKeys
 			steps = append(steps, s, step{stepHosts, "Renaming the hosts in the CRUSH map", r.renameHosts})
@@ -263,13 +268,37 @@ func (r *fromBackup) restoreSteps() (steps []step) {
 	if !r.Rebuild {
 		steps = append(steps, step{stepOSDs, "Starting the OSDs", func(ctx context.Context) error { return r.resumeDaemons(ctx, r.takesPart, r.osds...) }})
 	}
+	if r.plan.FromDisks {
+		return append(steps, step{stepVolumes, "Resuming the operator, and finding the volumes and buckets", r.attachVolumes})
+	}
 	return append(steps,
 		step{stepPools, "Comparing the pools with their specs", r.keepRedundancy},
 		step{stepApplications, "Creating the objects of applications", r.createApplications})
 }
 
+// stageUnlessOutdated stages a store that no majority of the mons vouches for, unless an OSD has a newer map. The mon would
+// issue that map's epoch again with other content, and the OSDs would drop the pools that the store does not know.
+func (r *restoreRun) stageUnlessOutdated(ctx context.Context) error {
+	readable := slices.DeleteFunc(r.sourceOSDs(), keyInMons) // the others need the mon to be unlocked
+	pods, err := r.startMaintenancePods(ctx, r.addTools, readable...)
+	if err != nil {
+		return err
+	}
+	if err := cli.Each(readable, func(d *appsv1.Deployment) error {
+		_, epoch, err := r.inspectOSD(ctx, d, pods[d.Name], "")
+		if err == nil && epoch > r.Epoch {
+			return fmt.Errorf("the store of mon %s is outdated, because it ends at OSD map %d and osd.%d has %d: bring a newer store back, "+
+				"or replace --accept-minority with --rebuild-mons --skip mon.%[1]s", r.Mon, r.Epoch, osdID(d), epoch)
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	return r.stageIsolated(ctx)
+}
+
 // keepRedundancy runs before the operator sees the backup's specs, which may be older than the pools.
-func (r *fromBackup) keepRedundancy(ctx context.Context) error {
+func (r *restoreRun) keepRedundancy(ctx context.Context) error {
 	state, err := pools.ObserveLayout(ctx, r.ceph, &r.object.Spec)
 	if err != nil {
 		return fmt.Errorf("reading the pools: %w", err)
@@ -295,7 +324,8 @@ func (r *fromBackup) keepRedundancy(ctx context.Context) error {
 }
 
 // startMonAndRecoverKeys starts the mon, whose store has other keys than the backup if they were rotated since.
-func (r *fromBackup) startMonAndRecoverKeys(ctx context.Context) error {
+// Without a backup, the admin's key is not known before.
+func (r *restoreRun) startMonAndRecoverKeys(ctx context.Context) error {
 	if err := r.resumeDaemons(ctx, always, r.keptMon); err != nil {
 		return err
 	}
@@ -320,7 +350,7 @@ func (r *fromBackup) startMonAndRecoverKeys(ctx context.Context) error {
 }
 
 // recoverRotatedKeys saves the keys in the mon's store if they differ from those in the identity Secret.
-func (r *fromBackup) recoverRotatedKeys(ctx context.Context) error {
+func (r *restoreRun) recoverRotatedKeys(ctx context.Context) error {
 	stored, secret, err := r.readIdentity(ctx)
 	if err != nil {
 		return err
@@ -332,13 +362,15 @@ func (r *fromBackup) recoverRotatedKeys(ctx context.Context) error {
 	if id.Key.Equal(stored.Key) {
 		return nil
 	}
-	r.note("The keys were rotated after the backup, and have been read from the mon.")
+	if !r.plan.FromDisks {
+		r.note("The keys were rotated after the backup, and have been read from the mon.")
+	}
 	return r.saveKeys(ctx, secret, id)
 }
 
 // renameHosts keeps the OSDs from moving to new CRUSH buckets, and so their data from moving, when they start. First it
 // drops the disks that Ceph has given up.
-func (r *fromBackup) renameHosts(ctx context.Context) error {
+func (r *restoreRun) renameHosts(ctx context.Context) error {
 	known, err := osd.New(r.ceph).Dump(ctx)
 	if err != nil {
 		return err

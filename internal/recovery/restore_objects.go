@@ -52,7 +52,7 @@ func kindsOf(objects []*unstructured.Unstructured) []schema.GroupVersionKind {
 
 // checkObjects returns the cluster's own objects if their kinds are installed, their names free, and the caller may
 // create everything in the backup.
-func (r *fromBackup) checkObjects(ctx context.Context) (restore.Groups, error) {
+func (r *restoreRun) checkObjects(ctx context.Context) (restore.Groups, error) {
 	groups, _, err := r.plan.Split()
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (r *fromBackup) checkObjects(ctx context.Context) (restore.Groups, error) {
 }
 
 // readExisting returns the live objects of the wanted kinds, and why some of want cannot be created, by restore.Describe.
-func (r *fromBackup) readExisting(ctx context.Context, want []*unstructured.Unstructured) (live []*unstructured.Unstructured, _ map[string]error, _ error) {
+func (r *restoreRun) readExisting(ctx context.Context, want []*unstructured.Unstructured) (live []*unstructured.Unstructured, _ map[string]error, _ error) {
 	notInstalled := map[string]error{}
 	for _, kind := range kindsOf(want) {
 		list := &unstructured.UnstructuredList{}
@@ -102,7 +102,7 @@ func (r *fromBackup) readExisting(ctx context.Context, want []*unstructured.Unst
 }
 
 // createObjects creates the cluster's own objects. The CephCluster is paused from its creation on, and so are the resources in it.
-func (r *fromBackup) createObjects(ctx context.Context, groups restore.Groups) error {
+func (r *restoreRun) createObjects(ctx context.Context, groups restore.Groups) error {
 	state, err := json.Marshal(r.progress)
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func (r *fromBackup) createObjects(ctx context.Context, groups restore.Groups) e
 
 // createGroup returns its failures by restore.Describe. uids maps the saved UIDs of possible owners to their new ones,
 // and gains those of the group.
-func (r *fromBackup) createGroup(ctx context.Context, group []*unstructured.Unstructured, uids map[types.UID]types.UID) map[string]error {
+func (r *restoreRun) createGroup(ctx context.Context, group []*unstructured.Unstructured, uids map[types.UID]types.UID) map[string]error {
 	var mu sync.Mutex
 	owners := maps.Clone(uids)
 	refused := map[string]error{}
@@ -178,8 +178,12 @@ func withOwners(saved *unstructured.Unstructured, uids map[types.UID]types.UID) 
 // creator is the field manager by which an abort tells the objects of a restore from those that existed before it.
 const creator = "castellan-restore"
 
+// editor is the field manager of a restore's other writes. Flux removes the fields of managers whose names begin with
+// "kubectl", as the plugin's does, and would thus resume the operator.
+const editor = "castellan-plugin"
+
 // createObject creates an object unless one can stand in for it, and returns its UID.
-func (r *fromBackup) createObject(ctx context.Context, want *unstructured.Unstructured) (types.UID, error) {
+func (r *restoreRun) createObject(ctx context.Context, want *unstructured.Unstructured) (types.UID, error) {
 	live := want.DeepCopy()
 	if err := r.Client.Create(ctx, live, client.FieldOwner(creator)); err != nil {
 		// Validation, policies and quotas also refuse an object whose name is taken.
@@ -203,11 +207,11 @@ func (r *fromBackup) createObject(ctx context.Context, want *unstructured.Unstru
 }
 
 // takeOver deals with an object that a GitOps tool or an earlier run has created.
-func (r *fromBackup) takeOver(ctx context.Context, want, live *unstructured.Unstructured) error {
+func (r *restoreRun) takeOver(ctx context.Context, want, live *unstructured.Unstructured) error {
 	switch want.GetKind() {
 	case clusterKind:
 		return cli.Edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
-			if r.earlier == "" || live.GetAnnotations()[names.MonRepairProgressAnnotation] != r.earlier {
+			if r.object == nil || live.GetAnnotations()[names.MonRepairProgressAnnotation] != r.object.Annotations[names.MonRepairProgressAnnotation] {
 				return errors.New("a GitOps tool or another restore has just written it: stop that one")
 			}
 			live.SetAnnotations(want.GetAnnotations())

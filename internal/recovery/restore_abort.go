@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -12,6 +13,8 @@ import (
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
@@ -22,6 +25,8 @@ import (
 // AbortRestore ends an unfinished restore. Once Ceph is back, it resumes the operator. Before that, it stops the daemons
 // and removes the CephCluster with its resources, so that any backup can be restored. It changes no disk, and needs the
 // backup as proof that the keys which it removes exist elsewhere.
+//
+// a is nil for a restore without a backup. The user's resources then stay, and the identity goes, since the stores have it.
 func AbortRestore(ctx context.Context, env Env, a *backup.Archive) (none cli.Outcome, _ error) {
 	r, err := loadRestore(ctx, env, a, restore.Options{})
 	if err != nil {
@@ -30,22 +35,29 @@ func AbortRestore(ctx context.Context, env Env, a *backup.Archive) (none cli.Out
 	switch {
 	case r.Step == "":
 		return cli.Done("No restore is in progress."), nil
-	case r.Step == stepApplications || r.resumedByHand():
+	case r.Step == stepApplications || r.Step == stepVolumes || r.resumedByHand():
 		if err := r.saveMissing(ctx, nil); err != nil {
 			return none, err
 		}
 		done := cli.Done("Nothing was stopped, and the operator takes over. PVCs and claims may be missing: run `restore` again to create them.")
+		if r.plan.FromDisks {
+			done = cli.Done("Nothing was stopped, and the operator takes over. Pending claims now get EMPTY volumes and buckets. " +
+				"The old ones stay in Ceph: run `restore` again to attach them.")
+		}
 		return r.withNotes(done), r.save(ctx, "")
 	}
 	if err := r.undo(ctx); err != nil {
 		return none, fmt.Errorf("%w; run `restore --abort` again", err)
+	}
+	if r.plan.FromDisks {
+		return cli.Done("The restore is aborted. The mons' stores and the data on the disks remain, and `restore` can start over."), r.save(ctx, "")
 	}
 	done := cli.Done("The restore is aborted. The cluster's identity, the PVCs of its mons and OSDs, and the data on its disks remain.")
 	done.Notes = []string{"Run `restore` with this backup or another one. Do not apply a CephCluster instead."}
 	return done, nil
 }
 
-func (r *fromBackup) undo(ctx context.Context) error {
+func (r *restoreRun) undo(ctx context.Context) error {
 	groups, _, err := r.plan.Split()
 	if err != nil {
 		return err
@@ -65,8 +77,18 @@ func (r *fromBackup) undo(ctx context.Context) error {
 			return err
 		}
 	}
+	// A cluster that the restore was to replace goes on if it still has its identity.
+	if r.plan.FromDisks && r.AbortedAt == stepObjects {
+		id, err := kube.Lookup[corev1.Secret](ctx, r.Client, r.key(identity.Secret))
+		if err != nil || (id != nil && string(id.Data["fsid"]) != r.FSID) {
+			return err
+		}
+	}
 	if err := r.stopDaemons(ctx); err != nil {
 		return err
+	}
+	if r.plan.FromDisks {
+		return r.forgetCluster(ctx)
 	}
 	for _, group := range slices.Backward(groups) {
 		if err := cli.Each(group, func(saved *unstructured.Unstructured) error {
@@ -85,7 +107,7 @@ func (r *fromBackup) undo(ctx context.Context) error {
 }
 
 // unusableStores returns the mons whose stores the abort leaves unfit to start from.
-func (r *fromBackup) unusableStores() (mons []string) {
+func (r *restoreRun) unusableStores() (mons []string) {
 	noStoreChanged := r.AbortedAt == stepObjects || r.AbortedAt == stepStage
 	if noStoreChanged {
 		return nil
@@ -100,7 +122,7 @@ func (r *fromBackup) unusableStores() (mons []string) {
 	return mons
 }
 
-func (r *fromBackup) stopDaemons(ctx context.Context) error {
+func (r *restoreRun) stopDaemons(ctx context.Context) error {
 	daemons, err := r.daemons(ctx, monspec.App, osdspec.App)
 	if err != nil {
 		return err
@@ -116,7 +138,7 @@ func (r *fromBackup) stopDaemons(ctx context.Context) error {
 
 // removeIf deletes only a version of an object that has no finalizer, so that the operator never sees a deletion and
 // tears nothing down.
-func (r *fromBackup) removeIf(ctx context.Context, saved *unstructured.Unstructured, removable func(live *unstructured.Unstructured) bool) error {
+func (r *restoreRun) removeIf(ctx context.Context, saved *unstructured.Unstructured, removable func(live *unstructured.Unstructured) bool) error {
 	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		live := reference(saved)
 		if err := r.Client.Get(ctx, client.ObjectKeyFromObject(live), live); err != nil {

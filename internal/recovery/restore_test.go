@@ -18,7 +18,7 @@ func TestNeedsNewPlan(t *testing.T) {
 		{"quorum", "mon.a", true},
 		{"osds", "mon.a", false},
 	} {
-		r := &fromBackup{monRepair: &monRepair{}, plan: restore.Plan{Options: restore.Options{Skip: []string{c.skip}}}}
+		r := &restoreRun{monRepair: &monRepair{}, plan: restore.Plan{Options: restore.Options{Skip: []string{c.skip}}}}
 		r.Step, r.Mon = c.step, "a"
 		if got := r.needsNewPlan(); got != c.want {
 			t.Errorf("at step %q with --skip %q: want %v, got %v", c.step, c.skip, c.want, got)

@@ -25,7 +25,7 @@ const stepApplications = "applications"
 
 // leftovers is what a restore has left undone.
 type leftovers struct {
-	// Backup and Cluster identify the restore: Archive.String, and the UID of the CephCluster that it created.
+	// Backup and Cluster identify the restore: its progress.Restoring, and the UID of its CephCluster.
 	Backup  string    `json:"backup,omitempty"`
 	Cluster types.UID `json:"cluster,omitempty"`
 	// Missing has the objects that could not be created, by restore.Describe. It is empty if there were more than
@@ -42,34 +42,39 @@ const restoreRecord = record.InConfigMap[leftovers](backup.RestoreRecordName)
 // maxMissing limits leftovers.Missing, so that the record fits in a ConfigMap.
 const maxMissing = 3000
 
-// hasLeftovers reports whether the record is about this backup and this CephCluster.
-func (r *fromBackup) hasLeftovers() bool {
-	return r.leftovers.Backup == r.plan.Archive.String() && r.leftovers.Cluster == r.object.UID
+// hasLeftovers reports whether the record is about this source and this CephCluster.
+func (r *restoreRun) hasLeftovers() bool {
+	return r.leftovers.Backup == r.source() && r.leftovers.Cluster == r.object.UID
 }
 
-func (r *fromBackup) saveMissing(ctx context.Context, missing []string) error {
+func (r *restoreRun) saveMissing(ctx context.Context, missing []string) error {
 	if len(missing) > maxMissing {
 		missing = nil
 	}
 	return r.saveLeftovers(ctx, leftovers{
-		Backup: r.plan.Archive.String(), Cluster: r.object.UID, Missing: missing, Hosts: r.Hosts, Unusable: r.leftovers.Unusable,
+		Backup: r.source(), Cluster: r.object.UID, Missing: missing, Hosts: r.Hosts, Unusable: r.leftovers.Unusable,
 	})
 }
 
-func (r *fromBackup) saveLeftovers(ctx context.Context, left leftovers) error {
-	cm := &corev1.ConfigMap{ObjectMeta: r.meta(restoreRecord.Name()), Data: restoreRecord.Data(left)}
+func (r *restoreRun) saveLeftovers(ctx context.Context, left leftovers) error {
+	return r.saveConfigMap(ctx, restoreRecord.Name(), restoreRecord.Data(left))
+}
+
+// saveConfigMap creates a ConfigMap, or replaces its data.
+func (r *restoreRun) saveConfigMap(ctx context.Context, name string, data map[string]string) error {
+	cm := &corev1.ConfigMap{ObjectMeta: r.meta(name), Data: data}
 	if err := r.Client.Create(ctx, cm); !apierrors.IsAlreadyExists(err) {
 		return err
 	}
 	return cli.Edit(ctx, r.Client, cm, func(cm *corev1.ConfigMap) error {
-		cm.Data = restoreRecord.Data(left)
+		cm.Data = data
 		return nil
 	})
 }
 
 // createApplications creates the objects of applications, and records those that it could not create. A later run tries
 // only the recorded objects, so it does not bring back one that the user has deleted in the meantime.
-func (r *fromBackup) createApplications(ctx context.Context) error {
+func (r *restoreRun) createApplications(ctx context.Context) error {
 	r.plan.Nodes = r.Hosts
 	_, groups, err := r.plan.Split()
 	if err != nil {
@@ -132,7 +137,7 @@ func liveUIDs(saved, live []*unstructured.Unstructured) map[types.UID]types.UID 
 }
 
 // checkOwnersCreated fails if an owner of o was refused. This keeps credentials from being published without their bucket claim or user.
-func (r *fromBackup) checkOwnersCreated(o *unstructured.Unstructured) error {
+func (r *restoreRun) checkOwnersCreated(o *unstructured.Unstructured) error {
 	for _, ref := range o.GetOwnerReferences() {
 		if owner := ref.Kind + " " + o.GetNamespace() + "/" + ref.Name; r.refused[owner] != nil {
 			return errors.New("it needs " + owner)
@@ -142,7 +147,7 @@ func (r *fromBackup) checkOwnersCreated(o *unstructured.Unstructured) error {
 }
 
 // withNotes adds the run's notes and its refused objects to an outcome.
-func (r *fromBackup) withNotes(done cli.Outcome) cli.Outcome {
+func (r *restoreRun) withNotes(done cli.Outcome) cli.Outcome {
 	done.Notes = slices.Concat(r.Notes, describeRefusals(r.refused, "was not created"))
 	if len(r.refused) > 0 {
 		done.Unfinished = fmt.Sprintf("%d of the applications' objects could not be created; their data is untouched: "+

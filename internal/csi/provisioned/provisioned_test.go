@@ -1,0 +1,109 @@
+package provisioned
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+)
+
+// uuid starts a UUID that one more digit ends.
+const uuid = "b0285c97-a0ce-11eb-8c66-0242ac11000"
+
+type fixture struct {
+	*cephtest.Cluster
+	t *testing.T
+}
+
+func (f fixture) must(_ ceph.Reply, err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f fixture) record(pool, namespace, n string) {
+	keys := map[string][]byte{"csi.imagename": []byte("csi-vol-" + uuid + n), "csi.volname": []byte("pv" + n), "csi.volume.owner": []byte("shop")}
+	f.must(ceph.Reply{}, f.SetOmap(f.t.Context(), ceph.Object{Pool: pool, Namespace: namespace, Name: "csi.volume." + uuid + n}, keys))
+}
+
+func metadata(pv string) map[string]string {
+	return map[string]string{keyPV: pv, keyNamespace: "shop", keyPVC: "claim-of-" + pv}
+}
+
+// addImage adds a volume whose metadata names pv, unless that is "".
+func (f fixture) addImage(n, pv, content string) {
+	image := cephtest.Image{Pool: "rbd", Name: "csi-vol-" + uuid + n, Size: 1024}
+	first := ceph.Object{Pool: "rbd", Name: "rbd_data." + f.PutImage(image) + ".0000000000000000"}
+	f.must(ceph.Reply{}, f.WriteObject(f.t.Context(), first, []byte(content)))
+	f.record("rbd", "", n)
+	for key, value := range metadata(pv) {
+		if pv != "" {
+			f.SetImageMetadata(image, key, value)
+		}
+	}
+}
+
+func newFixture(t *testing.T) fixture {
+	f := fixture{cephtest.Healthy(t, 3, 1), t}
+	ctx := t.Context()
+	for _, pool := range []string{"rbd", "meta", "data"} {
+		f.must(f.Mon(ctx, ceph.Cmd("osd pool create", "pool", pool, "pool_type", "replicated")))
+	}
+	f.must(f.Mon(ctx, ceph.Cmd("osd pool application enable", "pool", "rbd", "app", "rbd")))
+	f.must(f.Mon(ctx, ceph.Cmd("fs new", "fs_name", "fs", "metadata", "meta", "data", "data")))
+	f.BootMDS("a", "fs")
+	f.Tick(10)
+
+	f.addImage("1", "pv1", strings.Repeat("\x00", 0x438)+"\x53\xef")
+	f.addImage("2", "", "XFSB")
+	f.addImage("3", "pv1", "a partition table") // a clone by a driver that writes no metadata
+	f.addImage("4", "pv4", "LUKS\xba\xbe")
+	f.PutImage(cephtest.Image{Pool: "rbd", Name: "by-hand"})
+	f.PutImage(cephtest.Image{Pool: "rbd", Name: "copy-of-" + uuid + "1"})
+
+	f.must(f.Mgr(ctx, ceph.Cmd("fs subvolumegroup create", "vol_name", "fs", "group_name", "csi")))
+	at := []any{"vol_name", "fs", "group_name", "csi", "sub_name", "csi-vol-" + uuid + "5"}
+	f.must(f.Mgr(ctx, ceph.Cmd("fs subvolume create", at...)))
+	for key, value := range metadata("pv5") {
+		f.must(f.Mgr(ctx, ceph.Cmd("fs subvolume metadata set", append(at, "key_name", key, "value", value)...)))
+	}
+	f.record("meta", "csi", "5")
+	return f
+}
+
+func TestList(t *testing.T) {
+	found, err := List(t.Context(), newFixture(t).Cluster, Query{})
+	var got []string
+	for _, v := range found {
+		line := fmt.Sprintf("%s %s %s/%s %d %s%s", v, v.Request, v.Namespace, v.PVC, v.Size, v.Content, v.Path)
+		got = append(got, strings.ReplaceAll(line, "csi-vol-"+uuid, ""))
+	}
+
+	want := []string{
+		"fs:csi/5 pv5 shop/claim-of-pv5 0 /volumes/csi/5/data",
+		"rbd/1 pv1 shop/claim-of-pv1 1024 ext4",
+		"rbd/2 pv2 shop/ 1024 xfs",
+		"rbd/3 pv3 shop/ 1024 raw",
+		"rbd/4 pv4 shop/claim-of-pv4 1024 ",
+	}
+	if diff := cmp.Diff(want, got); diff != "" || err != nil {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+}
+
+func TestFilesystemWithoutAnMDSIsNotEmpty(t *testing.T) {
+	f := newFixture(t)
+	f.StopMDS("a")
+	f.Tick(10)
+	if _, err := List(t.Context(), f.Cluster, Query{}); err == nil || !strings.Contains(err.Error(), "no active MDS") {
+		t.Errorf("got %v, want an error about the MDS", err)
+	}
+	if found, err := List(t.Context(), f.Cluster, Query{Skip: []string{"fs"}}); err != nil || len(found) != 4 {
+		t.Errorf("without the filesystem: got %v, %v; want the images", found, err)
+	}
+}

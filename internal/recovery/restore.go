@@ -1,0 +1,539 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
+	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/recovery/restore"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/validate/refusal"
+)
+
+// stepObjects precedes the steps of a repair. Until stepCommit no disk has changed, so a second run makes a new plan.
+const stepObjects = "objects"
+
+// restoreRun is a running restore: with the operator paused, it creates the cluster's own objects, repairs the mons,
+// starts the OSDs, and then creates the objects of applications. It takes these objects from a backup, or derives them
+// from the disks (restore_disks.go) and from Ceph (restore_volumes.go).
+type restoreRun struct {
+	*monRepair
+	plan restore.Plan
+	// saved is the CephCluster in the backup, or else the one that the user has applied.
+	saved    cephv1.CephCluster
+	operator pods.Operator
+	// replaced is the fsid of a cluster that the CephCluster has started in place of the lost one, or "", and
+	// replacedOSDs are the OSDs of that cluster.
+	replaced     string
+	replacedOSDs []string
+	// leftovers is what an earlier run has left undone.
+	leftovers leftovers
+	// refused has the objects that this run could not create, by restore.Describe.
+	refused map[string]error
+	// nodes are keyed by their hostname label.
+	nodes map[string]*corev1.Node
+}
+
+// loadRestore reads the backup, which may be nil, and how far the restore has come.
+func loadRestore(ctx context.Context, env Env, a *backup.Archive, opt restore.Options) (*restoreRun, error) {
+	if err := checkFlags(opt, a != nil); err != nil {
+		return nil, err
+	}
+	r := &restoreRun{plan: restore.Plan{Options: opt, Archive: a, FromDisks: a == nil}}
+	if r.plan.FromDisks {
+		c, err := env.LocalCluster(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("%w; without a backup file, the restore needs your CephCluster: see %s", err, disksGuide)
+		}
+		a = &backup.Archive{Namespace: c.Namespace, Cluster: c.Name}
+		r.saved = *c
+		r.plan.Archive = a
+		r.plan.Mons = endpoints.Empty()
+	}
+
+	env.Client = client.WithFieldOwner(env.Client, editor)
+	env.Cluster = func(ctx context.Context) (*cephv1.CephCluster, error) {
+		c := &cephv1.CephCluster{}
+		return c, env.Client.Get(ctx, client.ObjectKey{Namespace: a.Namespace, Name: a.Cluster}, c)
+	}
+	r.monRepair = &monRepair{cluster: cluster{Env: env, namespace: a.Namespace}}
+	return r, r.check(ctx)
+}
+
+// source identifies the restore in its progress and its record.
+func (r *restoreRun) source() string {
+	if r.plan.FromDisks {
+		return fromDisks
+	}
+	return r.plan.Archive.String()
+}
+
+// Restore starts or continues the restore of a cluster whose Kubernetes objects are lost. If objects of
+// applications are refused, the outcome names them and is Unfinished, and another run tries only those.
+//
+// If a is nil, the cluster comes from the disks alone, into the CephCluster that the user has applied. Another run then
+// attaches the volumes and buckets that still lack a claim.
+func Restore(ctx context.Context, env Env, a *backup.Archive, opt restore.Options) (none cli.Outcome, _ error) {
+	r, err := loadRestore(ctx, env, a, opt)
+	if err != nil {
+		return none, err
+	}
+	if r.resumedByHand() {
+		return none, fmt.Errorf("the annotation %s was removed from the CephCluster, so the operator has taken over: "+
+			"end the restore with --abort, which then stops nothing", names.MonRepairAnnotation)
+	}
+	if r.Step == stepAbort {
+		return none, errors.New("the restore is being aborted: run it again with --abort")
+	}
+	onlyLeftovers := r.object != nil && r.Step == "" && r.hasLeftovers()
+	if onlyLeftovers && !r.plan.FromDisks {
+		r.Hosts = r.leftovers.Hosts
+		if err := r.createApplications(ctx); err != nil {
+			return none, err
+		}
+		return r.withNotes(cli.Done("The cluster was already restored, and the remaining objects have been tried again.")), nil
+	}
+	if err := r.findOperator(ctx); err != nil {
+		return none, err
+	}
+	if onlyLeftovers && r.runsChosenCluster() {
+		if err := r.attachVolumes(ctx); err != nil {
+			return none, err
+		}
+		return r.withNotes(cli.Done("The cluster was already restored, and its volumes and buckets have been compared with the claims again.")), nil
+	}
+	if r.needsNewPlan() {
+		if err := r.start(ctx); err != nil {
+			if r.Step != "" {
+				err = withResumeHint(err)
+			}
+			return none, err
+		}
+	}
+	if r.monRepair, err = loadRepair(ctx, r.Env); err != nil {
+		return none, err
+	}
+	r.Backup = a
+	for _, name := range opt.Skip { // an OSD may fail to boot after the plan was made
+		id, err := strconv.Atoi(strings.TrimPrefix(name, "osd."))
+		isOSD := err == nil && name == ceph.OSDName(id)
+		if isOSD && !slices.Contains(r.Skip, id) {
+			r.Skip = append(r.Skip, id)
+		}
+	}
+	disconnect, err := r.connect(ctx)
+	if err != nil {
+		return none, err
+	}
+	defer disconnect()
+	if r.Step != stepVolumes { // by then, the operator may have replaced that mon
+		if err := r.separateKeptMon(); err != nil {
+			return none, withResumeHint(err)
+		}
+	}
+	if err := r.run(ctx, r.restoreSteps()); err != nil {
+		return none, withResumeHint(err)
+	}
+	done := cli.Done("The cluster is restored, and the operator starts its other daemons. Follow it with kubectl castellan -n %s status.", r.namespace)
+	return r.withNotes(done), r.save(ctx, "")
+}
+
+// runsChosenCluster reports whether the user has named no cluster, or the one that the CephCluster runs.
+func (r *restoreRun) runsChosenCluster() bool {
+	status := r.object.Status.CephStatus
+	return r.plan.FSID == "" || (status != nil && status.FSID == r.plan.FSID)
+}
+
+func withResumeHint(err error) error {
+	return fmt.Errorf("%w; run `restore` again to continue, or with --abort", err)
+}
+
+// resumedByHand reports whether someone has ended the operator's pause during the restore. The cluster may then be in
+// use, with other mons.
+func (r *restoreRun) resumedByHand() bool {
+	return r.Step != "" && r.Step != stepVolumes && r.object.Annotations[names.MonRepairAnnotation] == ""
+}
+
+// needsNewPlan reports whether this run makes a plan instead of continuing one. Until an OSD has seen the chosen mon, the
+// user can give its store up for another, which is still unchanged.
+func (r *restoreRun) needsNewPlan() bool {
+	switch r.Step {
+	case "", stepObjects, stepStage:
+		return true
+	case stepCommit, stepDiscard, stepQuorum:
+		return r.plan.Skipped("mon." + r.Mon)
+	}
+	return false
+}
+
+// check reads the source and any unfinished restore.
+func (r *restoreRun) check(ctx context.Context) (err error) {
+	if !r.plan.FromDisks {
+		if err := r.readBackup(ctx); err != nil {
+			return err
+		}
+	} else if err := refusal.DataDirectory(&r.saved.Spec); err != nil {
+		return err
+	}
+
+	var existing cephv1.CephClusterList
+	if err := r.Client.List(ctx, &existing, client.InNamespace(r.namespace)); err != nil {
+		return cli.Explain(err, "listing CephClusters")
+	}
+	r.leftovers, _, err = restoreRecord.Read(ctx, r.Client, r.namespace)
+	if err != nil {
+		return cli.Explain(err, "reading the record of an earlier restore")
+	}
+	for i := range existing.Items {
+		r.object = &existing.Items[i]
+		if err := r.checkExisting(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *restoreRun) readBackup(ctx context.Context) error {
+	namespace, err := r.Namespace(ctx)
+	if err != nil {
+		return err
+	}
+	if namespace != r.namespace { // the file must not choose whose image runs on the nodes
+		return fmt.Errorf("the backup is of a cluster in namespace %s, not %s: add -n %[1]s", r.namespace, namespace)
+	}
+	if err := r.parse(); err != nil {
+		return fmt.Errorf("%w: %w", backup.ErrDamaged, err)
+	}
+	return nil
+}
+
+// checkExisting reads the progress from a CephCluster that exists, and fails unless the restore may use that object.
+func (r *restoreRun) checkExisting(ctx context.Context) error {
+	c := r.object
+	saved := c.Annotations[names.MonRepairProgressAnnotation]
+	_ = json.Unmarshal([]byte(saved), &r.progress) // anything else is no restore
+	exists := fmt.Errorf("the CephCluster %s/%s exists, and a restore never replaces one: see %s",
+		c.Namespace, c.Name, names.DocsURL+"operations/backup.md#what-can-go-wrong")
+
+	switch {
+	case c.Name != r.plan.Archive.Cluster:
+		return exists
+	case r.Restoring == fromDisks && !r.plan.FromDisks:
+		return errors.New("a restore without a backup is unfinished: run it again without a file, and add --abort to give it up")
+	case r.Restoring != "" && r.Restoring != r.source():
+		return fmt.Errorf("the restore of the %s is unfinished: run it again with that file, and add --abort to give it up", r.Restoring)
+	case r.FSID != "" && r.plan.FSID != "" && r.FSID != r.plan.FSID:
+		return fmt.Errorf("--fsid: the restore of cluster %s is unfinished: continue it, or give it up with --abort", r.FSID)
+	case r.Restoring != "":
+		return nil
+	case saved != "":
+		return fmt.Errorf("the repair `mons %s` is unfinished: run it again, or run `mons abort`", r.command())
+	case c.DeletionTimestamp != nil:
+		return errors.New("the CephCluster is being deleted: wait until it is gone, or run `restore-deleted cephclusters`")
+	case r.plan.FromDisks && c.Spec.CleanupPolicy.HasDataDirCleanPolicy():
+		return errors.New("spec.cleanupPolicy.confirmation is set, so deleting the CephCluster would destroy the restored data: remove that field")
+	case r.plan.FromDisks || r.hasLeftovers():
+		return nil
+	}
+
+	// A backup may take over a CephCluster that a GitOps tool has applied, as long as that has started no other cluster.
+	id, err := kube.Lookup[corev1.Secret](ctx, r.Client, r.key(identity.Secret))
+	if err != nil {
+		return cli.Explain(err, "reading the cluster's identity")
+	}
+	if id != nil || c.Status.CephStatus != nil {
+		return exists
+	}
+	return nil
+}
+
+func (r *restoreRun) findOperator(ctx context.Context) error {
+	a := r.plan.Archive
+	pod, err := r.OperatorPod(ctx, a.Namespace)
+	if err != nil {
+		return err
+	}
+	if !r.plan.FromDisks && pod.Namespace != a.OperatorNamespace {
+		return fmt.Errorf("the operator is in namespace %s, but the backup's volumes need it in %s: install it there", pod.Namespace, a.OperatorNamespace)
+	}
+	for _, c := range pod.Spec.Containers {
+		if c.Name == cli.OperatorName {
+			r.operator = pods.Operator{Namespace: pod.Namespace, Image: c.Image, PullPolicy: c.ImagePullPolicy}
+		}
+	}
+	if pod.Namespace == a.Namespace {
+		r.operator.PullSecrets = pod.Spec.ImagePullSecrets
+	}
+	return nil
+}
+
+func (r *restoreRun) parse() (err error) {
+	var secret corev1.Secret
+	var list corev1.ConfigMap
+	a := r.plan.Archive
+	required := map[[2]string]any{{clusterKind, a.Cluster}: &r.saved, {"Secret", identity.Secret}: &secret, {"ConfigMap", endpoints.ConfigMap}: &list}
+	for kind, into := range required {
+		if u := a.Find(kind[0], a.Namespace, kind[1]); u == nil || backup.Decode(u, into) != nil {
+			return fmt.Errorf("it has no valid %s %s", kind[0], kind[1])
+		}
+	}
+	if id, err := identity.Parse(secret.Data); err != nil || id.FSID != a.FSID || r.saved.Spec.IsExternal() {
+		return errors.New("it does not have the identity of cluster " + a.FSID)
+	}
+	r.plan.Mons, err = endpoints.Parse(list.Data)
+	if err != nil {
+		return err
+	}
+	return refusal.DataDirectory(&r.saved.Spec)
+}
+
+// start shows the plan and, once that is confirmed, creates everything that the repair of the mons needs.
+func (r *restoreRun) start(ctx context.Context) error {
+	if mons := r.leftovers.Unusable; len(mons) > 0 {
+		r.Progress("Ignoring the stores of %s, as an aborted restore has recorded in ConfigMap %s", strings.Join(mons, ", "), restoreRecord.Name())
+		r.plan.Skip = slices.Concat(r.plan.Skip, mons)
+	}
+	// Before the slow part. The nodes' names are not known yet, and do not matter here.
+	if _, err := r.checkObjects(ctx); err != nil {
+		return err
+	}
+	if err := r.readNodes(ctx); err != nil {
+		return err
+	}
+	r.Progress("Reading the disks of %d nodes", len(r.nodes))
+	if err := r.surveyNodes(ctx); err != nil {
+		return err
+	}
+	if r.plan.FromDisks {
+		if err := r.chooseCluster(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.plan.CheckStopped(); err != nil {
+		return err
+	}
+	osds, err := r.plan.OSDs()
+	if err != nil {
+		return err
+	}
+	var store *restore.Store
+	if len(r.monPVCs()) == 0 {
+		if store, err = r.plan.ChooseStore(); err != nil {
+			return err
+		}
+	}
+	var version release.Version
+	if r.plan.FromDisks {
+		if version, err = r.readVersion(ctx, store); err != nil {
+			return err
+		}
+	}
+	if err := r.confirmPlan(osds, store); err != nil {
+		return err
+	}
+	groups, err := r.checkObjects(ctx) // the prompt may have been open for long
+	if err != nil {
+		return err
+	}
+	if err := r.checkUnchanged(ctx); err != nil {
+		return err
+	}
+	r.Progress("Creating the cluster's objects")
+	if r.Step != stepObjects && r.Step != stepStage {
+		r.Stamp = 0 // it identifies a store, and one may have been installed
+	}
+	r.progress = progress{Restoring: r.source(), Stamp: cmp.Or(r.Stamp, r.Now().UnixMilli()), Step: stepObjects, Hosts: r.plan.RenamedHosts()}
+	if r.plan.FromDisks {
+		r.FSID = r.plan.Archive.FSID
+		r.Version = cephv1.ClusterVersion{Image: pods.DesiredImage(r.object), Version: version.Label()}
+	}
+
+	// An existing CephCluster is paused first, or the operator would start mons as soon as it sees the identity.
+	if r.object != nil {
+		if err := r.save(ctx, stepObjects); err != nil {
+			return err
+		}
+	}
+	if r.plan.FromDisks {
+		err = r.createIdentity(ctx, store, version)
+	} else {
+		err = r.createObjects(ctx, groups)
+	}
+	if err != nil {
+		return err
+	}
+	if r.cluster, err = open(ctx, r.Env); err != nil {
+		return err
+	}
+	if err := r.save(ctx, stepObjects); err != nil {
+		return err
+	}
+	if err := r.deleteDaemons(ctx); err != nil {
+		return err
+	}
+	if err := r.surveyPVCs(ctx); err != nil {
+		return err
+	}
+	if err := r.plan.CheckStopped(); err != nil {
+		return err
+	}
+	if store, err = r.plan.ChooseStore(); err != nil {
+		return err
+	}
+	if err := r.createDaemons(ctx, store, osds); err != nil {
+		return err
+	}
+	for _, s := range r.plan.Stores {
+		if name := "mon." + s.ID; s.ID != r.Mon && s.FSID == r.plan.Archive.FSID && !r.plan.Skipped(name) {
+			r.Older = append(r.Older, name)
+		}
+	}
+	r.addNotes(store)
+	return r.save(ctx, stepStage)
+}
+
+func (r *restoreRun) confirmPlan(osds []reports.Record, store *restore.Store) error {
+	a := r.plan.Archive
+	hosts := r.plan.RenamedHosts()
+	groups, err := r.plan.Objects()
+	if err != nil {
+		return err
+	}
+	var started, renamed, outdated, damaged []string
+	for _, o := range osds {
+		started = append(started, ceph.OSDName(o.ID)+" on "+cmp.Or(o.Host, "its PVC"))
+		if o.Host != "" && r.nodes[o.Host] == nil {
+			return fmt.Errorf("osd.%d needs node %s, which does not exist: add --node %[2]s=NEWNAME, or --skip osd.%[1]d", o.ID, o.Host)
+		}
+	}
+	for _, id := range r.monPVCs() {
+		on := r.plan.HostsOf(monspec.Name(id))
+		nodeExists := slices.ContainsFunc(on, func(host string) bool { return r.nodes[host] != nil })
+		if len(on) > 0 && !nodeExists {
+			return fmt.Errorf("the volume of mon %s is on node %s, which does not exist: add --node %[2]s=NEWNAME, or --skip mon.%[1]s", id, on[0])
+		}
+	}
+	for _, old := range slices.Sorted(maps.Keys(hosts)) {
+		renamed = append(renamed, old+" is now "+hosts[old])
+	}
+	mons := "start from the newest of the stores on the nodes and PVCs"
+	word := ConfirmRestore
+	switch {
+	case r.plan.Rebuild && r.plan.FromDisks:
+		mons = "REBUILD from the OSDs; all keys are new, and users and settings that were made by hand are lost"
+		word = ConfirmRebuild
+	case r.plan.Rebuild:
+		mons = "REBUILD from the OSDs and the backup; users and settings that are newer than the backup are lost"
+		word = ConfirmRebuild
+	case store != nil:
+		mons = fmt.Sprintf("start from the store of %s, at OSD map %d", store, store.Epoch)
+	}
+	for _, s := range r.plan.Stores {
+		switch {
+		case s.Problem != "":
+			damaged = append(damaged, fmt.Sprintf("%s: %s", s, cli.OneLine(s.Problem)))
+		case store != nil && s.FSID == a.FSID && s.Epoch < store.Epoch:
+			outdated = append(outdated, fmt.Sprintf("%s, at OSD map %d", s, s.Epoch))
+		}
+	}
+	slices.Sort(outdated)
+	image := r.saved.Spec.CephVersion.Image
+	if v := r.saved.Status.CephVersion; v != nil && v.Image != image {
+		image += " and " + v.Image
+	}
+
+	source := fmt.Sprintf("%s, %v ago, at OSD map %d", a, r.Now().Sub(a.Created).Round(time.Second), a.OSDMap.Epoch)
+	objects := restore.Summary(slices.Concat(groups...))
+	question := "this plan runs the backup's images with access to the disks, so the file must be your own"
+	if r.plan.FromDisks {
+		source = "the mon stores and disks of cluster " + a.FSID
+		objects = "" // the volumes get a plan of their own
+		question = "this plan starts that cluster with the keys and maps that these nodes report"
+	}
+	replaced := ""
+	if r.replaced != "" {
+		replaced = fmt.Sprintf("cluster %s, with %s; its stores and disks stay as they are", r.replaced, cmp.Or(kit.Few(r.replacedOSDs), "no OSD"))
+		word = ConfirmReplace
+	}
+
+	for _, line := range [][2]string{
+		{"Source", source},
+		{"STOPS", replaced},
+		{"Image", cmp.Or(r.plan.Image, image)},
+		{"Nodes", strings.Join(renamed, ", ")},
+		{"Mons", mons},
+		{"Older", kit.FewOf(outdated, "; ")},
+		{"Damaged", strings.Join(damaged, "; ")},
+		{"OSDs", fmt.Sprintf("%d: %s", len(osds), kit.Few(started))},
+		{"Omitted", kit.Few(a.Omitted)},
+		{"Objects", objects},
+	} {
+		if line[1] != "" {
+			r.Progress("%-8s %s", line[0]+":", line[1])
+		}
+	}
+	return r.askConsent(question, word)
+}
+
+// askConsent asks for one of the words that confirm a restore. ConfirmReplace includes the others, and ConfirmRebuild includes
+// ConfirmRestore, so that the same flags also do for the later steps and runs.
+func (r *restoreRun) askConsent(question, word string) error {
+	words := []string{ConfirmRestore, ConfirmRebuild, ConfirmReplace}
+	if slices.Index(words, r.plan.Confirm) > slices.Index(words, word) {
+		return nil
+	}
+	return r.Env.Confirm(question, word, r.plan.Confirm)
+}
+
+func (r *restoreRun) addNotes(store *restore.Store) {
+	a := r.plan.Archive
+	if r.plan.FromDisks {
+		r.note("Only a backup brings back VolumeSnapshots, and whatever else was only in Kubernetes: see %s#what-only-a-backup-brings-back.", disksGuide)
+	} else {
+		r.note("Volumes and buckets that are newer than %s have no PVC or claim: see "+names.DocsURL+"operations/backup.md#changes-since-the-backup.",
+			a.Created.UTC().Format(time.RFC3339))
+	}
+	var others []string
+	for _, s := range r.plan.Stores {
+		if s.FSID == a.FSID && (store == nil || s.String() != store.String()) {
+			others = append(others, s.String())
+		}
+	}
+	if len(others) > 0 {
+		slices.Sort(others)
+		r.note("These stores are no longer used. Keep them until the cluster is healthy and you have a backup: %s.", kit.Few(others))
+	}
+	inKMS := func(s *unstructured.Unstructured) bool {
+		return !slices.Contains([]string{"", kms.Secrets}, s.GetLabels()[names.KMSLabel])
+	}
+	if slices.ContainsFunc(a.OfKind("Secret"), inKMS) {
+		r.note("Keys in the KMS are not rotated until you take ownership of them: see the condition %s.", names.ConditionEncryptionKeysOwned)
+	}
+	if len(a.OfKind("CephObjectStoreAccount")) > 0 {
+		r.note("Each CephObjectStoreAccount gets a new root user, which is named after the resource's UID. The old one remains.")
+	}
+}

@@ -1,0 +1,99 @@
+package restore
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+)
+
+// ChooseCluster returns the fsid of the cluster to restore without a backup. inUse has the namespace of each cluster that
+// this Kubernetes knows, by fsid. If the CephCluster runs one of them, the choice is left to the user.
+func (p *Plan) ChooseCluster(inUse map[string]string) (string, error) {
+	found := p.describeClusters(inUse)
+	all := strings.Join(slices.Sorted(maps.Values(found)), "; ")
+
+	if p.FSID != "" {
+		switch namespace := inUse[p.FSID]; {
+		case namespace != "":
+			return "", fmt.Errorf("--fsid: cluster %s is not lost: it belongs to namespace %s", p.FSID, namespace)
+		case found[p.FSID] == "":
+			return "", fmt.Errorf("--fsid: no node has a mon store or a disk of cluster %s; they have %s", p.FSID, cmp.Or(all, "none of any lost cluster"))
+		}
+		return p.FSID, nil
+	}
+
+	// Disks without a store may be those of a cluster with another dataDirHostPath.
+	withStores := slices.DeleteFunc(slices.Collect(maps.Keys(found)), func(fsid string) bool {
+		return !slices.ContainsFunc(p.Stores, func(s Store) bool { return s.FSID == fsid })
+	})
+	candidates := withStores
+	if len(candidates) == 0 {
+		candidates = slices.Collect(maps.Keys(found))
+	}
+
+	running := slices.Contains(slices.Collect(maps.Values(inUse)), p.Archive.Namespace)
+	switch {
+	case len(candidates) == 0:
+		return "", errors.New("no node has a mon store or a disk of a lost cluster: check that all nodes have joined, and spec.dataDirHostPath")
+	case running:
+		return "", fmt.Errorf("the CephCluster has started another cluster; to replace that with one on the nodes, add --fsid: %s", all)
+	case len(candidates) > 1:
+		return "", fmt.Errorf("the nodes have the stores or disks of several clusters; choose one with --fsid: %s", all)
+	}
+	return candidates[0], nil
+}
+
+// describeClusters returns a description of each cluster that was found and is not in use, by fsid.
+func (p *Plan) describeClusters(inUse map[string]string) map[string]string {
+	mons := map[string][]string{}
+	osds := map[string][]string{}
+	found := map[string]string{}
+	for _, s := range p.Stores {
+		mons[s.FSID] = append(mons[s.FSID], s.String())
+		found[s.FSID] = ""
+	}
+	for _, d := range p.Disks {
+		osds[d.FSID] = append(osds[d.FSID], ceph.OSDName(d.ID)+" on "+d.Host)
+		found[d.FSID] = ""
+	}
+	maps.DeleteFunc(found, func(fsid, _ string) bool { return fsid == "" || inUse[fsid] != "" })
+
+	for fsid := range found {
+		slices.Sort(mons[fsid])
+		slices.Sort(osds[fsid])
+		found[fsid] = fmt.Sprintf("%s (%s; %s)", fsid, cmp.Or(kit.Few(mons[fsid]), "no mon store"), cmp.Or(kit.Few(osds[fsid]), "no OSD"))
+	}
+	return found
+}
+
+// UseCluster takes what a backup would say about a cluster from the newest of its stores: the OSDs to expect, the epoch
+// below which a store is outdated, and the mons' addresses. A store that the user has skipped counts too.
+func (p *Plan) UseCluster(fsid string) {
+	p.Archive.FSID = fsid
+	p.Disks = slices.DeleteFunc(p.Disks, func(d reports.Record) bool { return d.FSID != fsid })
+
+	stores := slices.DeleteFunc(slices.Clone(p.Stores), func(s Store) bool { return s.FSID != fsid })
+	if len(stores) == 0 {
+		return
+	}
+	newest := slices.MaxFunc(stores, byAge)
+	p.Archive.OSDMap.Epoch = int(uint32(newest.Epoch)) // an epoch has 32 bits
+	for _, id := range newest.OSDs {
+		p.Archive.OSDMap.OSDs = append(p.Archive.OSDMap.OSDs, osd.OSD{ID: id, UpFrom: 1})
+	}
+
+	for _, s := range stores {
+		addr, _ := netip.ParseAddrPort(s.Address) // without one, the mon gets a new address
+		p.Mons.Mons[s.ID] = endpoints.Mon{ID: s.ID, Addr: addr}
+	}
+}

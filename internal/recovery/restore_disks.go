@@ -1,0 +1,363 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/jobs"
+	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
+	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/recovery/restore"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
+)
+
+// fromDisks is progress.Restoring in a restore without a backup.
+const fromDisks = "disks"
+
+// ConfirmReplace confirms a restore that stops a cluster which the CephCluster has started in place of the lost one.
+const ConfirmReplace = "yes-really-replace-cluster"
+
+const disksGuide = names.DocsURL + "operations/restore-without-backup.md"
+
+// checkFlags refuses the flags that belong to the other source.
+func checkFlags(opt restore.Options, hasBackup bool) error {
+	switch {
+	case hasBackup && (opt.FSID != "" || len(opt.Attach) > 0):
+		return errors.New("--fsid and --attach apply only to a restore without a backup")
+	case !hasBackup && (opt.Image != "" || len(opt.Nodes) > 0):
+		return errors.New("--ceph-image and --node apply only to a backup: without one, edit the CephCluster")
+	}
+	return nil
+}
+
+// chooseCluster settles which of the clusters on the nodes is restored, and whether it replaces another.
+func (r *restoreRun) chooseCluster(ctx context.Context) error {
+	if len(r.saved.Spec.Storage.StorageClassDeviceSets) > 0 {
+		return errors.New("spec.storage.storageClassDeviceSets: only a backup knows the volumes and keys of OSDs on PVCs: see " + disksGuide + "#what-can-go-wrong")
+	}
+	inUse, err := r.clustersInUse(ctx)
+	if err != nil {
+		return err
+	}
+
+	r.plan.FSID = cmp.Or(r.plan.FSID, r.FSID)
+	fsid, err := r.plan.ChooseCluster(inUse)
+	if err != nil {
+		return err
+	}
+
+	r.replaced = r.runningCluster(inUse)
+	for _, d := range r.plan.Disks {
+		if d.FSID == r.replaced {
+			r.replacedOSDs = append(r.replacedOSDs, ceph.OSDName(d.ID)+" on "+d.Host)
+		}
+	}
+	slices.Sort(r.replacedOSDs)
+	r.plan.UseCluster(fsid)
+	return r.checkReplaceable(ctx)
+}
+
+// runningCluster returns the fsid in inUse that belongs to this namespace, or "".
+func (r *restoreRun) runningCluster(inUse map[string]string) string {
+	for fsid, namespace := range inUse {
+		if namespace == r.namespace {
+			return fsid
+		}
+	}
+	return ""
+}
+
+// checkUnchanged fails if the CephCluster that the plan takes over has started a cluster since, or that cluster has got users.
+func (r *restoreRun) checkUnchanged(ctx context.Context) error {
+	if r.object == nil || r.Step != "" {
+		return nil
+	}
+	inUse, err := r.clustersInUse(ctx)
+	if err != nil {
+		return err
+	}
+	if fsid := r.runningCluster(inUse); fsid != r.replaced {
+		return fmt.Errorf("the CephCluster has just started cluster %s, and nothing was changed: run the command again", fsid)
+	}
+	return r.checkReplaceable(ctx)
+}
+
+// clustersInUse returns the namespace of each cluster that has an identity in this Kubernetes, by fsid. In this namespace,
+// a cluster counts only if it has mons, and is not the one that an earlier run has begun to restore.
+func (r *restoreRun) clustersInUse(ctx context.Context) (map[string]string, error) {
+	var secrets corev1.SecretList
+	if err := r.Client.List(ctx, &secrets, client.MatchingFields{"metadata.name": identity.Secret}); err != nil {
+		return nil, cli.Explain(err, "listing the identities of all clusters")
+	}
+	list, err := kube.Lookup[corev1.ConfigMap](ctx, r.Client, r.key(endpoints.ConfigMap))
+	if err != nil {
+		return nil, cli.Explain(err, "reading the mon endpoints")
+	}
+
+	inUse := map[string]string{}
+	for _, s := range secrets.Items {
+		fsid := strings.ToLower(strings.TrimSpace(string(s.Data["fsid"])))
+		imported := identity.Imported(s.Annotations, s.Data) // it has the fsid of its provider
+		vacant := s.Namespace == r.namespace && (list == nil || fsid == r.FSID)
+		if !imported && !vacant {
+			inUse[fsid] = s.Namespace
+		}
+	}
+	return inUse, nil
+}
+
+// checkReplaceable fails while applications have volumes or buckets in the cluster that is to be replaced.
+func (r *restoreRun) checkReplaceable(ctx context.Context) error {
+	if r.replaced == "" {
+		return nil
+	}
+	own, err := r.ClusterIDs(ctx, r.namespace)
+	if err != nil {
+		return err
+	}
+	var users []string
+	err = volumes.Each(ctx, r.Client, func(pv *corev1.PersistentVolume) {
+		// A static volume is from the user's manifests, and names data of the lost cluster.
+		if v, ok := volumes.Of(pv); ok && own.Has(v.ClusterID) && pv.Annotations[restore.ProvisionedBy] != "" {
+			users = append(users, fmt.Sprintf("PersistentVolume %s (%s)", pv.Name, volumes.Claim(pv)))
+		}
+	})
+	if err != nil {
+		return err
+	}
+	var buckets bucketv1alpha1.ObjectBucketList
+	if err := r.listIfInstalled(ctx, &buckets); err != nil {
+		return err
+	}
+	for _, ob := range buckets.Items {
+		if ob.Spec.AdditionalState[bucketnames.StateStoreNamespace] == r.namespace {
+			users = append(users, "ObjectBucket "+ob.Name)
+		}
+	}
+
+	if len(users) == 0 {
+		return nil
+	}
+	return fmt.Errorf("cluster %s, which the CephCluster runs now, may hold new data in %s: copy what you need, or set their reclaim policy to Retain; "+
+		"then delete them with their claims, and run this again: see %s#a-second-cluster-has-started", r.replaced, kit.Few(users), disksGuide)
+}
+
+func (r *restoreRun) listIfInstalled(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	if err := r.Client.List(ctx, list, opts...); err != nil && !meta.IsNoMatchError(err) {
+		kind, _ := r.Client.GroupVersionKindFor(list) // it only names the list
+		return cli.Explain(err, "listing "+strings.TrimSuffix(kind.Kind, "List")+" objects")
+	}
+	return nil
+}
+
+// readVersion returns the version of the CephCluster's image, which the operator detects. store may be nil. Another major
+// release than the store's is refused, because all daemons would change to it at once, without the checks of an upgrade.
+func (r *restoreRun) readVersion(ctx context.Context, store *restore.Store) (version release.Version, _ error) {
+	image := pods.DesiredImage(r.object)
+	err := r.Await(ctx, func(ctx context.Context) (string, error) {
+		if v := r.object.Status.CephVersion; v != nil && v.Image == image {
+			version, _ = release.ParseLabel(v.Version)
+		}
+		if r.Version.Image == image {
+			version, _ = release.ParseLabel(r.Version.Version)
+		}
+		found, err := r.Pods(ctx, r.namespace, client.MatchingLabels{"app": names.VersionJob})
+		for _, pod := range found {
+			line, _, _ := strings.Cut(strings.TrimSpace(jobs.Output(&pod)), "\n")
+			if detected, err := release.Parse(line); err == nil && pod.Spec.Containers[0].Image == image {
+				version = detected
+			}
+		}
+
+		switch {
+		case err != nil || !version.IsZero():
+			return "", err
+		case r.Step != "":
+			return "", errors.New("spec.cephVersion.image has changed during the restore: set the old image again, or abort the restore")
+		}
+		return "the operator to detect the Ceph version of " + image + " (see kubectl castellan why cluster)", r.Client.Get(ctx, r.key(r.object.Name), r.object)
+	})
+	if err != nil {
+		return version, err
+	}
+
+	if store != nil && store.Release != 0 && store.Release != version.Major {
+		return version, fmt.Errorf("spec.cephVersion.image: %s is Ceph %s, but the cluster has run Ceph %d: set an image of that release, and upgrade after the restore",
+			image, version, store.Release)
+	}
+	return version, nil
+}
+
+// createIdentity gives the paused CephCluster the identity of the cluster to restore. store is nil for a rebuild.
+//
+// The key of the admin is a random one for now. startMonAndRecoverKeys reads the real key once the mon runs, and a rebuild
+// puts the random one into its new store.
+func (r *restoreRun) createIdentity(ctx context.Context, store *restore.Store, version release.Version) error {
+	fsid := r.plan.Archive.FSID
+	existing, err := kube.Lookup[corev1.Secret](ctx, r.Client, r.key(identity.Secret))
+	if err != nil {
+		return err
+	}
+	if existing != nil && string(existing.Data["fsid"]) == fsid {
+		return nil // an earlier run has created it
+	}
+	if existing != nil {
+		r.Progress("Stopping the cluster that the CephCluster has started")
+		if err := r.forgetCluster(ctx); err != nil {
+			return err
+		}
+	}
+
+	cipher := identity.AES
+	if version.Has(release.AES256K) {
+		cipher = identity.AES256K
+	}
+	id, err := identity.New(rand.Reader, cipher, r.Now())
+	if err != nil {
+		return err
+	}
+	id.FSID = fsid
+	if store != nil && cephx.TypeOf(store.MonKey) != "" {
+		id.Mon = store.MonKey
+	}
+
+	// Without BootstrappedForAnnotation, the cluster counts as adopted: no disk is formatted or wiped without consent.
+	secret := &corev1.Secret{ObjectMeta: r.meta(identity.Secret), Type: identity.SecretType, Data: id.Data()}
+	return r.Client.Create(ctx, secret)
+}
+
+// forgetCluster stops the daemons of the paused CephCluster, and removes what the operator keeps in Kubernetes about their
+// Ceph cluster. It changes no disk, so a restore can bring that cluster back. The identity goes last, because it marks the
+// work as unfinished.
+func (r *restoreRun) forgetCluster(ctx context.Context) error {
+	// A reconcile that began before the pause may create an object again, so they are deleted until none is left.
+	if err := r.Await(ctx, func(ctx context.Context) (string, error) {
+		derived, err := r.derivedObjects(ctx)
+		if err != nil {
+			return "", err
+		}
+		if err := cli.Each(derived, func(o client.Object) error {
+			return client.IgnoreNotFound(r.Client.Delete(ctx, o, client.PropagationPolicy(metav1.DeletePropagationBackground)))
+		}); err != nil {
+			return "", err
+		}
+
+		daemons, err := r.pods(ctx)
+		left := slices.Sorted(maps.Keys(daemons))
+		for _, o := range derived {
+			left = append(left, kit.Name(o))
+		}
+		return pending("the daemons to stop", left), err
+	}); err != nil {
+		return err
+	}
+
+	if err := r.clearStatuses(ctx); err != nil {
+		return err
+	}
+	for _, ref := range [][2]string{{"ConfigMap", endpoints.ConfigMap}, {"Secret", identity.Secret}} {
+		o := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": ref[0]}}
+		o.SetNamespace(r.namespace)
+		o.SetName(ref[1])
+		if err := r.removeIf(ctx, o, func(*unstructured.Unstructured) bool { return true }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// derivedObjects returns the objects that the operator has derived from the namespace's Ceph cluster and its resources.
+func (r *restoreRun) derivedObjects(ctx context.Context) (derived []client.Object, _ error) {
+	for _, list := range []client.ObjectList{
+		&appsv1.DeploymentList{}, &batchv1.JobList{}, &corev1.PodList{}, &corev1.SecretList{}, &corev1.ConfigMapList{}, &corev1.ServiceList{},
+	} {
+		err := kube.Each(ctx, r.Client, list, func(o client.Object) {
+			if isDerived(o) && o.GetDeletionTimestamp() == nil {
+				derived = append(derived, o)
+			}
+		}, client.InNamespace(r.namespace))
+		if err != nil {
+			return nil, cli.Explain(err, "listing the cluster's objects")
+		}
+	}
+	return derived, nil
+}
+
+func isDerived(o client.Object) bool {
+	name := o.GetName()
+	switch o.(type) {
+	case *corev1.Service:
+		return o.GetLabels()["app"] == monspec.App // clients outside Kubernetes may know the addresses of the others
+	case *corev1.ConfigMap:
+		if reports.WrittenByNode(name) {
+			return o.GetLabels()["app"] == osdspec.App
+		}
+	}
+
+	// The operator protects what it cannot derive again with a finalizer. The override holds the user's settings.
+	irreplaceable := len(o.GetFinalizers()) > 0 || name == podspec.ConfigOverride || strings.HasPrefix(name, kms.Prefix)
+	ofResource := slices.ContainsFunc(o.GetOwnerReferences(), func(ref metav1.OwnerReference) bool {
+		return ref.APIVersion == cephv1.SchemeGroupVersion.String() && ref.Kind != "CephCOSIDriver"
+	})
+	return ofResource && !irreplaceable
+}
+
+// clearStatuses removes what the Ceph resources remember of their cluster, such as its fsid and the IDs of pools. The
+// accepted network settings stay.
+func (r *restoreRun) clearStatuses(ctx context.Context) error {
+	for _, kind := range backup.CephKinds() {
+		list := &unstructured.UnstructuredList{}
+		list.SetGroupVersionKind(cephv1.SchemeGroupVersion.WithKind(kind + "List"))
+		if err := r.listIfInstalled(ctx, list, client.InNamespace(r.namespace)); err != nil {
+			return err
+		}
+
+		for _, o := range list.Items {
+			status, _ := o.Object["status"].(map[string]any)
+			removed := map[string]any{}
+			for field := range status {
+				if field != "network" {
+					removed[field] = nil
+				}
+			}
+			patch, _ := json.Marshal(map[string]any{"status": removed}) // plain values
+			if err := r.Client.Status().Patch(ctx, &o, client.RawPatch(types.MergePatchType, patch)); client.IgnoreNotFound(err) != nil {
+				return cli.Explain(err, "clearing the status of "+restore.Describe(&o))
+			}
+		}
+	}
+	return r.Client.Get(ctx, r.key(r.object.Name), r.object)
+}

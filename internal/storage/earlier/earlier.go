@@ -1,0 +1,295 @@
+// Package earlier keeps a new cluster from being bootstrapped on nodes that hold the mon stores of an earlier one. That
+// happens when Kubernetes is rebuilt and the same manifests are applied again.
+//
+// Until the first mons are listed, a small pod on each node reads dataDirHostPath. The lifecycle controller runs these
+// pods, and generates no identity while they object. The mon controller reads their results too, because a node may
+// join after the identity was generated.
+package earlier
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// Reasons of Check.Wait.
+const (
+	ReasonFound    = "EarlierClusterFound"
+	ReasonChecking = "CheckingNodes"
+)
+
+const (
+	// nodeTimeout is how long a node that is down, or whose pod does not run, delays the bootstrap. It covers a reboot.
+	nodeTimeout = 5 * time.Minute
+	// confirmedTimeout replaces nodeTimeout once the user has asked for an empty cluster. The nodes' answers then
+	// only choose the names of the new mons.
+	confirmedTimeout = 30 * time.Second
+	// poll is how soon a node that joins gets its pod, and a timeout takes effect.
+	poll = 5 * time.Second
+	// retryAfter is how long a pod that the kubelet has evicted or rejected is kept.
+	retryAfter = time.Minute
+)
+
+// Check is the observed state of the nodes of a cluster that has no mons yet. The zero value objects to nothing.
+type Check struct {
+	cluster *cephv1.CephCluster
+	now     time.Time
+	// nodes are sorted by name.
+	nodes []node
+	// obsolete are the pods to delete.
+	obsolete []kit.Object
+	// running is false once the cluster needs no check.
+	running bool
+}
+
+// node is a node that may hold a store.
+type node struct {
+	*corev1.Node
+	// desired is the pod that checks the node, and pod the existing one or nil.
+	desired, pod *corev1.Pod
+	// answer is nil until the pod has reported.
+	answer *answer
+}
+
+// Observe reads the check of a cluster that has no mons yet.
+func Observe(ctx context.Context, cache client.Reader, cl *cephv1.CephCluster, c podspec.Cluster) (Check, error) {
+	nodes, err := kube.List(ctx, cache, &corev1.NodeList{})
+	if err != nil {
+		return Check{}, fmt.Errorf("listing nodes: %w", err)
+	}
+	pods, err := listPods(ctx, cache, cl)
+	if err != nil {
+		return Check{}, err
+	}
+	check := evaluate(cl, c, nodes.Items, pods, kit.Now(ctx))
+	check.running = true
+	return check, nil
+}
+
+// Finished is Observe for a cluster that needs no check. Its Plan only deletes the pods of an earlier check.
+func Finished(ctx context.Context, cache client.Reader, cl *cephv1.CephCluster) (Check, error) {
+	pods, err := listPods(ctx, cache, cl)
+	return evaluate(cl, podspec.Cluster{}, nil, pods, kit.Now(ctx)), err
+}
+
+func listPods(ctx context.Context, cache client.Reader, cl *cephv1.CephCluster) ([]corev1.Pod, error) {
+	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": App})
+	if err != nil {
+		return nil, fmt.Errorf("listing the pods that check dataDirHostPath: %w", err)
+	}
+	return list.Items, nil
+}
+
+func evaluate(cl *cephv1.CephCluster, c podspec.Cluster, nodes []corev1.Node, pods []corev1.Pod, now time.Time) Check {
+	check := Check{cluster: cl, now: now}
+	unused := map[string]*corev1.Pod{}
+	for i := range pods {
+		unused[pods[i].Name] = &pods[i]
+	}
+
+	for _, n := range nodesToCheck(cl, nodes) {
+		checked := node{Node: n, desired: newPod(cl, c, n.Name)}
+		if pod := unused[checked.desired.Name]; pod != nil && !needsRetry(pod, now) {
+			checked.pod = pod
+			checked.answer = answerOf(pod)
+			delete(unused, pod.Name)
+		}
+		check.nodes = append(check.nodes, checked)
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(unused)) {
+		if pod := unused[name]; pod.DeletionTimestamp == nil {
+			check.obsolete = append(check.obsolete, podReference(pod))
+		}
+	}
+	return check
+}
+
+func needsRetry(pod *corev1.Pod, now time.Time) bool {
+	return kube.PodEnded(pod) && answerOf(pod) == nil && now.Sub(pod.CreationTimestamp.Time) >= retryAfter
+}
+
+// Plan creates and deletes the pods.
+func (c Check) Plan() kit.Plan {
+	p := kit.Plan{Delete: c.obsolete}
+	if c.running {
+		p.Next = poll
+	}
+	if len(c.obsolete) > 0 {
+		return p // a new pod may need the name of an obsolete one
+	}
+
+	for _, n := range c.nodes {
+		if n.pod == nil && kube.NodeReady(n.Node) {
+			p.Create = append(p.Create, n.desired)
+		}
+	}
+	return p
+}
+
+// confirmed reports whether the user has asked for an empty cluster. The annotation holds the CephCluster's UID, so that
+// a copy of it in Git does not cover the next rebuild of Kubernetes.
+func (c Check) confirmed() bool {
+	uid, annotated := c.cluster.Annotations[names.StartEmptyAnnotation]
+	return annotated && uid == string(c.cluster.UID)
+}
+
+// Wait returns why the cluster must not be bootstrapped yet, or nil.
+func (c Check) Wait() *kit.Wait {
+	if len(c.nodes) == 0 {
+		return nil
+	}
+	cl := c.cluster
+	startEmpty := fmt.Sprintf("kubectl -n %s annotate --overwrite cephcluster %s %s=%s", cl.Namespace, cl.Name, names.StartEmptyAnnotation, cl.UID)
+
+	if found := c.describeClusters(); found != "" && !c.confirmed() {
+		effect := "leaves the old stores and disks alone"
+		if cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
+			effect = "WIPES the old disks because of spec.cleanupPolicy.wipeDevicesFromOtherClusters"
+		}
+		return &kit.Wait{
+			Reason: ReasonFound, Blocked: true, For: time.Minute,
+			Message: fmt.Sprintf("no new cluster is started, because %s on the nodes holds %s", cl.Spec.DataDirHostPath, found),
+			Hint: fmt.Sprintf("to get that cluster and its volumes back, run kubectl castellan -n %s restore; "+
+				"to start an empty cluster instead, which %s, run %s", cl.Namespace, effect, startEmpty),
+		}
+	}
+
+	var awaited, problems []string
+	for _, n := range c.nodes {
+		if n.answer != nil || !c.awaits(n) {
+			continue
+		}
+		awaited = append(awaited, n.Name)
+		if problem := n.problem(); problem != "" {
+			problems = append(problems, problem)
+		}
+	}
+	if len(awaited) == 0 {
+		return nil
+	}
+
+	w := &kit.Wait{
+		Reason: ReasonChecking, For: poll,
+		Message: fmt.Sprintf("looking for the mon stores of an earlier cluster in %s on %s", cl.Spec.DataDirHostPath, kit.Few(awaited)),
+	}
+	if len(problems) > 0 {
+		w.Message += ": " + problems[0]
+		w.Hint = fmt.Sprintf("wait: a node is passed over %v after another one has answered; if these nodes have never held a cluster, run %s",
+			nodeTimeout, startEmpty)
+	}
+	return w
+}
+
+// awaits reports whether the bootstrap still waits for a node that has not answered.
+func (c Check) awaits(n node) bool {
+	if c.confirmed() {
+		justStarted := n.pod == nil || c.now.Sub(n.pod.CreationTimestamp.Time) < confirmedTimeout
+		return kube.NodeReady(n.Node) && justStarted
+	}
+
+	// The timeout starts with the first answer. Until then the cause may be one that concerns all nodes, such as an image
+	// that cannot be pulled, and its repair would start the mons at once.
+	var answered []time.Time
+	for _, other := range c.nodes {
+		if other.answer != nil {
+			answered = append(answered, other.answer.at)
+		}
+	}
+	if len(answered) == 0 {
+		return true
+	}
+
+	// A node that has just joined or come back gets the whole timeout.
+	starts := []time.Time{slices.MinFunc(answered, time.Time.Compare), n.CreationTimestamp.Time}
+	for _, condition := range n.Status.Conditions {
+		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
+			starts = append(starts, condition.LastTransitionTime.Time)
+		}
+	}
+	return c.now.Sub(slices.MaxFunc(starts, time.Time.Compare)) < nodeTimeout
+}
+
+// problem says why a node has not answered, or is "" if its pod is merely starting.
+func (n node) problem() string {
+	if !kube.NodeReady(n.Node) {
+		return "node " + n.Name + " is not ready"
+	}
+	if n.pod == nil {
+		return ""
+	}
+	return diagnose.Pod(n.pod)
+}
+
+// Unchecked returns the nodes that have not answered.
+func (c Check) Unchecked() (nodes []string) {
+	for _, n := range c.nodes {
+		if n.answer == nil {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
+
+// FirstMon returns the index of the first mon ID that is higher than those of all stores found. A mon with a lower one
+// might find an old store in its place.
+func (c Check) FirstMon() int {
+	first := 0
+	for _, n := range c.nodes {
+		for id := range n.answer.stores() {
+			index, _ := endpoints.Index(id) // answerOf has checked it
+			first = max(first, index+1)
+		}
+	}
+	return first
+}
+
+// describeClusters names the clusters whose stores were found, with their mons and the nodes of their OSDs. It returns ""
+// if there is no store.
+func (c Check) describeClusters() string {
+	mons := map[string][]string{} // by fsid
+	osdNodes := map[string][]string{}
+	for _, n := range c.nodes {
+		if n.answer == nil {
+			continue
+		}
+		for _, id := range slices.Sorted(maps.Keys(n.answer.Stores)) {
+			fsid := n.answer.Stores[id]
+			mons[fsid] = append(mons[fsid], "mon "+id+" on "+n.Name)
+		}
+		for _, fsid := range n.answer.OSDsOf {
+			osdNodes[fsid] = append(osdNodes[fsid], n.Name)
+		}
+	}
+
+	// The clusters with data come first.
+	fsids := slices.SortedFunc(maps.Keys(mons), func(a, b string) int { return cmp.Or(len(osdNodes[b])-len(osdNodes[a]), cmp.Compare(a, b)) })
+	var clusters []string
+	for _, fsid := range fsids {
+		slices.Sort(mons[fsid])
+		text := fmt.Sprintf("the mon stores of Ceph cluster %s: %s", cmp.Or(fsid, "with an unreadable fsid"), kit.Few(mons[fsid]))
+		if on := osdNodes[fsid]; len(on) > 0 {
+			text += ", whose OSDs were on the disks of " + kit.Few(on)
+		}
+		clusters = append(clusters, text)
+	}
+	return strings.Join(clusters[:min(len(clusters), maxClusters)], "; and ")
+}
+
+// maxClusters limits the clusters in a message.
+const maxClusters = 3

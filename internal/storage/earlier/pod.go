@@ -1,0 +1,140 @@
+package earlier
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// App is the app label of the pods.
+const App = "rook-ceph-store-check"
+
+const (
+	container = "check"
+	mountPath = "/data-dir"
+)
+
+// nodesToCheck returns the nodes on whose own disks these manifests put mons or OSDs, sorted by name. A node that is
+// cordoned or down counts too.
+func nodesToCheck(cl *cephv1.CephCluster, all []corev1.Node) []*corev1.Node {
+	hasOSDs := map[string]bool{}
+	for _, n := range selection.Resolve(&cl.Spec, all, corev1.LabelHostname).Nodes {
+		hasOSDs[n.Name] = true
+	}
+	monsOnHosts := cl.Spec.Mon.VolumeClaimTemplate == nil
+	mon := cl.Spec.Placement.ForDaemon(cephv1.KeyMon)
+	arbiter, hasArbiter := cl.Spec.Placement[cephv1.KeyMonArbiter]
+
+	var nodes []*corev1.Node
+	for i := range all {
+		n := &all[i]
+		mayHaveMon := monsOnHosts && (admits(mon, n) || (hasArbiter && admits(arbiter, n)))
+		isLinux := n.Labels[corev1.LabelOSStable] != string(corev1.Windows)
+		if isLinux && (mayHaveMon || hasOSDs[n.Name]) {
+			nodes = append(nodes, n)
+		}
+	}
+	slices.SortFunc(nodes, func(a, b *corev1.Node) int { return cmp.Compare(a.Name, b.Name) })
+	return nodes
+}
+
+// admits reports whether a placement allows a node. It ignores the taints that Kubernetes sets for a node's state.
+func admits(placement cephv1.Placement, n *corev1.Node) bool {
+	for _, taint := range n.Spec.Taints {
+		temporary := strings.HasPrefix(taint.Key, "node.kubernetes.io/")
+		if !temporary && taint.Effect != corev1.TaintEffectPreferNoSchedule && !podspec.Tolerates(placement.Tolerations, taint) {
+			return false
+		}
+	}
+
+	pod := &corev1.Pod{Spec: corev1.PodSpec{Affinity: &corev1.Affinity{NodeAffinity: placement.NodeAffinity}}}
+	matches, _ := nodeaffinity.GetRequiredNodeAffinity(pod).Match(n) // an invalid affinity matches no node
+	return matches
+}
+
+// newPod builds the pod for a node. It has only the small node image, because most nodes may never need Ceph's. While it
+// finds a store it fails, so the kubelet repeats the check, and the bootstrap goes on once the stores are gone.
+func newPod(cl *cephv1.CephCluster, c podspec.Cluster, node string) *corev1.Pod {
+	user := podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter)
+	dataDir := &corev1.HostPathVolumeSource{Path: c.DataDir, Type: new(corev1.HostPathDirectoryOrCreate)}
+	template := podspec.Template(map[string]string{"app": App, names.ClusterLabel: c.Namespace}, corev1.PodSpec{
+		NodeName: node, RestartPolicy: corev1.RestartPolicyOnFailure, TerminationGracePeriodSeconds: new(int64(0)),
+		Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
+		Containers: []corev1.Container{{
+			Name: container, Image: c.NodeImage, ImagePullPolicy: c.OwnPullPolicy, Command: []string{"castellan-node", "find-stores", mountPath},
+			Resources: user.Resources, SecurityContext: podspec.ChownSecurityContext(c), // only root and the user ceph may read a store
+			VolumeMounts: []corev1.VolumeMount{{Name: "data-dir", MountPath: mountPath, ReadOnly: true}},
+		}},
+		Volumes: []corev1.Volume{{Name: "data-dir", VolumeSource: corev1.VolumeSource{HostPath: dataDir}}},
+	}, user)
+
+	// With the hash in its name, a pod that was made for another directory, image or CephCluster is obsolete.
+	hash := names.Hash(string(cl.UID) + c.NodeImage + pods.Hash(template, c.NodeImage))
+	template.Name = names.Fit(App+"-%s", node, 56) + "-" + hash[:6]
+	template.Namespace = c.Namespace
+	template.OwnerReferences = []metav1.OwnerReference{c.Owner}
+	return &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: template.ObjectMeta, Spec: template.Spec}
+}
+
+func podReference(pod *corev1.Pod) *corev1.Pod {
+	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}}
+}
+
+// answer is what a node has reported, and when.
+type answer struct {
+	wire.DataDir
+	at time.Time
+}
+
+// stores returns the fsids by mon ID. a may be nil.
+func (a *answer) stores() map[string]string {
+	if a == nil {
+		return nil
+	}
+	return a.Stores
+}
+
+// maxIDLength keeps a node from using up the IDs of mons.
+const maxIDLength = 3
+
+// answerOf returns a pod's latest report, or nil if it has no valid one.
+func answerOf(pod *corev1.Pod) *answer {
+	i := slices.IndexFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == container })
+	if i < 0 {
+		return nil
+	}
+	status := pod.Status.ContainerStatuses[i]
+	end := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
+	if end == nil || (end.ExitCode != 0 && end.ExitCode != monmap.ExitStoreForeign) {
+		return nil
+	}
+
+	a := &answer{at: end.FinishedAt.Time}
+	if json.Unmarshal([]byte(end.Message), &a.DataDir) != nil {
+		return nil
+	}
+	for id, fsid := range a.Stores {
+		_, err := endpoints.Index(id)
+		validFSID := fsid == "" || uuid.Validate(fsid) == nil
+		if err != nil || len(id) > maxIDLength || !validFSID {
+			return nil
+		}
+	}
+	return a
+}
