@@ -25,7 +25,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 )
 
 // This file is the part of Policy that requests the replacement of a dead OSD whose disk has been swapped, or else
