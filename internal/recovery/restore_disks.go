@@ -215,7 +215,8 @@ func (r *restoreRun) readVersion(ctx context.Context, store *restore.Store) (ver
 	}
 
 	if store != nil && store.Release != 0 && store.Release != version.Major {
-		return version, fmt.Errorf("spec.cephVersion.image: %s is Ceph %s, but the cluster has run Ceph %d: set an image of that release, and upgrade after the restore",
+		return version, fmt.Errorf("spec.cephVersion.image: %s is Ceph %s, but the cluster has run Ceph %d: "+
+			"set an image of that release, and upgrade after the restore",
 			image, version, store.Release)
 	}
 	return version, nil

@@ -142,7 +142,8 @@ func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan 
 	switch {
 	case s.files.Broken != nil:
 		return failed(out, status, ReasonConfigInvalid, prefixConfigMap+s.files.Broken.Error(),
-			"fix the file, or delete the key "+clusterconfig.ConfigKey+" of ConfigMap "+clusterconfig.ConfigMapName+" to regenerate it, which drops the entries that others have added")
+			"fix the file, or delete the key "+clusterconfig.ConfigKey+" of ConfigMap "+clusterconfig.ConfigMapName+
+				" to regenerate it, which drops the entries that others have added")
 	case s.connection == nil:
 		return failed(out, status, ReasonConnectionNotFound,
 			fmt.Sprintf("%sCephConnection '%s' not found", prefixConnection, p.Spec.CephConnectionRef.Name), "create it, or change spec.cephConnectionRef")

@@ -134,7 +134,8 @@ func checkDestroy(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, 
 	}
 	used, err := resolver.Find(ctx, consumers.Cluster())
 	if len(used) > 0 {
-		return fmt.Errorf("the cluster still has PersistentVolumes (%s): copy the data that you need; then delete them, or set spec.cleanupPolicy.allowUninstallWithVolumes",
+		return fmt.Errorf("the cluster still has PersistentVolumes (%s): copy the data that you need; "+
+			"then delete them, or set spec.cleanupPolicy.allowUninstallWithVolumes",
 			used.Blockers())
 	}
 	return err

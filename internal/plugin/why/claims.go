@@ -306,7 +306,8 @@ func (q *inquiry) growingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 const deletedByMistake = "operations/troubleshooting.md#a-pvc-was-deleted-by-mistake"
 
 // keepData begins the remedy for a deletion that is yet to destroy a volume's data. It is for volume.forUser.
-const keepData = `if the PVC was deleted by mistake, first keep its data with kubectl patch pv {pv} -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}', ` +
+const keepData = `if the PVC was deleted by mistake, first keep its data with ` +
+	`kubectl patch pv {pv} -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}', ` +
 	"and see docs/" + deletedByMistake + "; otherwise "
 
 // deletedPVC explains what holds a PVC that is being deleted.

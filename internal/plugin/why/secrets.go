@@ -132,7 +132,8 @@ func (q *inquiry) login(v volume, l login) *Finding {
 	case l.ref == corev1.SecretReference{} && !l.required:
 		return nil
 	case l.ref.Name == "" || l.ref.Namespace == "":
-		return about("Secret for "+l.step).is(Problem, "is not named with both its name and its namespace, so the driver cannot log in for that step").do("%s", rename)
+		return about("Secret for "+l.step).is(Problem, "is not named with both its name and its namespace, so the driver cannot log in for that step").
+			do("%s", rename)
 	case strings.Contains(l.ref.Name+l.ref.Namespace, "${"):
 		return &Finding{Subject: "Secret for " + l.step, State: Unknown, Message: "not checked, because each PVC has its own", skipped: true}
 	}

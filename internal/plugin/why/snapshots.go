@@ -128,7 +128,8 @@ func (q *inquiry) snapshotContent(f *Finding, content *unstructured.Unstructured
 				d.Namespace, d.Name, csiv1.VolumeSnapshotPolicy))
 	}
 
-	rename := "correct VolumeSnapshotClass " + className + " for future snapshots, and " + v.annotateWithSecret("volumesnapshotcontent "+content.GetName(), annotation)
+	rename := "correct VolumeSnapshotClass " + className + " for future snapshots, and " +
+		v.annotateWithSecret("volumesnapshotcontent "+content.GetName(), annotation)
 	f.needs(q.driver(v)).needs(q.logins(v, []login{{step: "snapshotter", ref: ref, required: true, rename: rename}})...)
 	return v
 }

@@ -143,7 +143,8 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 
 	switch released := pv.Status.Phase == corev1.VolumeReleased; {
 	case awaitsDeletion(pv):
-		f.quotes(Problem, "released, and its data is yet to be deleted", plugin.LastWarning(q.events(f, pv)), v, "wait a minute; if it stays, restart its provisioner")
+		f.quotes(Problem, "released, and its data is yet to be deleted", plugin.LastWarning(q.events(f, pv)), v,
+			"wait a minute; if it stays, restart its provisioner")
 		f.Remedy = v.forUser(keepData) + f.Remedy
 	case released && pv.Labels[names.RetentionLabel] != "":
 		return f.is(Warning, "its PVC %s/%s was deleted, and the volume is kept for %s", owner.Namespace, owner.Name, pv.Labels[names.RetentionLabel]).

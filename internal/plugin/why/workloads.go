@@ -427,7 +427,8 @@ func (q *inquiry) stopped(f *Finding, d *appsv1.Deployment) *Finding {
 	case osdspec.Replacing(d.Annotations):
 		return f.is(Problem, "stopped for a replacement or removal").do("kubectl castellan -n %s osd replace status", d.Namespace)
 	case d.Annotations[names.MonRemovingAnnotation] != "":
-		return f.is(Problem, "stopped for a mon failover").do("wait while the operator replaces the mon; for the progress: kubectl castellan -n %s status", d.Namespace)
+		return f.is(Problem, "stopped for a mon failover").
+			do("wait while the operator replaces the mon; for the progress: kubectl castellan -n %s status", d.Namespace)
 	case kube.Skipped(d) || !maintenance.absent:
 		return f.is(Problem, "scaled to 0, possibly for a repair").do("finish the repair before you start it")
 	}

@@ -56,7 +56,8 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 	deployments := &appsv1.DeploymentList{}
 	jobs := &batchv1.JobList{}
 	for _, list := range []client.ObjectList{pods, deployments, jobs} {
-		if _, err := kube.List(ctx, c.Cache, list, client.InNamespace(namespace), client.MatchingLabels{names.ClusterLabel: namespace}, kube.WithEndedPods{}); err != nil {
+		ofCluster := client.MatchingLabels{names.ClusterLabel: namespace}
+		if _, err := kube.List(ctx, c.Cache, list, client.InNamespace(namespace), ofCluster, kube.WithEndedPods{}); err != nil {
 			return fmt.Errorf("listing the cluster's workloads: %w", err)
 		}
 	}

@@ -264,7 +264,8 @@ func notReadyReason(all []component, observed Observed) *kit.Wait {
 			Message: fmt.Sprintf("the mons %s do not answer: %s", observed.Mons, observed.Unreachable),
 			Hint:    "check their pods, and the route from the operator's pod"}
 	case m.NumOSDs == 0:
-		return &kit.Wait{Reason: "NoOSDs", Message: "no OSD exists yet", Hint: "run kubectl castellan status --devices to see why each disk is unused", For: fastRequeue}
+		return &kit.Wait{Reason: "NoOSDs", Message: "no OSD exists yet", For: fastRequeue,
+			Hint: "run kubectl castellan status --devices to see why each disk is unused"}
 	case m.NumUp == 0:
 		return &kit.Wait{Reason: "OSDsNotUp", Message: fmt.Sprintf("none of %d OSDs is up", m.NumOSDs), Hint: "run kubectl castellan why cluster", For: fastRequeue}
 	}

@@ -68,7 +68,8 @@ func (f *finder) obstacleOf(d device.Device) obstacle {
 		return obstacle{contents, f.wipeAdvice(d)}
 	case slices.Contains(rejected, device.HasFilesystem), slices.Contains(rejected, device.HasBackupGPT):
 		// udev has no record of these, so the watch does not see the wipe.
-		return obstacle{"is not blank: " + strings.Join(rejected, "; "), f.wipeAdvice(d) + ", which is noticed within ten minutes, or at once if you request a rescan"}
+		advice := f.wipeAdvice(d) + ", which is noticed within ten minutes, or at once if you request a rescan"
+		return obstacle{"is not blank: " + strings.Join(rejected, "; "), advice}
 	case d.Inventory != nil && !d.Inventory.Available:
 		return obstacle{problem: "is rejected by ceph-volume: " + strings.Join(rejected, "; ")}
 	}
