@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/osd/choice"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/reserved"
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
@@ -52,7 +53,7 @@ func TestUseAllDevicesLeavesPersistentVolumesAlone(t *testing.T) {
 	cl, observed := &cephv1.CephCluster{}, scan.Observed{HasBootstrapKey: true, Volumes: map[string][]wire.PersistentVolume{}}
 	observed.Resolved.Nodes = []selection.Node{{Name: "n1", Host: "n1", Index: -1, Selection: wire.Selection{UseAll: true}}}
 	for _, name := range scan.Due(cl, observed) {
-		observed.Volumes[name] = scan.VolumesOn(node, pvs, attached)
+		observed.Volumes[name] = reserved.VolumesOn(node, pvs, attached)
 	}
 	pod := scan.Plan(cl, observed).Create[0].(*batchv1.Job).Spec.Template.Spec
 	var req wire.Provision

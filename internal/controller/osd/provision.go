@@ -35,6 +35,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/osd/reserved"
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -150,7 +151,7 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	}
 	c.findWipeableClusters(ctx, cl, &observed)
 	observed.Restarts = scan.Restarts(cl, observed, c.Operator.Created)
-	if observed.Volumes, err = scan.ReadVolumes(ctx, c.Live, scan.Due(cl, observed), nodes.Items); err != nil {
+	if observed.Volumes, err = reserved.ReadVolumes(ctx, c.Live, scan.Due(cl, observed), nodes.Items); err != nil {
 		return scan.Observed{}, err
 	}
 	if observed.Occupants, err = c.readOccupants(ctx, cl, cluster, observed); err != nil {

@@ -1,5 +1,5 @@
 // Package scan decides which nodes need a prepare Job, which scans their devices and creates OSDs.
-// It is the pure planner of the provisioning controller. Only client.go does I/O.
+// It is the pure planner of the provisioning controller.
 package scan
 
 import (

@@ -21,12 +21,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
+	"github.com/castellan-storage/castellan/internal/osd/reserved"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -132,7 +132,7 @@ func (o *Observed) ReadVolumes(ctx context.Context, live client.Reader, v *view.
 		return nil
 	}
 
-	volumes, err := scan.ReadVolumes(ctx, live, []string{s.Saved.Node}, []corev1.Node{*v.Nodes[s.Saved.Node]})
+	volumes, err := reserved.ReadVolumes(ctx, live, []string{s.Saved.Node}, []corev1.Node{*v.Nodes[s.Saved.Node]})
 	o.JobInputs.Volumes = volumes[s.Saved.Node]
 	return err
 }

@@ -1,6 +1,10 @@
-package scan
+// Package reserved finds the PersistentVolumes that may be devices of a node. No Job that creates or replaces an OSD may
+// format those devices.
+package reserved
 
 import (
+	"context"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -8,40 +12,48 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// Due returns the nodes that may get a prepare Job which picks devices that the spec does not name: for new
-// OSDs, or as replacements.
-func Due(cl *cephv1.CephCluster, observed Observed) []string {
-	var due []string
-	for _, n := range Starting(cl, observed) {
-		replaces := len(observed.Slots[n.Name]) > 0 || cl.Spec.Storage.ReplaceSwappedDisks
-		if len(n.Selection.Named) == 0 || replaces {
-			due = append(due, n.Name)
+// ReadVolumes reads the PersistentVolumes whose devices the due nodes must leave alone.
+func ReadVolumes(ctx context.Context, live client.Reader, due []string, nodes []corev1.Node) (map[string][]wire.PersistentVolume, error) {
+	if len(due) == 0 {
+		return nil, nil
+	}
+	isDue := sets.New(due...)
+	attached := map[string][]storagev1.VolumeAttachment{}
+	attachedNames := sets.New[string]()
+	err := kube.Each(ctx, live, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
+		if isDue.Has(a.Spec.NodeName) {
+			attached[a.Spec.NodeName] = append(attached[a.Spec.NodeName], *a)
+			attachedNames.Insert(volumeName(a))
+		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("listing VolumeAttachments: %w", err)
+	}
+	var pvs []corev1.PersistentVolume
+	err = kube.Each(ctx, live, &corev1.PersistentVolumeList{}, func(pv *corev1.PersistentVolume) {
+		if attachedNames.Has(pv.Name) || needsNoAttachment(pv) {
+			pvs = append(pvs, *pv)
+		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("listing PersistentVolumes: %w", err)
+	}
+	volumes := map[string][]wire.PersistentVolume{}
+	for i := range nodes {
+		if n := &nodes[i]; isDue.Has(n.Name) {
+			volumes[n.Name] = VolumesOn(n, pvs, attached[n.Name])
 		}
 	}
-	return due
-}
-
-// Starting returns the nodes that are about to get a prepare Job.
-func Starting(cl *cephv1.CephCluster, observed Observed) []selection.Node {
-	var starting []selection.Node
-	for _, n := range observed.Resolved.Nodes {
-		if observed.Jobs[n.Name] != nil || observed.Resolved.Waiting[n.Name] != "" {
-			continue
-		}
-		report := observed.Reports[n.Name]
-		if _, hash := requestFor(cl, observed, n); report.Request != hash || report.State != "completed" {
-			starting = append(starting, n)
-		}
-	}
-	return starting
+	return volumes, nil
 }
 
 // VolumesOn returns the PersistentVolumes that may be devices of a node: local ones that it can use,
@@ -57,7 +69,7 @@ func VolumesOn(node *corev1.Node, pvs []corev1.PersistentVolume, attachments []s
 		}
 	}
 	for _, a := range attachments {
-		name := VolumeName(&a)
+		name := volumeName(&a)
 		context := a.Status.AttachmentMetadata
 		v := wire.PersistentVolume{Name: name, IDs: []string{name}}
 		if i := slices.IndexFunc(pvs, func(pv corev1.PersistentVolume) bool { return pv.Name == name }); i >= 0 {
@@ -81,13 +93,13 @@ func VolumesOn(node *corev1.Node, pvs []corev1.PersistentVolume, attachments []s
 	return volumes
 }
 
-// VolumeName returns the name of an attachment's volume.
-func VolumeName(a *storagev1.VolumeAttachment) string {
+// volumeName returns the name of an attachment's volume.
+func volumeName(a *storagev1.VolumeAttachment) string {
 	return ptr.Deref(a.Spec.Source.PersistentVolumeName, a.Name)
 }
 
-// NeedsNoAttachment reports whether VolumesOn may return a volume that has no VolumeAttachment.
-func NeedsNoAttachment(pv *corev1.PersistentVolume) bool {
+// needsNoAttachment reports whether VolumesOn may return a volume that has no VolumeAttachment.
+func needsNoAttachment(pv *corev1.PersistentVolume) bool {
 	return localPath(pv) != "" || len(sanIDs(pv)) > 0
 }
 
