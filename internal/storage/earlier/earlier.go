@@ -88,7 +88,7 @@ func Finished(ctx context.Context, cache client.Reader, cl *cephv1.CephCluster) 
 }
 
 func listPods(ctx context.Context, cache client.Reader, cl *cephv1.CephCluster) ([]corev1.Pod, error) {
-	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": App})
+	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": App}, kube.WithEndedPods{})
 	if err != nil {
 		return nil, fmt.Errorf("listing the pods that check dataDirHostPath: %w", err)
 	}
