@@ -122,13 +122,13 @@ func TestTheCacheDoesNotOverruleARefusedStart(t *testing.T) {
 	deployment := func(name string) kit.Action {
 		return kit.Create{Object: &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}}
 	}
-	pod := kit.Create{Object: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "late-pod"}}}
+	other := kit.Create{Object: &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "late-other"}}}
 	for name, c := range map[string]struct {
 		allowed int
 		each    kit.Each
 	}{
 		"after a refusal": {0, kit.Each{deployment("late-1"), deployment("late-2")}},
-		"another kind":    {1, kit.Each{deployment("early"), pod, deployment("late")}},
+		"another kind":    {1, kit.Each{deployment("early"), other, deployment("late")}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			keep := newKeep("ns", "a", 2)

@@ -7,15 +7,15 @@ import (
 )
 
 // deletionCheckPeriod is how long one live read of the primary resource covers the creation of further
-// Deployments. During that time confirmNoMissedDeletion reads the cache instead.
+// Deployments and pods. During that time confirmNoMissedDeletion reads the cache instead.
 const deletionCheckPeriod = time.Second
 
 // confirmNoMissedDeletion runs before obj is created. If obj runs pods, it reads the primary resource again, and
 // returns a conflict if the plan has missed that resource's deletion or the annotation that starts its teardown.
 // A daemon must not come back then.
 //
-// Only Deployments share a live read, because a reconcile may create many. A Job may format disks, so it always
-// gets its own.
+// Deployments and pods share a live read, because a reconcile may create one for each node. A Job may format disks, so
+// it always gets its own.
 func (p *run) confirmNoMissedDeletion(ctx context.Context, obj Object) error {
 	runsPods := rank(obj) >= rankWorkloads
 	if !runsPods || p.dry != nil || len(p.obj.GetFinalizers()) == 0 {
@@ -23,7 +23,8 @@ func (p *run) confirmNoMissedDeletion(ctx context.Context, obj Object) error {
 	}
 	from := p.env.Live
 	checkedAt := p.env.Clock.Now()
-	if KindOf(obj) == "Deployment" && checkedAt.Sub(p.deletionCheckedAt) < deletionCheckPeriod {
+	sharesRead := KindOf(obj) == "Deployment" || KindOf(obj) == "Pod"
+	if sharesRead && checkedAt.Sub(p.deletionCheckedAt) < deletionCheckPeriod {
 		from = p.env.Client
 		checkedAt = p.deletionCheckedAt
 	}
