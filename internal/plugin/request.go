@@ -124,18 +124,25 @@ func RequestReplace(o OSD, with string, consent spec.Consent) (Request, error) {
 	if err := o.checkCanRequest(o.replaceRequested()); err != nil {
 		return Request{}, err
 	}
+
+	// A request without --same-disk is one for a swap. Only the consent to stop a working OSD adds to a rebuild.
+	followsRebuild := with == "" && spec.OnSameDisk(o.Deployment.Annotations)
+	addsToRebuild := followsRebuild && consent == spec.OneCopyFewer && o.replaceRequested()
+	consequence := consequences[consent]
+	if addsToRebuild || (with == spec.SameDisk && consent == spec.OneCopyFewer) {
+		consequence = "; if it cannot be drained, it is stopped and erased without a swap, and its data has one copy fewer until it is filled again"
+	}
+
 	r := Request{Set: map[string]string{}}
 	if !o.replaceRequested() || o.lacks(consent) {
 		r.Set[names.ReplaceAnnotation] = consent.Added(spec.Confirmation(o.ID))
-		r.Message = fmt.Sprintf("osd.%d: replacement requested%s", o.ID, consequences[consent])
+		r.Message = fmt.Sprintf("osd.%d: replacement requested%s", o.ID, consequence)
 	} else {
 		r.Message = fmt.Sprintf("osd.%d: its replacement was already requested", o.ID)
 	}
 	o.addNewDevice(&r, with)
 
-	// A request without --same-disk is one for a swap. Only the consent to stop a working OSD adds to a rebuild.
-	addsConsent := consent == spec.OneCopyFewer && o.replaceRequested()
-	if with == "" && spec.OnSameDisk(o.Deployment.Annotations) && !addsConsent {
+	if followsRebuild && !addsToRebuild {
 		r.Remove = append(r.Remove, names.ReplaceWithAnnotation)
 		r.Message += ", and is no longer on the same disk"
 	}

@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -25,6 +26,9 @@ func TestRequestsThatFollowARebuild(t *testing.T) {
 		next, err := RequestReplace(OSD{ID: 2, Deployment: d}, "", consent)
 		if swap := slices.Contains(next.Remove, names.ReplaceWithAnnotation); err != nil || swap != wantSwap {
 			t.Errorf("with the consent %q the request is %+v, %v, want a swap: %t", consent, next, err, wantSwap)
+		}
+		if erases := strings.Contains(next.Message, "erased without a swap"); erases == wantSwap {
+			t.Errorf("with the consent %q the message is %q, want it to announce the erasure: %t", consent, next.Message, !wantSwap)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package replace
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -206,6 +208,14 @@ func TestRebuildBadInput(t *testing.T) {
 		return nil
 	})
 	ownPath := bs.nameNewDisk(2, "n3")
+	rescanAgain := bs.edit(func(cl *cephv1.CephCluster) { cl.Annotations[names.RescanAnnotation] = "once more" })
+	purgeAndWipe := bs.act("the user purges osd.2, deletes its Deployment and wipes its device", func(ctx context.Context, b *fixture) error {
+		disk := b.sim.Disks("n3")[0]
+		b.sim.Replacing(func(*sim.Replacements) { disk.OSD = nil })
+		deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: spec.Name(2)}}
+		return errors.Join(cephosd.PurgeUnchecked(2).Do(ctx, b.ceph), b.c.Delete(ctx, deployment))
+	})
+	refusedLongAgo := bs.annotate(names.ReplaceRefusedSinceAnnotation, "2001-01-01T00:00:00Z", 2)
 	of := func(parts ...[]kittest.Act) story { return story{single, slices.Concat(parts...)} }
 
 	bs.playAll(t, map[string]story{
@@ -216,6 +226,15 @@ func TestRebuildBadInput(t *testing.T) {
 		"the disk has failed after all": of(steps(bs.alter("n3", unwritable)), requested, bs.minutes(6), steps(
 			bs.is(2, destroying, "run kubectl castellan osd replace 2 to swap it"), bs.intact(), swapInstead(2)),
 			bs.minutes(5), steps(bs.is(2, readyForSwap, "pull the disk"), bs.insert("n3")), bs.restored(2)),
+		"the disk has failed after a drain": {small, slices.Concat(steps(bs.alter("n1", unwritable), bs.damage(0), bs.sameDisk(0)), bs.minutes(6), steps(
+			bs.is(0, destroying, "run kubectl castellan osd replace 0 to swap it"), bs.intact(), swapInstead(0),
+			bs.is(0, readyForSwap, "pull the disk"), bs.insert("n1")), bs.restored(0))},
+		"a forgotten request": of(steps(bs.sameDisk(2), bs.is(2, refused, ""), refusedLongAgo, bs.damage(2)), bs.minutes(7),
+			steps(bs.intact(), bs.is(2, refused, "may be stale"))),
+		"the last scan has missed the disk": of(steps(bs.unplug(2), bs.rescan(), bs.putBack("n3")), requested,
+			steps(bs.is(2, refused, "if its disk is there, rescan"), rescanAgain), bs.minutes(6), bs.restored(2)),
+		"on a partition": of(steps(bs.alter("n3", func(d *sim.Disk) { d.Type = device.Partition }), bs.rescan()), requested,
+			steps(bs.is(2, refused, "ceph osd purge 2"), bs.withdraw(2), purgeAndWipe, rescanAgain), bs.minutes(2), steps(bs.osds(3, 3), bs.allCopies())),
 		"the disk fails after the destroy": of(steps(bs.failing(1)), requested, bs.minutes(6), steps(
 			bs.is(2, cephv1.OSDReplacementProvisioning, "to swap it"), swapInstead(2), bs.insert("n3")), bs.restored(2)),
 		"the disk is shared and is to be swapped after all": {singleShared, steps(bs.damage(0), bs.holdData(), bs.sameDisk(0), swapInstead(0),

@@ -461,8 +461,6 @@ func createPVC(b *builder) kit.Action {
 	return kit.Create{Object: b.observed.NewPVC}
 }
 
-// deleteJob deletes a Job. An unfinished Job is deleted only if its resourceVersion is unchanged, because
-// it may have started to write since it was observed.
 // deleteOldPVC first deletes the pods that have ended, such as an evicted one. Kubernetes keeps a PVC for as long as any
 // such pod refers to it, and nothing else would delete them while their Deployment exists.
 func deleteOldPVC(b *builder) kit.Action {
@@ -478,6 +476,8 @@ func deleteOldPVC(b *builder) kit.Action {
 	return kit.Sequence{What: deletion.String(), Steps: append(steps, deletion)}
 }
 
+// deleteJob deletes a Job. An unfinished Job is deleted only if its resourceVersion is unchanged, because
+// it may have started to write since it was observed.
 func deleteJob(j *batchv1.Job) kit.Action {
 	ref := runner.Ref(j)
 	if _, _, ended := kube.JobEnd(j); !ended {

@@ -86,6 +86,7 @@ func steps() map[plan.Kind]step {
 		plan.MarkReadyForSwap: {replan, patch(readyForSwap), normal("OSDReplaceReadyForSwap")},
 		plan.RecordNodeDisks:  {version, save(func(b *builder) { b.saved.Disks = b.Disks }), none},
 		plan.ClaimDisk:        {version, save(claimDisk), normal("OSDReplaceProvisioning")},
+		plan.DropClaim:        {version, save(func(b *builder) { b.saved.Attempt = nil }), none},
 
 		// Recreate.
 		plan.StartPrepareJob:      {replan, startJob(jobs.Prepare), none},

@@ -64,6 +64,8 @@ type Request struct {
 	DeviceWorks bool
 	Consent     spec.Consent
 	Needed      string
+	// ConsentHolder names an OSD on another device that has the consent to one copy fewer now, or is "".
+	ConsentHolder string
 	// Excuse is a cause other than its disk for which the device is down, or "".
 	Excuse string
 	// DedicatedDB is true if the OSD's metadata in Ceph shows a separate database device.
@@ -234,7 +236,9 @@ func rebuildable(r Request) *plan.Refusal {
 		return nil
 	}
 	return refuse("NotRebuildable", "osd.%d cannot be rebuilt on its own disk: %s; to swap the disk, run kubectl castellan osd replace %[1]d; "+
-		"to keep it, if the OSD is down and all PGs are active: cancel this, run kubectl castellan osd remove %[1]d, wipe the OSD's device, and "+rescanHint,
+		"to keep it, if the OSD is down and all PGs are active: cancel this, run kubectl castellan osd remove %[1]d "+
+		"(if that is refused for lack of a host, cancel it too, run ceph osd purge %[1]d --yes-i-really-mean-it and delete the OSD's Deployment), "+
+		"wipe the OSD's device, and "+rescanHint,
 		r.ID, r.MigrationBlocker)
 }
 
@@ -286,16 +290,21 @@ func room(r Request) *plan.Refusal {
 	// A replacement can go ahead in place, by the rule in plan/inplace.go. Data at risk is reported first, because
 	// agreeing to one copy fewer would not help then.
 	remedies := plan.Remedies{ID: r.ID, Set: Set(r)}
+	oneCopyFewer := remedies.OneCopyFewer()
+	if r.ConsentHolder != "" {
+		oneCopyFewer = "wait until " + r.ConsentHolder + " runs again, because only one disk is stopped at a time, and then " + oneCopyFewer
+	}
+
 	lossAllowed := r.Consent == spec.AcceptLoss && !r.DeviceWorks
 	switch {
 	case r.Needed != "" && !lossAllowed:
 		return refuse("DataAtRisk", "%s cannot be drained (%s), and Ceph needs it for %s; %s",
 			r.drainedOSDNames(), r.Room, r.Needed, remedies.DataAtRisk(r.DeviceWorks))
 	case r.DeviceWorks && r.Consent != spec.OneCopyFewer:
-		return refuse(spec.InsufficientCapacity, "%s cannot be drained: %s; %s; or %s", r.drainedOSDNames(), r.Room, r.Hint, remedies.OneCopyFewer())
+		return refuse(spec.InsufficientCapacity, "%s cannot be drained: %s; %s; or %s", r.drainedOSDNames(), r.Room, r.Hint, oneCopyFewer)
 	case r.Excuse != "" && r.Consent != spec.OneCopyFewer:
 		return refuse(spec.InsufficientCapacity, "%s cannot be drained (%s), and is not known to be dead: %s; correct that, or %s",
-			r.drainedOSDNames(), r.Room, r.Excuse, remedies.OneCopyFewer())
+			r.drainedOSDNames(), r.Room, r.Excuse, oneCopyFewer)
 	}
 
 	return nil

@@ -154,6 +154,9 @@ func (s *facts) validate(
 		s.readLiveness(ctx, cl, v, set, s.Initial.Node, s.Initial.PartToPull())
 		req.DeviceWorks = v.AnyRuns(set)
 		req.Consent = s.Consent
+		if other, held := v.ConsentHolder(set); held {
+			req.ConsentHolder = ceph.OSDName(other)
+		}
 		if s.Liveness == plan.MayWork && !req.DeviceWorks {
 			req.Excuse = s.WhyNotDead
 		}
@@ -173,13 +176,22 @@ func (s *facts) validate(
 
 	// An automatic request does not expire, because it is withdrawn when its cause is gone. Neither does the removal of a
 	// node: the user expects its successor to start the drain, however late that comes. A consent to one copy fewer is
-	// always recent, because a refused request loses it. And a dead disk may be replaced in place at any time.
-	deadInPlace := s.Liveness == plan.Dead && s.Consent == spec.NoConsent
-	expires := !s.Operation.Automatic(d) && !req.WholeNode && s.Consent != spec.OneCopyFewer && !deadInPlace
+	// always recent, because a refused request loses it. And a dead disk may be replaced in place at any time, because the
+	// swap then confirms the request. With a named disk or the OSD's own, the OSD would be destroyed while nobody is there.
+	awaitsSwap := s.Liveness == plan.Dead && s.Consent == spec.NoConsent && !namesDisk(v, set)
+	expires := !s.Operation.Automatic(d) && !req.WholeNode && s.Consent != spec.OneCopyFewer && !awaitsSwap
 	if s.Refusal == nil && expires {
 		s.Refusal = refuseIfTooOld(d.Annotations, v.Now)
 	}
 	return nil
+}
+
+// namesDisk reports whether the request of any of these OSDs names the disk to use.
+func namesDisk(v *view.View, ids []int) bool {
+	return slices.ContainsFunc(ids, func(id int) bool {
+		d := v.Deployments[id]
+		return d != nil && d.Annotations[names.ReplaceWithAnnotation] != ""
+	})
 }
 
 // refuseIfTooOld refuses a request that became valid after more than refusalTTL. By then the user would

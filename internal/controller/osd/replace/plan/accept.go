@@ -35,9 +35,11 @@ func (s State) planRequest() Action {
 	case s.Unchecked != "":
 		return s.wait(cephv1.OSDReplacementAccepted, "NotChecked", "the request cannot be checked: "+s.Unchecked)
 
-	// A refused request proceeds by itself once it is valid, which its consent must not do.
+	// A request that is not accepted now proceeds by itself later, which its consent must not do.
 	case s.Refusal != nil && s.Consent == spec.OneCopyFewer:
-		return s.dropConsent(refused)
+		return s.dropConsent(refused, s.Refusal.Message)
+	case s.InitialProblem != "" && s.Consent == spec.OneCopyFewer:
+		return s.dropConsent(cephv1.OSDReplacementAccepted, s.InitialProblem)
 
 	// A refusal is written only when its text changes, so that a refused request causes no further writes or events.
 	case s.Refusal != nil && s.Refusal.Text() != s.RefusedText:

@@ -29,7 +29,7 @@ func (s State) planConsent() (Action, bool) {
 
 	switch {
 	case consented && s.Refusal != nil:
-		return s.dropConsent(phase), true
+		return s.dropConsent(phase, s.Refusal.Message), true
 	case consented != (s.Saved.Consented != nil):
 		return s.do(RecordConsent, phase, "recording whether the user agrees to run with one copy fewer"), true
 
@@ -42,9 +42,9 @@ func (s State) planConsent() (Action, bool) {
 	return Action{}, false
 }
 
-// dropConsent removes the consent from the request, because of s.Refusal.
-func (s State) dropConsent(phase cephv1.OSDReplacementPhase) Action {
-	return s.do(DropConsent, phase, "the consent to run with one copy fewer has ended, and must be given again if it is still needed: "+s.Refusal.Message)
+// dropConsent removes the consent from the request.
+func (s State) dropConsent(phase cephv1.OSDReplacementPhase, why string) Action {
+	return s.do(DropConsent, phase, "the consent to run with one copy fewer has ended, and must be given again if it is still needed: "+why)
 }
 
 // awaitConsent blocks the replacement of a working device that cannot be drained.

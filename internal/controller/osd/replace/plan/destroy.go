@@ -68,6 +68,11 @@ func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
 		return s.claim(phase)
 	}
 
+	// The user has turned a rebuild into a swap, usually because the disk has failed its check. That check must not be awaited.
+	if !s.ChecksNewDisk() && s.Saved.Attempt != nil {
+		return s.do(DropClaim, phase, "the OSD is no longer to be rebuilt on its own disk")
+	}
+
 	// A dm-crypt mapping that stays open makes ceph-volume keep the old key, which Ceph discards with the OSD. Data may be
 	// given up only if the device is really lost. And a disk that would be refused must be refused now. One Job on the node
 	// checks all three.

@@ -35,6 +35,7 @@ const (
 	MarkReadyForSwap      Kind = "MarkReadyForSwap"      // report that the disk may be pulled
 	RecordNodeDisks       Kind = "RecordNodeDisks"       // save the node's disks before the swap
 	ClaimDisk             Kind = "ClaimDisk"             // save which disk is about to be prepared
+	DropClaim             Kind = "DropClaim"             // forget the OSD's own disk, which is to be swapped after all
 	StartPrepareJob       Kind = "StartPrepareJob"       // prepare the claimed disk
 	RecordPrepareFailure  Kind = "RecordPrepareFailure"  // save and report a failed attempt
 	DeletePrepareJob      Kind = "DeletePrepareJob"      // delete the prepare Job

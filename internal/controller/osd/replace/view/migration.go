@@ -73,6 +73,7 @@ func (v *View) RebuildBlocker(record reports.Record) string {
 		return o.Node == record.Node && o.UUID != record.UUID && o.Data.LV != ""
 	})
 
+	reported := slices.ContainsFunc(v.OSDs[record.ID].Disks, func(o reports.Record) bool { return o.UUID == record.UUID })
 	encryptedOrSplit := record.Encrypted || record.DB != nil || record.WAL != nil
 	byCephVolume := strings.HasPrefix(record.Data.VG, "ceph-") && strings.HasPrefix(record.Data.LV, "osd-block-") && record.Data.LVUUID != ""
 	dbOffLVM := record.DB != nil && record.DB.LV == ""
@@ -81,6 +82,8 @@ func (v *View) RebuildBlocker(record reports.Record) string {
 	switch {
 	case hasEarlierLV:
 		return "its node still has the logical volume of an earlier OSD with the same id (wipe that, then rescan)"
+	case !whole && !reported:
+		return "the last scan of its node has not found it (if its disk is there, rescan)"
 	case !whole:
 		return "its node does not report it on a whole disk"
 	case record.Data.Serial == "" && record.Data.ByPath == "":
