@@ -194,7 +194,7 @@ func (r *restoreRun) readVersion(ctx context.Context, store *restore.Store) (ver
 		if r.Version.Image == image {
 			version, _ = release.ParseLabel(r.Version.Version)
 		}
-		found, err := r.Pods(ctx, r.namespace, client.MatchingLabels{"app": names.VersionJob})
+		found, err := r.Pods(ctx, r.namespace, client.MatchingLabels{"app": names.VersionJob}, kube.WithEndedPods{})
 		for _, pod := range found {
 			line, _, _ := strings.Cut(strings.TrimSpace(jobs.Output(&pod)), "\n")
 			if detected, err := release.Parse(line); err == nil && pod.Spec.Containers[0].Image == image {
@@ -309,7 +309,7 @@ func (r *restoreRun) derivedObjects(ctx context.Context) (derived []client.Objec
 			if isDerived(o) && o.GetDeletionTimestamp() == nil {
 				derived = append(derived, o)
 			}
-		}, client.InNamespace(r.namespace))
+		}, client.InNamespace(r.namespace), kube.WithEndedPods{})
 		if err != nil {
 			return nil, cli.Explain(err, "listing the cluster's objects")
 		}

@@ -186,6 +186,21 @@ func TestAbortedRestoreFromDisksStartsOver(t *testing.T) {
 	}
 }
 
+// The version Job's pod has ended by the time that it has the answer.
+func TestRestoreFromDisksReadsTheVersionJob(t *testing.T) {
+	l := withoutBackup(t)
+	l.patch(l.cluster(), `{"status":{"version":null}}`)
+
+	pod := &corev1.Pod{ObjectMeta: named("version"), Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "version", Image: "ceph"}}}}
+	pod.Labels = map[string]string{"app": names.VersionJob}
+	end := &corev1.ContainerStateTerminated{Message: "ceph version 20.2.4 (0123456789abcdef0123456789abcdef01234567) tentacle (stable)"}
+	pod.Status = corev1.PodStatus{Phase: corev1.PodSucceeded, ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: end}}}}
+	l.add(pod)
+
+	l.succeeds(l.restore)
+	l.checkRestored()
+}
+
 func TestRestoreFromDisksRefuses(t *testing.T) {
 	otherStore := wire.FoundStore{ID: "c", FSID: otherFSID, Members: []string{"c"}, Epoch: 500}
 	for want, change := range map[string]func(*lost){

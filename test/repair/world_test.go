@@ -153,7 +153,7 @@ func (w *world) runPods() {
 		if w.stopping[pod.Name] {
 			w.must(w.Client.Delete(w.t.Context(), &pod))
 		}
-		w.stopping[pod.Name] = !wanted[pod.Name] && !w.stopping[pod.Name]
+		w.stopping[pod.Name] = !wanted[pod.Name] && !w.stopping[pod.Name] && pod.Labels["app"] != names.VersionJob
 	}
 }
 
