@@ -34,7 +34,7 @@ const (
 )
 
 const (
-	// nodeTimeout is how long a node that is down, or whose pod does not run, delays the bootstrap. It covers a reboot.
+	// nodeTimeout is how long a node that is down delays the bootstrap. It covers a reboot.
 	nodeTimeout = 5 * time.Minute
 	// confirmedTimeout replaces nodeTimeout once the user has asked for an empty cluster. The nodes' answers then
 	// only choose the names of the new mons.
@@ -43,6 +43,8 @@ const (
 	poll = 5 * time.Second
 	// retryAfter is how long a pod that the kubelet has evicted or rejected is kept.
 	retryAfter = time.Minute
+	// slowStart is how long a pod may take before it counts as a problem. A failed mount shows only in its events.
+	slowStart = time.Minute
 )
 
 // Check is the observed state of the nodes of a cluster that has no mons yet. The zero value objects to nothing.
@@ -157,11 +159,12 @@ func (c Check) Wait() *kit.Wait {
 	cl := c.cluster
 	startEmpty := fmt.Sprintf("kubectl -n %s annotate --overwrite cephcluster %s %s=%s", cl.Namespace, cl.Name, names.StartEmptyAnnotation, cl.UID)
 
+	effect := "leaves the old stores and disks alone"
+	if cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
+		effect = "WIPES the old disks because of spec.cleanupPolicy.wipeDevicesFromOtherClusters"
+	}
+
 	if found := c.describeClusters(); found != "" && !c.confirmed() {
-		effect := "leaves the old stores and disks alone"
-		if cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
-			effect = "WIPES the old disks because of spec.cleanupPolicy.wipeDevicesFromOtherClusters"
-		}
 		return &kit.Wait{
 			Reason: ReasonFound, Blocked: true, For: time.Minute,
 			Message: fmt.Sprintf("no new cluster is started, because %s on the nodes holds %s", cl.Spec.DataDirHostPath, found),
@@ -171,13 +174,15 @@ func (c Check) Wait() *kit.Wait {
 	}
 
 	var awaited, problems []string
+	blocked := false
 	for _, n := range c.nodes {
 		if n.answer != nil || !c.awaits(n) {
 			continue
 		}
 		awaited = append(awaited, n.Name)
-		if problem := n.problem(); problem != "" {
+		if problem := n.problem(c.now); problem != "" {
 			problems = append(problems, problem)
+			blocked = blocked || !c.mayPassOver(n)
 		}
 	}
 	if len(awaited) == 0 {
@@ -185,15 +190,26 @@ func (c Check) Wait() *kit.Wait {
 	}
 
 	w := &kit.Wait{
-		Reason: ReasonChecking, For: poll,
+		Reason: ReasonChecking, Blocked: blocked && !c.confirmed(), For: poll,
 		Message: fmt.Sprintf("looking for the mon stores of an earlier cluster in %s on %s", cl.Spec.DataDirHostPath, kit.Few(awaited)),
 	}
 	if len(problems) > 0 {
 		w.Message += ": " + problems[0]
-		w.Hint = fmt.Sprintf("wait: a node is passed over %v after another one has answered; if these nodes have never held a cluster, run %s",
-			nodeTimeout, startEmpty)
+		w.Hint = fmt.Sprintf("repair these nodes or their pods, because they may hold a cluster; to start an empty cluster regardless, which %s, run %s",
+			effect, startEmpty)
+		if !blocked {
+			w.Hint = fmt.Sprintf("a node that is down is passed over %v after another one has answered; %s", nodeTimeout, w.Hint)
+		}
 	}
 	return w
+}
+
+// mayPassOver reports whether the bootstrap may ever go on without a node's answer, and without the user's consent.
+//
+// A node that is ready can answer: its pod may have just been replaced, or may fail to read the very disk that has a store.
+// A second cluster can be undone, unless it wipes the disks of a node that comes back.
+func (c Check) mayPassOver(n node) bool {
+	return !kube.NodeReady(n.Node) && !c.cluster.Spec.CleanupPolicy.WipeDevicesFromOtherClusters
 }
 
 // awaits reports whether the bootstrap still waits for a node that has not answered.
@@ -202,9 +218,12 @@ func (c Check) awaits(n node) bool {
 		justStarted := n.pod == nil || c.now.Sub(n.pod.CreationTimestamp.Time) < confirmedTimeout
 		return kube.NodeReady(n.Node) && justStarted
 	}
+	if !c.mayPassOver(n) {
+		return true
+	}
 
-	// The timeout starts with the first answer. Until then the cause may be one that concerns all nodes, such as an image
-	// that cannot be pulled, and its repair would start the mons at once.
+	// The timeout starts with the first answer. Until then the cause may be one that concerns all nodes, such as a missing
+	// network plugin, and its repair would start the mons at once.
 	var answered []time.Time
 	for _, other := range c.nodes {
 		if other.answer != nil {
@@ -215,10 +234,10 @@ func (c Check) awaits(n node) bool {
 		return true
 	}
 
-	// A node that has just joined or come back gets the whole timeout.
+	// A node that has just joined or gone down gets the whole timeout.
 	starts := []time.Time{slices.MinFunc(answered, time.Time.Compare), n.CreationTimestamp.Time}
 	for _, condition := range n.Status.Conditions {
-		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
+		if condition.Type == corev1.NodeReady {
 			starts = append(starts, condition.LastTransitionTime.Time)
 		}
 	}
@@ -226,14 +245,18 @@ func (c Check) awaits(n node) bool {
 }
 
 // problem says why a node has not answered, or is "" if its pod is merely starting.
-func (n node) problem() string {
+func (n node) problem(now time.Time) string {
 	if !kube.NodeReady(n.Node) {
 		return "node " + n.Name + " is not ready"
 	}
 	if n.pod == nil {
 		return ""
 	}
-	return diagnose.Pod(n.pod)
+	problem := diagnose.Pod(n.pod)
+	if problem == "" && now.Sub(n.pod.CreationTimestamp.Time) >= slowStart {
+		return "pod " + n.pod.Name + " has not answered"
+	}
+	return problem
 }
 
 // Unchecked returns the nodes that have not answered.

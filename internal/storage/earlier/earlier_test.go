@@ -97,13 +97,27 @@ func TestCheck(t *testing.T) {
 		{"confirmed, and nothing answers", func(s *scene) { s.answer(0, ""); s.stop(1); s.confirm("uid"); s.elapsed = confirmedTimeout }, "bootstrap"},
 
 		{"a node is down", func(s *scene) { s.answer(0, "{}"); s.stop(1) }, "create 0, delete 0, first mon 0, unchecked [n1]: CheckingNodes"},
-		{"it is named", func(s *scene) { s.answer(0, "{}"); s.stop(1) }, "node n1 is not ready; wait: a node is passed over 5m0s"},
+		{"it is named", func(s *scene) { s.answer(0, "{}"); s.stop(1) }, "node n1 is not ready; a node that is down is passed over 5m0s"},
 		{"it stays down", func(s *scene) { s.answer(0, "{}"); s.stop(1); s.elapsed = nodeTimeout }, "unchecked [n1]: bootstrap"},
 		{"it has just come back", func(s *scene) {
 			s.answer(0, "{}")
 			s.elapsed = time.Hour
 			s.nodes[1].Status.Conditions[0].LastTransitionTime.Time = start.Add(time.Hour)
 		}, "create 1, delete 0, first mon 0, unchecked [n1]: CheckingNodes"},
+		{"it has just gone down", func(s *scene) {
+			s.answer(0, "{}")
+			s.stop(1)
+			s.elapsed = time.Hour
+			s.nodes[1].Status.Conditions[0].LastTransitionTime.Time = start.Add(time.Hour)
+		}, "unchecked [n1]: CheckingNodes"},
+		{"its disks would be wiped", func(s *scene) {
+			s.answer(0, "{}")
+			s.stop(1)
+			s.elapsed = time.Hour
+			s.cluster.Spec.CleanupPolicy.WipeDevicesFromOtherClusters = true
+		}, "to start an empty cluster regardless, which WIPES the old disks"},
+		{"the user has deleted a pod", func(s *scene) { s.answer(0, "{}"); s.elapsed = time.Hour }, "create 1, delete 0, first mon 0, unchecked [n1]: CheckingNodes"},
+		{"a ready node does not answer", func(s *scene) { s.answer(0, "{}"); s.answer(1, ""); s.elapsed = time.Hour }, "has not answered; repair these nodes"},
 		{"no pod runs", func(s *scene) { s.answer(0, ""); s.answer(1, ""); s.elapsed = time.Hour }, "CheckingNodes"},
 		{"an evicted pod", func(s *scene) { s.answer(0, "").Status.Phase = corev1.PodFailed; s.elapsed = retryAfter }, "create 0, delete 1"},
 		{"the answer to an earlier CephCluster", func(s *scene) { s.answer(0, "{}"); s.cluster.UID = "new" }, "delete 1, first mon 0, unchecked [n0 n1]"},
