@@ -106,6 +106,9 @@ func (s *scene) play(ask func()) {
 		s.must(err)
 		hasStatus := obj.Object["status"] != nil
 		s.must(s.c.Create(s.Context(), obj))
+		if volume, _, _ := unstructured.NestedString(obj.Object, "spec", "volumeName"); volume == "pvc-UID" {
+			s.must(s.c.Patch(s.Context(), obj, client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"volumeName":"pvc-%s"}}`, obj.GetUID()))))
+		}
 		if hasStatus {
 			s.must(s.c.Status().Patch(s.Context(), obj, client.RawPatch(types.MergePatchType, status)))
 		}
