@@ -252,7 +252,9 @@ func (r *restoreRun) restoreSteps() (steps []step) {
 	for _, s := range r.steps() {
 		switch s.name {
 		case stepStage:
-			if r.plan.Minority && !r.Rebuild {
+			// Without a backup, nothing else shows that all stores are old, as after a rollback of the nodes' system disks.
+			mayBeOutdated := r.plan.Minority || r.plan.FromDisks
+			if mayBeOutdated && !r.Rebuild {
 				s.run = r.stageUnlessOutdated
 			}
 			steps = append(steps, s)
@@ -276,21 +278,26 @@ func (r *restoreRun) restoreSteps() (steps []step) {
 		step{stepApplications, "Creating the objects of applications", r.createApplications})
 }
 
-// stageUnlessOutdated stages a store that no majority of the mons vouches for, unless an OSD has a newer map. The mon would
-// issue that map's epoch again with other content, and the OSDs would drop the pools that the store does not know.
+// stageUnlessOutdated stages the store unless an OSD has a newer map. The mon would issue that map's epoch again with
+// other content, and the OSDs would drop the pools that the store does not know.
 func (r *restoreRun) stageUnlessOutdated(ctx context.Context) error {
+	const skipHint = "to go on without an OSD that cannot be read, name it with --skip"
 	readable := slices.DeleteFunc(r.sourceOSDs(), keyInMons) // the others need the mon to be unlocked
 	pods, err := r.startMaintenancePods(ctx, r.addTools, readable...)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w; %s", err, skipHint)
 	}
 	if err := cli.Each(readable, func(d *appsv1.Deployment) error {
 		_, epoch, err := r.inspectOSD(ctx, d, pods[d.Name], "")
-		if err == nil && epoch > r.Epoch {
-			return fmt.Errorf("the store of mon %s is outdated, because it ends at OSD map %d and osd.%d has %d: bring a newer store back, "+
-				"or replace --accept-minority with --rebuild-mons --skip mon.%[1]s", r.Mon, r.Epoch, osdID(d), epoch)
+		if err != nil {
+			return fmt.Errorf("%w; %s", err, skipHint)
 		}
-		return err
+		if epoch > r.Epoch {
+			stores := strings.Join(append([]string{"mon." + r.Mon}, r.Older...), ",") // the others are no newer
+			return fmt.Errorf("the store of mon %s is outdated, because it ends at OSD map %d and osd.%d has %d: bring a newer store back, "+
+				"or add --rebuild-mons --skip %s", r.Mon, r.Epoch, osdID(d), epoch, stores)
+		}
+		return nil
 	}); err != nil {
 		return err
 	}

@@ -88,20 +88,21 @@ func (r *restoreRun) awaitCeph(ctx context.Context) (found inCeph, _ error) {
 		if !haveVolumes {
 			found.volumes, err = r.Volumes(ctx, r.namespace, provisioned.Query{Skip: r.plan.Skip, JournalNamespaces: claims.journalNamespaces})
 			if err != nil {
-				return fmt.Sprintf("the volumes: %v (each filesystem needs its CephFilesystem; to do without a pool or filesystem, name it with --skip)", err), nil
+				return fmt.Sprintf("the volumes: %v (each filesystem needs its CephFilesystem; "+
+					"to do without a volume, pool or filesystem, name it with --skip)", err), nil
 			}
 			haveVolumes = true
 		}
 		claims.volumes.Found = found.volumes
-		if places := claims.volumes.PlacesWithoutClass(); len(places) > 0 {
-			return fmt.Sprintf("the StorageClasses of the volumes in %s (apply them, or name these places with --skip)", kit.Few(places)), nil
+		if lacking := claims.volumes.WithoutClass(); len(lacking) > 0 {
+			return fmt.Sprintf("a StorageClass that fits %s (apply the old one, or name these with --skip)", kit.Few(lacking)), nil
 		}
 
 		found.buckets = nil
 		for _, store := range sets.New(slices.Collect(maps.Values(claims.buckets.Stores))...).UnsortedList() {
 			buckets, err := r.readBuckets(ctx, store)
 			if err != nil {
-				return fmt.Sprintf("the buckets of the object store %s: %v (to do without them, name the store with --skip)", store.Name, err), nil
+				return fmt.Sprintf("the buckets of the object store %s: %v (with --skip %[1]s, its claims get EMPTY buckets)", store.Name, err), nil
 			}
 			found.buckets = append(found.buckets, buckets...)
 		}
@@ -289,6 +290,8 @@ func (r *restoreRun) explainAttachments(plan restore.Attachments) {
 	if plan.Has(restore.Undecided) {
 		r.note("What is undecided stays in Ceph. Give it to a claim with kubectl castellan -n %s restore --attach NAME=NAMESPACE/CLAIM, "+
 			"where NAME is the last part of STORED AS.", r.namespace)
+		r.note("A claim that does not exist yet is not held, and gets an EMPTY volume or bucket. " +
+			"So attach all volumes of a StatefulSet in one command: it creates each PVC only once the previous pod runs.")
 	}
 	if plan.Has(restore.Hold) {
 		r.note("A held claim stays pending until you attach its data. To give a held PVC a new, empty volume instead, delete it and apply it again.")

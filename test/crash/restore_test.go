@@ -261,6 +261,9 @@ func (a *administrator) Run(_ context.Context, pod *corev1.Pod, in io.Reader, ou
 		return a.revealKey(command[0], out)
 	case command[2] == "isolate": // it changes only a copy
 		return nil
+	case command[2] == "inspect":
+		keyring := "[osd." + pod.Labels["osd"] + "]\nkey = " + a.keys.Key.Reveal()
+		return json.NewEncoder(out).Encode(wire.StoppedOSD{FSID: a.store.FSID, Epoch: int(a.store.Epoch), Keyring: keyring})
 	case command[2] != "commit":
 		return fmt.Errorf("%v is not simulated", command)
 	}

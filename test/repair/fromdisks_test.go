@@ -38,6 +38,7 @@ func withoutBackup(t *testing.T) *lost {
 	for _, found := range l.found {
 		found.Stores[0].OSDs = []int{0, 1}
 		found.Stores[0].Release = 20
+		found.Stores[0].Epoch = 50 // the OSDs are at the maps 48 to 50
 		found.MonKeys = map[string]string{found.Stores[0].ID: l.id.Mon.Reveal()}
 		for i := range found.OSDs {
 			found.OSDs[i].FSID = l.id.FSID
@@ -286,6 +287,12 @@ func TestRestoreFromDisksCopesWith(t *testing.T) {
 			l.found["new1"].Stores[0].OSDs = []int{0, 1, 3}
 			l.options.Skip = []string{"late", "osd.3"}
 		},
+		"only the identity is lost": func(l *lost) {
+			mon := &appsv1.Deployment{ObjectMeta: named("rook-ceph-mon-a"), Spec: appsv1.DeploymentSpec{Replicas: new(int32(0))}}
+			mon.Labels = map[string]string{"app": "rook-ceph-mon", "mon": "a", "ceph_daemon_id": "a", "ceph_daemon_type": "mon"}
+			l.add(mon, &corev1.ConfigMap{ObjectMeta: named(endpoints.ConfigMap), Data: map[string]string{"data": "a=127.0.1.1:6789"}})
+			l.patch(l.cluster(), `{"status":{"ceph":{"fsid":"`+l.id.FSID+`"}}}`)
+		},
 		"an encrypted OSD": func(l *lost) { l.found["new0"].OSDs[0].Encrypted = true },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -307,10 +314,10 @@ func TestRebuildFromDisksAvoidsTheNamesOfEarlierMons(t *testing.T) {
 	l.contains(l.deployments(), "mon-cw=0")
 }
 
-// The fixture's OSDs are at the maps 48 to 50.
 func TestMinorityMustNotBeBehindTheOSDs(t *testing.T) {
 	l := withoutBackup(t)
 	l.found["new0"].Stores = nil
+	l.found["new1"].Stores[0].Epoch = 9
 	l.options.Minority = true
 	_, err := l.restore(l.world)
 	l.contains(err, "the store of mon b is outdated, because it ends at OSD map 9")
@@ -319,6 +326,23 @@ func TestMinorityMustNotBeBehindTheOSDs(t *testing.T) {
 	l.found["new1"].Stores[0].Epoch = 50
 	l.succeeds(l.restore)
 	l.checkRestored()
+}
+
+// After a rollback of the nodes' system disks, the stores agree with each other.
+func TestMajorityMustNotBeBehindTheOSDs(t *testing.T) {
+	l := withoutBackup(t)
+	for _, found := range l.found {
+		found.Stores[0].Epoch = 9
+	}
+	_, err := l.restore(l.world)
+	l.contains(err, "the store of mon b is outdated", "add --rebuild-mons --skip mon.b,mon.a")
+	l.contains(l.changes, "!commit")
+
+	l.options.Rebuild = true
+	l.options.Skip = []string{"mon.b", "mon.a"}
+	l.options.Confirm = recovery.ConfirmRebuild
+	l.stopAt("commit")
+	l.contains(l.deployments(), "mon-cy=0", "!mon-b")
 }
 
 func TestRestoreFromDisksSparesAClusterThatStartsDuringThePrompt(t *testing.T) {
@@ -363,7 +387,7 @@ func TestRestoreFromDisksWaitsForTheStorageClass(t *testing.T) {
 
 	l.p.Timeout = 50 * time.Millisecond
 	_, err := l.restore(l.world)
-	l.contains(err, "the StorageClasses of the volumes in pool")
+	l.contains(err, "a StorageClass that fits pool")
 	l.checkNothingEmpty()
 	l.contains(l.succeeds(l.abort), "Pending claims now get EMPTY volumes")
 

@@ -67,7 +67,7 @@ type Volume struct {
 
 // Query selects volumes.
 type Query struct {
-	// Skip has the pools and filesystems that are not read.
+	// Skip has the pools, filesystems, images and subvolumes that are not read.
 	Skip []string
 	// JournalNamespaces has the RADOS namespaces of the filesystems' journals, in addition to the default one.
 	JournalNamespaces []string
@@ -150,7 +150,7 @@ func (l *lister) addImages(ctx context.Context, p pool.Detail) error {
 			return err
 		}
 		for _, image := range list {
-			if !image.Trashed {
+			if !image.Trashed && !slices.Contains(l.Skip, image.Name) {
 				l.reads = append(l.reads, func(ctx context.Context) (*Volume, error) { return l.readImage(ctx, p.ID, image) })
 			}
 		}
@@ -210,6 +210,9 @@ func (l *lister) addSubvolumes(ctx context.Context) error {
 				return err
 			}
 			for _, subvolume := range subvolumes {
+				if slices.Contains(l.Skip, subvolume) {
+					continue
+				}
 				l.reads = append(l.reads, func(ctx context.Context) (*Volume, error) { return l.readSubvolume(ctx, f, g, subvolume) })
 			}
 		}

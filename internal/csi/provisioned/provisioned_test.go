@@ -107,3 +107,11 @@ func TestFilesystemWithoutAnMDSIsNotEmpty(t *testing.T) {
 		t.Errorf("without the filesystem: got %v, %v; want the images", found, err)
 	}
 }
+
+// One volume with an unreadable object must not keep the others from being listed.
+func TestSkippedVolumesAreNotRead(t *testing.T) {
+	skip := []string{"csi-vol-" + uuid + "1", "csi-vol-" + uuid + "5"}
+	if found, err := List(t.Context(), newFixture(t).Cluster, Query{Skip: skip}); err != nil || len(found) != 3 {
+		t.Errorf("got %v, %v; want the other three images", found, err)
+	}
+}

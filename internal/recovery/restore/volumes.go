@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -58,7 +59,7 @@ const (
 	Reserve Action = "reserve"
 	// Undecided leaves a volume or bucket in Ceph until the user names its claim.
 	Undecided Action = "undecided"
-	// Hold keeps a claim pending, because its data may be among the undecided.
+	// Hold keeps a claim pending, because its data may be among the undecided, or in a place that the user has skipped.
 	Hold Action = "hold"
 	// Empty means that a claim gets a new volume or bucket.
 	Empty Action = "new, empty"
@@ -99,21 +100,26 @@ type volumePlanner struct {
 	unclaimed sets.Set[string]
 }
 
-// PlacesWithoutClass returns the places whose volumes need a PersistentVolume, and to which no StorageClass leads.
-func (v Volumes) PlacesWithoutClass() []string {
-	places := sets.New[string]()
+// WithoutClass returns what needs a PersistentVolume and fits no StorageClass, as Options.Skip names it. That is a whole
+// place only if no class leads there, so that the user does not skip the volumes that have a class too.
+func (v Volumes) WithoutClass() []string {
+	lacking := sets.New[string]()
 	for _, volume := range v.newPlanner().volumesWithoutPV() {
-		if len(v.classesFor(volume)) == 0 {
-			places.Insert(volume.Place.String())
+		switch {
+		case len(v.classesFor(volume)) > 0:
+		case slices.ContainsFunc(v.Classes, func(c Class) bool { return c.Place == volume.Place }):
+			lacking.Insert(volume.Name)
+		default:
+			lacking.Insert(volume.Place.String())
 		}
 	}
-	return sets.List(places)
+	return sets.List(lacking)
 }
 
 // Plan fails if a volume has no class, or Options.Attach asks for something impossible.
 func (v Volumes) Plan() (Attachments, error) {
-	if places := v.PlacesWithoutClass(); len(places) > 0 {
-		return Attachments{}, fmt.Errorf("no StorageClass leads to the volumes in %s", kit.Few(places))
+	if lacking := v.WithoutClass(); len(lacking) > 0 {
+		return Attachments{}, fmt.Errorf("no StorageClass fits %s", kit.Few(lacking))
 	}
 	p := v.newPlanner()
 	if err := p.planReserved(); err != nil {
@@ -152,15 +158,31 @@ func (v Volumes) newPlanner() *volumePlanner {
 	for i := range v.PVCs {
 		p.pvcs[client.ObjectKeyFromObject(&v.PVCs[i])] = &v.PVCs[i]
 	}
+	found := map[string]provisioned.Volume{}
+	for _, volume := range v.Found {
+		found[uuidOf(volume)] = volume
+	}
+
 	for i := range v.PVs {
 		pv := &v.PVs[i]
 		p.pvNames.Insert(pv.Name)
 		// A static PersistentVolume has the image's name as its handle, or the subvolume's in its path.
 		for _, uuid := range volumes.UUIDs(pv.Spec.PersistentVolumeSource.String()) {
-			p.pvByUUID[uuid] = pv
+			if !onlyShares(pv, found[uuid]) {
+				p.pvByUUID[uuid] = pv
+			}
 		}
 	}
 	return p
+}
+
+// onlyShares reports whether a PersistentVolume was written by hand to let a further PVC mount a subvolume. The subvolume's
+// own PVC then still needs a PersistentVolume. An image must never have two, because they could be mounted at once.
+func onlyShares(pv *corev1.PersistentVolume, volume provisioned.Volume) bool {
+	static := pv.Spec.CSI == nil || pv.Spec.CSI.VolumeAttributes["staticVolume"] == "true"
+	ref := pv.Spec.ClaimRef
+	ofOwner := ref != nil && ref.Namespace == volume.Namespace && ref.Name == volume.PVC
+	return volume.Filesystem != "" && static && !ofOwner
 }
 
 func uuidOf(volume provisioned.Volume) string { return volume.Name[len(volume.Name)-handle.UUIDLen:] }
@@ -367,13 +389,27 @@ func (p *volumePlanner) planOtherPVCs() {
 			// An earlier run holds it.
 		case pvc.Spec.VolumeName != "" || p.Provisioning:
 			continue
-		case p.unclaimed.HasAny(key.Namespace, ""):
+		case p.unclaimed.HasAny(key.Namespace, "") || p.usesSkippedPlace(pvc):
 			p.Pins[key] = heldName
 		default:
 			row.Action = Empty
 		}
 		p.Rows = append(p.Rows, row)
 	}
+}
+
+// usesSkippedPlace reports whether a PVC's class has its volumes in a place that the user has skipped. That place may only
+// be unreadable for now, so it may have the PVC's data.
+func (p *volumePlanner) usesSkippedPlace(pvc *corev1.PersistentVolumeClaim) bool {
+	i := slices.IndexFunc(p.Classes, func(c Class) bool { return c.Name == ptr.Deref(pvc.Spec.StorageClassName, "") })
+	if i < 0 {
+		return false
+	}
+	class := p.Classes[i]
+	places := []string{class.Place.Pool, class.Place.Filesystem, class.Place.String()}
+	return slices.ContainsFunc(p.Skip, func(name string) bool {
+		return slices.Contains(places, name) || strings.Contains(class.Parameters["topologyConstrainedPools"], strconv.Quote(name))
+	})
 }
 
 func (p *volumePlanner) addRow(action Action, owner types.NamespacedName, volume provisioned.Volume, detail string) {

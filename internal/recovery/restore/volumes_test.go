@@ -78,6 +78,14 @@ func TestPlanVolumes(t *testing.T) {
 	attach := func(v *Volumes, n, claim string) {
 		v.Attach = map[string]types.NamespacedName{"csi-vol-" + uuidStem + n: keyOf(claim)}
 	}
+	shareSubvolume := func(v *Volumes, namespace string) {
+		v.Found[0].Place = provisioned.Place{Filesystem: "fs", Group: "csi"}
+		v.Classes[0].Place = v.Found[0].Place
+		pv := existingPV(v, "static", "1")
+		pv.Spec.CSI.VolumeAttributes["staticVolume"] = "true"
+		pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: namespace, Name: "db", UID: "bound"}
+	}
+	const attached = "create pv1; pin map[shop/db:pv1]"
 	const held = "hold shop/db; pin map[shop/db:pvc-uid-db]"
 
 	for _, tc := range []struct {
@@ -123,9 +131,17 @@ func TestPlanVolumes(t *testing.T) {
 		},
 		{"a name that is taken", func(v *Volumes) { existingPV(v, "pv1", "9"); v.PVCs = nil }, "reserve shop/db 1; create pvc-" + uuidStem + "1"},
 		{"being provisioned", func(v *Volumes) { v.Found[0].Request = "pvc-uid-db"; v.Provisioning = true }, ""},
-		{"another pool", func(v *Volumes) { v.Found[0].Pool = "other" }, "no StorageClass leads to the volumes in other"},
-		{"encrypted", func(v *Volumes) { v.Found[0].KMS = "vault" }, "no StorageClass leads to the volumes in pool"},
+		{"another pool", func(v *Volumes) { v.Found[0].Pool = "other" }, "no StorageClass fits other"},
+		{"encrypted", func(v *Volumes) { v.Found[0].KMS = "vault" }, "no StorageClass fits csi-vol-" + uuidStem + "1"},
 		{"skipped", func(v *Volumes) { v.Found[0].Pool = "other"; v.Skip = []string{"other"} }, "new, empty shop/db"},
+		{"its pool is not read", func(v *Volumes) { v.Found = nil; v.Skip = []string{"pool"} }, held},
+		{"a pool of its topology is not read", func(v *Volumes) {
+			v.Found = nil
+			v.Skip = []string{"east"}
+			v.Classes[0].Parameters["topologyConstrainedPools"] = `[{"poolName":"east"}]`
+		}, held},
+		{"a static volume shares the subvolume", func(v *Volumes) { shareSubvolume(v, "other") }, "attach shop/db fs:csi/csi-vol-" + uuidStem + "1; " + attached},
+		{"the PVC has become static", func(v *Volumes) { shareSubvolume(v, "shop"); v.PVCs[0].Spec.VolumeName = "static" }, ""},
 	} {
 		v := oneVolume()
 		tc.change(&v)

@@ -26,7 +26,7 @@ func (w *World) CheckKeys() { w.logins = map[types.UID]map[string]string{} }
 func (w *World) logIn(ctx context.Context, pods []corev1.Pod) error {
 	for i := range pods {
 		p := &pods[i]
-		if w.logins == nil || !w.up(p) || slices.Contains([]string{"", "mon", "crashcollector", "exporter"}, p.Labels["ceph_daemon_type"]) {
+		if w.logins == nil || !w.up(p) || inMaintenance(p) || slices.Contains([]string{"", "mon", "crashcollector", "exporter"}, p.Labels["ceph_daemon_type"]) {
 			continue
 		}
 		if w.logins[p.UID] == nil {

@@ -146,7 +146,9 @@ func planBootstrap(cl *cephv1.CephCluster, observed Observed, v release.Version,
 	if !ok {
 		p.Await(&kit.Wait{
 			Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
-			Hint: "restore the Secret from a backup, or remove what is left of the old cluster", For: time.Minute,
+			Hint: "restore the Secret from a backup; without one, scale the mons' Deployments to 0 and run kubectl castellan -n " + cl.Namespace + " restore; " +
+				"only if its data is not needed, remove what is left of the old cluster",
+			For: time.Minute,
 		})
 		return
 	}
