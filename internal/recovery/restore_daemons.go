@@ -261,6 +261,11 @@ func (r *restoreRun) restoreSteps() (steps []step) {
 		case stepQuorum:
 			s.run = r.startMonAndRecoverKeys
 			steps = append(steps, s, step{stepHosts, "Renaming the hosts in the CRUSH map", r.renameHosts})
+		case stepFilesystems:
+			if r.plan.FromDisks {
+				s.run = r.recoverAllFilesystems
+			}
+			steps = append(steps, s)
 		case stepDaemons:
 			continue // there are none to restart
 		default:

@@ -23,6 +23,8 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -258,6 +260,36 @@ func (r *restoreRun) createIdentity(ctx context.Context, store *restore.Store, v
 	// Without BootstrappedForAnnotation, the cluster counts as adopted: no disk is formatted or wiped without consent.
 	secret := &corev1.Secret{ObjectMeta: r.meta(identity.Secret), Type: identity.SecretType, Data: id.Data()}
 	return r.Client.Create(ctx, secret)
+}
+
+// recoverAllFilesystems is recoverFilesystems once each filesystem has its CephFilesystem, which a GitOps tool may hold back
+// until the CephCluster is ready. No later step or run recovers a filesystem that is left out here.
+func (r *restoreRun) recoverAllFilesystems(ctx context.Context) error {
+	pools, err := pool.New(r.ceph).List(ctx)
+	if err != nil {
+		return err
+	}
+
+	if err := r.Await(ctx, func(ctx context.Context) (string, error) {
+		var missing []string
+		for _, p := range pools {
+			name := p.Applications[fs.Application]["metadata"]
+			if name == "" || r.plan.Skipped(name) {
+				continue
+			}
+			resource, err := kube.Lookup[cephv1.CephFilesystem](ctx, r.Client, r.key(name))
+			if err != nil {
+				return "", cli.Explain(err, "reading CephFilesystem "+name)
+			}
+			if resource == nil {
+				missing = append(missing, name)
+			}
+		}
+		return pending("a CephFilesystem (apply it, or give the filesystem up with --skip)", missing), nil
+	}); err != nil {
+		return err
+	}
+	return r.recoverFilesystems(ctx)
 }
 
 // forgetCluster stops the daemons of the paused CephCluster, and removes what the operator keeps in Kubernetes about their

@@ -314,6 +314,25 @@ func TestRebuildFromDisksAvoidsTheNamesOfEarlierMons(t *testing.T) {
 	l.contains(l.deployments(), "mon-cw=0")
 }
 
+func TestRebuildFromDisksWaitsForTheCephFilesystem(t *testing.T) {
+	l := withoutBackup(t)
+	l.loseStores()
+	l.options.Rebuild = true
+	l.options.Confirm = recovery.ConfirmRebuild
+	l.answers["osd pool ls"] = `[{"pool_id":4,"pool_name":"m","application_metadata":{"cephfs":{"metadata":"f"}}}]`
+	l.stopAt("commit")
+	l.id, _ = identity.Parse(get[corev1.Secret](l.world, identity.Secret).Data) // the rebuilt store has these keys
+	l.stopAt("filesystems")
+
+	l.p.Timeout = 50 * time.Millisecond
+	_, err := l.restore(l.world)
+	l.contains(err, "waiting for a CephFilesystem")
+
+	l.p.Timeout = time.Minute
+	l.options.Skip = []string{"f"}
+	l.contains(l.succeeds(l.restore).Notes, "Filesystem f (fscid 1) was NOT recovered")
+}
+
 func TestMinorityMustNotBeBehindTheOSDs(t *testing.T) {
 	l := withoutBackup(t)
 	l.found["new0"].Stores = nil

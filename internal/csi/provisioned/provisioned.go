@@ -88,7 +88,7 @@ func List(ctx context.Context, c ceph.Commander, q Query) ([]Volume, error) {
 	}
 
 	// The filesystems come first, because they are the last to become available after an outage.
-	if err := l.addSubvolumes(ctx); err != nil {
+	if err := l.addSubvolumes(ctx, pools); err != nil {
 		return nil, err
 	}
 	for _, p := range pools {
@@ -184,11 +184,20 @@ func (v *Volume) setOwner(metadata map[string]string) {
 	}
 }
 
-func (l *lister) addSubvolumes(ctx context.Context) error {
+func (l *lister) addSubvolumes(ctx context.Context, pools []pool.Detail) error {
 	all, err := fs.New(l.ceph).Dump(ctx)
 	if err != nil {
 		return err
 	}
+
+	// A filesystem that a rebuild of the mons could not recover still has its volumes in its pools.
+	for _, p := range pools {
+		name := p.Applications[fs.Application]["metadata"]
+		if name != "" && all.Find(name) == nil && !slices.Contains(l.Skip, name) {
+			return fmt.Errorf("filesystem %s was deleted or has not been recovered, but its pool %s exists", name, p.Name)
+		}
+	}
+
 	for _, f := range all.Filesystems {
 		name := f.MDSMap.FSName
 		if slices.Contains(l.Skip, name) || f.MDSMap.NeverServed() {

@@ -115,3 +115,16 @@ func TestSkippedVolumesAreNotRead(t *testing.T) {
 		t.Errorf("got %v, %v; want the other three images", found, err)
 	}
 }
+
+func TestFilesystemWithOnlyItsPoolsIsNotEmpty(t *testing.T) {
+	f := newFixture(t)
+	f.must(f.Mon(t.Context(), ceph.Cmd("fs fail", "fs_name", "fs", "yes_i_really_mean_it", true)))
+	f.must(f.Mon(t.Context(), ceph.Cmd("fs rm", "fs_name", "fs", "yes_i_really_mean_it", true)))
+
+	if _, err := List(t.Context(), f.Cluster, Query{}); err == nil || !strings.Contains(err.Error(), "has not been recovered") {
+		t.Errorf("got %v, want an error about the filesystem", err)
+	}
+	if found, err := List(t.Context(), f.Cluster, Query{Skip: []string{"fs"}}); err != nil || len(found) != 4 {
+		t.Errorf("without that filesystem: got %v, %v; want the images", found, err)
+	}
+}
