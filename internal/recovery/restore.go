@@ -120,7 +120,11 @@ func Restore(ctx context.Context, env Env, a *backup.Archive, opt restore.Option
 	if err := r.findOperator(ctx); err != nil {
 		return none, err
 	}
-	if onlyLeftovers && r.runsChosenCluster() {
+	running, err := r.runsChosenCluster(ctx)
+	if err != nil {
+		return none, err
+	}
+	if onlyLeftovers && running {
 		if err := r.attachVolumes(ctx); err != nil {
 			return none, err
 		}
@@ -162,10 +166,14 @@ func Restore(ctx context.Context, env Env, a *backup.Archive, opt restore.Option
 	return r.withNotes(done), r.save(ctx, "")
 }
 
-// runsChosenCluster reports whether the user has named no cluster, or the one that the CephCluster runs.
-func (r *restoreRun) runsChosenCluster() bool {
-	status := r.object.Status.CephStatus
-	return r.plan.FSID == "" || (status != nil && status.FSID == r.plan.FSID)
+// runsChosenCluster reports whether the namespace has a cluster, and the user has named no other. The record of a finished
+// restore does not show that, because it outlasts the abort of a later one.
+func (r *restoreRun) runsChosenCluster(ctx context.Context) (bool, error) {
+	id, err := kube.Lookup[corev1.Secret](ctx, r.Client, r.key(identity.Secret))
+	if err != nil {
+		return false, cli.Explain(err, "reading the cluster's identity")
+	}
+	return id != nil && (r.plan.FSID == "" || string(id.Data["fsid"]) == r.plan.FSID), nil
 }
 
 func withResumeHint(err error) error {

@@ -377,6 +377,18 @@ func TestRestoreFromDisksSparesAClusterThatStartsDuringThePrompt(t *testing.T) {
 	l.refuses("has just started cluster "+otherFSID, l.restore)
 }
 
+func TestRestoreFromDisksStartsOverWithoutAnIdentity(t *testing.T) {
+	l := withoutBackup(t)
+	l.succeeds(l.restore)
+	secret := get[corev1.Secret](l.world, identity.Secret)
+	l.patch(secret, `{"metadata":{"finalizers":null}}`)
+	l.must(l.Client.Delete(t.Context(), secret))
+
+	l.options.Confirm = ""
+	_, err := l.restore(l.world)
+	l.contains(err, "confirm it with --confirm yes-really-restore")
+}
+
 func TestVolumeWithoutARecordedOwner(t *testing.T) {
 	l := withoutBackup(t)
 	l.volumes[0].PVC = ""
