@@ -273,6 +273,10 @@ func (r realDisks) noSwap(t *testing.T) {
 	r.untilOSD(t, o.id, "runs again on its old disk", func(m osdMapEntry) bool { return m.up && m.in && m.uuid == o.uuid })
 	measured(t, "real-disks/no-swap/stopped-for", time.Since(stopped))
 	r.until(t, "noout is cleared", func(context.Context) error { return unless(!hasNoOut(), "it is still set") })
+
+	// The request stays without its consent, so the user who returns is told how to give that again.
+	r.untilStatusMatches(t, "(?s)Refused.*--one-copy-fewer")
+	r.terminal(t).run(t, fmt.Sprintf("kubectl castellan osd replace cancel %d", o.id))
 }
 
 // evictedPod lets the kubelets evict two OSDs and a mon, one after the other. It then replaces one OSD's disk, and updates the others.
@@ -389,7 +393,7 @@ func (r realDisks) damagedStore(t *testing.T) {
 	writeAt(t, own.Disk, superblock, []byte(strings.Repeat("damaged ", superblock/8)))
 	r.restart(t, o)
 
-	advice := r.untilOutputMatches(t, fmt.Sprint("kubectl castellan why osd.", o.id), `(?s)superblock.*(kubectl castellan [^\n]*--same-disk)`)
+	advice := r.untilOutputMatches(t, fmt.Sprint("kubectl castellan why osd.", o.id), `(?is)(?:bluefs|superblock).*(kubectl castellan [^\n]*--same-disk)`)
 	r.terminal(t).run(t, advice[1])
 
 	// An OSD that might still start is not given up at once.
