@@ -24,6 +24,8 @@ type Model struct {
 	Held map[int]int64
 	// Returning are OSDs that are out for replacement and will take data again.
 	Returning map[int]bool
+	// MissingKiB is the size of one copy of all PGs that lack a copy, or nil if it is not known. See CopyKiB.
+	MissingKiB *int64
 	// eventual counts Returning OSDs as in.
 	eventual bool
 	// osds indexes Map, Tree and Usage by ID. The exported methods set it.
@@ -87,6 +89,16 @@ func (o indexedOSD) isUnder(bucket string) bool {
 		}
 	}
 	return false
+}
+
+// toMoveKiB returns how much data the other OSDs must take if an OSD leaves, in KiB.
+func (c Model) toMoveKiB(id int) int64 {
+	// Ceph copies data of an OSD that is down even while the OSD is in, such as to a new host. The OSD's last report still
+	// includes that data, which would count twice.
+	if c.osds[id].down && !c.isOut(id) && c.MissingKiB != nil {
+		return min(c.usedKiB(id), *c.MissingKiB)
+	}
+	return c.usedKiB(id)
 }
 
 // usedKiB returns the amount of data on an OSD, in KiB.
@@ -229,8 +241,8 @@ func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(
 			continue
 		case leaves(n.ID):
 			losing[domain] = true
-			used[domain] += float64(c.usedKiB(n.ID))
-			allUsed += float64(c.usedKiB(n.ID))
+			used[domain] += float64(c.toMoveKiB(n.ID))
+			allUsed += float64(c.toMoveKiB(n.ID))
 		case c.sizeKiB(n.ID) > 0:
 			used[domain] += float64(n.KBUsed)
 			size[domain] += float64(c.sizeKiB(n.ID))

@@ -74,18 +74,12 @@ func (c Model) FitsBelowNearfull(set []int) (why, hint string) {
 // Overfilled returns which OSD the backfill of these PGs takes past the nearfull ratio, or "". Unlike Fits, it knows where
 // CRUSH puts each PG, but only once the OSDs to drain are out. It needs only the model's Map and Usage.
 func (c Model) Overfilled(pgs []pg.PG) string {
-	// An OSD gets a whole copy of a replicated PG, and one of the k data shards of an erasure-coded one.
-	shards := map[int]int{}
-	for _, p := range c.Map.Pools {
-		shards[p.ID], _ = strconv.Atoi(c.Map.ErasureCodeProfiles[p.ErasureCodeProfile]["k"])
-	}
-
 	// A backfill that is under way counts in full, although a part of it is in the OSD's usage already.
 	incomingKiB := map[int]int64{}
 	for _, p := range pgs {
 		for _, id := range p.Up {
 			if !slices.Contains(p.Acting, id) {
-				incomingKiB[id] += p.Objects.Bytes / 1024 / int64(max(shards[p.Pool()], 1))
+				incomingKiB[id] += c.CopyKiB(p)
 			}
 		}
 	}
@@ -99,6 +93,19 @@ func (c Model) Overfilled(pgs []pg.PG) string {
 	return ""
 }
 
+// CopyKiB returns how much of a PG one OSD holds: a whole copy of a replicated PG, or one of the k data shards of an
+// erasure-coded PG. It needs only the model's Map.
+func (c Model) CopyKiB(p pg.PG) int64 {
+	shards := 0
+	poolID := p.Pool()
+	for _, pool := range c.Map.Pools {
+		if pool.ID == poolID {
+			shards, _ = strconv.Atoi(c.Map.ErasureCodeProfiles[pool.ErasureCodeProfile]["k"])
+		}
+	}
+	return p.Objects.Bytes / 1024 / int64(max(shards, 1))
+}
+
 // domainsWithout returns the data of the OSDs in set, and the free space of the other OSDs that take data. Both are in KiB,
 // by failure domain.
 func (c Model) domainsWithout(s spread, set []int) (toMove, remaining map[string]int64) {
@@ -110,7 +117,7 @@ func (c Model) domainsWithout(s spread, set []int) (toMove, remaining map[string
 			continue
 		}
 		if slices.Contains(set, o.ID) {
-			toMove[domain] += c.usedKiB(o.ID)
+			toMove[domain] += c.toMoveKiB(o.ID)
 			continue
 		}
 		if c.takesData(o) {
@@ -157,7 +164,7 @@ func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast
 			usage = max(usage, c.usageWithout(leaves, s.copies, func(id int) string { return c.domainOf(id, s.root, s.class, s.domain) }))
 		}
 	}
-	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.usedKiB(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
+	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.toMoveKiB(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
 
 	// Even OSDs that are out move data when they are purged, because the weight of their host changes.
 	if why, hint = c.Fits(leaving); why == "" {
@@ -171,7 +178,7 @@ func (c Model) fitsFreeSpace(set []int) (why, hint string) {
 	var need, free int64
 	for _, o := range c.Map.OSDs {
 		if slices.Contains(set, o.ID) {
-			need += c.usedKiB(o.ID)
+			need += c.toMoveKiB(o.ID)
 		} else if c.takesData(o) {
 			free += c.freeKiB(o.ID)
 		}

@@ -62,6 +62,20 @@ func TestRoom(t *testing.T) {
 	}
 }
 
+func TestDataThatHasLeftADownOSDCountsOnce(t *testing.T) {
+	c := hostsOf(3, []int64{70}, []int64{70}, []int64{70}, []int64{60})
+	missing := int64(10 << 20)
+	c.MissingKiB = &missing
+	if why, _ := c.Fits([]int{2}); why == "" {
+		t.Error("the data of a running OSD fits, want all of it to count")
+	}
+
+	c.Map.OSDs[2].Up = false
+	if why, _ := c.Fits([]int{2}); why != "" {
+		t.Errorf("Fits = %q, want only the 10 GiB that are missing to count", why)
+	}
+}
+
 // A request that needs the capacity of an OSD under replacement is queued, not refused.
 func TestTheSecondOSDOfAHostComesLater(t *testing.T) {
 	c := hostsOf(3, []int64{10, 10}, []int64{10, 10}, []int64{10, 10})

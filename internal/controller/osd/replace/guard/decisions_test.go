@@ -149,6 +149,7 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 	}
 	if w.NoRoom {
 		usage.Nodes = []cephosd.NodeUsage{{KB: 1, KBUsedData: 1}}
+		w.List = []pg.PG{{ID: "1.0", State: "active+undersized+degraded", Objects: pg.Objects{Bytes: 1024}}}
 	}
 	later := cephosd.Map{FSID: m.FSID, Pools: w.Pools, OSDs: *cmp.Or(w.Later, &m.OSDs)}
 	list := func() any {

@@ -55,7 +55,35 @@ func (v *View) Capacity(ctx context.Context) (model capacity.Model, why string) 
 		model.Returning[id] = replaced || willReturn
 	}
 
+	model.MissingKiB = v.missingKiB(ctx, model)
 	return model, ""
+}
+
+// missingKiB returns the value of capacity.Model.MissingKiB. It returns nil in doubt, which makes the estimates stricter.
+func (v *View) missingKiB(ctx context.Context, model capacity.Model) *int64 {
+	var down []int
+	for _, osd := range v.OSDMap.OSDs {
+		if osd.In && !osd.Up {
+			down = append(down, osd.ID)
+		}
+	}
+	if len(down) == 0 || v.whyStopsUnreported(ctx, down) != "" {
+		return nil
+	}
+
+	lacking, total, err := pg.New(v.Cluster.Ceph).NotRedundant(ctx)
+	if err != nil || total == 0 {
+		return nil
+	}
+
+	var missing int64
+	for _, p := range lacking {
+		if p.Has("unknown") {
+			return nil // it has no size yet
+		}
+		missing += model.CopyKiB(p)
+	}
+	return &missing
 }
 
 // Overfilled returns which OSD the drain of the OSDs with these ids takes past the nearfull ratio, or "". It also returns ""
