@@ -37,7 +37,8 @@ func TestNoTargetIsOKWhileACheckConcernsIt(t *testing.T) {
 {apiVersion: v1, kind: PersistentVolume, metadata: {name: rbd},
   spec: {csi: {driver: rbd.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: rook-ceph, pool: vms},
     nodeStageSecretRef: {namespace: rook-ceph, name: rook-csi-rbd-node}}}}`)
-	w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`, `{"readyReplicas":1}`)
+	w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`,
+		`{"observedGeneration":1,"readyReplicas":1}`)
 	w.nodePlugin("rbd", "client", podReady)
 	w.createWithStatus(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: rook-ceph}, spec: {volumeName: rbd}}`,
 		`{"phase":"Bound"}`)

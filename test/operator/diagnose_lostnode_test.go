@@ -42,7 +42,8 @@ func TestWhyNamesTheLostNode(t *testing.T) {
 ---
 {apiVersion: storage.k8s.io/v1, kind: VolumeAttachment, metadata: {name: %[1]s},
   spec: {attacher: %[1]s.csi.ceph.com, nodeName: worker, source: {persistentVolumeName: %[1]s}}}`, driver))
-		w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: `+driver+`.csi.ceph.com-ctrlplugin, namespace: csi}}`, `{"readyReplicas":1}`)
+		w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: `+driver+`.csi.ceph.com-ctrlplugin, namespace: csi}}`,
+			`{"observedGeneration":1,"readyReplicas":1}`)
 		w.nodePlugin(driver, "n1", ready)
 	}
 	w.createWithStatus(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: shop}, spec: {volumeName: rbd}}`, `{"phase":"Bound"}`)

@@ -31,7 +31,8 @@ var updateFailures = flag.Bool("update", false, "write the generated section of 
 var soundObjects = map[string]string{
 	"driver": `{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: csi},
   status: {conditions: [{type: Ready, status: "True", observedGeneration: 9}]}}`,
-	"controller": `{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}, status: {readyReplicas: 1}}`,
+	"controller": `{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi},
+  status: {observedGeneration: 1, readyReplicas: 1}}`,
 	"plugin": `{apiVersion: v1, kind: Pod, metadata: {name: rbd-n1, namespace: csi, labels: {app: rbd.csi.ceph.com-nodeplugin}}, spec: {nodeName: n1},
   status: ` + podReady + `}`,
 	"csinode": `{apiVersion: storage.k8s.io/v1, kind: CSINode, metadata: {name: n1},
@@ -45,7 +46,7 @@ var soundObjects = map[string]string{
 	"pvc": `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: shop}, status: {phase: Bound, capacity: {storage: 300Mi}},
   spec: {volumeName: pvc-1, storageClassName: fast, accessModes: [ReadWriteOnce], resources: {requests: {storage: 300Mi}}}}`,
 	"deployment": `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: shop}, spec: {selector: {matchLabels: {app: web}}},
-  status: {replicas: 1, updatedReplicas: 1, readyReplicas: 1}}`,
+  status: {observedGeneration: 1, replicas: 1, updatedReplicas: 1, readyReplicas: 1}}`,
 	"pod": `{apiVersion: v1, kind: Pod, status: ` + podReady + `, spec: {nodeName: n1, volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]},
   metadata: {name: web-1-a, namespace: shop, labels: {app: web, pod-template-hash: "1"},
     ownerReferences: [{apiVersion: apps/v1, kind: ReplicaSet, name: web-1, uid: r, controller: true}]}}`,

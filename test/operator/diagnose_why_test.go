@@ -134,7 +134,8 @@ func TestWhyChecksNodePluginsWithoutANode(t *testing.T) {
 	w.create(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: csi}}
 ---
 {apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}`)
-	w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`, `{"readyReplicas":1}`)
+	w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`,
+		`{"observedGeneration":1,"readyReplicas":1}`)
 	w.settle()
 	w.pvc("data", "rbd", ns, "vms")
 	w.why("sc/data", "problem|CSI driver rbd.csi.ceph.com: has no node plugin on any node => *spec.nodePlugin*")
@@ -160,7 +161,7 @@ func TestWhyAndHealth(t *testing.T) {
 {apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim, metadata: {name: b, namespace: shop}, spec: {storageClassName: buckets, generateBucketName: b}}`)
 	controller := w.parse(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`)[0]
 	w.must(w.c.Create(t.Context(), controller))
-	w.must(w.c.Status().Patch(t.Context(), controller, client.RawPatch(types.MergePatchType, []byte(`{"status":{"readyReplicas":1}}`))))
+	w.must(w.c.Status().Patch(t.Context(), controller, client.RawPatch(types.MergePatchType, []byte(`{"status":{"observedGeneration":1,"readyReplicas":1}}`))))
 	w.nodePlugin("rbd", "client", podReady)
 	w.why("cephblockpool/fast", "problem|CephBlockPool rook-ceph/fast: the operator has not reconciled it*")
 	w.settle()

@@ -41,9 +41,45 @@ func (q *inquiry) snapshot(namespace, name string) *Finding {
 	}
 	ready, _, _ := unstructured.NestedBool(snapshot.Object, "status", "readyToUse")
 	if ready && snapshot.GetDeletionTimestamp() == nil {
-		return f.is(OK, "ready")
+		return f.is(OK, "ready").needs(q.contentOfReadySnapshot(snapshot))
 	}
 	return q.unlessCircular(f, func() { q.unfinishedSnapshot(f, snapshot) })
+}
+
+// contentOfReadySnapshot explains whether a PVC can be restored from the VolumeSnapshotContent of a ready snapshot.
+// Only the snapshot controller would take readyToUse back, and it need not be running.
+func (q *inquiry) contentOfReadySnapshot(snapshot *unstructured.Unstructured) *Finding {
+	content, f, found := q.getSnapshotObject("VolumeSnapshotContent", "", text(snapshot, "status.boundVolumeSnapshotContentName"))
+	if f.absent {
+		f.Remedy = "Ceph may still have the data, so apply it again from a backup, with this snapshot's name and namespace and no uid in spec.volumeSnapshotRef; " +
+			"without a backup, take a new snapshot"
+	}
+	if !found {
+		return f
+	}
+
+	owner := text(content, "spec.volumeSnapshotRef.namespace") + "/" + text(content, "spec.volumeSnapshotRef.name")
+	uid := text(content, "spec.volumeSnapshotRef.uid")
+	sameName := owner == snapshot.GetNamespace()+"/"+snapshot.GetName()
+	sameUID := uid == "" || uid == string(snapshot.GetUID())
+	ready, _, _ := unstructured.NestedBool(content.Object, "status", "readyToUse")
+	v := q.snapshotContent(f, content, volume{})
+
+	switch {
+	case !sameName || !sameUID:
+		f.DependsOn = nil
+		return f.is(Problem, "belongs to another VolumeSnapshot, which was created as %s", owner).
+			do("keep it, because it has the data of that snapshot, and take a new snapshot")
+	case !ready:
+		return f.quotes(Problem, "not ready", text(content, "status.error.message"), v, "take a new snapshot, and keep this one until that is ready")
+	case content.GetDeletionTimestamp() != nil:
+		f.is(Warning, "deleted, and goes with its VolumeSnapshot").
+			do("if it was deleted by mistake, keep its data: "+
+				`kubectl patch volumesnapshotcontent %s --type=merge -p '{"spec":{"deletionPolicy":"Retain"}}'`, content.GetName())
+	}
+
+	// A restore logs in with the Secret of the new PVC's class, which also has the driver among its own dependencies.
+	return f.asWarning()
 }
 
 // unfinishedSnapshot explains a VolumeSnapshot that is not ready, or is being deleted. The snapshot controller creates

@@ -356,6 +356,10 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 			return f
 		case want == 0:
 			return q.stopped(f, &d)
+		case d.Status.ObservedGeneration < d.Generation && ready >= want && outdated <= 0:
+			// These counts are those of an earlier spec.
+			return f.is(Warning, "%d of %d pods ready, but Kubernetes has not acted on its latest spec", ready, want).
+				do("wait a few seconds; if this lasts, start Kubernetes' controller manager")
 		case ready >= want && outdated <= 0:
 			return f.is(OK, "%d of %d pods ready", ready, want)
 		}
