@@ -182,7 +182,8 @@ func (o *Opener) Open(ctx context.Context, key kit.Key) (*Store, error) {
 // Connect opens a store with the given connection.
 func (o *Opener) Connect(store *cephv1.CephObjectStore, c Connection) (*Store, error) {
 	if c.URL == "" || c.AccessKey.IsZero() || c.SecretKey.IsZero() {
-		return nil, waiting(client.ObjectKeyFromObject(store), ReasonNotReady, "is not ready; see its status", false)
+		hint := "run kubectl castellan -n " + store.Namespace + " why cephobjectstore/" + store.Name
+		return nil, waiting(client.ObjectKeyFromObject(store), ReasonNotReady, cephv1.WithHint("is not ready", hint), false)
 	}
 	h := o.client(store, c)
 	api, err := admin.New(c.URL, c.AccessKey.Reveal(), c.SecretKey.Reveal(), checked{h})

@@ -163,7 +163,8 @@ func (p *Plugin) Failover(ctx context.Context, w Target, name string, other *Plu
 		return none, fmt.Errorf("peer cluster: %w; if it is lost, use --force", err)
 	}
 	if slices.ContainsFunc(peers, func(z *zone) bool { return z.Period.Int("realm_epoch") > to.Period.Int("realm_epoch") }) {
-		return none, fmt.Errorf("zone %s has not yet learned of an earlier failover; see its status, and try again", name)
+		return none, fmt.Errorf("zone %s has not yet learned of an earlier failover; try again in a minute, "+
+			"and if this lasts, run kubectl castellan -n %s why cephobjectzone/%[1]s", name, to.object.Namespace)
 	}
 	if to.Secondary() {
 		i := slices.IndexFunc(peers, func(z *zone) bool { return z.Zone.Text("id") == to.Period.Text("master_zone") })

@@ -101,7 +101,8 @@ func (p *Plugin) rolloutProgress(ctx context.Context, key client.ObjectKey) (Pro
 	if stages := rollout.Upgrade(ctx, p.Client, c, all, p.Now()); stages != nil {
 		detail = "; " + detail
 		if settled(c) {
-			detail = "; if this lasts, see the status of its " + firstPendingStage(stages).Type.Row().OwnerKind
+			kind := strings.ToLower(firstPendingStage(stages).Type.Row().OwnerKind)
+			detail = "; if this lasts, run kubectl castellan -n " + c.Namespace + " why " + kind + "/NAME"
 		}
 		progress, left := upgradeLine(stages)
 		return Progress{Line: progress + ", " + left + detail, Key: progress + detail}, len(all), nil

@@ -118,7 +118,7 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 		return nil, takeoverBlocked(t.Blockers)
 	case !t.Imported:
 		wait := step("waiting until ConfigMap " + clusterconfig.ConfigMapName + " has the clusters of Rook's pods")
-		wait.Hint = "if this lasts, see the status of the ClientProfiles"
+		wait.Hint = "if this lasts, run kubectl castellan why clientprofile/NAME for each in kubectl get clientprofiles --all-namespaces"
 		wait.For = prerequisitePoll
 		return nil, wait
 	case t.HasNodePlugin && s.daemonSet != nil:

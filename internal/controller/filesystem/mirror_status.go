@@ -111,7 +111,8 @@ func (s *mirrorState) syncBlocker() *kit.Wait {
 		return child.Blocked(ReasonNoDirectories, "spec.mirroring.directories is empty, so nothing is sent to the peer", "add the directories to mirror")
 	}
 	if len(s.daemons) == 0 {
-		return child.Blocked(ReasonNoMirrorDaemon, "no mirror daemon serves the filesystem", "create a CephFilesystemMirror, or see its status")
+		return child.Blocked(ReasonNoMirrorDaemon, "no mirror daemon serves the filesystem",
+			"create a CephFilesystemMirror; if there is one, run kubectl castellan why cephfilesystemmirror/NAME")
 	}
 	if failed := s.failedDirectories(); len(failed) > 0 {
 		return child.Blocked(ReasonSyncFailed, "cannot mirror "+kit.Few(failed), "check that the directories exist, and the log of Deployment "+mirrorApp)

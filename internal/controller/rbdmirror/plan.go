@@ -18,7 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
@@ -149,7 +148,8 @@ func (s state) planMode(wasPaired bool) (p kit.Plan) {
 	case !s.ownsMode() || poolNotMirrored: // the CephBlockPool has to act first
 		p.Wait = &kit.Wait{
 			Reason:  ReasonNotReady,
-			Message: "see the condition " + names.ConditionMirroringReady + " of CephBlockPool " + s.Pool.Name,
+			Message: "CephBlockPool " + s.Pool.Name + " has not set up mirroring yet",
+			Hint:    "if this lasts, run kubectl castellan -n " + s.Pool.Namespace + " why cephblockpool/" + s.Pool.Name,
 			For:     5 * time.Second,
 		}
 	case s.startsMirroring() && s.PeerProblem != nil: // the peer may still be paired with a pool that was lost

@@ -108,7 +108,8 @@ func (p *planner) prepare(set Set, m Member) {
 	case len(unbound) > 0 && p.Now.Sub(m.PVC.CreationTimestamp.Time) < pendingAfter:
 		p.Busy = append(p.Busy, strings.Join(unbound, ", "))
 	case len(unbound) > 0:
-		p.Pending = append(p.Pending, strings.Join(unbound, ", ")+": "+cmp.Or(run.Problem, "see its events"))
+		ask := "for the cause, run kubectl castellan -n " + m.PVC.Namespace + " why pvc/NAME"
+		p.Pending = append(p.Pending, strings.Join(unbound, ", ")+": "+cmp.Or(run.Problem, ask))
 	case run.State == jobs.Failed:
 		report(&p.Broken, "%s; Job %s is repeated every %v, or when it is deleted", cmp.Or(run.Problem, "preparing its OSD failed"), job.Name, retryAfter)
 		if p.WipeErr != nil {

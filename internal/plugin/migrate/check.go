@@ -192,7 +192,8 @@ func checkPhase(obj client.Object, f *findings) {
 	case "":
 		f.warn(obj, "Rook has not reconciled it; Castellan will apply its spec")
 	default:
-		f.advise(obj, "its phase is %s; see its events, because Castellan will try its spec again", phase)
+		f.advise(obj, "its phase is %s; Castellan will try its spec again, so correct the error in kubectl -n %s events --for %s/%s",
+			phase, obj.GetNamespace(), strings.ToLower(kit.KindOf(obj)), obj.GetName())
 	}
 }
 

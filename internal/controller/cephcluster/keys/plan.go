@@ -143,7 +143,7 @@ func (p *planner) checkMayRotateDaemons() *kit.Wait {
 		return held("remove the annotation "+names.PauseRolloutAnnotation, "keys are not rotated while restarts are paused")
 	}
 	if len(p.unadopted) > 0 {
-		return held("see the conditions of their resources, and remove the label "+names.DoNotReconcileLabel+" if it is set",
+		return held("remove the label "+names.DoNotReconcileLabel+" from them and their resources; if none has it, run kubectl castellan why cluster",
 			"keys are not rotated until these Deployments are adopted: %s", kit.Few(p.unadopted))
 	}
 	have := p.defaultType()

@@ -208,7 +208,8 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 		ready.Message = "accepted; the destination is being written to config.json"
 		p.Phase = csiv1.ClientProfileReplicationPhasePending
 		status.Status.Message = ready.Message
-		p.Await(&kit.Wait{Reason: ReasonPublishing, Message: ready.Message, Hint: "if this lasts, see the status of ClientProfile " + r.Spec.LocalClientProfile,
+		p.Await(&kit.Wait{Reason: ReasonPublishing, Message: ready.Message,
+			Hint:   "if this lasts, run kubectl castellan -n " + r.Namespace + " why clientprofile/" + r.Spec.LocalClientProfile,
 			Object: "ConfigMap " + clusterconfig.ConfigMapName})
 	} else {
 		status.Status.Published = store.Since(r.Status.Published, s.Published, s.Now)

@@ -242,7 +242,8 @@ func (*notifications) Plan(n *cephv1.CephBucketNotification, s state) kit.Plan {
 	case s.topic == nil:
 		p.Wait = child.Blocked(ReasonNoTopic, fmt.Sprintf("spec.topic: CephBucketTopic %q does not exist", n.Spec.Topic), "create it, or correct the field")
 	case want.Topic == "" || !isBound(topic):
-		p.Wait = &kit.Wait{Reason: ReasonNoTopic, Message: "spec.topic: CephBucketTopic " + topic.Name + " is not ready", Hint: "see its status"}
+		p.Wait = &kit.Wait{Reason: ReasonNoTopic, Message: "spec.topic: CephBucketTopic " + topic.Name + " is not ready",
+			Hint: "run kubectl castellan -n " + n.Namespace + " why cephbuckettopic/" + topic.Name}
 	}
 	usable := p.Err == nil && p.Wait == nil
 	if len(s.unusable) > 0 {
@@ -293,7 +294,8 @@ func (s state) plan(n *cephv1.CephBucketNotification, attach func(*bucket) []obj
 		case t.err != nil:
 			failures = append(failures, kit.Plan{Err: t.err})
 		case t.claimed() && attach != nil && t.bucket == nil:
-			p.Await(child.Blocked(ReasonNoClaim, "bucket "+path.Base(id)+" does not exist", "see the status of its claim"))
+			p.Await(child.Blocked(ReasonNoClaim, "bucket "+path.Base(id)+" does not exist",
+				"for the cause, run kubectl castellan -n "+n.Namespace+" why obc/NAME with the name of its bucket claim"))
 		case t.claimed() && attach != nil:
 			for _, change := range attach(t.bucket) {
 				changes = append(changes, inStore{change, t.store})

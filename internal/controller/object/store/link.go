@@ -148,7 +148,8 @@ func awaitRealm(field, name string, realm *cephv1.CephObjectRealm, have rgw.Stat
 	status := ptr.Deref(realm.Status, cephv1.Status{})
 	ready := status.Phase == cephv1.ConditionReady && status.ObservedGeneration == realm.Generation
 	if !ready || have.Period == nil {
-		return &kit.Wait{Reason: ReasonNoRealm, Message: "CephObjectRealm " + name + " is not ready", Hint: "see its status", For: retry}
+		return &kit.Wait{Reason: ReasonNoRealm, Message: "CephObjectRealm " + name + " is not ready", For: retry,
+			Hint: "run kubectl castellan -n " + realm.Namespace + " why cephobjectrealm/" + name}
 	}
 	return nil
 }

@@ -40,7 +40,8 @@ func (s state) isZoneMember() bool { return s.Store.Spec.IsMultisite() && !s.Sto
 func (s state) secondary() bool { return s.isZoneMember() && s.realm != nil && s.realm.Secondary() }
 
 func zoneNotReady(name string) *kit.Wait {
-	return &kit.Wait{Reason: ReasonZoneNotReady, Message: "CephObjectZone " + name + " is not ready", Hint: "see its status", For: retry}
+	return &kit.Wait{Reason: ReasonZoneNotReady, Message: "CephObjectZone " + name + " is not ready", For: retry,
+		Hint: "run kubectl castellan why cephobjectzone/" + name}
 }
 
 // observeSite determines the realm, zone group and zone of a store.

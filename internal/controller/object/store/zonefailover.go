@@ -122,7 +122,8 @@ func (s zoneState) planStepDown() kit.Plan {
 			clearPlannedFailover(z)
 		})}}
 	case len(s.serving) > 0:
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval, Hint: "if this lasts, see the status of its CephObjectStore",
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval,
+			Hint:    "if this lasts, run kubectl castellan -n " + s.zone.Namespace + " why deployment/" + s.serving[0],
 			Message: "another zone has become the master; waiting for Deployment " + kit.Few(s.serving) + " to stop"}}
 	}
 	p, _ := s.prepareCommit()

@@ -265,7 +265,8 @@ func (p *planner) awaitJob(k *key, job *batchv1.Job, reason string) (step kit.Ac
 	case run.Delete != nil:
 		step = kit.Delete{Object: run.Delete}
 	case run.State == jobs.Failed || stuck:
-		p.report(k, reason, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(run.Problem, "see its events"))
+		ask := "for the cause, run kubectl -n " + job.Namespace + " events --for job/" + job.Name
+		p.report(k, reason, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(run.Problem, ask))
 	}
 	return step, run.State == jobs.Succeeded
 }
