@@ -94,8 +94,23 @@ func TestConsentIsForOneDisk(t *testing.T) {
 	})
 	fewer := func(ids ...int) kittest.Act { return bs.consent(spec.OneCopyFewer, ids...) }
 	stopped := steps(bs.consentLasts4Minutes(), bs.fill(55), fewer(0), bs.is(0, readyForSwap, "pull the disk"))
+	label := func(on bool) kittest.Act {
+		return bs.act(fmt.Sprintf("osd.0 has do-not-reconcile: %t", on), func(ctx context.Context, b *fixture) error {
+			return b.change(ctx, 0, func(d *appsv1.Deployment) {
+				delete(d.Labels, names.DoNotReconcileLabel)
+				if on {
+					d.Labels[names.DoNotReconcileLabel] = "true"
+				}
+			})
+		})
+	}
 
 	bs.playAll(t, map[string]story{
+		"the label is removed at night": {single, slices.Concat(steps(label(true), fewer(0), label(false)), bs.inService(0))},
+		"only one OSD of a disk": {singleShared, slices.Concat(steps(bs.consentLasts4Minutes(), bs.replace(1), fewer(0),
+			bs.is(0, refused, "need the same consent")), bs.minutes(5), bs.inService(0))},
+		"the OSDs of a disk one after the other": {singleShared, steps(fewer(0), bs.minute(), fewer(1), bs.is(0, readyForSwap, "pull the disk"))},
+
 		"three larger disks at once": {single, slices.Concat(steps(fewer(0, 1, 2), bs.is(0, readyForSwap, "")), bs.inService(1), bs.inService(2),
 			steps(bs.holdData(), bs.insert("n1", larger), fewer(1), bs.replicas(1, 1), bs.moveData(), bs.replicas(1, 1),
 				fewer(1), bs.is(1, readyForSwap, ""), bs.insert("n2", larger)), bs.inService(2), steps(fewer(2), bs.insert("n3", larger), bs.osds(3, 3), bs.allCopies(), bs.keptIn()))},
@@ -194,6 +209,12 @@ func TestNoDrainOverfills(t *testing.T) {
 		"data grows during a replacement": growsDuring(spec.Replace, bs.consent(spec.OneCopyFewer, 0), bs.swap(0), bs.done(0), bs.belowNearfull()),
 		"data grows during a removal":     growsDuring(spec.Remove, fill(40), bs.unannotate(names.RemoveAnnotation, 0), bs.asBefore(0), bs.request(spec.Remove, "", 0), bs.osds(3, 3)),
 		"data grows during a migration":   growsDuring(spec.Migrate),
+
+		"the user marks the OSD out after all": growsDuring(spec.Remove, bs.holdData(), bs.send("osd out", "ids", []string{"0"}), bs.minute(),
+			bs.is(0, accepted, "marked out manually"), bs.osds(4, 3)),
+		"data grows before an OSD that is out is abandoned": {fourHosts, steps(fill(40), bs.replace(0), bs.is(0, readyForSwap, ""), fill(66),
+			bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(0), 0), bs.minute(),
+			bs.is(0, cephv1.OSDReplacementAbandoning, "above the nearfull ratio"), fill(40), bs.minute(), bs.osds(3, 3))},
 	})
 }
 

@@ -172,11 +172,10 @@ func restart(b *builder) {
 }
 
 func recordConsent(b *builder) {
-	if b.Consent != spec.OneCopyFewer {
-		dropConsent(b) // it ends for all OSDs of a device together
-		return
+	b.saved.Consented = nil
+	if b.HasOwnConsent() {
+		b.saved.Consented = new(b.observed.Now.UTC())
 	}
-	b.saved.Consented = new(b.observed.Now.UTC())
 }
 
 // dropConsent leaves the request itself in place. It forgets the time in the same write, because the user may give the
@@ -228,9 +227,13 @@ func refuse(b *builder) {
 	// new OSD with the same id, from being accepted.
 	b.set(names.ReplaceRefusedAnnotation, b.Refusal.Text())
 	if b.RefusedText == "" {
-		b.set(names.ReplaceRefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))
 		record, _ := reports.OnDeployment(b.observed.Deployment)
 		b.set(names.ReplaceRefusedUUIDAnnotation, cmp.Or(b.Initial.UUID, record.UUID))
+	}
+
+	// A partial consent renews the request, and its own time counts from this refusal.
+	if b.RefusedText == "" || b.Consent == plan.PartialConsent {
+		b.set(names.ReplaceRefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))
 	}
 }
 
@@ -277,7 +280,13 @@ func drainStart(b *builder) {
 
 func recordNoRoom(b *builder) {
 	b.saved.Drain = new(*b.saved.Drain)
-	b.saved.Drain.NoRoom = b.NoRoom
+	if !b.In {
+		b.saved.Drain.NoRoom = b.NoRoom
+		return
+	}
+
+	b.saved.Drain.Since = time.Time{}
+	b.event = event{} // the end of the drain has been reported
 }
 
 func release(b *builder) {

@@ -356,7 +356,7 @@ func drainProgress(entry Entry, now time.Time, before string) string {
 	if saved.Drain.Bytes > 0 {
 		left := float64(saved.Drain.Bytes) * float64(entry.PGsLeft) / float64(total)
 		text += fmt.Sprintf(", about %s of %s", kit.Bytes(left), kit.Bytes(float64(saved.Drain.Bytes)))
-		if took := now.Sub(saved.Drain.Since).Seconds(); moved > 0 && took > 0 {
+		if took := now.Sub(saved.Drain.Since).Seconds(); moved > 0 && took > 0 && !saved.Drain.Since.IsZero() {
 			rate := (float64(saved.Drain.Bytes) - left) / took
 			text += fmt.Sprintf(", %s/s, %s to go", kit.Bytes(rate), time.Duration(math.Ceil(left/math.Max(rate, 1)))*time.Second)
 		}

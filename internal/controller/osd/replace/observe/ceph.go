@@ -79,13 +79,13 @@ func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.Ce
 	if s.Exists && mayBePurged {
 		s.readSafety(ctx, v)
 	}
-	if s.Destroyed && s.In && s.Abandon == plan.ConfirmedAbandon {
+	if s.Destroyed && s.Abandon == plan.ConfirmedAbandon {
 		s.readRoomForPurge(ctx, v)
 	}
 	return nil
 }
 
-// readRoomForPurge sets NoRoom for a destroyed OSD that is still in.
+// readRoomForPurge sets NoRoom for a destroyed OSD.
 func (s *facts) readRoomForPurge(ctx context.Context, v *view.View) {
 	model, why := v.Capacity(ctx)
 	if why != "" {
@@ -97,7 +97,7 @@ func (s *facts) readRoomForPurge(ctx context.Context, v *view.View) {
 
 // readIntactOSD queries Ceph about an accepted request whose OSD still has its old disk.
 func (s *facts) readIntactOSD(ctx context.Context, cl *cephv1.CephCluster, v *view.View) {
-	s.Consent = v.Consent(s.Remaining())
+	s.readConsent(v, s.Remaining())
 	s.readLiveness(ctx, cl, v, s.Remaining(), s.Saved.Node, s.Saved.PartToPull())
 
 	if s.Saved.InPlace {

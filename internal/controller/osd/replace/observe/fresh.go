@@ -132,7 +132,7 @@ func (s *facts) validate(
 	if s.Initial.Set != nil {
 		set = s.Initial.Set.IDs()
 	}
-	s.Consent = v.Consent(set)
+	s.readConsent(v, set)
 
 	// Ceph's metadata shows whether a record without a database is incomplete. An OSD that has no metadata has never run,
 	// and so has no data.
@@ -183,7 +183,31 @@ func (s *facts) validate(
 	if s.Refusal == nil && expires {
 		s.Refusal = refuseIfTooOld(d.Annotations, v.Now)
 	}
+
+	if s.Consent == plan.PartialConsent {
+		s.limitPartialConsent(cl, d.Annotations, v.Now)
+	}
 	return nil
+}
+
+// limitPartialConsent gives the user time to annotate the other OSDs of a device, one after the other. A request that
+// cannot be accepted then loses its consent like any other.
+func (s *facts) limitPartialConsent(cl *cephv1.CephCluster, annotations map[string]string, now time.Time) {
+	// Without a stored refusal, the request is either accepted now, which records the time, or loses its consent at once.
+	if s.Refusal == nil || s.DoNotReconcile {
+		s.Consent = spec.OneCopyFewer
+		return
+	}
+
+	// The text never changes, so the refusal is stored once, when the consent is first seen.
+	remedies := plan.Remedies{ID: s.ID, Set: s.Initial.Set}
+	s.Refusal = &plan.Refusal{Reason: "SharedDisk", Message: "all OSDs on the device need the same consent; " + remedies.OneCopyFewer()}
+
+	since, err := time.Parse(time.RFC3339, annotations[names.ReplaceRefusedSinceAnnotation])
+	expired := err != nil || now.Sub(since).Abs() >= cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
+	if s.RefusedText == s.Refusal.Text() && expired {
+		s.Consent = spec.OneCopyFewer
+	}
 }
 
 // namesDisk reports whether the request of any of these OSDs names the disk to use.

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
@@ -68,6 +69,34 @@ func TestAForgottenRequest(t *testing.T) {
 	} {
 		if r := refuseIfTooOld(c.annotations, begun.Add(c.after)); (r != nil) != c.refused {
 			t.Errorf("%s: %+v", c.name, r)
+		}
+	}
+}
+
+func TestPartialConsentEnds(t *testing.T) {
+	refusedAt := map[string]string{names.ReplaceRefusedSinceAnnotation: begun.Format(time.RFC3339)}
+	partial := plan.State{ID: 5, CephAnswered: true, Requested: true, Consent: plan.PartialConsent, Refusal: &plan.Refusal{Reason: "Any"}}
+	stored := facts{State: partial}
+	stored.limitPartialConsent(&cephv1.CephCluster{}, nil, begun)
+
+	for _, c := range []struct {
+		name, refusal string
+		labeled       bool
+		after         time.Duration
+		want          plan.Kind
+	}{
+		{"new", "", false, 0, plan.Refuse},
+		{"added to a request that was refused long ago", "InsufficientCapacity: full", false, time.Hour, plan.Refuse},
+		{"recent", stored.Refusal.Text(), false, time.Minute, plan.Wait},
+		{"expired", stored.Refusal.Text(), false, time.Hour, plan.DropConsent},
+		{"under do-not-reconcile", "", true, 0, plan.DropConsent},
+	} {
+		s := facts{State: partial}
+		s.RefusedText = c.refusal
+		s.DoNotReconcile = c.labeled
+		s.limitPartialConsent(&cephv1.CephCluster{}, refusedAt, begun.Add(c.after))
+		if got := plan.Next(s.State).Kind; got != c.want {
+			t.Errorf("%s: the next step is %s, want %s", c.name, got, c.want)
 		}
 	}
 }

@@ -55,15 +55,31 @@ func (s *facts) readRoom(c capacity.Model) {
 	}
 }
 
+// readConsent sets Consent for the OSDs with these ids, which share a device.
+func (s *facts) readConsent(v *view.View, ids []int) {
+	s.Consent = v.Consent(ids)
+	if s.Consent == spec.NoConsent && v.Consent([]int{s.ID}) == spec.OneCopyFewer {
+		s.Consent = plan.PartialConsent
+	}
+}
+
 // checkConsent sets Refusal if the request cannot keep its consent to one copy fewer.
 func (s *facts) checkConsent(cl *cephv1.CephCluster, v *view.View) {
-	if s.Consent != spec.OneCopyFewer {
+	if !s.HasOwnConsent() {
 		return
 	}
 
 	limit := cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
 	if since := s.Saved.Consented; since != nil && v.Now.Sub(*since).Abs() >= limit {
 		s.Refusal = &plan.Refusal{Message: fmt.Sprintf("it lasts only for %v (spec.disruptionManagement.osdMaintenanceTimeout)", limit)}
+		return
+	}
+
+	// The OSDs of a device that has been stopped lose their consent together. Otherwise the user may still be annotating them.
+	if s.Consent == plan.PartialConsent {
+		if s.Saved.InPlace && s.Replicas == 0 && s.Saved.Consented != nil {
+			s.Refusal = &plan.Refusal{Message: "another OSD on the device no longer has it"}
+		}
 		return
 	}
 

@@ -113,6 +113,11 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 		s.expireCloseJob(observed.Jobs.Close)
 	}
 
+	// The consent of a request that cannot be checked has to end too.
+	if !s.CephAnswered || (s.Saved == nil && s.Unchecked != "") {
+		s.Consent = spec.ConsentOf(d.Annotations, id)
+	}
+
 	observed.State = s.State
 	observed.BudgetClaim = s.claim
 	observed.DeadSince = s.deadSince

@@ -24,7 +24,8 @@ func (s State) planAbandon(phase cephv1.OSDReplacementPhase) Action {
 	case len(s.Pods) > 0:
 		return s.awaitPodsGone(phase)
 
-	// An id that was replaced in place is still in, and its purge starts the drain for which there was no room.
+	// An id that was replaced in place is still in, and its purge starts the drain for which there was no room. The
+	// purge of an id that is out moves data too, because it lowers the weight of the host.
 	case s.Exists && s.NoRoom != "":
 		return s.block(phase, spec.InsufficientCapacity, "the destroyed OSD is not purged: "+s.NoRoom,
 			"add OSDs or delete data; or remove the annotation "+names.ReplaceAbandonAnnotation+" and give the OSD a new disk")

@@ -24,6 +24,11 @@ func (s State) planRequest() Action {
 	case !s.Requested:
 		return Action{Kind: None}
 
+	// A request that is not accepted now proceeds by itself later, which its consent must not do. This is the only write
+	// to a Deployment that the user has labeled do-not-reconcile.
+	case s.Consent == spec.OneCopyFewer && s.whyNotAccepted() != "":
+		return s.dropConsent(refused, s.whyNotAccepted())
+
 	// This case must precede Refuse and Accept, which both write to the Deployment.
 	case s.DoNotReconcile:
 		return s.block(refused, DoNotReconcileReason, "the Deployment has the label ceph.rook.io/do-not-reconcile, so the operator does not modify this OSD",
@@ -35,12 +40,6 @@ func (s State) planRequest() Action {
 	case s.Unchecked != "":
 		return s.wait(cephv1.OSDReplacementAccepted, "NotChecked", "the request cannot be checked: "+s.Unchecked)
 
-	// A request that is not accepted now proceeds by itself later, which its consent must not do.
-	case s.Refusal != nil && s.Consent == spec.OneCopyFewer:
-		return s.dropConsent(refused, s.Refusal.Message)
-	case s.InitialProblem != "" && s.Consent == spec.OneCopyFewer:
-		return s.dropConsent(cephv1.OSDReplacementAccepted, s.InitialProblem)
-
 	// A refusal is written only when its text changes, so that a refused request causes no further writes or events.
 	case s.Refusal != nil && s.Refusal.Text() != s.RefusedText:
 		return Action{Kind: Refuse, Phase: refused, Reason: s.Refusal.Reason, Message: s.Refusal.Message, Blocked: true}
@@ -51,4 +50,19 @@ func (s State) planRequest() Action {
 	}
 
 	return s.do(Accept, cephv1.OSDReplacementAccepted, s.Operation.Noun()+" accepted")
+}
+
+// whyNotAccepted returns what keeps a new request from being accepted now, or "".
+func (s State) whyNotAccepted() string {
+	switch {
+	case s.DoNotReconcile:
+		return "the Deployment has the label ceph.rook.io/do-not-reconcile"
+	case !s.CephAnswered:
+		return "Ceph is unreachable: " + s.Unreachable
+	case s.Unchecked != "":
+		return "the request cannot be checked: " + s.Unchecked
+	case s.Refusal != nil:
+		return s.Refusal.Text()
+	}
+	return s.InitialProblem
 }

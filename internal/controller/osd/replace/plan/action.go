@@ -21,7 +21,7 @@ func (s State) wait(phase cephv1.OSDReplacementPhase, reason, message string) Ac
 
 	// A user who sets the abandon annotation during the drain would otherwise get no sign that it has no effect yet.
 	if s.Abandon != NoAbandon && phase == cephv1.OSDReplacementDraining {
-		a.Hint = "there is nothing to abandon before the OSD is destroyed: cancel by removing the annotation " + s.annotation()
+		a.Hint = "there is nothing to abandon before the OSD is destroyed: " + s.cancelHint()
 	}
 
 	return a
@@ -71,12 +71,19 @@ func (s State) safetyReason() string {
 	return s.SafetyWhy
 }
 
-// annotation names the annotation that requests this replacement.
-func (s State) annotation() string {
-	if s.setKind() == OnMetadata {
-		return names.ReplaceMetadataDeviceAnnotation + " of each OSD on the device"
+// cancelHint says how to cancel the operation. A request that follows from the spec is made again while its cause lasts.
+func (s State) cancelHint() string {
+	const cancel = "cancel by removing the annotation "
+
+	switch {
+	case s.setKind() == OnMetadata:
+		return cancel + names.ReplaceMetadataDeviceAnnotation + " of each OSD on the device"
+	case s.Operation == spec.Migrate:
+		return "cancel by unsetting spec.storage.migration.confirmation and removing the annotation " + names.MigrateAnnotation
+	case s.Operation == spec.Remove:
+		return cancel + names.RemoveAnnotation + " or, if the operator has set it, by reverting its cause in the spec"
 	}
-	return s.Operation.Annotation()
+	return cancel + s.Operation.Annotation()
 }
 
 // atTime formats a retry time for a message; it returns "" for the zero time.

@@ -25,7 +25,7 @@ func (s State) planCancel() Action {
 	// an OSD in also sets its override weight, so that weight is corrected afterwards.
 	case s.lacksCrushWeight():
 		return s.do(RestoreCrushWeight, phase, "restoring the OSD's CRUSH weight")
-	case s.Saved.Before.In && !s.In:
+	case s.Saved.Before.In && !s.In && !s.Saved.Drain.takenBack():
 		return s.do(In, phase, "marking the OSD in again")
 	case s.Saved.Before.In && s.In && !sameWeight(s.Weight, s.Saved.Before.Reweight):
 		return s.do(Reweight, phase, "restoring the OSD's override weight")

@@ -12,6 +12,20 @@ import (
 // that a person needs to swap it. A consent that cannot be used is removed from the request, so that it never stops an
 // OSD later, when nobody is there. The user has to give it again.
 
+// PartialConsent is the State.Consent of an OSD that has the consent to one copy fewer, while another OSD on its device
+// has not. It allows nothing, but its time runs.
+const PartialConsent spec.Consent = "partial"
+
+// HasOwnConsent reports whether the OSD's own request has the consent to one copy fewer.
+func (s State) HasOwnConsent() bool {
+	return s.Consent == spec.OneCopyFewer || s.Consent == PartialConsent
+}
+
+// hasUntimedConsent reports whether the time of an accepted request's consent has yet to be saved.
+func (s State) hasUntimedConsent() bool {
+	return s.HasOwnConsent() && s.Saved != nil && s.Saved.Replaced == "" && s.Saved.Consented == nil
+}
+
 // mayWork reports whether the device runs, or is down for a reason other than its disk.
 func (s State) mayWork() bool { return s.DeviceWorks() || s.Liveness == MayWork }
 
@@ -21,7 +35,7 @@ func (s State) lacksConsent() bool { return s.mayWork() && s.Consent != spec.One
 // planConsent keeps the consent of an accepted request up to date. It returns false if there is nothing to do.
 func (s State) planConsent() (Action, bool) {
 	phase := s.inferredPhase()
-	consented := s.Consent == spec.OneCopyFewer
+	consented := s.HasOwnConsent()
 
 	// A drain that has begun is not started over, and a set must stay together once one of its OSDs is destroyed.
 	undrainable := s.Saved.InPlace || (s.NoRoom != "" && s.In && s.Saved.Drain == nil)
@@ -31,7 +45,7 @@ func (s State) planConsent() (Action, bool) {
 	case consented && s.Refusal != nil:
 		return s.dropConsent(phase, s.Refusal.Message), true
 	case consented != (s.Saved.Consented != nil):
-		return s.do(RecordConsent, phase, "recording whether the user agrees to run with one copy fewer"), true
+		return s.recordConsent(), true
 
 	// The OSD returns to service, and to updates. Its request stays, and is checked like a new one: the OSD is drained
 	// if there is room by now, and otherwise the request is refused.
@@ -40,6 +54,11 @@ func (s State) planConsent() (Action, bool) {
 	}
 
 	return Action{}, false
+}
+
+// recordConsent saves the time of a new consent, or forgets the time of a withdrawn one.
+func (s State) recordConsent() Action {
+	return s.do(RecordConsent, s.inferredPhase(), "recording whether the user agrees to run with one copy fewer")
 }
 
 // dropConsent removes the consent from the request.
@@ -51,5 +70,5 @@ func (s State) dropConsent(phase cephv1.OSDReplacementPhase, why string) Action 
 func (s State) awaitConsent() Action {
 	why := cmp.Or(s.NoRoom, "another OSD on it is destroyed already")
 	return s.block(cephv1.OSDReplacementAccepted, spec.InsufficientCapacity, "the device may work, and is not drained: "+why,
-		"to keep it, cancel by removing the annotation "+s.annotation()+"; to replace it anyway, "+s.remedies().OneCopyFewer())
+		"to keep it, "+s.cancelHint()+"; to replace it anyway, "+s.remedies().OneCopyFewer())
 }

@@ -103,7 +103,7 @@ func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 				step = "the OSD's disks must be checked"
 			}
 			return s.block(phase, "NodeUnavailable", step+" on its node before it is destroyed: "+
-				s.NodeProblem, "bring the node back, or cancel by removing the annotation "+s.annotation())
+				s.NodeProblem, "bring the node back, or "+s.cancelHint())
 		}
 		if s.NeedsLostDevice() {
 			return s.do(StartCloseJob, phase, "verifying on the node that the device is lost")
@@ -141,7 +141,7 @@ func (s State) awaitCloseRetry(phase cephv1.OSDReplacementPhase) Action {
 
 	switch {
 	case s.NeedsLostDevice():
-		hint := retry + "; cancel by removing the annotation " + s.annotation() + ", which starts the OSDs again"
+		hint := retry + "; " + s.cancelHint() + ", which starts the OSDs again"
 		if old := s.Saved.PartToPull(); old.Serial == "" && old.WWN == "" {
 			hint = "the old disk has no serial number, so any blank disk of its size may be it: use one of another size; " + hint
 		}
@@ -154,7 +154,7 @@ func (s State) awaitCloseRetry(phase cephv1.OSDReplacementPhase) Action {
 			hint = "correct that; " + retry + "; " + s.swapHint()
 		}
 		if s.Operation == spec.Migrate {
-			hint = "correct that, or cancel by removing the annotation " + s.annotation() + "; " + retry
+			hint = "correct that, or " + s.cancelHint() + "; " + retry
 		}
 		return s.block(phase, "DiskCheckFailed",
 			fmt.Sprintf("the OSD is not destroyed, because it could not be recreated on %s: %s", attemptedDisk(s.Saved.Attempt), s.CloseProblem), hint)

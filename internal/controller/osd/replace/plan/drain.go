@@ -27,11 +27,14 @@ func (s State) planIntactOSD() Action {
 		return s.do(RestoreInProgress, draining, "restoring the replacement's label and annotation")
 	}
 
-	// These two come before any wait, so that nothing keeps a working OSD stopped.
+	// These three come before any wait, so that nothing keeps a working OSD stopped, or lets a drain overfill another OSD.
 	if a, ok := s.planConsent(); ok {
 		return a
 	}
 	if a, ok := s.planRestart(); ok {
+		return a
+	}
+	if a, ok := s.planOverfillingDrain(); ok {
 		return a
 	}
 
@@ -46,8 +49,8 @@ func (s State) planIntactOSD() Action {
 		return s.do(RecordInPlace, s.inferredPhase(), "the OSD is replaced in place, without a drain: "+why)
 	}
 
-	if a, ok := s.planOverfillingDrain(); ok {
-		return a
+	if s.drainEnded() {
+		return s.awaitRoom()
 	}
 
 	// Ceph marks a failed OSD in again when it boots. Its drain then starts over, so that a cancel marks it in.
@@ -78,19 +81,18 @@ func (s State) planIntactOSD() Action {
 }
 
 // planOverfillingDrain takes back a drain that would fill another OSD past the nearfull ratio. The forecast is only an
-// average, and clients keep writing. It returns false for any other drain.
+// average, and clients keep writing. It returns false for any other drain, and once that is done.
 func (s State) planOverfillingDrain() (Action, bool) {
-	// An OSD that is down and out has no copies to return to, and Ceph recovers its data in any case.
 	drain := s.Saved.Drain
-	if drain == nil || (!s.Up && !s.In) {
+	if drain == nil || s.Saved.InPlace || drain.takenBack() {
 		return Action{}, false
 	}
 
 	phase := cephv1.OSDReplacementDraining
 	switch {
-	case drain.NoRoom == "" && s.NoRoom != "" && !s.In:
+	case drain.NoRoom == "" && s.NoRoom != "" && s.Up && !s.In:
 		return s.do(RecordNoRoom, phase, "ending the drain: "+s.NoRoom), true
-	case drain.NoRoom == "":
+	case !s.drainEnded():
 		return Action{}, false
 	case !s.In:
 		return s.do(In, phase, "marking the OSD in again"), true
@@ -98,11 +100,28 @@ func (s State) planOverfillingDrain() (Action, bool) {
 		return s.do(RestoreCrushWeight, phase, "restoring the OSD's CRUSH weight"), true
 	}
 
-	hint := "add OSDs or delete data, then cancel by removing the annotation " + s.annotation() + ", and make the request again"
+	// Whoever marks the OSD out after this step means it.
+	return s.do(RecordNoRoom, phase, "recording that the OSD is in again"), true
+}
+
+// drainEnded reports whether the drain is not to go on for lack of room. An OSD that is down and out has no copies to
+// return to, and Ceph recovers its data in any case.
+func (s State) drainEnded() bool {
+	return s.Saved.Drain != nil && s.Saved.Drain.NoRoom != "" && (s.Up || s.In)
+}
+
+// awaitRoom blocks an operation whose drain has been taken back.
+func (s State) awaitRoom() Action {
+	message := "the OSD is in again, because " + s.Saved.Drain.NoRoom
+	if !s.In {
+		message = "the OSD has been marked out manually, after its drain was ended because " + s.Saved.Drain.NoRoom
+	}
+
+	hint := "add OSDs or delete data, then " + s.cancelHint() + ", and make the request again"
 	if s.Operation == spec.Replace {
 		hint += "; or " + s.remedies().OneCopyFewer()
 	}
-	return s.block(cephv1.OSDReplacementAccepted, spec.InsufficientCapacity, "the OSD is in again, because "+drain.NoRoom, hint), true
+	return s.block(cephv1.OSDReplacementAccepted, spec.InsufficientCapacity, message, hint)
 }
 
 // planDrain waits until the OSD and its siblings hold no data that Ceph needs, and then stops the OSD. The wait has no
@@ -123,7 +142,7 @@ func (s State) planDrain(phase cephv1.OSDReplacementPhase) Action {
 		draining := s.siblingNames(Sibling.draining)
 		return s.wait(phase, "SiblingsDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", draining)).poll(PollData)
 	case s.DrainStalled:
-		hint := "add OSDs, delete data, or lower the size of the pools; or cancel by removing the annotation " + s.annotation()
+		hint := "add OSDs, delete data, or lower the size of the pools; or " + s.cancelHint()
 		if s.Operation == spec.Replace {
 			hint += "; or " + s.remedies().OneCopyFewer()
 		}

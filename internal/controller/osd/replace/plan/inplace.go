@@ -221,7 +221,7 @@ func (s State) awaitNewDisk(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	switch {
 	case s.NodeProblem != "":
 		return s.block(phase, "NodeUnavailable", "the OSD cannot be recreated: "+s.NodeProblem,
-			"bring the node back, or cancel by removing the annotation "+s.annotation()), true
+			"bring the node back, or "+s.cancelHint()), true
 
 	case s.SameDisk:
 		return Action{}, false

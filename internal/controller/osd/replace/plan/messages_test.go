@@ -260,7 +260,7 @@ func messages() []messageCase {
 		{"a working disk that cannot be drained", base(func(s *plan.State) { s.In, s.NoRoom, s.Saved = true, "only 2 hosts are left", note(full, drained) })},
 		{"a drain that would overfill another OSD", base(func(s *plan.State) {
 			s.In, s.Saved = true, note(full, drained)
-			s.Saved.Drain.NoRoom = "the drain would make osd.4 91% full, above the nearfull ratio of 85%"
+			s.Saved.Drain = &plan.Drain{NoRoom: "the drain would make osd.4 91% full, above the nearfull ratio of 85%"}
 		})},
 		{"a working disk may be pulled", dead(func(s *plan.State) {
 			s.Liveness, s.Consent, s.Replicas, s.ReadyForSwap = plan.Undecided, spec.OneCopyFewer, 0, true

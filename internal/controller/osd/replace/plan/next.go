@@ -23,7 +23,7 @@ const (
 	RestoreInProgress     Kind = "Fence"                 // restore the in-progress annotation and the do-not-reconcile label
 	ClearReadyForSwap     Kind = "ClearReadyForSwap"     // remove ready-for-swap from an OSD that is not destroyed
 	RecordDrainStart      Kind = "RecordDrainStart"      // save the amount of data to drain
-	RecordNoRoom          Kind = "RecordNoRoom"          // save that the drain would overfill another OSD
+	RecordNoRoom          Kind = "RecordNoRoom"          // save that the drain would overfill another OSD, and later that it is taken back
 	Out                   Kind = "Out"                   // mark the OSD out
 	Stop                  Kind = "Stop"                  // scale to 0 after a live safe-to-destroy check
 	Restart               Kind = "Restart"               // scale a stopped OSD up again, because Ceph lacks data
@@ -131,6 +131,9 @@ func (s State) next() Action {
 	case s.SavedProblem != "":
 		return s.block(s.inferredPhase(), "SavedStateUnreadable", fmt.Sprintf("cannot continue replacing osd.%d: %s", s.ID, s.SavedProblem),
 			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it to see how to continue", names.ReplacementStateAnnotation, spec.Name(s.ID)))
+	case !s.CephAnswered && s.hasUntimedConsent():
+		// The time of a consent runs even then, or the OSD would stop whenever Ceph answers again.
+		return s.recordConsent()
 	case !s.CephAnswered:
 		return s.wait(s.inferredPhase(), "CephUnreachable", "paused because Ceph is unreachable: "+s.Unreachable)
 	case s.Saved == nil:

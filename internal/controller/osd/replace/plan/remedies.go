@@ -18,7 +18,8 @@ func (s State) remedies() Remedies { return Remedies{ID: s.ID, Set: s.Saved.Set}
 
 // OneCopyFewer says how to confirm that a working OSD is stopped.
 func (r Remedies) OneCopyFewer() string {
-	return "confirm running with one copy fewer until the new disk is filled: " + r.confirm("--one-copy-fewer", spec.OneCopyFewer)
+	return "confirm running with one copy fewer until the new disk is filled; that consent expires after spec.disruptionManagement.osdMaintenanceTimeout, " +
+		"so give it while all PGs are clean: " + r.confirm("--one-copy-fewer", spec.OneCopyFewer)
 }
 
 // DataAtRisk says what to do about PGs that need the OSD. running is whether any OSD on the device runs.

@@ -83,13 +83,17 @@ type Before struct {
 
 // Drain records the start of a drain.
 type Drain struct {
-	Since time.Time `json:"since"`
+	// Since is when the drain began. It is zero once the drain has been taken back.
+	Since time.Time `json:"since,omitzero"`
 	// PGs and Bytes that were on the OSD.
 	PGs   int   `json:"pgs"`
 	Bytes int64 `json:"bytes"`
 	// NoRoom is why the drain was ended early, or "". The forecast did not show that, and would start the drain again.
 	NoRoom string `json:"noRoom,omitempty"`
 }
+
+// takenBack reports whether the drain was ended early and the OSD has been in again since. d may be nil.
+func (d *Drain) takenBack() bool { return d != nil && d.NoRoom != "" && d.Since.IsZero() }
 
 // Attempt is one attempt to prepare a new disk for the OSD.
 type Attempt struct {

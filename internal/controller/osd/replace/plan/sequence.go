@@ -123,7 +123,7 @@ func (s State) planOwnDisk() Action {
 // unchanged, so the purge would move data a second time unless its CRUSH weight is 0.
 func (s State) prepareRemoval(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	deadAndOut := s.Liveness == Dead && !s.Up && !s.In && s.NodeProblem == ""
-	markedOut := s.Saved.Drain != nil && !s.In
+	markedOut := s.Saved.Drain != nil && !s.In && !s.drainEnded()
 	mayHoldData := s.Up || s.Safety == Unsafe
 
 	switch {

@@ -256,7 +256,8 @@ type State struct {
 	NewDeviceInUse bool
 	// NonMembers are the OSDs on the device to pull that are not being replaced with this one.
 	NonMembers []string
-	// Consent is the consent that the OSD and all its remaining siblings have.
+	// Consent is the consent that the OSD and all its remaining siblings have, or PartialConsent. If the siblings could not be
+	// checked, it is the OSD's own.
 	Consent spec.Consent
 	// Liveness is Dead only if the OSD and all its remaining siblings are. WhyNotDead explains any other value.
 	Liveness   Liveness
