@@ -344,7 +344,7 @@ func (r realDisks) movedDisk(t *testing.T) {
 	o, neighbour := r.osd(t, 2), r.osd(t, 0)
 	r.move(t, o, neighbour.node)
 	r.untilOutputMatches(t, "kubectl castellan why pool/replicapool", "needs 3 failure domains of type host, and 2 have OSDs")
-	r.untilOutputMatches(t, "kubectl castellan why cluster", "RedundancyReduced")
+	r.untilOutputMatches(t, "kubectl castellan why cluster", "cannot become clean|RedundancyReduced")
 
 	r.move(t, r.osd(t, o.id), o.node)
 	r.untilHealthy(t, stepTimeout, r.ceph.OSDs)

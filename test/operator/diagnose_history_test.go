@@ -44,6 +44,24 @@ func TestWhyIgnoresEvictedPods(t *testing.T) {
 	}
 }
 
+// Ceph stays healthy, and the operator has not looked at the pool again.
+func TestWhyClusterSeesAHostThatHasLostItsOSDs(t *testing.T) {
+	w := newWorld(t)
+	tree, err := cephosd.New(w.ceph).Tree(w.Context())
+	w.must(err)
+	for osd, host := range tree.Buckets("host") {
+		if host == "n1" {
+			w.must(ceph.Discard(w.ceph.Mon(w.Context(), ceph.Cmd("osd crush move", "name", osd, "args", []string{"host=n2"}))))
+		}
+	}
+	w.ceph.Tick(20)
+
+	const want = "pool vms: cannot become clean: it needs 3 failure domains of type host, and 2 have OSDs"
+	if answer := w.answerAbout("cluster"); !strings.Contains(answer, want) || !strings.Contains(answer, "HEALTH_OK") {
+		t.Errorf("want HEALTH_OK and %q in:\n%s", want, answer)
+	}
+}
+
 // The operator reports a CRUSH host that it has not chosen, leaves it alone, and gives a command that ends the mismatch.
 func TestNodeWithTwoCRUSHHostsIsReported(t *testing.T) {
 	const warning = "redundancy is lower than Ceph reports"

@@ -79,7 +79,13 @@ func (q *inquiry) wholeCluster(namespace string) *Finding {
 	if len(f.roots(false)) > 0 {
 		return f.needs(q.stuckPVCs(namespace, false).unlessOK())
 	}
-	return f.needs(q.unappliedSpec(namespace)...).needs(q.troubledResources(namespace), q.stuckPVCs(namespace, true))
+
+	// A pool's resource reports a lack of failure domains only after some minutes, and not every pool has a resource.
+	resources := q.troubledResources(namespace)
+	if len(resources.roots(false)) == 0 {
+		f.needs(q.hiddenShortages(namespace)...)
+	}
+	return f.needs(q.unappliedSpec(namespace)...).needs(resources, q.stuckPVCs(namespace, true))
 }
 
 // unappliedSpec warns of the parts of a cluster's spec that have no effect. They leave the cluster Ready.

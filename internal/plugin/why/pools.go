@@ -231,6 +231,21 @@ func (q *inquiry) shortage(namespace string, p osd.Pool, state State) *Finding {
 	return f.needs(q.wastedDisks(namespace)...).needs(asCausesOf(state, q.daemons(namespace, "osd", c.weightlessOSDs()))...)
 }
 
+// hiddenShortages explains the pools that lack failure domains although Ceph is healthy. Their PGs keep the copies that have
+// nowhere to go, such as on a disk that was moved, so they are remapped for good.
+func (q *inquiry) hiddenShortages(namespace string) (findings []*Finding) {
+	c := q.ceph(namespace)
+	remapped, _ := c.status.PGMap.Except(func(state string) bool { return !pg.HasState(state, "remapped") })
+	if c.failure != nil || remapped == "" {
+		return nil
+	}
+
+	for _, p := range c.osdMap.Pools {
+		findings = append(findings, q.shortage(namespace, p, Warning))
+	}
+	return findings
+}
+
 // pgCount counts the PGs of a pool that serve no I/O, and those that do but are not clean.
 type pgCount struct {
 	inactive, unclean int

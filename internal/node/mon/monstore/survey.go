@@ -39,7 +39,7 @@ func Survey(ctx context.Context, runner run.Runner, root string) (stores []wire.
 
 // MonKey returns the key of "mon." beside a mon's store in a dataDirHostPath, or "" if it cannot be read. It is a secret.
 func MonKey(root, id string) string {
-	keyring, _ := os.ReadFile(filepath.Join(dataDir(root, id), "keyring")) //nolint:gosec // in a mon's directory
+	keyring, _ := os.ReadFile(filepath.Join(dataDir(root, id), "keyring"))
 	return cephconf.Keys(string(keyring))["mon."]
 }
 
