@@ -31,6 +31,18 @@ func (c Model) Move(locations map[int]map[string]string, df status.DF) (why stri
 
 	limit := cmp.Or(c.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
 	had, gets := before.expectedKiB(df), after.expectedKiB(df)
+
+	// While a pool lacks a failure domain, OSDs keep the copies that CRUSH cannot place. They need not get those again.
+	keepsExtraCopies := slices.ContainsFunc(c.Map.Pools, func(p cephosd.Pool) bool {
+		_, lacking := before.Shortage(p)
+		return lacking
+	})
+	if keepsExtraCopies {
+		for id := range had {
+			had[id] = max(had[id], float64(before.osds[id].usage.KBUsedData))
+		}
+	}
+
 	for _, id := range slices.Sorted(maps.Keys(gets)) {
 		o := after.osds[id]
 		// Ceph reports no size for an OSD that is down and out. Its weight is the size in TiB.
