@@ -3,6 +3,7 @@ package crash
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
@@ -116,7 +118,7 @@ func (s *simulation) givenUp(o osd) bool {
 
 // swapSuffices reports whether swapping the OSD's disk must replace it without a command. After a cancellation,
 // during the node's maintenance, or while another disk is due, the status may give the command instead. So it does without
-// serial numbers.
+// serial numbers. And where the new disk has the old one's serial number, so it does for an OSD that an update may have broken.
 func (s *simulation) swapSuffices(o osd) bool {
 	if !s.shape.has(swapIsRequest) || s.shape.has(noSerials) || o.uuid == s.swaps.damaged {
 		return false
@@ -126,13 +128,14 @@ func (s *simulation) swapSuffices(o osd) bool {
 		s.t.Fatal(err)
 	}
 	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDiskSwapped)
-	advised := c != nil && strings.Contains(c.Message, fmt.Sprintf("osd replace %d`", o.id))
+	advised := c != nil && regexp.MustCompile(fmt.Sprintf("osd replace %d(`| --with )", o.id)).MatchString(c.Message)
 	otherIsDue := slices.ContainsFunc(s.osds(), func(other osd) bool {
 		sameHost := spec.HostOf(other.Deployment) == spec.HostOf(o.Deployment)
 		due := !slices.Contains(s.ceph.RunningOSDs(), other.id) || other.Annotations[names.ReplaceAnnotation] != ""
 		return !s.pulled[other.uuid] && (s.deadDisks[other.uuid] || sameHost && due)
 	})
-	held := otherIsDue || s.cancelled[o.uuid] || cl.Annotations[names.NodeMaintenanceAnnotation] == spec.HostOf(o.Deployment)
+	mayBeTheUpdate := s.shape.has(slotSerials) && rollout.Stopped(o.Deployment)
+	held := otherIsDue || mayBeTheUpdate || s.cancelled[o.uuid] || cl.Annotations[names.NodeMaintenanceAnnotation] == spec.HostOf(o.Deployment)
 	return !advised || !held
 }
 

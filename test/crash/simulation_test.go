@@ -644,7 +644,7 @@ func (s *simulation) conditions() string {
 		conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
 		for _, c := range conditions {
 			c := c.(map[string]any)
-			if c["status"] == "False" && c["reason"] != kit.ReasonSucceeded || c["type"] == "DeletionIsBlocked" || c["type"] == "OSDReplacement" {
+			if c["status"] == "False" && c["reason"] != kit.ReasonSucceeded || c["type"] == "DeletionIsBlocked" || c["type"] == "OSDReplacement" || c["type"] == "DiskSwapped" {
 				fmt.Fprintf(&b, "%s %s: %s=%s %v: %v\n", u.GetKind(), u.GetName(), c["type"], c["status"], c["reason"], c["message"])
 			}
 		}
