@@ -53,8 +53,8 @@ func (s *simulation) sameAsFresh() error {
 var (
 	daemonApp = regexp.MustCompile(`^rook-ceph-(mon|mgr|osd|mds|rgw)$`)
 	// identities matches what differs between any two clusters: the names of PVCs, UUIDs, hashes, numbers
-	// and the IDs of mons.
-	identities = regexp.MustCompile(`set-data-\w+|\w{8}(-\w{4}){3}-\w{12}|\b[0-9a-f]{8,}\b|\d+|\b[a-z]\b`)
+	// and the IDs of mons. It also matches kernel names of disks, which a Deployment keeps when they change.
+	identities = regexp.MustCompile(`set-data-\w+|/dev/sd[a-z]|\w{8}(-\w{4}){3}-\w{12}|\b[0-9a-f]{8,}\b|\d+|\b[a-z]\b`)
 	// records matches what is meant to outlast a restart, a drain, a mon failover or a cephx rotation.
 	// A mon's PVC gets the spec's annotations only when it is created. The report of a rebuild stays until the node's next scan.
 	records = regexp.MustCompile(`^ConfigMap rook-ceph-(disruption-budget|pdbstatemap|cephx-rotation|mon-endpoints data.(formerMons|placingMon))|` +

@@ -188,7 +188,16 @@ func historyOf(seed int) history {
 	if seed%10 == 9 {
 		return outages.Example(seed)
 	}
-	return among(seed, routines, storms).Example(seed)
+	h := among(seed, routines, storms).Example(seed)
+
+	// A cluster that switches to the host network needs container statuses like one that begins there: see randomHistory.
+	has := func(kind string) bool {
+		return slices.ContainsFunc(h.Events, func(e event) bool { return e.Kind == kind })
+	}
+	if has("network") && !has("container statuses") {
+		h.Events = slices.Insert(h.Events, 0, event{Kind: "container statuses"})
+	}
+	return h
 }
 
 // sometimesOnSquid gives every third seed Ceph 19. It draws nothing, so the rest of each seed's history is unaffected.
