@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -37,8 +38,12 @@ func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephC
 	}
 	var err error
 	if observed.WipeableFSIDs, err = goneClusters(ctx, c.Live, reported); err != nil {
+		message := "no disk is wiped: " + err.Error()
+		if apierrors.IsForbidden(err) {
+			message = cephv1.WithHint(message, "set rbacClusterWide in the chart rook-ceph until the disks are wiped, which lets the operator read every Secret")
+		}
 		observed.Resolved.Problems = append(observed.Resolved.Problems, selection.Problem{
-			Field: "spec.cleanupPolicy.wipeDevicesFromOtherClusters", Message: "no disk is wiped: " + err.Error(),
+			Field: "spec.cleanupPolicy.wipeDevicesFromOtherClusters", Message: message,
 		})
 	}
 }
