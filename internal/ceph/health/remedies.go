@@ -98,7 +98,7 @@ var (
 		pattern: regexp.MustCompile(`\b(no[a-z-]+|pause)`), command: "osd unset ${1}",
 	}
 	groupFlags = remedy{
-		advice:  "the operator removes its own noout after a drain or maintenance; if none is going on, remove the flags",
+		advice:  "the operator removes its own noout after a drain, maintenance or disk replacement; if none is going on, remove the flags",
 		pattern: regexp.MustCompile(`([\w.-]+)'? has flags ([\w,]+)`), command: "osd unset-group ${2} ${1}",
 	}
 
