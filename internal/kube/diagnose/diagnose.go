@@ -348,7 +348,7 @@ func explainCrash(p *corev1.Pod, container string, end *corev1.ContainerStateTer
 		return "cannot open the mon's store, which is corrupt",
 			"check the disk of node " + p.Spec.NodeName + "; if the other mons have quorum, the operator sets the store aside and rebuilds it"
 	}
-	problem, remedy = bindFailure(p, container, end.Message)
+	problem, remedy = BindFailure(p, container, end.Message)
 	if problem != "" {
 		return problem, remedy
 	}

@@ -20,8 +20,8 @@ var (
 	socketAddress    = regexp.MustCompile(`(\d+\.\d+\.\d+\.\d+|\[[0-9a-f:]+\]):(\d+)`)
 )
 
-// bindFailure explains a container that could not listen on its node's network, or returns "".
-func bindFailure(p *corev1.Pod, container, log string) (problem, remedy string) {
+// BindFailure explains a container that could not listen on its node's network, or returns "".
+func BindFailure(p *corev1.Pod, container, log string) (problem, remedy string) {
 	i := slices.IndexFunc(p.Spec.Containers, func(c corev1.Container) bool { return c.Name == container })
 	line := bindError.FindStringSubmatch(log)
 	if line == nil && ganeshaBindError.MatchString(log) {

@@ -332,7 +332,8 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 	if cl := q.cephCluster(namespace); kind == "osd" && cl != nil && cl.Status.CephStorage != nil {
 		for _, r := range cl.Status.CephStorage.Replacements {
 			if strconv.Itoa(r.ID) == id {
-				return f.is(Problem, "being replaced or removed: %s: %s", r.Phase, r.WaitingFor).do("kubectl castellan -n %s osd replace status", namespace)
+				return f.reports(Problem, namespace, "being replaced or removed: "+string(r.Phase)+": "+r.WaitingFor).
+					do("kubectl castellan -n %s osd replace status", namespace)
 			}
 		}
 	}

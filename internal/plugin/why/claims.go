@@ -140,7 +140,8 @@ func (q *inquiry) pendingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 
 	events := q.events(f, pvc)
 	message := plugin.LastWarning(events)
-	fallback := "recreate the PVC with a class that is known to work, such as those of docs/guides/block-storage.md, " +
+	fallback := "if you have just corrected the cause, wait up to five minutes for the next attempt; " +
+		"otherwise recreate the PVC with a class that is known to work, such as those of docs/guides/block-storage.md, " +
 		"and add your own settings one by one; the driver's log has details: {controller log}"
 	switch {
 	case v.Driver == "":

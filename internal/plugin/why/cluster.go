@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -14,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -61,7 +63,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		}
 		f.needs(components...).needs(health).needs(others...)
 		inProgress := routine(cl) && len(components) > 0
-		if len(summaries) > 0 && !inProgress && len(about("").needs(f.DependsOn...).roots(false)) == 0 {
+		if len(summaries) > 0 && !inProgress && !degradedByNodeDaemons(cl) && len(about("").needs(f.DependsOn...).roots(false)) == 0 {
 			f.needs(summaries[0])
 		}
 		return f.needs(failingDisks(cl)...).problemsFirst()
@@ -133,6 +135,14 @@ func (q *inquiry) troubledResources(namespace string) *Finding {
 	})...)
 }
 
+// degradedByNodeDaemons reports whether a cluster is ready, and degraded by its node daemons. Their finding
+// is a warning with a remedy, which the summary lacks and would hide.
+func degradedByNodeDaemons(cl *cephv1.CephCluster) bool {
+	degraded := plugin.FindReport(cl, names.ConditionDegraded)
+	component := plugin.FindReport(cl, names.ComponentNodeDaemons)
+	return degraded != nil && component != nil && degraded.Reason == component.Reason && plugin.FindReport(cl, names.ConditionReady) == nil
+}
+
 // routine reports whether unfinished work is only a warning: the cluster has been ready, and needs nobody's help.
 func routine(cl *cephv1.CephCluster) bool {
 	return cl.Status.ObservedGeneration > 0 && plugin.FindReport(cl, names.ConditionDegraded) == nil
@@ -172,9 +182,18 @@ func (q *inquiry) report(cl *cephv1.CephCluster, r plugin.Report) *Finding {
 	case r.Source == names.ComponentOSD, r.Source == names.ConditionOSDsUp, r.Source == names.ComponentDisruption:
 		f.needs(q.down(namespace, "osd")...)
 	case r.Reason == "PodNotRunning" && r.Source != names.ComponentNodeDaemons:
-		f.needs(q.troubledDaemons(f, namespace)...)
+		f.needs(q.deniedDaemons(f, namespace)...).needs(q.troubledDaemons(f, namespace)...)
 	}
 	return f
+}
+
+// deniedDaemons explains the daemons that have no pod to look at, because the API server refuses to create it.
+// Ceph reports such OSDs as down, so they need not be listed.
+func (q *inquiry) deniedDaemons(f *Finding, namespace string) []*Finding {
+	denied := slices.DeleteFunc(q.fewDeployments(f, namespace), func(d appsv1.Deployment) bool {
+		return d.Labels[names.ClusterLabel] == "" || diagnose.Deployment(&d, nil) == ""
+	})
+	return follow(denied, func(d appsv1.Deployment) *Finding { return q.deployment(namespace, d.Name) })
 }
 
 func saysMoreThanThePod(reason string) bool {

@@ -67,16 +67,35 @@ func (q *inquiry) explainCrash(f *Finding, p *corev1.Pod, name string) {
 	}
 }
 
+// explainListener replaces the verdict on a daemon that runs and is not ready, if it could not bind its port on the
+// host network. A gateway does not exit then, and its probe reaches the other program.
+func (q *inquiry) explainListener(f *Finding, p *corev1.Pod) {
+	if !isCephDaemon(p) || !p.Spec.HostNetwork || !diagnose.Started(p) {
+		return
+	}
+
+	name := mainContainer(p).Name
+	if problem, remedy := diagnose.BindFailure(p, name, q.log(p, name, false, crashLogLines)); problem != "" {
+		f.Message = problem
+		f.Remedy = remedy
+	}
+}
+
 // crashLog returns the last lines of a container's last run that has ended, or "" if that cannot be read.
 func (q *inquiry) crashLog(p *corev1.Pod, container corev1.ContainerStatus, lines int64) string {
+	return q.log(p, container.Name, container.State.Terminated == nil, lines)
+}
+
+// log returns the last lines of a container's latest or previous run, or "" if that cannot be read.
+func (q *inquiry) log(p *corev1.Pod, container string, previous bool, lines int64) string {
 	if q.Logs == nil {
 		return ""
 	}
 
-	return once(q, "crash log "+p.Namespace+"/"+p.Name, func() string {
+	return once(q, "log "+p.Namespace+"/"+p.Name, func() string {
 		stream, err := q.Logs(q.ctx, p, &corev1.PodLogOptions{
-			Container:  container.Name,
-			Previous:   container.State.Terminated == nil,
+			Container:  container,
+			Previous:   previous,
 			TailLines:  &lines,
 			LimitBytes: new(int64(crashLogBytes)),
 		})

@@ -61,6 +61,63 @@ func (q *inquiry) unattended(f *Finding, obj client.Object) bool {
 	return true
 }
 
+// misplaced reports whether an object that the operator has never seen looks for its cluster in the wrong namespace,
+// and says so in f. home is where the object looks.
+func (q *inquiry) misplaced(f *Finding, obj *unstructured.Unstructured, home string) bool {
+	needsCluster := obj.GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group && obj.GetKind() != "CephCOSIDriver"
+	isNew := len(kube.Conditions(obj)) == 0 && obj.GetDeletionTimestamp() == nil
+	if !needsCluster || !isNew || kube.Skipped(obj) {
+		return false
+	}
+	cluster := q.home(home)
+	if cluster == home {
+		return false
+	}
+
+	f.is(Problem, "looks for its CephCluster in namespace %s, but that is in %s", home, cluster)
+	f.DependsOn = nil
+	f.Remedy = "delete it, and create it in namespace " + cluster
+	field := map[string]string{"CephObjectStoreUser": "clusterNamespace", "CephBucketTopic": "objectStoreNamespace"}[obj.GetKind()]
+	if field != "" {
+		f.Remedy = "set spec." + field + " to " + cluster + ", and list " + obj.GetNamespace() + " in spec.allowUsersInNamespaces of the CephObjectStore"
+	}
+	return true
+}
+
+// bucketProvisioner explains a class whose provisioner does not fit the namespace of its store, or returns nil. The
+// operator can be given another prefix, so that is a cause only for a claim which the operator ignores.
+func (q *inquiry) bucketProvisioner(className string) *Finding {
+	class, _ := q.storageClass(className)
+	if class == nil || class.Provisioner == names.BucketProvisioner || class.Parameters["objectStoreName"] == "" {
+		return nil
+	}
+
+	usual := q.home(cmp.Or(class.Parameters["objectStoreNamespace"], q.target.Namespace)) + "." + names.BucketProvisioner
+	if class.Provisioner == usual {
+		return nil
+	}
+	return about("provisioner of StorageClass "+className).is(Problem, "is %s, which does not fit the namespace of the CephCluster", class.Provisioner).
+		do("unless the chart rook-ceph sets obcProvisionerNamePrefix, set it to %s in a new StorageClass %s that replaces the present one", usual, className)
+}
+
+// missingOSDs explains why a cluster may have fewer OSDs than it should. Once it has some, its other problems are not
+// the reason, and would hide that a pool asks for too much.
+func (q *inquiry) missingOSDs(namespace string) []*Finding {
+	cl := q.cephCluster(namespace)
+	found := q.wastedDisks(namespace)
+	if cl.Status.OSD == nil || cl.Status.OSD.Total == 0 {
+		return append(found, q.cluster(namespace))
+	}
+
+	found = append(found, q.operator(namespace).unlessOK())
+	for _, component := range []string{names.ComponentProvisioning, names.ComponentOSD} {
+		if r := plugin.FindReport(cl, component); r != nil {
+			found = append(found, q.report(cl, *r))
+		}
+	}
+	return found
+}
+
 // resource explains an object of one of the operator's kinds, other than CephCluster.
 func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	gvk, _ := kindOf(q.Plugin, kind)
@@ -84,6 +141,9 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	}
 	f.needs(offline...)
 	unattended := q.unattended(f, obj)
+	if unattended && q.misplaced(f, obj, home) {
+		return f
+	}
 	if unattended && obj.GetDeletionTimestamp() != nil {
 		f.Message = "is being deleted, and " + f.Message
 		f.Remedy = kit.UndoDeletion(obj, gvk, f.Remedy)
@@ -96,10 +156,9 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 			f.is(OK, "ready")
 		case state.Reason == kit.ReasonInvalidSpec:
 			return f.reports(Problem, home, state.Message).do("correct that field: kubectl -n %s edit %s %s", namespace, strings.ToLower(kind), name)
+		case state.Reason == "WaitingForOSDs" && q.cephCluster(home) != nil:
+			return f.reports(Problem, home, state.Reason+": "+state.Message).needs(q.missingOSDs(home)...)
 		case awaitsCluster(state.Reason) && len(offline) == 0 && q.cephCluster(home) != nil:
-			if state.Reason == "WaitingForOSDs" {
-				f.needs(q.wastedDisks(home)...)
-			}
 			return f.reports(Problem, home, state.Reason+": "+state.Message).needs(q.cluster(home))
 		default:
 			f.reports(Problem, home, state.Reason+": "+state.Message)
@@ -132,6 +191,9 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	switch kind {
 	case "ObjectBucketClaim":
 		f.needs(q.class(field("spec.storageClassName")))
+		if unattended && !kube.Skipped(obj) {
+			f.needs(q.bucketProvisioner(field("spec.storageClassName")))
+		}
 	case "CephBlockPool":
 		pool := cmp.Or(field("status.info.poolName"), field("spec.name"), name)
 		f.needs(q.pools(home, func(p string, _ tags) bool { return p == pool })...)
@@ -163,20 +225,28 @@ func (q *inquiry) filesystemPools(namespace, name string) []*Finding {
 	return q.pools(namespace, func(_ string, t tags) bool { return t["cephfs"]["data"] == name || t["cephfs"]["metadata"] == name })
 }
 
-// workloads adds the Deployments of a resource.
-func (q *inquiry) workloads(f *Finding, owner client.Object) *Finding {
+// fewDeployments returns the Deployments of a namespace, without those of which there is one for each disk or node.
+func (q *inquiry) fewDeployments(f *Finding, namespace string) []appsv1.Deployment {
 	var list appsv1.DeploymentList
 	few, _ := labels.Parse("app notin (rook-ceph-osd, rook-ceph-crashcollector, rook-ceph-exporter)") // a constant
-	q.list(f, &list, client.InNamespace(owner.GetNamespace()), client.MatchingLabelsSelector{Selector: few})
-	owned := slices.DeleteFunc(list.Items, func(d appsv1.Deployment) bool {
+	q.list(f, &list, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: few})
+	return list.Items
+}
+
+// workloads adds the Deployments of a resource.
+func (q *inquiry) workloads(f *Finding, owner client.Object) *Finding {
+	owned := slices.DeleteFunc(q.fewDeployments(f, owner.GetNamespace()), func(d appsv1.Deployment) bool {
 		return !names.OwnedBy(&d, kit.KindOf(owner), owner)
 	})
 	serving := f.State == OK && slices.ContainsFunc(owned, func(d appsv1.Deployment) bool { return d.Status.ReadyReplicas > 0 })
 	for _, d := range owned {
-		if finding := q.deployment(d.Namespace, d.Name); serving {
+		switch finding := *q.deployment(d.Namespace, d.Name); {
+		case serving:
 			f.needs(finding.tolerated())
-		} else {
-			f.needs(finding)
+		case f.State == Problem: // a new pod that fails holds up the resource, although an old pod is ready
+			f.needs(finding.blockedByDependencies())
+		default:
+			f.needs(&finding)
 		}
 		if d.Spec.Selector != nil {
 			f.needs(q.lastHour("", q.livePods(d.Namespace, labels.Set(d.Spec.Selector.MatchLabels).String())).unlessOK())

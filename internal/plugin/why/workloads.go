@@ -292,6 +292,7 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 		q.terminatingPod(f, p)
 	case diagnosis.Problem == "":
 		q.startingPod(f, p)
+		q.explainListener(f, p)
 	case p.Spec.NodeName == "": // the scheduler's message may be about a volume
 		f.quotes(Problem, "is unschedulable", strings.TrimPrefix(diagnosis.Problem, "is unschedulable: "), q.volumeOfPod(p, ""), diagnosis.Remedy)
 	default:

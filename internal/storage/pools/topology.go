@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -160,8 +161,13 @@ func (s State) checkTopology(d Desired) *kit.Wait {
 
 	placeable := s.placeableReplicas(rule)
 	if placeable < needed {
-		return lacks(field, fmt.Sprintf("pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s). Add OSDs or change %s.failureDomain",
-			d.Name, d.size(), placeable, describe(rule, d.size()), d.Field))
+		wait := lacks(field, fmt.Sprintf("pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s)",
+			d.Name, d.size(), placeable, describe(rule, d.size())))
+		wait.Hint = "add OSDs in more failure domains, or change " + d.Field + ".failureDomain"
+		if d.Spec.IsReplicated() && placeable >= 3 { // with two copies, Ceph accepts writes to a single one
+			wait.Hint = fmt.Sprintf("set %s.replicated.size to %d, or add OSDs in more failure domains", d.Field, placeable)
+		}
+		return wait
 	}
 	if placeable < d.number("min_size") {
 		return lacks("parameters.min_size", fmt.Sprintf("would stop all I/O, because the CRUSH map can place only %d replicas of pool %s", placeable, d.Name))
@@ -173,7 +179,7 @@ func (s State) checkTopology(d Desired) *kit.Wait {
 func (s State) unknownName(d Desired) (field, problem string) {
 	root, class := s.rootAndClass(d)
 	if !slices.ContainsFunc(s.Crush.Buckets, func(b crush.Bucket) bool { return b.Name == root }) {
-		return "crushRoot", "root item " + root + " does not exist; see `ceph osd tree`"
+		return "crushRoot", cephv1.WithHint("root item "+root+" does not exist", "name a root that kubectl castellan ceph osd tree shows")
 	}
 	if domain := d.Spec.EffectiveFailureDomain(); !s.hasType(domain) {
 		return "failureDomain", "unknown type " + domain + "; use a CRUSH type such as osd, host, rack or zone"
@@ -192,7 +198,8 @@ func (s State) unknownName(d Desired) (field, problem string) {
 	}
 	for _, c := range classes {
 		if c.class != "" && s.domains(subtree(root, c.class), "osd").Len() == 0 {
-			return c.field, "device class " + c.class + " does not exist under root " + root + "; see `ceph osd tree`"
+			return c.field, cephv1.WithHint("device class "+c.class+" does not exist under root "+root,
+				"add OSDs of that class, or name a class that kubectl castellan osd ls shows")
 		}
 	}
 	return "", ""
