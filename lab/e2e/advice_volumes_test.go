@@ -267,7 +267,7 @@ func (a *adviceLab) startFaults() []commonFault {
 			a.cephCommands("config set osd." + a.osd + " cluster_network 192.0.2.0/24")(t)
 			a.kubectl("delete pod -l app=rook-ceph-osd,ceph-osd-id=" + a.osd)(t)
 		},
-		subject: "osd." + a.osd, named: "osd." + a.osd + " on node .*the node has no address in Ceph's network", advice: "cluster_network",
+		subject: "osd." + a.osd, named: "osd." + a.osd + " on node .*: failed in container .*the node has no address in Ceph's network", advice: "cluster_network",
 		repair: func(t *testing.T, _ string) {
 			a.why(t, "pool/replicapool", `pool replicapool: serves I/O; [1-9]\d* of \d+ PGs are degraded`)
 			a.cephCommands("config rm osd." + a.osd + " cluster_network")(t)
