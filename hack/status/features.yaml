@@ -122,12 +122,12 @@
       readme: disk replacement
     - name: "[Replacement in place](operations/osd-replacement.md#when-the-data-has-nowhere-to-go) on three hosts with one disk each"
       tests: TestSwapOnly test/replace/TestInPlace test/replace/TestInPlaceOnFullDisks test/replace/TestInPlaceBadInput test/replace/TestInPlaceOnPVCs test/replace/TestConsentEnds test/replace/TestConsentIsForOneDisk test/replace/TestOnlyADeadDiskNeedsNoConsent
-      limits: Two full disks per host, encryption, metadata devices, PVCs, erasure coding and an accepted loss only in simulation
+      limits: Encryption in a part of `TestKernelNode`. Two full disks per host, metadata devices, PVCs, erasure coding and an accepted loss only in simulation
     - name: "[A swapped disk](operations/osd-replacement.md#just-swap-the-disk) starts its OSD's replacement"
       tests: TestSwapOnly test/replace/TestSwapIsTheRequest test/replace/TestSwapBadInput test/replace/TestSwapWithoutTheField test/replace/TestSwapInDoubt
       limits: Encryption and metadata devices only in simulation
     - name: "[Checks of the new disk](reference/osd-replacement.md#checks-of-the-new-disk) before the destroy, and [a rebuild on the same disk](operations/osd-replacement.md#rebuild-a-damaged-osd-on-its-own-disk)"
-      tests: TestKernelNode test/replace/TestNewDiskIsCheckedBeforeTheDestroy test/replace/TestSizeOfEveryNewDisk test/replace/TestRebuildOnTheSameDisk test/crash/TestRealDisksAreReplaced
+      tests: TestRealDisks test/replace/TestNewDiskIsCheckedBeforeTheDestroy test/replace/TestSizeOfEveryNewDisk test/replace/TestRebuildOnTheSameDisk test/crash/TestRealDisksAreReplaced
       limits: Unreadable disks, disks without a serial number, and the sizes of PVCs and metadata devices only in simulation
     - name: "[Replacing a node](operations/node-replacement.md) of three: a reinstalled machine, or a successor"
       tests: TestReplaceNode test/operator/TestSuccessorOfALostNode test/operator/TestReinstalledNode
@@ -306,4 +306,4 @@
       limits: Never with snapshots, mons on PVCs or the host network, a stretch cluster or a KMS
     - name: "[`restore` without a backup](operations/restore-without-backup.md), and no new cluster over an old one"
       tests: TestRestoreWithoutBackup
-      limits: Not for OSDs on PVCs. Never with NFS, encrypted or raw block volumes, multisite or a stretch cluster
+      limits: Not for OSDs or mons on PVCs. Never with NFS, encrypted or raw block volumes, multisite or a stretch cluster
