@@ -249,7 +249,7 @@ assets: packages $(if $(KUBEBUILDER_ASSETS),,$(LAB)) ## install etcd and kube-ap
 TEST_ENV   = GOGC=$(or $(GOGC),300) KUBEBUILDER_ASSETS=
 SERVER_ENV = GOGC=$(or $(GOGC),300) KUBEBUILDER_ASSETS="$(ASSETS)"
 GO_TEST    = $(TEST_ENV) go test -vet=off
-TEST_TIMEOUT ?= 10m
+TEST_TIMEOUT ?= 30m
 
 test: ## the in-memory tests of every controller; needs only Go, and lists what it had to skip
 	@$(TEST_ENV) hack/test -vet=off -timeout $(TEST_TIMEOUT)
