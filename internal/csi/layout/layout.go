@@ -34,7 +34,7 @@ type Input struct {
 	Nodes int
 	// ServiceAccountPrefix is put before the default names of service accounts.
 	ServiceAccountPrefix string
-	// OperatorImage contains castellan-node, which runs logrotate. If it is empty, log files are
+	// OperatorImage contains castellan-node, which rotates the logs. If it is empty, log files are
 	// not rotated and the caller must warn the user.
 	OperatorImage string
 	// OperatorPullPolicy is for OperatorImage. If it is empty, the pod's own policy applies.

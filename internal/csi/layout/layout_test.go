@@ -422,7 +422,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// logrotate runs the scripts in its configuration, so no ConfigMap may reach the privileged rotator.
+// No ConfigMap may reach the privileged rotator.
 func TestRotatorIsConfiguredByArguments(t *testing.T) {
 	o, err := layout.Build(input(csiv1.RBDDriver, option{spec: func(s *csiv1.DriverSpec) {
 		s.Log = &csiv1.LogSpec{Rotation: &csiv1.LogRotationSpec{Periodicity: "daily", MaxLogSize: ptr.To(resource.MustParse("1Mi"))}}

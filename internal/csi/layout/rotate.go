@@ -25,8 +25,7 @@ func (d driver) checkRotation() error {
 	return nil
 }
 
-// rotateArgs configures the rotation. A ConfigMap would let whoever may edit it run scripts in a
-// privileged container on every node.
+// rotateArgs configures the rotation. The container is privileged, so it reads no ConfigMap that others may edit.
 func (d driver) rotateArgs() []string {
 	r := d.Spec.Log.Rotation
 	size := orEmpty(r.MaxLogSize).Value()
@@ -44,8 +43,8 @@ func (d driver) logFile(container string) []string {
 	return []string{"--logtostderr=false", "--alsologtostderr=true", "--log_file=csi-logs/" + container + ".log"}
 }
 
-// rotator is the container that rotates log files. logrotate is in the driver's image;
-// castellan-node, copied in by copyBin, runs it periodically.
+// rotator is the container that rotates log files. It runs castellan-node, which copyBin copies in, and nothing from
+// the driver's image. It has that image only so that an update of the operator does not restart the driver.
 func (d driver) rotator(pull corev1.PullPolicy, extra map[string][]string, r *corev1.ResourceRequirements, s *corev1.SecurityContext) []corev1.Container {
 	if !d.rotates() || d.OperatorImage == "" {
 		return nil

@@ -1,5 +1,6 @@
-// Package logs rotates one Ceph daemon's log by age or size. It renames the file, makes the daemon
-// reopen it, compresses the old file and deletes the oldest ones.
+// Package logs rotates the log of a Ceph daemon or CSI driver by age or size. It renames the file, makes the daemon
+// reopen it, compresses the old file and deletes the oldest ones. The log of a program that cannot reopen it is
+// copied and truncated instead.
 //
 // It never touches another daemon's files or compresses one that may still be written. Its only
 // state is the timestamps in rotated file names.
@@ -29,13 +30,14 @@ type File struct {
 	Path string
 	// Also, if set, is a pattern for further files of the daemon in the same directory, whose names are not known in advance.
 	Also string
-	// Period after which it is rotated.
+	// Period after which it is rotated; 0 means that only its size counts.
 	Period time.Duration
 	// MaxSize is the size in bytes that triggers early rotation; 0 means unlimited.
 	MaxSize int64
 	// Keep is how many rotated files stay.
 	Keep int
 	// Reopen makes the daemon reopen Path. On success the daemon no longer writes to the old file.
+	// It is nil for a program that cannot do that. Such a program must have opened Path for appending.
 	Reopen func(context.Context) error
 }
 
@@ -117,6 +119,9 @@ func (f File) RunOnce(ctx context.Context, now, started time.Time) error {
 		if slices.Contains(moved, name) || slices.Contains(packed, name+".gz") {
 			return nil // two rotations in one second: retry at the next tick
 		}
+		if f.Reopen == nil {
+			return f.copyAndTruncate(name, packed)
+		}
 		if err := os.Rename(f.Path, name); err != nil {
 			return fmt.Errorf("rotating %s: %w", f.Path, err)
 		}
@@ -126,18 +131,40 @@ func (f File) RunOnce(ctx context.Context, now, started time.Time) error {
 	if err := f.prune(packed, len(moved)); err != nil {
 		return err
 	}
-	if len(moved) == 0 {
+	if len(moved) == 0 || f.Reopen == nil {
 		return nil
 	}
 	if err := f.Reopen(ctx); err != nil {
 		return fmt.Errorf("reopening %s: %w", f.Path, err)
 	}
 	for _, name := range moved {
-		if err := compress(name); err != nil {
+		if err := compress(name, name+".gz"); err != nil {
 			return fmt.Errorf("compressing %s: %w", name, err)
+		}
+		if err := os.Remove(name); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// copyAndTruncate compresses the file to name.gz and empties it. Lines that arrive between the two steps are lost.
+func (f File) copyAndTruncate(name string, packed []string) error {
+	if err := f.prune(packed, 1); err != nil {
+		return err
+	}
+
+	// On a full disk, only the truncation can free space, so it goes ahead without a copy.
+	copyErr := compress(f.Path, name+".gz")
+	if copyErr != nil && !errors.Is(copyErr, syscall.ENOSPC) {
+		return fmt.Errorf("compressing %s: %w", f.Path, copyErr)
+	}
+
+	file, err := os.OpenFile(f.Path, os.O_WRONLY|os.O_TRUNC|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return fmt.Errorf("truncating %s: %w", f.Path, err)
+	}
+	return errors.Join(copyErr, file.Close())
 }
 
 // isDue reports whether the file is to be rotated. One that does not exist or holds nothing is not.
@@ -155,7 +182,10 @@ func (f File) isDue(now, last time.Time) (bool, error) {
 	if info.Size() == 0 {
 		return false, nil
 	}
-	return now.Sub(last) >= f.Period || (f.MaxSize > 0 && info.Size() >= f.MaxSize), nil
+
+	old := f.Period > 0 && now.Sub(last) >= f.Period
+	large := f.MaxSize > 0 && info.Size() >= f.MaxSize
+	return old || large, nil
 }
 
 // listRotated lists the rotated files, oldest first: those only moved, and those
@@ -204,9 +234,9 @@ func (f File) prune(packed []string, fresh int) error {
 	return nil
 }
 
-// compress compresses and deletes a file, discarding any partial earlier output. It follows no
+// compress writes a compressed copy of a file to target, discarding any partial earlier output. It follows no
 // symlinks, because it may run as root in a directory that daemons can write.
-func compress(name string) (err error) {
+func compress(name, target string) (err error) {
 	in, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NOFOLLOW, 0) //nolint:gosec // a file of the log directory, listed by us
 	if err != nil {
 		return err
@@ -236,8 +266,5 @@ func compress(name string) (err error) {
 	if err := out.Close(); err != nil {
 		return err
 	}
-	if err := os.Rename(tmp, name+".gz"); err != nil {
-		return err
-	}
-	return os.Remove(name)
+	return os.Rename(tmp, target)
 }

@@ -1,133 +1,74 @@
-// Package rotate runs logrotate periodically in the pods of a CSI driver, so that no shell loop is
-// needed for it. The driver's image has logrotate; this code comes into the pod with
-// castellan-node.
-//
-// It generates logrotate's configuration and accepts none from outside, since that can run scripts.
+// Package rotate rotates the log files in the pods of a CSI driver. It runs in the driver's image, and needs no
+// program from there: ceph-csi promises none but its own, and its image has no logrotate since v3.18.
 package rotate
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
-	"os/signal"
 	"path/filepath"
-	"slices"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/node/pod/logs"
 )
 
-// Options configures the logrotate loop.
-type Options struct {
-	// Program is logrotate.
-	Program string
-	// State is the file in which logrotate remembers when it has rotated what.
-	// Empty: its own default.
-	State string
-	// Every is the time between two runs.
-	Every time.Duration
-	// Out gets what the program prints.
-	Out io.Writer
-}
+// logDir is where the pod's containers write their logs.
+const logDir = "/csi-logs"
 
-// Policy says when the files in /csi-logs are rotated.
+// Policy says when the files are rotated.
 type Policy struct {
-	// MaxFiles is the number of rotated files to keep.
-	MaxFiles uint
-	// Period is hourly, daily, weekly, monthly or empty.
-	Period string
+	// MaxFiles is the number of rotated files to keep of each log.
+	MaxFiles int
+	// Period is the age at which a file is rotated, or 0.
+	Period time.Duration
 	// MaxBytes is the size at which a file is rotated regardless of Period, or 0.
-	MaxBytes uint64
+	MaxBytes int64
 }
 
-// Config returns the configuration of logrotate, or an error for an unknown period.
-func (p Policy) Config() (string, error) {
-	lines := []string{"missingok", "compress", "copytruncate", "notifempty", fmt.Sprint("rotate ", p.MaxFiles)}
-	// "maxsize" only adds a limit to a period. Alone it leaves logrotate's default of 1 MiB in force.
-	limit := "size "
-	if p.Period != "" {
-		if !slices.Contains([]string{"hourly", "daily", "weekly", "monthly"}, p.Period) {
-			return "", fmt.Errorf("--period: %q is not hourly, daily, weekly or monthly", p.Period)
-		}
-		lines = append(lines, p.Period)
-		limit = "maxsize "
+// Apply rotates the logs in dir that are due. The age of a file that was never rotated counts from started.
+// A failure of one file does not keep the others from being rotated.
+func (p Policy) Apply(ctx context.Context, dir string, now, started time.Time) error {
+	paths, err := filepath.Glob(filepath.Join(dir, "*.log"))
+	for _, path := range paths {
+		// The drivers and their sidecars cannot be told to reopen a log.
+		file := logs.File{Path: path, Period: p.Period, MaxSize: p.MaxBytes, Keep: p.MaxFiles}
+		err = errors.Join(err, file.RunOnce(ctx, now, started))
 	}
-	if p.MaxBytes > 0 {
-		lines = append(lines, fmt.Sprint(limit, p.MaxBytes))
-	}
-	return "/csi-logs/*.log {\n\t" + strings.Join(lines, "\n\t") + "\n}\n", nil
+	return err
 }
 
 // Command is "rotate-csi-logs".
 func Command() *cobra.Command {
-	o := Options{Program: "logrotate"}
 	var policy Policy
+	var period string
 	cmd := &cobra.Command{
-		Use: "rotate-csi-logs", Short: "Run logrotate periodically on the logs of a CSI driver", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			config, err := policy.Config()
-			if err != nil {
-				return err
+		Use: "rotate-csi-logs", Short: "Rotate the log files of a CSI driver", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if period != "" {
+				if policy.Period, err = logs.Period(period); err != nil {
+					return fmt.Errorf("--period: %w", err)
+				}
 			}
-			file := filepath.Join(os.TempDir(), "csi-logrotate.conf")
-			if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-				return err
+
+			started := time.Now()
+			for ticks := time.Tick(time.Minute); ; {
+				// A container that exits would keep the driver's pod from being ready, so a failure is only reported.
+				if err := policy.Apply(cmd.Context(), logDir, time.Now(), started); err != nil {
+					cmd.PrintErrln("castellan-node:", err)
+				}
+
+				select {
+				case <-cmd.Context().Done():
+					return nil
+				case <-ticks:
+				}
 			}
-			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
-			defer stop()
-			o.Out = cmd.OutOrStdout()
-			return o.Run(ctx, file)
 		},
 	}
-	cmd.Flags().UintVar(&policy.MaxFiles, "max-files", 7, "number of rotated files to keep")
-	cmd.Flags().StringVar(&policy.Period, "period", "", "hourly, daily, weekly or monthly")
-	cmd.Flags().Uint64Var(&policy.MaxBytes, "max-bytes", 0, "size at which a file is rotated")
-	cmd.Flags().DurationVar(&o.Every, "every", 15*time.Minute, "time between two runs")
-	cmd.Flags().StringVar(&o.State, "state", "", "logrotate's state file (its own default if empty)")
+	cmd.Flags().IntVar(&policy.MaxFiles, "max-files", 7, "number of rotated files to keep")
+	cmd.Flags().StringVar(&period, "period", "", "hourly, daily, weekly or monthly")
+	cmd.Flags().Int64Var(&policy.MaxBytes, "max-bytes", 0, "size at which a file is rotated")
 	return cmd
-}
-
-// Run runs the program immediately and then every o.Every until ctx ends. A failed run is logged
-// and retried at the next interval, so that a full disk does not stop the rotation that could free
-// it. It fails only if the program cannot be started.
-func (o Options) Run(ctx context.Context, config string) error {
-	if o.Every <= 0 {
-		return fmt.Errorf("rotating logs every %s: the interval must be positive", o.Every)
-	}
-	ticker := time.NewTicker(o.Every)
-	defer ticker.Stop()
-	for {
-		if err := o.once(ctx, config); err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
-	}
-}
-
-func (o Options) once(ctx context.Context, config string) error {
-	args := []string{"--verbose"}
-	if o.State != "" {
-		args = append(args, "--state", o.State)
-	}
-	cmd := exec.CommandContext(ctx, o.Program, append(args, config)...) //nolint:gosec // fixed by the pod's spec, no shell
-	cmd.Stdout = o.Out
-	cmd.Stderr = o.Out
-	err := cmd.Run()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		_, err = fmt.Fprintf(o.Out, "rotating logs by %s: %v\n", config, exit)
-		return err
-	}
-	if err != nil && ctx.Err() == nil {
-		return fmt.Errorf("starting %s: %w", o.Program, err)
-	}
-	return nil
 }

@@ -1,93 +1,85 @@
 package rotate_test
 
 import (
+	"compress/gzip"
 	"context"
+	"io"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/node/pod/rotate"
 )
 
-// TestMain lets the test binary play logrotate: it notes its arguments and fails
-// the first time.
-func TestMain(m *testing.M) {
-	file := os.Getenv("ROTATE_TEST_CALLS")
-	if file == "" {
-		os.Exit(m.Run())
-	}
-	before, err := os.ReadFile(file)
-	if err != nil && !os.IsNotExist(err) {
-		os.Exit(3)
-	}
-	if err := os.WriteFile(file, append(before, strings.Join(os.Args[1:], " ")+"\n"...), 0o600); err != nil {
-		os.Exit(3)
-	}
-	if len(before) == 0 {
-		os.Exit(1)
-	}
-	os.Exit(0)
-}
-
-func TestRun(t *testing.T) {
-	calls := filepath.Join(t.TempDir(), "calls")
-	t.Setenv("ROTATE_TEST_CALLS", calls)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	var out strings.Builder
-	done := make(chan error, 1)
-	go func() {
-		done <- rotate.Options{Program: os.Args[0], State: "/s", Every: 10 * time.Millisecond, Out: &out}.Run(ctx, "/config")
-	}()
-	for {
-		raw, err := os.ReadFile(calls)
-		if err == nil && strings.Count(string(raw), "\n") >= 3 {
-			break
-		}
-		select {
-		case err := <-done:
-			t.Fatalf("ended early: %v", err)
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
-	cancel()
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
-	raw, err := os.ReadFile(calls)
+func must[T any](value T, err error) T {
 	if err != nil {
-		t.Fatal(err)
+		panic(err)
 	}
-	if first, _, _ := strings.Cut(string(raw), "\n"); first != "--verbose --state /s /config" {
-		t.Errorf("called with %q", first)
-	}
-	if !strings.Contains(out.String(), "rotating logs by /config: exit status 1") {
-		t.Errorf("the failed run is not reported: %q", out.String())
-	}
+	return value
 }
 
-func TestRunErrors(t *testing.T) {
-	if err := (rotate.Options{Program: "no-such-program", Every: time.Second, Out: os.Stderr}).Run(t.Context(), "/c"); err == nil {
-		t.Error("a program that does not exist is no error")
-	}
-	if err := (rotate.Options{Program: "x", Out: os.Stderr}).Run(t.Context(), "/c"); err == nil {
-		t.Error("a time of 0 is no error")
-	}
-}
-
-func TestConfig(t *testing.T) {
-	for want, policy := range map[string]rotate.Policy{
-		"rotate 7\n\tdaily\n\tmaxsize 500": {MaxFiles: 7, Period: "daily", MaxBytes: 500},
-		"rotate 3\n\thourly":               {MaxFiles: 3, Period: "hourly"},
-		"rotate 7\n\tsize 10000000000":     {MaxFiles: 7, MaxBytes: 1e10},
+// TestApply writes one line an hour through a file that stays open, as a driver does.
+func TestApply(t *testing.T) {
+	for name, c := range map[string]struct {
+		policy  rotate.Policy
+		rotated []string
+		current string
+	}{
+		"by age":                {rotate.Policy{MaxFiles: 7, Period: 2 * time.Hour}, []string{"ab", "cd"}, "e"},
+		"by size alone":         {rotate.Policy{MaxFiles: 7, MaxBytes: 3}, []string{"abc"}, "de"},
+		"by size before by age": {rotate.Policy{MaxFiles: 7, Period: 4 * time.Hour, MaxBytes: 2}, []string{"ab", "cd"}, "e"},
+		"the oldest go":         {rotate.Policy{MaxFiles: 2, Period: time.Hour}, []string{"d", "e"}, ""},
 	} {
-		if got, err := policy.Config(); err != nil || got != "/csi-logs/*.log {\n\tmissingok\n\tcompress\n\tcopytruncate\n\tnotifempty\n\t"+want+"\n}\n" {
-			t.Errorf("%+v: %q, %v", policy, got, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			path := filepath.Join(dir, "csi-rbdplugin.log")
+			log := must(os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600))
+			defer func() { _ = log.Close() }()
+
+			started := time.Unix(0, 0)
+			for i, letter := range "abcde" {
+				must(log.WriteString(string(letter)))
+				if err := c.policy.Apply(t.Context(), dir, started.Add(time.Duration(i+1)*time.Hour), started); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			var rotated []string
+			for _, name := range must(filepath.Glob(path + "-*")) {
+				file := must(os.Open(name))
+				rotated = append(rotated, string(must(io.ReadAll(must(gzip.NewReader(file))))))
+				_ = file.Close()
+			}
+			if current := string(must(os.ReadFile(path))); !slices.Equal(rotated, c.rotated) || current != c.current {
+				t.Errorf("the rotated files have %q and the log %q, want %q and %q", rotated, current, c.rotated, c.current)
+			}
+		})
 	}
-	if got, err := (rotate.Policy{Period: "daily\npostrotate\nid\nendscript"}).Config(); err == nil {
-		t.Errorf("a script is accepted: %q", got)
+}
+
+// The container is privileged, so a link in the directory must not lead it to another file.
+func TestLinkIsNotFollowed(t *testing.T) {
+	dir := t.TempDir()
+	other := filepath.Join(t.TempDir(), "other")
+	must(0, os.WriteFile(other, []byte("kept"), 0o600))
+	must(0, os.Symlink(other, filepath.Join(dir, "link.log")))
+
+	err := rotate.Policy{MaxBytes: 1}.Apply(t.Context(), dir, time.Now(), time.Now())
+	if content := string(must(os.ReadFile(other))); err == nil || content != "kept" {
+		t.Errorf("got the error %v and the content %q, want an error and the file untouched", err, content)
+	}
+}
+
+func TestCommandNeedsNoOtherProgram(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+
+	cmd := rotate.Command()
+	cmd.SetArgs([]string{"--max-files=7", "--period=daily", "--max-bytes=1048576"})
+	if err := cmd.ExecuteContext(ctx); err != nil || ctx.Err() == nil {
+		t.Errorf("the command ended with %v, want it to run until it is stopped", err)
 	}
 }
