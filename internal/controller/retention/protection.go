@@ -32,7 +32,7 @@ func StripPVC(obj client.Object) {
 	if pvc, ok := obj.(*corev1.PersistentVolumeClaim); ok {
 		pvc.Labels = nil
 		pvc.Annotations = nil
-		pvc.Spec = corev1.PersistentVolumeClaimSpec{VolumeName: pvc.Spec.VolumeName}
+		pvc.Spec = corev1.PersistentVolumeClaimSpec{VolumeName: pvc.Spec.VolumeName, DataSource: pvc.Spec.DataSource, DataSourceRef: pvc.Spec.DataSourceRef}
 		pvc.Status = corev1.PersistentVolumeClaimStatus{}
 	}
 }
@@ -82,6 +82,8 @@ type protection struct {
 	retention string
 	// overLimit means that the volume is not protected, because the namespace's deleted volumes have reached the class's limit.
 	overLimit bool
+	// temporaryFor is how much longer the volume is not protected, because it seems to be a temporary copy.
+	temporaryFor time.Duration
 	// inputs are the cached objects from which this state was derived.
 	inputs []kit.Object
 }
@@ -140,7 +142,13 @@ func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClai
 	if !metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) {
 		return s, nil
 	}
+
+	// A volume that has the label stays protected, which is also how a user overrules these two exceptions.
 	if promised == "" {
+		if s.temporaryFor = temporaryFor(pvc, kit.Now(ctx)); s.temporaryFor > 0 {
+			return s, nil
+		}
+
 		full, err := namespacesAtLimit(ctx, c.Cache, class)
 		if err != nil {
 			return s, err
@@ -151,6 +159,21 @@ func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClai
 		s.retention = cmp.Or(validRetention(class), promised)
 	}
 	return s, nil
+}
+
+// temporaryAge is the age up to which a copy counts as temporary.
+const temporaryAge = 24 * time.Hour
+
+// temporaryFor returns how much longer a PVC counts as a temporary copy, or 0.
+//
+// Backup tools create a PVC from a snapshot for every run. Keeping those would use up the namespace's limit, and leave its real
+// volumes unprotected. A database that its operator has restored looks the same, but it stays, so it is protected after a day.
+func temporaryFor(pvc *corev1.PersistentVolumeClaim, now time.Time) time.Duration {
+	isCopy := pvc.Spec.DataSource != nil || pvc.Spec.DataSourceRef != nil
+	if !isCopy || metav1.GetControllerOf(pvc) == nil {
+		return 0
+	}
+	return max(pvc.CreationTimestamp.Add(temporaryAge).Sub(now), 0)
 }
 
 // validRetention returns the class's retention time, or "" if it is invalid.
@@ -190,6 +213,13 @@ func (s protection) unprotect(pvc *corev1.PersistentVolumeClaim) kit.Plan {
 	}
 	if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
 		plan.Do = append(plan.Do, removeFinalizer(pvc))
+	}
+	if s.temporaryFor > 0 {
+		plan.Wait = &kit.Wait{
+			Reason: "TemporaryCopy", For: s.temporaryFor,
+			Message: "this PVC cannot be undeleted during its first 24 hours, because it has a data source and a controller, like the copies of a backup tool",
+			Hint:    fmt.Sprintf("to protect it now: kubectl label pv %s %s=1d", s.volume.Name, names.RetentionLabel),
+		}
 	}
 	if s.overLimit {
 		plan.Wait = &kit.Wait{Reason: reasonLimit, Blocked: true, For: time.Minute, Hint: limitHint, Message: fmt.Sprintf(

@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -237,6 +238,49 @@ func TestProtection(t *testing.T) {
 				must(t, store.Client().Create(t.Context(), class))
 			}
 			expectProtection(t, store, store.Client(), c.want, c.finalizer)
+		})
+	}
+}
+
+// editedPVCs changes each PVC that it reads.
+type editedPVCs struct {
+	client.Client
+	edit func(*corev1.PersistentVolumeClaim)
+}
+
+func (c editedPVCs) Get(ctx context.Context, key client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
+	err := c.Client.Get(ctx, key, obj)
+	if pvc, ok := obj.(*corev1.PersistentVolumeClaim); ok {
+		c.edit(pvc)
+	}
+	return err
+}
+
+func TestTemporaryCopies(t *testing.T) {
+	source := &corev1.TypedObjectReference{Kind: "VolumeSnapshot", Name: "hourly"}
+	controller := []metav1.OwnerReference{{APIVersion: "volsync.backube/v1alpha1", Kind: "ReplicationSource", Name: "data", UID: "b", Controller: new(true)}}
+	for name, c := range map[string]struct {
+		source     *corev1.TypedObjectReference
+		owners     []metav1.OwnerReference
+		age        time.Duration
+		have, want string
+	}{
+		"a backup tool's copy":             {source, controller, time.Minute, unprotected, unprotected},
+		"a restored database after a day":  {source, controller, 25 * time.Hour, unprotected, protected},
+		"the user overrules":               {source, controller, time.Minute, "Bound Delete label=1d", protected},
+		"a volume that a user restores":    {source, nil, time.Minute, unprotected, protected},
+		"a database's volume from nothing": {nil, controller, time.Minute, unprotected, protected},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store := storeWithPVC(t, "", parse(c.have), classWith("1h"))
+
+			cache := editedPVCs{store.Client(), func(pvc *corev1.PersistentVolumeClaim) {
+				pvc.Spec.DataSourceRef = c.source
+				pvc.OwnerReferences = c.owners
+				pvc.CreationTimestamp = metav1.NewTime(time.Now().Add(-c.age))
+				StripPVC(pvc) // as the operator's cache does
+			}}
+			expectProtection(t, store, cache, c.want, c.want == protected)
 		})
 	}
 }
