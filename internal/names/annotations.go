@@ -81,6 +81,11 @@ const (
 	// +on=CephCluster +setBy=chart
 	DefaultImageAnnotation = "castellan.ceph.io/default-image"
 
+	// MigrationAnnotation is on the operator's settings while the chart's values have the temporary part "migration", or
+	// the chart holds Rook's images. It tells "migrate check" that a step is left.
+	// +on=ConfigMap +setBy=chart +see=getting-started/migrate-from-rook.md#remove-the-pins
+	MigrationAnnotation = "castellan.ceph.io/migration"
+
 	// DiffersFromValuesAnnotation lists the immutable fields that the chart kept although its values differ.
 	// +on=StorageClass +setBy=chart
 	DiffersFromValuesAnnotation = "castellan.ceph.io/differs-from-values"

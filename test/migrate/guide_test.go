@@ -19,6 +19,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/plugin/migrate"
 	"github.com/castellan-storage/castellan/internal/settings"
@@ -214,6 +215,9 @@ func followGuide(t *testing.T, bin, method, install string) {
 	}
 	sh("kubectl -n rook-ceph get pvc kept -o yaml | (! grep -E 'disaster-protection|castellan')")
 	f.expectRookCanRead()
+	for _, d := range list(f, &appsv1.Deployment{}) {
+		f.equal("a later check takes "+d.Name+" for Rook's", true, rollout.Foreign(d))
+	}
 	sh("kubectl get clusterrole rook-ceph-global -o yaml | grep nodes/proxy", "! kubectl get validatingadmissionpolicybinding castellan-node-reports")
 }
 

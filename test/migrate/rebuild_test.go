@@ -9,6 +9,9 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -148,8 +151,12 @@ func (term terminal) finish() {
 
 	steps := finishWithHelm(term.T)
 	term.equal("the commands of the check after the switch", steps, term.checkJSON().Finish)
+	if term.Before(18) {
+		term.expectText("the check", string(term.sh("kubectl castellan migrate check")), "take each release in turn: v3.15, v3.16, v3.17")
+	}
 	term.sh(steps...)
 	term.reconcile()
+	term.expectText("the check after the last steps", string(term.sh("kubectl castellan migrate check")), "The migration is finished")
 	if !term.Before(20) {
 		get(term.fixture, &csiv1.CephConnection{ObjectMeta: meta("east")})
 	}
@@ -182,13 +189,25 @@ func (f *fixture) csiImages() map[string]string {
 	return images
 }
 
-// csiView returns the specs of the Drivers, of their workloads, and of the connections that no CephCluster creates.
+// csiView returns the specs of the Drivers, of every object that belongs to them, and of the connections that no CephCluster creates.
 func (f *fixture) csiView() map[string]any {
 	view := map[string]any{}
 	for _, d := range list(f, &csiv1.Driver{}) {
 		view[kit.Name(d)] = d.Spec
 		view[d.Name+" controller"] = get(f, &appsv1.Deployment{ObjectMeta: meta(d.Name + "-ctrlplugin")}).Spec
 		view[d.Name+" node plugin"] = get(f, &appsv1.DaemonSet{ObjectMeta: meta(d.Name + "-nodeplugin")}).Spec
+		view[d.Name+" CSIDriver"] = get(f, &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: d.Name}}).Spec
+
+		for _, policy := range list(f, &networkingv1.NetworkPolicy{}) {
+			if metav1.IsControlledBy(policy, d) {
+				view[kit.Name(policy)] = policy.Spec
+			}
+		}
+		for _, service := range list(f, &corev1.Service{}) {
+			if metav1.IsControlledBy(service, d) {
+				view[kit.Name(service)] = service.Spec.Ports
+			}
+		}
 	}
 
 	east := &csiv1.CephConnection{ObjectMeta: meta("east")}

@@ -120,13 +120,19 @@ func terminalIfFieldError(err error) error {
 }
 
 // keepMountSettings keeps the fields of an existing CSIDriver that change how volumes are mounted, and
-// that no Driver field sets. ceph-csi-operator 1.0.4 leaves podInfoOnMount off.
+// that no Driver field sets. Call it after keepPods.
 func (s driverState) keepMountSettings(o *layout.Objects) {
-	if s.csiDriver != nil {
-		have := s.csiDriver.Spec.DeepCopy()
-		want := &o.CSIDriver.Spec
+	if s.csiDriver == nil {
+		return
+	}
+	have := s.csiDriver.Spec.DeepCopy()
+	want := &o.CSIDriver.Spec
+	want.SELinuxMount = cmp.Or(have.SELinuxMount, want.SELinuxMount)
+
+	// Rook leaves podInfoOnMount off, and the switch itself must change nothing. It cannot stay off for good, because
+	// ceph-csi then lets any ServiceAccount mount a volume that is restricted to some.
+	if o.DaemonSet.Annotations[names.AdoptedAnnotation] != "" {
 		want.PodInfoOnMount = cmp.Or(have.PodInfoOnMount, want.PodInfoOnMount)
-		want.SELinuxMount = cmp.Or(have.SELinuxMount, want.SELinuxMount)
 	}
 }
 

@@ -24,6 +24,19 @@ func releaseOf(image string) *version.Version {
 	return v
 }
 
+// SkippedReleases returns the minor releases between those of two images, such as "v3.16". It returns nothing if a
+// tag is not a version, or if the major versions differ.
+func SkippedReleases(from, to string) (skipped []string) {
+	older, newer := releaseOf(from), releaseOf(to)
+	if older == nil || newer == nil || older.Major() != newer.Major() {
+		return nil
+	}
+	for minor := older.Minor() + 1; minor < newer.Minor(); minor++ {
+		skipped = append(skipped, fmt.Sprintf("v%d.%d", newer.Major(), minor))
+	}
+	return skipped
+}
+
 // retiredFlag is an argument that a former operator passed, and that a program no longer takes.
 type retiredFlag struct {
 	// image is the key of the program's image, and since the first release without the flag.

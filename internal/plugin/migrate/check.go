@@ -36,7 +36,9 @@ type Report struct {
 	// Ready is true if no finding is blocking.
 	Ready bool `json:"ready"`
 	// Switched is true if Castellan has replaced Rook. The findings then concern only the commands in Finish.
-	Switched  bool     `json:"switched"`
+	Switched bool `json:"switched"`
+	// Finished is true if those commands have been run too. Finish is then empty.
+	Finished  bool     `json:"finished"`
 	Operators []string `json:"operators"`
 	// Unsupported lists the fields and settings in use that Castellan does not act on.
 	Unsupported findings `json:"unsupported"`
@@ -60,6 +62,8 @@ type Finding struct {
 	Blocking bool   `json:"blocking"`
 	// Unchanged marks advice about something that was the same under Rook.
 	Unchanged bool `json:"unchanged,omitempty"`
+	// Internal marks an object of a former chart that nothing else refers to. The text form only counts these.
+	Internal bool `json:"internal,omitempty"`
 	// Pods is set in Report.Restarts.
 	Pods []string `json:"pods,omitempty"`
 }
@@ -103,7 +107,10 @@ func (in *Installation) Check() Report {
 	if !r.Switched {
 		r.Next = in.switchCommands()
 	}
-	r.Finish = in.finishCommands()
+	r.Finished = r.Switched && in.finished()
+	if !r.Finished {
+		r.Finish = in.finishCommands()
+	}
 	return r
 }
 

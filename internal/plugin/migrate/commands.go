@@ -195,6 +195,7 @@ func (in *Installation) finishCommands() []string {
 	switch tool {
 	case withManifests:
 		s.add("# Keep drivers.yaml and the Drivers' image set with your manifests. Images that you delete from that ConfigMap follow the operator.")
+		in.warnOfSkippedReleases(s, "the key plugin of that ConfigMap")
 	case withHelm:
 		in.removePins(s, tool)
 		in.switchClusterReleases(s)
@@ -214,6 +215,13 @@ func (in *Installation) finishDrivers(s *script, tool tool) {
 	s.add("kubectl castellan -n {ns} migrate values --chart ceph-csi-drivers > drivers-values.yaml")
 	if slices.ContainsFunc(in.csi.consumers, consumer.usesKMS) {
 		s.add("# The drivers get new ServiceAccounts. If your KMS knows the old ones by name, add the new ones there first.")
+	}
+	for _, name := range slices.Sorted(maps.Keys(in.drivers())) {
+		kind, err := layout.TypeOf(name)
+		if err == nil && in.holdsImages(in.drivers()[name]) {
+			s.add("# If you use your own values instead, add this to them, or the driver's images are never updated: drivers: {%s: {imageSet: {name: %s}}}",
+				kind, former.ChartImageSet)
+		}
 	}
 
 	switch tool {
@@ -249,6 +257,7 @@ func (in *Installation) removePins(s *script, tool tool) {
 			}
 		}
 		s.add("# The new ceph-csi needs an x86-64-v3 CPU, and group snapshots need CRDs that serve v1: %sguides/csi-drivers.md#versions", names.DocsURL)
+		in.warnOfSkippedReleases(s, "the value csi.cephcsi.tag")
 	}
 
 	if tool == withHelm {
@@ -260,6 +269,16 @@ func (in *Installation) removePins(s *script, tool tool) {
 	}
 	if hasDrivers {
 		s.add(awaitDrivers)
+	}
+}
+
+// warnOfSkippedReleases names the releases of ceph-csi between the running one and the default. Its upgrade guide advises
+// against skipping a minor release. setting is where the user chooses one.
+func (in *Installation) warnOfSkippedReleases(s *script, setting string) {
+	running, _ := in.pinnedImages()[layout.ImagePlugin].(string)
+	if skipped := layout.SkippedReleases(running, layout.BuiltInImages()[layout.ImagePlugin]); len(skipped) > 0 {
+		s.add("# ceph-csi advises against skipping a release. First use %s to take each release in turn: %s. See %s",
+			setting, strings.Join(skipped, ", "), names.DocsURL+"getting-started/migrate-from-rook.md#upgrade-ceph-csi-one-release-at-a-time")
 	}
 }
 

@@ -97,6 +97,7 @@ func (in *Installation) deletedObjects(ctx context.Context, c client.Client, giv
 	}
 
 	var permissions findings
+	referrers := in.permissionReferrers(live)
 	for _, u := range live {
 		o := in.ownerOf(u)
 		s := successors[o]
@@ -113,11 +114,38 @@ func (in *Installation) deletedObjects(ctx context.Context, c client.Client, giv
 		// There are many of these, and they concern only those who have bound their own accounts to them.
 		if u.GetAPIVersion() == rbacVersion || u.GetKind() == "ServiceAccount" {
 			permissions.warn(u, "the new chart has other RBAC, so %s", fate)
+			others := referrers[permissionKey(u.GetKind(), u.GetNamespace(), u.GetName())]
+			permissions[len(permissions)-1].Internal = !slices.ContainsFunc(others, func(other owner) bool { return other != o })
 		} else {
 			deleted.warn(u, "the new chart does not render it, so %s", fate)
 		}
 	}
 	return slices.Concat(deleted, permissions), unread, nil
+}
+
+// permissionReferrers returns, by permissionKey, the owners of the bindings and workloads that refer to a role or ServiceAccount.
+func (in *Installation) permissionReferrers(live []*unstructured.Unstructured) map[string][]owner {
+	referrers := map[string][]owner{}
+	for _, u := range live {
+		add := func(kind, namespace, name string) {
+			key := permissionKey(kind, namespace, name)
+			referrers[key] = append(referrers[key], in.ownerOf(u))
+		}
+
+		add(valueAt[string](u.Object, "roleRef", "kind"), u.GetNamespace(), valueAt[string](u.Object, "roleRef", "name"))
+		for _, subject := range valueAt[[]any](u.Object, "subjects") {
+			add(valueAt[string](subject, "kind"), valueAt[string](subject, "namespace"), valueAt[string](subject, "name"))
+		}
+		add("ServiceAccount", u.GetNamespace(), valueAt[string](u.Object, "spec", "template", "spec", "serviceAccountName"))
+	}
+	return referrers
+}
+
+func permissionKey(kind, namespace, name string) string {
+	if kind == "ClusterRole" { // a RoleBinding in any namespace may name it
+		namespace = ""
+	}
+	return kind + " " + namespace + "/" + name
 }
 
 // renderSuccessors renders each chart whose values are given, for the owner that has installed it.

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -8,9 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // checkFinish reports what the last steps would take from running pods, and what they leave behind.
@@ -28,6 +32,37 @@ func (in *Installation) checkFinish(r *Report) {
 		}
 	}
 	in.checkOperatorConfig(&r.Unsupported)
+}
+
+// finished reports whether each of the last steps has left its mark.
+func (in *Installation) finished() bool {
+	config := objectNamed[*corev1.ConfigMap](in, in.namespace, settings.ConfigMap)
+	if config != nil && config.Annotations[names.MigrationAnnotation] != "" {
+		return false
+	}
+
+	for _, d := range in.drivers() {
+		if d.Labels["app.kubernetes.io/name"] != string(driversChart) {
+			return false
+		}
+
+		// Upstream's chart has the same name, but its pods are adopted ones. With manifests, the user keeps the image set.
+		node := objectNamed[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
+		formerPods := node == nil || node.Annotations[names.AdoptedAnnotation] != ""
+		if formerPods || in.holdsImages(d) {
+			return false
+		}
+	}
+
+	return !slices.ContainsFunc(objectsOf[*cephv1.CephCluster](in, ""), func(cl *cephv1.CephCluster) bool {
+		return in.tool() == withHelm && managedByHelm(cl) && cl.Labels["castellan.ceph.io/chart"] == ""
+	})
+}
+
+// holdsImages reports whether a Driver has, or will get, an image set that adoption creates and no chart updates.
+func (in *Installation) holdsImages(d *csiv1.Driver) bool {
+	set := in.driverInput(d).Spec.ImageSet
+	return in.tool() != withManifests && set != nil && former.IsKeptImageSet(set.Name)
 }
 
 // checkFormerAccounts reports the pods that still use an account of Rook which their Driver no longer names.

@@ -37,11 +37,13 @@ func (r ValuesReport) Render(out io.Writer) error {
 
 // String returns the text that Render writes.
 func (r Report) String() string {
-	var blocks, changes, unchanged findings
+	var blocks, changes, unchanged, internal findings
 	for _, f := range slices.Concat(r.Unsupported, r.Unfinished) {
 		switch {
 		case f.Blocking:
 			blocks = append(blocks, f)
+		case f.Internal:
+			internal = append(internal, f)
 		case f.Unchanged:
 			unchanged = append(unchanged, f)
 		default:
@@ -73,12 +75,14 @@ func (r Report) String() string {
 	if replacesRook {
 		section("Restarts", fold(r.Restarts, firstName))
 	}
-	section("Changes and warnings", fold(slices.Concat(changes, unchanged), allNames))
+	section("Changes and warnings", slices.Concat(fold(slices.Concat(changes, unchanged), allNames), fold(internal, count)))
 	section("Could not read", fold(r.Unread, allNames))
 
 	switch {
 	case !r.Ready:
 		b.WriteString("\nNot ready to migrate. Resolve the blockers and run this check again.\n")
+	case r.Finished:
+		b.WriteString("\nThe migration is finished. No step is left.\n")
 	case r.Switched:
 		commands("Castellan has replaced Rook. These last steps restart the CSI pods, may upgrade them, and can be repeated", r.Finish)
 	case replacesRook:
@@ -108,6 +112,10 @@ func fold(list findings, name func(objects []string) string) (folded findings) {
 }
 
 func allNames(objects []string) string { return strings.Join(objects, ", ") }
+
+func count(objects []string) string {
+	return fmt.Sprintf("%d of Rook's own roles, bindings and ServiceAccounts (-o json lists them)", len(objects))
+}
 
 // firstName suits restarts, where one reason can apply to every OSD.
 func firstName(objects []string) string {

@@ -157,7 +157,13 @@ func (v ValuesFiles) check(ctx context.Context, in *Installation, releaseOf func
 			continue
 		}
 		release := releaseOf(c)
-		e, err := c.check(ctx, release, v.values[c])
+
+		// The chart would otherwise ask for the values that the check's own commands pass to it.
+		values := v.values[c]
+		if c == operatorChart && len(in.operators) > 0 && !in.switched() {
+			values = merge(values, in.Values())
+		}
+		e, err := c.check(ctx, release, values)
 		if err != nil {
 			return r, err
 		}

@@ -17,6 +17,9 @@ metadata:
   name: rook-ceph-operator-config
   namespace: {{ .Release.Namespace }} # namespace:operator
   {{ include "castellan.labels" . }}
+  {{- if or .castellan.replacesRook $v.migration.csiImages $v.migration.csiServiceAccounts $v.migration.checked }}
+  annotations: {castellan.ceph.io/migration: unfinished}
+  {{- end }}
   {{- $lines := list }}
   {{- range list
     (list "ROOK_LOG_LEVEL" $v.logLevel "INFO")
