@@ -474,9 +474,18 @@ spec:
           summary: The MTU of {{ $labels.device }} on {{ with printf "node_uname_info{instance=%q}"
             $labels.instance | query }}{{ . | first | label "nodename" }}{{ else }}{{
             $labels.instance }}{{ end }} differs from other nodes
-        expr: (node_network_mtu_bytes and node_network_up == 1) != on (device) group_left
-          () quantile by (device) (0.5, node_network_mtu_bytes and node_network_up ==
-          1)
+        expr: (node_network_mtu_bytes and on (instance, device) ((rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h])
+          > 0) >= on (instance) group_left () 0.1 * max by (instance) (rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h]))
+          and on (instance) (label_replace(node_uname_info, "host", "$1", "nodename",
+          "([^.]*).*") and on (host) label_replace(last_over_time(ceph_osd_metadata{namespace="rook-ceph"}[1h])
+          or last_over_time(ceph_mon_metadata{namespace="rook-ceph"}[1h]), "host", "$1",
+          "hostname", "([^.]*).*")))) != on (device) group_left () quantile by (device)
+          (0.5, node_network_mtu_bytes and on (instance, device) ((rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h])
+          > 0) >= on (instance) group_left () 0.1 * max by (instance) (rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h]))
+          and on (instance) (label_replace(node_uname_info, "host", "$1", "nodename",
+          "([^.]*).*") and on (host) label_replace(last_over_time(ceph_osd_metadata{namespace="rook-ceph"}[1h])
+          or last_over_time(ceph_mon_metadata{namespace="rook-ceph"}[1h]), "host", "$1",
+          "hostname", "([^.]*).*"))))
         labels:
           severity: warning
           type: ceph_default
@@ -490,7 +499,12 @@ spec:
           summary: A link of {{ $labels.master }} on {{ with printf "node_uname_info{instance=%q}"
             $labels.instance | query }}{{ . | first | label "nodename" }}{{ else }}{{
             $labels.instance }}{{ end }} is down
-        expr: node_bonding_active < node_bonding_slaves
+        expr: node_bonding_active < node_bonding_slaves and on (instance, master) label_replace(((rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h])
+          > 0) >= on (instance) group_left () 0.1 * max by (instance) (rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h]))
+          and on (instance) (label_replace(node_uname_info, "host", "$1", "nodename",
+          "([^.]*).*") and on (host) label_replace(last_over_time(ceph_osd_metadata{namespace="rook-ceph"}[1h])
+          or last_over_time(ceph_mon_metadata{namespace="rook-ceph"}[1h]), "host", "$1",
+          "hostname", "([^.]*).*"))), "master", "$1", "device", "(.*)")
         labels:
           severity: warning
           type: ceph_default
@@ -506,7 +520,13 @@ spec:
             $labels.instance }}{{ end }} drops packets'
         expr: rate(node_network_receive_drop_total{device!="lo"}[2m]) + rate(node_network_transmit_drop_total[2m])
           >= clamp_min(0.005 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])),
-          10)
+          10) and on (instance, device) ((rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h])
+          > 0) >= on (instance) group_left () 0.1 * max by (instance) (rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h]))
+          and on (instance) (label_replace(node_uname_info, "host", "$1", "nodename",
+          "([^.]*).*") and on (host) label_replace(last_over_time(ceph_osd_metadata{namespace="rook-ceph"}[1h])
+          or last_over_time(ceph_mon_metadata{namespace="rook-ceph"}[1h]), "host", "$1",
+          "hostname", "([^.]*).*")))
+        for: 10m
         labels:
           oid: 1.3.6.1.4.1.50495.1.2.1.8.2
           severity: warning
@@ -523,7 +543,12 @@ spec:
             $labels.instance }}{{ end }} has packet errors'
         expr: (rate(node_network_receive_errs_total{device!="lo"}[2m]) + rate(node_network_transmit_errs_total[2m])
           > 0) >= clamp_max(0.0001 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])),
-          10)
+          10) and on (instance, device) ((rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h])
+          > 0) >= on (instance) group_left () 0.1 * max by (instance) (rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h]))
+          and on (instance) (label_replace(node_uname_info, "host", "$1", "nodename",
+          "([^.]*).*") and on (host) label_replace(last_over_time(ceph_osd_metadata{namespace="rook-ceph"}[1h])
+          or last_over_time(ceph_mon_metadata{namespace="rook-ceph"}[1h]), "host", "$1",
+          "hostname", "([^.]*).*")))
         labels:
           oid: 1.3.6.1.4.1.50495.1.2.1.8.3
           severity: warning

@@ -3,6 +3,7 @@
 #
 # "oid" is the end of the alert's identifier in Ceph's SNMP MIB. TARGET stands for the labels of the scrape
 # target that all mgrs share, which routes and silences may match.
+# CEPH_INTERFACES stands for the network interfaces that Ceph uses, by instance and device.
 #
 # Each alert needs a "remedy", which follows the summary in its description, and an entry in docs/operations/alerts.md.
 # In the texts, <plugin> stands for the plugin's command, <docs> for the address of the docs, and <node> for a node exporter's node.
@@ -411,6 +412,8 @@ nodes:
     expr: >-
       rate(node_network_receive_drop_total{device!="lo"}[2m]) + rate(node_network_transmit_drop_total[2m])
       >= clamp_min(0.005 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])), 10)
+      and on (instance, device) CEPH_INTERFACES
+    for: 10m
     summary: "{{ $labels.device }} on <node> drops packets"
     remedy: Look for full buffers with ethtool -S {{ $labels.device }} on that node
   CephNodeNetworkPacketErrors:
@@ -418,14 +421,17 @@ nodes:
     expr: >-
       (rate(node_network_receive_errs_total{device!="lo"}[2m]) + rate(node_network_transmit_errs_total[2m]) > 0)
       >= clamp_max(0.0001 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])), 10)
+      and on (instance, device) CEPH_INTERFACES
     summary: "{{ $labels.device }} on <node> has packet errors"
     remedy: Check its cable, transceiver and switch port
   CephNodeNetworkBondDegraded:
-    expr: node_bonding_active < node_bonding_slaves
+    expr: 'node_bonding_active < node_bonding_slaves and on (instance, master) label_replace(CEPH_INTERFACES, "master", "$1", "device", "(.*)")'
     summary: "A link of {{ $labels.master }} on <node> is down"
     remedy: Restore the link that /proc/net/bonding/{{ $labels.master }} shows as down
   CephNodeInconsistentMTU:
-    expr: (node_network_mtu_bytes and node_network_up == 1) != on (device) group_left () quantile by (device) (0.5, node_network_mtu_bytes and node_network_up == 1)
+    expr: >-
+      (node_network_mtu_bytes and on (instance, device) CEPH_INTERFACES)
+      != on (device) group_left () quantile by (device) (0.5, node_network_mtu_bytes and on (instance, device) CEPH_INTERFACES)
     summary: "The MTU of {{ $labels.device }} on <node> differs from other nodes"
     remedy: Use one MTU on all nodes and switches of that network
 operator:

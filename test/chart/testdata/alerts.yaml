@@ -349,6 +349,16 @@ tests:
       - {series: 'node_bonding_active{instance="10.0.0.1:9100",master="bond0"}', values: 1+0x10}
       - {series: 'node_bonding_slaves{instance="10.0.0.1:9100",master="bond0"}', values: 2+0x10}
       - {series: 'node_uname_info{instance="10.0.0.1:9100",nodename="node0"}', values: 1+0x10}
+      - {series: 'node_network_transmit_bytes_total{instance="10.0.0.1:9100",device="bond0"}', values: 0+1000x10}
+      # Ceph uses none of these: an almost idle bond, a pod's busy interface, and a bond of a node without daemons.
+      - {series: 'node_bonding_active{instance="10.0.0.1:9100",master="bond1"}', values: 1+0x10}
+      - {series: 'node_bonding_slaves{instance="10.0.0.1:9100",master="bond1"}', values: 2+0x10}
+      - {series: 'node_network_transmit_bytes_total{instance="10.0.0.1:9100",device="bond1"}', values: 0+10x10}
+      - {series: 'node_network_transmit_bytes_total{instance="10.0.0.1:9100",device="veth1"}', values: 0+1000000x10}
+      - {series: 'node_bonding_active{instance="10.0.0.9:9100",master="bond0"}', values: 1+0x10}
+      - {series: 'node_bonding_slaves{instance="10.0.0.9:9100",master="bond0"}', values: 2+0x10}
+      - {series: 'node_network_transmit_bytes_total{instance="10.0.0.9:9100",device="bond0"}', values: 0+1000x10}
+      - {series: 'node_uname_info{instance="10.0.0.9:9100",nodename="worker.example.com"}', values: 1+0x10}
     alert_rule_test:
       - alertname: CephOSDDown
         eval_time: 8m

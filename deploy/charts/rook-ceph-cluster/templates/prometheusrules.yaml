@@ -9,6 +9,14 @@
 {{- $nodeName := `{{ with printf "node_uname_info{instance=%q}" $labels.instance | query }}{{ . | first | label "nodename" }}{{ else }}{{ $labels.instance }}{{ end }}` }}
 {{- $nameList := "{{ with query `topk(10, %s)` | sortByLabel %q }} (%s{{ range $i, $s := . }}{{ if $i }}, {{ end }}" }}
 {{- $nameList = print $nameList "{{ or .Labels.ceph_daemon .Labels.name }}{{ with .Labels.hostname }} on {{ . }}{{ end }}{{ end }}){{ end }}" }}
+{{- /*
+No metric names Ceph's interfaces. These are the ones on a node with an OSD or mon that are not a single pod's or VM's,
+and that have sent at least a tenth as much as the node's busiest within the last hour. Host names are compared without their domain.
+*/}}
+{{- $sent := `rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h])` }}
+{{- $daemons := printf `last_over_time(ceph_osd_metadata{namespace=%q}[1h]) or last_over_time(ceph_mon_metadata{namespace=%[1]q}[1h])` $namespace }}
+{{- $nodes := printf `label_replace(node_uname_info, "host", "$1", "nodename", "([^.]*).*") and on (host) label_replace(%s, "host", "$1", "hostname", "([^.]*).*")` $daemons }}
+{{- $interfaces := printf `((%s > 0) >= on (instance) group_left () 0.1 * max by (instance) (%[1]s) and on (instance) (%s))` $sent $nodes }}
 {{- $groups := list }}
 {{- range $group, $alerts := .Files.Get "alerts.yaml" | fromYaml }}
 {{- $rules := list }}
@@ -39,7 +47,7 @@
 {{- $remedy := required (print "alert " $name " has no remedy") .remedy | replace "<plugin>" (print "kubectl castellan -n " $namespace) | replace "<docs>" $docs }}
 {{- $description := printf "%s. %s" $summary $remedy }}
 {{- $runbook := printf "%s#%s" ($v.runbookURL | default (print $docs "operations/alerts.md")) (lower $name) }}
-{{- $rule := dict "alert" $name "expr" $scoped "labels" $labels "annotations" (dict "summary" $summary "description" $description "runbook_url" $runbook) }}
+{{- $rule := dict "alert" $name "expr" (replace "CEPH_INTERFACES" $interfaces $scoped) "labels" $labels "annotations" (dict "summary" $summary "description" $description "runbook_url" $runbook) }}
 {{- $override := get $overrides $name | default dict }}
 {{- if not $override.disabled }}{{ $rules = append $rules (mergeOverwrite $rule (pick . "for") (omit $override "disabled")) }}{{ end }}
 {{- end }}
