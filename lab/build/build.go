@@ -144,7 +144,14 @@ func newBuilder() (*builder, error) {
 func (b *builder) path(part string) string { return b.cache.Path(part, b.plan.keys[part]) }
 
 func (b *builder) paths() Paths {
+	older := map[string]Guest{}
+	for linux := range olderKernelSuites {
+		dir := b.path(partGuest + "-" + linux)
+		older[linux] = Guest{Root: filepath.Join(dir, guestRoot), Kernel: filepath.Join(dir, guestKernel)}
+	}
+
 	return Paths{
+		OlderGuests:       older,
 		Multus:            filepath.Join(b.path(partMultus), "cni"),
 		KubeRouter:        b.path(partKubeRouter),
 		Bin:               b.path(partBin),

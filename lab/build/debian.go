@@ -263,19 +263,48 @@ func guestPart() *part {
 		name: partGuest, title: "storage guest (User Mode Linux)", lane: packages,
 		recipe: []string{"guest 1"}, needs: []string{partCeph}, space: 300 << 20,
 		host: []string{"patchelf"},
-		make: makeGuest,
+		make: func(ctx context.Context, j *job) error {
+			return makeGuest(ctx, j, filepath.Join(j.deps[partCeph], cephDebs))
+		},
+	}
+}
+
+// olderKernelSuites are the stable releases of Debian that have a certain Linux.
+var olderKernelSuites = map[string]string{"6.1": "bookworm", "6.12": "trixie"}
+
+// olderGuestPart is the storage guest with one of olderKernelSuites' kernels.
+func olderGuestPart(linux string) *part {
+	from := debian{suite: olderKernelSuites[linux]}
+	return &part{
+		name: partGuest + "-" + linux, title: "storage guest with Linux " + linux, lane: packages,
+		recipe: []string{"older guest 1", from.suite}, needs: []string{partCeph}, space: 400 << 20,
+		host: []string{"patchelf", "mmdebstrap", "debian-archive-keyring"},
+		make: func(ctx context.Context, j *job) error {
+			debs, root := filepath.Join(j.dir, cephDebs), filepath.Join(j.dir, "download")
+			if err := os.Mkdir(debs, 0o755); err != nil {
+				return err
+			}
+
+			// mmdebstrap needs a package to unpack, and only its apt configuration lists the suite.
+			const download = `--extract-hook=cd "$LAB_DEBS" && APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get download user-mode-linux`
+			args := slices.Concat(mmdebstrap("root", "extract", "netbase"), []string{download}, from.arguments(root))
+			if err := command.Run(ctx, command.Cmd{Args: args, Env: []string{systemPath, "LAB_DEBS=" + debs}, Log: j.log, Contained: true}); err != nil {
+				return fmt.Errorf("downloading Linux %s: %w", linux, err)
+			}
+			return errors.Join(makeGuest(ctx, j, debs), os.RemoveAll(root), os.RemoveAll(debs))
+		},
 	}
 }
 
 // makeGuest adds the kernel modules to a hard-linked copy of the Ceph root and patches the guest
-// kernel to run on the host.
-func makeGuest(ctx context.Context, j *job) error {
+// kernel to run on the host. The directory debs has the kernel's package.
+func makeGuest(ctx context.Context, j *job, debs string) error {
 	root := filepath.Join(j.dir, guestRoot)
 	j.note("linking the root file system")
 	if err := image.LinkTree(filepath.Join(j.deps[partCeph], cephRoot), root, nil); err != nil {
 		return err
 	}
-	deb, err := oneFile(filepath.Join(j.deps[partCeph], cephDebs, "user-mode-linux_*.deb"))
+	deb, err := oneFile(filepath.Join(debs, "user-mode-linux_*.deb"))
 	if err != nil {
 		return err
 	}

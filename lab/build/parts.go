@@ -29,6 +29,9 @@ func PartsCluster() []string { return []string{partBin, partGolden} }
 // PartsGuest returns the parts needed to run a storage guest.
 func PartsGuest() []string { return []string{partGuest} }
 
+// PartsOlderGuest returns the parts needed to run a storage guest with Linux "6.1" or "6.12".
+func PartsOlderGuest(linux string) []string { return []string{partGuest + "-" + linux} }
+
 // PartsMultus returns the parts needed for additional pod networks.
 func PartsMultus() []string { return []string{partMultus} }
 
@@ -66,7 +69,7 @@ func labParts(src string, loaded []LoadedImage, others ...OtherImage) ([]*part, 
 		addOnPart(partMultipath, "multipath-tools"), addOnPart(partKerberos, "krb5-kdc", "krb5-admin-server", "krb5-user"),
 		imagesPart())
 	out = append(out, roots...)
-	return append(out, cephPart(partReef, debian{suite: reefSuite}), reefImagePart(), goImagePart()), nil
+	return append(out, cephPart(partReef, debian{suite: reefSuite}), reefImagePart(), goImagePart(), olderGuestPart("6.1"), olderGuestPart("6.12")), nil
 }
 
 // PartNames returns the names of all parts.
@@ -74,5 +77,6 @@ func PartNames() []string {
 	return []string{
 		partKubernetes, partContainerd, partRunc, partMultus, partKubeRouter, partCoreDNS, partSidecars, partBin,
 		partCeph, partGuest, partMultipath, partKerberos, partImages, partBase, partGolden, partReef, partReefImage, partGoImage,
+		partGuest + "-6.1", partGuest + "-6.12",
 	}
 }

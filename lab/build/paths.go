@@ -37,9 +37,14 @@ type Paths struct {
 	GuestRoot string
 	// GuestKernel is the User Mode Linux kernel, which runs on this machine.
 	GuestKernel string
+	// OlderGuests have the same for older versions of Linux, such as "6.1".
+	OlderGuests map[string]Guest
 	// Multipath and Kerberos are tar archives of what multipath-tools and MIT's KDC and tools add to GuestRoot.
 	Multipath, Kerberos string
 }
+
+// Guest is the root file system and the kernel of a storage guest.
+type Guest struct{ Root, Kernel string }
 
 // Kubectl returns the path of kubectl.
 func (p Paths) Kubectl() string { return filepath.Join(p.Bin, "kubectl") }

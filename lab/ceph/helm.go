@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -38,21 +40,25 @@ func (l *Lab) RenderChart(ctx context.Context, chart string, values ...string) (
 	return l.helm(ctx, chart, values, "template", "--include-crds")
 }
 
-func (l *Lab) helm(ctx context.Context, chart string, values []string, args ...string) ([]byte, error) {
+// ChartValues returns the YAML documents that InstallChart passes before the caller's own.
+func (l *Lab) ChartValues(chart string) ([]string, error) {
 	base, err := files.ReadFile("files/values-" + chart + ".yaml")
 	if err != nil {
 		return nil, err
 	}
 	layers := []string{string(base)}
-	dir := filepath.Join(l.Deploy, "charts", chart)
-	args = append(args, chart, dir, "--namespace", Namespace)
+
 	switch chart {
 	case OperatorChart:
 		if build.OtherCSI() {
 			layers = append(layers, CSIImageValues(build.ImageCSI))
 		}
 	case DriversChart:
-		args = append(args, "--values", filepath.Join(dir, "values-rook.yaml"))
+		forRook, err := os.ReadFile(filepath.Join(l.Deploy, "charts", chart, "values-rook.yaml"))
+		if err != nil {
+			return nil, err
+		}
+		layers = slices.Insert(layers, 0, string(forRook))
 		if build.OtherCSI() {
 			layers = append(layers, "operatorConfig: "+onKernelNodes())
 		}
@@ -63,9 +69,43 @@ func (l *Lab) helm(ctx context.Context, chart string, values []string, args ...s
 		}
 		layers = append(layers, string(cluster))
 	}
+	return layers, nil
+}
+
+func (l *Lab) helm(ctx context.Context, chart string, values []string, args ...string) ([]byte, error) {
+	layers, err := l.ChartValues(chart)
+	if err != nil {
+		return nil, err
+	}
+	return l.runHelm(ctx, filepath.Join(l.Deploy, "charts", chart), append(layers, values...), append(args, chart)...)
+}
+
+// PublicImage matches an image of a public registry. The group is its repository.
+var PublicImage = regexp.MustCompile(`\b((?:docker\.io|gcr\.io|ghcr\.io|quay\.io|registry\.k8s\.io)/[a-z0-9/-]+):\w[\w.-]*`)
+
+// DefaultImages returns the repositories of the public images that an operator's chart names by default, by image. The chart is
+// a directory or a package, and may be Rook's.
+func (l *Lab) DefaultImages(ctx context.Context, chart string) (map[string]string, error) {
+	var values []string
+	if filepath.Base(chart) == OperatorChart { // Castellan's chart has no default for its own image
+		repository, tag, _ := strings.Cut(OperatorImage, ":")
+		values = append(values, fmt.Sprintf("image: {repository: %s, tag: %s}", repository, tag))
+	}
+
+	manifests, err := l.runHelm(ctx, chart, values, "template", OperatorChart)
+	images := map[string]string{}
+	for _, match := range PublicImage.FindAllStringSubmatch(string(manifests), -1) {
+		images[match[0]] = match[1]
+	}
+	return images, err
+}
+
+// runHelm passes a chart's path after args.
+func (l *Lab) runHelm(ctx context.Context, chart string, values []string, args ...string) ([]byte, error) {
+	args = append(args, chart, "--namespace", Namespace)
 	var stderr strings.Builder
 	helm := exec.CommandContext(ctx, filepath.Join(l.Deploy, "..", "hack", "helm"), append(args, "--values", "-")...)
-	helm.Stdin, helm.Stderr = strings.NewReader(strings.Join(append(layers, values...), "\n---\n")), &stderr
+	helm.Stdin, helm.Stderr = strings.NewReader(strings.Join(values, "\n---\n")), &stderr
 	helm.Env = append(os.Environ(), "HELM_VERSION=") // values with several documents need Helm 4
 	out, err := helm.Output()
 	if err != nil {

@@ -46,7 +46,16 @@ func LoadDriver(ctx context.Context, bin string) error {
 	if _, err := os.Stat(add.Source); err != nil {
 		return fmt.Errorf("%w (run make csi-standin)", err)
 	}
-	_, _, err := load.Image(ctx, DriverImage, "ceph", image.Config{Entrypoint: []string{add.Destination, "plugin"}}, []image.Add{add}, build.Options{})
+
+	// The image of ceph-csi has no logrotate since v3.18. An empty file with this name removes it from the layers below.
+	empty, err := os.CreateTemp("", "whiteout")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = errors.Join(empty.Close(), os.Remove(empty.Name())) }()
+	adds := []image.Add{add, {Source: empty.Name(), Destination: "/usr/sbin/.wh.logrotate"}}
+
+	_, _, err = load.Image(ctx, DriverImage, "ceph", image.Config{Entrypoint: []string{add.Destination, "plugin"}}, adds, build.Options{})
 	return err
 }
 

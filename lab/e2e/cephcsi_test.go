@@ -72,9 +72,9 @@ func requireImages(t *testing.T, variables ...string) {
 		switch {
 		case os.Getenv(variable) != "":
 		case os.Getenv(testlab.EnvRequire) != "":
-			t.Fatalf("%s is not set: run make test-csi", variable)
+			t.Fatalf("%s is not set: see docs/development/counterparts.md", variable)
 		default:
-			t.Skipf("%s is not set: run make test-csi", variable)
+			t.Skipf("%s is not set: see docs/development/counterparts.md", variable)
 		}
 	}
 }

@@ -11,8 +11,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/castellan-storage/castellan/lab/ceph"
-	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
 // cosiCRDs returns a file with the CRDs of the upstream COSI module.
@@ -43,12 +44,7 @@ func testCOSIDriver(t *testing.T, c *cluster) {
 	}
 	prints := func(want string, args ...string) {
 		t.Helper()
-		testlab.Until(t, stepTimeout, fmt.Sprintf("kubectl %v prints %q", args, want), func(context.Context) error {
-			if got := c.lab.MustKubectl(t, append(args, "-n", ceph.Namespace)...); got != want {
-				return fmt.Errorf("it prints %q", got)
-			}
-			return nil
-		})
+		c.untilPrints(t, want, append(args, "-n", ceph.Namespace)...)
 	}
 	spec := fmt.Sprintf("image: %q, objectProvisionerImage: %[1]q, deploymentStrategy: ", loadStandIn(t, "cosi-driver", "/ceph-cosi-driver"))
 	driver := c.newCephObject(t, "CephCOSIDriver", "ceph-cosi-driver", spec+"Always")
@@ -68,4 +64,57 @@ func testCOSIDriver(t *testing.T, c *cluster) {
 
 	driver.delete()
 	prints("", "get", deployment, "--ignore-not-found")
+}
+
+// TestCOSI follows the COSI guide with the real controller, sidecar and driver.
+func TestCOSI(t *testing.T) {
+	requireImages(t, "COSI_MANIFEST", "COSI_CONTROLLER_IMAGE", "COSI_SIDECAR_IMAGE", "COSI_DRIVER_IMAGE")
+	c := startOneNode(t, "cosi")
+	c.up(t)
+	c.smallStore(t)
+	c.applyOutsideManifest(t, "COSI_MANIFEST", map[string]string{"objectstorage-controller": c.loadOutsideImage(t, "COSI_CONTROLLER_IMAGE")})
+
+	images := fmt.Sprintf("spec:\n  image: %s\n  objectProvisionerImage: %s\n", c.loadOutsideImage(t, "COSI_DRIVER_IMAGE"), c.loadOutsideImage(t, "COSI_SIDECAR_IMAGE"))
+	c.lab.MustKubectl(t, "apply", "-f", inRepository(t, "deploy/cosi.yaml"))
+	c.lab.Apply(t, readExample(t, "cosi.yaml", "spec:\n", images))
+	c.lab.MustKubectl(t, "-n", ceph.Namespace, "wait", "--for=condition=Available", "--timeout=3m", "cephcosidriver/ceph-cosi-driver")
+
+	for _, policy := range []string{"Retain", "Delete"} {
+		t.Run(policy, func(t *testing.T) { testCOSIBucket(t, c, policy) })
+	}
+}
+
+func testCOSIBucket(t *testing.T, c *cluster, policy string) {
+	name := uniqueName("photos")
+	c.lab.Apply(t, readExample(t, "cosi-classes.yaml", "deletionPolicy: Retain", "deletionPolicy: "+policy))
+	c.lab.Apply(t, readExample(t, "cosi-bucket.yaml", "photos", name))
+	c.untilPrints(t, "true", "-n", "default", "get", "bucketaccess/"+name, "-o", "jsonpath={.status.accessGranted}")
+
+	secret, err := c.lab.Kube().CoreV1().Secrets("default").Get(t.Context(), name+"-credentials", metav1.GetOptions{})
+	noError(t, err)
+	var info struct {
+		Spec struct {
+			BucketName string
+			SecretS3   struct{ Endpoint, AccessKeyID, AccessSecretKey string }
+		}
+	}
+	noError(t, json.Unmarshal(secret.Data["BucketInfo"], &info))
+	bucket, login := info.Spec.BucketName, info.Spec.SecretS3
+
+	s3 := fmt.Sprintf(`cd /tmp; s3() { curl -sS --max-time 60 --aws-sigv4 aws:amz:default:s3 -u %s:%s %s/%s/data "$@"; }; `,
+		login.AccessKeyID, login.AccessSecretKey, login.Endpoint, bucket)
+	c.toolboxScript(t, s3+"head -c 5M /dev/urandom >data; s3 -f -T data; s3 -f | cmp - data")
+
+	// The driver deletes only an empty bucket.
+	if policy == "Delete" {
+		c.toolboxScript(t, s3+"s3 -f -X DELETE")
+	}
+
+	c.lab.MustKubectl(t, "-n", "default", "delete", "bucketaccess/"+name, "--timeout=2m")
+	c.awaitOutput(t, s3+"s3", "InvalidAccessKeyId")
+	c.lab.MustKubectl(t, "-n", "default", "delete", "bucketclaim/"+name, "--timeout=2m")
+	c.untilPrints(t, "", "get", "buckets.objectstorage.k8s.io/"+bucket, "--ignore-not-found", "-o", "name")
+
+	stats := "radosgw-admin --rgw-realm=my-store --rgw-zonegroup=my-store --rgw-zone=my-store bucket stats --bucket " + bucket + " 2>&1 || true"
+	c.awaitOutput(t, stats, map[string]string{"Retain": `"num_objects": 1`, "Delete": `\(2002\)|No such|not.*exist`}[policy])
 }

@@ -94,7 +94,6 @@ func startKernelCluster(t *testing.T, slots ...int) *kernelCluster {
 		"osd_pool_default_size = 2", "osd_crush_chooseleaf_type = 0",
 		// The node is slow, and that is no fault.
 		"osd_heartbeat_grace = 120", "mon_warn_on_slow_ping_time = 120000",
-		"bluestore_slow_ops_warn_threshold = 1000000", "bdev_stalled_read_warn_threshold = 1000000",
 	}
 	var err error
 	if k.g, err = kernelnode.Open(k.lab.Name, kernelnode.Name); errors.Is(err, guest.ErrNotUp) {

@@ -25,7 +25,6 @@ var restoreBlock = ceph.PVC{Namespace: "default", Name: "rbd-pvc"}
 // slowOSDConfig allows for an OSD on the kernel node, which is slow.
 var slowOSDConfig = []string{
 	"osd_heartbeat_grace = 120", "mon_warn_on_slow_ping_time = 120000",
-	"bluestore_slow_ops_warn_threshold = 1000000", "bdev_stalled_read_warn_threshold = 1000000",
 }
 
 // slowOSDSpec has the members of the CephCluster's spec for that OSD, as JSON.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -105,9 +104,6 @@ func adaptedImages(t *testing.T, images string) *image.Layout {
 	return adapted
 }
 
-// upstreamImage matches an image of a public registry. The group is its repository.
-var upstreamImage = regexp.MustCompile(`\b((?:docker\.io|ghcr\.io|quay\.io|registry\.k8s\.io)/[a-z0-9/-]+):\w[\w.-]*`)
-
 // nameImages gives the nodes' images the names that a chart uses, because the nodes cannot pull. So no values have to
 // name an image, and the drivers follow the charts' defaults as they do for most users.
 func (s *rookSwitch) nameImages(t *testing.T, chart string) {
@@ -124,9 +120,9 @@ func (s *rookSwitch) nameImages(t *testing.T, chart string) {
 
 	const tag = "/opt/k8s/ctr --namespace " + image.Namespace + " images tag --local --force %s %s\n"
 	var forNodePlugin, forOthers string
-	manifests := s.sh.run(t, "helm -n rook-ceph template rook-ceph "+chart)
-	for _, match := range upstreamImage.FindAllStringSubmatch(manifests, -1) {
-		name, repository := match[0], match[1]
+	images, err := s.ceph.DefaultImages(t.Context(), chart)
+	noError(t, err)
+	for name, repository := range images {
 		if source, ok := nodePlugin[path.Base(repository)]; ok {
 			forNodePlugin += fmt.Sprintf(tag, source, name)
 		}

@@ -137,7 +137,7 @@ func (s *rookSwitch) check(t *testing.T) {
 
 // replaceOperator expects no pod of Ceph or of the drivers to restart.
 func (s *rookSwitch) replaceOperator(t *testing.T) {
-	s.nameImages(t, "deploy/charts/"+ceph.OperatorChart)
+	s.nameImages(t, inRepository(t, "deploy/charts/"+ceph.OperatorChart))
 	s.startWriters(t)
 	daemons, drivers := s.containers(t, cephDaemons), s.containers(t, csiPods)
 

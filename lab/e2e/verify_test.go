@@ -48,6 +48,7 @@ func TestVerify(t *testing.T) {
 		noError(t, c.ceph.WaitReady(stepContext(t), resource+".ceph.rook.io", name))
 	}
 	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
+	c.acceptUnsignedHeaders(t)
 	c.lab.Apply(t, availableVolume)
 	c.waitForField(t, "default", "pv/available", ".status.phase", "Available")
 	v := verifier{cluster: c, sh: c.terminal(t)}

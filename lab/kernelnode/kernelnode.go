@@ -48,11 +48,16 @@ func Open(lab, name string) (*guest.Guest, error) { return guest.Open(GuestName(
 // Join adds a kernel node to a running lab and returns when it is Ready. It has the images that new
 // nodes start with. The lab's removal removes it.
 func Join(ctx context.Context, lab, name string, disks ...guest.DiskOptions) (*guest.Guest, error) {
+	return JoinWith(ctx, lab, name, build.Guest{}, disks...)
+}
+
+// JoinWith is like Join, with another kernel unless linux is the zero value.
+func JoinWith(ctx context.Context, lab, name string, linux build.Guest, disks ...guest.DiskOptions) (*guest.Guest, error) {
 	join, err := guest.JoinLab(lab)
 	if err != nil {
 		return nil, err
 	}
-	o, err := guest.Built(ctx, guest.Options{Name: GuestName(lab, name), Memory: memory, Join: join})
+	o, err := guest.Built(ctx, guest.Options{Name: GuestName(lab, name), Memory: memory, Join: join, Rootfs: linux.Root, Kernel: linux.Kernel})
 	if err != nil {
 		return nil, err
 	}

@@ -10,5 +10,3 @@ spec:
       name: standin
     controllerPlugin:
       replicas: 1
-    # A replacement pod would otherwise wait 137 s for the lease.
-    leaderElection: {leaseDuration: 40, renewDeadline: 30, retryPeriod: 5}

@@ -23,6 +23,9 @@ data:
     # The disks of a lab share one machine's disk, which may be rather full.
     mon_data_avail_warn = 5
     mon_data_avail_crit = 2
+    # One write that a busy machine delays would raise these warnings for a day.
+    bluestore_slow_ops_warn_threshold = 1000000
+    bdev_stalled_read_warn_threshold = 1000000
     osd_pool_default_pg_num = 8
     osd_pool_default_pg_autoscale_mode = off
     osd_mclock_skip_benchmark = true

@@ -28,6 +28,9 @@ const (
 	Upgrade     Page = "operations/upgrading.md"
 	Backup      Page = "operations/backup.md"
 	FromDisks   Page = "operations/restore-without-backup.md"
+	Versions    Page = "reference/ceph-versions.md"
+	Volumes     Page = "guides/volume-backups.md"
+	SingleNode  Page = "getting-started/single-node.md"
 )
 
 // Command returns the first command that contains a text, with old, new string pairs replaced.
