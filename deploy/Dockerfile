@@ -1,10 +1,10 @@
 # The operator image: Ceph's image, which provides librados and the command-line tools, plus the
 # two Castellan binaries. `make release` builds it with buildah. By hand, as in docs/getting-started/install.md:
 #
-#   docker build -f deploy/Dockerfile -t castellan:dev .
+#   DOCKER_BUILDKIT=1 docker build -f deploy/Dockerfile -t castellan:dev .
 #
 # With --target node it builds the small image that all other pods copy castellan-node from.
-ARG CEPH_IMAGE=quay.io/ceph/ceph:v20.2.4
+ARG CEPH_IMAGE=quay.io/ceph/ceph:v20.2.5
 ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm
 
 # Cross-compiling is much faster than compiling under emulation.

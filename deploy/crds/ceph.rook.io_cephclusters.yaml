@@ -156,7 +156,7 @@ spec:
                   image:
                     description: |-
                       Image is the container image of Ceph, preferably with an exact version tag, for example
-                      quay.io/ceph/ceph:v20.2.4. It is not needed for an external cluster that runs no daemon
+                      quay.io/ceph/ceph:v20.2.5. It is not needed for an external cluster that runs no daemon
                       here.
                     type: string
                   imagePullPolicy:

@@ -10,7 +10,7 @@ metadata:
   namespace: rook-ceph
 spec:
   cephVersion:
-    image: quay.io/ceph/ceph:v20.2.4
+    image: quay.io/ceph/ceph:v20.2.5
   # Mon stores and logs on each node. To start over on the same nodes, see
   # docs/operations/deletion.md.
   dataDirHostPath: /var/lib/rook

@@ -9,7 +9,7 @@ metadata:
   namespace: rook-ceph
 spec:
   cephVersion:
-    image: quay.io/ceph/ceph:v20.2.4
+    image: quay.io/ceph/ceph:v20.2.5
   dataDirHostPath: /var/lib/rook
   mon:
     count: 3

@@ -13,7 +13,7 @@ spec:
   cephVersion:
     # An exact version, so that an upgrade happens when you want it. Change this
     # line to upgrade: mons, mgrs, OSDs and then the rest follow automatically.
-    image: quay.io/ceph/ceph:v20.2.4
+    image: quay.io/ceph/ceph:v20.2.5
   dataDirHostPath: /var/lib/rook
 
   # With three mons one may fail, with five two may.

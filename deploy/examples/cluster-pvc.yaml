@@ -7,7 +7,7 @@ metadata:
   namespace: rook-ceph
 spec:
   cephVersion:
-    image: quay.io/ceph/ceph:v20.2.4
+    image: quay.io/ceph/ceph:v20.2.5
   # Logs and crash dumps are still kept on the nodes.
   dataDirHostPath: /var/lib/rook
   mon:

@@ -14,7 +14,7 @@ metadata:
   namespace: rook-ceph
 spec:
   cephVersion:
-    image: quay.io/ceph/ceph:v20.2.4
+    image: quay.io/ceph/ceph:v20.2.5
   dataDirHostPath: /var/lib/rook
   mon:
     # Two in each data zone and one in the arbiter.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/castellan-storage/castellan/internal/release"
 )
 
 // SeeCondition is the message of a condition whose cause and remedy are in other conditions.
@@ -18,10 +20,10 @@ func SeeCondition(types ...string) string {
 const ReasonCephTooOld = "CephTooOld"
 
 // NeedsCeph returns the wait of a field that has no effect before a Ceph release, such as "19.2.3".
-func NeedsCeph(field, release string) *Wait {
+func NeedsCeph(field, oldest string) *Wait {
 	return &Wait{
-		Reason: ReasonCephTooOld, Message: field + " needs Ceph " + release + " or later", Hint: "upgrade Ceph, or change the spec",
-		Blocked: true, For: time.Minute,
+		Reason: ReasonCephTooOld, Message: field + " needs Ceph " + oldest + " or later",
+		Hint: "upgrade Ceph to " + release.Advised + ", or change the spec", Blocked: true, For: time.Minute,
 	}
 }
 

@@ -5,6 +5,10 @@ import (
 	"slices"
 )
 
+// Advised names the releases to which messages may send a user: the oldest of each major release that has no known
+// defect. A message that needs an older release as a fact still advises these.
+const Advised = "19.2.7, 20.2.5 or newer"
+
 // defect is a known fault of some releases of Ceph.
 type defect struct {
 	in []span
@@ -21,31 +25,51 @@ func defects() []defect {
 	return []defect{{
 		in:          []span{{V(18, 2, 5), V(18, 2, 7)}},
 		problem:     "has a critical regression in BlueStore",
-		remedy:      "use 18.2.7 or newer",
+		remedy:      "use " + Advised,
 		damagesData: true,
 		source:      "Release notes of 18.2.7",
 	}, {
 		in:          []span{{V(19, 2, 1), V(19, 2, 2)}},
 		problem:     "loses the data of an S3 object that is copied onto itself",
-		remedy:      "use 19.2.2 or newer",
+		remedy:      "use " + Advised,
 		damagesData: true,
 		source:      "Release notes of 19.2.2",
 	}, {
 		in:      supportedSpans(UnsafeElasticSharedBlobs),
 		problem: "creates OSDs that can crash, mostly with erasure coding, unless `bluestore_elastic_shared_blobs` is off, as Castellan sets it",
-		remedy:  "use 19.2.4 or newer, and replace any OSD that crashes in this way",
+		remedy:  "use " + Advised + ", and replace any OSD that crashes in this way",
 		source:  "Tracker 70390",
 	}, {
 		in:      []span{{V(20, 2, 0), V(20, 2, 1)}},
 		problem: "can corrupt data with read affinity, which Castellan therefore leaves off in the CSI drivers",
-		remedy:  "use 20.2.1 or newer",
+		remedy:  "use " + Advised,
 		source:  "Rook's issue 16839",
 	}, {
 		in:      []span{{V(18, 0, 0), V(19, 2, 6)}, {V(20, 0, 0), V(20, 2, 4)}},
 		problem: "lets any key with `mon allow r` read the config-key store, which holds the dm-crypt keys, and has three more CVEs",
-		remedy:  "use 19.2.6, 20.2.4 or newer",
+		remedy:  "use " + Advised,
 		source:  "Release notes of 19.2.6 and 20.2.4",
-	}}
+	}, unsignedContentType()}
+}
+
+func unsignedContentType() defect {
+	return defect{
+		in:      []span{{V(19, 2, 6), V(19, 2, 7)}, {V(20, 2, 4), V(20, 2, 5)}},
+		problem: "answers 403 to S3 uploads whose `Content-Type` is not signed, as those of restic, other minio-go clients and presigned URLs",
+		remedy:  "use " + Advised + "; until then, the option `rgw_sigv4_insecure` lets them through, but reopens CVE-2026-54330",
+		source:  "Release notes of 19.2.7 and 20.2.5",
+	}
+}
+
+// GatewayDefect returns the problem and the remedy if one of the versions refuses the uploads of common S3 clients.
+// Otherwise both are "".
+func GatewayDefect(versions ...Version) (problem, remedy string) {
+	d := unsignedContentType()
+	i := slices.IndexFunc(versions, d.affects)
+	if i < 0 {
+		return "", ""
+	}
+	return fmt.Sprintf("Ceph %s %s", versions[i], d.problem), d.remedy
 }
 
 func (d defect) affects(v Version) bool {

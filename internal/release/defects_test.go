@@ -2,13 +2,16 @@ package release
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
 
 func TestKnownDefects(t *testing.T) {
 	const blueStore, copied, blobs, affinity, cves = "regression in BlueStore", "copied onto itself", "elastic_shared_blobs", "read affinity", "CVEs"
+	const uploads = "403 to S3 uploads"
 	for v, want := range map[Version][]string{
 		{}:          nil,
 		V(18, 2, 4): {cves},
@@ -21,10 +24,12 @@ func TestKnownDefects(t *testing.T) {
 		V(19, 2, 3): {blobs, cves},
 		V(19, 2, 4): {cves},
 		V(19, 2, 5): {cves},
-		V(19, 2, 6): nil,
+		V(19, 2, 6): {uploads},
+		V(19, 2, 7): nil,
 		V(20, 2, 0): {affinity, cves},
 		V(20, 2, 3): {cves},
-		V(20, 2, 4): nil,
+		V(20, 2, 4): {uploads},
+		V(20, 2, 5): nil,
 	} {
 		got := KnownDefects(v)
 		if len(got) != len(want) {
@@ -37,8 +42,40 @@ func TestKnownDefects(t *testing.T) {
 			}
 		}
 	}
-	if got := KnownDefects(V(20, 2, 4), V(19, 2, 5), V(19, 2, 4)); len(got) != 1 {
+	if got := KnownDefects(V(20, 2, 5), V(19, 2, 5), V(19, 2, 4)); len(got) != 1 {
 		t.Errorf("KnownDefects of several versions = %q, want their one defect once", got)
+	}
+}
+
+// TestNoDefectiveReleaseIsAdvised covers the remedies, and the images that charts, examples and guides give to users.
+func TestNoDefectiveReleaseIsAdvised(t *testing.T) {
+	check := func(where, text string, pattern *regexp.Regexp) {
+		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+			v, err := ParseLabel(match[1] + "-0")
+			if defects := KnownDefects(v); err != nil || len(defects) > 0 {
+				t.Errorf("%s advises %s, want a release without a known defect: %v %q", where, match[1], err, defects)
+			}
+		}
+	}
+
+	for _, d := range defects() {
+		check("a remedy", d.remedy, regexp.MustCompile(`(\d+\.2\.\d+)`))
+	}
+
+	image := regexp.MustCompile(`(?:ceph/ceph:|tag: |default ")v((?:18|19|20)\.2\.\d+)`)
+	repository := os.DirFS("../..")
+	for _, root := range []string{"README.md", "deploy", "docs/getting-started", "docs/guides", "docs/operations", "docs/platforms"} {
+		err := fs.WalkDir(repository, root, func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || !entry.Type().IsRegular() {
+				return err
+			}
+			text, err := fs.ReadFile(repository, path)
+			check(path, string(text), image)
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

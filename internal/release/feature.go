@@ -47,8 +47,8 @@ func supportedSpans(f Feature) []span {
 		return []span{{first: V(19, 2, 6), end: V(20, 0, 0)}, {first: V(20, 2, 4)}}
 	case CABundleByEnvironment:
 		return []span{{first: V(20, 0, 0)}}
-	case StretchWeightTolerance: // release notes of 20.2.2, pull request 67790
-		return []span{{first: V(20, 2, 2)}}
+	case StretchWeightTolerance: // release notes of 19.2.7 and 20.2.2, pull requests 67789 and 67790
+		return []span{{first: V(19, 2, 7), end: V(20, 0, 0)}, {first: V(20, 2, 2)}}
 	case RestfulAndZabbixModules:
 		return []span{{end: V(20, 0, 0)}}
 	case ReadBalancer: // release notes of 19.2.0

@@ -10,6 +10,9 @@ const (
 	AllowedNewestMajor = 21
 )
 
+// oldestMaintainedMajor is the oldest major release that still gets fixes. Ceph 19 reached its end of life in 2026.
+const oldestMaintainedMajor = 20
+
 // maxMajorsPerUpgrade is the number of major releases that one upgrade may span (docs.ceph.com,
 // "Ceph Releases (general)").
 const maxMajorsPerUpgrade = 2
@@ -41,7 +44,7 @@ func Supported(v Version, allowUnsupported bool) Verdict {
 	case v.IsZero():
 		return refuse("the Ceph version of the image is not known")
 	case !v.AtLeast(Minimum()):
-		return refuse("Ceph %s is older than %s, the oldest supported release: use an image of Ceph %s or newer", v, Minimum(), Minimum())
+		return refuse("Ceph %s is older than %s, the oldest supported release: use an image of Ceph %s", v, Minimum(), Advised)
 	case v.Major > AllowedNewestMajor:
 		return refuse("Ceph %s is newer than this operator knows: use an image of Ceph %d, or a newer operator", v, NewestMajor)
 	case v.Major > NewestMajor && !allowUnsupported:
@@ -65,7 +68,7 @@ func Supported(v Version, allowUnsupported bool) Verdict {
 
 // Outdated returns a warning if the Ceph project has stopped maintaining v, and otherwise "".
 func Outdated(v Version) string {
-	if v.IsZero() || v.Major > Minimum().Major {
+	if v.IsZero() || v.Major >= oldestMaintainedMajor {
 		return ""
 	}
 	return fmt.Sprintf("Ceph %s is old and no longer gets security fixes: upgrade to Ceph %d", v, NewestMajor)
@@ -93,7 +96,7 @@ func Change(from, to Version, allowUnsupported bool) Verdict {
 			"use an image of Ceph %[1]s or newer", from, to)
 	case !to.CanFollow(from):
 		return refuse("Ceph cannot go from %s to %s, which lacks the cephx cipher aes256k and cannot open the stores of mons that have it; "+
-			"use an image of Ceph 19.2.6, 20.2.4 or newer", from, to)
+			"use an image of Ceph %s", from, to, Advised)
 	case to.Major-from.Major > maxMajorsPerUpgrade:
 		return refuse("Ceph cannot be upgraded from %s to %s at once: it supports %d majors in one step; use an image of Ceph %d first",
 			from, to, maxMajorsPerUpgrade, from.Major+maxMajorsPerUpgrade)

@@ -12,14 +12,14 @@ func TestSupported(t *testing.T) {
 		refusal string // words of it; empty when supported
 		warning string // words of the only warning; empty when there is none
 	}{
-		{v: V(19, 2, 0)},
-		{v: V(19, 2, 3)},
+		{v: V(19, 2, 0), warning: "no longer gets security fixes"},
+		{v: V(19, 2, 3), warning: "no longer gets security fixes"},
 		{v: V(20, 2, 4)},
 		{v: V(20, 2, 1)},
 		{v: V(20, 2, 0)}, // see TestKnownDefects
 		{v: V(20, 1, 0), warning: "release candidate"},
 		{v: V(20, 0, 1), warning: "development build"},
-		{v: Version{19, 2, 3, 45, ""}},
+		{v: Version{19, 2, 3, 45, ""}, warning: "no longer gets security fixes"},
 		{v: V(21, 2, 0), refusal: "not supported yet"},
 		{v: V(21, 2, 0), allow: true, warning: "because of cephVersion.allowUnsupported"},
 		{v: V(22, 2, 0), refusal: "newer than this operator knows"},
@@ -55,9 +55,9 @@ func TestChange(t *testing.T) {
 	}{
 		{from: Version{}, to: V(20, 2, 4)},
 		{from: Version{}, to: V(18, 2, 0), warning: "is old"},
-		{from: V(18, 2, 7), to: V(19, 2, 3)},
+		{from: V(18, 2, 7), to: V(19, 2, 3), warning: "no longer gets security fixes"},
 		{from: V(20, 2, 4), to: V(20, 2, 4)},
-		{from: V(19, 2, 2), to: V(19, 2, 3)},
+		{from: V(20, 2, 4), to: V(20, 2, 5)},
 		{from: V(19, 2, 3), to: V(20, 2, 4)},
 		{from: V(18, 2, 7), to: V(20, 2, 4)}, // a cluster of an older Rook
 		{from: V(17, 2, 7), to: V(20, 2, 4), refusal: "use an image of Ceph 19 first"},
@@ -67,7 +67,7 @@ func TestChange(t *testing.T) {
 		{from: V(19, 2, 6), to: V(20, 2, 3), refusal: "lacks the cephx cipher aes256k"},
 		{from: Version{20, 2, 4, 7, ""}, to: V(20, 2, 4), warning: "is being downgraded from 20.2.4-7 to 20.2.4"},
 		{from: V(20, 2, 4), to: V(19, 2, 3), refusal: "cannot be downgraded from 20.2.4 to 19.2.3"},
-		{from: V(20, 2, 4), to: V(19, 2, 3), allow: true, warning: "because of cephVersion.allowUnsupported"},
+		{from: V(21, 2, 0), to: V(20, 2, 5), allow: true, warning: "because of cephVersion.allowUnsupported"},
 		{from: V(20, 2, 4), to: V(17, 2, 7), allow: true, refusal: "older than 18.2.0"},
 		{from: V(20, 2, 4), to: V(21, 2, 0), refusal: "not supported yet"},
 		{from: V(19, 2, 3), to: V(21, 2, 0), allow: true, warning: "not supported yet"},
@@ -85,7 +85,7 @@ func TestHas(t *testing.T) {
 		{AuthRotate, []Version{V(19, 2, 3), V(20, 2, 0)}, []Version{{}, V(18, 2, 7), V(19, 2, 2)}},
 		{AES256K, []Version{V(19, 2, 6), V(20, 2, 4), V(21, 2, 0)}, []Version{{}, V(19, 2, 5), V(20, 2, 3)}},
 		{CABundleByEnvironment, []Version{V(20, 2, 0)}, []Version{{}, V(19, 2, 3)}},
-		{StretchWeightTolerance, []Version{V(20, 2, 2)}, []Version{{}, V(20, 2, 1), V(19, 2, 3)}},
+		{StretchWeightTolerance, []Version{V(19, 2, 7), V(20, 2, 2)}, []Version{{}, V(20, 2, 1), V(19, 2, 6)}},
 		{ReadBalancer, []Version{V(19, 2, 0)}, []Version{{}, V(18, 2, 8)}},
 		{ScheduleUnits, []Version{V(18, 2, 5), V(19, 2, 0)}, []Version{{}, V(18, 2, 4)}},
 		{MirrorDirectoryList, []Version{V(18, 2, 5), V(19, 2, 4), V(20, 2, 0)}, []Version{{}, V(18, 2, 4), V(19, 2, 0), V(19, 2, 3)}},

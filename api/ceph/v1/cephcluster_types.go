@@ -212,7 +212,7 @@ type ExternalSpec struct {
 // CephVersionSpec is the Ceph release to run.
 type CephVersionSpec struct {
 	// Image is the container image of Ceph, preferably with an exact version tag, for example
-	// quay.io/ceph/ceph:v20.2.4. It is not needed for an external cluster that runs no daemon
+	// quay.io/ceph/ceph:v20.2.5. It is not needed for an external cluster that runs no daemon
 	// here.
 	Image string `json:"image,omitempty"`
 	// AllowUnsupported allows unsupported Ceph releases and major-version downgrades. Default:

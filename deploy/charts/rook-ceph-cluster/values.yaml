@@ -24,7 +24,7 @@ revisionHistoryLimit:
 
 cephImage:
   repository: quay.io/ceph/ceph
-  # Set this to upgrade Ceph (18.2, 19.2 or 20.2). Empty: a new cluster gets v20.2.4, an existing one keeps its version.
+  # Set this to upgrade Ceph (18.2, 19.2 or 20.2). Empty: a new cluster gets v20.2.5, an existing one keeps its version.
   tag: ""
   allowUnsupported: false
   imagePullPolicy:

@@ -21,9 +21,11 @@ func DesiredImage(cl *cephv1.CephCluster) string {
 	return cl.Spec.CephVersion.Image
 }
 
-// KnownDefects warns of the defects of the Ceph versions in a CephCluster's status: the accepted one, and those that daemons run.
-func KnownDefects(cl *cephv1.CephCluster) []string {
-	var versions []release.Version
+// KnownDefects warns of the defects of the Ceph versions that a cluster uses.
+func KnownDefects(cl *cephv1.CephCluster) []string { return release.KnownDefects(VersionsInUse(cl)...) }
+
+// VersionsInUse returns the Ceph versions in a CephCluster's status: the accepted one, and those that daemons run.
+func VersionsInUse(cl *cephv1.CephCluster) (versions []release.Version) {
 	if cl.Status.CephVersion != nil {
 		accepted, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version has no defects
 		versions = append(versions, accepted)
@@ -31,7 +33,7 @@ func KnownDefects(cl *cephv1.CephCluster) []string {
 	if s := cl.Status.CephStatus; s != nil && s.Versions != nil {
 		versions = append(versions, release.RunningOf(map[string]map[string]int{"all": s.Versions.Overall}).Versions()...)
 	}
-	return release.KnownDefects(versions...)
+	return versions
 }
 
 // ServedVersion returns the version whose commands the mons and mgrs know. It is the accepted one, which is given

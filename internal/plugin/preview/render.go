@@ -79,7 +79,7 @@ func upgradeLines(u remote.Upgrade, restarts []remote.Restart) []string {
 	lines := []string{fmt.Sprintf("Version: %s to %s is allowed, judging by the tag", u.From, u.To)}
 	noReturn := cmp.Or(u.NoReturn, "none; set the old image again to revert")
 	if u.To == "" {
-		lines[0] = "Version: not checked, because the tag does not tell it. This plan assumes " + u.From + "; plan a tag such as v20.2.4 to see more"
+		lines[0] = "Version: not checked, because the tag does not tell it. This plan assumes " + u.From + "; plan a tag such as v20.2.5 to see more"
 		noReturn = "unknown; it depends on the version"
 	}
 	if u.Health == "" { // the mons and OSDs are a provider's

@@ -109,6 +109,7 @@ func (q *inquiry) unappliedSpec(namespace string) (findings []*Finding) {
 func (q *inquiry) troubledResources(namespace string) *Finding {
 	f := about("pools, filesystems, gateways and drivers")
 	var troubled []unstructured.Unstructured
+	var defect *Finding
 	for _, kind := range []string{
 		"CephBlockPool", "CephBlockPoolRadosNamespace", "CephFilesystem", "CephFilesystemSubVolumeGroup", "CephObjectStore", "CephObjectZone",
 		"CephNFS", "CephNVMeOFGateway", "CephRBDMirror", "CephFilesystemMirror", "Driver",
@@ -117,6 +118,11 @@ func (q *inquiry) troubledResources(namespace string) *Finding {
 		var list unstructured.UnstructuredList
 		list.SetGroupVersionKind(gvk.GroupVersion().WithKind(kind + "List"))
 		q.list(f, &list, client.InNamespace(namespace))
+
+		// No condition reports this defect, and it matters only to a cluster that serves S3.
+		if kind == "CephObjectStore" && len(list.Items) > 0 {
+			defect = q.gatewayDefect(namespace)
+		}
 
 		for _, obj := range list.Items {
 			conditions := kube.Conditions(&obj)
@@ -128,7 +134,7 @@ func (q *inquiry) troubledResources(namespace string) *Finding {
 	}
 
 	if len(troubled)+len(f.DependsOn) == 0 {
-		return f.is(OK, "none in this namespace reports a problem")
+		return f.is(OK, "none in this namespace reports a problem").needs(defect)
 	}
 	return f.needs(follow(troubled, func(obj unstructured.Unstructured) *Finding {
 		return q.resource(obj.GetKind(), namespace, obj.GetName()).asWarning()

@@ -2,6 +2,7 @@ package why
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"slices"
 
@@ -92,7 +93,7 @@ func (q *inquiry) log(p *corev1.Pod, container string, previous bool, lines int6
 		return ""
 	}
 
-	return once(q, "log "+p.Namespace+"/"+p.Name, func() string {
+	return once(q, fmt.Sprintln("log", p.Namespace, p.Name, container, previous, lines), func() string {
 		stream, err := q.Logs(q.ctx, p, &corev1.PodLogOptions{
 			Container:  container,
 			Previous:   previous,

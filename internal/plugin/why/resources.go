@@ -14,10 +14,12 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/release"
 )
 
 // awaitsCluster reports whether a condition's reason only follows from the state of the CephCluster.
@@ -214,11 +216,23 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	}
 	if subject, ok := clientSubject(kind, name); ok && q.cephCluster(home) != nil {
 		q.withChecks(f, home, subject)
+		if kind == "CephObjectStore" && f.State == OK { // otherwise it would hide the store's own problem
+			f.needs(q.gatewayDefect(home))
+		}
 		if failure := q.ceph(home).failure; !slices.Contains(f.DependsOn, failure) {
 			f.needs(failure)
 		}
 	}
 	return f
+}
+
+// gatewayDefect warns of a release of Ceph whose healthy gateways refuse common S3 clients, or returns nil.
+func (q *inquiry) gatewayDefect(namespace string) *Finding {
+	problem, remedy := release.GatewayDefect(pods.VersionsInUse(q.cephCluster(namespace))...)
+	if problem == "" {
+		return nil
+	}
+	return about("known defect").is(Warning, "%s", problem).do("%s; see %sreference/ceph-versions.md#s3-uploads-are-refused", remedy, names.DocsURL)
 }
 
 func (q *inquiry) filesystemPools(namespace, name string) []*Finding {

@@ -23,7 +23,7 @@ nor the existing cluster chose the version.
 {{- $defaultRepository := "quay.io/ceph/ceph" -}}
 {{- $repository := (.Values.cephImage).repository | default $defaultRepository -}}
 {{- $tag := (.Values.cephImage).tag | default (regexFind ":[^/]*$" $repository) -}}
-{{- $image := include "castellan.image" (list $repository ($tag | default "v20.2.4")) -}}
+{{- $image := include "castellan.image" (list $repository ($tag | default "v20.2.5")) -}}
 {{- $old := ((.Values.cephClusterSpec).cephVersion).image -}}
 {{- $live := ((include "rook-ceph-cluster.liveSpec" . | fromYaml).cephVersion).image -}}
 {{- $suffix := "[:@][^/]*$" -}}

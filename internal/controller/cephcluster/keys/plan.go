@@ -121,11 +121,11 @@ func (p *planner) checkMayRotate(field string, spec cephv1.CephxConfig) *kit.Wai
 	case !cephx.Enabled(spec):
 		return held("set it to KeyGeneration to finish", "%s.keyRotationPolicy was disabled during a rotation", field)
 	case !version.Has(release.AuthRotate):
-		return held("upgrade Ceph", "%s: rotation needs Ceph 19.2.3", field)
+		return held("upgrade Ceph to "+release.Advised, "%s: rotation needs Ceph 19.2.3", field)
 	case t != "" && !cephx.Permitted(p.spec(), t):
 		return held("change one of them", "%s.keyType: %s is not in spec.security.cephx.allowedCiphers", field, t)
 	case t == cephv1.CephxKeyTypeAES256K && !version.Has(release.AES256K):
-		return held("upgrade Ceph", "%s.keyType: %s needs Ceph 19.2.6 or 20.2.4", field, t)
+		return held("upgrade Ceph to "+release.Advised, "%s.keyType: %s needs Ceph 19.2.6 or 20.2.4", field, t)
 	}
 	daemonsTooOld := !pods.ServedVersion(p.cluster.Object, p.cluster.Pods.CephVersion).Has(release.AuthRotate)
 	keyTypesNotReady := version.Has(release.AES256K) && (!cephx.Selectable(p.cluster.Object) || p.defaultType() == "")

@@ -298,7 +298,7 @@ func validateSpec(cl *cephv1.CephCluster) error {
 		return child.Refuse(err)
 	}
 	if cl.Spec.CephVersion.Image == "" {
-		return kit.Terminal("spec.cephVersion.image", "a Ceph image is required, for example quay.io/ceph/ceph:v20.2.4")
+		return kit.Terminal("spec.cephVersion.image", "a Ceph image is required, for example quay.io/ceph/ceph:v20.2.5")
 	}
 	return nil
 }

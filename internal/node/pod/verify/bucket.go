@@ -5,8 +5,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -60,19 +62,29 @@ func OpenBucket(ctx context.Context, dir string) (*Bucket, error) {
 	}, nil
 }
 
-// Put implements Store.
+// Put implements Store. It uploads twice, because S3 clients differ in whether they sign the header Content-Type.
 func (b *Bucket) Put(ctx context.Context, data []byte) error {
-	_, err := b.request(ctx, http.MethodPut, data)
+	if _, err := b.request(ctx, http.MethodPut, data, nil); err != nil {
+		return err
+	}
+
+	_, err := b.request(ctx, http.MethodPut, data, http.Header{"Content-Type": {"application/octet-stream"}})
+	if errors.Is(err, errForbidden) {
+		return fmt.Errorf("the gateway accepts an upload, but not with an unsigned Content-Type, as restic and many other clients send it; "+
+			"that is a defect of Ceph 19.2.6 and 20.2.4: %w", err)
+	}
 	return err
 }
 
+var errForbidden = errors.New("403 Forbidden")
+
 // Get implements Store.
 func (b *Bucket) Get(ctx context.Context) ([]byte, error) {
-	return b.request(ctx, http.MethodGet, nil)
+	return b.request(ctx, http.MethodGet, nil, nil)
 }
 
 // request uses only the SDK's signer. Its S3 client would double the size of castellan-node, which every pod copies.
-func (b *Bucket) request(ctx context.Context, method string, body []byte) ([]byte, error) {
+func (b *Bucket) request(ctx context.Context, method string, body []byte, unsigned http.Header) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, b.url, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -82,12 +94,17 @@ func (b *Bucket) request(ctx context.Context, method string, body []byte) ([]byt
 	if err := v4.NewSigner().SignHTTP(ctx, b.credentials, req, hash, "s3", region, time.Now()); err != nil {
 		return nil, err
 	}
+	maps.Copy(req.Header, unsigned)
+
 	resp, err := b.client.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
 	reply, err := io.ReadAll(io.LimitReader(resp.Body, 2*dataSize))
+	if resp.StatusCode == http.StatusForbidden {
+		return nil, fmt.Errorf("%s %s: %w %s", method, b.url, errForbidden, errorCode(reply))
+	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s %s: %s", method, b.url, strings.TrimSpace(resp.Status+" "+errorCode(reply)))
 	}

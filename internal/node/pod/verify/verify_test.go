@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -34,11 +35,14 @@ func TestBucket(t *testing.T) {
 	for name, start := range map[string]func(http.Handler) *httptest.Server{"http": httptest.NewServer, "https": httptest.NewTLSServer} {
 		t.Run(name, func(t *testing.T) {
 			objects := map[string][]byte{}
+			var defective atomic.Bool
 			server := start(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				object, exists := objects[r.URL.Path]
 				switch {
 				case !strings.Contains(r.Header.Get("Authorization"), "Credential=access/"):
 					http.Error(w, "", http.StatusForbidden)
+				case defective.Load() && r.Header.Get("Content-Type") != "" && !strings.Contains(r.Header.Get("Authorization"), "content-type"):
+					http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
 				case r.Method == http.MethodPut:
 					objects[r.URL.Path], _ = io.ReadAll(r.Body)
 				case exists:
@@ -63,6 +67,9 @@ func TestBucket(t *testing.T) {
 			wantError(t, "writing", Write(t.Context(), b, "a"), "")
 			wantError(t, "reading", Read(t.Context(), b, "a"), "")
 			wantError(t, "reading other data", Read(t.Context(), b, "b"), "differ")
+
+			defective.Store(true)
+			wantError(t, "writing to Ceph 20.2.4", Write(t.Context(), b, "a"), "unsigned Content-Type")
 		})
 	}
 }
