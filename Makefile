@@ -147,19 +147,6 @@ smoke-guest: lab ## Ceph on LVM in the storage guest (several minutes)
 deploy: ## install the operator into kubectl's current context (IMAGE=name:tag)
 	@hack/deploy
 
-DIST ?= dist
-RELEASED_PLUGIN := bin/released/kubectl-castellan
-$(RELEASED_PLUGIN): FORCE
-	@mkdir -p $(@D)
-	tar xf $(DIST)/kubectl-castellan_*_linux_$$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/').tar.gz -C $(@D) $(@F)
-
-.PHONY: install-release verify-storage
-install-release: $(RELEASED_PLUGIN) ## install the release in dist/ into an empty test cluster, and format DISKS (IMAGE, CEPH_IMAGE, CSI_IMAGE)
-	hack/install-release $(DIST) $(RELEASED_PLUGIN)
-
-verify-storage: $(RELEASED_PLUGIN) ## run the release's kubectl castellan verify in kubectl's current context
-	$(RELEASED_PLUGIN) verify --all-nodes --timeout 10m
-
 ## --- Build
 
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
@@ -249,7 +236,8 @@ assets: packages $(if $(KUBEBUILDER_ASSETS),,$(LAB)) ## install etcd and kube-ap
 TEST_ENV   = GOGC=$(or $(GOGC),300) KUBEBUILDER_ASSETS=
 SERVER_ENV = GOGC=$(or $(GOGC),300) KUBEBUILDER_ASSETS="$(ASSETS)"
 GO_TEST    = $(TEST_ENV) go test -vet=off
-TEST_TIMEOUT ?= 30m
+# This limit for each package only ends a test that hangs. A slow or busy machine must stay far below it.
+TEST_TIMEOUT ?= 3h
 
 test: ## the in-memory tests of every controller; needs only Go, and lists what it had to skip
 	@$(TEST_ENV) hack/test -vet=off -timeout $(TEST_TIMEOUT)

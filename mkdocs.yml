@@ -52,6 +52,7 @@ nav:
           - concepts/scope.md
   - Getting started:
       - getting-started/quickstart.md
+      - getting-started/single-node.md
       - concepts/planning.md
       - getting-started/install.md
       - getting-started/install-offline.md
@@ -66,6 +67,7 @@ nav:
           - guides/block-storage.md
           - guides/file-storage.md
           - guides/undelete.md
+          - guides/volume-backups.md
           - guides/volume-usage.md
           - guides/reclaim-space.md
           - guides/csi-drivers.md
@@ -176,6 +178,8 @@ nav:
       - development/simulation.md
       - development/lab.md
       - development/lab-csi.md
+      - development/counterparts.md
+      - development/lab-differences.md
       - development/e2e.md
       - development/new-releases.md
       - development/release.md

@@ -1,5 +1,5 @@
-# Installs a release on minikube with the upstream images of Ceph and ceph-csi, which the lab cannot pull, and verifies
-# the storage. It has never run. See docs/development/testing.md.
+# Follows docs/getting-started/single-node.md on minikube, with a release and the upstream images of Ceph and ceph-csi, which the
+# lab cannot pull. A green run is the condition for publishing. It has never run. See docs/development/testing.md.
 name: Upstream images
 on:
   schedule:
@@ -28,12 +28,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        ceph: [v19.2.3, v20.2.4]
+        ceph: [v19.2.7, v20.2.5]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     env:
-      IMAGE: localhost/castellan:test
-      CEPH_IMAGE: quay.io/ceph/ceph:${{ matrix.ceph }}
+      IMAGE: localhost/castellan:dev
+      CLUSTER_VALUES: ceph-version.yaml
     steps:
       - uses: actions/checkout@v4
         with: {persist-credentials: false}
@@ -51,17 +51,31 @@ jobs:
           skopeo copy "oci-archive:$(echo dist/castellan_*.oci.tar)" "docker-archive:$RUNNER_TEMP/image.tar:$IMAGE"
           docker load --input "$RUNNER_TEMP/image.tar"
           rm "$RUNNER_TEMP/image.tar" dist/*.oci.tar
-      - name: Create three disks
+      - name: Install the plugin, and create a disk
         run: |
-          sudo truncate --size 10G /mnt/disk{1,2,3}
-          names=$(for disk in /mnt/disk{1,2,3}; do basename "$(sudo losetup --find --show "$disk")"; done | paste -sd'|')
-          echo "DISKS=^($names)\$" >>"$GITHUB_ENV"
-      - run: make install-release
-      - run: make verify-storage
+          sudo tar xf dist/kubectl-castellan_*_linux_amd64.tar.gz -C /usr/local/bin kubectl-castellan
+          sudo truncate --size 20G /mnt/disk
+          echo "DISK=$(sudo losetup --find --show /mnt/disk)" >>"$GITHUB_ENV"
+          echo "NODE=$(kubectl get nodes -o jsonpath='{.items[0].metadata.name}')" >>"$GITHUB_ENV"
+          echo 'cephImage: {tag: ${{ matrix.ceph }}}' >"$CLUSTER_VALUES"
+      - run: hack/try-single-node
+        timeout-minutes: 30
+      - name: Add a filesystem and an object store
+        run: |
+          hack/helm upgrade -n rook-ceph rook-ceph-cluster deploy/charts/rook-ceph-cluster --reuse-values -f .github/upstream-storage.yaml
+          kubectl -n rook-ceph wait --for=condition=Ready --timeout=10m cephfilesystem,cephobjectstore,cephfilesystemsubvolumegroup --all
+          kubectl castellan -n rook-ceph verify --all-nodes --timeout 10m
       - if: failure()
-        run: bin/released/kubectl-castellan -n rook-ceph support-bundle support-bundle.tar.gz
+        run: kubectl castellan -n rook-ceph support-bundle support-bundle.tar.gz
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
           name: support-bundle-${{ matrix.ceph }}-${{ github.run_attempt }}
           path: support-bundle.tar.gz
+  # Only ceph-csi v3.18 and csi-addons v0.15 report the destination of a ClientProfileReplication. That takes two Ceph clusters, and so the lab.
+  destination:
+    uses: ./.github/workflows/run.yaml
+    with:
+      name: replication-destination
+      command: hack/test-destination
+      minutes: 120

@@ -21,4 +21,5 @@ spec:
   storage:
     useAllNodes: true
     # Only empty disks are used: no partitions, no file system, not mounted.
+    # WARNING: never use this on nodes that are containers, as with kind or k3d. They see the disks of your own computer.
     useAllDevices: true

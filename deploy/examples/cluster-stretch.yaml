@@ -53,4 +53,5 @@ spec:
           operator: Exists
   storage:
     useAllNodes: true
+    # WARNING: never use this on nodes that are containers, as with kind or k3d. They see the disks of your own computer.
     useAllDevices: true

@@ -6,14 +6,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
 // This file has the measurements of TestSwitchFromRook.
@@ -47,7 +51,10 @@ func (s *rookSwitch) processes(t *testing.T, programs []operatorProgram) (all []
 	return all
 }
 
-// measureOperators prints what the programs use in an idle minute, and then for a new pool. The first reconciles pools.
+// idleTime is how long an idle cluster is measured.
+const idleTime = 5 * time.Minute
+
+// measureOperators prints what the namespace and the programs use while idle, and then for a new pool. The first reconciles pools.
 func (s *rookSwitch) measureOperators(t *testing.T, programs []operatorProgram) {
 	name := "switch/" + programs[0].name
 	cpu := func(before, after process) string {
@@ -60,10 +67,10 @@ func (s *rookSwitch) measureOperators(t *testing.T, programs []operatorProgram) 
 	s.stopWriters(t)
 	time.Sleep(15 * time.Second) // for the last reconciles of the previous step
 	begun := s.processes(t, programs)
-	time.Sleep(time.Minute)
+	s.measureNamespace(t, name)
 	idle := s.processes(t, programs)
 	for i, p := range programs {
-		measured(t, "switch/"+p.name+"/idle/cpu-per-minute", cpu(begun[i], idle[i]))
+		measured(t, "switch/"+p.name+"/idle/cpu-in-five-minutes", cpu(begun[i], idle[i]))
 		memory(t, "switch/"+p.name+"/idle", idle[i])
 	}
 
@@ -73,6 +80,68 @@ func (s *rookSwitch) measureOperators(t *testing.T, programs []operatorProgram) 
 	noError(t, s.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", pool))
 	measured(t, name+"/pool/until-ready", time.Since(applied))
 	measured(t, name+"/pool/cpu", cpu(idle[0], s.processes(t, programs)[0]))
+}
+
+// measureNamespace waits for idleTime, and prints the size and the use of all pods, apart for Ceph's daemons and everything else.
+func (s *rookSwitch) measureNamespace(t *testing.T, name string) {
+	before, err := s.footprint(t.Context())
+	noError(t, err)
+	time.Sleep(idleTime)
+	after, err := s.footprint(t.Context())
+	noError(t, err)
+
+	type total struct {
+		containers int
+		cpu        time.Duration
+		memory     int64
+	}
+	totals := map[string]total{}
+	add := func(group string, cpu time.Duration, memory int64) {
+		sum := totals[group]
+		totals[group] = total{sum.containers + 1, sum.cpu + cpu, sum.memory + memory}
+	}
+
+	pods := map[string]bool{}
+	var cpuRequests, memoryRequests resource.Quantity
+	for id, use := range after {
+		earlier, ok := before[id]
+		if !ok {
+			t.Errorf("%s of %s has started meanwhile, want the cluster to be idle", use.container.Name, use.pod.Name)
+		}
+		pods[use.pod.Name] = true
+		cpuRequests.Add(*use.container.Resources.Requests.Cpu())
+		memoryRequests.Add(*use.container.Resources.Requests.Memory())
+
+		daemonCPU := use.daemon.cpu - earlier.daemon.cpu
+		if use.daemon.pid != 0 {
+			add("daemons", daemonCPU, use.daemon.anon)
+		}
+		for _, group := range []string{"everything-else", "everything-else/" + use.kind()} {
+			add(group, max(use.cpu-earlier.cpu-daemonCPU, 0), max(use.memory-use.daemon.anon, 0))
+		}
+	}
+
+	measured(t, name+"/namespace", fmt.Sprintf("%d pods and %d containers, which request %s CPU and %s", len(pods), len(after), &cpuRequests, mebibytes(memoryRequests.Value())))
+	for _, group := range slices.Sorted(maps.Keys(totals)) {
+		sum := totals[group]
+		measured(t, name+"/namespace/"+group, fmt.Sprintf("%.1fs and %s in %d containers", sum.cpu.Seconds(), mebibytes(sum.memory), sum.containers))
+	}
+}
+
+// replaceRooksPods edits every daemon's pod. Adopted pods still have Rook's probes and sidecars, which must not count as Castellan's.
+func (s *rookSwitch) replaceRooksPods(t *testing.T) {
+	s.startWriters(t)
+	s.patch(t, `{"spec":{"annotations":{"all":{"e2e":"new-pods"}}}}`)
+	s.lab.MustKubectl(t, "-n", ceph.Namespace, "patch", "cephfilesystem/"+fileClass, "--type=merge",
+		"-p", `{"spec":{"metadataServer":{"annotations":{"e2e":"new-pods"}}}}`)
+
+	testlab.Until(t, rolloutTimeout, "no pod is Rook's", func(ctx context.Context) error {
+		deployments, err := s.deployments(ctx)
+		maps.DeleteFunc(deployments, func(_ string, d appsv1.Deployment) bool { return d.Annotations["castellan.ceph.io/adopted"] == "" })
+		return errors.Join(err, unless(len(deployments) == 0, "these are: %v", slices.Sorted(maps.Keys(deployments))))
+	})
+	s.untilSettled(t)
+	s.checkWriters(t, "new-pods")
 }
 
 const timedPool = `apiVersion: ceph.rook.io/v1

@@ -71,6 +71,7 @@ func TestSwitchFromRook(t *testing.T) {
 		{"drain every node", s.drainEveryNode},
 		{"replace a disk", s.replaceDisk},
 		{"verify", s.verifyClasses},
+		{"replace Rook's pods", s.replaceRooksPods},
 		{"measure Castellan", func(t *testing.T) { s.measureOperators(t, castellanPrograms) }},
 		{"go back", s.goBack},
 		{"Rook takes over", s.untilRookIsBack},
@@ -167,6 +168,8 @@ func (s *rookSwitch) finish(t *testing.T) {
 	})
 
 	s.expectNoRestart(t, cephDaemons, daemons)
+	s.sh.expect(t, "kubectl castellan -n rook-ceph migrate check", 0, "The migration is finished")
+	s.untilPrints(t, "true true", "get", "csidrivers", "-o", "jsonpath={.items[*].spec.podInfoOnMount}")
 }
 
 // drainEveryNode is an unattended upgrade of the nodes: each drain begins as soon as the previous node is uncordoned.

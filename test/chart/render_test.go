@@ -103,8 +103,8 @@ var cases = map[string]renderCase{
 		ClusterRoleBinding/objectstorage-provisioner-role-binding .subjects[0].name objectstorage-provisioner`},
 	"COSI is turned off": {operator, `enableCOSI: false`, noCRDs + " --api-versions=objectstorage.k8s.io/v1alpha1", `ClusterRole/objectstorage-provisioner-role absent`},
 	"cluster defaults": {cluster, "", "", `
-		CephCluster/rook-ceph .spec.cephVersion.image quay.io/ceph/ceph:v20.2.4
-		CephCluster/rook-ceph .metadata.annotations.castellan\.ceph\.io/default-image quay.io/ceph/ceph:v20.2.4
+		CephCluster/rook-ceph .spec.cephVersion.image quay.io/ceph/ceph:v20.2.5
+		CephCluster/rook-ceph .metadata.annotations.castellan\.ceph\.io/default-image quay.io/ceph/ceph:v20.2.5
 		CephCluster/rook-ceph ..requireMsgr2 false
 		CephFilesystemSubVolumeGroup/ceph-filesystem-csi .spec {"filesystemName":"ceph-filesystem","name":"csi","pinning":{"distributed":1}}
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-stage-secret-namespace rook-ceph

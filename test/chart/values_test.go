@@ -222,7 +222,7 @@ func TestToolbox(t *testing.T) {
 	needs.Program(t, "python3")
 
 	tools := render(t, cluster, "toolbox: {enabled: true}", "--show-only=templates/toolbox.yaml")[0]
-	expect(t, []*unstructured.Unstructured{tools}, "Deployment/rook-ceph-tools ..image quay.io/ceph/ceph:v20.2.4")
+	expect(t, []*unstructured.Unstructured{tools}, "Deployment/rook-ceph-tools ..image quay.io/ceph/ceph:v20.2.5")
 	dir, program := t.TempDir(), field(t, tools, "..command[2]")
 	for mount := range strings.FieldsSeq(field(t, tools, "..mountPath")) {
 		must(t, os.MkdirAll(dir+mount, 0o700))

@@ -31,7 +31,8 @@ cephImage:
 
 # Any field of the CephCluster's spec; see https://github.com/castellan-storage/castellan/blob/main/docs/reference/ceph.md.
 cephClusterSpec:
-  # WARNING: by default, every blank disk on every node becomes an OSD.
+  # WARNING: by default, every blank disk on every node becomes an OSD. Nodes that are containers, as with kind
+  # or k3d, see the disks of your own computer.
   storage:
     useAllNodes: true
     useAllDevices: true

@@ -1,13 +1,8 @@
-# The smallest cluster that can be drained node by node. Without probes, because each one starts Python.
+# The smallest cluster that can be drained node by node. It has the default probes and collectors, because the test measures them.
 cephClusterSpec:
   mgr: {count: 1, modules: []}
   dashboard: {enabled: false}
-  crashCollector: {disable: true}
-  logCollector: {enabled: false}
   resources: null
-  healthCheck:
-    livenessProbe: &probes {mon: &disabled {disabled: true}, mgr: *disabled, osd: *disabled}
-    startupProbe: *probes
   storage:
     useAllNodes: false
     useAllDevices: false
@@ -22,7 +17,7 @@ cephFileSystems:
     spec:
       metadataPool: {replicated: {size: 3}}
       dataPools: [{name: data0, replicated: {size: 3}}]
-      metadataServer: {activeCount: 1, activeStandby: false, livenessProbe: *disabled, startupProbe: *disabled}
+      metadataServer: {activeCount: 1, activeStandby: false}
     storageClass:
       enabled: true
       name: ceph-filesystem
