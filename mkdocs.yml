@@ -180,6 +180,7 @@ nav:
       - development/lab-csi.md
       - development/counterparts.md
       - development/lab-differences.md
+      - development/test-log.md
       - development/e2e.md
       - development/new-releases.md
       - development/release.md

@@ -1,4 +1,4 @@
-# The data path is untested. See docs/guides/nvmeof.md.
+# Failover between gateways is untested. See docs/guides/nvmeof.md.
 #
 # NVMe over TCP gateways for RBD images. The gateways of a group provide failover for
 # each other; initiators connect to all of them and keep a path when one fails.

@@ -62,8 +62,14 @@
     - name: The [quickstart](getting-started/quickstart.md), with a disk replacement by the plugin
       tests: TestQuickstart
     - name: "[Installing from a checkout](getting-started/install.md)"
-      tests: TestInstallFromCheckout
-      limits: Built with buildah on the lab's base images, never with Docker
+      tests: TestInstallFromCheckout TestDockerBuild
+      limits: Built with buildah and Docker 20.10, but only on the lab's base images
+    - name: "[One virtual machine](getting-started/single-node.md), and its growth to three nodes"
+      tests: TestSingleNode
+      limits: On a lab node, never in a real virtual machine
+    - name: "[Values for small nodes](concepts/planning.md#small-nodes)"
+      tests: TestSmallNodes
+      limits: A few GiB of data, for minutes, with the stand-in for ceph-csi
     - name: "A [release](development/release.md), [installed](getting-started/install-offline.md) from a registry with a password"
       tests: TestRelease
       limits: Only amd64, and on the lab's base images. The programs for arm64 are only started under qemu-user, by `make test-arm64`. The GitHub workflows have never run.
@@ -81,12 +87,16 @@
       tests: test/chart/TestPlatformValues
       unproven: true
       limits: Rendered, but never installed on those platforms
-    - name: "[GitOps](guides/gitops.md): health, no drift, pruning"
+    - name: "[Argo CD](guides/gitops.md): health, no drift, pruning"
+      tests: TestArgoCD
+      limits: A new installation, never a migration from Rook
+    - name: "[Flux](guides/gitops.md): health, no drift, pruning"
       tests: TestGitOps
-      limits: Flux's libraries; never Flux or Argo CD themselves
+      unproven: true
+      limits: Flux's libraries, never Flux itself
     - name: "[Migration from Rook](getting-started/migrate-from-rook.md) 1.14 to 1.21, and back"
       tests: TestSwitchFromRook test/migrate/TestGuide test/migrate/TestAdoptEveryKind test/migrate/TestAdoptReleases test/migrate/TestRebuildAfterSwitch
-      limits: "[Rook 1.19 and 1.20, built from source](#real-rook). Other releases, object stores and manifests only in simulation."
+      limits: "[Rook 1.19 and 1.20, built from source](development/test-log.md#real-rook). Other releases, object stores and manifests only in simulation."
       readme: adopting a running Rook cluster; tested with 1.19 and 1.20, built from source
     - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent
       tests: test/migrate/TestAdoptionTakesNoDisk
@@ -178,7 +188,7 @@
       readme: block pools, RADOS namespaces, Ceph users
     - name: "[CSI drivers](guides/csi-drivers.md), and RBD and CephFS volumes: expand, snapshot, restore, clone"
       tests: TestBlockVolumes TestSharedVolumes TestKernelMount TestDriverLeftovers TestCephCSI
-      limits: Only `TestCephCSI` has the [real driver](#real-drivers). The others have a [stand-in](development/lab-csi.md).
+      limits: Only `TestCephCSI` has the [real driver](development/test-log.md#real-drivers). The others have a [stand-in](development/lab-csi.md).
       readme: CSI drivers and volumes; with ceph-csi built from source
     - name: Shared raw block, `ReadOnlyMany` and encrypted volumes, trim, and an update of the driver under writes
       tests: TestCephCSI
@@ -195,12 +205,18 @@
       limits: One image, and no packet loss. Never with CephFS mirroring or multisite.
     - name: "[ClientProfileReplication](guides/csi-replication.md)"
       tests: lab/csi/TestCSI
+      unproven: true
       limits: Only a stand-in has read the destination. ceph-csi v3.17 and older [ignore it](guides/csi-replication.md#driver-versions).
     - name: "[NVMe-oF gateways](guides/nvmeof.md)"
-      tests: TestNetworkPolicies internal/controller/nvmeof/TestLifecycle
-      unproven: true
-      limits: A stand-in container. **The data path has never run.**
-      readme: NVMe-oF; the data path has never run
+      tests: TestNVMeOFDataPath internal/controller/nvmeof/TestLifecycle
+      limits: One gateway, and an initiator in user space. Never failover, the kernel's initiator or the CSI driver.
+      readme: NVMe-oF; with one gateway built from source, and never with its CSI driver
+    - name: RBD and CephFS volumes on Linux 6.1 and 6.12, through a [key rotation](operations/key-rotation.md#csi)
+      tests: TestOlderKernels
+      limits: With the stand-in for ceph-csi
+    - name: "[Backing up volumes](guides/volume-backups.md) with VolSync"
+      tests: TestVolSync
+      limits: Only RBD volumes
 
 - title: File storage
   rows:
@@ -253,11 +269,12 @@
     - name: Notifications to Kafka, read affinity
       limits: Debian's gateway is built without Kafka. Only the stored login is checked.
     - name: "[COSI](guides/cosi.md)"
-      tests: TestObjectTenants internal/controller/object/cosi/TestLifecycle
-      since: 2026-12-30T00:00:00Z
-      unproven: true
-      limits: Stand-ins for the driver and its sidecar. **No test provisions a bucket.** The real ones did so [once by hand](#run-once-by-hand).
-      readme: COSI; a bucket was provisioned only once by hand
+      tests: TestCOSI internal/controller/object/cosi/TestLifecycle
+      limits: The policy `Delete` only with an empty bucket
+      readme: COSI; built from source
+    - name: restic and rclone as S3 clients
+      tests: TestS3Clients
+      limits: On Ceph 20.2.4, restic needs [an option that reopens a CVE](reference/ceph-versions.md#s3-uploads-are-refused)
 
 - title: Security
   rows:
@@ -279,14 +296,13 @@
     - name: "[Dashboard](guides/dashboard.md), metrics and [alerts](guides/monitoring.md#alerts)"
       tests: TestDashboardInBrowser TestMonitoring
       limits: Five kinds of alert are provoked; the other rules are only evaluated
-      readme: dashboard, metrics, alerts; never with ceph-exporter, the Prometheus operator or Grafana
+      readme: dashboard, metrics, alerts; never with Grafana itself
     - name: "[The dashboard's own certificate](guides/dashboard.md#use-your-own-certificate), and its renewal"
       tests: TestCertificateAndPlacement
       limits: One mgr, and an RSA key
     - name: Exporters, ServiceMonitors, [Grafana dashboards](guides/monitoring.md#grafana-dashboards)
-      tests: internal/controller/nodedaemon/TestMonitors
-      unproven: true
-      limits: Never with `ceph-exporter`, the Prometheus operator or Grafana
+      tests: TestExporter internal/controller/nodedaemon/TestMonitors
+      limits: The dashboards' queries run in Prometheus, never in Grafana
     - name: "[kubectl plugin](operations/kubectl-plugin.md): Ceph's tools, `why`, `plan`, `support-bundle`"
       tests: TestDiagnose
       limits: The progress of upgrades in `status` only in simulation

@@ -1,5 +1,5 @@
-// Command status writes the tables of docs/status.md and the comparison in README.md, from features.yaml and the
-// recorded results of hack/qualify. Arguments are results files, which it records first. Run it from the repository root.
+// Command status writes the tables of docs/status.md, the comparison in README.md and the log of test runs, from features.yaml
+// and the recorded results of hack/qualify. Arguments are results files, which it records first. Run it from the repository root.
 package main
 
 import (
@@ -68,14 +68,18 @@ func run(files []string) error {
 		}
 		page.WriteString("\n")
 	}
-	page.WriteString(summary(recorded) + "\n" + all.failures())
-	return errors.Join(fill("docs/status.md", page.String()), fill("README.md", readme.String()))
+
+	return errors.Join(
+		fill("docs/status.md", strings.TrimSuffix(page.String(), "\n")),
+		fill("README.md", readme.String()),
+		fill("docs/development/test-log.md", summary(recorded)+"\n"+all.failures()))
 }
 
 // judge returns the state of a feature, and its tests by environment.
 func (f feature) judge(recorded map[string]result) (state, evidence string, err error) {
 	tests := map[string][]string{}
-	var lab, passed, failed int
+	var lab, failed int
+	var passes []result
 	for _, name := range strings.Fields(f.Tests) {
 		dir, function := path.Split(name)
 		dir = cmp.Or(dir, "lab/e2e/")
@@ -86,17 +90,18 @@ func (f feature) judge(recorded map[string]result) (state, evidence string, err 
 		text := "`" + function + "`"
 		if needsLab {
 			lab++
-			switch r, ok := recorded[strings.TrimPrefix(dir, "lab/")+function]; {
+			r, ok := recorded[strings.TrimPrefix(dir, "lab/")+function]
+			switch {
 			case r.outcome == "fail":
 				failed++
 				text += " (**failed**)"
 			case !ok || r.outcome != "pass" || r.date.Before(f.Since):
 				text += " (no result)"
 			case strings.Contains(r.note, "skipped"):
-				passed++
+				passes = append(passes, r)
 				text += " (parts skipped)"
 			default:
-				passed++
+				passes = append(passes, r)
 			}
 		}
 		where := environment(dir, needsLab)
@@ -106,6 +111,14 @@ func (f feature) judge(recorded map[string]result) (state, evidence string, err 
 	for _, where := range slices.Sorted(maps.Keys(tests)) {
 		parts = append(parts, where+": "+strings.Join(tests[where], ", "))
 	}
+
+	// A claim is only as recent as the oldest result that it rests on.
+	if len(passes) > 0 {
+		oldest := slices.MinFunc(passes, func(a, b result) int { return a.date.Compare(b.date) })
+		commit, _ := oldest.version()
+		parts = append(parts, fmt.Sprintf("Passed at `%s` (%s)", commit, oldest.date.Format("2 January 2006")))
+	}
+
 	switch {
 	case f.Missing:
 		state = "Not implemented"
@@ -119,7 +132,7 @@ func (f feature) judge(recorded map[string]result) (state, evidence string, err 
 		state = "Unit tests only"
 	case lab == 0:
 		state = "Simulation only"
-	case passed < lab:
+	case len(passes) < lab:
 		state = "No recorded result"
 	default:
 		state = works

@@ -19,7 +19,8 @@ func TestStates(t *testing.T) {
 		return strings.Replace(line(outcome, day), "TestA", "TestA:one,two", 1)
 	}
 	for name, c := range map[string]struct{ row, old, added, want string }{
-		"passed":              {"tests: TestA", line("pass", "02"), "", "| Works | Real Ceph: `TestA` |"},
+		"passed":              {"tests: TestA", line("pass", "02"), "", "| Works | Real Ceph: `TestA`. Passed at `abc` (2 January 2026) |"},
+		"the oldest of two":   {"tests: TestA TestB", line("pass", "03") + strings.Replace(line("pass", "02"), "TestA", "TestB", 1), "", "Works | Real Ceph: `TestA`, `TestB`. Passed at `abc` (2 January"},
 		"never run":           {"tests: TestA", "", "", "| No recorded result | Real Ceph: `TestA` (no result) |"},
 		"skipped":             {"tests: TestA", "", line("skip", "02"), "| No recorded result |"},
 		"one of two":          {"tests: TestA TestB", line("pass", "02"), "", "| No recorded result |"},
@@ -48,7 +49,8 @@ func TestStates(t *testing.T) {
 			for file, text := range map[string]string{
 				"hack/status/features.yaml": "- {title: T, rows: [{name: F, readme: R, " + c.row + "}]}",
 				"lab/e2e/a_test.go":         "//go:build lab\n" + test + "\nfunc TestB(t *testing.T)", "test/a/a_test.go": test, "internal/a/a_test.go": test,
-				"README.md": markers, "docs/status.md": markers, resultsFile: header + c.old, "new.tsv": header + c.added,
+				"README.md": markers, "docs/status.md": markers, "docs/development/test-log.md": markers,
+				resultsFile: header + c.old, "new.tsv": header + c.added,
 			} {
 				_ = os.MkdirAll(filepath.Dir(file), 0o755)
 				if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -65,9 +67,10 @@ func TestStates(t *testing.T) {
 				t.Fatal(err)
 			}
 			page, _ := os.ReadFile("docs/status.md")
+			log, _ := os.ReadFile("docs/development/test-log.md")
 			failed := strings.Count(c.old+c.added, "\tfail\t")
-			if listed := strings.Count(string(page), "| `abc` | `e2e/TestA` |"); listed != failed {
-				t.Errorf("%d failed runs are listed, want %d:\n%s", listed, failed, page)
+			if listed := strings.Count(string(log), "| `abc` | `e2e/TestA` |"); listed != failed {
+				t.Errorf("%d failed runs are listed, want %d:\n%s", listed, failed, log)
 			}
 			readme, _ := os.ReadFile("README.md")
 			if !strings.Contains(string(page), c.want) || strings.Contains(string(readme), "real Ceph: R.") != strings.Contains(c.want, "Works") {
