@@ -35,7 +35,11 @@ func (c *Controller) confirmCleanup(ctx context.Context, cl *cephv1.CephCluster)
 	if err != nil {
 		return nil, err
 	}
-	if !found || live.UID != cl.UID || live.DeletionTimestamp.IsZero() || !live.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
+
+	// The plan may come from a cached CephCluster. Since then, the user may have withdrawn the confirmation, or replaced
+	// the CephCluster with one of the same name.
+	beingDeleted := found && live.UID == cl.UID && !live.DeletionTimestamp.IsZero()
+	if !beingDeleted || !live.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return &kit.Wait{Reason: "CleanupNotConfirmed", Message: "spec.cleanupPolicy.confirmation is not set any more", For: time.Second}, nil
 	}
 	return nil, nil
@@ -49,6 +53,7 @@ func (c *Controller) confirmNoRetainedObjectDeleted(ctx context.Context, cl *cep
 	if err != nil {
 		return nil, err
 	}
+
 	for _, action := range c.Teardown(cl, observed).Do {
 		guarded, _ := action.(kit.Confirmed)
 		if check, ok := guarded.Check.(NamespaceTerminating); ok {

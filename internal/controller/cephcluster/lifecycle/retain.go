@@ -33,11 +33,10 @@ import (
 )
 
 // Retained objects are those that cannot be recreated: the identity, the mon endpoints with their
-// node assignments, the mon Services, the PVCs of mons and OSDs, the keys of those PVCs, and the
-// per-node OSD reports. They have no owner
-// reference, because Kubernetes would garbage-collect them on foreground deletion, even while
-// deletion is blocked, or when the owner is restored from backup with a new UID. They are deleted
-// only together with the cluster's data.
+// node assignments, the mon Services, the PVCs of mons and OSDs, the keys of those PVCs, and the per-node OSD reports.
+// They have no owner reference, because Kubernetes would garbage-collect them on foreground deletion, even while
+// deletion is blocked, or when the owner is restored from backup with a new UID. They are deleted only together with
+// the cluster's data.
 
 // Retain removes CephCluster owner references from a retained object, and adds or removes its
 // finalizer according to Protected.
@@ -62,6 +61,7 @@ func (r Retain) desiredMetadata(live client.Object) (owners []metav1.OwnerRefere
 	if r.Protected {
 		finalizers = append(finalizers, names.DisasterProtectionFinalizer)
 	}
+
 	upToDate = len(owners) == len(live.GetOwnerReferences()) && len(finalizers) == len(live.GetFinalizers())
 	return owners, finalizers, upToDate
 }
@@ -82,6 +82,7 @@ func (c *Controller) retain(ctx context.Context, r Retain) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", r, err)
 	}
+
 	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(r.Object), live)
 	if err != nil {
 		return err
@@ -89,13 +90,17 @@ func (c *Controller) retain(ctx context.Context, r Retain) error {
 	if !found {
 		return nil
 	}
+
+	// Kubernetes refuses to add a finalizer to an object that is being deleted.
 	if !live.GetDeletionTimestamp().IsZero() && !hasProtection(live) {
-		r.Protected = false // no finalizer can be added any more
+		r.Protected = false
 	}
+
 	owners, finalizers, upToDate := r.desiredMetadata(live)
 	if upToDate {
 		return nil
 	}
+
 	return kit.Write(ctx, kit.Edit(r.String(), live, func(obj kit.Object) {
 		obj.SetOwnerReferences(owners)
 		obj.SetFinalizers(finalizers)
@@ -116,11 +121,13 @@ func (c *Controller) findDeleted(ctx context.Context, cl *cephv1.CephCluster) (k
 			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: endpoints.ConfigMap}},
 		}
 	}
+
 	for _, obj := range objs {
 		if _, err := kube.Get(ctx, c.Cache, client.ObjectKeyFromObject(obj), obj); err != nil {
 			return nil, err
 		}
 	}
+
 	return recreate.Objects{Cache: c.Cache, Live: c.Live, Namespace: cl.Namespace, Controller: "cluster"}.Next(ctx, objs...)
 }
 
@@ -161,39 +168,47 @@ func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.
 			all = append(all, obj)
 		}
 	}
-	nodes, err := reports.StatusMaps(ctx, c.Live, namespace)
+
+	nodeReports, err := reports.StatusMaps(ctx, c.Live, namespace)
 	if err != nil {
 		return nil, err
 	}
-	for _, cm := range nodes {
+	for _, cm := range nodeReports {
 		all = append(all, cm)
 	}
-	mons := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{"app": monspec.App}}
-	services, err := kube.List(ctx, c.Live, &corev1.ServiceList{}, mons...)
+
+	ofMons := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{"app": monspec.App}}
+	services, err := kube.List(ctx, c.Live, &corev1.ServiceList{}, ofMons...)
 	if err != nil {
 		return nil, fmt.Errorf("listing the mons' Services: %w", err)
 	}
-	claims, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, client.InNamespace(namespace))
+
+	pvcs, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, client.InNamespace(namespace))
 	if err != nil {
 		return nil, fmt.Errorf("listing PVCs: %w", err)
 	}
+
 	keys, err := kube.List(ctx, c.Live, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{osdkey.PVCLabel})
 	if err != nil {
 		return nil, fmt.Errorf("listing the keys of encrypted OSDs: %w", err)
 	}
+
 	for i := range keys.Items {
 		all = append(all, &keys.Items[i])
 	}
 	for i := range services.Items {
 		all = append(all, &services.Items[i])
 	}
-	for i := range claims.Items {
-		all = append(all, &claims.Items[i])
+	for i := range pvcs.Items {
+		all = append(all, &pvcs.Items[i])
 	}
+
 	all = slices.DeleteFunc(all, func(o kit.Object) bool { return !isRetained(o) })
 	for _, o := range all {
 		o.SetResourceVersion("") // releasing the object changes it
 	}
+
+	// The identity Secret is handled last, so that it still marks the work as unfinished after an interruption.
 	slices.SortFunc(all, func(a, b kit.Object) int {
 		return cmp.Or(sortRank(a)-sortRank(b), strings.Compare(kit.Name(a), kit.Name(b)))
 	})
@@ -219,10 +234,12 @@ func (c *Controller) findStillOwned(ctx context.Context, cl *cephv1.CephCluster,
 	if !slices.Contains(observed.Stored.Owners, cl.UID) {
 		return nil
 	}
+
 	all, err := c.listRetained(ctx, cl.Namespace)
 	if err != nil {
 		return err
 	}
+
 	for _, o := range all {
 		if slices.ContainsFunc(o.GetOwnerReferences(), access.IsCluster) {
 			observed.StillOwned = append(observed.StillOwned, Retain{Object: o, Protected: needsFinalizer(o)})
@@ -240,6 +257,7 @@ func (c *Controller) findMonPVCChanges(ctx context.Context, cl *cephv1.CephClust
 		return fmt.Errorf("listing PVCs: %w", err)
 	}
 	pvcs := cached.Items
+
 	osdsProtected := slices.ContainsFunc(pvcs, func(p corev1.PersistentVolumeClaim) bool { return guardsData(&p) })
 	if osdsProtected { // a previous operator's PVCs are not cached until they are protected
 		live, err := kit.Unwatched(ctx, "mon PVCs", func() (*corev1.PersistentVolumeClaimList, error) {
@@ -250,6 +268,7 @@ func (c *Controller) findMonPVCChanges(ctx context.Context, cl *cephv1.CephClust
 		}
 		pvcs = slices.Concat(pvcs, live.Items)
 	}
+
 	seen := map[string]bool{}
 	for _, pvc := range pvcs {
 		needsProtection := osdsProtected && pvc.DeletionTimestamp == nil
@@ -268,6 +287,9 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 	if err != nil {
 		return "", err
 	}
+
+	// The status may have been lost, so any one sign of data is enough. If Ran is wrongly false, the deletion removes the
+	// identity of a cluster that has data.
 	deletion.Ran = cl.Status.CephStatus != nil && cl.Status.CephStatus.FSID != ""
 	for _, o := range deletion.Retained {
 		switch o := o.(type) {
@@ -275,17 +297,21 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 			if isOSDKey(o) {
 				continue
 			}
+
+			// An identity that was not generated for this CephCluster is that of an earlier cluster, whose data may still exist.
 			fsid = strings.TrimSpace(string(o.Data["fsid"]))
 			inherited := o.Annotations[names.BootstrappedForAnnotation] != string(cl.UID)
 			deletion.Ran = deletion.Ran || inherited
 		case *corev1.ConfigMap:
 			if o.Name == endpoints.ConfigMap {
+				// A list that cannot be parsed may name mons all the same.
 				mons, err := endpoints.Parse(o.Data)
 				mayListMons := err != nil || len(mons.Mons) > 0
 				deletion.Ran = deletion.Ran || mayListMons
 			}
 		}
 	}
+
 	return fsid, nil
 }
 
@@ -305,17 +331,21 @@ func releaseRetained(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	var p kit.Plan
 	var retained []string
 	osdsProtected := slices.ContainsFunc(observed.Deletion.Retained, func(o kit.Object) bool { return isOSDVolume(o) && guardsData(o) })
+
 	for _, o := range observed.Deletion.Retained {
 		retained = append(retained, kit.Name(o))
+
 		neededForRestore := osdsProtected && hasProtection(o)
 		r := Retain{Object: o, Protected: guardsData(o) || neededForRestore}
 		if r.isDone() {
 			continue
 		}
+		// Nothing is lost if the object keeps its finalizer or is not being deleted, so these need no check.
 		if r.Protected || o.GetDeletionTimestamp().IsZero() {
 			p.Do = append(p.Do, r)
 			continue
 		}
+
 		// The object is terminating, so removing the finalizer would lose it.
 		p.Do = append(p.Do, kit.Confirmed{Check: NamespaceTerminating{Object: o}, Then: r})
 		p.Conditions = []kit.Condition{{
@@ -325,6 +355,7 @@ func releaseRetained(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Message: kit.Name(o) + " is being deleted, either directly or with its namespace",
 		}}
 	}
+
 	if len(retained) > 0 {
 		p.Events = append(p.Events, kit.Event{Reason: "ClusterRetained", Message: fmt.Sprintf(
 			"the disks and the mons' stores of the Ceph cluster %s are untouched; retained objects: %s. A new CephCluster in namespace %s will adopt the cluster. "+
@@ -364,6 +395,7 @@ func confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*
 	case err != nil:
 		return nil, fmt.Errorf("asking whether namespace %s is being deleted: %w", n.Object.GetNamespace(), err)
 	}
+
 	name := kit.Name(n.Object)
 	return &kit.Wait{
 		Reason: reasonRetainedDeleted, Blocked: true, For: time.Minute, Object: name,
@@ -377,11 +409,14 @@ func confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*
 func deleteRetained(deletion *Deletion) []kit.Action {
 	var actions []kit.Action
 	for _, o := range deletion.Retained {
+		// A cluster that never ran has wiped nothing, so the OSDs' PVCs and keys that it has found stay protected.
 		r := Retain{Object: o, Protected: !deletion.Ran && guardsData(o)}
 		if !r.isDone() {
 			actions = append(actions, r)
 		}
-		if !isOSDVolume(o) && !isOSDKey(o) { // see disposableVolumes
+
+		// The PVCs of OSDs are deleted only as disposableVolumes, and their keys only by the encryption controller.
+		if !isOSDVolume(o) && !isOSDKey(o) {
 			actions = append(actions, kit.Delete{Object: o})
 		}
 	}
@@ -390,20 +425,23 @@ func deleteRetained(deletion *Deletion) []kit.Action {
 
 // disposableVolumes returns the OSDs' PVCs that were wiped or never had a volume. Any other may hold data
 // that is not the cluster's. deleteRetained removes the finalizers once they are deleted.
-func disposableVolumes(in deviceset.Inventory, wiped cleanup.Hosts) []*corev1.PersistentVolumeClaim {
+func disposableVolumes(sets deviceset.Inventory, wiped cleanup.Hosts) []*corev1.PersistentVolumeClaim {
 	var pvcs []*corev1.PersistentVolumeClaim
-	for _, m := range in.Members {
-		for _, pvc := range in.Remaining(m.OSD) {
+	for _, member := range sets.Members {
+		for _, pvc := range sets.Remaining(member.OSD) {
 			if pvc.DeletionTimestamp != nil {
 				continue
 			}
-			wasWiped := wiped[m.Volumes.Data].Volumes != nil
+
+			// A PVC that was never bound has no volume, and so no data.
+			wasWiped := wiped[member.Volumes.Data].Volumes != nil
 			neverBound := pvc.Spec.VolumeName == ""
 			if wasWiped || neverBound {
 				pvcs = append(pvcs, pvc)
 			}
 		}
 	}
+
 	return pvcs
 }
 
@@ -416,6 +454,8 @@ func keysToDelete(deletion *Deletion, pvcs []*corev1.PersistentVolumeClaim) []st
 			names = append(names, osdkey.SecretName(pvc.Name))
 		}
 	}
+
+	// Once a PVC is gone, only the annotation on its key's Secret shows that the key is still to be deleted.
 	for _, o := range deletion.Retained {
 		if isOSDKey(o) && osdkey.Discarded(o) && !slices.Contains(names, o.GetName()) {
 			names = append(names, o.GetName())

@@ -73,11 +73,14 @@ type Deletion struct {
 func (c *Controller) observeDeletion(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	deletion := &Deletion{Jobs: map[string]*batchv1.Job{}}
 	observed := Observed{Now: kit.Now(ctx), Deletion: deletion}
+
 	// The cluster is not opened, because a damaged identity must not prevent its deletion.
-	set, err := c.Settings(ctx)
+	settings, err := c.Settings(ctx)
 	if err != nil {
 		return Observed{}, err
 	}
+
+	// An older CephCluster owns everything in the namespace. If there is one, nothing more is read that a plan could delete.
 	deletion.OlderCluster, err = olderCluster(ctx, c.Live, cl)
 	if err != nil {
 		return observed, err
@@ -85,28 +88,37 @@ func (c *Controller) observeDeletion(ctx context.Context, cl *cephv1.CephCluster
 	if deletion.OlderCluster != "" {
 		return observed, nil
 	}
+
 	fsid, err := c.observeRetained(ctx, cl, deletion)
 	if err != nil {
 		return Observed{}, err
 	}
+
 	deletion.Jobs, deletion.Pods, err = c.readCleanupJobs(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
+
 	deletion.Leftovers, err = c.findLeftovers(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
+
 	if destroys(cl) {
 		observed.Deletion, err = c.observeDestruction(ctx, cl, fsid, *deletion)
 		if err != nil {
 			return Observed{}, err
 		}
 	}
-	observed.Cluster = pods.Cluster(cl, c.Operator, set, cmp.Or(fsid, observed.Deletion.StoredFSID), "")
+
+	// If the identity Secret is gone, the fsid that was stored with the host list still identifies the cluster's disks.
+	observed.Cluster = pods.Cluster(cl, c.Operator, settings, cmp.Or(fsid, observed.Deletion.StoredFSID), "")
+
+	// The cleanup Jobs use the image that the operator has accepted. The spec may name one that was refused.
 	if v := cl.Status.CephVersion; v != nil && v.Image != "" {
 		observed.Cluster.CephImage = v.Image
 	}
+
 	return observed, nil
 }
 
@@ -120,24 +132,30 @@ func (c *Controller) observeDestruction(ctx context.Context, cl *cephv1.CephClus
 	if err != nil {
 		return nil, err
 	}
+
 	nodes, err := kube.List(ctx, c.Live, &corev1.NodeList{})
 	if err != nil {
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
 	deletion.Nodes = nodes.Items
+
 	deletion.Stored, deletion.StoredFSID, err = cleanup.Read(ctx, c.Live, cl.Namespace)
 	if err != nil {
 		return nil, fmt.Errorf("reading the hosts to clean: %w", err)
 	}
 	deletion.HostsStored = deletion.Stored != nil
+
+	// An imported identity has the provider's fsid, and the provider's disks must never be wiped.
 	if deletion.imported() {
 		return &deletion, nil
 	}
+
 	facts, err := c.readHostFacts(ctx, cl, cmp.Or(fsid, deletion.StoredFSID), deletion)
 	if err != nil {
 		return nil, err
 	}
 	deletion.Sets = facts.Sets
+
 	deletion.Found, err = cleanup.Find(facts)
 	if err != nil {
 		return nil, err
@@ -157,9 +175,12 @@ func (c *Controller) FindDependents(ctx context.Context, cl *cephv1.CephCluster)
 	if err != nil {
 		return nil, err
 	}
+
+	// A second CephCluster provides no volume, so the volumes of the older one must not block its deletion.
 	if other != "" || cl.Spec.CleanupPolicy.AllowUninstallWithVolumes {
 		return nil, nil
 	}
+
 	resolver := consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}
 	volumes, err := resolver.Find(ctx, consumers.Cluster())
 	return volumes.Blockers(), err
@@ -172,10 +193,12 @@ func (c *Controller) readCleanupJobs(ctx context.Context, cl *cephv1.CephCluster
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing cleanup Jobs: %w", err)
 	}
+
 	byName := map[string]*batchv1.Job{}
 	for i := range jobList.Items {
 		byName[jobList.Items[i].Name] = &jobList.Items[i]
 	}
+
 	podList, err := kube.List(ctx, c.Live, &corev1.PodList{}, append(match, kube.WithEndedPods{})...)
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing the pods of cleanup Jobs: %w", err)
@@ -204,6 +227,7 @@ func (c *Controller) findLeftovers(ctx context.Context, cl *cephv1.CephCluster) 
 			return nil, err
 		}
 	}
+
 	return leftovers, nil
 }
 
@@ -211,10 +235,14 @@ func (c *Controller) findLeftovers(ctx context.Context, cl *cephv1.CephCluster) 
 // operator's label alone is not enough: unrelated objects in the operator's namespace carry it
 // too.
 func isOrphan(obj client.Object) bool {
+	// An object with an owner is left to garbage collection, and finishDeletion decides about the retained objects.
 	if len(obj.GetOwnerReferences()) > 0 || isRetained(obj) {
 		return false
 	}
+
 	labels := obj.GetLabels()
+
+	// A previous operator's objects lack this operator's label, so they are recognized by name.
 	switch o := obj.(type) {
 	case *corev1.ConfigMap:
 		if o.Name == "rook-ceph-pdbstatemap" {
@@ -226,6 +254,7 @@ func isOrphan(obj client.Object) bool {
 			return true
 		}
 	}
+
 	return labels[names.OwnedLabel] == "true" && labels[names.ClusterLabel] == obj.GetNamespace()
 }
 
@@ -239,13 +268,17 @@ func (c *Controller) readWorkloads(ctx context.Context, cl *cephv1.CephCluster) 
 		}
 		err := meta.EachListItem(list, func(item runtime.Object) error {
 			obj, ok := item.(client.Object)
+
+			// Cleanup Jobs are left out. Otherwise, destroy would stop them as soon as it has created them.
 			if !ok || obj.GetLabels()["app"] == cleanup.App {
 				return nil
 			}
+
 			pod, isPod := item.(*corev1.Pod)
 			if isPod && isDaemon(obj, cl) && !kube.PodEnded(pod) {
 				daemons = append(daemons, *pod)
 			}
+
 			// Only canary pods are owned directly; other pods are deleted with their workload.
 			daemonWorkload := !isPod && isDaemon(obj, cl)
 			if ownedBy(obj, cl) || daemonWorkload {
@@ -258,6 +291,7 @@ func (c *Controller) readWorkloads(ctx context.Context, cl *cephv1.CephCluster) 
 			return nil, nil, err
 		}
 	}
+
 	return workloads, daemons, nil
 }
 
@@ -272,6 +306,7 @@ func isDaemon(obj client.Object, cl *cephv1.CephCluster) bool {
 	if labels[names.ClusterLabel] != cl.Namespace {
 		return ownedBy(obj, cl)
 	}
+
 	app := labels["app"]
 	daemonApp := strings.HasPrefix(app, "rook-ceph-mon") || strings.HasPrefix(app, "rook-ceph-mgr") || strings.HasPrefix(app, "rook-ceph-osd")
 	return labels["ceph_daemon_type"] != "" || ownedBy(obj, cl) || daemonApp
@@ -283,6 +318,7 @@ func hostnameOf(n *corev1.Node) string { return cmp.Or(n.Labels[corev1.LabelHost
 // readHostFacts reads the objects that record which hosts hold the cluster's data.
 func (c *Controller) readHostFacts(ctx context.Context, cl *cephv1.CephCluster, fsid string, deletion Deletion) (cleanup.Facts, error) {
 	facts := cleanup.Facts{Namespace: cl.Namespace, FSID: fsid, Nodes: deletion.Nodes}
+
 	var cm corev1.ConfigMap
 	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, &cm)
 	if err != nil {
@@ -294,11 +330,13 @@ func (c *Controller) readHostFacts(ctx context.Context, cl *cephv1.CephCluster, 
 			return cleanup.Facts{}, fmt.Errorf("reading the mon endpoints from ConfigMap %s: %w", endpoints.ConfigMap, err)
 		}
 	}
+
 	for _, w := range deletion.Workloads {
 		if d, ok := w.(*appsv1.Deployment); ok {
 			facts.Deployments = append(facts.Deployments, *d)
 		}
 	}
+
 	nodeReports, err := reports.StatusMaps(ctx, c.Live, cl.Namespace)
 	if err != nil {
 		return cleanup.Facts{}, err
@@ -306,6 +344,7 @@ func (c *Controller) readHostFacts(ctx context.Context, cl *cephv1.CephCluster, 
 	for _, report := range nodeReports {
 		facts.Reports = append(facts.Reports, *report)
 	}
+
 	facts.Sets, err = deviceset.Read(ctx, c.Live, cl.Namespace)
 	return facts, err
 }
@@ -313,21 +352,32 @@ func (c *Controller) readHostFacts(ctx context.Context, cl *cephv1.CephCluster, 
 // Teardown implements kit.Controller.
 func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	deletion := observed.Deletion
+
+	// The order of the cases matters: each one rules out a situation in which the later ones would do harm.
 	switch {
+	// While the identity or the mon endpoints are being recreated, nothing else has been observed.
 	case observed.Recreate != nil:
 		return c.Plan(cl, observed)
+
+	// The other controllers are stopped before anything is deleted, because they would recreate the objects.
 	case deletion == nil:
 		return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: NoRetainedObjectDeleted{}, Then: startTeardown(cl)}}}
+
+	// Nothing was ever created for a second CephCluster. The objects in its namespace belong to the older one.
 	case deletion.OlderCluster != "":
-		return kit.Plan{} // nothing was ever created for a second CephCluster
+		return kit.Plan{}
+
+	// An external cluster's data belongs to its provider, even if the confirmation is set or spec.external was removed.
 	case cl.Spec.IsExternal() || deletion.imported():
 		return disconnect(cl, observed)
+
 	case destroys(cl):
 		return destroy(cl, observed)
 	}
+
+	// The data is kept. Cleanup Jobs exist only if the confirmation was withdrawn, and they must not go on wiping.
 	p := finishDeletion(cl, observed)
 	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
-		// The confirmation was withdrawn.
 		p.Delete = append(p.Delete, jobs.Ref(deletion.Jobs[name]))
 	}
 	return p
@@ -360,13 +410,18 @@ func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.
 func finishDeletion(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	deletion := observed.Deletion
 	var p kit.Plan
+
+	// Without the retained objects, no later CephCluster could start the data that stays on the disks.
 	keepsData := deletion.Ran && !destroys(cl)
 	if keepsData {
 		p = releaseRetained(cl, observed)
 	} else {
 		p.Do = deleteRetained(deletion)
 	}
+
 	p.Delete = deletion.Leftovers
+
+	// The condition of an earlier step must not outlast its cause.
 	if len(p.Conditions) == 0 {
 		p.Conditions = []kit.Condition{
 			{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionFalse, Reason: kit.ReasonNoDependents, Message: "deletion is no longer blocked"},
@@ -388,24 +443,31 @@ func confirmed(a kit.Action) kit.Action { return kit.Confirmed{Check: CleanupCon
 // clean the hosts, finish the deletion.
 func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	deletion := observed.Deletion
-	all := deletion.Stored.With(deletion.Found)
-	if len(all) > 0 {
-		if refusal, refused := checkFSID(cl, observed, all); refused {
+
+	// The Deployments are among the records of where the data is, and the next step deletes them. So every host is saved
+	// first, and a host that was saved once stays in the list.
+	hosts := deletion.Stored.With(deletion.Found)
+	if len(hosts) > 0 {
+		if refusal, refused := checkFSID(cl, observed, hosts); refused {
 			return refusal
 		}
-		data := all.Data(observed.Cluster.FSID)
+
+		data := hosts.Data(observed.Cluster.FSID)
 		persisted := deletion.HostsStored && maps.Equal(data, deletion.Stored.Data(deletion.StoredFSID))
 		if !persisted {
-			p := blocked("CleanupPreparing", "preparing to wipe the cluster's data on "+kit.Few(all.Names()), "", time.Second, false)
+			p := blocked("CleanupPreparing", "preparing to wipe the cluster's data on "+kit.Few(hosts.Names()), "", time.Second, false)
 			p.Apply = []kit.Object{hostsMap(observed.Cluster, data)}
 			return p
 		}
 	}
-	toClean := all.Without(cl.Annotations[names.SkipCleanupAnnotation])
-	running := remainingPods(deletion, all, toClean)
+
+	// No host is wiped until all daemons are gone, because a running daemon holds its disk open and writes to dataDirHostPath.
+	toClean := hosts.Without(cl.Annotations[names.SkipCleanupAnnotation])
+	running := remainingPods(deletion, hosts, toClean)
 	if len(deletion.Workloads) > 0 || len(running) > 0 {
 		return stopDaemons(deletion, running)
 	}
+
 	return cleanHosts(cl, observed, toClean)
 }
 
@@ -416,6 +478,8 @@ func checkFSID(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) (
 		return blocked("IdentityLost", "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: "+kit.Few(hosts.Names()),
 			"restore Secret "+identity.Secret+" from a backup, or remove spec.cleanupPolicy.confirmation", blockedRequeue, true), true
 	}
+
+	// The Secret may have been replaced with that of another cluster, so its fsid is compared with the status and the stored host list.
 	hint := "restore the correct Secret " + identity.Secret + ", or remove spec.cleanupPolicy.confirmation"
 	if mismatch := identityMismatch(cl, fsid); mismatch != "" {
 		return blocked("IdentityMismatch", mismatch+": refusing to wipe disks that may belong to another cluster", hint, blockedRequeue, true), true
@@ -425,6 +489,7 @@ func checkFSID(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) (
 			"refusing to wipe disks that may belong to another cluster", identity.Secret, fsid, stored)
 		return blocked("IdentityMismatch", message, hint, blockedRequeue, true), true
 	}
+
 	return kit.Plan{}, false
 }
 
@@ -470,10 +535,13 @@ func remainingPods(deletion *Deletion, all, toClean cleanup.Hosts) []remainingPo
 			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 		})
 	}
+
 	var found []remainingPod
 	for i := range deletion.Daemons {
 		p := &deletion.Daemons[i]
 		pod := remainingPod{name: p.Name, gateway: isGateway(p)}
+
+		// The skipped hosts come first. They are usually lost, so their pods would never end.
 		switch node := p.Spec.NodeName; {
 		case skipped[node]:
 			continue
@@ -482,8 +550,10 @@ func remainingPods(deletion *Deletion, all, toClean cleanup.Hosts) []remainingPo
 		case kube.Skipped(p):
 			pod.obstacle = "has label " + names.DoNotReconcileLabel
 		}
+
 		found = append(found, pod)
 	}
+
 	slices.SortFunc(found, func(a, b remainingPod) int { return cmp.Compare(a.name, b.name) })
 	return found
 }
@@ -492,12 +562,16 @@ func remainingPods(deletion *Deletion, all, toClean cleanup.Hosts) []remainingPo
 // host cleaned while a daemon was running must be cleaned again.
 func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 	message := "the daemons of the cluster are being stopped"
+
+	// A pod on a node that is not ready may still be running, and only the user can find out whether it is.
 	stuck := slices.ContainsFunc(running, func(p remainingPod) bool { return p.obstacle != "" })
 	var hints []string
 	if stuck {
 		hints = append(hints, "bring the node back, force-delete its pods once the machine is confirmed off, or list the host in the annotation "+
 			names.SkipCleanupAnnotation+" of this object")
 	}
+
+	// The do-not-reconcile label keeps the operator from deleting a workload, so the user has to remove it.
 	var fenced []string
 	for _, w := range deletion.Workloads {
 		if kube.Skipped(w) && !fencedByUs(w) {
@@ -508,6 +582,7 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 		stuck = true
 		hints = append(hints, "remove the label "+names.DoNotReconcileLabel)
 	}
+
 	var remaining []string
 	for _, pod := range running {
 		remaining = append(remaining, pod.String())
@@ -516,10 +591,12 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 	if len(remaining) > 0 {
 		message += "; remaining: " + kit.Few(remaining)
 	}
+
 	p := blocked("StoppingDaemons", message, strings.Join(hints, "; "), 2*time.Second, stuck)
 	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
 		p.Delete = append(p.Delete, jobs.Ref(deletion.Jobs[name]))
 	}
+
 	// Without mons and OSDs, a gateway cannot shut down and uses up its grace period of two minutes.
 	gatewaysFirst := !stuck && slices.ContainsFunc(running, func(p remainingPod) bool { return p.gateway })
 	for _, w := range deletion.Workloads {
@@ -546,9 +623,11 @@ func cleanHosts(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) 
 	if err != nil {
 		return kit.Plan{Err: err}
 	}
+
 	if len(progress.busy)+len(progress.failing) == 0 {
 		return finishCleanup(cl, observed, hosts, progress)
 	}
+
 	p := reportCleanup(progress.busy, progress.failing, len(hosts))
 	p.Delete = progress.obsoleteJobs
 	p.Do = progress.createJobs
@@ -571,53 +650,61 @@ func planCleanupJobs(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Ho
 	for i := range deletion.Nodes {
 		hasNode[hostnameOf(&deletion.Nodes[i])] = true
 	}
-	var p cleanupProgress
+
+	var progress cleanupProgress
 	desiredJobs := map[string]bool{}
 	for _, name := range hosts.Names() {
-		h := hosts[name]
-		desired, err := cleanup.Job(observed.Cluster, h, cleanup.Request(observed.Cluster, h, cl.Spec.CleanupPolicy.SanitizeDisks), &cl.Spec)
+		host := hosts[name]
+		desired, err := cleanup.Job(observed.Cluster, host, cleanup.Request(observed.Cluster, host, cl.Spec.CleanupPolicy.SanitizeDisks), &cl.Spec)
 		if err != nil {
 			return cleanupProgress{}, fmt.Errorf("building the cleanup Job of host %s: %w", name, err)
 		}
+
 		desiredJobs[desired.Name] = true
 		job := deletion.Jobs[desired.Name]
-		nodeMissing := h.Volumes == nil && !hasNode[name]
+		// A host with Volumes stands for the PVCs of one OSD, and is not the name of a node.
+		nodeMissing := host.Volumes == nil && !hasNode[name]
+
 		state, why := cleanup.Progress(desired, job, deletion.Pods, observed.Now)
 		switch state {
 		case cleanup.Done:
-			p.done = append(p.done, name+": "+cmp.Or(why, "cleaned"))
+			progress.done = append(progress.done, name+": "+cmp.Or(why, "cleaned"))
 		case cleanup.Failing:
-			p.failing = append(p.failing, name+": "+why)
+			progress.failing = append(progress.failing, name+": "+why)
 		case cleanup.Running:
 			if nodeMissing {
-				p.failing = append(p.failing, name+": there is no node of this name any more")
+				progress.failing = append(progress.failing, name+": there is no node of this name any more")
 				continue
 			}
-			p.busy = append(p.busy, strings.TrimSuffix(name+": "+why, ": "))
+			progress.busy = append(progress.busy, strings.TrimSuffix(name+": "+why, ": "))
 		case cleanup.Stale:
-			p.obsoleteJobs = append(p.obsoleteJobs, jobs.Ref(job))
-			p.busy = append(p.busy, name+": "+why)
+			progress.obsoleteJobs = append(progress.obsoleteJobs, jobs.Ref(job))
+			progress.busy = append(progress.busy, name+": "+why)
 		case cleanup.Missing:
 			if nodeMissing {
-				p.failing = append(p.failing, name+": there is no node of this name")
+				progress.failing = append(progress.failing, name+": there is no node of this name")
 				continue
 			}
-			p.createJobs = append(p.createJobs, confirmed(kit.Create{Object: desired}))
-			p.busy = append(p.busy, name)
+			progress.createJobs = append(progress.createJobs, confirmed(kit.Create{Object: desired}))
+			progress.busy = append(progress.busy, name)
 		}
 	}
+
+	// A Job that no host needs must not go on wiping. The user may have skipped its host after it was created.
 	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
 		if !desiredJobs[name] {
-			p.obsoleteJobs = append(p.obsoleteJobs, jobs.Ref(deletion.Jobs[name]))
+			progress.obsoleteJobs = append(progress.obsoleteJobs, jobs.Ref(deletion.Jobs[name]))
 		}
 	}
-	return p, nil
+	return progress, nil
 }
 
 // finishCleanup deletes the PVCs of the wiped OSDs, and finishes the deletion once their keys are gone too.
 func finishCleanup(cl *cephv1.CephCluster, observed Observed, wiped cleanup.Hosts, progress cleanupProgress) kit.Plan {
 	deletion := observed.Deletion
 	pvcs := disposableVolumes(deletion.Sets, wiped)
+
+	// The encryption controller needs the CephCluster to delete the keys, so the finalizer stays until they are gone.
 	var p kit.Plan
 	if keys := keysToDelete(deletion, pvcs); len(keys) > 0 {
 		p = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
@@ -629,6 +716,8 @@ func finishCleanup(cl *cephv1.CephCluster, observed Observed, wiped cleanup.Host
 			p.Events = []kit.Event{{Reason: "HostsCleaned", Message: strings.Join(progress.done, "; ")}}
 		}
 	}
+
+	// The PVCs are deleted first, because finishDeletion removes their finalizers and the cluster's identity.
 	var deletePVCs []kit.Action
 	for _, pvc := range pvcs {
 		deletePVCs = append(deletePVCs, confirmed(osdkey.DeletePVC(pvc)))
@@ -643,6 +732,7 @@ func reportCleanup(busy, failing []string, hosts int) kit.Plan {
 	if len(failing) == 0 {
 		return blocked("CleaningHosts", fmt.Sprintf("%d of %d hosts are being cleaned: %s", len(busy), hosts, kit.Few(busy)), "", blockedRequeue, false)
 	}
+
 	message := fmt.Sprintf("%d of %d hosts could not be cleaned: %s", len(failing), hosts, strings.Join(failing, "; "))
 	if len(busy) > 0 {
 		message += fmt.Sprintf("; %d are being cleaned: %s", len(busy), kit.Few(busy))
