@@ -57,29 +57,38 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	if err != nil {
 		return err
 	}
+
 	switch a := action.(type) {
 	case verify:
 		return c.verify(ctx, cluster, a)
+
 	case saveIdentity:
 		if err := checkKeyIsCurrent(ctx, cluster.Ceph, a.Entity, a.Key); err != nil {
 			return err
 		}
+
 		id := cluster.Identity
 		if a.Entity == monUser {
 			id.Mon = a.Key
 		} else {
 			id.Key = a.Key
 		}
+
+		// The write requires the version of the Secret that id was read from, so that it cannot undo a change to the other key.
 		read := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}
 		read.ResourceVersion = cluster.Sources[0].GetResourceVersion()
 		return kit.Write(ctx, kit.Edit("", read, func(s *corev1.Secret) { s.Data = id.Data() }))
+
 	case storeOnDisk:
 		if err := checkKeyIsCurrent(ctx, cluster.Ceph, a.OSD, a.Key); err != nil {
 			return err
 		}
+
 		if err := auth.StoreKey(a.OSD, a.Key).Do(ctx, cluster.Ceph); err != nil {
 			return err
 		}
+
+		// The annotation comes last. If the operator stops before it, the key is merely stored again.
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: a.Secret}}
 		annotate := kit.Edit("annotating Secret "+a.Secret, secret, func(s *corev1.Secret) {
 			s.Annotations = map[string]string{names.KeyVersionOnDiskAnnotation: a.Version}
@@ -96,6 +105,8 @@ func checkKeyIsCurrent(ctx context.Context, commander ceph.Commander, entity str
 	if err != nil {
 		return err
 	}
+
+	// A pending key counts, because the admin's new key is saved before it is committed.
 	if !key.Equal(e.Key) && !key.Equal(e.PendingKey) {
 		return kit.Waiting(*rotating("the key of %s has just changed", entity))
 	}
@@ -103,12 +114,15 @@ func checkKeyIsCurrent(ctx context.Context, commander ceph.Commander, entity str
 }
 
 func (c *Controller) verify(ctx context.Context, cluster access.Cluster, a verify) error {
+	// A login as the key's own user would revoke the old key, so the probe user borrows the new one.
 	probe := auth.Entity{Name: probeUser, Key: a.Key, Caps: auth.Caps{"mon": "allow r"}}
 	if err := auth.Import(probe.Keyring()).Do(ctx, cluster.Ceph); err != nil {
 		return err
 	}
+
 	session, done := c.Login(conn.Config{FSID: cluster.Identity.FSID, MonHost: cluster.List.MonHost(), User: probeUser, Key: a.Key})
 	defer done()
+
 	var err error
 	for range 3 { // another mon may not know the user yet
 		_, err = cephmon.New(session).Dump(ctx)
@@ -116,6 +130,7 @@ func (c *Controller) verify(ctx context.Context, cluster access.Cluster, a verif
 			return nil
 		}
 	}
+
 	return kit.Waiting(kit.Wait{
 		Reason: ReasonRejected, Message: fmt.Sprintf("the new %s key of %s is not used, because a login with it failed: %v", cephx.TypeOf(a.Key), a.Entity, err),
 		Hint: "if this persists, update the operator or change spec.security.cephx.daemon.keyType", Blocked: true, For: pollHeld,
@@ -145,10 +160,12 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 	if a, ok := check.(adminUnused); ok {
 		return a.confirm(ctx, c.Live, cl.Namespace)
 	}
+
 	d, ok := check.(delivered)
 	if !ok {
 		return c.Reader.Confirm(ctx, cl, check)
 	}
+
 	secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: d.Secret})
 	if err != nil {
 		return nil, err
@@ -169,6 +186,7 @@ func (a adminUnused) confirm(ctx context.Context, live client.Reader, namespace 
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range gateways.Items {
 		// Rook's gateways copy the key when they start.
 		if pod := &gateways.Items[i]; pod.Status.Phase == corev1.PodRunning && slices.Contains(mountedSecrets(pod), identity.AdminKeyring) {
@@ -176,9 +194,11 @@ func (a adminUnused) confirm(ctx context.Context, live client.Reader, namespace 
 				"the NVMe-oF gateway in pod %s uses the admin key", pod.Name), nil
 		}
 	}
-	names, err := volumes.AttachedWith(ctx, live, a.Key)
-	if len(names) == 0 {
+
+	attached, err := volumes.AttachedWith(ctx, live, a.Key)
+	if len(attached) == 0 {
 		return nil, err
 	}
-	return held("stop their pods, then put the key of a CephClient in their nodeStageSecretRef", "volumes are mounted with the admin key: %s", kit.Few(names)), nil
+	return held("stop their pods, then put the key of a CephClient in their nodeStageSecretRef",
+		"volumes are mounted with the admin key: %s", kit.Few(attached)), nil
 }

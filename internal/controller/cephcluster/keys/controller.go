@@ -102,129 +102,156 @@ type Observed struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Observed, err error) {
-	s.cluster, err = c.Open(ctx, cl)
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (observed Observed, err error) {
+	observed.cluster, err = c.Open(ctx, cl)
 	if err != nil {
-		return s, err
+		return observed, err
 	}
-	if !s.cluster.Bootstrapped {
-		return s, nil
+
+	if !observed.cluster.Bootstrapped {
+		return observed, nil
 	}
-	s.status = currentStatus(s.cluster)
-	if s.rotation, s.record, err = cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace); err != nil {
-		return s, err
+
+	observed.status = currentStatus(observed.cluster)
+	if observed.rotation, observed.record, err = cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace); err != nil {
+		return observed, err
 	}
+
 	osdKeyrings, err := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(cl.Namespace),
 		client.MatchingLabels{"app": osdspec.KeyringApp}, client.Limit(1))
 	if err != nil {
-		return s, err
+		return observed, err
 	}
-	neverRotated := s.record == nil && len(osdKeyrings.Items) == 0
-	nothingToRotate := neverRotated && !s.due() && !cephx.Enabled(s.spec().RBDMirrorPeer)
-	if nothingToRotate || isNew(s.cluster) {
-		return s, nil
+
+	// Until the first rotation, the Secrets are trusted and Ceph is not asked. The record may have been deleted,
+	// so the keyring Secret of an OSD counts as a sign of a rotation too.
+	neverRotated := observed.record == nil && len(osdKeyrings.Items) == 0
+	nothingToRotate := neverRotated && !observed.due() && !cephx.Enabled(observed.spec().RBDMirrorPeer)
+	if nothingToRotate || isNew(observed.cluster) {
+		return observed, nil
 	}
-	if err := s.readObjects(ctx, c.Cache); err != nil {
-		return s, err
+
+	if err := observed.readObjects(ctx, c.Cache); err != nil {
+		return observed, err
 	}
-	if err := s.readUnadopted(ctx, c.Live); err != nil {
-		return s, err
+
+	if err := observed.readUnadopted(ctx, c.Live); err != nil {
+		return observed, err
 	}
-	err = s.readCeph(ctx)
+
+	err = observed.readCeph(ctx)
 	if err == nil {
-		err = s.readPods(ctx, c.Live)
+		err = observed.readPods(ctx, c.Live)
 	}
 	if err == nil {
-		s.askForGateways(ctx, c.Budget(ctx, cl, s.cluster.Ceph))
+		observed.askForGateways(ctx, c.Budget(ctx, cl, observed.cluster.Ceph))
 	}
+
+	// Mons that do not answer are a reason to wait, and no failure of this controller.
 	if _, unreachable := errors.AsType[*ceph.UnreachableError](err); unreachable {
 		err = kit.Waiting(kit.Wait{Reason: access.ReasonNoMons, Message: "keys wait for the mons: " + err.Error(), For: poll})
 	}
-	return s, err
+	return observed, err
 }
 
-func (s *Observed) spec() cephv1.ClusterCephxConfig { return s.cluster.Object.Spec.Security.CephX }
+func (observed *Observed) spec() cephv1.ClusterCephxConfig {
+	return observed.cluster.Object.Spec.Security.CephX
+}
 
-func (s *Observed) readCeph(ctx context.Context) error {
+func (observed *Observed) readCeph(ctx context.Context) error {
 	// The shared reply is the one that the daemons' controllers see when the plan wakes them.
-	list, err := auth.RecentExport(ctx, s.cluster.Recent())
+	list, err := auth.RecentExport(ctx, observed.cluster.Recent())
 	if err != nil {
 		return err
 	}
-	s.users = map[string]auth.Entity{}
+
+	observed.users = map[string]auth.Entity{}
 	for _, e := range list {
-		s.users[e.Name] = e
+		observed.users[e.Name] = e
 	}
-	if s.users[monUser], err = auth.New(s.cluster.Ceph).Get(ctx, monUser); err != nil {
+
+	if observed.users[monUser], err = auth.New(observed.cluster.Ceph).Get(ctx, monUser); err != nil {
 		return err
 	}
-	if s.quorum, err = cephmon.New(s.cluster.Ceph).QuorumStatus(ctx); err != nil {
+
+	if observed.quorum, err = cephmon.New(observed.cluster.Ceph).QuorumStatus(ctx); err != nil {
 		return err
 	}
-	osdmap, err := cephosd.Recent(ctx, s.cluster.Recent())
-	s.osds = osdmap.OSDs
+
+	osdmap, err := cephosd.Recent(ctx, observed.cluster.Recent())
+	observed.osds = osdmap.OSDs
 	return err
 }
 
-func (s *Observed) readObjects(ctx context.Context, cache client.Reader) error {
+func (observed *Observed) readObjects(ctx context.Context, cache client.Reader) error {
 	secrets := &corev1.SecretList{}
 	deployments := &appsv1.DeploymentList{}
 	for _, list := range []client.ObjectList{secrets, deployments} {
-		if _, err := kube.List(ctx, cache, list, client.InNamespace(s.cluster.Pods.Namespace)); err != nil {
+		if _, err := kube.List(ctx, cache, list, client.InNamespace(observed.cluster.Pods.Namespace)); err != nil {
 			return err
 		}
 	}
-	s.secrets = map[string]*corev1.Secret{}
-	s.deployments = map[string]*appsv1.Deployment{}
-	s.pods = map[string][]*corev1.Pod{}
+
+	observed.secrets = map[string]*corev1.Secret{}
+	observed.deployments = map[string]*appsv1.Deployment{}
+	observed.pods = map[string][]*corev1.Pod{}
 	for i := range secrets.Items {
 		if secret := &secrets.Items[i]; isKeyring(secret.Name) {
-			s.secrets[secret.Name] = secret
+			observed.secrets[secret.Name] = secret
 		}
 	}
+
 	for i := range deployments.Items {
-		s.deployments[deployments.Items[i].Name] = &deployments.Items[i]
+		observed.deployments[deployments.Items[i].Name] = &deployments.Items[i]
 	}
 	return nil
 }
 
 // readUnadopted finds the daemons that the cache lacks. A rotation would revoke the admin and mon keys
 // without restarting them, and would report their own keys as rotated.
-func (s *Observed) readUnadopted(ctx context.Context, live client.Reader) error {
+func (observed *Observed) readUnadopted(ctx context.Context, live client.Reader) error {
 	selector, err := labels.Parse("rook_cluster,ceph_daemon_id,!" + names.OwnedLabel)
 	if err != nil {
 		return err
 	}
-	if !s.due() {
+
+	if !observed.due() {
 		return nil
 	}
-	list, err := kube.List(ctx, live, &appsv1.DeploymentList{}, client.InNamespace(s.cluster.Pods.Namespace), client.MatchingLabelsSelector{Selector: selector})
+
+	list, err := kube.List(ctx, live, &appsv1.DeploymentList{}, client.InNamespace(observed.cluster.Pods.Namespace),
+		client.MatchingLabelsSelector{Selector: selector})
 	if err != nil {
 		return err
 	}
 	for i := range list.Items {
-		s.unadopted = append(s.unadopted, list.Items[i].Name)
+		observed.unadopted = append(observed.unadopted, list.Items[i].Name)
 	}
 	return nil
 }
 
 // readPods reads the pods of the users that are being rotated. An old key that no pod mounts is revoked, so the
 // read must be live and must come after that of the Secrets. Cached pods also lack their volumes.
-func (s *Observed) readPods(ctx context.Context, live client.Reader) error {
+func (observed *Observed) readPods(ctx context.Context, live client.Reader) error {
+	// Listing pods live is expensive, so it is done only while a key waits for them.
 	active := sets.New[group]()
-	for name, secret := range s.secretsByUser() {
+	for name, secret := range observed.secretsByUser() {
 		if secret == nil {
 			continue
 		}
-		e := s.users[name]
-		bootstrapKeyRetired := secret.Name == osdspec.BootstrapSecret && s.rotation.Retired.Has(e.Key)
-		if !e.PendingKey.IsZero() || bootstrapKeyRetired {
+		user := observed.users[name]
+		bootstrapKeyRetired := secret.Name == osdspec.BootstrapSecret && observed.rotation.Retired.Has(user.Key)
+		if !user.PendingKey.IsZero() || bootstrapKeyRetired {
 			active.Insert(groupOf(name))
 		}
 	}
+
 	if len(active) == 0 {
 		return nil
 	}
+
+	// The OSDs are judged by their Deployments instead. Crash collectors and exporters run on every node, so their pods
+	// are read only when their own keys change.
 	query := "rook_cluster,app!=" + osdspec.App
 	if !active.HasAny(crashCollectors, exporters) {
 		query += ",app!=" + nodespec.CrashApp + ",app!=" + nodespec.ExporterApp
@@ -233,13 +260,15 @@ func (s *Observed) readPods(ctx context.Context, live client.Reader) error {
 	if err != nil {
 		return err
 	}
-	pods, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(s.cluster.Pods.Namespace), client.MatchingLabelsSelector{Selector: selector})
+
+	pods, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(observed.cluster.Pods.Namespace), client.MatchingLabelsSelector{Selector: selector})
 	if err != nil {
 		return err
 	}
+
 	for i := range pods.Items {
 		for _, name := range mountedSecrets(&pods.Items[i]) {
-			s.pods[name] = append(s.pods[name], &pods.Items[i])
+			observed.pods[name] = append(observed.pods[name], &pods.Items[i])
 		}
 	}
 	return nil

@@ -32,25 +32,29 @@ func (p *planner) planDaemons() {
 	var waits []*kit.Wait
 	unfinished := map[group]bool{}
 	sample := map[group]ceph.Secret{}
-	add := func(g group, e auth.Entity, step func() *kit.Wait) {
-		if e.Name == "" {
+	add := func(g group, user auth.Entity, planStep func() *kit.Wait) {
+		// Ceph does not have this user, so there is no key to rotate.
+		if user.Name == "" {
 			return
 		}
-		changes := p.changes
-		verifications := p.verifications
-		verified := p.next.Verified
-		if w := step(); w != nil {
+
+		changesBefore := p.changes
+		verificationsBefore := p.verifications
+		verifiedBefore := p.next.Verified
+		if w := planStep(); w != nil {
 			waits = append(waits, w)
 			unfinished[g] = true
 		}
-		sample[g] = e.Key
+		sample[g] = user.Key
+
 		// Once the batch is full, a step only supplies its wait, and its actions are dropped.
-		if len(changes)+len(verifications) >= maxChangesPerReconcile {
-			p.changes = changes
-			p.verifications = verifications
-			p.next.Verified = verified
+		if len(changesBefore)+len(verificationsBefore) >= maxChangesPerReconcile {
+			p.changes = changesBefore
+			p.verifications = verificationsBefore
+			p.next.Verified = verifiedBefore
 		}
 	}
+
 	secrets := p.secretsByUser()
 	for _, name := range slices.Sorted(maps.Keys(secrets)) {
 		add(groupOf(name), p.users[name], func() *kit.Wait { return p.planUser(p.users[name], secrets[name]) })
@@ -58,17 +62,22 @@ func (p *planner) planDaemons() {
 	for _, o := range p.osds {
 		add(osds, p.users[ceph.OSDName(o.ID)], func() *kit.Wait { return p.planOSD(o) })
 	}
+
+	// A group reports the new generation only when all of its old keys are revoked.
 	for _, g := range []group{mgrs, osds, crashCollectors, exporters} {
 		if !unfinished[g] {
 			p.markRotated(g, sample[g])
 		}
 	}
+
 	if p.rotation.Generation > 0 {
 		p.next.Remaining = len(waits)
 	}
+
 	if len(waits) == 0 {
 		return
 	}
+
 	// There may be thousands of waits. Report the first that ends by itself, and the first that is blocked.
 	for _, blocked := range []bool{false, true} {
 		if i := slices.IndexFunc(waits, func(w *kit.Wait) bool { return w.Blocked == blocked }); i >= 0 {
@@ -81,21 +90,24 @@ func (p *planner) planDaemons() {
 
 // secretsByUser maps the users to rotate, other than the admin, mons and OSDs, to their keyring Secrets.
 // Ceph's unused bootstrap users map to nil.
-func (s *Observed) secretsByUser() map[string]*corev1.Secret {
-	out := map[string]*corev1.Secret{}
+func (observed *Observed) secretsByUser() map[string]*corev1.Secret {
+	byUser := map[string]*corev1.Secret{}
 	for _, kind := range []string{"mds", "mgr", "rbd", "rbd-mirror", "rgw"} {
-		out["client.bootstrap-"+kind] = nil
+		byUser["client.bootstrap-"+kind] = nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.secrets)) {
-		if secret := s.secrets[name]; secret.Labels["app"] != osdspec.KeyringApp {
+
+	for _, name := range slices.Sorted(maps.Keys(observed.secrets)) {
+		if secret := observed.secrets[name]; secret.Labels["app"] != osdspec.KeyringApp {
 			for user := range cephconf.Keys(string(secret.Data["keyring"])) {
-				out[user] = secret
+				byUser[user] = secret
 			}
 		}
 	}
-	delete(out, monUser)
-	delete(out, s.cluster.Identity.User)
-	return out
+
+	// The keyrings also hold the keys of the mons and the admin, which planMons and planAdmin rotate in their own ways.
+	delete(byUser, monUser)
+	delete(byUser, observed.cluster.Identity.User)
+	return byUser
 }
 
 func groupOf(user string) group {
@@ -111,15 +123,18 @@ func groupOf(user string) group {
 }
 
 // planUser returns what a user's key waits for, or nil if it is done.
-func (p *planner) planUser(e auth.Entity, secret *corev1.Secret) *kit.Wait {
+func (p *planner) planUser(user auth.Entity, secret *corev1.Secret) *kit.Wait {
+	// No daemon uses this key, so it needs no pending stage.
 	if secret == nil {
-		if !p.rotation.Retired.Has(e.Key) {
+		if !p.rotation.Retired.Has(user.Key) {
 			return nil
 		}
-		return p.rotateAtOnceUnlessHeld(e.Name, p.defaultType())
+		return p.rotateAtOnceUnlessHeld(user.Name, p.defaultType())
 	}
-	key := p.rotation.Key(e)
+
+	desired := p.rotation.Key(user)
 	pods := slices.Clone(p.pods[secret.Name])
+
 	// These users log in only now and then, and their controllers write the Secret only once.
 	logsInRarely := slices.Contains([]string{nodespec.CrashSecret, nodespec.ExporterSecret, osdspec.BootstrapSecret}, secret.Name)
 	if logsInRarely {
@@ -128,33 +143,52 @@ func (p *planner) planUser(e auth.Entity, secret *corev1.Secret) *kit.Wait {
 			return pod.Status.Phase != corev1.PodRunning || pod.DeletionTimestamp != nil || pod.Annotations[podspec.KeyAnnotation] == version
 		})
 	}
+
 	slices.SortFunc(pods, func(a, b *corev1.Pod) int { return cmp.Compare(a.Name, b.Name) })
+
+	// The order of the cases matters. Those with needsKey issue the new key, and the others deliver it.
 	switch {
-	case p.needsKey(e) && secret.Name == osdspec.BootstrapSecret && len(pods) > 0:
-		return rotating("%s waits for pod %s to finish", e.Name, pods[0].Name)
-	case p.needsKey(e) && strings.HasPrefix(e.Name, "client.nfs-ganesha.") && p.mdsKeysLeft():
+	// A running prepare Job still needs the old bootstrap key.
+	case p.needsKey(user) && secret.Name == osdspec.BootstrapSecret && len(pods) > 0:
+		return rotating("%s waits for pod %s to finish", user.Name, pods[0].Name)
+
+	case p.needsKey(user) && strings.HasPrefix(user.Name, "client.nfs-ganesha.") && p.mdsKeysLeft():
 		// Their restart must not coincide with an MDS failover: see awaitMDSs in package nfs.
-		return rotating("%s waits for the keys of the MDSs", e.Name)
-	case p.needsKey(e) && p.typeFor(e.Name) != p.defaultType():
-		return p.replaceGateway(e.Name)
-	case p.needsKey(e):
-		return p.issueKey(e)
-	case logsInRarely && !secretHasKey(secret, e.Name, key):
-		return p.addChange(kit.Apply{Object: cephx.Secret(p.cluster.Pods, cephx.User{Entity: e.Name, Secret: secret.Name}, key)})
-	case !secretHasKey(secret, e.Name, key):
+		return rotating("%s waits for the keys of the MDSs", user.Name)
+
+	// A pending key can have only the default type, so a gateway that needs another type loses its old key at once.
+	case p.needsKey(user) && p.typeFor(user.Name) != p.defaultType():
+		return p.replaceGateway(user.Name)
+
+	case p.needsKey(user):
+		return p.issueKey(user)
+
+	// No other controller updates the Secret of such a user.
+	case logsInRarely && !secretHasKey(secret, user.Name, desired):
+		return p.addChange(kit.Apply{Object: cephx.Secret(p.cluster.Pods, cephx.User{Entity: user.Name, Secret: secret.Name}, desired)})
+	case !secretHasKey(secret, user.Name, desired):
 		return rotating("waiting for the new key in Secret %s", secret.Name)
-	case key.Equal(e.Key):
+
+	// The daemon has logged in with the new key, which has revoked the old one, or the key was never retired.
+	case desired.Equal(user.Key):
 		return nil
+
+	// A pod may still run with the old key, and would lose its access if the operator revoked that key.
 	case len(pods) > 0:
-		return rotating("waiting for %s (pod %s) to restart and log in with the new key", e.Name, pods[0].Name)
+		return rotating("waiting for %s (pod %s) to restart and log in with the new key", user.Name, pods[0].Name)
 	}
-	return p.addChange(kit.Confirmed{Check: delivered{secret.Name, e.Name, key}, Then: auth.CommitPending(e.Name)})
+
+	// No pod needs the old key any more, and no login may come to revoke it. The Secret is checked live first, so that a
+	// pod that starts later cannot get a revoked key.
+	return p.addChange(kit.Confirmed{Check: delivered{secret.Name, user.Name, desired}, Then: auth.CommitPending(user.Name)})
 }
 
 // mdsKeysLeft reports whether an MDS of the operator has yet to log in with its new key.
 func (p *planner) mdsKeysLeft() bool {
 	for name := range p.secretsByUser() {
-		if e := p.users[name]; strings.HasPrefix(e.Name, "mds.") && (p.needsKey(e) || !p.rotation.Key(e).Equal(e.Key)) {
+		user := p.users[name]
+		unfinished := p.needsKey(user) || !p.rotation.Key(user).Equal(user.Key)
+		if strings.HasPrefix(user.Name, "mds.") && unfinished {
 			return true
 		}
 	}
@@ -165,28 +199,33 @@ func (p *planner) mdsKeysLeft() bool {
 // The budget cannot see a gateway that still runs with a revoked key, so all others must run with their current keys.
 func (p *planner) replaceGateway(entity string) *kit.Wait {
 	answer := p.gatewayStops[entity]
-	if w := answer.Refusal; w != nil {
-		return &kit.Wait{Reason: w.Reason, Message: "the key of " + entity + " is kept: " + w.Message, Hint: w.Hint, Blocked: w.Blocked, For: poll}
+	if wait := answer.Refusal; wait != nil {
+		return &kit.Wait{Reason: wait.Reason, Message: "the key of " + entity + " is kept: " + wait.Message, Hint: wait.Hint, Blocked: wait.Blocked, For: poll}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(p.deployments)) {
 		other := p.users[gatewayPrefix+name]
 		secret := p.secrets[name+"-keyring"]
 		if other.Name == "" || other.Name == entity {
 			continue
 		}
+
 		revokedInThisPlan := other.Name == p.replacedGateway
 		runsCurrentKey := secretHasKey(secret, other.Name, other.Key) && runsWithSecret(p.deployments[name], secret)
 		if revokedInThisPlan || !runsCurrentKey {
 			return rotating("%s waits for Deployment %s to be ready with its current key", entity, name)
 		}
 	}
+
 	p.replacedGateway = entity
-	changes := len(p.changes)
-	w := p.rotateAtOnceUnlessHeld(entity, p.typeFor(entity))
-	if len(p.changes) > changes {
+
+	// The budget is claimed only if the key is in fact replaced, and not while the rotation waits.
+	changesBefore := len(p.changes)
+	wait := p.rotateAtOnceUnlessHeld(entity, p.typeFor(entity))
+	if len(p.changes) > changesBefore {
 		p.plan.Apply = append(p.plan.Apply, answer.Claim...)
 	}
-	return w
+	return wait
 }
 
 func (p *planner) rotateAtOnceUnlessHeld(entity string, t cephv1.CephxKeyType) *kit.Wait {
@@ -206,41 +245,53 @@ func (p *planner) typeFor(user string) cephv1.CephxKeyType {
 
 // planOSD returns what an OSD's keys wait for, or nil if they are done.
 func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
-	e := p.users[ceph.OSDName(o.ID)]
+	user := p.users[ceph.OSDName(o.ID)]
 	lockbox := p.users[cephconf.Lockbox(o.UUID)]
-	d := p.deployments[osdspec.Name(o.ID)]
+	deployment := p.deployments[osdspec.Name(o.ID)]
 	secret := p.secrets[osdspec.KeyringName(o.UUID)]
 	verified := p.rotation.Verified
-	unissued := slices.DeleteFunc([]auth.Entity{lockbox, e}, func(e auth.Entity) bool { return !p.needsKey(e) })
-	pending := verified.Has(e.PendingKey) || verified.Has(lockbox.PendingKey)
+	unissued := slices.DeleteFunc([]auth.Entity{lockbox, user}, func(e auth.Entity) bool { return !p.needsKey(e) })
+	pending := verified.Has(user.PendingKey) || verified.Has(lockbox.PendingKey)
+
 	diskIsCurrent := secret == nil || secret.Annotations[names.KeyVersionOnDiskAnnotation] == cephx.Version(secret)
+
+	// The order of the cases matters: an OSD that is done must not hold the rotation, even if it is unmanaged or down.
 	switch {
 	case len(unissued) == 0 && !pending && diskIsCurrent:
 		return nil
-	case d == nil || kube.Skipped(d):
+
+	// The operator cannot restart this OSD, so the OSD could not get a new key.
+	case deployment == nil || kube.Skipped(deployment):
 		return held("remove the label "+names.DoNotReconcileLabel+" if it is set, or attach the OSD's disk; only if that is gone for good, remove the OSD",
-			"%s is not managed by the operator", e.Name)
+			"%s is not managed by the operator", user.Name)
+
 	case len(unissued) > 0 && !pending:
 		// Both keys are published together, so that the OSD restarts once.
 		if i := slices.IndexFunc(unissued, func(e auth.Entity) bool { return e.PendingKey.IsZero() }); i >= 0 {
 			return p.issueKey(unissued[i])
 		}
 		var w *kit.Wait
-		for _, user := range unissued {
-			w = p.issueKey(user)
+		for _, entity := range unissued {
+			w = p.issueKey(entity)
 		}
 		return w
-	case !bool(o.Up) || !kube.RolledOut(d):
-		return rotating("waiting for %s to be up", e.Name)
+
+	// The remaining steps need a running OSD: it logs in with the new key, and then writes that key to its disk.
+	case !bool(o.Up) || !kube.RolledOut(deployment):
+		return rotating("waiting for %s to be up", user.Name)
 	}
-	loggedInWithNewKey := secretHasKey(secret, e.Name, e.Key) && !verified.Has(e.PendingKey)
-	hasNewLockboxKey := secretHasKey(secret, lockbox.Name, lockbox.PendingKey) && runsWithSecret(d, secret)
+
+	loggedInWithNewKey := secretHasKey(secret, user.Name, user.Key) && !verified.Has(user.PendingKey)
+	hasNewLockboxKey := secretHasKey(secret, lockbox.Name, lockbox.PendingKey) && runsWithSecret(deployment, secret)
+
 	switch {
 	case !loggedInWithNewKey, pending && !hasNewLockboxKey:
-		return rotating("waiting for %s to restart and log in with the new key", e.Name)
+		return rotating("waiting for %s to restart and log in with the new key", user.Name)
 	case pending:
 		// The lockbox user logs in only to unlock the disk, so its key must be committed explicitly.
 		return p.addChange(kit.Confirmed{Check: delivered{secret.Name, lockbox.Name, lockbox.PendingKey}, Then: auth.CommitPending(lockbox.Name)})
 	}
-	return p.addChange(storeOnDisk{e.Name, e.Key, secret.Name, cephx.Version(secret)})
+
+	// The disk gets the key last, when it is the only valid one. A rebuild of the mons reads it from there.
+	return p.addChange(storeOnDisk{user.Name, user.Key, secret.Name, cephx.Version(secret)})
 }

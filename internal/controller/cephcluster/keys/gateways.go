@@ -15,23 +15,26 @@ import (
 )
 
 // askForGateways asks the budget about each deployed NVMe-oF gateway whose key is retired.
-func (s *Observed) askForGateways(ctx context.Context, b budget.Budget) {
-	s.gatewayStops = map[string]budget.Answer{}
-	for user, e := range s.users {
+func (observed *Observed) askForGateways(ctx context.Context, b budget.Budget) {
+	observed.gatewayStops = map[string]budget.Answer{}
+	for user, e := range observed.users {
 		deployment, isGateway := strings.CutPrefix(user, gatewayPrefix)
-		if !isGateway || !s.rotation.Retired.Has(e.Key) || s.deployments[deployment] == nil {
+		if !isGateway || !observed.rotation.Retired.Has(e.Key) || observed.deployments[deployment] == nil {
 			continue
 		}
+
 		name := budget.Gateway(deployment)
 		group, err := groupOfGateway(ctx, b, deployment)
 		var answer budget.Answer
 		if err == nil {
 			answer, err = b.AskGateways(ctx, group, nil, budget.Request{Holder: "the key rotation", Daemons: []string{name}})
 		}
+
+		// A failure counts as a refusal for this gateway only, so that the other keys are still rotated.
 		if err != nil {
 			answer.Refusal = budget.Unanswered(name, err)
 		}
-		s.gatewayStops[user] = answer
+		observed.gatewayStops[user] = answer
 	}
 }
 
@@ -41,6 +44,7 @@ func groupOfGateway(ctx context.Context, b budget.Budget, deployment string) (nv
 	if err != nil {
 		return nvmegw.Group{}, err
 	}
+
 	for _, gw := range list.Items {
 		group := nvmegw.Group{Pool: gw.PoolName(), Name: cmp.Or(gw.Status.Group, gw.Spec.Group)}
 		if m, err := group.Show(ctx, b.Ceph); err != nil || m.State(deployment) != "" {

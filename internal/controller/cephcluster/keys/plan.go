@@ -54,19 +54,24 @@ type planner struct {
 func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p := &planner{Observed: observed, next: observed.rotation}
 	p.status = maps.Clone(p.status)
+
+	// Observe leaves users nil if there is nothing to rotate. Only the status is written then.
 	if p.users != nil {
 		p.hold = p.checkMayRotateDaemons()
 		p.planPeers()
 		if p.due() {
 			p.beginRotation()
 		}
+
 		// A new generation is saved before any key changes. Then each group waits for the previous one.
 		justBegun := p.next.Generation != p.rotation.Generation
 		if !justBegun && p.planAdmin() && p.planMons() {
 			p.planDaemons()
 		}
+
 		p.assemblePlan()
 	}
+
 	p.plan.Status = withStatus(cl, p.status)
 	return p.plan
 }
@@ -76,13 +81,17 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 func (p *planner) assemblePlan() {
 	p.plan.Next = resync
 	p.plan.Do = p.verifications
+	// A plan that was made from an outdated identity or record could revoke a key that is in use.
 	p.plan.IfUnchanged = slices.Clone(p.cluster.Sources)
+
 	record := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: p.cluster.Pods.Namespace, Name: cephx.RotationRecord.Name(), OwnerReferences: []metav1.OwnerReference{p.cluster.Pods.Owner},
 		},
 		Data: cephx.RotationRecord.Data(p.next),
 	}
+
+	// The record is created only once it has content, because its existence makes the operator compare all keyring Secrets with Ceph.
 	if p.record != nil {
 		record.ResourceVersion = p.record.ResourceVersion
 		p.plan.IfUnchanged = append(p.plan.IfUnchanged, p.record)
@@ -92,11 +101,14 @@ func (p *planner) assemblePlan() {
 	} else if !maps.Equal(record.Data, cephx.RotationRecord.Data(cephx.Rotation{})) {
 		p.plan.Do = append(p.plan.Do, kit.Create{Object: record})
 	}
+
+	// The probe user has a copy of a real key, so it must not outlast the verification. An interrupted reconcile may have left it behind.
 	_, probeExists := p.users[probeUser]
 	probeLeftOver := probeExists && p.record != nil
 	if probeLeftOver || len(p.verifications) > 0 {
 		p.plan.Do = append(p.plan.Do, auth.Remove(probeUser))
 	}
+
 	if len(p.changes) > 0 {
 		p.plan.Do = append(p.plan.Do, kit.Each(p.changes))
 	}
@@ -117,6 +129,7 @@ func (p *planner) checkMayRotate(field string, spec cephv1.CephxConfig) *kit.Wai
 	field = "spec.security.cephx." + field
 	version, _ := release.ParseLabel(p.cluster.Pods.CephVersion)
 	t := spec.KeyType
+
 	switch {
 	case !cephx.Enabled(spec):
 		return held("set it to KeyGeneration to finish", "%s.keyRotationPolicy was disabled during a rotation", field)
@@ -127,11 +140,14 @@ func (p *planner) checkMayRotate(field string, spec cephv1.CephxConfig) *kit.Wai
 	case t == cephv1.CephxKeyTypeAES256K && !version.Has(release.AES256K):
 		return held("upgrade Ceph to "+release.Advised, "%s.keyType: %s needs Ceph 19.2.6 or 20.2.4", field, t)
 	}
+
+	// During an upgrade, the spec's version says nothing about the daemons that still run the old one.
 	daemonsTooOld := !pods.ServedVersion(p.cluster.Object, p.cluster.Pods.CephVersion).Has(release.AuthRotate)
 	keyTypesNotReady := version.Has(release.AES256K) && (!cephx.Selectable(p.cluster.Object) || p.defaultType() == "")
 	if daemonsTooOld || keyTypesNotReady {
 		return &kit.Wait{Reason: rollout.ReasonOrder, Message: "keys are rotated once all daemons run Ceph " + version.String(), For: pollHeld}
 	}
+
 	return nil
 }
 
@@ -139,6 +155,8 @@ func (p *planner) checkMayRotateDaemons() *kit.Wait {
 	if w := p.checkMayRotate("daemon", p.spec().Daemon); w != nil {
 		return w
 	}
+
+	// A daemon gets its new key only by restarting, so no key is issued while the operator cannot restart every daemon.
 	if rollout.Paused(p.cluster.Object) {
 		return held("remove the annotation "+names.PauseRolloutAnnotation, "keys are not rotated while restarts are paused")
 	}
@@ -146,6 +164,8 @@ func (p *planner) checkMayRotateDaemons() *kit.Wait {
 		return held("remove the label "+names.DoNotReconcileLabel+" from them and their resources; if none has it, run kubectl castellan why cluster",
 			"keys are not rotated until these Deployments are adopted: %s", kit.Few(p.unadopted))
 	}
+
+	// A pending key always has the mons' default type, so the mons must have the desired type before any key is created.
 	have := p.defaultType()
 	if want := cmp.Or(cephx.DaemonKeyType(p.spec()), have); have != "" && (want != have || !p.monsAccept(want)) {
 		return rotating("waiting for the mons to create and accept %s keys; see status.components.config", want)
@@ -168,17 +188,22 @@ func (p *planner) beginRotation() {
 	if p.hold != nil {
 		return
 	}
-	var all []ceph.Secret
-	for _, e := range p.users {
-		all = append(all, e.Key, e.PendingKey)
+
+	var existing []ceph.Secret
+	for _, user := range p.users {
+		existing = append(existing, user.Key, user.PendingKey)
 	}
-	r := &p.next
-	r.Generation = p.spec().Daemon.KeyGeneration
-	r.CephVersion = p.cluster.Pods.CephVersion
-	r.WithMons = cephx.Selectable(p.cluster.Object) // older mons read their key only from a file
-	r.Retired = cephx.Fingerprints{}.With(all...)
-	r.Verified = cephx.Fingerprints{}.With(slices.DeleteFunc(all, func(key ceph.Secret) bool { return !p.rotation.Verified.Has(key) })...)
-	p.plan.Events = append(p.plan.Events, kit.Event{Reason: ReasonRotating, Message: fmt.Sprintf("rotating the daemon keys to generation %d", r.Generation)})
+
+	next := &p.next
+	next.Generation = p.spec().Daemon.KeyGeneration
+	next.CephVersion = p.cluster.Pods.CephVersion
+	next.WithMons = cephx.Selectable(p.cluster.Object) // older mons read their key only from a file
+	next.Retired = cephx.Fingerprints{}.With(existing...)
+
+	// A daemon may already run with a verified key of the unfinished rotation, so these keys stay verified. All others are forgotten.
+	next.Verified = cephx.Fingerprints{}.With(slices.DeleteFunc(existing, func(key ceph.Secret) bool { return !p.rotation.Verified.Has(key) })...)
+
+	p.plan.Events = append(p.plan.Events, kit.Event{Reason: ReasonRotating, Message: fmt.Sprintf("rotating the daemon keys to generation %d", next.Generation)})
 }
 
 // markRotated records in the status that a group's keys are rotated. key is any one of them, and gives their type.
@@ -201,39 +226,52 @@ func (p *planner) addVerification(entity string, key ceph.Secret) *kit.Wait {
 }
 
 // needsKey reports whether a user's next key is yet to be created or verified.
-func (p *planner) needsKey(e auth.Entity) bool {
-	return p.rotation.Retired.Has(e.Key) && !p.rotation.Verified.Has(e.PendingKey)
+func (p *planner) needsKey(user auth.Entity) bool {
+	return p.rotation.Retired.Has(user.Key) && !p.rotation.Verified.Has(user.PendingKey)
 }
 
 // issueKey plans the next step for a user that needsKey.
-func (p *planner) issueKey(e auth.Entity) *kit.Wait {
+func (p *planner) issueKey(user auth.Entity) *kit.Wait {
 	switch {
 	case p.hold != nil:
 		return p.hold
-	case e.PendingKey.IsZero():
-		return p.addChange(auth.CreatePending(e.Name))
-	case p.defaultType() != "" && cephx.TypeOf(e.PendingKey) != p.defaultType():
-		return p.addChange(auth.ClearPending(e.Name))
+	case user.PendingKey.IsZero():
+		return p.addChange(auth.CreatePending(user.Name))
+
+	// A pending key may date from before a change of the default type. Its type cannot be changed, so it is created again.
+	case p.defaultType() != "" && cephx.TypeOf(user.PendingKey) != p.defaultType():
+		return p.addChange(auth.ClearPending(user.Name))
 	}
-	return p.addVerification(e.Name, e.PendingKey)
+
+	return p.addVerification(user.Name, user.PendingKey)
 }
 
 // planAdmin plans the next step for the admin key, and reports whether none is left. The old and the new key are
 // both valid when the Secret changes, so the operator is never locked out.
 func (p *planner) planAdmin() bool {
-	e := p.users[p.cluster.Identity.User]
-	key := p.rotation.Key(e)
+	user := p.users[p.cluster.Identity.User]
+	desired := p.rotation.Key(user) // the pending key once it is verified, otherwise the current key
+	inSecret := p.cluster.Identity.Key
+
+	// The order of the cases is the order of the steps.
 	switch {
-	case p.needsKey(e) && p.hold == nil && e.PendingKey.IsZero():
-		p.plan.Await(p.addChange(kit.Confirmed{Check: adminUnused{e.Key}, Then: auth.CreatePending(e.Name)}))
-	case p.needsKey(e):
-		p.plan.Await(p.issueKey(e))
-	case p.rotation.Verified.Has(key) && !key.Equal(p.cluster.Identity.Key):
-		p.plan.Await(p.addChange(kit.Confirmed{Check: adminUnused{p.cluster.Identity.Key}, Then: saveIdentity{e.Name, key}}))
-	case !key.Equal(e.Key):
-		p.plan.Await(p.addChange(auth.CommitPending(e.Name)))
+	// 1. Create a pending key and verify it. Volumes and gateways that use the admin key would lose their access, so they
+	// hold the rotation before it changes anything.
+	case p.needsKey(user) && p.hold == nil && user.PendingKey.IsZero():
+		p.plan.Await(p.addChange(kit.Confirmed{Check: adminUnused{user.Key}, Then: auth.CreatePending(user.Name)}))
+	case p.needsKey(user):
+		p.plan.Await(p.issueKey(user))
+
+	// 2. Save the new key while the old one is still valid. A crash then cannot lock the operator out.
+	case p.rotation.Verified.Has(desired) && !desired.Equal(inSecret):
+		p.plan.Await(p.addChange(kit.Confirmed{Check: adminUnused{inSecret}, Then: saveIdentity{user.Name, desired}}))
+
+	// 3. Only now revoke the old key.
+	case !desired.Equal(user.Key):
+		p.plan.Await(p.addChange(auth.CommitPending(user.Name)))
+
 	default:
-		p.markRotated(admin, key)
+		p.markRotated(admin, desired)
 		return true
 	}
 	return false
@@ -246,40 +284,54 @@ func (p *planner) planMons() bool {
 	if !p.rotation.WithMons {
 		return true
 	}
+
 	// The status alone is not enough: a restored backup may bring back an old key, with which no new mon could join.
 	identityIsCurrent := p.users[monUser].Key.Equal(p.cluster.Identity.Mon)
 	if p.status[mons].KeyGeneration >= p.rotation.Generation && identityIsCurrent {
 		return true
 	}
-	var w *kit.Wait
+
+	var wait *kit.Wait
 	key := p.users[monUser].Key
 	secret := p.secrets[identity.MonsKeyring]
+
+	// The order of the cases is the order of the steps.
 	switch {
+	// 1. Replace the key. A mon that is out of quorum would miss the change, and could not rejoin with the old key.
 	case p.rotation.Retired.Has(key):
-		w = cmp.Or(p.hold, awaitMons(p.quorum))
-		if w == nil {
-			w = p.addChange(kit.Confirmed{Check: fullQuorum{}, Then: auth.Rotate(monUser, string(p.defaultType()))})
+		wait = cmp.Or(p.hold, awaitMons(p.quorum))
+		if wait == nil {
+			wait = p.addChange(kit.Confirmed{Check: fullQuorum{}, Then: auth.Rotate(monUser, string(p.defaultType()))})
 		}
+
+	// 2. Save the new key at once, because the mons' keyring Secret is derived from the identity.
 	case !identityIsCurrent:
-		w = p.addChange(saveIdentity{monUser, key})
+		wait = p.addChange(saveIdentity{monUser, key})
+
+	// 3. Verify the key before any mon restarts with it.
 	case !p.rotation.Verified.Has(key):
-		w = p.addVerification(monUser, key)
+		wait = p.addVerification(monUser, key)
+
+	// 4. Wait for the keyring Secret, so that no mon restarts with the old key.
 	case !secretHasKey(secret, monUser, key):
-		w = rotating("waiting for the new key in Secret %s", identity.MonsKeyring)
+		wait = rotating("waiting for the new key in Secret %s", identity.MonsKeyring)
+
+	// 5. Record the version of that Secret, which makes the mon controller restart the mons.
 	default:
 		p.next.MonKeyring = cephx.Version(secret)
 		for _, m := range p.quorum.Monmap.Mons {
 			if d := p.deployments["rook-ceph-mon-"+m.Name]; d != nil && !runsWithSecret(d, secret) {
-				w = cmp.Or(w, rotating("waiting for mon.%s to restart with the new key", m.Name))
+				wait = cmp.Or(wait, rotating("waiting for mon.%s to restart with the new key", m.Name))
 			}
 		}
-		w = cmp.Or(w, awaitMons(p.quorum))
-		if w == nil {
+		wait = cmp.Or(wait, awaitMons(p.quorum))
+		if wait == nil {
 			p.markRotated(mons, key)
 		}
 	}
-	p.plan.Await(w)
-	return w == nil
+
+	p.plan.Await(wait)
+	return wait == nil
 }
 
 func awaitMons(q cephmon.Quorum) *kit.Wait {
@@ -305,21 +357,31 @@ func (p *planner) planPeers() {
 	status := p.status[peers]
 	begun := p.rotation.PeerGeneration > status.KeyGeneration
 	hold := p.checkMayRotate("rbdMirrorPeer", spec)
+
 	keyType := cmp.Or(spec.KeyType, cephx.TypeOf(key))
 	if p.defaultType() == "" {
 		keyType = ""
 	}
+
+	// The order of the cases matters.
 	switch {
+	// The key has been replaced. That is reported even if the spec has changed since, because it cannot be undone.
 	case begun && !p.rotation.PeerRetired.Has(key):
 		p.status[peers] = cephv1.CephxStatus{KeyGeneration: p.rotation.PeerGeneration, KeyCephVersion: p.cluster.Pods.CephVersion, KeyType: cephx.TypeOf(key)}
+
 	case !cephx.ClientRotationWanted(p.cluster.Object, spec, status, key):
 		return
+
 	case hold != nil:
 		p.plan.Await(hold)
+
+	// The old key is recorded before it is replaced. Every `auth rotate` makes another key, so a reconcile that is
+	// repeated must be able to tell that the key has changed.
 	case !begun:
 		p.next.PeerGeneration = max(spec.KeyGeneration, status.KeyGeneration+1)
 		p.next.PeerRetired = cephx.Fingerprints{}.With(key)
 		p.plan.Await(rotating("starting to rotate the cephx key for RBD mirroring peers"))
+
 	default:
 		p.plan.Await(p.rotateAtOnce(peerUser, keyType))
 	}

@@ -39,27 +39,30 @@ func isNew(c access.Cluster) bool {
 // currentStatus completes status.cephx. The keys of a new cluster have the generation of the spec at
 // once, and those of unknown origin have generation 0.
 func currentStatus(c access.Cluster) map[group]cephv1.CephxStatus {
-	out := map[group]cephv1.CephxStatus{}
-	x := c.Object.Spec.Security.CephX
+	status := map[group]cephv1.CephxStatus{}
+	cephxSpec := c.Object.Spec.Security.CephX
 	for g, field := range fields(cmp.Or(c.Object.Status.Cephx, &cephv1.ClusterCephxStatus{})) {
+		// An existing status is kept. A cluster that another CephCluster has bootstrapped has keys of unknown origin.
 		if *field != nil || c.BootstrappedFor != c.Object.UID {
-			out[g] = ptr.Deref(*field, cephv1.CephxStatus{})
+			status[g] = ptr.Deref(*field, cephv1.CephxStatus{})
 			continue
 		}
+
 		first := cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: c.Pods.CephVersion}
-		spec := x.Daemon
+		spec := cephxSpec.Daemon
 		switch g {
 		case admin, mons:
 			first.KeyType = cephx.TypeOf(c.Identity.Key)
 		case peers:
-			spec = x.RBDMirrorPeer
+			spec = cephxSpec.RBDMirrorPeer
 		}
+
 		if isNew(c) && spec.RotationWanted(first) {
 			first.KeyGeneration = spec.KeyGeneration
 		}
-		out[g] = first
+		status[g] = first
 	}
-	return out
+	return status
 }
 
 func withStatus(cl *cephv1.CephCluster, status map[group]cephv1.CephxStatus) *cephv1.CephCluster {
@@ -74,7 +77,8 @@ func withStatus(cl *cephv1.CephCluster, status map[group]cephv1.CephxStatus) *ce
 }
 
 // due reports whether the spec asks for a rotation of the daemon keys that has not begun.
-func (s *Observed) due() bool {
-	reached := min(s.status[admin].KeyGeneration, s.status[mgrs].KeyGeneration, s.status[osds].KeyGeneration)
-	return s.spec().Daemon.RotationWanted(cephv1.CephxStatus{KeyGeneration: max(reached, s.rotation.Generation)})
+func (observed *Observed) due() bool {
+	// The recorded generation counts too, so that a rotation in progress does not begin again.
+	reached := min(observed.status[admin].KeyGeneration, observed.status[mgrs].KeyGeneration, observed.status[osds].KeyGeneration)
+	return observed.spec().Daemon.RotationWanted(cephv1.CephxStatus{KeyGeneration: max(reached, observed.rotation.Generation)})
 }
