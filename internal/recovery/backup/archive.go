@@ -118,6 +118,7 @@ func encrypt(w io.Writer, a *Archive, limit int, recipients []age.Recipient) err
 	if err != nil {
 		return fmt.Errorf("encrypting the backup: %w", err)
 	}
+
 	compressed := gzip.NewWriter(encrypted)
 	return errors.Join(json.NewEncoder(&limitedWriter{compressed, limit}).Encode(a), compressed.Close(), encrypted.Close())
 }
@@ -150,10 +151,13 @@ func Read(r io.Reader, identities ...age.Identity) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The format is checked first, so that a newer file is not reported as damaged.
 	var version struct{ Format int }
 	if json.Unmarshal(data, &version) == nil && version.Format > Format {
 		return nil, fmt.Errorf("the backup has format %d, and this plugin reads up to %d: update the plugin", version.Format, Format)
 	}
+
 	a := &Archive{}
 	if json.Unmarshal(data, a) != nil || slices.Contains(a.Objects, nil) {
 		return nil, ErrDamaged
@@ -161,6 +165,8 @@ func Read(r io.Reader, identities ...age.Identity) (*Archive, error) {
 	if a.Format < 1 || a.FSID == "" || a.Find("CephCluster", a.Namespace, a.Cluster) == nil {
 		return nil, ErrDamaged
 	}
+
+	// Anyone with the public key can write a file, and the restore creates its objects with an administrator's permissions.
 	for _, u := range a.Objects {
 		if !mayHold(u) {
 			return nil, fmt.Errorf("the file was not written by Castellan: it holds %q %q", u.GetKind(), u.GetName())
@@ -177,10 +183,13 @@ func decrypt(r io.Reader, limit int64, identities []age.Identity) ([]byte, error
 	if err != nil {
 		return nil, ErrDamaged
 	}
+
 	plain, err := gzip.NewReader(compressed)
 	if err != nil {
 		return nil, ErrDamaged
 	}
+
+	// One byte more than the limit is read, to tell a file that is too large from one that just fits.
 	data, err := io.ReadAll(io.LimitReader(plain, limit+1))
 	if err != nil || int64(len(data)) > limit {
 		return nil, ErrDamaged

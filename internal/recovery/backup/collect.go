@@ -53,6 +53,7 @@ func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
 	case cl.Annotations[names.MonRepairAnnotation] != "":
 		return nil, errors.New("the mons are being repaired, so Ceph may still lack keys: finish the repair first")
 	}
+
 	c := &collector{Source: s, namespace: cl.Namespace, objects: map[objectID]*unstructured.Unstructured{}, omitted: sets.New[string]()}
 	// The order matters: most steps select their objects by what the earlier steps have added.
 	for _, add := range []func(context.Context) error{
@@ -62,6 +63,7 @@ func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
 			return nil, err
 		}
 	}
+
 	a := &Archive{
 		Format: Format, Created: now.UTC(), Namespace: cl.Namespace, Cluster: cl.Name, OperatorNamespace: s.OperatorNamespace,
 		CephVersion: ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version, Omitted: sets.List(c.omitted),
@@ -69,6 +71,7 @@ func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
 	for _, id := range slices.SortedFunc(maps.Keys(c.objects), objectID.compare) {
 		a.Objects = append(a.Objects, c.objects[id])
 	}
+
 	for _, id := range []objectID{
 		{"CephCluster", cl.Namespace, cl.Name}, {"Secret", cl.Namespace, identity.Secret}, {"ConfigMap", cl.Namespace, endpoints.ConfigMap},
 	} {
@@ -76,13 +79,17 @@ func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
 			return nil, fmt.Errorf("%s does not exist, and a backup without it is useless: see kubectl castellan -n %s status", id, cl.Namespace)
 		}
 	}
+
 	if err := a.readOSDHosts(ctx, s.Live); err != nil {
 		return nil, fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
+
 	// Ceph is read last, so that it knows every OSD and user that the objects name.
 	if err := a.readCeph(ctx, s.Ceph); err != nil {
 		return nil, fmt.Errorf("reading from Ceph: %w", err)
 	}
+
+	// A backup with the identity of one cluster and the keys of another could restore neither.
 	a.FSID = a.MonMap.FSID
 	if fsid := secretValue(a.Find("Secret", cl.Namespace, identity.Secret), "fsid"); fsid != a.FSID {
 		return nil, fmt.Errorf("the Secret %s has the fsid %q, but the mons have %q: restore the cluster's identity first", identity.Secret, fsid, a.FSID)
@@ -116,13 +123,16 @@ func (a *Archive) readCeph(ctx context.Context, c ceph.Commander) (err error) {
 	if a.ConfigKeys, err = config.New(c).ExportKeys(ctx); err != nil {
 		return err
 	}
+
 	entities, err := auth.New(c).Export(ctx)
 	if err != nil {
 		return err
 	}
+	// A cluster always has users, so an empty export is a failed read and must not become a backup without keys.
 	if len(entities) == 0 {
 		return errors.New("auth export lists no user")
 	}
+
 	var keyring strings.Builder
 	a.PendingKeys = map[string]string{}
 	for _, e := range entities {

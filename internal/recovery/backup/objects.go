@@ -118,12 +118,15 @@ func (c *collector) addIfExists(ctx context.Context, id objectID) error {
 	if id.name == "" || id.namespace == "" || c.objects[id] != nil {
 		return nil
 	}
+
+	// The owner of the cluster's namespace chooses who can read a scheduled backup, and must not get other namespaces' Secrets that way.
 	operatorConfig := id.kind != "Secret" && id.namespace == c.OperatorNamespace
 	mayRead := !c.Scheduled || id.namespace == c.namespace || operatorConfig
 	if !mayRead {
 		c.omitted.Insert(id.String())
 		return nil
 	}
+
 	u := &object{Object: map[string]any{"apiVersion": coreAPI, "kind": id.kind}}
 	found, err := kube.Get(ctx, c.Live, client.ObjectKey{Namespace: id.namespace, Name: id.name}, u)
 	if found {
@@ -141,6 +144,7 @@ func (c *collector) addClusterObjects(ctx context.Context) error {
 			return err
 		}
 	}
+
 	for _, kind := range CephKinds() {
 		active := func(u *object) bool { return kind != "CephCluster" || u.GetName() == c.Cluster.Name }
 		if err := c.addMatching(ctx, cephv1.SchemeGroupVersion.String(), kind, c.namespace, active); err != nil {
@@ -156,6 +160,7 @@ func keepSecret(u *object) bool {
 	if u.GetName() == "rook-ceph-rgw-"+u.GetLabels()[names.ObjectStoreLabel]+"-admin-ops" {
 		return false
 	}
+
 	kind := text(u, "type")
 	return kind != "helm.sh/release.v1" && kind != names.CopySecretType && kind != string(corev1.SecretTypeDockercfg)
 }
@@ -168,9 +173,11 @@ func keepConfigMap(u *object) bool {
 	case identity.CleanupConfigMap, RecordName, RestoreRecordName, "kube-root-ca.crt", "openshift-service-ca.crt":
 		return false
 	}
+
 	if reports.WrittenByNode(u.GetName()) {
 		return false // it could pose as a record, or as the KMS settings that choose the Secrets to back up
 	}
+
 	labels := u.GetLabels()
 	derived := labels[names.OwnedLabel] != "" || labels[names.RestoringLabel] != "" || strings.HasPrefix(labels["app"], "rook-")
 	return !derived || text(u, "data", record.DataKey) != ""
@@ -182,6 +189,7 @@ func (c *collector) addDrivers(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	local := func(spec any) bool { return c.clusterIDs.Has(field(spec, "localClientProfile")) }
 	for kind, keep := range map[string]filter{
 		"Driver": keepAll, "OperatorConfig": keepAll,
@@ -197,17 +205,20 @@ func (c *collector) addDrivers(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	configMaps := []string{settings.ConfigMap, kmsDetails}
 	for _, u := range slices.Concat(c.addedOfKind("Driver"), c.addedOfKind("OperatorConfig")) {
 		for _, spec := range []any{u.Object["spec"], nested(u.Object, "spec", "driverSpecDefaults")} {
 			configMaps = append(configMaps, field(spec, "imageSet", "name"), field(spec, "encryption", "configMapName", "name"))
 		}
 	}
+
 	for _, name := range configMaps {
 		if err := c.addIfExists(ctx, objectID{"ConfigMap", c.OperatorNamespace, name}); err != nil {
 			return err
 		}
 	}
+
 	return c.addMatching(ctx, cephv1.SchemeGroupVersion.String(), "CephCOSIDriver", c.OperatorNamespace, keepAll)
 }
 
@@ -236,6 +247,7 @@ func (c *collector) addVolumes(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
+
 	bound := func(pvc *object) bool {
 		pv := c.objects[objectID{"PersistentVolume", "", text(pvc, "spec", "volumeName")}]
 		return pv != nil && referenceAt(pv, pvc.GetKind(), "claimRef") == idOf(pvc)
@@ -271,6 +283,7 @@ func (c *collector) addBuckets(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
+
 	claims := sets.New[objectID]()
 	for _, ob := range c.addedOfKind("ObjectBucket") {
 		claims.Insert(referenceAt(ob, "ObjectBucketClaim", "claimRef"))
@@ -278,12 +291,14 @@ func (c *collector) addBuckets(ctx context.Context) error {
 	if err := c.addMatchingIfGranted(ctx, bucketAPI, "ObjectBucketClaim", func(u *object) bool { return claims.Has(idOf(u)) }); err != nil {
 		return err
 	}
+
 	cephAPI := cephv1.SchemeGroupVersion.String()
 	for kind, name := range map[string]string{"CephObjectStoreUser": "clusterNamespace", "CephBucketTopic": "objectStoreNamespace"} {
 		if err := c.addMatchingIfGranted(ctx, cephAPI, kind, func(u *object) bool { return text(u, "spec", name) == c.namespace }); err != nil {
 			return err
 		}
 	}
+
 	return c.addMatchingIfGranted(ctx, cephAPI, "CephBucketNotification", func(u *object) bool {
 		return c.has("CephBucketTopic", u.GetNamespace(), text(u, "spec", "topic"))
 	})

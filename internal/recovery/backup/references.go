@@ -18,6 +18,7 @@ const kmsDetails = "csi-kms-connection-details"
 func (c *collector) addReferenced(ctx context.Context) error {
 	wanted := sets.New[objectID]()
 	passphrases := c.passphraseSecrets()
+
 	for id, u := range c.objects {
 		switch id.kind {
 		case "StorageClass", "VolumeSnapshotClass":
@@ -36,6 +37,7 @@ func (c *collector) addReferenced(ctx context.Context) error {
 			}
 		}
 	}
+
 	for id := range wanted {
 		if err := c.addIfExists(ctx, id); err != nil {
 			return err

@@ -24,6 +24,7 @@ func (p *Plan) Split() (ofCluster, ofApplications Groups, _ error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	daemonPVCs := sets.New[string]()
 	for _, pvc := range groups[pvcWave] {
 		ofDaemon := pvc.GetLabels()[names.DeviceSetLabel] != "" || strings.HasPrefix(pvc.GetName(), names.Mon.App()+"-")
@@ -31,6 +32,7 @@ func (p *Plan) Split() (ofCluster, ofApplications Groups, _ error) {
 			daemonPVCs.Insert(Describe(pvc))
 		}
 	}
+
 	ofCluster = make(Groups, waveCount)
 	ofApplications = make(Groups, waveCount)
 	for i, group := range groups {
@@ -56,6 +58,7 @@ func (p *Plan) partOfCluster(o object, daemonPVCs sets.Set[string]) bool {
 	case snapshotKind:
 		return false
 	}
+
 	ownedByTenant := slices.ContainsFunc(o.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return backup.IsTenantKind(ref.Kind) })
 	return p.inOwnNamespace(o) && !backup.IsTenantKind(o.GetKind()) && !ownedByTenant
 }
@@ -94,9 +97,12 @@ func (p *Plan) Removable(saved, live *unstructured.Unstructured) bool {
 	if p.waveOf(saved) <= pvcWave || saved.GetNamespace() != p.Archive.Namespace {
 		return false
 	}
+
 	if group := saved.GroupVersionKind().Group; group != "" {
 		return group == cephv1.SchemeGroupVersion.Group && saved.GetKind() != "CephCOSIDriver"
 	}
+
+	// A Secret or ConfigMap whose data has changed since its creation may hold the only copy of a key.
 	ofOperator := saved.GetLabels()[names.OwnedLabel] != "" || strings.HasPrefix(saved.GetName(), kms.Prefix)
 	return ofOperator && reflect.DeepEqual(saved.Object["data"], live.Object["data"])
 }

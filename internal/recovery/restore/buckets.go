@@ -58,6 +58,7 @@ func (b Buckets) Plan() (Attachments, error) {
 	for i := range b.Claims {
 		p.claims[client.ObjectKeyFromObject(&b.Claims[i])] = &b.Claims[i]
 	}
+
 	bound := sets.New[[2]string]() // by bucket and user
 	for _, ob := range b.ObjectBuckets {
 		ref := ptr.Deref(ob.Spec.ClaimRef, corev1.ObjectReference{})
@@ -70,6 +71,9 @@ func (b Buckets) Plan() (Attachments, error) {
 	for _, bucket := range b.Found {
 		claim, chosen := b.Attach[bucket.Name]
 		ofClaim := strings.HasPrefix(bucket.Owner, "obc-") || strings.HasPrefix(bucket.Owner, "ceph-user-") // the latter is early Rook's
+
+		// The order of the cases matters: a bucket that is bound or skipped needs no class, and the user's choice comes
+		// before the recorded claim.
 		switch {
 		case bound.Has([2]string{bucket.Name, bucket.Owner}) || slices.Contains(b.Skip, bucket.Name):
 			continue
@@ -123,6 +127,8 @@ func (p *bucketPlanner) planRecorded(buckets []Bucket) {
 	for _, bucket := range buckets {
 		claims := p.possibleClaims(bucket)
 		_, oldUID := bucketnames.ClaimsOf(bucket.Owner)
+
+		// A bucket is bound at once only if it has one possible claim, and that claim has no other possible bucket.
 		if len(claims) == 1 && count[claims[0]] == 1 && !p.served.Has(claims[0]) {
 			p.attach(bucket, claims[0], "")
 			continue

@@ -15,8 +15,11 @@ import (
 func Conflict(want, live *unstructured.Unstructured) error {
 	differs := func(path ...string) bool { return text(want, path...) != text(live, path...) }
 	otherClaim := differs("spec", "claimRef", "name") || differs("spec", "claimRef", "namespace")
+
 	why := ""
 	kind := want.GetKind()
+
+	// The restore never overwrites a live object. It accepts one only if that leads to the same cluster, volume or bucket as the backup's.
 	switch {
 	case live.GetDeletionTimestamp() != nil:
 		why = "is being deleted"
@@ -35,6 +38,7 @@ func Conflict(want, live *unstructured.Unstructured) error {
 	default:
 		return nil
 	}
+
 	remedy := "save what it holds and remove it"
 	if kind == pvKind { // the live volume may hold the very data that is being restored
 		remedy = "set its reclaim policy to Retain, save its manifest and remove it, unless it is in use"
@@ -48,6 +52,7 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 	for _, o := range want {
 		inBackup.Insert(Describe(o))
 	}
+
 	handle := func(o object) string {
 		return text(o, "spec", "csi", "driver") + text(o, "spec", "csi", "volumeHandle")
 	}
@@ -59,12 +64,14 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 			byHandle[handle(o)] = o
 		}
 	}
+
 	conflicts := map[string]error{}
 	for _, o := range want {
 		var err error
 		existing := byName[Describe(o)]
 		sameVolume := byHandle[handle(o)]
 		claim := byName[ClaimOf(o)]
+
 		switch {
 		case existing != nil:
 			err = Conflict(o, existing)
@@ -73,6 +80,7 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 		case claim != nil && claim.GetDeletionTimestamp() != nil:
 			err = fmt.Errorf("%s is being deleted, and could take the data with it: wait until it is gone", Describe(claim))
 		}
+
 		if err == nil {
 			continue
 		}

@@ -26,6 +26,7 @@ func (p *Plan) convert(o object, hosts, claimUIDs map[string]string) bool {
 	if p.isLeftOut(o) {
 		return false
 	}
+
 	switch o.GetKind() {
 	case pvKind:
 		convertVolume(o, claimUIDs[ClaimOf(o)])
@@ -49,6 +50,7 @@ func (p *Plan) convert(o object, hosts, claimUIDs map[string]string) bool {
 	case clusterKind:
 		p.convertCluster(o, hosts)
 	}
+
 	renameHosts(o.Object["spec"], hosts)
 	trimMetadata(o)
 	trimStatus(o)
@@ -80,6 +82,7 @@ func (p *Plan) convertPVC(o object, hosts map[string]string) {
 	if controllerutil.ContainsFinalizer(o, names.UndeleteFinalizer) { // the operator adds it again if undelete is on
 		controllerutil.RemoveFinalizer(o, names.UndeleteFinalizer)
 	}
+
 	if found := p.osdOn(o, hosts); found != nil {
 		var record map[string]any // the annotation has more fields than wire.OSD
 		_ = json.Unmarshal([]byte(o.GetAnnotations()[names.PVCRecordAnnotation]), &record)
@@ -131,8 +134,10 @@ func convertVolume(o object, savedPVCUID string) {
 	if pvcWasRecreated {
 		set(o, string(corev1.VolumeReleased), "status", "phase") // Kubernetes had not noticed the deletion yet
 	}
+
 	remove(o, "metadata labels "+names.RetentionLabel, "metadata labels "+names.DeletedPVCLabel) // so that the policy Retain does not expire
 	remove(o, "spec claimRef resourceVersion")
+
 	phase := text(o, "status", "phase")
 	if phase == string(corev1.VolumeReleased) || phase == string(corev1.VolumeFailed) {
 		// The volume may have been undeleted after the backup, so its data must stay.
@@ -148,8 +153,10 @@ func (p *Plan) convertCluster(o object, hosts map[string]string) {
 	if backup.Decode(o, &readable) == nil && readable.GetAnnotations()[names.UnreadableAnnotation] == "" {
 		o.Object = readable.Object // the repair of the mons reads it with its Go type
 	}
+
 	// Other clusters on these nodes are not restored yet, so their disks would count as abandoned.
 	remove(o, "spec cleanupPolicy confirmation", "spec cleanupPolicy wipeDevicesFromOtherClusters")
+
 	nodes, _, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "storage", "nodes")
 	list, _ := nodes.([]any)
 	for _, n := range list {
@@ -157,6 +164,9 @@ func (p *Plan) convertCluster(o object, hosts map[string]string) {
 			node["name"] = renamed(node["name"], hosts)
 		}
 	}
+
+	// The accepted version and network settings and the key generations are kept, because the operator compares the spec
+	// with them. With the fsid, it can tell if the identity is another cluster's.
 	status, _, _ := unstructured.NestedMap(o.Object, "status")
 	maps.DeleteFunc(status, func(field string, _ any) bool {
 		return !slices.Contains([]string{"version", "network", "cephx"}, field)
@@ -167,6 +177,8 @@ func (p *Plan) convertCluster(o object, hosts map[string]string) {
 		delete(o.Object, "status")
 	}
 	set(o, p.Archive.FSID, "status", "ceph", "fsid")
+
+	// The accepted version belongs to the backup's image, so it must not stay with another image.
 	if p.Image != "" {
 		set(o, p.Image, "spec", "cephVersion", "image")
 		remove(o, "status version")
@@ -220,10 +232,12 @@ func (p *Plan) osdOn(pvc object, hosts map[string]string) *wire.OSD {
 	if err := json.Unmarshal([]byte(pvc.GetAnnotations()[names.PVCRecordAnnotation]), &o); err != nil {
 		return nil
 	}
+
 	v := o.Volumes
 	if v == nil {
 		return nil
 	}
+
 	if newHost := hosts[v.Host]; newHost != "" {
 		// The trailing spaces make only a whole hostname match.
 		oldEntry := "host=" + podspec.HostLabel(v.Host) + " "

@@ -47,6 +47,7 @@ func (p *Plan) waveOf(o object) int {
 	identitySecret := kind == "Secret" && o.GetName() == identity.Secret
 	monEndpoints := kind == "ConfigMap" && o.GetName() == endpoints.ConfigMap
 	isIdentity := identitySecret || monEndpoints
+
 	switch {
 	case kind == "Namespace":
 		return namespaceWave
@@ -74,13 +75,16 @@ func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
 	for _, claim := range slices.Concat(p.Archive.OfKind(pvcKind), p.Archive.OfKind(bucketClaimKind)) {
 		claimUIDs[Describe(claim)] = string(claim.GetUID())
 	}
+
 	for _, saved := range p.Archive.Objects {
 		if name := p.SkipName(saved); name != "" && p.Skipped(name) {
 			continue
 		}
+
 		if err := p.checkScope(saved); err != nil {
 			return nil, err
 		}
+
 		o := saved.DeepCopy()
 		create := p.convert(o, hosts, claimUIDs)
 		if create {
@@ -100,6 +104,7 @@ func (p *Plan) checkScope(o object) error {
 	kind := o.GetKind()
 	secondCluster := kind == clusterKind && o != a.Find(kind, a.Namespace, a.Cluster)
 	token := kind == "Secret" && o.GetNamespace() == metav1.NamespaceSystem && text(o, "type") == string(corev1.SecretTypeBootstrapToken)
+	// In kube-system, a bootstrap token lets a machine join Kubernetes. A PersistentVolume without a CSI driver can mount a path of a node.
 	foreignToken := token && !p.inOwnNamespace(o)
 	hostAccess := kind == pvKind && text(o, "spec", "csi", "driver") == "" && text(o, "spec", "claimRef", "namespace") != a.Namespace
 	if secondCluster || foreignToken || hostAccess {
@@ -144,6 +149,7 @@ func Summary(objects []*unstructured.Unstructured) string {
 		in[o.GetNamespace()] = true
 	}
 	delete(in, "")
+
 	var parts []string
 	for _, kind := range slices.Sorted(maps.Keys(count)) {
 		parts = append(parts, fmt.Sprint(count[kind], " ", kind))

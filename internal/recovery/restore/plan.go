@@ -95,8 +95,11 @@ func (p *Plan) CheckStopped() error {
 
 // ChooseStore returns the mon store to start from, or nil for a rebuild.
 func (p *Plan) ChooseStore() (*Store, error) {
+	// A store that is outdated cannot be chosen, but it still counts towards the majority below.
 	ofCluster := slices.DeleteFunc(slices.Clone(p.Stores), func(s Store) bool { return s.FSID != p.Archive.FSID || p.Skipped("mon."+s.ID) })
 	usable := slices.DeleteFunc(slices.Clone(ofCluster), p.isOutdated)
+
+	// A rebuild is never chosen without the user, because the node with a store may only be late.
 	if len(usable) == 0 {
 		if p.Rebuild {
 			return nil, nil
@@ -107,6 +110,7 @@ func (p *Plan) ChooseStore() (*Store, error) {
 		}
 		return nil, fmt.Errorf("%s: add the nodes that are missing, or, if all stores are lost for good, add --rebuild-mons", lacking)
 	}
+
 	newest := slices.MaxFunc(usable, byAge)
 	if p.Rebuild {
 		return nil, fmt.Errorf("%s has a store, which loses less than a rebuild: omit --rebuild-mons, or add --skip mon.%s if it is damaged", newest, newest.ID)
@@ -122,6 +126,7 @@ func (p *Plan) ChooseStore() (*Store, error) {
 			"or, if they are lost for good, add --accept-minority", strings.Join(missing, ","), newest)
 	}
 
+	// Ceph cannot be downgraded, so the backup's image must not open the store of a later release.
 	version, _ := release.ParseLabel(p.Archive.CephVersion)
 	upgradedSinceBackup := !version.IsZero() && newest.Release > version.Major
 	if upgradedSinceBackup && p.Image == "" {
@@ -158,6 +163,7 @@ func (p *Plan) MaxMonIndex() int {
 		ids = append(ids, s.ID)
 		ids = append(ids, s.Members...)
 	}
+
 	highest := p.Mons.MaxID
 	for _, id := range ids {
 		if slices.Contains(p.Mons.External, id) {
@@ -179,12 +185,15 @@ func (p *Plan) MaxMonIndex() int {
 func (p *Plan) OSDs() ([]reports.Record, error) {
 	byID := p.foundOSDs()
 	foundMon := slices.ContainsFunc(p.Stores, func(s Store) bool { return s.FSID == p.Archive.FSID })
+
 	if len(byID) == 0 && !foundMon {
 		return nil, errors.New("no node has a disk or a mon of cluster " + p.Archive.FSID + ": the backup is of another cluster, or its nodes have not joined")
 	}
+
 	if missing := p.missingOSDs(byID); len(missing) > 0 {
 		return nil, fmt.Errorf("no node has %s: add their nodes and disks, or list those that are gone for good with --skip", kit.Few(missing))
 	}
+
 	var osds []reports.Record
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
 		name := ceph.OSDName(id)
@@ -192,19 +201,22 @@ func (p *Plan) OSDs() ([]reports.Record, error) {
 		if p.Skipped(name) {
 			continue
 		}
-		r := found[0]
-		keyInMons := r.Encrypted && r.Volumes == nil
-		keyInBackup := p.Archive.ConfigKeys["dm-crypt/osd/"+r.UUID+"/luks"] != nil
+
+		record := found[0]
+		keyInMons := record.Encrypted && record.Volumes == nil
+		keyInBackup := p.Archive.ConfigKeys["dm-crypt/osd/"+record.UUID+"/luks"] != nil
+
+		// A rebuild has no mon store that could tell which of two disks is the current one, or that has the dm-crypt keys.
 		switch {
 		case p.Rebuild && len(found) > 1:
-			return nil, fmt.Errorf("%s is both on %s and on %s: detach the disk that was replaced", name, r.Node, found[1].Node)
+			return nil, fmt.Errorf("%s is both on %s and on %s: detach the disk that was replaced", name, record.Node, found[1].Node)
 		case p.Rebuild && keyInMons && p.FromDisks:
 			return nil, fmt.Errorf("%s is encrypted, and only a mon's store or a backup has its key: bring a store back and omit --rebuild-mons, "+
 				"restore a backup, or give that OSD up with --skip %[1]s", name)
 		case p.Rebuild && keyInMons && !keyInBackup:
 			return nil, fmt.Errorf("the backup is too old: it lacks the dm-crypt key of %s; use a newer one, or give that OSD up with --skip %[1]s", name)
 		case len(found) == 1:
-			osds = append(osds, r)
+			osds = append(osds, record)
 		}
 	}
 	return osds, nil
@@ -221,6 +233,7 @@ func (p *Plan) foundOSDs() map[int][]reports.Record {
 			byID[o.ID] = append(byID[o.ID], reports.OnHost(*o, o.Volumes.Host))
 		}
 	}
+
 	for _, r := range p.Disks {
 		if !onPVCs.Has(r.UUID) { // a node also finds the volumes that are attached to it
 			byID[r.ID] = append(byID[r.ID], r)
@@ -255,12 +268,14 @@ func (p *Plan) RenamedHosts() map[string]string {
 			add(place.Hostname, s.Host)
 		}
 	}
+
 	hosts := map[string]string{}
 	for old, current := range foundOn {
 		if old != "" && current.Len() == 1 {
 			hosts[old] = current.UnsortedList()[0]
 		}
 	}
+
 	maps.Copy(hosts, p.Nodes)
 	maps.DeleteFunc(hosts, func(from, to string) bool { return from == to })
 	return hosts
@@ -273,6 +288,7 @@ func BucketRenames(tree osd.Tree, hostOf map[int]string) (renames [][2]string) {
 	for _, bucket := range tree.Nodes {
 		taken.Insert(bucket.Name)
 	}
+
 	pending := desiredBucketNames(tree, hostOf)
 	for len(pending) > 0 {
 		from := slices.Min(slices.Collect(maps.Keys(pending)))
@@ -289,6 +305,7 @@ func BucketRenames(tree osd.Tree, hostOf map[int]string) (renames [][2]string) {
 			taken.Insert(aside)
 			delete(pending, to)
 		}
+
 		renames = append(renames, [2]string{from, to})
 		taken.Delete(from).Insert(to)
 		delete(pending, from)
@@ -306,6 +323,7 @@ func desiredBucketNames(tree osd.Tree, hostOf map[int]string) map[string]string 
 			contenders[bucket.Name]++ // a zone or root keeps its name
 			continue
 		}
+
 		hosts := sets.New[string]()
 		for _, id := range bucket.Children {
 			if host := hostOf[id]; host != "" {
@@ -319,6 +337,7 @@ func desiredBucketNames(tree osd.Tree, hostOf map[int]string) map[string]string 
 			}
 		}
 	}
+
 	maps.DeleteFunc(desired, func(_, to string) bool { return contenders[to] > 1 })
 	return desired
 }

@@ -31,6 +31,7 @@ func poolsOf(o object) (all []definedPool, err error) {
 			all = append(all, definedPool{pools.Desired{Name: name, Field: field, Spec: typed}, fields})
 		}
 	}
+
 	switch o.GetKind() {
 	case "CephBlockPool":
 		var p cephv1.CephBlockPool
@@ -71,6 +72,7 @@ func KeepRedundancy(o *unstructured.Unstructured, state pools.State) (edits []st
 			slices.Sort(edits)
 			return edits, nil
 		}
+
 		for path, value := range state.KeepRedundancy(all[i].Desired) {
 			if all[i].fields["parameters"] == nil {
 				delete(all[i].fields, "parameters") // it may be null

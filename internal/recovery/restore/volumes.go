@@ -158,6 +158,7 @@ func (v Volumes) newPlanner() *volumePlanner {
 	for i := range v.PVCs {
 		p.pvcs[client.ObjectKeyFromObject(&v.PVCs[i])] = &v.PVCs[i]
 	}
+
 	found := map[string]provisioned.Volume{}
 	for _, volume := range v.Found {
 		found[uuidOf(volume)] = volume
@@ -222,6 +223,8 @@ func (p *volumePlanner) planReserved() error {
 		if chosen, ok := p.Attach[volume.Name]; ok && chosen != owner {
 			return fmt.Errorf("--attach %s: it has the PersistentVolume %s: delete that first, with the reclaim policy Retain", volume.Name, pv.Name)
 		}
+
+		// Only a reservation is followed up. With a UID in claimRef, the PersistentVolume has been bound.
 		if ref.Name == "" || ref.UID != "" {
 			continue
 		}
@@ -282,6 +285,8 @@ func misfit(volume provisioned.Volume, pvc *corev1.PersistentVolumeClaim) string
 func (p *volumePlanner) planRecorded(owner types.NamespacedName, found []provisioned.Volume) {
 	pvc := p.pvcs[owner]
 	why := ""
+
+	// A volume is attached without the user's choice only if no case applies. A wrong guess would give an application other data.
 	switch {
 	case owner.Name == "":
 		why = "its PVC is not recorded"
@@ -311,6 +316,7 @@ func (p *volumePlanner) attach(volume provisioned.Volume, owner types.Namespaced
 	pvc := p.pvcs[owner]
 	pending := pvc != nil && p.isPending(pvc)
 
+	// The PersistentVolume gets its old name if that is free and valid. A PVC that is held or pinned binds only the name that it has.
 	name := volume.Request
 	if p.pvNames.Has(name) || !names.ValidKey(types.NamespacedName{Namespace: "any", Name: name}) {
 		name = "pvc-" + uuidOf(volume)
@@ -318,6 +324,7 @@ func (p *volumePlanner) attach(volume provisioned.Volume, owner types.Namespaced
 	if pending && pvc.Spec.VolumeName != "" {
 		name = pvc.Spec.VolumeName
 	}
+
 	pv := newPV(name, volume, p.chooseClass(volume, pvc), owner, cmp.Or(pvc, p.siblingOf(volume, owner)))
 
 	switch {
@@ -330,6 +337,7 @@ func (p *volumePlanner) attach(volume provisioned.Volume, owner types.Namespaced
 		p.unclaimed.Insert(owner.Namespace)
 		p.addRow(Reserve, owner, volume, fmt.Sprintf("for a PVC with %s and %s", *pv.Spec.VolumeMode, pv.Spec.AccessModes))
 	}
+
 	p.served.Insert(owner)
 	p.pvNames.Insert(name)
 	p.Create = append(p.Create, pv)
@@ -384,6 +392,8 @@ func (p *volumePlanner) planOtherPVCs() {
 
 		row := Row{Action: Hold, Claim: key.String(), Detail: "it asks for " + pvc.Spec.Resources.Requests.Storage().String()}
 		heldName := "pvc-" + string(pvc.UID)
+
+		// The order of the cases matters: a hold also sets volumeName, and must not be taken for the user's choice of a volume.
 		switch {
 		case pvc.Spec.VolumeName == heldName:
 			// An earlier run holds it.
