@@ -95,13 +95,15 @@ func (r *restoreRun) source() string {
 // Restore starts or continues the restore of a cluster whose Kubernetes objects are lost. If objects of
 // applications are refused, the outcome names them and is Unfinished, and another run tries only those.
 //
-// If a is nil, the cluster comes from the disks alone, into the CephCluster that the user has applied. Another run then
+// If archive is nil, the cluster comes from the disks alone, into the CephCluster that the user has applied. Another run then
 // attaches the volumes and buckets that still lack a claim.
-func Restore(ctx context.Context, env Env, a *backup.Archive, opt restore.Options) (none cli.Outcome, _ error) {
-	r, err := loadRestore(ctx, env, a, opt)
+func Restore(ctx context.Context, env Env, archive *backup.Archive, opt restore.Options) (none cli.Outcome, _ error) {
+	r, err := loadRestore(ctx, env, archive, opt)
 	if err != nil {
 		return none, err
 	}
+
+	// The remaining steps would stop or discard mons that the operator may have added since.
 	if r.resumedByHand() {
 		return none, fmt.Errorf("the annotation %s was removed from the CephCluster, so the operator has taken over: "+
 			"end the restore with --abort, which then stops nothing", names.MonRepairAnnotation)
@@ -109,6 +111,8 @@ func Restore(ctx context.Context, env Env, a *backup.Archive, opt restore.Option
 	if r.Step == stepAbort {
 		return none, errors.New("the restore is being aborted: run it again with --abort")
 	}
+
+	// A finished restore is never repeated, because the cluster is in use. Only what it has left undone is tried again.
 	onlyLeftovers := r.object != nil && r.Step == "" && r.hasLeftovers()
 	if onlyLeftovers && !r.plan.FromDisks {
 		r.Hosts = r.leftovers.Hosts
@@ -117,9 +121,11 @@ func Restore(ctx context.Context, env Env, a *backup.Archive, opt restore.Option
 		}
 		return r.withNotes(cli.Done("The cluster was already restored, and the remaining objects have been tried again.")), nil
 	}
+
 	if err := r.findOperator(ctx); err != nil {
 		return none, err
 	}
+
 	running, err := r.runsChosenCluster(ctx)
 	if err != nil {
 		return none, err
@@ -130,6 +136,7 @@ func Restore(ctx context.Context, env Env, a *backup.Archive, opt restore.Option
 		}
 		return r.withNotes(cli.Done("The cluster was already restored, and its volumes and buckets have been compared with the claims again.")), nil
 	}
+
 	if r.needsNewPlan() {
 		if err := r.start(ctx); err != nil {
 			if r.Step != "" {
@@ -138,30 +145,39 @@ func Restore(ctx context.Context, env Env, a *backup.Archive, opt restore.Option
 			return none, err
 		}
 	}
+
+	// The state is read again, because start has created the Deployments, or an earlier run has.
 	if r.monRepair, err = loadRepair(ctx, r.Env); err != nil {
 		return none, err
 	}
-	r.Backup = a
-	for _, name := range opt.Skip { // an OSD may fail to boot after the plan was made
+	r.Backup = archive
+
+	// An OSD may fail to boot after the plan was made, so a later run can still skip it.
+	for _, name := range opt.Skip {
 		id, err := strconv.Atoi(strings.TrimPrefix(name, "osd."))
 		isOSD := err == nil && name == ceph.OSDName(id)
 		if isOSD && !slices.Contains(r.Skip, id) {
 			r.Skip = append(r.Skip, id)
 		}
 	}
+
 	disconnect, err := r.connect(ctx)
 	if err != nil {
 		return none, err
 	}
 	defer disconnect()
-	if r.Step != stepVolumes { // by then, the operator may have replaced that mon
+
+	// By the last step, the operator has resumed and may have replaced the kept mon.
+	if r.Step != stepVolumes {
 		if err := r.separateKeptMon(); err != nil {
 			return none, withResumeHint(err)
 		}
 	}
+
 	if err := r.run(ctx, r.restoreSteps()); err != nil {
 		return none, withResumeHint(err)
 	}
+
 	done := cli.Done("The cluster is restored, and the operator starts its other daemons. Follow it with kubectl castellan -n %s status.", r.namespace)
 	return r.withNotes(done), r.save(ctx, "")
 }
@@ -216,6 +232,7 @@ func (r *restoreRun) check(ctx context.Context) (err error) {
 	if err != nil {
 		return cli.Explain(err, "reading the record of an earlier restore")
 	}
+
 	for i := range existing.Items {
 		r.object = &existing.Items[i]
 		if err := r.checkExisting(ctx); err != nil {
@@ -230,9 +247,12 @@ func (r *restoreRun) readBackup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if namespace != r.namespace { // the file must not choose whose image runs on the nodes
+
+	// The file must not choose the namespace, because that decides whose image runs on the nodes.
+	if namespace != r.namespace {
 		return fmt.Errorf("the backup is of a cluster in namespace %s, not %s: add -n %[1]s", r.namespace, namespace)
 	}
+
 	if err := r.parse(); err != nil {
 		return fmt.Errorf("%w: %w", backup.ErrDamaged, err)
 	}
@@ -247,6 +267,7 @@ func (r *restoreRun) checkExisting(ctx context.Context) error {
 	exists := fmt.Errorf("the CephCluster %s/%s exists, and a restore never replaces one: see %s",
 		c.Namespace, c.Name, names.DocsURL+"operations/backup.md#what-can-go-wrong")
 
+	// The order of the cases matters. An unfinished restore continues only from the source that it began with.
 	switch {
 	case c.Name != r.plan.Archive.Cluster:
 		return exists
@@ -258,12 +279,16 @@ func (r *restoreRun) checkExisting(ctx context.Context) error {
 		return fmt.Errorf("--fsid: the restore of cluster %s is unfinished: continue it, or give it up with --abort", r.FSID)
 	case r.Restoring != "":
 		return nil
+
+	// From here on, no restore is unfinished, so any saved progress is that of a repair of the mons.
 	case saved != "":
 		return fmt.Errorf("the repair `mons %s` is unfinished: run it again, or run `mons abort`", r.command())
 	case c.DeletionTimestamp != nil:
 		return errors.New("the CephCluster is being deleted: wait until it is gone, or run `restore-deleted cephclusters`")
 	case r.plan.FromDisks && c.Spec.CleanupPolicy.HasDataDirCleanPolicy():
 		return errors.New("spec.cleanupPolicy.confirmation is set, so deleting the CephCluster would destroy the restored data: remove that field")
+
+	// Without a backup, the CephCluster is the user's own, and chooseCluster checks what it runs. With leftovers, it is the restored one.
 	case r.plan.FromDisks || r.hasLeftovers():
 		return nil
 	}
@@ -285,14 +310,19 @@ func (r *restoreRun) findOperator(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// The backup's CSI resources are restored into their old namespace, which is where the operator must look for them.
 	if !r.plan.FromDisks && pod.Namespace != a.OperatorNamespace {
 		return fmt.Errorf("the operator is in namespace %s, but the backup's volumes need it in %s: install it there", pod.Namespace, a.OperatorNamespace)
 	}
+
 	for _, c := range pod.Spec.Containers {
 		if c.Name == cli.OperatorName {
 			r.operator = pods.Operator{Namespace: pod.Namespace, Image: c.Image, PullPolicy: c.ImagePullPolicy}
 		}
 	}
+
+	// A pod can use only the pull secrets of its own namespace.
 	if pod.Namespace == a.Namespace {
 		r.operator.PullSecrets = pod.Spec.ImagePullSecrets
 	}
@@ -304,14 +334,17 @@ func (r *restoreRun) parse() (err error) {
 	var list corev1.ConfigMap
 	a := r.plan.Archive
 	required := map[[2]string]any{{clusterKind, a.Cluster}: &r.saved, {"Secret", identity.Secret}: &secret, {"ConfigMap", endpoints.ConfigMap}: &list}
+
 	for kind, into := range required {
 		if u := a.Find(kind[0], a.Namespace, kind[1]); u == nil || backup.Decode(u, into) != nil {
 			return fmt.Errorf("it has no valid %s %s", kind[0], kind[1])
 		}
 	}
+
 	if id, err := identity.Parse(secret.Data); err != nil || id.FSID != a.FSID || r.saved.Spec.IsExternal() {
 		return errors.New("it does not have the identity of cluster " + a.FSID)
 	}
+
 	r.plan.Mons, err = endpoints.Parse(list.Data)
 	if err != nil {
 		return err
@@ -325,10 +358,13 @@ func (r *restoreRun) start(ctx context.Context) error {
 		r.Progress("Ignoring the stores of %s, as an aborted restore has recorded in ConfigMap %s", strings.Join(mons, ", "), restoreRecord.Name())
 		r.plan.Skip = slices.Concat(r.plan.Skip, mons)
 	}
-	// Before the slow part. The nodes' names are not known yet, and do not matter here.
+
+	// The objects are checked before the slow survey, so that a conflict is reported at once. The nodes' new names are not
+	// known yet, and do not matter here.
 	if _, err := r.checkObjects(ctx); err != nil {
 		return err
 	}
+
 	if err := r.readNodes(ctx); err != nil {
 		return err
 	}
@@ -336,43 +372,56 @@ func (r *restoreRun) start(ctx context.Context) error {
 	if err := r.surveyNodes(ctx); err != nil {
 		return err
 	}
+
 	if r.plan.FromDisks {
 		if err := r.chooseCluster(ctx); err != nil {
 			return err
 		}
 	}
+
+	// A cluster that is still alive has these disks and stores open.
 	if err := r.plan.CheckStopped(); err != nil {
 		return err
 	}
+
 	osds, err := r.plan.OSDs()
 	if err != nil {
 		return err
 	}
+
+	// The stores on PVCs can be read only once the PVCs are restored, so the choice is then left until after the confirmation.
 	var store *restore.Store
 	if len(r.monPVCs()) == 0 {
 		if store, err = r.plan.ChooseStore(); err != nil {
 			return err
 		}
 	}
+
 	var version release.Version
 	if r.plan.FromDisks {
 		if version, err = r.readVersion(ctx, store); err != nil {
 			return err
 		}
 	}
+
 	if err := r.confirmPlan(osds, store); err != nil {
 		return err
 	}
-	groups, err := r.checkObjects(ctx) // the prompt may have been open for long
+
+	// The prompt may have been open for long, so the checks of Kubernetes are repeated before the first change.
+	groups, err := r.checkObjects(ctx)
 	if err != nil {
 		return err
 	}
 	if err := r.checkUnchanged(ctx); err != nil {
 		return err
 	}
+
 	r.Progress("Creating the cluster's objects")
+
+	// The stamp identifies a staged store. If an earlier run may have installed its store, the new plan needs another stamp.
 	if r.Step != stepObjects && r.Step != stepStage {
-		r.Stamp = 0 // it identifies a store, and one may have been installed
+		r.Stamp = 0
 	}
 	r.progress = progress{Restoring: r.source(), Stamp: cmp.Or(r.Stamp, r.Now().UnixMilli()), Step: stepObjects, Hosts: r.plan.RenamedHosts()}
 	if r.plan.FromDisks {
@@ -386,6 +435,7 @@ func (r *restoreRun) start(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if r.plan.FromDisks {
 		err = r.createIdentity(ctx, store, version)
 	} else {
@@ -394,15 +444,20 @@ func (r *restoreRun) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if r.cluster, err = open(ctx, r.Env); err != nil {
 		return err
 	}
 	if err := r.save(ctx, stepObjects); err != nil {
 		return err
 	}
+
+	// An earlier plan may have chosen another mon or other nodes.
 	if err := r.deleteDaemons(ctx); err != nil {
 		return err
 	}
+
+	// Now that the mons' PVCs exist, the choice is made among all stores.
 	if err := r.surveyPVCs(ctx); err != nil {
 		return err
 	}
@@ -412,25 +467,32 @@ func (r *restoreRun) start(ctx context.Context) error {
 	if store, err = r.plan.ChooseStore(); err != nil {
 		return err
 	}
+
 	if err := r.createDaemons(ctx, store, osds); err != nil {
 		return err
 	}
+
+	// An abort needs the stores that were passed over, since they become outdated once the OSDs run (see unusableStores).
 	for _, s := range r.plan.Stores {
 		if name := "mon." + s.ID; s.ID != r.Mon && s.FSID == r.plan.Archive.FSID && !r.plan.Skipped(name) {
 			r.Older = append(r.Older, name)
 		}
 	}
+
 	r.addNotes(store)
 	return r.save(ctx, stepStage)
 }
 
+// confirmPlan shows the plan and asks for consent. It fails if a daemon needs a node that does not exist. store is nil for
+// a rebuild, and if mons are on PVCs.
 func (r *restoreRun) confirmPlan(osds []reports.Record, store *restore.Store) error {
-	a := r.plan.Archive
+	archive := r.plan.Archive
 	hosts := r.plan.RenamedHosts()
 	groups, err := r.plan.Objects()
 	if err != nil {
 		return err
 	}
+
 	var started, renamed, outdated, damaged []string
 	for _, o := range osds {
 		started = append(started, ceph.OSDName(o.ID)+" on "+cmp.Or(o.Host, "its PVC"))
@@ -438,6 +500,7 @@ func (r *restoreRun) confirmPlan(osds []reports.Record, store *restore.Store) er
 			return fmt.Errorf("osd.%d needs node %s, which does not exist: add --node %[2]s=NEWNAME, or --skip osd.%[1]d", o.ID, o.Host)
 		}
 	}
+
 	for _, id := range r.monPVCs() {
 		on := r.plan.HostsOf(monspec.Name(id))
 		nodeExists := slices.ContainsFunc(on, func(host string) bool { return r.nodes[host] != nil })
@@ -445,9 +508,12 @@ func (r *restoreRun) confirmPlan(osds []reports.Record, store *restore.Store) er
 			return fmt.Errorf("the volume of mon %s is on node %s, which does not exist: add --node %[2]s=NEWNAME, or --skip mon.%[1]s", id, on[0])
 		}
 	}
+
 	for _, old := range slices.Sorted(maps.Keys(hosts)) {
 		renamed = append(renamed, old+" is now "+hosts[old])
 	}
+
+	// A plan that loses more needs another word, so that a --confirm that was meant for a plain restore does not cover it.
 	mons := "start from the newest of the stores on the nodes and PVCs"
 	word := ConfirmRestore
 	switch {
@@ -460,28 +526,31 @@ func (r *restoreRun) confirmPlan(osds []reports.Record, store *restore.Store) er
 	case store != nil:
 		mons = fmt.Sprintf("start from the store of %s, at OSD map %d", store, store.Epoch)
 	}
+
 	for _, s := range r.plan.Stores {
 		switch {
 		case s.Problem != "":
 			damaged = append(damaged, fmt.Sprintf("%s: %s", s, cli.OneLine(s.Problem)))
-		case store != nil && s.FSID == a.FSID && s.Epoch < store.Epoch:
+		case store != nil && s.FSID == archive.FSID && s.Epoch < store.Epoch:
 			outdated = append(outdated, fmt.Sprintf("%s, at OSD map %d", s, s.Epoch))
 		}
 	}
 	slices.Sort(outdated)
+
 	image := r.saved.Spec.CephVersion.Image
 	if v := r.saved.Status.CephVersion; v != nil && v.Image != image {
 		image += " and " + v.Image
 	}
 
-	source := fmt.Sprintf("%s, %v ago, at OSD map %d", a, r.Now().Sub(a.Created).Round(time.Second), a.OSDMap.Epoch)
+	source := fmt.Sprintf("%s, %v ago, at OSD map %d", archive, r.Now().Sub(archive.Created).Round(time.Second), archive.OSDMap.Epoch)
 	objects := restore.Summary(slices.Concat(groups...))
 	question := "this plan runs the backup's images with access to the disks, so the file must be your own"
 	if r.plan.FromDisks {
-		source = "the mon stores and disks of cluster " + a.FSID
+		source = "the mon stores and disks of cluster " + archive.FSID
 		objects = "" // the volumes get a plan of their own
 		question = "this plan starts that cluster with the keys and maps that these nodes report"
 	}
+
 	replaced := ""
 	if r.replaced != "" {
 		replaced = fmt.Sprintf("cluster %s, with %s; its stores and disks stay as they are", r.replaced, cmp.Or(kit.Few(r.replacedOSDs), "no OSD"))
@@ -497,7 +566,7 @@ func (r *restoreRun) confirmPlan(osds []reports.Record, store *restore.Store) er
 		{"Older", kit.FewOf(outdated, "; ")},
 		{"Damaged", strings.Join(damaged, "; ")},
 		{"OSDs", fmt.Sprintf("%d: %s", len(osds), kit.Few(started))},
-		{"Omitted", kit.Few(a.Omitted)},
+		{"Omitted", kit.Few(archive.Omitted)},
 		{"Objects", objects},
 	} {
 		if line[1] != "" {
@@ -525,6 +594,7 @@ func (r *restoreRun) addNotes(store *restore.Store) {
 		r.note("Volumes and buckets that are newer than %s have no PVC or claim: see "+names.DocsURL+"operations/backup.md#changes-since-the-backup.",
 			a.Created.UTC().Format(time.RFC3339))
 	}
+
 	var others []string
 	for _, s := range r.plan.Stores {
 		if s.FSID == a.FSID && (store == nil || s.String() != store.String()) {
@@ -535,6 +605,7 @@ func (r *restoreRun) addNotes(store *restore.Store) {
 		slices.Sort(others)
 		r.note("These stores are no longer used. Keep them until the cluster is healthy and you have a backup: %s.", kit.Few(others))
 	}
+
 	inKMS := func(s *unstructured.Unstructured) bool {
 		return !slices.Contains([]string{"", kms.Secrets}, s.GetLabels()[names.KMSLabel])
 	}

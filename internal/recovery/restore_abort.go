@@ -32,9 +32,12 @@ func AbortRestore(ctx context.Context, env Env, a *backup.Archive) (none cli.Out
 	if err != nil {
 		return none, err
 	}
+
 	switch {
 	case r.Step == "":
 		return cli.Done("No restore is in progress."), nil
+
+	// Ceph is back and may be in use, so nothing is stopped. The record lets a later run create what is missing.
 	case r.Step == stepApplications || r.Step == stepVolumes || r.resumedByHand():
 		if err := r.saveMissing(ctx, nil); err != nil {
 			return none, err
@@ -46,9 +49,11 @@ func AbortRestore(ctx context.Context, env Env, a *backup.Archive) (none cli.Out
 		}
 		return r.withNotes(done), r.save(ctx, "")
 	}
+
 	if err := r.undo(ctx); err != nil {
 		return none, fmt.Errorf("%w; run `restore --abort` again", err)
 	}
+
 	if r.plan.FromDisks {
 		return cli.Done("The restore is aborted. The mons' stores and the data on the disks remain, and `restore` can start over."), r.save(ctx, "")
 	}
@@ -57,26 +62,33 @@ func AbortRestore(ctx context.Context, env Env, a *backup.Archive) (none cli.Out
 	return done, nil
 }
 
+// undo stops the daemons and removes what the restore has created in Kubernetes.
 func (r *restoreRun) undo(ctx context.Context) error {
 	groups, _, err := r.plan.Split()
 	if err != nil {
 		return err
 	}
+
 	if err := r.Require(ctx, r.namespace, "patch,delete cephclusters.ceph.rook.io", "delete deployments.apps", "delete secrets"); err != nil {
 		return err
 	}
+
+	// A repeated abort must not overwrite the step that the restore had reached, which decides what the abort may do.
 	if r.Step != stepAbort {
 		r.AbortedAt = r.Step
 	}
 	if err := r.save(ctx, stepAbort); err != nil {
 		return err
 	}
+
+	// The record outlasts the CephCluster and its annotations, so the next restore still knows which stores to avoid.
 	if mons := r.unusableStores(); len(mons) > 0 {
 		all := sets.New(r.leftovers.Unusable...).Insert(mons...)
 		if err := r.saveLeftovers(ctx, leftovers{Unusable: sets.List(all)}); err != nil {
 			return err
 		}
 	}
+
 	// A cluster that the restore was to replace goes on if it still has its identity.
 	if r.plan.FromDisks && r.AbortedAt == stepObjects {
 		id, err := kube.Lookup[corev1.Secret](ctx, r.Client, r.key(identity.Secret))
@@ -84,12 +96,16 @@ func (r *restoreRun) undo(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if err := r.stopDaemons(ctx); err != nil {
 		return err
 	}
+
 	if r.plan.FromDisks {
 		return r.forgetCluster(ctx)
 	}
+
+	// The objects go in the reverse order of their creation. One that existed before the restore is not the abort's to remove.
 	for _, group := range slices.Backward(groups) {
 		if err := cli.Each(group, func(saved *unstructured.Unstructured) error {
 			return r.removeIf(ctx, saved, func(live *unstructured.Unstructured) bool {
@@ -100,7 +116,8 @@ func (r *restoreRun) undo(ctx context.Context) error {
 			return err
 		}
 	}
-	// Last, because it pauses the operator.
+
+	// The CephCluster goes last, because its annotation keeps the operator paused.
 	return r.removeIf(ctx, r.plan.Archive.Find(clusterKind, r.namespace, r.object.Name), func(live *unstructured.Unstructured) bool {
 		return live.GetUID() == r.object.UID
 	})
@@ -112,10 +129,12 @@ func (r *restoreRun) unusableStores() (mons []string) {
 	if noStoreChanged {
 		return nil
 	}
+
 	osdsMayHaveRun := !slices.Contains([]string{stepCommit, stepDiscard, stepQuorum, stepHosts}, r.AbortedAt)
 	if osdsMayHaveRun {
 		mons = slices.Clone(r.Older) // the OSDs may have maps that these lack
 	}
+
 	if r.Rebuild {
 		mons = append(mons, "mon."+r.Mon) // it looks like the newest, but may lack users, keys and filesystems
 	}
@@ -127,6 +146,8 @@ func (r *restoreRun) stopDaemons(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// The Deployments stay until their pods are gone, so that a repeated abort still finds the daemons to wait for.
 	if err := r.pauseDaemons(ctx, daemons...); err != nil {
 		return err
 	}
@@ -147,6 +168,7 @@ func (r *restoreRun) removeIf(ctx context.Context, saved *unstructured.Unstructu
 		if !removable(live) {
 			return nil
 		}
+
 		before := live.DeepCopy()
 		live.SetFinalizers(nil)
 		if err := r.Client.Patch(ctx, live, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); err != nil {

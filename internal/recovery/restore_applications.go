@@ -48,6 +48,7 @@ func (r *restoreRun) hasLeftovers() bool {
 }
 
 func (r *restoreRun) saveMissing(ctx context.Context, missing []string) error {
+	// An empty list makes the next run try every object, so none is forgotten.
 	if len(missing) > maxMissing {
 		missing = nil
 	}
@@ -80,17 +81,22 @@ func (r *restoreRun) createApplications(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	all := slices.Concat(groups...)
 	live, obstacles, err := r.readExisting(ctx, all)
 	if err != nil {
 		return err
 	}
+
 	uids := liveUIDs(all, live)
+
 	missing := sets.New[string]()
 	if r.hasLeftovers() {
 		missing.Insert(r.leftovers.Missing...)
 	}
 	onlyMissing := missing.Len() > 0
+
+	// A refused object does not stop the others, so that one namespace's quota or policy does not keep all applications down.
 	r.refused = map[string]error{}
 	for _, group := range groups {
 		var ready []*unstructured.Unstructured
@@ -109,7 +115,9 @@ func (r *restoreRun) createApplications(ctx context.Context) error {
 			}
 			ready = append(ready, o)
 		}
+
 		maps.Copy(r.refused, r.createGroup(ctx, ready, uids))
+
 		for _, o := range group {
 			// A bucket claim without its ObjectBucket would get a new, empty bucket. A PVC, in contrast, waits for the volume that it names.
 			if o.GetKind() == "ObjectBucket" && r.refused[restore.Describe(o)] != nil {
@@ -117,6 +125,7 @@ func (r *restoreRun) createApplications(ctx context.Context) error {
 			}
 		}
 	}
+
 	if len(r.refused) > 0 {
 		return r.saveMissing(ctx, slices.Sorted(maps.Keys(r.refused)))
 	}

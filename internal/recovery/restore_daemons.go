@@ -45,6 +45,7 @@ func (r *restoreRun) deleteDaemons(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if err := r.deleteMaintenanceCopies(ctx, earlier...); err != nil {
 		return err
 	}
@@ -58,58 +59,74 @@ func (r *restoreRun) deleteDaemons(ctx context.Context) error {
 // backup, where they would be outdated, and could ask for an OSD's removal. store is nil for a rebuild.
 func (r *restoreRun) createDaemons(ctx context.Context, store *restore.Store, osds []reports.Record) error {
 	var config corev1.ConfigMap
-	id, _, err := r.readIdentity(ctx)
+	clusterIdentity, _, err := r.readIdentity(ctx)
 	if err != nil {
 		return err
 	}
+
 	key := client.ObjectKey{Namespace: r.operator.Namespace, Name: settings.ConfigMap}
 	if err := r.Client.Get(ctx, key, &config); client.IgnoreNotFound(err) != nil {
 		return err
 	}
-	set, _ := settings.Parse(config.Data) // the operator reports problems
+	operatorSettings, _ := settings.Parse(config.Data) // the operator reports problems
+
+	// The daemons start with the image that the cluster has run. The spec may name one that was never accepted.
 	accepted := cmp.Or(r.Version, ptr.Deref(r.object.Status.CephVersion, cephv1.ClusterVersion{}))
-	c := pods.Cluster(r.object, r.operator, set, id.FSID, accepted.Version)
-	c.CephImage = cmp.Or(r.plan.Image, accepted.Image, c.CephImage)
-	m, err := r.placeMon(ctx, c, store)
+	podCluster := pods.Cluster(r.object, r.operator, operatorSettings, clusterIdentity.FSID, accepted.Version)
+	podCluster.CephImage = cmp.Or(r.plan.Image, accepted.Image, podCluster.CephImage)
+
+	keptMon, err := r.placeMon(ctx, podCluster, store)
 	if err != nil {
 		return err
 	}
-	r.Mon = m.ID
+
+	r.Mon = keptMon.ID
 	r.Rebuild = store == nil
 	if store != nil {
 		r.Epoch = int(uint32(store.Epoch)) // an epoch has 32 bits
 	}
+
+	// The list has only the kept mon. The IDs of all stores stay used, so that no new mon starts from an old store.
 	list := endpoints.List{
-		Joined: []string{m.ID}, Former: map[string]endpoints.Place{}, MaxID: r.plan.MaxMonIndex(), CephVersion: r.plan.Mons.CephVersion,
+		Joined: []string{keptMon.ID}, Former: map[string]endpoints.Place{}, MaxID: r.plan.MaxMonIndex(), CephVersion: r.plan.Mons.CephVersion,
 	}
-	if list, err = list.With(endpoints.Mon{ID: m.ID, Addr: m.Addr, Place: m.Place}); err != nil {
+	if list, err = list.With(endpoints.Mon{ID: keptMon.ID, Addr: keptMon.Addr, Place: keptMon.Place}); err != nil {
 		return err
 	}
+
+	// The other stores stay on their nodes, and the cluster's cleanup has no other record of them.
 	for _, s := range r.plan.Stores {
-		if s.ID != m.ID && !s.PVC && s.FSID == id.FSID {
+		if s.ID != keptMon.ID && !s.PVC && s.FSID == clusterIdentity.FSID {
 			list.Former[s.ID] = endpoints.Place{Name: r.nodes[s.Host].Name, Hostname: s.Host}
 		}
 	}
-	cm, secret, err := monspec.EndpointObjects(c, list, "")
+
+	cm, secret, err := monspec.EndpointObjects(podCluster, list, "")
 	if err != nil {
 		return err
 	}
 	if err := r.saveConfigMap(ctx, endpoints.ConfigMap, cm.Data); err != nil {
 		return err
 	}
+
 	override := &corev1.ConfigMap{ObjectMeta: r.meta(podspec.ConfigOverride), Data: map[string]string{"config": ""}}
 	if err := r.Client.Create(ctx, override); client.IgnoreAlreadyExists(err) != nil {
 		return err
 	}
+
 	objects := []client.Object{
-		secret, cephx.Opaque(c, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())}), monspec.Deployment(c, m, r.monUser()),
+		secret,
+		cephx.Opaque(podCluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(clusterIdentity.MonsKeyringFile())}),
+		monspec.Deployment(podCluster, keptMon, r.monUser()),
 	}
 	for _, o := range osds {
-		objects = append(objects, r.osdDeployment(c, o))
+		objects = append(objects, r.osdDeployment(podCluster, o))
 	}
+
 	return cli.Each(objects, func(o client.Object) error {
+		// The daemons must not run before the mon's store is prepared. The later steps start them.
 		if d, ok := o.(*appsv1.Deployment); ok {
-			pods.Stamp(d, c.NodeImage).Spec.Replicas = new(int32(0))
+			pods.Stamp(d, podCluster.NodeImage).Spec.Replicas = new(int32(0))
 		}
 		u, err := kube.ToApply(r.Client.Scheme(), o) // as the operator, whose next apply then removes what it does not want
 		if err != nil {
@@ -156,6 +173,8 @@ func (r *restoreRun) monHost() (string, error) {
 // placeMon settles the ID, node and address of the mon to start with.
 func (r *restoreRun) placeMon(ctx context.Context, c podspec.Cluster, store *restore.Store) (m monspec.Mon, err error) {
 	spec := &r.object.Spec
+
+	// A rebuilt mon gets an unused ID, so that it meets no old store.
 	if store == nil {
 		store = &restore.Store{}
 		store.ID = endpoints.ID(r.plan.MaxMonIndex() + 1)
@@ -163,12 +182,14 @@ func (r *restoreRun) placeMon(ctx context.Context, c podspec.Cluster, store *res
 			return m, err
 		}
 	}
+
 	node := r.nodes[store.Host]
 	old := r.plan.Mons.Mons[store.ID].Addr
 	m = monspec.Mon{
 		ID: store.ID, HostNetwork: c.HostNetwork, AllowMultiplePerNode: spec.Mon.AllowMultiplePerNode, ZoneLabel: spec.Mon.EffectiveFailureDomainLabel(),
 		Place: &endpoints.Place{Name: node.Name, Hostname: store.Host, Address: monspec.NodeIP(node, c.IPv6)},
 	}
+
 	if len(spec.Mon.EffectiveZones()) > 0 {
 		m.Zone = node.Labels[m.ZoneLabel]
 		m.Place.Zone = node.Labels[m.ZoneLabel]
@@ -179,17 +200,22 @@ func (r *restoreRun) placeMon(ctx context.Context, c podspec.Cluster, store *res
 	if zones.Of(spec) != nil {
 		m.Bucket = zones.Bucket(m.Zone)
 	}
+
+	// A mon with a store stays where that store is. Only a rebuilt mon, whose store has no fsid yet, follows the spec.
 	if store.PVC {
 		m.Claim = &cephv1.VolumeClaimTemplate{}
 	} else if store.FSID == "" {
 		m.Claim = spec.Mon.ClaimFor(m.Zone)
 	}
+
+	// A mon keeps its old port. The spec decides only for a mon without a known address.
 	port := uint16(endpoints.PortV1)
 	wasV2 := old.Port() == endpoints.PortV2
 	newAndV2 := !old.IsValid() && network.Effective(r.object).RequiresMsgr2()
 	if wasV2 || newAndV2 {
 		port = endpoints.PortV2
 	}
+
 	addr := monspec.HostAddress(node, c.IPv6)
 	if !m.HostNetwork {
 		addr, err = r.createService(ctx, c, m.ID, netip.AddrPortFrom(old.Addr(), port))
@@ -206,15 +232,19 @@ func (r *restoreRun) createService(ctx context.Context, c podspec.Cluster, id st
 	} else if c.Network.SelectPodIP {
 		families = []corev1.IPFamily{corev1.IPv4Protocol}
 	}
+
 	s := monspec.Service(c, id, old.Port() == endpoints.PortV2, families, nil)
 	if old.Addr().IsValid() {
 		s.Spec.ClusterIP = old.Addr().String()
 	}
+
 	err := r.Client.Create(ctx, s)
+	// The old address is outside the new Service range, or taken.
 	if apierrors.IsInvalid(err) {
 		s.Spec.ClusterIP = ""
 		err = r.Client.Create(ctx, s)
 	}
+	// An earlier run has created the Service.
 	if apierrors.IsAlreadyExists(err) {
 		err = r.Client.Get(ctx, client.ObjectKeyFromObject(s), s)
 	}
@@ -231,16 +261,19 @@ func (r *restoreRun) osdDeployment(c podspec.Cluster, found reports.Record) *app
 		nodes = append(nodes, *node)
 	}
 	resolver := selection.NewResolver(spec, nodes, corev1.LabelHostname)
+
 	user := resolver.Settings(selection.OSD{Record: found.OSD, Host: found.Host, Class: found.DeviceClass}).Pod
 	o := osdspec.OSD{
 		Record: found.OSD, Host: found.Host, DeviceClass: found.DeviceClass, FlappingHours: spec.Storage.FlappingRestartIntervalHours,
 		Startup: spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
 	}
+
 	if v := found.Volumes; v != nil {
 		o.Location = v.Location
 		o.Set = osdspec.SetPodOf(spec, v.Set, nil)
 		return osdspec.Deployment(c, o, user)
 	}
+
 	// Ceph ignores the levels above the host for an OSD that is in that host already.
 	location, _ := resolver.Location(found.Host, found.Host)
 	o.Location = location.String()
@@ -259,6 +292,7 @@ func (r *restoreRun) restoreSteps() (steps []step) {
 			}
 			steps = append(steps, s)
 		case stepQuorum:
+			// The hosts are renamed before any OSD starts, because a starting OSD moves itself to the bucket of its new host.
 			s.run = r.startMonAndRecoverKeys
 			steps = append(steps, s, step{stepHosts, "Renaming the hosts in the CRUSH map", r.renameHosts})
 		case stepFilesystems:
@@ -272,9 +306,11 @@ func (r *restoreRun) restoreSteps() (steps []step) {
 			steps = append(steps, s)
 		}
 	}
+
 	if !r.Rebuild {
 		steps = append(steps, step{stepOSDs, "Starting the OSDs", func(ctx context.Context) error { return r.resumeDaemons(ctx, r.takesPart, r.osds...) }})
 	}
+
 	if r.plan.FromDisks {
 		return append(steps, step{stepVolumes, "Resuming the operator, and finding the volumes and buckets", r.attachVolumes})
 	}
@@ -292,6 +328,7 @@ func (r *restoreRun) stageUnlessOutdated(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, skipHint)
 	}
+
 	if err := cli.Each(readable, func(d *appsv1.Deployment) error {
 		_, epoch, err := r.inspectOSD(ctx, d, pods[d.Name], "")
 		if err != nil {
@@ -306,6 +343,7 @@ func (r *restoreRun) stageUnlessOutdated(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
+
 	return r.stageIsolated(ctx)
 }
 
@@ -315,6 +353,7 @@ func (r *restoreRun) keepRedundancy(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("reading the pools: %w", err)
 	}
+
 	for _, saved := range r.plan.Archive.Objects {
 		if !restore.HasPools(saved.GetKind()) {
 			continue
@@ -346,12 +385,16 @@ func (r *restoreRun) startMonAndRecoverKeys(ctx context.Context) error {
 		if err != nil {
 			return "the mon: " + err.Error(), nil
 		}
+
 		asking, cancel := context.WithTimeout(ctx, quorumTimeout)
 		defer cancel()
 		_, err = mon.New(r.ceph).QuorumStatus(asking)
 		if err == nil {
 			return "", nil
 		}
+
+		// A rebuilt store has the identity's keys. With any other store, a mon that is ready and does not answer may be
+		// rejecting the admin key.
 		waiting := pending("a quorum", []string{err.Error()})
 		keysMayDiffer := !r.Rebuild && cli.PodReady(pod)
 		if !keysMayDiffer {
@@ -367,6 +410,7 @@ func (r *restoreRun) recoverRotatedKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	id, err := r.findKeys(ctx, stored)
 	if err != nil {
 		return nil // the mon may not answer yet, and the caller tries again
@@ -374,6 +418,7 @@ func (r *restoreRun) recoverRotatedKeys(ctx context.Context) error {
 	if id.Key.Equal(stored.Key) {
 		return nil
 	}
+
 	if !r.plan.FromDisks {
 		r.note("The keys were rotated after the backup, and have been read from the mon.")
 	}
@@ -383,17 +428,20 @@ func (r *restoreRun) recoverRotatedKeys(ctx context.Context) error {
 // renameHosts keeps the OSDs from moving to new CRUSH buckets, and so their data from moving, when they start. First it
 // drops the disks that Ceph has given up.
 func (r *restoreRun) renameHosts(ctx context.Context) error {
-	known, err := osd.New(r.ceph).Dump(ctx)
+	osdMap, err := osd.New(r.ceph).Dump(ctx)
 	if err != nil {
 		return err
 	}
+
+	// A disk may hold an OSD that was removed or replaced since. Only the mon's map shows that, and such an OSD is not started.
 	hostOf := map[int]string{}
 	for _, d := range slices.Clone(r.osds) {
 		found, _ := reports.OnDeployment(d)
-		if slices.ContainsFunc(known.OSDs, func(o osd.OSD) bool { return o.ID == found.ID && o.UUID == found.UUID && !o.Destroyed() }) {
+		if slices.ContainsFunc(osdMap.OSDs, func(o osd.OSD) bool { return o.ID == found.ID && o.UUID == found.UUID && !o.Destroyed() }) {
 			hostOf[found.ID] = selection.ParseLocation(osdspec.LocationOf(d))["host"]
 			continue
 		}
+
 		if err := r.deleteMaintenanceCopies(ctx, d); err != nil {
 			return err
 		}
@@ -402,6 +450,7 @@ func (r *restoreRun) renameHosts(ctx context.Context) error {
 		}
 		r.osds = slices.DeleteFunc(r.osds, func(other *appsv1.Deployment) bool { return other == d })
 	}
+
 	tree, err := osd.New(r.ceph).Tree(ctx)
 	if err != nil {
 		return err

@@ -70,11 +70,13 @@ func (r *restoreRun) chooseCluster(ctx context.Context) error {
 	if len(r.saved.Spec.Storage.StorageClassDeviceSets) > 0 {
 		return errors.New("spec.storage.storageClassDeviceSets: only a backup knows the volumes and keys of OSDs on PVCs: see " + disksGuide + "#what-can-go-wrong")
 	}
+
 	inUse, err := r.clustersInUse(ctx)
 	if err != nil {
 		return err
 	}
 
+	// A run that continues a restore stays with the cluster that it began with.
 	r.plan.FSID = cmp.Or(r.plan.FSID, r.FSID)
 	fsid, err := r.plan.ChooseCluster(inUse)
 	if err != nil {
@@ -104,6 +106,7 @@ func (r *restoreRun) runningCluster(inUse map[string]string) string {
 
 // checkUnchanged fails if the CephCluster that the plan takes over has started a cluster since, or that cluster has got users.
 func (r *restoreRun) checkUnchanged(ctx context.Context) error {
+	// A CephCluster that does not exist starts nothing, and one with an unfinished restore is paused.
 	if r.object == nil || r.Step != "" {
 		return nil
 	}
@@ -124,6 +127,7 @@ func (r *restoreRun) clustersInUse(ctx context.Context) (map[string]string, erro
 	if err := r.Client.List(ctx, &secrets, client.MatchingFields{"metadata.name": identity.Secret}); err != nil {
 		return nil, cli.Explain(err, "listing the identities of all clusters")
 	}
+
 	list, err := kube.Lookup[corev1.ConfigMap](ctx, r.Client, r.key(endpoints.ConfigMap))
 	if err != nil {
 		return nil, cli.Explain(err, "reading the mon endpoints")
@@ -146,10 +150,12 @@ func (r *restoreRun) checkReplaceable(ctx context.Context) error {
 	if r.replaced == "" {
 		return nil
 	}
+
 	own, err := r.ClusterIDs(ctx, r.namespace)
 	if err != nil {
 		return err
 	}
+
 	var users []string
 	err = volumes.Each(ctx, r.Client, func(pv *corev1.PersistentVolume) {
 		// A static volume is from the user's manifests, and names data of the lost cluster.
@@ -160,6 +166,7 @@ func (r *restoreRun) checkReplaceable(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var buckets bucketv1alpha1.ObjectBucketList
 	if err := r.listIfInstalled(ctx, &buckets); err != nil {
 		return err
@@ -190,6 +197,7 @@ func (r *restoreRun) listIfInstalled(ctx context.Context, list client.ObjectList
 func (r *restoreRun) readVersion(ctx context.Context, store *restore.Store) (version release.Version, _ error) {
 	image := pods.DesiredImage(r.object)
 	err := r.Await(ctx, func(ctx context.Context) (string, error) {
+		// The operator is paused during a restore, so a later run relies on the version that the first one has saved.
 		if v := r.object.Status.CephVersion; v != nil && v.Image == image {
 			version, _ = release.ParseLabel(v.Version)
 		}
@@ -237,6 +245,7 @@ func (r *restoreRun) createIdentity(ctx context.Context, store *restore.Store, v
 	if existing != nil && string(existing.Data["fsid"]) == fsid {
 		return nil // an earlier run has created it
 	}
+
 	if existing != nil {
 		r.Progress("Stopping the cluster that the CephCluster has started")
 		if err := r.forgetCluster(ctx); err != nil {
@@ -253,6 +262,8 @@ func (r *restoreRun) createIdentity(ctx context.Context, store *restore.Store, v
 		return err
 	}
 	id.FSID = fsid
+
+	// The mons' key need not be random, because the survey has read the real one beside the store.
 	if store != nil && cephx.TypeOf(store.MonKey) != "" {
 		id.Mon = store.MonKey
 	}
@@ -321,6 +332,7 @@ func (r *restoreRun) forgetCluster(ctx context.Context) error {
 	if err := r.clearStatuses(ctx); err != nil {
 		return err
 	}
+
 	for _, ref := range [][2]string{{"ConfigMap", endpoints.ConfigMap}, {"Secret", identity.Secret}} {
 		o := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": ref[0]}}
 		o.SetNamespace(r.namespace)

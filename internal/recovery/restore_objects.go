@@ -57,6 +57,7 @@ func (r *restoreRun) checkObjects(ctx context.Context) (restore.Groups, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := cli.Each(kindsOf(r.plan.Archive.Objects), func(kind schema.GroupVersionKind) error {
 		return r.Require(ctx, "", "create,list,patch "+cli.Resource(kind).String())
 	}); err != nil {
@@ -65,13 +66,17 @@ func (r *restoreRun) checkObjects(ctx context.Context) (restore.Groups, error) {
 	if err := r.Require(ctx, r.namespace, "create pods", "create pods/exec", "create,delete deployments.apps", "create services"); err != nil {
 		return nil, err
 	}
+
 	_, conflicts, err := r.readExisting(ctx, slices.Concat(groups...))
 	if err != nil {
 		return nil, err
 	}
+
 	if len(conflicts) == 0 {
 		return groups, nil
 	}
+
+	// The message names the same conflict on every run.
 	err = conflicts[slices.Min(slices.Collect(maps.Keys(conflicts)))]
 	if len(conflicts) > 1 {
 		err = fmt.Errorf("%w (and %d more conflicts)", err, len(conflicts)-1)
@@ -92,6 +97,7 @@ func (r *restoreRun) readExisting(ctx context.Context, want []*unstructured.Unst
 			return nil, nil, cli.Explain(err, "listing "+cli.Resource(kind).String())
 		}
 	}
+
 	conflicts := restore.Conflicts(want, live)
 	for _, o := range want {
 		if err := notInstalled[o.GetKind()]; err != nil {
@@ -107,8 +113,10 @@ func (r *restoreRun) createObjects(ctx context.Context, groups restore.Groups) e
 	if err != nil {
 		return err
 	}
+
 	uids := map[types.UID]types.UID{}
 	for _, group := range groups {
+		// The annotations are part of the creation, so that the operator never sees the CephCluster unpaused.
 		for _, o := range group {
 			if o.GetKind() == clusterKind {
 				o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{
@@ -116,12 +124,14 @@ func (r *restoreRun) createObjects(ctx context.Context, groups restore.Groups) e
 				}))
 			}
 		}
+
 		refused := r.createGroup(ctx, group, uids)
 		for _, o := range group {
 			err := refused[restore.Describe(o)]
 			if err == nil {
 				continue
 			}
+
 			rejected := apierrors.IsInvalid(err) || apierrors.IsForbidden(err)
 			if name := r.plan.SkipName(o); name != "" && rejected {
 				err = fmt.Errorf("%w; create a corrected one yourself, or do without it: --skip %s", err, name)
@@ -136,6 +146,7 @@ func (r *restoreRun) createObjects(ctx context.Context, groups restore.Groups) e
 // and gains those of the group.
 func (r *restoreRun) createGroup(ctx context.Context, group []*unstructured.Unstructured, uids map[types.UID]types.UID) map[string]error {
 	var mu sync.Mutex
+	// The goroutines read a copy, because they add to uids meanwhile.
 	owners := maps.Clone(uids)
 	refused := map[string]error{}
 	_ = cli.Each(group, func(o *unstructured.Unstructured) error {
@@ -162,14 +173,17 @@ func withOwners(saved *unstructured.Unstructured, uids map[types.UID]types.UID) 
 		if now == "" {
 			continue
 		}
+
 		// A record, such as a zone's, is valid only for the owner whose UID it holds.
 		if text, _, _ := unstructured.NestedString(o.Object, "data", record.DataKey); text != "" && o.GetKind() == "ConfigMap" {
 			text = strings.ReplaceAll(text, strconv.Quote(string(ref.UID)), strconv.Quote(string(now)))
 			_ = unstructured.SetNestedField(o.Object, text, "data", record.DataKey) // it exists
 		}
+
 		ref.UID = now
 		refs = append(refs, ref)
 	}
+
 	o.SetOwnerReferences(refs)
 	o.SetUID("")
 	return o
@@ -191,6 +205,7 @@ func (r *restoreRun) createObject(ctx context.Context, want *unstructured.Unstru
 		if r.Client.Get(ctx, client.ObjectKeyFromObject(want), live) != nil {
 			return "", err
 		}
+
 		if err := restore.Conflict(want, live); err != nil {
 			return "", err
 		}
@@ -198,6 +213,8 @@ func (r *restoreRun) createObject(ctx context.Context, want *unstructured.Unstru
 			return "", err
 		}
 	}
+
+	// The API server ignores the status in a creation.
 	status := want.Object["status"]
 	if status == nil {
 		return live.GetUID(), nil
@@ -218,7 +235,9 @@ func (r *restoreRun) takeOver(ctx context.Context, want, live *unstructured.Unst
 			live.Object["spec"] = want.Object["spec"] // the nodes or the image may differ from those of the earlier run
 			return nil
 		})
-	case "PersistentVolumeClaim": // one that names its volume is never provisioned
+
+	// A pending PVC is pinned to the old volume, because a PVC that names its volume is never provisioned.
+	case "PersistentVolumeClaim":
 		return cli.Edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
 			volume, _, _ := unstructured.NestedString(want.Object, "spec", "volumeName")
 			return cmp.Or(restore.Conflict(want, live), unstructured.SetNestedField(live.Object, volume, "spec", "volumeName"))
@@ -233,6 +252,7 @@ func TryObjects(ctx context.Context, c client.Client, a *backup.Archive) ([]stri
 	if err != nil {
 		return nil, err
 	}
+
 	var mu sync.Mutex
 	refused := map[string]error{}
 	_ = cli.Each(slices.Concat(groups...), func(o *unstructured.Unstructured) error {
@@ -253,6 +273,7 @@ func tryObject(ctx context.Context, c client.Client, o *unstructured.Unstructure
 	if err == nil || apierrors.IsAlreadyExists(err) || namespaceGone {
 		return nil
 	}
+
 	overQuota := apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota")
 	if overQuota && c.Get(ctx, client.ObjectKeyFromObject(o), reference(o)) == nil {
 		return nil // the quota has counted it twice

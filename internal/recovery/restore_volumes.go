@@ -44,16 +44,19 @@ func (r *restoreRun) attachVolumes(ctx context.Context) error {
 	if err := r.Require(ctx, "", "create,list persistentvolumes", "list,patch persistentvolumeclaims", "list storageclasses.storage.k8s.io"); err != nil {
 		return err
 	}
+
 	found, err := r.awaitCeph(ctx)
 	if err != nil {
 		return err
 	}
+
 	shown, err := r.planAttachments(ctx, found)
 	if err != nil {
 		return err
 	}
 	r.showAttachments(shown)
 
+	// A plan that gives a claim an empty volume needs consent too, even if it writes nothing.
 	if len(shown.Pins)+len(shown.Create) > 0 || shown.Has(restore.Empty) {
 		if err := r.askConsent("this plan gives these volumes and buckets to these claims", ConfirmRestore); err != nil {
 			return err
@@ -69,9 +72,11 @@ func (r *restoreRun) attachVolumes(ctx context.Context) error {
 		r.Progress("The claims have changed, and the plan is now:")
 		r.showAttachments(plan)
 	}
+
 	if err := r.applyAttachments(ctx, plan); err != nil {
 		return err
 	}
+
 	r.explainAttachments(plan)
 	return r.saveMissing(ctx, nil) // the record lets a later run attach what is left
 }
@@ -85,6 +90,7 @@ func (r *restoreRun) awaitCeph(ctx context.Context) (found inCeph, _ error) {
 			return "", err
 		}
 
+		// The volumes are read only once, while the claims and classes are read again until the user has applied what is missing.
 		if !haveVolumes {
 			found.volumes, err = r.Volumes(ctx, r.namespace, provisioned.Query{Skip: r.plan.Skip, JournalNamespaces: claims.journalNamespaces})
 			if err != nil {
@@ -157,6 +163,7 @@ func (r *restoreRun) readClaims(ctx context.Context) (inKubernetes, error) {
 			return inKubernetes{}, err
 		}
 	}
+
 	locate, err := consumers.Resolver{Live: r.Client, Namespace: r.namespace, OperatorNamespace: r.operator.Namespace}.Locator(ctx)
 	if err != nil {
 		return inKubernetes{}, err
@@ -171,6 +178,7 @@ func (r *restoreRun) readClaims(ctx context.Context) (inKubernetes, error) {
 			Options: r.plan.Options, Stores: map[string]types.NamespacedName{}, ObjectBuckets: buckets.Items, Claims: claims.Items, Namespaces: sets.New[string](),
 		},
 	}
+
 	for _, namespace := range namespaces.Items {
 		in.buckets.Namespaces.Insert(namespace.Name)
 	}
@@ -209,6 +217,7 @@ func (r *restoreRun) storeOf(class *storagev1.StorageClass) (types.NamespacedNam
 }
 
 func (r *restoreRun) planAttachments(ctx context.Context, found inCeph) (restore.Attachments, error) {
+	// A misspelled name must not be ignored, or the claim that it was meant for could get an empty volume.
 	for name := range r.plan.Attach {
 		isVolume := slices.ContainsFunc(found.volumes, func(v provisioned.Volume) bool { return v.Name == name })
 		isBucket := slices.ContainsFunc(found.buckets, func(b restore.Bucket) bool { return b.Name == name })
@@ -223,10 +232,12 @@ func (r *restoreRun) planAttachments(ctx context.Context, found inCeph) (restore
 	}
 	in.volumes.Found = found.volumes
 	in.buckets.Found = found.buckets
+
 	plan, err := in.volumes.Plan()
 	if err != nil {
 		return restore.Attachments{}, err
 	}
+
 	buckets, err := in.buckets.Plan()
 	plan.Rows = append(plan.Rows, buckets.Rows...)
 	plan.Create = append(plan.Create, buckets.Create...)
@@ -253,6 +264,7 @@ func (r *restoreRun) showAttachments(plan restore.Attachments) {
 
 // applyAttachments pins the PVCs, and then creates the PersistentVolumes and ObjectBuckets. It tries all of them before it fails.
 func (r *restoreRun) applyAttachments(ctx context.Context, plan restore.Attachments) error {
+	// The pins come first, because a PVC that names its volume is never provisioned.
 	err := cli.Each(slices.Collect(maps.Keys(plan.Pins)), func(key types.NamespacedName) error {
 		pvc := &corev1.PersistentVolumeClaim{}
 		pvc.Namespace = key.Namespace

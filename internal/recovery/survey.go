@@ -43,12 +43,14 @@ func (r *restoreRun) readNodes(ctx context.Context) error {
 	if err := r.Client.List(ctx, &list); err != nil {
 		return cli.Explain(err, "listing nodes")
 	}
+
 	r.nodes = map[string]*corev1.Node{}
 	var notReady []string
 	for _, n := range list.Items {
 		if r.plan.Skipped(n.Name) || n.Labels[corev1.LabelOSStable] == string(corev1.Windows) {
 			continue
 		}
+
 		switch host := n.Labels[corev1.LabelHostname]; {
 		case !kube.NodeReady(&n):
 			notReady = append(notReady, n.Name)
@@ -58,9 +60,12 @@ func (r *restoreRun) readNodes(ctx context.Context) error {
 			r.nodes[host] = &n
 		}
 	}
+
+	// A node that is not ready may have the newest mon store, so only the user can decide to do without it.
 	if len(notReady) > 0 {
 		return fmt.Errorf("these nodes are not ready, and may have disks or mons: %s; start them, or power them off and list them with --skip", kit.Few(notReady))
 	}
+
 	for _, to := range r.plan.Nodes {
 		if r.nodes[to] == nil {
 			return fmt.Errorf("--node: no ready node has the label %s=%s", corev1.LabelHostname, to)
@@ -124,16 +129,20 @@ func (r *restoreRun) surveyPVCs(ctx context.Context) error {
 // survey runs pods, which are keyed by the name that --skip takes, and adds what they find to the plan.
 func (r *restoreRun) survey(ctx context.Context, pods map[string]*corev1.Pod, onPVC bool, args ...string) (err error) {
 	var mu sync.Mutex
+
+	// The pods are privileged, so they are removed even if the command is interrupted, together with any of an earlier run.
 	defer func() {
 		left, listErr := r.Pods(context.WithoutCancel(ctx), r.namespace, client.MatchingLabels{"app": surveyApp}, kube.WithEndedPods{})
 		err = cmp.Or(err, listErr, cli.Each(left, func(pod corev1.Pod) error {
 			return client.IgnoreNotFound(r.Client.Delete(context.WithoutCancel(ctx), &pod))
 		}))
 	}()
+
 	subjects := slices.Sorted(maps.Keys(pods))
 	if err := cli.Each(subjects, func(subject string) error { return r.Client.Create(ctx, pods[subject]) }); err != nil {
 		return cli.Explain(err, "starting the pods that read the disks")
 	}
+
 	if err := r.Await(ctx, func(ctx context.Context) (string, error) {
 		live, err := r.Pods(ctx, r.namespace, client.MatchingLabels{"app": surveyApp}, kube.WithEndedPods{})
 		var left []string
@@ -149,6 +158,7 @@ func (r *restoreRun) survey(ctx context.Context, pods map[string]*corev1.Pod, on
 	}); err != nil {
 		return fmt.Errorf("%w; list what is lost for good with --skip", err)
 	}
+
 	return cli.Each(subjects, func(subject string) error {
 		var out bytes.Buffer
 		var found wire.Survey
@@ -156,6 +166,7 @@ func (r *restoreRun) survey(ctx context.Context, pods map[string]*corev1.Pod, on
 		if err := r.Run(ctx, pod, nil, &out, append([]string{"castellan-node", "survey", surveyDir}, args...)...); err != nil {
 			return fmt.Errorf("reading the disks of %s: %w", subject, err)
 		}
+
 		mu.Lock()
 		defer mu.Unlock()
 		if err := json.Unmarshal(out.Bytes(), &found); err != nil {
@@ -179,6 +190,7 @@ func (r *restoreRun) addFound(node string, found wire.Survey, onPVC bool) error 
 	if host == "" {
 		return errors.New("it ran on " + node + ", which is skipped")
 	}
+
 	for _, s := range found.Stores {
 		if !isFSID(s.FSID) {
 			return fmt.Errorf("%q is no fsid", s.FSID)
@@ -187,6 +199,7 @@ func (r *restoreRun) addFound(node string, found wire.Survey, onPVC bool) error 
 			r.plan.Stores = append(r.plan.Stores, restore.Store{FoundStore: s, Host: host, PVC: onPVC, MonKey: ceph.NewSecret(found.MonKeys[s.ID])})
 		}
 	}
+
 	for _, o := range found.OSDs {
 		validID := o.ID >= 0 && len(validation.IsDNS1123Label(o.UUID)) == 0 && isFSID(o.FSID)
 		onDisk := o.Volumes == nil && !onPVC
