@@ -51,6 +51,7 @@ func (r *monRepair) backupUsers() map[string]string {
 	if r.Backup == nil {
 		return users
 	}
+
 	name := ""
 	for line := range strings.Lines(r.Backup.Auth) {
 		if strings.HasPrefix(line, "[") {
@@ -69,18 +70,23 @@ func (r *monRepair) restoreBackup(ctx context.Context) error {
 	if err := r.restoreUsers(ctx); err != nil {
 		return err
 	}
+
 	// A filesystem's record may tell of a deletion, after which another filesystem has got its name.
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Backup.ConfigKeys)), func(key string) bool { return strings.HasPrefix(key, "castellan/filesystems/") })
+
 	// Some values may be larger than the default limit, and the setting that raises it is among them.
 	const limit = "mon_config_key_max_entry_size"
 	if err := config.Set("mon."+r.Mon, limit, "1G", false).Do(ctx, r.ceph); err != nil {
 		return err
 	}
+
 	if err := cli.Each(keys, func(key string) error { return config.SetKey(key, r.Backup.ConfigKeys[key]).Do(ctx, r.ceph) }); err != nil {
 		return err
 	}
+
 	r.note("Users and settings are as of %s. Repeat any later changes that were made by hand, such as the removal of a user.",
 		r.Backup.Created.UTC().Format(time.RFC3339))
+
 	// The mon reads the settings from the config-key store only when one changes.
 	return config.Remove("mon."+r.Mon, limit).Do(ctx, r.ceph)
 }
@@ -91,6 +97,8 @@ func (r *monRepair) restoreUsers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// A user that the store has keeps its key, and gets only its caps from the backup.
 	users := r.backupUsers()
 	for _, e := range live {
 		if saved, ok := users[e.Name]; ok {
@@ -102,15 +110,18 @@ func (r *monRepair) restoreUsers(ctx context.Context) error {
 			}
 		}
 	}
+
 	// Ceph refuses the whole keyring if one user has no caps.
 	maps.DeleteFunc(users, func(_, keyring string) bool { return !strings.Contains(keyring, "\tcaps ") })
 	if len(users) == 0 {
 		return nil
 	}
+
 	err = auth.Import(ceph.NewSecret(strings.Join(slices.Sorted(maps.Values(users)), ""))).Do(ctx, r.ceph)
 	if !errors.Is(err, syscall.EINVAL) {
 		return err
 	}
+
 	// Ceph has refused at least one user, so import them one by one.
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		err := auth.Import(ceph.NewSecret(users[name])).Do(ctx, r.ceph)

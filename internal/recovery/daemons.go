@@ -95,6 +95,7 @@ func (c cluster) pods(ctx context.Context) (map[string][]corev1.Pod, error) {
 		if strings.HasPrefix(pod.Name, name+copySuffix+"-") {
 			name += copySuffix
 		}
+
 		if pod.Labels[names.MonCanaryLabel] == "" {
 			pods[name] = append(pods[name], pod)
 		}
@@ -113,6 +114,8 @@ func stopped(d *appsv1.Deployment) bool { return ptr.Deref(d.Spec.Replicas, 1) =
 func (c cluster) pauseDaemons(ctx context.Context, daemons ...*appsv1.Deployment) error {
 	return cli.Each(daemons, func(d *appsv1.Deployment) error {
 		return cli.Edit(ctx, c.Client, d, func(d *appsv1.Deployment) error {
+			// The earlier state is recorded only once. A repeated pause would otherwise record its own changes, and
+			// resumeDaemons would keep them.
 			var was []string
 			if stopped(d) {
 				was = append(was, wasStopped)
@@ -123,6 +126,7 @@ func (c cluster) pauseDaemons(ctx context.Context, daemons ...*appsv1.Deployment
 			if !isPaused(d) {
 				metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.StoppedForRepairAnnotation, strings.Join(was, ","))
 			}
+
 			d.Labels[names.DoNotReconcileLabel] = "true"
 			d.Spec.Replicas = new(int32(0))
 			return nil
@@ -139,6 +143,7 @@ func always(*appsv1.Deployment) bool { return true }
 
 // resumeDaemons undoes pauseDaemons, and starts the daemons that start selects once their maintenance pods are gone.
 func (c cluster) resumeDaemons(ctx context.Context, start func(*appsv1.Deployment) bool, daemons ...*appsv1.Deployment) error {
+	// A daemon and its maintenance pod must never have the store open at the same time.
 	if err := c.deleteMaintenanceCopies(ctx, daemons...); err != nil {
 		return err
 	}
@@ -146,11 +151,14 @@ func (c cluster) resumeDaemons(ctx context.Context, start func(*appsv1.Deploymen
 	if err := c.awaitPodsGone(ctx, copySuffix, starting...); err != nil {
 		return err
 	}
+
 	return cli.Each(daemons, func(d *appsv1.Deployment) error {
 		return cli.Edit(ctx, c.Client, d, func(d *appsv1.Deployment) error {
 			if start(d) {
 				d.Spec.Replicas = new(int32(1))
 			}
+
+			// A label that was there before the pause is somebody else's, and stays.
 			if isPaused(d) && !strings.Contains(d.Annotations[names.StoppedForRepairAnnotation], wasLabeled) {
 				delete(d.Labels, names.DoNotReconcileLabel)
 			}
@@ -194,18 +202,22 @@ func pending(what string, names []string) string {
 
 // maintenanceCopy returns a Deployment with a daemon's volumes and placement whose main container sleeps.
 func maintenanceCopy(d *appsv1.Deployment) *appsv1.Deployment {
-	m := &appsv1.Deployment{
+	copied := &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name + copySuffix, Labels: maps.Clone(d.Labels), OwnerReferences: d.OwnerReferences},
 		Spec:       *d.Spec.DeepCopy(),
 	}
-	m.Labels[names.DoNotReconcileLabel] = "true"
-	m.Spec.Replicas = new(int32(1))
-	pod := &m.Spec.Template.Spec
+
+	copied.Labels[names.DoNotReconcileLabel] = "true"
+	copied.Spec.Replicas = new(int32(1))
+	pod := &copied.Spec.Template.Spec
 	// A ready pod would count as a working daemon in the disruption budgets.
 	pod.ReadinessGates = []corev1.PodReadinessGate{{ConditionType: names.ServingReadinessGate}}
 	pod.ShareProcessNamespace = new(!pod.HostPID) // as PID 1, sleep would ignore SIGTERM
-	// This one refuses a lost store or, in Rook's pods, creates an empty one.
+
+	// This init container refuses a lost store or, in Rook's pods, creates an empty one.
 	pod.InitContainers = slices.DeleteFunc(pod.InitContainers, func(c corev1.Container) bool { return c.Name == monspec.StoreContainer })
+
+	// The daemon does not run, so its sidecars have nothing to do and its probes would fail.
 	pod.Containers = pod.Containers[:1]
 	main := &pod.Containers[0]
 	main.Command = []string{"sleep", "infinity"}
@@ -214,7 +226,7 @@ func maintenanceCopy(d *appsv1.Deployment) *appsv1.Deployment {
 	main.LivenessProbe = nil
 	main.ReadinessProbe = nil
 	main.Lifecycle = nil
-	return m
+	return copied
 }
 
 // adjustPod changes the maintenance pod of a daemon.
@@ -223,9 +235,11 @@ type adjustPod func(daemon *appsv1.Deployment, pod *corev1.PodSpec)
 // startMaintenancePods starts the maintenance pods of paused daemons once their own pods are gone, and returns them by
 // the name of the daemon's Deployment. It fails as soon as an init container has failed twice.
 func (c cluster) startMaintenancePods(ctx context.Context, adjust adjustPod, daemons ...*appsv1.Deployment) (map[string]*corev1.Pod, error) {
+	// The daemon must have closed its store before anything else opens it.
 	if err := c.awaitPodsGone(ctx, "", daemons...); err != nil {
 		return nil, err
 	}
+
 	if err := cli.Each(daemons, func(d *appsv1.Deployment) error {
 		m := maintenanceCopy(d)
 		adjust(d, &m.Spec.Template.Spec)
@@ -233,6 +247,7 @@ func (c cluster) startMaintenancePods(ctx context.Context, adjust adjustPod, dae
 	}); err != nil {
 		return nil, err
 	}
+
 	running := map[string]*corev1.Pod{}
 	err := c.Await(ctx, func(ctx context.Context) (string, error) {
 		pods, err := c.pods(ctx)
@@ -244,6 +259,7 @@ func (c cluster) startMaintenancePods(ctx context.Context, adjust adjustPod, dae
 				if pod.DeletionTimestamp != nil {
 					continue // it belongs to an earlier maintenance
 				}
+
 				switch {
 				case pod.Status.Phase == corev1.PodRunning:
 					running[d.Name] = &pod
@@ -251,6 +267,7 @@ func (c cluster) startMaintenancePods(ctx context.Context, adjust adjustPod, dae
 					return "", fmt.Errorf("the maintenance pod cannot start: %s", state)
 				}
 			}
+
 			if running[d.Name] == nil {
 				left = append(left, state)
 			}

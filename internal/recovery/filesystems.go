@@ -43,48 +43,61 @@ func (r *monRepair) recoverFilesystems(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ids, err := r.filesystemIDs(ctx)
+
+	fsIDs, err := r.filesystemIDs(ctx)
 	if err != nil {
 		return err
 	}
+
 	if err := r.Client.List(ctx, &resources, client.InNamespace(r.namespace)); err != nil {
 		return err
 	}
+
+	// The pools are put in their order of creation, from which the IDs of filesystems and their default data pools are derived.
 	slices.SortFunc(pools, func(a, b pool.Detail) int { return a.ID - b.ID })
-	known := map[string]bool{}
+
+	// Only a filesystem that has a CephFilesystem or is in the backup is recovered. The ID in the volumes' handles takes
+	// precedence over the backup's, because the volumes cannot be mounted with another.
+	wanted := map[string]bool{}
 	for _, f := range resources.Items {
-		known[f.Name] = true
+		wanted[f.Name] = true
 	}
 	if r.Backup != nil {
 		for _, f := range r.Backup.FSMap.Filesystems {
 			// Pool IDs are never reused, so this is not an earlier filesystem of the same name.
 			if name := f.MDSMap.FSName; slices.ContainsFunc(pools, func(p pool.Detail) bool { return p.ID == f.MDSMap.MetadataPool }) {
-				ids[name] = cmp.Or(ids[name], int64(f.ID))
-				known[name] = true
+				fsIDs[name] = cmp.Or(fsIDs[name], int64(f.ID))
+				wanted[name] = true
 			}
 		}
 	}
-	taken := map[int64]bool{}
-	for _, id := range ids {
-		taken[id] = true
+
+	takenIDs := map[int64]bool{}
+	for _, id := range fsIDs {
+		takenIDs[id] = true
 	}
+
 	for _, metadata := range pools {
 		name := metadata.Applications[fs.Application]["metadata"]
 		if name == "" {
 			continue
 		}
-		if ids[name] == 0 { // Ceph numbers filesystems in their order of creation
-			ids[name] = lowestFreeID(taken)
-			taken[ids[name]] = true
+
+		if fsIDs[name] == 0 { // Ceph numbers filesystems in their order of creation
+			fsIDs[name] = lowestFreeID(takenIDs)
+			takenIDs[fsIDs[name]] = true
 		}
+
 		err = unsafeRecovery("it has no CephFilesystem")
-		if known[name] {
+		if wanted[name] {
 			data := slices.DeleteFunc(slices.Clone(pools), func(p pool.Detail) bool { return p.Applications[fs.Application]["data"] != name })
-			err = r.recoverFilesystem(ctx, name, ids[name], metadata.Name, data)
+			err = r.recoverFilesystem(ctx, name, fsIDs[name], metadata.Name, data)
 		}
+
+		// A filesystem that cannot be recovered safely does not keep the others, or the rest of the cluster, from starting.
 		if why, ok := errors.AsType[unsafeRecovery](err); ok {
 			r.note("Filesystem %s (fscid %d) was NOT recovered, because %s. "+
-				"Its pools are untouched; see Ceph's guide to CephFS after a mon store loss.", name, ids[name], why)
+				"Its pools are untouched; see Ceph's guide to CephFS after a mon store loss.", name, fsIDs[name], why)
 		} else if err != nil {
 			return fmt.Errorf("recovering filesystem %s: %w", name, err)
 		}
@@ -108,12 +121,14 @@ func (r *monRepair) filesystemIDs(ctx context.Context) (map[string]int64, error)
 	if err != nil {
 		return nil, err
 	}
+
 	err = volumes.Each(ctx, r.Client, func(pv *corev1.PersistentVolume) {
 		v, _ := volumes.Of(pv)
 		name := v.Attributes["fsName"]
 		if name == "" || !own.Has(v.ClusterID) {
 			return
 		}
+
 		if pv.CreationTimestamp.Time.Before(newest[name]) {
 			return // it may belong to an earlier filesystem of that name
 		}
@@ -146,6 +161,7 @@ func (r *monRepair) checkFilesystem(ctx context.Context, metadata string, data [
 	if err != nil {
 		return err
 	}
+
 	hasLayout := len(layout) >= poolOffset+8
 	usesOldestPool := hasLayout && len(data) > 0 && binary.LittleEndian.Uint64(layout[poolOffset:]) == uint64(data[0].ID)
 	if !usesOldestPool {
@@ -156,12 +172,13 @@ func (r *monRepair) checkFilesystem(ctx context.Context, metadata string, data [
 
 func (r *monRepair) recoverFilesystem(ctx context.Context, name string, id int64, metadata string, data []pool.Detail) error {
 	// Attaching a pool requires removing its tag, so remember the pools first.
-	f, begun := r.Filesystems[name]
+	recovered, begun := r.Filesystems[name]
 	if !begun {
-		f = filesystem{ID: id, DataPools: map[int]string{}}
+		recovered = filesystem{ID: id, DataPools: map[int]string{}}
 		for _, p := range data {
-			f.DataPools[p.ID] = p.Name
+			recovered.DataPools[p.ID] = p.Name
 		}
+
 		if err := r.checkFilesystem(ctx, metadata, data); err != nil {
 			return err
 		}
@@ -169,15 +186,18 @@ func (r *monRepair) recoverFilesystem(ctx context.Context, name string, id int64
 		if err != nil {
 			return err
 		}
-		f.Ranks = ranks
+		recovered.Ranks = ranks
+
 		if r.Filesystems == nil {
 			r.Filesystems = map[string]filesystem{}
 		}
-		r.Filesystems[name] = f
+		r.Filesystems[name] = recovered
 		if err := r.save(ctx, r.Step); err != nil {
 			return err
 		}
 	}
+
+	// An interrupted run may have created the filesystem and attached some of its pools.
 	current, err := fs.New(r.ceph).Dump(ctx)
 	if err != nil {
 		return err
@@ -187,13 +207,15 @@ func (r *monRepair) recoverFilesystem(ctx context.Context, name string, id int64
 	if existing := current.Find(name); existing != nil {
 		attached = existing.MDSMap.DataPools
 	} else {
-		changes = append(changes, fs.Recover(name, metadata, data[0].Name, f.ID))
+		changes = append(changes, fs.Recover(name, metadata, data[0].Name, recovered.ID))
 	}
-	for poolID, poolName := range f.DataPools {
+
+	for poolID, poolName := range recovered.DataPools {
 		if !slices.Contains(attached, poolID) {
 			changes = append(changes, fs.UntagDataPool(poolName), fs.AddDataPool(name, poolName))
 		}
 	}
+
 	for _, change := range changes {
 		r.Progress("  %s", change)
 		if err := change.Do(ctx, r.ceph); err != nil {

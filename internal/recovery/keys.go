@@ -36,21 +36,26 @@ func RecoverKeys(ctx context.Context, env Env) (none cli.Outcome, _ error) {
 	if err := env.Require(ctx, c.namespace, "list pods", "create pods/exec", "get,create configmaps", "get,patch secrets"); err != nil {
 		return none, err
 	}
+
 	stored, secret, err := c.readIdentity(ctx)
 	if err != nil {
 		return none, err
 	}
-	id, err := c.findKeys(ctx, stored)
+
+	recovered, err := c.findKeys(ctx, stored)
 	if err != nil {
 		return none, fmt.Errorf("no key was recovered, and nothing was changed; a majority of the mons must run: %w", err)
 	}
+
 	done := cli.Done("Secret %s already has Ceph's keys.", identity.Secret)
-	if !id.Key.Equal(stored.Key) || !id.Mon.Equal(stored.Mon) {
-		if err := c.saveKeys(ctx, secret, id); err != nil {
+	if !recovered.Key.Equal(stored.Key) || !recovered.Mon.Equal(stored.Mon) {
+		if err := c.saveKeys(ctx, secret, recovered); err != nil {
 			return none, err
 		}
 		done = cli.Done("Secret %s has Ceph's keys again. The operator now repairs the other Secrets and restarts their daemons.", identity.Secret)
 	}
+
+	// This also runs if the keys were right, so that the user can repeat it. A failure only delays the OSDs, so it is a note.
 	if err := c.markStoppedOSDsDown(ctx); err != nil {
 		done.Notes = append(done.Notes, fmt.Sprintf("Stopped OSDs may wait 15 minutes for their restart, unless you run this again: %v", err))
 	}
@@ -66,6 +71,8 @@ func (c cluster) saveKeys(ctx context.Context, secret *corev1.Secret, id identit
 	if err := c.Client.Create(ctx, record); client.IgnoreAlreadyExists(err) != nil {
 		return err
 	}
+
+	// The lock keeps this from overwriting a key that the operator has saved since the Secret was read.
 	before := secret.DeepCopy()
 	maps.Copy(secret.Data, id.Data())
 	return c.Client.Patch(ctx, secret, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
@@ -78,6 +85,7 @@ func (c cluster) markStoppedOSDsDown(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var ids []string
 	for _, pod := range list {
 		// Unlike the pod's Ready condition, the container's status does not change when a node is merely unreachable.
@@ -86,6 +94,7 @@ func (c cluster) markStoppedOSDsDown(ctx context.Context) error {
 			ids = append(ids, pod.Labels[names.OSDIDLabel])
 		}
 	}
+
 	if len(ids) == 0 {
 		return nil
 	}
@@ -99,6 +108,7 @@ func (c cluster) findKeys(ctx context.Context, id identity.Identity) (identity.I
 	if err != nil {
 		return id, err
 	}
+
 	var failures []string
 	for _, name := range list.IDs() {
 		found, err := c.findKeysInMon(ctx, name, list.MonHost(), id)
@@ -107,6 +117,7 @@ func (c cluster) findKeys(ctx context.Context, id identity.Identity) (identity.I
 		}
 		failures = append(failures, fmt.Sprintf("mon %s: %v", name, err))
 	}
+
 	if len(failures) == 0 {
 		return id, errors.New("there are no mons")
 	}
@@ -123,8 +134,10 @@ func (c cluster) findKeysInMon(ctx context.Context, mon, monHost string, id iden
 	if err != nil {
 		return id, err
 	}
+
 	c.Progress("Searching the store of mon %s", mon)
 	scanner := newKeyScanner(id.User)
+
 	// tar fails if the mon writes meanwhile, which matters only if no key was found.
 	err = c.Run(ctx, pod, nil, scanner, "tar", "--create", "--file=-", "--directory=/var/lib/ceph/mon/ceph-"+mon, "store.db")
 	keys := scanner.newestFirst()
@@ -134,6 +147,8 @@ func (c cluster) findKeysInMon(ctx context.Context, mon, monHost string, id iden
 		}
 		return id, fmt.Errorf("its store has no key of %s", id.User)
 	}
+
+	// The store also holds revoked keys, and only a login shows which key is valid.
 	for _, key := range keys[:min(len(keys), maxLogins)] {
 		var out bytes.Buffer
 		err = c.Run(ctx, pod, strings.NewReader(key.Reveal()), &out,
@@ -141,6 +156,7 @@ func (c cluster) findKeysInMon(ctx context.Context, mon, monHost string, id iden
 		if err != nil {
 			continue
 		}
+
 		id.Key = key
 		id.Mon = ceph.NewSecret(strings.TrimSpace(out.String()))
 		if cephx.TypeOf(id.Mon) == "" {
@@ -188,6 +204,7 @@ func newKeyScanner(user string) *keyScanner {
 
 func (s *keyScanner) Write(p []byte) (int, error) {
 	data := slices.Concat(s.tail, p)
+
 	_, rest, found := bytes.Cut(data, s.entityName)
 	for found {
 		if key, ok := keyOfEntityAuth(rest); ok {
@@ -195,6 +212,7 @@ func (s *keyScanner) Write(p []byte) (int, error) {
 		}
 		_, rest, found = bytes.Cut(rest, s.entityName)
 	}
+
 	longestEntry := len(s.entityName) + authHeaderSize + keyHeaderSize + maxSecretSize
 	s.tail = data[max(0, len(data)-longestEntry):]
 	return len(p), nil
@@ -208,6 +226,7 @@ func keyOfEntityAuth(data []byte) ([]byte, bool) {
 	if auid := binary.LittleEndian.Uint64(data[versionSize:]); auid != math.MaxUint64 {
 		return nil, false
 	}
+
 	key := data[authHeaderSize:]
 	secretSize := int(binary.LittleEndian.Uint16(key[cipherSize+createdSize:]))
 	if secretSize > maxSecretSize || keyHeaderSize+secretSize > len(key) {

@@ -59,19 +59,23 @@ func find(ctx context.Context, env Env, name string) (m maintained, err error) {
 	if m.cluster, err = open(ctx, env); err != nil {
 		return m, err
 	}
+
 	all, err := m.daemons(ctx, monspec.App, osdspec.App)
 	if err != nil {
 		return m, err
 	}
+
 	if err := NoRepair(m.object); err != nil {
 		return m, err
 	}
+
 	deployment := "rook-ceph-" + strings.NewReplacer("rook-ceph-", "", copySuffix, "", ".", "-").Replace(name)
 	i := slices.Index(deploymentNames(all), deployment)
 	if i < 0 {
 		return m, fmt.Errorf("there is no mon or OSD %q in namespace %s; there are %s", name, m.namespace, cmp.Or(kit.Few(deploymentNames(all)), "none"))
 	}
 	m.daemon = all[i]
+
 	m.copied, err = kube.Lookup[appsv1.Deployment](ctx, env.Client, m.key(m.daemon.Name+copySuffix))
 	if err != nil {
 		return m, err
@@ -94,25 +98,32 @@ func StartMaintenance(ctx context.Context, env Env, name string, opt Maintenance
 	if err != nil {
 		return none, err
 	}
+
 	d := m.daemon
+	// The replacement stops and starts this Deployment itself, and may destroy the OSD.
 	if osdspec.Replacing(d.Annotations) {
 		return none, fmt.Errorf("%s is being replaced or removed: finish or cancel that first", name)
 	}
+
+	// A refusal of the budget is not final, because maintenance may be the only way to repair a degraded cluster.
 	if err := m.claimBudget(ctx); err != nil {
 		if err := env.Confirm(fmt.Sprintf("stopping %s may interrupt I/O (%v)", name, err), "yes-really-stop", opt.Confirm); err != nil {
 			return none, err
 		}
 	}
+
 	adjust := func(_ *appsv1.Deployment, pod *corev1.PodSpec) {
 		pod.Containers[0].Image = cmp.Or(opt.Image, pod.Containers[0].Image)
 		if opt.SkipInit {
 			pod.InitContainers = nil
 		}
 	}
+
 	env.Progress("Stopping %s", d.Name)
 	if err := m.pauseDaemons(ctx, d); err != nil {
 		return none, err
 	}
+
 	if m.needsNewPod(opt) {
 		if err := m.deleteMaintenanceCopies(ctx, d); err != nil {
 			return none, err
@@ -121,10 +132,12 @@ func StartMaintenance(ctx context.Context, env Env, name string, opt Maintenance
 			return none, err
 		}
 	}
+
 	pods, err := m.startMaintenancePods(ctx, adjust, d)
 	if err != nil {
 		return none, fmt.Errorf("%w; run this again, with --skip-init if the store cannot be activated, or run `maintenance stop %s`", err, name)
 	}
+
 	return cli.Outcome{Message: d.Name + " is in maintenance", Notes: []string{
 		fmt.Sprintf("Enter it with kubectl -n %s exec -it %s -- bash", m.namespace, pods[d.Name].Name),
 		fmt.Sprintf("End it with kubectl castellan -n %s maintenance stop %s", m.namespace, d.Name),
@@ -148,13 +161,17 @@ func (m maintained) claimBudget(ctx context.Context) error {
 	if stopped(m.daemon) {
 		return nil
 	}
+
 	commander, disconnect, err := m.Connect(ctx, m.namespace)
 	if err != nil {
 		return m.unlessUnready(err)
 	}
 	defer disconnect()
+
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
+
+	// The operator may take the budget at the same moment. The question is then asked again, since the answer may have changed.
 	lostRace := func(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
 	return retry.OnError(retry.DefaultBackoff, lostRace, func() error {
 		b := budget.Budget{Cluster: m.object, Cache: m.Client, Live: m.Client, Ceph: commander, Now: m.Now()}
@@ -164,6 +181,7 @@ func (m maintained) claimBudget(ctx context.Context) error {
 			ask = b.AskMons
 			name = "mon." + id
 		}
+
 		answer, err := ask(ctx, budget.Request{Holder: "the maintenance of " + name, Daemons: []string{name}, ScaleDown: true})
 		if err != nil {
 			return m.unlessUnready(err)
@@ -171,6 +189,7 @@ func (m maintained) claimBudget(ctx context.Context) error {
 		if answer.Refusal != nil {
 			return errors.New(answer.Refusal.Message)
 		}
+
 		for _, obj := range answer.Claim {
 			if err := m.apply(ctx, obj); err != nil {
 				return err
@@ -186,6 +205,7 @@ func (m maintained) apply(ctx context.Context, obj kit.Object) error {
 	if err != nil {
 		return err
 	}
+
 	live := u.DeepCopy()
 	if _, err := kube.Get(ctx, m.Client, client.ObjectKeyFromObject(obj), live); err != nil {
 		return err
@@ -222,7 +242,9 @@ func StopMaintenance(ctx context.Context, env Env, name string) (none cli.Outcom
 	if m.copied == nil && !isPaused(m.daemon) {
 		return cli.Done("%s is not in maintenance", m.daemon.Name), nil
 	}
-	if err := m.pauseDaemons(ctx, m.daemon); err != nil { // Rook's plugin labels only the copy
+
+	// Rook's plugin labels only the copy. The daemon is paused first, so that the operator cannot start it beside the maintenance pod.
+	if err := m.pauseDaemons(ctx, m.daemon); err != nil {
 		return none, err
 	}
 	return cli.Done("%s is starting", m.daemon.Name), m.resumeDaemons(ctx, always, m.daemon)

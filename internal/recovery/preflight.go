@@ -25,12 +25,15 @@ import (
 // begin checks that a new repair is needed, possible and confirmed. It changes nothing.
 func (r *monRepair) begin(ctx context.Context, want MonRepair) error {
 	r.progress = progress{MonRepair: want, Stamp: r.Now().UnixMilli(), Step: stepStage, NeedsBackup: want.Backup != nil}
+
 	switch {
 	case r.object.DeletionTimestamp != nil:
 		return errors.New("the CephCluster is being deleted: run `restore-deleted cephclusters` first")
 	case r.Rebuild && len(r.sourceOSDs()) == 0:
 		return errors.New("there is no OSD Deployment to rebuild the mons from")
 	}
+
+	// The repair would take over the maintenance pod, in which somebody may be working on the store.
 	for _, d := range slices.Concat(r.otherMons, r.osds) {
 		if !r.repairStops(d) || !stopped(d) {
 			continue
@@ -43,9 +46,12 @@ func (r *monRepair) begin(ctx context.Context, want MonRepair) error {
 			return fmt.Errorf("%s is in maintenance: run `maintenance stop %[1]s` first", d.Name)
 		}
 	}
+
 	if err := r.chooseMon(ctx); err != nil {
 		return err
 	}
+
+	// A rebuild ignores the mon's old store, so only restore-quorum needs a mon that is up to date.
 	if r.Rebuild {
 		if err := r.Require(ctx, "", "list persistentvolumes"); err != nil {
 			return err
@@ -56,16 +62,20 @@ func (r *monRepair) begin(ctx context.Context, want MonRepair) error {
 	} else if r.missedQuorum(r.keptMon) {
 		return fmt.Errorf("mon %s was out of quorum while the others went on, so its store is outdated: choose another mon, or run `mons rebuild`", r.Mon)
 	}
+
 	if err := r.checkNeeded(ctx); err != nil {
 		return err
 	}
+
 	if err := r.confirm(); err != nil {
 		return err
 	}
+
+	// The mons may have regained their quorum while the prompt was open. With --confirm, there was no prompt.
 	if want.Confirm != "" {
-		return nil // there was no prompt
+		return nil
 	}
-	return r.checkNeeded(ctx) // the prompt may have been open for long
+	return r.checkNeeded(ctx)
 }
 
 // missedQuorum reports whether the operator has seen a quorum without this mon, and none with it since.
@@ -100,6 +110,8 @@ func (r *monRepair) chooseMon(ctx context.Context) error {
 		return err
 	}
 	usable := func(host string) bool { return host == "" || nodes[host] != nil }
+
+	// A rebuild needs none of the old stores, so any mon will do whose pod can run.
 	if r.Rebuild && r.Mon == "" {
 		i := slices.IndexFunc(r.otherMons, func(d *appsv1.Deployment) bool {
 			_, listed := r.list.Mons[d.Labels["mon"]]
@@ -111,9 +123,13 @@ func (r *monRepair) chooseMon(ctx context.Context) error {
 		}
 		r.Mon = r.otherMons[i].Labels["mon"]
 	}
+
 	if err := r.separateKeptMon(); err != nil {
 		return err
 	}
+
+	// A mon's address must survive the move, which it does not on the host network. A mon that is not pinned has a PVC,
+	// and goes where its volume is.
 	host := pinnedHost(r.keptMon)
 	hostNetwork := r.keptMon.Spec.Template.Spec.HostNetwork
 	movable := !hostNetwork && host != ""
@@ -123,6 +139,8 @@ func (r *monRepair) chooseMon(ctx context.Context) error {
 	case !usable(on):
 		return fmt.Errorf("mon %s needs node %s, which is missing, cordoned or not ready", r.Mon, on)
 	}
+
+	// On the host network, the mon can only bind an address that its node still has.
 	if m := r.list.Mons[r.Mon]; hostNetwork && m.Place != nil && host != "" {
 		r.Address = monspec.MovedTo(nodes[host], m.Addr.Addr())
 	}
@@ -134,14 +152,16 @@ func (r *monRepair) chooseMon(ctx context.Context) error {
 func (r *monRepair) checkNeeded(ctx context.Context) error {
 	asking, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
+
 	m, err := osd.New(r.ceph).Dump(asking)
 	switch {
 	case ceph.Unreachable(err):
 		return cli.Each(append(slices.Clone(r.otherMons), r.keptMon), func(d *appsv1.Deployment) error { return r.checkMonState(ctx, d) })
 	case err != nil:
 		return err
+	// Rook's pods replace lost stores with empty ones. Those mons have quorum, but know no OSD.
 	case r.Rebuild && len(m.OSDs) == 0:
-		return nil // Rook's pods replace lost stores with empty ones
+		return nil
 	}
 	return errHasQuorum
 }
@@ -153,8 +173,10 @@ func (r *monRepair) checkMonState(ctx context.Context, d *appsv1.Deployment) err
 	if d.Status.ReadyReplicas == 0 {
 		return nil
 	}
+
 	asking, cancel := context.WithTimeout(ctx, 3*quorumTimeout)
 	defer cancel()
+
 	var status struct {
 		State  string
 		Monmap struct{ Epoch int }
@@ -164,12 +186,16 @@ func (r *monRepair) checkMonState(ctx context.Context, d *appsv1.Deployment) err
 	if err == nil {
 		err = json.Unmarshal(ceph.StandardJSON(out), &status)
 	}
+
 	if err != nil {
 		return fmt.Errorf("the pod of mon %s is ready, but its state is unknown; try again: %w", id, err)
 	}
+
 	if status.State == "leader" || status.State == "peon" {
 		return errHasQuorum
 	}
+
+	// A rebuild loses users and settings, so it is refused while any mon has a store that restore-quorum could use.
 	hasCurrentStore := status.Monmap.Epoch > 0 && status.State != "synchronizing" && !r.missedQuorum(d)
 	if r.Rebuild && hasCurrentStore {
 		return fmt.Errorf("mon %s still has its store: run `mons restore-quorum %[1]s`, which loses nothing", id)
@@ -177,43 +203,49 @@ func (r *monRepair) checkMonState(ctx context.Context, d *appsv1.Deployment) err
 	return nil
 }
 
+// confirm tells the user what the repair will lose, and asks for the word that accepts it.
 func (r *monRepair) confirm() error {
 	discarded := slices.DeleteFunc(r.list.IDs(), func(id string) bool { return id == r.Mon })
-	what := fmt.Sprintf("in namespace %s, mon %s will be kept and the others (%s) permanently removed; their nodes must be reachable or powered off",
+	consequences := fmt.Sprintf("in namespace %s, mon %s will be kept and the others (%s) permanently removed; their nodes must be reachable or powered off",
 		r.namespace, r.Mon, cmp.Or(strings.Join(discarded, ", "), "none"))
 	if r.Address.IsValid() {
-		what += fmt.Sprintf("; its address changes from %s to %s, and all daemons restart", r.list.Mons[r.Mon].Addr.Addr(), r.Address)
+		consequences += fmt.Sprintf("; its address changes from %s to %s, and all daemons restart", r.list.Mons[r.Mon].Addr.Addr(), r.Address)
 	}
+
 	if !r.Rebuild {
 		if r.Address.IsValid() && len(discarded) > 0 {
-			what += "; if another mon has a newer store, that one is kept instead"
+			consequences += "; if another mon has a newer store, that one is kept instead"
 		}
 		if zones.Of(&r.object.Spec) != nil {
-			what += "; if its zone was ever cut off and has not caught up, later writes are lost"
+			consequences += "; if its zone was ever cut off and has not caught up, later writes are lost"
 			r.note("I/O needs the OSDs of both data zones, unless Ceph had already given one up. " +
 				"If one is lost, see " + names.DocsURL + "guides/stretch-cluster.md#when-the-mons-have-no-quorum.")
 		}
-		return r.Env.Confirm(what, ConfirmRestore, r.Confirm)
+		return r.Env.Confirm(consequences, ConfirmRestore, r.Confirm)
 	}
-	what += "; all daemons will restart, and volumes must be remounted"
+
+	consequences += "; all daemons will restart, and volumes must be remounted"
 	r.note("Delete the CSI drivers' pods, whose connections Ceph now rejects. Then remount every volume, and restart other Ceph clients.")
 	if r.Backup != nil {
-		what += "; users and settings return to the " + r.Backup.String()
+		consequences += "; users and settings return to the " + r.Backup.String()
 	} else {
-		what += "; users and settings that were made by hand are lost, unless you add --backup"
+		consequences += "; users and settings that were made by hand are lost, unless you add --backup"
 		r.note("Recreate users, settings and mirroring peers that were made by hand.")
 	}
-	what += "; the stores of mons that do not run were NOT examined, and any intact one is better than a rebuild"
+
+	consequences += "; the stores of mons that do not run were NOT examined, and any intact one is better than a rebuild"
+
+	// The loss of dm-crypt keys needs a word of its own, because a user who passes --confirm never sees the warning.
 	word := ConfirmRebuild
 	withLostKey := slices.DeleteFunc(r.sourceOSDs(), func(d *appsv1.Deployment) bool { return !keyInMons(d) || r.luksKey(d) != "" })
 	if len(withLostKey) > 0 {
 		warning := "DO NOT REBOOT the nodes of " + kit.Few(deploymentNames(withLostKey)) +
 			" until these OSDs are replaced, because their dm-crypt keys were in the lost store and no --backup has them"
-		what += "; " + warning
-		word += "-and-lose-dmcrypt-keys" // --confirm hides the warning
+		consequences += "; " + warning
+		word += "-and-lose-dmcrypt-keys"
 		r.note("%s. Keep all old mon stores until then.", warning)
 	}
-	return r.Env.Confirm(what, word, r.Confirm)
+	return r.Env.Confirm(consequences, word, r.Confirm)
 }
 
 // ConfirmRebuild confirms a rebuild that loses no dm-crypt key.

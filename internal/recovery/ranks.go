@@ -29,10 +29,13 @@ func (r *monRepair) readRanks(ctx context.Context, metadata string) (wire.Ranks,
 		if !found {
 			return ranks, nil
 		}
+
 		empty, err := r.journalEmpty(ctx, metadata, rank)
 		if err != nil {
 			return ranks, err
 		}
+
+		// Ceph stops the highest rank first, so the active ranks come before the stopped ones. Anything else is left to an expert.
 		switch {
 		case empty:
 			ranks.Stopped++
@@ -54,10 +57,12 @@ func (r *monRepair) journalEmpty(ctx context.Context, metadata string, rank int)
 		Trimmed, Expired, _, To uint64
 		_, Stripes, ObjectSize  uint32
 	}
+
 	data, _, err := r.rados(ctx, metadata, "get", object(0), "-")
 	if err != nil {
 		return false, err
 	}
+
 	_, err = binary.Decode(data, binary.LittleEndian, &header)
 	size := uint64(header.ObjectSize)
 	knownLayout := header.Stripes == 1 && size > 0
@@ -65,9 +70,11 @@ func (r *monRepair) journalEmpty(ctx context.Context, metadata string, rank int)
 	if err != nil || !knownLayout || !offsetsInOrder {
 		return false, unsafeRecovery(fmt.Sprintf("the journal of MDS rank %d is missing or has an unknown format", rank))
 	}
+
 	if header.To-header.Expired > tiny {
 		return false, nil
 	}
+
 	// The header lags behind the events.
 	data, _, err = r.rados(ctx, metadata, "get", object(header.To/size), "-")
 	return uint64(len(data)) <= header.To%size, err
@@ -84,17 +91,21 @@ func (r *monRepair) restoreRanks(ctx context.Context) error {
 	if err := r.startMon(ctx); err != nil {
 		return err
 	}
+
 	current, err := fs.New(r.ceph).Dump(ctx)
 	if err != nil {
 		return err
 	}
+
 	for name, want := range r.Filesystems {
+		// Ceph's own procedure has already given such a filesystem its only rank.
 		if want.Ranks == (wire.Ranks{Active: 1}) {
 			continue
 		}
 		if f := current.Find(name); f == nil || len(f.MDSMap.In) != want.Active || len(f.MDSMap.Stopped) != want.Stopped {
 			return fmt.Errorf("filesystem %s has not got its %d active and %d stopped ranks", name, want.Active, want.Stopped)
 		}
+
 		// Every MDS has this feature, and Ceph adds it only to a filesystem with one rank.
 		if _, err := r.ToolOutput(ctx, r.namespace, "ceph", "fs", "compat", name, "add_incompat", "7", "mds uses inline data"); err != nil {
 			return err
@@ -115,6 +126,7 @@ func (r *monRepair) startFilesystems(ctx context.Context) error {
 // pauseFilesystems keeps the operator from starting filesystems that an aborted rebuild has left without their ranks.
 func (r *monRepair) pauseFilesystems(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(r.Filesystems)) {
+		// Ceph's own procedure recovers rank 0, so a filesystem that never had another rank is complete.
 		if r.Filesystems[name].Ranks == (wire.Ranks{Active: 1}) {
 			continue
 		}

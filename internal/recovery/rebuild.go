@@ -57,30 +57,41 @@ func (r *monRepair) sourceOSDs() []*appsv1.Deployment {
 // procedure carries the store to each OSD in turn, where it gains only the key and any newer maps.
 func (r *monRepair) stageRebuilt(ctx context.Context) error {
 	const skipHint = "list OSDs that are lost for good with --skip-osd"
+
+	// An OSD's store can be opened only while the OSD is stopped.
 	all := append(slices.Concat(r.otherMons, r.osds), r.keptMon)
 	if err := r.pauseDaemons(ctx, all...); err != nil {
 		return err
 	}
+
 	if err := r.recreatePVC(ctx); err != nil {
 		return err
 	}
+
 	keys, keyrings, err := r.secretKeys(ctx)
 	if err != nil {
 		return err
 	}
+
 	pods, err := r.startMaintenancePods(ctx, r.addTools, append(r.sourceOSDs(), r.keptMon)...)
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, skipHint)
 	}
+
 	found, err := r.inspectOSDs(ctx, pods, keyrings)
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, skipHint)
 	}
+
+	// The keys on the disks take precedence over those in the Secrets.
 	maps.Copy(keys, found.cephxKeys)
 	r.Epoch = found.newestEpoch
+
+	// The rebuilt mon continues from the newest map that was found, so no OSD that may have a newer one must be missing.
 	if err := r.checkNewestMap(ctx, found.newestPod); err != nil {
 		return err
 	}
+
 	r.Progress("  copying the maps of osd.%s, up to epoch %d, and %d keys", found.newestPod.Labels["ceph_daemon_id"], r.Epoch, len(keys))
 	return r.buildStore(ctx, found.newestPod, pods[r.keptMon.Name], keys)
 }
@@ -126,6 +137,7 @@ func (r *monRepair) inspectOSDs(ctx context.Context, pods map[string]*corev1.Pod
 		if err != nil {
 			return err
 		}
+
 		mu.Lock()
 		defer mu.Unlock()
 		maps.Copy(found.cephxKeys, cephxKeys)
@@ -133,13 +145,16 @@ func (r *monRepair) inspectOSDs(ctx context.Context, pods map[string]*corev1.Pod
 			found.newestEpoch = epoch
 			found.newestPod = pods[d.Name]
 		}
+
 		done++
 		r.Progress("  %s is at epoch %d (%d of %d)", ceph.OSDName(osdID(d)), epoch, done, len(sources))
 		return nil
 	})
+
 	if err != nil {
 		return osdFindings{}, err
 	}
+
 	if found.newestPod == nil {
 		return osdFindings{}, fmt.Errorf("none of the %d OSDs has a map", len(sources))
 	}
@@ -149,25 +164,31 @@ func (r *monRepair) inspectOSDs(ctx context.Context, pods map[string]*corev1.Pod
 // inspectOSD returns the cephx keys on one OSD's disk, by entity, and the epoch of its newest map.
 func (r *monRepair) inspectOSD(ctx context.Context, d *appsv1.Deployment, pod *corev1.Pod, keyring string) (map[string]string, int, error) {
 	req := r.request()
-	o := recordOf(d)
+	record := recordOf(d)
+
+	// No mon can hand out the dm-crypt key, so the maintenance pod unlocks the disk with the key from the backup.
 	if luksKey := r.luksKey(d); luksKey != "" {
 		req.Unlock = &wire.Unlock{
-			Activate: wire.Activate{ID: o.ID, UUID: o.UUID, FSID: r.identity.FSID, Mode: o.Mode},
+			Activate: wire.Activate{ID: record.ID, UUID: record.UUID, FSID: r.identity.FSID, Mode: record.Mode},
 			Key:      luksKey,
 			Keyring:  keyring,
 		}
 	}
+
 	var disk wire.StoppedOSD
 	if err := r.call(ctx, pod, "inspect", req, &disk); err != nil {
 		return nil, 0, err
 	}
+
+	// A disk of another cluster must contribute neither a key nor a map.
 	onDisk := cephconf.Keys(disk.Keyring)
 	name := ceph.OSDName(osdID(d))
 	if disk.FSID != r.identity.FSID || !isCephxKey(onDisk[name]) {
 		return nil, 0, fmt.Errorf("%s has no key, or its cluster %s is not %s", name, disk.FSID, r.identity.FSID)
 	}
+
 	cephxKeys := map[string]string{name: onDisk[name]}
-	if lockbox := cephconf.Lockbox(o.UUID); isCephxKey(onDisk[lockbox]) {
+	if lockbox := cephconf.Lockbox(record.UUID); isCephxKey(onDisk[lockbox]) {
 		cephxKeys[lockbox] = onDisk[lockbox]
 	}
 	return cephxKeys, disk.Epoch, nil
@@ -177,10 +198,11 @@ func isCephxKey(key string) bool { return cephx.TypeOf(ceph.NewSecret(key)) != "
 
 // checkNewestMap compares the OSDs that take part with the map that the cluster is to continue from.
 func (r *monRepair) checkNewestMap(ctx context.Context, newest *corev1.Pod) error {
-	var m osd.Map
-	if err := r.call(ctx, newest, "osdmap", r.request(), &m); err != nil {
+	var osdMap osd.Map
+	if err := r.call(ctx, newest, "osdmap", r.request(), &osdMap); err != nil {
 		return err
 	}
+
 	uuids := sets.New[string]()
 	sites := sets.New[string]()
 	layout := zones.Of(&r.object.Spec)
@@ -190,8 +212,10 @@ func (r *monRepair) checkNewestMap(ctx context.Context, newest *corev1.Pod) erro
 			sites.Insert(d.Labels["topology-location-"+layout.Type])
 		}
 	}
+
+	// An OSD that was up in this map may have received later ones. The rebuilt mon would issue their epochs again with other content.
 	var missing []string
-	for _, o := range m.OSDs {
+	for _, o := range osdMap.OSDs {
 		if bool(o.Up) && !uuids.Has(o.UUID) && !slices.Contains(r.Skip, o.ID) {
 			missing = append(missing, ceph.OSDName(o.ID))
 		}
@@ -200,7 +224,9 @@ func (r *monRepair) checkNewestMap(ctx context.Context, newest *corev1.Pod) erro
 		return fmt.Errorf("these OSDs were running and may have newer maps, but their disks were not read: %s; "+
 			"bring them back, or list those that are lost for good with --skip-osd", kit.Few(missing))
 	}
-	needsBothZones := layout != nil && m.StretchMode.Enabled && m.StretchMode.Degraded == 0
+
+	// In stretch mode, either zone can go on without the other, and the maps of the zone that was left behind do not show that.
+	needsBothZones := layout != nil && osdMap.StretchMode.Enabled && osdMap.StretchMode.Degraded == 0
 	if needsBothZones && sites.Len() < len(layout.Data) {
 		return errors.New("the OSDs of only one data zone take part, and the other may have gone on alone; " +
 			"Ceph would serve no data without it, so bring its OSDs back")
@@ -215,6 +241,7 @@ func (r *monRepair) secretKeys(ctx context.Context) (keys, keyrings map[string]s
 	if err := r.Client.List(ctx, &secrets, client.InNamespace(r.namespace)); err != nil {
 		return nil, nil, err
 	}
+
 	keys = map[string]string{}
 	keyrings = map[string]string{}
 	for _, s := range secrets.Items {
@@ -224,12 +251,15 @@ func (r *monRepair) secretKeys(ctx context.Context) (keys, keyrings map[string]s
 			keys["client."+string(s.Data["userID"])] = string(s.Data["userKey"])
 		}
 	}
+
 	// One bad entry would make ceph-monstore-tool skip all keys without failing.
 	maps.DeleteFunc(keys, func(name, key string) bool {
 		kind, id, _ := strings.Cut(name, ".")
 		validName := id != "" && slices.Contains([]string{"client", "mgr", "mds", "osd"}, kind)
 		return !validName || !isCephxKey(key)
 	})
+
+	// The identity has the last word, because the operator and the mon log in with its keys.
 	keys["mon."] = r.identity.Mon.Reveal()
 	keys[r.identity.User] = r.identity.Key.Reveal()
 	return keys, keyrings, nil
@@ -258,35 +288,41 @@ func (r *monRepair) caps(entity string) auth.Caps {
 // rebuildRequest returns the request for a store with these cephx keys, by entity, and the ciphers that they need.
 func (r *monRepair) rebuildRequest(keys map[string]string) wire.MonStore {
 	req := r.request()
-	allowed := sets.New[string]()
-	service := cephv1.CephxKeyTypeAES256K
+	allowedCiphers := sets.New[string]()
+	serviceCipher := cephv1.CephxKeyTypeAES256K
+
 	var keyring strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(keys)) {
-		e := auth.Entity{Name: name, Key: ceph.NewSecret(keys[name]), Caps: r.caps(name)}
-		keyring.WriteString(e.Keyring().Reveal())
+		entity := auth.Entity{Name: name, Key: ceph.NewSecret(keys[name]), Caps: r.caps(name)}
+		keyring.WriteString(entity.Keyring().Reveal())
 		if name == "mon." {
-			req.MonKeyring = e.Keyring().Reveal()
+			req.MonKeyring = entity.Keyring().Reveal()
 		}
-		cipher := cephx.TypeOf(e.Key)
-		allowed.Insert(string(cipher))
+
+		// The mon must allow the cipher of every key. Service tickets fall back to AES if any daemon has such a key.
+		cipher := cephx.TypeOf(entity.Key)
+		allowedCiphers.Insert(string(cipher))
 		if cipher == cephv1.CephxKeyTypeAES && !strings.HasPrefix(name, "client.") {
-			service = cipher // that daemon's Ceph may know no other
+			serviceCipher = cipher // that daemon's Ceph may know no other
 		}
 	}
+
 	// restoreUsers later imports the users that only the backup has, so the mon must allow their ciphers too.
 	for name, saved := range r.backupUsers() {
 		cipher := cephx.TypeOf(ceph.NewSecret(cephconf.Keys(saved)[name]))
 		onlyInBackup := keys[name] == ""
 		if onlyInBackup && cipher != "" {
-			allowed.Insert(string(cipher))
+			allowedCiphers.Insert(string(cipher))
 		}
 	}
+
 	req.Keyring = keyring.String()
 	req.Ciphers = []string{
-		"--auth-allowed-ciphers=" + strings.Join(sets.List(allowed), ","),
-		"--auth-service-cipher=" + string(service),
-		"--auth-preferred-cipher=" + string(service),
+		"--auth-allowed-ciphers=" + strings.Join(sets.List(allowedCiphers), ","),
+		"--auth-service-cipher=" + string(serviceCipher),
+		"--auth-preferred-cipher=" + string(serviceCipher),
 	}
+
 	return req
 }
 
@@ -310,17 +346,21 @@ func mgrOrMDS(app string) bool { return app == names.Mgr.App() || app == names.M
 
 // restoreSettingsAndStartOSDs follows the first start of the rebuilt mon. It also restarts the mgrs and MDSs.
 func (r *monRepair) restoreSettingsAndStartOSDs(ctx context.Context) error {
+	// The users and settings come first, because the daemons read them when they start. An encrypted OSD also needs its dm-crypt key.
 	if r.Backup != nil {
 		if err := r.restoreBackup(ctx); err != nil {
 			return err
 		}
 	}
+
 	if err := r.restoreNetworkSettings(ctx); err != nil {
 		return err
 	}
+
 	if err := r.restartPods(ctx, mgrOrMDS); err != nil {
 		return err
 	}
+
 	if err := r.resumeDaemons(ctx, r.takesPart, r.osds...); err != nil {
 		return err
 	}
@@ -334,6 +374,7 @@ func (r *monRepair) restoreNetworkSettings(ctx context.Context) error {
 	if !n.IsHost() {
 		return nil
 	}
+
 	public, private := network.Links(n, r.namespace)
 	for name, ranges := range map[string][]string{"public_network": public.Ranges, "cluster_network": private.Ranges} {
 		if len(ranges) == 0 {
@@ -349,16 +390,18 @@ func (r *monRepair) restoreNetworkSettings(ctx context.Context) error {
 // awaitOSDsUp waits until the OSDs that take part have booted, and tells the user about the others.
 func (r *monRepair) awaitOSDsUp(ctx context.Context) error {
 	return r.Await(ctx, func(ctx context.Context) (string, error) {
-		m, err := osd.New(r.ceph).Dump(ctx)
+		osdMap, err := osd.New(r.ceph).Dump(ctx)
 		if err != nil {
 			return "the OSD map: " + err.Error(), nil
 		}
+
 		var down, missing []string
 		started := sets.New(deploymentNames(r.sourceOSDs())...)
-		for _, o := range m.OSDs {
+		for _, o := range osdMap.OSDs {
 			if o.Destroyed() {
 				continue
 			}
+
 			// The map of r.Epoch dates from before the outage, so an OSD that was up in it may not run now.
 			booted := bool(o.Up) && o.UpFrom > r.Epoch
 			switch {
@@ -368,6 +411,7 @@ func (r *monRepair) awaitOSDsUp(ctx context.Context) error {
 				down = append(down, ceph.OSDName(o.ID))
 			}
 		}
+
 		if len(missing) > 0 {
 			r.note("Replace or remove the OSDs that took no part: %s.", kit.Few(missing))
 		}
@@ -395,12 +439,14 @@ func (r *monRepair) awaitCaps(ctx context.Context) error {
 		if err != nil {
 			return "Ceph's users: " + err.Error(), nil
 		}
+
 		var left []string
 		for _, u := range users {
 			if u.Caps["mon"] == noAccess {
 				left = append(left, u.Name)
 			}
 		}
+
 		if len(left) > 0 && r.Now().After(deadline) {
 			r.note("These users have no caps yet; check their resources, and then restart their pods: %s.", kit.Few(left))
 			return "", nil
