@@ -47,8 +47,12 @@ func (a change) String() string { return a.what + " the key of PVC " + a.pvc }
 // erase returns the action that runs a change and then deletes the Secret of a discarded key.
 func erase(a change) kit.Action {
 	a.what = "deleting"
+
+	// The change removes the finalizer, which would otherwise keep the deleted Secret.
 	a.secret = a.secret.DeepCopy()
 	controllerutil.RemoveFinalizer(a.secret, names.DisasterProtectionFinalizer)
+
+	// The Secret may hold the only copy of the key, so the API server must confirm first that its PVC and OSD are gone.
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: a.secret.Namespace, Name: a.secret.Name, UID: a.secret.UID}}
 	steps := []kit.Action{a, kit.Delete{Object: secret, IgnoreSkipLabel: true}}
 	return kit.Confirmed{Check: volumeGone(a.pvc), Then: kit.Sequence{What: a.String(), Steps: steps}}
@@ -74,6 +78,9 @@ func (t *transaction) put(ctx context.Context, ref kms.Ref, key string) (id stri
 	if err := kit.Step(ctx, "kms", "storing "+ref.Name, func(ctx context.Context) error { return t.store.Put(ctx, ref.Name, key) }); err != nil {
 		return "", err
 	}
+
+	// No volume may depend on a key that the store does not return. The read also yields the ID that a KMIP server has
+	// assigned.
 	_, id, err = getKey(ctx, t.store, ref, wire.Fingerprint(key))
 	return id, err
 }
@@ -81,6 +88,9 @@ func (t *transaction) put(ctx context.Context, ref kms.Ref, key string) (id stri
 // ensure returns a stored key's fingerprint and completes its ref. An existing key is never replaced.
 func (t *transaction) ensure(ctx context.Context, ref *kms.Ref, generate bool) (fingerprint string, err error) {
 	key, id, err := t.store.Get(ctx, *ref)
+
+	// Only a definite "not found" leads to a new key. A key that exists may come from an attempt that crashed before it saved
+	// the record.
 	if generate && errors.Is(err, kms.ErrNotFound) {
 		raw := make([]byte, keySize)
 		if t.record.KMS.Provider() == kms.KMIP {
@@ -89,27 +99,35 @@ func (t *transaction) ensure(ctx context.Context, ref *kms.Ref, generate bool) (
 		if _, err := io.ReadFull(t.random, raw); err != nil {
 			return "", err
 		}
+
 		key = base64.StdEncoding.EncodeToString(raw)
 		id, err = t.put(ctx, *ref, key)
 	}
+
 	ref.ID = id
 	return wire.Fingerprint(key), err
 }
 
 // setCurrent records the fingerprint of the current key, and its ID where Rook looks for it.
 func (t *transaction) setCurrent(fingerprint string) {
+	// The result of a check applies to one key. Without the annotation, another key is due for a check at once.
 	if t.record.New {
 		setChecked(&t.secret.ObjectMeta, t.now) // the volumes will be formatted with it
 	} else if t.secret.Annotations[names.KeyFingerprintAnnotation] != fingerprint {
 		delete(t.secret.Annotations, names.KeyCheckedAnnotation)
 	}
+
+	// From now on a volume may depend on the key, so it must never be generated again.
 	t.record.New = false
 	metav1.SetMetaDataAnnotation(&t.secret.ObjectMeta, names.KeyFingerprintAnnotation, fingerprint)
+
 	if id := t.record.Current.ID; id != "" {
 		t.secret.Data[osdkey.KeyField] = []byte(id)
 	}
 }
 
+// storeCurrent records the fingerprint of the current key. It generates the key first if the record is new and the store has
+// none.
 func storeCurrent(ctx context.Context, t *transaction) error {
 	fingerprint, err := t.ensure(ctx, &t.record.Current, t.record.New)
 	t.setCurrent(fingerprint)
@@ -124,10 +142,15 @@ func move(ctx context.Context, t *transaction) error {
 	if t.record.Next != nil {
 		return nil // a rotation is under way
 	}
+
 	fingerprint, err := t.ensure(ctx, &t.record.Current, false)
-	if t.record.KMS.Provider() != kms.Secrets && wire.Fingerprint(string(t.secret.Data[osdkey.KeyField])) == fingerprint {
+
+	// The Secret gives up its copy only if the KMS has just returned the very same key.
+	inKMS := t.record.KMS.Provider() != kms.Secrets
+	if inKMS && wire.Fingerprint(string(t.secret.Data[osdkey.KeyField])) == fingerprint {
 		delete(t.secret.Data, osdkey.KeyField)
 	}
+
 	t.setCurrent(fingerprint)
 	return err
 }
@@ -138,13 +161,16 @@ func nameNext(ctx context.Context, t *transaction) error {
 	if err != nil {
 		return err
 	}
+
 	t.record.Next = &unused
 	t.record.Since = t.now.UTC()
 	delete(t.secret.Data, osdkey.NextField)
 	return nil
 }
 
+// storeNext generates the key that nameNext has named, unless it is stored already, and records its fingerprint.
 func storeNext(ctx context.Context, t *transaction) (err error) {
+	// The Ref is copied because ensure writes to it, and the observed record points to it too.
 	t.record.Next = new(*t.record.Next)
 	t.record.NextFingerprint, err = t.ensure(ctx, t.record.Next, true)
 	return err
@@ -152,23 +178,27 @@ func storeNext(ctx context.Context, t *transaction) (err error) {
 
 // promote makes the next key the current one. In a KMS, the replaced key stays as it is.
 func promote(ctx context.Context, t *transaction) error {
-	r := &t.record
-	key, _, err := getKey(ctx, t.store, *r.Next, r.NextFingerprint)
+	record := &t.record
+
+	// The record is about to forget the current key, so the next key must still be the one that the Job has installed.
+	key, _, err := getKey(ctx, t.store, *record.Next, record.NextFingerprint)
 	if err != nil {
 		return err
 	}
-	if r.KMS.Provider() == kms.Secrets {
+
+	if record.KMS.Provider() == kms.Secrets {
 		t.secret.Data[osdkey.KeyField] = []byte(key)
 		delete(t.secret.Data, osdkey.NextField)
 	} else {
-		r.Current = *r.Next
+		record.Current = *record.Next
 	}
-	t.setCurrent(r.NextFingerprint)
-	setChecked(&t.secret.ObjectMeta, r.Since) // by the rotation's Job
-	r.Next = nil
-	r.NextFingerprint = ""
-	r.NextInstalled = false
-	r.Rotated = t.now.UTC()
+	t.setCurrent(record.NextFingerprint)
+	setChecked(&t.secret.ObjectMeta, record.Since) // by the rotation's Job
+
+	record.Next = nil
+	record.NextFingerprint = ""
+	record.NextInstalled = false
+	record.Rotated = t.now.UTC()
 	return nil
 }
 
@@ -180,9 +210,11 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 	if err := errors.Join(claimErr, err); err != nil {
 		return nil, err
 	}
+
 	if claim == nil && len(osds.Items) == 0 {
 		return nil, nil
 	}
+
 	message := "the key of PVC " + pvc + " is kept until that PVC and its Deployments are deleted"
 	return &kit.Wait{Reason: kit.ReasonTerminating, Message: message, For: probePeriod}, nil
 }
@@ -190,48 +222,62 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 // Do implements kit.Doer for change. It patches instead of applying, so that no field ownership can
 // ever remove a key.
 func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.Action) error {
-	a := action.(change)
+	update := action.(change)
+
+	// A stale record could lead to a key that has been replaced since. The comparison comes before the operation, because a
+	// write to the KMS cannot be taken back when the patch conflicts.
 	var live corev1.Secret
-	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(a.secret), &live)
+	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(update.secret), &live)
 	if err != nil {
 		return err
 	}
-	if live.ResourceVersion != a.secret.ResourceVersion {
-		return apierrors.NewConflict(corev1.Resource("secrets"), a.secret.Name, errors.New("it has changed since it was read"))
+	if live.ResourceVersion != update.secret.ResourceVersion {
+		return apierrors.NewConflict(corev1.Resource("secrets"), update.secret.Name, errors.New("it has changed since it was read"))
 	}
-	a.secret = a.secret.DeepCopy()
-	a.secret.TypeMeta = live.TypeMeta
-	a.secret.ManagedFields = live.ManagedFields
-	if a.secret.Data == nil {
-		a.secret.Data = map[string][]byte{}
+
+	// The patch is the difference from the live Secret, and must not touch the fields that a cached copy may lack.
+	update.secret = update.secret.DeepCopy()
+	update.secret.TypeMeta = live.TypeMeta
+	update.secret.ManagedFields = live.ManagedFields
+	if update.secret.Data == nil {
+		update.secret.Data = map[string][]byte{}
 	}
-	if err := c.operate(ctx, &a); err != nil {
+
+	// An operation that fails may leave the record half changed, so nothing is saved then.
+	if err := c.operate(ctx, &update); err != nil {
 		if _, crashed := errors.AsType[*kit.CrashError](err); crashed {
 			return err
 		}
-		f := failedReading(a.record.KMS, err)
-		w := problem{f.Reason, f.Message}.wait(a.pvc)
-		w.Hint = "the credential must permit creating and reading keys"
-		return kit.Waiting(*w)
+
+		failure := failedReading(update.record.KMS, err)
+		wait := problem{failure.Reason, failure.Message}.wait(update.pvc)
+		wait.Hint = "the credential must permit creating and reading keys"
+		return kit.Waiting(*wait)
 	}
-	if a.secret.Data[osdkey.RecordField], err = json.Marshal(a.record); err != nil {
+
+	// The record and the keys in the Secret change in one write, so that a crash cannot separate them.
+	if update.secret.Data[osdkey.RecordField], err = json.Marshal(update.record); err != nil {
 		return err
 	}
-	patch := kit.Patch{To: a.secret}
+
+	patch := kit.Patch{To: update.secret}
 	if found {
 		patch.From = &live
 	}
 	return kit.Write(ctx, patch)
 }
 
+// operate runs the change's operation, if it has one, on the store that its record names.
 func (c *Controller) operate(ctx context.Context, a *change) error {
 	if a.op == nil {
 		return nil
 	}
+
 	store, err := a.record.Open(ctx, c.KMS, a.secret.Data)
 	if err != nil {
 		return err
 	}
 	defer store.Close(ctx)
+
 	return a.op(ctx, &transaction{a, store, cmp.Or(c.Random, rand.Reader), kit.Now(ctx)})
 }

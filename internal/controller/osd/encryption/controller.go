@@ -55,6 +55,7 @@ func Options() kit.Options {
 		}
 		return toAll(ctx, cache, obj)
 	}
+
 	return kit.Options{
 		Name: "osd-encryption", When: access.When(), Report: kit.ComponentReport(names.ComponentEncryption),
 		Gate: func(obj kit.Object) *kit.Plan {
@@ -113,6 +114,8 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller. It does not depend on Ceph.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	o := Observed{Now: kit.Now(ctx)}
+
+	// The keys belong to the namespace's active CephCluster. Any other must not touch them.
 	active, err := access.Active(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return o, err
@@ -120,21 +123,29 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if active == nil || active.UID != cl.UID {
 		return o, nil
 	}
+
 	if err := c.findKeys(ctx, cl, &o); err != nil {
 		return o, err
 	}
+
+	// A deleted Secret is brought back before any other step, because only its finalizer still keeps it.
 	if o.Recreate, err = c.recreateDeletedSecret(ctx, cl, o.Keys); err != nil {
 		return o, err
 	}
 	if o.Recreate != nil {
 		return o, nil
 	}
-	settings := cl.Spec.Security.KeyManagementService
+
+	// A KMS is probed before it has a key, so that a migration to encryption can wait instead of destroying an OSD whose
+	// successor would get no key.
 	if kmsAwaitsFirstKey(cl, o.Keys) {
 		o.Probe = &reading{}
 	} else if len(o.Keys) == 0 {
 		return o, nil
 	}
+
+	// Invalid settings do not end the reconcile: each key is still read with the settings in its own record.
+	settings := cl.Spec.Security.KeyManagementService
 	desired, err := kit.Unwatched(ctx, "credentials", func() (kms.Config, error) {
 		return kms.Resolve(settings.ConnectionDetails, settings.TokenSecretName, func(name string) (map[string][]byte, error) {
 			var s corev1.Secret
@@ -146,6 +157,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		o.Invalid = err.Error()
 	}
+
 	c.readKeys(ctx, &o)
 	for _, k := range o.Keys {
 		if k.needsTest(o.Desired) {
@@ -154,9 +166,12 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			}
 		}
 	}
+
+	// The rest is needed only for Jobs, and a cluster that is stopping starts none.
 	if access.Stopping(cl) {
 		return o, nil
 	}
+
 	rotations := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.RotationApp}}
 	jobs, jobsErr := kube.List(ctx, c.Cache, &batchv1.JobList{}, rotations...)
 	pods, podsErr := kube.List(ctx, c.Cache, &corev1.PodList{}, append(rotations, kube.WithEndedPods{})...)
@@ -182,6 +197,7 @@ func (c *Controller) recreateDeletedSecret(ctx context.Context, cl *cephv1.CephC
 			secrets = append(secrets, k.Secret)
 		}
 	}
+
 	return recreate.Objects{Cache: c.Cache, Live: c.Live, Namespace: cl.Namespace, Controller: "osd-encryption"}.Next(ctx, secrets...)
 }
 
@@ -198,6 +214,7 @@ func listInventory(ctx context.Context, from client.Reader, namespace string, ow
 	if !owned {
 		ownership = "!" + ownership
 	}
+
 	read := func(into client.ObjectList, also string) error {
 		selector, err := labels.Parse(ownership + also)
 		if err == nil {
@@ -205,6 +222,8 @@ func listInventory(ctx context.Context, from client.Reader, namespace string, ow
 		}
 		return err
 	}
+
+	// Only Rook rotates keys with CronJobs, so none is listed among the operator's own objects.
 	err = errors.Join(read(&in.secrets, ","+osdkey.PVCLabel), read(&in.deployments, ",app="+spec.App+","+names.PVCLabel))
 	if err == nil && !owned {
 		err = read(&in.cronJobs, "")
@@ -230,13 +249,17 @@ func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Ob
 	if err := errors.Join(claimsErr, err); err != nil {
 		return err
 	}
+
+	// Rook's objects are not in the cache. A cluster without any sign of OSDs on PVCs is spared the requests for them.
 	if len(cl.Spec.Storage.StorageClassDeviceSets)+len(claims.Items)+len(own.secrets.Items) == 0 {
 		return nil
 	}
+
 	rook, err := kit.Unwatched(ctx, "Rook's objects", func() (inventory, error) { return listInventory(ctx, c.Live, cl.Namespace, false) })
 	if err != nil {
 		return err
 	}
+
 	keys := map[string]*key{}
 	keyOf := func(pvc string) *key {
 		if keys[pvc] == nil {
@@ -244,26 +267,31 @@ func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Ob
 		}
 		return keys[pvc]
 	}
-	for _, s := range slices.Concat(rook.secrets.Items, own.secrets.Items) {
-		if pvc, ok := strings.CutPrefix(s.Name, kms.Prefix); ok {
-			keyOf(pvc).Secret = &s
+
+	for _, secret := range slices.Concat(rook.secrets.Items, own.secrets.Items) {
+		if pvc, ok := strings.CutPrefix(secret.Name, kms.Prefix); ok {
+			keyOf(pvc).Secret = &secret
 		}
 	}
+
 	for _, claim := range claims.Items {
 		if r, ok := deviceset.RecordOf(&claim); ok && r.Encrypted {
 			keyOf(claim.Name).Claim = &claim
 		}
 	}
-	for _, d := range slices.Concat(rook.deployments.Items, own.deployments.Items) {
-		id, err := spec.IDOf(&d)
-		if err != nil || d.Name != spec.Name(id) {
+
+	for _, deployment := range slices.Concat(rook.deployments.Items, own.deployments.Items) {
+		id, err := spec.IDOf(&deployment)
+		if err != nil || deployment.Name != spec.Name(id) {
 			continue // not an OSD's own Deployment
 		}
-		pvc := d.Labels[names.PVCLabel]
-		if d.Labels["encrypted"] == "true" || keys[pvc] != nil {
-			keyOf(pvc).OSD = &d
+
+		pvc := deployment.Labels[names.PVCLabel]
+		if deployment.Labels["encrypted"] == "true" || keys[pvc] != nil {
+			keyOf(pvc).OSD = &deployment
 		}
 	}
+
 	for _, pvc := range slices.Sorted(maps.Keys(keys)) {
 		k := keys[pvc]
 		if k.Secret == nil { // it may have been restored without labels
@@ -271,15 +299,19 @@ func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Ob
 				return err
 			}
 		}
+
+		// A missing Secret may lead to a new key, and a discarded one to a deletion. Neither decision may rest on a cached PVC.
 		if k.Secret == nil || osdkey.Discarded(k.Secret) {
 			if k.Claim, err = c.livePVC(ctx, cl.Namespace, pvc); err != nil {
 				return err
 			}
 		}
+
 		if k.Secret != nil || k.Claim != nil {
 			o.Keys = append(o.Keys, k)
 		}
 	}
+
 	for _, cron := range rook.cronJobs.Items {
 		if strings.HasPrefix(cron.Name, spec.RotationApp+"-") {
 			o.CronJobs = append(o.CronJobs, cron)

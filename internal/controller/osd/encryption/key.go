@@ -74,6 +74,8 @@ func (k *key) readable() bool { return k.Stored.Reason == "" }
 
 // state returns the value of the Secret's label names.KeyStateLabel.
 func (k *key) state() string {
+	// The order matters. Ready and Rotating allow a volume to be formatted and an OSD to be restarted, so every other state
+	// comes before them.
 	switch {
 	case k.Record == nil:
 		return osdkey.Pending
@@ -98,6 +100,9 @@ func (k *key) needsKey() bool {
 	if !ok || k.Secret != nil || k.OSD != nil || osd.UUID != "" {
 		return false
 	}
+
+	// The operator formats no volume before its key is available, and an unbound PVC has no volume. Any other PVC may hold
+	// data that a new key would not open.
 	createdByOperator := osd.Template != ""
 	unbound := k.Claim.Spec.VolumeName == ""
 	return createdByOperator || unbound

@@ -85,8 +85,10 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 	if len(o.Keys) == 0 && o.Probe == nil {
 		return kit.Plan{Conditions: ownershipConditions(cl, nil)}
 	}
+
 	plan := kit.Plan{Next: probePeriod, Conditions: ownershipConditions(cl, o.Keys)}
 	p := planner{Observed: o, cluster: cl, problems: map[problem][]string{}}
+
 	// An invalid spec is not terminal: existing keys are still checked, and a missing Secret may appear.
 	var invalidSchedule string
 	p.schedule, invalidSchedule = parseSchedule(cl, o.Now)
@@ -96,6 +98,8 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 	if o.Probe != nil && o.Probe.Reason == reasonUnavailable {
 		plan.Await(&kit.Wait{Reason: reasonUnavailable, Message: o.Probe.Message, Blocked: true, For: probePeriod})
 	}
+
+	// The steps are independent, so that the failure of one key's step does not hold up the other keys.
 	var steps kit.Each
 	for i := range o.CronJobs {
 		if o.CronJobs[i].DeletionTimestamp == nil {
@@ -107,11 +111,14 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 			For:     5 * time.Second,
 		})
 	}
+
 	steps = append(steps, p.deleteUnneededJobs()...)
 	steps = append(steps, p.keySteps()...)
 	if len(steps) > 0 {
 		plan.Do = []kit.Action{steps}
 	}
+
+	// This comes last, because keySteps collects the problems.
 	for _, pr := range slices.SortedFunc(maps.Keys(p.problems), mostSevereFirst) {
 		plan.Await(pr.wait(p.problems[pr]...))
 	}
@@ -124,6 +131,7 @@ func (p *planner) deleteUnneededJobs() []kit.Action {
 	for _, k := range p.Keys {
 		needed.Insert(k.rotationJobName(), k.testJobName(), k.checkJobName(p.Now))
 	}
+
 	var steps []kit.Action
 	for i, job := range p.Jobs {
 		if !needed.Has(job.Name) {
@@ -137,10 +145,13 @@ func (p *planner) deleteUnneededJobs() []kit.Action {
 func (p *planner) keySteps() []kit.Action {
 	p.checks = p.runningChecks()
 	p.rotating = p.rotationUnderWay()
+
 	// The oldest key is first in line for a rotation.
 	oldestFirst := slices.SortedStableFunc(slices.Values(p.Keys), func(a, b *key) int { return a.since().Compare(b.since()) })
+
 	var steps []kit.Action
 	for _, k := range oldestFirst {
+		// A key whose Secret has the skip label is planned for too, so that its problems are reported.
 		step := p.nextStep(k)
 		skipped := k.Secret != nil && kube.Skipped(k.Secret)
 		if step != nil && !skipped {
@@ -183,9 +194,11 @@ func ownershipConditions(cl *cephv1.CephCluster, keys []*key) []kit.Condition {
 			pvcs = append(pvcs, k.PVC)
 		}
 	}
+
 	if len(pvcs) == 0 {
 		return []kit.Condition{{Type: names.ConditionEncryptionKeysOwned}}
 	}
+
 	return []kit.Condition{{Type: names.ConditionEncryptionKeysOwned, Status: metav1.ConditionFalse, Reason: reasonRestored, Message: fmt.Sprintf(
 		"the keys of PVC %s are not rotated, because this cluster may be a clone of one that uses them; "+
 			"if that is gone for good, run `kubectl -n %s annotate secrets -l %s %s-`", kit.Few(pvcs), cl.Namespace, osdkey.PVCLabel, names.KeyOwnerAnnotation)}}

@@ -46,9 +46,12 @@ func getKey(ctx context.Context, store kms.Store, ref kms.Ref, fingerprint strin
 
 // verify reads every key that the volumes may depend on.
 func verify(ctx context.Context, store kms.Store, s *corev1.Secret, r osdkey.Record) (err error) {
+	// Once the volumes accept the next key, they no longer depend on the current one.
 	if !r.NextInstalled {
 		_, _, err = getKey(ctx, store, r.Current, s.Annotations[names.KeyFingerprintAnnotation])
 	}
+
+	// A next key without a fingerprint is only named, and may not be stored yet.
 	if err == nil && r.Next != nil && r.NextFingerprint != "" {
 		_, _, err = getKey(ctx, store, *r.Next, r.NextFingerprint)
 	}
@@ -70,6 +73,7 @@ func (s *session) verify(ctx context.Context, dial kms.Dial, secret *corev1.Secr
 	if s.down != nil {
 		return s.down
 	}
+
 	first := s.store == nil
 	if first {
 		s.store, s.down = r.Open(ctx, dial, secret.Data)
@@ -77,6 +81,7 @@ func (s *session) verify(ctx context.Context, dial kms.Dial, secret *corev1.Secr
 			return s.down
 		}
 	}
+
 	err := verify(ctx, s.store, secret, r)
 	if _, network := errors.AsType[net.Error](err); network {
 		s.down = err // one timeout is enough
@@ -88,39 +93,49 @@ func (s *session) verify(ctx context.Context, dial kms.Dial, secret *corev1.Secr
 
 // read verifies the keys of a record. A result is reused for probePeriod or auditPeriod, unless a read of
 // this session has failed or the key is discarded. purpose is part of the cache key.
-func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secret *corev1.Secret, r osdkey.Record) reading {
+func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secret *corev1.Secret, record osdkey.Record) reading {
 	period := probePeriod
 	if s.probed {
 		period = auditPeriod
 	}
+
 	fresh := func() (kms.Validity, error) {
-		err := s.verify(ctx, dial, secret, r)
+		err := s.verify(ctx, dial, secret, record)
 		return s.validity, err
 	}
+
+	// After one failure, the remembered successes of the other keys cannot be trusted. A discarded key is read afresh because
+	// the result decides whether it is deleted.
 	var validity kms.Validity
 	var err error
 	if s.failed || osdkey.Discarded(secret) {
 		validity, err = fresh()
 	} else {
-		validity, err = kit.Memo(ctx, purpose+secret.Name, []any{secret.ResourceVersion, r, kit.Now(ctx).Truncate(period).Unix()}, fresh)
+		validity, err = kit.Memo(ctx, purpose+secret.Name, []any{secret.ResourceVersion, record, kit.Now(ctx).Truncate(period).Unix()}, fresh)
 	}
-	if !r.New { // a key that is not generated yet says nothing about the others
+
+	if !record.New { // a key that is not generated yet says nothing about the others
 		s.probed = true
 		s.failed = s.failed || err != nil
 	}
+
 	if err == nil {
 		if s.store == nil && period == probePeriod {
 			s.validity = validity // the latest, so that a renewal clears the warning for all keys
 		}
+
 		result := reading{Validity: s.validity}
-		if !r.NextInstalled {
+		if !record.NextInstalled {
 			result.Current = secret.Annotations[names.KeyFingerprintAnnotation]
 		}
 		return result
 	}
-	result := failedReading(r.KMS, err)
-	if result.Reason != reasonUnavailable && s.down == nil && !r.New {
-		if key, _, err := s.store.Get(ctx, r.Current); err == nil {
+
+	// The key that is stored may open the volumes although it is not the recorded one. A check Job needs its fingerprint to
+	// find that out.
+	result := failedReading(record.KMS, err)
+	if result.Reason != reasonUnavailable && s.down == nil && !record.New {
+		if key, _, err := s.store.Get(ctx, record.Current); err == nil {
 			result.Current = wire.Fingerprint(key)
 		}
 	}
@@ -144,42 +159,54 @@ func failedReading(c kms.Config, err error) reading {
 func (c *Controller) readKeys(ctx context.Context, o *Observed) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute) // to leave time for the report
 	defer cancel()
+
+	// Keys with the same KMS settings share a connection. Without a KMS, each Secret is a store of its own.
 	var sessions []*session
-	read := func(purpose string, secret *corev1.Secret, r osdkey.Record) reading {
-		s := &session{config: r.KMS}
-		if i := slices.IndexFunc(sessions, func(s *session) bool { return s.config.Equal(r.KMS) }); i >= 0 {
+	read := func(purpose string, secret *corev1.Secret, record osdkey.Record) reading {
+		s := &session{config: record.KMS}
+		if i := slices.IndexFunc(sessions, func(s *session) bool { return s.config.Equal(record.KMS) }); i >= 0 {
 			s = sessions[i]
-		} else if r.KMS.Provider() != kms.Secrets {
+		} else if record.KMS.Provider() != kms.Secrets {
 			sessions = append(sessions, s)
 		}
-		return s.read(ctx, c.KMS, purpose, secret, r)
+		return s.read(ctx, c.KMS, purpose, secret, record)
 	}
+
+	// The probe asks for a key that need not exist. "Not found" shows just as well that the KMS answers.
 	if o.Probe != nil && o.Invalid == "" {
 		*o.Probe = read("probe", &corev1.Secret{}, osdkey.Record{KMS: o.Desired, Current: kms.Ref{Name: "probe"}, New: true})
 	}
+
 	for _, k := range o.Keys {
 		if k.Secret == nil {
 			continue
 		}
-		r, err := osdkey.Parse(k.Secret.Data)
+		record, err := osdkey.Parse(k.Secret.Data)
 		if err != nil {
 			continue
 		}
-		k.Record = &r
-		k.Stored = read("stored ", k.Secret, r)
-		if r.KMS.Provider() != kms.Secrets && k.recordedKeyRejected() {
-			later := osdkey.Record{KMS: r.KMS, Current: osdkey.After(r.Current), New: true}
+
+		k.Record = &record
+		k.Stored = read("stored ", k.Secret, record)
+
+		// A Secret from an old backup names a key that rotations have revoked since. Their keys are still in the KMS.
+		if record.KMS.Provider() != kms.Secrets && k.recordedKeyRejected() {
+			later := osdkey.Record{KMS: record.KMS, Current: osdkey.After(record.Current), New: true}
 			k.Outdated = read("later "+k.PVC, &corev1.Secret{}, later).Reason == ""
 		}
+
 		// A rotation ends with the provider that it began with.
-		rotationPinsProvider := r.Next != nil && r.KMS.Provider() != o.Desired.Provider()
-		if o.Invalid == "" && !r.KMS.Equal(o.Desired) && !rotationPinsProvider {
+		rotationPinsProvider := record.Next != nil && record.KMS.Provider() != o.Desired.Provider()
+		if o.Invalid == "" && !record.KMS.Equal(o.Desired) && !rotationPinsProvider {
 			k.Moved = new(read("moved ", k.Secret, k.movedTo(o.Desired)))
-			if r.KMS.Provider() == kms.Secrets && k.hasRookPod() {
+
+			// The move would remove the key from the Secret, which is the only place where Rook's pod looks for it.
+			if record.KMS.Provider() == kms.Secrets && k.hasRookPod() {
 				k.Moved = &reading{Reason: reasonRefused, Message: rookPodMessage}
 			}
 		}
 	}
+
 	for _, s := range sessions {
 		if s.store != nil {
 			s.store.Close(ctx)
@@ -190,9 +217,12 @@ func (c *Controller) readKeys(ctx context.Context, o *Observed) {
 // movedTo returns the key's record with other KMS settings.
 func (k *key) movedTo(c kms.Config) osdkey.Record {
 	r := *k.Record
+
+	// The user copies only the current key to another provider, under the name of the first key.
 	if r.KMS.Provider() != c.Provider() {
 		r.Current = kms.Ref{Name: k.PVC}
 	}
+
 	r.KMS = c
 	return r
 }
@@ -204,6 +234,7 @@ func (k *key) needsTest(c kms.Config) bool {
 	if k.Moved == nil || k.Moved.Reason != "" || k.OSD == nil || c.Provider() == kms.Secrets {
 		return false
 	}
+
 	renewed := maps.Equal(k.Record.KMS.Details, c.Details) && (k.Record.KMS.Token == "") == (c.Token == "")
 	downForLackOfKey := !k.readable() && k.OSD.Status.ReadyReplicas == 0
 	return !renewed && !downForLackOfKey

@@ -26,6 +26,7 @@ func parseSchedule(cl *cephv1.CephCluster, now time.Time) (schedule cron.Schedul
 	if !rotation.Enabled {
 		return nil, ""
 	}
+
 	schedule, err := cron.ParseStandard("TZ=UTC " + rotation.EffectiveSchedule())
 	if err != nil || schedule.Next(now).IsZero() {
 		return nil, fmt.Sprintf("spec.security.keyRotation.schedule: %q is not a cron schedule that ever occurs, such as \"@weekly\" or \"0 3 * * 0\"",
@@ -46,34 +47,40 @@ func (p *planner) rotationUnderWay() bool {
 // it on the volumes and promotes it; the cases are in reverse order. One that has begun is finished even if
 // rotation is turned off.
 func (p *planner) rotate(k *key) kit.Action {
-	r := *k.Record
+	record := *k.Record
+
+	// A key that another cluster may use is not rotated, not even to finish a rotation, until the user takes ownership of it.
 	if k.mayBeShared() {
-		wanted := p.schedule != nil || r.Next != nil
+		wanted := p.schedule != nil || record.Next != nil
 		if k.inUse() && wanted {
 			p.report(k, reasonRotation, sharedMessage+"; if none does, remove the annotation "+names.KeyOwnerAnnotation+" from the Secret")
 		}
 		return nil
 	}
+
+	// Each step leaves its result in the record, so the latest result must be tested first.
 	switch {
-	case r.NextInstalled:
-		return kit.WithEvent{Event: kit.Event{Reason: "KeyRotated", Message: "rotated the key of PVC " + k.PVC}, Then: p.change(k, r, "replacing", promote)}
+	case record.NextInstalled:
+		return kit.WithEvent{Event: kit.Event{Reason: "KeyRotated", Message: "rotated the key of PVC " + k.PVC}, Then: p.change(k, record, "replacing", promote)}
 	case k.OSD == nil:
 		return nil // the earlier steps lead to a Job, which is built from the OSD's Deployment
-	case r.NextFingerprint != "":
+	case record.NextFingerprint != "":
 		return p.installNextKey(k)
-	case r.Next != nil:
-		return p.change(k, r, "generating the successor of", storeNext)
+	case record.Next != nil:
+		return p.change(k, record, "generating the successor of", storeNext)
 	}
 	return p.beginRotation(k)
 }
 
 // beginRotation returns the first step of a rotation if one is due and may start, or nil.
 func (p *planner) beginRotation(k *key) kit.Action {
-	r := *k.Record
+	record := *k.Record
+
+	// The schedule comes first, so that Rook's pod is reported as an obstacle only to a rotation that is due.
 	switch {
-	case p.schedule == nil || p.schedule.Next(r.Since).After(p.Now):
+	case p.schedule == nil || p.schedule.Next(record.Since).After(p.Now):
 		return nil // it is not due
-	case p.Now.Sub(r.Rotated) < rotationInterval:
+	case p.Now.Sub(record.Rotated) < rotationInterval:
 		return nil // the last one is too recent
 	case k.rejected() || k.checkJobName(p.Now) != "":
 		return nil // the Job needs a key that works
@@ -85,25 +92,32 @@ func (p *planner) beginRotation(k *key) kit.Action {
 	case p.rotating || !k.running() || !p.followsSpec(k):
 		return nil // it waits for its turn, its OSD or the new KMS settings
 	}
+
+	// The keys that are planned after this one in the same reconcile must wait for their turn too.
 	p.rotating = true
-	return p.change(k, r, "rotating", nameNext)
+	return p.change(k, record, "rotating", nameNext)
 }
 
 // installNextKey runs the rotation Job until it succeeds.
 func (p *planner) installNextKey(k *key) kit.Action {
-	r := *k.Record
+	record := *k.Record
+
+	// The Job runs on the OSD's node and finds the volumes under their open mappings, which exist only while the OSD runs.
 	job := p.job(k.rotationJobName())
 	if job == nil && !k.running() {
 		p.report(k, reasonRotation, "its rotation continues when the OSD runs")
 		return nil
 	}
 	if job == nil {
-		return kit.Create{Object: spec.RotationJob(p.Cluster, k.OSD, r.NextFingerprint, p.jobSettings())}
+		return kit.Create{Object: spec.RotationJob(p.Cluster, k.OSD, record.NextFingerprint, p.jobSettings())}
 	}
+
 	step, succeeded := p.awaitJob(k, job, reasonRotation)
 	if !succeeded {
 		return step
 	}
-	r.NextInstalled = true
-	return p.change(k, r, "recording the installed successor of", nil)
+
+	// The success is saved before the key is promoted. The Job is no longer needed then, and is deleted.
+	record.NextInstalled = true
+	return p.change(k, record, "recording the installed successor of", nil)
 }

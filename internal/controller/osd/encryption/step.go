@@ -30,33 +30,44 @@ const retryAfter = 5 * time.Minute
 
 // change returns an action that runs op and saves the record, with the Secret's desired metadata.
 func (p *planner) change(k *key, r osdkey.Record, what string, op operation) change {
-	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.cluster.Namespace, Name: osdkey.SecretName(k.PVC)}, Type: "kubernetes.io/rook"}
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.cluster.Namespace, Name: osdkey.SecretName(k.PVC)}, Type: "kubernetes.io/rook"}
 	if k.Secret != nil {
-		s = k.Secret.DeepCopy()
+		secret = k.Secret.DeepCopy()
 	}
-	s.Labels = labels.Merge(s.Labels, labels.Set{
+
+	secret.Labels = labels.Merge(secret.Labels, labels.Set{
 		names.OwnedLabel: "true", osdkey.PVCLabel: names.LabelValue(k.PVC), names.KMSLabel: r.KMS.Provider(), names.KeyStateLabel: k.state(),
 	})
-	delete(s.Labels, names.OSDIDLabel)
+	delete(secret.Labels, names.OSDIDLabel)
 	if k.OSD != nil {
-		s.Labels[names.OSDIDLabel] = k.OSD.Labels[names.OSDIDLabel]
+		secret.Labels[names.OSDIDLabel] = k.OSD.Labels[names.OSDIDLabel]
 	}
-	if k.Claim != nil && k.Claim.ResourceVersion != s.Annotations[names.DiscardPVCVersionAnnotation] {
-		delete(s.Annotations, names.DiscardKeyAnnotation)
-		delete(s.Annotations, names.DiscardPVCVersionAnnotation)
+
+	// A key is discarded just before its PVC is deleted. If the PVC has changed instead, it may hold data again, and the key
+	// must stay.
+	if k.Claim != nil && k.Claim.ResourceVersion != secret.Annotations[names.DiscardPVCVersionAnnotation] {
+		delete(secret.Annotations, names.DiscardKeyAnnotation)
+		delete(secret.Annotations, names.DiscardPVCVersionAnnotation)
 	}
-	delete(s.Data, osdkey.ProposedField)
+
+	// The test Job reads the proposed settings from a field of their own, so that OSD pods keep using the record.
+	delete(secret.Data, osdkey.ProposedField)
 	if k.Proposed != nil {
-		s.Data[osdkey.ProposedField] = k.Proposed
+		secret.Data[osdkey.ProposedField] = k.Proposed
 	}
-	if s.UID != "" && s.Annotations[names.KeyOwnerAnnotation] == "" {
-		metav1.SetMetaDataAnnotation(&s.ObjectMeta, names.KeyOwnerAnnotation, string(s.UID))
+
+	// A restored copy keeps the annotation but gets another UID, which is how mayBeShared recognizes it.
+	if secret.UID != "" && secret.Annotations[names.KeyOwnerAnnotation] == "" {
+		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, names.KeyOwnerAnnotation, string(secret.UID))
 	}
-	s.OwnerReferences = nil
-	if !access.Stopping(p.cluster) && s.DeletionTimestamp == nil && !slices.Contains(s.Finalizers, names.DisasterProtectionFinalizer) {
-		s.Finalizers = append(s.Finalizers, names.DisasterProtectionFinalizer)
+
+	// The key must outlive the CephCluster, as its volumes can. With an owner, the garbage collector would delete the Secret.
+	secret.OwnerReferences = nil
+	if !access.Stopping(p.cluster) && secret.DeletionTimestamp == nil && !slices.Contains(secret.Finalizers, names.DisasterProtectionFinalizer) {
+		secret.Finalizers = append(secret.Finalizers, names.DisasterProtectionFinalizer)
 	}
-	return change{what: what, pvc: k.PVC, secret: s, record: r, op: op}
+
+	return change{what: what, pvc: k.PVC, secret: secret, record: r, op: op}
 }
 
 // nextStep reports a key's problems and returns its next step, or nil.
@@ -64,23 +75,31 @@ func (p *planner) nextStep(k *key) kit.Action {
 	if k.Record == nil {
 		return p.track(k)
 	}
+
+	// The record is corrected first, because every later step looks for the key where the record says it is.
 	p.reportProblems(k)
 	testStep, testPassed := p.testProposedKMS(k)
 	if step := p.updateRecord(k, testPassed); step != nil {
 		return step
 	}
+
 	labelled := p.change(k, *k.Record, "labelling", nil)
 	if step := eraseIfDiscarded(k, labelled); step != nil {
 		return step
 	}
+
+	// The Secret is saved before any Job starts. Other controllers read its state label to decide whether the OSD may restart,
+	// and the test Job mounts the proposed settings.
 	metadataCurrent := reflect.DeepEqual(labelled.secret.ObjectMeta, k.Secret.ObjectMeta)
 	proposalSaved := bytes.Equal(k.Proposed, k.Secret.Data[osdkey.ProposedField])
 	if !metadataCurrent || !proposalSaved {
 		return labelled
 	}
+
 	if osdkey.Discarded(k.Secret) || access.Stopping(p.cluster) {
 		return nil // no Job starts and no key changes any more
 	}
+
 	if testStep != nil {
 		return testStep
 	}
@@ -90,15 +109,21 @@ func (p *planner) nextStep(k *key) kit.Action {
 // updateRecord returns the step that corrects where the record says the key is, or its fingerprint, or nil.
 // testPassed is true unless new KMS settings still wait for their test Job.
 func (p *planner) updateRecord(k *key, testPassed bool) kit.Action {
-	r := *k.Record
-	renamed := r.Current.ID == "" && r.Current.Name != k.PVC
+	record := *k.Record
+	renamed := record.Current.ID == "" && record.Current.Name != k.PVC
 	readableWithNewSettings := k.Moved != nil && k.Moved.Reason == ""
+
 	switch {
 	case k.hasRookPod() && renamed:
-		r.Current.Name = k.PVC // after a rollback, Rook has read and rotated the key there
-		return p.change(k, r, "returning to Rook's name for", storeCurrent)
-	case k.readable() && k.unverified() && r.Next == nil:
-		return p.change(k, r, "recording", storeCurrent)
+		record.Current.Name = k.PVC // after a rollback, Rook has read and rotated the key there
+		return p.change(k, record, "returning to Rook's name for", storeCurrent)
+
+	// A key from Rook, or a key whose fingerprint the user has removed, is accepted as it is stored. This comes before a move,
+	// which needs the fingerprint to compare the copy with.
+	case k.readable() && k.unverified() && record.Next == nil:
+		return p.change(k, record, "recording", storeCurrent)
+
+	// Pods use the settings in the record, so new ones replace them only once they are known to return the same key.
 	case readableWithNewSettings && testPassed:
 		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", move)
 	case p.nothingToMove(k):
@@ -113,34 +138,44 @@ func eraseIfDiscarded(k *key, labelled change) kit.Action {
 	if !osdkey.Discarded(k.Secret) || k.inUse() {
 		return nil
 	}
-	r := k.Record
-	if r.KMS.Provider() != kms.Secrets {
+
+	record := k.Record
+	if record.KMS.Provider() != kms.Secrets {
 		message := fmt.Sprintf("left the keys of PVC %s in %s, the last one as %s; delete them there unless a clone of this cluster, or its original, uses them",
-			k.PVC, r.KMS, cmp.Or(r.Current.ID, r.Current.Name))
+			k.PVC, record.KMS, cmp.Or(record.Current.ID, record.Current.Name))
 		return kit.WithEvent{Event: kit.Event{Reason: "KeyRetained", Message: message}, Then: erase(labelled)}
 	}
+
+	// Without a KMS, deleting the Secret destroys the key.
 	if k.Stored.Reason == reasonChanged {
 		return nil // it is not the key that was discarded
 	}
-	event := kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + k.PVC + " from " + r.KMS.String()}
+
+	event := kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + k.PVC + " from " + record.KMS.String()}
 	return kit.WithEvent{Event: event, Then: erase(labelled)}
 }
 
 // maintainKey returns the step that generates, checks or rotates a key whose Secret is up to date, or nil.
 func (p *planner) maintainKey(k *key) kit.Action {
-	r := *k.Record
-	notGenerated := r.New && k.Stored.Reason == reasonNotFound
+	record := *k.Record
+	notGenerated := record.New && k.Stored.Reason == reasonNotFound
+
 	switch {
+	// Only a new record gets a key. A key that is lost is never generated again, because it would not open the volumes.
 	case notGenerated && k.inUse() && p.followsSpec(k):
-		return p.change(k, r, "generating", storeCurrent)
+		return p.change(k, record, "generating", storeCurrent)
 	case p.rookRotates(k):
 		return nil // Rook's CronJob may still change the key
 	case k.Outdated:
-		return p.change(k, r, "trying the successor of", advance)
+		return p.change(k, record, "trying the successor of", advance)
 	}
+
+	// The check comes before the test for a readable key, because it is how a stored key that differs from the record is
+	// accepted.
 	if step := p.checkVolumes(k); step != nil {
 		return step
 	}
+
 	if !k.readable() {
 		return nil // a rotation needs the current key
 	}
@@ -169,39 +204,52 @@ func (p *planner) nothingToMove(k *key) bool {
 // track creates the record of a new key, or of one of Rook's.
 func (p *planner) track(k *key) kit.Action {
 	data := cmp.Or(k.Secret, &corev1.Secret{}).Data
-	r := osdkey.Record{KMS: p.Desired, Current: kms.Ref{Name: k.PVC}, New: k.needsKey(), Since: p.Now.UTC()}
+	record := osdkey.Record{KMS: p.Desired, Current: kms.Ref{Name: k.PVC}, New: k.needsKey(), Since: p.Now.UTC()}
 	if k.OSD != nil && !k.hasRookPod() {
-		r.Rotated = r.Since // its record was lost, so a rotation may have just ended
+		record.Rotated = record.Since // its record was lost, so a rotation may have just ended
 	}
+
+	// Without a record, the key's place must be inferred. Rook's field holds the key, its KMIP ID, or a key that is out of
+	// date.
 	keyInSecret := string(data[osdkey.KeyField])
 	provider := p.Desired.Provider()
 	if provider == kms.KMIP && len(keyInSecret) != encodedKeySize {
-		r.Current.ID = keyInSecret // with KMIP, the field holds the key's ID
+		record.Current.ID = keyInSecret // with KMIP, the field holds the key's ID
 		keyInSecret = ""
 	} else if provider != kms.Secrets && k.hasRookPod() && spec.FetchesKey(k.OSD) {
 		keyInSecret = "" // it dates from before the KMS, where Rook may have rotated the key since
 	}
+
 	switch {
+	// A damaged record is not overwritten, because it may be all that names the current key and the KMS that has it.
 	case data[osdkey.RecordField] != nil:
 		p.report(k, reasonSecret, "the field "+osdkey.RecordField+" of its Secret is invalid; restore it from a backup")
 		return nil
+
 	case p.rookRotates(k):
 		return nil // Rook's CronJob may still change the key
+
+	// This comes before the test of the spec, because a key in the Secret needs no KMS settings.
 	case keyInSecret != "":
-		r.KMS = kms.Config{} // whatever the spec says, the key is here
+		record.KMS = kms.Config{} // whatever the spec says, the key is here
 	case p.Invalid != "":
 		return nil // the key's place is unknown
-	case provider == kms.Secrets && k.Secret == nil && !r.New:
+
+	case provider == kms.Secrets && k.Secret == nil && !record.New:
 		// Backup tools do not restore a Secret that exists, so no empty one is created.
 		p.report(k, reasonNotFound, "its Secret does not exist, and spec.security.kms is not set")
 		return nil
 	}
-	if r.New && access.Stopping(p.cluster) {
+
+	if record.New && access.Stopping(p.cluster) {
 		return nil
 	}
-	tracking := p.change(k, r, "tracking", nil)
+
+	// An existing key may have come with a backup of a cluster that still runs. It counts as this cluster's only if Rook ran
+	// its OSD for this very CephCluster.
+	tracking := p.change(k, record, "tracking", nil)
 	hasOwner := k.Secret != nil && k.Secret.Annotations[names.KeyOwnerAnnotation] != ""
-	if !r.New && !hasOwner && !k.inherited(p.cluster) {
+	if !record.New && !hasOwner && !k.inherited(p.cluster) {
 		metav1.SetMetaDataAnnotation(&tracking.secret.ObjectMeta, names.KeyOwnerAnnotation, osdkey.UnknownOwner)
 	}
 	return tracking
@@ -213,6 +261,7 @@ func (p *planner) reportProblems(k *key) {
 	if !k.inUse() && !discarded {
 		return
 	}
+
 	mayBeAbsent := k.Record.New || discarded
 	absentAsExpected := mayBeAbsent && k.Stored.Reason == reasonNotFound
 	if k.rejected() {
@@ -220,12 +269,15 @@ func (p *planner) reportProblems(k *key) {
 	} else if !k.readable() && !absentAsExpected {
 		p.report(k, k.Stored.Reason, k.Stored.Message)
 	}
+
 	if k.Moved != nil && k.Moved.Reason != "" && !p.nothingToMove(k) {
 		p.report(k, reasonRefused, "spec.security.kms or its credential has changed, and cannot be used: "+k.Moved.Message)
 	}
+
 	if v := k.Stored.Validity; v.EndsSoon(p.Now) {
 		p.report(k, reasonExpiring, fmt.Sprintf("the token or certificate for %s expires at %s", k.Record.KMS, v.Until.UTC().Format(time.RFC3339)))
 	}
+
 	if k.Secret.DeletionTimestamp != nil && !discarded {
 		p.report(k, reasonSecret, "its Secret has been deleted and only a finalizer keeps it; back it up and recreate it")
 	}
@@ -239,6 +291,7 @@ func (p *planner) testProposedKMS(k *key) (step kit.Action, passed bool) {
 	if access.Stopping(p.cluster) {
 		return nil, false
 	}
+
 	p.report(k, reasonTesting, "the new spec.security.kms applies once a Job has read it on the OSD's node, as ServiceAccount "+spec.ServiceAccount)
 	if job := p.job(k.testJobName()); job != nil {
 		return p.awaitJob(k, job, reasonRefused)
@@ -261,6 +314,7 @@ func (p *planner) job(name string) *batchv1.Job {
 func (p *planner) awaitJob(k *key, job *batchv1.Job, reason string) (step kit.Action, succeeded bool) {
 	run := p.evaluateJob(job)
 	stuck := run.State == jobs.Running && run.Problem != ""
+
 	switch {
 	case run.Delete != nil:
 		step = kit.Delete{Object: run.Delete}
@@ -268,6 +322,7 @@ func (p *planner) awaitJob(k *key, job *batchv1.Job, reason string) (step kit.Ac
 		ask := "for the cause, run kubectl -n " + job.Namespace + " events --for job/" + job.Name
 		p.report(k, reason, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(run.Problem, ask))
 	}
+
 	return step, run.State == jobs.Succeeded
 }
 

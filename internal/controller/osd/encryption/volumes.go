@@ -52,15 +52,22 @@ func (k *key) checkJobName(now time.Time) string {
 	if k.Stored.Current == "" || k.OSD == nil || k.hasRookPod() {
 		return ""
 	}
+
+	// A missing annotation yields the zero time, so a key that was never checked is due.
 	checked := k.Secret.Annotations[names.KeyCheckedAnnotation]
-	at, _ := time.Parse(time.RFC3339, checked)
-	due := now.Sub(at) >= checkPeriod || k.Stored.Reason != "" || k.rejected()
+	checkedAt, _ := time.Parse(time.RFC3339, checked)
+
+	// A key that is in doubt is checked at once. Only the very key that was just rejected waits, or its Jobs would run without
+	// a pause.
+	doubted := k.Stored.Reason != "" || k.rejected()
+	due := now.Sub(checkedAt) >= checkPeriod || doubted
 	if k.Secret.Annotations[names.KeyRejectedAnnotation] == k.Stored.Current {
-		due = now.Sub(at) >= retryAfter
+		due = now.Sub(checkedAt) >= retryAfter
 	}
 	if !due {
 		return ""
 	}
+
 	return spec.RotationJobName(k.OSD, "check-"+wire.Fingerprint(k.Stored.Current+checked))
 }
 
@@ -73,25 +80,33 @@ func (p *planner) checkVolumes(k *key) kit.Action {
 		if name == "" || !k.checkable() || kube.Skipped(k.Secret) || p.checks >= maxChecks {
 			return nil
 		}
+
 		p.checks++
 		return kit.Create{Object: spec.KeyCheckJob(p.Cluster, k.OSD, name, k.Stored.Current, p.jobSettings())}
 	}
-	at := p.evaluateJob(job).EndedAt
+
+	endedAt := p.evaluateJob(job).EndedAt
 	result := p.change(k, *k.Record, "recording the check of", nil)
-	setChecked(&result.secret.ObjectMeta, at)
+	setChecked(&result.secret.ObjectMeta, endedAt)
+
+	// The label changes in the same write as the result, because it is what keeps the OSD from being restarted.
 	if foundWrongKey(job) {
 		result.secret.Annotations[names.KeyRejectedAnnotation] = k.Stored.Current
 		result.secret.Labels[names.KeyStateLabel] = reasonRejected
 		return result
 	}
+
 	if step, succeeded := p.awaitJob(k, job, reasonCheck); !succeeded {
 		return step
 	}
+
 	if k.Stored.Reason == "" {
 		return result
 	}
+
+	// The stored key opens the volumes although the record says otherwise, so it is the record that is wrong.
 	result.what = "accepting"
-	result.op = accept(k.Stored.Current, at)
+	result.op = accept(k.Stored.Current, endedAt)
 	result.record.Rotated = p.Now.UTC() // a rotation that the record has missed may have just ended
 	message := "accepted the stored key of PVC " + k.PVC + ", because it opens the volumes"
 	return kit.WithEvent{Event: kit.Event{Reason: "KeyAccepted", Message: message}, Then: result}
@@ -102,6 +117,7 @@ func (k *key) checkable() bool {
 	if kube.Skipped(k.OSD) {
 		return kube.RolledOut(k.OSD) // the check changes nothing
 	}
+
 	// An OSD may need a restart to become ready, and gets none before its key is accepted.
 	doubted := k.Stored.Reason != "" || k.rejected()
 	if k.running() {
@@ -121,6 +137,8 @@ func (p *planner) runningChecks() (n int) {
 	return n
 }
 
+// foundWrongKey reports whether a check Job has tested the key and found it wrong. The Job's pod failure policy matches only
+// the exit code for that.
 func foundWrongKey(job *batchv1.Job) bool {
 	_, _, ended := kube.JobEnd(job)
 	return ended && slices.ContainsFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool {
@@ -141,6 +159,7 @@ func accept(fingerprint string, checked time.Time) operation {
 		_, _, err := getKey(ctx, t.store, r.Current, fingerprint)
 		t.setCurrent(fingerprint)
 		setChecked(&t.secret.ObjectMeta, checked)
+
 		r.Next = nil
 		r.NextFingerprint = ""
 		r.NextInstalled = false
