@@ -27,11 +27,13 @@ type groupContents struct {
 	incomplete map[string]bool
 }
 
+// readContents fills s.groupContents for a group that is being deleted.
 func (c *groupController) readContents(ctx context.Context, g *group, cluster access.Cluster, s *groupState) (err error) {
 	s.consumers, err = child.Consumers(c.reader, cluster).Find(ctx, s.exclusivePlaces(g)...)
 	if err != nil {
 		return err
 	}
+
 	if s.info == nil {
 		return nil // Ceph has no such group
 	}
@@ -39,12 +41,15 @@ func (c *groupController) readContents(ctx context.Context, g *group, cluster ac
 	if err != nil {
 		return err
 	}
+
 	if !child.Forced(g) || len(s.consumers) > 0 {
 		return nil // no subvolume is deleted
 	}
+
 	s.snapshots = map[string][]string{}
 	s.incomplete = map[string]bool{}
 	for _, name := range s.subvolumes[:min(len(s.subvolumes), purgeBatch)] {
+		// Ceph answers EAGAIN for a clone that is incomplete. That is no failure: purge cancels the clone.
 		s.snapshots[name], err = groupOf(g).Snapshots(ctx, cluster.Ceph, name)
 		s.incomplete[name] = ceph.Again(err)
 		if err != nil && !ceph.Again(err) {
@@ -70,45 +75,65 @@ func (s *groupState) exclusivePlaces(g *group) (places []consumers.Place) {
 	return places
 }
 
+// Teardown implements child.Controller. It removes the group from Ceph and then its ClientProfile. Subvolumes block the
+// deletion unless it is forced, and consumers block it in any case.
 func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.Plan {
+	// After an edit of the name or the clusterID, the spec would lead to another group or profile than the one that was
+	// created.
 	if err := validateIdentity(g); err != nil {
 		return kit.Plan{Err: err}
 	}
+
+	// An object whose clusterID belongs to something else is refused, so neither the profile nor the group is its to delete.
 	if s.clusterIDTaken(g) {
 		return kit.Plan{}
 	}
+
+	// The group stays in Ceph if its filesystem is preserved or has no CephFilesystem, or if another object defines it too. A
+	// filesystem that is missing or has never served has no group to remove.
 	parentPreserved := s.parent != nil && deleting(s.parent) && s.parent.PreservedOnDelete()
 	preserved := s.parent == nil || parentPreserved
 	leavesCephAlone := preserved || s.twin != nil || s.fs == nil || s.fs.MDSMap.NeverServed()
+
 	blockers := s.consumers.Blockers()
 	if !leavesCephAlone && !child.Forced(g) {
 		blockers.Add("subvolume", s.subvolumes...)
 	}
-	p := kit.Plan{Wait: blockers.Wait("delete them, and the snapshots of the volumes")}
+	plan := kit.Plan{Wait: blockers.Wait("delete them, and the snapshots of the volumes")}
+
+	// The subvolumes are listed only while the filesystem serves. Until then, an empty list does not mean an empty group.
 	if !leavesCephAlone && !s.fs.MDSMap.Serving() {
-		p.Await(notServing(g))
+		plan.Await(notServing(g))
 	}
-	if p.Wait != nil {
-		return p
+	if plan.Wait != nil {
+		return plan
 	}
+
+	// Each destructive action checks for consumers again, because a volume may have been created since they were observed.
 	ifUnused := func(a kit.Action) kit.Action { return kit.Confirmed{Check: groupUnused(s.exclusivePlaces(g)), Then: a} }
+
 	if !leavesCephAlone {
+		// Only a forced deletion gets here with subvolumes.
 		if len(s.subvolumes) > 0 {
-			p.Do = []kit.Action{ifUnused(s.purge(g))}
-			p.Wait = waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(s.subvolumes))
-			return p
+			plan.Do = []kit.Action{ifUnused(s.purge(g))}
+			plan.Wait = waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(s.subvolumes))
+			return plan
 		}
+
+		// Ceph refuses to remove a group that holds other files or snapshots. The profile stays until the removal has succeeded.
 		if s.removesGroup(g) {
 			hint := "delete the files and snapshots in /volumes/" + g.GroupName()
 			remove := child.Refusable{Change: groupOf(g).Remove(), Errno: syscall.ENOTEMPTY, Hint: hint}
 			return kit.Plan{Do: append([]kit.Action{ifUnused(remove)}, recordOf(g).RemoveAll(s.records)...)}
 		}
-		p.Do = recordOf(g).RemoveAll(s.records)
+
+		plan.Do = recordOf(g).RemoveAll(s.records)
 	}
+
 	if s.removesProfile() {
-		p.Do = append(p.Do, ifUnused(kit.Delete{Object: s.profile}))
+		plan.Do = append(plan.Do, ifUnused(kit.Delete{Object: s.profile}))
 	}
-	return p
+	return plan
 }
 
 // removesGroup reports whether Ceph has a group to remove. The filesystem recreates the default group, so
@@ -124,21 +149,26 @@ func (s *groupState) removesGroup(g *group) bool {
 func (s *groupState) purge(g *group) kit.Each {
 	var each kit.Each
 	add := func(a kit.Action) { each = append(each, a) }
-	at := groupOf(g)
+	cephGroup := groupOf(g)
+
 	for _, name := range slices.Sorted(maps.Keys(s.snapshots)) {
 		if s.incomplete[name] {
-			add(child.Refusable{Change: at.CancelClone(name), Errno: syscall.EINVAL})
+			add(child.Refusable{Change: cephGroup.CancelClone(name), Errno: syscall.EINVAL})
 		}
+
+		// Ceph refuses to remove a subvolume that has snapshots.
 		for _, snapshot := range s.snapshots[name] {
-			add(at.RemoveSnapshot(name, snapshot))
+			add(cephGroup.RemoveSnapshot(name, snapshot))
 		}
 		if len(s.snapshots[name]) > 0 {
 			continue
 		}
+
+		// The CSI journal entry goes first, because only the subvolume's name leads to it.
 		if entry, ok := journal.VolumeEntry(journal.Location{Pool: s.poolNames.MetadataPool, Namespace: journalNamespace(g)}, name); ok {
 			add(removeObject(entry))
 		}
-		add(at.RemoveSubvolume(name))
+		add(cephGroup.RemoveSubvolume(name))
 	}
 	return each
 }
@@ -166,9 +196,11 @@ func (c *groupController) Confirm(ctx context.Context, g *group, cluster access.
 	if !ok {
 		return nil, fmt.Errorf("unknown check %T", check)
 	}
+
 	if w, err := confirmUnchanged(ctx, c.reader.Live, g, c.New()); w != nil || err != nil {
 		return w, err
 	}
+
 	found, err := child.Consumers(c.reader, cluster).Find(ctx, places...)
 	return found.Wait(), err
 }

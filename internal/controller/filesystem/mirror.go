@@ -229,6 +229,7 @@ func (c *mirroring) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s
 	if s.invalid == nil && nothingToKeep {
 		return kit.Plan{Wait: waiting(ReasonOffline, "filesystem %s is being deleted", f.Name)}
 	}
+
 	return c.Plan(f, cluster, s)
 }
 

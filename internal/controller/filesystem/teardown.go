@@ -35,18 +35,23 @@ func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesyst
 	if f.PreservedOnDelete() {
 		return
 	}
-	names := sets.KeySet(s.record.Emptied).Insert(f.MetadataPoolName()).Insert(f.DataPoolNames()...)
-	users, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.Pools(sets.List(names)...)...)
+
+	// The record adds the pools that were found empty with the filesystem, in case the spec has dropped them since.
+	poolNames := sets.KeySet(s.record.Emptied).Insert(f.MetadataPoolName()).Insert(f.DataPoolNames()...)
+	users, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.Pools(sets.List(poolNames)...)...)
 	if err != nil {
 		s.blocker = checkFailed("whether the pools are in use", err)
 		return
 	}
-	for _, name := range sets.List(names) {
+
+	for _, name := range sets.List(poolNames) {
+		// A pool that something else uses is kept. It does not block the deletion, because the filesystem is gone already.
 		have, exists := s.pools.Pool(name)
 		hasConsumers := exists && users.Use(consumers.Pool(name))
 		if otherUser(f, have) != "" || hasConsumers {
 			continue
 		}
+
 		// A pool that was not found empty with its filesystem is left from a failed creation, or belongs to a
 		// filesystem that awaits recovery. It is deleted only if it has no objects.
 		disposable := !exists || s.wasFoundEmpty(f, have)
@@ -66,6 +71,7 @@ func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesyst
 
 // wasFoundEmpty reports whether p belonged to the filesystem when the deletion of f found the filesystem empty.
 func (s *state) wasFoundEmpty(f *cephv1.CephFilesystem, p pool.Detail) bool {
+	// The name alone proves nothing: the pool may have been created again, or the record left by an earlier CephFilesystem.
 	id, ok := s.record.Emptied[p.Name]
 	return ok && id == p.ID && s.record.EmptiedFor == f.UID
 }
@@ -73,12 +79,15 @@ func (s *state) wasFoundEmpty(f *cephv1.CephFilesystem, p pool.Detail) bool {
 // deletionBlocker queries live state and returns what blocks the deletion of an existing filesystem,
 // or nil. A failed query blocks.
 func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) *kit.Wait {
+	// The consumers of the filesystem block even if it is preserved, because its daemons stop. Those of its pools matter only
+	// if the pools are deleted.
 	places := []consumers.Place{consumers.Filesystem(f.Name)}
 	if !f.PreservedOnDelete() {
 		places = append(places, consumers.Pools(append(f.DataPoolNames(), f.MetadataPoolName())...)...)
 	}
 	users, findErr := child.Consumers(c.reader, cluster).Find(ctx, places...)
 	found := users.Blockers()
+
 	hint := "delete them; the data is preserved"
 	current, err := fs.New(cluster.Ceph).Get(ctx, f.Name)
 	if !f.PreservedOnDelete() {
@@ -88,29 +97,35 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 			err = findData(ctx, f, cluster, current.MDSMap, &found)
 		}
 	}
+
+	// Mounts are listed apart from the other blockers, because their remedy differs.
 	var mounts kit.Blockers
 	if err == nil {
 		err = findClients(ctx, f, cluster, current.MDSMap, &mounts)
 	}
-	p := kit.Plan{Wait: found.Wait(hint)}
-	p.Await(mounts.Wait("stop the clients"))
+
+	// A failed query is reported together with the blockers that were found. BlocksDeletion makes kit keep the daemons running
+	// meanwhile.
+	report := kit.Plan{Wait: found.Wait(hint)}
+	report.Await(mounts.Wait("stop the clients"))
 	if err := errors.Join(findErr, err); err != nil {
 		failed := checkFailed("whether the filesystem is in use", err)
 		failed.BlocksDeletion = true
-		p.Await(failed)
+		report.Await(failed)
 	}
-	return p.Wait
+	return report.Wait
 }
 
 // findClients finds the mounts that would hang without the daemons.
-func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *kit.Blockers) error {
-	stopped := m.Offline() && len(m.Up) == 0
+func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, mdsMap fs.MDSMap, found *kit.Blockers) error {
+	stopped := mdsMap.Offline() && len(mdsMap.Up) == 0
 	switch {
-	case m.NeverServed() || stopped:
+	case mdsMap.NeverServed() || stopped:
 		return nil
-	case !m.Serving():
+	case !mdsMap.Serving():
 		return fmt.Errorf("not all ranks are active; to remove the daemons anyway, run `ceph fs fail %s`", f.Name)
 	}
+
 	clients, err := fs.Clients(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
 	for _, c := range clients {
 		found.Add("mounted", c.Name)
@@ -119,13 +134,17 @@ func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.C
 }
 
 // findData adds the filesystem's subvolumes, snapshots and files to found or, if it has none, other objects in its data pools.
-func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *kit.Blockers) error {
-	if m.NeverServed() {
+func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, mdsMap fs.MDSMap, found *kit.Blockers) error {
+	// A filesystem that has never served has no files, so every object in its data pools was stored by something else.
+	if mdsMap.NeverServed() {
 		return findObjects(ctx, f, cluster, found, func(string) bool { return false })
 	}
-	if !m.Serving() {
+
+	// The files can be listed only through active ranks, and a filesystem that cannot be inspected must not count as empty.
+	if !mdsMap.Serving() {
 		return errors.New("not all ranks are active; repair the daemons, or " + hintPreserve)
 	}
+
 	contents, err := fs.Inspect(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
 	found.Add("subvolume", contents.Subvolumes...)
 	found.Add("snapshot", contents.Snapshots...)
@@ -136,6 +155,7 @@ func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Clus
 	if len(contents.Subvolumes)+len(contents.Snapshots)+len(contents.Files) > 0 {
 		return nil // the search below would list the objects of every file
 	}
+
 	// The objects of deleted files may not be purged yet.
 	return findObjects(ctx, f, cluster, found, fileObject.MatchString)
 }
@@ -154,30 +174,38 @@ func findObjects(ctx context.Context, f *cephv1.CephFilesystem, cluster access.C
 	return nil
 }
 
+// Teardown implements child.Controller. Once nothing blocks the deletion, it stops the filesystem and removes it from Ceph,
+// and then deletes the daemons and the pools. A preserved filesystem is only stopped, and loses only its daemons.
 func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s state) kit.Plan {
 	switch {
+	// Nothing was created for an invalid name.
 	case !validName(f.Name):
 		return kit.Plan{}
 	case s.blocker != nil:
 		return kit.Plan{Wait: s.blocker}
 	}
+
+	// The filesystem is stopped before its daemons are deleted, because the last check for data and clients needs them.
 	if s.fs != nil {
 		preservedAndOffline := f.PreservedOnDelete() && s.fs.MDSMap.Offline()
 		if !preservedAndOffline {
 			return s.planStop(f)
 		}
 	}
+
 	s.IDs = nil // no daemon is desired any more
-	p := s.planLeftovers()
+	plan := s.planLeftovers()
 	for _, id := range slices.Sorted(maps.Keys(s.Deployments)) {
-		p.Do = append(p.Do, s.dropAdoptedCacheLimit(f, id)...)
-		p.Do = append(p.Do, kit.Delete{Object: s.Deployments[id]})
+		plan.Do = append(plan.Do, s.dropAdoptedCacheLimit(f, id)...)
+		plan.Do = append(plan.Do, kit.Delete{Object: s.Deployments[id]})
 	}
-	p.Delete = append(p.Delete, mdsBudget(cluster.Pods, f), tokenSecret(f))
+	plan.Delete = append(plan.Delete, mdsBudget(cluster.Pods, f), tokenSecret(f))
+
+	// The pools of a preserved filesystem stay with it.
 	if s.fs == nil {
-		p.Do = append(p.Do, s.deletePools(f)...)
+		plan.Do = append(plan.Do, s.deletePools(f)...)
 	}
-	return p
+	return plan
 }
 
 // planWhileBlocked keeps the daemons running while the deletion is blocked.
@@ -188,22 +216,28 @@ func (s *state) planWhileBlocked(f *cephv1.CephFilesystem, cluster access.Cluste
 			return rejoin(f)
 		}
 	}
-	p := s.planDaemons(f, cluster)
-	if p.Wait != nil {
-		p.Wait = new(*p.Wait)
-		p.Wait.For = max(p.Wait.For, pollWaiting) // every reconcile mounts the filesystem
+
+	plan := s.planDaemons(f, cluster)
+	if plan.Wait != nil {
+		plan.Wait = new(*plan.Wait)
+		plan.Wait.For = max(plan.Wait.For, pollWaiting) // every reconcile mounts the filesystem
 	}
+
+	// A filesystem that is online can get new files, so the record must no longer say that it is stopped or was found empty.
 	if !s.fs.MDSMap.Offline() {
-		p.Do = append(s.saveRunning(f, s.record.DataPools), p.Do...)
+		plan.Do = append(s.saveRunning(f, s.record.DataPools), plan.Do...)
 	}
-	return p
+	return plan
 }
 
 // planStop takes the filesystem offline and, unless it is preserved, removes it.
 func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
 	next := filesystemChanges{ID: s.fs.ID, DataPools: s.record.DataPools, Stopped: true}
 	stop := kit.Sequence{What: "stopping filesystem " + f.Name, Steps: []kit.Action{fs.Fail(f.Name)}}
+
 	if !f.PreservedOnDelete() {
+		// Once the filesystem is removed, nothing can tell whether its pools held files, so the record keeps that result. A pool
+		// of the spec that is not attached was not covered by the check.
 		next.Emptied = map[string]int{}
 		next.EmptiedFor = f.UID
 		for _, d := range desiredPools(f) {
@@ -211,9 +245,13 @@ func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
 				next.Emptied[d.Name] = have.ID
 			}
 		}
+
 		stop.What = "stopping and removing filesystem " + f.Name
 		stop.Steps = append(stop.Steps, fs.Remove(f.Name))
 	}
+
+	// The record is saved first, so that after a crash the next reconcile knows who stopped the filesystem. The blockers are
+	// checked once more from live state just before the stop, which is the last moment at which the ranks can answer.
 	return kit.Plan{Do: append(filesystemRecord.Of(f.Name).Update(s.records, next), kit.IfStillPlanned(stop))}
 }
 
@@ -221,6 +259,8 @@ func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
 func (s *state) deletePools(f *cephv1.CephFilesystem) (do []kit.Action) {
 	for _, name := range s.disposablePools {
 		for _, action := range s.pools.Delete(name) {
+			// Only the deletion of the pool itself destroys data. Once it is gone, the actions remove its rules, profile and
+			// record.
 			if have, exists := s.pools.Pool(name); exists {
 				action = kit.Confirmed{Check: poolDisposable{Name: name, ID: have.ID, Emptied: s.wasFoundEmpty(f, have)}, Then: action}
 			}
@@ -230,6 +270,8 @@ func (s *state) deletePools(f *cephv1.CephFilesystem) (do []kit.Action) {
 	if len(do) > 0 {
 		return do
 	}
+
+	// The records go last, because they are the only evidence that the remaining pools may be deleted.
 	if mirrorRecord.Of(f.Name).In(s.records) {
 		do = append(do, auth.Remove(tokenUser(f).Entity))
 	}
@@ -251,6 +293,8 @@ func (p poolDisposable) confirm(ctx context.Context, resolver consumers.Resolver
 	if err != nil || len(users) > 0 {
 		return users.Wait(), err
 	}
+
+	// Ceph deletes a pool by name, so the name must still belong to the pool that was observed.
 	live, err := pool.New(cluster.Ceph).Dump(ctx)
 	if err != nil {
 		return nil, err
@@ -259,9 +303,12 @@ func (p poolDisposable) confirm(ctx context.Context, resolver consumers.Resolver
 	if live.Pools[p.Name].ID != p.ID {
 		return changed, nil
 	}
+
+	// The pools of an empty filesystem still hold its metadata, and the objects of deleted files that were not purged.
 	if p.Emptied {
 		return nil, nil
 	}
+
 	empty, err := poolIsEmpty(ctx, cluster, p.Name)
 	if err != nil {
 		return nil, err
