@@ -114,7 +114,10 @@ func (s *state) observeLastGateways(ctx context.Context, c ceph.Commander) error
 	if s.zoneWait != nil || neverServed || slices.ContainsFunc(s.memberStores(), keepsServing) {
 		return nil
 	}
+
+	// The followers need a gateway of their master zone. Forcing the deletion does not override that.
 	s.contents.blockers.Add("zone", s.realm.Followers()...)
+
 	if len(s.realm.Committed().List("zones")) > 1 || child.Forced(s.Store) {
 		return nil
 	}

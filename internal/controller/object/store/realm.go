@@ -114,6 +114,7 @@ func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectR
 	return s, err
 }
 
+// observeDeletion finds out whether a zone of the realm lives in this cluster and, if none does, what is left to remove.
 func (s *realmState) observeDeletion(ctx context.Context, c ceph.Commander) (err error) {
 	// A zone that is older than its realm may lack the realm's ID.
 	for _, zone := range rgw.Zones(s.realm.Period) {
@@ -122,10 +123,13 @@ func (s *realmState) observeDeletion(ctx context.Context, c ceph.Commander) (err
 			return err
 		}
 	}
+
 	s.groups, _, err = s.localGroups(ctx, c, s.realm.Period)
 	if err == nil {
 		err = s.observeRemains(ctx, c)
 	}
+
+	// A zone that has not been committed is in no period, but has the realm's ID.
 	s.hasLocalZone = s.contents.root.Zones > 0
 	return err
 }
@@ -218,12 +222,15 @@ func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster
 		zones.Add("CephObjectZone", s.joinedZones...)
 		return kit.Plan{Wait: zones.Wait("delete them")}
 	}
+
 	if !s.hasLocalZone {
 		var step []kit.Action
 		for _, group := range s.groups {
 			s.site.Group = group
 			step = append(step, s.site.Command("zonegroup delete"))
 		}
+
+		// If Ceph forbids deleting pools, the empty root pool stays instead of blocking the deletion.
 		preservePool := s.pools.Option("mon_allow_pool_delete") == "false"
 		step = append(step, s.removeRealm(preservePool)...)
 		if len(step) > 0 {
@@ -231,6 +238,8 @@ func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster
 		}
 		p.Do = s.setDashboardKey(rgw.Key{})
 	}
+
+	// A Secret that the user has provided, such as the keys of a pulled realm, is not the operator's to delete.
 	if secret := s.link.secret; secret != nil && names.OwnedBy(secret, "CephObjectRealm", realm) {
 		p.Delete = append(p.Delete, secret)
 	}

@@ -39,6 +39,7 @@ func dependent[T kit.Object](kind T, parent func(T) string) kit.Dependent {
 	}}
 }
 
+// dependents returns the kinds whose objects block the deletion of a store.
 func dependents() []kit.Dependent {
 	ofTenant := func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
 		if store, blocks := child.Blocks(obj); blocks {
@@ -46,6 +47,7 @@ func dependents() []kit.Dependent {
 		}
 		return nil
 	}
+
 	return []kit.Dependent{
 		{Object: &cephv1.CephObjectStoreUser{}, Parents: ofTenant, AnyNamespace: true},
 		dependent(&cephv1.CephObjectStoreAccount{}, func(a *cephv1.CephObjectStoreAccount) string { return a.Spec.Store }),
@@ -56,31 +58,38 @@ func dependents() []kit.Dependent {
 // otherDependents names the bucket claims that are bound to the store, and the zones in its realm.
 func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObjectStore) (found kit.Blockers, err error) {
 	var claims, inRealm []string
+
+	// A kind whose CRD is not installed has no objects. Any other failure to list blocks the deletion.
 	buckets, err := kube.List(ctx, c.reader.Live, &bucketv1alpha1.ObjectBucketList{})
 	if err != nil && !meta.IsNoMatchError(err) {
 		return nil, err
 	}
-	for _, b := range buckets.Items {
-		if err := kube.CheckReadable(ctx, &b); err != nil {
+	for _, bucket := range buckets.Items {
+		if err := kube.CheckReadable(ctx, &bucket); err != nil {
 			return nil, err // it may be in this store
 		}
-		at := b.Spec.AdditionalState
-		ref := b.Spec.ClaimRef
-		if ref != nil && at["objectStoreName"] == store.Name && at["objectStoreNamespace"] == store.Namespace {
+		additionalState := bucket.Spec.AdditionalState
+		ref := bucket.Spec.ClaimRef
+		if ref != nil && additionalState["objectStoreName"] == store.Name && additionalState["objectStoreNamespace"] == store.Namespace {
 			claims = append(claims, ref.Namespace+"/"+ref.Name)
 		}
 	}
+
 	zones, err := kube.List(ctx, c.reader.Live, &cephv1.CephObjectZoneList{}, client.InNamespace(store.Namespace))
 	if err != nil && !meta.IsNoMatchError(err) {
 		return nil, err
 	}
+
+	// A store's own zone and zone group are named after it. A CephObjectZone that names either depends on what the deletion
+	// removes.
 	hasOwnRealm := !store.Spec.IsExternal() && !store.Spec.IsMultisite()
-	for _, z := range zones.Items {
-		usesStoreName := z.Name == store.Name || z.Spec.ZoneGroup == store.Name
+	for _, zone := range zones.Items {
+		usesStoreName := zone.Name == store.Name || zone.Spec.ZoneGroup == store.Name
 		if hasOwnRealm && usesStoreName {
-			inRealm = append(inRealm, z.Namespace+"/"+z.Name)
+			inRealm = append(inRealm, zone.Namespace+"/"+zone.Name)
 		}
 	}
+
 	found.Add("ObjectBucketClaim", claims...)
 	found.Add("CephObjectZone", inRealm...)
 	return found, nil
@@ -122,36 +131,48 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 	if !s.deleting() {
 		return nil
 	}
+
 	c := cluster.Ceph
 	found := &s.contents
+
+	// The pools and the realm of a zone member belong to its CephObjectZone, so only the loss of the gateways matters.
 	if s.isZoneMember() {
 		return s.observeLastGateways(ctx, c)
 	}
+
+	// The recorded location finds the buckets even if the zone has been lost from the root pool.
 	if err := s.addBucketBlockers(ctx, c, s.record.DomainRoot); err != nil {
 		return err
 	}
+
 	if err := s.readRealm(ctx, c); err != nil {
 		return err
 	}
 	if s.realm.Foreign() || s.nameTaken() {
 		return nil // the realm is not the store's, so nothing in it is deleted
 	}
+
 	// The record may be lost or outdated, so only the zone itself can prove that there are no buckets.
 	if root := rgw.Location(s.realm.Zone.Text("domain_root")); root != s.record.DomainRoot {
 		if err := s.addBucketBlockers(ctx, c, root); err != nil {
 			return err
 		}
 	}
+
+	// The store's realm is deleted with it, so other zones in that realm block the deletion.
 	found.blockers.Add("zone", s.realm.Peers(s.Store.Name)...)
 	if len(found.blockers) > 0 {
 		return nil
 	}
+
+	// An empty list of buckets is not proof enough, because the metadata that lists them may have been lost.
 	if err := s.observeUnlisted(ctx, c); err != nil {
 		return err
 	}
 	if len(found.unknownData) > 0 || !s.gatewaysStopped() {
 		return nil // nothing is deleted yet
 	}
+
 	return s.observeRemains(ctx, c)
 }
 
@@ -165,6 +186,8 @@ func (s *storage) observeUnlisted(ctx context.Context, c ceph.Commander) (err er
 		}
 		s.neighbours.used.Insert(used...)
 	}
+
+	// The pools of other zones are excluded first, so that their objects do not block this deletion.
 	s.contents.unknownData, err = s.nonEmptyLocations(ctx, c, s.locationsThatMustBeEmpty())
 	return err
 }
@@ -179,6 +202,7 @@ func (s *storage) observeRemains(ctx context.Context, c ceph.Commander) (err err
 		}
 		found.purge = append(found.purge, objects...)
 	}
+
 	if s.poolExists(rgw.RootPool) {
 		found.root, err = rgw.ReadRoot(ctx, c, s.realm.Realm.Text("id"))
 	}
@@ -190,14 +214,19 @@ func (s storage) poolsToDelete() (names []string) {
 	if s.want.PoolsPreserved() {
 		return nil
 	}
+
 	for _, d := range s.ownPools() {
 		names = append(names, d.Name)
 	}
+
+	// While the list of buckets exists, an interrupted deletion can still check it. The dedup pool is not one of ownPools, but
+	// the zone's configuration names it.
 	metaPool := s.site.Zone + ".rgw.meta"
 	if i := slices.Index(names, metaPool); i >= 0 {
 		names = slices.Delete(names, i, i+1)
 		names = append(names, s.site.Zone+".rgw.dedup", metaPool)
 	}
+
 	return slices.DeleteFunc(names, s.neighbours.used.Has)
 }
 
@@ -219,9 +248,11 @@ func (s storage) locationsThatMustBeEmpty() []rgw.Location {
 			all = append(all, rgw.Location(name))
 		}
 	}
+
 	if !s.poolExists(rgw.Location(s.realm.Zone.Text("domain_root")).Pool()) {
 		return all
 	}
+
 	exempt := sets.New(rgw.Locations(s.realm.Zone)...)
 	for _, placement := range s.realm.Zone.List("placement_pools") {
 		exempt.Delete(rgw.Location(placement.Child("val").Text("index_pool")))
@@ -232,45 +263,55 @@ func (s storage) locationsThatMustBeEmpty() []rgw.Location {
 // Teardown implements child.Controller. The gateways stop first, so that no bucket can appear between
 // the last check and the deletion of data.
 func (*controller) Teardown(store *cephv1.CephObjectStore, _ access.Cluster, s state) kit.Plan {
+	// Ceph is not observed for a refused store, so nothing can be deleted safely. The store is released only if it has no
+	// gateways and no Secrets.
 	if err := s.refusal(); err != nil {
 		if s.deployment == nil && len(s.secrets) == 0 {
 			return kit.Plan{}
 		}
 		return kit.Plan{Err: fmt.Errorf("%w; remove metadata.finalizers to delete the store and keep its data", err)}
 	}
+
+	// A store whose name is taken deletes nothing in Ceph, and what was found under that name belongs to someone else.
 	if wait := s.deletionBlocker(); wait != nil && !s.nameTaken() {
 		return kit.Plan{Wait: wait}
 	}
+
 	if !s.gatewaysStopped() {
-		p := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: "waiting for the pods of Deployment " + spec.DeploymentName(store) + " to stop"}}
-		p.Wait.Hint = s.lostPods.Hint()
+		plan := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: "waiting for the pods of Deployment " + spec.DeploymentName(store) + " to stop"}}
+		plan.Wait.Hint = s.lostPods.Hint()
 		if s.deployment != nil {
-			p.Delete = []kit.Object{s.deployment}
+			plan.Delete = []kit.Object{s.deployment}
 		}
-		return p
+		return plan
 	}
-	var p kit.Plan
+
+	var plan kit.Plan
 	ownsRealm := !store.Spec.IsExternal() && !s.isZoneMember() && !s.nameTaken()
 	if ownsRealm {
+		// The record is changed first. If the deletion is undone or becomes blocked, the realm then does not count as applied,
+		// and is read again.
 		if step := s.nextDeletion(); len(step) > 0 {
 			return kit.Plan{
 				Do:   []kit.Action{s.save(applied{Realm: realmChanging, Options: s.record.Options}), deleteIfStillPlanned(step)},
 				Wait: &kit.Wait{Reason: ReasonDeleting, Message: "deleting the store's pools and realm", For: time.Second},
 			}
 		}
-		p.Do = s.setDashboardKey(rgw.Key{})
+		plan.Do = s.setDashboardKey(rgw.Key{})
 	}
+
+	// The Secrets, among them the record, go only now that the realm and the pools need no further step.
 	if !store.Spec.IsExternal() {
-		p.Do = append(p.Do, s.removeCephxUser()...)
-		p.Delete = []kit.Object{s.Service(), s.Keyring()}
+		plan.Do = append(plan.Do, s.removeCephxUser()...)
+		plan.Delete = []kit.Object{s.Service(), s.Keyring()}
 	}
 	if s.ownsBudget() {
-		p.Delete = append(p.Delete, s.budget)
+		plan.Delete = append(plan.Delete, s.budget)
 	}
 	for i := range s.secrets {
-		p.Delete = append(p.Delete, &s.secrets[i])
+		plan.Delete = append(plan.Delete, &s.secrets[i])
 	}
-	return p
+	return plan
 }
 
 // deletionBlocker returns why the store cannot be deleted yet, or nil.
@@ -293,18 +334,23 @@ func (s storage) nextDeletion() (step []kit.Action) {
 	if s.realm.Foreign() {
 		return nil
 	}
+
 	if len(s.contents.purge) > 0 {
 		return []kit.Action{s.contents.purge}
 	}
+
 	for _, name := range s.poolsToDelete() {
 		step = append(step, s.pools.Delete(name)...)
 	}
 	if len(step) > 0 {
 		return step
 	}
+
 	if s.realm.Zone != nil {
 		step = append(step, s.site.Command("zone delete"))
 	}
+
+	// A zone group goes with the realm's last zone. Before that, it goes only if no period and no other zone refers to it.
 	lastZone := len(s.realm.Peers(s.site.Zone)) == 0
 	aloneInUncommittedGroup := s.periodGroup() == nil && len(rgw.State{Group: s.realm.Group}.Peers(s.site.Zone)) == 0
 	groupUnused := lastZone || aloneInUncommittedGroup
@@ -314,6 +360,7 @@ func (s storage) nextDeletion() (step []kit.Action) {
 	if !lastZone {
 		return step
 	}
+
 	// A period cannot lose its last zone, so the realm goes with it.
 	return append(step, s.removeRealm(s.want.PoolsPreserved())...)
 }
@@ -321,9 +368,13 @@ func (s storage) nextDeletion() (step []kit.Action) {
 // removeRealm removes a realm without zone groups, and after that the root pool if it is unused.
 func (s storage) removeRealm(preservePool bool) []kit.Action {
 	root := s.contents.root
+
+	// `realm rm` leaves the pointers and periods behind. They go first, because they are found by the ID of the realm.
 	if s.realm.Realm != nil {
 		return []kit.Action{root.Pointers, root.Periods, s.site.Command("realm rm")}
 	}
+
+	// The root pool holds every realm of the cluster, so it stays while anything else is in it or needs it.
 	if root.InUse || preservePool || s.neighbours.used.Has(rgw.RootPool) {
 		return nil
 	}
@@ -338,6 +389,7 @@ func (s state) removeCephxUser() (do []kit.Action) {
 			do = append(do, config.Remove(o.Who(), o.Name))
 		}
 	}
+
 	if len(s.entities) > 0 {
 		do = append(do, auth.Remove(entity))
 	}

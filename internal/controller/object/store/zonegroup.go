@@ -67,6 +67,7 @@ func (*groupController) Teardown(_ *cephv1.CephObjectZoneGroup, _ access.Cluster
 	if len(s.realm.Group.List("zones")) > 0 || s.periodGroup() != nil {
 		return kit.Plan{}
 	}
+
 	return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(s.site.Command("zonegroup delete"))}}
 }
 

@@ -25,19 +25,23 @@ func (s zoneState) hasNothingInCeph() bool { return !s.recorded && s.realm.Zone 
 // group, because preserved buckets are of no use without their zone group.
 func observeZoneBuckets(ctx context.Context, s *zoneState, c ceph.Commander) error {
 	s.contents.blockers = nil // drop the buckets that observeJoin has listed
+
 	destroysData := len(s.poolsToDelete())+len(s.namespacesToDelete()) > 0
 	lastZone := len(s.realm.Committed().List("zones")) == 1
 	losesBuckets := destroysData || lastZone
 	if s.hasNothingInCeph() || !losesBuckets || child.Forced(s.zone) {
 		return nil
 	}
+
 	return s.addBucketBlockers(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))
 }
 
+// observeZoneContents looks for unlisted data and for the objects to delete next, once nothing else blocks the deletion.
 func observeZoneContents(ctx context.Context, s *zoneState, c ceph.Commander) error {
 	if s.hasNothingInCeph() || s.deletionBlocker() != nil {
 		return nil
 	}
+
 	if err := s.observeUnlisted(ctx, c); err != nil {
 		return err
 	}
@@ -47,41 +51,54 @@ func observeZoneContents(ctx context.Context, s *zoneState, c ceph.Commander) er
 // Teardown implements child.Controller. The zone leaves the period before its data is deleted.
 func (*zoneController) Teardown(zone *cephv1.CephObjectZone, _ access.Cluster, s zoneState) kit.Plan {
 	released := kit.Plan{Delete: []kit.Object{s.recordObject(zoneProgress{})}}
+
+	// A zone that is not this resource's, or was never created, is left alone in Ceph. The resource still waits for its
+	// stores.
 	if refused(s.refuseForeignZone()) || s.hasNothingInCeph() {
 		if wait := s.awaitStores(); wait != nil {
 			return kit.Plan{Wait: wait}
 		}
 		return released
 	}
+
 	if wait := s.deletionBlocker(); wait != nil {
 		return kit.Plan{Wait: wait}
 	}
-	p := kit.Plan{
+
+	// The record says that the zone is leaving before Ceph changes, so that no store starts to serve it from then on.
+	plan := kit.Plan{
 		Do:   []kit.Action{s.save(zoneLeaving)},
 		Wait: &kit.Wait{Reason: ReasonDeleting, Message: "removing the zone from realm " + s.site.Realm, For: time.Second},
 	}
+
+	// A secondary zone must leave the period through the master, or the other zones would go on syncing with it.
 	if s.needsCommit() {
 		if first, ready := s.prepareCommit(); !ready {
 			return first
 		}
+
 		group := s.realm.Committed().Clone()
 		setZones(group, slices.DeleteFunc(group.List("zones"), func(z rgw.Document) bool { return z.Text("name") == zone.Name }))
-		p.Do = append(p.Do, s.commit(group))
-		return p
+		plan.Do = append(plan.Do, s.commit(group))
+		return plan
 	}
+
 	step := s.nextDeletion()
 	if len(step) == 0 {
 		return released
 	}
-	p.Do = append(p.Do, deleteIfStillPlanned(step))
-	return p
+
+	plan.Do = append(plan.Do, deleteIfStillPlanned(step))
+	return plan
 }
 
+// awaitStores returns the wait for the stores that serve the zone, or nil.
 func (s zoneState) awaitStores() *kit.Wait {
 	var names []string
 	for _, store := range s.memberStores() {
 		names = append(names, store.Namespace+"/"+store.Name)
 	}
+
 	var stores kit.Blockers
 	stores.Add("CephObjectStore", names...)
 	return stores.Wait("delete the stores")
@@ -90,23 +107,28 @@ func (s zoneState) awaitStores() *kit.Wait {
 // deletionBlocker returns why the zone cannot be deleted yet, or nil.
 func (s zoneState) deletionBlocker() *kit.Wait {
 	const force = "annotate the zone with " + names.ForceDeletionAnnotation + "=true to give up the data in this zone"
+
 	var followers kit.Blockers
 	followers.Add("zone", s.realm.Followers()...)
-	p := kit.Plan{Wait: s.awaitStores()}
-	p.Await(followers.Wait("make one of the other zones the master, or delete them"))
+	report := kit.Plan{Wait: s.awaitStores()}
+	report.Await(followers.Wait("make one of the other zones the master, or delete them"))
+
+	// The cases choose only the remedy. Peers come first, because there the usual advice to delete the buckets would destroy
+	// the data of every zone.
 	buckets := s.contents.blockers
 	switch {
 	case len(s.realm.Peers(s.site.Zone)) > 0:
-		p.Await(buckets.Wait(force + "; do not delete the buckets, which would delete them in all zones"))
+		report.Await(buckets.Wait(force + "; do not delete the buckets, which would delete them in all zones"))
 	case s.leaving():
-		p.Await(buckets.Wait("create a store to delete the buckets, or " + force))
+		report.Await(buckets.Wait("create a store to delete the buckets, or " + force))
 	default:
-		p.Await(buckets.Wait("delete the buckets first, or " + force))
+		report.Await(buckets.Wait("delete the buckets first, or " + force))
 	}
+
 	if len(s.contents.unknownData) > 0 && !child.Forced(s.zone) {
-		p.Await(&kit.Wait{Reason: ReasonUnknownData, Blocked: true, BlocksDeletion: true, For: 10 * time.Second,
+		report.Await(&kit.Wait{Reason: ReasonUnknownData, Blocked: true, BlocksDeletion: true, For: 10 * time.Second,
 			Message: "the zone lists no buckets, but there are objects in " + kit.Few(s.contents.unknownData),
 			Hint:    "set spec.preservePoolsOnDelete, or " + force})
 	}
-	return p.Wait
+	return report.Wait
 }
