@@ -56,37 +56,47 @@ type cephState struct {
 	fsmap func() (fs.Map, error)
 }
 
+// ceph returns what the Ceph cluster of a namespace says about itself. It asks once per inquiry, through the operator.
 func (q *inquiry) ceph(namespace string) *cephState {
-	if s, ok := q.memo["ceph "+namespace]; ok {
-		return s.(*cephState)
+	if state, ok := q.memo["ceph "+namespace]; ok {
+		return state.(*cephState)
 	}
+
 	f := about("Ceph")
 	// Explaining a failure comes back here, and must not make that failure depend on itself.
-	s := &cephState{failure: about("Ceph").is(Unknown, "unreachable")}
-	q.memo["ceph "+namespace] = s
+	state := &cephState{failure: about("Ceph").is(Unknown, "unreachable")}
+	q.memo["ceph "+namespace] = state
+
+	// The mons of a cluster that is stopped on purpose would only time out.
 	if cl := q.cephCluster(namespace); downtime.Paused(cl) != nil {
-		s.failure = stoppedCluster(cl)
-		s.noQuorum = true
-		return s
+		state.failure = stoppedCluster(cl)
+		state.noQuorum = true
+		return state
 	}
+
+	// Without the operator, Ceph cannot be asked, but Kubernetes still shows which daemons are down.
 	operator, err := q.Connect(q.ctx, namespace)
 	if err != nil {
-		s.failure = f.is(Unknown, "%v", err).needs(slices.Concat(q.down(namespace, "mon"), q.down(namespace, "osd"))...)
-		return s
+		state.failure = f.is(Unknown, "%v", err).needs(slices.Concat(q.down(namespace, "mon"), q.down(namespace, "osd"))...)
+		return state
 	}
 	q.close = append(q.close, operator.Close)
-	c := ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+
+	commander := ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 		ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout+time.Second)
 		defer cancel()
 		return ceph.Do(ctx, operator.Ceph(namespace), to, cmd.WithTimeout(remote.QuorumTimeout))
 	})
+
 	operator.AwaitOSDMap(q.ctx, namespace)
-	s.status, err = status.New(c).Status(q.ctx)
-	s.noQuorum = ceph.Unreachable(err)
-	if s.noQuorum {
-		s.failure = f.is(Problem, "the mons do not answer the operator").
+	state.status, err = status.New(commander).Status(q.ctx)
+	state.noQuorum = ceph.Unreachable(err)
+	if state.noQuorum {
+		state.failure = f.is(Problem, "the mons do not answer the operator").
 			do("open %s between the mons' nodes and from the operator's pod to them, in firewalls and NetworkPolicies", health.MonPorts).
 			needs(q.down(namespace, "mon")...)
+
+		// A cause that the operator has identified replaces the list of mons that are down.
 		if moved := q.movedMons(namespace); moved != nil { // after a reboot, their pods may still look ready
 			f.DependsOn = []*Finding{moved}
 		} else if cl := q.cephCluster(namespace); cl != nil && lockedOut(cl) {
@@ -98,22 +108,23 @@ func (q *inquiry) ceph(namespace string) *cephState {
 		} else if len(f.DependsOn) == 0 {
 			f.Message += ": " + err.Error()
 		}
-		return s
+		return state
 	}
-	s.commander = operator.Ceph(namespace)
+
+	state.commander = operator.Ceph(namespace)
 	if err == nil {
-		err = s.read(q.ctx, c, operator, namespace)
+		err = state.read(q.ctx, commander, operator, namespace)
 	}
-	s.failure = nil
+	state.failure = nil
 	if err != nil {
-		s.failure = f.is(Unknown, "%v", err)
-		return s
+		state.failure = f.is(Unknown, "%v", err)
+		return state
 	}
 
 	var past []health.Check
-	past, s.logError = q.pastSlowRequests(q.ctx, c, s.status)
-	s.checks = append(s.checks, past...)
-	return s
+	past, state.logError = q.pastSlowRequests(q.ctx, commander, state.status)
+	state.checks = append(state.checks, past...)
+	return state
 }
 
 func lockedOut(cl *cephv1.CephCluster) bool {
@@ -128,6 +139,7 @@ func (s *cephState) read(ctx context.Context, c ceph.Commander, operator *remote
 		}
 	}
 	s.checks = health.Checks(s.status.Health)
+
 	// An operator that holds no map yet must dump it, which can take many seconds, so this has no timeout of its own.
 	held, err := operator.OSDMap(ctx, namespace)
 	if err != nil {
@@ -135,9 +147,11 @@ func (s *cephState) read(ctx context.Context, c ceph.Commander, operator *remote
 	}
 	s.osdMap = held.Map
 	s.osdMapAge = held.Age
+
 	if s.rules, err = crush.New(c).Rules(ctx); err != nil {
 		return err
 	}
+
 	tree := held.Tree
 	s.crushTree = tree
 	s.locations = sync.OnceValue(tree.Locations)
@@ -147,6 +161,8 @@ func (s *cephState) read(ctx context.Context, c ceph.Commander, operator *remote
 		s.tree[n.Name] = n
 		s.byID[n.ID] = n
 	}
+
+	// Only some subjects need these, so they are read on first use.
 	s.fsmap = sync.OnceValues(func() (fs.Map, error) { return fs.New(c).Dump(ctx) })
 	s.pgs = sync.OnceValues(func() ([]pg.PG, error) {
 		// The list of all PGs is large, but only it has those that are clean and yet serve no reads.
@@ -182,6 +198,8 @@ func (s *cephState) osdsOf(p osd.Pool) map[string]bool {
 			walk(s.byID[child], class)
 		}
 	}
+
+	// A rule for a device class takes a shadow bucket, whose name is <bucket>~<class>.
 	for _, rule := range s.rules {
 		for _, step := range rule.Steps {
 			if root, class, _ := strings.Cut(step.ItemName, "~"); rule.ID == p.CrushRule && step.Op == "take" {
@@ -226,12 +244,15 @@ func (q *inquiry) outage(namespace, kind string) outage {
 		if list.Continue != "" && q.ceph(namespace).failure != nil {
 			o.unread.needs(about(kind+" daemons").is(Unknown, "only the first %d were checked", len(list.Items)))
 		}
+
 		for _, d := range list.Items {
 			id := d.Labels["ceph_daemon_id"]
 			if d.Name == "rook-ceph-"+kind+"-"+id && (d.Status.ReadyReplicas == 0 || q.downInCeph(namespace, kind, id) != "") {
 				o.ids = append(o.ids, id)
 			}
 		}
+
+		// An OSD that Ceph reports as down may have no Deployment, or one beyond the end of the list.
 		for _, n := range q.ceph(namespace).tree {
 			if kind == "osd" && n.Status == "down" {
 				o.ids = append(o.ids, strconv.Itoa(n.ID))
@@ -240,6 +261,7 @@ func (q *inquiry) outage(namespace, kind string) outage {
 		if kind == "osd" {
 			o.ids = append(o.ids, q.flappingOSDs(namespace)...)
 		}
+
 		slices.Sort(o.ids)
 		o.ids = slices.Compact(o.ids)
 		return o
@@ -275,7 +297,8 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 	if kind == "osd" {
 		f = withDisks(f, q.cephCluster(namespace), id)
 	}
-	c := q.ceph(namespace)
+
+	inCeph := q.ceph(namespace)
 	if f.State == Problem {
 		return f
 	}
@@ -291,16 +314,16 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 	if pods := q.daemonPods(namespace, kind, id); f.State == OK && len(pods.pods)+len(pods.unread.DependsOn) > 0 {
 		f.needs(q.lastHour("it has not crashed or flapped", pods))
 	}
-	if c.failure != nil {
+	if inCeph.failure != nil {
 		return f
 	}
 	if kind == "osd" && q.mgr(namespace) != nil {
 		f.needs(about("health checks of OSDs").is(Unknown, "only a mgr knows them, and none answers"))
 	}
 	if kind == "osd" {
-		f.needs(c.outdatedMap(), q.crushMismatchOfOSD(namespace, id))
+		f.needs(inCeph.outdatedMap(), q.crushMismatchOfOSD(namespace, id))
 	}
-	return q.withChecks(f, namespace, c.daemonSubject(kind, id))
+	return q.withChecks(f, namespace, inCeph.daemonSubject(kind, id))
 }
 
 // withDaemon adds what else is wrong with the daemon of a pod or Deployment that is OK.
@@ -328,7 +351,9 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 	name := "rook-ceph-" + kind + "-" + id
 	f := about(kind + "." + id)
 	deployment := q.deployment(namespace, name)
-	c := q.ceph(namespace)
+	inCeph := q.ceph(namespace)
+
+	// A replacement stops its OSD on purpose, so the remedies below, which would bring the OSD back, must not be given.
 	if cl := q.cephCluster(namespace); kind == "osd" && cl != nil && cl.Status.CephStorage != nil {
 		for _, r := range cl.Status.CephStorage.Replacements {
 			if strconv.Itoa(r.ID) == id {
@@ -348,7 +373,10 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		}
 	}
 
-	node, inTree := c.tree[f.Subject]
+	node, inTree := inCeph.tree[f.Subject]
+
+	// The order matters. Kubernetes comes first, because a daemon that does not run explains whatever Ceph says about it. The
+	// cases for each type of daemon come last, because they need an answer from Ceph.
 	switch state := q.downInCeph(namespace, kind, id); {
 	case deployment.absent && !inTree:
 		f.absent = true
@@ -363,12 +391,12 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		f.is(Problem, "%s", cmp.Or(state, "not running"))
 	case state != "":
 		f.is(Problem, "%s, although its pod runs", state).do("%s", q.unreachableRemedy(namespace, kind, pod))
-	case c.noQuorum:
-		f.needs(c.failure)
-	case c.failure != nil:
-		f.is(Unknown, "%s", c.failure.Message)
+	case inCeph.noQuorum:
+		f.needs(inCeph.failure)
+	case inCeph.failure != nil:
+		f.is(Unknown, "%s", inCeph.failure.Message)
 	case kind == "mds":
-		if fsmap, err := c.fsmap(); err != nil {
+		if fsmap, err := inCeph.fsmap(); err != nil {
 			f.is(Unknown, "%v", err)
 		} else if !fsmap.Daemons()[id].Up() {
 			f.is(Problem, "runs, but does not report to the mons").do("%s", q.unreachableRemedy(namespace, kind, pod))
@@ -376,7 +404,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 			f.is(OK, "reports to the mons")
 		}
 	case kind == "mgr":
-		if mgrs, err := mgr.New(c.commander).Dump(q.ctx); err != nil {
+		if mgrs, err := mgr.New(inCeph.commander).Dump(q.ctx); err != nil {
 			f.is(Unknown, "%v", err)
 		} else if !mgrs.Runs(id) {
 			f.is(Problem, "runs, but is neither active nor a standby").do("%s", q.unreachableRemedy(namespace, kind, pod))
@@ -406,6 +434,7 @@ func (q *inquiry) unreachableRemedy(namespace, kind string, pod *corev1.Pod) str
 	if kind == "osd" && slices.Contains(q.ceph(namespace).osdMap.FlagsSet, "noup") {
 		return "the flag noup keeps it down: kubectl castellan -n " + namespace + " ceph osd unset noup"
 	}
+
 	if pod == nil {
 		return ""
 	}
@@ -480,15 +509,18 @@ func (q *inquiry) offlineFilesystems(namespace, own string) (findings []*Finding
 	if c.failure != nil {
 		return nil
 	}
+
 	fsmap, err := c.fsmap()
 	if err != nil {
 		return []*Finding{about("filesystems").is(Unknown, "%v", err)}
 	}
+
 	for _, other := range fsmap.Filesystems {
 		m := other.MDSMap
 		if m.FSName == own || len(m.Up) > 0 || (m.NeverServed() && !m.Offline()) {
 			continue
 		}
+
 		f := about("filesystem "+m.FSName).is(Problem, "is offline; requests for its volumes hang the mgr's volumes module for all filesystems")
 		if _, found := q.get("CephFilesystem", namespace, m.FSName, &cephv1.CephFilesystem{}); found {
 			f.do("kubectl castellan -n %s why cephfilesystem/%s", namespace, m.FSName)

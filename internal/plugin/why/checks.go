@@ -83,11 +83,13 @@ func (q *inquiry) health(cl *cephv1.CephCluster) *Finding {
 	if c.noQuorum {
 		return c.failure
 	}
+
 	if c.failure != nil {
 		f := *c.failure
 		f.DependsOn = slices.Concat(f.DependsOn, q.allChecks(cl, lastReported(cl.Status.CephStatus)))
 		return &f
 	}
+
 	f := about("Ceph").is(OK, "%s", c.status.Health.Status).needs(q.allChecks(cl, c.checks)...)
 	return f.needs(q.unraised(cl.Namespace)...).needs(q.clusterLastHour(cl.Namespace), c.outdatedMap()).problemsFirst()
 }
@@ -114,6 +116,7 @@ func (q *inquiry) allChecks(cl *cephv1.CephCluster, checks []health.Check) (find
 		}
 		findings = append(findings, f)
 	}
+
 	if aesKeys {
 		f := about(diagnose.AESKeysCode).is(Warning, diagnose.AESKeys).do(diagnose.AESKeysRemedy)
 		f.healthCheck = true
@@ -190,6 +193,7 @@ func (q *inquiry) withChecks(f *Finding, namespace string, s health.Subject) *Fi
 		if c.Down != "" && explained {
 			continue
 		}
+
 		f.needs(q.checkFinding(namespace, c).needs(q.causesOf(namespace, c, s)...))
 		if c.Problem && f.State == Warning {
 			f.State = Problem
@@ -244,10 +248,12 @@ func (q *inquiry) withFilesystemChecks(f *Finding, namespace, name string) *Find
 	if c.failure != nil || len(c.checks) == 0 {
 		return f
 	}
+
 	fsmap, err := c.fsmap()
 	if err != nil {
 		return f.needs(about("MDSs").is(Unknown, "%v", err))
 	}
+
 	names := map[string]bool{"fs " + name: true, "module volumes": true}
 	for letter := 'a'; letter <= 'z'; letter++ {
 		names[fmt.Sprintf("mds.%s-%c", name, letter)] = true // those that are down are not in the map

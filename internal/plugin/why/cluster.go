@@ -27,10 +27,14 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		if cl == nil {
 			return about("CephCluster").is(Unknown, "found none in namespace %s", namespace)
 		}
+
 		f := about(kit.Name(cl)).is(OK, "%s", cl.Status.Phase)
 		if !q.unattended(f, cl) {
 			f.needs(q.operator(namespace).unlessOK())
 		}
+
+		// While a cluster is meant to be stopped, its daemons are down on purpose. They are followed only once it should run
+		// again.
 		if downtime.Paused(cl) != nil {
 			stopped := stoppedCluster(cl)
 			if !downtime.Requested(cl) {
@@ -38,6 +42,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 			}
 			return f.is(Problem, "unavailable").needs(stopped)
 		}
+
 		f.needs(q.lostNodes(cl)...)
 		health := about("Ceph").is(Unknown, "the operator has not reached it yet")
 		if s := cl.Status.CephStatus; s != nil && s.FSID != "" {
@@ -46,26 +51,30 @@ func (q *inquiry) cluster(namespace string) *Finding {
 				return f.is(Problem, "unavailable").needs(health) // the reports follow from that
 			}
 		}
+
 		var summaries, components, others []*Finding
-		for _, r := range plugin.Reports(cl) {
+		for _, report := range plugin.Reports(cl) {
 			switch {
-			case r.Source == names.ConditionReady, r.Source == names.ConditionDegraded:
-				summaries = append(summaries, q.report(cl, r))
-			case awaitsCluster(r.Reason), r.Reason == "ImageNotAccepted", r.Source == names.ConditionNodeLost && len(cl.Status.LostNodes) > 0:
+			case report.Source == names.ConditionReady, report.Source == names.ConditionDegraded:
+				summaries = append(summaries, q.report(cl, report))
+			case awaitsCluster(report.Reason), report.Reason == "ImageNotAccepted", report.Source == names.ConditionNodeLost && len(cl.Status.LostNodes) > 0:
 				continue // the cause is listed
-			case r.Source == names.ConditionCertificateExpiring:
+			case report.Source == names.ConditionCertificateExpiring:
 				others = append(others, expiringCertificate(cl).tolerated()) // Ceph works without its dashboard
-			case r.Component:
-				components = append(components, q.report(cl, r))
+			case report.Component:
+				components = append(components, q.report(cl, report))
 			default:
-				others = append(others, q.report(cl, r))
+				others = append(others, q.report(cl, report))
 			}
 		}
 		f.needs(components...).needs(health).needs(others...)
+
+		// Ready and Degraded only sum up the other reports. The first is shown only if nothing more specific explains it.
 		inProgress := routine(cl) && len(components) > 0
 		if len(summaries) > 0 && !inProgress && !degradedByNodeDaemons(cl) && len(about("").needs(f.DependsOn...).roots(false)) == 0 {
 			f.needs(summaries[0])
 		}
+
 		return f.needs(failingDisks(cl)...).problemsFirst()
 	})
 }
@@ -73,6 +82,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 // wholeCluster explains a cluster, its resources that report a problem, and its PVCs that are stuck. Those are only
 // warnings of the cluster, and are not followed while they may result from a problem of its own.
 func (q *inquiry) wholeCluster(namespace string) *Finding {
+	// The cluster's finding is shared with every subject that depends on it, so the additions go to a copy.
 	f := *q.cluster(namespace)
 	if q.cephCluster(namespace) == nil {
 		return &f
@@ -227,6 +237,7 @@ func (q *inquiry) troubledDaemons(f *Finding, namespace string) []*Finding {
 	if pods.Continue == "" {
 		return follow(unready(pods.Items), q.pod)
 	}
+
 	others, _ := labels.Parse(daemonType + "," + daemonType + "!=osd") // a constant
 	return append(q.troubledPods(f, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: others}), q.down(namespace, "osd")...)
 }

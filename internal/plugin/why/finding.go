@@ -186,6 +186,7 @@ func (f *Finding) complete() bool {
 func (f *Finding) inherited() *Finding {
 	c := *f
 	c.DependsOn = nil
+
 	for _, d := range f.DependsOn {
 		d = d.inherited()
 		c.DependsOn = append(c.DependsOn, d)
@@ -205,11 +206,16 @@ type Answer struct {
 }
 
 func answer(f *Finding) Answer {
+	// Problems take precedence: warnings are listed as causes only if there is no problem.
 	a := Answer{Chain: f.inherited(), State: Problem, RootCauses: f.roots(false)}
 	if len(a.RootCauses) > 0 {
 		return a
 	}
+
+	// The empty slice makes the JSON output a list instead of null.
 	a.RootCauses = append([]Finding{}, f.roots(true)...)
+
+	// What could not be checked may hide a problem, so Unknown comes before Warning and OK.
 	switch {
 	case !f.complete():
 		a.State = Unknown
@@ -233,6 +239,7 @@ func (f *Finding) CauseAndRemedy() string {
 // Render writes the chain as an indented list, then the root causes with their remedies.
 func (a Answer) Render(out io.Writer) error {
 	var b strings.Builder
+	// Many subjects share a dependency, such as a node. Its message and its own dependencies are written only once.
 	shown := map[[2]string]bool{}
 	var write func(f *Finding, indent string)
 	write = func(f *Finding, indent string) {
@@ -250,6 +257,7 @@ func (a Answer) Render(out io.Writer) error {
 		}
 	}
 	write(a.Chain, "")
+
 	switch a.State {
 	case OK:
 		b.WriteString("\nNo problem found in the lines above. To try out the clients' network and mounts, run kubectl castellan verify.\n")
@@ -257,10 +265,12 @@ func (a Answer) Render(out io.Writer) error {
 		b.WriteString("\nThere are warnings.\n")
 	case Problem, Unknown:
 	}
+
 	writeCauses(&b, a.RootCauses)
 	if !a.Chain.complete() {
 		b.WriteString("\nThe lines marked unknown could not be checked, and may hide a cause.\n")
 	}
+
 	_, err := io.WriteString(out, b.String())
 	return err
 }

@@ -112,6 +112,9 @@ func (q *inquiry) attachment(cl *cephv1.CephCluster, pv *corev1.PersistentVolume
 			f.is(Problem, "the node is not ready").do("start the machine, or move its volumes: %s", fenceCommand(cl, name))
 		}
 	}
+
+	// Moving a volume that the old node can still write to corrupts it. Where fencing cannot prevent that, the machine must be
+	// off first.
 	if cl.Spec.IsExternal() {
 		f.Remedy = "the operator cannot fence for an external cluster: start the machine, or switch it off and then taint it " + corev1.TaintNodeOutOfService
 	} else if !plugin.CanFence(pv) {

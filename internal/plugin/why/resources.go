@@ -51,9 +51,11 @@ func (q *inquiry) unattended(f *Finding, obj client.Object) bool {
 		f.is(Problem, "is labeled %s", names.DoNotReconcileLabel).do("remove the label to let the operator reconcile it")
 		return true
 	}
+
 	if slices.ContainsFunc(kube.Conditions(obj), func(c metav1.Condition) bool { return c.ObservedGeneration >= obj.GetGeneration() }) {
 		return false
 	}
+
 	remedy := "check that the operator watches namespace " + obj.GetNamespace() + ": see ROOK_CURRENT_NAMESPACE_ONLY in " + names.DocsURL + "guides/operator.md"
 	if kit.KindOf(obj) == "ObjectBucketClaim" {
 		remedy = "set enableBucketClaims in the chart rook-ceph or apply bucket-claims.yaml from the release's manifests, " +
@@ -129,19 +131,27 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	if !found {
 		return f
 	}
+
 	field := func(path string) string { return text(obj, path) }
 	home := cmp.Or(field("spec.clusterNamespace"), field("spec.objectStoreNamespace"), namespace)
+
+	// For an object whose deletion is blocked, the blocker is what the user asks about, even if the object is still ready.
 	conditions := kube.Conditions(obj)
 	state := meta.FindStatusCondition(conditions, names.ConditionReady)
 	if meta.IsStatusConditionTrue(conditions, names.ConditionDeletionIsBlocked) {
 		state = meta.FindStatusCondition(conditions, names.ConditionDeletionIsBlocked)
 	}
+
+	// The mgr's volumes module serves all filesystems, so another filesystem that is offline can be why this one's commands
+	// fail.
 	var offline []*Finding
 	usesVolumesModule := kind == "CephFilesystem" || kind == "CephFilesystemSubVolumeGroup"
 	if usesVolumesModule && state != nil && slices.Contains([]string{"CheckFailed", "CephUnreachable"}, state.Reason) {
 		offline = q.offlineFilesystems(home, cmp.Or(field("spec.filesystemName"), name))
 	}
 	f.needs(offline...)
+
+	// The conditions of an object that the operator has not seen describe an earlier spec, so they do not decide its state.
 	unattended := q.unattended(f, obj)
 	if unattended && q.misplaced(f, obj, home) {
 		return f
@@ -150,7 +160,10 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		f.Message = "is being deleted, and " + f.Message
 		f.Remedy = kit.UndoDeletion(obj, gvk, f.Remedy)
 	}
+
 	if !unattended {
+		// The cases that return have found the cause in the spec or in the cluster. The resource's pools and pods would only
+		// repeat it.
 		switch {
 		case state == nil || state.Status == metav1.ConditionUnknown:
 			f.is(Unknown, "the operator has not reported whether it is ready")
@@ -166,6 +179,7 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 			f.reports(Problem, home, state.Reason+": "+state.Message)
 		}
 	}
+
 	for _, c := range conditions {
 		switch {
 		case c.Type == names.ConditionReady, c.Type == names.ConditionDeletionIsBlocked, !names.IsProblem(c.Type, c.Status):
@@ -178,6 +192,7 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 			f.needs(about("condition "+c.Type).reports(Warning, home, c.Message))
 		}
 	}
+
 	for _, parent := range [][2]string{
 		{"spec.blockPoolName", "CephBlockPool"}, {"spec.filesystemName", "CephFilesystem"},
 		{"spec.store", "CephObjectStore"}, {"spec.objectStoreName", "CephObjectStore"},
@@ -190,6 +205,7 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 			}
 		}
 	}
+
 	switch kind {
 	case "ObjectBucketClaim":
 		f.needs(q.class(field("spec.storageClassName")))
@@ -214,6 +230,7 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 			q.workloads(f, obj)
 		}
 	}
+
 	if subject, ok := clientSubject(kind, name); ok && q.cephCluster(home) != nil {
 		q.withChecks(f, home, subject)
 		if kind == "CephObjectStore" && f.State == OK { // otherwise it would hide the store's own problem
@@ -252,6 +269,8 @@ func (q *inquiry) workloads(f *Finding, owner client.Object) *Finding {
 	owned := slices.DeleteFunc(q.fewDeployments(f, owner.GetNamespace()), func(d appsv1.Deployment) bool {
 		return !names.OwnedBy(&d, kit.KindOf(owner), owner)
 	})
+
+	// While a ready resource has a pod that serves, a Deployment that lacks others is only a warning.
 	serving := f.State == OK && slices.ContainsFunc(owned, func(d appsv1.Deployment) bool { return d.Status.ReadyReplicas > 0 })
 	for _, d := range owned {
 		switch finding := *q.deployment(d.Namespace, d.Name); {

@@ -39,56 +39,59 @@ func Status(ctx context.Context, p *plugin.Plugin, w plugin.Target) (plugin.View
 	if err != nil {
 		return plugin.View{}, err
 	}
+
+	// A cluster that has never answered, or is stopped, has no Ceph to ask.
 	if cl.Status.CephStatus == nil || downtime.Paused(cl) != nil {
 		return p.Status(ctx, w)
 	}
 
 	// Each half reads thousands of objects in a large cluster.
-	var v plugin.View
+	var view plugin.View
 	var reading errgroup.Group
-	reading.Go(func() (err error) { v, err = p.Status(ctx, w); return err })
+	reading.Go(func() (err error) { view, err = p.Status(ctx, w); return err })
+
 	namespace := cl.Namespace
 	q := newInquiry(ctx, p, w)
 	defer q.end()
 	diagnosis := summary(answer(q.wholeCluster(namespace)), namespace)
-	if err := reading.Wait(); err != nil || v.Cluster.Status.CephStatus == nil {
-		return v, err
+	if err := reading.Wait(); err != nil || view.Cluster.Status.CephStatus == nil {
+		return view, err
 	}
 
-	v.Diagnosis = diagnosis
-	c := q.ceph(namespace)
-	if c.failure != nil {
-		v.SetUnknown(c.failure.Message)
-		return v, ctx.Err()
+	view.Diagnosis = diagnosis
+	inCeph := q.ceph(namespace)
+	if inCeph.failure != nil {
+		view.SetUnknown(inCeph.failure.Message)
+		return view, ctx.Err()
 	}
-	v.SetCeph(c.status)
-	for _, check := range c.checks {
-		if reported, ok := v.Cluster.Status.CephStatus.Details[check.Code]; ok {
+	view.SetCeph(inCeph.status)
+	for _, check := range inCeph.checks {
+		if reported, ok := view.Cluster.Status.CephStatus.Details[check.Code]; ok {
 			reported.Message = q.describe(namespace, check)
-			v.Cluster.Status.CephStatus.Details[check.Code] = reported
+			view.Cluster.Status.CephStatus.Details[check.Code] = reported
 		}
 	}
 
 	var usage osd.Usage
 	switch {
 	case q.mgr(namespace) != nil:
-		v.Problems = append(v.Problems, "the capacity: only a mgr knows it, and none answers")
-	case v.Cluster.Spec.IsExternal():
-		m := c.status.PGMap
-		v.SetCapacity(capacity.Raw{Total: m.BytesTotal, Used: m.BytesUsed, Free: m.BytesAvail}, nil)
+		view.Problems = append(view.Problems, "the capacity: only a mgr knows it, and none answers")
+	case view.Cluster.Spec.IsExternal():
+		m := inCeph.status.PGMap
+		view.SetCapacity(capacity.Raw{Total: m.BytesTotal, Used: m.BytesUsed, Free: m.BytesAvail}, nil)
 	default:
-		if model, df, err := c.capacity(ctx); err != nil {
-			v.Problems = append(v.Problems, "the capacity: "+err.Error())
+		if model, df, err := inCeph.capacity(ctx); err != nil {
+			view.Problems = append(view.Problems, "the capacity: "+err.Error())
 		} else {
 			usage = model.Usage
-			v.SetCapacity(model.Raw(), model.Pools(df))
+			view.SetCapacity(model.Raw(), model.Pools(df))
 		}
-		if c.osdMapAge > 0 {
-			v.Problems = append(v.Problems, fmt.Sprintf("changes to pools in the last %s, because a dump of the OSD map keeps a mon busy", c.osdMapAge))
+		if inCeph.osdMapAge > 0 {
+			view.Problems = append(view.Problems, fmt.Sprintf("changes to pools in the last %s, because a dump of the OSD map keeps a mon busy", inCeph.osdMapAge))
 		}
 	}
-	v.MatchDevices(c.osdMap, usage)
-	return v, ctx.Err()
+	view.MatchDevices(inCeph.osdMap, usage)
+	return view, ctx.Err()
 }
 
 // summary states the causes in an answer, one per line. It is "" if they are only warnings of Ceph, which the status lists anyway.

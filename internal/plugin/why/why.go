@@ -70,6 +70,7 @@ func kindOf(p *plugin.Plugin, word string) (schema.GroupVersionKind, bool) {
 		"vs": "volumesnapshot", "po": "pod", "no": "node", "deploy": "deployment",
 		"cephbp": "cephblockpool", "cephfs": "cephfilesystem", "cephos": "cephobjectstore", "ceph": "cephcluster",
 	}[word], word)
+
 	spellings := []string{word, strings.TrimSuffix(word, "s"), strings.TrimSuffix(word, "es"), "ceph" + word}
 	core := corev1.SchemeGroupVersion.WithKind
 	for _, gvk := range append(plugin.OwnKinds(p.Client.Scheme()), core("PersistentVolumeClaim"), core("PersistentVolume"), core("Pod"), core("Node"),
@@ -78,6 +79,7 @@ func kindOf(p *plugin.Plugin, word string) (schema.GroupVersionKind, bool) {
 			return gvk, true
 		}
 	}
+
 	return schema.GroupVersionKind{}, false
 }
 
@@ -96,32 +98,43 @@ func namespaceFor(ctx context.Context, p *plugin.Plugin, w plugin.Target, gvk sc
 func Ask(ctx context.Context, p *plugin.Plugin, w plugin.Target, subject string) (Answer, error) {
 	q := newInquiry(ctx, p, w)
 	defer q.end()
+
 	f, err := q.start(subject)
+
 	switch {
 	case cmp.Or(err, ctx.Err()) != nil:
 		return Answer{}, cmp.Or(err, ctx.Err())
+
+	// A subject that is absent or unreadable, and led to nothing else, leaves nothing to explain.
 	case len(f.DependsOn) == 0 && (f.absent || f.State == Unknown):
 		return Answer{}, errors.New(f.Subject + ": " + f.Message)
 	}
+
 	return answer(f), nil
 }
 
+// start parses the subject and returns its finding.
 func (q *inquiry) start(subject string) (*Finding, error) {
 	word, name, ok := strings.Cut(subject, "/")
 	if !ok {
 		word, name, _ = strings.Cut(subject, ".")
 	}
+
 	gvk, known := kindOf(q.Plugin, word)
 	inCeph := word == "pool" || slices.Contains(daemonTypes(), word)
 	if (!known && !inCeph) || (name == "" && gvk.Kind != "CephCluster") {
 		return nil, fmt.Errorf("cannot explain %q: expected cluster, a daemon such as osd.3, "+
 			"or KIND/NAME for a pvc, obc, pod, pv, volumesnapshot, storageclass, node, deployment, pool, or Ceph or CSI resource", subject)
 	}
+
 	if gvk.Kind == "CephCluster" {
 		q.target.Name = cmp.Or(name, q.target.Name)
 	}
+
+	// Pools and daemons are no Kubernetes objects, so they are looked up in the selected cluster.
 	if inCeph || gvk.Kind == "CephCluster" {
 		cluster, err := q.Cluster(q.ctx, q.target)
+
 		switch {
 		case err != nil:
 			return nil, err
@@ -132,6 +145,7 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 		}
 		return q.wholeCluster(cluster.Namespace), nil
 	}
+
 	namespace := namespaceFor(q.ctx, q.Plugin, q.target, gvk)
 	switch gvk.Kind {
 	case "PersistentVolumeClaim":
@@ -157,8 +171,10 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 		}
 		return q.withDaemon(q.pod(&pod), &pod), nil
 	}
+
+	// A resource that is OK is only as the operator last reported it, so a problem of the operator is worth a warning.
 	f := q.resource(gvk.Kind, namespace, name)
-	if f.State == OK { // which is only what the operator last reported
+	if f.State == OK {
 		f.needs(q.operator(q.home(namespace)).tolerated().unlessOK())
 	}
 	return f, nil
@@ -168,6 +184,9 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 func (q *inquiry) get(kind, namespace, name string, into client.Object) (f *Finding, found bool) {
 	f = about(kind + " " + strings.TrimPrefix(namespace+"/"+name, "/"))
 	err := q.Client.Get(q.ctx, client.ObjectKey{Namespace: namespace, Name: name}, into)
+
+	// A kind whose CRD is not installed has no objects. Any other failure says nothing about the object, and leaves it
+	// unknown.
 	f.absent = apierrors.IsNotFound(err) || meta.IsNoMatchError(err)
 	if f.absent {
 		f.is(Problem, "does not exist").do("create the %s, or correct its name in the object above that refers to it", kind)
@@ -208,9 +227,11 @@ func follow[T any](items []T, explain func(T) *Finding) (findings []*Finding) {
 	if len(items) > maxFollowed {
 		followed = items[:examples]
 	}
+
 	for _, item := range followed {
 		findings = append(findings, explain(item))
 	}
+
 	if more := len(items) - len(followed); more > 0 {
 		findings = append(findings, &Finding{Subject: fmt.Sprintf("%d more", more), State: Unknown, Message: "not followed", skipped: true})
 	}
@@ -225,6 +246,8 @@ func Complete(ctx context.Context, p *plugin.Plugin, w plugin.Target, prefix str
 			all = append(all, strings.ToLower(gvk.Kind)+"/")
 		}
 	}
+
+	// Once the prefix has a kind, the candidates are the names of that kind's objects.
 	if at := strings.IndexAny(prefix, "/."); at > 0 {
 		word := prefix[:at]
 		trim := ""
@@ -234,11 +257,14 @@ func Complete(ctx context.Context, p *plugin.Plugin, w plugin.Target, prefix str
 			gvk, ok = kindOf(p, "cephblockpool")
 		}
 		namespace := namespaceFor(ctx, p, w, gvk)
+
+		// A daemon's ID is the end of its Deployment's name.
 		if slices.Contains(daemonTypes(), word) {
 			gvk = appsv1.SchemeGroupVersion.WithKind("Deployment")
 			trim = "rook-ceph-" + word + "-"
 			selector["app"] = "rook-ceph-" + word
 		}
+
 		list := &metav1.PartialObjectMetadataList{}
 		list.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
 		all = nil
@@ -248,5 +274,6 @@ func Complete(ctx context.Context, p *plugin.Plugin, w plugin.Target, prefix str
 			}
 		}
 	}
+
 	return slices.DeleteFunc(all, func(s string) bool { return !strings.HasPrefix(s, prefix) })
 }

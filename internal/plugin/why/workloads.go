@@ -28,9 +28,11 @@ import (
 
 // node explains a node. A cordon matters only to a pod that has yet to be scheduled.
 func (q *inquiry) node(name string, scheduling bool) *Finding {
+	// The operator's report comes first, because it also says whether the node's volumes have been fenced.
 	if lost := q.lostNode(name); lost != nil {
 		return lost
 	}
+
 	var n corev1.Node
 	f, found := q.get("Node", "", name, &n)
 	if f.absent {
@@ -39,6 +41,7 @@ func (q *inquiry) node(name string, scheduling bool) *Finding {
 	if !found {
 		return f
 	}
+
 	if !kube.NodeReady(&n) {
 		return f.is(Problem, "not ready").do("start the machine; if it runs, restart its kubelet, and check that it reaches the API server")
 	}
@@ -49,6 +52,7 @@ func (q *inquiry) node(name string, scheduling bool) *Finding {
 		f.cordoned = true
 		return f.is(Problem, "cordoned").do("when its maintenance is over: kubectl uncordon %s", name)
 	}
+
 	return f.is(OK, "ready")
 }
 
@@ -65,19 +69,26 @@ func pressureRemedy(conditions string) string {
 // nodeAndPods explains a node's Ceph pods or, if it is cordoned, what keeps them from being evicted.
 func (q *inquiry) nodeAndPods(name string) *Finding {
 	f := q.node(name, true)
+
+	// A node that is down or under pressure is itself the cause, so its pods are not followed.
 	var pods corev1.PodList
-	if (f.State != OK && !f.cordoned) || !q.list(f, &pods, client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": name}) {
+	unhealthy := f.State != OK && !f.cordoned
+	if unhealthy || !q.list(f, &pods, client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": name}) {
 		return f
 	}
+
 	if f.State == OK {
 		f.needs(q.runningDaemons(pods.Items)...).needs(q.unreadyPods(pods.Items)...).needs(q.podsAwaiting(f, name)...)
 		return f.needs(q.disksOfNode(name)...).needs(q.driversOfNode(name)...)
 	}
+
+	// The node is cordoned, so the question is what holds up its drain.
 	for _, pod := range pods.Items {
 		budgets := once(q, "budgets "+pod.Namespace, func() (list policyv1.PodDisruptionBudgetList) {
 			q.list(f, &list, client.InNamespace(pod.Namespace))
 			return list
 		})
+
 		for _, b := range budgets.Items {
 			if s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil && s.Matches(labels.Set(pod.Labels)) && b.Status.DisruptionsAllowed == 0 {
 				use := ""
@@ -285,6 +296,7 @@ func (q *inquiry) terminatingPod(f *Finding, p *corev1.Pod) {
 	}
 }
 
+// podProblem explains a pod that is troubled or terminating, and the node that it runs on or waits for.
 func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 	diagnosis := diagnose.Inspect(p)
 	switch {
@@ -298,6 +310,8 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 	default:
 		f.is(Problem, "%s", diagnosis.Problem).advises(p.Namespace, diagnosis.Remedy)
 	}
+
+	// A finding keeps its first remedy, so this one applies only if the cases above had none.
 	if diagnose.Started(p) {
 		f.do("read its log: kubectl -n %s logs %s --all-containers --ignore-errors", p.Namespace, p.Name)
 	}
@@ -352,6 +366,7 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 		want := ptr.Deref(d.Spec.Replicas, 1)
 		ready := d.Status.ReadyReplicas
 		outdated := d.Status.Replicas - d.Status.UpdatedReplicas
+
 		switch {
 		case !found:
 			return f
@@ -424,6 +439,9 @@ func (q *inquiry) deploymentOf(p *corev1.Pod) *appsv1.Deployment {
 // stopped advises starting a Deployment only if nothing else explains why it was stopped.
 func (q *inquiry) stopped(f *Finding, d *appsv1.Deployment) *Finding {
 	maintenance, found := q.get("Deployment", d.Namespace, d.Name+"-maintenance", &appsv1.Deployment{})
+
+	// A Deployment that was stopped on purpose must not be started by hand. If the read of the maintenance Deployment has
+	// failed, a repair may be under way too.
 	switch {
 	case found:
 		return f.is(Problem, "stopped for maintenance").do("when the work is done: kubectl castellan -n %s maintenance stop %s", d.Namespace, d.Name)
@@ -437,6 +455,7 @@ func (q *inquiry) stopped(f *Finding, d *appsv1.Deployment) *Finding {
 	case kube.Skipped(d) || !maintenance.absent:
 		return f.is(Problem, "scaled to 0, possibly for a repair").do("finish the repair before you start it")
 	}
+
 	return f.is(Problem, "scaled to 0").do("kubectl -n %s scale deployment %s --replicas=1", d.Namespace, d.Name)
 }
 
