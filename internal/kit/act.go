@@ -30,13 +30,17 @@ func Step(ctx context.Context, kind, what string, fn func(ctx context.Context) e
 func (p *run) effect(ctx context.Context, kind, what string, fn func(ctx context.Context) error) error {
 	p.effects++
 	e := Effect{N: p.effects, Controller: p.opt.Name, Key: p.key, Kind: kind, What: what}
+
 	if p.dry != nil {
 		*p.dry = append(*p.dry, e)
 		return nil
 	}
+
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
+
+	// A process that has lost its leader lease must make no more changes, because another may be making them already.
 	if p.env.Fence != nil {
 		if err := p.env.Fence(ctx); err != nil {
 			return fmt.Errorf("%s: not allowed to act: %w", what, err)
@@ -46,19 +50,23 @@ func (p *run) effect(ctx context.Context, kind, what string, fn func(ctx context
 		defer cancel()
 		go p.cancelWhenFenced(ctx, cancel)
 	}
+
+	// Tests use the hook to crash before or after any effect, or to lose its reply.
 	if p.env.Hook != nil {
 		if err := p.env.Hook.Before(ctx, e); err != nil {
 			return &CrashError{Effect: e, Err: err}
 		}
 	}
+
 	err := fn(ctx)
 	p.env.Metrics.effect(p.opt.Name, kind, err)
-	l := log.FromContext(ctx).WithValues("effect", e.N, "kind", kind)
+	logger := log.FromContext(ctx).WithValues("effect", e.N, "kind", kind)
 	if err != nil {
-		l.Info(what, "error", err.Error())
+		logger.Info(what, "error", err.Error())
 	} else {
-		l.Info(what)
+		logger.Info(what)
 	}
+
 	if p.env.Hook != nil {
 		hookErr := p.env.Hook.After(ctx, e, err)
 		if lost, ok := errors.AsType[*ReplyLostError](hookErr); ok {
@@ -68,6 +76,7 @@ func (p *run) effect(ctx context.Context, kind, what string, fn func(ctx context
 			return &CrashError{Effect: e, Err: hookErr}
 		}
 	}
+
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
@@ -91,6 +100,8 @@ func (p *run) cancelWhenFenced(ctx context.Context, cancel context.CancelFunc) {
 func (p *run) act(ctx context.Context, plan Plan) error {
 	started := time.Now()
 	defer func() { p.env.Metrics.took(p.opt.Name, "act", time.Since(started)) }()
+
+	// The inputs are compared only before the first effect, because the plan's own effects may change them.
 	unchanged := sync.OnceValue(func() error { return p.confirmUnchanged(ctx, plan.IfUnchanged) })
 	beforeEffect := func(context.Context) error {
 		if time.Since(started) > p.opt.Timeout/2 {
@@ -99,11 +110,13 @@ func (p *run) act(ctx context.Context, plan Plan) error {
 		}
 		return unchanged()
 	}
+
 	for _, obj := range plan.Create {
 		if err := p.create(ctx, obj, beforeEffect); err != nil {
 			return err
 		}
 	}
+
 	var refused error
 	for _, obj := range inOrder(plan.Apply) {
 		err := p.apply(ctx, Apply{Object: obj}, beforeEffect)
@@ -115,11 +128,13 @@ func (p *run) act(ctx context.Context, plan Plan) error {
 			return err
 		}
 	}
+
 	for _, obj := range plan.Delete {
 		if err := p.delete(ctx, Delete{Object: obj}, beforeEffect); err != nil {
 			return err
 		}
 	}
+
 	for _, action := range plan.Do {
 		if err := p.do(ctx, action, beforeEffect); err != nil {
 			return err
@@ -155,6 +170,7 @@ type precheck func(ctx context.Context) error
 
 // do executes one action.
 func (p *run) do(ctx context.Context, action Action, beforeEffect precheck) error {
+	// The precheck is passed down instead of being run here, because it must run only just before an effect that is needed.
 	switch a := action.(type) {
 	case Confirmed:
 		return p.do(ctx, a.Then, p.withCheck(a, beforeEffect))
@@ -176,9 +192,12 @@ func (p *run) do(ctx context.Context, action Action, beforeEffect precheck) erro
 	case Delete:
 		return p.delete(ctx, a, beforeEffect)
 	}
+
+	// What remains is a Patch or an action of the controller. kit cannot tell whether it is needed, so it always runs.
 	if err := p.runPrecheck(ctx, beforeEffect); err != nil {
 		return err
 	}
+
 	p.actionsRun++
 	err := p.effect(ctx, kindOf(action), action.String(), func(ctx context.Context) error {
 		if patch, ok := action.(Patch); ok {
@@ -226,6 +245,7 @@ func (p *run) withCheck(c Confirmed, outer precheck) precheck {
 				return err
 			}
 		}
+
 		wait, err := check(ctx)
 		if err != nil {
 			return fmt.Errorf("confirming that %s: %w", c.Check, err)

@@ -65,6 +65,7 @@ func (p *run) anchoredOwnerRefs(ctx context.Context, namespace string, refs []me
 	if len(refs) == 0 {
 		return nil, nil
 	}
+
 	i := mainOwnerIndex(refs)
 	owner, err := p.resolveOwner(ctx, namespace, refs[i])
 	if err != nil {
@@ -73,6 +74,7 @@ func (p *run) anchoredOwnerRefs(ctx context.Context, namespace string, refs []me
 	if owner.anchor == nil {
 		return refs, nil
 	}
+
 	refs = slices.Clone(refs)
 	if owner.detaching {
 		refs = slices.Delete(refs, i, i+1)
@@ -99,10 +101,12 @@ func (p *run) resolveOwner(ctx context.Context, namespace string, ref metav1.Own
 	if known, ok := p.resolvedOwners[ref.UID]; ok {
 		return known, nil
 	}
+
 	owner, err := p.readOwnerToAnchor(ctx, namespace, ref)
 	if err != nil {
 		return resolvedOwner{}, err
 	}
+
 	var resolved resolvedOwner
 	if owner != nil {
 		resolved.detaching = isDetaching(owner)
@@ -111,6 +115,7 @@ func (p *run) resolveOwner(ctx context.Context, namespace string, ref metav1.Own
 			return resolvedOwner{}, err
 		}
 	}
+
 	if p.resolvedOwners == nil {
 		p.resolvedOwners = map[types.UID]resolvedOwner{}
 	}
@@ -143,11 +148,13 @@ func (p *run) readOwnerToAnchor(ctx context.Context, namespace string, ref metav
 	if namespace == "" {
 		return nil, nil // a ConfigMap cannot own a cluster-scoped object
 	}
+
 	ownerKind := schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
 	inOwnGroup := ownerKind.Group != "" && ownerKind.Group == primaryKind.Group
 	if !inOwnGroup || !scheme.Recognizes(ownerKind) {
 		return nil, nil // the operator may not be allowed to read a third party's kind
 	}
+
 	owner := p.obj
 	if ref.UID != p.obj.GetUID() {
 		owner, err = p.readCachedOwner(ctx, namespace, ownerKind, ref)
@@ -157,6 +164,8 @@ func (p *run) readOwnerToAnchor(ctx context.Context, namespace string, ref metav
 	} else if off := p.opt.Anchors.Off; off != nil && off(p.obj) {
 		return nil, nil
 	}
+
+	// kit deletes an anchor when it removes this finalizer. Without the finalizer, the anchor would keep the objects for good.
 	if owner == nil || !hasKindFinalizer(owner, ownerKind.GroupKind()) {
 		return nil, nil
 	}
@@ -242,6 +251,7 @@ func (p *run) releaseAnchor(ctx context.Context, heir *metav1.OwnerReference) er
 	if !managesKindFinalizer {
 		return nil
 	}
+
 	anchor, err := p.read(ctx, p.env.Live, anchorConfigMap(p.obj.GetNamespace(), KindOf(p.obj), p.obj.GetName()))
 	if err != nil {
 		return err
@@ -252,6 +262,7 @@ func (p *run) releaseAnchor(ctx context.Context, heir *metav1.OwnerReference) er
 	if anchor.GetLabels()[names.AnchorLabel] == "" {
 		return nil // someone else's ConfigMap has the anchor's name
 	}
+
 	if heir == nil {
 		return p.delete(ctx, Delete{Object: anchor}, nil)
 	}

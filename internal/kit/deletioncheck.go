@@ -21,6 +21,7 @@ func (p *run) confirmNoMissedDeletion(ctx context.Context, obj Object) error {
 	if !runsPods || p.dry != nil || len(p.obj.GetFinalizers()) == 0 {
 		return nil
 	}
+
 	from := p.env.Live
 	checkedAt := p.env.Clock.Now()
 	sharesRead := KindOf(obj) == "Deployment" || KindOf(obj) == "Pod"
@@ -28,6 +29,7 @@ func (p *run) confirmNoMissedDeletion(ctx context.Context, obj Object) error {
 		from = p.env.Client
 		checkedAt = p.deletionCheckedAt
 	}
+
 	// If this check fails, the next must read live. There can be a next, because an Each continues after a failure.
 	p.deletionCheckedAt = time.Time{}
 	current, err := p.read(ctx, from, p.obj)
@@ -37,6 +39,7 @@ func (p *run) confirmNoMissedDeletion(ctx context.Context, obj Object) error {
 	if current == nil || current.GetUID() != p.obj.GetUID() || deletionAdvanced(p.obj, current) {
 		return changedSinceRead(p.obj)
 	}
+
 	p.deletionCheckedAt = checkedAt
 	return nil
 }

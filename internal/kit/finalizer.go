@@ -35,9 +35,11 @@ func (p *run) addFinalizer(ctx context.Context) error {
 
 // removeFinalizer is the last effect on an object.
 func (p *run) removeFinalizer(ctx context.Context, heir *metav1.OwnerReference) error {
+	// The anchor goes first. Once the finalizer is gone, no reconcile would come back to delete the anchor after a crash.
 	if err := p.releaseAnchor(ctx, heir); err != nil {
 		return err
 	}
+
 	return p.effect(ctx, "finalizer", "removing the finalizer", func(ctx context.Context) error {
 		err := p.setFinalizers(ctx, slices.DeleteFunc(slices.Clone(p.obj.GetFinalizers()), func(f string) bool {
 			return f == p.opt.Finalizer
@@ -55,6 +57,9 @@ func (p *run) setFinalizers(ctx context.Context, finalizers []string) error {
 	if finalizers == nil {
 		finalizers = []string{}
 	}
+
+	// A merge patch replaces the whole list. Without the precondition, it could drop a finalizer that was just added by
+	// someone else.
 	body, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"resourceVersion": p.obj.GetResourceVersion(), "finalizers": finalizers,
 	}})
@@ -84,6 +89,7 @@ func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
 	if len(p.opt.Dependents) == 0 && !finds && !p.opt.Report.Teardown {
 		return nil, nil
 	}
+
 	var found Blockers
 	for _, dep := range p.opt.Dependents {
 		names, err := p.dependentsOf(ctx, dep)
@@ -92,6 +98,7 @@ func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
 		}
 		found.Add(KindOf(dep.Object), names...)
 	}
+
 	if finds {
 		more, err := p.ctl.FindDependents(ctx, p.obj)
 		if err != nil {
@@ -99,18 +106,20 @@ func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
 		}
 		found = append(found, more...)
 	}
+
 	return &deletion{found.Wait("delete them")}, nil
 }
 
 // workBlocked is work for an object whose deletion is blocked by dependents or by a wait of Teardown. It never
 // runs the effects of teardown. With PlanWhileBlocked it runs those of Plan. plan is nil if observeErr is set.
 func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, plan planner, observeErr error) runResult {
+	// All that holds up the deletion is reported at once, so that the user does not discover the blockers one by one.
 	var report Plan
 	if del != nil {
 		report.Await(del.blocker)
 	}
-	if w := teardown.Wait; w != nil && w.Blocked {
-		report.Await(w)
+	if wait := teardown.Wait; wait != nil && wait.Blocked {
+		report.Await(wait)
 		report.Conditions = slices.DeleteFunc(slices.Clone(teardown.Conditions), func(c Condition) bool { return c.Type == names.ConditionDeletionIsBlocked })
 	}
 	if observeErr != nil {
@@ -119,6 +128,8 @@ func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, pla
 	if del != nil {
 		del.blocker = report.Wait
 	}
+
+	// A deletion may stay blocked for weeks, and its dependents need the daemons meanwhile.
 	err := observeErr
 	if !p.opt.PlanWhileBlocked {
 		err = nil // the dependents are the reason, and the wait retries
@@ -133,9 +144,10 @@ func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, pla
 		report = Join(report, upkeep)
 		err = p.act(ctx, upkeep)
 	}
-	e := p.classify(report, err)
-	e.deletion = del
-	return e
+
+	result := p.classify(report, err)
+	result.deletion = del
+	return result
 }
 
 // offerUndo begins the remedy of a blocked deletion with the way back, unless a cluster's teardown has begun.
@@ -167,6 +179,7 @@ func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error)
 		}
 		return nil, err
 	}
+
 	if dep.AnyNamespace {
 		// RBAC may be limited to the watched namespaces, which are exactly what the cache covers.
 		all, err := kube.Objects(ctx, p.env.Client, scheme, dep.Object)
@@ -175,6 +188,9 @@ func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error)
 		}
 		objs = append(objs, slices.DeleteFunc(all, func(o Object) bool { return o.GetNamespace() == parent.Namespace })...)
 	}
+
+	// An unreadable object may have lost the very field that names its parent, so it blocks every deletion of this kind in its
+	// namespace.
 	cache := &checkedReader{reader: p.env.Client}
 	var names []string
 	for _, obj := range objs {
@@ -185,6 +201,7 @@ func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error)
 			names = append(names, name+" (invalid, so its parent is not known)")
 		}
 	}
+
 	slices.Sort(names)
 	return names, cache.err
 }
@@ -205,6 +222,7 @@ func (p *run) uninstalled(kind Object, listErr error) bool {
 	if !apierrors.IsNotFound(listErr) || p.env.Served == nil {
 		return meta.IsNoMatchError(listErr)
 	}
+
 	gvk, err := apiutil.GVKForObject(kind, p.env.Client.Scheme())
 	if err != nil {
 		return false

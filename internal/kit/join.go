@@ -22,18 +22,21 @@ func (p *Plan) Await(w *Wait) {
 		p.Wait = w
 		return
 	}
+
 	kept := *p.Wait
 	other := *w
 	if kept.BlocksDeletion && other.BlocksDeletion {
 		p.Wait = new(mergeBlockers(kept, other))
 		return
 	}
+
 	delay := sooner(kept.For, other.For)
 	if outranks(other, kept) {
 		kept, other = other, kept
 	}
 	kept.For = delay
 	kept.Refused = kept.Refused || other.refused()
+
 	if text := other.text(); !strings.Contains(kept.text(), text) {
 		kept.Also = Clip(strings.TrimPrefix(kept.Also+"; "+text, "; "), maxNote)
 	}
@@ -105,6 +108,7 @@ func joinErrors(errs []error) error {
 			failures = append(failures, err)
 		}
 	}
+
 	all := slices.Concat(failures, races, invalid)
 	if waits.Wait != nil {
 		all = append(all, Waiting(*waits.Wait))
@@ -112,6 +116,8 @@ func joinErrors(errs []error) error {
 	if len(all) <= 1 {
 		return cmp.Or(all...)
 	}
+
+	// Only the most urgent error is wrapped. classify would otherwise find a wait behind a failure, and report only the wait.
 	var others []string
 	for _, err := range all[1:] {
 		others = append(others, err.Error())

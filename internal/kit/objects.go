@@ -37,6 +37,7 @@ func (p *run) create(ctx context.Context, want Object, beforeEffect precheck) er
 	if err != nil {
 		return err
 	}
+
 	live, err := p.read(ctx, kube.CacheFirst(p.env.Client, p.env.Live), u)
 	if err != nil {
 		return err
@@ -44,6 +45,7 @@ func (p *run) create(ctx context.Context, want Object, beforeEffect precheck) er
 	if live != nil {
 		return nil
 	}
+
 	if host := u.GetLabels()[names.WritesDisksLabel]; host != "" && p.dry == nil {
 		return p.createIfDisksIdle(ctx, u.GetNamespace(), host, func() error { return p.createNow(ctx, want, u, beforeEffect) })
 	}
@@ -54,17 +56,20 @@ func (p *run) createNow(ctx context.Context, want Object, u *unstructured.Unstru
 	if err := p.runPrecheck(ctx, beforeEffect); err != nil {
 		return err
 	}
+
 	owners, err := p.anchoredOwnerRefs(ctx, want.GetNamespace(), want.GetOwnerReferences())
 	if err != nil {
 		return err
 	}
 	setOwners(u, owners)
+
 	if err := p.confirmNoMissedDeletion(ctx, u); err != nil {
 		return err
 	}
 	if err := p.beforeWrite(ctx, u, nil); err != nil {
 		return err
 	}
+
 	return p.effect(ctx, "create", "creating "+Name(u), func(ctx context.Context) error {
 		err := p.env.Client.Create(ctx, u, client.FieldOwner(kube.FieldOwner))
 		if KindOf(u) == "Pod" && isDenied(err) {
@@ -81,6 +86,8 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 	if err != nil {
 		return err
 	}
+
+	// Most applies change nothing, and the cache shows that without a request to the API server.
 	if !a.Known {
 		satisfied, err := p.satisfiedInCache(ctx, want, owners)
 		if err != nil {
@@ -90,62 +97,70 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 			return nil
 		}
 	}
+
 	scheme := p.env.Client.Scheme()
-	u, err := kube.ToApply(scheme, want)
+	desired, err := kube.ToApply(scheme, want)
 	if err != nil {
 		return err
 	}
-	setOwners(u, owners)
-	name := Name(u)
+	setOwners(desired, owners)
+	name := Name(desired)
+
 	difference := ""
-	live, err := p.readForApply(ctx, a, u)
+	live, err := p.readForApply(ctx, a, desired)
 	if err != nil {
 		return err
 	}
 	if live != nil {
-		difference, err = kube.Changes(scheme, live, u)
+		difference, err = kube.Changes(scheme, live, desired)
 		if err != nil {
 			return err
 		}
 		if difference == "" || kube.Skipped(live) {
 			return nil
 		}
-		if isDeleting(live) && !heldByOwnFinalizers(u, live) {
+		if isDeleting(live) && !heldByOwnFinalizers(desired, live) {
 			// Deletion cannot be undone; recreate the object once it is gone.
 			p.terminating = name
 			return nil
 		}
 	}
+
 	if rv := want.GetResourceVersion(); rv != "" {
 		// want was derived from this resourceVersion, so use it as a precondition.
 		if !hasResourceVersion(live, rv) {
-			return changedSinceRead(u)
+			return changedSinceRead(desired)
 		}
-		u.SetResourceVersion(rv)
+		desired.SetResourceVersion(rv)
 	}
+
+	// Only now is it certain that a write is needed, which is when a precheck must run.
 	if err := p.runPrecheck(ctx, beforeEffect); err != nil {
 		return err
 	}
+
+	// A former operator's fields are adopted first, because an apply removes only the fields of its own field manager.
 	if live != nil {
 		if err := p.adopt(ctx, live, name); err != nil {
 			return err
 		}
-		if u.GetResourceVersion() != "" {
-			u.SetResourceVersion(live.GetResourceVersion()) // adoption advances it
+		if desired.GetResourceVersion() != "" {
+			desired.SetResourceVersion(live.GetResourceVersion()) // adoption advances it
 		}
 		log.FromContext(ctx).V(1).Info("differs", "object", name, "field", difference)
 		if err := p.deleteEndedPods(ctx, live); err != nil {
 			return err
 		}
-	} else if err := p.confirmNoMissedDeletion(ctx, u); err != nil {
+	} else if err := p.confirmNoMissedDeletion(ctx, desired); err != nil {
 		return err
 	}
-	if err := p.beforeWrite(ctx, u, live); err != nil {
+	if err := p.beforeWrite(ctx, desired, live); err != nil {
 		return err
 	}
-	kind := u.GetKind()
+
+	kind := desired.GetKind()
 	err = p.effect(ctx, "apply", "applying "+name, func(ctx context.Context) error {
-		return kube.Apply(ctx, p.env.Client, u)
+		return kube.Apply(ctx, p.env.Client, desired)
 	})
 	if field, ok := kube.ImmutableField(err, kind); ok && live != nil {
 		return &ImmutableError{Object: name, Field: field, Err: err}
@@ -199,8 +214,8 @@ func (p *run) adopt(ctx context.Context, live Object, name string) error {
 }
 
 // delete deletes an object if it exists.
-func (p *run) delete(ctx context.Context, d Delete, beforeEffect precheck) error {
-	want := d.Object
+func (p *run) delete(ctx context.Context, action Delete, beforeEffect precheck) error {
+	want := action.Object
 	name := Name(want)
 	live, err := p.readForDelete(ctx, want)
 	if err != nil {
@@ -209,30 +224,38 @@ func (p *run) delete(ctx context.Context, d Delete, beforeEffect precheck) error
 	if live == nil {
 		return nil
 	}
-	if kube.Skipped(live) && !d.IgnoreSkipLabel {
+
+	if kube.Skipped(live) && !action.IgnoreSkipLabel {
 		return nil
 	}
 	if want.GetUID() != "" && want.GetUID() != live.GetUID() {
 		return nil // same name, different object
 	}
+
+	// A second deletion has an effect only if it shortens the grace period. Otherwise the reconcile waits for the object to
+	// go.
 	gracePeriod := live.GetDeletionGracePeriodSeconds()
-	shortensGracePeriod := d.GraceSeconds != nil && (gracePeriod == nil || *gracePeriod > *d.GraceSeconds)
+	shortensGracePeriod := action.GraceSeconds != nil && (gracePeriod == nil || *gracePeriod > *action.GraceSeconds)
 	if isDeleting(live) && !shortensGracePeriod {
 		p.terminating = name
 		return nil
 	}
+
 	if err := p.runPrecheck(ctx, beforeEffect); err != nil {
 		return err
 	}
+
+	// The UID keeps the request from deleting an object that has replaced the one that was just checked.
 	uid := live.GetUID()
 	pre := metav1.Preconditions{UID: &uid}
 	if rv := want.GetResourceVersion(); rv != "" {
 		pre.ResourceVersion = &rv
 	}
-	opts := []client.DeleteOption{client.Preconditions(pre), client.PropagationPolicy(cmp.Or(d.Propagation, metav1.DeletePropagationBackground))}
-	if d.GraceSeconds != nil {
-		opts = append(opts, client.GracePeriodSeconds(*d.GraceSeconds))
+	opts := []client.DeleteOption{client.Preconditions(pre), client.PropagationPolicy(cmp.Or(action.Propagation, metav1.DeletePropagationBackground))}
+	if action.GraceSeconds != nil {
+		opts = append(opts, client.GracePeriodSeconds(*action.GraceSeconds))
 	}
+
 	return p.effect(ctx, "delete", "deleting "+name, func(ctx context.Context) error {
 		return client.IgnoreNotFound(p.env.Client.Delete(ctx, live, opts...))
 	})
@@ -294,6 +317,7 @@ func (p *run) satisfiedInCache(ctx context.Context, want Object, owners []metav1
 	if err != nil || cached == nil {
 		return false, err
 	}
+
 	return Memo(ctx, "apply "+Name(want), []any{cached.GetUID(), cached.GetResourceVersion(), want, owners}, func() (bool, error) {
 		u, err := kube.ToApply(scheme, want)
 		if err != nil {

@@ -69,6 +69,7 @@ func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 	if env.Memos == nil {
 		env.Memos = &Memos{}
 	}
+
 	if opt.Timeout == 0 {
 		opt.Timeout = 2 * time.Minute
 	}
@@ -87,6 +88,7 @@ func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 	if opt.Report.None {
 		opt.Report.Shared = true
 	}
+
 	return &Reconciler{
 		ctl: ctl, env: env, opt: opt,
 		again:    workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
@@ -160,26 +162,36 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 		p.sendSkippedEvent()
 		return r.forget(p.key), nil
 	}
+
 	if kube.Unreadable(p.obj) && r.opt.Report.Shared {
 		// The object's main controller reports it. This one's predicate may not notice the fix.
 		return reconcile.Result{RequeueAfter: r.opt.Resync}, nil
 	}
+
+	// Several controllers may write one object's status. They take turns, so that their writes do not conflict.
 	p.lock = r.env.Writers.join(p.obj.GetUID())
 	defer r.env.Writers.leave(p.obj.GetUID())
+
+	// This is decided before the work, which may replace p.obj with a newer version.
 	stale := p.lacksOwnStatus()
-	e := p.workWithMemo(reconcileCtx)
-	if crash, ok := errors.AsType[*CrashError](e.err); ok {
+	result := p.workWithMemo(reconcileCtx)
+
+	// A crash that a test injects stands for the end of the process, so nothing is reported.
+	if crash, ok := errors.AsType[*CrashError](result.err); ok {
 		return reconcile.Result{}, crash
 	}
+
 	reportCtx, cancelReport := context.WithTimeout(ctx, reportTimeout)
 	defer cancelReport()
-	res, err := p.finish(reportCtx, e)
+	requeue, err := p.finish(reportCtx, result)
 	r.env.Metrics.took(r.opt.Name, "pass", time.Since(started))
-	requeuesSoon := res.RequeueAfter != 0 && res.RequeueAfter <= cacheDelay
-	if stale && err == nil && e.outcome != gone && !requeuesSoon {
-		res.RequeueAfter = cacheDelay
+
+	// A reconcile that saw an outdated status may have skipped a write, so it is repeated once the cache has caught up.
+	requeuesSoon := requeue.RequeueAfter != 0 && requeue.RequeueAfter <= cacheDelay
+	if stale && err == nil && result.outcome != gone && !requeuesSoon {
+		requeue.RequeueAfter = cacheDelay
 	}
-	return res, err
+	return requeue, err
 }
 
 // lacksOwnStatus reports whether the object is older than this controller's last status write. Its status
@@ -189,6 +201,7 @@ func (p *run) lacksOwnStatus() bool {
 	if !ok {
 		return false
 	}
+
 	if c, err := resourceversion.CompareResourceVersion(p.obj.GetResourceVersion(), written.(string)); err == nil && c < 0 {
 		return true
 	}
@@ -211,10 +224,12 @@ func (r *Reconciler) forget(key Key) reconcile.Result {
 func (p *run) fetch(ctx context.Context, from client.Reader) (found bool, err error) {
 	defer recovered(&err)
 	ctx = kube.AcceptUnreadable(ctx)
+
 	if p.ctl.Fetch == nil {
 		p.obj = p.ctl.New()
 		return kube.Get(ctx, from, p.key, p.obj)
 	}
+
 	p.obj, err = p.ctl.Fetch(ctx, p.key)
 	if apierrors.IsNotFound(err) {
 		return false, nil
@@ -233,26 +248,32 @@ func recovered(err *error) {
 }
 
 // work observes, plans and acts.
-func (p *run) work(ctx context.Context) (e runResult) {
+func (p *run) work(ctx context.Context) (result runResult) {
 	defer func() {
 		if v := recover(); v != nil {
 			err := &PanicError{Value: v, Stack: string(debug.Stack())}
-			e = runResult{outcome: panicked, err: err, deletion: e.deletion}
+			result = runResult{outcome: panicked, err: err, deletion: result.deletion}
 		}
 	}()
+
+	// This comes before the test for a deletion, because a teardown must not act on an incomplete spec either.
 	if kube.Unreadable(p.obj) {
 		return p.classify(p.planUnreadable(), nil)
 	}
 	if p.tearingDown() {
 		return p.offerUndo(p.workDeleting(ctx))
 	}
+
+	// The finalizer comes before any other effect, so that nothing is created that a deletion would not wait for.
 	if err := p.addFinalizer(ctx); err != nil {
 		return p.classify(Plan{Err: err}, nil)
 	}
+
 	planWith, err := p.observe(ctx)
 	if err != nil {
 		return p.classify(Plan{}, err)
 	}
+
 	plan := planWith(p.ctl.Plan)
 	err = p.act(ctx, plan)
 	if err == nil {
@@ -282,14 +303,17 @@ func (p *run) planUnreadable() Plan {
 
 // workDeleting is work for an object that is being deleted.
 func (p *run) workDeleting(ctx context.Context) runResult {
+	// Without the finalizer, the teardown is complete, nothing was ever created, or the user has chosen to skip the teardown.
 	if p.opt.Finalizer != "" && !p.hasFinalizer() {
 		return runResult{outcome: gone}
 	}
+
 	ctx = context.WithValue(ctx, runKey{}, p)
 	del, err := p.checkDependents(ctx)
 	if err != nil {
 		return p.classify(Plan{Err: err}, nil)
 	}
+
 	// A sibling with missing fields may be what still uses the thing to be destroyed.
 	ctx = kube.RequireReadable(ctx, p.obj.GetNamespace())
 	var plan Plan
@@ -297,6 +321,7 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 	if observeErr == nil {
 		plan = planWith(p.ctl.Teardown)
 	}
+
 	// Dependents are reported even if Observe has failed.
 	hasDependents := del != nil && del.blocker != nil
 	teardownBlocked := plan.Wait != nil && plan.Wait.BlocksDeletion
@@ -304,23 +329,27 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 		return p.workBlocked(ctx, del, plan, planWith, observeErr)
 	}
 	if observeErr != nil {
-		e := p.classify(Plan{}, observeErr)
+		result := p.classify(Plan{}, observeErr)
 		if p.opt.Report.Teardown {
-			e.deletion = del
+			result.deletion = del
 		}
-		return e
+		return result
 	}
-	e := p.classify(plan, p.act(ctx, plan))
-	e.deletion = del
+
+	result := p.classify(plan, p.act(ctx, plan))
+	result.deletion = del
+
 	dryRunHasEffects := p.dry != nil && len(*p.dry) > 0
-	if e.outcome != done || p.opt.Finalizer == "" || dryRunHasEffects {
-		return e
+	if result.outcome != done || p.opt.Finalizer == "" || dryRunHasEffects {
+		return result
 	}
+
 	if p.effects > 0 {
-		// Remove the finalizer only after a reconcile with no effects.
-		e.outcome = again
-		return e
+		// Only a new observation shows whether these effects were the last, so the finalizer stays until a reconcile has none.
+		result.outcome = again
+		return result
 	}
+
 	if err := p.removeFinalizer(ctx, plan.Heir); err != nil {
 		return p.classify(Plan{Err: err}, nil)
 	}
@@ -337,6 +366,7 @@ func (p *run) observe(ctx context.Context) (planner, error) {
 			return func(func(Object, any) Plan) Plan { return *instead }, nil
 		}
 	}
+
 	started := time.Now()
 	observed, err := p.ctl.Observe(context.WithValue(ctx, primaryKey{}, p.obj), p.obj)
 	p.env.Metrics.took(p.opt.Name, "observe", time.Since(started))
@@ -347,6 +377,7 @@ func (p *run) observe(ctx context.Context) (planner, error) {
 		// If Observe ignored the timeout, its result may be incomplete.
 		return nil, fmt.Errorf("observing: %w", err)
 	}
+
 	return func(plan func(Object, any) Plan) Plan {
 		started := time.Now()
 		defer func() { p.env.Metrics.took(p.opt.Name, "plan", time.Since(started)) }()
@@ -359,83 +390,94 @@ func (p *run) observe(ctx context.Context) (planner, error) {
 
 // classify derives the result from the plan and the error of Observe or an effect.
 func (p *run) classify(plan Plan, err error) runResult {
+	// A failed effect takes precedence over the plan's own error, which the next reconcile will find again.
 	if err == nil {
 		err = plan.Err
 	}
-	e := runResult{outcome: done, plan: plan, err: err}
+
+	result := runResult{outcome: done, plan: plan, err: err}
 	wait, isWait := errors.AsType[*WaitError](err)
 	_, isTerminal := AsTerminal(err)
 	_, isPanic := errors.AsType[*PanicError](err)
+
+	// The order matters. The errors with a meaning of their own come before the general failure. A wait comes before the
+	// requeue after an action, so that the status says what the object waits for.
 	switch {
 	case isPanic:
-		e.outcome = panicked
+		result.outcome = panicked
 	case isWait:
-		e.outcome = waiting
-		e.wait = wait.Wait
-		e.err = nil
+		result.outcome = waiting
+		result.wait = wait.Wait
+		result.err = nil
 	case isTerminal:
-		e.outcome = terminal
+		result.outcome = terminal
 	case lostRace(err):
 		// Losing a write race is normal; the next reconcile reads the new state.
-		e.outcome = again
+		result.outcome = again
 	case apierrors.IsForbidden(err) && strings.Contains(err.Error(), "cannot find RESTMapping"):
 		// Admission looks up an owner's kind in a cache that lags behind a new CRD. Only the text tells this from other refusals.
-		e.outcome = waiting
-		e.err = nil
-		e.wait = Wait{Reason: ReasonInProgress, Message: "waiting for the API server to discover the newly installed CRDs", For: time.Second}
+		result.outcome = waiting
+		result.err = nil
+		result.wait = Wait{Reason: ReasonInProgress, Message: "waiting for the API server to discover the newly installed CRDs", For: time.Second}
 	case err != nil:
-		e.outcome = failed
+		result.outcome = failed
 	case plan.Wait != nil:
-		e.outcome = waiting
-		e.wait = *plan.Wait
+		result.outcome = waiting
+		result.wait = *plan.Wait
 	case p.terminating != "":
-		e.outcome = waiting
-		e.wait = Wait{
+		result.outcome = waiting
+		result.wait = Wait{
 			Reason:  ReasonTerminating,
 			Message: p.terminating + " is still terminating",
 			Object:  p.terminating,
 			For:     5 * time.Second,
 		}
 	case p.actionsRun > 0:
-		e.outcome = again
+		result.outcome = again
 	}
-	return e
+	return result
 }
 
 // finish reports the result and schedules the next reconcile.
-func (p *run) finish(ctx context.Context, e runResult) (reconcile.Result, error) {
+func (p *run) finish(ctx context.Context, result runResult) (reconcile.Result, error) {
 	started := time.Now()
-	p.env.Metrics.reconciled(p.opt.Name, string(e.outcome))
-	p.log(ctx, e)
-	if e.outcome == gone {
+	p.env.Metrics.reconciled(p.opt.Name, string(result.outcome))
+	p.log(ctx, result)
+	if result.outcome == gone {
 		return p.forget(p.key), nil
 	}
+
+	// A reconcile that ran an action or must be repeated gets a short backoff, so that a change that never sticks cannot
+	// become a busy loop. Any other reconcile resets both backoffs.
 	pause := time.Duration(0)
 	switch {
-	case p.actionFailed && e.outcome != again:
+	case p.actionFailed && result.outcome != again:
 		pause = p.attempts.When(p.key)
-	case e.outcome == again || p.actionsRun > 0:
-		if p.again.NumRequeues(p.key) >= notConvergingAfter && e.outcome == again {
-			e = p.notConverging(e)
+	case result.outcome == again || p.actionsRun > 0:
+		if p.again.NumRequeues(p.key) >= notConvergingAfter && result.outcome == again {
+			result = p.notConverging(result)
 		}
 		pause = p.again.When(p.key)
 	default:
 		p.again.Forget(p.key)
 		p.attempts.Forget(p.key)
 	}
-	transitioned, err := p.report(ctx, e)
+
+	transitioned, err := p.report(ctx, result)
 	p.env.Metrics.took(p.opt.Name, "report", time.Since(started))
 	if crash, ok := errors.AsType[*CrashError](err); ok {
 		return reconcile.Result{}, crash
 	}
+
 	// These actions will not run again, so their events must not depend on the status write.
 	for _, ev := range p.actionEvents {
 		p.send(ev)
 	}
 	if err == nil {
-		p.sendEvents(e, transitioned)
+		p.sendEvents(result, transitioned)
 	}
-	return p.next(e, pause, err)
+
+	return p.next(result, pause, err)
 }
 
 // notConverging turns e into a NotConverging wait.
@@ -453,34 +495,38 @@ func (p *run) notConverging(e runResult) runResult {
 }
 
 // next computes the requeue. pause is nonzero after a reconcile that made a change.
-func (p *run) next(e runResult, pause time.Duration, reportErr error) (reconcile.Result, error) {
+func (p *run) next(result runResult, pause time.Duration, reportErr error) (reconcile.Result, error) {
+	// A status that was not written must be retried, whatever the outcome was. A conflict is no failure, and is retried soon.
 	if reportErr != nil {
 		if apierrors.IsConflict(reportErr) {
 			return reconcile.Result{RequeueAfter: max(pause, requeueMin)}, nil
 		}
 		return p.retry(reportErr)
 	}
-	if pause > 0 && (e.outcome == again || e.outcome == done) {
+
+	if pause > 0 && (result.outcome == again || result.outcome == done) {
 		return reconcile.Result{RequeueAfter: pause}, nil
 	}
-	switch e.outcome {
+
+	switch result.outcome {
 	case waiting:
-		after := e.wait.For
+		after := result.wait.For
 		if after <= 0 {
 			after = p.opt.Resync
 		}
-		p.env.Metrics.wait(p.opt.Name, e.wait.Reason, after)
+		p.env.Metrics.wait(p.opt.Name, result.wait.Reason, after)
 		if pause > 0 {
 			// The change just made may have ended the wait.
 			after = min(after, max(pause, 100*time.Millisecond))
 		}
 		return reconcile.Result{RequeueAfter: after}, nil
 	case failed, panicked:
-		return p.retry(e.err)
+		return p.retry(result.err)
 	case terminal:
+		// Only an edit can help, and the watch reports that.
 		return reconcile.Result{}, nil
 	default:
-		return reconcile.Result{RequeueAfter: e.plan.Next}, nil
+		return reconcile.Result{RequeueAfter: result.plan.Next}, nil
 	}
 }
 
@@ -525,6 +571,7 @@ func (r *Reconciler) Explain(ctx context.Context, key types.NamespacedName) ([]E
 	p := &run{Reconciler: r, key: key, now: r.env.Clock.Now(), dry: &effects}
 	ctx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: key, Now: p.now, DryRunClient: r.env.Client}), r.opt.Timeout)
 	defer cancel()
+
 	found, err := p.fetch(ctx, r.env.Client)
 	if err != nil {
 		return nil, Plan{}, err
@@ -532,15 +579,17 @@ func (r *Reconciler) Explain(ctx context.Context, key types.NamespacedName) ([]E
 	if !found || kube.Skipped(p.obj) {
 		return nil, Plan{}, nil
 	}
+
 	if m, ok := r.env.Memos.all.Load(memoOwner{r.opt.Name, key}); ok && m.(*memo).uid == p.obj.GetUID() {
 		ctx = context.WithValue(ctx, borrowedKey{}, m)
 	}
-	e := p.work(ctx)
-	if e.outcome == waiting && e.plan.Wait == nil {
-		e.plan.Wait = &e.wait
+
+	result := p.work(ctx)
+	if result.outcome == waiting && result.plan.Wait == nil {
+		result.plan.Wait = &result.wait
 	}
-	if e.err != nil && e.plan.Err == nil {
-		e.plan.Err = e.err
+	if result.err != nil && result.plan.Err == nil {
+		result.plan.Err = result.err
 	}
-	return effects, e.plan, nil
+	return effects, result.plan, nil
 }

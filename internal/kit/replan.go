@@ -31,6 +31,7 @@ func (p *run) checkOf(c Confirmed) func(context.Context) (*Wait, error) {
 	if _, ok := c.Check.(stillPlanned); !ok {
 		return func(ctx context.Context) (*Wait, error) { return p.askController(ctx, c.Check) }
 	}
+
 	// Plan again only once for all actions of an Each, because the first one's effect changes what is planned.
 	var (
 		once sync.Once
@@ -48,6 +49,8 @@ func (p *run) replan(ctx context.Context, action Confirmed) (*Wait, error) {
 	ctx = context.WithValue(ctx, memoKey{}, nil) // turns Memo and Unwatched off
 	ctx = kube.BypassCache(ctx, true)
 	ctx = ceph.Unshared(ctx)
+
+	// An object that was replaced, has been given the skip label, or has become unreadable would get no such plan at all.
 	changed := &Wait{Reason: ReasonStateChanged, Message: "the state changed during the reconcile", For: time.Second}
 	live := &run{Reconciler: p.Reconciler, key: p.key, now: p.now}
 	found, err := live.fetch(ctx, p.env.Live)
@@ -57,15 +60,20 @@ func (p *run) replan(ctx context.Context, action Confirmed) (*Wait, error) {
 	if !found || live.obj.GetUID() != p.obj.GetUID() || kube.Skipped(live.obj) || kube.Unreadable(live.obj) {
 		return changed, nil
 	}
+
 	planWith, err := live.observe(ctx)
 	if err != nil {
 		return nil, err
 	}
+
+	// The deletion may have begun since the first plan, so the choice between Plan and Teardown is made again.
 	planner := p.ctl.Plan
 	if live.tearingDown() {
 		planner = p.ctl.Teardown
 	}
 	plan := planWith(planner)
+
+	// kit runs no effect of a plan that blocks the deletion, even if that plan still has the action.
 	deletionBlocked := plan.Wait != nil && plan.Wait.BlocksDeletion
 	if deletionBlocked || !containsEssence(plan.Do, essence(action)) {
 		return cmp.Or(plan.Wait, changed), nil
