@@ -312,6 +312,13 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 		}
 	}
 
+	// This cluster creates the PVC of a mon only after its identity. Any other may hold the store of an earlier cluster,
+	// as when only the PVCs of a namespace were restored.
+	for _, o := range deletion.Retained {
+		earlier := fsid == "" || o.GetCreationTimestamp().Time.Before(cl.CreationTimestamp.Time)
+		deletion.Ran = deletion.Ran || (isMonVolume(o) && earlier)
+	}
+
 	return fsid, nil
 }
 

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -241,4 +242,25 @@ func TestMonPVCIsKeptOnlyInADeletedNamespace(t *testing.T) {
 	ok(l.c.Delete(ctx, mon))
 	expect("deleted with its namespace", apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil), true)
 	expect("deleted by itself", nil, false)
+}
+
+func TestMonPVCOfAnEarlierClusterIsKept(t *testing.T) {
+	l := newRetainedFixture(t, func(o client.Object) {
+		bootstrappedFor("u")(o)
+		if cm, ok := o.(*corev1.ConfigMap); ok {
+			cm.Data = nil // no mon is listed
+		}
+	})
+	cl := cluster("u")
+	cl.CreationTimestamp = metav1.NewTime(time.Now().AddDate(100, 0, 0))
+
+	var leaving Deletion
+	if _, err := l.r.observeRetained(t.Context(), cl, &leaving); err != nil {
+		t.Fatal(err)
+	}
+	for _, action := range finishDeletion(cl, Observed{Deletion: &leaving}).Do {
+		if deletion, ok := action.(kit.Delete); ok {
+			t.Errorf("%s is deleted, want everything kept without a confirmation", kit.Name(deletion.Object))
+		}
+	}
 }
