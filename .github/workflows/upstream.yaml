@@ -58,6 +58,8 @@ jobs:
           echo "DISK=$(sudo losetup --find --show /mnt/disk)" >>"$GITHUB_ENV"
           echo "NODE=$(kubectl get nodes -o jsonpath='{.items[0].metadata.name}')" >>"$GITHUB_ENV"
           echo 'cephImage: {tag: ${{ matrix.ceph }}}' >"$CLUSTER_VALUES"
+          # The runner's system disk is fuller than the 70% at which a mon warns.
+          echo 'cephClusterSpec: {cephConfig: {mon: {mon_data_avail_warn: "5"}}}' >>"$CLUSTER_VALUES"
       - run: hack/try-single-node
         timeout-minutes: 30
       - name: Add a filesystem and an object store

@@ -67,9 +67,11 @@ func TestArgoCD(t *testing.T) {
 	})
 
 	t.Run("a refused spec is degraded", func(t *testing.T) {
-		a.commit(t, "sed -i 's/count: 2/count: 2\\n    modules: [{name: no-such-module, enabled: true}]/' "+ceph.ClusterChart+"/values-1.yaml")
+		const file = ceph.ClusterChart + "/templates/invalid.yaml"
+		const pool = "{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: invalid}, spec: {replicated: {size: 3}, failureDomain: shelf}}"
+		a.commit(t, "echo '"+pool+"' >"+file+"; git add "+file)
 		a.await(t, ceph.ClusterChart, "Synced", "Degraded")
-		a.commit(t, "git checkout -q HEAD^ .")
+		a.commit(t, "git rm -q "+file)
 		a.await(t, ceph.ClusterChart, "Synced", "Healthy")
 	})
 

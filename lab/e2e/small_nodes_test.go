@@ -160,8 +160,7 @@ func TestSmallNodes(t *testing.T) {
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
 	killed := oomKills(t)
 	sh := c.terminal(t)
-	const more = "cephClusterSpec: {storage: {useAllDevices: false, deviceFilter: ^loop}, healthCheck: {muteHealthWarning: " +
-		"{AUTH_INSECURE_CLIENT_KEY_TYPE: &mute {policy: mute}, AUTH_INSECURE_KEYS_ALLOWED: *mute, AUTH_INSECURE_KEYS_CREATABLE: *mute}}}\n"
+	const more = "cephClusterSpec: {storage: {useAllDevices: false, deviceFilter: ^loop}}\n"
 	noError(t, os.WriteFile(sh.dir+"/lab.yaml", []byte(more+realCephValues()), 0o600))
 	noError(t, c.ceph.InstallChart(stepContext(t), ceph.OperatorChart))
 	noError(t, c.ceph.InstallChart(stepContext(t), ceph.DriversChart))

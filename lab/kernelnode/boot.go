@@ -172,10 +172,15 @@ func mount(ctx context.Context, g *guest.Guest) error {
 	if err := put(ctx, g, "/run/cpuinfo", []byte(cpus+"cpu MHz : 2000.0\n")); err != nil {
 		return err
 	}
+
+	// Before Linux 6.9, hostfs takes only a bare path, which only the old system call passes on.
+	fromHost := func(dir, target string) []string {
+		return []string{"env", "LIBMOUNT_FORCE_MOUNT2=always", "mount", "--mkdir", "-t", "hostfs", "-o", "ro," + dir, "none", target}
+	}
 	commands := [][]string{
 		{"mount", "--bind", "/run/cpuinfo", "/proc/cpuinfo"},
-		{"mount", "--mkdir", "-t", "hostfs", "-o", "ro,hostfs=" + paths.Bin, "none", binDir},
-		{"mount", "--mkdir", "-t", "hostfs", "-o", "ro,hostfs=" + paths.CNI, "none", "/opt/cni/bin"},
+		fromHost(paths.Bin, binDir),
+		fromHost(paths.CNI, "/opt/cni/bin"),
 		{"mount", "--mkdir", guest.Disk{Serial: stateDisk.Serial}.ByID(), "/state"},
 	}
 	for _, d := range node.PersistentDirs() {

@@ -35,6 +35,14 @@ func TestPlatformValues(t *testing.T) {
 			ConfigMap/rook-ceph-operator-config .data.ROOK_ENABLE_DISCOVERY_DAEMON true`},
 		"undelete.yaml": {"guides/undelete.md", operator, `
 			ClusterRoleBinding/castellan-undelete .roleRef.name castellan-undelete`},
+		"small-nodes.yaml": {"concepts/planning.md", cluster, `
+			CephCluster/rook-ceph .spec.resources.osd.limits.memory 2560Mi
+			CephBlockPool/ceph-blockpool .spec.replicated.size 3
+			CephFilesystem/ceph-filesystem absent`},
+		"single-node.yaml": {"getting-started/single-node.md", cluster, `
+			CephCluster/rook-ceph .spec.storage.useAllDevices false
+			CephBlockPool/ceph-blockpool .spec.replicated.size 1
+			StorageClass/ceph-block .parameters.pool ceph-blockpool`},
 		"gitops-cluster.yaml": {"guides/gitops.md", cluster, `
 			CephCluster/rook-ceph .metadata.annotations.kustomize\.toolkit\.fluxcd\.io/prune disabled
 			CephCluster/rook-ceph .metadata.annotations.helm\.sh/resource-policy keep

@@ -19,8 +19,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
+// report returns the result of the check, without the advice against Ceph 20.2.4, which most fixtures run.
 func (f *fixture) report() migrate.Report {
-	return must(migrate.Read(f.T.Context(), f.Client, "default", false)).Check()
+	r := must(migrate.Read(f.T.Context(), f.Client, "default", false)).Check()
+	r.Unsupported = slices.DeleteFunc(r.Unsupported, func(f migrate.Finding) bool { return f.Unchanged && strings.Contains(f.Message, "403 to S3 uploads") })
+	return r
 }
 
 func TestCheck(t *testing.T) {

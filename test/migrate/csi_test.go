@@ -175,6 +175,7 @@ func TestTakeoverKeepsTheSettings(t *testing.T) {
 	get(f, &appsv1.DaemonSet{ObjectMeta: meta(ns + ".nfs.csi.ceph.com-nodeplugin")})
 	f.expectText("the controller", get(f, &appsv1.Deployment{ObjectMeta: meta(name + "-ctrlplugin")}).String(), "cephcsi:v3.14.2", "provisioner:v4.0.1")
 	now := get(f, registered.DeepCopy())
+	registered.Spec.PodInfoOnMount = new(true) // as on a new cluster, now that the pods are no longer Rook's
 	f.equal("the CSIDriver", []any{registered.UID, registered.Spec}, []any{now.UID, now.Spec})
 	f.equal("the peer's pools", "[{rook-ceph west [[2 7]]}]", fmt.Sprint(list(f, &csiv1.ClientProfileMapping{})[0].Spec.Mappings))
 }

@@ -318,6 +318,9 @@ func (f *fixture) clientView() map[string]any {
 		view[kit.Name(p)] = p.Spec
 	}
 	for _, d := range must(kube.List(f.T.Context(), f.Client, &storagev1.CSIDriverList{})).Items {
+		if f.Before(18) { // the takeover replaces the pods, which turns it on
+			d.Spec.PodInfoOnMount = nil
+		}
 		view[kit.Name(&d)] = []any{d.UID, d.Spec}
 	}
 	daemons := list(f, &appsv1.Deployment{})

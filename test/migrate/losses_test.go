@@ -100,7 +100,11 @@ func TestCheckNamesWhatTheChartsDelete(t *testing.T) {
 		}
 
 		f.expectScreen(f.screenWith("rook-ceph", "logLevel: INFO"), "\n  CustomResourceDefinition tapes.csi.ceph.io: the new chart does not render it",
-			"\n  ClusterRole rook-ceph-osd: the new chart has other RBAC", "!what it would delete")
+			"\n  1 of Rook's own roles, bindings and ServiceAccounts", "!ClusterRole rook-ceph-osd", "!what it would delete", "!to prevent that")
+
+		f.create(`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: mine, namespace: shop},
+  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: rook-ceph-osd}}`)
+		f.expectScreen(f.screenWith("rook-ceph", "logLevel: INFO"), "\n  ClusterRole rook-ceph-osd: the new chart has other RBAC")
 	})
 }
 

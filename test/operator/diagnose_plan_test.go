@@ -141,7 +141,7 @@ func TestPlanMatchesWhatHappens(t *testing.T) {
 	for _, c := range []struct{ kind, name, spec, want string }{
 		{"CephCluster", ns, `{}`, "would do nothing"},
 		{"CephCluster", ns, `{resources: {osd: {requests: {cpu: 10m}}}, cephConfig: {osd: {osd_max_scrubs: "2"}}}`, "osd: 6 in 4 batch"},
-		{"CephCluster", ns, `{cephVersion: {image: "example.org/ceph:v20.2.4"}}`, "has not been run"},
+		{"CephCluster", ns, `{cephVersion: {image: "example.org/ceph:v20.2.5"}}`, "has not been run"},
 		{"CephBlockPool", "vms", `{replicated: {size: 2}, quotas: {maxSize: 1Ti}}`, "pool vms (3 GiB stored)"},
 		{"CephBlockPool", "vms", `{failureDomain: osd}`, "enableCrushUpdates"},
 		{"CephCluster", ns, `{storage: {deviceFilter: "^sd"}}`, "n2 /dev/sdd"},

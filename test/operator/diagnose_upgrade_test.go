@@ -69,9 +69,9 @@ func TestPlanWarnsOfSignaturesBetweenZones(t *testing.T) {
 			t.Errorf("the plan for %s should name rgw_sigv4_insecure: %t\n%s", tag, want, text)
 		}
 	}
-	warns(":v20.2.4", false)
+	warns(":v20.2.5", false)
 	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephObjectZone, metadata: {name: east, namespace: rook-ceph}, spec: {zoneGroup: eu}}`)
-	warns(":v20.2.4", true)
+	warns(":v20.2.5", true)
 	warns(":v19.2.5", false)
 }
 
@@ -94,8 +94,8 @@ spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}},
 	w.must(w.c.Update(w.Context(), cl))
 	w.settle()
 
-	obj, p, text := w.plan("CephCluster", ns, image(":v20.2.4"))
-	w.contains(text, "18.2.7 to 20.2.4 is allowed", "Health: passes with HEALTH_", "could stop now", "Point of no return: the restart of the last mon", "require-osd-release tentacle",
+	obj, p, text := w.plan("CephCluster", ns, image(":v20.2.5"))
+	w.contains(text, "18.2.7 to 20.2.5 is allowed", "Health: passes with HEALTH_", "could stop now", "Point of no return: the restart of the last mon", "require-osd-release tentacle",
 		"rotate the daemons' keys", "1. mon: 3 in 3", "2. mgr: 2 in 2", "3. osd: 6 in 4", "4. mds of myfs: 4 in 4", "has one rank", "4. rgw of s3", "4. nfs of share",
 		"4. crashcollector: 3 in 2", "In all about")
 
@@ -180,8 +180,8 @@ func TestPluginOnSquid(t *testing.T) {
 	if w.contains(text, defect); len(p.Refused)+len(p.Failed) > 0 {
 		t.Errorf("an edit is not planned:\n%s", text)
 	}
-	_, _, text = w.plan("CephCluster", ns, image(":v20.2.4"))
-	w.contains(text, "19.2.1 to 20.2.4 is allowed")
+	_, _, text = w.plan("CephCluster", ns, image(":v20.2.5"))
+	w.contains(text, "19.2.1 to 20.2.5 is allowed")
 
 	summary, err := bundle.Write(t.Context(), w.plugin, w.cluster(), io.Discard, bundle.Options{})
 	w.must(err)
@@ -197,7 +197,7 @@ func TestPlanChecksAnImage(t *testing.T) {
 		":v18.2.8":          "Point of no return: none",
 		":v20":              "18.2.7 to 20.2.x is allowed",
 		":19.2.3-20260101":  "require-osd-release squid",
-		":v20.2.4" + digest: "18.2.7 to 20.2.4 is allowed, judging by the tag",
+		":v20.2.5" + digest: "18.2.7 to 20.2.5 is allowed, judging by the tag",
 		digest:              "Version: not checked",
 		":latest":           "Point of no return: unknown",
 		":2026.1.1":         "Version: not checked",
@@ -216,7 +216,7 @@ func TestPlanChecksAnImage(t *testing.T) {
 	w.sim.Break("osd.4", true)
 	w.ceph.SetHealth("OSD_FULL", "HEALTH_ERR", "1 full osd(s)")
 	w.settle()
-	_, _, text := w.plan("CephCluster", ns, image(":v20.2.4"))
+	_, _, text := w.plan("CephCluster", ns, image(":v20.2.5"))
 	w.contains(text, "Health: UpgradeWaitsForHealth: the Ceph upgrade is blocked by OSD_FULL", `budget: see "held up now"`, "held up now: OSDNotOkToStop: cannot stop osd.0", "3. osd: 6 in")
 }
 
@@ -233,5 +233,17 @@ func TestPlanOfALargeUpgradeFitsAScreen(t *testing.T) {
 		if len(line) > 120 {
 			t.Errorf("too long: %s", line)
 		}
+	}
+}
+
+func TestWhyNamesTheDefectOfTheGateways(t *testing.T) {
+	w := worldOf(t, "20.2.4")
+	w.why("cluster", "ok")
+
+	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephObjectStore, metadata: {name: s3, namespace: rook-ceph},
+  spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}}, gateway: {port: 80, instances: 1}}}`)
+	w.settle()
+	for _, subject := range []string{"cluster", "cephobjectstore/s3"} {
+		w.why(subject, "warning|known defect: Ceph 20.2.4 answers 403* => use 19.2.7, 20.2.5 or newer")
 	}
 }

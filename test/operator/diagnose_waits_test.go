@@ -24,7 +24,7 @@ func TestPoolOfSizeOneHoldsNoUpgrade(t *testing.T) {
   spec: {replicated: {size: 1, requireSafeReplicaSize: false}}}`)
 	w.settle()
 
-	edited, _, text := w.plan("CephCluster", ns, `{cephVersion: {image: "quay.io/ceph/ceph:v20.2.4"}}`)
+	edited, _, text := w.plan("CephCluster", ns, `{cephVersion: {image: "quay.io/ceph/ceph:v20.2.5"}}`)
 	w.contains(text, `I/O of pool "scratch" pauses while one of its OSDs restarts`, "the first mon, mgr and OSD could stop now")
 
 	w.apply(edited)

@@ -429,9 +429,10 @@ nodes:
     summary: "A link of {{ $labels.master }} on <node> is down"
     remedy: Restore the link that /proc/net/bonding/{{ $labels.master }} shows as down
   CephNodeInconsistentMTU:
+    # A wrong MTU can silence an interface, so it is enough that Ceph uses one of the same name on another node.
     expr: >-
-      (node_network_mtu_bytes and on (instance, device) CEPH_INTERFACES)
-      != on (device) group_left () quantile by (device) (0.5, node_network_mtu_bytes and on (instance, device) CEPH_INTERFACES)
+      (node_network_mtu_bytes and node_network_up == 1 and on (device) CEPH_INTERFACES and on (instance) CEPH_INTERFACES)
+      != on (device) group_left () quantile by (device) (0.5, node_network_mtu_bytes and node_network_up == 1 and on (instance) CEPH_INTERFACES)
     summary: "The MTU of {{ $labels.device }} on <node> differs from other nodes"
     remedy: Use one MTU on all nodes and switches of that network
 operator:

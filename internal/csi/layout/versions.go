@@ -24,6 +24,12 @@ func releaseOf(image string) *version.Version {
 	return v
 }
 
+// OlderRelease reports whether the tags of two images are versions, and the first is the lower.
+func OlderRelease(image, than string) bool {
+	older, newer := releaseOf(image), releaseOf(than)
+	return older != nil && newer != nil && older.LessThan(newer)
+}
+
 // SkippedReleases returns the minor releases between those of two images, such as "v3.16". It returns nothing if a
 // tag is not a version, or if the major versions differ.
 func SkippedReleases(from, to string) (skipped []string) {

@@ -108,7 +108,9 @@ func (in *Installation) Check() Report {
 		r.Next = in.switchCommands()
 	}
 	r.Finished = r.Switched && in.finished()
-	if !r.Finished {
+	if r.Finished {
+		in.checkRemains(&r.Unsupported)
+	} else {
 		r.Finish = in.finishCommands()
 	}
 	return r

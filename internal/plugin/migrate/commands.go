@@ -272,13 +272,15 @@ func (in *Installation) removePins(s *script, tool tool) {
 	}
 }
 
+const stepwiseUpgrade = names.DocsURL + "getting-started/migrate-from-rook.md#upgrade-ceph-csi-one-release-at-a-time"
+
 // warnOfSkippedReleases names the releases of ceph-csi between the running one and the default. Its upgrade guide advises
 // against skipping a minor release. setting is where the user chooses one.
 func (in *Installation) warnOfSkippedReleases(s *script, setting string) {
 	running, _ := in.pinnedImages()[layout.ImagePlugin].(string)
 	if skipped := layout.SkippedReleases(running, layout.BuiltInImages()[layout.ImagePlugin]); len(skipped) > 0 {
 		s.add("# ceph-csi advises against skipping a release. First use %s to take each release in turn: %s. See %s",
-			setting, strings.Join(skipped, ", "), names.DocsURL+"getting-started/migrate-from-rook.md#upgrade-ceph-csi-one-release-at-a-time")
+			setting, strings.Join(skipped, ", "), stepwiseUpgrade)
 	}
 }
 

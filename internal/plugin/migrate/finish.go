@@ -55,8 +55,27 @@ func (in *Installation) finished() bool {
 	}
 
 	return !slices.ContainsFunc(objectsOf[*cephv1.CephCluster](in, ""), func(cl *cephv1.CephCluster) bool {
-		return in.tool() == withHelm && managedByHelm(cl) && cl.Labels["castellan.ceph.io/chart"] == ""
+		return managedByHelm(cl) && cl.Labels[chartLabel] == ""
 	})
+}
+
+// chartLabel is on a CephCluster that Castellan's chart has rendered.
+const chartLabel = "castellan.ceph.io/chart"
+
+// checkRemains reports what may be left of a finished migration, and may also be the user's choice.
+func (in *Installation) checkRemains(f *findings) {
+	newest := layout.BuiltInImages()[layout.ImagePlugin]
+	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+		if running := in.driverInput(d).Images[layout.ImagePlugin]; layout.OlderRelease(running, newest) {
+			f.advise(d, "your values or its image set hold it at %s, and the default is %s; upgrade one minor release at a time: %s", running, newest, stepwiseUpgrade)
+		}
+	}
+
+	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+		if in.fromHelmTemplate(cl) && cl.Labels[chartLabel] == "" {
+			f.advise(cl, "if it comes from Rook's chart %s, switch that chart too", clusterChart)
+		}
+	}
 }
 
 // holdsImages reports whether a Driver has, or will get, an image set that adoption creates and no chart updates.

@@ -82,7 +82,7 @@ func (r Report) String() string {
 	case !r.Ready:
 		b.WriteString("\nNot ready to migrate. Resolve the blockers and run this check again.\n")
 	case r.Finished:
-		b.WriteString("\nThe migration is finished. No step is left.\n")
+		b.WriteString("\nThe migration is finished. Only what is listed above remains.\n")
 	case r.Switched:
 		commands("Castellan has replaced Rook. These last steps restart the CSI pods, may upgrade them, and can be repeated", r.Finish)
 	case replacesRook:
