@@ -474,13 +474,18 @@ spec:
           summary: The MTU of {{ $labels.device }} on {{ with printf "node_uname_info{instance=%q}"
             $labels.instance | query }}{{ . | first | label "nodename" }}{{ else }}{{
             $labels.instance }}{{ end }} differs from other nodes
-        expr: (node_network_mtu_bytes and on (instance, device) ((rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h])
+        expr: (node_network_mtu_bytes and node_network_up == 1 and on (device) ((rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h])
+          > 0) >= on (instance) group_left () 0.1 * max by (instance) (rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h]))
+          and on (instance) (label_replace(node_uname_info, "host", "$1", "nodename",
+          "([^.]*).*") and on (host) label_replace(last_over_time(ceph_osd_metadata{namespace="rook-ceph"}[1h])
+          or last_over_time(ceph_mon_metadata{namespace="rook-ceph"}[1h]), "host", "$1",
+          "hostname", "([^.]*).*"))) and on (instance) ((rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h])
           > 0) >= on (instance) group_left () 0.1 * max by (instance) (rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h]))
           and on (instance) (label_replace(node_uname_info, "host", "$1", "nodename",
           "([^.]*).*") and on (host) label_replace(last_over_time(ceph_osd_metadata{namespace="rook-ceph"}[1h])
           or last_over_time(ceph_mon_metadata{namespace="rook-ceph"}[1h]), "host", "$1",
           "hostname", "([^.]*).*")))) != on (device) group_left () quantile by (device)
-          (0.5, node_network_mtu_bytes and on (instance, device) ((rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h])
+          (0.5, node_network_mtu_bytes and node_network_up == 1 and on (instance) ((rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h])
           > 0) >= on (instance) group_left () 0.1 * max by (instance) (rate(node_network_transmit_bytes_total{device!~"lo|(veth|cali|lxc|cni|docker|br-|virbr|tap|vnet|kube-|dummy).*"}[1h]))
           and on (instance) (label_replace(node_uname_info, "host", "$1", "nodename",
           "([^.]*).*") and on (host) label_replace(last_over_time(ceph_osd_metadata{namespace="rook-ceph"}[1h])

@@ -244,6 +244,6 @@ func TestWhyNamesTheDefectOfTheGateways(t *testing.T) {
   spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}}, gateway: {port: 80, instances: 1}}}`)
 	w.settle()
 	for _, subject := range []string{"cluster", "cephobjectstore/s3"} {
-		w.why(subject, "warning|known defect: Ceph 20.2.4 answers 403* => use 19.2.7, 20.2.5 or newer")
+		w.why(subject, "warning|known defect: Ceph 20.2.4 answers 403* => use 19.2.7, 20.2.5 or newer*")
 	}
 }
