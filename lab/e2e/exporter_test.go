@@ -78,11 +78,11 @@ func TestExporter(t *testing.T) {
 		p.await(t, expr)
 	}
 	c.toolboxScript(t, "rados -p monitored bench 12 write -t 1 -b 4096 --max-objects 2000 --no-cleanup; rados -p monitored bench 2 seq")
-	p.await(t, `sum(rate(ceph_osd_op_r[1m])) > 0`)
+	p.await(t, `sum(rate(ceph_osd_op_r[1m])) > 0 and sum(rate(ceph_pool_rd[1m] offset 10s))`)
 
 	t.Run("metrics", func(t *testing.T) { testQueriedMetrics(t, p) })
 	for _, name := range []string{"cluster", "osds", "pools"} {
-		t.Run("Grafana "+name, func(t *testing.T) { testGrafanaQueries(t, p, name) })
+		t.Run("Grafana "+name, func(t *testing.T) { testGrafanaQueries(t, p, name, "Firing alerts", "Down OSDs") })
 	}
 	t.Run("no alert", func(t *testing.T) { p.expectNoAlert(t, "") })
 	c.untilPrints(t, "0 0 0", "-n", ceph.Namespace, "get", "pods", "-l", "app=rook-ceph-exporter", "-o", "jsonpath={.items[*].status.containerStatuses[*].restartCount}")
@@ -149,7 +149,7 @@ func queriedMetrics(t *testing.T, p prometheus) []string {
 		text += string(board)
 	}
 
-	labels := []string{"ceph_daemon", "ceph_version"}
+	labels := []string{"ceph_daemon", "ceph_version", "ceph_default"} // or their values
 	found := map[string]bool{}
 	for _, query := range regexp.MustCompile(`"(?:query|expr)": ?"((?:[^"\\]|\\.)*)"`).FindAllStringSubmatch(text, -1) {
 		for _, name := range regexp.MustCompile(`\b(?:ceph|castellan|node|kubelet|container|process|go)_\w+`).FindAllString(query[1], -1) {

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -131,7 +132,8 @@ func testOSDAlert(t *testing.T, c *cluster, p prometheus) {
 }
 
 // testGrafanaQueries checks that each query had a result at some time, and has none for another cluster.
-func testGrafanaQueries(t *testing.T, p prometheus, name string) {
+// ofFaults are the titles of panels that stay empty because the test causes no fault.
+func testGrafanaQueries(t *testing.T, p prometheus, name string, ofFaults ...string) {
 	var board struct {
 		Title      string
 		Templating struct {
@@ -172,6 +174,7 @@ func testGrafanaQueries(t *testing.T, p prometheus, name string) {
 				t.Errorf("%s ignores the cluster variable: %s", panel.Title, q.Expr)
 			case len(run(q.Expr)) > 0:
 				filled++
+			case slices.Contains(ofFaults, panel.Title):
 			case why == "":
 				t.Errorf("%s has no data: %s", panel.Title, q.Expr)
 			default:
