@@ -74,17 +74,20 @@ func (c *cluster) loadOutsideImage(t *testing.T, variable string) string {
 }
 
 // applyOutsideManifest applies the file that a variable names. images replace its public images, by the last element of their repository.
-func (c *cluster) applyOutsideManifest(t *testing.T, variable string, images map[string]string) {
+func (c *cluster) applyOutsideManifest(t *testing.T, variable string, images map[string]string, flags ...string) {
 	t.Helper()
 	manifest, err := os.ReadFile(os.Getenv(variable))
 	noError(t, err)
-	c.lab.Apply(t, ceph.PublicImage.ReplaceAllStringFunc(string(manifest), func(public string) string {
+	local := ceph.PublicImage.ReplaceAllStringFunc(string(manifest), func(public string) string {
 		repository, _, _ := strings.Cut(public, ":")
 		if name, ok := images[path.Base(repository)]; ok {
 			return name
 		}
 		return public
-	}))
+	})
+
+	r, err := c.lab.Kubectl(t.Context(), strings.NewReader(local), append(flags, "apply", "--server-side", "-f", "-")...)
+	noError(t, unless(err == nil && r.Code == 0, "applying %s: %v %s", variable, err, r.Stderr))
 }
 
 // untilPrints waits until the output of kubectl is a certain text.

@@ -31,7 +31,7 @@ func TestVolSync(t *testing.T) {
 	l.lab.MustKubectl(t, "uncordon", "node1")
 	noError(t, l.ceph.InstallChart(stepContext(t), ceph.DriversChart))
 	l.lab.Apply(t, "{apiVersion: v1, kind: Namespace, metadata: {name: volsync-system}}")
-	l.applyOutsideManifest(t, "VOLSYNC_MANIFEST", map[string]string{"volsync": l.loadOutsideImage(t, "VOLSYNC_IMAGE")})
+	l.applyOutsideManifest(t, "VOLSYNC_MANIFEST", map[string]string{"volsync": l.loadOutsideImage(t, "VOLSYNC_IMAGE")}, "-n", "volsync-system")
 	l.lab.MustKubectl(t, "-n", "volsync-system", "rollout", "status", "deploy/volsync", "--timeout=3m")
 	l.awaitDrivers(t, rbdDriver)
 	l.driverVersion(t)
