@@ -114,8 +114,8 @@ func testSingleNodeMistakes(t *testing.T, c *cluster, sh terminal) {
 	const upgrade = "helm upgrade -n rook-ceph rook-ceph-cluster deploy/charts/rook-ceph-cluster -f cluster-values.yaml -f lab.yaml "
 	const secondDisk = "--set cephClusterSpec.storage.nodes[0].devices[1].name="
 	for _, mistake := range []struct{ values, cause string }{
-		{secondDisk + "/dev/vdz", `(?s)Cause: [^\n]*vdz.*Do: [^\n]*spec.storage`},
-		{secondDisk + used, `(?s)Cause: [^\n]*ext4.*Do: [^\n]*spec.storage`},
+		{secondDisk + "/dev/vdz", `Cause: .*spec.storage.nodes.*no device /dev/vdz`},
+		{secondDisk + used, `Cause: .*(spec.storage.*ext4|ext4.*\n?.*spec.storage)`},
 		{"--set cephClusterSpec.mon.count=3", `Do: .*lower spec.mon.count`},
 		{
 			"--set cephClusterSpec.resources.crashcollector.requests.memory=1Ti,cephClusterSpec.resources.crashcollector.limits.memory=1Ti",
@@ -123,7 +123,7 @@ func testSingleNodeMistakes(t *testing.T, c *cluster, sh terminal) {
 		},
 	} {
 		sh.run(t, upgrade+mistake.values)
-		testlab.Until(t, time.Minute+30*time.Second, "why explains "+mistake.values, func(ctx context.Context) error {
+		testlab.Until(t, time.Minute, "why explains "+mistake.values, func(ctx context.Context) error {
 			out, err := diagnosis{c}.try(ctx, "", "why cluster", 0, mistake.cause)
 			if _, cause, ok := strings.Cut(out, "Cause: "); ok {
 				t.Log(cause)
