@@ -97,7 +97,7 @@ func (q *inquiry) wholeCluster(namespace string) *Finding {
 	if len(resources.roots(false)) == 0 {
 		f.needs(q.hiddenShortages(namespace)...)
 	}
-	return f.needs(q.unappliedSpec(namespace)...).needs(resources, q.stuckPVCs(namespace, true))
+	return f.needs(q.unappliedSpec(namespace)...).needs(q.namedDisks(namespace)...).needs(resources, q.stuckPVCs(namespace, true))
 }
 
 // unappliedSpec warns of the parts of a cluster's spec that have no effect. They leave the cluster Ready.

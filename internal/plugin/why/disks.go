@@ -115,6 +115,34 @@ func (q *inquiry) wastedDisks(namespace string) []*Finding {
 	return follow(found, func(f *Finding) *Finding { return f })
 }
 
+// namedDisks warns of the disks that spec.storage lists by name and that hold data. The cluster is Ready without them, but
+// unlike a disk that a filter has passed over, the user expects each to become an OSD.
+func (q *inquiry) namedDisks(namespace string) (found []*Finding) {
+	storage := q.cephCluster(namespace).Spec.Storage
+	listsDevices := func(n cephv1.Node) bool { return len(n.Devices) > 0 }
+	if len(storage.Devices) == 0 && !slices.ContainsFunc(storage.Nodes, listsDevices) {
+		return nil // the reports of a large cluster take a while to read
+	}
+
+	for _, n := range q.deviceReports(namespace) {
+		listed := storage.Devices
+		if i := slices.IndexFunc(storage.Nodes, func(node cephv1.Node) bool { return node.Name == n.node && listsDevices(node) }); i >= 0 {
+			listed = storage.Nodes[i].Devices
+		}
+
+		n.devices = slices.DeleteFunc(slices.Clone(n.devices), func(d wire.Device) bool {
+			named := slices.ContainsFunc(listed, func(entry cephv1.Device) bool {
+				return entry.Name != "" && slices.Contains([]string{d.Path, d.ByID, strings.TrimPrefix(d.Path, "/dev/")}, entry.Name)
+			})
+			return !named || d.Reason != wire.HasData
+		})
+		if len(n.devices) > 0 {
+			found = append(found, q.skippedDisks(namespace, n)...)
+		}
+	}
+	return follow(found, (*Finding).tolerated)
+}
+
 // skippedDisks explains the disks of a node that spec.storage selects and that serve no OSD.
 func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding) {
 	if n.unread != nil {
