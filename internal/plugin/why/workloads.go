@@ -12,9 +12,12 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -211,7 +214,37 @@ func (q *inquiry) pod(p *corev1.Pod) *Finding {
 			}
 			f.needs(q.pvc(p.Namespace, name, p.Spec.NodeName))
 		}
+
+		// A distribution may have added the key type to an older kernel, so this is the cause only if there is no other.
+		if f.State == Problem && !diagnose.Started(p) && len(about("").needs(f.DependsOn...).roots(false)) == 0 {
+			f.needs(q.kernelLacksKeyType(f, p))
+		}
 	})
+}
+
+// kernelLacksKeyType explains a failed mount on a node whose kernel cannot read the drivers' keys, or returns nil.
+// The drivers' messages for that differ, and some say only "invalid argument".
+func (q *inquiry) kernelLacksKeyType(f *Finding, p *corev1.Pod) *Finding {
+	failure := plugin.LastWarning(withReason(q.events(f, p), "FailedMount", "FailedMapVolume"))
+	v := q.volumeOfPod(p, failure)
+	usesKernel := (v.kind == csiv1.RBDDriver || v.kind == csiv1.CephFSDriver) && v.parameters["mounter"] != "fuse" && v.parameters["mounter"] != "rbd-nbd"
+	if !strings.Contains(failure, "rpc error") || !usesKernel || v.cluster == "" {
+		return nil
+	}
+
+	cl := q.cephCluster(v.cluster)
+	if cl == nil || cl.Status.Cephx == nil || cl.Status.Cephx.CSI == nil || cl.Status.Cephx.CSI.KeyType != cephv1.CephxKeyTypeAES256K {
+		return nil
+	}
+
+	var node corev1.Node
+	q.get("Node", "", p.Spec.NodeName, &node)
+	kernel, err := version.ParseGeneric(node.Status.NodeInfo.KernelVersion)
+	if err != nil || kernel.Major() >= 7 {
+		return nil
+	}
+	return about("kernel of node "+node.Name).is(Problem, "Linux %s cannot read the drivers' keys, which are of the type aes256k", kernel).
+		do("set spec.security.cephx.csi.keyType of the CephCluster to aes, or upgrade the node to Linux 7.0")
 }
 
 // readyPod adds what is wrong with a pod although it is ready.

@@ -246,7 +246,7 @@ func TestMonPVCIsKeptOnlyInADeletedNamespace(t *testing.T) {
 
 func TestMonPVCOfAnEarlierClusterIsKept(t *testing.T) {
 	l := newRetainedFixture(t, func(o client.Object) {
-		bootstrappedFor("u")(o)
+		o.SetAnnotations(map[string]string{names.BootstrappedForAnnotation: "u"})
 		if cm, ok := o.(*corev1.ConfigMap); ok {
 			cm.Data = nil // no mon is listed
 		}
