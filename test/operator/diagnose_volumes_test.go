@@ -185,6 +185,31 @@ func TestVolumeFaults(t *testing.T) {
 	guide.Failures.Generated(t, "states", page.String(), *updateFailures)
 }
 
+func TestWhyNamesAKernelWithoutTheKeyType(t *testing.T) {
+	w := newWorld(t)
+	w.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}`)
+	w.plugin.Now = func() time.Time { return w.run.Env.Clock.Now().Add(5 * time.Minute) }
+
+	const unexplained = "problem|Pod shop/web-1-a: * => *"
+	for _, c := range []struct{ keyType, kernel, want string }{
+		{"aes256k", "6.12.48+deb13-amd64", "problem|kernel of node n1: Linux 6.12.48 cannot read* => set spec.security.cephx.csi.keyType*"},
+		{"aes256k", "7.0.1", unexplained},
+		{"aes", "6.1.0-40-amd64", unexplained},
+	} {
+		w.patchStatus("ceph.rook.io/v1", "CephCluster", "rook-ceph", `{"cephx":{"csi":{"keyType":"`+c.keyType+`"}}}`)
+		node := w.parse(`{apiVersion: v1, kind: Node, metadata: {name: n1}}`)[0]
+		w.must(w.c.Status().Patch(w.Context(), node, client.RawPatch(types.MergePatchType, []byte(`{"status":{"nodeInfo":{"kernelVersion":"`+c.kernel+`"}}}`))))
+
+		s := &scene{world: w, objects: map[string][]byte{}}
+		for name, manifest := range soundObjects {
+			s.change(name + " " + manifest)
+		}
+		s.change("pod {status: {phase: Pending, conditions: null}}")
+		s.change(`warn pod FailedMount MountVolume.MountDevice failed for volume "pvc-1" : rpc error: code = Internal desc = invalid argument`)
+		s.play(func() { w.why("pod/web-1-a", c.want) })
+	}
+}
+
 // askAbout checks a line such as "why pvc/data pod/web => problem: text", and returns the fault's row for the reference.
 // Each subject must have one root cause, which contains the text.
 func (w *world) askAbout(title, line string) (row string) {

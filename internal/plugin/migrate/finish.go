@@ -55,12 +55,9 @@ func (in *Installation) finished() bool {
 	}
 
 	return !slices.ContainsFunc(objectsOf[*cephv1.CephCluster](in, ""), func(cl *cephv1.CephCluster) bool {
-		return managedByHelm(cl) && cl.Labels[chartLabel] == ""
+		return managedByHelm(cl) && cl.Labels[names.ChartLabel] == ""
 	})
 }
-
-// chartLabel is on a CephCluster that Castellan's chart has rendered.
-const chartLabel = "castellan.ceph.io/chart"
 
 // checkRemains reports what may be left of a finished migration, and may also be the user's choice.
 func (in *Installation) checkRemains(f *findings) {
@@ -72,7 +69,7 @@ func (in *Installation) checkRemains(f *findings) {
 	}
 
 	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
-		if in.fromHelmTemplate(cl) && cl.Labels[chartLabel] == "" {
+		if in.fromHelmTemplate(cl) && cl.Labels[names.ChartLabel] == "" {
 			f.advise(cl, "if it comes from Rook's chart %s, switch that chart too", clusterChart)
 		}
 	}
