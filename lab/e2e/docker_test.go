@@ -34,7 +34,10 @@ func TestDockerBuild(t *testing.T) {
 	t.Logf("RAN WITH Docker %s", sh.run(t, "printf %s $(docker version --format '{{.Server.Version}}')"))
 
 	for name, layout := range map[string]string{build.ImageCeph: paths.Images, build.ImageGo: paths.GoImage} {
-		sh.run(t, "skopeo copy --quiet --dest-daemon-host $DOCKER_HOST oci:"+layout+":"+name+" docker-daemon:"+name)
+		// This Docker cannot read the lab's zstd layers.
+		plain := "dir:" + t.TempDir()
+		sh.run(t, "skopeo copy --quiet --dest-decompress oci:"+layout+":"+name+" "+plain,
+			"skopeo copy --quiet --dest-daemon-host $DOCKER_HOST "+plain+" docker-daemon:"+name)
 	}
 
 	bases := "docker build --network host --build-arg CEPH_IMAGE=" + build.ImageCeph + " --build-arg GO_IMAGE=" + build.ImageGo
