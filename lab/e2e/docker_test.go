@@ -40,6 +40,11 @@ func TestDockerBuild(t *testing.T) {
 			"skopeo copy --quiet --dest-daemon-host $DOCKER_HOST "+plain+" docker-daemon:"+name)
 	}
 
+	// The build's downloads must trust what the host trusts, in case its network has a proxy.
+	certificates := t.TempDir()
+	sh.run(t, "cp /etc/ssl/certs/ca-certificates.crt "+certificates,
+		"printf 'FROM "+build.ImageGo+"\\nCOPY ca-certificates.crt /etc/ssl/certs/' | DOCKER_BUILDKIT=1 docker build -t "+build.ImageGo+" -f - "+certificates)
+
 	bases := "docker build --network host --build-arg CEPH_IMAGE=" + build.ImageCeph + " --build-arg GO_IMAGE=" + build.ImageGo
 	begun := time.Now()
 	out, err := sh.command(t.Context(), guide.Install.Command(t, "docker build", "docker build", bases, "linux/amd64", "linux/"+runtime.GOARCH)).CombinedOutput()

@@ -1,2 +1,5 @@
+operatorConfig:
+  driverSpecDefaults:
+    controllerPlugin: {replicas: 1}
 drivers:
   cephfs: {enabled: false}
