@@ -313,7 +313,7 @@ func (b *budgetLab) drainBesideHeldOSDs(t *testing.T) {
 	b.mustCeph(t, "osd", "pool", "create", "held", "4", "4", "replicated", "held", "--size=3", "--autoscale-mode=off")
 	testlab.Until(t, stepTimeout, "the undersized pool closes the PDB", func(ctx context.Context) error {
 		s, err := b.state(ctx)
-		if _, message := s.condition("disruption"); err == nil && !strings.Contains(message, "undersized") {
+		if _, message := s.condition("disruption"); err == nil && !strings.Contains(message, `pool "held" needs 3 failure domains`) {
 			err = fmt.Errorf("the budget says %q", message)
 		}
 		return err

@@ -249,14 +249,15 @@ func (c *cluster) watchPeaks(t *testing.T) (report func(*testing.T)) {
 }
 
 // fillCaches writes to the pool, the filesystem and the store. Users' OSDs fill their caches with what they read over
-// days, so these also keep what they write.
+// days, so these also keep what they write. Only a primary does that, so the OSD of node1 becomes the primary of all PGs.
 func (c *cluster) fillCaches(t *testing.T) {
 	c.lab.Apply(t, readExample(t, "storageclass-bucket.yaml"))
 	c.toolboxScript(t, c.claimBucket(t)+`ceph config set osd bluestore_default_buffered_write true
+for osd in $(ceph osd ls-tree node2) $(ceph osd ls-tree node3); do ceph osd primary-affinity $osd 0; done
 cd /tmp; head -c 4M /dev/urandom >object
 curl -sSf --parallel --parallel-max 16 --aws-sigv4 aws:amz:default:s3 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H x-amz-content-sha256:UNSIGNED-PAYLOAD \
   -T object "http://$BUCKET_HOST:$BUCKET_PORT/$BUCKET_NAME/[1-64]"
-rados -p ceph-blockpool bench 240 write -b 256K --max-objects 7000 --no-cleanup --run-name large >/dev/null
+rados -p ceph-blockpool bench 240 write -b 256K --max-objects 9000 --no-cleanup --run-name large >/dev/null
 timeout 60 python3 -c '
 import cephfs
 fs = cephfs.LibCephFS(conffile="/etc/ceph/ceph.conf"); fs.mount(filesystem_name="myfs")
