@@ -258,12 +258,16 @@ cd /tmp; head -c 4M /dev/urandom >object
 curl -sSf --parallel --parallel-max 16 --aws-sigv4 aws:amz:default:s3 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H x-amz-content-sha256:UNSIGNED-PAYLOAD \
   -T object "http://$BUCKET_HOST:$BUCKET_PORT/$BUCKET_NAME/[1-64]"
 rados -p ceph-blockpool bench 240 write -b 256K --max-objects 9000 --no-cleanup --run-name large >/dev/null
-timeout 60 python3 -c '
-import cephfs
-fs = cephfs.LibCephFS(conffile="/etc/ceph/ceph.conf"); fs.mount(filesystem_name="myfs")
-for i in range(20000): fs.close(fs.open(f"/{i}", "w", 0o600))
+python3 -c '
+import cephfs, time
+fs = cephfs.LibCephFS(conffile="/etc/ceph/ceph.conf", conf={"client_permissions": "false"})
+fs.mount(filesystem_name="myfs")
+end = time.monotonic() + 80
+while (now := time.monotonic()) < end: fs.close(fs.open(f"/{now}", "w", 0o600))
 fs.shutdown()' &
-rados -p ceph-blockpool bench 90 write -b 4K -t 32 --no-cleanup --run-name small >/dev/null; wait`)
+rados -p ceph-blockpool bench 90 write -b 4K -t 32 --no-cleanup --run-name small >/dev/null
+wait $!`)
+	measured(t, "small-nodes/cached-files", strings.TrimSpace(c.toolboxScript(t, "ceph tell mds.myfs:0 perf dump mds_mem | jq .mds_mem.ino")))
 	measured(t, "small-nodes/data", strings.TrimSpace(c.toolboxScript(t, "ceph pg stat")))
 }
 
