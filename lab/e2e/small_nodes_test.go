@@ -119,7 +119,7 @@ func testSingleNodeMistakes(t *testing.T, c *cluster, sh terminal) {
 		{"--set cephClusterSpec.mon.count=3", `Do: .*lower spec.mon.count`},
 		{
 			"--set cephClusterSpec.resources.crashcollector.requests.memory=1Ti,cephClusterSpec.resources.crashcollector.limits.memory=1Ti",
-			`(?s)Insufficient memory.*Do: [^\n]*spec.resources`,
+			`Cause: .*Insufficient memory.*lower the requests in spec.resources.crashcollector`,
 		},
 	} {
 		sh.run(t, upgrade+mistake.values)
