@@ -1,7 +1,8 @@
-# The smallest cluster that can be drained node by node. It has the default probes and collectors, because the test measures them.
+# The smallest cluster that can be drained node by node. It has the default probes and crash collectors, because the test measures them.
 cephClusterSpec:
   mgr: {count: 1, modules: []}
   dashboard: {enabled: false}
+  logCollector: {enabled: false} # Rook's needs /etc/logrotate.d/ceph, which the lab's Ceph image lacks
   resources: null
   storage:
     useAllNodes: false
