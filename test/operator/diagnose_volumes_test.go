@@ -190,7 +190,7 @@ func TestWhyNamesAKernelWithoutTheKeyType(t *testing.T) {
 	w.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}`)
 	w.plugin.Now = func() time.Time { return w.run.Env.Clock.Now().Add(5 * time.Minute) }
 
-	const unexplained = "problem|Pod shop/web-1-a: * => *"
+	const unexplained = "problem|Pod shop/web-1-a on node n1: * => try another node*"
 	for _, c := range []struct{ keyType, kernel, want string }{
 		{"aes256k", "6.12.48+deb13-amd64", "problem|kernel of node n1: Linux 6.12.48 cannot read* => set spec.security.cephx.csi.keyType*"},
 		{"aes256k", "7.0.1", unexplained},
