@@ -241,10 +241,10 @@ func (c *cluster) watchPeaks(t *testing.T) (report func(*testing.T)) {
 			measured(t, "small-nodes/peak/"+kind, fmt.Sprintf("%s (request %s, limit %s)", mebibytes(peaks[kind].memory), r.Requests.Memory(), r.Limits.Memory()))
 		}
 
-		// Otherwise the test would say nothing about the limit. Of a target of 2 GiB, BlueStore gives its caches at most 973 MiB:
-		// it sets aside osd_memory_expected_fragmentation (15%) and osd_memory_base (768 MiB), which so small an OSD does not use.
+		// Otherwise the load has had no effect. It does not bring an OSD to its target of 2 GiB: BlueStore gives its caches
+		// at most 973 MiB of that, and so small an OSD needs little besides.
 		if osd := peaks["rook-ceph-osd/osd"].memory; osd < 900<<20 {
-			t.Errorf("the OSDs have used at most %s, want the load to fill their caches", mebibytes(osd))
+			t.Errorf("the OSDs have used at most %s, want at least 900 MiB", mebibytes(osd))
 		}
 	}
 }
@@ -269,7 +269,6 @@ fs.shutdown()' &
 rados -p ceph-blockpool bench 90 write -b 4K -t 32 --no-cleanup --run-name small >/dev/null
 wait $!`)
 	measured(t, "small-nodes/cached-files", strings.TrimSpace(c.toolboxScript(t, "ceph tell mds.myfs:0 perf dump mds_mem | jq .mds_mem.ino")))
-	measured(t, "small-nodes/osd-cache", strings.TrimSpace(c.toolboxScript(t, "ceph tell osd.$(ceph osd ls-tree node1) perf dump prioritycache | jq -c .prioritycache")))
 	measured(t, "small-nodes/data", strings.TrimSpace(c.toolboxScript(t, "ceph pg stat")))
 }
 
