@@ -69,7 +69,7 @@
       limits: On a lab node, never in a real virtual machine
     - name: "[Values for small nodes](concepts/planning.md#small-nodes)"
       tests: TestSmallNodes
-      limits: A few GiB of data, for minutes, with the stand-in for ceph-csi
+      limits: A few GiB of data, for minutes, with the stand-in for ceph-csi. The load fills no cache, and brings an OSD to only half of its memory target.
     - name: "A [release](development/release.md), [installed](getting-started/install-offline.md) from a registry with a password"
       tests: TestRelease
       limits: Only amd64, and on the lab's base images. The programs for arm64 are only started under qemu-user, by `make test-arm64`. The GitHub workflows have never run.
@@ -96,7 +96,7 @@
       limits: Flux's libraries, never Flux itself
     - name: "[Migration from Rook](getting-started/migrate-from-rook.md) 1.14 to 1.21, and back"
       tests: TestSwitchFromRook test/migrate/TestGuide test/migrate/TestAdoptEveryKind test/migrate/TestAdoptReleases test/migrate/TestRebuildAfterSwitch
-      limits: "[Rook 1.19 and 1.20, built from source](development/test-log.md#real-rook). Other releases, object stores and manifests only in simulation."
+      limits: "[Rook 1.19 and 1.20, built from source](development/test-log.md#real-rook). Rook 1.19 only with an earlier version of the guide. Other releases, object stores and manifests only in simulation."
       readme: adopting a running Rook cluster; tested with 1.19 and 1.20, built from source
     - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent
       tests: test/migrate/TestAdoptionTakesNoDisk
