@@ -250,8 +250,13 @@ func TestOSDs(t *testing.T) {
 		"a grant from a clock ahead": {func(w *world) { w.grant("osd.0"); w.Now = w.Now.Add(-time.Hour) }, osd2, "", "1"},
 		"Ceph has not noticed":       {func(w *world) { w.setReady("osd.0", false) }, unchecked, "Ceph still counts on osd.0", "0"},
 		"down elsewhere":             {func(w *world) { w.stop(0) }, osd2, "while Ceph has osd.0 down", "0 except 0"},
-		"down with a ready pod":      {func(w *world) { w.stop(0); w.setReady("osd.0", true) }, osd2, "while Ceph has osd.0 down", "0"},
-		"down in the same domain":    {func(w *world) { w.stop(3) }, osd2, "", "0 except 3"},
+		"down in maintenance": {func(w *world) {
+			w.Cluster.Annotations = map[string]string{names.NodeMaintenanceAnnotation: "n0"}
+			w.stop(0)
+		}, osd2, "node n0 is in maintenance, so Ceph waits for osd.0", "0 except 0"},
+		"down with noout":         {func(w *world) { w.command("osd set", "key", "noout"); w.stop(0) }, osd2, "the flag noout is set", "0 except 0"},
+		"down with a ready pod":   {func(w *world) { w.stop(0); w.setReady("osd.0", true) }, osd2, "while Ceph has osd.0 down", "0"},
+		"down in the same domain": {func(w *world) { w.stop(3) }, osd2, "", "0 except 3"},
 		"down here, PGs await recovery": {func(w *world) {
 			w.stop(3)
 			const stat = `{"pg_ready":true,"pg_summary":{"num_pgs":1,"num_pg_by_state":[{"name":"undersized+degraded+backfill_wait+peered","num":1}]}}`

@@ -269,10 +269,20 @@ func (q question) awaitOSDs(wait *kit.Wait, down []daemon) *kit.Wait {
 		wait.Message += fmt.Sprintf(", and no other %s can take the copies of pool %q", short[0].domainType, short[0].pool.Name)
 	}
 
-	if first.cordonedNode != "" {
+	plugin := "kubectl castellan -n " + q.budget.Cluster.Namespace
+	wait.Hint = fmt.Sprintf("if %s does not start, run %s why %[1]s", first.name, plugin)
+
+	// Ceph would mark the OSD out and restore its copies, which ends the wait. The user must learn what prevents that.
+	switch node := first.maintainedNode; {
+	case first.cordonedNode != "":
 		wait.Hint = "uncordon " + first.cordonedNode + " when its maintenance is over"
-	} else {
-		wait.Hint = fmt.Sprintf("if %s does not start, run kubectl castellan -n %s why %[1]s", first.name, q.budget.Cluster.Namespace)
+	case first.out:
+	case node != "":
+		wait.Message += "; node " + node + " is in maintenance, so Ceph waits for " + first.name
+		wait.Hint = fmt.Sprintf("when the maintenance is over, run %s node maintenance stop %s; %s", plugin, node, wait.Hint)
+	case slices.Contains(q.osdMap.FlagsSet, "noout"):
+		wait.Message += "; the flag noout is set, so Ceph waits for " + first.name
+		wait.Hint = fmt.Sprintf("if the flag is no longer needed, run %s ceph osd unset noout; %s", plugin, wait.Hint)
 	}
 	return wait
 }

@@ -12,11 +12,12 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"k8s.io/utils/ptr"
 
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 )
 
-// readNodes sets daemon.cordonedNode. podsOf is keyed by the name of the OSD.
+// readNodes sets daemon.cordonedNode and maintainedNode. podsOf is keyed by the name of the OSD.
 func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) error {
 	nodes, err := kube.List(ctx, s.budget.Cache, &corev1.NodeList{})
 	if err != nil {
@@ -25,10 +26,16 @@ func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) 
 
 	var cordoned []*corev1.Node
 	cordonedByHostname := map[string]string{}
+	maintainedByHostname := map[string]string{}
+	inMaintenance := downtime.Nodes(s.budget.Cluster)
 	for i := range nodes.Items {
-		if n := &nodes.Items[i]; n.Spec.Unschedulable {
+		n := &nodes.Items[i]
+		if n.Spec.Unschedulable {
 			cordoned = append(cordoned, n)
 			cordonedByHostname[n.Labels[corev1.LabelHostname]] = n.Name
+		}
+		if slices.Contains(inMaintenance, n.Name) {
+			maintainedByHostname[n.Labels[corev1.LabelHostname]] = n.Name
 		}
 	}
 	sortByLikelyDrain(cordoned, podsOf)
@@ -42,6 +49,7 @@ func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) 
 
 		if hostname := deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; hostname != "" {
 			osd.cordonedNode = cordonedByHostname[hostname]
+			osd.maintainedNode = maintainedByHostname[hostname]
 			continue
 		}
 		osd.cordonedNode = cordonOfPortable(deployment, podsOf[osd.name], cordoned)

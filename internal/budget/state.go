@@ -90,6 +90,8 @@ type daemon struct {
 	recovered bool
 	// cordonedNode names the cordoned node that the OSD is on or may have been evicted from, or is "".
 	cordonedNode string
+	// maintainedNode names the node in maintenance that the OSD is pinned to, or is "".
+	maintainedNode string
 	// keyInDoubt means that Ceph needs the OSD, and that its encryption key might not open its volumes after a restart.
 	keyInDoubt bool
 	// statsOutdated means that the PG statistics are older than the OSD's last start or stop.
