@@ -158,6 +158,7 @@ func Inspect(p *corev1.Pod) Diagnosis {
 		cause, _, _ := strings.Cut(c.Message, " preemption:")
 		cause = strings.TrimSuffix(cause, " no new claims to deallocate,")
 		f := fieldsOf(p.Labels)
+		const uncordon = "uncordon the cordoned nodes when their maintenance is over"
 		remedy := "check the nodes and " + f.placement
 		switch {
 		case strings.Contains(cause, "Insufficient"):
@@ -169,11 +170,18 @@ func Inspect(p *corev1.Pod) Diagnosis {
 		case strings.Contains(cause, "free ports"):
 			remedy = "stop the pod that has " + portsOf(p.Spec.Containers...) + ", or " + portRemedy(p.Labels)
 		case strings.Contains(cause, "were unschedulable"):
-			remedy = "uncordon the cordoned nodes when their maintenance is over"
+			remedy = uncordon
 		case p.Labels[names.MonCanaryLabel] != "": // its node affinity excludes the nodes of the other mons
 			remedy = "add a node, lower spec.mon.count or change " + f.placement + ": a new mon needs a node without one"
 		case strings.Contains(cause, "anti-affinity"):
 			remedy = "add a node, or check the daemon's count and " + f.placement
+		}
+
+		// A pod that is free to move may lack room or ports only because its usual node is cordoned.
+		pinned := p.Spec.NodeSelector[corev1.LabelHostname] != ""
+		nodesAreTaken := strings.Contains(cause, "Insufficient") || strings.Contains(cause, "free ports")
+		if nodesAreTaken && !pinned && strings.Contains(cause, "were unschedulable") {
+			remedy = uncordon + ", or " + remedy
 		}
 		return Diagnosis{Pod: p.Name, Problem: "is unschedulable: " + clean(cause), Remedy: remedy}
 	}

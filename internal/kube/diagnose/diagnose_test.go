@@ -128,6 +128,8 @@ func TestHostPort(t *testing.T) {
 	taken := corev1.PodStatus{Conditions: []corev1.PodCondition{{
 		Type: corev1.PodScheduled, Status: "False", Reason: "Unschedulable", Message: "3 node(s) didn't have free ports for the requested pod ports",
 	}}}
+	cordoned := *taken.DeepCopy()
+	cordoned.Conditions[0].Message += ", 2 node(s) were unschedulable"
 	crashed := func(log string) corev1.PodStatus { return ended(1, "Error", log) }
 	for _, c := range []struct {
 		app    string
@@ -142,6 +144,7 @@ func TestHostPort(t *testing.T) {
 		{"mon", crashed(fmt.Sprintf(mon, "(98) Address already in use")), `port 3300 is in use on node n1.*spec.placement.mon`},
 		{"mon", crashed(fmt.Sprintf(mon, "(99) Cannot assign requested address")), `10.0.0.7:3300, which is not an address of node n1 at 10.0.0.1`},
 		{"mgr", taken, `spec.dashboard.port`},
+		{"mgr", cordoned, `remedy: uncordon the cordoned nodes.*, or stop the pod`},
 	} {
 		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: map[string]string{"app": "rook-ceph-" + c.app}}, Status: c.status}
 		p.Spec = corev1.PodSpec{NodeName: "n1", HostNetwork: true, Containers: []corev1.Container{{Name: "c", Ports: []corev1.ContainerPort{{ContainerPort: 2049}}}}}
