@@ -11,10 +11,17 @@ type comparison struct {
 	working []string
 	// rows are the table rows of all other features.
 	rows []string
+	// omitsFeatures is true if one is left out because it has not passed on the release candidate.
+	omitsFeatures bool
 }
 
 // add takes a feature's readme field, which is "NAME" or "NAME; CAVEAT", and its state.
 func (c *comparison) add(entry, state string) {
+	if state == passedEarlier {
+		c.omitsFeatures = true
+		return
+	}
+
 	name, caveat, hasCaveat := strings.Cut(entry, ";")
 	if state == works && !hasCaveat {
 		c.working = append(c.working, name)
@@ -32,6 +39,9 @@ func (c *comparison) String() string {
 	var paragraphs []string
 	if len(c.working) > 0 {
 		paragraphs = append(paragraphs, "These features pass their tests on real Ceph: "+strings.Join(c.working, ", ")+".\n")
+	}
+	if c.omitsFeatures {
+		paragraphs = append(paragraphs, "**Other features have not run on the release candidate yet.** The status page says when they last passed.\n")
 	}
 	if len(c.rows) > 0 {
 		paragraphs = append(paragraphs, "| Feature with a limit | State |\n|---|---|\n"+strings.Join(c.rows, ""))

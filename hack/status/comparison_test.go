@@ -1,6 +1,9 @@
 package main
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestOnlyFeaturesWithALimitGetARow(t *testing.T) {
 	var c comparison
@@ -18,5 +21,16 @@ func TestOnlyFeaturesWithALimitGetARow(t *testing.T) {
 `
 	if got := c.String(); got != want {
 		t.Errorf("the comparison is\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestAFeatureThatPassedEarlierIsNotNamed(t *testing.T) {
+	var c comparison
+	c.add("stretch clusters", passedEarlier)
+	c.add("volumes; with a stand-in", passedEarlier)
+
+	got := c.String()
+	if strings.Contains(got, "stretch") || strings.Contains(got, "olumes") || !strings.Contains(got, "have not run on the release candidate") {
+		t.Errorf("the comparison is\n%s\nwant it to name no feature, and to say that some have not run", got)
 	}
 }

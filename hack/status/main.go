@@ -18,6 +18,13 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
+// catalog is features.yaml.
+type catalog struct {
+	// Candidate is the date of the release candidate's commit.
+	Candidate time.Time
+	Sections  []section
+}
+
 type section struct {
 	Title string
 	Rows  []feature
@@ -47,17 +54,17 @@ func run(files []string) error {
 	if err != nil {
 		return err
 	}
-	var sections []section
-	if err := yaml.UnmarshalStrict(text, &sections); err != nil {
+	var features catalog
+	if err := yaml.UnmarshalStrict(text, &features); err != nil {
 		return fmt.Errorf("features.yaml: %w", err)
 	}
 
 	var page strings.Builder
 	var readme comparison
-	for _, s := range sections {
+	for _, s := range features.Sections {
 		fmt.Fprintf(&page, "## %s\n\n| Feature | State | Tested against | Limits |\n|---|---|---|---|\n", s.Title)
 		for _, f := range s.Rows {
-			state, evidence, err := f.judge(recorded)
+			state, evidence, err := f.judge(recorded, features.Candidate)
 			if err != nil {
 				return fmt.Errorf("features.yaml: %s: %w", f.Name, err)
 			}
@@ -76,7 +83,7 @@ func run(files []string) error {
 }
 
 // judge returns the state of a feature, and its tests by environment.
-func (f feature) judge(recorded map[string]result) (state, evidence string, err error) {
+func (f feature) judge(recorded map[string]result, candidate time.Time) (state, evidence string, err error) {
 	tests := map[string][]string{}
 	var lab, failed int
 	var passes []result
@@ -134,6 +141,8 @@ func (f feature) judge(recorded map[string]result) (state, evidence string, err 
 		state = "Simulation only"
 	case len(passes) < lab:
 		state = "No recorded result"
+	case slices.ContainsFunc(passes, func(r result) bool { return r.date.Before(candidate) }):
+		state = passedEarlier
 	default:
 		state = works
 	}
@@ -141,8 +150,9 @@ func (f feature) judge(recorded map[string]result) (state, evidence string, err 
 }
 
 const (
-	works      = "Works"
-	simulation = "Simulation"
+	works         = "Works"
+	passedEarlier = "Passed earlier"
+	simulation    = "Simulation"
 )
 
 func environment(dir string, needsLab bool) string {
