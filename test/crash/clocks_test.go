@@ -67,7 +67,7 @@ func (c *taskClocks) update(now time.Time, tasks []task, starting bool) error {
 			clock = taskClock{}
 		}
 		clock.task = t
-		if t.possible && clock.waited > t.limit {
+		if t.possible() && clock.waited > t.limit {
 			return clock.overdue()
 		}
 		c.clocks = append(c.clocks, clock)
@@ -84,7 +84,7 @@ func (c taskClock) after(d time.Duration, starting, startingAtEnd bool) taskCloc
 	switch {
 	case awaitsStart && !allowanceSpent:
 		c.excused += d
-	case awaitsStart || c.possible:
+	case awaitsStart || c.possible():
 		c.waited += d
 	case !betweenSteps: // the task is held by something that lasts
 		return taskClock{task: c.task}

@@ -136,7 +136,7 @@ func (s *simulation) swapSuffices(o osd) bool {
 	})
 	mayBeTheUpdate := s.shape.has(slotSerials) && rollout.Stopped(o.Deployment)
 	held := otherIsDue || mayBeTheUpdate || s.cancelled[o.uuid] || cl.Annotations[names.NodeMaintenanceAnnotation] == spec.HostOf(o.Deployment)
-	return !advised || !held
+	return !s.excused(swapNeedsCommand.when(advised && held))
 }
 
 // canReplaceInPlace reports whether a replacement can end although the OSD's data may have nowhere to go.

@@ -251,10 +251,14 @@ func (s *simulation) power(node string, on bool) {
 		s.logf("boot %s", node)
 		delete(s.dead, node)
 		s.renameDisks(node)
-		s.sim.Revive(node)
 		if s.apps != nil {
 			s.apps.SetFault(node, apptest.None)
+			s.apps.Register(node)
+			if err := s.sim.Register(s.ctx, node, s.apps.Machine(node).Zone); err != nil {
+				s.t.Fatal(err)
+			}
 		}
+		s.sim.Revive(node)
 	default:
 		s.fault("power off %s", node)
 		s.dead[node] = true
@@ -316,6 +320,7 @@ func (s *simulation) withdraw() (err error) {
 	for _, o := range s.cancellable() {
 		needsNoRoom := s.lostDisk(o) || o.mayLoseACopy()
 		if !needsNoRoom || o.Annotations[names.ReplaceRefusedAnnotation] != "" {
+			s.excused(requestWithdrawn)
 			err = errors.Join(err, s.cancel(o))
 		}
 	}
@@ -349,6 +354,16 @@ func (s *simulation) swap(int) error {
 		if disk == nil || !offered && (!unasked || o.uuid == s.swaps.damaged) {
 			continue
 		}
+
+		// A disk that has died right after a move has never run on its new node. The status therefore names the old slot.
+		if home := s.movedDisk; home != nil && node == home.to && node != spec.HostOf(o.Deployment) {
+			s.movedDisk = nil
+			if err := s.carry(o, home.node, home.name); err != nil {
+				return err
+			}
+			node = home.node
+		}
+
 		s.swapDisk(o, node, disk)
 		s.pulled[o.uuid] = true
 	}

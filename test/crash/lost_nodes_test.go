@@ -22,7 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
-// appNodePrefix starts the names of the nodes that mount volumes and run no daemons. Only those are ever deleted.
+// appNodePrefix starts the names of the nodes that mount volumes and run no daemons.
 const appNodePrefix = "app-"
 
 // outages generates histories in which nodes with mounted volumes are lost, while the operator and Ceph have faults too.
@@ -46,7 +46,7 @@ var outages = rapid.Custom(func(t *rapid.T) history {
 
 	nodeFaults := []string{
 		"cut off", "cut off", "cut off", "dead kubelet", "reconnect", "reconnect", "reconnect", "reboot", "reboot", "fence", "dead mon",
-		"odd volume", "delete node", "register", "inherit", "pause",
+		"odd volume", "delete node", "register", "inherit", "pause", "dead kubelet", "delete app node",
 	}
 	for range 30 {
 		add(slices.Concat(operatorFaults, nodeFaults)...)
@@ -65,16 +65,13 @@ var applicationKinds = map[string]func(s *simulation, machine string) error{
 		s.logf("request the fence of %s", machine)
 		return s.annotate(s.ctx, names.FenceNodesAnnotation, machine)
 	},
-	"odd volume":  (*simulation).addOddVolume,
-	"delete node": func(s *simulation, _ string) error { return s.deleteAppNode() },
-	"register": func(s *simulation, _ string) error {
-		s.logf("%s registers again if it was deleted", s.appNode())
-		s.apps.Register(s.appNode())
-		return nil
-	},
-	"inherit":      func(s *simulation, _ string) error { return s.replaceAppNode() },
-	"pause":        func(s *simulation, _ string) error { return s.runRounds(2 * time.Minute) },
-	"expect moves": (*simulation).expectMoves,
+	"odd volume":      (*simulation).addOddVolume,
+	"delete node":     (*simulation).deleteNode,
+	"delete app node": func(s *simulation, _ string) error { return s.deleteNode(s.appNode()) },
+	"register":        (*simulation).register,
+	"inherit":         func(s *simulation, _ string) error { return s.replaceAppNode() },
+	"pause":           func(s *simulation, _ string) error { return s.runRounds(2 * time.Minute) },
+	"expect moves":    (*simulation).expectMoves,
 }
 
 func isAppNode(name string) bool { return strings.HasPrefix(name, appNodePrefix) }
@@ -82,8 +79,14 @@ func isAppNode(name string) bool { return strings.HasPrefix(name, appNodePrefix)
 // appNode returns the machine without daemons. It is the last one, and those that it has replaced are gone for good.
 func (s *simulation) appNode() string { return s.apps.Machines[len(s.apps.Machines)-1].Name }
 
-// machines returns the machines that events can happen to.
-func (s *simulation) machines() []string { return append(s.nodes(), s.appNode()) }
+// machines returns the machines that events can happen to, including those whose Node is deleted.
+func (s *simulation) machines() []string {
+	var machines []string
+	for _, m := range s.apps.Machines {
+		machines = append(machines, m.Name)
+	}
+	return append(withoutAppNodes(machines), s.appNode())
+}
 
 // cutOff stops a node's daemons and silences its mounts. Its Node stays Ready for Kubernetes' grace period.
 func (s *simulation) cutOff(machine string) error {
@@ -98,26 +101,58 @@ func (s *simulation) cutOff(machine string) error {
 	}
 
 	var mons corev1.PodList
-	var node corev1.Node
-	err := errors.Join(s.c.List(s.ctx, &mons, client.MatchingLabels{"app": names.Mon.App()}), s.c.Get(s.ctx, client.ObjectKey{Name: machine}, &node))
-	if err != nil {
+	if err := s.c.List(s.ctx, &mons, client.MatchingLabels{"app": names.Mon.App()}); err != nil {
 		return err
 	}
 	m.HasMon = slices.ContainsFunc(mons.Items, func(p corev1.Pod) bool { return p.Spec.NodeName == machine && !kube.PodEnded(&p) })
 
-	conditions := node.Status.Conditions
-	s.power(machine, false)
+	return s.unnoticed(machine, func() error {
+		s.power(machine, false)
+		return nil
+	})
+}
+
+// unnoticed causes a fault of a storage node, and keeps the Node's conditions. The applications' world changes them
+// after Kubernetes' grace period.
+func (s *simulation) unnoticed(machine string, fault func() error) error {
+	if s.apps.Machine(machine).Deleted() {
+		return nil
+	}
+	var node corev1.Node
 	if err := s.c.Get(s.ctx, client.ObjectKey{Name: machine}, &node); err != nil {
+		return err
+	}
+	conditions := node.Status.Conditions
+
+	if err := errors.Join(fault(), s.c.Get(s.ctx, client.ObjectKey{Name: machine}, &node)); err != nil {
 		return err
 	}
 	node.Status.Conditions = conditions
 	return s.c.Status().Update(s.ctx, &node)
 }
 
-// killKubelet spares the storage nodes, whose simulated kubelet cannot stop while its pods run.
-func (s *simulation) killKubelet(string) error {
-	s.logf("the kubelet of %s dies", s.appNode())
-	s.apps.SetFault(s.appNode(), apptest.KubeletDead)
+// killKubelet leaves a machine its mounts and its daemons. That is no fault for Ceph, so it excuses no outage.
+func (s *simulation) killKubelet(machine string) error {
+	if s.dead[machine] {
+		return nil
+	}
+	s.logf("the kubelet of %s dies", machine)
+	s.apps.SetFault(machine, apptest.KubeletDead)
+	if isAppNode(machine) {
+		return nil
+	}
+
+	s.dead[machine] = true
+	return s.unnoticed(machine, func() error { return s.sim.KillKubelet(s.ctx, machine) })
+}
+
+// register creates the deleted Nodes of a machine and of the machine without daemons again.
+func (s *simulation) register(machine string) error {
+	s.logf("%s registers again if it was deleted", s.appNode())
+	s.apps.Register(s.appNode())
+	if s.apps.Machine(machine).Deleted() {
+		return s.reconnect(machine)
+	}
 	return nil
 }
 
@@ -151,21 +186,30 @@ func (s *simulation) addOddVolume(machine string) error {
 	return nil
 }
 
-// deleteAppNode waits for a quorum and ends the operator's faults, because Kubernetes moves the volumes of a deleted
-// Node after six minutes whether or not anyone could fence it.
-func (s *simulation) deleteAppNode() error {
+// deleteNode first lets all other nodes return and ends the operator's faults, and needs a quorum without the machine.
+// Kubernetes moves the volumes of a deleted Node after six minutes whether or not anyone could fence it.
+func (s *simulation) deleteNode(machine string) error {
 	for _, node := range sorted(s.dead) {
+		if node == machine {
+			continue
+		}
 		if err := s.reconnect(node); err != nil {
 			return err
 		}
 	}
 	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)
-	if err := s.runRounds(time.Minute); err != nil || s.inv.lost || s.apps.Machine(s.appNode()).Deleted() {
+	if err := s.runRounds(time.Minute); err != nil || s.inv.lost || s.apps.Machine(machine).Deleted() {
 		return err
 	}
+	if !isAppNode(machine) && 2*(len(s.ceph.RunningMons())-1) <= len(s.ceph.Mons()) {
+		return nil
+	}
 
-	s.logf("delete the Node %s", s.appNode())
-	return errors.Join(s.apps.DeleteNode(s.ctx, s.appNode()), s.runRounds(7*time.Minute))
+	s.logf("delete the Node %s", machine)
+	if !isAppNode(machine) && !s.dead[machine] { // a kubelet that works stops the pods that Kubernetes deletes
+		s.power(machine, false)
+	}
+	return errors.Join(s.apps.DeleteNode(s.ctx, machine), s.sim.ForgetNode(s.ctx, machine), s.runRounds(7*time.Minute))
 }
 
 // replaceAppNode passes the addresses of a deleted Node on to a new machine.
@@ -192,6 +236,7 @@ func (s *simulation) startApplications(int) error {
 				return err
 			}
 			m.NodeIP = node.Status.Addresses[0].Address
+			m.Zone = node.Labels[corev1.LabelTopologyZone]
 		}
 		m.ClientIPs = among(i, []string{m.NodeIP}, []string{ip(102), ip(103)})
 		m.DriverIP = among(i, "", m.ClientIPs[0], "", ip(104))
@@ -225,7 +270,7 @@ func (s *simulation) expectMoves(string) error {
 	if err := errors.Join(s.sim.EvictFromDeadNodes(s.ctx), s.runRounds(3*time.Minute)); err != nil {
 		return err
 	}
-	if s.awaitsUnseenClient() {
+	if s.excused(unseenClient.when(s.awaitsUnseenClient())) {
 		s.logf("  the fence waits for a person, because of a read-only image at a second address")
 		return nil
 	}

@@ -139,7 +139,7 @@ func (v survey) moveMayHaveFailed() bool {
 // moveTasks demands the spec's volumes and network of the mons. usable are the nodes that have a mon or could take one.
 func (v survey) moveTasks(usable []string) (tasks []task) {
 	class, host := monClass(v.cluster), usesHostNetwork(v.cluster)
-	if class != ownClass && !classWorks(class) || v.moveMayHaveFailed() {
+	if class != ownClass && !classWorks(class) || v.excused(moveGivenUp.when(v.moveMayHaveFailed())) {
 		return nil
 	}
 
@@ -153,13 +153,13 @@ func (v survey) moveTasks(usable []string) (tasks []task) {
 		hasSpareNode := len(usable) > count
 		canFreeNode := len(usable) == count && v.takesPods(p.Spec.NodeName) && (!host || !p.Spec.HostNetwork)
 		what := fmt.Sprintf("rule mons-converge: the mons do not get their volumes and network: %s is not replaced", podDaemon(p))
-		tasks = append(tasks, task{what, hasSpareNode || canFreeNode, stallLimit})
+		tasks = append(tasks, task{what, noNodeForMon.when(!hasSpareNode && !canFreeNode), stallLimit})
 	}
 
 	// The mons move in an order that the operator chooses, so one that cannot move may hold the others.
-	if slices.ContainsFunc(tasks, func(t task) bool { return !t.possible }) {
+	if slices.ContainsFunc(tasks, func(t task) bool { return !t.possible() }) {
 		for i := range tasks {
-			tasks[i].possible = false
+			tasks[i].excuse = noNodeForMon
 		}
 	}
 	return tasks
@@ -201,6 +201,7 @@ func (s *simulation) retryMove() error {
 
 func (s *simulation) requestMove(id string) error {
 	s.logf("move mon %s, as advised", id)
+	s.excused(monMovedByHand)
 	mon := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph-mon-" + id}}
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, names.MoveMonAnnotation)
 	return s.c.Patch(s.ctx, mon, client.RawPatch(types.MergePatchType, patch))

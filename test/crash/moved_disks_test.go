@@ -86,9 +86,9 @@ func (s *simulation) checkCRUSHHosts(mayBeReported bool) error {
 	if err != nil {
 		return err
 	}
-	tree, noQuorum := cephosd.New(s.ceph).Tree(s.ctx)
+	tree, treeErr := cephosd.New(s.ceph).Tree(s.ctx)
 	reported := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCRUSHHostMismatch) != nil
-	if noQuorum != nil || reported && mayBeReported {
+	if treeErr != nil || s.excused(crushHostUnsafe.when(reported && mayBeReported)) {
 		return nil
 	}
 

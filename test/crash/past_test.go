@@ -111,9 +111,18 @@ var pastFailures = map[string]history{
 	"a node is deleted just after its volumes were detached": {
 		shape{4, "PVCs, zones, portable, mixed domains, host network", "filesystem"}, 20, 222, []event{
 			{"start applications", 36, 8}, {"cut off", 3, 4}, {"second operator", 11, 2}, {"crash", 56, 4}, {"crash", 49, 0},
-			{"dead kubelet", 50, 1}, {"dead mon", 44, 16}, {"reboot", 21, 0}, {"reconnect", 48, 2}, {"reconnect", 26, 2},
+			{"dead kubelet", 54, 1}, {"dead mon", 44, 16}, {"reboot", 21, 0}, {"reconnect", 48, 2}, {"reconnect", 26, 2},
 		},
 	},
+	"a revert without quorum after a mon was pruned": {shape{3, "PVCs, zones, portable", "erasure coded"}, 0, 166, []event{
+		{"rotate cephx keys", 33, 0}, {"break", 47, 4}, {"mon count", 19, 4}, {"dead mon", 12, 4}, {"break", 6, 8}, {"prune", 6, 8},
+	}},
+	"an upgrade beside a dead disk in maintenance": {shape{5, "encrypted, mixed domains", "object store"}, 0, 135, []event{
+		{"dead disk", 52, 0}, {"maintenance", 57, 0}, {"upgrade", 9, 0}, {"expect progress", 51, 0},
+	}},
+	"an update of the mgrs beside a cordon and a drain": {shape{3, "PVCs, zones, portable, host network, Ceph 19, one disk", "erasure coded"}, 0, 88, []event{
+		{"rotate cephx keys", 44, 8}, {"cordon", 14, 0}, {"edit", 11, 2}, {"drain", 36, 1}, {"expect progress", 0, 0},
+	}},
 }
 
 func TestPastFailures(t *testing.T) {

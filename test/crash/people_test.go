@@ -160,6 +160,7 @@ func (s *simulation) lowerMinSize() error {
 		return err
 	}
 	s.logf("lower the min_size, as advised")
+	s.excused(minSizeLowered)
 	err = errors.Join(setMinSize(func(cephosd.Pool) int { return 1 }), s.wait(2*time.Minute))
 	for range lost {
 		err = errors.Join(err, s.replaceDeadDisk(), s.wait(10*time.Minute), s.swap(0), s.wait(2*time.Minute), s.idle())
@@ -212,7 +213,7 @@ func (s *simulation) checkNearfull() error {
 
 	i := slices.IndexFunc(usage.Nodes, func(o cephosd.NodeUsage) bool { return o.Utilization > 100*m.NearfullRatio })
 	p.filledByOthers = faultMovesData || p.filledByOthers && i >= 0
-	if i < 0 || p.filledByOthers || s.round-s.lastFault <= graceRounds || s.round <= max(s.apiErrors, s.cephErrors) {
+	if i < 0 || s.excused(filledByOthers.when(p.filledByOthers)) || s.round-s.lastFault <= graceRounds || s.round <= max(s.apiErrors, s.cephErrors) {
 		p.nearfullRounds = 0
 		return nil
 	}

@@ -38,10 +38,13 @@ const (
 type task struct {
 	// what begins with the rule, and changes when the task advances.
 	what string
-	// possible means that Ceph and the nodes allow it now. It must then advance within limit.
-	possible bool
-	limit    time.Duration
+	// excuse says why it may wait. Without one, it must advance within limit.
+	excuse excuse
+	limit  time.Duration
 }
+
+// possible reports whether Ceph and the nodes allow the task now.
+func (t task) possible() bool { return t.excuse == "" }
 
 // expectProgress is the liveness mode. Faults stay, nobody follows advice, and yet:
 //
@@ -89,6 +92,9 @@ func (s *simulation) expectProgress(int) error {
 		stalled := s.operator.Now().Sub(advanced)
 		if stalled > stallLimit {
 			s.logf("  not possible: %v", tasks)
+			for _, t := range tasks {
+				s.excused(t.excuse)
+			}
 			return nil
 		}
 		if starting {
@@ -172,7 +178,7 @@ func (s *simulation) survey() (survey, error) {
 	if v.deadCanary, err = v.findDeadCanaries(); err != nil {
 		return v, err
 	}
-	if quorum, noQuorum := cephmon.New(s.ceph).QuorumStatus(s.ctx); noQuorum == nil {
+	if quorum, quorumErr := cephmon.New(s.ceph).QuorumStatus(s.ctx); quorumErr == nil {
 		v.inQuorum = quorum.Names
 		v.monCount = len(quorum.Monmap.Mons)
 		v.osdMap, err = cephosd.New(s.ceph).Dump(s.ctx)
@@ -208,7 +214,7 @@ func (v survey) findDeadCanaries() (map[string]bool, error) {
 
 func (v survey) tasks() []task {
 	if len(v.inQuorum) == 0 {
-		return []task{{what: "there is no quorum"}} // the rule quorum-returns demands one as soon as it is possible
+		return []task{{what: "there is no quorum", excuse: noQuorum}} // the rule quorum-returns demands one as soon as it is possible
 	}
 	return slices.Concat(v.drainTasks(), v.updateTasks(), v.monTasks(), v.replacementTasks())
 }
@@ -230,8 +236,8 @@ func (v survey) isCrashingMon(p *corev1.Pod) bool { return podType(p) == "mon" &
 // takesPods reports whether a new pod could start on a node.
 func (v survey) takesPods(node string) bool { return !v.dead[node] && !v.unschedulable[node] }
 
-// canSpare reports whether a quorum remains without the pods, and ok-to-stop accepts their OSDs.
-func (v survey) canSpare(pods ...*corev1.Pod) bool {
+// whyNeeded returns no excuse if a quorum remains without the pods, and ok-to-stop accepts their OSDs.
+func (v survey) whyNeeded(pods ...*corev1.Pod) excuse {
 	mons := len(v.inQuorum)
 	var osds []int
 	for _, p := range pods {
@@ -242,20 +248,17 @@ func (v survey) canSpare(pods ...*corev1.Pod) bool {
 			osds = append(osds, id)
 		}
 	}
-	if len(osds) > 0 {
-		if v.dataOffline() || v.maintenanceHolds(pods[0].Spec.NodeName) {
-			return false
-		}
-		if answer, err := cephosd.New(v.ceph).OkToStop(v.ctx, 0, osds...); err != nil || !answer.OK {
-			return false
-		}
+	if 2*mons <= v.monCount {
+		return cannotSpare
 	}
-	return 2*mons > v.monCount
-}
+	if len(osds) == 0 {
+		return ""
+	}
 
-// dataOffline reports whether a PG has no running OSD. The fake's ok-to-stop passes over such a PG, but it needs its
-// OSDs back before any other stops.
-func (v survey) dataOffline() bool { return v.anyPG("stale") }
+	// The fake's ok-to-stop passes over a PG without a running OSD, but that PG needs its OSDs back before any other stops.
+	answer, err := cephosd.New(v.ceph).OkToStop(v.ctx, 0, osds...)
+	return cmp.Or(cannotSpare.when(err != nil || !answer.OK), dataOffline.when(v.anyPG("stale")), inMaintenance.when(v.maintenanceHolds(pods[0].Spec.NodeName)))
+}
 
 func (v survey) anyPG(part string) bool {
 	for state := range v.pgStates() {
@@ -266,11 +269,12 @@ func (v survey) anyPG(part string) bool {
 	return false
 }
 
-// maintenanceHolds reports whether PGs lack copies because the user keeps the stopped OSDs of another node in. That
-// node is then the one failure domain that may be down.
+// maintenanceHolds reports whether PGs lack copies because the user keeps the stopped OSDs of another failure domain
+// in, and the status says so. That domain is then the one that may be down.
 func (v survey) maintenanceHolds(node string) bool {
 	awaited := v.cluster.Annotations[names.NodeMaintenanceAnnotation]
-	if awaited == "" || awaited == node || !v.anyPG("undersized") {
+	otherDomain := awaited != node || v.shape.has(mixedDomains) && strings.Contains(v.conditions(), "node maintenance stop "+node)
+	if awaited == "" || !otherDomain || !v.anyPG("undersized") {
 		return false
 	}
 	return slices.ContainsFunc(v.osdMap.OSDs, func(o cephosd.OSD) bool {
@@ -286,7 +290,7 @@ func (v survey) drainTasks() (tasks []task) {
 		for _, p := range left {
 			// Without managePodBudgets, the mons and OSDs must not even wait for Ceph.
 			if v.shape.has(noBudgets) && slices.Contains([]string{"mon", "osd"}, podType(p)) {
-				tasks = append(tasks, task{"rule drain-ends: a drain waits although budgets are off: " + podDaemon(p), true, drainStallLimit})
+				tasks = append(tasks, task{"rule drain-ends: a drain waits although budgets are off: " + podDaemon(p), "", drainStallLimit})
 			}
 			daemons = append(daemons, podDaemon(p))
 		}
@@ -295,7 +299,7 @@ func (v survey) drainTasks() (tasks []task) {
 		}
 		drain := task{what: fmt.Sprintf("rule drain-ends: a drain does not end: %s still has %v", node, daemons), limit: drainStallLimit}
 		// The last mgr, MDS or gateway needs somewhere to go.
-		drain.possible = v.canSpare(left...) && slices.ContainsFunc(v.nodes(), v.takesPods)
+		drain.excuse = cmp.Or(v.whyNeeded(left...), nodeTakesNoPods.when(!slices.ContainsFunc(v.nodes(), v.takesPods)))
 		if v.awaitsTimeout(node) {
 			drain.limit = stallLimit
 		}
@@ -329,23 +333,42 @@ func (v survey) updateTasks() (tasks []task) {
 		if !broken && !outdated || leaving[podDaemon(p)] {
 			continue
 		}
-		notItsTurn := oldImage(p) && slices.ContainsFunc(v.pods, func(o *corev1.Pod) bool {
+
+		earlierTypeIsOld := oldImage(p) && slices.ContainsFunc(v.pods, func(o *corev1.Pod) bool {
 			return upgradeRank[podType(o)] < upgradeRank[podType(p)] && oldImage(o) && v.sim.CanRun(o)
 		})
+		followsDeadCanary := false
 		for kind, rank := range upgradeRank {
 			comesFirst := kind == podType(p) || oldImage(p) && rank < upgradeRank[podType(p)]
-			notItsTurn = notItsTurn || comesFirst && v.deadCanary[kind]
+			followsDeadCanary = followsDeadCanary || comesFirst && v.deadCanary[kind]
 		}
-		if podType(p) == "mon" {
-			notItsTurn = notItsTurn || v.awaitsMon()
-		} else if oldImage(p) && len(v.inQuorum) < v.monCount {
-			notItsTurn = true // Ceph needs every mon upgraded first, and the rule mons-converge demands the missing one
-		}
-		notItsTurn = notItsTurn || oldImage(p) && v.anyOSDFull()
-		possible := !notItsTurn && v.takesPods(p.Spec.NodeName) && v.canSpare(p)
-		tasks = append(tasks, task{fmt.Sprintf("rule update-ends: an update does not reach each %s: %s is outdated", podType(p), podDaemon(p)), possible, stallLimit})
+
+		// The excuses that nobody would dispute come first, so that the others are counted only where they decide.
+		isMon := podType(p) == "mon"
+		why := cmp.Or(
+			nodeTakesNoPods.when(!v.takesPods(p.Spec.NodeName) || v.otherMgrHasNoNode(p)),
+			upgradeOrder.when(earlierTypeIsOld),
+			v.whyNeeded(p),
+			inMaintenance.when(isMon && v.awaitsMon()),
+			// Ceph needs every mon upgraded first, and the rule mons-converge demands the missing one.
+			monMissing.when(!isMon && oldImage(p) && len(v.inQuorum) < v.monCount),
+			osdFull.when(oldImage(p) && v.anyOSDFull()),
+			deadCanary.when(followsDeadCanary),
+		)
+		tasks = append(tasks, task{fmt.Sprintf("rule update-ends: an update does not reach each %s: %s is outdated", podType(p), podDaemon(p)), why, stallLimit})
 	}
 	return tasks
+}
+
+// otherMgrHasNoNode reports whether p is the only mgr that has a node, and the status asks for an uncordon. On the host
+// network, each mgr needs a node of its own.
+func (v survey) otherMgrHasNoNode(p *corev1.Pod) bool {
+	if podType(p) != "mgr" || !usesHostNetwork(v.cluster) {
+		return false
+	}
+	usable := slices.DeleteFunc(v.nodes(), func(node string) bool { return !v.takesPods(node) })
+	advised := len(v.unschedulable) == 0 || strings.Contains(v.cluster.Status.Components[names.ComponentMgr].Text(), "uncordon")
+	return len(usable) < v.cluster.Spec.Mgr.Count && advised
 }
 
 // awaitsMon reports whether a mon is out of quorum on the node in maintenance, and so is neither updated nor replaced.
@@ -367,7 +390,7 @@ func (v survey) monTasks() []task {
 	if len(hosts) == count && v.monCount == count && !hosts[excluded] {
 		return v.moveTasks(usable)
 	}
-	if len(hosts) == count && v.monCount == count && v.moveMayHaveFailed() {
+	if len(hosts) == count && v.monCount == count && v.excused(moveGivenUp.when(v.moveMayHaveFailed())) {
 		return nil
 	}
 	if usesHostNetwork(v.cluster) { // a mon that crashes keeps the ports and the address of its node
@@ -380,7 +403,8 @@ func (v survey) monTasks() []task {
 	held := awaited != "" && !hosts[awaited] && len(v.inQuorum) < v.monCount
 	what := fmt.Sprintf("rule mons-converge: the mons do not reach their count and placement: %v of %d are in quorum on %v, want %d on %v",
 		v.inQuorum, v.monCount, sorted(hosts), count, usable)
-	return []task{{what, len(usable) >= count && !held && !v.deadCanary["mon"], stallLimit}}
+	why := cmp.Or(noNodeForMon.when(len(usable) < count), inMaintenance.when(held), deadCanary.when(v.deadCanary["mon"]))
+	return []task{{what, why, stallLimit}}
 }
 
 func (v survey) replacementTasks() (tasks []task) {
@@ -392,15 +416,19 @@ func (v survey) replacementTasks() (tasks []task) {
 			continue
 		}
 		// A restore of etcd can make a replacement forget the OSD that it has prepared. A person must then vouch for that OSD.
-		if current, found := v.osdMap.Find(o.id); v.restored && found && current.UUID != o.uuid && !current.Is("destroyed") {
+		current, found := v.osdMap.Find(o.id)
+		if v.excused(forgottenOSD.when(v.restored && found && current.UUID != o.uuid && !current.Is("destroyed"))) {
 			continue
 		}
 		nodeWorks := v.takesPods(spec.HostOf(o.Deployment))
 		if v.shape.has(portable) {
 			nodeWorks = v.canMove(o)
 		}
-		possible := nodeWorks && (v.canReplaceInPlace(o) || v.canEmpty(o.id))
-		tasks = append(tasks, task{fmt.Sprintf("rule replacement-ends: a replacement or removal does not end: osd.%d", o.id), possible, stallLimit})
+		why := nodeTakesNoPods
+		if nodeWorks {
+			why = nowhereToDrain.when(!v.canReplaceInPlace(o) && !v.canEmpty(o.id))
+		}
+		tasks = append(tasks, task{fmt.Sprintf("rule replacement-ends: a replacement or removal does not end: osd.%d", o.id), why, stallLimit})
 	}
 	return tasks
 }

@@ -215,7 +215,8 @@ func (o outage) stoppedByPerson(daemon string) bool {
 	specIsBroken := o.cluster.Spec.Annotations[cephv1.KeyType(kind)][sim.BrokenAnnotation] != ""
 	// The rollout knows that an edit has broken a daemon only if it has restarted that daemon itself.
 	recreatedBroken := !rollout.Stopped(d) && o.hasDeadCanary(kind)
-	revertIsHeld := d.Spec.Template.Annotations[sim.BrokenAnnotation] != "" && (rollout.Paused(o.cluster) || recreatedBroken)
+	awaitsRevert := !specIsBroken && d.Spec.Template.Annotations[sim.BrokenAnnotation] != ""
+	revertIsHeld := awaitsRevert && (rollout.Paused(o.cluster) || o.excused(revertHeld.when(recreatedBroken)))
 	if spec.Replacing(d.Annotations) { // its label do-not-reconcile is the operator's
 		id, _ := spec.IDOf(d)
 		return specIsBroken || revertIsHeld || o.mayStayStopped(id)

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -208,37 +207,60 @@ func (h history) sometimesOnSquid(seed int) history {
 	return h
 }
 
-// TestSimulate runs SEEDS random histories, beginning with the seed SEED, and shrinks those that fail.
-// It goes on to further seeds until SEARCH_SECONDS have passed or one has failed.
+// TestSimulate runs SEEDS random histories, beginning with the seed SEED, and goes on to further seeds until
+// SEARCH_SECONDS have passed. It shrinks the first history of each kind of failure, and ends with a summary.
 func TestSimulate(t *testing.T) {
 	if os.Getenv("SEED") == "" {
 		testlevel.Slow(t)
 	}
 	first, count := number(t, "SEED", testlevel.Seed()), number(t, "SEEDS", 2)
 	end := time.Now().Add(time.Duration(number(t, "SEARCH_SECONDS", 0)) * time.Second)
-	searching := func() bool { return time.Now().Before(end) && !t.Failed() }
-	var started atomic.Int64
+
+	found := newFindings(first)
+	t.Cleanup(func() { t.Log(found) })
+
+	// The workers share one counter, so that the seeds of a search have no gaps.
+	var mu sync.Mutex
+	started := 0
+	next := func() (seed int, ok bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		if started >= count && !time.Now().Before(end) {
+			return 0, false
+		}
+		started++
+		return first + started - 1, true
+	}
+
 	for range runtime.GOMAXPROCS(0) {
 		t.Run("worker", func(t *testing.T) {
 			t.Parallel()
-			for n := int(started.Add(1)); n <= count || searching(); n = int(started.Add(1)) {
-				t.Run(fmt.Sprint("SEED=", first+n-1), func(t *testing.T) { simulate(t, first+n-1) })
+			for seed, ok := next(); ok; seed, ok = next() {
+				t.Run(fmt.Sprint("SEED=", seed), func(t *testing.T) { simulate(t, seed, found) })
 			}
 		})
 	}
 }
 
-func simulate(t *testing.T, seed int) {
+func simulate(t *testing.T, seed int, found *findings) {
 	h := historyOf(seed).sometimesRestored(seed).sometimesOnSquid(seed).sometimesCramped(seed).sometimesRealDisks(seed).sometimesWithLeftovers(seed)
 	defer created.Delete(h.shape) // there are too many shapes to keep
-	log, err := h.play(t)
-	if err != nil && os.Getenv("SHRINK") != "false" {
-		h = h.shrink(t, symptomOf(err))
-		log, err = h.play(t)
+
+	// A fixture that fails ends the test at once, and must still count as a failure.
+	played := outcome{err: errors.New("the simulation itself has failed")}
+	func() {
+		defer func() { found.add(seed, played) }()
+		played = h.run(t)
+	}()
+	if played.err == nil {
+		return
 	}
-	if err != nil {
-		t.Errorf("%v\nhistory: %v\n%s\nto replay: make simulate SEED=%d", err, h, log, seed)
+
+	if found.isFirstOfItsKind(seed) && os.Getenv("SHRINK") != "false" {
+		h = h.shrink(t, symptomOf(played.err))
+		played = h.run(t)
 	}
+	t.Errorf("%v\nhistory: %v\n%s\nto replay: make simulate SEED=%d", played.err, h, played.log, seed)
 }
 
 func number(t *testing.T, variable string, fallback int) int {

@@ -123,6 +123,9 @@ type simulation struct {
 	// growths counts the writes that have added to that.
 	growths int64
 
+	// excuses holds those without which the history could not have passed.
+	excuses map[excuse]bool
+
 	snapshots []snapshot
 	swaps     diskSwaps
 	claims    claims
@@ -143,6 +146,7 @@ func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Ti
 	s := &simulation{fixture: b, shape: shape, dead: map[string]bool{}, cordoned: map[string]bool{}, round: 4 * graceRounds}
 	s.unschedulable = map[string]bool{}
 	s.deadDisks = map[string]bool{}
+	s.excuses = map[excuse]bool{}
 	s.people = people{consents: map[string]time.Time{}, emptied: map[int]bool{}}
 	s.pulled = map[string]bool{}
 	s.cancelled = map[string]bool{}
@@ -192,9 +196,22 @@ func (s *simulation) excuseStop(e kit.Effect) error {
 
 // play returns a log of the history, and the first rule that it breaks.
 func (h history) play(t testing.TB) (string, error) {
+	o := h.run(t)
+	return o.log, o.err
+}
+
+// outcome is the result of a history.
+type outcome struct {
+	log     string
+	excuses map[excuse]bool
+	// err is the first rule that it has broken, or nil.
+	err error
+}
+
+func (h history) run(t testing.TB) outcome {
 	s, err := h.begin(t)
 	if err != nil {
-		return "", fmt.Errorf("creating the cluster: %w", err)
+		return outcome{err: fmt.Errorf("creating the cluster: %w", err)}
 	}
 	events, restore := s.splitRestore(h.Events)
 	err = s.play(events)
@@ -206,7 +223,7 @@ func (h history) play(t testing.TB) (string, error) {
 		}
 	}
 	t.Logf("%d events, %d rounds, %d effects", len(h.Events), s.round, len(s.operator.Effects()))
-	return s.log.String(), err
+	return outcome{s.log.String(), s.excuses, err}
 }
 
 func (s *simulation) play(events []event) error {
@@ -287,13 +304,17 @@ func (s *simulation) step() (busy bool, err error) {
 		}
 	}
 	// A PodDisruptionBudget can only be as recent as the operator's last successful write.
-	staleBudget := s.round-s.lastEviction <= graceRounds && s.round-s.apiErrors <= 2*graceRounds
-	excused := s.round-s.lastFault <= graceRounds || staleBudget
-	s.inv.lost = s.inv.lost || excused
+	budgetMayBeStale := s.round-s.lastEviction <= graceRounds && s.round-s.apiErrors <= 2*graceRounds
+	afterFault := s.round-s.lastFault <= graceRounds
+	s.inv.lost = s.inv.lost || afterFault || budgetMayBeStale
+	inactive, hadNoQuorum := s.inactive, s.hadNoQuorum
 	changed, err := s.fixture.step(s.ctx)
-	if err = errors.Join(err, s.inv.flush(), s.available(excused), s.moveVolumes()); err != nil {
+	if err = errors.Join(err, s.inv.flush(), s.available(afterFault || budgetMayBeStale), s.moveVolumes()); err != nil {
 		return false, err
 	}
+	outageBegan := !hadNoQuorum && (s.hadNoQuorum || s.inactive > inactive)
+	s.excused(staleBudget.when(outageBegan && !afterFault))
+
 	moved, err := s.moveApplications()
 	if err != nil {
 		return false, err
@@ -571,6 +592,7 @@ func (s *simulation) followAdvice() (err error) {
 			object = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: cmp.Or(m[3], "rook-ceph-mon-"+m[2])}}
 		}
 		s.logf("delete %s, as advised", object.GetName())
+		s.excused(cmp.Or(forgottenOSD.when(m[3] != ""), updateVouchedFor))
 		err = errors.Join(err, client.IgnoreNotFound(s.c.Delete(s.ctx, object)))
 	}
 	return err
@@ -588,6 +610,7 @@ func (s *simulation) excludeDeadCanary() error {
 			return s.c.Patch(s.ctx, o.DeepCopy(), client.RawPatch(types.MergePatchType, patch))
 		}
 		s.logf("exclude osd.%d until the rollout ends, as advised", o.id)
+		s.excused(updateVouchedFor)
 		return errors.Join(label(`"true"`), s.wait(15*time.Minute), s.idle(), label("null"))
 	}
 	return nil
@@ -611,9 +634,12 @@ func (s *simulation) recreateMons() error {
 	cl, err := s.get(s.ctx)
 	var mons appsv1.DeploymentList
 	err = errors.Join(err, s.c.List(s.ctx, &mons, client.MatchingLabels{"app": names.Mon.App()}))
+
+	// A key rotation is a change of the template too.
+	rotating := strings.Contains(s.conditions(), "CephxKeysRotated=False")
 	runsSpec := func(d appsv1.Deployment) bool {
 		pod := d.Spec.Template
-		return d.Status.ReadyReplicas == 1 && pod.Spec.Containers[0].Image == cl.Spec.CephVersion.Image &&
+		return d.Status.ReadyReplicas == 1 && !rotating && pod.Spec.Containers[0].Image == cl.Spec.CephVersion.Image &&
 			pod.Annotations[editAnnotation] == cl.Spec.Annotations["mon"][editAnnotation]
 	}
 	held := heldMons.FindStringSubmatch(s.conditions())
@@ -623,6 +649,7 @@ func (s *simulation) recreateMons() error {
 	for _, d := range mons.Items {
 		if slices.Contains(strings.Split(held[1], ", "), "mon."+d.Labels["mon"]) {
 			s.logf("delete %s, as advised", d.Name)
+			s.excused(monsRecreated)
 			err = errors.Join(err, s.c.Delete(s.ctx, &d))
 		}
 	}

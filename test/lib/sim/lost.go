@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
@@ -124,4 +125,42 @@ func (w *World) AwaitsVolume(p *corev1.Pod) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.unattached[p.Name]
+}
+
+// KillKubelet makes a node look dead to Kubernetes while its daemons keep running, even if their pods are deleted by
+// force. Kill and Revive end that. The world must be stepped.
+func (w *World) KillKubelet(ctx context.Context, node string) error {
+	var pods corev1.PodList
+	if err := w.c.List(ctx, &pods, client.InNamespace(w.ns)); err != nil {
+		return err
+	}
+	w.Kill(node)
+
+	if w.unmanaged == nil {
+		w.unmanaged = map[string]*corev1.Pod{}
+	}
+	for i := range pods.Items {
+		p := &pods.Items[i]
+		if p.Spec.NodeName == node && w.daemonPods[daemonOf(p)] == p.UID {
+			w.unmanaged[daemonOf(p)] = p
+		}
+	}
+	return nil
+}
+
+// addUnmanaged adds the daemons that still run without their kubelet. Nothing restarts one that has ended.
+func (w *World) addUnmanaged(runs map[string]*corev1.Pod) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for daemon, p := range w.unmanaged {
+		id, isMon := strings.CutPrefix(daemon, "mon.")
+		exited := w.broken[daemon] || w.broken[uuidOf(p)] || isMon && !slices.Contains(w.Ceph.RunningMons(), id)
+
+		// A successor on another node has taken the daemon's volume or its name.
+		if exited || runs[daemon] != nil {
+			delete(w.unmanaged, daemon)
+			continue
+		}
+		runs[daemon] = p
+	}
 }

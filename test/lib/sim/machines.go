@@ -63,11 +63,19 @@ func (w *World) Reinstall(ctx context.Context, node string) error {
 	}
 	w.mu.Unlock()
 
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}
-	n.Labels = map[string]string{corev1.LabelHostname: node}
-	if err := w.c.Create(ctx, n); client.IgnoreAlreadyExists(err) != nil {
+	if err := w.Register(ctx, node, ""); err != nil {
 		return err
 	}
 	w.Revive(node)
 	return nil
+}
+
+// Register creates the Node of a machine unless it exists. The zone may be "".
+func (w *World) Register(ctx context.Context, node, zone string) error {
+	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}
+	n.Labels = map[string]string{corev1.LabelHostname: node}
+	if zone != "" {
+		n.Labels[corev1.LabelTopologyZone] = zone
+	}
+	return client.IgnoreAlreadyExists(w.c.Create(ctx, n))
 }

@@ -120,7 +120,9 @@ type World struct {
 	monPods map[string]types.UID
 	// daemonPods are those of all daemons, by their names in Ceph.
 	daemonPods map[string]types.UID
-	templates  map[types.UID]template
+	// unmanaged are the pods whose daemons have outlived their kubelet, by the same names. The API may no longer have them.
+	unmanaged map[string]*corev1.Pod
+	templates map[types.UID]template
 	// recreating holds the generation for which a Deployment has deleted its old pod and has yet to create the new one.
 	recreating map[types.UID]int64
 	// processes is nil without ReportContainers, and startTimes without SlowStart.
@@ -295,6 +297,7 @@ func (w *World) power(node string, on bool) {
 	w.t.Helper()
 	w.mu.Lock()
 	w.nodes[node].Alive = on
+	maps.DeleteFunc(w.unmanaged, func(_ string, p *corev1.Pod) bool { return p.Spec.NodeName == node })
 	w.mu.Unlock()
 	w.nodeStatus(node, on)
 }
@@ -671,6 +674,8 @@ func (w *World) daemons(pods []corev1.Pod) (exchanged bool) {
 			runs[d] = &pods[i]
 		}
 	}
+	w.addUnmanaged(runs)
+
 	mons := w.Ceph.RunningMons()
 	for _, m := range mons {
 		if w.monPods[m] == noPod {
