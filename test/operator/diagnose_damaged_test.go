@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/names"
@@ -43,4 +44,27 @@ func TestWhyOfADamagedStore(t *testing.T) {
 
 	crash("2", "3")
 	w.why("osd.0", "problem|*: cannot use its store, which is damaged: "+reason+" => keep its disk as it is*")
+}
+
+func TestWhyKeepsAKnownCauseOfACrash(t *testing.T) {
+	w := newWorld(t)
+	w.plugin.Logs = func(context.Context, *corev1.Pod, *corev1.PodLogOptions) (io.ReadCloser, error) {
+		return io.NopCloser(strings.NewReader("./src/common/config.cc: 275: FAILED ceph_assert(r >= 0)\n")), nil
+	}
+	w.sim.Break("osd.0", true)
+	w.react()
+
+	var pods corev1.PodList
+	w.must(w.c.List(t.Context(), &pods, client.MatchingLabels{names.OSDIDLabel: "0"}))
+	pod := &pods.Items[0]
+	status := corev1.ContainerStatus{Name: "osd"}
+	status.State.Waiting = &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}
+	status.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 134}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{status}
+	w.must(w.c.Status().Update(t.Context(), pod))
+	w.why("osd.0", "problem|*: crashes: *FAILED ceph_assert*")
+
+	pod.Spec.Containers[0].Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
+	w.must(w.c.Update(t.Context(), pod))
+	w.why("osd.0", "problem|*: cannot start, because Ceph aborts with a memory limit below 1120Mi => raise the memory limit*")
 }

@@ -133,6 +133,8 @@ type Diagnosis struct {
 	Problem, Remedy string
 	// Crashed names the container that has exited with an error of its own, if that is the problem.
 	Crashed string
+	// Explained means that Problem names the cause of that exit, so that a line of the log would say less.
+	Explained bool
 }
 
 // String returns the diagnosis as a message, or "".
@@ -333,7 +335,10 @@ func explainEnd(p *corev1.Pod, container string, end *corev1.ContainerStateTermi
 			Remedy:  "check " + f.probes + ", and " + f.resources,
 		}
 	}
-	problem, remedy := explainCrash(p, container, end, f.image)
+	if problem, remedy := explainKnownCrash(p, container, end); problem != "" {
+		return Diagnosis{Pod: p.Name, Problem: problem, Remedy: remedy, Crashed: container, Explained: true}
+	}
+	problem, remedy := describeCrash(p, container, end, f.image)
 	return Diagnosis{Pod: p.Name, Problem: problem, Remedy: remedy, Crashed: container}
 }
 
@@ -350,8 +355,8 @@ func explainStartFailure(p *corev1.Pod, container string, waiting *corev1.Contai
 	return d
 }
 
-// explainCrash is for a container that has exited with an error of its own. image is the field that sets its image.
-func explainCrash(p *corev1.Pod, container string, end *corev1.ContainerStateTerminated, image string) (problem, remedy string) {
+// explainKnownCrash is for a container that has exited with an error of its own. It returns "" if the cause is unknown.
+func explainKnownCrash(p *corev1.Pod, container string, end *corev1.ContainerStateTerminated) (problem, remedy string) {
 	if monmap.Corrupt(end.Message) {
 		return "cannot open the mon's store, which is corrupt",
 			"check the disk of node " + p.Spec.NodeName + "; if the other mons have quorum, the operator sets the store aside and rebuilds it"
@@ -362,21 +367,31 @@ func explainCrash(p *corev1.Pod, container string, end *corev1.ContainerStateTer
 	}
 
 	// Some programs exit before they have written their log.
-	failed := fmt.Sprintf("failed in container %s with exit code %d", container, end.ExitCode)
 	exitLine := fmt.Sprint("exit code ", end.ExitCode)
 	if cause, remedy := Exit(p, container, end.Message+"\n"+exitLine); cause != "" {
-		return failed + ", because " + strings.TrimSuffix(cause, ": "+exitLine), remedy
+		return failedIn(container, end) + ", because " + strings.TrimSuffix(cause, ": "+exitLine), remedy
 	}
 
+	if container == "osd" && end.ExitCode == exitSIGABRT && memoryLimitTooLow(p) {
+		return "cannot start, because Ceph aborts with a memory limit below " + leastOSDMemory,
+			"raise the memory limit in " + fieldsOf(p.Labels).resources + "; 4Gi is usual"
+	}
+	return "", ""
+}
+
+func failedIn(container string, end *corev1.ContainerStateTerminated) string {
+	return fmt.Sprintf("failed in container %s with exit code %d", container, end.ExitCode)
+}
+
+// describeCrash is for a crash whose cause is unknown. image is the field that sets the container's image.
+func describeCrash(p *corev1.Pod, container string, end *corev1.ContainerStateTerminated, image string) (problem, remedy string) {
+	failed := failedIn(container, end)
 	problem = strings.TrimSuffix(failed+": "+errorLine(end.Message), ": ")
 	isDaemon := container == p.Labels["ceph_daemon_type"]
 	signal := map[int32]string{exitSIGABRT: "an abort", exitSIGSEGV: "a segmentation fault"}[end.ExitCode]
 	switch {
 	case container == "activate":
 		remedy = expandForPod(p, container, "reattach the OSD's disk to node {node}; "+replaceDisk)
-	case container == "osd" && end.ExitCode == exitSIGABRT && memoryLimitTooLow(p):
-		problem = "cannot start, because Ceph aborts with a memory limit below " + leastOSDMemory
-		remedy = "raise the memory limit in " + fieldsOf(p.Labels).resources + "; 4Gi is usual"
 	case isDaemon && signal != "":
 		if !errorWord.MatchString(end.Message) { // Ceph's dump of recent events has displaced the cause
 			problem = failed + ", " + signal

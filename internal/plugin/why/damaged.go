@@ -25,7 +25,8 @@ const applicationLogLines = 20
 
 // explainCrash looks in a container's log for the reason of its crash, which the pod's status often lacks. If an OSD's
 // store is damaged, the remedy is to rebuild it.
-func (q *inquiry) explainCrash(f *Finding, p *corev1.Pod, name string) {
+func (q *inquiry) explainCrash(f *Finding, p *corev1.Pod, diagnosis diagnose.Diagnosis) {
+	name := diagnosis.Crashed
 	statuses := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
 	container := statuses[slices.IndexFunc(statuses, func(s corev1.ContainerStatus) bool { return s.Name == name })]
 	end := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
@@ -46,7 +47,10 @@ func (q *inquiry) explainCrash(f *Finding, p *corev1.Pod, name string) {
 	}
 
 	if !damaged || name != "osd" {
-		f.Message = "crashes: " + reason
+		// A failed assertion says less than a cause that the pod's status has shown.
+		if !diagnosis.Explained {
+			f.Message = "crashes: " + reason
+		}
 		if cause, remedy := diagnose.Exit(p, name, reason); cause != "" {
 			f.Message = "crashes, because " + cause
 			f.Remedy = forUser(remedy, p.Namespace)

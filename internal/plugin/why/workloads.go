@@ -350,7 +350,7 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 	}
 
 	if diagnosis.Crashed != "" {
-		q.explainCrash(f, p, diagnosis.Crashed)
+		q.explainCrash(f, p, diagnosis)
 	}
 	if id := p.Labels[names.OSDIDLabel]; id != "" && diagnosis.Crashed != "" {
 		if disk := q.diskOfOSD(p.Namespace, id); disk != "" {
