@@ -119,7 +119,8 @@ func TestDisasterRecovery(t *testing.T) {
 		d.protect(t)
 		d.failOver(t)
 		d.failBack(t)
-	}) && t.Run("aborted connections", d.testAbort) && t.Run("group", d.testGroup) && t.Run("namespace", d.testNamespace) && t.Run("disable", d.testDisable)
+	}) && t.Run("aborted connections", d.testAbort) && t.Run("group", d.testGroup) && t.Run("namespace", d.testNamespace) &&
+		t.Run("interrupted sync", d.testInterruptedSync) && t.Run("disable", d.testDisable)
 }
 
 func (d *drill) step(format string, args ...any) {
@@ -356,6 +357,7 @@ func (d *drill) failOver(t *testing.T) {
 	restart := d.stopPrimary(t)
 	begun := time.Now()
 	d.step("Promote the copy, and bind a PVC to it by the stored handle")
+	d.restartMirrorDaemon(t)
 	d.run(t, d.secondary, "rbd mirror image promote --force %s", d.image)
 	pvc := d.restore(t, "restored", d.remoteHandle)
 	size, err := strconv.Atoi(d.runOnVolume(t, pvc, "node2", "stat", "-c", "%s", synced.File))
@@ -378,6 +380,41 @@ func (d *drill) failOver(t *testing.T) {
 	d.step("The application continues in the secondary cluster, and the primary returns")
 	d.written = []writerReport{synced, d.startWriter(t, pvc, "node2").stop(t)}
 	restart()
+}
+
+// restartMirrorDaemon is the guide's step before a forced promotion. See testInterruptedSync.
+func (d *drill) restartMirrorDaemon(t *testing.T) {
+	d.lab.MustKubectl(t, "-n", d.secondary.ClusterNamespace(), "delete", "pod", "-l", "app=rook-ceph-rbd-mirror", "--now")
+}
+
+// testInterruptedSync loses the primary in the middle of a snapshot's copy. A forced promotion must then roll the image
+// back, and waits until rbd-mirror has closed it. rbd-mirror in turn waits for its reads from the primary.
+func (d *drill) testInterruptedSync(t *testing.T) {
+	const image = drPool + "/interrupted"
+	d.run(t, d.primary, "rbd create --size 512M %s", image)
+	d.run(t, d.primary, "rbd mirror image enable %s snapshot", image)
+	d.eventually(t, d.secondary, "rbd snap ls --all "+image, " copied)")
+
+	d.run(t, d.primary, "rbd bench --io-type write --io-size 4M --io-total 256M %s", image)
+	d.run(t, d.primary, "rbd mirror image snapshot %s", image)
+	d.eventually(t, d.secondary, "rbd snap ls --all "+image, "% copied")
+	d.run(t, d.primary, "ceph osd pause")
+
+	promote := "rbd mirror image promote --force " + image
+	if _, err := d.secondary.Tool(stepContext(t), nil, strings.Fields("timeout 45 "+promote)...); err == nil {
+		t.Log("the promotion has not hung, because the copy had ended or this Ceph no longer waits")
+	} else {
+		t.Logf("the promotion hangs: %v", err)
+		begun := time.Now()
+		d.restartMirrorDaemon(t)
+		d.run(t, d.secondary, "%s", promote)
+		measured(t, "dr/promotion-after-an-interrupted-sync", time.Since(begun))
+	}
+
+	// Both images are primary now, so each site removes its own.
+	d.run(t, d.primary, "ceph osd unpause")
+	d.run(t, d.primary, "rbd remove --no-progress %s", image)
+	d.run(t, d.secondary, "rbd remove --no-progress %s", image)
 }
 
 // acknowledgedBefore counts the records that a writer had logged two seconds before a snapshot's time.
