@@ -209,6 +209,22 @@ func (v survey) findDeadCanaries() (map[string]bool, error) {
 			dead[podType(p)] = true
 		}
 	}
+
+	// A template can also take a node down. The operator suspects that if a node dies with all OSDs that have the template.
+	for node := range v.dead {
+		var lost []string
+		for _, o := range v.osds() {
+			if spec.HostOf(o.Deployment) == node {
+				lost = append(lost, strconv.Itoa(o.id))
+			}
+		}
+		for group, ids := range updated {
+			elsewhere := slices.ContainsFunc(ids, func(id string) bool { return !slices.Contains(lost, id) })
+			if strings.HasPrefix(group, spec.App) && len(ids) > 1 && !elsewhere {
+				dead["osd"] = true
+			}
+		}
+	}
 	return dead, err
 }
 
