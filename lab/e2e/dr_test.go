@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"regexp"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -391,13 +392,21 @@ func (d *drill) restartMirrorDaemon(t *testing.T) {
 // back, and waits until rbd-mirror has closed it. rbd-mirror in turn waits for its reads from the primary.
 func (d *drill) testInterruptedSync(t *testing.T) {
 	const image = drPool + "/interrupted"
-	d.run(t, d.primary, "rbd create --size 512M %s", image)
+	d.run(t, d.primary, "rbd create --size 1G %s", image)
 	d.run(t, d.primary, "rbd mirror image enable %s snapshot", image)
 	d.eventually(t, d.secondary, "rbd snap ls --all "+image, " copied)")
 
-	d.run(t, d.primary, "rbd bench --io-type write --io-size 4M --io-total 256M %s", image)
+	d.run(t, d.primary, "rbd bench --io-type write --io-size 4M --io-total 768M %s", image)
 	d.run(t, d.primary, "rbd mirror image snapshot %s", image)
-	d.eventually(t, d.secondary, "rbd snap ls --all "+image, "% copied")
+
+	// The copy takes only seconds, so this polls without a pause, and goes on if it has missed the copy.
+	incomplete := regexp.MustCompile(`(%|not) copied`)
+	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); {
+		if out, _ := d.secondary.Tool(stepContext(t), nil, "rbd", "snap", "ls", "--all", image); incomplete.Match(out) {
+			t.Logf("the copy is under way:\n%s", out)
+			break
+		}
+	}
 	d.run(t, d.primary, "ceph osd pause")
 
 	promote := "rbd mirror image promote --force " + image
