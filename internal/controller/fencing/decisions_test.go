@@ -160,3 +160,21 @@ func TestUnreadableBlocklistIsAnError(t *testing.T) {
 		t.Errorf("Confirm: error = %v, want %v", err, failure)
 	}
 }
+
+func TestVolumeWithoutAVisibleWriter(t *testing.T) {
+	for name, c := range map[string]struct {
+		volume                      volume
+		result                      volumeWriters
+		wantUnseen, wantUntraceable int
+	}{
+		"a kernel mount":      {wantUnseen: 1},
+		"read-only":           {volume: volume{ReadOnly: true}},
+		"rbd-nbd":             {volume: volume{NBD: true}, wantUnseen: 1, wantUntraceable: 1},
+		"an ambiguous client": {result: volumeWriters{ambiguous: true}, wantUnseen: 1, wantUntraceable: 1},
+	} {
+		got := summarizeWriters([]*volume{&c.volume}, []volumeWriters{c.result}, false)
+		if len(got.Unseen) != c.wantUnseen || len(got.Untraceable) != c.wantUntraceable {
+			t.Errorf("%s: %d volumes are unseen and %d untraceable, want %d and %d", name, len(got.Unseen), len(got.Untraceable), c.wantUnseen, c.wantUntraceable)
+		}
+	}
+}
