@@ -417,6 +417,26 @@ func TestRevertDoesNotWaitForAnUpgrade(t *testing.T) {
 	w.expect("a b", "")
 }
 
+func TestDaemonCreatedWithABadTemplateGetsTheRevertWhileAnUpgradeWaits(t *testing.T) {
+	w := newWorld(t, names.OSD, "a")
+	w.Cluster.Status.CephVersion.Version = "19.2.3-0"
+	w.expect("", "")
+	w.refused["a"] = true
+	w.customize = func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Args = []string{"--bad"} }
+	w.names = []string{"a", "b"}
+	w.settle()
+
+	w.Ceph = gateCeph{mon: "19.2.3"}
+	w.setImage("v2")
+	w.expect("", "3 mon at 19.2.3")
+
+	w.customize = func(*appsv1.Deployment) {}
+	w.expect("b", "3 mon at 19.2.3")
+	if b := w.get("b"); w.crashes(b) || daemonContainer(b).Image != "v1" {
+		t.Errorf("b has %+v, want no arguments and the former image", daemonContainer(b))
+	}
+}
+
 func TestCrashingDaemonGetsNoUntriedTemplateWhileAnUpgradeWaits(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b")
 	w.dead["a"] = true

@@ -77,17 +77,18 @@ func (s *State) observeGates(ctx context.Context, group Group) error {
 // observeInterimImages finds the daemons that do not run, and that may not get the accepted image yet. An upgrade can
 // be held for days, so they are started with the image from before it, and are upgraded in their turn.
 func (s *State) observeInterimImages(ctx context.Context, group Group) error {
-	// A daemon that a rollout has broken keeps its own image. It gains from a restart only if its template has changed in
-	// other ways too, as by a revert. A daemon that fails for another reason waits, because no canary would protect it from
-	// a bad template.
-	for _, daemon := range s.where((*member).failing) {
-		if !daemon.downSinceRestart() || s.imageGate(daemon) == nil {
-			continue
-		}
+	// A daemon that a template has broken keeps its own image. It gains from a restart only if its template has changed in
+	// other ways too, as by a revert.
+	held := s.where(func(m *member) bool { return m.failing() && s.imageGate(m) != nil })
 
-		own := cephImage{imageOf(daemon.Live), daemon.Live.Labels[names.CephVersionLabel]}
-		if !pods.UpToDate(daemon.Live, daemon.desiredWith(own)) {
-			daemon.interim = own
+	// No canary protects these daemons from a bad template. So one that the rollout has not taken down itself, such as a
+	// daemon that was created with the broken template, gets only a template with which another daemon works.
+	worksElsewhere := len(held) > 0 && s.withdrawn == nil && s.has(func(m *member) bool { return m.newImage && m.back() && m.lacksOnlyTheImage() })
+
+	for _, daemon := range held {
+		mayGetTemplate := daemon.downSinceRestart() || worksElsewhere
+		if mayGetTemplate && !daemon.lacksOnlyTheImage() {
+			daemon.interim = daemon.ownImage()
 			daemon.newImage = false
 			daemon.newerCeph = false
 		}
@@ -112,6 +113,13 @@ func (s *State) observeInterimImages(ctx context.Context, group Group) error {
 	s.create = nil
 	return nil
 }
+
+func (m *member) ownImage() cephImage {
+	return cephImage{imageOf(m.Live), m.Live.Labels[names.CephVersionLabel]}
+}
+
+// lacksOnlyTheImage reports whether a daemon has the desired template, apart from the image.
+func (m *member) lacksOnlyTheImage() bool { return pods.UpToDate(m.Live, m.desiredWith(m.ownImage())) }
 
 // observeVersions sets the gates order and create from the versions of the running daemons.
 func (s *State) observeVersions(ctx context.Context, group Group) error {
