@@ -67,7 +67,8 @@ func (c *classRun) reasonToSkip() skip {
 		return "the class names an existing bucket, which is not touched"
 	}
 	for _, key := range slices.Sorted(maps.Keys(parameters)) {
-		if strings.Contains(key, "-secret-name") && strings.Contains(parameters[key], "${") {
+		ofSecret := volumes.NamesSecret(strings.TrimSuffix(key, "space"))
+		if ofSecret && strings.Contains(parameters[key], "${") {
 			return skip("its parameter " + key + " depends on the PVC")
 		}
 	}

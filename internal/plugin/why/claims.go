@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // selectedNodeAnnotation is set by the scheduler once a PVC of a class with WaitForFirstConsumer is to be provisioned.
@@ -103,7 +104,7 @@ func pvcsOf(p *corev1.Pod) (pvcs []string) {
 }
 
 func classOf(pvc *corev1.PersistentVolumeClaim) string {
-	return cmp.Or(pvc.Annotations[corev1.BetaStorageClassAnnotation], ptr.Deref(pvc.Spec.StorageClassName, ""))
+	return ptr.Deref(volumes.ClassOf(pvc), "")
 }
 
 func isBlock(mode *corev1.PersistentVolumeMode) bool {

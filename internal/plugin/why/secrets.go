@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // login is the Secret with which a driver logs in to Ceph for one step.
@@ -33,15 +34,7 @@ type login struct {
 
 // classLogin returns the Secret that the parameters of a class name for a step.
 func classLogin(parameters map[string]string, step string) login {
-	deprecated := map[string]string{
-		"provisioner": "csiProvisionerSecretName", "node-stage": "csiNodeStageSecretName", "snapshotter": "csiSnapshotterSecretName",
-	}[step]
-	for _, key := range []string{"csi.storage.k8s.io/" + step + "-secret-name", deprecated, "csi.storage.k8s.io/secret-name"} {
-		if ref := (corev1.SecretReference{Name: parameters[key], Namespace: parameters[key+"space"]}); ref != (corev1.SecretReference{}) {
-			return login{step: step, ref: ref}
-		}
-	}
-	return login{step: step}
+	return login{step: step, ref: volumes.SecretFor(parameters, step)}
 }
 
 // classLogins returns the logins of a StorageClass.

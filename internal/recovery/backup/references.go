@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
@@ -51,9 +52,8 @@ func (c *collector) addReferenced(ctx context.Context) error {
 func classSecrets(class *object) (ids []objectID) {
 	parameters, _ := class.Object["parameters"].(map[string]any)
 	for key := range parameters {
-		prefix, ok := strings.CutSuffix(key, "-secret-name")
-		id := objectID{"Secret", field(parameters, prefix+"-secret-namespace"), field(parameters, key)}
-		if ok && !strings.Contains(id.String(), "${") {
+		id := objectID{"Secret", field(parameters, key+"space"), field(parameters, key)}
+		if volumes.NamesSecret(key) && !strings.Contains(id.String(), "${") {
 			ids = append(ids, id)
 		}
 	}

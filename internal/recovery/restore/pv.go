@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/handle"
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // csiPrefix begins the parameters of a StorageClass that are for Kubernetes' CSI sidecars and not for the driver.
@@ -65,7 +66,7 @@ func newPV(name string, volume provisioned.Volume, class Class, owner types.Name
 	if like != nil {
 		pv.Spec.VolumeMode = cmp.Or(like.Spec.VolumeMode, new(corev1.PersistentVolumeFilesystem))
 		pv.Spec.AccessModes = like.Spec.AccessModes
-		pv.Spec.StorageClassName = ptr.Deref(like.Spec.StorageClassName, class.Name)
+		pv.Spec.StorageClassName = ptr.Deref(volumes.ClassOf(like), class.Name)
 		pv.Spec.VolumeAttributesClassName = like.Spec.VolumeAttributesClassName
 	}
 
@@ -112,14 +113,11 @@ func attributesOf(volume provisioned.Volume, class Class, volumeHandle string) m
 
 // secretOf returns the Secret that a class names for a use such as "node-stage", or nil.
 func secretOf(parameters map[string]string, use, pv string, pvc types.NamespacedName) *corev1.SecretReference {
-	prefix := csiPrefix + use + "-"
-	if parameters[prefix+"secret-name"] == "" {
-		prefix = csiPrefix // the Secret for all uses
-	}
-	if parameters[prefix+"secret-name"] == "" {
+	ref := volumes.SecretFor(parameters, use)
+	if ref.Name == "" {
 		return nil
 	}
 
 	expand := strings.NewReplacer("${pv.name}", pv, "${pvc.name}", pvc.Name, "${pvc.namespace}", pvc.Namespace).Replace
-	return &corev1.SecretReference{Name: expand(parameters[prefix+"secret-name"]), Namespace: expand(parameters[prefix+"secret-namespace"])}
+	return &corev1.SecretReference{Name: expand(ref.Name), Namespace: expand(ref.Namespace)}
 }

@@ -247,7 +247,7 @@ func (p *volumePlanner) planReserved() error {
 // isPending reports whether a PVC can still get an old volume: it would be provisioned, or it is held.
 func (p *volumePlanner) isPending(pvc *corev1.PersistentVolumeClaim) bool {
 	// A class that does not exist yet, or is not set yet, may turn out to be the cluster's.
-	class := pvc.Spec.StorageClassName
+	class := volumes.ClassOf(pvc)
 	ofOtherDriver := class != nil && (*class == "" || p.OtherClasses.Has(*class))
 	hasVolume := p.pvNames.Has(pvc.Spec.VolumeName) || pvc.Status.Phase == corev1.ClaimLost
 	return !ofOtherDriver && !hasVolume && pvc.DeletionTimestamp == nil
@@ -371,7 +371,7 @@ func (v Volumes) classesFor(volume provisioned.Volume) []Class {
 func (v Volumes) chooseClass(volume provisioned.Volume, pvc *corev1.PersistentVolumeClaim) Class {
 	rank := func(c Class) int {
 		switch {
-		case pvc != nil && c.Name == ptr.Deref(pvc.Spec.StorageClassName, ""):
+		case pvc != nil && c.Name == ptr.Deref(volumes.ClassOf(pvc), ""):
 			return 0
 		case c.Parameters[csiPrefix+"fstype"] == string(volume.Content):
 			return 1
@@ -411,7 +411,7 @@ func (p *volumePlanner) planOtherPVCs() {
 // usesSkippedPlace reports whether a PVC's class has its volumes in a place that the user has skipped. That place may only
 // be unreadable for now, so it may have the PVC's data.
 func (p *volumePlanner) usesSkippedPlace(pvc *corev1.PersistentVolumeClaim) bool {
-	i := slices.IndexFunc(p.Classes, func(c Class) bool { return c.Name == ptr.Deref(pvc.Spec.StorageClassName, "") })
+	i := slices.IndexFunc(p.Classes, func(c Class) bool { return c.Name == ptr.Deref(volumes.ClassOf(pvc), "") })
 	if i < 0 {
 		return false
 	}

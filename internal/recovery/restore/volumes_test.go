@@ -180,6 +180,26 @@ spec:
 	}
 }
 
+// Kubernetes would not bind a volume of another class, and the driver could not mount one without its Secret.
+func TestRestoredVolumeWithDeprecatedNames(t *testing.T) {
+	v := oneVolume()
+	old := v.Classes[0].DeepCopy()
+	old.Name = "old"
+	old.Parameters = map[string]string{"clusterID": "c", "pool": "pool", "csiNodeStageSecretName": "key", "csiNodeStageSecretNamespace": "ceph"}
+	v.Classes = append(v.Classes, Class{old, v.Classes[0].Place})
+	v.PVCs[0].Spec.StorageClassName = nil
+	v.PVCs[0].Annotations = map[string]string{corev1.BetaStorageClassAnnotation: "old"}
+
+	plan, err := v.Plan()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := plan.Create[0].(*corev1.PersistentVolume).Spec
+	if got.StorageClassName != "old" || !cmp.Equal(got.CSI.NodeStageSecretRef, &corev1.SecretReference{Namespace: "ceph", Name: "key"}) {
+		t.Errorf("the volume has the class %q and the Secret %v, want old and ceph/key", got.StorageClassName, got.CSI.NodeStageSecretRef)
+	}
+}
+
 func TestPlanBuckets(t *testing.T) {
 	store := keyOf("ceph/s")
 	bucket := func(name, claim string) Bucket {

@@ -2,11 +2,51 @@ package volumes
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 )
+
+// ClassOf returns the name of the StorageClass that a PVC asks for, or nil if the PVC leaves that to the default.
+// As in Kubernetes, the deprecated annotation comes before the field. Older charts still set it.
+func ClassOf(pvc *corev1.PersistentVolumeClaim) *string {
+	if class, set := pvc.Annotations[corev1.BetaStorageClassAnnotation]; set {
+		return &class
+	}
+	return pvc.Spec.StorageClassName
+}
+
+// deprecatedSecretKeys holds the older names of the parameters, which Kubernetes' CSI sidecars still accept.
+var deprecatedSecretKeys = map[string]string{
+	"provisioner":        "csiProvisionerSecretName",
+	"controller-publish": "csiControllerPublishSecretName",
+	"node-stage":         "csiNodeStageSecretName",
+	"node-publish":       "csiNodePublishSecretName",
+	"snapshotter":        "csiSnapshotterSecretName",
+}
+
+// secretForAllSteps is the parameter for the steps that have none of their own.
+const secretForAllSteps = "csi.storage.k8s.io/secret-name"
+
+// NamesSecret reports whether a parameter of a class holds the name of a Secret. The Secret's namespace is then in the
+// parameter key+"space".
+func NamesSecret(key string) bool {
+	return strings.HasSuffix(key, "-secret-name") || key == secretForAllSteps || slices.Contains(slices.Collect(maps.Values(deprecatedSecretKeys)), key)
+}
+
+// SecretFor returns the Secret that the parameters of a class name for a step such as "node-stage", or the zero value.
+// Templates such as ${pvc.name} are not expanded.
+func SecretFor(parameters map[string]string, step string) corev1.SecretReference {
+	for _, key := range []string{"csi.storage.k8s.io/" + step + "-secret-name", deprecatedSecretKeys[step], secretForAllSteps} {
+		if ref := (corev1.SecretReference{Name: parameters[key], Namespace: parameters[key+"space"]}); ref != (corev1.SecretReference{}) {
+			return ref
+		}
+	}
+	return corev1.SecretReference{}
+}
 
 // OwnClasses knows the StorageClasses whose volumes are in one Ceph cluster. A mon or OSD of that cluster on such a
 // volume could not start until the cluster runs. The zero value has none.
@@ -54,10 +94,8 @@ func (o OwnClasses) Refusal(pvc *corev1.PersistentVolumeClaim) string {
 	}
 
 	kind, class := "the default StorageClass", o.defaultClass
-	if legacy, set := pvc.Annotations[corev1.BetaStorageClassAnnotation]; set {
-		kind, class = "StorageClass", legacy
-	} else if pvc.Spec.StorageClassName != nil {
-		kind, class = "StorageClass", *pvc.Spec.StorageClassName
+	if named := ClassOf(pvc); named != nil {
+		kind, class = "StorageClass", *named
 	}
 
 	if !o.names[class] {

@@ -42,3 +42,18 @@ func TestOnlyClassesOfTheOwnClusterAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestEverySpellingOfASecret(t *testing.T) {
+	for key, want := range map[string]bool{
+		"csi.storage.k8s.io/node-stage-secret-name":      true,
+		"csi.storage.k8s.io/secret-name":                 true,
+		"csiNodeStageSecretName":                         true,
+		"csi.storage.k8s.io/node-stage-secret-namespace": false,
+		"fsName": false,
+	} {
+		found := SecretFor(map[string]string{key: "key", key + "space": "ceph"}, "node-stage") == corev1.SecretReference{Namespace: "ceph", Name: "key"}
+		if found != want || NamesSecret(key) != want {
+			t.Errorf("%s: SecretFor finds it: %t, NamesSecret = %t, want %t", key, found, NamesSecret(key), want)
+		}
+	}
+}

@@ -80,7 +80,7 @@ func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Driv
 	for _, class := range classes.Items {
 		ours := volumes.RefersTo(class.Parameters, namespace)
 		for key, name := range class.Parameters {
-			ourSecret := strings.HasSuffix(key, "-secret-name") && class.Parameters[key+"space"] == namespace
+			ourSecret := volumes.NamesSecret(key) && class.Parameters[key+"space"] == namespace
 			templated := strings.Contains(name, "$")
 			if ourSecret && !templated && !slices.Contains(state.Secrets, name) {
 				state.Secrets = append(state.Secrets, name)
