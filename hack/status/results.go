@@ -44,7 +44,7 @@ func (r result) rook() string { return rookRelease.FindString(r.note) }
 type results []result
 
 // record adds results files to resultsFile, and returns its content. A test that was skipped or interrupted
-// changes nothing, nor does one that ran with uncommitted changes.
+// changes nothing, nor does one that ran with uncommitted changes. A new failure without a cause is an error.
 func record(files []string) (results, error) {
 	var all results
 	for _, file := range append([]string{resultsFile}, files...) {
@@ -60,9 +60,15 @@ func record(files []string) (results, error) {
 			finished := r.outcome == "pass" || r.outcome == "fail"
 			commit, _ := r.version()
 			committed := !strings.Contains(commit, "+")
-			if finished && committed {
-				all = append(all, r)
+			if !finished || !committed {
+				continue
 			}
+
+			newFailure := r.outcome == "fail" && file != resultsFile && !slices.Contains(all, r)
+			if newFailure && !strings.Contains(r.note, "cause: ") {
+				return nil, fmt.Errorf(`%s: %s has failed at %s: find out why, and end its line with "; cause: " and the reason`, file, r.test, r.commit)
+			}
+			all = append(all, r)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b result) int {
