@@ -425,10 +425,26 @@ func notBackWait(awaited []*member) *kit.Wait {
 
 // unmanagedWait reports daemons that are left alone and run another version than the accepted one.
 func (s State) unmanagedWait() *kit.Wait {
-	var list []string
+	var list, retiring []string
 	for _, m := range s.members {
-		if !m.managed && !m.Version.IsZero() && !m.Version.Same(s.version) {
-			list = append(list, fmt.Sprintf("%s (%s)", m.Name, m.Version))
+		if m.managed || m.Version.IsZero() || m.Version.Same(s.version) {
+			continue
+		}
+
+		described := fmt.Sprintf("%s (%s)", m.Name, m.Version)
+		if m.Retiring {
+			retiring = append(retiring, described)
+		} else {
+			list = append(list, described)
+		}
+	}
+
+	// The operator has set the label of a retiring daemon itself, and would put it back if the user removed it.
+	if len(retiring) > 0 && len(list) == 0 {
+		return &kit.Wait{
+			Reason: ReasonUnmanaged, Message: fmt.Sprintf("being replaced or removed, and so not upgraded to Ceph %s: %s", s.version, kit.Few(retiring)),
+			Blocked: true, For: time.Minute,
+			Hint: "let that finish, or cancel it; kubectl castellan status shows what it waits for",
 		}
 	}
 	if len(list) == 0 {

@@ -470,6 +470,9 @@ func TestSkippedDaemonOnAnotherVersionIsListed(t *testing.T) {
 	w.setImage("v2")
 	w.Cluster.Status.CephVersion.Version = "20.2.5-0"
 	w.expect("b", "not on Ceph 20.2.5: a (20.2.4)")
+
+	w.retiring = map[string]bool{"a": true}
+	w.expect("", "being replaced or removed, and so not upgraded to Ceph 20.2.5: a (20.2.4)")
 }
 
 // Adoption restarts nothing, unless resources were edited after the former operator stopped.

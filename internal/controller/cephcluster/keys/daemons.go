@@ -261,6 +261,8 @@ func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
 		return nil
 
 	// The operator cannot restart this OSD, so the OSD could not get a new key.
+	case deployment != nil && osdspec.Replacing(deployment.Annotations):
+		return held("let that finish, or cancel it", "%s is being replaced or removed", user.Name)
 	case deployment == nil || kube.Skipped(deployment):
 		return held("remove the label "+names.DoNotReconcileLabel+" if it is set, or attach the OSD's disk; only if that is gone for good, remove the OSD",
 			"%s is not managed by the operator", user.Name)
