@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -74,6 +75,24 @@ func (s *simulation) grow(pick int) error {
 		s.people.filledByOthers = s.people.filledByOthers || s.people.nearfullRounds == 0
 	}
 	s.write(pick)
+	return nil
+}
+
+// deleteData follows the advice for a cluster that is too full. The replacement of a lost disk must not need that.
+func (s *simulation) deleteData() error {
+	if !s.shape.has(wellFilled) || slices.ContainsFunc(s.osds(), s.lostDisk) {
+		return nil
+	}
+
+	// A request that was just withdrawn may have been the only obstacle.
+	if err := errors.Join(s.wait(2*time.Minute), s.idle()); err != nil {
+		return err
+	}
+	if s.excused(dataDeleted.when(strings.Contains(s.conditions()+s.mismatch(), "delete data"))) {
+		s.logf("delete half of the data, as advised")
+		s.volumeBytes /= 2
+		s.ceph.PutData("p", 100000, s.volumeBytes)
+	}
 	return nil
 }
 

@@ -251,6 +251,9 @@ func (s *simulation) power(node string, on bool) {
 		s.logf("boot %s", node)
 		delete(s.dead, node)
 		s.renameDisks(node)
+		if s.sim.RunsWithoutKubelet(node) {
+			s.fault("  its kubelet ends the daemons whose pods were deleted meanwhile")
+		}
 		if s.apps != nil {
 			s.apps.SetFault(node, apptest.None)
 			s.apps.Register(node)

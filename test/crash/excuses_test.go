@@ -22,6 +22,7 @@ var (
 	// A task waits while the faults last.
 	noQuorum        = newExcuse("no-quorum")
 	cannotSpare     = newExcuse("cannot-spare")
+	sameBatch       = newExcuse("same-batch")
 	dataOffline     = newExcuse("data-offline")
 	nodeTakesNoPods = newExcuse("node-takes-no-pods")
 	inMaintenance   = newExcuse("maintenance")
@@ -45,6 +46,7 @@ var (
 	swapNeedsCommand = newExcuse("swap-needs-command")
 	requestWithdrawn = newExcuse("request-withdrawn")
 	minSizeLowered   = newExcuse("min-size-lowered")
+	dataDeleted      = newExcuse("data-deleted")
 	updateVouchedFor = newExcuse("update-vouched-for")
 	monsRecreated    = newExcuse("mons-recreated")
 	monMovedByHand   = newExcuse("mon-moved-by-hand")

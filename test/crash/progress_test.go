@@ -342,14 +342,14 @@ func (v survey) updateTasks() (tasks []task) {
 	for _, o := range v.osds() {
 		leaving[fmt.Sprint("osd.", o.id)] = spec.Replacing(o.Annotations)
 	}
-	for _, p := range v.pods {
+	isDue := func(p *corev1.Pod) bool {
 		broken := p.Annotations[sim.BrokenAnnotation] != ""
 		oldEdit := p.Annotations[editAnnotation] != v.cluster.Spec.Annotations[cephv1.KeyType(podType(p))][editAnnotation]
 		outdated := v.sim.CanRun(p) && (oldImage(p) || oldEdit)
-		if !broken && !outdated || leaving[podDaemon(p)] {
-			continue
-		}
+		return (broken || outdated) && !leaving[podDaemon(p)]
+	}
 
+	for _, p := range v.podsWhere(isDue) {
 		earlierTypeIsOld := oldImage(p) && slices.ContainsFunc(v.pods, func(o *corev1.Pod) bool {
 			return upgradeRank[podType(o)] < upgradeRank[podType(p)] && oldImage(o) && v.sim.CanRun(o)
 		})
@@ -371,9 +371,23 @@ func (v survey) updateTasks() (tasks []task) {
 			osdFull.when(oldImage(p) && v.anyOSDFull()),
 			deadCanary.when(followsDeadCanary),
 		)
+		if why == "" && podType(p) == "osd" {
+			why = sameBatch.when(slices.ContainsFunc(v.pods, func(o *corev1.Pod) bool {
+				return o != p && podType(o) == "osd" && isDue(o) && v.sameDomain(o, p) && v.whyNeeded(o) == cannotSpare
+			}))
+		}
 		tasks = append(tasks, task{fmt.Sprintf("rule update-ends: an update does not reach each %s: %s is outdated", podType(p), podDaemon(p)), why, stallLimit})
 	}
 	return tasks
+}
+
+// sameDomain reports whether two OSDs are in one failure domain of the cluster's pools.
+func (v survey) sameDomain(a, b *corev1.Pod) bool {
+	if v.shape.has(inZones) {
+		const zone = "topology-location-zone"
+		return a.Labels[zone] == b.Labels[zone]
+	}
+	return a.Spec.NodeName == b.Spec.NodeName
 }
 
 // otherMgrHasNoNode reports whether p is the only mgr that has a node, and the status asks for an uncordon. On the host
@@ -442,7 +456,10 @@ func (v survey) replacementTasks() (tasks []task) {
 		}
 		why := nodeTakesNoPods
 		if nodeWorks {
-			why = nowhereToDrain.when(!v.canReplaceInPlace(o) && !v.canEmpty(o.id))
+			why = ""
+			if !v.canReplaceInPlace(o) {
+				why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o.id)))
+			}
 		}
 		tasks = append(tasks, task{fmt.Sprintf("rule replacement-ends: a replacement or removal does not end: osd.%d", o.id), why, stallLimit})
 	}

@@ -267,9 +267,10 @@ func (o outage) couldRun(daemon string) bool {
 // isBooting reports whether a daemon's process runs, and is in a slow start or is an OSD that waits for the mons.
 func (o outage) isBooting(daemon string, hasQuorum bool) bool {
 	waitsForMons := !hasQuorum && strings.HasPrefix(daemon, "osd.")
-	// The Deployment of an OSD is built from Ceph's map, so one that a person has deleted waits for the mons too.
+	// The Deployment of an OSD is built from Ceph's map, so one that a person has deleted or broken waits for the mons too.
+	broken := o.returns.known[daemon].Spec.Template.Annotations[sim.BrokenAnnotation] != ""
 	err := o.c.Get(o.ctx, client.ObjectKeyFromObject(o.returns.known[daemon]), &appsv1.Deployment{})
-	if waitsForMons && apierrors.IsNotFound(err) {
+	if waitsForMons && o.excused(noQuorum.when(broken || apierrors.IsNotFound(err))) {
 		return true
 	}
 	return slices.ContainsFunc(o.podsOf(daemon), func(p *corev1.Pod) bool { return o.sim.CanRun(p) && (waitsForMons || o.sim.Starting(p)) })

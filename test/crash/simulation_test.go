@@ -222,8 +222,38 @@ func (h history) run(t testing.TB) outcome {
 			err = next()
 		}
 	}
+	if err != nil {
+		s.logEndState()
+	}
 	t.Logf("%d events, %d rounds, %d effects", len(h.Events), s.round, len(s.operator.Effects()))
 	return outcome{s.log.String(), s.excuses, err}
+}
+
+// logEndState logs what helps to understand a failure, and is not among the bad conditions.
+func (s *simulation) logEndState() {
+	s.logf("dead nodes %v, cordoned %v; mons %v of %v and OSDs %v run", sorted(s.dead), sorted(s.unschedulable), s.ceph.RunningMons(), s.ceph.Mons(), s.ceph.RunningOSDs())
+	if usage, err := cephosd.New(s.ceph).DF(s.ctx); err == nil && s.shape.has(wellFilled) {
+		percent := map[int]int{}
+		for _, o := range usage.Nodes {
+			percent[o.ID] = int(o.Utilization)
+		}
+		s.logf("usage in percent: %v", percent)
+	}
+
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		return
+	}
+	for _, kind := range []string{names.ConditionCRUSHHostMismatch, names.ConditionMonMoveHeld} {
+		if c := statustest.Find(cl, kind); c != nil {
+			s.logf("%s: %s", kind, c.Message)
+		}
+	}
+	if cl.Status.CephStorage != nil {
+		for _, r := range cl.Status.CephStorage.Replacements {
+			s.logf("osd.%d is %s: %s", r.ID, r.Phase, r.WaitingFor)
+		}
+	}
 }
 
 func (s *simulation) play(events []event) error {
@@ -562,7 +592,7 @@ func (s *simulation) converge() error {
 				return fmt.Errorf("rule reported-waits: the status names no blocker, but %w", unhealthy)
 			}
 			s.logf("the cluster is blocked")
-			err = errors.Join(s.lowerMinSize(), s.withdraw(), s.followAdvice(), s.recreateMons(), s.excludeDeadCanary(), s.moveCrashingMon())
+			err = errors.Join(s.lowerMinSize(), s.withdraw(), s.deleteData(), s.followAdvice(), s.recreateMons(), s.excludeDeadCanary(), s.moveCrashingMon())
 		}
 		s.shrinkWidePool()
 		if err = errors.Join(err, s.happen("speed up", 0), s.returnDisk(), s.replaceDeadDisk(), s.consentAgain(), s.happen("swap", 0), s.retryMove(), s.wait(pause), s.idle()); err != nil {

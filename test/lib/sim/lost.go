@@ -148,6 +148,19 @@ func (w *World) KillKubelet(ctx context.Context, node string) error {
 	return nil
 }
 
+// RunsWithoutKubelet reports whether a node has a daemon that has outlived its kubelet.
+func (w *World) RunsWithoutKubelet(node string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	for _, p := range w.unmanaged {
+		if p.Spec.NodeName == node {
+			return true
+		}
+	}
+	return false
+}
+
 // addUnmanaged adds the daemons that still run without their kubelet. Nothing restarts one that has ended.
 func (w *World) addUnmanaged(runs map[string]*corev1.Pod) {
 	w.mu.Lock()
