@@ -70,6 +70,8 @@ type world struct {
 	crashAfter string
 	// fail is the beginning of a call that fails.
 	fail string
+	// failCall is the number of a single call that fails, counted from 1.
+	failCall int
 	// At call swapAt, the disk at swapPath is swapped for a blank one, which reuses the name
 	// unless the old disk is open. holds counts the open handles.
 	swapAt   int
@@ -144,7 +146,8 @@ func (w *world) call(what string) error {
 		w.swap()
 	}
 	w.ran = append(w.ran, what)
-	if w.fail != "" && strings.HasPrefix(what, w.fail) {
+	failsByName := w.fail != "" && strings.HasPrefix(what, w.fail)
+	if failsByName || w.calls == w.failCall {
 		return errors.New("no answer")
 	}
 	return nil
