@@ -10,8 +10,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
 const (
@@ -141,4 +144,25 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
 		}
 	}
+}
+
+func TestDecisions(t *testing.T) {
+	type facts struct {
+		*scene
+		decisiontest.Fault
+	}
+	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
+		New: func() *facts {
+			s := newScene()
+			s.answer(0, "{}")
+			s.answer(1, "{}")
+			return &facts{scene: s}
+		},
+		Names: map[string]any{"withStore": withStore, "foundStore": int32(monmap.ExitStoreForeign), "anHourLater": metav1.NewTime(start.Add(time.Hour))},
+		Decide: func(f *facts) string {
+			ctx := kit.WithRequest(t.Context(), kit.Request{Now: start.Add(f.elapsed)})
+			c, err := Observe(ctx, f.Reader(&f.nodes[0], &f.nodes[1], &f.pods[0], &f.pods[1]), f.cluster, podspec.Cluster{})
+			return fmt.Sprintf("delete %d, %s", len(c.Plan().Delete), decisiontest.Wait(c.Wait(), err))
+		},
+	})
 }
