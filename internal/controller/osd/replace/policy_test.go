@@ -15,9 +15,12 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
@@ -26,6 +29,7 @@ import (
 var tableNames = map[string]any{
 	"confirmed": cephv1.MigrationConfirmation, "autoRemove": spec.AutoRemove, "autoMigrate": spec.AutoMigrate,
 	"twoHoursAgo": "2026-11-30T10:00:00Z 0", "aMinuteAgo": "2026-11-30T11:59:00Z 0", "shrink": "spec.storage.storageClassDeviceSets.count<3",
+	"autoReplace": spec.AutoReplace, "recordOfSDB": "u0 /dev/sdb", "Dead": plan.Dead, "MayWork": plan.MayWork,
 }
 
 func TestPlanDecisions(t *testing.T) {
@@ -38,9 +42,19 @@ func TestPlanDecisions(t *testing.T) {
 		Decide: func(f *facts) string {
 			f.Now = decisiontest.Now
 			p := (&Policy{}).Plan(&f.Cluster, f.PolicyState)
-			return fmt.Sprintf("%s; next in %v; status written: %t", decisiontest.Plan(p), p.Next, p.Status != nil)
+			return fmt.Sprintf("%s%s; next in %v; status written: %t", decisiontest.Plan(p), patchedAnnotations(p), p.Next, p.Status != nil)
 		},
 	})
+}
+
+// patchedAnnotations returns the annotations that the first of a plan's changes leaves on its Deployment.
+func patchedAnnotations(p kit.Plan) string {
+	for _, action := range p.Do {
+		if changes, ok := action.(kit.Each); ok {
+			return fmt.Sprint("; ", changes[0].(kit.Patch).To.GetAnnotations())
+		}
+	}
+	return ""
 }
 
 func TestObserveDecisions(t *testing.T) {
@@ -58,6 +72,9 @@ func TestObserveDecisions(t *testing.T) {
 		Tree       cephosd.Tree
 		Answer     cephosd.SafeAnswer
 		PGs        string
+		// Report is that of the node, and gets Swaps.
+		Report *corev1.ConfigMap
+		Swaps  wire.Outcome
 	}
 	stored := childtest.Bootstrapped(t, "ns")
 	id, err := identity.Parse(stored[0].(*corev1.Secret).Data)
@@ -71,8 +88,12 @@ func TestObserveDecisions(t *testing.T) {
 				record, _ := json.Marshal(f.Record)
 				f.Deployment.Annotations[names.OSDRecordAnnotation] = string(record)
 			}
+			if f.Report != nil {
+				swaps, _ := json.Marshal(f.Swaps)
+				f.Report.Data[reports.SwapsKey] = string(swaps)
+			}
 			ceph := f.Ceph(map[string]any{"osd dump": f.Map, "osd tree": f.Tree, "osd safe-to-destroy": f.Answer, "pg stat": decisiontest.PGStat(f.PGs)})
-			objects := append([]client.Object{&f.Deployment, f.Pod, f.Node, f.Key, f.Failure}, stored...)
+			objects := append([]client.Object{&f.Deployment, f.Pod, f.Node, f.Key, f.Failure, f.Report}, stored...)
 			c := Policy{Reader: childtest.Reader(f.Reader(objects...), ceph, pods.Operator{})}
 			observed, err := c.Observe(kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now}), &f.Cluster)
 			if err != nil {
@@ -88,12 +109,40 @@ func TestObserveDecisions(t *testing.T) {
 			}{
 				{"intact", o.Intact}, {"on a ready node", o.NodeReadySince != nil}, {"excused", o.Excuse != ""}, {"safe", o.Safe},
 				{"to migrate", o.Migrate}, {"blocked", o.Blocker != ""}, {"clean", observed.Clean}, {"held", observed.Hold != ""},
+				{"matched", o.Swap.Matched != ""}, {"swapped", o.Swap.Found != nil}, {"disk gone", o.Liveness == plan.Dead && o.Since == nil},
 			} {
 				if word.is {
 					summary = append(summary, word.text)
 				}
 			}
-			return strings.Join(summary, ", ") + " | " + o.Excuse + observed.Hold
+			detail := o.Excuse + observed.Hold
+			if found := o.Swap.Found; found != nil {
+				detail += fmt.Sprintf("new disk %q %s", found.Device, o.Swap.SpecAdvice)
+			}
+			return strings.Join(summary, ", ") + " | " + detail
+		},
+	})
+}
+
+func TestDoubtsAboutSwaps(t *testing.T) {
+	type facts struct {
+		OSDs []PolicyOSD
+		View view.View
+		// Saved is the state of the replacement of osd.1.
+		Saved *plan.SavedState
+	}
+	decisiontest.Run(t, "testdata/doubts.txt", decisiontest.Table[facts]{
+		Names: tableNames,
+		Decide: func(f *facts) string {
+			if f.Saved != nil {
+				f.OSDs[1].Deployment.Annotations[names.ReplacementStateAnnotation] = f.Saved.Encode()
+			}
+
+			doubtSwaps(f.OSDs, &f.View)
+			if doubt := f.OSDs[0].Swap.Found.Doubt; doubt != "" {
+				return "in doubt | " + doubt
+			}
+			return "certain"
 		},
 	})
 }

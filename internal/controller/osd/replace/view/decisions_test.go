@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -23,6 +23,7 @@ func TestDecisions(t *testing.T) {
 	// facts is a View with osd.0, which is in Set and has the state Saved. Others are the states of further OSDs.
 	type facts struct {
 		View
+		decisiontest.Fault
 		Records []reports.Record
 		Ask     string
 		Set     plan.Set
@@ -32,10 +33,17 @@ func TestDecisions(t *testing.T) {
 		PGs     pg.Stat
 		List    []pg.PG
 		IDs     []int
+
+		CephCluster cephv1.CephCluster
+		Disk        wire.Part
+		Key         *corev1.Secret
+		Tree        cephosd.Tree
+		Answer      cephosd.SafeAnswer
 	}
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
 		Names: map[string]any{"acceptLoss": spec.AcceptLoss.Added(spec.MetadataConfirmation(0)), "prepareJob": spec.MakeName(0),
 			"oneCopyFewer": spec.OneCopyFewer.Added(spec.Confirmation(0)), "oneCopyFewer2": spec.OneCopyFewer.Added(spec.Confirmation(2)),
+			"twoHoursAgo": "2026-11-30T10:00:00Z 0", "aMinuteAgo": "2026-11-30T11:59:00Z 0",
 			"ownDisk": `[{"path":"/dev/sdb","serial":"OWN"}]`, "otherDisk": `[{"path":"/dev/sdb","serial":"OTHER"}]`},
 		Decide: func(f *facts) string {
 			if d := f.Deployments[0]; d != nil && f.Saved != nil {
@@ -48,6 +56,13 @@ func TestDecisions(t *testing.T) {
 			}
 			f.OSDs = inventory.Rows{}
 			f.OSDs.AddDisks(f.Records...)
+			f.cache = f.Reader(f.Key)
+			list := map[string]any{"pg_ready": true, "pg_stats": f.List}
+			f.Cluster.Ceph = f.Ceph(map[string]any{
+				"osd tree": f.Tree, "osd safe-to-destroy": f.Answer, "pg ls": list, "pg ls-by-osd": list, "pg stat": decisiontest.PGStat("active+clean"),
+			})
+
+			answers := map[plan.Answer]string{plan.Safe: "safe", plan.Unsafe: "needed", plan.Unknown: "unknown"}
 			switch o, _ := f.OSDMap.Find(0); f.Ask {
 			case "NoData":
 				return fmt.Sprint(NoData(o, 0, f.Safety))
@@ -58,11 +73,11 @@ func TestDecisions(t *testing.T) {
 			case "ConsentHolder":
 				return fmt.Sprint(f.ConsentHolder(f.IDs))
 			case "Failure":
-				f.Now, f.keptDown = decisiontest.Now, sets.New[int]()
+				f.Now = decisiontest.Now
 				f.OSDs.AddCeph(f.OSDMap)
-				failure, err := f.Failure(t.Context(), &cephv1.CephCluster{}, 0, "n1", wire.Part{Serial: "OWN"})
+				failure, err := f.Failure(t.Context(), &f.CephCluster, 0, "n1", f.Disk)
 				if err != nil {
-					t.Fatal(err)
+					return decisiontest.Wait(nil, err)
 				}
 				summary := map[plan.Liveness]string{plan.Undecided: "undecided", plan.MayWork: "may work", plan.NodeAway: "node away", plan.Dead: "dead"}[failure.Liveness]
 				if failure.Since != nil {
@@ -73,7 +88,11 @@ func TestDecisions(t *testing.T) {
 				return fmt.Sprintf("%q", f.Consent(f.Set.IDs()))
 			case "DataElsewhere":
 				answer, why := f.judgePGs(f.List, len(f.List), []int{0})
-				return map[plan.Answer]string{plan.Safe: "safe", plan.Unsafe: "needed", plan.Unknown: "unknown"}[answer] + " | " + why
+				return answers[answer] + " | " + why
+			case "Ceph":
+				f.OSDs.AddCeph(f.OSDMap)
+				answer, why := f.DataElsewhere(t.Context(), []int{0})
+				return answers[answer] + " | " + why
 			}
 			s := f.Sibling(f.Set.Members[0], &plan.SavedState{Set: &f.Set})
 			return fmt.Sprintf("claimed=%t gone=%t running=%t stopped=%t prepared=%t free=%t | %s", s.Joined, s.OldOSDGone, s.Running, s.Stopped, s.Prepared, s.MayStartAttempt, s.NotJoinedReason)
