@@ -243,6 +243,12 @@ func TestConflicts(t *testing.T) {
 		edited(volume, "volumeHandle: h", "volumeHandle: i"):                                 "exists for another volume",
 		edited(volume, "name: data", "name: other"):                                          "is reserved for another PVC",
 		edited(volume, "name: pv", "name: twin"):                                             "twin already has the volume",
+		edited(volume, "namespace: app", "namespace: other"):                                 "is reserved for another PVC",
+		edited(volume, "namespace: app, name: data, uid: old-uid", ""):                       "<nil>",
+		volume + ", status: {phase: Released}":                                               "<nil>",
+		edited(bucket, "name: data", "name: other"):                                          "<nil>",
+		edited(bucket, "name: ob", `name: ob, deletionTimestamp: "2020-01-01T00:00:00Z"`):    "is being deleted: the restore needs its name, so save what it holds",
+		`kind: Secret, metadata: {name: unrelated}`:                                          "<nil>",
 		edited(bucket, "bucketName: b", "bucketName: empty"):                                 "exists for another bucket",
 		edited(identitySecret, "Zg==", "Zw=="):                                               "belongs to another Ceph cluster",
 	} {
@@ -256,6 +262,40 @@ func TestConflictsBetweenVolumesAndClaims(t *testing.T) {
 	expect(t, "a PVC that is being deleted", blocked(strings.Replace(claim, "name: data", `name: data, deletionTimestamp: "2020-01-01T00:00:00Z"`, 1)), "PersistentVolume pv")
 	expect(t, "another volume of that name", blocked(strings.Replace(volume, "volumeHandle: h", "volumeHandle: i", 1)), "PersistentVolumeClaim app/data")
 	expect(t, "two saved volumes with one handle", blocked(volume), "[]")
+}
+
+func TestConflictsOfSingleObjects(t *testing.T) {
+	unbound := strings.NewReplacer(", uid: old-uid", "")
+	for _, c := range []struct{ saved, from, to, want string }{
+		{unbound.Replace(volume) + ", status: {phase: Bound}", "Bound", "Available", "map[]"},
+		{unbound.Replace(volume) + ", status: {phase: Bound}", "Bound", "Released", "has been deleted: the restore needs its name, so set its reclaim policy to Retain"},
+		{unbound.Replace(bucket), "Bound", "Released", "map[]"},
+		{volume, "volumeHandle: h", "volumeHandle: i", "!PersistentVolumeClaim"},
+		{strings.Replace(identitySecret, "rook-ceph-mon", "other", 1), "Zg==", "Zw==", "map[]"},
+		{strings.Replace(identitySecret, "Secret", "ConfigMap", 1), "Zg==", "Zw==", "map[]"},
+	} {
+		live := strings.Replace(c.saved, c.from, c.to, 1)
+		expect(t, live, Conflicts(objects(t, c.saved), objects(t, live)), c.want)
+	}
+}
+
+func TestAbortRemovesOnlyWhatTheBackupCanRecreate(t *testing.T) {
+	const owned = `metadata: {namespace: ns, name: x, labels: {castellan.ceph.io/owned: "true"}}, `
+	const key = `kind: Secret, metadata: {namespace: ns, name: rook-ceph-osd-encryption-key-x}, `
+	for saved, want := range map[string]bool{
+		owned + `kind: Secret`:                                       true,
+		owned + `kind: PersistentVolumeClaim`:                        false,
+		owned + `kind: CephBlockPool, apiVersion: ceph.rook.io/v1`:   true,
+		owned + `kind: CephCOSIDriver, apiVersion: ceph.rook.io/v1`:  false,
+		owned + `kind: Driver, apiVersion: csi.ceph.io/v1`:           false,
+		key + `data: {key: same}`:                                    true,
+		key + `data: {key: outdated}`:                                false,
+		`kind: Secret, metadata: {namespace: ns, name: of-the-user}`: false,
+		strings.Replace(key, "ns", "other", 1):                       false,
+	} {
+		both := objects(t, saved, strings.Replace(saved, "outdated", "rotated", 1))
+		expect(t, saved, found().Removable(both[0], both[1]), fmt.Sprint(want))
+	}
 }
 
 func TestOnlyTheSavedClaimIsBound(t *testing.T) {
