@@ -83,6 +83,7 @@ func (r *restoreRun) chooseCluster(ctx context.Context) error {
 		return err
 	}
 
+	// The OSDs of the replaced cluster are listed first, because UseCluster drops the disks of all other clusters.
 	r.replaced = r.runningCluster(inUse)
 	for _, d := range r.plan.Disks {
 		if d.FSID == r.replaced {
@@ -246,6 +247,7 @@ func (r *restoreRun) createIdentity(ctx context.Context, store *restore.Store, v
 		return nil // an earlier run has created it
 	}
 
+	// The operator has derived keys and daemons from the other identity, and none of them fits the restored cluster.
 	if existing != nil {
 		r.Progress("Stopping the cluster that the CephCluster has started")
 		if err := r.forgetCluster(ctx); err != nil {
@@ -284,6 +286,7 @@ func (r *restoreRun) recoverAllFilesystems(ctx context.Context) error {
 	if err := r.Await(ctx, func(ctx context.Context) (string, error) {
 		var missing []string
 		for _, p := range pools {
+			// A rebuilt store has no filesystems, so only the tags of the metadata pools show which ones there were.
 			name := p.Applications[fs.Application]["metadata"]
 			if name == "" || r.plan.Skipped(name) {
 				continue

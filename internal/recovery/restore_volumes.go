@@ -104,6 +104,7 @@ func (r *restoreRun) awaitCeph(ctx context.Context) (found inCeph, _ error) {
 			return fmt.Sprintf("a StorageClass that fits %s (apply the old one, or name these with --skip)", kit.Few(lacking)), nil
 		}
 
+		// The buckets are read anew each time, because a StorageClass that was applied meanwhile may name another store.
 		found.buckets = nil
 		for _, store := range sets.New(slices.Collect(maps.Values(claims.buckets.Stores))...).UnsortedList() {
 			buckets, err := r.readBuckets(ctx, store)
@@ -212,6 +213,8 @@ func (r *restoreRun) storeOf(class *storagev1.StorageClass) (types.NamespacedNam
 	store := r.key(class.Parameters["objectStoreName"])
 	prefix, forBuckets := strings.CutSuffix(class.Provisioner, names.BucketProvisioner)
 	inCluster := prefix == r.namespace+"." || cmp.Or(class.Parameters["objectStoreNamespace"], r.operator.Namespace) == r.namespace
+
+	// A class with bucketName only grants access to that bucket, so its claims find their data without help.
 	createsBuckets := class.Parameters["bucketName"] == ""
 	return store, forBuckets && inCluster && createsBuckets && store.Name != "" && !r.plan.Skipped(store.Name)
 }
@@ -282,6 +285,7 @@ func (r *restoreRun) applyAttachments(ctx context.Context, plan restore.Attachme
 		return nil
 	})
 
+	// The volumes are created even if one pin has failed, because the other PVCs are pinned and wait for theirs.
 	return cmp.Or(err, cli.Each(plan.Create, func(o client.Object) error {
 		if err := r.Client.Create(ctx, o); err != nil {
 			return fmt.Errorf("%w (to do without it, name its volume or bucket with --skip)", cli.Explain(err, "creating "+kit.Name(o)))

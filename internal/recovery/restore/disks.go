@@ -22,6 +22,7 @@ func (p *Plan) ChooseCluster(inUse map[string]string) (string, error) {
 	found := p.describeClusters(inUse)
 	all := strings.Join(slices.Sorted(maps.Values(found)), "; ")
 
+	// Even a cluster that the user has chosen must be lost, or two sets of daemons would use the same stores and disks.
 	if p.FSID != "" {
 		switch namespace := inUse[p.FSID]; {
 		case namespace != "":
@@ -41,6 +42,7 @@ func (p *Plan) ChooseCluster(inUse map[string]string) (string, error) {
 		candidates = slices.Collect(maps.Keys(found))
 	}
 
+	// The restore stops a cluster that runs in this namespace. That takes --fsid even if there is only one candidate.
 	running := slices.Contains(slices.Collect(maps.Values(inUse)), p.Archive.Namespace)
 	switch {
 	case len(candidates) == 0:
@@ -66,6 +68,8 @@ func (p *Plan) describeClusters(inUse map[string]string) map[string]string {
 		osds[d.FSID] = append(osds[d.FSID], ceph.OSDName(d.ID)+" on "+d.Host)
 		found[d.FSID] = ""
 	}
+
+	// A store whose fsid cannot be read names no cluster that the user could choose.
 	maps.DeleteFunc(found, func(fsid, _ string) bool { return fsid == "" || inUse[fsid] != "" })
 
 	for fsid := range found {
@@ -82,12 +86,15 @@ func (p *Plan) UseCluster(fsid string) {
 	p.Archive.FSID = fsid
 	p.Disks = slices.DeleteFunc(p.Disks, func(d reports.Record) bool { return d.FSID != fsid })
 
+	// Without a store, nothing says what to expect. ChooseStore then asks for --rebuild-mons.
 	stores := slices.DeleteFunc(slices.Clone(p.Stores), func(s Store) bool { return s.FSID != fsid })
 	if len(stores) == 0 {
 		return
 	}
 	newest := slices.MaxFunc(stores, byAge)
 	p.Archive.OSDMap.Epoch = int(uint32(newest.Epoch)) // an epoch has 32 bits
+
+	// UpFrom marks an OSD as one that may hold data, so that the restore does not go on without its disk.
 	for _, id := range newest.OSDs {
 		p.Archive.OSDMap.OSDs = append(p.Archive.OSDMap.OSDs, osd.OSD{ID: id, UpFrom: 1})
 	}

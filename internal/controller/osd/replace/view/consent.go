@@ -60,6 +60,7 @@ func (v *View) usesConsent(id int) (uses, stopped bool) {
 		return false, false
 	}
 
+	// A request counts before it is accepted, or two requests made together would each find the consent free.
 	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
 	if err != nil || saved == nil {
 		awaitsAcceptance := d.Annotations[names.ReplaceRefusedAnnotation] == "" && !kube.Skipped(d)

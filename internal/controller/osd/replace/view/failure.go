@@ -141,6 +141,7 @@ func (v *View) failureOfStopped(f Failure, id int, diskGone bool) Failure {
 	saved, _ := plan.ParseSavedState(v.Deployments[id].Annotations[names.ReplacementStateAnnotation], id) // the planner reports an unreadable one
 	stoppedHere := saved != nil && saved.Before.Replicas > 0
 
+	// The replacement has removed the pod that showed the failure, so the verdict that it saved before the stop still holds.
 	switch {
 	case stoppedHere && saved.Dead != nil:
 		f.Since = saved.Dead
