@@ -79,6 +79,11 @@ func (f *finder) matchMetadataDevices() {
 					Describe(f.all[index]), f.all[index].Size, need)
 			}
 
+			// A new metadata device that is inserted first is the only added disk, and so has been matched as the data disk.
+			if index == g.disk {
+				problem = Describe(f.all[index]) + " is in the slot of its lost metadata device, and is needed for the databases; insert another disk for its data"
+			}
+
 			// A device without a serial number or WWN may still be there. The check before the destroy finds that out.
 			identified := osd.MetadataDisk.Serial != "" || osd.MetadataDisk.WWN != ""
 			switch {
