@@ -46,9 +46,27 @@ func TestDecisions(t *testing.T) {
 				return fmt.Sprint(s.MayStartEmpty("b"))
 			case "NodeToShare":
 				return fmt.Sprintf("%q", s.NodeToShare("b"))
+			case "Rivals":
+				return describeRivals(s)
+			case "StaysStopped":
+				return fmt.Sprint(s.vacated("b"))
+			case "MayVacate":
+				return fmt.Sprint(s.mayVacate("b"))
+			case "AddressInherited":
+				return fmt.Sprint(s.addressInherited("b", s.Mons["d"]))
+			case "KeepsQuorum":
+				return fmt.Sprint(KeepsQuorum(s.members(), "d"))
+			case "ToMove":
+				return fmt.Sprint(s.ToMove())
 			case "ZoneFor":
 				return fmt.Sprintf("%q", s.ZoneFor("b"))
 			}
+
+			if alone := map[string]step{"giveUpMove": giveUpMove, "endSharing": endSharing, "dropLockedOut": dropLockedOut}[f.Ask]; alone != nil {
+				a, _ := alone(s)
+				return fmt.Sprint(a.IDs)
+			}
+
 			a := Next(s)
 			summary := slices.Concat([]string{string(a.Kind)}, a.IDs, strings.Fields(a.Reason))
 			if a.List != nil {
@@ -57,4 +75,19 @@ func TestDecisions(t *testing.T) {
 			return strings.Join(summary, " ") + " | " + strings.TrimSuffix(a.Message+" ("+a.Hint+")", " ()")
 		},
 	})
+}
+
+// describeRivals names the first mon that is kept off a node, and says whether the mon on that node must give way.
+func describeRivals(s State) string {
+	for _, id := range s.ownIDs() {
+		holder := s.rival(id)
+		switch {
+		case holder == "":
+			continue
+		case s.mustYield(holder, id):
+			return holder + " yields to " + id
+		}
+		return holder + " keeps out " + id
+	}
+	return "none"
 }
