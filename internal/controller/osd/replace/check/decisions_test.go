@@ -32,6 +32,8 @@ func TestRequestDecisions(t *testing.T) {
 				return fmt.Sprint(len(on) > 0)
 			case "NonMembers":
 				return fmt.Sprint(check.NonMembers(plan.SavedState{Record: *f.Record}, f.Others))
+			case "OthersOnDisk":
+				return fmt.Sprint(check.OthersOnDisk(f.Request))
 			case "Set":
 				return fmt.Sprint(cmp.Or(check.Set(f.Request), &plan.Set{}).IDs())
 			}

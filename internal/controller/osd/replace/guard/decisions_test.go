@@ -2,6 +2,7 @@ package guard_test
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -53,6 +54,8 @@ type world struct {
 	PVC *corev1.PersistentVolumeClaim
 	// Alone and Together are the first answer of safe-to-destroy, and the later ones.
 	Alone, Together cephosd.SafeAnswer
+	// SiblingHasPGs makes safe-to-destroy report PGs on osd.1, if it is asked about osd.0 and osd.1.
+	SiblingHasPGs bool
 	// Later replaces the OSDs of the map after its first reading.
 	Later *[]cephosd.OSD
 }
@@ -158,10 +161,16 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 		}
 		return map[string]any{"pg_ready": true, "pg_stats": w.List}
 	}
-	return w.Reader(objects...), w.Ceph(map[string]any{
+	commander := w.Ceph(map[string]any{
 		"osd dump": firstThen(m, later), "osd safe-to-destroy": firstThen(w.Alone, w.Together), "pg stat": decisiontest.PGStat(w.PGs),
 		"osd df": usage, "osd tree": tree, "osd crush rule dump": []any{}, "config dump": []any{}, "pg ls-by-osd": map[string]any{},
 		"pg ls": list, "osd ok-to-stop": errors.New("no answer"),
+	})
+	return w.Reader(objects...), ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+		if w.SiblingHasPGs && fmt.Sprint(cmd.Args["ids"]) == "[0 1]" {
+			return ceph.Reply{Out: []byte(`{"active":[1]}`)}, nil
+		}
+		return commander.(ceph.Func)(ctx, to, cmd)
 	})
 }
 

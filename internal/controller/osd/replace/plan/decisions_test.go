@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
+
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
@@ -12,15 +15,17 @@ import (
 // facts is a State of osd.5. Ask names another question than Next.
 type facts struct {
 	plan.State
-	Ask   string
-	Other *plan.Set
-	Value string
+	Ask        string
+	Other      *plan.Set
+	Value      string
+	Deployment appsv1.Deployment
 }
 
 func TestDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
 		Names: map[string]any{
 			"Remove": spec.Remove, "Migrate": spec.Migrate, "AcceptLoss": spec.AcceptLoss, "OneCopyFewer": spec.OneCopyFewer, "Safe": plan.Safe, "Unsafe": plan.Unsafe, "Confirmed": plan.ConfirmedAbandon, "Wrong": plan.WrongAbandon,
+			"1000M": uint64(1000 << 20), "1928M": uint64(1928 << 20), "AwaitingRoom": spec.AwaitingRoom,
 			"MayWork": plan.MayWork, "NodeAway": plan.NodeAway, "Dead": plan.Dead,
 			"Running": plan.Running, "Succeeded": plan.Succeeded, "Expired": plan.Expired, "Failed": plan.Failed, "Retry": plan.Retry, "Terminating": plan.Terminating, "Stale": plan.Stale,
 			"replaceDisk": spec.Confirmation(5), "replaceMetadata": spec.MetadataConfirmation(5), "acceptLoss": spec.AcceptLoss.Added(spec.MetadataConfirmation(5)),
@@ -47,6 +52,20 @@ func TestDecisions(t *testing.T) {
 			case "Requested":
 				kind := s.Saved.Set.Kind
 				return fmt.Sprint(kind.Annotation(), " ", kind.Requested(map[string]string{kind.Annotation(): f.Value}, 5))
+			case "Pending":
+				if s.Saved != nil {
+					f.Deployment.Annotations[names.ReplacementStateAnnotation] = s.Saved.Encode()
+				}
+				pending := plan.PendingByNode(map[int]*appsv1.Deployment{5: &f.Deployment})["n1"]
+				return fmt.Sprintf("%d | %+v", len(pending), pending)
+			case "OnSameDisk":
+				return fmt.Sprint(s.Saved.OnSameDisk(f.Deployment.Annotations))
+			case "Claimed":
+				return fmt.Sprint(s.Claimed())
+			case "LosesData":
+				return fmt.Sprint(s.LosesData())
+			case "DBSize":
+				return fmt.Sprintf("%d MiB, at least %d", s.Saved.DBSize(s.Match.Size)>>20, plan.MinMetadataSize([]plan.SavedState{*s.Saved})>>20)
 			case "Poll":
 				return plan.DrainPoll(s, plan.Next(s), decisiontest.Now).String()
 			}
