@@ -56,6 +56,8 @@ func (f *deletedCluster) decide(t *testing.T) string {
 	switch f.Ask {
 	case "Start":
 		return decisiontest.Plan(c.Teardown(&f.Cluster, Observed{}))
+	case "Recreate":
+		return decisiontest.Plan(c.Teardown(&f.Cluster, Observed{Recreate: kit.Apply{Object: f.Identity}}))
 	case "Dependents":
 		_, err := c.FindDependents(ctx, &f.Cluster)
 		return decisiontest.Wait(nil, err)

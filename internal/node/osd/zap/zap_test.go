@@ -158,6 +158,8 @@ func TestRun(t *testing.T) {
 		"remade again at the last moment":         {&node{lvs: lvs("fast/db5", "L9", remade), then: map[int]func(*node){5: func(n *node) { n.lvs = lvs("fast/db5", "L8", remade) }}}, req, again, "changed since"},
 		"opened at the last moment":               {&node{lvs: lvs("fast/db5", "L5", mine), then: map[int]func(*node){3: func(n *node) { n.fails = free[0] }}}, req, again[:4], "nothing uses"},
 		"of an attempt, no uuid at all":           {&node{lvs: lvs("fast/wal5", "", attempt)}, req, nil, "left alone"},
+		"wipefs fails":                            {&node{lvs: lvs("fast/db5", "L5", mine), fails: removed[5]}, req, removed[:6], "in use"},
+		"lvs fails afterwards":                    {&node{lvs: lvs("fast/db5", "L5", mine), falseSuccess: true, then: map[int]func(*node){7: func(n *node) { n.unlisted = errors.New("timed out") }}}, req, removed, "timed out"},
 		"lvs fails":                               {&node{lvs: lvs("fast/db5", "L5", mine), unlisted: errors.New("timed out")}, req, nil, "timed out"},
 		"a volume that cannot be read":            {&node{lvs: lvs("fast/db5", "L5", mine), unreadable: errors.New("I/O error")}, req, proven, "I/O error"},
 		"the OSD is in Ceph's map again":          {&node{lvs: lvs("fast/db5", "L5", mine), osds: map[string]bool{u5: true}}, req, nil, "in its map"},
