@@ -257,6 +257,18 @@ func TestStuckDaemon(t *testing.T) {
 	}
 }
 
+// A replacement sets the label that excludes its OSD, so removing that label is no remedy.
+func TestOSDInReplacement(t *testing.T) {
+	w := newWorld(t)
+	w.stuck = "osd.0"
+	replace := childtest.Edit(&appsv1.Deployment{ObjectMeta: meta(osdspec.Name(0))}, func(d *appsv1.Deployment) {
+		metav1.SetMetaDataLabel(&d.ObjectMeta, names.DoNotReconcileLabel, "true")
+		metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.ReplaceInProgressAnnotation, "true")
+	})
+
+	w.Play(t, replace, rotate(2), reports(ReasonHeld, "osd.0 is being replaced or removed"))
+}
+
 func TestNFSServersWaitForTheMDSs(t *testing.T) {
 	const mds, server = "mds.myfs-a", "client.nfs-ganesha.my.a"
 	w := newWorld(t)
