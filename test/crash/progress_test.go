@@ -18,6 +18,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -459,11 +460,20 @@ func (v survey) replacementTasks() (tasks []task) {
 			why = ""
 			if !v.canReplaceInPlace(o) {
 				why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o.id)))
+			} else if v.isDeadCanary(o) && !o.mayLoseACopy() {
+				// The disk may be intact, so its copy is given up only with the consent that the status asks for.
+				why = deadCanary.when(!v.canEmpty(o.id))
 			}
 		}
 		tasks = append(tasks, task{fmt.Sprintf("rule replacement-ends: a replacement or removal does not end: osd.%d", o.id), why, stallLimit})
 	}
 	return tasks
+}
+
+// isDeadCanary reports whether an OSD has lost its disk, and is the only one that an unfinished update has restarted.
+func (v survey) isDeadCanary(o osd) bool {
+	restarted := slices.DeleteFunc(v.osds(), func(other osd) bool { return !rollout.Stopped(other.Deployment) })
+	return v.lostDisk(o) && len(restarted) == 1 && restarted[0].id == o.id
 }
 
 // canMove reports whether the pod of a portable OSD can end, and a node of its zone takes a new one.
