@@ -33,6 +33,7 @@ var (
 	noNodeForMon    = newExcuse("no-node-for-mon")
 	moveGivenUp     = newExcuse("move-given-up")
 	nowhereToDrain  = newExcuse("nowhere-to-drain")
+	poolTooWide     = newExcuse("pool-too-wide")
 	forgottenOSD    = newExcuse("forgotten-osd")
 	unseenClient    = newExcuse("unseen-client")
 

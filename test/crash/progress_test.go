@@ -459,7 +459,7 @@ func (v survey) replacementTasks() (tasks []task) {
 		if nodeWorks {
 			why = ""
 			if !v.canReplaceInPlace(o) {
-				why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o.id)))
+				why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o.id)), poolTooWide.when(v.undersized))
 			} else if v.isDeadCanary(o) && !o.mayLoseACopy() {
 				// The disk may be intact, so its copy is given up only with the consent that the status asks for.
 				why = deadCanary.when(!v.canEmpty(o.id))

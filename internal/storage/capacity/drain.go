@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -139,6 +141,11 @@ func (c Model) fitsFailureDomains(s spread, set []int) (why, hint string) {
 		}
 		why = fmt.Sprintf("pool %s keeps %d copies in different failure domains of type %s, and without it only %d are left",
 			s.name, s.copies, s.domain, len(remaining))
+
+		// If the pool lacks a failure domain even with the set, another OSD beside it would not help.
+		if all := len(sets.KeySet(remaining).Union(sets.KeySet(toMove))); all < s.copies {
+			return why, fmt.Sprintf("add a %s with OSDs, or bring back one whose OSDs are out: the pool lacks %d already", s.domain, s.copies-all)
+		}
 		return why, fmt.Sprintf("add a %s with OSDs, or another OSD to the same %s", s.domain, s.domain)
 	}
 	if len(remaining) > s.copies || s.domain == "osd" {
