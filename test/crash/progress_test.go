@@ -455,15 +455,16 @@ func (v survey) replacementTasks() (tasks []task) {
 		if v.shape.has(portable) {
 			nodeWorks = v.canMove(o)
 		}
-		why := nodeTakesNoPods
-		if nodeWorks {
-			why = ""
-			if !v.canReplaceInPlace(o) {
-				why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o.id)), poolTooWide.when(v.undersized))
-			} else if v.isDeadCanary(o) && !o.mayLoseACopy() {
-				// The disk may be intact, so its copy is given up only with the consent that the status asks for.
-				why = deadCanary.when(!v.canEmpty(o.id))
-			}
+
+		var why excuse
+		switch {
+		case !nodeWorks:
+			why = nodeTakesNoPods
+		case !v.canReplaceInPlace(o):
+			why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o.id)), poolTooWide.when(v.undersized))
+		case v.isDeadCanary(o) && !o.mayLoseACopy():
+			// The disk may be intact, so its copy is given up only with the consent that the status asks for.
+			why = deadCanary.when(!v.canEmpty(o.id))
 		}
 		tasks = append(tasks, task{fmt.Sprintf("rule replacement-ends: a replacement or removal does not end: osd.%d", o.id), why, stallLimit})
 	}
