@@ -104,7 +104,7 @@ func (r *restoreRun) awaitCeph(ctx context.Context) (found inCeph, _ error) {
 			return fmt.Sprintf("a StorageClass that fits %s (apply the old one, or name these with --skip)", kit.Few(lacking)), nil
 		}
 
-		// The buckets are read anew each time, because a StorageClass that was applied meanwhile may name another store.
+		// The buckets are read again each time, because a StorageClass that was applied meanwhile may name another store.
 		found.buckets = nil
 		for _, store := range sets.New(slices.Collect(maps.Values(claims.buckets.Stores))...).UnsortedList() {
 			buckets, err := r.readBuckets(ctx, store)

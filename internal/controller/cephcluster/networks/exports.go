@@ -83,7 +83,7 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 	e.addresses = map[string]string{}
 	for name, addr := range recordedAddresses(cl) {
 		_, isDesired := e.desired[name]
-		// The address of an export on trial is resolved anew, unless a daemon may depend on it.
+		// The address of an export on trial is resolved again, unless a daemon may depend on it.
 		onTrial := trial && enabled
 		if isDesired && (!onTrial || exportInUse(cl, s, name)) {
 			e.addresses[name] = addr
