@@ -16,6 +16,18 @@ func Withhold(outcome wire.Outcome, pending []wire.Pending, devices []device.Dev
 	outcome.Matches = maps.Clone(outcome.Matches)
 	outcome.Questions = maps.Clone(outcome.Questions)
 
+	// The answer to any question can be the name of a data disk, so each question says what else that would format.
+	f := newFinder(pending, devices, nil)
+	for _, osd := range pending {
+		question, asked := outcome.Questions[osd.OSD]
+		if !asked || !f.lacksMetadataDevice(osd) {
+			continue
+		}
+		if warning := f.warnOfUnusedSuccessor(osd.MetadataDisk, adopted); warning != "" {
+			outcome.Questions[osd.OSD] = warning + "; " + question
+		}
+	}
+
 	for id, match := range outcome.Matches {
 		var doubts []string
 		named := false
@@ -47,4 +59,14 @@ func Withhold(outcome wire.Outcome, pending []wire.Pending, devices []device.Dev
 	}
 
 	return outcome
+}
+
+// warnOfUnusedSuccessor returns a warning if the disk that would replace a lost metadata device was unused at adoption, or "".
+// Callers put the warning first, because long messages are cut off.
+func (f *finder) warnOfUnusedSuccessor(old wire.Disk, adopted *wire.Adopted) string {
+	index, problem := f.metadataSuccessor(old)
+	if problem != "" || len(f.all[index].OSDs) > 0 || !adopted.Had(f.all[index]) {
+		return ""
+	}
+	return "naming a data disk also formats " + Describe(f.all[index]) + " for the databases, which was unused when the cluster was adopted"
 }

@@ -54,6 +54,36 @@ func (f *finder) lacksMetadataDevice(osd wire.Pending) bool {
 	return !slices.ContainsFunc(f.whole, func(i int) bool { return old.compareWithOld(f.all[i]) == sameDisk })
 }
 
+// isInLostMetadataSlot reports whether disk i is in the slot of a metadata device that a pending OSD has lost.
+func (f *finder) isInLostMetadataSlot(i int) bool {
+	for _, g := range f.groups {
+		for _, osd := range g.members {
+			old := group{old: osd.MetadataDisk}
+			if old.isInSlot(f.all[i]) && f.lacksMetadataDevice(osd) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isClaimedForData reports whether disk i is matched as the data disk of any group.
+func (f *finder) isClaimedForData(i int) bool {
+	return slices.ContainsFunc(f.claimed[i], func(g *group) bool { return !g.members[0].Metadata })
+}
+
+// reserveForDatabases keeps a new metadata device that is inserted before the data disk from becoming an OSD.
+func (f *finder) reserveForDatabases(g *group, index int) {
+	if index == noDisk || !f.usable(f.all[index]) || len(f.claimed[index]) > 0 {
+		return
+	}
+
+	g.candidates = append(g.candidates, index)
+	if g.question == "" && f.oldDiskIsGone(g) {
+		g.ask("%s is in the slot of its lost metadata device, and is needed for the databases; insert another disk for its data", Describe(f.all[index]))
+	}
+}
+
 // matchMetadataDevices finds the successors of lost metadata devices. It revokes the match of a data disk if there is none,
 // because the OSD could not be created.
 func (f *finder) matchMetadataDevices() {
@@ -66,11 +96,16 @@ func (f *finder) matchMetadataDevices() {
 
 	for _, g := range f.groups {
 		for _, osd := range g.members {
-			if g.disk == noDisk || !f.lacksMetadataDevice(osd) {
+			if !f.lacksMetadataDevice(osd) {
 				continue
 			}
 
 			index, problem := f.metadataSuccessor(osd.MetadataDisk)
+			if g.disk == noDisk {
+				f.reserveForDatabases(g, index)
+				continue
+			}
+
 			if index != noDisk {
 				g.candidates = append(g.candidates, index)
 			}
@@ -79,9 +114,9 @@ func (f *finder) matchMetadataDevices() {
 					Describe(f.all[index]), f.all[index].Size, need)
 			}
 
-			// A new metadata device that is inserted first is the only added disk, and so has been matched as the data disk.
-			if index == g.disk {
-				problem = Describe(f.all[index]) + " is in the slot of its lost metadata device, and is needed for the databases; insert another disk for its data"
+			// The user may have named the disk in the metadata slot as a data disk, for this OSD or for another.
+			if f.isClaimedForData(index) {
+				problem = Describe(f.all[index]) + " is in the slot of its lost metadata device, and is also meant as a data disk; name another disk for the data"
 			}
 
 			// A device without a serial number or WWN may still be there. The check before the destroy finds that out.

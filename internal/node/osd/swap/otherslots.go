@@ -66,7 +66,7 @@ func (f *finder) addedDisks(groups []*group) []int {
 	var found []int
 	for _, i := range f.whole {
 		disk := f.all[i]
-		spokenFor := f.isKept(i) || len(f.claimed[i]) > 0 || f.formerGroupOf(i) != nil || f.isCandidate(i)
+		spokenFor := f.isKept(i) || len(f.claimed[i]) > 0 || f.formerGroupOf(i) != nil || f.isCandidate(i) || f.isInLostMetadataSlot(i)
 		if spokenFor || wire.VolumeWithin(disk, f.all, f.volumes) != "" {
 			continue
 		}

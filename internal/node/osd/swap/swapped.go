@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -43,6 +44,14 @@ func AddSwapped(result wire.Outcome, occupants []wire.Occupant, devices []device
 			var successor int
 			if successor, found.Doubt = f.metadataSuccessor(occupant.Metadata); successor != noDisk {
 				candidates = append(candidates, devices[successor])
+			}
+		}
+
+		// Naming the data disk is the consent for both disks, so the user must hear of the second disk before that.
+		if lostMetadata && !hasData {
+			if warning := f.warnOfUnusedSuccessor(occupant.Metadata, adopted); warning != "" {
+				found.NeedsName = true
+				found.Doubt = strings.TrimSuffix(warning+"; "+found.Doubt, "; ")
 			}
 		}
 
