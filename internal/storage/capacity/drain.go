@@ -144,7 +144,8 @@ func (c Model) fitsFailureDomains(s spread, set []int) (why, hint string) {
 
 		// If the pool lacks a failure domain even with the set, another OSD beside it would not help.
 		if all := len(sets.KeySet(remaining).Union(sets.KeySet(toMove))); all < s.copies {
-			return why, fmt.Sprintf("add a %s with OSDs, or bring back one whose OSDs are out: the pool lacks %d already", s.domain, s.copies-all)
+			return why, fmt.Sprintf("the pool needs %d more: add a %s with OSDs, bring back one whose OSDs are out, or lower the size of a replicated pool",
+				s.copies-len(remaining), s.domain)
 		}
 		return why, fmt.Sprintf("add a %s with OSDs, or another OSD to the same %s", s.domain, s.domain)
 	}

@@ -252,10 +252,11 @@ func TestLastOSDOfAHybridPoolsFirstClassMayLeave(t *testing.T) {
 func TestRemedyForTooFewHosts(t *testing.T) {
 	for want, c := range map[string]Model{
 		"another OSD to the same host": hostsOf(3, []int64{10}, []int64{10}, []int64{10}),
-		"the pool lacks 1 already":     hostsOf(3, []int64{10, 10}, []int64{10, 10}),
+		"the pool needs 2 more":        hostsOf(3, []int64{10}, []int64{10}),
+		"the pool needs 1 more":        hostsOf(3, []int64{10, 10}, []int64{10, 10}),
 	} {
-		if _, hint := c.Fits([]int{0}); !strings.HasSuffix(hint, want) {
-			t.Errorf("got %q, want it to end with %q", hint, want)
+		if _, hint := c.Fits([]int{0}); !strings.Contains(hint, want) {
+			t.Errorf("got %q, want it to contain %q", hint, want)
 		}
 	}
 }
