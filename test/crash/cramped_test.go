@@ -88,7 +88,16 @@ func (s *simulation) deleteData() error {
 	if err := errors.Join(s.wait(2*time.Minute), s.idle()); err != nil {
 		return err
 	}
-	if s.excused(dataDeleted.when(strings.Contains(s.conditions()+s.mismatch(), "delete data"))) {
+
+	// A replacement gives the same advice when it refuses a drain, and must not excuse itself with that.
+	requested := slices.ContainsFunc(s.osds(), func(o osd) bool { return o.mayLoseACopy() || spec.Replacing(o.Annotations) })
+	backfillStopped := false
+	for state := range s.pgStates() {
+		backfillStopped = backfillStopped || strings.Contains(state, "toofull")
+	}
+	advisedForBackfill := backfillStopped && strings.Contains(s.conditions(), "delete data")
+	advised := advisedForBackfill || strings.Contains(s.mismatch(), "delete data")
+	if s.excused(dataDeleted.when(advised && !requested)) {
 		s.logf("delete half of the data, as advised")
 		s.volumeBytes /= 2
 		s.ceph.PutData("p", 100000, s.volumeBytes)

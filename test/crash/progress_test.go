@@ -372,9 +372,10 @@ func (v survey) updateTasks() (tasks []task) {
 			osdFull.when(oldImage(p) && v.anyOSDFull()),
 			deadCanary.when(followsDeadCanary),
 		)
-		if why == "" && podType(p) == "osd" {
+		// A broken OSD is repaired without asking Ceph, and so belongs to no batch.
+		if why == "" && podType(p) == "osd" && v.sim.CanRun(p) {
 			why = sameBatch.when(slices.ContainsFunc(v.pods, func(o *corev1.Pod) bool {
-				return o != p && podType(o) == "osd" && isDue(o) && v.sameDomain(o, p) && v.whyNeeded(o) == cannotSpare
+				return o != p && podType(o) == "osd" && isDue(o) && v.sim.CanRun(o) && v.sameDomain(o, p) && v.whyNeeded(o) == cannotSpare
 			}))
 		}
 		tasks = append(tasks, task{fmt.Sprintf("rule update-ends: an update does not reach each %s: %s is outdated", podType(p), podDaemon(p)), why, stallLimit})
@@ -384,6 +385,9 @@ func (v survey) updateTasks() (tasks []task) {
 
 // sameDomain reports whether two OSDs are in one failure domain of the cluster's pools.
 func (v survey) sameDomain(a, b *corev1.Pod) bool {
+	if v.shape.has(mixedDomains) {
+		return false
+	}
 	if v.shape.has(inZones) {
 		const zone = "topology-location-zone"
 		return a.Labels[zone] == b.Labels[zone]
@@ -461,18 +465,37 @@ func (v survey) replacementTasks() (tasks []task) {
 		case !nodeWorks:
 			why = nodeTakesNoPods
 		case !v.canReplaceInPlace(o):
-			why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o.id)), poolTooWide.when(v.undersized))
+			refusedForWidePool := v.undersized && v.replacementSays(o, "pool "+widePool)
+			why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o.id)), poolTooWide.when(refusedForWidePool))
 		case v.isDeadCanary(o) && !o.mayLoseACopy():
 			// The disk may be intact, so its copy is given up only with the consent that the status asks for.
-			why = deadCanary.when(!v.canEmpty(o.id))
+			why = deadCanary.when(!v.canEmpty(o.id) && v.replacementSays(o, "--one-copy-fewer"))
 		}
 		tasks = append(tasks, task{fmt.Sprintf("rule replacement-ends: a replacement or removal does not end: osd.%d", o.id), why, stallLimit})
 	}
 	return tasks
 }
 
+// replacementSays reports whether the refusal or the status of an OSD's replacement or removal contains a text.
+func (v survey) replacementSays(o osd, text string) bool {
+	said := o.Annotations[names.ReplaceRefusedAnnotation]
+	if storage := v.cluster.Status.CephStorage; storage != nil {
+		for _, r := range storage.Replacements {
+			if r.ID == o.id {
+				said += r.WaitingFor
+			}
+		}
+	}
+	return strings.Contains(said, text)
+}
+
 // isDeadCanary reports whether an OSD has lost its disk, and is the only one that an unfinished update has restarted.
 func (v survey) isDeadCanary(o osd) bool {
+	// No update makes a serial number disappear.
+	if v.pulled[o.uuid] && !v.shape.has(noSerials) && !v.shape.has(slotSerials) && !v.shape.onPVCs() {
+		return false
+	}
+
 	restarted := slices.DeleteFunc(v.osds(), func(other osd) bool { return !rollout.Stopped(other.Deployment) })
 	return v.lostDisk(o) && len(restarted) == 1 && restarted[0].id == o.id
 }
