@@ -147,6 +147,9 @@ func TestRestoredFenceSparesItsHeirs(t *testing.T) {
 	t.Run("another machine with its name", func(t *testing.T) {
 		play(t, nil, restoreFence("a", "10.1.0.1"), expect("", "", "a"))
 	})
+	t.Run("another machine with its name that mounts from one of its addresses", func(t *testing.T) {
+		play(t, nil, restoreFence("b", "10.2.0.2", "10.1.0.9"), expect("b Lost AddressShared", "10.1.0.9", "a", "node unfence b"))
+	})
 	t.Run("a node that mounts from one of its addresses", func(t *testing.T) {
 		play(t, nil, restoreFence("gone", "10.2.0.2", "10.1.0.9"), expect("gone Lost AddressShared", "10.1.0.9", "a", "node b", "node unfence gone"),
 			unfenceRequest("gone"), expect("", "", "a"))

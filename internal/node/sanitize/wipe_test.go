@@ -103,6 +103,7 @@ func TestWipeNoticesEveryFailure(t *testing.T) {
 	}{
 		"in the middle":             {3 * edgeSize, method{complete: true, iterations: 1}, 1, interrupt},
 		"at a copy of the label":    {2 << 30, quick, 1, interrupt},
+		"at the end of the disk":    {2 * edgeSize, quick, 1, interrupt},
 		"in the random round":       {label.Size, method{random: true, iterations: 1}, 1, interrupt},
 		"in the round of zeros":     {label.Size, quick, 1, interrupt},
 		"a write is lost":           {label.Size, quick, 2, write(100, []byte("old"))},

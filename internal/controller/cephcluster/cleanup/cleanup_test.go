@@ -79,6 +79,20 @@ func mons(t *testing.T, places map[string]*endpoints.Place) endpoints.List {
 	return l
 }
 
+// A mon's pod selects its node by hostname, so that is where its store is, whichever node now has the recorded name.
+func TestFindPrefersTheHostnameOfAMon(t *testing.T) {
+	l := mons(t, map[string]*endpoints.Place{"a": {Name: "n1", Hostname: "h1"}})
+	got, err := Find(Facts{FSID: fsid, Mons: l, Nodes: []corev1.Node{node("renamed", "h1"), node("n1", "h2")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := Hosts{"h1": {Name: "h1", Node: "renamed", Mons: []string{"a"}}}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("hosts (-want +got):\n%s", diff)
+	}
+}
+
 // A mon that has moved has left its store behind, with the cluster's keys.
 func TestFindIncludesFormerMonHosts(t *testing.T) {
 	l := mons(t, map[string]*endpoints.Place{"a": {Name: "n1", Hostname: "h1"}, "b": {Name: "n2", Hostname: "h2"}, "c": {Name: "n3", Hostname: "h3"}})

@@ -115,3 +115,17 @@ func TestTaggedVolumeOnUnknownDisksIsKept(t *testing.T) {
 		}
 	}
 }
+
+// The kernel shows the disk below a thin LV, but that disk does not carry the OSD, and so is never judged.
+func TestTaggedVolumeAboveAnUnjudgedDiskKeepsItsDatabase(t *testing.T) {
+	devices := []device.Device{
+		{Name: "sda", Path: "/dev/sda", Type: device.Disk, HasNode: true, Children: []string{"dm-0"}},
+		{Name: "dm-0", Path: "/dev/vg/lv", Type: device.LVM, HasNode: true, OSDs: []device.OSD{{UUID: "a", FSID: "old", Role: device.RoleBlock}}},
+		{Name: "sdb", Path: "/dev/sdb", Type: device.Disk, HasNode: true, OSDs: []device.OSD{{UUID: "a", FSID: "old", Role: device.RoleDB}}},
+	}
+
+	sel := Selection{Named: []wire.Named{{Ref: "/dev/sdb"}}}
+	if got := Wipeable(devices, sel, Facts{FSID: "ours"}); len(got) > 0 {
+		t.Errorf("wipes %v, want nothing", got)
+	}
+}
