@@ -48,6 +48,8 @@ type member struct {
 	problem string
 	// away means that the daemon is not ready, and that its node is cordoned, not ready or gone.
 	away bool
+	// moved means that the daemon is an OSD that is not ready, and that its disk is now in another node than its pod.
+	moved bool
 	// failedNode names the node of a daemon that is away, unless the node is cordoned.
 	failedNode string
 	// cordoned means that the daemon runs, but that a cordon would keep its next pod from being scheduled.
@@ -97,6 +99,9 @@ func (m *member) running() bool { return m.ready || m.up }
 // failing reports whether the daemon is down because its pod has a problem, and not because it is starting or its node is away.
 func (m *member) failing() bool { return !m.running() && m.problem != "" && !m.away }
 
+// mustFollowDisk reports whether an OSD cannot ever start with its current template, so that no other template can harm it.
+func (m *member) mustFollowDisk() bool { return m.moved && m.failing() }
+
 // updated reports whether the daemon was given the desired template and is back.
 func (m *member) updated() bool { return m.restarted() && m.hasDesiredTemplate() && m.back() }
 
@@ -104,6 +109,9 @@ func (m *member) updated() bool { return m.restarted() && m.hasDesiredTemplate()
 func (m *member) awaited() bool {
 	return m.restarted() && !m.outdated && !m.back() && !m.scaledDown && !m.excused()
 }
+
+// repairFailed reports whether the daemon was down when it got the desired template, and has not come back in time.
+func (m *member) repairFailed() bool { return m.repaired && m.overdue && m.awaited() }
 
 // stoppedAndAwaited reports whether an awaited daemon was running before its restart.
 func (m *member) stoppedAndAwaited() bool { return m.stoppedByRollout && m.awaited() }

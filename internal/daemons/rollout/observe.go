@@ -162,7 +162,7 @@ func listPods(ctx context.Context, cache client.Reader, daemons []*member) (map[
 }
 
 // diagnoseAll distinguishes failing pods from starting ones and from unavailable nodes. It sets each daemon's
-// problem, away, failedNode and starting.
+// problem, away, moved, failedNode and starting.
 func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []*member) error {
 	podsOf, err := listPods(ctx, cache, unready)
 	if err != nil {
@@ -188,6 +188,9 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 			daemon.away = true
 			daemon.problem = "node " + host + " is cordoned or not ready"
 		}
+
+		formerHost := daemon.Live.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+		daemon.moved = s.kind == names.OSD && host != "" && formerHost != "" && host != formerHost
 
 		// A portable OSD is not pinned, but it cannot start elsewhere while its volume is still on a node that is down.
 		portable := host == "" && s.kind == names.OSD

@@ -317,6 +317,9 @@ func (s State) holdsBack(awaited, candidate *member, templateWorks bool) bool {
 	// All exceptions but the last are for a candidate whose pod fails, and which therefore has little to lose. Most of them
 	// exclude a newer Ceph version, because an upgrade may not be reversible.
 	switch {
+	case candidate.mustFollowDisk():
+		// Its PGs may be offline until it runs. observeInterimImages keeps it from a newer Ceph version.
+		return false
 	case failsWithoutQuorum && awaited.ready && partOfRepair:
 		// The awaited mon runs, but cannot be in quorum until enough of its peers are repaired too.
 		return false
@@ -333,7 +336,11 @@ func (s State) holdsBack(awaited, candidate *member, templateWorks bool) bool {
 	case candidate.failing() && !candidate.newerCeph && takesLongToStart:
 		// The awaited daemon is still starting, which can take hours and does not speak against the template.
 		return false
-	case awaited.repaired && awaited.overdue:
+	case candidate.failing() && !candidate.newerCeph && awaited.repairFailed():
+		// The awaited daemon may have a dead disk, while the template is the fix for the candidate. With both down, no running
+		// daemon may be able to stop and prove the template.
+		return false
+	case awaited.repairFailed():
 		// The awaited daemon was down before its restart, so it says nothing about the template. The rollout goes on if the
 		// template works elsewhere, or with a running candidate, which makes a proper canary.
 		return !templateWorks && !candidate.running()

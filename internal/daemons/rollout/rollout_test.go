@@ -446,6 +446,69 @@ func TestCrashingDaemonGetsNoUntriedTemplateWhileAnUpgradeWaits(t *testing.T) {
 	w.expect("", "3 mon at 19.2.3")
 }
 
+func TestDeadOSDDoesNotKeepAFixFromAnother(t *testing.T) {
+	for _, image := range []string{"v1", "v2"} {
+		t.Run(image, func(t *testing.T) {
+			w := newWorld(t, names.OSD, "a b c")
+			w.Cluster.Status.CephVersion.Version = "19.2.3-0"
+			w.expect("", "")
+			w.dead["a"] = true
+			w.dead["b"] = true
+			w.refused["c"] = true
+
+			w.customize = func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Args = []string{"--fix"} }
+			if image != "v1" {
+				w.setImage(image)
+			}
+			w.settle()
+			if b := daemonContainer(w.get("b")); len(b.Args) > 0 {
+				t.Errorf("b has the arguments %v, want it to wait for a at first", b.Args)
+			}
+
+			w.now = w.now.Add(StuckAfter)
+			w.settle()
+			w.now = w.now.Add(StuckAfter)
+			w.settle()
+			if b := daemonContainer(w.get("b")); len(b.Args) == 0 || b.Image != "v1" {
+				t.Errorf("b has the arguments %v and the image %s, want the fix and the former image v1", b.Args, b.Image)
+			}
+		})
+	}
+}
+
+func TestOSDFollowsItsDiskWhileAnUpgradeWaits(t *testing.T) {
+	for name, mons := range map[string]string{"for the mons": "19.2.3", "for a dead OSD": ""} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, names.OSD, "a b c")
+			w.Cluster.Status.CephVersion.Version = "19.2.3-0"
+			w.expect("", "")
+
+			w.dead["a"] = true
+			w.dead["b"] = true
+			w.refused["c"] = true
+			if mons != "" {
+				w.Ceph = gateCeph{mon: mons}
+			}
+			w.setImage("v2")
+			w.settle()
+
+			w.customize = func(d *appsv1.Deployment) {
+				d.Spec.Template.Spec.Containers[0].Args = []string{"--untried"}
+				if d.Name == "b" {
+					d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname] = "c"
+				}
+			}
+			w.settle()
+
+			b := w.get("b")
+			host := b.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+			if image := daemonContainer(b).Image; host != "c" || image != "v1" {
+				t.Errorf("b is on node %s with image %s, want node c and the former image v1", host, image)
+			}
+		})
+	}
+}
+
 func TestMissingOSDStartsWithTheMonsRelease(t *testing.T) {
 	mons := newWorld(t, names.Mon, "m")
 	mons.Cluster.Status.CephVersion.Version = "19.2.3-0"

@@ -81,16 +81,30 @@ func (s *State) observeInterimImages(ctx context.Context, group Group) error {
 	// other ways too, as by a revert.
 	held := s.where(func(m *member) bool { return m.failing() && s.imageGate(m) != nil })
 
-	// No canary protects these daemons from a bad template. So one that the rollout has not taken down itself, such as a
+	// No canary protects these daemons from a bad template. So one that the rollout has not restarted itself, such as a
 	// daemon that was created with the broken template, gets only a template with which another daemon works.
 	worksElsewhere := len(held) > 0 && s.withdrawn == nil && s.has(func(m *member) bool { return m.newImage && m.back() && m.lacksOnlyTheImage() })
 
 	for _, daemon := range held {
-		mayGetTemplate := daemon.downSinceRestart() || worksElsewhere
+		mayGetTemplate := daemon.downSinceRestart() || daemon.repaired || worksElsewhere
 		if mayGetTemplate && !daemon.lacksOnlyTheImage() {
-			daemon.interim = daemon.ownImage()
-			daemon.newImage = false
-			daemon.newerCeph = false
+			daemon.keepOwnImage()
+		}
+	}
+
+	// An OSD follows its disk to another node without waiting for a canary, so that must not upgrade its store.
+	for _, daemon := range s.where((*member).mustFollowDisk) {
+		if daemon.newerCeph || s.imageGate(daemon) != nil {
+			daemon.keepOwnImage()
+		}
+	}
+
+	// Neither must the attempt to repair a further daemon, after the new version has not brought the first one back.
+	if s.has((*member).repairFailed) && !s.templateWorks() {
+		for _, daemon := range s.where((*member).failing) {
+			if daemon.newerCeph && !daemon.lacksOnlyTheImage() {
+				daemon.keepOwnImage()
+			}
 		}
 	}
 
@@ -116,6 +130,13 @@ func (s *State) observeInterimImages(ctx context.Context, group Group) error {
 
 func (m *member) ownImage() cephImage {
 	return cephImage{imageOf(m.Live), m.Live.Labels[names.CephVersionLabel]}
+}
+
+// keepOwnImage lets the daemon's next restart change everything but its image.
+func (m *member) keepOwnImage() {
+	m.interim = m.ownImage()
+	m.newImage = false
+	m.newerCeph = false
 }
 
 // lacksOnlyTheImage reports whether a daemon has the desired template, apart from the image.
