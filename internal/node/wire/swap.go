@@ -104,7 +104,8 @@ type Outcome struct {
 	Questions map[int]string `json:"questions,omitempty"`
 	// Swapped is about the occupants, by OSD.
 	Swapped map[int]Swapped `json:"swapped,omitempty"`
-	// Refused is true if a candidate cannot be written. The user may correct that without a change that the watch can see.
+	// Refused is true if a candidate cannot be written, or the disk in a slot cannot be read.
+	// The user may correct that without a change that the watch can see.
 	Refused bool `json:"refused,omitempty"`
 }
 

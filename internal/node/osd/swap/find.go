@@ -354,6 +354,12 @@ func (f *finder) matchDiskInSlot(g *group, index int, slotName string) {
 	g.candidates = []int{index}
 }
 
+// swapMayGoUnseen reports whether the disk in a group's slot cannot be read, and has no signature in udev. If a blank disk
+// with the same size and serial number replaces it while the node is off, as in a virtual machine, the watch sees no change.
+func (f *finder) swapMayGoUnseen(g *group) bool {
+	return slices.ContainsFunc(f.wholeDisksWhere(g.isInSlot), func(i int) bool { return unreadable(f.all[i]) && f.all[i].Probed == "" })
+}
+
 // describeDisks describes the candidates of a question, each with the path by which to name it, or its obstacle.
 func (f *finder) describeDisks(disks []int) string {
 	var names []string
@@ -396,6 +402,7 @@ func (f *finder) outcome() wire.Outcome {
 
 		// While a named disk is missing or refused, the disk in the slot may be the one that the user names next.
 		if g.disk == noDisk {
+			out.Refused = out.Refused || f.swapMayGoUnseen(g)
 			for _, i := range f.wholeDisksWhere(g.isInSlot) {
 				if len(f.all[i].OSDs) == 0 && len(f.claimed[i]) == 0 {
 					reserve(i, g)

@@ -33,6 +33,7 @@ func AddSwapped(result wire.Outcome, occupants []wire.Occupant, devices []device
 
 		// There is nothing to report if the slot is empty, still has the old disk, or has one that is matched.
 		f, g := searchSlot(missing, devices, volumes)
+		result.Refused = result.Refused || f.swapMayGoUnseen(g)
 		found, candidates := f.lookIntoSlot(g, adopted)
 		candidates = slices.DeleteFunc(candidates, func(d device.Device) bool { return isMatched(d, result) })
 		nothingToReport := found.Doubt == "" && len(candidates) == 0
