@@ -41,6 +41,7 @@ var (
 	revertHeld      = newExcuse("revert-held")
 	staleBudget     = newExcuse("stale-budget")
 	filledByOthers  = newExcuse("filled-by-others")
+	unevenFill      = newExcuse("uneven-fill")
 	crushHostUnsafe = newExcuse("crush-host")
 
 	// A person has to follow the advice in the status.

@@ -218,6 +218,16 @@ func (s *simulation) checkNearfull() error {
 		return nil
 	}
 
+	const unevenPoints = 3
+	unexplained := slices.ContainsFunc(usage.Nodes, func(o cephosd.NodeUsage) bool {
+		excess := o.Utilization - 100*m.NearfullRatio
+		muchSmaller := s.swaps.slots[o.ID] != "" && 3*o.KB*int64(len(usage.Nodes)) < 2*usage.Summary.TotalKB
+		return excess > unevenPoints || (excess > 0 && !muchSmaller)
+	})
+	if s.excused(unevenFill.when(!unexplained)) {
+		return nil
+	}
+
 	p.nearfullRounds++
 	if p.nearfullRounds > nearfullLimit {
 		return fmt.Errorf("rule below-nearfull: the operator has filled an OSD; osd.%d is %.0f %% full; %s\n%s", usage.Nodes[i].ID, usage.Nodes[i].Utilization, s.ceph, s.conditions())

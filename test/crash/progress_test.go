@@ -395,10 +395,10 @@ func (v survey) sameDomain(a, b *corev1.Pod) bool {
 	return a.Spec.NodeName == b.Spec.NodeName
 }
 
-// otherMgrHasNoNode reports whether p is the only mgr that has a node, and the status asks for an uncordon. On the host
-// network, each mgr needs a node of its own.
+// otherMgrHasNoNode reports whether p is the only mgr that has a node, and the status asks for an uncordon. Each mgr
+// needs a node of its own.
 func (v survey) otherMgrHasNoNode(p *corev1.Pod) bool {
-	if podType(p) != "mgr" || !usesHostNetwork(v.cluster) {
+	if podType(p) != "mgr" {
 		return false
 	}
 	usable := slices.DeleteFunc(v.nodes(), func(node string) bool { return !v.takesPods(node) })

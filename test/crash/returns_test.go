@@ -214,7 +214,7 @@ func (o outage) stoppedByPerson(daemon string) bool {
 
 	specIsBroken := o.cluster.Spec.Annotations[cephv1.KeyType(kind)][sim.BrokenAnnotation] != ""
 	// The rollout knows that an edit has broken a daemon only if it has restarted that daemon itself.
-	recreatedBroken := !rollout.Stopped(d) && o.hasDeadCanary(kind)
+	recreatedBroken := !rollout.Stopped(d) && o.awaitsCanary(kind)
 	awaitsRevert := !specIsBroken && d.Spec.Template.Annotations[sim.BrokenAnnotation] != ""
 	revertIsHeld := awaitsRevert && (rollout.Paused(o.cluster) || o.excused(revertHeld.when(recreatedBroken)))
 	if spec.Replacing(d.Annotations) { // its label do-not-reconcile is the operator's
@@ -224,9 +224,9 @@ func (o outage) stoppedByPerson(daemon string) bool {
 	return specIsBroken || revertIsHeld || kube.Skipped(d) || o.returns.scaledByHand[daemon]
 }
 
-// hasDeadCanary reports whether a rollout has stopped a daemon of a type, and that daemon has failed by itself. That
-// looks like another bad edit, so a person has to let the correction go on.
-func (o outage) hasDeadCanary(kind string) bool {
+// awaitsCanary reports whether a rollout has stopped a daemon of a type, and that daemon starts slowly or has failed by itself.
+// A failure looks like another bad edit, so a person has to let the correction go on.
+func (o outage) awaitsCanary(kind string) bool {
 	for i := range o.pods {
 		p := &o.pods[i]
 		d := o.returns.known[podDaemon(p)]
@@ -234,7 +234,8 @@ func (o outage) hasDeadCanary(kind string) bool {
 			continue
 		}
 		hasWorkingNode := p.Spec.NodeName != "" && p.DeletionTimestamp == nil && !o.dead[p.Spec.NodeName]
-		if hasWorkingNode && p.Annotations[sim.BrokenAnnotation] == "" && !o.sim.CanRun(p) {
+		notBack := !o.sim.CanRun(p) || o.sim.Starting(p)
+		if hasWorkingNode && p.Annotations[sim.BrokenAnnotation] == "" && notBack {
 			return true
 		}
 	}

@@ -688,6 +688,9 @@ func (s *simulation) recreateMons() error {
 
 func namesBlocker(cl *cephv1.CephCluster) bool {
 	waits := func(r cephv1.OSDReplacement) bool { return r.WaitingFor != "" }
+	if cephv1.FindCondition(cl.Status.Conditions, names.ConditionCRUSHHostMismatch) != nil {
+		return true
+	}
 	return len(cl.Status.BlockedBy) > 0 || cl.Status.CephStorage != nil && slices.ContainsFunc(cl.Status.CephStorage.Replacements, waits)
 }
 
