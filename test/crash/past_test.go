@@ -123,6 +123,9 @@ var pastFailures = map[string]history{
 	"an update of the mgrs beside a cordon and a drain": {shape{3, "PVCs, zones, portable, host network, Ceph 19, one disk", "erasure coded"}, 0, 88, []event{
 		{"rotate cephx keys", 44, 8}, {"cordon", 14, 0}, {"edit", 11, 2}, {"drain", 36, 1}, {"expect progress", 0, 0},
 	}},
+	"a disk moves during an upgrade, beside a dead disk": {shape{3, "raw, one disk, Ceph 19", "size 3"}, 0, 1, []event{
+		{"container statuses", 0, 0}, {"dead disk", 0, 4}, {"upgrade", 0, 0}, {"expect progress", 0, 0}, {"move disk", 2, 4}, {"expect progress", 0, 0},
+	}},
 }
 
 func TestPastFailures(t *testing.T) {

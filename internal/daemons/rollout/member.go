@@ -48,6 +48,8 @@ type member struct {
 	problem string
 	// away means that the daemon is not ready, and that its node is cordoned, not ready or gone.
 	away bool
+	// justFailed means that a pod of the daemon was ready or created less than StuckAfter ago, so it may recover by itself.
+	justFailed bool
 	// moved means that the daemon is an OSD that is not ready, and that its disk is now in another node than its pod.
 	moved bool
 	// failedNode names the node of a daemon that is away, unless the node is cordoned.

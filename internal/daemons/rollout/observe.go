@@ -189,6 +189,8 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 			daemon.problem = "node " + host + " is cordoned or not ready"
 		}
 
+		daemon.justFailed = slices.ContainsFunc(podsOf[daemon], s.changedRecently)
+
 		formerHost := daemon.Live.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 		daemon.moved = s.kind == names.OSD && host != "" && formerHost != "" && host != formerHost
 
@@ -218,6 +220,17 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 		}
 	}
 	return nil
+}
+
+// changedRecently reports whether a pod was created, or its readiness has changed, less than StuckAfter ago.
+func (s *State) changedRecently(pod corev1.Pod) bool {
+	since := pod.CreationTimestamp.Time
+	for _, condition := range pod.Status.Conditions {
+		if condition.Type == corev1.PodReady && condition.LastTransitionTime.After(since) {
+			since = condition.LastTransitionTime.Time
+		}
+	}
+	return s.now.Sub(since) < StuckAfter
 }
 
 // volumeNode returns the node that has the volume of a portable OSD, or "". An evicted pod keeps the volume

@@ -184,6 +184,9 @@ func (s State) next() decision {
 	if broken := s.toRepair(eligible); len(broken) > 0 {
 		return restart(s.batches(broken)[0])
 	}
+	if moved := filter(eligible, (*member).mustFollowDisk); len(moved) > 0 {
+		return restart(s.batches(moved)[0])
+	}
 
 	if wait := s.soakWait(); wait != nil {
 		return decision{wait: wait}
@@ -238,8 +241,13 @@ func (s State) toRepair(eligible []*member) []*member {
 	if s.canaryBack() {
 		return down
 	}
-	// The latest batch is the one that the previous template may have broken.
-	return filter(down, func(m *member) bool { return m.step == s.step })
+	// The latest batch is the one that the previous template may have broken. An OSD that was down already, such as one
+	// that has followed its disk, does not count as a later batch.
+	latestWasRepair := s.kind == names.OSD && s.has(func(m *member) bool { return m.repaired && m.step == s.step })
+	return filter(down, func(m *member) bool {
+		stoppedLater := func(other *member) bool { return other.step > m.step && !other.repaired }
+		return m.step == s.step || (latestWasRepair && !s.has(stoppedLater))
+	})
 }
 
 // nextRunning picks among running daemons, which need the approval of MayStop.
@@ -336,7 +344,7 @@ func (s State) holdsBack(awaited, candidate *member, templateWorks bool) bool {
 	case candidate.failing() && !candidate.newerCeph && takesLongToStart:
 		// The awaited daemon is still starting, which can take hours and does not speak against the template.
 		return false
-	case candidate.failing() && !candidate.newerCeph && awaited.repairFailed():
+	case candidate.failing() && !candidate.justFailed && !candidate.newerCeph && awaited.repairFailed():
 		// The awaited daemon may have a dead disk, while the template is the fix for the candidate. With both down, no running
 		// daemon may be able to stop and prove the template.
 		return false

@@ -476,6 +476,34 @@ func TestDeadOSDDoesNotKeepAFixFromAnother(t *testing.T) {
 	}
 }
 
+func TestRepairsWithTheFormerImageAreSpacedOut(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b c")
+	w.Cluster.Status.CephVersion.Version = "19.2.3-0"
+	w.expect("", "")
+	w.dead = map[string]bool{"a": true, "b": true, "c": true}
+	w.customize = func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Args = []string{"--fix"} }
+	w.setImage("v2")
+
+	for _, next := range w.names {
+		w.expect(next, "not back")
+		w.now = w.now.Add(StuckAfter)
+	}
+}
+
+func TestGatewayKeepsNoImageThatCorruptsData(t *testing.T) {
+	for version, want := range map[string]bool{"19.2.3-0": true, "20.2.0-0": false, "20.2.1-0": true} {
+		live := &appsv1.Deployment{}
+		live.Labels = map[string]string{names.CephVersionLabel: version}
+		live.Spec.Template.Spec.Containers = []corev1.Container{{Name: "rgw", Image: "own"}}
+		gateway := &member{Daemon: Daemon{Live: live}, newImage: true, newerCeph: true}
+
+		(&State{kind: names.RGW}).keepOwnImage(gateway)
+		if kept := !gateway.newImage; kept != want {
+			t.Errorf("%s: keeps its image = %t, want %t", version, kept, want)
+		}
+	}
+}
+
 func TestOSDFollowsItsDiskWhileAnUpgradeWaits(t *testing.T) {
 	for name, mons := range map[string]string{"for the mons": "19.2.3", "for a dead OSD": ""} {
 		t.Run(name, func(t *testing.T) {

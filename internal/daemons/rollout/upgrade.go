@@ -88,22 +88,24 @@ func (s *State) observeInterimImages(ctx context.Context, group Group) error {
 	for _, daemon := range held {
 		mayGetTemplate := daemon.downSinceRestart() || daemon.repaired || worksElsewhere
 		if mayGetTemplate && !daemon.lacksOnlyTheImage() {
-			daemon.keepOwnImage()
+			s.keepOwnImage(daemon)
 		}
 	}
 
 	// An OSD follows its disk to another node without waiting for a canary, so that must not upgrade its store.
 	for _, daemon := range s.where((*member).mustFollowDisk) {
 		if daemon.newerCeph || s.imageGate(daemon) != nil {
-			daemon.keepOwnImage()
+			s.keepOwnImage(daemon)
 		}
 	}
 
-	// Neither must the attempt to repair a further daemon, after the new version has not brought the first one back.
-	if s.has((*member).repairFailed) && !s.templateWorks() {
+	// Neither must the attempt to repair a further daemon, after the new version has not brought the first one back. A daemon
+	// with its own image holds no other back, so the attempts are spaced out here.
+	attemptRuns := s.has(func(m *member) bool { return m.restarted() && !m.back() && !m.overdue })
+	if s.has((*member).repairFailed) && !s.templateWorks() && !attemptRuns && !s.noQuorum {
 		for _, daemon := range s.where((*member).failing) {
 			if daemon.newerCeph && !daemon.lacksOnlyTheImage() {
-				daemon.keepOwnImage()
+				s.keepOwnImage(daemon)
 			}
 		}
 	}
@@ -133,7 +135,13 @@ func (m *member) ownImage() cephImage {
 }
 
 // keepOwnImage lets the daemon's next restart change everything but its image.
-func (m *member) keepOwnImage() {
+func (s *State) keepOwnImage(m *member) {
+	// The template is built for the accepted version. It may turn on read affinity, with which a gateway of 20.2.0 corrupts data.
+	own := VersionOf(m.Live)
+	if s.kind == names.RGW && m.newerCeph && own.Major == 20 && !own.AtLeast(release.V(20, 2, 1)) {
+		return
+	}
+
 	m.interim = m.ownImage()
 	m.newImage = false
 	m.newerCeph = false
