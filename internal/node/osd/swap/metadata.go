@@ -1,6 +1,7 @@
 package swap
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -73,14 +74,19 @@ func (f *finder) isClaimedForData(i int) bool {
 }
 
 // reserveForDatabases keeps a new metadata device that is inserted before the data disk from becoming an OSD.
-func (f *finder) reserveForDatabases(g *group, index int) {
-	if index == noDisk || !f.usable(f.all[index]) || len(f.claimed[index]) > 0 {
-		return
-	}
+// problem is that of metadataSuccessor.
+func (f *finder) reserveForDatabases(g *group, lost wire.Disk, problem string) {
+	old := group{old: lost}
+	for _, i := range f.wholeDisksWhere(old.isInSlot) {
+		if len(f.all[i].OSDs) > 0 || len(f.claimed[i]) > 0 {
+			continue
+		}
 
-	g.candidates = append(g.candidates, index)
-	if g.question == "" && f.oldDiskIsGone(g) {
-		g.ask("%s is in the slot of its lost metadata device, and is needed for the databases; insert another disk for its data", Describe(f.all[index]))
+		g.candidates = append(g.candidates, i)
+		if g.question == "" && f.oldDiskIsGone(g) {
+			needed := Describe(f.all[i]) + " is in the slot of its lost metadata device, and is needed for the databases"
+			g.ask("%s; insert another disk for its data", cmp.Or(problem, needed))
+		}
 	}
 }
 
@@ -102,7 +108,7 @@ func (f *finder) matchMetadataDevices() {
 
 			index, problem := f.metadataSuccessor(osd.MetadataDisk)
 			if g.disk == noDisk {
-				f.reserveForDatabases(g, index)
+				f.reserveForDatabases(g, osd.MetadataDisk, problem)
 				continue
 			}
 
