@@ -116,7 +116,7 @@ func makeCeph(ctx context.Context, j *job, from debian, extra []string) error {
 	}
 
 	if from.suite == reefSuite {
-		sed := []string{"sed", "-i", reefPatches, filepath.Join(root, mgrUtil), filepath.Join(root, mgrModule)}
+		sed := []string{"sed", "-i", reefPatches, filepath.Join(root, mgrUtil), filepath.Join(root, mgrModule), filepath.Join(root, rbdTasks)}
 		if err := command.Run(ctx, command.Cmd{Args: sed, Log: j.log}); err != nil {
 			return fmt.Errorf("patching the mgr: %w", err)
 		}
@@ -179,16 +179,19 @@ func removeFiles(dir string) error {
 const (
 	mgrModule = "usr/share/ceph/mgr/mgr_module.py"
 	mgrUtil   = "usr/share/ceph/mgr/mgr_util.py"
+	rbdTasks  = "usr/share/ceph/mgr/rbd_support/task.py"
 )
 
-// reefPatches is a sed script for mgrUtil and mgrModule that adapts Ceph 18 to Debian's Python 3.13.
+// reefPatches is a sed script for mgrUtil, mgrModule and rbdTasks that adapts Ceph 18 to Debian's Python 3.13.
 const reefPatches = `
 # bcrypt cannot be loaded in a subinterpreter, so no module would start. The dashboard still does not.
 /^import bcrypt$/d
 s/^    if not salt_password:$/    import bcrypt\n&/
 # A reply is completed with the thread state of its sender, and crashes the mgr if that thread has ended.
 s/^class CommandResult/import concurrent.futures\n_sender = concurrent.futures.ThreadPoolExecutor(1)\n&/
-s/self._ceph_send_command(\(.*\))$/_sender.submit(self._ceph_send_command, \1).result()/`
+s/self._ceph_send_command(\(.*\))$/_sender.submit(self._ceph_send_command, \1).result()/
+# The callback by which librbd reports a task's progress crashes the mgr, and then each mgr that resumes the task.
+s/on_progress=partial(self.progress_callback, task)/on_progress=None/`
 
 // patchMgrModule adds an empty NOTIFY_TYPES to the base class of mgr modules. With Python 3.14 a
 // module that lacks it counts as crashed, which prevents HEALTH_OK for two weeks. Only Debian's
