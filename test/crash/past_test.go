@@ -126,6 +126,16 @@ var pastFailures = map[string]history{
 	"a disk moves during an upgrade, beside a dead disk": {shape{3, "raw, one disk, Ceph 19", "size 3"}, 0, 1, []event{
 		{"container statuses", 0, 0}, {"dead disk", 0, 4}, {"upgrade", 0, 0}, {"expect progress", 0, 0}, {"move disk", 2, 4}, {"expect progress", 0, 0},
 	}},
+	"an unreadable new disk is swapped for its like": {
+		shape{5, "encrypted, swap is the request, real disks, serial numbers of slots", "filesystem"}, 20, 68, []event{
+			{"leftovers", 10, 0}, {"container statuses", 0, 0}, {"power off", 33, 4}, {"unclean pool", 36, 8}, {"revert", 32, 1},
+			{"drain", 37, 4}, {"drain", 33, 4}, {"leave", 2, 0}, {"move disk", 38, 0}, {"dead disk", 17, 0},
+			{"write", 45, 0}, {"weekend", 27, 0}, {"drain", 51, 0}, {"part way", 36, 0}, {"power off", 35, 0},
+			{"expect progress", 46, 0}, {"boot", 10, 0}, {"drain in turn", 10, 0}, {"mon volumes", 23, 0}, {"part way", 25, 0},
+			{"write", 15, 0}, {"API errors", 22, 0}, {"expect progress", 50, 0}, {"boot", 33, 0}, {"edit", 42, 0},
+			{"part way", 53, 0}, {"power off", 52, 0}, {"expect progress", 38, 0}, {"uncordon", 36, 0},
+		},
+	},
 }
 
 func TestPastFailures(t *testing.T) {

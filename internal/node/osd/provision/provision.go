@@ -40,7 +40,8 @@ type Report struct {
 	Devices []wire.Device `json:"devices"`
 	// Problems are non-fatal errors that need attention.
 	Problems []string `json:"problems,omitempty"`
-	// Swaps is the result of the search for replacement disks; nil if no OSD awaits one or has had its disk swapped.
+	// Swaps is the result of the search for replacement disks; nil if no OSD awaits one, has had its disk swapped,
+	// or has a disk whose swap only another scan would notice.
 	Swaps *wire.Outcome `json:"swaps,omitempty"`
 }
 
@@ -172,7 +173,7 @@ func Select(ctx context.Context, node Scanner, sel choice.Selection, facts choic
 	}
 
 	selected := Selected{Observed: observed, Verdicts: verdicts}
-	if len(facts.Pending)+len(swaps.Swapped) > 0 {
+	if len(facts.Pending)+len(swaps.Swapped) > 0 || swaps.Refused {
 		selected.Swaps = &swaps
 	}
 	return selected, nil
