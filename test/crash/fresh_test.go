@@ -56,9 +56,9 @@ var (
 	// and the IDs of mons. It also matches kernel names of disks, which a Deployment keeps when they change.
 	identities = regexp.MustCompile(`set-data-\w+|/dev/sd[a-z]|\w{8}(-\w{4}){3}-\w{12}|\b[0-9a-f]{8,}\b|\d+|\b[a-z]\b`)
 	// records matches what is meant to outlast a restart, a drain, a mon failover or a cephx rotation.
-	// A mon's PVC gets the spec's annotations only when it is created. The report of a rebuild stays until the node's next scan.
+	// A mon's PVC gets the spec's annotations only when it is created. The report of a rebuild or a swap stays until the node's next scan.
 	records = regexp.MustCompile(`^ConfigMap rook-ceph-(disruption-budget|pdbstatemap|cephx-rotation|mon-endpoints data.(formerMons|placingMon))|` +
-		`^Job .* spec|admitted-generation|-status (labels.*after-watch|data.replace)|^PersistentVolumeClaim rook-ceph-mon-# .*(applied-hash|` + editAnnotation + `)|` +
+		`^Job .* spec|admitted-generation|-status (labels.*after-watch|data.replace|data.swaps)|^PersistentVolumeClaim rook-ceph-mon-# .*(applied-hash|` + editAnnotation + `)|` +
 		`^Secret rook-ceph-osd-#.*-keyring|^Deployment rook-ceph-osd-# .*(keyring|/etc/castellan/keys|secret.defaultMode)|cephx-key-identifier`)
 )
 

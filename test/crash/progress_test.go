@@ -460,10 +460,15 @@ func (v survey) replacementTasks() (tasks []task) {
 			nodeWorks = v.canMove(o)
 		}
 
+		awaited := v.cluster.Annotations[names.NodeMaintenanceAnnotation]
+		hostInMaintenance := awaited != "" && awaited == spec.HostOf(o.Deployment)
+
 		var why excuse
 		switch {
 		case !nodeWorks:
 			why = nodeTakesNoPods
+		case hostInMaintenance && v.replacementSays(o, "is not known to be dead: node"):
+			why = inMaintenance
 		case !v.canReplaceInPlace(o):
 			refusedForWidePool := v.undersized && v.replacementSays(o, "pool "+widePool)
 			why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o.id)), poolTooWide.when(refusedForWidePool))
