@@ -250,13 +250,14 @@ func TestLastOSDOfAHybridPoolsFirstClassMayLeave(t *testing.T) {
 }
 
 func TestRemedyForTooFewHosts(t *testing.T) {
+	const remedies = ": add a host with OSDs, bring back one whose OSDs are out, or lower the size of a replicated pool"
 	for want, c := range map[string]Model{
-		"another OSD to the same host": hostsOf(3, []int64{10}, []int64{10}, []int64{10}),
-		"the pool needs 2 more":        hostsOf(3, []int64{10}, []int64{10}),
-		"the pool needs 1 more":        hostsOf(3, []int64{10, 10}, []int64{10, 10}),
+		"another OSD to the same host":     hostsOf(3, []int64{10}, []int64{10}, []int64{10}),
+		"the pool needs 2 more" + remedies: hostsOf(3, []int64{10}, []int64{10}),
+		"the pool needs 1 more" + remedies: hostsOf(3, []int64{10, 10}, []int64{10, 10}),
 	} {
-		if _, hint := c.Fits([]int{0}); !strings.Contains(hint, want) {
-			t.Errorf("got %q, want it to contain %q", hint, want)
+		if _, hint := c.Fits([]int{0}); !strings.HasSuffix(hint, want) {
+			t.Errorf("got %q, want it to end with %q", hint, want)
 		}
 	}
 }
