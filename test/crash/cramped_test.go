@@ -91,11 +91,7 @@ func (s *simulation) deleteData() error {
 
 	// A replacement gives the same advice when it refuses a drain, and must not excuse itself with that.
 	requested := slices.ContainsFunc(s.osds(), func(o osd) bool { return o.mayLoseACopy() || spec.Replacing(o.Annotations) })
-	backfillStopped := false
-	for state := range s.pgStates() {
-		backfillStopped = backfillStopped || strings.Contains(state, "toofull")
-	}
-	advisedForBackfill := backfillStopped && strings.Contains(s.conditions(), "delete data")
+	advisedForBackfill := s.anyPG("toofull") && strings.Contains(s.conditions(), "delete data")
 	advised := advisedForBackfill || strings.Contains(s.mismatch(), "delete data")
 	if s.excused(dataDeleted.when(advised && !requested)) {
 		s.logf("delete half of the data, as advised")

@@ -277,8 +277,8 @@ func (v survey) whyNeeded(pods ...*corev1.Pod) excuse {
 	return cmp.Or(cannotSpare.when(err != nil || !answer.OK), dataOffline.when(v.anyPG("stale")), inMaintenance.when(v.maintenanceHolds(pods[0].Spec.NodeName)))
 }
 
-func (v survey) anyPG(part string) bool {
-	for state := range v.pgStates() {
+func (s *simulation) anyPG(part string) bool {
+	for state := range s.pgStates() {
 		if strings.Contains(state, part) {
 			return true
 		}

@@ -83,12 +83,7 @@ func (s State) soakStateOf(pod *corev1.Pod, container string) soakState {
 
 		// The soak counts from the later of the container's start and the pod's last change of readiness, because a daemon
 		// can take long to become ready.
-		since := status.State.Running.StartedAt.Time
-		for _, condition := range pod.Status.Conditions {
-			if condition.Type == corev1.PodReady && condition.LastTransitionTime.After(since) {
-				since = condition.LastTransitionTime.Time
-			}
-		}
+		since := readinessUnchangedSince(pod, status.State.Running.StartedAt.Time)
 		age := s.now.Sub(since).Abs() // the node's clock may be ahead
 
 		// A container that was ended by a reboot has the reason Unknown, which is no crash.

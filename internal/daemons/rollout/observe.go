@@ -162,7 +162,7 @@ func listPods(ctx context.Context, cache client.Reader, daemons []*member) (map[
 }
 
 // diagnoseAll distinguishes failing pods from starting ones and from unavailable nodes. It sets each daemon's
-// problem, away, moved, failedNode and starting.
+// problem, away, justFailed, moved, failedNode and starting.
 func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []*member) error {
 	podsOf, err := listPods(ctx, cache, unready)
 	if err != nil {
@@ -224,13 +224,18 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 
 // changedRecently reports whether a pod was created, or its readiness has changed, less than StuckAfter ago.
 func (s *State) changedRecently(pod corev1.Pod) bool {
-	since := pod.CreationTimestamp.Time
+	return s.now.Sub(readinessUnchangedSince(&pod, pod.CreationTimestamp.Time)) < StuckAfter
+}
+
+// readinessUnchangedSince returns the later of start and the pod's last change of readiness.
+func readinessUnchangedSince(pod *corev1.Pod, start time.Time) time.Time {
+	since := start
 	for _, condition := range pod.Status.Conditions {
 		if condition.Type == corev1.PodReady && condition.LastTransitionTime.After(since) {
 			since = condition.LastTransitionTime.Time
 		}
 	}
-	return s.now.Sub(since) < StuckAfter
+	return since
 }
 
 // volumeNode returns the node that has the volume of a portable OSD, or "". An evicted pod keeps the volume

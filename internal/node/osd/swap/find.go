@@ -304,6 +304,12 @@ func (f *finder) wholeDisksWhere(is func(device.Device) bool) []int {
 	return found
 }
 
+// unclaimedDisksInSlot returns the indexes of the disks in an old disk's slot that hold no OSD and are matched with no group.
+func (f *finder) unclaimedDisksInSlot(old wire.Disk) []int {
+	slot := group{old: old}
+	return slices.DeleteFunc(f.wholeDisksWhere(slot.isInSlot), func(i int) bool { return len(f.all[i].OSDs) > 0 || len(f.claimed[i]) > 0 })
+}
+
 // matchDiskInSlot claims a disk in the group's old slot if it is blank and verifiably not the old disk. Most other
 // cases become a question. slotName names the slot in messages.
 func (f *finder) matchDiskInSlot(g *group, index int, slotName string) {
@@ -403,10 +409,8 @@ func (f *finder) outcome() wire.Outcome {
 		// While a named disk is missing or refused, the disk in the slot may be the one that the user names next.
 		if g.disk == noDisk {
 			out.Refused = out.Refused || f.swapMayGoUnseen(g)
-			for _, i := range f.wholeDisksWhere(g.isInSlot) {
-				if len(f.all[i].OSDs) == 0 && len(f.claimed[i]) == 0 {
-					reserve(i, g)
-				}
+			for _, i := range f.unclaimedDisksInSlot(g.old) {
+				reserve(i, g)
 			}
 		}
 		for _, i := range g.candidates {

@@ -76,12 +76,7 @@ func (f *finder) isClaimedForData(i int) bool {
 // reserveForDatabases keeps a new metadata device that is inserted before the data disk from becoming an OSD.
 // problem is that of metadataSuccessor.
 func (f *finder) reserveForDatabases(g *group, lost wire.Disk, problem string) {
-	old := group{old: lost}
-	for _, i := range f.wholeDisksWhere(old.isInSlot) {
-		if len(f.all[i].OSDs) > 0 || len(f.claimed[i]) > 0 {
-			continue
-		}
-
+	for _, i := range f.unclaimedDisksInSlot(lost) {
 		g.candidates = append(g.candidates, i)
 		if g.question == "" && f.oldDiskIsGone(g) {
 			needed := Describe(f.all[i]) + " is in the slot of its lost metadata device, and is needed for the databases"
