@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -46,6 +47,9 @@ CASTELLAN_CONTRACT_RGW=http://ADMIN:secret@127.0.0.1:7480 PATH=/contract/bin:$PA
 	startGateway = `radosgw -n client.admin --keyring=/etc/ceph/ceph.client.admin.keyring --rgw-frontends='beast endpoint=127.0.0.1:7480 tcp_nodelay=1' --rgw-thread-pool-size=16
 curl -sSf --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:7480`
 )
+
+// progressLine matches the lines of go test -v that say nothing about a failure.
+var progressLine = regexp.MustCompile(`(?m)^\s*(=== |--- PASS|--- SKIP).*\n`)
 
 // TestContract runs the tests that the fakes pass against real Ceph and a real gateway. They remove
 // daemons and pause I/O, so they get Ceph clusters of their own, each inside one pod. The lab's
@@ -159,7 +163,7 @@ func (p contractPod) test(t *testing.T, pkg string, names ...string) {
 			ok = ok && strings.Contains(output, "--- PASS: "+name+" ")
 		}
 		if t.Log(output); !ok {
-			t.Errorf("%s did not pass on real Ceph; where a fake disagrees with Ceph, the fake is wrong", pkg)
+			t.Errorf("%s did not pass on real Ceph; where a fake disagrees with Ceph, the fake is wrong\n%s", pkg, progressLine.ReplaceAllString(output, ""))
 		}
 	})
 }

@@ -28,6 +28,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
@@ -250,18 +251,22 @@ func (s *suite) eventually(t *testing.T, what string, cond func() bool) {
 	t.Fatalf("never: %s", what)
 }
 
+// allClean reports whether every PG of every pool is active and clean.
+//
+// The statistics lag behind a change by seconds, and are still clean meanwhile. So the PGs are counted, which covers a new
+// pool. After any other change, first wait until the mgr shows its effect. The mons are not asked, because their summary
+// lags behind the mgr's in turn.
 func (s *suite) allClean(t *testing.T) bool {
 	t.Helper()
-	x := s.read(t, ceph.ToMon, ceph.Cmd("status"))
-	list, _ := x.at("pgmap.pgs_by_state").([]any)
-	for _, e := range list {
-		name, _ := lookup(e, "state_name")
-		words := strings.Split(fmt.Sprint(name), "+")
-		if !slices.Contains(words, "active") || !slices.Contains(words, "clean") {
-			return false
-		}
+	wanted := 0
+	pools, _ := s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).at("pools").([]any)
+	for _, p := range pools {
+		count, _ := lookup(p, "pg_num")
+		wanted += int(count.(float64))
 	}
-	return true
+
+	stat, err := pg.New(s.c).Stat(t.Context())
+	return err == nil && stat.NumPGs == wanted && stat.Except(pg.Clean) == ""
 }
 
 // clean removes what an earlier run left behind.

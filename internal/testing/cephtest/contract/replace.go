@@ -113,6 +113,8 @@ func (s *suite) replace(t *testing.T) {
 
 	s.apply(t, 0, osd.Out(id))
 	s.eventually(t, "the OSD is drained", func() bool { return len(safe().strings("safe_to_destroy")) == 1 })
+	// Ceph destroys an OSD that is down only while all PGs are clean.
+	s.eventually(t, "all PGs are clean after the drain", func() bool { return s.allClean(t) })
 	s.apply(t, syscall.EBUSY, osd.Destroy(id)) // still up
 	s.apply(t, 0, osd.SetGroup("noout", ceph.OSDName(id)))
 	s.monOK(t, ceph.Cmd("osd set", "key", "noup"))
