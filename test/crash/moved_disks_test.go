@@ -80,7 +80,7 @@ func (s *simulation) returnDisk() error {
 }
 
 // checkCRUSHHosts compares the CRUSH host of each running OSD with the node that has its disk. If mayBeReported is
-// true, the status may say instead that they differ.
+// true, the status may say instead that they differ, or that the OSD waits for its restart.
 func (s *simulation) checkCRUSHHosts(mayBeReported bool) error {
 	cl, err := s.get(s.ctx)
 	if err != nil {
@@ -95,8 +95,18 @@ func (s *simulation) checkCRUSHHosts(mayBeReported bool) error {
 	buckets := tree.Buckets("host")
 	for _, o := range s.osds() {
 		node, disk := s.sim.DiskOfOSD(o.uuid)
-		if bucket := buckets[fmt.Sprint("osd.", o.id)]; disk != nil && bucket != node && slices.Contains(s.ceph.RunningOSDs(), o.id) {
-			return fmt.Errorf("rule crush-host: osd.%d runs on %s and is in CRUSH host %s", o.id, node, bucket)
+		name := fmt.Sprint("osd.", o.id)
+		if disk == nil || buckets[name] == node || !slices.Contains(s.ceph.RunningOSDs(), o.id) {
+			continue
+		}
+
+		// A node with a single running OSD holds no two copies of anything, so there is no loss of redundancy to report.
+		hasNeighbor := slices.ContainsFunc(s.osds(), func(other osd) bool {
+			return other.id != o.id && spec.HostOf(other.Deployment) == node && slices.Contains(s.ceph.RunningOSDs(), other.id)
+		})
+		awaitsRestart := strings.Contains(cl.Status.Components[names.ComponentOSD].Text(), name)
+		if !s.excused(crushHostUnsafe.when(mayBeReported && awaitsRestart && !hasNeighbor)) {
+			return fmt.Errorf("rule crush-host: %s runs on %s and is in CRUSH host %s\n%s", name, node, buckets[name], s.conditions())
 		}
 	}
 	if reported {

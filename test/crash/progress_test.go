@@ -272,9 +272,10 @@ func (v survey) whyNeeded(pods ...*corev1.Pod) excuse {
 		return ""
 	}
 
-	// The fake's ok-to-stop passes over a PG without a running OSD, but that PG needs its OSDs back before any other stops.
+	// ok-to-stop passes over a PG that is offline on other OSDs, but that PG needs its OSDs back before any other stops.
+	offline := v.anyPG("stale") || v.anyPG("down")
 	answer, err := cephosd.New(v.ceph).OkToStop(v.ctx, 0, osds...)
-	return cmp.Or(cannotSpare.when(err != nil || !answer.OK), dataOffline.when(v.anyPG("stale")), inMaintenance.when(v.maintenanceHolds(pods[0].Spec.NodeName)))
+	return cmp.Or(cannotSpare.when(err != nil || !answer.OK), dataOffline.when(offline), inMaintenance.when(v.maintenanceHolds(pods[0].Spec.NodeName)))
 }
 
 func (s *simulation) anyPG(part string) bool {
@@ -367,6 +368,7 @@ func (v survey) updateTasks() (tasks []task) {
 			upgradeOrder.when(earlierTypeIsOld),
 			v.whyNeeded(p),
 			inMaintenance.when(isMon && v.awaitsMon()),
+			noNodeForMon.when(isMon && v.restartedMonHasNoNode()),
 			// Ceph needs every mon upgraded first, and the rule mons-converge demands the missing one.
 			monMissing.when(!isMon && oldImage(p) && len(v.inQuorum) < v.monCount),
 			osdFull.when(oldImage(p) && v.anyOSDFull()),
@@ -404,6 +406,18 @@ func (v survey) otherMgrHasNoNode(p *corev1.Pod) bool {
 	usable := slices.DeleteFunc(v.nodes(), func(node string) bool { return !v.takesPods(node) })
 	advised := len(v.unschedulable) == 0 || strings.Contains(v.cluster.Status.Components[names.ComponentMgr].Text(), "uncordon")
 	return len(usable) < v.cluster.Spec.Mgr.Count && advised
+}
+
+// restartedMonHasNoNode reports whether cordons have left no node for a mon that an update has restarted, and the status
+// asks for an uncordon.
+func (v survey) restartedMonHasNoNode() bool {
+	free := slices.DeleteFunc(v.nodes(), func(node string) bool {
+		hasMon := slices.ContainsFunc(v.pods, func(p *corev1.Pod) bool { return podType(p) == "mon" && p.Spec.NodeName == node })
+		return hasMon || !v.takesPods(node) || node == nodeWithoutMons(v.cluster)
+	})
+
+	_, awaited, _ := strings.Cut(v.cluster.Status.Components[names.ComponentMon].Text(), "not back after the update")
+	return len(free) == 0 && len(v.inQuorum) < v.monCount && strings.Contains(awaited, "uncordon")
 }
 
 // awaitsMon reports whether a mon is out of quorum on the node in maintenance, and so is neither updated nor replaced.
