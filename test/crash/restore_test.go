@@ -23,7 +23,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/repair"
@@ -64,11 +63,6 @@ func (s *simulation) splitRestore(events []event) (others []event, restore func(
 }
 
 func (s *simulation) restoreLatestBackup(pick int) error {
-	// A restore scans the nodes. A blank disk that the spec selects, and that no scan has seen yet, would become an OSD then.
-	if err := errors.Join(s.annotate(s.ctx, names.RescanAnnotation, "before the backup"), s.idle()); err != nil {
-		return err
-	}
-
 	if err := errors.Join(s.scheduleBackups(0), s.wait(settle), s.idle()); err != nil {
 		return err
 	}

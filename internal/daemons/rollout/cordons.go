@@ -24,24 +24,47 @@ func (s *State) observeCordons(ctx context.Context, group Group) error {
 	if err != nil {
 		return err
 	}
-	cordoned := map[string]bool{}
+	// The keys are hostname labels, and the names of nodes.
+	cordonedHosts := map[string]bool{}
+	cordonedNodes := map[string]bool{}
 	for i := range nodes.Items {
-		if host := nodes.Items[i].Labels[corev1.LabelHostname]; host != "" && nodes.Items[i].Spec.Unschedulable {
-			cordoned[host] = true
+		if node := &nodes.Items[i]; node.Spec.Unschedulable {
+			cordonedHosts[node.Labels[corev1.LabelHostname]] = true
+			cordonedNodes[node.Name] = true
 		}
+	}
+	if len(cordonedNodes) == 0 {
+		return nil
+	}
+
+	podsOf, err := listPods(ctx, group.Cache, outdated)
+	if err != nil {
+		return err
 	}
 
 	for _, daemon := range outdated {
 		host := daemon.Live.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
-		if cordoned[host] && !daemon.nextPodToleratesCordon() {
-			daemon.cordoned = true
-			daemon.problem = "node " + host + " is cordoned"
-		}
-		if len(cordoned) > 0 && s.portable(daemon) {
-			if node := onlyCordonedFit(daemon, nodes.Items); node != "" {
-				daemon.cordoned = true
-				daemon.problem = "node " + node + " is cordoned, and no other fits"
+		current := volumeNode(podsOf[daemon])
+
+		var problem string
+		switch {
+		case daemon.nextPodToleratesCordon():
+		case host != "":
+			if cordonedHosts[host] {
+				problem = "node " + host + " is cordoned"
 			}
+		case s.kind == names.Mon && cordonedNodes[current]:
+			// A mon on a PVC is not pinned, but the other mons or its volume often leave it no other node.
+			problem = "node " + current + " is cordoned"
+		default:
+			if node := onlyCordonedFit(daemon, nodes.Items); node != "" {
+				problem = "node " + node + " is cordoned, and no other fits"
+			}
+		}
+
+		if problem != "" {
+			daemon.cordoned = true
+			daemon.problem = problem
 		}
 	}
 	return nil

@@ -92,6 +92,47 @@ func TestDaemonOnACordonedNodeKeepsRunning(t *testing.T) {
 	w.expect("a b c", "")
 }
 
+func TestUnpinnedDaemonOnACordonedNode(t *testing.T) {
+	node := func(name string, cordoned bool) corev1.Node {
+		return corev1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}},
+			Spec:       corev1.NodeSpec{Unschedulable: cordoned},
+			Status:     corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
+		}
+	}
+
+	for name, c := range map[string]struct {
+		kind            names.DaemonType
+		otherCordoned   bool
+		restarted, wait string
+	}{
+		"a mon stays":        {names.Mon, false, "", "node own is cordoned"},
+		"a mgr moves":        {names.Mgr, false, "a", ""},
+		"an OSD moves":       {names.OSD, false, "a", ""},
+		"a mgr has no node":  {names.Mgr, true, "", "no other fits"},
+		"an MDS has no node": {names.MDS, true, "", "no other fits"},
+		"an OSD has no node": {names.OSD, true, "", "no other fits"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, c.kind, "a")
+			w.customize = func(d *appsv1.Deployment) { d.Spec.Template.Spec.NodeSelector = nil }
+			w.expect("a", "")
+
+			w.setImage("v2")
+			w.justStarted(nil, "a")
+			w.pods[0].Spec.NodeName = "own"
+			w.now = w.now.Add(time.Hour)
+			w.nodes = []corev1.Node{node("own", true), node("other", c.otherCordoned)}
+			w.expect(c.restarted, c.wait)
+
+			if c.restarted == "" {
+				w.nodes[0].Spec.Unschedulable = false
+				w.expect("a", "")
+			}
+		})
+	}
+}
+
 func TestFloatingTagDoesNotBlockNewDaemons(t *testing.T) {
 	for _, version := range []string{"20.2.3", "20.2.5"} {
 		w := newWorld(t, names.OSD, "a")

@@ -151,6 +151,7 @@ func (c modelCache) List(ctx context.Context, list client.ObjectList, opts ...cl
 			l.Items = c.w.pods
 			break
 		}
+		l.Items = slices.DeleteFunc(slices.Clone(c.w.pods), func(p corev1.Pod) bool { return p.Spec.NodeName == "" })
 		for _, d := range c.w.deployments() {
 			if c.w.crashes(&d) && !c.w.starting[d.Name] && selector.Matches(labels.Set(d.Spec.Template.Labels)) {
 				l.Items = append(l.Items, corev1.Pod{ObjectMeta: d.Spec.Template.ObjectMeta, Spec: d.Spec.Template.Spec, Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
