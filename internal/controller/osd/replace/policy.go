@@ -155,6 +155,13 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 			return PolicyState{}, err
 		}
 
+		// Whoever has swapped the disk wants a replacement, or has pulled the wrong disk. A purge would leave the new
+		// disk unused, and end the condition that tells the user what to do.
+		if osd.Swap.Found != nil && osd.idle() {
+			remedy := "see the condition " + names.ConditionDiskSwapped + ", or request the removal yourself"
+			osd.Excuse = cmp.Or(osd.Excuse, cephv1.WithHint("its disk was swapped", remedy))
+		}
+
 		// An update that is blocked from its start has annotated no Deployment. A recreated Deployment still
 		// gets the update's untried template, which may be why the OSD is down.
 		if osdsUnfinished && osd.idle() {
