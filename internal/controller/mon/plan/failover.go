@@ -164,7 +164,12 @@ func finishReplacement(s State, old string) Action {
 	if newest != old && mayDropReplacement && s.overdue(newest) {
 		replacement := s.Mons[newest]
 		limit := s.joinTimeout(newest)
-		if s.outFor(replacement) < limit && !replacement.NodeGone {
+
+		// The longer timeout is for copying a store. It does not help a mon that crashes on the storage of a move that was given
+		// up, whereas the next attempt gets the kind of storage that the other mons run on.
+		onFailedStorage := s.List.FailedMove != "" && s.Mons[old].WrongVolume && !replacement.WrongVolume
+		hopeless := replacement.NodeGone || (replacement.Crashed && onFailedStorage)
+		if s.outFor(replacement) < limit && !hopeless {
 			return blocked("MonJoining", "mon %s replaces mon %s but has not joined the quorum; another mon is tried after %v", newest, old, limit)
 		}
 		toRemove = newest
