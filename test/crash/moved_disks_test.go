@@ -3,6 +3,7 @@ package crash
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -100,11 +101,12 @@ func (s *simulation) checkCRUSHHosts(mayBeReported bool) error {
 			continue
 		}
 
-		// A node with a single running OSD holds no two copies of anything, so there is no loss of redundancy to report.
+		// If no other OSD of the node is in, the node holds no two copies of anything, and no loss of redundancy is reported.
 		hasNeighbor := slices.ContainsFunc(s.osds(), func(other osd) bool {
-			return other.id != o.id && spec.HostOf(other.Deployment) == node && slices.Contains(s.ceph.RunningOSDs(), other.id)
+			in := slices.ContainsFunc(tree.Nodes, func(n cephosd.Node) bool { return n.ID == other.id && n.Reweight > 0 })
+			return other.id != o.id && spec.HostOf(other.Deployment) == node && in
 		})
-		awaitsRestart := strings.Contains(cl.Status.Components[names.ComponentOSD].Text(), name)
+		awaitsRestart := regexp.MustCompile(regexp.QuoteMeta(name) + `\b`).MatchString(cl.Status.Components[names.ComponentOSD].Text())
 		if !s.excused(crushHostUnsafe.when(mayBeReported && awaitsRestart && !hasNeighbor)) {
 			return fmt.Errorf("rule crush-host: %s runs on %s and is in CRUSH host %s\n%s", name, node, buckets[name], s.conditions())
 		}

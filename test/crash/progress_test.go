@@ -361,14 +361,19 @@ func (v survey) updateTasks() (tasks []task) {
 			followsDeadCanary = followsDeadCanary || comesFirst && v.deadCanary[kind]
 		}
 
+		// The repair of a broken OSD stops nothing, and may end the outage.
+		needed := v.whyNeeded(p)
+		if needed == dataOffline && !v.sim.CanRun(p) {
+			needed = ""
+		}
+
 		// The excuses that nobody would dispute come first, so that the others are counted only where they decide.
 		isMon := podType(p) == "mon"
 		why := cmp.Or(
 			nodeTakesNoPods.when(!v.takesPods(p.Spec.NodeName) || v.otherMgrHasNoNode(p)),
 			upgradeOrder.when(earlierTypeIsOld),
-			v.whyNeeded(p),
+			needed,
 			inMaintenance.when(isMon && v.awaitsMon()),
-			noNodeForMon.when(isMon && v.restartedMonHasNoNode()),
 			// Ceph needs every mon upgraded first, and the rule mons-converge demands the missing one.
 			monMissing.when(!isMon && oldImage(p) && len(v.inQuorum) < v.monCount),
 			osdFull.when(oldImage(p) && v.anyOSDFull()),
@@ -406,18 +411,6 @@ func (v survey) otherMgrHasNoNode(p *corev1.Pod) bool {
 	usable := slices.DeleteFunc(v.nodes(), func(node string) bool { return !v.takesPods(node) })
 	advised := len(v.unschedulable) == 0 || strings.Contains(v.cluster.Status.Components[names.ComponentMgr].Text(), "uncordon")
 	return len(usable) < v.cluster.Spec.Mgr.Count && advised
-}
-
-// restartedMonHasNoNode reports whether cordons have left no node for a mon that an update has restarted, and the status
-// asks for an uncordon.
-func (v survey) restartedMonHasNoNode() bool {
-	free := slices.DeleteFunc(v.nodes(), func(node string) bool {
-		hasMon := slices.ContainsFunc(v.pods, func(p *corev1.Pod) bool { return podType(p) == "mon" && p.Spec.NodeName == node })
-		return hasMon || !v.takesPods(node) || node == nodeWithoutMons(v.cluster)
-	})
-
-	_, awaited, _ := strings.Cut(v.cluster.Status.Components[names.ComponentMon].Text(), "not back after the update")
-	return len(free) == 0 && len(v.inQuorum) < v.monCount && strings.Contains(awaited, "uncordon")
 }
 
 // awaitsMon reports whether a mon is out of quorum on the node in maintenance, and so is neither updated nor replaced.

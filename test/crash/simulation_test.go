@@ -688,7 +688,8 @@ func (s *simulation) recreateMons() error {
 
 func namesBlocker(cl *cephv1.CephCluster) bool {
 	waits := func(r cephv1.OSDReplacement) bool { return r.WaitingFor != "" }
-	if cephv1.FindCondition(cl.Status.Conditions, names.ConditionCRUSHHostMismatch) != nil {
+	mismatch := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCRUSHHostMismatch)
+	if mismatch != nil && strings.Contains(mismatch.Message, "stays in CRUSH host") {
 		return true
 	}
 	return len(cl.Status.BlockedBy) > 0 || cl.Status.CephStorage != nil && slices.ContainsFunc(cl.Status.CephStorage.Replacements, waits)
