@@ -155,7 +155,7 @@ func TestUndelete(t *testing.T) {
 		g.deletePVC(t, data, block.Name)
 		second := g.protected(t, create(t, "data"), "7d")
 		before := g.awaitVolume(t, block.Name, "is kept", expires)
-		g.run(t, "volume undelete data", 1, `^error: there is a PVC shop/data again.*--to\n$`)
+		g.run(t, "volume undelete data", 1, `^error: there is a PVC shop/data again: choose another name with --to.*\n$`)
 		g.awaitVolume(t, block.Name, "is unchanged", func(pv *corev1.PersistentVolume) bool { return pv.ResourceVersion == before.ResourceVersion })
 		g.run(t, "--to old-data", 0, "PVC shop/old-data is back")
 		g.verify(t, old, "node2", blockWrites)
