@@ -24,7 +24,7 @@ import (
 
 const (
 	// guideImage is the image that docs/operations/upgrading.md upgrades to.
-	guideImage = "quay.io/ceph/ceph:v20.2.4"
+	guideImage = "quay.io/ceph/ceph:v20.2.5"
 
 	// maxPause is less than the 45 seconds for which a new MDS waits for the session of an absent client.
 	maxPause = 40 * time.Second

@@ -5,11 +5,14 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 // observeCordons finds the running, outdated daemons whose next pod could not be scheduled because of a cordon. A restart
@@ -37,14 +40,14 @@ func (s *State) observeCordons(ctx context.Context, group Group) error {
 		return nil
 	}
 
-	podsOf, err := listPods(ctx, group.Cache, outdated)
+	podsOf, err := listPods(ctx, group.Cache, s.where(func(m *member) bool { return m.Live != nil && m.running() }))
 	if err != nil {
 		return err
 	}
 
 	for _, daemon := range outdated {
 		host := daemon.Live.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
-		current := volumeNode(podsOf[daemon])
+		current := runningOn(podsOf[daemon])
 
 		var problem string
 		switch {
@@ -57,7 +60,7 @@ func (s *State) observeCordons(ctx context.Context, group Group) error {
 			// A mon on a PVC is not pinned, but the other mons or its volume often leave it no other node.
 			problem = "node " + current + " is cordoned"
 		default:
-			if node := onlyCordonedFit(daemon, nodes.Items); node != "" {
+			if node := onlyCordonedFit(daemon, withoutRivals(nodes.Items, daemon, podsOf)); node != "" {
 				problem = "node " + node + " is cordoned, and no other fits"
 			}
 		}
@@ -68,6 +71,16 @@ func (s *State) observeCordons(ctx context.Context, group Group) error {
 		}
 	}
 	return nil
+}
+
+// runningOn returns the node of a running daemon's pods, or "". Pods that have ended can be left over on other nodes.
+func runningOn(pods []corev1.Pod) string {
+	for i := range pods {
+		if pod := &pods[i]; pod.Spec.NodeName != "" && pod.DeletionTimestamp == nil && !kube.PodEnded(pod) {
+			return pod.Spec.NodeName
+		}
+	}
+	return ""
 }
 
 // observeEvicted finds the portable OSDs that have no node only because of a cordon. They count as away and not as failing,
@@ -100,10 +113,17 @@ func onlyCordonedFit(m *member, nodes []corev1.Node) string {
 	pod := &corev1.Pod{Spec: m.desiredDeployment().Spec.Template.Spec}
 	affinity := nodeaffinity.GetRequiredNodeAffinity(pod)
 
+	// A control plane node is usually ready and not cordoned, and only its taint keeps the pod away.
+	repels := func(taint corev1.Taint) bool {
+		binding := taint.Effect != corev1.TaintEffectPreferNoSchedule
+		return binding && taint.Key != corev1.TaintNodeUnschedulable && !podspec.Tolerates(pod.Spec.Tolerations, taint)
+	}
+
 	var cordoned string
 	for i := range nodes {
 		node := &nodes[i]
-		if fits, _ := affinity.Match(node); !fits || !kube.NodeReady(node) {
+		selected, _ := affinity.Match(node)
+		if !selected || !kube.NodeReady(node) || slices.ContainsFunc(node.Spec.Taints, repels) {
 			continue
 		}
 		if !node.Spec.Unschedulable || slices.ContainsFunc(pod.Spec.Tolerations, toleratesCordon) {
@@ -112,6 +132,29 @@ func onlyCordonedFit(m *member, nodes []corev1.Node) string {
 		cordoned = max(cordoned, node.Name)
 	}
 	return cordoned
+}
+
+// withoutRivals returns the nodes except those from which a required anti-affinity to another daemon of the group keeps a
+// daemon's next pod. It looks no further than the other daemon's own node, even if the term is for a whole zone.
+func withoutRivals(nodes []corev1.Node, daemon *member, podsOf map[*member][]corev1.Pod) []corev1.Node {
+	affinity := daemon.desiredDeployment().Spec.Template.Spec.Affinity
+	if affinity == nil || affinity.PodAntiAffinity == nil {
+		return nodes
+	}
+
+	taken := map[string]bool{}
+	for _, term := range affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
+		selector, err := metav1.LabelSelectorAsSelector(term.LabelSelector)
+		if err != nil {
+			continue // the API server refuses the template, so no pod stops
+		}
+		for other, pods := range podsOf {
+			if other != daemon && selector.Matches(labels.Set(other.Live.Spec.Template.Labels)) {
+				taken[runningOn(pods)] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(nodes), func(node corev1.Node) bool { return taken[node.Name] })
 }
 
 func (m *member) nextPodToleratesCordon() bool {
@@ -135,6 +178,6 @@ func (s State) cordonWait() *kit.Wait {
 		Message: describe(list) + " is not restarted, because it could not start again on its cordoned node",
 		Object:  list[0].Name,
 		For:     pollBlocked,
-		Hint:    "uncordon or drain the node",
+		Hint:    "uncordon the node, or drain it if the daemon may stay down",
 	}
 }

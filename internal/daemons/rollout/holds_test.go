@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 // justStarted gives the named daemons a container that has started now, after last ended.
@@ -93,42 +95,53 @@ func TestDaemonOnACordonedNodeKeepsRunning(t *testing.T) {
 }
 
 func TestUnpinnedDaemonOnACordonedNode(t *testing.T) {
-	node := func(name string, cordoned bool) corev1.Node {
+	node := func(name string, spec corev1.NodeSpec) corev1.Node {
 		return corev1.Node{
 			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}},
-			Spec:       corev1.NodeSpec{Unschedulable: cordoned},
+			Spec:       spec,
 			Status:     corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
 		}
 	}
+	tainted := func(key string) corev1.NodeSpec {
+		return corev1.NodeSpec{Taints: []corev1.Taint{{Key: key, Effect: corev1.TaintEffectNoSchedule}}}
+	}
+	cordoned := tainted(corev1.TaintNodeUnschedulable)
+	cordoned.Unschedulable = true
 
+	// Daemon a runs on the cordoned node, and b on the other node.
 	for name, c := range map[string]struct {
 		kind            names.DaemonType
-		otherCordoned   bool
+		other           corev1.NodeSpec
+		onePerNode      bool
 		restarted, wait string
 	}{
-		"a mon stays":        {names.Mon, false, "", "node own is cordoned"},
-		"a mgr moves":        {names.Mgr, false, "a", ""},
-		"an OSD moves":       {names.OSD, false, "a", ""},
-		"a mgr has no node":  {names.Mgr, true, "", "no other fits"},
-		"an MDS has no node": {names.MDS, true, "", "no other fits"},
-		"an OSD has no node": {names.OSD, true, "", "no other fits"},
+		"a mon stays":                 {kind: names.Mon, restarted: "b", wait: "node own is cordoned"},
+		"a mgr moves":                 {kind: names.Mgr, restarted: "a b"},
+		"an OSD moves":                {kind: names.OSD, restarted: "a b"},
+		"the other mgr is in the way": {kind: names.Mgr, onePerNode: true, restarted: "b", wait: "no other fits"},
+		"the other node is tainted":   {kind: names.MDS, other: tainted("control-plane"), wait: "no other fits"},
+		"both nodes are cordoned":     {kind: names.OSD, other: cordoned, wait: "no other fits"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, c.kind, "a")
-			w.customize = func(d *appsv1.Deployment) { d.Spec.Template.Spec.NodeSelector = nil }
-			w.expect("a", "")
+			w := newWorld(t, c.kind, "a b")
+			w.customize = func(d *appsv1.Deployment) {
+				d.Spec.Template.Spec.NodeSelector = nil
+				podspec.AddAntiAffinity(&d.Spec.Template.Spec, nil, corev1.LabelHostname, c.onePerNode)
+			}
+			w.expect("a b", "")
 
 			w.setImage("v2")
-			w.justStarted(nil, "a")
-			w.pods[0].Spec.NodeName = "own"
+			w.justStarted(nil, "a", "a", "b")
+			w.pods[0].Spec.NodeName = "other"
+			w.pods[0].Status.Phase = corev1.PodFailed
+			w.pods[1].Spec.NodeName = "own"
+			w.pods[2].Spec.NodeName = "other"
 			w.now = w.now.Add(time.Hour)
-			w.nodes = []corev1.Node{node("own", true), node("other", c.otherCordoned)}
+			w.nodes = []corev1.Node{node("own", cordoned), node("other", c.other)}
 			w.expect(c.restarted, c.wait)
 
-			if c.restarted == "" {
-				w.nodes[0].Spec.Unschedulable = false
-				w.expect("a", "")
-			}
+			w.nodes[0].Spec = corev1.NodeSpec{}
+			w.expect(strings.TrimSpace(strings.TrimSuffix("a b", c.restarted)), "")
 		})
 	}
 }

@@ -238,7 +238,7 @@ func readinessUnchangedSince(pod *corev1.Pod, start time.Time) time.Time {
 	return since
 }
 
-// volumeNode returns the node that has the volume of a daemon on a PVC, or "". An evicted pod keeps the volume
+// volumeNode returns the node that has the volume of a portable OSD, or "". An evicted pod keeps the volume
 // until the pod is gone.
 func volumeNode(pods []corev1.Pod) string {
 	if len(pods) == 1 {
