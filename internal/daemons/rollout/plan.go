@@ -197,13 +197,15 @@ func (s State) next() decision {
 		return choice
 	}
 
-	// No running daemon can restart now. A daemon whose pod fails has nothing to lose. Any other daemon that is down may be
-	// about to recover, so it goes last, and only gets a template that is known to work, unless it is scaled down.
+	// No running daemon can restart now. A daemon whose pod fails has nothing to lose, and the template may be its fix.
+	if failing := filter(eligible, (*member).failing); len(failing) > 0 {
+		return restart(s.batches(failing)[0])
+	}
+
+	// Any other daemon that is down may be about to recover, so it goes last, and only gets a template that is known to
+	// work, unless it is scaled down.
 	onlyDownAreLeft := !slices.ContainsFunc(outdated, (*member).running)
 	down := filter(eligible, func(daemon *member) bool {
-		if daemon.failing() {
-			return true
-		}
 		harmless := templateWorks || daemon.scaledDown
 		return onlyDownAreLeft && harmless
 	})
