@@ -205,6 +205,10 @@ func (s *simulation) deleteNode(machine string) error {
 		return nil
 	}
 
+	if s.excused(unseenClient.when(s.apps.MayHideClient(machine))) {
+		s.apps.Suspect(machine)
+	}
+
 	s.logf("delete the Node %s", machine)
 	if !isAppNode(machine) && !s.dead[machine] { // a kubelet that works stops the pods that Kubernetes deletes
 		s.power(machine, false)

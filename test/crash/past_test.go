@@ -164,6 +164,14 @@ var pastFailures = map[string]history{
 		{"remove failed OSDs", 0, 4}, {"remove failed OSDs", 35, 0}, {"upgrade", 11, 0}, {"cordon", 9, 0}, {"replace", 10, 0},
 		{"expect progress", 0, 0},
 	}},
+	"a revert beside a cordoned OSD and a dead disk": {shape{7, "PVCs, zones", "size 3"}, 0, 247, []event{
+		{"leftovers", 50, 0}, {"container statuses", 0, 0}, {"break", 37, 4}, {"mon placement", 25, 4}, {"cancel", 20, 4},
+		{"dead disk", 48, 8}, {"power off", 38, 0}, {"cordon", 49, 0}, {"weekend", 44, 0}, {"replace", 19, 0},
+		{"part way", 57, 0}, {"dead disk", 7, 0}, {"drain", 45, 0}, {"expect progress", 11, 0}, {"boot", 40, 0},
+		{"drain", 38, 0}, {"part way", 15, 0}, {"API errors", 19, 0}, {"expect progress", 57, 0}, {"boot", 54, 0},
+		{"drain in turn", 26, 0}, {"edit", 58, 0}, {"part way", 51, 0}, {"API errors", 13, 0}, {"expect progress", 7, 0},
+		{"boot", 1, 0},
+	}},
 }
 
 func TestPastFailures(t *testing.T) {

@@ -186,6 +186,18 @@ func (w *World) DeleteNode(ctx context.Context, name string) error {
 	return client.IgnoreNotFound(w.Client.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}))
 }
 
+// MayHideClient reports whether the operator may be unable to rule out a mount on a machine that has none. That takes a
+// volume that shows no client, and a read-only mount, whose node nothing shows.
+func (w *World) MayHideClient(name string) bool {
+	mounted := slices.ContainsFunc(w.mounts, func(m mount) bool { return m.machine == name })
+	readOnly := slices.ContainsFunc(w.mounts, func(m mount) bool { return m.ReadOnly })
+	unmountable := slices.ContainsFunc(w.Volumes, func(v Volume) bool { return v.Unmountable })
+	return !mounted && readOnly && unmountable
+}
+
+// Suspect makes Check accept a fence of a healthy machine that begins soon.
+func (w *World) Suspect(name string) { w.Machine(name).suspectedAt = w.Now() }
+
 // Register lets the kubelet of a machine create its deleted Node again, without a reboot.
 func (w *World) Register(name string) { w.Machine(name).deletedAt = time.Time{} }
 
