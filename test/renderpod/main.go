@@ -58,6 +58,8 @@ func render(in input) (corev1.PodSpec, error) {
 	if in.Encrypt {
 		state.Saved.Operation, state.Saved.Encrypt = spec.Migrate, true
 	}
+	state.SameDisk = state.Saved.OnSameDisk(nil)
+
 	osd := spec.Deployment(c, spec.OSD{Record: in.OSD}, podspec.User{})
 	switch in.Command {
 	case "activate", "luks hold":
