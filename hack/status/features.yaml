@@ -171,7 +171,7 @@ sections:
     - name: "[OSD keys](guides/osd-encryption.md) in Vault"
       tests: TestKernelNode internal/kms/provider/TestRealVault
       since: 2027-01-01T15:30:00Z
-      limits: The steps `create` and `vault` have passed, with one real OSD, Kubernetes auth and a power cut. The whole test has not run since `vault` was added. Rotation with Vault and a change of the KMS only in simulation.
+      limits: One real OSD, with Kubernetes auth and a power cut. Rotation with Vault and a change of the KMS only in simulation.
     - name: OSD keys in a KMIP server
       tests: internal/kms/provider/TestRealKMIP
       limits: PyKMIP, but no real OSD
