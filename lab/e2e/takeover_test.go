@@ -122,7 +122,13 @@ func (c takeover) runRooksPlugin(t *testing.T) {
 		"quay.io/cephcsi/cephcsi:v3.14.2", ceph.DriverImage, "key: dedicated", "key: "+kernelnode.Taint).Replace(string(fixture))
 	manifest = regexp.MustCompile(`registry\.k8s\.io/sig-storage/(.*):.*`).ReplaceAllString(manifest, "localhost/${1}:lab")
 	manifest = regexp.MustCompile(`.*--feature-gates.*\n`).ReplaceAllString(manifest, "") // the lab's sidecars are newer
-	c.lab.Apply(t, manifest)
+
+	// After a rollback, the CSIDriver has Castellan's podInfoOnMount. A controller overwrites the fields of its objects,
+	// whoever has set them last.
+	applied, err := c.lab.Kubectl(t.Context(), strings.NewReader(manifest), "apply", "--server-side", "--force-conflicts", "-f", "-")
+	noError(t, err)
+	noError(t, unless(applied.Code == 0, "applying Rook's plugin: %s", applied.Stderr))
+
 	c.kubectl(t, "rollout", "status", "deployment/csi-rbdplugin-provisioner", "--timeout=90s")
 	c.kubectl(t, "rollout", "status", "daemonset/csi-rbdplugin", "--timeout=90s")
 }
