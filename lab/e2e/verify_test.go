@@ -169,7 +169,7 @@ func (v verifier) breakNodePlugin(t *testing.T) {
 	}
 	want := []string{
 		"ceph-bucket node1 passed []", "ceph-bucket node2 passed []", "ceph-bucket node3 passed []",
-		"rook-ceph-block node1 passed []", "rook-ceph-block node2 passed []", "rook-ceph-block node3 failed [{Pod rook-ceph/" + pod + "}]",
+		"rook-ceph-block node1 passed []", "rook-ceph-block node2 passed []", "rook-ceph-block node3 failed [{Pod rook-ceph/" + pod + " on node node3}]",
 	}
 	if code := cmd.ProcessState.ExitCode(); code != 2 || !slices.Equal(perNode, want) {
 		t.Errorf("got the exit code %d, want 2 and %q:\n%s", code, want, out)
