@@ -75,23 +75,31 @@ func growMounted(path string) error {
 	if err := unix.Stat(path, &s); err != nil {
 		return os.NewSyscallError("stat", err)
 	}
-	loop, err := openDevice(unix.S_IFBLK, s.Dev)
+	device, err := openDevice(unix.S_IFBLK, s.Dev)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = loop.Close() }()
-	// Reading the status refreshes the kernel's size of the backing file.
-	if _, err = unix.IoctlLoopGetStatus64(int(loop.Fd())); err == nil {
-		err = unix.IoctlSetInt(int(loop.Fd()), unix.LOOP_SET_CAPACITY, 0)
+	defer func() { _ = device.Close() }()
+
+	// krbd follows the size of its image by itself.
+	if unix.Major(s.Dev) == loopMajor {
+		// Reading the status refreshes the kernel's size of the backing file.
+		if _, err = unix.IoctlLoopGetStatus64(int(device.Fd())); err == nil {
+			err = unix.IoctlSetInt(int(device.Fd()), unix.LOOP_SET_CAPACITY, 0)
+		}
+		if err != nil {
+			return fmt.Errorf("resizing the loop device: %w", err)
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("resizing the loop device: %w", err)
-	}
-	if err := command("resize2fs", loop.Name()); err != nil {
+
+	if err := command("resize2fs", device.Name()); err != nil {
 		return fmt.Errorf("%w (if the lab runs without CAP_SYS_RESOURCE, stop the pod: ext4 grows at the next mount)", err)
 	}
 	return nil
 }
+
+// loopMajor is the major number of loop devices.
+const loopMajor = 7
 
 // attachLoop attaches a loop device that detaches itself after its last use.
 // Device numbers are from Linux's devices.txt.
@@ -105,7 +113,7 @@ func attachLoop(backing *os.File) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	loop, err := openDevice(unix.S_IFBLK, unix.Mkdev(7, uint32(n)))
+	loop, err := openDevice(unix.S_IFBLK, unix.Mkdev(loopMajor, uint32(n)))
 	if err != nil {
 		return nil, err
 	}
