@@ -111,9 +111,15 @@ func untaintCommand(node string) string {
 
 // powerOffHint returns the advice for a node whose volumes the blocklist cannot protect. It asks for the taint only if the
 // volumes are not moving yet.
-func (s Observed) powerOffHint(node string) string {
-	if s.Nodes[node] == nil || outOfService(s.Nodes[node]) {
-		return "make sure that the machine is off"
+func (s Observed) powerOffHint(cl *cephv1.CephCluster, node string) string {
+	const powerOff = "make sure that the machine is off"
+
+	// Nothing shows that a machine without a Node is off, so that alone would never end the report.
+	if s.Nodes[node] == nil {
+		return powerOff + "; " + removeHint(cl, node)
+	}
+	if outOfService(s.Nodes[node]) {
+		return powerOff
 	}
 	return diagnose.ReleaseVolumes(node)
 }
@@ -234,7 +240,7 @@ func (s Observed) mayStillUnmount(suspect *suspect) bool {
 }
 
 // clientsAreKnown refuses a fence that may miss a writer.
-func clientsAreKnown(s Observed, _ *cephv1.CephCluster, suspect *suspect) *explanation {
+func clientsAreKnown(s Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
 	volumes, why := s.unknownWriters(suspect)
 
 	var problem string
@@ -248,7 +254,7 @@ func clientsAreKnown(s Observed, _ *cephv1.CephCluster, suspect *suspect) *expla
 	default:
 		return nil
 	}
-	return &explanation{"AddressUnknown", problem, s.powerOffHint(suspect.Name)}
+	return &explanation{"AddressUnknown", problem, s.powerOffHint(cl, suspect.Name)}
 }
 
 // unknownWriters names the volumes that may have a writer outside the node's known addresses, and says why.
@@ -292,12 +298,12 @@ func (s Observed) suspiciousAddresses(node string) []netip.Addr {
 }
 
 // addressesAreItsOwn refuses a fence if another node has one of the addresses, as nodes behind NAT do.
-func addressesAreItsOwn(s Observed, _ *cephv1.CephCluster, suspect *suspect) *explanation {
+func addressesAreItsOwn(s Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
 	others := s.othersByAddress(suspect.Name)
 	for _, ip := range s.addressesOf(suspect.Name) {
 		if other, shared := others[ip]; shared {
 			message := fmt.Sprintf("its address %s is also that of node %s, which a fence would cut off", ip, other)
-			return &explanation{"AddressShared", message, s.powerOffHint(suspect.Name)}
+			return &explanation{"AddressShared", message, s.powerOffHint(cl, suspect.Name)}
 		}
 	}
 	return nil

@@ -574,7 +574,7 @@ func (s Observed) findGap(cl *cephv1.CephCluster, suspect *suspect, saved fence)
 
 	if len(saved.Missed) > 0 {
 		message := "it was released before Ceph had shown from which address it mounted volume " + kit.Few(saved.Missed)
-		return &explanation{"AddressUnknown", message, s.powerOffHint(suspect.Name)}
+		return &explanation{"AddressUnknown", message, s.powerOffHint(cl, suspect.Name)}
 	}
 
 	if len(s.DriversWithoutAttach) > 0 {
