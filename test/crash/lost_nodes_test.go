@@ -205,7 +205,11 @@ func (s *simulation) deleteNode(machine string) error {
 		return nil
 	}
 
-	if s.excused(unseenClient.when(s.apps.MayHideClient(machine))) {
+	mayHideClient, err := s.apps.MayHideClient(s.ctx, machine)
+	if err != nil {
+		return err
+	}
+	if s.excused(unseenClient.when(mayHideClient)) {
 		s.apps.Suspect(machine)
 	}
 
@@ -286,9 +290,8 @@ func (s *simulation) expectMoves(string) error {
 func (s *simulation) awaitsUnseenClient() bool {
 	cl, _ := s.get(s.ctx)
 	return slices.ContainsFunc(cl.Status.LostNodes, func(n cephv1.LostNode) bool {
-		isReadOnly := func(v apptest.Volume) bool { return v.ReadOnly }
 		hasSecondAddress := len(s.apps.Machine(n.Name).ClientIPs) > 1
-		return n.Reason == "AddressUnknown" && hasSecondAddress && slices.ContainsFunc(s.apps.Volumes, isReadOnly)
+		return n.Reason == "AddressUnknown" && hasSecondAddress && s.apps.MountsReadOnly(n.Name)
 	})
 }
 

@@ -187,12 +187,22 @@ func (w *World) DeleteNode(ctx context.Context, name string) error {
 }
 
 // MayHideClient reports whether the operator may be unable to rule out a mount on a machine that has none. That takes a
-// volume that shows no client, and a read-only mount, whose node nothing shows.
-func (w *World) MayHideClient(name string) bool {
+// volume that is attached to it and shows no client, and a read-only mount, whose node nothing shows.
+func (w *World) MayHideClient(ctx context.Context, name string) (bool, error) {
+	var attachments storagev1.VolumeAttachmentList
+	if err := w.Client.List(ctx, &attachments); err != nil {
+		return false, err
+	}
+
+	attached := slices.ContainsFunc(attachments.Items, func(a storagev1.VolumeAttachment) bool { return a.Spec.NodeName == name })
 	mounted := slices.ContainsFunc(w.mounts, func(m mount) bool { return m.machine == name })
 	readOnly := slices.ContainsFunc(w.mounts, func(m mount) bool { return m.ReadOnly })
-	unmountable := slices.ContainsFunc(w.Volumes, func(v Volume) bool { return v.Unmountable })
-	return !mounted && readOnly && unmountable
+	return attached && !mounted && readOnly, nil
+}
+
+// MountsReadOnly reports whether a machine has a read-only mount.
+func (w *World) MountsReadOnly(name string) bool {
+	return slices.ContainsFunc(w.mounts, func(m mount) bool { return m.machine == name && m.ReadOnly })
 }
 
 // Suspect makes Check accept a fence of a healthy machine that begins soon.
