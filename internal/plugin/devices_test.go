@@ -126,3 +126,14 @@ func TestStatusLeadsToTheGuideWhenNearlyFull(t *testing.T) {
 		}
 	}
 }
+
+func TestDeadOSDWithoutASerialIsListedByItsSlot(t *testing.T) {
+	const link = "/dev/disk/by-path/pci-1"
+	record := reports.Record{OSD: wire.OSD{Data: wire.Part{Disk: "sdb", ByPath: link}}}
+
+	for up, want := range map[bool]string{true: "/dev/sdb", false: link} {
+		if got := listedFromRecord(4, record, "", up).Disk; got != want {
+			t.Errorf("with up=%t, the disk is %s, want %s", up, got, want)
+		}
+	}
+}

@@ -132,7 +132,7 @@ func joinOSDs(rows inventory.Rows, live *cephOSDs) map[int]*ListedOSD {
 	byID := map[int]*ListedOSD{}
 	for id, row := range rows {
 		if row.Workload.Exists() {
-			byID[id] = listedFromRecord(id, row.CurrentDisk(), stateIfAbsent)
+			byID[id] = listedFromRecord(id, row.CurrentDisk(), stateIfAbsent, false)
 		}
 	}
 	if live == nil {
@@ -145,7 +145,7 @@ func joinOSDs(rows inventory.Rows, live *cephOSDs) map[int]*ListedOSD {
 		if entry.Destroyed() {
 			state = "destroyed"
 		}
-		byID[entry.ID] = listedFromRecord(entry.ID, diskOf(entry, rows[entry.ID]), state)
+		byID[entry.ID] = listedFromRecord(entry.ID, diskOf(entry, rows[entry.ID]), state, bool(entry.Up))
 		isUp[entry.ID] = bool(entry.Up)
 	}
 	for _, m := range live.metadata {
@@ -208,11 +208,17 @@ func currentDiskName(scanned string, m osd.Metadata) string {
 	return "/dev/" + disk
 }
 
-func listedFromRecord(id int, r reports.Record, state string) *ListedOSD {
+func listedFromRecord(id int, r reports.Record, state string, up bool) *ListedOSD {
 	o := &ListedOSD{ID: id, Node: r.Node, Disk: r.Data.Path, Serial: r.Data.Serial, Class: r.DeviceClass, State: state}
 	if r.Data.Disk != "" { // below a logical volume
 		o.Disk = path.Join("/dev", path.Base(r.Data.Disk))
 	}
+
+	// After a reboot, the kernel name of a dead OSD may belong to a healthy disk, and no serial number would show that.
+	if !up && r.Data.Serial == "" {
+		o.Disk = cmp.Or(r.Data.ByPath, o.Disk)
+	}
+
 	if r.Volumes != nil {
 		o.Disk = "pvc/" + r.Volumes.Data
 		o.Node = r.Host // a portable OSD has none

@@ -172,6 +172,13 @@ var pastFailures = map[string]history{
 		{"drain in turn", 26, 0}, {"edit", 58, 0}, {"part way", 51, 0}, {"API errors", 13, 0}, {"expect progress", 7, 0},
 		{"boot", 1, 0},
 	}},
+	"a dead OSD's kernel name passes to the metadata device": {shape{4, "shared metadata device, swap is the request, real disks, no serial numbers", "erasure coded"}, 20, 79, []event{
+		{"dead disk", 19, 0}, {"slow starts", 13, 0}, {"weekend", 48, 0}, {"replace", 8, 0}, {"part way", 58, 0},
+		{"leave", 50, 0}, {"power off", 57, 0}, {"expect progress", 56, 0}, {"uncordon", 43, 0}, {"drain", 21, 0},
+		{"part way", 34, 0}, {"Ceph errors", 34, 0}, {"expect progress", 3, 0}, {"boot", 38, 0}, {"drain in turn", 22, 0},
+		{"edit", 41, 0}, {"part way", 33, 0}, {"power off", 15, 0}, {"expect progress", 38, 0}, {"boot", 13, 0},
+		{"lose Kubernetes", 34, 0},
+	}},
 }
 
 func TestPastFailures(t *testing.T) {

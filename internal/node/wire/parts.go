@@ -13,22 +13,50 @@ func SameDisk(a, b Part) bool {
 	case a.WWN != "" && b.WWN != "":
 		return a.WWN == b.WWN
 	case a.Disk != "" && b.Disk != "":
-		return a.Disk == b.Disk
+		return sameByLocation(a, b)
 	}
 	return a.Path == b.Path
 }
 
+// sameByLocation compares two disks that have kernel names, and no serial number or WWN to compare.
+func sameByLocation(a, b Part) bool {
+	// Without slots, only the volume groups can show that a name has passed to another device.
+	if a.ByPath == "" || b.ByPath == "" {
+		otherGroup := a.VG != "" && b.VG != "" && a.VG != b.VG
+		return a.Disk == b.Disk && !otherGroup
+	}
+
+	// No single fact is enough. The record of a dead OSD keeps a name that a reboot can give to another disk, a slot can
+	// hold another disk by now, and a volume group can span disks. So two of the three must agree.
+	sameName := diskName(a) == diskName(b)
+	sameSlot := slot(a) == slot(b)
+	if a.VG != "" && a.VG == b.VG {
+		return sameName || sameSlot
+	}
+	return sameName && sameSlot
+}
+
+// diskName returns the kernel name of a part's whole disk. Only the link shows that sdb1 is a partition, unlike loop1.
+func diskName(p Part) string {
+	if !partition.MatchString(p.ByPath) {
+		return p.Disk
+	}
+	return ofPartition.ReplaceAllString(p.Disk, "$1$2")
+}
+
+// slot returns the by-path name of a part's whole disk, or "".
+func slot(p Part) string { return partition.ReplaceAllString(p.ByPath, "") }
+
 // elsewhere reports whether both the slot and the kernel name of two disks differ. A difference in
 // only one may be due to a stale record.
 func elsewhere(a, b Part) bool {
-	slot := func(p Part) string { return partition.ReplaceAllString(p.ByPath, "") }
 	name := func(p Part) string { return ofPartition.ReplaceAllString(p.Disk, "$1$2") }
 	return a.ByPath != "" && b.ByPath != "" && slot(a) != slot(b) && a.Disk != "" && b.Disk != "" && name(a) != name(b)
 }
 
 var (
-	// partition matches the suffix of a partition symlink.
-	partition = regexp.MustCompile(`-part[0-9]+$`)
+	// partition matches the suffix of a partition symlink: -part3, or -part/by-partnum/3 with a recent udev.
+	partition = regexp.MustCompile(`-part([0-9]+|/.+)$`)
 	// ofPartition is the kernel's name of a partition: sda3, nvme0n1p3.
 	ofPartition = regexp.MustCompile(`^(?:([a-z]+)[0-9]+|(.*[0-9])p[0-9]+)$`)
 )

@@ -23,8 +23,11 @@ type Existing struct {
 	NodeUnlisted bool
 }
 
-// disk identifies the disk below the OSD's data.
-func (o Existing) disk() string { return o.Host + " " + cmp.Or(o.Record.Data.Disk, o.Record.Data.Path) }
+// disk identifies the disk below the OSD's data. The slot comes first, because a reboot can give the kernel name of a
+// dead OSD to another disk.
+func (o Existing) disk() string {
+	return o.Host + " " + cmp.Or(o.Record.Data.ByPath, o.Record.Data.Disk, o.Record.Data.Path)
+}
 
 // difference is a part of the spec that does not apply to some OSDs by itself.
 type difference struct{ problem, remedy string }

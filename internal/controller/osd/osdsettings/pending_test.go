@@ -48,3 +48,13 @@ func TestPending(t *testing.T) {
 		}
 	}
 }
+
+func TestOSDsWithOneKernelNameInTwoSlotsShareNoDisk(t *testing.T) {
+	var dead, healthy Existing
+	dead.Record.Data = wire.Part{Disk: "sdb", ByPath: "ata-1"}
+	healthy.Record.Data = wire.Part{Disk: "sdb", ByPath: "ata-2"}
+
+	if dead.disk() == healthy.disk() {
+		t.Errorf("both OSDs count as being on %q", dead.disk())
+	}
+}

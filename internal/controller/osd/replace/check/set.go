@@ -43,33 +43,16 @@ func Set(r Request) *plan.Set {
 
 // OthersOnDisk names the other OSDs that have any part on the data disk of the request's OSD.
 func OthersOnDisk(r Request) (names []string) {
-	onDisk := func(o wire.OSD) bool { return sameDataDisk(o.Data, r.Record.Data) || o.HasMetadataOn(r.Record.Data) }
+	onDisk := func(o wire.OSD) bool { return wire.SameDisk(o.Data, r.Record.Data) || o.HasMetadataOn(r.Record.Data) }
 	for _, id := range sortedIDs(otherOSDs(r.ID, r.Others, onDisk)) {
 		names = append(names, fmt.Sprintf("osd.%d", id))
 	}
 	return names
 }
 
-// sameDataDisk reports whether the data of two OSDs is on one disk. Without serial numbers, wire.SameDisk compares kernel
-// names. But the record of a dead OSD keeps its name, which a reboot can give to the disk in another slot.
-func sameDataDisk(a, b wire.Part) bool {
-	anonymous := a.Serial+a.WWN+b.Serial+b.WWN == ""
-	slot := func(p wire.Part) string {
-		disk, _, _ := strings.Cut(p.ByPath, "-part")
-		return disk
-	}
-	otherSlot := a.ByPath != "" && b.ByPath != "" && slot(a) != slot(b)
-	sameGroup := a.VG != "" && a.VG == b.VG
-
-	if anonymous && otherSlot && !sameGroup {
-		return false
-	}
-	return wire.SameDisk(a, b)
-}
-
 // osdsOnDataDisk returns the other OSDs that share the data disk of an OSD.
 func osdsOnDataDisk(record wire.OSD, others []wire.OSD) []wire.OSD {
-	return otherOSDs(record.ID, others, func(o wire.OSD) bool { return sameDataDisk(o.Data, record.Data) })
+	return otherOSDs(record.ID, others, func(o wire.OSD) bool { return wire.SameDisk(o.Data, record.Data) })
 }
 
 // osdsOnMetadataDevice returns the other OSDs with a database or WAL on device.
@@ -95,7 +78,7 @@ func sharedDataDisk(r Request) *plan.Refusal {
 	}
 
 	// An OSD that has only its database on this disk cannot join the set, because its data disk is not being replaced.
-	metadataOnly := otherOSDs(r.ID, r.Others, func(o wire.OSD) bool { return !sameDataDisk(o.Data, r.Record.Data) && o.HasMetadataOn(r.Record.Data) })
+	metadataOnly := otherOSDs(r.ID, r.Others, func(o wire.OSD) bool { return !wire.SameDisk(o.Data, r.Record.Data) && o.HasMetadataOn(r.Record.Data) })
 	if len(metadataOnly) > 0 {
 		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first",
 			r.Record.Data.Path, osdNames(sortedIDs(metadataOnly)), r.ID)

@@ -265,13 +265,23 @@ func diskSize(v *view.View, saved plan.SavedState) uint64 {
 		return 0
 	}
 
+	// A reboot can give the kernel name of a dead disk to another one. With that disk's size, the old disk would pass for
+	// a new one. So a name counts only if the same scan has found the OSD.
+	scanned := slices.ContainsFunc(v.OSDs.DisksOn(saved.Node), func(r reports.Record) bool { return r.UUID == saved.UUID })
+	samePlace := func(d wire.Device) bool {
+		if pull.Slot != "" {
+			return d.Slot == pull.Slot
+		}
+		return scanned && d.Path == "/dev/"+pull.Disk
+	}
+
 	for _, d := range devices {
 		if d.Type != device.Disk && d.Type != device.Loop {
 			continue
 		}
 		sameSerial := pull.Serial != "" && d.Serial == pull.Serial && d.WWN == pull.WWN
-		sameName := pull.Serial == "" && pull.Disk != "" && d.Path == "/dev/"+pull.Disk
-		if sameSerial || sameName {
+		anonymous := pull.Serial == "" && d.Serial == ""
+		if sameSerial || (anonymous && samePlace(d)) {
 			return d.Size
 		}
 	}

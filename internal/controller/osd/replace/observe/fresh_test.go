@@ -155,3 +155,18 @@ func TestTheSizeOfTheDiskToPull(t *testing.T) {
 		t.Errorf("of a disk that is not reported: %d", got)
 	}
 }
+
+func TestTheSizeOfADeadDiskWhoseNameHasPassedOn(t *testing.T) {
+	v := &view.View{}
+	v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"devices": `[
+		{"path":"/dev/sdb","type":"disk","size":200,"slot":"other"},
+		{"path":"/dev/sdc","type":"disk","size":100,"slot":"own"},
+		{"path":"/dev/sdd","type":"disk","size":300,"slot":"refilled","serial":"NEW"}]`}}}
+
+	for slot, want := range map[string]uint64{"own": 100, "empty": 0, "refilled": 0, "": 0} {
+		saved := plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{Data: wire.Part{Disk: "sdb", Slot: slot}}}
+		if got := diskSize(v, saved); got != want {
+			t.Errorf("diskSize in slot %q = %d, want %d", slot, got, want)
+		}
+	}
+}

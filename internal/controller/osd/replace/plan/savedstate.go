@@ -327,7 +327,11 @@ func (saved SavedState) DescribeDisk() string {
 	if slot := Slot(part); slot != "" {
 		text += ", slot " + slot
 	}
-	return text + " on node " + saved.Node
+	text += " on node " + saved.Node
+	if part.ByPath+part.ByID+part.Serial == "" && part.Disk != "" {
+		text += " (check this name: after a reboot, another disk may have it)"
+	}
+	return text
 }
 
 // Slot returns the disk's physical location, preferring its enclosure slot.
