@@ -93,9 +93,23 @@ func (p *Plugin) readLeavingNode(ctx context.Context, c *cephv1.CephCluster, typ
 	if err := p.Client.List(ctx, &nodes); err != nil {
 		return n, Explain(err, "listing Nodes")
 	}
-	i := slices.IndexFunc(nodes.Items, func(node corev1.Node) bool { return node.Labels[corev1.LabelHostname] == typed })
+	byLabel := slices.IndexFunc(nodes.Items, func(node corev1.Node) bool { return node.Labels[corev1.LabelHostname] == typed })
+	byName := slices.IndexFunc(nodes.Items, func(node corev1.Node) bool { return node.Name == typed })
+
+	// The status advises this command with the name of a lost node. If another Node has that hostname by now, the
+	// daemons there belong to the successor and must stay.
+	if byLabel >= 0 && byLabel != byName && LostNode(c, typed) != nil {
+		if byName >= 0 {
+			n.object = &nodes.Items[byName]
+		}
+		if n.silent() {
+			return n, nil
+		}
+	}
+
+	i := byLabel
 	if i < 0 {
-		i = slices.IndexFunc(nodes.Items, func(node corev1.Node) bool { return node.Name == typed })
+		i = byName
 	}
 	if i >= 0 {
 		n.object = &nodes.Items[i]

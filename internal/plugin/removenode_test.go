@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -52,5 +53,33 @@ func TestWatchedNodeRemovalEndsWithTheMon(t *testing.T) {
 			}
 			contains(t, got, "mon c: move requested", c.want)
 		})
+	}
+}
+
+func TestRemovingALostNodeSparesTheSuccessorWithItsHostname(t *testing.T) {
+	w := newWorld(t)
+	hostname := map[string]string{corev1.LabelHostname: "a"}
+	w.create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a.example.com", Labels: hostname}})
+	mon := w.osd.DeepCopy()
+	mon.ObjectMeta = metav1.ObjectMeta{Namespace: w.ns, Name: "rook-ceph-mon-c", Labels: map[string]string{"app": names.Mon.App(), "mon": "c"}}
+	mon.Spec.Template.Spec.NodeSelector = hostname
+	w.create(mon)
+	w.cluster.Status.LostNodes = []cephv1.LostNode{{Name: "a", State: cephv1.NodeFenced}}
+	if err := w.Status().Update(t.Context(), w.cluster); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := w.plugin.Remove(t.Context(), w.where(), plugin.Removal{Host: "a", Confirm: plugin.GoneConfirmation("a")}); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := w.Get(t.Context(), client.ObjectKeyFromObject(w.cluster), w.cluster); err != nil {
+		t.Fatal(err)
+	}
+	if got := w.cluster.Annotations[names.GoneNodesAnnotation]; got != "a" {
+		t.Errorf("the nodes that are declared gone are %q, want a", got)
+	}
+	if strings.Contains(w.out.String(), "mon c") {
+		t.Errorf("the successor's mon must stay:\n%s", &w.out)
 	}
 }
