@@ -266,11 +266,17 @@ func diskSize(v *view.View, saved plan.SavedState) uint64 {
 	}
 
 	// A reboot can give the kernel name of a dead disk to another one. With that disk's size, the old disk would pass for
-	// a new one. So a name counts only if the same scan has found the OSD.
-	scanned := slices.ContainsFunc(v.OSDs.DisksOn(saved.Node), func(r reports.Record) bool { return r.UUID == saved.UUID })
+	// a new one. So a name counts only if the same scan has found the OSD, which says nothing about its metadata device.
+	foundOSD := slices.ContainsFunc(v.OSDs.DisksOn(saved.Node), func(r reports.Record) bool { return r.UUID == saved.UUID })
+	pullsMetadata := saved.Set != nil && saved.Set.Kind == plan.OnMetadata
+	scanned := foundOSD && !pullsMetadata
+
+	// The slot may hold the new disk by now, so it does not override the size in the record of a whole raw disk.
+	sizeUnknown := pull.Size == 0 || pull.LV != "" || saved.Set != nil
+
 	samePlace := func(d wire.Device) bool {
 		if pull.Slot != "" {
-			return d.Slot == pull.Slot
+			return d.Slot == pull.Slot && (scanned || sizeUnknown)
 		}
 		return scanned && d.Path == "/dev/"+pull.Disk
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
@@ -168,5 +169,38 @@ func TestTheSizeOfADeadDiskWhoseNameHasPassedOn(t *testing.T) {
 		if got := diskSize(v, saved); got != want {
 			t.Errorf("diskSize in slot %q = %d, want %d", slot, got, want)
 		}
+	}
+}
+
+func TestTheNewDiskInTheSlotDoesNotGiveTheOldOneItsSize(t *testing.T) {
+	v := &view.View{}
+	v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
+		"devices": `[{"path":"/dev/vdd","type":"disk","size":200,"slot":"own"}]`,
+	}}}
+	saved := plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{Data: wire.Part{Disk: "vdb", Slot: "own", Size: 100}}}
+
+	saved.DiskSize = diskSize(v, saved)
+	if got := saved.OldDisk().Size; got != 100 {
+		t.Errorf("the old disk has the size %d, want the recorded 100", got)
+	}
+}
+
+func TestAScanOfTheDataDoesNotConfirmTheNameOfTheMetadataDevice(t *testing.T) {
+	record := wire.OSD{ID: 5, UUID: "u5", Data: wire.Part{Path: "/dev/xvdc", Disk: "xvdc"}, DB: &wire.Part{Path: "/dev/db/5", Disk: "xvdb"}}
+	v := &view.View{}
+	v.OSDs = inventory.Rows{}
+	v.OSDs.AddDisks(reports.Record{OSD: record, Node: "n1"})
+	v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
+		"devices": `[{"path":"/dev/xvdb","type":"disk","size":200},{"path":"/dev/xvdc","type":"disk","size":100}]`,
+	}}}
+	saved := plan.SavedState{UUID: "u5", Node: "n1", Record: record}
+
+	if got := diskSize(v, saved); got != 100 {
+		t.Errorf("the data disk has the size %d, want 100", got)
+	}
+
+	saved.Set = &plan.Set{Kind: plan.OnMetadata}
+	if got := diskSize(v, saved); got != 0 {
+		t.Errorf("the metadata device has the size %d, want it to be unknown", got)
 	}
 }
