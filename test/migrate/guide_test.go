@@ -47,6 +47,7 @@ func rookCRDs() (out []byte) {
 // controllers run with the RBAC that those commands have installed.
 func TestGuide(t *testing.T) {
 	testlevel.Integration(t)
+	t.Parallel()
 	bin := buildPlugin(t)
 	const chart = "helm -n rook-ceph install rook-ceph ./chart --set logLevel=DEBUG,unreachableNodeTolerationSeconds=30,image.tag=v1.20.6"
 	for name, c := range map[string]struct{ method, install string }{
@@ -56,7 +57,10 @@ func TestGuide(t *testing.T) {
 		// That is how Helm 3 has installed a release.
 		"client-side Helm": {"Helm", chart + " --server-side=false"},
 	} {
-		t.Run(name, func(t *testing.T) { followGuide(t, bin, c.method, c.install) })
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			followGuide(t, bin, c.method, c.install)
+		})
 	}
 }
 

@@ -40,6 +40,7 @@ func finishWithHelm(t testing.TB) []string {
 // TestRebuildAfterSwitch follows the guide to its end, and installs the resulting files on an empty API server.
 func TestRebuildAfterSwitch(t *testing.T) {
 	testlevel.Integration(t)
+	t.Parallel()
 	bin := buildPlugin(t)
 	for name, o := range map[string]origin{
 		"1.17": {rook: "v1.17.9", ceph: "18.2.7"},
@@ -47,6 +48,7 @@ func TestRebuildAfterSwitch(t *testing.T) {
 		"1.20": {rook: "v1.20.6", ceph: "20.2.4"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			old := installRook(t, bin, o)
 			old.switchTwice()
 			old.finish()
