@@ -359,3 +359,16 @@ func TestGPTDiskWithAZeroedStartIsNotBlank(t *testing.T) {
 		}
 	}
 }
+
+func TestDiskWhoseEndCannotBeReadIsNotBlank(t *testing.T) {
+	dir := root(t, make([]byte, label.Size), nil)
+	if err := os.Truncate(filepath.Join(dir, "dev/sdb"), sizeOfSDB-EndSize); err != nil {
+		t.Fatal(err)
+	}
+
+	node := Node{Root: dir, Run: answers{"lsblk": {out: lsblkSDB}, "blkid": {code: blkidNothing}}}
+	got, err := node.Inventory(t.Context(), "/dev/sdb")
+	if got.Available || err == nil || !strings.Contains(err.Error(), "reading the end of /dev/sdb") {
+		t.Errorf("got %+v and the error %v, want the failed read of the end", got, err)
+	}
+}
