@@ -179,6 +179,14 @@ var pastFailures = map[string]history{
 		{"edit", 41, 0}, {"part way", 33, 0}, {"power off", 15, 0}, {"expect progress", 38, 0}, {"boot", 13, 0},
 		{"lose Kubernetes", 34, 0},
 	}},
+	"a mon that waits for its volume takes the node of a pinned mon": {shape{3, "encrypted PVCs, zones, Ceph 19", "object store"}, 0, 137, []event{
+		{"container statuses", 0, 0}, {"delete", 20, 0}, {"evict", 0, 4}, {"revert", 36, 8}, {"prune", 44, 0},
+		{"replace", 1, 1}, {"crash", 48, 0}, {"move disk", 22, 2}, {"move disk", 2, 0}, {"rotate LUKS keys", 47, 0},
+		{"cordon", 28, 0}, {"cordon", 30, 0}, {"weekend", 25, 0}, {"mon volumes", 28, 0}, {"part way", 20, 0},
+		{"leave", 59, 0}, {"Ceph errors", 6, 0}, {"expect progress", 30, 0}, {"uncordon", 35, 0}, {"drain", 14, 0},
+		{"part way", 23, 0}, {"API errors", 36, 0}, {"expect progress", 23, 0}, {"uncordon", 20, 0}, {"drain in turn", 43, 0},
+		{"edit", 52, 0}, {"part way", 17, 0}, {"power off", 24, 0}, {"expect progress", 51, 0}, {"boot", 36, 0},
+	}},
 }
 
 func TestPastFailures(t *testing.T) {

@@ -90,17 +90,20 @@ func (s State) rival(id string) string {
 	return s.idleHolder(id)
 }
 
-// idleHolder returns a mon on a PVC that has long had a node without running there, or "". Its volume may still be attached
-// to a dead node. Such a mon counts as a rival only while the quorum is lost, and only of a joined mon id that is on a PVC
-// too, and so may be able to use the node.
+// idleHolder returns a mon that has long had a node without running there, or "". For example, its volume may still be
+// attached to a dead node. Such a mon counts as a rival only while the quorum is lost, and only of a joined mon id that may
+// be able to use the node. If mon id does not run there either, the two take turns.
 func (s State) idleHolder(id string) string {
-	if s.Mons[id].Pinned || !s.List.HasJoined(id) || !s.quorumIsLost() {
+	if !s.List.HasJoined(id) || !s.quorumIsLost() {
 		return ""
 	}
 
+	mon := s.Mons[id]
 	for _, other := range s.Siblings(id) {
 		sibling := s.Mons[other]
-		if sibling.holdsNode() && !sibling.Pinned && !sibling.runs() && s.scheduledFor(sibling) >= attachTime {
+		idle := sibling.holdsNode() && !sibling.runs() && s.scheduledFor(sibling) >= attachTime
+		mayUseNode := !mon.Pinned || mon.belongsOn(sibling.PodNode)
+		if idle && mayUseNode {
 			return other
 		}
 	}
