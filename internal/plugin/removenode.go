@@ -93,28 +93,28 @@ func (p *Plugin) readLeavingNode(ctx context.Context, c *cephv1.CephCluster, typ
 	if err := p.Client.List(ctx, &nodes); err != nil {
 		return n, Explain(err, "listing Nodes")
 	}
-	byLabel := slices.IndexFunc(nodes.Items, func(node corev1.Node) bool { return node.Labels[corev1.LabelHostname] == typed })
 	byName := slices.IndexFunc(nodes.Items, func(node corev1.Node) bool { return node.Name == typed })
+	if byName >= 0 {
+		n.object = &nodes.Items[byName]
+		n.host = cmp.Or(n.object.Labels[corev1.LabelHostname], typed)
+	}
+	otherWithHostname := func(host string) int {
+		return slices.IndexFunc(nodes.Items, func(node corev1.Node) bool {
+			return node.Name != typed && node.Labels[corev1.LabelHostname] == host
+		})
+	}
 
 	// The status advises this command with the name of a lost node. If another Node has that hostname by now, the
 	// daemons there belong to the successor and must stay.
-	if byLabel >= 0 && byLabel != byName && LostNode(c, typed) != nil {
-		if byName >= 0 {
-			n.object = &nodes.Items[byName]
-		}
-		if n.silent() {
-			return n, nil
-		}
+	hasSuccessor := otherWithHostname(typed) >= 0 || otherWithHostname(n.host) >= 0
+	if hasSuccessor && n.silent() && LostNode(c, typed) != nil {
+		return n, nil
 	}
 
-	i := byLabel
-	if i < 0 {
-		i = byName
-	}
-	if i >= 0 {
+	// Daemons are pinned by the label, so a Node with that label comes before a Node that only has that name.
+	if i := otherWithHostname(typed); i >= 0 && (n.object == nil || n.host != typed) {
 		n.object = &nodes.Items[i]
-		n.name = n.object.Name
-		n.host = cmp.Or(n.object.Labels[corev1.LabelHostname], n.name)
+		n.name, n.host = n.object.Name, typed
 	}
 
 	osds, err := p.osdDeployments(ctx, c.Namespace)

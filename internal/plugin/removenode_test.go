@@ -57,29 +57,48 @@ func TestWatchedNodeRemovalEndsWithTheMon(t *testing.T) {
 }
 
 func TestRemovingALostNodeSparesTheSuccessorWithItsHostname(t *testing.T) {
-	w := newWorld(t)
-	hostname := map[string]string{corev1.LabelHostname: "a"}
-	w.create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a.example.com", Labels: hostname}})
-	mon := w.osd.DeepCopy()
-	mon.ObjectMeta = metav1.ObjectMeta{Namespace: w.ns, Name: "rook-ceph-mon-c", Labels: map[string]string{"app": names.Mon.App(), "mon": "c"}}
-	mon.Spec.Template.Spec.NodeSelector = hostname
-	w.create(mon)
-	w.cluster.Status.LostNodes = []cephv1.LostNode{{Name: "a", State: cephv1.NodeFenced}}
-	if err := w.Status().Update(t.Context(), w.cluster); err != nil {
-		t.Fatal(err)
-	}
+	for name, c := range map[string]struct {
+		hostname string
+		deleted  bool
+	}{
+		"the lost Node is deleted":                 {hostname: "a", deleted: true},
+		"the lost Node still exists":               {hostname: "a"},
+		"the hostname is the name of neither Node": {hostname: "storage-1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			hostname := map[string]string{corev1.LabelHostname: c.hostname}
+			if !c.deleted {
+				lost := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: hostname}}
+				w.create(lost)
+				lost.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
+				if err := w.Status().Update(t.Context(), lost); err != nil {
+					t.Fatal(err)
+				}
+			}
+			w.create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a.example.com", Labels: hostname}})
+			mon := w.osd.DeepCopy()
+			mon.ObjectMeta = metav1.ObjectMeta{Namespace: w.ns, Name: "rook-ceph-mon-c", Labels: map[string]string{"app": names.Mon.App(), "mon": "c"}}
+			mon.Spec.Template.Spec.NodeSelector = hostname
+			w.create(mon)
+			w.cluster.Status.LostNodes = []cephv1.LostNode{{Name: "a", State: cephv1.NodeFenced}}
+			if err := w.Status().Update(t.Context(), w.cluster); err != nil {
+				t.Fatal(err)
+			}
 
-	if err := w.plugin.Remove(t.Context(), w.where(), plugin.Removal{Host: "a", Confirm: plugin.GoneConfirmation("a")}); err != nil {
-		t.Fatal(err)
-	}
+			if err := w.plugin.Remove(t.Context(), w.where(), plugin.Removal{Host: "a", Confirm: plugin.GoneConfirmation("a")}); err != nil {
+				t.Fatal(err)
+			}
 
-	if err := w.Get(t.Context(), client.ObjectKeyFromObject(w.cluster), w.cluster); err != nil {
-		t.Fatal(err)
-	}
-	if got := w.cluster.Annotations[names.GoneNodesAnnotation]; got != "a" {
-		t.Errorf("the nodes that are declared gone are %q, want a", got)
-	}
-	if strings.Contains(w.out.String(), "mon c") {
-		t.Errorf("the successor's mon must stay:\n%s", &w.out)
+			if err := w.Get(t.Context(), client.ObjectKeyFromObject(w.cluster), w.cluster); err != nil {
+				t.Fatal(err)
+			}
+			if got := w.cluster.Annotations[names.GoneNodesAnnotation]; got != "a" {
+				t.Errorf("the nodes that are declared gone are %q, want a", got)
+			}
+			if strings.Contains(w.out.String(), "mon c") {
+				t.Errorf("the successor's mon must stay:\n%s", &w.out)
+			}
+		})
 	}
 }
