@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -129,6 +130,24 @@ func (s *Observed) locateMon(id string, m *plan.Mon, nodes nodeIndex) {
 		s.Nodes[id] = n
 		m.NodeFit = nodeUsable(n)
 	}
+
+	// A pod outlives the reboot of its node. Its mon then needs as much time to start as that of a new pod.
+	if since := readySince(nodes.byName[m.PodNode]); since.After(m.ScheduledAt) {
+		m.ScheduledAt = since
+	}
+}
+
+// readySince returns when a node last became ready, or zero if it is nil or not ready.
+func readySince(n *corev1.Node) time.Time {
+	if n == nil {
+		return time.Time{}
+	}
+	for _, c := range n.Status.Conditions {
+		if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
+			return c.LastTransitionTime.Time
+		}
+	}
+	return time.Time{}
 }
 
 // mayBeInMaintenance reports whether a mon's node may be among inMaintenance. On entry, m.Maintenance says

@@ -285,3 +285,30 @@ func TestOneEmptyPVCDoesNotJustifyDeletingAnother(t *testing.T) {
 		t.Errorf("deleted PVCs = %q, want only %q", got, spec.Name("b"))
 	}
 }
+
+// Without a quorum, a mon that has long had its node and does not run must give it up. A reboot must not look like that.
+func TestAMonGetsTimeToStartAfterAReboot(t *testing.T) {
+	now := kittest.Epoch()
+	scheduled := now.Add(-24 * time.Hour)
+
+	for name, c := range map[string]struct {
+		ready       corev1.ConditionStatus
+		since, want time.Time
+	}{
+		"the node was ready before":  {corev1.ConditionTrue, scheduled.Add(-time.Hour), scheduled},
+		"the node has just returned": {corev1.ConditionTrue, now, now},
+		"the node has just died":     {corev1.ConditionUnknown, now, scheduled},
+	} {
+		t.Run(name, func(t *testing.T) {
+			node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+			node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: c.ready, LastTransitionTime: metav1.NewTime(c.since)}}
+			mon := plan.Mon{PodNode: "n1", ScheduledAt: scheduled}
+
+			new(Observed).locateMon("a", &mon, indexNodes([]corev1.Node{node}))
+
+			if !mon.ScheduledAt.Equal(c.want) {
+				t.Errorf("the mon has had its node since %s, want %s", mon.ScheduledAt, c.want)
+			}
+		})
+	}
+}

@@ -81,7 +81,7 @@ func (s State) failedMove(id string) Action {
 	var cause string
 	switch {
 	case s.quorumIsLost():
-		cause = "the mons lost their quorum while mon " + id + " was stopped for its successor"
+		cause = "the mons had no quorum while mon " + id + " was stopped"
 	case s.zoneHasSurplus(id) && newest != id:
 		cause = "the successor of mon " + id + " did not join the quorum: " + cmp.Or(s.Mons[newest].Problem, "mon "+newest+" timed out")
 	default:

@@ -28,7 +28,7 @@ func (m Mon) holdsNode() bool { return m.PodNode != "" && m.NodeFit && !m.Stoppe
 // belongsOn reports whether the mon is pinned to a node, or has last run there.
 func (m Mon) belongsOn(node string) bool { return m.Place != nil && m.Place.Name == node }
 
-// scheduledFor returns how long the mon's pod has had its node.
+// scheduledFor returns how long the mon's pod has had its node, not counting the time before the node last became ready.
 func (s State) scheduledFor(mon Mon) time.Duration { return s.Now.Sub(mon.ScheduledAt).Abs() }
 
 // quorumIsLost reports whether the mons do not answer, and either that has lasted or their pods explain it. It is stricter
@@ -90,7 +90,7 @@ func (s State) rival(id string) string {
 	return s.idleHolder(id)
 }
 
-// idleHolder returns a mon that has long had a node without running there, or "". For example, its volume may still be
+// idleHolder returns a mon on a PVC that has long had a node without running there, or "". Its volume may still be
 // attached to a dead node. Such a mon counts as a rival only while the quorum is lost, and only of a joined mon id that may
 // be able to use the node. If mon id does not run there either, the two take turns.
 func (s State) idleHolder(id string) string {
@@ -103,7 +103,9 @@ func (s State) idleHolder(id string) string {
 		sibling := s.Mons[other]
 		idle := sibling.holdsNode() && !sibling.runs() && s.scheduledFor(sibling) >= attachTime
 		mayUseNode := !mon.Pinned || mon.belongsOn(sibling.PodNode)
-		if idle && mayUseNode {
+
+		// A pinned mon keeps its node. It has no other, and could not get this one back from a mon that runs.
+		if idle && mayUseNode && !sibling.Pinned {
 			return other
 		}
 	}

@@ -72,7 +72,7 @@ type Mon struct {
 	// Scheduled and Ready describe the mon's pod.
 	Scheduled, Ready bool
 	// Unschedulable means that the scheduler finds no node for the mon's pod. PodNode is the node that the pod was given,
-	// and ScheduledAt is when that happened.
+	// and ScheduledAt is when that happened, or when the node has become ready since.
 	Unschedulable bool
 	PodNode       string
 	ScheduledAt   time.Time
