@@ -242,9 +242,10 @@ func (c *cluster) watchPeaks(t *testing.T) (report func(*testing.T)) {
 		}
 
 		// Otherwise the load has had no effect. It does not bring an OSD to its target of 2 GiB: BlueStore gives its caches
-		// at most 973 MiB of that, and so small an OSD needs little besides.
-		if osd := peaks["rook-ceph-osd/osd"].memory; osd < 900<<20 {
-			t.Errorf("the OSDs have used at most %s, want at least 900 MiB", mebibytes(osd))
+		// at most 973 MiB of that, and so small an OSD needs little besides. Part of the load runs for a fixed time, and
+		// peaks have ranged from 800 MiB to 1 GiB.
+		if osd := peaks["rook-ceph-osd/osd"].memory; osd < 600<<20 {
+			t.Errorf("the OSDs have used at most %s, want at least 600 MiB", mebibytes(osd))
 		}
 	}
 }
