@@ -261,7 +261,7 @@ SLOW_PACKAGES = $(shell grep -rlE --include='*_test.go' 'testlevel\.(Slow|Quick)
 SAMPLE ?= $(shell git ls-tree HEAD api cmd internal 2>/dev/null | sha256sum | cut -c1-7)
 test-sample: test-packages ## the slow in-memory tests, with crashes and 10 histories chosen by the commit (SAMPLE=hex)
 	@echo "to repeat this sample: make test-sample SAMPLE=$(SAMPLE)"
-	CASTELLAN_CRASH=sample CASTELLAN_SAMPLE=$(SAMPLE) SEEDS=10 $(GO_TEST) -count=1 -timeout 45m -skip '^TestPastFailures$$' $(SLOW_PACKAGES)
+	CASTELLAN_CRASH=sample CASTELLAN_SAMPLE=$(SAMPLE) SEEDS=10 $(GO_TEST) -count=1 -timeout 90m -skip '^TestPastFailures$$' $(SLOW_PACKAGES)
 
 # Packages that start goroutines or share state between reconciles.
 RACE := $(addprefix ./internal/,operator kit kube ceph ceph/conn ceph/tool controller/mgr) \

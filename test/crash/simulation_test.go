@@ -33,7 +33,6 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
-	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
@@ -756,7 +755,7 @@ func (s *simulation) healthy() error {
 	if cl.DeletionTimestamp != nil { // its phase says nothing about the daemons
 		for _, name := range []string{names.ComponentMon, names.ComponentMgr, names.ComponentOSD} {
 			c := cl.Status.Components[name]
-			expect(c.Reason != rollout.ReasonRestarting, "%s: %s", name, c.Text())
+			expect(!c.Unfinished(), "%s: %s", name, c.Text())
 		}
 	}
 	expect(statustest.Find(cl, names.ConditionMonMoveHeld) == nil, "a mon does not move")
