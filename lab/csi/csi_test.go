@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
 // The drivers of the test.
@@ -93,7 +94,7 @@ spec: {liveness: {metricsPort: 9091}, snapshotPolicy: none}
 	for _, app := range []string{rbd + "-ctrlplugin", rbd + "-nodeplugin", rbd + "-nodeplugin-csi-addons", cephfs + "-ctrlplugin", cephfs + "-nodeplugin"} {
 		for _, p := range w.pods(t, first, app) {
 			for _, c := range p.Status.ContainerStatuses {
-				if c.RestartCount > 0 {
+				if testlab.HasRestarted(c) {
 					t.Errorf("%s of %s has restarted %d times", c.Name, p.Name, c.RestartCount)
 				}
 			}

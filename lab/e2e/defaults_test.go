@@ -274,7 +274,7 @@ func (d defaults) checkPods(t *testing.T) {
 			}
 		}
 		for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-			if s.RestartCount > 0 {
+			if testlab.HasRestarted(s) {
 				t.Errorf("container %s of pod %s has restarted after %v", s.Name, pod.Name, s.LastTerminationState.Terminated)
 			}
 		}
