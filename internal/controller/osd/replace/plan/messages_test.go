@@ -280,6 +280,11 @@ func messages() []messageCase {
 		})},
 		{"a dead PVC", dead(func(s *plan.State) { s.Saved.Record.Volumes, s.PVCs.New = &wire.Volumes{}, "set-data-0-x" })},
 		{"a dead device, and the node is asked", stopped(func(s *plan.State) { resigned(s); s.CloseJob = plan.Running })},
+		{"the new disk has failed its check", stopped(func(s *plan.State) {
+			resigned(s)
+			s.Consent, s.DataElsewhere = spec.NoConsent, plan.Safe
+			s.CloseJob, s.CloseProblem, s.CloseRetryAt = plan.Failed, "/dev/sdx cannot be written to", at
+		})},
 		{"a dead device that can be read", stopped(func(s *plan.State) {
 			resigned(s)
 			s.CloseJob, s.CloseRetryAt = plan.Failed, at

@@ -91,6 +91,8 @@ func TestEveryStateOfASet(t *testing.T) {
 	}{
 		{"old disk", []field{accepted, asked, ready, osd(oldOSD), notesOf(encrypted, wasOut), siblings(), up, in, safety, consent, node, running, podsThere, closed, nonMembers}},
 		{"in place", []field{accepted, asked, ready, osd(oldOSD), notesOf(consented, deviceFailed, func(n *plan.SavedState) { encrypted(n); deviceFailed(n) }), siblings(), up, in, consent, elsewhere, longDead, matched, running, podsThere, closed}},
+		// An OSD that was not drained is destroyed only after its new disk has been claimed.
+		{"claimed", []field{accepted, asked, ready, osd(oldOSD), notesOf(func(n *plan.SavedState) { consented(n); tried(n) }, func(n *plan.SavedState) { deviceFailed(n); tried(n) }), siblings(), up, in, consent, elsewhere, longDead, matched, running, podsThere, closed}},
 		{"turn", []field{accepted, asked, osd(oldOSD), notesOf(deviceFailed), siblings(), up, podReady, in, turn, stuck, consent, safety, node, running}},
 		{"slot", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed, lost, settled), siblings(), running, podsThere, makingFew, matched, question, disks, nonMembers,
 			set([]uint64{0, 1 << 40}, func(s *plan.State, v uint64) { s.MinSize = v })}},
