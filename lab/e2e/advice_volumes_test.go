@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// TestVolumeAdviceWorks is like TestAdviceWorks, for faults on the side of Kubernetes. They come from docs/reference/failures.md.
+// TestVolumeAdviceWorks is like TestAdviceWorks, for faults on the side of Kubernetes. They come from docs/development/diagnoses.md.
 func TestVolumeAdviceWorks(t *testing.T) {
 	c := start(t, "e2evoladv", 3)
 	c.ceph.Patch = `{"spec":{"network":{"provider":"host"}}}`

@@ -25,7 +25,10 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/guide"
 )
 
-var updateFailures = flag.Bool("update", false, "write the generated section of docs/reference/failures.md")
+var updateFailures = flag.Bool("update", false, "write the generated section of docs/development/diagnoses.md")
+
+// diagnoses is the page that shows the answer to each fault.
+const diagnoses guide.Page = "development/diagnoses.md"
 
 // soundObjects are an application and all that its volume needs, without any fault. See testdata/volume-faults.txt.
 var soundObjects = map[string]string{
@@ -137,7 +140,7 @@ func (s *scene) play(ask func()) {
 // circularRemedy matches advice that only leads back to what why has quoted.
 var circularRemedy = regexp.MustCompile(`describe |read its events|what the message|kubectl castellan (-n \S+ )?why `)
 
-// TestVolumeFaults asks about each fault of testdata/volume-faults.txt. The reference lists the answers, so a change to one shows there.
+// TestVolumeFaults asks about each fault of testdata/volume-faults.txt. A page lists the answers, so a change to one shows there.
 func TestVolumeFaults(t *testing.T) {
 	w := newWorld(t)
 	w.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}
@@ -179,7 +182,7 @@ func TestVolumeFaults(t *testing.T) {
 		}
 		s.play(func() { page.WriteString(w.askAbout(title, lines[len(lines)-1])) })
 	}
-	guide.Failures.Generated(t, "states", page.String(), *updateFailures)
+	diagnoses.Generated(t, "states", page.String(), *updateFailures)
 }
 
 // A restore holds the PVCs by keeping the Secrets or the connection from the drivers. Neither must look like the user's fault.

@@ -63,10 +63,55 @@ func requireExamples(t *testing.T, page string, table []failure) {
 	}
 }
 
+// explanation is a row of the reference. The examples that have the same cause and remedy share it.
+type explanation struct {
+	texts, sources []string
+	cause, remedy  string
+}
+
+type explanations []explanation
+
+// add records the text of an example, and the drivers or the program that it comes from.
+func (all *explanations) add(text, source, cause, remedy string) {
+	i := slices.IndexFunc(*all, func(e explanation) bool { return e.cause == cause && e.remedy == remedy })
+	if i < 0 {
+		i = len(*all)
+		*all = append(*all, explanation{cause: cause, remedy: remedy})
+	}
+
+	row := &(*all)[i]
+	if !slices.Contains(row.texts, text) {
+		row.texts = append(row.texts, text)
+	}
+	for name := range strings.SplitSeq(source, ", ") {
+		if !slices.Contains(row.sources, name) {
+			row.sources = append(row.sources, name)
+		}
+	}
+}
+
+// rows returns the rows of a Markdown table.
+func (all explanations) rows() string {
+	var rows strings.Builder
+	for _, e := range all {
+		sources := strings.Join(e.sources, ", ")
+		if slices.Contains(e.sources, "All") {
+			sources = "All"
+		}
+		rows.WriteString(guide.Row(strings.Join(e.texts, "<br>"), sources, e.cause, e.remedy))
+	}
+	return rows.String()
+}
+
 func TestVolumeMessages(t *testing.T) {
 	var page strings.Builder
+	var table explanations
+	seen := map[string]bool{}
 	for _, line := range examples(t, "messages.txt") {
 		if step, isHeading := strings.CutPrefix(line, "## "); isHeading {
+			page.WriteString(table.rows())
+			table = nil
+
 			page.WriteString("\n### Messages: " + strings.ToLower(step) + "\n\n| The message contains | Drivers | Cause | Remedy |\n|---|---|---|---|\n")
 			continue
 		}
@@ -85,10 +130,15 @@ func TestVolumeMessages(t *testing.T) {
 		if cause == "" || remedy == "" || regexp.MustCompile(`\{[a-z ]+\}`).MatchString(cause+remedy) {
 			t.Errorf("Explain(%q) = %q, %q, want a cause and a remedy without placeholders", message, cause, remedy)
 		}
-		if !strings.Contains(page.String(), "| "+marked(abridged)+" | "+drivers+" | "+cause) {
-			page.WriteString(guide.Row(marked(abridged), drivers, cause, remedy))
+
+		// The page shows a text once for each cause, although its remedy can depend on the step that has failed.
+		shown := marked(abridged) + drivers + cause
+		if !seen[shown] {
+			seen[shown] = true
+			table.add(marked(abridged), drivers, cause, remedy)
 		}
 	}
+	page.WriteString(table.rows())
 
 	requireExamples(t, page.String(), slices.Concat(kubernetesFailures, driverFailures))
 	guide.Failures.Generated(t, "messages", page.String(), *update)
@@ -101,8 +151,7 @@ func TestTimeoutOfAnotherDriverIsNotAboutCeph(t *testing.T) {
 }
 
 func TestExits(t *testing.T) {
-	var page strings.Builder
-	page.WriteString("\n| The log contains | Example | Cause | Remedy |\n|---|---|---|---|\n")
+	var table explanations
 	for _, line := range examples(t, "exits.txt") {
 		fields := strings.SplitN(line+" ", " | ", 3)
 		program, code, log := fields[0], fields[1], strings.TrimSpace(fields[2])
@@ -129,11 +178,12 @@ func TestExits(t *testing.T) {
 		if cause == "" || d.Remedy == "" || strings.Contains(d.Remedy, "{") || strings.Contains(d.Problem, "2027-") || strings.Contains(d.Problem, "0x") {
 			t.Errorf("%s: the diagnosis is %q, want a cause and a remedy, without placeholders, times and addresses", line, d)
 		}
-		page.WriteString(guide.Row(cmp.Or(marked(log), "Nothing, and the exit code is "+code), program, cause, d.Remedy))
+		table.add(cmp.Or(marked(log), "Nothing, and the exit code is "+code), program, cause, d.Remedy)
 	}
 
-	requireExamples(t, page.String(), exits)
-	guide.Failures.Generated(t, "exits", page.String(), *update)
+	page := "\n| The log contains | Example | Cause | Remedy |\n|---|---|---|---|\n" + table.rows()
+	requireExamples(t, page, exits)
+	guide.Failures.Generated(t, "exits", page, *update)
 }
 
 func TestParameters(t *testing.T) {
