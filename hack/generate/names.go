@@ -56,13 +56,31 @@ func namesFiles(root string) (map[string][]byte, error) {
 	if err := checkMarkers(conditions, keys); err != nil {
 		return nil, err
 	}
+
+	var set, read, internal []declaration
+	for _, key := range keys {
+		_, public := key.markers["public"]
+		switch {
+		case strings.Contains(key.markers["setBy"], "user"):
+			key.section = "Keys that you set"
+			set = append(set, key)
+		case public:
+			key.section = "Keys that you read or remove"
+			read = append(read, key)
+		default:
+			internal = append(internal, key)
+		}
+	}
+
+	const keyHeader = "Key | On | Set by | Meaning"
 	files := map[string][]byte{filepath.Join(dir, "zz_generated.go"): conditionTable(conditions)}
 	for page, generated := range map[string]string{
-		"conditions.md":  sections(conditions, "Condition | On | Problem if | Meaning", conditionRow),
-		"annotations.md": sections(keys, "Key | On | Set by | Meaning", keyRow),
-		"metrics.md":     metricsTable(),
+		"reference/conditions.md":  sections(conditions, "Condition | On | Problem if | Meaning", conditionRow),
+		"reference/annotations.md": sections(slices.Concat(set, read), keyHeader, keyRow),
+		"development/keys.md":      sections(internal, keyHeader, keyRow),
+		"reference/metrics.md":     metricsTable(),
 	} {
-		path := filepath.Join(root, "docs", "reference", page)
+		path := filepath.Join(root, "docs", page)
 		old, err := os.ReadFile(path)
 		if err != nil {
 			return nil, fmt.Errorf("reading a reference page: %w", err)
@@ -122,7 +140,7 @@ func parseDeclaration(spec *ast.ValueSpec) (declaration, error) {
 	d.value, _ = strconv.Unquote(literal.Value) // the parser has accepted it
 	for marker := range strings.SplitSeq(oneLine(markers), " +") {
 		key, value, _ := strings.Cut(marker, "=")
-		if !slices.Contains([]string{"on", "setBy", "polarity", "cluster", "see"}, key) {
+		if !slices.Contains([]string{"on", "setBy", "public", "polarity", "cluster", "see"}, key) {
 			return declaration{}, fmt.Errorf("%s has the unknown marker +%s", name, key)
 		}
 		d.markers[key] = value

@@ -26,19 +26,19 @@ const (
 	// +on=CephCluster +setBy=user, plugin +see=operations/stop-and-start.md#keep-a-node-down-for-longer
 	NodeMaintenanceAnnotation = "castellan.ceph.io/node-maintenance"
 
-	// FenceNodesAnnotation lists nodes, separated by commas, that are to be fenced. The operator removes a node once its
-	// fence is complete. It also removes one that it does not know, that is Ready, or whose kubelet answers.
+	// FenceNodesAnnotation lists nodes, separated by commas, that are to be fenced. The operator takes the node's name off this list once its
+	// fence is complete. It also takes the name off if the node is unknown or Ready, or if its kubelet answers.
 	// +on=CephCluster +setBy=user, plugin +see=operations/lost-node.md
 	FenceNodesAnnotation = "castellan.ceph.io/fence-nodes"
 
 	// UnfenceNodesAnnotation lists nodes, separated by commas, whose blocklist entries are to be removed because the
-	// machine is gone for good. The operator removes a node once that is done or refused.
+	// machine is gone for good. The operator takes the node's name off this list once that is done or refused.
 	// +on=CephCluster +setBy=user, plugin +see=operations/lost-node.md
 	UnfenceNodesAnnotation = "castellan.ceph.io/unfence-nodes"
 
 	// GoneNodesAnnotation lists nodes, separated by commas, whose machines are switched off for good. The operator fences
-	// such a node, and lifts the fence once no volume, OSD or mon is left on it. It then removes the node from the list, and
-	// also if its kubelet answers.
+	// such a node, and lifts the fence once no volume, OSD or mon is left on it. The operator takes the node's name off this list
+	// after that, or earlier if its kubelet answers.
 	// +on=CephCluster +setBy=user, plugin +see=operations/node-replacement.md
 	GoneNodesAnnotation = "castellan.ceph.io/gone-nodes"
 
@@ -87,7 +87,7 @@ const (
 	MigrationAnnotation = "castellan.ceph.io/migration"
 
 	// DiffersFromValuesAnnotation lists the immutable fields that the chart kept although its values differ.
-	// +on=StorageClass +setBy=chart
+	// +on=StorageClass +setBy=chart +public
 	DiffersFromValuesAnnotation = "castellan.ceph.io/differs-from-values"
 
 	// BootstrappedForAnnotation holds the UID of the CephCluster that the identity was created for. A different UID
@@ -209,7 +209,7 @@ const (
 	AdmittedGenerationAnnotation = "castellan.ceph.io/admitted-generation"
 
 	// AdoptedAnnotation marks a Deployment whose pods are still those of a former operator.
-	// +on=Deployment +setBy=operator
+	// +on=Deployment +setBy=operator +public
 	AdoptedAnnotation = "castellan.ceph.io/adopted"
 
 	// RolloutStoppedAnnotation is the time at which the rollout stopped the running daemon.
@@ -342,12 +342,12 @@ const (
 	PVCSizesAnnotation = "castellan.ceph.io/pvc-sizes"
 
 	// KeyFingerprintAnnotation identifies the current key. Remove it to accept whatever key is stored.
-	// +on=Secret of an OSD's encryption key +setBy=operator
+	// +on=Secret of an OSD's encryption key +setBy=operator +public
 	KeyFingerprintAnnotation = "castellan.ceph.io/key-fingerprint"
 
 	// KeyCheckedAnnotation is the time at which the stored key was last tested on the volumes. Remove it to request a
 	// test.
-	// +on=Secret of an OSD's encryption key +setBy=operator
+	// +on=Secret of an OSD's encryption key +setBy=operator +public
 	KeyCheckedAnnotation = "castellan.ceph.io/key-checked-at"
 
 	// KeyRejectedAnnotation is the fingerprint of a stored key that did not open the volumes.
@@ -357,7 +357,7 @@ const (
 	// KeyOwnerAnnotation is the UID of the Secret that may rotate the key in its KMS. A copy of the Secret
 	// has another UID, and a Secret made for an existing key has no known owner. Remove it to make this Secret the
 	// owner.
-	// +on=Secret of an OSD's encryption key +setBy=operator
+	// +on=Secret of an OSD's encryption key +setBy=operator +public
 	KeyOwnerAnnotation = "castellan.ceph.io/key-owner"
 
 	// DiscardPVCVersionAnnotation is the resourceVersion at which the PVC is about to be deleted. If the PVC remains

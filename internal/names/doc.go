@@ -2,11 +2,12 @@
 // types, the keys of annotations, labels and finalizers, metrics, and the table of daemon types. It imports
 // nothing of ours but the API types.
 //
-// "make generate" builds zz_generated.go, and conditions.md, annotations.md and metrics.md in docs/reference,
+// "make generate" builds zz_generated.go, and the documentation's tables of conditions, keys and metrics,
 // from these declarations. The doc comment of each condition and key ends with these markers:
 //
 //	+on=        the objects that carry it
 //	+setBy=     for a key: user, operator, plugin or chart, or several of them
+//	+public     for a key that users do not set, but read or remove: it is in their reference too
 //	+polarity=  for a condition: healthy if False is a problem, problem if True is one, info if neither is
 //	+cluster=   for a condition of a CephCluster: required, optional or degrades; see Role
 //	+see=       optionally, a page below docs/

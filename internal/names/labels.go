@@ -67,7 +67,7 @@ const (
 
 	// RetentionLabel is how long the volume is kept after its PVC is deleted. Remove it from the volume of a deleted PVC
 	// to keep that for good.
-	// +on=PersistentVolume +setBy=operator +see=guides/undelete.md
+	// +on=PersistentVolume +setBy=operator +public +see=guides/undelete.md
 	RetentionLabel = "castellan.ceph.io/retention"
 
 	// DeletedPVCLabel is the UID of the PVC at whose deletion the operator changed the reclaim policy from Delete to
@@ -91,7 +91,7 @@ const (
 // Finalizers and readiness gates.
 const (
 	// UndeleteFinalizer keeps a deleted PVC until the operator has retained its volume.
-	// +on=PersistentVolumeClaim +setBy=operator +see=guides/undelete.md
+	// +on=PersistentVolumeClaim +setBy=operator +public +see=guides/undelete.md
 	UndeleteFinalizer = "castellan.ceph.io/undelete"
 
 	// CSIDriverFinalizer keeps a Driver while volumes need it, and then until its CSIDriver is deleted. The CSIDriver is

@@ -27,7 +27,7 @@ const (
 	ReplaceInProgressAnnotation = "osd.rook.io/replace-in-progress"
 
 	// ReadyForSwapAnnotation is set once the disk may be pulled.
-	// +on=OSD Deployment +setBy=operator
+	// +on=OSD Deployment +setBy=operator +public
 	ReadyForSwapAnnotation = "osd.rook.io/replace-ready-for-swap"
 
 	// RemoveAnnotation requests that the OSD is drained and purged.
@@ -111,7 +111,7 @@ const (
 	ClusterLabel = "rook_cluster"
 
 	// OSDIDLabel is the OSD's ID.
-	// +on=Deployment and pod of an OSD +setBy=operator
+	// +on=Deployment and pod of an OSD +setBy=operator +public
 	OSDIDLabel = "ceph-osd-id"
 
 	// FailureDomainLabel is the OSD's CRUSH host.
@@ -127,7 +127,7 @@ const (
 	MonCanaryLabel = "mon_canary"
 
 	// MgrRoleLabel is "active" or "standby". The mgr's Services select by it.
-	// +on=mgr pod +setBy=operator
+	// +on=mgr pod +setBy=operator +public
 	MgrRoleLabel = "mgr_role"
 
 	// FilesystemLabel names the CephFilesystem.

@@ -4,7 +4,7 @@
 //	const poolRecord = record.InCeph[applied]("castellan/pools/<pool>")
 //
 // Of fills in the placeholders. A record is absent only if its store says so: a failed read and a value that
-// does not decode are errors. Every record must be listed in docs/reference/state.md.
+// does not decode are errors. Every record must be listed in docs/development/records.md.
 package record
 
 import (

@@ -42,15 +42,15 @@ func declared(t *testing.T) contract.Uses {
 	})
 }
 
-func TestEveryRecordIsInTheReference(t *testing.T) {
-	page, err := os.ReadFile(repository + "/docs/reference/state.md")
+func TestEveryRecordIsDocumented(t *testing.T) {
+	page, err := os.ReadFile(repository + "/docs/development/records.md")
 	must(t, err)
 	records, stores := declared(t), map[string]bool{}
 	for record, file := range records {
 		store, name, _ := strings.Cut(record, " ")
 		stores[store] = true
 		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("%s declares the record %s, which docs/reference/state.md does not list", file, name)
+			t.Errorf("%s declares the record %s, which docs/development/records.md does not list", file, name)
 		}
 		if store == "InCeph" && !strings.HasPrefix(name, Prefix) {
 			t.Errorf("%s: ReadKeys does not read %s", file, name)
@@ -61,7 +61,7 @@ func TestEveryRecordIsInTheReference(t *testing.T) {
 	}
 	for _, match := range regexp.MustCompile("`("+Prefix+"[^`]+)`").FindAllStringSubmatch(string(page), -1) {
 		if records["InCeph "+match[1]] == "" {
-			t.Errorf("docs/reference/state.md lists %s, which is not declared", match[1])
+			t.Errorf("docs/development/records.md lists %s, which is not declared", match[1])
 		}
 	}
 }

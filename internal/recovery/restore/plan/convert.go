@@ -112,7 +112,7 @@ func trimStatus(o object) {
 		return // its phase says that the bucket must exist
 	}
 	if o.GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group {
-		remove(o, "status conditions", "status phase", "status observedGeneration") // the rest is read back; see docs/reference/state.md
+		remove(o, "status conditions", "status phase", "status observedGeneration") // the rest is read back; see docs/development/records.md
 		return
 	}
 	remove(o, "status")
