@@ -141,7 +141,7 @@ sections:
       readme: disk replacement
     - name: "[Replacement in place](operations/osd-replacement.md#when-the-data-has-nowhere-to-go) on three hosts with one disk each"
       tests: TestSwapOnly test/replace/TestInPlace test/replace/TestInPlaceOnFullDisks test/replace/TestInPlaceBadInput test/replace/TestInPlaceOnPVCs test/replace/TestConsentEnds test/replace/TestConsentIsForOneDisk test/replace/TestOnlyADeadDiskNeedsNoConsent
-      limits: Encryption in a part of `TestKernelNode`. Two full disks per host, metadata devices, PVCs, erasure coding and an accepted loss only in simulation
+      limits: Encryption in a separate test. Two full disks per host, metadata devices, PVCs, erasure coding and an accepted loss only in simulation
     - name: "[A swapped disk](operations/osd-replacement.md#just-swap-the-disk) starts its OSD's replacement"
       tests: TestSwapOnly test/replace/TestSwapIsTheRequest test/replace/TestSwapBadInput test/replace/TestSwapWithoutTheField test/replace/TestSwapInDoubt
       limits: Encryption and metadata devices only in simulation
@@ -197,7 +197,7 @@ sections:
       readme: block pools, RADOS namespaces, Ceph users
     - name: "[CSI drivers](guides/csi-drivers.md), and RBD and CephFS volumes: expand, snapshot, restore, clone"
       tests: TestBlockVolumes TestSharedVolumes TestKernelMount TestDriverLeftovers TestCephCSI
-      limits: Only `TestCephCSI` has the [real driver](development/test-log.md#real-drivers). The others have a [stand-in](development/lab-csi.md).
+      limits: Only one test has the [real driver](development/test-log.md#real-drivers). The others have a [stand-in](development/lab-csi.md).
       readme: CSI drivers and volumes; with ceph-csi built from source
     - name: Shared raw block, `ReadOnlyMany` and encrypted volumes, trim, and an update of the driver under writes
       tests: TestCephCSI
@@ -257,7 +257,7 @@ sections:
   rows:
     - name: "[Object stores](guides/object-storage.md): S3, TLS, scaling, deletion"
       tests: TestObjectStore TestSharedPools
-      limits: External gateways only with a bucket claim, in `TestExternalCluster`.
+      limits: External gateways only with a bucket claim
       readme: object stores
     - name: "[Users, accounts](guides/object-users.md) and [bucket claims](guides/bucket-claims.md)"
       tests: TestObjectTenants
@@ -294,7 +294,7 @@ sections:
       readme: cephx key rotation
     - name: Least-privilege RBAC and admission policies, [device discovery](guides/discovery.md)
       tests: TestLeastPrivilege test/integration/TestNoAccountEscalates
-      limits: See `SECURITY.md`. Never on OpenShift.
+      limits: See the [threat model](reference/threat-model.md). Never on OpenShift.
     - name: "[Invalid objects](reference/invalid-objects.md) and hung clusters affect only themselves"
       tests: internal/operator/TestUnreadableObjectsAffectOnlyThemselves internal/operator/TestOneClusterCannotHoldAllWorkers
 

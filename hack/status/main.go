@@ -59,18 +59,23 @@ func run(files []string) error {
 		return fmt.Errorf("features.yaml: %w", err)
 	}
 
-	var page strings.Builder
+	var page, log strings.Builder
+	log.WriteString("## Tests of each feature\n\n| Feature | Tests |\n|---|---|\n")
+
 	var readme comparison
 	for _, s := range features.Sections {
-		fmt.Fprintf(&page, "## %s\n\n| Feature | State | Tested against | Limits |\n|---|---|---|---|\n", s.Title)
+		fmt.Fprintf(&page, "## %s\n\n| Feature | State | Tested | Limits |\n|---|---|---|---|\n", s.Title)
 		for _, f := range s.Rows {
-			state, evidence, err := f.judge(recorded, features.Candidate)
+			v, err := f.judge(recorded, features.Candidate)
 			if err != nil {
 				return fmt.Errorf("features.yaml: %s: %w", f.Name, err)
 			}
-			fmt.Fprintf(&page, "| %s | %s | %s | %s |\n", f.Name, state, evidence, f.Limits)
+			fmt.Fprintf(&page, "| %s | %s | %s | %s |\n", f.Name, v.state, v.tested, f.Limits)
+			if v.evidence != "" {
+				fmt.Fprintf(&log, "| %s | %s |\n", link.ReplaceAllString(f.Name, "$1"), v.evidence)
+			}
 			if f.Readme != "" {
-				readme.add(f.Readme, state)
+				readme.add(f.Readme, v.state)
 			}
 		}
 		page.WriteString("\n")
@@ -79,24 +84,43 @@ func run(files []string) error {
 	return errors.Join(
 		fill("docs/status.md", strings.TrimSuffix(page.String(), "\n")),
 		fill("README.md", readme.String()),
-		fill("docs/development/test-log.md", summary(recorded)+"\n"+all.failures()))
+		fill("docs/development/test-log.md", log.String()+"\n"+summary(recorded)+"\n"+all.failures()))
 }
 
-// judge returns the state of a feature, and its tests by environment.
-func (f feature) judge(recorded map[string]result, candidate time.Time) (state, evidence string, err error) {
+// link matches a link in Markdown, and captures its text.
+var link = regexp.MustCompile(`\[([^]]*)\]\([^)]*\)`)
+
+// verdict is what the recorded results say about a feature.
+type verdict struct {
+	state string
+	// tested tells users where the feature has passed in the lab, and when.
+	tested string
+	// evidence tells developers its tests by environment, and the commit.
+	evidence string
+}
+
+// judge returns the verdict on a feature.
+func (f feature) judge(recorded map[string]result, candidate time.Time) (verdict, error) {
 	tests := map[string][]string{}
 	var lab, failed int
 	var passes []result
+	var labs []string
+	var skipped bool
 	for _, name := range strings.Fields(f.Tests) {
 		dir, function := path.Split(name)
 		dir = cmp.Or(dir, "lab/e2e/")
 		needsLab, err := find(dir, function)
 		if err != nil {
-			return "", "", err
+			return verdict{}, err
 		}
+		where := environment(dir, needsLab)
 		text := "`" + function + "`"
 		if needsLab {
 			lab++
+			if !slices.Contains(labs, where) {
+				labs = append(labs, where)
+			}
+
 			r, ok := recorded[strings.TrimPrefix(dir, "lab/")+function]
 			switch {
 			case r.outcome == "fail":
@@ -106,12 +130,12 @@ func (f feature) judge(recorded map[string]result, candidate time.Time) (state, 
 				text += " (no result)"
 			case strings.Contains(r.note, "skipped"):
 				passes = append(passes, r)
+				skipped = true
 				text += " (parts skipped)"
 			default:
 				passes = append(passes, r)
 			}
 		}
-		where := environment(dir, needsLab)
 		tests[where] = append(tests[where], text)
 	}
 	var parts []string
@@ -120,12 +144,23 @@ func (f feature) judge(recorded map[string]result, candidate time.Time) (state, 
 	}
 
 	// A claim is only as recent as the oldest result that it rests on.
+	var tested string
 	if len(passes) > 0 {
 		oldest := slices.MinFunc(passes, func(a, b result) int { return a.date.Compare(b.date) })
 		commit, _ := oldest.version()
-		parts = append(parts, fmt.Sprintf("Passed at `%s` (%s)", commit, oldest.date.Format("2 January 2006")))
+		day := oldest.date.Format("2 January 2006")
+		parts = append(parts, fmt.Sprintf("Passed at `%s` (%s)", commit, day))
+
+		// Beside a test that has failed or has no result, a date would read as a pass of the whole feature.
+		if len(passes) == lab {
+			tested = strings.Join(labs, ", ") + ", " + day
+			if skipped {
+				tested += " (parts skipped)"
+			}
+		}
 	}
 
+	var state string
 	switch {
 	case f.Missing:
 		state = "Not implemented"
@@ -146,7 +181,7 @@ func (f feature) judge(recorded map[string]result, candidate time.Time) (state, 
 	default:
 		state = works
 	}
-	return state, strings.Join(parts, ". "), nil
+	return verdict{state: state, tested: tested, evidence: strings.Join(parts, ". ")}, nil
 }
 
 const (

@@ -19,13 +19,22 @@ func TestStates(t *testing.T) {
 		return strings.Replace(line(outcome, day), "TestA", "TestA:one,two", 1)
 	}
 	unexplained := strings.Replace(line("fail", "02"), "cause: known", "", 1)
+
+	// The test log has the tests and the commit, which the status page leaves out.
+	evidence := map[string]string{
+		"passed":            "| F | Real Ceph: `TestA`. Passed at `abc` (2 January 2026) |",
+		"the oldest of two": "| F | Real Ceph: `TestA`, `TestB`. Passed at `abc` (2 January 2026) |",
+		"never run":         "| F | Real Ceph: `TestA` (no result) |",
+		"simulated":         "| F | Simulation: `TestA` |",
+	}
+
 	for name, c := range map[string]struct{ row, old, added, want string }{
-		"passed":               {"tests: TestA", line("pass", "02"), "", "| Works | Real Ceph: `TestA`. Passed at `abc` (2 January 2026) |"},
-		"the oldest of two":    {"tests: TestA TestB", line("pass", "03") + strings.Replace(line("pass", "02"), "TestA", "TestB", 1), "", "Works | Real Ceph: `TestA`, `TestB`. Passed at `abc` (2 January"},
+		"passed":               {"tests: TestA", line("pass", "02"), "", "| Works | Real Ceph, 2 January 2026 |"},
+		"the oldest of two":    {"tests: TestA TestB", line("pass", "03") + strings.Replace(line("pass", "02"), "TestA", "TestB", 1), "", "| Works | Real Ceph, 2 January 2026 |"},
 		"before the candidate": {"tests: TestA TestB", line("pass", "03") + strings.Replace(line("pass", "01"), "TestA", "TestB", 1), "", "| Passed earlier |"},
-		"never run":            {"tests: TestA", "", "", "| No recorded result | Real Ceph: `TestA` (no result) |"},
+		"never run":            {"tests: TestA", "", "", "| No recorded result |  |"},
 		"skipped":              {"tests: TestA", "", line("skip", "02"), "| No recorded result |"},
-		"one of two":           {"tests: TestA TestB", line("pass", "02"), "", "| No recorded result |"},
+		"one of two":           {"tests: TestA TestB", line("pass", "02"), "", "| No recorded result |  |"},
 		"before the feature":   {"tests: TestA, since: 2026-01-03T00:00:00Z", line("pass", "02"), "", "| No recorded result |"},
 		"failed later":         {"tests: TestA", line("pass", "02"), line("fail", "03"), "| **Lab test failed** |"},
 		"no cause":             {"tests: TestA", "", unexplained, "find out why"},
@@ -40,7 +49,7 @@ func TestStates(t *testing.T) {
 		"with other images":    {"tests: TestA", "", strings.Replace(line("pass", "02"), "abc", "abc+images-123456", 1), "| Works |"},
 		"uncommitted":          {"tests: TestA", "", strings.Replace(line("pass", "02"), "abc", "abc+123456", 1), "| No recorded result |"},
 		"stand-in":             {"tests: TestA, unproven: true", line("pass", "02"), "", "| Unproven |"},
-		"simulated":            {"tests: test/a/TestA", line("pass", "02"), "", "| Simulation only | Simulation: `TestA` |"},
+		"simulated":            {"tests: test/a/TestA", line("pass", "02"), "", "| Simulation only |  |"},
 		"unit":                 {"tests: internal/a/TestA", "", "", "| Unit tests only |"},
 		"no tests":             {"limits: none", "", "", "| Untested |"},
 		"no such test":         {"tests: TestC", "", "", "has no test TestC"},
@@ -75,6 +84,9 @@ func TestStates(t *testing.T) {
 			failed := strings.Count(c.old+c.added, "\tfail\t")
 			if listed := strings.Count(string(log), "| `abc` | `e2e/TestA` |"); listed != failed {
 				t.Errorf("%d failed runs are listed, want %d:\n%s", listed, failed, log)
+			}
+			if !strings.Contains(string(log), evidence[name]) {
+				t.Errorf("want %q in\n%s", evidence[name], log)
 			}
 			readme, _ := os.ReadFile("README.md")
 			if !strings.Contains(string(page), c.want) || strings.Contains(string(readme), "real Ceph: R.") != strings.Contains(c.want, "Works") {
