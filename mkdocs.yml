@@ -135,6 +135,7 @@ nav:
       - reference/failures.md
       - reference/ceph-versions.md
       - reference/charts.md
+      - reference/threat-model.md
       - reference/benchmarks.md
       - Storage:
           - reference/pools.md
@@ -144,6 +145,7 @@ nav:
           - reference/mirroring.md
           - reference/csi-behavior.md
       - Cluster:
+          - reference/pod-settings.md
           - reference/osd-provisioning.md
           - reference/osd-replacement.md
           - reference/osd-encryption.md
@@ -172,8 +174,12 @@ nav:
           - reference/metrics.md
   - Development:
       - development/kit.md
+      - development/records.md
+      - development/keys.md
       - development/osd-operations.md
+      - development/diagnoses.md
       - development/testing.md
+      - development/security-tests.md
       - development/crash.md
       - development/simulation.md
       - development/lab.md

@@ -11,7 +11,7 @@ import (
 )
 
 // With CASTELLAN_RESTRICT_CHILD_PODS, the editor of a CephNFS is no administrator of the nodes. Without it,
-// SECURITY.md lists CephNFS among the kinds whose editors are.
+// docs/reference/threat-model.md lists CephNFS among the kinds whose editors are.
 func TestNFSEditorIsNoNodeAdministrator(t *testing.T) {
 	n := myNFS(func(n *nfs) {
 		n.Spec.Server.Image = "example.com/other:1"
