@@ -43,6 +43,7 @@ markdown_extensions:
 nav:
   - Home:
       - index.md
+      - how-do-i.md
       - status.md
       - Concepts:
           - concepts/what-runs-where.md
@@ -188,5 +189,6 @@ nav:
       - development/lab-differences.md
       - development/test-log.md
       - development/e2e.md
+      - development/recipes.md
       - development/new-releases.md
       - development/release.md

@@ -202,6 +202,9 @@ sections:
     - name: Shared raw block, `ReadOnlyMany` and encrypted volumes, trim, and an update of the driver under writes
       tests: TestCephCSI
       limits: Kernel clients only. The passphrase is in a Secret, never in a KMS.
+    - name: The [recipes for everyday tasks](how-do-i.md), on a cluster from the charts
+      tests: TestRecipes
+      limits: On the host network, without the PG autoscaler, and without an ingress controller. A recipe says which of its steps have not run.
     - name: "[Undeleting a PVC](guides/undelete.md), [space and load by PVC](guides/volume-usage.md)"
       tests: TestUndelete TestVolumeUsage TestCephCSI
       limits: Space and load only with the stand-in. No load for CephFS volumes.

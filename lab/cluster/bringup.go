@@ -37,6 +37,9 @@ func (s *supervisor) bringUp(ctx context.Context) error {
 	}
 	s.step("starting etcd and the API server")
 	server := apiServer(s.dir, s.Port, s.serviceCIDR(), s.Options.DualStack)
+	if s.Options.MutatingPolicies {
+		server.args = append(server.args, "--feature-gates=MutatingAdmissionPolicy=true", "--runtime-config=admissionregistration.k8s.io/v1beta1=true")
+	}
 	if s.Options.Hardened {
 		file := filepath.Join(s.dir, "admission.yaml")
 		if err := os.WriteFile(file, []byte(podSecurity), 0o644); err != nil {

@@ -39,6 +39,8 @@ type Options struct {
 	// Hardened imitates Talos Linux. Nodes have a read-only root without a shell, pods get the
 	// runtime's seccomp profile, and Pod Security enforces the level "baseline".
 	Hardened bool `json:"hardened"`
+	// MutatingPolicies makes the API server serve MutatingAdmissionPolicies. It needs Kubernetes 1.34.
+	MutatingPolicies bool `json:"mutatingPolicies"`
 	// Serving, if set, is called with the admin kubeconfig once the API server is ready, while
 	// nodes are still starting. Up waits for it and returns its error.
 	Serving func(ctx context.Context, kubeconfig string) error `json:"-"`

@@ -91,6 +91,8 @@ type Options struct {
 	DiskSize  string // "" means 10Gi
 	DualStack bool   // IPv6 beside IPv4
 	Hardened  bool   // like Talos Linux; see cluster.Options
+
+	MutatingPolicies bool // see cluster.Options
 }
 
 // Lab is a running lab.
@@ -166,7 +168,7 @@ func start(t testing.TB, name string, o Options) state.Lab {
 		unavailable(t, err)
 	}
 	l, err := cluster.Up(t.Context(), cluster.Options{
-		Name: name, Nodes: o.Nodes, Disks: o.Disks, DiskSize: size, DualStack: o.DualStack, Hardened: o.Hardened,
+		Name: name, Nodes: o.Nodes, Disks: o.Disks, DiskSize: size, DualStack: o.DualStack, Hardened: o.Hardened, MutatingPolicies: o.MutatingPolicies,
 		Paths: cluster.Paths{Bin: p.Bin, CNI: p.CNI, Golden: p.Golden, Pause: build.ImagePause},
 	}, func(step string) { t.Logf("lab %s: %s", name, step) })
 	if errors.Is(err, disk.ErrNoLoop) {

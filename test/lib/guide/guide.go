@@ -1,6 +1,6 @@
 // Package guide reads the commands of a documentation page, so that tests run what a reader would paste.
 //
-// The lab's module does not depend on the operator's, so lab/guide/guide.go is a link to test/lib/guide/guide.go.
+// The lab's module does not depend on the operator's, so the files in lab/guide are links to those in test/lib/guide.
 package guide
 
 import (

@@ -1,0 +1,7 @@
+//go:build lab
+
+package e2e
+
+func clusterRecipes() []recipe {
+	return []recipe{}
+}

@@ -1,0 +1,7 @@
+//go:build lab
+
+package e2e
+
+func fileRecipes() []recipe {
+	return []recipe{}
+}

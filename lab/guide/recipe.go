@@ -1,0 +1,1 @@
+../../test/lib/guide/recipe.go
