@@ -179,6 +179,7 @@ nav:
       - development/keys.md
       - development/osd-operations.md
       - development/diagnoses.md
+      - development/adoption.md
       - development/testing.md
       - development/security-tests.md
       - development/crash.md
@@ -190,5 +191,6 @@ nav:
       - development/test-log.md
       - development/e2e.md
       - development/recipes.md
+      - development/benchmarks.md
       - development/new-releases.md
       - development/release.md
