@@ -213,6 +213,10 @@ func (q *inquiry) unboundPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	sameName := owner.Namespace == pvc.Namespace && owner.Name == pvc.Name
 	taken := owner.Name != "" && (!sameName || (owner.UID != "" && owner.UID != pvc.UID))
 	switch field, value := mismatch(pvc, pv); {
+	case taken && pv.Status.Phase == corev1.VolumeBound && v.kind == csiv1.CephFSDriver && owner.Namespace != pvc.Namespace:
+		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
+			do("delete this PVC; if the owner of namespace %s shares its files, they need a second PersistentVolume, as in "+
+				names.DocsURL+"guides/file-storage.md#use-the-same-files-in-another-namespace", owner.Namespace)
 	case taken && pv.Status.Phase == corev1.VolumeBound:
 		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
 			do("use that PVC, or recreate this one without spec.volumeName to get a new volume")

@@ -167,7 +167,7 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 	if v.parameters["clusterID"] == "" {
 		return f.is(Problem, "has no attribute clusterID").do(v.forUser("set it to the namespace of the CephCluster {where}"))
 	}
-	return f.needs(q.driver(v), q.profile(v)).needs(q.logins(v, volumeLogins(v, pv))...).needs(q.storage(v)...)
+	return f.needs(q.driver(v), q.profile(v)).needs(q.logins(v, volumeLogins(v, pv))...).needs(q.storage(v)...).needs(q.subvolume(v, pv)...)
 }
 
 func (q *inquiry) class(name string) *Finding {

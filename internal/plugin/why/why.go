@@ -177,6 +177,11 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 	if f.State == OK {
 		f.needs(q.operator(q.home(namespace)).tolerated().unlessOK())
 	}
+
+	// Reading quotas takes seconds, and would hang where Ceph has a problem, so only a resource that is asked about has them checked.
+	if f.State == OK && len(f.roots(false)) == 0 && f.complete() {
+		f.needs(q.quotasOf(gvk.Kind, namespace, name)...)
+	}
 	return f, nil
 }
 

@@ -1,0 +1,319 @@
+package why
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
+	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
+)
+
+const (
+	// nearlyFull is the share of a quota from which there is a warning. A write that does not fit fails, so the use may
+	// never reach the quota.
+	nearlyFull = 0.9
+	// gatewayTimeout limits the runs of radosgw-admin for one subject.
+	gatewayTimeout = 20 * time.Second
+)
+
+// quota explains the use of a limit. Ceph raises no health check for the quotas of directories, buckets and users.
+// format writes an amount with its unit.
+func quota(subject string, used, limit int64, format func(float64) string, remedy advice.Text) *Finding {
+	f := about(subject)
+	use := format(float64(used)) + " of " + format(float64(limit))
+
+	switch {
+	case used >= limit:
+		return f.is(Problem, "is used up, so writes fail: %s", use).do(remedy)
+	case float64(used) >= nearlyFull*float64(limit):
+		return f.is(Warning, "is nearly used up, and a write that does not fit fails: %s", use).do(remedy)
+	}
+	return f.is(OK, "%s are in use", use)
+}
+
+func countObjects(n float64) string { return fmt.Sprintf("%.0f objects", n) }
+
+// doubled returns a limit to propose for one that is used up, as a Kubernetes quantity.
+func doubled(used, limit int64, format resource.Format) advice.Text {
+	proposed := max(2*limit, 1)
+	for proposed < used+used/4 {
+		proposed *= 2
+	}
+	return advice.Name(resource.NewQuantity(proposed, format).String())
+}
+
+// quotasOf explains the quotas that limit the writes to one of the operator's resources, which is ready.
+func (q *inquiry) quotasOf(kind, namespace, name string) []*Finding {
+	switch kind {
+	case "CephFilesystemSubVolumeGroup":
+		var group cephv1.CephFilesystemSubVolumeGroup
+		if f, found := q.get(kind, namespace, name, &group); !found {
+			return []*Finding{f}
+		}
+		return []*Finding{q.groupQuota(namespace, fs.Group{FS: group.Spec.FilesystemName, Name: group.GroupName()})}
+
+	case "CephObjectStoreUser":
+		var user cephv1.CephObjectStoreUser
+		if f, found := q.get(kind, namespace, name, &user); !found {
+			return []*Finding{f}
+		}
+		store := client.ObjectKey{Namespace: user.StoreNamespace(), Name: user.Spec.Store}
+		return q.askGateway(store, func(g gateway) ([]*Finding, error) { return g.userQuotas(name) })
+
+	case "ObjectBucketClaim":
+		return q.claimQuotas(client.ObjectKey{Namespace: namespace, Name: name})
+	}
+	return nil
+}
+
+// volumesModule returns a connection for commands of the mgr's volumes module, or nil if they would hang or fail. The
+// findings about the filesystems and the mgr say why.
+func (q *inquiry) volumesModule(namespace string) ceph.Commander {
+	c := q.ceph(namespace)
+	if c.failure != nil || q.mgr(namespace) != nil {
+		return nil
+	}
+	fsmap, err := c.fsmap()
+	if err != nil || slices.ContainsFunc(fsmap.Filesystems, func(f fs.Filesystem) bool { return !f.MDSMap.Serving() }) {
+		return nil
+	}
+
+	return ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+		ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout)
+		defer cancel()
+		return ceph.Do(ctx, c.commander, to, cmd)
+	})
+}
+
+// notChecked is the finding about a quota that was not read, for a reason which is no fault of its own.
+func notChecked(subject, reason string) *Finding {
+	return &Finding{Subject: subject, State: Unknown, Message: "not checked, because " + reason, skipped: true}
+}
+
+// groupQuota explains the quota of a subvolume group, or returns nil if it has none.
+func (q *inquiry) groupQuota(namespace string, group fs.Group) *Finding {
+	subject := "quota of subvolume group " + group.Name
+	mgr := q.volumesModule(namespace)
+	if mgr == nil {
+		return notChecked(subject, "the mgr cannot reach every filesystem")
+	}
+
+	info, err := group.Info(q.ctx, mgr)
+	if err != nil {
+		return about(subject).is(Unknown, "%v", err)
+	}
+	if info == nil || info.Quota == 0 {
+		return nil
+	}
+
+	remedy := advice.Format("delete files in the group's volumes, or raise spec.quota of the CephFilesystemSubVolumeGroup of %s", group.Name)
+	if q.external(namespace) {
+		remedy = "delete files in the group's volumes, or ask the provider's administrator to raise the quota"
+	}
+	return quota(subject, info.Used, int64(info.Quota), kit.Bytes, remedy)
+}
+
+// subvolumeQuota explains the size of the subvolume that was provisioned for pv. It returns nil if that has no limit.
+func (q *inquiry) subvolumeQuota(namespace string, group fs.Group, subvolume string, pv *corev1.PersistentVolume) *Finding {
+	pvc := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
+	subject := "size of PVC " + pvc.Namespace + "/" + pvc.Name
+	mgr := q.volumesModule(namespace)
+	if mgr == nil {
+		return notChecked(subject, "the mgr cannot reach every filesystem")
+	}
+
+	info, err := group.Subvolume(q.ctx, mgr, subvolume)
+	if ceph.NotFound(err) {
+		return about(subject).is(Unknown, "not checked, because filesystem %s has no subvolume %s in group %s", group.FS, subvolume, group.Name)
+	}
+	if err != nil {
+		return about(subject).is(Unknown, "%v", err)
+	}
+	if info.Quota == 0 {
+		return nil
+	}
+
+	used, limit := int64(info.Used), int64(info.Quota)
+	remedy := advice.Format(`delete files, or let the volume grow, also in its manifest: kubectl -n %s patch pvc %s -p `+
+		`'{"spec":{"resources":{"requests":{"storage":"%s"}}}}'`, pvc.Namespace, pvc.Name, doubled(used, limit, resource.BinarySI))
+	return quota(subject, used, limit, kit.Bytes, remedy)
+}
+
+// claimQuotas explains the quotas of a claim's bucket, and those of the bucket's owner, which count whoever uploads.
+func (q *inquiry) claimQuotas(claim client.ObjectKey) []*Finding {
+	// The claim's own fields are the tenant's, so the bucket is taken from the ObjectBucket.
+	for _, name := range bucketnames.ObjectBuckets(claim) {
+		var ob bucketv1alpha1.ObjectBucket
+		f, found := q.get("ObjectBucket", "", name, &ob)
+		if !found && !f.absent {
+			return []*Finding{f}
+		}
+		ref := ptr.Deref(ob.Spec.ClaimRef, corev1.ObjectReference{})
+		if ref.Namespace != claim.Namespace || ref.Name != claim.Name || ob.Spec.Endpoint == nil {
+			continue
+		}
+
+		record := ob.Spec.AdditionalState
+		store := client.ObjectKey{Namespace: record[bucketnames.StateStoreNamespace], Name: record[bucketnames.StateStoreName]}
+		return q.askGateway(store, func(g gateway) ([]*Finding, error) { return g.bucketQuotas(ob.Spec.Endpoint.BucketName) })
+	}
+	return nil
+}
+
+// gateway runs radosgw-admin in one object store.
+type gateway struct {
+	run func(into any, args ...string) error
+	// claimOf returns the claim whose generated user has an ID, or false.
+	claimOf func(user string) (client.ObjectKey, bool)
+}
+
+// askGateway returns what ask finds out about the quotas in a store.
+func (q *inquiry) askGateway(key client.ObjectKey, ask func(gateway) ([]*Finding, error)) []*Finding {
+	const subject = "S3 quotas"
+	var store cephv1.CephObjectStore
+	f, found := q.get("CephObjectStore", key.Namespace, key.Name, &store)
+	if f.absent || store.Spec.IsExternal() || q.external(key.Namespace) {
+		return []*Finding{notChecked(subject, "the object store is external")}
+	}
+	if !found {
+		return []*Finding{f}
+	}
+
+	site, err := bucketnames.SiteOf(q.ctx, q.Client, &store)
+	if err != nil {
+		return []*Finding{about(subject).is(Unknown, "%v", err)}
+	}
+
+	ctx, cancel := context.WithTimeout(q.ctx, gatewayTimeout)
+	defer cancel()
+	findings, err := ask(gateway{claimOf: q.claimOfUser, run: func(into any, args ...string) error {
+		out, err := q.ToolOutput(ctx, key.Namespace, slices.Concat([]string{"radosgw-admin"}, args, site.Flags())...)
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(out, into)
+	}})
+	if err != nil {
+		return append(findings, about(subject).is(Unknown, "%v", err))
+	}
+	return findings
+}
+
+// claimOfUser returns the claim that has a generated user now. That need not be the claim in the user's name, because
+// a bucket keeps its user when it gets another claim.
+func (q *inquiry) claimOfUser(user string) (client.ObjectKey, bool) {
+	var records bucketv1alpha1.ObjectBucketList
+	if q.Client.List(q.ctx, &records) != nil {
+		return client.ObjectKey{}, false // the remedy then names no claim
+	}
+
+	for _, ob := range records.Items {
+		record := ob.Spec.AdditionalState
+		ownsBucket := record[bucketnames.StateAccess] != bucketnames.AccessGrant && ob.Spec.ClaimRef != nil
+		if ownsBucket && record[bucketnames.StateUser] == user && strings.HasPrefix(user, "obc-") {
+			return client.ObjectKey{Namespace: ob.Spec.ClaimRef.Namespace, Name: ob.Spec.ClaimRef.Name}, true
+		}
+	}
+	return client.ObjectKey{}, false
+}
+
+// rgwQuota is a quota as radosgw-admin prints it. A negative number means no limit.
+type rgwQuota struct {
+	Enabled    bool  `json:"enabled"`
+	MaxSize    int64 `json:"max_size"`
+	MaxObjects int64 `json:"max_objects"`
+}
+
+// bucketStats is the output of `radosgw-admin bucket stats` for one bucket.
+type bucketStats struct {
+	Owner string   `json:"owner"`
+	Quota rgwQuota `json:"bucket_quota"`
+	Usage struct {
+		Main struct {
+			// Size counts whole blocks of 4 KiB, as quotas do.
+			Size    int64 `json:"size_actual"`
+			Objects int64 `json:"num_objects"`
+		} `json:"rgw.main"`
+	} `json:"usage"`
+}
+
+// explain returns a finding for each limit. raise says how to set the limit of a key of package bucketconfig to a value.
+func (r rgwQuota) explain(whose string, buckets []bucketStats, raise func(key string, value advice.Text) advice.Text) (findings []*Finding) {
+	var size, objects int64
+	for _, b := range buckets {
+		size += b.Usage.Main.Size
+		objects += b.Usage.Main.Objects
+	}
+
+	if r.Enabled && r.MaxSize >= 0 {
+		remedy := "delete objects, or " + raise(bucketconfig.MaxSize, doubled(size, r.MaxSize, resource.BinarySI))
+		findings = append(findings, quota("size quota of "+whose, size, r.MaxSize, kit.Bytes, remedy))
+	}
+	if r.Enabled && r.MaxObjects >= 0 {
+		remedy := "delete objects, or " + raise(bucketconfig.MaxObjects, doubled(objects, r.MaxObjects, resource.DecimalSI))
+		findings = append(findings, quota("object quota of "+whose, objects, r.MaxObjects, countObjects, remedy))
+	}
+	return findings
+}
+
+// bucketQuotas explains the quotas of a bucket and of its owner.
+func (g gateway) bucketQuotas(bucket string) ([]*Finding, error) {
+	var stats bucketStats
+	if err := g.run(&stats, "bucket", "stats", "--bucket="+bucket); err != nil {
+		return nil, err
+	}
+
+	findings := stats.Quota.explain("bucket "+bucket, []bucketStats{stats}, func(string, advice.Text) advice.Text {
+		return "raise " + bucketconfig.BucketMaxSize + " or " + bucketconfig.BucketMaxObjects + " in spec.additionalConfig of the claim that created the bucket"
+	})
+
+	// The ID of an account is RGW and 17 digits, which no user may have.
+	if digits, ok := strings.CutPrefix(stats.Owner, "RGW"); ok && len(digits) == 17 {
+		return append(findings, notChecked("quotas of the bucket's owner", "that is an account")), nil
+	}
+	ofOwner, err := g.userQuotas(stats.Owner)
+	return append(findings, ofOwner...), err
+}
+
+// userQuotas explains the quotas that a user has for all its buckets together.
+func (g gateway) userQuotas(user string) ([]*Finding, error) {
+	var info struct {
+		Quota rgwQuota `json:"user_quota"`
+	}
+	if err := g.run(&info, "user", "info", "--uid="+user); err != nil || !info.Quota.Enabled {
+		return nil, err
+	}
+
+	var buckets []bucketStats
+	if err := g.run(&buckets, "bucket", "stats", "--uid="+user); err != nil {
+		return nil, err
+	}
+
+	claim, generated := g.claimOf(user)
+	if !generated {
+		return info.Quota.explain("S3 user "+user, buckets, func(key string, _ advice.Text) advice.Text {
+			return advice.Format("raise spec.quotas.%s of CephObjectStoreUser %s", key, user)
+		}), nil
+	}
+	return info.Quota.explain("bucket claim "+claim.String(), buckets, func(key string, value advice.Text) advice.Text {
+		return advice.Format("raise the limit, also in the claim's manifest: kubectl -n %s patch obc %s --type=merge "+names.FieldManagerFlag+
+			` -p '{"spec":{"additionalConfig":{"%s":"%s"}}}'`, claim.Namespace, claim.Name, key, value)
+	}), nil
+}
