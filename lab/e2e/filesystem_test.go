@@ -147,7 +147,7 @@ func TestFilesystemLifecycle(t *testing.T) {
 	f.kubectl(t, "delete", "cephfs", f.name, "--cascade=foreground", "--wait=false")
 	f.awaitBlocked(t, "PVC ", "subvolume /volumes/csi/", "file /home", "snapshot /.snap/monday", "mounted client")
 	f.kubectl(t, "patch", "cephfs", f.name, "--type=merge", "-p", `{"spec":{"preserveFilesystemOnDelete":true}}`)
-	f.awaitBlocked(t, "PVC ", "mounted client", "the data is preserved")
+	f.awaitBlocked(t, "PVC ", "mounted client", "reclaim policy Retain; then delete")
 	if after := f.kubectl(t, uids...); after != before {
 		t.Errorf("the blocked deletion replaced the Deployments %q by %q", before, after)
 	}

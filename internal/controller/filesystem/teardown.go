@@ -92,18 +92,15 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 	users, findErr := child.Consumers(c.reader, cluster).Find(ctx, places...)
 	found := users.Blockers()
 
-	hint := "delete them; the data is preserved"
+	hint := deletionHint(f, users)
 	current, err := fs.New(cluster.Ceph).Get(ctx, f.Name)
-	if !f.PreservedOnDelete() {
-		hint = hintPreserve + ", or delete them"
-		if err == nil {
-			peers := peerNames(&current)
-			found.Add("mirroring peer", peers...)
-			if len(peers) > 0 {
-				hint += "; to keep the peer's copy, remove the peer from spec.mirroring first, because snapshots that you delete here are deleted there too"
-			}
-			err = findData(ctx, f, cluster, current.MDSMap, &found)
+	if !f.PreservedOnDelete() && err == nil {
+		peers := peerNames(&current)
+		found.Add("mirroring peer", peers...)
+		if len(peers) > 0 {
+			hint += "; to keep the peer's copy, remove the peer from spec.mirroring first, because snapshots that you delete here are deleted there too"
 		}
+		err = findData(ctx, f, cluster, current.MDSMap, &found)
 	}
 
 	// Mounts are listed apart from the other blockers, because their remedy differs.
@@ -122,6 +119,23 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 		report.Await(failed)
 	}
 	return report.Wait
+}
+
+// deletionHint says what to do about the blockers of a deletion, among which are users.
+func deletionHint(f *cephv1.CephFilesystem, users consumers.List) string {
+	// The CSI driver deletes the files of a deleted PVC, whether or not the filesystem is preserved.
+	hasPVCs := slices.ContainsFunc(users, func(c consumers.Consumer) bool { return c.Kind == "PVC" })
+	const retain = "give their PersistentVolumes the reclaim policy Retain"
+
+	switch {
+	case hasPVCs && f.PreservedOnDelete():
+		return "to keep the files of the PVCs, first " + retain + "; then delete what is listed"
+	case hasPVCs:
+		return "to keep the files of the PVCs, first " + retain + " and set spec.preserveFilesystemOnDelete; then delete what is listed"
+	case f.PreservedOnDelete():
+		return "delete them; the data is preserved"
+	}
+	return hintPreserve + ", or delete them"
 }
 
 // findClients finds the mounts that would hang without the daemons.

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -123,6 +124,11 @@ func TestConsumersBlockAPreservedFilesystem(t *testing.T) {
 	t.Run("unmounted volume", func(t *testing.T) {
 		play(t, childtest.Create(f), childtest.Create(pv(ns)), childtest.Delete(f), held(f, "pv-rook-ceph"), cephHas(intact), sent("fs fail", 0),
 			childtest.Delete(pv(ns)), childtest.Gone(f), cephHas("filesystems=1"))
+	})
+	t.Run("the advice keeps the files of a PVC", func(t *testing.T) {
+		bound := pv(ns)
+		bound.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "files", UID: "1"}
+		play(t, childtest.Create(f), childtest.Create(bound), childtest.Delete(f), held(f, "PVC shop/files", "reclaim policy Retain"))
 	})
 	t.Run("before the last check", func(t *testing.T) {
 		play(t, childtest.Create(f), before(t, "config-key set", childtest.Create(pv(ns))),
