@@ -60,7 +60,7 @@ type Row struct {
 	// Created and Written are as in provisioned.Volume. They are read only for a volume that no PVC uses.
 	Created time.Time `json:"created,omitzero"`
 	Written time.Time `json:"written,omitzero"`
-	// StoredAs is pool[/namespace]/image or filesystem:group/subvolume[@snapshot].
+	// StoredAs is pool[/namespace]/image, filesystem:group/subvolume[@snapshot] or, for a static volume, filesystem:/directory.
 	StoredAs string `json:"storedAs,omitempty"`
 }
 
@@ -342,6 +342,9 @@ func rowOf(pv *corev1.PersistentVolume, at consumers.Location) Row {
 	r := Row{Volume: pv.Name, State: strings.ToLower(string(pv.Status.Phase)), Size: uint64(max(pv.Spec.Capacity.Storage().Value(), 0))}
 	r.Namespace, r.PVC, _ = strings.Cut(volumes.Claim(pv), "/")
 	r.StoredAs = storedAs(at)
+	if root := pv.Spec.CSI.VolumeAttributes[volumes.RootPath]; root != "" && at.Subvolume == "" {
+		r.StoredAs = at.Filesystem + ":" + root
+	}
 	if volumes.Reserved(pv) {
 		r.State = Reserved
 	}
@@ -480,7 +483,7 @@ func (out *Listing) setRows(rows []Row) {
 	}
 	if len(out.Notes) == 0 {
 		note(func(r Row) bool { return r.Used == nil }, "the use of %d volume(s) is unknown: an image lacks the feature object-map "+
-			"(see rbd du), there are too many subvolumes (choose a namespace with -n), or Ceph has no such volume")
+			"(see rbd du), there are too many subvolumes (choose a namespace with -n), the volume is static, or Ceph has no such volume")
 	}
 	note(func(r Row) bool { return r.State == Unknown }, "%d volume(s) may belong to other Kubernetes clusters: name every one with --consumer-context")
 	if out.query.ByNamespace {
