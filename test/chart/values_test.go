@@ -101,6 +101,7 @@ func TestWarnings(t *testing.T) {
 		{operator, `nodeImage: small`, "nodeImage has no effect: it must be a map, not a string"},
 		{cluster, `rookDefaults: 1.20`, `"1.2" is not a release`},
 		{cluster, `cephBlockPools: [{name: a, storageClass: {enabled: true, name: ceph-bucket}}]`, "repeats cephBlockPools[0].storageClass.name"},
+		{cluster, `cephObjectStores: [{name: a, spec: {hosting: {dnsNames: [b.test]}}, ingress: {enabled: true, host: {name: c.test}}}]`, "add c.test to"},
 		{drivers, `drivers: {rbd: {name: rook-ceph.cephfs.csi.ceph.com}}`, "drivers.rbd.name does not end in rbd.csi.ceph.com"},
 	} {
 		if got := notesOf(t, c[0], tempFile(t, c[1])); !strings.Contains(got, c[2]) {

@@ -21,6 +21,18 @@
 {{- end }}
 {{- $_ := include "rook-ceph-cluster.storageClasses" . }}
 
+{{- /* A gateway that knows its names takes any other host name for that of a bucket. */}}
+{{- range $i, $store := $v.cephObjectStores | default list }}
+{{- $hosting := (.spec).hosting | default dict }}
+{{- $known := append ($hosting.dnsNames | default list) ($hosting.advertiseEndpoint).dnsName | compact }}
+{{- range $kind, $exposed := pick . "ingress" "route" }}
+{{- $host := (($exposed).host).name | default "" | toString | trimPrefix "*." }}
+{{- if and ($exposed).enabled $host $known (not (has $host $known)) }}
+{{- include "castellan.warn" (list $ (printf "cephObjectStores[%d].%s.host.name is not in spec.hosting.dnsNames, so the gateways would take it for a bucket: add %s to that list" $i $kind $host)) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- $seen := dict }}
 {{- range $list := list "cephBlockPools" "cephECBlockPools" "cephFileSystems" "cephObjectStores" "cephObjectRealms" "cephObjectZoneGroups" "cephObjectZones" "cephObjectStoreUsers" }}
 {{- range $i, $entry := get $v $list | default list }}
