@@ -55,7 +55,8 @@ func Blocks(obj kit.Object) (store kit.Key, ok bool) {
 // AwaitAllowed returns a wait that names field, unless the store allows the users and topics of namespace.
 func AwaitAllowed(store *cephv1.CephObjectStore, namespace, field string) error {
 	if err := refusal.Namespace(store, namespace, field); err != nil {
-		return kit.Waiting(kit.Wait{Reason: ReasonNotAllowed, Blocked: true, Refused: true, Message: err.Error()})
+		hint := "have the store's administrator add " + namespace + " to that list"
+		return kit.Waiting(kit.Wait{Reason: ReasonNotAllowed, Blocked: true, Refused: true, Message: err.Error(), Hint: hint})
 	}
 	return nil
 }

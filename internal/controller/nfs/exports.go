@@ -222,7 +222,8 @@ func (s *state) planExport(field string, desired ganesha.Export, mgrChecksPath b
 		message := field + ".filesystemName: not all ranks of " + desired.FSAL.Filesystem + " are active"
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoFilesystem, Message: message, For: 2 * time.Second}}
 	}
-	apply := child.Refusable{Change: desired.Apply(), Hint: "check " + field + ".path"}
+	hint := "set " + field + ".path to a directory that exists; that of a PVC is in the attribute subvolumePath of its PersistentVolume"
+	apply := child.Refusable{Change: desired.Apply(), Hint: hint}
 	firstAttempt := s.owned[desired.Pseudo] == 0
 	if firstAttempt && mgrChecksPath { // this saves the time of a mount
 		return kit.Plan{Do: []kit.Action{apply}}

@@ -94,7 +94,7 @@ func Parse(config map[string]string, allowed []string) (Config, []validate.Probl
 		}
 		if slices.Contains(Known(), key) && !slices.Contains(allowed, key) {
 			problems = append(problems, validate.Problem{Key: key, Problem: "is not allowed here",
-				Hint: "remove it, or ask the administrator to add it to " + AllowSetting})
+				Hint: "remove it, or ask the administrator to add it to " + AllowSetting + " (obcAllowAdditionalConfigFields in the chart rook-ceph)"})
 			continue
 		}
 		if key == BucketPolicy {
