@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/operator"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/osd"
 )
 
 // rookCmd returns "ceph", which has the command lines of Rook's manifests.
@@ -97,8 +98,8 @@ func purgeCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			removal := plugin.Removal{IDs: ids, PreservePVCs: preserve != "false", Force: force == "true"}
-			return (&plugin.Plugin{Client: c, Out: cmd.OutOrStdout()}).Purge(cmd.Context(), namespace, removal)
+			removal := osd.Removal{IDs: ids, PreservePVCs: preserve != "false", Force: force == "true"}
+			return osd.Purge(cmd.Context(), &plugin.Plugin{Client: c, Out: cmd.OutOrStdout()}, namespace, removal)
 		},
 	}
 	remove.Flags().IntSliceVar(&ids, "osd-ids", nil, "comma-separated OSD ids")

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/backup"
 )
 
 func backupCmd(c *connection) *cobra.Command {
@@ -20,15 +21,15 @@ with age. With the disks, it brings the cluster back after Kubernetes was lost. 
 	}
 	recipients := cmd.Flags().StringArrayP("recipient", "r", nil, "public key (age1...) whose owner can read the backup; may be repeated")
 	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		return p.WriteBackup(ctx, w, args[0], *recipients)
+		return backup.Write(ctx, p, w, args[0], *recipients)
 	})
 	verify := &cobra.Command{
 		Use: "verify FILE", Short: "Compare a backup with the cluster; the exit code is 1 if it is outdated, refused or unreadable", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: cmd.ValidArgsFunction,
 	}
 	keyFile := verify.Flags().StringP("identity", "i", "", "file with the private key")
-	cmd.AddCommand(verb(c, verify, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Verification, error) {
-		return p.VerifyBackup(ctx, w, args[0], *keyFile)
+	cmd.AddCommand(verb(c, verify, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (backup.Verification, error) {
+		return backup.Verify(ctx, p, w, args[0], *keyFile)
 	}))
 	return cmd
 }

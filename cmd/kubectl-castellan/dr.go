@@ -9,6 +9,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/dr"
 )
 
 func drCmd(c *connection) *cobra.Command {
@@ -16,10 +17,10 @@ func drCmd(c *connection) *cobra.Command {
 	health := &cobra.Command{
 		Use: "health", Short: "Show the state of mirrored pools, directories and zones; fail unless each has a recent copy", Args: cobra.NoArgs,
 	}
-	cmd.AddCommand(peerCmd(c), verb(c, health, noArgs((*plugin.Plugin).DRHealth)), &cobra.Command{
+	cmd.AddCommand(peerCmd(c), verb(c, health, noArgs(dr.Health)), &cobra.Command{
 		Use: "stale-handles", Short: "List the PersistentVolumes that still need a ClientProfileMapping", Args: cobra.NoArgs,
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, _ plugin.Target, _ []string) error {
-			return p.StaleHandles(ctx)
+			return dr.StaleHandles(ctx, p)
 		}),
 	})
 	return cmd
@@ -40,7 +41,7 @@ func peerCmd(c *connection) *cobra.Command {
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		return p.Peer(ctx, w, other, otherTarget, pools)
+		return dr.Peer(ctx, p, w, other, otherTarget, pools)
 	})
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Minute, "how long to wait for the operators")
 	cmd.MarkFlagsOneRequired("peer-context", "peer-namespace")

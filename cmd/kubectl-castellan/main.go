@@ -5,12 +5,10 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -31,9 +29,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
 
@@ -169,208 +165,4 @@ func (c *connection) runE(do run) func(*cobra.Command, []string) error {
 		}
 		return do(cmd.Context(), p, w, args)
 	}
-}
-
-func statusCmd(c *connection) *cobra.Command {
-	cmd := &cobra.Command{Use: "status", Short: "Show cluster health, blockers, upgrades, OSD replacements and why disks are unused", Args: cobra.NoArgs}
-	devices := cmd.Flags().Bool("devices", false, "list every device of every node, and why it is or is not used")
-	pools := cmd.Flags().Bool("pools", false, "list every pool, its usable capacity, and whether it could recover from losing its largest failure domain")
-	watch := cmd.Flags().BoolP("watch", "w", false, "first show progress and time left until all rollouts have ended")
-	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.View, error) {
-		if *watch {
-			if err := p.WatchRollouts(ctx, w); err != nil {
-				return plugin.View{}, err
-			}
-		}
-		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
-		v, err := why.Status(ctx, p, w)
-		v.AllDevices = *devices
-		v.AllPools = *pools
-		return v, err
-	})
-	cmd.MarkFlagsMutuallyExclusive("watch", "output")
-	return cmd
-}
-
-func csiCmd(c *connection) *cobra.Command {
-	cmd := &cobra.Command{Use: "csi", Short: "Inspect CSI volumes"}
-	cmd.AddCommand(&cobra.Command{
-		Use: "destination HANDLE", Short: "Show where a replicated volume is found in the other cluster, and why", Args: cobra.ExactArgs(1),
-		Example: "  kubectl castellan csi destination $(kubectl get pv NAME -o jsonpath='{.spec.csi.volumeHandle}')",
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			return p.Destination(ctx, w, args[0])
-		}),
-	})
-	return cmd
-}
-
-func osdCmd(c *connection) *cobra.Command {
-	cmd := &cobra.Command{Use: "osd", Short: "List, replace and remove OSDs"}
-	list := &cobra.Command{Use: "ls", Short: "List the OSDs with their nodes, disks, use and state", Args: cobra.NoArgs}
-	cmd.AddCommand(verb(c, list, noArgs((*plugin.Plugin).ListOSDs)), replaceCmd(c), removeCmd(c, false))
-	return cmd
-}
-
-func replaceCmd(c *connection) *cobra.Command {
-	var with, confirm string
-	var watch, metadata, sameDisk, fewer, loss bool
-	cmd := &cobra.Command{
-		Use: "replace ID...", Short: "Replace the disk of an OSD, or its metadata device; OSDs keep their ids",
-		Long: `Replace the disk of an OSD, which keeps its id: its data is moved to other OSDs, it is
-destroyed, and an event reports when the disk may be pulled. The new disk is detected when it
-is plugged in, or named by --with. If several OSDs share the disk, list them all.
-
-If the data has nowhere to go, the OSD is replaced in place: it is destroyed once the new disk
-is there and Ceph has all data without the old one. A working disk then needs --one-copy-fewer,
-which is for one disk at a time. If that disk is not swapped within osdMaintenanceTimeout
-(30 minutes by default), its OSD starts again.
-
-With --same-disk no disk is swapped. The OSD is erased and rebuilt on its own disk, after
-the same checks. Use it if the OSD's store is damaged and the disk is sound.
-
-With --metadata the device that holds the OSD's database is replaced, and all OSDs that
-have their database on it are rebuilt, with their ids, on their existing data disks.`,
-		Example: `  kubectl castellan osd replace 5 --watch
-  kubectl castellan osd replace 3 4
-  kubectl castellan osd replace 5 --same-disk
-  kubectl castellan osd replace 5 --metadata
-  kubectl castellan osd replace status`,
-		Args: cobra.MinimumNArgs(1),
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			switch {
-			case loss && fewer:
-				return errors.New("--one-copy-fewer is for a working disk and --accept-loss for a dead one: choose one")
-			case sameDisk && (with != "" || metadata || loss):
-				return errors.New("--same-disk rebuilds an OSD whose data is elsewhere on its own disk: it takes no --with, --metadata or --accept-loss")
-			case metadata && len(args) > 1:
-				return errors.New("--metadata takes one OSD: the others on its metadata device are included automatically")
-			}
-			ids := make([]int, len(args))
-			for i, arg := range args {
-				var err error
-				if ids[i], err = osdID(arg); err != nil {
-					return err
-				}
-			}
-
-			opt := plugin.ReplaceOptions{With: with, Confirm: confirm}
-			if sameDisk {
-				opt.With = spec.SameDisk
-			}
-			if fewer {
-				opt.Consent = spec.OneCopyFewer
-			}
-			if loss {
-				opt.Consent = spec.AcceptLoss
-			}
-			if err := p.CheckOneDisk(ctx, w, ids, opt); err != nil {
-				return err
-			}
-			request := p.DiskRequest(ids, opt)
-			if metadata {
-				var err error
-				if request, err = p.SubmitMetadataSiblings(ctx, w, ids[0], opt); err != nil {
-					return err
-				}
-			}
-
-			for i, arg := range args {
-				if err := ask(ctx, p, w, arg, watch && i == len(args)-1, request); err != nil {
-					return err
-				}
-			}
-			return nil
-		}),
-	}
-	cmd.Flags().StringVar(&with, "with", "", "the new disk, as /dev/disk/by-id/... (default: detect it)")
-	cmd.Flags().BoolVar(&sameDisk, "same-disk", false, "erase the OSD and rebuild it on its own disk")
-	cmd.Flags().BoolVar(&metadata, "metadata", false, "replace the device that holds the OSD's database, with all OSDs on it")
-	cmd.Flags().BoolVar(&fewer, "one-copy-fewer", false, "if a working disk cannot be drained, run with one copy fewer until the new disk is filled")
-	cmd.Flags().BoolVar(&loss, "accept-loss", false, "if the device is dead, data stored only on it may be lost")
-	cmd.Flags().StringVar(&confirm, "confirm", "", "the confirmation that --accept-loss asks for, for non-interactive use")
-	withWatchFlag(cmd, &watch)
-	status := &cobra.Command{Use: "status", Short: "Show all replacements, removals and migrations", Args: cobra.NoArgs}
-	cmd.AddCommand(verb(c, status, noArgs((*plugin.Plugin).Replacements)), cancelCmd(c), abandonCmd(c))
-	return cmd
-}
-
-func withWatchFlag(cmd *cobra.Command, watch *bool) {
-	cmd.Flags().BoolVarP(watch, "watch", "w", false, "show progress until the operation finishes")
-}
-
-func cancelCmd(c *connection) *cobra.Command {
-	var watch bool
-	cmd := &cobra.Command{
-		Use: "cancel ID", Short: "Cancel a replacement before the OSD is destroyed", Args: cobra.ExactArgs(1),
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			id, err := osdID(args[0])
-			if err != nil {
-				return err
-			}
-			if err := p.CancelMetadataSiblings(ctx, w, id); err != nil {
-				return err
-			}
-			return ask(ctx, p, w, args[0], watch, plugin.RequestCancel)
-		}),
-	}
-	withWatchFlag(cmd, &watch)
-	return cmd
-}
-
-func abandonCmd(c *connection) *cobra.Command {
-	var watch bool
-	var confirm string
-	cmd := &cobra.Command{
-		Use: "abandon ID", Short: "Purge a destroyed OSD that will not get a new disk", Args: cobra.ExactArgs(1),
-		Long: `Abandon the replacement of a destroyed OSD that will not get a new disk. The id is
-purged, and the OSD's volumes on a shared metadata device are wiped. It cannot be
-undone, so it has to be confirmed.`,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			id, err := osdID(args[0])
-			if err != nil {
-				return err
-			}
-			return ask(ctx, p, w, args[0], watch, func(o plugin.OSD) (plugin.Request, error) {
-				r, err := plugin.RequestAbandon(o)
-				if err != nil || r.Empty() {
-					return r, err
-				}
-				what := fmt.Sprintf("osd.%d will be permanently purged from Ceph; its disk cannot be replaced afterwards.", id)
-				return r, p.Confirm(what, spec.AbandonConfirmation(id), confirm)
-			})
-		}),
-	}
-	cmd.Flags().StringVar(&confirm, "confirm", "", "the confirmation, yes-really-purge-osd-ID, for non-interactive use")
-	withWatchFlag(cmd, &watch)
-	return cmd
-}
-
-func osdID(text string) (int, error) {
-	id, err := strconv.Atoi(text)
-	if err != nil || id < 0 {
-		return 0, errors.New("invalid OSD id " + strconv.Quote(text) + ": expected a number, such as 5")
-	}
-	return id, nil
-}
-
-// ask submits a request and, if watch is set, follows its progress.
-func ask(ctx context.Context, p *plugin.Plugin, w plugin.Target, text string, watch bool, request func(plugin.OSD) (plugin.Request, error)) error {
-	id, err := osdID(text)
-	if err != nil {
-		return err
-	}
-	var submitted plugin.Request
-	c, err := p.Submit(ctx, w, id, func(o plugin.OSD) (plugin.Request, error) {
-		r, err := request(o)
-		submitted = r
-		return r, err
-	})
-	if err != nil {
-		return err
-	}
-	if watch {
-		return p.Follow(ctx, c, id, submitted)
-	}
-	_, err = fmt.Fprintf(p.Out, "Follow it with kubectl castellan -n %s osd replace status\n", c.Namespace)
-	return err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/multisite"
 )
 
 func multisiteCmd(c *connection) *cobra.Command {
@@ -28,13 +29,13 @@ func failoverCmd(c *connection) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("force", "peer-namespace")
 	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 		if *force {
-			return p.ForceFailover(ctx, w, args[0], confirmation)
+			return multisite.ForceFailover(ctx, p, w, args[0], confirmation)
 		}
 		other, otherTarget, err := openPeer()
 		if err != nil {
 			return plugin.Outcome{}, err
 		}
-		return p.Failover(ctx, w, args[0], other, otherTarget)
+		return multisite.Failover(ctx, p, w, args[0], other, otherTarget)
 	})
 	return withTimeoutFlag(10*time.Minute, withConfirmFlag(&confirmation, cmd))
 }
@@ -51,6 +52,6 @@ func rotateKeysCmd(c *connection) *cobra.Command {
 			return plugin.Outcome{}, err
 		}
 		p.PollInterval = 5 * time.Second // a poll may run radosgw-admin
-		return p.RotateRealmKeys(ctx, w, args[0], other, otherTarget)
+		return multisite.RotateRealmKeys(ctx, p, w, args[0], other, otherTarget)
 	}))
 }

@@ -8,7 +8,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/status"
 )
 
 func TestNodesCannotControlTheTerminal(t *testing.T) {
@@ -21,8 +21,8 @@ func TestNodesCannotControlTheTerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	const hostile = "é\x1b]52;c;aWQ=\a\u009b\x9b\u202e"
-	view := plugin.View{Cluster: &cephv1.CephCluster{}, Problems: []string{hostile}, AllDevices: true,
-		Nodes: []plugin.NodeDevices{{Node: hostile + "\r\nforged", Devices: make([]wire.Device, 1)}}}
+	view := status.View{Cluster: &cephv1.CephCluster{}, Problems: []string{hostile}, AllDevices: true,
+		Nodes: []status.NodeDevices{{Node: hostile + "\r\nforged", Devices: make([]wire.Device, 1)}}}
 	if err := view.Render(p.Out); err != nil {
 		t.Fatal(err)
 	}

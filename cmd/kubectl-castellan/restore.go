@@ -13,7 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/repair"
+	backupcmd "github.com/castellan-storage/castellan/internal/plugin/backup"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 	"github.com/castellan-storage/castellan/internal/recovery/restore"
 	"github.com/castellan-storage/castellan/internal/recovery/restore/plan"
@@ -33,7 +33,7 @@ func restoreCmd(c *connection) *cobra.Command {
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, err error) {
 		var a *backup.Archive
 		if len(args) > 0 {
-			a, err = plugin.OpenBackup(args[0], keyFile)
+			a, err = backupcmd.Open(args[0], keyFile)
 		} else if keyFile != "" {
 			err = errors.New("--identity: name the backup file that this key opens")
 		}
@@ -45,12 +45,12 @@ func restoreCmd(c *connection) *cobra.Command {
 		}
 
 		if abort {
-			return restore.Abort(ctx, repair.Env(p, w), a)
+			return restore.Abort(ctx, p.RecoveryEnv(w), a)
 		}
 		for _, id := range osds {
 			opt.Skip = append(opt.Skip, ceph.OSDName(id))
 		}
-		return restore.Run(ctx, repair.Env(p, w), a, opt)
+		return restore.Run(ctx, p.RecoveryEnv(w), a, opt)
 	})
 	f := cmd.Flags()
 	f.StringVarP(&keyFile, "identity", "i", "", "file with the backup's private key")

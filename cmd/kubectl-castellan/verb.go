@@ -14,10 +14,10 @@ import (
 // producer is the body of a command that prints one result.
 type producer[R plugin.Result] func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (R, error)
 
-// noArgs adapts a method of plugin.Plugin that takes no arguments.
-func noArgs[R plugin.Result](method func(*plugin.Plugin, context.Context, plugin.Target) (R, error)) producer[R] {
+// noArgs adapts a command that takes no arguments.
+func noArgs[R plugin.Result](command func(context.Context, *plugin.Plugin, plugin.Target) (R, error)) producer[R] {
 	return func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (R, error) {
-		return method(p, ctx, w)
+		return command(ctx, p, w)
 	}
 }
 
@@ -76,4 +76,13 @@ func cephResources(_ context.Context, p *plugin.Plugin, _ plugin.Target) (names 
 		names = append(names, plugin.Resource(kind).Resource)
 	}
 	return names, nil
+}
+
+func withWatchFlag(cmd *cobra.Command, watch *bool) {
+	cmd.Flags().BoolVarP(watch, "watch", "w", false, "show progress until the operation finishes")
+}
+
+// whileSlow prints a line unless the returned function is called within two seconds.
+func whileSlow(p *plugin.Plugin, line string) (done func() bool) {
+	return time.AfterFunc(2*time.Second, func() { p.Progress("%s", line) }).Stop
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/preview"
+	"github.com/castellan-storage/castellan/internal/plugin/plan"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/test/lib/sim"
@@ -126,9 +126,9 @@ func (r *scaleRig) plan(p *plugin.Plugin) {
 	ctx, w := r.Context(), plugin.Target{Namespace: benchNamespace}
 	for _, spec := range []string{`{cephConfig: {global: {osd_max_scrubs: "2"}}}`, `{resources: {osd: {requests: {cpu: 321m}}}}`} {
 		r.timePlugin("plan "+spec, func() any {
-			objects, err := preview.Read(strings.NewReader("apiVersion: ceph.rook.io/v1\nkind: CephCluster\nmetadata: {name: rook-ceph}\nspec: " + spec))
+			objects, err := plan.Read(strings.NewReader("apiVersion: ceph.rook.io/v1\nkind: CephCluster\nmetadata: {name: rook-ceph}\nspec: " + spec))
 			r.must(err)
-			result, err := preview.Run(ctx, p, w, objects, preview.Options{})
+			result, err := plan.Run(ctx, p, w, objects, plan.Options{})
 			if r.must(err); len(result.Failed) > 0 {
 				r.Fatal(result.Failed)
 			}

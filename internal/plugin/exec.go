@@ -231,3 +231,39 @@ func ToolNotFound(err error) bool {
 	_, exited := errors.AsType[ExitCode](err)
 	return exited && strings.HasSuffix(err.Error(), "(2) No such file or directory")
 }
+
+// OperatorDeployment returns the Deployment of the operator that manages the selected cluster.
+func (p *Plugin) OperatorDeployment(ctx context.Context, w Target) (*appsv1.Deployment, error) {
+	namespace := p.OperatorNamespace
+	if namespace == "" {
+		clusterNamespace, err := p.Namespace(ctx, w)
+		if err != nil {
+			return nil, err
+		}
+		namespace, err = p.OperatorNamespaceOf(ctx, clusterNamespace)
+		if err != nil {
+			return nil, err
+		}
+	}
+	d := &appsv1.Deployment{}
+	if err := p.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: OperatorName}, d); err != nil {
+		return nil, Explain(err, "finding the operator in namespace "+namespace+" (see --operator-namespace)")
+	}
+	return d, nil
+}
+
+// NewestOperatorPod returns the operator's newest pod, which need not be running, or a *NoPodError.
+func (p *Plugin) NewestOperatorPod(ctx context.Context, w Target) (*corev1.Pod, error) {
+	d, err := p.OperatorDeployment(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	pods, err := p.Pods(ctx, d.Namespace, client.MatchingLabels{"app": OperatorName})
+	if err != nil {
+		return nil, err
+	}
+	if len(pods) == 0 {
+		return nil, &NoPodError{Subject: "the operator", Namespace: d.Namespace, Hint: "check Deployment " + d.Name}
+	}
+	return new(slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })), nil
+}

@@ -66,3 +66,17 @@ func FindReport(c *cephv1.CephCluster, source string) *Report {
 	}
 	return nil
 }
+
+// ReclaimAdvice leads to the guide on freeing space if Ceph reports a pool or OSD as full or nearly so, and is otherwise "".
+func ReclaimAdvice(c *cephv1.CephCluster) string {
+	if c.Status.CephStatus == nil {
+		return ""
+	}
+
+	for _, code := range []string{"OSD_NEARFULL", "OSD_BACKFILLFULL", "OSD_FULL", "POOL_NEARFULL", "POOL_NEAR_FULL", "POOL_BACKFILLFULL", "POOL_FULL"} {
+		if _, raised := c.Status.CephStatus.Details[code]; raised {
+			return "deleted files keep their space in a block volume until it is trimmed; see " + names.DocsURL + "guides/reclaim-space.md"
+		}
+	}
+	return ""
+}

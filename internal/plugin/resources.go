@@ -1,12 +1,13 @@
 package plugin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -14,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
@@ -61,36 +63,6 @@ func (p *Plugin) Objects(ctx context.Context, namespace string, kinds ...schema.
 	return all, nil
 }
 
-// Statuses holds the kind, name and status of resources.
-type Statuses []map[string]any
-
-// Render writes the statuses as YAML.
-func (s Statuses) Render(out io.Writer) error { return PrintYAML(out, s) }
-
-// Statuses reads the resources of one of CephKinds, or of "all". Finding none is an error.
-func (p *Plugin) Statuses(ctx context.Context, w Target, resource string) (s Statuses, _ error) {
-	kinds := p.CephKinds()
-	if resource != "all" {
-		kind, err := p.CephKind(resource)
-		if err != nil {
-			return nil, err
-		}
-		kinds = append(kinds[:0], kind)
-	}
-	namespace, err := p.Namespace(ctx, w)
-	if err != nil {
-		return nil, err
-	}
-	objects, err := p.Objects(ctx, namespace, kinds...)
-	for _, o := range objects {
-		s = append(s, map[string]any{"kind": o.GetKind(), "name": o.GetName(), "status": o.Object["status"]})
-	}
-	if err == nil && s == nil {
-		err = fmt.Errorf("%s: nothing found in namespace %s", resource, namespace)
-	}
-	return s, err
-}
-
 // Consumers returns the resolver of the cluster in namespace. It does not read NFS exports.
 func (p *Plugin) Consumers(ctx context.Context, namespace string) (consumers.Resolver, error) {
 	operator, err := p.OperatorNamespaceOf(ctx, namespace)
@@ -104,4 +76,31 @@ func (p *Plugin) ClusterIDs(ctx context.Context, namespace string) (sets.Set[str
 		return nil, err
 	}
 	return resolver.ClusterIDs(ctx)
+}
+
+// PVCsOf returns the PVCs that a pod mounts, including those of its ephemeral volumes.
+func PVCsOf(pod *corev1.Pod) (pvcs []kit.Key) {
+	for _, v := range pod.Spec.Volumes {
+		if v.Ephemeral != nil {
+			pvcs = append(pvcs, kit.Key{Namespace: pod.Namespace, Name: pod.Name + "-" + v.Name})
+		} else if v.PersistentVolumeClaim != nil {
+			pvcs = append(pvcs, kit.Key{Namespace: pod.Namespace, Name: v.PersistentVolumeClaim.ClaimName})
+		}
+	}
+	return pvcs
+}
+
+// ClusterResources lists the CephClusters of a namespace, and the resources there that belong to them. Object users
+// and bucket topics may belong to the cluster of another namespace, and a CephCOSIDriver belongs to the operator.
+func (p *Plugin) ClusterResources(ctx context.Context, namespace string) ([]*unstructured.Unstructured, error) {
+	all, err := p.Objects(ctx, namespace, p.CephKinds()...)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(all, func(o *unstructured.Unstructured) bool {
+		ofUser, _, _ := unstructured.NestedString(o.Object, "spec", "clusterNamespace")
+		ofTopic, _, _ := unstructured.NestedString(o.Object, "spec", "objectStoreNamespace")
+		clusterNamespace := cmp.Or(ofUser, ofTopic, namespace)
+		return clusterNamespace != namespace || o.GetKind() == "CephCOSIDriver"
+	}), nil
 }

@@ -25,7 +25,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/repair"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 	"github.com/castellan-storage/castellan/internal/recovery/monrepair"
 	"github.com/castellan-storage/castellan/internal/recovery/restore"
@@ -167,7 +166,7 @@ type administrator struct {
 
 func (a *administrator) restore(archive *backup.Archive, pick int) error {
 	s := a.s
-	env := repair.Env(a.Plugin, plugin.Target{Namespace: s.ns, Explicit: true})
+	env := a.Plugin.RecoveryEnv(plugin.Target{Namespace: s.ns, Explicit: true})
 	env.User = a
 	env.Containers = a
 	env.Now = s.operator.Now

@@ -13,7 +13,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/preview"
+	"github.com/castellan-storage/castellan/internal/plugin/plan"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/testing/envtestx"
 	"github.com/castellan-storage/castellan/test/lib/operator"
@@ -22,7 +22,7 @@ import (
 
 func parseObjects(t *testing.T, text string) []*unstructured.Unstructured {
 	t.Helper()
-	objects, err := preview.Read(strings.NewReader("---\n" + text))
+	objects, err := plan.Read(strings.NewReader("---\n" + text))
 	must(t, err)
 	return objects
 }
@@ -61,7 +61,7 @@ spec: {replicated: {size: 3}, deviceClass: ssd, crushRoot: patched}
 		cfg.Impersonate.UserName, sent = c.user, ""
 		p.Client = envtestx.NewClient(t, cfg, admin.Scheme())
 		objects := parseObjects(t, fmt.Sprintf("{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: %s}, spec: %s}", c.name, c.spec))
-		r, err := preview.Run(t.Context(), p, plugin.Target{Namespace: namespace, Explicit: true}, objects, preview.Options{})
+		r, err := plan.Run(t.Context(), p, plugin.Target{Namespace: namespace, Explicit: true}, objects, plan.Options{})
 		if got := fmt.Sprint(r.Objects, err); !strings.Contains(got, c.want) || len(got) > 400 || !strings.Contains(sent, c.sent) || c.sent == "" && sent != "" {
 			t.Errorf("%+v: got %s and sent %s", c, got, sent)
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	backupcmd "github.com/castellan-storage/castellan/internal/plugin/backup"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
@@ -90,12 +91,12 @@ func newBackedUp(t *testing.T) backedUp {
 
 func (b backedUp) backUp(name string) (string, error) {
 	file := filepath.Join(b.dir, name)
-	_, err := b.plugin.WriteBackup(b.T.Context(), plugin.Target{Namespace: ns}, file, []string{b.key.Recipient().String()})
+	_, err := backupcmd.Write(b.T.Context(), b.plugin, plugin.Target{Namespace: ns}, file, []string{b.key.Recipient().String()})
 	return file, err
 }
 
 func (b backedUp) verify(file string) (string, error) {
-	v, err := b.plugin.VerifyBackup(b.T.Context(), plugin.Target{Namespace: ns}, file, b.keyFile)
+	v, err := backupcmd.Verify(b.T.Context(), b.plugin, plugin.Target{Namespace: ns}, file, b.keyFile)
 	if err != nil {
 		return "", err
 	}
@@ -129,7 +130,7 @@ func TestBackupOfEveryKind(t *testing.T) {
 	b.equal("changes", []any{revision, []string(nil)}, []any{b.store.Revision(), b.ceph.takeChanges()})
 	b.equal("mode", os.FileMode(0o600), must(os.Stat(file)).Mode())
 
-	a := must(plugin.OpenBackup(file, b.keyFile))
+	a := must(backupcmd.Open(file, b.keyFile))
 	connection := get(b.fixture, &corev1.Secret{ObjectMeta: meta(objectstore.SecretName("my-store"))})
 	b.equal("has the address of the original's gateways", false, a.Find("Secret", ns, connection.Name) != nil)
 	b.equal("has the OSDs' hosts", true, len(a.OSDHosts) > 0)
@@ -181,7 +182,7 @@ func TestBackupOfEveryKind(t *testing.T) {
 
 	_, err := b.backUp("first")
 	b.fails(err, "exists, and a backup replaces no file")
-	_, err = b.plugin.WriteBackup(ctx, plugin.Target{Namespace: ns}, filepath.Join(b.dir, "x"), []string{b.key.String()})
+	_, err = backupcmd.Write(ctx, b.plugin, plugin.Target{Namespace: ns}, filepath.Join(b.dir, "x"), []string{b.key.String()})
 	b.equal("a private key as recipient", "--recipient must be a public key (age1...): create one with age-keygen -o KEYFILE", fmt.Sprint(err))
 	for _, kind := range []string{"Secret", "PersistentVolume", "PersistentVolumeClaim", "CephBlockPool", "ClientProfile", "VolumeSnapshot", "Namespace"} {
 		b.store.Fail(func(_, failing string, _ types.NamespacedName) error {

@@ -24,7 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/repair"
+	"github.com/castellan-storage/castellan/internal/plugin/restoredeleted"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
@@ -447,7 +447,7 @@ func (g *gitChange) restoreDeleted() {
 	}
 
 	p := &plugin.Plugin{Client: asAdmin{g.Client}, Out: io.Discard, Now: time.Now, PollInterval: time.Millisecond, Timeout: time.Minute, OperatorNamespace: ns}
-	_, err := repair.RestoreDeleted(g.T.Context(), p, plugin.Target{Namespace: ns, Explicit: true}, "", "", repair.ConfirmRestoreDeleted)
+	_, err := restoredeleted.Run(g.T.Context(), p, plugin.Target{Namespace: ns, Explicit: true}, "", "", restoredeleted.Confirmation)
 	g.check(err)
 }
 

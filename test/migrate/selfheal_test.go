@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/repair"
+	"github.com/castellan-storage/castellan/internal/plugin/restoredeleted"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -45,7 +45,7 @@ func TestRestoreDeletedWhileGitOpsRecreates(t *testing.T) {
 	p := &plugin.Plugin{
 		Client: selfHealing{asAdmin{g.Client}, manifest}, Out: io.Discard, Now: time.Now, PollInterval: time.Millisecond, Timeout: time.Minute, OperatorNamespace: ns,
 	}
-	_, err := repair.RestoreDeleted(t.Context(), p, plugin.Target{Namespace: ns, Explicit: true}, "", "", repair.ConfirmRestoreDeleted)
+	_, err := restoredeleted.Run(t.Context(), p, plugin.Target{Namespace: ns, Explicit: true}, "", "", restoredeleted.Confirmation)
 	g.check(err)
 	g.reconcile()
 

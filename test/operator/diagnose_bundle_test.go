@@ -16,7 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/castellan-storage/castellan/internal/plugin/bundle"
+	"github.com/castellan-storage/castellan/internal/plugin/supportbundle"
 )
 
 func TestBundleHasNoSecrets(t *testing.T) {
@@ -54,10 +54,10 @@ spec: {containers: [{name: c, args: [--rgw-keystone-admin-token=PLANTED9, --secr
 		}, "\n"))), nil
 	}
 	var archive bytes.Buffer
-	var summary bundle.Summary
+	var summary supportbundle.Summary
 	var err error
 	w.readOnly(func() {
-		summary, err = bundle.Write(t.Context(), w.plugin, w.cluster(), &archive, bundle.Options{Tail: 100, Pods: 2})
+		summary, err = supportbundle.Write(t.Context(), w.plugin, w.cluster(), &archive, supportbundle.Options{Tail: 100, Pods: 2})
 	})
 	w.must(err)
 	plain, err := gzip.NewReader(&archive)
@@ -98,7 +98,7 @@ spec: {containers: [{name: c, args: [--rgw-keystone-admin-token=PLANTED9, --secr
 	w.store.Fail(func(_, kind string, _ types.NamespacedName) error {
 		return map[string]error{"Secret": errors.New("forbidden")}[kind]
 	})
-	if _, err := bundle.Write(t.Context(), w.plugin, w.cluster(), io.Discard, bundle.Options{}); err == nil {
+	if _, err := supportbundle.Write(t.Context(), w.plugin, w.cluster(), io.Discard, supportbundle.Options{}); err == nil {
 		t.Error("a bundle was written without knowing the Secrets")
 	}
 }

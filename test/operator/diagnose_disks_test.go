@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/test/lib/sim"
@@ -78,7 +79,7 @@ func (w *world) pollDisks(minutes int) (smartReads int) {
 // listed checks the output of "osd ls" against a pattern.
 func (w *world) listed(want string) {
 	w.Helper()
-	list, err := w.plugin.ListOSDs(w.Context(), plugin.Target{Namespace: ns})
+	list, err := osdcmd.List(w.Context(), w.plugin, plugin.Target{Namespace: ns})
 	w.must(err)
 	var text strings.Builder
 	w.must(list.Render(&text))

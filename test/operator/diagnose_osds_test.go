@@ -12,6 +12,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
@@ -20,9 +21,9 @@ func TestListOSDs(t *testing.T) {
 	w.settle()
 	expect := func(want string) {
 		t.Helper()
-		var list plugin.OSDList
+		var list osdcmd.Listing
 		var err error
-		w.readOnly(func() { list, err = w.plugin.ListOSDs(t.Context(), plugin.Target{Namespace: ns}) })
+		w.readOnly(func() { list, err = osdcmd.List(t.Context(), w.plugin, plugin.Target{Namespace: ns}) })
 		w.must(err)
 		var text strings.Builder
 		w.must(list.Render(&text))

@@ -25,7 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin/preview"
+	"github.com/castellan-storage/castellan/internal/plugin/plan"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
@@ -45,7 +45,7 @@ func (w *world) plan(kind, name, spec string) (obj *unstructured.Unstructured, p
 	w.readOnly(func() { p, err = w.planner.Preview(w.Context(), []json.RawMessage{raw}) })
 	w.must(err)
 	var out strings.Builder
-	w.must(preview.Result{Preview: p}.Render(&out))
+	w.must(plan.Result{Preview: p}.Render(&out))
 	if w.Logf("%s\n%s", spec, &out); len(p.Failed) > 0 {
 		w.Error(p.Failed)
 	}

@@ -16,9 +16,10 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/bundle"
-	"github.com/castellan-storage/castellan/internal/plugin/preview"
+	"github.com/castellan-storage/castellan/internal/plugin/plan"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	statuscmd "github.com/castellan-storage/castellan/internal/plugin/status"
+	"github.com/castellan-storage/castellan/internal/plugin/supportbundle"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/test/lib/operator"
@@ -55,7 +56,7 @@ func (w *world) watch() string {
 	defer cancel()
 	out := &firstLine{cancel: cancel}
 	w.plugin.Out = out
-	if err := w.plugin.WatchRollouts(ctx, plugin.Target{Namespace: ns}); (err == nil) != (out.text == "") {
+	if err := statuscmd.Watch(ctx, w.plugin, plugin.Target{Namespace: ns}); (err == nil) != (out.text == "") {
 		w.Errorf("the watch printed %q and returned %v", out.text, err)
 	}
 	return out.text
@@ -107,7 +108,7 @@ spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}},
 	step := w.run.Step
 	w.plugin.Now = func() time.Time { return w.run.Env.Clock.Now() }
 	w.run.Step = func(ctx context.Context) (bool, error) {
-		v, err := w.plugin.Status(ctx, plugin.Target{Namespace: ns})
+		v, err := statuscmd.Read(ctx, w.plugin, plugin.Target{Namespace: ns})
 		w.must(err)
 		line := w.watch()
 		if lines = append(lines, line); v.Upgrade != nil {
@@ -158,7 +159,7 @@ func TestWatchEndsWhenTheClusterIsGone(t *testing.T) {
 	defer cancel()
 	out := &firstLine{cancel: func() { _ = store.Client().Delete(ctx, cl) }}
 	p := &plugin.Plugin{Client: store.Client(), Now: time.Now, Out: out, PollInterval: time.Millisecond}
-	if err := p.WatchRollouts(ctx, plugin.Target{Namespace: ns}); !apierrors.IsNotFound(err) || out.text == "" {
+	if err := statuscmd.Watch(ctx, p, plugin.Target{Namespace: ns}); !apierrors.IsNotFound(err) || out.text == "" {
 		t.Errorf("the watch printed %q and returned %v", out.text, err)
 	}
 }
@@ -183,7 +184,7 @@ func TestPluginOnSquid(t *testing.T) {
 	_, _, text = w.plan("CephCluster", ns, image(":v20.2.5"))
 	w.contains(text, "19.2.1 to 20.2.5 is allowed")
 
-	summary, err := bundle.Write(t.Context(), w.plugin, w.cluster(), io.Discard, bundle.Options{})
+	summary, err := supportbundle.Write(t.Context(), w.plugin, w.cluster(), io.Discard, supportbundle.Options{})
 	w.must(err)
 	if missing := strings.Join(summary.Missing, "\n"); strings.Contains(missing, "invalid character") {
 		t.Errorf("the support bundle lacks:\n%s", missing)
@@ -227,7 +228,7 @@ func TestPlanOfALargeUpgradeFitsAScreen(t *testing.T) {
 	}
 	var out strings.Builder
 	w := &world{T: t}
-	w.must(preview.Result{Preview: remote.Preview{Restarts: []remote.Restart{osds}}}.Render(&out))
+	w.must(plan.Result{Preview: remote.Preview{Restarts: []remote.Restart{osds}}}.Render(&out))
 	w.contains(out.String(), "3000 in 150 batch(es), about 7.0h")
 	for line := range strings.Lines(out.String()) {
 		if len(line) > 120 {

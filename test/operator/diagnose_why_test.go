@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	statuscmd "github.com/castellan-storage/castellan/internal/plugin/status"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
@@ -61,7 +62,7 @@ func (w *world) health(want why.State) {
 // status checks that the status matches one pattern and not the other, unless that is "".
 func (w *world) status(want, unwanted string) {
 	w.Helper()
-	var v plugin.View
+	var v statuscmd.View
 	var err error
 	w.readOnly(func() { v, err = why.Status(w.Context(), w.plugin, plugin.Target{Namespace: ns}) })
 	w.must(err)

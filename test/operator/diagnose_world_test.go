@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/operator/dryrun"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/preview"
+	"github.com/castellan-storage/castellan/internal/plugin/plan"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -123,7 +123,7 @@ func (w *world) must(err error) {
 
 func (w *world) parse(manifests string) []*unstructured.Unstructured {
 	w.Helper()
-	objects, err := preview.Read(strings.NewReader("---\n" + manifests))
+	objects, err := plan.Read(strings.NewReader("---\n" + manifests))
 	w.must(err)
 	return objects
 }

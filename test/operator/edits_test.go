@@ -23,7 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/plugin/preview"
+	"github.com/castellan-storage/castellan/internal/plugin/plan"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
@@ -129,7 +129,7 @@ func newEditWorld(t *testing.T, variant editVariant) *editWorld {
 		w.sim.AddDisk(node, "sdb")
 		w.sim.AddDisk(node, "sdc")
 	}
-	for _, obj := range must(preview.Read(strings.NewReader(string(must(os.ReadFile("testdata/edits-cluster.yaml")))))) {
+	for _, obj := range must(plan.Read(strings.NewReader(string(must(os.ReadFile("testdata/edits-cluster.yaml")))))) {
 		isCeph := strings.HasPrefix(obj.GetKind(), "Ceph")
 		if isCeph && variant.Kind == "CephCluster" && obj.GetKind() != variant.Kind {
 			continue

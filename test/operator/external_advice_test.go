@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
@@ -165,7 +166,7 @@ func TestPluginFindsTheOperatorOfAnExternalCluster(t *testing.T) {
 
 func TestOSDCommandsRefuseAnExternalCluster(t *testing.T) {
 	w, _ := consumerWorld(t)
-	err := w.plugin.Remove(t.Context(), plugin.Target{Namespace: ns}, plugin.Removal{IDs: []int{1}})
+	err := osdcmd.Remove(t.Context(), w.plugin, plugin.Target{Namespace: ns}, osdcmd.Removal{IDs: []int{1}})
 	if err == nil || !strings.Contains(err.Error(), "is external") {
 		t.Errorf("Remove = %v, want a refusal because the cluster is external", err)
 	}

@@ -9,6 +9,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
 )
 
 // loseDisks leaves blank disks in all slots of the old node: its own if putBack is set, and otherwise new ones.
@@ -95,8 +96,8 @@ func TestReinstalledNodeNeedsOneCommandWithoutTheSetting(t *testing.T) {
 	r.reinstall()
 	r.says("run `kubectl castellan osd replace ")
 
-	request := func(o plugin.OSD) (plugin.Request, error) { return plugin.RequestReplace(o, "", spec.NoConsent) }
-	_, err := r.plugin.Submit(t.Context(), plugin.Target{Namespace: r.Namespace}, id, request)
+	request := func(o osdcmd.OSD) (osdcmd.Request, error) { return osdcmd.RequestReplace(o, "", spec.NoConsent) }
+	_, err := osdcmd.Submit(t.Context(), r.plugin, plugin.Target{Namespace: r.Namespace}, id, request)
 	r.must(err)
 	r.expectRebuilt()
 }

@@ -12,22 +12,24 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	nodecmd "github.com/castellan-storage/castellan/internal/plugin/node"
+	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
 )
 
-func (r *nodeRig) runRemove(removal plugin.Removal) error {
+func (r *nodeRig) runRemove(removal osdcmd.Removal) error {
 	removal.Host = oldNode
-	return r.plugin.Remove(r.T.Context(), plugin.Target{Namespace: r.Namespace}, removal)
+	return nodecmd.Remove(r.T.Context(), r.plugin, plugin.Target{Namespace: r.Namespace}, removal)
 }
 
 func (r *nodeRig) removeDeadNode() {
 	r.T.Helper()
-	r.must(r.runRemove(plugin.Removal{Confirm: plugin.GoneConfirmation(oldNode)}))
+	r.must(r.runRemove(osdcmd.Removal{Confirm: nodecmd.GoneConfirmation(oldNode)}))
 }
 
 func (r *nodeRig) removeLiveNode() {
 	r.T.Helper()
-	r.must(r.runRemove(plugin.Removal{Confirm: spec.NodeConfirmation(oldNode)}))
+	r.must(r.runRemove(osdcmd.Removal{Confirm: spec.NodeConfirmation(oldNode)}))
 }
 
 func (r *nodeRig) addSuccessor() {
@@ -130,7 +132,7 @@ func TestALostNodeIsNotRemovedUnlessDeclaredOff(t *testing.T) {
 	r.deleteOldNode()
 
 	revision := r.Store.Revision()
-	err := r.runRemove(plugin.Removal{Confirm: spec.NodeConfirmation(oldNode)})
+	err := r.runRemove(osdcmd.Removal{Confirm: spec.NodeConfirmation(oldNode)})
 	if err == nil || !strings.Contains(err.Error(), "yes-n3-is-off-for-good") || r.Store.Revision() != revision {
 		t.Errorf("error = %v after %d writes, want it to ask for the declaration, and no write", err, r.Store.Revision()-revision)
 	}
@@ -157,7 +159,7 @@ func TestCancelledNodeRemovalKeepsTheNode(t *testing.T) {
 	r.cutOff()
 	r.removeDeadNode()
 	r.waitForDays()
-	r.must(r.runRemove(plugin.Removal{Cancel: true}))
+	r.must(r.runRemove(osdcmd.Removal{Cancel: true}))
 	r.says("it is unfenced when it has rebooted")
 
 	r.apps.Reboot(oldNode)

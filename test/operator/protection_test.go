@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	clustercmd "github.com/castellan-storage/castellan/internal/plugin/cluster"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
@@ -118,7 +119,7 @@ func TestLostKeysAreReportedAndStopNoOSD(t *testing.T) {
 			w.plugin.Out = &printed
 			w.plugin.Err = &printed
 			w.plugin.Timeout = time.Minute
-			_, err := w.plugin.StopCluster(t.Context(), plugin.Target{Namespace: ns}, false)
+			_, err := clustercmd.Stop(t.Context(), w.plugin, plugin.Target{Namespace: ns}, false)
 			if err == nil || !strings.Contains(err.Error(), c.osd) || downtime.Requested(w.cluster()) {
 				t.Errorf("StopCluster = %v, want an error that names %s, and no request left", err, c.osd)
 			}

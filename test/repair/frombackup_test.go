@@ -32,7 +32,6 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
-	"github.com/castellan-storage/castellan/internal/plugin/repair"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 	"github.com/castellan-storage/castellan/internal/recovery/restore"
 	"github.com/castellan-storage/castellan/internal/recovery/restore/plan"
@@ -171,7 +170,7 @@ func (l *lost) logIn(context.Context, string) (ceph.Commander, error) {
 }
 
 func (l *lost) restore(*world) (plugin.Outcome, error) {
-	env := repair.Env(l.p, target)
+	env := l.p.RecoveryEnv(target)
 	env.Volumes = func(context.Context, string, provisioned.Query) ([]provisioned.Volume, error) { return l.volumes, nil }
 	return restore.Run(l.t.Context(), env, l.archive, l.options)
 }

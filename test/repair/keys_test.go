@@ -12,12 +12,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/repair"
 	"github.com/castellan-storage/castellan/internal/recovery/monrepair"
 )
 
 func recoverKeys(w *world) (plugin.Outcome, error) {
-	return monrepair.RecoverKeys(w.t.Context(), repair.Env(w.p, target))
+	return monrepair.RecoverKeys(w.t.Context(), w.p.RecoveryEnv(target))
 }
 
 // adminEntry encodes client.admin as the auth database does.

@@ -24,7 +24,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/repair"
+	clustercmd "github.com/castellan-storage/castellan/internal/plugin/cluster"
+	"github.com/castellan-storage/castellan/internal/plugin/restoredeleted"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/recovery/maintenance"
 	"github.com/castellan-storage/castellan/internal/recovery/monrepair"
@@ -32,7 +33,7 @@ import (
 
 func mons(opt monrepair.Options) command {
 	return func(w *world) (plugin.Outcome, error) {
-		return monrepair.Run(w.t.Context(), repair.Env(w.p, target), opt)
+		return monrepair.Run(w.t.Context(), w.p.RecoveryEnv(target), opt)
 	}
 }
 
@@ -42,7 +43,7 @@ var (
 )
 
 func abort(w *world) (plugin.Outcome, error) {
-	return monrepair.Abort(w.t.Context(), repair.Env(w.p, target))
+	return monrepair.Abort(w.t.Context(), w.p.RecoveryEnv(target))
 }
 
 // withoutQuorum has a filesystem with two data pools, a CSI user and a peer's key.
@@ -235,13 +236,13 @@ func TestRebuildWithoutANodeAnOSDAndAFilesystem(t *testing.T) {
 
 func maintain(daemon, confirm string) command {
 	return func(w *world) (plugin.Outcome, error) {
-		return maintenance.Start(w.t.Context(), repair.Env(w.p, target), daemon, maintenance.Options{Confirm: confirm, Image: "debug"})
+		return maintenance.Start(w.t.Context(), w.p.RecoveryEnv(target), daemon, maintenance.Options{Confirm: confirm, Image: "debug"})
 	}
 }
 
 func TestMaintenance(t *testing.T) {
 	stop := func(w *world) (plugin.Outcome, error) {
-		return maintenance.Stop(w.t.Context(), repair.Env(w.p, target), "rook-ceph-osd-1")
+		return maintenance.Stop(w.t.Context(), w.p.RecoveryEnv(target), "rook-ceph-osd-1")
 	}
 	interrupted(t, newWorld, maintain("osd.1", ""), func(w *world) {
 		w.succeeds(maintain("osd.1", ""))
@@ -272,7 +273,7 @@ func TestMaintenance(t *testing.T) {
 
 func TestRestoreDeleted(t *testing.T) {
 	restore := func(w *world) (plugin.Outcome, error) {
-		return repair.RestoreDeleted(t.Context(), w.p, target, "cephclusters", "", "yes")
+		return restoredeleted.Run(t.Context(), w.p, target, "cephclusters", "", "yes")
 	}
 	deleted := func(t *testing.T) *world {
 		w := newWorld(t)
@@ -306,7 +307,7 @@ func (w *world) isRestoring() bool {
 
 func TestOneCommandRestoresAllDeletions(t *testing.T) {
 	restoreAll := func(w *world) (plugin.Outcome, error) {
-		return repair.RestoreDeleted(t.Context(), w.p, target, "", "", "yes")
+		return restoredeleted.Run(t.Context(), w.p, target, "", "", "yes")
 	}
 	interrupted(t, withDeletedPool, restoreAll, func(w *world) {
 		if w.isRestoring() {
@@ -331,7 +332,7 @@ func TestRestoreDeletedIncludesObjectsThatTheirCRDWillTake(t *testing.T) {
 	w.add(crd, &cephv1.CephBlockPool{ObjectMeta: named("p")})
 	w.must(w.Delete(t.Context(), crd))
 
-	_, question := repair.RestoreDeleted(t.Context(), w.p, target, "", "", "")
+	_, question := restoredeleted.Run(t.Context(), w.p, target, "", "", "")
 	w.contains(question, "CustomResourceDefinition cephblockpools.ceph.rook.io", "CephBlockPool p")
 }
 
@@ -360,7 +361,7 @@ func TestRestoredZoneKeepsItsRecord(t *testing.T) {
 	w.add(cm)
 	w.must(w.Delete(t.Context(), zone))
 	w.succeeds(func(w *world) (plugin.Outcome, error) {
-		return repair.RestoreDeleted(t.Context(), w.p, target, "cephobjectzones", "", "yes")
+		return restoredeleted.Run(t.Context(), w.p, target, "cephobjectzones", "", "yes")
 	})
 	restored := get[cephv1.CephObjectZone](w, "z")
 	got, _, err := progress.Read(t.Context(), w.p.Client, ns)
@@ -382,7 +383,7 @@ func withDeletedPool(t *testing.T) *world {
 
 func restorePool(confirm string) command {
 	return func(w *world) (plugin.Outcome, error) {
-		return repair.RestoreDeleted(w.t.Context(), w.p, target, "cephblockpools", "", confirm)
+		return restoredeleted.Run(w.t.Context(), w.p, target, "cephblockpools", "", confirm)
 	}
 }
 
@@ -418,7 +419,7 @@ func TestDestroyNeverGuessesTheCluster(t *testing.T) {
 	w := newWorld(t)
 	from := func(namespace string) command {
 		return func(w *world) (plugin.Outcome, error) {
-			return repair.Destroy(t.Context(), w.p, plugin.Target{Namespace: namespace}, "")
+			return clustercmd.Destroy(t.Context(), w.p, plugin.Target{Namespace: namespace}, "")
 		}
 	}
 	w.refuses("confirm it with", from("default"))
@@ -430,14 +431,14 @@ func TestDestroyNeverGuessesTheCluster(t *testing.T) {
 
 func TestDestroyWaitsForTheOperator(t *testing.T) {
 	w, volume, confirm := newWorld(t), pv(uuid, nil), ""
-	destroy := func(w *world) (plugin.Outcome, error) { return repair.Destroy(t.Context(), w.p, target, confirm) }
+	destroy := func(w *world) (plugin.Outcome, error) { return clustercmd.Destroy(t.Context(), w.p, target, confirm) }
 	w.add(volume, &cephv1.CephNVMeOFGateway{ObjectMeta: named("own")}, &cephv1.CephObjectStoreUser{ObjectMeta: named("guest")})
 	w.patch(get[cephv1.CephObjectStoreUser](w, "guest"), `{"spec":{"clusterNamespace":"other"}}`)
 	w.patch(get[cephv1.CephCluster](w, "c"), `{"metadata":{"finalizers":["a/b"]}}`)
 	w.refuses("still has PersistentVolumes", destroy)
 	w.must(w.Delete(t.Context(), volume))
 	w.refuses("confirm it with", destroy)
-	confirm, w.p.Timeout = repair.ConfirmDestroy, 10*time.Millisecond
+	confirm, w.p.Timeout = clustercmd.ConfirmDestroy, 10*time.Millisecond
 	_, err := destroy(w)
 	w.contains(err, "timed out")
 	if c := get[cephv1.CephCluster](w, "c"); c.DeletionTimestamp == nil || !c.Spec.CleanupPolicy.HasDataDirCleanPolicy() ||

@@ -25,7 +25,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/repair"
 	"github.com/castellan-storage/castellan/internal/recovery/monrepair"
 	"github.com/castellan-storage/castellan/internal/recovery/restore"
 	"github.com/castellan-storage/castellan/internal/recovery/restore/plan"
@@ -55,7 +54,7 @@ func (l *lost) forbid(kinds ...string) {
 }
 
 func (l *lost) abort(*world) (plugin.Outcome, error) {
-	return restore.Abort(l.t.Context(), repair.Env(l.p, target), l.archive)
+	return restore.Abort(l.t.Context(), l.p.RecoveryEnv(target), l.archive)
 }
 
 // stopAt kills a restore at the beginning of a step.

@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	statuscmd "github.com/castellan-storage/castellan/internal/plugin/status"
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
@@ -34,21 +35,21 @@ func (h Health) Err() error {
 
 // Status implements "kubectl castellan status". It replaces what the CephCluster says about Ceph, which may be out of
 // date, with Ceph's own answers, and adds the verdict of "why cluster".
-func Status(ctx context.Context, p *plugin.Plugin, w plugin.Target) (plugin.View, error) {
+func Status(ctx context.Context, p *plugin.Plugin, w plugin.Target) (statuscmd.View, error) {
 	cl, err := p.Cluster(ctx, w)
 	if err != nil {
-		return plugin.View{}, err
+		return statuscmd.View{}, err
 	}
 
 	// A cluster that has never answered, or is stopped, has no Ceph to ask.
 	if cl.Status.CephStatus == nil || downtime.Paused(cl) != nil {
-		return p.Status(ctx, w)
+		return statuscmd.Read(ctx, p, w)
 	}
 
 	// Each half reads thousands of objects in a large cluster.
-	var view plugin.View
+	var view statuscmd.View
 	var reading errgroup.Group
-	reading.Go(func() (err error) { view, err = p.Status(ctx, w); return err })
+	reading.Go(func() (err error) { view, err = statuscmd.Read(ctx, p, w); return err })
 
 	namespace := cl.Namespace
 	q := newInquiry(ctx, p, w)

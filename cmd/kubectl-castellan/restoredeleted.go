@@ -1,0 +1,24 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/restoredeleted"
+)
+
+func restoreDeletedCmd(c *connection) *cobra.Command {
+	var confirm string
+	return withTimeoutFlag(repairTimeout, withConfirmFlag(&confirm, verb(c, &cobra.Command{
+		Use: "restore-deleted [RESOURCE [NAME]]", Short: "Undo the deletions that have not finished", Args: cobra.MaximumNArgs(2),
+		Long: "Without arguments, it restores every resource of the cluster whose deletion still waits, such as after a prune.\n" +
+			"With a kind and a name, it restores only that resource.",
+		Example:           "  kubectl castellan -n rook-ceph restore-deleted\n  kubectl castellan -n rook-ceph restore-deleted cephblockpools replicapool",
+		ValidArgsFunction: c.completeFirst(cephResources),
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+		args = append(args, "", "")
+		return restoredeleted.Run(ctx, p, w, args[0], args[1], orSkipped(confirm, restoredeleted.Confirmation))
+	})))
+}

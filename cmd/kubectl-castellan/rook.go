@@ -1,0 +1,49 @@
+package main
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/operator"
+	"github.com/castellan-storage/castellan/internal/plugin/osd"
+	"github.com/castellan-storage/castellan/internal/plugin/rook"
+)
+
+// rookCmd has the commands that Rook's plugin groups under this name.
+func rookCmd(c *connection) *cobra.Command {
+	status := verb(c, &cobra.Command{
+		Use: "status [all|RESOURCE]", Short: "Print the status of resources (default: cephclusters)", Args: cobra.MaximumNArgs(1),
+		ValidArgsFunction: c.completeFirst(cephResources),
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (rook.Statuses, error) {
+		return rook.Status(ctx, p, w, append(args, "cephclusters")[0])
+	})
+	status.Flags().VarPF(status.Flags().Lookup("output").Value, "json", "", "the same as -o json").NoOptDefVal = "json"
+	cmd := &cobra.Command{Use: "rook", Short: "Commands with the names of Rook's plugin"}
+	cmd.AddCommand(status, purgeCmd(c), verb(c, &cobra.Command{Use: "version", Short: "Print the versions of the plugin and the operator", Args: cobra.NoArgs},
+		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (operator.Versions, error) {
+			return operator.ReadVersions(ctx, p, w, version)
+		}))
+	return cmd
+}
+
+func purgeCmd(c *connection) *cobra.Command {
+	r := osd.Removal{}
+	cmd := verb(c, &cobra.Command{Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does", Args: cobra.ExactArgs(1)},
+		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+			for text := range strings.SplitSeq(args[0], ",") {
+				id, err := osdID(text)
+				if err != nil {
+					return plugin.Outcome{}, err
+				}
+				r.IDs = append(r.IDs, id)
+			}
+			r.Confirm = orSkipped(r.Confirm, "yes-really-remove-osd-"+args[0])
+			return osd.RemoveStopped(ctx, p, w, r)
+		})
+	cmd.Flags().BoolVar(&r.Force, "force", false, "replace an OSD in place if its data has nowhere to go")
+	cmd.Flags().BoolVar(&r.PreservePVCs, "preserve-pvc", false, "keep the PVCs of the OSDs")
+	return withConfirmFlag(&r.Confirm, cmd)
+}

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/status"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+)
+
+func statusCmd(c *connection) *cobra.Command {
+	cmd := &cobra.Command{Use: "status", Short: "Show cluster health, blockers, upgrades, OSD replacements and why disks are unused", Args: cobra.NoArgs}
+	devices := cmd.Flags().Bool("devices", false, "list every device of every node, and why it is or is not used")
+	pools := cmd.Flags().Bool("pools", false, "list every pool, its usable capacity, and whether it could recover from losing its largest failure domain")
+	watch := cmd.Flags().BoolP("watch", "w", false, "first show progress and time left until all rollouts have ended")
+	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (status.View, error) {
+		if *watch {
+			if err := status.Watch(ctx, p, w); err != nil {
+				return status.View{}, err
+			}
+		}
+		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
+		v, err := why.Status(ctx, p, w)
+		v.AllDevices = *devices
+		v.AllPools = *pools
+		return v, err
+	})
+	cmd.MarkFlagsMutuallyExclusive("watch", "output")
+	return cmd
+}

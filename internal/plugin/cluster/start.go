@@ -1,0 +1,33 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// Start withdraws the request to stop, and waits until the operator has started the daemons.
+func Start(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none plugin.Outcome, _ error) {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	if err := p.Annotate(ctx, c, names.StopAnnotation, func() string { return "" }); err != nil {
+		return none, err
+	}
+	if downtime.StateOf(c).Phase == downtime.Running {
+		return plugin.Done("the cluster is not stopped"), nil
+	}
+	err = p.AwaitOperator(ctx, c, plugin.ConditionProgress(names.ConditionStopped), func() (bool, error) {
+		if downtime.Requested(c) {
+			return false, fmt.Errorf("the annotation %s has been set again, perhaps by a GitOps tool, so the cluster stops", names.StopAnnotation)
+		}
+		return downtime.StateOf(c).Phase == downtime.Running, nil
+	})
+	return plugin.Outcome{Message: "all daemons were started", Notes: []string{
+		"Start your applications once kubectl castellan -n " + c.Namespace + " status shows the phase Ready",
+	}}, err
+}

@@ -1,0 +1,93 @@
+// Package cluster implements "kubectl castellan cluster stop", "cluster start" and "destroy-cluster".
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/storage/consumers"
+)
+
+// Stop stops all daemons. Unless forced, it makes the request only once no pod uses a volume, so that
+// an interrupted command does not leave one that takes effect days later.
+func Stop(ctx context.Context, p *plugin.Plugin, w plugin.Target, force bool) (none plugin.Outcome, _ error) {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	p.WarnOfKeys(c)
+
+	value := downtime.Stop
+	if force || c.Annotations[names.StopAnnotation] == downtime.Force {
+		value = downtime.Force
+	} else if downtime.StateOf(c).Phase != downtime.Stopping {
+		p.Progress("Clients of S3, NFS and RBD that have no PVC are not detected. Stop them first.")
+		if err := p.Await(ctx, func(ctx context.Context) (string, error) { return podsWithVolumes(ctx, p, c) }); err != nil {
+			return none, fmt.Errorf("%w; nothing was changed", err)
+		}
+	}
+	if err := p.Annotate(ctx, c, names.StopAnnotation, func() string { return value }); err != nil {
+		return none, err
+	}
+	err = p.AwaitOperator(ctx, c, plugin.ConditionProgress(names.ConditionStopped), func() (bool, error) {
+		if !downtime.Requested(c) {
+			return false, fmt.Errorf("the annotation %s has been removed, perhaps by a GitOps tool, so the cluster starts again", names.StopAnnotation)
+		}
+		if stopped := plugin.ConditionOf(c, names.ConditionStopped); value == downtime.Stop && stopped.Reason == budget.ReasonKey {
+			return false, withdrawStop(ctx, p, c, stopped.Message)
+		}
+		return downtime.StateOf(c).Phase == downtime.Stopping && cephv1.IsConditionTrue(c.Status.Conditions, names.ConditionStopped), nil
+	})
+	if err != nil && downtime.Requested(c) {
+		err = fmt.Errorf("%w; the stop continues unless you %s", err, downtime.StartHint(c))
+	}
+	return plugin.Done("%s", plugin.ConditionOf(c, names.ConditionStopped).Message), err
+}
+
+// withdrawStop takes back a request that the operator refuses, and returns the refusal as an error. The cluster would
+// otherwise stop whenever the cause ends.
+func withdrawStop(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, refusal string) error {
+	if err := p.Annotate(ctx, c, names.StopAnnotation, func() string { return "" }); err != nil {
+		return err
+	}
+	return fmt.Errorf("the request was withdrawn, and nothing has stopped; %s", refusal)
+}
+
+// podsWithVolumes describes the pods that run, or may be about to, with a volume of the cluster. It returns "" if there are none.
+func podsWithVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (string, error) {
+	operator, err := p.OperatorNamespaceOf(ctx, c.Namespace)
+	if err != nil {
+		return "", err
+	}
+	byVolume, err := consumers.Resolver{Live: p.Client, Namespace: c.Namespace, OperatorNamespace: operator}.Claims(ctx)
+	if err != nil {
+		return "", plugin.Explain(err, "finding the cluster's volumes")
+	}
+	claims := sets.New(slices.Collect(maps.Values(byVolume))...)
+	var users []string
+	err = kube.Each(ctx, p.Client, &corev1.PodList{}, func(pod *corev1.Pod) {
+		if pod.Spec.NodeName != "" && claims.HasAny(plugin.PVCsOf(pod)...) {
+			users = append(users, pod.Namespace+"/"+pod.Name)
+		}
+	})
+	if err != nil {
+		return "", plugin.Explain(err, "listing the pods of all namespaces")
+	}
+	slices.Sort(users)
+	if len(users) == 0 {
+		return "", nil
+	}
+	return "you to stop the pods that use volumes: " + kit.Few(users), nil
+}

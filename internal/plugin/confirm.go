@@ -1,0 +1,34 @@
+package plugin
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// Confirm prompts the user to type word, unless it was given with --confirm.
+func (p *Plugin) Confirm(what, word, given string) error {
+	if given == word {
+		return nil
+	}
+	if given != "" {
+		return fmt.Errorf("--confirm %s is incorrect: expected %s", given, word)
+	}
+	if !p.Interactive {
+		return fmt.Errorf("%s: confirm it with --confirm %s", what, word)
+	}
+	if _, err := fmt.Fprintf(cmp.Or(p.Err, p.Out), "%s\nType %s to confirm: ", what, word); err != nil {
+		return err
+	}
+	text, err := bufio.NewReader(p.In).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("reading the confirmation: %w", err)
+	}
+	if strings.TrimSpace(text) != word {
+		return errors.New("not confirmed: nothing was changed")
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+// Package csi implements "kubectl castellan csi destination".
+package csi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/csi/destination"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/dr"
+	"github.com/castellan-storage/castellan/internal/storage/blocknames"
+)
+
+// Destination prints where a replicated volume is located in the peer cluster, and why.
+func Destination(ctx context.Context, p *plugin.Plugin, w plugin.Target, handle string) error {
+	h, err := destination.Read(handle)
+	if err != nil {
+		return fmt.Errorf("%w; the handle is in spec.csi.volumeHandle of a PersistentVolume", err)
+	}
+	cm, err := files(ctx, p, w, h.ClusterID)
+	if err != nil {
+		return err
+	}
+	cfg, err := destination.Parse(cm.Data[clusterconfig.ConfigKey], cm.Data[clusterconfig.MappingKey])
+	if err != nil {
+		return fmt.Errorf("reading the ConfigMap %s/%s: %w", cm.Namespace, cm.Name, err)
+	}
+	text, err := destination.Explain(cfg, handle, func(at destination.Location) (string, error) {
+		return poolName(ctx, p, at.Profile, at.Pool)
+	})
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(p.Out, "config    %s/%s\n%s", cm.Namespace, cm.Name, text)
+	return err
+}
+
+// files returns the CSI ConfigMap: the one in the namespace, else the only one, else the only one
+// that mentions the profile.
+func files(ctx context.Context, p *plugin.Plugin, w plugin.Target, profile string) (*corev1.ConfigMap, error) {
+	var list corev1.ConfigMapList
+	named := client.MatchingFields{"metadata.name": clusterconfig.ConfigMapName}
+	if err := p.Client.List(ctx, &list, client.InNamespace(w.Namespace), named); err != nil {
+		return nil, plugin.Explain(err, "reading the drivers' configuration in namespace "+w.Namespace)
+	}
+	if len(list.Items) == 0 && !w.Explicit {
+		if err := p.Client.List(ctx, &list, named); err != nil {
+			return nil, fmt.Errorf("there is no ConfigMap %s in namespace %s, and other namespaces could not be listed: "+
+				"name the drivers' namespace with -n: %w", clusterconfig.ConfigMapName, w.Namespace, err)
+		}
+	}
+	if len(list.Items) == 1 {
+		return &list.Items[0], nil
+	}
+	var names []string
+	var found []*corev1.ConfigMap
+	for i := range list.Items {
+		cm := &list.Items[i]
+		names = append(names, cm.Namespace)
+		for _, text := range []string{cm.Data[clusterconfig.ConfigKey], cm.Data[clusterconfig.MappingKey]} {
+			if strings.Contains(text, `"`+profile+`"`) && !slices.Contains(found, cm) {
+				found = append(found, cm)
+			}
+		}
+	}
+	slices.Sort(names)
+	switch {
+	case len(found) == 1:
+		return found[0], nil
+	case len(names) == 0:
+		return nil, fmt.Errorf("there is no ConfigMap %s: no CSI driver is installed, or you are looking at another cluster", clusterconfig.ConfigMapName)
+	}
+	return nil, fmt.Errorf("drivers have configurations in several namespaces: name one with -n: %s", strings.Join(names, ", "))
+}
+
+// poolName finds a pool's name by its CephBlockPool. A pool without one may still exist.
+func poolName(ctx context.Context, p *plugin.Plugin, profile string, pool int64) (string, error) {
+	// The default profile of a CephCluster has the name of its namespace.
+	var list cephv1.CephBlockPoolList
+	if err := p.Client.List(ctx, &list, client.InNamespace(profile)); err != nil && !meta.IsNoMatchError(err) {
+		return "", plugin.Explain(err, "listing CephBlockPools in namespace "+profile)
+	}
+	if len(list.Items) == 0 {
+		// The profile of a RADOS namespace. Without the permission to follow it, the pool stays unknown.
+		s, _ := dr.ReadStorage(ctx, p)
+		list.Items = slices.DeleteFunc(s.Pools.Items, func(bp cephv1.CephBlockPool) bool { return bp.Namespace != s.ClusterOf(profile) })
+	}
+	for i := range list.Items {
+		if bp := &list.Items[i]; pool != 0 && int64(bp.Status.PoolID) == pool {
+			return blocknames.Pool(bp), nil
+		}
+	}
+	return "", fmt.Errorf("found no CephBlockPool with id %d for client profile %q", pool, profile)
+}

@@ -1,0 +1,290 @@
+// Package dr implements "kubectl castellan dr", which pairs two clusters for mirroring and checks their copies.
+package dr
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/storage/copies"
+)
+
+// Report is the result of DRHealth.
+type Report struct {
+	Cluster     string        `json:"cluster"`
+	Healthy     bool          `json:"healthy"`
+	Mirrored    []drMirrored  `json:"mirrored,omitempty"`
+	Directories []drDirectory `json:"directories,omitempty"`
+	Zones       []drZone      `json:"zones,omitempty"`
+	// Receiving names the mirrored filesystems that send nothing. Only the site that sends to them can judge their copies.
+	Receiving []string    `json:"receivingFilesystems,omitempty"`
+	Mappings  []drMapping `json:"mappings,omitempty"`
+	Problems  []drProblem `json:"problems,omitempty"`
+
+	now time.Time
+}
+
+type drMirrored struct {
+	Name  string   `json:"name"`
+	Peers []string `json:"peers,omitempty"`
+	Link  string   `json:"link"`
+	// Health is the reason of the condition MirroringHealthy.
+	Health string                     `json:"health,omitempty"`
+	Status cephv1.MirroringStatusSpec `json:"status"`
+}
+
+type drZone struct {
+	Name string `json:"name"`
+	// Sync is the reason of the condition Synced.
+	Sync string `json:"sync"`
+}
+
+type drDirectory struct {
+	Filesystem string `json:"filesystem"`
+	cephv1.MirroredDirectoryStatus
+}
+
+type drMapping struct {
+	Object string   `json:"object"`
+	Phase  string   `json:"phase"`
+	Local  string   `json:"local"`
+	Remote string   `json:"remote"`
+	Pools  []string `json:"pools,omitempty"`
+}
+
+type drProblem struct {
+	Name    string `json:"name"`
+	Reason  string `json:"reason"`
+	Message string `json:"message"`
+}
+
+func (r *Report) addProblem(name string, c cephv1.Condition) {
+	r.Problems = append(r.Problems, drProblem{name, string(c.Reason), c.Message})
+}
+
+// addIfNotTrue adds a problem for a condition that exists and is not True.
+func (r *Report) addIfNotTrue(name string, conditions []cephv1.Condition, conditionType cephv1.ConditionType) {
+	if c := cephv1.FindCondition(conditions, conditionType); c != nil && c.Status != corev1.ConditionTrue {
+		r.addProblem(name, *c)
+	}
+}
+
+// addJudgement adds what keeps the data of a resource from counting as protected.
+func (r *Report) addJudgement(name string, obj client.Object, conditions []cephv1.Condition) {
+	if kube.Skipped(obj) {
+		r.Problems = append(r.Problems, drProblem{name, copies.ReasonNotChecked, "its status is not updated while it has the label " + names.DoNotReconcileLabel})
+	}
+	for _, c := range copies.Unprotected(conditions) {
+		r.addProblem(name, c)
+	}
+}
+
+// addMirroring adds the problems of a pool, RADOS namespace or filesystem, and returns its condition MirroringReady or nil.
+func (r *Report) addMirroring(name string, obj client.Object, enabled bool, conditions []cephv1.Condition) *cephv1.Condition {
+	ready := cephv1.FindCondition(conditions, names.ConditionMirroringReady)
+	if ready != nil {
+		r.addJudgement(name, obj, conditions)
+	} else if enabled {
+		r.Problems = append(r.Problems, drProblem{name, "NoStatus", "the operator has not reported on its mirroring"})
+	}
+	return ready
+}
+
+func (r *Report) addMirrored(
+	name string, obj client.Object, enabled bool, conditions []cephv1.Condition, info *cephv1.MirroringInfoSpec, status *cephv1.MirroringStatusSpec,
+) {
+	ready := r.addMirroring(name, obj, enabled, conditions)
+	if ready == nil {
+		return
+	}
+
+	m := drMirrored{Name: name, Link: string(ready.Reason), Status: ptr.Deref(status, cephv1.MirroringStatusSpec{})}
+	if ready.Status == corev1.ConditionTrue {
+		m.Link = "Ready"
+	}
+	if healthy := cephv1.FindCondition(conditions, names.ConditionMirroringHealthy); healthy != nil {
+		m.Health = string(healthy.Reason)
+	}
+	for _, peer := range ptr.Deref(info, cephv1.MirroringInfoSpec{}).Peers {
+		m.Peers = append(m.Peers, peer.SiteName)
+	}
+	r.Mirrored = append(r.Mirrored, m)
+}
+
+func (r *Report) addFilesystem(f *cephv1.CephFilesystem) {
+	enabled := f.Spec.Mirroring != nil && f.Spec.Mirroring.Enabled
+	ready := r.addMirroring("filesystem/"+f.Name, f, enabled, f.Status.Conditions)
+	if ready != nil && cephv1.FindCondition(f.Status.Conditions, names.ConditionMirroringHealthy) == nil {
+		r.Receiving = append(r.Receiving, f.Name)
+	}
+	for _, d := range ptr.Deref(f.Status.MirroringStatus, cephv1.FilesystemMirroringInfoSpec{}).Directories {
+		r.Directories = append(r.Directories, drDirectory{f.Name, d})
+	}
+}
+
+func (r *Report) addZone(zone *cephv1.CephObjectZone) {
+	conditions := ptr.Deref(zone.Status, cephv1.Status{}).Conditions
+	synced := cephv1.FindCondition(conditions, names.ConditionSynced)
+	if synced == nil {
+		return // the zone has no peers
+	}
+	r.Zones = append(r.Zones, drZone{Name: zone.Name, Sync: string(synced.Reason)})
+	r.addJudgement("zone/"+zone.Name, zone, conditions)
+
+	// A zone that the operator cannot read keeps its last measurement.
+	if synced.Status == corev1.ConditionTrue {
+		r.addIfNotTrue("zone/"+zone.Name, conditions, names.ConditionReady)
+	}
+}
+
+// isEmpty reports whether nothing is copied. A paired pool protects nothing until the mirroring of an image is enabled.
+func (r *Report) isEmpty() bool {
+	hasImages := func(m drMirrored) bool {
+		summary := ptr.Deref(m.Status.Summary, cephv1.PoolMirroringStatusSummary{})
+		return m.Status.LastSyncedSnapshot != "" || ptr.Deref(summary.States, cephv1.MirroringStates{}) != cephv1.MirroringStates{}
+	}
+	return len(r.Directories)+len(r.Zones) == 0 && !slices.ContainsFunc(r.Mirrored, hasImages)
+}
+
+// Err returns an error unless something is mirrored, and all of it has a recent copy.
+func (r *Report) Err() error {
+	switch {
+	case slices.ContainsFunc(r.Problems, func(p drProblem) bool { return p.Reason != copies.ReasonInitialSync }):
+		return errors.New("mirroring is not healthy")
+	case len(r.Problems) > 0:
+		return errors.New("a first copy is under way; the data is protected once it is complete")
+	case r.isEmpty() && len(r.Receiving) > 0:
+		return errors.New("this cluster sends nothing; run the command at the site that does")
+	case r.isEmpty():
+		return errors.New("no image, directory or zone is mirrored")
+	}
+	return nil
+}
+
+// Render writes the report as tables.
+func (r *Report) Render(out io.Writer) error {
+	var mirrored, directories, zones, receiving, mappings, problems [][]string
+	for _, m := range r.Mirrored {
+		synced := "-"
+		lag := "-"
+		if at, err := time.Parse(time.RFC3339, m.Status.LastSyncedSnapshot); err == nil {
+			synced = plugin.Age(r.now, at) + " ago"
+			lag = (time.Duration(m.Status.LagSeconds) * time.Second).String()
+		}
+		peers := strings.Join(m.Peers, ",")
+		unsynced := strconv.Itoa(m.Status.UnsyncedImages)
+		mirrored = append(mirrored, []string{m.Name, plugin.Dash(peers), m.Link, plugin.Dash(m.Health), synced, lag, unsynced})
+	}
+	for _, d := range r.Directories {
+		lag := "-"
+		if d.LagSeconds != nil {
+			lag = (time.Duration(*d.LagSeconds) * time.Second).String()
+		}
+		directories = append(directories, []string{d.Filesystem, d.Path, d.State, plugin.Dash(d.LastSyncedSnapshot), lag})
+	}
+	for _, z := range r.Zones {
+		zones = append(zones, []string{z.Name, z.Sync})
+	}
+	for _, name := range r.Receiving {
+		receiving = append(receiving, []string{"filesystem/" + name, "it sends nothing; only the site that sends to it knows the age of its copies"})
+	}
+	for _, m := range r.Mappings {
+		mappings = append(mappings, []string{m.Object, plugin.Dash(m.Phase), m.Local, m.Remote, strings.Join(m.Pools, " ")})
+	}
+	for _, p := range r.Problems {
+		problems = append(problems, []string{p.Name, p.Reason, p.Message})
+	}
+	_, err := fmt.Fprintln(out, "CephCluster", r.Cluster)
+	return cmp.Or(err,
+		plugin.Section(out, "Mirroring", []string{"NAME", "PEER", "LINK", "HEALTH", "LAST SYNCED", "LAG", "UNSYNCED"}, mirrored),
+		plugin.Section(out, "Directories", []string{"FILESYSTEM", "PATH", "STATE", "LAST SYNCED", "LAG"}, directories),
+		plugin.Section(out, "Zones", []string{"NAME", "SYNC"}, zones),
+		plugin.Section(out, "Not checked", []string{"NAME", "REASON"}, receiving),
+		plugin.Section(out, "Mappings", []string{"OBJECT", "PHASE", "LOCAL", "REMOTE", "POOLS"}, mappings),
+		plugin.Section(out, "Problems", []string{"NAME", "REASON", "MESSAGE"}, problems))
+}
+
+// Health reads the mirroring of a cluster and its mappings.
+func Health(ctx context.Context, p *plugin.Plugin, w plugin.Target) (*Report, error) {
+	c, err := p.Cluster(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	s, err := ReadStorage(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	r := &Report{Cluster: c.Namespace + "/" + c.Name, Mappings: s.mappingRows(c.Namespace), now: p.Now()}
+	for _, o := range s.Pools.Items {
+		if o.Namespace == c.Namespace {
+			r.addMirrored("pool/"+o.Name, &o, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
+		}
+	}
+	for _, o := range s.namespaces.Items {
+		if o.Namespace == c.Namespace {
+			r.addMirrored("namespace/"+o.Name, &o, o.Spec.Mirroring != nil, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
+		}
+	}
+	for i := range s.filesystems.Items {
+		if o := &s.filesystems.Items[i]; o.Namespace == c.Namespace {
+			r.addFilesystem(o)
+		}
+	}
+
+	var zones cephv1.CephObjectZoneList
+	if err := p.Client.List(ctx, &zones, client.InNamespace(c.Namespace)); err != nil && !meta.IsNoMatchError(err) {
+		return nil, plugin.Explain(err, "listing CephObjectZones")
+	}
+	for i := range zones.Items {
+		r.addZone(&zones.Items[i])
+	}
+	r.addIfNotTrue("cluster/"+c.Name, c.Status.Conditions, names.ConditionCSIPoolsMapped)
+
+	// Without the operator, the conditions stay as they were however old the copies get.
+	if _, err := p.OperatorPod(ctx, c.Namespace); err != nil && !r.isEmpty() {
+		r.Problems = append(r.Problems, drProblem{"operator", copies.ReasonNotChecked, "the status may be out of date: " + err.Error()})
+	}
+
+	r.Healthy = r.Err() == nil
+	return r, nil
+}
+
+func (s Storage) mappingRows(cluster string) (rows []drMapping) {
+	for _, r := range s.replications.Items {
+		var ids []string
+		for _, m := range ptr.Deref(r.Spec.RBD, csiv1.RBDReplicationSpec{}).PoolMapping {
+			ids = append(ids, m.Name+"="+m.RemoteID)
+		}
+		if s.ClusterOf(r.Spec.LocalClientProfile) == cluster {
+			rows = append(rows, drMapping{"replication/" + r.Name, r.Status.Phase, r.Spec.LocalClientProfile, r.Spec.RemoteClientProfile, ids})
+		}
+	}
+	for _, o := range s.mappings.Items {
+		for _, m := range o.Spec.Mappings {
+			var ids []string
+			for _, pair := range m.BlockPoolIdMapping {
+				ids = append(ids, strings.Join(pair, "="))
+			}
+			if s.ClusterOf(m.LocalClientProfile) == cluster {
+				rows = append(rows, drMapping{"mapping/" + o.Name, o.Status.Phase, m.LocalClientProfile, m.RemoteClientProfile, ids})
+			}
+		}
+	}
+	return rows
+}

@@ -1,0 +1,72 @@
+// Package mons implements "kubectl castellan mons move". The repairs of the mons are in recovery/monrepair.
+package mons
+
+import (
+	"context"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/daemons/rollout"
+	"github.com/castellan-storage/castellan/internal/kube"
+	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// Move asks the operator to replace a mon, and waits until it has. With cancel, it withdraws the request.
+func Move(ctx context.Context, p *plugin.Plugin, w plugin.Target, id string, cancel bool) (none plugin.Outcome, _ error) {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	key := client.ObjectKey{Namespace: c.Namespace, Name: monspec.Name(id)}
+	d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
+	switch {
+	case err != nil:
+		return none, plugin.Explain(err, "reading the Deployment of mon "+id)
+	case d == nil:
+		return none, fmt.Errorf("there is no mon %s in namespace %s (no Deployment %s)", id, c.Namespace, key.Name)
+	case cancel && d.Annotations[names.MonRemovingAnnotation] != "":
+		return none, fmt.Errorf("mon %s is already being removed", id)
+	case cancel:
+		return plugin.Done("the request to move mon %s is withdrawn", id), RequestMove(ctx, p, d, false)
+	case kube.Skipped(d):
+		return none, fmt.Errorf("the operator leaves mon %s alone: end its maintenance, or remove the label %s from its Deployment", id, names.DoNotReconcileLabel)
+	case rollout.Paused(c):
+		return none, fmt.Errorf("no mon moves while the CephCluster has the annotation %s", names.PauseRolloutAnnotation)
+	}
+	if err := RequestMove(ctx, p, d, true); err != nil {
+		return none, err
+	}
+	p.Progress("The request stays until the move ends or fails. To withdraw it, run kubectl castellan -n %s mons move %s --cancel", c.Namespace, id)
+	err = p.AwaitOperator(ctx, c, plugin.ComponentProgress(names.ComponentMon), func() (bool, error) {
+		d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
+		if err != nil {
+			return false, plugin.Explain(err, "reading the Deployment of mon "+id)
+		}
+		if d != nil && d.Annotations[names.MoveMonAnnotation] == "" {
+			return false, fmt.Errorf("mon %s stays: its successor has failed, or the request was cancelled "+
+				"(see the event MonMoveFailed in kubectl -n %s describe cephcluster; to try again, repeat this command)", id, c.Namespace)
+		}
+		return d == nil && c.Status.Components[names.ComponentMon].State == cephv1.ComponentReady, nil
+	})
+	notes := []string{"Update the clients outside Kubernetes that have the mons' addresses in their configuration"}
+	return plugin.Outcome{Message: "mon " + id + " has been replaced", Notes: notes}, err
+}
+
+// RequestMove sets or removes the request on a mon's Deployment.
+func RequestMove(ctx context.Context, p *plugin.Plugin, d *appsv1.Deployment, move bool) error {
+	before := d.DeepCopy()
+	delete(d.Annotations, names.MoveMonAnnotation)
+	if move {
+		metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.MoveMonAnnotation, "true")
+	}
+	if err := p.Client.Patch(ctx, d, client.MergeFrom(before)); err != nil {
+		return plugin.Explain(err, "annotating Deployment "+d.Name)
+	}
+	return nil
+}

@@ -1,0 +1,345 @@
+package multisite
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http/httputil"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/storage/copies"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// zoneSite is a Kubernetes cluster and a Ceph cluster with one zone of the realm "world".
+type zoneSite struct {
+	client.Client
+	t      *testing.T
+	plugin *plugin.Plugin
+	ceph   rgwtest.Cluster
+	site   rgw.Site
+	// broken is a radosgw-admin command that fails.
+	broken string
+}
+
+var (
+	inRookCeph = plugin.Target{Namespace: "rook-ceph", Explicit: true}
+	firstKey   = rgw.Key{Access: ceph.NewSecret("canary-access"), Secret: ceph.NewSecret("canary-secret")}
+)
+
+func labelled(name, app string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name, Labels: map[string]string{"app": app}}
+}
+
+func newZoneSite(t *testing.T, name string) *zoneSite {
+	s := &zoneSite{t: t, site: rgw.Site{Realm: "world", Group: "eu", Zone: name}, ceph: rgwtest.Cluster{Cluster: cephtest.Healthy(t, 3, 1), T: t, Salt: "-" + name}}
+	pools, data := cephv1.PoolNames(name)
+	for _, pool := range append(pools, data, rgw.RootPool) {
+		must(s.ceph.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", pool, "pg_num", 1, "yes_i_really_mean_it", true)))
+	}
+	gateway := func(zone string) corev1.PodSpec {
+		return corev1.PodSpec{Containers: []corev1.Container{{Args: []string{"--rgw-zone=" + zone}}}}
+	}
+	store := func(name, zone string) *cephv1.CephObjectStore {
+		s := &cephv1.CephObjectStore{ObjectMeta: labelled(name, "")}
+		s.Finalizers, s.Spec.Zone.Name = []string{"example.com/blocked"}, zone
+		return s
+	}
+	scheme := runtime.NewScheme()
+	must(0, errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)))
+	secret := &corev1.Secret{ObjectMeta: labelled("world-keys", ""), Data: rgw.RealmKeys{Key: firstKey}.Data()}
+	secret.Data["ca.crt"] = []byte(name)
+	s.Client = fake.NewClientBuilder().WithScheme(scheme).WithObjects(secret, &cephv1.CephCluster{ObjectMeta: labelled("c", "")},
+		&cephv1.CephObjectZoneGroup{ObjectMeta: labelled("eu", ""), Spec: cephv1.ObjectZoneGroupSpec{Realm: "world"}},
+		&cephv1.CephObjectZone{ObjectMeta: labelled(name, ""), Spec: cephv1.ObjectZoneSpec{ZoneGroup: "eu"}},
+		store(name, name), store("unrelated", "other"),
+		&corev1.Pod{ObjectMeta: labelled("operator", plugin.OperatorName), Status: corev1.PodStatus{Phase: corev1.PodRunning}},
+		&corev1.Pod{ObjectMeta: labelled("gateway", "rook-ceph-rgw"), Spec: gateway(name)},
+		&corev1.Pod{ObjectMeta: labelled("unrelated", "rook-ceph-rgw"), Spec: gateway("other")},
+		&appsv1.Deployment{ObjectMeta: labelled("gateways", "rook-ceph-rgw"), Spec: appsv1.DeploymentSpec{Template: corev1.PodTemplateSpec{Spec: gateway(name)}}},
+	).Build()
+	s.plugin = &plugin.Plugin{Client: s, Exec: s.exec, Out: io.Discard, Now: time.Now, PollInterval: time.Millisecond}
+	return s
+}
+
+func (s *zoneSite) exec(ctx context.Context, _ *corev1.Pod, _ string, command []string, streams plugin.Streams) error {
+	call := tool.Call{Program: command[4], Args: command[5:]}
+	if strings.Contains(call.String(), "canary") || strings.Contains(call.String(), tool.InputPath) {
+		s.t.Errorf("bad arguments: %s", call)
+	}
+	if ctx.Err() != nil || s.broken != "" && strings.Contains(call.String(), s.broken) {
+		return errors.New("connection lost")
+	}
+	call.Input = ceph.NewSecret(string(must(io.ReadAll(httputil.NewChunkedReader(streams.In)))))
+	out, err := s.ceph.Run(ctx, call)
+	if must(streams.Out.Write(out.Stdout)); err != nil {
+		must(fmt.Fprint(streams.Err, err))
+		return plugin.ExitCode(tool.Code(err))
+	}
+	return nil
+}
+
+func (s *zoneSite) run(commands ...rgw.Command) {
+	for _, c := range commands {
+		must(0, c.Do(s.t.Context(), s.ceph))
+	}
+}
+
+func (s *zoneSite) state() rgw.State { return must(s.site.Read(s.t.Context(), rgw.Tool(s.ceph))) }
+
+func (s *zoneSite) pull(from *zoneSite) {
+	s.run(s.site.Pull(func(context.Context, string, string, []byte) ([]byte, error) {
+		return []byte(from.state().Period.JSON()), nil
+	}))
+}
+
+func (s *zoneSite) zone() *cephv1.CephObjectZone {
+	z := &cephv1.CephObjectZone{}
+	return must(z, s.Get(s.t.Context(), client.ObjectKey{Namespace: "rook-ceph", Name: s.site.Zone}, z))
+}
+
+func (s *zoneSite) report(kind cephv1.ConditionType, status corev1.ConditionStatus, reason cephv1.ConditionReason, message string) {
+	z := s.zone()
+	z.Status = &cephv1.Status{Conditions: []cephv1.Condition{{Type: kind, Status: status, Reason: reason, Message: message}}}
+	must(0, s.Update(s.t.Context(), z))
+}
+
+func (s *zoneSite) secret() map[string][]byte {
+	var secret corev1.Secret
+	must(0, s.Get(s.t.Context(), client.ObjectKey{Namespace: "rook-ceph", Name: "world-keys"}, &secret))
+	return secret.Data
+}
+
+func (s *zoneSite) stopGateways() {
+	must(0, client.IgnoreNotFound(s.Delete(s.t.Context(), &appsv1.Deployment{ObjectMeta: labelled("gateways", "")})))
+	must(0, client.IgnoreNotFound(s.Delete(s.t.Context(), &corev1.Pod{ObjectMeta: labelled("gateway", "")})))
+}
+
+// realm is the master zone west and the secondary east, which has caught up.
+type realm struct{ west, east *zoneSite }
+
+func newRealm(t *testing.T) realm {
+	west, east := newZoneSite(t, "west"), newZoneSite(t, "east")
+	west.run(west.site.Command("realm create"), west.site.Command("zonegroup create", "--master"),
+		west.site.Command("zone create", "--master", "--endpoints=http://west"), west.site.Command("period update", "--commit"), west.site.PutSystemUser(firstKey))
+	east.pull(west)
+	east.run(east.site.Command("zone create", "--endpoints=http://east"))
+	zone := west.state().Zone
+	zone["system_key"] = firstKey.Document()
+	west.run(west.site.Set("zone", zone), west.site.Set("zonegroup", east.state().Group), west.site.Command("period update", "--commit"))
+	east.pull(west)
+	west.ceph.SetMetadataLog(west.site, "5")
+	east.ceph.SetMetadataSync(east.site, rgwtest.MetadataSync{Period: "period-2", RealmEpoch: 2, State: 1, Marker: "5", MarkerEpoch: 2})
+	east.report(names.ConditionSynced, corev1.ConditionTrue, "", "lag under 1m")
+	return realm{west, east}
+}
+
+// failover plays the operator of west, until the plugin waits for something else.
+func (r realm) failover(t *testing.T, stop func()) string {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	r.east.plugin.Err = plugintest.OnWrite(func(line string) {
+		switch {
+		case strings.Contains(line, "operator to stop Deployment gateways, pod gateway\n") && r.west.zone().Annotations[names.StepDownAnnotation] == "period-2":
+			stop()
+		case strings.Contains(line, "west to get the new period from http://east"):
+			r.west.pull(r.east)
+		case strings.Contains(line, "waiting for"):
+			cancel()
+		}
+	})
+	return fmt.Sprint(Failover(ctx, r.east.plugin, inRookCeph, "east", r.west.plugin, inRookCeph))
+}
+
+func (r realm) expectMaster(t *testing.T, want string) {
+	t.Helper()
+	for _, s := range []*zoneSite{r.west, r.east} {
+		if got := s.state().Master().Text("name"); got != want || len(s.zone().Annotations) > 0 {
+			t.Errorf("%s has the master %s and annotations %v, want %s and none", s.site.Zone, got, s.zone().Annotations, want)
+		}
+	}
+}
+
+func TestFailover(t *testing.T) {
+	synced := func(period string, state int, marker string, epoch int) func(realm) {
+		return func(r realm) {
+			r.east.ceph.SetMetadataSync(r.east.site, rgwtest.MetadataSync{Period: period, RealmEpoch: 2, State: state, Marker: marker, MarkerEpoch: epoch})
+		}
+	}
+	const behind = "log shards behind): context canceled; nothing was changed"
+	for name, c := range map[string]struct {
+		before, whileStopping func(realm)
+		master, want          string
+	}{
+		"caught up": {master: "east", want: "zone east is the master of realm world"},
+		"data behind": {want: "east to catch up: lag 5m", before: func(r realm) {
+			r.east.report(names.ConditionSynced, corev1.ConditionFalse, copies.ReasonBehind, "lag 5m")
+		}},
+		"master cannot reach the zone": {want: "west to reach its peers: no such host", before: func(r realm) {
+			r.west.report(names.ConditionSynced, corev1.ConditionFalse, copies.ReasonPeerUnreachable, "no such host")
+		}},
+		"master behind": {master: "east", want: "zone east is the master", before: func(r realm) {
+			r.west.report(names.ConditionSynced, corev1.ConditionFalse, copies.ReasonBehind, "lag 5m")
+			r.east.report(names.ConditionSynced, corev1.ConditionFalse, copies.ReasonPeerBehind, "lag 5m")
+		}},
+		"master being deleted": {want: "zone west would have no gateways", before: func(r realm) {
+			must(0, r.west.Delete(t.Context(), &cephv1.CephObjectStore{ObjectMeta: labelled("west", "")}))
+		}},
+		"metadata behind":             {before: synced("period-2", 1, "4", 2), want: behind},
+		"full sync":                   {before: synced("period-2", 0, "user:z", 2), want: behind},
+		"earlier period":              {before: synced("period-1", 1, "5", 2), want: behind},
+		"marker of an earlier period": {before: synced("period-2", 1, "5", 1), want: behind},
+		"change while stopping": {want: "stopped too early for zone east to copy users", whileStopping: func(r realm) {
+			r.west.ceph.SetMetadataLog(r.west.site, "6")
+		}},
+		"commit while stopping": {want: "agree on the period", whileStopping: func(r realm) {
+			r.west.run(r.west.site.Command("period update", "--commit"))
+		}},
+		"abandoned by the operator": {want: "the failover was cancelled", whileStopping: func(r realm) {
+			z := r.west.zone()
+			z.Annotations = nil
+			must(0, r.west.Update(t.Context(), z))
+		}},
+		"unreadable log": {want: "connection lost; zone west stays the master", whileStopping: func(r realm) { r.west.broken = "mdlog" }},
+		"interrupted while a pod runs": {want: "stop pod slow: context canceled; zone west stays the master", whileStopping: func(r realm) {
+			spec := corev1.PodSpec{Containers: []corev1.Container{{Args: []string{"--rgw-zone=west"}}}}
+			must(0, r.west.Create(t.Context(), &corev1.Pod{ObjectMeta: labelled("slow", "rook-ceph-rgw"), Spec: spec}))
+		}},
+		"master unreachable": {want: "connection lost; if it is lost, use --force", before: func(r realm) { r.west.broken = "get" }},
+		"wrong peer":         {want: "name the cluster of master zone west", before: func(r realm) { r.west.plugin = r.east.plugin }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRealm(t)
+			if c.before != nil {
+				c.before(r)
+			}
+			plugintest.Contains(t, r.failover(t, func() {
+				if r.west.stopGateways(); c.whileStopping != nil {
+					c.whileStopping(r)
+				}
+			}), c.want)
+			r.expectMaster(t, cmp.Or(c.master, "west"))
+		})
+	}
+}
+
+func TestFailoverIsRepeated(t *testing.T) {
+	r := newRealm(t)
+	r.east.broken = "period commit"
+	plugintest.Contains(t, r.failover(t, r.west.stopGateways), "run the command again", "gateways of the former master stay stopped")
+	plugintest.Contains(t, fmt.Sprint(Failover(t.Context(), r.west.plugin, inRookCeph, "west", r.east.plugin, inRookCeph)), "west is stepping down")
+	plugintest.Contains(t, fmt.Sprint(ForceFailover(t.Context(), r.west.plugin, inRookCeph, "west", "")), "west is stepping down", names.StepDownAnnotation)
+	if r.west.zone().Annotations[names.StepDownAnnotation] == "" {
+		t.Error("the gateways start although the commit may have happened")
+	}
+	plugintest.Contains(t, fmt.Sprint(r.west.zone().Annotations), names.SuccessorAnnotation+":east", names.StepDownUntilAnnotation)
+	r.east.broken = ""
+	r.east.report(names.ConditionSynced, corev1.ConditionFalse, copies.ReasonMasterUnreachable, "refused")
+	for range 2 {
+		plugintest.Contains(t, r.failover(t, nil), "zone east is the master")
+		r.expectMaster(t, "east")
+	}
+	if have := r.east.state(); have.Period.Int("realm_epoch") != 3 || fmt.Sprint(have.Committed()["endpoints"]) != "[http://east]" {
+		t.Errorf("the period is %v", have.Period)
+	}
+}
+
+func TestForcedFailover(t *testing.T) {
+	r := newRealm(t)
+	r.east.ceph.SetMetadataSync(r.east.site, rgwtest.MetadataSync{Period: "period-1", RealmEpoch: 1})
+	force := func(zone, word string) string {
+		return fmt.Sprint(ForceFailover(t.Context(), r.east.plugin, inRookCeph, zone, word))
+	}
+	plugintest.Contains(t, force("west", ""), "no CephObjectZone west")
+	plugintest.Contains(t, force("east", ""), "has not copied from west are lost", "lag under 1m", "--confirm yes-really-promote-east")
+	r.expectMaster(t, "west")
+	plugintest.Contains(t, force("east", "yes-really-promote-east"), "zone east is the master", "<nil>")
+	plugintest.Contains(t, fmt.Sprint(Failover(t.Context(), r.west.plugin, inRookCeph, "west", r.east.plugin, inRookCeph)), "has not yet learned")
+	plugintest.Contains(t, fmt.Sprint(Failover(t.Context(), r.west.plugin, inRookCeph, "west", r.west.plugin, inRookCeph)), "already takes itself for the master")
+	plugintest.Contains(t, fmt.Sprint(ForceFailover(t.Context(), r.west.plugin, inRookCeph, "west", "")), "does not undo a failover")
+	r.west.pull(r.east)
+	r.expectMaster(t, "east")
+
+	r = newRealm(t)
+	us := rgw.Site{Realm: "world", Group: "us", Zone: "east"}
+	group := r.east.state().Group
+	own := group.Clone()
+	own["id"], own["name"], own["is_master"], own["master_zone"], own["zones"] = "us", "us", false, r.east.state().Zone["id"], group.List("zones")[1:]
+	group["zones"] = group.List("zones")[:1]
+	r.west.run(r.west.site.Set("zonegroup", group), us.Set("zonegroup", own), r.west.site.Command("period update", "--commit"))
+	r.east.pull(r.west)
+	plugintest.Contains(t, force("east", "yes-really-promote-east"), "not in the zone group of master zone west")
+}
+
+func TestRotateRealmKeys(t *testing.T) {
+	r := newRealm(t)
+	rotate := func(s, peer *zoneSite, operators func(cancel func())) string {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		s.plugin.Err = plugintest.OnWrite(func(line string) {
+			if strings.Contains(line, "waiting for") {
+				operators(cancel)
+			}
+		})
+		return fmt.Sprint(RotateRealmKeys(ctx, s.plugin, inRookCeph, "world", peer.plugin, inRookCeph))
+	}
+	interrupt := func(cancel func()) { cancel() }
+	plugintest.Contains(t, rotate(r.east, r.west, nil), "does not have the master zone")
+
+	r.east.broken = "get"
+	plugintest.Contains(t, rotate(r.west, r.east, nil), "connection lost", "previous key stays valid")
+	keys := rgw.ParseRealmKeys(r.west.secret())
+	if keys.Key.IsZero() || keys.Key.Equal(firstKey) || !keys.Previous.Equal(firstKey.Access) {
+		t.Fatalf("the Secret has %q", r.west.secret())
+	}
+
+	stranger := newZoneSite(t, "north")
+	stranger.run(stranger.site.Command("realm create"), stranger.site.Command("zonegroup create", "--master"),
+		stranger.site.Command("zone create", "--master"), stranger.site.Command("period update", "--commit"))
+	r.west.report(names.ConditionRotatingKeys, corev1.ConditionTrue, "", "waiting for zone east")
+	plugintest.Contains(t, rotate(r.west, stranger, interrupt), "waiting for zone east: context canceled")
+	if !rgw.ParseRealmKeys(stranger.secret()).Key.Equal(firstKey) {
+		t.Error("another realm of the same name got the keys")
+	}
+
+	r.east.broken = ""
+	r.west.report(names.ConditionSynced, corev1.ConditionTrue, "", "")
+	plugintest.Contains(t, rotate(r.west, r.east, interrupt), "the operator to read the Secret")
+	plugintest.Contains(t, rotate(r.west, r.east, func(func()) {
+		r.west.run(r.west.site.PutSystemUser(rgw.NewKey())) // of a rotation whose Secret was reverted
+		r.west.run(r.west.site.AddSystemKey(must(r.west.site.ReadSystemUser(t.Context(), rgw.Tool(r.west.ceph))), keys.Key))
+	}), "previous one has been removed", "still has 2 keys")
+	for _, s := range []*zoneSite{r.west, r.east} {
+		if got := rgw.ParseRealmKeys(s.secret()); !got.Key.Equal(keys.Key) || !got.Previous.Equal(keys.Previous) || string(s.secret()["ca.crt"]) != s.site.Zone {
+			t.Errorf("the Secret of %s has %q", s.site.Zone, s.secret())
+		}
+	}
+	plugintest.Contains(t, rotate(r.west, r.east, nil), "system key is not one of user world-system-user")
+}

@@ -1,0 +1,94 @@
+// Package multisite implements "kubectl castellan multisite", which fails over between zones and rotates a realm's keys.
+package multisite
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// zone is a CephObjectZone that is in its realm's period, and its configuration in Ceph.
+type zone struct {
+	rgw.State
+	p      *plugin.Plugin
+	object *cephv1.CephObjectZone
+	site   rgw.Site
+}
+
+// Run implements tool.Runner in the operator's pod.
+func (z *zone) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+	command := slices.DeleteFunc(append([]string{call.Program}, call.Args...), func(arg string) bool { return arg == "--infile="+tool.InputPath })
+	var stdout, stderr bytes.Buffer
+	err := z.p.Tool(ctx, z.object.Namespace, command, plugin.Streams{strings.NewReader(call.Input.Reveal()), &stdout, &stderr})
+	if code, ok := errors.AsType[plugin.ExitCode](err); ok {
+		err = &tool.ExitError{Program: call.Program, Code: int(code), Stderr: plugin.OneLine(stderr.String())}
+	}
+	return tool.Output{Stdout: stdout.Bytes()}, err
+}
+
+// readZones returns the zones of a cluster that match and have joined their realm.
+func readZones(ctx context.Context, p *plugin.Plugin, w plugin.Target, match func(rgw.Site) bool) (found []*zone, _ error) {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	var list cephv1.CephObjectZoneList
+	if err := p.Client.List(ctx, &list, client.InNamespace(c.Namespace)); err != nil {
+		return nil, plugin.Explain(err, "listing CephObjectZones")
+	}
+	for i := range list.Items {
+		z := &zone{p: p, object: &list.Items[i]}
+		group := &cephv1.CephObjectZoneGroup{}
+		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: z.object.Spec.ZoneGroup}, group); client.IgnoreNotFound(err) != nil {
+			return nil, plugin.Explain(err, "reading the zone group of "+z.object.Name)
+		}
+		z.site = rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: z.object.Name}
+		if z.site.Realm == "" || !match(z.site) {
+			continue
+		}
+		if z.State, err = z.site.Read(ctx, z); err != nil {
+			return nil, err
+		}
+		if z.Committed() != nil {
+			found = append(found, z)
+		}
+	}
+	return found, nil
+}
+
+// readPeers returns the other zones of z's realm in another cluster. It compares realm IDs, since two realms may share a name.
+func (z *zone) readPeers(ctx context.Context, other *plugin.Plugin, w plugin.Target) ([]*zone, error) {
+	found, err := readZones(ctx, other, w, func(s rgw.Site) bool { return s.Realm == z.site.Realm && s.Zone != z.site.Zone })
+	return slices.DeleteFunc(found, func(peer *zone) bool { return peer.Realm.Text("id") != z.Realm.Text("id") }), err
+}
+
+func (z *zone) readPeriod(ctx context.Context) error {
+	period, err := z.site.Get(ctx, z, "period")
+	if err != nil {
+		return err
+	}
+	z.Period = period
+	return nil
+}
+
+// readCondition reads a condition of the CephObjectZone. absent is the message if it has none.
+func (z *zone) readCondition(ctx context.Context, kind cephv1.ConditionType, absent string) (cephv1.Condition, error) {
+	var latest cephv1.CephObjectZone
+	if err := z.p.Client.Get(ctx, client.ObjectKeyFromObject(z.object), &latest); err != nil {
+		return cephv1.Condition{}, err
+	}
+	conditions := ptr.Deref(latest.Status, cephv1.Status{}).Conditions
+	return ptr.Deref(cephv1.FindCondition(conditions, kind), cephv1.Condition{Message: absent}), nil
+}

@@ -1,0 +1,129 @@
+// Package multus implements "kubectl castellan multus validation".
+package multus
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// Run has the operator repeat its network checks, and returns the results. It is an error if
+// there is nothing to check, or if ctx ends first.
+func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target) (report NetworkReport, _ error) {
+	cl, err := p.Cluster(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	if cl.Spec.External.Enable {
+		return nil, errors.New("the network of an external cluster is not checked")
+	}
+	patch := client.MergeFrom(cl.DeepCopy())
+	request := p.Now().UTC().Format(time.RFC3339Nano)
+	metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.CheckNetworkAnnotation, request)
+	if err := p.Client.Patch(ctx, cl, patch); err != nil {
+		return nil, plugin.Explain(err, "requesting the network check")
+	}
+	var results network.Results
+	err = wait.PollUntilContextCancel(ctx, cmp.Or(p.PollInterval, time.Second), false, func(ctx context.Context) (bool, error) {
+		cm, err := kube.Lookup[corev1.ConfigMap](ctx, p.Client, client.ObjectKey{Namespace: cl.Namespace, Name: network.CheckApp})
+		results = network.ResultsOf(cm)
+		return results.Completed == request, cmp.Or(err, p.Client.Get(ctx, client.ObjectKeyFromObject(cl), cl))
+	})
+	if err != nil || len(results.Checks) == 0 {
+		switch c := cl.Status.Components[names.ComponentNetwork]; {
+		case c.Unfinished():
+			return nil, errors.New(c.Text())
+		case err != nil:
+			return nil, plugin.Explain(err, "waiting for the results, which need a running operator and an OSD that is up")
+		default:
+			return nil, errors.New("nothing to check: spec.network selects no public network")
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(results.Checks)) {
+		problem := results.Checks[name].Problem
+		report = append(report, networkCheck{name, problem == "", problem})
+	}
+	return report, nil
+}
+
+type networkCheck struct {
+	Name    string `json:"name"`
+	OK      bool   `json:"ok"`
+	Problem string `json:"problem,omitempty"`
+}
+
+// NetworkReport is the result of CheckNetwork.
+type NetworkReport []networkCheck
+
+// Err returns an error if a check has failed.
+func (r NetworkReport) Err() error {
+	if slices.ContainsFunc(r, func(c networkCheck) bool { return !c.OK }) {
+		return errors.New("the network check failed; see " + names.DocsURL + "guides/networking.md")
+	}
+	return nil
+}
+
+// Render writes one line per check.
+func (r NetworkReport) Render(out io.Writer) error {
+	for _, c := range r {
+		line := "ok      " + c.Name
+		if !c.OK {
+			line = "FAILED  " + c.Name + " " + c.Problem
+		}
+		if _, err := fmt.Fprintln(out, line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// NetworkConfig is the input of CheckNetwork: spec.network of the CephCluster.
+type NetworkConfig struct {
+	Network cephv1.NetworkSpec `json:"network"`
+}
+
+// Render writes the configuration as YAML.
+func (c NetworkConfig) Render(out io.Writer) error { return plugin.PrintYAML(out, c) }
+
+// Config returns what CheckNetwork would check.
+func Config(ctx context.Context, p *plugin.Plugin, w plugin.Target) (NetworkConfig, error) {
+	cl, err := p.Cluster(ctx, w)
+	if err != nil {
+		return NetworkConfig{}, err
+	}
+	return NetworkConfig{cl.Spec.Network}, nil
+}
+
+// Cleanup deletes the check pods. A running operator recreates those that it still needs.
+func Cleanup(ctx context.Context, p *plugin.Plugin, w plugin.Target) (plugin.Outcome, error) {
+	cl, err := p.Cluster(ctx, w)
+	if err != nil {
+		return plugin.Outcome{}, err
+	}
+	pods, err := p.Pods(ctx, cl.Namespace, client.MatchingLabels{"app": network.CheckApp}, kube.WithEndedPods{})
+	if err != nil {
+		return plugin.Outcome{}, err
+	}
+	for i := range pods {
+		if err := p.Client.Delete(ctx, &pods[i]); client.IgnoreNotFound(err) != nil {
+			return plugin.Outcome{}, plugin.Explain(err, "deleting pod "+pods[i].Name)
+		}
+	}
+	return plugin.Done("network check pods deleted: %d", len(pods)), nil
+}

@@ -1,0 +1,68 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// StartMaintenance adds a node to those in maintenance, and waits until its OSDs are kept in.
+func StartMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, node string) (none plugin.Outcome, _ error) {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	if err := p.Client.Get(ctx, client.ObjectKey{Name: node}, &corev1.Node{}); err != nil {
+		return none, plugin.Explain(err, "reading node "+node)
+	}
+	p.WarnOfKeys(c)
+
+	// An annotation has no generation, so only a new message shows that the operator has seen it.
+	outdated := ""
+	err = p.Annotate(ctx, c, names.NodeMaintenanceAnnotation, func() string {
+		nodes := downtime.Nodes(c)
+		if !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
+			outdated = plugin.ConditionOf(c, names.ConditionNodeMaintenance).Message
+		}
+		return strings.Join(nodes, ",")
+	})
+	if err != nil {
+		return none, err
+	}
+	err = p.AwaitOperator(ctx, c, plugin.ConditionProgress(names.ConditionNodeMaintenance), func() (bool, error) {
+		condition := plugin.ConditionOf(c, names.ConditionNodeMaintenance)
+		return condition.Status == corev1.ConditionTrue && condition.Message != outdated, nil
+	})
+	notes := []string{"Drain it with kubectl drain " + node + " --ignore-daemonsets --delete-emptydir-data"}
+	if !c.Spec.DisruptionManagement.ManagePodBudgets {
+		notes = append(notes, "The drain does not wait until Ceph can spare the OSDs, because spec.disruptionManagement.managePodBudgets is not set")
+	}
+	return plugin.Outcome{Message: node + " is in maintenance: its OSDs stay in, and its mon is not replaced", Notes: notes}, err
+}
+
+// StopMaintenance removes a node from those in maintenance.
+func StopMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, node string) (none plugin.Outcome, _ error) {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	if nodes := downtime.Nodes(c); !slices.Contains(nodes, node) {
+		return plugin.Done("%s is not in maintenance; nodes that are: %s", node, cmp.Or(kit.Few(nodes), "none")), nil
+	}
+	err = p.Annotate(ctx, c, names.NodeMaintenanceAnnotation, func() string {
+		return strings.Join(slices.DeleteFunc(downtime.Nodes(c), func(n string) bool { return n == node }), ",")
+	})
+	return plugin.Outcome{Message: node + " is no longer in maintenance", Notes: []string{fmt.Sprintf(
+		"Its OSDs keep noout until they are up, for at most %v", c.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout())}}, err
+}

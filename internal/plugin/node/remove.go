@@ -1,0 +1,276 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/mons"
+	"github.com/castellan-storage/castellan/internal/plugin/osd"
+)
+
+// leavingNode is a node that is to be removed, and what the cluster has on it.
+type leavingNode struct {
+	// name is that of the Node, and host its hostname label. For a deleted Node, both are what the user has typed.
+	name, host string
+	// object is nil if the Node is deleted.
+	object *corev1.Node
+	osds   []int
+	mons   []*appsv1.Deployment
+}
+
+// silent reports whether Kubernetes cannot tell if the machine runs.
+func (n leavingNode) silent() bool { return n.object == nil || kube.NodeUnreachable(n.object) }
+
+// GoneConfirmation returns the word with which a user declares that a node's machine is off, and never runs again as it is.
+func GoneConfirmation(node string) string { return "yes-" + node + "-is-off-for-good" }
+
+// Remove requests the removal of a node's OSDs and the move of its mons, or cancels both. A node that does not answer
+// is also declared gone, so that it is fenced and no fence remains.
+func Remove(ctx context.Context, p *plugin.Plugin, w plugin.Target, r osd.Removal) error {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return err
+	}
+	n, err := readLeavingNode(ctx, p, c, r.Host)
+	if err != nil {
+		return err
+	}
+	r.Host = n.host
+	submitted, err := osd.CheckRemovals(ctx, p, c, n.osds, r)
+	if err != nil {
+		return err
+	}
+
+	if !r.Cancel {
+		if err := confirmNodeRemoval(ctx, p, c, n, r.Confirm); err != nil {
+			return err
+		}
+	}
+	for _, id := range n.osds {
+		if _, err := osd.Submit(ctx, p, w, id, r.Request); err != nil {
+			return err
+		}
+	}
+	if err := requestMoves(ctx, p, n.mons, !r.Cancel); err != nil {
+		return err
+	}
+	if r.Cancel {
+		return dropRequest(ctx, p, c, names.GoneNodesAnnotation, n.name)
+	}
+
+	// A maintenance would keep the mon from being replaced.
+	if err := dropRequest(ctx, p, c, names.NodeMaintenanceAnnotation, n.name); err != nil {
+		return err
+	}
+	if n.silent() {
+		if err := addRequest(ctx, p, c, names.GoneNodesAnnotation, n.name); err != nil {
+			return err
+		}
+	}
+
+	if !r.Watch {
+		_, err := fmt.Fprintf(p.Out, "node %s: removal requested; it waits for as long as no other node has room\n", n.name)
+		return err
+	}
+	return followNodeRemoval(ctx, p, c, n, submitted)
+}
+
+// readLeavingNode finds a node by its hostname label or its name. It fails if the cluster has nothing to remove.
+func readLeavingNode(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, typed string) (leavingNode, error) {
+	n := leavingNode{name: typed, host: typed}
+	var nodes corev1.NodeList
+	if err := p.Client.List(ctx, &nodes); err != nil {
+		return n, plugin.Explain(err, "listing Nodes")
+	}
+	byName := slices.IndexFunc(nodes.Items, func(node corev1.Node) bool { return node.Name == typed })
+	if byName >= 0 {
+		n.object = &nodes.Items[byName]
+		n.host = cmp.Or(n.object.Labels[corev1.LabelHostname], typed)
+	}
+	otherWithHostname := func(host string) int {
+		return slices.IndexFunc(nodes.Items, func(node corev1.Node) bool {
+			return node.Name != typed && node.Labels[corev1.LabelHostname] == host
+		})
+	}
+
+	// The status advises this command with the name of a lost node. If another Node has that hostname by now, the
+	// daemons there belong to the successor and must stay.
+	hasSuccessor := otherWithHostname(typed) >= 0 || otherWithHostname(n.host) >= 0
+	if hasSuccessor && n.silent() && plugin.LostNode(c, typed) != nil {
+		return n, nil
+	}
+
+	// Daemons are pinned by the label, so a Node with that label comes before a Node that only has that name.
+	if i := otherWithHostname(typed); i >= 0 && (n.object == nil || n.host != typed) {
+		n.object = &nodes.Items[i]
+		n.name, n.host = n.object.Name, typed
+	}
+
+	osds, err := osd.Deployments(ctx, p, c.Namespace)
+	if err != nil {
+		return n, err
+	}
+	n.osds = slices.DeleteFunc(slices.Sorted(maps.Keys(osds)), func(id int) bool { return spec.HostOf(osds[id]) != n.host })
+	n.mons, err = monsOn(ctx, p, c.Namespace, n)
+	if err != nil {
+		return n, err
+	}
+
+	listed := plugin.LostNode(c, n.name) != nil || isRequested(c, names.GoneNodesAnnotation, n.name)
+	mayNeedFence := listed && n.silent()
+	if len(n.osds)+len(n.mons) == 0 && !mayNeedFence {
+		return n, fmt.Errorf("no OSD or mon in namespace %s is on a node with the label kubernetes.io/hostname=%s, and no such node is lost", c.Namespace, n.host)
+	}
+	return n, nil
+}
+
+// monsOn returns the Deployments of the mons that are pinned to a node, or that have a pod there.
+func monsOn(ctx context.Context, p *plugin.Plugin, namespace string, n leavingNode) ([]*appsv1.Deployment, error) {
+	ofMons := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{"app": names.Mon.App()}}
+	var deployments appsv1.DeploymentList
+	var pods corev1.PodList
+	if err := errors.Join(p.Client.List(ctx, &deployments, ofMons...), p.Client.List(ctx, &pods, ofMons...)); err != nil {
+		return nil, plugin.Explain(err, "listing the mons in namespace "+namespace)
+	}
+
+	var mons []*appsv1.Deployment
+	for i := range deployments.Items {
+		d := &deployments.Items[i]
+		hasPodThere := slices.ContainsFunc(pods.Items, func(pod corev1.Pod) bool {
+			current := pod.DeletionTimestamp == nil && !kube.PodEnded(&pod)
+			return current && pod.Labels["mon"] == d.Labels["mon"] && pod.Spec.NodeName == n.name
+		})
+		if hasPodThere || d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname] == n.host {
+			mons = append(mons, d)
+		}
+	}
+	return mons, nil
+}
+
+// confirmNodeRemoval says what happens to the node. One that does not answer takes another word, because only the user can
+// know that its machine is off.
+func confirmNodeRemoval(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, n leavingNode, given string) error {
+	var effects []string
+	if len(n.osds) > 0 {
+		effects = append(effects, "osd."+osd.JoinIDs(n.osds, ", osd.")+" will be drained and permanently purged")
+	}
+	for _, d := range n.mons {
+		effects = append(effects, "mon "+d.Labels["mon"]+" will be replaced on another node")
+	}
+	if !n.silent() {
+		return p.Confirm(strings.Join(effects, ", and "), spec.NodeConfirmation(n.host), given)
+	}
+
+	fenceable, others, err := attachedVolumes(ctx, p, c, n.name)
+	if err != nil {
+		return err
+	}
+	if n.object != nil {
+		others = append(others, inTreeVolumes(n.object)...)
+	}
+	announceVolumes(p, n.name, fenceable, others)
+
+	p.Progress("WARNING: Kubernetes cannot tell whether the machine of %s still runs, even if its Node is deleted.\n"+
+		"Continue only if it is switched off or destroyed. Its known clients stay blocklisted, but its addresses do not.", n.name)
+	effects = append(effects, "no fence of "+n.name+" will remain")
+	return p.Confirm("You declare that "+n.name+" is off for good: "+strings.Join(effects, ", and "), GoneConfirmation(n.name), given)
+}
+
+// requestMoves requests the replacement of mons, or withdraws the requests.
+func requestMoves(ctx context.Context, p *plugin.Plugin, deployments []*appsv1.Deployment, move bool) error {
+	result := "move requested"
+	if !move {
+		result = "no move is requested any more"
+	}
+
+	for _, d := range deployments {
+		if err := mons.RequestMove(ctx, p, d, move); err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintf(p.Out, "mon %s: %s\n", d.Labels["mon"], result); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropRequest removes a node from those that an annotation lists.
+func dropRequest(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, key, node string) error {
+	if !isRequested(c, key, node) {
+		return nil
+	}
+	return p.Annotate(ctx, c, key, func() string {
+		return strings.Join(slices.DeleteFunc(requestedNodes(c, key), func(listed string) bool { return listed == node }), ",")
+	})
+}
+
+// followNodeRemoval prints the progress until nothing is left on the node, or the user stops watching.
+func followNodeRemoval(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, n leavingNode, submitted osd.Request) error {
+	if err := osd.FollowAll(ctx, p, c, n.osds, submitted); err != nil || ctx.Err() != nil {
+		return err
+	}
+
+	err := p.AwaitCluster(ctx, c, func(ctx context.Context) (string, error) { return leftOnNode(ctx, p, c, n) })
+	if ctx.Err() != nil {
+		_, err = fmt.Fprintf(p.Out, "stopped watching; the removal continues: kubectl castellan -n %s status\n", c.Namespace)
+		return err
+	}
+	if err != nil {
+		return err
+	}
+
+	_, err = fmt.Fprintf(p.Out, "node %s: removed; delete its Node, and take it out of spec.storage.nodes if it is listed\n", n.name)
+	return err
+}
+
+// leftOnNode says what a node's removal waits for once its OSDs have been followed, or returns "".
+func leftOnNode(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, n leavingNode) (string, error) {
+	osds, err := osd.Deployments(ctx, p, c.Namespace)
+	if err != nil {
+		return "the API server: " + err.Error(), nil //nolint:nilerr // it is shown as progress
+	}
+	for _, id := range n.osds {
+		if d := osds[id]; d != nil && spec.HostOf(d) == n.host {
+			return "", fmt.Errorf("osd.%d stays on node %s: its removal was cancelled", id, n.name)
+		}
+	}
+
+	for _, mon := range n.mons {
+		d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, client.ObjectKeyFromObject(mon))
+		switch {
+		case err != nil:
+			return "the API server: " + err.Error(), nil //nolint:nilerr // it is shown as progress
+		case d == nil:
+			continue
+		case d.Annotations[names.MoveMonAnnotation] == "":
+			return "", fmt.Errorf("mon %s stays on node %s: its successor has failed, or the request was cancelled "+
+				"(see the event MonMoveFailed; to try again, repeat this command)", mon.Labels["mon"], n.name)
+		}
+		return "mon " + mon.Labels["mon"] + " to be replaced: " + plugin.ComponentProgress(names.ComponentMon)(c), nil
+	}
+
+	entry := plugin.LostNode(c, n.name)
+	switch {
+	case isRequested(c, names.GoneNodesAnnotation, n.name) && entry != nil:
+		return "the operator: " + plugin.DescribeLostNode(entry), nil
+	case isRequested(c, names.GoneNodesAnnotation, n.name):
+		return "the operator to finish", nil
+	case entry != nil && entry.State == cephv1.NodeFenced && n.silent():
+		return "the end of its fence: " + plugin.DescribeLostNode(entry), nil
+	}
+	return "", nil
+}

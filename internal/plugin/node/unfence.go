@@ -1,0 +1,65 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// Unfence requests the removal of a node's blocklist entries, and waits for the answer. The node's name confirms it.
+func Unfence(ctx context.Context, p *plugin.Plugin, w plugin.Target, name, confirmation string) (none plugin.Outcome, _ error) {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	entry := plugin.LostNode(c, name)
+	if !mayHaveEntries(entry) {
+		return none, fmt.Errorf("node %s is neither Fenced nor Blocklisted; kubectl castellan -n %s status lists the nodes that are", name, c.Namespace)
+	}
+	p.Progress("%s", plugin.OneLine(plugin.DescribeLostNode(entry)))
+	p.Progress("WARNING: a machine that still runs with its old mounts will write to volumes that have moved, and corrupt them.\n"+
+		"Continue only if every machine that had these addresses has since been switched off or rebooted: %s", strings.Join(entry.Addresses, ", "))
+	if err := p.Confirm("This lets the addresses of "+name+" write to Ceph again", name, confirmation); err != nil {
+		return none, err
+	}
+	if err := addRequest(ctx, p, c, names.UnfenceNodesAnnotation, name); err != nil {
+		return none, err
+	}
+	before := *entry
+	polls := 0
+	err = p.AwaitCluster(ctx, c, func(context.Context) (string, error) {
+		entry := plugin.LostNode(c, name)
+		unchanged := entry != nil && entry.State == before.State && entry.Reason == before.Reason
+		switch {
+		case isRequested(c, names.UnfenceNodesAnnotation, name) && entry != nil:
+			return "the operator: " + plugin.DescribeLostNode(entry), nil
+		case isRequested(c, names.UnfenceNodesAnnotation, name):
+			return "the operator to finish", nil
+		case !isBlocklisted(entry) && !unchanged:
+			return "", nil
+		case polls < statusLagPolls:
+			polls++
+			return "the status: " + plugin.DescribeLostNode(entry), nil
+		}
+		return "", fmt.Errorf("the operator did not unfence the node: %s", plugin.DescribeLostNode(entry))
+	})
+	if err != nil {
+		return none, stillRequested(err, c, names.UnfenceNodesAnnotation, name)
+	}
+	return plugin.Done("%s is no longer blocklisted", name), nil
+}
+
+func isBlocklisted(n *cephv1.LostNode) bool {
+	return n != nil && (n.State == cephv1.NodeFenced || n.State == cephv1.NodeBlocklisted)
+}
+
+// mayHaveEntries is also true for a node whose fence is incomplete. Such a node is Lost, and has one of these reasons.
+func mayHaveEntries(n *cephv1.LostNode) bool {
+	incomplete := []string{"NameReused", "AddressShared", "AddressUnknown", "OtherVolumesAttached"}
+	return isBlocklisted(n) || (n != nil && slices.Contains(incomplete, n.Reason))
+}

@@ -1,0 +1,82 @@
+package osd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+func awaitingSwapInPlace() OSD {
+	return OSD{
+		ID: 5,
+		Deployment: deployment(names.ReplaceAnnotation, spec.OneCopyFewer.Added(spec.Confirmation(5)), names.ReadyForSwapAnnotation, "true",
+			names.ReplacementStateAnnotation, `{"uuid":"u5","inPlace":true}`),
+		Replacement: &cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementReadyForSwap},
+	}
+}
+
+func TestReplacementInPlaceCanBeCancelledUntilTheDestroy(t *testing.T) {
+	if r, err := RequestCancel(awaitingSwapInPlace()); err != nil || r.Empty() {
+		t.Errorf("RequestCancel = %+v, %v, want the request to be withdrawn", r, err)
+	}
+
+	now := time.Now()
+	waiting := Evaluate(awaitingSwapInPlace(), Progress{}, now, now)
+	restored := OSD{ID: 5, Deployment: deployment()}
+	restored.Deployment.Status.AvailableReplicas = 1
+	if end := Evaluate(restored, waiting, now, now); !strings.Contains(end.Line, "withdrawn") {
+		t.Errorf("the last line is %q, want it to say that the request was withdrawn", end.Line)
+	}
+}
+
+func TestNamingTheDiskKeepsTheConsent(t *testing.T) {
+	r, err := RequestReplace(awaitingSwapInPlace(), "/dev/disk/by-id/new", spec.NoConsent)
+	if _, changed := r.Set[names.ReplaceAnnotation]; err != nil || changed {
+		t.Errorf("RequestReplace = %+v, %v, want only the new disk to be set", r, err)
+	}
+}
+
+func TestConsentOutdatesTheRefusal(t *testing.T) {
+	o := OSD{
+		ID:          5,
+		Deployment:  deployment(names.ReplaceAnnotation, spec.Confirmation(5), names.ReplaceRefusedAnnotation, "InsufficientCapacity: no room"),
+		Replacement: &cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementRefused, WaitingFor: "no room"},
+	}
+	r, err := RequestReplace(o, "", spec.OneCopyFewer)
+	if err != nil || !slices.Contains(r.Remove, names.ReplaceRefusedSinceAnnotation) {
+		t.Errorf("RequestReplace = %+v, %v, want the age of the refusal to be removed", r, err)
+	}
+
+	now := time.Now()
+	if p := Evaluate(o, Progress{amended: true}, now, now); p.Err == nil {
+		t.Errorf("Evaluate = %+v, want a refusal that the operator has stored again to end the command", p)
+	}
+	delete(o.Deployment.Annotations, names.ReplaceRefusedAnnotation)
+	if p := Evaluate(o, Progress{amended: true}, now, now); p.Done {
+		t.Errorf("Evaluate = %+v, want it to wait until the operator has checked the new request", p)
+	}
+}
+
+func TestConsentIsForOneDisk(t *testing.T) {
+	on := func(id int, host, serial string) *appsv1.Deployment {
+		d := deployment(names.OSDRecordAnnotation, fmt.Sprintf(`{"id":%d,"uuid":"u%[1]d","data":{"path":"/dev/vg/lv%[1]d","disk":"sd%[2]s","serial":%[2]q}}`, id, serial))
+		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: host}
+		return d
+	}
+	deployments := map[int]*appsv1.Deployment{0: on(0, "n1", "a"), 1: on(1, "n1", "a"), 2: on(2, "n1", "b"), 3: on(3, "n2", "a")}
+
+	for other, wantRefused := range map[int]bool{1: false, 2: true, 3: true, 9: false} {
+		if err := onOneDisk(deployments, []int{0, other}); (err != nil) != wantRefused {
+			t.Errorf("osd.0 and osd.%d: the error is %v, want one: %v", other, err, wantRefused)
+		}
+	}
+}

@@ -1,0 +1,202 @@
+package osd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// RemoveStopped removes the OSDs in r.IDs, which must not be running, and waits. Progress goes to Err.
+// It returns an error unless all are gone or replaced instead, so also if a removal is cancelled or ctx ends.
+func RemoveStopped(ctx context.Context, p *plugin.Plugin, w plugin.Target, r Removal) (plugin.Outcome, error) {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return plugin.Outcome{}, err
+	}
+	progress := *p
+	progress.Out = cmp.Or(p.Err, io.Discard)
+	progress.Terminal = false
+	r.Watch = true
+	r.OnlyStopped = true
+	removeErr := Remove(ctx, &progress, w, r)
+	mayReplace := r.Force && errors.Is(removeErr, errRefused)
+	if removeErr != nil && !mayReplace {
+		return plugin.Outcome{}, removeErr
+	}
+	if err := ctx.Err(); err != nil {
+		return plugin.Outcome{}, err
+	}
+
+	var replaced []string
+	for _, id := range r.IDs {
+		o, err := readOSD(ctx, p, c, id)
+		if err != nil {
+			return plugin.Outcome{}, err
+		}
+		if o.Deployment == nil {
+			continue
+		}
+		if !r.Force || !o.lacksRoom() {
+			return plugin.Outcome{}, cmp.Or(removeErr, fmt.Errorf("osd.%d exists: its removal was cancelled, or a new OSD has taken its id", id))
+		}
+		request := replaceInstead(o)
+		if err := patch(ctx, p, o.Deployment, request); err != nil {
+			return plugin.Outcome{}, err
+		}
+		replaced = append(replaced, fmt.Sprintf("osd.%d: %s", id, request.Message))
+	}
+
+	for _, id := range r.IDs {
+		if err := awaitAcceptance(ctx, p, c.Namespace, id); err != nil {
+			return plugin.Outcome{}, err
+		}
+	}
+	if len(replaced) > 0 {
+		return plugin.Done("%s", strings.Join(replaced, "\n")), nil
+	}
+	return plugin.Done("osd.%s: removed", JoinIDs(r.IDs, ", osd.")), nil
+}
+
+// Purge implements Rook's purge Job: it requests the removal of each OSD that is not running and
+// waits until the operator is done. A failure for one OSD does not affect the others. It only gets
+// and patches Deployments.
+func Purge(ctx context.Context, p *plugin.Plugin, namespace string, r Removal) error {
+	var errs []error
+	waiting := map[int]types.UID{}
+	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
+	defer tick.Stop()
+	ids := slices.Compact(slices.Sorted(slices.Values(r.IDs)))
+	for {
+		ids = slices.DeleteFunc(ids, func(id int) bool {
+			message, done, err := purgeStep(ctx, p, namespace, id, r, waiting)
+			if apierrors.IsConflict(err) {
+				return false
+			}
+			if err == nil && message != "" {
+				_, err = fmt.Fprintf(p.Out, "osd.%d: %s\n", id, message)
+			}
+			if err != nil {
+				errs = append(errs, fmt.Errorf("osd.%d: %w", id, err))
+			}
+			return done || err != nil
+		})
+		if len(ids) == 0 {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return errors.Join(append(errs, ctx.Err())...)
+		case <-tick.C:
+		}
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(waiting)) {
+		errs = append(errs, awaitAcceptance(ctx, p, namespace, id))
+	}
+	return errors.Join(errs...)
+}
+
+// purgeStep polls one OSD. waiting holds the Deployment UIDs of the requests made so far.
+func purgeStep(ctx context.Context, p *plugin.Plugin, namespace string, id int, removal Removal, waiting map[int]types.UID) (message string, done bool, err error) {
+	o := OSD{ID: id, Deployment: &appsv1.Deployment{}}
+	d := o.Deployment
+	err = p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, d)
+	uid, requested := waiting[id]
+	if requested && apierrors.IsNotFound(err) {
+		return "removed", true, nil
+	}
+	if err != nil {
+		return "", true, err
+	}
+	switch {
+	case requested && d.UID != uid: // a new OSD has taken the id
+		return "removed", true, nil
+	case requested && !o.hasAnnotation(names.RemoveAnnotation):
+		// After a failure, the Job's next pod would request the removal again.
+		return "skipped because its removal was cancelled", true, nil
+	case requested && removal.Force && o.lacksRoom():
+		r := replaceInstead(o)
+		return r.Message, true, patch(ctx, p, d, r)
+	case requested && o.hasAnnotation(names.ReplaceRefusedAnnotation):
+		// Withdraw the request, which would otherwise take effect after the Job has failed.
+		err := patch(ctx, p, d, Request{Remove: []string{names.RemoveAnnotation}})
+		return "", true, cmp.Or(err, errors.New("refused: "+o.annotation(names.ReplaceRefusedAnnotation)))
+	case requested:
+		return "", false, nil
+	case d.Status.ReadyReplicas > 0:
+		// A manifest that is applied again must not remove a new OSD that has reused the id.
+		return "skipped because it is running; scale its Deployment to 0, or use kubectl castellan osd remove", true, nil
+	}
+	r, err := requestRemovalByID(o, removal.PreservePVCs)
+	if err != nil {
+		return "", false, err
+	}
+	if err := patch(ctx, p, d, r); err != nil {
+		return "", false, err
+	}
+	waiting[id] = d.UID
+	return "removal requested; waiting for the operator, which must be running (see status.storage.replacements of the CephCluster)", false, nil
+}
+
+// lacksRoom reports whether the operator has refused to remove the OSD because its data has nowhere to go.
+func (o OSD) lacksRoom() bool {
+	reason, _, _ := strings.Cut(o.annotation(names.ReplaceRefusedAnnotation), ":")
+	return o.hasAnnotation(names.RemoveAnnotation) && reason == spec.InsufficientCapacity
+}
+
+// replaceInstead turns a removal that lacks room into a replacement in place. Rook's users force a purge to swap such a
+// disk. The replacement does that too, but destroys nothing until the new disk is there and Ceph has all data.
+// The OSD is down already, so it takes no consent, and the purge Job's admission policy allows none.
+func replaceInstead(o OSD) Request {
+	return Request{
+		Set:    map[string]string{names.ReplaceAnnotation: spec.Confirmation(o.ID)},
+		Remove: []string{names.RemoveAnnotation},
+		Message: "its data has nowhere to go, so it is replaced in place instead of being purged; " +
+			"swap its disk when kubectl castellan osd replace status says so",
+	}
+}
+
+// acceptancePolls limits the wait for the operator's answer to replaceInstead. An earlier refusal is no answer: it
+// may be that of the removal, or may end when the other OSDs of a shared disk are requested.
+const acceptancePolls = 60
+
+// awaitAcceptance fails unless the operator accepts any replacement that is requested for an OSD. Rook's users wipe
+// the disk once a purge has succeeded, so it must not succeed while Ceph needs that disk.
+func awaitAcceptance(ctx context.Context, p *plugin.Plugin, namespace string, id int) error {
+	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
+	defer tick.Stop()
+
+	refusal := ""
+	for range acceptancePolls {
+		o := OSD{ID: id, Deployment: &appsv1.Deployment{}}
+		if err := p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, o.Deployment); err != nil {
+			return client.IgnoreNotFound(err)
+		}
+		if !o.replaceRequested() || o.underway() {
+			return nil
+		}
+		refusal = o.annotation(names.ReplaceRefusedAnnotation)
+
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-tick.C:
+		}
+	}
+	return fmt.Errorf("osd.%d: its replacement is requested but not accepted, so do not wipe its disk: %s", id, cmp.Or(refusal, "the operator does not answer"))
+}

@@ -1,0 +1,59 @@
+package osd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// RequestCancel builds a request to cancel a replacement. It fails if the OSD is already
+// destroyed.
+func RequestCancel(o OSD) (Request, error) {
+	if err := o.checkDeployment(); err != nil {
+		return Request{}, err
+	}
+	switch {
+	case o.operation() != spec.Replace:
+		return Request{}, o.otherOperationError()
+	case o.destroyed():
+		return Request{}, fmt.Errorf("osd.%d is destroyed already, so its replacement cannot be cancelled: "+
+			"insert a new disk, or abandon the OSD with kubectl castellan osd replace abandon %d", o.ID, o.ID)
+	case !o.hasRequest() && o.underway():
+		return Request{Message: fmt.Sprintf("osd.%d: its replacement was already cancelled", o.ID)}, nil
+	case !o.hasRequest() && o.rebuilt():
+		return Request{}, fmt.Errorf("osd.%d is replaced and starting on its new disk: there is nothing to cancel", o.ID)
+	case !o.hasRequest():
+		return Request{}, fmt.Errorf("osd.%d is not being replaced: there is nothing to cancel", o.ID)
+	}
+	r := Request{Message: fmt.Sprintf("osd.%d: cancellation requested", o.ID)}
+	for _, a := range []string{names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation} {
+		if o.hasAnnotation(a) {
+			r.Remove = append(r.Remove, a)
+		}
+	}
+	return r, nil
+}
+
+// CancelMetadataSiblings withdraws the requests of the other OSDs on OSD id's metadata device, if that is
+// being replaced.
+func CancelMetadataSiblings(ctx context.Context, p *plugin.Plugin, w plugin.Target, id int) error {
+	all, err := onMetadataDevice(ctx, p, w, id)
+	if err != nil {
+		return err
+	}
+	if !all[0].replacesMetadata() {
+		return nil
+	}
+	for _, o := range all[1:] {
+		if !o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) || o.destroyed() {
+			continue
+		}
+		if _, err := Submit(ctx, p, w, o.ID, RequestCancel); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,245 @@
+// Package osd implements "kubectl castellan osd", "rook purge-osd" and Rook's purge Job.
+// A request is an annotation on the OSD's Deployment, which the operator checks and carries out.
+package osd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// OSD is the state that a request is validated against.
+type OSD struct {
+	ID int
+	// Deployment of the OSD, which carries the requests.
+	Deployment *appsv1.Deployment
+	// Replacement is its entry in the CephCluster's status; nil if there is none.
+	Replacement *cephv1.OSDReplacement
+}
+
+// Request is a change of the annotations of an OSD's Deployment.
+type Request struct {
+	// Set lists annotations to write, Remove those to delete.
+	Set    map[string]string
+	Remove []string
+	// Message is printed after the request is applied.
+	Message string
+}
+
+// Empty reports whether there is nothing to change.
+func (r Request) Empty() bool { return len(r.Set) == 0 && len(r.Remove) == 0 }
+
+// apply makes the change on a Deployment.
+func (r Request) apply(m *metav1.ObjectMeta) {
+	if m.Annotations == nil {
+		m.Annotations = map[string]string{}
+	}
+	maps.Copy(m.Annotations, r.Set)
+	for _, k := range r.Remove {
+		delete(m.Annotations, k)
+	}
+}
+
+func (o OSD) annotation(name string) string {
+	if o.Deployment == nil {
+		return ""
+	}
+	return o.Deployment.Annotations[name]
+}
+
+func (o OSD) hasAnnotation(name string) bool {
+	_, ok := o.Deployment.Annotations[name]
+	return ok
+}
+
+// accepted returns what the operator has saved about the OSD's request, or the zero value.
+func (o OSD) accepted() spec.Accepted {
+	a, _ := spec.AcceptedOf(o.Deployment.Annotations)
+	return a
+}
+
+// replacesMetadata reports whether the replacement of the OSD's metadata device is requested or under way.
+func (o OSD) replacesMetadata() bool {
+	return o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) || o.accepted().OnMetadataDevice != nil
+}
+
+func (o OSD) replaceRequested() bool {
+	return spec.DiskRequested(o.Deployment.Annotations, o.ID)
+}
+
+// hasRequest reports whether any request annotation is present, with any value.
+func (o OSD) hasRequest() bool {
+	return len(spec.Requests(o.Deployment.Annotations)) > 0
+}
+
+// underway reports whether the operator has accepted a request, and has not finished or undone it.
+func (o OSD) underway() bool { return spec.Replacing(o.Deployment.Annotations) }
+
+func (o OSD) phase() cephv1.OSDReplacementPhase {
+	if o.Replacement == nil {
+		return ""
+	}
+	return o.Replacement.Phase
+}
+
+// rebuilt reports whether the OSD has been handed over on its new disk. The operator accepts a new
+// request from then on, since the OSD may never come up.
+func (o OSD) rebuilt() bool {
+	return o.hasAnnotation(names.ReplacedAnnotation) && !o.underway()
+}
+
+// destroyed reports whether the OSD is known to be destroyed, so that it is too late to cancel.
+func (o OSD) destroyed() bool {
+	if o.rebuilt() || o.accepted().InPlace {
+		return false
+	}
+	afterDestruction := []cephv1.OSDReplacementPhase{cephv1.OSDReplacementReadyForSwap, cephv1.OSDReplacementProvisioning, cephv1.OSDReplacementAbandoning}
+	return o.hasAnnotation(names.ReadyForSwapAnnotation) || slices.Contains(afterDestruction, o.phase())
+}
+
+// checkDeployment refuses a Deployment that is not the OSD's own.
+func (o OSD) checkDeployment() error {
+	id, err := spec.IDOf(o.Deployment)
+	if err != nil {
+		return err
+	}
+	if id != o.ID {
+		return fmt.Errorf("the Deployment %s belongs to osd.%d, not to osd.%d", o.Deployment.Name, id, o.ID)
+	}
+	return nil
+}
+
+// checkNotPaused returns an error if the user has paused the OSD.
+func (o OSD) checkNotPaused() error {
+	if o.Deployment.Labels[names.DoNotReconcileLabel] != "" && !o.underway() {
+		return fmt.Errorf("the label %s is set on the Deployment %s, so the operator would not act: remove it with kubectl -n %s label deployment %s %s-",
+			names.DoNotReconcileLabel, o.Deployment.Name, o.Deployment.Namespace, o.Deployment.Name, names.DoNotReconcileLabel)
+	}
+	return nil
+}
+
+// operation returns the operation in progress, or else the requested one, or else spec.Replace.
+func (o OSD) operation() spec.Operation {
+	if saved, ok := spec.AcceptedOf(o.Deployment.Annotations); ok {
+		return saved.Operation
+	}
+	if requests := spec.Requests(o.Deployment.Annotations); len(requests) > 0 {
+		return requests[0]
+	}
+	return spec.Replace
+}
+
+// readOSD reads an OSD's replacement status and Deployment, which is nil if it does not exist.
+func readOSD(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, id int) (o OSD, err error) {
+	o.ID = id
+	c := &cephv1.CephCluster{}
+	key := client.ObjectKeyFromObject(cluster)
+	if err := p.Client.Get(ctx, key, c); err != nil {
+		return o, plugin.Explain(err, "reading the CephCluster "+key.String())
+	}
+	for _, r := range replacementsOf(c) {
+		if r.ID == id {
+			o.Replacement = &r
+		}
+	}
+	if o.Deployment, err = kube.Lookup[appsv1.Deployment](ctx, p.Client, client.ObjectKey{Namespace: c.Namespace, Name: spec.Name(id)}); err != nil {
+		return o, plugin.Explain(err, fmt.Sprintf("reading the Deployment of osd.%d", id))
+	}
+	return o, nil
+}
+
+// Deployments returns the OSDs' own Deployments by id.
+func Deployments(ctx context.Context, p *plugin.Plugin, namespace string) (map[int]*appsv1.Deployment, error) {
+	var list appsv1.DeploymentList
+	if err := p.Client.List(ctx, &list, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App}); err != nil {
+		return nil, plugin.Explain(err, "listing the OSDs in namespace "+namespace)
+	}
+	byID := map[int]*appsv1.Deployment{}
+	for i := range list.Items {
+		if id, err := spec.IDOf(&list.Items[i]); err == nil {
+			byID[id] = &list.Items[i]
+		}
+	}
+	return byID, nil
+}
+
+// existingOSD is readOSD, but fails with a list of the OSDs if there is no Deployment.
+func existingOSD(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, id int) (OSD, error) {
+	o, err := readOSD(ctx, p, c, id)
+	if err != nil {
+		return o, err
+	}
+	if o.Deployment != nil {
+		return o, nil
+	}
+	all, err := Deployments(ctx, p, c.Namespace)
+	if err != nil {
+		return o, err
+	}
+	known := cmp.Or(JoinIDs(slices.Sorted(maps.Keys(all)), ", "), "none")
+	return o, fmt.Errorf("there is no osd.%d in namespace %s (no Deployment %s); OSDs there: %s", id, c.Namespace, spec.Name(id), known)
+}
+
+// JoinIDs joins the IDs of OSDs.
+func JoinIDs(ids []int, separator string) string {
+	var texts []string
+	for _, id := range ids {
+		texts = append(texts, strconv.Itoa(id))
+	}
+	return strings.Join(texts, separator)
+}
+
+// maxSubmitAttempts limits the attempts after update conflicts.
+const maxSubmitAttempts = 5
+
+// Submit builds a request from the OSD's current state, applies it and prints its message. After a
+// conflict it builds the request again.
+func Submit(ctx context.Context, p *plugin.Plugin, w plugin.Target, id int, request func(OSD) (Request, error)) (*cephv1.CephCluster, error) {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	for try := 1; ; try++ {
+		o, err := existingOSD(ctx, p, c, id)
+		if err != nil {
+			return nil, err
+		}
+		r, err := request(o)
+		if err != nil {
+			return nil, err
+		}
+		if !r.Empty() {
+			err = patch(ctx, p, o.Deployment, r)
+			if apierrors.IsConflict(err) && try < maxSubmitAttempts {
+				continue
+			}
+			if err != nil {
+				return nil, plugin.Explain(err, fmt.Sprintf("changing the annotations of the Deployment %s", o.Deployment.Name))
+			}
+		}
+		_, err = fmt.Fprintln(p.Out, r.Message)
+		return c, err
+	}
+}
+
+// patch updates annotations with optimistic locking.
+func patch(ctx context.Context, p *plugin.Plugin, d *appsv1.Deployment, r Request) error {
+	changed := d.DeepCopy()
+	r.apply(&changed.ObjectMeta)
+	return p.Client.Patch(ctx, changed, client.MergeFromWithOptions(d, client.MergeFromWithOptimisticLock{}))
+}

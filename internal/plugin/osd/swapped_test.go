@@ -1,0 +1,26 @@
+package osd
+
+import (
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// The operator withdraws its own request if the OSD runs again, and must not withdraw the user's.
+func TestReplaceTakesOverTheRequestOfASwap(t *testing.T) {
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
+		Name:        spec.Name(2),
+		Labels:      map[string]string{"app": spec.App, names.OSDIDLabel: "2"},
+		Annotations: map[string]string{names.ReplaceAnnotation: spec.AutoReplace},
+	}}
+
+	r, err := RequestReplace(OSD{ID: 2, Deployment: d}, "", spec.NoConsent)
+
+	if got := r.Set[names.ReplaceAnnotation]; err != nil || got != spec.Confirmation(2) {
+		t.Errorf("the request is %q (%v), want %q", got, err, spec.Confirmation(2))
+	}
+}

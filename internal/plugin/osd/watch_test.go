@@ -1,0 +1,96 @@
+package osd
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// A replacement is followed from the request to its end, by every way it can end.
+func TestEvaluate(t *testing.T) {
+	type poll struct {
+		osd  OSD
+		line string
+	}
+	at := func(phase cephv1.OSDReplacementPhase, progress, waits string, pairs ...string) OSD {
+		r := replacement(phase)
+		r.Progress, r.WaitingFor, r.Since = progress, waits, ago(2*time.Minute)
+		return OSD{ID: 5, Deployment: deployment(pairs...), Replacement: r}
+	}
+	plain := func(pairs ...string) OSD { return OSD{ID: 5, Deployment: deployment(pairs...)} }
+	notYet := plain(names.ReplacedAnnotation, "{}")
+	for name, polls := range map[string][]poll{
+		"replaced": {
+			{plain(asked...), "osd.5  waiting for the operator"},
+			{at(cephv1.OSDReplacementDraining, "42% (118 of 281 PGs left)", "its data is being moved to other OSDs", inProgress...),
+				"osd.5  Draining  42% (118 of 281 PGs left)  for 2m  its data is being moved to other OSDs"},
+			{at(cephv1.OSDReplacementReadyForSwap, "", "pull the disk", ready...), "osd.5  ReadyForSwap  for 2m  pull the disk"},
+			{at(cephv1.OSDReplacementProvisioning, "", "", ready...), "osd.5  Provisioning  for 2m"},
+			{OSD{ID: 5}, "osd.5  waiting for its Deployment to be recreated"},
+			{notYet, "osd.5  starting"},
+			{plain(), "done osd.5: replaced, and running on its new disk"},
+		},
+		"cancelled": {
+			{at(cephv1.OSDReplacementDraining, "", "", inProgress...), "osd.5  Draining  for 2m"},
+			{at(cephv1.OSDReplacementCancelling, "", "", names.ReplaceInProgressAnnotation, "true"), "osd.5  Cancelling  for 2m"},
+			{plain(), "done osd.5: cancelled, and running as before"},
+		},
+		"abandoned": {
+			{at(cephv1.OSDReplacementAbandoning, "", "", ready...), "osd.5  Abandoning  for 2m"},
+			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
+		},
+		"abandoned between two polls": {
+			{at(cephv1.OSDReplacementReadyForSwap, "", "", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(5)), "osd.5  ReadyForSwap  for 2m"},
+			{OSD{ID: 5, Replacement: at(cephv1.OSDReplacementReadyForSwap, "", "").Replacement}, "osd.5  ReadyForSwap  for 2m"},
+			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
+		},
+		"cancelled externally": {
+			{at(cephv1.OSDReplacementAccepted, "", "", asked...), "osd.5  Accepted  for 2m"},
+			{plain(), "done osd.5: the request was withdrawn"},
+		},
+		"refused": {
+			{plain(asked...), "osd.5  waiting for the operator"},
+			{at(cephv1.OSDReplacementRefused, "", "osd.5 is on a PVC", asked...),
+				"failed osd.5: the request was refused: osd.5 is on a PVC; withdraw it with kubectl castellan osd replace cancel 5"},
+		},
+		"never there": {{OSD{ID: 5}, "failed osd.5: it has no Deployment"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var last Progress
+			for i, l := range polls {
+				v := Evaluate(l.osd, last, now, now)
+				last = v
+				got := v.Line
+				switch {
+				case v.Err != nil:
+					got = "failed " + v.Err.Error()
+				case v.Done:
+					got = "done " + got
+				}
+				if got != l.line {
+					t.Errorf("poll %d: %q, not %q", i, got, l.line)
+				}
+				if v.Done != (i == len(polls)-1) {
+					t.Errorf("poll %d: done is %t", i, v.Done)
+				}
+			}
+		})
+	}
+	if v := Evaluate(plain(asked...), Progress{}, now, now.Add(time.Minute)); !strings.Contains(v.Line, "is it running? kubectl -n rook-ceph get pods") {
+		t.Errorf("an unresponsive operator: %q", v.Line)
+	}
+}
+
+func TestEvaluateEndsAfterManualPurge(t *testing.T) {
+	v := Progress{Phase: cephv1.OSDReplacementReadyForSwap}
+	for _, after := range []time.Duration{0, operatorTimeout, operatorTimeout + time.Second} {
+		v = Evaluate(OSD{ID: 5}, v, now.Add(-time.Hour), now.Add(after))
+		if want := after > operatorTimeout; v.Done != want || (v.Err != nil) != want {
+			t.Errorf("%s after the Deployment was removed: %+v", after, v)
+		}
+	}
+}

@@ -1,0 +1,194 @@
+// Package plan implements "kubectl castellan plan". It applies manifests as a server-side dry run with
+// the caller's credentials, so authorization, validation, defaults and admission are the real ones, and
+// asks the operator what it would do with the results. See package dryrun.
+package plan
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/jsonmergepatch"
+	"k8s.io/apimachinery/pkg/util/yaml"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+)
+
+// Result is the output of the command.
+type Result struct {
+	Objects []Object `json:"objects"`
+	remote.Preview
+}
+
+// Err returns an error if the plan is incomplete, and the exit code 2 if the operator would refuse it.
+func (r Result) Err() error {
+	switch {
+	case len(r.Failed) > 0:
+		return errors.New("the plan is incomplete")
+	case len(r.Refused) > 0:
+		return plugin.ExitCode(2)
+	}
+	return nil
+}
+
+// Object is one object of the manifests.
+type Object struct {
+	Name string `json:"name"`
+	// Change is "created", "configured", "unchanged" or, for other kinds than the operator's inputs,
+	// "not planned".
+	Change string `json:"change"`
+}
+
+// Options says how the manifests would be applied.
+type Options struct {
+	// ServerSide selects kubectl's server-side apply instead of its three-way merge.
+	ServerSide bool
+}
+
+// Read decodes YAML or JSON documents and expands lists.
+func Read(r io.Reader) (objects []*unstructured.Unstructured, _ error) {
+	decoder := yaml.NewYAMLOrJSONDecoder(r, 4096)
+	for n := 1; ; n++ {
+		var raw json.RawMessage
+		obj := &unstructured.Unstructured{}
+		switch err := decoder.Decode(&raw); {
+		case errors.Is(err, io.EOF):
+			return objects, nil
+		case err != nil:
+			return nil, err
+		case len(raw) == 0 || string(raw) == "null":
+			continue // an empty document
+		case obj.UnmarshalJSON(raw) != nil || obj.GetAPIVersion() == "" || (!obj.IsList() && obj.GetName() == ""):
+			return nil, fmt.Errorf("document %d needs an apiVersion, a kind and a metadata.name", n)
+		case obj.IsList():
+			if err := obj.EachListItem(func(item runtime.Object) error {
+				objects = append(objects, item.(*unstructured.Unstructured))
+				return nil
+			}); err != nil {
+				return nil, err
+			}
+		default:
+			objects = append(objects, obj)
+		}
+	}
+}
+
+// Run previews the objects. It fails before asking the operator if the caller may not apply one.
+func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target, objects []*unstructured.Unstructured, opt Options) (r Result, _ error) {
+	if len(objects) == 0 {
+		return r, errors.New("the manifests hold no object")
+	}
+	var edited []json.RawMessage
+	namespace := ""
+	for _, obj := range objects {
+		kind := obj.GroupVersionKind().GroupKind()
+		if !plugin.IsOwnGroup(kind.Group) && !slices.Contains([]string{"ConfigMap", "Secret", "StorageClass.storage.k8s.io"}, kind.String()) {
+			r.Objects = append(r.Objects, Object{kit.Name(obj), "not planned"})
+			continue
+		}
+		change, err := apply(ctx, p.Client, w, obj, opt)
+		if err != nil {
+			if _, fields, ok := strings.Cut(err.Error(), "strict decoding error: "); ok {
+				err = errors.New(fields) // the rest repeats the whole object
+			}
+			return r, plugin.Explain(err, "applying "+kit.Name(obj)+" as a dry run")
+		}
+		r.Objects = append(r.Objects, Object{kit.Name(obj), change})
+		if change == "unchanged" {
+			continue
+		}
+		raw, err := obj.MarshalJSON()
+		if err != nil {
+			return r, err
+		}
+		edited = append(edited, raw)
+		if namespace == "" || kind.Kind == "CephCluster" {
+			namespace = obj.GetNamespace()
+		}
+	}
+	if len(edited) == 0 {
+		return r, nil
+	}
+	// A bucket claim is not in its cluster's namespace, and a new cluster does not exist yet.
+	namespace = cmp.Or(namespace, w.Namespace)
+	if cluster, err := p.Cluster(ctx, plugin.Target{Namespace: namespace, Name: w.Name}); err == nil {
+		namespace = cluster.Namespace
+	}
+	operator, err := p.Connect(ctx, namespace)
+	if err != nil {
+		return r, err
+	}
+	defer operator.Close()
+	r.Preview, err = operator.Preview(ctx, edited)
+	return r, err
+}
+
+// apply replaces obj with what the API server would store.
+func apply(ctx context.Context, c client.Client, w plugin.Target, obj *unstructured.Unstructured, opt Options) (change string, _ error) {
+	c = client.WithFieldValidation(client.NewDryRunClient(c), "Strict")
+	switch namespaced, err := c.IsObjectNamespaced(obj); {
+	case err != nil:
+		return "", err
+	case namespaced && obj.GetNamespace() == "":
+		obj.SetNamespace(w.Namespace)
+	case namespaced && w.Explicit && obj.GetNamespace() != w.Namespace:
+		return "", fmt.Errorf("its namespace does not match -n %s", w.Namespace)
+	}
+	live := &unstructured.Unstructured{}
+	live.SetGroupVersionKind(obj.GroupVersionKind())
+	err := c.Get(ctx, client.ObjectKeyFromObject(obj), live)
+	switch {
+	case client.IgnoreNotFound(err) != nil:
+		return "", err
+	case err != nil:
+		return "created", c.Create(ctx, obj)
+	case opt.ServerSide:
+		err = c.Apply(ctx, client.ApplyConfigurationFromUnstructured(obj), client.FieldOwner("kubectl"), client.ForceOwnership)
+	default:
+		err = merge(ctx, c, obj, live)
+	}
+	for _, o := range []*unstructured.Unstructured{obj, live} {
+		o.SetManagedFields(nil)
+		unstructured.RemoveNestedField(o.Object, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
+	}
+	if equality.Semantic.DeepEqual(obj, live) {
+		return "unchanged", err
+	}
+	return "configured", err
+}
+
+// merge patches as "kubectl apply" does: it removes the fields that were applied last time and are now absent.
+func merge(ctx context.Context, c client.Client, obj, live *unstructured.Unstructured) error {
+	last := live.GetAnnotations()[corev1.LastAppliedConfigAnnotation]
+	if last != "" { // kubectl always sends this annotation, so the patch must not remove all annotations
+		if err := unstructured.SetNestedField(obj.Object, last, "metadata", "annotations", corev1.LastAppliedConfigAnnotation); err != nil {
+			return err
+		}
+	}
+	modified, err := obj.MarshalJSON()
+	if err != nil {
+		return err
+	}
+	current, err := live.MarshalJSON()
+	if err != nil {
+		return err
+	}
+	patch, err := jsonmergepatch.CreateThreeWayJSONMergePatch([]byte(last), modified, current)
+	if err != nil {
+		return err
+	}
+	return c.Patch(ctx, obj, client.RawPatch(types.MergePatchType, patch))
+}

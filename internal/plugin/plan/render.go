@@ -1,0 +1,190 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/daemons/rollout"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+)
+
+// Render writes the result for people. Long lists are shortened, but every sort of step appears.
+func (r Result) Render(out io.Writer) error {
+	var disks, moves, actions []string
+	for _, d := range r.Disks {
+		line := d.Node + " " + d.Device
+		if d.Bytes > 0 {
+			line += " (" + strings.TrimSuffix(plugin.Size(d.Bytes)+", serial "+d.Serial, ", serial ") + ")"
+		}
+		disks = append(disks, line+": "+d.Use)
+	}
+	for _, m := range r.DataMoves {
+		pool := "pool " + m.Pool
+		if m.Pool == "*" {
+			pool = "all pools on the affected OSDs"
+		} else if m.StoredBytes > 0 {
+			pool += " (" + plugin.Size(uint64(m.StoredBytes)) + " stored)"
+		}
+		moves = append(moves, pool+": "+m.Cause)
+	}
+	for _, a := range r.Actions {
+		line := a.Description
+		if a.Command != "" {
+			line = "ceph " + a.Command
+		}
+		actions = append(actions, strings.TrimSuffix(line+", if "+a.If, ", if "))
+	}
+	var b strings.Builder
+	for _, o := range r.Objects {
+		fmt.Fprintf(&b, "%s: %s\n", o.Name, o.Change)
+	}
+	empty := b.Len()
+	section := func(heading string, lines []string) {
+		if len(lines) > 0 {
+			fmt.Fprintf(&b, "\n%s\n", heading)
+		}
+		for _, line := range shortened(lines, func(i int) string { return number.ReplaceAllString(lines[i], "") }) {
+			fmt.Fprintf(&b, "  %s\n", plugin.OneLine(line))
+		}
+	}
+	section("Refused by the operator", r.Refused)
+	section("Could not be planned", r.Failed)
+	section("Warnings", r.Warnings)
+	for _, u := range r.Upgrades {
+		section("Upgrade of "+plugin.OneLine(u.Cluster), upgradeLines(u, r.Restarts))
+	}
+	section("Disks formatted", shortened(disks, func(i int) string { return r.Disks[i].Use }))
+	section("Data moved", moves)
+	section("Pods restarted (a batch is split or delayed if Ceph cannot spare it at the time)", restartLines(r.Restarts))
+	section("Ceph commands and other actions", actions)
+	section("Kubernetes objects", grouped(r.Writes))
+	section("Waits (what follows them is not shown)", r.Waits)
+	section("Not foreseen", r.Unforeseen)
+	if b.Len() == empty {
+		b.WriteString("\nThe operator would do nothing.\n")
+	} else {
+		b.WriteString("\nNothing was changed. This includes work that is already pending; steps that depend on these may follow.\n")
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+func upgradeLines(u remote.Upgrade, restarts []remote.Restart) []string {
+	lines := []string{fmt.Sprintf("Version: %s to %s is allowed, judging by the tag", u.From, u.To)}
+	noReturn := cmp.Or(u.NoReturn, "none; set the old image again to revert")
+	if u.To == "" {
+		lines[0] = "Version: not checked, because the tag does not tell it. This plan assumes " + u.From + "; plan a tag such as v20.2.5 to see more"
+		noReturn = "unknown; it depends on the version"
+	}
+	if u.Health == "" { // the mons and OSDs are a provider's
+		return lines
+	}
+	budget := "the first mon, mgr and OSD could stop now"
+	if slices.ContainsFunc(restarts, func(g remote.Restart) bool { return g.Owner == u.Cluster && g.Obstacle != "" }) {
+		budget = `see "held up now" below`
+	}
+	lines = append(lines, "Health: "+u.Health, "Disruption budget: "+budget, "Point of no return: "+noReturn)
+	for _, step := range u.Afterwards {
+		lines = append(lines, "Afterwards: "+step)
+	}
+	return lines
+}
+
+// restartLines numbers the groups that take turns. Those with the same number run side by side.
+func restartLines(restarts []remote.Restart) (lines []string) {
+	var stages []rollout.Stage
+	for _, g := range restarts {
+		name := string(g.Type)
+		if len(g.Batches) == 0 {
+			lines = append(lines, name+": all pods, by its update strategy")
+			continue
+		}
+		if g.Type.Row().OwnerLabel != "" {
+			name += " of " + g.Owner[strings.LastIndexByte(g.Owner, '/')+1:]
+		}
+		if g.NewImage {
+			name = fmt.Sprintf("%d. %s", g.Turn()+1, name)
+		}
+		stages = append(stages, g.Stage)
+		lines = append(lines, fmt.Sprintf("%s: %d in %d batch(es), %s: %s", name, g.Left, len(g.Batches), rollout.About(g.Time), firstBatches(g)))
+		if g.Note != "" {
+			lines = append(lines, "   "+g.Note)
+		}
+		if g.Obstacle != "" {
+			lines = append(lines, "   held up now: "+g.Obstacle)
+		}
+	}
+	if len(stages) > 0 {
+		lines = append(lines, "In all "+rollout.About(rollout.TimeLeft(stages))+", going by earlier starts; image pulls, recovery and other waits come on top")
+	}
+	return lines
+}
+
+// batchColumns is the room for daemon names in a line.
+const batchColumns = 60
+
+func firstBatches(g remote.Restart) string {
+	text := ""
+	for _, batch := range g.Batches {
+		for _, name := range batch {
+			name = strings.TrimPrefix(name, g.Type.App()+"-")
+			if text != "" && len(text)+len(name) > batchColumns {
+				return text + "..."
+			}
+			text += name + " "
+		}
+		text += "| "
+	}
+	return strings.TrimSuffix(text, " | ")
+}
+
+// A section of more than maxLines keeps a few examples of each sort of line.
+const maxLines, examples = 24, 3
+
+var number = regexp.MustCompile(`[0-9]+`)
+
+// shortened returns lines if they are few. sortOf returns the same text for lines that are alike.
+func shortened(lines []string, sortOf func(i int) string) (out []string) {
+	if len(lines) <= maxLines {
+		return lines
+	}
+	var sorts []string
+	alike := map[string][]string{}
+	for i, line := range lines {
+		sort := sortOf(i)
+		alike[sort] = append(alike[sort], line)
+		if len(alike[sort]) == 1 {
+			sorts = append(sorts, sort)
+		}
+	}
+	for _, sort := range sorts {
+		list := alike[sort]
+		if more := len(list) - examples; more > 1 {
+			list = append(list[:examples], fmt.Sprintf("and %d more like these (-o json lists all)", more))
+		}
+		out = append(out, list...)
+	}
+	return out
+}
+
+// grouped returns one line per verb and kind.
+func grouped(writes []string) (lines []string) {
+	names := map[string][]string{}
+	for _, w := range writes {
+		at := strings.LastIndexByte(w, ' ') + 1
+		if names[w[:at]] == nil {
+			lines = append(lines, w[:at])
+		}
+		names[w[:at]] = append(names[w[:at]], w[at:])
+	}
+	for i, prefix := range lines {
+		lines[i] += kit.Few(names[prefix])
+	}
+	return lines
+}

@@ -1,0 +1,102 @@
+package plugin
+
+import (
+	"cmp"
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// Annotate sets an annotation to what value returns for the latest CephCluster, which it leaves in c. "" removes it.
+func (p *Plugin) Annotate(ctx context.Context, c *cephv1.CephCluster, key string, value func() string) error {
+	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		if err := p.refresh(ctx, c); err != nil {
+			return err
+		}
+		before := c.DeepCopy()
+		v := value()
+		metav1.SetMetaDataAnnotation(&c.ObjectMeta, key, v)
+		if v == "" {
+			delete(c.Annotations, key)
+		}
+		return p.Client.Patch(ctx, c, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+	})
+	if err != nil {
+		return Explain(err, "changing the annotation "+key+" of CephCluster "+c.Name)
+	}
+	return nil
+}
+
+// refresh decodes into a new object, because decoding keeps the annotations that are gone.
+func (p *Plugin) refresh(ctx context.Context, c *cephv1.CephCluster) error {
+	var latest cephv1.CephCluster
+	err := p.Client.Get(ctx, client.ObjectKeyFromObject(c), &latest)
+	if err == nil {
+		*c = latest
+	}
+	return err
+}
+
+// ConditionOf returns a condition of the cluster, or the zero value.
+func ConditionOf(c *cephv1.CephCluster, condition cephv1.ConditionType) cephv1.Condition {
+	return *cmp.Or(cephv1.FindCondition(c.Status.Conditions, condition), &cephv1.Condition{})
+}
+
+// ProgressFunc returns what the operator says about unfinished work, or "".
+type ProgressFunc func(*cephv1.CephCluster) string
+
+// ConditionProgress reports the message of a condition while that is False.
+func ConditionProgress(condition cephv1.ConditionType) ProgressFunc {
+	return func(c *cephv1.CephCluster) string {
+		if state := ConditionOf(c, condition); state.Status == corev1.ConditionFalse {
+			return state.Message
+		}
+		return ""
+	}
+}
+
+// ComponentProgress reports the message of a component.
+func ComponentProgress(name string) ProgressFunc {
+	return func(c *cephv1.CephCluster) string { return c.Status.Components[name].Text() }
+}
+
+// AwaitOperator prints the operator's progress until done says so. It outlasts an outage of the API server.
+func (p *Plugin) AwaitOperator(ctx context.Context, c *cephv1.CephCluster, progress ProgressFunc, done func() (bool, error)) error {
+	return p.AwaitCluster(ctx, c, func(context.Context) (string, error) {
+		if ok, err := done(); ok || err != nil {
+			return "", err
+		}
+		if message := progress(c); message != "" {
+			return "the operator: " + message, nil
+		}
+		return "the operator to notice the request", nil
+	})
+}
+
+// WarnOfKeys repeats what the operator reports about the encryption keys, before a step that leads to a reboot.
+func (p *Plugin) WarnOfKeys(c *cephv1.CephCluster) {
+	if keys := c.Status.Components[names.ComponentEncryption]; keys.State == cephv1.ComponentBlocked {
+		p.Progress("Warning: an encrypted OSD cannot start again without its key, and the operator reports: %s", keys.Text())
+	}
+}
+
+// AwaitCluster is Await with the latest CephCluster in c. It outlasts an outage of the API server.
+func (p *Plugin) AwaitCluster(ctx context.Context, c *cephv1.CephCluster, pending func(context.Context) (string, error)) error {
+	return p.Await(ctx, func(ctx context.Context) (string, error) {
+		err := p.refresh(ctx, c)
+		if apierrors.IsNotFound(err) {
+			return "", err
+		}
+		if err != nil {
+			return "the API server: " + err.Error(), nil //nolint:nilerr // it is shown as progress
+		}
+		return pending(ctx)
+	})
+}

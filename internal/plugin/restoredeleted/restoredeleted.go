@@ -1,0 +1,386 @@
+// Package restoredeleted implements "kubectl castellan restore-deleted". Running an interrupted command again continues it.
+package restoredeleted
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
+)
+
+// Confirmation is the word that Rook's plugin also asks for.
+const Confirmation = "yes"
+
+const clusterKind = "CephCluster"
+
+const (
+	claimKind  = "ObjectBucketClaim"
+	bucketKind = "ObjectBucket"
+	crdKind    = "CustomResourceDefinition"
+)
+
+type resource = unstructured.Unstructured
+
+// undo is one run of restore-deleted. Kubernetes cannot cancel a deletion, so each resource is saved, removed without its
+// dependents, and created again. All of them take each step together, while the operator leaves them alone, so that none
+// acts on the absence of another.
+type undo struct {
+	p *plugin.Plugin
+	// namespace is the one that the command was given. It need not have a CephCluster.
+	namespace string
+	// restorations are the resources to restore, in the order in which they are created.
+	restorations []*restoration
+	// finished are those that were gone before they could be saved.
+	finished []*restoration
+}
+
+// Run replaces resources that are being deleted with copies that have their status, their dependents and
+// their field managers. If kindName is "", it takes all those of the cluster. Otherwise it takes one, and name may be "" if only
+// one of that kind is being deleted.
+func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target, kindName, name, confirm string) (none plugin.Outcome, _ error) {
+	var kind schema.GroupVersionKind
+	if kindName != "" {
+		var err error
+		if kind, err = p.OwnKind(kindName); err != nil {
+			return none, err
+		}
+	}
+	namespace, err := p.Namespace(ctx, w)
+	if err != nil {
+		return none, err
+	}
+
+	u := &undo{p: p, namespace: namespace}
+	left, err := u.choose(ctx, kind.Kind, name)
+	if err != nil {
+		return none, err
+	}
+	if err := u.begin(ctx, confirm); err != nil {
+		return none, err
+	}
+
+	for _, step := range []func(context.Context) error{u.pause, u.removeOld, u.createNew, u.reattach, u.resume, u.forget} {
+		if err := step(ctx); err != nil {
+			return none, fmt.Errorf("%w; the resources are saved in namespace %s: run this command again with -n %s", err, savedNamespace, namespace)
+		}
+	}
+	return u.outcome(left), nil
+}
+
+// outcome reports the restored resources. left are those whose deletion goes on.
+func (u *undo) outcome(left []*restoration) plugin.Outcome {
+	var lines, notes []string
+	for _, r := range u.restorations {
+		lines = append(lines, u.describe(r.Old)+" is restored.")
+		if r.Old.GetKind() == "CephObjectStoreAccount" {
+			notes = append(notes, u.describe(r.Old)+" gets a new root user, which is named after the resource's UID. The old one remains.")
+		}
+		if isPurging(r.Old) {
+			notes = append(notes, "The operator had begun to empty the bucket of "+u.describe(r.Old)+". The objects that it has deleted are lost.")
+		}
+	}
+	if len(u.finished) > 0 {
+		notes = append(notes, "Not restored: "+u.describeFinished()+".")
+	}
+	if len(left) > 0 {
+		notes = append(notes, "Still being deleted: "+kit.Few(u.describeAll(left))+".")
+	}
+
+	done := plugin.Done("%s", strings.Join(lines, "\n"))
+	done.Notes = notes
+	return done
+}
+
+func (u *undo) describeFinished() string {
+	return "the deletion of " + kit.Few(u.describeAll(u.finished)) + " has finished"
+}
+
+// isPurging reports whether obj is a claim whose bucket is being emptied.
+func isPurging(obj *resource) bool {
+	conditions, _, _ := unstructured.NestedSlice(obj.Object, "status", "conditions")
+	return slices.ContainsFunc(conditions, func(condition any) bool {
+		fields, _ := condition.(map[string]any)
+		return fields["reason"] == bucketnames.ReasonPurging
+	})
+}
+
+// describe names a resource, with its namespace if that is not the command's.
+func (u *undo) describe(obj *resource) string {
+	if obj.GetNamespace() == u.namespace {
+		return describe(obj)
+	}
+	return kit.Name(obj)
+}
+
+func (u *undo) describeAll(restorations []*restoration) (names []string) {
+	for _, r := range restorations {
+		names = append(names, u.describe(r.Old))
+	}
+	return names
+}
+
+// choose sets u.restorations, and returns the deletions that it leaves alone. An interrupted run is always finished,
+// because its resources are paused or absent until then.
+func (u *undo) choose(ctx context.Context, kind, name string) (left []*restoration, _ error) {
+	unfinished, err := u.readSaved(ctx)
+	if err != nil {
+		return nil, err
+	}
+	deleted, err := u.readDeleted(ctx, unfinished)
+	if err != nil {
+		return nil, err
+	}
+
+	chosen := slices.Concat(unfinished, deleted)
+	if kind != "" {
+		chosen, err = u.chooseOne(chosen, kind, name)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if len(chosen) == 0 {
+		return nil, fmt.Errorf("no resource is being deleted in namespace %s", u.namespace)
+	}
+
+	u.restorations = unfinished
+	losingCRD := deletedKinds(chosen)
+	for _, r := range deleted {
+		// A tenant's resource that cannot be created again, as in a namespace that is being deleted, must not fail the command.
+		required := kind != "" || r.Old.GetNamespace() == u.namespace || losingCRD.Has(r.Old.GetKind())
+		if slices.Contains(chosen, r) && (required || u.tryCreate(ctx, r) == nil) {
+			u.restorations = append(u.restorations, r)
+		} else {
+			left = append(left, r)
+		}
+	}
+
+	// A CRD comes before its objects, an ObjectBucket before its claim, and a CephCluster before what lives in it.
+	first := []string{clusterKind, bucketKind, crdKind}
+	slices.SortStableFunc(u.restorations, func(a, b *restoration) int {
+		return cmp.Compare(slices.Index(first, b.Old.GetKind()), slices.Index(first, a.Old.GetKind()))
+	})
+	return left, nil
+}
+
+// chooseOne returns the one candidate with a kind and a name. The name may be "", or have a namespace.
+func (u *undo) chooseOne(candidates []*restoration, kind, name string) ([]*restoration, error) {
+	matching := slices.DeleteFunc(slices.Clone(candidates), func(r *restoration) bool {
+		hasName := name == "" || name == r.Old.GetName() || name == r.Old.GetNamespace()+"/"+r.Old.GetName()
+		return r.Old.GetKind() != kind || !hasName
+	})
+
+	switch {
+	case len(matching) == 0:
+		return nil, fmt.Errorf("no %s is being deleted in namespace %s", strings.TrimSpace(kind+" "+name), u.namespace)
+	case len(matching) > 1:
+		return nil, fmt.Errorf("several are being deleted; name one of %s, or give no arguments to restore all", kit.Few(u.describeAll(matching)))
+	case deletedKinds(candidates).Has(kind):
+		return nil, fmt.Errorf("the CRD of %s is being deleted, which concerns all its objects: run this command without arguments", kind)
+	}
+	return matching, nil
+}
+
+// deletedKinds returns the kinds whose CRDs are among the restorations.
+func deletedKinds(restorations []*restoration) sets.Set[string] {
+	kinds := sets.New[string]()
+	for _, r := range restorations {
+		if r.Old.GetKind() == crdKind {
+			kinds.Insert(field(r.Old, "spec", "names", "kind"))
+		}
+	}
+	return kinds
+}
+
+func field(obj *resource, path ...string) string {
+	value, _, _ := unstructured.NestedString(obj.Object, path...) // a field of another type names nothing
+	return value
+}
+
+// readDeleted returns a new restoration for each resource that is being deleted, and that is not among the unfinished ones.
+func (u *undo) readDeleted(ctx context.Context, unfinished []*restoration) (deleted []*restoration, _ error) {
+	all, err := u.readResources(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, obj := range all {
+		// The API server empties five CRDs at a time, and waits a minute for each, so an object may not have been deleted yet.
+		if obj.GetDeletionTimestamp() == nil && !losesCRD(obj, all) {
+			continue
+		}
+
+		i := slices.IndexFunc(unfinished, func(r *restoration) bool { return kit.Name(r.Old) == kit.Name(obj) })
+		switch {
+		case i < 0:
+			deleted = append(deleted, &restoration{Old: obj})
+		case unfinished[i].Old.GetUID() != obj.GetUID():
+			return nil, fmt.Errorf("%s is left from an earlier restoration: save a copy, and delete it", kit.Name(unfinished[i].saved))
+		}
+	}
+	return deleted, nil
+}
+
+// readResources returns the resources that the command concerns, whether or not they are being deleted. Besides those of
+// the cluster, that is each CRD that is being deleted, with all its objects.
+func (u *undo) readResources(ctx context.Context) ([]*resource, error) {
+	all, err := u.listEverywhere(ctx, plugin.OwnKinds(u.p.Client.Scheme()))
+	if err != nil {
+		return nil, err
+	}
+	crds, err := u.list(ctx, "", schema.FromAPIVersionAndKind("apiextensions.k8s.io/v1", crdKind))
+	if err != nil && !apierrors.IsForbidden(err) {
+		return nil, err
+	}
+
+	crds = slices.DeleteFunc(crds, func(crd *resource) bool {
+		return crd.GetDeletionTimestamp() == nil || !plugin.IsOwnGroup(field(crd, "spec", "group"))
+	})
+	ofCluster := u.ofCluster(all)
+	all = slices.DeleteFunc(all, func(obj *resource) bool { return !ofCluster(obj) && !losesCRD(obj, crds) })
+	return append(all, crds...), nil
+}
+
+// losesCRD reports whether the CRD of obj is among the resources, which hold only CRDs that are being deleted.
+func losesCRD(obj *resource, resources []*resource) bool {
+	name := plugin.Resource(obj.GroupVersionKind()).String()
+	return slices.ContainsFunc(resources, func(other *resource) bool { return other.GetKind() == crdKind && other.GetName() == name })
+}
+
+// ofCluster returns a function that reports whether a resource is in the command's namespace, or uses its cluster from
+// elsewhere. all are the resources of all namespaces.
+func (u *undo) ofCluster(all []*resource) func(*resource) bool {
+	hasCluster := false
+	claims := sets.New[string]()
+	for _, obj := range all {
+		hasCluster = hasCluster || (obj.GetKind() == clusterKind && obj.GetNamespace() == u.namespace)
+		if obj.GetKind() == bucketKind && clusterNamespaceOf(obj) == u.namespace {
+			claims.Insert(claimOf(obj))
+		}
+	}
+
+	return func(obj *resource) bool {
+		isCSI := obj.GroupVersionKind().Group == csiv1.SchemeGroupVersion.Group // the drivers serve every cluster
+		return obj.GetNamespace() == u.namespace || clusterNamespaceOf(obj) == u.namespace || claims.Has(kit.Name(obj)) || (isCSI && hasCluster)
+	}
+}
+
+// listEverywhere lists the kinds in all namespaces or, for a user who may not, in the command's.
+func (u *undo) listEverywhere(ctx context.Context, kinds []schema.GroupVersionKind) ([]*resource, error) {
+	all, err := u.list(ctx, "", kinds...)
+	if !apierrors.IsForbidden(err) {
+		return all, err
+	}
+	return u.list(ctx, u.namespace, slices.DeleteFunc(kinds, func(k schema.GroupVersionKind) bool { return k.Kind == bucketKind })...)
+}
+
+// clusterNamespaceOf returns the namespace of the cluster that a resource names from outside, or "".
+func clusterNamespaceOf(obj *resource) string {
+	if obj.GroupVersionKind().Group == bucketv1alpha1.SchemeGroupVersion.Group {
+		return field(obj, "spec", "additionalState", bucketnames.StateStoreNamespace)
+	}
+	return cmp.Or(field(obj, "spec", "clusterNamespace"), field(obj, "spec", "objectStoreNamespace"))
+}
+
+// claimOf returns the claim of an ObjectBucket as kit.Name does.
+func claimOf(ob *resource) string {
+	return claimKind + " " + field(ob, "spec", "claimRef", "namespace") + "/" + field(ob, "spec", "claimRef", "name")
+}
+
+// list is Plugin.Objects, but a CRD may disappear while the command runs.
+func (u *undo) list(ctx context.Context, namespace string, kinds ...schema.GroupVersionKind) (all []*resource, _ error) {
+	for _, kind := range kinds {
+		objects, err := u.p.Objects(ctx, namespace, kind)
+		if err != nil && !apierrors.IsNotFound(err) {
+			return nil, err
+		}
+		all = append(all, objects...)
+	}
+	return all, nil
+}
+
+// begin checks, confirms and saves the restorations that are new.
+func (u *undo) begin(ctx context.Context, confirm string) error {
+	fresh, err := u.check(ctx)
+	if err != nil || len(fresh) == 0 {
+		return err
+	}
+
+	what := fmt.Sprintf("For namespace %s, these resources will be replaced by copies that are not being deleted:\n  %s\n",
+		u.namespace, strings.Join(u.describeAll(fresh), "\n  "))
+	if err := u.p.Confirm(what+"Nothing restarts", Confirmation, confirm); err != nil {
+		return err
+	}
+	if confirm == "" { // the deletions went on during the prompt
+		if fresh, err = u.check(ctx); err != nil {
+			return err
+		}
+	}
+
+	for _, r := range fresh {
+		if err := u.save(ctx, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// check returns the restorations that are new, and fails unless each can be finished. It records their dependents.
+func (u *undo) check(ctx context.Context) ([]*restoration, error) {
+	fresh, err := u.refresh(ctx)
+	if err != nil || len(fresh) == 0 {
+		return nil, err
+	}
+	dependents, err := u.readPossibleDependents(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	permissions := map[string]sets.Set[string]{savedNamespace: sets.New("create,update,delete configmaps")}
+	for _, r := range fresh {
+		namespace := r.Old.GetNamespace()
+		wiping := slices.ContainsFunc(dependents[namespace], func(obj *resource) bool { return describe(obj) == "ConfigMap "+identity.CleanupConfigMap })
+		if r.Old.GetKind() == clusterKind && wiping {
+			return nil, errors.New("the cluster's disks may already be wiped; to stop that, remove spec.cleanupPolicy.confirmation")
+		}
+
+		own := plugin.Resource(r.Old.GroupVersionKind()).String()
+		needed := sets.New("get,create,patch,delete "+own, "update "+own+"/status")
+		for _, dependent := range r.recordDependents(dependents[namespace]) {
+			needed.Insert("get,patch " + plugin.Resource(dependent.GroupVersionKind()).String())
+		}
+		permissions[namespace] = needed.Union(permissions[namespace])
+	}
+	for namespace, needed := range permissions {
+		if err := u.p.Require(ctx, namespace, sets.List(needed)...); err != nil {
+			return nil, err
+		}
+	}
+
+	// A quota or a policy would refuse the new object once the old one is gone. No object can be created while its CRD is being deleted.
+	losingCRD := deletedKinds(u.restorations)
+	for _, r := range fresh {
+		if losingCRD.Has(r.Old.GetKind()) {
+			continue
+		}
+		if err := u.tryCreate(ctx, r); err != nil {
+			return nil, fmt.Errorf("%s could not be created again: %w", u.describe(r.Old), err)
+		}
+	}
+	return fresh, nil
+}
+
+func describe(obj *resource) string { return obj.GetKind() + " " + obj.GetName() }

@@ -1,0 +1,40 @@
+// Package rook implements "kubectl castellan rook status". "rook purge-osd" is in package osd.
+package rook
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// Statuses holds the kind, name and status of resources.
+type Statuses []map[string]any
+
+// Render writes the statuses as YAML.
+func (s Statuses) Render(out io.Writer) error { return plugin.PrintYAML(out, s) }
+
+// Status reads the resources of one of CephKinds, or of "all". Finding none is an error.
+func Status(ctx context.Context, p *plugin.Plugin, w plugin.Target, resource string) (s Statuses, _ error) {
+	kinds := p.CephKinds()
+	if resource != "all" {
+		kind, err := p.CephKind(resource)
+		if err != nil {
+			return nil, err
+		}
+		kinds = append(kinds[:0], kind)
+	}
+	namespace, err := p.Namespace(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	objects, err := p.Objects(ctx, namespace, kinds...)
+	for _, o := range objects {
+		s = append(s, map[string]any{"kind": o.GetKind(), "name": o.GetName(), "status": o.Object["status"]})
+	}
+	if err == nil && s == nil {
+		err = fmt.Errorf("%s: nothing found in namespace %s", resource, namespace)
+	}
+	return s, err
+}

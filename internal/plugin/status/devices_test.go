@@ -1,0 +1,96 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/storage/capacity"
+)
+
+func recordOn(uuid, disk string) reports.Record {
+	return reports.Record{Node: "n1", OSD: wire.OSD{ID: 4, UUID: uuid, Data: wire.Part{Path: "/dev/" + disk, Disk: disk, Serial: "S-" + uuid}}}
+}
+
+func TestDevicesAgreeWithCeph(t *testing.T) {
+	running := []cephosd.OSD{{ID: 4, UUID: "a", Up: true, In: true}}
+	onDisk := []reports.Record{recordOn("a", "sdb")}
+	withDB := recordOn("a", "sdc")
+	withDB.DB = &wire.Part{Path: "/dev/vg/db", Disk: "sdb"}
+
+	for _, c := range []struct {
+		name    string
+		scanned []reports.Record
+		failed  bool
+		inCeph  []cephosd.OSD
+		sizeGiB int64
+		want    string
+	}{
+		{name: "a blank disk has become an OSD", scanned: onDisk, inCeph: running, want: "10 GiB yes InUse it holds osd.4 (up, in)"},
+		{name: "a pulled disk is down", scanned: onDisk, inCeph: []cephosd.OSD{{ID: 4, UUID: "a"}}, want: "10 GiB yes InUse it holds osd.4 (down, out)"},
+		{name: "a disk has grown", scanned: onDisk, inCeph: running, sizeGiB: 30, want: "30 GiB yes InUse it holds osd.4 (up, in)"},
+		{
+			name: "a metadata device does not get its OSD's size", scanned: []reports.Record{withDB}, inCeph: running, sizeGiB: 30,
+			want: "10 GiB yes InUse it holds the metadata of osd.4 (up, in)",
+		},
+		{name: "the OSD was purged", scanned: onDisk, want: "10 GiB no FormerOSD at the last scan it held osd.4 (purged)"},
+		{
+			name: "the OSD was destroyed", scanned: onDisk, inCeph: []cephosd.OSD{{ID: 4, State: []string{"destroyed"}}},
+			want: "10 GiB no FormerOSD at the last scan it held osd.4 (destroyed)",
+		},
+		{
+			name: "the ID went to another disk", scanned: onDisk, inCeph: []cephosd.OSD{{ID: 4, UUID: "b", Up: true}},
+			want: "10 GiB no FormerOSD at the last scan it held osd.4 (now on another disk)",
+		},
+		{name: "no OSD was created", failed: true, want: "10 GiB no PrepareFailed it was selected, but the node's prepare Job has failed"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			blank := wire.Device{Path: "/dev/sdb", Size: 10 << 30, Use: true, Reason: wire.Selected, Message: "the device is blank"}
+			v := View{Nodes: []NodeDevices{{Node: "n1", Devices: []wire.Device{blank}, osds: c.scanned, scanFailed: c.failed}}}
+
+			v.MatchDevices(cephosd.Map{OSDs: c.inCeph}, cephosd.Usage{Nodes: []cephosd.NodeUsage{{ID: 4, KB: c.sizeGiB << 20}}})
+
+			row := deviceRows(v.Nodes, func(wire.Device) bool { return true })[0]
+			if got := row[2] + " " + strings.Join(row[4:], " "); got != c.want {
+				t.Errorf("the row is %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestSelfHealingNamesEachObstacle(t *testing.T) {
+	heals := capacity.Pool{Name: "heals", Recovery: capacity.Recovery{Possible: true, Domain: "host n4", Domains: 4, Needed: 3, Fill: .52}}
+	noSpare := capacity.Pool{Name: "wide", Recovery: capacity.Recovery{Domain: "host", Domains: 4, Needed: 4}}
+	tooFull := capacity.Pool{Name: "full", Recovery: capacity.Recovery{Domain: "host n4", Domains: 4, Needed: 3, Fill: .95}}
+	single := capacity.Pool{Name: "scratch", Recovery: capacity.Recovery{Single: true, Domain: "osd osd.1"}}
+
+	got := slices.Concat(selfHealing([]capacity.Pool{heals}), selfHealing([]capacity.Pool{heals, noSpare, noSpare, tooFull, single}))
+
+	want := []string{
+		"yes: if host n4 fails, Ceph restores all copies, and the other OSDs are then up to 52% full",
+		"no redundancy: if one OSD fails, pool scratch would lose data",
+		"too little free space: if host n4 fails, pool full would stay degraded until it returns",
+		"no spare host: if one fails, 2 pools would stay degraded until it returns",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the lines are %q, want %q", got, want)
+	}
+}
+
+func TestStatusLeadsToTheGuideWhenNearlyFull(t *testing.T) {
+	for code, want := range map[string]bool{"POOL_NEARFULL": true, "OSD_DOWN": false} {
+		v := view()
+		v.Cluster.Status.CephStatus.Details = map[string]cephv1.CephHealthMessage{code: {}}
+		var b strings.Builder
+		if err := v.Render(&b); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Contains(b.String(), "guides/reclaim-space.md"); got != want {
+			t.Errorf("with %s, the status names the guide: %t, want %t:\n%s", code, got, want, &b)
+		}
+	}
+}

@@ -1,0 +1,240 @@
+package status
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin/osd"
+	"github.com/castellan-storage/castellan/internal/storage/capacity"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
+)
+
+var update = flag.Bool("update", false, "update the golden files")
+
+func golden(t *testing.T, name, got string) {
+	t.Helper()
+	path := filepath.Join("testdata", name)
+	if *update {
+		if err := os.MkdirAll("testdata", 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(string(want), got); diff != "" {
+		t.Errorf("%s (-want +got):\n%s", name, diff)
+	}
+}
+
+func view() View {
+	c := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: "rook-ceph", Generation: 4}}
+	c.Status = cephv1.ClusterStatus{
+		Phase: "Progressing", Message: "2 OSDs are being updated", ObservedGeneration: 3,
+		CephStatus: &cephv1.CephStatus{
+			Health: "HEALTH_WARN", LastChecked: now.Add(-time.Second).Format(time.RFC3339), LastChanged: now.Add(-40 * time.Second).Format(time.RFC3339),
+			Details: map[string]cephv1.CephHealthMessage{"PG_DEGRADED": {Severity: "HEALTH_WARN", Message: "3 pgs degraded"},
+				"OSD_DOWN": {Severity: "HEALTH_WARN", Message: "1 osds down"}},
+			Capacity: cephv1.Capacity{TotalBytes: 6 << 40, UsedBytes: 3 << 39, AvailableBytes: 9 << 39},
+		},
+		CephVersion: &cephv1.ClusterVersion{Version: "20.2.4-0", Image: "quay.io/ceph/ceph:v20.2.4"},
+		Mon:         &cephv1.MonStatus{InQuorum: 2, Desired: 3},
+		OSD:         &cephv1.OSDSummary{Up: 5, In: 6, Total: 6},
+		BlockedBy: []cephv1.BlockedBy{
+			{Subject: "mon-c", Reason: "PodNotScheduled", Message: "no node is free", Since: ago(3 * time.Hour)},
+			{Subject: "osd.5", Reason: "AwaitingSwap", Message: "pull the disk", Since: ago(26 * time.Hour)},
+		},
+		CephStorage: &cephv1.CephStorage{Replacements: []cephv1.OSDReplacement{
+			{ID: 12, Node: "worker-2", Phase: cephv1.OSDReplacementDraining, Since: ago(5 * time.Minute), Progress: "42% (118 of 281 PGs left)",
+				WaitingFor: "its data is being moved to other OSDs"},
+			{ID: 5, Node: "worker-1", Phase: cephv1.OSDReplacementReadyForSwap, Since: ago(26 * time.Hour), WaitingFor: "pull the disk and insert a new one",
+				Disk: &cephv1.OSDDisk{Serial: "ZHZ1", Slot: "4", Path: "/dev/disk/by-path/pci-0000:00:1f.2-ata-4"}},
+		}},
+	}
+	return View{
+		Cluster: c, Now: now, AllDevices: true,
+		Nodes: []NodeDevices{
+			{Node: "worker-1", Devices: []wire.Device{
+				{Path: "/dev/sda", Type: "disk", Size: 240 << 30, Reason: "Mounted", Message: "mounted at /"},
+				{Path: "/dev/sdb", Type: "disk", Size: 18 << 40, Use: true, Reason: "Selected", Message: "new OSD"},
+				{Path: "/dev/sdc", Type: "disk", Size: 18 << 40, Reason: "InUse", Message: "it holds the block of osd.4"},
+			}},
+			{Node: "worker-2", Devices: []wire.Device{{Path: "/dev/sdz", Reason: "NoSuchDevice",
+				Message: "the spec names it, and the node has no such device"}}},
+		},
+		Drivers: []csiv1.Driver{{
+			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph.rbd.csi.ceph.com", Namespace: "rook-ceph"},
+			Status: csiv1.DriverStatus{Phase: "Progressing", Message: "1 of 3 node pods is not available",
+				ControllerPlugin: &csiv1.PodCount{Desired: 2, Available: 2}, NodePlugin: &csiv1.PodCount{Desired: 3, Available: 2}},
+		}},
+		Problems: []string{"ConfigMap x: its devices cannot be read"},
+	}
+}
+
+func TestRenderStatus(t *testing.T) {
+	var b bytes.Buffer
+	if err := view().Render(&b); err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "status.txt", b.String())
+	b.Reset()
+	fresh := View{Cluster: &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "new", Namespace: "ns"}}, Now: now}
+	if err := fresh.Render(&b); err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "status-new.txt", b.String())
+}
+
+func TestStatusNamesLostNodesFirst(t *testing.T) {
+	c := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: "ns"}}
+	c.Status.Phase = "Ready"
+	c.Status.LostNodes = []cephv1.LostNode{
+		{Name: "worker-1", State: cephv1.NodeLost, Since: metav1.NewTime(now.Add(-time.Minute)), Message: "it holds 2 volumes", Hint: "fence it"},
+		{Name: "worker-2", State: cephv1.NodeFenced, Since: metav1.NewTime(now.Add(-5 * time.Hour)), Message: "it has not rebooted"},
+	}
+	var b strings.Builder
+	if err := (View{Cluster: c, Now: now}).Render(&b); err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "status-lost-nodes.txt", b.String())
+}
+
+func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
+	v := view()
+	s := &v.Cluster.Status
+	s.BlockedBy, s.CephStorage, v.Problems, v.Nodes, v.AllDevices = nil, nil, nil, nil, false
+	s.CephStatus.Details = map[string]cephv1.CephHealthMessage{
+		"AUTH_INSECURE_CLIENT_KEY_TYPE": {}, "AUTH_INSECURE_KEYS_ALLOWED": {}, "AUTH_INSECURE_KEYS_CREATABLE": {},
+	}
+	v.Drivers = slices.Repeat(v.Drivers, 3)
+	v.Pools = slices.Repeat([]capacity.Pool{{Name: "p", Recovery: capacity.Recovery{Possible: true, Domains: 4, Needed: 3}}}, 200)
+	for range 100 {
+		v.Nodes = append(v.Nodes, NodeDevices{Node: "n", Devices: []wire.Device{
+			{Path: "/dev/loop0", Reason: wire.NotSelected}, {Path: "/dev/sda", Size: 1 << 40, Reason: wire.Mounted},
+			{Path: "/dev/sdb", Size: 1 << 40, Reason: wire.InUse}, {Path: "/dev/sdc", Size: 1 << 40, Reason: wire.NotSelected},
+		}})
+	}
+	v.Nodes[99].Devices[3].Reason = wire.HasData
+	var b strings.Builder
+	if err := v.Render(&b); err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]bool{"lists all 200": true, "restores all copies": true, "100 of 400 used": true, "(4 of 100)": true, "HasData": true, "loop0": false, "sda": false, "sdb": false} {
+		if strings.Contains(b.String(), text) != want || strings.Count(b.String(), "\n") > 24 {
+			t.Fatalf("%q is shown: %t, or there are over 24 lines:\n%s", text, !want, &b)
+		}
+	}
+}
+
+func TestStatusHidesWhatIsUnknown(t *testing.T) {
+	down, unreachable := view(), view()
+	down.OperatorDown, unreachable.Cluster.Status.CephStatus.Health = true, "HEALTH_UNKNOWN"
+	for _, v := range []View{down, unreachable} {
+		var b strings.Builder
+		shown := func(text string) bool { return strings.Contains(b.String(), text) }
+		if err := v.Render(&b); err != nil || shown("HEALTH_WARN") || shown("in quorum") || shown("Capacity") {
+			t.Errorf("%v:\n%s", err, &b)
+		}
+	}
+}
+
+// A write error is returned instead of truncating the output silently.
+func TestRenderFails(t *testing.T) {
+	for n := range 12 {
+		w := &failing{left: n}
+		if err := view().Render(w); !errors.Is(err, errFull) {
+			t.Errorf("after %d writes: %v", n, err)
+		}
+	}
+}
+
+var errFull = errors.New("full")
+
+type failing struct{ left int }
+
+func (f *failing) Write(b []byte) (int, error) {
+	if f.left--; f.left < 0 {
+		return 0, errFull
+	}
+	return len(b), nil
+}
+
+func TestStatusShowsAFewOfManyReplacements(t *testing.T) {
+	v := view()
+	storage := v.Cluster.Status.CephStorage
+	storage.Replacements, v.Problems = slices.Repeat(storage.Replacements[:1], 500), slices.Repeat([]string{"unreadable"}, 1000)
+	var b strings.Builder
+	if err := v.Render(&b); err != nil || strings.Count(b.String(), "\n") > 50 || !strings.Contains(b.String(), "(8 of 500;") {
+		t.Errorf("%v:\n%.3000s", err, &b)
+	}
+}
+
+var now = time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
+
+func ago(d time.Duration) metav1.Time { return metav1.NewTime(now.Add(-d)) }
+
+func TestStatusShowsTheCommandForASwappedDisk(t *testing.T) {
+	const message = "run `kubectl castellan osd replace 2`"
+	cl := &cephv1.CephCluster{}
+	cl.Status.Conditions = []cephv1.Condition{{Type: names.ConditionDiskSwapped, Status: "True", Message: message}}
+
+	rows := View{Cluster: cl}.clusterRows()
+
+	if !slices.ContainsFunc(rows, func(row []string) bool { return slices.Contains(row, message) }) {
+		t.Errorf("the rows are %q, want one with %q", rows, message)
+	}
+}
+
+func TestStatus(t *testing.T) {
+	w := plugintest.NewWorld(t)
+	devices, err := json.Marshal([]wire.Device{{Path: "/dev/sdb", Type: "disk", Size: 1 << 40, Reason: "HasData", Message: "it has an ext4 file system"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Add(&corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: spec.StatusMap("worker-1"), Namespace: w.Namespace,
+			Labels: map[string]string{"app": "rook-ceph-osd", "status": "provisioning", "node": "worker-1"}},
+		Data: map[string]string{"devices": string(devices)},
+	})
+	w.Report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementDraining, Progress: "1%"})
+	if err := plugintest.Show(w.Plugin, "")(Read(t.Context(), w.Plugin, w.Target())); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{w.Namespace + "/rook-ceph", "is the operator running?", "osd.5", "Draining", "worker-1", "/dev/sdb", "1 TiB", "HasData",
+		"it has an ext4 file system"} {
+		if !strings.Contains(w.Out.String(), want) {
+			t.Errorf("status is without %q:\n%s", want, w.Out.String())
+		}
+	}
+	w.Out.Reset()
+	if err := plugintest.Show(w.Plugin, "")(osd.ReplaceStatus(t.Context(), w.Plugin, w.Target())); err != nil || !strings.Contains(w.Out.String(), "osd.5") {
+		t.Errorf("%v: %s", err, w.Out.String())
+	}
+	w.Out.Reset()
+	var list []cephv1.OSDReplacement
+	err = errors.Join(plugintest.Show(w.Plugin, "json")(osd.ReplaceStatus(t.Context(), w.Plugin, w.Target())), json.Unmarshal(w.Out.Bytes(), &list))
+	if err != nil || len(list) != 1 || list[0].ID != 5 || list[0].Phase != cephv1.OSDReplacementDraining {
+		t.Errorf("%v: %s", err, w.Out.String())
+	}
+}

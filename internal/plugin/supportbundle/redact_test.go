@@ -1,0 +1,23 @@
+package supportbundle
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestRedactText(t *testing.T) {
+	for _, line := range []string{
+		"ldap_default_authtok = PLANTED", "DB_PASS=PLANTED", "MYSQL_PWD: PLANTED", "https://PLANTED@hooks/x",
+		"ceph config set client.rgw rgw_keystone_admin_password PLANTED",
+		"saw DHHC-1:00:PLANTED+/=:", "saw NVMeTLSkey-1:01:PLANTED:", "saw hvs.PLANTED0123456789abcdef",
+	} {
+		if got := redactText(line); strings.Contains(got, "PLANTED") {
+			t.Error(got)
+		}
+	}
+	for _, line := range []string{"docker://quay.io/ceph/ceph@sha256:00", "ceph config set osd osd_max_scrubs 2", "bypass: true"} {
+		if got := redactText(line); got != line {
+			t.Error(got)
+		}
+	}
+}

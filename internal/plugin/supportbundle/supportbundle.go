@@ -1,0 +1,310 @@
+// Package supportbundle implements "kubectl castellan support-bundle": an archive of a cluster's objects, logs and
+// Ceph state. It never collects the data of Secrets, Ceph's keys or its key-value store, and it redacts
+// everything else, because users and daemons put secrets in other places too.
+package supportbundle
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+)
+
+const (
+	pageSize   = 500
+	logWorkers = 8
+	// logTimeout ends the wait for a node that does not answer.
+	logTimeout = 20 * time.Second
+)
+
+// Options limits the logs: Tail lines per container, of at most Pods healthy and Pods troubled pods per app.
+type Options struct {
+	Tail int64
+	Pods int
+}
+
+// Summary is the output of the command, and the file summary.json.
+type Summary struct {
+	File  string `json:"file,omitempty"`
+	Files int    `json:"files"`
+	// Missing lists what could not be collected, and why.
+	Missing []string `json:"missing"`
+}
+
+// Render writes one line.
+func (s Summary) Render(out io.Writer) error {
+	_, err := fmt.Fprintf(out, "Wrote %d files to %s. Secrets are removed; names and addresses are not.\n", s.Files, s.File)
+	return err
+}
+
+type collector struct {
+	*plugin.Plugin
+	redactor
+	// documents are held back until all secrets have been learned.
+	documents map[string][]byte
+
+	mu       sync.Mutex
+	replacer *strings.Replacer
+	archive  *tar.Writer
+	summary  Summary
+}
+
+// Write writes the bundle as a gzipped tar. It goes on after failed reads, except those of the Secrets,
+// whose values it must know to remove them.
+func Write(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster, out io.Writer, opt Options) (Summary, error) {
+	operatorNamespace, err := p.OperatorNamespaceOf(ctx, cl.Namespace)
+	if err != nil {
+		return Summary{}, err
+	}
+	compressed := gzip.NewWriter(out)
+	namespaces := slices.Compact([]string{cl.Namespace, operatorNamespace})
+	c := &collector{
+		Plugin: p, redactor: redactor{sets.New[string]()}, documents: map[string][]byte{},
+		archive: tar.NewWriter(compressed), summary: Summary{Missing: []string{}},
+	}
+	for _, namespace := range namespaces {
+		if err := c.secrets(ctx, namespace); err != nil {
+			return Summary{}, plugin.Explain(err, "reading the Secrets of namespace "+namespace+", to keep their values out of the bundle")
+		}
+	}
+	p.Progress("Collecting Kubernetes objects")
+	c.objects(ctx, namespaces)
+	p.Progress("Collecting Ceph's state")
+	c.ceph(ctx, cl.Namespace)
+	answer, err := why.Ask(ctx, p, plugin.Target{Namespace: cl.Namespace, Explicit: true, Name: cl.Name}, "cluster")
+	c.document("why.json", answer, err)
+	c.replacer = c.literals()
+	for _, namespace := range namespaces {
+		if err := c.logs(ctx, namespace, opt); err != nil {
+			return Summary{}, err
+		}
+	}
+	c.summary.Files += len(c.documents) + 1
+	summary := c.summary
+	c.document("summary.json", summary, nil)
+	for _, name := range slices.Sorted(maps.Keys(c.documents)) {
+		if err := c.write(name, string(c.documents[name])); err != nil {
+			return Summary{}, err
+		}
+	}
+	return summary, errors.Join(ctx.Err(), c.archive.Close(), compressed.Close())
+}
+
+// write is the only way into the archive.
+func (c *collector) write(name, content string) error {
+	content = c.replacer.Replace(content)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.summary.Files++
+	header := &tar.Header{Name: "support-bundle/" + name, Mode: 0o600, Size: int64(len(content)), ModTime: c.Now().Truncate(time.Second)}
+	if err := c.archive.WriteHeader(header); err != nil {
+		return err
+	}
+	_, err := io.WriteString(c.archive, content)
+	return err
+}
+
+func (c *collector) missing(name string, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.summary.Missing = append(c.summary.Missing, name+": "+err.Error())
+}
+
+// document adds v as redacted JSON, or records err.
+func (c *collector) document(name string, v any, err error) {
+	var data []byte
+	var decoded any
+	if err == nil {
+		data, err = json.Marshal(v)
+	}
+	if err == nil {
+		d := json.NewDecoder(bytes.NewReader(data))
+		d.UseNumber()
+		err = d.Decode(&decoded)
+	}
+	if err == nil {
+		c.documents[name], err = json.MarshalIndent(c.redact("", decoded), "", "  ")
+	}
+	if err != nil {
+		c.missing(name, err)
+	}
+}
+
+func (c *collector) secrets(ctx context.Context, namespace string) error {
+	var list corev1.SecretList
+	if err := c.Client.List(ctx, &list, client.InNamespace(namespace)); err != nil {
+		return err
+	}
+	keys := map[string][]string{}
+	for i := range list.Items {
+		c.learnSecret(&list.Items[i])
+		keys[list.Items[i].Name] = slices.Sorted(maps.Keys(list.Items[i].Data))
+	}
+	c.document(path.Join("objects", namespace, "secret-names.json"), keys, nil)
+	return nil
+}
+
+func kinds(apiVersion string, names ...string) (all []schema.GroupVersionKind) {
+	for _, name := range names {
+		all = append(all, schema.FromAPIVersionAndKind(apiVersion, name))
+	}
+	return all
+}
+
+func (c *collector) objects(ctx context.Context, namespaces []string) {
+	for _, gvk := range slices.Concat(kinds("v1", "Node", "PersistentVolume"), kinds("storage.k8s.io/v1", "StorageClass", "CSIDriver", "VolumeAttachment")) {
+		c.list(ctx, gvk, "")
+	}
+	for _, gvk := range slices.Concat(plugin.OwnKinds(c.Client.Scheme()), kinds("v1", "Pod", "Service", "ConfigMap", "PersistentVolumeClaim", "Event"),
+		kinds("apps/v1", "Deployment", "DaemonSet"), kinds("batch/v1", "Job", "CronJob"), kinds("policy/v1", "PodDisruptionBudget"),
+		kinds("discovery.k8s.io/v1", "EndpointSlice"), kinds("networking.k8s.io/v1", "NetworkPolicy")) {
+		if gvk.Group == "objectbucket.io" {
+			c.list(ctx, gvk, "")
+			continue
+		}
+		for _, namespace := range namespaces {
+			c.list(ctx, gvk, namespace)
+		}
+	}
+}
+
+func (c *collector) list(ctx context.Context, gvk schema.GroupVersionKind, namespace string) {
+	for next := ""; ; {
+		page := &unstructured.UnstructuredList{}
+		page.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
+		err := c.Client.List(ctx, page, client.InNamespace(namespace), client.Limit(pageSize), client.Continue(next))
+		if err != nil && !meta.IsNoMatchError(err) {
+			c.missing(path.Join("objects", namespace, gvk.Kind), err)
+		}
+		for _, obj := range page.Items {
+			if relevant(gvk.Kind, obj) {
+				c.document(path.Join("objects", obj.GetNamespace(), gvk.Kind, obj.GetName()+".json"), obj.Object, nil)
+			}
+		}
+		next = page.GetContinue()
+		if next == "" {
+			return
+		}
+	}
+}
+
+// relevant leaves out other software's volumes and configuration, whose secrets may have any form.
+func relevant(kind string, obj unstructured.Unstructured) bool {
+	field, ok := map[string]string{
+		"PersistentVolume": "spec.csi.driver", "VolumeAttachment": "spec.attacher", "StorageClass": "provisioner", "ConfigMap": "metadata.name",
+	}[kind]
+	value, _, _ := unstructured.NestedString(obj.Object, strings.Split(field, ".")...)
+	return !ok || slices.ContainsFunc([]string{"ceph", "rook", "castellan", "local-device-"}, func(word string) bool { return strings.Contains(value, word) })
+}
+
+func (c *collector) ceph(ctx context.Context, namespace string) {
+	operator, err := c.Connect(ctx, namespace)
+	if err != nil {
+		c.missing("ceph", err)
+		return
+	}
+	defer operator.Close()
+	query := func(to ceph.Target, cmd ceph.Command) bool {
+		name := "ceph/" + strings.ReplaceAll(cmd.Prefix, " ", "-") + ".json"
+		reply, err := ceph.Do(ctx, operator.Ceph(namespace), to, cmd)
+		c.document(name, json.RawMessage(ceph.StandardJSON(reply.Out)), err)
+		if ceph.Unreachable(err) {
+			c.missing("ceph", fmt.Errorf("the remaining commands were skipped because no %s answers", to))
+			return false
+		}
+		return true
+	}
+	toMon, toMgr := status.Diagnostics(remote.QuorumTimeout)
+	for _, cmd := range toMon {
+		if !query(ceph.ToMon, cmd) {
+			return
+		}
+	}
+	for _, cmd := range toMgr {
+		if !query(ceph.ToMgr, cmd) {
+			return
+		}
+	}
+}
+
+// logs fails only if the archive cannot be written.
+func (c *collector) logs(ctx context.Context, namespace string, opt Options) error {
+	var pods corev1.PodList
+	if err := c.Client.List(ctx, &pods, client.InNamespace(namespace)); err != nil {
+		c.missing("logs/"+namespace, err)
+	}
+	c.Progress("Collecting logs in namespace %s", namespace)
+	var group errgroup.Group
+	group.SetLimit(logWorkers)
+	seen := map[string]int{}
+	for i := range pods.Items {
+		pod := &pods.Items[i]
+		containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
+		app := pod.Labels["app"]
+		health := "healthy"
+		if !strings.Contains(app, "ceph") && !strings.HasPrefix(app, "rook-") {
+			continue
+		}
+		if plugin.PodTroubled(pod) {
+			health = "troubled"
+		}
+		seen[app+health]++
+		if seen[app+health] > opt.Pods {
+			if seen[app+health] == opt.Pods+1 {
+				c.missing("logs/"+namespace, fmt.Errorf("only %d %s pods of %s are included; see --pods", opt.Pods, health, app))
+			}
+			continue
+		}
+		for _, s := range containers {
+			if s.State.Waiting == nil {
+				group.Go(func() error { return c.log(ctx, pod, s.Name, false, opt.Tail) })
+			}
+			if s.LastTerminationState.Terminated != nil {
+				group.Go(func() error { return c.log(ctx, pod, s.Name, true, opt.Tail) })
+			}
+		}
+	}
+	return group.Wait()
+}
+
+func (c *collector) log(ctx context.Context, pod *corev1.Pod, container string, previous bool, tail int64) error {
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
+	defer cancel()
+	name := path.Join("logs", pod.Namespace, pod.Name, container+map[bool]string{true: ".previous"}[previous]+".log")
+	var text []byte
+	stream, err := c.Logs(ctx, pod, &corev1.PodLogOptions{Container: container, Previous: previous, TailLines: &tail})
+	if err == nil {
+		text, err = io.ReadAll(stream)
+		_ = stream.Close()
+	}
+	if err != nil {
+		c.missing(name, err) // a partial log could end within a secret
+		return nil
+	}
+	return c.write(name, redactText(c.replacer.Replace(string(text))))
+}
