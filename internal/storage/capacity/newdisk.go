@@ -14,9 +14,15 @@ import (
 // follows the pool's rule, which is far from true for a pool such as .mgr.
 const minorPool = 0.01
 
+// unevenPGs is by how many PGs an OSD may exceed its share. It is the default of upmap_max_deviation, below which Ceph's
+// balancer does nothing.
+const unevenPGs = 5
+
 // Size is the size of an OSD in KiB, and its CRUSH weight.
 type Size struct {
 	KiB, Weight float64
+	// DataKiB is how much data an old OSD held, or 0 if that is not known.
+	DataKiB float64
 }
 
 // Filling estimates how full the OSDs get once some of them are recreated with another size.
@@ -26,6 +32,8 @@ type Filling struct {
 	spreads []spread
 	// data holds the raw data of each spread, in KiB.
 	data []float64
+	// largestPG is the size of one copy of a PG, in KiB, in the pool where that is largest.
+	largestPG float64
 }
 
 // FillingOf prepares the estimates for the OSDs in old, which holds the sizes that they had. degraded is the part of all
@@ -48,7 +56,7 @@ func (c Model) FillingOf(old map[int]Size, df status.DF, degraded float64) (Fill
 	}
 	missing := used * degraded / (1 - degraded)
 
-	f := Filling{model: c, old: old}
+	f := Filling{model: c, old: old, largestPG: c.largestPGKiB(df)}
 	for _, s := range c.majorSpreads(df) {
 		holdsData := func(id int) bool { return c.domainOf(id, s.root, s.class, s.domain) != "" }
 		if slices.ContainsFunc(slices.Collect(maps.Keys(old)), holdsData) {
@@ -57,6 +65,18 @@ func (c Model) FillingOf(old map[int]Size, df status.DF, degraded float64) (Fill
 		}
 	}
 	return f, nil
+}
+
+// largestPGKiB returns the largest of the pools' average sizes of one copy of a PG.
+func (c Model) largestPGKiB(df status.DF) float64 {
+	largest := 0.0
+	for _, pool := range c.Map.Pools {
+		i := slices.IndexFunc(df.Pools, func(d status.PoolDF) bool { return d.ID == pool.ID })
+		if i >= 0 && pool.PGNum > 0 {
+			largest = max(largest, copyKiB(pool, df.Pools[i])/float64(pool.PGNum))
+		}
+	}
+	return largest
 }
 
 // majorSpreads returns the distinct spreads of the pools that are not minor.
@@ -126,7 +146,20 @@ func (f Filling) Fits(sizes map[int]Size) bool {
 
 	for i, s := range f.spreads {
 		before := f.usage(s, f.data[i], f.old)
-		for id, usage := range f.usage(s, f.data[i], sizes) {
+		after := f.usage(s, f.data[i], sizes)
+
+		// A few PGs more than its share can fill a small disk. But a lower weight only takes PGs away from an OSD, so it gets at
+		// most what it had.
+		for id, size := range sizes {
+			if _, takesData := after[id]; !takesData {
+				continue
+			}
+			withMorePGs := after[id] + unevenPGs*f.largestPG/size.KiB
+			withOldData := max(before[id]*f.old[id].KiB, f.old[id].DataKiB) / size.KiB
+			after[id] = max(after[id], min(withMorePGs, withOldData))
+		}
+
+		for id, usage := range after {
 			if usage >= limit && usage > before[id]+rounding {
 				return false
 			}

@@ -49,3 +49,36 @@ func TestNoEstimateWithoutStatistics(t *testing.T) {
 		t.Error("FillingOf succeeds, want an error while a running OSD has reported no usage")
 	}
 }
+
+func TestSmallerDiskNeedsRoomForUnevenPGs(t *testing.T) {
+	// Three hosts have two OSDs of 100 GiB each, which are 55 % full. osd.0 is dead.
+	for _, c := range []struct {
+		name string
+		pgs  int
+		gib  float64
+		want bool
+	}{
+		{name: "half the size, with many small PGs", pgs: 256, gib: 50, want: true},
+		{name: "half the size, with few large PGs", pgs: 32, gib: 50, want: false},
+		{name: "all the old data fits, however large the PGs", pgs: 8, gib: 70, want: true},
+	} {
+		model := hostsOf(3, []int64{55, 55}, []int64{55, 55}, []int64{55, 55})
+		model.Map.OSDs[0].Up = false
+		model.Usage.Nodes[0].KB = 0
+		model.Usage.Nodes[0].KBUsed = 0
+		model.Map.Pools[0].PGNum = c.pgs
+
+		pool := status.PoolDF{ID: model.Map.Pools[0].ID}
+		pool.Stats.Stored = 110 << 30
+		pool.Stats.Used = 330 << 30
+
+		filling, err := model.FillingOf(map[int]Size{0: {KiB: 100 << 20, Weight: 1}}, status.DF{Pools: []status.PoolDF{pool}}, 1./6)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := filling.Fits(map[int]Size{0: {KiB: c.gib * (1 << 20), Weight: c.gib / 100}})
+		if got != c.want {
+			t.Errorf("%s: Fits = %t, want %t", c.name, got, c.want)
+		}
+	}
+}

@@ -89,7 +89,11 @@ func readFit(ctx context.Context, v *view.View, sharing []plan.SavedState) (func
 
 	old := map[int]capacity.Size{}
 	for _, saved := range sharing {
-		old[saved.Record.ID] = sizeOf(saved, dataSize(saved, v))
+		size := sizeOf(saved, dataSize(saved, v))
+		if saved.Drain != nil {
+			size.DataKiB = float64(saved.Drain.Bytes) / 1024
+		}
+		old[saved.Record.ID] = size
 	}
 	filling, err := model.FillingOf(old, df, float64(stat.DegradedObjects)/float64(max(stat.DegradedTotal, 1)))
 
