@@ -194,6 +194,28 @@ var pastFailures = map[string]history{
 	"two drains overfill an OSD together": {shape{5, "encrypted, zones, Ceph 19, well filled, real disks", "object store"}, 20, 189, []event{
 		{"write", 47, 4}, {"write", 21, 1}, {"write", 59, 8}, {"replace", 39, 0}, {"replace", 43, 40}, {"expect progress", 0, 0},
 	}},
+	"a drain is ended while another OSD is away": {shape{5, "shared metadata device, Ceph 19, well filled, swap is the request, real disks, serial numbers of slots", "size 3"}, 20, 29, []event{
+		{"leftovers", 21, 0}, {"container statuses", 0, 0}, {"second operator", 36, 4}, {"API errors", 48, 0}, {"swap", 54, 2},
+		{"evict", 2, 0}, {"schedule backups", 38, 4}, {"mon volumes", 3, 1}, {"cordon", 13, 2}, {"replace", 40, 8},
+		{"mon placement", 15, 4}, {"API errors", 11, 2}, {"API errors", 11, 8}, {"remove", 59, 0}, {"wrong disk", 35, 4},
+		{"speed up", 13, 0}, {"stop", 23, 0}, {"swap", 34, 4}, {"uncordon", 7, 2}, {"mon placement", 39, 4},
+		{"schedule backups", 52, 2}, {"mon placement", 26, 8}, {"delete", 9, 4}, {"remove", 46, 1}, {"cordon", 17, 0},
+		{"swap", 9, 4}, {"boot", 49, 8}, {"leave", 44, 8}, {"retention", 11, 0}, {"second operator", 23, 8},
+		{"swap", 23, 4}, {"leave", 18, 1}, {"leave", 56, 0}, {"expect progress", 0, 0},
+	}},
+	"a much smaller disk gets more than its share of few PGs": {shape{5, "raw, mixed domains, well filled, real disks, no serial numbers", "size 3"}, 0, 177, []event{
+		{"leftovers", 41, 0}, {"container statuses", 0, 0}, {"boot", 51, 2}, {"boot", 0, 0}, {"upgrade", 12, 0},
+		{"second operator", 10, 0}, {"mon volumes", 39, 0}, {"write", 15, 8}, {"remove", 22, 0}, {"slow starts", 8, 8},
+		{"move disk", 13, 2}, {"boot", 27, 2}, {"write", 50, 1}, {"boot", 26, 1}, {"break", 46, 1},
+		{"replace", 59, 4}, {"mon volumes", 18, 4}, {"maintenance", 11, 8}, {"remove", 20, 1}, {"start", 44, 4},
+		{"speed up", 51, 1}, {"boot", 55, 1}, {"second operator", 14, 2}, {"network", 37, 4}, {"network", 59, 1},
+		{"swap", 43, 0}, {"replace", 52, 4}, {"network", 45, 2}, {"maintenance", 43, 8}, {"move disk", 38, 2},
+		{"speed up", 41, 4}, {"start", 21, 1}, {"maintenance", 51, 0}, {"move disk", 29, 0}, {"speed up", 18, 4},
+		{"maintenance", 53, 4}, {"second operator", 3, 2}, {"mon placement", 3, 0}, {"slow starts", 5, 0}, {"mon placement", 45, 0},
+		{"mon volumes", 39, 4}, {"boot", 53, 0}, {"mon volumes", 14, 8}, {"second operator", 46, 0}, {"mon volumes", 0, 4},
+		{"speed up", 34, 0}, {"crash", 27, 4}, {"break", 17, 0}, {"break", 38, 4}, {"maintenance", 58, 1},
+		{"upgrade", 43, 1}, {"slow mgr", 30, 4}, {"expect progress", 0, 0},
+	}},
 	"a mon outlives its kubelet and its Node": {shape{4, "raw", "size 3"}, 0, 9, []event{
 		{"container statuses", 0, 0}, {"start applications", 0, 1}, {"dead kubelet", 0, 16}, {"delete node", 0, 1}, {"expect progress", 0, 0},
 	}},

@@ -90,10 +90,17 @@ func (c Model) Overfilled(set []int, remapped []pg.PG) string {
 		if !leavesSet && !slices.ContainsFunc(p.Acting, c.isOut) {
 			continue
 		}
+
 		for _, id := range p.Up {
-			if !slices.Contains(p.Acting, id) {
+			if slices.Contains(p.Acting, id) {
+				continue
+			}
+			takesFromSet[id] = takesFromSet[id] || (leavesSet && c.CopyKiB(p) > 0)
+
+			// A missing copy may be that of an OSD which has just returned, and still has most of the data. So only a PG with
+			// all its copies is counted in advance. Any other shows in the OSD's usage as it arrives.
+			if !p.Has("undersized") {
 				incomingKiB[id] += c.CopyKiB(p)
-				takesFromSet[id] = takesFromSet[id] || (leavesSet && c.CopyKiB(p) > 0)
 			}
 		}
 	}

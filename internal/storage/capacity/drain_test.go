@@ -175,6 +175,24 @@ func TestOverfilledByTwoDrains(t *testing.T) {
 	}
 }
 
+func TestReturningOSDDoesNotEndADrain(t *testing.T) {
+	// osd.1 is back after an outage, and Ceph backfills a PG of which it has an outdated copy.
+	backfill := pg.PG{
+		ID: "1.0", State: "active+undersized+degraded+remapped+backfill_wait",
+		Acting: []int{0, 2}, Up: []int{1, 2, 3}, Objects: pg.Objects{Bytes: 60 << 30},
+	}
+
+	withRoom := hostsOf(3, []int64{70}, []int64{70}, []int64{70}, []int64{10})
+	if got := withRoom.Overfilled([]int{0}, []pg.PG{backfill}); got != "" {
+		t.Errorf("Overfilled = %q, want nothing while osd.1 is below the nearfull ratio", got)
+	}
+
+	filled := hostsOf(3, []int64{70}, []int64{86}, []int64{70}, []int64{10})
+	if got := filled.Overfilled([]int{0}, []pg.PG{backfill}); !strings.Contains(got, "osd.1 86% full") {
+		t.Errorf("Overfilled = %q, want it to name osd.1 once that is past the nearfull ratio", got)
+	}
+}
+
 func TestShrink(t *testing.T) {
 	for name, c := range map[string]struct {
 		hosts   [][]int64

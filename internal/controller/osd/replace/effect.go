@@ -282,6 +282,7 @@ func recordNoRoom(b *builder) {
 	b.saved.Drain = new(*b.saved.Drain)
 	if !b.In {
 		b.saved.Drain.NoRoom = b.NoRoom
+		b.saved.Drain.OSDsUp = b.OSDsUp
 		return
 	}
 

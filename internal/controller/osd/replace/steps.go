@@ -53,6 +53,7 @@ func steps() map[plan.Kind]step {
 		// Drain and stop.
 		plan.RecordDrainStart: {version, save(drainStart), none},
 		plan.RecordNoRoom:     {replan, save(recordNoRoom), warning("OSDReplaceDrainEnded")},
+		plan.ForgetDrain:      {version, save(func(b *builder) { b.saved.Drain = nil }), none},
 		plan.Out:              {replan, markOut, normal("OSDReplaceDraining")},
 		plan.ZeroCrushWeight:  {replan, func(b *builder) kit.Action { return b.crushWeight(0) }, none},
 		plan.Stop:             {replan, save(stop), normal("OSDReplaceDrained")},

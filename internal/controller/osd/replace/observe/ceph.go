@@ -177,6 +177,12 @@ func (s *facts) readStaleOption(ctx context.Context, cl *cephv1.CephCluster, v *
 
 // readDrain queries an OSD that is to be drained.
 func (s *facts) readDrain(ctx context.Context, v *view.View) {
+	for _, osd := range v.OSDMap.OSDs {
+		if osd.Up {
+			s.OSDsUp++
+		}
+	}
+
 	// The capacity decides whether the drain may start, so it is not read again once the drain is under way.
 	if s.In || s.Saved.Drain == nil {
 		model, why := v.Capacity(ctx)

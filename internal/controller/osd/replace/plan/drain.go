@@ -50,6 +50,11 @@ func (s State) planIntactOSD() Action {
 	}
 
 	if s.drainEnded() {
+		// An OSD that has returned or was added changes where the data goes. Each attempt needs more OSDs than the last one
+		// had, so a drain that never fits is not repeated.
+		if s.In && s.OSDsUp > s.Saved.Drain.OSDsUp {
+			return s.do(ForgetDrain, draining, "more OSDs are up than when the drain was ended: trying it again")
+		}
 		return s.awaitRoom()
 	}
 
@@ -117,7 +122,7 @@ func (s State) awaitRoom() Action {
 		message = "the OSD has been marked out manually, after its drain was ended because " + s.Saved.Drain.NoRoom
 	}
 
-	hint := "add OSDs or delete data, then " + s.cancelHint() + ", and make the request again"
+	hint := "add OSDs; or delete data, then " + s.cancelHint() + ", and make the request again"
 	if s.Operation == spec.Replace {
 		hint += "; or " + s.remedies().OneCopyFewer()
 	}

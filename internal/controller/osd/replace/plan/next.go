@@ -24,6 +24,7 @@ const (
 	ClearReadyForSwap     Kind = "ClearReadyForSwap"     // remove ready-for-swap from an OSD that is not destroyed
 	RecordDrainStart      Kind = "RecordDrainStart"      // save the amount of data to drain
 	RecordNoRoom          Kind = "RecordNoRoom"          // save that the drain would overfill another OSD, and later that it is taken back
+	ForgetDrain           Kind = "ForgetDrain"           // drop the record of a drain that was taken back, so that it starts again
 	Out                   Kind = "Out"                   // mark the OSD out
 	Stop                  Kind = "Stop"                  // scale to 0 after a live safe-to-destroy check
 	Restart               Kind = "Restart"               // scale a stopped OSD up again, because Ceph lacks data

@@ -90,6 +90,8 @@ type Drain struct {
 	Bytes int64 `json:"bytes"`
 	// NoRoom is why the drain was ended early, or "". The forecast did not show that, and would start the drain again.
 	NoRoom string `json:"noRoom,omitempty"`
+	// OSDsUp is how many OSDs of the cluster were up when NoRoom was set.
+	OSDsUp int `json:"osdsUp,omitempty"`
 }
 
 // takenBack reports whether the drain was ended early and the OSD has been in again since. d may be nil.

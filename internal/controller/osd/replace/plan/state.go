@@ -168,6 +168,8 @@ type State struct {
 	QueueReason string
 	// NoRoom explains why the other OSDs cannot take the data of a replacement or of a drain under way, or is "".
 	NoRoom string
+	// OSDsUp is how many OSDs of the cluster are up.
+	OSDsUp int
 	// KeyInDoubt means that the OSD or a sibling might not open its volumes again after a stop.
 	KeyInDoubt bool
 	// DataElsewhere is whether Ceph has all data without the OSD and its siblings. DataWhy names the PGs that
