@@ -1,10 +1,9 @@
-# NFS servers (version 4) for CephFS and object stores. Exports are declared below
+# NFS servers (version 4) for CephFS. Exports are declared below
 # or created with the mgr, for example from the toolbox:
 #   ceph nfs export create cephfs my-nfs /shared myfs
 # and are offered by every server. Each server has a Service,
 # rook-ceph-nfs-my-nfs-a and so on; a client stays with the one it mounts from.
 #
-# docs:start server
 # The pool of exports and of the servers' records:
 apiVersion: ceph.rook.io/v1
 kind: CephBlockPool
@@ -35,7 +34,6 @@ spec:
         memory: 1Gi
       limits:
         memory: 4Gi
-# docs:end server
   # exports:
   #   - pseudoPath: /projects
   #     filesystemName: myfs

@@ -329,7 +329,7 @@ func (f *flux) idleSync(t *testing.T) {
 
 func (f *flux) rotateKey(t *testing.T) {
 	oldKey := tenants{cluster: f.cluster, t: t}.env("default", f.claim)
-	f.git.run(t, guide.Page("guides/bucket-claims.md").Command(t, "rotate-key"))
+	f.git.run(t, guide.Page("guides/bucket-claims.md").Command(t, "rotate-key", "-n shop", "-n default", "photos", f.claim))
 	f.commit(t)
 	if annotations := f.lab.MustKubectl(t, "get", "obc", f.claim, "-o", "jsonpath={.metadata.annotations}"); !strings.Contains(annotations, "rotate-key") {
 		t.Errorf("the claim has the annotations %s after a sync, want the guide's rotate-key", annotations)
