@@ -88,7 +88,7 @@ func (s *state) addressesOf(id string, service *corev1.Service) []consumers.Plac
 // TeardownSparesProvider implements child.SparesProvider.
 func (*controller) TeardownSparesProvider() {}
 
-// Teardown removes the servers, then the declared exports, then all that is left in Ceph. The pool stays,
+// Teardown removes the declared exports, then the servers, then all that is left in Ceph. The pool stays,
 // because all CephNFSes share it.
 func (*controller) Teardown(n *cephv1.CephNFS, cluster access.Cluster, s state) kit.Plan {
 	if CheckName(n) != nil {
@@ -100,17 +100,21 @@ func (*controller) Teardown(n *cephv1.CephNFS, cluster access.Cluster, s state) 
 	if !s.removing() {
 		return kit.Plan{Wait: s.blockers.Wait("delete the volumes, and remove other exports with `ceph nfs export rm " + n.Name + " PATH`")}
 	}
-	p := kit.Join(s.lost.Plan(), s.servers.Plan())
-	if p.Wait != nil {
-		return p
-	}
+
+	// A server unmounts an export that is removed. One that is stopped keeps its CephFS sessions for a successor instead,
+	// and other clients would wait five minutes for the files that it had open.
 	if s.listErr != nil {
-		return kit.Plan{Wait: child.ModuleFailed(s.listErr)} // the mgr would remember the exports
+		return kit.Plan{Wait: child.ModuleFailed(s.listErr)}
 	}
-	p = kit.Join(p, s.planExportRemoval(nil))
-	if len(p.Do) > 0 {
+	if removal := s.planExportRemoval(nil); len(removal.Do) > 0 {
+		return removal
+	}
+
+	p := kit.Join(s.lost.Plan(), s.servers.Plan())
+	if p.Wait != nil || len(p.Do) > 0 {
 		return p
 	}
+
 	for _, user := range s.users {
 		p.Do = append(p.Do, kit.IfStillPlanned(auth.Remove(user)))
 	}
