@@ -230,7 +230,7 @@ const (
 	ConditionPlacementPending = "PlacementPending"
 
 	// ConditionRedundancyReduced is present while the CRUSH map cannot separate all replicas, or a pool has size 1
-	// without requireSafeReplicaSize set to false.
+	// without requireSafeReplicaSize set to false, or has min_size 1 without asking for it in its parameters.
 	// +on=kinds with pools +polarity=problem
 	ConditionRedundancyReduced = "RedundancyReduced"
 

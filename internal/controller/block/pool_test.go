@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -130,6 +131,24 @@ func TestOneReplica(t *testing.T) {
 		childtest.Expect(scratch, "RedundancyReduced", "TooFewFailureDomains", "has one replica"), childtest.Create(p),
 		setSpec(p, size1), childtest.Expect(p, "Ready", kit.ReasonInvalidSpec, "requireSafeReplicaSize"), poolHas("p", "size=3"),
 		setSpec(p, "replicated: {size: 1, requireSafeReplicaSize: false}"), poolHas("p", "size=1"), setSpec(p, size1), ready(p))
+}
+
+func TestTwoReplicasAreReportedUntilAccepted(t *testing.T) {
+	const size2 = "replicated: {size: 2}"
+	p := blockPool("p", size3)
+	warned := childtest.Expect(p, names.ConditionRedundancyReduced, "TooFewFailureDomains", "single copy", `parameters.min_size to "1"`)
+	notWarned := childtest.Verify(p, func(p *cephv1.CephBlockPool) error {
+		if c := meta.FindStatusCondition(kube.Conditions(p), names.ConditionRedundancyReduced); c != nil {
+			return fmt.Errorf("want no warning, got %q", c.Message)
+		}
+		return nil
+	})
+
+	play(t, childtest.Create(p), ready(p), notWarned,
+		setSpec(p, size2), poolHas("p", "min_size=1"), ready(p), warned,
+		setSpec(p, size2+", parameters: {min_size: '1'}"), notWarned,
+		setSpec(p, size2), warned,
+		setSpec(p, size3), poolHas("p", "min_size=2"), notWarned)
 }
 
 // These pools are Ready with Rook.

@@ -62,7 +62,7 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 		}
 		plan.Do = append(plan.Do, s.update(d, have)...)
 		pending = append(pending, s.placement(d, have).pending)
-		redundancy = append(redundancy, cmp.Or(s.shortageWarning(d), s.redundancyWarning(d, have)))
+		redundancy = append(redundancy, cmp.Or(s.shortageWarning(d), s.redundancyWarning(d, have), s.singleCopyWarning(d, have)))
 		overlaps = append(overlaps, s.overlapWarning(have))
 	}
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -168,6 +169,9 @@ func (s State) checkTopology(d Desired) *kit.Wait {
 		if d.Spec.IsReplicated() && placeable >= 3 { // with two copies, Ceph accepts writes to a single one
 			wait.Hint = fmt.Sprintf("set %s.replicated.size to %d, or add OSDs in more failure domains", d.Field, placeable)
 		}
+		if d.Spec.IsErasureCoded() && !exists && placeable >= 3 { // the smallest code has three chunks
+			wait.Hint = fmt.Sprintf("give %s.erasureCoded at most %d chunks in total, or add OSDs in more failure domains", d.Field, placeable)
+		}
 		return wait
 	}
 	if placeable < d.number("min_size") {
@@ -238,6 +242,31 @@ func (s State) shortageWarning(d Desired) string {
 	}
 	return fmt.Sprintf("Pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s), so its PGs never become clean, "+
 		"which can hold up drains and OSD updates. %s.", d.Name, size, n, describe(rule, size), remedy)
+}
+
+// singleCopyWarning returns the message for names.ConditionRedundancyReduced about an existing pool that keeps several
+// replicas but needs only one to accept writes, or "". Like shortageWarning, it judges what the pool is about to get.
+func (s State) singleCopyWarning(d Desired, have pool.Detail) string {
+	// A min_size in the spec is the user's own choice, and in stretch mode it is Ceph's.
+	if !d.Spec.IsReplicated() || d.size() < 2 || d.number("min_size") > 0 || s.Stretch {
+		return ""
+	}
+
+	// Ceph resets min_size whenever the size changes.
+	minSize := strconv.Itoa(have.MinSize)
+	if d.size() != have.Size {
+		_, minSize = s.defaultOf(d, have, "min_size")
+	}
+	if minSize != "1" {
+		return ""
+	}
+
+	remedy := "Set " + d.Field + ".replicated.size to 3"
+	if d.size() > 2 {
+		remedy = "Set " + d.Field + `.parameters.min_size to "2"`
+	}
+	return fmt.Sprintf("Pool %s acknowledges writes with a single copy while its other OSDs are down or restart, so one failed disk can then lose data. "+
+		`%s, or accept the risk by setting %s.parameters.min_size to "1".`, d.Name, remedy, d.Field)
 }
 
 // redundancyWarning returns the message for names.ConditionRedundancyReduced about an existing pool's spec, or "".
