@@ -337,7 +337,7 @@ func (a api) clusterFromRook(t *testing.T) {
 		StorageClass/ceph-block .parameters `+field(t, former[3], ".parameters"))
 
 	a.refuses(t, cluster, values+`cephBlockPools: [{name: ceph-blockpool, spec: {}, storageClass: {enabled: true, name: ceph-block, reclaimPolicy: Retain, parameters: {encrypted: "true"}}}]`,
-		"cannot change reclaimPolicy, parameters.encrypted of the existing StorageClass ceph-block")
+		"cannot change reclaimPolicy, parameters.encrypted of the existing StorageClass ceph-block", "existing volumes keep the policy Delete")
 	a.warns(t, cluster, values+`cephBlockPools: [{name: ceph-blockpool, spec: {replicated: {size: 3}}, storageClass: {enabled: true, name: ceph-block, parameters: {imageFeatures: none}}}]`,
 		"cannot change parameters.imageFeatures of the existing StorageClass ceph-block")
 	a.install(t, cluster, values+"cephImage: {repository: mirror/ceph}")

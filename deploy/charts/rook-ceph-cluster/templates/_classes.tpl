@@ -66,7 +66,7 @@ for. A lenient class is one for which Rook's chart dropped parameters.
 {{- $existing := $live.parameters | default dict -}}
 {{- $kept := list -}}
 {{- $refused := list -}}
-{{- /* Chart releases have added Secret references and removed parameters, which is not worth a warning. */ -}}
+{{- /* Chart releases have added Secret references and removed parameters, which is not worth a warning. No volume works without the Secrets for provisioner and node-stage. */ -}}
 {{- $changed := list -}}
 {{- range $field, $value := $class -}}
 {{- if ne $value (get $live $field) -}}
@@ -77,7 +77,7 @@ for. A lenient class is one for which Rook's chart dropped parameters.
 {{- range keys $parameters $existing | uniq | sortAlpha -}}
 {{- if ne (get $parameters .) (get $existing .) -}}
 {{- $kept = append $kept . -}}
-{{- if or (not (hasKey $parameters .)) (and (not (hasKey $existing .)) (contains "-secret-name" .)) -}}
+{{- if or (not (hasKey $parameters .)) (and (not (hasKey $existing .)) (contains "-secret-name" .) (not (regexMatch "/(provisioner|node-stage)-" .))) -}}
 {{- else if and (hasPrefix "encrypt" .) (ne (get $parameters .) "false") (not $.lenient) -}}
 {{- $refused = append $refused (print "parameters." .) -}}
 {{- else -}}
@@ -90,6 +90,9 @@ for. A lenient class is one for which Rook's chart dropped parameters.
 {{- if and (has . (list "castellan.ceph.io/keep-deleted-for" "castellan.ceph.io/keep-deleted-limit")) (not (hasKey $annotations .)) -}}
 {{- $lost = printf "%s. First add its annotation %s to the values, or its volumes lose that protection" $lost . -}}
 {{- end -}}
+{{- end -}}
+{{- if and (has "reclaimPolicy" $refused) (not $bucket) -}}
+{{- $lost = printf "%s. The existing volumes keep the policy Delete, so deleting their PVCs still deletes their data: set persistentVolumeReclaimPolicy of each PersistentVolume to Retain too" $lost -}}
 {{- end -}}
 {{- range $action, $fields := dict "refuse" $refused "warn" $changed -}}
 {{- if $fields -}}
