@@ -305,5 +305,8 @@ func whereToEdit(obj metav1.Object, kind string) advice.Text {
 	if application, _, ok := strings.Cut(obj.GetAnnotations()["argocd.argoproj.io/tracking-id"], ":"); ok {
 		return advice.Format(" in the source of Application %s", application)
 	}
+	if release := obj.GetAnnotations()["meta.helm.sh/release-name"]; release != "" {
+		return advice.Format(" in the values of Helm release %s", release)
+	}
 	return advice.Format(": kubectl -n %s edit %s %s", obj.GetNamespace(), strings.ToLower(kind), obj.GetName())
 }

@@ -111,6 +111,10 @@ func (q *inquiry) unfinishedSnapshot(f *Finding, snapshot *unstructured.Unstruct
 		}
 	} else if class := text(snapshot, "spec.volumeSnapshotClassName"); class != "" {
 		_, read, _ := q.getSnapshotObject("VolumeSnapshotClass", "", class)
+		if read.absent {
+			read.doInstead("create the class, which the cluster chart does with cephBlockPoolsVolumeSnapshotClass.enabled or " +
+				"cephFileSystemVolumeSnapshotClass.enabled, or take a new snapshot with a class that exists: kubectl get volumesnapshotclasses")
+		}
 		f.needs(read)
 	}
 
@@ -123,7 +127,7 @@ func (q *inquiry) unfinishedSnapshot(f *Finding, snapshot *unstructured.Unstruct
 		return
 	}
 
-	var fallback advice.Text = "take a new snapshot with a class like those of docs/guides/block-storage.md#snapshots-clones-and-other-pools"
+	var fallback advice.Text = "take a new snapshot with a class like that of docs/guides/block-storage.md#take-and-restore-a-snapshot"
 	switch {
 	case message != "":
 	case q.Now().Sub(snapshot.GetCreationTimestamp().Time) < usualDelay:

@@ -414,8 +414,8 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 	if len(pods.Items) == 0 {
 		f.absent = true
 		return f.is(Problem, "has no node plugin on %s", cmp.Or(node, "any node")).
-			do("change the affinity and tolerations in spec.nodePlugin of Driver %s/%s, or their defaults in its OperatorConfig, so that they include %s",
-				driver.Namespace, driver.Name, advice.NameOr(node, "the applications' nodes"))
+			do("let its tolerations and affinity include %s: set them in operatorConfig.driverSpecDefaults.nodePlugin of the chart ceph-csi-drivers, "+
+				"or without that chart in spec.nodePlugin of Driver %s/%s", advice.NameOr(node, "the applications' nodes"), driver.Namespace, driver.Name)
 	}
 
 	// A node plugin that has registered with the wrong kubelet directory is ready all the same.

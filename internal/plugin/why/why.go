@@ -67,14 +67,15 @@ func kindOf(p *plugin.Plugin, word string) (schema.GroupVersionKind, bool) {
 	word, _, _ = strings.Cut(strings.ToLower(word), ".")
 	word = cmp.Or(map[string]string{
 		"pvc": "persistentvolumeclaim", "pv": "persistentvolume", "sc": "storageclass", "obc": "objectbucketclaim",
-		"vs": "volumesnapshot", "po": "pod", "no": "node", "deploy": "deployment",
+		"vs": "volumesnapshot", "po": "pod", "no": "node", "deploy": "deployment", "sts": "statefulset",
 		"cephbp": "cephblockpool", "cephfs": "cephfilesystem", "cephos": "cephobjectstore", "ceph": "cephcluster",
 	}[word], word)
 
 	spellings := []string{word, strings.TrimSuffix(word, "s"), strings.TrimSuffix(word, "es"), "ceph" + word}
 	core := corev1.SchemeGroupVersion.WithKind
 	for _, gvk := range append(plugin.OwnKinds(p.Client.Scheme()), core("PersistentVolumeClaim"), core("PersistentVolume"), core("Pod"), core("Node"),
-		appsv1.SchemeGroupVersion.WithKind("Deployment"), storagev1.SchemeGroupVersion.WithKind("StorageClass"), snapshotAPI.WithKind("VolumeSnapshot")) {
+		appsv1.SchemeGroupVersion.WithKind("Deployment"), appsv1.SchemeGroupVersion.WithKind("StatefulSet"),
+		storagev1.SchemeGroupVersion.WithKind("StorageClass"), snapshotAPI.WithKind("VolumeSnapshot")) {
 		if kind := strings.ToLower(gvk.Kind); kind != "objectbucket" && slices.Contains(spellings, kind) {
 			return gvk, true
 		}
@@ -124,7 +125,7 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 	inCeph := word == "pool" || slices.Contains(daemonTypes(), word)
 	if (!known && !inCeph) || (name == "" && gvk.Kind != "CephCluster") {
 		return nil, fmt.Errorf("cannot explain %q: expected cluster, a daemon such as osd.3, "+
-			"or KIND/NAME for a pvc, obc, pod, pv, volumesnapshot, storageclass, node, deployment, pool, or Ceph or CSI resource", subject)
+			"or KIND/NAME for a pvc, obc, pod, pv, volumesnapshot, storageclass, node, deployment, statefulset, pool, or Ceph or CSI resource", subject)
 	}
 
 	if gvk.Kind == "CephCluster" {
@@ -164,6 +165,8 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 			return f, nil
 		}
 		return q.withDaemon(q.deploymentAndVolumes(&d), &d), nil
+	case "StatefulSet":
+		return q.statefulSet(namespace, name), nil
 	case "Pod":
 		var pod corev1.Pod
 		if f, found := q.get("Pod", namespace, name, &pod); !found {

@@ -3,6 +3,7 @@ package why
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -426,7 +427,8 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 		} else if d.Spec.Paused {
 			f.do("its rollout is paused: kubectl -n %s rollout resume deployment %s", namespace, name)
 		} else {
-			list := slices.DeleteFunc(q.podsOf(f, &d), func(p *corev1.Pod) bool { return !plugin.PodTroubled(p) && p.DeletionTimestamp == nil })
+			list := q.podsOf(f, d.Namespace, d.Spec.Selector)
+			list = slices.DeleteFunc(list, func(p *corev1.Pod) bool { return !plugin.PodTroubled(p) && p.DeletionTimestamp == nil })
 			slices.SortFunc(list, func(a, b *corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
 			list = list[:min(len(list), max(int(want-ready), 1))] // a pod that is terminating may have been replaced
 			f.do("wait a few seconds for its new pods; if none appears, start Kubernetes' controller manager").needs(follow(list, q.pod)...)
@@ -438,13 +440,13 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 	})
 }
 
-func (q *inquiry) podsOf(f *Finding, d *appsv1.Deployment) []*corev1.Pod {
-	selector, err := metav1.LabelSelectorAsSelector(d.Spec.Selector)
+func (q *inquiry) podsOf(f *Finding, namespace string, labels *metav1.LabelSelector) []*corev1.Pod {
+	selector, err := metav1.LabelSelectorAsSelector(labels)
 	if err != nil {
 		return nil // the API server accepts no such selector
 	}
 	var pods corev1.PodList
-	q.list(f, &pods, client.InNamespace(d.Namespace), client.MatchingLabelsSelector{Selector: selector})
+	q.list(f, &pods, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: selector})
 	return pointers(pods.Items)
 }
 
@@ -455,7 +457,36 @@ func (q *inquiry) deploymentAndVolumes(d *appsv1.Deployment) *Finding {
 		return &f
 	}
 	f.DependsOn = slices.Clone(f.DependsOn)
-	return f.needs(follow(slices.DeleteFunc(q.podsOf(&f, d), func(p *corev1.Pod) bool { return !plugin.PodReady(p) || len(pvcsOf(p)) == 0 }), q.pod)...)
+	pods := q.podsOf(&f, d.Namespace, d.Spec.Selector)
+	return f.needs(follow(slices.DeleteFunc(pods, func(p *corev1.Pod) bool { return !plugin.PodReady(p) || len(pvcsOf(p)) == 0 }), q.pod)...)
+}
+
+// statefulSet explains a StatefulSet and its pods. If its PVC is refused, it has no pod, and only its own events have the cause.
+func (q *inquiry) statefulSet(namespace, name string) *Finding {
+	var set appsv1.StatefulSet
+	f, found := q.get("StatefulSet", namespace, name, &set)
+	if !found {
+		return f
+	}
+
+	want := ptr.Deref(set.Spec.Replicas, 1)
+	pods := q.podsOf(f, namespace, set.Spec.Selector)
+	summary := fmt.Sprintf("%d of %d pods ready", set.Status.ReadyReplicas, want)
+	if set.Status.ReadyReplicas >= want {
+		return f.is(OK, "%s", summary).needs(follow(pods, q.pod)...)
+	}
+
+	// By default, a StatefulSet creates its next pod only when the earlier ones are ready.
+	if troubled := slices.DeleteFunc(pods, func(p *corev1.Pod) bool { return !plugin.PodTroubled(p) }); len(troubled) > 0 {
+		return f.is(Problem, "%s", summary).needs(follow(troubled, q.pod)...)
+	}
+
+	refusal := plugin.LastWarning(withReason(q.events(f, &set), "FailedCreate"))
+	var fallback advice.Text = "correct what the message names in the StatefulSet"
+	if refusal == "" {
+		fallback = "wait a few seconds for its new pods; if none appears, start Kubernetes' controller manager"
+	}
+	return f.quotes(Problem, summary, refusal, volume{Volume: diagnose.Volume{Namespace: namespace}}, fallback)
 }
 
 // deploymentOf returns the Deployment of a pod, or nil if there is none or it is unreadable.
