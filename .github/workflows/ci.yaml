@@ -17,6 +17,6 @@ jobs:
     runs-on: ubuntu-24.04
     container: golang:1.26-bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with: {persist-credentials: false}
       - run: make packages govulncheck

@@ -31,24 +31,24 @@ jobs:
         /mnt/cache/castellan-lab/parts
         /mnt/cache/castellan-tools
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with: {fetch-depth: 0, persist-credentials: false}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # Without zstd, the cache action falls back to gzip.
       - run: hack/packages zstd
-      - uses: mamba-org/setup-micromamba@v2
-        with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+        with: {micromamba-version: 2.9.0-0, micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
       - id: week
         run: date +number=%G-%V >>"$GITHUB_OUTPUT"
       # A part or tool is stored under a hash of its inputs, so an outdated cache is only incomplete.
       - id: lab
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: ${{ env.LAB_CACHES }}
           key: lab-${{ hashFiles('lab/build/**', 'lab/modules/**', 'tools/go.sum') }}-${{ inputs.name }}
           restore-keys: lab-
       - id: go
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: ${{ env.GO_CACHES }}
           key: go-${{ inputs.name }}-${{ hashFiles('**/go.sum') }}-${{ steps.week.outputs.number }}
@@ -60,7 +60,7 @@ jobs:
         timeout-minutes: ${{ inputs.minutes }}
       - name: Keep the results, also of a failed run
         if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: ${{ inputs.name }}-${{ github.run_attempt }}
           retention-days: 90
@@ -70,12 +70,12 @@ jobs:
             !qualify/*/*.test
             **/testdata/fuzz
       - if: ${{ !cancelled() && inputs.save-cache && github.ref_name == 'main' && steps.lab.outputs.cache-hit != 'true' }}
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: ${{ env.LAB_CACHES }}
           key: ${{ steps.lab.outputs.cache-primary-key }}
       - if: ${{ !cancelled() && inputs.save-cache && github.ref_name == 'main' && steps.go.outputs.cache-hit != 'true' }}
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: ${{ env.GO_CACHES }}
           key: ${{ steps.go.outputs.cache-primary-key }}

@@ -12,16 +12,16 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with: {fetch-depth: 0, persist-credentials: false}
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
         with: {go-version: "1.26", check-latest: true, cache: false}
-      - uses: mamba-org/setup-micromamba@v2
-        with: {init-shell: none}
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+        with: {micromamba-version: 2.9.0-0, init-shell: none}
       - run: sudo hack/packages buildah crun jq
       - run: |
           make release ARCHES=amd64 VERSION="v$(sed -n 's/^version: //p' deploy/charts/rook-ceph/Chart.yaml)-test"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with: {name: dist, path: dist, compression-level: 0, retention-days: 7, if-no-files-found: error}
   verify:
     needs: release
@@ -35,18 +35,25 @@ jobs:
       IMAGE: localhost/castellan:dev
       CLUSTER_VALUES: ceph-version.yaml
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with: {persist-credentials: false}
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with: {name: dist, path: dist}
-      - uses: mamba-org/setup-micromamba@v2
-        with: {init-shell: none}
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+        with: {micromamba-version: 2.9.0-0, init-shell: none}
+      # The next action fails without this directory, which some images of the runner lack.
+      - run: sudo mkdir -p /etc/cni/net.d
       # The runner itself is the node, so the drivers have its kernel modules and udev.
-      - uses: medyagh/setup-minikube@v0.0.20
-        with: {driver: none, container-runtime: docker, cni: bridge, addons: volumesnapshots}
+      - uses: medyagh/setup-minikube@e9e035a86bbc3caea26a450bd4dbf9d0c453682e # v0.0.21
+        with:
+          minikube-version: 1.37.0
+          kubernetes-version: v1.34.3 # the lab's release
+          driver: none
+          container-runtime: docker
+          cni: bridge
+          addons: volumesnapshots
       - name: Load the kernel modules and the operator's image
         run: |
-          sudo hack/packages skopeo "linux-modules-extra-$(uname -r)"
           sudo modprobe --all rbd ceph
           skopeo copy "oci-archive:$(echo dist/castellan_*.oci.tar)" "docker-archive:$RUNNER_TEMP/image.tar:$IMAGE"
           docker load --input "$RUNNER_TEMP/image.tar"
@@ -70,7 +77,7 @@ jobs:
       - if: failure()
         run: kubectl castellan -n rook-ceph support-bundle support-bundle.tar.gz
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: support-bundle-${{ matrix.ceph }}-${{ github.run_attempt }}
           path: support-bundle.tar.gz
