@@ -21,7 +21,7 @@ LAB       := $(ROOT)/bin/castellan-lab
 ASSETS = $(or $(KUBEBUILDER_ASSETS),$$($(LAB) assets))
 
 # make help prints these first. Any other target with a "##" comment is printed under the "## ---" heading above it.
-EVERYDAY := up down test lint verify generate docs
+EVERYDAY := up down test test-all lint verify generate docs
 
 help:
 	@awk -v everyday='$(EVERYDAY)' -f hack/help.awk $(MAKEFILE_LIST)
@@ -122,12 +122,6 @@ demo-dr: packages lab binaries csi-standin kubectl-plugin ## mirror a volume to 
 csi-standin: ## bin/csi-standin, the lab's stand-in for ceph-csi
 	cd test/csidriver && CGO_ENABLED=1 go build -tags pacific -ldflags '-s -w' -o $(ROOT)/bin/csi-standin .
 
-e2e-csi: lab binaries csi-standin kubectl-plugin ## CSI driver deployment tests in a lab without Ceph (5 minutes)
-	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 20m -v ./csi/...
-
-smoke: lab ## test the lab itself: nodes, pods, disks, storage guest, teardown
-	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 25m -v ./smoke/... ./guest
-
 smoke-ceph: packages lab binaries csi-standin kubectl-plugin ## real Ceph: from blank disks to data on a PVC, and the contract suites of the fakes
 	cd lab && CASTELLAN_LAB_REQUIRE=1 ../hack/test-named ./e2e 'TestSmoke TestContract' -tags lab -vet=off -count=1 -parallel 3 -timeout 25m
 
@@ -138,9 +132,6 @@ test-oldest: packages lab binaries csi-standin kubectl-plugin ## the API tests a
 	"$$($(LAB) assets)/kube-apiserver" --version | grep -F "v$$CASTELLAN_LAB_KUBERNETES"
 	KUBEBUILDER_ASSETS="$$($(LAB) assets)" go test -vet=off -count=1 -timeout 20m ./test/api ./test/integration
 	cd lab && CASTELLAN_LAB_REQUIRE=1 ../hack/test-named ./e2e TestSmoke -tags lab -vet=off -count=1 -timeout 25m
-
-smoke-guest: lab ## Ceph on LVM in the storage guest (several minutes)
-	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 60m -v ./guest/...
 
 ## --- An existing cluster
 
@@ -156,7 +147,7 @@ packages: ## install the C compiler and Ceph's headers from Debian
 	@hack/packages
 
 .PHONY: test-packages
-test-packages: ## also install the programs without which make test skips some tests
+test-packages: ## also install the programs without which some tests are skipped
 	@hack/packages cpio cryptsetup-bin python3 python3-pykmip python3-yaml
 
 binaries: ## bin/castellan (links librados) and bin/castellan-node (static)
@@ -239,13 +230,19 @@ GO_TEST    = $(TEST_ENV) go test -vet=off
 # This limit for each package only ends a test that hangs. A slow or busy machine must stay far below it.
 TEST_TIMEOUT ?= 3h
 
-test: ## the in-memory tests of every controller; needs only Go, and lists what it had to skip
-	@$(TEST_ENV) hack/test -vet=off -timeout $(TEST_TIMEOUT)
+test: ## the packages' own tests, and three scenarios of the whole operator; needs only Go, and lists what it had to skip
+	@$(TEST_ENV) hack/test packages -vet=off -timeout $(TEST_TIMEOUT)
 
-# Only make test may skip a test because a program is missing.
+# No test runs in two of these parts, and each part can be run alone.
+.PHONY: test-all test-suites test-integration test-past test-mons
+test-all: test-packages test test-suites test-integration test-past ## make test, test-suites, test-integration and test-past; needs micromamba, but no lab
+
+test-suites: ## the in-memory suites of test/, and the tests of the lab's code and the CSI stand-in; needs only Go
+	@$(TEST_ENV) hack/test suites -vet=off -timeout $(TEST_TIMEOUT)
+
+# Only make test and make test-suites may skip a test because a program is missing.
 test-integration test-sample: export CASTELLAN_TEST_REQUIRE = 1
 
-.PHONY: test-integration test-past test-mons
 # Two packages more than cores, because tests with an API server often wait.
 test-integration: assets ## the tests that need a real API server
 	$(SERVER_ENV) hack/test-integration -vet=off -p $$(($$(nproc) + 2)) -timeout 30m
@@ -356,4 +353,4 @@ bench-csi: assets ## time to publish a change of a CSI replication, and 1,000 pr
 	$(SERVER_ENV) go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkCSI' -benchtime 1x ./test/integration
 
 FORCE:
-.PHONY: help packages lab up down deploy qualify csi-standin e2e-csi binaries kubectl-plugin generate verify assets test test-sample race smoke smoke-ceph smoke-guest fuzz lint tools FORCE
+.PHONY: help packages lab up down deploy qualify csi-standin binaries kubectl-plugin generate verify assets test test-sample race smoke-ceph fuzz lint tools FORCE

@@ -1,6 +1,6 @@
 // Package testlevel selects how much of the test suite runs, from the variable CASTELLAN_CRASH:
 //
-//	unset     quick (make test): every controller, with a few crashes per scenario
+//	unset     quick (make test, make test-suites): every controller, with a few crashes per scenario
 //	sample    every test, with a few crashes per scenario (make test-sample)
 //	a number  every test, with a crash at every nth effect of the large matrices
 //	full      every test, with a crash at every effect (make crash)
