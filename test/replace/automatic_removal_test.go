@@ -26,16 +26,27 @@ import (
 func TestBrokenTemplateIsNotAFailedDisk(t *testing.T) {
 	limit := corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("2Gi")}}
 	for name, c := range map[string]struct {
-		o      options
-		enable bool
-		edit   func(*cephv1.CephCluster)
+		cluster options
+		enable  bool
+		edit    func(*cephv1.CephCluster)
 	}{
-		"policy off": {options{nodes: 5, disks: 2}, false, func(cl *cephv1.CephCluster) { cl.Spec.Resources = cephv1.ResourceSpec{"osd": limit} }},
-		"disks":      {options{nodes: 5, disks: 2}, true, func(cl *cephv1.CephCluster) { cl.Spec.Resources = cephv1.ResourceSpec{"osd": limit} }},
-		"encrypted PVCs": {options{nodes: 6, ownedOnly: true, change: func(cl *cephv1.CephCluster) {
-			onEncryptedPVCs().change(cl)
-			cl.Spec.Storage.StorageClassDeviceSets[0].Count = 6
-		}}, true, func(cl *cephv1.CephCluster) { cl.Spec.Storage.StorageClassDeviceSets[0].Resources = limit }},
+		"policy off": {
+			cluster: options{nodes: 5, disks: 2},
+			edit:    func(cl *cephv1.CephCluster) { cl.Spec.Resources = cephv1.ResourceSpec{"osd": limit} },
+		},
+		"disks": {
+			cluster: options{nodes: 5, disks: 2},
+			enable:  true,
+			edit:    func(cl *cephv1.CephCluster) { cl.Spec.Resources = cephv1.ResourceSpec{"osd": limit} },
+		},
+		"encrypted PVCs": {
+			cluster: options{nodes: 6, ownedOnly: true, change: func(cl *cephv1.CephCluster) {
+				onEncryptedPVCs().change(cl)
+				cl.Spec.Storage.StorageClassDeviceSets[0].Count = 6
+			}},
+			enable: true,
+			edit:   func(cl *cephv1.CephCluster) { cl.Spec.Storage.StorageClassDeviceSets[0].Resources = limit },
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bs := fixtures{}
@@ -46,7 +57,8 @@ func TestBrokenTemplateIsNotAFailedDisk(t *testing.T) {
 				bs.act("OSDs run out of memory with the new limit", func(ctx context.Context, b *fixture) error {
 					m, err := cephosd.New(b.ceph).Dump(ctx)
 					for _, o := range m.OSDs {
-						before, b.asked[o.ID] = append(before, o.UUID), true
+						before = append(before, o.UUID)
+						b.asked[o.ID] = true
 					}
 					b.tamper = func(ctx context.Context) {
 						for _, d := range osdDeployments(ctx, b) {
@@ -60,6 +72,7 @@ func TestBrokenTemplateIsNotAFailedDisk(t *testing.T) {
 				}),
 				bs.edit(c.edit),
 			}
+
 			// Nobody intervenes for eight hours.
 			for range 8 {
 				acts = append(acts,
@@ -81,38 +94,48 @@ func TestBrokenTemplateIsNotAFailedDisk(t *testing.T) {
 							}
 						}
 						return nil
-					}))
+					}),
+				)
 			}
-			s := bs.scenario(c.o, acts...)
+
+			s := bs.scenario(c.cluster, acts...)
 			s.Rounds = 5000
 			res, err := kittest.Play(t, s, 0, kittest.Before)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			b := res.End.Data.(*fixture)
 			m, err := cephosd.New(b.ceph).Dump(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
-			purged, lostKeys, down := 0, 0, []string{}
+
+			purged := 0
 			for _, uuid := range before {
 				if !slices.ContainsFunc(m.OSDs, func(o cephosd.OSD) bool { return o.UUID == uuid }) {
 					purged++
 				}
 			}
+
+			var down []string
 			for _, o := range m.OSDs {
 				if !bool(o.Up) {
 					down = append(down, ceph.OSDName(o.ID))
 				}
 			}
+
+			lostKeys := 0
 			for _, key := range keys.Items {
 				if b.c.Get(t.Context(), client.ObjectKeyFromObject(&key), &corev1.Secret{}) != nil {
 					lostKeys++
 				}
 			}
+
 			result := fmt.Sprintf("%d of %d healthy OSDs purged, %d LUKS keys deleted; down now: %s", purged, len(before), lostKeys, strings.Join(down, " "))
-			if t.Log(result); purged > 0 {
-				t.Errorf("one bad edit: %s\n%s", result, b.ceph)
+			t.Log(result)
+			if purged > 0 {
+				t.Errorf("one bad edit: %s; want none purged\n%s", result, b.ceph)
 			}
 		})
 	}
@@ -133,13 +156,22 @@ func TestInheritedRemovalSettingPurgesNothing(t *testing.T) {
 	}
 	untimed := bs.expect("its hour has not begun", func(ctx context.Context, b *fixture) error {
 		if since := osdDeployments(ctx, b)[3].Annotations[names.OSDOutSinceAnnotation]; since != "" {
-			return fmt.Errorf("it is out since %s", since)
+			return fmt.Errorf("it is out since %s, want no such annotation", since)
 		}
 		return nil
 	})
 	o := options{nodes: 3, disks: 2, change: func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true }}
-	bs.play(t, o, bs.fail(3), untimed, bs.reports("OSDAutoRemoval=False ConfirmationInherited"), bs.osds(6, 5),
-		set(false), set(true), bs.outForAnHour(3), bs.removed(3))
+
+	bs.play(t, o,
+		bs.fail(3),
+		untimed,
+		bs.reports("OSDAutoRemoval=False ConfirmationInherited"),
+		bs.osds(6, 5),
+		set(false),
+		set(true),
+		bs.outForAnHour(3),
+		bs.removed(3),
+	)
 }
 
 // The rollout is over or never began, but the pod shows that the disk is not the cause.
@@ -155,7 +187,16 @@ func TestOSDThatRunsOutOfMemoryIsNotAFailedDisk(t *testing.T) {
 		return b.c.Status().Update(ctx, &pods.Items[0])
 	})
 	policy := bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true })
-	bs.play(t, small, policy, bs.fail(3), killed, bs.outForAnHour(3), bs.reports("ran out of memory"), bs.reports("OSDAutoRemoval=False RemovalSuspended"), bs.osds(6, 5))
+
+	bs.play(t, small,
+		policy,
+		bs.fail(3),
+		killed,
+		bs.outForAnHour(3),
+		bs.reports("ran out of memory"),
+		bs.reports("OSDAutoRemoval=False RemovalSuspended"),
+		bs.osds(6, 5),
+	)
 }
 
 // The pod has no sandbox (CNI, Multus, a missing mount), so nothing has touched the disk.
@@ -174,13 +215,33 @@ func TestPodThatNeverStartedIsNotAFailedDisk(t *testing.T) {
 		return b.c.Status().Update(ctx, &pods.Items[0])
 	})
 	policy := bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true })
-	bs.play(t, small, policy, bs.fail(3), stuck, bs.outForAnHour(3), bs.reports("its pod has not started"), bs.osds(6, 5))
+
+	bs.play(t, small,
+		policy,
+		bs.fail(3),
+		stuck,
+		bs.outForAnHour(3),
+		bs.reports("its pod has not started"),
+		bs.osds(6, 5),
+	)
 }
 
 // A replacement takes precedence over the automatic removal, however long its disk is missing.
 func TestReplacementWithAutomaticRemoval(t *testing.T) {
 	bs := fixtures{}
 	policy := bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true })
-	bs.play(t, small, policy, bs.fail(3), bs.replace(3), bs.outForAnHour(3), bs.minute(), bs.osds(6, 5),
-		bs.act("the new disk works", func(_ context.Context, b *fixture) error { b.sim.Break("osd.3", false); return nil }), bs.swap(3), bs.done(3))
+	bs.play(t, small,
+		policy,
+		bs.fail(3),
+		bs.replace(3),
+		bs.outForAnHour(3),
+		bs.minute(),
+		bs.osds(6, 5),
+		bs.act("the new disk works", func(_ context.Context, b *fixture) error {
+			b.sim.Break("osd.3", false)
+			return nil
+		}),
+		bs.swap(3),
+		bs.done(3),
+	)
 }

@@ -22,31 +22,53 @@ func TestCrashWhileCancelled(t *testing.T) {
 	slow := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error {
 		return cephosd.SetFlag("norecover").Do(ctx, b.ceph)
 	})
-	bs.crash(t, small, bs.guard(true), slow, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, "moved"), bs.withdraw(3), bs.asBefore(3))
+
+	bs.crash(t, small,
+		bs.guard(true),
+		slow,
+		bs.replace(3),
+		bs.is(3, cephv1.OSDReplacementDraining, "moved"),
+		bs.withdraw(3),
+		bs.asBefore(3),
+	)
 }
 
 func TestCrashWhileAbandoned(t *testing.T) {
 	bs := fixtures{}
-	bs.crash(t, small, bs.guard(true, 3), bs.replace(3), bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3), bs.act("nothing is left", func(ctx context.Context, b *fixture) error {
+	gone := bs.act("nothing is left", func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if err != nil {
 			return err
 		}
 		if _, there := m.Find(3); there {
-			return fmt.Errorf("osd.3 is still there: %s", b.phase(ctx, 3))
+			return fmt.Errorf("osd.3 is in phase %q, want it purged", b.phase(ctx, 3))
 		}
+
 		err = b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &appsv1.Deployment{})
 		if client.IgnoreNotFound(err) != nil || err == nil {
-			return fmt.Errorf("the Deployment: %w", err)
+			return fmt.Errorf("reading the Deployment of osd.3: %w, want NotFound", err)
 		}
 		return nil
-	}))
+	})
+
+	bs.crash(t, small,
+		bs.guard(true, 3),
+		bs.replace(3),
+		bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3),
+		gone,
+	)
 }
 
 func TestCancelTooLate(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	bs.play(t, two, bs.replace(3), bs.withdraw(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, "too late to cancel"), bs.swap(3), bs.done(3))
+	bs.play(t, two,
+		bs.replace(3),
+		bs.withdraw(3),
+		bs.is(3, cephv1.OSDReplacementReadyForSwap, "too late to cancel"),
+		bs.swap(3),
+		bs.done(3),
+	)
 }
 
 // Changing the annotation value cancels the request.
@@ -54,26 +76,38 @@ func TestAnotherValueIsACancel(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.SetFlag("norecover").Do(ctx, b.ceph) })
-	bs.play(t, two, hold, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.annotate(names.ReplaceAnnotation, "no", 3), bs.asBefore(3))
+	bs.play(t, two,
+		hold,
+		bs.replace(3),
+		bs.is(3, cephv1.OSDReplacementDraining, ""),
+		bs.annotate(names.ReplaceAnnotation, "no", 3),
+		bs.asBefore(3),
+	)
 }
 
 // An OSD that was already out stays out after a cancel.
 func TestCancelKeepsPreviouslyOutOSDOut(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	bs.play(t, two, bs.act("out by hand, and nothing moves", func(ctx context.Context, b *fixture) error {
-		b.asked[3] = true
-		if err := cephosd.SetFlag("norecover").Do(ctx, b.ceph); err != nil {
-			return err
-		}
-		return cephosd.Out(3).Do(ctx, b.ceph)
-	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.withdraw(3), bs.act("still out", func(ctx context.Context, b *fixture) error {
-		m, err := cephosd.New(b.ceph).Dump(ctx)
-		if o, _ := m.Find(3); err != nil || bool(o.In) || !bool(o.Up) {
-			return fmt.Errorf("%+v, %w", o, errors.Join(err, errors.New("not as it was")))
-		}
-		return nil
-	}))
+	bs.play(t, two,
+		bs.act("out by hand, and nothing moves", func(ctx context.Context, b *fixture) error {
+			b.asked[3] = true
+			if err := cephosd.SetFlag("norecover").Do(ctx, b.ceph); err != nil {
+				return err
+			}
+			return cephosd.Out(3).Do(ctx, b.ceph)
+		}),
+		bs.replace(3),
+		bs.is(3, cephv1.OSDReplacementDraining, ""),
+		bs.withdraw(3),
+		bs.act("still out", func(ctx context.Context, b *fixture) error {
+			m, err := cephosd.New(b.ceph).Dump(ctx)
+			if o, _ := m.Find(3); err != nil || bool(o.In) || !bool(o.Up) {
+				return fmt.Errorf("osd.3 is %+v: %w", o, errors.Join(err, errors.New("want it up and out, as before the request")))
+			}
+			return nil
+		}),
+	)
 }
 
 // Ceph marks a failed OSD out, and in again if it boots. The operator then marks it out, which a cancel must undo.
@@ -88,10 +122,20 @@ func TestCancelRestoresAnOSDThatCameBackIn(t *testing.T) {
 		return bs.act(fmt.Sprint("the override weight is ", want), func(ctx context.Context, b *fixture) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			if o, _ := m.Find(3); err == nil && o.Weight != want {
-				return fmt.Errorf("it is %g", o.Weight)
+				return fmt.Errorf("it is %g, want %g", o.Weight, want)
 			}
 			return err
 		})
 	}
-	bs.play(t, two, bs.holdData(), out, bs.replace(3), in, bs.minute(), hasWeight(0), bs.withdraw(3), hasWeight(0.5))
+
+	bs.play(t, two,
+		bs.holdData(),
+		out,
+		bs.replace(3),
+		in,
+		bs.minute(),
+		hasWeight(0),
+		bs.withdraw(3),
+		hasWeight(0.5),
+	)
 }

@@ -51,8 +51,23 @@ func TestSwapSparesAnOSDThatAnotherNodeReports(t *testing.T) {
 	})
 
 	with := func(field bool) story {
-		return story{single, steps(bs.replaceSwapped(field), bs.mayGo(2), bs.unplug(2), claim, rescan(1), insist,
-			bs.putBack("n3"), rescan(2), bs.reports("is reported by nodes n2 and n3"), bs.exchange("n2", "sdc"), bs.minute(), bs.intact())}
+		return story{
+			cluster: single,
+			acts: steps(
+				bs.replaceSwapped(field),
+				bs.mayGo(2),
+				bs.unplug(2),
+				claim,
+				rescan(1),
+				insist,
+				bs.putBack("n3"),
+				rescan(2),
+				bs.reports("is reported by nodes n2 and n3"),
+				bs.exchange("n2", "sdc"),
+				bs.minute(),
+				bs.intact(),
+			),
+		}
 	}
 	bs.playAll(t, map[string]story{"control without the field": with(false), "with the field": with(true)})
 }
@@ -66,8 +81,24 @@ func TestWrongDiskOfTheSameHostCanBePutBack(t *testing.T) {
 		return nil
 	})
 	with := func(field bool) story {
-		return story{small, slices.Concat(steps(bs.replaceSwapped(field), bs.fill(55), bs.broken(0, true)), bs.minutes(6),
-			steps(bs.mayGo(1), wrongBay, bs.putBack("n1"), bs.intact(), bs.asBefore(1)))}
+		return story{
+			cluster: small,
+			acts: slices.Concat(
+				steps(
+					bs.replaceSwapped(field),
+					bs.fill(55),
+					bs.broken(0, true),
+				),
+				bs.minutes(6),
+				steps(
+					bs.mayGo(1),
+					wrongBay,
+					bs.putBack("n1"),
+					bs.intact(),
+					bs.asBefore(1),
+				),
+			),
+		}
 	}
 	bs.playAll(t, map[string]story{"control without the field": with(false), "with the field": with(true)})
 }
@@ -76,25 +107,78 @@ func TestSwapInDoubt(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	deadForLong := func(id int) []kittest.Act {
-		return append(steps(bs.replaceSwapped(true), bs.broken(id, true)), bs.minutes(5)...)
+		return append(steps(
+			bs.replaceSwapped(true),
+			bs.broken(id, true),
+		), bs.minutes(5)...)
 	}
 	const advice = "if you have pulled the wrong disk, put it back"
 
 	bs.playAll(t, map[string]story{
-		"the right slot of the wrong machine": {two, append(deadForLong(0),
-			bs.unplug(2), bs.insert("n2"), bs.unrequested(2), bs.reports(advice), bs.putBack("n2"), bs.asBefore(2))},
-		"the wrong slot after a request": {small, append(deadForLong(1),
-			bs.fill(55), bs.replace(1), bs.unplug(0), bs.insert("n1"), bs.unrequested(0), bs.reports(advice), bs.putBack("n1"), bs.asBefore(0), bs.intact())},
-		"the wrong slot while a working disk is stopped": {small, steps(bs.replaceSwapped(true), bs.fill(55), bs.consent(spec.OneCopyFewer, 1),
-			bs.unplug(0), bs.insert("n1"), bs.unrequested(0), bs.putBack("n1"), bs.asBefore(0), bs.intact())},
-		"a dead disk in another slot of another machine": {two, append(deadForLong(1),
-			bs.mayGo(2), bs.unplug(2), bs.insert("n2"), bs.expect("the swap is the request", func(ctx context.Context, b *fixture) error {
-				if text := b.conditions(ctx); strings.Contains(text, names.ConditionDiskSwapped) {
-					return fmt.Errorf("want no condition %s:\n%s", names.ConditionDiskSwapped, text)
-				}
-				return nil
-			}))},
-		"two dead disks, one after the other": {small, append(deadForLong(1),
-			bs.mayGo(0, 1), bs.exchange("n1", "sdb"), bs.reports("osd replace 0`"), bs.exchange("n1", "sdc"), bs.broken(1, false), bs.done(0, 1), bs.nothingLeft())},
+		"the right slot of the wrong machine": {
+			cluster: two,
+			acts: append(deadForLong(0),
+				bs.unplug(2),
+				bs.insert("n2"),
+				bs.unrequested(2),
+				bs.reports(advice),
+				bs.putBack("n2"),
+				bs.asBefore(2),
+			),
+		},
+		"the wrong slot after a request": {
+			cluster: small,
+			acts: append(deadForLong(1),
+				bs.fill(55),
+				bs.replace(1),
+				bs.unplug(0),
+				bs.insert("n1"),
+				bs.unrequested(0),
+				bs.reports(advice),
+				bs.putBack("n1"),
+				bs.asBefore(0),
+				bs.intact(),
+			),
+		},
+		"the wrong slot while a working disk is stopped": {
+			cluster: small,
+			acts: steps(
+				bs.replaceSwapped(true),
+				bs.fill(55),
+				bs.consent(spec.OneCopyFewer, 1),
+				bs.unplug(0),
+				bs.insert("n1"),
+				bs.unrequested(0),
+				bs.putBack("n1"),
+				bs.asBefore(0),
+				bs.intact(),
+			),
+		},
+		"a dead disk in another slot of another machine": {
+			cluster: two,
+			acts: append(deadForLong(1),
+				bs.mayGo(2),
+				bs.unplug(2),
+				bs.insert("n2"),
+				bs.expect("the swap is the request", func(ctx context.Context, b *fixture) error {
+					if text := b.conditions(ctx); strings.Contains(text, names.ConditionDiskSwapped) {
+						return fmt.Errorf("want no condition %s:\n%s", names.ConditionDiskSwapped, text)
+					}
+					return nil
+				}),
+			),
+		},
+		"two dead disks, one after the other": {
+			cluster: small,
+			acts: append(deadForLong(1),
+				bs.mayGo(0, 1),
+				bs.exchange("n1", "sdb"),
+				bs.reports("osd replace 0`"),
+				bs.exchange("n1", "sdc"),
+				bs.broken(1, false),
+				bs.done(0, 1),
+				bs.nothingLeft(),
+			),
+		},
 	})
 }

@@ -33,14 +33,16 @@ func (bs fixtures) luksKeys(n, clusters int) kittest.Act {
 
 func (bs fixtures) luksKeysWith(n, clusters, finalizers int) kittest.Act {
 	return bs.expect(fmt.Sprint(n, " keys"), func(ctx context.Context, b *fixture) error {
-		keys, all := corev1.SecretList{}, cephv1.CephClusterList{}
+		keys := corev1.SecretList{}
+		all := cephv1.CephClusterList{}
 		err := errors.Join(b.c.List(ctx, &keys, client.HasLabels{osdkey.PVCLabel}), b.c.List(ctx, &all))
 		if len(keys.Items) != n || len(all.Items) != clusters {
-			return fmt.Errorf("%d keys; %+v", len(keys.Items), all.Items)
+			return fmt.Errorf("there are %d keys and the CephClusters %+v, want %d keys and %d CephClusters", len(keys.Items), all.Items, n, clusters)
 		}
+
 		for _, key := range keys.Items {
 			if len(key.Data[osdkey.KeyField]) == 0 || len(key.Finalizers) != finalizers || osdkey.Discarded(&key) {
-				return fmt.Errorf("%+v", key.ObjectMeta)
+				return fmt.Errorf("the Secret is %+v, want it to hold a key, to have %d finalizers and not to be discarded", key.ObjectMeta, finalizers)
 			}
 			err = errors.Join(err, b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: key.Labels[osdkey.PVCLabel]}, &corev1.PersistentVolumeClaim{}))
 		}
@@ -52,17 +54,34 @@ func TestEncryptedPVCLifecycle(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.stories(t, "replace", map[string]story{
-		"shrink":  {onEncryptedPVCs(), []kittest.Act{bs.setCount(3, 3), bs.removed(3), bs.luksKeys(3, 1)}},
-		"replace": {onEncryptedPVCs(), []kittest.Act{bs.replace(1), bs.done(1), bs.podHas(1, "-db-dmcrypt"), bs.luksKeys(4, 1)}},
+		"shrink": {
+			cluster: onEncryptedPVCs(),
+			acts: []kittest.Act{
+				bs.setCount(3, 3),
+				bs.removed(3),
+				bs.luksKeys(3, 1),
+			},
+		},
+		"replace": {
+			cluster: onEncryptedPVCs(),
+			acts: []kittest.Act{
+				bs.replace(1),
+				bs.done(1),
+				bs.podHas(1, "-db-dmcrypt"),
+				bs.luksKeys(4, 1),
+			},
+		},
 	})
 }
 
 func TestEncryptedPVCCases(t *testing.T) {
 	testlevel.Slow(t)
-	bs, encrypted := fixtures{}, onEncryptedPVCs()
+	bs := fixtures{}
+	encrypted := onEncryptedPVCs()
 	class := func(name string) kittest.Act {
 		return bs.editSet(func(s *deviceSet) {
-			s.VolumeClaimTemplates[0], s.VolumeClaimTemplates[1] = template("data", name, "10Gi"), template("metadata", name, "1Gi")
+			s.VolumeClaimTemplates[0] = template("data", name, "10Gi")
+			s.VolumeClaimTemplates[1] = template("metadata", name, "1Gi")
 		})
 	}
 	confirm := bs.edit(func(cl *cephv1.CephCluster) {
@@ -85,19 +104,91 @@ func TestEncryptedPVCCases(t *testing.T) {
 			b.track(ctx, id)
 		}
 		return bs.edit(func(cl *cephv1.CephCluster) {
-			cl.Spec.Storage.StorageClassDeviceSets[0].Encrypted, cl.Spec.Storage.Migration.Confirmation = true, cephv1.MigrationConfirmation
+			cl.Spec.Storage.StorageClassDeviceSets[0].Encrypted = true
+			cl.Spec.Storage.Migration.Confirmation = cephv1.MigrationConfirmation
 		}).Do(ctx, &kittest.World{Data: b})
 	})
+
 	for name, s := range map[string]story{
-		"retained":    {encrypted, []kittest.Act{deleteCluster, bs.luksKeysWith(4, 0, 1)}},
-		"destroyed":   {encrypted, []kittest.Act{confirm, deleteCluster, bs.luksKeys(0, 0)}},
-		"preserved":   {encrypted, []kittest.Act{bs.annotate(names.PreservePVCAnnotation, "true", 3), bs.setCount(3, 3), bs.removed(3), confirm, deleteCluster, bs.luksKeys(1, 0)}},
-		"never bound": {encrypted, []kittest.Act{class(sim.ExhaustedClass), bs.setCount(5), bs.luksKeys(5, 1), bs.setCount(4), bs.luksKeys(4, 1)}},
-		"bad KMS":     {encrypted, []kittest.Act{badKMS, bs.setCount(5), bs.reports("VAULT_ADDR: is required"), bs.osds(4, 4), bs.luksKeys(4, 1)}},
-		"no KMS yet":  {onPVCs(false), []kittest.Act{badKMS, migrate, bs.reports("VAULT_ADDR: is required"), bs.osds(4, 4), bs.pvcs(8, 0)}},
-		"key lost":    {encrypted, []kittest.Act{loseKey, retune, bs.podHas(2, "--osd-delete-sleep=2"), bs.podHas(1, "--osd-delete-sleep=0"), bs.replace(1), bs.done(1), bs.luksKeys(4, 1)}},
-		"migration":   {onPVCs(false), []kittest.Act{migrate, bs.reports("4 of 4 OSDs are known to be encrypted"), bs.podHas(3, "fetch-key"), bs.luksKeys(4, 1), bs.pvcs(8, 0)}},
+		"retained": {
+			cluster: encrypted,
+			acts: []kittest.Act{
+				deleteCluster,
+				bs.luksKeysWith(4, 0, 1),
+			},
+		},
+		"destroyed": {
+			cluster: encrypted,
+			acts: []kittest.Act{
+				confirm,
+				deleteCluster,
+				bs.luksKeys(0, 0),
+			},
+		},
+		"preserved": {
+			cluster: encrypted,
+			acts: []kittest.Act{
+				bs.annotate(names.PreservePVCAnnotation, "true", 3),
+				bs.setCount(3, 3),
+				bs.removed(3),
+				confirm,
+				deleteCluster,
+				bs.luksKeys(1, 0),
+			},
+		},
+		"never bound": {
+			cluster: encrypted,
+			acts: []kittest.Act{
+				class(sim.ExhaustedClass),
+				bs.setCount(5),
+				bs.luksKeys(5, 1),
+				bs.setCount(4),
+				bs.luksKeys(4, 1),
+			},
+		},
+		"bad KMS": {
+			cluster: encrypted,
+			acts: []kittest.Act{
+				badKMS,
+				bs.setCount(5),
+				bs.reports("VAULT_ADDR: is required"),
+				bs.osds(4, 4),
+				bs.luksKeys(4, 1),
+			},
+		},
+		"no KMS yet": {
+			cluster: onPVCs(false),
+			acts: []kittest.Act{
+				badKMS,
+				migrate,
+				bs.reports("VAULT_ADDR: is required"),
+				bs.osds(4, 4),
+				bs.pvcs(8, 0),
+			},
+		},
+		"key lost": {
+			cluster: encrypted,
+			acts: []kittest.Act{
+				loseKey,
+				retune,
+				bs.podHas(2, "--osd-delete-sleep=2"),
+				bs.podHas(1, "--osd-delete-sleep=0"),
+				bs.replace(1),
+				bs.done(1),
+				bs.luksKeys(4, 1),
+			},
+		},
+		"migration": {
+			cluster: onPVCs(false),
+			acts: []kittest.Act{
+				migrate,
+				bs.reports("4 of 4 OSDs are known to be encrypted"),
+				bs.podHas(3, "fetch-key"),
+				bs.luksKeys(4, 1),
+				bs.pvcs(8, 0),
+			},
+		},
 	} {
-		t.Run(name, func(t *testing.T) { bs.play(t, s.o, s.acts...) })
+		t.Run(name, func(t *testing.T) { bs.play(t, s.cluster, s.acts...) })
 	}
 }

@@ -20,7 +20,12 @@ var (
 	// small keeps crash tests cheap, since they create hundreds of worlds.
 	small     = options{nodes: 3, disks: 2}
 	two       = options{nodes: 4, disks: 2}
-	encrypted = options{nodes: 3, disks: 2, name: "encrypted", change: func(cl *cephv1.CephCluster) { cl.Spec.Storage.Config = map[string]string{"encryptedDevice": "true"} }}
+	encrypted = options{
+		nodes:  3,
+		disks:  2,
+		name:   "encrypted",
+		change: func(cl *cephv1.CephCluster) { cl.Spec.Storage.Config = map[string]string{"encryptedDevice": "true"} },
+	}
 )
 
 // shared has two OSDs per disk, sealedShared is its encrypted variant, and fast has databases on a
@@ -48,6 +53,7 @@ func (b *fixture) sharing(ctx context.Context, id int, on func(sim.Volume) bool)
 		b.t.Fatal(err)
 	}
 	o, _ := m.Find(id)
+
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {
 		for _, d := range b.sim.Disks(node) {
 			var ids []int

@@ -65,6 +65,7 @@ func newRig(t *testing.T, nodes, disks int, change ...func(*cephv1.CephCluster))
 	t.Helper()
 	cfg, writes := envtestx.CountWrites(api.Config(t))
 	r := &rig{t: t, ns: api.Namespace(t), c: api.Client(t, operator.Scheme(t)), cfg: cfg, writes: writes, ceph: cephtest.New(t, cephtest.Recovery(4))}
+
 	names := make([]string, nodes)
 	for i := range names {
 		names[i] = r.node(i + 1)
@@ -75,9 +76,11 @@ func newRig(t *testing.T, nodes, disks int, change ...func(*cephv1.CephCluster))
 			r.plug(n, "sd"+string(rune('b'+d)), d)
 		}
 	}
+
 	r.guard = watchOver(r)
 	r.start()
 	t.Cleanup(func() { r.kill() })
+
 	r.create(change...)
 	r.ready(nodes * disks)
 	r.pool()
@@ -130,7 +133,7 @@ func (r *rig) clean() error {
 	}
 	for _, w := range []string{"degraded", "remapped", "peering", "unknown", "creating", "undersized"} {
 		if strings.Contains(string(reply.Out), w) {
-			return fmt.Errorf("%s", reply.Out)
+			return fmt.Errorf("the PGs are %s, want all clean", reply.Out)
 		}
 	}
 	return nil
@@ -143,10 +146,14 @@ func (r *rig) start() {
 	if err != nil {
 		r.t.Fatalf("making the operator: %v", err)
 	}
+
 	env := operator.EnvOf(m)
 	env.Hook = r.hook
 	parts := operator.Parts{
-		Access:   access.Reader{Live: env.Live, Dial: func(_ string, cfg conn.Config) ceph.Commander { return sim.Bootstrapped{Cluster: r.ceph, As: cfg.FSID} }},
+		Access: access.Reader{
+			Live: env.Live,
+			Dial: func(_ string, cfg conn.Config) ceph.Commander { return sim.Bootstrapped{Cluster: r.ceph, As: cfg.FSID} },
+		},
 		Operator: pods.Operator{Image: "castellan:test", Namespace: r.ns, Version: "test"},
 		Settings: operator.DefaultSettings,
 	}
@@ -173,6 +180,7 @@ func (r *rig) create(change ...func(*cephv1.CephCluster)) {
 			Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}},
 		},
 	}
+
 	for i := range 9 {
 		n := r.node(i + 1)
 		if r.c.Get(r.t.Context(), client.ObjectKey{Name: n}, &corev1.Node{}) == nil {
@@ -182,6 +190,7 @@ func (r *rig) create(change ...func(*cephv1.CephCluster)) {
 	for _, c := range change {
 		c(cl)
 	}
+
 	if err := r.c.Create(r.t.Context(), cl); err != nil {
 		r.t.Fatalf("creating the CephCluster: %v", err)
 	}
@@ -201,13 +210,14 @@ func (r *rig) ready(osds int) {
 	sim.Eventually(r.t, 60*time.Second, "cluster ready", func() error {
 		cl := r.get()
 		if cl.Status.Phase != cephv1.ConditionReady || cl.Status.OSD == nil || cl.Status.OSD.Up != osds {
-			return fmt.Errorf("phase %s: %s; blocked by %+v; osd %+v", cl.Status.Phase, cl.Status.Message, cl.Status.BlockedBy, cl.Status.OSD)
+			return fmt.Errorf("want Ready with %d OSDs up, got phase %s: %s; blocked by %+v; osd %+v",
+				osds, cl.Status.Phase, cl.Status.Message, cl.Status.BlockedBy, cl.Status.OSD)
 		}
 		return nil
 	})
 }
 
-// deployment of an OSD; nil when there is none.
+// deployment returns an OSD's Deployment, or nil if there is none.
 func (r *rig) deployment(id int) *appsv1.Deployment {
 	var d appsv1.Deployment
 	if err := r.c.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: spec.Name(id)}, &d); err != nil {
@@ -238,7 +248,8 @@ func (r *rig) change(id int, f func(*appsv1.Deployment)) {
 func (r *rig) annotate(id int, key, value string) {
 	r.t.Helper()
 	r.change(id, func(d *appsv1.Deployment) {
-		if d.Annotations[key] = value; value == "" {
+		d.Annotations[key] = value
+		if value == "" {
 			delete(d.Annotations, key)
 		}
 	})
@@ -255,7 +266,7 @@ func (r *rig) osd(id int) (cephosd.OSD, bool) {
 	return m.Find(id)
 }
 
-// entry of the status; nil when there is none.
+// entry returns the OSD's replacement in the status, or nil if there is none.
 func (r *rig) entry(id int) *cephv1.OSDReplacement {
 	s := r.get().Status.CephStorage
 	if s == nil {
@@ -323,7 +334,7 @@ func (r *rig) swapDisk(id int, uuid string) (node string, old, fresh *sim.Disk) 
 	return node, old, r.plug(node, old.Name, slot)
 }
 
-// events with a reason on an object's name.
+// events returns the notes of the Events that have the reason and regard the named object.
 func (r *rig) events(reason, on string) []string {
 	var list eventsv1.EventList
 	if err := r.c.List(r.t.Context(), &list, client.InNamespace(r.ns)); err != nil {
@@ -338,7 +349,7 @@ func (r *rig) events(reason, on string) []string {
 	return notes
 }
 
-// job by name; nil when there is none.
+// job returns the named Job, or nil if there is none.
 func (r *rig) job(name string) *batchv1.Job {
 	var j batchv1.Job
 	if err := r.c.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: name}, &j); err != nil {
@@ -361,7 +372,7 @@ func (r *rig) nodeOfID(id int) string {
 	return r.nodeOf(o.UUID)
 }
 
-// uuids of all OSDs but one.
+// uuids returns the UUIDs of all OSDs but one.
 func (r *rig) uuids(but int) map[int]string {
 	r.t.Helper()
 	m, err := cephosd.New(r.ceph).Dump(r.t.Context())

@@ -65,6 +65,7 @@ func (l faultyCeph) send(ctx context.Context, cmd ceph.Command, to func(context.
 	if l.b.lie == nil {
 		return to(ctx, cmd)
 	}
+
 	late := &ceph.UnreachableError{Prefix: cmd.Prefix, Err: context.DeadlineExceeded}
 	switch l.b.lie(cmd) {
 	case hangs:
@@ -94,6 +95,7 @@ func verdict(cmd ceph.Command, as string) (ceph.Reply, error) {
 		ids = append(ids, fmt.Sprint(id))
 	}
 	lists[as] = strings.Join(ids, ",")
+
 	return ceph.Reply{Out: []byte(fmt.Sprintf(`{"safe_to_destroy":[%s],"active":[%s],"missing_stats":[%s],"stored_pgs":[%s]}`,
 		lists["safe_to_destroy"], lists["active"], lists["missing_stats"], lists["stored_pgs"]))}, nil
 }
@@ -105,7 +107,10 @@ func spread(t *testing.T, step, usual int, f func(t *testing.T, r int)) {
 	every, pick := kittest.Sample(t, max(step/usual, 1), step)
 	for r := 0; r < step; r += every {
 		if pick == nil || pick(r) {
-			t.Run(fmt.Sprintf("%02d", r), func(t *testing.T) { t.Parallel(); f(t, r) })
+			t.Run(fmt.Sprintf("%02d", r), func(t *testing.T) {
+				t.Parallel()
+				f(t, r)
+			})
 		}
 	}
 }
@@ -114,13 +119,18 @@ func spread(t *testing.T, step, usual int, f func(t *testing.T, r int)) {
 func (bs fixtures) replaced(t *testing.T, o options, begin func(b *fixture)) string {
 	t.Helper()
 	ask := bs.replace(3)
-	res, err := kittest.Play(t, bs.scenario(o, bs.act("replace", func(ctx context.Context, b *fixture) error {
-		begin(b)
-		return ask.Do(ctx, &kittest.World{Data: b})
-	}), bs.swap(3), bs.act("all goes well again", func(_ context.Context, b *fixture) error {
-		b.fail, b.lie = nil, nil
-		return nil
-	}), bs.done(3)), 0, kittest.Before)
+	res, err := kittest.Play(t, bs.scenario(o,
+		bs.act("replace", func(ctx context.Context, b *fixture) error {
+			begin(b)
+			return ask.Do(ctx, &kittest.World{Data: b})
+		}),
+		bs.swap(3),
+		bs.act("all goes well again", func(_ context.Context, b *fixture) error {
+			b.fail, b.lie = nil, nil
+			return nil
+		}),
+		bs.done(3),
+	), 0, kittest.Before)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +142,9 @@ func same(t *testing.T, want, got string) {
 	t.Helper()
 	// Disk serials share a counter with pods, whose number varies.
 	serial := regexp.MustCompile(`SERIAL\d+`)
-	want, got = serial.ReplaceAllString(want, "SERIAL"), serial.ReplaceAllString(got, "SERIAL")
+	want = serial.ReplaceAllString(want, "SERIAL")
+	got = serial.ReplaceAllString(got, "SERIAL")
+
 	if d := cmp.Diff(strings.Split(want, "\n"), strings.Split(got, "\n")); d != "" {
 		t.Errorf("the end differs from that without errors (-without +with):\n%s", d)
 	}
@@ -141,22 +153,27 @@ func same(t *testing.T, want, got string) {
 // behind runs acts with caches that lag by up to 40 writes, independently per kind and seed.
 func (bs fixtures) behind(t *testing.T, o options, seed uint64, acts ...kittest.Act) (kittest.Result, error) {
 	t.Helper()
-	return kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World {
+	lagging := func(t testing.TB) *kittest.World {
 		begun, now := kittest.Begin(t, bs.scenario(o))
-		lagging := o
-		lagging.lag, lagging.seed = 40, seed
-		w := begun.Data.(*fixture).live(lagging)
+
+		withLag := o
+		withLag.lag = 40
+		withLag.seed = seed
+
+		w := begun.Data.(*fixture).live(withLag)
 		w.Start = now
 		return w
-	}, Acts: acts, Settle: settle, Rounds: 3000}, 0, kittest.Before)
+	}
+	return kittest.Play(t, kittest.Scenario{World: lagging, Acts: acts, Settle: settle, Rounds: 3000}, 0, kittest.Before)
 }
 
-// conditions of the CephCluster, for the message of a failure.
+// conditions describes the CephCluster's status, for the message of a failure.
 func (b *fixture) conditions(ctx context.Context) string {
 	var cl cephv1.CephCluster
 	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
 		return err.Error()
 	}
+
 	out := fmt.Sprintf("phase %s: %s\n", cl.Status.Phase, cl.Status.Message)
 	for _, c := range cl.Status.Conditions {
 		out += fmt.Sprintf("%s=%s %s: %s\n", c.Type, c.Status, c.Reason, c.Message)
@@ -188,7 +205,9 @@ func (k *killer) arm() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	died := k.dying
-	k.dying, k.left, k.mode = false, 1+k.rng.IntN(3), k.rng.IntN(3)
+	k.dying = false
+	k.left = 1 + k.rng.IntN(3)
+	k.mode = k.rng.IntN(3)
 	return died
 }
 
@@ -205,10 +224,12 @@ func (k *killer) Before(_ context.Context, e kit.Effect) error {
 	if k.dying {
 		return errDied
 	}
+
 	if k.kills >= k.most {
 		return nil
 	}
-	if k.left--; k.left == 0 && k.mode == 0 {
+	k.left--
+	if k.left == 0 && k.mode == 0 {
 		k.die(e)
 		return errDied
 	}

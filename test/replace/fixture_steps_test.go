@@ -45,11 +45,15 @@ func (bs fixtures) begin(o options) []kittest.Act {
 		cl := &cephv1.CephCluster{
 			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: b.ns},
 			Spec: cephv1.ClusterSpec{
-				CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook",
-				Mon: cephv1.MonSpec{Count: 1}, Mgr: cephv1.MgrSpec{Count: 1}, CrashCollector: cephv1.CrashCollectorSpec{Disable: true},
-				Storage: cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}},
+				CephVersion:     cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"},
+				DataDirHostPath: "/var/lib/rook",
+				Mon:             cephv1.MonSpec{Count: 1},
+				Mgr:             cephv1.MgrSpec{Count: 1},
+				CrashCollector:  cephv1.CrashCollectorSpec{Disable: true},
+				Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}},
 			},
 		}
+
 		for i := range o.nodes {
 			cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: b.node(i + 1)})
 		}
@@ -58,20 +62,27 @@ func (bs fixtures) begin(o options) []kittest.Act {
 		}
 		return b.c.Create(ctx, cl)
 	})
+
 	data := bs.act("data", func(ctx context.Context, b *fixture) error {
 		size := o.size
 		if size == 0 {
 			size = 3
 		}
-		if _, err := b.ceph.Mon(ctx, ceph.Cmd("osd pool create", "pool", "data", "pg_num", 16, "pgp_num", 16, "pool_type", "replicated", "size", size, "autoscale_mode", "off")); err != nil {
+		createPool := ceph.Cmd("osd pool create", "pool", "data", "pg_num", 16, "pgp_num", 16, "pool_type", "replicated", "size", size, "autoscale_mode", "off")
+		if _, err := b.ceph.Mon(ctx, createPool); err != nil {
 			return err
 		}
+
 		b.ceph.Settle()
 		b.ceph.PutData("data", 1000, 1<<30)
 		return nil
 	})
+
 	create.Setup, data.Setup = true, true
-	return []kittest.Act{create, data}
+	return []kittest.Act{
+		create,
+		data,
+	}
 }
 
 // play runs acts once, without faults.
@@ -89,15 +100,23 @@ func (bs fixtures) crash(t *testing.T, o options, acts ...kittest.Act) {
 	t.Helper()
 	begun := time.Now()
 	every, pick := kittest.Sample(t, 41, 97)
+
 	s := bs.scenario(o, acts...)
-	s.Extra, s.Every, s.Pick, s.Parallel, s.Pairs, s.Seed = 60, every, pick, true, kittest.Random(t, 0), 1
+	s.Extra = 60
+	s.Every = every
+	s.Pick = pick
+	s.Parallel = true
+	s.Pairs = kittest.Random(t, 0)
+	s.Seed = 1
 	s.VerifyForks = every == 1 || t.Name() == "TestCrashAtEveryEffect" // one scenario proves for all how worlds are copied
 	if testlevel.Sampled() {
 		s.Every, s.QuickRuns = 5, 1
 	}
 	s.VerifyForks = s.VerifyForks && !testlevel.Quick()
+
 	res := kittest.Run(t, s)
-	t.Logf("CRASH %s: %d effects of the replacement, %d crashes (%d of them the same as others, %d second ones), %v", t.Name(), len(res.Effects)-res.Setup, res.Runs, res.Same, res.Twice, time.Since(begun).Round(time.Millisecond))
+	t.Logf("CRASH %s: %d effects of the replacement, %d crashes (%d of them the same as others, %d second ones), %v",
+		t.Name(), len(res.Effects)-res.Setup, res.Runs, res.Same, res.Twice, time.Since(begun).Round(time.Millisecond))
 }
 
 // User actions.
@@ -136,12 +155,13 @@ func (b *fixture) track(ctx context.Context, id int) {
 	}
 	o, _ := m.Find(id)
 	b.uuid[id] = o.UUID
+
 	tree, err := cephosd.New(b.ceph).Tree(ctx)
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	n, _ := tree.OSD(id)
-	b.before[id] = place{n.CrushWeight, n.DeviceClass, tree.Location(id)}
+	b.before[id] = place{Weight: n.CrushWeight, Class: n.DeviceClass, Location: tree.Location(id)}
 }
 
 func (b *fixture) change(ctx context.Context, id int, f func(*appsv1.Deployment)) error {
@@ -149,12 +169,14 @@ func (b *fixture) change(ctx context.Context, id int, f func(*appsv1.Deployment)
 	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d); err != nil {
 		return err
 	}
+
 	if d.Annotations == nil {
 		d.Annotations = map[string]string{}
 	}
 	if d.Labels == nil {
 		d.Labels = map[string]string{}
 	}
+
 	f(&d)
 	return b.c.Update(ctx, &d)
 }
@@ -218,17 +240,21 @@ func (b *fixture) isDone(ctx context.Context, id int) error {
 	if err != nil {
 		return err
 	}
+
 	o, _ := m.Find(id)
 	n, _ := tree.OSD(id)
 	var d appsv1.Deployment
 	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d); err != nil {
 		return err
 	}
-	if now := (place{n.CrushWeight, n.DeviceClass, tree.Location(id)}); fmt.Sprint(now) != fmt.Sprint(b.before[id]) {
+
+	if now := (place{Weight: n.CrushWeight, Class: n.DeviceClass, Location: tree.Location(id)}); fmt.Sprint(now) != fmt.Sprint(b.before[id]) {
 		return fmt.Errorf("rule same-crush-place: osd.%d was %v and is %v", id, b.before[id], now)
 	}
+
 	if !bool(o.Up) || !bool(o.In) || o.UUID == b.uuid[id] || view.Involved(&d) || d.Labels["ceph.rook.io/do-not-reconcile"] != "" {
-		return fmt.Errorf("osd.%d is not replaced: %+v, %q; its Deployment: %d replicas, labels %v, %v", id, o, b.phase(ctx, id), ptr.Deref(d.Spec.Replicas, 1), d.Labels, d.Annotations)
+		return fmt.Errorf("osd.%d is %+v in %q, want it up and in with a new UUID, and no request; its Deployment: %d replicas, labels %v, %v",
+			id, o, b.phase(ctx, id), ptr.Deref(d.Spec.Replicas, 1), d.Labels, d.Annotations)
 	}
 	return nil
 }
@@ -253,7 +279,7 @@ func (b *fixture) phase(ctx context.Context, id int) string {
 func (bs fixtures) is(id int, phase cephv1.OSDReplacementPhase, wantText string) kittest.Act {
 	return bs.expect(fmt.Sprintf("osd.%d is %s", id, phase), func(ctx context.Context, b *fixture) error {
 		if got := b.phase(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, wantText) {
-			return fmt.Errorf("osd.%d is in %q, not in %s because of %q", id, got, phase, wantText)
+			return fmt.Errorf("osd.%d is in %q, want %s with the text %q", id, got, phase, wantText)
 		}
 		return nil
 	})
@@ -266,13 +292,19 @@ func (bs fixtures) asBefore(ids ...int) kittest.Act {
 		if err != nil {
 			return err
 		}
+
 		for _, id := range ids {
 			o, _ := m.Find(id)
 			var d appsv1.Deployment
 			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d); err != nil {
 				return err
 			}
-			if !bool(o.Up) || !bool(o.In) || o.UUID != b.uuid[id] || view.Involved(&d) || d.Labels["ceph.rook.io/do-not-reconcile"] != "" || *d.Spec.Replicas != 1 {
+			if !bool(o.Up) ||
+				!bool(o.In) ||
+				o.UUID != b.uuid[id] ||
+				view.Involved(&d) ||
+				d.Labels["ceph.rook.io/do-not-reconcile"] != "" ||
+				*d.Spec.Replicas != 1 {
 				return fmt.Errorf("osd.%d is not as before: %+v, %s, %v", id, o, b.phase(ctx, id), slices.Sorted(maps.Keys(d.Annotations)))
 			}
 		}
@@ -337,7 +369,7 @@ func (bs fixtures) moveData() kittest.Act { return bs.send("osd unset", "key", "
 func (bs fixtures) reports(text string) kittest.Act {
 	return bs.expect("a condition has "+text, func(ctx context.Context, b *fixture) error {
 		if got := b.conditions(ctx); !strings.Contains(got, text) {
-			return errors.New(got)
+			return fmt.Errorf("want %q in the status:\n%s", text, got)
 		}
 		return nil
 	})
@@ -347,8 +379,10 @@ func (bs fixtures) reports(text string) kittest.Act {
 func (bs fixtures) osds(total, in int) kittest.Act {
 	return bs.expect(fmt.Sprintf("%d OSDs, %d in", total, in), func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
-		if all := len(m.OSDs); all != total || len(slices.DeleteFunc(m.OSDs, func(o cephosd.OSD) bool { return !bool(o.In) })) != in {
-			return fmt.Errorf("%s\n%s", b.ceph, b.conditions(ctx))
+		found := len(m.OSDs)
+		foundIn := len(slices.DeleteFunc(m.OSDs, func(o cephosd.OSD) bool { return !bool(o.In) }))
+		if found != total || foundIn != in {
+			return fmt.Errorf("%d OSDs exist and %d are in, want %d and %d:\n%s\n%s", found, foundIn, total, in, b.ceph, b.conditions(ctx))
 		}
 		return err
 	})
@@ -366,8 +400,8 @@ func (bs fixtures) fail(id int) kittest.Act {
 
 // story is a scenario that is run with crashes, and with stale caches.
 type story struct {
-	o    options
-	acts []kittest.Act
+	cluster options
+	acts    []kittest.Act
 }
 
 // stories runs only the story named quick in the quick suite.
@@ -377,11 +411,11 @@ func (bs fixtures) stories(t *testing.T, quick string, all map[string]story) {
 			if name != quick {
 				testlevel.Slow(t)
 			}
-			bs.crash(t, s.o, s.acts...)
+			bs.crash(t, s.cluster, s.acts...)
 			if testlevel.Quick() {
 				return
 			}
-			if _, err := bs.behind(t, s.o, 1, s.acts...); err != nil {
+			if _, err := bs.behind(t, s.cluster, 1, s.acts...); err != nil {
 				t.Errorf("with stale caches: %v", err)
 			}
 		})

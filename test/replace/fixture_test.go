@@ -123,24 +123,40 @@ var setups kittest.Setups
 // scenario returns a scenario that starts from a cluster with data.
 func (bs fixtures) scenario(o options, acts ...kittest.Act) kittest.Scenario {
 	s := kittest.Scenario{
-		World: func(t testing.TB) *kittest.World { return bs.world(t, o) }, Acts: append(bs.begin(o), acts...), Settle: settle,
+		World:  func(t testing.TB) *kittest.World { return bs.world(t, o) },
+		Acts:   append(bs.begin(o), acts...),
+		Settle: settle,
 	}
 	if o.change == nil || o.name != "" {
-		s.Setups, s.Begin = &setups, fmt.Sprint(o.nodes, o.disks, o.size, o.name)
+		s.Setups = &setups
+		s.Begin = fmt.Sprint(o.nodes, o.disks, o.size, o.name)
 	}
 	return s
 }
 
 func (fixtures) world(t testing.TB, o options) *kittest.World {
 	t.Helper()
-	b := &fixture{t: t, ns: "rook-ceph", op: pods.Operator{Image: "castellan:one", Version: "one", Namespace: "rook-ceph"},
-		asked: map[int]bool{}, lost: map[int]bool{}, pulled: map[string]sim.Disk{}, disk: map[int]string{}, protected: map[string]bool{}, before: map[int]place{}, uuid: map[int]string{}}
+	b := &fixture{
+		t:         t,
+		ns:        "rook-ceph",
+		op:        pods.Operator{Image: "castellan:one", Version: "one", Namespace: "rook-ceph"},
+		asked:     map[int]bool{},
+		lost:      map[int]bool{},
+		pulled:    map[string]sim.Disk{},
+		disk:      map[int]string{},
+		protected: map[string]bool{},
+		before:    map[int]place{},
+		uuid:      map[int]string{},
+	}
+
 	b.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Recovery(8))
 	store, err := kittest.NewStore(operator.Scheme(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.store, b.c = store, store.Client()
+
+	b.store = store
+	b.c = store.Client()
 	b.sim = sim.InMemory(t, b.c, b.ns, b.ceph)
 	for i := range o.nodes {
 		b.sim.AddNode(b.node(i + 1))
@@ -148,30 +164,48 @@ func (fixtures) world(t testing.TB, o options) *kittest.World {
 			b.plug(b.node(i+1), "sd"+string(rune('b'+d)), d)
 		}
 	}
+
 	return b.live(o)
 }
 
 // live wraps the fixture in a World.
 func (b *fixture) live(o options) *kittest.World {
 	b.ceph.OnCommand(b.command)
-	w := &kittest.World{Time: func(now func() time.Time) {
-		b.store.Clock(now)
-		b.sim.Clock = now
-	}, Drivers: operator.Drivers(b.parts), Step: b.step, Check: b.check, Digest: b.digest, Data: b, TrustInputs: testlevel.Quick()}
+	w := &kittest.World{
+		Time: func(now func() time.Time) {
+			b.store.Clock(now)
+			b.sim.Clock = now
+		},
+		Drivers:     operator.Drivers(b.parts),
+		Step:        b.step,
+		Check:       b.check,
+		Digest:      b.digest,
+		Data:        b,
+		TrustInputs: testlevel.Quick(),
+	}
+
 	b.operatorClient = b.store.Failing(func(verb, kind string, key types.NamespacedName) error {
 		if b.fail == nil {
 			return nil
 		}
 		return b.fail(verb, kind, key)
 	})
-	w.Env.Client, w.Env.Recorder, w.KeyReader = b.operatorClient, recorder{b}, b.c
+
+	w.Env.Client = b.operatorClient
+	w.Env.Recorder = recorder{b: b}
+	w.KeyReader = b.c
+
 	if o.lag > 0 {
 		w.Cache = b.store.Cache(o.seed, o.lag)
-		w.Env.Client, w.Env.Live, w.KeyReader = w.Cache.Client(), b.operatorClient, nil
+		w.Env.Client = w.Cache.Client()
+		w.Env.Live = b.operatorClient
+		w.KeyReader = nil
 	}
 	if o.ownedOnly {
-		w.Env.Client, w.Env.Live = operator.AsCached(w.Env.Client, operator.Cache(b.t, b.ns)), b.operatorClient
+		w.Env.Client = operator.AsCached(w.Env.Client, operator.Cache(b.t, b.ns))
+		w.Env.Live = b.operatorClient
 	}
+
 	w.Fork = func(t testing.TB) *kittest.World { return b.fork(t).live(o) }
 	w.State = b.state
 	return w
@@ -185,14 +219,28 @@ func (b *fixture) state() string {
 
 // fork returns a deep copy.
 func (b *fixture) fork(t testing.TB) *fixture {
+
 	f := *b
-	f.t, f.store, f.ceph, f.tamper = t, b.store.Fork(), b.ceph.Fork(t), nil
-	f.fail, f.lie, f.keeper = nil, nil, b.keeper.fork()
+	f.t = t
+	f.store = b.store.Fork()
+	f.ceph = b.ceph.Fork(t)
+	f.tamper = nil
+	f.fail = nil
+	f.lie = nil
+	f.keeper = b.keeper.fork()
 	f.c = f.store.Client()
 	f.sim = b.sim.Fork(t, f.c, f.ceph)
-	f.lost, f.disk, f.pulled = maps.Clone(b.lost), maps.Clone(b.disk), maps.Clone(b.pulled)
-	f.asked, f.protected, f.before, f.uuid = maps.Clone(b.asked), maps.Clone(b.protected), maps.Clone(b.before), maps.Clone(b.uuid)
-	f.broken, f.events = slices.Clone(b.broken), slices.Clone(b.events)
+
+	f.lost = maps.Clone(b.lost)
+	f.disk = maps.Clone(b.disk)
+	f.pulled = maps.Clone(b.pulled)
+	f.asked = maps.Clone(b.asked)
+	f.protected = maps.Clone(b.protected)
+	f.before = maps.Clone(b.before)
+	f.uuid = maps.Clone(b.uuid)
+
+	f.broken = slices.Clone(b.broken)
+	f.events = slices.Clone(b.events)
 	f.when = slices.Clone(b.when)
 	return &f
 }
@@ -209,7 +257,9 @@ func (b *fixture) plug(node, name string, slot int) *sim.Disk {
 func (b *fixture) parts() operator.Parts {
 	return operator.Parts{
 		Access:   access.Reader{Live: b.operatorClient, Dial: func(string, conn.Config) ceph.Commander { return faultyCeph{b.ceph, b} }},
-		Operator: b.op, Settings: operator.DefaultSettings, Random: operator.FixedRandom{},
+		Operator: b.op,
+		Settings: operator.DefaultSettings,
+		Random:   operator.FixedRandom{},
 	}
 }
 
@@ -218,6 +268,7 @@ func (b *fixture) step(ctx context.Context) (bool, error) {
 	if err != nil {
 		return changed, err
 	}
+
 	before := b.store.Revision()
 	b.runTamper(ctx)
 	b.pods(ctx)
@@ -239,6 +290,7 @@ func (b *fixture) digest(ctx context.Context) (string, error) {
 	if err := b.check(ctx, kit.Effect{}); err != nil {
 		return "", err
 	}
+
 	var out strings.Builder
 	var cl cephv1.CephCluster
 	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); apierrors.IsNotFound(err) {
@@ -246,6 +298,7 @@ func (b *fixture) digest(ctx context.Context) (string, error) {
 	} else if err != nil {
 		return "", err
 	}
+
 	m, err := cephosd.New(b.ceph).Dump(ctx)
 	if err != nil {
 		return "", err
@@ -254,6 +307,7 @@ func (b *fixture) digest(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	for _, o := range m.OSDs {
 		node, disk := b.sim.DiskOfOSD(o.UUID)
 		where := "nowhere"
@@ -261,8 +315,10 @@ func (b *fixture) digest(ctx context.Context) (string, error) {
 			where = node + "/" + disk.Name + " " + disk.Serial
 		}
 		n, _ := tree.OSD(o.ID)
-		fmt.Fprintf(&out, "osd.%d %v in %v weight %g on %s crush %g %s %v\n", o.ID, o.State, bool(o.In), o.Weight, where, n.CrushWeight, n.DeviceClass, tree.Location(o.ID))
+		fmt.Fprintf(&out, "osd.%d %v in %v weight %g on %s crush %g %s %v\n", o.ID, o.State, bool(o.In), o.Weight, where,
+			n.CrushWeight, n.DeviceClass, tree.Location(o.ID))
 	}
+
 	var deps appsv1.DeploymentList
 	if err := b.c.List(ctx, &deps, client.InNamespace(b.ns), client.MatchingLabels{"app": spec.App}); err != nil {
 		return "", err
@@ -277,8 +333,10 @@ func (b *fixture) digest(ctx context.Context) (string, error) {
 			}
 		}
 		slices.Sort(marks)
-		fmt.Fprintf(&out, "%s replicas %d ready %d fence %q %v\n", d.Name, *d.Spec.Replicas, d.Status.ReadyReplicas, d.Labels["ceph.rook.io/do-not-reconcile"], marks)
+		fmt.Fprintf(&out, "%s replicas %d ready %d fence %q %v\n", d.Name, *d.Spec.Replicas, d.Status.ReadyReplicas,
+			d.Labels["ceph.rook.io/do-not-reconcile"], marks)
 	}
+
 	var jobs batchv1.JobList
 	if err := b.c.List(ctx, &jobs, client.InNamespace(b.ns)); err != nil {
 		return "", err
@@ -286,6 +344,7 @@ func (b *fixture) digest(ctx context.Context) (string, error) {
 	for _, j := range jobs.Items {
 		fmt.Fprintf(&out, "job %s\n", j.Name)
 	}
+
 	fmt.Fprintf(&out, "phase %s\n", cl.Status.Phase)
 	if s := cl.Status.CephStorage; s != nil {
 		for _, e := range s.Replacements {

@@ -60,8 +60,10 @@ func (bs fixtures) guard(once bool, free ...int) kittest.Act {
 			return err
 		}
 		for _, o := range m.OSDs {
-			g.places[o.ID], g.uuids[o.ID] = places[o.ID], o.UUID
+			g.places[o.ID] = places[o.ID]
+			g.uuids[o.ID] = o.UUID
 		}
+
 		if len(g.places) == 0 || len(g.held) == 0 {
 			return fmt.Errorf("nothing to guard: %d OSDs on %d disks", len(g.places), len(g.held))
 		}
@@ -80,10 +82,11 @@ func (b *fixture) places(ctx context.Context) (cephosd.Map, map[int]string, erro
 	if err != nil {
 		return m, nil, err
 	}
+
 	all := map[int]string{}
 	for _, o := range m.OSDs {
 		n, _ := tree.OSD(o.ID)
-		all[o.ID] = fmt.Sprint(place{n.CrushWeight, n.DeviceClass, tree.Location(o.ID)})
+		all[o.ID] = fmt.Sprint(place{Weight: n.CrushWeight, Class: n.DeviceClass, Location: tree.Location(o.ID)})
 	}
 	return m, all, nil
 }
@@ -97,7 +100,7 @@ func (b *fixture) held() map[string][]held {
 				all[d.Serial] = append(all[d.Serial], held{id: d.OSD.ID, uuid: d.OSD.UUID, role: d.OSD.Role, where: "raw"})
 			}
 			for _, v := range d.Volumes {
-				all[d.Serial] = append(all[d.Serial], held{v.OSD.ID, v.OSD.UUID, v.UUID, v.VG + "/" + v.Name, v.OSD.Role})
+				all[d.Serial] = append(all[d.Serial], held{id: v.OSD.ID, uuid: v.OSD.UUID, vol: v.UUID, where: v.VG + "/" + v.Name, role: v.OSD.Role})
 			}
 		}
 	}
@@ -111,11 +114,13 @@ func (g *invariantChecker) watch(ctx context.Context, b *fixture) {
 		b.violation("looking at the OSDs: %v", err)
 		return
 	}
+
 	for _, o := range m.OSDs {
 		if _, known := g.places[o.ID]; !known {
 			b.violation("rule disks-keep-osds: osd.%d (%s) was created although no OSD is missing", o.ID, o.UUID)
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(g.places)) {
 		o, exists := m.Find(id)
 		switch {
@@ -129,6 +134,7 @@ func (g *invariantChecker) watch(ctx context.Context, b *fixture) {
 		case places[id] != g.places[id]:
 			b.violation("rule same-crush-place: osd.%d was %s in CRUSH and is %s", id, g.places[id], places[id])
 		}
+
 		if o.UUID == g.uuids[id] || o.Destroyed() && b.asked[id] {
 			continue
 		}
@@ -140,6 +146,7 @@ func (g *invariantChecker) watch(ctx context.Context, b *fixture) {
 		}
 		g.fresh[id] = o.UUID
 	}
+
 	g.disks(b)
 }
 
@@ -191,6 +198,7 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 	default:
 		return
 	}
+
 	ctx := context.Background()
 	for _, id := range idsOf(cmd) {
 		if !b.asked[id] {
@@ -205,6 +213,7 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 			}
 			continue
 		}
+
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if err != nil {
 			continue
@@ -215,6 +224,7 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 				b.violation("rule safe-destroy: %s: up %v, %s, %v", cmd, safety.Up, safety.Why, err)
 			}
 		}
+
 		var list corev1.PodList
 		err = b.c.List(ctx, &list, client.InNamespace(b.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)})
 		kube.FilterPods(&list)
@@ -258,6 +268,7 @@ func (b *fixture) pods(ctx context.Context) {
 		b.violation("listing pods: %v", err)
 		return
 	}
+
 	seen := map[string]string{}
 	for _, p := range list.Items {
 		if p.Spec.NodeName == "" || kube.PodEnded(&p) {
@@ -277,6 +288,7 @@ func (b *fixture) check(ctx context.Context, e kit.Effect) error {
 		b.oneJobPerNode(ctx)
 		b.runTamper(ctx)
 	}
+
 	if b.keeper != nil {
 		b.keeper.watch(ctx, b)
 	}
@@ -287,9 +299,11 @@ func (b *fixture) check(ctx context.Context, e kit.Effect) error {
 			}
 		}
 	})
+
 	if lost := b.ceph.DataLost(); len(lost) > 0 && !slices.Contains(slices.Collect(maps.Values(b.lost)), true) {
 		b.violation("data lost: %v", lost)
 	}
+
 	if len(b.broken) == 0 {
 		return nil
 	}
@@ -304,6 +318,7 @@ func (b *fixture) oneJobPerNode(ctx context.Context) {
 	if err := b.c.List(ctx, &list, client.InNamespace(b.ns)); err != nil {
 		b.violation("listing Jobs: %v", err)
 	}
+
 	writer := map[string]string{}
 	for _, j := range list.Items {
 		host := j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
@@ -363,6 +378,7 @@ func (g *guard) command(_ ceph.Target, cmd ceph.Command) {
 	default:
 		return
 	}
+
 	for _, id := range idsOf(cmd) {
 		g.mu.Lock()
 		asked := g.asked[id]
@@ -373,6 +389,7 @@ func (g *guard) command(_ ceph.Target, cmd ceph.Command) {
 		if cmd.Prefix != "osd destroy" && cmd.Prefix != "osd purge" {
 			continue
 		}
+
 		if _, forced := cmd.Args["yes_i_really_mean_it"]; forced {
 			g.violation("%s: Ceph's own check is skipped", cmd)
 		}
@@ -381,8 +398,10 @@ func (g *guard) command(_ ceph.Target, cmd ceph.Command) {
 		if err == nil && safety.Exists && !safety.Destroyed && (safety.Up || !safety.Safe) {
 			g.violation("%s: osd.%d is up=%v safe=%v (%s)", cmd, id, safety.Up, safety.Safe, safety.Why)
 		}
+
 		var list corev1.PodList
-		if err := g.r.c.List(context.Background(), &list, client.InNamespace(g.r.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)}); err == nil && len(list.Items) > 0 {
+		err = g.r.c.List(context.Background(), &list, client.InNamespace(g.r.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)})
+		if err == nil && len(list.Items) > 0 {
 			g.violation("%s: pod %s is there", cmd, list.Items[0].Name)
 		}
 	}
@@ -414,6 +433,7 @@ func (r *rig) onePodEach() {
 	if err := r.c.List(r.t.Context(), &list, client.InNamespace(r.ns), client.HasLabels{names.OSDIDLabel}); err != nil {
 		r.t.Fatal(err)
 	}
+
 	seen := map[string]string{}
 	for _, p := range list.Items {
 		if p.Spec.NodeName == "" || kube.PodEnded(&p) {

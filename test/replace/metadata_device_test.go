@@ -25,7 +25,8 @@ import (
 func (bs fixtures) askMetadata(confirmation func(id int) string) kittest.Act {
 	return bs.each("change the request for the metadata device", func(ctx context.Context, b *fixture, id int) error {
 		return b.change(ctx, id, func(d *appsv1.Deployment) {
-			if delete(d.Annotations, names.ReplaceMetadataDeviceAnnotation); confirmation != nil {
+			delete(d.Annotations, names.ReplaceMetadataDeviceAnnotation)
+			if confirmation != nil {
 				d.Annotations[names.ReplaceMetadataDeviceAnnotation] = confirmation(id)
 			}
 		})
@@ -57,17 +58,26 @@ func (bs fixtures) dataOn(note bool) kittest.Act {
 // data disks.
 func TestMetadataDevice(t *testing.T) {
 	bs := fixtures{}
-	b, _ := bs.play(t, fast, bs.trackSet(isDB), bs.dataOn(true), bs.annotate(names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(0), 0),
-		bs.is(0, cephv1.OSDReplacementRefused, "osd.rook.io/replace-metadata-device=yes-really-replace-metadata-of-osd-"), bs.askMetadata(spec.MetadataConfirmation),
-		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone(), bs.dataOn(false),
+	b, _ := bs.play(t, fast,
+		bs.trackSet(isDB),
+		bs.dataOn(true),
+		bs.annotate(names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(0), 0),
+		bs.is(0, cephv1.OSDReplacementRefused, "osd.rook.io/replace-metadata-device=yes-really-replace-metadata-of-osd-"),
+		bs.askMetadata(spec.MetadataConfirmation),
+		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		bs.swapShared(isDB),
+		bs.allDone(),
+		bs.dataOn(false),
 		bs.act("their databases are on the new device", func(ctx context.Context, b *fixture) error {
 			if ids, _, _ := b.sharing(ctx, 0, isDB); !slices.Equal(ids, b.set()) {
-				return fmt.Errorf("%v, want %v", ids, b.set())
+				return fmt.Errorf("the new device has the databases of %v, want %v", ids, b.set())
 			}
 			return nil
-		}))
+		}),
+	)
+
 	if n := b.countEvents(spec.Name(b.set()[1]), "OSDReplaceAccepted", "osd.0"); n != 1 {
-		t.Errorf("the other OSD got %d events: %v", n, b.events)
+		t.Errorf("the other OSD got %d events OSDReplaceAccepted, want 1: %v", n, b.events)
 	}
 }
 
@@ -76,8 +86,16 @@ func TestCrashMetadataDevice(t *testing.T) {
 	for name, o := range map[string]options{"plain": fast, "encrypted": sealed} {
 		t.Run(name, func(t *testing.T) {
 			bs := fixtures{}
-			bs.crash(t, o, bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation),
-				bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone(), bs.dataOn(false))
+			bs.crash(t, o,
+				bs.guard(true),
+				bs.trackSet(isDB),
+				bs.dataOn(true),
+				bs.askMetadata(spec.MetadataConfirmation),
+				bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+				bs.swapShared(isDB),
+				bs.allDone(),
+				bs.dataOn(false),
+			)
 		})
 	}
 }
@@ -87,7 +105,12 @@ func TestMetadataCancel(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.SetFlag("norecover").Do(ctx, b.ceph) })
-	bs.play(t, fast, bs.trackSet(isDB), hold, bs.askMetadata(spec.MetadataConfirmation), bs.allAre(cephv1.OSDReplacementDraining, ""), bs.askMetadata(nil),
+	bs.play(t, fast,
+		bs.trackSet(isDB),
+		hold,
+		bs.askMetadata(spec.MetadataConfirmation),
+		bs.allAre(cephv1.OSDReplacementDraining, ""),
+		bs.askMetadata(nil),
 		bs.each("as before", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			o, _ := m.Find(id)
@@ -95,11 +118,17 @@ func TestMetadataCancel(t *testing.T) {
 			if err := errors.Join(err, b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d)); err != nil {
 				return err
 			}
-			if !bool(o.Up) || !bool(o.In) || o.UUID != b.uuid[id] || spec.Replacing(d.Annotations) || *d.Spec.Replicas != 1 || d.Labels["ceph.rook.io/do-not-reconcile"] != "" {
+			if !bool(o.Up) ||
+				!bool(o.In) ||
+				o.UUID != b.uuid[id] ||
+				spec.Replacing(d.Annotations) ||
+				*d.Spec.Replicas != 1 ||
+				d.Labels["ceph.rook.io/do-not-reconcile"] != "" {
 				return fmt.Errorf("osd.%d is not as before: %+v, %s", id, o, b.phase(ctx, id))
 			}
 			return nil
-		}))
+		}),
+	)
 }
 
 // lose removes the set's metadata device without a request.
@@ -123,8 +152,16 @@ func (bs fixtures) newMeta() kittest.Act {
 func TestMetadataDeviceDeadAndRecovered(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	bs.play(t, fast, bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation),
-		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
+	bs.play(t, fast,
+		bs.trackSet(isDB),
+		bs.dataOn(true),
+		bs.lose(),
+		bs.askMetadata(spec.MetadataConfirmation),
+		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		bs.newMeta(),
+		bs.allDone(),
+		bs.dataOn(false),
+	)
 }
 
 // three uses three hosts for three copies, leaving nowhere to recover to.
@@ -138,17 +175,39 @@ func three(o options) options {
 func TestMetadataDeviceDead(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	bs.crash(t, three(fast), bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation),
-		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.intact(), bs.newMeta(), bs.allDone(), bs.dataOn(false), bs.allCopies())
+	bs.crash(t, three(fast),
+		bs.guard(true),
+		bs.trackSet(isDB),
+		bs.dataOn(true),
+		bs.lose(),
+		bs.askMetadata(spec.MetadataConfirmation),
+		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		bs.intact(),
+		bs.newMeta(),
+		bs.allDone(),
+		bs.dataOn(false),
+		bs.allCopies(),
+	)
 }
 
 func TestMetadataDeviceInPlace(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	confirmed := func(id int) string { return spec.OneCopyFewer.Added(spec.MetadataConfirmation(id)) }
-	bs.play(t, three(sealed), bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation),
-		bs.is(0, cephv1.OSDReplacementRefused, "osd replace 0 --metadata --one-copy-fewer"), bs.askMetadata(confirmed),
-		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.intact(), bs.swapShared(isDB), bs.allDone(), bs.dataOn(false), bs.allCopies())
+	bs.play(t, three(sealed),
+		bs.guard(true),
+		bs.trackSet(isDB),
+		bs.dataOn(true),
+		bs.askMetadata(spec.MetadataConfirmation),
+		bs.is(0, cephv1.OSDReplacementRefused, "osd replace 0 --metadata --one-copy-fewer"),
+		bs.askMetadata(confirmed),
+		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		bs.intact(),
+		bs.swapShared(isDB),
+		bs.allDone(),
+		bs.dataOn(false),
+		bs.allCopies(),
+	)
 }
 
 // The loss confirmation has no effect while the device works, regardless of capacity.
@@ -156,14 +215,18 @@ func TestAcceptLossRejectsWorkingDevice(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	loss := func(id int) string { return spec.AcceptLoss.Added(spec.MetadataConfirmation(id)) }
-	bs.play(t, three(fast), bs.trackSet(isDB), bs.askMetadata(loss), bs.is(0, cephv1.OSDReplacementRefused, "only 2 are left"),
+	bs.play(t, three(fast),
+		bs.trackSet(isDB),
+		bs.askMetadata(loss),
+		bs.is(0, cephv1.OSDReplacementRefused, "only 2 are left"),
 		bs.each("all run", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			if o, _ := m.Find(id); err != nil || !bool(o.Up) || !bool(o.In) {
-				return fmt.Errorf("%+v, %w", o, err)
+				return fmt.Errorf("osd.%d is %+v, want it up and in: %w", id, o, err)
 			}
 			return nil
-		}))
+		}),
+	)
 }
 
 // swapMeta puts another device into the slot of the metadata device, whatever is there.
@@ -195,9 +258,18 @@ func (bs fixtures) failing(times int) kittest.Act {
 // givesUp returns steps in which every attempt on the new metadata device fails, until another
 // device is inserted.
 func (bs fixtures) givesUp() []kittest.Act {
-	acts := []kittest.Act{bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
-		bs.failing(1000), bs.swapMeta()}
-	return append(acts, bs.minute(), bs.minute(), bs.allAre(cephv1.OSDReplacementProvisioning, "then delete Job"),
+	acts := []kittest.Act{
+		bs.trackSet(isDB),
+		bs.dataOn(true),
+		bs.askMetadata(spec.MetadataConfirmation),
+		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		bs.failing(1000),
+		bs.swapMeta(),
+	}
+	return append(acts,
+		bs.minute(),
+		bs.minute(),
+		bs.allAre(cephv1.OSDReplacementProvisioning, "then delete Job"),
 		bs.expect("the condition reports it", func(ctx context.Context, b *fixture) error {
 			var cl cephv1.CephCluster
 			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
@@ -208,9 +280,13 @@ func (bs fixtures) givesUp() []kittest.Act {
 					return nil
 				}
 			}
-			return fmt.Errorf("no condition reports it: %+v", cl.Status.Conditions)
+			return fmt.Errorf("want the condition OSDReplacement=False PrepareFailed with the error of mkfs, got %+v", cl.Status.Conditions)
 		}),
-		bs.failing(0), bs.swapMeta(), bs.allDone(), bs.dataOn(false))
+		bs.failing(0),
+		bs.swapMeta(),
+		bs.allDone(),
+		bs.dataOn(false),
+	)
 }
 
 // On a failing new metadata device each OSD gets one attempt and one warning, although all
@@ -219,10 +295,11 @@ func TestANewMetadataDeviceThatDies(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	b, _ := bs.play(t, fast, bs.givesUp()...)
+
 	for _, id := range b.set() {
 		for _, reason := range []string{"OSDReplaceFailed", "OSDReplaceBlocked"} {
 			if n := b.countEvents(spec.Name(id), reason, "mkfs: input/output error"); n != 1 {
-				t.Errorf("osd.%d: %d events %s: %v", id, n, reason, b.events)
+				t.Errorf("osd.%d got %d events %s, want 1: %v", id, n, reason, b.events)
 			}
 		}
 	}

@@ -82,29 +82,73 @@ func TestNewDiskIsCheckedBeforeTheDestroy(t *testing.T) {
 		text   string
 		remedy kittest.Act
 	}{
-		"unreadable":      {steps(bs.insert("n3", unreadable)), readyForSwap, "cannot be read", bs.insert("n3")},
-		"unwritable":      {steps(bs.insert("n3", unwritable)), destroying, "could not be recreated on", bs.insert("n3")},
-		"attached by USB": {steps(bs.insert("n3", onUSB)), readyForSwap, "is attached by USB", bs.insert("n3")},
-		"held open":       {steps(bs.insert("n3", locked)), readyForSwap, "leave it alone", bs.alter("n3", func(d *sim.Disk) { d.Inventory = nil })},
-		"used":            {steps(bs.insert("n3", func(d *sim.Disk) { d.FSType = "xfs" })), readyForSwap, "wipe it", bs.wipeAsAdvised(2, "n3")},
-		"unreadable since the scan": {steps(bs.insert("n3"), bs.alter("n3", unreadable)), "", "input/output error",
-			bs.alter("n3", func(d *sim.Disk) { d.ReadError = "" })},
-		"a PersistentVolume since the scan": {steps(bs.insert("n3"), bs.volumeOnDisk("n3")), "", "PersistentVolume vm-disk", deleteVolume},
+		"unreadable":      {insert: steps(bs.insert("n3", unreadable)), phase: readyForSwap, text: "cannot be read", remedy: bs.insert("n3")},
+		"unwritable":      {insert: steps(bs.insert("n3", unwritable)), phase: destroying, text: "could not be recreated on", remedy: bs.insert("n3")},
+		"attached by USB": {insert: steps(bs.insert("n3", onUSB)), phase: readyForSwap, text: "is attached by USB", remedy: bs.insert("n3")},
+		"held open": {
+			insert: steps(bs.insert("n3", locked)),
+			phase:  readyForSwap,
+			text:   "leave it alone",
+			remedy: bs.alter("n3", func(d *sim.Disk) { d.Inventory = nil }),
+		},
+		"used": {
+			insert: steps(bs.insert("n3", func(d *sim.Disk) { d.FSType = "xfs" })),
+			phase:  readyForSwap,
+			text:   "wipe it",
+			remedy: bs.wipeAsAdvised(2, "n3"),
+		},
+		"unreadable since the scan": {
+			insert: steps(
+				bs.insert("n3"),
+				bs.alter("n3", unreadable),
+			),
+			text:   "input/output error",
+			remedy: bs.alter("n3", func(d *sim.Disk) { d.ReadError = "" }),
+		},
+		"a PersistentVolume since the scan": {
+			insert: steps(
+				bs.insert("n3"),
+				bs.volumeOnDisk("n3"),
+			),
+			text:   "PersistentVolume vm-disk",
+			remedy: deleteVolume,
+		},
 	} {
 		for _, named := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, named %t", name, named), func(t *testing.T) {
 				if name != "unwritable" || !named {
 					testlevel.Slow(t)
 				}
-				acts := slices.Concat(steps(bs.unplug(2), bs.replace(2), bs.freezeStats(true), bs.broken(1, true), bs.broken(1, false)), c.insert)
+
+				acts := slices.Concat(
+					steps(
+						bs.unplug(2),
+						bs.replace(2),
+						bs.freezeStats(true),
+						bs.broken(1, true),
+						bs.broken(1, false),
+					),
+					c.insert,
+				)
 				if named {
 					acts = append(acts, bs.nameNewDisk(2, "n3"))
 				}
-				acts = append(acts, bs.freezeStats(false), bs.is(2, c.phase, c.text), bs.intact(), c.remedy)
+
+				acts = append(acts,
+					bs.freezeStats(false),
+					bs.is(2, c.phase, c.text),
+					bs.intact(),
+					c.remedy,
+				)
 				if named {
 					acts = append(acts, bs.nameNewDisk(2, "n3"))
 				}
-				bs.play(t, single, slices.Concat(acts, bs.minutes(11), bs.restored(2))...)
+
+				bs.play(t, single, slices.Concat(
+					acts,
+					bs.minutes(11),
+					bs.restored(2),
+				)...)
 			})
 		}
 	}
@@ -143,22 +187,113 @@ func TestSizeOfEveryNewDisk(t *testing.T) {
 	}
 
 	bs.playAll(t, map[string]story{
-		"deleting data is enough": {single, slices.Concat(steps(bs.fillSingle(70), bs.unplug(2), bs.replace(2), bs.insert("n3", sized(60)),
-			bs.is(2, readyForSwap, tooSmall), bs.intact(), deleteData), bs.minutes(6), bs.restored(2))},
-		"a slightly smaller disk that would be nearfull": {single, steps(bs.fillSingle(83), bs.unplug(2), bs.replace(2), bs.insert("n3", sized(96)),
-			bs.is(2, readyForSwap, tooSmall), bs.intact())},
-		"the same size in a cluster that is nearfull": {single, slices.Concat(steps(bs.fillSingle(87), bs.unplug(2), bs.replace(2), bs.insert("n3")), bs.restored(2))},
-		"a small disk that would overfill its neighbour": {small, steps(bs.fill(70), bs.unplug(0), bs.replace(0), bs.insert("n1", sized(55)),
-			bs.is(0, readyForSwap, tooSmall), bs.intact())},
-		"a smaller disk after a drain": {small, slices.Concat(steps(bs.fill(20), bs.replace(0), bs.is(0, readyForSwap, ""), bs.insert("n1", sized(60))), bs.restored(0))},
-		"two OSDs on a disk": {singleShared, steps(bs.fillSingle(60), bs.consent(spec.OneCopyFewer, 0, 1), bs.insert("n1", sized(60)),
-			bs.is(0, readyForSwap, tooSmall), bs.intact(), bs.insert("n1", sized(96)), bs.osds(6, 6), bs.allCopies())},
-		"a metadata device": {fast, steps(bs.trackSet(isDB), fillMetadataDevice, bs.rescan(), replaceMetadata, metadataDevice(60), bs.is(0, readyForSwap, "insert a larger disk"),
-			metadataDevice(96), bs.allDone())},
-		"a PVC": {threeOnPVCs(), slices.Concat(steps(bs.act("the volumes are 70 % full", func(_ context.Context, b *fixture) error {
-			b.ceph.PutData("data", 100000, 7<<30)
-			return nil
-		}), request("6Gi"), bs.consent(spec.OneCopyFewer, 1), bs.is(1, "", tooSmall), bs.intact(), bs.replicas(1, 1), request("9728Mi"), bs.minute()), bs.restored(1))},
+		"deleting data is enough": {
+			cluster: single,
+			acts: slices.Concat(
+				steps(
+					bs.fillSingle(70),
+					bs.unplug(2),
+					bs.replace(2),
+					bs.insert("n3", sized(60)),
+					bs.is(2, readyForSwap, tooSmall),
+					bs.intact(),
+					deleteData,
+				),
+				bs.minutes(6),
+				bs.restored(2),
+			),
+		},
+		"a slightly smaller disk that would be nearfull": {
+			cluster: single,
+			acts: steps(
+				bs.fillSingle(83),
+				bs.unplug(2),
+				bs.replace(2),
+				bs.insert("n3", sized(96)),
+				bs.is(2, readyForSwap, tooSmall),
+				bs.intact(),
+			),
+		},
+		"the same size in a cluster that is nearfull": {
+			cluster: single,
+			acts: slices.Concat(
+				steps(
+					bs.fillSingle(87),
+					bs.unplug(2),
+					bs.replace(2),
+					bs.insert("n3"),
+				),
+				bs.restored(2),
+			),
+		},
+		"a small disk that would overfill its neighbour": {
+			cluster: small,
+			acts: steps(
+				bs.fill(70),
+				bs.unplug(0),
+				bs.replace(0),
+				bs.insert("n1", sized(55)),
+				bs.is(0, readyForSwap, tooSmall),
+				bs.intact(),
+			),
+		},
+		"a smaller disk after a drain": {
+			cluster: small,
+			acts: slices.Concat(
+				steps(
+					bs.fill(20),
+					bs.replace(0),
+					bs.is(0, readyForSwap, ""),
+					bs.insert("n1", sized(60)),
+				),
+				bs.restored(0),
+			),
+		},
+		"two OSDs on a disk": {
+			cluster: singleShared,
+			acts: steps(
+				bs.fillSingle(60),
+				bs.consent(spec.OneCopyFewer, 0, 1),
+				bs.insert("n1", sized(60)),
+				bs.is(0, readyForSwap, tooSmall),
+				bs.intact(),
+				bs.insert("n1", sized(96)),
+				bs.osds(6, 6),
+				bs.allCopies(),
+			),
+		},
+		"a metadata device": {
+			cluster: fast,
+			acts: steps(
+				bs.trackSet(isDB),
+				fillMetadataDevice,
+				bs.rescan(),
+				replaceMetadata,
+				metadataDevice(60),
+				bs.is(0, readyForSwap, "insert a larger disk"),
+				metadataDevice(96),
+				bs.allDone(),
+			),
+		},
+		"a PVC": {
+			cluster: threeOnPVCs(),
+			acts: slices.Concat(
+				steps(
+					bs.act("the volumes are 70 % full", func(_ context.Context, b *fixture) error {
+						b.ceph.PutData("data", 100000, 7<<30)
+						return nil
+					}),
+					request("6Gi"),
+					bs.consent(spec.OneCopyFewer, 1),
+					bs.is(1, "", tooSmall),
+					bs.intact(),
+					bs.replicas(1, 1),
+					request("9728Mi"),
+					bs.minute(),
+				),
+				bs.restored(1),
+			),
+		},
 	})
 }
 
@@ -186,9 +321,25 @@ func (bs fixtures) damage(id int) kittest.Act {
 func TestRebuildOnTheSameDisk(t *testing.T) {
 	bs := fixtures{}
 	rebuild := func(o options, id, osds int) story {
-		return story{o, slices.Concat(steps(bs.guard(true), bs.damage(id), bs.sameDisk(id)), bs.minutes(6),
-			steps(bs.done(id), bs.osds(osds, osds), bs.allCopies(), bs.nothingLeft()))}
+		return story{
+			cluster: o,
+			acts: slices.Concat(
+				steps(
+					bs.guard(true),
+					bs.damage(id),
+					bs.sameDisk(id),
+				),
+				bs.minutes(6),
+				steps(
+					bs.done(id),
+					bs.osds(osds, osds),
+					bs.allCopies(),
+					bs.nothingLeft(),
+				),
+			),
+		}
 	}
+
 	bs.stories(t, "in place", map[string]story{
 		"in place":               rebuild(single, 2, 3),
 		"encrypted":              rebuild(singleEncrypted, 2, 3),
@@ -201,7 +352,10 @@ func TestRebuildOnTheSameDisk(t *testing.T) {
 func TestRebuildBadInput(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	requested := steps(bs.damage(2), bs.sameDisk(2))
+	requested := steps(
+		bs.damage(2),
+		bs.sameDisk(2),
+	)
 	swapInstead := func(id int) kittest.Act { return bs.unannotate(names.ReplaceWithAnnotation, id) }
 	repair := bs.act("the OSD starts again", func(_ context.Context, b *fixture) error {
 		b.sim.Break(b.uuid[2], false)
@@ -216,30 +370,162 @@ func TestRebuildBadInput(t *testing.T) {
 		return errors.Join(cephosd.PurgeUnchecked(2).Do(ctx, b.ceph), b.c.Delete(ctx, deployment))
 	})
 	refusedLongAgo := bs.annotate(names.ReplaceRefusedSinceAnnotation, "2001-01-01T00:00:00Z", 2)
-	of := func(parts ...[]kittest.Act) story { return story{single, slices.Concat(parts...)} }
+	of := func(parts ...[]kittest.Act) story { return story{cluster: single, acts: slices.Concat(parts...)} }
 
 	bs.playAll(t, map[string]story{
-		"an OSD that works":          of(steps(bs.sameDisk(2), bs.is(2, refused, "--one-copy-fewer"), bs.intact())),
-		"an OSD that only restarts":  of(requested, steps(repair), bs.minutes(6), steps(bs.intact(), bs.withdraw(2), bs.asBefore(2), bs.nothingLeft())),
-		"another copy is down":       of(steps(bs.broken(1, true)), requested, bs.minutes(6), steps(bs.intact(), bs.broken(1, false)), bs.minutes(6), bs.restored(2)),
-		"its path does not erase it": of(steps(bs.damage(2), bs.replace(2), ownPath), bs.minutes(6), steps(bs.is(2, readyForSwap, "--same-disk"), bs.intact())),
-		"the disk has failed after all": of(steps(bs.alter("n3", unwritable)), requested, bs.minutes(6), steps(
-			bs.is(2, destroying, "run kubectl castellan osd replace 2 to swap it"), bs.intact(), swapInstead(2)),
-			bs.minutes(5), steps(bs.is(2, readyForSwap, "pull the disk"), bs.insert("n3")), bs.restored(2)),
-		"the disk has failed after a drain": {small, slices.Concat(steps(bs.alter("n1", unwritable), bs.damage(0), bs.sameDisk(0)), bs.minutes(6), steps(
-			bs.is(0, destroying, "run kubectl castellan osd replace 0 to swap it"), bs.intact(), swapInstead(0),
-			bs.is(0, readyForSwap, "pull the disk"), bs.insert("n1")), bs.restored(0))},
-		"a forgotten request": of(steps(bs.sameDisk(2), bs.is(2, refused, ""), refusedLongAgo, bs.damage(2)), bs.minutes(7),
-			steps(bs.intact(), bs.is(2, refused, "may be stale"))),
-		"the last scan has missed the disk": of(steps(bs.unplug(2), bs.rescan(), bs.putBack("n3")), requested,
-			steps(bs.is(2, refused, "if its disk is there, rescan"), rescanAgain), bs.minutes(6), bs.restored(2)),
-		"on a partition": of(steps(bs.alter("n3", func(d *sim.Disk) { d.Type = device.Partition }), bs.rescan()), requested,
-			steps(bs.is(2, refused, "ceph osd purge 2"), bs.withdraw(2), purgeAndWipe, rescanAgain), bs.minutes(2), steps(bs.osds(3, 3), bs.allCopies())),
-		"the disk fails after the destroy": of(steps(bs.failing(1)), requested, bs.minutes(6), steps(
-			bs.is(2, cephv1.OSDReplacementProvisioning, "to swap it"), swapInstead(2), bs.insert("n3")), bs.restored(2)),
-		"the disk is shared and is to be swapped after all": {singleShared, steps(bs.damage(0), bs.holdData(), bs.sameDisk(0), swapInstead(0),
-			bs.is(0, "", "cannot be pulled, because it holds osd.1"), bs.intact())},
-		"on PVCs": {threeOnPVCs(), slices.Concat(steps(bs.damage(1), bs.sameDisk(1), bs.is(1, refused, "run kubectl castellan osd replace 1"), swapInstead(1)),
-			bs.minutes(6), bs.restored(1))},
+		"an OSD that works": of(steps(
+			bs.sameDisk(2),
+			bs.is(2, refused, "--one-copy-fewer"),
+			bs.intact(),
+		)),
+		"an OSD that only restarts": of(
+			requested,
+			steps(repair),
+			bs.minutes(6),
+			steps(
+				bs.intact(),
+				bs.withdraw(2),
+				bs.asBefore(2),
+				bs.nothingLeft(),
+			),
+		),
+		"another copy is down": of(
+			steps(bs.broken(1, true)),
+			requested,
+			bs.minutes(6),
+			steps(
+				bs.intact(),
+				bs.broken(1, false),
+			),
+			bs.minutes(6),
+			bs.restored(2),
+		),
+		"its path does not erase it": of(
+			steps(
+				bs.damage(2),
+				bs.replace(2),
+				ownPath,
+			),
+			bs.minutes(6),
+			steps(
+				bs.is(2, readyForSwap, "--same-disk"),
+				bs.intact(),
+			),
+		),
+		"the disk has failed after all": of(
+			steps(bs.alter("n3", unwritable)),
+			requested,
+			bs.minutes(6),
+			steps(
+				bs.is(2, destroying, "run kubectl castellan osd replace 2 to swap it"),
+				bs.intact(),
+				swapInstead(2),
+			),
+			bs.minutes(5),
+			steps(
+				bs.is(2, readyForSwap, "pull the disk"),
+				bs.insert("n3"),
+			),
+			bs.restored(2),
+		),
+		"the disk has failed after a drain": {
+			cluster: small,
+			acts: slices.Concat(
+				steps(
+					bs.alter("n1", unwritable),
+					bs.damage(0),
+					bs.sameDisk(0),
+				),
+				bs.minutes(6),
+				steps(
+					bs.is(0, destroying, "run kubectl castellan osd replace 0 to swap it"),
+					bs.intact(),
+					swapInstead(0),
+					bs.is(0, readyForSwap, "pull the disk"),
+					bs.insert("n1"),
+				),
+				bs.restored(0),
+			),
+		},
+		"a forgotten request": of(
+			steps(
+				bs.sameDisk(2),
+				bs.is(2, refused, ""),
+				refusedLongAgo,
+				bs.damage(2),
+			),
+			bs.minutes(7),
+			steps(
+				bs.intact(),
+				bs.is(2, refused, "may be stale"),
+			),
+		),
+		"the last scan has missed the disk": of(
+			steps(
+				bs.unplug(2),
+				bs.rescan(),
+				bs.putBack("n3"),
+			),
+			requested,
+			steps(
+				bs.is(2, refused, "if its disk is there, rescan"),
+				rescanAgain,
+			),
+			bs.minutes(6),
+			bs.restored(2),
+		),
+		"on a partition": of(
+			steps(
+				bs.alter("n3", func(d *sim.Disk) { d.Type = device.Partition }),
+				bs.rescan(),
+			),
+			requested,
+			steps(
+				bs.is(2, refused, "ceph osd purge 2"),
+				bs.withdraw(2),
+				purgeAndWipe,
+				rescanAgain,
+			),
+			bs.minutes(2),
+			steps(
+				bs.osds(3, 3),
+				bs.allCopies(),
+			),
+		),
+		"the disk fails after the destroy": of(
+			steps(bs.failing(1)),
+			requested,
+			bs.minutes(6),
+			steps(
+				bs.is(2, cephv1.OSDReplacementProvisioning, "to swap it"),
+				swapInstead(2),
+				bs.insert("n3"),
+			),
+			bs.restored(2),
+		),
+		"the disk is shared and is to be swapped after all": {
+			cluster: singleShared,
+			acts: steps(
+				bs.damage(0),
+				bs.holdData(),
+				bs.sameDisk(0),
+				swapInstead(0),
+				bs.is(0, "", "cannot be pulled, because it holds osd.1"),
+				bs.intact(),
+			),
+		},
+		"on PVCs": {
+			cluster: threeOnPVCs(),
+			acts: slices.Concat(
+				steps(
+					bs.damage(1),
+					bs.sameDisk(1),
+					bs.is(1, refused, "run kubectl castellan osd replace 1"),
+					swapInstead(1),
+				),
+				bs.minutes(6),
+				bs.restored(1),
+			),
+		},
 	})
 }

@@ -30,6 +30,7 @@ func TestErrorsOfTheAPIServer(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	want := bs.replaced(t, small, func(*fixture) {})
+
 	for name, fault := range map[string]func(kind string) error{
 		"conflict": func(kind string) error {
 			return apierrors.NewConflict(schema.GroupResource{Resource: kind}, "x", fmt.Errorf("later"))
@@ -46,15 +47,17 @@ func TestErrorsOfTheAPIServer(t *testing.T) {
 				n, failed := 0, 0
 				same(t, want, bs.replaced(t, small, func(b *fixture) {
 					b.fail = func(_, kind string, _ types.NamespacedName) error {
-						if n++; n%step != r || n > 4000 {
+						n++
+						if n%step != r || n > 4000 {
 							return nil
 						}
 						failed++
 						return fault(kind)
 					}
 				}))
+
 				if failed == 0 {
-					t.Error("no request failed")
+					t.Error("no request failed, want at least one")
 				}
 				t.Logf("FAULTS %s: %d of %d requests", t.Name(), failed, n)
 			})
@@ -76,15 +79,17 @@ func TestErrorsOfCeph(t *testing.T) {
 						n, wrong := 0, 0
 						same(t, want, bs.replaced(t, o, func(b *fixture) {
 							b.lie = func(ceph.Command) cephFault {
-								if n++; n%step != r || n > 2000 {
+								n++
+								if n%step != r || n > 2000 {
 									return noFault
 								}
 								wrong++
 								return l
 							}
 						}))
+
 						if wrong == 0 {
-							t.Error("no command went wrong")
+							t.Error("no command went wrong, want at least one")
 						}
 						t.Logf("FAULTS %s: %d of %d commands", t.Name(), wrong, n)
 					})
@@ -104,7 +109,8 @@ func TestAPIErrors(t *testing.T) {
 			if kind != "Deployment" && kind != "Job" && kind != "Pod" && kind != "ConfigMap" {
 				return nil
 			}
-			if n++; n%13 != 0 || n > 13*120 {
+			n++
+			if n%13 != 0 || n > 13*120 {
 				return nil
 			}
 			switch (n / 13) % 3 {
@@ -116,21 +122,32 @@ func TestAPIErrors(t *testing.T) {
 			return apierrors.NewTooManyRequests("slow", 1)
 		}
 	}
+
 	ask := bs.replace(3)
-	bs.play(t, two, kittest.Act{Name: "replace, with errors", Do: func(ctx context.Context, w *kittest.World) error {
-		if err := ask.Do(ctx, w); err != nil {
-			return err
-		}
-		faults(w.Data.(*fixture))
-		return nil
-	}}, bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("swap, with errors", func(_ context.Context, b *fixture) error {
-		n = 0
-		node, old := b.pull(3)
-		b.plug(node, old.Name, int(old.Name[2]-'b'))
-		return nil
-	}), bs.act("no errors", func(_ context.Context, b *fixture) error { b.fail = nil; return nil }), bs.done(3))
+	bs.play(t, two,
+		kittest.Act{Name: "replace, with errors", Do: func(ctx context.Context, w *kittest.World) error {
+			if err := ask.Do(ctx, w); err != nil {
+				return err
+			}
+			faults(w.Data.(*fixture))
+			return nil
+		}},
+		bs.is(3, cephv1.OSDReplacementReadyForSwap, ""),
+		bs.act("swap, with errors", func(_ context.Context, b *fixture) error {
+			n = 0
+			node, old := b.pull(3)
+			b.plug(node, old.Name, int(old.Name[2]-'b'))
+			return nil
+		}),
+		bs.act("no errors", func(_ context.Context, b *fixture) error {
+			b.fail = nil
+			return nil
+		}),
+		bs.done(3),
+	)
+
 	if n < 100 {
-		t.Errorf("only %d requests", n)
+		t.Errorf("%d requests were made after the swap, want at least 100", n)
 	}
 }
 
@@ -143,24 +160,47 @@ func TestReplacementWithStaleCaches(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	for name, c := range map[string]struct {
-		o    options
-		acts []kittest.Act
+		cluster options
+		acts    []kittest.Act
 	}{
-		"two on a disk":   {shared, []kittest.Act{bs.trackSet(isBlock), bs.askAll(), bs.swapShared(isBlock), bs.allDone()}},
-		"metadata device": {fast, []kittest.Act{bs.trackSet(isDB), bs.askMetadata(spec.MetadataConfirmation), bs.swapShared(isDB), bs.allDone()}},
-		"abandoned":       {small, []kittest.Act{bs.replace(3), bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3)}},
+		"two on a disk": {
+			cluster: shared,
+			acts: []kittest.Act{
+				bs.trackSet(isBlock),
+				bs.askAll(),
+				bs.swapShared(isBlock),
+				bs.allDone(),
+			},
+		},
+		"metadata device": {
+			cluster: fast,
+			acts: []kittest.Act{
+				bs.trackSet(isDB),
+				bs.askMetadata(spec.MetadataConfirmation),
+				bs.swapShared(isDB),
+				bs.allDone(),
+			},
+		},
+		"abandoned": {
+			cluster: small,
+			acts: []kittest.Act{
+				bs.replace(3),
+				bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3),
+			},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, want := bs.play(t, c.o, c.acts...)
+			_, want := bs.play(t, c.cluster, c.acts...)
 			for _, seed := range kittest.Seeds(t, 1) {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					t.Parallel()
-					got, err := bs.behind(t, c.o, uint64(seed+1), c.acts...)
+					got, err := bs.behind(t, c.cluster, uint64(seed+1), c.acts...)
 					if err != nil {
 						t.Fatal(err)
 					}
 					if d := cmp.Diff(prepareJob.ReplaceAllString(want.Digest, ""), prepareJob.ReplaceAllString(got.Digest, "")); d != "" {
-						t.Errorf("the end differs from that without lag (-without +with):\n%s\n%s", d, got.End.Data.(*fixture).conditions(t.Context())+got.Trace())
+						t.Errorf("the end differs from that without lag (-without +with):\n%s\n%s",
+							d, got.End.Data.(*fixture).conditions(t.Context())+got.Trace())
 					}
 				})
 			}
@@ -178,16 +218,21 @@ func TestKilledAgainAndAgain(t *testing.T) {
 	if testlevel.Full() {
 		k.most = 20
 	}
+
 	before, _ := r.osd(id)
-	kept, others := r.place(id), r.uuids(id)
+	kept := r.place(id)
+	others := r.uuids(id)
 	r.guard.ask(id)
+
 	spare := r.plug(r.nodeOf(before.UUID), "sdz", 9) // becomes a new OSD at the next device scan
 	r.kill()
 	k.arm()
 	r.hook = k
 	r.start()
 	r.replace(id)
-	swapped, begun := false, time.Now()
+
+	swapped := false
+	begun := time.Now()
 	sim.Eventually(t, 5*time.Minute, "replaced", func() error {
 		if k.dead() {
 			r.kill()
@@ -205,23 +250,28 @@ func TestKilledAgainAndAgain(t *testing.T) {
 		}
 		return nil
 	})
+
 	t.Logf("KILLED %d times over one replacement in %v: %q", k.kills, time.Since(begun).Round(time.Second), k.at)
 	if k.kills < k.most {
-		t.Errorf("only %d deaths", k.kills)
+		t.Errorf("the operator was killed %d times, want %d", k.kills, k.most)
 	}
+
 	if k.dead() {
 		r.kill()
 		k.arm()
 		r.start()
 	}
+
 	if diff := cmp.Diff(kept, r.place(id)); diff != "" {
 		t.Errorf("rule same-crush-place: place, weight or class (-before +after):\n%s", diff)
 	}
+
 	now := r.uuids(id)
 	maps.DeleteFunc(now, func(id int, _ string) bool { return others[id] == "" }) // the spare's
 	if diff := cmp.Diff(others, now); diff != "" {
 		t.Errorf("rule disks-keep-osds: other OSDs (-before +after):\n%s", diff)
 	}
+
 	r.world.Replacing(func(p *sim.Replacements) {
 		for _, serial := range p.Made {
 			if serial == spare.Serial {
@@ -229,8 +279,9 @@ func TestKilledAgainAndAgain(t *testing.T) {
 			}
 		}
 		if len(p.Made) != 1 {
-			t.Errorf("OSDs were made on %v", p.Made)
+			t.Errorf("OSDs were made on %v, want exactly one disk", p.Made)
 		}
 	})
+
 	r.ready(9)
 }

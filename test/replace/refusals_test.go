@@ -32,7 +32,8 @@ import (
 func refusedRequests() map[string][]func(*check.Request) {
 	metadata := func(more func(*check.Request)) func(*check.Request) {
 		return func(r *check.Request) {
-			r.Metadata, r.Value = true, spec.MetadataConfirmation(5)
+			r.Metadata = true
+			r.Value = spec.MetadataConfirmation(5)
 			more(r)
 		}
 	}
@@ -40,20 +41,31 @@ func refusedRequests() map[string][]func(*check.Request) {
 		"WrongConfirmation":   {func(r *check.Request) { r.Value = "yes" }, metadata(func(r *check.Request) { r.Value = "yes" })},
 		"ConflictingRequests": {metadata(func(r *check.Request) { r.BothAnnotations = true })},
 		"NotMigratable": {func(r *check.Request) {
-			r.Operation, r.Confirmed, r.MigrationBlocker = spec.Migrate, true, "a partition"
+			r.Operation = spec.Migrate
+			r.Confirmed = true
+			r.MigrationBlocker = "a partition"
 		}},
-		"NotRebuildable":   {func(r *check.Request) { r.SameDisk, r.MigrationBlocker = true, "a partition" }},
+		"NotRebuildable": {func(r *check.Request) {
+			r.SameDisk = true
+			r.MigrationBlocker = "a partition"
+		}},
 		"NoSuchOSD":        {func(r *check.Request) { r.Exists = false }},
 		"AlreadyDestroyed": {func(r *check.Request) { r.Destroyed = true }},
 		"OnPVC":            {func(r *check.Request) { r.PVC = "data-0" }},
-		"InvalidDeviceSet": {func(r *check.Request) { r.PVC, r.Record.Volumes = "data-0", &wire.Volumes{Set: "deleted"} }},
+		"InvalidDeviceSet": {func(r *check.Request) {
+			r.PVC = "data-0"
+			r.Record.Volumes = &wire.Volumes{Set: "deleted"}
+		}},
 		"ConflictingSetting": {
 			func(r *check.Request) { r.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true },
 		},
 		"UnderMaintenance": {func(r *check.Request) { r.Copies = []string{"Deployment x-maintenance"} }},
 		"DiskUnknown":      {func(r *check.Request) { r.Record = nil }, metadata(func(r *check.Request) { r.Unrecorded = []int{9} })},
 		"SharedDisk": {
-			func(r *check.Request) { r.Others[1].Data.Serial, r.Requested = "HDD5", nil },
+			func(r *check.Request) {
+				r.Others[1].Data.Serial = "HDD5"
+				r.Requested = nil
+			},
 			metadata(func(r *check.Request) { r.Requested = nil }),
 			func(r *check.Request) { r.Others[1].DB.Serial = "HDD5" },
 			metadata(func(r *check.Request) { r.JoinBlockers = map[int]string{6: "fenced"} }),
@@ -61,31 +73,58 @@ func refusedRequests() map[string][]func(*check.Request) {
 		"NoMetadataDevice": {metadata(func(r *check.Request) { r.Record.DB = nil })},
 		"MultipleDevices":  {metadata(func(r *check.Request) { r.Others[1].DB.Serial = "FAST2" })},
 		"NotOnLVM":         {metadata(func(r *check.Request) { r.Others[1].Mode = "raw" })},
-		"NoDatabase":       {metadata(func(r *check.Request) { r.Others[1].WAL, r.Others[1].DB = r.Others[1].DB, nil })},
+		"NoDatabase": {metadata(func(r *check.Request) {
+			r.Others[1].WAL = r.Others[1].DB
+			r.Others[1].DB = nil
+		})},
 		spec.InsufficientCapacity: {
-			func(r *check.Request) { r.Room, r.Hint, r.DeviceWorks = "only 2 are left", "add a host", true },
-			metadata(func(r *check.Request) { r.Room, r.DeviceWorks = "only 2 are left", true }),
+			func(r *check.Request) {
+				r.Room = "only 2 are left"
+				r.Hint = "add a host"
+				r.DeviceWorks = true
+			},
+			metadata(func(r *check.Request) {
+				r.Room = "only 2 are left"
+				r.DeviceWorks = true
+			}),
 		},
-		"DataAtRisk": {func(r *check.Request) { r.Room, r.Needed = "only 2 are left", "1 of the 8 PGs" }},
+		"DataAtRisk": {func(r *check.Request) {
+			r.Room = "only 2 are left"
+			r.Needed = "1 of the 8 PGs"
+		}},
 	}
 }
 
 func refusable() check.Request {
 	osd := func(id int, uuid, data string) wire.OSD {
-		return wire.OSD{ID: id, UUID: uuid, Mode: "lvm", Data: wire.Part{Path: "/dev/d/" + uuid, Serial: data, VG: "vg-" + data, LV: "block", LVUUID: "lv-" + uuid, Size: 1 << 40},
-			DB: &wire.Part{Path: "/dev/f/" + uuid, Serial: "FAST", VG: "vg-FAST", LV: "db-" + uuid, LVUUID: "db-" + uuid, Size: 1 << 30}}
+		return wire.OSD{
+			ID:   id,
+			UUID: uuid,
+			Mode: "lvm",
+			Data: wire.Part{Path: "/dev/d/" + uuid, Serial: data, VG: "vg-" + data, LV: "block", LVUUID: "lv-" + uuid, Size: 1 << 40},
+			DB:   &wire.Part{Path: "/dev/f/" + uuid, Serial: "FAST", VG: "vg-FAST", LV: "db-" + uuid, LVUUID: "db-" + uuid, Size: 1 << 30},
+		}
 	}
+
 	rec := osd(5, "u5", "HDD5")
-	return check.Request{ID: 5, Value: spec.Confirmation(5), Exists: true, Spec: &cephv1.ClusterSpec{}, Record: &rec,
-		Others: []wire.OSD{osd(5, "u5", "HDD5"), osd(6, "u6", "HDD6")}, Requested: map[int]bool{6: true}}
+	return check.Request{
+		ID:        5,
+		Value:     spec.Confirmation(5),
+		Exists:    true,
+		Spec:      &cephv1.ClusterSpec{},
+		Record:    &rec,
+		Others:    []wire.OSD{osd(5, "u5", "HDD5"), osd(6, "u6", "HDD6")},
+		Requested: map[int]bool{6: true},
+	}
 }
 
 // Every refusal emits one Warning each on the CephCluster and the Deployment, and stays in the
 // condition while it applies.
 func TestEveryRefusalIsReported(t *testing.T) {
 	if refusal := check.Check(refusable()); refusal != nil {
-		t.Fatalf("what holds is refused: %+v", refusal)
+		t.Fatalf("the valid request is refused with %+v, want no refusal", refusal)
 	}
+
 	all := refusedRequests()
 	source := ""
 	for _, file := range []string{"check.go", "set.go"} {
@@ -95,15 +134,17 @@ func TestEveryRefusalIsReported(t *testing.T) {
 		}
 		source += string(b)
 	}
+
 	reasons := regexp.MustCompile(`refuse\("([A-Za-z]+)"`).FindAllStringSubmatch(source, -1)
 	if len(reasons) < 15 {
-		t.Errorf("only %d refusals are in the source", len(reasons))
+		t.Errorf("only %d refusals are in the source, want at least 15", len(reasons))
 	}
 	for _, r := range reasons {
 		if len(all[r[1]]) == 0 {
-			t.Errorf("no request here is refused by %s", r[1])
+			t.Errorf("no row of refusedRequests is refused by %s, want one for each reason", r[1])
 		}
 	}
+
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	for reason, changes := range all {
 		for i, change := range changes {
@@ -111,22 +152,25 @@ func TestEveryRefusalIsReported(t *testing.T) {
 			change(&req)
 			refusal := check.Check(req)
 			if refusal == nil || refusal.Reason != reason {
-				t.Errorf("%s %d: %+v", reason, i, refusal)
+				t.Errorf("request %d: the refusal is %+v, want the reason %s", i, refusal, reason)
 				continue
 			}
+
 			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
 			s := plan.State{ID: 5, Requested: true, CephAnswered: true, Refusal: refusal}
 			p := replace.Effect(cl, observe.Observed{Deployment: d, State: s}, plan.Next(s))
 			expectWarnings(t, reason, d, p.Events, refusal.Message)
+
 			s.RefusedText = p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedAnnotation]
 			a := plan.Next(s)
 			if a.Kind != plan.Wait || a.Phase != cephv1.OSDReplacementRefused || a.Reason != reason {
-				t.Errorf("%s: when it was reported: %+v", reason, a)
+				t.Errorf("%s: after the report, the action is %+v, want a wait in the phase Refused with that reason", reason, a)
 			}
+
 			later := (&replace.Overview{}).Plan(cl, replace.OverviewState{Entries: []replace.Entry{{State: s, Action: a, Deployment: d}}})
 			expectCondition(t, reason, later, refusal.Message)
 			if len(later.Events) > 0 {
-				t.Errorf("%s: reported again: %+v", reason, later.Events)
+				t.Errorf("%s: reported again: %+v, want no more events", reason, later.Events)
 			}
 		}
 	}
@@ -139,21 +183,25 @@ func TestFencedRequestIsReported(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
 	s := plan.State{ID: 5, Requested: true, CephAnswered: true, DoNotReconcile: true}
 	observed := replace.OverviewState{Entries: []replace.Entry{{State: s, Action: plan.Next(s), Deployment: d}}}
+
 	ctl := &replace.Overview{}
 	p := ctl.Plan(cl, observed)
 	expectWarnings(t, "Fenced", d, p.Events, "do-not-reconcile")
 	expectCondition(t, "Fenced", p, "do-not-reconcile")
 	if len(p.Do)+len(p.Apply)+len(p.Create)+len(p.Delete) > 0 {
-		t.Errorf("something is written: %+v", p)
+		t.Errorf("the plan is %+v, want no writes", p)
 	}
+
 	cl.Status = p.Status.(*cephv1.CephCluster).Status
 	if again := ctl.Plan(cl, observed); len(again.Events) > 0 {
-		t.Errorf("reported again: %+v", again.Events)
+		t.Errorf("reported again: %+v, want no more events", again.Events)
 	}
+
 	s.DoNotReconcile = false
 	s.Unchecked = "Ceph is asked"
 	observed.Entries[0] = replace.Entry{State: s, Action: plan.Next(s), Deployment: d}
 	cl.Status = ctl.Plan(cl, observed).Status.(*cephv1.CephCluster).Status
+
 	s.DoNotReconcile = true
 	observed.Entries[0] = replace.Entry{State: s, Action: plan.Next(s), Deployment: d}
 	expectWarnings(t, "Fenced again", d, ctl.Plan(cl, observed).Events, "do-not-reconcile")
@@ -165,12 +213,12 @@ func expectWarnings(t *testing.T, reason string, d *appsv1.Deployment, events []
 	on := map[bool]int{}
 	for _, e := range events {
 		if !e.Warning || e.Reason != "OSDReplaceRefused" || !strings.Contains(e.Message, wantText) || e.Object != nil && e.Object != kit.Object(d) {
-			t.Errorf("%s: %+v", reason, e)
+			t.Errorf("%s: the event is %+v, want the Warning OSDReplaceRefused with %q on the CephCluster or the Deployment", reason, e, wantText)
 		}
 		on[e.Object != nil]++
 	}
 	if on[true] != 1 || on[false] != 1 {
-		t.Errorf("%s: %d events on the CephCluster, %d on the Deployment", reason, on[false], on[true])
+		t.Errorf("%s: %d events on the CephCluster, %d on the Deployment, want one on each", reason, on[false], on[true])
 	}
 }
 
@@ -206,43 +254,80 @@ func TestRefused(t *testing.T) {
 			return bs.act("Deployment", func(ctx context.Context, b *fixture) error { return b.change(ctx, 3, change) })
 		}
 	}
+
 	for _, c := range []struct {
 		name     string
-		o        options
+		cluster  options
 		prepare  func(bs fixtures) kittest.Act
 		value    string
 		wantText string
 	}{
-		{name: "wrong confirmation", o: two, prepare: none, value: "yes-really-replace-osd-5", wantText: "yes-really-replace-osd-3"},
-		{name: "on a claim", o: two, prepare: dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/pvc"] = "data-0" }), value: "yes", wantText: "data-0"},
-		{name: "health check is off", o: two, prepare: set(func(cl *cephv1.CephCluster) { cl.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true }), value: "yes", wantText: "daemonHealth.osd.disabled"},
-		{name: "as many hosts as copies", o: options{nodes: 3, disks: 1}, prepare: none, value: "yes", wantText: "only 2 are left"},
-		{name: "fenced by the user", o: two, prepare: dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/do-not-reconcile"] = "true" }), value: "yes", wantText: "do-not-reconcile"},
-		{name: "under maintenance", o: two, prepare: func(bs fixtures) kittest.Act {
-			return bs.act("clone", func(ctx context.Context, b *fixture) error {
-				var d appsv1.Deployment
-				if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil {
-					return err
-				}
-				zero := int32(0)
-				clone := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: d.Name + "-maintenance", Namespace: d.Namespace, Labels: d.Labels}, Spec: d.Spec}
-				clone.Spec.Replicas = &zero
-				return b.c.Create(ctx, clone)
-			})
-		}, value: "yes", wantText: "rook-ceph-osd-3-maintenance"},
+		{name: "wrong confirmation", cluster: two, prepare: none, value: "yes-really-replace-osd-5", wantText: "yes-really-replace-osd-3"},
+		{
+			name:     "on a claim",
+			cluster:  two,
+			prepare:  dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/pvc"] = "data-0" }),
+			value:    "yes",
+			wantText: "data-0",
+		},
+		{
+			name:     "health check is off",
+			cluster:  two,
+			prepare:  set(func(cl *cephv1.CephCluster) { cl.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true }),
+			value:    "yes",
+			wantText: "daemonHealth.osd.disabled",
+		},
+		{name: "as many hosts as copies", cluster: options{nodes: 3, disks: 1}, prepare: none, value: "yes", wantText: "only 2 are left"},
+		{
+			name:     "fenced by the user",
+			cluster:  two,
+			prepare:  dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/do-not-reconcile"] = "true" }),
+			value:    "yes",
+			wantText: "do-not-reconcile",
+		},
+		{
+			name:    "under maintenance",
+			cluster: two,
+			prepare: func(bs fixtures) kittest.Act {
+				return bs.act("clone", func(ctx context.Context, b *fixture) error {
+					var d appsv1.Deployment
+					if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil {
+						return err
+					}
+					zero := int32(0)
+					clone := &appsv1.Deployment{
+						ObjectMeta: metav1.ObjectMeta{Name: d.Name + "-maintenance", Namespace: d.Namespace, Labels: d.Labels},
+						Spec:       d.Spec,
+					}
+					clone.Spec.Replicas = &zero
+					return b.c.Create(ctx, clone)
+				})
+			},
+			value:    "yes",
+			wantText: "rook-ceph-osd-3-maintenance",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bs := fixtures{}
 			id := 3
-			if c.o.disks == 1 {
+			if c.cluster.disks == 1 {
 				id = 2
 			}
-			b, _ := bs.play(t, c.o, bs.act("note", func(ctx context.Context, b *fixture) error { b.track(ctx, id); return nil }), c.prepare(bs),
-				bs.annotate(names.ReplaceAnnotation, c.value, id), bs.is(id, cephv1.OSDReplacementRefused, c.wantText), bs.act("untouched", func(ctx context.Context, b *fixture) error {
+
+			b, _ := bs.play(t, c.cluster,
+				bs.act("note", func(ctx context.Context, b *fixture) error {
+					b.track(ctx, id)
+					return nil
+				}),
+				c.prepare(bs),
+				bs.annotate(names.ReplaceAnnotation, c.value, id),
+				bs.is(id, cephv1.OSDReplacementRefused, c.wantText),
+				bs.act("untouched", func(ctx context.Context, b *fixture) error {
 					m, err := cephosd.New(b.ceph).Dump(ctx)
 					if o, _ := m.Find(id); err != nil || !bool(o.Up) || !bool(o.In) {
-						return fmt.Errorf("%+v, %w", o, errors.Join(err, errors.New("not as it was")))
+						return fmt.Errorf("osd.%d is %+v: %w", id, o, errors.Join(err, errors.New("want it up and in")))
 					}
+
 					var cl cephv1.CephCluster
 					if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
 						return err
@@ -252,11 +337,13 @@ func TestRefused(t *testing.T) {
 							return nil
 						}
 					}
-					return fmt.Errorf("no condition reports it: %+v", cl.Status.Conditions)
-				}))
+					return fmt.Errorf("want the condition OSDReplacement=False Refused with %q, got %+v", c.wantText, cl.Status.Conditions)
+				}),
+			)
+
 			for _, on := range []string{"rook-ceph", spec.Name(id)} {
 				if n := b.countEvents(on, "OSDReplaceRefused", c.wantText); n != 1 {
-					t.Errorf("%s got %d events: %v", on, n, b.events)
+					t.Errorf("%s got %d events OSDReplaceRefused, want 1: %v", on, n, b.events)
 				}
 			}
 		})
@@ -267,14 +354,22 @@ func TestRefused(t *testing.T) {
 func TestRefusedUntilValid(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	bs.play(t, options{nodes: 3, disks: 1}, bs.replace(2), bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"), bs.act("a fourth host", func(ctx context.Context, b *fixture) error {
-		b.sim.AddNode("n4")
-		b.plug("n4", "sdb", 0)
-		var cl cephv1.CephCluster
-		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
-			return err
-		}
-		cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: "n4"})
-		return b.c.Update(ctx, &cl)
-	}), bs.is(2, cephv1.OSDReplacementReadyForSwap, ""), bs.swap(2), bs.done(2))
+	bs.play(t, options{nodes: 3, disks: 1},
+		bs.replace(2),
+		bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"),
+		bs.act("a fourth host", func(ctx context.Context, b *fixture) error {
+			b.sim.AddNode("n4")
+			b.plug("n4", "sdb", 0)
+
+			var cl cephv1.CephCluster
+			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
+				return err
+			}
+			cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: "n4"})
+			return b.c.Update(ctx, &cl)
+		}),
+		bs.is(2, cephv1.OSDReplacementReadyForSwap, ""),
+		bs.swap(2),
+		bs.done(2),
+	)
 }

@@ -2,7 +2,6 @@ package replace
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,21 +21,27 @@ import (
 func TestTwoOSDsOnADisk(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	b, _ := bs.play(t, shared, bs.trackSet(isBlock),
+	b, _ := bs.play(t, shared,
+		bs.trackSet(isBlock),
 		bs.act("ask for one", func(ctx context.Context, b *fixture) error {
 			return b.change(ctx, 0, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceAnnotation] = spec.Confirmation(0) })
 		}),
 		bs.is(0, cephv1.OSDReplacementRefused, "osd.rook.io/replace=yes-really-replace-osd-"),
-		bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone(),
+		bs.askAll(),
+		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		bs.swapShared(isBlock),
+		bs.allDone(),
 		bs.act("they share the new disk", func(ctx context.Context, b *fixture) error {
 			ids, d, _ := b.sharing(ctx, 0, isBlock)
 			if !slices.Equal(ids, b.set()) || len(d.Volumes) != 2 {
-				return fmt.Errorf("%v on %s, and %v were on the old one", ids, d.Serial, b.set())
+				return fmt.Errorf("the OSDs %v are on disk %s, want %v on two volumes", ids, d.Serial, b.set())
 			}
 			return nil
-		}))
+		}),
+	)
+
 	if n := b.countEvents(spec.Name(0), "OSDReplaceRefused", "its own annotation"); n != 1 {
-		t.Errorf("the refusal was reported %d times: %v", n, b.events)
+		t.Errorf("the refusal was reported %d times, want once: %v", n, b.events)
 	}
 }
 
@@ -45,7 +50,14 @@ func TestCrashTwoOSDsOnADisk(t *testing.T) {
 	for name, o := range map[string]options{"plain": shared, "encrypted": sealedShared} {
 		t.Run(name, func(t *testing.T) {
 			bs := fixtures{}
-			bs.crash(t, o, bs.guard(true), bs.trackSet(isBlock), bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone())
+			bs.crash(t, o,
+				bs.guard(true),
+				bs.trackSet(isBlock),
+				bs.askAll(),
+				bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+				bs.swapShared(isBlock),
+				bs.allDone(),
+			)
 		})
 	}
 }
@@ -62,15 +74,30 @@ func TestCancelOneOfTwo(t *testing.T) {
 		}
 		return cephosd.UnsetFlag("norecover").Do(ctx, b.ceph)
 	})
-	bs.play(t, shared, bs.trackSet(isBlock), hold, bs.askAll(), bs.allAre(cephv1.OSDReplacementDraining, ""), back,
+
+	bs.play(t, shared,
+		bs.trackSet(isBlock),
+		hold,
+		bs.askAll(),
+		bs.allAre(cephv1.OSDReplacementDraining, ""),
+		back,
 		bs.act("nothing is stopped", func(ctx context.Context, b *fixture) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
-			a, _ := m.Find(b.set()[0])
-			o, _ := m.Find(b.set()[1])
-			if got := b.phase(ctx, 0); err != nil || !bool(a.Up) || bool(a.In) || !bool(o.Up) || !bool(o.In) || !strings.Contains(got, "cannot join the replacement") {
-				return fmt.Errorf("%+v, %+v, %q, %w", a, o, got, errors.Join(err))
+			requested, _ := m.Find(b.set()[0])
+			withdrawn, _ := m.Find(b.set()[1])
+			status := b.phase(ctx, 0)
+
+			runsOut := bool(requested.Up) && !bool(requested.In)
+			runsIn := bool(withdrawn.Up) && bool(withdrawn.In)
+			if err != nil || !runsOut || !runsIn || !strings.Contains(status, "cannot join the replacement") {
+				return fmt.Errorf("want the first OSD up and out, the second up and in, and a status that it cannot join; got %+v, %+v, %q: %w",
+					requested, withdrawn, status, err)
 			}
 			return nil
 		}),
-		bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone())
+		bs.askAll(),
+		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		bs.swapShared(isBlock),
+		bs.allDone(),
+	)
 }

@@ -121,16 +121,29 @@ func (bs fixtures) forge(node string, id int, found wire.Swapped) kittest.Act {
 func TestSwapIsTheRequest(t *testing.T) {
 	bs := fixtures{}
 	swapped := func(ids []int, swap ...kittest.Act) []kittest.Act {
-		return slices.Concat(steps(bs.replaceSwapped(true), bs.guard(true), bs.mayGo(ids...)), swap, steps(bs.done(ids...), bs.allCopies(), bs.nothingLeft()))
+		return slices.Concat(
+			steps(
+				bs.replaceSwapped(true),
+				bs.guard(true),
+				bs.mayGo(ids...),
+			),
+			swap,
+			steps(
+				bs.done(ids...),
+				bs.allCopies(),
+				bs.nothingLeft(),
+			),
+		)
 	}
+
 	bs.stories(t, "the only disk of a node", map[string]story{
-		"the only disk of a node":      {single, swapped([]int{2}, bs.unplug(2), bs.unrequested(2), bs.insert("n3"))},
-		"an encrypted disk":            {singleEncrypted, swapped([]int{2}, bs.exchange("n3", "sdb"))},
-		"a disk with two OSDs":         {singleShared, swapped([]int{0, 1}, bs.exchange("n1", "sdb"))},
-		"a disk beside its database":   {withDatabases, swapped([]int{0}, bs.exchange("n1", "sdb"))},
-		"a metadata device":            {withDatabases, swapped([]int{0, 1}, bs.exchange("n1", "sdd"))},
-		"all disks":                    {small, swapped([]int{0, 1}, bs.exchange("n1", "sdb", "sdc"))},
-		"all disks and their metadata": {withDatabases, swapped([]int{0, 1}, bs.exchange("n1", "sdb", "sdc", "sdd"))},
+		"the only disk of a node":      {cluster: single, acts: swapped([]int{2}, bs.unplug(2), bs.unrequested(2), bs.insert("n3"))},
+		"an encrypted disk":            {cluster: singleEncrypted, acts: swapped([]int{2}, bs.exchange("n3", "sdb"))},
+		"a disk with two OSDs":         {cluster: singleShared, acts: swapped([]int{0, 1}, bs.exchange("n1", "sdb"))},
+		"a disk beside its database":   {cluster: withDatabases, acts: swapped([]int{0}, bs.exchange("n1", "sdb"))},
+		"a metadata device":            {cluster: withDatabases, acts: swapped([]int{0, 1}, bs.exchange("n1", "sdd"))},
+		"all disks":                    {cluster: small, acts: swapped([]int{0, 1}, bs.exchange("n1", "sdb", "sdc"))},
+		"all disks and their metadata": {cluster: withDatabases, acts: swapped([]int{0, 1}, bs.exchange("n1", "sdb", "sdc", "sdd"))},
 	})
 }
 
@@ -139,9 +152,25 @@ func TestReinstalledNode(t *testing.T) {
 	bs := fixtures{}
 
 	// The old disks are still there, so the OSDs count as dead only after five minutes.
-	acts := slices.Concat(steps(bs.replaceSwapped(true), bs.mayGo(0, 1), bs.reinstall("n1"), bs.rescan()), bs.minutes(6),
-		steps(bs.done(0, 1), bs.osds(6, 6), bs.allCopies(), bs.nothingLeft()))
-	bs.playAll(t, map[string]story{"raw": {small, acts}, "with a metadata device": {withDatabases, acts}})
+	acts := slices.Concat(
+		steps(
+			bs.replaceSwapped(true),
+			bs.mayGo(0, 1),
+			bs.reinstall("n1"),
+			bs.rescan(),
+		),
+		bs.minutes(6),
+		steps(
+			bs.done(0, 1),
+			bs.osds(6, 6),
+			bs.allCopies(),
+			bs.nothingLeft(),
+		),
+	)
+	bs.playAll(t, map[string]story{
+		"raw":                    {cluster: small, acts: acts},
+		"with a metadata device": {cluster: withDatabases, acts: acts},
+	})
 }
 
 func TestSwapWithoutTheField(t *testing.T) {
@@ -154,13 +183,58 @@ func TestSwapWithoutTheField(t *testing.T) {
 	const advice = "change spec.storage.nodes[2].devices[0].name to "
 
 	bs.playAll(t, map[string]story{
-		"a scan leaves the disk alone": {single, steps(bs.unplug(2), bs.insert("n3"), bs.rescan(), bs.osds(3, 3), bs.unrequested(2),
-			bs.reports("run `kubectl castellan osd replace 2`"), bs.replace(2), bs.done(2), bs.osds(3, 3), bs.nothingLeft())},
-		"all disks are blank": {small, steps(bs.exchange("n1", "sdb", "sdc"), bs.rescan(), bs.osds(6, 6),
-			bs.reports("osd replace 0`"), bs.reports("osd replace 1`"), bs.replace(0, 1), bs.done(0, 1), bs.osds(6, 6))},
-		"a removal frees the slot": {single, steps(bs.unplug(2), bs.insert("n3"), bs.request(spec.Remove, "", 2), bs.rescan(), bs.osds(3, 3), bs.allCopies())},
-		"the spec names the old disk": {single, steps(byID, bs.unplug(2), bs.replace(2), bs.is(2, readyForSwap, advice+"the ID of the new disk"),
-			bs.withdraw(2), bs.insert("n3"), bs.rescan(), bs.reports(advice+"/dev/disk/by-id/ata-SIM_"))},
+		"a scan leaves the disk alone": {
+			cluster: single,
+			acts: steps(
+				bs.unplug(2),
+				bs.insert("n3"),
+				bs.rescan(),
+				bs.osds(3, 3),
+				bs.unrequested(2),
+				bs.reports("run `kubectl castellan osd replace 2`"),
+				bs.replace(2),
+				bs.done(2),
+				bs.osds(3, 3),
+				bs.nothingLeft(),
+			),
+		},
+		"all disks are blank": {
+			cluster: small,
+			acts: steps(
+				bs.exchange("n1", "sdb", "sdc"),
+				bs.rescan(),
+				bs.osds(6, 6),
+				bs.reports("osd replace 0`"),
+				bs.reports("osd replace 1`"),
+				bs.replace(0, 1),
+				bs.done(0, 1),
+				bs.osds(6, 6),
+			),
+		},
+		"a removal frees the slot": {
+			cluster: single,
+			acts: steps(
+				bs.unplug(2),
+				bs.insert("n3"),
+				bs.request(spec.Remove, "", 2),
+				bs.rescan(),
+				bs.osds(3, 3),
+				bs.allCopies(),
+			),
+		},
+		"the spec names the old disk": {
+			cluster: single,
+			acts: steps(
+				byID,
+				bs.unplug(2),
+				bs.replace(2),
+				bs.is(2, readyForSwap, advice+"the ID of the new disk"),
+				bs.withdraw(2),
+				bs.insert("n3"),
+				bs.rescan(),
+				bs.reports(advice+"/dev/disk/by-id/ata-SIM_"),
+			),
+		},
 	})
 }
 
@@ -168,41 +242,144 @@ func TestSwapBadInput(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	on := func(o options, parts ...[]kittest.Act) story {
-		return story{o, append(steps(bs.replaceSwapped(true)), slices.Concat(parts...)...)}
+		return story{cluster: o, acts: append(steps(bs.replaceSwapped(true)), slices.Concat(parts...)...)}
 	}
 
 	// The frozen statistics keep the replacement from destroying the OSD.
-	held := steps(bs.mayGo(2), bs.freezeStats(true), bs.unplug(2), bs.insert("n3"), bs.is(2, accepted, "ceph mgr fail"))
+	held := steps(
+		bs.mayGo(2),
+		bs.freezeStats(true),
+		bs.unplug(2),
+		bs.insert("n3"),
+		bs.is(2, accepted, "ceph mgr fail"),
+	)
 	const command = "run `kubectl castellan osd replace 2`"
 	blank := wire.Swapped{Device: "/dev/disk/by-id/x"}
 
 	bs.playAll(t, map[string]story{
-		"a cancellation lasts until the next disk": on(single, held, steps(bs.withdraw(2), bs.freezeStats(false)), bs.minutes(2),
-			steps(bs.unrequested(2), bs.intact(), bs.reports(command), bs.insert("n3"), bs.done(2), bs.nothingLeft())),
-		"a cancellation of the user's request lasts too": on(single, steps(bs.freezeStats(true), bs.unplug(2), bs.replace(2), bs.insert("n3"), bs.withdraw(2),
-			bs.freezeStats(false), bs.minute(), bs.unrequested(2), bs.reports(command))),
-		"the field is turned off": on(single, held, steps(bs.replaceSwapped(false), bs.freezeStats(false), bs.unrequested(2), bs.intact(),
-			bs.replaceSwapped(true), bs.done(2))),
-		"the old disk returns": on(single, held, steps(bs.putBack("n3"), bs.freezeStats(false), bs.asBefore(2), bs.nothingLeft())),
-		"the old disk returns during the drain": on(small, steps(bs.mayGo(0), bs.holdData(), bs.unplug(0), bs.insert("n1"),
-			bs.is(0, cephv1.OSDReplacementDraining, ""), bs.putBack("n1"), bs.moveData(), bs.asBefore(0), bs.nothingLeft())),
-		"a loss is not accepted": on(single, steps(bs.pool("scratch", "pool_type", "replicated", "size", 1), bs.unplug(2), bs.insert("n3")), bs.minutes(6),
-			steps(bs.is(2, refused, "osd replace 2 --accept-loss"), bs.intact())),
-		"the new disk holds data": on(single, steps(bs.unplug(2), bs.insert("n3", func(d *sim.Disk) { d.FSType = "ext4" }), bs.unrequested(2),
-			bs.reports("holds a ext4 signature"))),
-		"a controller hides the disk": on(single, steps(bs.unplug(2)), bs.minutes(6), steps(bs.unrequested(2), bs.putBack("n3"), bs.asBefore(2), bs.nothingLeft())),
+		"a cancellation lasts until the next disk": on(single,
+			held,
+			steps(
+				bs.withdraw(2),
+				bs.freezeStats(false),
+			),
+			bs.minutes(2),
+			steps(
+				bs.unrequested(2),
+				bs.intact(),
+				bs.reports(command),
+				bs.insert("n3"),
+				bs.done(2),
+				bs.nothingLeft(),
+			),
+		),
+		"a cancellation of the user's request lasts too": on(single, steps(
+			bs.freezeStats(true),
+			bs.unplug(2),
+			bs.replace(2),
+			bs.insert("n3"),
+			bs.withdraw(2),
+			bs.freezeStats(false),
+			bs.minute(),
+			bs.unrequested(2),
+			bs.reports(command),
+		)),
+		"the field is turned off": on(single,
+			held,
+			steps(
+				bs.replaceSwapped(false),
+				bs.freezeStats(false),
+				bs.unrequested(2),
+				bs.intact(),
+				bs.replaceSwapped(true),
+				bs.done(2),
+			),
+		),
+		"the old disk returns": on(single,
+			held,
+			steps(
+				bs.putBack("n3"),
+				bs.freezeStats(false),
+				bs.asBefore(2),
+				bs.nothingLeft(),
+			),
+		),
+		"the old disk returns during the drain": on(small, steps(
+			bs.mayGo(0),
+			bs.holdData(),
+			bs.unplug(0),
+			bs.insert("n1"),
+			bs.is(0, cephv1.OSDReplacementDraining, ""),
+			bs.putBack("n1"),
+			bs.moveData(),
+			bs.asBefore(0),
+			bs.nothingLeft(),
+		)),
+		"a loss is not accepted": on(single,
+			steps(
+				bs.pool("scratch", "pool_type", "replicated", "size", 1),
+				bs.unplug(2),
+				bs.insert("n3"),
+			),
+			bs.minutes(6),
+			steps(
+				bs.is(2, refused, "osd replace 2 --accept-loss"),
+				bs.intact(),
+			),
+		),
+		"the new disk holds data": on(single, steps(
+			bs.unplug(2),
+			bs.insert("n3", func(d *sim.Disk) { d.FSType = "ext4" }),
+			bs.unrequested(2),
+			bs.reports("holds a ext4 signature"),
+		)),
+		"a controller hides the disk": on(single,
+			steps(bs.unplug(2)),
+			bs.minutes(6),
+			steps(
+				bs.unrequested(2),
+				bs.putBack("n3"),
+				bs.asBefore(2),
+				bs.nothingLeft(),
+			),
+		),
 
 		// These OSDs are not marked as asked for, so any command for them fails the test.
-		"a node lies about its running OSD":      on(small, steps(bs.forge("n1", 0, blank), bs.minute(), bs.asBefore(0))),
-		"a node lies about another node's OSD":   on(small, steps(bs.broken(0, true), bs.forge("n2", 0, blank), bs.minute(), bs.unrequested(0))),
-		"a report is from before the OSD's boot": on(small, steps(bs.broken(0, true), bs.forge("n1", 0, wire.Swapped{Device: blank.Device, UpFrom: 1}), bs.unrequested(0))),
-		"a node reports a command as its disk":   on(small, steps(bs.broken(0, true), bs.forge("n1", 0, wire.Swapped{Device: "/dev/x; id"}), bs.unrequested(0))),
+		"a node lies about its running OSD": on(small, steps(
+			bs.forge("n1", 0, blank),
+			bs.minute(),
+			bs.asBefore(0),
+		)),
+		"a node lies about another node's OSD": on(small, steps(
+			bs.broken(0, true),
+			bs.forge("n2", 0, blank),
+			bs.minute(),
+			bs.unrequested(0),
+		)),
+		"a report is from before the OSD's boot": on(small, steps(
+			bs.broken(0, true),
+			bs.forge("n1", 0, wire.Swapped{Device: blank.Device, UpFrom: 1}),
+			bs.unrequested(0),
+		)),
+		"a node reports a command as its disk": on(small, steps(
+			bs.broken(0, true),
+			bs.forge("n1", 0, wire.Swapped{Device: "/dev/x; id"}),
+			bs.unrequested(0),
+		)),
 	})
 }
 
 func TestNamedDiskIsKeptForARefusedRequest(t *testing.T) {
 	bs := fixtures{}
-	bs.play(t, single, bs.replace(2), bs.is(2, refused, ""), bs.arrives("sdc", 1), bs.nameNewDisk(2, "n3"), bs.rescan(), bs.unformatted("sdc"), bs.osds(3, 3))
+	bs.play(t, single,
+		bs.replace(2),
+		bs.is(2, refused, ""),
+		bs.arrives("sdc", 1),
+		bs.nameNewDisk(2, "n3"),
+		bs.rescan(),
+		bs.unformatted("sdc"),
+		bs.osds(3, 3),
+	)
 }
 
 // The spec goes on naming the old disk, so the cluster says what to put there instead.
@@ -215,16 +392,33 @@ func TestSpecNamesTheOldDiskAfterItsSwap(t *testing.T) {
 	})
 	named := bs.expect("the remedy has the new ID", func(ctx context.Context, b *fixture) error {
 		if hint := b.cluster(ctx).Status.Components[names.ComponentProvisioning].Hint; !strings.Contains(hint, b.sim.Disks("n3")[0].Links[0]) {
-			return fmt.Errorf("the remedy is %q", hint)
+			return fmt.Errorf("the remedy is %q, want it to name the new disk", hint)
 		}
 		return nil
 	})
-	bs.play(t, single, byID, bs.replaceSwapped(true), bs.mayGo(2), bs.unplug(2), bs.insert("n3"), bs.done(2), named)
+
+	bs.play(t, single,
+		byID,
+		bs.replaceSwapped(true),
+		bs.mayGo(2),
+		bs.unplug(2),
+		bs.insert("n3"),
+		bs.done(2),
+		named,
+	)
 }
 
 // Until the OSD counts as dead, a blank disk with the old serial number needs time, and no command.
 func TestSwapWithTheOldSerialNeedsNoCommand(t *testing.T) {
 	bs := fixtures{}
-	bs.play(t, single, slices.Concat(steps(bs.replaceSwapped(true), bs.mayGo(2), bs.reinstall("n3"), bs.reports("starts by itself")),
-		bs.minutes(6), steps(bs.done(2)))...)
+	bs.play(t, single, slices.Concat(
+		steps(
+			bs.replaceSwapped(true),
+			bs.mayGo(2),
+			bs.reinstall("n3"),
+			bs.reports("starts by itself"),
+		),
+		bs.minutes(6),
+		steps(bs.done(2)),
+	)...)
 }

@@ -24,36 +24,56 @@ import (
 func TestTampering(t *testing.T) {
 	testlevel.Slow(t)
 	for _, c := range []struct {
-		name string
-		o    options
+		name    string
+		cluster options
 		// usual is the default number of seeds for each of the two starting points.
 		usual [2]int
 		// set is nil for osd.3 alone.
 		set func(bs fixtures) tamperSet
 	}{
-		{name: "raw", o: two, usual: [2]int{6, 4}},
-		{name: "encrypted", o: encrypted, usual: [2]int{1, 1}},
-		{name: "on one disk", o: shared, usual: [2]int{1, 1}, set: onOneDisk},
-		{name: "on one disk, encrypted", o: sealedShared, usual: [2]int{0, 1}, set: onOneDisk},
-		{name: "on one metadata device", o: fast, usual: [2]int{1, 1}, set: onOneDevice},
-		{name: "on one metadata device, encrypted", o: sealed, usual: [2]int{1, 0}, set: onOneDevice},
+		{name: "raw", cluster: two, usual: [2]int{6, 4}},
+		{name: "encrypted", cluster: encrypted, usual: [2]int{1, 1}},
+		{name: "on one disk", cluster: shared, usual: [2]int{1, 1}, set: onOneDisk},
+		{name: "on one disk, encrypted", cluster: sealedShared, usual: [2]int{0, 1}, set: onOneDisk},
+		{name: "on one metadata device", cluster: fast, usual: [2]int{1, 1}, set: onOneDevice},
+		{name: "on one metadata device, encrypted", cluster: sealed, usual: [2]int{1, 0}, set: onOneDevice},
 	} {
+
 		one := func(bs fixtures) tamperSet {
-			return tamperSet{note: bs.expect("note", func(ctx context.Context, b *fixture) error { b.track(ctx, 3); return nil }), ask: bs.replace(3),
-				ready: bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), swap: bs.swap(3), done: bs.done(3)}
+			return tamperSet{
+				note: bs.expect("note", func(ctx context.Context, b *fixture) error {
+					b.track(ctx, 3)
+					return nil
+				}),
+				ask:   bs.replace(3),
+				ready: bs.is(3, cephv1.OSDReplacementReadyForSwap, ""),
+				swap:  bs.swap(3),
+				done:  bs.done(3),
+			}
 		}
 		if c.set == nil {
 			c.set = one
 		}
+
 		for _, seed := range kittest.Seeds(t, c.usual[0]) {
 			t.Run(fmt.Sprintf("%s/%d", c.name, seed), func(t *testing.T) {
 				t.Parallel()
 				bs := fixtures{}
 				in, out := bs.tamper(seed)
 				s := c.set(bs)
-				bs.play(t, c.o, bs.guard(true), s.note, s.ask, s.ready, in, s.swap, out, s.done)
+				bs.play(t, c.cluster,
+					bs.guard(true),
+					s.note,
+					s.ask,
+					s.ready,
+					in,
+					s.swap,
+					out,
+					s.done,
+				)
 			})
 		}
+
 		for _, seed := range kittest.Seeds(t, c.usual[1]) {
 			t.Run(fmt.Sprintf("%s/%d from the request on", c.name, seed), func(t *testing.T) {
 				t.Parallel()
@@ -61,7 +81,16 @@ func TestTampering(t *testing.T) {
 				in, out := bs.tamper(seed)
 				in.ReadOnly = true
 				s := c.set(bs)
-				bs.play(t, c.o, bs.guard(true), s.note, in, s.ask, out, s.ready, s.swap, s.done)
+				bs.play(t, c.cluster,
+					bs.guard(true),
+					s.note,
+					in,
+					s.ask,
+					out,
+					s.ready,
+					s.swap,
+					s.done,
+				)
 			})
 		}
 	}
@@ -71,11 +100,23 @@ func TestTampering(t *testing.T) {
 type tamperSet struct{ note, ask, ready, swap, done kittest.Act }
 
 func onOneDisk(bs fixtures) tamperSet {
-	return tamperSet{bs.trackSet(isBlock), bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone()}
+	return tamperSet{
+		note:  bs.trackSet(isBlock),
+		ask:   bs.askAll(),
+		ready: bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		swap:  bs.swapShared(isBlock),
+		done:  bs.allDone(),
+	}
 }
 
 func onOneDevice(bs fixtures) tamperSet {
-	return tamperSet{bs.trackSet(isDB), bs.askMetadata(spec.MetadataConfirmation), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone()}
+	return tamperSet{
+		note:  bs.trackSet(isDB),
+		ask:   bs.askMetadata(spec.MetadataConfirmation),
+		ready: bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		swap:  bs.swapShared(isDB),
+		done:  bs.allDone(),
+	}
 }
 
 // tamper returns steps that start and stop tampering with all tracked OSDs. Removed annotations
@@ -105,6 +146,7 @@ func (bs fixtures) tamper(seed int) (in, out kittest.Act) {
 		}
 		return nil
 	})
+
 	out = bs.act("it goes", func(ctx context.Context, b *fixture) error {
 		b.tamper = nil
 		for _, id := range b.set() {
@@ -217,6 +259,7 @@ func TestSavedStateRemoved(t *testing.T) {
 			return b.change(ctx, 3, func(d *appsv1.Deployment) { took = take(d, keys...) })
 		}
 	}
+
 	restore := bs.act("restore it", func(ctx context.Context, b *fixture) error {
 		if b.made(ctx, 3) {
 			return fmt.Errorf("osd.3 was made again without its saved state: %s", b.phase(ctx, 3))
@@ -235,11 +278,36 @@ func TestSavedStateRemoved(t *testing.T) {
 		return errors.Join(cephosd.PurgeUnchecked(3).Do(ctx, b.ceph), b.c.Delete(ctx, d))
 	})
 	swapAndRemove := swapAnd(bs, remove(names.ReplacementStateAnnotation))
+
 	for name, acts := range map[string][]kittest.Act{
-		"restored":                      {bs.replace(3), swapAndRemove, bs.is(3, "", "has lost the annotation"), restore, bs.done(3)},
-		"restored with all annotations": {bs.replace(3), swapAnd(bs, remove(names.ReplacementStateAnnotation, names.ReadyForSwapAnnotation, names.ReplaceInProgressAnnotation)), restore, bs.done(3)},
-		"reset while it drains":         {hold, bs.replace(3), bs.act("remove it", remove(names.ReplacementStateAnnotation)), bs.is(3, "", "ceph osd in 3"), reset, bs.asBefore(3)},
-		"purged":                        {bs.replace(3), swapAndRemove, bs.is(3, "", "ceph osd purge 3"), purge, bs.done(3)},
+		"restored": {
+			bs.replace(3),
+			swapAndRemove,
+			bs.is(3, "", "has lost the annotation"),
+			restore,
+			bs.done(3),
+		},
+		"restored with all annotations": {
+			bs.replace(3),
+			swapAnd(bs, remove(names.ReplacementStateAnnotation, names.ReadyForSwapAnnotation, names.ReplaceInProgressAnnotation)),
+			restore,
+			bs.done(3),
+		},
+		"reset while it drains": {
+			hold,
+			bs.replace(3),
+			bs.act("remove it", remove(names.ReplacementStateAnnotation)),
+			bs.is(3, "", "ceph osd in 3"),
+			reset,
+			bs.asBefore(3),
+		},
+		"purged": {
+			bs.replace(3),
+			swapAndRemove,
+			bs.is(3, "", "ceph osd purge 3"),
+			purge,
+			bs.done(3),
+		},
 	} {
 		t.Run(name, func(t *testing.T) { bs.play(t, small, append([]kittest.Act{bs.guard(true, 3)}, acts...)...) })
 	}
