@@ -24,8 +24,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// noted returns the saved state that a plan writes.
-func noted(t *testing.T, p kit.Plan) *plan.SavedState {
+// savedBy returns the saved state that a plan writes.
+func savedBy(t *testing.T, p kit.Plan) *plan.SavedState {
 	t.Helper()
 	n, err := plan.ParseSavedState(p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplacementStateAnnotation], 5)
 	if err != nil {
@@ -37,21 +37,68 @@ func noted(t *testing.T, p kit.Plan) *plan.SavedState {
 // Every event goes to both the Deployment, for the user, and the CephCluster, for monitoring.
 func TestEventsAreOnBothObjects(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), UID: "uid", ResourceVersion: "1"}}
-	saved := plan.SavedState{UUID: "u", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u", Data: wire.Part{Path: "/dev/sdb", Serial: "S"}}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
-	observed := observe.Observed{Deployment: d, Jobs: jobs.Found{Close: &batchv1.Job{}, Zap: &batchv1.Job{}}, State: plan.State{ID: 5, Saved: &saved, Initial: saved, Refusal: &plan.Refusal{Reason: "R", Message: "m"},
-		Match: &wire.Match{OSD: 5, Device: "/dev/sdx", Warnings: []string{"it is smaller"}}}}
+	saved := plan.SavedState{
+		UUID:    "u",
+		Node:    "n1",
+		Record:  wire.OSD{ID: 5, UUID: "u", Data: wire.Part{Path: "/dev/sdb", Serial: "S"}},
+		Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"},
+	}
+	observed := observe.Observed{
+		Deployment: d,
+		Jobs:       jobs.Found{Close: &batchv1.Job{}, Zap: &batchv1.Job{}},
+		State: plan.State{
+			ID:      5,
+			Saved:   &saved,
+			Initial: saved,
+			Refusal: &plan.Refusal{Reason: "R", Message: "m"},
+			Match:   &wire.Match{OSD: 5, Device: "/dev/sdx", Warnings: []string{"it is smaller"}},
+		},
+	}
+
 	events := 0
-	for _, k := range []plan.Kind{plan.Refuse, plan.ClearRefusal, plan.Accept, plan.RestoreInProgress, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.Out, plan.Stop, plan.StopDestroyedOSD, plan.Down, plan.Destroy, plan.MarkReadyForSwap,
-		plan.RecordNodeDisks, plan.ClaimDisk, plan.RecordPrepareFailure, plan.RecordIDLost, plan.Reclaim, plan.Handover, plan.Complete, plan.DropSavedState, plan.In, plan.Reweight, plan.Release, plan.Purge, plan.DeleteDeployment,
-		plan.RecordInPlace, plan.StopWorkingOSD, plan.OfferSwap, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.SetOverrideWeight} {
+	for _, k := range []plan.Kind{
+		plan.Refuse,
+		plan.ClearRefusal,
+		plan.Accept,
+		plan.RestoreInProgress,
+		plan.ClearReadyForSwap,
+		plan.RecordDrainStart,
+		plan.Out,
+		plan.Stop,
+		plan.StopDestroyedOSD,
+		plan.Down,
+		plan.Destroy,
+		plan.MarkReadyForSwap,
+		plan.RecordNodeDisks,
+		plan.ClaimDisk,
+		plan.RecordPrepareFailure,
+		plan.RecordIDLost,
+		plan.Reclaim,
+		plan.Handover,
+		plan.Complete,
+		plan.DropSavedState,
+		plan.In,
+		plan.Reweight,
+		plan.Release,
+		plan.Purge,
+		plan.DeleteDeployment,
+		plan.RecordInPlace,
+		plan.StopWorkingOSD,
+		plan.OfferSwap,
+		plan.StopFailedOSD,
+		plan.ForceDestroy,
+		plan.SetCrushWeight,
+		plan.SetOverrideWeight,
+	} {
 		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: k, Message: "what is done"})
 		if p.Err != nil {
-			t.Errorf("%s: %v", k, p.Err)
+			t.Errorf("%s: Effect fails with %v, want no error", k, p.Err)
 		}
+
 		on := map[bool][]string{}
 		for _, e := range p.Events {
 			if e.Object != nil && e.Object != kit.Object(d) {
-				t.Errorf("%s: an event on %T", k, e.Object)
+				t.Errorf("%s: an event on %T, want it on the CephCluster or the Deployment", k, e.Object)
 			}
 			if !strings.HasPrefix(e.Message, "osd.5: ") {
 				t.Errorf("%s does not name the OSD: %q", k, e.Message)
@@ -63,18 +110,24 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 			t.Errorf("%s (-on the CephCluster +on the Deployment):\n%s", k, diff)
 		}
 	}
+
 	if events < 40 {
-		t.Errorf("only %d events", events)
+		t.Errorf("the steps have %d events, want at least 40", events)
 	}
 }
 
 // The time of the first refusal is recorded and not updated.
 func TestRefusalTimestamp(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
-	for before, noted := range map[string]bool{"": true, "InsufficientCapacity: another": false} {
-		p := Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: d, State: plan.State{ID: 5, RefusedText: before, Refusal: &plan.Refusal{Reason: "R"}}}, plan.Action{Kind: plan.Refuse})
-		if _, got := p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedSinceAnnotation]; got != noted {
-			t.Errorf("refused before by %q: %v", before, got)
+	for before, wantRecorded := range map[string]bool{"": true, "InsufficientCapacity: another": false} {
+		observed := observe.Observed{
+			Deployment: d,
+			State:      plan.State{ID: 5, RefusedText: before, Refusal: &plan.Refusal{Reason: "R"}},
+		}
+
+		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.Refuse})
+		if _, got := p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedSinceAnnotation]; got != wantRecorded {
+			t.Errorf("after the refusal %q, the time is recorded: %t, want %t", before, got, wantRecorded)
 		}
 	}
 }
@@ -85,6 +138,7 @@ func TestReasonsOfEventsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	found := 0
 	for _, file := range []string{"steps.go", "effect.go"} {
 		source, err := os.ReadFile(file)
@@ -98,8 +152,9 @@ func TestReasonsOfEventsAreDocumented(t *testing.T) {
 			}
 		}
 	}
+
 	if found < 20 {
-		t.Errorf("only %d reasons", found)
+		t.Errorf("the source has %d reasons, want at least 20", found)
 	}
 }
 
@@ -107,34 +162,50 @@ func TestReasonsOfEventsAreDocumented(t *testing.T) {
 func TestVerifyJob(t *testing.T) {
 	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: "raw"}}
 	saved.Attempt = &plan.Attempt{Number: 1, Device: "/dev/disk/by-id/x"}
-	observed := observe.Observed{Deployment: &appsv1.Deployment{}, JobInputs: jobs.Inputs{Cluster: podspec.Cluster{Namespace: "ns"}}, State: plan.State{ID: 5, Saved: saved}}
+	observed := observe.Observed{
+		Deployment: &appsv1.Deployment{},
+		JobInputs:  jobs.Inputs{Cluster: podspec.Cluster{Namespace: "ns"}},
+		State:      plan.State{ID: 5, Saved: saved},
+	}
+
 	p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.StartVerifyJob})
 	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
+
 	c := p.Do[0].(kit.Confirmed).Then.(kit.Confirmed)
 	job := c.Then.(kit.Create).Object.(*batchv1.Job)
 	request := job.Spec.Template.Spec.Containers[0].Env[0].Value
 	if job.Name != spec.MakeName(5) || c.Check.(guard.Guard).For != plan.StartVerifyJob || !strings.Contains(request, "/dev/disk/by-id/x") {
-		t.Errorf("%s, %+v, %v", job.Name, c.Check, job.Spec.Template.Spec.Containers[0].Env)
+		t.Errorf("Job %s has the guard %+v and the environment %v, want %s, guarded for StartVerifyJob, on the same disk",
+			job.Name, c.Check, job.Spec.Template.Spec.Containers[0].Env, spec.MakeName(5))
 	}
 }
 
 // Ceph's own check is skipped only for what it cannot judge, and never for an OSD with data.
 func TestWhenCephsCheckIsSkipped(t *testing.T) {
 	for _, c := range []struct {
-		kind   plan.Kind
-		safety plan.Answer
-		want   bool
+		kind        plan.Kind
+		safety      plan.Answer
+		wantSkipped bool
 	}{
-		{plan.Reclaim, plan.Safe, false}, {plan.Reclaim, plan.Unsafe, true}, {plan.Purge, plan.Safe, false}, {plan.Purge, plan.Unsafe, true},
-		{plan.Destroy, plan.Safe, false}, {plan.Destroy, plan.Unsafe, false},
+		{kind: plan.Reclaim, safety: plan.Safe},
+		{kind: plan.Reclaim, safety: plan.Unsafe, wantSkipped: true},
+		{kind: plan.Purge, safety: plan.Safe},
+		{kind: plan.Purge, safety: plan.Unsafe, wantSkipped: true},
+		{kind: plan.Destroy, safety: plan.Safe},
+		{kind: plan.Destroy, safety: plan.Unsafe},
 	} {
-		observed := observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Safety: c.safety, NoData: true, Saved: &plan.SavedState{UUID: "u5"}}}
+
+		observed := observe.Observed{
+			Deployment: &appsv1.Deployment{},
+			State:      plan.State{ID: 5, Safety: c.safety, NoData: true, Saved: &plan.SavedState{UUID: "u5"}},
+		}
+
 		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: c.kind})
 		confirmed, ok := p.Do[0].(kit.Confirmed).Then.(kit.Confirmed)
-		if !ok || confirmed.Check == nil || confirmed.Then.(Command).ProvenEmpty != c.want {
-			t.Errorf("%s, %v: %+v", c.kind, c.safety, p.Do[0])
+		if !ok || confirmed.Check == nil || confirmed.Then.(Command).ProvenEmpty != c.wantSkipped {
+			t.Errorf("%s, %v: the effect is %+v, want a guarded command with ProvenEmpty = %t", c.kind, c.safety, p.Do[0], c.wantSkipped)
 		}
 	}
 }
@@ -142,21 +213,37 @@ func TestWhenCephsCheckIsSkipped(t *testing.T) {
 // The saved state records whether the OSD is incomplete.
 func TestFailureIsSaved(t *testing.T) {
 	for _, c := range []struct {
-		name     string
-		replaced *wire.Replaced
-		unproven string
+		name           string
+		replaced       *wire.Replaced
+		wantIncomplete string
 	}{
-		{"no report", nil, ""},
-		{"the OSD is incomplete", &wire.Replaced{Result: wire.Failed, Reason: wire.NotVerified, Slot: wire.SlotNew, SlotUUID: "v5"}, "v5"},
-		{"claimed, and incomplete", &wire.Replaced{Result: wire.Refused, Reason: wire.OSDIDClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, "v5"},
-		{"another OSD is incomplete", &wire.Replaced{Result: wire.Failed, Reason: wire.NotVerified, Slot: wire.SlotNew, SlotUUID: "w5"}, ""},
-		{"only a sibling has changed", &wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"}, ""},
+		{name: "no report"},
+		{
+			name:           "the OSD is incomplete",
+			replaced:       &wire.Replaced{Result: wire.Failed, Reason: wire.NotVerified, Slot: wire.SlotNew, SlotUUID: "v5"},
+			wantIncomplete: "v5",
+		},
+		{
+			name:           "claimed, and incomplete",
+			replaced:       &wire.Replaced{Result: wire.Refused, Reason: wire.OSDIDClaimed, Slot: wire.SlotNew, SlotUUID: "v5"},
+			wantIncomplete: "v5",
+		},
+		{
+			name:     "another OSD is incomplete",
+			replaced: &wire.Replaced{Result: wire.Failed, Reason: wire.NotVerified, Slot: wire.SlotNew, SlotUUID: "w5"},
+		},
+		{
+			name:     "only a sibling has changed",
+			replaced: &wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"},
+		},
 	} {
+
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
 		observed := observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, UUID: "v5", Saved: saved}, Replaced: c.replaced}
-		n := noted(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordPrepareFailure}))
-		if n.Attempt.Incomplete != c.unproven || n.Attempt.Number != 4 {
-			t.Errorf("%s: noted %+v", c.name, n.Attempt)
+
+		n := savedBy(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordPrepareFailure}))
+		if n.Attempt.Incomplete != c.wantIncomplete || n.Attempt.Number != 4 {
+			t.Errorf("%s: the saved attempt is %+v, want number 4 with Incomplete = %q", c.name, n.Attempt, c.wantIncomplete)
 		}
 	}
 }
@@ -164,10 +251,21 @@ func TestFailureIsSaved(t *testing.T) {
 // The saved state records whether the failure came from a node report.
 func TestFinalIsSaved(t *testing.T) {
 	for _, reported := range []bool{false, true} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Final: !reported}}
-		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, FailureIsFinal: reported}}, plan.Action{Kind: plan.RecordPrepareFailure}))
+		saved := &plan.SavedState{
+			UUID:    "u5",
+			Node:    "n1",
+			Record:  wire.OSD{ID: 5, UUID: "u5"},
+			Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Final: !reported},
+		}
+
+		observed := observe.Observed{
+			Deployment: &appsv1.Deployment{},
+			State:      plan.State{ID: 5, Saved: saved, FailureIsFinal: reported},
+		}
+
+		n := savedBy(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordPrepareFailure}))
 		if n.Attempt.Final != reported {
-			t.Errorf("reported %v: %+v", reported, n.Attempt)
+			t.Errorf("the saved attempt is %+v, want Final = %t", n.Attempt, reported)
 		}
 	}
 }
@@ -177,6 +275,7 @@ func TestEveryStepHasARow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	rows := steps()
 	for _, m := range regexp.MustCompile(`Kind = "(\w+)"`).FindAllSubmatch(source, -1) {
 		k := plan.Kind(m[1])
@@ -185,7 +284,8 @@ func TestEveryStepHasARow(t *testing.T) {
 		}
 		delete(rows, k)
 	}
+
 	if len(rows) > 0 {
-		t.Errorf("%d rows have no step", len(rows))
+		t.Errorf("%d rows have no step, want none", len(rows))
 	}
 }

@@ -12,38 +12,56 @@ import (
 
 func TestProgress(t *testing.T) {
 	begun := time.Unix(1790000000, 0)
-	e := Entry{State: plan.State{Saved: &plan.SavedState{Drain: &plan.Drain{Since: begun, PGs: 32, Bytes: 3 << 30}}}, Action: plan.Action{Phase: cephv1.OSDReplacementDraining}, PGsLeft: 12, PGsCounted: true}
+	e := Entry{
+		State:      plan.State{Saved: &plan.SavedState{Drain: &plan.Drain{Since: begun, PGs: 32, Bytes: 3 << 30}}},
+		Action:     plan.Action{Phase: cephv1.OSDReplacementDraining},
+		PGsLeft:    12,
+		PGsCounted: true,
+	}
+
 	at := begun.Add(20 * time.Second)
 	want := "62% (12 of 32 PGs left, about 1.12 GiB of 3 GiB, 96 MiB/s, 12s to go)"
 	got := drainProgress(e, at, "")
 	if got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+
 	// Progress changes once per percent, not with time alone.
 	if again := drainProgress(e, at.Add(time.Minute), got); again != got {
-		t.Errorf("%q", again)
+		t.Errorf("a minute later, the progress is %q, want it to stay %q", again, got)
 	}
+
 	e.PGsCounted = false
 	if unknown := drainProgress(e, at, got); unknown != got {
-		t.Errorf("while Ceph is unreachable: %q", unknown)
+		t.Errorf("while Ceph is unreachable, the progress is %q, want it to stay %q", unknown, got)
 	}
+
 	e.PGsCounted, e.PGsLeft = true, 40
 	if more := drainProgress(e, at, ""); !strings.HasPrefix(more, "0% (40 of 40 PGs left") {
-		t.Errorf("PGs came: %q", more)
+		t.Errorf("with more PGs than at the start, the progress is %q, want 0%% of 40 PGs", more)
 	}
 }
 
 // During a drain, the status shows the specific blocker if there is one.
 func TestDrainBlockerIsReported(t *testing.T) {
 	for _, c := range []struct{ reason, want string }{
-		{"Draining", "its data is being moved to other OSDs"},
-		{"MetadataDeviceSuspect", "the message (remedy: the hint)"},
-		{"SafetyUnknown", "the message (remedy: the hint)"},
-		{"DrainStalled", "the message (remedy: the hint)"},
+		{reason: "Draining", want: "its data is being moved to other OSDs"},
+		{reason: "MetadataDeviceSuspect", want: "the message (remedy: the hint)"},
+		{reason: "SafetyUnknown", want: "the message (remedy: the hint)"},
+		{reason: "DrainStalled", want: "the message (remedy: the hint)"},
 	} {
-		observed := OverviewState{Now: time.Unix(1790000000, 0), Entries: []Entry{{State: plan.State{ID: 5}, Action: plan.Action{Kind: plan.Wait, Phase: cephv1.OSDReplacementDraining, Reason: c.reason, Message: "the message", Hint: "the hint"}}}}
+		observed := OverviewState{
+			Now: time.Unix(1790000000, 0),
+			Entries: []Entry{
+				{
+					State:  plan.State{ID: 5},
+					Action: plan.Action{Kind: plan.Wait, Phase: cephv1.OSDReplacementDraining, Reason: c.reason, Message: "the message", Hint: "the hint"},
+				},
+			},
+		}
+
 		if got := replacements(observed, nil); len(got) != 1 || got[0].WaitingFor != c.want {
-			t.Errorf("%s: %+v", c.reason, got)
+			t.Errorf("%s: the replacements are %+v, want one that waits for %q", c.reason, got, c.want)
 		}
 	}
 }
@@ -58,15 +76,16 @@ func TestTheStatusOfTenThousandRemovalsFits(t *testing.T) {
 		})
 	}
 	observed.Entries[osds-1].State.Saved = &plan.SavedState{Forecast: &cephv1.OSDRemovalForecast{}}
+
 	p := (&Overview{}).Plan(&cephv1.CephCluster{}, observed)
 	list := p.Status.(*cephv1.CephCluster).Status.CephStorage.Replacements
 	if text, err := json.Marshal(list); err != nil || len(text) > 300<<10 || len(list) < 400 {
-		t.Fatalf("%d entries take %d bytes: %v", len(list), len(text), err)
+		t.Fatalf("%d entries take %d bytes (%v), want at least 400 in at most 300 KiB", len(list), len(text), err)
 	}
 	if last := list[len(list)-1]; last.ID != osds-1 {
 		t.Errorf("the accepted removal cannot start, because it is not announced; the last entry is %+v", last)
 	}
 	if message := p.Conditions[0].Message; !strings.HasSuffix(message, "and 9992 more") {
-		t.Errorf("the condition does not count them all: %s", message)
+		t.Errorf("the condition's message is %q, want it to end with \"and 9992 more\"", message)
 	}
 }

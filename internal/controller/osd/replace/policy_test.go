@@ -76,6 +76,7 @@ func TestObserveDecisions(t *testing.T) {
 		Report *corev1.ConfigMap
 		Swaps  wire.Outcome
 	}
+
 	stored := childtest.Bootstrapped(t, "ns")
 	id, err := identity.Parse(stored[0].(*corev1.Secret).Data)
 	if err != nil {
@@ -84,7 +85,8 @@ func TestObserveDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/observe.txt", decisiontest.Table[facts]{
 		Names: tableNames,
 		Decide: func(f *facts) string {
-			if f.Map.FSID = cmp.Or(f.Map.FSID, id.FSID); f.Record != nil {
+			f.Map.FSID = cmp.Or(f.Map.FSID, id.FSID)
+			if f.Record != nil {
 				record, _ := json.Marshal(f.Record)
 				f.Deployment.Annotations[names.OSDRecordAnnotation] = string(record)
 			}
@@ -92,6 +94,7 @@ func TestObserveDecisions(t *testing.T) {
 				swaps, _ := json.Marshal(f.Swaps)
 				f.Report.Data[reports.SwapsKey] = string(swaps)
 			}
+
 			ceph := f.Ceph(map[string]any{"osd dump": f.Map, "osd tree": f.Tree, "osd safe-to-destroy": f.Answer, "pg stat": decisiontest.PGStat(f.PGs)})
 			objects := append([]client.Object{&f.Deployment, f.Pod, f.Node, f.Key, f.Failure, f.Report}, stored...)
 			c := Policy{Reader: childtest.Reader(f.Reader(objects...), ceph, pods.Operator{})}
@@ -99,22 +102,33 @@ func TestObserveDecisions(t *testing.T) {
 			if err != nil {
 				return decisiontest.Wait(nil, err)
 			}
+
 			if len(observed.OSDs) == 0 {
 				return "Ceph is not asked"
 			}
-			o, summary := observed.OSDs[0], []string{"osd.0"}
+			o := observed.OSDs[0]
+			summary := []string{"osd.0"}
 			for _, word := range []struct {
 				text string
 				is   bool
 			}{
-				{"intact", o.Intact}, {"on a ready node", o.NodeReadySince != nil}, {"excused", o.Excuse != ""}, {"safe", o.Safe},
-				{"to migrate", o.Migrate}, {"blocked", o.Blocker != ""}, {"clean", observed.Clean}, {"held", observed.Hold != ""},
-				{"matched", o.Swap.Matched != ""}, {"swapped", o.Swap.Found != nil}, {"disk gone", o.Liveness == plan.Dead && o.Since == nil},
+				{text: "intact", is: o.Intact},
+				{text: "on a ready node", is: o.NodeReadySince != nil},
+				{text: "excused", is: o.Excuse != ""},
+				{text: "safe", is: o.Safe},
+				{text: "to migrate", is: o.Migrate},
+				{text: "blocked", is: o.Blocker != ""},
+				{text: "clean", is: observed.Clean},
+				{text: "held", is: observed.Hold != ""},
+				{text: "matched", is: o.Swap.Matched != ""},
+				{text: "swapped", is: o.Swap.Found != nil},
+				{text: "disk gone", is: o.Liveness == plan.Dead && o.Since == nil},
 			} {
 				if word.is {
 					summary = append(summary, word.text)
 				}
 			}
+
 			detail := o.Excuse + observed.Hold
 			if found := o.Swap.Found; found != nil {
 				detail += fmt.Sprintf("new disk %q %s", found.Device, o.Swap.SpecAdvice)

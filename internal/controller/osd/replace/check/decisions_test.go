@@ -20,15 +20,21 @@ func TestRequestDecisions(t *testing.T) {
 	}
 	decisiontest.Run(t, "testdata/requests.txt", decisiontest.Table[facts]{
 		Names: map[string]any{
-			"Remove": spec.Remove, "Migrate": spec.Migrate, "AcceptLoss": spec.AcceptLoss, "OneCopyFewer": spec.OneCopyFewer, "long": fmt.Sprintf("%090d", 0),
-			"onDisk": func() check.Request { return request() }, "onMetadata": func() check.Request { return metadata(spec.MetadataConfirmation(5)) },
+			"Remove":       spec.Remove,
+			"Migrate":      spec.Migrate,
+			"AcceptLoss":   spec.AcceptLoss,
+			"OneCopyFewer": spec.OneCopyFewer,
+			"long":         fmt.Sprintf("%090d", 0),
+			"onDisk":       func() check.Request { return request() },
+			"onMetadata":   func() check.Request { return metadata(spec.MetadataConfirmation(5)) },
 		},
 		Decide: func(f *facts) string {
 			switch f.Ask {
 			case "SameDisk":
 				return fmt.Sprint(wire.SameDisk(f.A, f.B))
 			case "SameDevice":
-				on := check.NonMembers(plan.SavedState{Record: wire.OSD{Data: f.B}, Set: &plan.Set{}}, []wire.OSD{{Data: wire.Part{Path: "elsewhere"}, DB: &f.A}})
+				saved := plan.SavedState{Record: wire.OSD{Data: f.B}, Set: &plan.Set{}}
+				on := check.NonMembers(saved, []wire.OSD{{Data: wire.Part{Path: "elsewhere"}, DB: &f.A}})
 				return fmt.Sprint(len(on) > 0)
 			case "NonMembers":
 				return fmt.Sprint(check.NonMembers(plan.SavedState{Record: *f.Record}, f.Others))

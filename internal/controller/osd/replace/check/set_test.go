@@ -15,7 +15,12 @@ import (
 // onVolume is an OSD whose data is on one disk and whose database is on another ("" for
 // none).
 func onVolume(id int, uuid, data, db string) wire.OSD {
-	r := wire.OSD{ID: id, UUID: uuid, Mode: "lvm", Data: wire.Part{Path: "/dev/d/" + uuid, Serial: data, VG: "vg-" + data, LV: "block-" + uuid, LVUUID: "lv-" + uuid, Size: 1 << 40}}
+	r := wire.OSD{
+		ID:   id,
+		UUID: uuid,
+		Mode: "lvm",
+		Data: wire.Part{Path: "/dev/d/" + uuid, Serial: data, VG: "vg-" + data, LV: "block-" + uuid, LVUUID: "lv-" + uuid, Size: 1 << 40},
+	}
 	if db != "" {
 		r.DB = &wire.Part{Path: "/dev/f/" + uuid, Serial: db, VG: "vg-" + db, LV: "db-" + uuid, LVUUID: "lvdb-" + uuid, Size: 1 << 30}
 	}
@@ -26,44 +31,69 @@ func onVolume(id int, uuid, data, db string) wire.OSD {
 func metadata(value string, change ...func(*check.Request)) check.Request {
 	return request(append([]func(*check.Request){func(r *check.Request) {
 		rec := onVolume(5, "u5", "HDD5", "FAST")
-		r.Metadata, r.Value, r.Record = true, value, &rec
-		r.Others = []wire.OSD{onVolume(5, "u5", "HDD5", "FAST"), onVolume(6, "u6", "HDD6", "FAST"), onVolume(7, "u7", "HDD7", "FAST2"), onVolume(8, "u8", "HDD8", "")}
-		r.JoinBlockers, r.Requested = map[int]string{}, map[int]bool{6: true}
+		r.Metadata = true
+		r.Value = value
+		r.Record = &rec
+		r.Others = []wire.OSD{
+			onVolume(5, "u5", "HDD5", "FAST"),
+			onVolume(6, "u6", "HDD6", "FAST"),
+			onVolume(7, "u7", "HDD7", "FAST2"),
+			onVolume(8, "u8", "HDD8", ""),
+		}
+		r.JoinBlockers = map[int]string{}
+		r.Requested = map[int]bool{6: true}
 	}}, change...)...)
 }
 
 func TestMetadataSet(t *testing.T) {
 	want := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 5, UUID: "u5"}, {ID: 6, UUID: "u6"}}}
 	if diff := cmp.Diff(want, check.Set(metadata(spec.MetadataConfirmation(5)))); diff != "" {
-		t.Error(diff)
+		t.Errorf("Set (-want +got):\n%s", diff)
 	}
+
 	for _, c := range []struct {
-		name   string
-		change func(*check.Request)
-		reason string
+		name       string
+		change     func(*check.Request)
+		wantReason string
 	}{
-		{"holds", func(*check.Request) {}, ""},
-		{"another value", func(r *check.Request) { r.Value = spec.Confirmation(5) }, "WrongConfirmation"},
-		{"of another OSD", func(r *check.Request) { r.Value = spec.MetadataConfirmation(6) }, "WrongConfirmation"},
-		{"both annotations", func(r *check.Request) { r.BothAnnotations = true }, "ConflictingRequests"},
-		{"no database", func(r *check.Request) { r.Record.DB = nil }, "NoMetadataDevice"},
-		{"its database on its own disk", func(r *check.Request) { r.Record.DB.Serial = "HDD5" }, "NoMetadataDevice"},
-		{"an OSD of which nothing is known", func(r *check.Request) { r.Unrecorded = []int{9} }, "DiskUnknown"},
-		{"data on it", func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "FAST", "")) }, "SharedDisk"},
-		{"one of it is busy", func(r *check.Request) { r.JoinBlockers[6] = "under maintenance" }, "SharedDisk"},
-		{"one of it has no request", func(r *check.Request) { r.Requested = nil }, "SharedDisk"},
-		{"another is busy", func(r *check.Request) { r.JoinBlockers[7] = "under maintenance" }, ""},
-		{"a group on two devices", func(r *check.Request) { r.Others[2].DB.VG = "vg-FAST" }, "MultipleDevices"},
-		{"a raw OSD", func(r *check.Request) { r.Others[1].Mode = "raw" }, "NotOnLVM"},
-		{"a size that is not recorded", func(r *check.Request) { r.Others[1].DB.Size = 0 }, "NotOnLVM"},
-		{"only a WAL", func(r *check.Request) { r.Others[1].WAL, r.Others[1].DB = r.Others[1].DB, nil }, "NoDatabase"},
-		{"a WAL elsewhere", func(r *check.Request) {
-			r.Others[1].WAL = &wire.Part{Serial: "FAST2", VG: "vg-FAST2", LV: "wal", Size: 1}
-		}, "MultipleDevices"},
+		{name: "holds", change: func(*check.Request) {}},
+		{name: "another value", change: func(r *check.Request) { r.Value = spec.Confirmation(5) }, wantReason: "WrongConfirmation"},
+		{name: "of another OSD", change: func(r *check.Request) { r.Value = spec.MetadataConfirmation(6) }, wantReason: "WrongConfirmation"},
+		{name: "both annotations", change: func(r *check.Request) { r.BothAnnotations = true }, wantReason: "ConflictingRequests"},
+		{name: "no database", change: func(r *check.Request) { r.Record.DB = nil }, wantReason: "NoMetadataDevice"},
+		{name: "its database on its own disk", change: func(r *check.Request) { r.Record.DB.Serial = "HDD5" }, wantReason: "NoMetadataDevice"},
+		{name: "an OSD of which nothing is known", change: func(r *check.Request) { r.Unrecorded = []int{9} }, wantReason: "DiskUnknown"},
+		{
+			name:       "data on it",
+			change:     func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "FAST", "")) },
+			wantReason: "SharedDisk",
+		},
+		{name: "one of it is busy", change: func(r *check.Request) { r.JoinBlockers[6] = "under maintenance" }, wantReason: "SharedDisk"},
+		{name: "one of it has no request", change: func(r *check.Request) { r.Requested = nil }, wantReason: "SharedDisk"},
+		{name: "another is busy", change: func(r *check.Request) { r.JoinBlockers[7] = "under maintenance" }},
+		{name: "a group on two devices", change: func(r *check.Request) { r.Others[2].DB.VG = "vg-FAST" }, wantReason: "MultipleDevices"},
+		{name: "a raw OSD", change: func(r *check.Request) { r.Others[1].Mode = "raw" }, wantReason: "NotOnLVM"},
+		{name: "a size that is not recorded", change: func(r *check.Request) { r.Others[1].DB.Size = 0 }, wantReason: "NotOnLVM"},
+		{
+			name: "only a WAL",
+			change: func(r *check.Request) {
+				r.Others[1].WAL = r.Others[1].DB
+				r.Others[1].DB = nil
+			},
+			wantReason: "NoDatabase",
+		},
+		{
+			name: "a WAL elsewhere",
+			change: func(r *check.Request) {
+				r.Others[1].WAL = &wire.Part{Serial: "FAST2", VG: "vg-FAST2", LV: "wal", Size: 1}
+			},
+			wantReason: "MultipleDevices",
+		},
 	} {
+
 		refusal := check.Check(metadata(spec.MetadataConfirmation(5), c.change))
-		if got := refusal != nil; got != (c.reason != "") || got && refusal.Reason != c.reason {
-			t.Errorf("%s: %+v, want %q", c.name, refusal, c.reason)
+		if got := refusal != nil; got != (c.wantReason != "") || got && refusal.Reason != c.wantReason {
+			t.Errorf("%s: the refusal is %+v, want the reason %q", c.name, refusal, c.wantReason)
 		}
 	}
 }
@@ -73,32 +103,48 @@ func TestDiskSet(t *testing.T) {
 	shared := func(change ...func(*check.Request)) check.Request {
 		return request(append([]func(*check.Request){func(r *check.Request) {
 			rec := onVolume(5, "u5", "HDD", "")
-			r.Record, r.Others = &rec, []wire.OSD{rec, onVolume(4, "u4", "HDD", ""), onVolume(8, "u8", "HDD8", "")}
-			r.JoinBlockers, r.Requested = map[int]string{}, map[int]bool{4: true}
+			r.Record = &rec
+			r.Others = []wire.OSD{rec, onVolume(4, "u4", "HDD", ""), onVolume(8, "u8", "HDD8", "")}
+			r.JoinBlockers = map[int]string{}
+			r.Requested = map[int]bool{4: true}
 		}}, change...)...)
 	}
+
 	want := &plan.Set{Kind: plan.OnDisk, Members: []plan.Member{{ID: 4, UUID: "u4"}, {ID: 5, UUID: "u5"}}}
 	if diff := cmp.Diff(want, check.Set(shared())); diff != "" {
-		t.Error(diff)
+		t.Errorf("Set (-want +got):\n%s", diff)
 	}
+
 	for _, c := range []struct {
 		name     string
 		change   func(*check.Request)
 		wantText string
 	}{
-		{"both asked for", func(*check.Request) {}, ""},
-		{"one asked for", func(r *check.Request) { r.Requested = nil }, "osd.rook.io/replace=yes-really-replace-osd-4"},
-		{"one busy", func(r *check.Request) { r.JoinBlockers[4] = "under maintenance" }, "under maintenance"},
-		{"not on volumes", func(r *check.Request) { r.Others[1].Mode = "raw" }, "not on an LVM volume"},
-		{"the database of another on it", func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "HDD9", "HDD")) }, "the database of osd.9"},
+		{name: "both asked for", change: func(*check.Request) {}},
+		{name: "one asked for", change: func(r *check.Request) { r.Requested = nil }, wantText: "osd.rook.io/replace=yes-really-replace-osd-4"},
+		{name: "one busy", change: func(r *check.Request) { r.JoinBlockers[4] = "under maintenance" }, wantText: "under maintenance"},
+		{name: "not on volumes", change: func(r *check.Request) { r.Others[1].Mode = "raw" }, wantText: "not on an LVM volume"},
+		{
+			name:     "the database of another on it",
+			change:   func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "HDD9", "HDD")) },
+			wantText: "the database of osd.9",
+		},
 	} {
+
 		refusal := check.Check(shared(c.change))
 		if got := refusal != nil; got != (c.wantText != "") || got && !strings.Contains(refusal.Message, c.wantText) {
-			t.Errorf("%s: %+v, want %q", c.name, refusal, c.wantText)
+			t.Errorf("%s: the refusal is %+v, want the text %q", c.name, refusal, c.wantText)
 		}
 	}
-	note := plan.SavedState{UUID: "u5", Record: onVolume(5, "u5", "HDD", ""), Set: want}
-	if got := check.NonMembers(note, []wire.OSD{onVolume(4, "u4", "HDD", ""), onVolume(5, "new", "HDD", ""), onVolume(9, "u9", "HDD", ""), onVolume(8, "u8", "HDD8", "")}); !cmp.Equal(got, []string{"osd.9"}) {
-		t.Errorf("non-members: %v", got)
+
+	saved := plan.SavedState{UUID: "u5", Record: onVolume(5, "u5", "HDD", ""), Set: want}
+	others := []wire.OSD{
+		onVolume(4, "u4", "HDD", ""),
+		onVolume(5, "new", "HDD", ""),
+		onVolume(9, "u9", "HDD", ""),
+		onVolume(8, "u8", "HDD8", ""),
+	}
+	if got := check.NonMembers(saved, others); !cmp.Equal(got, []string{"osd.9"}) {
+		t.Errorf("NonMembers = %v, want only osd.9", got)
 	}
 }

@@ -80,11 +80,16 @@ func (o *osd) objects(id int) (objects []client.Object) {
 	if o.Deployment == nil {
 		return objects
 	}
-	o.Deployment.Namespace, o.Deployment.Name, o.Deployment.ResourceVersion = "ns", meta.Name, "1"
+
+	o.Deployment.Namespace = "ns"
+	o.Deployment.Name = meta.Name
+	o.Deployment.ResourceVersion = "1"
 	o.Deployment.Labels = labels.Merge(meta.Labels, o.Deployment.Labels)
 	for key, saved := range map[string]*plan.SavedState{names.ReplacementStateAnnotation: o.Saved, names.ReplacedAnnotation: o.Replaced} {
 		if saved != nil {
-			saved.Node, saved.Record.ID, saved.Record.UUID = "n1", id, saved.UUID
+			saved.Node = "n1"
+			saved.Record.ID = id
+			saved.Record.UUID = saved.UUID
 			metav1.SetMetaDataAnnotation(&o.Deployment.ObjectMeta, key, saved.Encode())
 		}
 	}
@@ -129,31 +134,40 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	report := w.report()
 	objects := []client.Object{w.cluster(), stored[0], w.Machine, w.Prepare, w.Scan, w.Close, w.Watch, w.PVC, report}
 	if !w.NoMons {
 		objects = append(objects, stored[1])
 	}
-	m, usage, tree := cephosd.Map{FSID: id.FSID, Pools: w.Pools}, cephosd.Usage{}, cephosd.Tree{}
+
+	m := cephosd.Map{FSID: id.FSID, Pools: w.Pools}
+	usage := cephosd.Usage{}
+	tree := cephosd.Tree{}
 	if w.AnotherCluster {
 		m.FSID = "another"
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(w.OSD)) {
 		o := w.OSD[id]
-		if objects = append(objects, o.objects(id)...); o.Map != nil {
+		objects = append(objects, o.objects(id)...)
+		if o.Map != nil {
 			o.Map.ID = id
 			m.OSDs = append(m.OSDs, *o.Map)
 		}
 	}
+
 	if report != nil && w.Watch != nil { // the node has been scanned for the replacement of osd.0
 		hash := reports.PendingHash(plan.PendingByNode(map[int]*appsv1.Deployment{0: w.OSD[0].Deployment})["n1"])
 		report.Labels = map[string]string{"app": spec.App, "status": "provisioning", names.PendingReplacementsLabel: hash}
 		w.Watch.Labels = map[string]string{names.PendingReplacementsLabel: hash}
 	}
+
 	if w.NoRoom {
 		usage.Nodes = []cephosd.NodeUsage{{KB: 1, KBUsedData: 1}}
 		w.List = []pg.PG{{ID: "1.0", State: "active+undersized+degraded", Objects: pg.Objects{Bytes: 1024}}}
 	}
+
 	later := cephosd.Map{FSID: m.FSID, Pools: w.Pools, OSDs: *cmp.Or(w.Later, &m.OSDs)}
 	list := func() any {
 		if w.SiblingReturns {
@@ -161,11 +175,20 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 		}
 		return map[string]any{"pg_ready": true, "pg_stats": w.List}
 	}
+
 	commander := w.Ceph(map[string]any{
-		"osd dump": firstThen(m, later), "osd safe-to-destroy": firstThen(w.Alone, w.Together), "pg stat": decisiontest.PGStat(w.PGs),
-		"osd df": usage, "osd tree": tree, "osd crush rule dump": []any{}, "config dump": []any{}, "pg ls-by-osd": map[string]any{},
-		"pg ls": list, "osd ok-to-stop": errors.New("no answer"),
+		"osd dump":            firstThen(m, later),
+		"osd safe-to-destroy": firstThen(w.Alone, w.Together),
+		"pg stat":             decisiontest.PGStat(w.PGs),
+		"osd df":              usage,
+		"osd tree":            tree,
+		"osd crush rule dump": []any{},
+		"config dump":         []any{},
+		"pg ls-by-osd":        map[string]any{},
+		"pg ls":               list,
+		"osd ok-to-stop":      errors.New("no answer"),
 	})
+
 	return w.Reader(objects...), ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 		if w.SiblingHasPGs && fmt.Sprint(cmd.Args["ids"]) == "[0 1]" {
 			return ceph.Reply{Out: []byte(`{"active":[1]}`)}, nil
@@ -183,7 +206,9 @@ func tableNames() map[string]any {
 		"successor": func() *corev1.PersistentVolumeClaim {
 			record, _ := wire.Encode(deviceset.Record{OSD: wire.OSD{Volumes: &wire.Volumes{PVCs: wire.PVCs{Data: "new"}}}, Replaces: "old"})
 			return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
-				Name: "new", Labels: map[string]string{names.DeviceSetPVCIDLabel: "x"}, Annotations: map[string]string{names.PVCRecordAnnotation: record},
+				Name:        "new",
+				Labels:      map[string]string{names.DeviceSetPVCIDLabel: "x"},
+				Annotations: map[string]string{names.PVCRecordAnnotation: record},
 			}}
 		},
 		"prepareJob": spec.MakeName(0), "scanJob": spec.JobName("n1"), "closeJob": spec.CloseName(0), "abandon0": spec.AbandonConfirmation(0),

@@ -33,38 +33,49 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
+
 	bootstrapped := childtest.Bootstrapped(t, "ns")
 	id, err := identity.Parse(bootstrapped[0].(*corev1.Secret).Data)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	mem := cephtest.Healthy(t, 3, 1, cephtest.FSID(id.FSID))
 	m, err := cephosd.New(mem).Dump(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	held, _ := m.Find(1)
+
 	for _, c := range []struct {
-		name     string
-		uuid     string
-		word     string
-		replicas int32
-		pod      bool
-		waits    bool
+		name         string
+		uuid         string
+		confirmation string
+		replicas     int32
+		pod          bool
+		wantWait     bool
 	}{
-		{"gone", "u5", spec.AbandonConfirmation(5), 0, false, false},
-		{"the word is taken back", "u5", "", 0, false, true},
-		{"the Deployment wants it to run", "u5", spec.AbandonConfirmation(5), 1, false, true},
-		{"a pod is there", "u5", spec.AbandonConfirmation(5), 0, true, true},
-		{"Ceph has it under another id", held.UUID, spec.AbandonConfirmation(5), 0, false, true},
+		{name: "gone", uuid: "u5", confirmation: spec.AbandonConfirmation(5)},
+		{name: "the word is taken back", uuid: "u5", wantWait: true},
+		{name: "the Deployment wants it to run", uuid: "u5", confirmation: spec.AbandonConfirmation(5), replicas: 1, wantWait: true},
+		{name: "a pod is there", uuid: "u5", confirmation: spec.AbandonConfirmation(5), pod: true, wantWait: true},
+		{name: "Ceph has it under another id", uuid: held.UUID, confirmation: spec.AbandonConfirmation(5), wantWait: true},
 	} {
+
 		saved := plan.SavedState{UUID: c.uuid, Node: "n0", Host: "n0", Record: wire.OSD{ID: 5, UUID: c.uuid}}
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), Annotations: map[string]string{names.ReplaceAbandonAnnotation: c.word, names.ReplacementStateAnnotation: saved.Encode()}},
-			Spec: appsv1.DeploymentSpec{Replicas: &c.replicas}}
+		d := &appsv1.Deployment{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace:   "ns",
+				Name:        spec.Name(5),
+				Annotations: map[string]string{names.ReplaceAbandonAnnotation: c.confirmation, names.ReplacementStateAnnotation: saved.Encode()},
+			},
+			Spec: appsv1.DeploymentSpec{Replicas: &c.replicas},
+		}
 		objects := append(childtest.Bootstrapped(t, "ns"), d)
 		if c.pod {
 			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{names.OSDIDLabel: "5"}}})
 		}
+
 		store, err := kittest.NewStore(scheme, objects...)
 		if err != nil {
 			t.Fatal(err)
@@ -72,11 +83,12 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 		if err := store.Client().Get(t.Context(), client.ObjectKeyFromObject(d), d); err != nil {
 			t.Fatal(err)
 		}
+
 		r := access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}
 		cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 		w, err := guard.Guard{For: plan.StartZapJob, ID: 5, UUID: c.uuid, Namespace: "ns", Name: d.Name, UID: d.UID}.Confirm(t.Context(), r, cl)
-		if err != nil || (w != nil) != c.waits {
-			t.Errorf("%s: %+v, %v", c.name, w, err)
+		if err != nil || (w != nil) != c.wantWait {
+			t.Errorf("%s: Confirm = %+v, %v; want no error, and a wait: %t", c.name, w, err, c.wantWait)
 		}
 	}
 }

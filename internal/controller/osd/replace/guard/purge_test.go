@@ -36,12 +36,22 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	scheme := runtime.NewScheme()
 	must(errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)))
 	for change, want := range map[string]string{
-		"nothing": "<nil>", "cancelled": "withdrawn", "policy off": "withdrawn", "now a replacement": "has changed", "scaled up": "replicas",
-		"pod": "still there", "id reused": "no longer has the old uuid", "in": "is in", "up": "is up", "degraded": "not safe",
+		"nothing":           "<nil>",
+		"cancelled":         "withdrawn",
+		"policy off":        "withdrawn",
+		"now a replacement": "has changed",
+		"scaled up":         "replicas",
+		"pod":               "still there",
+		"id reused":         "no longer has the old uuid",
+		"in":                "is in",
+		"up":                "is up",
+		"degraded":          "not safe",
 	} {
+
 		objects := childtest.Bootstrapped(t, "ns")
 		id, err := identity.Parse(objects[0].(*corev1.Secret).Data)
 		must(err)
@@ -50,17 +60,26 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		must(ceph.Discard(mem.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", "data", "pg_num", 8, "pool_type", "replicated", "size", 3))))
 		must(cephosd.Out(0).Do(t.Context(), mem))
 		mem.Settle()
+
 		if change != "up" {
 			mem.StopOSD(0)
 			must(cephosd.Down(0).Do(t.Context(), mem))
 		}
 		m, err := osds.Dump(t.Context())
 		must(err)
+
 		saved := plan.SavedState{Operation: spec.Remove, UUID: m.OSDs[0].UUID, Node: "n0"}
 		cached := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}, Spec: cephv1.ClusterSpec{RemoveOSDsIfOutAndSafeToRemove: true}}
 		live := cached.DeepCopy()
-		d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: new(int32(0))}, ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(0),
-			Annotations: map[string]string{names.RemoveAnnotation: spec.AutoRemove, names.ReplaceInProgressAnnotation: "true"}}}
+		d := &appsv1.Deployment{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace:   "ns",
+				Name:        spec.Name(0),
+				Annotations: map[string]string{names.RemoveAnnotation: spec.AutoRemove, names.ReplaceInProgressAnnotation: "true"},
+			},
+			Spec: appsv1.DeploymentSpec{Replicas: new(int32(0))},
+		}
+
 		switch change {
 		case "cancelled":
 			delete(d.Annotations, names.RemoveAnnotation)
@@ -80,16 +99,18 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 			mem.StopOSD(1)
 		}
 		mem.Tick(30)
+
 		saved.Record.UUID = saved.UUID
 		d.Annotations[names.ReplacementStateAnnotation] = saved.Encode()
 		store, err := kittest.NewStore(scheme, append(objects, d, live)...)
 		must(err)
 		must(store.Client().Get(t.Context(), client.ObjectKeyFromObject(d), d))
+
 		r := access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}
 		guard := guard.Guard{For: plan.PurgeDrained, Operation: spec.Remove, UUID: saved.UUID, Namespace: "ns", Name: d.Name, UID: d.UID}
 		w, err := guard.Confirm(t.Context(), r, cached)
 		if err != nil || !strings.Contains(fmt.Sprint(w), want) {
-			t.Errorf("%s: %v, %v; want %q", change, w, err, want)
+			t.Errorf("%s: Confirm = %v, %v; want %q", change, w, err, want)
 		}
 	}
 }

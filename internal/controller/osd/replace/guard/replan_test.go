@@ -93,6 +93,7 @@ func (r *race) run(t *testing.T) string {
 	if err := errors.Join(scheme.AddToScheme(live.scheme), cephv1.AddToScheme(live.scheme)); err != nil {
 		t.Fatal(err)
 	}
+
 	reader := childtest.Reader(live, nil, pods.Operator{Image: "castellan"})
 	reader.Cache = kube.Bypassable(cache, live)
 	reader.Dial = func(string, conn.Config) ceph.Commander {
@@ -101,6 +102,7 @@ func (r *race) run(t *testing.T) string {
 		}
 		return cephNow
 	}
+
 	env := kit.Env{Client: live, Hook: r, Recorder: r, Clock: clocktesting.NewFakePassiveClock(decisiontest.Now)}
 	key := kit.Key{Namespace: "ns", Name: spec.Name(0)}
 	_, err := kit.NewReconciler(&replace.Controller{Reader: reader}, env, replace.Options()).Reconcile(t.Context(), reconcile.Request{NamespacedName: key})

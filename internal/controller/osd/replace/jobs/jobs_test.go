@@ -23,8 +23,13 @@ func endedJob(uid string, at time.Time, ok bool) *batchv1.Job {
 		kind = batchv1.JobComplete
 	}
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{Name: spec.CloseName(5), UID: types.UID(uid), Labels: map[string]string{names.OSDUUIDLabel: "u5"}, Annotations: map[string]string{names.DeploymentGenerationAnnotation: "3"}},
-		Status:     batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(at)}}},
+		ObjectMeta: metav1.ObjectMeta{
+			Name:        spec.CloseName(5),
+			UID:         types.UID(uid),
+			Labels:      map[string]string{names.OSDUUIDLabel: "u5"},
+			Annotations: map[string]string{names.DeploymentGenerationAnnotation: "3"},
+		},
+		Status: batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(at)}}},
 	}
 }
 
@@ -53,24 +58,31 @@ func TestClocksThatDiffer(t *testing.T) {
 // A pod stuck terminating is named in the status.
 func TestAPodThatHangs(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		change func(*corev1.Pod)
-		hangs  bool
+		name     string
+		change   func(*corev1.Pod)
+		wantHung bool
 	}{
-		{"long over", func(*corev1.Pod) {}, true},
-		{"just deleted", func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{Time: begun.Add(-10 * time.Second)} }, false},
-		{"not deleted", func(p *corev1.Pod) { p.DeletionTimestamp = nil }, false},
-		{"it has ended", func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }, false},
-		{"of another OSD", func(p *corev1.Pod) { p.Labels[names.OSDUUIDLabel] = "u6" }, true},
-		{"of another host", func(p *corev1.Pod) { p.Labels[names.WritesDisksLabel] = "h2" }, false},
-		{"the OSD's own", func(p *corev1.Pod) { p.Labels = map[string]string{"app": spec.App} }, false},
+		{name: "long over", change: func(*corev1.Pod) {}, wantHung: true},
+		{name: "just deleted", change: func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{Time: begun.Add(-10 * time.Second)} }},
+		{name: "not deleted", change: func(p *corev1.Pod) { p.DeletionTimestamp = nil }},
+		{name: "it has ended", change: func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }},
+		{name: "of another OSD", change: func(p *corev1.Pod) { p.Labels[names.OSDUUIDLabel] = "u6" }, wantHung: true},
+		{name: "of another host", change: func(p *corev1.Pod) { p.Labels[names.WritesDisksLabel] = "h2" }},
+		{name: "the OSD's own", change: func(p *corev1.Pod) { p.Labels = map[string]string{"app": spec.App} }},
 	} {
-		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "close-x", Labels: map[string]string{names.WritesDisksLabel: "h1", names.OSDUUIDLabel: "u5"}, DeletionTimestamp: &metav1.Time{Time: begun.Add(-2 * time.Minute)}}}
+		p := corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{
+				Name:              "close-x",
+				Labels:            map[string]string{names.WritesDisksLabel: "h1", names.OSDUUIDLabel: "u5"},
+				DeletionTimestamp: &metav1.Time{Time: begun.Add(-2 * time.Minute)},
+			},
+		}
 		p.Spec.NodeName = "n1"
 		c.change(&p)
+
 		what := HungPod([]corev1.Pod{p}, begun, "h1")
-		if (what != "") != c.hangs || c.hangs && !strings.Contains(what, "close-x on node n1") {
-			t.Errorf("%s: %q", c.name, what)
+		if (what != "") != c.wantHung || c.wantHung && !strings.Contains(what, "close-x on node n1") {
+			t.Errorf("%s: HungPod = %q, want it to name close-x on node n1: %t", c.name, what, c.wantHung)
 		}
 	}
 }
@@ -80,8 +92,12 @@ func TestOtherSettings(t *testing.T) {
 	running.Status = batchv1.JobStatus{}
 	suspended := running.DeepCopy()
 	suspended.Spec.Suspend = new(true)
+
 	for want, job := range map[plan.JobState]*batchv1.Job{
-		plan.Retry: endedJob("x", begun, false), plan.Succeeded: endedJob("x", begun, true), plan.Running: running, plan.Stale: suspended,
+		plan.Retry:     endedJob("x", begun, false),
+		plan.Succeeded: endedJob("x", begun, true),
+		plan.Running:   running,
+		plan.Stale:     suspended,
 	} {
 		got := PrepareStatus(5, job, nil, "u5", true, begun).WithOtherSettings()
 		if got.State != want || (got.Obstacle != "") != (job == suspended) {

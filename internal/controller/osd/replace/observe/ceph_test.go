@@ -47,15 +47,15 @@ func (u unreported) ask(ctx context.Context, cmd ceph.Command, to func(context.C
 func TestTheWeightDoesNotWaitForTheFirstReport(t *testing.T) {
 	const tib = int64(1) << 40
 	for _, c := range []struct {
-		name   string
-		bytes  int64
-		db     bool
-		weigh  float64
-		waited bool
+		name       string
+		bytes      int64
+		db         bool
+		wantWeight float64
+		wantWait   bool
 	}{
-		{"of the same size", tib, false, 0, false},
-		{"larger", 2 * tib, false, 2, false},
-		{"with a database of its own", tib, true, 0, true},
+		{name: "of the same size", bytes: tib},
+		{name: "larger", bytes: 2 * tib, wantWeight: 2},
+		{name: "with a database of its own", bytes: tib, db: true, wantWait: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			mem := cephtest.Healthy(t, 3, 1)
@@ -63,16 +63,18 @@ func TestTheWeightDoesNotWaitForTheFirstReport(t *testing.T) {
 			if _, err := mem.Mon(t.Context(), ceph.Cmd("osd crush reweight", "name", "osd.3", "weight", ceph.Float(1))); err != nil {
 				t.Fatal(err)
 			}
+
 			m, err := cephosd.New(mem).Dump(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
 			o, _ := m.Find(id)
+
 			s := facts{State: plan.State{ID: id, Exists: true, Up: bool(o.Up), In: bool(o.In), UUID: o.UUID}}
 			s.Saved = &plan.SavedState{UUID: "old", Replaced: o.UUID, Record: wire.OSD{ID: id}, Before: plan.Before{CrushWeight: 1, Bytes: tib}}
 			s.readDesiredWeight(t.Context(), &view.View{Cluster: access.Cluster{Ceph: unreported{mem}}})
-			if (s.WeightProblem != "") != c.waited || s.DesiredWeight != c.weigh {
-				t.Errorf("weight %v, waits: %q", s.DesiredWeight, s.WeightProblem)
+			if (s.WeightProblem != "") != c.wantWait || s.DesiredWeight != c.wantWeight {
+				t.Errorf("DesiredWeight = %v with the problem %q, want %v and a problem: %t", s.DesiredWeight, s.WeightProblem, c.wantWeight, c.wantWait)
 			}
 		})
 	}

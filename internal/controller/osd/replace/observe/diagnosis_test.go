@@ -20,12 +20,17 @@ func TestEvictedPodsAreDiagnosed(t *testing.T) {
 	evicted := corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}
 	h.v.Pods = []corev1.Pod{
 		{ObjectMeta: metav1.ObjectMeta{Name: "osd", Labels: d.Labels}, Status: evicted},
-		{ObjectMeta: metav1.ObjectMeta{Name: "zap", Labels: map[string]string{"app": spec.ZapApp}, OwnerReferences: []metav1.OwnerReference{{UID: "j"}}}, Status: evicted},
+		{
+			ObjectMeta: metav1.ObjectMeta{Name: "zap", Labels: map[string]string{"app": spec.ZapApp}, OwnerReferences: []metav1.OwnerReference{{UID: "j"}}},
+			Status:     evicted,
+		},
 	}
+
 	var observed Observed
 	observed.Jobs.Zap = endedJob("j", begun, false)
 	s := h.state(5)
 	s.readNode(h.v, d, &observed)
+
 	for field, got := range map[string]string{"spec.resources.osd": s.PodProblem, "spec.resources.prepareosd": s.ZapProblem} {
 		if !strings.Contains(got, "Evicted") || !strings.Contains(got, field) {
 			t.Errorf("%q does not name the eviction and %s", got, field)
@@ -42,12 +47,16 @@ func TestPodThatNothingEndsHasARemedy(t *testing.T) {
 		waits  bool
 		hint   string
 	}{
-		"its Deployment is about to delete it": {func(*corev1.Pod) {}, true, ""},
-		"it is terminating":                    {deletedAgo(time.Second), true, ""},
-		"it should have terminated":            {deletedAgo(time.Hour), true, "restart the node"},
-		"it has another owner":                 {func(p *corev1.Pod) { p.OwnerReferences[0].Name = "rook-ceph-osd-5-debug-abc" }, true, "delete that pod"},
-		"it was evicted":                       {func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }, false, ""},
-		"it has completed":                     {func(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded }, false, ""},
+		"its Deployment is about to delete it": {change: func(*corev1.Pod) {}, waits: true},
+		"it is terminating":                    {change: deletedAgo(time.Second), waits: true},
+		"it should have terminated":            {change: deletedAgo(time.Hour), waits: true, hint: "restart the node"},
+		"it has another owner": {
+			change: func(p *corev1.Pod) { p.OwnerReferences[0].Name = "rook-ceph-osd-5-debug-abc" },
+			waits:  true,
+			hint:   "delete that pod",
+		},
+		"it was evicted":   {change: func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }},
+		"it has completed": {change: func(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded }},
 	} {
 		h := newHalf(t)
 		pod := corev1.Pod{Spec: corev1.PodSpec{NodeName: "n1"}}

@@ -25,32 +25,68 @@ import (
 // An OSD that has not come up on its new disk can be replaced again, keeping the state from before
 // the first replacement.
 func TestANewRequestWhileTheOSDStarts(t *testing.T) {
-	former := plan.SavedState{UUID: "u4", Replaced: "v4", Node: "n1", Record: withDatabase(4, "u4", "OLD"), Before: plan.Before{In: true, Reweight: 0.8, CrushWeight: 2, Replicas: 1}}
+	former := plan.SavedState{
+		UUID:     "u4",
+		Replaced: "v4",
+		Node:     "n1",
+		Record:   withDatabase(4, "u4", "OLD"),
+		Before:   plan.Before{In: true, Reweight: 0.8, CrushWeight: 2, Replicas: 1},
+	}
+
 	for _, c := range []struct {
-		name        string
-		annotations map[string]string
-		osd         cephosd.OSD
-		want        bool
+		name         string
+		annotations  map[string]string
+		osd          cephosd.OSD
+		wantRepeated bool
 	}{
-		{"no request", nil, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"exists", "new"}}, false},
-		{"by its disk", map[string]string{names.ReplaceAnnotation: "x"}, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"exists", "new"}}, true},
-		{"by its metadata device", map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.AcceptLoss.Added(spec.MetadataConfirmation(4))}, cephosd.OSD{ID: 4, UUID: "v4", In: true}, true},
-		{"up and in: that one ends first", map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", Up: true, In: true}, false},
-		{"another OSD by now", map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "w4"}, false},
-		{"destroyed manually", map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"destroyed"}}, false},
+		{name: "no request", osd: cephosd.OSD{ID: 4, UUID: "v4", State: []string{"exists", "new"}}},
+		{
+			name:         "by its disk",
+			annotations:  map[string]string{names.ReplaceAnnotation: "x"},
+			osd:          cephosd.OSD{ID: 4, UUID: "v4", State: []string{"exists", "new"}},
+			wantRepeated: true,
+		},
+		{
+			name:         "by its metadata device",
+			annotations:  map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.AcceptLoss.Added(spec.MetadataConfirmation(4))},
+			osd:          cephosd.OSD{ID: 4, UUID: "v4", In: true},
+			wantRepeated: true,
+		},
+		{
+			name:        "up and in: that one ends first",
+			annotations: map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)},
+			osd:         cephosd.OSD{ID: 4, UUID: "v4", Up: true, In: true},
+		},
+		{
+			name:        "another OSD by now",
+			annotations: map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)},
+			osd:         cephosd.OSD{ID: 4, UUID: "w4"},
+		},
+		{
+			name:        "destroyed manually",
+			annotations: map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)},
+			osd:         cephosd.OSD{ID: 4, UUID: "v4", State: []string{"destroyed"}},
+		},
 	} {
+
 		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(4), Annotations: map[string]string{names.ReplacedAnnotation: former.Encode()}}}
 		for k, v := range c.annotations {
 			d.Annotations[k] = v
 		}
-		s := facts{State: plan.State{ID: 4, CephAnswered: true, Exists: true, Destroyed: c.osd.Destroyed(), Up: bool(c.osd.Up), In: bool(c.osd.In), UUID: c.osd.UUID}}
+
+		s := facts{
+			State: plan.State{ID: 4, CephAnswered: true, Exists: true, Destroyed: c.osd.Destroyed(), Up: bool(c.osd.Up), In: bool(c.osd.In), UUID: c.osd.UUID},
+		}
 		s.readDeployment(d)
 		s.detectRepeatedRequest(d)
-		if got := s.previous != nil && s.Saved == nil && s.Requested; got != c.want || !c.want && s.Saved == nil {
-			t.Errorf("%s: %+v", c.name, s.State)
+
+		repeated := s.previous != nil && s.Saved == nil && s.Requested
+		stateLost := !c.wantRepeated && s.Saved == nil
+		if repeated != c.wantRepeated || stateLost {
+			t.Errorf("%s: the state is %+v, want a new request in place of the saved state: %t", c.name, s.State, c.wantRepeated)
 		}
-		if c.want && (s.previous.Before.Reweight != 0.8 || plan.Next(s.State).Kind == plan.None) {
-			t.Errorf("%s: %+v", c.name, plan.Next(s.State))
+		if c.wantRepeated && (s.previous.Before.Reweight != 0.8 || plan.Next(s.State).Kind == plan.None) {
+			t.Errorf("%s: the next action is %+v after %+v, want a step, and the reweight 0.8 to be kept", c.name, plan.Next(s.State), s.previous.Before)
 		}
 	}
 }
@@ -62,14 +98,14 @@ func TestAForgottenRequest(t *testing.T) {
 		name        string
 		annotations map[string]string
 		after       time.Duration
-		refused     bool
+		wantRefused bool
 	}{
-		{"never refused", nil, 1000 * time.Hour, false},
-		{"refused for an hour", since, time.Hour, false},
-		{"refused for two days", since, 48 * time.Hour, true},
+		{name: "never refused", after: 1000 * time.Hour},
+		{name: "refused for an hour", annotations: since, after: time.Hour},
+		{name: "refused for two days", annotations: since, after: 48 * time.Hour, wantRefused: true},
 	} {
-		if r := refuseIfTooOld(c.annotations, begun.Add(c.after)); (r != nil) != c.refused {
-			t.Errorf("%s: %+v", c.name, r)
+		if r := refuseIfTooOld(c.annotations, begun.Add(c.after)); (r != nil) != c.wantRefused {
+			t.Errorf("%s: the refusal is %+v, want one: %t", c.name, r, c.wantRefused)
 		}
 	}
 }
@@ -86,11 +122,11 @@ func TestPartialConsentEnds(t *testing.T) {
 		after         time.Duration
 		want          plan.Kind
 	}{
-		{"new", "", false, 0, plan.Refuse},
-		{"added to a request that was refused long ago", "InsufficientCapacity: full", false, time.Hour, plan.Refuse},
-		{"recent", stored.Refusal.Text(), false, time.Minute, plan.Wait},
-		{"expired", stored.Refusal.Text(), false, time.Hour, plan.DropConsent},
-		{"under do-not-reconcile", "", true, 0, plan.DropConsent},
+		{name: "new", want: plan.Refuse},
+		{name: "added to a request that was refused long ago", refusal: "InsufficientCapacity: full", after: time.Hour, want: plan.Refuse},
+		{name: "recent", refusal: stored.Refusal.Text(), after: time.Minute, want: plan.Wait},
+		{name: "expired", refusal: stored.Refusal.Text(), after: time.Hour, want: plan.DropConsent},
+		{name: "under do-not-reconcile", labeled: true, want: plan.DropConsent},
 	} {
 		s := facts{State: partial}
 		s.RefusedText = c.refusal
@@ -104,26 +140,68 @@ func TestPartialConsentEnds(t *testing.T) {
 
 // The record saved before the destroy has everything needed to recreate the OSD.
 func TestTheRecord(t *testing.T) {
-	rec := reports.Record{Node: "n1", Host: "h1", OSD: wire.OSD{ID: 5, UUID: "u5", Mode: "lvm", Encrypted: true,
-		Data: wire.Part{Path: "/dev/sdb", ByID: "/dev/disk/by-id/x", ByPath: "/dev/disk/by-path/p", Serial: "S", WWN: "0x5", Slot: "3", Size: 1 << 40, VG: "vg", LV: "block", LVUUID: "lvu"},
-		DB:   &wire.Part{VG: "fast", LV: "db", LVUUID: "dbu", Size: 1 << 30}, WAL: &wire.Part{VG: "fast", LV: "wal", LVUUID: "walu", Size: 1 << 20}}}
+	rec := reports.Record{Node: "n1", Host: "h1", OSD: wire.OSD{
+		ID:        5,
+		UUID:      "u5",
+		Mode:      "lvm",
+		Encrypted: true,
+		Data: wire.Part{
+			Path:   "/dev/sdb",
+			ByID:   "/dev/disk/by-id/x",
+			ByPath: "/dev/disk/by-path/p",
+			Serial: "S",
+			WWN:    "0x5",
+			Slot:   "3",
+			Size:   1 << 40,
+			VG:     "vg",
+			LV:     "block",
+			LVUUID: "lvu",
+		},
+		DB:  &wire.Part{VG: "fast", LV: "db", LVUUID: "dbu", Size: 1 << 30},
+		WAL: &wire.Part{VG: "fast", LV: "wal", LVUUID: "walu", Size: 1 << 20},
+	}}
+
 	c := capacity.Model{}
 	c.Tree.Nodes = []cephosd.Node{
-		{ID: -1, Name: "default", Type: "root", Children: []int{-2}}, {ID: -2, Name: "h1", Type: "host", Children: []int{5}},
+		{ID: -1, Name: "default", Type: "root", Children: []int{-2}},
+		{ID: -2, Name: "h1", Type: "host", Children: []int{5}},
 		{ID: 5, Name: "osd.5", Type: "osd", CrushWeight: 0.75, DeviceClass: "hdd"},
 	}
 	v := &view.View{Now: time.Unix(1790000000, 0)}
 	v.OSDMap.OSDs = []cephosd.OSD{{ID: 5, UUID: "u5", In: true, Weight: 0.5}}
+
 	var got map[string]any
 	if err := json.Unmarshal([]byte(newSavedState(v, 5, rec, c).Encode()), &got); err != nil {
 		t.Fatal(err)
 	}
+
 	for path, want := range map[string]any{
-		"uuid": "u5", "node": "n1", "host": "h1", "record.encrypted": true, "record.mode": "lvm",
-		"record.data.byID": "/dev/disk/by-id/x", "record.data.byPath": "/dev/disk/by-path/p", "record.data.serial": "S", "record.data.wwn": "0x5", "record.data.slot": "3", "record.data.size": float64(1 << 40),
-		"record.db.vg": "fast", "record.db.lv": "db", "record.db.lvUUID": "dbu", "record.db.size": float64(1 << 30),
-		"record.wal.vg": "fast", "record.wal.lv": "wal", "record.wal.lvUUID": "walu", "record.wal.size": float64(1 << 20),
-		"before.in": true, "before.reweight": 0.5, "before.crushWeight": 0.75, "before.class": "hdd", "before.location.host": "h1", "before.location.root": "default", "before.replicas": float64(1),
+		"uuid":                 "u5",
+		"node":                 "n1",
+		"host":                 "h1",
+		"record.encrypted":     true,
+		"record.mode":          "lvm",
+		"record.data.byID":     "/dev/disk/by-id/x",
+		"record.data.byPath":   "/dev/disk/by-path/p",
+		"record.data.serial":   "S",
+		"record.data.wwn":      "0x5",
+		"record.data.slot":     "3",
+		"record.data.size":     float64(1 << 40),
+		"record.db.vg":         "fast",
+		"record.db.lv":         "db",
+		"record.db.lvUUID":     "dbu",
+		"record.db.size":       float64(1 << 30),
+		"record.wal.vg":        "fast",
+		"record.wal.lv":        "wal",
+		"record.wal.lvUUID":    "walu",
+		"record.wal.size":      float64(1 << 20),
+		"before.in":            true,
+		"before.reweight":      0.5,
+		"before.crushWeight":   0.75,
+		"before.class":         "hdd",
+		"before.location.host": "h1",
+		"before.location.root": "default",
+		"before.replicas":      float64(1),
 	} {
 		var at any = got
 		for _, k := range strings.Split(path, ".") {
@@ -142,18 +220,23 @@ func TestTheSizeOfTheDiskToPull(t *testing.T) {
 	n := plan.SavedState{UUID: "u5", Node: "n1", Record: withDatabase(5, "u5", "OLD"), Set: set}
 	v := &view.View{}
 	v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"devices": `[
-		{"path":"/dev/nvme0n1p1","type":"part","size":1,"serial":"OLD"},{"path":"/dev/nvme0n1","type":"disk","size":4096,"serial":"OLD"},{"path":"/dev/sdf","type":"disk","size":9,"serial":"HDD5"}]`}}}
+		{"path":"/dev/nvme0n1p1","type":"part","size":1,"serial":"OLD"},
+		{"path":"/dev/nvme0n1","type":"disk","size":4096,"serial":"OLD"},
+		{"path":"/dev/sdf","type":"disk","size":9,"serial":"HDD5"}]`}}}
+
 	n.DiskSize = diskSize(v, n)
 	if n.DiskSize != 4096 || n.OldDisk().Size != 4096 {
-		t.Errorf("%d, %+v", n.DiskSize, n.OldDisk())
+		t.Errorf("diskSize = %d and the old disk is %+v, want the size 4096", n.DiskSize, n.OldDisk())
 	}
+
 	n.Set = nil
 	if got := diskSize(v, n); got != 9 {
-		t.Errorf("of the data's disk: %d", got)
+		t.Errorf("diskSize of the data disk = %d, want 9", got)
 	}
+
 	n.Record.Data.Serial = "ELSE"
 	if got := diskSize(v, n); got != 0 {
-		t.Errorf("of a disk that is not reported: %d", got)
+		t.Errorf("diskSize of a disk that is not reported = %d, want 0", got)
 	}
 }
 

@@ -31,9 +31,21 @@ type half struct {
 }
 
 func withDatabase(id int, uuid, serial string) wire.OSD {
-	return wire.OSD{ID: id, UUID: uuid, Mode: "lvm", FSID: "f",
+	return wire.OSD{
+		ID:   id,
+		UUID: uuid,
+		Mode: "lvm",
+		FSID: "f",
 		Data: wire.Part{Path: "/dev/sd" + string(rune('a'+id)), Serial: "HDD" + string(rune('0'+id)), VG: "data", LV: "block", LVUUID: "lv", Size: 1 << 40},
-		DB:   &wire.Part{Serial: serial, ByPath: "/dev/disk/by-path/nvme-1", VG: "vg-" + serial, LV: "db" + string(rune('0'+id)), LVUUID: "db-" + uuid, Size: 1 << 30}}
+		DB: &wire.Part{
+			Serial: serial,
+			ByPath: "/dev/disk/by-path/nvme-1",
+			VG:     "vg-" + serial,
+			LV:     "db" + string(rune('0'+id)),
+			LVUUID: "db-" + uuid,
+			Size:   1 << 30,
+		},
+	}
 }
 
 func newHalf(t *testing.T) *half {
@@ -41,14 +53,25 @@ func newHalf(t *testing.T) *half {
 	set := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 4, UUID: "u4"}, {ID: 5, UUID: "u5"}, {ID: 6, UUID: "u6"}}}
 	h := &half{v: &view.View{Now: begun, Jobs: map[string]*batchv1.Job{}}, notes: map[int]*plan.SavedState{}}
 	h.v.Objects = inventory.Objects{Deployments: map[int]*appsv1.Deployment{}, Nodes: map[string]*corev1.Node{}}
-	h.v.Nodes["n1"] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}},
-		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}
+	h.v.Nodes["n1"] = &corev1.Node{
+		ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}},
+		Status:     corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
+	}
+
 	for _, id := range []int{5, 6} {
 		u := map[int]string{5: "u5", 6: "u6"}[id]
-		h.notes[id] = &plan.SavedState{UUID: u, Node: "n1", Host: "n1", Record: withDatabase(id, u, "OLD"), Accepted: begun, Set: set,
-			Attempt: &plan.Attempt{Number: 1, Device: "/dev/nvme1n1", Serial: "X", Failed: "this node has no /dev/nvme1n1"}}
+		h.notes[id] = &plan.SavedState{
+			UUID:     u,
+			Node:     "n1",
+			Host:     "n1",
+			Record:   withDatabase(id, u, "OLD"),
+			Accepted: begun,
+			Set:      set,
+			Attempt:  &plan.Attempt{Number: 1, Device: "/dev/nvme1n1", Serial: "X", Failed: "this node has no /dev/nvme1n1"},
+		}
 		h.v.OSDMap.OSDs = append(h.v.OSDMap.OSDs, cephosd.OSD{ID: id, UUID: "0", State: []string{"destroyed", "exists"}})
 	}
+
 	h.v.OSDMap.OSDs = append(h.v.OSDMap.OSDs, cephosd.OSD{ID: 4, UUID: "v4", In: true, State: []string{"exists"}})
 	h.deployment(t, 4)
 	record, err := json.Marshal(withDatabase(4, "v4", "X"))
@@ -56,6 +79,7 @@ func newHalf(t *testing.T) *half {
 		t.Fatal(err)
 	}
 	h.v.Deployments[4].Annotations[names.OSDRecordAnnotation] = string(record)
+
 	h.deployment(t, 5)
 	h.deployment(t, 6)
 	h.v.OSDs, _ = new(inventory.Parser).Join(h.v.Objects, "")
@@ -65,11 +89,19 @@ func newHalf(t *testing.T) *half {
 // deployment builds the OSD's Deployment from its saved state.
 func (h *half) deployment(t *testing.T, id int) {
 	t.Helper()
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Labels: map[string]string{"app": spec.App, names.OSDIDLabel: string(rune('0' + id))}, Annotations: map[string]string{}}}
+	d := &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{
+			Name:        spec.Name(id),
+			Labels:      map[string]string{"app": spec.App, names.OSDIDLabel: string(rune('0' + id))},
+			Annotations: map[string]string{},
+		},
+	}
 	d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
 	d.Spec.Replicas = ptr.To[int32](1)
 	if n := h.notes[id]; n != nil {
-		d.Annotations[names.ReplacementStateAnnotation], d.Annotations[names.ReadyForSwapAnnotation], d.Annotations[names.ReplaceInProgressAnnotation] = n.Encode(), "true", "true"
+		d.Annotations[names.ReplacementStateAnnotation] = n.Encode()
+		d.Annotations[names.ReadyForSwapAnnotation] = "true"
+		d.Annotations[names.ReplaceInProgressAnnotation] = "true"
 		d.Spec.Replicas = ptr.To[int32](0)
 	}
 	h.v.Deployments[id] = d

@@ -20,42 +20,86 @@ import (
 // The node's report determines whether the OSD is verified and whether the failure is final.
 func TestReportInterpretation(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		report wire.Replaced
-		noted  string
-		proven bool
-		final  bool
+		name          string
+		report        wire.Replaced
+		savedVerified string
+		wantVerified  bool
+		wantFinal     bool
 	}{
-		{"no report", wire.Replaced{}, "", false, false},
-		{"done", wire.Replaced{UUID: "v5", Result: wire.Done}, "", true, false},
-		{"done, another uuid", wire.Replaced{UUID: "w5", Result: wire.Done}, "", false, false},
-		{"noted as proven, and the report is another's", wire.Replaced{OSD: 6, OldUUID: "u6", Result: wire.Done, UUID: "v6"}, "v5", true, false},
-		{"another was noted as proven", wire.Replaced{}, "w5", false, false},
-		{"only a sibling has changed", wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"}, "", true, true},
-		{"mkfs, the id is claimed", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
-		{"mkfs, the id is gone", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotGone}, "", false, true},
-		{"not proven", wire.Replaced{Result: wire.Failed, Reason: wire.NotVerified, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
-		{"Ceph does not answer any more", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotUnknown}, "", false, true},
-		{"the node cannot be looked at again", wire.Replaced{Result: wire.Failed, Reason: wire.NodeUnreadable, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, false},
-		{"nothing was changed", wire.Replaced{Result: wire.Refused, Reason: wire.DiskIOError, Slot: wire.SlotDestroyed}, "", false, true},
-		{"claimed by an attempt without a report", wire.Replaced{Result: wire.Refused, Reason: wire.OSDIDClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, false},
+		{name: "no report", report: wire.Replaced{}},
+		{name: "done", report: wire.Replaced{UUID: "v5", Result: wire.Done}, wantVerified: true},
+		{name: "done, another uuid", report: wire.Replaced{UUID: "w5", Result: wire.Done}},
+		{
+			name:          "noted as proven, and the report is another's",
+			report:        wire.Replaced{OSD: 6, OldUUID: "u6", Result: wire.Done, UUID: "v6"},
+			savedVerified: "v5",
+			wantVerified:  true,
+		},
+		{name: "another was noted as proven", report: wire.Replaced{}, savedVerified: "w5"},
+		{
+			name:         "only a sibling has changed",
+			report:       wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"},
+			wantVerified: true,
+			wantFinal:    true,
+		},
+		{
+			name:      "mkfs, the id is claimed",
+			report:    wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotNew, SlotUUID: "v5"},
+			wantFinal: true,
+		},
+		{
+			name:      "mkfs, the id is gone",
+			report:    wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotGone},
+			wantFinal: true,
+		},
+		{
+			name:      "not proven",
+			report:    wire.Replaced{Result: wire.Failed, Reason: wire.NotVerified, Slot: wire.SlotNew, SlotUUID: "v5"},
+			wantFinal: true,
+		},
+		{
+			name:      "Ceph does not answer any more",
+			report:    wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotUnknown},
+			wantFinal: true,
+		},
+		{
+			name:   "the node cannot be looked at again",
+			report: wire.Replaced{Result: wire.Failed, Reason: wire.NodeUnreadable, Slot: wire.SlotNew, SlotUUID: "v5"},
+		},
+		{
+			name:      "nothing was changed",
+			report:    wire.Replaced{Result: wire.Refused, Reason: wire.DiskIOError, Slot: wire.SlotDestroyed},
+			wantFinal: true,
+		},
+		{
+			name:   "claimed by an attempt without a report",
+			report: wire.Replaced{Result: wire.Refused, Reason: wire.OSDIDClaimed, Slot: wire.SlotNew, SlotUUID: "v5"},
+		},
 	} {
 		if c.report.OSD == 0 && c.report.Result != "" {
 			c.report.OSD, c.report.OldUUID = 5, "u5"
 		}
-		c.report.Device, c.report.Attempt = "/dev/sdx", 4
+		c.report.Device = "/dev/sdx"
+		c.report.Attempt = 4
 		b, err := json.Marshal(c.report)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		h := newHalf(t)
 		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKey: string(b)}}}
 		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.noted}}
+		saved := &plan.SavedState{
+			UUID:    "u5",
+			Node:    "n1",
+			Record:  wire.OSD{ID: 5, UUID: "u5"},
+			Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.savedVerified},
+		}
+
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.readNode(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
-		if s.Verified != c.proven || s.FailureIsFinal != c.final {
-			t.Errorf("%s: proven %v, final %v", c.name, s.Verified, s.FailureIsFinal)
+		if s.Verified != c.wantVerified || s.FailureIsFinal != c.wantFinal {
+			t.Errorf("%s: Verified = %t, FailureIsFinal = %t; want %t and %t", c.name, s.Verified, s.FailureIsFinal, c.wantVerified, c.wantFinal)
 		}
 	}
 }
@@ -67,9 +111,9 @@ func TestOverwrittenReport(t *testing.T) {
 		after      time.Duration
 		want       plan.JobState
 	}{
-		{"just now", "v6", 3 * time.Second, plan.Succeeded},
-		{"it does not come", "v6", 6 * time.Second, plan.Retry},
-		{"it is there", "v5", 6 * time.Second, plan.Succeeded},
+		{name: "just now", uuid: "v6", after: 3 * time.Second, want: plan.Succeeded},
+		{name: "it does not come", uuid: "v6", after: 6 * time.Second, want: plan.Retry},
+		{name: "it is there", uuid: "v5", after: 6 * time.Second, want: plan.Succeeded},
 	} {
 		h := newHalf(t)
 		h.v.Now = begun.Add(c.after)
@@ -78,10 +122,11 @@ func TestOverwrittenReport(t *testing.T) {
 			wire.ReplacedKey: `{"osd":` + id + `,"oldUUID":"u` + id + `","device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
 		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
+
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.readNode(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, true)}})
 		if s.PrepareJob != c.want || s.Verified != (c.uuid == "v5") {
-			t.Errorf("%s: Job %v, proven %v", c.name, s.PrepareJob, s.Verified)
+			t.Errorf("%s: PrepareJob = %v, Verified = %t; want %v and %t", c.name, s.PrepareJob, s.Verified, c.want, c.uuid == "v5")
 		}
 	}
 }
@@ -91,25 +136,54 @@ func TestOverwrittenReport(t *testing.T) {
 func TestReportsOfOtherRuns(t *testing.T) {
 	for _, c := range []struct {
 		name, report, wantText string
-		retry                  time.Duration
+		wantRetry              time.Duration
 	}{
-		{"its own", `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"refused","reason":"DiskIOError","message":"it cannot be read"}`, "DiskIOError: it cannot be read", 0},
-		{"of a node that does not number them", `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskIOError","message":"it cannot be read"}`, "DiskIOError: it cannot be read", 0},
-		{"of an earlier attempt", `{"osd":5,"oldUUID":"u5","attempt":3,"device":"/dev/sdx","result":"refused","reason":"DiskIOError"}`, "number 4: the report on node n1 is for number 3", time.Minute},
-		{"of another OSD", `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdy","result":"done"}`, "the report on node n1 is for osd.6 (uuid u6)", time.Minute},
-		{"of an earlier replacement", `{"osd":5,"oldUUID":"t5","attempt":4,"device":"/dev/sdx","result":"failed"}`, "is for osd.5 (uuid t5)", time.Minute},
-		{"of another disk", `{"osd":5,"oldUUID":"u5","device":"/dev/sdy","result":"failed"}`, "is for the disk /dev/sdy", time.Minute},
-		{"none", "", "without a report of this attempt", time.Minute},
+		{
+			name:     "its own",
+			report:   `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"refused","reason":"DiskIOError","message":"it cannot be read"}`,
+			wantText: "DiskIOError: it cannot be read",
+		},
+		{
+			name:     "of a node that does not number them",
+			report:   `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskIOError","message":"it cannot be read"}`,
+			wantText: "DiskIOError: it cannot be read",
+		},
+		{
+			name:      "of an earlier attempt",
+			report:    `{"osd":5,"oldUUID":"u5","attempt":3,"device":"/dev/sdx","result":"refused","reason":"DiskIOError"}`,
+			wantText:  "number 4: the report on node n1 is for number 3",
+			wantRetry: time.Minute,
+		},
+		{
+			name:      "of another OSD",
+			report:    `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdy","result":"done"}`,
+			wantText:  "the report on node n1 is for osd.6 (uuid u6)",
+			wantRetry: time.Minute,
+		},
+		{
+			name:      "of an earlier replacement",
+			report:    `{"osd":5,"oldUUID":"t5","attempt":4,"device":"/dev/sdx","result":"failed"}`,
+			wantText:  "is for osd.5 (uuid t5)",
+			wantRetry: time.Minute,
+		},
+		{
+			name:      "of another disk",
+			report:    `{"osd":5,"oldUUID":"u5","device":"/dev/sdy","result":"failed"}`,
+			wantText:  "is for the disk /dev/sdy",
+			wantRetry: time.Minute,
+		},
+		{name: "none", wantText: "without a report of this attempt", wantRetry: time.Minute},
 	} {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
 		h := newHalf(t)
 		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
+
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, Destroyed: true, Saved: saved}}
 		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
 		j.Jobs.Prepare.Name = spec.MakeName(5)
 		s.readNode(h.v, h.v.Deployments[5], &j)
-		if !strings.Contains(s.PrepareProblem, c.wantText) || retryDelay(s) != c.retry {
-			t.Errorf("%s: %q, again after %v", c.name, s.PrepareProblem, s.RetryAt.Sub(begun))
+		if !strings.Contains(s.PrepareProblem, c.wantText) || retryDelay(s) != c.wantRetry {
+			t.Errorf("%s: the problem is %q with a retry after %v, want %q and %v", c.name, s.PrepareProblem, retryDelay(s), c.wantText, c.wantRetry)
 		}
 	}
 }
@@ -121,29 +195,40 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 		return `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"` + result + `","reason":"` + reason + `","slot":"new","slotUUID":"v5"}`
 	}
 	for _, c := range []struct {
-		name, report, noted string
-		want                bool
+		name, report, savedIncomplete string
+		wantFound                     bool
 	}{
-		{"done", report("done", ""), "", true},
-		{"not proven", report("failed", "NotVerified"), "", false},
-		{"claimed, and incomplete", report("refused", "OSDIDClaimed"), "", false},
-		{"only a sibling has changed", report("failed", "SiblingChanged"), "", true},
-		{"not proven, and the report is written over", `{"osd":6,"oldUUID":"u6","result":"done"}`, "v5", false},
-		{"another uuid was not proven", `{"osd":6,"oldUUID":"u6","result":"done"}`, "w5", true},
-		{"no report", "", "", true},
+		{name: "done", report: report("done", ""), wantFound: true},
+		{name: "not proven", report: report("failed", "NotVerified")},
+		{name: "claimed, and incomplete", report: report("refused", "OSDIDClaimed")},
+		{name: "only a sibling has changed", report: report("failed", "SiblingChanged"), wantFound: true},
+		{
+			name:            "not proven, and the report is written over",
+			report:          `{"osd":6,"oldUUID":"u6","result":"done"}`,
+			savedIncomplete: "v5",
+		},
+		{name: "another uuid was not proven", report: `{"osd":6,"oldUUID":"u6","result":"done"}`, savedIncomplete: "w5", wantFound: true},
+		{name: "no report", wantFound: true},
 	} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Incomplete: c.noted}}
+		saved := &plan.SavedState{
+			UUID:    "u5",
+			Node:    "n1",
+			Record:  wire.OSD{ID: 5, UUID: "u5"},
+			Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Incomplete: c.savedIncomplete},
+		}
 		h := newHalf(t)
 		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
 		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
+
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
 		s.readNode(h.v, h.v.Deployments[5], &j)
-		if s.NewOSDFound != c.want {
-			t.Errorf("%s: found %v", c.name, s.NewOSDFound)
+		if s.NewOSDFound != c.wantFound {
+			t.Errorf("%s: NewOSDFound = %t, want %t", c.name, s.NewOSDFound, c.wantFound)
 		}
-		if got := IncompleteUUID(j.Replaced) == "v5"; c.noted == "" && got == c.want {
-			t.Errorf("%s: the report says unproven: %v", c.name, got)
+
+		if got := IncompleteUUID(j.Replaced) == "v5"; c.savedIncomplete == "" && got == c.wantFound {
+			t.Errorf("%s: the report calls the OSD incomplete: %t, want %t", c.name, got, !c.wantFound)
 		}
 	}
 }
@@ -151,19 +236,31 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 // The state of the volumes is reported after a failed attempt.
 func TestVolumesThatAreLeft(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		r    wire.Replaced
-		want string
+		name   string
+		report wire.Replaced
+		want   string
 	}{
-		{"none", wire.Replaced{}, ""},
-		{"kept", wire.Replaced{DB: &wire.LV{VG: "fast", Name: "db5", UUID: "dbu"}}, "its database volume fast/db5 is kept"},
-		{"another one, on a new metadata device", wire.Replaced{DB: &wire.LV{VG: "fast2", Name: "db5", UUID: "new"}}, ""},
-		{"made again, siblings as they were", wire.Replaced{DB: &wire.LV{VG: "fast", Name: "db5"}, Remade: []string{"fast/db5"}, Siblings: []wire.SiblingLV{{OSD: 6, VG: "fast", LV: "db6"}, {OSD: 6, VG: "fast", LV: "wal6"}, {OSD: 7, VG: "fast", LV: "db7"}}},
-			"recreated with the same size, since the rollback had removed them: fast/db5; the volumes of osd.6, osd.7 on the same device were checked and are unchanged"},
-		{"a sibling has changed", wire.Replaced{Siblings: []wire.SiblingLV{{OSD: 6, VG: "fast", LV: "db6", Changed: "its uuid"}}}, "WARNING: the volume fast/db6 of osd.6 has changed: its uuid"},
+		{name: "none", report: wire.Replaced{}},
+		{name: "kept", report: wire.Replaced{DB: &wire.LV{VG: "fast", Name: "db5", UUID: "dbu"}}, want: "its database volume fast/db5 is kept"},
+		{name: "another one, on a new metadata device", report: wire.Replaced{DB: &wire.LV{VG: "fast2", Name: "db5", UUID: "new"}}},
+		{
+			name: "made again, siblings as they were",
+			report: wire.Replaced{
+				DB:       &wire.LV{VG: "fast", Name: "db5"},
+				Remade:   []string{"fast/db5"},
+				Siblings: []wire.SiblingLV{{OSD: 6, VG: "fast", LV: "db6"}, {OSD: 6, VG: "fast", LV: "wal6"}, {OSD: 7, VG: "fast", LV: "db7"}},
+			},
+			want: "recreated with the same size, since the rollback had removed them: fast/db5; " +
+				"the volumes of osd.6, osd.7 on the same device were checked and are unchanged",
+		},
+		{
+			name:   "a sibling has changed",
+			report: wire.Replaced{Siblings: []wire.SiblingLV{{OSD: 6, VG: "fast", LV: "db6", Changed: "its uuid"}}},
+			want:   "WARNING: the volume fast/db6 of osd.6 has changed: its uuid",
+		},
 	} {
-		if got := describeVolumes(&c.r, &wire.Part{VG: "fast", LV: "db5", LVUUID: "dbu"}); got != c.want {
-			t.Errorf("%s: %q", c.name, got)
+		if got := describeVolumes(&c.report, &wire.Part{VG: "fast", LV: "db5", LVUUID: "dbu"}); got != c.want {
+			t.Errorf("%s: describeVolumes = %q, want %q", c.name, got, c.want)
 		}
 	}
 }
@@ -174,27 +271,42 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 	mine := `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"failed","reason":"PrepareFailed","slot":"new","slotUUID":"v5","message":"mkfs"}`
 	others := `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdx","result":"failed","reason":"PrepareFailed","slot":"new","slotUUID":"v6","message":"mkfs"}`
 	earlier := strings.Replace(mine, `"attempt":4`, `"attempt":3`, 1)
+
 	for _, c := range []struct {
-		name     string
-		data     map[string]string
-		noted    bool
-		reported bool
-		retry    time.Duration
+		name       string
+		data       map[string]string
+		savedFinal bool
+		wantFinal  bool
+		wantRetry  time.Duration
 	}{
-		{"written over by another OSD's", map[string]string{"replace-5": mine, "replace-6": others, "replace": others}, false, true, 0},
-		{"of a node that knows one key only", map[string]string{"replace": mine}, false, true, 0},
-		{"its own is of the attempt before", map[string]string{"replace-5": earlier, "replace": mine}, false, true, 0},
-		{"there is only that of the attempt before", map[string]string{"replace-5": earlier, "replace": others}, false, false, time.Minute},
-		{"gone, and noted", map[string]string{"replace": others}, true, false, 0},
-		{"gone, and not noted", map[string]string{"replace": others}, false, false, time.Minute},
+		{
+			name:      "written over by another OSD's",
+			data:      map[string]string{"replace-5": mine, "replace-6": others, "replace": others},
+			wantFinal: true,
+		},
+		{name: "of a node that knows one key only", data: map[string]string{"replace": mine}, wantFinal: true},
+		{name: "its own is of the attempt before", data: map[string]string{"replace-5": earlier, "replace": mine}, wantFinal: true},
+		{
+			name:      "there is only that of the attempt before",
+			data:      map[string]string{"replace-5": earlier, "replace": others},
+			wantRetry: time.Minute,
+		},
+		{name: "gone, and noted", data: map[string]string{"replace": others}, savedFinal: true},
+		{name: "gone, and not noted", data: map[string]string{"replace": others}, wantRetry: time.Minute},
 	} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Final: c.noted}}
+		saved := &plan.SavedState{
+			UUID:    "u5",
+			Node:    "n1",
+			Record:  wire.OSD{ID: 5, UUID: "u5"},
+			Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Final: c.savedFinal},
+		}
 		h := newHalf(t)
 		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: c.data}}
+
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.readNode(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
-		if s.FailureIsFinal != c.reported || retryDelay(s) != c.retry {
-			t.Errorf("%s: reported %v, again after %v", c.name, s.FailureIsFinal, retryDelay(s))
+		if s.FailureIsFinal != c.wantFinal || retryDelay(s) != c.wantRetry {
+			t.Errorf("%s: FailureIsFinal = %t with a retry after %v, want %t and %v", c.name, s.FailureIsFinal, retryDelay(s), c.wantFinal, c.wantRetry)
 		}
 	}
 }
@@ -207,31 +319,33 @@ func TestClaimedIDOwner(t *testing.T) {
 		return `{"osd":5,"oldUUID":"u5","attempt":1,"device":"/dev/sdx","result":"failed","slot":"new","slotUUID":"` + uuid + `"}`
 	}
 	refused := `{"osd":5,"oldUUID":"u5","attempt":1,"device":"/dev/sdx","result":"refused","reason":"OSDIDClaimed","slot":"new","slotUUID":"v5"}`
+
 	for _, c := range []struct {
 		name, uuid      string
 		mode            string
 		nodes           []string // that report it
 		report, claimed string
-		found           bool
-		elsewhere       string
-		foreign         bool
+		wantFound       bool
+		wantOtherNode   string
+		wantForeignUUID bool
 	}{
-		{"an attempt of ours", ours, "raw", nil, "", "", false, "", false},
-		{"unknown creator", "v5", "raw", nil, "", "", false, "", true},
-		{"the attempt reports the uuid", "v5", "raw", nil, failed("v5"), "", false, "", false},
-		{"the attempt reported the uuid earlier", "v5", "raw", nil, "", "v5", false, "", false},
-		{"the attempt has claimed another", "v5", "raw", nil, failed("w5"), "w5", false, "", true},
-		{"it was found claimed", "v5", "raw", nil, refused, "", false, "", true},
-		{"ceph-volume gives any uuid", "v5", "lvm", nil, "", "", false, "", false},
-		{"the id was purged and reused", "first", "lvm", nil, "", "", false, "", true},
-		{"the id was lost, and the attempt has it again", "first", "lvm", nil, failed("first"), "", false, "", false},
-		{"the id was lost, and this node has found it", "first", "lvm", []string{"n1"}, "", "", true, "", false},
-		{"on another node", "v5", "lvm", []string{"n2"}, "", "", false, "n2", false},
-		{"on this node", "v5", "raw", []string{"n1"}, "", "", true, "", true},
-		{"moved here", ours, "raw", []string{"n1", "n2"}, "", "", true, "", false},
+		{name: "an attempt of ours", uuid: ours, mode: "raw"},
+		{name: "unknown creator", uuid: "v5", mode: "raw", wantForeignUUID: true},
+		{name: "the attempt reports the uuid", uuid: "v5", mode: "raw", report: failed("v5")},
+		{name: "the attempt reported the uuid earlier", uuid: "v5", mode: "raw", claimed: "v5"},
+		{name: "the attempt has claimed another", uuid: "v5", mode: "raw", report: failed("w5"), claimed: "w5", wantForeignUUID: true},
+		{name: "it was found claimed", uuid: "v5", mode: "raw", report: refused, wantForeignUUID: true},
+		{name: "ceph-volume gives any uuid", uuid: "v5", mode: "lvm"},
+		{name: "the id was purged and reused", uuid: "first", mode: "lvm", wantForeignUUID: true},
+		{name: "the id was lost, and the attempt has it again", uuid: "first", mode: "lvm", report: failed("first")},
+		{name: "the id was lost, and this node has found it", uuid: "first", mode: "lvm", nodes: []string{"n1"}, wantFound: true},
+		{name: "on another node", uuid: "v5", mode: "lvm", nodes: []string{"n2"}, wantOtherNode: "n2"},
+		{name: "on this node", uuid: "v5", mode: "raw", nodes: []string{"n1"}, wantFound: true, wantForeignUUID: true},
+		{name: "moved here", uuid: ours, mode: "raw", nodes: []string{"n1", "n2"}, wantFound: true},
 	} {
 		h := newHalf(t)
 		h.v.PodInputs.FSID = "f"
+
 		// A reused id is out, and was up as the previous OSD.
 		claimed := cephosd.OSD{ID: 5, UUID: c.uuid, State: []string{"exists", "new"}, In: c.uuid == "first"}
 		if c.uuid != "first" {
@@ -242,11 +356,18 @@ func TestClaimedIDOwner(t *testing.T) {
 		for _, n := range c.nodes {
 			h.v.OSDs.AddDisks(reports.Record{Node: n, OSD: wire.OSD{ID: 5, UUID: c.uuid}})
 		}
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: c.mode}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed}}
+		saved := &plan.SavedState{
+			UUID:    "u5",
+			Node:    "n1",
+			Record:  wire.OSD{ID: 5, UUID: "u5", Mode: c.mode},
+			Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed},
+		}
+
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: c.uuid, Saved: saved}}
 		s.readNode(h.v, h.v.Deployments[5], &Observed{})
-		if s.NewOSDFound != c.found || s.FoundOnOtherNode != c.elsewhere || s.ForeignUUID != c.foreign {
-			t.Errorf("%s: found %v, elsewhere %q, foreign %v", c.name, s.NewOSDFound, s.FoundOnOtherNode, s.ForeignUUID)
+		if s.NewOSDFound != c.wantFound || s.FoundOnOtherNode != c.wantOtherNode || s.ForeignUUID != c.wantForeignUUID {
+			t.Errorf("%s: NewOSDFound = %t, FoundOnOtherNode = %q, ForeignUUID = %t; want %t, %q and %t",
+				c.name, s.NewOSDFound, s.FoundOnOtherNode, s.ForeignUUID, c.wantFound, c.wantOtherNode, c.wantForeignUUID)
 		}
 	}
 }

@@ -17,17 +17,21 @@ func TestAcceptedMatchesSavedState(t *testing.T) {
 		saved plan.SavedState
 		want  spec.Accepted
 	}{
-		{plan.SavedState{Operation: spec.Remove}, spec.Accepted{Operation: spec.Remove}},
-		{plan.SavedState{Attempt: &plan.Attempt{Number: 1}}, spec.Accepted{}},
-		{plan.SavedState{Attempt: &plan.Attempt{Failed: "mkfs failed"}}, spec.Accepted{PrepareFailed: true}},
-		{plan.SavedState{Set: &plan.Set{Kind: plan.OnDisk, Members: members}}, spec.Accepted{Together: true}},
-		{plan.SavedState{Set: &plan.Set{Kind: plan.OnMetadata, Members: members}}, spec.Accepted{Together: true, OnMetadataDevice: map[int]string{4: "u4", 5: "u5"}}},
+		{saved: plan.SavedState{Operation: spec.Remove}, want: spec.Accepted{Operation: spec.Remove}},
+		{saved: plan.SavedState{Attempt: &plan.Attempt{Number: 1}}, want: spec.Accepted{}},
+		{saved: plan.SavedState{Attempt: &plan.Attempt{Failed: "mkfs failed"}}, want: spec.Accepted{PrepareFailed: true}},
+		{saved: plan.SavedState{Set: &plan.Set{Kind: plan.OnDisk, Members: members}}, want: spec.Accepted{Together: true}},
+		{
+			saved: plan.SavedState{Set: &plan.Set{Kind: plan.OnMetadata, Members: members}},
+			want:  spec.Accepted{Together: true, OnMetadataDevice: map[int]string{4: "u4", 5: "u5"}},
+		},
 	} {
 		got, ok := spec.AcceptedOf(map[string]string{names.ReplacementStateAnnotation: c.saved.Encode()})
 		if diff := cmp.Diff(c.want, got); !ok || diff != "" {
 			t.Errorf("%s: readable: %t (-want +got):\n%s", c.saved.Encode(), ok, diff)
 		}
 	}
+
 	if _, ok := spec.AcceptedOf(nil); ok {
 		t.Error("a Deployment without saved state has an accepted request")
 	}

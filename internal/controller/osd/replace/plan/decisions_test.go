@@ -24,11 +24,30 @@ type facts struct {
 func TestDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
 		Names: map[string]any{
-			"Remove": spec.Remove, "Migrate": spec.Migrate, "AcceptLoss": spec.AcceptLoss, "OneCopyFewer": spec.OneCopyFewer, "Safe": plan.Safe, "Unsafe": plan.Unsafe, "Confirmed": plan.ConfirmedAbandon, "Wrong": plan.WrongAbandon,
-			"1000M": uint64(1000 << 20), "1928M": uint64(1928 << 20), "AwaitingRoom": spec.AwaitingRoom,
-			"MayWork": plan.MayWork, "NodeAway": plan.NodeAway, "Dead": plan.Dead,
-			"Running": plan.Running, "Succeeded": plan.Succeeded, "Expired": plan.Expired, "Failed": plan.Failed, "Retry": plan.Retry, "Terminating": plan.Terminating, "Stale": plan.Stale,
-			"replaceDisk": spec.Confirmation(5), "replaceMetadata": spec.MetadataConfirmation(5), "acceptLoss": spec.AcceptLoss.Added(spec.MetadataConfirmation(5)),
+			"Remove":          spec.Remove,
+			"Migrate":         spec.Migrate,
+			"AcceptLoss":      spec.AcceptLoss,
+			"OneCopyFewer":    spec.OneCopyFewer,
+			"Safe":            plan.Safe,
+			"Unsafe":          plan.Unsafe,
+			"Confirmed":       plan.ConfirmedAbandon,
+			"Wrong":           plan.WrongAbandon,
+			"1000M":           uint64(1000 << 20),
+			"1928M":           uint64(1928 << 20),
+			"AwaitingRoom":    spec.AwaitingRoom,
+			"MayWork":         plan.MayWork,
+			"NodeAway":        plan.NodeAway,
+			"Dead":            plan.Dead,
+			"Running":         plan.Running,
+			"Succeeded":       plan.Succeeded,
+			"Expired":         plan.Expired,
+			"Failed":          plan.Failed,
+			"Retry":           plan.Retry,
+			"Terminating":     plan.Terminating,
+			"Stale":           plan.Stale,
+			"replaceDisk":     spec.Confirmation(5),
+			"replaceMetadata": spec.MetadataConfirmation(5),
+			"acceptLoss":      spec.AcceptLoss.Added(spec.MetadataConfirmation(5)),
 		},
 		Decide: func(f *facts) string {
 			s := f.State
@@ -69,6 +88,7 @@ func TestDecisions(t *testing.T) {
 			case "Poll":
 				return plan.DrainPoll(s, plan.Next(s), decisiontest.Now).String()
 			}
+
 			a := plan.Next(s)
 			summary := string(a.Kind)
 			if a.Kind == plan.Wait {

@@ -13,11 +13,21 @@ import (
 // A wiped old disk without a serial is not mistaken for a new one just because it is larger than
 // the recorded volume.
 func TestTheOldDiskOfAVolumeWithoutASerial(t *testing.T) {
-	n := SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: "lvm", Data: wire.Part{Path: "/dev/vg/block", ByPath: "/dev/disk/by-path/p1", VG: "vg", LV: "block", Size: 1<<40 - 4<<20}}}
+	n := SavedState{
+		UUID: "u5",
+		Node: "n1",
+		Record: wire.OSD{
+			ID:   5,
+			UUID: "u5",
+			Mode: "lvm",
+			Data: wire.Part{Path: "/dev/vg/block", ByPath: "/dev/disk/by-path/p1", VG: "vg", LV: "block", Size: 1<<40 - 4<<20},
+		},
+	}
 	wiped := device.Device{Name: "sdb", Path: "/dev/sdb", Type: device.Disk, HasNode: true, Size: 1 << 40, Links: []string{"/dev/disk/by-path/p1"}}
+
 	out := swap.Find([]wire.Pending{n.Pending("")}, []device.Device{wiped})
 	if len(out.Matches) > 0 || !strings.Contains(out.Questions[5], "cannot distinguish the disk") {
-		t.Errorf("%+v", out)
+		t.Errorf("Find = %+v, want no match, and a question about a disk that cannot be distinguished", out)
 	}
 }
 
@@ -26,17 +36,21 @@ func TestTheOldDiskOfAVolumeWithoutASerial(t *testing.T) {
 func TestTheSlotOfTheDiskToPull(t *testing.T) {
 	n := SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Data: wire.Part{Serial: "S", ByPath: "/dev/disk/by-path/x", Slot: "pci-0"}}}
 	if got := n.DescribeDisk(); got != "serial S, /dev/disk/by-path/x, slot pci-0 on node n1" {
-		t.Errorf("%q", got)
+		t.Errorf("DescribeDisk = %q, want the slot pci-0", got)
 	}
-	n.Record.Data.Enclosure, n.Record.Data.Bay = "0x5003", "Slot 05"
+
+	n.Record.Data.Enclosure = "0x5003"
+	n.Record.Data.Bay = "Slot 05"
 	if got := n.DescribeDisk(); got != `serial S, /dev/disk/by-path/x, slot "Slot 05" of enclosure 0x5003 on node n1` {
-		t.Errorf("%q", got)
+		t.Errorf("DescribeDisk = %q, want the bay and the enclosure in place of the slot", got)
 	}
 	if old := n.Pending("").Old; old.Enclosure != "0x5003" || old.Bay != "Slot 05" {
-		t.Errorf("%+v", old)
+		t.Errorf("the old disk in the request is %+v, want the enclosure 0x5003 and the bay Slot 05", old)
 	}
+
 	var before SavedState
-	if err := json.Unmarshal([]byte(`{"uuid":"u5","node":"n1","record":{"id":5,"uuid":"u5","data":{"path":"/dev/sdb","slot":"pci-0"}}}`), &before); err != nil || before.Pending("").Old.Bay != "" || Slot(before.PartToPull()) != "pci-0" {
-		t.Errorf("an older note: %+v, %v", before, err)
+	err := json.Unmarshal([]byte(`{"uuid":"u5","node":"n1","record":{"id":5,"uuid":"u5","data":{"path":"/dev/sdb","slot":"pci-0"}}}`), &before)
+	if err != nil || before.Pending("").Old.Bay != "" || Slot(before.PartToPull()) != "pci-0" {
+		t.Errorf("an older saved state is read as %+v, %v; want the slot pci-0 and no bay", before, err)
 	}
 }

@@ -12,11 +12,23 @@ func TestOnlyDrainedPVCsAreDeleted(t *testing.T) {
 		for _, c := range []struct {
 			drained, preserve bool
 			want              Kind
-		}{{true, false, DeletePVC}, {true, true, ReleasePVC}, {false, false, ReleasePVC}} {
+		}{
+			{drained: true, want: DeletePVC},
+			{drained: true, preserve: true, want: ReleasePVC},
+			{want: ReleasePVC},
+		} {
 			saved := &SavedState{UUID: "old", Drained: c.drained, Record: wire.OSD{Volumes: &wire.Volumes{}}}
-			s := State{Operation: op, CephAnswered: true, Requested: true, InProgress: true, DoNotReconcile: true, Saved: saved, PVCs: PVCs{Old: "data", Preserve: c.preserve}}
+			s := State{
+				Operation:      op,
+				CephAnswered:   true,
+				Requested:      true,
+				InProgress:     true,
+				DoNotReconcile: true,
+				Saved:          saved,
+				PVCs:           PVCs{Old: "data", Preserve: c.preserve},
+			}
 			if got := Next(s).Kind; got != c.want {
-				t.Errorf("%s %+v: %s", op.Noun(), c, got)
+				t.Errorf("%s with drained = %t and preserve = %t: Next = %s, want %s", op.Noun(), c.drained, c.preserve, got, c.want)
 			}
 		}
 	}

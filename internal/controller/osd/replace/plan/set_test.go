@@ -20,9 +20,17 @@ func together(kind plan.SetKind) func(*plan.SavedState) {
 	}
 }
 
-func deviceFailed(n *plan.SavedState) { at := time.Unix(0, 0); n.InPlace, n.Dead = true, &at }
-func consented(n *plan.SavedState)    { at := time.Unix(0, 0); n.InPlace, n.Consented = true, &at }
-func inPlace(n *plan.SavedState)      { n.InPlace = true }
+func deviceFailed(n *plan.SavedState) {
+	at := time.Unix(0, 0)
+	n.InPlace, n.Dead = true, &at
+}
+
+func consented(n *plan.SavedState) {
+	at := time.Unix(0, 0)
+	n.InPlace, n.Consented = true, &at
+}
+
+func inPlace(n *plan.SavedState) { n.InPlace = true }
 
 // notesOf enumerates saved states of set members, including each change on its own.
 func notesOf(changes ...func(*plan.SavedState)) field {
@@ -39,32 +47,56 @@ func notesOf(changes ...func(*plan.SavedState)) field {
 
 // siblings enumerates the relevant sibling states.
 func siblings() field {
-	m := func(change func(*plan.Sibling)) []plan.Sibling {
+	sibling := func(change func(*plan.Sibling)) []plan.Sibling {
 		x := plan.Sibling{Member: plan.Member{ID: 4, UUID: siblingUUID}, Joined: true, Requested: true}
 		change(&x)
 		return []plan.Sibling{x}
 	}
 	attempt := &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW"}
 	return set([][]plan.Sibling{
-		m(func(m *plan.Sibling) { m.In, m.Running = true, true }),
-		m(func(m *plan.Sibling) { m.Joined, m.In, m.Running = false, true, true }),
-		m(func(m *plan.Sibling) { m.Joined, m.NotJoinedReason, m.Running = false, "under maintenance", true }),
-		m(func(m *plan.Sibling) { m.Requested, m.Running = false, true }),
-		m(func(m *plan.Sibling) { m.Running, m.Safe = true, plan.Unsafe }),
-		m(func(m *plan.Sibling) { m.Running, m.Safe = true, plan.Safe }),
-		m(func(m *plan.Sibling) { m.Stopped, m.Safe = true, plan.Safe }),
-		m(func(m *plan.Sibling) { m.Stopped, m.Safe = true, plan.Unknown }),
-		m(func(m *plan.Sibling) { m.Safe = plan.Unsafe }),
-		m(func(m *plan.Sibling) { m.InPlace, m.Safe = true, plan.Unsafe }),
-		m(func(m *plan.Sibling) { m.InPlace, m.Stopped = true, true }),
-		m(func(m *plan.Sibling) { m.OldOSDGone, m.Stopped = true, true }),
-		m(func(m *plan.Sibling) {
-			m.OldOSDGone, m.Stopped, m.Attempt, m.MayStartAttempt = true, true, attempt, true
+		sibling(func(m *plan.Sibling) { m.In, m.Running = true, true }),
+		sibling(func(m *plan.Sibling) {
+			m.Joined = false
+			m.In = true
+			m.Running = true
 		}),
-		m(func(m *plan.Sibling) { m.OldOSDGone, m.Stopped, m.Attempt = true, true, attempt }),
-		m(func(m *plan.Sibling) { m.OldOSDGone, m.Stopped, m.Attempt, m.Prepared = true, true, attempt, true }),
-		m(func(m *plan.Sibling) { m.OldOSDGone, m.Joined, m.Prepared = true, false, true }),
-		m(func(m *plan.Sibling) { m.OldOSDGone, m.Joined = true, false }),
+		sibling(func(m *plan.Sibling) {
+			m.Joined = false
+			m.NotJoinedReason = "under maintenance"
+			m.Running = true
+		}),
+		sibling(func(m *plan.Sibling) { m.Requested, m.Running = false, true }),
+		sibling(func(m *plan.Sibling) { m.Running, m.Safe = true, plan.Unsafe }),
+		sibling(func(m *plan.Sibling) { m.Running, m.Safe = true, plan.Safe }),
+		sibling(func(m *plan.Sibling) { m.Stopped, m.Safe = true, plan.Safe }),
+		sibling(func(m *plan.Sibling) { m.Stopped, m.Safe = true, plan.Unknown }),
+		sibling(func(m *plan.Sibling) { m.Safe = plan.Unsafe }),
+		sibling(func(m *plan.Sibling) { m.InPlace, m.Safe = true, plan.Unsafe }),
+		sibling(func(m *plan.Sibling) { m.InPlace, m.Stopped = true, true }),
+		sibling(func(m *plan.Sibling) { m.OldOSDGone, m.Stopped = true, true }),
+		sibling(func(m *plan.Sibling) {
+			m.OldOSDGone = true
+			m.Stopped = true
+			m.Attempt = attempt
+			m.MayStartAttempt = true
+		}),
+		sibling(func(m *plan.Sibling) {
+			m.OldOSDGone = true
+			m.Stopped = true
+			m.Attempt = attempt
+		}),
+		sibling(func(m *plan.Sibling) {
+			m.OldOSDGone = true
+			m.Stopped = true
+			m.Attempt = attempt
+			m.Prepared = true
+		}),
+		sibling(func(m *plan.Sibling) {
+			m.OldOSDGone = true
+			m.Joined = false
+			m.Prepared = true
+		}),
+		sibling(func(m *plan.Sibling) { m.OldOSDGone, m.Joined = true, false }),
 	}, func(s *plan.State, v []plan.Sibling) { s.Siblings = v })
 }
 
@@ -75,31 +107,97 @@ var (
 	nonMembers = set([][]string{nil, {"osd.9"}}, func(s *plan.State, v []string) { s.NonMembers = v })
 	podReady   = either(func(s *plan.State, v bool) { s.PodReady = v })
 	accepted   = always(func(s *plan.State) {
-		s.CephAnswered, s.InProgress, s.DoNotReconcile, s.UsageKnown = true, true, true, true
+		s.CephAnswered = true
+		s.InProgress = true
+		s.DoNotReconcile = true
+		s.UsageKnown = true
 	})
 	closed    = set([]plan.JobState{plan.NoJob, plan.Succeeded, plan.Expired, plan.Stale, plan.Failed}, func(s *plan.State, v plan.JobState) { s.CloseJob = v })
-	makingFew = set([]plan.JobState{plan.NoJob, plan.Running, plan.Failed, plan.Retry, plan.Succeeded}, func(s *plan.State, v plan.JobState) { s.PrepareJob = v })
+	makingFew = set(
+		[]plan.JobState{plan.NoJob, plan.Running, plan.Failed, plan.Retry, plan.Succeeded},
+		func(s *plan.State, v plan.JobState) { s.PrepareJob = v },
+	)
 )
 
 // TestEveryStateOfASet walks the states of OSDs that are replaced together.
 func TestEveryStateOfASet(t *testing.T) {
 	testlevel.Slow(t)
-	kinds, count, reasons := map[plan.Kind]int{}, 0, coveredReasons()
+	kinds := map[plan.Kind]int{}
+	count := 0
+	reasons := coveredReasons()
+
 	for _, part := range []struct {
 		name   string
 		fields []field
 	}{
-		{"old disk", []field{accepted, asked, ready, osd(oldOSD), notesOf(encrypted, wasOut), siblings(), up, in, safety, consent, node, running, podsThere, closed, nonMembers}},
-		{"in place", []field{accepted, asked, ready, osd(oldOSD), notesOf(consented, deviceFailed, func(n *plan.SavedState) { encrypted(n); deviceFailed(n) }), siblings(), up, in, consent, elsewhere, longDead, matched, running, podsThere, closed}},
+		{
+			name: "old disk",
+			fields: []field{
+				accepted, asked, ready, osd(oldOSD), notesOf(encrypted, wasOut), siblings(),
+				up, in, safety, consent, node, running, podsThere, closed, nonMembers,
+			},
+		},
+		{
+			name: "in place",
+			fields: []field{
+				accepted, asked, ready, osd(oldOSD),
+				notesOf(consented, deviceFailed, func(n *plan.SavedState) {
+					encrypted(n)
+					deviceFailed(n)
+				}),
+				siblings(), up, in, consent, elsewhere, longDead, matched, running, podsThere, closed,
+			},
+		},
 		// An OSD that was not drained is destroyed only after its new disk has been claimed.
-		{"claimed", []field{accepted, asked, ready, osd(oldOSD), notesOf(func(n *plan.SavedState) { consented(n); tried(n) }, func(n *plan.SavedState) { deviceFailed(n); tried(n) }), siblings(), up, in, consent, elsewhere, longDead, matched, running, podsThere, closed}},
-		{"turn", []field{accepted, asked, osd(oldOSD), notesOf(deviceFailed), siblings(), up, podReady, in, turn, stuck, consent, safety, node, running}},
-		{"slot", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed, lost, settled), siblings(), running, podsThere, makingFew, matched, question, disks, nonMembers,
-			set([]uint64{0, 1 << 40}, func(s *plan.State, v uint64) { s.MinSize = v })}},
-		{"further device", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed), siblings(), makingFew, matched, question, either(func(s *plan.State, v bool) { s.NewDeviceInUse = v })}},
-		{"new disk", []field{accepted, asked, ready, osd(newOSD, free), notesOf(tried, failed, replaced), siblings(), isNew, up, in, safety, running, podsThere, makingFew, set([]int{0, 1, 2}, func(s *plan.State, v int) { s.NewOSDFound, s.Verified = v > 0, v == 2 }),
-			set([]float64{0, 2}, func(s *plan.State, v float64) { s.DesiredWeight = v })}},
-		{"given up", []field{accepted, abandoned, osd(gone, free, oldOSD), notesOf(tried), siblings(), running, podsThere, makingFew, zapping, safety, node}},
+		{
+			name: "claimed",
+			fields: []field{
+				accepted, asked, ready, osd(oldOSD),
+				notesOf(
+					func(n *plan.SavedState) {
+						consented(n)
+						tried(n)
+					},
+					func(n *plan.SavedState) {
+						deviceFailed(n)
+						tried(n)
+					},
+				),
+				siblings(), up, in, consent, elsewhere, longDead, matched, running, podsThere, closed,
+			},
+		},
+		{
+			name:   "turn",
+			fields: []field{accepted, asked, osd(oldOSD), notesOf(deviceFailed), siblings(), up, podReady, in, turn, stuck, consent, safety, node, running},
+		},
+		{
+			name: "slot",
+			fields: []field{
+				accepted, asked, ready, osd(gone, free), notesOf(tried, failed, lost, settled), siblings(),
+				running, podsThere, makingFew, matched, question, disks, nonMembers,
+				set([]uint64{0, 1 << 40}, func(s *plan.State, v uint64) { s.MinSize = v }),
+			},
+		},
+		{
+			name: "further device",
+			fields: []field{
+				accepted, asked, ready, osd(gone, free), notesOf(tried, failed), siblings(), makingFew, matched, question,
+				either(func(s *plan.State, v bool) { s.NewDeviceInUse = v }),
+			},
+		},
+		{
+			name: "new disk",
+			fields: []field{
+				accepted, asked, ready, osd(newOSD, free), notesOf(tried, failed, replaced), siblings(),
+				isNew, up, in, safety, running, podsThere, makingFew,
+				set([]int{0, 1, 2}, func(s *plan.State, v int) { s.NewOSDFound, s.Verified = v > 0, v == 2 }),
+				set([]float64{0, 2}, func(s *plan.State, v float64) { s.DesiredWeight = v }),
+			},
+		},
+		{
+			name:   "given up",
+			fields: []field{accepted, abandoned, osd(gone, free, oldOSD), notesOf(tried), siblings(), running, podsThere, makingFew, zapping, safety, node},
+		},
 	} {
 		begun := count
 		walk(part.fields, &plan.State{ID: 5}, func(s *plan.State) {
@@ -107,7 +205,7 @@ func TestEveryStateOfASet(t *testing.T) {
 			a := plan.Next(*s)
 			kinds[a.Kind]++
 			if err := check(*s, a); err != nil {
-				t.Fatalf("%s: %v\n%+v\nnote %+v\nmates %+v", part.name, err, *s, s.Saved, s.Siblings)
+				t.Fatalf("%s: %v\n%+v\nsaved state %+v\nsiblings %+v", part.name, err, *s, s.Saved, s.Siblings)
 			}
 			if a.Kind == plan.Wait && !reasons[a.Reason] {
 				t.Fatalf("%s: no message of TestMessages has the reason of %+v", part.name, a)
@@ -116,7 +214,27 @@ func TestEveryStateOfASet(t *testing.T) {
 		t.Logf("%s: %d states", part.name, count-begun)
 	}
 	t.Logf("%d states", count)
-	for _, k := range []plan.Kind{plan.RecordInPlace, plan.RecordConsent, plan.Restart, plan.Release, plan.OfferSwap, plan.StopWorkingOSD, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.Stop, plan.Destroy, plan.Out, plan.MarkReadyForSwap, plan.ClaimDisk, plan.StartPrepareJob, plan.Handover, plan.StartZapJob, plan.DeleteDeployment} {
+
+	for _, k := range []plan.Kind{
+		plan.RecordInPlace,
+		plan.RecordConsent,
+		plan.Restart,
+		plan.Release,
+		plan.OfferSwap,
+		plan.StopWorkingOSD,
+		plan.StopFailedOSD,
+		plan.ForceDestroy,
+		plan.SetCrushWeight,
+		plan.Stop,
+		plan.Destroy,
+		plan.Out,
+		plan.MarkReadyForSwap,
+		plan.ClaimDisk,
+		plan.StartPrepareJob,
+		plan.Handover,
+		plan.StartZapJob,
+		plan.DeleteDeployment,
+	} {
 		if kinds[k] == 0 {
 			t.Errorf("no state leads to %s", k)
 		}
@@ -128,8 +246,8 @@ type pair struct {
 	w [2]*world
 }
 
-// old0 is the uuid that an OSD had at first.
-func old0(id int) string { return map[int]string{4: siblingUUID, 5: oldUUID}[id] }
+// firstUUID is the uuid that an OSD had at first.
+func firstUUID(id int) string { return map[int]string{4: siblingUUID, 5: oldUUID}[id] }
 
 func newPair(kind plan.SetKind) *pair {
 	p := &pair{}
@@ -138,7 +256,10 @@ func newPair(kind plan.SetKind) *pair {
 		s := &p.w[i].s
 		s.ID = 4 + i
 		if i == 0 {
-			s.UUID, s.Initial.UUID, s.Initial.Record.UUID, s.Initial.Record.ID = siblingUUID, siblingUUID, siblingUUID, 4
+			s.UUID = siblingUUID
+			s.Initial.UUID = siblingUUID
+			s.Initial.Record.UUID = siblingUUID
+			s.Initial.Record.ID = 4
 		}
 	}
 	return p
@@ -148,15 +269,25 @@ func newPair(kind plan.SetKind) *pair {
 func (p *pair) syncSiblings() {
 	for i := range p.w {
 		s, o := &p.w[i].s, &p.w[1-i].s
-		old := old0(o.ID)
-		m := plan.Sibling{Member: plan.Member{ID: o.ID, UUID: old}, Requested: o.Requested, In: o.In, Running: o.Up, Safe: o.Safety,
-			OldOSDGone: !o.Exists || o.Destroyed || o.UUID != old, Joined: o.Saved != nil && o.Saved.Replaced == "", Stopped: o.Replicas == 0 && len(o.Pods) == 0 && !o.Up}
+		old := firstUUID(o.ID)
+		m := plan.Sibling{
+			Member:     plan.Member{ID: o.ID, UUID: old},
+			Requested:  o.Requested,
+			In:         o.In,
+			Running:    o.Up,
+			Safe:       o.Safety,
+			OldOSDGone: !o.Exists || o.Destroyed || o.UUID != old,
+			Joined:     o.Saved != nil && o.Saved.Replaced == "",
+			Stopped:    o.Replicas == 0 && len(o.Pods) == 0 && !o.Up,
+		}
 		m.Prepared = o.Exists && !o.Destroyed && o.UUID != old && o.NewOSDFound
 		if o.Saved != nil {
 			m.Attempt = o.Saved.Attempt
 			m.MayStartAttempt = o.PrepareJob == plan.NoJob && o.Saved.Attempt != nil && o.Saved.Attempt.Failed == ""
 		}
-		if s.DiskWriter = ""; o.PrepareJob == plan.Running || o.PrepareJob == plan.Terminating {
+
+		s.DiskWriter = ""
+		if o.PrepareJob == plan.Running || o.PrepareJob == plan.Terminating {
 			s.DiskWriter = "the other's Job"
 		}
 		s.Siblings = []plan.Sibling{m}
@@ -184,7 +315,7 @@ func (p *pair) do(i int, a plan.Action) {
 
 func (p *pair) advance(r *rand.Rand, failures *int) {
 	for i, w := range p.w {
-		old := old0(w.s.ID)
+		old := firstUUID(w.s.ID)
 		// world knows one old uuid.
 		uuid := w.s.UUID
 		if uuid == old {
@@ -217,9 +348,11 @@ func TestSetFlow(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(1500) {
 				r := rand.New(rand.NewPCG(seed, 7))
-				p, failures := newPair(kind), int(seed%3)
+				p := newPair(kind)
+				failures := int(seed % 3)
 				var trail []string
 				idle := 0
+
 				for step := 0; idle < 2; step++ {
 					i := step % 2
 					p.syncSiblings()
@@ -242,9 +375,10 @@ func TestSetFlow(t *testing.T) {
 					}
 					p.advance(r, &failures)
 				}
+
 				for _, w := range p.w {
 					if s := w.s; !s.Up || !s.In || s.InProgress || s.DoNotReconcile || s.ReadyForSwap || s.Saved != nil {
-						t.Fatalf("seed %d ends with %+v\n%s", seed, s, strings.Join(trail, "\n"))
+						t.Fatalf("seed %d ends with %+v, want the OSD up and in without annotations\n%s", seed, s, strings.Join(trail, "\n"))
 					}
 				}
 			}
@@ -254,33 +388,35 @@ func TestSetFlow(t *testing.T) {
 
 func TestWeight(t *testing.T) {
 	const tib = 1 << 40
-	n := func(before float64, change ...func(*plan.SavedState)) plan.SavedState {
+	weighted := func(before float64, change ...func(*plan.SavedState)) plan.SavedState {
 		x := *note(change...)
-		x.Before.CrushWeight, x.Before.Bytes = before, 4*tib
+		x.Before.CrushWeight = before
+		x.Before.Bytes = 4 * tib
 		return x
 	}
+
 	for _, c := range []struct {
 		name  string
-		n     plan.SavedState
+		saved plan.SavedState
 		now   float64
 		bytes int64
 		want  float64
 	}{
-		{"the same size", n(4), 4, 4 * tib, 0},
-		{"another maker's same size", n(4), 4, 4*tib - tib/50, 0},
-		{"larger", n(4), 4, 8 * tib, 8},
-		{"smaller", n(4), 4, 2 * tib, 2},
-		{"larger, and weighed by the user", n(1.5), 1.5, 8 * tib, 0},
-		{"weighed to nothing by the user", n(0), 0, 8 * tib, 0},
-		{"changed meanwhile", n(4), 3, 8 * tib, 0},
-		{"lost with the id", n(4, lost), 3.99, 4 * tib, 4},
-		{"lost with the id, the user's", n(1.5, lost), 4, 4 * tib, 1.5},
-		{"lost with the id, and larger", n(4, lost), 8, 8 * tib, 0},
-		{"size unknown", n(4), 4, 0, 0},
+		{name: "the same size", saved: weighted(4), now: 4, bytes: 4 * tib},
+		{name: "another maker's same size", saved: weighted(4), now: 4, bytes: 4*tib - tib/50},
+		{name: "larger", saved: weighted(4), now: 4, bytes: 8 * tib, want: 8},
+		{name: "smaller", saved: weighted(4), now: 4, bytes: 2 * tib, want: 2},
+		{name: "larger, and weighed by the user", saved: weighted(1.5), now: 1.5, bytes: 8 * tib},
+		{name: "weighed to nothing by the user", saved: weighted(0), bytes: 8 * tib},
+		{name: "changed meanwhile", saved: weighted(4), now: 3, bytes: 8 * tib},
+		{name: "lost with the id", saved: weighted(4, lost), now: 3.99, bytes: 4 * tib, want: 4},
+		{name: "lost with the id, the user's", saved: weighted(1.5, lost), now: 4, bytes: 4 * tib, want: 1.5},
+		{name: "lost with the id, and larger", saved: weighted(4, lost), now: 8, bytes: 8 * tib},
+		{name: "size unknown", saved: weighted(4), now: 4},
 	} {
-		got, differs := c.n.Weight(c.now, c.bytes)
+		got, differs := c.saved.Weight(c.now, c.bytes)
 		if got != c.want || differs != (c.want != 0) {
-			t.Errorf("%s: %v %v, want %v", c.name, got, differs, c.want)
+			t.Errorf("%s: Weight = %v, %t; want %v, %t", c.name, got, differs, c.want, c.want != 0)
 		}
 	}
 }
@@ -288,37 +424,108 @@ func TestWeight(t *testing.T) {
 // All waiting OSDs claim a second new metadata device before the first is prepared, because it is
 // not blank afterwards.
 func TestSecondNewMetadataDevice(t *testing.T) {
-	x := &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW", Failed: "it is gone"}
-	y := &plan.Attempt{Number: 2, Device: "/dev/sdy", Serial: "NEWER"}
+	failedAttempt := &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW", Failed: "it is gone"}
+	nextAttempt := &plan.Attempt{Number: 2, Device: "/dev/sdy", Serial: "NEWER"}
 	next := &wire.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
 	sibling := func(id int, a *plan.Attempt) plan.Sibling {
-		return plan.Sibling{Member: plan.Member{ID: id, UUID: siblingUUID}, Joined: true, OldOSDGone: true, Stopped: true, Attempt: a, MayStartAttempt: a != nil && a.Failed == ""}
+		return plan.Sibling{
+			Member:          plan.Member{ID: id, UUID: siblingUUID},
+			Joined:          true,
+			OldOSDGone:      true,
+			Stopped:         true,
+			Attempt:         a,
+			MayStartAttempt: a != nil && a.Failed == "",
+		}
 	}
+
 	for _, c := range []struct {
-		name   string
-		mine   *plan.Attempt
-		change func(*plan.State)
-		kind   plan.Kind
-		has    string
+		name     string
+		mine     *plan.Attempt
+		change   func(*plan.State)
+		wantKind plan.Kind
+		wantText string
 	}{
-		{"the device that has failed, and no other", x, func(s *plan.State) { s.Match, s.PrepareJob = nil, plan.Failed }, plan.Wait, "it is gone"},
-		{"another one", x, func(*plan.State) {}, plan.ClaimDisk, "/dev/sdy"},
-		{"another one, and the Job of the last", x, func(s *plan.State) { s.PrepareJob = plan.Failed }, plan.DeletePrepareJob, ""},
-		{"given to this one, not to the sibling", y, func(s *plan.State) { s.Siblings = []plan.Sibling{sibling(6, x)} }, plan.Wait, "osd.6 has not been assigned /dev/sdy (serial NEWER) yet"},
-		{"given to all", y, func(s *plan.State) {
-			s.Siblings = []plan.Sibling{sibling(6, y)}
-		}, plan.StartPrepareJob, ""},
-		{"given to all, a lower id comes first", y, func(s *plan.State) { s.Siblings = []plan.Sibling{sibling(3, y)} }, plan.Wait, "osd.3 comes first"},
-		{"one that comes too late", y, func(s *plan.State) { s.Siblings, s.NewDeviceInUse = []plan.Sibling{sibling(6, nil)}, true }, plan.StartPrepareJob, ""},
-		{"a pod hangs", y, func(s *plan.State) { s.DiskWriter, s.HungPod = "pod scan", "the pod scan is still running" }, plan.Wait, "unresponsive disk"},
-		{"one is being made", y, func(s *plan.State) { s.DiskWriter = "Job rook-ceph-osd-replace-6" }, plan.Wait, "replace-6 is using the disks"},
+		{
+			name:     "the device that has failed, and no other",
+			mine:     failedAttempt,
+			change:   func(s *plan.State) { s.Match, s.PrepareJob = nil, plan.Failed },
+			wantKind: plan.Wait,
+			wantText: "it is gone",
+		},
+		{name: "another one", mine: failedAttempt, change: func(*plan.State) {}, wantKind: plan.ClaimDisk, wantText: "/dev/sdy"},
+		{
+			name:     "another one, and the Job of the last",
+			mine:     failedAttempt,
+			change:   func(s *plan.State) { s.PrepareJob = plan.Failed },
+			wantKind: plan.DeletePrepareJob,
+		},
+		{
+			name:     "given to this one, not to the sibling",
+			mine:     nextAttempt,
+			change:   func(s *plan.State) { s.Siblings = []plan.Sibling{sibling(6, failedAttempt)} },
+			wantKind: plan.Wait,
+			wantText: "osd.6 has not been assigned /dev/sdy (serial NEWER) yet",
+		},
+		{
+			name: "given to all",
+			mine: nextAttempt,
+			change: func(s *plan.State) {
+				s.Siblings = []plan.Sibling{sibling(6, nextAttempt)}
+			},
+			wantKind: plan.StartPrepareJob,
+		},
+		{
+			name:     "given to all, a lower id comes first",
+			mine:     nextAttempt,
+			change:   func(s *plan.State) { s.Siblings = []plan.Sibling{sibling(3, nextAttempt)} },
+			wantKind: plan.Wait,
+			wantText: "osd.3 comes first",
+		},
+		{
+			name: "one that comes too late",
+			mine: nextAttempt,
+			change: func(s *plan.State) {
+				s.Siblings = []plan.Sibling{sibling(6, nil)}
+				s.NewDeviceInUse = true
+			},
+			wantKind: plan.StartPrepareJob,
+		},
+		{
+			name: "a pod hangs",
+			mine: nextAttempt,
+			change: func(s *plan.State) {
+				s.DiskWriter = "pod scan"
+				s.HungPod = "the pod scan is still running"
+			},
+			wantKind: plan.Wait,
+			wantText: "unresponsive disk",
+		},
+		{
+			name:     "one is being made",
+			mine:     nextAttempt,
+			change:   func(s *plan.State) { s.DiskWriter = "Job rook-ceph-osd-replace-6" },
+			wantKind: plan.Wait,
+			wantText: "replace-6 is using the disks",
+		},
 	} {
 		n := note(withDB, together(plan.OnMetadata), settled)
 		n.Attempt = c.mine
-		s := plan.State{ID: 5, CephAnswered: true, Exists: true, Destroyed: true, UUID: zero, Requested: true, InProgress: true, DoNotReconcile: true, ReadyForSwap: true, Saved: n, Match: next}
+		s := plan.State{
+			ID:             5,
+			CephAnswered:   true,
+			Exists:         true,
+			Destroyed:      true,
+			UUID:           zero,
+			Requested:      true,
+			InProgress:     true,
+			DoNotReconcile: true,
+			ReadyForSwap:   true,
+			Saved:          n,
+			Match:          next,
+		}
 		c.change(&s)
-		if a := plan.Next(s); a.Kind != c.kind || !strings.Contains(a.Text(), c.has) {
-			t.Errorf("%s: %+v", c.name, a)
+		if a := plan.Next(s); a.Kind != c.wantKind || !strings.Contains(a.Text(), c.wantText) {
+			t.Errorf("%s: Next = %+v, want %s with the text %q", c.name, a, c.wantKind, c.wantText)
 		}
 	}
 }

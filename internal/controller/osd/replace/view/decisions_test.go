@@ -41,10 +41,16 @@ func TestDecisions(t *testing.T) {
 		Answer      cephosd.SafeAnswer
 	}
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
-		Names: map[string]any{"acceptLoss": spec.AcceptLoss.Added(spec.MetadataConfirmation(0)), "prepareJob": spec.MakeName(0),
-			"oneCopyFewer": spec.OneCopyFewer.Added(spec.Confirmation(0)), "oneCopyFewer2": spec.OneCopyFewer.Added(spec.Confirmation(2)),
-			"twoHoursAgo": "2026-11-30T10:00:00Z 0", "aMinuteAgo": "2026-11-30T11:59:00Z 0",
-			"ownDisk": `[{"path":"/dev/sdb","serial":"OWN"}]`, "otherDisk": `[{"path":"/dev/sdb","serial":"OTHER"}]`},
+		Names: map[string]any{
+			"acceptLoss":    spec.AcceptLoss.Added(spec.MetadataConfirmation(0)),
+			"prepareJob":    spec.MakeName(0),
+			"oneCopyFewer":  spec.OneCopyFewer.Added(spec.Confirmation(0)),
+			"oneCopyFewer2": spec.OneCopyFewer.Added(spec.Confirmation(2)),
+			"twoHoursAgo":   "2026-11-30T10:00:00Z 0",
+			"aMinuteAgo":    "2026-11-30T11:59:00Z 0",
+			"ownDisk":       `[{"path":"/dev/sdb","serial":"OWN"}]`,
+			"otherDisk":     `[{"path":"/dev/sdb","serial":"OTHER"}]`,
+		},
 		Decide: func(f *facts) string {
 			if d := f.Deployments[0]; d != nil && f.Saved != nil {
 				f.Saved.Record.UUID = f.Saved.UUID
@@ -54,12 +60,17 @@ func TestDecisions(t *testing.T) {
 				saved.Record.ID, saved.Record.UUID = id, saved.UUID
 				metav1.SetMetaDataAnnotation(&f.Deployments[id].ObjectMeta, names.ReplacementStateAnnotation, saved.Encode())
 			}
+
 			f.OSDs = inventory.Rows{}
 			f.OSDs.AddDisks(f.Records...)
 			f.cache = f.Reader(f.Key)
 			list := map[string]any{"pg_ready": true, "pg_stats": f.List}
 			f.Cluster.Ceph = f.Ceph(map[string]any{
-				"osd tree": f.Tree, "osd safe-to-destroy": f.Answer, "pg ls": list, "pg ls-by-osd": list, "pg stat": decisiontest.PGStat("active+clean"),
+				"osd tree":            f.Tree,
+				"osd safe-to-destroy": f.Answer,
+				"pg ls":               list,
+				"pg ls-by-osd":        list,
+				"pg stat":             decisiontest.PGStat("active+clean"),
 			})
 
 			answers := map[plan.Answer]string{plan.Safe: "safe", plan.Unsafe: "needed", plan.Unknown: "unknown"}
@@ -79,7 +90,12 @@ func TestDecisions(t *testing.T) {
 				if err != nil {
 					return decisiontest.Wait(nil, err)
 				}
-				summary := map[plan.Liveness]string{plan.Undecided: "undecided", plan.MayWork: "may work", plan.NodeAway: "node away", plan.Dead: "dead"}[failure.Liveness]
+				summary := map[plan.Liveness]string{
+					plan.Undecided: "undecided",
+					plan.MayWork:   "may work",
+					plan.NodeAway:  "node away",
+					plan.Dead:      "dead",
+				}[failure.Liveness]
 				if failure.Since != nil {
 					summary += " for long"
 				}
@@ -94,8 +110,10 @@ func TestDecisions(t *testing.T) {
 				answer, why := f.DataElsewhere(t.Context(), []int{0})
 				return answers[answer] + " | " + why
 			}
+
 			s := f.Sibling(f.Set.Members[0], &plan.SavedState{Set: &f.Set})
-			return fmt.Sprintf("claimed=%t gone=%t running=%t stopped=%t prepared=%t free=%t | %s", s.Joined, s.OldOSDGone, s.Running, s.Stopped, s.Prepared, s.MayStartAttempt, s.NotJoinedReason)
+			return fmt.Sprintf("claimed=%t gone=%t running=%t stopped=%t prepared=%t free=%t | %s",
+				s.Joined, s.OldOSDGone, s.Running, s.Stopped, s.Prepared, s.MayStartAttempt, s.NotJoinedReason)
 		},
 	})
 }

@@ -31,14 +31,16 @@ type countingReader struct {
 }
 
 func (r *countingReader) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
-	if r.reads++; r.reads == r.failAt {
+	r.reads++
+	if r.reads == r.failAt {
 		return errRead
 	}
 	return r.Reader.Get(ctx, key, obj, opts...)
 }
 
 func (r *countingReader) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
-	if r.reads++; r.reads == r.failAt {
+	r.reads++
+	if r.reads == r.failAt {
 		return errRead
 	}
 	return r.Reader.List(ctx, list, opts...)
@@ -58,8 +60,11 @@ func TestOnlyTheReplacementsNodeIsReadLive(t *testing.T) {
 	saved := &plan.SavedState{Node: "n1", Set: &plan.Set{Members: []plan.Member{{ID: 0}, {ID: 1}}}}
 	report := spec.StatusMap("n1")
 	live := fake.NewClientBuilder().WithObjects(
-		&appsv1.Deployment{ObjectMeta: inNamespace(spec.Name(0))}, osdPod("new-1", 1), osdPod("new-2", 2),
-		&batchv1.Job{ObjectMeta: inNamespace(spec.ZapName(0))}, &corev1.ConfigMap{ObjectMeta: inNamespace(report)},
+		&appsv1.Deployment{ObjectMeta: inNamespace(spec.Name(0))},
+		osdPod("new-1", 1),
+		osdPod("new-2", 2),
+		&batchv1.Job{ObjectMeta: inNamespace(spec.ZapName(0))},
+		&corev1.ConfigMap{ObjectMeta: inNamespace(report)},
 	).Build()
 	cached := func() *View {
 		return &View{
@@ -73,29 +78,33 @@ func TestOnlyTheReplacementsNodeIsReadLive(t *testing.T) {
 			},
 		}
 	}
-	v, reader := cached(), &countingReader{Reader: live}
+
+	v := cached()
+	reader := &countingReader{Reader: live}
 	if err := v.readNode(t.Context(), reader, saved); err != nil {
 		t.Fatal(err)
 	}
+
 	if ids := slices.Sorted(maps.Keys(v.Deployments)); !slices.Equal(ids, []int{0, 2}) || v.Deployments[0].Name != spec.Name(0) {
-		t.Errorf("Deployments: %v", ids)
+		t.Errorf("the view has the Deployments of %v, want the live one of 0 and the cached one of 2", ids)
 	}
 	if len(v.Pods) != 2 || v.Pods[0].Name != "old-2" || v.Pods[1].Name != "new-1" {
-		t.Errorf("pods: %v", v.Pods)
+		t.Errorf("the view has the pods %v, want old-2 and new-1", v.Pods)
 	}
 	if len(v.Jobs) != 1 || v.Jobs[spec.ZapName(0)] == nil || v.Reports[report].Name != report || len(v.Nodes) != 1 || v.Nodes["n2"] == nil {
-		t.Errorf("Jobs %v, reports %v, nodes %v", v.Jobs, v.Reports, v.Nodes)
+		t.Errorf("the view has the Jobs %v, reports %v and nodes %v, want only the zap Job, the live report and n2", v.Jobs, v.Reports, v.Nodes)
 	}
+
 	for n := 1; n <= reader.reads; n++ {
 		if err := cached().readNode(t.Context(), &countingReader{Reader: live, failAt: n}, saved); !errors.Is(err, errRead) {
-			t.Errorf("read %d failed, and the result is %v", n, err)
+			t.Errorf("read %d failed, and the result is %v, want the error of that read", n, err)
 		}
 	}
 
 	v = cached()
 	v.Reports, saved.Set = nil, nil
 	if err := v.readNode(t.Context(), live, saved); err != nil || v.Deployments[1] == nil || len(v.Reports) > 0 {
-		t.Errorf("without a set or an accepted report: Deployments %v, reports %v: %v", v.Deployments, v.Reports, err)
+		t.Errorf("without a set or an accepted report, the Deployments are %v and the reports %v (%v), want osd.1 and no report", v.Deployments, v.Reports, err)
 	}
 }
 
@@ -106,10 +115,10 @@ func TestTheQueueIsReadLiveOnlyBeforeMarkingOut(t *testing.T) {
 		annotations map[string]string
 		reads       int
 	}{
-		"in":          {cephosd.OSD{UUID: "u", In: true}, requested, 1},
-		"out":         {cephosd.OSD{UUID: "u"}, requested, 0},
-		"another OSD": {cephosd.OSD{UUID: "other", In: true}, requested, 0},
-		"cancelled":   {cephosd.OSD{UUID: "u", In: true}, nil, 0},
+		"in":          {osd: cephosd.OSD{UUID: "u", In: true}, annotations: requested, reads: 1},
+		"out":         {osd: cephosd.OSD{UUID: "u"}, annotations: requested},
+		"another OSD": {osd: cephosd.OSD{UUID: "other", In: true}, annotations: requested},
+		"cancelled":   {osd: cephosd.OSD{UUID: "u", In: true}},
 	} {
 		v := &View{OSDMap: cephosd.Map{OSDs: []cephosd.OSD{tc.osd}}}
 		live := &countingReader{Reader: fake.NewClientBuilder().Build()}

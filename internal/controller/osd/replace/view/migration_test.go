@@ -17,7 +17,7 @@ func TestVolumeOfRemovedOSDBlocksMigration(t *testing.T) {
 		v := View{OSDs: inventory.Rows{}}
 		v.OSDs.AddDisks(record("n1", "new"), record(node, "removed"))
 		if got := v.MigrationBlocker(record("n1", "new")); strings.Contains(got, "earlier OSD") != want {
-			t.Errorf("old volume on %s: %q", node, got)
+			t.Errorf("with an old volume on %s, MigrationBlocker = %q, want it to name an earlier OSD: %t", node, got, want)
 		}
 	}
 }

@@ -17,18 +17,21 @@ func TestNoData(t *testing.T) {
 		osd  cephosd.OSD
 		want bool
 	}{
-		{"destroyed", cephosd.OSD{UpFrom: 7, State: []string{"destroyed", "exists"}}, true},
-		{"claimed after it was destroyed", cephosd.OSD{UpFrom: 7, State: []string{"exists", "new"}}, true},
-		{"claimed after it was replaced in place", cephosd.OSD{In: true, UpFrom: 7, State: []string{"exists", "new"}}, true},
-		{"claimed for the first time", cephosd.OSD{In: true, State: []string{"exists", "new"}}, true},
-		{"claimed for the first time, and it has been up without being marked in", cephosd.OSD{In: true, UpFrom: 9, State: []string{"exists", "new"}}, false},
-		{"claimed, and up", cephosd.OSD{Up: true, UpFrom: 9, State: []string{"exists", "new", "up"}}, false},
-		{"down and out, as a failed one is", cephosd.OSD{UpFrom: 7, State: []string{"exists"}}, false},
-		{"down and out by itself", cephosd.OSD{UpFrom: 7, State: []string{"autoout", "exists"}}, false},
-		{"down", cephosd.OSD{In: true, UpFrom: 7, State: []string{"exists"}}, false},
+		{name: "destroyed", osd: cephosd.OSD{UpFrom: 7, State: []string{"destroyed", "exists"}}, want: true},
+		{name: "claimed after it was destroyed", osd: cephosd.OSD{UpFrom: 7, State: []string{"exists", "new"}}, want: true},
+		{name: "claimed after it was replaced in place", osd: cephosd.OSD{In: true, UpFrom: 7, State: []string{"exists", "new"}}, want: true},
+		{name: "claimed for the first time", osd: cephosd.OSD{In: true, State: []string{"exists", "new"}}, want: true},
+		{
+			name: "claimed for the first time, and it has been up without being marked in",
+			osd:  cephosd.OSD{In: true, UpFrom: 9, State: []string{"exists", "new"}},
+		},
+		{name: "claimed, and up", osd: cephosd.OSD{Up: true, UpFrom: 9, State: []string{"exists", "new", "up"}}},
+		{name: "down and out, as a failed one is", osd: cephosd.OSD{UpFrom: 7, State: []string{"exists"}}},
+		{name: "down and out by itself", osd: cephosd.OSD{UpFrom: 7, State: []string{"autoout", "exists"}}},
+		{name: "down", osd: cephosd.OSD{In: true, UpFrom: 7, State: []string{"exists"}}},
 	} {
 		if got := provenEmpty(c.osd, 7); got != c.want {
-			t.Errorf("%s: %v", c.name, got)
+			t.Errorf("%s: provenEmpty = %t, want %t", c.name, got, c.want)
 		}
 	}
 }
@@ -44,6 +47,7 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	mon("osd pool create", "pool", "data", "pg_num", 8, "pool_type", "replicated", "size", 3)
 	mem.Settle()
 	osds := cephosd.New(mem)
@@ -56,6 +60,7 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 		o, _ := m.Find(id)
 		return o
 	}
+
 	if err := cephosd.Out(0).Do(ctx, mem); err != nil {
 		t.Fatal(err)
 	}
@@ -65,10 +70,11 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 	if err := cephosd.Destroy(0).Do(ctx, mem); err != nil {
 		t.Fatal(err)
 	}
+
 	// Another host fails: three copies, and two hosts are left.
 	mem.StopOSD(1)
 	mem.Tick(3)
-	ask := func(id int) (safe, nothing bool) {
+	ask := func(id int) (safe, noData bool) {
 		t.Helper()
 		s, err := osds.Safety(ctx, id)
 		if err != nil {
@@ -76,21 +82,24 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 		}
 		return s.Safe, NoData(find(id), 0, s)
 	}
-	if safe, nothing := ask(0); safe || !nothing {
-		t.Errorf("the destroyed slot: safe %v, without data %v", safe, nothing)
+	if safe, noData := ask(0); safe || !noData {
+		t.Errorf("the destroyed slot: safe %v, without data %v; want false and true", safe, noData)
 	}
+
 	if _, err := cephtest.NewOSD(ctx, mem, "55555555-0000-4000-8000-000000000000", 0, ceph.Secret{}); err != nil {
 		t.Fatal(err)
 	}
 	if o := find(0); !o.New() || bool(o.In) {
-		t.Fatalf("the claimed slot is %+v", o)
+		t.Fatalf("the claimed slot is %+v, want it new and out", o)
 	}
-	if safe, nothing := ask(0); safe || !nothing {
-		t.Errorf("the claimed slot: safe %v, without data %v", safe, nothing)
+	if safe, noData := ask(0); safe || !noData {
+		t.Errorf("the claimed slot: safe %v, without data %v; want false and true", safe, noData)
 	}
-	if safe, nothing := ask(1); safe || nothing {
-		t.Errorf("the failed OSD: safe %v, without data %v", safe, nothing)
+
+	if safe, noData := ask(1); safe || noData {
+		t.Errorf("the failed OSD: safe %v, without data %v; want both false", safe, noData)
 	}
+
 	// Regardless of the map, mapped PGs or a failed query prevent the destroy.
 	for name, f := range map[string]cephtest.Fault{
 		"PGs are mapped to it":    {Answer: []byte(`{"safe_to_destroy":[],"active":[0],"missing_stats":[],"stored_pgs":[]}`)},
@@ -101,19 +110,21 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 		f.Prefix, f.Times = "osd safe-to-destroy", 1
 		mem.Inject(f)
 		s, err := osds.Safety(ctx, 0)
-		if nothing := NoData(find(0), 0, s); nothing || (err != nil) != (f.Errno != 0) {
-			t.Errorf("%s: %v, %v", name, nothing, err)
+		if noData := NoData(find(0), 0, s); noData || (err != nil) != (f.Errno != 0) {
+			t.Errorf("%s: NoData = %t with the error %v, want false, and an error only if the mgr fails", name, noData, err)
 		}
 	}
+
 	mem.Inject(cephtest.Fault{Prefix: "osd safe-to-destroy", Times: 1, Errno: syscall.EAGAIN})
 	s, err := osds.Safety(ctx, 0)
-	if nothing := NoData(find(0), 0, s); !nothing || err != nil {
-		t.Errorf("PGs of others have not been reported: %v, %v", nothing, err)
+	if noData := NoData(find(0), 0, s); !noData || err != nil {
+		t.Errorf("while PGs of others have not been reported, NoData = %t with the error %v, want true and no error", noData, err)
 	}
+
 	if err := cephosd.Destroy(0).Do(ctx, mem); err == nil {
 		t.Error("Ceph destroys the claimed slot by its own check: this test shows nothing")
 	}
 	if err := cephosd.DestroyUnchecked(0).Do(ctx, mem); err != nil || !find(0).Destroyed() {
-		t.Errorf("%v, %+v", err, find(0))
+		t.Errorf("DestroyUnchecked = %v and leaves %+v, want the OSD destroyed", err, find(0))
 	}
 }

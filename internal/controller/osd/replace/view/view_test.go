@@ -12,12 +12,13 @@ import (
 )
 
 func TestAnotherNodeCannotClaimAReplacement(t *testing.T) {
-	osd, d := wire.OSD{ID: 1, UUID: "u"}, &appsv1.Deployment{}
+	osd := wire.OSD{ID: 1, UUID: "u"}
+	d := &appsv1.Deployment{}
 	d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "good"}
 	v := View{OSDs: inventory.Rows{}}
 	v.Nodes = map[string]*corev1.Node{"bad": {}, "good": {}}
 	v.OSDs.AddDisks(reports.OnHost(osd, "bad"), reports.OnHost(osd, "good"))
 	if r, _ := v.Record(1, d, "u", false); r.Node != "good" {
-		t.Errorf("the disk of osd.1 is on node %q", r.Node)
+		t.Errorf("the disk of osd.1 is on node %q, want \"good\"", r.Node)
 	}
 }
