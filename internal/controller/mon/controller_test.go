@@ -34,6 +34,7 @@ func newStores(t *testing.T, live ...client.Object) stores {
 			t.Fatal(err)
 		}
 	}
+
 	cache, err := kittest.NewStore(scheme)
 	if err != nil {
 		t.Fatal(err)
@@ -42,21 +43,26 @@ func newStores(t *testing.T, live ...client.Object) stores {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return stores{cache.Client(), server.Client()}
+	return stores{cache: cache.Client(), live: server.Client()}
 }
 
 // cluster returns a bootstrapped cluster with its identity and keyring Secrets.
 func cluster() (*cephv1.CephCluster, []client.Object) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph", UID: "u"}}
-	cl.Spec.DataDirHostPath, cl.Spec.Mon.Count = "/var/lib/rook", 3
+	cl.Spec.DataDirHostPath = "/var/lib/rook"
+	cl.Spec.Mon.Count = 3
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "quay.io/ceph/ceph:v20.2.4", Version: "20.2.4-0"}
 	cl.Spec.CephVersion.Image = cl.Status.CephVersion.Image
 	cl.Spec.DisruptionManagement.ManagePodBudgets = true
+
 	in := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name} }
 	bootstrapped := in("rook-ceph-mon")
 	bootstrapped.Annotations = map[string]string{names.BootstrappedForAnnotation: "u"}
 	return cl, []client.Object{
-		&corev1.Secret{ObjectMeta: bootstrapped, Data: map[string][]byte{"fsid": []byte("f"), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}},
+		&corev1.Secret{
+			ObjectMeta: bootstrapped,
+			Data:       map[string][]byte{"fsid": []byte("f"), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")},
+		},
 		&corev1.Secret{ObjectMeta: in("rook-ceph-mons-keyring")},
 	}
 }
@@ -65,7 +71,10 @@ func monDeployment(id string, spec corev1.PodSpec) *appsv1.Deployment {
 	labels := map[string]string{"app": "rook-ceph-mon", "mon": id}
 	return &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-" + id, Labels: labels},
-		Spec:       appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: spec}},
+		Spec: appsv1.DeploymentSpec{
+			Selector: &metav1.LabelSelector{MatchLabels: labels},
+			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: spec},
+		},
 	}
 }
 
@@ -82,6 +91,7 @@ func observeWith(t *testing.T, s stores, cl *cephv1.CephCluster, commander ceph.
 		Dial:     func(string, conn.Config) ceph.Commander { return commander },
 		Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
 	}}
+
 	observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch(), DryRunClient: s.live}), cl)
 	if err != nil {
 		t.Fatal(err)
@@ -95,19 +105,28 @@ func TestLiveReadBeforeBootstrap(t *testing.T) {
 	cl, objs := cluster()
 	_, p := observe(t, newStores(t, objs...), cl)
 	if len(p.Create) != 3 {
-		t.Fatalf("a new cluster was not bootstrapped: %s", p)
+		t.Fatalf("the plan for a new cluster is %s, want three objects to be created", p)
 	}
+
 	_, p = observe(t, newStores(t, append(objs, monDeployment("b", corev1.PodSpec{}))...), cl)
-	if p.Wait == nil || p.Wait.Reason != "MonEndpointsLost" || !strings.Contains(p.Wait.Message, "mon b has a Deployment") || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
-		t.Errorf("mons beside one that exists: %s", p)
+	if p.Wait == nil ||
+		p.Wait.Reason != "MonEndpointsLost" ||
+		!strings.Contains(p.Wait.Message, "mon b has a Deployment") ||
+		len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
+		t.Errorf("with an existing mon, the plan is %s, want only the wait MonEndpointsLost that names mon b", p)
 	}
+
 	// No bootstrap either if the identity was restored without the endpoints.
 	again := cl.DeepCopy()
 	again.UID = "v"
 	_, p = observe(t, newStores(t, objs...), again)
-	if p.Wait == nil || p.Wait.Reason != "MonEndpointsLost" || !strings.Contains(p.Wait.Message, "Secret rook-ceph-mon") || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
-		t.Errorf("an empty cluster with the fsid of another: %s", p)
+	if p.Wait == nil ||
+		p.Wait.Reason != "MonEndpointsLost" ||
+		!strings.Contains(p.Wait.Message, "Secret rook-ceph-mon") ||
+		len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
+		t.Errorf("with the identity of another cluster, the plan is %s, want only the wait MonEndpointsLost that names the Secret", p)
 	}
+
 	// Listed mons missing from the cache are also read live.
 	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
 		"data": "a=10.0.0.1:3300,b=10.0.0.2:3300,c=10.0.0.3:3300", "maxMonId": "2", "mapping": "{}",
@@ -116,22 +135,28 @@ func TestLiveReadBeforeBootstrap(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		all = append(all, monDeployment(id, corev1.PodSpec{}))
 	}
+
 	observed, _ := observe(t, newStores(t, all...), cl)
 	if a := plan.Next(observed.State); a.Kind == plan.Start || len(observed.Deployments) != 3 {
-		t.Errorf("%s, though the API server has all three", a)
+		t.Errorf("the next step is %s with %d Deployments observed, want all three and no start", a, len(observed.Deployments))
 	}
 }
 
 // A PVC-backed mon can move to another node; a host-path mon cannot.
 func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		spec corev1.PodSpec
-		gone bool
+		name     string
+		spec     corev1.PodSpec
+		wantGone bool
 	}{
-		{"pinned", corev1.PodSpec{NodeSelector: map[string]string{corev1.LabelHostname: "n9"}}, true},
-		{"on a volume", corev1.PodSpec{Volumes: []corev1.Volume{{Name: "ceph-daemon-data", VolumeSource: corev1.VolumeSource{
-			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-a"}}}}}, false},
+		{name: "pinned", spec: corev1.PodSpec{NodeSelector: map[string]string{corev1.LabelHostname: "n9"}}, wantGone: true},
+		{
+			name: "on a volume",
+			spec: corev1.PodSpec{Volumes: []corev1.Volume{{
+				Name:         "ceph-daemon-data",
+				VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-a"}},
+			}}},
+		},
 	} {
 		cl, objs := cluster()
 		list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
@@ -142,9 +167,10 @@ func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 		if err := s.cache.Create(t.Context(), node); err != nil {
 			t.Fatal(err)
 		}
+
 		observed, _ := observe(t, s, cl)
-		if m := observed.State.Mons["a"]; m.NodeGone != c.gone {
-			t.Errorf("%s: node gone %v", c.name, m.NodeGone)
+		if m := observed.State.Mons["a"]; m.NodeGone != c.wantGone {
+			t.Errorf("%s: NodeGone = %t, want %t", c.name, m.NodeGone, c.wantGone)
 		}
 	}
 }
@@ -156,18 +182,19 @@ func TestEndpointsUseOptimisticLock(t *testing.T) {
 		"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}",
 	}}
 	s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...)
+
 	observed, p := observe(t, s, cl)
 	found := false
 	for _, o := range p.Apply {
 		if o.GetName() == list.Name {
 			found = true
 			if _, isMap := o.(*corev1.ConfigMap); isMap && (o.GetResourceVersion() == "" || o.GetResourceVersion() != observed.Stored.ListVersion) {
-				t.Errorf("written onto version %q, read was %q", o.GetResourceVersion(), observed.Stored.ListVersion)
+				t.Errorf("the endpoints are written onto version %q, want the observed %q", o.GetResourceVersion(), observed.Stored.ListVersion)
 			}
 		}
 	}
 	if !found {
-		t.Errorf("the list is not kept: %s", p)
+		t.Errorf("the plan is %s, want it to apply the endpoints", p)
 	}
 }
 
@@ -179,18 +206,21 @@ func TestAnnotationsUseOptimisticLock(t *testing.T) {
 		"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}",
 	}}
 	s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...)
+
 	observed, _ := observe(t, s, cl)
-	want, live := observed.Rollout.Unchanged("mon.a"), observed.Deployments["a"]
+	want := observed.Rollout.Unchanged("mon.a")
+	live := observed.Deployments["a"]
 	if want == nil || live == nil || live.ResourceVersion == "" || want.ResourceVersion != live.ResourceVersion {
 		t.Fatalf("planned for resourceVersion %q, want %q", want.GetResourceVersion(), live.GetResourceVersion())
 	}
+
 	for _, kind := range []plan.Kind{plan.MarkOut, plan.MarkIn, plan.Start} {
 		var p kit.Plan
 		if err := planStep(cl, observed, plan.Action{Kind: kind, IDs: []string{"a"}}, &p); err != nil {
 			t.Fatal(err)
 		}
 		if len(p.Apply) != 1 || p.Apply[0].GetResourceVersion() != live.ResourceVersion {
-			t.Errorf("%s: %s", kind, p)
+			t.Errorf("%s: the plan is %s, want one Deployment applied at version %s", kind, p, live.ResourceVersion)
 		}
 	}
 }

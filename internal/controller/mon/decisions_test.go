@@ -37,7 +37,9 @@ func TestDecisions(t *testing.T) {
 		},
 		Decide: func(f *facts) string {
 			cl := &f.CephCluster
-			c := &Controller{Reader: childtest.Reader(f.Reader(stored[0], stored[1], f.PVC, f.Pod), f.Ceph(map[string]any{"quorum_status": f.Quorum}), pods.Operator{})}
+			c := &Controller{
+				Reader: childtest.Reader(f.Reader(stored[0], stored[1], f.PVC, f.Pod), f.Ceph(map[string]any{"quorum_status": f.Quorum}), pods.Operator{}),
+			}
 			step := plan.Action{IDs: []string{"b"}}
 
 			var p kit.Plan

@@ -43,11 +43,13 @@ func placeMons(t *testing.T, fields, on string) *placedMons {
 	f := &placedMons{t: t, live: map[string]*appsv1.Deployment{}}
 	f.cl, f.objs, f.ceph = running(t, "3300", "a", "b", "c")
 	f.objs = slices.DeleteFunc(f.objs, func(o client.Object) bool { return kit.KindOf(o) == "Deployment" })
+
 	var places []string
 	for i, digit := range on {
 		places = append(places, fmt.Sprintf(`"%c":{"Name":"n%c","Hostname":"n%[2]c"}`, 'a'+i, digit))
 	}
 	f.objs[len(f.objs)-1].(*corev1.ConfigMap).Data["mapping"] = `{"node":{` + strings.Join(places, ",") + `}}`
+
 	for i, zone := range []string{"z1", "z1", "z2", "z2"} {
 		name := fmt.Sprint("n", i+1)
 		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelTopologyZone: zone}}}
@@ -56,6 +58,7 @@ func placeMons(t *testing.T, fields, on string) *placedMons {
 		f.objs = append(f.objs, n)
 	}
 	f.nodes[3].Spec.Taints = []corev1.Taint{{Key: "t", Effect: corev1.TaintEffectNoSchedule}}
+
 	observed := f.observe(fields)
 	clear(observed.OnPVC) // these mons are new
 	for _, id := range observed.State.List.IDs() {
@@ -74,11 +77,13 @@ func (f *placedMons) observe(fields string) *Observed {
 	if err := yaml.UnmarshalStrict([]byte("{"+fields+"}"), &f.cl.Spec); err != nil {
 		f.t.Fatal(err)
 	}
+
 	objs := slices.Clone(f.objs)
 	for _, d := range f.live {
 		d.OwnerReferences = nil
 		objs = append(objs, d)
 	}
+
 	s := newStores(f.t, objs...)
 	s.cache = s.live
 	observed, _ := observeWith(f.t, s, f.cl, f.ceph)
@@ -97,24 +102,29 @@ const (
 // A mon that cannot satisfy an edit gets a replacement, and no new template.
 func TestWhichMonsMove(t *testing.T) {
 	for name, c := range map[string]struct{ before, on, after, want string }{
-		"no edit":                           {sharing, "111", sharing, ""},
-		"shared node":                       {sharing, "111", "", "a, b"},
-		"node affinity":                     {"", "123", notOnN1, "a"},
-		"node affinity on PVCs":             {onPVCs, "123", onPVCs + ", " + notOnN1, "a"},
-		"anti-affinity":                     {"", "123", onePerZone, "a"},
-		"anti-affinity to other pods":       {"", "123", strings.Replace(onePerZone, "rook-ceph-mon", "web", 1), ""},
-		"anti-affinity to other namespaces": {"", "123", strings.Replace(onePerZone, "topologyKey", "namespaces: [x], topologyKey", 1), ""},
-		"removed toleration":                {"placement: {mon: {tolerations: [{key: t}]}}", "124", "", "c"},
-		"new taint":                         {"", "124", "", ""},
-		"removed zone":                      {"mon: {zones: [{name: z1}, {name: z2}]}", "123", "mon: {zones: [{name: z1}]}", "c"},
-		"added zone":                        {"mon: {zones: [{name: z1}, {name: z2}]}", "123", "mon: {zones: [{name: z1}, {name: z2}, {name: z3}]}", "a"},
-		"zones that fit":                    {"", "123", "mon: {zones: [{name: z1}, {name: z2}]}", ""},
-		"resources":                         {"", "123", "resources: {mon: {limits: {cpu: 5}}}", "a, b, c"},
-		"resources that fit":                {"", "123", "resources: {mon: {requests: {cpu: 4}, limits: {cpu: 5}}}", ""},
-		"to PVCs":                           {"", "123", onPVCs, "a, b, c"},
-		"from PVCs":                         {onPVCs, "123", "", "a, b, c"},
-		"another class":                     {onPVCs, "123", strings.Replace(onPVCs, "fast", "slow", 1), "a, b, c"},
-		"the same class":                    {onPVCs, "123", strings.Replace(onPVCs, "fast", "fast, volumeMode: Filesystem", 1), ""},
+		"no edit":                           {before: sharing, on: "111", after: sharing},
+		"shared node":                       {before: sharing, on: "111", want: "a, b"},
+		"node affinity":                     {on: "123", after: notOnN1, want: "a"},
+		"node affinity on PVCs":             {before: onPVCs, on: "123", after: onPVCs + ", " + notOnN1, want: "a"},
+		"anti-affinity":                     {on: "123", after: onePerZone, want: "a"},
+		"anti-affinity to other pods":       {on: "123", after: strings.Replace(onePerZone, "rook-ceph-mon", "web", 1)},
+		"anti-affinity to other namespaces": {on: "123", after: strings.Replace(onePerZone, "topologyKey", "namespaces: [x], topologyKey", 1)},
+		"removed toleration":                {before: "placement: {mon: {tolerations: [{key: t}]}}", on: "124", want: "c"},
+		"new taint":                         {on: "124"},
+		"removed zone":                      {before: "mon: {zones: [{name: z1}, {name: z2}]}", on: "123", after: "mon: {zones: [{name: z1}]}", want: "c"},
+		"added zone": {
+			before: "mon: {zones: [{name: z1}, {name: z2}]}",
+			on:     "123",
+			after:  "mon: {zones: [{name: z1}, {name: z2}, {name: z3}]}",
+			want:   "a",
+		},
+		"zones that fit":     {on: "123", after: "mon: {zones: [{name: z1}, {name: z2}]}"},
+		"resources":          {on: "123", after: "resources: {mon: {limits: {cpu: 5}}}", want: "a, b, c"},
+		"resources that fit": {on: "123", after: "resources: {mon: {requests: {cpu: 4}, limits: {cpu: 5}}}"},
+		"to PVCs":            {on: "123", after: onPVCs, want: "a, b, c"},
+		"from PVCs":          {before: onPVCs, on: "123", want: "a, b, c"},
+		"another class":      {before: onPVCs, on: "123", after: strings.Replace(onPVCs, "fast", "slow", 1), want: "a, b, c"},
+		"the same class":     {before: onPVCs, on: "123", after: strings.Replace(onPVCs, "fast", "fast, volumeMode: Filesystem", 1)},
 	} {
 		f := placeMons(t, c.before, c.on)
 		observed := f.observe(c.after)
@@ -136,9 +146,9 @@ func TestMonThatOutlivesItsNodeMoves(t *testing.T) {
 		pendingFor time.Duration
 		want       string
 	}{
-		"the Node exists":             {false, time.Hour, ""},
-		"the Node may register again": {true, 4 * time.Minute, ""},
-		"the Node stays deleted":      {true, 5 * time.Minute, "it still runs, but its Node n1 was deleted"},
+		"the Node exists":             {pendingFor: time.Hour},
+		"the Node may register again": {deleted: true, pendingFor: 4 * time.Minute},
+		"the Node stays deleted":      {deleted: true, pendingFor: 5 * time.Minute, want: "it still runs, but its Node n1 was deleted"},
 	} {
 		f := placeMons(t, "", "123")
 		if c.deleted {
@@ -162,6 +172,7 @@ func TestMonThatOutlivesItsNodeMoves(t *testing.T) {
 func TestAdoptionMovesNoMon(t *testing.T) {
 	f := placeMons(t, "", "123")
 	delete(f.live["a"].Annotations, names.TemplateHashAnnotation)
+
 	for _, when := range []string{"during", "after"} {
 		observed := f.observe(notOnN1)
 		if moving, held := observed.State.ToMove(), observed.heldMoves(); len(moving) > 0 || !strings.Contains(held.Text(), "mons move a") {
@@ -169,9 +180,11 @@ func TestAdoptionMovesNoMon(t *testing.T) {
 		}
 		f.live["a"] = observed.desiredDeployment(f.cl, "a")
 	}
+
 	if moving := f.observe(notOnN1 + ", " + sharing).State.ToMove(); len(moving) > 0 {
 		t.Errorf("the mons %v move after an edit, want none", moving)
 	}
+
 	f.live["a"].Annotations[names.MoveMonAnnotation] = "true"
 	if moving := joinIDs(f.observe(notOnN1).State.ToMove()); moving != "a" {
 		t.Errorf("the mons %q move after a request, want a", moving)
@@ -181,7 +194,9 @@ func TestAdoptionMovesNoMon(t *testing.T) {
 func TestOwnClassIsRefusedOnlyInItsZone(t *testing.T) {
 	f := placeMons(t, "mon: {zones: [{name: z1}, {name: z2}]}", "123")
 	f.objs = append(f.objs, &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: "own"}, Provisioner: "rook-ceph.rbd.csi.ceph.com", Parameters: map[string]string{"clusterID": f.cl.Namespace},
+		ObjectMeta:  metav1.ObjectMeta{Name: "own"},
+		Provisioner: "rook-ceph.rbd.csi.ceph.com",
+		Parameters:  map[string]string{"clusterID": f.cl.Namespace},
 	})
 	observed := f.observe(`mon: {volumeClaimTemplate: {}, zones: [{name: z1}, {name: z2, volumeClaimTemplate: {spec: {storageClassName: own}}}]}`)
 
@@ -228,16 +243,17 @@ func TestCanaryNeverTakesAMonsPlace(t *testing.T) {
 		b      plan.Mon
 		want   string
 	}{
-		"restarting":               {"", plan.Mon{}, "n4"},
-		"with the user's affinity": {strings.Replace(notOnN1, "n1", "n4", 1), plan.Mon{}, ""},
-		"stopped by the user":      {"", plan.Mon{Stopped: true}, "n4"},
-		"stopped for it":           {"", plan.Mon{Stopped: true, VacatedAt: time.Now()}, "n2, n4"},
-		"mons may share":           {sharing, plan.Mon{MoveRequested: true}, "n1, n3, n4"},
+		"restarting":               {b: plan.Mon{}, want: "n4"},
+		"with the user's affinity": {fields: strings.Replace(notOnN1, "n1", "n4", 1), b: plan.Mon{}},
+		"stopped by the user":      {b: plan.Mon{Stopped: true}, want: "n4"},
+		"stopped for it":           {b: plan.Mon{Stopped: true, VacatedAt: time.Now()}, want: "n2, n4"},
+		"mons may share":           {fields: sharing, b: plan.Mon{MoveRequested: true}, want: "n1, n3, n4"},
 	} {
 		f := placeMons(t, c.fields, "123")
 		observed := f.observe(c.fields)
 		c.b.Pinned = true
 		observed.State.Mons["b"] = c.b
+
 		affinity := nodeaffinity.GetRequiredNodeAffinity(spec.Canary(observed.Cluster, observed.monSpec(f.cl, "d"), observed.podSettings(f.cl, "d")))
 		var open []string
 		for _, n := range f.nodes {
@@ -245,6 +261,7 @@ func TestCanaryNeverTakesAMonsPlace(t *testing.T) {
 				open = append(open, n.Name)
 			}
 		}
+
 		if joinIDs(open) != c.want {
 			t.Errorf("%s: the canary may get %v, want %q", name, open, c.want)
 		}
@@ -256,15 +273,16 @@ func TestOutageOnlyIfWaitingCannotHelp(t *testing.T) {
 		fields, refused string
 		want            bool
 	}{
-		"two mons are wanted":            {"mon: {count: 2}", "", true},
-		"the third has no node":          {"", "no node", false},
-		"the restart frees a node":       {sharing, "no node", true},
-		"the third may yet find its own": {sharing, "", false},
+		"two mons are wanted":            {fields: "mon: {count: 2}", want: true},
+		"the third has no node":          {refused: "no node"},
+		"the restart frees a node":       {fields: sharing, refused: "no node", want: true},
+		"the third may yet find its own": {fields: sharing},
 	} {
 		f := placeMons(t, "", "123")
 		observed := f.observe(c.fields)
 		observed.State.List.Placing = "d"
 		observed.updateMon("d", func(m *plan.Mon) { m.Canary.Refused = c.refused })
+
 		if got := observed.outageUnavoidable(f.cl, "a"); got != c.want {
 			t.Errorf("%s: an outage is accepted: %t, want %t", name, got, c.want)
 		}
@@ -288,6 +306,7 @@ func TestCorruptStoreIsRebuilt(t *testing.T) {
 		last := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Message: c.log}}
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "mon", Ready: c.ready, LastTerminationState: last}}
 		f.objs = append(f.objs, pod)
+
 		observed := f.observe("")
 		observed.updateMon("b", func(m *plan.Mon) { m.OutSince = observed.Now })
 		if next := plan.Next(observed.State); (next.Kind == plan.RebuildStore) != c.want {
@@ -311,6 +330,7 @@ func TestMonMovesToItsExportedAddress(t *testing.T) {
 			metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.TemplateHashAnnotation, "own")
 		}
 	}
+
 	s := newStores(t, objs...)
 	s.cache = s.live
 	observed, _ := observeWith(t, s, cl, ceph)

@@ -25,16 +25,17 @@ import (
 // node without its store.
 func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
 	for name, c := range map[string]struct {
-		labels  [2]string
-		refused string
+		labels      [2]string
+		wantRefused string
 	}{
-		"each its own":  {[2]string{"n1", "n2"}, ""},
-		"both the same": {[2]string{"n", "n"}, "n1, n2"},
-		"none":          {[2]string{"", "n2"}, "n1"},
+		"each its own":  {labels: [2]string{"n1", "n2"}},
+		"both the same": {labels: [2]string{"n", "n"}, wantRefused: "n1, n2"},
+		"none":          {labels: [2]string{"", "n2"}, wantRefused: "n1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cl, objs := cluster()
 			s := newStores(t, objs...)
+
 			for i, n := range []string{"n1", "n2"} {
 				node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: n, Labels: map[string]string{}}}
 				if c.labels[i] != "" {
@@ -44,17 +45,26 @@ func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: spec.CanaryName("a"), Labels: map[string]string{"app": spec.App, "mon": "a", names.MonCanaryLabel: "true"}}, Spec: corev1.PodSpec{NodeName: "n1"}}
+
+			pod := &corev1.Pod{
+				ObjectMeta: metav1.ObjectMeta{
+					Namespace: "rook-ceph",
+					Name:      spec.CanaryName("a"),
+					Labels:    map[string]string{"app": spec.App, "mon": "a", names.MonCanaryLabel: "true"},
+				},
+				Spec: corev1.PodSpec{NodeName: "n1"},
+			}
 			if err := s.cache.Create(t.Context(), pod); err != nil {
 				t.Fatal(err)
 			}
+
 			observed, _ := observe(t, s, cl)
 			got := observed.State.Mons["a"].Canary
-			if (got.Place == nil) != (c.refused != "") || !strings.Contains(got.Refused, c.refused) {
-				t.Errorf("%+v", got)
+			if (got.Place == nil) != (c.wantRefused != "") || !strings.Contains(got.Refused, c.wantRefused) {
+				t.Errorf("the canary is %+v, want either a place or a refusal that names %q", got, c.wantRefused)
 			}
-			if a := plan.Next(observed.State); c.refused != "" && a.Kind == plan.Record {
-				t.Errorf("%s", a)
+			if a := plan.Next(observed.State); c.wantRefused != "" && a.Kind == plan.Record {
+				t.Errorf("the next step is %s, want a refused place not to be recorded", a)
 			}
 		})
 	}
@@ -67,23 +77,30 @@ func TestInvalidTimestampIsRewritten(t *testing.T) {
 		value string
 		want  time.Time
 	}{
-		"none":             {"", time.Time{}},
-		"a time":           {now.Add(-time.Hour).UTC().Format(time.RFC3339), now.Add(-time.Hour).UTC().Truncate(time.Second)},
-		"a bit ahead":      {now.Add(10 * time.Second).UTC().Format(time.RFC3339), now.Add(10 * time.Second).UTC().Truncate(time.Second)},
-		"of a wrong clock": {now.AddDate(1, 0, 0).UTC().Format(time.RFC3339), time.Time{}},
-		"no time":          {"yesterday", time.Time{}},
+		"none":             {want: time.Time{}},
+		"a time":           {value: now.Add(-time.Hour).UTC().Format(time.RFC3339), want: now.Add(-time.Hour).UTC().Truncate(time.Second)},
+		"a bit ahead":      {value: now.Add(10 * time.Second).UTC().Format(time.RFC3339), want: now.Add(10 * time.Second).UTC().Truncate(time.Second)},
+		"of a wrong clock": {value: now.AddDate(1, 0, 0).UTC().Format(time.RFC3339), want: time.Time{}},
+		"no time":          {value: "yesterday", want: time.Time{}},
 	} {
 		d := monDeployment("a", corev1.PodSpec{})
 		d.Annotations = map[string]string{names.MonOutSinceAnnotation: c.value}
 		got := annotationTime(d, names.MonOutSinceAnnotation, now)
 		if !got.Equal(c.want) {
-			t.Errorf("%s: %v, want %v", name, got, c.want)
+			t.Errorf("%s: annotationTime = %v, want %v", name, got, c.want)
 		}
-		s := plan.State{Now: now, Spec: plan.Spec{Count: 1, OutTimeout: 10 * time.Minute, CheckInterval: time.Second}, Quorum: true, Mons: map[string]plan.Mon{}}
+
+		s := plan.State{
+			Now:    now,
+			Spec:   plan.Spec{Count: 1, OutTimeout: 10 * time.Minute, CheckInterval: time.Second},
+			Quorum: true,
+			Mons:   map[string]plan.Mon{},
+		}
 		s.Mons["a"] = plan.Mon{Listed: true, Deployed: true, InMap: true, Created: now.Add(-time.Hour), OutSince: got, Scheduled: true}
-		s.List.Mons, s.List.Joined = map[string]endpoints.Mon{"a": {ID: "a"}}, []string{"a"}
+		s.List.Mons = map[string]endpoints.Mon{"a": {ID: "a"}}
+		s.List.Joined = []string{"a"}
 		if a := plan.Next(s); (a.Kind == plan.MarkOut) != c.want.IsZero() {
-			t.Errorf("%s: %s", name, a)
+			t.Errorf("%s: the next step is %s, want MarkOut: %t", name, a, c.want.IsZero())
 		}
 	}
 }
@@ -93,9 +110,12 @@ func TestInvalidTimestampIsRewritten(t *testing.T) {
 func TestMonOnDeadNodeCountsAsScheduled(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	s := newStores(t, objs...)
-	old, next := monPod("b", nil, nil), monPod("b", nil, nil)
+
+	old := monPod("b", nil, nil)
+	next := monPod("b", nil, nil)
 	old.Finalizers = []string{"a.b/c"} // it stays, as for a kubelet that is gone
-	next.Name, next.Spec.NodeName = "rook-ceph-mon-b-2", ""
+	next.Name = "rook-ceph-mon-b-2"
+	next.Spec.NodeName = ""
 	never := monPod("c", nil, nil)
 	never.Spec.NodeName = ""
 	for _, p := range []*corev1.Pod{old, next, never} {
@@ -106,9 +126,10 @@ func TestMonOnDeadNodeCountsAsScheduled(t *testing.T) {
 	if err := s.cache.Delete(t.Context(), old); err != nil {
 		t.Fatal(err)
 	}
+
 	observed, _ := observeWith(t, s, cl, ceph)
 	if m := observed.State.Mons; !m["b"].Scheduled || m["b"].Ready || m["c"].Scheduled {
-		t.Errorf("b %+v, c %+v", m["b"], m["c"])
+		t.Errorf("mon b is %+v and mon c is %+v, want b scheduled but not ready, and c not scheduled", m["b"], m["c"])
 	}
 }
 
@@ -120,20 +141,35 @@ func TestAReplacementTakesTheZoneThatIsLeft(t *testing.T) {
 	for _, z := range []string{"z1", "z2", "z3"} {
 		cl.Spec.Mon.Zones = append(cl.Spec.Mon.Zones, cephv1.MonZoneSpec{Name: z})
 	}
+
 	for name, change := range map[string]func(*plan.Mon){
-		"it is out for too long": func(m *plan.Mon) { m.InQuorum, m.OutSince, m.Scheduled = false, now.Add(-time.Hour), true },
-		"it is leaving":          func(m *plan.Mon) { m.Leaving = true },
+		"it is out for too long": func(m *plan.Mon) {
+			m.InQuorum = false
+			m.OutSince = now.Add(-time.Hour)
+			m.Scheduled = true
+		},
+		"it is leaving": func(m *plan.Mon) { m.Leaving = true },
 	} {
-		s := Observed{State: plan.State{Now: now, Quorum: true, Spec: plan.Spec{Count: 3, OutTimeout: 10 * time.Minute}, List: endpoints.Empty(), Mons: map[string]plan.Mon{}}}
+		s := Observed{
+			State: plan.State{
+				Now:    now,
+				Quorum: true,
+				Spec:   plan.Spec{Count: 3, OutTimeout: 10 * time.Minute},
+				List:   endpoints.Empty(),
+				Mons:   map[string]plan.Mon{},
+			},
+		}
 		for i, id := range []string{"a", "b", "c"} {
 			m := plan.Mon{Listed: true, Deployed: true, InMap: true, InQuorum: true, Place: &endpoints.Place{Zone: cl.Spec.Mon.Zones[i].Name}}
 			if id == "c" {
 				change(&m)
 			}
-			s.State.Mons[id], s.State.List.Mons[id] = m, endpoints.Mon{ID: id}
+			s.State.Mons[id] = m
+			s.State.List.Mons[id] = endpoints.Mon{ID: id}
 		}
+
 		if got := s.zoneOf(cl, "d"); got != "z3" {
-			t.Errorf("%s: mon d comes to %s", name, got)
+			t.Errorf("%s: mon d gets the zone %s, want z3", name, got)
 		}
 	}
 }
@@ -152,14 +188,14 @@ func TestTheAddressOfANode(t *testing.T) {
 		v6   bool
 		want string
 	}{
-		{node("192.0.2.1", "2001:db8::1"), true, "2001:db8::1"},
-		{node("2001:db8::1", "192.0.2.1"), false, "192.0.2.1"},
-		{node("2001:db8::1"), false, "2001:db8::1"},
-		{node("192.0.2.1", "192.0.2.2"), false, "192.0.2.1"},
-		{node(), false, ""},
+		{node: node("192.0.2.1", "2001:db8::1"), v6: true, want: "2001:db8::1"},
+		{node: node("2001:db8::1", "192.0.2.1"), want: "192.0.2.1"},
+		{node: node("2001:db8::1"), want: "2001:db8::1"},
+		{node: node("192.0.2.1", "192.0.2.2"), want: "192.0.2.1"},
+		{node: node()},
 	} {
 		if got := spec.NodeIP(c.node, c.v6); got != c.want {
-			t.Errorf("%v, IPv6 %v: %q, want %q", c.node.Status.Addresses, c.v6, got, c.want)
+			t.Errorf("NodeIP(%v, IPv6 %t) = %q, want %q", c.node.Status.Addresses, c.v6, got, c.want)
 		}
 	}
 }
@@ -169,7 +205,10 @@ func TestEndpointsReportOutOfQuorumMons(t *testing.T) {
 	for name, c := range map[string]struct {
 		since time.Duration
 		want  bool
-	}{"for long": {5 * time.Minute, true}, "it restarts": {5 * time.Second, false}} {
+	}{
+		"for long":    {since: 5 * time.Minute, want: true},
+		"it restarts": {since: 5 * time.Second},
+	} {
 		cl, objs, ceph := running(t, "3300", "a", "b", "c")
 		ceph.StopMon("b")
 		for _, o := range objs {
@@ -177,6 +216,7 @@ func TestEndpointsReportOutOfQuorumMons(t *testing.T) {
 				o.SetAnnotations(map[string]string{names.MonOutSinceAnnotation: kittest.Epoch().Add(-c.since).UTC().Format(time.RFC3339)})
 			}
 		}
+
 		_, p := observeWith(t, newStores(t, objs...), cl, ceph)
 		out := ""
 		for _, o := range p.Apply {
@@ -184,8 +224,9 @@ func TestEndpointsReportOutOfQuorumMons(t *testing.T) {
 				out = cm.Data["outOfQuorum"]
 			}
 		}
+
 		if (out == "b") != c.want {
-			t.Errorf("%s: %q is out of quorum: %s", name, out, p)
+			t.Errorf("%s: outOfQuorum = %q, want mon b in it: %t; the plan is %s", name, out, c.want, p)
 		}
 	}
 }
@@ -200,6 +241,7 @@ func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
 			cm.Data["mapping"] = `{"node":{"a":{"Name":"n1","Hostname":"n1","Address":"192.0.2.1"}}}`
 		}
 	}
+
 	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
 	placed := observed.monSpec(cl, "a")
 	placed.AsPlaced = true
@@ -207,47 +249,52 @@ func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
 	if pods.UpToDate(d, observed.desiredDeployment(cl, "a")) {
 		t.Fatal("the placement makes no difference")
 	}
+
 	for i, o := range objs {
 		if _, ok := o.(*appsv1.Deployment); ok {
 			objs[i] = d
 		}
 	}
-	for _, homeless := range []bool{false, true} {
+
+	for _, unschedulable := range []bool{false, true} {
 		d.ResourceVersion = ""
 		s := newStores(t, objs...)
 		pod := monPod("a", nil, nil)
-		if homeless {
+		if unschedulable {
 			pod.Spec.NodeName = ""
 		}
 		if err := s.cache.Create(t.Context(), pod); err != nil {
 			t.Fatal(err)
 		}
-		if homeless {
-			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "none fits"}}
+		if unschedulable {
+			pod.Status.Conditions = []corev1.PodCondition{
+				{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "none fits"},
+			}
 			if err := s.cache.Status().Update(t.Context(), pod); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		observed, _ := observeWith(t, s, cl, ceph)
-		if got := !pods.UpToDate(d, observed.desiredDeployment(cl, "a")); got != homeless {
-			t.Errorf("without a node %v: outdated %v", homeless, got)
+		if got := !pods.UpToDate(d, observed.desiredDeployment(cl, "a")); got != unschedulable {
+			t.Errorf("the Deployment is outdated: %t, want that only if the pod is unschedulable, which is %t", got, unschedulable)
 		}
 	}
 }
 
 func TestMovedTo(t *testing.T) {
 	for _, c := range []struct{ internal, annotation, want string }{
-		{"192.0.2.1", "", "invalid IP"},
-		{"192.0.2.2", "", "192.0.2.2"},
-		{"192.0.2.1", "192.0.2.3", "invalid IP"}, // the node still has the old one
-		{"192.0.2.2", "192.0.2.1", "invalid IP"},
-		{"192.0.2.2", "192.0.2.3", "192.0.2.3"},
-		{"2001:db8::1", "", "invalid IP"},
+		{internal: "192.0.2.1", want: "invalid IP"},
+		{internal: "192.0.2.2", want: "192.0.2.2"},
+		{internal: "192.0.2.1", annotation: "192.0.2.3", want: "invalid IP"}, // the node still has the old one
+		{internal: "192.0.2.2", annotation: "192.0.2.1", want: "invalid IP"},
+		{internal: "192.0.2.2", annotation: "192.0.2.3", want: "192.0.2.3"},
+		{internal: "2001:db8::1", want: "invalid IP"},
 	} {
 		n := &corev1.Node{Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: c.internal}}}}
 		n.Annotations = map[string]string{names.MonIPAnnotation: c.annotation}
 		if got := spec.MovedTo(n, netip.MustParseAddr("192.0.2.1")).String(); got != c.want {
-			t.Errorf("%+v: %s", c, got)
+			t.Errorf("with the InternalIP %s and the annotation %q, MovedTo = %s, want %s", c.internal, c.annotation, got, c.want)
 		}
 	}
 }
@@ -257,7 +304,7 @@ func TestAMovedMonIsWatchedUntilItLeavesTheQuorum(t *testing.T) {
 	observed, before := observeWith(t, newStores(t, objs...), cl, ceph)
 	observed.updateMon("a", func(m *plan.Mon) { m.NewNodeAddress = netip.MustParseAddr("192.0.2.9") })
 	if after := new(Controller).Plan(cl, observed); after.Next != 5*time.Second || before.Next <= after.Next {
-		t.Errorf("the next check is after %v, and without a move after %v", after.Next, before.Next)
+		t.Errorf("the next check is after %v, and without a move after %v; want 5s, and longer without a move", after.Next, before.Next)
 	}
 }
 
@@ -295,9 +342,9 @@ func TestAMonGetsTimeToStartAfterAReboot(t *testing.T) {
 		ready       corev1.ConditionStatus
 		since, want time.Time
 	}{
-		"the node was ready before":  {corev1.ConditionTrue, scheduled.Add(-time.Hour), scheduled},
-		"the node has just returned": {corev1.ConditionTrue, now, now},
-		"the node has just died":     {corev1.ConditionUnknown, now, scheduled},
+		"the node was ready before":  {ready: corev1.ConditionTrue, since: scheduled.Add(-time.Hour), want: scheduled},
+		"the node has just returned": {ready: corev1.ConditionTrue, since: now, want: now},
+		"the node has just died":     {ready: corev1.ConditionUnknown, since: now, want: scheduled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}

@@ -26,26 +26,34 @@ func TestServiceWithAnotherAddressIsRecreated(t *testing.T) {
 			s.Spec.ClusterIP = "10.96.77.1"
 		}
 	}
+
 	if _, p := observeWith(t, newStores(t, objs...), cl, ceph); len(p.Delete) > 0 {
-		t.Errorf("the mon is in quorum: %s", p)
+		t.Errorf("with the mon in quorum, the plan is %s, want no deletion", p)
 	}
+
 	_, p := observeWith(t, newStores(t, objs...), cl, cephtest.New(t))
-	if len(p.Delete) != 1 || kit.Name(p.Delete[0]) != "Service rook-ceph/rook-ceph-mon-a" || len(p.Events) != 1 || !strings.Contains(p.Events[0].Message, "10.96.77.1") {
-		t.Errorf("without quorum: %s", p)
+	if len(p.Delete) != 1 ||
+		kit.Name(p.Delete[0]) != "Service rook-ceph/rook-ceph-mon-a" ||
+		len(p.Events) != 1 ||
+		!strings.Contains(p.Events[0].Message, "10.96.77.1") {
+		t.Errorf("without a quorum, the plan is %s, want the Service of mon a deleted, with an event that names 10.96.77.1", p)
 	}
 }
 
 func TestServiceThatIsDeletedMeanwhileIsNotApplied(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	_, p := observeWith(t, newStores(t, objs...), cl, ceph)
+
 	i := slices.IndexFunc(p.Apply, func(o kit.Object) bool { return kit.KindOf(o) == "Service" })
 	empty, err := kittest.NewStore(scheme.Scheme)
 	if i < 0 || err != nil {
-		t.Fatal(p, err)
+		t.Fatalf("the plan is %s with the error %v, want it to apply a Service", p, err)
 	}
+
 	p.Apply[i].SetOwnerReferences(nil)
-	if _ = kittest.Execute(t.Context(), empty.Client(), kit.Apply{Object: p.Apply[i]}, nil); len(empty.All()) > 0 {
-		t.Errorf("created with a new address: %v", empty.All())
+	_ = kittest.Execute(t.Context(), empty.Client(), kit.Apply{Object: p.Apply[i]}, nil)
+	if len(empty.All()) > 0 {
+		t.Errorf("%v was created with a new address, want nothing", empty.All())
 	}
 }
 
@@ -58,13 +66,16 @@ func TestMaintenanceCopyFencesItsMon(t *testing.T) {
 				d.Spec.Replicas = ptr.To[int32](0)
 			}
 		}
+
 		clone := monDeployment("a", corev1.PodSpec{})
-		if clone.Name += "-maintenance"; fenced {
+		clone.Name += "-maintenance"
+		if fenced {
 			clone.Labels[names.DoNotReconcileLabel] = "true"
 		}
+
 		_, p := observe(t, newStores(t, append(objs, clone)...), cl)
 		if written := slices.ContainsFunc(p.Apply, func(o kit.Object) bool { return kit.KindOf(o) == "Deployment" }); written == fenced {
-			t.Errorf("fenced %v: %s", fenced, p)
+			t.Errorf("with do-not-reconcile = %t, the plan is %s, want a Deployment applied only without that label", fenced, p)
 		}
 	}
 }
@@ -74,59 +85,72 @@ func TestMonInMaintenanceIsListedAsOutOfQuorum(t *testing.T) {
 	ceph.StopMon("b")
 	for _, o := range objs {
 		if d, ok := o.(*appsv1.Deployment); ok && d.Name == spec.Name("b") {
-			d.Labels[names.DoNotReconcileLabel], d.Spec.Replicas = "true", ptr.To[int32](0)
+			d.Labels[names.DoNotReconcileLabel] = "true"
+			d.Spec.Replicas = ptr.To[int32](0)
 		}
 	}
-	if _, p := observeWith(t, newStores(t, objs...), cl, ceph); !slices.ContainsFunc(p.Apply, func(o kit.Object) bool {
+
+	_, p := observeWith(t, newStores(t, objs...), cl, ceph)
+	listed := slices.ContainsFunc(p.Apply, func(o kit.Object) bool {
 		cm, ok := o.(*corev1.ConfigMap)
 		return ok && cm.Data["outOfQuorum"] == "b"
-	}) {
-		t.Error(p)
+	})
+	if !listed {
+		t.Errorf("the plan is %s, want it to list mon b as out of quorum", p)
 	}
 }
 
 func TestNotReadyBetweenSteps(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	cl.Spec.Mon.Count = 5
+
 	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
-	observed.Rollout, observed.State.Restarting = rollout.State{}, false
+	observed.Rollout = rollout.State{}
+	observed.State.Restarting = false
 	if p := (&Controller{}).Plan(cl, observed); p.Wait == nil || p.Wait.Reason != "MonsChanging" {
-		t.Errorf("3 of 5 mons: %s", p)
+		t.Errorf("with 3 of 5 mons, the plan is %s, want the wait MonsChanging", p)
 	}
 }
 
 func TestNotReadyWhileAnImageAwaitsAcceptance(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+
 	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
-	observed.Rollout, cl.Spec.CephVersion.Image = rollout.State{}, "next"
+	observed.Rollout = rollout.State{}
+	cl.Spec.CephVersion.Image = "next"
 	if p := (&Controller{}).Plan(cl, observed); p.Wait == nil || p.Wait.Reason != "ImageNotAccepted" {
-		t.Error(p)
+		t.Errorf("the plan is %s, want the wait ImageNotAccepted", p)
 	}
 }
 
 func TestMonThatIsBackIsNoMembershipChange(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+
 	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
 	observed.updateMon("c", func(m *plan.Mon) { m.OutSince = observed.Now })
-	observed.Rollout, observed.State.Restarting, observed.Deployments = rollout.State{}, false, nil
+	observed.Rollout = rollout.State{}
+	observed.State.Restarting = false
+	observed.Deployments = nil
 	if p := (&Controller{}).Plan(cl, observed); p.Wait == nil || p.Wait.Message != "mon c is back in quorum" {
-		t.Error(p)
+		t.Errorf("the plan is %s, want the wait \"mon c is back in quorum\"", p)
 	}
 }
 
 // The mons run 20.2.4. Restarting the only one with an older release would end all I/O.
 func TestNoRestartWithAReleaseThatCannotOpenTheStore(t *testing.T) {
-	for version, restart := range map[string]bool{"20.2.5-0": true, "18.2.7-0": false} {
+	for version, wantRestart := range map[string]bool{"20.2.5-0": true, "18.2.7-0": false} {
 		cl, objs, ceph := running(t, "3300", "a")
-		cl.Spec.Mon.Count, cl.Status.CephVersion.Version = 1, version
+		cl.Spec.Mon.Count = 1
+		cl.Status.CephVersion.Version = version
 		for _, o := range objs {
 			if d, ok := o.(*appsv1.Deployment); ok {
 				d.Status = appsv1.DeploymentStatus{ObservedGeneration: 9, Replicas: 1, UpdatedReplicas: 1, ReadyReplicas: 1, AvailableReplicas: 1}
 			}
 		}
+
 		observed, p := observeWith(t, newStores(t, objs...), cl, ceph)
-		if (len(observed.Rollout.Plan().Restart) > 0) != restart || strings.Contains(p.String(), "cannot open their stores") == restart {
-			t.Errorf("%s: %s", version, p)
+		if (len(observed.Rollout.Plan().Restart) > 0) != wantRestart || strings.Contains(p.String(), "cannot open their stores") == wantRestart {
+			t.Errorf("with Ceph %s, the plan is %s, want a restart in place of a refusal: %t", version, p, wantRestart)
 		}
 	}
 }

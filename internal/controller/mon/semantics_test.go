@@ -33,7 +33,12 @@ func TestRookSemantics(t *testing.T) {
 	pvcSize := func(o *cephv1.CephCluster) any { return pvc(o).Spec.Resources.Requests.Storage() }
 	pvcModes := func(o *cephv1.CephCluster) any { return pvc(o).Spec.AccessModes }
 	affinity := func(o *cephv1.CephCluster) *corev1.Affinity {
-		m := spec.Mon{ID: "a", Place: &endpoints.Place{Hostname: "a"}, HostNetwork: o.Spec.Network.IsHost(), AllowMultiplePerNode: o.Spec.Mon.AllowMultiplePerNode}
+		m := spec.Mon{
+			ID:                   "a",
+			Place:                &endpoints.Place{Hostname: "a"},
+			HostNetwork:          o.Spec.Network.IsHost(),
+			AllowMultiplePerNode: o.Spec.Mon.AllowMultiplePerNode,
+		}
 		return spec.Deployment(podspec.Cluster{Namespace: "ns"}, m, (&Observed{}).podSettings(o, "a")).Spec.Template.Spec.Affinity
 	}
 	hasNodeAffinity := func(o *cephv1.CephCluster) any { return affinity(o).NodeAffinity != nil }
@@ -93,9 +98,11 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "a mon timeout of zero is kept, which turns failover off",
 		`healthCheck: {daemonHealth: {mon: {timeout: 0s}}}`, timing, "45s 0s")
 	spectest.Row(t, "the arbiter's placement is not merged with placement.all",
-		`mon: {stretchCluster: {zones: [{name: a, arbiter: true}, {name: b}, {name: c}]}}, placement: {all: {tolerations: [{key: all}]}, arbiter: {tolerations: [{key: own}]}}`, arbiterTolerates, "[own]")
+		`mon: {stretchCluster: {zones: [{name: a, arbiter: true}, {name: b}, {name: c}]}}, `+
+			`placement: {all: {tolerations: [{key: all}]}, arbiter: {tolerations: [{key: own}]}}`, arbiterTolerates, "[own]")
 	spectest.Row(t, "an arbiter without a placement uses the placement of the mons",
-		`mon: {stretchCluster: {zones: [{name: a, arbiter: true}, {name: b}, {name: c}]}}, placement: {mon: {tolerations: [{key: mon}]}}`, arbiterTolerates, "[mon]")
+		`mon: {stretchCluster: {zones: [{name: a, arbiter: true}, {name: b}, {name: c}]}}, `+
+			`placement: {mon: {tolerations: [{key: mon}]}}`, arbiterTolerates, "[mon]")
 }
 
 // Rook pins a mon by ROOK_CUSTOM_HOSTNAME_LABEL, and stores that label's value as the mon's hostname.
@@ -104,28 +111,31 @@ func TestAdoptedMonStaysPinnedByCustomHostLabel(t *testing.T) {
 		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: host, "slot": slot}}}
 	}
 	for name, c := range map[string]struct {
-		nodes []client.Object
-		host  string
+		nodes    []client.Object
+		wantHost string
 	}{
-		"the node has the stored value":              {[]client.Object{node("n1", "a", "h1")}, "a"},
-		"another node has the value as its hostname": {[]client.Object{node("n0", "h1", "h0"), node("n1", "a", "h1")}, "a"},
-		"two nodes have the value":                   {[]client.Object{node("n0", "b", "h1"), node("n1", "a", "h1")}, "a"},
-		"the node was renamed":                       {[]client.Object{node("n2", "b", "h1")}, "b"},
-		"the node was deleted":                       {[]client.Object{node("n0", "h1", "h0")}, ""},
+		"the node has the stored value":              {nodes: []client.Object{node("n1", "a", "h1")}, wantHost: "a"},
+		"another node has the value as its hostname": {nodes: []client.Object{node("n0", "h1", "h0"), node("n1", "a", "h1")}, wantHost: "a"},
+		"two nodes have the value":                   {nodes: []client.Object{node("n0", "b", "h1"), node("n1", "a", "h1")}, wantHost: "a"},
+		"the node was renamed":                       {nodes: []client.Object{node("n2", "b", "h1")}, wantHost: "b"},
+		"the node was deleted":                       {nodes: []client.Object{node("n0", "h1", "h0")}},
 	} {
 		cl, objs := cluster()
+
 		list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, Data: map[string]string{
 			"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": `{"node":{"a":{"Name":"n1","Hostname":"h1"}}}`,
 		}}
 		s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{NodeSelector: map[string]string{"slot": "h1"}}))...)
 		s.cache = newStores(t, c.nodes...).live
+
 		observed, _ := observe(t, s, cl)
 		selector := observed.desiredDeployment(cl, "a").Spec.Template.Spec.NodeSelector
 		gone := observed.State.Mons["a"].NodeGone
-		if selector["slot"] != "h1" || selector[corev1.LabelHostname] != c.host || gone != (c.host == "") {
-			t.Errorf("%s: pinned to %v, node gone: %t; want slot h1 and host %q", name, selector, gone, c.host)
+		if selector["slot"] != "h1" || selector[corev1.LabelHostname] != c.wantHost || gone != (c.wantHost == "") {
+			t.Errorf("%s: pinned to %v, node gone: %t; want slot h1 and host %q", name, selector, gone, c.wantHost)
 		}
 	}
+
 	for stored, want := range map[string]string{"h1": "slot", "a": ""} {
 		if got := customHostLabel(endpoints.Place{Hostname: stored}, nil, node("n1", "a", "h1"), "slot"); got != want {
 			t.Errorf("without a Deployment, %s is taken for a value of %q, want %q", stored, got, want)

@@ -36,8 +36,9 @@ func TestAServiceComesBackWithTheMonsAddress(t *testing.T) {
 			want:   map[string]string{"a": "10.96.0.1", "b": "10.96.0.2"},
 		},
 		"the family of new ones is another": {
-			there: []string{"b"}, change: func(cl *cephv1.CephCluster, _ *corev1.PodSpec) { cl.Spec.Network.IPFamily = cephv1.IPv6 },
-			want: map[string]string{"a": "10.96.0.1"},
+			there:  []string{"b"},
+			change: func(cl *cephv1.CephCluster, _ *corev1.PodSpec) { cl.Spec.Network.IPFamily = cephv1.IPv6 },
+			want:   map[string]string{"a": "10.96.0.1"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -46,13 +47,18 @@ func TestAServiceComesBackWithTheMonsAddress(t *testing.T) {
 			if c.change != nil {
 				c.change(cl, &pod)
 			}
-			objs = append(objs, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
-				"data": "a=10.96.0.1:3300,b=10.96.0.2:3300", "maxMonId": "1", "mapping": "{}", "joinedMons": "a,b",
-			}}, monDeployment("a", pod), monDeployment("b", pod))
+
+			objs = append(objs, &corev1.ConfigMap{
+				ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"},
+				Data: map[string]string{
+					"data": "a=10.96.0.1:3300,b=10.96.0.2:3300", "maxMonId": "1", "mapping": "{}", "joinedMons": "a,b",
+				},
+			}, monDeployment("a", pod), monDeployment("b", pod))
 			ips := map[string]string{"a": "10.96.0.1", "b": "10.96.0.2"}
 			for _, id := range c.there {
 				objs = append(objs, client.Object(monService(id, ips[id])))
 			}
+
 			_, p := observe(t, newStores(t, objs...), cl)
 			got := map[string]string{}
 			for i, a := range p.Do {
@@ -60,27 +66,29 @@ func TestAServiceComesBackWithTheMonsAddress(t *testing.T) {
 				// independently and last.
 				all, ok := a.(kit.Each)
 				if ok != (i == len(p.Do)-1 && len(c.want) > 0) {
-					t.Errorf("the Services do not come together and last: %s", p)
+					t.Errorf("the plan is %s, want the Services to be created together and last", p)
 				}
 				for _, a := range all {
 					s := a.(kit.Create).Object.(*corev1.Service)
 					got[s.Labels["mon"]] = s.Spec.ClusterIP
 					if f := s.Spec.IPFamilies; len(f) > 0 && f[0] != corev1.IPv4Protocol {
-						t.Errorf("mon %s: %v", s.Labels["mon"], f)
+						t.Errorf("the Service of mon %s has the IP families %v, want IPv4", s.Labels["mon"], f)
 					}
 				}
 			}
+
 			for id, ip := range c.want {
 				if got[id] != ip {
 					t.Errorf("mon %s gets %q, want %s", id, got[id], ip)
 				}
 			}
 			if len(got) != len(c.want) {
-				t.Errorf("%v, want %v", got, c.want)
+				t.Errorf("the created Services are %v, want %v", got, c.want)
 			}
 			for _, o := range p.Apply {
 				if s, ok := o.(*corev1.Service); ok && s.Labels["mon"] != "" && (s.Spec.ClusterIP != "" || c.want[s.Labels["mon"]] != "") {
-					t.Errorf("applied: %s with address %q", s.Name, s.Spec.ClusterIP)
+					t.Errorf("Service %s is applied with the address %q, want only existing Services to be applied, and without an address",
+						s.Name, s.Spec.ClusterIP)
 				}
 			}
 		})
@@ -91,22 +99,30 @@ func TestAServiceComesBackWithTheMonsAddress(t *testing.T) {
 func TestAMonKeepsTheNetworkOfItsAddress(t *testing.T) {
 	addr := netip.MustParseAddrPort("192.0.2.1:3300")
 	for name, c := range map[string]struct {
-		mon               plan.Mon
-		served, spec, now bool
+		mon                                plan.Mon
+		hasService, specOnHost, wantOnHost bool
 	}{
-		"a new one, on nodes":              {plan.Mon{}, false, true, true},
-		"a new one, behind Services":       {plan.Mon{}, false, false, false},
-		"it has its node's address":        {plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.1"}}, false, false, true},
-		"it has its Service's":             {plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}}, true, true, false},
-		"it has an address of the user":    {plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}}, false, true, true},
-		"its Service is gone, and no more": {plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}}, false, false, false},
+		"a new one, on nodes":        {mon: plan.Mon{}, specOnHost: true, wantOnHost: true},
+		"a new one, behind Services": {mon: plan.Mon{}},
+		"it has its node's address":  {mon: plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.1"}}, wantOnHost: true},
+		"it has its Service's": {
+			mon:        plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}},
+			hasService: true,
+			specOnHost: true,
+		},
+		"it has an address of the user": {
+			mon:        plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}},
+			specOnHost: true,
+			wantOnHost: true,
+		},
+		"its Service is gone, and no more": {mon: plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}}},
 	} {
-		s := Observed{State: plan.State{Mons: map[string]plan.Mon{"a": c.mon}, Spec: plan.Spec{HostNetwork: c.spec}}}
-		if c.served {
+		s := Observed{State: plan.State{Mons: map[string]plan.Mon{"a": c.mon}, Spec: plan.Spec{HostNetwork: c.specOnHost}}}
+		if c.hasService {
 			s.Services = map[string]*corev1.Service{"a": {}}
 		}
-		if got := s.monSpec(&cephv1.CephCluster{}, "a").HostNetwork; got != c.now {
-			t.Errorf("%s: on the host's network %v", name, got)
+		if got := s.monSpec(&cephv1.CephCluster{}, "a").HostNetwork; got != c.wantOnHost {
+			t.Errorf("%s: HostNetwork = %t, want %t", name, got, c.wantOnHost)
 		}
 	}
 }

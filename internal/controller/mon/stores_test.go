@@ -45,14 +45,14 @@ func TestPodReportsLostStore(t *testing.T) {
 		now, last *corev1.ContainerStateTerminated
 		want      bool
 	}{
-		"it has just ended so":        {ended(monmap.ExitStoreGone), nil, true},
-		"it waits for the next try":   {nil, ended(monmap.ExitStoreGone), true},
-		"it has begun since":          {ended(0), ended(monmap.ExitStoreGone), false},
-		"it has ended in another way": {ended(1), nil, false},
-		"it has not begun":            {nil, nil, false},
+		"it has just ended so":        {now: ended(monmap.ExitStoreGone), want: true},
+		"it waits for the next try":   {last: ended(monmap.ExitStoreGone), want: true},
+		"it has begun since":          {now: ended(0), last: ended(monmap.ExitStoreGone)},
+		"it has ended in another way": {now: ended(1)},
+		"it has not begun":            {},
 	} {
 		if got := storeGone(monPod("b", c.now, c.last)); got != c.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: storeGone = %t, want %t", name, got, c.want)
 		}
 	}
 }
@@ -61,23 +61,28 @@ func TestPodReportsLostStore(t *testing.T) {
 func TestLiveChecksBeforeStoreRebuild(t *testing.T) {
 	three := []string{"a", "b", "c"}
 	for name, c := range map[string]struct {
-		code  int32
-		stops []string
-		mons  []string
-		check StoreGone
-		ok    bool
+		code   int32
+		stops  []string
+		mons   []string
+		check  StoreGone
+		wantOK bool
 	}{
-		"others have a majority":     {code: monmap.ExitStoreGone, stops: []string{"b"}, mons: three, check: StoreGone{Rebuild: true}, ok: true},
+		"others have a majority":     {code: monmap.ExitStoreGone, stops: []string{"b"}, mons: three, check: StoreGone{Rebuild: true}, wantOK: true},
 		"it has a store by now":      {code: 0, stops: []string{"b"}, mons: three, check: StoreGone{Rebuild: true}},
 		"others have no majority":    {code: monmap.ExitStoreGone, mons: three[:2], check: StoreGone{Rebuild: true}},
 		"there is no quorum":         {code: monmap.ExitStoreGone, stops: []string{"b", "c"}, mons: three, check: StoreGone{Rebuild: true}},
-		"its pod may go":             {code: monmap.ExitStoreGone, stops: []string{"b", "c"}, mons: three, ok: true},
+		"its pod may go":             {code: monmap.ExitStoreGone, stops: []string{"b", "c"}, mons: three, wantOK: true},
 		"its pod has a store by now": {code: 0, mons: three},
 	} {
 		t.Run(name, func(t *testing.T) {
+
 			cl, objs := cluster()
-			list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "2"}}
+			list := &corev1.ConfigMap{
+				ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"},
+				Data:       map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "2"},
+			}
 			s := newStores(t, append(objs, list, monPod("b", ended(c.code), nil))...)
+
 			cluster := cephtest.New(t)
 			for i, id := range c.mons {
 				cluster.BootMon(id, cephtest.MonAddrs("10.0.0."+string(rune('1'+i)), true))
@@ -85,17 +90,20 @@ func TestLiveChecksBeforeStoreRebuild(t *testing.T) {
 			for _, id := range c.stops {
 				cluster.StopMon(id)
 			}
+
 			ctl := &Controller{Reader: access.Reader{
 				Cache: s.cache,
 				Live:  s.live,
 				Dial:  func(string, conn.Config) ceph.Commander { return cluster },
 			}}
-			c.check.Mon, c.check.Pod = "b", "rook-ceph-mon-b-1"
+			c.check.Mon = "b"
+			c.check.Pod = "rook-ceph-mon-b-1"
+
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
 			wait, err := ctl.Confirm(ctx, cl, c.check)
-			if (wait == nil && err == nil) != c.ok {
-				t.Errorf("%v, %v", wait, err)
+			if (wait == nil && err == nil) != c.wantOK {
+				t.Errorf("Confirm = %v, %v; want neither a wait nor an error: %t", wait, err, c.wantOK)
 			}
 		})
 	}
@@ -109,24 +117,29 @@ func TestAnIDIsAboveThoseOfAllObjects(t *testing.T) {
 		obj  client.Object
 		want string
 	}{
-		"none":         {&corev1.Service{ObjectMeta: meta("users")}, "b"},
-		"a Deployment": {&appsv1.Deployment{ObjectMeta: meta("rook-ceph-mon-d")}, "e"},
-		"a Service":    {&corev1.Service{ObjectMeta: meta("rook-ceph-mon-e")}, "f"},
-		"a claim":      {&corev1.PersistentVolumeClaim{ObjectMeta: meta("rook-ceph-mon-c")}, "d"},
-		"of others":    {&corev1.Service{ObjectMeta: meta("rook-ceph-mon-metrics")}, "b"},
+		"none":         {obj: &corev1.Service{ObjectMeta: meta("users")}, want: "b"},
+		"a Deployment": {obj: &appsv1.Deployment{ObjectMeta: meta("rook-ceph-mon-d")}, want: "e"},
+		"a Service":    {obj: &corev1.Service{ObjectMeta: meta("rook-ceph-mon-e")}, want: "f"},
+		"a claim":      {obj: &corev1.PersistentVolumeClaim{ObjectMeta: meta("rook-ceph-mon-c")}, want: "d"},
+		"of others":    {obj: &corev1.Service{ObjectMeta: meta("rook-ceph-mon-metrics")}, want: "b"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cl, objs := cluster()
-			list := &corev1.ConfigMap{ObjectMeta: meta("rook-ceph-mon-endpoints"), Data: map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}", "joinedMons": "a"}}
+			list := &corev1.ConfigMap{
+				ObjectMeta: meta("rook-ceph-mon-endpoints"),
+				Data:       map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}", "joinedMons": "a"},
+			}
+
 			ceph := cephtest.New(t)
 			ceph.BootMon("a", cephtest.MonAddrs("10.0.0.1", true))
 			before, _ := observeWith(t, newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...), cl, ceph)
 			current := before.desiredDeployment(cl, "a") // nothing is to be updated first
 			current.ResourceVersion = ""
+
 			observed, p := observeWith(t, newStores(t, append(objs, list, current, c.obj)...), cl, ceph)
 			a := plan.Next(observed.State)
 			if a.Kind != plan.Reserve || len(a.IDs) != 1 || a.IDs[0] != c.want {
-				t.Errorf("%s, want id %s; %s", a, c.want, p)
+				t.Errorf("the next step is %s, want to reserve %s; the plan is %s", a, c.want, p)
 			}
 		})
 	}
@@ -140,6 +153,7 @@ func TestForeignStoreIsReported(t *testing.T) {
 		for _, id := range stopped {
 			ceph.StopMon(id)
 		}
+
 		end := ended(monmap.ExitStoreForeign)
 		end.Message = "mon-b in dataDirHostPath of node n-b\n"
 		s := newStores(t, objs...)
@@ -151,16 +165,19 @@ func TestForeignStoreIsReported(t *testing.T) {
 		if err := s.cache.Status().Update(t.Context(), pod); err != nil {
 			t.Fatal(err)
 		}
+
 		observed, _ := observeWith(t, s, cl, ceph)
 		for id, m := range observed.State.Mons { // they have been out for some time
-			m.Created, m.OutSince = observed.Now, observed.Now
+			m.Created = observed.Now
+			m.OutSince = observed.Now
 			if m.InQuorum {
 				m.OutSince = time.Time{}
 			}
 			observed.State.Mons[id] = m
 		}
+
 		if a := plan.Next(observed.State); a.Reason != plan.ReasonStoreForeign || !strings.Contains(a.Message, "of node n-b") {
-			t.Errorf("%s: %s %s", name, a.Reason, a)
+			t.Errorf("%s: the next step is %s with the reason %s, want %s and the node n-b", name, a, a.Reason, plan.ReasonStoreForeign)
 		}
 	}
 }
@@ -187,7 +204,9 @@ func TestPVCIsRecreatedOnlyWhenSafe(t *testing.T) {
 			for _, id := range c.stopped {
 				ceph.StopMon(id)
 			}
-			made := spec.Deployment(podspec.Cluster{Namespace: "rook-ceph"}, spec.Mon{ID: "b", Claim: cl.Spec.Mon.VolumeClaimTemplate}, podspec.User{}).Spec.Template.Spec
+
+			onPVC := spec.Mon{ID: "b", Claim: cl.Spec.Mon.VolumeClaimTemplate}
+			made := spec.Deployment(podspec.Cluster{Namespace: "rook-ceph"}, onPVC, podspec.User{}).Spec.Template.Spec
 			if c.change != nil {
 				c.change(&made)
 			}
@@ -199,23 +218,27 @@ func TestPVCIsRecreatedOnlyWhenSafe(t *testing.T) {
 			if c.there {
 				objs = append(objs, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-b"}})
 			}
+
 			s := newStores(t, objs...)
 			pod := monPod("b", nil, nil)
 			pod.Spec.NodeName = ""
 			if err := s.cache.Create(t.Context(), pod); err != nil {
 				t.Fatal(err)
 			}
-			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "no claim"}}
+			pod.Status.Conditions = []corev1.PodCondition{
+				{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "no claim"},
+			}
 			if err := s.cache.Status().Update(t.Context(), pod); err != nil {
 				t.Fatal(err)
 			}
+
 			_, p := observeWith(t, s, cl, ceph)
 			got := slices.ContainsFunc(p.Apply, func(o kit.Object) bool {
 				_, claim := o.(*corev1.PersistentVolumeClaim)
 				return claim && o.GetName() == "rook-ceph-mon-b"
 			})
 			if got != c.want {
-				t.Errorf("recreated %v: %s", got, p)
+				t.Errorf("the PVC is recreated: %t, want %t; the plan is %s", got, c.want, p)
 			}
 		})
 	}
@@ -228,14 +251,14 @@ func TestEndpointsRecordAcceptedVersion(t *testing.T) {
 	for _, version := range []string{"20.2.4-0", "20.2.5-0"} {
 		cl.Status.CephVersion.Version = version
 		_, p := observeWith(t, newStores(t, objs...), cl, ceph)
-		noted := ""
+		recorded := ""
 		for _, o := range p.Apply {
 			if cm, ok := o.(*corev1.ConfigMap); ok && cm.Name == "rook-ceph-mon-endpoints" {
-				noted = cm.Data["cephVersion"]
+				recorded = cm.Data["cephVersion"]
 			}
 		}
-		if noted != version {
-			t.Errorf("recorded version is %q, want %s: %s", noted, version, p)
+		if recorded != version {
+			t.Errorf("recorded version is %q, want %s: %s", recorded, version, p)
 		}
 	}
 }

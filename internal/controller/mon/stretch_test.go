@@ -27,19 +27,24 @@ func observeStretched(t *testing.T, edit func(*cephv1.ClusterSpec)) (*cephv1.Cep
 	for id, zone := range map[string]string{"a": "eu-west", "b": "east", "c": "arbiter", "d": "eu-west", "e": "east"} {
 		fake.BootMon(id, ceph.Addrs{}, cephtest.At(map[string]string{"zone": zone}))
 	}
+
 	for _, change := range []ceph.Change{
-		{Command: ceph.Cmd("osd crush add-bucket", "name", "eu-west", "type", "zone")}, {Command: ceph.Cmd("osd crush add-bucket", "name", "east", "type", "zone")},
-		cephmon.ElectByConnectivity(), cephmon.EnableStretchMode("c", "replicated_rule", "zone"),
+		{Command: ceph.Cmd("osd crush add-bucket", "name", "eu-west", "type", "zone")},
+		{Command: ceph.Cmd("osd crush add-bucket", "name", "east", "type", "zone")},
+		cephmon.ElectByConnectivity(),
+		cephmon.EnableStretchMode("c", "replicated_rule", "zone"),
 	} {
 		if err := change.Do(t.Context(), fake); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	for _, o := range objs {
 		if d, ok := o.(*appsv1.Deployment); ok {
 			d.Status = appsv1.DeploymentStatus{ObservedGeneration: 1, ReadyReplicas: 1}
 		}
 	}
+
 	cl.Spec.Mon.Count = 5
 	cl.Spec.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "arbiter", Arbiter: true}, {Name: "eu.west"}, {Name: "east"}}}
 	edit(&cl.Spec)
@@ -53,11 +58,15 @@ func TestStretchEditsAreRefused(t *testing.T) {
 		"cannot be renamed":       func(s *cephv1.ClusterSpec) { s.Mon.StretchCluster.Zones[2].Name = "north" },
 		"location of type room":   func(s *cephv1.ClusterSpec) { s.Mon.StretchCluster.FailureDomainLabel = "topology.rook.io/room" },
 		"cannot be changed to east": func(s *cephv1.ClusterSpec) {
-			s.Mon.StretchCluster.Zones[0].Arbiter, s.Mon.StretchCluster.Zones[2].Arbiter = false, true
+			s.Mon.StretchCluster.Zones[0].Arbiter = false
+			s.Mon.StretchCluster.Zones[2].Arbiter = true
 		},
 	} {
 		_, _, p := observeStretched(t, edit)
-		touched := slices.ContainsFunc(p.Apply, func(o kit.Object) bool { _, is := o.(*appsv1.Deployment); return is })
+		touched := slices.ContainsFunc(p.Apply, func(o kit.Object) bool {
+			_, is := o.(*appsv1.Deployment)
+			return is
+		})
 		if p.Wait == nil || p.Wait.Reason != kit.ReasonInvalidSpec || !strings.Contains(p.Wait.Message, want) || touched || len(p.Do)+len(p.Create) > 0 {
 			t.Errorf("want %q and no change, got %s", want, p)
 		}
@@ -70,14 +79,16 @@ func TestStretchPods(t *testing.T) {
 	})
 	for id, want := range map[string]string{"a": "zone=eu-west [eu.west] 2 all", "c": "zone=arbiter [arbiter] 2 own"} {
 		pod := observed.desiredDeployment(cl, id).Spec.Template.Spec
-		args, term := pod.Containers[0].Args, pod.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms[0]
+		args := pod.Containers[0].Args
+		term := pod.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms[0]
 		location := args[slices.Index(args, "--set-crush-location")+1]
 		if got := fmt.Sprintf("%s %v %d %s", location, term.MatchExpressions[0].Values, len(pod.Tolerations), pod.Tolerations[0].Key); got != want {
 			t.Errorf("mon %s: %s, want %s", id, got, want)
 		}
 	}
+
 	if n := observed.Evictions.Apply[0].(*policyv1.PodDisruptionBudget).Spec.MaxUnavailable.IntValue(); n != 1 {
-		t.Errorf("%d mons may be evicted at once", n)
+		t.Errorf("%d mons may be evicted at once, want 1", n)
 	}
 }
 
@@ -89,9 +100,15 @@ func TestAbandonedMonLeavesNothingToTheNext(t *testing.T) {
 			s.Mon.StretchCluster.Zones[2].VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
 		})
 		s := &observed.State
-		s.List.Placing, s.List.MaxID, s.UsableNodes["eu.west"] = reserved, 5, 2
-		observed.updateMon("a", func(m *plan.Mon) { m.InQuorum, m.OutSince = false, s.Now.Add(-time.Hour) })
+		s.List.Placing = reserved
+		s.List.MaxID = 5
+		s.UsableNodes["eu.west"] = 2
+		observed.updateMon("a", func(m *plan.Mon) {
+			m.InQuorum = false
+			m.OutSince = s.Now.Add(-time.Hour)
+		})
 		observed.updateMon("f", func(m *plan.Mon) { m.Canary = plan.Canary{Exists: true, Stale: true} })
+
 		var p kit.Plan
 		if err := planStep(cl, observed, plan.Next(*s), &p); err != nil {
 			t.Fatal(err)
@@ -102,13 +119,14 @@ func TestAbandonedMonLeavesNothingToTheNext(t *testing.T) {
 			}
 		}
 		if reserved != "" || len(p.Delete) != 3 || kit.KindOf(p.Delete[0]) != "PersistentVolumeClaim" {
-			t.Errorf("%q stays reserved after %s", reserved, p)
+			t.Errorf("%q stays reserved after %s, want no reservation, and three deletions with the PVC first", reserved, p)
 		}
+
 		p = kit.Plan{}
 		observed.updateMon("b", func(m *plan.Mon) { m.Canary.Exists = true })
 		observed.updateMon("f", func(m *plan.Mon) { m.Canary.Exists = false })
 		if err := planAbandon(cl, observed, plan.Action{IDs: []string{"b", "f"}}, &p); err != nil || strings.Contains(p.String(), "PersistentVolumeClaim") {
-			t.Errorf("a PVC that may hold a store is deleted: %s, %v", p, err)
+			t.Errorf("planAbandon = %s, %v; want it to keep a PVC that may hold a store", p, err)
 		}
 	}
 }

@@ -33,9 +33,12 @@ func running(t *testing.T, port string, ids ...string) (*cephv1.CephCluster, []c
 		pairs = append(pairs, id+"="+ip+":"+port)
 		objs = append(objs, monDeployment(id, corev1.PodSpec{}), monService(id, ip))
 	}
-	objs = append(objs, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
-		"data": strings.Join(pairs, ","), "maxMonId": "4", "mapping": "{}", "joinedMons": strings.Join(ids, ","),
-	}})
+	objs = append(objs, &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"},
+		Data: map[string]string{
+			"data": strings.Join(pairs, ","), "maxMonId": "4", "mapping": "{}", "joinedMons": strings.Join(ids, ","),
+		},
+	})
 	return cl, objs, ceph
 }
 
@@ -43,15 +46,19 @@ func running(t *testing.T, port string, ids ...string) (*cephv1.CephCluster, []c
 func TestQuestionableSpecIsApplied(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	usual, _ := observeWith(t, newStores(t, objs...), cl, ceph)
-	cl.Spec.Mon.Count, cl.Spec.HealthCheck.DaemonHealth.Monitor.Timeout = 4, "soon"
+
+	cl.Spec.Mon.Count = 4
+	cl.Spec.HealthCheck.DaemonHealth.Monitor.Timeout = "soon"
 	observed, p := observeWith(t, newStores(t, objs...), cl, ceph)
-	if usual.State.Spec.Count = 4; p.Err != nil || p.Wait != nil && p.Wait.Blocked || !reflect.DeepEqual(observed.State.Spec, usual.State.Spec) {
-		t.Errorf("%+v: %s", observed.State.Spec, p)
+	usual.State.Spec.Count = 4
+	if p.Err != nil || p.Wait != nil && p.Wait.Blocked || !reflect.DeepEqual(observed.State.Spec, usual.State.Spec) {
+		t.Errorf("the settings are %+v with the plan %s, want %+v and no error or block", observed.State.Spec, p, usual.State.Spec)
 	}
+
 	cl, objs = cluster()
 	cl.Spec.Mon.Count = 2
 	if _, p := observe(t, newStores(t, objs...), cl); p.Err != nil || len(p.Create)+len(p.Apply)+len(p.Do) == 0 {
-		t.Errorf("two mons are not bootstrapped: %s", p)
+		t.Errorf("the plan is %s, want it to bootstrap two mons", p)
 	}
 }
 
@@ -61,12 +68,13 @@ func TestPDBIsDeletedOnScaleDown(t *testing.T) {
 		cl, objs, ceph := running(t, "3300", ids...)
 		cl.Spec.Mon.Count = len(ids)
 		_, p := observeWith(t, newStores(t, objs...), cl, ceph)
-		is := func(o kit.Object) bool {
+
+		isPDB := func(o kit.Object) bool {
 			_, budget := o.(*policyv1.PodDisruptionBudget)
 			return budget && o.GetName() == "rook-ceph-mon-pdb"
 		}
-		if one := len(ids) == 1; slices.ContainsFunc(p.Delete, is) != one || slices.ContainsFunc(p.Apply, is) == one {
-			t.Errorf("%d mons: %s", len(ids), p)
+		if one := len(ids) == 1; slices.ContainsFunc(p.Delete, isPDB) != one || slices.ContainsFunc(p.Apply, isPDB) == one {
+			t.Errorf("with %d mons, the plan is %s, want the PDB deleted for one mon, and applied for more", len(ids), p)
 		}
 	}
 }
@@ -80,10 +88,10 @@ func TestPDBExcludesCanaries(t *testing.T) {
 		t.Fatal(err)
 	}
 	if pod := observed.desiredDeployment(cl, "a").Spec.Template; !selector.Matches(labels.Set(pod.Labels)) {
-		t.Errorf("a mon is not covered: %v", pod.Labels)
+		t.Errorf("the PDB does not select %v, want it to cover a mon", pod.Labels)
 	}
 	if pod := spec.Canary(observed.Cluster, spec.Mon{ID: "d"}, podspec.User{}); selector.Matches(labels.Set(pod.Labels)) {
-		t.Errorf("a canary is covered: %v", pod.Labels)
+		t.Errorf("the PDB selects %v, want it to leave out a canary", pod.Labels)
 	}
 }
 
@@ -91,18 +99,21 @@ func TestPDBExcludesCanaries(t *testing.T) {
 func TestDeploymentIsDeletedLast(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
-	d := monDeployment("d", corev1.PodSpec{Volumes: []corev1.Volume{{Name: "ceph-daemon-data", VolumeSource: corev1.VolumeSource{
-		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-d"}}}}})
+	d := monDeployment("d", corev1.PodSpec{Volumes: []corev1.Volume{{
+		Name:         "ceph-daemon-data",
+		VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-d"}},
+	}}})
 	observed, _ := observeWith(t, newStores(t, append(objs, d)...), cl, ceph)
+
 	var p kit.Plan
 	if err := planStep(cl, observed, plan.Action{Kind: plan.Delete, IDs: []string{"d"}}, &p); err != nil {
 		t.Fatal(err)
 	}
 	if len(p.Delete) != 3 {
-		t.Fatalf("%s", p)
+		t.Fatalf("the plan is %s, want three deletions", p)
 	}
 	if _, last := p.Delete[2].(*appsv1.Deployment); !last {
-		t.Errorf("%s", p)
+		t.Errorf("the plan is %s, want the Deployment to be deleted last", p)
 	}
 }
 
@@ -115,26 +126,29 @@ func TestAdvisoryConditions(t *testing.T) {
 		}
 		return "missing"
 	}
+
 	v2 := &cephv1.ConnectionsSpec{RequireMsgr2: true}
 	for name, c := range map[string]struct {
 		port    string
 		desired *cephv1.ConnectionsSpec
 		deleted bool
-		v1      metav1.ConditionStatus
+		wantV1  metav1.ConditionStatus
 	}{
 		"all is well":                     {port: "3300", desired: v2},
 		"made with v1, nothing is asked":  {port: "6789"},
-		"made with v1, v2 alone is asked": {port: "6789", desired: v2, v1: metav1.ConditionTrue},
+		"made with v1, v2 alone is asked": {port: "6789", desired: v2, wantV1: metav1.ConditionTrue},
 		"the list is deleted":             {port: "3300", deleted: true},
 	} {
 		cl, objs, ceph := running(t, c.port, "a", "b", "c")
 		cl.Spec.Network.Connections = c.desired
+
 		s := newStores(t, objs...)
 		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}}
 		if err := s.live.Get(t.Context(), client.ObjectKeyFromObject(cm), cm); err != nil {
 			t.Fatal(err)
 		}
-		cm.ResourceVersion, cm.Finalizers = "", []string{"a.b/c"}
+		cm.ResourceVersion = ""
+		cm.Finalizers = []string{"a.b/c"}
 		if err := s.cache.Create(t.Context(), cm); err != nil {
 			t.Fatal(err)
 		}
@@ -145,12 +159,13 @@ func TestAdvisoryConditions(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		_, p := observeWith(t, s, cl, ceph)
 		if got := status(p, "MonEndpointsDeleted"); got != want {
-			t.Errorf("%s: MonEndpointsDeleted is %q", name, got)
+			t.Errorf("%s: MonEndpointsDeleted is %q, want %q", name, got, want)
 		}
-		if got := status(p, "MonMessengerV1"); got != c.v1 {
-			t.Errorf("%s: MonMessengerV1 is %q", name, got)
+		if got := status(p, "MonMessengerV1"); got != c.wantV1 {
+			t.Errorf("%s: MonMessengerV1 is %q, want %q", name, got, c.wantV1)
 		}
 	}
 }

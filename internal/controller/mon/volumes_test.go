@@ -17,18 +17,34 @@ func TestPVCsFollowTheirTemplate(t *testing.T) {
 			", resources: {requests: {storage: " + size + "}}, " + more + "}}}"
 	}
 	for name, c := range map[string]struct {
-		class, after string
-		expansions   int
-		message      string
+		class, after   string
+		wantExpansions int
+		wantMessage    string
 	}{
-		"no edit":                   {"fast", template("fast", "10Gi", "", ""), 0, ""},
-		"larger":                    {"fast", template("fast", "50Gi", "", ""), 3, ""},
-		"a class that cannot grow":  {"fixed", template("fixed", "50Gi", "", ""), 0, "spec.mon.volumeClaimTemplate: PVC rook-ceph-mon-a cannot grow to 50Gi"},
-		"smaller":                   {"fast", template("fast", "5Gi", "", ""), 0, "cannot shrink from 10Gi to 5Gi; restore the size, or run kubectl castellan mons move a"},
-		"no size":                   {"fast", onPVCs, 0, ""},
-		"larger, but the mons move": {"fast", template("fixed", "50Gi", "", ""), 0, ""},
-		"a label":                   {"fast", template("fast", "10Gi", "labels: {team: a, app: other}", ""), 0, "lacks the template's label team;"},
-		"an access mode":            {"fast", template("fast", "10Gi", "", "accessModes: [ReadWriteOncePod]"), 0, "keeps its earlier accessModes"},
+		"no edit": {class: "fast", after: template("fast", "10Gi", "", "")},
+		"larger":  {class: "fast", after: template("fast", "50Gi", "", ""), wantExpansions: 3},
+		"a class that cannot grow": {
+			class:       "fixed",
+			after:       template("fixed", "50Gi", "", ""),
+			wantMessage: "spec.mon.volumeClaimTemplate: PVC rook-ceph-mon-a cannot grow to 50Gi",
+		},
+		"smaller": {
+			class:       "fast",
+			after:       template("fast", "5Gi", "", ""),
+			wantMessage: "cannot shrink from 10Gi to 5Gi; restore the size, or run kubectl castellan mons move a",
+		},
+		"no size":                   {class: "fast", after: onPVCs},
+		"larger, but the mons move": {class: "fast", after: template("fixed", "50Gi", "", "")},
+		"a label": {
+			class:       "fast",
+			after:       template("fast", "10Gi", "labels: {team: a, app: other}", ""),
+			wantMessage: "lacks the template's label team;",
+		},
+		"an access mode": {
+			class:       "fast",
+			after:       template("fast", "10Gi", "", "accessModes: [ReadWriteOncePod]"),
+			wantMessage: "keeps its earlier accessModes",
+		},
 	} {
 		f := placeMons(t, template(c.class, "10Gi", "", ""), "123")
 		for _, o := range f.objs {
@@ -39,16 +55,16 @@ func TestPVCsFollowTheirTemplate(t *testing.T) {
 		f.objs = append(f.objs, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, AllowVolumeExpansion: new(true)})
 
 		expansions, condition := f.observe(c.after).planVolumes(f.cl)
-		if len(expansions) != c.expansions {
-			t.Errorf("%s: the actions are %q, want %d expansions", name, expansions, c.expansions)
+		if len(expansions) != c.wantExpansions {
+			t.Errorf("%s: the actions are %q, want %d expansions", name, expansions, c.wantExpansions)
 		}
 		for _, a := range expansions {
 			if got := a.(kit.Patch).To.(*corev1.PersistentVolumeClaim).Spec.Resources.Requests.Storage(); got.String() != "50Gi" {
 				t.Errorf("%s: %s requests %s, want 50Gi", name, a, got)
 			}
 		}
-		if (condition.Message == "") != (c.message == "") || !strings.Contains(condition.Message, c.message) {
-			t.Errorf("%s: the condition says %q, want %q", name, condition.Message, c.message)
+		if (condition.Message == "") != (c.wantMessage == "") || !strings.Contains(condition.Message, c.wantMessage) {
+			t.Errorf("%s: the condition says %q, want %q", name, condition.Message, c.wantMessage)
 		}
 	}
 }

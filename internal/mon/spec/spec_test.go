@@ -26,27 +26,29 @@ func TestAMonStaysWhereItsDataIs(t *testing.T) {
 	}
 	node := corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{}}
 	volume := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}
+
 	for _, tc := range []struct {
-		name              string
-		live              *appsv1.Deployment
-		claim, host       bool
-		stays, staysOnNet bool
+		name                string
+		live                *appsv1.Deployment
+		claim, host         bool
+		wantClaim, wantHost bool
 	}{
-		{"new, on a volume", nil, true, false, true, false},
-		{"new, on the node and its network", nil, false, true, false, true},
-		{"on the node, a template comes", on(node, false), true, false, false, false},
-		{"on a volume, the template goes", on(volume, false), false, false, true, false},
-		{"on a volume, the template stays", on(volume, false), true, false, true, false},
-		{"behind a Service, the provider becomes host", on(node, false), false, true, false, false},
-		{"on the host's network, the provider goes", on(node, true), false, false, false, true},
+		{name: "new, on a volume", claim: true, wantClaim: true},
+		{name: "new, on the node and its network", host: true, wantHost: true},
+		{name: "on the node, a template comes", live: on(node, false), claim: true},
+		{name: "on a volume, the template goes", live: on(volume, false), wantClaim: true},
+		{name: "on a volume, the template stays", live: on(volume, false), claim: true, wantClaim: true},
+		{name: "behind a Service, the provider becomes host", live: on(node, false), host: true},
+		{name: "on the host's network, the provider goes", live: on(node, true), wantHost: true},
 	} {
 		m := Mon{ID: "a", HostNetwork: tc.host}
 		if tc.claim {
 			m.Claim = &cephv1.VolumeClaimTemplate{}
 		}
+
 		m.Preserve(tc.live)
-		if (m.Claim != nil) != tc.stays || m.HostNetwork != tc.staysOnNet {
-			t.Errorf("%s: on a volume %v, on the host's network %v", tc.name, m.Claim != nil, m.HostNetwork)
+		if (m.Claim != nil) != tc.wantClaim || m.HostNetwork != tc.wantHost {
+			t.Errorf("%s: on a volume: %t, on the host network: %t; want %t and %t", tc.name, m.Claim != nil, m.HostNetwork, tc.wantClaim, tc.wantHost)
 		}
 	}
 }
@@ -57,27 +59,28 @@ func TestAMonStaysWhereItsAddressIs(t *testing.T) {
 	for _, tc := range []struct {
 		name        string
 		claim, host bool
-		pinned      bool
+		wantPinned  bool
 	}{
-		{"on the node, behind a Service", false, false, true},
-		{"on the node and its network", false, true, true},
-		{"on a volume, behind a Service", true, false, false},
-		{"on a volume and its node's network", true, true, true},
+		{name: "on the node, behind a Service", wantPinned: true},
+		{name: "on the node and its network", host: true, wantPinned: true},
+		{name: "on a volume, behind a Service", claim: true},
+		{name: "on a volume and its node's network", claim: true, host: true, wantPinned: true},
 	} {
 		m := Mon{ID: "a", HostNetwork: tc.host, Place: &endpoints.Place{Name: "n1", Hostname: "h1"}}
 		if tc.claim {
 			m.Claim = &cephv1.VolumeClaimTemplate{}
 		}
 		got := Deployment(c, m, podspec.User{}).Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
-		if want := map[bool]string{true: "h1"}[tc.pinned]; got != want {
+		if want := map[bool]string{true: "h1"}[tc.wantPinned]; got != want {
 			t.Errorf("%s: pinned to %q, want %q", tc.name, got, want)
 		}
+
 		// If the mon is pinned to the canary's node, the canary must reference the PVC.
 		binds := slices.ContainsFunc(Canary(c, m, podspec.User{}).Spec.Volumes, func(v corev1.Volume) bool {
 			return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == Name("a")
 		})
-		if binds != (tc.claim && tc.pinned) {
-			t.Errorf("%s: the canary has the claim: %v", tc.name, binds)
+		if binds != (tc.claim && tc.wantPinned) {
+			t.Errorf("%s: the canary has the PVC: %t, want %t", tc.name, binds, tc.claim && tc.wantPinned)
 		}
 	}
 }
@@ -93,7 +96,7 @@ func TestACanaryIsNotStarted(t *testing.T) {
 		waits = waits || mounted && v.ConfigMap != nil && v.ConfigMap.Name == NonexistentConfigMap && v.ConfigMap.Optional == nil
 	}
 	if !waits {
-		t.Errorf("nothing keeps the kubelet from starting it: volumes %v", pod.Spec.Volumes)
+		t.Errorf("the canary has the volumes %v, want it to mount a missing ConfigMap, so that it is not started", pod.Spec.Volumes)
 	}
 }
 
@@ -107,46 +110,59 @@ func TestCanaryToleratesAFence(t *testing.T) {
 // Placement selects nodes for new mons. Later edits must not exclude a pinned mon from its node.
 func TestPinnedMonFitsItsNodeDespitePlacement(t *testing.T) {
 	c := podspec.Cluster{Name: "c", Namespace: "ns"}
-	elsewhere := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "role", Operator: corev1.NodeSelectorOpIn, Values: []string{"storage"}}}}}}
+	elsewhere := &corev1.NodeSelector{
+		NodeSelectorTerms: []corev1.NodeSelectorTerm{
+			{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "role", Operator: corev1.NodeSelectorOpIn, Values: []string{"storage"}}}},
+		},
+	}
 	others := []corev1.PodAffinityTerm{{TopologyKey: "x"}}
-	old, added := corev1.Toleration{Key: "control-plane", Operator: corev1.TolerationOpExists}, corev1.Toleration{Key: "storage"}
+	old := corev1.Toleration{Key: "control-plane", Operator: corev1.TolerationOpExists}
+	added := corev1.Toleration{Key: "storage"}
 	u := podspec.User{Placement: cephv1.Placement{
-		NodeAffinity:    &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: elsewhere},
-		PodAffinity:     &corev1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: others},
-		PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: others},
-		Tolerations:     []corev1.Toleration{added}, TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{TopologyKey: "x"}},
+		NodeAffinity:              &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: elsewhere},
+		PodAffinity:               &corev1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: others},
+		PodAntiAffinity:           &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: others},
+		Tolerations:               []corev1.Toleration{added},
+		TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{TopologyKey: "x"}},
 	}}
 	live := &appsv1.Deployment{}
 	live.Spec.Template.Spec.Tolerations = []corev1.Toleration{old, added}
+
 	for _, tc := range []struct {
 		name string
 		mon  Mon
 		free bool
 	}{
-		{"on its node", Mon{}, false},
-		{"on a volume", Mon{Claim: &cephv1.VolumeClaimTemplate{}}, true},
+		{name: "on its node", mon: Mon{}},
+		{name: "on a volume", mon: Mon{Claim: &cephv1.VolumeClaimTemplate{}}, free: true},
 	} {
-		tc.mon.ID, tc.mon.Place, tc.mon.ZoneLabel, tc.mon.Zone = "a", &endpoints.Place{Hostname: "h1"}, "zone", "z1"
+		tc.mon.ID = "a"
+		tc.mon.Place = &endpoints.Place{Hostname: "h1"}
+		tc.mon.ZoneLabel = "zone"
+		tc.mon.Zone = "z1"
 		if !tc.free {
 			tc.mon.Preserve(live)
 		}
+
 		pod := Deployment(c, tc.mon, u).Spec.Template.Spec
 		if got := pod.Affinity.NodeAffinity != nil && pod.Affinity.PodAffinity != nil && len(pod.TopologySpreadConstraints) > 0; got != tc.free {
-			t.Errorf("%s: placed by the spec: %v; %+v", tc.name, got, pod.Affinity)
+			t.Errorf("%s: the pod follows the spec's placement: %t, want %t; its affinity is %+v", tc.name, got, tc.free, pod.Affinity)
 		}
 		if !tc.free && (pod.Affinity.NodeAffinity != nil || pod.Affinity.PodAffinity != nil || len(pod.TopologySpreadConstraints) > 0) {
-			t.Errorf("%s: %+v", tc.name, pod)
+			t.Errorf("%s: the pod is %+v, want no node affinity, pod affinity or spread constraint", tc.name, pod)
 		}
+
 		// Anti-affinity between mons always applies.
 		if n := len(pod.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution); n != map[bool]int{true: 2, false: 1}[tc.free] {
-			t.Errorf("%s: %d terms keep it away from others", tc.name, n)
+			t.Errorf("%s: the pod has %d anti-affinity terms, want ours, and the spec's only if the mon is not pinned", tc.name, n)
 		}
 		if !tc.free && !slices.Equal(pod.Tolerations, []corev1.Toleration{added, old, podspec.FenceToleration()}) {
-			t.Errorf("%s: tolerates %v", tc.name, pod.Tolerations)
+			t.Errorf("%s: the pod tolerates %v, want the added toleration, the old one and the fence", tc.name, pod.Tolerations)
 		}
+
 		// The canary follows the spec's placement.
 		if pod := Canary(c, tc.mon, u).Spec; pod.Affinity.NodeAffinity == nil {
-			t.Errorf("%s: the canary: %+v", tc.name, pod.Affinity)
+			t.Errorf("%s: the canary has the affinity %+v, want the spec's node affinity", tc.name, pod.Affinity)
 		}
 	}
 }

@@ -28,14 +28,18 @@ func TestDecisions(t *testing.T) {
 		Decide: func(f *facts) string {
 			s := f.State
 			for _, id := range s.ids() {
-				change(&s, id, func(m *Mon) { m.InMap = m.InMap && s.Quorum; m.InQuorum = m.InQuorum && m.InMap })
+				change(&s, id, func(m *Mon) {
+					m.InMap = m.InMap && s.Quorum
+					m.InQuorum = m.InQuorum && m.InMap
+				})
 				if !s.Mons[id].Listed {
 					continue
 				}
 				index, _ := endpoints.Index(id)
 				addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(index)}), endpoints.PortV2)
 				s.List.Mons[id] = endpoints.Mon{ID: id, Addr: addr, OutOfQuorum: s.List.Mons[id].OutOfQuorum}
-				if s.List.MaxID = max(s.List.MaxID, index); s.List.Joined != nil && !slices.Contains(f.NeverJoined, id) {
+				s.List.MaxID = max(s.List.MaxID, index)
+				if s.List.Joined != nil && !slices.Contains(f.NeverJoined, id) {
 					s.List.Joined = append(s.List.Joined, id)
 				}
 			}

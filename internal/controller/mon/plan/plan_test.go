@@ -16,18 +16,18 @@ import (
 // world models a small cluster: nodes that fit one mon each, Kubernetes objects and the monmap. As
 // in Ceph, a running mon joins if there is a quorum or a majority of the initial mons.
 type world struct {
-	t     *testing.T
-	now   time.Time
-	spec  Spec
-	nodes map[string]bool // node: alive
-	list  endpoints.List
-	dep   map[string]*deployment
-	can   map[string]string // canary: node, or "" while there is none
-	svc   map[string]netip.Addr
-	inMap map[string]bool
-	given map[string]bool // ids that ever ran
-	log   []string
-	ip    int
+	t           *testing.T
+	now         time.Time
+	spec        Spec
+	nodes       map[string]bool // node: alive
+	list        endpoints.List
+	deployments map[string]*deployment
+	canaries    map[string]string // canary: node, or "" while there is none
+	services    map[string]netip.Addr
+	inMap       map[string]bool
+	given       map[string]bool // ids that ever ran
+	log         []string
+	ip          int
 	// newMonsFail breaks every mon that is created. booted is when all running mons started.
 	newMonsFail bool
 	booted      time.Time
@@ -35,7 +35,10 @@ type world struct {
 	gaveUpOnHost *bool
 }
 
-func (w *world) nextIP() int { w.ip++; return w.ip }
+func (w *world) nextIP() int {
+	w.ip++
+	return w.ip
+}
 
 type deployment struct {
 	made             time.Time
@@ -51,9 +54,16 @@ type deployment struct {
 
 func newWorld(t *testing.T, count, nodes int) *world {
 	w := &world{
-		t: t, now: time.Unix(1790000000, 0), nodes: map[string]bool{}, list: endpoints.Empty(), dep: map[string]*deployment{},
-		can: map[string]string{}, svc: map[string]netip.Addr{}, inMap: map[string]bool{}, given: map[string]bool{},
-		spec: Spec{Count: count, OutTimeout: 10 * time.Minute, CheckInterval: 45 * time.Second, Port: endpoints.PortV2},
+		t:           t,
+		now:         time.Unix(1790000000, 0),
+		nodes:       map[string]bool{},
+		list:        endpoints.Empty(),
+		deployments: map[string]*deployment{},
+		canaries:    map[string]string{},
+		services:    map[string]netip.Addr{},
+		inMap:       map[string]bool{},
+		given:       map[string]bool{},
+		spec:        Spec{Count: count, OutTimeout: 10 * time.Minute, CheckInterval: 45 * time.Second, Port: endpoints.PortV2},
 	}
 	for i := range nodes {
 		w.nodes[fmt.Sprintf("node%d", i+1)] = true
@@ -62,7 +72,7 @@ func newWorld(t *testing.T, count, nodes int) *world {
 }
 
 func (w *world) runs(id string) bool {
-	d := w.dep[id]
+	d := w.deployments[id]
 	return d != nil && !d.stopped && !d.broken && !d.lost && w.nodes[d.node]
 }
 
@@ -83,33 +93,46 @@ func (w *world) inQuorum() map[string]bool {
 func (w *world) state() State {
 	in := w.inQuorum()
 	s := State{Now: w.now, Spec: w.spec, Quorum: in != nil, Unreachable: "timed out", List: w.list, Mons: map[string]Mon{}}
+
 	ids := map[string]bool{}
-	for _, m := range []map[string]bool{w.inMap, keys(w.list.Mons), keys(w.dep), keys(w.can), keys(w.svc)} {
+	for _, m := range []map[string]bool{w.inMap, keys(w.list.Mons), keys(w.deployments), keys(w.canaries), keys(w.services)} {
 		for id := range m {
 			ids[id] = true
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(ids)) {
 		entry, listed := w.list.Mons[id]
-		m := Mon{Listed: listed, Addr: entry.Addr, Place: entry.Place, Address: w.svc[id]}
+		m := Mon{Listed: listed, Addr: entry.Addr, Place: entry.Place, Address: w.services[id]}
 		if in != nil {
 			m.InMap, m.InQuorum = w.inMap[id], in[id]
-			m.MapAddr = netip.AddrPortFrom(w.svc[id], w.spec.Port)
+			m.MapAddr = netip.AddrPortFrom(w.services[id], w.spec.Port)
 		}
-		if d := w.dep[id]; d != nil {
-			m.Deployed, m.Stopped, m.Leaving, m.Created = true, d.stopped, d.leaving, d.made
-			m.WrongNetwork, m.Started = d.host != w.spec.HostNetwork, w.booted
+
+		if d := w.deployments[id]; d != nil {
+			m.Deployed = true
+			m.Stopped = d.stopped
+			m.Leaving = d.leaving
+			m.Created = d.made
+			m.WrongNetwork = d.host != w.spec.HostNetwork
+			m.Started = w.booted
 			m.MoveHeld = w.gaveUpOnHost != nil && *w.gaveUpOnHost == w.spec.HostNetwork
 			alive, exists := w.nodes[d.node]
-			m.OutSince, m.VacatedAt, m.Scheduled, m.Ready = d.outSince, d.room, !d.stopped && exists, w.runs(id)
+			m.OutSince = d.outSince
+			m.VacatedAt = d.room
+			m.Scheduled = !d.stopped && exists
+			m.Ready = w.runs(id)
 			m.NodeGone, m.NodeFit = !exists, alive
-			m.StoreGone, m.Node, m.PodCreated = d.refused, d.node, d.podMade
+			m.StoreGone = d.refused
+			m.Node = d.node
+			m.PodCreated = d.podMade
 		}
-		if node, ok := w.can[id]; ok {
+
+		if node, ok := w.canaries[id]; ok {
 			m.Canary.Exists = true
 			if node == "" {
 				node = w.schedule()
-				w.can[id] = node
+				w.canaries[id] = node
 			}
 			if node == "" {
 				m.Canary.Refused = "0/3 nodes are available"
@@ -141,10 +164,10 @@ func (w *world) schedule() string {
 			continue
 		}
 		taken := false
-		for _, d := range w.dep {
+		for _, d := range w.deployments {
 			taken = taken || d.node == n && !d.stopped
 		}
-		for _, c := range w.can {
+		for _, c := range w.canaries {
 			taken = taken || c == n
 		}
 		if !taken {
@@ -159,14 +182,14 @@ func (w *world) do(a Action) {
 	w.log = append(w.log, a.String())
 	quorum := w.inQuorum() != nil
 	for _, id := range a.IDs {
-		d := w.dep[id]
+		d := w.deployments[id]
 		switch a.Kind {
 		case Place:
-			w.can[id] = ""
+			w.canaries[id] = ""
 		case Expose:
-			w.svc[id] = netip.MustParseAddr(fmt.Sprintf("10.96.0.%d", w.nextIP()))
+			w.services[id] = netip.MustParseAddr(fmt.Sprintf("10.96.0.%d", w.nextIP()))
 		case Start:
-			if _, there := w.can[id]; there {
+			if _, there := w.canaries[id]; there {
 				w.t.Errorf("mon %s is started while its canary keeps it off the node", id)
 			}
 			if d == nil {
@@ -174,9 +197,11 @@ func (w *world) do(a Action) {
 					w.t.Errorf("mon id %s is used a second time", id)
 				}
 				w.given[id] = true
-				w.dep[id] = &deployment{made: w.now, podMade: w.now, node: w.list.Mons[id].Place.Name, host: w.spec.HostNetwork, broken: w.newMonsFail}
+				w.deployments[id] = &deployment{made: w.now, podMade: w.now, node: w.list.Mons[id].Place.Name, host: w.spec.HostNetwork, broken: w.newMonsFail}
 			} else {
-				d.stopped, d.refused, d.podMade = false, false, w.now
+				d.stopped = false
+				d.refused = false
+				d.podMade = w.now
 			}
 		case RestartPod:
 			d.refused, d.podMade = false, w.now
@@ -185,13 +210,14 @@ func (w *world) do(a Action) {
 		case MarkOut:
 			d.outSince = w.now
 		case MarkIn:
-			d.outSince, d.room = time.Time{}, time.Time{}
+			d.outSince = time.Time{}
+			d.room = time.Time{}
 		case Vacate:
 			d.stopped, d.room = true, w.now
 		case Abandon:
-			delete(w.can, id)
+			delete(w.canaries, id)
 			if _, listed := w.list.Mons[id]; !listed {
-				delete(w.svc, id)
+				delete(w.services, id)
 			}
 		case MarkRemoving:
 			d.leaving = true
@@ -210,10 +236,11 @@ func (w *world) do(a Action) {
 			if w.inMap[id] {
 				w.t.Errorf("mon %s is deleted while it is in the monmap", id)
 			}
-			delete(w.dep, id)
-			delete(w.svc, id)
+			delete(w.deployments, id)
+			delete(w.services, id)
 		}
 	}
+
 	if a.Kind == Reserve && w.given[a.IDs[0]] {
 		w.t.Errorf("id %s is given out a second time", a.IDs[0])
 	}
@@ -226,6 +253,7 @@ func (w *world) do(a Action) {
 		}
 		w.list = *a.List
 	}
+
 	if quorum && w.inQuorum() == nil {
 		w.t.Errorf("%s has cost the cluster its quorum; log:\n%s", a, strings.Join(w.log, "\n"))
 	}
@@ -247,7 +275,7 @@ func (w *world) majorityWithout(id string) bool {
 func (w *world) join() {
 	w.stores()
 	for _, id := range w.list.IDs() {
-		if w.inMap[id] || w.dep[id] == nil || w.dep[id].leaving {
+		if w.inMap[id] || w.deployments[id] == nil || w.deployments[id].leaving {
 			continue
 		}
 		bootstrapping := len(w.inMap) == 0 || w.inQuorum() == nil && len(w.inMap) < w.spec.Count && len(w.list.Mons) <= w.spec.Count
@@ -261,8 +289,8 @@ func (w *world) join() {
 // the quorum and must never be able to form their own.
 func (w *world) stores() {
 	empty := 0
-	for _, id := range slices.Sorted(maps.Keys(w.dep)) {
-		d := w.dep[id]
+	for _, id := range slices.Sorted(maps.Keys(w.deployments)) {
+		d := w.deployments[id]
 		if !d.lost || d.stopped || !w.nodes[d.node] {
 			continue
 		}
@@ -293,6 +321,7 @@ func (w *world) check(a Action) {
 			w.t.Errorf("after %s the stored list %v is no quorum of the monmap %v", a, w.list.IDs(), w.inMap)
 		}
 	}
+
 	seen := map[netip.AddrPort]string{}
 	for id, m := range w.list.Mons {
 		if o, taken := seen[m.Addr]; taken {
@@ -328,8 +357,9 @@ func (w *world) wait(d time.Duration) Action {
 func (w *world) want(names string) {
 	w.t.Helper()
 	if a := Next(w.state()); a.Kind != Nothing {
-		w.t.Errorf("not done: %s\n%s", a, strings.Join(w.log, "\n"))
+		w.t.Errorf("the next step is %s, want Nothing\n%s", a, strings.Join(w.log, "\n"))
 	}
+
 	var in []string
 	for id := range w.inQuorum() {
 		in = append(in, id)
@@ -341,8 +371,8 @@ func (w *world) want(names string) {
 	if got := w.list.Members(); got != names {
 		w.t.Errorf("list of %s, want %s", got, names)
 	}
-	if len(w.can) > 0 {
-		w.t.Errorf("canaries left: %v", w.can)
+	if len(w.canaries) > 0 {
+		w.t.Errorf("the canaries %v are left, want none", w.canaries)
 	}
 }
 
@@ -358,8 +388,9 @@ func TestTooFewNodesIsReported(t *testing.T) {
 	w := newWorld(t, 3, 2)
 	a := w.wait(time.Minute)
 	if a.Kind != Await || !a.Blocked || !strings.Contains(a.Message, "0/3 nodes are available") {
-		t.Errorf("%+v", a)
+		t.Errorf("the next step is %+v, want it blocked with the scheduler's message", a)
 	}
+
 	w.nodes["node3"] = true
 	w.settle()
 	w.want("a,b,c")
@@ -368,18 +399,23 @@ func TestTooFewNodesIsReported(t *testing.T) {
 func TestGrowAndShrink(t *testing.T) {
 	w := newWorld(t, 1, 5)
 	w.settle()
+
 	w.spec.Count = 3
 	w.settle()
 	w.want("a,b,c")
+
 	w.spec.Count = 5
 	w.settle()
 	w.want("a,b,c,d,e")
+
 	w.spec.Count = 3
 	w.settle()
 	w.want("a,b,c")
+
 	w.spec.Count = 1
 	w.settle()
 	w.want("a")
+
 	w.spec.Count = 3
 	w.settle()
 	w.want("a,f,g")
@@ -388,6 +424,7 @@ func TestGrowAndShrink(t *testing.T) {
 func TestADeletedNodeHasFiveMinutesToRegisterAgain(t *testing.T) {
 	w := newWorld(t, 3, 4)
 	w.settle()
+
 	delete(w.nodes, "node2")
 	if a := w.wait(4 * time.Minute); a.Reason != "MonOutOfQuorum" {
 		t.Errorf("the step after four minutes is %s, want a wait for mon b", a)
@@ -403,8 +440,9 @@ func TestAMonThatComesBackIsKept(t *testing.T) {
 		w.nodes["node3"] = false // no node is left for a replacement
 		a := w.wait(after)
 		if a.Kind != Await || !strings.Contains(a.Message, "mon c") {
-			t.Errorf("after %v: %s", after, a)
+			t.Errorf("after %v, the next step is %s, want a wait for mon c", after, a)
 		}
+
 		w.nodes["node3"] = true
 		w.wait(time.Minute)
 		w.want("a,b,c")
@@ -417,16 +455,17 @@ func TestTimeoutZeroNeverReplaces(t *testing.T) {
 	w.settle()
 	delete(w.nodes, "node1")
 	if a := w.wait(time.Hour); a.Kind != Await || !strings.Contains(a.Message, "failover is disabled") {
-		t.Errorf("%s", a)
+		t.Errorf("the next step is %s, want a wait because failover is disabled", a)
 	}
 	if len(w.list.Mons) != 3 {
-		t.Error("a mon was replaced")
+		t.Errorf("the endpoints list %v, want the three old mons", w.list.IDs())
 	}
 }
 
 func TestAnEntryRemovedByHandComesBack(t *testing.T) {
 	w := newWorld(t, 3, 3)
 	w.settle()
+
 	delete(w.list.Mons, "b")
 	w.settle()
 	w.want("a,b,c")
@@ -448,19 +487,19 @@ func TestRandomFaults(t *testing.T) {
 				w.nodes[n] = !w.nodes[n]
 			case 1:
 				for _, id := range w.list.IDs() {
-					if rnd.IntN(6) == 0 && w.dep[id] != nil && w.majorityWithout(id) {
-						w.dep[id].broken = true
+					if rnd.IntN(6) == 0 && w.deployments[id] != nil && w.majorityWithout(id) {
+						w.deployments[id].broken = true
 					}
 				}
 			case 4:
 				// However many stores are lost, no empty cluster may form.
-				for _, id := range slices.Sorted(maps.Keys(w.dep)) { // in a fixed order, so that a seed repeats
-					d := w.dep[id]
+				for _, id := range slices.Sorted(maps.Keys(w.deployments)) { // in a fixed order, so that a seed repeats
+					d := w.deployments[id]
 					d.lost = d.lost || rnd.IntN(4) == 0
 				}
 			case 5:
-				for _, id := range slices.Sorted(maps.Keys(w.dep)) {
-					if d := w.dep[id]; d.lost && rnd.IntN(2) == 0 { // it is brought back
+				for _, id := range slices.Sorted(maps.Keys(w.deployments)) {
+					if d := w.deployments[id]; d.lost && rnd.IntN(2) == 0 { // it is brought back
 						d.lost, d.refused = false, false
 					}
 				}
@@ -469,6 +508,7 @@ func TestRandomFaults(t *testing.T) {
 			case 3:
 				w.spec.HostNetwork = seed%4 == 0 && rnd.IntN(2) == 0
 			}
+
 			for range rnd.IntN(8) {
 				if a := Next(w.state()); a.Kind != Nothing && a.Kind != Await {
 					w.do(a)
@@ -479,18 +519,23 @@ func TestRandomFaults(t *testing.T) {
 				t.Fatalf("seed %d; log:\n%s", seed, strings.Join(w.log, "\n"))
 			}
 		}
+
 		for n := range w.nodes {
 			w.nodes[n] = true
 		}
 		if w.inQuorum() == nil {
-			for _, d := range w.dep {
-				d.broken, d.lost, d.refused = false, false, false
+			for _, d := range w.deployments {
+				d.broken = false
+				d.lost = false
+				d.refused = false
 			}
 		}
+
 		w.spec.Count, w.spec.HostNetwork = 3, false
 		w.wait(3 * time.Hour)
 		if len(w.inQuorum()) != 3 || len(w.list.Mons) != 3 {
-			t.Fatalf("seed %d: ends with quorum %v and list %v: %s\n%s", seed, w.inQuorum(), w.list.IDs(), Next(w.state()), strings.Join(w.log[max(0, len(w.log)-25):], "\n"))
+			t.Fatalf("seed %d: ends with quorum %v and list %v, want three mons in each: %s\n%s",
+				seed, w.inQuorum(), w.list.IDs(), Next(w.state()), strings.Join(w.log[max(0, len(w.log)-25):], "\n"))
 		}
 	}
 }
@@ -500,10 +545,26 @@ func TestSkippedAndExternalAreNeverTouched(t *testing.T) {
 	for seed := range uint64(3000) {
 		rnd := rand.New(rand.NewPCG(seed, 2))
 		flip := func() bool { return rnd.IntN(2) == 0 }
-		s := State{Now: time.Unix(1790000000, 0), Quorum: flip(), Mons: map[string]Mon{}, List: endpoints.Empty(), External: []string{"e"},
-			Spec: Spec{Count: []int{1, 3, 5}[rnd.IntN(3)], OutTimeout: time.Minute, Port: 3300}}
+		s := State{
+			Now:      time.Unix(1790000000, 0),
+			Quorum:   flip(),
+			Mons:     map[string]Mon{},
+			List:     endpoints.Empty(),
+			External: []string{"e"},
+			Spec:     Spec{Count: []int{1, 3, 5}[rnd.IntN(3)], OutTimeout: time.Minute, Port: 3300},
+		}
+
 		for i, id := range []string{"a", "b", "c", "d", "e"} {
-			m := Mon{InMap: s.Quorum && flip(), Deployed: flip(), Stopped: flip(), WrongNetwork: flip(), Leaving: flip(), Scheduled: flip(), NodeGone: flip(), Skipped: id == "b"}
+			m := Mon{
+				InMap:        s.Quorum && flip(),
+				Deployed:     flip(),
+				Stopped:      flip(),
+				WrongNetwork: flip(),
+				Leaving:      flip(),
+				Scheduled:    flip(),
+				NodeGone:     flip(),
+				Skipped:      id == "b",
+			}
 			m.InQuorum = m.InMap && flip()
 			if id == "b" {
 				m.Deployed = true
@@ -511,7 +572,8 @@ func TestSkippedAndExternalAreNeverTouched(t *testing.T) {
 			if flip() {
 				m.OutSince = s.Now.Add(-time.Hour)
 			}
-			if m.Listed = flip(); m.Listed {
+			m.Listed = flip()
+			if m.Listed {
 				addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 3300)
 				var err error
 				if s.List, err = s.List.With(endpoints.Mon{ID: id, Addr: addr}); err != nil {
@@ -520,6 +582,7 @@ func TestSkippedAndExternalAreNeverTouched(t *testing.T) {
 			}
 			s.Mons[id] = m
 		}
+
 		a := Next(s)
 		for _, id := range a.IDs {
 			if (id == "b" || id == "e") && a.Kind != Await && a.Kind != Record && a.Kind != RecordJoined && a.Kind != Place && a.Kind != Expose {
@@ -530,7 +593,7 @@ func TestSkippedAndExternalAreNeverTouched(t *testing.T) {
 			t.Fatalf("seed %d: %s without a quorum", seed, a)
 		}
 		if a.Kind == RemoveFromMonmap && !KeepsQuorum(s.members(), a.IDs[0]) {
-			t.Fatalf("seed %d: %s", seed, a)
+			t.Fatalf("seed %d: %s would cost the quorum, want another step", seed, a)
 		}
 	}
 }
@@ -542,7 +605,8 @@ func TestLostEndpointsBlockBootstrap(t *testing.T) {
 		w := newWorld(t, 3, 6)
 		w.settle()
 		s := w.state()
-		s.List, s.Quorum = endpoints.Empty(), false
+		s.List = endpoints.Empty()
+		s.Quorum = false
 		for id, m := range s.Mons {
 			m.Listed = false
 			s.Mons[id] = m
@@ -550,17 +614,25 @@ func TestLostEndpointsBlockBootstrap(t *testing.T) {
 		change(w, &s)
 		return Next(s)
 	}
+
 	for name, change := range map[string]func(w *world, s *State){
-		"Deployments run":                     func(*world, *State) {},
-		"the list is empty, and ids are used": func(_ *world, s *State) { s.Mons, s.List.MaxID = map[string]Mon{}, 4 },
-		"the status shows that Ceph has run":  func(_ *world, s *State) { s.Mons, s.Ran = map[string]Mon{}, "it has run" },
+		"Deployments run": func(*world, *State) {},
+		"the list is empty, and ids are used": func(_ *world, s *State) {
+			s.Mons = map[string]Mon{}
+			s.List.MaxID = 4
+		},
+		"the status shows that Ceph has run": func(_ *world, s *State) {
+			s.Mons = map[string]Mon{}
+			s.Ran = "it has run"
+		},
 	} {
 		if a := lost(change); a.Kind != Await || !a.Blocked || a.Reason != "MonEndpointsLost" {
-			t.Errorf("%s: %s", name, a)
+			t.Errorf("%s: the next step is %s, want it blocked by MonEndpointsLost", name, a)
 		}
 	}
+
 	if a := lost(func(_ *world, s *State) { s.Mons = map[string]Mon{} }); a.Kind != Place {
-		t.Errorf("clean ground: %s", a)
+		t.Errorf("without a trace of an earlier cluster, the next step is %s, want Place", a)
 	}
 }
 
@@ -569,15 +641,17 @@ func TestStaleEndpointsStartNoMons(t *testing.T) {
 	w := newWorld(t, 3, 6)
 	w.settle()
 	old := w.list
+
 	for _, id := range []string{"a", "b", "c"} {
-		w.nodes[w.dep[id].node] = false
+		w.nodes[w.deployments[id].node] = false
 		w.wait(20 * time.Minute)
 	}
 	w.nodes = map[string]bool{"node1": true, "node2": true, "node3": true, "node4": true, "node5": true, "node6": true}
 	w.wait(20 * time.Minute)
-	if w.list.Members() == old.Members() || w.dep["a"] != nil {
-		t.Fatalf("nothing was replaced: %v", w.list.IDs())
+	if w.list.Members() == old.Members() || w.deployments["a"] != nil {
+		t.Fatalf("the endpoints list %v, want mon a to have been replaced", w.list.IDs())
 	}
+
 	w.list = old
 	s := w.state()
 	s.Quorum = false // the addresses of the old list do not answer
@@ -586,7 +660,7 @@ func TestStaleEndpointsStartNoMons(t *testing.T) {
 		s.Mons[id] = m
 	}
 	if a := Next(s); a.Kind != Await || !a.Blocked || a.Reason != "MonEndpointsStale" {
-		t.Errorf("%s", a)
+		t.Errorf("the next step is %s, want it blocked by MonEndpointsStale", a)
 	}
 }
 
@@ -594,12 +668,14 @@ func TestStaleEndpointsStartNoMons(t *testing.T) {
 func TestACanaryFollowsThePlacement(t *testing.T) {
 	w := newWorld(t, 1, 0)
 	w.settle()
+
 	s := w.state()
 	m := s.Mons["a"]
 	m.Canary.Stale = true
 	s.Mons["a"] = m
+
 	if a := Next(s); a.Kind != Abandon || a.IDs[0] != "a" {
-		t.Errorf("%s", a)
+		t.Errorf("the next step is %s, want to abandon the canary of mon a", a)
 	}
 }
 
@@ -608,6 +684,7 @@ func TestACanaryFollowsThePlacement(t *testing.T) {
 func TestALeavingMonOutsideOfTheListStays(t *testing.T) {
 	w := newWorld(t, 3, 3)
 	w.settle()
+
 	s := w.state()
 	s.List, _ = s.List.Without("c")
 	m := s.Mons["c"]
@@ -616,7 +693,8 @@ func TestALeavingMonOutsideOfTheListStays(t *testing.T) {
 	b := s.Mons["b"]
 	b.InQuorum = false
 	s.Mons["b"] = b
+
 	if a := Next(s); a.Kind == CancelRemoval || a.Kind == RemoveFromMonmap || a.Kind == Delete {
-		t.Errorf("%s", a)
+		t.Errorf("the next step is %s, want the removal neither to go on nor to be cancelled", a)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // lose deletes mon stores, as reinstalling a node would.
 func (w *world) lose(ids ...string) {
 	for _, id := range ids {
-		w.dep[id].lost = true
+		w.deployments[id].lost = true
 	}
 }
 
@@ -28,13 +28,16 @@ func TestJoinedMonsAreRecorded(t *testing.T) {
 	w := newWorld(t, 3, 5)
 	w.settle()
 	w.wantJoined("a,b,c")
+
 	w.spec.Count = 5
 	w.settle()
 	w.wantJoined("a,b,c,d,e")
+
 	w.spec.Count = 3
 	w.settle()
 	w.wantJoined("a,b,c")
-	delete(w.nodes, w.dep["b"].node)
+
+	delete(w.nodes, w.deployments["b"].node)
 	w.wait(20 * time.Minute)
 	w.wantJoined("a,c,f")
 }
@@ -44,18 +47,20 @@ func TestLostStoreIsRebuilt(t *testing.T) {
 	w := newWorld(t, 3, 4)
 	w.settle()
 	w.wait(time.Minute)
+
 	w.log = nil
 	w.lose("b")
 	w.wait(90 * time.Second)
 	w.want("a,b,c")
 	w.wantJoined("a,b,c")
+
 	var kinds []string
 	for _, l := range w.log {
 		kind, _, _ := strings.Cut(l, " ")
 		kinds = append(kinds, kind)
 	}
 	if got := strings.Join(kinds, ","); got != "RebuildStore,RestartPod,RecordJoined" && got != "MarkOut,RebuildStore,RestartPod,RecordJoined,MarkIn" {
-		t.Errorf("steps %s", got)
+		t.Errorf("the steps are %s, want RebuildStore, RestartPod and RecordJoined, perhaps between MarkOut and MarkIn", got)
 	}
 }
 
@@ -64,9 +69,10 @@ func TestStoresAreRebuiltOneAtATime(t *testing.T) {
 	w := newWorld(t, 5, 5)
 	w.settle()
 	w.wait(time.Minute)
+
 	w.lose("b", "d")
 	w.join()
-	unnoted := 0
+	mostAtOnce := 0
 	for range 40 {
 		a := Next(w.state())
 		if a.Kind == Await || a.Kind == Nothing {
@@ -74,11 +80,12 @@ func TestStoresAreRebuiltOneAtATime(t *testing.T) {
 			continue
 		}
 		w.do(a)
-		unnoted = max(unnoted, len(w.list.Mons)-len(w.list.Joined))
+		mostAtOnce = max(mostAtOnce, len(w.list.Mons)-len(w.list.Joined))
 	}
+
 	w.want("a,b,c,d,e")
-	if unnoted != 1 {
-		t.Errorf("%d stores were recreated at once", unnoted)
+	if mostAtOnce != 1 {
+		t.Errorf("%d stores were recreated at once, want 1", mostAtOnce)
 	}
 }
 
@@ -88,21 +95,29 @@ func TestMostStoresAreLost(t *testing.T) {
 	w := newWorld(t, 3, 5)
 	w.settle()
 	w.wait(time.Minute)
+
 	steps := len(w.log)
 	w.lose("b", "c")
 	a := w.wait(3 * time.Hour)
+
 	if len(w.log) != steps {
-		t.Errorf("steps without a quorum: %v", w.log[steps:])
+		t.Errorf("the steps without a quorum are %v, want none", w.log[steps:])
 	}
 	if a.Reason != ReasonStoreMissing || !a.Blocked {
-		t.Errorf("%+v", a)
+		t.Errorf("the next step is %+v, want it blocked by %s", a, ReasonStoreMissing)
 	}
-	for _, word := range []string{"store of mon b on node " + w.dep["b"].node, "store of mon c on node " + w.dep["c"].node, "mons.md#a-mon-has-lost-its-store"} {
+	for _, word := range []string{
+		"store of mon b on node " + w.deployments["b"].node,
+		"store of mon c on node " + w.deployments["c"].node,
+		"mons.md#a-mon-has-lost-its-store",
+	} {
 		if text := a.Message + " " + a.Hint; !strings.Contains(text, word) {
 			t.Errorf("%q is not in %q", word, text)
 		}
 	}
-	w.dep["c"].lost, w.dep["c"].refused = false, false
+
+	w.deployments["c"].lost = false
+	w.deployments["c"].refused = false
 	w.wait(3 * time.Minute)
 	w.want("a,b,c")
 }
@@ -112,10 +127,11 @@ func TestTheStoreOfTheOnlyMonIsLost(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	w.settle()
 	w.wait(time.Minute)
+
 	steps := len(w.log)
 	w.lose("a")
 	if a := w.wait(3 * time.Hour); a.Reason != ReasonStoreMissing || !a.Blocked || len(w.log) != steps {
-		t.Errorf("%+v; %v", a, w.log[steps:])
+		t.Errorf("the next step is %+v after the steps %v, want no steps, and to be blocked by %s", a, w.log[steps:], ReasonStoreMissing)
 	}
 	w.wantJoined("a")
 }
@@ -127,33 +143,47 @@ func TestStoreRebuildPreconditions(t *testing.T) {
 		change func(s *State)
 		want   Kind
 	}{
-		"others have a majority": {func(*State) {}, RebuildStore},
-		"it would be needed":     {func(s *State) { out(s, "d"); out(s, "e") }, Await},
-		"another has not joined": {func(s *State) {
-			s.List = s.List.RecordJoined(nil, []string{"d"})
-			out(s, "d")
-		}, Await},
-		"it leaves":         {func(s *State) { change(s, "b", func(m *Mon) { m.Leaving = true }) }, RemoveFromMonmap},
-		"it is left alone":  {func(s *State) { change(s, "b", func(m *Mon) { m.Skipped = true }) }, Nothing},
-		"no quorum answers": {func(s *State) { s.Quorum = false }, Await},
-		"its pod is old":    {func(s *State) { s.List = s.List.RecordJoined(nil, []string{"b"}) }, RestartPod},
-		"its pod is young": {func(s *State) {
-			s.List = s.List.RecordJoined(nil, []string{"b"})
-			change(s, "b", func(m *Mon) { m.PodCreated = s.Now.Add(-time.Second) })
-		}, Await},
-		"not reported by its pod": {func(s *State) { change(s, "b", func(m *Mon) { m.StoreGone = false }) }, Await},
+		"others have a majority": {change: func(*State) {}, want: RebuildStore},
+		"it would be needed": {
+			change: func(s *State) {
+				out(s, "d")
+				out(s, "e")
+			},
+			want: Await,
+		},
+		"another has not joined": {
+			change: func(s *State) {
+				s.List = s.List.RecordJoined(nil, []string{"d"})
+				out(s, "d")
+			},
+			want: Await,
+		},
+		"it leaves":         {change: func(s *State) { change(s, "b", func(m *Mon) { m.Leaving = true }) }, want: RemoveFromMonmap},
+		"it is left alone":  {change: func(s *State) { change(s, "b", func(m *Mon) { m.Skipped = true }) }, want: Nothing},
+		"no quorum answers": {change: func(s *State) { s.Quorum = false }, want: Await},
+		"its pod is old":    {change: func(s *State) { s.List = s.List.RecordJoined(nil, []string{"b"}) }, want: RestartPod},
+		"its pod is young": {
+			change: func(s *State) {
+				s.List = s.List.RecordJoined(nil, []string{"b"})
+				change(s, "b", func(m *Mon) { m.PodCreated = s.Now.Add(-time.Second) })
+			},
+			want: Await,
+		},
+		"not reported by its pod": {change: func(s *State) { change(s, "b", func(m *Mon) { m.StoreGone = false }) }, want: Await},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 5, 5)
 			w.settle()
 			w.wait(time.Minute)
+
 			w.lose("b")
 			w.join()
 			s := w.state()
 			out(&s, "b")
 			c.change(&s)
+
 			if a := Next(s); a.Kind != c.want {
-				t.Errorf("%s, want %s", a, c.want)
+				t.Errorf("the next step is %s, want %s", a, c.want)
 			}
 		})
 	}
@@ -161,7 +191,11 @@ func TestStoreRebuildPreconditions(t *testing.T) {
 
 // out takes a mon out of quorum and records the time.
 func out(s *State, id string) {
-	change(s, id, func(m *Mon) { m.InQuorum, m.Ready, m.OutSince = false, false, s.Now.Add(-time.Second) })
+	change(s, id, func(m *Mon) {
+		m.InQuorum = false
+		m.Ready = false
+		m.OutSince = s.Now.Add(-time.Second)
+	})
 }
 
 func change(s *State, id string, f func(*Mon)) {
@@ -176,8 +210,16 @@ func TestHasMajorityWithout(t *testing.T) {
 		id      string
 		want    bool
 	}{
-		{"ac", "b", "b", true}, {"abc", "", "b", true}, {"ab", "c", "b", false}, {"a", "", "a", false}, {"a", "b", "b", false}, {"ab", "", "b", false},
-		{"acd", "be", "b", true}, {"ac", "bde", "b", false}, {"abc", "d", "d", true}, {"ab", "cd", "d", false},
+		{in: "ac", out: "b", id: "b", want: true},
+		{in: "abc", id: "b", want: true},
+		{in: "ab", out: "c", id: "b"},
+		{in: "a", id: "a"},
+		{in: "a", out: "b", id: "b"},
+		{in: "ab", id: "b"},
+		{in: "acd", out: "be", id: "b", want: true},
+		{in: "ac", out: "bde", id: "b"},
+		{in: "abc", out: "d", id: "d", want: true},
+		{in: "ab", out: "cd", id: "d"},
 	} {
 		members := map[string]bool{}
 		for _, id := range strings.Split(c.in, "") {
@@ -187,7 +229,7 @@ func TestHasMajorityWithout(t *testing.T) {
 			members[string(id)] = false
 		}
 		if got := HasMajorityWithout(members, c.id); got != c.want {
-			t.Errorf("%s in quorum, %s not: without %s %v", c.in, c.out, c.id, got)
+			t.Errorf("with %q in quorum and %q not, HasMajorityWithout(%s) = %t, want %t", c.in, c.out, c.id, got, c.want)
 		}
 	}
 }
@@ -196,22 +238,28 @@ func TestHasMajorityWithout(t *testing.T) {
 // is known to have run, before any is changed.
 func TestJoinedListIsInitialized(t *testing.T) {
 	for name, c := range map[string]struct {
-		quorum bool
-		ran    string
-		notes  bool
+		quorum       bool
+		ran          string
+		wantRecorded bool
 	}{
-		"it answers": {quorum: true, notes: true}, "it has run": {ran: "it has run", notes: true}, "it may never have run": {},
+		"it answers":            {quorum: true, wantRecorded: true},
+		"it has run":            {ran: "it has run", wantRecorded: true},
+		"it may never have run": {},
 	} {
 		w := newWorld(t, 3, 3)
 		w.settle()
-		for _, d := range w.dep {
+		for _, d := range w.deployments {
 			d.broken = true
 		}
+
 		s := w.state()
-		s.List.Joined, s.Quorum, s.Ran = nil, c.quorum, c.ran
+		s.List.Joined = nil
+		s.Quorum = c.quorum
+		s.Ran = c.ran
+
 		a := Next(s)
-		if (a.Kind == RecordJoined && slices.Equal(a.List.Joined, []string{"a", "b", "c"})) != c.notes {
-			t.Errorf("%s: %s %+v", name, a, a.List)
+		if (a.Kind == RecordJoined && slices.Equal(a.List.Joined, []string{"a", "b", "c"})) != c.wantRecorded {
+			t.Errorf("%s: the next step is %s with %+v, want a, b and c recorded as joined: %t", name, a, a.List, c.wantRecorded)
 		}
 	}
 }
@@ -220,37 +268,71 @@ func TestJoinedListIsInitialized(t *testing.T) {
 // before any object is created.
 func TestNewIDExceedsObservedIDs(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(s *State)
-		want   string
-		given  bool
+		change    func(s *State)
+		want      string
+		wantGiven bool
 	}{
-		"the list alone":                  {func(*State) {}, "d", false},
-		"the list has given out more":     {func(s *State) { s.List.MaxID = 6 }, "h", false},
-		"the monmap has more":             {func(s *State) { s.Mons["e"] = Mon{InMap: true} }, "f", false},
-		"a Deployment is there":           {func(s *State) { s.Mons["g"] = Mon{Deployed: true} }, "h", false},
-		"a Service or claim is there":     {func(s *State) { s.Mons["d"] = Mon{} }, "e", false},
-		"after z comes aa":                {func(s *State) { s.Mons["z"] = Mon{InMap: true} }, "aa", false},
-		"a name that was never given out": {func(s *State) { s.Mons["zzzzzz"], s.Mons["metrics"] = Mon{}, Mon{} }, "d", false},
-		"given out":                       {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["d"] = Mon{} }, "d", true},
-		"given out, then more seen":       {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["f"] = Mon{} }, "d", true},
-		"given out, and runs by now":      {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["d"] = Mon{Deployed: true} }, "e", false},
-		"given out, and is in the monmap": {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["d"] = Mon{InMap: true} }, "e", false},
+		"the list alone":              {change: func(*State) {}, want: "d"},
+		"the list has given out more": {change: func(s *State) { s.List.MaxID = 6 }, want: "h"},
+		"the monmap has more":         {change: func(s *State) { s.Mons["e"] = Mon{InMap: true} }, want: "f"},
+		"a Deployment is there":       {change: func(s *State) { s.Mons["g"] = Mon{Deployed: true} }, want: "h"},
+		"a Service or claim is there": {change: func(s *State) { s.Mons["d"] = Mon{} }, want: "e"},
+		"after z comes aa":            {change: func(s *State) { s.Mons["z"] = Mon{InMap: true} }, want: "aa"},
+		"a name that was never given out": {
+			change: func(s *State) {
+				s.Mons["zzzzzz"] = Mon{}
+				s.Mons["metrics"] = Mon{}
+			},
+			want: "d",
+		},
+		"given out": {
+			change: func(s *State) {
+				s.List, _ = s.List.Allocate("d")
+				s.Mons["d"] = Mon{}
+			},
+			want:      "d",
+			wantGiven: true,
+		},
+		"given out, then more seen": {
+			change: func(s *State) {
+				s.List, _ = s.List.Allocate("d")
+				s.Mons["f"] = Mon{}
+			},
+			want:      "d",
+			wantGiven: true,
+		},
+		"given out, and runs by now": {
+			change: func(s *State) {
+				s.List, _ = s.List.Allocate("d")
+				s.Mons["d"] = Mon{Deployed: true}
+			},
+			want: "e",
+		},
+		"given out, and is in the monmap": {
+			change: func(s *State) {
+				s.List, _ = s.List.Allocate("d")
+				s.Mons["d"] = Mon{InMap: true}
+			},
+			want: "e",
+		},
 	} {
 		w := newWorld(t, 3, 3)
 		w.settle()
+
 		s := w.state()
 		s.List.Mons = mapsClone(s.List.Mons)
 		c.change(&s)
-		if id, given := s.newID(); id != c.want || given != c.given {
-			t.Errorf("%s: %s, given out %v; want %s, %v", name, id, given, c.want, c.given)
+		if id, given := s.newID(); id != c.want || given != c.wantGiven {
+			t.Errorf("%s: newID = %s, %t; want %s, %t", name, id, given, c.want, c.wantGiven)
 		}
 	}
+
 	w := newWorld(t, 3, 5)
 	w.settle()
 	w.spec.Count = 5
 	a := Next(w.state())
 	if a.Kind != Reserve || a.List.Placing != "d" || a.List.MaxID != 3 {
-		t.Errorf("%s", a)
+		t.Errorf("the next step is %s, want to reserve d with the highest ID 3", a)
 	}
 }
 

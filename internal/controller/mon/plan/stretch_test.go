@@ -14,11 +14,29 @@ import (
 // tiebreaker, - long out of quorum, r running nonetheless, x on a deleted node, n never joined and
 // l leaving.
 func stretchState(count int, mons string) State {
-	s := State{Now: time.Unix(1790000000, 0), Quorum: true, List: endpoints.Empty(), Mons: map[string]Mon{}, UsableNodes: map[string]int{"W": 2, "E": 2, "A": 2},
-		Spec: Spec{Count: count, OutTimeout: time.Minute, Stretch: &zones.Layout{Arbiter: "A", Data: []string{"W", "E"}}}}
+	s := State{
+		Now:         time.Unix(1790000000, 0),
+		Quorum:      true,
+		List:        endpoints.Empty(),
+		Mons:        map[string]Mon{},
+		UsableNodes: map[string]int{"W": 2, "E": 2, "A": 2},
+		Spec:        Spec{Count: count, OutTimeout: time.Minute, Stretch: &zones.Layout{Arbiter: "A", Data: []string{"W", "E"}}},
+	}
+
 	for i, text := range strings.Fields(mons) {
-		id, is := endpoints.ID(i), func(flag string) bool { return strings.Contains(text, flag) }
-		m := Mon{Zone: text[:1], Listed: true, Deployed: true, Scheduled: true, InMap: true, InQuorum: !is("-"), Ready: is("r"), NodeGone: is("x"), Leaving: is("l")}
+		id := endpoints.ID(i)
+		is := func(flag string) bool { return strings.Contains(text, flag) }
+		m := Mon{
+			Zone:      text[:1],
+			Listed:    true,
+			Deployed:  true,
+			Scheduled: true,
+			InMap:     true,
+			InQuorum:  !is("-"),
+			Ready:     is("r"),
+			NodeGone:  is("x"),
+			Leaving:   is("l"),
+		}
 		if is("-") {
 			m.OutSince = s.Now.Add(-time.Hour)
 		}
@@ -28,7 +46,10 @@ func stretchState(count int, mons string) State {
 		if !is("n") {
 			s.List.Joined = append(s.List.Joined, id)
 		}
-		s.Mons[id], s.List.Mons[id], s.List.MaxID = m, endpoints.Mon{ID: id}, i
+
+		s.Mons[id] = m
+		s.List.Mons[id] = endpoints.Mon{ID: id}
+		s.List.MaxID = i
 	}
 	return s
 }
@@ -62,14 +83,17 @@ func TestStretchSteps(t *testing.T) {
 		{name: "unless it is lost", mons: "W A*", unusable: "E", want: "Reserve c in W"},
 		{name: "uneven zones", mons: "W W W E A*", want: "Reserve f in E"},
 	} {
+
 		s := stretchState(cmp.Or(c.count, 5), c.mons)
 		delete(s.UsableNodes, c.unusable)
 		s.UsableNodes[c.oneNode] = 1
 		if got := Next(s).String() + " in " + s.ZoneFor("z"); !strings.HasPrefix(got, c.want) {
-			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+			t.Errorf("%s: the next step is %s, want %s", c.name, got, c.want)
 		}
-		if s.Frozen = true; Next(s).Kind != Nothing {
-			t.Errorf("%s: %s with an invalid spec", c.name, Next(s))
+
+		s.Frozen = true
+		if Next(s).Kind != Nothing {
+			t.Errorf("%s: with an invalid spec, the next step is %s, want Nothing", c.name, Next(s))
 		}
 	}
 }
@@ -79,7 +103,7 @@ func TestTiebreakerAfterARepair(t *testing.T) {
 		s := stretchState(5, mons)
 		s.Tiebreaker = "removed"
 		if got := Next(s).String(); !strings.HasPrefix(got, want) {
-			t.Errorf("%s: %s, want %s", mons, got, want)
+			t.Errorf("with the mons %s, the next step is %s, want %s", mons, got, want)
 		}
 	}
 }
@@ -90,16 +114,17 @@ func TestReturningZoneGetsAFullTimeout(t *testing.T) {
 	first.Started = s.Now.Add(-time.Second)
 	s.Mons["b"] = first
 	if a := Next(s); a.Kind != Await {
-		t.Errorf("%s", a)
+		t.Errorf("the next step is %s, want Await", a)
 	}
 }
 
 func TestTimeoutOfUnscheduledMonIsReported(t *testing.T) {
 	s := stretchState(5, "W E- A* W E")
 	m := s.Mons["b"]
-	m.Scheduled, m.OutSince = false, s.Now.Add(-90*time.Second)
+	m.Scheduled = false
+	m.OutSince = s.Now.Add(-90 * time.Second)
 	s.Mons["b"] = m
 	if got := Next(s).Message; !strings.HasSuffix(got, "the operator tries to replace it after 2m0s out of quorum") {
-		t.Error(got)
+		t.Errorf("the message is %q, want it to announce a replacement after 2m0s", got)
 	}
 }

@@ -15,27 +15,28 @@ func TestAnUnknownMonIsNamedAndKept(t *testing.T) {
 	}
 	before := Next(known())
 	if before.Kind == Await && before.Reason == "MonUnknown" {
-		t.Fatalf("without an unknown mon: %s", before)
+		t.Fatalf("without an unknown mon, the next step is %s, want no wait MonUnknown", before)
 	}
+
 	for name, c := range map[string]struct {
-		mon      Mon
-		reported bool
+		mon          Mon
+		wantReported bool
 	}{
-		"unknown":                {Mon{Deployed: true}, true},
-		"without a Deployment":   {Mon{}, false},
-		"marked as leaving":      {Mon{Deployed: true, Leaving: true}, false},
-		"in Ceph's map":          {Mon{Deployed: true, InMap: true}, false},
-		"left alone by the user": {Mon{Deployed: true, Skipped: true}, false},
+		"unknown":                {mon: Mon{Deployed: true}, wantReported: true},
+		"without a Deployment":   {mon: Mon{}},
+		"marked as leaving":      {mon: Mon{Deployed: true, Leaving: true}},
+		"in Ceph's map":          {mon: Mon{Deployed: true, InMap: true}},
+		"left alone by the user": {mon: Mon{Deployed: true, Skipped: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := known()
 			s.Mons["x"] = c.mon
 			got := Next(s)
-			if reported := got.Kind == Await && got.Reason == "MonUnknown"; reported != c.reported {
-				t.Fatalf("%s", got)
+			if reported := got.Kind == Await && got.Reason == "MonUnknown"; reported != c.wantReported {
+				t.Fatalf("the next step is %s, want the wait MonUnknown: %t", got, c.wantReported)
 			}
-			if c.reported && (!got.Blocked || !strings.Contains(got.Message, "mon x has a Deployment")) {
-				t.Errorf("it is not named: %+v", got)
+			if c.wantReported && (!got.Blocked || !strings.Contains(got.Message, "mon x has a Deployment")) {
+				t.Errorf("the next step is %+v, want it blocked, and to name mon x", got)
 			}
 		})
 	}
