@@ -25,23 +25,42 @@ func TestMappedVolumeBlocksForcedNamespaceDeletion(t *testing.T) {
 	mapping := &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Name: "dr"}, Spec: csiv1.ClientProfileMappingSpec{
 		Mappings: []csiv1.MappingsSpec{{LocalClientProfile: "here", RemoteClientProfile: "there"}},
 	}}
-	play(t, childtest.Create(blockPool("p", size3)), childtest.Create(n), ready(n), runRBD("create --pool=p --namespace=a --image=i"),
-		childtest.Create(mapping), childtest.Create(volume("there", "pool", "p")),
-		force(n), childtest.Delete(n), imagesIn("p", "a", 1), blocked(n, kit.ReasonHasDependents, "pv-there"))
+
+	play(t,
+		childtest.Create(blockPool("p", size3)),
+		childtest.Create(n),
+		ready(n),
+		runRBD("create --pool=p --namespace=a --image=i"),
+		childtest.Create(mapping),
+		childtest.Create(volume("there", "pool", "p")),
+
+		force(n),
+		childtest.Delete(n),
+		imagesIn("p", "a", 1),
+		blocked(n, kit.ReasonHasDependents, "pv-there"),
+	)
 }
 
 // A pool that an object store names in spec.sharedPools has a dependent, as one with volumes has.
 func TestObjectStoreBlocksTheDeletionOfItsSharedPool(t *testing.T) {
 	for name, forced := range map[string]bool{"empty": false, "forced": true} {
 		t.Run(name, func(t *testing.T) {
-			f, p := newFixture(t), blockPool("rgw-data", size3+", application: rgw")
-			all := acts{childtest.Create(p), ready(p),
-				childtest.Create(parse[cephv1.CephObjectStore]("store", "sharedPools: {metadataPoolName: rgw-meta, dataPoolName: rgw-data}"))}
-			if forced {
-				all = append(all, force(p), inCeph("a tenant stores an object", func(ctx context.Context, c *cephtest.Cluster) error {
-					return c.WriteObject(ctx, ceph.Object{Pool: "rgw-data", Namespace: "store.buckets.data", Name: "marker_invoice.pdf"}, []byte("x"))
-				}))
+			f := newFixture(t)
+			p := blockPool("rgw-data", size3+", application: rgw")
+			all := acts{
+				childtest.Create(p),
+				ready(p),
+				childtest.Create(parse[cephv1.CephObjectStore]("store", "sharedPools: {metadataPoolName: rgw-meta, dataPoolName: rgw-data}")),
 			}
+			if forced {
+				all = append(all,
+					force(p),
+					inCeph("a tenant stores an object", func(ctx context.Context, c *cephtest.Cluster) error {
+						return c.WriteObject(ctx, ceph.Object{Pool: "rgw-data", Namespace: "store.buckets.data", Name: "marker_invoice.pdf"}, []byte("x"))
+					}),
+				)
+			}
+
 			playFor(t, f, 0, append(all, childtest.Delete(p))...)
 			if !slices.Contains(f.Ceph.Pools(), "rgw-data") {
 				t.Error("pool rgw-data was deleted although CephObjectStore store uses it")
@@ -52,22 +71,31 @@ func TestObjectStoreBlocksTheDeletionOfItsSharedPool(t *testing.T) {
 
 func TestAllBlockersOfAPoolAreInOneMessage(t *testing.T) {
 	p := blockPool("p", size3)
-	play(t, childtest.Create(p), childtest.Create(parse[radosNamespace]("a", "blockPoolName: p")), runRBD("create --pool=p --image=i"),
-		childtest.Create(volume("rook-ceph", "pool", "p")), childtest.Create(parse[cephv1.CephObjectZone]("z", "sharedPools: {dataPoolName: p}")),
-		childtest.Delete(p), blocked(p, kit.ReasonHasDependents,
+	play(t,
+		childtest.Create(p),
+		childtest.Create(parse[radosNamespace]("a", "blockPoolName: p")),
+		runRBD("create --pool=p --image=i"),
+		childtest.Create(volume("rook-ceph", "pool", "p")),
+		childtest.Create(parse[cephv1.CephObjectZone]("z", "sharedPools: {dataPoolName: p}")),
+
+		childtest.Delete(p),
+		blocked(p, kit.ReasonHasDependents,
 			"CephBlockPoolRadosNamespace rook-ceph/a; CephObjectZone rook-ceph/z; PersistentVolume pv-rook-ceph", "1 image (p/i)"),
 		childtest.Verify(p, func(p *cephv1.CephBlockPool) error {
 			if message := fmt.Sprint(p.Status.Conditions); strings.Contains(message, names.ForceDeletionAnnotation) {
 				return fmt.Errorf("the annotation is suggested although it would not help: %s", message)
 			}
 			return nil
-		}))
+		}),
+	)
 }
 
 // The consumer appears after PersistentVolumes are first listed, which is the last read of Observe.
 func TestConsumersAreConfirmedLive(t *testing.T) {
-	f, p := newFixture(t), blockPool("p", size3)
+	f := newFixture(t)
+	p := blockPool("p", size3)
 	f.Play(t, childtest.Create(p))
+
 	observed := false
 	f.Store.Fail(func(_, kind string, _ kit.Key) error {
 		observed = observed || strings.HasPrefix(kind, "PersistentVolume")
@@ -78,14 +106,35 @@ func TestConsumersAreConfirmedLive(t *testing.T) {
 			_ = f.Client.Create(t.Context(), parse[cephv1.CephObjectStore]("late", "sharedPools: {dataPoolName: p}")) // it may exist
 		}
 	})
-	reconcilePool(t, f, acts{childtest.Delete(p)}, acts{blocked(p, kit.ReasonHasDependents, "late"), poolHas("p", "size=3")})
+
+	reconcilePool(t, f,
+		acts{childtest.Delete(p)},
+		acts{
+			blocked(p, kit.ReasonHasDependents, "late"),
+			poolHas("p", "size=3"),
+		},
+	)
 }
 
 func TestForcedDeletionSparesOnlyOpenImages(t *testing.T) {
-	f, p := newFixture(t), blockPool("p", size3)
-	f.Play(t, childtest.Create(p), runRBD("create --pool=p --image=a", "create --pool=p --image=b", "create --pool=p --image=c"))
+	f := newFixture(t)
+	p := blockPool("p", size3)
+	f.Play(t,
+		childtest.Create(p),
+		runRBD("create --pool=p --image=a", "create --pool=p --image=b", "create --pool=p --image=c"),
+	)
+
 	f.Ceph.Watch(cephtest.Image{Pool: "p", Name: "a"}, "client-1")
 	f.Ceph.Watch(cephtest.Image{Pool: "p", Name: "c"}, "client-2")
-	reconcilePool(t, f, acts{force(p), childtest.Delete(p)},
-		acts{blocked(p, ReasonInUse, "p/a is open on client-1", "p/c is open on client-2"), imagesIn("p", "", 2)})
+
+	reconcilePool(t, f,
+		acts{
+			force(p),
+			childtest.Delete(p),
+		},
+		acts{
+			blocked(p, ReasonInUse, "p/a is open on client-1", "p/c is open on client-2"),
+			imagesIn("p", "", 2),
+		},
+	)
 }

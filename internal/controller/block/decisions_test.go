@@ -26,7 +26,11 @@ func TestTeardownDecisions(t *testing.T) {
 				return decisiontest.Plan(poolController{}.Teardown(&f.Pool, access.Cluster{}, f.poolState))
 			}
 			conn := f.Connect(map[string]any{
-				"osd dump": map[string]any{"pools": []any{}}, "osd crush dump": struct{}{}, "config dump": []any{}, "config-key dump": struct{}{}, "df": struct{}{},
+				"osd dump":        map[string]any{"pools": []any{}},
+				"osd crush dump":  struct{}{},
+				"config dump":     []any{},
+				"config-key dump": struct{}{},
+				"df":              struct{}{},
 			})
 			cluster := access.Cluster{Object: &cephv1.CephCluster{ObjectMeta: f.Namespace.ObjectMeta}, Ceph: conn, Objects: conn}
 			c := namespaceController{reader: access.Reader{Live: f.Reader(f.Namespace, f.Other, f.Observed.Profile, f.Volume)}}

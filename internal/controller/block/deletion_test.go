@@ -34,37 +34,93 @@ func TestStoredDataBlocksDeletionUnlessForced(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			p := blockPool("p", size3)
-			play(t, childtest.Create(p), store, childtest.Delete(p), blocked(p, "PoolNotEmpty", want, names.ForceDeletionAnnotation),
-				childtest.Expect(p, "PoolDeletionIsBlocked", "PoolNotEmpty", want), poolHas("p", "size=3"),
-				force(p), childtest.Gone(p), pristine(), event(want))
+			play(t,
+				childtest.Create(p),
+				store,
+				childtest.Delete(p),
+				blocked(p, "PoolNotEmpty", want, names.ForceDeletionAnnotation),
+				childtest.Expect(p, "PoolDeletionIsBlocked", "PoolNotEmpty", want),
+				poolHas("p", "size=3"),
+
+				force(p),
+				childtest.Gone(p),
+				pristine(),
+				event(want),
+			)
 		})
 	}
 }
 
 func TestForceDoesNotOverride(t *testing.T) {
 	for _, c := range []struct {
-		reason, message string
-		setup           kittest.Act
-		images          int
+		wantReason, wantText string
+		setup                kittest.Act
+		wantImages           int
 	}{
-		{kit.ReasonHasDependents, "PersistentVolume pv-rook-ceph", childtest.Create(volume("rook-ceph", "dataPool", "p")), 1},
-		{ReasonInUse, "q/clone", runRBD("snap create --pool=p --image=a --snap=s", "clone --pool=p --image=a --snap=s --dest-pool=q --dest=clone"), 1},
-		{ReasonInUse, "q/unwritten", runRBD("remove --pool=p --image=a", "create --pool=q --image=unwritten --data-pool=p"), 0},
-		{ReasonProtected, "nodelete", setByHand("nodelete", "true"), 1},
-		{ReasonProtected, "mon_allow_pool_delete", command("config set", "who", "mon", "name", "mon_allow_pool_delete", "value", "false"), 1},
-		{ReasonInUse, "1 mirrored image", inCeph("mirror", func(_ context.Context, c *cephtest.Cluster) error {
-			c.PutImage(cephtest.Image{Pool: "p", Name: "m", Mirrored: true})
-			return nil
-		}), 2},
-		{ReasonInUse, "p/a is open on client-1", inCeph("open", func(_ context.Context, c *cephtest.Cluster) error {
-			c.Watch(cephtest.Image{Pool: "p", Name: "a"}, "client-1")
-			return nil
-		}), 1},
+		{
+			wantReason: kit.ReasonHasDependents,
+			wantText:   "PersistentVolume pv-rook-ceph",
+			setup:      childtest.Create(volume("rook-ceph", "dataPool", "p")),
+			wantImages: 1,
+		},
+		{
+			wantReason: ReasonInUse,
+			wantText:   "q/clone",
+			setup:      runRBD("snap create --pool=p --image=a --snap=s", "clone --pool=p --image=a --snap=s --dest-pool=q --dest=clone"),
+			wantImages: 1,
+		},
+		{
+			wantReason: ReasonInUse,
+			wantText:   "q/unwritten",
+			setup:      runRBD("remove --pool=p --image=a", "create --pool=q --image=unwritten --data-pool=p"),
+		},
+		{wantReason: ReasonProtected, wantText: "nodelete", setup: setByHand("nodelete", "true"), wantImages: 1},
+		{
+			wantReason: ReasonProtected,
+			wantText:   "mon_allow_pool_delete",
+			setup:      command("config set", "who", "mon", "name", "mon_allow_pool_delete", "value", "false"),
+			wantImages: 1,
+		},
+		{
+			wantReason: ReasonInUse,
+			wantText:   "1 mirrored image",
+			setup: inCeph("mirror", func(_ context.Context, c *cephtest.Cluster) error {
+				c.PutImage(cephtest.Image{Pool: "p", Name: "m", Mirrored: true})
+				return nil
+			}),
+			wantImages: 2,
+		},
+		{
+			wantReason: ReasonInUse,
+			wantText:   "p/a is open on client-1",
+			setup: inCeph("open", func(_ context.Context, c *cephtest.Cluster) error {
+				c.Watch(cephtest.Image{Pool: "p", Name: "a"}, "client-1")
+				return nil
+			}),
+			wantImages: 1,
+		},
 	} {
-		t.Run(c.message, func(t *testing.T) {
-			f, p := newFixture(t), blockPool("p", size3)
-			f.Play(t, childtest.Create(p), childtest.Create(blockPool("q", size3)), runRBD("create --pool=p --image=a"), c.setup)
-			reconcilePool(t, f, acts{force(p), childtest.Delete(p)}, acts{blocked(p, c.reason, c.message), poolHas("p", "size=3"), imagesIn("p", "", c.images)})
+		t.Run(c.wantText, func(t *testing.T) {
+			f := newFixture(t)
+			p := blockPool("p", size3)
+			f.Play(t,
+				childtest.Create(p),
+				childtest.Create(blockPool("q", size3)),
+				runRBD("create --pool=p --image=a"),
+				c.setup,
+			)
+
+			reconcilePool(t, f,
+				acts{
+					force(p),
+					childtest.Delete(p),
+				},
+				acts{
+					blocked(p, c.wantReason, c.wantText),
+					poolHas("p", "size=3"),
+					imagesIn("p", "", c.wantImages),
+				},
+			)
 		})
 	}
 }
@@ -88,18 +144,31 @@ func TestMirroredImageIsKeptByFailingOver(t *testing.T) {
 
 func TestLeftoversDoNotBlockDeletion(t *testing.T) {
 	p := blockPool("p", size3)
-	play(t, childtest.Create(p), runRBD("create --pool=p --image=a", "remove --pool=p --image=a"), writeObject("", "csi.volumes.default"),
-		childtest.Create(volume("another-cluster", "pool", "p")), childtest.Delete(p), childtest.Gone(p), pristine())
+	play(t,
+		childtest.Create(p),
+		runRBD("create --pool=p --image=a", "remove --pool=p --image=a"),
+		writeObject("", "csi.volumes.default"),
+		childtest.Create(volume("another-cluster", "pool", "p")),
+		childtest.Delete(p),
+		childtest.Gone(p),
+		pristine(),
+	)
 }
 
 func TestFailedQueryIsNotEmpty(t *testing.T) {
 	for _, fault := range []cephtest.Fault{
-		{Prefix: "rados list", Errno: syscall.EIO}, {Prefix: "rados list", Errno: syscall.ENOENT}, {Prefix: "rados omap", Errno: syscall.EPERM},
-		{Prefix: "osd dump", Answer: []byte("{}")}, {Prefix: "PersistentVolume"}, {Prefix: "ClientProfile"},
+		{Prefix: "rados list", Errno: syscall.EIO},
+		{Prefix: "rados list", Errno: syscall.ENOENT},
+		{Prefix: "rados omap", Errno: syscall.EPERM},
+		{Prefix: "osd dump", Answer: []byte("{}")},
+		{Prefix: "PersistentVolume"},
+		{Prefix: "ClientProfile"},
 	} {
 		t.Run(fault.Prefix, func(t *testing.T) {
-			f, p := newFixture(t), blockPool("p", size3)
+			f := newFixture(t)
+			p := blockPool("p", size3)
 			f.Play(t, childtest.Create(p))
+
 			f.Ceph.Inject(fault)
 			f.Store.Fail(func(_, kind string, _ kit.Key) error {
 				if strings.HasPrefix(kind, fault.Prefix) {
@@ -107,9 +176,16 @@ func TestFailedQueryIsNotEmpty(t *testing.T) {
 				}
 				return nil
 			})
-			reconcilePool(t, f, acts{force(p), childtest.Delete(p)}, acts{blocked(p, kit.ReasonFailed)})
+
+			reconcilePool(t, f,
+				acts{
+					force(p),
+					childtest.Delete(p),
+				},
+				acts{blocked(p, kit.ReasonFailed)},
+			)
 			if !slices.Contains(f.Ceph.Pools(), "p") {
-				t.Error("the pool was deleted")
+				t.Error("the pool was deleted, want it kept while a query fails")
 			}
 		})
 	}
@@ -117,8 +193,10 @@ func TestFailedQueryIsNotEmpty(t *testing.T) {
 
 // An image appears when PersistentVolumes are first listed, which is the last read of Observe.
 func TestDeletionIsConfirmedLive(t *testing.T) {
-	f, p := newFixture(t), blockPool("p", size3)
+	f := newFixture(t)
+	p := blockPool("p", size3)
 	f.Play(t, childtest.Create(p))
+
 	created := false
 	f.Store.Fail(func(_, kind string, _ kit.Key) error {
 		if strings.HasPrefix(kind, "PersistentVolume") && !created {
@@ -127,21 +205,52 @@ func TestDeletionIsConfirmedLive(t *testing.T) {
 		}
 		return nil
 	})
-	reconcilePool(t, f, acts{childtest.Delete(p)}, acts{blocked(p, "PoolNotEmpty", "p/late"), imagesIn("p", "", 1)})
+
+	reconcilePool(t, f,
+		acts{childtest.Delete(p)},
+		acts{
+			blocked(p, "PoolNotEmpty", "p/late"),
+			imagesIn("p", "", 1),
+		},
+	)
 }
 
 func TestPoolOfAnotherApplicationIsLeftAlone(t *testing.T) {
 	p := blockPool("p", "replicated: {size: 2}")
-	play(t, command("osd pool create", "pool", "p"), command("osd pool application enable", "pool", "p", "app", "rgw"),
-		childtest.Create(p), childtest.Expect(p, "Ready", child.ReasonConflict, "metadata.name", "rgw"),
-		force(p), childtest.Delete(p), childtest.Gone(p), poolHas("p", "size=3"))
+	play(t,
+		command("osd pool create", "pool", "p"),
+		command("osd pool application enable", "pool", "p", "app", "rgw"),
+		childtest.Create(p),
+		childtest.Expect(p, "Ready", child.ReasonConflict, "metadata.name", "rgw"),
+
+		force(p),
+		childtest.Delete(p),
+		childtest.Gone(p),
+		poolHas("p", "size=3"),
+	)
 }
 
 func TestForcedDeletion(t *testing.T) {
 	p := blockPool("p", size3)
-	fill := runRBD("create --pool=p --image=a", "snap create --pool=p --image=a --snap=s", "snap protect --pool=p --image=a --snap=s",
-		"clone --pool=p --image=a --snap=s --dest-pool=p --dest=b", "snap create --pool=p --image=b --snap=s",
-		"clone --pool=p --image=b --snap=s --dest-pool=p --dest=c", "trash move --pool=p --image=b", "group create --pool=p --group=g")
+	fill := runRBD(
+		"create --pool=p --image=a",
+		"snap create --pool=p --image=a --snap=s",
+		"snap protect --pool=p --image=a --snap=s",
+		"clone --pool=p --image=a --snap=s --dest-pool=p --dest=b",
+		"snap create --pool=p --image=b --snap=s",
+		"clone --pool=p --image=b --snap=s --dest-pool=p --dest=c",
+		"trash move --pool=p --image=b",
+		"group create --pool=p --group=g",
+	)
 	fill.Setup = true
-	withCrashes(t, childtest.Create(p), fill, force(p), imagesIn("p", "", 3), childtest.Delete(p), childtest.Gone(p), pristine())
+
+	withCrashes(t,
+		childtest.Create(p),
+		fill,
+		force(p),
+		imagesIn("p", "", 3),
+		childtest.Delete(p),
+		childtest.Gone(p),
+		pristine(),
+	)
 }

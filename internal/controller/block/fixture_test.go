@@ -2,7 +2,6 @@ package block
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -73,6 +72,7 @@ func reconcilePool(t *testing.T, f *childtest.Fixture, before, after acts) {
 			}
 		}
 	}
+
 	do(before)
 	r := DefinePool(f.Reader()).Reconciler(kit.Env{Client: f.Client})
 	for range 4 {
@@ -114,7 +114,10 @@ func blocked(obj kit.Object, reason string, words ...string) kittest.Act {
 
 func volume(clusterID, attribute, poolName string) *corev1.PersistentVolume {
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv-" + clusterID}}
-	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "rook-ceph.rbd.csi.ceph.com", VolumeAttributes: map[string]string{"clusterID": clusterID, attribute: poolName}}
+	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
+		Driver:           "rook-ceph.rbd.csi.ceph.com",
+		VolumeAttributes: map[string]string{"clusterID": clusterID, attribute: poolName},
+	}
 	return pv
 }
 
@@ -148,7 +151,7 @@ func cephHas(want string, read func(pools.State) string) kittest.Act {
 	a := inCeph("expect "+want, func(ctx context.Context, c *cephtest.Cluster) error {
 		s, err := pools.Observe(ctx, c, &cephv1.ClusterSpec{})
 		if got := read(s); err == nil && got != want {
-			err = fmt.Errorf("got %q", got)
+			err = fmt.Errorf("got %q, want %q", got, want)
 		}
 		return err
 	})
@@ -200,7 +203,7 @@ func imagesIn(poolName, namespace string, want int) kittest.Act {
 func event(text string) kittest.Act {
 	return kittest.Act{Name: "expect the event " + text, ReadOnly: true, Do: func(_ context.Context, w *kittest.World) error {
 		if got := strings.Join(childtest.Of(w).Events.Take(), "\n"); !strings.Contains(got, text) {
-			return errors.New(got)
+			return fmt.Errorf("want %q in the events:\n%s", text, got)
 		}
 		return nil
 	}}

@@ -10,10 +10,19 @@ import (
 )
 
 func TestGatewaysBlockTheDeletionOfTheirPool(t *testing.T) {
-	p, gw := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Name: "state"}}, &cephv1.CephNVMeOFGateway{ObjectMeta: metav1.ObjectMeta{Name: "gw"}}
-	p.Spec.Name, p.Spec.Replicated.Size = cephv1.NVMeOFPoolName, 3
+	p := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Name: "state"}}
+	gw := &cephv1.CephNVMeOFGateway{ObjectMeta: metav1.ObjectMeta{Name: "gw"}}
+	p.Spec.Name = cephv1.NVMeOFPoolName
+	p.Spec.Replicated.Size = 3
 	f := childtest.New(t, DefinePool)
 	f.Ceph.SetOption("global", "mon_allow_pool_delete", "true")
-	f.Play(t, childtest.Create(p), childtest.Create(gw), childtest.Delete(p),
-		childtest.Expect(p, "DeletionIsBlocked", string(cephv1.ObjectHasDependentsReason), "gw"), childtest.Delete(gw), childtest.Gone(p))
+
+	f.Play(t,
+		childtest.Create(p),
+		childtest.Create(gw),
+		childtest.Delete(p),
+		childtest.Expect(p, "DeletionIsBlocked", string(cephv1.ObjectHasDependentsReason), "gw"),
+		childtest.Delete(gw),
+		childtest.Gone(p),
+	)
 }

@@ -27,7 +27,8 @@ func profile(id string) *csiv1.ClientProfile {
 func profileHas(id, namespace, nodeSecret string) kittest.Act {
 	return childtest.Verify(profile(id), func(p *csiv1.ClientProfile) error {
 		if r := p.Spec.Rbd; *r.RadosNamespace != namespace || r.CephCsiSecrets.NodePublishSecret.Name != nodeSecret {
-			return fmt.Errorf("namespace %q, secrets %+v", *r.RadosNamespace, r.CephCsiSecrets)
+			return fmt.Errorf("the profile has the namespace %q and the Secrets %+v, want %q and the node Secret %q",
+				*r.RadosNamespace, r.CephCsiSecrets, namespace, nodeSecret)
 		}
 		return nil
 	})
@@ -45,40 +46,96 @@ func namespacesOf(poolName string, want ...string) kittest.Act {
 
 func TestNamespaceLifecycle(t *testing.T) {
 	const id = "80fc4f4bacc064be641633e6ed25ba7e" // as computed by Rook
-	p, n := blockPool("replicapool", size3), parse[radosNamespace]("namespace-a", "blockPoolName: replicapool")
+	p := blockPool("replicapool", size3)
+	n := parse[radosNamespace]("namespace-a", "blockPoolName: replicapool")
 	pv := volume(id, "pool", p.Name)
+
 	withCrashes(t,
-		childtest.Create(n), childtest.Expect(n, "Ready", ReasonNoPool, "spec.blockPoolName"), childtest.Gone(profile(id)),
-		childtest.Create(p), ready(n), namespacesOf(p.Name, n.Name), profileHas(id, n.Name, "rook-csi-rbd-node"),
+		childtest.Create(n),
+		childtest.Expect(n, "Ready", ReasonNoPool, "spec.blockPoolName"),
+		childtest.Gone(profile(id)),
+
+		childtest.Create(p),
+		ready(n),
+		namespacesOf(p.Name, n.Name),
+		profileHas(id, n.Name, "rook-csi-rbd-node"),
+
 		childtest.Create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "own", Annotations: map[string]string{clientprofile.RBDNodeAnnotation: "true"}}}),
 		profileHas(id, n.Name, "own"),
+
 		runRBD("create --pool=replicapool --namespace=namespace-a --image=a", "create --pool=replicapool --image=a"),
-		childtest.Delete(p), blocked(p, kit.ReasonHasDependents, n.Name),
-		childtest.Delete(n), childtest.Expect(n, "RadosNamespaceDeletionIsBlocked", "RadosNamespaceNotEmpty", "replicapool/namespace-a/a"),
-		childtest.Create(pv), force(n), blocked(n, kit.ReasonHasDependents, pv.Name), imagesIn(p.Name, n.Name, 1),
-		childtest.Delete(pv), childtest.Gone(n), childtest.Gone(profile(id)), namespacesOf(p.Name), imagesIn(p.Name, "", 1))
+		childtest.Delete(p),
+		blocked(p, kit.ReasonHasDependents, n.Name),
+
+		childtest.Delete(n),
+		childtest.Expect(n, "RadosNamespaceDeletionIsBlocked", "RadosNamespaceNotEmpty", "replicapool/namespace-a/a"),
+
+		childtest.Create(pv),
+		force(n),
+		blocked(n, kit.ReasonHasDependents, pv.Name),
+		imagesIn(p.Name, n.Name, 1),
+
+		childtest.Delete(pv),
+		childtest.Gone(n),
+		childtest.Gone(profile(id)),
+		namespacesOf(p.Name),
+		imagesIn(p.Name, "", 1),
+	)
 }
 
 func TestImplicitNamespaceNeverTouchesData(t *testing.T) {
-	n, id := parse[radosNamespace]("n", "blockPoolName: p, name: <implicit>"), names.Hash("rook-ceph-p-block-")
-	play(t, childtest.Create(blockPool("p", size3)), childtest.Create(n), ready(n), profileHas(id, "", "rook-csi-rbd-node"),
-		runRBD("create --pool=p --image=a"), force(n), childtest.Delete(n), childtest.Gone(n), childtest.Gone(profile(id)), imagesIn("p", "", 1))
+	n := parse[radosNamespace]("n", "blockPoolName: p, name: <implicit>")
+	id := names.Hash("rook-ceph-p-block-")
+	play(t,
+		childtest.Create(blockPool("p", size3)),
+		childtest.Create(n),
+		ready(n),
+		profileHas(id, "", "rook-csi-rbd-node"),
+
+		runRBD("create --pool=p --image=a"),
+		force(n),
+		childtest.Delete(n),
+		childtest.Gone(n),
+		childtest.Gone(profile(id)),
+		imagesIn("p", "", 1),
+	)
 }
 
 func TestOtherObjectsCannotHarmANamespace(t *testing.T) {
 	n := parse[radosNamespace]("a", "blockPoolName: p, clusterID: id")
-	twin, thief := parse[radosNamespace]("twin", "blockPoolName: p, name: a, clusterID: id"), parse[radosNamespace]("thief", "blockPoolName: p, clusterID: id")
+	twin := parse[radosNamespace]("twin", "blockPoolName: p, name: a, clusterID: id")
+	thief := parse[radosNamespace]("thief", "blockPoolName: p, clusterID: id")
 	renamed := parse[radosNamespace]("renamed", "blockPoolName: p")
+
 	all := acts{
-		childtest.Create(blockPool("p", size3)), childtest.Create(n), runRBD("create --pool=p --namespace=a --image=i"),
-		childtest.Create(twin), ready(twin), childtest.Create(thief), childtest.Expect(thief, "Ready", child.ReasonConflict, "spec.clusterID"),
-		childtest.Create(renamed), childtest.Edit(renamed, func(n *radosNamespace) { n.Spec.Name = "a" }),
+		childtest.Create(blockPool("p", size3)),
+		childtest.Create(n),
+		runRBD("create --pool=p --namespace=a --image=i"),
+
+		childtest.Create(twin),
+		ready(twin),
+		childtest.Create(thief),
+		childtest.Expect(thief, "Ready", child.ReasonConflict, "spec.clusterID"),
+
+		childtest.Create(renamed),
+		childtest.Edit(renamed, func(n *radosNamespace) { n.Spec.Name = "a" }),
 		childtest.Expect(renamed, "Ready", kit.ReasonInvalidSpec, "spec.name"),
+
 		// Paused, so that it cannot repair any damage.
 		childtest.Edit(n, func(n *radosNamespace) { n.Labels = map[string]string{"ceph.rook.io/do-not-reconcile": ""} }),
 	}
+
 	for _, other := range []kit.Object{twin, thief, renamed} {
-		all = append(all, force(other), childtest.Delete(other), childtest.Gone(other))
+		all = append(all,
+			force(other),
+			childtest.Delete(other),
+			childtest.Gone(other),
+		)
 	}
-	play(t, append(all, namespacesOf("p", "a"), imagesIn("p", "a", 1), profileHas("id", "a", "rook-csi-rbd-node"))...)
+
+	play(t, append(all,
+		namespacesOf("p", "a"),
+		imagesIn("p", "a", 1),
+		profileHas("id", "a", "rook-csi-rbd-node"),
+	)...)
 }

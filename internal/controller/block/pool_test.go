@@ -33,29 +33,55 @@ import (
 func TestPoolLifecycle(t *testing.T) {
 	p := blockPool("p", `replicated: {size: 3, targetSizeRatio: 0.5}, compressionMode: force, quotas: {maxSize: 1G, maxBytes: 7, maxObjects: 9},
 		parameters: {compression_mode: passive, min_size: "3", bulk: "yes", target_size_bytes: 1G}`)
+
 	withCrashes(t,
-		childtest.Create(p), ready(p),
-		poolHas("p", "rule=p size=3 app=rbd flag=selfmanaged_snaps target_size_ratio=0.5 compression_mode=passive max_bytes=1000000000 max_objects=9 min_size=3 bulk=true target_size_bytes=1073741824"),
+		childtest.Create(p),
+		ready(p),
+		poolHas("p", "rule=p size=3 app=rbd flag=selfmanaged_snaps target_size_ratio=0.5 compression_mode=passive "+
+			"max_bytes=1000000000 max_objects=9 min_size=3 bulk=true target_size_bytes=1073741824"),
 		childtest.Verify(p, func(p *cephv1.CephBlockPool) error {
-			if s := p.Status; s.Phase != "Ready" || s.PoolID != 2 || s.ObservedGeneration != 1 || s.Info["type"] != "Replicated" || s.Info["failureDomain"] != "host" {
-				return fmt.Errorf("%+v", s)
+			if s := p.Status; s.Phase != "Ready" ||
+				s.PoolID != 2 ||
+				s.ObservedGeneration != 1 ||
+				s.Info["type"] != "Replicated" ||
+				s.Info["failureDomain"] != "host" {
+				return fmt.Errorf("the status is %+v, want Ready at generation 1, with pool ID 2, replicated over hosts", s)
 			}
 			return nil
 		}),
-		setByHand("noscrub", "true"), setByHand("bulk", "false"), poolHas("p", "bulk=true"),
+
+		setByHand("noscrub", "true"),
+		setByHand("bulk", "false"),
+		poolHas("p", "bulk=true"),
+
 		setSpec(p, size3),
 		poolHas("p", "noscrub=true target_size_ratio=0 compression_mode=unset max_bytes=0 max_objects=0 min_size=2 bulk=true"),
+
 		setByHand("bulk", "false"),
-		setSpec(p, "replicated: {size: 2}, deviceClass: hdd, enableCrushUpdates: true"), poolHas("p", "bulk=false rule=p_host_hdd size=2"),
-		childtest.Delete(p), childtest.Gone(p), pristine())
+		setSpec(p, "replicated: {size: 2}, deviceClass: hdd, enableCrushUpdates: true"),
+		poolHas("p", "bulk=false rule=p_host_hdd size=2"),
+
+		childtest.Delete(p),
+		childtest.Gone(p),
+		pristine(),
+	)
 }
 
 func TestErasureCodedLifecycle(t *testing.T) {
 	p := blockPool("p", ec21)
 	withCrashes(t,
-		childtest.Create(p), ready(p), poolHas("p", "rule=p size=3 allow_ec_overwrites=true"),
-		setSpec(p, ec21+", deviceClass: hdd, enableCrushUpdates: true"), ready(p), poolHas("p", "rule=p_host_hdd"),
-		childtest.Delete(p), childtest.Gone(p), pristine())
+		childtest.Create(p),
+		ready(p),
+		poolHas("p", "rule=p size=3 allow_ec_overwrites=true"),
+
+		setSpec(p, ec21+", deviceClass: hdd, enableCrushUpdates: true"),
+		ready(p),
+		poolHas("p", "rule=p_host_hdd"),
+
+		childtest.Delete(p),
+		childtest.Gone(p),
+		pristine(),
+	)
 }
 
 func TestImmutableFields(t *testing.T) {
@@ -69,68 +95,124 @@ func TestImmutableFields(t *testing.T) {
 		"replicated":                size3,
 		"name":                      size3 + ", name: .nfs",
 	} {
-		all = append(all, setSpec(p, spec), childtest.Expect(p, "Ready", kit.ReasonInvalidSpec, "spec."+field+":"))
+		all = append(all,
+			setSpec(p, spec),
+			childtest.Expect(p, "Ready", kit.ReasonInvalidSpec, "spec."+field+":"),
+		)
 	}
-	play(t, append(all, setSpec(p, ec21), ready(p))...)
+
+	play(t, append(all,
+		setSpec(p, ec21),
+		ready(p),
+	)...)
 }
 
 func TestBadInputCreatesNothing(t *testing.T) {
 	var all, expected acts
 	const noOSDs = "WaitingForOSDs"
-	for i, c := range [][3]string{
-		{"", "spec.replicated.size: set either"},
-		{size3 + ", crushRoot: moon", "spec.crushRoot: root item moon does not exist", noOSDs},
-		{size3 + ", deviceClass: tape", "spec.deviceClass: device class tape does not exist", noOSDs},
-		{size3 + ", failureDomain: planet", "spec.failureDomain: unknown type planet"},
-		{size3 + ", failureDomain: rack", "can place only 0", noOSDs},
-		{"replicated: {size: 1, requireSafeReplicaSize: true}", "spec.replicated.size: size 1"},
-		{"erasureCoded: {dataChunks: 6, codingChunks: 2}", "needs 8 replicas or chunks, but the CRUSH map can place only 6", noOSDs},
-		{"replicated: {size: 11}", "spec.replicated.size: Ceph allows at most 10"},
-		{"erasureCoded: {dataChunks: 200, codingChunks: 100}", "spec.erasureCoded: Ceph allows at most 255"},
-		{size3 + ", " + ec21, "spec.replicated.size: set either"},
-		{"replicated: {size: 3, hybridStorage: {primaryDeviceClass: hdd, secondaryDeviceClass: hdd}}", "spec.replicated.hybridStorage: with one class"},
-		{ec21 + ", name: .nfs", "spec.erasureCoded: pool .nfs must be replicated"},
-		{size3 + ", parameters: {size: '1'}", "spec.parameters.size:"},
-		{size3 + ", parameters: {crush_rule: none}", "spec.parameters.crush_rule:"},
-		{"replicated: {size: 4, replicasPerFailureDomain: 2}", "spec.replicated.subFailureDomain:"},
-		{"replicated: {size: 3, hybridStorage: {primaryDeviceClass: nvme, secondaryDeviceClass: hdd}}", "hybridStorage.primaryDeviceClass:", noOSDs},
+	for i, c := range []struct {
+		spec, wantText string
+		// wantReason is InvalidSpec by default.
+		wantReason string
+	}{
+		{spec: "", wantText: "spec.replicated.size: set either"},
+		{spec: size3 + ", crushRoot: moon", wantText: "spec.crushRoot: root item moon does not exist", wantReason: noOSDs},
+		{spec: size3 + ", deviceClass: tape", wantText: "spec.deviceClass: device class tape does not exist", wantReason: noOSDs},
+		{spec: size3 + ", failureDomain: planet", wantText: "spec.failureDomain: unknown type planet"},
+		{spec: size3 + ", failureDomain: rack", wantText: "can place only 0", wantReason: noOSDs},
+		{spec: "replicated: {size: 1, requireSafeReplicaSize: true}", wantText: "spec.replicated.size: size 1"},
+		{
+			spec:       "erasureCoded: {dataChunks: 6, codingChunks: 2}",
+			wantText:   "needs 8 replicas or chunks, but the CRUSH map can place only 6",
+			wantReason: noOSDs,
+		},
+		{spec: "replicated: {size: 11}", wantText: "spec.replicated.size: Ceph allows at most 10"},
+		{spec: "erasureCoded: {dataChunks: 200, codingChunks: 100}", wantText: "spec.erasureCoded: Ceph allows at most 255"},
+		{spec: size3 + ", " + ec21, wantText: "spec.replicated.size: set either"},
+		{
+			spec:     "replicated: {size: 3, hybridStorage: {primaryDeviceClass: hdd, secondaryDeviceClass: hdd}}",
+			wantText: "spec.replicated.hybridStorage: with one class",
+		},
+		{spec: ec21 + ", name: .nfs", wantText: "spec.erasureCoded: pool .nfs must be replicated"},
+		{spec: size3 + ", parameters: {size: '1'}", wantText: "spec.parameters.size:"},
+		{spec: size3 + ", parameters: {crush_rule: none}", wantText: "spec.parameters.crush_rule:"},
+		{spec: "replicated: {size: 4, replicasPerFailureDomain: 2}", wantText: "spec.replicated.subFailureDomain:"},
+		{
+			spec:       "replicated: {size: 3, hybridStorage: {primaryDeviceClass: nvme, secondaryDeviceClass: hdd}}",
+			wantText:   "hybridStorage.primaryDeviceClass:",
+			wantReason: noOSDs,
+		},
 	} {
-		p := blockPool("bad"+strconv.Itoa(i), c[0])
+		p := blockPool("bad"+strconv.Itoa(i), c.spec)
 		create := childtest.Create(p)
 		create.ReadOnly = true // reconciled together with the good pool
-		all, expected = append(all, create), append(expected, childtest.Expect(p, "Ready", cmp.Or(c[2], kit.ReasonInvalidSpec), c[1]))
+		all = append(all, create)
+		expected = append(expected, childtest.Expect(p, "Ready", cmp.Or(c.wantReason, kit.ReasonInvalidSpec), c.wantText))
 	}
+
 	good := blockPool("good", size3)
-	play(t, slices.Concat(all, acts{childtest.Create(good), ready(good), childtest.Delete(good), pristine()}, expected)...)
+	all = append(all,
+		childtest.Create(good),
+		ready(good),
+		childtest.Delete(good),
+		pristine(),
+	)
+	play(t, slices.Concat(all, expected)...)
 }
 
 func TestRejectedParameterIsNamedAndOthersApply(t *testing.T) {
-	f, p := newFixture(t), blockPool("p", size3)
+	f := newFixture(t)
+	p := blockPool("p", size3)
 	f.Play(t, childtest.Create(p))
-	reconcilePool(t, f, acts{setSpec(p, size3+", parameters: {pg_num_min: '64', target_size_ratio: '1'}")}, acts{
-		childtest.Expect(p, "Ready", kit.ReasonFailed, "spec.parameters.pg_num_min", "specified pg_num_min 64 > pg_num 4"),
-		poolHas("p", "target_size_ratio=1"),
-	})
+
+	reconcilePool(t, f,
+		acts{setSpec(p, size3+", parameters: {pg_num_min: '64', target_size_ratio: '1'}")},
+		acts{
+			childtest.Expect(p, "Ready", kit.ReasonFailed, "spec.parameters.pg_num_min", "specified pg_num_min 64 > pg_num 4"),
+			poolHas("p", "target_size_ratio=1"),
+		},
+	)
 }
 
 func TestTooManyPGsNamesARemedyThatWorks(t *testing.T) {
-	f, p := newFixture(t), blockPool("p", size3+", parameters: {pg_num: '1024'}")
-	reconcilePool(t, f, acts{childtest.Create(p)}, acts{
-		childtest.Expect(p, "Ready", "TooManyPGs", "PGs per OSD", "ceph config set global mon_max_pg_per_osd"),
-	})
+	f := newFixture(t)
+	p := blockPool("p", size3+", parameters: {pg_num: '1024'}")
+	reconcilePool(t, f,
+		acts{childtest.Create(p)},
+		acts{
+			childtest.Expect(p, "Ready", "TooManyPGs", "PGs per OSD", "ceph config set global mon_max_pg_per_osd"),
+		},
+	)
 
 	f.Ceph.SetOption("global", "mon_max_pg_per_osd", "1100")
-	playFor(t, f, time.Minute, childtest.Create(blockPool("next", size3)), ready(p))
+	playFor(t, f, time.Minute,
+		childtest.Create(blockPool("next", size3)),
+		ready(p),
+	)
 }
 
 // Rook's Go types cannot send requireSafeReplicaSize false, and its examples omit it.
 func TestOneReplica(t *testing.T) {
 	const size1 = "replicated: {size: 1}"
-	p, scratch := blockPool("p", size3), blockPool("scratch", "application: rgw, erasureCoded: {dataChunks: 0, codingChunks: 0}, "+size1)
-	play(t, childtest.Create(scratch), ready(scratch), poolHas("scratch", "size=1"),
-		childtest.Expect(scratch, "RedundancyReduced", "TooFewFailureDomains", "has one replica"), childtest.Create(p),
-		setSpec(p, size1), childtest.Expect(p, "Ready", kit.ReasonInvalidSpec, "requireSafeReplicaSize"), poolHas("p", "size=3"),
-		setSpec(p, "replicated: {size: 1, requireSafeReplicaSize: false}"), poolHas("p", "size=1"), setSpec(p, size1), ready(p))
+	p := blockPool("p", size3)
+	scratch := blockPool("scratch", "application: rgw, erasureCoded: {dataChunks: 0, codingChunks: 0}, "+size1)
+
+	play(t,
+		childtest.Create(scratch),
+		ready(scratch),
+		poolHas("scratch", "size=1"),
+		childtest.Expect(scratch, "RedundancyReduced", "TooFewFailureDomains", "has one replica"),
+		childtest.Create(p),
+
+		setSpec(p, size1),
+		childtest.Expect(p, "Ready", kit.ReasonInvalidSpec, "requireSafeReplicaSize"),
+		poolHas("p", "size=3"),
+
+		setSpec(p, "replicated: {size: 1, requireSafeReplicaSize: false}"),
+		poolHas("p", "size=1"),
+		setSpec(p, size1),
+		ready(p),
+	)
 }
 
 func TestTwoReplicasAreReportedUntilAccepted(t *testing.T) {
@@ -154,63 +236,112 @@ func TestTwoReplicasAreReportedUntilAccepted(t *testing.T) {
 // These pools are Ready with Rook.
 func TestQuestionableInputIsReported(t *testing.T) {
 	var all, expected acts
-	for i, c := range [][3]string{
-		{size3 + ", parameters: {target_max_bytes: 1G}", "parameters.target_max_bytes is not applied"},
-		{size3 + ", parameters: {hashpspool: '0'}", "parameters.hashpspool is not applied"},
-		{size3 + ", parameters: {pg_num: '4', pgp_num: '8'}", "parameters.pgp_num is not applied"},
-		{ec21 + ", parameters: {read_ratio: '50'}", "parameters.read_ratio is not applied"},
-		{size3 + ", parameters: {compresion_mode: none}", "did you mean compression_mode?"}, //nolint:misspell // the typo is the input under test
-		{size3 + ", parameters: {compression_mode: fast}", "parameters.compression_mode is not applied"},
-		{size3 + ", parameters: {min_size: '4'}", "parameters.min_size is not applied"},
-		{size3 + ", parameters: {fast_read: 'true'}", "parameters.fast_read is not applied"},
-		{ec21 + ", mirroring: {enabled: true, mode: image}", "spec.mirroring", "SettingsIgnored NoEffect"},
-		{"erasureCoded: {dataChunks: 5, codingChunks: 2}", "can place only 6", "RedundancyReduced TooFewFailureDomains"},
+	for i, c := range []struct {
+		spec, wantText string
+		// By default, the condition is PoolSettingsIgnored with the reason Unsupported.
+		wantCondition, wantReason string
+	}{
+		{spec: size3 + ", parameters: {target_max_bytes: 1G}", wantText: "parameters.target_max_bytes is not applied"},
+		{spec: size3 + ", parameters: {hashpspool: '0'}", wantText: "parameters.hashpspool is not applied"},
+		{spec: size3 + ", parameters: {pg_num: '4', pgp_num: '8'}", wantText: "parameters.pgp_num is not applied"},
+		{spec: ec21 + ", parameters: {read_ratio: '50'}", wantText: "parameters.read_ratio is not applied"},
+		{
+			spec:     size3 + ", parameters: {compresion_mode: none}",
+			wantText: "did you mean compression_mode?",
+		}, //nolint:misspell // the typo is the input under test
+		{spec: size3 + ", parameters: {compression_mode: fast}", wantText: "parameters.compression_mode is not applied"},
+		{spec: size3 + ", parameters: {min_size: '4'}", wantText: "parameters.min_size is not applied"},
+		{spec: size3 + ", parameters: {fast_read: 'true'}", wantText: "parameters.fast_read is not applied"},
+		{
+			spec:          ec21 + ", mirroring: {enabled: true, mode: image}",
+			wantText:      "spec.mirroring",
+			wantCondition: "SettingsIgnored",
+			wantReason:    "NoEffect",
+		},
+		{
+			spec:          "erasureCoded: {dataChunks: 5, codingChunks: 2}",
+			wantText:      "can place only 6",
+			wantCondition: "RedundancyReduced",
+			wantReason:    "TooFewFailureDomains",
+		},
 	} {
-		p := blockPool("p"+strconv.Itoa(i), c[0])
-		condition, reason, _ := strings.Cut(c[2], " ")
-		if condition == "" {
-			condition, reason = "PoolSettingsIgnored", "Unsupported"
-		}
-		all, expected = append(all, childtest.Create(p)), append(expected, ready(p), childtest.Expect(p, condition, reason, c[1]))
+		p := blockPool("p"+strconv.Itoa(i), c.spec)
+		condition := cmp.Or(c.wantCondition, "PoolSettingsIgnored")
+		reason := cmp.Or(c.wantReason, "Unsupported")
+
+		all = append(all, childtest.Create(p))
+		expected = append(expected, ready(p), childtest.Expect(p, condition, reason, c.wantText))
 	}
 	newFixture(t).Play(t, append(all, expected...)...)
 }
 
 func TestTypoDoesNotResetParameter(t *testing.T) {
 	p := blockPool("p", size3+", parameters: {nodelete: 'true'}")
-	newFixture(t).Play(t, childtest.Create(p), setSpec(p, size3+", parameters: {nodelete: 'yess'}"), ready(p), poolHas("p", "nodelete=true"),
-		setSpec(p, size3), poolHas("p", "nodelete=false"))
+	newFixture(t).Play(t,
+		childtest.Create(p),
+		setSpec(p, size3+", parameters: {nodelete: 'yess'}"),
+		ready(p),
+		poolHas("p", "nodelete=true"),
+		setSpec(p, size3),
+		poolHas("p", "nodelete=false"),
+	)
 }
 
 func TestMinSizeCannotStopIO(t *testing.T) {
 	const spec = "replicated: {size: 4}, deviceClass: hdd"
 	p := blockPool("p", spec)
-	play(t, childtest.Create(p), setSpec(p, spec+", parameters: {min_size: '4'}"),
-		childtest.Expect(p, "Ready", kit.ReasonInvalidSpec, "spec.parameters.min_size:"), poolHas("p", "min_size=2"),
-		setSpec(p, spec+", parameters: {min_size: '3'}"), poolHas("p", "min_size=3"))
+	play(t,
+		childtest.Create(p),
+		setSpec(p, spec+", parameters: {min_size: '4'}"),
+		childtest.Expect(p, "Ready", kit.ReasonInvalidSpec, "spec.parameters.min_size:"),
+		poolHas("p", "min_size=2"),
+
+		setSpec(p, spec+", parameters: {min_size: '3'}"),
+		poolHas("p", "min_size=3"),
+	)
 }
 
 func TestFilesystemWinsAPoolThatBothDefine(t *testing.T) {
 	p := blockPool("f-data0", size3+", application: cephfs")
-	play(t, childtest.Create(p), ready(p),
+	play(t,
+		childtest.Create(p),
+		ready(p),
 		childtest.Create(parse[cephv1.CephFilesystem]("f", "metadataPool: {"+size3+"}, dataPools: [{"+size3+"}]")),
-		setSpec(p, "replicated: {size: 2}, application: cephfs"), childtest.Expect(p, "Ready", child.ReasonConflict, "rook-ceph/f"),
-		force(p), childtest.Delete(p), childtest.Gone(p), poolHas(p.Name, "size=3"))
+
+		setSpec(p, "replicated: {size: 2}, application: cephfs"),
+		childtest.Expect(p, "Ready", child.ReasonConflict, "rook-ceph/f"),
+
+		force(p),
+		childtest.Delete(p),
+		childtest.Gone(p),
+		poolHas(p.Name, "size=3"),
+	)
 }
 
 func TestCustomRules(t *testing.T) {
-	for spec, want := range map[string]string{
-		"replicated: {size: 6, replicasPerFailureDomain: 3, subFailureDomain: osd}":                  "take default 0, choose_firstn host 0, choose_firstn osd 3, emit  0",
-		"replicated: {size: 3, hybridStorage: {primaryDeviceClass: ssd, secondaryDeviceClass: hdd}}": "take default~ssd 0, chooseleaf_firstn host 1, emit  0, take default~hdd 0, chooseleaf_firstn host 0, emit  0",
+	for _, c := range []struct{ spec, wantSteps string }{
+		{
+			spec:      "replicated: {size: 6, replicasPerFailureDomain: 3, subFailureDomain: osd}",
+			wantSteps: "take default 0, choose_firstn host 0, choose_firstn osd 3, emit  0",
+		},
+		{
+			spec:      "replicated: {size: 3, hybridStorage: {primaryDeviceClass: ssd, secondaryDeviceClass: hdd}}",
+			wantSteps: "take default~ssd 0, chooseleaf_firstn host 1, emit  0, take default~hdd 0, chooseleaf_firstn host 0, emit  0",
+		},
 	} {
-		p := blockPool("p", spec+", enableCrushUpdates: true")
-		play(t, childtest.Create(p), ready(p), poolHas("p", "rule=p"), cephHas(want, func(s pools.State) string {
-			var steps []string
-			for _, step := range s.Crush.Rules[1].Steps {
-				steps = append(steps, fmt.Sprintf("%s %s%s %d", step.Op, step.ItemName, step.Type, step.Num))
-			}
-			return strings.Join(steps, ", ")
-		}))
+		p := blockPool("p", c.spec+", enableCrushUpdates: true")
+		play(t,
+			childtest.Create(p),
+			ready(p),
+			poolHas("p", "rule=p"),
+			cephHas(c.wantSteps, func(s pools.State) string {
+				var steps []string
+				for _, step := range s.Crush.Rules[1].Steps {
+					steps = append(steps, fmt.Sprintf("%s %s%s %d", step.Op, step.ItemName, step.Type, step.Num))
+				}
+				return strings.Join(steps, ", ")
+			}),
+		)
 	}
 }
 
@@ -228,59 +359,131 @@ func TestDataMovesOnlyOnRequest(t *testing.T) {
 	const updates = ", enableCrushUpdates: true"
 	t.Run("equivalent rule", func(t *testing.T) {
 		p := blockPool("p", size3)
-		play(t, existingPool(3, crush.Step{Op: "chooseleaf_firstn", Num: 3, Type: "host"}), childtest.Create(p),
-			setSpec(p, size3+updates+", failureDomain: host, crushRoot: default"), poolHas("p", "rule=old"),
-			setSpec(p, size3+updates+", failureDomain: rack"), childtest.Expect(p, "Ready", kit.ReasonInvalidSpec), poolHas("p", "rule=old"),
-			setSpec(p, size3+", deviceClass: hdd"), ready(p), poolHas("p", "rule=old"),
+		play(t,
+			existingPool(3, crush.Step{Op: "chooseleaf_firstn", Num: 3, Type: "host"}),
+			childtest.Create(p),
+
+			setSpec(p, size3+updates+", failureDomain: host, crushRoot: default"),
+			poolHas("p", "rule=old"),
+
+			setSpec(p, size3+updates+", failureDomain: rack"),
+			childtest.Expect(p, "Ready", kit.ReasonInvalidSpec),
+			poolHas("p", "rule=old"),
+
+			setSpec(p, size3+", deviceClass: hdd"),
+			ready(p),
+			poolHas("p", "rule=old"),
 			childtest.Expect(p, names.ConditionPlacementPending, "CrushUpdateNotAllowed", "5.0 GiB", "spec.enableCrushUpdates"),
-			setSpec(p, size3+updates+", deviceClass: hdd"), poolHas("p", "rule=p_host_hdd"), event("its data (5.0 GiB) is being moved"),
-			childtest.Expect(p, names.ConditionAutoscalerBlocked, "OverlappingRoots", "default~hdd", "pool .mgr"))
+
+			setSpec(p, size3+updates+", deviceClass: hdd"),
+			poolHas("p", "rule=p_host_hdd"),
+			event("its data (5.0 GiB) is being moved"),
+			childtest.Expect(p, names.ConditionAutoscalerBlocked, "OverlappingRoots", "default~hdd", "pool .mgr"),
+		)
 	})
+
 	t.Run("field that Rook ignored", func(t *testing.T) {
 		const spec = "replicated: {size: 6, replicasPerFailureDomain: 3, subFailureDomain: osd}"
 		p := blockPool("p", spec+updates)
-		play(t, existingPool(6, crush.Step{Op: "choose_firstn", Type: "host"}, crush.Step{Op: "chooseleaf_firstn", Num: 2, Type: "osd"}),
-			childtest.Create(p), ready(p), poolHas("p", "rule=old"),
+		play(t,
+			existingPool(6, crush.Step{Op: "choose_firstn", Type: "host"}, crush.Step{Op: "chooseleaf_firstn", Num: 2, Type: "osd"}),
+			childtest.Create(p),
+			ready(p),
+			poolHas("p", "rule=old"),
 			childtest.Expect(p, names.ConditionPlacementPending, "CrushUpdateNotAllowed", "does not come from an edit"),
-			setSpec(p, spec), setSpec(p, spec+updates), poolHas("p", "rule=p_host"))
+
+			setSpec(p, spec),
+			setSpec(p, spec+updates),
+			poolHas("p", "rule=p_host"),
+		)
 	})
+
 	t.Run("rule set by hand", func(t *testing.T) {
 		p := blockPool("p", size3+updates)
-		play(t, childtest.Create(p), command("osd crush rule create-replicated", "name", "own", "root", "default", "type", "host", "class", "ssd"),
-			setByHand("crush_rule", "own"), ready(p), poolHas("p", "rule=own"),
-			setSpec(p, size3+updates+", deviceClass: hdd"), setByHand("crush_rule", "own"), poolHas("p", "rule=p_host_hdd"),
-			setSpec(p, size3+updates), poolHas("p", "rule=p"))
+		play(t,
+			childtest.Create(p),
+			command("osd crush rule create-replicated", "name", "own", "root", "default", "type", "host", "class", "ssd"),
+			setByHand("crush_rule", "own"),
+			ready(p),
+			poolHas("p", "rule=own"),
+
+			setSpec(p, size3+updates+", deviceClass: hdd"),
+			setByHand("crush_rule", "own"),
+			poolHas("p", "rule=p_host_hdd"),
+
+			setSpec(p, size3+updates),
+			poolHas("p", "rule=p"),
+		)
 	})
+
 	t.Run("new default root", func(t *testing.T) {
 		p := blockPool("p", size3+updates)
-		play(t, childtest.Create(p),
+		play(t,
+			childtest.Create(p),
 			childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.Storage.Config = map[string]string{"crushRoot": "other"} }),
-			ready(p), childtest.Expect(p, names.ConditionPlacementPending, "CrushUpdateNotAllowed", "from other"), poolHas("p", "rule=p"))
+			ready(p),
+			childtest.Expect(p, names.ConditionPlacementPending, "CrushUpdateNotAllowed", "from other"),
+			poolHas("p", "rule=p"),
+		)
 	})
+
 	t.Run("autoscaled pg_num", func(t *testing.T) {
 		p := blockPool("p", size3+", parameters: {pg_num: '2'}")
-		play(t, childtest.Create(p), poolHas("p", "pg_num=2"), setByHand("pg_num", "4"), poolHas("p", "pg_num=4"),
-			setSpec(p, size3+", parameters: {pg_num: '8'}"), poolHas("p", "pg_num=8"), setSpec(p, size3), poolHas("p", "pg_num=8"))
+		play(t,
+			childtest.Create(p),
+			poolHas("p", "pg_num=2"),
+			setByHand("pg_num", "4"),
+			poolHas("p", "pg_num=4"),
+
+			setSpec(p, size3+", parameters: {pg_num: '8'}"),
+			poolHas("p", "pg_num=8"),
+			setSpec(p, size3),
+			poolHas("p", "pg_num=8"),
+		)
 	})
 }
 
 func TestBuiltInPools(t *testing.T) {
 	mgr := blockPool("builtin-mgr", size3+", name: .mgr, deviceClass: ssd, enableCrushUpdates: true")
-	first, second := blockPool("z", size3+", name: .nfs"), blockPool("a", "replicated: {size: 2}, name: .nfs")
-	play(t, childtest.Create(mgr), force(mgr), childtest.Delete(mgr), childtest.Gone(mgr), poolHas(".mgr", "rule=.mgr_host_ssd size=3"),
-		childtest.Create(first), childtest.Create(second), ready(first),
+	first := blockPool("z", size3+", name: .nfs")
+	second := blockPool("a", "replicated: {size: 2}, name: .nfs")
+
+	play(t,
+		childtest.Create(mgr),
+		force(mgr),
+		childtest.Delete(mgr),
+		childtest.Gone(mgr),
+		poolHas(".mgr", "rule=.mgr_host_ssd size=3"),
+
+		childtest.Create(first),
+		childtest.Create(second),
+		ready(first),
 		childtest.Expect(second, "Ready", child.ReasonConflict, "spec.name", "rook-ceph/z"),
-		force(second), childtest.Delete(second), childtest.Gone(second), poolHas(".nfs", "size=3 app=nfs"),
-		childtest.Create(second), childtest.Delete(first), ready(second), poolHas(".nfs", "size=2"),
-		cephHas("2", func(s pools.State) string { return strconv.Itoa(s.Pools[".nfs"].ID) }))
+
+		force(second),
+		childtest.Delete(second),
+		childtest.Gone(second),
+		poolHas(".nfs", "size=3 app=nfs"),
+
+		childtest.Create(second),
+		childtest.Delete(first),
+		ready(second),
+		poolHas(".nfs", "size=2"),
+		cephHas("2", func(s pools.State) string { return strconv.Itoa(s.Pools[".nfs"].ID) }),
+	)
 }
 
 func TestAdvisories(t *testing.T) {
 	p := blockPool("p", "replicated: {size: 4}, deviceClass: hdd")
-	play(t, childtest.Create(p), ready(p),
+	play(t,
+		childtest.Create(p),
+		ready(p),
 		childtest.Expect(p, names.ConditionRedundancyReduced, "TooFewFailureDomains", "only 3"),
+
 		inCeph("delete the pool", func(ctx context.Context, c *cephtest.Cluster) error { return pool.Delete("p").Do(ctx, c) }),
-		ready(p), event("the new pool (ID 3)"))
+		ready(p),
+		event("the new pool (ID 3)"),
+	)
 }
 
 func TestRBDStats(t *testing.T) {
@@ -289,34 +492,58 @@ func TestRBDStats(t *testing.T) {
 			return s.Config[slices.IndexFunc(s.Config, func(o config.Option) bool { return o.Name == statsOption })].Value
 		})
 	}
-	a, b := blockPool("a", size3+", enableRBDStats: true"), blockPool("b", size3+", enableRBDStats: true")
-	play(t, command("config set", "who", "mgr", "name", statsOption, "value", "other/ns", "force", true),
-		childtest.Create(b), childtest.Create(a), stats("a,b,other/ns"), setSpec(a, size3), childtest.Delete(b), stats("other/ns"))
+
+	a := blockPool("a", size3+", enableRBDStats: true")
+	b := blockPool("b", size3+", enableRBDStats: true")
+
+	play(t,
+		command("config set", "who", "mgr", "name", statsOption, "value", "other/ns", "force", true),
+		childtest.Create(b),
+		childtest.Create(a),
+		stats("a,b,other/ns"),
+		setSpec(a, size3),
+		childtest.Delete(b),
+		stats("other/ns"),
+	)
 }
 
 func TestUnusedRules(t *testing.T) {
 	for _, c := range []struct {
-		enabled bool
-		after   time.Duration
-		rules   string
+		enabled   bool
+		after     time.Duration
+		wantRules string
 		// fromRook means that the rules exist when the cluster is adopted.
 		fromRook bool
-	}{{true, sweepInterval / 2, "3", false}, {true, 3 * sweepInterval, "2", false}, {false, 3 * sweepInterval, "3", false}, {true, 3 * sweepInterval, "3", true}} {
+	}{
+		{enabled: true, after: sweepInterval / 2, wantRules: "3"},
+		{enabled: true, after: 3 * sweepInterval, wantRules: "2"},
+		{after: 3 * sweepInterval, wantRules: "3"},
+		{enabled: true, after: 3 * sweepInterval, wantRules: "3", fromRook: true},
+	} {
 		f := childtest.New(t, func(r access.Reader) kit.Definition {
 			r.Settings = func(context.Context) (settings.Settings, error) {
 				return settings.Settings{DeleteUnusedCrushRules: c.enabled}, nil
 			}
 			return DefineHousekeeping(r)
 		})
+
 		if !c.fromRook {
 			if err := adoptedRules.Save([]string{"replicated_rule"}).Do(t.Context(), f.Ceph); err != nil {
 				t.Fatal(err)
 			}
 		}
-		playFor(t, f, c.after, inCeph("create rules", func(ctx context.Context, c *cephtest.Cluster) error {
-			return errors.Join(crush.CreateReplicatedRule("used", "default", "host", "").Do(ctx, c),
-				crush.CreateReplicatedRule("unused", "default", "host", "").Do(ctx, c), pool.Set(".mgr", "crush_rule", "used").Do(ctx, c))
-		}), cephHas(c.rules, func(s pools.State) string { return strconv.Itoa(len(s.Crush.Rules)) }), poolHas(".mgr", "rule=used"))
+
+		playFor(t, f, c.after,
+			inCeph("create rules", func(ctx context.Context, c *cephtest.Cluster) error {
+				return errors.Join(
+					crush.CreateReplicatedRule("used", "default", "host", "").Do(ctx, c),
+					crush.CreateReplicatedRule("unused", "default", "host", "").Do(ctx, c),
+					pool.Set(".mgr", "crush_rule", "used").Do(ctx, c),
+				)
+			}),
+			cephHas(c.wantRules, func(s pools.State) string { return strconv.Itoa(len(s.Crush.Rules)) }),
+			poolHas(".mgr", "rule=used"),
+		)
 	}
 }
 
@@ -328,8 +555,13 @@ func TestOwnerIsFoundBesideAnUnreadableFilesystem(t *testing.T) {
 	unreadable := &cephv1.CephFilesystem{ObjectMeta: metav1.ObjectMeta{
 		Namespace: p.Namespace, Name: "unreadable", Annotations: map[string]string{names.UnreadableAnnotation: "spec: invalid"},
 	}}
+
 	f := childtest.New(t)
-	f.Play(t, childtest.Create(owner), childtest.Create(unreadable))
+	f.Play(t,
+		childtest.Create(owner),
+		childtest.Create(unreadable),
+	)
+
 	c := poolController{access.Reader{Cache: kube.GuardedReader(f.Reader().Live)}}
 	ctx := kube.RequireReadable(t.Context(), p.Namespace)
 	have := pool.Detail{ID: 2, Name: owner.MetadataPoolName(), Applications: map[string]map[string]string{"cephfs": {}}}
@@ -337,6 +569,7 @@ func TestOwnerIsFoundBesideAnUnreadableFilesystem(t *testing.T) {
 	if got, err := c.otherUser(ctx, p, have); err != nil || got != kit.Name(owner) {
 		t.Errorf("otherUser = %q, %v, want %q", got, err, kit.Name(owner))
 	}
+
 	have.Name = "other"
 	if got, err := c.otherUser(ctx, p, have); err == nil {
 		t.Errorf("otherUser = %q, want an error: the unreadable filesystem may own the pool", got)

@@ -25,26 +25,34 @@ import (
 
 // populate adds n pools and n clients that already exist in Ceph, and reconciles them.
 func populate(t testing.TB, f *childtest.Fixture, n int) {
-	ctx, names := t.Context(), make([]string, n)
+	ctx := t.Context()
+	names := make([]string, n)
 	for i := range names {
 		names[i] = "n" + strconv.Itoa(i)
 	}
 	f.Ceph.AddRBDPools(names...)
+
 	for _, name := range names {
 		c := parse[cephv1.CephClient](name, "caps: {mon: profile rbd}")
 		record := []byte(fmt.Sprintf(`{"poolID":%d,"settledPlacement":"from *, by host"}`, f.Ceph.PoolID(name)))
-		err := errors.Join(f.Client.Create(ctx, blockPool(name, size3)), config.SetKey("castellan/pools/"+name, record).Do(ctx, f.Ceph),
-			f.Client.Create(ctx, c), auth.Create(c.EntityName(), c.Spec.Caps, "").Do(ctx, f.Ceph))
+		err := errors.Join(
+			f.Client.Create(ctx, blockPool(name, size3)),
+			config.SetKey("castellan/pools/"+name, record).Do(ctx, f.Ceph),
+			f.Client.Create(ctx, c),
+			auth.Create(c.EntityName(), c.Spec.Caps, "").Do(ctx, f.Ceph),
+		)
 		c.Status.ObservedGeneration = 1
 		if err = errors.Join(err, f.Client.Status().Update(ctx, c)); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	reconcileAll(t, f)
 	last := names[n-1]
 	if err := errors.Join(ready(blockPool(last, "")).Do(ctx, f.World), ready(parse[cephv1.CephClient](last, "")).Do(ctx, f.World)); err != nil {
 		t.Fatal(err)
 	}
+
 	f.Store.ResetWrites()
 	f.Ceph.Reset()
 }
@@ -52,9 +60,11 @@ func populate(t testing.TB, f *childtest.Fixture, n int) {
 // reconcileAll reconciles every object once, as a restarted operator would. It returns the
 // operator's state.
 func reconcileAll(t testing.TB, f *childtest.Fixture) (state []reconcile.Reconciler) {
-	ctx, shared := logr.NewContext(t.Context(), logr.Discard()), ceph.NewSharing(f.Ceph)
+	ctx := logr.NewContext(t.Context(), logr.Discard())
+	shared := ceph.NewSharing(f.Ceph)
 	shared.Now = kittest.Epoch
 	reader := childtest.Reader(f.Client, shared, f.Reader().Operator)
+
 	for _, d := range []kit.Definition{DefinePool(reader), DefineHousekeeping(reader), cephclient.Define(reader)} {
 		r := d.Reconciler(f.World.Env)
 		keys, err := d.Keys(ctx, f.Client, f.Client.Scheme())
@@ -75,6 +85,7 @@ func TestSteadyStateIsIndependentOfTheCount(t *testing.T) {
 			if n == 1000 {
 				testlevel.Slow(t)
 			}
+
 			f := childtest.New(t)
 			populate(t, f, n)
 			reconcileAll(t, f)
@@ -96,6 +107,7 @@ func BenchmarkSteadyState(b *testing.B) {
 		runtime.ReadMemStats(&m)
 		return float64(m.HeapAlloc) / 1e6
 	}
+
 	f := childtest.New(b)
 	populate(b, f, 1000)
 	before := heap()
@@ -103,7 +115,10 @@ func BenchmarkSteadyState(b *testing.B) {
 	for b.Loop() {
 		state = reconcileAll(b, f)
 	}
-	blockPools, clients, secrets := &cephv1.CephBlockPoolList{}, &cephv1.CephClientList{}, &corev1.SecretList{}
+
+	blockPools := &cephv1.CephBlockPoolList{}
+	clients := &cephv1.CephClientList{}
+	secrets := &corev1.SecretList{}
 	if err := errors.Join(f.Client.List(b.Context(), blockPools), f.Client.List(b.Context(), clients), f.Client.List(b.Context(), secrets)); err != nil {
 		b.Fatal(err)
 	}

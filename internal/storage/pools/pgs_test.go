@@ -111,12 +111,12 @@ func TestMinimumPGsOfNewPool(t *testing.T) {
 		parameters map[string]string
 		want       string
 	}{
-		{"three OSDs get half of Ceph's minimum", 3, nil, "16"},
-		{"four OSDs get Ceph's default", 4, nil, "0"},
-		{"the spec's minimum wins", 3, map[string]string{"pg_num_min": "32"}, "32"},
-		{"the spec's count is not opened to the autoscaler", 3, map[string]string{"pg_num": "64"}, "0"},
-		{"the spec's maximum is not contradicted", 3, map[string]string{"pg_num_max": "8"}, "0"},
-		{"a pool without the autoscaler needs no minimum", 3, map[string]string{"pg_autoscale_mode": "off"}, "0"},
+		{name: "three OSDs get half of Ceph's minimum", osds: 3, want: "16"},
+		{name: "four OSDs get Ceph's default", osds: 4, want: "0"},
+		{name: "the spec's minimum wins", osds: 3, parameters: map[string]string{"pg_num_min": "32"}, want: "32"},
+		{name: "the spec's count is not opened to the autoscaler", osds: 3, parameters: map[string]string{"pg_num": "64"}, want: "0"},
+		{name: "the spec's maximum is not contradicted", osds: 3, parameters: map[string]string{"pg_num_max": "8"}, want: "0"},
+		{name: "a pool without the autoscaler needs no minimum", osds: 3, parameters: map[string]string{"pg_autoscale_mode": "off"}, want: "0"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			all := applyAndAutoscale(t, cephtest.Healthy(t, c.osds, 1), replicatedWith("p", c.parameters))

@@ -13,19 +13,22 @@ import (
 func TestMultiStepRuleNeedsCeph19(t *testing.T) {
 	d := Desired{Name: "ec", Field: "spec"}
 	d.Spec.ErasureCoded = cephv1.ErasureCodedSpec{DataChunks: 4, CodingChunks: 2, CrushNumFailureDomains: 3, CrushOSDsPerFailureDomain: 2}
-	for version, refused := range map[string]bool{"18.2.7": true, "20.2.4": false} {
+	for version, wantRefused := range map[string]bool{"18.2.7": true, "20.2.4": false} {
 		s, err := Observe(t.Context(), cephtest.Healthy(t, 3, 2, cephtest.Release(version)), &cephv1.ClusterSpec{}, d)
-		if p := s.Plan(d); err != nil || (len(p.Do) == 0) != refused || strings.Contains(p.String(), "needs Ceph 19") != refused {
-			t.Errorf("%s: %s, %v", version, p, err)
+		if p := s.Plan(d); err != nil || (len(p.Do) == 0) != wantRefused || strings.Contains(p.String(), "needs Ceph 19") != wantRefused {
+			t.Errorf("with Ceph %s, the plan is %s with the error %v, want a refusal that asks for Ceph 19: %t", version, p, err, wantRefused)
 		}
 	}
 }
 
 func TestPoolsCreatedTogetherNameTheLimitOfPGs(t *testing.T) {
 	fake := cephtest.Healthy(t, 3, 1)
-	small, large := Desired{Name: "small", Field: "spec"}, Desired{Name: "large", Field: "spec"}
-	small.Spec.Replicated.Size, large.Spec.Replicated.Size = 3, 3
+	small := Desired{Name: "small", Field: "spec"}
+	large := Desired{Name: "large", Field: "spec"}
+	small.Spec.Replicated.Size = 3
+	large.Spec.Replicated.Size = 3
 	large.Spec.Parameters = map[string]string{"pg_num": "256"}
+
 	s, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, small, large)
 	if err != nil {
 		t.Fatal(err)
@@ -55,9 +58,11 @@ func TestDataMovesOnlyForTheLiveSpec(t *testing.T) {
 	if err := carryOut(t.Context(), fake, plan()); err != nil {
 		t.Fatal(err)
 	}
+
 	d.Spec.Replicated.Size = 2
 	d.Spec.FailureDomain = "osd"
 	d.Spec.EnableCrushUpdates = new(true)
+
 	checked := 0
 	for _, action := range plan() {
 		if each, ok := action.(kit.Each); ok {

@@ -24,6 +24,7 @@ func TestRookSemantics(t *testing.T) {
 	rule := func(o *cephv1.CephBlockPool) any { return describe(s.desiredRule(desired(o)), desired(o).size()) }
 	refused := func(o *cephv1.CephBlockPool) any { return s.validate(desired(o)) != nil }
 	tag := func(o *cephv1.CephBlockPool) any { return desired(o).Tag() }
+
 	values := func(application string) func(*cephv1.CephBlockPool) any {
 		return func(o *cephv1.CephBlockPool) any {
 			all := map[string]string{}
@@ -36,6 +37,7 @@ func TestRookSemantics(t *testing.T) {
 	inStore := func(o *cephv1.CephBlockPool) any {
 		return withoutEffect([]Desired{{Field: "spec", Application: "rgw", Spec: o.Spec.PoolSpec}})
 	}
+
 	// editOf applies the spec before, and reports whether the row's spec then plans the action.
 	editOf := func(before, action string) func(*cephv1.CephBlockPool) any {
 		return func(o *cephv1.CephBlockPool) any {
@@ -43,6 +45,7 @@ func TestRookSemantics(t *testing.T) {
 			if err := yaml.UnmarshalStrict([]byte("{"+before+"}"), &old.Spec); err != nil {
 				return err
 			}
+
 			fake := cephtest.Healthy(t, 3, 1)
 			for range 5 {
 				state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, old)
@@ -64,6 +67,7 @@ func TestRookSemantics(t *testing.T) {
 			return "a pool that does not settle"
 		}
 	}
+
 	const three = `replicated: {size: 3}`
 	const coded = `erasureCoded: {dataChunks: 2, codingChunks: 1}, enableCrushUpdates: true`
 	profile := func(o *cephv1.CephBlockPool) any {
