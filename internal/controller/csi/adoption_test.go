@@ -54,20 +54,27 @@ func TestFormerOwnersDoNotTakeSharedObjects(t *testing.T) {
 			w := newFixture(t).world()
 			w.Drivers = []kittest.Driver{tc.only}
 			play(t, w, create(tc.owner))
+
 			owner := stored(t, w, tc.owner.GetName(), tc.owner)
 			refs := []metav1.OwnerReference{{APIVersion: "csi.ceph.io/v1", Kind: kit.KindOf(owner), Name: owner.GetName(), UID: owner.GetUID()}}
 			files := store.Empty(testNS)
 			if err := client.IgnoreNotFound(w.Env.Client.Delete(t.Context(), files)); err != nil {
 				t.Fatal(err)
 			}
-			files.OwnerReferences, files.Data = refs, map[string]string{clusterconfig.ConfigKey: `[{"clusterID":"by-hand"}]`}
-			play(t, w, create(files, &csiv1.CephConnection{ObjectMeta: metav1.ObjectMeta{Name: "conn", OwnerReferences: refs}}), remove(owner))
+			files.OwnerReferences = refs
+			files.Data = map[string]string{clusterconfig.ConfigKey: `[{"clusterID":"by-hand"}]`}
+
+			play(t, w,
+				create(files, &csiv1.CephConnection{ObjectMeta: metav1.ObjectMeta{Name: "conn", OwnerReferences: refs}}),
+				remove(owner),
+			)
+
 			stored(t, w, "conn", &csiv1.CephConnection{})
 			if got := stored(t, w, files.Name, &corev1.ConfigMap{}).Data; !cmp.Equal(got, files.Data) {
-				t.Errorf("configuration: %v", got)
+				t.Errorf("the configuration is %v, want it to stay %v", got, files.Data)
 			}
 			if err := w.Env.Client.Get(t.Context(), client.ObjectKeyFromObject(owner), owner); err == nil {
-				t.Error("the owner still exists")
+				t.Error("the owner still exists, want it deleted")
 			}
 		})
 	}
@@ -81,7 +88,10 @@ func rotatingDriver() *csiv1.Driver {
 
 func accountsOf(prefixes ...string) (list []client.Object) {
 	for _, prefix := range prefixes {
-		list = append(list, &corev1.ServiceAccount{ObjectMeta: named(prefix + "rbd-ctrlplugin-sa")}, &corev1.ServiceAccount{ObjectMeta: named(prefix + "rbd-nodeplugin-sa")})
+		list = append(list,
+			&corev1.ServiceAccount{ObjectMeta: named(prefix + "rbd-ctrlplugin-sa")},
+			&corev1.ServiceAccount{ObjectMeta: named(prefix + "rbd-nodeplugin-sa")},
+		)
 	}
 	return list
 }
@@ -112,6 +122,7 @@ func formerWorld(t *testing.T) *kittest.World {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, pod := range []*corev1.PodSpec{&o.Deployment.Spec.Template.Spec, &o.DaemonSet.Spec.Template.Spec, &o.AddonsDaemonSet.Spec.Template.Spec} {
 		pod.InitContainers = nil
 		for i := range pod.Containers {
@@ -119,10 +130,12 @@ func formerWorld(t *testing.T) *kittest.World {
 			c.Args = append(c.Args, "--enable-fencing=false", "--csi-address=unix:///csi/csi.sock", "--leader-election-namespace="+testNS)
 		}
 	}
+
 	workloads := []client.Object{o.Deployment, o.DaemonSet, o.AddonsDaemonSet}
 	for _, obj := range workloads {
 		obj.SetOwnerReferences(nil)
 	}
+
 	w := newFixture(t).world()
 	play(t, w, create(slices.Concat(workloads, accountsOf("release-", "csi-"))...))
 	return w
@@ -131,22 +144,27 @@ func formerWorld(t *testing.T) *kittest.World {
 func TestAdoptionKeepsPodsUntilTheSpecChanges(t *testing.T) {
 	w := formerWorld(t)
 	before := templates(t, w)
-	play(t, w, create(rotatingDriver()), update(rotatingDriver(), func(d *csiv1.Driver) {
-		d.Spec.ControllerPlugin = &csiv1.ControllerPluginSpec{Replicas: new(int32(3))}
-	}))
+
+	play(t, w,
+		create(rotatingDriver()),
+		update(rotatingDriver(), func(d *csiv1.Driver) { d.Spec.ControllerPlugin = &csiv1.ControllerPluginSpec{Replicas: new(int32(3))} }),
+	)
+
 	if d := cmp.Diff(before, templates(t, w)); d != "" {
-		t.Errorf("the pods restart:\n%s", d)
+		t.Errorf("the templates have changed, want the pods to keep running (-before +after):\n%s", d)
 	}
 	if s := stored(t, w, rotatingDriver().Name, &csiv1.Driver{}).Status; s.Phase != "Ready" || s.ControllerPlugin.Desired != 3 {
-		t.Errorf("status: %+v", s)
+		t.Errorf("the status is %+v, want Ready with 3 desired controllers", s)
 	}
+
 	play(t, w, update(rotatingDriver(), func(d *csiv1.Driver) { d.Spec.Log.Rotation.MaxFiles = 2 }))
 	wantInTemplates(t, w, "--max-files=2")
 	wantInTemplates(t, w, "release-rbd-")
 }
 
 func TestEditDuringMigrationIsApplied(t *testing.T) {
-	w, d := formerWorld(t), rotatingDriver()
+	w := formerWorld(t)
+	d := rotatingDriver()
 	d.Spec.Log.Verbosity = 4
 	play(t, w, create(d))
 	wantInTemplates(t, w, "--v=4")
@@ -156,14 +174,16 @@ func TestOperatorUpgradeKeepsPods(t *testing.T) {
 	w := newFixture(t).world()
 	play(t, w, create(append(accountsOf("csi-"), rotatingDriver())...))
 	before := templates(t, w)
+
 	w.Drivers = []kittest.Driver{drive(func(env kit.Env, files *store.Store, o Options) (kit.Controller[*csiv1.Driver, driverState], kit.Options) {
 		o.OperatorImage = "castellan:next"
 		return driverParts(env, files, o)
 	}, &csiv1.DriverList{})}
 	play(t, w, create())
 	if d := cmp.Diff(before, templates(t, w)); d != "" {
-		t.Errorf("the pods restart:\n%s", d)
+		t.Errorf("the templates have changed, want the pods to keep running (-before +after):\n%s", d)
 	}
+
 	play(t, w, update(rotatingDriver(), func(d *csiv1.Driver) { d.Spec.Log.Verbosity = 1 }))
 	wantInTemplates(t, w, "castellan:next")
 }
@@ -188,11 +208,12 @@ func TestMissingPrerequisiteKeepsPods(t *testing.T) {
 		w := formerWorld(t)
 		before := templates(t, w)
 		play(t, w, create(rotatingDriver()), update(rotatingDriver(), edit))
+
 		if d := cmp.Diff(before, templates(t, w)); d != "" {
-			t.Errorf("%s: the pods restart:\n%s", want, d)
+			t.Errorf("%s: the templates have changed, want the pods to keep running (-before +after):\n%s", want, d)
 		}
 		if s := stored(t, w, rotatingDriver().Name, &csiv1.Driver{}).Status; s.Phase != "Failed" || !strings.Contains(s.Message, want) {
-			t.Errorf("%s: status %+v", want, s)
+			t.Errorf("the status is %+v, want Failed with %q", s, want)
 		}
 	}
 }
@@ -201,15 +222,18 @@ func TestUnpublishedReplicationIsPending(t *testing.T) {
 	w := newFixture(t).world()
 	play(t, w, create(profileOf("one", "missing"), replicationOf("a", "one", "far")))
 	if s := stored(t, w, "a", &csiv1.ClientProfileReplication{}).Status; s.Phase != csiv1.ClientProfileReplicationPhasePending {
-		t.Errorf("status: %+v", s)
+		t.Errorf("the status is %+v, want Pending", s)
 	}
 }
 
 func TestOperatorVerbosityIsReported(t *testing.T) {
 	w := newFixture(t).world()
-	config := &csiv1.OperatorConfig{ObjectMeta: named(csiv1.OperatorConfigDefaultName), Spec: csiv1.OperatorConfigSpec{Log: &csiv1.OperatorLogSpec{Verbosity: 2}}}
+	config := &csiv1.OperatorConfig{
+		ObjectMeta: named(csiv1.OperatorConfigDefaultName),
+		Spec:       csiv1.OperatorConfigSpec{Log: &csiv1.OperatorLogSpec{Verbosity: 2}},
+	}
 	play(t, w, create(config))
 	if got := fmt.Sprint(stored(t, w, config.Name, config).Status.Conditions); !strings.Contains(got, "spec.log.verbosity has no effect") {
-		t.Error(got)
+		t.Errorf("the conditions are %s, want one that says that spec.log.verbosity has no effect", got)
 	}
 }

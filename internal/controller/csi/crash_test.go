@@ -50,6 +50,7 @@ func (c indexed) List(ctx context.Context, list client.ObjectList, opts ...clien
 	if err := c.Client.List(ctx, list, &lo); err != nil {
 		return err
 	}
+
 	switch l := list.(type) {
 	case *csiv1.ClientProfileReplicationList:
 		l.Items = slices.DeleteFunc(l.Items, func(r csiv1.ClientProfileReplication) bool {
@@ -97,20 +98,25 @@ func newFixture(t testing.TB) *fixture {
 	return &fixture{store: st, client: indexed{st.Client()}}
 }
 
-func (l *fixture) world() *kittest.World {
+func (f *fixture) world() *kittest.World {
 	return &kittest.World{
-		Env: kit.Env{Client: l.client, Live: l.client},
+		Env: kit.Env{Client: f.client, Live: f.client},
 		Drivers: []kittest.Driver{
-			drive(configParts, nil), drive(mappingParts, nil), drive(profileParts, &csiv1.ClientProfileList{}), drive(connectionParts, &csiv1.CephConnectionList{}),
-			drive(mappingStatusParts, &csiv1.ClientProfileMappingList{}), drive(operatorConfigParts, &csiv1.OperatorConfigList{}), drive(driverParts, &csiv1.DriverList{}),
+			drive(configParts, nil),
+			drive(mappingParts, nil),
+			drive(profileParts, &csiv1.ClientProfileList{}),
+			drive(connectionParts, &csiv1.CephConnectionList{}),
+			drive(mappingStatusParts, &csiv1.ClientProfileMappingList{}),
+			drive(operatorConfigParts, &csiv1.OperatorConfigList{}),
+			drive(driverParts, &csiv1.DriverList{}),
 			drive(func(env kit.Env, files *store.Store, _ Options) (kit.Controller[*csiv1.ClientProfileReplication, replication.State], kit.Options) {
 				return replication.Parts(env, files, nil)
 			}, &csiv1.ClientProfileReplicationList{}),
 		},
-		Step:  l.rollOut,
-		Check: l.check,
+		Step:  f.rollOut,
+		Check: f.check,
 		Digest: func(ctx context.Context) (string, error) {
-			text, err := kittest.Digest(ctx, l.client, "", &csiv1.DriverList{}, &csiv1.OperatorConfigList{}, &csiv1.CephConnectionList{}, &csiv1.ClientProfileList{},
+			text, err := kittest.Digest(ctx, f.client, "", &csiv1.DriverList{}, &csiv1.OperatorConfigList{}, &csiv1.CephConnectionList{}, &csiv1.ClientProfileList{},
 				&csiv1.ClientProfileMappingList{}, &csiv1.ClientProfileReplicationList{}, &appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &corev1.ServiceList{},
 				&networkingv1.NetworkPolicyList{}, &storagev1.CSIDriverList{}, &corev1.ConfigMapList{})
 			// Publication timestamps vary between runs.
@@ -126,9 +132,9 @@ func (l *fixture) world() *kittest.World {
 }
 
 // rollOut makes the pods of one Deployment or DaemonSet run.
-func (l *fixture) rollOut(ctx context.Context) (bool, error) {
+func (f *fixture) rollOut(ctx context.Context) (bool, error) {
 	var deployments appsv1.DeploymentList
-	if err := l.client.List(ctx, &deployments); err != nil {
+	if err := f.client.List(ctx, &deployments); err != nil {
 		return false, err
 	}
 	for i := range deployments.Items {
@@ -138,10 +144,11 @@ func (l *fixture) rollOut(ctx context.Context) (bool, error) {
 			continue
 		}
 		d.Status = appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: n, UpdatedReplicas: n, ReadyReplicas: n, AvailableReplicas: n}
-		return true, l.client.Status().Update(ctx, d)
+		return true, f.client.Status().Update(ctx, d)
 	}
+
 	var sets appsv1.DaemonSetList
-	if err := l.client.List(ctx, &sets); err != nil {
+	if err := f.client.List(ctx, &sets); err != nil {
 		return false, err
 	}
 	for i := range sets.Items {
@@ -149,46 +156,61 @@ func (l *fixture) rollOut(ctx context.Context) (bool, error) {
 		if d.Status.ObservedGeneration == d.Generation {
 			continue
 		}
-		d.Status = appsv1.DaemonSetStatus{ObservedGeneration: d.Generation, DesiredNumberScheduled: 2, CurrentNumberScheduled: 2, UpdatedNumberScheduled: 2, NumberReady: 2, NumberAvailable: 2}
-		return true, l.client.Status().Update(ctx, d)
+		d.Status = appsv1.DaemonSetStatus{
+			ObservedGeneration:     d.Generation,
+			DesiredNumberScheduled: 2,
+			CurrentNumberScheduled: 2,
+			UpdatedNumberScheduled: 2,
+			NumberReady:            2,
+			NumberAvailable:        2,
+		}
+		return true, f.client.Status().Update(ctx, d)
 	}
 	return false, nil
 }
 
 // check asserts after every effect that config.json parses, keeps the foreign record, and has no
 // unrequested destination.
-func (l *fixture) check(ctx context.Context, _ kit.Effect) error {
+func (f *fixture) check(ctx context.Context, _ kit.Effect) error {
 	cm := &corev1.ConfigMap{}
-	err := l.client.Get(ctx, types.NamespacedName{Namespace: testNS, Name: clusterconfig.ConfigMapName}, cm)
+	err := f.client.Get(ctx, types.NamespacedName{Namespace: testNS, Name: clusterconfig.ConfigMapName}, cm)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+
 	file, err := clusterconfig.Parse(cm.Data[clusterconfig.ConfigKey])
 	if err != nil {
 		return err
 	}
+
 	if strings.Contains(cm.Data[clusterconfig.ConfigKey], "clusterID") && cm.Annotations["foreign"] == "kept" {
 		if _, there, err := file.Get("by-hand"); err != nil || !there {
 			return errors.Join(err, errors.New("the record that a person wrote is gone: "+cm.Data[clusterconfig.ConfigKey]))
 		}
 	}
-	return l.destination(ctx, file)
+	return f.destination(ctx, file)
 }
 
 // destination checks that each destination in the file matches a replication's current or previous
 // spec. Records may lag, but must not be invented.
-func (l *fixture) destination(ctx context.Context, file clusterconfig.File) error {
+func (f *fixture) destination(ctx context.Context, file clusterconfig.File) error {
 	for _, id := range file.IDs() {
 		record, _, err := file.Get(id)
 		if err != nil {
 			return err
 		}
 		d := record.ReplicationDestination
-		if d != nil && (id != "one" || d.RemoteClusterID != "far" && d.RemoteClusterID != "farther" || d.RBD == nil || d.RBD.RemotePoolMapping["rbd"].PoolID != "5") {
-			return fmt.Errorf("record %s has destination %+v", id, *d)
+		if d == nil {
+			continue
+		}
+
+		knownRemote := d.RemoteClusterID == "far" || d.RemoteClusterID == "farther"
+		poolIsMapped := d.RBD != nil && d.RBD.RemotePoolMapping["rbd"].PoolID == "5"
+		if id != "one" || !knownRemote || !poolIsMapped {
+			return fmt.Errorf("record %s has the destination %+v, want one only for the record \"one\", as a replication has specified it", id, *d)
 		}
 	}
 	return nil
@@ -250,16 +272,24 @@ func profileOf(name, connection string) *csiv1.ClientProfile {
 }
 
 func replicationOf(name, local, remote string) *csiv1.ClientProfileReplication {
-	return &csiv1.ClientProfileReplication{ObjectMeta: named(name), Spec: csiv1.ClientProfileReplicationSpec{LocalClientProfile: local, RemoteClientProfile: remote,
-		RBD: &csiv1.RBDReplicationSpec{PoolMapping: []csiv1.PoolMappingSpec{{Name: "rbd", RemoteID: "5"}}}}}
+	return &csiv1.ClientProfileReplication{
+		ObjectMeta: named(name),
+		Spec: csiv1.ClientProfileReplicationSpec{
+			LocalClientProfile:  local,
+			RemoteClientProfile: remote,
+			RBD:                 &csiv1.RBDReplicationSpec{PoolMapping: []csiv1.PoolMappingSpec{{Name: "rbd", RemoteID: "5"}}},
+		},
+	}
 }
 
 // The lifecycle of profiles, mappings and replications, with a crash at every effect.
 func TestCrashConfig(t *testing.T) {
 	connection := &csiv1.CephConnection{ObjectMeta: named("conn"), Spec: csiv1.CephConnectionSpec{Monitors: []string{"10.0.0.1:3300"}}}
 	mapping := &csiv1.ClientProfileMapping{ObjectMeta: named("map"), Spec: csiv1.ClientProfileMappingSpec{Mappings: []csiv1.MappingsSpec{
-		{LocalClientProfile: "one", RemoteClientProfile: "gone", BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{"1", "2"}}}}}}
+		{LocalClientProfile: "one", RemoteClientProfile: "gone", BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{"1", "2"}}},
+	}}}
 	files := &corev1.ConfigMap{ObjectMeta: named(clusterconfig.ConfigMapName)}
+
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return newFixture(t).world() },
 		Acts: []kittest.Act{
@@ -278,9 +308,10 @@ func TestCrashConfig(t *testing.T) {
 		},
 		Settle: 11 * time.Minute,
 	})
+
 	t.Logf("%d effects, %d runs", len(res.Effects), res.Runs)
 	if len(res.Effects) < 15 {
-		t.Errorf("only %d effects", len(res.Effects))
+		t.Errorf("the scenario has %d effects, want at least 15", len(res.Effects))
 	}
 }
 
@@ -292,6 +323,7 @@ func TestCrashDriver(t *testing.T) {
 		accounts = append(accounts, &corev1.ServiceAccount{ObjectMeta: named(name)})
 	}
 	config := &csiv1.OperatorConfig{ObjectMeta: named(csiv1.OperatorConfigDefaultName), Spec: csiv1.OperatorConfigSpec{DriverSpecDefaults: &csiv1.DriverSpec{}}}
+
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return newFixture(t).world() },
 		Acts: []kittest.Act{
@@ -307,8 +339,9 @@ func TestCrashDriver(t *testing.T) {
 		},
 		Settle: 11 * time.Minute,
 	})
+
 	t.Logf("%d effects, %d runs", len(res.Effects), res.Runs)
 	if len(res.Effects) < 20 {
-		t.Errorf("only %d effects", len(res.Effects))
+		t.Errorf("the scenario has %d effects, want at least 20", len(res.Effects))
 	}
 }

@@ -21,14 +21,16 @@ func TestDriverPodIsDiagnosed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	d := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
 	s := driverState{deployment: &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: pod.Labels}}}}
 	for _, stuck := range []bool{false, true} {
 		if err := (&driverController{live: api.Client()}).observePods(t.Context(), d, &s); err != nil {
 			t.Fatal(err)
 		}
-		if s.report(&kit.Plan{}, d); strings.Contains(d.Status.Message, "ErrImagePull (remedy: check spec.imageSet") != stuck {
-			t.Errorf("stuck %v: %s", stuck, d.Status.Message)
+		s.report(&kit.Plan{}, d)
+		if strings.Contains(d.Status.Message, "ErrImagePull (remedy: check spec.imageSet") != stuck {
+			t.Errorf("the message is %q, want it to explain ErrImagePull: %t", d.Status.Message, stuck)
 		}
 	}
 }
@@ -77,7 +79,14 @@ func TestWhichControllerPodsAreFailing(t *testing.T) {
 		want                    bool
 	}{
 		{name: "a crashing standby fails", node: "n1", status: crashing, available: 1, wasAvailable: 1, want: true},
-		{name: "a crash loop keeps failing although the count changes", node: "n1", status: crashing, wasAvailable: 1, lastReason: ReasonPodsFailing, want: true},
+		{
+			name:         "a crash loop keeps failing although the count changes",
+			node:         "n1",
+			status:       crashing,
+			wasAvailable: 1,
+			lastReason:   ReasonPodsFailing,
+			want:         true,
+		},
 		{name: "an evicted pod has been replaced", node: "n1", status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}},
 		{name: "a standby may wait for a node", status: unschedulable, available: 1, wasAvailable: 1},
 		{name: "the only controller may not", status: unschedulable, want: true},
@@ -124,17 +133,20 @@ func TestControllerPodOfALostNodeIsDeleted(t *testing.T) {
 		if err := api.Client().Delete(t.Context(), pod); err != nil {
 			t.Fatal(err)
 		}
+
 		s := driverState{deployment: &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: pod.Labels}}}}
 		c := &driverController{live: api.Client()}
 		ctx := kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch().AddDate(10, 0, 0)})
 		if err := c.observePods(ctx, d, &s); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, action := range c.Plan(d, s).Do {
 			if err := kittest.Execute(ctx, api.Client(), action, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		if err := api.Client().Get(ctx, kit.Key{Namespace: pod.Namespace, Name: pod.Name}, pod); err != nil {
 			t.Fatal(err)
 		}

@@ -38,12 +38,16 @@ func TestEditWaitsForTheVolumesThatItWouldBreak(t *testing.T) {
 		needed string
 	}{
 		"a Driver drops its KMS": {
-			edited: driver, edit: "spec: {encryption: null}",
-			served: &appsv1.DaemonSet{ObjectMeta: named(driver.Name + "-nodeplugin")}, needed: "name: kms",
+			edited: driver,
+			edit:   "spec: {encryption: null}",
+			served: &appsv1.DaemonSet{ObjectMeta: named(driver.Name + "-nodeplugin")},
+			needed: "name: kms",
 		},
 		"a profile changes its RADOS namespace": {
-			edited: profile, edit: "spec: {rbd: {radosNamespace: other}}",
-			served: &corev1.ConfigMap{ObjectMeta: named(filesKey(testNS).Name)}, needed: "tenant",
+			edited: profile,
+			edit:   "spec: {rbd: {radosNamespace: other}}",
+			served: &corev1.ConfigMap{ObjectMeta: named(filesKey(testNS).Name)},
+			needed: "tenant",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -51,8 +55,17 @@ func TestEditWaitsForTheVolumesThatItWouldBreak(t *testing.T) {
 				World:  func(t testing.TB) *kittest.World { return newFixture(t).world() },
 				Settle: 11 * time.Minute,
 				Acts: []kittest.Act{
-					{Name: "install", Do: create(driver, connection, profile, &corev1.ConfigMap{ObjectMeta: named("kms"), Data: map[string]string{"config.json": "{}"}},
-						&corev1.ServiceAccount{ObjectMeta: named("csi-rbd-ctrlplugin-sa")}, &corev1.ServiceAccount{ObjectMeta: named("csi-rbd-nodeplugin-sa")})},
+					{
+						Name: "install",
+						Do: create(
+							driver,
+							connection,
+							profile,
+							&corev1.ConfigMap{ObjectMeta: named("kms"), Data: map[string]string{"config.json": "{}"}},
+							&corev1.ServiceAccount{ObjectMeta: named("csi-rbd-ctrlplugin-sa")},
+							&corev1.ServiceAccount{ObjectMeta: named("csi-rbd-nodeplugin-sa")},
+						),
+					},
 					{Name: "add a volume", Do: func(ctx context.Context, w *kittest.World) error { return w.Env.Client.Create(ctx, pv.DeepCopy()) }},
 					mergePatch(c.edited, c.edit),
 					mentions(c.edited, "PVC shop/data", true),

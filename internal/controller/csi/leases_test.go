@@ -45,7 +45,8 @@ func TestLeasesOfFormerControllerPodsAreReleased(t *testing.T) {
 	pod := func(created time.Duration, phase corev1.PodPhase) corev1.Pod {
 		return corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(renewed.Add(created))}, Status: corev1.PodStatus{Phase: phase}}
 	}
-	older, newer := pod(-time.Hour, corev1.PodRunning), pod(time.Second, corev1.PodPending)
+	older := pod(-time.Hour, corev1.PodRunning)
+	newer := pod(time.Second, corev1.PodPending)
 	available := &appsv1.Deployment{Status: appsv1.DeploymentStatus{UpdatedReplicas: 1, AvailableReplicas: 1}}
 	reported := func(d *csiv1.Driver) { d.Status.ControllerPlugin = countDeployment(available) }
 

@@ -19,10 +19,10 @@ func TestNodePluginWaitsForThePodsOfADeletedOne(t *testing.T) {
 	for name, c := range map[string]struct {
 		owned, deleted bool
 		after          time.Duration
-		waits          bool
+		wantWait       bool
 	}{
-		"not collected yet": {owned: true, waits: true},
-		"terminating":       {deleted: true, waits: true},
+		"not collected yet": {owned: true, wantWait: true},
+		"terminating":       {deleted: true, wantWait: true},
 		"on a lost node":    {owned: true, deleted: true, after: time.Minute},
 		"orphaned":          {},
 	} {
@@ -33,18 +33,21 @@ func TestNodePluginWaitsForThePodsOfADeletedOne(t *testing.T) {
 			pod.OwnerReferences = []metav1.OwnerReference{{Kind: "DaemonSet", Name: "deleted", UID: "u"}}
 		}
 		api, err := kittest.NewStore(scheme.Scheme, pod)
-		if api.Clock(kittest.Epoch); err == nil && c.deleted {
+		api.Clock(kittest.Epoch)
+		if err == nil && c.deleted {
 			err = api.Client().Delete(t.Context(), pod)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctl, s := &driverController{live: api.Client()}, driverState{nodeCount: 3, opt: Options{OperatorImage: "castellan"}}
+
+		ctl := &driverController{live: api.Client()}
+		s := driverState{nodeCount: 3, opt: Options{OperatorImage: "castellan"}}
 		if err := ctl.observeOldPods(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch().Add(c.after)}), d, &s); err != nil {
 			t.Fatal(err)
 		}
-		if p := ctl.Plan(d, s); c.waits == slices.ContainsFunc(p.Apply, func(o kit.Object) bool { return kit.KindOf(o) == "DaemonSet" }) {
-			t.Errorf("%s: %s", name, p)
+		if p := ctl.Plan(d, s); c.wantWait == slices.ContainsFunc(p.Apply, func(o kit.Object) bool { return kit.KindOf(o) == "DaemonSet" }) {
+			t.Errorf("%s: the plan is %s, want it to wait before applying the DaemonSet: %t", name, p, c.wantWait)
 		}
 	}
 }

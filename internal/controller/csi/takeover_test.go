@@ -30,13 +30,13 @@ func TestRooksPodsGetAShortGracePeriod(t *testing.T) {
 		want     []kit.Action
 	}{
 		"before the garbage collector, and without replacements": {
-			former.Takeover{Objects: []kit.Object{controller, node}, NodePods: running("n"), ControllerPods: running("c")},
-			[]kit.Action{kit.Delete{Object: controller}, stop("c"), stop("n"), kit.Delete{Object: node}},
+			takeover: former.Takeover{Objects: []kit.Object{controller, node}, NodePods: running("n"), ControllerPods: running("c")},
+			want:     []kit.Action{kit.Delete{Object: controller}, stop("c"), stop("n"), kit.Delete{Object: node}},
 		},
-		"after the garbage collector": {former.Takeover{ControllerPods: deleted(30)}, []kit.Action{stop("old")}},
-		"only once":                   {former.Takeover{NodePods: deleted(takeoverGrace)}, nil},
+		"after the garbage collector": {takeover: former.Takeover{ControllerPods: deleted(30)}, want: []kit.Action{stop("old")}},
+		"only once":                   {takeover: former.Takeover{NodePods: deleted(takeoverGrace)}},
 		"not while blocked": {
-			former.Takeover{Blockers: []former.Blocker{{Object: node}}, Objects: []kit.Object{node}, NodePods: running("n")}, nil,
+			takeover: former.Takeover{Blockers: []former.Blocker{{Object: node}}, Objects: []kit.Object{node}, NodePods: running("n")},
 		},
 	} {
 		c.takeover.Imported = true

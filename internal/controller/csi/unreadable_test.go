@@ -23,13 +23,19 @@ func TestUnreadableObjectsLeaveTheFilesAlone(t *testing.T) {
 	scheme := runtime.NewScheme()
 	utilruntime.Must(clientgoscheme.AddToScheme(scheme))
 	utilruntime.Must(csiv1.AddToScheme(scheme))
+
 	named := metav1.ObjectMeta{Namespace: "ns", Name: "a", Finalizers: []string{csiv1.ClientProfileFinalizer}}
 	connection := &csiv1.CephConnection{ObjectMeta: named, Spec: csiv1.CephConnectionSpec{Monitors: []string{"m"}}}
 	profile := &csiv1.ClientProfile{ObjectMeta: named}
-	profile.Spec.CephConnectionRef.Name, profile.Spec.Rbd = "a", &csiv1.RbdConfigSpec{RadosNamespace: new("tenant")}
-	replication := &csiv1.ClientProfileReplication{ObjectMeta: named, Spec: csiv1.ClientProfileReplicationSpec{LocalClientProfile: "a", RemoteClientProfile: "b"}}
+	profile.Spec.CephConnectionRef.Name = "a"
+	profile.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: new("tenant")}
+	replication := &csiv1.ClientProfileReplication{
+		ObjectMeta: named,
+		Spec:       csiv1.ClientProfileReplicationSpec{LocalClientProfile: "a", RemoteClientProfile: "b"},
+	}
 	mapping := &csiv1.ClientProfileMapping{ObjectMeta: named}
 	mapping.Spec.Mappings = []csiv1.MappingsSpec{{LocalClientProfile: "a", RemoteClientProfile: "b"}}
+
 	for obj, lost := range map[client.Object]string{connection: "monitors", profile: "rbd", replication: "remoteClientProfile", mapping: "mappings"} {
 		t.Run(kit.KindOf(obj), func(t *testing.T) {
 			api, err := kittest.NewStore(scheme, connection.DeepCopy(), profile.DeepCopy(), replication.DeepCopy(), mapping.DeepCopy())
@@ -37,7 +43,9 @@ func TestUnreadableObjectsLeaveTheFilesAlone(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := api.Client()
-			env, files := kit.Env{Client: c, Live: c}, store.Direct(c, c)
+			env := kit.Env{Client: c, Live: c}
+			files := store.Direct(c, c)
+
 			write := func(ctx context.Context) string {
 				for _, d := range Definitions(env, files, Options{}) {
 					if kit.KindOf(d.Primary) == "ConfigMap" {
@@ -47,17 +55,18 @@ func TestUnreadableObjectsLeaveTheFilesAlone(t *testing.T) {
 				}
 				f, err := files.Files(ctx, "ns")
 				if err != nil || len(f.Ours) != 1 || !f.HasMapping {
-					t.Fatalf("the files are %+v: %v", f, err)
+					t.Fatalf("the files are %+v with the error %v, want one record of ours and a mapping", f, err)
 				}
 				return f.Text + f.Mapping
 			}
+
 			before := write(t.Context())
 			damage := `{"metadata":{"annotations":{"` + names.UnreadableAnnotation + `":"x"}},"spec":{"` + lost + `":null}}`
 			if err := c.Patch(t.Context(), obj.DeepCopyObject().(client.Object), client.RawPatch(client.Merge.Type(), []byte(damage))); err != nil {
 				t.Fatal(err)
 			}
 			if after := write(t.Context()); after != before {
-				t.Errorf("the files changed from\n%s\nto\n%s", before, after)
+				t.Errorf("the files changed from\n%s\nto\n%s\nwant them unchanged", before, after)
 			}
 		})
 	}

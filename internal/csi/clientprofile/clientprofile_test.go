@@ -18,7 +18,11 @@ import (
 
 func TestOptions(t *testing.T) {
 	for text, want := range map[string]map[string]string{
-		"": nil, " , ": nil, "noatime": {"noatime": ""}, "a=b": {"a": "b"}, " a = b ,c,=d,e=f=g ": {"a": " b", "c": "", "e": "f=g"},
+		"":                    nil,
+		" , ":                 nil,
+		"noatime":             {"noatime": ""},
+		"a=b":                 {"a": "b"},
+		" a = b ,c,=d,e=f=g ": {"a": " b", "c": "", "e": "f=g"},
 	} {
 		if d := cmp.Diff(want, clientprofile.Options(text)); d != "" {
 			t.Errorf("%q (-want +got):\n%s", text, d)
@@ -28,7 +32,9 @@ func TestOptions(t *testing.T) {
 
 func spec(kernel string, connections *cephv1.ConnectionsSpec, external bool) *cephv1.ClusterSpec {
 	s := &cephv1.ClusterSpec{}
-	s.CSI.CephFS.KernelMountOptions, s.Network.Connections, s.External.Enable = kernel, connections, external
+	s.CSI.CephFS.KernelMountOptions = kernel
+	s.Network.Connections = connections
+	s.External.Enable = external
 	return s
 }
 
@@ -38,16 +44,25 @@ func TestKernel(t *testing.T) {
 		spec *cephv1.ClusterSpec
 		want map[string]string
 	}{
-		"by default":               {spec("", nil, false), nil},
-		"required":                 {spec("a", &cephv1.ConnectionsSpec{RequireMsgr2: true}, false), map[string]string{"a": "", "ms_mode": "prefer-crc"}},
-		"compressed":               {spec("", &cephv1.ConnectionsSpec{Compression: &cephv1.CompressionSpec{Enabled: true}}, false), map[string]string{"ms_mode": "prefer-crc"}},
-		"the user's mode":          {spec("ms_mode=crc", &cephv1.ConnectionsSpec{RequireMsgr2: true}, false), map[string]string{"ms_mode": "crc"}},
-		"encrypted":                {spec("", encrypted, false), map[string]string{"ms_mode": "secure"}},
-		"encrypted, another mode":  {spec("ms_mode=crc", encrypted, false), map[string]string{"ms_mode": "secure"}},
-		"messenger v1 is allowed":  {spec("a=b", &cephv1.ConnectionsSpec{}, false), map[string]string{"a": "b"}},
-		"external: who knows":      {spec("", nil, true), nil},
-		"external, but encrypted":  {spec("", encrypted, true), map[string]string{"ms_mode": "secure"}},
-		"nothing at all to be set": {spec("", &cephv1.ConnectionsSpec{}, false), nil},
+		"by default": {spec: spec("", nil, false)},
+		"required": {
+			spec: spec("a", &cephv1.ConnectionsSpec{RequireMsgr2: true}, false),
+			want: map[string]string{"a": "", "ms_mode": "prefer-crc"},
+		},
+		"compressed": {
+			spec: spec("", &cephv1.ConnectionsSpec{Compression: &cephv1.CompressionSpec{Enabled: true}}, false),
+			want: map[string]string{"ms_mode": "prefer-crc"},
+		},
+		"the user's mode": {
+			spec: spec("ms_mode=crc", &cephv1.ConnectionsSpec{RequireMsgr2: true}, false),
+			want: map[string]string{"ms_mode": "crc"},
+		},
+		"encrypted":                {spec: spec("", encrypted, false), want: map[string]string{"ms_mode": "secure"}},
+		"encrypted, another mode":  {spec: spec("ms_mode=crc", encrypted, false), want: map[string]string{"ms_mode": "secure"}},
+		"messenger v1 is allowed":  {spec: spec("a=b", &cephv1.ConnectionsSpec{}, false), want: map[string]string{"a": "b"}},
+		"external: who knows":      {spec: spec("", nil, true)},
+		"external, but encrypted":  {spec: spec("", encrypted, true), want: map[string]string{"ms_mode": "secure"}},
+		"nothing at all to be set": {spec: spec("", &cephv1.ConnectionsSpec{}, false)},
 	} {
 		if d := cmp.Diff(tt.want, clientprofile.Kernel(tt.spec, endpoints.List{})); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
@@ -57,13 +72,16 @@ func TestKernel(t *testing.T) {
 
 func TestMsgr2StaysRequiredWhileAMonSpeaksNothingElse(t *testing.T) {
 	mons := endpoints.List{Mons: map[string]endpoints.Mon{
-		"a": {ID: "a", Addr: netip.MustParseAddrPort("10.0.0.1:6789")}, "b": {ID: "b", Addr: netip.MustParseAddrPort("10.0.0.2:3300")},
+		"a": {ID: "a", Addr: netip.MustParseAddrPort("10.0.0.1:6789")},
+		"b": {ID: "b", Addr: netip.MustParseAddrPort("10.0.0.2:3300")},
 	}}
 	cl := &cephv1.CephCluster{}
 	if got := clientprofile.Of(cl, mons, "").Kernel; got["ms_mode"] != "prefer-crc" || cl.Spec.Network.Connections != nil {
-		t.Errorf("the options are %v, and the spec has %+v", got, cl.Spec.Network.Connections)
+		t.Errorf("the options are %v, and the spec has %+v; want ms_mode=prefer-crc, and the spec unchanged", got, cl.Spec.Network.Connections)
 	}
-	if mons.External = []string{"b"}; clientprofile.RequiresMsgr2(&cl.Spec, mons) {
+
+	mons.External = []string{"b"}
+	if clientprofile.RequiresMsgr2(&cl.Spec, mons) {
 		t.Error("an external mon changes the protocol of all clients")
 	}
 }
@@ -72,49 +90,57 @@ func TestMsgr2StaysRequiredWhileAMonSpeaksNothingElse(t *testing.T) {
 func TestMonitors(t *testing.T) {
 	list := endpoints.Empty()
 	for i := range 30 {
+		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), 6789)
 		var err error
-		if list, err = list.With(endpoints.Mon{ID: endpoints.ID(i), Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), 6789)}); err != nil {
+		list, err = list.With(endpoints.Mon{ID: endpoints.ID(i), Addr: addr})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	first := clientprofile.Monitors(list, true)
 	if first[0] != "10.0.0.1:3300" || first[25] != "10.0.0.26:3300" || first[26] != "10.0.0.27:3300" {
-		t.Errorf("%v", first)
+		t.Errorf("Monitors = %v, want them in creation order on port 3300", first)
 	}
 	for range 20 {
 		if d := cmp.Diff(first, clientprofile.Monitors(list, true)); d != "" {
 			t.Fatalf("another order:\n%s", d)
 		}
 	}
+
 	less, err := list.Without("b")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := clientprofile.Monitors(less, false); got[0] != "10.0.0.1:6789" || got[1] != "10.0.0.3:6789" || len(got) != 29 {
-		t.Errorf("%v", got)
+		t.Errorf("without mon b, Monitors = %v, want the other 29 in the same order on port 6789", got)
 	}
+
 	six, err := endpoints.Empty().With(endpoints.Mon{ID: "a", Addr: netip.MustParseAddrPort("[fd00::1]:6789")})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if d := cmp.Diff([]string{"[fd00::1]:3300"}, clientprofile.Monitors(six, true)); d != "" {
-		t.Error(d)
+		t.Errorf("Monitors on IPv6 (-want +got):\n%s", d)
 	}
 }
 
 func TestReadAffinity(t *testing.T) {
 	on := cephv1.ReadAffinitySpec{Enabled: true}
 	if a, held := clientprofile.ReadAffinity(cephv1.ReadAffinitySpec{CrushLocationLabels: []string{"x"}}, release.V(20, 2, 4)); a != nil || held {
-		t.Errorf("off: %v, %v", a, held)
+		t.Errorf("when it is off, ReadAffinity = %v, %t; want nil and false", a, held)
 	}
 	if a, held := clientprofile.ReadAffinity(on, release.V(20, 2, 0)); a != nil || !held {
-		t.Errorf("20.2.0: %v, %v", a, held)
+		t.Errorf("on Ceph 20.2.0, ReadAffinity = %v, %t; want nil and true", a, held)
 	}
+
 	a, held := clientprofile.ReadAffinity(on, release.V(20, 2, 4))
-	want := []string{"kubernetes.io/hostname", "topology.kubernetes.io/region", "topology.kubernetes.io/zone", "topology.rook.io/chassis", "topology.rook.io/rack",
-		"topology.rook.io/row", "topology.rook.io/pdu", "topology.rook.io/pod", "topology.rook.io/room", "topology.rook.io/datacenter"}
+	want := []string{
+		"kubernetes.io/hostname", "topology.kubernetes.io/region", "topology.kubernetes.io/zone", "topology.rook.io/chassis", "topology.rook.io/rack",
+		"topology.rook.io/row", "topology.rook.io/pdu", "topology.rook.io/pod", "topology.rook.io/room", "topology.rook.io/datacenter",
+	}
 	if d := cmp.Diff(&csiv1.ReadAffinitySpec{CrushLocationLabels: want}, a); d != "" || held {
-		t.Errorf("%v\n%s", held, d)
+		t.Errorf("on Ceph 20.2.4, held = %t, want false; ReadAffinity (-want +got):\n%s", held, d)
 	}
 }
 
@@ -133,16 +159,51 @@ func TestRecord(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", p.Name, d)
 		}
 	}
-	check(c.Default(), conn, `{"clusterID":"rook-ceph","monitors":["10.0.0.1:3300","10.0.0.2:3300"],"cephFS":{"kernelMountOptions":"","fuseMountOptions":"","controllerPublishSecretRef":{"name":"rook-csi-cephfs-provisioner","namespace":"rook-ceph"}},"rbd":{"mirrorCount":1,"mirrorDaemonCount":1,"controllerPublishSecretRef":{"name":"rook-csi-rbd-provisioner","namespace":"rook-ceph"},"nodePublishSecretRef":{"name":"rook-csi-rbd-node","namespace":"rook-ceph"}},"nfs":{},"nvmeof":{"controllerPublishSecretRef":{}},"readAffinity":{"enabled":true,"crushLocationLabels":["kubernetes.io/hostname"]}}`)
 
-	c.Kernel, c.Fuse = map[string]string{"ms_mode": "secure", "noatime": ""}, map[string]string{"debug": ""}
+	check(
+		c.Default(),
+		conn,
+		`{"clusterID":"rook-ceph","monitors":["10.0.0.1:3300","10.0.0.2:3300"],`+
+			`"cephFS":{"kernelMountOptions":"","fuseMountOptions":"",`+
+			`"controllerPublishSecretRef":{"name":"rook-csi-cephfs-provisioner","namespace":"rook-ceph"}},`+
+			`"rbd":{"mirrorCount":1,"mirrorDaemonCount":1,`+
+			`"controllerPublishSecretRef":{"name":"rook-csi-rbd-provisioner","namespace":"rook-ceph"},`+
+			`"nodePublishSecretRef":{"name":"rook-csi-rbd-node","namespace":"rook-ceph"}},"nfs":{},"nvmeof":{"controllerPublishSecretRef":{}},`+
+			`"readAffinity":{"enabled":true,"crushLocationLabels":["kubernetes.io/hostname"]}}`,
+	)
+
+	c.Kernel = map[string]string{"ms_mode": "secure", "noatime": ""}
+	c.Fuse = map[string]string{"debug": ""}
 	conn = c.Connection([]string{"m"}, nil, 0)
 	const rest = `"nfs":{},"nvmeof":{"controllerPublishSecretRef":{}},"readAffinity":{}}`
 	const options = `"kernelMountOptions":"ms_mode=secure,noatime","fuseMountOptions":"debug"`
-	check(c.SubVolumeGroup("svg", "group", "csi", ""), conn, `{"clusterID":"svg","monitors":["m"],"cephFS":{"subvolumeGroup":"group",`+options+`,"radosNamespace":"csi","controllerPublishSecretRef":{"name":"rook-csi-cephfs-provisioner","namespace":"rook-ceph"}},"rbd":{"controllerPublishSecretRef":{},"nodePublishSecretRef":{}},`+rest)
-	check(c.RadosNamespace("rns", "ns1", "mine", ""), conn, `{"clusterID":"rns","monitors":["m"],"cephFS":{"kernelMountOptions":"","fuseMountOptions":"","controllerPublishSecretRef":{}},"rbd":{"radosNamespace":"ns1","controllerPublishSecretRef":{"name":"mine","namespace":"rook-ceph"},"nodePublishSecretRef":{"name":"rook-csi-rbd-node","namespace":"rook-ceph"}},`+rest)
-	mine := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "mine"}, Spec: csiv1.ClientProfileSpec{CephFs: &csiv1.CephFsConfigSpec{SubVolumeGroup: "g"}}}
-	check(mine, conn, `{"clusterID":"mine","monitors":["m"],"cephFS":{"subvolumeGroup":"g",`+options+`,"controllerPublishSecretRef":{}},"rbd":{"controllerPublishSecretRef":{},"nodePublishSecretRef":{}},`+rest)
+	check(
+		c.SubVolumeGroup("svg", "group", "csi", ""),
+		conn,
+		`{"clusterID":"svg","monitors":["m"],"cephFS":{"subvolumeGroup":"group",`+options+`,"radosNamespace":"csi",`+
+			`"controllerPublishSecretRef":{"name":"rook-csi-cephfs-provisioner","namespace":"rook-ceph"}},`+
+			`"rbd":{"controllerPublishSecretRef":{},"nodePublishSecretRef":{}},`+rest,
+	)
+	check(
+		c.RadosNamespace("rns", "ns1", "mine", ""),
+		conn,
+		`{"clusterID":"rns","monitors":["m"],`+
+			`"cephFS":{"kernelMountOptions":"","fuseMountOptions":"","controllerPublishSecretRef":{}},`+
+			`"rbd":{"radosNamespace":"ns1","controllerPublishSecretRef":{"name":"mine","namespace":"rook-ceph"},`+
+			`"nodePublishSecretRef":{"name":"rook-csi-rbd-node","namespace":"rook-ceph"}},`+rest,
+	)
+
+	mine := &csiv1.ClientProfile{
+		ObjectMeta: metav1.ObjectMeta{Name: "mine"},
+		Spec:       csiv1.ClientProfileSpec{CephFs: &csiv1.CephFsConfigSpec{SubVolumeGroup: "g"}},
+	}
+	check(mine, conn,
+		`{"clusterID":"mine","monitors":["m"],"cephFS":{"subvolumeGroup":"g",`+options+`,"controllerPublishSecretRef":{}},`+
+			`"rbd":{"controllerPublishSecretRef":{},"nodePublishSecretRef":{}},`+rest)
+
 	mine.Spec.CephFs.KernelMountOptions = map[string]string{"own": ""}
-	check(mine, conn, `{"clusterID":"mine","monitors":["m"],"cephFS":{"subvolumeGroup":"g","kernelMountOptions":"own","fuseMountOptions":"debug","controllerPublishSecretRef":{}},"rbd":{"controllerPublishSecretRef":{},"nodePublishSecretRef":{}},`+rest)
+	check(mine, conn,
+		`{"clusterID":"mine","monitors":["m"],`+
+			`"cephFS":{"subvolumeGroup":"g","kernelMountOptions":"own","fuseMountOptions":"debug","controllerPublishSecretRef":{}},`+
+			`"rbd":{"controllerPublishSecretRef":{},"nodePublishSecretRef":{}},`+rest)
 }

@@ -17,8 +17,16 @@ import (
 
 // The bytes that ceph-csi-operator writes, as documented, for two profiles.
 const (
-	goldenMinimal = `[{"clusterID":"p1","monitors":["10.0.0.1:3300"],"cephFS":{"kernelMountOptions":"","fuseMountOptions":"","controllerPublishSecretRef":{}},"rbd":{"controllerPublishSecretRef":{},"nodePublishSecretRef":{}},"nfs":{},"nvmeof":{"controllerPublishSecretRef":{}},"readAffinity":{}}]`
-	goldenRook    = `[{"clusterID":"rook-ceph","monitors":["10.0.0.1:3300","10.0.0.2:3300"],"cephFS":{"kernelMountOptions":"","fuseMountOptions":"","controllerPublishSecretRef":{"name":"rook-csi-cephfs-provisioner","namespace":"rook-ceph"}},"rbd":{"mirrorCount":1,"controllerPublishSecretRef":{"name":"rook-csi-rbd-provisioner","namespace":"rook-ceph"},"nodePublishSecretRef":{"name":"rook-csi-rbd-node","namespace":"rook-ceph"}},"nfs":{},"nvmeof":{"controllerPublishSecretRef":{}},"readAffinity":{"enabled":true,"crushLocationLabels":["kubernetes.io/hostname"]}}]`
+	goldenMinimal = `[{"clusterID":"p1","monitors":["10.0.0.1:3300"],` +
+		`"cephFS":{"kernelMountOptions":"","fuseMountOptions":"","controllerPublishSecretRef":{}},` +
+		`"rbd":{"controllerPublishSecretRef":{},"nodePublishSecretRef":{}},"nfs":{},"nvmeof":{"controllerPublishSecretRef":{}},` +
+		`"readAffinity":{}}]`
+	goldenRook = `[{"clusterID":"rook-ceph","monitors":["10.0.0.1:3300","10.0.0.2:3300"],` +
+		`"cephFS":{"kernelMountOptions":"","fuseMountOptions":"",` +
+		`"controllerPublishSecretRef":{"name":"rook-csi-cephfs-provisioner","namespace":"rook-ceph"}},` +
+		`"rbd":{"mirrorCount":1,"controllerPublishSecretRef":{"name":"rook-csi-rbd-provisioner","namespace":"rook-ceph"},` +
+		`"nodePublishSecretRef":{"name":"rook-csi-rbd-node","namespace":"rook-ceph"}},"nfs":{},"nvmeof":{"controllerPublishSecretRef":{}},` +
+		`"readAffinity":{"enabled":true,"crushLocationLabels":["kubernetes.io/hostname"]}}]`
 )
 
 // bothCounts adds the one key that we write beyond those bytes: drivers read the
@@ -51,7 +59,9 @@ func TestBuild(t *testing.T) {
 	rook := profile("rook-ceph")
 	rook.Spec.CephFs = &csiv1.CephFsConfigSpec{CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: secret("rook-csi-cephfs-provisioner")}}
 	rook.Spec.Rbd = &csiv1.RbdConfigSpec{CephCsiSecrets: &csiv1.CephCsiSecretsSpec{
-		ControllerPublishSecret: secret("rook-csi-rbd-provisioner"), NodePublishSecret: secret("rook-csi-rbd-node")}}
+		ControllerPublishSecret: secret("rook-csi-rbd-provisioner"),
+		NodePublishSecret:       secret("rook-csi-rbd-node"),
+	}}
 	rookConn := connection("10.0.0.1:3300", "10.0.0.2:3300")
 	rookConn.Spec.RbdMirrorDaemonCount = 1
 	rookConn.Spec.ReadAffinity = &csiv1.ReadAffinitySpec{CrushLocationLabels: []string{"kubernetes.io/hostname"}}
@@ -77,14 +87,40 @@ func TestBuild(t *testing.T) {
 	}{
 		{name: "minimal", profile: profile("p1"), connection: connection("10.0.0.1:3300"), want: goldenMinimal},
 		{name: "the default profile of Rook", profile: rook, connection: rookConn, want: bothCounts(goldenRook)},
-		{name: "mirror count without rbd", profile: profile("p1"), connection: noRBD, want: strings.Replace(goldenMinimal, "10.0.0.1:3300", "m", 1)},
-		{name: "every field", profile: full, connection: connection("m"),
-			want: `[{"clusterID":"full","monitors":["m"],"cephFS":{"subvolumeGroup":"group","kernelMountOptions":"ms_mode=secure,noatime,recover_session=clean","fuseMountOptions":"attr_timeout=3,debug","radosNamespace":"fsns","controllerPublishSecretRef":{}},"rbd":{"radosNamespace":"rbdns","controllerPublishSecretRef":{},"nodePublishSecretRef":{}},"nfs":{},"nvmeof":{"radosNamespace":"nvns","controllerPublishSecretRef":{"name":"s","namespace":"rook-ceph"}},"readAffinity":{}}]`},
-		{name: "replicated", profile: profile("p1"), connection: connection("10.0.0.1:3300"),
-			replication: replication("secondary-cluster", csiv1.PoolMappingSpec{Name: "replicapool", RemoteID: "6"}, csiv1.PoolMappingSpec{Name: "rbd", RemoteID: "5"}),
-			want:        strings.TrimSuffix(goldenMinimal, "}]") + `,"replicationDestination":{"remoteClusterID":"secondary-cluster","rbd":{"remotePoolMapping":{"rbd":{"poolID":"5"},"replicapool":{"poolID":"6"}}}}}]`},
-		{name: "replicated with equal ids", profile: profile("p1"), connection: connection("10.0.0.1:3300"), replication: replication("secondary-cluster"),
-			want: strings.TrimSuffix(goldenMinimal, "}]") + `,"replicationDestination":{"remoteClusterID":"secondary-cluster"}}]`},
+		{
+			name:       "mirror count without rbd",
+			profile:    profile("p1"),
+			connection: noRBD,
+			want:       strings.Replace(goldenMinimal, "10.0.0.1:3300", "m", 1),
+		},
+		{
+			name:       "every field",
+			profile:    full,
+			connection: connection("m"),
+			want: `[{"clusterID":"full","monitors":["m"],` +
+				`"cephFS":{"subvolumeGroup":"group","kernelMountOptions":"ms_mode=secure,noatime,recover_session=clean",` +
+				`"fuseMountOptions":"attr_timeout=3,debug","radosNamespace":"fsns","controllerPublishSecretRef":{}},` +
+				`"rbd":{"radosNamespace":"rbdns","controllerPublishSecretRef":{},"nodePublishSecretRef":{}},"nfs":{},` +
+				`"nvmeof":{"radosNamespace":"nvns","controllerPublishSecretRef":{"name":"s","namespace":"rook-ceph"}},"readAffinity":{}}]`,
+		},
+		{
+			name:       "replicated",
+			profile:    profile("p1"),
+			connection: connection("10.0.0.1:3300"),
+			replication: replication("secondary-cluster",
+				csiv1.PoolMappingSpec{Name: "replicapool", RemoteID: "6"},
+				csiv1.PoolMappingSpec{Name: "rbd", RemoteID: "5"},
+			),
+			want: strings.TrimSuffix(goldenMinimal, "}]") + `,"replicationDestination":{"remoteClusterID":"secondary-cluster",` +
+				`"rbd":{"remotePoolMapping":{"rbd":{"poolID":"5"},"replicapool":{"poolID":"6"}}}}}]`,
+		},
+		{
+			name:        "replicated with equal ids",
+			profile:     profile("p1"),
+			connection:  connection("10.0.0.1:3300"),
+			replication: replication("secondary-cluster"),
+			want:        strings.TrimSuffix(goldenMinimal, "}]") + `,"replicationDestination":{"remoteClusterID":"secondary-cluster"}}]`,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var f clusterconfig.File
@@ -95,6 +131,7 @@ func TestBuild(t *testing.T) {
 			if d := cmp.Diff(tt.want, f.String()); d != "" {
 				t.Errorf("file (-want +got):\n%s", d)
 			}
+
 			back, err := clusterconfig.Parse(f.String())
 			if err != nil {
 				t.Fatal(err)
@@ -115,6 +152,7 @@ func TestForeign(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := f.Set(clusterconfig.Build(profile("p1"), connection("10.0.0.1:3300"), nil)); err != nil {
 		t.Fatal(err)
 	}
@@ -126,13 +164,15 @@ func TestForeign(t *testing.T) {
 	if !f.Holds(clusterconfig.Build(profile("p1"), connection("10.0.0.1:3300"), nil)) {
 		t.Error("unknown keys make the record look different")
 	}
+
 	f.Remove("p1")
 	if d := cmp.Diff("["+hand+","+odd+",7]", f.String()); d != "" {
 		t.Errorf("after removing (-want +got):\n%s", d)
 	}
+
 	f.Remove("")
 	if f.Len() != 3 {
-		t.Errorf("removing nothing left %d records", f.Len())
+		t.Errorf("removing nothing left %d records, want 3", f.Len())
 	}
 }
 
@@ -143,10 +183,12 @@ func TestOrderAndDuplicates(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	f.Remove("a")
 	if d := cmp.Diff([]string{"c", "b"}, f.IDs()); d != "" {
 		t.Errorf("ids (-want +got):\n%s", d)
 	}
+
 	f, err := clusterconfig.Parse(`[{"clusterID":"x"},{"clusterID":"y"},{"clusterID":"x"},{"clusterID":"z"}]`)
 	if err != nil {
 		t.Fatal(err)
@@ -161,6 +203,7 @@ func TestOrderAndDuplicates(t *testing.T) {
 	if d := cmp.Diff([]string{"x", "y", "x", "z"}, before.IDs()); d != "" {
 		t.Errorf("the clone changed with the original (-want +got):\n%s", d)
 	}
+
 	if err := f.Set(clusterconfig.Record{}); err == nil {
 		t.Error("a record without cluster id was accepted")
 	}
@@ -192,12 +235,14 @@ func TestParseErrors(t *testing.T) {
 			t.Errorf("%q: got %v, want ErrBroken", text, err)
 		}
 	}
+
 	for _, text := range []string{"", " \n", "[]", "null"} {
 		f, err := clusterconfig.Parse(text)
 		if err != nil || f.Len() != 0 || f.String() != "[]" {
-			t.Errorf("%q: got %v %v", text, f, err)
+			t.Errorf("Parse(%q) = %v, %v; want an empty file", text, f, err)
 		}
 	}
+
 	f, err := clusterconfig.Parse(`[{"clusterID":"a","monitors":7}]`)
 	if err != nil {
 		t.Fatal(err)
@@ -217,24 +262,38 @@ func pair(local, remote string, pools ...csiv1.BlockPoolIDPair) csiv1.MappingsSp
 
 func TestMappings(t *testing.T) {
 	for _, tt := range []struct {
-		name string
-		in   []csiv1.ClientProfileMapping
-		want string
-		bad  []clusterconfig.Contradiction
+		name    string
+		in      []csiv1.ClientProfileMapping
+		want    string
+		wantBad []clusterconfig.Contradiction
 	}{
 		{name: "none", want: `[]`},
-		{name: "documented", in: []csiv1.ClientProfileMapping{mapping("m", pair("l", "r", csiv1.BlockPoolIDPair{"1", "2"}, csiv1.BlockPoolIDPair{"3", "4"}))},
-			want: `[{"clusterIdMapping":{"l":"r"},"RBDPoolIDMapping":[{"1":"2"},{"3":"4"}]}]`},
+		{
+			name: "documented",
+			in:   []csiv1.ClientProfileMapping{mapping("m", pair("l", "r", csiv1.BlockPoolIDPair{"1", "2"}, csiv1.BlockPoolIDPair{"3", "4"}))},
+			want: `[{"clusterIdMapping":{"l":"r"},"RBDPoolIDMapping":[{"1":"2"},{"3":"4"}]}]`,
+		},
 		{name: "no pools", in: []csiv1.ClientProfileMapping{mapping("m", pair("l", "r"))}, want: `[{"clusterIdMapping":{"l":"r"}}]`},
-		{name: "several objects, in the order of names", in: []csiv1.ClientProfileMapping{
-			mapping("z", pair("l", "r", csiv1.BlockPoolIDPair{"5", "6"}, csiv1.BlockPoolIDPair{"1", "2"}), pair("r", "l")),
-			mapping("a", pair("l", "r", csiv1.BlockPoolIDPair{"1", "2"}))},
-			want: `[{"clusterIdMapping":{"l":"r"},"RBDPoolIDMapping":[{"1":"2"},{"5":"6"}]},{"clusterIdMapping":{"r":"l"}}]`},
-		{name: "contradiction", in: []csiv1.ClientProfileMapping{
-			mapping("a", pair("l", "r", csiv1.BlockPoolIDPair{"1", "2"})), mapping("b", pair("l", "r", csiv1.BlockPoolIDPair{"1", "3"}))},
+		{
+			name: "several objects, in the order of names",
+			in: []csiv1.ClientProfileMapping{
+				mapping("z", pair("l", "r", csiv1.BlockPoolIDPair{"5", "6"}, csiv1.BlockPoolIDPair{"1", "2"}), pair("r", "l")),
+				mapping("a", pair("l", "r", csiv1.BlockPoolIDPair{"1", "2"})),
+			},
+			want: `[{"clusterIdMapping":{"l":"r"},"RBDPoolIDMapping":[{"1":"2"},{"5":"6"}]},{"clusterIdMapping":{"r":"l"}}]`,
+		},
+		{
+			name: "contradiction",
+			in: []csiv1.ClientProfileMapping{
+				mapping("a", pair("l", "r", csiv1.BlockPoolIDPair{"1", "2"})),
+				mapping("b", pair("l", "r", csiv1.BlockPoolIDPair{"1", "3"})),
+			},
 			want: `[{"clusterIdMapping":{"l":"r"},"RBDPoolIDMapping":[{"1":"2"},{"1":"3"}]}]`,
-			bad: []clusterconfig.Contradiction{{Objects: []string{"a", "b"},
-				Text: "between profiles 'l' and 'r' pool pair [1, 3] contradicts [1, 2]"}}},
+			wantBad: []clusterconfig.Contradiction{{
+				Objects: []string{"a", "b"},
+				Text:    "between profiles 'l' and 'r' pool pair [1, 3] contradicts [1, 2]",
+			}},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			records, bad := clusterconfig.BuildMappings(tt.in)
@@ -245,9 +304,10 @@ func TestMappings(t *testing.T) {
 			if d := cmp.Diff(tt.want, got); d != "" {
 				t.Errorf("file (-want +got):\n%s", d)
 			}
-			if d := cmp.Diff(tt.bad, bad); d != "" {
+			if d := cmp.Diff(tt.wantBad, bad); d != "" {
 				t.Errorf("contradictions (-want +got):\n%s", d)
 			}
+
 			back, err := clusterconfig.ParseMappings(got)
 			if err != nil {
 				t.Fatal(err)
@@ -257,13 +317,15 @@ func TestMappings(t *testing.T) {
 			}
 		})
 	}
+
 	if _, err := clusterconfig.ParseMappings("{"); !errors.Is(err, clusterconfig.ErrBroken) {
 		t.Errorf("got %v, want ErrBroken", err)
 	}
+
 	// Hand-written files spell the key as the drivers' source does.
 	m, err := clusterconfig.ParseMappings(`[{"clusterIDMapping":{"a":"d"},"RBDPoolIDMapping":[{"1":"3"}]}]`)
 	if err != nil || len(m) != 1 || m[0].ClusterIDMapping["a"] != "d" {
-		t.Errorf("got %v %v", m, err)
+		t.Errorf("ParseMappings = %v, %v; want one mapping from a to d", m, err)
 	}
 }
 
@@ -289,7 +351,7 @@ func FuzzFile(f *testing.F) {
 			t.Fatalf("reading what was written: %v", err)
 		}
 		if got, ok, err := again.Get("p1"); err != nil || !ok || got.ReplicationDestination == nil || got.ReplicationDestination.RemoteClusterID != "r" {
-			t.Fatalf("the record is not there: %v %v %+v", ok, err, got)
+			t.Fatalf("Get = %+v, %t, %v; want the record with the destination r", got, ok, err)
 		}
 		file.Remove("p1")
 		if d := cmp.Diff(others.String(), file.String()); d != "" {

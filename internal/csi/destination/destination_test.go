@@ -12,7 +12,9 @@ import (
 
 const (
 	u  = "b0285c97-a0ce-11eb-8c66-0242ac110002"
-	c1 = `[{"clusterID":"primary-cluster","monitors":["m"],"replicationDestination":{"remoteClusterID":"secondary-cluster","rbd":{"remotePoolMapping":{"rbd":{"poolID":"5"},"replicapool":{"poolID":"6"}}}}}]`
+	c1 = `[{"clusterID":"primary-cluster","monitors":["m"],` +
+		`"replicationDestination":{"remoteClusterID":"secondary-cluster",` +
+		`"rbd":{"remotePoolMapping":{"rbd":{"poolID":"5"},"replicapool":{"poolID":"6"}}}}}]`
 
 	primary   = "0001-000f-primary-cluster-0000000000000001-" + u
 	secondary = "0001-0011-secondary-cluster-0000000000000005-" + u
@@ -20,7 +22,8 @@ const (
 
 // cluster returns a config.json with one record and the pool "rbd" mapped to an id.
 func cluster(id, remote, poolID string) string {
-	return `[{"clusterID":"` + id + `","replicationDestination":{"remoteClusterID":"` + remote + `","rbd":{"remotePoolMapping":{"rbd":{"poolID":"` + poolID + `"}}}}}]`
+	return `[{"clusterID":"` + id + `","replicationDestination":{"remoteClusterID":"` + remote + `",` +
+		`"rbd":{"remotePoolMapping":{"rbd":{"poolID":"` + poolID + `"}}}}}]`
 }
 
 // pools answers for Ceph: the names of the pools by profile and id. A pool that
@@ -71,60 +74,173 @@ func TestHandleTranslation(t *testing.T) {
 		name, in, config, mappings string
 		pools                      pools
 		want                       string
-		err                        error
-		text                       string
+		wantErr                    error
+		wantText                   string
 	}{
 		{name: "a mapped pool gets the remote ID", in: primary, config: c1, want: secondary},
-		{name: "a pool that is not mapped keeps its ID", in: "0001-000f-primary-cluster-0000000000000003-" + u, config: c1,
-			want: "0001-0011-secondary-cluster-0000000000000003-" + u},
+		{
+			name:   "a pool that is not mapped keeps its ID",
+			in:     "0001-000f-primary-cluster-0000000000000003-" + u,
+			config: c1,
+			want:   "0001-0011-secondary-cluster-0000000000000003-" + u,
+		},
 		{name: "a profile without a destination keeps the handle", in: primary, config: `[{"clusterID":"primary-cluster"}]`, want: primary},
-		{name: "a destination without pools keeps the pool ID", in: primary, config: `[{"clusterID":"primary-cluster","replicationDestination":{"remoteClusterID":"secondary-cluster"}}]`,
-			want: "0001-0011-secondary-cluster-0000000000000001-" + u},
-		{name: "an empty remote cluster ID is an error", in: primary, config: cluster("primary-cluster", "", "5"), err: destination.ErrConfig, text: "remoteClusterID is empty"},
-		{name: "a pool ID in words is an error", in: primary, config: cluster("primary-cluster", "s", "five"), err: destination.ErrConfig, text: "invalid syntax"},
-		{name: "an empty pool ID is an error", in: primary, config: cluster("primary-cluster", "s", ""), err: destination.ErrConfig, text: "invalid syntax"},
-		{name: "a pool ID with a space is an error", in: primary, config: cluster("primary-cluster", "s", " 5"), err: destination.ErrConfig, text: "invalid syntax"},
-		{name: "a hexadecimal pool ID is an error", in: primary, config: cluster("primary-cluster", "s", "0x10"), err: destination.ErrConfig, text: "invalid syntax"},
-		{name: "a pool ID that is out of range is an error", in: primary, config: cluster("primary-cluster", "s", "9223372036854775808"), err: destination.ErrConfig, text: "value out of range"},
-		{name: "the decimal pool ID 10 becomes hexadecimal", in: primary, config: cluster("primary-cluster", "secondary-cluster", "10"),
-			want: "0001-0011-secondary-cluster-000000000000000a-" + u},
-		{name: "the decimal pool ID 4096 becomes hexadecimal", in: primary, config: cluster("primary-cluster", "secondary-cluster", "4096"),
-			want: "0001-0011-secondary-cluster-0000000000001000-" + u},
+		{
+			name:   "a destination without pools keeps the pool ID",
+			in:     primary,
+			config: `[{"clusterID":"primary-cluster","replicationDestination":{"remoteClusterID":"secondary-cluster"}}]`,
+			want:   "0001-0011-secondary-cluster-0000000000000001-" + u,
+		},
+		{
+			name:     "an empty remote cluster ID is an error",
+			in:       primary,
+			config:   cluster("primary-cluster", "", "5"),
+			wantErr:  destination.ErrConfig,
+			wantText: "remoteClusterID is empty",
+		},
+		{
+			name:     "a pool ID in words is an error",
+			in:       primary,
+			config:   cluster("primary-cluster", "s", "five"),
+			wantErr:  destination.ErrConfig,
+			wantText: "invalid syntax",
+		},
+		{
+			name:     "an empty pool ID is an error",
+			in:       primary,
+			config:   cluster("primary-cluster", "s", ""),
+			wantErr:  destination.ErrConfig,
+			wantText: "invalid syntax",
+		},
+		{
+			name:     "a pool ID with a space is an error",
+			in:       primary,
+			config:   cluster("primary-cluster", "s", " 5"),
+			wantErr:  destination.ErrConfig,
+			wantText: "invalid syntax",
+		},
+		{
+			name:     "a hexadecimal pool ID is an error",
+			in:       primary,
+			config:   cluster("primary-cluster", "s", "0x10"),
+			wantErr:  destination.ErrConfig,
+			wantText: "invalid syntax",
+		},
+		{
+			name:     "a pool ID that is out of range is an error",
+			in:       primary,
+			config:   cluster("primary-cluster", "s", "9223372036854775808"),
+			wantErr:  destination.ErrConfig,
+			wantText: "value out of range",
+		},
+		{
+			name:   "the decimal pool ID 10 becomes hexadecimal",
+			in:     primary,
+			config: cluster("primary-cluster", "secondary-cluster", "10"),
+			want:   "0001-0011-secondary-cluster-000000000000000a-" + u,
+		},
+		{
+			name:   "the decimal pool ID 4096 becomes hexadecimal",
+			in:     primary,
+			config: cluster("primary-cluster", "secondary-cluster", "4096"),
+			want:   "0001-0011-secondary-cluster-0000000000001000-" + u,
+		},
 		{name: "a pool ID may have leading zeros", in: primary, config: cluster("primary-cluster", "secondary-cluster", "0005"), want: secondary},
 		{name: "a pool ID may have a plus sign", in: primary, config: cluster("primary-cluster", "secondary-cluster", "+5"), want: secondary},
-		{name: "a negative pool ID is written as two's complement", in: primary, config: cluster("primary-cluster", "secondary-cluster", "-1"),
-			want: "0001-0011-secondary-cluster-ffffffffffffffff-" + u},
-		{name: "a profile may be its own destination", in: "0001-0011-openshift-storage-0000000000000003-" + u,
-			config: `[{"clusterID":"openshift-storage","replicationDestination":{"remoteClusterID":"openshift-storage","rbd":{"remotePoolMapping":{"p":{"poolID":"2"}}}}}]`,
-			pools:  pools{"openshift-storage": {3: "p"}}, want: "0001-0011-openshift-storage-0000000000000002-" + u},
-		{name: "cluster IDs may be fsids", in: "0001-0024-42ceda1d-b18d-4d63-95ad-708fc0c61744-0000000000000006-" + u,
-			config: `[{"clusterID":"42ceda1d-b18d-4d63-95ad-708fc0c61744","replicationDestination":{"remoteClusterID":"447af91f-794b-400d-a972-b6c5275c3113","rbd":{"remotePoolMapping":{"pool-2":{"poolID":"5"}}}}}]`,
-			pools:  pools{"42ceda1d-b18d-4d63-95ad-708fc0c61744": {6: "pool-2"}},
-			want:   "0001-0024-447af91f-794b-400d-a972-b6c5275c3113-0000000000000005-" + u},
-		{name: "a handle with a wrong length field is an error", in: "0001-0010-primary-cluster-0000000000000001-" + u, config: c1, err: destination.ErrHandle, text: "'-'"},
-		{name: "a handle with a short UUID is an error", in: "0001-000f-primary-cluster-0000000000000001-vol-abc123", config: c1, err: destination.ErrHandle},
-		{name: "a handle whose pool is not hexadecimal is an error", in: "0001-000f-primary-cluster-000000000000000g-" + u, config: c1, err: destination.ErrHandle, text: "'g'"},
-		{name: "a handle with a trailing byte is an error", in: primary + "x", config: c1, err: destination.ErrHandle},
-		{name: "the handle of a static volume is an error", in: "my-static-volume", config: c1, err: destination.ErrHandle},
+		{
+			name:   "a negative pool ID is written as two's complement",
+			in:     primary,
+			config: cluster("primary-cluster", "secondary-cluster", "-1"),
+			want:   "0001-0011-secondary-cluster-ffffffffffffffff-" + u,
+		},
+		{
+			name: "a profile may be its own destination",
+			in:   "0001-0011-openshift-storage-0000000000000003-" + u,
+			config: `[{"clusterID":"openshift-storage",` +
+				`"replicationDestination":{"remoteClusterID":"openshift-storage","rbd":{"remotePoolMapping":{"p":{"poolID":"2"}}}}}]`,
+			pools: pools{"openshift-storage": {3: "p"}},
+			want:  "0001-0011-openshift-storage-0000000000000002-" + u,
+		},
+		{
+			name: "cluster IDs may be fsids",
+			in:   "0001-0024-42ceda1d-b18d-4d63-95ad-708fc0c61744-0000000000000006-" + u,
+			config: `[{"clusterID":"42ceda1d-b18d-4d63-95ad-708fc0c61744",` +
+				`"replicationDestination":{"remoteClusterID":"447af91f-794b-400d-a972-b6c5275c3113",` +
+				`"rbd":{"remotePoolMapping":{"pool-2":{"poolID":"5"}}}}}]`,
+			pools: pools{"42ceda1d-b18d-4d63-95ad-708fc0c61744": {6: "pool-2"}},
+			want:  "0001-0024-447af91f-794b-400d-a972-b6c5275c3113-0000000000000005-" + u,
+		},
+		{
+			name:     "a handle with a wrong length field is an error",
+			in:       "0001-0010-primary-cluster-0000000000000001-" + u,
+			config:   c1,
+			wantErr:  destination.ErrHandle,
+			wantText: "'-'",
+		},
+		{
+			name:    "a handle with a short UUID is an error",
+			in:      "0001-000f-primary-cluster-0000000000000001-vol-abc123",
+			config:  c1,
+			wantErr: destination.ErrHandle,
+		},
+		{
+			name:     "a handle whose pool is not hexadecimal is an error",
+			in:       "0001-000f-primary-cluster-000000000000000g-" + u,
+			config:   c1,
+			wantErr:  destination.ErrHandle,
+			wantText: "'g'",
+		},
+		{name: "a handle with a trailing byte is an error", in: primary + "x", config: c1, wantErr: destination.ErrHandle},
+		{name: "the handle of a static volume is an error", in: "my-static-volume", config: c1, wantErr: destination.ErrHandle},
 		{name: "a handle may have upper-case digits", in: "0001-000F-primary-cluster-000000000000000A-" + u, config: c1, want: secondary},
-		{name: "a handle keeps its version", in: "ffff-000f-primary-cluster-0000000000000001-" + u, config: c1, want: "ffff-0011-secondary-cluster-0000000000000005-" + u},
-		{name: "a remote cluster ID that is too long for a handle is an error", in: primary, config: cluster("primary-cluster", strings.Repeat("s", 66), "5"), err: destination.ErrHandle, text: "longer"},
-		{name: "a stale cluster ID is found through the mapping", in: stale, config: cluster("cluster-d", "cluster-b", "5"), mappings: mapping, pools: atD,
-			want: "0001-0009-cluster-b-0000000000000005-" + u},
-		{name: "a mapping without a pair of pools finds no volume", in: stale, config: cluster("cluster-d", "cluster-b", "5"), mappings: `[{"clusterIdMapping":{"cluster-a":"cluster-d"}}]`, pools: atD,
-			err: destination.ErrNotFound},
-		{name: "a mapped profile without a destination keeps the handle", in: stale, config: `[{"clusterID":"cluster-d"}]`, mappings: mapping, pools: atD, want: stale},
+		{
+			name:   "a handle keeps its version",
+			in:     "ffff-000f-primary-cluster-0000000000000001-" + u,
+			config: c1,
+			want:   "ffff-0011-secondary-cluster-0000000000000005-" + u,
+		},
+		{
+			name:     "a remote cluster ID that is too long for a handle is an error",
+			in:       primary,
+			config:   cluster("primary-cluster", strings.Repeat("s", 66), "5"),
+			wantErr:  destination.ErrHandle,
+			wantText: "longer",
+		},
+		{
+			name:     "a stale cluster ID is found through the mapping",
+			in:       stale,
+			config:   cluster("cluster-d", "cluster-b", "5"),
+			mappings: mapping,
+			pools:    atD,
+			want:     "0001-0009-cluster-b-0000000000000005-" + u,
+		},
+		{
+			name:     "a mapping without a pair of pools finds no volume",
+			in:       stale,
+			config:   cluster("cluster-d", "cluster-b", "5"),
+			mappings: `[{"clusterIdMapping":{"cluster-a":"cluster-d"}}]`,
+			pools:    atD,
+			wantErr:  destination.ErrNotFound,
+		},
+		{
+			name:     "a mapped profile without a destination keeps the handle",
+			in:       stale,
+			config:   `[{"clusterID":"cluster-d"}]`,
+			mappings: mapping,
+			pools:    atD,
+			want:     stale,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.pools == nil {
 				tt.pools = local
 			}
 			got, err := translate(tt.config, tt.mappings, tt.in, tt.pools)
-			if !errors.Is(err, tt.err) {
-				t.Fatalf("got error %v, want %v", err, tt.err)
+			if !errors.Is(err, tt.wantErr) {
+				t.Fatalf("got error %v, want %v", err, tt.wantErr)
 			}
-			if tt.text != "" && !strings.Contains(err.Error(), tt.text) {
-				t.Errorf("error %q does not contain %q", err, tt.text)
+			if tt.wantText != "" && !strings.Contains(err.Error(), tt.wantText) {
+				t.Errorf("error %q does not contain %q", err, tt.wantText)
 			}
 			if got != tt.want {
 				t.Errorf("translated handle = %q, want %q", got, tt.want)
@@ -136,7 +252,8 @@ func TestHandleTranslation(t *testing.T) {
 // TestPlaces: a handle is tried as it is, then along every mapping, both ways.
 func TestPlaces(t *testing.T) {
 	cfg, err := destination.Parse(`[{"clusterID":"a"},{"clusterID":"b"}]`,
-		`[{"clusterIdMapping":{"a":"b"},"RBDPoolIDMapping":[{"1":"2"},{"3":"1"},{"1":"4"},{"1":"x"}]},{"clusterIdMapping":{"b":"a"},"RBDPoolIDMapping":[{"1":"1"}]},{"clusterIdMapping":{"a":"gone"},"RBDPoolIDMapping":[{"1":"9"}]}]`)
+		`[{"clusterIdMapping":{"a":"b"},"RBDPoolIDMapping":[{"1":"2"},{"3":"1"},{"1":"4"},{"1":"x"}]},`+
+			`{"clusterIdMapping":{"b":"a"},"RBDPoolIDMapping":[{"1":"1"}]},{"clusterIdMapping":{"a":"gone"},"RBDPoolIDMapping":[{"1":"9"}]}]`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,12 +261,18 @@ func TestPlaces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := cfg.Locations(h)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []destination.Location{{Profile: "a", Pool: 1}, {Profile: "b", Pool: 2, Mapped: true}, {Profile: "b", Pool: 3, Mapped: true},
-		{Profile: "b", Pool: 4, Mapped: true}, {Profile: "b", Pool: 1, Mapped: true}}
+	want := []destination.Location{
+		{Profile: "a", Pool: 1},
+		{Profile: "b", Pool: 2, Mapped: true},
+		{Profile: "b", Pool: 3, Mapped: true},
+		{Profile: "b", Pool: 4, Mapped: true},
+		{Profile: "b", Pool: 1, Mapped: true},
+	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("places (-want +got):\n%s", d)
 	}

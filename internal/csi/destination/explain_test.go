@@ -11,27 +11,39 @@ import (
 
 func TestExplain(t *testing.T) {
 	cfg, err := destination.Parse(
-		`[{"clusterID":"primary-cluster","replicationDestination":{"remoteClusterID":"secondary-cluster","rbd":{"remotePoolMapping":{"rbd":{"poolID":"5"}}}}},{"clusterID":"alone"}]`,
+		`[{"clusterID":"primary-cluster",`+
+			`"replicationDestination":{"remoteClusterID":"secondary-cluster","rbd":{"remotePoolMapping":{"rbd":{"poolID":"5"}}}}},`+
+			`{"clusterID":"alone"}]`,
 		`[{"clusterIdMapping":{"gone":"primary-cluster"},"RBDPoolIDMapping":[{"9":"1"}]}]`)
 	if err != nil {
 		t.Fatal(err)
 	}
 	known := func(destination.Location) (string, error) { return "rbd", nil }
 	unknown := func(destination.Location) (string, error) { return "", errors.New("its name is not known") }
+
 	for _, tt := range []struct {
 		name, handle string
 		poolName     destination.PoolNamer
 		want         string
 	}{
-		{"pool known", primary, known, `handle    ` + primary + `
+		{
+			name:     "pool known",
+			handle:   primary,
+			poolName: known,
+			want: `handle    ` + primary + `
 source    client profile "primary-cluster", pool id 1, uuid ` + u + `, format version 1
 place 1   client profile "primary-cluster", pool id 1: from the handle
 pool      1 is "rbd"
 remote    client profile "secondary-cluster"
 result    ` + secondary + `
           pool "rbd" is mapped to remote pool id 5
-`},
-		{"pool not known", "0001-0004-gone-0000000000000009-" + u, unknown, `handle    0001-0004-gone-0000000000000009-` + u + `
+`,
+		},
+		{
+			name:     "pool not known",
+			handle:   "0001-0004-gone-0000000000000009-" + u,
+			poolName: unknown,
+			want: `handle    0001-0004-gone-0000000000000009-` + u + `
 source    client profile "gone", pool id 9, uuid ` + u + `, format version 1
 place 1   client profile "primary-cluster", pool id 1: by cluster-mapping.json, for a volume that has failed over
 remote    client profile "secondary-cluster"
@@ -40,12 +52,18 @@ result    ` + secondary + `
           if pool 1 is "rbd": mapped to remote pool id 5
 result    0001-0011-secondary-cluster-0000000000000001-` + u + `
           if it is any other: the id 1 is kept
-`},
-		{"no destination", "0001-0005-alone-0000000000000001-" + u, unknown, `handle    0001-0005-alone-0000000000000001-` + u + `
+`,
+		},
+		{
+			name:     "no destination",
+			handle:   "0001-0005-alone-0000000000000001-" + u,
+			poolName: unknown,
+			want: `handle    0001-0005-alone-0000000000000001-` + u + `
 source    client profile "alone", pool id 1, uuid ` + u + `, format version 1
 place 1   client profile "alone", pool id 1: from the handle
 result    none: client profile "alone": no replication destination is configured; create a ClientProfileReplication with localClientProfile alone
-`},
+`,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := destination.Explain(cfg, tt.handle, tt.poolName)

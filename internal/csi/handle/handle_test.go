@@ -19,24 +19,51 @@ func TestParse(t *testing.T) {
 		want     handle.Handle
 		err      error
 	}{
-		{name: "plain", in: "0001-000f-primary-cluster-0000000000000001-" + uuid,
-			want: handle.Handle{Version: 1, ClusterID: "primary-cluster", Pool: 1, UUID: uuid}},
-		{name: "rook", in: "0001-0009-rook-ceph-000000000000000a-" + uuid,
-			want: handle.Handle{Version: 1, ClusterID: "rook-ceph", Pool: 10, UUID: uuid}},
-		{name: "fsid", in: "0001-0024-" + fsid + "-0000000000000006-" + uuid,
-			want: handle.Handle{Version: 1, ClusterID: fsid, Pool: 6, UUID: uuid}},
-		{name: "upper case digits", in: "0001-000F-primary-cluster-000000000000000A-" + uuid,
-			want: handle.Handle{Version: 1, ClusterID: "primary-cluster", Pool: 10, UUID: uuid}},
-		{name: "other version", in: "ffff-0001-a-0000000000000001-" + uuid,
-			want: handle.Handle{Version: 0xffff, ClusterID: "a", Pool: 1, UUID: uuid}},
-		{name: "empty cluster id", in: "0001-0000--0000000000000001-" + uuid,
-			want: handle.Handle{Version: 1, Pool: 1, UUID: uuid}},
-		{name: "negative pool", in: "0001-0001-a-ffffffffffffffff-" + uuid,
-			want: handle.Handle{Version: 1, ClusterID: "a", Pool: -1, UUID: uuid}},
-		{name: "other separators", in: "0001_0001_a_0000000000000001_" + uuid,
-			want: handle.Handle{Version: 1, ClusterID: "a", Pool: 1, UUID: uuid}},
-		{name: "longer than can be written", in: "0001-0041-" + strings.Repeat("c", 65) + "-0000000000000001-" + uuid,
-			want: handle.Handle{Version: 1, ClusterID: strings.Repeat("c", 65), Pool: 1, UUID: uuid}},
+		{
+			name: "plain",
+			in:   "0001-000f-primary-cluster-0000000000000001-" + uuid,
+			want: handle.Handle{Version: 1, ClusterID: "primary-cluster", Pool: 1, UUID: uuid},
+		},
+		{
+			name: "rook",
+			in:   "0001-0009-rook-ceph-000000000000000a-" + uuid,
+			want: handle.Handle{Version: 1, ClusterID: "rook-ceph", Pool: 10, UUID: uuid},
+		},
+		{
+			name: "fsid",
+			in:   "0001-0024-" + fsid + "-0000000000000006-" + uuid,
+			want: handle.Handle{Version: 1, ClusterID: fsid, Pool: 6, UUID: uuid},
+		},
+		{
+			name: "upper case digits",
+			in:   "0001-000F-primary-cluster-000000000000000A-" + uuid,
+			want: handle.Handle{Version: 1, ClusterID: "primary-cluster", Pool: 10, UUID: uuid},
+		},
+		{
+			name: "other version",
+			in:   "ffff-0001-a-0000000000000001-" + uuid,
+			want: handle.Handle{Version: 0xffff, ClusterID: "a", Pool: 1, UUID: uuid},
+		},
+		{
+			name: "empty cluster id",
+			in:   "0001-0000--0000000000000001-" + uuid,
+			want: handle.Handle{Version: 1, Pool: 1, UUID: uuid},
+		},
+		{
+			name: "negative pool",
+			in:   "0001-0001-a-ffffffffffffffff-" + uuid,
+			want: handle.Handle{Version: 1, ClusterID: "a", Pool: -1, UUID: uuid},
+		},
+		{
+			name: "other separators",
+			in:   "0001_0001_a_0000000000000001_" + uuid,
+			want: handle.Handle{Version: 1, ClusterID: "a", Pool: 1, UUID: uuid},
+		},
+		{
+			name: "longer than can be written",
+			in:   "0001-0041-" + strings.Repeat("c", 65) + "-0000000000000001-" + uuid,
+			want: handle.Handle{Version: 1, ClusterID: strings.Repeat("c", 65), Pool: 1, UUID: uuid},
+		},
 		{name: "length one too big", in: "0001-0010-primary-cluster-0000000000000001-" + uuid, err: handle.ErrHex},
 		{name: "length one too small", in: "0001-000e-primary-cluster-0000000000000001-" + uuid, err: handle.ErrHex},
 		{name: "length far too big", in: "0001-ffff-primary-cluster-0000000000000001-" + uuid, err: handle.ErrSize},
@@ -67,13 +94,22 @@ func TestCompose(t *testing.T) {
 		want string
 		err  error
 	}{
-		{name: "plain", in: handle.Handle{Version: 1, ClusterID: "secondary-cluster", Pool: 4096, UUID: uuid},
-			want: "0001-0011-secondary-cluster-0000000000001000-" + uuid},
-		{name: "longest", in: handle.Handle{Version: 1, ClusterID: strings.Repeat("c", 64), Pool: 1, UUID: uuid},
-			want: "0001-0040-" + strings.Repeat("c", 64) + "-0000000000000001-" + uuid},
+		{
+			name: "plain",
+			in:   handle.Handle{Version: 1, ClusterID: "secondary-cluster", Pool: 4096, UUID: uuid},
+			want: "0001-0011-secondary-cluster-0000000000001000-" + uuid,
+		},
+		{
+			name: "longest",
+			in:   handle.Handle{Version: 1, ClusterID: strings.Repeat("c", 64), Pool: 1, UUID: uuid},
+			want: "0001-0040-" + strings.Repeat("c", 64) + "-0000000000000001-" + uuid,
+		},
 		{name: "too long", in: handle.Handle{Version: 1, ClusterID: strings.Repeat("c", 65), Pool: 1, UUID: uuid}, err: handle.ErrTooLong},
-		{name: "negative pool", in: handle.Handle{Version: 1, ClusterID: "a", Pool: -1, UUID: uuid},
-			want: "0001-0001-a-ffffffffffffffff-" + uuid},
+		{
+			name: "negative pool",
+			in:   handle.Handle{Version: 1, ClusterID: "a", Pool: -1, UUID: uuid},
+			want: "0001-0001-a-ffffffffffffffff-" + uuid,
+		},
 		{name: "short uuid", in: handle.Handle{Version: 1, ClusterID: "a", Pool: 1, UUID: "abc"}, err: handle.ErrUUID},
 		{name: "long uuid", in: handle.Handle{Version: 1, ClusterID: "a", Pool: 1, UUID: uuid + "0"}, err: handle.ErrUUID},
 	} {
@@ -86,7 +122,7 @@ func TestCompose(t *testing.T) {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
 			if len(got) > handle.MaxLen {
-				t.Errorf("%d bytes", len(got))
+				t.Errorf("the handle has %d bytes, want at most %d", len(got), handle.MaxLen)
 			}
 		})
 	}
@@ -106,7 +142,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		if len(in) != handle.FixedLen+len(h.ClusterID) {
-			t.Fatalf("read %+v from %d bytes", h, len(in))
+			t.Fatalf("read %+v from %d bytes, want %d bytes", h, len(in), handle.FixedLen+len(h.ClusterID))
 		}
 		out, err := h.Compose()
 		if err != nil {

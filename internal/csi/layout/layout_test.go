@@ -63,73 +63,156 @@ func options() []option {
 		}
 		return s.ControllerPlugin
 	}
+
 	return []option{
 		{name: "base"},
 		{name: "liveness", spec: func(s *csiv1.DriverSpec) { s.Liveness = &csiv1.LivenessSpec{MetricsPort: 9080} }},
 		{name: "csi-addons", spec: func(s *csiv1.DriverSpec) { s.DeployCsiAddons = ptr.To(true) }},
-		{name: "volume-condition", spec: func(s *csiv1.DriverSpec) { s.DeployCsiAddons = ptr.To(true) }, input: func(in *layout.Input) { in.VolumeCondition = true }},
-		{name: "log-rotation", spec: func(s *csiv1.DriverSpec) {
-			s.DeployCsiAddons = ptr.To(true)
-			s.Log = &csiv1.LogSpec{Verbosity: 4, Rotation: &csiv1.LogRotationSpec{Periodicity: "daily", MaxLogSize: ptr.To(resource.MustParse("500Mi")), MaxFiles: 5}}
-			ctrl(s).Privileged = ptr.To(true)
-		}},
-		{name: "topology", spec: func(s *csiv1.DriverSpec) {
-			node(s).Topology = &csiv1.TopologySpec{DomainLabels: []string{"topology.kubernetes.io/zone", "example.com/rack"}}
-		}},
+		{
+			name:  "volume-condition",
+			spec:  func(s *csiv1.DriverSpec) { s.DeployCsiAddons = ptr.To(true) },
+			input: func(in *layout.Input) { in.VolumeCondition = true },
+		},
+		{
+			name: "log-rotation",
+			spec: func(s *csiv1.DriverSpec) {
+				s.DeployCsiAddons = ptr.To(true)
+				s.Log = &csiv1.LogSpec{
+					Verbosity: 4,
+					Rotation:  &csiv1.LogRotationSpec{Periodicity: "daily", MaxLogSize: ptr.To(resource.MustParse("500Mi")), MaxFiles: 5},
+				}
+				ctrl(s).Privileged = ptr.To(true)
+			},
+		},
+		{
+			name: "topology",
+			spec: func(s *csiv1.DriverSpec) {
+				node(s).Topology = &csiv1.TopologySpec{DomainLabels: []string{"topology.kubernetes.io/zone", "example.com/rack"}}
+			},
+		},
 		{name: "fencing", spec: func(s *csiv1.DriverSpec) { s.EnableFencing = ptr.To(true) }},
-		{name: "host-network", spec: func(s *csiv1.DriverSpec) {
-			ctrl(s).HostNetwork = ptr.To(true)
-			s.Liveness = &csiv1.LivenessSpec{MetricsPort: 9080}
-		}},
+		{
+			name: "host-network",
+			spec: func(s *csiv1.DriverSpec) {
+				ctrl(s).HostNetwork = ptr.To(true)
+				s.Liveness = &csiv1.LivenessSpec{MetricsPort: 9080}
+			},
+		},
 		{name: "selinux", spec: func(s *csiv1.DriverSpec) { node(s).EnableSeLinuxHostMount = ptr.To(true) }},
-		{name: "mount-options", spec: func(s *csiv1.DriverSpec) {
-			s.CephFsClientType = csiv1.KernelCephFsClient
-			s.KernelMountOptions = map[string]string{"recover_session": "clean", "noatime": "", "ms_mode": "secure"}
-			s.FuseMountOptions = map[string]string{"debug": "", "attr_timeout": "3"}
-		}},
-		{name: "image-sets", images: map[string]string{"plugin": "registry.example/cephcsi:1", "ex-snapshotter": "registry.example/ex:1", "addons": ""}},
-		{name: "resources", spec: func(s *csiv1.DriverSpec) {
-			s.DeployCsiAddons, s.GenerateOMapInfo = ptr.To(true), ptr.To(true)
-			s.Liveness = &csiv1.LivenessSpec{MetricsPort: 9080}
-			s.Log = &csiv1.LogSpec{Rotation: &csiv1.LogRotationSpec{Periodicity: "weekly"}}
-			node(s).Resources = csiv1.NodePluginResourcesSpec{Registrar: need("1m", "1Mi"), Liveness: need("2m", "2Mi"), Addons: need("3m", "3Mi"),
-				LogRotator: need("4m", "4Mi"), Plugin: need("5m", "5Mi")}
-			ctrl(s).Resources = csiv1.ControllerPluginResourcesSpec{Attacher: need("1m", "1Mi"), Snapshotter: need("2m", "2Mi"), Resizer: need("3m", "3Mi"),
-				Provisioner: need("4m", "4Mi"), OMapGenerator: need("5m", "5Mi"), Liveness: need("6m", "6Mi"), Addons: need("7m", "7Mi"),
-				LogRotator: need("8m", "8Mi"), Plugin: need("9m", "9Mi")}
-		}},
-		{name: "snapshot-metadata-tls", spec: func(s *csiv1.DriverSpec) {
-			ctrl(s).Volumes = []csiv1.VolumeSpec{{
-				Volume: corev1.Volume{Name: "tls-key", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "csi-snapshot-metadata-certs"}}},
-				Mount:  corev1.VolumeMount{Name: "tls-key", MountPath: "/tmp/certificates", ReadOnly: true},
-			}}
-		}},
+		{
+			name: "mount-options",
+			spec: func(s *csiv1.DriverSpec) {
+				s.CephFsClientType = csiv1.KernelCephFsClient
+				s.KernelMountOptions = map[string]string{"recover_session": "clean", "noatime": "", "ms_mode": "secure"}
+				s.FuseMountOptions = map[string]string{"debug": "", "attr_timeout": "3"}
+			},
+		},
+		{
+			name:   "image-sets",
+			images: map[string]string{"plugin": "registry.example/cephcsi:1", "ex-snapshotter": "registry.example/ex:1", "addons": ""},
+		},
+		{
+			name: "resources",
+			spec: func(s *csiv1.DriverSpec) {
+				s.DeployCsiAddons = ptr.To(true)
+				s.GenerateOMapInfo = ptr.To(true)
+				s.Liveness = &csiv1.LivenessSpec{MetricsPort: 9080}
+				s.Log = &csiv1.LogSpec{Rotation: &csiv1.LogRotationSpec{Periodicity: "weekly"}}
+				node(s).Resources = csiv1.NodePluginResourcesSpec{
+					Registrar:  need("1m", "1Mi"),
+					Liveness:   need("2m", "2Mi"),
+					Addons:     need("3m", "3Mi"),
+					LogRotator: need("4m", "4Mi"),
+					Plugin:     need("5m", "5Mi"),
+				}
+				ctrl(s).Resources = csiv1.ControllerPluginResourcesSpec{
+					Attacher:      need("1m", "1Mi"),
+					Snapshotter:   need("2m", "2Mi"),
+					Resizer:       need("3m", "3Mi"),
+					Provisioner:   need("4m", "4Mi"),
+					OMapGenerator: need("5m", "5Mi"),
+					Liveness:      need("6m", "6Mi"),
+					Addons:        need("7m", "7Mi"),
+					LogRotator:    need("8m", "8Mi"),
+					Plugin:        need("9m", "9Mi"),
+				}
+			},
+		},
+		{
+			name: "snapshot-metadata-tls",
+			spec: func(s *csiv1.DriverSpec) {
+				ctrl(s).Volumes = []csiv1.VolumeSpec{{
+					Volume: corev1.Volume{
+						Name:         "tls-key",
+						VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "csi-snapshot-metadata-certs"}},
+					},
+					Mount: corev1.VolumeMount{Name: "tls-key", MountPath: "/tmp/certificates", ReadOnly: true},
+				}}
+			},
+		},
 		{name: "snapshots-none", spec: func(s *csiv1.DriverSpec) { s.SnapshotPolicy = csiv1.NoneSnapshotPolicy }},
 		{name: "snapshots-group", spec: func(s *csiv1.DriverSpec) { s.SnapshotPolicy = csiv1.VolumeGroupSnapshotPolicy }},
-		{name: "kms", spec: func(s *csiv1.DriverSpec) {
-			s.Encryption = &csiv1.EncryptionSpec{ConfigMapName: corev1.LocalObjectReference{Name: "kms"}}
-		}},
-		{name: "pods", spec: func(s *csiv1.DriverSpec) {
-			s.ClusterName, s.GenerateOMapInfo, s.GRpcTimeout = ptr.To("east"), ptr.To(true), 30
-			s.AttachRequired, s.FsGroupPolicy = ptr.To(false), storagev1.NoneFSGroupPolicy
-			s.LeaderElection = &csiv1.LeaderElectionSpec{LeaseDuration: 60, RenewDeadline: 40, RetryPeriod: 10}
-			common := csiv1.PodCommonSpec{
-				ServiceAccountName: ptr.To("own-sa"), PriorityClassName: ptr.To("high"),
-				Labels: map[string]string{"team": "storage", "app": "not-this"}, Annotations: map[string]string{"note": "x"},
-				Affinity:        &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{PreferredDuringSchedulingIgnoredDuringExecution: []corev1.PreferredSchedulingTerm{{Weight: 1, Preference: corev1.NodeSelectorTerm{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "storage", Operator: corev1.NodeSelectorOpExists}}}}}}},
-				Tolerations:     []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
-				ImagePullPolicy: corev1.PullAlways,
-				Volumes: []csiv1.VolumeSpec{
-					{Volume: corev1.Volume{Name: "host-run-mount", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/elsewhere"}}}},
-					{Volume: corev1.Volume{Name: "extra", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}, Mount: corev1.VolumeMount{Name: "extra", MountPath: "/extra"}},
-				},
-				ContainerExtraArgs: map[string][]string{"csi-provisioner": {"--kube-api-qps=50"}, "driver-registrar": {"--extra"}},
-			}
-			*node(s) = csiv1.NodePluginSpec{PodCommonSpec: common, KubeletDirPath: "/opt/kubelet/",
-				UpdateStrategy: &appsv1.DaemonSetUpdateStrategy{Type: appsv1.OnDeleteDaemonSetStrategyType}}
-			*ctrl(s) = csiv1.ControllerPluginSpec{PodCommonSpec: common, Replicas: ptr.To[int32](3),
-				DeploymentStrategy: &appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: ptr.To(intstr.FromInt32(0))}}}
-		}},
+		{
+			name: "kms",
+			spec: func(s *csiv1.DriverSpec) {
+				s.Encryption = &csiv1.EncryptionSpec{ConfigMapName: corev1.LocalObjectReference{Name: "kms"}}
+			},
+		},
+		{
+			name: "pods",
+			spec: func(s *csiv1.DriverSpec) {
+				s.ClusterName = ptr.To("east")
+				s.GenerateOMapInfo = ptr.To(true)
+				s.GRpcTimeout = 30
+				s.AttachRequired = ptr.To(false)
+				s.FsGroupPolicy = storagev1.NoneFSGroupPolicy
+				s.LeaderElection = &csiv1.LeaderElectionSpec{LeaseDuration: 60, RenewDeadline: 40, RetryPeriod: 10}
+				common := csiv1.PodCommonSpec{
+					ServiceAccountName: ptr.To("own-sa"),
+					PriorityClassName:  ptr.To("high"),
+					Labels:             map[string]string{"team": "storage", "app": "not-this"},
+					Annotations:        map[string]string{"note": "x"},
+					Affinity: &corev1.Affinity{
+						NodeAffinity: &corev1.NodeAffinity{
+							PreferredDuringSchedulingIgnoredDuringExecution: []corev1.PreferredSchedulingTerm{
+								{
+									Weight: 1,
+									Preference: corev1.NodeSelectorTerm{
+										MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "storage", Operator: corev1.NodeSelectorOpExists}},
+									},
+								},
+							},
+						},
+					},
+					Tolerations:     []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
+					ImagePullPolicy: corev1.PullAlways,
+					Volumes: []csiv1.VolumeSpec{
+						{Volume: corev1.Volume{
+							Name:         "host-run-mount",
+							VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/elsewhere"}},
+						}},
+						{
+							Volume: corev1.Volume{Name: "extra", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+							Mount:  corev1.VolumeMount{Name: "extra", MountPath: "/extra"},
+						},
+					},
+					ContainerExtraArgs: map[string][]string{"csi-provisioner": {"--kube-api-qps=50"}, "driver-registrar": {"--extra"}},
+				}
+				*node(s) = csiv1.NodePluginSpec{
+					PodCommonSpec:  common,
+					KubeletDirPath: "/opt/kubelet/",
+					UpdateStrategy: &appsv1.DaemonSetUpdateStrategy{Type: appsv1.OnDeleteDaemonSetStrategyType},
+				}
+				*ctrl(s) = csiv1.ControllerPluginSpec{
+					PodCommonSpec: common,
+					Replicas:      ptr.To[int32](3),
+					DeploymentStrategy: &appsv1.DeploymentStrategy{
+						Type:          appsv1.RollingUpdateDeploymentStrategyType,
+						RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: ptr.To(intstr.FromInt32(0))},
+					},
+				}
+			},
+		},
 	}
 }
 
@@ -139,10 +222,21 @@ func input(kind csiv1.DriverType, o option) layout.Input {
 		o.spec(&spec)
 	}
 	in := layout.Input{
-		Name: "rook-ceph." + string(kind) + ".csi.ceph.com", Namespace: "rook-ceph",
-		Owner: metav1.OwnerReference{APIVersion: "csi.ceph.io/v1", Kind: "Driver", Name: "rook-ceph." + string(kind) + ".csi.ceph.com", UID: "u-1", Controller: ptr.To(true), BlockOwnerDeletion: ptr.To(true)},
-		Spec:  layout.Merge(spec, nil), Images: layout.Overlay(o.images), Nodes: 3,
-		ServiceAccountPrefix: "ceph-csi-operator-", OperatorImage: "registry.example/castellan:1",
+		Name:      "rook-ceph." + string(kind) + ".csi.ceph.com",
+		Namespace: "rook-ceph",
+		Owner: metav1.OwnerReference{
+			APIVersion:         "csi.ceph.io/v1",
+			Kind:               "Driver",
+			Name:               "rook-ceph." + string(kind) + ".csi.ceph.com",
+			UID:                "u-1",
+			Controller:         ptr.To(true),
+			BlockOwnerDeletion: ptr.To(true),
+		},
+		Spec:                 layout.Merge(spec, nil),
+		Images:               layout.Overlay(o.images),
+		Nodes:                3,
+		ServiceAccountPrefix: "ceph-csi-operator-",
+		OperatorImage:        "registry.example/castellan:1",
 	}
 	if o.input != nil {
 		o.input(&in)
@@ -159,6 +253,7 @@ func render(t *testing.T, o *layout.Objects) map[string]string {
 			t.Fatal(err)
 		}
 	}
+
 	out := map[string]string{}
 	v := reflect.ValueOf(*o)
 	for i := range v.NumField() {
@@ -197,6 +292,7 @@ func TestGolden(t *testing.T) {
 				if opt.name == "base" {
 					base = all
 				}
+
 				var b bytes.Buffer
 				for _, name := range slices.Sorted(maps.Keys(all)) {
 					if opt.name == "base" || all[name] != base[name] {
@@ -214,6 +310,7 @@ func TestGolden(t *testing.T) {
 				if b.Len() == 0 {
 					b.WriteString("# as base\n")
 				}
+
 				compare(t, filepath.Join("testdata", string(kind), opt.name+".yaml"), b.String())
 			})
 		}
@@ -275,36 +372,39 @@ func TestPodsAreSound(t *testing.T) {
 				at := string(kind) + "/" + opt.name + "/" + name
 				for k, v := range s.MatchLabels {
 					if p.Labels[k] != v || len(v) > 63 {
-						t.Errorf("%s: selector %s=%s, label %q", at, k, v, p.Labels[k])
+						t.Errorf("%s: the selector has %s=%s and the pod's label is %q, want them equal and at most 63 bytes long", at, k, v, p.Labels[k])
 					}
 				}
+
 				volumes := map[string]bool{}
 				for _, v := range p.Spec.Volumes {
 					if volumes[v.Name] {
-						t.Errorf("%s: volume %s twice", at, v.Name)
+						t.Errorf("%s: volume %s is there twice, want it once", at, v.Name)
 					}
 					volumes[v.Name] = true
 				}
+
 				names := map[string]bool{}
 				for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
 					if names[c.Name] || c.Image == "" {
-						t.Errorf("%s: container %s twice or without an image", at, c.Name)
+						t.Errorf("%s: container %s is there twice or has no image, want it once with an image", at, c.Name)
 					}
 					names[c.Name] = true
 					for _, word := range slices.Concat(c.Command, c.Args) {
 						if strings.Contains(word, "bash") || strings.HasSuffix(word, "/sh") || word == "-c" || word == "" {
-							t.Errorf("%s: container %s runs %q", at, c.Name, word)
+							t.Errorf("%s: container %s runs %q, want no shell and no empty argument", at, c.Name, word)
 						}
 					}
 					paths := map[string]bool{}
 					for _, m := range c.VolumeMounts {
 						if !volumes[m.Name] || paths[m.MountPath] {
-							t.Errorf("%s: container %s mounts %s at %s", at, c.Name, m.Name, m.MountPath)
+							t.Errorf("%s: container %s mounts %s at %s, want an existing volume at a path of its own", at, c.Name, m.Name, m.MountPath)
 						}
 						paths[m.MountPath] = true
 					}
 				}
 			}
+
 			check("controller", o.Deployment.Spec.Selector, o.Deployment.Spec.Template)
 			check("node", o.DaemonSet.Spec.Selector, o.DaemonSet.Spec.Template)
 			if o.AddonsDaemonSet != nil {
@@ -328,48 +428,108 @@ func TestMerge(t *testing.T) {
 		r := need("1m", "1Mi")
 		r.Limits[corev1.ResourceCPU] = *resource.NewQuantity(int64(n), resource.DecimalSI)
 		common := csiv1.PodCommonSpec{
-			ServiceAccountName: ptr.To(tag), PriorityClassName: ptr.To(tag), Labels: map[string]string{tag: tag}, Annotations: map[string]string{tag: tag},
-			Affinity: &corev1.Affinity{}, Tolerations: []corev1.Toleration{{Key: tag}}, Volumes: []csiv1.VolumeSpec{{Volume: corev1.Volume{Name: tag}}},
-			ImagePullPolicy: corev1.PullPolicy(tag), ContainerExtraArgs: map[string][]string{tag: {tag}},
+			ServiceAccountName: ptr.To(tag),
+			PriorityClassName:  ptr.To(tag),
+			Labels:             map[string]string{tag: tag},
+			Annotations:        map[string]string{tag: tag},
+			Affinity:           &corev1.Affinity{},
+			Tolerations:        []corev1.Toleration{{Key: tag}},
+			Volumes:            []csiv1.VolumeSpec{{Volume: corev1.Volume{Name: tag}}},
+			ImagePullPolicy:    corev1.PullPolicy(tag),
+			ContainerExtraArgs: map[string][]string{tag: {tag}},
 		}
 		return csiv1.DriverSpec{
-			Log:         &csiv1.LogSpec{Verbosity: n, Rotation: &csiv1.LogRotationSpec{MaxFiles: n, MaxLogSize: resource.NewQuantity(int64(n), resource.DecimalSI), Periodicity: csiv1.PeriodicityType(tag), LogHostPath: tag}},
-			ClusterName: ptr.To(tag), GRpcTimeout: n, SnapshotPolicy: csiv1.SnapshotPolicyType(tag), GenerateOMapInfo: ptr.To(n == 1), EnableFencing: ptr.To(n == 1),
-			FsGroupPolicy: storagev1.FSGroupPolicy(tag), Encryption: &csiv1.EncryptionSpec{ConfigMapName: corev1.LocalObjectReference{Name: tag}},
-			AttachRequired: ptr.To(n == 1), Liveness: &csiv1.LivenessSpec{MetricsPort: n}, DeployCsiAddons: ptr.To(n == 1),
-			LeaderElection:   &csiv1.LeaderElectionSpec{LeaseDuration: n, RenewDeadline: n, RetryPeriod: n},
-			CephFsClientType: csiv1.CephFsClientType(tag), KernelMountOptions: map[string]string{tag: tag}, FuseMountOptions: map[string]string{tag: tag},
-			NodePlugin: &csiv1.NodePluginSpec{PodCommonSpec: common, UpdateStrategy: &appsv1.DaemonSetUpdateStrategy{Type: appsv1.DaemonSetUpdateStrategyType(tag)},
-				Resources:      csiv1.NodePluginResourcesSpec{Registrar: r, Liveness: r, Addons: r, LogRotator: r, Plugin: r},
-				KubeletDirPath: tag, EnableSeLinuxHostMount: ptr.To(n == 1), Topology: &csiv1.TopologySpec{DomainLabels: []string{tag}}},
-			ControllerPlugin: &csiv1.ControllerPluginSpec{PodCommonSpec: common, DeploymentStrategy: &appsv1.DeploymentStrategy{Type: appsv1.DeploymentStrategyType(tag)},
-				Replicas:   ptr.To(int32(n)),
-				Resources:  csiv1.ControllerPluginResourcesSpec{Attacher: r, Snapshotter: r, Resizer: r, Provisioner: r, OMapGenerator: r, Liveness: r, Addons: r, LogRotator: r, Plugin: r},
-				Privileged: ptr.To(n == 1), HostNetwork: ptr.To(n == 1)},
+			Log: &csiv1.LogSpec{
+				Verbosity: n,
+				Rotation: &csiv1.LogRotationSpec{
+					MaxFiles:    n,
+					MaxLogSize:  resource.NewQuantity(int64(n), resource.DecimalSI),
+					Periodicity: csiv1.PeriodicityType(tag),
+					LogHostPath: tag,
+				},
+			},
+			ClusterName:        ptr.To(tag),
+			GRpcTimeout:        n,
+			SnapshotPolicy:     csiv1.SnapshotPolicyType(tag),
+			GenerateOMapInfo:   ptr.To(n == 1),
+			EnableFencing:      ptr.To(n == 1),
+			FsGroupPolicy:      storagev1.FSGroupPolicy(tag),
+			Encryption:         &csiv1.EncryptionSpec{ConfigMapName: corev1.LocalObjectReference{Name: tag}},
+			AttachRequired:     ptr.To(n == 1),
+			Liveness:           &csiv1.LivenessSpec{MetricsPort: n},
+			DeployCsiAddons:    ptr.To(n == 1),
+			LeaderElection:     &csiv1.LeaderElectionSpec{LeaseDuration: n, RenewDeadline: n, RetryPeriod: n},
+			CephFsClientType:   csiv1.CephFsClientType(tag),
+			KernelMountOptions: map[string]string{tag: tag},
+			FuseMountOptions:   map[string]string{tag: tag},
+			NodePlugin: &csiv1.NodePluginSpec{
+				PodCommonSpec:          common,
+				UpdateStrategy:         &appsv1.DaemonSetUpdateStrategy{Type: appsv1.DaemonSetUpdateStrategyType(tag)},
+				Resources:              csiv1.NodePluginResourcesSpec{Registrar: r, Liveness: r, Addons: r, LogRotator: r, Plugin: r},
+				KubeletDirPath:         tag,
+				EnableSeLinuxHostMount: ptr.To(n == 1),
+				Topology:               &csiv1.TopologySpec{DomainLabels: []string{tag}},
+			},
+			ControllerPlugin: &csiv1.ControllerPluginSpec{
+				PodCommonSpec:      common,
+				DeploymentStrategy: &appsv1.DeploymentStrategy{Type: appsv1.DeploymentStrategyType(tag)},
+				Replicas:           ptr.To(int32(n)),
+				Resources: csiv1.ControllerPluginResourcesSpec{
+					Attacher:      r,
+					Snapshotter:   r,
+					Resizer:       r,
+					Provisioner:   r,
+					OMapGenerator: r,
+					Liveness:      r,
+					Addons:        r,
+					LogRotator:    r,
+					Plugin:        r,
+				},
+				Privileged:  ptr.To(n == 1),
+				HostNetwork: ptr.To(n == 1),
+			},
 		}
 	}
-	driver, defaults := full("driver", 1), full("defaults", 2)
+
+	driver := full("driver", 1)
+	defaults := full("defaults", 2)
 	if d := cmp.Diff(driver, layout.Merge(driver, &defaults)); d != "" {
 		t.Errorf("a full Driver keeps all of its own (-want +got):\n%s", d)
 	}
 	if d := cmp.Diff(defaults, layout.Merge(csiv1.DriverSpec{}, &defaults)); d != "" {
 		t.Errorf("an empty Driver takes all of the defaults (-want +got):\n%s", d)
 	}
+
 	// Rook writes empty sections.
 	empty := csiv1.DriverSpec{LeaderElection: &csiv1.LeaderElectionSpec{}, NodePlugin: &csiv1.NodePluginSpec{}, ControllerPlugin: &csiv1.ControllerPluginSpec{}}
 	if d := cmp.Diff(defaults, layout.Merge(empty, &defaults)); d != "" {
 		t.Errorf("empty sections take all of the defaults (-want +got):\n%s", d)
 	}
+
 	if got := layout.Merge(csiv1.DriverSpec{Log: &csiv1.LogSpec{Verbosity: 1}}, &defaults).Log; got.Rotation != nil {
-		t.Errorf("a Driver cannot turn log rotation off: %+v", got)
+		t.Errorf("the log settings are %+v, want the Driver's to turn rotation off", got)
 	}
+
 	off := csiv1.DriverSpec{KernelMountOptions: map[string]string{}, ControllerPlugin: &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(false)}}
-	m := layout.Merge(off, &csiv1.DriverSpec{KernelMountOptions: map[string]string{"a": ""}, ControllerPlugin: &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(true)}})
+	m := layout.Merge(off, &csiv1.DriverSpec{
+		KernelMountOptions: map[string]string{"a": ""},
+		ControllerPlugin:   &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(true)},
+	})
 	if len(m.KernelMountOptions) != 0 || *m.ControllerPlugin.HostNetwork {
-		t.Error("a Driver cannot take a default away")
+		t.Error("the merged spec keeps a default, want an empty map and false to override it")
 	}
+
 	// The two full specs must really fill every field, or the test proves nothing.
-	for _, at := range []any{driver, *driver.NodePlugin, *driver.ControllerPlugin, driver.NodePlugin.PodCommonSpec, driver.NodePlugin.Resources, driver.ControllerPlugin.Resources, *driver.Log, *driver.Log.Rotation} {
+	for _, at := range []any{
+		driver,
+		*driver.NodePlugin,
+		*driver.ControllerPlugin,
+		driver.NodePlugin.PodCommonSpec,
+		driver.NodePlugin.Resources,
+		driver.ControllerPlugin.Resources,
+		*driver.Log,
+		*driver.Log.Rotation,
+	} {
 		v := reflect.ValueOf(at)
 		for i := range v.NumField() {
 			if name := v.Type().Field(i).Name; v.Field(i).IsZero() && name != "ImageSet" && name != "EnableMetadata" {
@@ -381,43 +541,88 @@ func TestMerge(t *testing.T) {
 
 func TestRefused(t *testing.T) {
 	long := strings.Repeat("x", 30)
+
 	for _, tt := range []struct {
-		name  string
-		in    func(*layout.Input)
-		field string
-		text  string
+		name      string
+		in        func(*layout.Input)
+		wantField string
+		wantText  string
 	}{
-		{name: "unknown type", in: func(in *layout.Input) { in.Name = "zfs.csi.ceph.com" }, field: "metadata.name", text: "invalid driver name"},
-		{name: "no type", in: func(in *layout.Input) { in.Name = ".csi.ceph.com" }, field: "metadata.name", text: "invalid driver name"},
-		{name: "name too long", in: func(in *layout.Input) { in.Name = long + long + ".rbd.csi.ceph.com" }, field: "metadata.name", text: "leaves 52"},
-		{name: "name too long with addons", in: func(in *layout.Input) { in.Name = long + ".rbd.csi.ceph.com"; in.Spec.DeployCsiAddons = ptr.To(true) }, field: "metadata.name", text: "leaves 41 with deployCsiAddons"},
-		{name: "name too long with liveness", in: func(in *layout.Input) {
-			in.Name = long + ".rbd.csi.ceph.com"
-			in.Spec.Liveness = &csiv1.LivenessSpec{MetricsPort: 9000}
-		}, field: "metadata.name", text: "leaves 44 with liveness"},
-		{name: "no image", in: func(in *layout.Input) { delete(in.Images, "resizer") }, field: "spec.imageSet", text: `"resizer"`},
-		{name: "rotation without a limit", in: func(in *layout.Input) { in.Spec.Log.Rotation = &csiv1.LogRotationSpec{LogHostPath: "/x"} }, field: "spec.log.rotation", text: "never be rotated"},
-		{name: "election", in: func(in *layout.Input) {
-			in.Spec = layout.Merge(csiv1.DriverSpec{LeaderElection: &csiv1.LeaderElectionSpec{RenewDeadline: 200}}, nil)
-		}, field: "spec.leaderElection", text: "137"},
-		{name: "kubelet path", in: func(in *layout.Input) { in.Spec.NodePlugin.KubeletDirPath = "var/lib" }, field: "spec.nodePlugin.kubeletDirPath", text: "absolute"},
-		{name: "log path", in: func(in *layout.Input) {
-			in.Spec.Log.Rotation = &csiv1.LogRotationSpec{Periodicity: "daily", LogHostPath: "/var/../etc"}
-		}, field: "spec.log.rotation.logHostPath", text: "absolute"},
+		{
+			name:      "unknown type",
+			in:        func(in *layout.Input) { in.Name = "zfs.csi.ceph.com" },
+			wantField: "metadata.name",
+			wantText:  "invalid driver name",
+		},
+		{name: "no type", in: func(in *layout.Input) { in.Name = ".csi.ceph.com" }, wantField: "metadata.name", wantText: "invalid driver name"},
+		{
+			name:      "name too long",
+			in:        func(in *layout.Input) { in.Name = long + long + ".rbd.csi.ceph.com" },
+			wantField: "metadata.name",
+			wantText:  "leaves 52",
+		},
+		{
+			name: "name too long with addons",
+			in: func(in *layout.Input) {
+				in.Name = long + ".rbd.csi.ceph.com"
+				in.Spec.DeployCsiAddons = ptr.To(true)
+			},
+			wantField: "metadata.name",
+			wantText:  "leaves 41 with deployCsiAddons",
+		},
+		{
+			name: "name too long with liveness",
+			in: func(in *layout.Input) {
+				in.Name = long + ".rbd.csi.ceph.com"
+				in.Spec.Liveness = &csiv1.LivenessSpec{MetricsPort: 9000}
+			},
+			wantField: "metadata.name",
+			wantText:  "leaves 44 with liveness",
+		},
+		{name: "no image", in: func(in *layout.Input) { delete(in.Images, "resizer") }, wantField: "spec.imageSet", wantText: `"resizer"`},
+		{
+			name:      "rotation without a limit",
+			in:        func(in *layout.Input) { in.Spec.Log.Rotation = &csiv1.LogRotationSpec{LogHostPath: "/x"} },
+			wantField: "spec.log.rotation",
+			wantText:  "never be rotated",
+		},
+		{
+			name: "election",
+			in: func(in *layout.Input) {
+				in.Spec = layout.Merge(csiv1.DriverSpec{LeaderElection: &csiv1.LeaderElectionSpec{RenewDeadline: 200}}, nil)
+			},
+			wantField: "spec.leaderElection",
+			wantText:  "137",
+		},
+		{
+			name:      "kubelet path",
+			in:        func(in *layout.Input) { in.Spec.NodePlugin.KubeletDirPath = "var/lib" },
+			wantField: "spec.nodePlugin.kubeletDirPath",
+			wantText:  "absolute",
+		},
+		{
+			name: "log path",
+			in: func(in *layout.Input) {
+				in.Spec.Log.Rotation = &csiv1.LogRotationSpec{Periodicity: "daily", LogHostPath: "/var/../etc"}
+			},
+			wantField: "spec.log.rotation.logHostPath",
+			wantText:  "absolute",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			in := input(csiv1.RBDDriver, option{})
 			tt.in(&in)
 			_, err := layout.Build(in)
 			var f *layout.FieldError
-			if !errors.As(err, &f) || f.Field != tt.field || !strings.Contains(f.Message, tt.text) {
-				t.Errorf("got %v, want %s: ...%s...", err, tt.field, tt.text)
+			if !errors.As(err, &f) || f.Field != tt.wantField || !strings.Contains(f.Message, tt.wantText) {
+				t.Errorf("got %v, want %s: ...%s...", err, tt.wantField, tt.wantText)
 			}
 		})
 	}
+
 	for _, value := range []string{"yes", ""} {
 		if _, err := layout.VolumeCondition(map[string]string{csiv1.VolumeConditionAnnotation: value}); err == nil {
-			t.Errorf("annotation %q was accepted", value)
+			t.Errorf("annotation %q was accepted, want an error", value)
 		}
 	}
 }
@@ -430,14 +635,16 @@ func TestRotatorIsConfiguredByArguments(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pod := o.DaemonSet.Spec.Template.Spec
 	rotator := pod.Containers[len(pod.Containers)-1]
-	if got := strings.Join(rotator.Args, " "); got != "rotate-csi-logs --max-files=7 --period=daily --max-bytes=1048576" {
-		t.Errorf("arguments: %s", got)
+	const wantArgs = "rotate-csi-logs --max-files=7 --period=daily --max-bytes=1048576"
+	if got := strings.Join(rotator.Args, " "); got != wantArgs {
+		t.Errorf("the arguments are %q, want %q", got, wantArgs)
 	}
 	for _, v := range pod.Volumes {
 		if v.ConfigMap != nil && slices.ContainsFunc(rotator.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name }) {
-			t.Errorf("the rotator mounts ConfigMap %s", v.ConfigMap.Name)
+			t.Errorf("the rotator mounts ConfigMap %s, want none", v.ConfigMap.Name)
 		}
 	}
 }
@@ -447,6 +654,7 @@ func TestChanges(t *testing.T) {
 	args := func(list ...string) func(*corev1.PodSpec) {
 		return func(p *corev1.PodSpec) { p.Containers[0].Args = list }
 	}
+
 	for want, c := range map[string]struct {
 		edit     func(*corev1.PodSpec)
 		restarts bool
@@ -456,18 +664,23 @@ func TestChanges(t *testing.T) {
 			p.TerminationGracePeriodSeconds = new(int64(30))
 			p.Containers[0].ImagePullPolicy = corev1.PullIfNotPresent
 		}},
-		"flag --options of container c changes from a,b=1 to a,b=2": {args("--options=a,b=2"), true},
+		"flag --options of container c changes from a,b=1 to a,b=2": {edit: args("--options=a,b=2"), restarts: true},
 		"flag --options of container c is removed":                  {edit: args()},
 		"feature gate X of container c is set to true":              {edit: args("--options=a,b=1", "--feature-gates=X=true")},
-		"serviceAccountName is set to x":                            {func(p *corev1.PodSpec) { p.ServiceAccountName = "x" }, true},
-		"priorityClassName is set to x":                             {func(p *corev1.PodSpec) { p.PriorityClassName = "x" }, true},
-		`tolerations is set to [{"key":"x"}]`:                       {func(p *corev1.PodSpec) { p.Tolerations = []corev1.Toleration{{Key: "x"}} }, true},
-		"hostNetwork is set to true":                                {edit: func(p *corev1.PodSpec) { p.HostNetwork = true }},
-		"container c is removed":                                    {edit: func(p *corev1.PodSpec) { p.Containers = nil }},
-		"container c is removed; container x is added":              {func(p *corev1.PodSpec) { p.Containers[0].Name = "x" }, true},
-		"image of container c changes from i to x":                  {func(p *corev1.PodSpec) { p.Containers[0].Image = "x" }, true},
+		"serviceAccountName is set to x":                            {edit: func(p *corev1.PodSpec) { p.ServiceAccountName = "x" }, restarts: true},
+		"priorityClassName is set to x":                             {edit: func(p *corev1.PodSpec) { p.PriorityClassName = "x" }, restarts: true},
+		`tolerations is set to [{"key":"x"}]`: {
+			edit:     func(p *corev1.PodSpec) { p.Tolerations = []corev1.Toleration{{Key: "x"}} },
+			restarts: true,
+		},
+		"hostNetwork is set to true":                   {edit: func(p *corev1.PodSpec) { p.HostNetwork = true }},
+		"container c is removed":                       {edit: func(p *corev1.PodSpec) { p.Containers = nil }},
+		"container c is removed; container x is added": {edit: func(p *corev1.PodSpec) { p.Containers[0].Name = "x" }, restarts: true},
+		"image of container c changes from i to x":     {edit: func(p *corev1.PodSpec) { p.Containers[0].Image = "x" }, restarts: true},
 		`resources of container c is set to {"limits":{"memory":"1Mi"},"requests":{"cpu":"1m"}}`: {
-			func(p *corev1.PodSpec) { p.Containers[0].Resources = *need("1m", "1Mi") }, true},
+			edit:     func(p *corev1.PodSpec) { p.Containers[0].Resources = *need("1m", "1Mi") },
+			restarts: true,
+		},
 		"mount /a of container c is set to hostPath /b": {edit: func(p *corev1.PodSpec) {
 			p.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/b/"}}}}
 			p.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "v", MountPath: "/a"}}
@@ -486,26 +699,37 @@ func TestChanges(t *testing.T) {
 
 func TestNewerImagesGetNoRetiredFlags(t *testing.T) {
 	extra := map[string][]string{
-		"csi-rbdplugin": {"--setmetadata=true"}, "csi-provisioner": {"--feature-gates=HonorPVReclaimPolicy=true"},
-		"csi-snapshotter": {"--enable-volume-group-snapshots=true"}, "csi-addons": {"--v=0"},
+		"csi-rbdplugin":   {"--setmetadata=true"},
+		"csi-provisioner": {"--feature-gates=HonorPVReclaimPolicy=true"},
+		"csi-snapshotter": {"--enable-volume-group-snapshots=true"},
+		"csi-addons":      {"--v=0"},
 	}
 	spec := func(s *csiv1.DriverSpec) {
 		s.DeployCsiAddons = new(true)
 		s.ControllerPlugin = &csiv1.ControllerPluginSpec{PodCommonSpec: csiv1.PodCommonSpec{ContainerExtraArgs: extra}}
 	}
+
 	for name, c := range map[string]struct {
 		images   map[string]string
 		passed   bool
 		warnings int
 	}{
-		"default images":   {warnings: len(extra)},
-		"old images":       {map[string]string{"plugin": "a:v3.16.2", "provisioner": "b:v4.0.1", "snapshotter": "c:v7.0.2", "addons": "d:v0.8.0"}, true, 1},
-		"unknown versions": {map[string]string{"plugin": "a:canary", "provisioner": "b@sha256:12", "snapshotter": "c", "addons": "d:main"}, true, 0},
+		"default images": {warnings: len(extra)},
+		"old images": {
+			images:   map[string]string{"plugin": "a:v3.16.2", "provisioner": "b:v4.0.1", "snapshotter": "c:v7.0.2", "addons": "d:v0.8.0"},
+			passed:   true,
+			warnings: 1,
+		},
+		"unknown versions": {
+			images: map[string]string{"plugin": "a:canary", "provisioner": "b@sha256:12", "snapshotter": "c", "addons": "d:main"},
+			passed: true,
+		},
 	} {
 		o, err := layout.Build(input(csiv1.RBDDriver, option{spec: spec, images: c.images}))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, container := range o.Deployment.Spec.Template.Spec.Containers {
 			if args := extra[container.Name]; args != nil && slices.Contains(container.Args, args[0]) != c.passed {
 				t.Errorf("%s: %s has %v, want %s passed: %t", name, container.Name, container.Args, args[0], c.passed)
@@ -555,11 +779,11 @@ func TestControllerLeavesALostNode(t *testing.T) {
 		lease       string
 		keepsFormer bool
 	}{
-		"defaults":          {csiv1.DriverSpec{}, list{brief}, "40s", true},
-		"empty timing":      {timed(csiv1.LeaderElectionSpec{}), list{brief}, "40s", true},
-		"partial timing":    {timed(csiv1.LeaderElectionSpec{RenewDeadline: 100}), list{brief}, "137s", false},
-		"another taint":     {tolerating(other), list{other, brief}, "40s", false},
-		"all are tolerated": {tolerating(all), list{all}, "40s", false},
+		"defaults":          {spec: csiv1.DriverSpec{}, tolerations: list{brief}, lease: "40s", keepsFormer: true},
+		"empty timing":      {spec: timed(csiv1.LeaderElectionSpec{}), tolerations: list{brief}, lease: "40s", keepsFormer: true},
+		"partial timing":    {spec: timed(csiv1.LeaderElectionSpec{RenewDeadline: 100}), tolerations: list{brief}, lease: "137s"},
+		"another taint":     {spec: tolerating(other), tolerations: list{other, brief}, lease: "40s"},
+		"all are tolerated": {spec: tolerating(all), tolerations: list{all}, lease: "40s"},
 	} {
 		got := build(c.spec)
 		if d := cmp.Diff(c.tolerations, got.Spec.Tolerations); d != "" {
@@ -584,20 +808,23 @@ func TestAbsent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	for _, obj := range o.Absent(in) {
 		got = append(got, strings.TrimPrefix(reflect.TypeOf(obj).String(), "*")+" "+obj.GetName())
 	}
 	want := []string{
 		"v1.Service rook-ceph-rbd-csi-ceph-com-liveness",
-		"v1.DaemonSet rook-ceph.rbd.csi.ceph.com-nodeplugin-csi-addons", "v1.NetworkPolicy rook-ceph.rbd.csi.ceph.com-nodeplugin-csi-addons",
+		"v1.DaemonSet rook-ceph.rbd.csi.ceph.com-nodeplugin-csi-addons",
+		"v1.NetworkPolicy rook-ceph.rbd.csi.ceph.com-nodeplugin-csi-addons",
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("absent (-want +got):\n%s", d)
 	}
+
 	ns, name, ok := layout.OwnerOf(o.CSIDriver.Annotations)
 	if !ok || ns != "rook-ceph" || name != in.Name {
-		t.Errorf("owner of the CSIDriver: %s/%s %v", ns, name, ok)
+		t.Errorf("OwnerOf = %s/%s, %t; want rook-ceph/%s", ns, name, ok, in.Name)
 	}
 	if want := `{"Namespace":"rook-ceph","Name":"rook-ceph.rbd.csi.ceph.com"}`; o.CSIDriver.Annotations[layout.OwnerRefAnnotation] != want {
 		t.Errorf("annotation %s, want %s", o.CSIDriver.Annotations[layout.OwnerRefAnnotation], want)

@@ -50,7 +50,7 @@ func (f fixture) addImage(n, pv, content string) {
 }
 
 func newFixture(t *testing.T) fixture {
-	f := fixture{cephtest.Healthy(t, 3, 1), t}
+	f := fixture{Cluster: cephtest.Healthy(t, 3, 1), t: t}
 	ctx := t.Context()
 	for _, pool := range []string{"rbd", "meta", "data"} {
 		f.must(f.Mon(ctx, ceph.Cmd("osd pool create", "pool", pool, "pool_type", "replicated")))
@@ -93,7 +93,7 @@ func TestList(t *testing.T) {
 		"rbd/4 pv4 shop/claim-of-pv4 1024 ",
 	}
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
-		t.Errorf("%v (-want +got):\n%s", err, diff)
+		t.Errorf("List has the error %v, want none; its volumes (-want +got):\n%s", err, diff)
 	}
 }
 

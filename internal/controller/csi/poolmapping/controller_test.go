@@ -34,7 +34,9 @@ func reports(name string, id int, profile string, remoteID int) kittest.Act {
 	return ct.Step("status of "+name, func(ctx context.Context, f *ct.Fixture) error {
 		p := pool(name)
 		err := errors.Join(client.IgnoreAlreadyExists(f.Client.Create(ctx, p)), f.Client.Get(ctx, client.ObjectKeyFromObject(p), p))
-		if p.Status.PoolID, p.Status.MirroringInfo = id, nil; remoteID != 0 {
+		p.Status.PoolID = id
+		p.Status.MirroringInfo = nil
+		if remoteID != 0 {
 			p.Status.MirroringInfo = &cephv1.MirroringInfoSpec{Remote: &cephv1.MirroringRemote{PoolID: remoteID, ClusterID: profile}}
 		}
 		return errors.Join(err, f.Client.Status().Update(ctx, p))
@@ -44,8 +46,10 @@ func reports(name string, id int, profile string, remoteID int) kittest.Act {
 // published checks the generated replications and mapping.
 func published(replications, mapping string) kittest.Act {
 	return ct.Shows(func(ctx context.Context, f *ct.Fixture) string {
-		list, m := &csiv1.ClientProfileReplicationList{}, &csiv1.ClientProfileMapping{ObjectMeta: named(nameFor(ct.Namespace))}
+		list := &csiv1.ClientProfileReplicationList{}
+		m := &csiv1.ClientProfileMapping{ObjectMeta: named(nameFor(ct.Namespace))}
 		err := errors.Join(f.Client.List(ctx, list), client.IgnoreNotFound(f.Client.Get(ctx, client.ObjectKeyFromObject(m), m)))
+
 		var to, from string
 		for _, r := range list.Items {
 			if isGenerated(&r) {
@@ -64,15 +68,35 @@ func condition(reason string, words ...string) kittest.Act {
 }
 
 func TestLifecycle(t *testing.T) {
-	own := &csiv1.ClientProfileReplication{ObjectMeta: named("own"), Spec: csiv1.ClientProfileReplicationSpec{LocalClientProfile: ct.Namespace, RemoteClientProfile: "w"}}
+	own := &csiv1.ClientProfileReplication{
+		ObjectMeta: named("own"),
+		Spec:       csiv1.ClientProfileReplicationSpec{LocalClientProfile: ct.Namespace, RemoteClientProfile: "w"},
+	}
 	const pairs = "west[[2 5] [3 6] [2 9]]"
 	kittest.Run(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { return ct.New(t, Define).World }, Acts: []kittest.Act{
-		reports("b", 3, "", 0), reports("a", 2, "west", 5), published("", "west[[2 5]]"), condition(ReasonPeerUnknown, "CephBlockPool rook-ceph/b"),
-		reports("b", 3, "west", 6), published("west[{a 5} {b 6}]", "west[[2 5] [3 6]]"), condition(ReasonMapped),
+		reports("b", 3, "", 0),
+		reports("a", 2, "west", 5),
+		published("", "west[[2 5]]"),
+		condition(ReasonPeerUnknown, "CephBlockPool rook-ceph/b"),
+
+		reports("b", 3, "west", 6),
+		published("west[{a 5} {b 6}]", "west[[2 5] [3 6]]"),
+		condition(ReasonMapped),
+
 		// b loses its status, as after a restore, and a is recreated at the peer.
-		reports("b", 3, "", 0), reports("a", 2, "west", 9), published("west[{a 9} {b 6}]", pairs),
-		ct.Delete(pool("b")), ct.Create(own), published("", pairs), ct.Delete(own), published("west[{a 9}]", pairs),
-		ct.Delete(pool("a")), published("", pairs),
+		reports("b", 3, "", 0),
+		reports("a", 2, "west", 9),
+		published("west[{a 9} {b 6}]", pairs),
+
+		ct.Delete(pool("b")),
+		ct.Create(own),
+		published("", pairs),
+
+		ct.Delete(own),
+		published("west[{a 9}]", pairs),
+
+		ct.Delete(pool("a")),
+		published("", pairs),
 	}})
 }
 
@@ -95,15 +119,50 @@ func TestCases(t *testing.T) {
 		})
 		return nil
 	})
+
 	for name, acts := range map[string][]kittest.Act{
-		"equal IDs":            {reports("a", 2, "west", 2), published("west[{a 2}]", "west[[2 2]]")},
-		"equal names":          {reports("a", 2, "rook-ceph", 3), published("rook-ceph[{a 3}]", "rook-ceph[[2 3]]")},
-		"equal IDs and names":  {reports("a", 2, "rook-ceph", 2), published("rook-ceph[{a 2}]", "")},
-		"unknown profile":      {reports("a", 2, "", 5), published("", ""), condition(ReasonProfile), setProfile, published("x[{a 5}]", "x[[2 5]]")},
-		"two peers":            {ct.Together(a, reports("b", 3, "south", 6)), published("", "west[[2 5]]south[[3 6]]"), condition(ReasonDestinations)},
-		"the user's pair wins": {a, users("older", "2", "4"), published("west[{a 5}]", "west[[2 5]]"), users("other", "7", "5"), published("west[{a 5}]", "west[]")},
-		"the name is taken":    {users(nameFor(ct.Namespace), "7", "8"), a, condition(ReasonNameTaken), published("west[{a 5}]", "west[[7 8]]")},
-		"no CRDs":              {noCRDs, a, condition(ReasonCRDsMissing)},
+		"equal IDs": {
+			reports("a", 2, "west", 2),
+			published("west[{a 2}]", "west[[2 2]]"),
+		},
+		"equal names": {
+			reports("a", 2, "rook-ceph", 3),
+			published("rook-ceph[{a 3}]", "rook-ceph[[2 3]]"),
+		},
+		"equal IDs and names": {
+			reports("a", 2, "rook-ceph", 2),
+			published("rook-ceph[{a 2}]", ""),
+		},
+		"unknown profile": {
+			reports("a", 2, "", 5),
+			published("", ""),
+			condition(ReasonProfile),
+			setProfile,
+			published("x[{a 5}]", "x[[2 5]]"),
+		},
+		"two peers": {
+			ct.Together(a, reports("b", 3, "south", 6)),
+			published("", "west[[2 5]]south[[3 6]]"),
+			condition(ReasonDestinations),
+		},
+		"the user's pair wins": {
+			a,
+			users("older", "2", "4"),
+			published("west[{a 5}]", "west[[2 5]]"),
+			users("other", "7", "5"),
+			published("west[{a 5}]", "west[]"),
+		},
+		"the name is taken": {
+			users(nameFor(ct.Namespace), "7", "8"),
+			a,
+			condition(ReasonNameTaken),
+			published("west[{a 5}]", "west[[7 8]]"),
+		},
+		"no CRDs": {
+			noCRDs,
+			a,
+			condition(ReasonCRDsMissing),
+		},
 	} {
 		t.Run(name, func(t *testing.T) { ct.New(t, Define).Play(t, acts...) })
 	}
@@ -123,19 +182,40 @@ func TestPeerIsNotTrusted(t *testing.T) {
 	prune := ct.Edit(&csiv1.ClientProfileMapping{ObjectMeta: named(nameFor(ct.Namespace))}, func(m *csiv1.ClientProfileMapping) {
 		m.Spec.Mappings[0].BlockPoolIdMapping = m.Spec.Mappings[0].BlockPoolIdMapping[:1]
 	})
+
 	for name, acts := range map[string][]kittest.Act{
-		"invalid name": {reports("a", 2, "a\"\nb", 5), published("", ""), condition(ReasonProfile)},
-		"invalid ID":   {reports("a", 2, "west", -1), published("", ""), condition(ReasonPeerUnknown)},
+		"invalid name": {
+			reports("a", 2, "a\"\nb", 5),
+			published("", ""),
+			condition(ReasonProfile),
+		},
+		"invalid ID": {
+			reports("a", 2, "west", -1),
+			published("", ""),
+			condition(ReasonPeerUnknown),
+		},
 		"another local profile": {
-			ct.Create(&csiv1.ClientProfile{ObjectMeta: named("other")}), reports("a", 2, "other", 5),
-			published("", ""), condition(ReasonRefused, "spec.peerClientProfile"), setProfile("other"), published("other[{a 5}]", "other[[2 5]]"),
+			ct.Create(&csiv1.ClientProfile{ObjectMeta: named("other")}),
+			reports("a", 2, "other", 5),
+			published("", ""),
+			condition(ReasonRefused, "spec.peerClientProfile"),
+			setProfile("other"),
+			published("other[{a 5}]", "other[[2 5]]"),
 		},
 		"changed name": {
-			reports("a", 2, "west", 5), reports("a", 2, "south", 5), published("west[{a 5}]", "west[[2 5]]"),
-			condition(ReasonRefused, "from west to south"), setProfile("south"), published("south[{a 5}]", "west[[2 5]]south[[2 5]]"),
+			reports("a", 2, "west", 5),
+			reports("a", 2, "south", 5),
+			published("west[{a 5}]", "west[[2 5]]"),
+			condition(ReasonRefused, "from west to south"),
+			setProfile("south"),
+			published("south[{a 5}]", "west[[2 5]]south[[2 5]]"),
 		},
 		"ever new IDs": append(recreated,
-			published("west[{a 18}]", kept), condition(ReasonRefused, "remove the pairs"), prune, published("west[{a 19}]", "west[[2 11] [2 19]]")),
+			published("west[{a 18}]", kept),
+			condition(ReasonRefused, "remove the pairs"),
+			prune,
+			published("west[{a 19}]", "west[[2 11] [2 19]]"),
+		),
 	} {
 		t.Run(name, func(t *testing.T) { ct.New(t, Define).Play(t, acts...) })
 	}

@@ -29,30 +29,37 @@ func TestDriverSupport(t *testing.T) {
 		unknown = "Unknown " + ReasonDriverVersionUnknown
 		recent  = "True " + ReasonDriverRecent
 	)
+
 	for name, tt := range map[string]struct {
-		drivers    drivers
-		want, text string
+		drivers        drivers
+		want, wantText string
 	}{
-		"no driver":          {nil, "Unknown " + ReasonNoDriver, "no RBD driver"},
-		"v3.17":              {drivers{driver("cephcsi:v3.17.9", "")}, tooOld, "rbd.csi.ceph.com runs cephcsi:v3.17.9 and needs ceph-csi v3.18"},
-		"v3.9":               {drivers{driver("cephcsi:v3.9.0", "")}, tooOld, "v3.9.0"},
-		"v3.18":              {drivers{driver("mirror:5000/cephcsi:v3.18.0", "")}, recent, "not checked"},
-		"tag and digest":     {drivers{driver("cephcsi:3.18.1@sha256:ab", "sidecar:v0.15.0")}, recent, ""},
-		"old sidecar":        {drivers{driver("cephcsi:v3.18.0", "sidecar:v0.14.0")}, tooOld, "needs csi-addons v0.15"},
-		"unknown sidecar":    {drivers{driver("cephcsi:v3.18.0", "sidecar:latest")}, unknown, "sidecar:latest"},
-		"canary":             {drivers{driver("cephcsi:canary", "")}, unknown, "cephcsi:canary"},
-		"digest only":        {drivers{driver("cephcsi@sha256:3170", "")}, unknown, ""},
-		"no tag":             {drivers{driver("mirror:5000/cephcsi", "")}, unknown, ""},
-		"for older CPUs":     {drivers{driver("cephcsi:v3.18.2-rocky9", "")}, recent, ""},
-		"patched build":      {drivers{driver("cephcsi:v3.17.0-patched", "")}, unknown, ""},
-		"a vendor's numbers": {drivers{driver("vendor/cephcsi:v4.19.0", "")}, unknown, ""},
+		"no driver": {want: "Unknown " + ReasonNoDriver, wantText: "no RBD driver"},
+		"v3.17": {
+			drivers:  drivers{driver("cephcsi:v3.17.9", "")},
+			want:     tooOld,
+			wantText: "rbd.csi.ceph.com runs cephcsi:v3.17.9 and needs ceph-csi v3.18",
+		},
+		"v3.9":               {drivers: drivers{driver("cephcsi:v3.9.0", "")}, want: tooOld, wantText: "v3.9.0"},
+		"v3.18":              {drivers: drivers{driver("mirror:5000/cephcsi:v3.18.0", "")}, want: recent, wantText: "not checked"},
+		"tag and digest":     {drivers: drivers{driver("cephcsi:3.18.1@sha256:ab", "sidecar:v0.15.0")}, want: recent},
+		"old sidecar":        {drivers: drivers{driver("cephcsi:v3.18.0", "sidecar:v0.14.0")}, want: tooOld, wantText: "needs csi-addons v0.15"},
+		"unknown sidecar":    {drivers: drivers{driver("cephcsi:v3.18.0", "sidecar:latest")}, want: unknown, wantText: "sidecar:latest"},
+		"canary":             {drivers: drivers{driver("cephcsi:canary", "")}, want: unknown, wantText: "cephcsi:canary"},
+		"digest only":        {drivers: drivers{driver("cephcsi@sha256:3170", "")}, want: unknown},
+		"no tag":             {drivers: drivers{driver("mirror:5000/cephcsi", "")}, want: unknown},
+		"for older CPUs":     {drivers: drivers{driver("cephcsi:v3.18.2-rocky9", "")}, want: recent},
+		"patched build":      {drivers: drivers{driver("cephcsi:v3.17.0-patched", "")}, want: unknown},
+		"a vendor's numbers": {drivers: drivers{driver("vendor/cephcsi:v4.19.0", "")}, want: unknown},
 		"one of three is old": {
-			drivers{driver("cephcsi:v3.18.0", ""), driver("cephcsi:canary", ""), driver("cephcsi:v3.17.0", "")}, tooOld, "v3.17.0",
+			drivers:  drivers{driver("cephcsi:v3.18.0", ""), driver("cephcsi:canary", ""), driver("cephcsi:v3.17.0", "")},
+			want:     tooOld,
+			wantText: "v3.17.0",
 		},
 	} {
 		c := driverSupport(tt.drivers)
-		if got := string(c.Status) + " " + c.Reason; got != tt.want || !strings.Contains(c.Message, tt.text) {
-			t.Errorf("%s: got %s: %s; want %s with %q", name, got, c.Message, tt.want, tt.text)
+		if got := string(c.Status) + " " + c.Reason; got != tt.want || !strings.Contains(c.Message, tt.wantText) {
+			t.Errorf("%s: got %s: %s; want %s with %q", name, got, c.Message, tt.want, tt.wantText)
 		}
 	}
 }

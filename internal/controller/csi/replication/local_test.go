@@ -33,46 +33,67 @@ func TestPools(t *testing.T) {
 	if _, err := c.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", "rbd", "pool_type", "replicated")); err != nil {
 		t.Fatal(err)
 	}
+
 	store, err := kittest.NewStore(scheme,
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: "storage"}, Data: map[string][]byte{
-			"fsid": []byte(c.FSID()), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}},
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-endpoints", Namespace: "storage"}, Data: map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "0"}})
+		&corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: "storage"},
+			Data: map[string][]byte{
+				"fsid":          []byte(c.FSID()),
+				"mon-secret":    []byte("m"),
+				"ceph-username": []byte("client.admin"),
+				"ceph-secret":   []byte("k"),
+			},
+		},
+		&corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-endpoints", Namespace: "storage"},
+			Data:       map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "0"},
+		},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := replication.LocalPools{Namespace: "operators", Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return c }}}
-	connection := func(namespace, name, cluster string) *csiv1.CephConnection {
-		return &csiv1.CephConnection{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: map[string]string{names.CephClusterAnnotation: cluster}}}
+
+	l := replication.LocalPools{
+		Namespace: "operators",
+		Access:    access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return c }},
 	}
+	connection := func(namespace, name, cluster string) *csiv1.CephConnection {
+		return &csiv1.CephConnection{
+			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: map[string]string{names.CephClusterAnnotation: cluster}},
+		}
+	}
+
 	for name, tt := range map[string]struct {
 		connection *csiv1.CephConnection
 		want       sets.Set[string]
 		ours       bool
 	}{
-		"ours":                      {connection("operators", "storage", "storage/main"), sets.New(".mgr", "rbd"), true},
-		"no annotation":             {connection("operators", "storage", ""), nil, false},
-		"in another namespace":      {connection("storage", "storage", "storage/main"), nil, false},
-		"another cluster's name":    {connection("operators", "mine", "storage/main"), nil, false},
-		"a cluster that is not one": {connection("operators", "gone", "gone/main"), nil, false},
+		"ours":                      {connection: connection("operators", "storage", "storage/main"), want: sets.New(".mgr", "rbd"), ours: true},
+		"no annotation":             {connection: connection("operators", "storage", "")},
+		"in another namespace":      {connection: connection("storage", "storage", "storage/main")},
+		"another cluster's name":    {connection: connection("operators", "mine", "storage/main")},
+		"a cluster that is not one": {connection: connection("operators", "gone", "gone/main")},
 	} {
 		got, ours := l.Pools(t.Context(), tt.connection)
 		if d := cmp.Diff(tt.want, got); d != "" || ours != tt.ours {
-			t.Errorf("%s: ours %v\n%s", name, ours, d)
+			t.Errorf("%s: the cluster is ours: %t, want %t; its pools (-want +got):\n%s", name, ours, tt.ours, d)
 		}
 	}
+
 	// Unreachable must not be reported as "no pools".
 	ours := connection("operators", "storage", "storage/main")
 	store.Fail(func(string, string, types.NamespacedName) error {
 		return apierrors.NewServerTimeout(corev1.Resource("secrets"), "get", 1)
 	})
 	if got, is := l.Pools(t.Context(), ours); got != nil || !is {
-		t.Errorf("without an answer of the API server: %v, %v", got, is)
+		t.Errorf("without an answer of the API server, Pools = %v, %t; want nil and true", got, is)
 	}
+
 	store.Fail(nil)
 	for _, m := range []string{"a", "b", "c"} {
 		c.StopMon(m)
 	}
 	if got, is := l.Pools(t.Context(), ours); got != nil || !is {
-		t.Errorf("without an answer of Ceph: %v, %v", got, is)
+		t.Errorf("without an answer of Ceph, Pools = %v, %t; want nil and true", got, is)
 	}
 }

@@ -14,35 +14,79 @@ import (
 
 func TestWarning(t *testing.T) {
 	mapping := func(pairs ...string) *csiv1.ClientProfileReplication {
-		r := &csiv1.ClientProfileReplication{ObjectMeta: metav1.ObjectMeta{Generation: 2}, Spec: csiv1.ClientProfileReplicationSpec{RBD: &csiv1.RBDReplicationSpec{}}}
+		r := &csiv1.ClientProfileReplication{
+			ObjectMeta: metav1.ObjectMeta{Generation: 2},
+			Spec:       csiv1.ClientProfileReplicationSpec{RBD: &csiv1.RBDReplicationSpec{}},
+		}
 		for i := 0; i < len(pairs); i += 2 {
 			r.Spec.RBD.PoolMapping = append(r.Spec.RBD.PoolMapping, csiv1.PoolMappingSpec{Name: pairs[i], RemoteID: pairs[i+1]})
 		}
 		return r
 	}
+
 	known := mapping("gone", "7")
-	known.Status.Conditions = []metav1.Condition{{Type: names.ConditionWarning, Status: "True", Reason: ReasonPoolNotFound, Message: "as it was", ObservedGeneration: 2}}
+	known.Status.Conditions = []metav1.Condition{
+		{Type: names.ConditionWarning, Status: "True", Reason: ReasonPoolNotFound, Message: "as it was", ObservedGeneration: 2},
+	}
 	stale := known.DeepCopy()
 	stale.Generation = 3
 	const gone = "pool 'gone' does not exist in the local cluster; if it was renamed, its volumes are looked up under their local pool id in the destination"
+
 	for name, tt := range map[string]struct {
-		r     *csiv1.ClientProfileReplication
-		state State
-		want  kit.Condition
+		replication *csiv1.ClientProfileReplication
+		state       State
+		want        kit.Condition
 	}{
-		"all is well":            {mapping("a", "1", "b", "2"), State{HasClusterAccess: true, Pools: sets.New("a", "b", "c")}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
-		"no access":              {mapping("gone", "1"), State{}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
-		"two to one":             {mapping("a", "1", "b", "1"), State{}, kit.Condition{Status: "True", Reason: ReasonSharedPool, Message: "pools 'a' and 'b' both map to remote pool 1"}},
-		"a pool that is not":     {mapping("a", "1", "gone", "2"), State{HasClusterAccess: true, Pools: sets.New("a")}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone}},
-		"both":                   {mapping("a", "1", "gone", "1"), State{HasClusterAccess: true, Pools: sets.New("a")}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone + "; pools 'a' and 'gone' both map to remote pool 1"}},
-		"no pools at all":        {mapping("gone", "1"), State{HasClusterAccess: true, Pools: sets.New[string]()}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone}},
-		"silence keeps it":       {known, State{HasClusterAccess: true}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: "as it was"}},
-		"but not of an old spec": {stale, State{HasClusterAccess: true}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
-		"nor of another's":       {known, State{}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
-		"nothing mapped":         {&csiv1.ClientProfileReplication{}, State{HasClusterAccess: true, Pools: sets.New("a")}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
+		"all is well": {
+			replication: mapping("a", "1", "b", "2"),
+			state:       State{HasClusterAccess: true, Pools: sets.New("a", "b", "c")},
+			want:        kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"},
+		},
+		"no access": {
+			replication: mapping("gone", "1"),
+			want:        kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"},
+		},
+		"two to one": {
+			replication: mapping("a", "1", "b", "1"),
+			want:        kit.Condition{Status: "True", Reason: ReasonSharedPool, Message: "pools 'a' and 'b' both map to remote pool 1"},
+		},
+		"a pool that is not": {
+			replication: mapping("a", "1", "gone", "2"),
+			state:       State{HasClusterAccess: true, Pools: sets.New("a")},
+			want:        kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone},
+		},
+		"both": {
+			replication: mapping("a", "1", "gone", "1"),
+			state:       State{HasClusterAccess: true, Pools: sets.New("a")},
+			want:        kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone + "; pools 'a' and 'gone' both map to remote pool 1"},
+		},
+		"no pools at all": {
+			replication: mapping("gone", "1"),
+			state:       State{HasClusterAccess: true, Pools: sets.New[string]()},
+			want:        kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone},
+		},
+		"silence keeps it": {
+			replication: known,
+			state:       State{HasClusterAccess: true},
+			want:        kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: "as it was"},
+		},
+		"but not of an old spec": {
+			replication: stale,
+			state:       State{HasClusterAccess: true},
+			want:        kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"},
+		},
+		"nor of another's": {
+			replication: known,
+			want:        kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"},
+		},
+		"nothing mapped": {
+			replication: &csiv1.ClientProfileReplication{},
+			state:       State{HasClusterAccess: true, Pools: sets.New("a")},
+			want:        kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"},
+		},
 	} {
 		tt.want.Type = names.ConditionWarning
-		if d := cmp.Diff(tt.want, warning(tt.r, tt.state)); d != "" {
+		if d := cmp.Diff(tt.want, warning(tt.replication, tt.state)); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
 		}
 	}

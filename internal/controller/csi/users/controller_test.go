@@ -76,19 +76,31 @@ func newFixture(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *f
 	for _, f := range change {
 		f(cl)
 	}
+
 	err := cephmon.SetCiphers(cephmon.AllowedCiphers, "aes", "aes256k").Do(t.Context(), b.ceph)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.ceph.Tick(10) // clients have reconnected since the election
 	b.store, err = kittest.NewStore(testScheme(t), cl,
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: ns}, Data: map[string][]byte{
-			"fsid": []byte(b.ceph.FSID()), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}},
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-endpoints", Namespace: ns}, Data: map[string]string{
-			"data": "c=10.0.0.3:6789,a=10.0.0.1:6789,b=10.0.0.2:6789", "maxMonId": "2"}})
+		&corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: ns},
+			Data: map[string][]byte{
+				"fsid":          []byte(b.ceph.FSID()),
+				"mon-secret":    []byte("m"),
+				"ceph-username": []byte("client.admin"),
+				"ceph-secret":   []byte("k"),
+			},
+		},
+		&corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-endpoints", Namespace: ns},
+			Data:       map[string]string{"data": "c=10.0.0.3:6789,a=10.0.0.1:6789,b=10.0.0.2:6789", "maxMonId": "2"},
+		},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b.store.Fail(func(_, kind string, _ types.NamespacedName) error {
 		kind = strings.TrimSuffix(kind, "List")
 		if b.missing[kind] {
@@ -136,7 +148,8 @@ func (b *fixture) secretsWork(ctx context.Context, ns string) error {
 		return err
 	}
 	for _, s := range list.Items {
-		id, key := string(s.Data["userID"]), string(s.Data["userKey"])
+		id := string(s.Data["userID"])
+		key := string(s.Data["userKey"])
 		if id != "" && b.ceph.Key("client."+id) != key {
 			return fmt.Errorf("Secret %s names %s with a key that does not work", s.Name, id)
 		}
@@ -147,8 +160,9 @@ func (b *fixture) secretsWork(ctx context.Context, ns string) error {
 func (b *fixture) world(ns string) *kittest.World {
 	c := b.store.Client()
 	return &kittest.World{
-		Env: kit.Env{Client: c}, Drivers: []kittest.Driver{b.driver(ns)},
-		Check: func(ctx context.Context, _ kit.Effect) error { return b.secretsWork(ctx, ns) },
+		Env:     kit.Env{Client: c},
+		Drivers: []kittest.Driver{b.driver(ns)},
+		Check:   func(ctx context.Context, _ kit.Effect) error { return b.secretsWork(ctx, ns) },
 		Digest: func(ctx context.Context) (string, error) {
 			text, err := kittest.Digest(ctx, c, "", &csiv1.CephConnectionList{}, &csiv1.ClientProfileList{}, &corev1.SecretList{})
 			if err != nil {
@@ -159,6 +173,7 @@ func (b *fixture) world(ns string) *kittest.World {
 			if err := c.Get(ctx, types.NamespacedName{Namespace: ns, Name: "main"}, &cl); err != nil {
 				return "", err
 			}
+
 			var lines []string
 			for _, x := range cl.Status.Conditions {
 				lines = append(lines, fmt.Sprintf("%s=%s %s: %s", x.Type, x.Status, x.Reason, x.Message))
@@ -186,11 +201,13 @@ func TestLifecycle(t *testing.T) {
 				if err := w.Env.Client.Get(ctx, types.NamespacedName{Namespace: clusterNS, Name: "rook-ceph-mon-endpoints"}, cm); err != nil {
 					return err
 				}
-				cm.Data["data"], cm.Data["maxMonId"] = "d=10.0.0.4:6789,b=10.0.0.2:6789,a=10.0.0.1:6789", "3"
+				cm.Data["data"] = "d=10.0.0.4:6789,b=10.0.0.2:6789,a=10.0.0.1:6789"
+				cm.Data["maxMonId"] = "3"
 				return w.Env.Client.Update(ctx, cm)
 			}},
 			{Name: "settings", Do: func(ctx context.Context, w *kittest.World) error {
-				if err := w.Env.Client.Create(ctx, &cephv1.CephRBDMirror{ObjectMeta: metav1.ObjectMeta{Name: "m", Namespace: clusterNS}, Spec: cephv1.RBDMirroringSpec{Count: 2}}); err != nil {
+				mirror := &cephv1.CephRBDMirror{ObjectMeta: metav1.ObjectMeta{Name: "m", Namespace: clusterNS}, Spec: cephv1.RBDMirroringSpec{Count: 2}}
+				if err := w.Env.Client.Create(ctx, mirror); err != nil {
 					return err
 				}
 				return b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) {
@@ -213,9 +230,10 @@ func TestLifecycle(t *testing.T) {
 		},
 		Settle: 20 * time.Minute, // longer than the controller's own interval
 	})
+
 	t.Logf("%d effects, %d runs", len(res.Effects), res.Runs)
 	if len(res.Effects) < 20 {
-		t.Errorf("only %d effects", len(res.Effects))
+		t.Errorf("the scenario has %d effects, want at least 20", len(res.Effects))
 	}
 }
 
@@ -224,12 +242,14 @@ func (b *fixture) settle(ns string) *cephv1.CephCluster {
 	b.t.Helper()
 	world := b.world(ns)
 	world.Digest = nil
-	if _, err := kittest.Play(b.t, kittest.Scenario{
+	scenario := kittest.Scenario{
 		World: func(testing.TB) *kittest.World { return world },
 		Acts:  []kittest.Act{{Name: "settle", Do: func(context.Context, *kittest.World) error { return nil }}},
-	}, 0, kittest.Before); err != nil {
+	}
+	if _, err := kittest.Play(b.t, scenario, 0, kittest.Before); err != nil {
 		b.t.Fatal(err)
 	}
+
 	cl := &cephv1.CephCluster{}
 	if err := b.store.Client().Get(context.Background(), types.NamespacedName{Namespace: ns, Name: "main"}, cl); err != nil {
 		b.t.Fatal(err)
@@ -254,27 +274,51 @@ func TestObjects(t *testing.T) {
 		connection string
 		profile    string
 	}{
-		"msgr2, another namespace": {clusterNS, func(cl *cephv1.CephCluster) {
-			cl.Spec.Network.Connections = &cephv1.ConnectionsSpec{RequireMsgr2: true}
+		"msgr2, another namespace": {
+			ns: clusterNS,
+			change: func(cl *cephv1.CephCluster) {
+				cl.Spec.Network.Connections = &cephv1.ConnectionsSpec{RequireMsgr2: true}
+			},
+			connection: `{"monitors":["10.0.0.1:3300","10.0.0.2:3300","10.0.0.3:3300"],"kernelMountOptions":{"ms_mode":"prefer-crc"}}`,
+			profile: `{"cephConnectionRef":{"name":"storage"},` +
+				`"cephFs":{"kernelMountOptions":{"ms_mode":"prefer-crc"},` +
+				`"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-cephfs-provisioner","namespace":"storage"},"nodePublishSecret":{}}},` +
+				`"rbd":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-rbd-provisioner","namespace":"storage"},` +
+				`"nodePublishSecret":{"name":"rook-csi-rbd-node","namespace":"storage"}}}}`,
 		},
-			`{"monitors":["10.0.0.1:3300","10.0.0.2:3300","10.0.0.3:3300"],"kernelMountOptions":{"ms_mode":"prefer-crc"}}`,
-			`{"cephConnectionRef":{"name":"storage"},"cephFs":{"kernelMountOptions":{"ms_mode":"prefer-crc"},"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-cephfs-provisioner","namespace":"storage"},"nodePublishSecret":{}}},"rbd":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-rbd-provisioner","namespace":"storage"},"nodePublishSecret":{"name":"rook-csi-rbd-node","namespace":"storage"}}}}`},
-		"defaults": {operatorNS, func(*cephv1.CephCluster) {},
-			`{"monitors":["10.0.0.1:6789","10.0.0.2:6789","10.0.0.3:6789"]}`,
-			`{"cephConnectionRef":{"name":"operators"},"cephFs":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-cephfs-provisioner","namespace":"operators"},"nodePublishSecret":{}}},"rbd":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-rbd-provisioner","namespace":"operators"},"nodePublishSecret":{"name":"rook-csi-rbd-node","namespace":"operators"}}}}`},
-		"encrypted, read affinity": {operatorNS, func(cl *cephv1.CephCluster) {
-			cl.Spec.Network.Connections = &cephv1.ConnectionsSpec{Encryption: &cephv1.EncryptionSpec{Enabled: true}}
-			cl.Spec.CSI.ReadAffinity = cephv1.ReadAffinitySpec{Enabled: true, CrushLocationLabels: []string{"topology.kubernetes.io/zone"}}
-			cl.Spec.CSI.CephFS = cephv1.CSICephFSSpec{KernelMountOptions: "ms_mode=crc, noatime", FuseMountOptions: "debug"}
+		"defaults": {
+			ns:         operatorNS,
+			change:     func(*cephv1.CephCluster) {},
+			connection: `{"monitors":["10.0.0.1:6789","10.0.0.2:6789","10.0.0.3:6789"]}`,
+			profile: `{"cephConnectionRef":{"name":"operators"},` +
+				`"cephFs":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-cephfs-provisioner","namespace":"operators"},` +
+				`"nodePublishSecret":{}}},` +
+				`"rbd":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-rbd-provisioner","namespace":"operators"},` +
+				`"nodePublishSecret":{"name":"rook-csi-rbd-node","namespace":"operators"}}}}`,
 		},
-			`{"monitors":["10.0.0.1:3300","10.0.0.2:3300","10.0.0.3:3300"],"readAffinity":{"crushLocationLabels":["topology.kubernetes.io/zone"]},` +
+		"encrypted, read affinity": {
+			ns: operatorNS,
+			change: func(cl *cephv1.CephCluster) {
+				cl.Spec.Network.Connections = &cephv1.ConnectionsSpec{Encryption: &cephv1.EncryptionSpec{Enabled: true}}
+				cl.Spec.CSI.ReadAffinity = cephv1.ReadAffinitySpec{Enabled: true, CrushLocationLabels: []string{"topology.kubernetes.io/zone"}}
+				cl.Spec.CSI.CephFS = cephv1.CSICephFSSpec{KernelMountOptions: "ms_mode=crc, noatime", FuseMountOptions: "debug"}
+			},
+			connection: `{"monitors":["10.0.0.1:3300","10.0.0.2:3300","10.0.0.3:3300"],"readAffinity":{"crushLocationLabels":["topology.kubernetes.io/zone"]},` +
 				`"kernelMountOptions":{"ms_mode":"secure","noatime":""},"fuseMountOptions":{"debug":""}}`,
-			`{"cephConnectionRef":{"name":"operators"},"cephFs":{"kernelMountOptions":{"ms_mode":"secure","noatime":""},"fuseMountOptions":{"debug":""},"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-cephfs-provisioner","namespace":"operators"},"nodePublishSecret":{}}},"rbd":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-rbd-provisioner","namespace":"operators"},"nodePublishSecret":{"name":"rook-csi-rbd-node","namespace":"operators"}}}}`},
+			profile: `{"cephConnectionRef":{"name":"operators"},` +
+				`"cephFs":{"kernelMountOptions":{"ms_mode":"secure","noatime":""},"fuseMountOptions":{"debug":""},` +
+				`"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-cephfs-provisioner","namespace":"operators"},` +
+				`"nodePublishSecret":{}}},` +
+				`"rbd":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-rbd-provisioner","namespace":"operators"},` +
+				`"nodePublishSecret":{"name":"rook-csi-rbd-node","namespace":"operators"}}}}`,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newFixture(t, tt.ns, tt.change)
 			cl := b.settle(tt.ns)
-			conn, profile := &csiv1.CephConnection{}, &csiv1.ClientProfile{}
+
+			conn := &csiv1.CephConnection{}
+			profile := &csiv1.ClientProfile{}
 			key := types.NamespacedName{Namespace: operatorNS, Name: tt.ns}
 			for _, obj := range []client.Object{conn, profile} {
 				if err := b.store.Client().Get(t.Context(), key, obj); err != nil {
@@ -282,19 +326,22 @@ func TestObjects(t *testing.T) {
 				}
 				owned := len(obj.GetOwnerReferences()) == 1 && obj.GetOwnerReferences()[0].UID == cl.UID && obj.GetOwnerReferences()[0].Controller == nil
 				if owned != (tt.ns == operatorNS) {
-					t.Errorf("%T: owners %v", obj, obj.GetOwnerReferences())
+					t.Errorf("%T has the owners %v, want the CephCluster, not as a controller, exactly if it is in the same namespace",
+						obj, obj.GetOwnerReferences())
 				}
 			}
-			for _, pair := range [][2]string{{tt.connection, compact(t, conn.Spec)}, {tt.profile, compact(t, profile.Spec)}} {
-				if d := cmp.Diff(pair[0], pair[1]); d != "" {
-					t.Errorf("(-want +got):\n%s", d)
-				}
+			if d := cmp.Diff(tt.connection, compact(t, conn.Spec)); d != "" {
+				t.Errorf("the CephConnection (-want +got):\n%s", d)
 			}
+			if d := cmp.Diff(tt.profile, compact(t, profile.Spec)); d != "" {
+				t.Errorf("the ClientProfile (-want +got):\n%s", d)
+			}
+
 			if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); c != nil {
-				t.Errorf("condition %v", c)
+				t.Errorf("the cluster has the condition %v, want none", c)
 			}
 			if got := cl.Status.Cephx.CSI; got == nil || got.KeyGeneration != 1 || got.KeyType != "aes" || got.KeyCephVersion != "20.2.4-0" {
-				t.Errorf("status.cephx.csi is %s", pretty(t, got))
+				t.Errorf("status.cephx.csi is %s, want generation 1 of type aes from Ceph 20.2.4-0", pretty(t, got))
 			}
 		})
 	}
@@ -317,19 +364,22 @@ func TestMissingCRDs(t *testing.T) {
 			b := newFixture(t, operatorNS)
 			b.missing[kind] = true
 			cl := b.settle(operatorNS)
-			if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); c == nil || c.Status != "False" || c.Reason != ReasonCRDsMissing || !strings.Contains(c.Message, kind) {
-				t.Errorf("condition %v", c)
+
+			connected := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected)
+			if connected == nil || connected.Status != "False" || connected.Reason != ReasonCRDsMissing || !strings.Contains(connected.Message, kind) {
+				t.Errorf("the condition is %v, want False with the reason %s and the kind %s", connected, ReasonCRDsMissing, kind)
 			}
 			if c := statustest.Find(cl, "csi"); c == nil || c.Status != "True" {
-				t.Errorf("status.components.csi is %v", c)
+				t.Errorf("status.components.csi is %v, want True", c)
 			}
 			if strings.Count(b.users(), "\n") != 4 {
-				t.Errorf("users:\n%s", b.users())
+				t.Errorf("want four users, got:\n%s", b.users())
 			}
+
 			b.missing[kind] = false
 			cl = b.settle(operatorNS)
 			if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); c != nil {
-				t.Errorf("condition %v", c)
+				t.Errorf("with the CRDs installed, the condition is %v, want none", c)
 			}
 		})
 	}
@@ -344,15 +394,20 @@ func TestAdoption(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := b.store.Client().Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: u.Secret, Namespace: operatorNS}, Type: identity.SecretType,
-			Data: map[string][]byte{"userID": []byte(u.Entity(2)[len("client."):]), "userKey": []byte(e.Key.Reveal())}}); err != nil {
+		secret := &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Name: u.Secret, Namespace: operatorNS},
+			Type:       identity.SecretType,
+			Data:       map[string][]byte{"userID": []byte(u.Entity(2)[len("client."):]), "userKey": []byte(e.Key.Reveal())},
+		}
+		if err := b.store.Client().Create(ctx, secret); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	b.ceph.Reset()
 	cl := b.settle(operatorNS)
 	if n := b.ceph.Counters().Mutations; n != 0 {
-		t.Errorf("%d changes in Ceph: %v", n, b.ceph.Commands())
+		t.Errorf("there were %d changes in Ceph, want none: %v", n, b.ceph.Commands())
 	}
 	if cl.Status.Cephx.CSI.KeyGeneration != 2 {
 		t.Errorf("generation %d, want 2", cl.Status.Cephx.CSI.KeyGeneration)
@@ -366,9 +421,10 @@ func TestOldCeph(t *testing.T) {
 		cl.Spec.Security.CephX.CSI.KeyType = "aes"
 	})
 	b.settle(operatorNS)
+
 	for _, s := range b.ceph.Commands() {
 		if strings.Contains(s.Command, "key_type") {
-			t.Errorf("%s", s.Command)
+			t.Errorf("the operator has sent %s, want no key_type", s.Command)
 		}
 	}
 }
@@ -377,20 +433,22 @@ func TestOldCeph(t *testing.T) {
 func TestUnreachable(t *testing.T) {
 	b := newFixture(t, operatorNS)
 	b.settle(operatorNS)
+
 	b.store.ResetWrites()
 	for _, m := range []string{"a", "b", "c"} {
 		b.ceph.StopMon(m)
 	}
+
 	cl := b.settle(operatorNS)
 	if c := statustest.Find(cl, "csi"); c == nil || c.Reason != ReasonMonsNotReady {
-		t.Errorf("status.components.csi is %v", c)
+		t.Errorf("status.components.csi is %v, want the reason %s", c, ReasonMonsNotReady)
 	}
 	if cl.Status.Cephx == nil || cl.Status.Cephx.CSI == nil {
-		t.Error("what was known of the keys is gone")
+		t.Error("status.cephx.csi is gone, want it kept")
 	}
 	for _, w := range b.store.Writes() {
 		if !strings.Contains(w, "CephCluster") {
-			t.Errorf("write %q", w)
+			t.Errorf("the operator has written %q, want only writes to the CephCluster", w)
 		}
 	}
 }
@@ -404,18 +462,23 @@ func TestKeyTypeChange(t *testing.T) {
 		generation uint32
 		want       string
 	}{
-		{"", 1, "aes 1, 4 users"}, {"aes256k", 1, "aes256k 2, 8 users"}, {"aes256k", 2, "aes256k 2, 4 users"},
-		{"", 3, "aes256k 3, 4 users"}, {"aes", 3, "aes 4, 8 users"},
+		{generation: 1, want: "aes 1, 4 users"},
+		{keyType: "aes256k", generation: 1, want: "aes256k 2, 8 users"},
+		{keyType: "aes256k", generation: 2, want: "aes256k 2, 4 users"},
+		{generation: 3, want: "aes256k 3, 4 users"},
+		{keyType: "aes", generation: 3, want: "aes 4, 8 users"},
 	} {
-		if err := b.change(t.Context(), operatorNS, func(cl *cephv1.CephCluster) {
+		err := b.change(t.Context(), operatorNS, func(cl *cephv1.CephCluster) {
 			cl.Spec.Security.CephX.CSI = rotation("KeyGeneration", step.generation, 0)
 			cl.Spec.Security.CephX.CSI.KeyType = step.keyType
-		}); err != nil {
+		})
+		if err != nil {
 			t.Fatal(err)
 		}
+
 		s := b.settle(operatorNS).Status.Cephx.CSI
 		if got := fmt.Sprintf("%s %d, %d users", s.KeyType, s.KeyGeneration, strings.Count(b.users(), "\n")); got != step.want {
-			t.Fatalf("%+v: got %s", step, got)
+			t.Fatalf("with the key type %q and generation %d, the result is %q, want %q", step.keyType, step.generation, got, step.want)
 		}
 	}
 }
@@ -423,24 +486,37 @@ func TestKeyTypeChange(t *testing.T) {
 func TestCopyOfAProvisionersKeyIsKept(t *testing.T) {
 	const old = "client.csi-rbd-provisioner.1"
 	b := newFixture(t, clusterNS)
-	c, ctx := b.store.Client(), t.Context()
+	c := b.store.Client()
+	ctx := t.Context()
 	play := func(errs ...error) {
 		t.Helper()
-		if _, err := kittest.Play(t, kittest.Scenario{
+		scenario := kittest.Scenario{
 			World: func(testing.TB) *kittest.World { return b.world(clusterNS) },
 			Acts:  []kittest.Act{{Name: "change", Do: func(context.Context, *kittest.World) error { return errors.Join(errs...) }}},
-		}, 0, kittest.Before); err != nil {
+		}
+		if _, err := kittest.Play(t, scenario, 0, kittest.Before); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	play()
 	copied := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: clusterNS, Name: "copy"}, Data: map[string][]byte{"userKey": []byte(b.ceph.Key(old))}}
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "static"}}
-	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "rbd.csi.ceph.com", NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: copied.Name}}
-	attachment := &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "a"},
-		Spec: storagev1.VolumeAttachmentSpec{NodeName: "n1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}}}
-	play(c.Create(ctx, copied), c.Create(ctx, pv), c.Create(ctx, attachment),
-		b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.Security.CephX.CSI = rotation("KeyGeneration", 2, 0) }))
+	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
+		Driver:             "rbd.csi.ceph.com",
+		NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: copied.Name},
+	}
+	attachment := &storagev1.VolumeAttachment{
+		ObjectMeta: metav1.ObjectMeta{Name: "a"},
+		Spec:       storagev1.VolumeAttachmentSpec{NodeName: "n1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}},
+	}
+
+	play(
+		c.Create(ctx, copied),
+		c.Create(ctx, pv),
+		c.Create(ctx, attachment),
+		b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.Security.CephX.CSI = rotation("KeyGeneration", 2, 0) }),
+	)
 	if b.ceph.Key(old) == "" || b.ceph.Key("client.csi-cephfs-provisioner.1") != "" {
 		t.Errorf("only the copied key must stay:\n%s", b.users())
 	}
@@ -449,7 +525,10 @@ func TestCopyOfAProvisionersKeyIsKept(t *testing.T) {
 func TestMountedKeysAreKept(t *testing.T) {
 	const old = "client.csi-rbd-node.1"
 	b := newFixture(t, clusterNS)
-	c, ctx := b.store.Client(), t.Context()
+	c := b.store.Client()
+	ctx := t.Context()
+
+	// after reconciles, and expects the text in the state. The old key must be gone exactly if that text is empty.
 	after := func(want string, errs ...error) {
 		t.Helper()
 		_, err := kittest.Play(t, kittest.Scenario{
@@ -461,10 +540,12 @@ func TestMountedKeysAreKept(t *testing.T) {
 			t.Fatalf("want %q, got %v, %v:\n%s", want, err, digestErr, state)
 		}
 	}
+
 	after(old)
 	b.ceph.Connect(old, "mon.c")
 	b.ceph.Connect("client.csi-rbd-provisioner.1", "mon.c")
 	b.ceph.Connect("client.csi-cephfs-provisioner.1", "mon.c")
+
 	unusual := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "unusual"}}
 	unusual.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: "rook-csi-cephfs-provisioner"}}
 	plugin := &corev1.Pod{
@@ -474,30 +555,41 @@ func TestMountedKeysAreKept(t *testing.T) {
 	created := errors.Join(c.Create(ctx, unusual), c.Create(ctx, plugin))
 	plugin.Status.PodIP = "192.0.2.9"
 	after(old, created, c.Status().Update(ctx, plugin))
-	after(old+" is connected from 192.0.2.9 (pod plugin on n1)", b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.Security.CephX.CSI = rotation("KeyGeneration", 2, 0) }))
+
+	after(old+" is connected from 192.0.2.9 (pod plugin on n1)", b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) {
+		cl.Spec.Security.CephX.CSI = rotation("KeyGeneration", 2, 0)
+	}))
 	if b.ceph.Key("client.csi-cephfs-node.1") != "" {
-		t.Error("an unused key is kept")
+		t.Error("the unused key client.csi-cephfs-node.1 is kept, want it removed")
 	}
 	if b.ceph.Key("client.csi-rbd-provisioner.1") != "" || b.ceph.Key("client.csi-cephfs-provisioner.1") == "" {
 		t.Error("a provisioner's connection must hold its key only if a volume is mounted with its Secret")
 	}
+
 	plugin.Labels["app"] = "x.rbd.csi.ceph.com-ctrlplugin"
 	after(old+" is connected from 192.0.2.9 (controller pod plugin on n1)", c.Update(ctx, plugin))
+
 	b.ceph.Connect(old, "")
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: "rook-csi-rbd-node"}}
 	attachment := func() *storagev1.VolumeAttachment {
-		return &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "a"},
-			Spec: storagev1.VolumeAttachmentSpec{NodeName: "n1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}}}
+		return &storagev1.VolumeAttachment{
+			ObjectMeta: metav1.ObjectMeta{Name: "a"},
+			Spec:       storagev1.VolumeAttachmentSpec{NodeName: "n1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}},
+		}
 	}
 	after("pv on n1", c.Create(ctx, pv), c.Create(ctx, attachment()))
+
 	remove := b.ceph.Inject(cephtest.Fault{Prefix: "sessions", Errno: syscall.EIO})
 	after("cannot tell", c.Delete(ctx, attachment()))
 	remove()
+
 	b.ceph.StopMon("c")
 	after("mon.c is out of quorum")
+
 	b.ceph.BootMon("c", cephtest.MonAddrs("10.0.0.3", true))
 	after("reconnecting")
+
 	b.ceph.Tick(10)
 	after("")
 }

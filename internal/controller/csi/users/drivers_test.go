@@ -24,15 +24,21 @@ func TestMissingDriversAreReported(t *testing.T) {
 		return &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	}
 	for title, tc := range map[string]struct {
-		objects []client.Object
-		none    bool
-		problem string
+		objects       []client.Object
+		wantNoDrivers bool
+		wantProblem   string
 	}{
-		"no Ceph driver":          {[]client.Object{registered("other.example.com")}, true, ""},
-		"another cluster's class": {[]client.Object{class("other")}, true, ""},
-		"another driver name":     {[]client.Object{class(clusterNS), registered("x." + name)}, false, name + " of StorageClass block is not installed"},
-		"installed":               {[]client.Object{class(clusterNS), registered(name)}, false, ""},
-		"failed":                  {[]client.Object{class(clusterNS), registered(name), &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: operatorNS}}}, false, "no ServiceAccount"},
+		"no Ceph driver":          {objects: []client.Object{registered("other.example.com")}, wantNoDrivers: true},
+		"another cluster's class": {objects: []client.Object{class("other")}, wantNoDrivers: true},
+		"another driver name": {
+			objects:     []client.Object{class(clusterNS), registered("x." + name)},
+			wantProblem: name + " of StorageClass block is not installed",
+		},
+		"installed": {objects: []client.Object{class(clusterNS), registered(name)}},
+		"failed": {
+			objects:     []client.Object{class(clusterNS), registered(name), &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: operatorNS}}},
+			wantProblem: "no ServiceAccount",
+		},
 	} {
 		t.Run(title, func(t *testing.T) {
 			f := newFixture(t, clusterNS)
@@ -43,23 +49,29 @@ func TestMissingDriversAreReported(t *testing.T) {
 						return err
 					}
 					if d, ok := obj.(*csiv1.Driver); ok {
-						d.Status.Phase, d.Status.Message = "Failed", "no ServiceAccount"
+						d.Status.Phase = "Failed"
+						d.Status.Message = "no ServiceAccount"
 						return c.Status().Update(ctx, d)
 					}
 				}
 				return nil
 			}
+
 			s := kittest.Scenario{World: func(testing.TB) *kittest.World { return f.world(clusterNS) }, Acts: []kittest.Act{{Name: "create", Do: create}}}
 			if _, err := kittest.Play(t, s, 0, kittest.Before); err != nil {
 				t.Fatal(err)
 			}
+
 			cl := cephCluster(clusterNS)
 			if err := c.Get(t.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
 				t.Fatal(err)
 			}
-			none, problem := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIDriversInstalled), cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected)
-			if (none != nil) != tc.none || (problem != nil) != (tc.problem != "") || problem != nil && !strings.Contains(problem.Message, tc.problem) {
-				t.Errorf("conditions: %+v", cl.Status.Conditions)
+			noDrivers := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIDriversInstalled)
+			problem := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected)
+			wrongText := problem != nil && !strings.Contains(problem.Message, tc.wantProblem)
+			if (noDrivers != nil) != tc.wantNoDrivers || (problem != nil) != (tc.wantProblem != "") || wrongText {
+				t.Errorf("the conditions are %+v, want one about missing drivers: %t, and the problem %q",
+					cl.Status.Conditions, tc.wantNoDrivers, tc.wantProblem)
 			}
 		})
 	}

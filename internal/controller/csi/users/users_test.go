@@ -19,10 +19,12 @@ func TestUsers(t *testing.T) {
 		got[u.Secret+" "+u.Entity(0)] = fmt.Sprint(u.Caps.Args())
 	}
 	want := map[string]string{
-		"rook-csi-rbd-provisioner client.csi-rbd-provisioner":       "[mgr allow rw mon profile rbd, allow command 'osd blocklist' osd profile rbd]",
-		"rook-csi-rbd-node client.csi-rbd-node":                     "[mgr allow rw mon profile rbd osd profile rbd]",
-		"rook-csi-cephfs-provisioner client.csi-cephfs-provisioner": "[mds allow * mgr allow rw mon allow r, allow command 'osd blocklist' osd allow rw tag cephfs metadata=*]",
-		"rook-csi-cephfs-node client.csi-cephfs-node":               "[mds allow rw mgr allow rw mon allow r osd allow rwx tag cephfs metadata=*, allow rw tag cephfs data=*]",
+		"rook-csi-rbd-provisioner client.csi-rbd-provisioner": "[mgr allow rw mon profile rbd, allow command 'osd blocklist' osd profile rbd]",
+		"rook-csi-rbd-node client.csi-rbd-node":               "[mgr allow rw mon profile rbd osd profile rbd]",
+		"rook-csi-cephfs-provisioner client.csi-cephfs-provisioner": "[mds allow * mgr allow rw mon allow r, allow command 'osd blocklist' " +
+			"osd allow rw tag cephfs metadata=*]",
+		"rook-csi-cephfs-node client.csi-cephfs-node": "[mds allow rw mgr allow rw mon allow r " +
+			"osd allow rwx tag cephfs metadata=*, allow rw tag cephfs data=*]",
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
@@ -33,12 +35,12 @@ func TestGenerations(t *testing.T) {
 	u := Users()[1]
 	for entity, want := range map[string]uint32{"client.csi-rbd-node": 0, "client.csi-rbd-node.1": 1, "client.csi-rbd-node.4294967295": 4294967295} {
 		if got, ok := u.generation(entity); !ok || got != want || u.Entity(want) != entity {
-			t.Errorf("generation(%q) = %d, %v; Entity(%d) = %q", entity, got, ok, want, u.Entity(want))
+			t.Errorf("generation(%q) = %d, %t and Entity(%d) = %q, want each to be the inverse of the other", entity, got, ok, want, u.Entity(want))
 		}
 	}
 	for _, other := range []string{"node.0", "node.02", "node.", "nodes", "node.x", "node.-1", "node2", "provisioner", "node.4294967296"} {
 		if got, ok := u.generation("client.csi-rbd-" + other); ok {
-			t.Errorf("%s counts as generation %d", other, got)
+			t.Errorf("%s counts as generation %d, want none", other, got)
 		}
 	}
 }
@@ -67,60 +69,155 @@ func inUse(generation uint32) map[string]string {
 
 func rotation(policy cephv1.CephxKeyRotationPolicy, generation uint32, keep uint8) cephv1.CSICephxConfig {
 	c := cephv1.CSICephxConfig{KeepPriorKeyCountMax: keep}
-	c.KeyRotationPolicy, c.KeyGeneration = policy, generation
+	c.KeyRotationPolicy = policy
+	c.KeyGeneration = generation
 	return c
 }
 
 func TestDecide(t *testing.T) {
 	const by, off = cephv1.KeyGenerationCephxKeyRotationPolicy, cephv1.DisabledCephxKeyRotationPolicy
 	for _, tt := range []struct {
-		name     string
-		keys     Keys
-		do       []string // of the user csi-rbd-node
-		apply    bool
-		gen      uint32
-		prior    uint8
-		complete bool
+		name           string
+		keys           Keys
+		wantDo         []string // of the user csi-rbd-node
+		wantSecrets    bool
+		wantGeneration uint32
+		wantPrior      uint8
+		wantComplete   bool
 	}{
-		{name: "nothing there", do: []string{"creating user client.csi-rbd-node.1"}, gen: 1},
-		{name: "users without Secrets", keys: Keys{Entities: entities(1)}, apply: true, gen: 1, complete: true},
-		{name: "users that predate rotation", keys: Keys{Entities: entities(0), InUse: inUse(0)}, apply: true, complete: true},
-		{name: "those without their Secrets", keys: Keys{Entities: entities(0)}, apply: true, complete: true},
-		{name: "their first rotation", keys: Keys{Entities: entities(0, 1), InUse: inUse(1), Spec: rotation(by, 1, 1)}, apply: true, gen: 1, prior: 1, complete: true},
-		{name: "all there", keys: Keys{Entities: entities(1), InUse: inUse(1)}, apply: true, gen: 1, complete: true},
-		{name: "a Secret of a user that is gone", keys: Keys{InUse: inUse(1)}, do: []string{"creating user client.csi-rbd-node.1"}, gen: 1},
-		{name: "a Secret from before a rotation", keys: Keys{Entities: entities(3), InUse: inUse(1)}, apply: true, gen: 3, complete: true},
-		{name: "a foreign Secret", keys: Keys{Entities: entities(1), InUse: map[string]string{"rook-csi-rbd-node": "admin"}}, apply: true, gen: 1, complete: true},
-		{name: "no rotation by the number alone", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(off, 5, 0)}, apply: true, gen: 1, complete: true},
-		{name: "rotation begins", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(by, 3, 0)}, do: []string{"creating user client.csi-rbd-node.3"}, gen: 3},
-		{name: "new user, old Secret: the old one stays", keys: Keys{Entities: entities(1, 3), InUse: inUse(1), Spec: rotation(by, 3, 0)}, apply: true, gen: 3, prior: 1, complete: true},
-		{name: "new Secret: the old one goes", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 0)}, do: []string{"removing user client.csi-rbd-node.1"}, apply: true, gen: 3, complete: true},
-		{name: "one is kept", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 1)}, apply: true, gen: 3, prior: 1, complete: true},
-		{name: "the lowest goes first", keys: Keys{Entities: entities(2, 1, 7), InUse: inUse(7), Spec: rotation(by, 7, 1)}, do: []string{"removing user client.csi-rbd-node.1"}, apply: true, gen: 7, prior: 1, complete: true},
-		{name: "switched off, nothing goes", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(off, 3, 0)}, apply: true, gen: 3, prior: 1, complete: true},
-		{name: "the generation never goes down", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 2, 5)}, apply: true, gen: 3, prior: 1, complete: true},
-		{name: "Secrets are lost after a rotation", keys: Keys{Entities: entities(1, 3)}, apply: true, gen: 3, prior: 1, complete: true},
-		{name: "the key in use is not taken for a former one", keys: Keys{Entities: entities(3, 4), InUse: inUse(3), Spec: rotation(by, 3, 0)}, apply: true, gen: 3, complete: true},
+		{name: "nothing there", wantDo: []string{"creating user client.csi-rbd-node.1"}, wantGeneration: 1},
+		{name: "users without Secrets", keys: Keys{Entities: entities(1)}, wantSecrets: true, wantGeneration: 1, wantComplete: true},
+		{name: "users that predate rotation", keys: Keys{Entities: entities(0), InUse: inUse(0)}, wantSecrets: true, wantComplete: true},
+		{name: "those without their Secrets", keys: Keys{Entities: entities(0)}, wantSecrets: true, wantComplete: true},
+		{
+			name:           "their first rotation",
+			keys:           Keys{Entities: entities(0, 1), InUse: inUse(1), Spec: rotation(by, 1, 1)},
+			wantSecrets:    true,
+			wantGeneration: 1,
+			wantPrior:      1,
+			wantComplete:   true,
+		},
+		{name: "all there", keys: Keys{Entities: entities(1), InUse: inUse(1)}, wantSecrets: true, wantGeneration: 1, wantComplete: true},
+		{
+			name:           "a Secret of a user that is gone",
+			keys:           Keys{InUse: inUse(1)},
+			wantDo:         []string{"creating user client.csi-rbd-node.1"},
+			wantGeneration: 1,
+		},
+		{
+			name:           "a Secret from before a rotation",
+			keys:           Keys{Entities: entities(3), InUse: inUse(1)},
+			wantSecrets:    true,
+			wantGeneration: 3,
+			wantComplete:   true,
+		},
+		{
+			name:           "a foreign Secret",
+			keys:           Keys{Entities: entities(1), InUse: map[string]string{"rook-csi-rbd-node": "admin"}},
+			wantSecrets:    true,
+			wantGeneration: 1,
+			wantComplete:   true,
+		},
+		{
+			name:           "no rotation by the number alone",
+			keys:           Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(off, 5, 0)},
+			wantSecrets:    true,
+			wantGeneration: 1,
+			wantComplete:   true,
+		},
+		{
+			name:           "rotation begins",
+			keys:           Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(by, 3, 0)},
+			wantDo:         []string{"creating user client.csi-rbd-node.3"},
+			wantGeneration: 3,
+		},
+		{
+			name:           "new user, old Secret: the old one stays",
+			keys:           Keys{Entities: entities(1, 3), InUse: inUse(1), Spec: rotation(by, 3, 0)},
+			wantSecrets:    true,
+			wantGeneration: 3,
+			wantPrior:      1,
+			wantComplete:   true,
+		},
+		{
+			name:           "new Secret: the old one goes",
+			keys:           Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 0)},
+			wantDo:         []string{"removing user client.csi-rbd-node.1"},
+			wantSecrets:    true,
+			wantGeneration: 3,
+			wantComplete:   true,
+		},
+		{
+			name:           "one is kept",
+			keys:           Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 1)},
+			wantSecrets:    true,
+			wantGeneration: 3,
+			wantPrior:      1,
+			wantComplete:   true,
+		},
+		{
+			name:           "the lowest goes first",
+			keys:           Keys{Entities: entities(2, 1, 7), InUse: inUse(7), Spec: rotation(by, 7, 1)},
+			wantDo:         []string{"removing user client.csi-rbd-node.1"},
+			wantSecrets:    true,
+			wantGeneration: 7,
+			wantPrior:      1,
+			wantComplete:   true,
+		},
+		{
+			name:           "switched off, nothing goes",
+			keys:           Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(off, 3, 0)},
+			wantSecrets:    true,
+			wantGeneration: 3,
+			wantPrior:      1,
+			wantComplete:   true,
+		},
+		{
+			name:           "the generation never goes down",
+			keys:           Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 2, 5)},
+			wantSecrets:    true,
+			wantGeneration: 3,
+			wantPrior:      1,
+			wantComplete:   true,
+		},
+		{
+			name:           "Secrets are lost after a rotation",
+			keys:           Keys{Entities: entities(1, 3)},
+			wantSecrets:    true,
+			wantGeneration: 3,
+			wantPrior:      1,
+			wantComplete:   true,
+		},
+		{
+			name:           "the key in use is not taken for a former one",
+			keys:           Keys{Entities: entities(3, 4), InUse: inUse(3), Spec: rotation(by, 3, 0)},
+			wantSecrets:    true,
+			wantGeneration: 3,
+			wantComplete:   true,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			d := Decide(tt.keys)
+
 			var do []string
 			for _, a := range d.Do {
 				if _, ok := Users()[1].generation(a.(ceph.Change).Command.Args["entity"].(string)); ok {
 					do = append(do, a.String())
 				}
 			}
-			if diff := cmp.Diff(tt.do, do); diff != "" {
+			if diff := cmp.Diff(tt.wantDo, do); diff != "" {
 				t.Errorf("actions (-want +got):\n%s", diff)
 			}
-			if tt.apply != (len(d.Apply) == 4) || d.Generation != tt.gen || d.Prior != tt.prior || d.Complete != tt.complete {
-				t.Errorf("apply %d, generation %d, prior %d, complete %v", len(d.Apply), d.Generation, d.Prior, d.Complete)
+
+			if tt.wantSecrets != (len(d.Apply) == 4) || d.Generation != tt.wantGeneration || d.Prior != tt.wantPrior || d.Complete != tt.wantComplete {
+				t.Errorf("%d Secrets are applied, with generation %d, prior %d and complete %t; want all four: %t, and %d, %d, %t",
+					len(d.Apply), d.Generation, d.Prior, d.Complete, tt.wantSecrets, tt.wantGeneration, tt.wantPrior, tt.wantComplete)
 			}
 			if d.Complete && d.KeyType != "aes256k" {
-				t.Errorf("key type %q", d.KeyType)
+				t.Errorf("KeyType = %q, want aes256k", d.KeyType)
 			}
 			if len(Decide(tt.keys).Do) != len(d.Do) {
-				t.Error("another answer for the same input")
+				t.Error("a second call gives another number of actions, want the same")
 			}
 		})
 	}
