@@ -226,11 +226,26 @@ func TestTwoReplicasAreReportedUntilAccepted(t *testing.T) {
 		return nil
 	})
 
-	play(t, childtest.Create(p), ready(p), notWarned,
-		setSpec(p, size2), poolHas("p", "min_size=1"), ready(p), warned,
-		setSpec(p, size2+", parameters: {min_size: '1'}"), notWarned,
-		setSpec(p, size2), warned,
-		setSpec(p, size3), poolHas("p", "min_size=2"), notWarned)
+	play(t,
+		childtest.Create(p),
+		ready(p),
+		notWarned,
+
+		setSpec(p, size2),
+		poolHas("p", "min_size=1"),
+		ready(p),
+		warned,
+
+		setSpec(p, size2+", parameters: {min_size: '1'}"),
+		notWarned,
+
+		setSpec(p, size2),
+		warned,
+
+		setSpec(p, size3),
+		poolHas("p", "min_size=2"),
+		notWarned,
+	)
 }
 
 // These pools are Ready with Rook.
