@@ -72,11 +72,8 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 	if o.Deployment != nil && o.hasRequest() {
 		sameDisk = spec.OnSameDisk(o.Deployment.Annotations)
 	}
-	v := evaluatePresent(name, o, last, begun, now)
+	v := evaluatePresent(name, o, last, sameDisk, begun, now)
 	v.sameDisk = sameDisk
-	if v.Done && sameDisk {
-		v.Line = strings.Replace(v.Line, "its new disk", "its own disk", 1)
-	}
 	v.amended = previous.amended
 	v.abandoned = previous.abandoned
 	v.removed = previous.removed
@@ -108,7 +105,7 @@ func evaluateMissing(name string, previous Progress, now time.Time) Progress {
 }
 
 // evaluatePresent evaluates an OSD that has a Deployment or a status entry.
-func evaluatePresent(name string, o OSD, last cephv1.OSDReplacementPhase, begun, now time.Time) Progress {
+func evaluatePresent(name string, o OSD, last cephv1.OSDReplacementPhase, sameDisk bool, begun, now time.Time) Progress {
 	switch {
 	case o.phase() == cephv1.OSDReplacementRefused:
 		cancel := fmt.Sprintf("kubectl castellan osd %s cancel %d", spec.Operation(o.Replacement.Operation).Verb(), o.ID)
@@ -126,7 +123,7 @@ func evaluatePresent(name string, o OSD, last cephv1.OSDReplacementPhase, begun,
 	case o.hasAnnotation(names.ReplacedAnnotation) || (last != "" && o.Deployment.Status.AvailableReplicas == 0):
 		return ongoing(last, name+"  starting", "starting")
 	}
-	return evaluateEnded(name, last)
+	return evaluateEnded(name, last, sameDisk)
 }
 
 func ongoing(phase cephv1.OSDReplacementPhase, line, key string) Progress {
@@ -134,11 +131,14 @@ func ongoing(phase cephv1.OSDReplacementPhase, line, key string) Progress {
 }
 
 // evaluateEnded infers a finished replacement's outcome from its last phase.
-func evaluateEnded(name string, last cephv1.OSDReplacementPhase) Progress {
+func evaluateEnded(name string, last cephv1.OSDReplacementPhase, sameDisk bool) Progress {
 	v := Progress{Phase: last, Done: true}
 	switch last {
 	case cephv1.OSDReplacementReadyForSwap, cephv1.OSDReplacementProvisioning:
 		v.Line = name + ": replaced, and running on its new disk"
+		if sameDisk {
+			v.Line = name + ": replaced, and running on its own disk"
+		}
 	case cephv1.OSDReplacementCancelling:
 		v.Line = name + ": cancelled, and running as before"
 	case "":
