@@ -27,9 +27,16 @@ with age. With the disks, it brings the cluster back after Kubernetes was lost. 
 		Use: "verify FILE", Short: "Compare a backup with the cluster; the exit code is 1 if it is outdated, refused or unreadable", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: cmd.ValidArgsFunction,
 	}
-	keyFile := verify.Flags().StringP("identity", "i", "", "file with the private key")
+	var keyFile string
+	withIdentityFlag(&keyFile, verify)
 	cmd.AddCommand(verb(c, verify, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (backup.Verification, error) {
-		return backup.Verify(ctx, p, w, args[0], *keyFile)
+		return backup.Verify(ctx, p, w, args[0], keyFile)
 	}))
+	return cmd
+}
+
+// withIdentityFlag adds the flag --identity.
+func withIdentityFlag(keyFile *string, cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVarP(keyFile, "identity", "i", "", "file with the backup's private key")
 	return cmd
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -187,12 +188,25 @@ undone, so it has to be confirmed.`,
 	return cmd
 }
 
+// osdID accepts both "5" and "osd.5".
 func osdID(text string) (int, error) {
-	id, err := strconv.Atoi(text)
+	id, err := strconv.Atoi(strings.TrimPrefix(text, "osd."))
 	if err != nil || id < 0 {
-		return 0, errors.New("invalid OSD id " + strconv.Quote(text) + ": expected a number, such as 5")
+		return 0, fmt.Errorf("invalid OSD id %q: expected a number or a name, such as 5 or osd.5", text)
 	}
 	return id, nil
+}
+
+func osdIDs(texts []string) ([]int, error) {
+	var ids []int
+	for _, text := range texts {
+		id, err := osdID(text)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
 }
 
 // ask submits a request and, if watch is set, follows its progress.

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	backupcmd "github.com/castellan-storage/castellan/internal/plugin/backup"
@@ -22,42 +21,30 @@ import (
 func restoreCmd(c *connection) *cobra.Command {
 	var opt plan.Options
 	var keyFile string
-	var osds []int
 	var attach map[string]string
-	var abort bool
+
 	cmd := verb(c, &cobra.Command{
-		Use: "restore [FILE]", Short: "Bring a cluster and its volumes back from its disks, with or without a backup, in a new Kubernetes cluster",
+		Use: "restore [FILE]", Short: "Bring a cluster back from its disks in a new Kubernetes cluster",
 		Args:              cobra.MaximumNArgs(1),
 		Example:           "  kubectl castellan restore ceph.age --identity backup.key\n  kubectl castellan restore",
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, err error) {
-		var a *backup.Archive
-		if len(args) > 0 {
-			a, err = backupcmd.Open(args[0], keyFile)
-		} else if keyFile != "" {
-			err = errors.New("--identity: name the backup file that this key opens")
-		}
+		a, err := openOptionalBackup(args, keyFile)
 		if err != nil {
 			return none, err
 		}
-		if opt.Attach, err = parseAttach(attach); err != nil {
-			return none, err
-		}
 
-		if abort {
-			return restore.Abort(ctx, p.RecoveryEnv(w), a)
-		}
-		for _, id := range osds {
-			opt.Skip = append(opt.Skip, ceph.OSDName(id))
+		opt.Attach, err = parseAttach(attach)
+		if err != nil {
+			return none, err
 		}
 		return restore.Run(ctx, p.RecoveryEnv(w), a, opt)
 	})
-	f := cmd.Flags()
-	f.StringVarP(&keyFile, "identity", "i", "", "file with the backup's private key")
+
+	f := withIdentityFlag(&keyFile, cmd).Flags()
 	f.StringToStringVar(&opt.Nodes, "node", nil, "OLD=NEW, with a backup: the new hostname label of a node, where its disks do not show it")
 	f.StringSliceVar(&opt.Skip, "skip", nil, "what is lost for good: names of nodes, daemons such as mon.a or osd.3, objects as KIND/NAMESPACE/NAME, "+
 		"and the pools, filesystems, object stores, volumes and buckets that are to get no claim")
-	f.IntSliceVar(&osds, "skip-osd", nil, "the same as --skip for OSDs, by ID")
 	f.BoolVar(&opt.Rebuild, "rebuild-mons", false, "rebuild the mons from the OSDs and any backup, because all their stores are lost")
 	f.BoolVar(&opt.Minority, "accept-minority", false, "start from the newest store although most mons' stores are lost")
 	f.StringVar(&opt.Image, "ceph-image", "", "with a backup: the Ceph image, if the cluster was upgraded after the backup")
@@ -65,8 +52,31 @@ func restoreCmd(c *connection) *cobra.Command {
 	f.StringToStringVar(&attach, "attach", nil, "STORED_AS=NAMESPACE/CLAIM: give a volume or bucket to this claim")
 	f.BoolVar(&opt.AsRecorded, "attach-as-recorded", false, "give each volume and bucket to its recorded claim, unless several have the same")
 	f.BoolVar(&opt.DecideLater, "decide-later", false, "start the CSI drivers although data is undecided; a claim that is applied later gets empty storage")
-	f.BoolVar(&abort, "abort", false, "give up the unfinished restore")
+
+	cancel := verb(c, &cobra.Command{
+		Use: "cancel [FILE]", Short: "Give up an unfinished restore; name the backup if it began with one",
+		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cmd.ValidArgsFunction,
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+		a, err := openOptionalBackup(args, keyFile)
+		if err != nil {
+			return plugin.Outcome{}, err
+		}
+		return restore.Abort(ctx, p.RecoveryEnv(w), a)
+	})
+	cmd.AddCommand(withTimeoutFlag(repairTimeout, withIdentityFlag(&keyFile, cancel)))
+
 	return withTimeoutFlag(repairTimeout, withConfirmFlag(&opt.Confirm, cmd))
+}
+
+// openOptionalBackup opens the file that args name. It returns nil for a restore without a backup.
+func openOptionalBackup(args []string, keyFile string) (*backup.Archive, error) {
+	if len(args) > 0 {
+		return backupcmd.Open(args[0], keyFile)
+	}
+	if keyFile != "" {
+		return nil, errors.New("--identity: name the backup file that this key opens")
+	}
+	return nil, nil
 }
 
 // parseAttach checks the values of --attach.

@@ -33,14 +33,13 @@ func purgeCmd(c *connection) *cobra.Command {
 	r := osd.Removal{}
 	cmd := verb(c, &cobra.Command{Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does", Args: cobra.ExactArgs(1)},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-			for text := range strings.SplitSeq(args[0], ",") {
-				id, err := osdID(text)
-				if err != nil {
-					return plugin.Outcome{}, err
-				}
-				r.IDs = append(r.IDs, id)
+			ids, err := osdIDs(strings.Split(args[0], ","))
+			if err != nil {
+				return plugin.Outcome{}, err
 			}
-			r.Confirm = orSkipped(r.Confirm, "yes-really-remove-osd-"+args[0])
+
+			r.IDs = ids
+			r.Confirm = orSkipped(r.Confirm, r.Confirmation())
 			return osd.RemoveStopped(ctx, p, w, r)
 		})
 	cmd.Flags().BoolVar(&r.Force, "force", false, "replace an OSD in place if its data has nowhere to go")

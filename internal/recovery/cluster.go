@@ -110,7 +110,7 @@ func OSDID(d *appsv1.Deployment) int {
 // NoRepair fails while a repair of the mons is unfinished.
 func NoRepair(c *cephv1.CephCluster) error {
 	if command := c.Annotations[names.MonRepairAnnotation]; command != "" {
-		return fmt.Errorf("the repair `mons %s` is unfinished: run it again, or run `mons abort`", command)
+		return fmt.Errorf("the repair `mons %s` is unfinished: run it again, or run `mons cancel`", command)
 	}
 	return nil
 }

@@ -528,7 +528,7 @@ func (l *withoutBackup) secondCluster(t *testing.T) {
 
 	stores := l.storeNames(t)
 	l.runUntil(t, line, "[2/")
-	l.sh.expect(t, guide.FromDisks.Command(t, "--abort"), 0, "The restore is aborted")
+	l.sh.expect(t, guide.FromDisks.Command(t, "restore cancel"), 0, "The restore is cancelled")
 	l.why(t, "cluster", "mon stores of Ceph cluster "+l.fsid)
 	if out := l.runUntil(t, line, "finding the volumes"); !strings.Contains(out, "Older:") {
 		t.Error("want the plan to name the outdated stores")

@@ -297,7 +297,7 @@ func (l *lostKubernetes) withStores(t *testing.T) {
 	l.createExample(t, restoreBlock.Namespace, "pvc-rbd.yaml") // as a GitOps tool would
 	l.lab.MustKubectl(t, "-n", repairFile.Namespace, "create", "quota", "one-pvc", "--hard=persistentvolumeclaims=1")
 	l.waitForField(t, repairFile.Namespace, "quota/one-pvc", ".status.used.persistentvolumeclaims", "1")
-	l.sh.expect(t, guide.Backup.Command(t, "--abort", "ceph.age", "second.age"), 0, "No restore is in progress")
+	l.sh.expect(t, guide.Backup.Command(t, "restore cancel", "ceph.age", "second.age"), 0, "No restore is in progress")
 	fmt.Print(l.refuses(t, line, "confirm it with --confirm yes-really-restore"))
 
 	took := l.restore(t, line+" --confirm yes-really-restore", "[2/", true, "before", "second")

@@ -213,7 +213,7 @@ func TestRebuildWithoutANodeAnOSDAndAFilesystem(t *testing.T) {
 	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-a"), `{"spec":{"template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"lost"}}}}}`)
 	w.refuses("needs node lost", restoreQuorum)
 	_, err := mons(monrepair.Options{Rebuild: true, Node: "new", Confirm: "yes-really-rebuild"})(w)
-	w.contains(err, "osd.1", "--skip-osd")
+	w.contains(err, "osd.1", "--skip osd.ID")
 	w.refuses("is unfinished", restoreQuorum)
 	w.refuses("is unfinished", maintain("osd.0", ""))
 

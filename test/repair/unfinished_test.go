@@ -171,7 +171,7 @@ func TestAbortRestore(t *testing.T) {
 		}, func(w *world) (plugin.Outcome, error) { return l.abort(w) }, func(w *world) {
 			l.checkHarmless()
 			if get[cephv1.CephCluster](w, "c") != nil {
-				w.refuses("is being aborted", l.restore)
+				w.refuses("is being cancelled", l.restore)
 			}
 			w.succeeds(l.abort)
 			for _, o := range slices.Concat(kept, removed) {

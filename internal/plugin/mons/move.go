@@ -17,32 +17,26 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// Move asks the operator to replace a mon, and waits until it has. With cancel, it withdraws the request.
-func Move(ctx context.Context, p *plugin.Plugin, w plugin.Target, id string, cancel bool) (none plugin.Outcome, _ error) {
-	c, err := p.ManagedCluster(ctx, w)
+// Move asks the operator to replace a mon, and waits until it has.
+func Move(ctx context.Context, p *plugin.Plugin, w plugin.Target, id string) (none plugin.Outcome, _ error) {
+	c, d, err := readMon(ctx, p, w, id)
 	if err != nil {
 		return none, err
 	}
-	key := client.ObjectKey{Namespace: c.Namespace, Name: monspec.Name(id)}
-	d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
+
 	switch {
-	case err != nil:
-		return none, plugin.Explain(err, "reading the Deployment of mon "+id)
-	case d == nil:
-		return none, fmt.Errorf("there is no mon %s in namespace %s (no Deployment %s)", id, c.Namespace, key.Name)
-	case cancel && d.Annotations[names.MonRemovingAnnotation] != "":
-		return none, fmt.Errorf("mon %s is already being removed", id)
-	case cancel:
-		return plugin.Done("the request to move mon %s is withdrawn", id), RequestMove(ctx, p, d, false)
 	case kube.Skipped(d):
 		return none, fmt.Errorf("the operator leaves mon %s alone: end its maintenance, or remove the label %s from its Deployment", id, names.DoNotReconcileLabel)
 	case rollout.Paused(c):
 		return none, fmt.Errorf("no mon moves while the CephCluster has the annotation %s", names.PauseRolloutAnnotation)
 	}
+
 	if err := RequestMove(ctx, p, d, true); err != nil {
 		return none, err
 	}
-	p.Progress("The request stays until the move ends or fails. To withdraw it, run kubectl castellan -n %s mons move %s --cancel", c.Namespace, id)
+	p.Progress("The request stays until the move ends or fails. To withdraw it, run kubectl castellan -n %s mons move cancel %s", c.Namespace, id)
+
+	key := client.ObjectKeyFromObject(d)
 	err = p.AwaitOperator(ctx, c, plugin.ComponentProgress(names.ComponentMon), func() (bool, error) {
 		d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
 		if err != nil {
@@ -54,8 +48,40 @@ func Move(ctx context.Context, p *plugin.Plugin, w plugin.Target, id string, can
 		}
 		return d == nil && c.Status.Components[names.ComponentMon].State == cephv1.ComponentReady, nil
 	})
+
 	notes := []string{"Update the clients outside Kubernetes that have the mons' addresses in their configuration"}
 	return plugin.Outcome{Message: "mon " + id + " has been replaced", Notes: notes}, err
+}
+
+// CancelMove withdraws the request to move a mon.
+func CancelMove(ctx context.Context, p *plugin.Plugin, w plugin.Target, id string) (none plugin.Outcome, _ error) {
+	_, d, err := readMon(ctx, p, w, id)
+	if err != nil {
+		return none, err
+	}
+	if d.Annotations[names.MonRemovingAnnotation] != "" {
+		return none, fmt.Errorf("mon %s is already being removed", id)
+	}
+
+	return plugin.Done("the request to move mon %s is withdrawn", id), RequestMove(ctx, p, d, false)
+}
+
+// readMon returns the selected cluster, and the Deployment of one of its mons.
+func readMon(ctx context.Context, p *plugin.Plugin, w plugin.Target, id string) (*cephv1.CephCluster, *appsv1.Deployment, error) {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	key := client.ObjectKey{Namespace: c.Namespace, Name: monspec.Name(id)}
+	d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
+	if err != nil {
+		return nil, nil, plugin.Explain(err, "reading the Deployment of mon "+id)
+	}
+	if d == nil {
+		return nil, nil, fmt.Errorf("there is no mon %s in namespace %s (no Deployment %s)", id, c.Namespace, key.Name)
+	}
+	return c, d, nil
 }
 
 // RequestMove sets or removes the request on a mon's Deployment.

@@ -31,7 +31,11 @@ func TestMoveMon(t *testing.T) {
 		{"b", true, "already being removed", ""},
 		{"z", false, "there is no mon z", ""},
 	} {
-		got := fmt.Sprint(Move(w.UntilWaiting(), w.Plugin, w.Target(), c.id, c.cancel))
+		command := Move
+		if c.cancel {
+			command = CancelMove
+		}
+		got := fmt.Sprint(command(w.UntilWaiting(), w.Plugin, w.Target(), c.id))
 		var d appsv1.Deployment
 		if err := w.Get(t.Context(), client.ObjectKey{Namespace: w.Namespace, Name: "rook-ceph-mon-" + c.id}, &d); client.IgnoreNotFound(err) != nil {
 			t.Fatal(err)

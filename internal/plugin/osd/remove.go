@@ -65,6 +65,9 @@ type Removal struct {
 	Force bool
 }
 
+// Confirmation returns the word that confirms the removal of the OSDs in IDs.
+func (r Removal) Confirmation() string { return "yes-really-remove-osd-" + JoinIDs(r.IDs, ",") }
+
 // Request builds the request for one of the selected OSDs.
 func (r Removal) Request(o OSD) (Request, error) {
 	switch {
@@ -90,8 +93,7 @@ func Remove(ctx context.Context, p *plugin.Plugin, w plugin.Target, r Removal) e
 		return err
 	}
 	if !r.Cancel {
-		word := "yes-really-remove-osd-" + JoinIDs(r.IDs, ",")
-		if err := p.Confirm("osd."+JoinIDs(r.IDs, ", osd.")+" will be drained and permanently purged", word, r.Confirm); err != nil {
+		if err := p.Confirm("osd."+JoinIDs(r.IDs, ", osd.")+" will be drained and permanently purged", r.Confirmation(), r.Confirm); err != nil {
 			return err
 		}
 	}

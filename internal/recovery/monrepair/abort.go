@@ -11,8 +11,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/maintenance"
 )
 
-// Abort ends an unfinished repair. Once the new store may be in place, the other mons are discarded
-// all the same, because they would form a second quorum.
+// Abort implements "mons cancel", which ends an unfinished repair. Once the new store may be in place, the other mons
+// are discarded all the same, because they would form a second quorum.
 func Abort(ctx context.Context, env recovery.Env) (none cli.Outcome, _ error) {
 	r, err := load(ctx, env)
 	if err != nil {
@@ -30,7 +30,7 @@ func Abort(ctx context.Context, env recovery.Env) (none cli.Outcome, _ error) {
 		return none, err
 	}
 
-	done := cli.Done("The repair is aborted.")
+	done := cli.Done("The repair is cancelled.")
 	done.Notes = r.Notes
 	return done, r.save(ctx, "")
 }

@@ -58,7 +58,7 @@ func (r *Repair) sourceOSDs() []*appsv1.Deployment {
 // stageRebuilt builds a store from the keys of all OSDs and the maps of the most recent one. Ceph's
 // procedure carries the store to each OSD in turn, where it gains only the key and any newer maps.
 func (r *Repair) stageRebuilt(ctx context.Context) error {
-	const skipHint = "list OSDs that are lost for good with --skip-osd"
+	const skipHint = "list OSDs that are lost for good with --skip osd.ID"
 
 	// An OSD's store can be opened only while the OSD is stopped.
 	all := append(slices.Concat(r.otherMons, r.osds), r.keptMon)
@@ -224,7 +224,7 @@ func (r *Repair) checkNewestMap(ctx context.Context, newest *corev1.Pod) error {
 	}
 	if len(missing) > 0 {
 		return fmt.Errorf("these OSDs were running and may have newer maps, but their disks were not read: %s; "+
-			"bring them back, or list those that are lost for good with --skip-osd", kit.Few(missing))
+			"bring them back, or list those that are lost for good with --skip osd.ID", kit.Few(missing))
 	}
 
 	// In stretch mode, either zone can go on without the other, and the maps of the zone that was left behind do not show that.

@@ -87,7 +87,7 @@ func (s *State) command() string {
 }
 
 // errRestoring refuses the commands that would take a restore for an ordinary repair.
-var errRestoring = errors.New("a restore is unfinished: run `restore` again, with its file if it had one, and add --abort to give it up")
+var errRestoring = errors.New("a restore is unfinished: run `restore` again, or give it up with `restore cancel`; either takes its file if it had one")
 
 // Repair is a running repair. Both kinds leave one mon, to which the operator then adds new ones.
 type Repair struct {
@@ -250,7 +250,7 @@ func Run(ctx context.Context, env recovery.Env, want Options) (none cli.Outcome,
 	// The IDs are checked only when the repair begins. Later, checkNewestMap may ask the user to skip an OSD that has no Deployment.
 	for _, id := range want.Skip {
 		if r.step == "" && !slices.Contains(recovery.DeploymentNames(r.osds), osdspec.Name(id)) {
-			return none, fmt.Errorf("--skip-osd: osd.%d has no Deployment in namespace %s", id, r.Namespace)
+			return none, fmt.Errorf("--skip: osd.%d has no Deployment in namespace %s", id, r.Namespace)
 		}
 	}
 
@@ -280,7 +280,7 @@ func Run(ctx context.Context, env recovery.Env, want Options) (none cli.Outcome,
 	}
 
 	if err := r.RunSteps(ctx, r.Steps(), r.step, r.save); err != nil {
-		return none, fmt.Errorf("%w; run `mons %s` to continue, or `mons abort`", err, r.command())
+		return none, fmt.Errorf("%w; run `mons %s` to continue, or `mons cancel`", err, r.command())
 	}
 
 	done := cli.Done("mon %s has quorum. The operator now brings the number of mons to %d.", r.Mon, r.Object.Spec.Mon.EffectiveCount())
@@ -309,7 +309,7 @@ func (r *Repair) resume(ctx context.Context, want Options) error {
 	otherMon := want.Mon != "" && want.Mon != r.Mon
 	otherNode := want.Node != "" && want.Node != r.Node
 	if want.Rebuild != r.Rebuild || otherMon || otherNode {
-		return fmt.Errorf("the repair `mons %s` of mon %s is unfinished: run it again, or run `mons abort`", r.command(), r.Mon)
+		return fmt.Errorf("the repair `mons %s` of mon %s is unfinished: run it again, or run `mons cancel`", r.command(), r.Mon)
 	}
 
 	// The user may give up further OSDs after a step has failed on them.
@@ -320,9 +320,9 @@ func (r *Repair) resume(ctx context.Context, want Options) error {
 	// whose maintenance pods may exist already and differ with a backup (see addTools).
 	switch {
 	case r.NeedsBackup && r.Backup == nil:
-		return errors.New("the unfinished rebuild began with a backup: add --backup and --identity, or run `mons abort`")
+		return errors.New("the unfinished rebuild began with a backup: add --backup and --identity, or run `mons cancel`")
 	case !r.NeedsBackup && r.Backup != nil && r.step == StepStage:
-		return errors.New("the unfinished rebuild began without a backup: run `mons abort` first")
+		return errors.New("the unfinished rebuild began without a backup: run `mons cancel` first")
 	}
 
 	if err := r.separateKeptMon(); err != nil {
@@ -335,7 +335,7 @@ func (r *Repair) resume(ctx context.Context, want Options) error {
 		return nil
 	}
 	if err := r.checkNeeded(ctx); err != nil {
-		return fmt.Errorf("%w; `mons abort` ends the unfinished repair", err)
+		return fmt.Errorf("%w; `mons cancel` ends the unfinished repair", err)
 	}
 	return nil
 }

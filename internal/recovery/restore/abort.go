@@ -21,7 +21,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/restore/plan"
 )
 
-// Abort ends an unfinished restore. Once Ceph is back, it resumes the operator. Before that, it stops the daemons
+// Abort implements "restore cancel", which ends an unfinished restore.
+// Once Ceph is back, it resumes the operator. Before that, it stops the daemons
 // and removes the CephCluster with its resources, so that any backup can be restored. It changes no disk, and needs the
 // backup as proof that the keys which it removes exist elsewhere.
 //
@@ -34,7 +35,7 @@ func Abort(ctx context.Context, env recovery.Env, a *backup.Archive) (none cli.O
 
 	switch {
 	case r.Step == "" && r.unfinished.Volumes && !r.unfinished.Ceph:
-		return cli.Done("Ceph is back, so there is nothing to abort. All claims stay pending until `restore` has attached or skipped the old data."), nil
+		return cli.Done("Ceph is back, so there is nothing to cancel. All claims stay pending until `restore` has attached or skipped the old data."), nil
 	case r.Step == "":
 		return cli.Done("No restore is in progress."), nil
 
@@ -48,13 +49,13 @@ func Abort(ctx context.Context, env recovery.Env, a *backup.Archive) (none cli.O
 	}
 
 	if err := r.undo(ctx); err != nil {
-		return none, fmt.Errorf("%w; run `restore --abort` again", err)
+		return none, fmt.Errorf("%w; run `restore cancel` again", err)
 	}
 
 	if r.plan.FromDisks {
-		return cli.Done("The restore is aborted. The mons' stores and the data on the disks remain, and `restore` can start over."), r.SaveProgress(ctx, nil, "")
+		return cli.Done("The restore is cancelled. The mons' stores and the data on the disks remain, and `restore` can start over."), r.SaveProgress(ctx, nil, "")
 	}
-	done := cli.Done("The restore is aborted. The cluster's identity, the PVCs of its mons and OSDs, and the data on its disks remain.")
+	done := cli.Done("The restore is cancelled. The cluster's identity, the PVCs of its mons and OSDs, and the data on its disks remain.")
 	done.Notes = []string{"Run `restore` with this backup or another one."}
 	return done, nil
 }

@@ -223,7 +223,7 @@ func (r *run) readVersion(ctx context.Context, store *plan.Store) (version relea
 		case err != nil || !version.IsZero():
 			return "", err
 		case r.Step != "":
-			return "", errors.New("spec.cephVersion.image has changed during the restore: set the old image again, or abort the restore")
+			return "", errors.New("spec.cephVersion.image has changed during the restore: set the old image again, or run `restore cancel`")
 		}
 		return "the operator to detect the Ceph version of " + image + " (see kubectl castellan why cluster)", r.Client.Get(ctx, r.Key(r.Object.Name), r.Object)
 	})

@@ -141,17 +141,17 @@ func (r *run) checkExisting() error {
 	case c.Name != r.plan.Archive.Cluster:
 		return exists
 	case r.Restoring == fromDisks && !r.plan.FromDisks:
-		return errors.New("a restore without a backup is unfinished: run it again without a file, and add --abort to give it up")
+		return errors.New("a restore without a backup is unfinished: run `restore` without a file to continue it, or `restore cancel` to give it up")
 	case r.Restoring != "" && r.Restoring != r.source():
-		return fmt.Errorf("the restore of the %s is unfinished: run it again with that file, and add --abort to give it up", r.Restoring)
+		return fmt.Errorf("the restore of the %s is unfinished: pass that file to `restore` to continue it, or to `restore cancel` to give it up", r.Restoring)
 	case r.FSID != "" && r.plan.FSID != "" && r.FSID != r.plan.FSID:
-		return fmt.Errorf("--fsid: the restore of cluster %s is unfinished: continue it, or give it up with --abort", r.FSID)
+		return fmt.Errorf("--fsid: the restore of cluster %s is unfinished: continue it, or give it up with `restore cancel`", r.FSID)
 	case r.Restoring != "":
 		return nil
 
 	// From here on, no restore is unfinished, so any saved progress is that of a repair of the mons.
 	case saved != "":
-		return cmp.Or(recovery.NoRepair(c), errors.New("a rebuild of the mons is unfinished: run `mons rebuild` again, or run `mons abort`"))
+		return cmp.Or(recovery.NoRepair(c), errors.New("a rebuild of the mons is unfinished: run `mons rebuild` again, or run `mons cancel`"))
 	case c.DeletionTimestamp != nil:
 		return errDeleted
 	case r.plan.FromDisks && c.Spec.CleanupPolicy.HasDataDirCleanPolicy():

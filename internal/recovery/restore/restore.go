@@ -116,9 +116,9 @@ func Run(ctx context.Context, env recovery.Env, archive *backup.Archive, opt pla
 		return none, errDeleted
 	case r.resumedByHand():
 		return none, fmt.Errorf("the annotation %s was removed from the CephCluster, so the operator has taken over: "+
-			"end the restore with --abort, which then stops nothing", names.MonRepairAnnotation)
+			"end the restore with `restore cancel`, which then stops nothing", names.MonRepairAnnotation)
 	case r.Step == monrepair.StepAbort:
-		return none, errors.New("the restore is being aborted: run it again with --abort")
+		return none, errors.New("the restore is being cancelled: run `restore cancel` again")
 	}
 
 	if err := r.findOperator(ctx); err != nil {
@@ -313,7 +313,7 @@ func (r *run) withResumeHint(ctx context.Context, err error) error {
 
 	switch {
 	case r.Step != "":
-		return fmt.Errorf("%w; run `restore` again to continue, or with --abort", err)
+		return fmt.Errorf("%w; run `restore` again to continue, or `restore cancel`", err)
 	case r.unfinished.Volumes:
 		return fmt.Errorf("%w; all claims stay pending: run `restore` again to continue", err)
 	}
