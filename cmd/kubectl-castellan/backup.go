@@ -24,7 +24,7 @@ with age. With the disks, it brings the cluster back after Kubernetes was lost. 
 		return backup.Write(ctx, p, w, args[0], *recipients)
 	})
 	verify := &cobra.Command{
-		Use: "verify FILE", Short: "Compare a backup with the cluster; the exit code is 1 if it is outdated, refused or unreadable", Args: cobra.ExactArgs(1),
+		Use: "verify FILE", Short: "Compare a backup with the cluster; exit with 2 if it is outdated or refused", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: cmd.ValidArgsFunction,
 	}
 	var keyFile string

@@ -15,7 +15,7 @@ import (
 func drCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "dr", Short: "Set up and inspect disaster recovery"}
 	health := &cobra.Command{
-		Use: "health", Short: "Show the state of mirrored pools, directories and zones; fail unless each has a recent copy", Args: cobra.NoArgs,
+		Use: "health", Short: "Check that all mirrored data has a recent copy; exit with 2 if not", Args: cobra.NoArgs,
 	}
 	cmd.AddCommand(peerCmd(c), verb(c, health, noArgs(dr.Health)), &cobra.Command{
 		Use: "stale-handles", Short: "List the PersistentVolumes that still need a ClientProfileMapping", Args: cobra.NoArgs,

@@ -11,7 +11,7 @@ import (
 )
 
 func multusCmd(c *connection) *cobra.Command {
-	run := &cobra.Command{Use: "run", Short: "Check that all nodes reach the public network; fail if one does not", Args: cobra.NoArgs}
+	run := &cobra.Command{Use: "run", Short: "Check that all nodes reach the public network; exit with 2 if one does not", Args: cobra.NoArgs}
 	timeout := run.Flags().Duration("timeout", 3*time.Minute, "how long to wait for the results")
 	check := func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (multus.NetworkReport, error) {
 		ctx, cancel := context.WithTimeout(ctx, *timeout)

@@ -42,6 +42,10 @@ type Exec func(ctx context.Context, pod *corev1.Pod, container string, command [
 // the plugin with that code.
 type ExitCode int
 
+// CheckFailed ends every command whose check has run and has not passed. Any other error ends the plugin with the
+// exit code 1, which means that the command could not do its work.
+const CheckFailed ExitCode = 2
+
 // Error implements error.
 func (e ExitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 

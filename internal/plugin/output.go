@@ -8,7 +8,9 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // Format is the value of -o: "json", "yaml", or "" or "text" for people. It implements pflag.Value.
@@ -72,3 +74,14 @@ type Outcome = cli.Outcome
 
 // Done is cli.Done.
 func Done(format string, args ...any) Outcome { return cli.Done(format, args...) }
+
+// WriteMessage writes a message from a status, and then its remedy with each command on a line of its own.
+func WriteMessage(page display.Page, text string) {
+	message, remedy := cephv1.SplitHint(text)
+	if message != "" {
+		page.Text(message)
+	}
+	if remedy != "" {
+		page.Labeled(display.Good, "Do: ", 0).Remedy(remedy)
+	}
+}

@@ -141,7 +141,9 @@ func testUnconnectedNode(t *testing.T, c *cluster) {
 		t.Helper()
 		out, err := exec.CommandContext(t.Context(), filepath.Join(binDir(), "kubectl-castellan"), "--kubeconfig", c.lab.Kubeconfig, "multus", "validation", "run").CombinedOutput()
 		t.Logf("%s", out)
-		if (err == nil) != ok || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(string(out), w) }) {
+		unwrap := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+		unwrapped := unwrap(string(out))
+		if (err == nil) != ok || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(unwrapped, unwrap(w)) }) {
 			t.Errorf("got %v, want success %v and %q", err, ok, words)
 		}
 	}

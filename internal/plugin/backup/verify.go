@@ -56,10 +56,10 @@ func (v Verification) Render(out io.Writer) error {
 	return o.Render(out)
 }
 
-// Err fails the command if the backup is outdated or refused.
+// Err returns plugin.CheckFailed if the backup is outdated or refused.
 func (v Verification) Err() error {
 	if len(v.Outdated)+len(v.Refused) > 0 {
-		return plugin.ExitCode(1)
+		return plugin.CheckFailed
 	}
 	return nil
 }

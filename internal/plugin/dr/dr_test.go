@@ -75,10 +75,10 @@ func TestPeerAndHealth(t *testing.T) {
 			t.Errorf("the token of %s is missing or was printed: %v", want, err)
 		}
 	}
-	plugintest.Contains(t, &east.Out, "pool p is paired", "until it has a CephRBDMirror", "copied only once", "pool/p - Ready -", "m ago 1m30s")
-	plugintest.Contains(t, plugintest.Show(south.Plugin, "")(Health(ctx, south.Plugin, south.Target())), "not healthy")
-	plugintest.Contains(t, &south.Out, "pool/p PeerUnreachable no answer")
-	plugintest.Contains(t, plugintest.Show(south.Plugin, "json")(Health(ctx, south.Plugin, south.Target())), "not healthy")
+	plugintest.Contains(t, &east.Out, "pool p is paired", "until it has a CephRBDMirror", "copied only once", "pool/p Ready -", "m ago 1m30s")
+	plugintest.Contains(t, plugintest.Show(south.Plugin, "")(Health(ctx, south.Plugin, south.Target())), "exit code 2")
+	plugintest.Contains(t, &south.Out, "not healthy", "pool/p PeerUnreachable no answer")
+	plugintest.Contains(t, plugintest.Show(south.Plugin, "json")(Health(ctx, south.Plugin, south.Target())), "exit code 2")
 	plugintest.Contains(t, &south.Out, `"healthy": false`, `"lagSeconds": 90`, `"reason": "PeerUnreachable"`)
 }
 
@@ -105,41 +105,42 @@ func TestHealthFailsWithoutARecentCopy(t *testing.T) {
 	caughtUp := condition("Synced", corev1.ConditionTrue, "CaughtUp")
 
 	for name, c := range map[string]struct {
-		change      func(*plugintest.World) error
-		output, err string
+		change func(*plugintest.World) error
+		// verdict is "" if the check passes.
+		output, verdict string
 	}{
-		"a zone has caught up":       {change: zone(nil, caughtUp), output: "z CaughtUp", err: "<nil>"},
-		"a filesystem only receives": {change: filesystem(), output: "Not checked NAME REASON filesystem/f", err: "<nil>"},
+		"a zone has caught up":       {change: zone(nil, caughtUp), output: "z CaughtUp"},
+		"a filesystem only receives": {change: filesystem(), output: "Not checked filesystem/f"},
 		"a directory is behind": {
-			change: filesystem(condition("MirroringHealthy", corev1.ConditionFalse, "Behind")), output: "filesystem/f Behind", err: "not healthy",
+			change: filesystem(condition("MirroringHealthy", corev1.ConditionFalse, "Behind")), output: "filesystem/f Behind", verdict: "not healthy",
 		},
 		"a first copy": {
-			change: filesystem(condition("MirroringHealthy", corev1.ConditionFalse, "InitialSync")), output: "filesystem/f InitialSync", err: "under way",
+			change: filesystem(condition("MirroringHealthy", corev1.ConditionFalse, "InitialSync")), output: "filesystem/f InitialSync", verdict: "under way",
 		},
 		"the check is off": {
-			change: filesystem(condition("MirroringHealthy", corev1.ConditionUnknown, "NotChecked")), output: "filesystem/f NotChecked", err: "not healthy",
+			change: filesystem(condition("MirroringHealthy", corev1.ConditionUnknown, "NotChecked")), output: "filesystem/f NotChecked", verdict: "not healthy",
 		},
 		"another zone is down": {
-			change: zone(nil, condition("Synced", corev1.ConditionFalse, "PeerUnreachable")), output: "zone/z PeerUnreachable", err: "not healthy",
+			change: zone(nil, condition("Synced", corev1.ConditionFalse, "PeerUnreachable")), output: "zone/z PeerUnreachable", verdict: "not healthy",
 		},
 		"a zone cannot be read": {
-			change: zone(nil, caughtUp, condition("Ready", corev1.ConditionFalse, "CephUnreachable")), output: "zone/z CephUnreachable", err: "not healthy",
+			change: zone(nil, caughtUp, condition("Ready", corev1.ConditionFalse, "CephUnreachable")), output: "zone/z CephUnreachable", verdict: "not healthy",
 		},
 		"a zone is paused": {
-			change: zone(map[string]string{"ceph.rook.io/do-not-reconcile": "true"}, caughtUp), output: "zone/z NotChecked", err: "not healthy",
+			change: zone(map[string]string{"ceph.rook.io/do-not-reconcile": "true"}, caughtUp), output: "zone/z NotChecked", verdict: "not healthy",
 		},
 		"a paired pool has no image": {
 			change: func(w *plugintest.World) error {
 				pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "p"}}
 				return w.Status().Patch(t.Context(), pool, client.RawPatch(types.MergePatchType, []byte(`{"status":{"mirroringStatus":null}}`)))
 			},
-			err: "no image",
+			verdict: "No image",
 		},
 		"the operator is down": {
 			change: func(w *plugintest.World) error {
 				return w.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "operator"}})
 			},
-			output: "operator NotChecked", err: "not healthy",
+			output: "operator NotChecked", verdict: "not healthy",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -147,8 +148,15 @@ func TestHealthFailsWithoutARecentCopy(t *testing.T) {
 			if err := c.change(w); err != nil {
 				t.Fatal(err)
 			}
-			plugintest.Contains(t, plugintest.Show(w.Plugin, "")(Health(t.Context(), w.Plugin, w.Target())), c.err)
-			plugintest.Contains(t, &w.Out, c.output)
+			var want error
+			if c.verdict != "" {
+				want = plugin.CheckFailed
+			}
+
+			if err := plugintest.Show(w.Plugin, "")(Health(t.Context(), w.Plugin, w.Target())); !errors.Is(err, want) {
+				t.Errorf("the error is %v, want %v", err, want)
+			}
+			plugintest.Contains(t, &w.Out, c.output, c.verdict)
 		})
 	}
 }

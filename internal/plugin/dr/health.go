@@ -2,13 +2,8 @@
 package dr
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -27,8 +22,10 @@ import (
 
 // Report is the result of DRHealth.
 type Report struct {
-	Cluster     string        `json:"cluster"`
-	Healthy     bool          `json:"healthy"`
+	Cluster string `json:"cluster"`
+	Healthy bool   `json:"healthy"`
+	// Verdict says in a sentence why the report is not healthy.
+	Verdict     string        `json:"verdict,omitempty"`
 	Mirrored    []drMirrored  `json:"mirrored,omitempty"`
 	Directories []drDirectory `json:"directories,omitempty"`
 	Zones       []drZone      `json:"zones,omitempty"`
@@ -162,62 +159,28 @@ func (r *Report) isEmpty() bool {
 	return len(r.Directories)+len(r.Zones) == 0 && !slices.ContainsFunc(r.Mirrored, hasImages)
 }
 
-// Err returns an error unless something is mirrored, and all of it has a recent copy.
-func (r *Report) Err() error {
+// judge reports whether something is mirrored and all of it has a recent copy. If not, the verdict says why.
+func (r *Report) judge() (healthy bool, verdict string) {
+	// The order of the cases matters: a fault comes before a first copy, which ends by itself.
 	switch {
 	case slices.ContainsFunc(r.Problems, func(p drProblem) bool { return p.Reason != copies.ReasonInitialSync }):
-		return errors.New("mirroring is not healthy")
+		return false, "Mirroring is not healthy."
 	case len(r.Problems) > 0:
-		return errors.New("a first copy is under way; the data is protected once it is complete")
+		return false, "A first copy is under way. The data is protected once it is complete."
 	case r.isEmpty() && len(r.Receiving) > 0:
-		return errors.New("this cluster sends nothing; run the command at the site that does")
+		return false, "This cluster sends nothing. Run the command at the site that does."
 	case r.isEmpty():
-		return errors.New("no image, directory or zone is mirrored")
+		return false, "No image, directory or zone is mirrored."
 	}
-	return nil
+	return true, ""
 }
 
-// Render writes the report as tables.
-func (r *Report) Render(out io.Writer) error {
-	var mirrored, directories, zones, receiving, mappings, problems [][]string
-	for _, m := range r.Mirrored {
-		synced := "-"
-		lag := "-"
-		if at, err := time.Parse(time.RFC3339, m.Status.LastSyncedSnapshot); err == nil {
-			synced = plugin.Age(r.now, at) + " ago"
-			lag = (time.Duration(m.Status.LagSeconds) * time.Second).String()
-		}
-		peers := strings.Join(m.Peers, ",")
-		unsynced := strconv.Itoa(m.Status.UnsyncedImages)
-		mirrored = append(mirrored, []string{m.Name, plugin.Dash(peers), m.Link, plugin.Dash(m.Health), synced, lag, unsynced})
+// Err returns plugin.CheckFailed unless the report is healthy.
+func (r *Report) Err() error {
+	if !r.Healthy {
+		return plugin.CheckFailed
 	}
-	for _, d := range r.Directories {
-		lag := "-"
-		if d.LagSeconds != nil {
-			lag = (time.Duration(*d.LagSeconds) * time.Second).String()
-		}
-		directories = append(directories, []string{d.Filesystem, d.Path, d.State, plugin.Dash(d.LastSyncedSnapshot), lag})
-	}
-	for _, z := range r.Zones {
-		zones = append(zones, []string{z.Name, z.Sync})
-	}
-	for _, name := range r.Receiving {
-		receiving = append(receiving, []string{"filesystem/" + name, "it sends nothing; only the site that sends to it knows the age of its copies"})
-	}
-	for _, m := range r.Mappings {
-		mappings = append(mappings, []string{m.Object, plugin.Dash(m.Phase), m.Local, m.Remote, strings.Join(m.Pools, " ")})
-	}
-	for _, p := range r.Problems {
-		problems = append(problems, []string{p.Name, p.Reason, p.Message})
-	}
-	_, err := fmt.Fprintln(out, "CephCluster", r.Cluster)
-	return cmp.Or(err,
-		plugin.Section(out, "Mirroring", []string{"NAME", "PEER", "LINK", "HEALTH", "LAST SYNCED", "LAG", "UNSYNCED"}, mirrored),
-		plugin.Section(out, "Directories", []string{"FILESYSTEM", "PATH", "STATE", "LAST SYNCED", "LAG"}, directories),
-		plugin.Section(out, "Zones", []string{"NAME", "SYNC"}, zones),
-		plugin.Section(out, "Not checked", []string{"NAME", "REASON"}, receiving),
-		plugin.Section(out, "Mappings", []string{"OBJECT", "PHASE", "LOCAL", "REMOTE", "POOLS"}, mappings),
-		plugin.Section(out, "Problems", []string{"NAME", "REASON", "MESSAGE"}, problems))
+	return nil
 }
 
 // Health reads the mirroring of a cluster and its mappings.
@@ -261,7 +224,7 @@ func Health(ctx context.Context, p *plugin.Plugin, w plugin.Target) (*Report, er
 		r.Problems = append(r.Problems, drProblem{"operator", copies.ReasonNotChecked, "the status may be out of date: " + err.Error()})
 	}
 
-	r.Healthy = r.Err() == nil
+	r.Healthy, r.Verdict = r.judge()
 	return r, nil
 }
 

@@ -12,7 +12,7 @@ import (
 // Err returns the exit code 2 if the migration is blocked.
 func (r Report) Err() error {
 	if !r.Ready {
-		return plugin.ExitCode(2)
+		return plugin.CheckFailed
 	}
 	return nil
 }

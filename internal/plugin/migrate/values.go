@@ -221,7 +221,7 @@ func (in *Installation) releaseOf(name chart, values object, c client.Client) he
 // Err returns the exit code 2 if a chart would refuse its values, or the migration is blocked.
 func (r ValuesReport) Err() error {
 	if slices.ContainsFunc(slices.Concat(r.Values, r.Effects), func(f Finding) bool { return f.Blocking }) {
-		return plugin.ExitCode(2)
+		return plugin.CheckFailed
 	} else if r.Cluster != nil {
 		return r.Cluster.Err()
 	}

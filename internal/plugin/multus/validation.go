@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -21,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // Run has the operator repeat its network checks, and returns the results. It is an error if
@@ -71,26 +71,35 @@ type networkCheck struct {
 // NetworkReport is the result of CheckNetwork.
 type NetworkReport []networkCheck
 
-// Err returns an error if a check has failed.
+// Err returns plugin.CheckFailed if a check has failed.
 func (r NetworkReport) Err() error {
 	if slices.ContainsFunc(r, func(c networkCheck) bool { return !c.OK }) {
-		return errors.New("the network check failed; see " + names.DocsURL + "guides/networking.md")
+		return plugin.CheckFailed
 	}
 	return nil
 }
 
-// Render writes one line per check.
+// Render writes one line per check, with the problem below it.
 func (r NetworkReport) Render(out io.Writer) error {
-	for _, c := range r {
-		line := "ok      " + c.Name
-		if !c.OK {
-			line = "FAILED  " + c.Name + " " + c.Problem
+	const resultColumns = len("FAILED  ")
+	page := display.NewPage(out)
+
+	for _, check := range r {
+		if check.OK {
+			page.Labeled(display.Good, "ok", resultColumns).Text(check.Name)
+			continue
 		}
-		if _, err := fmt.Fprintln(out, line); err != nil {
-			return err
-		}
+
+		failure := page.Labeled(display.Problem, "FAILED", resultColumns)
+		failure.Text(check.Name)
+		failure.Indented().Text(check.Problem)
 	}
-	return nil
+
+	if r.Err() != nil {
+		page.Paragraph()
+		page.Text("The network check failed. See " + names.DocsURL + "guides/networking.md")
+	}
+	return page.Err()
 }
 
 // NetworkConfig is the input of CheckNetwork: spec.network of the CephCluster.

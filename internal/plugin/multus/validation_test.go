@@ -22,7 +22,7 @@ func TestCheckNetwork(t *testing.T) {
 	const request = "1970-01-01T00:00:00Z"
 	for want, results := range map[string]network.Results{
 		"ok node a <nil>": {Completed: request, Checks: map[string]network.Result{"node a": {}}},
-		"FAILED node a has no route the network check failed": {Completed: request, Checks: map[string]network.Result{"node a": {Problem: "has no route"}}},
+		"FAILED node a has no route The network check failed": {Completed: request, Checks: map[string]network.Result{"node a": {Problem: "has no route"}}},
 		"nothing to check":        {Completed: request},
 		"waiting for the results": {Completed: "earlier", Checks: map[string]network.Result{"node a": {}}},
 	} {
@@ -41,7 +41,7 @@ func TestCheckNetwork(t *testing.T) {
 		plugintest.Contains(t, fmt.Sprint(out, err), want)
 		if strings.HasPrefix(want, "FAILED") {
 			out.Reset()
-			plugintest.Contains(t, plugintest.Show(p, "json")(Run(ctx, p, plugin.Target{Namespace: childtest.Namespace})), "failed")
+			plugintest.Contains(t, plugintest.Show(p, "json")(Run(ctx, p, plugin.Target{Namespace: childtest.Namespace})), "exit code 2")
 			plugintest.Contains(t, out, `[ { "name": "node a", "ok": false, "problem": "has no route" } ]`)
 		}
 	}

@@ -39,7 +39,7 @@ func (r Result) Err() error {
 	case len(r.Failed) > 0:
 		return errors.New("the plan is incomplete")
 	case len(r.Refused) > 0:
-		return plugin.ExitCode(2)
+		return plugin.CheckFailed
 	}
 	return nil
 }

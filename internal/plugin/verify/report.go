@@ -60,7 +60,7 @@ func (r Report) checkedNothing() bool {
 // Err returns the exit code 2 if a check has failed, the run was interrupted, or nothing could be checked.
 func (r Report) Err() error {
 	if r.count(Failed) > 0 || r.Interrupted || r.checkedNothing() {
-		return plugin.ExitCode(2)
+		return plugin.CheckFailed
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func CheckHealth(ctx context.Context, p *plugin.Plugin, w plugin.Target) (Health
 // Err returns the exit code 2 if there is a problem or something could not be checked.
 func (h Health) Err() error {
 	if h.State == Problem || h.State == Unknown {
-		return plugin.ExitCode(2)
+		return plugin.CheckFailed
 	}
 	return nil
 }
