@@ -1,9 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // addGroup adds commands under one heading of the help.
@@ -21,6 +24,7 @@ func examples() map[string]string {
 		"status":                    "--watch",
 		"health":                    "-o json",
 		"support-bundle":            "bundle.tar.gz",
+		"version":                   "",
 		"osd ls":                    "",
 		"osd replace status":        "",
 		"osd replace cancel":        "5",
@@ -92,4 +96,14 @@ func addExamples(cmd *cobra.Command, all map[string]string) {
 		lines = append(lines, "  "+strings.TrimSpace(cmd.CommandPath()+" "+args))
 	}
 	cmd.Example = strings.Join(append(lines, ofSubcommands...), "\n")
+}
+
+// shortenHelp lists the global flags only in the main help, and wraps the descriptions of flags.
+func shortenHelp(root *cobra.Command) {
+	root.SetUsageTemplate(strings.NewReplacer(
+		"Global Flags:\n{{.InheritedFlags.FlagUsages | trimTrailingWhitespaces}}",
+		`Use "kubectl castellan --help" for the flags of all commands, such as -n and --context.`,
+		".LocalFlags.FlagUsages",
+		fmt.Sprint(".LocalFlags.FlagUsagesWrapped ", display.DefaultWidth),
+	).Replace(root.UsageTemplate()))
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -51,4 +52,35 @@ func parse(line []string) error {
 		return err
 	}
 	return cmd.ValidateArgs(cmd.Flags().Args())
+}
+
+func TestOnlyTheMainHelpListsTheGlobalFlags(t *testing.T) {
+	for line, want := range map[string]bool{"--help": true, "osd --help": false, "osd replace --help": false} {
+		var out strings.Builder
+		cmd := root()
+		cmd.SetOut(&out)
+		cmd.SetArgs(strings.Fields(line))
+		if err := cmd.ExecuteContext(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		lists := strings.Contains(out.String(), "--kubeconfig")
+		refers := strings.Contains(out.String(), `"kubectl castellan --help"`)
+		if lists != want || refers == want {
+			t.Errorf("%s lists the global flags: %t, and refers to them: %t; want %t and %t:\n%s", line, lists, refers, want, !want, &out)
+		}
+	}
+}
+
+func TestVersionIsPrintedWithoutACluster(t *testing.T) {
+	var out strings.Builder
+	cmd := root()
+	cmd.SetOut(&out)
+	cmd.SetArgs([]string{"--kubeconfig", os.DevNull, "--server", "http://127.0.0.1:1", "version"})
+
+	err := cmd.ExecuteContext(t.Context())
+
+	if want := "plugin: " + version + "\noperator: unknown\n"; err == nil || out.String() != want {
+		t.Errorf("version printed %q and returned %v, want %q and an error", &out, err, want)
+	}
 }

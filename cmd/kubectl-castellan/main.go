@@ -82,26 +82,16 @@ func root() *cobra.Command {
 	f.StringVar(&c.operatorNamespace, "operator-namespace", "", "namespace of the operator (default: detect it)")
 	f.StringSliceVar(&c.consumers, "consumer-context", nil, "for volume, subvolume and cephfs-snap: kubeconfig contexts of other clusters that use the storage")
 	cobra.EnableCommandSorting = false
-	addGroup(cmd, "Check and diagnose", statusCmd(c), healthCmd(c), whyCmd(c), verifyCmd(c), planCmd(c), multusCmd(c), bundleCmd(c))
+	addGroup(cmd, "Check and diagnose", statusCmd(c), healthCmd(c), whyCmd(c), verifyCmd(c), planCmd(c), multusCmd(c), bundleCmd(c), versionCmd(c))
 	addGroup(cmd, "Disks, nodes and daemons", osdCmd(c), nodeCmd(c), monsCmd(c), maintenanceCmd(c), clusterCmd(c), operatorCmd(c))
 	addGroup(cmd, "Volumes", volumeCmd(c), flattenCmd(c), subvolumeCmd(c), snapshotCmd(c), csiCmd(c))
 	addGroup(cmd, "Backup and disaster recovery", backupCmd(c), restoreCmd(c), restoreDeletedCmd(c), drCmd(c), multisiteCmd(c))
 	addGroup(cmd, "Ceph's tools", toolCmds(c)...)
 	addGroup(cmd, "Migration and removal", migrateCmd(c), rookCmd(c), destroyCmd(c))
 	addExamples(cmd, examples())
-	rejectUnknown(cmd)
+	addConventions(cmd)
+	shortenHelp(cmd)
 	return cmd
-}
-
-// rejectUnknown makes a mistyped subcommand an error. By default it prints the help and succeeds.
-func rejectUnknown(cmd *cobra.Command) {
-	if !cmd.Runnable() {
-		cmd.Args = cobra.NoArgs
-		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	}
-	for _, sub := range cmd.Commands() {
-		rejectUnknown(sub)
-	}
 }
 
 // open creates the client without contacting the API server.

@@ -17,7 +17,7 @@ import (
 const repairTimeout = 10 * time.Minute
 
 func monsCmd(c *connection) *cobra.Command {
-	cmd := verb(c, &cobra.Command{Use: "mons", Short: "Print the mons' addresses, or move or repair the mons", Args: cobra.NoArgs},
+	cmd := verb(c, &cobra.Command{Use: "mons", Short: "Print the mons' addresses, or move or repair the mons", Args: onlySubcommands},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (monrepair.Mons, error) {
 			return monrepair.ListMons(ctx, p.RecoveryEnv(w))
 		})

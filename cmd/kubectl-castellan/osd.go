@@ -21,7 +21,7 @@ func removeCmd(c *connection, wholeNode bool) *cobra.Command {
 	operand := "ID..."
 	what := "OSDs"
 	short := "Drain and purge OSDs"
-	args := cobra.MinimumNArgs(1)
+	args := osdOperands
 	if wholeNode {
 		operand = "HOSTNAME"
 		what = "a node"
@@ -82,7 +82,7 @@ have their database on it are rebuilt, with their ids, on their existing data di
   kubectl castellan osd replace 5 --same-disk
   kubectl castellan osd replace 5 --metadata
   kubectl castellan osd replace status`,
-		Args: cobra.MinimumNArgs(1),
+		Args: osdOperands,
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
 			switch {
 			case loss && fewer:

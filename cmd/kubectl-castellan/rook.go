@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/operator"
 	"github.com/castellan-storage/castellan/internal/plugin/osd"
 	"github.com/castellan-storage/castellan/internal/plugin/rook"
 )
@@ -22,10 +21,7 @@ func rookCmd(c *connection) *cobra.Command {
 	})
 	status.Flags().VarPF(status.Flags().Lookup("output").Value, "json", "", "the same as -o json").NoOptDefVal = "json"
 	cmd := &cobra.Command{Use: "rook", Short: "Commands with the names of Rook's plugin"}
-	cmd.AddCommand(status, purgeCmd(c), verb(c, &cobra.Command{Use: "version", Short: "Print the versions of the plugin and the operator", Args: cobra.NoArgs},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (operator.Versions, error) {
-			return operator.ReadVersions(ctx, p, w, version)
-		}))
+	cmd.AddCommand(status, purgeCmd(c), versionCmd(c))
 	return cmd
 }
 

@@ -35,8 +35,13 @@ func verb[R plugin.Result](c *connection, cmd *cobra.Command, do producer[R]) *c
 		}
 		return format.Print(p.Out, r)
 	})
-	cmd.Flags().VarP(&format, "output", "o", "output format: text, json or yaml")
-	formats := cobra.FixedCompletions([]string{"text", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)
+	return withOutputFlag(&format, cmd)
+}
+
+// withOutputFlag adds the flag -o.
+func withOutputFlag(format *plugin.Format, cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().VarP(format, "output", "o", "output format: text, wide, json or yaml")
+	formats := cobra.FixedCompletions([]string{"text", "wide", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)
 	_ = cmd.RegisterFlagCompletionFunc("output", formats) // the flag exists
 	return cmd
 }

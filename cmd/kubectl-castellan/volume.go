@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,7 +25,7 @@ func listAllImages(ctx context.Context, p *plugin.Plugin, w plugin.Target, comma
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.VarP(&format, "output", "o", "")
-	if flags.Parse(command) != nil || !slices.Equal(flags.Args(), []string{"rbd", "ls"}) {
+	if flags.Parse(command) != nil || !slices.Contains([]string{"rbd ls", "rbd list"}, strings.Join(flags.Args(), " ")) {
 		return false, nil
 	}
 	defer whileSlow(p, "Waiting for Ceph")()
@@ -80,6 +81,7 @@ func volumeCmd(c *connection) *cobra.Command {
 
 func listVolumesCmd(c *connection, q *volume.Query, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cobra.NoArgs
+	cmd.Flags().BoolVarP(&q.AllNamespaces, "all-namespaces", "A", false, "list the PVCs of all namespaces, which is the default without -n")
 	cmd.Flags().BoolVar(&q.ByNamespace, "by-namespace", false, "show the sum of each namespace")
 	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (none volume.Listing, err error) {
 		if q.Consumers, err = c.openConsumers(cmd); err != nil {

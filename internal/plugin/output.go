@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"sigs.k8s.io/yaml"
 
@@ -13,7 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
-// Format is the value of -o: "json", "yaml", or "" or "text" for people. It implements pflag.Value.
+// Format is the value of -o: "json", "yaml", or "text" or "wide" for people. "" means "text". It implements pflag.Value.
 type Format string
 
 // String implements pflag.Value.
@@ -24,8 +25,8 @@ func (*Format) Type() string { return "format" }
 
 // Set implements pflag.Value.
 func (f *Format) Set(value string) error {
-	if value != "text" && value != "json" && value != "yaml" {
-		return errors.New("expected text, json or yaml")
+	if !slices.Contains([]string{"text", "wide", "json", "yaml"}, value) {
+		return errors.New("expected text, wide, json or yaml")
 	}
 	*f = Format(value)
 	return nil
@@ -44,6 +45,10 @@ func (f *Format) Print(out io.Writer, r Result) (err error) {
 		err = enc.Encode(r)
 	case "yaml":
 		err = PrintYAML(out, r)
+	case "wide":
+		screen := *display.Open(out)
+		screen.Wide = true
+		err = r.Render(&screen)
 	default:
 		err = r.Render(out)
 	}

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// Versions are those of the two programs.
+// Versions are those of the two programs. Operator is "" if it is unknown.
 type Versions struct {
 	Plugin   string `json:"plugin"`
 	Operator string `json:"operator"`
@@ -17,20 +18,24 @@ type Versions struct {
 
 // Render writes the versions as text.
 func (v Versions) Render(out io.Writer) error {
-	_, err := fmt.Fprintf(out, "plugin: %s\noperator: %s\n", v.Plugin, v.Operator)
+	_, err := fmt.Fprintf(out, "plugin: %s\noperator: %s\n", v.Plugin, cmp.Or(v.Operator, "unknown"))
 	return err
 }
 
-// ReadVersions asks the running operator for its version.
-func ReadVersions(ctx context.Context, p *plugin.Plugin, w plugin.Target, own string) (Versions, error) {
+// Version asks the running operator for its version.
+func Version(ctx context.Context, p *plugin.Plugin, w plugin.Target) (string, error) {
 	d, err := p.OperatorDeployment(ctx, w)
 	if err != nil {
-		return Versions{}, err
+		return "", err
 	}
-	var out strings.Builder
 	pod, err := p.OperatorPod(ctx, d.Namespace)
-	if err == nil {
-		err = p.Exec(ctx, pod, plugin.OperatorName, []string{"castellan", "version"}, plugin.Streams{Out: &out})
+	if err != nil {
+		return "", err
 	}
-	return Versions{own, strings.TrimSpace(out.String())}, err
+
+	var out strings.Builder
+	if err := p.Exec(ctx, pod, plugin.OperatorName, []string{"castellan", "version"}, plugin.Streams{Out: &out}); err != nil {
+		return "", fmt.Errorf("asking the operator for its version: %w", err)
+	}
+	return strings.TrimSpace(out.String()), nil
 }

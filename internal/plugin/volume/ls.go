@@ -70,6 +70,8 @@ type Query struct {
 	plugin.Target
 	// Consumers are further Kubernetes clusters that use the storage.
 	Consumers []*plugin.Plugin
+	// AllNamespaces selects the PVCs of all namespaces, whatever the Target is.
+	AllNamespaces bool
 	// OnlyDeleted selects the volumes that can be undeleted.
 	OnlyDeleted bool
 	// ByNamespace sums up the volumes of each namespace.
@@ -115,7 +117,7 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	if err != nil {
 		return Listing{}, err
 	}
-	if !q.Explicit || q.Namespace == cluster.Namespace {
+	if q.AllNamespaces || !q.Explicit || q.Namespace == cluster.Namespace {
 		q.Namespace = ""
 	}
 	l := &lister{
