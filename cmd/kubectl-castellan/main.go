@@ -30,6 +30,7 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
 
@@ -52,7 +53,7 @@ func main() {
 		os.Exit(int(code))
 	}
 	if err != nil {
-		_, _ = fmt.Fprintln(plugin.Printable(os.Stderr), "error:", err)
+		_, _ = fmt.Fprintln(display.Open(os.Stderr), "error:", err)
 		os.Exit(1)
 	}
 }
@@ -119,7 +120,7 @@ func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, er
 	if err != nil {
 		return nil, plugin.Target{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
 	}
-	p := &plugin.Plugin{Client: cl, In: cmd.InOrStdin(), Out: plugin.Printable(cmd.OutOrStdout()), Now: time.Now}
+	p := &plugin.Plugin{Client: cl, In: cmd.InOrStdin(), Out: display.Open(cmd.OutOrStdout()), Now: time.Now}
 	core, err := corev1client.NewForConfig(cfg)
 	if err != nil {
 		return nil, plugin.Target{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
@@ -127,15 +128,9 @@ func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, er
 	pods := podClient{cfg, core}
 	p.Exec = pods.exec
 	p.Logs = pods.logs
-	p.Err = plugin.Printable(cmd.ErrOrStderr())
+	p.Err = display.Open(cmd.ErrOrStderr())
 	p.OperatorNamespace = c.operatorNamespace
 	p.Interactive = isTerminal(p.In)
-	if f, ok := cmd.OutOrStdout().(*os.File); ok && isTerminal(f) {
-		p.Terminal = true
-		if w, _, err := term.GetSize(int(f.Fd())); err == nil {
-			p.Width = w
-		}
-	}
 	return p, plugin.Target{Namespace: namespace, Explicit: explicit, Name: c.cluster}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/plugin/migrate"
 )
 
@@ -37,7 +38,7 @@ func withValues(c *connection, check *cobra.Command) *cobra.Command {
 			return err
 		}
 		format := plugin.Format(cmd.Flag("output").Value.String())
-		return format.Print(plugin.Printable(cmd.OutOrStdout()), r)
+		return format.Print(display.Open(cmd.OutOrStdout()), r)
 	}
 	return check
 }

@@ -15,42 +15,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/osd"
 )
 
-// removeCmd returns "osd remove" or, if wholeNode is true, "node remove".
-func removeCmd(c *connection, wholeNode bool) *cobra.Command {
-	var r osd.Removal
-	operand := "ID..."
-	what := "OSDs"
-	short := "Drain and purge OSDs"
-	args := osdOperands
-	if wholeNode {
-		operand = "HOSTNAME"
-		what = "a node"
-		short = "Take the OSDs, mon and fence of a node out of the cluster"
-		args = cobra.ExactArgs(1)
-	}
-	run := func(cancel bool) func(*cobra.Command, []string) error {
-		return c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			r.Cancel = cancel
-			if wholeNode {
-				r.Host = args[0]
-				return node.Remove(ctx, p, w, r)
-			}
-			for _, arg := range args {
-				id, err := osdID(arg)
-				if err != nil {
-					return err
-				}
-				r.IDs = append(r.IDs, id)
-			}
-			return osd.Remove(ctx, p, w, r)
-		})
-	}
-	cmd := &cobra.Command{Use: "remove " + operand, Short: short, Args: args, RunE: run(false)}
-	withWatchFlag(withConfirmFlag(&r.Confirm, cmd), &r.Watch)
-	cmd.AddCommand(&cobra.Command{Use: "cancel " + operand, Short: "Cancel the removal of " + what + " before the purge", Args: args, RunE: run(true)})
-	return cmd
-}
-
 func osdCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "osd", Short: "List, replace and remove OSDs"}
 	list := &cobra.Command{Use: "ls", Short: "List the OSDs with their nodes, disks, use and state", Args: cobra.NoArgs}
@@ -59,13 +23,15 @@ func osdCmd(c *connection) *cobra.Command {
 }
 
 func replaceCmd(c *connection) *cobra.Command {
-	var with, confirm string
-	var watch, metadata, sameDisk, fewer, loss bool
+	var opt osd.ReplaceOptions
+	var sameDisk, fewer, loss bool
 	cmd := &cobra.Command{
 		Use: "replace ID...", Short: "Replace the disk of an OSD, or its metadata device; OSDs keep their ids",
 		Long: `Replace the disk of an OSD, which keeps its id: its data is moved to other OSDs, it is
 destroyed, and an event reports when the disk may be pulled. The new disk is detected when it
 is plugged in, or named by --with. If several OSDs share the disk, list them all.
+
+The command shows the node and the disk, and asks for a confirmation unless the OSD is down.
 
 If the data has nowhere to go, the OSD is replaced in place: it is destroyed once the new disk
 is there and Ceph has all data without the old one. A working disk then needs --one-copy-fewer,
@@ -87,20 +53,16 @@ have their database on it are rebuilt, with their ids, on their existing data di
 			switch {
 			case loss && fewer:
 				return errors.New("--one-copy-fewer is for a working disk and --accept-loss for a dead one: choose one")
-			case sameDisk && (with != "" || metadata || loss):
+			case sameDisk && (opt.With != "" || opt.Metadata || loss):
 				return errors.New("--same-disk rebuilds an OSD whose data is elsewhere on its own disk: it takes no --with, --metadata or --accept-loss")
-			case metadata && len(args) > 1:
+			case opt.Metadata && len(args) > 1:
 				return errors.New("--metadata takes one OSD: the others on its metadata device are included automatically")
 			}
-			ids := make([]int, len(args))
-			for i, arg := range args {
-				var err error
-				if ids[i], err = osdID(arg); err != nil {
-					return err
-				}
+			ids, err := osdIDs(args)
+			if err != nil {
+				return err
 			}
 
-			opt := osd.ReplaceOptions{With: with, Confirm: confirm}
 			if sameDisk {
 				opt.With = spec.SameDisk
 			}
@@ -110,32 +72,16 @@ have their database on it are rebuilt, with their ids, on their existing data di
 			if loss {
 				opt.Consent = spec.AcceptLoss
 			}
-			if err := osd.CheckOneDisk(ctx, p, w, ids, opt); err != nil {
-				return err
-			}
-			request := osd.DiskRequest(p, ids, opt)
-			if metadata {
-				var err error
-				if request, err = osd.SubmitMetadataSiblings(ctx, p, w, ids[0], opt); err != nil {
-					return err
-				}
-			}
-
-			for i, arg := range args {
-				if err := ask(ctx, p, w, arg, watch && i == len(args)-1, request); err != nil {
-					return err
-				}
-			}
-			return nil
+			return osd.Replace(ctx, p, w, ids, opt)
 		}),
 	}
-	cmd.Flags().StringVar(&with, "with", "", "the new disk, as /dev/disk/by-id/... (default: detect it)")
+	cmd.Flags().StringVar(&opt.With, "with", "", "the new disk, as /dev/disk/by-id/... (default: detect it)")
 	cmd.Flags().BoolVar(&sameDisk, "same-disk", false, "erase the OSD and rebuild it on its own disk")
-	cmd.Flags().BoolVar(&metadata, "metadata", false, "replace the device that holds the OSD's database, with all OSDs on it")
+	cmd.Flags().BoolVar(&opt.Metadata, "metadata", false, "replace the device that holds the OSD's database, with all OSDs on it")
 	cmd.Flags().BoolVar(&fewer, "one-copy-fewer", false, "if a working disk cannot be drained, run with one copy fewer until the new disk is filled")
 	cmd.Flags().BoolVar(&loss, "accept-loss", false, "if the device is dead, data stored only on it may be lost")
-	cmd.Flags().StringVar(&confirm, "confirm", "", "the confirmation that --accept-loss asks for, for non-interactive use")
-	withWatchFlag(cmd, &watch)
+	withWatchFlag(withConfirmFlag(&opt.Confirm, cmd), &opt.Watch)
+
 	status := &cobra.Command{Use: "status", Short: "Show all replacements, removals and migrations", Args: cobra.NoArgs}
 	cmd.AddCommand(verb(c, status, noArgs(osd.ReplaceStatus)), cancelCmd(c), abandonCmd(c))
 	return cmd
@@ -150,10 +96,7 @@ func cancelCmd(c *connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := osd.CancelMetadataSiblings(ctx, p, w, id); err != nil {
-				return err
-			}
-			return ask(ctx, p, w, args[0], watch, osd.RequestCancel)
+			return osd.CancelReplacement(ctx, p, w, id, watch)
 		}),
 	}
 	withWatchFlag(cmd, &watch)
@@ -173,18 +116,45 @@ undone, so it has to be confirmed.`,
 			if err != nil {
 				return err
 			}
-			return ask(ctx, p, w, args[0], watch, func(o osd.OSD) (osd.Request, error) {
-				r, err := osd.RequestAbandon(o)
-				if err != nil || r.Empty() {
-					return r, err
-				}
-				what := fmt.Sprintf("osd.%d will be permanently purged from Ceph; its disk cannot be replaced afterwards.", id)
-				return r, p.Confirm(what, spec.AbandonConfirmation(id), confirm)
-			})
+			return osd.Abandon(ctx, p, w, id, confirm, watch)
 		}),
 	}
-	cmd.Flags().StringVar(&confirm, "confirm", "", "the confirmation, yes-really-purge-osd-ID, for non-interactive use")
-	withWatchFlag(cmd, &watch)
+	withWatchFlag(withConfirmFlag(&confirm, cmd), &watch)
+	return cmd
+}
+
+// removeCmd returns "osd remove" or, if wholeNode is true, "node remove".
+func removeCmd(c *connection, wholeNode bool) *cobra.Command {
+	var r osd.Removal
+	operand := "ID..."
+	what := "OSDs"
+	short := "Drain and purge OSDs"
+	args := osdOperands
+	if wholeNode {
+		operand = "HOSTNAME"
+		what = "a node"
+		short = "Take the OSDs, mon and fence of a node out of the cluster"
+		args = cobra.ExactArgs(1)
+	}
+	run := func(cancel bool) func(*cobra.Command, []string) error {
+		return c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
+			r.Cancel = cancel
+			if wholeNode {
+				r.Host = args[0]
+				return node.Remove(ctx, p, w, r)
+			}
+
+			ids, err := osdIDs(args)
+			if err != nil {
+				return err
+			}
+			r.IDs = ids
+			return osd.Remove(ctx, p, w, r)
+		})
+	}
+	cmd := &cobra.Command{Use: "remove " + operand, Short: short, Args: args, RunE: run(false)}
+	withWatchFlag(withConfirmFlag(&r.Confirm, cmd), &r.Watch)
+	cmd.AddCommand(&cobra.Command{Use: "cancel " + operand, Short: "Cancel the removal of " + what + " before the purge", Args: args, RunE: run(true)})
 	return cmd
 }
 
@@ -207,26 +177,4 @@ func osdIDs(texts []string) ([]int, error) {
 		ids = append(ids, id)
 	}
 	return ids, nil
-}
-
-// ask submits a request and, if watch is set, follows its progress.
-func ask(ctx context.Context, p *plugin.Plugin, w plugin.Target, text string, watch bool, request func(osd.OSD) (osd.Request, error)) error {
-	id, err := osdID(text)
-	if err != nil {
-		return err
-	}
-	var submitted osd.Request
-	c, err := osd.Submit(ctx, p, w, id, func(o osd.OSD) (osd.Request, error) {
-		r, err := request(o)
-		submitted = r
-		return r, err
-	})
-	if err != nil {
-		return err
-	}
-	if watch {
-		return osd.Follow(ctx, p, c, id, submitted)
-	}
-	_, err = fmt.Fprintf(p.Out, "Follow it with kubectl castellan -n %s osd replace status\n", c.Namespace)
-	return err
 }

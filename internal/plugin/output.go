@@ -90,3 +90,6 @@ func WriteMessage(page display.Page, text string) {
 		page.Labeled(display.Good, "Do: ", 0).Remedy(remedy)
 	}
 }
+
+// OneLine is cli.OneLine.
+func OneLine(s string) string { return cli.OneLine(s) }

@@ -29,9 +29,8 @@ type Plugin struct {
 	Logs func(ctx context.Context, pod *corev1.Pod, opt *corev1.PodLogOptions) (io.ReadCloser, error)
 	// OperatorNamespace is the value of --operator-namespace. Use OperatorNamespaceOf.
 	OperatorNamespace string
-	// Interactive is true if In is a terminal. Terminal is true if Out is one, with Width columns.
-	Interactive, Terminal bool
-	Width                 int
+	// Interactive is true if In is a terminal.
+	Interactive bool
 	// Now is the clock; PollInterval is the interval used by Follow.
 	Now          func() time.Time
 	PollInterval time.Duration

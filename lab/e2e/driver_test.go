@@ -71,7 +71,7 @@ func (d diagnosis) testParents(t *testing.T) {
 	restored := d.createPVCIn(t, source.Namespace, "pvc-rbd-restore.yaml", "rook-ceph-block", name)
 	clone := d.createPVCIn(t, source.Namespace, "pvc-rbd-clone.yaml", "rook-ceph-block", name)
 	d.toolboxScript(t, "rbd ls "+name, "csi-snap-", d.volumeOf(t, clone).VolumeAttributes["imageName"]+"-temp")
-	if out := d.expect(t, "", "volume ls", 0, name); strings.Count(out, name+"/") != 3 {
+	if out := d.expect(t, "", "volume ls -o wide", 0, name); strings.Count(out, name+"/") != 3 {
 		t.Errorf("want only the three volumes in %s:\n%s", name, out)
 	}
 	d.expect(t, "", "flatten-rbd-pvc -n "+clone.Namespace+" "+clone.Name, 0, "is flat")
@@ -101,7 +101,7 @@ func (d diagnosis) testBackingSnapshot(t *testing.T, f testFS) {
 	d.toolboxScript(t, journal, "rt-backingsnapshot-")
 	name := regexp.MustCompile(`csi-snap-\S+`).FindString(d.expect(t, "", "cephfs-snap ls --filesystem "+f.name, 0, `csi-snap-\S+ +bound`))
 	d.expect(t, "", "cephfs-snap delete --confirm yes-really-delete --filesystem "+f.name+" "+subvolume+" "+name, 1, "is used by PersistentVolume")
-	t.Log(d.expect(t, "", "volume ls -n "+view.Namespace, 0, view.Name+" +bound .*/"+subvolume+"@"+name))
+	t.Log(d.expect(t, "", "volume ls -o wide -n "+view.Namespace, 0, view.Name+" +bound .*/"+subvolume+"@"+name))
 	d.runOnVolume(t, view, "node2", "sh", "-ec", checkData+"; if touch new; then exit 1; fi")
 
 	d.lab.MustKubectl(t, "-n", view.Namespace, "delete", "pods,pvc", "--all")

@@ -382,7 +382,7 @@ func (k *kernelCluster) replaceInPlace(t *testing.T) {
 	k.withoutRoom(t)
 	old := k.osdIn(t, encryptedA)
 	sh := k.terminal(t)
-	sh.run(t, fmt.Sprintf("kubectl castellan osd replace %d --one-copy-fewer", old.ID))
+	sh.run(t, fmt.Sprintf("kubectl castellan osd replace %d --one-copy-fewer --confirm yes-really-replace-osd-%[1]d", old.ID))
 	k.untilWaitsFor(t, old.ID, "pull the disk")
 
 	// The disk gets its signature in a slot where it does not count as the new disk yet.
@@ -416,7 +416,7 @@ func (k *kernelCluster) rebuildOnOwnDisk(t *testing.T) {
 	before, err := k.upSince(t.Context())
 	noError(t, err)
 
-	k.terminal(t).run(t, fmt.Sprintf("kubectl castellan osd replace %d --same-disk --one-copy-fewer", old.ID))
+	k.terminal(t).run(t, fmt.Sprintf("kubectl castellan osd replace %d --same-disk --one-copy-fewer --confirm yes-really-replace-osd-%[1]d", old.ID))
 	k.untilRestarted(t, before, old.ID)
 	k.expectReplaced(t, map[int]osdRecord{encryptedB: old})
 }

@@ -76,7 +76,7 @@ func testReplacePlugin(t *testing.T, r *replacements) {
 	id := strconv.Itoa(o.id)
 	r.flags(t, "set", "norebalance", "nobackfill")
 	r.seen.begin(o, time.Now())
-	cmd, out := r.plugin(t, "osd", "replace", id)
+	cmd, out := r.plugin(t, "osd", "replace", id, "--confirm", "yes-really-replace-osd-"+id)
 	if err := cmd.Wait(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -99,7 +99,7 @@ func testReplacePlugin(t *testing.T, r *replacements) {
 	r.flags(t, "unset", "norebalance", "nobackfill")
 
 	r.seen.begin(o, time.Now())
-	cmd, out = r.plugin(t, "osd", "replace", id, "--watch")
+	cmd, out = r.plugin(t, "osd", "replace", id, "--confirm", "yes-really-replace-osd-"+id, "--watch")
 	r.untilReady(t, o)
 	serial := r.diskOf(t, o).Serial
 	out.waitFor(t, serial)

@@ -41,9 +41,9 @@ func TestQuickstart(t *testing.T) {
 	t.Log(sh.expect(t, strings.Join(guide.Quickstart.Section(t, "Inspect it"), "\n"), 0, `(?s)Ready.*mon: 3 daemons.*6 osds: 6 up`))
 	sh.expect(t, strings.Join(guide.Quickstart.Section(t, "Use a volume"), "\n"), 0, `(?s)rbd-pvc +Bound.*/data\s*$`)
 
-	watch, out := sh.start(t, guide.Quickstart.Command(t, "osd replace"))
-	out.waitFor(t, "ReadyForSwap", "and insert a new one")
-	disk := regexp.MustCompile(`pull the disk serial (\w+),.* on node (\S+)`).FindStringSubmatch(out.String())
+	watch, out := sh.start(t, guide.Quickstart.Command(t, "osd replace")+" --confirm yes-really-replace-osd-5")
+	out.waitFor(t, "ReadyForSwap", "insert")
+	disk := regexp.MustCompile(`(?s)pull the disk serial (\w+),.*?\son\s+node\s+(\S+)`).FindStringSubmatch(out.String())
 	noError(t, unless(disk != nil, "no disk is named in %s", out))
 	sh.run(t, guide.Quickstart.Command(t, "disk swap", "SERIAL", disk[1], "NODE", disk[2]))
 	out.waitFor(t, "osd.5: replaced, and running on its new disk")

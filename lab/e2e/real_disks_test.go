@@ -152,7 +152,7 @@ func (r realDisks) insert(t *testing.T, node string, d control.NewDisk) disk.Dis
 func (r realDisks) replaceDead(t *testing.T, o osd, size int64, measurement string) {
 	t.Helper()
 	slot := r.kill(t, o)
-	r.terminal(t).run(t, fmt.Sprint("kubectl castellan osd replace ", o.id))
+	r.terminal(t).run(t, fmt.Sprintf("kubectl castellan osd replace %d --confirm yes-really-replace-osd-%[1]d", o.id))
 	r.deploymentUntil(t, o.id, "the disk may be swapped", has(readyAnnotation))
 
 	r.insert(t, o.node, control.NewDisk{Size: size, Slot: slot})
@@ -187,12 +187,12 @@ func (r realDisks) usedDisk(t *testing.T) {
 	r.lab.MustExec(t, o.node, "sh", "-c", "mkfs.ext4 -q /dev/"+used.Name()+" && echo E:ID_FS_TYPE=ext4 >>"+udevRecord)
 	writeAt(t, used, used.Size-gptSector, backupGPT(used.Size))
 
-	r.terminal(t).run(t, fmt.Sprint("kubectl castellan osd replace ", o.id))
+	r.terminal(t).run(t, fmt.Sprintf("kubectl castellan osd replace %d --confirm yes-really-replace-osd-%[1]d", o.id))
 	r.untilStatusMatches(t, "(?s)ext4.*wipefs")
 
 	writeAt(t, used, 0, make([]byte, 1<<20))
 	r.lab.MustExec(t, o.node, "sed", "-i", "/ID_FS_TYPE/d", udevRecord)
-	advice := r.untilStatusMatches(t, "(?s)backup of a GPT.*request a rescan.*`(wipefs [^`]*)`")
+	advice := r.untilStatusMatches(t, `(?s)backup\s+of\s+a\s+GPT.*request\s+a\s+rescan.*\n +(wipefs [^\n]*)`)
 	if m, err := r.mapOf(t.Context(), o.id); err != nil || m.uuid != o.uuid {
 		t.Fatalf("osd.%d is %+v, error %v; want it unchanged while the new disk holds data", o.id, m, err)
 	}
@@ -263,7 +263,7 @@ func (r realDisks) noSwap(t *testing.T) {
 	defer r.patch(t, `{"spec":{"disruptionManagement":{"osdMaintenanceTimeout":null}}}`)
 	o := r.osd(t, 2)
 
-	r.terminal(t).run(t, fmt.Sprintf("kubectl castellan osd replace %d --one-copy-fewer", o.id))
+	r.terminal(t).run(t, fmt.Sprintf("kubectl castellan osd replace %d --one-copy-fewer --confirm yes-really-replace-osd-%[1]d", o.id))
 	r.untilOffered(t, []osd{o})
 	r.untilOSD(t, o.id, "is stopped", func(m osdMapEntry) bool { return !m.up })
 	stopped := time.Now()

@@ -558,7 +558,8 @@ func testReplaceTwo(t *testing.T, r *replacements) {
 	a, b, _ := r.pairs(t)
 	r.seen.begin(a, time.Now())
 	r.seen.begin(b, time.Now())
-	r.terminal(t).run(t, guide.Replacement.Command(t, "osd replace 3 4", "3 4", fmt.Sprint(a.id, b.id)))
+	r.terminal(t).run(t, guide.Replacement.Command(t, "osd replace 3 4", "3 4", fmt.Sprint(a.id, b.id))+
+		fmt.Sprintf(" --confirm yes-really-replace-osd-%d,%d", a.id, b.id))
 	r.untilReady(t, a)
 	r.untilReady(t, b)
 	r.swap(t, a)

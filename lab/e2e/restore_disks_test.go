@@ -399,7 +399,7 @@ func (l *withoutBackup) sameManifests(t *testing.T) {
 // orphans returns what volume ls shows as orphaned.
 func (l *withoutBackup) orphans(t *testing.T, want int) []unclaimedRow {
 	t.Helper()
-	out := l.sh.expect(t, undeleteGuide.Command(t, "volume ls --deleted"), 0, "")
+	out := l.sh.expect(t, undeleteGuide.Command(t, "volume ls --deleted")+" -o wide", 0, "")
 	fmt.Print(out)
 	rows := parseRows(orphanRow, out)
 	if len(rows) != want {

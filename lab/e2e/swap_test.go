@@ -97,11 +97,12 @@ func testSwapLargerDisks(t *testing.T, r *replacements) {
 	const larger = 15 << 30
 	old := []osd{r.osd(t, 0), r.osd(t, 1), r.osd(t, 2)}
 	sh := r.terminal(t)
-	sh.expect(t, "kubectl castellan osd replace 0 --watch", 1, "kubectl castellan osd replace 0 --one-copy-fewer")
+	sh.expect(t, "kubectl castellan osd replace 0", 1, "(?s)up, in.*--confirm yes-really-replace-osd-0")
+	sh.expect(t, "kubectl castellan osd replace 0 --watch --confirm yes-really-replace-osd-0", 1, "kubectl castellan osd replace 0 --one-copy-fewer")
 	sh.expect(t, "kubectl castellan osd replace 0 1 2 --one-copy-fewer", 1, "one disk at a time")
 
 	for _, o := range old {
-		sh.run(t, fmt.Sprintf("kubectl castellan osd replace %d --one-copy-fewer", o.id))
+		sh.run(t, fmt.Sprintf("kubectl castellan osd replace %d --one-copy-fewer --confirm yes-really-replace-osd-%[1]d", o.id))
 		r.untilOffered(t, []osd{o})
 		sh.expect(t, "kubectl castellan ceph health detail", 0, fmt.Sprintf(`osd\.%d has flags noout`, o.id))
 		r.untilOSD(t, o.id, "is stopped, but not destroyed", func(m osdMapEntry) bool { return !m.up && m.uuid == o.uuid })

@@ -195,7 +195,7 @@ func (s *rookSwitch) replaceDisk(t *testing.T) {
 	r := &replacements{cluster: s.cluster}
 	old := r.osd(t, 2)
 
-	watch, out := s.sh.start(t, "kubectl castellan osd replace 2 --one-copy-fewer --watch")
+	watch, out := s.sh.start(t, "kubectl castellan osd replace 2 --one-copy-fewer --watch --confirm yes-really-replace-osd-2")
 	r.untilOffered(t, []osd{old})
 	s.lab.SwapDisk(t, old.node, old.device, control.Swap{})
 	out.waitFor(t, "osd.2: replaced")

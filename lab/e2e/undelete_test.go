@@ -141,7 +141,7 @@ func TestUndelete(t *testing.T) {
 		g.lab.MustKubectl(t, "delete", "namespace", "shop", "--timeout=2m")
 		g.awaitVolume(t, block.Name, "has an expiry time", expires)
 		g.awaitVolume(t, file.Name, "has an expiry time", expires)
-		g.run(t, "volume ls --deleted", 0, `shop +data +deleted, expires in [67]d +1 GiB +\d.*replicapool/csi-vol.*\nshop +files +deleted.*myfs:csi/csi-vol`)
+		g.run(t, "volume ls --deleted", 0, `shop +data +deleted, expires in [67]d +1 GiB +\d.*\n +stored as replicapool/csi-vol(?s:.*)\nshop +files +deleted.*\n +stored as myfs:csi/csi-vol`)
 		begun := time.Now()
 		g.run(t, "volume undelete data", 0, "PVC shop/data is back, with PersistentVolume "+block.Name)
 		measured(t, "undelete/until-bound", time.Since(begun))

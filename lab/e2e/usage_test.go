@@ -62,8 +62,8 @@ func TestVolumeUsage(t *testing.T) {
 	image := g.volumeOf(t, data).VolumeAttributes["imageName"]
 
 	t.Run("top", func(t *testing.T) {
-		g.run(t, "volume top", 0, data.Namespace+` +rbd-pvc +1 GiB +\S+ MiB +\d+ +[1-9]\d* .* \d+\.\d ms\n`)
-		g.run(t, "volume top", 0, data.Namespace+` +1 +1 GiB`, "top", "top --by-namespace")
+		g.run(t, "volume top", 0, data.Namespace+` +rbd-pvc +1 GiB +\S+ MiB +\d+ +[1-9]\d* .* \d+\.\d ms\n`, "top", "top -o wide")
+		g.run(t, "volume top", 0, data.Namespace+` +1 +1 GiB`, "top", "top --by-namespace -o wide")
 	})
 	t.Run("ls", func(t *testing.T) { testVolumeList(t, g, data) })
 	t.Run("status", func(t *testing.T) {
@@ -124,7 +124,7 @@ func testVolumeList(t *testing.T, g volumeGuide, data ceph.PVC) {
 		}
 	}
 	g.run(t, "volume ls", 0, fmt.Sprintf(`(?s)%[1]s +cephfs-pvc +bound +1 GiB +\S+ [KM]iB +myfs:csi/.*%[1]s +rbd-pvc +bound +1 GiB +\S+ MiB +replicapool/`+
-		`.*- +- +orphaned +1 MiB +0 B +myfs:csi/csi-vol`+id+"4", data.Namespace))
+		`.*- +- +orphaned +1 MiB +0 B +myfs:csi/csi-vol`+id+"4", data.Namespace), "volume ls", "volume ls -o wide")
 	g.run(t, "volume ls --by-namespace", 0, data.Namespace+` +2 +2 GiB +\S+ MiB`)
 }
 

@@ -76,13 +76,14 @@ func (w *world) pollDisks(minutes int) (smartReads int) {
 	return smartReads
 }
 
-// listed checks the output of "osd ls" against a pattern.
+// listed checks the output of "osd ls -o wide" against a pattern.
 func (w *world) listed(want string) {
 	w.Helper()
 	list, err := osdcmd.List(w.Context(), w.plugin, plugin.Target{Namespace: ns})
 	w.must(err)
 	var text strings.Builder
-	w.must(list.Render(&text))
+	format := plugin.Format("wide")
+	w.must(format.Print(&text, list))
 	if !regexp.MustCompile(want).MatchString(text.String()) {
 		w.Errorf("want %q in:\n%s", want, &text)
 	}
@@ -160,7 +161,7 @@ func TestDiskWithIOErrorsIsNamedUntilItIsReplaced(t *testing.T) {
 	}
 	annotate(names.ReplaceAnnotation, "yes-really-replace-osd-1")
 	w.pollDisks(1)
-	w.listed(`\n1 .* destroyed \(ReadyForSwap\) +no SMART data\n`)
+	w.listed(`\n1 .* destroyed +no SMART data\n(?s:.*)osd.1 \(ReadyForSwap\)`)
 	crashes, err := status.New(w.ceph).NewCrashes(t.Context())
 	if err != nil || len(crashes) != 1 || crashes[0].Daemon != "osd.0" {
 		t.Errorf("new crashes = %+v, %v, want only that of osd.0, because osd.1 is destroyed", crashes, err)

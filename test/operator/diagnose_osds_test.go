@@ -1,16 +1,22 @@
 package operator_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"regexp"
 	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
@@ -31,7 +37,7 @@ func TestListOSDs(t *testing.T) {
 			t.Errorf("want %q in:\n%s", want, &text)
 		}
 	}
-	expect(`ID +NODE +DISK +SERIAL +CLASS +USE +STATE +DISK HEALTH\n0 +n\d +/dev/\w+ +\w\S* +\w+ +\d+% of \S+ [GT]iB +up, in +no SMART data\n`)
+	expect(`ID +NODE +DISK +SERIAL +USE +STATE +DISK HEALTH\n0 +n\d +/dev/\w+ +\w\S* +\d+% of \S+ [GT]iB +up, in +no SMART data\n`)
 
 	_, err := w.ceph.Mon(t.Context(), ceph.Cmd("osd out", "ids", []string{"1"}))
 	w.must(err)
@@ -41,7 +47,7 @@ func TestListOSDs(t *testing.T) {
 	second.Namespace = ns
 	second.Name = "rook-ceph-osd-2"
 	w.must(w.c.Delete(t.Context(), second))
-	expect(`\n2 +n\d +/dev/\w+ +SERIAL\d+ +\w+ .*, in `)
+	expect(`\n2 +n\d +/dev/\w+ +SERIAL\d+ .*, in `)
 
 	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {
 		return errors.New("forbidden")
@@ -66,4 +72,50 @@ func TestStatusListsDevicesByCephsState(t *testing.T) {
 	if !strings.Contains(text.String(), want) || strings.Contains(text.String(), " Selected ") {
 		t.Errorf("want %q and no disk that is only selected in:\n%s", want, &text)
 	}
+}
+
+func TestReplaceAsksBeforeItTakesAWorkingOSDOut(t *testing.T) {
+	w := newWorld(t)
+	w.settle()
+	_, err := w.ceph.Mon(t.Context(), ceph.Cmd("osd down", "ids", []string{"1"}))
+	w.must(err)
+
+	var shown strings.Builder
+	w.plugin.Err = &shown
+	w.plugin.Out = io.Discard
+	expect := func(id int, opt osdcmd.ReplaceOptions, refusal string) {
+		t.Helper()
+		err := osdcmd.Replace(t.Context(), w.plugin, plugin.Target{Namespace: ns}, []int{id}, opt)
+		w.contains(fmt.Sprint(err), cmp.Or(refusal, "<nil>"))
+
+		var d appsv1.Deployment
+		w.must(w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: spec.Name(id)}, &d))
+		if requested := d.Annotations[names.ReplaceAnnotation] != ""; requested != (refusal == "") {
+			t.Errorf("with %+v, osd.%d has a request: %t, want %t", opt, id, requested, refusal == "")
+		}
+	}
+
+	expect(0, osdcmd.ReplaceOptions{}, "--confirm yes-really-replace-osd-0")
+	if want := `\n0 +n\d +/dev/\w+ +SERIAL\d+ .* up, in [^\n]*\n$`; !regexp.MustCompile(want).MatchString(shown.String()) {
+		t.Errorf("want %q before the question, got:\n%s", want, &shown)
+	}
+	expect(0, osdcmd.ReplaceOptions{With: spec.SameDisk}, "erased")
+	expect(0, osdcmd.ReplaceOptions{Consent: spec.OneCopyFewer}, "one copy fewer")
+	expect(0, osdcmd.ReplaceOptions{Confirm: "yes-really-replace-osd-2"}, "is incorrect")
+
+	w.plugin.Interactive = true
+	w.plugin.In = strings.NewReader("yes-really-replace-osd-0\n")
+	expect(0, osdcmd.ReplaceOptions{}, "")
+	w.plugin.Interactive = false
+
+	// Naming the new disk takes nothing out, and an OSD that is down needs a confirmation only for a loss.
+	expect(0, osdcmd.ReplaceOptions{With: "/dev/disk/by-id/new"}, "")
+	expect(1, osdcmd.ReplaceOptions{Consent: spec.AcceptLoss}, "is lost")
+	expect(1, osdcmd.ReplaceOptions{}, "")
+
+	// An OSD may be working if Ceph cannot be asked.
+	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {
+		return errors.New("forbidden")
+	}
+	expect(2, osdcmd.ReplaceOptions{}, "--confirm yes-really-replace-osd-2")
 }

@@ -96,8 +96,7 @@ func TestReinstalledNodeNeedsOneCommandWithoutTheSetting(t *testing.T) {
 	r.reinstall()
 	r.says("run `kubectl castellan osd replace ")
 
-	request := func(o osdcmd.OSD) (osdcmd.Request, error) { return osdcmd.RequestReplace(o, "", spec.NoConsent) }
-	_, err := osdcmd.Submit(t.Context(), r.plugin, plugin.Target{Namespace: r.Namespace}, id, request)
-	r.must(err)
+	confirmed := osdcmd.ReplaceOptions{Confirm: spec.Confirmation(id)}
+	r.must(osdcmd.Replace(t.Context(), r.plugin, plugin.Target{Namespace: r.Namespace}, []int{id}, confirmed))
 	r.expectRebuilt()
 }

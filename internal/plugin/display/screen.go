@@ -75,12 +75,6 @@ func (s *Screen) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// ClearLine erases the terminal's current line.
-func (s *Screen) ClearLine() error {
-	_, err := io.WriteString(s.raw, "\r\x1b[K")
-	return err
-}
-
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\n' || r == '\t' || unicode.IsGraphic(r) {

@@ -23,16 +23,23 @@ type Row struct {
 	Cells []string
 	// Severity colors the first cell.
 	Severity Severity
+	// Notes are written below the row, for what only a few rows have.
+	Notes []string
 }
 
 // Table writes a header and rows with aligned columns.
 //
 // No cell is ever cut off, so choose the columns that are not Wide to fit DefaultWidth. Only the last of them may hold
-// a sentence: it wraps within its column, or continues below its row if that column is too narrow.
+// a sentence: it wraps within its column, or continues below its row if that column is too narrow. If the
+// user's names are so long that the table is too wide all the same, its last columns move below their rows.
 func (p Page) Table(columns []Column, rows []Row) {
 	shown := p.visibleCells(columns, rows)
 	if len(shown[0].Cells) == 0 {
 		return
+	}
+
+	for !p.Wide() && len(shown[0].Cells) > 1 && leastWidth(shown) > p.screen.Width-p.margin {
+		shown = lastColumnAsNotes(shown)
 	}
 
 	last := len(shown[0].Cells) - 1
@@ -45,7 +52,44 @@ func (p Page) Table(columns []Column, rows []Row) {
 
 	for _, row := range shown {
 		p.row(row, widths)
+		for _, note := range row.Notes {
+			p.Indented().Marked(Faint, note)
+		}
 	}
+}
+
+// leastWidth returns the width that a table needs if the sentences in its last column wrap. The first row is the header.
+func leastWidth(rows []Row) int {
+	last := len(rows[0].Cells) - 1
+
+	total := last * len(gap)
+	for i := range rows[0].Cells {
+		widest := 0
+		for j, row := range rows {
+			wraps := i == last && j > 0 && strings.Contains(row.Cells[i], " ")
+			if !wraps {
+				widest = max(widest, width(row.Cells[i]))
+			}
+		}
+		total += widest
+	}
+	return total
+}
+
+// lastColumnAsNotes returns the table with one column fewer. The first row is the header.
+func lastColumnAsNotes(rows []Row) []Row {
+	last := len(rows[0].Cells) - 1
+	label := strings.ToLower(rows[0].Cells[last]) + ": "
+
+	var narrower []Row
+	for i, row := range rows {
+		if cell := row.Cells[last]; i > 0 && cell != "" && cell != "-" {
+			row.Notes = append([]string{label + cell}, row.Notes...)
+		}
+		row.Cells = row.Cells[:last]
+		narrower = append(narrower, row)
+	}
+	return narrower
 }
 
 // visibleCells returns the header and the rows, each with one clean cell for every column that is shown.
@@ -64,6 +108,7 @@ func (p Page) visibleCells(columns []Column, rows []Row) []Row {
 			}
 			shown[1+j].Cells = append(shown[1+j].Cells, cell)
 			shown[1+j].Severity = row.Severity
+			shown[1+j].Notes = row.Notes
 		}
 	}
 	return shown

@@ -196,7 +196,8 @@ func TestStaleHandles(t *testing.T) {
 				p.Status.PoolID = id
 				err = errors.Join(err, c.Status().Update(ctx, p))
 			}
-			if err = errors.Join(err, StaleHandles(ctx, &plugin.Plugin{Client: c, Out: out})); err != nil {
+			p := &plugin.Plugin{Client: c, Out: out}
+			if err = errors.Join(err, plugintest.Show(p, "")(StaleHandles(ctx, p))); err != nil {
 				t.Fatal(err)
 			}
 			plugintest.Contains(t, out, tt.want)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strconv"
@@ -16,46 +17,89 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/handle"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/storage/blocknames"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
+// Handles is the result of StaleHandles.
+type Handles struct {
+	Volumes  []staleVolume `json:"volumes"`
+	Mappings []mappingUse  `json:"mappings"`
+}
+
+type staleVolume struct {
+	Name string `json:"persistentVolume"`
+	// PVC is NAMESPACE/NAME, or "".
+	PVC string `json:"pvc,omitempty"`
+	// Mappings is empty if the mapping that the volume needs is missing.
+	Mappings []string `json:"mappings,omitempty"`
+	// LocalHandle is "" if it is unknown.
+	LocalHandle string `json:"localHandle,omitempty"`
+}
+
+type mappingUse struct {
+	Name    string `json:"name"`
+	Volumes int    `json:"volumes"`
+}
+
 // StaleHandles lists the PersistentVolumes that need a ClientProfileMapping, and the mappings that none
 // needs. A volume that a mapping applies to counts unless its handle is proved to be right.
-func StaleHandles(ctx context.Context, p *plugin.Plugin) error {
+func StaleHandles(ctx context.Context, p *plugin.Plugin) (Handles, error) {
 	s, err := ReadStorage(ctx, p)
 	if err != nil {
-		return err
+		return Handles{}, err
 	}
-	var rows, uses [][]string
+
+	result := Handles{Volumes: []staleVolume{}, Mappings: []mappingUse{}}
 	needed := map[string]int{}
-	stale, err := volumes.Find(ctx, p.Client, func(pv *corev1.PersistentVolume) bool {
+	_, err = volumes.Find(ctx, p.Client, func(pv *corev1.PersistentVolume) bool {
 		mappings, local := s.staleHandle(pv)
-		for _, name := range mappings {
-			needed[name]++
-		}
 		if len(mappings) == 0 && local == "" {
 			return false
 		}
+
+		for _, name := range mappings {
+			needed[name]++
+		}
 		claim := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
-		mapping := cmp.Or(strings.Join(mappings, ","), "MISSING")
-		rows = append(rows, []string{pv.Name, plugin.Dash(path.Join(claim.Namespace, claim.Name)), mapping, cmp.Or(local, "unknown")})
+		result.Volumes = append(result.Volumes, staleVolume{Name: pv.Name, PVC: path.Join(claim.Namespace, claim.Name), Mappings: mappings, LocalHandle: local})
 		return true
 	})
 	if err != nil {
-		return err
+		return Handles{}, err
 	}
+
 	for _, m := range s.mappings.Items {
 		name := m.Namespace + "/" + m.Name
+		result.Mappings = append(result.Mappings, mappingUse{Name: name, Volumes: needed[name]})
+	}
+	return result, nil
+}
+
+// Render writes a table of the volumes and one of the mappings.
+func (h Handles) Render(out io.Writer) error {
+	page := display.NewPage(out)
+	page.Text(fmt.Sprintf("PersistentVolumes that need a ClientProfileMapping: %d", len(h.Volumes)))
+
+	var rows []display.Row
+	for _, v := range h.Volumes {
+		mappings := cmp.Or(strings.Join(v.Mappings, ","), "MISSING")
+		rows = append(rows, display.Row{Cells: []string{v.Name, plugin.Dash(v.PVC), mappings, cmp.Or(v.LocalHandle, "unknown")}})
+	}
+	writeSection(page, "Volumes", display.Columns("NAME", "PVC", "MAPPING", "LOCAL HANDLE"), rows)
+
+	var uses []display.Row
+	for _, m := range h.Mappings {
 		advice := "not needed, unless you restore volumes from the peer or a backup"
-		if needed[name] > 0 {
+		if m.Volumes > 0 {
 			advice = "keep"
 		}
-		uses = append(uses, []string{name, strconv.Itoa(needed[name]), advice})
+		uses = append(uses, display.Row{Cells: []string{m.Name, strconv.Itoa(m.Volumes), advice}})
 	}
-	_, err = fmt.Fprintf(p.Out, "PersistentVolumes that need a ClientProfileMapping: %d\n", len(stale))
-	return cmp.Or(err, plugin.Section(p.Out, "Volumes", []string{"NAME", "CLAIM", "MAPPING", "LOCAL HANDLE"}, rows),
-		plugin.Section(p.Out, "Mappings", []string{"NAME", "VOLUMES", "ADVICE"}, uses))
+	writeSection(page, "Mappings", display.Columns("NAME", "VOLUMES", "ADVICE"), uses)
+
+	return page.Err()
 }
 
 // staleHandle returns the mappings that a volume may need, and its handle in the cluster that it is

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/plugin/mons"
 	"github.com/castellan-storage/castellan/internal/plugin/osd"
 )
@@ -50,8 +51,7 @@ func Remove(ctx context.Context, p *plugin.Plugin, w plugin.Target, r osd.Remova
 		return err
 	}
 	r.Host = n.host
-	submitted, err := osd.CheckRemovals(ctx, p, c, n.osds, r)
-	if err != nil {
+	if err := osd.Check(ctx, p, c, n.osds, r.Request); err != nil {
 		return err
 	}
 
@@ -60,10 +60,10 @@ func Remove(ctx context.Context, p *plugin.Plugin, w plugin.Target, r osd.Remova
 			return err
 		}
 	}
-	for _, id := range n.osds {
-		if _, err := osd.Submit(ctx, p, w, id, r.Request); err != nil {
-			return err
-		}
+
+	submitted, err := osd.Submit(ctx, p, c, n.osds, r.Request)
+	if err != nil {
+		return err
 	}
 	if err := requestMoves(ctx, p, n.mons, !r.Cancel); err != nil {
 		return err
@@ -219,15 +219,17 @@ func dropRequest(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, k
 }
 
 // followNodeRemoval prints the progress until nothing is left on the node, or the user stops watching.
-func followNodeRemoval(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, n leavingNode, submitted osd.Request) error {
-	if err := osd.FollowAll(ctx, p, c, n.osds, submitted); err != nil || ctx.Err() != nil {
+func followNodeRemoval(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, n leavingNode, submitted map[int]osd.Request) error {
+	if err := osd.Follow(ctx, p, c, submitted); err != nil || ctx.Err() != nil {
 		return err
 	}
 
 	err := p.AwaitCluster(ctx, c, func(ctx context.Context) (string, error) { return leftOnNode(ctx, p, c, n) })
 	if ctx.Err() != nil {
-		_, err = fmt.Fprintf(p.Out, "stopped watching; the removal continues: kubectl castellan -n %s status\n", c.Namespace)
-		return err
+		page := display.NewPage(p.Out)
+		page.Text("Stopped watching; the operator continues. Follow it with:")
+		page.Command("kubectl castellan -n " + c.Namespace + " status")
+		return page.Err()
 	}
 	if err != nil {
 		return err

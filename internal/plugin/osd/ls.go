@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"path"
 	"regexp"
@@ -27,6 +26,8 @@ type Listing struct {
 	FailingDisks []cephv1.FailingDisk `json:"failingDisks,omitempty"`
 	// Problems says what could not be read.
 	Problems []string `json:"problems,omitempty"`
+
+	cluster *cephv1.CephCluster
 }
 
 // ListedOSD is one OSD. A field is empty if it is unknown.
@@ -46,6 +47,9 @@ type ListedOSD struct {
 	Replacement string `json:"replacement,omitempty"`
 	// DiskHealth is a summary such as "SMART passed, 3% worn", "no SMART data" or "FAILING: SMART failed".
 	DiskHealth string `json:"diskHealth"`
+
+	// down is true only if Ceph has said so.
+	down bool
 }
 
 // List joins the OSDs' Deployments and the nodes' reports with Ceph's view. It goes on if Ceph does not answer.
@@ -54,6 +58,10 @@ func List(ctx context.Context, p *plugin.Plugin, w plugin.Target) (Listing, erro
 	if err != nil {
 		return Listing{}, err
 	}
+	return listOf(ctx, p, c)
+}
+
+func listOf(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (Listing, error) {
 	objects, err := inventory.Read(ctx, p.Client, c.Namespace)
 	if err != nil {
 		return Listing{}, plugin.Explain(err, "reading the OSDs")
@@ -72,7 +80,7 @@ func List(ctx context.Context, p *plugin.Plugin, w plugin.Target) (Listing, erro
 		}
 	}
 
-	list := Listing{OSDs: []ListedOSD{}, FailingDisks: c.Status.DiskHealth.Failing}
+	list := Listing{OSDs: []ListedOSD{}, FailingDisks: c.Status.DiskHealth.Failing, cluster: c}
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
 		byID[id].DiskHealth = plugin.DiskHealthOf(c.Status.DiskHealth, id)
 		list.OSDs = append(list.OSDs, *byID[id])
@@ -147,6 +155,7 @@ func joinOSDs(rows inventory.Rows, live *cephOSDs) map[int]*ListedOSD {
 			state = "destroyed"
 		}
 		byID[entry.ID] = listedFromRecord(entry.ID, diskOf(entry, rows[entry.ID]), state, bool(entry.Up))
+		byID[entry.ID].down = !bool(entry.Up)
 		isUp[entry.ID] = bool(entry.Up)
 	}
 	for _, m := range live.metadata {
@@ -225,36 +234,6 @@ func listedFromRecord(id int, r reports.Record, state string, up bool) *ListedOS
 		o.Node = r.Host // a portable OSD has none
 	}
 	return o
-}
-
-// Render writes a table, then where the failing disks are, and then what could not be read.
-func (l Listing) Render(out io.Writer) error {
-	rows := [][]string{{"ID", "NODE", "DISK", "SERIAL", "CLASS", "USE", "STATE", "DISK HEALTH"}}
-	for _, o := range l.OSDs {
-		use := "-"
-		if o.Size > 0 {
-			use = fmt.Sprintf("%d%% of %s", o.Used*100/o.Size, plugin.Size(o.Size))
-		}
-		state := o.State
-		if o.Replacement != "" {
-			state += " (" + o.Replacement + ")"
-		}
-		rows = append(rows, []string{
-			fmt.Sprint(o.ID), cmp.Or(o.Node, "-"), cmp.Or(o.Disk, "-"), cmp.Or(o.Serial, "-"), cmp.Or(o.Class, "-"), use, state, o.DiskHealth,
-		})
-	}
-	err := plugin.Table(out, rows...)
-	for _, d := range l.FailingDisks {
-		if err == nil {
-			_, err = fmt.Fprintln(out, plugin.OneLine("Failing "+plugin.DiskName(d)+": "+plugin.DescribeFailingDisk(d)))
-		}
-	}
-	for _, problem := range l.Problems {
-		if err == nil {
-			_, err = fmt.Fprintln(out, "Not read:", plugin.OneLine(problem))
-		}
-	}
-	return err
 }
 
 // StateOf returns "up, in", "down, out" and so on.

@@ -30,7 +30,6 @@ func RemoveStopped(ctx context.Context, p *plugin.Plugin, w plugin.Target, r Rem
 	}
 	progress := *p
 	progress.Out = cmp.Or(p.Err, io.Discard)
-	progress.Terminal = false
 	r.Watch = true
 	r.OnlyStopped = true
 	removeErr := Remove(ctx, &progress, w, r)
@@ -69,7 +68,7 @@ func RemoveStopped(ctx context.Context, p *plugin.Plugin, w plugin.Target, r Rem
 	if len(replaced) > 0 {
 		return plugin.Done("%s", strings.Join(replaced, "\n")), nil
 	}
-	return plugin.Done("osd.%s: removed", JoinIDs(r.IDs, ", osd.")), nil
+	return plugin.Done("%s: removed", osdNames(r.IDs)), nil
 }
 
 // Purge implements Rook's purge Job: it requests the removal of each OSD that is not running and

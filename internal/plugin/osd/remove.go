@@ -2,10 +2,8 @@ package osd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -88,50 +86,22 @@ func Remove(ctx context.Context, p *plugin.Plugin, w plugin.Target, r Removal) e
 	if err != nil {
 		return err
 	}
-	submitted, err := CheckRemovals(ctx, p, c, r.IDs, r)
+	if err := Check(ctx, p, c, r.IDs, r.Request); err != nil {
+		return err
+	}
+
+	if !r.Cancel {
+		if _, err := showDisks(ctx, p, c, r.IDs); err != nil {
+			return err
+		}
+		if err := p.Confirm(osdNames(r.IDs)+" will be drained and permanently purged", r.Confirmation(), r.Confirm); err != nil {
+			return err
+		}
+	}
+
+	submitted, err := Submit(ctx, p, c, r.IDs, r.Request)
 	if err != nil {
 		return err
 	}
-	if !r.Cancel {
-		if err := p.Confirm("osd."+JoinIDs(r.IDs, ", osd.")+" will be drained and permanently purged", r.Confirmation(), r.Confirm); err != nil {
-			return err
-		}
-	}
-
-	for _, id := range r.IDs {
-		if _, err := Submit(ctx, p, w, id, r.Request); err != nil {
-			return err
-		}
-	}
-	if !r.Watch {
-		return nil
-	}
-	return FollowAll(ctx, p, c, r.IDs, submitted)
-}
-
-// CheckRemovals returns an error unless each of the OSDs can take the request. It returns the request of the last one.
-func CheckRemovals(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int, r Removal) (Request, error) {
-	var last Request
-	for _, id := range ids {
-		o, err := existingOSD(ctx, p, c, id)
-		if err != nil {
-			return Request{}, err
-		}
-		last, err = r.Request(o)
-		if err != nil {
-			return Request{}, err
-		}
-	}
-	return last, nil
-}
-
-// FollowAll follows the OSDs in turn, until ctx ends.
-func FollowAll(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int, submitted Request) error {
-	var errs []error
-	for _, id := range ids {
-		if ctx.Err() == nil {
-			errs = append(errs, Follow(ctx, p, c, id, submitted))
-		}
-	}
-	return errors.Join(errs...)
+	return finish(ctx, p, c, submitted, r.Watch)
 }

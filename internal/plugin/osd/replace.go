@@ -18,6 +18,119 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
+// ReplaceOptions are the flags of osd replace.
+type ReplaceOptions struct {
+	// With is the new device's path, spec.SameDisk, or "".
+	With    string
+	Consent spec.Consent
+	// Metadata selects the metadata device of the first OSD, with all OSDs on it, instead of the OSDs' data disks.
+	Metadata bool
+	// Confirm is the value of --confirm.
+	Confirm string
+	Watch   bool
+}
+
+// Replace requests the replacement of the OSDs' disks. It changes nothing unless all of them can take the request, and
+// the user has confirmed it where that is needed.
+func Replace(ctx context.Context, p *plugin.Plugin, w plugin.Target, ids []int, opt ReplaceOptions) error {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return err
+	}
+
+	build := func(o OSD) (Request, error) { return RequestReplace(o, opt.With, opt.Consent) }
+	switch {
+	case opt.Metadata:
+		build = func(o OSD) (Request, error) { return RequestMetadata(o, opt.With, opt.Consent) }
+		ids, err = idsOnMetadataDevice(ctx, p, c, ids[0])
+	case opt.Consent == spec.OneCopyFewer && len(ids) > 1:
+		err = checkOneDisk(ctx, p, c, ids)
+	}
+	if err != nil {
+		return err
+	}
+	if err := Check(ctx, p, c, ids, build); err != nil {
+		return err
+	}
+
+	// The question is asked from within the request, so that it also covers an OSD whose state has changed since the check.
+	confirm := sync.OnceValue(func() error { return confirmReplacement(ctx, p, c, ids, opt) })
+	confirmed := func(o OSD) (Request, error) {
+		r, err := build(o)
+		if err != nil || !r.endangersOSD() {
+			return r, err
+		}
+		return r, confirm()
+	}
+	if err := Check(ctx, p, c, ids, confirmed); err != nil {
+		return err
+	}
+
+	submitted, err := Submit(ctx, p, c, ids, confirmed)
+	if err != nil {
+		return err
+	}
+	return finish(ctx, p, c, submitted, opt.Watch)
+}
+
+// endangersOSD reports whether a request starts a replacement, adds a consent to it, or turns it into a rebuild on the
+// same disk. Naming the new disk of a replacement does none of that.
+func (r Request) endangersOSD() bool {
+	requests := r.Set[names.ReplaceAnnotation] != "" || r.Set[names.ReplaceMetadataDeviceAnnotation] != ""
+	return requests || r.Set[names.ReplaceWithAnnotation] == spec.SameDisk
+}
+
+// confirmReplacement shows the disks, and asks before a working OSD is taken out or a loss is accepted.
+func confirmReplacement(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int, opt ReplaceOptions) error {
+	mayWork, err := showDisks(ctx, p, c, ids)
+	if err != nil {
+		return err
+	}
+
+	if opt.Metadata {
+		if err := showMetadataDevice(ctx, p, c, ids[0]); err != nil {
+			return err
+		}
+	}
+
+	// A mistyped ID is most likely that of a working OSD. A confirmation that is given must be right in any case.
+	if !mayWork && opt.Consent != spec.AcceptLoss && opt.Confirm == "" {
+		return nil
+	}
+
+	word := "yes-really-replace-osd-" + JoinIDs(ids, ",")
+	if opt.Metadata {
+		word = spec.MetadataConfirmation(ids[0])
+	}
+	if opt.Consent == spec.AcceptLoss {
+		word = opt.Consent.Added(word)
+	}
+	return p.Confirm(opt.effect(osdNames(ids)), word, opt.Confirm)
+}
+
+// effect says what a replacement does to the named OSDs. The order of the cases matters: the gravest effect comes first.
+func (opt ReplaceOptions) effect(osds string) string {
+	switch {
+	case opt.Consent == spec.AcceptLoss:
+		return "If the device is dead, " + osds + " will be destroyed, and data with no copy on another OSD is lost"
+	case opt.Consent == spec.OneCopyFewer:
+		return osds + " will be destroyed and rebuilt, if need be with one copy fewer of the data meanwhile"
+	case opt.With == spec.SameDisk:
+		return osds + " will be drained, erased and rebuilt on the same disk"
+	case opt.Metadata:
+		return osds + " will be drained, destroyed and rebuilt with a new metadata device"
+	}
+	return osds + " will be drained and destroyed, and then rebuilt on a new disk"
+}
+
+func checkOneDisk(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int) error {
+	deployments, err := Deployments(ctx, p, c.Namespace)
+	if err != nil {
+		return err
+	}
+	return onOneDisk(deployments, ids)
+}
+
 // RequestReplace builds a request to replace the OSD's disk. with is the new disk's path, spec.SameDisk, or "" to
 // detect it. Repeating the request can only change that path, or give another consent.
 func RequestReplace(o OSD, with string, consent spec.Consent) (Request, error) {
@@ -133,37 +246,8 @@ func checkDevice(with string) error {
 	return nil
 }
 
-// ReplaceOptions are the flags of osd replace.
-type ReplaceOptions struct {
-	// With is the new device's path, spec.SameDisk, or "".
-	With    string
-	Consent spec.Consent
-	// Confirm is the value of --confirm, which spec.AcceptLoss requires.
-	Confirm string
-}
-
-// DiskRequest returns the request to submit for each of the OSDs with these ids, whose data disk is to be replaced.
-func DiskRequest(p *plugin.Plugin, ids []int, opt ReplaceOptions) func(OSD) (Request, error) {
-	return confirmingLoss(p, ids, spec.Confirmation(ids[0]), opt, RequestReplace)
-}
-
-// CheckOneDisk returns an error if the consent to one copy fewer is given for OSDs on several disks. The operator would
-// keep it for only one of them.
-func CheckOneDisk(ctx context.Context, p *plugin.Plugin, w plugin.Target, ids []int, opt ReplaceOptions) error {
-	if opt.Consent != spec.OneCopyFewer || len(ids) < 2 {
-		return nil
-	}
-	c, err := p.ManagedCluster(ctx, w)
-	if err != nil {
-		return err
-	}
-	deployments, err := Deployments(ctx, p, c.Namespace)
-	if err != nil {
-		return err
-	}
-	return onOneDisk(deployments, ids)
-}
-
+// onOneDisk returns an error if the OSDs are on several disks. The operator would keep the consent to one copy fewer for
+// only one of them.
 func onOneDisk(deployments map[int]*appsv1.Deployment, ids []int) error {
 	var first *reports.Record
 	for _, id := range ids {
@@ -183,24 +267,4 @@ func onOneDisk(deployments map[int]*appsv1.Deployment, ids []int) error {
 		}
 	}
 	return nil
-}
-
-// confirmingLoss returns a request that asks once for a confirmation before it accepts a loss.
-func confirmingLoss(
-	p *plugin.Plugin, ids []int, confirmation string, opt ReplaceOptions, build func(OSD, string, spec.Consent) (Request, error),
-) func(OSD) (Request, error) {
-	confirm := sync.OnceValue(func() error {
-		what := fmt.Sprintf("If the device is dead, the OSDs %v are destroyed, and data with no copy on another OSD is lost.", ids)
-		return p.Confirm(what, spec.AcceptLoss.Added(confirmation), opt.Confirm)
-	})
-	return func(o OSD) (Request, error) {
-		r, err := build(o, opt.With, opt.Consent)
-		if err != nil {
-			return r, err
-		}
-		if opt.Consent == spec.AcceptLoss && !r.Empty() {
-			return r, confirm()
-		}
-		return r, nil
-	}
 }

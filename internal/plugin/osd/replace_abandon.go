@@ -1,11 +1,14 @@
 package osd
 
 import (
+	"context"
 	"fmt"
+	"sync"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // RequestAbandon builds a request to permanently purge a destroyed OSD.
@@ -30,4 +33,28 @@ func RequestAbandon(o OSD) (Request, error) {
 		Set:     map[string]string{names.ReplaceAbandonAnnotation: spec.AbandonConfirmation(o.ID)},
 		Message: fmt.Sprintf("osd.%d: abandonment requested", o.ID),
 	}, nil
+}
+
+// Abandon requests the purge of a destroyed OSD that will not get a new disk. confirmation is the value of --confirm.
+func Abandon(ctx context.Context, p *plugin.Plugin, w plugin.Target, id int, confirmation string, follow bool) error {
+	c, err := p.ManagedCluster(ctx, w)
+	if err != nil {
+		return err
+	}
+
+	confirm := sync.OnceValue(func() error {
+		what := fmt.Sprintf("osd.%d will be permanently purged from Ceph; its disk cannot be replaced afterwards", id)
+		return p.Confirm(what, spec.AbandonConfirmation(id), confirmation)
+	})
+	submitted, err := Submit(ctx, p, c, []int{id}, func(o OSD) (Request, error) {
+		r, err := RequestAbandon(o)
+		if err != nil || r.Empty() {
+			return r, err
+		}
+		return r, confirm()
+	})
+	if err != nil {
+		return err
+	}
+	return finish(ctx, p, c, submitted, follow)
 }

@@ -37,23 +37,29 @@ func RequestCancel(o OSD) (Request, error) {
 	return r, nil
 }
 
-// CancelMetadataSiblings withdraws the requests of the other OSDs on OSD id's metadata device, if that is
-// being replaced.
-func CancelMetadataSiblings(ctx context.Context, p *plugin.Plugin, w plugin.Target, id int) error {
-	all, err := onMetadataDevice(ctx, p, w, id)
+// CancelReplacement withdraws the request for an OSD. If its metadata device is being replaced, it also withdraws
+// the requests of the other OSDs on that device.
+func CancelReplacement(ctx context.Context, p *plugin.Plugin, w plugin.Target, id int, follow bool) error {
+	c, err := p.ManagedCluster(ctx, w)
 	if err != nil {
 		return err
 	}
-	if !all[0].replacesMetadata() {
-		return nil
+	all, err := onMetadataDevice(ctx, p, c, id)
+	if err != nil {
+		return err
 	}
+
+	// The others come first, so that they are cancelled even if it is too late for the named OSD.
+	var ids []int
 	for _, o := range all[1:] {
-		if !o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) || o.destroyed() {
-			continue
-		}
-		if _, err := Submit(ctx, p, w, o.ID, RequestCancel); err != nil {
-			return err
+		if all[0].replacesMetadata() && o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) && !o.destroyed() {
+			ids = append(ids, o.ID)
 		}
 	}
-	return nil
+
+	submitted, err := Submit(ctx, p, c, append(ids, id), RequestCancel)
+	if err != nil {
+		return err
+	}
+	return finish(ctx, p, c, submitted, follow)
 }

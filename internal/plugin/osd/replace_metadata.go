@@ -1,6 +1,7 @@
 package osd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,42 +10,27 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// SubmitMetadataSiblings requests the replacement of OSD id's metadata device on the other OSDs that use
-// it, and returns the request to submit for id. It changes nothing unless all of them can take it.
-func SubmitMetadataSiblings(ctx context.Context, p *plugin.Plugin, w plugin.Target, id int, opt ReplaceOptions) (func(OSD) (Request, error), error) {
-	all, err := onMetadataDevice(ctx, p, w, id)
-	if err != nil {
-		return nil, err
-	}
+// idsOnMetadataDevice returns the IDs of onMetadataDevice.
+func idsOnMetadataDevice(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, id int) ([]int, error) {
+	all, err := onMetadataDevice(ctx, p, c, id)
+
 	var ids []int
 	for _, o := range all {
-		if _, err := RequestMetadata(o, opt.With, opt.Consent); err != nil {
-			return nil, err
-		}
 		ids = append(ids, o.ID)
 	}
-	request := confirmingLoss(p, ids, spec.MetadataConfirmation(id), opt, RequestMetadata)
-	for _, o := range all[1:] {
-		if _, err := Submit(ctx, p, w, o.ID, request); err != nil {
-			return nil, err
-		}
-	}
-	return request, nil
+	return ids, err
 }
 
 // onMetadataDevice returns OSD id, followed by the others whose Deployments record the same metadata
 // device. During its replacement, those that are rebuilt already are left out.
-func onMetadataDevice(ctx context.Context, p *plugin.Plugin, w plugin.Target, id int) ([]OSD, error) {
-	c, err := p.ManagedCluster(ctx, w)
-	if err != nil {
-		return nil, err
-	}
+func onMetadataDevice(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, id int) ([]OSD, error) {
 	named, err := existingOSD(ctx, p, c, id)
 	if err != nil {
 		return nil, err
@@ -111,4 +97,25 @@ func RequestMetadata(o OSD, with string, consent spec.Consent) (Request, error) 
 	}
 	o.addNewDevice(&r, with)
 	return r, nil
+}
+
+// showMetadataDevice names an OSD's metadata device on standard error. The list of OSDs has only their data disks.
+func showMetadataDevice(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, id int) error {
+	o, err := existingOSD(ctx, p, c, id)
+	if err != nil {
+		return err
+	}
+
+	record, _ := reports.OnDeployment(o.Deployment)
+	device := record.MetadataPart()
+	if device == nil {
+		return nil // the operator refuses the request, and says why
+	}
+
+	description := cmp.Or(device.ByPath, device.ByID, device.Path)
+	if device.Serial != "" {
+		description = "serial " + device.Serial
+	}
+	p.Progress("The metadata device to replace: %s", plugin.OneLine(description))
+	return nil
 }

@@ -6,12 +6,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 func replacementsOf(c *cephv1.CephCluster) []cephv1.OSDReplacement {
@@ -32,14 +36,116 @@ func (r Replacements) MarshalJSON() ([]byte, error) {
 	return json.Marshal(append([]cephv1.OSDReplacement{}, replacementsOf(r.cluster)...))
 }
 
-// Render writes a table.
+// Render writes a paragraph for each operation. OSDs that wait for the same thing, such as those of one disk, share it.
 func (r Replacements) Render(out io.Writer) error {
-	rows := ReplacementRows(r.cluster, r.now)
-	if len(rows) == 0 {
-		_, err := fmt.Fprintf(out, "no OSD of %s/%s is being replaced\n", r.cluster.Namespace, r.cluster.Name)
-		return err
+	page := display.NewPage(out)
+
+	entries := slices.SortedFunc(slices.Values(replacementsOf(r.cluster)), func(a, b cephv1.OSDReplacement) int { return cmp.Compare(a.ID, b.ID) })
+	if len(entries) == 0 {
+		page.Text(fmt.Sprintf("No OSD of %s/%s is being replaced, removed or migrated.", r.cluster.Namespace, r.cluster.Name))
 	}
-	return plugin.Table(out, slices.Insert(rows, 0, ReplacementHeader())...)
+
+	for i, first := range entries {
+		isAlike := func(other cephv1.OSDReplacement) bool { return !page.Wide() && alike(first, other) }
+		if slices.ContainsFunc(entries[:i], isAlike) {
+			continue
+		}
+
+		ids := []int{first.ID}
+		for _, other := range entries[i+1:] {
+			if isAlike(other) {
+				ids = append(ids, other.ID)
+			}
+		}
+
+		page.Paragraph()
+		writeEntry(page, r.cluster, first, ids, lasted(first, r.now))
+		writeDetails(page.Indented(), first)
+	}
+	return page.Err()
+}
+
+// alike reports whether one paragraph says all that there is to say about two entries.
+func alike(a, b cephv1.OSDReplacement) bool {
+	sameState := a.Node == b.Node && phaseText(a) == phaseText(b) && a.WaitingFor == b.WaitingFor
+	hasFigures := a.Progress != "" || b.Progress != "" || a.Forecast != nil || b.Forecast != nil
+	return sameState && !hasFigures && a.Phase != cephv1.OSDReplacementRefused
+}
+
+// writeEntry writes the phase of the OSDs with these IDs, followed by suffix, and below it what they wait for.
+func writeEntry(page display.Page, c *cephv1.CephCluster, r cephv1.OSDReplacement, ids []int, suffix string) {
+	subject := osdNames(ids)
+	if r.Node != "" && !strings.Contains(r.WaitingFor, "node "+r.Node) {
+		subject += " on " + r.Node
+	}
+	heading := subject + ": " + phaseText(r) + suffix
+	body := page.Indented()
+
+	if r.Phase == cephv1.OSDReplacementRefused {
+		page.Marked(display.Problem, heading)
+		writeRefusal(body, r.WaitingFor)
+
+		// A migration is requested by the spec or an annotation, and has no command.
+		if operation := spec.Operation(r.Operation); operation != spec.Migrate {
+			body.Text("To withdraw the request, run:")
+			body.Command(fmt.Sprintf("kubectl castellan -n %s osd %s cancel %d", c.Namespace, operation.Verb(), r.ID))
+		}
+		return
+	}
+
+	page.Marked(display.Strong, heading)
+	plugin.WriteMessage(body, r.WaitingFor)
+	if f := r.Forecast; f != nil {
+		body.Text(fmt.Sprintf("%s to move; the other OSDs are then %d%% full", kit.Bytes(float64(f.BytesToMove)), f.UsedPercentAfter))
+	}
+}
+
+// replaceCommand matches the commands that the operator's refusals offer.
+var replaceCommand = regexp.MustCompile(`(kubectl castellan osd replace(?: \d+)+(?: --(?:metadata|one-copy-fewer|accept-loss))*)[,;]? ?`)
+
+// writeRefusal keeps the commands in a refusal from being wrapped. A refusal does not mark its remedy and may quote a
+// node, so only these few commands get a line of their own, and each of them asks before it acts.
+func writeRefusal(page display.Page, text string) {
+	for {
+		match := replaceCommand.FindStringSubmatchIndex(text)
+		if match == nil {
+			plugin.WriteMessage(page, text)
+			return
+		}
+
+		page.Text(text[:match[0]])
+		page.Command(text[match[2]:match[3]])
+		text = text[match[1]:]
+	}
+}
+
+// writeDetails writes the progress of a drain and, for -o wide, all that is known about the disk.
+func writeDetails(page display.Page, r cephv1.OSDReplacement) {
+	if r.Progress != "" {
+		page.Text(r.Progress)
+	}
+
+	if d := r.Disk; d != nil && page.Wide() {
+		page.Fields(
+			display.Field{Label: "Serial", Value: plugin.Dash(d.Serial)},
+			display.Field{Label: "Model", Value: plugin.Dash(d.Model)},
+			display.Field{Label: "Slot", Value: plugin.Dash(d.Slot)},
+			display.Field{Label: "Path", Value: plugin.Dash(d.Path)},
+		)
+	}
+}
+
+// phaseText returns the phase, and the operation unless it is a replacement.
+func phaseText(r cephv1.OSDReplacement) string {
+	return strings.TrimPrefix(r.Operation+"/"+string(r.Phase), "/")
+}
+
+// lasted returns how long the phase has lasted, as in " for 3s", or "" if that is unknown.
+func lasted(r cephv1.OSDReplacement, now time.Time) string {
+	if r.Since.IsZero() {
+		return ""
+	}
+	return " for " + plugin.Age(now, r.Since.Time)
 }
 
 // ReplacementHeader names the columns of ReplacementRows.

@@ -23,7 +23,7 @@ import (
 
 func ask(w *plugintest.World, request func(OSD) (Request, error)) error {
 	w.Helper()
-	_, err := Submit(w.Context(), w.Plugin, w.Target(), 5, request)
+	_, err := Submit(w.Context(), w.Plugin, w.Cluster, []int{5}, request)
 	return err
 }
 
@@ -116,11 +116,14 @@ func TestRace(t *testing.T) {
 
 func TestNoSuchOSD(t *testing.T) {
 	w := plugintest.NewWorld(t)
-	_, err := Submit(t.Context(), w.Plugin, w.Target(), 7, replace(""))
+	err := Replace(t.Context(), w.Plugin, w.Target(), []int{5, 7}, ReplaceOptions{Confirm: "yes-really-replace-osd-5,7"})
 	if err == nil || !strings.Contains(err.Error(), "no osd.7") || !strings.Contains(err.Error(), "OSDs there: 5") {
 		t.Errorf("%v", err)
 	}
-	_, err = Submit(t.Context(), w.Plugin, plugin.Target{Namespace: "default", Explicit: true}, 5, replace(""))
+	if got := w.Annotations()[names.ReplaceAnnotation]; got != "" {
+		t.Errorf("osd.5 has the request %q, want none because osd.7 cannot take one", got)
+	}
+	err = Replace(t.Context(), w.Plugin, plugin.Target{Namespace: "default", Explicit: true}, []int{5}, ReplaceOptions{})
 	if err == nil || !strings.Contains(err.Error(), "no CephCluster in namespace default") {
 		t.Errorf("%v", err)
 	}
@@ -136,7 +139,7 @@ func TestFollow(t *testing.T) {
 	done := make(chan error, 1)
 	observed := make(chan string, 100)
 	w.Plugin.Out = lines(observed)
-	go func() { done <- Follow(t.Context(), w.Plugin, w.Cluster, 5, Request{}) }()
+	go func() { done <- Follow(t.Context(), w.Plugin, w.Cluster, map[int]Request{5: {}}) }()
 	expect := func(part string) {
 		t.Helper()
 		for {
@@ -155,7 +158,8 @@ func TestFollow(t *testing.T) {
 	expect("waiting for the operator")
 	w.Annotate(names.ReplaceInProgressAnnotation, "true")
 	w.Report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementDraining, Progress: "10% (9 of 10 PGs left)", Since: metav1.Now()})
-	expect("Draining  10%")
+	expect("osd.5: Draining")
+	expect("osd.5: 10%")
 	w.Annotate(names.ReadyForSwapAnnotation, "true")
 	w.Report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementReadyForSwap, WaitingFor: "pull the disk (serial S1)", Since: metav1.Now()})
 	expect("pull the disk (serial S1)")
@@ -183,7 +187,7 @@ func TestFollowAbandonedBeforeFirstPoll(t *testing.T) {
 	if err := w.Delete(t.Context(), w.OSD); err != nil {
 		t.Fatal(err)
 	}
-	err := Follow(t.Context(), w.Plugin, w.Cluster, 5, Request{Set: map[string]string{names.ReplaceAbandonAnnotation: spec.AbandonConfirmation(5)}})
+	err := Follow(t.Context(), w.Plugin, w.Cluster, map[int]Request{5: {Set: map[string]string{names.ReplaceAbandonAnnotation: spec.AbandonConfirmation(5)}}})
 	if err != nil || !strings.Contains(w.Out.String(), "abandoned and purged") {
 		t.Errorf("%q, %v", w.Out.String(), err)
 	}
@@ -205,10 +209,10 @@ func TestFollowInterrupted(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if err := Follow(ctx, w.Plugin, w.Cluster, 5, Request{}); err != nil {
+	if err := Follow(ctx, w.Plugin, w.Cluster, map[int]Request{5: {}}); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(w.Out.String(), "the replacement continues") {
+	if !strings.Contains(w.Out.String(), "the operator continues") {
 		t.Errorf("%s", w.Out.String())
 	}
 }
@@ -243,20 +247,100 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 			t.Errorf("%s: requests %v, want %v", when, got, want)
 		}
 	}
-	if _, err := SubmitMetadataSiblings(t.Context(), w.Plugin, w.Target(), 5, ReplaceOptions{Consent: spec.AcceptLoss}); err == nil {
+	opt := ReplaceOptions{Metadata: true, Consent: spec.AcceptLoss}
+	if err := Replace(t.Context(), w.Plugin, w.Target(), []int{5}, opt); err == nil {
 		t.Error("the loss was accepted without a confirmation")
 	}
 	expect("unconfirmed")
-	request, err := SubmitMetadataSiblings(t.Context(), w.Plugin, w.Target(), 5, ReplaceOptions{Consent: spec.AcceptLoss, Confirm: spec.AcceptLoss.Added(spec.MetadataConfirmation(5))})
-	if err == nil {
-		_, err = Submit(t.Context(), w.Plugin, w.Target(), 5, request)
-	}
-	if err != nil {
+
+	var shown strings.Builder
+	w.Plugin.Err = &shown
+	opt.Confirm = spec.AcceptLoss.Added(spec.MetadataConfirmation(5))
+	if err := Replace(t.Context(), w.Plugin, w.Target(), []int{5}, opt); err != nil {
 		t.Fatal(err)
 	}
 	expect("confirmed", spec.AcceptLoss.Added(spec.MetadataConfirmation(5)), spec.AcceptLoss.Added(spec.MetadataConfirmation(6)))
-	if err := CancelMetadataSiblings(t.Context(), w.Plugin, w.Target(), 5); err != nil {
+	plugintest.Contains(t, &shown, "HDD5", "HDD6", "metadata device to replace: serial FAST")
+
+	if err := CancelReplacement(t.Context(), w.Plugin, w.Target(), 5, false); err != nil {
 		t.Fatal(err)
 	}
-	expect("the others cancelled", spec.AcceptLoss.Added(spec.MetadataConfirmation(5)))
+	expect("cancelled")
+}
+
+// The operator refuses the first OSD of a shared disk until it has seen the request for the second.
+func TestWatchOutlastsTheRefusalOfOneOfSeveralOSDs(t *testing.T) {
+	w := plugintest.NewWorld(t)
+	refused := func(id int) cephv1.OSDReplacement {
+		return cephv1.OSDReplacement{ID: id, Phase: cephv1.OSDReplacementRefused, WaitingFor: "no"}
+	}
+	accepted := func(id int) cephv1.OSDReplacement {
+		return cephv1.OSDReplacement{ID: id, Phase: cephv1.OSDReplacementAccepted}
+	}
+	w.Report(refused(5), accepted(6))
+	w.Plugin.Out = plugintest.OnWrite(func(line string) {
+		w.Out.WriteString(line)
+		switch line {
+		case "osd.6: Accepted\n":
+			w.Report(accepted(5), accepted(6))
+		case "osd.5: Accepted\n":
+			w.Report(refused(5), refused(6))
+		}
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+
+	err := Follow(ctx, w.Plugin, w.Cluster, map[int]Request{5: {}, 6: {}})
+
+	plugintest.Contains(t, &w.Out, "osd.5: Accepted")
+	plugintest.Contains(t, err, "osd.5: the request was refused", "osd.6: the request was refused")
+}
+
+func TestReplaceStatusFitsATerminal(t *testing.T) {
+	const pull = "pull the disk serial CL88E1DFA306, slot pci-0000:00:17.0-ata-2 on node node1 and insert a new one"
+	const refusal = "osd.0 cannot be drained: only 2 hosts are left; add a host; or confirm running with one copy fewer: " +
+		"run kubectl castellan osd replace 0 --one-copy-fewer, or set the annotation"
+	w := plugintest.NewWorld(t)
+	w.Plugin.Now = func() time.Time { return now }
+	awaitsSwap := func(id int) cephv1.OSDReplacement {
+		return cephv1.OSDReplacement{
+			ID: id, Node: "node1", Phase: cephv1.OSDReplacementReadyForSwap, Since: ago(43 * time.Second),
+			WaitingFor: cephv1.WithHint(pull, "keep the old disk until all PGs are clean"),
+		}
+	}
+	w.Report(
+		awaitsSwap(4),
+		awaitsSwap(5),
+		cephv1.OSDReplacement{ID: 0, Phase: cephv1.OSDReplacementRefused, WaitingFor: refusal},
+		cephv1.OSDReplacement{
+			ID: 2, Node: "node2", Operation: string(spec.Remove), Phase: cephv1.OSDReplacementDraining, Since: ago(time.Hour),
+			WaitingFor: "its data is being moved to other OSDs", Progress: "42% (118 of 281 PGs left)",
+			Forecast: &cephv1.OSDRemovalForecast{BytesToMove: 1 << 30, UsedPercentAfter: 55},
+		},
+	)
+
+	if err := plugintest.Show(w.Plugin, "")(ReplaceStatus(t.Context(), w.Plugin, w.Target())); err != nil {
+		t.Fatal(err)
+	}
+
+	want := `osd.0: Refused
+  osd.0 cannot be drained: only 2 hosts are left; add a host; or confirm running with one copy
+  fewer: run
+    kubectl castellan osd replace 0 --one-copy-fewer
+  or set the annotation
+  To withdraw the request, run:
+    kubectl castellan -n storage osd replace cancel 0
+
+osd.2 on node2: Remove/Draining for 60m
+  its data is being moved to other OSDs
+  1 GiB to move; the other OSDs are then 55% full
+  42% (118 of 281 PGs left)
+
+osd.4, osd.5: ReadyForSwap for 43s
+  pull the disk serial CL88E1DFA306, slot pci-0000:00:17.0-ata-2 on node node1 and insert a new one
+  Do: keep the old disk until all PGs are clean
+`
+	if diff := cmp.Diff(want, w.Out.String()); diff != "" {
+		t.Errorf("output (-want +got):\n%s", diff)
+	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // OSD is the state that a request is validated against.
@@ -207,35 +208,62 @@ func JoinIDs(ids []int, separator string) string {
 // maxSubmitAttempts limits the attempts after update conflicts.
 const maxSubmitAttempts = 5
 
-// Submit builds a request from the OSD's current state, applies it and prints its message. After a
-// conflict it builds the request again.
-func Submit(ctx context.Context, p *plugin.Plugin, w plugin.Target, id int, request func(OSD) (Request, error)) (*cephv1.CephCluster, error) {
-	c, err := p.ManagedCluster(ctx, w)
-	if err != nil {
-		return nil, err
+// Submit builds a request for each OSD from its current state, applies it and prints its message. It returns the
+// requests by ID.
+func Submit(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int, build func(OSD) (Request, error)) (map[int]Request, error) {
+	page := display.NewPage(p.Out)
+
+	submitted := map[int]Request{}
+	for _, id := range ids {
+		r, err := submitOne(ctx, p, c, id, build)
+		if err != nil {
+			return nil, err
+		}
+		submitted[id] = r
+		page.Text(r.Message)
 	}
-	for try := 1; ; try++ {
+	return submitted, page.Err()
+}
+
+// submitOne builds the request again after a conflict, because the OSD may no longer be able to take it.
+func submitOne(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, id int, build func(OSD) (Request, error)) (Request, error) {
+	for attempt := 1; ; attempt++ {
 		o, err := existingOSD(ctx, p, c, id)
 		if err != nil {
-			return nil, err
+			return Request{}, err
 		}
-		r, err := request(o)
+		r, err := build(o)
+		if err != nil || r.Empty() {
+			return r, err
+		}
+
+		err = patch(ctx, p, o.Deployment, r)
+		if apierrors.IsConflict(err) && attempt < maxSubmitAttempts {
+			continue
+		}
 		if err != nil {
-			return nil, err
+			return Request{}, plugin.Explain(err, "changing the annotations of the Deployment "+o.Deployment.Name)
 		}
-		if !r.Empty() {
-			err = patch(ctx, p, o.Deployment, r)
-			if apierrors.IsConflict(err) && try < maxSubmitAttempts {
-				continue
-			}
-			if err != nil {
-				return nil, plugin.Explain(err, fmt.Sprintf("changing the annotations of the Deployment %s", o.Deployment.Name))
-			}
-		}
-		_, err = fmt.Fprintln(p.Out, r.Message)
-		return c, err
+		return r, nil
 	}
 }
+
+// Check returns an error unless each of the OSDs can take its request. It changes nothing.
+func Check(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int, build func(OSD) (Request, error)) error {
+	for _, id := range ids {
+		o, err := existingOSD(ctx, p, c, id)
+		if err != nil {
+			return err
+		}
+		if _, err := build(o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// osdNames returns a text such as "osd.3, osd.4".
+func osdNames(ids []int) string { return "osd." + JoinIDs(ids, ", osd.") }
 
 // patch updates annotations with optimistic locking.
 func patch(ctx context.Context, p *plugin.Plugin, d *appsv1.Deployment, r Request) error {

@@ -5,17 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/duration"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // operatorTimeout is how long a request may go unnoticed before the user is warned that the
@@ -28,8 +28,11 @@ var errRefused = errors.New("the request was refused")
 type Progress struct {
 	// Phase is the last observed phase, or "".
 	Phase cephv1.OSDReplacementPhase
-	// Line is the status line, including elapsed time. Key changes only when the state does.
-	Line, Key string
+	// Entry is what the operator reports. Without it, Line describes the state.
+	Entry *cephv1.OSDReplacement
+	Line  string
+	// Command, if set, is what the user may want to run in this state.
+	Command string
 	// Done is true when the replacement is over; Err is set if the request failed.
 	Done bool
 	Err  error
@@ -101,33 +104,29 @@ func evaluateMissing(name string, previous Progress, now time.Time) Progress {
 		err := fmt.Errorf("%s: its Deployment was removed and not recreated; the CephCluster's events show whether it was purged", name)
 		return Progress{Phase: last, Done: true, Err: err}
 	}
-	return Progress{Phase: last, Line: name + "  waiting for its Deployment to be recreated", Key: "missing", missingSince: since}
+	return Progress{Phase: last, Line: name + ": waiting for its Deployment to be recreated", missingSince: since}
 }
 
-// evaluatePresent evaluates an OSD that has a Deployment or a status entry.
+// evaluatePresent evaluates an OSD that has a Deployment or a status entry. The order of the cases matters.
 func evaluatePresent(name string, o OSD, last cephv1.OSDReplacementPhase, sameDisk bool, begun, now time.Time) Progress {
+	pending := o.Replacement == nil && (o.hasRequest() || o.underway())
+
 	switch {
 	case o.phase() == cephv1.OSDReplacementRefused:
-		cancel := fmt.Sprintf("kubectl castellan osd %s cancel %d", spec.Operation(o.Replacement.Operation).Verb(), o.ID)
-		err := fmt.Errorf("%s: %w: %s; withdraw it with %s", name, errRefused, o.Replacement.WaitingFor, cancel)
-		return Progress{Phase: o.phase(), Done: true, Err: err}
+		return Progress{Phase: o.phase(), Entry: o.Replacement, Done: true, Err: fmt.Errorf("%s: %w", name, errRefused)}
 	case o.Replacement != nil:
-		return ongoing(o.phase(), Line(*o.Replacement, now), strings.Join([]string{string(o.phase()), o.Replacement.Progress, o.Replacement.WaitingFor}, "|"))
-	case o.hasRequest() || o.underway():
-		line := name + "  waiting for the operator"
-		if waited := now.Sub(begun); waited > operatorTimeout && last == "" {
-			line += fmt.Sprintf(" for %s; is it running? kubectl -n %s get pods -l app=rook-ceph-operator",
-				duration.HumanDuration(waited.Round(time.Second)), o.Deployment.Namespace)
+		return Progress{Phase: o.phase(), Entry: o.Replacement}
+	case pending && last == "" && now.Sub(begun) > operatorTimeout:
+		return Progress{
+			Line:    name + ": the operator has not answered; check that it runs:",
+			Command: "kubectl -n " + o.Deployment.Namespace + " get pods -l app=" + plugin.OperatorName,
 		}
-		return ongoing(last, line, "operator")
+	case pending:
+		return Progress{Phase: last, Line: name + ": waiting for the operator"}
 	case o.hasAnnotation(names.ReplacedAnnotation) || (last != "" && o.Deployment.Status.AvailableReplicas == 0):
-		return ongoing(last, name+"  starting", "starting")
+		return Progress{Phase: last, Line: name + ": starting"}
 	}
 	return evaluateEnded(name, last, sameDisk)
-}
-
-func ongoing(phase cephv1.OSDReplacementPhase, line, key string) Progress {
-	return Progress{Phase: phase, Line: line, Key: key}
 }
 
 // evaluateEnded infers a finished replacement's outcome from its last phase.
@@ -149,66 +148,137 @@ func evaluateEnded(name string, last cephv1.OSDReplacementPhase, sameDisk bool) 
 	return v
 }
 
-// phaseText returns the phase, and the operation unless it is a replacement.
-func phaseText(r cephv1.OSDReplacement) string {
-	return strings.TrimPrefix(r.Operation+"/"+string(r.Phase), "/")
-}
+// Follow prints the progress of OSDs until all have finished, or ctx ends. submitted has the request that was just
+// made for each, which the operator may complete before the first poll.
+func Follow(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, submitted map[int]Request) error {
+	w := watch{p: p, cluster: c, log: display.NewLog(p.Out), begun: p.Now(), unfinished: map[int]Progress{}}
+	for id, r := range submitted {
+		w.unfinished[id] = Progress{
+			abandoned: r.Set[names.ReplaceAbandonAnnotation] != "",
+			removed:   r.Set[names.RemoveAnnotation] != "",
+			amended:   slices.Contains(r.Remove, names.ReplaceRefusedAnnotation),
+		}
+	}
 
-// Line formats a replacement on one line.
-func Line(r cephv1.OSDReplacement, now time.Time) string {
-	parts := []string{fmt.Sprintf("osd.%d", r.ID), phaseText(r)}
-	if f := r.Forecast; f != nil {
-		parts = append(parts, fmt.Sprintf("[%s to move, then %d%% full]", kit.Bytes(float64(f.BytesToMove)), f.UsedPercentAfter))
-	}
-	if r.Progress != "" {
-		parts = append(parts, r.Progress)
-	}
-	if !r.Since.IsZero() {
-		parts = append(parts, "for "+duration.HumanDuration(now.Sub(r.Since.Time)))
-	}
-	if r.WaitingFor != "" {
-		parts = append(parts, r.WaitingFor)
-	}
-	return strings.Join(parts, "  ")
-}
-
-// Follow prints a replacement's progress until it finishes. submitted is the request just made,
-// which the operator may complete before the first poll.
-func Follow(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, id int, submitted Request) error {
-	s := p.NewScreen()
-	begun := p.Now()
-	last := Progress{abandoned: submitted.Set[names.ReplaceAbandonAnnotation] != "", removed: submitted.Set[names.RemoveAnnotation] != ""}
-	last.amended = slices.Contains(submitted.Remove, names.ReplaceRefusedAnnotation)
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
 	for {
-		o, err := readOSD(ctx, p, c, id)
-		if err != nil && ctx.Err() == nil {
-			// The replacement continues during an API server outage, so keep polling.
-			err = s.Show(fmt.Sprintf("osd.%d  status unavailable: %v", id, err), "unseen")
-		} else if err == nil {
-			v := Evaluate(o, last, begun, p.Now())
-			last = v
-			if v.Done {
-				return errors.Join(s.End(v.Line), v.Err)
-			}
-			err = s.Show(v.Line, v.Key)
+		w.poll(ctx)
+		if len(w.unfinished) == 0 || w.log.Err() != nil {
+			return errors.Join(append(w.failures, w.log.End())...)
 		}
-		if err != nil && ctx.Err() == nil {
-			return err
-		}
+
 		select {
 		case <-ctx.Done():
-			if err := s.End(""); err != nil {
-				return err
-			}
-			op := spec.Replace
-			if last.removed {
-				op = spec.Remove
-			}
-			_, err := fmt.Fprintf(p.Out, "stopped watching; the %s continues: kubectl castellan -n %s osd replace status\n", op.Noun(), c.Namespace)
-			return err
+			writeStatusCommand(w.log.Page(), "Stopped watching; the operator continues. Follow it with:", c)
+			return errors.Join(append(w.failures, w.log.End())...)
 		case <-tick.C:
 		}
 	}
+}
+
+// watch is the state of Follow.
+type watch struct {
+	p       *plugin.Plugin
+	cluster *cephv1.CephCluster
+	log     *display.Log
+	begun   time.Time
+
+	// unfinished has the result of the last poll of each OSD that is still followed.
+	unfinished map[int]Progress
+	failures   []error
+}
+
+// poll reads each unfinished OSD once, and prints what has changed.
+func (w *watch) poll(ctx context.Context) {
+	var lines, drains []string
+
+	for _, id := range slices.Sorted(maps.Keys(w.unfinished)) {
+		o, err := readOSD(ctx, w.p, w.cluster, id)
+		if ctx.Err() != nil {
+			return
+		}
+
+		// The operation continues during an outage of the API server, and so does the watch.
+		if err != nil {
+			w.show(id, Progress{Line: fmt.Sprintf("osd.%d: status unavailable: %v", id, err)})
+			continue
+		}
+
+		v := Evaluate(o, w.unfinished[id], w.begun, w.p.Now())
+		w.show(id, v)
+		if v.Done && !errors.Is(v.Err, errRefused) {
+			delete(w.unfinished, id)
+			w.failures = append(w.failures, v.Err)
+			continue
+		}
+		w.unfinished[id] = v
+
+		switch entry := v.Entry; {
+		case v.Done:
+			continue
+		case entry != nil && entry.Progress != "":
+			drain := fmt.Sprintf("osd.%d: %s", id, entry.Progress)
+			drains = append(drains, drain)
+			lines = append(lines, drain)
+		case entry != nil:
+			lines = append(lines, fmt.Sprintf("osd.%d: %s%s", id, phaseText(*entry), lasted(*entry, w.p.Now())))
+		}
+	}
+
+	w.log.Progress(strings.Join(lines, "; "), strings.Join(drains, "; "))
+	w.endRefusals()
+}
+
+// endRefusals stops following the refused OSDs once no other OSD is left. Until then a refusal may be out of date, because
+// the operator refuses the first OSD of a shared disk before it sees the requests for the others.
+func (w *watch) endRefusals() {
+	for _, v := range w.unfinished {
+		if !v.Done {
+			return
+		}
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(w.unfinished)) {
+		w.failures = append(w.failures, w.unfinished[id].Err)
+	}
+	clear(w.unfinished)
+}
+
+// show prints the state of an OSD, unless that is the state which was printed last.
+func (w *watch) show(id int, v Progress) {
+	key := v.Line
+	if v.Entry != nil {
+		key = phaseText(*v.Entry) + ": " + v.Entry.WaitingFor
+	}
+	if key == "" || !w.log.Changed(strconv.Itoa(id), key) {
+		return
+	}
+
+	page := w.log.Page()
+	if v.Entry != nil {
+		writeEntry(page, w.cluster, *v.Entry, []int{id}, "")
+		return
+	}
+
+	page.Text(v.Line)
+	if v.Command != "" {
+		page.Command(v.Command)
+	}
+}
+
+// finish ends a command that has submitted requests. It follows them, or says how the user can.
+func finish(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, submitted map[int]Request, follow bool) error {
+	if follow {
+		return Follow(ctx, p, c, submitted)
+	}
+
+	page := display.NewPage(p.Out)
+	writeStatusCommand(page, "Follow it with:", c)
+	return page.Err()
+}
+
+func writeStatusCommand(page display.Page, intro string, c *cephv1.CephCluster) {
+	page.Text(intro)
+	page.Command("kubectl castellan -n " + c.Namespace + " osd replace status")
 }

@@ -5,9 +5,12 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // A replacement is followed from the request to its end, by every way it can end.
@@ -25,37 +28,38 @@ func TestEvaluate(t *testing.T) {
 	notYet := plain(names.ReplacedAnnotation, "{}")
 	for name, polls := range map[string][]poll{
 		"replaced": {
-			{plain(asked...), "osd.5  waiting for the operator"},
+			{plain(asked...), "osd.5: waiting for the operator"},
 			{at(cephv1.OSDReplacementDraining, "42% (118 of 281 PGs left)", "its data is being moved to other OSDs", inProgress...),
-				"osd.5  Draining  42% (118 of 281 PGs left)  for 2m  its data is being moved to other OSDs"},
-			{at(cephv1.OSDReplacementReadyForSwap, "", "pull the disk", ready...), "osd.5  ReadyForSwap  for 2m  pull the disk"},
-			{at(cephv1.OSDReplacementProvisioning, "", "", ready...), "osd.5  Provisioning  for 2m"},
-			{OSD{ID: 5}, "osd.5  waiting for its Deployment to be recreated"},
-			{notYet, "osd.5  starting"},
+				"osd.5: Draining its data is being moved to other OSDs"},
+			{at(cephv1.OSDReplacementReadyForSwap, "", "pull the disk", ready...), "osd.5: ReadyForSwap pull the disk"},
+			{at(cephv1.OSDReplacementProvisioning, "", "", ready...), "osd.5: Provisioning"},
+			{OSD{ID: 5}, "osd.5: waiting for its Deployment to be recreated"},
+			{notYet, "osd.5: starting"},
 			{plain(), "done osd.5: replaced, and running on its new disk"},
 		},
 		"cancelled": {
-			{at(cephv1.OSDReplacementDraining, "", "", inProgress...), "osd.5  Draining  for 2m"},
-			{at(cephv1.OSDReplacementCancelling, "", "", names.ReplaceInProgressAnnotation, "true"), "osd.5  Cancelling  for 2m"},
+			{at(cephv1.OSDReplacementDraining, "", "", inProgress...), "osd.5: Draining"},
+			{at(cephv1.OSDReplacementCancelling, "", "", names.ReplaceInProgressAnnotation, "true"), "osd.5: Cancelling"},
 			{plain(), "done osd.5: cancelled, and running as before"},
 		},
 		"abandoned": {
-			{at(cephv1.OSDReplacementAbandoning, "", "", ready...), "osd.5  Abandoning  for 2m"},
+			{at(cephv1.OSDReplacementAbandoning, "", "", ready...), "osd.5: Abandoning"},
 			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
 		},
 		"abandoned between two polls": {
-			{at(cephv1.OSDReplacementReadyForSwap, "", "", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(5)), "osd.5  ReadyForSwap  for 2m"},
-			{OSD{ID: 5, Replacement: at(cephv1.OSDReplacementReadyForSwap, "", "").Replacement}, "osd.5  ReadyForSwap  for 2m"},
+			{at(cephv1.OSDReplacementReadyForSwap, "", "", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(5)), "osd.5: ReadyForSwap"},
+			{OSD{ID: 5, Replacement: at(cephv1.OSDReplacementReadyForSwap, "", "").Replacement}, "osd.5: ReadyForSwap"},
 			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
 		},
 		"cancelled externally": {
-			{at(cephv1.OSDReplacementAccepted, "", "", asked...), "osd.5  Accepted  for 2m"},
+			{at(cephv1.OSDReplacementAccepted, "", "", asked...), "osd.5: Accepted"},
 			{plain(), "done osd.5: the request was withdrawn"},
 		},
 		"refused": {
-			{plain(asked...), "osd.5  waiting for the operator"},
+			{plain(asked...), "osd.5: waiting for the operator"},
 			{at(cephv1.OSDReplacementRefused, "", "osd.5 is on a PVC", asked...),
-				"failed osd.5: the request was refused: osd.5 is on a PVC; withdraw it with kubectl castellan osd replace cancel 5"},
+				"osd.5: Refused osd.5 is on a PVC To withdraw the request, run: kubectl castellan -n rook-ceph osd replace cancel 5 " +
+					"failed osd.5: the request was refused"},
 		},
 		"never there": {{OSD{ID: 5}, "failed osd.5: it has no Deployment"}},
 	} {
@@ -64,10 +68,10 @@ func TestEvaluate(t *testing.T) {
 			for i, l := range polls {
 				v := Evaluate(l.osd, last, now, now)
 				last = v
-				got := v.Line
+				got := shown(v)
 				switch {
 				case v.Err != nil:
-					got = "failed " + v.Err.Error()
+					got = strings.TrimSpace(got + " failed " + v.Err.Error())
 				case v.Done:
 					got = "done " + got
 				}
@@ -80,8 +84,8 @@ func TestEvaluate(t *testing.T) {
 			}
 		})
 	}
-	if v := Evaluate(plain(asked...), Progress{}, now, now.Add(time.Minute)); !strings.Contains(v.Line, "is it running? kubectl -n rook-ceph get pods") {
-		t.Errorf("an unresponsive operator: %q", v.Line)
+	if v := Evaluate(plain(asked...), Progress{}, now, now.Add(time.Minute)); !strings.Contains(shown(v), "check that it runs: kubectl -n rook-ceph get pods") {
+		t.Errorf("an unresponsive operator: %q", shown(v))
 	}
 }
 
@@ -93,4 +97,12 @@ func TestEvaluateEndsAfterManualPurge(t *testing.T) {
 			t.Errorf("%s after the Deployment was removed: %+v", after, v)
 		}
 	}
+}
+
+// shown returns what a watch prints about osd.5, on one line.
+func shown(v Progress) string {
+	var out strings.Builder
+	w := watch{log: display.NewLog(&out), cluster: &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph"}}}
+	w.show(5, v)
+	return strings.Join(strings.Fields(out.String()), " ")
 }

@@ -16,50 +16,74 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // poll is the state of the rollouts at one moment.
 type poll struct {
-	// Line includes the time left. Key changes only when the state does.
-	Line, Key string
-	Done      bool
+	done bool
+	// progress and timeLeft are set during an upgrade.
+	progress, timeLeft string
+	// state says what the operator is at. command, if set, explains a state that lasts.
+	state, command string
+	// deployments is the number of Deployments that were read.
+	deployments int
 }
 
-// rolloutProgress polls a cluster's rollouts once. It also returns the number of Deployments that it read.
-func rolloutProgress(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (poll, int, error) {
+// pollRollouts reads the state of a cluster's rollouts once.
+func pollRollouts(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (poll, error) {
 	c := &cephv1.CephCluster{}
 	if err := p.Client.Get(ctx, key, c); err != nil {
-		return poll{}, 0, plugin.Explain(err, "reading the CephCluster "+key.String())
+		return poll{}, plugin.Explain(err, "reading the CephCluster "+key.String())
 	}
 	all, err := daemonMetadata(ctx, p, c)
 	if err != nil {
-		return poll{}, 0, err
+		return poll{}, err
 	}
+
 	var restarted []string
 	for _, d := range all {
 		if rollout.Stopped(d) && !kube.Skipped(d) {
 			restarted = append(restarted, d.Name)
 		}
 	}
-	detail := cmp.Or(c.Status.Message, "waiting for the operator")
-	if stages := rollout.Upgrade(ctx, p.Client, c, all, p.Now()); stages != nil {
-		detail = "; " + detail
-		if settled(c) {
-			kind := strings.ToLower(firstPendingStage(stages).Type.Row().OwnerKind)
-			detail = "; if this lasts, run kubectl castellan -n " + c.Namespace + " why " + kind + "/NAME"
-		}
-		progress, left := upgradeLine(stages)
-		return poll{Line: progress + ", " + left + detail, Key: progress + detail}, len(all), nil
+
+	result := poll{state: cmp.Or(c.Status.Message, "waiting for the operator"), deployments: len(all)}
+	stages := rollout.Upgrade(ctx, p.Client, c, all, p.Now())
+	if stages != nil {
+		result.progress, result.timeLeft = upgradeLine(stages)
 	}
+
+	// The order of the cases matters. A settled CephCluster says nothing about the daemons of its other resources.
 	switch {
+	case stages != nil && settled(c):
+		kind := strings.ToLower(firstPendingStage(stages).Type.Row().OwnerKind)
+		result.state = "waiting for the daemons of a " + kind + "; if this lasts, run:"
+		result.command = "kubectl castellan -n " + c.Namespace + " why " + kind + "/NAME"
+	case stages != nil:
+		// The CephCluster's message names the daemon or the obstacle.
 	case settled(c) && len(restarted) == 0:
-		return poll{Done: true}, len(all), nil
+		result.done = true
 	case settled(c):
-		detail = "waiting for the rollout of " + kit.Few(restarted) + " to end"
+		result.state = "waiting for the rollout of " + kit.Few(restarted) + " to end"
 	case c.Status.ObservedGeneration < c.Generation && cephv1.IsConditionTrue(c.Status.Conditions, names.ConditionReady):
-		detail = "the newest spec is not in effect yet"
+		result.state = "the newest spec is not in effect yet"
 	}
-	return poll{Line: detail, Key: detail}, len(all), nil
+	return result, nil
+}
+
+func (v poll) show(log *display.Log) {
+	if log.Changed("state", v.state) {
+		page := log.Page()
+		plugin.WriteMessage(page, v.state)
+		if v.command != "" {
+			page.Command(v.command)
+		}
+	}
+
+	if v.progress != "" {
+		log.Progress(v.progress+", "+v.timeLeft, v.progress)
+	}
 }
 
 // Watch prints progress until the cluster matches its spec and no daemon is being restarted.
@@ -69,24 +93,30 @@ func Watch(ctx context.Context, p *plugin.Plugin, w plugin.Target) error {
 	if err != nil {
 		return err
 	}
-	s := p.NewScreen()
+
+	log := display.NewLog(p.Out)
 	for first := true; ; first = false {
-		v, read, err := rolloutProgress(ctx, p, client.ObjectKeyFromObject(c))
+		v, err := pollRollouts(ctx, p, client.ObjectKeyFromObject(c))
 		switch {
-		case v.Done, err != nil && first, apierrors.IsNotFound(err):
-			return cmp.Or(s.End(""), err)
+		case v.done, err != nil && first, apierrors.IsNotFound(err):
+			return cmp.Or(log.End(), err)
 		case err != nil:
-			v = poll{Line: "status unavailable: " + err.Error(), Key: "unseen"}
+			v = poll{state: cephv1.WithHint("status unavailable: "+err.Error(), "")}
 		}
+
 		if ctx.Err() == nil {
-			if err := s.Show(v.Line, v.Key); err != nil {
-				return err
-			}
+			v.show(log)
 		}
+		if err := log.Err(); err != nil {
+			return err
+		}
+
+		// A large cluster is polled less often.
+		interval := cmp.Or(p.PollInterval, 2*time.Second+time.Duration(v.deployments)*10*time.Millisecond)
 		select {
 		case <-ctx.Done():
-			return cmp.Or(s.End(""), fmt.Errorf("stopped watching, and the operator continues: %w", context.Cause(ctx)))
-		case <-time.After(cmp.Or(p.PollInterval, 2*time.Second+time.Duration(read)*10*time.Millisecond)):
+			return cmp.Or(log.End(), fmt.Errorf("stopped watching, and the operator continues: %w", context.Cause(ctx)))
+		case <-time.After(interval):
 		}
 	}
 }

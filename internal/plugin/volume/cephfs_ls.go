@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // The states of subvolumes and snapshots.
@@ -56,16 +57,25 @@ type Entries []Entry
 
 // Render writes a table.
 func (l Entries) Render(out io.Writer) error {
-	rows := [][]string{{"FILESYSTEM", "SUBVOLUME", "GROUP", "SNAPSHOT", "STATE"}}
+	// A snapshot's row begins with its own name and state, because there is no room for the subvolume beside them.
+	ofSnapshots := len(l) > 0 && l[0].Snapshot != ""
+	columns := display.Columns("FILESYSTEM", "SUBVOLUME", "GROUP", "STATE")
+	if ofSnapshots {
+		columns = display.Columns("SNAPSHOT", "STATE", "FILESYSTEM", "GROUP", "SUBVOLUME")
+	}
+
+	var rows []display.Row
 	for _, e := range l {
-		rows = append(rows, []string{e.Filesystem, e.Subvolume, e.Group, e.Snapshot, e.State})
-	}
-	if len(l) == 0 || l[0].Snapshot == "" {
-		for i := range rows {
-			rows[i] = slices.Delete(rows[i], 3, 4) // the column SNAPSHOT
+		cells := []string{e.Filesystem, e.Subvolume, e.Group, e.State}
+		if ofSnapshots {
+			cells = []string{e.Snapshot, e.State, e.Filesystem, e.Group, e.Subvolume}
 		}
+		rows = append(rows, display.Row{Cells: append(cells, plugin.Dash(e.UsedBy))})
 	}
-	return plugin.Table(out, rows...)
+
+	page := display.NewPage(out)
+	page.Table(append(columns, display.Column{Name: "USED BY", Wide: true}), rows)
+	return page.Err()
 }
 
 // CephFS is a connection to the filesystems in a Scope.

@@ -9,9 +9,12 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
+	"k8s.io/utils/ptr"
 
+	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/recovery/attach"
 )
 
@@ -24,73 +27,127 @@ type Listing struct {
 	now   time.Time
 }
 
-// Render writes a table.
+// Render writes a table, and then the notes.
 func (l Listing) Render(out io.Writer) error {
-	hasTimes := slices.ContainsFunc(l.Volumes, func(r Row) bool { return !r.Created.IsZero() || !r.Written.IsZero() })
-	rows := [][]string{l.columns(
-		[]string{"NAMESPACE", "VOLUMES", "PVC", "STATE", "SIZE", "USED", "CREATED", "WRITTEN", "STORED AS"},
-		[]string{"READS/S", "WRITES/S", "READ/S", "WRITTEN/S", "READ LATENCY", "WRITE LATENCY"}, hasTimes,
-	)}
-	for _, r := range l.Volumes {
-		used := "?"
-		state := r.State
-		if r.Used != nil {
-			used = kit.Bytes(float64(*r.Used))
-		}
-		if r.ExpiresAt != nil {
-			state += ", expires in " + duration.ShortHumanDuration(max(r.ExpiresAt.Sub(l.now), 0))
-		}
-		var load []string
-		if o := r.Load; o != nil {
-			load = []string{
-				fmt.Sprintf("%.0f", o.Reads), fmt.Sprintf("%.0f", o.Writes), kit.Bytes(o.ReadBytes), kit.Bytes(o.WriteBytes),
-				fmt.Sprintf("%.1f ms", o.ReadLatency*1000), fmt.Sprintf("%.1f ms", o.WriteLatency*1000),
-			}
-		}
-		pvc := cmp.Or(r.PVC, "-")
-		if l.query.Top {
-			pvc = cmp.Or(r.PVC, r.StoredAs)
-		}
-		rows = append(rows, l.columns([]string{
-			cmp.Or(r.Namespace, "-"), strconv.Itoa(r.Count), pvc, state, plugin.Size(r.Size), used,
-			attach.FormatTime(r.Created), attach.FormatTime(r.Written), r.StoredAs,
-		}, load, hasTimes))
+	page := display.NewPage(out)
+
+	switch {
+	case len(l.Volumes) > 0:
+		l.writeTable(page)
+	case l.query.Top:
+		page.Text("No RBD volume has I/O.")
+	default:
+		page.Text("There are no such volumes.")
 	}
-	if len(l.Volumes) == 0 {
-		message := "There are no such volumes."
-		if l.query.Top {
-			message = "No RBD volume has I/O."
-		}
-		rows = [][]string{{message}}
-	}
-	err := plugin.Table(out, rows...)
+
 	for _, note := range l.Notes {
-		_, failed := fmt.Fprintln(out, "note:", plugin.OneLine(note))
-		err = cmp.Or(err, failed)
+		page.Labeled(display.Faint, "Note: ", 0).Text(note)
 	}
-	return err
+	return page.Err()
 }
 
-// columns chooses the cells that the query shows. all has those of the header in Render.
-func (l Listing) columns(all, load []string, hasTimes bool) []string {
-	namespace := all[0:1]
-	count := all[1:2]
-	pvc := all[2:3]
-	state := all[3:4]
-	sizes := all[4:6]
-	times := all[6:8]
-	storedAs := all[8:]
-	if !hasTimes {
-		times = nil
+// column is a column of the table, with the cell that a row has in it.
+type column struct {
+	name string
+	wide bool
+	cell func(Row) string
+}
+
+func (l Listing) writeTable(page display.Page) {
+	columns := l.columns()
+
+	var header []display.Column
+	for _, c := range columns {
+		header = append(header, display.Column{Name: c.name, Wide: c.wide})
 	}
-	if !l.query.Top {
-		load = nil
+
+	listsVolumes := !l.query.ByNamespace && !l.query.Top
+	var rows []display.Row
+	for _, volume := range l.Volumes {
+		var row display.Row
+		for _, c := range columns {
+			row.Cells = append(row.Cells, c.cell(volume))
+		}
+		if listsVolumes && !page.Wide() {
+			row.Notes = volume.identity()
+		}
+		rows = append(rows, row)
 	}
+	page.Table(header, rows)
+}
+
+// columns returns the columns for the query.
+func (l Listing) columns() []column {
+	namespace := column{name: "NAMESPACE", cell: func(r Row) string { return plugin.Dash(r.Namespace) }}
+	sizes := []column{
+		{name: "SIZE", wide: l.query.Top, cell: func(r Row) string { return plugin.Size(r.Size) }},
+		{name: "USED", wide: l.query.Top, cell: Row.usedText},
+	}
+
+	var load []column
+	if l.query.Top {
+		load = loadColumns()
+	}
+
 	switch {
 	case l.query.ByNamespace:
-		return slices.Concat(namespace, count, sizes, load)
+		count := column{name: "VOLUMES", cell: func(r Row) string { return strconv.Itoa(r.Count) }}
+		return slices.Concat([]column{namespace, count}, sizes, load)
 	case l.query.Top:
-		return slices.Concat(namespace, pvc, sizes, load)
+		pvc := column{name: "PVC", cell: func(r Row) string { return cmp.Or(r.PVC, r.StoredAs) }}
+		return slices.Concat([]column{namespace, pvc}, sizes, load)
 	}
-	return slices.Concat(namespace, pvc, state, sizes, times, storedAs)
+
+	columns := []column{namespace, {name: "PVC", cell: func(r Row) string { return plugin.Dash(r.PVC) }}, {name: "STATE", cell: l.stateText}}
+	columns = append(columns, sizes...)
+	if slices.ContainsFunc(l.Volumes, Row.hasTimes) {
+		columns = append(columns,
+			column{name: "CREATED", wide: true, cell: func(r Row) string { return attach.FormatTime(r.Created) }},
+			column{name: "WRITTEN", wide: true, cell: func(r Row) string { return attach.FormatTime(r.Written) }},
+		)
+	}
+	return append(columns, column{name: "STORED AS", wide: true, cell: func(r Row) string { return r.StoredAs }})
+}
+
+func loadColumns() []column {
+	of := func(name string, format func(images.Load) string) column {
+		return column{name: name, cell: func(r Row) string { return format(ptr.Deref(r.Load, images.Load{})) }}
+	}
+
+	return []column{
+		of("READS/S", func(l images.Load) string { return fmt.Sprintf("%.0f", l.Reads) }),
+		of("WRITES/S", func(l images.Load) string { return fmt.Sprintf("%.0f", l.Writes) }),
+		of("READ/S", func(l images.Load) string { return kit.Bytes(l.ReadBytes) }),
+		of("WRITTEN/S", func(l images.Load) string { return kit.Bytes(l.WriteBytes) }),
+		of("READ LATENCY", func(l images.Load) string { return fmt.Sprintf("%.1f ms", l.ReadLatency*1000) }),
+		of("WRITE LATENCY", func(l images.Load) string { return fmt.Sprintf("%.1f ms", l.WriteLatency*1000) }),
+	}
+}
+
+func (l Listing) stateText(r Row) string {
+	if r.ExpiresAt == nil {
+		return r.State
+	}
+	return r.State + ", expires in " + duration.ShortHumanDuration(max(r.ExpiresAt.Sub(l.now), 0))
+}
+
+func (r Row) usedText() string {
+	if r.Used == nil {
+		return "?"
+	}
+	return kit.Bytes(float64(*r.Used))
+}
+
+func (r Row) hasTimes() bool { return !r.Created.IsZero() || !r.Written.IsZero() }
+
+// identity returns what tells a volume apart if no PVC does. The commands undelete and purge take its name in Ceph.
+func (r Row) identity() (notes []string) {
+	hasPVC := r.PVC != "" && !r.isUnclaimed()
+	if !hasPVC && r.StoredAs != "" {
+		notes = append(notes, "stored as "+r.StoredAs)
+	}
+	if r.hasTimes() {
+		notes = append(notes, "created "+attach.FormatTime(r.Created)+", written "+attach.FormatTime(r.Written))
+	}
+	return notes
 }

@@ -51,7 +51,8 @@ func TestList(t *testing.T) {
 		t.Helper()
 		l, err := List(t.Context(), p, q)
 		var b strings.Builder
-		must(t, errors.Join(err, l.Render(&b)))
+		wide := plugin.Format("wide")
+		must(t, errors.Join(err, wide.Print(&b, l)))
 		var lines []string
 		for line := range strings.Lines(strings.ReplaceAll(b.String(), uuid, "#")) {
 			lines = append(lines, strings.Join(strings.Fields(line), " "))
@@ -90,7 +91,7 @@ func TestList(t *testing.T) {
 		t.Errorf("with a consumer:\n%s", got)
 	}
 	down = errors.New("no quorum")
-	expect(Query{OnlyDeleted: true}, strings.Replace(old, "0 B", "?", 1), "note: use and orphans may be missing: no quorum")
+	expect(Query{OnlyDeleted: true}, strings.Replace(old, "0 B", "?", 1), "Note: use and orphans may be missing: no quorum")
 }
 
 func TestListNamesBackingSnapshot(t *testing.T) {

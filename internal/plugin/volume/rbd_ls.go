@@ -3,7 +3,6 @@
 package volume
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -14,6 +13,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/storage/blocknames"
 )
 
@@ -42,11 +42,14 @@ type Images []Image
 
 // Render writes a table.
 func (l Images) Render(out io.Writer) error {
-	rows := [][]string{{"POOL", "IMAGE", "NAMESPACE"}}
-	for _, i := range l {
-		rows = append(rows, []string{i.Pool, i.Name, cmp.Or(i.Namespace, "-")})
+	var rows []display.Row
+	for _, image := range l {
+		rows = append(rows, display.Row{Cells: []string{image.Pool, image.Name, plugin.Dash(image.Namespace)}})
 	}
-	return plugin.Table(out, rows...)
+
+	page := display.NewPage(out)
+	page.Table(display.Columns("POOL", "IMAGE", "NAMESPACE"), rows)
+	return page.Err()
 }
 
 // ListImages lists the images in all RADOS namespaces of all CephBlockPools.

@@ -140,8 +140,9 @@ func TestOrphanIsListedWithItsFormerPVC(t *testing.T) {
 		var text strings.Builder
 		must(t, errors.Join(err, listing.Render(&text)))
 
-		const at = `\d{4}-\d\d-\d\d \d\d:\d\d +`
-		if want := `CREATED +WRITTEN.*\nshop +data +orphaned .* \d+ \w*B +` + at + at + `\S+` + orphanName; !regexp.MustCompile(want).MatchString(text.String()) {
+		const at = `\d{4}-\d\d-\d\d \d\d:\d\d`
+		want := `\nshop +data +orphaned .* \d+ \w*B\n +stored as \S+` + orphanName + `\n +created ` + at + `, written ` + at
+		if !regexp.MustCompile(want).MatchString(text.String()) {
 			t.Errorf("the %s is listed as\n%s\nwant %s", kind, &text, want)
 		}
 	}
