@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -322,14 +323,21 @@ func (saved SavedState) DescribeDisk() string {
 		path = part.Path
 	}
 
-	text := path
+	var facts []string
 	if part.Serial != "" {
-		text = "serial " + part.Serial + ", " + path
+		facts = append(facts, "serial "+part.Serial)
 	}
-	if slot := Slot(part); slot != "" {
-		text += ", slot " + slot
+
+	// Without an enclosure, the slot is the name of the by-path link, which would then say the same again.
+	slot := Slot(part)
+	if path != "/dev/disk/by-path/"+slot {
+		facts = append(facts, path)
 	}
-	text += " on node " + saved.Node
+	if slot != "" {
+		facts = append(facts, "slot "+slot)
+	}
+
+	text := strings.Join(facts, ", ") + " on node " + saved.Node
 	if part.ByPath+part.ByID+part.Serial == "" && part.Disk != "" {
 		text += " (check this name: after a reboot, another disk may have it)"
 	}
