@@ -394,7 +394,7 @@ func (r realDisks) damagedStore(t *testing.T) {
 	r.restart(t, o)
 
 	advice := r.untilOutputMatches(t, fmt.Sprint("kubectl castellan why osd.", o.id), `(?is)(?:bluefs|superblock).*(kubectl castellan [^\n]*--same-disk)`)
-	r.terminal(t).run(t, advice[1])
+	r.terminal(t).run(t, fmt.Sprint(advice[1], " --confirm yes-really-replace-osd-", o.id))
 
 	// An OSD that might still start is not given up at once.
 	begun := time.Now()

@@ -265,7 +265,7 @@ func exportOverNFS(r *reader) {
 	r.startWeb(r.filesPVC())
 	directory := r.directoryOfFiles()
 
-	// This is the name that "volume ls" shows.
+	// This is the name that "volume ls -o wide" shows.
 	stored := strings.TrimPrefix(filepath.Dir(directory), "/volumes")
 	r.apply(r.block("kind: CephNFS", "DIRECTORY", stored))
 	r.why("cephnfs/shop", "subvolumePath")

@@ -37,7 +37,7 @@ func TestListOSDs(t *testing.T) {
 			t.Errorf("want %q in:\n%s", want, &text)
 		}
 	}
-	expect(`ID +NODE +DISK +SERIAL +USE +STATE +DISK HEALTH\n0 +n\d +/dev/\w+ +\w\S* +\d+% of \S+ [GT]iB +up, in +no SMART data\n`)
+	expect(`ID +NODE +DISK +SERIAL +CLASS +USE +STATE +DISK HEALTH\n0 +n\d +/dev/\w+ +\w\S* +\w+ +\d+% of \S+ [GT]iB +up, in +no SMART data\n`)
 
 	_, err := w.ceph.Mon(t.Context(), ceph.Cmd("osd out", "ids", []string{"1"}))
 	w.must(err)
@@ -47,7 +47,7 @@ func TestListOSDs(t *testing.T) {
 	second.Namespace = ns
 	second.Name = "rook-ceph-osd-2"
 	w.must(w.c.Delete(t.Context(), second))
-	expect(`\n2 +n\d +/dev/\w+ +SERIAL\d+ .*, in `)
+	expect(`\n2 +n\d +/dev/\w+ +SERIAL\d+ +\w+ .*, in `)
 
 	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {
 		return errors.New("forbidden")

@@ -66,8 +66,8 @@ func (r *Report) writePools(page display.Page) {
 }
 
 func (r *Report) writeDirectories(page display.Page) {
-	// The path is last, because that of a volume is longer than a line.
-	columns := []display.Column{{Name: "FILESYSTEM"}, {Name: "STATE"}, {Name: "LAG"}, {Name: "LAST SYNCED", Wide: true}, {Name: "PATH"}}
+	// The path is last, because the path of a volume is too long for a row and has to move below it.
+	columns := display.Columns("FILESYSTEM", "STATE", "LAST SYNCED", "LAG", "PATH")
 
 	var rows []display.Row
 	for _, d := range r.Directories {
@@ -75,7 +75,7 @@ func (r *Report) writeDirectories(page display.Page) {
 		if d.LagSeconds != nil {
 			lag = (time.Duration(*d.LagSeconds) * time.Second).String()
 		}
-		rows = append(rows, display.Row{Cells: []string{d.Filesystem, d.State, lag, plugin.Dash(d.LastSyncedSnapshot), d.Path}})
+		rows = append(rows, display.Row{Cells: []string{d.Filesystem, d.State, plugin.Dash(d.LastSyncedSnapshot), lag, d.Path}})
 	}
 	writeSection(page, "Directories", columns, rows)
 }

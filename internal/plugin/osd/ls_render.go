@@ -38,9 +38,7 @@ func (l Listing) Render(out io.Writer) error {
 }
 
 func (l Listing) writeTable(page display.Page) {
-	columns := []display.Column{
-		{Name: "ID"}, {Name: "NODE"}, {Name: "DISK"}, {Name: "SERIAL"}, {Name: "CLASS", Wide: true}, {Name: "USE"}, {Name: "STATE"}, {Name: "DISK HEALTH"},
-	}
+	columns := display.Columns("ID", "NODE", "DISK", "SERIAL", "CLASS", "USE", "STATE", "DISK HEALTH")
 
 	// Only -o wide shows the wear of a disk. The signs of a failing disk follow the table.
 	withoutWear := l.cluster.Status.DiskHealth

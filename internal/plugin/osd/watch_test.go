@@ -1,6 +1,8 @@
 package osd
 
 import (
+	"context"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
 // A replacement is followed from the request to its end, by every way it can end.
@@ -105,4 +108,54 @@ func shown(v Progress) string {
 	w := watch{log: display.NewLog(&out), cluster: &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph"}}}
 	w.show(5, v)
 	return strings.Join(strings.Fields(out.String()), " ")
+}
+
+// The operator's messages are those of a replacement in the lab. The guides show this output.
+func TestWatchedReplacement(t *testing.T) {
+	w := plugintest.NewWorld(t)
+	report := func(phase cephv1.OSDReplacementPhase, message, progress string) func() {
+		return func() {
+			w.Report(cephv1.OSDReplacement{ID: 5, Node: "node3", Phase: phase, WaitingFor: message, Progress: progress})
+		}
+	}
+	const pull = "pull the disk serial CL7B6C0B93F7, slot pci-0000:00:17.0-ata-2 on node node3 and insert a new one"
+	const drained = "28% (5 of 7 PGs left, about 6.84 MiB of 9.58 MiB, 1.08 MiB/s, 7s to go)"
+
+	// The operator takes its next step whenever the watch prints a new state.
+	steps := map[string]func(){
+		"waiting for the operator": report(cephv1.OSDReplacementDraining, "its data is being moved to other OSDs", drained),
+		"Draining":                 report(cephv1.OSDReplacementDestroying, "destroying the OSD; its id, weight and CRUSH location are kept", ""),
+		"Destroying":               report(cephv1.OSDReplacementReadyForSwap, pull, ""),
+		"ReadyForSwap":             report(cephv1.OSDReplacementProvisioning, "preparing /dev/disk/by-id/ata-CASTELLAN_LAB_DISK_CL3CFEEB24A5", ""),
+		"Provisioning": func() {
+			w.Annotations()
+			w.Annotate(names.ReplaceAnnotation, "")
+			w.Report()
+			w.OSD.Status.AvailableReplicas = 1
+			if err := w.Status().Update(t.Context(), w.OSD); err != nil {
+				t.Error(err)
+			}
+		},
+	}
+	w.Plugin.Out = plugintest.OnWrite(func(line string) {
+		w.Out.WriteString(line)
+		_, state, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		if step := steps[state]; step != nil {
+			step()
+		}
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+
+	if err := Replace(ctx, w.Plugin, w.Target(), []int{5}, ReplaceOptions{Confirm: spec.Confirmation(5), Watch: true}); err != nil {
+		t.Fatal(err)
+	}
+
+	want, err := os.ReadFile("testdata/replace-watch.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w.Out.String() != string(want) {
+		t.Errorf("the output is:\n%s\nwant:\n%s", &w.Out, want)
+	}
 }

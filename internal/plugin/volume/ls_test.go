@@ -69,6 +69,9 @@ func TestList(t *testing.T) {
 	expect(Query{}, old, live, logs, "- - unmanaged 1 MiB 0 B p/by-hand", "- - orphaned 1 MiB 0 B p/csi-vol-#1",
 		"- - used-elsewhere 1 MiB 0 B p/csi-vol-#3", "- - mirrored 1 MiB 0 B p/csi-vol-#4", "- - unmanaged 1 MiB 0 B p/volume-#5")
 	expect(Query{Target: plugin.Target{Namespace: "web", Explicit: true}}, live, logs)
+	if got, want := list(Query{Target: plugin.Target{Namespace: "web", Explicit: true}, AllNamespaces: true}), list(Query{}); got != want {
+		t.Errorf("-A lists:\n%s\nwant all namespaces:\n%s", got, want)
+	}
 	expect(Query{OnlyDeleted: true}, old, "- - orphaned 1 MiB 0 B p/csi-vol-#1")
 	expect(Query{ByNamespace: true}, "shop 1 1 GiB 0 B", "web 2 2 GiB 1 MiB", "- 5 5 MiB 0 B")
 	expect(Query{Top: true}, "web live 1 GiB 1 MiB 0 30 0 B 1 KiB 0.0 ms 1.0 ms", "web logs 1 GiB 0 B 5 10 512 B 1 KiB 2.0 ms 5.0 ms")
