@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -62,7 +63,9 @@ const (
 func newNodeRig(t *testing.T, layout threeNodes, change ...func(*cephv1.CephCluster)) *nodeRig {
 	layout.disks = max(layout.disks, 1)
 	r := &nodeRig{clusterRig: newRig(t, 0, 0), layout: layout}
-	r.plugin = plugintest.Connect(t, withoutApplicationPods{r.Client}, "operators", remote.Server{})
+	r.plugin = plugintest.Connect(t, withoutApplicationPods{r.Client}, "operators", remote.Server{
+		Ceph: func(context.Context, string) (ceph.Commander, error) { return r.Ceph, nil },
+	})
 	r.plugin.Out = io.Discard
 	r.apps = &apptest.World{Client: r.Client, Ceph: r.Ceph, ClusterID: r.Namespace, Now: r.Operator.Now}
 	r.Eventually = r.eventually

@@ -342,5 +342,5 @@ func TestUnfinishedRestoreExcludesOthers(t *testing.T) {
 	l.refuses("a restore is unfinished", abort)
 	l.refuses("a restore is unfinished", rebuild)
 	l.archive.Created = l.archive.Created.Add(time.Hour)
-	l.refuses("run it again with that file", l.restore)
+	l.refuses("pass that file to `restore`", l.restore)
 }
