@@ -197,8 +197,8 @@ func (d diagnosis) plan(t *testing.T) {
 		}
 		d.expect(t, "", "ceph config get osd osd_max_scrubs", 0, "^"+scrubs)
 	}
-	const planned = `\)\n  osd: 3 in 3 .*\n  In all about .*\n\n.*\n` +
-		`  ceph config set name=paxos_propose_interval .*\n  ceph config rm name=paxos_propose_interval .*\n` +
+	const planned = `\)\n  osd: 3 in 3 .*\n  In all about .*\n(?:    .*\n)?\n.*\n` +
+		`  ceph config set name=paxos_propose_interval .*\n(?:    .*\n)*  ceph config rm name=paxos_propose_interval .*\n(?:    .*\n)*` +
 		`  ceph config set name=osd_max_scrubs value=2 who=osd\n\n`
 	fmt.Print(d.expect(t, cephManifest("CephCluster", "rook-ceph", spec), "plan -f -", 0, planned))
 	check("3")

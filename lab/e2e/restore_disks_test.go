@@ -282,7 +282,7 @@ type unclaimedRow struct{ claim, written, stored string }
 const shownTime = `(?:-|\d{4}-\d\d-\d\d \d\d:\d\d)`
 
 var (
-	undecidedRow = regexp.MustCompile(`(?m)^undecided +(\S+) +\S+ \w*B +` + shownTime + ` +(` + shownTime + `) +(\S+)`)
+	undecidedRow = regexp.MustCompile(`(?m)^undecided +(\S+) +\S+ \w*B +` + shownTime + ` +(` + shownTime + `)\n +stored as (\S+)`)
 	orphanRow    = regexp.MustCompile(`(?m)^(\S+ +\S+) +orphaned .*B +` + shownTime + ` +(` + shownTime + `) +(\S+)`)
 )
 

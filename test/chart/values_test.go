@@ -1,6 +1,7 @@
 package chart
 
 import (
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/plugin/migrate"
 	"github.com/castellan-storage/castellan/internal/testing/needs"
 )
@@ -195,7 +197,9 @@ func TestMigrateCheckFindsTheChart(t *testing.T) {
 		}
 	}
 	var text strings.Builder
-	must(t, migrateCheck(t, "testdata/users/flux.yaml", tempFile(t, "csi: {enableLiveness: null, nfs: {enabled: true}}")).Render(&text))
+	unwrapped := display.Open(&text)
+	unwrapped.Width = math.MaxInt32
+	must(t, migrateCheck(t, "testdata/users/flux.yaml", tempFile(t, "csi: {enableLiveness: null, nfs: {enabled: true}}")).Render(unwrapped))
 	if want := "Blockers: none\nChanges and warnings:\n  chart rook-ceph: csi.nfs: no longer read. The Drivers keep what is in effect, " +
 		"and `kubectl castellan migrate values --chart ceph-csi-drivers` converts that for the chart that now configures them\n" +
 		"  chart rook-ceph-cluster: monitoring.rulesNamespace has no effect"; !strings.HasPrefix(text.String(), want) {

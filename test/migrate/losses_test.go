@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/plugin/migrate"
 )
 
@@ -28,7 +30,9 @@ func (f *fixture) screenWith(chart, values string) string {
 	report := must(must(migrate.ReadValues([]string{chart + "=" + file})).CheckWith(f.T.Context(), f.Client, f.installation()))
 
 	var screen strings.Builder
-	f.check(report.Render(&screen))
+	unwrapped := display.Open(&screen)
+	unwrapped.Width = math.MaxInt32
+	f.check(report.Render(unwrapped))
 	return screen.String()
 }
 

@@ -185,12 +185,12 @@ func (term terminal) finish() {
 	steps := finishWithHelm(term.T)
 	term.equal("the commands of the check after the switch", steps, term.checkJSON().Finish)
 	if term.Before(18) {
-		term.expectText("the check", string(term.sh("kubectl castellan migrate check")), "take each release in turn: v3.15, v3.16, v3.17")
+		term.expectText("the check", string(term.sh("COLUMNS=1000 kubectl castellan migrate check")), "take each release in turn: v3.15, v3.16, v3.17")
 	}
 	if !term.Before(21) {
 		term.sh(slices.DeleteFunc(slices.Clone(steps), func(line string) bool { return strings.Contains(line, " annotate ") })...)
 		term.reconcile()
-		term.expectText("the check without one step", string(term.sh("kubectl castellan migrate check")), "Steps left:", "its pods are still those of the former operator")
+		term.expectText("the check without one step", string(term.sh("COLUMNS=1000 kubectl castellan migrate check")), "Steps left:", "its pods are still those of the former operator")
 	}
 	term.sh(steps...)
 	term.reconcile()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -25,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/plugin/plan"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
@@ -45,7 +47,9 @@ func (w *world) plan(kind, name, spec string) (obj *unstructured.Unstructured, p
 	w.readOnly(func() { p, err = w.planner.Preview(w.Context(), []json.RawMessage{raw}) })
 	w.must(err)
 	var out strings.Builder
-	w.must(plan.Result{Preview: p}.Render(&out))
+	unwrapped := display.Open(&out)
+	unwrapped.Width = math.MaxInt32
+	w.must(plan.Result{Preview: p}.Render(unwrapped))
 	if w.Logf("%s\n%s", spec, &out); len(p.Failed) > 0 {
 		w.Error(p.Failed)
 	}

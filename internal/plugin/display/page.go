@@ -2,6 +2,7 @@ package display
 
 import (
 	"io"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -115,6 +116,22 @@ func (p Page) Marked(severity Severity, text string) {
 	}
 }
 
+// Item writes one entry of a list. Its further lines are indented, so that the next entry stands out.
+func (p Page) Item(text string) {
+	text = clean(text)
+	if width(text) <= p.room() {
+		p.line(text)
+		return
+	}
+
+	rest := p.Indented()
+	lines := wrap(text, rest.room())
+	p.line(lines[0])
+	for _, line := range lines[1:] {
+		rest.line(line)
+	}
+}
+
 // Command writes a command on an indented line of its own. The line is never wrapped, so that it can be pasted.
 func (p Page) Command(command string) {
 	p.Indented().line(p.paint(Strong, clean(command)))
@@ -171,9 +188,17 @@ func (s *sheet) paint(severity Severity, text string) string {
 // clean makes a text safe to write, and keeps it on one line.
 func clean(text string) string { return printable(cli.OneLine(text)) }
 
-// wrap breaks a text into lines. A word that is longer than a line stays whole, because it may be a name to copy.
+// quotedCommand matches a text between backticks.
+var quotedCommand = regexp.MustCompile("`[^`]+`")
+
+// wrap breaks a clean text into lines. A word that is longer than a line stays whole, because it may be a name to copy.
+// So does a command between backticks.
 func wrap(text string, columns int) []string {
-	return strings.Split(wordwrap.WrapString(text, uint(max(columns, 1))), "\n")
+	const noBreakSpace = "\u00a0"
+	text = quotedCommand.ReplaceAllStringFunc(text, func(command string) string { return strings.ReplaceAll(command, " ", noBreakSpace) })
+
+	wrapped := wordwrap.WrapString(text, uint(max(columns, 1)))
+	return strings.Split(strings.ReplaceAll(wrapped, noBreakSpace, " "), "\n")
 }
 
 func width(text string) int { return utf8.RuneCountInString(text) }

@@ -213,7 +213,7 @@ func checkPhase(obj client.Object, f *findings) {
 	case "":
 		f.warn(obj, "Rook has not reconciled it; Castellan will apply its spec")
 	default:
-		f.advise(obj, "its phase is %s; Castellan will try its spec again, so correct the error in kubectl -n %s events --for %s/%s",
+		f.advise(obj, "its phase is %s; Castellan will try its spec again, so correct the error in `kubectl -n %s events --for %s/%s`",
 			phase, obj.GetNamespace(), strings.ToLower(kit.KindOf(obj)), obj.GetName())
 	}
 }

@@ -3,6 +3,7 @@ package migrate
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 func valuesFrom(t *testing.T, text string) ValuesFiles {
@@ -40,7 +42,9 @@ func valuesFrom(t *testing.T, text string) ValuesFiles {
 func expectScreen(t *testing.T, r plugin.Result, texts ...string) {
 	t.Helper()
 	var screen strings.Builder
-	if err := r.Render(&screen); err != nil {
+	unwrapped := display.Open(&screen)
+	unwrapped.Width = math.MaxInt32
+	if err := r.Render(unwrapped); err != nil {
 		t.Fatal(err)
 	}
 	for _, text := range texts {

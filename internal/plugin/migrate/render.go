@@ -3,10 +3,12 @@ package migrate
 import (
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // Err returns the exit code 2 if the migration is blocked.
@@ -17,26 +19,30 @@ func (r Report) Err() error {
 	return nil
 }
 
-// Render writes the report for a person. Findings with the same message share a line.
+// Render writes the report for a person. Findings with the same message share an entry.
 func (r Report) Render(out io.Writer) error {
-	_, err := io.WriteString(out, r.String())
-	return err
-}
-
-// Render writes the report on the values and the cluster for a person.
-func (r ValuesReport) Render(out io.Writer) error {
-	whole := Report{Ready: r.Err() == nil, Unread: findings{{Object: "the cluster", Message: r.NoCluster}}}
-	if r.Cluster != nil {
-		whole = *r.Cluster
+	page := display.NewPage(out)
+	if len(r.Operators) > 0 {
+		page.Text("Replaces " + strings.Join(r.Operators, ", "))
+		page.Paragraph()
 	}
-	// The charts' warnings are mostly about keys that had no effect under Rook either, so they follow the changes.
-	whole.Unsupported = slices.Concat(r.Effects, whole.Unsupported, r.Values)
-	whole.Unread = slices.Concat(r.Unread, whole.Unread)
-	return whole.Render(out)
+
+	r.writeFindings(page)
+	r.writeNextSteps(page)
+	return page.Err()
 }
 
-// String returns the text that Render writes.
+// String returns the text that Render writes, with each finding on one line.
 func (r Report) String() string {
+	var text strings.Builder
+	screen := display.Open(&text)
+	screen.Width = math.MaxInt32
+
+	_ = r.Render(screen) // a Builder does not fail
+	return text.String()
+}
+
+func (r Report) writeFindings(page display.Page) {
 	var blocks, changes, unchanged, internal findings
 	for _, f := range slices.Concat(r.Unsupported, r.Unfinished) {
 		switch {
@@ -51,50 +57,66 @@ func (r Report) String() string {
 		}
 	}
 
-	var b strings.Builder
-	section := func(title string, list findings) {
-		if len(list) == 0 {
-			fmt.Fprintf(&b, "%s: none\n", title)
-			return
-		}
-		fmt.Fprintf(&b, "%s:\n", title)
-		for _, f := range list {
-			// Findings quote object fields, which must not be able to forge a line of commands.
-			fmt.Fprintf(&b, "  %s\n", strings.Join(strings.Fields(f.Object+": "+f.Message), " "))
-		}
+	writeSection(page, "Blockers", fold(blocks, allNames))
+	if len(r.Operators) > 0 {
+		writeSection(page, "Restarts", fold(r.Restarts, firstName))
 	}
-	commands := func(intro string, list []string) {
-		fmt.Fprintf(&b, "\n%s:\n  %s\n", intro, strings.Join(list, "\n  "))
-	}
-
-	replacesRook := len(r.Operators) > 0
-	if replacesRook {
-		fmt.Fprintf(&b, "Replaces %s\n\n", strings.Join(r.Operators, ", "))
-	}
-	section("Blockers", fold(blocks, allNames))
-	if replacesRook {
-		section("Restarts", fold(r.Restarts, firstName))
-	}
-	section("Changes and warnings", slices.Concat(fold(slices.Concat(changes, unchanged), allNames), fold(internal, count)))
-	section("Could not read", fold(r.Unread, allNames))
+	writeSection(page, "Changes and warnings", slices.Concat(fold(slices.Concat(changes, unchanged), allNames), fold(internal, count)))
+	writeSection(page, "Could not read", fold(r.Unread, allNames))
 	if len(r.Left) > 0 {
-		section("Steps left", fold(r.Left, allNames))
+		writeSection(page, "Steps left", fold(r.Left, allNames))
+	}
+}
+
+func writeSection(page display.Page, title string, list findings) {
+	if len(list) == 0 {
+		page.Text(title + ": none")
+		return
 	}
 
+	page.Marked(display.Strong, title+":")
+	for _, f := range list {
+		page.Indented().Item(strings.Join(strings.Fields(f.Object+": "+f.Message), " "))
+	}
+}
+
+func (r Report) writeNextSteps(page display.Page) {
+	page.Paragraph()
+
+	// The order of the cases matters. A blocker comes first, and then the latest stage that the migration has reached.
 	switch {
 	case !r.Ready:
-		b.WriteString("\nNot ready to migrate. Resolve the blockers and run this check again.\n")
+		page.Marked(display.Problem, "Not ready to migrate. Resolve the blockers and run this check again.")
 	case r.Finished:
-		b.WriteString("\nThe migration is finished. Only what is listed above remains.\n")
+		page.Marked(display.Good, "The migration is finished. Only what is listed above remains.")
 	case r.Switched:
-		commands("Castellan has replaced Rook. These last steps restart the CSI pods, may upgrade them, and can be repeated", r.Finish)
-	case replacesRook:
-		commands("Ready to migrate. Back up the cluster's identity, set IMAGE to Castellan's image, and run in its unpacked release", r.Next)
-		commands("When the cluster is Ready, finish with these steps, which restart the CSI pods and may upgrade them", r.Finish)
+		writeCommands(page, "Castellan has replaced Rook. These last steps restart the CSI pods, may upgrade them, and can be repeated", r.Finish)
+	case len(r.Operators) > 0:
+		writeCommands(page, "Ready to migrate. Back up the cluster's identity, set IMAGE to Castellan's image, and run in its unpacked release", r.Next)
+		page.Paragraph()
+		writeCommands(page, "When the cluster is Ready, finish with these steps, which restart the CSI pods and may upgrade them", r.Finish)
 	default:
-		b.WriteString("\nNothing that was read blocks. Run this check against the cluster before you migrate.\n")
+		page.Text("Nothing that was read blocks. Run this check against the cluster before you migrate.")
 	}
-	return b.String()
+}
+
+func writeCommands(page display.Page, intro string, commands []string) {
+	page.Text(intro + ":")
+	for _, command := range commands {
+		page.Command(command)
+	}
+}
+
+// Render writes the report on the values and the cluster for a person.
+func (r ValuesReport) Render(out io.Writer) error {
+	whole := Report{Ready: r.Err() == nil, Unread: findings{{Object: "the cluster", Message: r.NoCluster}}}
+	if r.Cluster != nil {
+		whole = *r.Cluster
+	}
+	// The charts' warnings are mostly about keys that had no effect under Rook either, so they follow the changes.
+	whole.Unsupported = slices.Concat(r.Effects, whole.Unsupported, r.Values)
+	whole.Unread = slices.Concat(r.Unread, whole.Unread)
+	return whole.Render(out)
 }
 
 // fold joins the findings that have the same message. name describes their objects.

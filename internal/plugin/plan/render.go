@@ -11,19 +11,71 @@ import (
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
 // Render writes the result for people. Long lists are shortened, but every sort of step appears.
 func (r Result) Render(out io.Writer) error {
-	var disks, moves, actions []string
+	page := display.NewPage(out)
+	for _, o := range r.Objects {
+		page.Item(o.Name + ": " + o.Change)
+	}
+
+	conclusion := "The operator would do nothing."
+	for _, s := range r.sections() {
+		if len(s.lines) == 0 {
+			continue
+		}
+		conclusion = "Nothing was changed. This includes work that is already pending; steps that depend on these may follow."
+
+		list := page.Section(s.heading)
+		for _, line := range shortened(s.lines, func(i int) string { return number.ReplaceAllString(s.lines[i], "") }) {
+			list.Item(line)
+		}
+	}
+
+	page.Paragraph()
+	page.Text(conclusion)
+	return page.Err()
+}
+
+type section struct {
+	heading string
+	lines   []string
+}
+
+// sections returns the parts of the result, with what stops the change first.
+func (r Result) sections() []section {
+	sections := []section{{"Refused by the operator", r.Refused}, {"Could not be planned", r.Failed}, {"Warnings", r.Warnings}}
+	for _, u := range r.Upgrades {
+		sections = append(sections, section{"Upgrade of " + u.Cluster, upgradeLines(u, r.Restarts)})
+	}
+
+	return append(sections,
+		section{"Disks formatted", r.diskLines()},
+		section{"Data moved", r.moveLines()},
+		section{"Pods restarted (a batch is split or delayed if Ceph cannot spare it at the time)", restartLines(r.Restarts)},
+		section{"Ceph commands and other actions", r.actionLines()},
+		section{"Kubernetes objects", grouped(r.Writes)},
+		section{"Waits (what follows them is not shown)", r.Waits},
+		section{"Not foreseen", r.Unforeseen},
+	)
+}
+
+func (r Result) diskLines() []string {
+	var lines []string
 	for _, d := range r.Disks {
 		line := d.Node + " " + d.Device
 		if d.Bytes > 0 {
 			line += " (" + strings.TrimSuffix(plugin.Size(d.Bytes)+", serial "+d.Serial, ", serial ") + ")"
 		}
-		disks = append(disks, line+": "+d.Use)
+		lines = append(lines, line+": "+d.Use)
 	}
+	return shortened(lines, func(i int) string { return r.Disks[i].Use })
+}
+
+func (r Result) moveLines() (lines []string) {
 	for _, m := range r.DataMoves {
 		pool := "pool " + m.Pool
 		if m.Pool == "*" {
@@ -31,48 +83,20 @@ func (r Result) Render(out io.Writer) error {
 		} else if m.StoredBytes > 0 {
 			pool += " (" + plugin.Size(uint64(m.StoredBytes)) + " stored)"
 		}
-		moves = append(moves, pool+": "+m.Cause)
+		lines = append(lines, pool+": "+m.Cause)
 	}
+	return lines
+}
+
+func (r Result) actionLines() (lines []string) {
 	for _, a := range r.Actions {
 		line := a.Description
 		if a.Command != "" {
 			line = "ceph " + a.Command
 		}
-		actions = append(actions, strings.TrimSuffix(line+", if "+a.If, ", if "))
+		lines = append(lines, strings.TrimSuffix(line+", if "+a.If, ", if "))
 	}
-	var b strings.Builder
-	for _, o := range r.Objects {
-		fmt.Fprintf(&b, "%s: %s\n", o.Name, o.Change)
-	}
-	empty := b.Len()
-	section := func(heading string, lines []string) {
-		if len(lines) > 0 {
-			fmt.Fprintf(&b, "\n%s\n", heading)
-		}
-		for _, line := range shortened(lines, func(i int) string { return number.ReplaceAllString(lines[i], "") }) {
-			fmt.Fprintf(&b, "  %s\n", plugin.OneLine(line))
-		}
-	}
-	section("Refused by the operator", r.Refused)
-	section("Could not be planned", r.Failed)
-	section("Warnings", r.Warnings)
-	for _, u := range r.Upgrades {
-		section("Upgrade of "+plugin.OneLine(u.Cluster), upgradeLines(u, r.Restarts))
-	}
-	section("Disks formatted", shortened(disks, func(i int) string { return r.Disks[i].Use }))
-	section("Data moved", moves)
-	section("Pods restarted (a batch is split or delayed if Ceph cannot spare it at the time)", restartLines(r.Restarts))
-	section("Ceph commands and other actions", actions)
-	section("Kubernetes objects", grouped(r.Writes))
-	section("Waits (what follows them is not shown)", r.Waits)
-	section("Not foreseen", r.Unforeseen)
-	if b.Len() == empty {
-		b.WriteString("\nThe operator would do nothing.\n")
-	} else {
-		b.WriteString("\nNothing was changed. This includes work that is already pending; steps that depend on these may follow.\n")
-	}
-	_, err := io.WriteString(out, b.String())
-	return err
+	return lines
 }
 
 func upgradeLines(u remote.Upgrade, restarts []remote.Restart) []string {

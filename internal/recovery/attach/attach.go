@@ -91,28 +91,33 @@ func FormatTime(t time.Time) string {
 	return t.UTC().Format("2006-01-02 15:04")
 }
 
-// Table returns the lines of a table of the rows. Names in Ceph may hold anything, so each cell is made one line.
+// Table returns the lines of a table of the rows. The name in Ceph and the detail are too long for a terminal beside the
+// other cells, so they go below their row. Names in Ceph may hold anything, so each cell is made one line.
 func (p Plan) Table() []string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(table, "ACTION\tCLAIM\tUSED\tCREATED\tWRITTEN\tSTORED AS\tDETAIL")
+	_, _ = fmt.Fprintln(table, "ACTION\tCLAIM\tUSED\tCREATED\tWRITTEN")
 
 	for _, row := range p.Rows {
 		used := "-"
 		if row.Stored != "" {
 			used = kit.Bytes(float64(row.Used))
 		}
-		cells := []string{string(row.Action), row.Claim, used, FormatTime(row.Created), FormatTime(row.Written), cmp.Or(row.Stored, "-"), row.Detail}
-		for i := range cells {
-			cells[i] = cli.OneLine(cells[i])
-		}
+		cells := []string{string(row.Action), cli.OneLine(row.Claim), used, FormatTime(row.Created), FormatTime(row.Written)}
 		_, _ = fmt.Fprintln(table, strings.Join(cells, "\t"))
 	}
 	_ = table.Flush() // a Builder does not fail
 
-	var lines []string
-	for line := range strings.Lines(text.String()) {
-		lines = append(lines, strings.TrimSpace(line))
+	aligned := strings.Split(text.String(), "\n")
+	lines := []string{aligned[0]}
+	for i, row := range p.Rows {
+		lines = append(lines, aligned[1+i])
+		if row.Stored != "" {
+			lines = append(lines, "  stored as "+cli.OneLine(row.Stored))
+		}
+		if row.Detail != "" {
+			lines = append(lines, "  "+cli.OneLine(row.Detail))
+		}
 	}
 	return lines
 }

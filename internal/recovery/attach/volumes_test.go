@@ -251,10 +251,15 @@ func TestTableShowsWhatTellsVolumesApart(t *testing.T) {
 		got = append(got, strings.Join(strings.Fields(strings.ReplaceAll(line, uuidStem, "")), " "))
 	}
 	want := []string{
-		"ACTION CLAIM USED CREATED WRITTEN STORED AS DETAIL",
-		"undecided shop/db 3 MiB 2026-01-03 08:00 2026-01-03 09:00 pool/" + strings.Join(strings.Fields(cli.OneLine("\x1b[2J\n2")), " ") + " 1 GiB, 2 volumes have had this PVC",
-		"undecided shop/db 20 MiB 2026-01-20 08:00 2026-01-20 09:00 pool/csi-vol-1 1 GiB, 2 volumes have had this PVC",
-		"hold shop/db - - - - a PVC of 0",
+		"ACTION CLAIM USED CREATED WRITTEN",
+		"undecided shop/db 3 MiB 2026-01-03 08:00 2026-01-03 09:00",
+		"stored as pool/" + strings.Join(strings.Fields(cli.OneLine("\x1b[2J\n2")), " "),
+		"1 GiB, 2 volumes have had this PVC",
+		"undecided shop/db 20 MiB 2026-01-20 08:00 2026-01-20 09:00",
+		"stored as pool/csi-vol-1",
+		"1 GiB, 2 volumes have had this PVC",
+		"hold shop/db - - -",
+		"a PVC of 0",
 	}
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
