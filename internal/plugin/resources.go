@@ -98,8 +98,8 @@ func (p *Plugin) ClusterResources(ctx context.Context, namespace string) ([]*uns
 		return nil, err
 	}
 	return slices.DeleteFunc(all, func(o *unstructured.Unstructured) bool {
-		ofUser, _, _ := unstructured.NestedString(o.Object, "spec", "clusterNamespace")
-		ofTopic, _, _ := unstructured.NestedString(o.Object, "spec", "objectStoreNamespace")
+		ofUser := cli.Field(o, "spec", "clusterNamespace")
+		ofTopic := cli.Field(o, "spec", "objectStoreNamespace")
 		clusterNamespace := cmp.Or(ofUser, ofTopic, namespace)
 		return clusterNamespace != namespace || o.GetKind() == "CephCOSIDriver"
 	}), nil

@@ -18,6 +18,7 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 )
@@ -199,15 +200,10 @@ func deletedKinds(restorations []*restoration) sets.Set[string] {
 	kinds := sets.New[string]()
 	for _, r := range restorations {
 		if r.Old.GetKind() == crdKind {
-			kinds.Insert(field(r.Old, "spec", "names", "kind"))
+			kinds.Insert(cli.Field(r.Old, "spec", "names", "kind"))
 		}
 	}
 	return kinds
-}
-
-func field(obj *resource, path ...string) string {
-	value, _, _ := unstructured.NestedString(obj.Object, path...) // a field of another type names nothing
-	return value
 }
 
 // readDeleted returns a new restoration for each resource that is being deleted, and that is not among the unfinished ones.
@@ -247,7 +243,7 @@ func (u *undo) readResources(ctx context.Context) ([]*resource, error) {
 	}
 
 	crds = slices.DeleteFunc(crds, func(crd *resource) bool {
-		return crd.GetDeletionTimestamp() == nil || !plugin.IsOwnGroup(field(crd, "spec", "group"))
+		return crd.GetDeletionTimestamp() == nil || !plugin.IsOwnGroup(cli.Field(crd, "spec", "group"))
 	})
 	ofCluster := u.ofCluster(all)
 	all = slices.DeleteFunc(all, func(obj *resource) bool { return !ofCluster(obj) && !losesCRD(obj, crds) })
@@ -290,14 +286,14 @@ func (u *undo) listEverywhere(ctx context.Context, kinds []schema.GroupVersionKi
 // clusterNamespaceOf returns the namespace of the cluster that a resource names from outside, or "".
 func clusterNamespaceOf(obj *resource) string {
 	if obj.GroupVersionKind().Group == bucketv1alpha1.SchemeGroupVersion.Group {
-		return field(obj, "spec", "additionalState", bucketnames.StateStoreNamespace)
+		return cli.Field(obj, "spec", "additionalState", bucketnames.StateStoreNamespace)
 	}
-	return cmp.Or(field(obj, "spec", "clusterNamespace"), field(obj, "spec", "objectStoreNamespace"))
+	return cmp.Or(cli.Field(obj, "spec", "clusterNamespace"), cli.Field(obj, "spec", "objectStoreNamespace"))
 }
 
 // claimOf returns the claim of an ObjectBucket as kit.Name does.
 func claimOf(ob *resource) string {
-	return claimKind + " " + field(ob, "spec", "claimRef", "namespace") + "/" + field(ob, "spec", "claimRef", "name")
+	return claimKind + " " + cli.Field(ob, "spec", "claimRef", "namespace") + "/" + cli.Field(ob, "spec", "claimRef", "name")
 }
 
 // list is Plugin.Objects, but a CRD may disappear while the command runs.

@@ -413,7 +413,7 @@ func (u *undo) reattach(ctx context.Context) error {
 	for _, r := range u.restorations {
 		referring := slices.DeleteFunc(slices.Concat(dependents[r.Old.GetNamespace()], buckets), func(obj *resource) bool {
 			_, owned := r.Owned[describe(obj)]
-			return !owned && field(obj, "spec", "claimRef", "uid") != string(r.Old.GetUID())
+			return !owned && cli.Field(obj, "spec", "claimRef", "uid") != string(r.Old.GetUID())
 		})
 		err := cli.Each(referring, func(obj *resource) error { return client.IgnoreNotFound(cli.Edit(ctx, u.p.Client, obj, r.referToNew)) })
 		if err != nil {
@@ -439,7 +439,7 @@ func (r *restoration) referToNew(obj *resource) error {
 	obj.SetOwnerReferences(append(others, ref))
 
 	// A record, such as a zone's, is valid only for the owner whose UID it holds.
-	if text := field(obj, "data", record.DataKey); text != "" && obj.GetKind() == "ConfigMap" {
+	if text := cli.Field(obj, "data", record.DataKey); text != "" && obj.GetKind() == "ConfigMap" {
 		text = strings.ReplaceAll(text, strconv.Quote(oldUID), strconv.Quote(newUID))
 		return unstructured.SetNestedField(obj.Object, text, "data", record.DataKey)
 	}

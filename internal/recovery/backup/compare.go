@@ -11,6 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 )
@@ -67,7 +68,7 @@ func encryptionKeys(a *Archive) map[string]string {
 	}
 	for _, s := range a.OfKind("Secret") {
 		if strings.HasPrefix(s.GetName(), osdkey.SecretName("")) {
-			keys[idOf(s).String()] = text(s, "data", osdkey.KeyField) + text(s, "data", osdkey.NextField) + text(s, "data", osdkey.RecordField)
+			keys[idOf(s).String()] = cli.Field(s, "data", osdkey.KeyField) + cli.Field(s, "data", osdkey.NextField) + cli.Field(s, "data", osdkey.RecordField)
 		}
 	}
 	return keys
@@ -110,7 +111,7 @@ func (a *Archive) volumesOfKind(kind string) map[string]string {
 		if claim := referenceAt(u, "", "claimRef"); claim.name != "" {
 			name += " (" + claim.namespace + "/" + claim.name + ")"
 		}
-		values[name] = text(u, "spec", "csi", "volumeHandle") + " " + text(u, "spec", "persistentVolumeReclaimPolicy")
+		values[name] = cli.Field(u, "spec", "csi", "volumeHandle") + " " + cli.Field(u, "spec", "persistentVolumeReclaimPolicy")
 	}
 	return values
 }

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/castellan-storage/castellan/internal/storage/volumes"
 	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // kmsDetails is where the CSI drivers look for KMS settings if no ConfigMap is mounted.
@@ -26,8 +28,8 @@ func (c *collector) addReferenced(ctx context.Context) error {
 			wanted.Insert(classSecrets(u)...)
 		case "PersistentVolume":
 			wanted.Insert(secretRefs(nested(u.Object, "spec", "csi"), "")...)
-			if secret, ok := passphrases[text(u, "spec", "csi", "volumeAttributes", "encryptionKMSID")]; ok {
-				secret.namespace = cmp.Or(secret.namespace, text(u, "spec", "claimRef", "namespace"))
+			if secret, ok := passphrases[cli.Field(u, "spec", "csi", "volumeAttributes", "encryptionKMSID")]; ok {
+				secret.namespace = cmp.Or(secret.namespace, cli.Field(u, "spec", "claimRef", "namespace"))
 				wanted.Insert(secret)
 			}
 		case "CephObjectStoreUser", "CephBucketTopic":

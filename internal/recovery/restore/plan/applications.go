@@ -11,6 +11,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
@@ -67,7 +68,7 @@ func (p *Plan) partOfCluster(o object, daemonPVCs sets.Set[string]) bool {
 // is bound to, in the format of Describe. It returns "" for other kinds.
 func ClaimOf(o *unstructured.Unstructured) string {
 	named := func(kind, field string) string {
-		return kind + " " + text(o, "spec", field, "namespace") + "/" + text(o, "spec", field, "name")
+		return kind + " " + cli.Field(o, "spec", field, "namespace") + "/" + cli.Field(o, "spec", field, "name")
 	}
 	switch o.GetKind() {
 	case pvKind:

@@ -8,12 +8,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 )
 
 // Conflict returns why a live object cannot be used in place of the backup's object with the same name, or nil.
 // A live PVC without a volume is no conflict: the caller binds it to the old volume.
 func Conflict(want, live *unstructured.Unstructured) error {
-	differs := func(path ...string) bool { return text(want, path...) != text(live, path...) }
+	differs := func(path ...string) bool { return cli.Field(want, path...) != cli.Field(live, path...) }
 	otherClaim := differs("spec", "claimRef", "name") || differs("spec", "claimRef", "namespace")
 
 	why := ""
@@ -25,13 +26,13 @@ func Conflict(want, live *unstructured.Unstructured) error {
 		why = "is being deleted"
 	case kind == "Secret" && want.GetName() == identity.Secret && differs("data", "fsid"):
 		why = "belongs to another Ceph cluster"
-	case kind == pvcKind && text(live, "spec", "volumeName") != "" && differs("spec", "volumeName"):
-		why = "exists with another volume, " + text(live, "spec", "volumeName")
+	case kind == pvcKind && cli.Field(live, "spec", "volumeName") != "" && differs("spec", "volumeName"):
+		why = "exists with another volume, " + cli.Field(live, "spec", "volumeName")
 	case kind == pvKind && differs("spec", "csi", "volumeHandle"):
 		why = "exists for another volume"
-	case kind == pvKind && text(live, "spec", "claimRef", "name") != "" && otherClaim:
+	case kind == pvKind && cli.Field(live, "spec", "claimRef", "name") != "" && otherClaim:
 		why = "is reserved for another PVC"
-	case kind == pvKind && text(live, "status", "phase") == string(corev1.VolumeReleased) && text(want, "spec", "claimRef", "uid") == "":
+	case kind == pvKind && cli.Field(live, "status", "phase") == string(corev1.VolumeReleased) && cli.Field(want, "spec", "claimRef", "uid") == "":
 		why = "was released by a PVC that has been deleted"
 	case kind == bucketKind && differs("spec", "endpoint", "bucketName"):
 		why = "exists for another bucket"
@@ -54,7 +55,7 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 	}
 
 	handle := func(o object) string {
-		return text(o, "spec", "csi", "driver") + text(o, "spec", "csi", "volumeHandle")
+		return cli.Field(o, "spec", "csi", "driver") + cli.Field(o, "spec", "csi", "volumeHandle")
 	}
 	byName := map[string]object{}
 	byHandle := map[string]object{}

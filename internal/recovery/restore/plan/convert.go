@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -35,7 +36,7 @@ func (p *Plan) convert(o object, hosts, claimUIDs map[string]string) bool {
 	case bucketKind:
 		remove(o, "spec claimRef resourceVersion")
 		// A saved claim with the same name but another UID was refused this bucket, and must not get it now.
-		if claimUIDs[ClaimOf(o)] == text(o, "spec", "claimRef", "uid") {
+		if claimUIDs[ClaimOf(o)] == cli.Field(o, "spec", "claimRef", "uid") {
 			remove(o, "spec claimRef uid")
 		}
 	case contentKind:
@@ -73,7 +74,7 @@ func (p *Plan) isLeftOut(o object) bool {
 		return o.GetAnnotations()[names.CephClusterAnnotation] != ""
 	case pvcKind:
 		// An unbound PVC may have been bound after the backup, and would now get an empty volume.
-		return text(o, "spec", "volumeName") == ""
+		return cli.Field(o, "spec", "volumeName") == ""
 	}
 	return false
 }
@@ -121,7 +122,7 @@ func trimStatus(o object) {
 // useExistingSnapshot turns a VolumeSnapshot or VolumeSnapshotContent into a pre-provisioned one, so that no new snapshot
 // is taken: it copies statusField to sourceField of spec.source. It returns false if no snapshot had been taken yet.
 func useExistingSnapshot(o object, statusField, sourceField string) bool {
-	value := cmp.Or(text(o, "status", statusField), text(o, "spec", "source", sourceField))
+	value := cmp.Or(cli.Field(o, "status", statusField), cli.Field(o, "spec", "source", sourceField))
 	set(o, map[string]any{sourceField: value}, "spec", "source")
 	return value != ""
 }
@@ -129,7 +130,7 @@ func useExistingSnapshot(o object, statusField, sourceField string) bool {
 // convertVolume prepares a PersistentVolume to be bound to its restored PVC or, if its PVC was deleted, to be retained.
 // savedPVCUID is the UID of the saved PVC that has the name in claimRef, or "".
 func convertVolume(o object, savedPVCUID string) {
-	boundUID := text(o, "spec", "claimRef", "uid")
+	boundUID := cli.Field(o, "spec", "claimRef", "uid")
 	pvcWasRecreated := savedPVCUID != "" && boundUID != "" && savedPVCUID != boundUID
 	if pvcWasRecreated {
 		set(o, string(corev1.VolumeReleased), "status", "phase") // Kubernetes had not noticed the deletion yet
@@ -138,7 +139,7 @@ func convertVolume(o object, savedPVCUID string) {
 	remove(o, "metadata labels "+names.RetentionLabel, "metadata labels "+names.DeletedPVCLabel) // so that the policy Retain does not expire
 	remove(o, "spec claimRef resourceVersion")
 
-	phase := text(o, "status", "phase")
+	phase := cli.Field(o, "status", "phase")
 	if phase == string(corev1.VolumeReleased) || phase == string(corev1.VolumeFailed) {
 		// The volume may have been undeleted after the backup, so its data must stay.
 		set(o, string(corev1.PersistentVolumeReclaimRetain), "spec", "persistentVolumeReclaimPolicy")
@@ -195,7 +196,7 @@ func renamed(host any, hosts map[string]string) any {
 // HostsOf returns the nodes, by their new names, to which the volume of a PVC in the cluster's namespace is tied.
 func (p *Plan) HostsOf(pvc string) []string {
 	if claim := p.Archive.Find(pvcKind, p.Archive.Namespace, pvc); claim != nil {
-		if pv := p.Archive.Find(pvKind, "", text(claim, "spec", "volumeName")); pv != nil {
+		if pv := p.Archive.Find(pvKind, "", cli.Field(claim, "spec", "volumeName")); pv != nil {
 			return renameHosts(pv.DeepCopy().Object["spec"], p.RenamedHosts())
 		}
 	}

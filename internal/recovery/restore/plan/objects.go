@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 )
 
 type object = *unstructured.Unstructured
@@ -103,10 +104,10 @@ func (p *Plan) checkScope(o object) error {
 	a := p.Archive
 	kind := o.GetKind()
 	secondCluster := kind == clusterKind && o != a.Find(kind, a.Namespace, a.Cluster)
-	token := kind == "Secret" && o.GetNamespace() == metav1.NamespaceSystem && text(o, "type") == string(corev1.SecretTypeBootstrapToken)
+	token := kind == "Secret" && o.GetNamespace() == metav1.NamespaceSystem && cli.Field(o, "type") == string(corev1.SecretTypeBootstrapToken)
 	// In kube-system, a bootstrap token lets a machine join Kubernetes. A PersistentVolume without a CSI driver can mount a path of a node.
 	foreignToken := token && !p.inOwnNamespace(o)
-	hostAccess := kind == pvKind && text(o, "spec", "csi", "driver") == "" && text(o, "spec", "claimRef", "namespace") != a.Namespace
+	hostAccess := kind == pvKind && cli.Field(o, "spec", "csi", "driver") == "" && cli.Field(o, "spec", "claimRef", "namespace") != a.Namespace
 	if secondCluster || foreignToken || hostAccess {
 		return fmt.Errorf("the file was not written by Castellan: it holds %s", Describe(o))
 	}
@@ -116,11 +117,6 @@ func (p *Plan) checkScope(o object) error {
 // inOwnNamespace reports whether an object is in the namespace of the cluster or of the operator.
 func (p *Plan) inOwnNamespace(o object) bool {
 	return o.GetNamespace() == p.Archive.Namespace || o.GetNamespace() == p.Archive.OperatorNamespace
-}
-
-func text(o object, path ...string) string {
-	value, _, _ := unstructured.NestedString(o.Object, path...)
-	return value
 }
 
 // set sets a nested field. It does nothing if a parent field is not a map; the API server refuses such an object anyway.
