@@ -255,19 +255,30 @@ func countAndList[T any](items []T, noun string) []string {
 	if len(items) == 0 {
 		return nil
 	}
-	if len(items) > 1 {
-		noun += "s"
-	}
 	names := make([]string, len(items))
 	for i, item := range items {
 		names[i] = fmt.Sprint(item)
 	}
-	return []string{fmt.Sprintf("%d %s (%s)", len(items), noun, kit.Few(names))}
+	return []string{count(items, noun) + " (" + kit.Few(names) + ")"}
+}
+
+// count formats the number of items, as in "2 images".
+func count[T any](items []T, noun string) string {
+	if len(items) > 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", len(items), noun)
 }
 
 // contents describes the stored data. It is empty only if there is none.
 func (u usage) contents() []string {
-	parts := slices.Concat(countAndList(u.Images, "image"), countAndList(u.Groups, "group"), countAndList(u.PoolSnapshots, "pool snapshot"))
+	// The images of volumes are named by UUIDs. While there are PVCs, messages name those instead.
+	imageList := countAndList(u.Images, "image")
+	if u.Consumers.HasPVC() && len(u.Images) > 0 {
+		imageList = []string{count(u.Images, "image")}
+	}
+
+	parts := slices.Concat(imageList, countAndList(u.Groups, "group"), countAndList(u.PoolSnapshots, "pool snapshot"))
 	if len(u.Objects) > 0 {
 		parts = append(parts, u.ObjectEstimate+" such as "+strings.Join(u.Objects, ", "))
 	}

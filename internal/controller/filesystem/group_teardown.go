@@ -97,7 +97,7 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 
 	blockers := s.consumers.Blockers()
 	if !leavesCephAlone && !child.Forced(g) {
-		blockers.Add("subvolume", s.subvolumes...)
+		blockers = append(blockers, subvolumeBlockers(s.subvolumes, s.consumers)...)
 	}
 	plan := kit.Plan{Wait: blockers.Wait("delete them, and the snapshots of the volumes")}
 

@@ -100,7 +100,7 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 		if len(peers) > 0 {
 			hint += "; to keep the peer's copy, remove the peer from spec.mirroring first, because snapshots that you delete here are deleted there too"
 		}
-		err = findData(ctx, f, cluster, current.MDSMap, &found)
+		err = findData(ctx, f, cluster, current.MDSMap, users, &found)
 	}
 
 	// Mounts are listed apart from the other blockers, because their remedy differs.
@@ -155,8 +155,19 @@ func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.C
 	return err
 }
 
+// subvolumeBlockers returns subvolumes as blockers of a deletion. Those of volumes are named by UUIDs, so they are only
+// counted while the message has PVCs to name.
+func subvolumeBlockers(subvolumes []string, users consumers.List) (blockers kit.Blockers) {
+	if len(subvolumes) > 0 && users.HasPVC() {
+		return kit.Blockers{fmt.Sprintf("%d subvolume(s)", len(subvolumes))}
+	}
+
+	blockers.Add("subvolume", subvolumes...)
+	return blockers
+}
+
 // findData adds the filesystem's subvolumes, snapshots and files to found or, if it has none, other objects in its data pools.
-func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, mdsMap fs.MDSMap, found *kit.Blockers) error {
+func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, mdsMap fs.MDSMap, users consumers.List, found *kit.Blockers) error {
 	// A filesystem that has never served has no files, so every object in its data pools was stored by something else.
 	if mdsMap.NeverServed() {
 		return findObjects(ctx, f, cluster, found, func(string) bool { return false })
@@ -168,7 +179,7 @@ func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Clus
 	}
 
 	contents, err := fs.Inspect(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
-	found.Add("subvolume", contents.Subvolumes...)
+	*found = append(*found, subvolumeBlockers(contents.Subvolumes, users)...)
 	found.Add("snapshot", contents.Snapshots...)
 	found.Add("file", contents.Files...)
 	if err != nil {

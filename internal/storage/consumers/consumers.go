@@ -148,6 +148,11 @@ func (l List) Use(place Place) bool {
 	return slices.ContainsFunc(l, func(c Consumer) bool { return c.Uses(place) })
 }
 
+// HasPVC reports whether any consumer is a PVC.
+func (l List) HasPVC() bool {
+	return slices.ContainsFunc(l, func(c Consumer) bool { return c.Kind == "PVC" })
+}
+
 // Without returns the consumers other than obj.
 func (l List) Without(obj kit.Object) List {
 	return slices.DeleteFunc(slices.Clone(l), func(c Consumer) bool { return c.Kind+" "+c.Name == kit.Name(obj) })
