@@ -9,6 +9,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin/status"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
 func TestNodesCannotControlTheTerminal(t *testing.T) {
@@ -23,6 +24,7 @@ func TestNodesCannotControlTheTerminal(t *testing.T) {
 	const hostile = "é\x1b]52;c;aWQ=\a\u009b\x9b\u202e"
 	view := status.View{Cluster: &cephv1.CephCluster{}, Problems: []string{hostile}, AllDevices: true,
 		Nodes: []status.NodeDevices{{Node: hostile + "\r\nforged", Devices: make([]wire.Device, 1)}}}
+	view.Diagnosis.Chain = &why.Finding{Subject: "CephCluster"}
 	if err := view.Render(p.Out); err != nil {
 		t.Fatal(err)
 	}

@@ -7,11 +7,10 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/status"
-	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
 func statusCmd(c *connection) *cobra.Command {
-	cmd := &cobra.Command{Use: "status", Short: "Show cluster health, blockers, upgrades, OSD replacements and why disks are unused", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "status", Short: "Show what is wrong and what to do, then health, capacity and upgrades", Args: cobra.NoArgs}
 	devices := cmd.Flags().Bool("devices", false, "list every device of every node, and why it is or is not used")
 	pools := cmd.Flags().Bool("pools", false, "list every pool, its usable capacity, and whether it could recover from losing its largest failure domain")
 	watch := cmd.Flags().BoolP("watch", "w", false, "first show progress and time left until all rollouts have ended")
@@ -22,7 +21,7 @@ func statusCmd(c *connection) *cobra.Command {
 			}
 		}
 		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
-		v, err := why.Status(ctx, p, w)
+		v, err := status.Read(ctx, p, w)
 		v.AllDevices = *devices
 		v.AllPools = *pools
 		return v, err

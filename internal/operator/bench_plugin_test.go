@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/plan"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	statuscmd "github.com/castellan-storage/castellan/internal/plugin/status"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
@@ -103,7 +104,7 @@ func (r *scaleRig) allCPU() float64 {
 func (r *scaleRig) diagnose(p *plugin.Plugin, situation string) {
 	w := plugin.Target{Namespace: benchNamespace}
 	dumps := r.timePlugin("status, "+situation, func() any {
-		view, err := why.Status(r.Context(), p, w)
+		view, err := statuscmd.Read(r.Context(), p, w)
 		r.must(err)
 		r.must(view.Render(p.Out))
 		return view.Problems

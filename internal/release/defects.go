@@ -3,15 +3,29 @@ package release
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Advised names the releases to which messages may send a user: the oldest of each major release that has no known
 // defect. A message that needs an older release as a fact still advises these.
-const Advised = "19.2.7, 20.2.5 or newer"
+const Advised = "19.2.7, " + advisedFrom20
+
+// advisedFrom20 is the part of Advised that a cluster on Ceph 20 can use, because it cannot go back to Ceph 19.
+const advisedFrom20 = "20.2.5 or newer"
+
+// Area is the part of Ceph that has a defect.
+type Area int
+
+// Every cluster uses Core. Only a cluster with an object store uses S3.
+const (
+	Core Area = iota
+	S3
+)
 
 // defect is a known fault of some releases of Ceph.
 type defect struct {
-	in []span
+	in   []span
+	area Area
 	// problem completes the sentence "Ceph 19.2.1 ...".
 	problem, remedy string
 	// damagesData is set if the fault harms existing data and the operator cannot avoid it.
@@ -30,6 +44,7 @@ func defects() []defect {
 		source:      "Release notes of 18.2.7",
 	}, {
 		in:          []span{{V(19, 2, 1), V(19, 2, 2)}},
+		area:        S3,
 		problem:     "loses the data of an S3 object that is copied onto itself",
 		remedy:      "use " + Advised,
 		damagesData: true,
@@ -49,27 +64,13 @@ func defects() []defect {
 		problem: "lets any key with `mon allow r` read the config-key store, which holds the dm-crypt keys, and has three more CVEs",
 		remedy:  "use " + Advised,
 		source:  "Release notes of 19.2.6 and 20.2.4",
-	}, unsignedContentType()}
-}
-
-func unsignedContentType() defect {
-	return defect{
+	}, {
 		in:      []span{{V(19, 2, 6), V(19, 2, 7)}, {V(20, 2, 4), V(20, 2, 5)}},
+		area:    S3,
 		problem: "answers 403 to S3 uploads whose `Content-Type` is not signed, as those of restic, other minio-go clients and presigned URLs",
 		remedy:  "use " + Advised + "; until then, the option `rgw_sigv4_insecure` lets them through, but reopens CVE-2026-54330",
 		source:  "Release notes of 19.2.7 and 20.2.5",
-	}
-}
-
-// GatewayDefect returns the problem and the remedy if one of the versions refuses the uploads of common S3 clients.
-// Otherwise both are "".
-func GatewayDefect(versions ...Version) (problem, remedy string) {
-	d := unsignedContentType()
-	i := slices.IndexFunc(versions, d.affects)
-	if i < 0 {
-		return "", ""
-	}
-	return fmt.Sprintf("Ceph %s %s", versions[i], d.problem), d.remedy
+	}}
 }
 
 func (d defect) affects(v Version) bool {
@@ -77,12 +78,23 @@ func (d defect) affects(v Version) bool {
 }
 
 func (d defect) describe(v Version) string {
-	return fmt.Sprintf("Ceph %s %s: %s", v, d.problem, d.remedy)
+	remedy := d.remedy
+	if v.Major >= 20 {
+		remedy = strings.Replace(remedy, Advised, advisedFrom20, 1)
+	}
+	return fmt.Sprintf("Ceph %s %s: %s", v, d.problem, remedy)
 }
 
 // KnownDefects returns a warning for each defect that one of the versions has. It names the first such version.
-func KnownDefects(versions ...Version) (warnings []string) {
-	for _, d := range defects() {
+func KnownDefects(versions ...Version) []string { return describeAll(defects(), versions) }
+
+// DefectsOf is like KnownDefects, for the defects of one area.
+func DefectsOf(area Area, versions ...Version) []string {
+	return describeAll(slices.DeleteFunc(defects(), func(d defect) bool { return d.area != area }), versions)
+}
+
+func describeAll(list []defect, versions []Version) (warnings []string) {
+	for _, d := range list {
 		if i := slices.IndexFunc(versions, d.affects); i >= 0 {
 			warnings = append(warnings, d.describe(versions[i]))
 		}

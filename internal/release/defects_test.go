@@ -47,6 +47,15 @@ func TestKnownDefects(t *testing.T) {
 	}
 }
 
+func TestDefectsOfAnAreaAdviseNoDowngrade(t *testing.T) {
+	if got := DefectsOf(Core, V(20, 2, 4)); len(got) > 0 {
+		t.Errorf("DefectsOf(Core) = %q, want no defect of S3", got)
+	}
+	if got := DefectsOf(S3, V(20, 2, 4)); len(got) != 1 || !strings.Contains(got[0], "use 20.2.5 or newer") {
+		t.Errorf("DefectsOf(S3) = %q, want one defect that advises only Ceph 20", got)
+	}
+}
+
 // TestNoDefectiveReleaseIsAdvised covers the remedies, and the images that charts, examples and guides give to users.
 func TestNoDefectiveReleaseIsAdvised(t *testing.T) {
 	check := func(where, text string, pattern *regexp.Regexp) {

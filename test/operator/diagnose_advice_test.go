@@ -54,7 +54,7 @@ func TestFlappingOSDIsAProblemWhileItIsUp(t *testing.T) {
 		w.why(subject, flapping)
 	}
 	w.why("osd.0", "ok")
-	w.status("Diagnosis +problem: osd.1 on node "+node+": is flapping", "")
+	w.status("1 problem.\n\nCause: osd.1 on node "+node+": is flapping", "")
 
 	t.Log("an OSD that has stopped itself after several flaps is still flapping")
 	w.setHistory("osd", "1", markedDown.Add(5*time.Second), &corev1.ContainerStateTerminated{FinishedAt: metav1.NewTime(markedDown)})
@@ -97,7 +97,7 @@ func TestRecentSlowRequestsAreAWarning(t *testing.T) {
 		w.why(subject, "warning|SLOW_OPS: none now, but 20m ago: 3 slow ops*[osd.1 on node n*] => if it happens again, check the disks*")
 	}
 	w.why("osd.0", "ok")
-	w.status("Diagnosis +warning: SLOW_OPS: none now", "")
+	w.status("1 warning.\n\nCause: SLOW_OPS: none now", "")
 
 	w.askAfter(2 * time.Hour)
 	w.why("cluster", "ok")
@@ -152,7 +152,7 @@ func TestClusterIsNotOKWhileOneOfItsResourcesFails(t *testing.T) {
 func TestCausesShareTheirRemedy(t *testing.T) {
 	w := newWorld(t)
 	w.ceph.SetHealth("OSD_NEARFULL", "HEALTH_WARN", "1 nearfull osd(s)", "osd.1 is near full")
-	w.ceph.SetHealth("POOL_NEARFULL", "HEALTH_WARN", "1 pool(s) nearfull", "pool 'vms' is nearfull")
+	w.ceph.SetHealth("PG_RECOVERY_FULL", "HEALTH_WARN", "Full OSDs blocking recovery: 1 pg recovery_toofull")
 	answer, err := why.Ask(t.Context(), w.plugin, plugin.Target{Namespace: ns}, "cluster")
 	w.must(err)
 
@@ -183,14 +183,14 @@ func TestBlockedDeletionFirstOffersTheWayBack(t *testing.T) {
 
 	const undo = " => if the deletion was a mistake, undo it with kubectl castellan -n rook-ceph restore-deleted"
 	w.why("cephblockpool/vms", "problem|CephBlockPool rook-ceph/vms: *deletion waits for*"+undo+"; otherwise delete them")
-	w.status("restore-deleted; otherwise delete them", "")
+	w.status("restore-deleted otherwise delete them", "")
 }
 
 func TestSpecWithoutEffectIsNotOK(t *testing.T) {
 	w := newWorld(t)
 	w.must(w.c.Patch(t.Context(), w.cluster(), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"placement":{"osds":{}}}}`))))
 	w.settle()
-	w.why("cluster", "warning|condition FieldsIgnored: *osds* => correct these fields*")
+	w.why("cluster", "warning|CephCluster rook-ceph/rook-ceph: FieldsIgnored: *osds* => correct these fields*")
 }
 
 func TestMgrThatCephDoesNotKnowIsNotOK(t *testing.T) {
@@ -225,7 +225,8 @@ func TestAllDevicesOfAHealthyNodeGiveNoWarning(t *testing.T) {
 func TestSpareDiskIsNamedWhereItIsTheCure(t *testing.T) {
 	w := newWorld(t)
 	w.ceph.SetHealth("OSD_NEARFULL", "HEALTH_WARN", "1 nearfull osd(s)", "osd.1 is near full")
-	w.why("cluster", "warning|OSD_NEARFULL* => a disk that looks blank*"+w.sim.Disks("n1")[2].Links[0]+" on node n1*add a disk*")
+	w.why("cluster", "warning|OSD_NEARFULL* => *add a disk*")
+	w.status("\nTip: +these disks look blank.*"+w.sim.Disks("n1")[2].Links[0]+" on node n1", "")
 }
 
 func TestNewDiskIsNamedForItsDeadOSD(t *testing.T) {
@@ -233,7 +234,7 @@ func TestNewDiskIsNamedForItsDeadOSD(t *testing.T) {
 	id := w.sim.Pull("n1", "sdb").OSD.ID
 	disk := w.sim.AddDisk("n1", "sdf")
 	w.rescan()
-	w.why(fmt.Sprint("osd.", id), fmt.Sprintf("problem|condition DiskSwapped*%s* => *osd replace %d --with %s`*", disk.Serial, id, disk.Links[0]))
+	w.why(fmt.Sprint("osd.", id), fmt.Sprintf("problem|CephCluster *: AwaitingRequest: *%s* => *osd replace %d --with %s`*", disk.Serial, id, disk.Links[0]))
 }
 
 func (w *world) rescan() {

@@ -55,7 +55,7 @@ func TestWhyNamesTheCauseOfCommonMistakes(t *testing.T) {
 	w.patchStatus("ceph.rook.io/v1", "CephCluster", "rook-ceph", `{"components":{"nodeDaemons":{"state":"Blocked","reason":"NoServiceMonitors",`+
 		`"message":"`+noCRD+`","hint":"install the Prometheus operator"}},"conditions":[`+ready+`,`+
 		`{"type":"Degraded","status":"True","reason":"NoServiceMonitors","message":"`+noCRD+` (see status.components.nodeDaemons)"}]}`)
-	w.why("cluster", "warning|component nodeDaemons: NoServiceMonitors* => install the Prometheus operator")
+	w.why("cluster", "warning|monitoring: NoServiceMonitors* => install the Prometheus operator")
 
 	// A gateway that cannot bind its port keeps running, and the old pod keeps serving.
 	w.plugin.Logs = func(context.Context, *corev1.Pod, *corev1.PodLogOptions) (io.ReadCloser, error) {

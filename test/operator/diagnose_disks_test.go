@@ -114,7 +114,7 @@ func TestDiskThatFailsSMARTIsNamed(t *testing.T) {
 	for _, subject := range []string{"cluster", "osd.1", "node/" + node} {
 		w.why(subject, "warning|disk of osd.1: "+problem+" => kubectl castellan -n rook-ceph osd replace 1")
 	}
-	w.status("Diagnosis +warning: disk of osd.1", "")
+	w.status("1 warning.\n\nCause: disk of osd.1", "")
 	answer, err := why.Ask(t.Context(), w.plugin, plugin.Target{Namespace: ns}, "osd.2")
 	if err != nil || answer.Chain.Message != "up; no SMART data" {
 		t.Errorf("why osd.2 = %+v, %v, want it to say that there is no SMART data", answer.Chain, err)

@@ -93,12 +93,12 @@ func TestNoTargetIsOKWhileACheckConcernsIt(t *testing.T) {
 func TestStatusDoesNotTrustTheStoredStatus(t *testing.T) {
 	w := newWorld(t)
 	w.editStatus(func(s *cephv1.ClusterStatus) { s.CephStatus.Capacity.TotalBytes /= 2 }) // from before all OSDs had reported
-	w.status("(?s)HEALTH_OK for .* of 60 GiB used.*Self-healing.*6 up", "Diagnosis")
+	w.status("(?s)HEALTH_OK for .*6 up.* of 60 GiB used.*Self-healing", "Cause")
 
 	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {
 		return errors.New("forbidden")
 	}
-	w.status("Health +unknown: connecting to the operator: forbidden", "HEALTH_OK|Capacity|in quorum|6 up")
+	w.status("(?s)connecting to the operator: forbidden.*Health +unknown", "HEALTH_OK|Capacity|in quorum|6 up")
 	w.health(why.Unknown)
 
 	w.editStatus(func(s *cephv1.ClusterStatus) {
@@ -113,7 +113,7 @@ func TestClusterIsNotOKWithAnOSDOut(t *testing.T) {
 	w.must(ceph.Discard(w.ceph.Mon(t.Context(), ceph.Cmd("osd out", "ids", []string{"0"}))))
 	w.ceph.Tick(100)
 	w.why("cluster", "warning|osd.0 on node n*: up but out* => *: kubectl castellan -n rook-ceph ceph osd in 0")
-	w.status("(?s)HEALTH_OK.*Diagnosis +warning: osd.0 on node n.: up but out", "")
+	w.status("(?s)1 warning.*Cause: osd.0 on node n.: up but out.*HEALTH_OK", "")
 }
 
 func TestWorkInProgressIsAWarningUnlessTheClusterIsDegraded(t *testing.T) {

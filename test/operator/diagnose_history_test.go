@@ -16,16 +16,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
-// answerAbout returns the output of why.
+// answerAbout returns the output of why, without its wrapping.
 func (w *world) answerAbout(subject string) string {
 	w.Helper()
 	answer, err := why.Ask(w.Context(), w.plugin, plugin.Target{Namespace: ns}, subject)
 	w.must(err)
 	var text strings.Builder
 	w.must(answer.Render(&text))
-	return text.String()
+	return plugintest.Unwrap(text.String())
 }
 
 func TestWhyIgnoresEvictedPods(t *testing.T) {
@@ -57,9 +58,8 @@ func TestWhyClusterSeesAHostThatHasLostItsOSDs(t *testing.T) {
 	w.ceph.Tick(20)
 
 	const want = "pool vms: cannot become clean: it needs 3 failure domains of type host, and 2 have OSDs"
-	if answer := w.answerAbout("cluster"); !strings.Contains(answer, want) || !strings.Contains(answer, "HEALTH_OK") {
-		t.Errorf("want HEALTH_OK and %q in:\n%s", want, answer)
-	}
+	w.contains(w.answerAbout("cluster"), want)
+	w.status("HEALTH_OK", "")
 }
 
 // The operator reports a CRUSH host that it has not chosen, leaves it alone, and gives a command that ends the mismatch.

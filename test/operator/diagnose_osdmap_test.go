@@ -54,7 +54,7 @@ func TestStatusAndWhyCauseNoDumpOfTheOSDMap(t *testing.T) {
 	}
 
 	w.health(why.OK)
-	w.status("", "changes to pools")
+	w.status("", "OSD map")
 	if text := explain("pool/vms"); strings.Contains(text, "OSD map") {
 		t.Errorf("want no age of a current map:\n%s", text)
 	}
@@ -63,12 +63,12 @@ func TestStatusAndWhyCauseNoDumpOfTheOSDMap(t *testing.T) {
 	w.must(pool.Create(pool.Spec{Name: "new", PGNum: 8}).Do(t.Context(), w.ceph))
 	w.ceph.StopOSD(1)
 
-	w.contains(explain("cluster"), "osd.1: down")
-	w.contains(explain("pool/vms"), "osd.1: down", "as of 1s ago")
+	w.contains(explain("cluster"), "osd.1 on node n1: down")
+	w.contains(explain("pool/vms"), "osd.1 on node n1: down", "as of 1s ago")
 	w.contains(explain("cephblockpool/vms"), "as of 1s ago")
 	w.contains(explain("osd.0"), "as of 1s ago")
 	w.contains(explain("pool/new"), "did not exist 1s ago")
-	w.status("changes to pools in the last 1s", "")
+	w.status("Note: +OSD map: pools.* as of 1s ago", "")
 
 	if n := dumps.Load(); n != 0 {
 		t.Errorf("status and why caused %d dumps of the OSD map, want 0", n)

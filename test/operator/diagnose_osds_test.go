@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
-	"github.com/castellan-storage/castellan/internal/plugin/why"
+	statuscmd "github.com/castellan-storage/castellan/internal/plugin/status"
 )
 
 func TestListOSDs(t *testing.T) {
@@ -62,7 +62,7 @@ func TestStatusListsDevicesByCephsState(t *testing.T) {
 	_, err := w.ceph.Mon(t.Context(), ceph.Cmd("osd out", "ids", []string{"1"}))
 	w.must(err)
 
-	v, err := why.Status(t.Context(), w.plugin, plugin.Target{Namespace: ns})
+	v, err := statuscmd.Read(t.Context(), w.plugin, plugin.Target{Namespace: ns})
 	w.must(err)
 	v.AllDevices = true
 	var text strings.Builder

@@ -20,7 +20,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	statuscmd "github.com/castellan-storage/castellan/internal/plugin/status"
 	"github.com/castellan-storage/castellan/internal/plugin/supportbundle"
-	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/test/lib/operator"
 )
@@ -168,11 +167,11 @@ func TestWatchEndsWhenTheClusterIsGone(t *testing.T) {
 func TestPluginOnSquid(t *testing.T) {
 	w := worldOf(t, "19.2.1")
 	const defect = "Ceph 19.2.1 loses the data of an S3 object"
-	v, err := why.Status(t.Context(), w.plugin, plugin.Target{Namespace: ns})
+	v, err := statuscmd.Read(t.Context(), w.plugin, plugin.Target{Namespace: ns})
 	w.must(err)
 	var screen strings.Builder
 	w.must(v.Render(&screen))
-	w.contains(screen.String(), "Ready", "Capacity", defect)
+	w.contains(screen.String(), "Ready", "Capacity", "Ceph 19.2.1 lets any key")
 	if len(v.Problems) > 0 {
 		t.Errorf("the status could not read %q", v.Problems)
 	}
@@ -237,14 +236,17 @@ func TestPlanOfALargeUpgradeFitsAScreen(t *testing.T) {
 	}
 }
 
-func TestWhyNamesTheDefectOfTheGateways(t *testing.T) {
+func TestDefectOfTheGatewaysIsANoteWhereS3IsUsed(t *testing.T) {
 	w := worldOf(t, "20.2.4")
-	w.why("cluster", "ok")
+	w.status("No problem found", "defect")
 
 	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephObjectStore, metadata: {name: s3, namespace: rook-ceph},
   spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}}, gateway: {port: 80, instances: 1}}}`)
 	w.settle()
+
+	const note = "Note:  known defect: Ceph 20.2.4 answers 403"
 	for _, subject := range []string{"cluster", "cephobjectstore/s3"} {
-		w.why(subject, "warning|known defect: Ceph 20.2.4 answers 403* => use 19.2.7, 20.2.5 or newer*")
+		w.contains(w.answerAbout(subject), "No problem found", note, "use 20.2.5 or newer")
 	}
+	w.status(note, "19.2.7")
 }

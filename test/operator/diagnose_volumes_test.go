@@ -25,7 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/guide"
 )
 
-var updateFailures = flag.Bool("update", false, "write the generated section of docs/development/diagnoses.md")
+var update = flag.Bool("update", false, "write testdata/screens, and the generated section of docs/development/diagnoses.md")
 
 // diagnoses is the page that shows the answer to each fault.
 const diagnoses guide.Page = "development/diagnoses.md"
@@ -182,7 +182,7 @@ func TestVolumeFaults(t *testing.T) {
 		}
 		s.play(func() { page.WriteString(w.askAbout(title, lines[len(lines)-1])) })
 	}
-	diagnoses.Generated(t, "states", page.String(), *updateFailures)
+	diagnoses.Generated(t, "states", page.String(), *update)
 }
 
 // A restore holds the PVCs by keeping the Secrets or the connection from the drivers. Neither must look like the user's fault.
@@ -257,7 +257,7 @@ func (w *world) askAbout(title, line string) (row string) {
 		case state == "ok" && a.State == why.OK:
 		case string(a.State) != state && !tolerates, len(a.RootCauses) != 1:
 			w.Errorf("%s: why %s must be %s, with one cause:\n%s", title, subject, state, &chain)
-		case !strings.Contains(a.RootCauses[0].CauseAndRemedy(), text):
+		case !strings.Contains("Cause: "+a.RootCauses[0].Subject+": "+a.RootCauses[0].Message+"\nDo:    "+a.RootCauses[0].Remedy+"\n", text):
 			w.Errorf("%s: why %s must say %q:\n%s", title, subject, text, &chain)
 		case a.RootCauses[0].Remedy == "" || circularRemedy.MatchString(a.RootCauses[0].Remedy):
 			w.Errorf("%s: why %s must have a remedy that changes something:\n%s", title, subject, &chain)

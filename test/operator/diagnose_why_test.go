@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 	statuscmd "github.com/castellan-storage/castellan/internal/plugin/status"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
 // why checks the verdict and the root causes, "state|subject: message => remedy|...", or the error.
@@ -55,7 +56,7 @@ func (w *world) health(want why.State) {
 		w.Errorf("health is %s with %v, want %s:\n%s", h.State, h.Err(), want, &text)
 	}
 	if fails {
-		w.status("Diagnosis +"+string(want), "")
+		w.status(map[why.State]string{why.Problem: `^.* has \d+ problem`, why.Unknown: "^.* could not be checked completely"}[want], "")
 	}
 }
 
@@ -64,11 +65,12 @@ func (w *world) status(want, unwanted string) {
 	w.Helper()
 	var v statuscmd.View
 	var err error
-	w.readOnly(func() { v, err = why.Status(w.Context(), w.plugin, plugin.Target{Namespace: ns}) })
+	w.readOnly(func() { v, err = statuscmd.Read(w.Context(), w.plugin, plugin.Target{Namespace: ns}) })
 	w.must(err)
 	var b strings.Builder
 	w.must(v.Render(&b))
-	if !regexp.MustCompile(want).MatchString(b.String()) || (unwanted != "" && regexp.MustCompile(unwanted).MatchString(b.String())) {
+	text := plugintest.Unwrap(b.String())
+	if !regexp.MustCompile(want).MatchString(text) || (unwanted != "" && regexp.MustCompile(unwanted).MatchString(text)) {
 		w.Errorf("the status must match %q and not %q:\n%s", want, unwanted, &b)
 	}
 }
@@ -248,10 +250,10 @@ func TestUnresponsiveMgrIsNamed(t *testing.T) {
 	cl.Status.Conditions = append(cl.Status.Conditions, cephv1.Condition{Type: "MgrUnresponsive", Status: "True", Message: "mgr.a does not answer"})
 	w.must(w.c.Status().Update(t.Context(), cl))
 	w.health(why.Problem)
-	w.status("not shown: the capacity", "Capacity")
+	w.status("Not shown: the capacity", "Capacity")
 	w.why("osd.0", "unknown")
-	w.why("cluster", "problem|condition MgrUnresponsive: *mgr.a does not answer*")
-	w.why("mgr.a", "problem|condition MgrUnresponsive: mgr.a does not answer*")
+	w.why("cluster", "problem|CephCluster rook-ceph/rook-ceph: MgrUnresponsive: *mgr.a does not answer*")
+	w.why("mgr.a", "problem|CephCluster rook-ceph/rook-ceph: MgrUnresponsive: mgr.a does not answer*")
 }
 
 func TestWhyPutsTheBlockerBeforeWarnings(t *testing.T) {
@@ -267,7 +269,7 @@ func TestWhyPutsTheBlockerBeforeWarnings(t *testing.T) {
 	w.must(w.c.Status().Update(t.Context(), cl))
 	a, err := why.Ask(t.Context(), w.plugin, plugin.Target{Namespace: ns}, "cluster")
 	w.must(err)
-	if len(a.RootCauses) != 1 || a.RootCauses[0].Subject != "component mgr" || a.Chain.DependsOn[0].Subject != "component mgr" {
+	if len(a.RootCauses) != 1 || a.RootCauses[0].Subject != "mgrs" || a.Chain.DependsOn[0].Subject != "mgrs" {
 		t.Errorf("the causes are %+v, and the chain starts with %+v", a.RootCauses, a.Chain.DependsOn[0])
 	}
 }

@@ -45,5 +45,5 @@ func TestWhyBlamesTheMasterZone(t *testing.T) {
 	w.createWithStatus(`{apiVersion: ceph.rook.io/v1, kind: CephObjectStoreUser, metadata: {name: new, namespace: rook-ceph}, spec: {store: west}}`,
 		`{"conditions":[{"type":"Ready","status":"False","reason":"ReconcileFailed","message":"ServiceUnavailable","observedGeneration":1}]}`)
 
-	w.why("cephobjectstoreuser/new", "problem|condition Synced: no answer => bring it back")
+	w.why("cephobjectstoreuser/new", "problem|CephObjectZone rook-ceph/west: Synced: no answer => bring it back")
 }

@@ -6,30 +6,54 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
-// capacityRows sums up any number of pools in a few lines.
-func capacityRows(pools []capacity.Pool) [][]string {
-	if len(pools) == 0 {
-		return nil
+// capacityFields sums up the OSDs and any number of pools in a few lines.
+func (v View) capacityFields() (fields []display.Field) {
+	if reported := v.Cluster.Status.CephStatus; reported != nil && v.current() && reported.Capacity.TotalBytes > 0 {
+		raw := reported.Capacity
+		text := fmt.Sprintf("%s of %s used, %s free", plugin.Size(raw.UsedBytes), plugin.Size(raw.TotalBytes), plugin.Size(raw.AvailableBytes))
+		if v.Unreported > 0 {
+			text += fmt.Sprintf(", without %d OSDs that have not reported their size yet", v.Unreported)
+		}
+		fields = append(fields, display.Field{Label: "Capacity", Value: text})
 	}
+
+	// Ceph's own pools hold no data of users. They still show what a failure would do while there is no other pool.
+	pools := slices.DeleteFunc(slices.Clone(v.Pools), func(p capacity.Pool) bool { return why.IsCephsOwnPool(p.Name) })
+	if len(pools) > 0 {
+		fields = append(fields, display.Field{Label: "Usable", Value: usable(pools, len(v.Pools))})
+	} else {
+		pools = v.Pools
+	}
+	if len(pools) == 0 {
+		return fields
+	}
+
+	label := "Self-healing"
+	for _, line := range selfHealing(pools) {
+		fields = append(fields, display.Field{Label: label, Value: line})
+		label = ""
+	}
+	return fields
+}
+
+// usable returns the free space of the first two pools. total is the number of rows that --pools would list.
+func usable(pools []capacity.Pool, total int) string {
 	var free []string
 	for _, p := range pools[:min(len(pools), 2)] {
 		free = append(free, kit.Bytes(float64(p.Free))+" in "+p.Name)
 	}
-	usable := strings.Join(free, ", ")
-	if len(pools) > len(free) {
-		usable += fmt.Sprintf(" (--pools lists all %d)", len(pools))
-	}
 
-	rows := [][]string{{"Usable", usable}}
-	label := "Self-healing"
-	for _, line := range selfHealing(pools) {
-		rows = append(rows, []string{label, line})
-		label = ""
+	text := strings.Join(free, ", ")
+	if len(pools) > len(free) {
+		text += fmt.Sprintf(" (--pools lists all %d)", total)
 	}
-	return rows
+	return text
 }
 
 // selfHealing says what the loss of one failure domain would do. It has a line for each obstacle, the worst first.

@@ -3,13 +3,16 @@ package status
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/osd"
 )
 
@@ -115,4 +118,67 @@ func (n NodeDevices) matchDevice(d wire.Device, osdMap cephosd.Map, sizes map[in
 // isOn reports whether a part of an OSD, which may be nil, is on a device or on a logical volume of the device.
 func isOn(part *wire.Part, d wire.Device) bool {
 	return part != nil && (d.Path == part.Path || d.Path == "/dev/"+part.Disk)
+}
+
+// used reports whether a device is, or is about to be, part of an OSD. Use is only for a disk that the last scan found blank.
+func used(d wire.Device) bool {
+	return d.Use || d.Reason == wire.InUse || d.Reason == wire.MetadataOnly
+}
+
+// skipped reports whether the spec selects a device that could be an OSD, and is none. That leaves out the devices that
+// nobody expects to become one, such as the system's disk, its partitions and unbound loop devices.
+func skipped(d wire.Device) bool {
+	isEmpty := d.Size == 0 && d.Reason != wire.NoSuchDevice && d.Reason != wire.DuplicateEntry
+	isStrayPartition := d.Type == device.Partition && !d.Named
+	neverUsed := []wire.DeviceReason{
+		wire.UnsupportedDeviceType, wire.NoDeviceNode, wire.NotADisk, wire.ReadOnly, wire.Mounted, wire.HasHolders, wire.TooSmall,
+		wire.NotSelected, wire.NotSelectedByName,
+	}
+	return !used(d) && !isEmpty && !isStrayPartition && !slices.Contains(neverUsed, d.Reason)
+}
+
+// describeDisks counts the disks that are in use, and those that could be. It returns "" if no node has reported any.
+func describeDisks(nodes []NodeDevices) string {
+	if len(nodes) == 0 {
+		return ""
+	}
+
+	var inUse, notUsed, spare int
+	for _, n := range nodes {
+		for _, d := range n.Devices {
+			switch {
+			case used(d):
+				inUse++
+			case skipped(d):
+				notUsed++
+			case d.Spare():
+				spare++
+			}
+		}
+	}
+
+	text := fmt.Sprintf("%d in use", inUse)
+	if notUsed > 0 {
+		text += fmt.Sprintf(", %d selected but not used", notUsed)
+	}
+	if spare > 0 {
+		text += fmt.Sprintf(", %d blank but not selected", spare)
+	}
+	if notUsed+spare > 0 {
+		text += " (--devices lists them)"
+	}
+	return text
+}
+
+func deviceRows(nodes []NodeDevices) (rows [][]string) {
+	for _, n := range nodes {
+		for _, d := range n.Devices {
+			isUsed := "no"
+			if used(d) {
+				isUsed = "yes"
+			}
+			rows = append(rows, []string{n.Node, d.Path, plugin.Size(d.Size), plugin.Dash(string(d.Type)), isUsed, string(d.Reason), d.Message})
+		}
+	}
+	return rows
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
@@ -54,7 +53,7 @@ func TestDevicesAgreeWithCeph(t *testing.T) {
 
 			v.MatchDevices(cephosd.Map{OSDs: c.inCeph}, cephosd.Usage{Nodes: []cephosd.NodeUsage{{ID: 4, KB: c.sizeGiB << 20}}})
 
-			row := deviceRows(v.Nodes, func(wire.Device) bool { return true })[0]
+			row := deviceRows(v.Nodes)[0]
 			if got := row[2] + " " + strings.Join(row[4:], " "); got != c.want {
 				t.Errorf("the row is %q, want %q", got, c.want)
 			}
@@ -78,19 +77,5 @@ func TestSelfHealingNamesEachObstacle(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the lines are %q, want %q", got, want)
-	}
-}
-
-func TestStatusLeadsToTheGuideWhenNearlyFull(t *testing.T) {
-	for code, want := range map[string]bool{"POOL_NEARFULL": true, "OSD_DOWN": false} {
-		v := view()
-		v.Cluster.Status.CephStatus.Details = map[string]cephv1.CephHealthMessage{code: {}}
-		var b strings.Builder
-		if err := v.Render(&b); err != nil {
-			t.Fatal(err)
-		}
-		if got := strings.Contains(b.String(), "guides/reclaim-space.md"); got != want {
-			t.Errorf("with %s, the status names the guide: %t, want %t:\n%s", code, got, want, &b)
-		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,10 +19,10 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin/osd"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
@@ -48,6 +49,15 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
+// diagnosis returns an answer with some OSDs that are down.
+func diagnosis(problems int) why.Answer {
+	a := why.Answer{State: why.Problem, Chain: &why.Finding{Subject: "CephCluster rook-ceph/rook-ceph", State: why.Problem}}
+	for id := range problems {
+		a.RootCauses = append(a.RootCauses, why.Finding{Subject: fmt.Sprint("osd.", id), Message: "down", Remedy: "start it"})
+	}
+	return a
+}
+
 func view() View {
 	c := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: "rook-ceph", Generation: 4}}
 	c.Status = cephv1.ClusterStatus{
@@ -61,19 +71,9 @@ func view() View {
 		CephVersion: &cephv1.ClusterVersion{Version: "20.2.4-0", Image: "quay.io/ceph/ceph:v20.2.4"},
 		Mon:         &cephv1.MonStatus{InQuorum: 2, Desired: 3},
 		OSD:         &cephv1.OSDSummary{Up: 5, In: 6, Total: 6},
-		BlockedBy: []cephv1.BlockedBy{
-			{Subject: "mon-c", Reason: "PodNotScheduled", Message: "no node is free", Since: ago(3 * time.Hour)},
-			{Subject: "osd.5", Reason: "AwaitingSwap", Message: "pull the disk", Since: ago(26 * time.Hour)},
-		},
-		CephStorage: &cephv1.CephStorage{Replacements: []cephv1.OSDReplacement{
-			{ID: 12, Node: "worker-2", Phase: cephv1.OSDReplacementDraining, Since: ago(5 * time.Minute), Progress: "42% (118 of 281 PGs left)",
-				WaitingFor: "its data is being moved to other OSDs"},
-			{ID: 5, Node: "worker-1", Phase: cephv1.OSDReplacementReadyForSwap, Since: ago(26 * time.Hour), WaitingFor: "pull the disk and insert a new one",
-				Disk: &cephv1.OSDDisk{Serial: "ZHZ1", Slot: "4", Path: "/dev/disk/by-path/pci-0000:00:1f.2-ata-4"}},
-		}},
 	}
 	return View{
-		Cluster: c, Now: now, AllDevices: true,
+		Cluster: c, Now: now, AllDevices: true, Diagnosis: diagnosis(1),
 		Nodes: []NodeDevices{
 			{Node: "worker-1", Devices: []wire.Device{
 				{Path: "/dev/sda", Type: "disk", Size: 240 << 30, Reason: "Mounted", Message: "mounted at /"},
@@ -98,32 +98,14 @@ func TestRenderStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	golden(t, "status.txt", b.String())
-	b.Reset()
-	fresh := View{Cluster: &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "new", Namespace: "ns"}}, Now: now}
-	if err := fresh.Render(&b); err != nil {
-		t.Fatal(err)
-	}
-	golden(t, "status-new.txt", b.String())
-}
-
-func TestStatusNamesLostNodesFirst(t *testing.T) {
-	c := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: "ns"}}
-	c.Status.Phase = "Ready"
-	c.Status.LostNodes = []cephv1.LostNode{
-		{Name: "worker-1", State: cephv1.NodeLost, Since: metav1.NewTime(now.Add(-time.Minute)), Message: "it holds 2 volumes", Hint: "fence it"},
-		{Name: "worker-2", State: cephv1.NodeFenced, Since: metav1.NewTime(now.Add(-5 * time.Hour)), Message: "it has not rebooted"},
-	}
-	var b strings.Builder
-	if err := (View{Cluster: c, Now: now}).Render(&b); err != nil {
-		t.Fatal(err)
-	}
-	golden(t, "status-lost-nodes.txt", b.String())
 }
 
 func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
 	v := view()
 	s := &v.Cluster.Status
-	s.BlockedBy, s.CephStorage, v.Problems, v.Nodes, v.AllDevices = nil, nil, nil, nil, false
+	v.Problems = nil
+	v.Nodes = nil
+	v.AllDevices = false
 	s.CephStatus.Details = map[string]cephv1.CephHealthMessage{
 		"AUTH_INSECURE_CLIENT_KEY_TYPE": {}, "AUTH_INSECURE_KEYS_ALLOWED": {}, "AUTH_INSECURE_KEYS_CREATABLE": {},
 	}
@@ -132,7 +114,7 @@ func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
 	for range 100 {
 		v.Nodes = append(v.Nodes, NodeDevices{Node: "n", Devices: []wire.Device{
 			{Path: "/dev/loop0", Reason: wire.NotSelected}, {Path: "/dev/sda", Size: 1 << 40, Reason: wire.Mounted},
-			{Path: "/dev/sdb", Size: 1 << 40, Reason: wire.InUse}, {Path: "/dev/sdc", Size: 1 << 40, Reason: wire.NotSelected},
+			{Path: "/dev/sdb", Size: 1 << 40, Reason: wire.InUse}, {Path: "/dev/sdc", Type: "disk", Size: 1 << 40, Reason: wire.NotSelected},
 		}})
 	}
 	v.Nodes[99].Devices[3].Reason = wire.HasData
@@ -140,7 +122,9 @@ func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
 	if err := v.Render(&b); err != nil {
 		t.Fatal(err)
 	}
-	for text, want := range map[string]bool{"lists all 200": true, "restores all copies": true, "100 of 400 used": true, "(4 of 100)": true, "HasData": true, "loop0": false, "sda": false, "sdb": false} {
+	for text, want := range map[string]bool{
+		"lists all 200": true, "restores all copies": true, "100 in use, 1 selected but not used, 99 blank but not selected": true, "/dev/": false,
+	} {
 		if strings.Contains(b.String(), text) != want || strings.Count(b.String(), "\n") > 24 {
 			t.Fatalf("%q is shown: %t, or there are over 24 lines:\n%s", text, !want, &b)
 		}
@@ -180,31 +164,21 @@ func (f *failing) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestStatusShowsAFewOfManyReplacements(t *testing.T) {
+func TestStatusShowsAFewOfManyCauses(t *testing.T) {
 	v := view()
-	storage := v.Cluster.Status.CephStorage
-	storage.Replacements, v.Problems = slices.Repeat(storage.Replacements[:1], 500), slices.Repeat([]string{"unreadable"}, 1000)
+	v.AllDevices = false
+	v.Diagnosis = diagnosis(500)
+	v.Problems = slices.Repeat([]string{"unreadable"}, 1000)
+
 	var b strings.Builder
-	if err := v.Render(&b); err != nil || strings.Count(b.String(), "\n") > 50 || !strings.Contains(b.String(), "(8 of 500;") {
-		t.Errorf("%v:\n%.3000s", err, &b)
+	if err := v.Render(&b); err != nil || strings.Count(b.String(), "\n") > 30 || !strings.Contains(b.String(), "worst 3 of 500 causes") {
+		t.Errorf("want three causes and a count of the others in 30 lines: %v\n%.3000s", err, &b)
 	}
 }
 
 var now = time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 
 func ago(d time.Duration) metav1.Time { return metav1.NewTime(now.Add(-d)) }
-
-func TestStatusShowsTheCommandForASwappedDisk(t *testing.T) {
-	const message = "run `kubectl castellan osd replace 2`"
-	cl := &cephv1.CephCluster{}
-	cl.Status.Conditions = []cephv1.Condition{{Type: names.ConditionDiskSwapped, Status: "True", Message: message}}
-
-	rows := View{Cluster: cl}.clusterRows()
-
-	if !slices.ContainsFunc(rows, func(row []string) bool { return slices.Contains(row, message) }) {
-		t.Errorf("the rows are %q, want one with %q", rows, message)
-	}
-}
 
 func TestStatus(t *testing.T) {
 	w := plugintest.NewWorld(t)
@@ -218,11 +192,13 @@ func TestStatus(t *testing.T) {
 		Data: map[string]string{"devices": string(devices)},
 	})
 	w.Report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementDraining, Progress: "1%"})
-	if err := plugintest.Show(w.Plugin, "")(Read(t.Context(), w.Plugin, w.Target())); err != nil {
+	v, err := Read(t.Context(), w.Plugin, w.Target())
+	v.AllDevices = true
+	if err := plugintest.Show(w.Plugin, "")(v, err); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{w.Namespace + "/rook-ceph", "is the operator running?", "osd.5", "Draining", "worker-1", "/dev/sdb", "1 TiB", "HasData",
-		"it has an ext4 file system"} {
+	for _, want := range []string{w.Namespace + "/rook-ceph", "the operator has not reconciled it", "osd.5", "Draining",
+		"worker-1", "/dev/sdb", "1 TiB", "HasData", "it has an ext4 file system"} {
 		if !strings.Contains(w.Out.String(), want) {
 			t.Errorf("status is without %q:\n%s", want, w.Out.String())
 		}

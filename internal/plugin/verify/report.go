@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
@@ -33,6 +34,8 @@ type Check struct {
 	Message string `json:"message,omitempty"`
 	// Causes are what "why" found behind a failure.
 	Causes []why.Finding `json:"causes,omitempty"`
+	// Notes say what else could explain a failure, such as a known defect of Ceph.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Report is the output of the command.
@@ -96,7 +99,8 @@ func (r Report) Render(out io.Writer) error {
 func (c Check) renderFailure(b *strings.Builder) {
 	title := slices.DeleteFunc([]string{c.Class, c.Name, c.Node}, func(part string) bool { return part == "" })
 	fmt.Fprintf(b, "\nFailed: %s\nError: %s\n", strings.Join(title, ", "), plugin.OneLine(c.Message))
-	for _, cause := range c.Causes {
-		b.WriteString(cause.CauseAndRemedy())
-	}
+
+	page := display.NewPage(b)
+	why.WriteCauses(page, why.Problem, c.Causes)
+	why.WriteNotes(page, c.Notes)
 }

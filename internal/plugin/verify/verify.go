@@ -194,21 +194,20 @@ func (r *run) measure(ctx context.Context, c Check, do func(*Check) error) Check
 		c.Result = Failed
 		c.Message = err.Error()
 		if f, ok := errors.AsType[failure](err); ok {
-			c.Causes = r.explain(ctx, f.subject)
+			c.Causes, c.Notes = r.explain(ctx, f.subject)
 		}
 	}
 	return c
 }
 
-// explain returns the root causes outside the run. What is wrong with its own objects is in the check's message.
-func (r *run) explain(ctx context.Context, subject string) []why.Finding {
+// explain returns the root causes outside the run, and the notes. What is wrong with its own objects is in the check's message.
+func (r *run) explain(ctx context.Context, subject string) (causes []why.Finding, notes []string) {
 	r.explaining.Lock()
 	defer r.explaining.Unlock()
 	answer, err := why.Ask(ctx, r.Plugin, plugin.Target{Namespace: r.namespace.Name, Explicit: true, Name: r.target.Name}, subject)
 	if err != nil {
-		return []why.Finding{{Subject: subject, State: why.Unknown, Message: err.Error()}}
+		return []why.Finding{{Subject: subject, State: why.Unknown, Message: err.Error()}}, nil
 	}
-	var causes []why.Finding
 	for _, cause := range answer.RootCauses {
 		if strings.Contains(cause.Subject, r.namespace.Name+"/") {
 			continue
@@ -216,7 +215,7 @@ func (r *run) explain(ctx context.Context, subject string) []why.Finding {
 		cause.Subject = strings.TrimSuffix(strings.Replace(cause.Subject, r.copyName(""), "", 1), perNodeSuffix)
 		causes = append(causes, cause)
 	}
-	return causes
+	return causes, answer.Notes
 }
 
 func seconds(d time.Duration) float64 { return d.Round(100 * time.Millisecond).Seconds() }

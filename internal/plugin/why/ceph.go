@@ -102,8 +102,8 @@ func (q *inquiry) ceph(namespace string) *cephState {
 			needs(q.down(namespace, "mon")...)
 
 		// A cause that the operator has identified replaces the list of mons that are down.
-		if moved := q.movedMons(namespace); moved != nil { // after a reboot, their pods may still look ready
-			f.DependsOn = []*Finding{moved}
+		if known := cmp.Or(q.monRepair(namespace), q.movedMons(namespace)); known != nil { // after a reboot, their pods may still look ready
+			f.DependsOn = []*Finding{known}
 		} else if cl := q.cephCluster(namespace); cl != nil && lockedOut(cl) {
 			f.is(Problem, "the mons reject the operator's key, as after restoring an old backup")
 			f.doInstead("kubectl castellan -n %s mons recover-keys", namespace)
@@ -188,7 +188,7 @@ func (s *cephState) outdatedMap() *Finding {
 	if s.osdMapAge == 0 {
 		return nil
 	}
-	return about("OSD map").is(OK, "pools, flags and the OSDs' history are as of %s ago, because a dump keeps a mon busy", s.osdMapAge)
+	return noting("OSD map", "pools, flags and the OSDs' history are as of %s ago, because a dump keeps a mon busy", s.osdMapAge)
 }
 
 // osdsOf returns the IDs of the OSDs that a pool's rule can choose.
@@ -360,12 +360,9 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 	f.ofProvider = deployment.absent && q.external(namespace)
 
 	// A replacement stops its OSD on purpose, so the remedies below, which would bring the OSD back, must not be given.
-	if cl := q.cephCluster(namespace); kind == "osd" && cl != nil && cl.Status.CephStorage != nil {
-		for _, r := range cl.Status.CephStorage.Replacements {
-			if strconv.Itoa(r.ID) == id {
-				return f.reports(Problem, namespace, "being replaced or removed: "+string(r.Phase)+": "+r.WaitingFor).
-					do("kubectl castellan -n %s osd replace status", namespace)
-			}
+	for _, r := range replacementsOf(q.cephCluster(namespace)) {
+		if kind == "osd" && strconv.Itoa(r.ID) == id {
+			return q.replacement(namespace, r)
 		}
 	}
 
@@ -395,6 +392,8 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		return f.is(Problem, "not running").needs(q.movedMons(namespace))
 	case kind == "osd" && deployment.State == Problem && q.swappedDisk(namespace, id, pod) != nil: // its log says only that the disk is missing
 		return f.is(Problem, "%s", cmp.Or(state, "not running")).needs(q.swappedDisk(namespace, id, pod))
+	case deployment.State == Problem && q.reportedCause(namespace, f.Subject) != nil:
+		return f.is(Problem, "%s", cmp.Or(state, "not running")).needs(q.reportedCause(namespace, f.Subject))
 	case deployment.State == Problem:
 		f.is(Problem, "%s", cmp.Or(state, "not running"))
 	case state != "":
@@ -482,8 +481,9 @@ func (q *inquiry) weightless(f *Finding, namespace string, id int) {
 // movedMons returns the operator's report of mons whose nodes have new addresses, or nil.
 func (q *inquiry) movedMons(namespace string) *Finding {
 	return once(q, "moved mons "+namespace, func() *Finding {
-		if r := plugin.FindReport(q.cephCluster(namespace), names.ComponentMon); r != nil && r.Reason == "MonAddressChanged" {
-			return about(r.Title).is(Problem, "%s: %s", r.Reason, r.Message).advises(namespace, r.Hint)
+		cl := q.cephCluster(namespace)
+		if r := plugin.FindReport(cl, names.ComponentMon); r != nil && r.Reason == "MonAddressChanged" {
+			return reportedProblem(cl, *r)
 		}
 		return nil
 	})
@@ -491,8 +491,9 @@ func (q *inquiry) movedMons(namespace string) *Finding {
 
 // unresponsiveMgr returns the operator's report of an active mgr that does not answer, or nil.
 func (q *inquiry) unresponsiveMgr(namespace string) *Finding {
-	if r := plugin.FindReport(q.cephCluster(namespace), names.ConditionMgrUnresponsive); r != nil {
-		return about(r.Title).is(Problem, "%s", r.Message).advises(namespace, r.Hint)
+	cl := q.cephCluster(namespace)
+	if r := plugin.FindReport(cl, names.ConditionMgrUnresponsive); r != nil {
+		return reportedProblem(cl, *r)
 	}
 	return nil
 }

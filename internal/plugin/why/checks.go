@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/health"
@@ -32,6 +34,7 @@ func (q *inquiry) checkFinding(namespace string, c health.Check) *Finding {
 	if c.Problem {
 		f.State = Problem
 	}
+	f.effect = q.effectOfCheck(namespace, c)
 
 	remedy := forUser(builtRemedy(c.Remedy), namespace)
 	if c.Cleared {
@@ -55,18 +58,72 @@ var curedByADisk = []string{
 	"TOO_FEW_OSDS", "OSD_NEARFULL", "OSD_BACKFILLFULL", "POOL_NEARFULL", "POOL_BACKFILLFULL", "PG_BACKFILL_FULL", "PG_RECOVERY_FULL",
 }
 
+// followsFrom has, for some health checks, the checks that have the same cause and say more about it, the worst first.
+var followsFrom = map[string][]string{
+	"OSD_NEARFULL":      {"OSD_FULL", "OSD_BACKFILLFULL"},
+	"OSD_BACKFILLFULL":  {"OSD_FULL"},
+	"POOL_NEARFULL":     {"OSD_NEARFULL"},
+	"POOL_BACKFILLFULL": {"OSD_BACKFILLFULL"},
+	"PG_BACKFILL_FULL":  {"OSD_FULL", "OSD_BACKFILLFULL", "OSD_NEARFULL"},
+	"PG_RECOVERY_FULL":  {"OSD_FULL"},
+	"OSD_SCRUB_ERRORS":  {"PG_DAMAGED"},
+}
+
+// effectsOnPools says what a health check means for the pools that it names.
+var effectsOnPools = map[string]string{
+	"PG_AVAILABILITY":   "some data is unavailable, so I/O blocks",
+	"PG_DEGRADED":       "some data has fewer copies than it should",
+	"POOL_NEARFULL":     "nearly full",
+	"POOL_BACKFILLFULL": "too full to recover",
+	"POOL_FULL":         "full, so writes block",
+}
+
+// effectOfCheck says how a health check appears among the effects of its cause.
+func (q *inquiry) effectOfCheck(namespace string, c health.Check) effect {
+	// The daemons that are down are listed themselves. An MDS is the exception, because the check names its filesystem.
+	repeatsDaemons := strings.HasSuffix(c.Code, "_DOWN") && c.Down != "" && c.Down != "mds"
+	if repeatsDaemons || c.Code == "OSD_FLAGS" {
+		return effect{hidden: true}
+	}
+
+	e := effect{message: effectsOnPools[c.Code]}
+	if pools := q.ceph(namespace).poolsNamedBy(c); e.message != "" && len(pools) > 0 {
+		e.subject = "pool " + kit.Few(pools)
+	}
+	return e
+}
+
+// poolsNamedBy returns the pools that a check names, or whose PGs it names. Ceph's own pools count only if there is no other.
+func (s *cephState) poolsNamedBy(c health.Check) (pools []string) {
+	named := sets.New(c.Names()...)
+	for _, p := range s.usersPoolsFirst() {
+		if IsCephsOwnPool(p.Name) && len(pools) > 0 {
+			break
+		}
+		if named.HasAny(fmt.Sprint("pg ", p.ID), "pool "+p.Name) {
+			pools = append(pools, p.Name)
+		}
+	}
+	return pools
+}
+
+// precedingCheck returns the finding of the check that a check follows from, or nil if that is not raised.
+func (q *inquiry) precedingCheck(namespace string, c health.Check) *Finding {
+	checks := q.ceph(namespace).checks
+	for _, code := range followsFrom[c.Code] {
+		if i := slices.IndexFunc(checks, func(other health.Check) bool { return other.Code == code && !other.Muted }); i >= 0 {
+			return q.checkFinding(namespace, checks[i]).needs(q.precedingCheck(namespace, checks[i]))
+		}
+	}
+	return nil
+}
+
 var daemonName = regexp.MustCompile(`\b(mon|mgr|osd|mds)\.([\w-]+)`)
 
 // describe returns a check's message and its first details in the user's terms: pools instead of PGs, and daemons with their nodes.
 func (q *inquiry) describe(namespace string, c health.Check) string {
-	var pools []string
-	named := c.Names()
-	for _, p := range q.ceph(namespace).osdMap.Pools {
-		if slices.Contains(named, fmt.Sprint("pg ", p.ID)) {
-			pools = append(pools, p.Name)
-		}
-	}
-	if len(pools) > 0 {
+	namesPGs := slices.ContainsFunc(c.Names(), func(name string) bool { return strings.HasPrefix(name, "pg ") })
+	if pools := q.ceph(namespace).poolsNamedBy(c); namesPGs && len(pools) > 0 {
 		return c.Message + "; in pool " + kit.Few(pools)
 	}
 
@@ -139,6 +196,10 @@ func (q *inquiry) allChecks(cl *cephv1.CephCluster, checks []health.Check) (find
 
 // clusterCauses explains what causes a check anywhere in the cluster.
 func (q *inquiry) clusterCauses(namespace string, c health.Check) []*Finding {
+	if preceding := q.precedingCheck(namespace, c); preceding != nil {
+		return []*Finding{preceding}
+	}
+
 	var causes []*Finding
 	if c.Down != "" {
 		causes = q.down(namespace, c.Down)
@@ -150,6 +211,9 @@ func (q *inquiry) clusterCauses(namespace string, c health.Check) []*Finding {
 	switch c.Code {
 	case "PG_AVAILABILITY", "PG_DEGRADED":
 		return q.uncleanPools(namespace)
+	case "OSD_FLAGS":
+		// The operator sets noout for OSDs that are down during a drain, a maintenance or a replacement.
+		return q.daemons(namespace, "osd", q.downOSDsNamedBy(namespace, c))
 	case "TOO_FEW_OSDS":
 		return q.wastedDisks(namespace)
 	case "POOL_FULL":
@@ -160,11 +224,19 @@ func (q *inquiry) clusterCauses(namespace string, c health.Check) []*Finding {
 	return causes
 }
 
+// downOSDsNamedBy returns the IDs of the OSDs that are down, and that a check concerns.
+func (q *inquiry) downOSDsNamedBy(namespace string, c health.Check) []string {
+	return slices.DeleteFunc(slices.Clone(q.outage(namespace, "osd").ids), func(id string) bool {
+		return len(health.About([]health.Check{c}, q.ceph(namespace).daemonSubject("osd", id))) == 0
+	})
+}
+
 // unraised explains what Ceph's status shows to be wrong, and for which it raises a check late or never.
 func (q *inquiry) unraised(namespace string) (findings []*Finding) {
 	s := q.ceph(namespace).status
 	if m := s.OSDMap; min(m.NumUp, m.NumIn) < m.NumOSDs && !raised(s, "OSD_DOWN") {
 		f := about("OSDs").is(Warning, "%d up, %d in, of %d", m.NumUp, m.NumIn, m.NumOSDs)
+		f.effect.hidden = true // the OSDs are listed themselves
 		findings = append(findings, f.needs(q.down(namespace, "osd")...).needs(q.daemons(namespace, "osd", q.ceph(namespace).outOSDs())...))
 	}
 	findings = append(findings, q.daemons(namespace, "osd", q.ceph(namespace).weightlessOSDs())...)
@@ -214,11 +286,18 @@ func (q *inquiry) withChecks(f *Finding, namespace string, s health.Subject) *Fi
 	return f
 }
 
-// causesOf explains the daemons that a pool or filesystem misses.
+// causesOf explains the check that another follows from, or the daemons that a pool or filesystem misses.
 func (q *inquiry) causesOf(namespace string, c health.Check, s health.Subject) []*Finding {
-	if c.Down == "" || s.Kind&(health.Pool|health.Filesystem) == 0 {
+	if s.Kind&(health.Pool|health.Filesystem) == 0 {
 		return nil // a daemon would depend on itself
 	}
+	if preceding := q.precedingCheck(namespace, c); preceding != nil {
+		return []*Finding{preceding}
+	}
+	if c.Down == "" {
+		return nil
+	}
+
 	own := slices.DeleteFunc(slices.Clone(q.outage(namespace, c.Down).ids), func(id string) bool { return !s.Has(c.Down + "." + id) })
 	return q.daemons(namespace, c.Down, own)
 }

@@ -447,7 +447,8 @@ func (q *inquiry) stuckPVCs(namespace string, explain bool) *Finding {
 
 	f.is(Warning, "%d stuck: %s", len(stuck), kit.Few(stuck))
 	if !explain {
-		return f
+		first, name, _ := strings.Cut(stuck[0], "/")
+		return f.do("if that outlasts the cluster's problem, run kubectl castellan -n %s why pvc/%s", first, name)
 	}
 	return f.needs(follow(stuck, func(key string) *Finding {
 		namespace, name, _ := strings.Cut(key, "/")

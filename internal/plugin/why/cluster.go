@@ -2,10 +2,10 @@ package why
 
 import (
 	"slices"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
@@ -13,11 +13,13 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/release"
 )
 
 // cluster explains the CephCluster of a namespace: the operator's reports and Ceph's health checks.
@@ -46,7 +48,8 @@ func (q *inquiry) cluster(namespace string) *Finding {
 			return f.is(Problem, "unavailable").needs(stopped)
 		}
 
-		f.needs(q.lostNodes(cl)...)
+		deletion := blockedDeletion(cl)
+		f.needs(deletion).needs(q.lostNodes(cl)...)
 		health := about("Ceph").is(Unknown, "the operator has not reached it yet")
 		if s := cl.Status.CephStatus; s != nil && s.FSID != "" {
 			health = q.health(cl)
@@ -62,6 +65,8 @@ func (q *inquiry) cluster(namespace string) *Finding {
 				summaries = append(summaries, q.report(cl, report))
 			case awaitsCluster(report.Reason), report.Reason == "ImageNotAccepted", report.Source == names.ConditionNodeLost && len(cl.Status.LostNodes) > 0:
 				continue // the cause is listed
+			case deletion != nil && report.Reason == plugin.FindReport(cl, names.ConditionDeletionIsBlocked).Reason:
+				continue // the deletion is listed
 			case report.Source == names.ConditionCertificateExpiring:
 				others = append(others, expiringCertificate(cl).tolerated()) // Ceph works without its dashboard
 			case report.Component:
@@ -78,7 +83,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 			f.needs(summaries[0])
 		}
 
-		return f.needs(failingDisks(cl)...).problemsFirst()
+		return f.needs(q.replacements(cl, (*Finding).tolerated)...).needs(failingDisks(cl)...).problemsFirst()
 	})
 }
 
@@ -91,8 +96,9 @@ func (q *inquiry) wholeCluster(namespace string) *Finding {
 		return &f
 	}
 	f.DependsOn = slices.Clone(f.DependsOn)
+	f.needs(q.knownDefects(namespace)...)
 	if len(f.roots(false)) > 0 {
-		return f.needs(q.stuckPVCs(namespace, false).unlessOK())
+		return f.needs(q.mistakesInResources(namespace)...).needs(q.stuckPVCs(namespace, false).unlessOK())
 	}
 
 	// A pool's resource reports a lack of failure domains only after some minutes, and not every pool has a resource.
@@ -105,53 +111,114 @@ func (q *inquiry) wholeCluster(namespace string) *Finding {
 
 // unappliedSpec warns of the parts of a cluster's spec that have no effect. They leave the cluster Ready.
 func (q *inquiry) unappliedSpec(namespace string) (findings []*Finding) {
-	for _, c := range kube.Conditions(q.cephCluster(namespace)) {
+	cl := q.cephCluster(namespace)
+	for _, c := range kube.Conditions(cl) {
 		remedy, applies := map[string]string{
 			names.ConditionFieldsIgnored:      "correct these fields, or take them out of the CephCluster",
 			names.ConditionOSDSettingsPending: "revert the edit, or apply it to the existing OSDs as in docs/guides/osd-provisioning.md#edits-and-existing-osds",
 		}[c.Type]
 		if applies && c.Status == metav1.ConditionTrue {
-			findings = append(findings, about("condition "+c.Type).reports(Warning, namespace, c.Message).advises(namespace, remedy))
+			findings = append(findings, conditionFinding(cl, c, Warning, namespace).advises(namespace, remedy))
 		}
 	}
 	return findings
 }
 
-// troubledResources explains the resources in a cluster's namespace that report a problem, or that the operator has not
-// seen. It leaves out the kinds that belong to applications, such as object users, of which there may be thousands.
-func (q *inquiry) troubledResources(namespace string) *Finding {
-	f := about("pools, filesystems, gateways and drivers")
-	var troubled []unstructured.Unstructured
-	var defect *Finding
-	for _, kind := range []string{
-		"CephBlockPool", "CephBlockPoolRadosNamespace", "CephFilesystem", "CephFilesystemSubVolumeGroup", "CephObjectStore", "CephObjectZone",
-		"CephNFS", "CephNVMeOFGateway", "CephRBDMirror", "CephFilesystemMirror", "Driver",
-	} {
-		gvk, _ := kindOf(q.Plugin, kind)
-		var list unstructured.UnstructuredList
-		list.SetGroupVersionKind(gvk.GroupVersion().WithKind(kind + "List"))
-		q.list(f, &list, client.InNamespace(namespace))
+// resourceList holds resources of the operator's kinds. unread holds a failed read.
+type resourceList struct {
+	items  []*unstructured.Unstructured
+	unread Finding
+}
 
-		// No condition reports this defect, and it matters only to a cluster that serves S3.
-		if kind == "CephObjectStore" && len(list.Items) > 0 {
-			defect = q.gatewayDefect(namespace)
-		}
+// resourcesOf lists the resources of some kinds in a namespace.
+func (q *inquiry) resourcesOf(namespace string, kinds ...string) (all resourceList) {
+	for _, kind := range kinds {
+		ofKind := once(q, "resources "+namespace+"/"+kind, func() (found resourceList) {
+			gvk, _ := kindOf(q.Plugin, kind)
+			var list unstructured.UnstructuredList
+			list.SetGroupVersionKind(gvk.GroupVersion().WithKind(kind + "List"))
+			q.list(&found.unread, &list, client.InNamespace(namespace))
 
-		for _, obj := range list.Items {
-			conditions := kube.Conditions(&obj)
-			unseen := len(conditions) == 0 && q.Now().Sub(obj.GetCreationTimestamp().Time) > usualDelay
-			if unseen || slices.ContainsFunc(conditions, func(c metav1.Condition) bool { return names.IsProblem(c.Type, c.Status) }) {
-				troubled = append(troubled, obj)
+			for i := range list.Items {
+				found.items = append(found.items, &list.Items[i])
 			}
+			return found
+		})
+
+		all.items = append(all.items, ofKind.items...)
+		all.unread.needs(ofKind.unread.DependsOn...)
+	}
+	return all
+}
+
+// clusterKinds are the kinds that "why cluster" looks at. It leaves out those that belong to applications, such as
+// object users, of which there may be thousands.
+var clusterKinds = []string{
+	"CephBlockPool", "CephBlockPoolRadosNamespace", "CephFilesystem", "CephFilesystemSubVolumeGroup", "CephObjectStore", "CephObjectZone",
+	"CephNFS", "CephNVMeOFGateway", "CephRBDMirror", "CephFilesystemMirror", "Driver",
+}
+
+// troubledResources explains the resources in a cluster's namespace that report a problem, or that the operator has not seen.
+func (q *inquiry) troubledResources(namespace string) *Finding {
+	all := q.resourcesOf(namespace, clusterKinds...)
+	f := about("pools, filesystems, gateways and drivers").needs(all.unread.DependsOn...)
+
+	var deleted, others []*unstructured.Unstructured
+	for _, obj := range all.items {
+		conditions := kube.Conditions(obj)
+		unseen := len(conditions) == 0 && q.Now().Sub(obj.GetCreationTimestamp().Time) > usualDelay
+
+		switch {
+		case blockedDeletion(obj) != nil:
+			deleted = append(deleted, obj)
+		case unseen, slices.ContainsFunc(conditions, func(c metav1.Condition) bool { return names.IsProblem(c.Type, c.Status) }):
+			others = append(others, obj)
 		}
 	}
-
-	if len(troubled)+len(f.DependsOn) == 0 {
-		return f.is(OK, "none in this namespace reports a problem").needs(defect)
+	if len(deleted)+len(others)+len(f.DependsOn) == 0 {
+		return f.is(OK, "none in this namespace reports a problem")
 	}
-	return f.needs(follow(troubled, func(obj unstructured.Unstructured) *Finding {
+
+	// Of many resources only the first are followed, and a deletion must be among them.
+	return f.needs(follow(slices.Concat(deleted, others), func(obj *unstructured.Unstructured) *Finding {
 		return q.resource(obj.GetKind(), namespace, obj.GetName()).asWarning()
 	})...)
+}
+
+// mistakesInResources warns of the resources that were deleted while in use, or whose spec is invalid. Unlike their other
+// troubles, those cannot result from a problem of the cluster.
+func (q *inquiry) mistakesInResources(namespace string) []*Finding {
+	all := q.resourcesOf(namespace, clusterKinds...)
+
+	var deleted, invalid []*Finding
+	for _, obj := range all.items {
+		ready := meta.FindStatusCondition(kube.Conditions(obj), names.ConditionReady)
+		isInvalid := ready != nil && ready.Reason == kit.ReasonInvalidSpec && ready.ObservedGeneration >= obj.GetGeneration()
+
+		if deletion := blockedDeletion(obj); deletion != nil {
+			deleted = append(deleted, deletion)
+		} else if isInvalid {
+			invalid = append(invalid, about(kit.Name(obj)).invalidSpec(obj, namespace, ready.Message))
+		}
+	}
+	return append(follow(slices.Concat(deleted, invalid), (*Finding).tolerated), all.unread.DependsOn...)
+}
+
+// knownDefects notes the defects of the Ceph releases in use. Those of S3 matter only to a cluster with an object store.
+func (q *inquiry) knownDefects(namespace string) []*Finding {
+	notes := q.defectsOf(namespace, release.Core)
+	if len(q.resourcesOf(namespace, "CephObjectStore").items) > 0 {
+		notes = append(notes, q.defectsOf(namespace, release.S3)...)
+	}
+	return notes
+}
+
+// defectsOf notes the defects that a cluster's releases of Ceph have in one area.
+func (q *inquiry) defectsOf(namespace string, area release.Area) (notes []*Finding) {
+	for _, defect := range release.DefectsOf(area, pods.VersionsInUse(q.cephCluster(namespace))...) {
+		notes = append(notes, noting("known defect", "%s", defect))
+	}
+	return notes
 }
 
 // degradedByNodeDaemons reports whether a cluster is ready, and degraded by its node daemons. Their finding
@@ -162,53 +229,6 @@ func degradedByNodeDaemons(cl *cephv1.CephCluster) bool {
 	return degraded != nil && component != nil && degraded.Reason == component.Reason && plugin.FindReport(cl, names.ConditionReady) == nil
 }
 
-// routine reports whether unfinished work is only a warning: the cluster has been ready, and needs nobody's help.
-func routine(cl *cephv1.CephCluster) bool {
-	return cl.Status.ObservedGeneration > 0 && plugin.FindReport(cl, names.ConditionDegraded) == nil
-}
-
-// reportFinding states one of the operator's reports, without its causes.
-func reportFinding(cl *cephv1.CephCluster, r plugin.Report) *Finding {
-	f := about(r.Title).is(Problem, "%s: %s", r.Reason, r.Message).advises(cl.Namespace, r.Hint)
-	if r.Source == names.ConditionCephReleaseOld && cl.Spec.IsExternal() {
-		f.doInstead(askProvider)
-	}
-
-	waiting := r.Waiting || r.Reason == "SpecChanged"
-	if (waiting && routine(cl)) || r.Source == names.ComponentNodeDaemons {
-		f.State = Warning
-	}
-	if r.Reason == kit.ReasonInvalidSpec {
-		f.State = Problem
-		f.do("correct that field%s", whereToEdit(cl, "CephCluster"))
-	}
-	return f
-}
-
-// report explains one of the operator's reports.
-func (q *inquiry) report(cl *cephv1.CephCluster, r plugin.Report) *Finding {
-	f := reportFinding(cl, r)
-	namespace := cl.Namespace
-	switch {
-	case r.Reason == "NoOSDs":
-		f.needs(q.wastedDisks(namespace)...)
-		if len(f.DependsOn) == 0 {
-			f.needs(q.nodesWithoutDisks(namespace)...)
-		}
-	case saysMoreThanThePod(r.Reason):
-		return f
-	case r.Source == names.ComponentMon:
-		f.needs(q.down(namespace, "mon")...)
-	case r.Source == names.ComponentMgr, r.Source == names.ConditionMgrUnschedulable:
-		f.needs(q.down(namespace, "mgr")...)
-	case r.Source == names.ComponentOSD, r.Source == names.ConditionOSDsUp, r.Source == names.ComponentDisruption:
-		f.needs(q.down(namespace, "osd")...)
-	case r.Reason == "PodNotRunning" && r.Source != names.ComponentNodeDaemons:
-		f.needs(q.deniedDaemons(f, namespace)...).needs(q.troubledDaemons(f, namespace)...)
-	}
-	return f
-}
-
 // deniedDaemons explains the daemons that have no pod to look at, because the API server refuses to create it.
 // Ceph reports such OSDs as down, so they need not be listed.
 func (q *inquiry) deniedDaemons(f *Finding, namespace string) []*Finding {
@@ -216,11 +236,6 @@ func (q *inquiry) deniedDaemons(f *Finding, namespace string) []*Finding {
 		return d.Labels[names.ClusterLabel] == "" || diagnose.Deployment(&d, nil) == ""
 	})
 	return follow(denied, func(d appsv1.Deployment) *Finding { return q.deployment(namespace, d.Name) })
-}
-
-func saysMoreThanThePod(reason string) bool {
-	return strings.HasPrefix(reason, "MonStore") ||
-		slices.Contains([]string{kit.ReasonInvalidSpec, "DaemonNotRecovered", "MonAddressChanged", "OSDDestroyed", "OSDPurged"}, reason)
 }
 
 // stoppedCluster explains a cluster that is stopping, stopped or starting.
@@ -238,10 +253,10 @@ func stoppedCluster(cl *cephv1.CephCluster) *Finding {
 // troubledDaemons explains the daemons' pods that do not run. Among many OSDs, Ceph knows which to look at.
 func (q *inquiry) troubledDaemons(f *Finding, namespace string) []*Finding {
 	const daemonType = "ceph_daemon_type"
-	var pods corev1.PodList
-	q.list(f, &pods, client.InNamespace(namespace), client.HasLabels{daemonType}, client.Limit(maxListed))
-	if pods.Continue == "" {
-		return follow(unready(pods.Items), q.pod)
+	var list corev1.PodList
+	q.list(f, &list, client.InNamespace(namespace), client.HasLabels{daemonType}, client.Limit(maxListed))
+	if list.Continue == "" {
+		return follow(unready(list.Items), q.pod)
 	}
 
 	others, _ := labels.Parse(daemonType + "," + daemonType + "!=osd") // a constant

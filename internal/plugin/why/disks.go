@@ -29,7 +29,7 @@ func failingDisks(cl *cephv1.CephCluster) []*Finding {
 func failingDisk(cl *cephv1.CephCluster, d cephv1.FailingDisk) *Finding {
 	f := about(plugin.DiskName(d)).is(Warning, "%s", plugin.DescribeFailingDisk(d))
 	if beingReplaced(cl, d) {
-		return f.do("kubectl castellan -n %s osd replace status", cl.Namespace)
+		return f.do("finish its replacement")
 	}
 
 	args := advice.List(d.OSDs, " ")
@@ -47,8 +47,7 @@ func failingDisk(cl *cephv1.CephCluster, d cephv1.FailingDisk) *Finding {
 }
 
 func beingReplaced(cl *cephv1.CephCluster, d cephv1.FailingDisk) bool {
-	storage := cl.Status.CephStorage
-	return storage != nil && slices.ContainsFunc(storage.Replacements, func(r cephv1.OSDReplacement) bool { return slices.Contains(d.OSDs, r.ID) })
+	return slices.ContainsFunc(replacementsOf(cl), func(r cephv1.OSDReplacement) bool { return slices.Contains(d.OSDs, r.ID) })
 }
 
 // withDisks adds what is known about an OSD's disks to the finding about its state.
@@ -174,9 +173,9 @@ func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding)
 	return found
 }
 
-// namingSpares adds the blank disks that spec.storage does not select to a remedy that asks for a disk. Only the nodes
+// namingSpares names the blank disks that spec.storage does not select, for a remedy that asks for a disk. Only the nodes
 // for which helps is true count.
-func (q *inquiry) namingSpares(f *Finding, namespace string, helps func(nodeDisks) bool) *Finding {
+func (q *inquiry) namingSpares(f *Finding, namespace string, helps func(nodeDisks) bool) {
 	var spares []advice.Text
 	for _, n := range q.deviceReports(namespace) {
 		for _, d := range n.devices {
@@ -185,12 +184,10 @@ func (q *inquiry) namingSpares(f *Finding, namespace string, helps func(nodeDisk
 			}
 		}
 	}
-	if len(spares) == 0 || f.Remedy == "" {
-		return f
-	}
 
-	// The command stays at the end, where it is easy to copy.
-	return f.doInstead("a disk that looks blank, and that spec.storage does not select, is %s; %s", advice.List(spares, " or "), f.remedy())
+	if len(spares) > 0 && f.Remedy != "" {
+		f.Tip = string(advice.Format("these disks look blank, but spec.storage does not select them: %s", advice.List(spares, ", ")))
+	}
 }
 
 func anyNode(nodeDisks) bool { return true }

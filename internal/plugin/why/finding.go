@@ -3,15 +3,12 @@ package why
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
-	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // State is the verdict on one subject.
@@ -27,14 +24,30 @@ const (
 
 // Finding is the state of a subject and of what it depends on.
 type Finding struct {
-	Subject   string     `json:"subject"`
-	State     State      `json:"state"`
-	Message   string     `json:"message,omitempty"`
-	Remedy    string     `json:"remedy,omitempty"`
+	Subject string `json:"subject"`
+	State   State  `json:"state"`
+	Message string `json:"message,omitempty"`
+	// Affects says what follows from a root cause. It is empty in the chain.
+	Affects []string `json:"affects,omitempty"`
+	Remedy  string   `json:"remedy,omitempty"`
+	// Tip is a fact that helps to follow the remedy.
+	Tip       string     `json:"tip,omitempty"`
 	DependsOn []*Finding `json:"dependsOn,omitempty"`
 
 	// title, if set, replaces Subject in a root cause. It says where the subject is.
 	title string
+	// fact, if set, identifies what is wrong, whichever subject reports it. The root causes with one fact become one.
+	fact string
+	// effect says how the finding appears among the effects of a deeper cause.
+	effect effect
+	// deletion means that the subject's deletion is blocked. That is a root cause, whatever else is wrong with its dependencies.
+	deletion bool
+	// lowered means that the subject has a problem, which is only a warning for what depends on it.
+	lowered bool
+	// inherits means that the subject is OK by itself, and has the state of a dependency.
+	inherits bool
+	// note means that the message could matter, but that nothing in this cluster shows a fault.
+	note bool
 	// absent means that the subject does not exist.
 	absent bool
 	// cordoned means that the subject is a node whose only problem is that it is cordoned.
@@ -50,6 +63,13 @@ type Finding struct {
 }
 
 func about(subject string) *Finding { return &Finding{Subject: subject, State: OK} }
+
+// noting returns a note. It never changes a verdict.
+func noting(subject, format string, args ...any) *Finding {
+	f := about(subject).is(OK, format, args...)
+	f.note = true
+	return f
+}
 
 var (
 	// pluginCommand matches the beginning of a command of the plugin that has no namespace.
@@ -154,6 +174,7 @@ func (f *Finding) tolerated() *Finding {
 	c := *f
 	if c.State == Problem {
 		c.State = Warning
+		c.lowered = true
 	}
 	return &c
 }
@@ -161,11 +182,15 @@ func (f *Finding) tolerated() *Finding {
 // asWarning is like tolerated, but also covers a subject that is OK by itself and depends on a problem.
 func (f *Finding) asWarning() *Finding {
 	c := f.tolerated()
-	if len(f.roots(false)) > 0 {
+	if c.State != Warning && len(f.roots(false)) > 0 {
 		c.State = Warning
+		c.inherits = true
 	}
 	return c
 }
+
+// isProblem reports whether the subject itself has a problem, even if that is tolerated.
+func (f *Finding) isProblem() bool { return f.State == Problem || f.lowered }
 
 // blockedByDependencies makes a wait that is harmless by itself a problem, if something that it needs has one.
 func (f *Finding) blockedByDependencies() *Finding {
@@ -182,8 +207,8 @@ func (f *Finding) roots(warnings bool) (roots []Finding) {
 	}
 	for _, d := range f.DependsOn {
 		// A warning is not the cause of a problem, and must not hide it.
-		for _, r := range d.roots(warnings && f.State != Problem) {
-			if !slices.ContainsFunc(roots, func(o Finding) bool { return o.Subject == r.Subject }) {
+		for _, r := range d.roots(warnings && !f.isProblem()) {
+			if !slices.ContainsFunc(roots, r.sameSubject) {
 				roots = append(roots, r)
 			}
 		}
@@ -192,8 +217,9 @@ func (f *Finding) roots(warnings bool) (roots []Finding) {
 	self := *f
 	self.Subject = cmp.Or(f.title, f.Subject)
 	self.DependsOn = nil
-	if len(roots) == 0 && (f.State == Problem || f.State == Warning) {
-		return []Finding{self}
+	isTroubled := f.State == Problem || f.State == Warning
+	if isTroubled && (len(roots) == 0 || f.deletion) {
+		return slices.Insert(roots, 0, self)
 	}
 
 	// A health check that concerns a subject, such as a nearly full disk, need not be what causes the subject's own warning.
@@ -202,6 +228,19 @@ func (f *Finding) roots(warnings bool) (roots []Finding) {
 		return slices.Insert(roots, 0, self)
 	}
 	return roots
+}
+
+// sameSubject reports whether two root causes are about the same thing. One resource can report several facts.
+func (f *Finding) sameSubject(other Finding) bool {
+	return f.Subject == other.Subject && f.fact == other.fact
+}
+
+// walk visits a finding and all that it depends on, each before its dependencies.
+func (f *Finding) walk(visit func(*Finding)) {
+	visit(f)
+	for _, d := range f.DependsOn {
+		d.walk(visit)
+	}
 }
 
 func (f *Finding) complete() bool {
@@ -219,106 +258,8 @@ func (f *Finding) inherited() *Finding {
 		c.DependsOn = append(c.DependsOn, d)
 		if f.State == OK && !d.skipped && worseFirst(d.State, c.State) < 0 {
 			c.State = d.State
+			c.inherits = true
 		}
 	}
 	return &c
-}
-
-// Answer is the output of the command.
-type Answer struct {
-	Chain *Finding `json:"chain"`
-	// State is the first that applies of Problem, Unknown, Warning and OK. RootCauses has the problems, or else the warnings.
-	State      State     `json:"state"`
-	RootCauses []Finding `json:"rootCauses"`
-}
-
-func answer(f *Finding) Answer {
-	// Problems take precedence: warnings are listed as causes only if there is no problem.
-	a := Answer{Chain: f.inherited(), State: Problem, RootCauses: f.roots(false)}
-	if len(a.RootCauses) > 0 {
-		return a
-	}
-
-	// The empty slice makes the JSON output a list instead of null.
-	a.RootCauses = append([]Finding{}, f.roots(true)...)
-
-	// What could not be checked may hide a problem, so Unknown comes before Warning and OK.
-	switch {
-	case !f.complete():
-		a.State = Unknown
-	case len(a.RootCauses) > 0:
-		a.State = Warning
-	default:
-		a.State = OK
-	}
-	return a
-}
-
-// CauseAndRemedy returns a line with the subject and its message, and another with the remedy if there is one.
-func (f *Finding) CauseAndRemedy() string {
-	text := "Cause: " + plugin.OneLine(f.Subject+": "+f.Message) + "\n"
-	if f.Remedy != "" {
-		text += "Do:    " + plugin.OneLine(f.Remedy) + "\n"
-	}
-	return text
-}
-
-// Render writes the chain as an indented list, then the root causes with their remedies.
-func (a Answer) Render(out io.Writer) error {
-	var b strings.Builder
-	// Many subjects share a dependency, such as a node. Its message and its own dependencies are written only once.
-	shown := map[[2]string]bool{}
-	var write func(f *Finding, indent string)
-	write = func(f *Finding, indent string) {
-		key := [2]string{f.Subject, f.Message}
-		message := f.Message
-		if shown[key] {
-			message = "see above"
-		}
-		fmt.Fprintf(&b, "%-8s %s%s\n", f.State, indent, plugin.OneLine(strings.TrimSuffix(f.Subject+": "+message, ": ")))
-		if !shown[key] {
-			shown[key] = true
-			for _, d := range f.DependsOn {
-				write(d, indent+"  ")
-			}
-		}
-	}
-	write(a.Chain, "")
-
-	switch a.State {
-	case OK:
-		b.WriteString("\nNo problem found in the lines above. To try out the clients' network and mounts, run kubectl castellan verify.\n")
-	case Warning:
-		b.WriteString("\nThere are warnings.\n")
-	case Problem, Unknown:
-	}
-
-	writeCauses(&b, a.RootCauses)
-	if !a.Chain.complete() {
-		b.WriteString("\nThe lines marked unknown could not be checked, and may hide a cause.\n")
-	}
-
-	_, err := io.WriteString(out, b.String())
-	return err
-}
-
-// writeCauses writes the causes that share a remedy together, and that remedy once.
-func writeCauses(b *strings.Builder, causes []Finding) {
-	for len(causes) > 0 {
-		remedy := causes[0].Remedy
-		var others []Finding
-		b.WriteString("\n")
-		for _, cause := range causes {
-			if cause.Remedy != remedy {
-				others = append(others, cause)
-				continue
-			}
-			b.WriteString(cause.doInstead("").CauseAndRemedy())
-		}
-
-		if remedy != "" {
-			b.WriteString("Do:    " + plugin.OneLine(remedy) + "\n")
-		}
-		causes = others
-	}
 }

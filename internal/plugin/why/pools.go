@@ -20,8 +20,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
+// poolFilter selects pools by their name and their application metadata.
+type poolFilter func(name string, t tags) bool
+
+func anyPool(string, tags) bool { return true }
+
 // pools explains the matching pools that exist and have something to report.
-func (q *inquiry) pools(namespace string, match func(name string, t tags) bool) (findings []*Finding) {
+func (q *inquiry) pools(namespace string, match poolFilter) (findings []*Finding) {
 	if q.cephCluster(namespace) == nil {
 		return nil
 	}
@@ -76,6 +81,10 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 func (q *inquiry) poolAndOwner(namespace, name string) *Finding {
 	f := q.pool(namespace, name)
 	if f.State != OK {
+		// The deletion goes beside the pool's own trouble, because neither is the cause of the other.
+		if deletion := q.deletedBlockPool(namespace, name); deletion != nil {
+			return about(f.Subject).needs(deletion, f)
+		}
 		return f
 	}
 	if owner := q.blockPool(f, namespace, name); owner != nil {
@@ -84,9 +93,16 @@ func (q *inquiry) poolAndOwner(namespace, name string) *Finding {
 	return f
 }
 
+// aboutPool starts the finding about a pool that exists.
+func (q *inquiry) aboutPool(namespace string, p osd.Pool) *Finding {
+	f := q.aboutCeph(namespace, "pool "+p.Name)
+	f.effect.hidden = IsCephsOwnPool(p.Name)
+	return f
+}
+
 // fullPool explains a pool that takes no more writes, or returns nil.
 func (q *inquiry) fullPool(namespace string, p osd.Pool) *Finding {
-	f := q.aboutCeph(namespace, "pool "+p.Name)
+	f := q.aboutPool(namespace, p)
 	flags := strings.Split(p.FlagsNames, ",")
 
 	// A pool at its quota has both flags.
@@ -148,7 +164,7 @@ func (q *inquiry) blockPool(f *Finding, namespace, pool string) *Finding {
 
 // placementGroups explains whether a pool's PGs serve I/O, and which OSDs they miss.
 func (q *inquiry) placementGroups(namespace string, p osd.Pool) *Finding {
-	f := q.aboutCeph(namespace, "pool "+p.Name)
+	f := q.aboutPool(namespace, p)
 	c := q.ceph(namespace)
 	osds := c.osdsOf(p)
 	own := func(ids []string) []string {
@@ -195,6 +211,11 @@ func (q *inquiry) placementGroups(namespace string, p osd.Pool) *Finding {
 	if out := own(c.outOSDs()); len(out) > 0 {
 		return f.needs(asCausesOf(f.State, q.daemons(namespace, "osd", out))...)
 	}
+
+	// Pools share their OSDs, so they usually recover together.
+	if f.State == Warning && count.remedy() == health.RecoveryRemedy {
+		f.fact = "recovery"
+	}
 	return f.do(forUser(count.remedy(), namespace))
 }
 
@@ -218,13 +239,14 @@ func (q *inquiry) shortage(namespace string, p osd.Pool, state State) *Finding {
 		return nil
 	}
 
-	f := q.aboutCeph(namespace, "pool "+p.Name)
+	f := q.aboutPool(namespace, p)
 	f.is(state, "cannot become clean: it needs %d failure domains of type %s, and %d have OSDs", s.Needed, s.Domain, s.Have)
 	add := advice.Format("add another %s with a blank disk", s.Domain)
 	const replicated, safeSize = 1, 3
 	switch owner := q.ownerOf(f, namespace, p); {
 	case p.Type != replicated || s.Have < safeSize: // an erasure-coded pool cannot be resized
 		f.do(add)
+		f.fact = fmt.Sprint("shortage ", s) // one step cures all such pools
 	case owner != "":
 		f.do("%s, or set the pool's replicated.size to %d in the spec of %s", add, s.Have, owner)
 	default:
@@ -236,17 +258,41 @@ func (q *inquiry) shortage(namespace string, p osd.Pool, state State) *Finding {
 
 // hiddenShortages explains the pools that lack failure domains although Ceph is healthy. Their PGs keep the copies that have
 // nowhere to go, such as on a disk that was moved, so they are remapped for good.
-func (q *inquiry) hiddenShortages(namespace string) (findings []*Finding) {
-	c := q.ceph(namespace)
-	remapped, _ := c.status.PGMap.Except(func(state string) bool { return !pg.HasState(state, "remapped") })
-	if c.failure != nil || remapped == "" {
+func (q *inquiry) hiddenShortages(namespace string) []*Finding {
+	remapped, _ := q.ceph(namespace).status.PGMap.Except(func(state string) bool { return !pg.HasState(state, "remapped") })
+	if remapped == "" {
 		return nil
 	}
+	return q.shortages(namespace, anyPool)
+}
 
-	for _, p := range c.osdMap.Pools {
-		findings = append(findings, q.shortage(namespace, p, Warning))
+// shortages warns of the matching pools that lack failure domains.
+func (q *inquiry) shortages(namespace string, match poolFilter) (findings []*Finding) {
+	for _, p := range q.ceph(namespace).usersPoolsFirst() {
+		if !match(p.Name, p.Applications) {
+			continue
+		}
+		if f := q.shortage(namespace, p, Warning); f != nil {
+			findings = append(findings, f)
+		}
 	}
 	return findings
+}
+
+// IsCephsOwnPool reports whether a pool holds no data of users, such as .mgr. Ceph reserves the names with a leading dot.
+func IsCephsOwnPool(name string) bool { return strings.HasPrefix(name, ".") }
+
+// usersPoolsFirst returns all pools, with Ceph's own at the end. The first pool of a list often stands for the others.
+func (s *cephState) usersPoolsFirst() []osd.Pool {
+	var users, own []osd.Pool
+	for _, p := range s.osdMap.Pools {
+		if IsCephsOwnPool(p.Name) {
+			own = append(own, p)
+		} else {
+			users = append(users, p)
+		}
+	}
+	return append(users, own...)
 }
 
 // pgCount counts the PGs of a pool that serve no I/O, and those that do but are not clean.
@@ -304,7 +350,7 @@ func (q *inquiry) uncleanPools(namespace string) []*Finding {
 		return []*Finding{about("pools").is(Unknown, "%v", err)}
 	}
 
-	unclean := slices.DeleteFunc(slices.Clone(c.osdMap.Pools), func(p osd.Pool) bool {
+	unclean := slices.DeleteFunc(c.usersPoolsFirst(), func(p osd.Pool) bool {
 		count := countPGs(pgs, p)
 		return count.inactive+count.unclean == 0
 	})

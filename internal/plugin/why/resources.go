@@ -15,7 +15,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -173,29 +172,21 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		case !names.IsProblem(state.Type, state.Status):
 			f.is(OK, "ready")
 		case state.Reason == kit.ReasonInvalidSpec:
-			return f.reports(Problem, home, state.Message).do("correct that field%s", whereToEdit(obj, kind))
+			return f.invalidSpec(obj, home, state.Message)
 		case state.Reason == "WaitingForOSDs" && q.cephCluster(home) != nil:
 			return f.reports(Problem, home, state.Reason+": "+state.Message).needs(q.missingOSDs(home)...)
 		case awaitsCluster(state.Reason) && len(offline) == 0 && q.cephCluster(home) != nil:
 			return f.reports(Problem, home, state.Reason+": "+state.Message).needs(q.cluster(home))
+		case state.Type == names.ConditionDeletionIsBlocked:
+			f = blockedDeletion(obj).needs(f.DependsOn...)
 		default:
 			f.reports(Problem, home, state.Reason+": "+state.Message)
 		}
 	}
 
-	for _, c := range conditions {
-		switch {
-		case c.Type == names.ConditionReady, c.Type == names.ConditionDeletionIsBlocked, !names.IsProblem(c.Type, c.Status):
-			continue
-		case c.Type == names.ConditionCertificateExpiring && f.State == OK: // otherwise it would hide the resource's own problem
-			f.needs(expiringCertificate(obj))
-		case c.Type == names.ConditionSynced && c.Reason == copies.ReasonMasterUnreachable: // it is why a new user or bucket fails
-			f.needs(about("condition "+c.Type).reports(Problem, home, c.Message))
-		case c.Type == names.ConditionRedundancyReduced && q.cephCluster(home) != nil:
-			f.needs(about("condition "+c.Type).reports(Warning, home, c.Message).needs(q.daemons(home, "osd", q.ceph(home).weightlessOSDs())...))
-		default:
-			f.needs(about("condition "+c.Type).reports(Warning, home, c.Message))
-		}
+	// The operator no longer updates the other conditions of a resource that is being deleted.
+	if obj.GetDeletionTimestamp() == nil {
+		f.needs(q.otherConditions(obj, home, f.State)...)
 	}
 
 	for _, parent := range [][2]string{
@@ -218,15 +209,12 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 			f.needs(q.bucketProvisioner(field("spec.storageClassName")))
 		}
 	case "CephBlockPool":
-		pool := cmp.Or(field("status.info.poolName"), field("spec.name"), name)
-		f.needs(q.pools(home, func(p string, _ tags) bool { return p == pool })...)
+		f.needs(q.pools(home, poolsOf(obj))...)
 	case "CephFilesystem":
-		q.workloads(f, obj).needs(q.filesystemPools(home, name)...)
+		q.workloads(f, obj).needs(q.pools(home, poolsOf(obj))...)
 		q.withFilesystemChecks(f, home, name)
 	case "CephObjectStore", "CephObjectZone":
-		q.workloads(f, obj).needs(q.pools(home, func(p string, _ tags) bool {
-			return strings.HasPrefix(p, name+".rgw.") || p == field("spec.sharedPools.metadataPoolName") || p == field("spec.sharedPools.dataPoolName")
-		})...)
+		q.workloads(f, obj).needs(q.pools(home, poolsOf(obj))...)
 	case "Driver":
 		nodePlugins := q.troubledPods(f, client.InNamespace(namespace), client.MatchingLabels{"app": name + "-nodeplugin"})
 		q.workloads(f, obj).needs(nodePlugins...)
@@ -238,8 +226,8 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 
 	if subject, ok := clientSubject(kind, name); ok && q.cephCluster(home) != nil {
 		q.withChecks(f, home, subject)
-		if kind == "CephObjectStore" && f.State == OK { // otherwise it would hide the store's own problem
-			f.needs(q.gatewayDefect(home))
+		if kind == "CephObjectStore" {
+			f.needs(q.defectsOf(home, release.S3)...)
 		}
 		if failure := q.ceph(home).failure; !slices.Contains(f.DependsOn, failure) {
 			f.needs(failure)
@@ -248,18 +236,59 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	return f
 }
 
-// gatewayDefect warns of a release of Ceph whose healthy gateways refuse common S3 clients, or returns nil.
-func (q *inquiry) gatewayDefect(namespace string) *Finding {
-	problem, remedy := release.GatewayDefect(pods.VersionsInUse(q.cephCluster(namespace))...)
-	if problem == "" {
-		return nil
-	}
-	f := q.aboutCeph(namespace, "known defect").is(Warning, "%s", problem)
-	return f.do(builtRemedy(remedy) + "; see " + names.DocsURL + "reference/ceph-versions.md#s3-uploads-are-refused")
+// invalidSpec sets the verdict on a resource whose spec the operator refuses with a message.
+func (f *Finding) invalidSpec(obj client.Object, namespace, message string) *Finding {
+	return f.reports(Problem, namespace, message).do("correct that field%s", whereToEdit(obj, kit.KindOf(obj)))
 }
 
-func (q *inquiry) filesystemPools(namespace, name string) []*Finding {
-	return q.pools(namespace, func(_ string, t tags) bool { return t["cephfs"]["data"] == name || t["cephfs"]["metadata"] == name })
+// conditionFinding states a condition of a resource. namespace is that of its cluster.
+func conditionFinding(obj client.Object, c metav1.Condition, state State, namespace string) *Finding {
+	f := about(kit.Name(obj)).reports(state, namespace, c.Type+": "+c.Message)
+	f.fact = "condition " + c.Type + " " + c.Reason
+	return f
+}
+
+// otherConditions explains the conditions of a resource that are problems, apart from those that decide its own state.
+func (q *inquiry) otherConditions(obj *unstructured.Unstructured, home string, own State) (findings []*Finding) {
+	for _, c := range kube.Conditions(obj) {
+		if c.Type == names.ConditionReady || c.Type == names.ConditionDeletionIsBlocked || !names.IsProblem(c.Type, c.Status) {
+			continue
+		}
+
+		f := conditionFinding(obj, c, Warning, home)
+		switch {
+		case c.Type == names.ConditionCertificateExpiring && own == OK: // otherwise it would hide the resource's own problem
+			f = expiringCertificate(obj)
+		case c.Type == names.ConditionSynced && c.Reason == copies.ReasonMasterUnreachable: // it is why a new user or bucket fails
+			f.State = Problem
+		case c.Type == names.ConditionRedundancyReduced && q.cephCluster(home) != nil:
+			f.effect.hidden = true // the pools say the same
+			f.needs(q.shortages(home, poolsOf(obj))...).needs(q.daemons(home, "osd", q.ceph(home).weightlessOSDs())...)
+		}
+		findings = append(findings, f)
+	}
+	return findings
+}
+
+// poolsOf matches the pools of a CephBlockPool, CephFilesystem, CephObjectStore or CephObjectZone.
+func poolsOf(obj *unstructured.Unstructured) poolFilter {
+	name := obj.GetName()
+	switch obj.GetKind() {
+	case "CephBlockPool":
+		own := cmp.Or(text(obj, "status.info.poolName"), text(obj, "spec.name"), name)
+		return func(pool string, _ tags) bool { return pool == own }
+	case "CephFilesystem":
+		return poolsOfFilesystem(name)
+	}
+
+	shared := []string{text(obj, "spec.sharedPools.metadataPoolName"), text(obj, "spec.sharedPools.dataPoolName")}
+	return func(pool string, _ tags) bool {
+		return strings.HasPrefix(pool, name+".rgw.") || slices.Contains(shared, pool)
+	}
+}
+
+func poolsOfFilesystem(name string) poolFilter {
+	return func(_ string, t tags) bool { return t["cephfs"]["data"] == name || t["cephfs"]["metadata"] == name }
 }
 
 // fewDeployments returns the Deployments of a namespace, without those of which there is one for each disk or node.

@@ -140,6 +140,11 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 	v.growing = use.growing
 	owner := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
 
+	// A provisioned volume is named by a UUID, and its user knows it by its PVC.
+	if owner.UID != "" && strings.HasSuffix(name, string(owner.UID)) {
+		f.title = "PersistentVolume of PVC " + owner.Namespace + "/" + owner.Name
+	}
+
 	switch released := pv.Status.Phase == corev1.VolumeReleased; {
 	case awaitsDeletion(pv):
 		f.quotes(Problem, "released, and its data is yet to be deleted", plugin.LastWarning(q.events(f, pv)), v,
@@ -252,7 +257,7 @@ func (q *inquiry) storage(v volume) (findings []*Finding) {
 			findings = append(findings, q.volumePool(v, "topologyConstrainedPools", name))
 		}
 	}
-	return findings
+	return append(findings, q.deletionsUnder(v)...)
 }
 
 // filesystem explains a filesystem. That of an external cluster has no CephFilesystem.
@@ -270,7 +275,7 @@ func (q *inquiry) filesystem(namespace, name string) *Finding {
 		f.absent = true
 		return f.is(Problem, "does not exist")
 	}
-	return q.withFilesystemChecks(f.needs(q.filesystemPools(namespace, name)...), namespace, name)
+	return q.withFilesystemChecks(f.needs(q.pools(namespace, poolsOfFilesystem(name))...), namespace, name)
 }
 
 // filesystemPools returns the names of a filesystem's pools that have a role, which is "metadata" or "data".

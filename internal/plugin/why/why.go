@@ -241,7 +241,7 @@ func follow[T any](items []T, explain func(T) *Finding) (findings []*Finding) {
 	}
 
 	if more := len(items) - len(followed); more > 0 {
-		findings = append(findings, &Finding{Subject: fmt.Sprintf("%d more", more), State: Unknown, Message: "not followed", skipped: true})
+		findings = append(findings, &Finding{Subject: fmt.Sprintf("%d more like these", more), State: Unknown, Message: "not followed", skipped: true})
 	}
 	return findings
 }

@@ -200,6 +200,7 @@ func unready(pods []corev1.Pod) (found []*corev1.Pod) {
 func (q *inquiry) pod(p *corev1.Pod) *Finding {
 	f := about("Pod "+p.Namespace+"/"+p.Name).is(OK, "%s", p.Status.Phase)
 	f.title = podTitle(p)
+	f.effect.hidden = isCephDaemon(p) // its daemon or its Deployment says the same
 	if p.Status.Phase == corev1.PodSucceeded {
 		return f
 	}
@@ -404,6 +405,9 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 		want := ptr.Deref(d.Spec.Replicas, 1)
 		ready := d.Status.ReadyReplicas
 		outdated := d.Status.Replicas - d.Status.UpdatedReplicas
+
+		// These daemons have findings of their own, which say the same under the name that Ceph uses.
+		f.effect.hidden = slices.Contains([]string{"rook-ceph-mon", "rook-ceph-mgr", "rook-ceph-osd"}, d.Labels["app"])
 
 		switch {
 		case !found:

@@ -1,0 +1,245 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+)
+
+// maxCauses keeps the figures on the screen while many things are wrong.
+const maxCauses = 3
+
+// Render writes the verdict and the worst causes, and then the figures. With -o wide, it writes all causes and all lists.
+func (v View) Render(out io.Writer) error {
+	page := display.NewPage(out)
+	v.writeDiagnosis(page)
+
+	page.Paragraph()
+	page.Fields(slices.Concat(v.healthFields(), v.daemonFields(), v.capacityFields(), v.setupFields())...)
+
+	// A problem usually holds up an upgrade, so the stages' times would mean little.
+	if v.Diagnosis.State != why.Problem || page.Wide() {
+		writeTable(page, "Upgrade", upgradeRows(v.Upgrade), "DAEMONS", "NEW IMAGE", "TIME LEFT")
+	}
+	if v.AllPools || page.Wide() {
+		writeTable(page, "Pools", poolRows(v.Pools), "NAME", "STORED", "USABLE", "LARGEST FAILURE DOMAIN")
+	}
+	if v.AllDevices || page.Wide() {
+		writeTable(page, "Devices", deviceRows(v.Nodes), "NODE", "DEVICE", "SIZE", "TYPE", "USED", "REASON", "WHY")
+	}
+	if page.Wide() {
+		writeTable(page, "CSI drivers", driverRows(v.Drivers), "NAME", "PHASE", "CONTROLLER", "NODES", "MESSAGE")
+	}
+
+	why.WriteNotes(page, v.Diagnosis.Notes)
+	if len(v.Problems) > 0 {
+		page.Paragraph()
+		page.Text("Not shown: " + kit.FewOf(v.Problems, "; "))
+	}
+	return page.Err()
+}
+
+func (v View) writeDiagnosis(page display.Page) {
+	limit := maxCauses
+	if page.Wide() {
+		limit = v.Diagnosis.Causes()
+	}
+
+	v.Diagnosis.WriteVerdict(page, limit)
+	if all := v.Diagnosis.Causes(); all > limit {
+		page.Paragraph()
+		page.Text(fmt.Sprintf("These are the worst %d of %d causes. To see them all, run:", limit, all))
+		page.Command("kubectl castellan -n " + v.Cluster.Namespace + " why cluster")
+	}
+	v.Diagnosis.WriteUnchecked(page)
+}
+
+// writeTable writes a section with a table, if there are rows.
+func writeTable(page display.Page, heading string, cells [][]string, columns ...string) {
+	if len(cells) == 0 {
+		return
+	}
+
+	rows := make([]display.Row, len(cells))
+	for i := range cells {
+		rows[i].Cells = cells[i]
+	}
+	page.Section(heading).Table(display.Columns(columns...), rows)
+}
+
+// current reports whether the figures about Ceph describe the present.
+func (v View) current() bool {
+	reported := v.Cluster.Status.CephStatus
+	unknown := reported != nil && reported.Health == cephstatus.HealthUnknown
+	return !v.OperatorDown && !unknown && downtime.Paused(v.Cluster) == nil
+}
+
+// healthFields returns the phase, Ceph's health, and what the user has put on hold.
+func (v View) healthFields() []display.Field {
+	s := v.Cluster.Status
+	phase := cmp.Or(string(s.Phase), "not reconciled yet")
+	if s.ObservedGeneration != 0 && s.ObservedGeneration < v.Cluster.Generation {
+		phase += " (the newest spec is not in effect yet)"
+	}
+	fields := []display.Field{{Label: "Phase", Value: phase}}
+
+	// While the cluster is stopping or stopped, that is a cause, and Ceph has no health.
+	if downtime.Paused(v.Cluster) != nil {
+		return fields
+	}
+	if s.CephStatus != nil {
+		fields = append(fields, v.healthField(s.CephStatus))
+	}
+
+	if stop := cephv1.FindCondition(s.Conditions, names.ConditionStopped); stop != nil {
+		fields = append(fields, display.Field{Label: "Stop", Value: stop.Message, Severity: display.Warning})
+	}
+	if maintenance := cephv1.FindCondition(s.Conditions, names.ConditionNodeMaintenance); maintenance != nil {
+		fields = append(fields, display.Field{Label: "Maintenance", Value: maintenance.Message, Severity: display.Warning})
+	}
+	return fields
+}
+
+// healthField names Ceph's health checks only by their codes, because the causes explain them.
+func (v View) healthField(h *cephv1.CephStatus) display.Field {
+	field := display.Field{Label: "Health", Value: h.Health, Severity: display.Warning}
+	if !v.current() {
+		field.Value = "unknown"
+		return field
+	}
+
+	switch h.Health {
+	case cephstatus.HealthOK:
+		field.Severity = display.Good
+	case cephstatus.HealthErr:
+		field.Severity = display.Problem
+	}
+
+	// This is the age of the health, and not of the last check, because the operator does not write a timestamp alone.
+	if at, err := time.Parse(time.RFC3339, h.LastChanged); err == nil {
+		field.Value += " for " + plugin.Age(v.Now, at)
+	}
+
+	codes := slices.Sorted(maps.Keys(h.Details))
+	if slices.ContainsFunc(codes, diagnose.AESKeyCheck) {
+		codes = append(slices.DeleteFunc(codes, diagnose.AESKeyCheck), diagnose.AESKeysCode)
+	}
+	if len(codes) > 0 {
+		field.Value += ": " + strings.Join(codes, ", ")
+	}
+	return field
+}
+
+// daemonFields returns the numbers of mons, OSDs and PGs that are in service.
+func (v View) daemonFields() (fields []display.Field) {
+	if !v.current() {
+		return nil
+	}
+
+	if mons := v.Cluster.Status.Mon; mons != nil {
+		value := fmt.Sprintf("%d of %d in quorum", mons.InQuorum, mons.Desired)
+		fields = append(fields, display.Field{Label: "Mons", Value: value, Severity: warningIf(mons.InQuorum < mons.Desired)})
+	}
+	if osds := v.Cluster.Status.OSD; osds != nil {
+		value := fmt.Sprintf("%d up, %d in, of %d", osds.Up, osds.In, osds.Total)
+		fields = append(fields, display.Field{Label: "OSDs", Value: value, Severity: warningIf(min(osds.Up, osds.In) < osds.Total)})
+	}
+	if len(v.PGs) > 0 {
+		fields = append(fields, dataField(v.PGs))
+	}
+	return fields
+}
+
+func warningIf(lacking bool) display.Severity {
+	if lacking {
+		return display.Warning
+	}
+	return display.Plain
+}
+
+// dataField says what the worst state among the PGs means for the data.
+func dataField(states []cephstatus.StateCount) display.Field {
+	var total, inactive, degraded, unclean int
+	for _, s := range states {
+		total += s.Count
+		switch {
+		case !pg.HasState(s.State, "active"), pg.HasState(s.State, "stale"), pg.HasState(s.State, "laggy"):
+			inactive += s.Count
+		case pg.HasState(s.State, "degraded"), pg.HasState(s.State, "undersized"):
+			degraded += s.Count
+		case !pg.Clean(s.State):
+			unclean += s.Count
+		}
+	}
+
+	field := display.Field{Label: "Data", Value: fmt.Sprintf("all %d PGs are active and clean", total)}
+	switch {
+	case inactive > 0:
+		field.Value = fmt.Sprintf("%d of %d PGs serve no I/O", inactive, total)
+		field.Severity = display.Problem
+	case degraded > 0:
+		field.Value = fmt.Sprintf("all PGs are active; %d of %d lack a copy", degraded, total)
+		field.Severity = display.Warning
+	case unclean > 0:
+		field.Value = fmt.Sprintf("all PGs are active; %d of %d are not clean", unclean, total)
+		field.Severity = display.Warning
+	}
+	return field
+}
+
+// setupFields returns the disks, the CSI drivers and the version of Ceph.
+func (v View) setupFields() (fields []display.Field) {
+	if disks := describeDisks(v.Nodes); disks != "" {
+		fields = append(fields, display.Field{Label: "Disks", Value: disks})
+	}
+
+	var drivers []string
+	for _, d := range v.Drivers {
+		kind, _ := layout.TypeOf(d.Name)
+		drivers = append(drivers, cmp.Or(string(kind), d.Name)+" "+cmp.Or(d.Status.Phase, "not reconciled yet"))
+	}
+	if len(drivers) > 0 {
+		fields = append(fields, display.Field{Label: "CSI drivers", Value: kit.Few(drivers)})
+	}
+
+	if version := v.Cluster.Status.CephVersion; version != nil {
+		fields = append(fields, display.Field{Label: "Ceph", Value: strings.TrimSpace(version.Version + " " + version.Image)})
+	}
+	if v.Upgrade != nil {
+		progress, left := upgradeLine(v.Upgrade)
+		fields = append(fields, display.Field{Label: "Upgrade", Value: progress + ", " + left + " if nothing holds it up"})
+	}
+	return fields
+}
+
+func driverRows(list []csiv1.Driver) (rows [][]string) {
+	for _, d := range list {
+		s := d.Status
+		rows = append(rows, []string{d.Name, plugin.Dash(s.Phase), podCount(s.ControllerPlugin), podCount(s.NodePlugin), s.Message})
+	}
+	return rows
+}
+
+func podCount(c *csiv1.PodCount) string {
+	if c == nil {
+		return "-"
+	}
+	return fmt.Sprintf("%d/%d", c.Available, c.Desired)
+}

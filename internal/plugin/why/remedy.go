@@ -1,0 +1,83 @@
+package why
+
+import (
+	"regexp"
+	"strings"
+)
+
+// remedyPart is a piece of a remedy: words, or a command to paste.
+type remedyPart struct {
+	text      string
+	isCommand bool
+}
+
+var (
+	// commandStart matches a command of several words between backticks, or the beginning of a command of kubectl.
+	commandStart = regexp.MustCompile("`[^` ]+ [^`]+`|(?:^|[ (])kubectl ")
+	// sentenceGoesOn matches the words with which a sentence continues after a command.
+	sentenceGoesOn = regexp.MustCompile(`^ (?:and|or|if|to|for|at|with|once|shows|lists|tries|in the|on the)\b(?: |$|[;,.])`)
+)
+
+// splitRemedy separates the commands of a remedy from its words. The operator stores a remedy as one string, so this
+// relies on how we write them. That is safe, because a remedy has only our own words and valid names.
+func splitRemedy(remedy string) (parts []remedyPart) {
+	addWords := func(words string) {
+		if words = strings.Trim(strings.TrimLeft(words, ";,.) "), "( "); words != "" {
+			parts = append(parts, remedyPart{text: words})
+		}
+	}
+
+	for {
+		match := commandStart.FindStringIndex(remedy)
+		if match == nil {
+			addWords(remedy)
+			return parts
+		}
+
+		before := remedy[:match[0]]
+		rest := strings.TrimLeft(remedy[match[0]:], " (")
+		addWords(before)
+
+		var command string
+		if quoted, isQuoted := strings.CutPrefix(rest, "`"); isQuoted {
+			command, remedy, _ = strings.Cut(quoted, "`")
+		} else {
+			// A command that has a clause of its own runs to the end of that clause, whatever the names in it are.
+			ownClause := strings.HasSuffix(before, ":") || len(parts) == 0
+			command = rest[:commandLength(rest, ownClause)]
+			remedy = rest[len(command):]
+		}
+		parts = append(parts, remedyPart{text: command, isCommand: true})
+	}
+}
+
+// commandLength returns the length of the command with which a text begins.
+func commandLength(text string, ownClause bool) int {
+	quoted := false
+	parentheses := 0
+
+	for i, c := range text {
+		rest := text[i:]
+		endsClause := strings.ContainsRune(";,.", c) && (len(rest) == 1 || rest[1] == ' ')
+
+		switch {
+		case c == '\'':
+			quoted = !quoted
+		case quoted:
+			continue
+		case strings.HasPrefix(rest, " ("):
+			return i
+		case c == '(':
+			parentheses++
+		case c == ')' && parentheses > 0:
+			parentheses--
+		case c == ')':
+			return i
+		case endsClause && !strings.HasSuffix(text[:i], ".."): // three dots stand for the rest of a path
+			return i
+		case !ownClause && sentenceGoesOn.MatchString(rest):
+			return i
+		}
+	}
+	return len(text)
+}

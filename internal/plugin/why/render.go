@@ -1,0 +1,234 @@
+package why
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
+)
+
+const (
+	// labelColumns is the width of "Cause: " and of the labels below it.
+	labelColumns = 7
+	// stateColumns is the width of a state in the chain.
+	stateColumns = 9
+	// maxEffects limits the effects of one cause, except with -o wide.
+	maxEffects = 6
+)
+
+func (s State) severity() display.Severity {
+	return map[State]display.Severity{OK: display.Good, Warning: display.Warning, Problem: display.Problem, Unknown: display.Warning}[s]
+}
+
+// Render writes the verdict and the causes with their remedies. The chain follows if there is no cause, or with -o wide.
+func (a Answer) Render(out io.Writer) error {
+	page := display.NewPage(out)
+	a.WriteVerdict(page, a.Causes())
+
+	if len(a.RootCauses) == 0 || page.Wide() {
+		a.writeChain(page)
+	} else {
+		a.WriteUnchecked(page)
+	}
+	WriteNotes(page, a.Notes)
+
+	if a.State == OK {
+		page.Paragraph()
+		page.Text("To try out the clients' network and mounts, run:")
+		page.Command("kubectl castellan verify")
+	}
+	return page.Err()
+}
+
+// WriteVerdict writes a line that sums up the answer, and then at most limit causes, the worst first.
+func (a Answer) WriteVerdict(page display.Page, limit int) {
+	page.Marked(a.State.severity(), a.headline())
+
+	first := a.RootCauses[:min(limit, len(a.RootCauses))]
+	others := a.OtherWarnings[:min(limit-len(first), len(a.OtherWarnings))]
+
+	if len(first) > 0 {
+		page.Paragraph()
+	}
+	if a.State == Problem {
+		WriteCauses(page, Problem, first)
+	} else {
+		WriteCauses(page, Warning, first)
+	}
+
+	if len(others) > 0 {
+		page.Paragraph()
+		page.Marked(display.Warning, "It also has "+counted(len(a.OtherWarnings), "warning")+":")
+		WriteCauses(page, Warning, others)
+	}
+}
+
+// Causes returns the number of causes, of problems and warnings together.
+func (a Answer) Causes() int { return len(a.RootCauses) + len(a.OtherWarnings) }
+
+func (a Answer) headline() string {
+	subject := a.Chain.Subject
+	count := len(a.RootCauses)
+
+	switch {
+	case a.State == OK:
+		return "No problem found in " + subject + "."
+	case a.State == Unknown && count == 0:
+		return subject + " could not be checked completely."
+	case a.State == Unknown:
+		return subject + " has " + counted(count, "warning") + ", and could not be checked completely."
+	case a.State == Warning:
+		return subject + " has " + counted(count, "warning") + "."
+	}
+	return subject + " has " + counted(count, "problem") + "."
+}
+
+func counted(count int, noun string) string {
+	if count == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", count, noun)
+}
+
+// WriteCauses writes each cause with what it affects, in the color of a state. The causes that share a remedy go
+// together, above that remedy.
+func WriteCauses(page display.Page, state State, causes []Finding) {
+	// Several causes can have one effect, which is written only below the first.
+	written := map[string]bool{}
+
+	for i, first := range causes {
+		sharesRemedy := func(other Finding) bool { return other.Remedy == first.Remedy }
+		if slices.ContainsFunc(causes[:i], sharesRemedy) {
+			continue
+		}
+		if i > 0 {
+			page.Paragraph()
+		}
+
+		for _, cause := range causes[i:] {
+			if sharesRemedy(cause) {
+				body := page.Labeled(state.severity(), "Cause:", labelColumns)
+				body.Marked(display.Strong, cause.statement())
+				writeEffects(body, cause.Affects, written)
+			}
+		}
+
+		if first.Remedy != "" {
+			writeRemedy(page.Labeled(display.Good, "Do:", labelColumns), first.Remedy)
+		}
+		if first.Tip != "" {
+			writeRemedy(page.Labeled(display.Plain, "Tip:", labelColumns), first.Tip)
+		}
+	}
+}
+
+// writeEffects writes the effects that are not written yet, and records them.
+func writeEffects(page display.Page, effects []string, written map[string]bool) {
+	effects = slices.DeleteFunc(slices.Clone(effects), func(effect string) bool { return written[effect] })
+	if len(effects) == 0 {
+		return
+	}
+	if more := len(effects) - maxEffects; more > 1 && !page.Wide() {
+		effects = append(effects[:maxEffects], fmt.Sprintf("%d more, which -o wide lists", more))
+	}
+
+	// The bullets show where an effect begins, since a long one wraps.
+	bullet := "- "
+	if len(effects) == 1 {
+		bullet = ""
+	}
+
+	list := page.Labeled(display.Plain, "Affects: ", 0)
+	for _, effect := range effects {
+		list.Labeled(display.Plain, bullet, 0).Text(effect)
+		written[effect] = true
+	}
+}
+
+func writeRemedy(page display.Page, remedy string) {
+	for i, part := range splitRemedy(remedy) {
+		switch {
+		case !part.isCommand:
+			for _, step := range strings.SplitAfter(part.text, "; ") {
+				page.Text(step)
+			}
+		case i == 0:
+			page.Text("run:")
+			page.Command(part.text)
+		default:
+			page.Command(part.text)
+		}
+	}
+}
+
+// writeChain writes all that was checked, as an indented list.
+func (a Answer) writeChain(page display.Page) {
+	page.Paragraph()
+
+	// Many subjects share a dependency, such as a node. Its message and its own dependencies are written only once.
+	written := map[string]bool{}
+	var write func(f *Finding, depth int)
+	write = func(f *Finding, depth int) {
+		if f.note {
+			return
+		}
+
+		// A subject that is fine by itself is not marked with the state of its dependencies.
+		label := string(f.State)
+		if f.inherits {
+			label = ""
+		}
+		line := page.Labeled(f.State.severity(), label, stateColumns+2*depth)
+
+		if written[f.statement()] {
+			line.Marked(display.Faint, f.Subject+": see above")
+			return
+		}
+		written[f.statement()] = true
+
+		line.Text(f.statement())
+		for _, d := range f.DependsOn {
+			write(d, depth+1)
+		}
+	}
+	write(a.Chain, 0)
+}
+
+// WriteUnchecked writes what could not be checked, or was left out, if there is any.
+func (a Answer) WriteUnchecked(page display.Page) {
+	var messages []string
+	subjects := map[string][]string{}
+	a.Chain.walk(func(f *Finding) {
+		if f.State != Unknown || f.inherits || slices.Contains(subjects[f.Message], f.Subject) {
+			return
+		}
+
+		// One failed read often leaves many subjects unknown.
+		if subjects[f.Message] == nil {
+			messages = append(messages, f.Message)
+		}
+		subjects[f.Message] = append(subjects[f.Message], f.Subject)
+	})
+	if len(messages) == 0 {
+		return
+	}
+
+	page.Paragraph()
+	page.Text("What was not checked may hide a cause:")
+	for _, message := range messages {
+		page.Labeled(Unknown.severity(), string(Unknown), stateColumns).Text(strings.TrimSuffix(kit.Few(subjects[message])+": "+message, ": "))
+	}
+}
+
+// WriteNotes writes the notes of an answer, if there are any.
+func WriteNotes(page display.Page, notes []string) {
+	if len(notes) > 0 {
+		page.Paragraph()
+	}
+	for _, note := range notes {
+		page.Labeled(display.Faint, "Note:", labelColumns).Text(note)
+	}
+}
