@@ -1,0 +1,247 @@
+package operator_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	statuscmd "github.com/castellan-storage/castellan/internal/plugin/status"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+)
+
+// The screen of a person in a hurry.
+const (
+	screenLines   = 30
+	screenColumns = 100
+)
+
+// situation is something that commonly happens to a small cluster. Each of its faults is a cause of its own.
+type situation struct {
+	name   string
+	faults []func(*world)
+}
+
+func situations() []situation {
+	crashOSD := func(w *world) { w.sim.Break("osd.4", true) }
+	powerOff := func(node string) func(*world) { return func(w *world) { w.sim.Kill(node) } }
+	of := func(name string, faults ...func(*world)) situation { return situation{name, faults} }
+
+	return []situation{
+		of("healthy"),
+		of("osd-crashes", crashOSD),
+		of("node-down", powerOff("n3")),
+		of("node-drained", (*world).drainNode),
+		of("disk-failing", (*world).failSMART),
+		of("disk-awaits-swap", (*world).requestReplacement),
+		of("host-without-osds", (*world).moveOSDsOffAHost),
+		of("nearly-full", (*world).fillOSD),
+		of("pool-deleted", (*world).deletePoolInUse),
+		of("cluster-deleted", func(w *world) { w.must(w.c.Delete(w.Context(), w.cluster())) }),
+		of("typo-in-spec", func(w *world) { w.patch(w.cluster(), `{"spec":{"mgr":{"modules":[{"name":"typo","enabled":true}]}}}`) }),
+		of("upgrade-fails", (*world).upgradeToBrokenImage),
+		of("two-nodes-down", powerOff("n2"), powerOff("n3")),
+		of("node-down-and-pool-deleted", (*world).deletePoolInUse, powerOff("n3")),
+		of("osd-crashes-and-nearly-full", (*world).fillOSD, crashOSD),
+	}
+}
+
+// newShop returns a world with two PVCs in its pool, whose pods report their containers as a kubelet does.
+func newShop(t *testing.T) *world {
+	w := newWorld(t)
+	w.sim.Clock = func() time.Time { return w.run.Env.Clock.Now() }
+	w.sim.ReportContainers()
+	w.plugin.Now = func() time.Time { return w.run.Start }
+
+	w.patch(w.cluster(), `{"spec":{"disruptionManagement":{"managePodBudgets":true}}}`)
+	w.addVolume("db", 1)
+	w.addVolume("uploads", 2)
+	w.settle()
+	return w
+}
+
+func (w *world) patch(obj client.Object, patch string) {
+	w.Helper()
+	w.must(w.c.Patch(w.Context(), obj, client.RawPatch(types.MergePatchType, []byte(patch))))
+}
+
+func (w *world) annotateOSD(id int, key, value string) {
+	d := &appsv1.Deployment{}
+	d.Namespace = ns
+	d.Name = spec.Name(id)
+	w.patch(d, fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, key, value))
+}
+
+// requestReplacement first takes out the spare disk, which the operator could not tell from a new one.
+func (w *world) requestReplacement() {
+	w.sim.Pull("n3", "sdd")
+	w.rescan()
+	w.annotateOSD(5, names.ReplaceAnnotation, spec.Replace.Confirmation(5))
+}
+
+func (w *world) upgradeToBrokenImage() {
+	const broken = "example.org/ceph:v20.2.5"
+	w.sim.Break(broken, true)
+	w.patch(w.cluster(), `{"spec":{"cephVersion":{"image":"`+broken+`"}}}`)
+}
+
+func (w *world) drainNode() {
+	w.patch(w.parse(`{apiVersion: v1, kind: Node, metadata: {name: n2}}`)[0], `{"spec":{"unschedulable":true}}`)
+	w.settle()
+	_, err := w.sim.Evict(w.Context(), "n2")
+	w.must(err)
+}
+
+func (w *world) moveOSDsOffAHost() {
+	for id := range 6 {
+		if node, _ := w.diskOf(id); node == "n1" {
+			w.annotateOSD(id, names.CrushLocationAnnotation, "root=default host=n2")
+		}
+	}
+}
+
+func (w *world) fillOSD() {
+	w.ceph.SetHealth("OSD_NEARFULL", "HEALTH_WARN", "1 nearfull osd(s)", "osd.1 is near full")
+	w.ceph.SetHealth("POOL_NEARFULL", "HEALTH_WARN", "2 pool(s) nearfull", "pool '.mgr' is nearfull", "pool 'vms' is nearfull")
+}
+
+func (w *world) failSMART() {
+	w.scrape(1, cephtest.SMARTFailed)
+	w.startSMARTPeriod()
+	w.pollDisks(10)
+}
+
+const poolVMs = `{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: vms, namespace: rook-ceph}}`
+
+func (w *world) deletePoolInUse() {
+	w.must(w.c.Delete(w.Context(), w.parse(poolVMs)[0]))
+}
+
+// addVolume creates a bound PVC in the pool vms, with the names that ceph-csi would choose.
+func (w *world) addVolume(name string, number int) {
+	uuid := fmt.Sprintf("6f1c2b9e-3d4a-4c58-9b7e-%012d", number)
+	w.ceph.PutImage(cephtest.Image{Pool: "vms", Name: "csi-vol-" + uuid})
+	w.createWithStatus(fmt.Sprintf(`{apiVersion: v1, kind: PersistentVolume, metadata: {name: pvc-%s}, spec: {
+  claimRef: {namespace: shop, name: %s, uid: %[1]s},
+  csi: {driver: rbd.csi.ceph.com, volumeHandle: %[1]s, volumeAttributes: {clusterID: rook-ceph, pool: vms, imageName: csi-vol-%[1]s},
+    nodeStageSecretRef: {namespace: rook-ceph, name: rook-csi-rbd-node}}}}`, uuid, name), `{"phase":"Bound"}`)
+	w.createWithStatus(fmt.Sprintf(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: %s, namespace: shop}, spec: {volumeName: pvc-%s}}`, name, uuid),
+		`{"phase":"Bound"}`)
+}
+
+// screens returns what "status" and "why cluster" print, and their answer.
+func (w *world) screens() (status, whyCluster string, answer why.Answer) {
+	var statusText, whyText strings.Builder
+	view, err := statuscmd.Read(w.Context(), w.plugin, plugin.Target{Namespace: ns})
+	w.must(err)
+	w.must(view.Render(&statusText))
+
+	answer, err = why.Ask(w.Context(), w.plugin, plugin.Target{Namespace: ns}, "cluster")
+	w.must(err)
+	w.must(answer.Render(&whyText))
+	return statusText.String(), whyText.String(), answer
+}
+
+// internals matches what users do not know: UUIDs, and the operator's components.
+var internals = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-|component|condition`)
+
+func (w *world) checkScreen(command, screen string) {
+	w.Helper()
+	if lines := strings.Count(screen, "\n"); lines > screenLines {
+		w.Errorf("%s has %d lines, want at most %d", command, lines, screenLines)
+	}
+	for line := range strings.SplitSeq(screen, "\n") {
+		if utf8.RuneCountInString(line) > screenColumns {
+			w.Errorf("%s has a line of over %d columns: %s", command, screenColumns, line)
+		}
+	}
+	if found := internals.FindString(screen); found != "" {
+		w.Errorf("%s has %q, want the names that the user knows", command, found)
+	}
+}
+
+// After a change of the output, run this test with -update, and read testdata/screens as a user in a hurry would.
+func TestStatusAndWhyFitAScreen(t *testing.T) {
+	for _, s := range situations() {
+		t.Run(s.name, func(t *testing.T) {
+			w := newShop(t)
+			for _, fault := range s.faults {
+				fault(w)
+			}
+			w.settle()
+			w.settle()
+
+			status, whyCluster, answer := w.screens()
+
+			w.checkScreen("status", status)
+			w.checkScreen("why cluster", whyCluster)
+			causes := slices.Concat(answer.RootCauses, answer.OtherWarnings)
+			if len(causes) != len(s.faults) {
+				t.Errorf("there are %d causes, want one for each of the %d faults", len(causes), len(s.faults))
+			}
+			for _, cause := range causes {
+				if cause.Remedy == "" {
+					t.Errorf("the cause %s has no next step", cause.Subject)
+				}
+			}
+
+			got := "$ kubectl castellan status\n" + status + "\n$ kubectl castellan why cluster\n" + whyCluster
+			golden := filepath.Join("testdata", "screens", s.name+".txt")
+			if *update {
+				w.must(os.WriteFile(golden, []byte(got), 0o644))
+			}
+			want, err := os.ReadFile(golden)
+			w.must(err)
+			if diff := cmp.Diff(string(want), got); diff != "" {
+				t.Errorf("%s differs (-want +got):\n%s", golden, diff)
+			}
+		})
+	}
+}
+
+// Renaming a pool in a chart's values deletes the old one. Its conditions then stay as they were.
+func TestWarningDoesNotHideThatAPoolIsBeingDeleted(t *testing.T) {
+	w := newShop(t)
+	w.installRBDDriver()
+	w.patch(w.parse(poolVMs)[0], `{"spec":{"deviceClass":"ssd","enableCrushUpdates":true}}`)
+	w.settle()
+	w.contains(w.answerAbout("cluster"), names.ConditionAutoscalerBlocked)
+
+	w.deletePoolInUse()
+	w.settle()
+
+	const deletion = "warning|CephBlockPool rook-ceph/vms: is being deleted: deletion waits for PVC shop/db, PVC shop/uploads* => *restore-deleted*"
+	for _, subject := range []string{"cluster", "pool/vms", "pvc/db"} {
+		w.why(subject, deletion)
+	}
+	w.status("^.*\n\nCause: CephBlockPool rook-ceph/vms: is being deleted.*\nDo: .*restore-deleted", names.ConditionAutoscalerBlocked)
+
+	t.Log("it also comes before a warning of Ceph")
+	w.fillOSD()
+	for _, subject := range []string{"cluster", "pool/vms", "pvc/db"} {
+		w.why(subject, deletion+"|OSD_NEARFULL*")
+	}
+}
+
+func (w *world) installRBDDriver() {
+	w.create(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: csi}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}`)
+	w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`,
+		`{"observedGeneration":1,"readyReplicas":1}`)
+	w.nodePlugin("rbd", "client", podReady)
+}
