@@ -52,7 +52,7 @@ func (a *adviceLab) usedDisks() commonFault {
 		subject: "cephblockpool/replicapool", named: "disk /dev/loop.* of node node2.*is not used: it holds a", advice: "wipefs",
 		repair: func(t *testing.T, _ string) {
 			answer := a.why(t, "cluster", "(?s)Cause: disk .* of node node2.*Cause: disk .* of node node3")
-			for _, step := range regexp.MustCompile("`(wipefs .*)` on node (\\w+)").FindAllStringSubmatch(answer, -1) {
+			for _, step := range regexp.MustCompile(`(wipefs .*?) on node (\w+)`).FindAllStringSubmatch(answer, -1) {
 				a.lab.MustExec(t, step[2], "sh", "-c", step[1])
 			}
 		},

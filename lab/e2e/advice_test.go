@@ -125,7 +125,7 @@ func (a *adviceLab) follow(t *testing.T, fault commonFault) {
 	testlab.Until(t, stepTimeout, "why no longer names it", func(ctx context.Context) error {
 		// The subject itself may be gone.
 		answer, _ := a.shell.command(ctx, "kubectl castellan why "+fault.subject).CombinedOutput()
-		if stillNamed.Match(answer) {
+		if stillNamed.Match(unwrap("why", answer)) {
 			return errors.New(string(answer))
 		}
 		return nil

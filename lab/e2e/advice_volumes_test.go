@@ -224,7 +224,7 @@ func (a *adviceLab) accidents() []commonFault {
 		name:    "a PersistentVolume was deleted by mistake",
 		prepare: withData("shop"),
 		cause:   func(t *testing.T) { a.shell.run(t, "kubectl delete pv "+pv+" --wait=false") },
-		subject: "pvc/shop", named: "PersistentVolume pvc-.*: deleted", advice: "change-an-existing-volume",
+		subject: "pvc/shop", named: "PersistentVolume of PVC default/shop: deleted", advice: "change-an-existing-volume",
 		repair: func(t *testing.T, _ string) {
 			a.shell.run(t, "kubectl delete pod shop-on-"+a.node)
 			dir := t.TempDir()

@@ -130,7 +130,8 @@ func (c *cluster) pluginShows(t *testing.T, args []string, words ...string) {
 	testlab.Until(t, time.Minute, fmt.Sprintf("%v shows %q", args, words), func(context.Context) error {
 		cmd, out := c.plugin(t, args...)
 		_ = cmd.Wait() // why exits with an error if it finds a problem
-		if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(out.String(), w) }) {
+		text := string(unwrap(strings.Join(args, " "), []byte(out.String())))
+		if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) }) {
 			return errors.New(out.String())
 		}
 		return nil

@@ -20,11 +20,28 @@ import (
 // diagnosis is a cluster with the example pool, StorageClass and CSI driver.
 type diagnosis struct{ *cluster }
 
+var (
+	// diagnosing matches a command line whose output is a diagnosis, with or without "kubectl castellan".
+	diagnosing = regexp.MustCompile(`(?:^|castellan )(?:-\S+ \S+ )*(?:why|status|health|verify)\b`)
+	// continuation matches a line break within one cause, remedy or field, whose further lines are indented beyond its label.
+	continuation = regexp.MustCompile(`\n {7,}`)
+)
+
+// unwrap puts each cause, remedy and field of a diagnosis on one line, so that a pattern need not know where it wraps.
+// What a cause affects joins the cause's line. The output of any other command line stays as it is.
+func unwrap(line string, out []byte) []byte {
+	if !diagnosing.MatchString(line) {
+		return out
+	}
+	return continuation.ReplaceAll(out, []byte(" "))
+}
+
 // try runs the plugin, and fails unless it exits with code and its output matches the pattern.
 func (d diagnosis) try(ctx context.Context, stdin, line string, code int, pattern string) (string, error) {
 	cmd := exec.CommandContext(ctx, filepath.Join(binDir(), "kubectl-castellan"), append([]string{"--kubeconfig", d.lab.Kubeconfig}, strings.Fields(line)...)...)
 	cmd.Stdin = strings.NewReader(stdin)
 	out, _ := cmd.CombinedOutput()
+	out = unwrap(line, out)
 	if got := cmd.ProcessState.ExitCode(); got != code || !regexp.MustCompile(pattern).Match(out) {
 		return "", fmt.Errorf("%s: want exit code %d and %q, got %d:\n%s", line, code, pattern, got, out)
 	}
@@ -51,9 +68,10 @@ func (d diagnosis) why(t *testing.T, subject, pattern string) (out string) {
 	return out
 }
 
-// obey runs the kubectl commands that an answer recommends.
+// obey runs the kubectl commands that an answer recommends, without those for the warnings beside a problem.
 func (d diagnosis) obey(t *testing.T, answer string) {
 	t.Helper()
+	answer, _, _ = strings.Cut(answer, "\nIt also has ")
 	for _, m := range regexp.MustCompile(`(?m)^Do: +(?:.*: )?kubectl (.*)`).FindAllStringSubmatch(answer, -1) {
 		d.lab.MustKubectl(t, strings.Fields(m[1])...)
 	}
@@ -109,7 +127,7 @@ func TestDiagnose(t *testing.T) {
 		d.lab.MustKubectl(t, "-n", ceph.Namespace, "scale", "deployment", "rook-ceph-osd-0", "--replicas=0")
 		d.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", "osd=1")
 		d.createExample(t, "default", "pvc-rbd.yaml", "rbd-pvc", "data")
-		answer := d.why(t, "pvc/data", "(?s)serve no I/O.*Cause: [^\n]*osd-0: scaled to 0.*Cause: Node "+node+": cordoned")
+		answer := d.why(t, "pvc/data", "(?s)Cause: [^\n]*osd-0: scaled to 0[^\n]*serve no I/O.*Cause: Node "+node+": cordoned")
 		d.why(t, "cluster", "Cause: Node "+node)
 		d.why(t, "node/"+node, "cordoned")
 		fmt.Print(d.expect(t, "", "health", 2, "Cause: Node "+node))
@@ -119,12 +137,12 @@ func TestDiagnose(t *testing.T) {
 	t.Run("no quorum", func(t *testing.T) {
 		d.lab.MustKubectl(t, "cordon", d.nodeOf(t, "mon=b"), d.nodeOf(t, "mon=c"))
 		d.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", "mon in (b,c)")
-		answer := d.why(t, "cluster", "(?s)mons do not answer.*Cause: Node.*Cause: Node")
+		answer := d.why(t, "cluster", "(?s)Cause: Node[^\n]*mons do not answer.*Cause: Node")
 		d.expect(t, "", "ceph daemon mon.a mon_status", 0, "probing|electing")
 		fmt.Print(d.expect(t, "", "ceph status", 1, "timed out"))
 		d.expect(t, cephManifest("CephBlockPool", "x", "{replicated: {size: 3}}"), "plan -f -", 1, "error: cannot plan without Ceph")
 		d.obey(t, answer)
-		d.why(t, "pvc/data", "No problem found|There are warnings")
+		d.why(t, "pvc/data", `No problem found|has \d+ warnings?\.`)
 		d.readBack(t)
 	})
 }

@@ -122,7 +122,7 @@ func (k *kernelCluster) untilNamed(t *testing.T, id int, description string) {
 		// The exit code only says whether there is a problem.
 		answer := k.terminal(t).run(t, "kubectl castellan why "+subject+" || true")
 		t.Logf("why %s:\n%s", subject, answer)
-		if !regexp.MustCompile(want).MatchString(answer) {
+		if !regexp.MustCompile(want).Match(unwrap("why", []byte(answer))) {
 			t.Errorf("want %q in the answer to why %s", want, subject)
 		}
 	}

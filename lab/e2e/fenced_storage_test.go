@@ -64,7 +64,7 @@ func TestFencedStorageNode(t *testing.T) {
 	a.lab.MustKubectl(t, "-n", a.namespace, "scale", "statefulset/writer", "--replicas=1")
 	again := a.awaitPod(t, survivor, stepTimeout)
 	a.awaitWrites(t, again, 20)
-	a.pluginShows(t, []string{"status"}, "Lost nodes", "drain it, reboot it")
+	a.pluginShows(t, []string{"status"}, "Cause: Node "+victim, "drain it, reboot it")
 	a.finish(t, again)
 	a.awaitAllCopies(t)
 }

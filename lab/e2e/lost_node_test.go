@@ -242,7 +242,7 @@ func (a *application) fenceOnRequest(t *testing.T) {
 	a.startRecorded(t)
 	noError(t, kernelnode.PowerOff(t.Context(), a.lab.Name, victim))
 	a.awaitUnknown(t, victim)
-	a.pluginShows(t, []string{"status"}, "Lost nodes", "node fence "+victim)
+	a.pluginShows(t, []string{"status"}, "Cause: Node "+victim, "node fence "+victim)
 	a.pluginShows(t, []string{"why", "pod/writer-0", "-n", a.namespace}, "node fence "+victim)
 
 	requested := time.Now()

@@ -220,7 +220,7 @@ func (r realDisks) untilOutputMatches(t *testing.T, command, pattern string) (ma
 	var out []byte
 	r.until(t, fmt.Sprintf("%s prints %q", command, pattern), func(ctx context.Context) error {
 		out, _ = shell.command(ctx, command).CombinedOutput() // why exits with an error if it finds a problem
-		match = regexp.MustCompile(pattern).FindStringSubmatch(string(out))
+		match = regexp.MustCompile(pattern).FindStringSubmatch(string(unwrap(command, out)))
 		return unless(match != nil, "it prints:\n%s", out)
 	})
 	t.Logf("$ %s\n%s", command, out)

@@ -63,10 +63,10 @@ rclone() { ./rclone -q --retries=1 --s3-provider=Ceph --s3-no-check-bucket --s3-
 		}
 		c.toolboxScript(t, clients+"! timeout 60 ./restic init 2>&1", "Access Denied")
 
-		const cause = `Cause: known defect: .* answers 403 to S3 uploads.*\nDo: .*20\.2\.5`
-		t.Log(d.expect(t, "", "verify rook-ceph-bucket", 2, `unsigned Content-Type.*\n`+cause))
-		d.why(t, "-n default obc/app-bucket", cause)
-		d.why(t, "cluster", cause)
+		const note = `Note: +known defect: .* answers 403 to S3 uploads.*20\.2\.5`
+		t.Log(d.expect(t, "", "verify rook-ceph-bucket", 2, `unsigned Content-Type.*\n+`+note))
+		d.why(t, "-n default obc/app-bucket", note)
+		d.why(t, "cluster", note)
 	})
 
 	c.acceptUnsignedHeaders(t)

@@ -122,7 +122,7 @@ func (s *stopLab) stop(t *testing.T) {
 
 	s.patch(t, `{"metadata":{"annotations":{"castellan.ceph.io/stop":"true"}}}`)
 	testlab.Until(t, time.Minute, "the operator names the attached volume", func(ctx context.Context) error {
-		_, err := s.try(ctx, "", "status", 0, "Stop .*PVC default/rbd-pvc on node1")
+		_, err := s.try(ctx, "", "status", 0, "(?:Stop|Cause:) .*PVC default/rbd-pvc on node1")
 		return err
 	})
 	s.castellan(t, "cluster start", "", "not stopped")
@@ -139,8 +139,8 @@ func (s *stopLab) stop(t *testing.T) {
 		t.Errorf("pods are left:\n%s", left)
 	}
 	s.lab.Apply(t, readExample(t, "pvc-rbd.yaml", "rbd-pvc", "pending"))
-	s.why(t, "pvc/pending -n default", `Cause: Ceph: the cluster is stopped on request\nDo: .*cluster start`)
-	s.castellan(t, "status", "", "Phase +Stopped: the cluster is stopped on request")
+	s.why(t, "pvc/pending -n default", `Cause: Ceph: the cluster is stopped on request.*\nDo: .*cluster start`)
+	s.castellan(t, "status", "", "(?s)the cluster is stopped on request.*Phase +Stopped")
 	s.kubectl(t, "wait", `--for=jsonpath={.status.conditions[?(@.type=="Ready")].reason}=ClusterStopped`, "cephfs,cephblockpool,cephobjectstore", "--all")
 }
 
@@ -223,7 +223,7 @@ func (s *stopLab) maintenance(t *testing.T) {
 	if last := s.kubectl(t, "get", "configmap", "rook-ceph-mon-endpoints", "-o", "jsonpath={.data.maxMonId}"); last != "2" {
 		t.Errorf("a mon failover has begun: maxMonId is %s", last)
 	}
-	s.castellan(t, "status", "", "(?s)Maintenance +the mons of "+node+".*not replaced during the node maintenance")
+	s.castellan(t, "status", "", "(?s)not replaced during the node maintenance.*Maintenance +the mons of "+node)
 	s.lab.Node(t, node, control.Start)
 	s.lab.MustKubectl(t, s.guide(t, "kubectl uncordon node2", node)...)
 	s.castellan(t, "node maintenance stop node2", node, "no longer in maintenance")

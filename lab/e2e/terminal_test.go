@@ -64,6 +64,7 @@ func (s terminal) expect(t testing.TB, line string, code int, pattern string) st
 	t.Helper()
 	cmd := s.command(stepContext(t), line)
 	out, _ := cmd.CombinedOutput()
+	out = unwrap(line, out)
 	if got := cmd.ProcessState.ExitCode(); got != code || !regexp.MustCompile(pattern).Match(out) {
 		t.Errorf("%s: want exit code %d and %q, got %d:\n%s", line, code, pattern, got, out)
 	}
