@@ -148,39 +148,6 @@ func lasted(r cephv1.OSDReplacement, now time.Time) string {
 	return " for " + plugin.Age(now, r.Since.Time)
 }
 
-// ReplacementHeader names the columns of ReplacementRows.
-func ReplacementHeader() []string {
-	return []string{"OSD", "NODE", "PHASE", "SINCE", "PROGRESS", "DISK", "WAITING FOR"}
-}
-
-// ReplacementRows has a row for each replacement, removal and migration.
-func ReplacementRows(c *cephv1.CephCluster, now time.Time) (rows [][]string) {
-	byID := func(a, b cephv1.OSDReplacement) int { return cmp.Compare(a.ID, b.ID) }
-	for _, r := range slices.SortedFunc(slices.Values(replacementsOf(c)), byID) {
-		name := fmt.Sprintf("osd.%d", r.ID)
-		rows = append(rows, []string{name, plugin.Dash(r.Node), phaseText(r), plugin.Since(now, r.Since), plugin.Dash(r.Progress), plugin.Dash(disk(r.Disk)), r.WaitingFor})
-	}
-	return rows
-}
-
-// disk names a disk so that it can be found in a chassis.
-func disk(d *cephv1.OSDDisk) string {
-	if d == nil {
-		return ""
-	}
-	var parts []string
-	if d.Serial != "" {
-		parts = append(parts, "serial "+d.Serial)
-	}
-	if d.Slot != "" {
-		parts = append(parts, "slot "+d.Slot)
-	}
-	if d.Path != "" {
-		parts = append(parts, d.Path)
-	}
-	return strings.Join(parts, ", ")
-}
-
 // ReplaceStatus reads a cluster's replacements, removals and migrations.
 func ReplaceStatus(ctx context.Context, p *plugin.Plugin, w plugin.Target) (Replacements, error) {
 	c, err := p.Cluster(ctx, w)

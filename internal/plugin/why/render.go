@@ -117,10 +117,10 @@ func WriteCauses(page display.Page, state State, causes []Finding) {
 		}
 
 		if first.Remedy != "" {
-			writeRemedy(page.Labeled(display.Good, "Do:", labelColumns), first.Remedy)
+			page.Labeled(display.Good, "Do:", labelColumns).Remedy(first.Remedy)
 		}
 		if first.Tip != "" {
-			writeRemedy(page.Labeled(display.Plain, "Tip:", labelColumns), first.Tip)
+			page.Labeled(display.Plain, "Tip:", labelColumns).Remedy(first.Tip)
 		}
 	}
 }
@@ -145,22 +145,6 @@ func writeEffects(page display.Page, effects []string, written map[string]bool) 
 	for _, effect := range effects {
 		list.Labeled(display.Plain, bullet, 0).Text(effect)
 		written[effect] = true
-	}
-}
-
-func writeRemedy(page display.Page, remedy string) {
-	for i, part := range splitRemedy(remedy) {
-		switch {
-		case !part.isCommand:
-			for _, step := range strings.SplitAfter(part.text, "; ") {
-				page.Text(step)
-			}
-		case i == 0:
-			page.Text("run:")
-			page.Command(part.text)
-		default:
-			page.Command(part.text)
-		}
 	}
 }
 
