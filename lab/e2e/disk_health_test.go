@@ -97,7 +97,7 @@ func (k *kernelCluster) untilListed(t *testing.T, what, pattern string) {
 	t.Helper()
 	sh := k.terminal(t)
 	testlab.Until(t, stepTimeout, "osd ls shows that "+what, func(ctx context.Context) error {
-		list, err := sh.command(ctx, "kubectl castellan osd ls -o wide").CombinedOutput()
+		list, err := sh.command(ctx, "COLUMNS=1000 kubectl castellan osd ls -o wide").CombinedOutput()
 		if err == nil && regexp.MustCompile(pattern).Match(list) {
 			t.Logf("osd ls:\n%s", list)
 			return nil

@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -70,37 +69,52 @@ func (r Report) Err() error {
 
 // Render writes a table, the causes of each failure, and a summary.
 func (r Report) Render(out io.Writer) error {
-	var b strings.Builder
-	rows := [][]string{{"STORAGECLASS", "CHECK", "NODE", "TIME", "RESULT"}}
+	page := display.NewPage(out)
+
+	var rows []display.Row
 	for _, c := range r.Checks {
-		result := string(c.Result)
-		if c.Result != Failed && c.Message != "" {
-			result += ": " + c.Message
-		}
-		rows = append(rows, []string{cmp.Or(c.Class, "-"), c.Name, cmp.Or(c.Node, "-"), fmt.Sprintf("%.1fs", c.Seconds), result})
+		rows = append(rows, c.row())
 	}
-	_ = plugin.Table(&b, rows...) // a strings.Builder does not fail
+	page.Table(display.Columns("STORAGECLASS", "CHECK", "NODE", "TIME", "RESULT"), rows)
 
 	for _, c := range r.Checks {
 		if c.Result == Failed {
-			c.renderFailure(&b)
+			c.writeFailure(page)
 		}
 	}
-	fmt.Fprintf(&b, "\n%d passed, %d failed, %d skipped in %.0fs.\n", r.count(Passed), r.count(Failed), r.count(Skipped), r.Seconds)
+
+	page.Paragraph()
+	page.Text(fmt.Sprintf("%d passed, %d failed, %d skipped in %.0fs.", r.count(Passed), r.count(Failed), r.count(Skipped), r.Seconds))
 	if r.Interrupted {
-		b.WriteString("The run was interrupted.\n")
+		page.Text("The run was interrupted.")
 	} else if r.checkedNothing() {
-		b.WriteString("No StorageClass could be checked.\n")
+		page.Text("No StorageClass could be checked.")
 	}
-	_, err := io.WriteString(out, b.String())
-	return err
+	return page.Err()
 }
 
-func (c Check) renderFailure(b *strings.Builder) {
-	title := slices.DeleteFunc([]string{c.Class, c.Name, c.Node}, func(part string) bool { return part == "" })
-	fmt.Fprintf(b, "\nFailed: %s\nError: %s\n", strings.Join(title, ", "), plugin.OneLine(c.Message))
+func (c Check) row() display.Row {
+	result := string(c.Result)
+	severity := display.Plain
 
-	page := display.NewPage(b)
+	// The message of a failure follows the table, with its causes.
+	if c.Result == Failed {
+		severity = display.Problem
+	} else if c.Message != "" {
+		result += ": " + c.Message
+	}
+
+	cells := []string{plugin.Dash(c.Class), c.Name, plugin.Dash(c.Node), fmt.Sprintf("%.1fs", c.Seconds), result}
+	return display.Row{Cells: cells, Severity: severity}
+}
+
+func (c Check) writeFailure(page display.Page) {
+	title := slices.DeleteFunc([]string{c.Class, c.Name, c.Node}, func(part string) bool { return part == "" })
+
+	page.Paragraph()
+	page.Marked(display.Problem, "Failed: "+strings.Join(title, ", "))
+	page.Labeled(display.Plain, "Error: ", 0).Text(c.Message)
+
 	why.WriteCauses(page, why.Problem, c.Causes)
 	why.WriteNotes(page, c.Notes)
 }
