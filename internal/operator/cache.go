@@ -12,16 +12,16 @@ import (
 
 // scheme returns a scheme with the built-in kinds and the operator's CRDs.
 func scheme() *runtime.Scheme {
-	s := runtime.NewScheme()
+	kinds := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{
 		clientgoscheme.AddToScheme, cephv1.AddToScheme, csiv1.AddToScheme, bucketv1alpha1.AddToScheme,
 	} {
-		if err := add(s); err != nil {
+		if err := add(kinds); err != nil {
 			// The kinds are fixed at build time, so any test would catch this.
 			panic("registering kinds: " + err.Error())
 		}
 	}
-	return s
+	return kinds
 }
 
 // decoder keeps an invalid or oversized custom resource from failing the reads of all others.

@@ -30,27 +30,33 @@ const conflictPollInterval = 5 * time.Second
 
 // conflict returns a message that names the running operators which manage the same objects as the
 // listed controllers, or "" if there is none.
-func (p *process) conflict(ctx context.Context, s scope, list []entry) (string, error) {
+func (p *process) conflict(ctx context.Context, watched scope, list []entry) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	found, err := former.FindIf(ctx, p.live, p.operator.Namespace, func(o former.Operator) (bool, error) { return p.hasRights(ctx, s, o) })
+
+	hasRights := func(o former.Operator) (bool, error) { return p.hasRights(ctx, watched, o) }
+	found, err := former.FindIf(ctx, p.live, p.operator.Namespace, hasRights)
 	if err != nil {
 		return "", err
 	}
+
 	// This operator has Rook's arguments if it runs from Rook's manifest.
 	found = slices.DeleteFunc(found, func(o former.Operator) bool { return o.Image == cmp.Or(p.operator.FullImage, p.operator.Image) })
+
 	var running []string
 	for _, product := range []former.Product{former.Rook, former.CSI} {
-		namespaces := s.namespaces
+		namespaces := watched.namespaces
 		if product == former.CSI {
-			namespaces = s.withCSI()
+			namespaces = watched.withCSI()
 		}
+
 		i := slices.IndexFunc(found, func(o former.Operator) bool { return o.Product == product && o.Running && o.Watches(namespaces) })
 		replacesProduct := func(e entry) bool { return isCSI(e) == (product == former.CSI) }
 		if i >= 0 && slices.ContainsFunc(list, replacesProduct) {
 			running = append(running, found[i].String())
 		}
 	}
+
 	if len(running) == 0 {
 		return "", nil
 	}
@@ -58,49 +64,54 @@ func (p *process) conflict(ctx context.Context, s scope, list []entry) (string, 
 		strings.Join(running, ", ") + ". Scale its Deployment to 0 and wait until its pod is gone", nil
 }
 
-// refusals are the clusters that cannot be adopted.
+// refusals holds the clusters that cannot be adopted.
 type refusals struct {
-	// byNamespace holds the reason for each.
+	// byNamespace holds the reason for each cluster.
 	byNamespace map[string]string
-	// standBy is set while Castellan runs nothing yet. It then adopts no other cluster either, nor the
-	// CSI drivers that they share, so that Rook can come back for all of them.
+	// standBy is a reason to run no controller. It is set if a cluster is refused while Castellan runs nothing yet. Castellan
+	// then adopts no other cluster either, nor the CSI drivers that they share, so that Rook can come back for all of them.
 	standBy string
 }
 
 // unadoptable finds the managed clusters that only Rook can run.
-func (p *process) unadoptable(ctx context.Context, s scope) (r refusals, err error) {
+func (p *process) unadoptable(ctx context.Context, watched scope) (refused refusals, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	if len(s.namespaces) == 0 {
-		if s, err = namespacesInUse(ctx, p.live); err != nil {
-			return r, err
+
+	if len(watched.namespaces) == 0 {
+		watched, err = namespacesInUse(ctx, p.live)
+		if err != nil {
+			return refused, err
 		}
 	}
-	r.byNamespace = map[string]string{}
-	for _, namespace := range s.namespaces {
+
+	refused.byNamespace = map[string]string{}
+	for _, namespace := range watched.namespaces {
 		why, err := former.Unadoptable(ctx, p.live, namespace)
 		if err != nil && !apierrors.IsForbidden(err) { // without permissions, nothing in the namespace is adopted anyway
-			return r, err
+			return refused, err
 		}
 		if why != "" {
-			r.byNamespace[namespace] = fmt.Sprintf("Castellan cannot adopt the mon Deployments in namespace %s. Go back to Rook: %s", namespace, why)
-			r.standBy = r.byNamespace[namespace]
+			refused.byNamespace[namespace] = fmt.Sprintf("Castellan cannot adopt the mon Deployments in namespace %s. Go back to Rook: %s", namespace, why)
+			refused.standBy = refused.byNamespace[namespace]
 		}
 	}
-	if r.standBy == "" {
-		return r, nil
+	if refused.standBy == "" {
+		return refused, nil
 	}
-	for _, namespace := range s.namespaces {
+
+	// Castellan stands by only if it owns no Deployment yet.
+	for _, namespace := range watched.namespaces {
 		own, err := kube.List(ctx, p.live, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.HasLabels{names.OwnedLabel}, client.Limit(1))
 		if err != nil && !apierrors.IsForbidden(err) {
-			return r, fmt.Errorf("listing the Deployments in namespace %s: %w", namespace, err)
+			return refused, fmt.Errorf("listing the Deployments in namespace %s: %w", namespace, err)
 		}
 		if len(own.Items) > 0 {
-			r.standBy = ""
+			refused.standBy = ""
 			break
 		}
 	}
-	return r, nil
+	return refused, nil
 }
 
 // gate returns a kit.Options.Gate that blocks the objects in refused namespaces. next, which may be nil, gets the others.
@@ -116,41 +127,45 @@ func (r refusals) gate(next func(kit.Object) *kit.Plan) func(kit.Object) *kit.Pl
 	}
 }
 
-// hasRights reports whether o can act in a managed namespace. Anyone can name a Deployment like a
+// hasRights reports whether a former operator has the RBAC permissions to act in a managed namespace. Anyone can name a Deployment like a
 // former operator's.
-func (p *process) hasRights(ctx context.Context, s scope, o former.Operator) (_ bool, err error) {
-	if len(s.namespaces) == 0 {
-		if s, err = namespacesInUse(ctx, p.live, p.operator.Namespace); err != nil {
+func (p *process) hasRights(ctx context.Context, watched scope, operator former.Operator) (_ bool, err error) {
+	if len(watched.namespaces) == 0 {
+		watched, err = namespacesInUse(ctx, p.live, p.operator.Namespace)
+		if err != nil {
 			return false, err
 		}
 	}
-	return o.HasRights(ctx, p.live, s.withCSI())
+	return operator.HasRights(ctx, p.live, watched.withCSI())
 }
 
 // unlessConflict returns the controllers to run: those that report a conflict, and list if there is
 // none. Until ctx is done, it calls changed when that decision is out of date.
-func (p *process) unlessConflict(ctx context.Context, s scope, list []entry, changed func()) ([]entry, error) {
-	message, err := p.conflict(ctx, s, list)
+func (p *process) unlessConflict(ctx context.Context, watched scope, list []entry, changed func()) ([]entry, error) {
+	message, err := p.conflict(ctx, watched, list)
 	if err != nil {
 		return nil, err
 	}
+
 	var refused refusals
 	if slices.ContainsFunc(list, func(e entry) bool { return !isCSI(e) }) {
-		if refused, err = p.unadoptable(ctx, s); err != nil {
+		refused, err = p.unadoptable(ctx, watched)
+		if err != nil {
 			return nil, err
 		}
 	}
 	standBy := cmp.Or(refused.standBy, message)
-	// Not a runnable of the manager, which would start only after the caches have synced.
+	// This is not a runnable of the manager, which would start only after the caches have synced.
 	go func() {
 		err := wait.PollUntilContextCancel(ctx, conflictPollInterval, false, func(ctx context.Context) (bool, error) {
 			// Only existing refusals are checked again. A new one arises only if Rook runs, which restarts the manager anyway.
 			if len(refused.byNamespace) > 0 {
-				if now, err := p.unadoptable(ctx, s); err == nil && !maps.Equal(now.byNamespace, refused.byNamespace) {
+				if now, err := p.unadoptable(ctx, watched); err == nil && !maps.Equal(now.byNamespace, refused.byNamespace) {
 					return true, nil
 				}
 			}
-			now, err := p.conflict(ctx, s, list)
+
+			now, err := p.conflict(ctx, watched, list)
 			if err != nil && ctx.Err() == nil {
 				p.log.Error(err, "looking for former operators")
 			}
@@ -161,6 +176,7 @@ func (p *process) unlessConflict(ctx context.Context, s scope, list []entry, cha
 		}
 	}()
 
+	// The conflict controllers also run if there is no conflict, to remove the condition.
 	var run []entry
 	for _, kind := range []string{"CephCluster", "Driver"} {
 		if i := slices.IndexFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == kind }); i >= 0 {
@@ -168,10 +184,12 @@ func (p *process) unlessConflict(ctx context.Context, s scope, list []entry, cha
 			run = append(run, entry{def.Options.Name, list[i].group, def})
 		}
 	}
+
 	if standBy != "" {
 		p.log.Error(errors.New(standBy), "standing by")
 		return run, nil
 	}
+
 	for _, e := range list {
 		if !isCSI(e) {
 			e.Options.Gate = refused.gate(e.Options.Gate)

@@ -33,33 +33,37 @@ const (
 )
 
 // controllers returns all controllers of the operator.
-func controllers(d controller.Deps, files *store.Store) []entry {
+func controllers(deps controller.Deps, files *store.Store) []entry {
 	var list []entry
-	for _, def := range controller.Ceph(d) {
+	for _, def := range controller.Ceph(deps) {
 		list = append(list, entry{def.Options.Name, groupCeph, def})
 	}
-	for _, def := range controller.CSI(d, files, csi.Options{
-		OperatorNamespace: d.Access.Operator.Namespace, OperatorConfigName: os.Getenv("OPERATOR_CONFIG_NAME"),
+	csiOptions := csi.Options{
+		OperatorNamespace:    deps.Access.Operator.Namespace,
+		OperatorConfigName:   os.Getenv("OPERATOR_CONFIG_NAME"),
 		ServiceAccountPrefix: os.Getenv("CSI_SERVICE_ACCOUNT_PREFIX"),
-		OperatorImage:        d.Access.Operator.Image, OperatorPullPolicy: d.Access.Operator.PullPolicy,
-	}) {
+		OperatorImage:        deps.Access.Operator.Image,
+		OperatorPullPolicy:   deps.Access.Operator.PullPolicy,
+	}
+	for _, def := range controller.CSI(deps, files, csiOptions) {
 		list = append(list, entry{def.Options.Name, groupCSI, def})
 	}
 	return list
 }
 
 // register adds controllers to a manager, without the watches of missing kinds.
-func register(ctx context.Context, m ctrl.Manager, env kit.Env, set *operatorSettings, list []entry, missing []schema.GroupVersionKind) error {
+func register(ctx context.Context, mgr ctrl.Manager, env kit.Env, set *operatorSettings, list []entry, missing []schema.GroupVersionKind) error {
 	if slices.ContainsFunc(list, isCSI) {
-		if err := store.AddIndexes(ctx, m.GetFieldIndexer()); err != nil {
+		if err := store.AddIndexes(ctx, mgr.GetFieldIndexer()); err != nil {
 			return err
 		}
 	}
+
 	for _, e := range list {
 		if !isCSI(e) {
 			e.Options.Sources = append(slices.Clone(e.Options.Sources), set.Source(env.Client, e.Definition))
 		}
-		if err := e.Register(m, env, missing...); err != nil {
+		if err := e.Register(mgr, env, missing...); err != nil {
 			return err
 		}
 	}
@@ -67,17 +71,18 @@ func register(ctx context.Context, m ctrl.Manager, env kit.Env, set *operatorSet
 }
 
 // watchCeph adds a watcher of Ceph to the manager, and as a source to the controllers in list.
-func watchCeph(m ctrl.Manager, reader access.Reader, list []entry) error {
+func watchCeph(mgr ctrl.Manager, reader access.Reader, list []entry) error {
 	if !slices.Contains(controllerNames(list), "status") {
 		return nil
 	}
+
 	watcher := cephwatch.New(reader)
 	for i, e := range list {
 		if changes := controller.WokenBy(e.Definition); changes != 0 {
 			list[i].Options.Sources = append(slices.Clone(e.Options.Sources), watcher.Source(changes))
 		}
 	}
-	return watcher.Register(m)
+	return watcher.Register(mgr)
 }
 
 func isCSI(e entry) bool { return e.group == groupCSI }
@@ -90,28 +95,30 @@ func selectControllers(list []entry, words string) ([]entry, error) {
 		known[e.name] = true
 		known[e.group] = true
 	}
+
 	want := map[string]bool{}
-	for _, w := range strings.Split(words, ",") {
-		w = strings.TrimSpace(w)
-		if w == "" {
+	for _, word := range strings.Split(words, ",") {
+		word = strings.TrimSpace(word)
+		if word == "" {
 			continue
 		}
-		if !known[w] {
+		if !known[word] {
 			return nil, fmt.Errorf("--controllers: unknown controller %q; valid values are all, %s, %s and %s",
-				w, groupCeph, groupCSI, strings.Join(controllerNames(list), ", "))
+				word, groupCeph, groupCSI, strings.Join(controllerNames(list), ", "))
 		}
-		want[w] = true
+		want[word] = true
 	}
-	var got []entry
+
+	var selected []entry
 	for _, e := range list {
 		if want["all"] || want[e.group] || want[e.name] {
-			got = append(got, e)
+			selected = append(selected, e)
 		}
 	}
-	if len(got) == 0 {
+	if len(selected) == 0 {
 		return nil, fmt.Errorf("--controllers: none is selected")
 	}
-	return got, nil
+	return selected, nil
 }
 
 func controllerNames(list []entry) []string {

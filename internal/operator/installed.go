@@ -29,18 +29,19 @@ type mapper interface {
 
 // runnable returns the controllers whose required kinds are installed, and all missing kinds.
 // Watching a missing kind would terminate the process after two minutes.
-func runnable(m mapper, s *runtime.Scheme, list []entry) (run []entry, missing []schema.GroupVersionKind, err error) {
+func runnable(installed mapper, scheme *runtime.Scheme, list []entry) (run []entry, missing []schema.GroupVersionKind, err error) {
 	withoutCSI := false
-	for _, e := range list {
-		required, optional := e.Kinds()
+	for _, candidate := range list {
+		required, optional := candidate.Kinds()
 		complete := true
 		for i, obj := range slices.Concat(required, optional) {
-			gvk, err := apiutil.GVKForObject(obj, s)
+			gvk, err := apiutil.GVKForObject(obj, scheme)
 			if err != nil {
-				return nil, nil, fmt.Errorf("controller %s: %w", e.name, err)
+				return nil, nil, fmt.Errorf("controller %s: %w", candidate.name, err)
 			}
+
 			if !slices.Contains(missing, gvk) {
-				_, err = m.RESTMapping(gvk.GroupKind(), gvk.Version)
+				_, err = installed.RESTMapping(gvk.GroupKind(), gvk.Version)
 				if err == nil {
 					continue
 				}
@@ -49,13 +50,19 @@ func runnable(m mapper, s *runtime.Scheme, list []entry) (run []entry, missing [
 				}
 				missing = append(missing, gvk)
 			}
-			complete = complete && i >= len(required)
+			if i < len(required) {
+				complete = false
+			}
 		}
+
 		if complete {
-			run = append(run, e)
+			run = append(run, candidate)
 		}
-		withoutCSI = withoutCSI || (!complete && isCSI(e))
+		if !complete && isCSI(candidate) {
+			withoutCSI = true
+		}
 	}
+
 	if withoutCSI {
 		// The CSI controllers produce one configuration, so they run together or not at all.
 		run = slices.DeleteFunc(run, isCSI)

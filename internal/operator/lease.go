@@ -45,14 +45,15 @@ type lease struct {
 // container reacquires its lease without waiting for expiry. This is safe because the kubelet
 // starts a container only after the previous one has exited.
 func newLease(cfg *rest.Config, namespace, identity string) (*lease, error) {
-	c, err := coordinationv1.NewForConfig(cfg)
+	leases, err := coordinationv1.NewForConfig(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("creating a client for the lease: %w", err)
 	}
+
 	return &lease{
 		Interface: &resourcelock.LeaseLock{
 			LeaseMeta: metav1.ObjectMeta{Namespace: namespace, Name: leaseName},
-			Client:    c, LockConfig: resourcelock.ResourceLockConfig{Identity: identity},
+			Client:    leases, LockConfig: resourcelock.ResourceLockConfig{Identity: identity},
 		},
 		identity: identity, now: time.Now,
 	}, nil
@@ -62,17 +63,19 @@ func newLease(cfg *rest.Config, namespace, identity string) (*lease, error) {
 func (l *lease) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, renewDeadline)
 	defer cancel()
-	r, raw, err := l.Interface.Get(ctx)
+
+	record, raw, err := l.Interface.Get(ctx)
 	if err != nil {
-		return r, raw, err
+		return record, raw, err
 	}
-	if r.HolderIdentity != l.identity {
+
+	if record.HolderIdentity != l.identity {
 		heldUntilNow := l.renewedAt.Swap(nil) != nil
 		if heldUntilNow {
 			l.lost()
 		}
 	}
-	return r, raw, nil
+	return record, raw, nil
 }
 
 // Create implements resourcelock.Interface.
@@ -85,22 +88,28 @@ func (l *lease) Update(ctx context.Context, r resourcelock.LeaderElectionRecord)
 	return l.write(ctx, r, l.Interface.Update)
 }
 
-func (l *lease) write(ctx context.Context, r resourcelock.LeaderElectionRecord, send func(context.Context, resourcelock.LeaderElectionRecord) error) error {
+func (l *lease) write(
+	ctx context.Context, record resourcelock.LeaderElectionRecord, send func(context.Context, resourcelock.LeaderElectionRecord) error,
+) error {
 	// A record without this identity releases the lease. The elector decides to release from the record it saw
 	// last, which is outdated if the process was paused. It would then clear the lease of the new leader.
-	releasing := r.HolderIdentity != l.identity
+	releasing := record.HolderIdentity != l.identity
 	holdsLease := l.renewedAt.Load() != nil
 	if releasing && !holdsLease {
 		return errLease
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, renewDeadline)
 	defer cancel()
+
 	// Other replicas go by the duration in the record, not by their own.
-	r.LeaseDurationSeconds = min(r.LeaseDurationSeconds, int(leaseDuration.Seconds()))
+	record.LeaseDurationSeconds = min(record.LeaseDurationSeconds, int(leaseDuration.Seconds()))
+
 	began := l.now()
-	if err := send(ctx, r); err != nil {
+	if err := send(ctx, record); err != nil {
 		return err
 	}
+
 	if releasing {
 		l.renewedAt.Store(nil)
 	} else {

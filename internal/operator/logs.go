@@ -76,14 +76,14 @@ const noisyMessages = "|Starting EventSource|Starting Controller|Starting worker
 type quiet struct{ slog.Handler }
 
 // Handle implements slog.Handler.
-func (q quiet) Handle(ctx context.Context, r slog.Record) error {
-	if strings.Contains(noisyMessages, "|"+r.Message+"|") {
+func (q quiet) Handle(ctx context.Context, record slog.Record) error {
+	if strings.Contains(noisyMessages, "|"+record.Message+"|") {
 		if !q.Enabled(ctx, levelDebug) {
 			return nil
 		}
-		r.Level = levelDebug
+		record.Level = levelDebug
 	}
-	return q.Handler.Handle(ctx, r)
+	return q.Handler.Handle(ctx, record)
 }
 
 // WithAttrs implements slog.Handler.

@@ -44,11 +44,13 @@ func exportStatus(mgr manager.Manager, env kit.Env, namespace string, running []
 			return err
 		}
 	}
+
 	if slices.Contains(controllerNames(running), "pool-mirroring") {
 		if err := mgr.Add(export(rbdmirror.Metrics{Cache: cache})); err != nil {
 			return err
 		}
 	}
+
 	var kinds []kit.Object
 	for _, e := range running {
 		kinds = append(kinds, e.Primary)
@@ -61,13 +63,13 @@ func exportStatus(mgr manager.Manager, env kit.Env, namespace string, running []
 }
 
 // export serves a collector's metrics while its manager runs and is the leader.
-func export(c prometheus.Collector) manager.RunnableFunc {
+func export(collector prometheus.Collector) manager.RunnableFunc {
 	return func(ctx context.Context) error {
-		metrics.Registry.Unregister(c) // that of the previous manager may still be registered
-		if err := metrics.Registry.Register(c); err != nil {
+		metrics.Registry.Unregister(collector) // the previous manager's collector may still be registered
+		if err := metrics.Registry.Register(collector); err != nil {
 			return err
 		}
-		defer metrics.Registry.Unregister(c)
+		defer metrics.Registry.Unregister(collector)
 		<-ctx.Done()
 		return nil
 	}

@@ -53,12 +53,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// flags of the operator.
+// flags holds the operator's command-line flags.
 type flags struct {
 	kubeconfig, namespace, controllers, health string
 	metrics                                    metricsOptions
 	leaderElection                             bool
-	// version is that of the program.
+	// version is the program's version.
 	version string
 	// pluginSocket is where kubectl castellan connects, or "" for nowhere.
 	pluginSocket string
@@ -68,25 +68,26 @@ type flags struct {
 
 // Command returns the command that runs the operator, which reports the given version.
 func Command(version string) *cobra.Command {
-	f := flags{version: version, log: os.Stderr, pluginSocket: remote.Socket}
+	opts := flags{version: version, log: os.Stderr, pluginSocket: remote.Socket}
 	cmd := &cobra.Command{
 		Use: "operator", Short: "Run the operator (the default)", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			// klog's logger may be set only before any client runs. ctrl.Log forwards to
 			// the logger of startLogging.
 			klog.SetLogger(ctrl.Log)
-			return run(cmd.Context(), f)
+			return run(cmd.Context(), opts)
 		},
 	}
+
 	fs := cmd.Flags()
-	fs.StringVar(&f.kubeconfig, "kubeconfig", "", "path to a kubeconfig; defaults to the in-cluster configuration or KUBECONFIG")
-	fs.StringVar(&f.namespace, "namespace", "", "namespace of the operator; defaults to POD_NAMESPACE")
-	fs.StringVar(&f.controllers, "controllers", "all", "which controllers run: all, "+groupCeph+", "+groupCSI+", or names separated by commas")
-	fs.StringVar(&f.health, "health-bind-address", ":8081", "address of /healthz and /readyz; 0 disables it")
-	fs.StringVar(&f.metrics.address, "metrics-bind-address", ":8443", "address of /metrics; 0 disables it")
-	fs.BoolVar(&f.metrics.secure, "metrics-secure", true, "serve metrics over TLS to clients authorized to get /metrics; if false, use unauthenticated HTTP")
-	fs.StringVar(&f.metrics.certDir, "metrics-cert-dir", "", "directory with tls.crt and tls.key for metrics; defaults to a self-signed certificate")
-	fs.BoolVar(&f.leaderElection, "leader-election", true, "enable leader election")
+	fs.StringVar(&opts.kubeconfig, "kubeconfig", "", "path to a kubeconfig; defaults to the in-cluster configuration or KUBECONFIG")
+	fs.StringVar(&opts.namespace, "namespace", "", "namespace of the operator; defaults to POD_NAMESPACE")
+	fs.StringVar(&opts.controllers, "controllers", "all", "which controllers run: all, "+groupCeph+", "+groupCSI+", or names separated by commas")
+	fs.StringVar(&opts.health, "health-bind-address", ":8081", "address of /healthz and /readyz; 0 disables it")
+	fs.StringVar(&opts.metrics.address, "metrics-bind-address", ":8443", "address of /metrics; 0 disables it")
+	fs.BoolVar(&opts.metrics.secure, "metrics-secure", true, "serve metrics over TLS to clients authorized to get /metrics; if false, use unauthenticated HTTP")
+	fs.StringVar(&opts.metrics.certDir, "metrics-cert-dir", "", "directory with tls.crt and tls.key for metrics; defaults to a self-signed certificate")
+	fs.BoolVar(&opts.leaderElection, "leader-election", true, "enable leader election")
 	return cmd
 }
 
@@ -98,26 +99,29 @@ var restartCauses = []error{errScope, errInstalled, errConflict, errLease}
 
 // run runs the manager until ctx is done. A running cache cannot change its namespaces, so such a
 // change starts a new manager in the same process, keeping the Ceph connections.
-func run(ctx context.Context, f flags) error {
+func run(ctx context.Context, opts flags) error {
+	// The probes are served first, because newProcess may wait for the API server.
 	health := &probes{}
-	stop, err := health.serve(f.health)
+	stop, err := health.serve(opts.health)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = stop() }()
-	p, err := newProcess(ctx, f, health)
+
+	proc, err := newProcess(ctx, opts, health)
 	if err != nil {
 		return err
 	}
-	defer p.pool.Close()
-	p.servePlugin(ctx)
+	defer proc.pool.Close()
+	proc.servePlugin(ctx)
+
 	for {
-		err := awaitAPIServer(ctx, p.log, func() error { return p.manage(ctx) })
+		err := awaitAPIServer(ctx, proc.log, func() error { return proc.manage(ctx) })
 		restart := slices.ContainsFunc(restartCauses, func(cause error) bool { return errors.Is(err, cause) })
 		if !restart {
 			return err
 		}
-		p.log.Info("restarting the manager: " + err.Error())
+		proc.log.Info("restarting the manager: " + err.Error())
 	}
 }
 
@@ -140,27 +144,35 @@ type process struct {
 	planner atomic.Pointer[dryrun.Planner]
 }
 
-func newProcess(ctx context.Context, f flags, health *probes) (*process, error) {
-	p := &process{flags: f, probes: health, scheme: scheme(), level: new(slog.LevelVar), pool: conn.New(), memory: memory.Start()}
-	p.dial = func(name string, cfg conn.Config) ceph.Commander { return p.pool.Cluster(name, cfg).Shared() }
-	setLevel(p.level, settings.Default().LogLevel)
-	p.log = startLogging(f.log, p.level)
+func newProcess(ctx context.Context, opts flags, health *probes) (*process, error) {
+	proc := &process{flags: opts, probes: health, scheme: scheme(), level: new(slog.LevelVar), pool: conn.New(), memory: memory.Start()}
+	proc.dial = func(name string, cfg conn.Config) ceph.Commander { return proc.pool.Cluster(name, cfg).Shared() }
+
+	setLevel(proc.level, settings.Default().LogLevel)
+	proc.log = startLogging(opts.log, proc.level)
+
 	var err error
-	if p.cfg, err = kubeConfig(f.kubeconfig, f.version); err != nil {
+	proc.cfg, err = kubeConfig(opts.kubeconfig, opts.version)
+	if err != nil {
 		return nil, err
 	}
-	if p.mapper, err = kube.NewMapper(p.cfg); err != nil {
+	proc.mapper, err = kube.NewMapper(proc.cfg)
+	if err != nil {
 		return nil, err
 	}
-	if p.live, err = client.New(p.cfg, client.Options{Scheme: p.scheme, Mapper: p.mapper}); err != nil {
+	proc.live, err = client.New(proc.cfg, client.Options{Scheme: proc.scheme, Mapper: proc.mapper})
+	if err != nil {
 		return nil, fmt.Errorf("creating a client: %w", err)
 	}
-	if err := awaitAPIServer(ctx, p.log, func() (err error) {
-		p.operator, err = identifySelf(ctx, p.live, f.namespace, f.version)
+	err = awaitAPIServer(ctx, proc.log, func() (err error) {
+		proc.operator, err = identifySelf(ctx, proc.live, opts.namespace, opts.version)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
+
+	// In a pod, the lease's holder is the pod and not the process. See newLease.
 	host, err := os.Hostname()
 	if err != nil {
 		return nil, fmt.Errorf("reading the hostname: %w", err)
@@ -169,8 +181,8 @@ func newProcess(ctx context.Context, f flags, health *probes) (*process, error) 
 	if uid := os.Getenv("POD_UID"); uid != "" {
 		identity = cmp.Or(os.Getenv("POD_NAME"), host) + "_" + uid
 	}
-	p.lease, err = newLease(p.cfg, p.operator.Namespace, identity)
-	return p, err
+	proc.lease, err = newLease(proc.cfg, proc.operator.Namespace, identity)
+	return proc, err
 }
 
 // kubeConfig loads the client configuration. Client-side rate limiting is off: the API server has
@@ -186,14 +198,18 @@ func kubeConfig(file, version string) (*rest.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("loading the Kubernetes client configuration: %w", err)
 	}
+
 	cfg.QPS = -1
 	cfg.Burst = -1
+
 	// Compression costs about 80 KiB per watch here and more in the API server, and the responses
 	// are small.
 	cfg.DisableCompression = true
 	cfg.UserAgent = "castellan/" + version
+
 	// The API server warns about Rook's finalizer names, once for every object.
 	cfg.WarningHandlerWithContext = ctrllog.NewKubeAPIWarningLogger(ctrllog.KubeAPIWarningLoggerOptions{Deduplicate: true})
+
 	cfg.Wrap(decoder().Wrap)
 	return cfg, nil
 }
@@ -210,6 +226,7 @@ func identifySelf(ctx context.Context, live client.Reader, namespace, version st
 	if op.Image != "" {
 		return op, nil
 	}
+
 	name := os.Getenv("POD_NAME")
 	if name == "" {
 		return op, fmt.Errorf("the operator's image is not known: set CASTELLAN_IMAGE, or POD_NAME")
@@ -221,12 +238,15 @@ func identifySelf(ctx context.Context, live client.Reader, namespace, version st
 	case pod == nil || len(pod.Spec.Containers) == 0:
 		return op, fmt.Errorf("finding the operator's image: there is no pod %s in namespace %s; set CASTELLAN_IMAGE", name, op.Namespace)
 	}
+
+	// The pod may have sidecars, so a container with one of the operator's names is preferred to the first.
 	own := pod.Spec.Containers[0]
 	for _, c := range pod.Spec.Containers {
 		if strings.HasPrefix(c.Name, "rook-ceph-operator") || strings.HasPrefix(c.Name, "castellan") {
 			own = c
 		}
 	}
+
 	op.Image = cmp.Or(os.Getenv("CASTELLAN_NODE_IMAGE"), own.Image)
 	op.FullImage = own.Image
 	op.PullPolicy = own.ImagePullPolicy
@@ -237,60 +257,75 @@ func identifySelf(ctx context.Context, live client.Reader, namespace, version st
 
 // manage runs one manager. It returns nil when ctx is done, or one of restartCauses.
 func (p *process) manage(ctx context.Context) error {
-	wanted, err := p.desiredScope(ctx)
+	desired, err := p.desiredScope(ctx)
 	if err != nil {
 		return err
 	}
-	got, narrowed, err := permittedScope(ctx, p.live, p.operator.Namespace, wanted)
+	watched, narrowed, err := permittedScope(ctx, p.live, p.operator.Namespace, desired)
 	if err != nil {
 		return err
 	}
-	if got.tenants, err = servesTenants(ctx, p.live); err != nil {
+
+	// Some features depend on optional roles.
+	watched.tenants, err = servesTenants(ctx, p.live)
+	if err != nil {
 		return err
 	}
-	if got.volumes, err = retainsVolumes(ctx, p.live); err != nil {
+	watched.volumes, err = retainsVolumes(ctx, p.live)
+	if err != nil {
 		return err
 	}
-	if got.taints, err = taintsNodes(ctx, p.live); err != nil {
+	watched.taints, err = taintsNodes(ctx, p.live)
+	if err != nil {
 		return err
 	}
+
 	p.log.Info("starting", "version", p.flags.version, "namespace", p.operator.Namespace, "image",
-		p.operator.Image, "scope", got.String(), "controllers", p.flags.controllers)
+		p.operator.Image, "scope", watched.String(), "controllers", p.flags.controllers)
 	if narrowed {
 		p.log.Info("configured to watch all namespaces, but Secrets cannot be read cluster-wide: watching the operator's namespace, "+
 			"and those with a CephCluster or Driver in which it has its Role", "hint", "see "+names.DocsURL+"guides/operator.md")
 	}
-	mgr, err := p.newManager(got)
+
+	mgr, err := p.newManager(watched)
 	if err != nil {
 		return err
 	}
+
+	// Whatever needs a new manager cancels the context with one of restartCauses.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer p.planner.Store(nil)
 	p.lease.lost = func() { cancel(errLease) }
+
 	// latest is the desired scope. awaitScope polls it, because the permissions for a new setting may come later.
 	var latest atomic.Pointer[scope]
-	latest.Store(&wanted)
+	latest.Store(&desired)
 	settingsChanged := func(data map[string]string) {
 		next := scopeOf(p.operator.Namespace, data, os.Getenv)
 		latest.Store(&next)
-		if p.scopeChanged(ctx, got, next) {
+		if p.scopeChanged(ctx, watched, next) {
 			cancel(errScope)
 		}
 	}
-	if err := p.setupManager(ctx, mgr, got, settingsChanged, cancel); err != nil {
+
+	if err := p.setupManager(ctx, mgr, watched, settingsChanged, cancel); err != nil {
 		return err
 	}
-	if len(got.namespaces) > 0 {
-		if err := errors.Join(mgr.Add(p.awaitScope(got, latest.Load, func() { cancel(errScope) })), mgr.Add(p.reportUnserved(got, latest.Load))); err != nil {
+	if len(watched.namespaces) > 0 {
+		awaitScope := p.awaitScope(watched, latest.Load, func() { cancel(errScope) })
+		reportUnserved := p.reportUnserved(watched, latest.Load)
+		if err := errors.Join(mgr.Add(awaitScope), mgr.Add(reportUnserved)); err != nil {
 			return err
 		}
 	}
+
 	p.probes.cache.Store(new(mgr.GetCache()))
 	defer p.probes.cache.Store(nil)
 	if err := mgr.Start(ctx); err != nil {
 		return fmt.Errorf("%w: %w", errRunning, err)
 	}
+
 	for _, cause := range restartCauses {
 		if errors.Is(context.Cause(ctx), cause) {
 			return cause
@@ -302,12 +337,12 @@ func (p *process) manage(ctx context.Context) error {
 
 // scopeChanged reports whether the desired scope resolves to other namespaces than the current
 // one. On error it leaves the decision to the next manager.
-func (p *process) scopeChanged(ctx context.Context, now, wanted scope) bool {
-	if wanted.String() == now.String() {
+func (p *process) scopeChanged(ctx context.Context, current, desired scope) bool {
+	if desired.String() == current.String() {
 		return false
 	}
-	next, _, err := permittedScope(ctx, p.live, p.operator.Namespace, wanted)
-	return err != nil || next.String() != now.String()
+	next, _, err := permittedScope(ctx, p.live, p.operator.Namespace, desired)
+	return err != nil || next.String() != current.String()
 }
 
 // desiredScope reads the desired scope from the API server.
@@ -323,14 +358,21 @@ func (p *process) desiredScope(ctx context.Context) (scope, error) {
 }
 
 // newManager creates a manager without controllers.
-func (p *process) newManager(s scope) (ctrl.Manager, error) {
+func (p *process) newManager(watched scope) (ctrl.Manager, error) {
 	opts := ctrl.Options{
-		Scheme: p.scheme, Logger: p.log, Cache: cached.Options(s.namespaces...),
+		Scheme:         p.scheme,
+		Logger:         p.log,
+		Cache:          cached.Options(watched.namespaces...),
 		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return p.mapper, nil },
 		Metrics:        p.flags.metrics.server(),
-		LeaderElection: p.flags.leaderElection, LeaderElectionResourceLockInterface: p.lease,
-		LeaderElectionReleaseOnCancel: true,
-		LeaseDuration:                 ptr.To(2 * electorDeadline), RenewDeadline: ptr.To(electorDeadline), RetryPeriod: ptr.To(retryPeriod),
+
+		LeaderElection:                      p.flags.leaderElection,
+		LeaderElectionResourceLockInterface: p.lease,
+		LeaderElectionReleaseOnCancel:       true,
+		LeaseDuration:                       ptr.To(2 * electorDeadline),
+		RenewDeadline:                       ptr.To(electorDeadline),
+		RetryPeriod:                         ptr.To(retryPeriod),
+
 		// Let running reconciles finish their current effect.
 		GracefulShutdownTimeout: ptr.To(20 * time.Second),
 		Controller: config.Controller{
@@ -342,10 +384,12 @@ func (p *process) newManager(s scope) (ctrl.Manager, error) {
 			SkipNameValidation: ptr.To(true),
 		},
 	}
-	if err := cmp.Or(cacheCSIOnly(&opts.Cache, s, p.mapper), p.cacheTenants(&opts.Cache, s)); err != nil {
+
+	if err := cmp.Or(cacheCSIOnly(&opts.Cache, watched, p.mapper), p.cacheTenants(&opts.Cache, watched)); err != nil {
 		return nil, err
 	}
 	cacheOwnVolumes(&opts.Cache)
+
 	mgr, err := ctrl.NewManager(p.cfg, opts)
 	if err != nil {
 		return nil, fmt.Errorf("creating the manager: %w", err)
@@ -354,19 +398,20 @@ func (p *process) newManager(s scope) (ctrl.Manager, error) {
 }
 
 // setupManager adds the controllers and other runnables to mgr.
-func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, settingsChanged func(map[string]string), restart func(cause error)) error {
+func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, watched scope, settingsChanged func(map[string]string), restart func(cause error)) error {
 	env, err := kit.EnvOf(mgr)
 	if err != nil {
 		return err
 	}
 	env.BeforeWrite = pods.AddPullSecrets(p.operator, env.Live)
-	if s.tenants && len(s.namespaces) > 0 {
-		env.Client = tenantClient{env.Client, env.Live, s}
+	if watched.tenants && len(watched.namespaces) > 0 {
+		env.Client = tenantClient{env.Client, env.Live, watched}
 	}
 	if p.flags.leaderElection {
 		env.Fence = p.lease.Fence
 	}
-	set, err := newOperatorSettings(mgr, p.operator.Namespace)
+
+	liveSettings, err := newOperatorSettings(mgr, p.operator.Namespace)
 	if err != nil {
 		return err
 	}
@@ -374,29 +419,41 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 		p.pool.SetTimeout(value.CommandTimeout)
 		settingsChanged(data)
 	}
-	if err := set.OnChange(ctx, p.level, follow); err != nil {
+	if err := liveSettings.OnChange(ctx, p.level, follow); err != nil {
 		return err
 	}
-	files, err := store.New(mgr, s.withCSI()...)
+
+	files, err := store.New(mgr, watched.withCSI()...)
 	if err != nil {
 		return err
 	}
-	deps := controller.Deps{Env: env, Namespaces: s.namespaces, Peers: rbdmirror.DialRados, KMS: provider.Dial, Access: access.Reader{
-		Cache: env.Client, Live: env.Live, Operator: p.operator, Settings: set.Get,
-		Dial: p.dial, Inventory: &inventory.Parser{},
-	}}
-	deps.MemoryWarning = p.memory.Warning
-	deps.RetainsVolumes = s.volumes
-	deps.TaintsNodes = s.taints
-	if s.volumes {
-		if deps.PVCs, err = cachePVCs(mgr); err != nil {
+	deps := controller.Deps{
+		Env:        env,
+		Namespaces: watched.namespaces,
+		Peers:      rbdmirror.DialRados,
+		KMS:        provider.Dial,
+		Access: access.Reader{
+			Cache: env.Client, Live: env.Live, Operator: p.operator, Settings: liveSettings.Get,
+			Dial: p.dial, Inventory: &inventory.Parser{},
+		},
+		MemoryWarning:  p.memory.Warning,
+		RetainsVolumes: watched.volumes,
+		TaintsNodes:    watched.taints,
+	}
+	if watched.volumes {
+		deps.PVCs, err = cachePVCs(mgr)
+		if err != nil {
 			return err
 		}
 	}
+
 	selected, err := selectControllers(controllers(deps, files), p.flags.controllers)
 	if err != nil {
 		return err
 	}
+
+	// A controller does not run without its CRDs or its permissions, nor while a former operator runs. The manager restarts
+	// when one of these changes.
 	list, missing, err := runnable(p.mapper, p.scheme, selected)
 	if err != nil {
 		return err
@@ -409,27 +466,32 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 			return err
 		}
 	}
-	if !s.tenants {
+
+	if !watched.tenants {
 		p.log.Info("bucket claims are off: the operator may not watch them in all namespaces",
 			"hint", "set enableBucketClaims in the chart rook-ceph or apply bucket-claims.yaml from the release's manifests")
 		list, missing = withoutClaims(list, missing)
 	}
-	if err := mgr.Add(p.awaitOptionalRoles(s, func() { restart(errScope) })); err != nil {
+	if err := mgr.Add(p.awaitOptionalRoles(watched, func() { restart(errScope) })); err != nil {
 		return err
 	}
-	if list, err = p.unlessConflict(ctx, s, list, func() { restart(errConflict) }); err != nil {
+
+	list, err = p.unlessConflict(ctx, watched, list, func() { restart(errConflict) })
+	if err != nil {
 		return err
 	}
+
 	p.planner.Store(newPlanner(deps, controllerNames(list)))
 	if err := watchCeph(mgr, deps.Access, list); err != nil {
 		return err
 	}
-	if err := register(ctx, mgr, env, set, list, missing); err != nil {
+	if err := register(ctx, mgr, env, liveSettings, list, missing); err != nil {
 		return err
 	}
 	if err := exportStatus(mgr, env, p.operator.Namespace, list, p.memory.Wanted); err != nil {
 		return err
 	}
+
 	// Without a controller of CephClusters, their CRD may not be installed.
 	if !slices.ContainsFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == "CephCluster" }) {
 		return nil
@@ -443,6 +505,7 @@ func forgetClusters(ctx context.Context, mgr ctrl.Manager, pool interface{ Forge
 	if err != nil {
 		return fmt.Errorf("watching CephClusters: %w", err)
 	}
+
 	_, err = informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{DeleteFunc: func(obj any) {
 		if last, ok := obj.(toolscache.DeletedFinalStateUnknown); ok {
 			obj = last.Obj

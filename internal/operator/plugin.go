@@ -28,10 +28,13 @@ func Login(ctx context.Context, version, namespace string) (login remote.Login, 
 	if err != nil {
 		return login, err
 	}
-	_, err = access.Reader{Cache: live, Live: live, Dial: func(_ string, c conn.Config) ceph.Commander {
+	// The configuration that the reader dials with is the result.
+	record := func(_ string, c conn.Config) ceph.Commander {
 		login = remote.Login{FSID: c.FSID, MonHost: c.MonHost, User: c.User, Key: c.Key, Options: c.Options}
 		return conn.New().Cluster(namespace, c)
-	}}.ChangingProviders().Ceph(ctx, namespace, "namespace "+namespace)
+	}
+	reader := access.Reader{Cache: live, Live: live, Dial: record}
+	_, err = reader.ChangingProviders().Ceph(ctx, namespace, "namespace "+namespace)
 	return login, err
 }
 
@@ -52,6 +55,7 @@ func (p *process) servePlugin(ctx context.Context) {
 	if p.flags.pluginSocket == "" {
 		return
 	}
+
 	server := remote.Server{Ceph: func(ctx context.Context, namespace string) (ceph.Commander, error) {
 		return access.Reader{Cache: p.live, Live: p.live, Dial: p.dial}.ChangingProviders().Ceph(ctx, namespace, "namespace "+namespace)
 	}}
@@ -61,6 +65,7 @@ func (p *process) servePlugin(ctx context.Context) {
 		}
 		return remote.Preview{}, errors.New("the operator is starting; try again")
 	}
+
 	if err := server.Listen(ctx, p.flags.pluginSocket); err != nil {
 		p.log.Error(err, "kubectl castellan will not be able to connect")
 	}

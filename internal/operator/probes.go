@@ -18,7 +18,7 @@ import (
 // probes serves /healthz and /readyz for as long as the process runs. A manager would serve them only once it
 // has started, so the kubelet would kill an operator that is waiting for the API server.
 type probes struct {
-	// cache is that of the current manager, or nil.
+	// cache is the current manager's cache, or nil.
 	cache atomic.Pointer[cache.Cache]
 }
 
@@ -27,15 +27,18 @@ func (p *probes) serve(address string) (stop func() error, err error) {
 	if address == "0" || address == "" {
 		return func() error { return nil }, nil
 	}
-	l, err := net.Listen("tcp", address)
+
+	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("serving the health probes: %w", err)
 	}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("/healthz", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("/readyz", p.ready)
+
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 30 * time.Second}
-	go func() { _ = server.Serve(l) }() // if it fails, so does the liveness probe
+	go func() { _ = server.Serve(listener) }() // if it fails, so does the liveness probe
 	return server.Close, nil
 }
 
@@ -66,6 +69,7 @@ func awaitAPIServer(ctx context.Context, log logr.Logger, try func() error) erro
 		if !unavailable(err) {
 			return err
 		}
+
 		log.Error(err, "waiting for the API server")
 		select {
 		case <-ctx.Done():

@@ -38,9 +38,10 @@ const (
 // scope lists the watched namespaces. Empty means all.
 type scope struct {
 	namespaces []string
-	// csiOnly are further namespaces in which only CSI drivers may be managed. denied are those that
-	// are configured but not watched, for lack of permissions.
-	csiOnly, denied []string
+	// csiOnly are further namespaces, in which only CSI drivers may be managed.
+	csiOnly []string
+	// denied are the namespaces that are configured but not watched, for lack of permissions.
+	denied []string
 	// tenants adds the tenantKinds of all other namespaces.
 	tenants bool
 	// volumes adds the PersistentVolumes of the Ceph CSI drivers.
@@ -66,16 +67,17 @@ func (s scope) withCSI() []string { return slices.Concat(s.namespaces, s.csiOnly
 // scopeOf returns the desired scope, which always includes the operator's namespace, own.
 // ROOK_CURRENT_NAMESPACE_ONLY in data, the settings ConfigMap, takes precedence over env.
 func scopeOf(own string, data map[string]string, env func(string) string) scope {
-	set, _ := settings.Parse(data) // operatorSettings logs the problems
-	only := set.CurrentNamespaceOnly
-	if only == nil {
+	parsed, _ := settings.Parse(data) // operatorSettings logs the problems
+	currentOnly := parsed.CurrentNamespaceOnly
+	if currentOnly == nil {
 		if b, err := strconv.ParseBool(env(envCurrentOnly)); err == nil {
-			only = &b
+			currentOnly = &b
 		}
 	}
-	if only != nil && *only {
+	if currentOnly != nil && *currentOnly {
 		return scope{namespaces: []string{own}}
 	}
+
 	list := []string{own}
 	for _, ns := range strings.Split(env(envWatch), ",") {
 		ns = strings.TrimSpace(ns)
@@ -93,18 +95,21 @@ func scopeOf(own string, data map[string]string, env func(string) string) scope 
 // permittedScope reduces a scope to what the operator may watch, because a cache that cannot list would
 // never sync. An all-namespaces scope is narrowed to the namespaces in use unless the operator can
 // read Secrets cluster-wide.
-func permittedScope(ctx context.Context, c client.Client, own string, want scope) (got scope, narrowed bool, err error) {
+func permittedScope(ctx context.Context, live client.Client, own string, want scope) (got scope, narrowed bool, err error) {
+	// may keeps the last failure in the result err.
 	may := func(namespace, group, resource string) bool {
-		ok, failure := mayWatch(ctx, c, namespace, group, resource)
+		ok, failure := mayWatch(ctx, live, namespace, group, resource)
 		if failure != nil {
 			err = failure
 		}
 		return ok
 	}
+
 	narrowed = len(want.namespaces) == 0 && !may("", "", "secrets")
 	if narrowed && err == nil {
-		want, err = namespacesInUse(ctx, c, own)
+		want, err = namespacesInUse(ctx, live, own)
 	}
+
 	for _, ns := range want.namespaces {
 		switch {
 		case ns == own:
@@ -163,37 +168,41 @@ func namespacesInUse(ctx context.Context, c client.Reader, namespaces ...string)
 // scopePollInterval is how often to check for new namespaces and permissions.
 const scopePollInterval = 5 * time.Second
 
-// awaitScope calls changed once the wanted scope resolves to other namespaces than got. A namespace
+// awaitScope calls changed once the desired scope resolves to other namespaces than the watched ones. A namespace
 // stays watched after its last cluster or driver is gone, since other objects may still have finalizers.
-func (p *process) awaitScope(got scope, wanted func() *scope, changed func()) manager.RunnableFunc {
+func (p *process) awaitScope(watched scope, desired func() *scope, changed func()) manager.RunnableFunc {
 	return func(ctx context.Context) error {
 		var logged []string
-		var checked time.Time
+		var lastChecked time.Time
 		err := wait.PollUntilContextCancel(ctx, scopePollInterval, true, func(ctx context.Context) (bool, error) {
-			next := *wanted()
+			next := *desired()
 			var err error
 			if len(next.namespaces) == 0 {
-				next, err = namespacesInUse(ctx, p.live, got.withCSI()...)
+				next, err = namespacesInUse(ctx, p.live, watched.withCSI()...)
 			}
 			if err != nil {
 				return false, nil //nolint:nilerr // retry on API errors
 			}
+
 			// Permissions that are in use rarely change.
-			sameCount := len(next.namespaces) == len(got.withCSI())
-			if sameCount && time.Since(checked) < time.Minute {
+			sameCount := len(next.namespaces) == len(watched.withCSI())
+			if sameCount && time.Since(lastChecked) < time.Minute {
 				return false, nil
 			}
+
 			next, _, err = permittedScope(ctx, p.live, p.operator.Namespace, next)
-			checked = time.Now()
+			lastChecked = time.Now()
 			if err != nil {
 				return false, nil //nolint:nilerr // retry on API errors
 			}
+
 			if len(next.denied) > 0 && !slices.Equal(next.denied, logged) {
 				logged = next.denied
 				p.log.Info("not watching namespaces in which the operator has no Role", "namespaces", logged, "hint", "see "+names.DocsURL+"guides/operator.md")
 			}
-			return next.String() != got.String(), nil
+			return next.String() != watched.String(), nil
 		})
+
 		if err == nil {
 			changed()
 		}
@@ -201,26 +210,31 @@ func (p *process) awaitScope(got scope, wanted func() *scope, changed func()) ma
 	}
 }
 
-// cacheCSIOnly extends a cache to s.csiOnly, for the kinds that the CSI controllers read.
-func cacheCSIOnly(opts *cache.Options, s scope, m mapper) error {
-	if len(s.csiOnly) == 0 {
+// cacheCSIOnly extends a cache to watched.csiOnly, for the kinds that the CSI controllers read.
+func cacheCSIOnly(opts *cache.Options, watched scope, installed mapper) error {
+	if len(watched.csiOnly) == 0 {
 		return nil
 	}
+
 	kinds := []client.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &corev1.Service{}, &corev1.ConfigMap{}, &networkingv1.NetworkPolicy{}}
 	for _, obj := range []client.Object{
 		&csiv1.Driver{}, &csiv1.OperatorConfig{}, &csiv1.CephConnection{}, &csiv1.ClientProfile{}, &csiv1.ClientProfileMapping{}, &csiv1.ClientProfileReplication{},
 	} {
-		if _, err := m.RESTMapping(csiv1.SchemeGroupVersion.WithKind(kit.KindOf(obj)).GroupKind()); err == nil {
-			kinds = append(kinds, obj)
-			opts.ByObject[obj] = cache.ByObject{}
-		} else if !meta.IsNoMatchError(err) {
+		_, err := installed.RESTMapping(csiv1.SchemeGroupVersion.WithKind(kit.KindOf(obj)).GroupKind())
+		if meta.IsNoMatchError(err) {
+			continue
+		}
+		if err != nil {
 			return fmt.Errorf("looking for the kind %s: %w", kit.KindOf(obj), err)
 		}
+		kinds = append(kinds, obj)
+		opts.ByObject[obj] = cache.ByObject{}
 	}
+
 	for obj, by := range opts.ByObject {
 		if slices.ContainsFunc(kinds, func(k client.Object) bool { return kit.KindOf(k) == kit.KindOf(obj) }) {
 			by.Namespaces = map[string]cache.Config{}
-			for _, ns := range s.withCSI() {
+			for _, ns := range watched.withCSI() {
 				by.Namespaces[ns] = cache.Config{}
 			}
 			opts.ByObject[obj] = by

@@ -48,12 +48,13 @@ type settingsMemo struct {
 
 // newOperatorSettings adds the cache of the ConfigMap to a manager.
 func newOperatorSettings(mgr ctrl.Manager, namespace string) (*operatorSettings, error) {
-	s := &operatorSettings{
+	reader := &operatorSettings{
 		key: types.NamespacedName{Namespace: namespace, Name: settings.ConfigMap},
 		log: mgr.GetLogger().WithName("settings"),
 	}
+
 	var err error
-	s.cache, err = cache.New(mgr.GetConfig(), cache.Options{
+	reader.cache, err = cache.New(mgr.GetConfig(), cache.Options{
 		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
 		DefaultNamespaces: map[string]cache.Config{namespace: {FieldSelector: fields.OneTermEqualSelector("metadata.name", settings.ConfigMap)}},
 		DefaultTransform:  cache.TransformStripManagedFields(),
@@ -61,10 +62,11 @@ func newOperatorSettings(mgr ctrl.Manager, namespace string) (*operatorSettings,
 	if err != nil {
 		return nil, fmt.Errorf("creating a cache of the operator's settings: %w", err)
 	}
-	if err := mgr.Add(s.cache); err != nil {
+
+	if err := mgr.Add(reader.cache); err != nil {
 		return nil, fmt.Errorf("adding a cache of the operator's settings: %w", err)
 	}
-	return s, nil
+	return reader, nil
 }
 
 // Get returns the settings as they are now. A ConfigMap that does not exist means
@@ -86,11 +88,13 @@ func (s *operatorSettings) parsed(cm *corev1.ConfigMap) settings.Settings {
 		version = string(cm.UID) + "/" + cm.ResourceVersion
 		data = cm.Data
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.memo != nil && s.memo.version == version {
 		return s.memo.value
 	}
+
 	value, problems := settings.Parse(settings.Merge(data, environment()))
 	if s.memo == nil || !reflect.DeepEqual(problems, s.memo.problems) {
 		for _, p := range problems {
@@ -117,7 +121,8 @@ func (s *operatorSettings) OnChange(ctx context.Context, level *slog.LevelVar, c
 	if err != nil {
 		return fmt.Errorf("watching the operator's settings: %w", err)
 	}
-	see := func(cm *corev1.ConfigMap) {
+
+	notify := func(cm *corev1.ConfigMap) {
 		value := s.parsed(cm)
 		setLevel(level, value.LogLevel)
 		var data map[string]string
@@ -126,12 +131,11 @@ func (s *operatorSettings) OnChange(ctx context.Context, level *slog.LevelVar, c
 		}
 		changed(value, data)
 	}
+
 	_, err = informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
-		AddFunc: func(obj any) { withMap(obj, see) },
-		UpdateFunc: func(_, obj any) {
-			withMap(obj, see)
-		},
-		DeleteFunc: func(any) { see(nil) },
+		AddFunc:    func(obj any) { withMap(obj, notify) },
+		UpdateFunc: func(_, obj any) { withMap(obj, notify) },
+		DeleteFunc: func(any) { notify(nil) },
 	})
 	if err != nil {
 		return fmt.Errorf("watching the operator's settings: %w", err)
@@ -155,13 +159,14 @@ func setLevel(level *slog.LevelVar, word string) {
 }
 
 // Source enqueues every key of a controller when the settings change.
-func (s *operatorSettings) Source(c client.Client, d kit.Definition) source.Source {
+func (s *operatorSettings) Source(c client.Client, def kit.Definition) source.Source {
 	return source.Kind(s.cache, &corev1.ConfigMap{},
 		handler.TypedEnqueueRequestsFromMapFunc(func(ctx context.Context, _ *corev1.ConfigMap) []reconcile.Request {
-			keys, err := d.Keys(ctx, c, c.Scheme())
+			keys, err := def.Keys(ctx, c, c.Scheme())
 			if err != nil {
-				s.log.Error(err, "listing the objects to reconcile", "controller", d.Options.Name)
+				s.log.Error(err, "listing the objects to reconcile", "controller", def.Options.Name)
 			}
+
 			var reqs []reconcile.Request
 			for _, key := range keys {
 				reqs = append(reqs, reconcile.Request{NamespacedName: key})

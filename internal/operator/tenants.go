@@ -33,13 +33,13 @@ func tenantKinds() []client.Object {
 const tenantPollInterval = 30 * time.Second
 
 // servesTenants reports whether the operator may watch tenantKinds in all namespaces.
-func servesTenants(ctx context.Context, c client.Client) (bool, error) {
+func servesTenants(ctx context.Context, live client.Client) (bool, error) {
 	for _, obj := range append(tenantKinds(), &bucketv1alpha1.ObjectBucket{}) {
-		gvk, err := c.GroupVersionKindFor(obj)
+		gvk, err := live.GroupVersionKindFor(obj)
 		if err != nil {
 			return false, err
 		}
-		allowed, err := mayWatch(ctx, c, "", gvk.Group, strings.ToLower(gvk.Kind)+"s")
+		allowed, err := mayWatch(ctx, live, "", gvk.Group, strings.ToLower(gvk.Kind)+"s")
 		if err != nil {
 			return false, err
 		}
@@ -55,14 +55,14 @@ func taintsNodes(ctx context.Context, c client.Client) (bool, error) {
 	return mayAll(ctx, c, "", "", "nodes", "patch")
 }
 
-// awaitOptionalRoles calls changed once servesTenants, retainsVolumes or taintsNodes differs from s.
-func (p *process) awaitOptionalRoles(s scope, changed func()) manager.RunnableFunc {
+// awaitOptionalRoles calls changed once servesTenants, retainsVolumes or taintsNodes differs from the watched scope.
+func (p *process) awaitOptionalRoles(watched scope, changed func()) manager.RunnableFunc {
 	return func(ctx context.Context) error {
 		err := wait.PollUntilContextCancel(ctx, tenantPollInterval, false, func(ctx context.Context) (bool, error) {
 			tenants, tenantErr := servesTenants(ctx, p.live)
 			volumes, volumeErr := retainsVolumes(ctx, p.live)
 			taints, taintErr := taintsNodes(ctx, p.live)
-			differs := tenants != s.tenants || volumes != s.volumes || taints != s.taints
+			differs := tenants != watched.tenants || volumes != watched.volumes || taints != watched.taints
 			return differs && cmp.Or(tenantErr, volumeErr, taintErr) == nil, nil // retry on API errors
 		})
 		if err == nil {
@@ -77,12 +77,16 @@ func (p *process) cacheTenants(opts *cache.Options, s scope) error {
 	if !s.tenants {
 		return nil
 	}
+
 	for _, obj := range tenantKinds() {
-		if _, err := p.live.IsObjectNamespaced(obj); err == nil {
-			opts.ByObject[obj] = cache.ByObject{Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}}
-		} else if !meta.IsNoMatchError(err) {
+		_, err := p.live.IsObjectNamespaced(obj)
+		if meta.IsNoMatchError(err) {
+			continue
+		}
+		if err != nil {
 			return fmt.Errorf("looking for the kind %s: %w", kit.KindOf(obj), err)
 		}
+		opts.ByObject[obj] = cache.ByObject{Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}}
 	}
 	return nil
 }
@@ -112,6 +116,7 @@ func (c tenantClient) Get(ctx context.Context, key client.ObjectKey, obj client.
 	if slices.Contains(c.scope.namespaces, key.Namespace) {
 		return c.Client.Get(ctx, key, obj, opts...)
 	}
+
 	switch obj.(type) {
 	case *corev1.Secret:
 		return c.live.Get(ctx, key, obj, opts...)

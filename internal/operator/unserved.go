@@ -25,24 +25,27 @@ const (
 	unservedAfter = 2 * scopePollInterval
 )
 
-// reportUnserved says in the status of the CephClusters outside got why nothing happens to them. They may
-// belong to another operator, so it never overwrites a status that one has written, and writes each
+// reportUnserved says in the status of the CephClusters outside the watched scope why nothing happens to them. They may
+// belong to another operator, so it never overwrites a status that another operator has written, and writes each
 // message only once.
-func (p *process) reportUnserved(got scope, wanted func() *scope) manager.RunnableFunc {
+func (p *process) reportUnserved(watched scope, desired func() *scope) manager.RunnableFunc {
 	return func(ctx context.Context) error {
 		reported := map[types.UID]string{}
 		wait.UntilWithContext(ctx, func(ctx context.Context) {
 			var list cephv1.CephClusterList
-			if p.live.List(ctx, &list) != nil {
+			if err := p.live.List(ctx, &list); err != nil {
 				return // the operator may be limited to its own namespace
 			}
+
 			for i := range list.Items {
 				cl := &list.Items[i]
-				message := whyUnserved(p.operator.Namespace, cl.Namespace, *wanted())
-				if slices.Contains(got.namespaces, cl.Namespace) || !unclaimed(cl) || reported[cl.UID] == message {
+				message := whyUnserved(p.operator.Namespace, cl.Namespace, *desired())
+				if slices.Contains(watched.namespaces, cl.Namespace) || !unclaimed(cl) || reported[cl.UID] == message {
 					continue
 				}
-				if err := setUnserved(ctx, p.live, cl, message); err == nil || apierrors.IsForbidden(err) {
+				// If the write is forbidden, the log is the only place for the message.
+				err := setUnserved(ctx, p.live, cl, message)
+				if err == nil || apierrors.IsForbidden(err) {
 					reported[cl.UID] = message
 					p.log.Info(message, "cephcluster", cl.Namespace+"/"+cl.Name)
 				}
@@ -54,8 +57,10 @@ func (p *process) reportUnserved(got scope, wanted func() *scope) manager.Runnab
 
 // unclaimed reports whether no operator has taken up a CephCluster, although it had the time.
 func unclaimed(cl *cephv1.CephCluster) bool {
-	return time.Since(cl.CreationTimestamp.Time) >= unservedAfter && cl.Status.Phase == "" && len(cl.Finalizers) == 0 && !kube.Skipped(cl) &&
-		!slices.ContainsFunc(cl.Status.Conditions, func(c cephv1.Condition) bool { return c.Reason != reasonNotServed })
+	hadTime := time.Since(cl.CreationTimestamp.Time) >= unservedAfter
+	hasOtherCondition := slices.ContainsFunc(cl.Status.Conditions, func(c cephv1.Condition) bool { return c.Reason != reasonNotServed })
+	takenUp := cl.Status.Phase != "" || len(cl.Finalizers) > 0 || hasOtherCondition
+	return hadTime && !takenUp && !kube.Skipped(cl)
 }
 
 func whyUnserved(own, namespace string, wanted scope) string {
@@ -71,10 +76,11 @@ func whyUnserved(own, namespace string, wanted scope) string {
 	return cephv1.WithHint(operator+" does not watch namespace "+namespace, "add it to "+envWatch+" or the chart value watchNamespaces")
 }
 
-func setUnserved(ctx context.Context, c client.Client, cl *cephv1.CephCluster, message string) error {
+func setUnserved(ctx context.Context, live client.Client, cl *cephv1.CephCluster, message string) error {
 	if cl.Status.Message == message {
 		return nil
 	}
+
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"resourceVersion": cl.ResourceVersion},
 		"status": map[string]any{"message": message, "conditions": []cephv1.Condition{{
@@ -85,5 +91,5 @@ func setUnserved(ctx context.Context, c client.Client, cl *cephv1.CephCluster, m
 	if err != nil {
 		return err
 	}
-	return c.Status().Patch(ctx, cl, client.RawPatch(types.MergePatchType, patch))
+	return live.Status().Patch(ctx, cl, client.RawPatch(types.MergePatchType, patch))
 }

@@ -36,6 +36,7 @@ func cachePVCs(mgr manager.Manager) (none retention.PVCs, _ error) {
 	opts.HTTPClient = mgr.GetHTTPClient()
 	opts.Scheme = mgr.GetScheme()
 	opts.Mapper = mgr.GetRESTMapper()
+
 	pvcs, err := cache.New(mgr.GetConfig(), opts)
 	if err != nil {
 		return none, fmt.Errorf("creating the cache of PVCs: %w", err)
@@ -43,6 +44,7 @@ func cachePVCs(mgr manager.Manager) (none retention.PVCs, _ error) {
 	if err := mgr.Add(earlyCache{pvcs}); err != nil {
 		return none, fmt.Errorf("adding the cache of PVCs: %w", err)
 	}
+
 	changes := source.Kind[client.Object](pvcs, &corev1.PersistentVolumeClaim{}, &handler.EnqueueRequestForObject{})
 	return retention.PVCs{Reader: pvcs, Changes: changes}, nil
 }
@@ -64,7 +66,7 @@ func cacheOwnVolumes(opts *cache.Options) {
 	}
 }
 
-// ownVolumes filters by the driver, which never changes.
+// ownVolumes lists and watches only the PersistentVolumes of the Ceph CSI drivers. A volume's driver never changes.
 func ownVolumes(all toolscache.ListerWatcherWithContext) toolscache.ListerWatcher {
 	return &toolscache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, opts metav1.ListOptions) (runtime.Object, error) {
@@ -85,6 +87,7 @@ func ownVolumes(all toolscache.ListerWatcherWithContext) toolscache.ListerWatche
 			if err != nil {
 				return nil, err
 			}
+
 			return watch.Filter(w, func(e watch.Event) (watch.Event, bool) {
 				pv, ok := e.Object.(*corev1.PersistentVolume)
 				return e, !ok || e.Type == watch.Bookmark || retention.Cached(pv)

@@ -63,13 +63,17 @@ func (c *reconciliation) owner() string {
 
 func (c *reconciliation) explain(ctx context.Context) (err error) {
 	defer recovered(&err)
+
 	env := c.deps.Env
 	env.Hook = c
 	ctx = rollout.OnForecast(ctx, func(f rollout.Forecast) {
-		c.forecasts = append(slices.DeleteFunc(c.forecasts, func(earlier rollout.Forecast) bool {
+		// A later forecast for the same Deployments replaces the earlier one.
+		superseded := func(earlier rollout.Forecast) bool {
 			return earlier.Type == f.Type && maps.Equal(earlier.Deployments, f.Deployments)
-		}), f)
+		}
+		c.forecasts = append(slices.DeleteFunc(c.forecasts, superseded), f)
 	})
+
 	// Some kinds record a name in their status, and use it only in the next reconcile.
 	for range 2 {
 		var effects []kit.Effect
@@ -78,12 +82,15 @@ func (c *reconciliation) explain(ctx context.Context) (err error) {
 			c.plan.Err = err
 			return nil
 		}
+
 		c.effects = map[string]bool{}
 		for _, e := range effects {
 			c.effects[e.What] = true
 		}
 		edited := c.edits.get(c.def.Primary, c.key)
-		if edited == nil || edited.GetResourceVersion() != "" || c.plan.Status == nil || c.def.Options.Report.Shared || len(c.plan.Do) > 0 {
+		isNew := edited != nil && edited.GetResourceVersion() == ""
+		writesOwnStatus := c.plan.Status != nil && !c.def.Options.Report.Shared
+		if !isNew || !writesOwnStatus || len(c.plan.Do) > 0 {
 			break
 		}
 		c.edits.put(c.plan.Status)
@@ -94,6 +101,7 @@ func (c *reconciliation) explain(ctx context.Context) (err error) {
 // describe adds the result to the preview.
 func (c *reconciliation) describe(ctx context.Context) error {
 	ctx = kit.WithRequest(ctx, kit.Request{DryRunClient: c.deps.Env.Client})
+
 	var steps kit.Each
 	for _, obj := range c.plan.Create {
 		steps = append(steps, kit.Create{Object: obj})
@@ -107,44 +115,54 @@ func (c *reconciliation) describe(ctx context.Context) error {
 	if err := c.step(ctx, append(steps, c.plan.Do...), nil); err != nil {
 		return err
 	}
+
 	if _, invalid := kit.AsTerminal(c.plan.Err); invalid {
 		note(&c.out.Refused, "%s: %v", c.owner(), c.plan.Err)
 		return nil
 	}
+
+	// These waits are left out, because the preview shows their causes as restarts, disks or upgrades.
 	shown := []string{rollout.ReasonRestarting, rollout.ReasonOrder, "PreparingDisks", "SpecChanged"}
 	if len(c.out.Upgrades) > 0 {
 		shown = append(shown, rollout.ReasonHealth)
 	}
-	for _, f := range c.forecasts {
-		f.Owner = c.owner()
-		if len(f.Batches) > 0 {
-			restart := remote.Restart{Stage: f.Stage, Batches: f.Batches, Note: f.Note}
-			if f.Obstacle != nil {
-				restart.Obstacle = f.Obstacle.String()
-				shown = append(shown, f.Obstacle.Reason)
+
+	for _, forecast := range c.forecasts {
+		forecast.Owner = c.owner()
+		if len(forecast.Batches) > 0 {
+			restart := remote.Restart{Stage: forecast.Stage, Batches: forecast.Batches, Note: forecast.Note}
+			if forecast.Obstacle != nil {
+				restart.Obstacle = forecast.Obstacle.String()
+				shown = append(shown, forecast.Obstacle.Reason)
 			}
 			c.out.Restarts = append(c.out.Restarts, restart)
-			if f.Type == names.OSD {
+			if forecast.Type == names.OSD {
 				c.fastPeering()
 			}
 		}
-		for _, name := range slices.Sorted(maps.Keys(f.Deployments)) {
-			if f.Deployments[name] {
+
+		for _, name := range slices.Sorted(maps.Keys(forecast.Deployments)) {
+			if forecast.Deployments[name] {
 				c.out.Writes = append(c.out.Writes, "update Deployment "+c.key.Namespace+"/"+name)
 			}
 		}
 	}
+
 	if w := c.plan.Wait; w != nil && !slices.Contains(shown, w.Reason) {
 		note(&c.out.Waits, "%s: %s", c.owner(), w)
 	}
+
 	for _, next := range c.plan.Conditions {
 		if next.Type == names.ConditionReady || !names.IsProblem(next.Type, next.Status) {
 			continue
 		}
+
+		// A problem that the resource already reports is not a result of the edit.
 		if now := meta.FindStatusCondition(kube.Conditions(c.primary), next.Type); now == nil || now.Message != next.Message {
 			note(&c.out.Warnings, "%s: %s: %s", c.owner(), next.Type, next.Message)
 		}
 	}
+
 	if c.plan.Err != nil {
 		return c.plan.Err
 	}
@@ -162,47 +180,52 @@ func (c *reconciliation) fastPeering() {
 	}
 }
 
+// step adds an action, and those that it contains, to the preview. checks names the checks that must pass before it runs.
 func (c *reconciliation) step(ctx context.Context, action kit.Action, checks []string) error {
 	described := remote.Action{Owner: c.owner(), Description: action.String(), If: strings.Join(checks, " and ")}
-	switch a := action.(type) {
+
+	switch typed := action.(type) {
 	case kit.Confirmed:
-		return c.step(ctx, a.Then, append(slices.Clip(checks), a.Check.String()))
+		return c.step(ctx, typed.Then, append(slices.Clip(checks), typed.Check.String()))
 	case kit.WithEvent:
-		if change, ok := a.Then.(ceph.Change); ok && a.Event.Reason == pools.ReasonDataMovement {
+		if change, ok := typed.Then.(ceph.Change); ok && typed.Event.Reason == pools.ReasonDataMovement {
 			if err := c.poolMoves(ctx, change); err != nil {
 				return err
 			}
 		}
-		return c.step(ctx, a.Then, checks)
+		return c.step(ctx, typed.Then, checks)
 	case kit.Sequence:
-		return c.step(ctx, kit.Each(a.Steps), checks)
+		return c.step(ctx, kit.Each(typed.Steps), checks)
 	case interface{ Steps() kit.Each }:
-		return c.step(ctx, a.Steps(), checks)
+		return c.step(ctx, typed.Steps(), checks)
 	case kit.Each:
-		for _, each := range a {
+		for _, each := range typed {
 			if err := c.step(ctx, each, checks); err != nil {
 				return err
 			}
 		}
 		return nil
 	case kit.Create:
-		return c.write(ctx, a, "create", a.Object)
+		return c.write(ctx, typed, "create", typed.Object)
 	case kit.Apply:
-		return c.write(ctx, a, "update", a.Object)
+		return c.write(ctx, typed, "update", typed.Object)
 	case kit.Delete:
-		return c.write(ctx, a, "delete", a.Object)
+		return c.write(ctx, typed, "delete", typed.Object)
 	case pools.Create:
-		return c.step(ctx, a.Change, checks)
+		return c.step(ctx, typed.Change, checks)
 	case ceph.Change:
-		described.Command = a.Command.String()
-		if slices.Contains([]string{"osd crush reweight", "osd crush set-device-class", "osd crush move", "mon enable_stretch_mode"}, a.Command.Prefix) {
-			c.out.DataMoves = append(c.out.DataMoves, remote.DataMove{Pool: "*", Cause: a.What})
+		described.Command = typed.Command.String()
+		movesData := []string{"osd crush reweight", "osd crush set-device-class", "osd crush move", "mon enable_stretch_mode"}
+		if slices.Contains(movesData, typed.Command.Prefix) {
+			c.out.DataMoves = append(c.out.DataMoves, remote.DataMove{Pool: "*", Cause: typed.What})
 		}
 	}
+
 	c.out.Actions = append(c.out.Actions, described)
 	return nil
 }
 
+// poolMoves adds to the preview that a change moves the data of a pool, and how much the pool stores.
 func (c *reconciliation) poolMoves(ctx context.Context, change ceph.Change) error {
 	df, err := status.RecentDF(ctx, ceph.Recently(c.deps.Access.Dial(c.key.Namespace, conn.Config{})))
 	move := remote.DataMove{Pool: fmt.Sprint(change.Command.Args["pool"]), Cause: change.What}
@@ -220,23 +243,27 @@ func (c *reconciliation) write(ctx context.Context, action kit.Action, verb stri
 	if !c.effects[action.String()] {
 		return nil
 	}
+
 	if verb == "update" {
 		for _, f := range c.forecasts {
 			if _, rolled := f.Deployments[obj.GetName()]; rolled && kit.KindOf(obj) == "Deployment" {
 				return nil
 			}
 		}
+
 		live, err := kube.NewLike(c.deps.Env.Client.Scheme(), obj)
 		if err != nil {
 			return err
 		}
 		after := live.DeepCopyObject().(kit.Object)
-		switch found, err := kube.Get(ctx, c.deps.Env.Live, client.ObjectKeyFromObject(obj), live); {
+		found, err := kube.Get(ctx, c.deps.Env.Live, client.ObjectKeyFromObject(obj), live)
+		switch {
 		case err != nil:
 			return err
 		case !found:
 			verb = "create"
 		case templateOf(live) != nil:
+			// A change of the pod template restarts the pods, so it is shown as a restart.
 			if err := kit.DryRun(ctx, obj, after); err != nil {
 				return err
 			}
@@ -246,6 +273,7 @@ func (c *reconciliation) write(ctx context.Context, action kit.Action, verb stri
 			}
 		}
 	}
+
 	if verb == "create" && kit.KindOf(obj) == "PersistentVolumeClaim" {
 		note(&c.out.Unforeseen, "the volumes of new PVCs are formatted once they are bound, and data moves to those that become OSDs")
 	}

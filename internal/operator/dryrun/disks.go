@@ -19,31 +19,38 @@ func (c *reconciliation) disks(ctx context.Context) error {
 	if len(c.scans) == 0 {
 		return nil
 	}
-	maps, err := reports.StatusMaps(ctx, c.deps.Env.Client, c.key.Namespace)
+
+	statusMaps, err := reports.StatusMaps(ctx, c.deps.Env.Client, c.key.Namespace)
 	if err != nil {
 		return err
 	}
+
 	wipe := c.primary.(*cephv1.CephCluster).Spec.CleanupPolicy.WipeDevicesFromOtherClusters
-	before := len(c.out.Disks)
+	disksBefore := len(c.out.Disks)
 	var nodes []string
 	for _, req := range c.scans {
 		nodes = append(nodes, req.Node)
+
 		var report []wire.Device
-		if cm := maps[req.ConfigMap]; cm != nil {
-			if report, err = reports.Devices(cm); err != nil {
+		if cm := statusMaps[req.ConfigMap]; cm != nil {
+			report, err = reports.Devices(cm)
+			if err != nil {
 				return err
 			}
 		}
+
 		disks, err := formatted(req, report, wipe)
 		if err != nil {
 			return err
 		}
 		c.out.Disks = append(c.out.Disks, disks...)
+
 		if req.Selection.PathFilter != "" {
 			note(&c.out.Unforeseen, "devicePathFilter may match more disks: the device report has only some of their links")
 		}
 	}
-	if len(c.out.Disks) > before {
+
+	if len(c.out.Disks) > disksBefore {
 		c.out.DataMoves = append(c.out.DataMoves, remote.DataMove{Pool: "*", Cause: "rebalancing onto new OSDs"})
 	}
 	note(&c.out.Unforeseen, "a new device scan of %s also formats the selected disks "+
@@ -61,34 +68,40 @@ func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []rem
 		}
 		return []remote.Disk{{Node: req.Node, Device: "*", Use: use}}, nil
 	}
+
 	selection, err := choice.Compile(req.Selection)
 	if err != nil {
 		return nil, err
 	}
 	report = slices.DeleteFunc(report, func(d wire.Device) bool { return d.Reason == wire.NoSuchDevice || d.Reason == wire.DuplicateEntry })
 	devices := make([]device.Device, len(report))
-	for i, d := range report {
+	for i, reported := range report {
 		devices[i] = device.Device{
-			Name: path.Base(d.Path), Path: d.Path, Type: d.Type, Size: d.Size, WWN: d.WWN, HasNode: true, Inventory: &device.Inventory{Available: true},
+			Name: path.Base(reported.Path), Path: reported.Path, Type: reported.Type, Size: reported.Size, WWN: reported.WWN,
+			HasNode: true, Inventory: &device.Inventory{Available: true},
 		}
-		if d.ByID != "" {
-			devices[i].Links = append(devices[i].Links, d.ByID)
+		if reported.ByID != "" {
+			devices[i].Links = append(devices[i].Links, reported.ByID)
 		}
-		if d.Slot != "" {
-			devices[i].Links = append(devices[i].Links, "/dev/disk/by-path/"+d.Slot)
+		if reported.Slot != "" {
+			devices[i].Links = append(devices[i].Links, "/dev/disk/by-path/"+reported.Slot)
 		}
 	}
-	for i, v := range choice.Choose(devices, selection, choice.Facts{AllowLoop: req.AllowLoop, Reserved: req.Reserved}) {
-		if v.Reason == wire.NoSuchDevice {
-			disks = append(disks, remote.Disk{Node: req.Node, Device: v.Ref, Use: "OSD, if it exists and is blank: the last scan has no device of this name"})
+
+	for i, verdict := range choice.Choose(devices, selection, choice.Facts{AllowLoop: req.AllowLoop, Reserved: req.Reserved}) {
+		if verdict.Reason == wire.NoSuchDevice {
+			const use = "OSD, if it exists and is blank: the last scan has no device of this name"
+			disks = append(disks, remote.Disk{Node: req.Node, Device: verdict.Ref, Use: use})
 		}
+
 		// NoMetadata may only mean that the report lacks the link by which that device is named.
 		use := map[wire.DeviceReason]string{
 			wire.Selected: "OSD", wire.NoMetadata: "OSD (needs its metadata device)", wire.MetadataOnly: "metadata device",
-		}[v.Reason]
+		}[verdict.Reason]
 		if use == "" {
 			continue
 		}
+
 		switch was := report[i].Reason; {
 		case was == wire.ForeignOSD && wipe:
 			use += ", after WIPING ANOTHER CLUSTER'S OSD"
@@ -97,7 +110,7 @@ func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []rem
 		default:
 			continue
 		}
-		disks = append(disks, remote.Disk{Node: req.Node, Device: v.Device.Path, Serial: report[i].Serial, Bytes: v.Device.Size, Use: use})
+		disks = append(disks, remote.Disk{Node: req.Node, Device: verdict.Device.Path, Serial: report[i].Serial, Bytes: verdict.Device.Size, Use: use})
 	}
 	return disks, nil
 }

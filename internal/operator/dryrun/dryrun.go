@@ -65,60 +65,69 @@ func (p *Planner) Preview(ctx context.Context, objects []json.RawMessage) (_ rem
 	defer recovered(&err)
 	p.busy.Lock()
 	defer p.busy.Unlock()
+
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	r := &run{}
-	r.deps = p.guarded(ctx, &r.edits)
+
+	preview := &run{}
+	preview.deps = p.guarded(ctx, &preview.edits)
+
 	decoder := serializer.NewCodecFactory(p.Deps.Env.Client.Scheme()).UniversalDeserializer()
 	for _, raw := range objects {
 		obj, _, err := decoder.Decode(raw, nil, nil)
 		if err != nil {
-			return r.out, errors.New("the operator cannot decode an object; use the plugin of its version") // the cause may quote a Secret
+			return preview.out, errors.New("the operator cannot decode an object; use the plugin of its version") // the cause may quote a Secret
 		}
-		if err := r.add(ctx, obj.(client.Object), p.Environment); err != nil {
-			return r.out, err
+		if err := preview.add(ctx, obj.(client.Object), p.Environment); err != nil {
+			return preview.out, err
 		}
 	}
+
 	var all []*reconciliation
-	for _, def := range p.Controllers(r.deps) {
-		keys, err := r.affected(ctx, def)
+	for _, def := range p.Controllers(preview.deps) {
+		keys, err := preview.affected(ctx, def)
 		if err != nil {
-			return r.out, fmt.Errorf("listing the objects of controller %s: %w", def.Options.Name, err)
+			return preview.out, fmt.Errorf("listing the objects of controller %s: %w", def.Options.Name, err)
 		}
 		for _, key := range keys {
-			all = append(all, &reconciliation{run: r, def: def, key: key})
+			all = append(all, &reconciliation{run: preview, def: def, key: key})
 		}
 	}
+
+	// The controllers plan in parallel. Their results are described in order, because they share the preview.
 	var group errgroup.Group
 	group.SetLimit(workers)
 	for _, c := range all {
 		group.Go(func() error { return c.explain(ctx) })
 	}
 	if err := group.Wait(); err != nil {
-		return r.out, err
+		return preview.out, err
 	}
+
 	for _, c := range all {
 		if err := c.describe(ctx); err != nil {
-			note(&r.out.Failed, "%s: %v", c.owner(), err)
+			note(&preview.out.Failed, "%s: %v", c.owner(), err)
 		}
 	}
-	slices.SortStableFunc(r.out.Restarts, func(a, b remote.Restart) int { return a.Compare(b.Stage) })
-	for _, obj := range r.edits.objects {
-		if !isConfiguration(obj) && !slices.ContainsFunc(all, func(c *reconciliation) bool { return c.owner() == kit.Name(obj) && c.effects != nil }) {
-			note(&r.out.Unforeseen, "%s is not reconciled by itself: it is labeled do-not-reconcile, or no controller runs for its kind", kit.Name(obj))
+	slices.SortStableFunc(preview.out.Restarts, func(a, b remote.Restart) int { return a.Compare(b.Stage) })
+
+	for _, obj := range preview.edits.objects {
+		reconciled := slices.ContainsFunc(all, func(c *reconciliation) bool { return c.owner() == kit.Name(obj) && c.effects != nil })
+		if !isConfiguration(obj) && !reconciled {
+			note(&preview.out.Unforeseen, "%s is not reconciled by itself: it is labeled do-not-reconcile, or no controller runs for its kind", kit.Name(obj))
 		}
 	}
-	return r.out, nil
+	return preview.out, nil
 }
 
-// recovered keeps a defect in a preview from ending the operator.
+// recovered turns a panic into an error, so that a defect in a preview does not end the operator.
 func recovered(err *error) {
 	if v := recover(); v != nil {
 		*err = fmt.Errorf("internal error: %v", v)
 	}
 }
 
-// note adds a line to a list unless it is there.
+// note adds a line to a list, unless the list already has it.
 func note(list *[]string, format string, args ...any) {
 	if line := fmt.Sprintf(format, args...); !slices.Contains(*list, line) {
 		*list = append(*list, line)
@@ -126,50 +135,62 @@ func note(list *[]string, format string, args ...any) {
 }
 
 // guarded returns dependencies that see the edits and cannot write. Connections to peers end with ctx.
-func (p *Planner) guarded(ctx context.Context, e *edits) controller.Deps {
-	d := p.Deps
+func (p *Planner) guarded(ctx context.Context, edited *edits) controller.Deps {
+	deps := p.Deps
 	env := p.Deps.Env
 	dry := client.NewDryRunClient(p.Deps.Env.Client)
-	d.Env = kit.Env{Client: overlay{dry, env.Client, e}, Live: overlay{dry, env.Live, e}, Served: env.Served, Clock: env.Clock, Memos: env.Memos}
-	d.Access.Cache = d.Env.Client
-	d.Access.Live = d.Env.Live
+	deps.Env = kit.Env{
+		Client: overlay{dry, env.Client, edited},
+		Live:   overlay{dry, env.Live, edited},
+		Served: env.Served,
+		Clock:  env.Clock,
+		Memos:  env.Memos,
+	}
+	deps.Access.Cache = deps.Env.Client
+	deps.Access.Live = deps.Env.Live
+
 	var clusters sync.Map
-	d.Access.Dial = func(namespace string, _ conn.Config) ceph.Commander {
+	deps.Access.Dial = func(namespace string, _ conn.Config) ceph.Commander {
 		// The given config may come from an edit, and would replace the operator's own connection.
 		open, _ := clusters.LoadOrStore(namespace, sync.OnceValue(func() ceph.Commander {
-			c, err := p.Deps.Access.ChangingProviders().Ceph(ctx, namespace, "connecting")
+			commander, err := p.Deps.Access.ChangingProviders().Ceph(ctx, namespace, "connecting")
 			if err != nil {
 				return ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
 					return ceph.Reply{}, &ceph.UnreachableError{Err: err}
 				})
 			}
-			return readOnly(c)
+			return readOnly(commander)
 		}))
 		return open.(func() ceph.Commander)()
 	}
-	d.Peers = func(cfg conn.Config) (ceph.Commander, func()) {
-		c, done := p.Deps.Peers(cfg)
+
+	deps.Peers = func(cfg conn.Config) (ceph.Commander, func()) {
+		commander, done := p.Deps.Peers(cfg)
 		done = sync.OnceFunc(done)
 		context.AfterFunc(ctx, done)
-		return readOnly(c), done
+		return readOnly(commander), done
 	}
-	d.KMS = func(ctx context.Context, cfg kms.Config) (kms.Store, error) {
+
+	deps.KMS = func(ctx context.Context, cfg kms.Config) (kms.Store, error) {
 		store, err := p.Deps.KMS(ctx, cfg)
 		if err != nil {
 			return nil, err
 		}
 		return readOnlyKMS{store}, nil
 	}
-	d.WrapGateways = func(next http.RoundTripper) http.RoundTripper { return readOnlyHTTP{next} }
-	return d
+
+	deps.WrapGateways = func(next http.RoundTripper) http.RoundTripper { return readOnlyHTTP{next} }
+	return deps
 }
 
 // add records an edited object, and what its planners will not show.
 func (r *run) add(ctx context.Context, obj client.Object, environment map[string]string) error {
-	if namespace := child.ClusterNamespace(obj); obj.GetObjectKind().GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group {
+	namespace := child.ClusterNamespace(obj)
+	if obj.GetObjectKind().GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group {
 		if len(r.deps.Namespaces) > 0 && !slices.Contains(r.deps.Namespaces, namespace) {
 			return fmt.Errorf("%s: the operator does not watch namespace %s", kit.Name(obj), namespace)
 		}
+
 		cluster, err := r.deps.Access.ReadingProviders().OpenFor(ctx, namespace)
 		if err == nil && cluster.HasMons() {
 			err = status.New(ceph.WithTimeout(cluster.Ceph, remote.QuorumTimeout)).Ping(ctx)
@@ -178,9 +199,11 @@ func (r *run) add(ctx context.Context, obj client.Object, environment map[string
 			return fmt.Errorf("cannot plan without Ceph's current state (see kubectl castellan -n %s why cluster): %w", namespace, err)
 		}
 	}
+
 	if obj.GetResourceVersion() == "" && !isConfiguration(obj) {
 		note(&r.out.Unforeseen, "%s is new: only the first step of its creation is shown", kit.Name(obj))
 	}
+
 	switch obj := obj.(type) {
 	case *cephv1.CephCluster:
 		if err := r.assumeImage(ctx, obj); err != nil {
@@ -192,6 +215,7 @@ func (r *run) add(ctx context.Context, obj client.Object, environment map[string
 		if err := r.warnOfTooFewNodes(ctx, obj); err != nil {
 			return err
 		}
+
 		if obj.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 			note(&r.out.Warnings, "%s: spec.cleanupPolicy.confirmation is set: most reconciliation stops, and deleting it DESTROYS ALL DATA", kit.Name(obj))
 		}
@@ -211,6 +235,7 @@ func (r *run) add(ctx context.Context, obj client.Object, environment map[string
 			}
 		}
 	}
+
 	r.edits.put(obj)
 	return nil
 }
@@ -222,13 +247,16 @@ func (r *run) assumeNetwork(ctx context.Context, cl *cephv1.CephCluster) error {
 	if status == nil || !network.Pending(cl) {
 		return nil
 	}
+
 	cluster, err := r.deps.Access.Open(ctx, cl)
 	if err != nil || network.Validate(cl, cluster.List, cluster.Settings.EnforceHostNetwork) != nil {
 		return err
 	}
+
 	if cl.Spec.Network.MultiClusterService.Enabled && !status.Accepted.MultiClusterService.Enabled {
 		note(&r.out.Unforeseen, "once their Services are exported, all OSDs restart and the mons may be replaced")
 	}
+
 	status.Accepted = cephv1.AcceptedNetwork(*network.Desired(cl))
 	status.Inherited = false
 	note(&r.out.Unforeseen, "spec.network is assumed to pass its checks; daemons keep their network until it does")
@@ -243,32 +271,37 @@ func isConfiguration(obj client.Object) bool {
 func (r *run) affected(ctx context.Context, def kit.Definition) (keys []kit.Key, _ error) {
 	cache := r.deps.Env.Client
 	primary := kit.KindOf(def.Primary)
-	// There may be thousands of these, each with requests to a gateway.
-	tenant := slices.Contains([]string{"CephObjectStoreUser", "CephObjectStoreAccount", "CephBucketTopic", "ObjectBucketClaim"}, primary)
+	// There may be thousands of objects of these kinds, each with requests to a gateway.
+	isTenantKind := slices.Contains([]string{"CephObjectStoreUser", "CephObjectStoreAccount", "CephBucketTopic", "ObjectBucketClaim"}, primary)
+
 	for _, obj := range r.edits.objects {
 		kind := kit.KindOf(obj)
-		if tenant && (kind == "CephCluster" || kind == "CephObjectStore") {
+		if isTenantKind && (kind == "CephCluster" || kind == "CephObjectStore") {
 			continue
 		}
-		if kind == primary && !isConfiguration(obj) && (!def.Keyed || tenant) {
+
+		if kind == primary && !isConfiguration(obj) && (!def.Keyed || isTenantKind) {
 			keys = append(keys, client.ObjectKeyFromObject(obj))
 		}
+
 		for _, w := range def.Options.Watches {
 			if kit.KindOf(w.Object) == kind {
 				keys = append(keys, w.Map(ctx, cache, obj)...)
 			}
 		}
+
 		// Users' Secrets and ConfigMaps are polled, so no watch says who reads them.
-		if kind == "Secret" || (kind == "ConfigMap" && !tenant) {
+		if kind == "Secret" || (kind == "ConfigMap" && !isTenantKind) {
 			all, err := def.Keys(ctx, cache, cache.Scheme())
 			if err != nil {
 				return nil, err
 			}
-			keys = append(keys, slices.DeleteFunc(all, func(k kit.Key) bool {
-				return k.Namespace != obj.GetNamespace() && (kind == "Secret" || obj.GetNamespace() != r.deps.Access.Operator.Namespace)
-			})...)
+			// A ConfigMap in the operator's namespace may concern the objects of every namespace.
+			global := kind == "ConfigMap" && obj.GetNamespace() == r.deps.Access.Operator.Namespace
+			keys = append(keys, slices.DeleteFunc(all, func(k kit.Key) bool { return k.Namespace != obj.GetNamespace() && !global })...)
 		}
 	}
+
 	slices.SortFunc(keys, func(a, b kit.Key) int { return strings.Compare(a.String(), b.String()) })
 	return slices.Compact(keys), nil
 }

@@ -31,13 +31,14 @@ const latestPatch = "999"
 
 // guessVersion returns the version that an image's tag suggests, or zero.
 func guessVersion(image string) release.Version {
-	m := versionInTag.FindStringSubmatch(image)
-	if m == nil {
+	match := versionInTag.FindStringSubmatch(image)
+	if match == nil {
 		return release.Version{}
 	}
-	major := cmp.Or(m[1], m[2]) // the first is from a tag without a minor version
-	minor := cmp.Or(m[3], stableMinor)
-	patch := cmp.Or(m[4], latestPatch)
+
+	major := cmp.Or(match[1], match[2]) // the first is from a tag without a minor version
+	minor := cmp.Or(match[3], stableMinor)
+	patch := cmp.Or(match[4], latestPatch)
 	version, _ := release.ParseLabel(fmt.Sprintf("%s.%s.%s-0", major, minor, patch))
 	return version
 }
@@ -58,9 +59,12 @@ func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 		}
 		return nil
 	}
+
+	// If the tag names no version, the image is taken to have the present one.
 	from, _ := release.ParseLabel(accepted.Version)
 	guess := guessVersion(image)
 	to := cmp.Or(guess, from)
+
 	ctx = kit.WithRequest(ctx, kit.Request{Now: cmp.Or[clock.PassiveClock](r.deps.Env.Clock, clock.RealClock{}).Now()})
 	outlook, err := controller.JudgeImage(ctx, r.deps, cl, to)
 	if err != nil {
@@ -73,30 +77,34 @@ func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 		note(&r.out.Refused, "%s, judging by the image's tag: %s", kit.Name(cl), maskLatestPatch(outlook.Refusal.Error()))
 		return nil
 	}
-	u := remote.Upgrade{Cluster: kit.Name(cl), From: from.String(), Health: outlook.Health, NoReturn: outlook.NoReturn}
+
+	upgrade := remote.Upgrade{Cluster: kit.Name(cl), From: from.String(), Health: outlook.Health, NoReturn: outlook.NoReturn}
 	if !guess.IsZero() {
-		u.To = maskLatestPatch(to.String())
+		upgrade.To = maskLatestPatch(to.String())
 		for _, w := range outlook.Warnings {
 			note(&r.out.Warnings, "%s: %s", kit.Name(cl), maskLatestPatch(w))
 		}
 	}
+
 	if to.Major > from.Major && !cl.Spec.IsExternal() {
-		u.Afterwards = append(u.Afterwards, "the operator runs `ceph osd require-osd-release "+to.Codename()+"` once every OSD has run the new release")
+		upgrade.Afterwards = append(upgrade.Afterwards, "the operator runs `ceph osd require-osd-release "+to.Codename()+"` once every OSD has run the new release")
 	}
 	if !from.Has(release.AES256K) && to.Has(release.AES256K) && !cl.Spec.IsExternal() {
-		u.Afterwards = append(u.Afterwards, "Ceph reports HEALTH_ERR until you rotate the daemons' keys to aes256k, which restarts them once more")
+		upgrade.Afterwards = append(upgrade.Afterwards, "Ceph reports HEALTH_ERR until you rotate the daemons' keys to aes256k, which restarts them once more")
 		if err := r.warnOfSignatures(ctx, cl); err != nil {
 			return err
 		}
 	}
-	r.out.Upgrades = append(r.out.Upgrades, u)
+
+	r.out.Upgrades = append(r.out.Upgrades, upgrade)
+
 	cl.Status.CephVersion.Image = image
 	cl.Status.CephVersion.Version = to.Label()
 	note(&r.out.Unforeseen, "image %s has not been run: the operator first checks that it starts, and which version it really has", image)
 	return nil
 }
 
-// warnOfSignatures is for an upgrade to 19.2.6, 20.2.4 or later, whose gateways reject the requests of older ones.
+// warnOfSignatures warns a multisite cluster before an upgrade to 19.2.6, 20.2.4 or later, whose gateways reject the requests of older ones.
 func (r *run) warnOfSignatures(ctx context.Context, cl *cephv1.CephCluster) error {
 	zones, err := kube.List(ctx, r.deps.Access.Live, &cephv1.CephObjectZoneList{}, client.InNamespace(cl.Namespace))
 	if err != nil {

@@ -63,10 +63,12 @@ func (o overlay) List(ctx context.Context, list client.ObjectList, opts ...clien
 	if err := o.base.List(ctx, list, opts...); err != nil {
 		return err
 	}
-	edited := o.edits.of(reflect.PointerTo(reflect.ValueOf(list).Elem().FieldByName("Items").Type().Elem()))
+	itemType := reflect.ValueOf(list).Elem().FieldByName("Items").Type().Elem()
+	edited := o.edits.of(reflect.PointerTo(itemType))
 	if len(edited) == 0 {
 		return nil
 	}
+
 	items, err := meta.ExtractList(list)
 	if err != nil {
 		return err
@@ -77,9 +79,13 @@ func (o overlay) List(ctx context.Context, list client.ObjectList, opts ...clien
 		items = slices.DeleteFunc(items, func(item runtime.Object) bool {
 			return client.ObjectKeyFromObject(item.(client.Object)) == client.ObjectKeyFromObject(obj)
 		})
+		wasListed := len(items) < before
+
 		// The cache's indexes cannot be evaluated here, so a field selector keeps its result.
-		if (opt.Namespace == "" || opt.Namespace == obj.GetNamespace()) && (opt.FieldSelector == nil || len(items) < before) &&
-			(opt.LabelSelector == nil || opt.LabelSelector.Matches(labels.Set(obj.GetLabels()))) {
+		matchesFields := opt.FieldSelector == nil || wasListed
+		matchesNamespace := opt.Namespace == "" || opt.Namespace == obj.GetNamespace()
+		matchesLabels := opt.LabelSelector == nil || opt.LabelSelector.Matches(labels.Set(obj.GetLabels()))
+		if matchesNamespace && matchesFields && matchesLabels {
 			items = append(items, obj.DeepCopyObject())
 		}
 	}

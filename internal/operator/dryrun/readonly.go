@@ -40,6 +40,7 @@ func readOnly(c ceph.Commander) ceph.Commander {
 	if !ok {
 		shared = ceph.NewSharing(ceph.Func(guard.do))
 	}
+
 	now := time.Now()
 	shared.Now = func() time.Time { return now }
 	return shared
@@ -72,10 +73,11 @@ func (r readOnlyCeph) Tell(ctx context.Context, daemon string, cmd ceph.Command)
 
 func (r readOnlyCeph) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 	verb, _, _ := strings.Cut(call.String(), " -")
-	if !slices.Contains([]string{
+	reads := []string{
 		"rbd status", "rbd lock list", "rbd snap list", "radosgw-admin realm get", "radosgw-admin period get",
 		"radosgw-admin zonegroup get", "radosgw-admin zone get", "radosgw-admin user info", "radosgw-admin metadata get",
-	}, verb) {
+	}
+	if !slices.Contains(reads, verb) {
 		return tool.Output{}, fmt.Errorf("%s: %w", verb, errWrite)
 	}
 	return r.backend.Run(ctx, call)
@@ -123,9 +125,11 @@ func (r readOnlyHTTP) RoundTrip(req *http.Request) (*http.Response, error) {
 	if req.Method == http.MethodGet || req.Method == http.MethodHead {
 		return r.next.RoundTrip(req)
 	}
+
 	if req.Body != nil {
 		body, err := io.ReadAll(req.Body)
 		_ = req.Body.Close()
+
 		// The SNS API reads with POST.
 		form, _ := url.ParseQuery(string(body))
 		readsTopics := req.Method == http.MethodPost && slices.Contains([]string{"GetTopic", "GetTopicAttributes", "ListTopics"}, form.Get("Action"))

@@ -62,6 +62,7 @@ func (o Options) validate() error {
 			return fmt.Errorf("%q cannot be used in a capability: names may have letters, digits, '_', '.' and '-'", name)
 		}
 	}
+
 	switch {
 	case len(validation.IsDNS1123Label(o.Consumer)) > 0:
 		return errors.New("--k8s-cluster-name is required, and may have lowercase letters, digits and '-'")
@@ -97,50 +98,57 @@ type export struct {
 	site  rgw.Site
 }
 
-// Run exports the cluster behind c, which needs admin capabilities. It writes YAML documents with
+// Run exports the cluster behind commander, which needs admin capabilities. It writes YAML documents with
 // keys to out, all or nothing, and progress to log. A dry run writes only to log.
-func Run(ctx context.Context, c ceph.Commander, o Options, out, log io.Writer) error {
-	if err := o.validate(); err != nil {
+func Run(ctx context.Context, commander ceph.Commander, opts Options, out, log io.Writer) error {
+	if err := opts.validate(); err != nil {
 		return err
 	}
-	e := &export{Options: o, ceph: c}
+
+	e := &export{Options: opts, ceph: commander}
 	for _, plan := range []func(context.Context) error{e.planMons, e.planBlock, e.planFile, e.planGateway, e.planUsers} {
 		if err := plan(ctx); err != nil {
 			return err
 		}
 	}
+
 	report := func(words ...any) { _, _ = fmt.Fprintln(log, words...) }
 	if len(e.changes) == 0 {
 		report("the provider needs no change")
 	}
 	for _, change := range e.changes {
-		if o.DryRun {
+		if opts.DryRun {
 			report(change, "(dry run)")
 			continue
 		}
 		report(change)
-		if err := change.Do(ctx, c); err != nil {
+		if err := change.Do(ctx, commander); err != nil {
 			return fmt.Errorf("%s: %w", change, err)
 		}
 	}
+
 	for _, note := range e.notes {
 		report("note:", note)
 	}
-	if o.DryRun {
+
+	if opts.DryRun {
 		return nil
 	}
 	return e.print(ctx, out)
 }
 
 func (e *export) planMons(ctx context.Context) (err error) {
-	if e.monmap, err = mon.New(e.ceph).Dump(ctx); err != nil {
+	e.monmap, err = mon.New(e.ceph).Dump(ctx)
+	if err != nil {
 		return err
 	}
+
 	list, v2, err := endpoints.FromMonmap(e.monmap, e.V2)
 	if e.V2 && !v2 {
 		return errors.New("--v2-port-enable: no mon offers messenger v2; see `ceph mon enable-msgr2`")
 	}
 	e.V2 = v2
+
 	e.objects = append(e.objects,
 		e.object("v1", "ConfigMap", endpoints.ConfigMap, object{"data": object{"data": list.Pairs(), "mapping": "{}", "maxMonId": "0"}}),
 		e.object("v1", "ConfigMap", "external-cluster-user-command", object{"data": object{"args": e.Args}}))
@@ -177,7 +185,7 @@ func (e *export) addClass(name, provisioner string, parameters object) object {
 	return class
 }
 
-// objectName turns names from Ceph into that of a Kubernetes object.
+// objectName turns a name from Ceph into a valid name for a Kubernetes object.
 func objectName(name string) string {
 	return strings.Trim(strings.NewReplacer("_", "-", ".", "-").Replace(strings.ToLower(name)), "-")
 }
@@ -191,6 +199,7 @@ func (e *export) print(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	var all []byte
 	for _, obj := range slices.Concat(users, gateway, e.objects) {
 		text, err := yaml.Marshal(obj)

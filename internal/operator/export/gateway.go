@@ -31,12 +31,15 @@ func (e *export) planGateway(ctx context.Context) (err error) {
 	if e.Gateway == "" {
 		return nil
 	}
+
 	if err := e.addStore(); err != nil {
 		return err
 	}
-	if e.site, err = e.findSite(ctx); err != nil {
+	e.site, err = e.findSite(ctx)
+	if err != nil {
 		return err
 	}
+
 	admin, err := e.site.User(ctx, rgw.Tool(e.ceph), objectstore.AdminUser)
 	if admin == nil {
 		caps := adminCaps
@@ -45,10 +48,12 @@ func (e *export) planGateway(ctx context.Context) (err error) {
 		}
 		e.changes = append(e.changes, e.site.Command("user create", "--uid="+objectstore.AdminUser, "--display-name=RGW Admin Ops User", "--caps="+caps))
 	}
+
 	e.addClass("ceph-bucket", e.Namespace+"."+names.BucketProvisioner, object{"objectStoreName": storeName, "objectStoreNamespace": e.Namespace})
 	return err
 }
 
+// addStore adds the manifest of a CephObjectStore for the gateway, and keeps a typed copy in e.store.
 func (e *export) addStore() error {
 	address := e.Gateway
 	if !strings.Contains(address, "://") {
@@ -57,26 +62,34 @@ func (e *export) addStore() error {
 			address = "https://" + e.Gateway
 		}
 	}
+
 	invalid := fmt.Errorf("--rgw-endpoint: %q is not of the form http[s]://host[:port]; a certificate needs https", e.Gateway)
-	u, err := url.Parse(address)
-	if err != nil || u.Hostname() == "" || len(u.Path) > 1 || (u.Scheme != "https" && (u.Scheme != "http" || e.Certificate != "")) {
+	endpoint, err := url.Parse(address)
+	if err != nil {
 		return invalid
 	}
+	schemeFits := endpoint.Scheme == "https" || (endpoint.Scheme == "http" && e.Certificate == "")
+	if endpoint.Hostname() == "" || len(endpoint.Path) > 1 || !schemeFits {
+		return invalid
+	}
+
 	hostField := "hostname"
 	portField := "port"
 	defaultPort := "80"
-	if net.ParseIP(u.Hostname()) != nil {
+	if net.ParseIP(endpoint.Hostname()) != nil {
 		hostField = "ip"
 	}
-	if u.Scheme == "https" {
+	if endpoint.Scheme == "https" {
 		portField = "securePort"
 		defaultPort = "443"
 	}
-	port, err := strconv.ParseUint(cmp.Or(u.Port(), defaultPort), 10, 16)
+
+	port, err := strconv.ParseUint(cmp.Or(endpoint.Port(), defaultPort), 10, 16)
 	if err != nil || port == 0 {
 		return invalid
 	}
-	gateway := object{portField: port, "externalRgwEndpoints": []object{{hostField: u.Hostname()}}}
+
+	gateway := object{portField: port, "externalRgwEndpoints": []object{{hostField: endpoint.Hostname()}}}
 	if e.Certificate != "" {
 		if strings.Contains(e.Certificate, "PRIVATE KEY") {
 			return errors.New("--rgw-tls-cert-path: the file has a private key; pass only certificates")
@@ -84,23 +97,26 @@ func (e *export) addStore() error {
 		gateway["sslCertificateRef"] = certificateSecret
 		e.objects = append(e.objects, e.secret(certificateSecret, map[string]string{"cert": e.Certificate}))
 	}
+
 	e.addResource("CephObjectStore", storeName, object{"gateway": gateway})
 	text, err := json.Marshal(e.objects[len(e.objects)-1])
 	return cmp.Or(err, json.Unmarshal(text, &e.store))
 }
 
-// findSite takes the zone from the running gateways. For any other, even reading a user would create
+// findSite takes the zone from the running gateways. In a zone that no gateway serves, even reading a user would create
 // pools.
 func (e *export) findSite(ctx context.Context) (rgw.Site, error) {
 	sites, err := rgw.ServedSites(ctx, e.ceph)
 	if err != nil {
 		return rgw.Site{}, err
 	}
+
 	for zone, site := range sites {
 		if zone == e.Zone || (e.Zone == "" && len(sites) == 1) {
 			return site, nil
 		}
 	}
+
 	if len(sites) == 0 {
 		return rgw.Site{}, errors.New("--rgw-endpoint: no gateway runs in this cluster; see `ceph status`")
 	}
@@ -112,10 +128,12 @@ func (e *export) gatewaySecrets(ctx context.Context) ([]object, error) {
 	if e.store == nil {
 		return nil, nil
 	}
+
 	admin, err := e.site.User(ctx, rgw.Tool(e.ceph), objectstore.AdminUser)
 	if admin == nil || len(admin.Keys) == 0 {
 		return nil, cmp.Or(err, fmt.Errorf("user %s has no key; add one with `radosgw-admin key create`", objectstore.AdminUser))
 	}
+
 	key := admin.Keys[0]
 	store, err := (&objectstore.Opener{Transport: e.Transport}).Connect(e.store,
 		objectstore.Connection{URL: objectstore.Direct(e.store).URL(), AccessKey: key.Access, SecretKey: key.Secret, Trust: e.Certificate})

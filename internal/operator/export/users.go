@@ -19,7 +19,7 @@ import (
 // operatorRole is the user that the consumer's operator connects as.
 const operatorRole = "healthchecker"
 
-// user is a cephx user. That of a CSI role goes into Secret rook-<role> in every generation, because
+// user is a cephx user. The key of a CSI role goes into Secret rook-<role> in every generation, because
 // PersistentVolumes refer to the Secret by name.
 type user struct {
 	role string
@@ -47,21 +47,25 @@ func (e *export) planUsers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	// This user is created first, so it has the generation of an interrupted rotation.
 	e.users = slices.Insert(e.users, 0, user{operatorRole, auth.Caps{"mon": "allow r"}})
 	e.Generation = cmp.Or(e.Generation, newest(e.generations(e.users[0], all)), 1)
+
 	var superseded []string
 	for _, u := range e.users {
 		have := e.generations(u, all)
 		if err := e.planUser(u, have); err != nil {
 			return err
 		}
+
 		for _, n := range slices.Sorted(maps.Keys(have)) {
 			if n < e.Generation {
 				superseded = append(superseded, have[n].Name)
 			}
 		}
 	}
+
 	if len(superseded) > 0 {
 		e.notes = append(e.notes, "once every volume has been mounted again, revoke these with `ceph auth rm`: "+strings.Join(superseded, " "))
 	}
@@ -72,27 +76,30 @@ func newest(generations map[uint]auth.Entity) uint {
 	return slices.Max(append(slices.Collect(maps.Keys(generations)), 0))
 }
 
-func (e *export) planUser(u user, have map[uint]auth.Entity) error {
-	name := e.entity(u, e.Generation)
+func (e *export) planUser(wanted user, have map[uint]auth.Entity) error {
+	name := e.entity(wanted, e.Generation)
 	current, exists := have[e.Generation]
 	if !exists {
 		current = have[newest(have)]
 	}
-	keyType, err := e.keyType(u, current)
-	switch differs := current.Name != "" && !maps.Equal(current.Caps, u.caps); {
-	case err != nil:
+	keyType, err := e.keyType(wanted, current)
+	if err != nil {
 		return err
-	case differs && !e.UpdateCaps:
+	}
+
+	capsDiffer := current.Name != "" && !maps.Equal(current.Caps, wanted.caps)
+	switch {
+	case capsDiffer && !e.UpdateCaps:
 		return fmt.Errorf("%s has the capabilities %q, and these flags need %q; volumes may lose access, so confirm with --update-caps",
-			current.Name, current.Caps.Args(), u.caps.Args())
+			current.Name, current.Caps.Args(), wanted.caps.Args())
 	case !exists:
-		create := auth.Create(name, u.caps, keyType)
-		create.What += fmt.Sprintf(" with %q", u.caps.Args())
+		create := auth.Create(name, wanted.caps, keyType)
+		create.What += fmt.Sprintf(" with %q", wanted.caps.Args())
 		e.changes = append(e.changes, create)
 	case e.KeyType != "" && keyType != "" && keyType != string(cephx.TypeOf(current.Key)):
 		return fmt.Errorf("--cephx-key-type: %s has a key of another type; add --key-generation=%d", name, newest(have)+1)
-	case differs:
-		e.changes = append(e.changes, auth.SetCaps(name, u.caps))
+	case capsDiffer:
+		e.changes = append(e.changes, auth.SetCaps(name, wanted.caps))
 	}
 	return nil
 }
@@ -120,6 +127,7 @@ func (e *export) userSecrets(ctx context.Context) (secrets []object, err error) 
 		if err != nil {
 			return nil, err
 		}
+
 		secret := "rook-" + u.role
 		values := map[string]string{"userID": strings.TrimPrefix(name, "client."), "userKey": key.Reveal()}
 		if u.role == operatorRole {

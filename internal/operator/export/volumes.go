@@ -38,10 +38,12 @@ func (e *export) planBlock(ctx context.Context) error {
 	if len(names) == 0 {
 		return nil
 	}
+
 	all, err := pool.Recent(ctx, ceph.Recently(e.ceph))
 	if err != nil {
 		return err
 	}
+
 	slices.Sort(names)
 	var grants []string
 	for _, name := range slices.Compact(names) {
@@ -50,10 +52,12 @@ func (e *export) planBlock(ctx context.Context) error {
 		}
 		grants = append(grants, strings.TrimSuffix("profile rbd pool="+name+" namespace="+e.RadosNamespace, " namespace="))
 	}
+
 	grant := strings.Join(grants, ", ")
 	e.users = append(e.users,
 		user{"csi-rbd-provisioner", auth.Caps{"mon": "profile rbd" + mayFence, "osd": grant, "mgr": grant}},
 		user{"csi-rbd-node", auth.Caps{"mon": "profile rbd", "osd": grant, "mgr": grant}})
+
 	for i, name := range e.Pools {
 		class := strings.TrimSuffix("ceph-rbd-"+e.RadosNamespace, "-")
 		parameters := e.blockParameters(name)
@@ -70,7 +74,8 @@ func (e *export) planBlock(ctx context.Context) error {
 }
 
 func (e *export) planPool(ctx context.Context, name string, have pool.Detail) error {
-	switch erasure := have.Type == pool.TypeErasure; {
+	erasure := have.Type == pool.TypeErasure
+	switch {
 	case have.Name == "":
 		return fmt.Errorf("pool %q does not exist", name)
 	case !have.HasApplication("rbd"):
@@ -82,6 +87,7 @@ func (e *export) planPool(ctx context.Context, name string, have pool.Detail) er
 	case e.RadosNamespace == "":
 		return nil
 	}
+
 	// The first image of a pool writes this object, which a user confined to a namespace may not do.
 	info, err := ceph.ObjectsOf(e.ceph).ReadObject(ctx, ceph.Object{Pool: name, Name: "rbd_info"}, 1024)
 	if err != nil && !ceph.NotFound(err) {
@@ -90,9 +96,11 @@ func (e *export) planPool(ctx context.Context, name string, have pool.Detail) er
 	if string(info) != "overwrite validated" {
 		e.changes = append(e.changes, initPool(name))
 	}
+
 	if have.Type == pool.TypeErasure {
 		return nil
 	}
+
 	existing, err := images.New(ceph.ObjectsOf(e.ceph)).Namespaces(ctx, name)
 	if !slices.Contains(existing, e.RadosNamespace) {
 		e.changes = append(e.changes, rbd.NewNamespace{At: images.Location{Pool: name, Namespace: e.RadosNamespace}})
@@ -112,11 +120,11 @@ func (p initPool) Do(ctx context.Context, c ceph.Commander) error {
 func (e *export) blockParameters(poolName string) object {
 	parameters := object{"clusterID": e.Namespace, "pool": poolName, "imageFormat": "2", "imageFeatures": "layering", "csi.storage.k8s.io/fstype": "ext4"}
 	if e.RadosNamespace != "" {
-		var n cephv1.CephBlockPoolRadosNamespace
-		n.Namespace = e.Namespace
-		n.Spec.BlockPoolName = poolName
-		n.Spec.Name = e.RadosNamespace
-		parameters["clusterID"] = n.ClusterID()
+		var radosNamespace cephv1.CephBlockPoolRadosNamespace
+		radosNamespace.Namespace = e.Namespace
+		radosNamespace.Spec.BlockPoolName = poolName
+		radosNamespace.Spec.Name = e.RadosNamespace
+		parameters["clusterID"] = radosNamespace.ClusterID()
 	}
 	if e.V2 {
 		parameters["mapOptions"] = "krbd:ms_mode=prefer-crc"
@@ -132,6 +140,7 @@ func (e *export) planTopology() error {
 	for i, name := range e.TopologyPools {
 		constraints = append(constraints, object{"poolName": name, "domainSegments": []object{{"domainLabel": e.TopologyLabel, "value": e.TopologyValues[i]}}})
 	}
+
 	text, err := json.Marshal(constraints)
 	parameters := e.blockParameters(e.TopologyPools[0])
 	parameters["topologyConstrainedPools"] = string(text)
@@ -143,9 +152,11 @@ func (e *export) planFile(ctx context.Context) error {
 	if e.Filesystem == "" {
 		return nil
 	}
+
 	if err := e.checkFilesystem(ctx); err != nil {
 		return err
 	}
+
 	group := fs.Group{FS: e.Filesystem, Name: cmp.Or(e.Group, "csi")}
 	info, err := group.Info(ctx, e.ceph)
 	if err != nil {
@@ -154,22 +165,25 @@ func (e *export) planFile(ctx context.Context) error {
 	if info == nil { // an existing group keeps its owner, mode and pin
 		e.changes = append(e.changes, group.Create(), group.Pin("distributed", "1"))
 	}
+
 	mons := "allow r fsname=" + group.FS
 	mds := fmt.Sprintf("allow r fsname=%s path=/volumes, allow rws fsname=%[1]s path=/volumes/%s", group.FS, group.Name)
-	osds := fmt.Sprintf("allow rwx tag cephfs metadata=%s, allow rw tag cephfs data=%[1]s", group.FS) // x: the locks of encrypted volumes
+	// The capability x is for the locks of encrypted volumes.
+	osds := fmt.Sprintf("allow rwx tag cephfs metadata=%s, allow rw tag cephfs data=%[1]s", group.FS)
 	e.users = append(e.users,
 		user{"csi-cephfs-provisioner", auth.Caps{"mon": mons + mayFence, "mgr": "allow rw", "mds": mds, "osd": "allow rw tag cephfs metadata=" + group.FS}},
 		user{"csi-cephfs-node", auth.Caps{"mon": mons, "mgr": "allow rw", "mds": mds, "osd": osds}})
+
 	parameters := object{"clusterID": e.Namespace, "fsName": group.FS}
 	if e.FilesystemPool != "" {
 		parameters["pool"] = e.FilesystemPool
 	}
 	if e.Group != "" {
-		var g cephv1.CephFilesystemSubVolumeGroup
-		g.Namespace = e.Namespace
-		g.Spec.FilesystemName = group.FS
-		g.Spec.Name = group.Name
-		parameters["clusterID"] = g.ClusterID()
+		var resource cephv1.CephFilesystemSubVolumeGroup
+		resource.Namespace = e.Namespace
+		resource.Spec.FilesystemName = group.FS
+		resource.Spec.Name = group.Name
+		parameters["clusterID"] = resource.ClusterID()
 		e.addResource("CephFilesystemSubVolumeGroup", group.FS+"-"+group.Name, object{"filesystemName": group.FS, "name": group.Name})
 	}
 	e.addVolumeClass("cephfs-"+e.Group, "cephfs", parameters)
@@ -178,14 +192,18 @@ func (e *export) planFile(ctx context.Context) error {
 
 func (e *export) checkFilesystem(ctx context.Context) error {
 	list, err := fs.New(e.ceph).List(ctx)
-	switch i := slices.IndexFunc(list, func(f fs.FS) bool { return f.Name == e.Filesystem }); {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+
+	i := slices.IndexFunc(list, func(f fs.FS) bool { return f.Name == e.Filesystem })
+	switch {
 	case i < 0:
 		return fmt.Errorf("--cephfs-filesystem-name: filesystem %s does not exist", e.Filesystem)
 	case e.FilesystemPool != "" && !slices.Contains(list[i].DataPools, e.FilesystemPool):
 		return fmt.Errorf("--cephfs-data-pool-name: the data pools of %s are %s", e.Filesystem, kit.Few(list[i].DataPools))
 	}
+
 	current, err := fs.New(e.ceph).Get(ctx, e.Filesystem)
 	if err == nil && !current.MDSMap.Serving() {
 		err = fmt.Errorf("not all ranks of filesystem %s are active; see `ceph fs status`", e.Filesystem)

@@ -59,11 +59,16 @@ func Start() *Monitor {
 func (m *Monitor) Wanted() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	var wanted int64
-	if used := m.inUse(); m.limit > 0 && used > m.limit/100*warnPercent {
+	used := m.inUse()
+	if m.limit > 0 && used > m.limit/100*warnPercent {
+		// The recommendation is twice the use, rounded up to a whole step.
 		wanted = (2*used + step - 1) / step * step
 	}
-	if now := m.now(); wanted >= m.wanted || now.After(m.until) {
+
+	now := m.now()
+	if wanted >= m.wanted || now.After(m.until) {
 		m.wanted = wanted
 		m.until = now.Add(hold)
 	}
@@ -88,6 +93,7 @@ func inUse() int64 {
 		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/unused:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
 	}
 	metrics.Read(samples)
+
 	outside := anonymous()
 	for _, s := range samples[1:] {
 		outside -= int64(s.Value.Uint64())

@@ -18,20 +18,26 @@ import (
 
 var drainMetric = describe(names.MetricDrainBlocked)
 
-// collectDrains goes by the status of the PDBs, as the eviction API does. It sends nothing until the cache has synced.
+// collectDrains reports the cordoned nodes whose drain a PDB blocks. It goes by the status of the PDBs, as the eviction API does.
+// It sends nothing until the cache has synced.
 func (s *Status) collectDrains(ctx context.Context, out chan<- prometheus.Metric) {
 	nodes, err := kube.List(ctx, s.cache, &corev1.NodeList{})
 	if err != nil {
 		return
 	}
+
 	cordoned := sets.New[string]()
 	for i := range nodes.Items {
 		if n := &nodes.Items[i]; n.Spec.Unschedulable {
 			cordoned.Insert(n.Name)
 		}
 	}
+	if len(cordoned) == 0 {
+		return
+	}
+
 	var budgets policyv1.PodDisruptionBudgetList
-	if len(cordoned) == 0 || s.cache.List(ctx, &budgets) != nil {
+	if err := s.cache.List(ctx, &budgets); err != nil {
 		return
 	}
 	for i := range budgets.Items {
@@ -48,10 +54,12 @@ func (s *Status) heldNodes(ctx context.Context, pdb *policyv1.PodDisruptionBudge
 	if err != nil || pdb.Status.DisruptionsAllowed > 0 {
 		return nil
 	}
+
 	pods, err := kube.List(ctx, s.cache, &corev1.PodList{}, client.InNamespace(pdb.Namespace), client.MatchingLabelsSelector{Selector: selector})
 	if err != nil {
 		return nil
 	}
+
 	nodes := sets.New[string]()
 	for i := range pods.Items {
 		if p := &pods.Items[i]; p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil {
@@ -67,6 +75,7 @@ func (s *Status) refusalOf(ctx context.Context, pdb *policyv1.PodDisruptionBudge
 	if pdb.Name == budget.OSDPDB {
 		_ = s.cache.List(ctx, &clusters, client.InNamespace(pdb.Namespace), client.UnsafeDisableDeepCopy) // the general reason will do
 	}
+
 	for i := range clusters.Items {
 		if c := clusters.Items[i].Status.Components[names.ComponentDisruption]; c.Unfinished() {
 			return c.Reason

@@ -59,17 +59,17 @@ type Status struct {
 // watch. It ignores duplicates and kinds outside ceph.rook.io, and fails for a kind not in the scheme.
 // memoryWanted is memory.Monitor.Wanted.
 func NewStatus(cache client.Client, kinds []kit.Object, memoryWanted func() int64) (*Status, error) {
-	s := &Status{cache: cache, lists: map[string]client.ObjectList{}, memoryWanted: memoryWanted}
+	collector := &Status{cache: cache, lists: map[string]client.ObjectList{}, memoryWanted: memoryWanted}
 	for _, obj := range kinds {
 		gvk, err := cache.GroupVersionKindFor(obj)
 		if err == nil && gvk.Group == cephv1.SchemeGroupVersion.Group {
-			s.lists[gvk.Kind], err = kube.NewList(cache.Scheme(), obj)
+			collector.lists[gvk.Kind], err = kube.NewList(cache.Scheme(), obj)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	return s, nil
+	return collector, nil
 }
 
 // Describe implements prometheus.Collector.
@@ -86,26 +86,31 @@ func (*Status) Describe(out chan<- *prometheus.Desc) {
 func (s *Status) Collect(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
+
 	for kind, empty := range s.lists {
 		list := empty.DeepCopyObject().(client.ObjectList)
-		if s.cache.List(ctx, list, client.UnsafeDisableDeepCopy) != nil {
+		if err := s.cache.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
 			continue
 		}
+
 		counts := map[string]map[string]int64{}
 		_ = meta.EachListItem(list, func(item runtime.Object) error { // fails only if list is not a list
 			obj := item.(kit.Object)
 			if counts[obj.GetNamespace()] == nil {
 				counts[obj.GetNamespace()] = map[string]int64{ready: 0, progressing: 0, blocked: 0}
 			}
-			counts[obj.GetNamespace()][s.collect(out, kind, obj)]++
+			state := s.collect(out, kind, obj)
+			counts[obj.GetNamespace()][state]++
 			return nil
 		})
+
 		for namespace, states := range counts {
 			for state, n := range states {
 				out <- gauge(resourcesMetric, n, namespace, kind, state)
 			}
 		}
 	}
+
 	s.collectDrains(ctx, out)
 }
 
@@ -139,6 +144,7 @@ func (s *Status) collectCluster(out chan<- prometheus.Metric, cluster *cephv1.Ce
 	if c := cephv1.FindCondition(cluster.Status.Conditions, names.ConditionDegraded); c != nil && c.Status == corev1.ConditionTrue {
 		out <- gauge(degradedMetric, 1, cluster.Namespace, cluster.Name, string(c.Reason))
 	}
+
 	if cluster.Spec.Backup != nil && !cluster.Spec.IsExternal() {
 		stale := int64(1)
 		if backupIsCurrent(cluster) {
@@ -146,15 +152,18 @@ func (s *Status) collectCluster(out chan<- prometheus.Metric, cluster *cephv1.Ce
 		}
 		out <- gauge(backupMetric, stale, cluster.Namespace, cluster.Name)
 	}
+
 	if downtime.Paused(cluster) != nil {
 		out <- gauge(stoppedMetric, 1, cluster.Namespace, cluster.Name)
 	} else {
 		out <- gauge(healthMetric, 1, cluster.Namespace, cluster.Name, cephHealth(cluster))
 	}
+
 	for _, n := range cluster.Status.LostNodes {
 		out <- gauge(lostNodeMetric, 1, cluster.Namespace, cluster.Name, n.Name, string(n.State))
 	}
 	collectFailingDisks(out, cluster)
+
 	if cluster.Status.CephStorage == nil {
 		return
 	}
@@ -180,19 +189,21 @@ func collectFailingDisks(out chan<- prometheus.Metric, cluster *cephv1.CephClust
 
 // cephHealth returns the verdict of "kubectl castellan why" on the health checks in a cluster's status.
 func cephHealth(cluster *cephv1.CephCluster) string {
-	s := cluster.Status.CephStatus
-	if s == nil || !slices.Contains([]string{status.HealthOK, status.HealthWarn, status.HealthErr}, s.Health) {
+	cephStatus := cluster.Status.CephStatus
+	if cephStatus == nil || !slices.Contains([]string{status.HealthOK, status.HealthWarn, status.HealthErr}, cephStatus.Health) {
 		return "unknown"
 	}
-	for code, d := range s.Details {
-		if health.Reported(code, d.Severity, d.Message).Problem {
+
+	for code, detail := range cephStatus.Details {
+		if health.Reported(code, detail.Severity, detail.Message).Problem {
 			return "problem"
 		}
 	}
+
 	switch {
 	case cephv1.IsConditionTrue(cluster.Status.Conditions, names.ConditionMgrUnresponsive):
 		return "unknown" // the checks of PGs and OSDs are stale
-	case s.Health != status.HealthOK:
+	case cephStatus.Health != status.HealthOK:
 		return "warning"
 	}
 	return "ok"
@@ -200,14 +211,14 @@ func cephHealth(cluster *cephv1.CephCluster) string {
 
 // conditionsOf returns status.conditions. The kinds' status types differ, and most are pointers.
 func conditionsOf(obj kit.Object) []cephv1.Condition {
-	v := reflect.ValueOf(obj).Elem()
+	value := reflect.ValueOf(obj).Elem()
 	for _, field := range []string{"Status", "Conditions"} {
-		v = reflect.Indirect(v.FieldByName(field))
-		if !v.IsValid() {
+		value = reflect.Indirect(value.FieldByName(field))
+		if !value.IsValid() {
 			return nil
 		}
 	}
-	conditions, _ := reflect.TypeAssert[[]cephv1.Condition](v)
+	conditions, _ := reflect.TypeAssert[[]cephv1.Condition](value)
 	return conditions
 }
 
@@ -220,21 +231,23 @@ const (
 
 // stateOf interprets the conditions described on kit.Report. Only a blocked resource has a reason.
 func stateOf(conditions []cephv1.Condition) (state, reason string) {
-	if c := cephv1.FindCondition(conditions, names.ConditionDeletionIsBlocked); c != nil && c.Status == corev1.ConditionTrue {
-		return blocked, string(c.Reason)
+	if deletion := cephv1.FindCondition(conditions, names.ConditionDeletionIsBlocked); deletion != nil && deletion.Status == corev1.ConditionTrue {
+		return blocked, string(deletion.Reason)
 	}
-	c := cephv1.FindCondition(conditions, names.ConditionReady)
-	if c == nil {
+
+	readiness := cephv1.FindCondition(conditions, names.ConditionReady)
+	if readiness == nil {
 		return progressing, ""
 	}
-	reason = string(c.Reason)
+
+	reason = string(readiness.Reason)
 	switch {
-	case c.Status == corev1.ConditionTrue:
-		if m := copies.Alarm(conditions, time.Now()); m != nil {
-			return blocked, string(m.Reason)
+	case readiness.Status == corev1.ConditionTrue:
+		if alarm := copies.Alarm(conditions, time.Now()); alarm != nil {
+			return blocked, string(alarm.Reason)
 		}
-		if e := cephv1.FindCondition(conditions, names.ConditionCertificateExpiring); e != nil && e.Status == corev1.ConditionTrue {
-			return blocked, string(e.Reason)
+		if expiring := cephv1.FindCondition(conditions, names.ConditionCertificateExpiring); expiring != nil && expiring.Status == corev1.ConditionTrue {
+			return blocked, string(expiring.Reason)
 		}
 		return ready, ""
 	case inRollout(reason), reason == rollout.ReasonOrder, reason == downtime.ReasonStopped: // these have their own metric
@@ -270,18 +283,19 @@ func resultsOf(obj kit.Object, conditions []cephv1.Condition) []cephv1.Component
 
 // rolloutProgress returns when any rollout of a resource last advanced, or zero if none is under way.
 func rolloutProgress(results []cephv1.ComponentStatus) (last time.Time, reason string) {
-	for _, c := range results {
-		if !inRollout(c.Reason) {
+	for _, result := range results {
+		if !inRollout(result.Reason) {
 			continue
 		}
+
 		// While daemons restart, a new message is progress. A blocker's message also changes without any.
-		at := c.Since.Time
-		if c.Reason == rollout.ReasonRestarting {
-			at = c.Updated.Time
+		at := result.Since.Time
+		if result.Reason == rollout.ReasonRestarting {
+			at = result.Updated.Time
 		}
 		if at.After(last) {
 			last = at
-			reason = c.Reason
+			reason = result.Reason
 		}
 	}
 	return last, reason

@@ -42,10 +42,12 @@ func (*Volumes) Describe(out chan<- *prometheus.Desc) { out <- volumeMetric }
 func (v *Volumes) Collect(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
+
 	var list cephv1.CephBlockPoolList
-	if v.Cache.List(ctx, &list, client.UnsafeDisableDeepCopy) != nil {
+	if err := v.Cache.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
 		return
 	}
+
 	pools := map[string]map[string]bool{} // by namespace and name
 	for i := range list.Items {
 		if p := &list.Items[i]; p.Spec.EnableRBDStats {
@@ -55,6 +57,7 @@ func (v *Volumes) Collect(out chan<- prometheus.Metric) {
 			pools[p.Namespace][blocknames.Pool(p)] = true
 		}
 	}
+
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if len(pools) == 0 {
@@ -64,27 +67,32 @@ func (v *Volumes) Collect(out chan<- prometheus.Metric) {
 		v.listed = time.Now()
 		go v.list(pools)
 	}
+
 	for _, labels := range v.series {
 		out <- gauge(volumeMetric, 1, labels...)
 	}
 }
 
-// list keeps the previous series if it fails.
+// list replaces the series by those of the volumes in the given pools. It keeps the previous series if it fails.
 func (v *Volumes) list(pools map[string]map[string]bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), volumesMaxAge/2)
 	defer cancel()
+
 	var series [][]string
 	for namespace, wanted := range pools {
 		resolver := consumers.Resolver{Live: v.Live, Namespace: namespace, OperatorNamespace: v.OperatorNamespace}
-		if err := resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, at consumers.Location) {
-			if pvcNamespace, pvc, _ := strings.Cut(volumes.Claim(pv), "/"); wanted[at.Pool] && at.Image != "" {
+		err := resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, at consumers.Location) {
+			if wanted[at.Pool] && at.Image != "" {
+				pvcNamespace, pvc, _ := strings.Cut(volumes.Claim(pv), "/")
 				series = append(series, []string{namespace, pv.Name, pvcNamespace, pvc, at.Pool, at.RadosNamespace, at.Image})
 			}
-		}); err != nil {
+		})
+		if err != nil {
 			log.Log.Error(err, "updating "+names.MetricVolumeInfo.Name)
 			return
 		}
 	}
+
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.series = series
