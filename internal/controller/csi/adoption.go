@@ -16,19 +16,20 @@ const ReasonSettingsKept = "SettingsKept"
 
 // planAdoption writes into the Driver what the pods of ceph-csi-operator do although its spec says otherwise. The plan
 // has no actions if there is nothing to write. It has to be complete before the workloads are adopted, which ends it.
-func (s driverState) planAdoption(d *csiv1.Driver) kit.Plan {
-	kept := former.Running{Driver: d, Defaults: s.defaults, Images: layout.Overlay(s.imageSets...), Controller: s.deployment, Node: s.daemonSet}.Keep()
+func (s driverState) planAdoption(driver *csiv1.Driver) kit.Plan {
+	running := former.Running{Driver: driver, Defaults: s.defaults, Images: layout.Overlay(s.imageSets...), Controller: s.deployment, Node: s.daemonSet}
+	kept := running.Keep()
 	if len(kept.Edits) == 0 {
 		return kit.Plan{}
 	}
 
-	p := kit.Plan{Wait: &kit.Wait{Reason: ReasonTakingOver, Message: "adopting the pods of ceph-csi-operator", For: time.Second}}
+	plan := kit.Plan{Wait: &kit.Wait{Reason: ReasonTakingOver, Message: "adopting the pods of ceph-csi-operator", For: time.Second}}
 	if kept.ImageSet != nil {
-		p.Do = append(p.Do, kit.Apply{Object: kept.ImageSet})
+		plan.Do = append(plan.Do, kit.Apply{Object: kept.ImageSet})
 	}
-	p.Do = append(p.Do, kit.Patch{What: "keeping the settings of the pods of " + kit.Name(d), From: d, To: kept.Driver})
-	p.Events = []kit.Event{{Reason: ReasonSettingsKept, Message: "the spec now says what the running pods do: " + strings.Join(kept.Edits, "; ")}}
-	return p
+	plan.Do = append(plan.Do, kit.Patch{What: "keeping the settings of the pods of " + kit.Name(driver), From: driver, To: kept.Driver})
+	plan.Events = []kit.Event{{Reason: ReasonSettingsKept, Message: "the spec now says what the running pods do: " + strings.Join(kept.Edits, "; ")}}
+	return plan
 }
 
 // imageSetWarnings reports an image set that no upgrade changes, and that the user has not asked for.

@@ -52,7 +52,7 @@ type configState struct {
 	namespace plan.Namespace
 	files     store.Files
 	mappings  int
-	// onlyOurs is true if the ConfigMap has no data but the two files, and our label.
+	// onlyOurs is true if the ConfigMap has our label, and no data but the two files.
 	onlyOurs bool
 	disown   []kit.Action
 	// plugins are the pods that Rook runs itself. They get the same config.json.
@@ -103,47 +103,54 @@ func fetchFiles(ctx context.Context, files *store.Store, key kit.Key) (*corev1.C
 }
 
 // Observe implements kit.Controller.
-func (w *configWriter) Observe(ctx context.Context, cm *corev1.ConfigMap) (configState, error) {
-	var s configState
+func (w *configWriter) Observe(ctx context.Context, configMap *corev1.ConfigMap) (configState, error) {
+	var state configState
 	var err error
-	ns := client.InNamespace(cm.Namespace)
-	if s.files, err = w.files.Files(ctx, cm.Namespace); err != nil {
-		return s, err
-	}
-	profiles, err := kube.List(ctx, w.client, &csiv1.ClientProfileList{}, ns)
+	inNamespace := client.InNamespace(configMap.Namespace)
+	state.files, err = w.files.Files(ctx, configMap.Namespace)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	connections, err := kube.List(ctx, w.client, &csiv1.CephConnectionList{}, ns)
+
+	profiles, err := kube.List(ctx, w.client, &csiv1.ClientProfileList{}, inNamespace)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	replications, err := kube.List(ctx, w.client, &csiv1.ClientProfileReplicationList{}, ns)
+	connections, err := kube.List(ctx, w.client, &csiv1.CephConnectionList{}, inNamespace)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	drivers, err := kube.List(ctx, w.client, &csiv1.DriverList{}, ns)
+	replications, err := kube.List(ctx, w.client, &csiv1.ClientProfileReplicationList{}, inNamespace)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	mappings, err := kube.List(ctx, w.client, &csiv1.ClientProfileMappingList{}, ns)
+	drivers, err := kube.List(ctx, w.client, &csiv1.DriverList{}, inNamespace)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	s.namespace = plan.Namespace{Profiles: profiles.Items, Connections: connections.Items, Replications: replications.Items, Drivers: len(drivers.Items)}
-	s.namespace.Frozen = withUnreadableParts(s.namespace)
-	if s.namespace.InUse, err = w.profilesInUse(ctx, cm.Namespace, profiles.Items, s.files); err != nil {
-		return s, err
+	mappings, err := kube.List(ctx, w.client, &csiv1.ClientProfileMappingList{}, inNamespace)
+	if err != nil {
+		return state, err
 	}
-	s.mappings = len(mappings.Items)
-	s.onlyOurs = holdsOnlyOurFiles(cm)
-	if cm.Namespace == w.opt.OperatorNamespace {
-		if s.plugins, err = former.ReadPlugins(ctx, w.live, cm.Namespace); err != nil {
-			return s, err
+
+	state.namespace = plan.Namespace{Profiles: profiles.Items, Connections: connections.Items, Replications: replications.Items, Drivers: len(drivers.Items)}
+	state.namespace.Frozen = withUnreadableParts(state.namespace)
+	state.namespace.InUse, err = w.profilesInUse(ctx, configMap.Namespace, profiles.Items, state.files)
+	if err != nil {
+		return state, err
+	}
+	state.mappings = len(mappings.Items)
+	state.onlyOurs = holdsOnlyOurFiles(configMap)
+
+	if configMap.Namespace == w.opt.OperatorNamespace {
+		state.plugins, err = former.ReadPlugins(ctx, w.live, configMap.Namespace)
+		if err != nil {
+			return state, err
 		}
 	}
-	s.disown, err = observeOwners(ctx, w.client, w.files, cm.Namespace)
-	return s, err
+
+	state.disown, err = observeOwners(ctx, w.client, w.files, configMap.Namespace)
+	return state, err
 }
 
 // profilesInUse returns the value of plan.Namespace.InUse.
@@ -176,6 +183,7 @@ func withUnreadableParts(ns plan.Namespace) (names []string) {
 	for i := range ns.Connections {
 		unreadableConnections[ns.Connections[i].Name] = kube.Unreadable(&ns.Connections[i])
 	}
+
 	for i := range ns.Profiles {
 		if p := &ns.Profiles[i]; kube.Unreadable(p) || unreadableConnections[p.Spec.CephConnectionRef.Name] {
 			names = append(names, p.Name)
@@ -228,6 +236,7 @@ func (s configState) planFile(cm *corev1.ConfigMap) kit.Plan {
 	if len(s.disown) > 0 {
 		return kit.Plan{Do: s.disown}
 	}
+
 	want, err := s.desired()
 	if errors.Is(err, clusterconfig.ErrBroken) {
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonConfigInvalid, Message: err.Error(), Blocked: true, For: time.Hour,
@@ -236,8 +245,10 @@ func (s configState) planFile(cm *corev1.ConfigMap) kit.Plan {
 	if err != nil {
 		return kit.Plan{Err: err}
 	}
+
 	unused := s.namespace.Drivers == 0 && len(s.namespace.Profiles) == 0 && want.Text == "[]"
 	switch {
+	// The ConfigMap is deleted only if nothing in it belongs to anyone else.
 	case unused && s.mappings == 0 && s.files.Exists && s.onlyOurs:
 		gone := store.Empty(cm.Namespace)
 		gone.ResourceVersion = s.files.Version
@@ -248,6 +259,7 @@ func (s configState) planFile(cm *corev1.ConfigMap) kit.Plan {
 		const imported = true // the Drivers have this file, which allows the takeover
 		return kit.Plan{Do: s.plugins.Publish(want.Text, imported)}
 	}
+
 	write := writeConfig{Namespace: cm.Namespace, Version: s.files.Version, Text: want.Text, Ours: want.Ours, Orphans: want.Orphans}
 	const imported = false
 	// Rook's file comes first, or a record that is removed could be imported again.
@@ -259,10 +271,12 @@ func (s configState) desired() (plan.Config, error) {
 	if err != nil {
 		return plan.Config{}, err
 	}
+
 	want, err := plan.Decide(s.namespace, text, s.files.Ours)
 	if err != nil {
 		return plan.Config{}, err
 	}
+
 	want.Text, err = former.FollowMons(want.Text, want.Ours, s.namespace.Connections)
 	return want, err
 }
@@ -273,10 +287,12 @@ func (*configWriter) Teardown(*corev1.ConfigMap, configState) kit.Plan { return 
 
 // Do implements kit.Doer.
 func (w *configWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.Action) error {
-	a := action.(writeConfig)
-	for _, name := range a.Orphans {
+	write := action.(writeConfig)
+
+	// An orphan's record is removed only if the API server confirms that the profile is gone.
+	for _, name := range write.Orphans {
 		// The cache may be older than the write that made the record.
-		found, err := kube.Get(ctx, w.live, types.NamespacedName{Namespace: a.Namespace, Name: name}, &csiv1.ClientProfile{})
+		found, err := kube.Get(ctx, w.live, types.NamespacedName{Namespace: write.Namespace, Name: name}, &csiv1.ClientProfile{})
 		if err != nil {
 			return err
 		}
@@ -284,10 +300,12 @@ func (w *configWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.A
 			return kit.Waiting(kit.Wait{Reason: ReasonStale, Message: "ClientProfile " + name + " is not in the cache yet", For: time.Second})
 		}
 	}
-	if err := store.WriteConfig(ctx, a.Namespace, a.Version, a.Text, a.Ours); err != nil {
+
+	if err := store.WriteConfig(ctx, write.Namespace, write.Version, write.Text, write.Ours); err != nil {
 		return waitIfTerminating(err)
 	}
-	if err := w.refreshPods(ctx, a.Namespace, a.Text); err != nil {
+
+	if err := w.refreshPods(ctx, write.Namespace, write.Text); err != nil {
 		log.FromContext(ctx).Error(err, "driver pods may see the new configuration only after a minute")
 	}
 	return nil

@@ -23,16 +23,18 @@ type connectionState struct{ profiles int }
 func connectionParts(env kit.Env, _ *store.Store, _ Options) (kit.Controller[*csiv1.CephConnection, connectionState], kit.Options) {
 	c := &connectionController{client: env.Client}
 	return c, kit.Options{
-		Name:   "csi-connection",
-		Phases: &kit.Phases{Failed: "Failed"},
-		Watches: []kit.Watch{{Object: &csiv1.ClientProfile{}, When: kube.SpecChanged(), Map: func(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
-			p, ok := obj.(*csiv1.ClientProfile)
-			if !ok || p.Spec.CephConnectionRef.Name == "" {
-				return nil
-			}
-			return []kit.Key{{Namespace: p.Namespace, Name: p.Spec.CephConnectionRef.Name}}
-		}}},
+		Name:    "csi-connection",
+		Phases:  &kit.Phases{Failed: "Failed"},
+		Watches: []kit.Watch{{Object: &csiv1.ClientProfile{}, When: kube.SpecChanged(), Map: connectionOfProfile}},
 	}
+}
+
+func connectionOfProfile(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
+	profile, ok := obj.(*csiv1.ClientProfile)
+	if !ok || profile.Spec.CephConnectionRef.Name == "" {
+		return nil
+	}
+	return []kit.Key{{Namespace: profile.Namespace, Name: profile.Spec.CephConnectionRef.Name}}
 }
 
 // New implements kit.Controller.
@@ -55,6 +57,7 @@ func (*connectionController) Plan(obj *csiv1.CephConnection, s connectionState) 
 	if s.profiles == 0 {
 		status.Status.Message = "not used by any client profile"
 	}
+
 	return kit.Plan{Status: status, Phase: "Ready", Conditions: []kit.Condition{
 		{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: "Accepted", Message: status.Status.Message},
 	}}

@@ -89,9 +89,9 @@ type driverState struct {
 
 func driverParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*csiv1.Driver, driverState], kit.Options) {
 	c := &driverController{client: env.Client, live: env.Live, files: files, opt: opt}
-	all := allDrivers
 	node := &metav1.PartialObjectMetadata{}
 	node.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Node"))
+
 	return c, kit.Options{
 		Name:             "csi-driver",
 		Finalizer:        names.CSIDriverFinalizer,
@@ -101,9 +101,9 @@ func driverParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*
 		AdoptFrom:        sets.New("manager", "ceph-csi-operator"),
 		Owns:             []kit.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &corev1.Service{}, &networkingv1.NetworkPolicy{}},
 		Watches: []kit.Watch{
-			{Object: &csiv1.OperatorConfig{}, Map: all, When: kube.SpecChanged()},
+			{Object: &csiv1.OperatorConfig{}, Map: allDrivers, When: kube.SpecChanged()},
 			{Object: &storagev1.CSIDriver{}, Map: driverOfCSIDriver},
-			{Object: node, Map: all, When: nodesChanged(), MetadataOnly: true},
+			{Object: node, Map: allDrivers, When: nodesChanged(), MetadataOnly: true},
 		},
 		Sources: []source.Source{files.Source(func(ctx context.Context, cm *corev1.ConfigMap) []types.NamespacedName {
 			return driversOfConfigMap(ctx, env.Client, cm, opt)
@@ -118,6 +118,7 @@ func allDrivers(ctx context.Context, cache client.Reader, _ client.Object) []kit
 	if err != nil {
 		return nil // the cache has not synced yet; every Driver is reconciled once it has
 	}
+
 	var keys []kit.Key
 	for i := range list.Items {
 		keys = append(keys, client.ObjectKeyFromObject(&list.Items[i]))
@@ -142,12 +143,13 @@ func driversOfConfigMap(ctx context.Context, cache client.Reader, cm *corev1.Con
 	if err != nil {
 		return nil
 	}
+
 	var keys []kit.Key
 	for i := range list.Items {
-		d := &list.Items[i]
-		own := d.Namespace == cm.Namespace && d.Spec.ImageSet != nil && d.Spec.ImageSet.Name == cm.Name
-		if own || (cm.Namespace == opt.OperatorNamespace && imageSetOf(ctx, cache, opt) == cm.Name) {
-			keys = append(keys, client.ObjectKeyFromObject(d))
+		driver := &list.Items[i]
+		isOwnImageSet := driver.Namespace == cm.Namespace && driver.Spec.ImageSet != nil && driver.Spec.ImageSet.Name == cm.Name
+		if isOwnImageSet || (cm.Namespace == opt.OperatorNamespace && imageSetOf(ctx, cache, opt) == cm.Name) {
+			keys = append(keys, client.ObjectKeyFromObject(driver))
 		}
 	}
 	return keys
@@ -155,12 +157,17 @@ func driversOfConfigMap(ctx context.Context, cache client.Reader, cm *corev1.Con
 
 // imageSetOf returns the name of the OperatorConfig's default image set, or "" if that is unset or cannot be read.
 func imageSetOf(ctx context.Context, cache client.Reader, opt Options) string {
-	oc := &csiv1.OperatorConfig{}
-	found, err := kube.Get(ctx, cache, opt.operatorConfig(), oc)
-	if err != nil || !found || oc.Spec.DriverSpecDefaults == nil || oc.Spec.DriverSpecDefaults.ImageSet == nil {
+	config := &csiv1.OperatorConfig{}
+	found, err := kube.Get(ctx, cache, opt.operatorConfig(), config)
+	if err != nil || !found {
 		return ""
 	}
-	return oc.Spec.DriverSpecDefaults.ImageSet.Name
+
+	defaults := config.Spec.DriverSpecDefaults
+	if defaults == nil || defaults.ImageSet == nil {
+		return ""
+	}
+	return defaults.ImageSet.Name
 }
 
 // nodesChanged matches node creation and deletion, but not heartbeats.

@@ -26,14 +26,16 @@ import (
 )
 
 // Observe implements kit.Controller.
-func (c *driverController) Observe(ctx context.Context, d *csiv1.Driver) (driverState, error) {
-	s := driverState{opt: c.opt}
-	if !d.DeletionTimestamp.IsZero() {
+func (c *driverController) Observe(ctx context.Context, driver *csiv1.Driver) (driverState, error) {
+	state := driverState{opt: c.opt}
+	if !driver.DeletionTimestamp.IsZero() {
 		var err error
-		if s.disown, err = observeOwners(ctx, c.client, c.files, d.Namespace); err != nil {
-			return s, err
+		state.disown, err = observeOwners(ctx, c.client, c.files, driver.Namespace)
+		if err != nil {
+			return state, err
 		}
 	}
+
 	// Each step may use what the earlier ones have set.
 	steps := []func(context.Context, *csiv1.Driver, *driverState) error{
 		c.observeDefaults,
@@ -49,11 +51,11 @@ func (c *driverController) Observe(ctx context.Context, d *csiv1.Driver) (driver
 		c.observeTakeover, // must be last
 	}
 	for _, read := range steps {
-		if err := read(ctx, d, &s); err != nil {
-			return s, err
+		if err := read(ctx, driver, &state); err != nil {
+			return state, err
 		}
 	}
-	return s, nil
+	return state, nil
 }
 
 // observeVolumes finds the volumes that a deletion or an edit of the Driver would make unusable.
@@ -73,59 +75,60 @@ func (c *driverController) observeVolumes(ctx context.Context, d *csiv1.Driver, 
 
 // observePods diagnoses the workloads that have not advanced since the last reconcile. Driver pods are
 // not cached, so they are not listed at every step of a rollout.
-func (c *driverController) observePods(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+func (c *driverController) observePods(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
 	// A crashing pod counts as available for a moment after each start, so changed counts are no progress then.
-	ready := meta.FindStatusCondition(d.Status.Conditions, names.ConditionReady)
+	ready := meta.FindStatusCondition(driver.Status.Conditions, names.ConditionReady)
 	wasFailing := ready != nil && ready.Reason == ReasonPodsFailing
 	stuck := func(now, was *csiv1.PodCount) bool {
 		unchanged := now != nil && was != nil && *now == *was
 		return now != nil && !now.Complete() && (unchanged || wasFailing)
 	}
 
-	if stuck(countDeployment(s.deployment), d.Status.ControllerPlugin) {
-		if err := c.observeControllerPods(ctx, d, s); err != nil {
+	if stuck(countDeployment(state.deployment), driver.Status.ControllerPlugin) {
+		if err := c.observeControllerPods(ctx, driver, state); err != nil {
 			return err
 		}
 	}
 
 	var selector *metav1.LabelSelector
 	switch {
-	case stuck(countDaemonSet(s.daemonSet), d.Status.NodePlugin):
-		selector = s.daemonSet.Spec.Selector
-	case stuck(countDaemonSet(s.addons), d.Status.NodePluginAddons):
-		selector = s.addons.Spec.Selector
+	case stuck(countDaemonSet(state.daemonSet), driver.Status.NodePlugin):
+		selector = state.daemonSet.Spec.Selector
+	case stuck(countDaemonSet(state.addons), driver.Status.NodePluginAddons):
+		selector = state.addons.Spec.Selector
 	default:
 		return nil
 	}
-	pods, err := c.listPods(ctx, d.Namespace, selector.MatchLabels)
+
+	pods, err := c.listPods(ctx, driver.Namespace, selector.MatchLabels)
 	if err != nil {
 		return err
 	}
 	if diagnosis, _ := firstDiagnosis(pods); diagnosis != "" {
-		s.diagnoses = append(s.diagnoses, diagnosis)
-		s.podsFailing = true
+		state.diagnoses = append(state.diagnoses, diagnosis)
+		state.podsFailing = true
 	}
 	return nil
 }
 
-func (c *driverController) observeControllerPods(ctx context.Context, d *csiv1.Driver, s *driverState) error {
-	pods, err := c.listPods(ctx, d.Namespace, s.deployment.Spec.Selector.MatchLabels)
+func (c *driverController) observeControllerPods(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
+	pods, err := c.listPods(ctx, driver.Namespace, state.deployment.Spec.Selector.MatchLabels)
 	if err != nil {
 		return err
 	}
 
-	if denied := diagnose.Deployment(s.deployment, nil); denied != "" {
-		s.diagnoses = append(s.diagnoses, denied)
-		s.podsFailing = true
+	if denied := diagnose.Deployment(state.deployment, nil); denied != "" {
+		state.diagnoses = append(state.diagnoses, denied)
+		state.podsFailing = true
 	} else if diagnosis, pod := firstDiagnosis(pods); diagnosis != "" {
 		// A standby finds no node while one of two nodes is drained. Volumes work without it.
-		standbyWithoutNode := pod.Spec.NodeName == "" && s.deployment.Status.AvailableReplicas > 0
-		s.diagnoses = append(s.diagnoses, diagnosis)
-		s.podsFailing = !standbyWithoutNode
+		standbyWithoutNode := pod.Spec.NodeName == "" && state.deployment.Status.AvailableReplicas > 0
+		state.diagnoses = append(state.diagnoses, diagnosis)
+		state.podsFailing = !standbyWithoutNode
 	}
 
 	// Its sidecars act only while they hold their leases. The cache has only the metadata of nodes.
-	s.lostPods, err = daemons.ObserveLostPods(ctx, access.Reader{Cache: c.live, Live: c.live}, pods, 0)
+	state.lostPods, err = daemons.ObserveLostPods(ctx, access.Reader{Cache: c.live, Live: c.live}, pods, 0)
 	return err
 }
 
@@ -150,18 +153,19 @@ func firstDiagnosis(pods []corev1.Pod) (string, *corev1.Pod) {
 
 // observeOldPods looks for the pods of a deleted DaemonSet, which must end before new ones start. A stopping
 // registrar removes the socket even if a new pod has recreated it, which would leave the node without the driver.
-func (c *driverController) observeOldPods(ctx context.Context, d *csiv1.Driver, s *driverState) error {
-	app := d.Name + "-nodeplugin"
-	if s.daemonSet != nil || len(validation.IsValidLabelValue(app)) > 0 { // Plan refuses such a name
+func (c *driverController) observeOldPods(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
+	app := driver.Name + "-nodeplugin"
+	if state.daemonSet != nil || len(validation.IsValidLabelValue(app)) > 0 { // Plan refuses such a name
 		return nil
 	}
-	pods, err := c.listPods(ctx, d.Namespace, client.MatchingLabels{"app": app})
+
+	pods, err := c.listPods(ctx, driver.Namespace, client.MatchingLabels{"app": app})
 	if err != nil {
 		return err
 	}
 	for _, pod := range pods {
 		if stopping(&pod, kit.Now(ctx)) { // the new DaemonSet adopts an orphan
-			s.oldPod = pod.Name
+			state.oldPod = pod.Name
 		}
 	}
 	return nil
@@ -176,34 +180,35 @@ func stopping(pod *corev1.Pod, now time.Time) bool {
 }
 
 func (c *driverController) observeDefaults(ctx context.Context, _ *csiv1.Driver, s *driverState) error {
-	oc := &csiv1.OperatorConfig{}
-	found, err := kube.Get(ctx, c.client, c.opt.operatorConfig(), oc)
+	config := &csiv1.OperatorConfig{}
+	found, err := kube.Get(ctx, c.client, c.opt.operatorConfig(), config)
 	if err != nil {
 		return err
 	}
 	if found {
-		s.defaults = oc.Spec.DriverSpecDefaults
+		s.defaults = config.Spec.DriverSpecDefaults
 	}
 	return nil
 }
 
-func (c *driverController) observeImages(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+func (c *driverController) observeImages(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
 	var keys []types.NamespacedName
-	if s.defaults != nil && s.defaults.ImageSet != nil {
-		keys = append(keys, types.NamespacedName{Namespace: c.opt.OperatorNamespace, Name: s.defaults.ImageSet.Name})
+	if state.defaults != nil && state.defaults.ImageSet != nil {
+		keys = append(keys, types.NamespacedName{Namespace: c.opt.OperatorNamespace, Name: state.defaults.ImageSet.Name})
 	}
-	if d.Spec.ImageSet != nil {
-		keys = append(keys, types.NamespacedName{Namespace: d.Namespace, Name: d.Spec.ImageSet.Name})
+	if driver.Spec.ImageSet != nil {
+		keys = append(keys, types.NamespacedName{Namespace: driver.Namespace, Name: driver.Spec.ImageSet.Name})
 	}
+
 	for _, key := range keys {
 		set, found, err := c.files.Live(ctx, key)
 		if err != nil {
 			return fmt.Errorf("reading image set %s: %w", key, err)
 		}
 		if !found {
-			s.missingImageSets = append(s.missingImageSets, key.String())
+			state.missingImageSets = append(state.missingImageSets, key.String())
 		}
-		s.imageSets = append(s.imageSets, set)
+		state.imageSets = append(state.imageSets, set)
 	}
 	return nil
 }
@@ -218,43 +223,52 @@ func (c *driverController) observeNodes(ctx context.Context, _ *csiv1.Driver, s 
 	return nil
 }
 
-func (c *driverController) observeObjects(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+func (c *driverController) observeObjects(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
 	key := func(suffix string) types.NamespacedName {
-		return types.NamespacedName{Namespace: d.Namespace, Name: d.Name + suffix}
+		return types.NamespacedName{Namespace: driver.Namespace, Name: driver.Name + suffix}
 	}
+
 	from := kube.CacheFirst(c.client, c.live) // the cache lacks a former operator's workloads
 	var err error
-	if s.deployment, err = kube.Lookup[appsv1.Deployment](ctx, from, key("-ctrlplugin")); err != nil {
-		return err
-	}
-	if s.daemonSet, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin")); err != nil {
-		return err
-	}
-	if !*s.layoutInput(d).Spec.DeployCsiAddons {
-		from = c.client
-	}
-	if s.addons, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin-csi-addons")); err != nil {
-		return err
-	}
-	s.csiDriver, err = kube.Lookup[storagev1.CSIDriver](ctx, c.client, types.NamespacedName{Name: d.Name})
+	state.deployment, err = kube.Lookup[appsv1.Deployment](ctx, from, key("-ctrlplugin"))
 	if err != nil {
 		return err
 	}
-	if s.csiDriver == nil {
+	state.daemonSet, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin"))
+	if err != nil {
+		return err
+	}
+
+	// Without csi-addons the DaemonSet is normally absent, so only the cache is asked. Each miss would otherwise be a request.
+	if !*state.layoutInput(driver).Spec.DeployCsiAddons {
+		from = c.client
+	}
+	state.addons, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin-csi-addons"))
+	if err != nil {
+		return err
+	}
+
+	state.csiDriver, err = kube.Lookup[storagev1.CSIDriver](ctx, c.client, types.NamespacedName{Name: driver.Name})
+	if err != nil {
+		return err
+	}
+	if state.csiDriver == nil {
 		return nil
 	}
-	ns, name, ok := layout.OwnerOf(s.csiDriver.Annotations)
-	ownedByThisDriver := ns == d.Namespace && name == d.Name
-	if !ok || ownedByThisDriver {
+
+	namespace, name, hasOwner := layout.OwnerOf(state.csiDriver.Annotations)
+	ownedByThisDriver := namespace == driver.Namespace && name == driver.Name
+	if !hasOwner || ownedByThisDriver {
 		return nil
 	}
+
 	// The other Driver may be gone, and its CSIDriver left behind.
-	found, err := kube.Get(ctx, c.live, types.NamespacedName{Namespace: ns, Name: name}, &csiv1.Driver{})
+	found, err := kube.Get(ctx, c.live, types.NamespacedName{Namespace: namespace, Name: name}, &csiv1.Driver{})
 	if err != nil {
 		return err
 	}
 	if found {
-		s.otherOwner = ns + "/" + name
+		state.otherOwner = namespace + "/" + name
 	}
 	return nil
 }

@@ -21,9 +21,15 @@ import (
 // layoutInput returns the input of layout.Build.
 func (s driverState) layoutInput(d *csiv1.Driver) layout.Input {
 	in := layout.Input{
-		Name: d.Name, Namespace: d.Namespace, Owner: layout.OwnerReference(d),
-		Spec: layout.Merge(d.Spec, s.defaults), Images: layout.Overlay(s.imageSets...), Nodes: s.nodeCount,
-		ServiceAccountPrefix: s.opt.ServiceAccountPrefix, OperatorImage: s.opt.OperatorImage, OperatorPullPolicy: s.opt.OperatorPullPolicy,
+		Name:                 d.Name,
+		Namespace:            d.Namespace,
+		Owner:                layout.OwnerReference(d),
+		Spec:                 layout.Merge(d.Spec, s.defaults),
+		Images:               layout.Overlay(s.imageSets...),
+		Nodes:                s.nodeCount,
+		ServiceAccountPrefix: s.opt.ServiceAccountPrefix,
+		OperatorImage:        s.opt.OperatorImage,
+		OperatorPullPolicy:   s.opt.OperatorPullPolicy,
 	}
 	if s.controllerAccount != "" {
 		in.Spec.ControllerPlugin.ServiceAccountName = &s.controllerAccount
@@ -33,82 +39,96 @@ func (s driverState) layoutInput(d *csiv1.Driver) layout.Input {
 }
 
 // Plan implements kit.Controller.
-func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
-	status := d.DeepCopy()
-	p := kit.Plan{Status: status}
+func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan {
+	status := driver.DeepCopy()
+	plan := kit.Plan{Status: status}
+
 	switch {
-	case len(s.missingImageSets) > 0:
-		message := "image set ConfigMap " + strings.Join(s.missingImageSets, " and ") + " not found"
-		return blocked(p, status, ReasonImageSetNotFound, message, "create it, or change spec.imageSet")
-	case s.otherOwner != "":
-		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" belongs to Driver "+s.otherOwner,
+	case len(state.missingImageSets) > 0:
+		message := "image set ConfigMap " + strings.Join(state.missingImageSets, " and ") + " not found"
+		return blocked(plan, status, ReasonImageSetNotFound, message, "create it, or change spec.imageSet")
+	case state.otherOwner != "":
+		return blocked(plan, status, ReasonNameTaken, "invalid driver name: CSIDriver "+driver.Name+" belongs to Driver "+state.otherOwner,
 			"use another name; to move the driver here, delete that Driver with the annotation "+names.ForceDeletionAnnotation+
 				"=true, after which its volumes cannot be mounted until this one runs")
-	case s.csiDriver != nil && !s.csiDriverHasOwner() && s.takeover == nil:
-		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" exists but is not owned by a Driver",
+	case state.csiDriver != nil && !state.csiDriverHasOwner() && state.takeover == nil:
+		return blocked(plan, status, ReasonNameTaken, "invalid driver name: CSIDriver "+driver.Name+" exists but is not owned by a Driver",
 			fmt.Sprintf(`use another name; to take over its volumes instead, delete the workloads that serve it, which breaks FUSE and nbd mounts, `+
-				`then annotate it with %s={"Namespace":%q,"Name":%q}`, layout.OwnerRefAnnotation, d.Namespace, d.Name))
+				`then annotate it with %s={"Namespace":%q,"Name":%q}`, layout.OwnerRefAnnotation, driver.Namespace, driver.Name))
 	}
-	if adoption := s.planAdoption(d); len(adoption.Do) > 0 {
+
+	if adoption := state.planAdoption(driver); len(adoption.Do) > 0 {
 		return adoption
 	}
-	in := s.layoutInput(d)
-	objects, err := s.build(d, &in)
+
+	input := state.layoutInput(driver)
+	objects, err := state.build(driver, &input)
 	if err != nil {
 		status.Status.Message = err.Error()
-		p.Err = err
-		return p
+		plan.Err = err
+		return plan
 	}
-	p.Wait = s.missingPrerequisite(d.Namespace)
-	if p.Wait == nil && d.DeletionTimestamp == nil {
-		p.Wait = awaitEdit(s.needing, "spec.encryption", "remove the KMS configuration")
+
+	plan.Wait = state.missingPrerequisite(driver.Namespace)
+	if plan.Wait == nil && driver.DeletionTimestamp == nil {
+		plan.Wait = awaitEdit(state.needing, "spec.encryption", "remove the KMS configuration")
 	}
-	if p.Wait != nil {
-		s.setPodCounts(&status.Status)
-		p.Phase = "Failed"
-		status.Status.Message = p.Wait.Message
-		return p
+	if plan.Wait != nil {
+		state.setPodCounts(&status.Status)
+		plan.Phase = "Failed"
+		status.Status.Message = plan.Wait.Message
+		return plan
 	}
-	p.Do, p.Wait = s.planTakeover()
-	if p.Wait != nil {
-		status.Status.Message = p.Wait.Message
-		return p
+
+	plan.Do, plan.Wait = state.planTakeover()
+	if plan.Wait != nil {
+		status.Status.Message = plan.Wait.Message
+		return plan
 	}
-	s.keepPods(objects)
-	s.keepEgress(objects.ControllerPolicy)
-	s.keepEgress(objects.AddonsPolicy)
-	s.keepMountSettings(objects)
-	p.Apply = objectsToApply(objects)
-	if s.oldPod != "" {
-		p.Apply = slices.DeleteFunc(p.Apply, func(o kit.Object) bool { return o == objects.DaemonSet })
-		p.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "pod " + s.oldPod + " of the deleted node plugin is still stopping", For: time.Second})
+
+	state.keepPods(objects)
+	state.keepEgress(objects.ControllerPolicy)
+	state.keepEgress(objects.AddonsPolicy)
+	state.keepMountSettings(objects)
+
+	plan.Apply = objectsToApply(objects)
+	if state.oldPod != "" {
+		plan.Apply = slices.DeleteFunc(plan.Apply, func(o kit.Object) bool { return o == objects.DaemonSet })
+		plan.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "pod " + state.oldPod + " of the deleted node plugin is still stopping", For: time.Second})
 	}
-	for _, gone := range objects.Absent(in) {
+
+	for _, gone := range objects.Absent(input) {
 		if obj, ok := gone.(kit.Object); ok {
-			p.Delete = append(p.Delete, obj)
+			plan.Delete = append(plan.Delete, obj)
 		}
 	}
-	if s.strategyChanges(objects) {
-		p.Apply = p.Apply[1:] // the Deployment is applied by the next reconcile
-		p.Do = append(p.Do, recreateStrategy(s.deployment))
+
+	if state.strategyChanges(objects) {
+		plan.Apply = plan.Apply[1:] // the Deployment is applied by the next reconcile
+		plan.Do = append(plan.Do, recreateStrategy(state.deployment))
 	}
-	if s.attachChanges(objects) {
-		p.Do = append(p.Do, kit.Delete{Object: &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: d.Name}}}, kit.Apply{Object: objects.CSIDriver})
+
+	if state.attachChanges(objects) {
+		old := &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: driver.Name}}
+		plan.Do = append(plan.Do, kit.Delete{Object: old}, kit.Apply{Object: objects.CSIDriver})
 	} else {
-		p.Apply = append(p.Apply, objects.CSIDriver)
+		plan.Apply = append(plan.Apply, objects.CSIDriver)
 	}
-	p.Do = append(p.Do, s.releaseLeases()...)
-	p.Conditions = []kit.Condition{warning(append(imageSetWarnings(d), objects.Warnings...))}
-	s.report(&p, status)
-	return kit.Join(p, s.lostPods.Plan())
+
+	plan.Do = append(plan.Do, state.releaseLeases()...)
+	plan.Conditions = []kit.Condition{warning(append(imageSetWarnings(driver), objects.Warnings...))}
+	state.report(&plan, status)
+	return kit.Join(plan, state.lostPods.Plan())
 }
 
 // build returns the objects; errors name the invalid field.
 func (s driverState) build(d *csiv1.Driver, in *layout.Input) (*layout.Objects, error) {
 	var err error
-	if in.VolumeCondition, err = layout.VolumeCondition(d.Annotations); err != nil {
+	in.VolumeCondition, err = layout.VolumeCondition(d.Annotations)
+	if err != nil {
 		return nil, terminalIfFieldError(err)
 	}
+
 	objects, err := layout.Build(*in)
 	if err != nil {
 		return nil, terminalIfFieldError(err)
@@ -125,17 +145,17 @@ func terminalIfFieldError(err error) error {
 
 // keepMountSettings keeps the fields of an existing CSIDriver that change how volumes are mounted, and
 // that no Driver field sets. Call it after keepPods.
-func (s driverState) keepMountSettings(o *layout.Objects) {
+func (s driverState) keepMountSettings(objects *layout.Objects) {
 	if s.csiDriver == nil {
 		return
 	}
 	have := s.csiDriver.Spec.DeepCopy()
-	want := &o.CSIDriver.Spec
+	want := &objects.CSIDriver.Spec
 	want.SELinuxMount = cmp.Or(have.SELinuxMount, want.SELinuxMount)
 
 	// Rook leaves podInfoOnMount off, and the switch itself must change nothing. It cannot stay off for good, because
 	// ceph-csi then lets any ServiceAccount mount a volume that is restricted to some.
-	if o.DaemonSet.Annotations[names.AdoptedAnnotation] != "" {
+	if objects.DaemonSet.Annotations[names.AdoptedAnnotation] != "" {
 		want.PodInfoOnMount = cmp.Or(have.PodInfoOnMount, want.PodInfoOnMount)
 	}
 }
@@ -163,16 +183,16 @@ func recreateStrategy(d *appsv1.Deployment) kit.Patch {
 }
 
 // objectsToApply returns the objects to apply, Deployment first, excluding the CSIDriver.
-func objectsToApply(o *layout.Objects) []kit.Object {
-	list := []kit.Object{o.Deployment, o.DaemonSet}
-	if o.ControllerPolicy != nil {
-		list = append(list, o.ControllerPolicy)
+func objectsToApply(objects *layout.Objects) []kit.Object {
+	list := []kit.Object{objects.Deployment, objects.DaemonSet}
+	if objects.ControllerPolicy != nil {
+		list = append(list, objects.ControllerPolicy)
 	}
-	if o.Liveness != nil {
-		list = append(list, o.Liveness)
+	if objects.Liveness != nil {
+		list = append(list, objects.Liveness)
 	}
-	if o.AddonsDaemonSet != nil {
-		list = append(list, o.AddonsDaemonSet, o.AddonsPolicy)
+	if objects.AddonsDaemonSet != nil {
+		list = append(list, objects.AddonsDaemonSet, objects.AddonsPolicy)
 	}
 	return list
 }

@@ -19,9 +19,10 @@ func (s driverState) setPodCounts(st *csiv1.DriverStatus) {
 }
 
 // report sets the pod counts and describes what is not ready.
-func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
-	st := &status.Status
-	s.setPodCounts(st)
+func (s driverState) report(plan *kit.Plan, driver *csiv1.Driver) {
+	status := &driver.Status
+	s.setPodCounts(status)
+
 	var pending []string
 	check := func(name string, count *csiv1.PodCount) {
 		if count == nil {
@@ -30,23 +31,24 @@ func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 			pending = append(pending, fmt.Sprintf("%s: %d of %d pods available, %d up to date", name, count.Available, count.Desired, count.Updated))
 		}
 	}
-	check("controller", st.ControllerPlugin)
-	check("node plugin", st.NodePlugin)
+	check("controller", status.ControllerPlugin)
+	check("node plugin", status.NodePlugin)
 	if s.addons != nil {
-		check("node plugin csi-addons", st.NodePluginAddons)
+		check("node plugin csi-addons", status.NodePluginAddons)
 	}
+
 	if len(pending) == 0 {
-		st.Message = "all pods are running"
+		status.Message = "all pods are running"
 		return
 	}
 
-	st.Message = strings.Join(append(pending, s.diagnoses...), "; ")
-	wait := &kit.Wait{Reason: ReasonRollingOut, Message: st.Message, Hint: cephv1.HintOf(st.Message), For: 30 * time.Second}
+	status.Message = strings.Join(append(pending, s.diagnoses...), "; ")
+	wait := &kit.Wait{Reason: ReasonRollingOut, Message: status.Message, Hint: cephv1.HintOf(status.Message), For: 30 * time.Second}
 	if s.podsFailing {
 		wait.Reason = ReasonPodsFailing
 		wait.Blocked = true
 	}
-	p.Await(wait)
+	plan.Await(wait)
 }
 
 // countDeployment returns nil while the Deployment's controller has not seen its current spec.

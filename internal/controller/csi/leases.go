@@ -23,20 +23,20 @@ var leaseFormats = [...]string{"%s", "external-attacher-leader-%s", "external-re
 
 // observeLeases finds the Leases that former controller pods have left. A sidecar keeps its Lease when it stops, so
 // nothing would be provisioned or attached until that expires, which takes 137 seconds after ceph-csi-operator or Rook.
-func (c *driverController) observeLeases(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+func (c *driverController) observeLeases(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
 	// The previous status counts too, because the old pod may have ended only just before the new one became available.
 	complete := func(count *csiv1.PodCount) bool { return count != nil && count.Complete() }
-	settled := complete(countDeployment(s.deployment)) && complete(d.Status.ControllerPlugin)
-	app := d.Name + "-ctrlplugin"
-	refused := len(validation.IsValidLabelValue(app)) > 0
-	mayReadLeases := d.Namespace == c.opt.OperatorNamespace
-	if settled || refused || !mayReadLeases {
+	settled := complete(countDeployment(state.deployment)) && complete(driver.Status.ControllerPlugin)
+	app := driver.Name + "-ctrlplugin"
+	invalidName := len(validation.IsValidLabelValue(app)) > 0 // Plan refuses such a name
+	mayReadLeases := driver.Namespace == c.opt.OperatorNamespace
+	if settled || invalidName || !mayReadLeases {
 		return nil
 	}
 
 	var held []*coordinationv1.Lease
 	for _, format := range leaseFormats {
-		key := kit.Key{Namespace: d.Namespace, Name: fmt.Sprintf(format, strings.ReplaceAll(d.Name, ".", "-"))}
+		key := kit.Key{Namespace: driver.Namespace, Name: fmt.Sprintf(format, strings.ReplaceAll(driver.Name, ".", "-"))}
 		lease, err := kube.Lookup[coordinationv1.Lease](ctx, c.live, key)
 		if err != nil {
 			return err
@@ -50,11 +50,11 @@ func (c *driverController) observeLeases(ctx context.Context, d *csiv1.Driver, s
 	}
 
 	// The pods are read after the Leases, so that a holder which still exists is among them.
-	pods, err := c.listPods(ctx, d.Namespace, client.MatchingLabels{"app": app})
+	pods, err := c.listPods(ctx, driver.Namespace, client.MatchingLabels{"app": app})
 	if err != nil {
 		return err
 	}
-	s.abandonedLeases = slices.DeleteFunc(held, func(lease *coordinationv1.Lease) bool {
+	state.abandonedLeases = slices.DeleteFunc(held, func(lease *coordinationv1.Lease) bool {
 		return slices.ContainsFunc(pods, func(pod corev1.Pod) bool { return mayHold(&pod, lease) })
 	})
 	return nil

@@ -69,10 +69,11 @@ func (w *mappingWriter) Observe(ctx context.Context, cm *corev1.ConfigMap) (mapp
 }
 
 func observeMappings(ctx context.Context, finder volumeFinder, files *store.Store, namespace string) (mappingState, error) {
-	f, err := files.Files(ctx, namespace)
+	published, err := files.Files(ctx, namespace)
 	if err != nil {
 		return mappingState{}, err
 	}
+
 	list, err := kube.List(ctx, finder.cache, &csiv1.ClientProfileMappingList{}, client.InNamespace(namespace))
 	if err != nil {
 		return mappingState{}, err
@@ -83,26 +84,26 @@ func observeMappings(ctx context.Context, finder volumeFinder, files *store.Stor
 		}
 	}
 
-	s := mappingState{files: f}
+	state := mappingState{files: published}
 	for _, mapping := range list.Items {
 		if mapping.DeletionTimestamp == nil {
-			s.mappings = append(s.mappings, mapping)
+			state.mappings = append(state.mappings, mapping)
 		} else {
-			s.ofDeleted = append(s.ofDeleted, pairsOf(mapping)...)
+			state.ofDeleted = append(state.ofDeleted, pairsOf(mapping)...)
 		}
 	}
 
-	hasRecord := func(clusterID string) bool { return slices.Contains(f.Config.IDs(), clusterID) }
-	for _, pair := range s.droppedPairs() {
+	hasRecord := func(clusterID string) bool { return slices.Contains(published.Config.IDs(), clusterID) }
+	for _, pair := range state.droppedPairs() {
 		needing, err := finder.inNamespace(ctx, namespace, func(v plan.Volume) bool { return v.Needs(pair, hasRecord) })
 		if err != nil {
 			return mappingState{}, err
 		}
 		if len(needing) > 0 {
-			s.kept = append(s.kept, keptPair{pair, needing})
+			state.kept = append(state.kept, keptPair{pair, needing})
 		}
 	}
-	return s, nil
+	return state, nil
 }
 
 func pairsOf(mappings ...csiv1.ClientProfileMapping) []plan.Pair {
@@ -212,49 +213,52 @@ func (m *mappingReporter) Observe(ctx context.Context, obj *csiv1.ClientProfileM
 }
 
 // Plan implements kit.Controller.
-func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, s mappingState) kit.Plan {
-	text, bad, err := s.desired()
+func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, state mappingState) kit.Plan {
+	text, contradictions, err := state.desired()
 	if err != nil {
 		return kit.Plan{Err: err}
 	}
+
 	status := obj.DeepCopy()
-	p := kit.Plan{Status: status, Conditions: []kit.Condition{consistent(obj.Name, bad)}}
+	plan := kit.Plan{Status: status, Conditions: []kit.Condition{consistent(obj.Name, contradictions)}}
 
 	// Nothing records which mapping an edit has taken a pair from, so all of them report it.
-	for _, pair := range s.kept {
-		if !slices.Contains(s.ofDeleted, pair.Pair) {
-			p.Phase = "Failed"
-			p.Wait = pair.needing.WaitToEdit("spec.mappings", "remove "+pair.String())
-			status.Status.Message = p.Wait.Message
-			return p
+	for _, pair := range state.kept {
+		if !slices.Contains(state.ofDeleted, pair.Pair) {
+			plan.Phase = "Failed"
+			plan.Wait = pair.needing.WaitToEdit("spec.mappings", "remove "+pair.String())
+			status.Status.Message = plan.Wait.Message
+			return plan
 		}
 	}
 
-	if s.files.HasMapping && s.files.Mapping == text {
-		p.Phase = "Ready"
+	if state.files.HasMapping && state.files.Mapping == text {
+		plan.Phase = "Ready"
 		status.Status.Message = "in " + clusterconfig.MappingKey
-		p.Conditions = append(p.Conditions, kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished,
+		plan.Conditions = append(plan.Conditions, kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished,
 			Message: clusterconfig.MappingKey + " holds the mapping; drivers see it within about two minutes"})
-		return p
+		return plan
 	}
-	p.Phase = "Pending"
+
+	plan.Phase = "Pending"
 	status.Status.Message = "being written to " + clusterconfig.MappingKey
-	p.Await(&kit.Wait{Reason: ReasonPublishing, Message: status.Status.Message, Object: "ConfigMap " + clusterconfig.ConfigMapName})
-	p.Conditions = append(p.Conditions, kit.Condition{
-		Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: p.Wait.Message,
+	plan.Await(&kit.Wait{Reason: ReasonPublishing, Message: status.Status.Message, Object: "ConfigMap " + clusterconfig.ConfigMapName})
+	plan.Conditions = append(plan.Conditions, kit.Condition{
+		Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: plan.Wait.Message,
 	})
-	return p
+	return plan
 }
 
-func consistent(name string, bad []clusterconfig.Contradiction) kit.Condition {
+func consistent(name string, contradictions []clusterconfig.Contradiction) kit.Condition {
 	var texts []string
-	for _, b := range bad {
-		for _, object := range b.Objects {
+	for _, contradiction := range contradictions {
+		for _, object := range contradiction.Objects {
 			if object == name {
-				texts = append(texts, b.Text)
+				texts = append(texts, contradiction.Text)
 			}
 		}
 	}
+
 	if len(texts) == 0 {
 		return kit.Condition{Type: names.ConditionConsistent, Status: metav1.ConditionTrue, Reason: "NoConflicts", Message: "no pool pair contradicts another"}
 	}

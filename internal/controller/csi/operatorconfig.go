@@ -32,9 +32,9 @@ type operatorConfigController struct {
 
 // operatorConfigState is the observed state for an OperatorConfig.
 type operatorConfigState struct {
-	inUse    types.NamespacedName
-	imageSet bool // the image set that it names exists, or it names none
-	drivers  int
+	inUse          types.NamespacedName
+	imageSetExists bool // also true if the OperatorConfig names no image set
+	drivers        int
 	// needing are the volumes of the Drivers that take a setting from it. They are read only during a deletion.
 	needing consumers.List
 }
@@ -62,25 +62,26 @@ func (*operatorConfigController) New() *csiv1.OperatorConfig { return &csiv1.Ope
 
 // Observe implements kit.Controller.
 func (c *operatorConfigController) Observe(ctx context.Context, obj *csiv1.OperatorConfig) (operatorConfigState, error) {
-	s := operatorConfigState{inUse: c.opt.operatorConfig(), imageSet: true}
+	state := operatorConfigState{inUse: c.opt.operatorConfig(), imageSetExists: true}
 	list, err := kube.List(ctx, c.client, &csiv1.DriverList{})
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	s.drivers = len(list.Items)
+	state.drivers = len(list.Items)
 
 	var images map[string]string
-	if d := obj.Spec.DriverSpecDefaults; d != nil && d.ImageSet != nil {
-		if images, s.imageSet, err = c.files.Live(ctx, types.NamespacedName{Namespace: obj.Namespace, Name: d.ImageSet.Name}); err != nil {
-			return s, err
+	if defaults := obj.Spec.DriverSpecDefaults; defaults != nil && defaults.ImageSet != nil {
+		images, state.imageSetExists, err = c.files.Live(ctx, types.NamespacedName{Namespace: obj.Namespace, Name: defaults.ImageSet.Name})
+		if err != nil {
+			return state, err
 		}
 	}
 
-	isDeleted := obj.DeletionTimestamp != nil && client.ObjectKeyFromObject(obj) == s.inUse
+	isDeleted := obj.DeletionTimestamp != nil && client.ObjectKeyFromObject(obj) == state.inUse
 	if isDeleted && !child.Forced(obj) {
-		s.needing, err = c.findVolumes(ctx, obj.Spec.DriverSpecDefaults, images, list.Items)
+		state.needing, err = c.findVolumes(ctx, obj.Spec.DriverSpecDefaults, images, list.Items)
 	}
-	return s, err
+	return state, err
 }
 
 // findVolumes returns the volumes of those drivers whose pods would change without the defaults. They could lose their
@@ -89,18 +90,19 @@ func (c *operatorConfigController) findVolumes(
 	ctx context.Context, defaults *csiv1.DriverSpec, images map[string]string, drivers []csiv1.Driver,
 ) (consumers.List, error) {
 	dependent := sets.New[string]()
-	for _, d := range drivers {
+	for _, driver := range drivers {
 		var ownImages map[string]string
-		if d.Spec.ImageSet != nil {
+		if driver.Spec.ImageSet != nil {
 			var err error
-			if ownImages, _, err = c.files.Live(ctx, types.NamespacedName{Namespace: d.Namespace, Name: d.Spec.ImageSet.Name}); err != nil {
+			ownImages, _, err = c.files.Live(ctx, types.NamespacedName{Namespace: driver.Namespace, Name: driver.Spec.ImageSet.Name})
+			if err != nil {
 				return nil, err
 			}
 		}
 
-		in := driverState{opt: c.opt, defaults: defaults, imageSets: []map[string]string{images, ownImages}}.layoutInput(&d)
-		if layout.NeedsDefaults(in, d.Spec, ownImages) {
-			dependent.Insert(d.Name)
+		in := driverState{opt: c.opt, defaults: defaults, imageSets: []map[string]string{images, ownImages}}.layoutInput(&driver)
+		if layout.NeedsDefaults(in, driver.Spec, ownImages) {
+			dependent.Insert(driver.Name)
 		}
 	}
 
@@ -108,24 +110,25 @@ func (c *operatorConfigController) findVolumes(
 }
 
 // Plan implements kit.Controller.
-func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, s operatorConfigState) kit.Plan {
+func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, state operatorConfigState) kit.Plan {
 	status := obj.DeepCopy()
-	p := kit.Plan{Status: status, Phase: "Ready"}
+	plan := kit.Plan{Status: status, Phase: "Ready"}
 	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: "InUse"}
 	status.Status.Drivers = 0
+
 	switch {
-	case client.ObjectKeyFromObject(obj) != s.inUse:
-		p.Phase = "Ignored"
+	case client.ObjectKeyFromObject(obj) != state.inUse:
+		plan.Phase = "Ignored"
 		ready.Status = metav1.ConditionFalse
 		ready.Reason = "NotInUse"
-		status.Status.Message = fmt.Sprintf("not in use: the operator reads %s", s.inUse)
-	case !s.imageSet:
+		status.Status.Message = fmt.Sprintf("not in use: the operator reads %s", state.inUse)
+	case !state.imageSetExists:
 		name := obj.Spec.DriverSpecDefaults.ImageSet.Name
-		p.Phase = "Failed"
+		plan.Phase = "Failed"
 		ready.Status = metav1.ConditionFalse
 		ready.Reason = ReasonImageSetNotFound
 		status.Status.Message = fmt.Sprintf("image set ConfigMap %s/%s not found", obj.Namespace, name)
-		p.Await(&kit.Wait{
+		plan.Await(&kit.Wait{
 			Reason:  ReasonImageSetNotFound,
 			Message: status.Status.Message,
 			Hint:    "create it, or change spec.driverSpecDefaults.imageSet",
@@ -133,18 +136,20 @@ func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, s operatorConfi
 			For:     10 * time.Minute,
 		})
 	default:
-		status.Status.Drivers = int32(s.drivers)
-		status.Status.Message = fmt.Sprintf("provides defaults for %d drivers", s.drivers)
+		status.Status.Drivers = int32(state.drivers)
+		status.Status.Message = fmt.Sprintf("provides defaults for %d drivers", state.drivers)
 	}
 	ready.Message = status.Status.Message
+
 	ignored := kit.Condition{Type: names.ConditionSettingsIgnored}
 	if log := obj.Spec.Log; log != nil && log.Verbosity > 0 {
 		ignored.Status = metav1.ConditionTrue
 		ignored.Reason = "Unsupported"
 		ignored.Message = "spec.log.verbosity has no effect: set ROOK_LOG_LEVEL for the operator, or spec.driverSpecDefaults.log for drivers"
 	}
-	p.Conditions = []kit.Condition{ready, ignored}
-	return p
+
+	plan.Conditions = []kit.Condition{ready, ignored}
+	return plan
 }
 
 // Teardown implements kit.Controller. The defaults stay in effect while it waits.

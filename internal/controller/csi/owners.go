@@ -16,7 +16,7 @@ import (
 
 // disown removes the owners of group csi.ceph.io from a CephConnection or from ceph-csi-config.
 // ceph-csi-operator makes profiles and drivers owners of these shared objects, so Kubernetes would
-// collect them with the last one from before the migration.
+// delete them together with the last profile or driver from before the migration.
 func disown(obj kit.Object) kit.Patch {
 	p := kit.Edit("removing the CSI owners of "+kit.Name(obj), obj, func(obj kit.Object) {
 		obj.SetOwnerReferences(slices.DeleteFunc(obj.GetOwnerReferences(), isCSIOwner))
@@ -40,10 +40,12 @@ func observeOwners(ctx context.Context, cache client.Reader, files *store.Store,
 	if err != nil {
 		return nil, err
 	}
+
 	shared := []kit.Object{cm}
 	for i := range connections.Items {
 		shared = append(shared, &connections.Items[i])
 	}
+
 	var actions []kit.Action
 	for _, obj := range shared {
 		if slices.ContainsFunc(obj.GetOwnerReferences(), isCSIOwner) {

@@ -81,6 +81,7 @@ func profilesOfConnection(ctx context.Context, cache client.Reader, obj client.O
 	if err != nil {
 		return nil // the cache has not synced yet; every profile is reconciled once it has
 	}
+
 	var keys []kit.Key
 	for i := range list.Items {
 		keys = append(keys, client.ObjectKeyFromObject(&list.Items[i]))
@@ -100,77 +101,86 @@ func profileOfReplication(_ context.Context, _ client.Reader, obj client.Object)
 func (*profileController) New() *csiv1.ClientProfile { return &csiv1.ClientProfile{} }
 
 // Observe implements kit.Controller.
-func (c *profileController) Observe(ctx context.Context, p *csiv1.ClientProfile) (profileState, error) {
-	s := profileState{now: kit.Now(ctx)}
+func (c *profileController) Observe(ctx context.Context, profile *csiv1.ClientProfile) (profileState, error) {
+	state := profileState{now: kit.Now(ctx)}
 	var err error
-	if s.files, err = c.files.Files(ctx, p.Namespace); err != nil {
-		return s, err
+	state.files, err = c.files.Files(ctx, profile.Namespace)
+	if err != nil {
+		return state, err
 	}
+
 	list, err := kube.List(ctx, c.client, &csiv1.ClientProfileReplicationList{},
-		client.InNamespace(p.Namespace), client.MatchingFields{store.IndexLocalProfile: p.Name})
+		client.InNamespace(profile.Namespace), client.MatchingFields{store.IndexLocalProfile: profile.Name})
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	s.replications = list.Items
-	if !p.DeletionTimestamp.IsZero() && len(list.Items) == 0 {
+	state.replications = list.Items
+	if !profile.DeletionTimestamp.IsZero() && len(list.Items) == 0 {
 		// Deletion is irreversible, so read live instead of from the cache.
-		if list, err = kube.List(ctx, c.live, &csiv1.ClientProfileReplicationList{}, client.InNamespace(p.Namespace)); err != nil {
-			return s, err
+		list, err = kube.List(ctx, c.live, &csiv1.ClientProfileReplicationList{}, client.InNamespace(profile.Namespace))
+		if err != nil {
+			return state, err
 		}
-		s.replications = list.Items
+		state.replications = list.Items
 	}
-	if s.needing, err = (volumeFinder{c.client, c.live}).ofProfile(ctx, p, s.files); err != nil {
-		return s, err
-	}
-	connection := &csiv1.CephConnection{}
-	found, err := kube.Get(ctx, c.client, types.NamespacedName{Namespace: p.Namespace, Name: p.Spec.CephConnectionRef.Name}, connection)
+	state.needing, err = volumeFinder{c.client, c.live}.ofProfile(ctx, profile, state.files)
 	if err != nil {
-		return s, err
+		return state, err
+	}
+
+	connection := &csiv1.CephConnection{}
+	found, err := kube.Get(ctx, c.client, types.NamespacedName{Namespace: profile.Namespace, Name: profile.Spec.CephConnectionRef.Name}, connection)
+	if err != nil {
+		return state, err
 	}
 	if found {
-		s.connection = connection
+		state.connection = connection
 	}
-	if !p.DeletionTimestamp.IsZero() {
-		s.disown, err = observeOwners(ctx, c.client, c.files, p.Namespace)
+
+	if !profile.DeletionTimestamp.IsZero() {
+		state.disown, err = observeOwners(ctx, c.client, c.files, profile.Namespace)
 	}
-	return s, err
+	return state, err
 }
 
 // Plan implements kit.Controller.
-func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan {
-	status := p.DeepCopy()
+func (*profileController) Plan(profile *csiv1.ClientProfile, state profileState) kit.Plan {
+	status := profile.DeepCopy()
 	status.Status.Published = nil
 	status.Status.ActiveReplication = ""
-	if winner := plan.DecideReplication(p.Name, p, s.replications).Winner; winner != nil {
+	if winner := plan.DecideReplication(profile.Name, profile, state.replications).Winner; winner != nil {
 		status.Status.ActiveReplication = winner.Name
 	}
+
 	out := kit.Plan{Status: status}
 	switch {
-	case s.files.Broken != nil:
-		return failed(out, status, ReasonConfigInvalid, prefixConfigMap+s.files.Broken.Error(),
+	case state.files.Broken != nil:
+		return failed(out, status, ReasonConfigInvalid, prefixConfigMap+state.files.Broken.Error(),
 			"fix the file, or delete the key "+clusterconfig.ConfigKey+" of ConfigMap "+clusterconfig.ConfigMapName+
 				" to regenerate it, which drops the entries that others have added")
-	case s.connection == nil:
+	case state.connection == nil:
 		return failed(out, status, ReasonConnectionNotFound,
-			fmt.Sprintf("%sCephConnection '%s' not found", prefixConnection, p.Spec.CephConnectionRef.Name), "create it, or change spec.cephConnectionRef")
+			fmt.Sprintf("%sCephConnection '%s' not found", prefixConnection, profile.Spec.CephConnectionRef.Name),
+			"create it, or change spec.cephConnectionRef")
 	}
-	if wait := awaitEdit(s.needing, "spec", "change the subvolume group or a RADOS namespace"); wait != nil {
+	if wait := awaitEdit(state.needing, "spec", "change the subvolume group or a RADOS namespace"); wait != nil {
 		out = failed(out, status, wait.Reason, wait.Message, wait.Hint)
 		out.Wait.For = wait.For
 		return out
 	}
 
-	record := plan.Record(p, s.connection, s.replications)
-	if !s.files.Config.Holds(record) {
+	record := plan.Record(profile, state.connection, state.replications)
+	if !state.files.Config.Holds(record) {
 		out.Phase = csiv1.ClientProfilePhasePending
 		status.Status.Message = messagePublishing
 		out.Wait = &kit.Wait{Reason: ReasonPublishing, Message: messagePublishing, Object: "ConfigMap " + clusterconfig.ConfigMapName}
 		out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: messagePublishing}}
 		return out
 	}
+
 	out.Phase = csiv1.ClientProfilePhaseReady
 	status.Status.Message = messageProfileReady
-	status.Status.Published = store.Since(p.Status.Published, record, s.now)
+	status.Status.Published = store.Since(profile.Status.Published, record, state.now)
 	out.Conditions = []kit.Condition{
 		{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished, Message: store.Message(status.Status.Published)},
 	}
@@ -188,19 +198,20 @@ func failed(out kit.Plan, status *csiv1.ClientProfile, reason, message, hint str
 
 // Teardown implements kit.Controller. A missing connection or unparsable config.json does not
 // block deletion.
-func (*profileController) Teardown(p *csiv1.ClientProfile, s profileState) kit.Plan {
-	status := p.DeepCopy()
+func (*profileController) Teardown(profile *csiv1.ClientProfile, state profileState) kit.Plan {
+	status := profile.DeepCopy()
 	out := kit.Plan{Status: status}
 
-	// A generated profile goes, so that it can be created again. Its record stays for the volumes meanwhile.
-	inUse := len(s.needing) > 0
-	if inUse && !isGenerated(p) {
-		return kit.Plan{Wait: awaitDeletion(s.needing)}
+	// A generated profile is let go, so that the operator can create it again. Meanwhile its record stays for the volumes.
+	inUse := len(state.needing) > 0
+	if inUse && !isGenerated(profile) {
+		return kit.Plan{Wait: awaitDeletion(state.needing)}
 	}
-	if names := plan.Referrers(p.Name, s.replications); len(names) > 0 {
+	if names := plan.Referrers(profile.Name, state.replications); len(names) > 0 {
 		return failed(out, status, ReasonReferenced, plan.BlockedMessage(names), "delete them first")
 	}
-	_, found, err := s.files.Config.Get(p.Name)
+
+	_, found, err := state.files.Config.Get(profile.Name)
 	hasRecord := found || err != nil // an error means that the record exists, but is unreadable
 	if hasRecord && !inUse {
 		out.Phase = csiv1.ClientProfilePhasePending
@@ -209,5 +220,5 @@ func (*profileController) Teardown(p *csiv1.ClientProfile, s profileState) kit.P
 		out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonRemoving, Message: messageRemovingEntry}}
 		return out
 	}
-	return kit.Plan{Do: s.disown}
+	return kit.Plan{Do: state.disown}
 }

@@ -25,10 +25,12 @@ const refreshLimit = 32
 func (w *configWriter) refreshPods(ctx context.Context, namespace, config string) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
+
 	drivers, err := kube.List(ctx, w.client, &csiv1.DriverList{}, client.InNamespace(namespace))
 	if err != nil {
 		return err
 	}
+
 	hash := fmt.Sprintf("%.8x", sha256.Sum256([]byte(config)))
 	for _, workload := range []string{"-ctrlplugin", "-nodeplugin"} {
 		for _, d := range drivers.Items {
@@ -37,8 +39,11 @@ func (w *configWriter) refreshPods(ctx context.Context, namespace, config string
 			if err != nil {
 				return err
 			}
+
 			for i := range pods.Items {
-				patch := kit.Edit("", &pods.Items[i], func(pod *corev1.Pod) { metav1.SetMetaDataAnnotation(&pod.ObjectMeta, names.ConfigHashAnnotation, hash) })
+				patch := kit.Edit("", &pods.Items[i], func(pod *corev1.Pod) {
+					metav1.SetMetaDataAnnotation(&pod.ObjectMeta, names.ConfigHashAnnotation, hash)
+				})
 				patch.Unconditional = true
 				patch.IfExists = true
 				if err := kit.Write(ctx, patch); err != nil {

@@ -77,23 +77,25 @@ func (converter) Plan(_ *corev1.ConfigMap, successors []kit.Object) kit.Plan {
 // Teardown implements kit.Controller.
 func (converter) Teardown(*corev1.ConfigMap, []kit.Object) kit.Plan { return kit.Plan{} }
 
-// observeTakeover reads live and last, because the deletion of Rook's pods follows at once.
-func (c *driverController) observeTakeover(ctx context.Context, d *csiv1.Driver, s *driverState) error {
-	if d.Namespace != c.opt.OperatorNamespace {
+// observeTakeover reads Rook's pods live. It is the last step of Observe, because their deletion follows at once.
+func (c *driverController) observeTakeover(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
+	if driver.Namespace != c.opt.OperatorNamespace {
 		return nil
 	}
-	running := s.daemonSet != nil && s.csiDriverHasOwner()
+
+	running := state.daemonSet != nil && state.csiDriverHasOwner()
 	var err error
-	s.takeover, err = former.ReadTakeover(ctx, c.live, client.ObjectKeyFromObject(d), running)
+	state.takeover, err = former.ReadTakeover(ctx, c.live, client.ObjectKeyFromObject(driver), running)
 	if err != nil {
 		return err
 	}
-	if s.takeover == nil {
+	if state.takeover == nil {
 		return nil
 	}
+
 	notAwaited := func(pod corev1.Pod) bool { return !stopping(&pod, kit.Now(ctx)) }
-	s.takeover.NodePods = slices.DeleteFunc(s.takeover.NodePods, notAwaited)
-	s.takeover.ControllerPods = slices.DeleteFunc(s.takeover.ControllerPods, notAwaited)
+	state.takeover.NodePods = slices.DeleteFunc(state.takeover.NodePods, notAwaited)
+	state.takeover.ControllerPods = slices.DeleteFunc(state.takeover.ControllerPods, notAwaited)
 	return nil
 }
 
@@ -104,36 +106,38 @@ func (s driverState) csiDriverHasOwner() bool {
 
 // planTakeover returns the next step in replacing Rook's pods. The wait is nil once the Driver's own pods may start.
 func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
-	t := s.takeover
-	if t == nil {
+	takeover := s.takeover
+	if takeover == nil {
 		return nil, nil
 	}
+
 	step := func(message string) *kit.Wait {
 		return &kit.Wait{Reason: ReasonTakingOver, Message: message, For: time.Second}
 	}
-	pods := slices.Concat(t.NodePods, t.ControllerPods)
+	pods := slices.Concat(takeover.NodePods, takeover.ControllerPods)
 	var actions []kit.Action
+
 	switch {
-	case len(t.Blockers) > 0:
-		return nil, takeoverBlocked(t.Blockers)
-	case !t.Imported:
+	case len(takeover.Blockers) > 0:
+		return nil, takeoverBlocked(takeover.Blockers)
+	case !takeover.Imported:
 		wait := step("waiting until ConfigMap " + clusterconfig.ConfigMapName + " has the clusters of Rook's pods")
 		wait.Hint = "if this lasts, run kubectl castellan why clientprofile/NAME for each in kubectl get clientprofiles --all-namespaces"
 		wait.For = prerequisitePoll
 		return nil, wait
-	case t.HasNodePlugin && s.daemonSet != nil:
+	case takeover.HasNodePlugin && s.daemonSet != nil:
 		// Rook's registrars remove the shared socket when they stop, so ours have to start after that.
 		return []kit.Action{kit.Delete{Object: s.daemonSet}}, step("stopping the node plugin, because Rook has started its own again")
-	case len(t.Objects) > 0:
+	case len(takeover.Objects) > 0:
 		// The kubelet keeps to the grace period of a pod's first deletion, so ours has to precede the garbage collector's.
 		// A DaemonSet replaces a pod only when it is gone, but a Deployment does so at once.
-		for _, obj := range t.Objects {
+		for _, obj := range takeover.Objects {
 			remove := []kit.Action{kit.Delete{Object: obj}}
 			switch obj.(type) {
 			case *appsv1.Deployment:
-				remove = append(remove, stopPods(t.ControllerPods)...)
+				remove = append(remove, stopPods(takeover.ControllerPods)...)
 			case *appsv1.DaemonSet:
-				remove = append(stopPods(t.NodePods), remove...)
+				remove = append(stopPods(takeover.NodePods), remove...)
 			}
 			actions = append(actions, remove...)
 		}

@@ -38,7 +38,8 @@ func (f volumeFinder) inNamespace(ctx context.Context, namespace string, match f
 	if err != nil {
 		return nil, err
 	}
-	here, elsewhere := sets.New[string](), sets.New[string]()
+	here := sets.New[string]()
+	elsewhere := sets.New[string]()
 	for _, driver := range drivers.Items {
 		if driver.Namespace == namespace {
 			here.Insert(driver.Name)

@@ -17,34 +17,37 @@ import (
 )
 
 // observePrerequisites finds the objects without which the driver's pods cannot start.
-func (c *driverController) observePrerequisites(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+func (c *driverController) observePrerequisites(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
 	var liveController, liveNode string
-	if s.deployment != nil {
-		liveController = s.deployment.Spec.Template.Spec.ServiceAccountName
+	if state.deployment != nil {
+		liveController = state.deployment.Spec.Template.Spec.ServiceAccountName
 	}
-	if s.daemonSet != nil {
-		liveNode = s.daemonSet.Spec.Template.Spec.ServiceAccountName
+	if state.daemonSet != nil {
+		liveNode = state.daemonSet.Spec.Template.Spec.ServiceAccountName
 	}
-	in := s.layoutInput(d)
-	controller, node := layout.AccountCandidates(in, liveController, liveNode)
+
+	input := state.layoutInput(driver)
+	controller, node := layout.AccountCandidates(input, liveController, liveNode)
 	var err error
-	if s.controllerAccount, err = c.findAccount(ctx, d.Namespace, controller, s); err != nil {
-		return err
-	}
-	s.nodeAccount, err = c.findAccount(ctx, d.Namespace, node, s)
+	state.controllerAccount, err = c.findAccount(ctx, driver.Namespace, controller, state)
 	if err != nil {
 		return err
 	}
-	if in.Spec.Encryption == nil {
+	state.nodeAccount, err = c.findAccount(ctx, driver.Namespace, node, state)
+	if err != nil {
+		return err
+	}
+
+	if input.Spec.Encryption == nil {
 		return nil
 	}
-	name := in.Spec.Encryption.ConfigMapName.Name
-	data, _, err := c.files.Live(ctx, types.NamespacedName{Namespace: d.Namespace, Name: name})
+	name := input.Spec.Encryption.ConfigMapName.Name
+	data, _, err := c.files.Live(ctx, types.NamespacedName{Namespace: driver.Namespace, Name: name})
 	if err != nil {
 		return err
 	}
 	if _, ok := data[layout.KMSKey]; !ok {
-		s.missingKMS = name
+		state.missingKMS = name
 	}
 	return nil
 }
@@ -64,37 +67,38 @@ func (c *driverController) findAccount(ctx context.Context, namespace string, ca
 // missingPrerequisite returns what the pods lack, or nil. Workloads are not written meanwhile, because that
 // would replace working pods by pods that cannot start.
 func (s driverState) missingPrerequisite(namespace string) *kit.Wait {
-	w := &kit.Wait{Blocked: true, For: prerequisitePoll}
+	wait := &kit.Wait{Blocked: true, For: prerequisitePoll}
 	switch {
 	case len(s.missingServiceAccounts) > 0:
-		w.Reason = ReasonServiceAccountNotFound
-		w.Hint = "apply the RBAC manifests of the driver, or set serviceAccountName"
-		w.Message = fmt.Sprintf("ServiceAccount %s not found in namespace %s", strings.Join(s.missingServiceAccounts, " and "), namespace)
+		wait.Reason = ReasonServiceAccountNotFound
+		wait.Hint = "apply the RBAC manifests of the driver, or set serviceAccountName"
+		wait.Message = fmt.Sprintf("ServiceAccount %s not found in namespace %s", strings.Join(s.missingServiceAccounts, " and "), namespace)
 	case s.missingKMS != "":
-		w.Reason = ReasonKMSConfigNotFound
-		w.Hint = "create it, or change spec.encryption.configMapName"
-		w.Message = fmt.Sprintf("ConfigMap %s with key %s not found in namespace %s", s.missingKMS, layout.KMSKey, namespace)
+		wait.Reason = ReasonKMSConfigNotFound
+		wait.Hint = "create it, or change spec.encryption.configMapName"
+		wait.Message = fmt.Sprintf("ConfigMap %s with key %s not found in namespace %s", s.missingKMS, layout.KMSKey, namespace)
 	default:
 		return nil
 	}
-	return w
+	return wait
 }
 
-func (c *driverController) observePolicies(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+func (c *driverController) observePolicies(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
 	var workloads []string
-	if s.deployment != nil {
-		workloads = append(workloads, s.deployment.Name)
+	if state.deployment != nil {
+		workloads = append(workloads, state.deployment.Name)
 	}
-	if s.addons != nil {
-		workloads = append(workloads, s.addons.Name)
+	if state.addons != nil {
+		workloads = append(workloads, state.addons.Name)
 	}
+
 	for _, name := range workloads {
-		policy, err := kube.Lookup[networkingv1.NetworkPolicy](ctx, kube.CacheFirst(c.client, c.live), kit.Key{Namespace: d.Namespace, Name: name})
+		policy, err := kube.Lookup[networkingv1.NetworkPolicy](ctx, kube.CacheFirst(c.client, c.live), kit.Key{Namespace: driver.Namespace, Name: name})
 		if err != nil {
 			return err
 		}
 		if policy != nil {
-			s.policies = append(s.policies, policy)
+			state.policies = append(state.policies, policy)
 		}
 	}
 	return nil
@@ -113,11 +117,11 @@ func (s driverState) keepEgress(want *networkingv1.NetworkPolicy) {
 
 // keepPods changes the desired workloads so that neither adoption nor a new operator image restarts
 // their pods. Restarting a node plugin disconnects its ceph-fuse and rbd-nbd volumes.
-func (s driverState) keepPods(o *layout.Objects) {
+func (s driverState) keepPods(objects *layout.Objects) {
 	compatible := func(want, live corev1.PodTemplateSpec) bool { return layout.Difference(want, live) == "" }
-	rollout.KeepPods(o.Deployment, s.deployment, s.opt.OperatorImage, compatible)
-	rollout.KeepPods(o.DaemonSet, s.daemonSet, s.opt.OperatorImage, compatible)
-	if o.AddonsDaemonSet != nil {
-		rollout.KeepPods(o.AddonsDaemonSet, s.addons, s.opt.OperatorImage, compatible)
+	rollout.KeepPods(objects.Deployment, s.deployment, s.opt.OperatorImage, compatible)
+	rollout.KeepPods(objects.DaemonSet, s.daemonSet, s.opt.OperatorImage, compatible)
+	if objects.AddonsDaemonSet != nil {
+		rollout.KeepPods(objects.AddonsDaemonSet, s.addons, s.opt.OperatorImage, compatible)
 	}
 }

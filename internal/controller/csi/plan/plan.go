@@ -22,7 +22,7 @@ type Namespace struct {
 	Replications []csiv1.ClientProfileReplication
 	// Frozen names the profiles whose records must stay as they are.
 	Frozen []string
-	// InUse names the profiles whose deletion, or whose new places in Ceph, volumes hold back.
+	// InUse names the profiles whose volumes block a deletion, or a change of the subvolume group or a RADOS namespace.
 	InUse []string
 	// Drivers is the number of Drivers, which mount the files.
 	Drivers int
@@ -51,11 +51,11 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
+
 	replications := map[string][]csiv1.ClientProfileReplication{}
 	for _, r := range ns.Replications {
 		replications[r.Spec.LocalClientProfile] = append(replications[r.Spec.LocalClientProfile], r)
 	}
-	present := map[string]bool{}
 	recorded := map[string]bool{}
 	for _, id := range file.IDs() {
 		recorded[id] = true
@@ -64,55 +64,62 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	for i := range ns.Connections {
 		connections[ns.Connections[i].Name] = &ns.Connections[i]
 	}
-	var c Config
-	for _, p := range inOrder(ns.Profiles) {
-		present[p.Name] = true
-		inUse := slices.Contains(ns.InUse, p.Name)
+
+	var config Config
+	present := map[string]bool{}
+	for _, profile := range inOrder(ns.Profiles) {
+		present[profile.Name] = true
+		inUse := slices.Contains(ns.InUse, profile.Name)
 		switch {
-		case !slices.Contains(p.Finalizers, csiv1.ClientProfileFinalizer):
+		case !slices.Contains(profile.Finalizers, csiv1.ClientProfileFinalizer):
 			continue
-		case slices.Contains(ns.Frozen, p.Name):
-			if recorded[p.Name] {
-				c.Ours = append(c.Ours, p.Name)
+		case slices.Contains(ns.Frozen, profile.Name):
+			if recorded[profile.Name] {
+				config.Ours = append(config.Ours, profile.Name)
 			}
 			continue
-		case p.DeletionTimestamp != nil && !inUse && len(Referrers(p.Name, replications[p.Name])) == 0:
-			file.Remove(p.Name)
+		case profile.DeletionTimestamp != nil && !inUse && len(Referrers(profile.Name, replications[profile.Name])) == 0:
+			file.Remove(profile.Name)
 			continue
 		}
-		connection := connections[p.Spec.CephConnectionRef.Name]
+
+		connection := connections[profile.Spec.CephConnectionRef.Name]
 		switch {
 		case connection != nil:
-			record := Record(&p, connection, replications[p.Name])
-			if published, readable, _ := file.Get(p.Name); readable && inUse {
+			record := Record(&profile, connection, replications[profile.Name])
+			published, readable, _ := file.Get(profile.Name)
+			if readable && inUse {
 				keepPlaces(&record, published)
 			}
 			if err := file.Set(record); err != nil {
-				return Config{}, fmt.Errorf("writing the record of client profile %q: %w", p.Name, err)
+				return Config{}, fmt.Errorf("writing the record of client profile %q: %w", profile.Name, err)
 			}
-		case recorded[p.Name]:
-			if err := setDestination(&file, &p, replications[p.Name]); err != nil {
+		case recorded[profile.Name]:
+			if err := setDestination(&file, &profile, replications[profile.Name]); err != nil {
 				return Config{}, err
 			}
 		default:
 			continue // a new record needs the connection
 		}
-		c.Ours = append(c.Ours, p.Name)
+		config.Ours = append(config.Ours, profile.Name)
 	}
+
+	// A record whose profile is gone stays for as long as volumes need it.
 	for _, id := range ours {
 		switch {
 		case present[id] || !recorded[id]:
 			continue
 		case slices.Contains(ns.InUse, id):
-			c.Ours = append(c.Ours, id)
+			config.Ours = append(config.Ours, id)
 		default:
-			c.Orphans = append(c.Orphans, id)
+			config.Orphans = append(config.Orphans, id)
 			file.Remove(id)
 		}
 	}
-	slices.Sort(c.Ours)
-	c.Text = file.String()
-	return c, nil
+
+	slices.Sort(config.Ours)
+	config.Text = file.String()
+	return config, nil
 }
 
 func setDestination(file *clusterconfig.File, p *csiv1.ClientProfile, replications []csiv1.ClientProfileReplication) error {

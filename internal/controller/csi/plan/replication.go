@@ -61,30 +61,34 @@ type Decision struct {
 // terminating, would produce invalid handles, or was created after its profile started
 // terminating.
 func DecideReplication(name string, profile *csiv1.ClientProfile, all []csiv1.ClientProfileReplication) Decision {
-	d := Decision{Verdicts: map[string]Verdict{}}
+	decision := Decision{Verdicts: map[string]Verdict{}}
 	var candidates []*csiv1.ClientProfileReplication
 	for i := range all {
-		r := &all[i]
-		if r.Spec.LocalClientProfile != name {
+		replication := &all[i]
+		if replication.Spec.LocalClientProfile != name {
 			continue
 		}
-		v, ok := checkEligible(r, name, profile)
-		if ok {
-			candidates = append(candidates, r)
+
+		verdict, eligible := checkEligible(replication, name, profile)
+		if eligible {
+			candidates = append(candidates, replication)
 			continue
 		}
-		d.Verdicts[r.Name] = v
+		decision.Verdicts[replication.Name] = verdict
 	}
 	if len(candidates) == 0 {
-		return d
+		return decision
 	}
-	d.Winner = slices.MinFunc(candidates, older).DeepCopy()
-	for _, r := range candidates {
-		d.Verdicts[r.Name] = rejected(ReasonConflict,
-			"another ClientProfileReplication '%s' is already active for localClientProfile '%s'", d.Winner.Name, name)
+
+	decision.Winner = slices.MinFunc(candidates, older).DeepCopy()
+	for _, replication := range candidates {
+		decision.Verdicts[replication.Name] = rejected(ReasonConflict,
+			"another ClientProfileReplication '%s' is already active for localClientProfile '%s'", decision.Winner.Name, name)
 	}
-	d.Verdicts[d.Winner.Name] = Verdict{Phase: csiv1.ClientProfileReplicationPhaseReady, Reason: ReasonAccepted, Message: "accepted"}
-	return d
+
+	// The oldest candidate's verdict replaces the rejection that all have just got.
+	decision.Verdicts[decision.Winner.Name] = Verdict{Phase: csiv1.ClientProfileReplicationPhaseReady, Reason: ReasonAccepted, Message: "accepted"}
+	return decision
 }
 
 // older orders by creation time, then by name. Two objects of the same second are
@@ -94,16 +98,17 @@ func older(a, b *csiv1.ClientProfileReplication) int {
 }
 
 // checkEligible validates a replication independently of the others. ok is true if it is eligible.
-func checkEligible(r *csiv1.ClientProfileReplication, name string, profile *csiv1.ClientProfile) (v Verdict, ok bool) {
+func checkEligible(replication *csiv1.ClientProfileReplication, name string, profile *csiv1.ClientProfile) (v Verdict, ok bool) {
 	switch {
 	case profile == nil:
 		return rejected(ReasonProfileNotFound, "ClientProfile '%s' not found", name), false
-	case !r.DeletionTimestamp.IsZero():
+	case !replication.DeletionTimestamp.IsZero():
 		return rejected(ReasonDeleting, "this ClientProfileReplication is being deleted"), false
-	case begunBefore(profile.DeletionTimestamp, r.CreationTimestamp):
+	case begunBefore(profile.DeletionTimestamp, replication.CreationTimestamp):
 		return rejected(ReasonProfileDeleting, "ClientProfile '%s' is being deleted", name), false
 	}
-	if field, problem := ValidateReplication(&r.Spec); problem != "" {
+
+	if field, problem := ValidateReplication(&replication.Spec); problem != "" {
 		v := rejected(ReasonInvalid, "%s: %s", field, problem)
 		v.Field = field
 		return v, false
@@ -130,22 +135,24 @@ func ValidateReplication(spec *csiv1.ClientProfileReplicationSpec) (field, probl
 		return "spec.remoteClientProfile", fmt.Sprintf("has %d bytes, a volume handle can hold %d; use a shorter profile name in the destination cluster",
 			n, handle.MaxClusterID)
 	}
+
 	if spec.RBD == nil {
 		return "", ""
 	}
+
 	seen := map[string]int{}
-	for i, p := range spec.RBD.PoolMapping {
+	for i, pool := range spec.RBD.PoolMapping {
 		at := "spec.rbd.poolMapping[" + strconv.Itoa(i) + "]"
-		if p.Name == "" {
+		if pool.Name == "" {
 			return at + ".name", "must not be empty; write the name of the mirrored pool"
 		}
-		if first, twice := seen[p.Name]; twice {
-			return at + ".name", fmt.Sprintf("pool '%s' is listed twice, first as poolMapping[%d]; list it once", p.Name, first)
+		if first, twice := seen[pool.Name]; twice {
+			return at + ".name", fmt.Sprintf("pool '%s' is listed twice, first as poolMapping[%d]; list it once", pool.Name, first)
 		}
-		seen[p.Name] = i
-		if !IsPoolID(p.RemoteID) {
+		seen[pool.Name] = i
+		if !IsPoolID(pool.RemoteID) {
 			return at + ".remoteID", fmt.Sprintf("'%s' is not a valid pool ID; write a decimal number from 1 to %d, as `ceph osd pool ls detail` prints it",
-				p.RemoteID, math.MaxInt64)
+				pool.RemoteID, math.MaxInt64)
 		}
 	}
 	return "", ""

@@ -24,19 +24,22 @@ import (
 )
 
 // Define returns the controller.
-func Define(r access.Reader) kit.Definition {
+func Define(reader access.Reader) kit.Definition {
 	opt := kit.Options{Name: "csi-pool-mapping", Report: kit.Report{None: true}}
+
 	mirroringChanged := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return !reflect.DeepEqual(linkOf(e.ObjectOld), linkOf(e.ObjectNew)) }}
 	for _, kind := range []kit.Object{&cephv1.CephBlockPool{}, &cephv1.CephBlockPoolRadosNamespace{}} {
 		opt.Watches = append(opt.Watches, kit.Watch{Object: kind, Map: kube.ToAll(&cephv1.CephClusterList{}), When: mirroringChanged})
 	}
+
 	allClusters := func(ctx context.Context, cache client.Reader, _ kit.Object) []kit.Key {
 		return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, "")
 	}
 	for _, kind := range []kit.Object{&csiv1.ClientProfileReplication{}, &csiv1.ClientProfileMapping{}, &csiv1.ClientProfile{}} {
 		opt.Watches = append(opt.Watches, kit.Watch{Object: kind, Map: allClusters, When: kube.SpecChanged(), Optional: true})
 	}
-	return kit.Define(controller{r}, opt)
+
+	return kit.Define(controller{reader}, opt)
 }
 
 type controller struct{ reader access.Reader }
@@ -56,25 +59,28 @@ type state struct {
 func (controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 func (c controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (state, error) {
-	s := state{Cluster: cl.Namespace, Drivers: c.reader.Operator.Namespace}
+	observed := state{Cluster: cl.Namespace, Drivers: c.reader.Operator.Namespace}
 	pools := &cephv1.CephBlockPoolList{}
 	namespaces := &cephv1.CephBlockPoolRadosNamespaceList{}
-	if err := c.list(ctx, s.Cluster, pools, namespaces); err != nil {
-		return s, err
+	if err := c.list(ctx, observed.Cluster, pools, namespaces); err != nil {
+		return observed, err
 	}
-	s.Links = links(pools.Items, namespaces.Items)
-	err := c.list(ctx, s.Drivers, &s.Mappings, &s.Replications, &s.Profiles)
-	s.NoCRDs = meta.IsNoMatchError(err)
-	if s.NoCRDs {
-		return s, nil
+	observed.Links = links(pools.Items, namespaces.Items)
+
+	err := c.list(ctx, observed.Drivers, &observed.Mappings, &observed.Replications, &observed.Profiles)
+	observed.NoCRDs = meta.IsNoMatchError(err)
+	if observed.NoCRDs {
+		return observed, nil
 	}
+
 	// A replication blocks the deletion of its profile, which the deletion of a namespace waits for.
-	for i := range s.Profiles.Items {
-		if p := &s.Profiles.Items[i]; p.DeletionTimestamp != nil {
-			s.Links = slices.DeleteFunc(s.Links, func(l link) bool { return l.Profile == p.Name && l.Deleting })
+	for i := range observed.Profiles.Items {
+		profile := &observed.Profiles.Items[i]
+		if profile.DeletionTimestamp != nil {
+			observed.Links = slices.DeleteFunc(observed.Links, func(l link) bool { return l.Profile == profile.Name && l.Deleting })
 		}
 	}
-	return s, err
+	return observed, err
 }
 
 func (c controller) list(ctx context.Context, namespace string, lists ...client.ObjectList) error {

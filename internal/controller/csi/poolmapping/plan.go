@@ -50,33 +50,36 @@ type link struct {
 
 // linkOf returns all that an object contributes to the plan. A namespace lacks the values of its pool.
 func linkOf(obj kit.Object) link {
-	l := link{Object: kit.Name(obj), Deleting: obj.GetDeletionTimestamp() != nil}
+	result := link{Object: kit.Name(obj), Deleting: obj.GetDeletionTimestamp() != nil}
 	var info cephv1.MirroringInfoSpec
 	var chosenProfile string
-	switch o := obj.(type) {
+
+	switch typed := obj.(type) {
 	case *cephv1.CephBlockPool:
-		chosenProfile = o.Spec.PeerClientProfile
-		m := o.Spec.Mirroring
-		info = ptr.Deref(o.Status.MirroringInfo, info)
-		l.Profile = o.Namespace
-		l.Pool = blocknames.Pool(o)
-		l.ID = o.Status.PoolID
-		l.Mirrored = m.Enabled && m.Mode != images.ModeInitOnly && !o.Spec.IsErasureCoded()
-		l.Paired = len(info.Peers) > 0 || (m.Enabled && m.Peers != nil && len(m.Peers.SecretNames) > 0)
+		chosenProfile = typed.Spec.PeerClientProfile
+		mirroring := typed.Spec.Mirroring
+		info = ptr.Deref(typed.Status.MirroringInfo, info)
+		result.Profile = typed.Namespace
+		result.Pool = blocknames.Pool(typed)
+		result.ID = typed.Status.PoolID
+		result.Mirrored = mirroring.Enabled && mirroring.Mode != images.ModeInitOnly && !typed.Spec.IsErasureCoded()
+		hasPeerSecrets := mirroring.Enabled && mirroring.Peers != nil && len(mirroring.Peers.SecretNames) > 0
+		result.Paired = len(info.Peers) > 0 || hasPeerSecrets
 	case *cephv1.CephBlockPoolRadosNamespace:
-		chosenProfile = o.Spec.PeerClientProfile
-		info = ptr.Deref(o.Status.MirroringInfo, info)
-		l.Profile = blocknames.ClusterID(o)
-		l.Mirrored = o.Spec.Mirroring != nil
+		chosenProfile = typed.Spec.PeerClientProfile
+		info = ptr.Deref(typed.Status.MirroringInfo, info)
+		result.Profile = blocknames.ClusterID(typed)
+		result.Mirrored = typed.Spec.Mirroring != nil
 	}
+
 	// Mirroring outlasts the spec while images use it.
 	if info.Remote != nil && info.Mode != images.ModeDisabled {
-		l.Mirrored = true
-		l.RemoteID = info.Remote.PoolID
-		l.RemoteProfile = cmp.Or(chosenProfile, info.Remote.ClusterID)
-		l.ChosenByUser = chosenProfile != ""
+		result.Mirrored = true
+		result.RemoteID = info.Remote.PoolID
+		result.RemoteProfile = cmp.Or(chosenProfile, info.Remote.ClusterID)
+		result.ChosenByUser = chosenProfile != ""
 	}
-	return l
+	return result
 }
 
 // links returns the links that are, or are about to be, mirrored with a peer, sorted by pool.
@@ -85,7 +88,10 @@ func links(pools []cephv1.CephBlockPool, namespaces []cephv1.CephBlockPoolRadosN
 	for i := range pools {
 		byName[pools[i].Name] = linkOf(&pools[i])
 	}
+
 	all := slices.Collect(maps.Values(byName))
+
+	// A RADOS namespace takes its pool's name, ID and peers.
 	for i := range namespaces {
 		l := linkOf(&namespaces[i])
 		pool := byName[namespaces[i].Spec.BlockPoolName]
@@ -94,6 +100,7 @@ func links(pools []cephv1.CephBlockPool, namespaces []cephv1.CephBlockPoolRadosN
 		l.Paired = pool.Paired
 		all = append(all, l)
 	}
+
 	all = slices.DeleteFunc(all, func(l link) bool { return !l.Mirrored || !l.Paired })
 	slices.SortFunc(all, func(a, b link) int { return cmp.Or(cmp.Compare(a.Pool, b.Pool), cmp.Compare(a.Object, b.Object)) })
 	return all
@@ -117,41 +124,42 @@ const profileHint = "set spec.peerClientProfile to the clusterID of its counterp
 
 // refusal returns why the values that a link has from its peer are not added to the mapping, or "".
 // Drivers follow a mapping in both directions, and nothing is ever removed from it.
-func (s state) refusal(l link) string {
+func (s state) refusal(candidate link) string {
 	var pairs int // those that the local pool already has
 	var formerProfile string
 	var profileIsKnown bool
-	for _, m := range s.generatedMappings() {
-		if m.LocalClientProfile != l.Profile {
+	for _, mapping := range s.generatedMappings() {
+		if mapping.LocalClientProfile != candidate.Profile {
 			continue
 		}
-		for _, pair := range m.BlockPoolIdMapping {
-			if len(pair) != 2 || pair[0] != strconv.Itoa(l.ID) {
+		for _, pair := range mapping.BlockPoolIdMapping {
+			if len(pair) != 2 || pair[0] != strconv.Itoa(candidate.ID) {
 				continue
 			}
 			pairs++
 			switch {
-			case m.RemoteClientProfile != l.RemoteProfile:
-				formerProfile = m.RemoteClientProfile
-			case pair[1] != strconv.Itoa(l.RemoteID):
+			case mapping.RemoteClientProfile != candidate.RemoteProfile:
+				formerProfile = mapping.RemoteClientProfile
+			case pair[1] != strconv.Itoa(candidate.RemoteID):
 				profileIsKnown = true
 			default:
 				return "" // the mapping already has this pair
 			}
 		}
 	}
-	existsLocally := slices.ContainsFunc(s.Profiles.Items, func(p csiv1.ClientProfile) bool { return p.Name == l.RemoteProfile })
-	namesAnotherLocalProfile := existsLocally && l.RemoteProfile != l.Profile
+
+	existsLocally := slices.ContainsFunc(s.Profiles.Items, func(p csiv1.ClientProfile) bool { return p.Name == candidate.RemoteProfile })
+	namesAnotherLocalProfile := existsLocally && candidate.RemoteProfile != candidate.Profile
 	switch {
 	case pairs >= maxPairs:
 		return fmt.Sprintf("the pool is already mapped to %d pools of its peer; remove the pairs that no volume needs from ClientProfileMapping %s",
 			pairs, nameFor(s.Cluster))
-	case l.ChosenByUser || profileIsKnown:
+	case candidate.ChosenByUser || profileIsKnown:
 		return ""
 	case namesAnotherLocalProfile:
-		return fmt.Sprintf("the peer names the profile %s, which is another one in this Kubernetes cluster; %s", l.RemoteProfile, profileHint)
+		return fmt.Sprintf("the peer names the profile %s, which is another one in this Kubernetes cluster; %s", candidate.RemoteProfile, profileHint)
 	case formerProfile != "":
-		return fmt.Sprintf("the peer's profile has changed from %s to %s; %s", formerProfile, l.RemoteProfile, profileHint)
+		return fmt.Sprintf("the peer's profile has changed from %s to %s; %s", formerProfile, candidate.RemoteProfile, profileHint)
 	}
 	return ""
 }
@@ -184,96 +192,104 @@ func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
 	for i, l := range s.Links {
 		s.Links[i].Refusal = s.refusal(l)
 	}
-	p := s.planMapping()
+
+	plan := s.planMapping()
+
 	byProfile := map[string][]link{}
 	for i := range s.Replications.Items {
-		r := &s.Replications.Items[i]
-		cluster := cmp.Or(r.Labels[names.ClusterLabel], r.Spec.LocalClientProfile)
-		if isGenerated(r) && cluster == s.Cluster {
-			byProfile[r.Spec.LocalClientProfile] = nil // so that the object is deleted if its profile has no link
+		replication := &s.Replications.Items[i]
+		cluster := cmp.Or(replication.Labels[names.ClusterLabel], replication.Spec.LocalClientProfile)
+		if isGenerated(replication) && cluster == s.Cluster {
+			byProfile[replication.Spec.LocalClientProfile] = nil // so that the object is deleted if its profile has no link
 		}
 	}
 	for _, l := range s.Links {
 		byProfile[l.Profile] = append(byProfile[l.Profile], l)
-		p.Await(l.problem())
+		plan.Await(l.problem())
 	}
 	for _, profile := range slices.Sorted(maps.Keys(byProfile)) {
-		p = kit.Join(p, s.planReplication(profile, byProfile[profile], clientprofile.Owner(cl, s.Drivers)))
+		plan = kit.Join(plan, s.planReplication(profile, byProfile[profile], clientprofile.Owner(cl, s.Drivers)))
 	}
-	c := kit.Condition{Type: names.ConditionCSIPoolsMapped, Status: metav1.ConditionFalse}
+
+	condition := kit.Condition{Type: names.ConditionCSIPoolsMapped, Status: metav1.ConditionFalse}
 	switch {
 	case len(s.Links) == 0:
-		c.Status = ""
+		condition.Status = ""
 	case s.NoCRDs:
-		p = kit.Plan{}
-		c.Reason = ReasonCRDsMissing
-		c.Message = "the CRDs of csi.ceph.io are not installed, so mirrored pools are not mapped"
-	case p.Wait != nil:
-		c.Reason = p.Wait.Reason
-		c.Message = p.Wait.Message
-		if p.Wait.Also != "" {
-			c.Message += "; " + p.Wait.Also
+		plan = kit.Plan{}
+		condition.Reason = ReasonCRDsMissing
+		condition.Message = "the CRDs of csi.ceph.io are not installed, so mirrored pools are not mapped"
+	case plan.Wait != nil:
+		condition.Reason = plan.Wait.Reason
+		condition.Message = plan.Wait.Message
+		if plan.Wait.Also != "" {
+			condition.Message += "; " + plan.Wait.Also
 		}
 	default:
-		c.Status = metav1.ConditionTrue
-		c.Reason = ReasonMapped
-		c.Message = fmt.Sprintf("%d mirrored pools and namespaces are mapped", len(s.Links))
+		condition.Status = metav1.ConditionTrue
+		condition.Reason = ReasonMapped
+		condition.Message = fmt.Sprintf("%d mirrored pools and namespaces are mapped", len(s.Links))
 	}
-	p.Wait = nil
-	p.Conditions = []kit.Condition{c}
-	return p
+
+	plan.Wait = nil
+	plan.Conditions = []kit.Condition{condition}
+	return plan
 }
 
 // planMapping adds pool pairs. A volume with an old handle needs its pair for life, especially once the
 // peer is lost. The ClientProfileMapping therefore has no owner, and a pair is removed only if the user
 // maps its remote pool to another local pool.
-func (s state) planMapping() (p kit.Plan) {
-	var list, userMappings []csiv1.MappingsSpec
+func (s state) planMapping() (plan kit.Plan) {
+	var entries, userMappings []csiv1.MappingsSpec
 	var current *csiv1.ClientProfileMapping
 	for i := range s.Mappings.Items {
-		m := &s.Mappings.Items[i]
+		mapping := &s.Mappings.Items[i]
 		switch {
-		case m.Name == nameFor(s.Cluster) && !isGenerated(m):
-			return nameTaken(m)
-		case m.Name == nameFor(s.Cluster):
-			current = m
-			list = m.DeepCopy().Spec.Mappings
-		case !isGenerated(m):
-			userMappings = append(userMappings, m.Spec.Mappings...)
+		case mapping.Name == nameFor(s.Cluster) && !isGenerated(mapping):
+			return nameTaken(mapping)
+		case mapping.Name == nameFor(s.Cluster):
+			current = mapping
+			entries = mapping.DeepCopy().Spec.Mappings
+		case !isGenerated(mapping):
+			userMappings = append(userMappings, mapping.Spec.Mappings...)
 		}
 	}
+
 	for _, l := range s.Links {
 		handlesDiffer := l.Profile != l.RemoteProfile || l.ID != l.RemoteID
 		if l.problem() == nil && handlesDiffer {
-			list = withPair(list, l)
+			entries = withPair(entries, l)
 		}
 	}
-	for i, m := range list {
-		isOverridden := func(pair csiv1.BlockPoolIDPair) bool { return overridden(userMappings, m, pair) }
-		list[i].BlockPoolIdMapping = slices.DeleteFunc(m.BlockPoolIdMapping, isOverridden)
+
+	for i, mapping := range entries {
+		isOverridden := func(pair csiv1.BlockPoolIDPair) bool { return overridden(userMappings, mapping, pair) }
+		entries[i].BlockPoolIdMapping = slices.DeleteFunc(mapping.BlockPoolIdMapping, isOverridden)
 	}
-	want := &csiv1.ClientProfileMapping{ObjectMeta: s.meta(s.Cluster), Spec: csiv1.ClientProfileMappingSpec{Mappings: list}}
+
+	want := &csiv1.ClientProfileMapping{ObjectMeta: s.meta(s.Cluster), Spec: csiv1.ClientProfileMappingSpec{Mappings: entries}}
 	switch {
-	case len(list) == 0:
-		return p
+	case len(entries) == 0:
+		return plan
 	case current == nil: // an apply would overwrite pairs that the cache has not seen
-		p.Create = []kit.Object{want}
+		plan.Create = []kit.Object{want}
 	default:
-		p.Apply = []kit.Object{want}
-		p.IfUnchanged = []kit.Object{current}
+		plan.Apply = []kit.Object{want}
+		plan.IfUnchanged = []kit.Object{current}
 	}
-	return p
+	return plan
 }
 
-func withPair(list []csiv1.MappingsSpec, l link) []csiv1.MappingsSpec {
-	pair := csiv1.BlockPoolIDPair{strconv.Itoa(l.ID), strconv.Itoa(l.RemoteID)}
+func withPair(list []csiv1.MappingsSpec, mirrored link) []csiv1.MappingsSpec {
+	pair := csiv1.BlockPoolIDPair{strconv.Itoa(mirrored.ID), strconv.Itoa(mirrored.RemoteID)}
 	i := slices.IndexFunc(list, func(m csiv1.MappingsSpec) bool {
-		return m.LocalClientProfile == l.Profile && m.RemoteClientProfile == l.RemoteProfile
+		return m.LocalClientProfile == mirrored.Profile && m.RemoteClientProfile == mirrored.RemoteProfile
 	})
 	if i < 0 {
 		i = len(list)
-		list = append(list, csiv1.MappingsSpec{LocalClientProfile: l.Profile, RemoteClientProfile: l.RemoteProfile})
+		list = append(list, csiv1.MappingsSpec{LocalClientProfile: mirrored.Profile, RemoteClientProfile: mirrored.RemoteProfile})
 	}
+
 	if !slices.ContainsFunc(list[i].BlockPoolIdMapping, func(have csiv1.BlockPoolIDPair) bool { return slices.Equal(have, pair) }) {
 		list[i].BlockPoolIdMapping = append(list[i].BlockPoolIdMapping, pair)
 	}
@@ -282,50 +298,53 @@ func withPair(list []csiv1.MappingsSpec, l link) []csiv1.MappingsSpec {
 
 // overridden reports whether the user maps the remote pool of a pair to another local pool.
 func overridden(userMappings []csiv1.MappingsSpec, m csiv1.MappingsSpec, pair csiv1.BlockPoolIDPair) bool {
-	return slices.ContainsFunc(userMappings, func(u csiv1.MappingsSpec) bool {
-		return u.LocalClientProfile == m.LocalClientProfile && u.RemoteClientProfile == m.RemoteClientProfile &&
-			slices.ContainsFunc(u.BlockPoolIdMapping, func(own csiv1.BlockPoolIDPair) bool { return own[1] == pair[1] && own[0] != pair[0] })
+	remaps := func(own csiv1.BlockPoolIDPair) bool { return own[1] == pair[1] && own[0] != pair[0] }
+	return slices.ContainsFunc(userMappings, func(user csiv1.MappingsSpec) bool {
+		sameProfiles := user.LocalClientProfile == m.LocalClientProfile && user.RemoteClientProfile == m.RemoteClientProfile
+		return sameProfiles && slices.ContainsFunc(user.BlockPoolIdMapping, remaps)
 	})
 }
 
 // planReplication maintains the destination of one profile, unless the user does.
-func (s state) planReplication(profile string, links []link, owner *metav1.OwnerReference) (p kit.Plan) {
+func (s state) planReplication(profile string, links []link, owner *metav1.OwnerReference) (plan kit.Plan) {
 	var current *csiv1.ClientProfileReplication
 	for i := range s.Replications.Items {
-		r := &s.Replications.Items[i]
+		replication := &s.Replications.Items[i]
 		switch {
-		case r.Name == nameFor(profile) && isGenerated(r):
-			current = r
-		case r.Spec.LocalClientProfile == profile:
+		case replication.Name == nameFor(profile) && isGenerated(replication):
+			current = replication
+		case replication.Spec.LocalClientProfile == profile:
 			links = nil // the user has written a ClientProfileReplication
-		case r.Name == nameFor(profile):
-			return nameTaken(r)
+		case replication.Name == nameFor(profile):
+			return nameTaken(replication)
 		}
 	}
+
 	var remotes []string
 	for _, l := range links {
 		if l.problem() == nil && !slices.Contains(remotes, l.RemoteProfile) {
 			remotes = append(remotes, l.RemoteProfile)
 		}
 	}
+
 	switch {
 	case len(links) == 0 && current != nil:
-		p.Delete = []kit.Object{current}
+		plan.Delete = []kit.Object{current}
 	case len(remotes) > 1:
-		p.Wait = &kit.Wait{Reason: ReasonDestinations, Message: fmt.Sprintf(
+		plan.Wait = &kit.Wait{Reason: ReasonDestinations, Message: fmt.Sprintf(
 			"profile %s is mirrored to %s, but can have only one destination; create a ClientProfileReplication to choose it", profile, kit.Few(remotes))}
 	case len(remotes) == 1:
 		if pools, ok := destinationPools(links, remotes[0], current); ok {
 			want := &csiv1.ClientProfileReplication{ObjectMeta: s.meta(profile), Spec: csiv1.ClientProfileReplicationSpec{
 				LocalClientProfile: profile, RemoteClientProfile: remotes[0], RBD: &csiv1.RBDReplicationSpec{PoolMapping: pools},
 			}}
-			p.Apply = []kit.Object{want}
+			plan.Apply = []kit.Object{want}
 			if owner != nil {
 				want.OwnerReferences = []metav1.OwnerReference{*owner}
 			}
 		}
 	}
-	return p
+	return plan
 }
 
 // destinationPools returns the remote pool IDs of a ClientProfileReplication. ok is false if it must not be published yet.
@@ -340,6 +359,7 @@ func destinationPools(links []link, remote string, current *csiv1.ClientProfileR
 		if slices.ContainsFunc(pools, samePool) {
 			continue
 		}
+
 		switch {
 		case l.problem() == nil:
 			pools = append(pools, csiv1.PoolMappingSpec{Name: l.Pool, RemoteID: strconv.Itoa(l.RemoteID)})

@@ -28,7 +28,7 @@ const (
 	ReasonNoDriver             = "NoDriver"
 )
 
-// controllerSuffix follows the Driver's name in that of its Deployment.
+// controllerSuffix follows the Driver's name in the name of its Deployment.
 const controllerSuffix = "-ctrlplugin"
 
 // requirement is the first release of a container's program that takes part in GetReplicationDestinationInfo.
@@ -49,11 +49,12 @@ var releaseTag = regexp.MustCompile(`^[^:@]+:v?(\d{1,4})\.(\d{1,4})\.\d+(-rocky\
 
 // metBy judges an image by its tag. Another major version is Unknown, because vendors number their builds differently.
 func (r requirement) metBy(image string) metav1.ConditionStatus {
-	m := releaseTag.FindStringSubmatch(path.Base(image))
-	if m == nil || m[1] != strconv.Itoa(r.major) {
+	match := releaseTag.FindStringSubmatch(path.Base(image))
+	if match == nil || match[1] != strconv.Itoa(r.major) {
 		return metav1.ConditionUnknown
 	}
-	minor, _ := strconv.Atoi(m[2]) // at most four digits
+
+	minor, _ := strconv.Atoi(match[2]) // at most four digits
 	if minor < r.minor {
 		return metav1.ConditionFalse
 	}
@@ -63,18 +64,20 @@ func (r requirement) metBy(image string) metav1.ConditionStatus {
 // driverSupport returns the DriverSupported condition for the controller Deployments of RBD drivers.
 func driverSupport(controllers []*appsv1.Deployment) kit.Condition {
 	images := map[metav1.ConditionStatus][]string{}
-	for _, d := range controllers {
-		for _, c := range d.Spec.Template.Spec.Containers {
-			i := slices.IndexFunc(requirements, func(r requirement) bool { return r.container == c.Name })
+	for _, deployment := range controllers {
+		for _, container := range deployment.Spec.Template.Spec.Containers {
+			i := slices.IndexFunc(requirements, func(r requirement) bool { return r.container == container.Name })
 			if i < 0 {
 				continue
 			}
-			r := requirements[i]
-			driver := strings.TrimSuffix(d.Name, controllerSuffix)
-			met := r.metBy(c.Image)
-			images[met] = append(images[met], fmt.Sprintf("%s runs %s and needs %s v%d.%d or newer", driver, c.Image, r.program, r.major, r.minor))
+			required := requirements[i]
+			driver := strings.TrimSuffix(deployment.Name, controllerSuffix)
+			met := required.metBy(container.Image)
+			description := fmt.Sprintf("%s runs %s and needs %s v%d.%d or newer", driver, container.Image, required.program, required.major, required.minor)
+			images[met] = append(images[met], description)
 		}
 	}
+
 	condition := func(status metav1.ConditionStatus, reason, message string) kit.Condition {
 		return kit.Condition{Type: names.ConditionDriverSupported, Status: status, Reason: reason, Message: message}
 	}
@@ -100,20 +103,22 @@ func rbdControllers(ctx context.Context, cache client.Reader, namespace string) 
 	if err != nil {
 		return nil, err
 	}
+
 	var controllers []*appsv1.Deployment
 	for i := range drivers.Items {
 		name := drivers.Items[i].Name
 		if !isRBD(name) {
 			continue
 		}
-		d, err := kube.Lookup[appsv1.Deployment](ctx, cache, kit.Key{Namespace: namespace, Name: name + controllerSuffix})
+		deployment, err := kube.Lookup[appsv1.Deployment](ctx, cache, kit.Key{Namespace: namespace, Name: name + controllerSuffix})
 		if err != nil {
 			return nil, err
 		}
-		if d != nil {
-			controllers = append(controllers, d)
+		if deployment != nil {
+			controllers = append(controllers, deployment)
 		}
 	}
+
 	slices.SortFunc(controllers, func(a, b *appsv1.Deployment) int { return strings.Compare(a.Name, b.Name) })
 	return controllers, nil
 }

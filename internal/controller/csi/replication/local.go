@@ -30,18 +30,20 @@ type LocalPools struct {
 }
 
 // Pools returns the pool names of the connection's cluster. ours is false if the operator does not
-// manage it; names is nil if it is unreachable.
+// manage it; pools is nil if it is unreachable.
 func (l LocalPools) Pools(ctx context.Context, connection *csiv1.CephConnection) (pools sets.Set[string], ours bool) {
 	namespace, _, ok := strings.Cut(connection.Annotations[names.CephClusterAnnotation], "/")
 	if !ok || connection.Namespace != l.Namespace || namespace != connection.Name {
 		return nil, false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	stored, err := l.Access.Read(ctx, namespace)
 	if err == nil && !stored.HasMons() {
 		return nil, false // the annotation was set manually, or the cluster is gone
 	}
+
 	var list []string
 	if err == nil {
 		list, err = pool.New(stored.Ceph).Names(ctx)

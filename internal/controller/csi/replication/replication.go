@@ -145,29 +145,33 @@ func byProfile(ctx context.Context, cache client.Reader, namespace, profile stri
 func (*Controller) New() *csiv1.ClientProfileReplication { return &csiv1.ClientProfileReplication{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, r *csiv1.ClientProfileReplication) (State, error) {
-	s := State{Now: kit.Now(ctx)}
+func (c *Controller) Observe(ctx context.Context, replication *csiv1.ClientProfileReplication) (State, error) {
+	state := State{Now: kit.Now(ctx)}
 	var err error
-	profile := types.NamespacedName{Namespace: r.Namespace, Name: r.Spec.LocalClientProfile}
-	if s.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, c.client, profile); err != nil {
-		return s, err
-	}
-	if s.SameProfile, err = byProfile(ctx, c.client, r.Namespace, r.Spec.LocalClientProfile); err != nil {
-		return s, err
-	}
-	files, err := c.files.Files(ctx, r.Namespace)
+	profile := types.NamespacedName{Namespace: replication.Namespace, Name: replication.Spec.LocalClientProfile}
+	state.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, c.client, profile)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	record, found, err := files.Config.Get(r.Spec.LocalClientProfile)
+	state.SameProfile, err = byProfile(ctx, c.client, replication.Namespace, replication.Spec.LocalClientProfile)
+	if err != nil {
+		return state, err
+	}
+
+	files, err := c.files.Files(ctx, replication.Namespace)
+	if err != nil {
+		return state, err
+	}
+	record, found, err := files.Config.Get(replication.Spec.LocalClientProfile)
 	if err == nil && found {
-		s.Published = record.ReplicationDestination
+		state.Published = record.ReplicationDestination
 	}
-	s.Drivers, err = rbdControllers(ctx, c.client, r.Namespace)
+
+	state.Drivers, err = rbdControllers(ctx, c.client, replication.Namespace)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	return s, c.observePools(ctx, r, &s)
+	return state, c.observePools(ctx, replication, &state)
 }
 
 // observePools asks the local cluster for its pools, if it is one of ours and a pool is
@@ -176,7 +180,8 @@ func (c *Controller) observePools(ctx context.Context, r *csiv1.ClientProfileRep
 	if c.pools == nil || s.Profile == nil || r.Spec.RBD == nil || len(r.Spec.RBD.PoolMapping) == 0 {
 		return nil
 	}
-	connection, err := kube.Lookup[csiv1.CephConnection](ctx, c.client, types.NamespacedName{Namespace: r.Namespace, Name: s.Profile.Spec.CephConnectionRef.Name})
+	key := types.NamespacedName{Namespace: r.Namespace, Name: s.Profile.Spec.CephConnectionRef.Name}
+	connection, err := kube.Lookup[csiv1.CephConnection](ctx, c.client, key)
 	if err != nil || connection == nil {
 		return err
 	}
@@ -185,64 +190,69 @@ func (c *Controller) observePools(ctx context.Context, r *csiv1.ClientProfileRep
 }
 
 // Plan implements kit.Controller.
-func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
-	v, judged := plan.DecideReplication(r.Spec.LocalClientProfile, s.Profile, s.SameProfile).Verdicts[r.Name]
+func (*Controller) Plan(replication *csiv1.ClientProfileReplication, state State) kit.Plan {
+	verdict, judged := plan.DecideReplication(replication.Spec.LocalClientProfile, state.Profile, state.SameProfile).Verdicts[replication.Name]
 	if !judged {
 		// The index lags behind the object; a watch event will follow.
 		return kit.Plan{Wait: &kit.Wait{Reason: "CacheStale", Message: "not in the index yet", For: time.Second}}
 	}
-	status := r.DeepCopy()
-	status.Status.Message = v.Message
+
+	status := replication.DeepCopy()
+	status.Status.Message = verdict.Message
 	status.Status.Published = nil
-	p := kit.Plan{Status: status, Phase: v.Phase, Conditions: []kit.Condition{warning(r, s), driverSupport(s.Drivers)}}
-	if s.HasClusterAccess {
-		p.Next = resyncInterval
+	out := kit.Plan{Status: status, Phase: verdict.Phase, Conditions: []kit.Condition{warning(replication, state), driverSupport(state.Drivers)}}
+	if state.HasClusterAccess {
+		out.Next = resyncInterval
 	}
-	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: v.Reason, Message: v.Message}
-	if !v.Accepted() {
-		p.Conditions = append(p.Conditions, ready)
-		return p
+
+	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: verdict.Reason, Message: verdict.Message}
+	if !verdict.Accepted() {
+		out.Conditions = append(out.Conditions, ready)
+		return out
 	}
-	if !store.Same(s.Published, clusterconfig.BuildDestination(r)) {
+
+	if !store.Same(state.Published, clusterconfig.BuildDestination(replication)) {
 		ready.Reason = ReasonPublishing
 		ready.Message = "accepted; the destination is being written to config.json"
-		p.Phase = csiv1.ClientProfileReplicationPhasePending
+		out.Phase = csiv1.ClientProfileReplicationPhasePending
 		status.Status.Message = ready.Message
-		p.Await(&kit.Wait{Reason: ReasonPublishing, Message: ready.Message,
-			Hint:   "if this lasts, run kubectl castellan -n " + r.Namespace + " why clientprofile/" + r.Spec.LocalClientProfile,
+		out.Await(&kit.Wait{Reason: ReasonPublishing, Message: ready.Message,
+			Hint:   "if this lasts, run kubectl castellan -n " + replication.Namespace + " why clientprofile/" + replication.Spec.LocalClientProfile,
 			Object: "ConfigMap " + clusterconfig.ConfigMapName})
 	} else {
-		status.Status.Published = store.Since(r.Status.Published, s.Published, s.Now)
+		status.Status.Published = store.Since(replication.Status.Published, state.Published, state.Now)
 		ready.Status = metav1.ConditionTrue
 		ready.Reason = ReasonPublished
 		ready.Message = store.Message(status.Status.Published)
 	}
-	p.Conditions = append(p.Conditions, ready)
-	return p
+	out.Conditions = append(out.Conditions, ready)
+	return out
 }
 
 // warning returns the Warning condition. An existing pool warning is kept while the cluster
 // is unreachable.
-func warning(r *csiv1.ClientProfileReplication, s State) kit.Condition {
+func warning(replication *csiv1.ClientProfileReplication, state State) kit.Condition {
 	cond := kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionFalse, Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}
-	texts := plan.Warnings(&r.Spec)
+	texts := plan.Warnings(&replication.Spec)
 	if len(texts) > 0 {
 		cond.Status = metav1.ConditionTrue
 		cond.Reason = ReasonSharedPool
 	}
-	was := meta.FindStatusCondition(r.Status.Conditions, names.ConditionWarning)
+
+	was := meta.FindStatusCondition(replication.Status.Conditions, names.ConditionWarning)
 	switch {
-	case s.Pools != nil:
-		if absent := plan.AbsentPools(&r.Spec, s.Pools.Has); len(absent) > 0 {
+	case state.Pools != nil:
+		if absent := plan.AbsentPools(&replication.Spec, state.Pools.Has); len(absent) > 0 {
 			cond.Status = metav1.ConditionTrue
 			cond.Reason = ReasonPoolNotFound
 			texts = append(absent, texts...)
 		}
-	case s.HasClusterAccess && was != nil && was.Reason == ReasonPoolNotFound && was.ObservedGeneration == r.Generation:
+	case state.HasClusterAccess && was != nil && was.Reason == ReasonPoolNotFound && was.ObservedGeneration == replication.Generation:
 		cond.Status = was.Status
 		cond.Reason = was.Reason
 		texts = []string{was.Message}
 	}
+
 	if len(texts) > 0 {
 		cond.Message = strings.Join(texts, "; ")
 	}

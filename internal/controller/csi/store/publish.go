@@ -30,22 +30,24 @@ const (
 // AddIndexes creates the field indexes. It has to be called once for a manager, before its
 // controllers are registered.
 func AddIndexes(ctx context.Context, indexer client.FieldIndexer) error {
-	if err := indexer.IndexField(ctx, &csiv1.ClientProfileReplication{}, IndexLocalProfile, func(obj client.Object) []string {
-		r, ok := obj.(*csiv1.ClientProfileReplication)
+	localProfile := func(obj client.Object) []string {
+		replication, ok := obj.(*csiv1.ClientProfileReplication)
 		if !ok {
 			return nil
 		}
-		return []string{r.Spec.LocalClientProfile}
-	}); err != nil {
+		return []string{replication.Spec.LocalClientProfile}
+	}
+	if err := indexer.IndexField(ctx, &csiv1.ClientProfileReplication{}, IndexLocalProfile, localProfile); err != nil {
 		return fmt.Errorf("indexing ClientProfileReplications by local profile: %w", err)
 	}
-	if err := indexer.IndexField(ctx, &csiv1.ClientProfile{}, IndexConnection, func(obj client.Object) []string {
-		p, ok := obj.(*csiv1.ClientProfile)
+	connection := func(obj client.Object) []string {
+		profile, ok := obj.(*csiv1.ClientProfile)
 		if !ok {
 			return nil
 		}
-		return []string{p.Spec.CephConnectionRef.Name}
-	}); err != nil {
+		return []string{profile.Spec.CephConnectionRef.Name}
+	}
+	if err := indexer.IndexField(ctx, &csiv1.ClientProfile{}, IndexConnection, connection); err != nil {
 		return fmt.Errorf("indexing ClientProfiles by connection: %w", err)
 	}
 	return nil

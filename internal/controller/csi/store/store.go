@@ -83,14 +83,15 @@ func New(mgr ctrl.Manager, namespaces ...string) (*Store, error) {
 			opts.DefaultNamespaces[ns] = cache.Config{}
 		}
 	}
-	c, err := cache.New(mgr.GetConfig(), opts)
+
+	configMaps, err := cache.New(mgr.GetConfig(), opts)
 	if err != nil {
 		return nil, fmt.Errorf("creating the ConfigMap cache: %w", err)
 	}
-	if err := mgr.Add(c); err != nil {
+	if err := mgr.Add(configMaps); err != nil {
 		return nil, fmt.Errorf("adding a cache of ConfigMaps: %w", err)
 	}
-	return &Store{cache: c, reader: c, live: mgr.GetAPIReader(), parsed: map[string]parsed{}}, nil
+	return &Store{cache: configMaps, reader: configMaps, live: mgr.GetAPIReader(), parsed: map[string]parsed{}}, nil
 }
 
 // Direct returns an uncached store that emits no events, for one-off reconciles.
@@ -138,6 +139,7 @@ func (s *Store) RecordSource(keys func(ctx context.Context, namespace string, id
 			add(ctx, cm.Namespace, nil, true, q)
 		}
 	}
+
 	return source.Kind(s.cache, &corev1.ConfigMap{}, handler.TypedFuncs[*corev1.ConfigMap, reconcile.Request]{
 		CreateFunc: func(ctx context.Context, e event.TypedCreateEvent[*corev1.ConfigMap], q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
 			everything(ctx, e.Object, q)
@@ -149,6 +151,7 @@ func (s *Store) RecordSource(keys func(ctx context.Context, namespace string, id
 			if e.ObjectNew.Name != clusterconfig.ConfigMapName {
 				return
 			}
+
 			was, wasErr := clusterconfig.Parse(e.ObjectOld.Data[clusterconfig.ConfigKey])
 			now, err := clusterconfig.Parse(e.ObjectNew.Data[clusterconfig.ConfigKey])
 			if wasErr != nil || err != nil {
@@ -177,16 +180,18 @@ func (s *Store) Files(ctx context.Context, namespace string) (Files, error) {
 	if err != nil || !found {
 		return Files{}, err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	version := string(cm.UID) + "/" + cm.ResourceVersion
-	if p, ok := s.parsed[namespace]; ok && p.version == version {
-		return p.files, p.err
+	if memo, ok := s.parsed[namespace]; ok && memo.version == version {
+		return memo.files, memo.err
 	}
-	p := parsed{version: version}
-	p.files, p.err = Read(cm)
-	s.parsed[namespace] = p
-	return p.files, p.err
+
+	memo := parsed{version: version}
+	memo.files, memo.err = Read(cm)
+	s.parsed[namespace] = memo
+	return memo.files, memo.err
 }
 
 // Read reads the files of a ConfigMap.
@@ -235,6 +240,7 @@ func write(ctx context.Context, namespace, version, key, text, owner string, ann
 	if version == "" {
 		patch.From = nil
 	}
+
 	if err := kit.Write(ctx, patch); err != nil {
 		return fmt.Errorf("writing %s of ConfigMap %s/%s: %w", key, namespace, clusterconfig.ConfigMapName, err)
 	}

@@ -60,7 +60,7 @@ type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	o := kit.Options{
+	opts := kit.Options{
 		Name: "csi-users", Report: kit.ComponentReport(names.ComponentCSI), When: access.When(), AdoptFrom: sets.New("rook"),
 		Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named("rook-csi-"),
 		Watches: []kit.Watch{
@@ -68,16 +68,18 @@ func Options() kit.Options {
 			{Object: &cephv1.CephRBDMirror{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.SpecChanged()},
 		},
 	}
+
 	// These objects are in the operator namespace and named after the cluster's namespace.
 	byName := func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 		// Listing by this name would fail for a user's profile, which names no watched namespace.
 		return slices.DeleteFunc(clustersIn(ctx, cache, metav1.NamespaceAll), func(k kit.Key) bool { return k.Namespace != obj.GetName() })
 	}
-	o.Watches = append(o.Watches,
+	opts.Watches = append(opts.Watches,
 		kit.Watch{Object: &csiv1.CephConnection{}, Map: byName, When: kube.SpecChanged(), Optional: true},
 		kit.Watch{Object: &csiv1.ClientProfile{}, Map: byName, When: kube.SpecChanged(), Optional: true})
-	o.Watches = append(o.Watches, driverWatches()...)
-	return o
+
+	opts.Watches = append(opts.Watches, driverWatches()...)
+	return opts
 }
 
 func clustersIn(ctx context.Context, cache client.Reader, namespace string) []kit.Key {
@@ -112,7 +114,7 @@ type Observed struct {
 	// KernelMountOptions and SkipResources are operator settings.
 	KernelMountOptions string
 	SkipResources      bool
-	// Abandoned is true if SkipResources is, and the CephConnection that the operator wrote earlier still exists.
+	// Abandoned is true if SkipResources is set, and the CephConnection that the operator wrote earlier still exists.
 	Abandoned bool
 	// Restoring is the wait for an unfinished restore, or nil.
 	Restoring *kit.Wait
@@ -129,15 +131,18 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if !pods.Bootstrapped(cl) {
 		return Observed{}, nil
 	}
+
 	cluster, err := c.ReadingProviders().Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
 	observed := Observed{Cluster: cluster.Pods, Mons: cluster.List, KernelMountOptions: cluster.Settings.KernelMountOptions}
 	observed.Restoring = cluster.RestoringVolumes()
-	if observed.MissingKind, err = c.findMissingKind(ctx); err != nil {
+	observed.MissingKind, err = c.findMissingKind(ctx)
+	if err != nil {
 		return Observed{}, err
 	}
+
 	observed.SkipResources = cluster.Settings.SkipCSIResources
 	if observed.SkipResources {
 		observed.Abandoned, err = c.hasOwnConnection(ctx, cl)
@@ -147,29 +152,38 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, err
 	}
-	if observed.MirrorDaemons, err = c.countMirrorDaemons(ctx, cl.Namespace); err != nil {
+	observed.MirrorDaemons, err = c.countMirrorDaemons(ctx, cl.Namespace)
+	if err != nil {
 		return Observed{}, err
 	}
+
 	if cluster.External() {
 		return c.observeImport(ctx, cluster, observed)
 	}
-	for _, u := range Users() {
-		s, err := kube.Lookup[corev1.Secret](ctx, kube.CacheFirst(c.Cache, c.Live), types.NamespacedName{Namespace: cl.Namespace, Name: u.Secret})
+
+	for _, user := range Users() {
+		key := types.NamespacedName{Namespace: cl.Namespace, Name: user.Secret}
+		secret, err := kube.Lookup[corev1.Secret](ctx, kube.CacheFirst(c.Cache, c.Live), key)
 		if err != nil {
-			return Observed{}, fmt.Errorf("reading the Secret of user %s: %w", u.Name, err)
+			return Observed{}, fmt.Errorf("reading the Secret of user %s: %w", user.Name, err)
 		}
-		if s != nil {
-			observed.Secrets = append(observed.Secrets, *s)
+		if secret != nil {
+			observed.Secrets = append(observed.Secrets, *secret)
 		}
 	}
-	if observed.Entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
+
+	// An unreachable Ceph is no error, because the connection and the profile are planned without it.
+	observed.Entities, err = auth.Recent(ctx, cluster.Recent())
+	if err != nil {
 		observed.Unreachable = err.Error()
 		return observed, nil
 	}
-	if observed.Monmap, err = cephmon.Recent(ctx, cluster.Recent()); err != nil {
+	observed.Monmap, err = cephmon.Recent(ctx, cluster.Recent())
+	if err != nil {
 		observed.Unreachable = err.Error()
 		return observed, nil
 	}
+
 	if expired := Decide(observed.keys(cl)).Expired; len(expired) > 0 {
 		for i := range expired {
 			expired[i].Plugins = c.Operator.Namespace
@@ -182,10 +196,12 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 // findMissingKind names a kind that is not installed, or returns "".
 func (c *Controller) findMissingKind(ctx context.Context) (string, error) {
-	for _, kind := range []struct {
+	kinds := []struct {
 		name string
 		list client.ObjectList
-	}{{"CephConnection", &csiv1.CephConnectionList{}}, {"ClientProfile", &csiv1.ClientProfileList{}}} {
+	}{{"CephConnection", &csiv1.CephConnectionList{}}, {"ClientProfile", &csiv1.ClientProfileList{}}}
+
+	for _, kind := range kinds {
 		err := c.Cache.List(ctx, kind.list, client.InNamespace(c.Operator.Namespace), client.Limit(1))
 		if meta.IsNoMatchError(err) {
 			return kind.name, nil
@@ -216,6 +232,7 @@ func (c *Controller) countMirrorDaemons(ctx context.Context, namespace string) (
 	if len(list.Items) == 0 {
 		return 0, nil
 	}
+
 	first := slices.MinFunc(list.Items, func(a, b cephv1.CephRBDMirror) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), strings.Compare(a.Name, b.Name))
 	})
@@ -233,101 +250,114 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if !pods.Bootstrapped(cl) {
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
+
 	// With the Secrets and the connection, the drivers would give each pending PVC an empty volume.
 	if observed.Restoring != nil {
 		return kit.Plan{Wait: observed.Restoring}
 	}
-	p := kit.Plan{Next: resyncInterval}
+
+	plan := kit.Plan{Next: resyncInterval}
 	for i := range observed.Secrets {
-		p.IfUnchanged = append(p.IfUnchanged, &observed.Secrets[i])
+		plan.IfUnchanged = append(plan.IfUnchanged, &observed.Secrets[i])
 	}
+
 	version := release.Version{}
 	if v := cl.Status.CephVersion; v != nil {
 		if parsed, err := release.ParseLabel(v.Version); err == nil {
 			version = parsed
 		}
 	}
-	p.Conditions = []kit.Condition{c.planConnection(cl, observed, version, &p), observed.Drivers.condition()}
+	connected := c.planConnection(cl, observed, version, &plan)
+	plan.Conditions = []kit.Condition{connected, observed.Drivers.condition()}
+
 	inUse := kit.Condition{Type: names.ConditionCSIPriorKeysInUse}
 	if len(observed.Mounted) > 0 {
 		inUse.Status = metav1.ConditionTrue
 		inUse.Reason = "VolumesMounted"
-		p.Next = 30 * time.Second
+		plan.Next = 30 * time.Second
 		inUse.Message = "old keys are kept: " + kit.FewOf(slices.Sorted(maps.Values(observed.Mounted)), "; ") +
 			". Drain those nodes to remount their volumes, then delete their node plugin pods, which keep idle connections. " +
 			"Delete a controller pod without a drain"
 	}
-	p.Conditions = append(p.Conditions, inUse)
+	plan.Conditions = append(plan.Conditions, inUse)
+
 	switch {
 	case cl.Spec.CSI.SkipUserCreation:
-		p.Delete = append(p.Delete, ownedSecrets(observed.Secrets, observed.Cluster.Owner)...)
+		plan.Delete = append(plan.Delete, ownedSecrets(observed.Secrets, observed.Cluster.Owner)...)
 	case observed.Unreachable != "":
-		p.Await(&kit.Wait{Reason: ReasonMonsNotReady, Message: "waiting for the mons before creating CSI users: " + observed.Unreachable, For: time.Second})
+		plan.Await(&kit.Wait{Reason: ReasonMonsNotReady, Message: "waiting for the mons before creating CSI users: " + observed.Unreachable, For: time.Second})
 	default:
-		planUsers(cl, observed, &p)
+		planUsers(cl, observed, &plan)
 	}
-	return p
+	return plan
 }
 
 func (o Observed) keys(cl *cephv1.CephCluster) Keys {
-	k := Keys{Cluster: o.Cluster, Entities: o.Entities, Mounted: o.Mounted, InUse: map[string]string{}, Spec: cl.Spec.Security.CephX.CSI}
-	k.Secrets = map[string]*corev1.Secret{}
+	keys := Keys{Cluster: o.Cluster, Entities: o.Entities, Mounted: o.Mounted, InUse: map[string]string{}, Spec: cl.Spec.Security.CephX.CSI}
+	keys.Secrets = map[string]*corev1.Secret{}
 	for i := range o.Secrets {
 		secret := &o.Secrets[i]
-		k.Secrets[secret.Name] = secret
-		k.InUse[secret.Name] = former.UserID(secret)
+		keys.Secrets[secret.Name] = secret
+		keys.InUse[secret.Name] = former.UserID(secret)
 	}
+
 	if !cephx.Selectable(cl) {
-		k.Spec.KeyType = ""
+		keys.Spec.KeyType = ""
 	}
-	return k
+	return keys
 }
 
 // planUsers adds the changes to users and Secrets to the plan.
-func planUsers(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
-	k := observed.keys(cl)
+func planUsers(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
+	keys := observed.keys(cl)
 	spec := cl.Spec.Security.CephX
 	switch {
 	case !cephx.Selectable(cl):
 		if spec.CSI.KeyType == cephv1.CephxKeyTypeAES256K {
-			p.Await(&kit.Wait{
+			plan.Await(&kit.Wait{
 				Reason:  ReasonCipherNotAllowed,
 				For:     time.Minute,
 				Message: "spec.security.cephx.csi.keyType: aes256k needs Ceph 19.2.6 or 20.2.4 on every daemon",
 				Hint:    "set the field to aes, or upgrade Ceph",
 			})
 		}
-	case k.Spec.KeyType != "" && !cephx.Permitted(spec, k.Spec.KeyType):
-		p.Err = kit.Terminal("spec.security.cephx.csi.keyType", "%s is not in spec.security.cephx.allowedCiphers", k.Spec.KeyType)
+	case keys.Spec.KeyType != "" && !cephx.Permitted(spec, keys.Spec.KeyType):
+		plan.Err = kit.Terminal("spec.security.cephx.csi.keyType", "%s is not in spec.security.cephx.allowedCiphers", keys.Spec.KeyType)
 		return
 	default:
-		k.NewKeyType = cephx.CSIKeyType(spec, k.Entities)
-		if !observed.allows(k.NewKeyType) {
-			p.Await(cipherWait(string(k.NewKeyType)))
+		keys.NewKeyType = cephx.CSIKeyType(spec, keys.Entities)
+		if !observed.allows(keys.NewKeyType) {
+			plan.Await(cipherWait(string(keys.NewKeyType)))
 			return
 		}
 	}
-	d := Decide(k)
-	p.Apply = append(p.Apply, d.Apply...)
-	p.Do = append(p.Do, d.Do...)
-	if !d.Complete {
+
+	decision := Decide(keys)
+	plan.Apply = append(plan.Apply, decision.Apply...)
+	plan.Do = append(plan.Do, decision.Do...)
+	if !decision.Complete {
 		return
 	}
+
 	status := cl.DeepCopy()
 	if status.Status.Cephx == nil {
 		status.Status.Cephx = &cephv1.ClusterCephxStatus{}
 	}
-	was := status.Status.Cephx.CSI
-	now := &cephv1.CephxStatusWithKeyCount{PriorKeyCount: d.Prior}
-	now.KeyGeneration = d.Generation
-	now.KeyType = cephv1.CephxKeyType(d.KeyType)
-	if was != nil && was.KeyGeneration == now.KeyGeneration {
-		now.KeyCephVersion = was.KeyCephVersion
-	} else if cl.Status.CephVersion != nil && now.KeyGeneration > 0 {
-		now.KeyCephVersion = cl.Status.CephVersion.Version
+
+	previous := status.Status.Cephx.CSI
+	current := &cephv1.CephxStatusWithKeyCount{PriorKeyCount: decision.Prior}
+	current.KeyGeneration = decision.Generation
+	current.KeyType = cephv1.CephxKeyType(decision.KeyType)
+
+	// The Ceph version in the status is the one under which the present generation was first reported.
+	if previous != nil && previous.KeyGeneration == current.KeyGeneration {
+		current.KeyCephVersion = previous.KeyCephVersion
+	} else if cl.Status.CephVersion != nil && current.KeyGeneration > 0 {
+		current.KeyCephVersion = cl.Status.CephVersion.Version
 	}
-	status.Status.Cephx.CSI = now
-	p.Status = status
+
+	status.Status.Cephx.CSI = current
+	plan.Status = status
 }
 
 // allows reports whether a key of type t could authenticate.
@@ -343,14 +373,14 @@ func cipherWait(keyType string) *kit.Wait {
 }
 
 // planConnection adds the connection and profile to the plan and returns their condition.
-func (c *Controller) planConnection(cl *cephv1.CephCluster, observed Observed, version release.Version, p *kit.Plan) kit.Condition {
+func (c *Controller) planConnection(cl *cephv1.CephCluster, observed Observed, version release.Version, plan *kit.Plan) kit.Condition {
 	cond := kit.Condition{Type: names.ConditionCSIConnected, Status: metav1.ConditionFalse}
 	switch {
 	case observed.Abandoned:
 		cond.Reason = ReasonNotUpdated
 		cond.Message = "CephConnection " + cl.Namespace + " no longer follows the mons, because ROOK_CREATE_CSI_OPERATOR_RESOURCES is false: " +
 			"set it to true, or delete the connection, or remove its annotation " + names.CephClusterAnnotation + " and update it yourself"
-		p.Next = time.Minute // an annotation is not watched
+		plan.Next = time.Minute // an annotation is not watched
 		return cond
 	case observed.SkipResources:
 		return kit.Condition{Type: names.ConditionCSIConnected}
@@ -358,18 +388,20 @@ func (c *Controller) planConnection(cl *cephv1.CephCluster, observed Observed, v
 		cond.Reason = ReasonCRDsMissing
 		cond.Message = "kind " + observed.MissingKind + " of csi.ceph.io is not installed: install its CRD so that CSI drivers can connect to this cluster; " +
 			"nothing else is blocked"
-		p.Next = time.Minute
+		plan.Next = time.Minute
 		return cond
 	case len(observed.Mons.Mons) == 0:
 		return kit.Condition{Type: names.ConditionCSIConnected} // status.components.mon reports it
 	}
+
 	ref := clientprofile.Of(clientprofile.WithDefaults(cl, observed.KernelMountOptions), observed.Mons, c.Operator.Namespace)
 	if cl.Spec.IsExternal() {
 		ref = ref.Imported(observed.Mons, observed.Imported)
 	}
 	affinity, withheld := clientprofile.ReadAffinity(cl.Spec.CSI.ReadAffinity, version)
 	msgr2 := clientprofile.RequiresMsgr2(&cl.Spec, observed.Mons)
-	p.Apply = append(p.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.MirrorDaemons), ref.Default())
+	plan.Apply = append(plan.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.MirrorDaemons), ref.Default())
+
 	if problems := observed.Drivers.Problems; len(problems) > 0 {
 		cond.Reason = ReasonDriverUnavailable
 		cond.Message = kit.Few(problems) + ": " + installDrivers

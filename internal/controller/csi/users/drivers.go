@@ -64,9 +64,11 @@ func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Driv
 		return Drivers{}, err
 	}
 	var managed csiv1.DriverList
-	if err := c.Cache.List(ctx, &managed, client.InNamespace(c.Operator.Namespace)); err != nil && !meta.IsNoMatchError(err) {
+	err = c.Cache.List(ctx, &managed, client.InNamespace(c.Operator.Namespace))
+	if err != nil && !meta.IsNoMatchError(err) {
 		return Drivers{}, fmt.Errorf("listing the CSI drivers: %w", err)
 	}
+
 	failures := map[string]string{} // has a key for each installed driver
 	for _, d := range registered.Items {
 		if isCephDriver(d.Name) {
@@ -76,16 +78,19 @@ func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Driv
 	for i := range managed.Items {
 		failures[managed.Items[i].Name] = failure(&managed.Items[i])
 	}
+
 	state := Drivers{None: len(failures) == 0}
 	for _, class := range classes.Items {
 		ours := volumes.RefersTo(class.Parameters, namespace)
 		for key, name := range class.Parameters {
+			// The key of a Secret's namespace ends in "-secret-namespace", and that of its name in "-secret-name".
 			ourSecret := volumes.NamesSecret(key) && class.Parameters[key+"space"] == namespace
 			templated := strings.Contains(name, "$")
 			if ourSecret && !templated && !slices.Contains(state.Secrets, name) {
 				state.Secrets = append(state.Secrets, name)
 			}
 		}
+
 		problem, installed := failures[class.Provisioner]
 		if !installed {
 			problem = "is not installed"
@@ -94,6 +99,7 @@ func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Driv
 			state.Problems = append(state.Problems, fmt.Sprintf("driver %s of StorageClass %s %s", class.Provisioner, class.Name, problem))
 		}
 	}
+
 	slices.Sort(state.Secrets)
 	slices.Sort(state.Problems)
 	return state, nil

@@ -15,9 +15,11 @@ import (
 )
 
 func (c *Controller) observeImport(ctx context.Context, cluster access.Cluster, observed Observed) (_ Observed, err error) {
-	if observed.Imported, err = c.SecretNames(ctx, cluster); err != nil {
+	observed.Imported, err = c.SecretNames(ctx, cluster)
+	if err != nil {
 		return Observed{}, err
 	}
+
 	err = status.New(ceph.WithTimeout(cluster.Ceph, access.ProviderTimeout)).Ping(ctx)
 	observed.ProviderFailure = cluster.ProviderFailed(err)
 	return observed, nil
@@ -34,14 +36,16 @@ func (c *Controller) planExternal(cl *cephv1.CephCluster, observed Observed) kit
 			For:     access.ProviderRetry,
 		}}
 	}
-	p := kit.Plan{Next: access.ImportPoll}
+
+	plan := kit.Plan{Next: access.ImportPoll}
 	version, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version withholds nothing
-	connected := c.planConnection(cl, observed, version, &p)
+	connected := c.planConnection(cl, observed, version, &plan)
 	if missing := slices.DeleteFunc(slices.Clone(observed.Drivers.Secrets), observed.Imported.Has); len(missing) > 0 {
 		connected.Status = metav1.ConditionFalse
 		connected.Reason = access.ReasonImportMissing
 		connected.Message = "StorageClasses name Secrets that have not been imported: " + kit.Few(missing)
 	}
-	p.Conditions = []kit.Condition{connected, observed.Drivers.condition()}
-	return p
+
+	plan.Conditions = []kit.Condition{connected, observed.Drivers.condition()}
+	return plan
 }

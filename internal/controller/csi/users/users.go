@@ -98,70 +98,79 @@ type Decision struct {
 // generation is a new user. An older user is removed only if rotation is enabled, the Secret
 // already refers to the new one, and no mount uses it. A key missing from its Secret is read back
 // from Ceph, not recreated.
-func Decide(k Keys) Decision {
-	d := Decision{Complete: true}
+func Decide(keys Keys) Decision {
+	decision := Decision{Complete: true}
 	byName := map[string]auth.Entity{}
-	for _, e := range k.Entities {
+	for _, e := range keys.Entities {
 		byName[e.Name] = e
 	}
-	types := map[string]bool{}
-	for i, u := range Users() {
-		want := u.desiredGeneration(k)
-		for k.wrongType(byName[u.Entity(want)]) {
-			want++
+
+	keyTypes := map[string]bool{}
+	for i, user := range Users() {
+		// Keys never change, so another key type needs another generation.
+		generation := user.desiredGeneration(keys)
+		for keys.wrongType(byName[user.Entity(generation)]) {
+			generation++
 		}
-		if i == 0 || want < d.Generation {
-			d.Generation = want
+
+		if i == 0 || generation < decision.Generation {
+			decision.Generation = generation
 		}
-		e, exists := byName[u.Entity(want)]
+
+		entity, exists := byName[user.Entity(generation)]
 		switch {
 		case !exists:
-			d.Complete = false
-			d.Do = append(d.Do, auth.Create(u.Entity(want), u.Caps, string(k.NewKeyType)))
+			decision.Complete = false
+			decision.Do = append(decision.Do, auth.Create(user.Entity(generation), user.Caps, string(keys.NewKeyType)))
 			continue
-		case !maps.Equal(e.Caps, u.Caps):
-			d.Do = append(d.Do, auth.SetCaps(e.Name, u.Caps))
+		case !maps.Equal(entity.Caps, user.Caps):
+			decision.Do = append(decision.Do, auth.SetCaps(entity.Name, user.Caps))
 		}
-		types[string(cephx.TypeOf(e.Key))] = true
-		published := cephx.Secret(k.Cluster, cephx.User{Entity: e.Name, Secret: u.Secret, KeyOnly: true}, e.Key)
-		former.KeepAdminKeys(published, k.Secrets[u.Secret])
-		d.Apply = append(d.Apply, published)
-		prior := u.generationsBelow(k.Entities, want)
+
+		keyTypes[string(cephx.TypeOf(entity.Key))] = true
+		published := cephx.Secret(keys.Cluster, cephx.User{Entity: entity.Name, Secret: user.Secret, KeyOnly: true}, entity.Key)
+		former.KeepAdminKeys(published, keys.Secrets[user.Secret])
+		decision.Apply = append(decision.Apply, published)
+
+		prior := user.generationsBelow(keys.Entities, generation)
 		priorCount := len(prior)
+
 		// A change of type alone revokes nothing: mounted volumes still use the old keys.
-		rotationRequested := k.rotates() && k.Spec.KeyGeneration >= want
-		secretHasNewUser := k.InUse[u.Secret] == strings.TrimPrefix(e.Name, "client.")
+		rotationRequested := keys.rotates() && keys.Spec.KeyGeneration >= generation
+		secretHasNewUser := keys.InUse[user.Secret] == strings.TrimPrefix(entity.Name, "client.")
 		if rotationRequested && secretHasNewUser {
-			for _, key := range u.expiredKeys(k, byName, prior, want) {
-				d.Expired = append(d.Expired, key)
-				if k.Mounted[key.Entity] == "" {
-					d.Do = append(d.Do, auth.Remove(key.Entity))
+			for _, key := range user.expiredKeys(keys, byName, prior, generation) {
+				decision.Expired = append(decision.Expired, key)
+				if keys.Mounted[key.Entity] == "" {
+					decision.Do = append(decision.Do, auth.Remove(key.Entity))
 					priorCount--
 				}
 			}
 		}
-		d.Prior = max(d.Prior, uint8(min(priorCount, math.MaxUint8)))
+		decision.Prior = max(decision.Prior, uint8(min(priorCount, math.MaxUint8)))
 	}
-	if len(types) == 1 {
-		for t := range types {
-			d.KeyType = t
+
+	if len(keyTypes) == 1 {
+		for t := range keyTypes {
+			decision.KeyType = t
 		}
 	}
-	return d
+	return decision
 }
 
 // expiredKeys returns the keys of the oldest prior generations, all but the last keepPriorKeyCountMax.
 // prior is in ascending order, and current is the generation that follows it.
-func (u User) expiredKeys(k Keys, entities map[string]auth.Entity, prior []uint32, current uint32) []volumes.Key {
+func (u User) expiredKeys(keys Keys, entities map[string]auth.Entity, prior []uint32, current uint32) []volumes.Key {
 	var expired []volumes.Key
-	for i := range len(prior) - int(k.Spec.KeepPriorKeyCountMax) {
+	for i := range len(prior) - int(keys.Spec.KeepPriorKeyCountMax) {
 		successor := current
 		if i+1 < len(prior) {
 			successor = prior[i+1]
 		}
+
 		key := volumes.Key{
 			Entity:   u.Entity(prior[i]),
-			Secret:   corev1.SecretReference{Namespace: k.Cluster.Namespace, Name: u.Secret},
+			Secret:   corev1.SecretReference{Namespace: keys.Cluster.Namespace, Name: u.Secret},
 			Replaced: cephx.Created(entities[u.Entity(successor)].Key),
 		}
 		if strings.HasSuffix(u.Name, "-provisioner") {
@@ -182,9 +191,9 @@ func (k Keys) rotates() bool { return cephx.Enabled(k.Spec.CephxConfig) }
 
 // desiredGeneration returns the generation for a user's Secret: the current one, or a higher one from the
 // spec. If there is no Secret, or a restored Secret names a user that is gone, the newest generation in Ceph counts.
-func (u User) desiredGeneration(k Keys) uint32 {
-	generation, inSecret := u.generation("client." + k.InUse[u.Secret])
-	existing := u.generationsBelow(k.Entities, math.MaxUint32)
+func (u User) desiredGeneration(keys Keys) uint32 {
+	generation, inSecret := u.generation("client." + keys.InUse[u.Secret])
+	existing := u.generationsBelow(keys.Entities, math.MaxUint32)
 	switch {
 	case !inSecret && len(existing) == 0:
 		generation = 1
@@ -193,8 +202,9 @@ func (u User) desiredGeneration(k Keys) uint32 {
 	case !slices.Contains(existing, generation):
 		generation = slices.Max(append(existing, generation))
 	}
-	if k.rotates() {
-		generation = max(generation, k.Spec.KeyGeneration)
+
+	if keys.rotates() {
+		generation = max(generation, keys.Spec.KeyGeneration)
 	}
 	return generation
 }
