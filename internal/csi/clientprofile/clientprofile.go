@@ -34,8 +34,8 @@ const (
 
 // Cluster holds the CephCluster settings that profiles need.
 type Cluster struct {
-	// Namespace of the CephCluster, which is also the name of its connection and of its
-	// default profile: the clusterID of its volumes.
+	// Namespace and Name identify the CephCluster. The namespace is also the name of its connection and of its
+	// default profile, and so the clusterID of its volumes.
 	Namespace, Name string
 	// Drivers is the namespace of the operator, where drivers and profiles are.
 	Drivers string
@@ -51,8 +51,12 @@ type Cluster struct {
 // Of takes what is needed from a CephCluster and its mons. drivers is the operator's namespace.
 func Of(cl *cephv1.CephCluster, mons endpoints.List, drivers string) Cluster {
 	return Cluster{
-		Namespace: cl.Namespace, Name: cl.Name, Drivers: drivers, Owner: Owner(cl, drivers),
-		Kernel: Kernel(&cl.Spec, mons), Fuse: Options(cl.Spec.CSI.CephFS.FuseMountOptions),
+		Namespace: cl.Namespace,
+		Name:      cl.Name,
+		Drivers:   drivers,
+		Owner:     Owner(cl, drivers),
+		Kernel:    Kernel(&cl.Spec, mons),
+		Fuse:      Options(cl.Spec.CSI.CephFS.FuseMountOptions),
 	}
 }
 
@@ -109,11 +113,10 @@ func Kernel(spec *cephv1.ClusterSpec, mons endpoints.List) map[string]string {
 		}
 		options[mode] = value
 	}
-	encrypted := false
-	if k := spec.Network.Connections; k != nil {
-		encrypted = k.Encryption != nil && k.Encryption.Enabled
-	}
-	switch _, chosen := options[mode]; {
+	connections := spec.Network.Connections
+	encrypted := connections != nil && connections.Encryption != nil && connections.Encryption.Enabled
+	_, chosen := options[mode]
+	switch {
 	case encrypted:
 		set("secure") // the daemons refuse all others
 	case !chosen && RequiresMsgr2(spec, mons):
@@ -154,6 +157,7 @@ func ReadAffinity(spec cephv1.ReadAffinitySpec, version release.Version) (affini
 	if version.Major == 20 && version.Minor == 2 && version.Patch == 0 {
 		return nil, true
 	}
+
 	labels := slices.Clone(spec.CrushLocationLabels)
 	if len(labels) == 0 {
 		labels = defaultLabels()
@@ -198,16 +202,16 @@ func (c Cluster) secret(name string) corev1.SecretReference {
 
 // Default builds the profile that StorageClasses of the cluster name as clusterID.
 func (c Cluster) Default() *csiv1.ClientProfile {
-	p := c.profile(c.Namespace)
-	p.Spec.CephFs = &csiv1.CephFsConfigSpec{
+	profile := c.profile(c.Namespace)
+	profile.Spec.CephFs = &csiv1.CephFsConfigSpec{
 		KernelMountOptions: c.Kernel, FuseMountOptions: c.Fuse,
 		CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: c.defaultSecret(SecretCephFSProvisioner, CephFSProvisionerAnnotation)},
 	}
-	p.Spec.Rbd = &csiv1.RbdConfigSpec{CephCsiSecrets: &csiv1.CephCsiSecretsSpec{
+	profile.Spec.Rbd = &csiv1.RbdConfigSpec{CephCsiSecrets: &csiv1.CephCsiSecretsSpec{
 		ControllerPublishSecret: c.defaultSecret(SecretRBDProvisioner, RBDProvisionerAnnotation),
 		NodePublishSecret:       c.defaultSecret(SecretRBDNode, RBDNodeAnnotation),
 	}}
-	return p
+	return profile
 }
 
 // RadosNamespace builds the profile of a RADOS namespace of RBD. id is its clusterID;

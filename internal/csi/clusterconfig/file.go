@@ -30,10 +30,12 @@ func Parse(text string) (File, error) {
 	if strings.TrimSpace(text) == "" {
 		return File{}, nil
 	}
+
 	var raws []json.RawMessage
 	if err := json.Unmarshal([]byte(text), &raws); err != nil {
 		return File{}, fmt.Errorf("reading %s: %w: %w", ConfigKey, ErrBroken, err)
 	}
+
 	f := File{entries: make([]entry, 0, len(raws))}
 	for _, raw := range raws {
 		f.entries = append(f.entries, entry{id: clusterIDOf(raw), raw: raw})
@@ -96,52 +98,56 @@ func (f File) Get(id string) (r Record, ok bool, err error) {
 
 // Differing returns the cluster ids whose records are not the same, byte for byte, in two files:
 // changed, added or removed ones.
-func Differing(a, b File) []string {
-	before := make(map[string]json.RawMessage, len(a.entries))
-	for _, e := range a.entries {
-		if _, twice := before[e.id]; !twice && e.id != "" {
-			before[e.id] = e.raw
+func Differing(before, after File) []string {
+	previous := make(map[string]json.RawMessage, len(before.entries))
+	for _, e := range before.entries {
+		if _, twice := previous[e.id]; !twice && e.id != "" {
+			previous[e.id] = e.raw
 		}
 	}
+
 	var ids []string
-	seen := make(map[string]bool, len(b.entries))
-	for _, e := range b.entries {
+	seen := make(map[string]bool, len(after.entries))
+	for _, e := range after.entries {
 		if e.id == "" || seen[e.id] {
 			continue
 		}
 		seen[e.id] = true
-		if !bytes.Equal(before[e.id], e.raw) {
+		if !bytes.Equal(previous[e.id], e.raw) {
 			ids = append(ids, e.id)
 		}
-		delete(before, e.id)
+		delete(previous, e.id)
 	}
-	return slices.AppendSeq(ids, maps.Keys(before))
+	return slices.AppendSeq(ids, maps.Keys(previous))
 }
 
 // Set puts a record in place of the one with the same cluster id, or at the end.
 // Keys of the old record that this package does not know are kept; further
 // records with the same cluster id, which no driver would ever see, are dropped.
-func (f *File) Set(r Record) error {
-	if r.ClusterID == "" {
+func (f *File) Set(record Record) error {
+	if record.ClusterID == "" {
 		return fmt.Errorf("writing a record to %s: it has no cluster id", ConfigKey)
 	}
-	raw, err := r.encode()
+	raw, err := record.encode()
 	if err != nil {
-		return fmt.Errorf("encoding the record of cluster %q: %w", r.ClusterID, err)
+		return fmt.Errorf("encoding the record of cluster %q: %w", record.ClusterID, err)
 	}
-	i := f.index(r.ClusterID)
+
+	i := f.index(record.ClusterID)
 	if i < 0 {
-		f.entries = append(f.entries, entry{r.ClusterID, raw})
+		f.entries = append(f.entries, entry{record.ClusterID, raw})
 		return nil
 	}
-	if bytes.Equal(raw, f.entries[i].raw) && !slices.ContainsFunc(f.entries[i+1:], func(e entry) bool { return e.id == r.ClusterID }) {
+	sameCluster := func(e entry) bool { return e.id == record.ClusterID }
+	if bytes.Equal(raw, f.entries[i].raw) && !slices.ContainsFunc(f.entries[i+1:], sameCluster) {
 		return nil
 	}
-	if raw, err = merge(f.entries[i].raw, raw, managed()); err != nil {
-		return fmt.Errorf("merging the record of cluster %q: %w", r.ClusterID, err)
+	raw, err = merge(f.entries[i].raw, raw, managed())
+	if err != nil {
+		return fmt.Errorf("merging the record of cluster %q: %w", record.ClusterID, err)
 	}
 	f.entries[i].raw = raw
-	tail := slices.DeleteFunc(slices.Clone(f.entries[i+1:]), func(e entry) bool { return e.id == r.ClusterID })
+	tail := slices.DeleteFunc(slices.Clone(f.entries[i+1:]), sameCluster)
 	f.entries = append(f.entries[:i+1], tail...)
 	return nil
 }
@@ -175,6 +181,7 @@ func (f File) Holds(r Record) bool {
 	if i < 0 {
 		return false
 	}
+
 	raw, err := r.encode()
 	if err != nil {
 		return false
@@ -182,6 +189,7 @@ func (f File) Holds(r Record) bool {
 	if bytes.Equal(raw, f.entries[i].raw) {
 		return true
 	}
+
 	merged, err := merge(f.entries[i].raw, raw, managed())
 	return err == nil && bytes.Equal(merged, f.entries[i].raw)
 }

@@ -45,20 +45,22 @@ type declaredPair struct {
 func BuildMappings(objects []csiv1.ClientProfileMapping) ([]Mapping, []Contradiction) {
 	objects = slices.Clone(objects)
 	slices.SortFunc(objects, func(a, b csiv1.ClientProfileMapping) int { return cmp.Compare(a.Name, b.Name) })
+
 	recordIndex := map[profilePair]int{}
 	declared := map[profilePair][]declaredPair{}
 	records := []Mapping{}
 	var contradictions []Contradiction
-	for _, o := range objects {
-		for _, m := range o.Spec.Mappings {
-			profiles := profilePair{m.LocalClientProfile, m.RemoteClientProfile}
+	for _, object := range objects {
+		for _, mapping := range object.Spec.Mappings {
+			profiles := profilePair{mapping.LocalClientProfile, mapping.RemoteClientProfile}
 			i, known := recordIndex[profiles]
 			if !known {
 				i = len(records)
 				recordIndex[profiles] = i
 				records = append(records, Mapping{ClusterIDMapping: map[string]string{profiles.local: profiles.remote}})
 			}
-			for _, ids := range m.BlockPoolIdMapping {
+
+			for _, ids := range mapping.BlockPoolIdMapping {
 				if len(ids) != 2 {
 					continue // the schema refuses it
 				}
@@ -68,13 +70,15 @@ func BuildMappings(objects []csiv1.ClientProfileMapping) ([]Mapping, []Contradic
 				if isDuplicate {
 					continue
 				}
-				next := declaredPair{pools: pools, object: o.Name}
+
+				next := declaredPair{pools: pools, object: object.Name}
 				contradictions = append(contradictions, findContradictions(profiles, earlier, next)...)
 				declared[profiles] = append(earlier, next)
 				records[i].RBDPoolIDMapping = append(records[i].RBDPoolIDMapping, map[string]string{pools.local: pools.remote})
 			}
 		}
 	}
+
 	slices.SortFunc(contradictions, func(a, b Contradiction) int { return cmp.Compare(a.Text, b.Text) })
 	return records, contradictions
 }
@@ -86,6 +90,7 @@ func findContradictions(profiles profilePair, earlier []declaredPair, next decla
 		if other.pools.local != next.pools.local && other.pools.remote != next.pools.remote {
 			continue
 		}
+
 		objects := []string{other.object, next.object}
 		slices.Sort(objects)
 		found = append(found, Contradiction{

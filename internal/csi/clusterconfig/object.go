@@ -24,6 +24,7 @@ func members(raw json.RawMessage) (list []member, ok bool, err error) {
 	if start != json.Delim('{') {
 		return nil, false, nil
 	}
+
 	for dec.More() {
 		key, err := dec.Token()
 		if err != nil {
@@ -91,33 +92,36 @@ func managed() keys {
 
 // merge returns fresh followed by the unmanaged keys of old, in their original order.
 func merge(old, fresh json.RawMessage, ours keys) (json.RawMessage, error) {
-	before, ok, err := members(old)
+	oldMembers, oldIsObject, err := members(old)
 	if err != nil {
 		return nil, err
 	}
-	now, isObject, err := members(fresh)
+	merged, freshIsObject, err := members(fresh)
 	if err != nil {
 		return nil, err
 	}
-	if !ok || !isObject {
+	if !oldIsObject || !freshIsObject {
 		return fresh, nil
 	}
-	at := make(map[string]int, len(now))
-	for i, m := range now {
-		at[strings.ToLower(m.key)] = i
+
+	indexOf := make(map[string]int, len(merged))
+	for i, m := range merged {
+		indexOf[strings.ToLower(m.key)] = i
 	}
-	for _, m := range before {
-		i, present := at[strings.ToLower(m.key)]
+
+	for _, m := range oldMembers {
+		i, present := indexOf[strings.ToLower(m.key)]
 		children, known := ours.find(m.key)
 		switch {
 		case present && children != nil:
-			if now[i].raw, err = merge(m.raw, now[i].raw, children); err != nil {
+			merged[i].raw, err = merge(m.raw, merged[i].raw, children)
+			if err != nil {
 				return nil, err
 			}
 		case !present && !known:
-			at[strings.ToLower(m.key)] = len(now)
-			now = append(now, m)
+			indexOf[strings.ToLower(m.key)] = len(merged)
+			merged = append(merged, m)
 		}
 	}
-	return object(now)
+	return object(merged)
 }

@@ -86,12 +86,13 @@ type RemotePool struct {
 // Build creates the record of a profile. replication is the one that is in effect for the profile,
 // or nil.
 func Build(profile *csiv1.ClientProfile, connection *csiv1.CephConnection, replication *csiv1.ClientProfileReplication) Record {
-	r := Record{ClusterID: profile.Name, Monitors: slices.Clone(connection.Spec.Monitors)}
-	if r.Monitors == nil {
-		r.Monitors = []string{}
+	record := Record{ClusterID: profile.Name, Monitors: slices.Clone(connection.Spec.Monitors)}
+	if record.Monitors == nil {
+		record.Monitors = []string{}
 	}
+
 	if fs := profile.Spec.CephFs; fs != nil {
-		r.CephFS = CephFS{
+		record.CephFS = CephFS{
 			SubvolumeGroup:             fs.SubVolumeGroup,
 			KernelMountOptions:         cmp.Or(MountOptions(fs.KernelMountOptions), MountOptions(connection.Spec.KernelMountOptions)),
 			FuseMountOptions:           cmp.Or(MountOptions(fs.FuseMountOptions), MountOptions(connection.Spec.FuseMountOptions)),
@@ -100,29 +101,30 @@ func Build(profile *csiv1.ClientProfile, connection *csiv1.CephConnection, repli
 		}
 	}
 	if rbd := profile.Spec.Rbd; rbd != nil {
-		r.RBD = RBD{
+		record.RBD = RBD{
 			RadosNamespace:             deref(rbd.RadosNamespace),
 			MirrorCount:                connection.Spec.RbdMirrorDaemonCount,
 			MirrorDaemonCount:          connection.Spec.RbdMirrorDaemonCount,
 			ControllerPublishSecretRef: controllerSecret(rbd.CephCsiSecrets),
 		}
-		if s := rbd.CephCsiSecrets; s != nil {
-			r.RBD.NodePublishSecretRef = secretRef(s.NodePublishSecret)
+		if secrets := rbd.CephCsiSecrets; secrets != nil {
+			record.RBD.NodePublishSecretRef = secretRef(secrets.NodePublishSecret)
 		}
 	}
 	if nvmeof := profile.Spec.Nvmeof; nvmeof != nil {
-		r.NVMeoF = NVMeoF{
+		record.NVMeoF = NVMeoF{
 			RadosNamespace:             deref(nvmeof.RadosNamespace),
 			ControllerPublishSecretRef: controllerSecret(nvmeof.CephCsiSecrets),
 		}
 	}
-	if ra := connection.Spec.ReadAffinity; ra != nil {
-		r.ReadAffinity = ReadAffinity{Enabled: true, CrushLocationLabels: slices.Clone(ra.CrushLocationLabels)}
+
+	if affinity := connection.Spec.ReadAffinity; affinity != nil {
+		record.ReadAffinity = ReadAffinity{Enabled: true, CrushLocationLabels: slices.Clone(affinity.CrushLocationLabels)}
 	}
 	if replication != nil {
-		r.ReplicationDestination = BuildDestination(replication)
+		record.ReplicationDestination = BuildDestination(replication)
 	}
-	return r
+	return record
 }
 
 // BuildDestination creates the destination part of a record.

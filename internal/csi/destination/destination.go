@@ -76,22 +76,23 @@ type Source struct {
 // Locations returns a handle's candidate locations in lookup order: first the handle's own, then
 // those from each mapping and pool pair, in both directions. Profiles without a config.json record
 // are skipped. It returns ErrNotFound if there are none.
-func (c Config) Locations(h handle.Handle) ([]Location, error) {
-	var places []Location
-	add := func(p Location) {
-		if !c.knows(p.Profile) || slices.ContainsFunc(places, func(q Location) bool { return q.Profile == p.Profile && q.Pool == p.Pool }) {
-			return
+func (c Config) Locations(parsed handle.Handle) ([]Location, error) {
+	var locations []Location
+	add := func(next Location) {
+		same := func(earlier Location) bool { return earlier.Profile == next.Profile && earlier.Pool == next.Pool }
+		if c.knows(next.Profile) && !slices.ContainsFunc(locations, same) {
+			locations = append(locations, next)
 		}
-		places = append(places, p)
 	}
-	add(Location{Profile: h.ClusterID, Pool: h.Pool})
-	pool := strconv.FormatInt(h.Pool, 10)
-	for _, m := range c.Mappings {
-		profile, ok := across(m.ClusterIDMapping, h.ClusterID)
+	add(Location{Profile: parsed.ClusterID, Pool: parsed.Pool})
+
+	pool := strconv.FormatInt(parsed.Pool, 10)
+	for _, mapping := range c.Mappings {
+		profile, ok := across(mapping.ClusterIDMapping, parsed.ClusterID)
 		if !ok {
 			continue
 		}
-		for _, pair := range m.RBDPoolIDMapping {
+		for _, pair := range mapping.RBDPoolIDMapping {
 			other, ok := across(pair, pool)
 			if !ok {
 				continue
@@ -101,12 +102,13 @@ func (c Config) Locations(h handle.Handle) ([]Location, error) {
 			}
 		}
 	}
-	if len(places) == 0 {
+
+	if len(locations) == 0 {
 		return nil, fmt.Errorf("looking for the cluster of a volume of client profile %q, pool %d: "+
 			"no record in %s and no pool pair in %s lead to a known cluster: %w",
-			h.ClusterID, h.Pool, clusterconfig.ConfigKey, clusterconfig.MappingKey, ErrNotFound)
+			parsed.ClusterID, parsed.Pool, clusterconfig.ConfigKey, clusterconfig.MappingKey, ErrNotFound)
 	}
-	return places, nil
+	return locations, nil
 }
 
 // across returns the counterpart of one in a pair, in either direction.
@@ -153,20 +155,23 @@ func (c Config) Volume(s Source) (string, error) {
 }
 
 // translate composes the handle at the destination.
-func translate(d clusterconfig.ReplicationDestination, s Source) (string, error) {
-	if d.RemoteClusterID == "" {
-		return "", fmt.Errorf("client profile %q: remoteClusterID is empty: %w", s.Location.Profile, ErrConfig)
+func translate(destination clusterconfig.ReplicationDestination, source Source) (string, error) {
+	if destination.RemoteClusterID == "" {
+		return "", fmt.Errorf("client profile %q: remoteClusterID is empty: %w", source.Location.Profile, ErrConfig)
 	}
-	to := handle.Handle{Version: s.Handle.Version, ClusterID: d.RemoteClusterID, Pool: s.Location.Pool, UUID: s.Handle.UUID}
-	if d.RBD != nil {
-		if pool, ok := d.RBD.RemotePoolMapping[s.PoolName]; ok {
+
+	// A pool that the destination does not list keeps its ID.
+	to := handle.Handle{Version: source.Handle.Version, ClusterID: destination.RemoteClusterID, Pool: source.Location.Pool, UUID: source.Handle.UUID}
+	if destination.RBD != nil {
+		if pool, ok := destination.RBD.RemotePoolMapping[source.PoolName]; ok {
 			id, err := strconv.ParseInt(pool.PoolID, 10, 64)
 			if err != nil {
-				return "", fmt.Errorf("client profile %q, pool %q: %w: %w", s.Location.Profile, s.PoolName, err, ErrConfig)
+				return "", fmt.Errorf("client profile %q, pool %q: %w: %w", source.Location.Profile, source.PoolName, err, ErrConfig)
 			}
 			to.Pool = id
 		}
 	}
+
 	id, err := to.Compose()
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", err, ErrHandle)

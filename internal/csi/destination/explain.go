@@ -17,74 +17,82 @@ type PoolNamer func(Location) (string, error)
 // destination. If the pool name is unknown, it shows the result for each mapped pool. It fails only
 // for an unparsable handle.
 func Explain(cfg Config, id string, poolName PoolNamer) (string, error) {
-	h, err := Read(id)
+	parsed, err := Read(id)
 	if err != nil {
 		return "", err
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "handle    %s\n", id)
-	fmt.Fprintf(&b, "source    client profile %q, pool id %d, uuid %s, format version %d\n", h.ClusterID, h.Pool, h.UUID, h.Version)
-	places, err := cfg.Locations(h)
+
+	var out strings.Builder
+	fmt.Fprintf(&out, "handle    %s\n", id)
+	fmt.Fprintf(&out, "source    client profile %q, pool id %d, uuid %s, format version %d\n", parsed.ClusterID, parsed.Pool, parsed.UUID, parsed.Version)
+
+	locations, err := cfg.Locations(parsed)
 	if err != nil {
-		fmt.Fprintf(&b, "result    none: %v\n", err)
-		return b.String(), nil
+		fmt.Fprintf(&out, "result    none: %v\n", err)
+		return out.String(), nil
 	}
-	for i, p := range places {
+
+	for i, location := range locations {
 		why := "from the handle"
-		if p.Mapped {
+		if location.Mapped {
 			why = "by " + clusterconfig.MappingKey + ", for a volume that has failed over"
 		}
-		fmt.Fprintf(&b, "place %d   client profile %q, pool id %d: %s\n", i+1, p.Profile, p.Pool, why)
-		explainPlace(&b, cfg, Source{Handle: h, Location: p}, poolName)
+		fmt.Fprintf(&out, "place %d   client profile %q, pool id %d: %s\n", i+1, location.Profile, location.Pool, why)
+		explainPlace(&out, cfg, Source{Handle: parsed, Location: location}, poolName)
 	}
-	if len(places) > 1 {
-		fmt.Fprintln(&b, "note      the first place that contains the volume is used")
+	if len(locations) > 1 {
+		fmt.Fprintln(&out, "note      the first place that contains the volume is used")
 	}
-	return b.String(), nil
+	return out.String(), nil
 }
 
-func explainPlace(b *strings.Builder, cfg Config, s Source, poolName PoolNamer) {
-	var unknown error
-	s.PoolName, unknown = poolName(s.Location)
-	if unknown == nil {
-		fmt.Fprintf(b, "pool      %d is %q\n", s.Location.Pool, s.PoolName)
+func explainPlace(out *strings.Builder, cfg Config, source Source, poolName PoolNamer) {
+	var nameErr error
+	source.PoolName, nameErr = poolName(source.Location)
+	if nameErr == nil {
+		fmt.Fprintf(out, "pool      %d is %q\n", source.Location.Pool, source.PoolName)
 	}
-	d, err := cfg.Destination(s.Location.Profile)
+
+	destination, err := cfg.Destination(source.Location.Profile)
 	if err != nil {
 		hint := ""
 		if errors.Is(err, ErrNotReplicated) {
-			hint = "; create a ClientProfileReplication with localClientProfile " + s.Location.Profile
+			hint = "; create a ClientProfileReplication with localClientProfile " + source.Location.Profile
 		}
-		fmt.Fprintf(b, "result    none: %v%s\n", err, hint)
+		fmt.Fprintf(out, "result    none: %v%s\n", err, hint)
 		return
 	}
-	fmt.Fprintf(b, "remote    client profile %q\n", d.RemoteClusterID)
-	if d.RBD == nil || len(d.RBD.RemotePoolMapping) == 0 {
-		result(b, cfg, s, fmt.Sprintf("no pool is mapped, so pool id %d is kept", s.Location.Pool))
+
+	fmt.Fprintf(out, "remote    client profile %q\n", destination.RemoteClusterID)
+	if destination.RBD == nil || len(destination.RBD.RemotePoolMapping) == 0 {
+		result(out, cfg, source, fmt.Sprintf("no pool is mapped, so pool id %d is kept", source.Location.Pool))
 		return
 	}
-	if unknown != nil {
-		fmt.Fprintf(b, "pool      %v\n", unknown)
-		for _, name := range slices.Sorted(maps.Keys(d.RBD.RemotePoolMapping)) {
-			s.PoolName = name
-			result(b, cfg, s, fmt.Sprintf("if pool %d is %q: mapped to remote pool id %s", s.Location.Pool, name, d.RBD.RemotePoolMapping[name].PoolID))
+
+	if nameErr != nil {
+		fmt.Fprintf(out, "pool      %v\n", nameErr)
+		for _, name := range slices.Sorted(maps.Keys(destination.RBD.RemotePoolMapping)) {
+			source.PoolName = name
+			remoteID := destination.RBD.RemotePoolMapping[name].PoolID
+			result(out, cfg, source, fmt.Sprintf("if pool %d is %q: mapped to remote pool id %s", source.Location.Pool, name, remoteID))
 		}
-		s.PoolName = ""
-		result(b, cfg, s, fmt.Sprintf("if it is any other: the id %d is kept", s.Location.Pool))
+		source.PoolName = ""
+		result(out, cfg, source, fmt.Sprintf("if it is any other: the id %d is kept", source.Location.Pool))
 		return
 	}
-	why := fmt.Sprintf("pool %q is not mapped, so its id %d is kept", s.PoolName, s.Location.Pool)
-	if p, ok := d.RBD.RemotePoolMapping[s.PoolName]; ok {
-		why = fmt.Sprintf("pool %q is mapped to remote pool id %s", s.PoolName, p.PoolID)
+
+	why := fmt.Sprintf("pool %q is not mapped, so its id %d is kept", source.PoolName, source.Location.Pool)
+	if remote, ok := destination.RBD.RemotePoolMapping[source.PoolName]; ok {
+		why = fmt.Sprintf("pool %q is mapped to remote pool id %s", source.PoolName, remote.PoolID)
 	}
-	result(b, cfg, s, why)
+	result(out, cfg, source, why)
 }
 
-func result(b *strings.Builder, cfg Config, s Source, why string) {
-	to, err := cfg.Volume(s)
+func result(out *strings.Builder, cfg Config, source Source, why string) {
+	to, err := cfg.Volume(source)
 	if err != nil {
-		fmt.Fprintf(b, "result    none: %v\n", err)
+		fmt.Fprintf(out, "result    none: %v\n", err)
 		return
 	}
-	fmt.Fprintf(b, "result    %s\n          %s\n", to, why)
+	fmt.Fprintf(out, "result    %s\n          %s\n", to, why)
 }

@@ -71,32 +71,36 @@ type Handle struct {
 // Parse parses a handle. Like the drivers it takes hexadecimal digits in either case and checks
 // neither the separators nor the content of the UUID. An id that was not created by a driver, as
 // that of a static PersistentVolume, is an error.
-func Parse(s string) (Handle, error) {
-	if len(s) < FixedLen {
-		return Handle{}, fmt.Errorf("parsing handle %q: %d bytes: %w (%d)", s, len(s), ErrTooShort, FixedLen)
+func Parse(id string) (Handle, error) {
+	if len(id) < FixedLen {
+		return Handle{}, fmt.Errorf("parsing handle %q: %d bytes: %w (%d)", id, len(id), ErrTooShort, FixedLen)
 	}
-	version, err := number(s[0:4])
+
+	version, err := number(id[0:4])
 	if err != nil {
-		return Handle{}, fmt.Errorf("parsing handle %q: version: %w", s, err)
+		return Handle{}, fmt.Errorf("parsing handle %q: version: %w", id, err)
 	}
-	length, err := number(s[5:9])
+	length, err := number(id[5:9])
 	if err != nil {
-		return Handle{}, fmt.Errorf("parsing handle %q: length of the cluster id: %w", s, err)
+		return Handle{}, fmt.Errorf("parsing handle %q: length of the cluster id: %w", id, err)
 	}
-	n := int(length)
-	rest := s[header:]
-	if len(rest) < n+location {
-		return Handle{}, fmt.Errorf("parsing handle %q: a cluster id of %d bytes: %w", s, n, ErrSize)
+
+	clusterLen := int(length)
+	rest := id[header:]
+	if len(rest) < clusterLen+location {
+		return Handle{}, fmt.Errorf("parsing handle %q: a cluster id of %d bytes: %w", id, clusterLen, ErrSize)
 	}
-	cluster := rest[:n]
-	rest = rest[n:]
+	cluster := rest[:clusterLen]
+	rest = rest[clusterLen:]
+
 	pool, err := number(rest[1:location])
 	if err != nil {
-		return Handle{}, fmt.Errorf("parsing handle %q: pool id: %w", s, err)
+		return Handle{}, fmt.Errorf("parsing handle %q: pool id: %w", id, err)
 	}
+
 	rest = rest[location:]
 	if len(rest) != 1+UUIDLen {
-		return Handle{}, fmt.Errorf("parsing handle %q: %d bytes after the pool id: %w", s, len(rest), ErrSize)
+		return Handle{}, fmt.Errorf("parsing handle %q: %d bytes after the pool id: %w", id, len(rest), ErrSize)
 	}
 	return Handle{
 		Version:   uint16(version), // 4 digits

@@ -43,38 +43,41 @@ func (d driver) snapshotMetadata() (corev1.VolumeMount, bool) {
 
 // deployment is the controller plugin.
 func (d driver) deployment() *appsv1.Deployment {
-	c := d.Spec.ControllerPlugin
+	plugin := d.Spec.ControllerPlugin
 	name := d.controllerName()
 	volumes, mounts := d.controllerVolumes()
-	more := map[string]string{}
+	extraLabels := map[string]string{}
 	if d.controllerLiveness() {
-		more[names.CSIMetricsLabel] = d.Name
+		extraLabels[names.CSIMetricsLabel] = d.Name
 	}
+
 	strategy := appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType}
-	if c.DeploymentStrategy != nil {
-		strategy = *c.DeploymentStrategy
+	if plugin.DeploymentStrategy != nil {
+		strategy = *plugin.DeploymentStrategy
 	}
+
 	pod := corev1.PodSpec{
 		ServiceAccountName: d.controllerAccount(),
-		PriorityClassName:  ptr.Deref(c.PriorityClassName, ""),
-		HostNetwork:        *c.HostNetwork,
+		PriorityClassName:  ptr.Deref(plugin.PriorityClassName, ""),
+		HostNetwork:        *plugin.HostNetwork,
 		DNSPolicy:          corev1.DNSClusterFirst,
 		Affinity:           d.controllerAffinity(),
-		Tolerations:        withUnreachable(c.Tolerations),
-		InitContainers:     d.copyBin(c.ImagePullPolicy),
+		Tolerations:        withUnreachable(plugin.Tolerations),
+		InitContainers:     d.copyBin(plugin.ImagePullPolicy),
 		Containers:         d.controllerContainers(mounts),
 		Volumes:            volumes,
 	}
-	if *c.HostNetwork {
+	if *plugin.HostNetwork {
 		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
 	}
+
 	return &appsv1.Deployment{
 		ObjectMeta: d.meta(name),
 		Spec: appsv1.DeploymentSpec{
 			Replicas: ptr.To(d.replicas()),
 			Strategy: strategy,
 			Selector: selector(name),
-			Template: corev1.PodTemplateSpec{ObjectMeta: podMeta(name, c.PodCommonSpec, more), Spec: pod},
+			Template: corev1.PodTemplateSpec{ObjectMeta: podMeta(name, plugin.PodCommonSpec, extraLabels), Spec: pod},
 		},
 	}
 }
@@ -110,16 +113,16 @@ func (d driver) replicas() int32 {
 // controllerAffinity keeps the replicas on different nodes, unless the user has
 // an anti-affinity of their own.
 func (d driver) controllerAffinity() *corev1.Affinity {
-	a := d.Spec.ControllerPlugin.Affinity.DeepCopy()
-	if a == nil {
-		a = &corev1.Affinity{}
+	affinity := d.Spec.ControllerPlugin.Affinity.DeepCopy()
+	if affinity == nil {
+		affinity = &corev1.Affinity{}
 	}
-	if a.PodAntiAffinity == nil {
-		a.PodAntiAffinity = &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{
+	if affinity.PodAntiAffinity == nil {
+		affinity.PodAntiAffinity = &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{
 			LabelSelector: selector(d.controllerName()), TopologyKey: corev1.LabelHostname,
 		}}}
 	}
-	return a
+	return affinity
 }
 
 // controllerVolumes returns the volumes of the pod and the mounts of the driver's own container.
@@ -129,6 +132,7 @@ func (d driver) controllerVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
 		mount("socket-dir", "/csi"), mount("host-dev", "/dev"), mount("host-sys", "/sys"), readOnly("lib-modules", "/lib/modules"),
 		mount("keys-tmp-dir", "/tmp/csi/keys"), mount("ceph-csi-config", "/etc/ceph-csi-config"),
 	}
+
 	kmsVolumes, kmsMounts := d.kms()
 	volumes = append(volumes, kmsVolumes...)
 	mounts = append(mounts, kmsMounts...)
@@ -140,6 +144,7 @@ func (d driver) controllerVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
 		volumes = append(volumes, d.rotateVolumes(d.controllerName())...)
 		mounts = append(mounts, mount("logs-dir", "/csi-logs"))
 	}
+
 	return withUser(volumes, mounts, d.Spec.ControllerPlugin.Volumes)
 }
 
@@ -156,7 +161,7 @@ func (d driver) fileWriter() *corev1.SecurityContext {
 }
 
 func (d driver) controllerContainers(mounts []corev1.VolumeMount) []corev1.Container {
-	c := d.Spec.ControllerPlugin
+	plugin := d.Spec.ControllerPlugin
 	list := []corev1.Container{d.controllerPlugin(mounts), d.provisioner(), d.resizer(), d.attacher()}
 	if d.Spec.SnapshotPolicy != csiv1.NoneSnapshotPolicy {
 		list = append(list, d.snapshotter())
@@ -164,6 +169,7 @@ func (d driver) controllerContainers(mounts []corev1.VolumeMount) []corev1.Conta
 			list = append(list, d.extSnapshotter())
 		}
 	}
+
 	if d.addons() {
 		list = append(list, d.controllerAddons())
 	}
@@ -171,29 +177,31 @@ func (d driver) controllerContainers(mounts []corev1.VolumeMount) []corev1.Conta
 		list = append(list, d.omapGenerator())
 	}
 	if d.controllerLiveness() {
-		list = append(list, d.livenessContainer(c.ImagePullPolicy, c.ContainerExtraArgs, c.Resources.Liveness, nil, "socket-dir"))
+		list = append(list, d.livenessContainer(plugin.ImagePullPolicy, plugin.ContainerExtraArgs, plugin.Resources.Liveness, nil, "socket-dir"))
 	}
-	list = append(list, d.rotator(c.ImagePullPolicy, c.ContainerExtraArgs, c.Resources.LogRotator, d.fileWriter())...)
-	if m, ok := d.snapshotMetadata(); ok {
-		list = append(list, d.snapshotMetadataContainer(m))
+
+	list = append(list, d.rotator(plugin.ImagePullPolicy, plugin.ContainerExtraArgs, plugin.Resources.LogRotator, d.fileWriter())...)
+	if certificate, ok := d.snapshotMetadata(); ok {
+		list = append(list, d.snapshotMetadataContainer(certificate))
 	}
 	return list
 }
 
 func (d driver) controllerPlugin(mounts []corev1.VolumeMount) corev1.Container {
-	c := d.Spec.ControllerPlugin
+	plugin := d.Spec.ControllerPlugin
 	name := d.pluginName()
 	clusterName := ptr.Deref(d.Spec.ClusterName, "")
-	list := []string{
+	flags := []string{
 		"--type=" + string(d.kind), d.verbosity(), "--endpoint=" + csiSocket, "--nodeid=$(NODE_ID)", "--controllerserver=true",
 		"--drivername=" + d.Name, "--pidlimit=-1", d.fencing(), when(clusterName != "", "--clustername="+clusterName),
 		when(d.kernelClient(), "--forcecephkernelclient=true"), when(d.addons(), "--csi-addons-endpoint="+addonsSocket),
 	}
+
 	return corev1.Container{
-		Name: name, Image: d.Images[ImagePlugin], ImagePullPolicy: c.ImagePullPolicy,
-		Args:      args(name, c.ContainerExtraArgs, append(list, d.logFile(name)...)...),
+		Name: name, Image: d.Images[ImagePlugin], ImagePullPolicy: plugin.ImagePullPolicy,
+		Args:      args(name, plugin.ContainerExtraArgs, append(flags, d.logFile(name)...)...),
 		Env:       []corev1.EnvVar{fieldEnv("POD_IP", "status.podIP"), fieldEnv("NODE_ID", "spec.nodeName"), fieldEnv("POD_NAMESPACE", "metadata.namespace")},
-		Resources: resources(c.Resources.Plugin), SecurityContext: d.fileWriter(), VolumeMounts: mounts,
+		Resources: resources(plugin.Resources.Plugin), SecurityContext: d.fileWriter(), VolumeMounts: mounts,
 	}
 }
 
@@ -216,11 +224,11 @@ func electionFlags(e csiv1.LeaderElectionSpec) []string {
 func (d driver) timeout() string { return "--timeout=" + strconv.Itoa(d.Spec.GRpcTimeout) + "s" }
 
 // sidecar is a container that talks to the driver through its socket.
-func (d driver) sidecar(name, image string, r *corev1.ResourceRequirements, list ...string) corev1.Container {
-	c := d.Spec.ControllerPlugin
+func (d driver) sidecar(name, image string, requirements *corev1.ResourceRequirements, flags ...string) corev1.Container {
+	plugin := d.Spec.ControllerPlugin
 	return corev1.Container{
-		Name: name, Image: d.Images[image], ImagePullPolicy: c.ImagePullPolicy,
-		Args: args(name, c.ContainerExtraArgs, list...), Resources: resources(r),
+		Name: name, Image: d.Images[image], ImagePullPolicy: plugin.ImagePullPolicy,
+		Args: args(name, plugin.ContainerExtraArgs, flags...), Resources: resources(requirements),
 		VolumeMounts: []corev1.VolumeMount{mount("socket-dir", "/csi")},
 	}
 }
@@ -231,36 +239,38 @@ func (d driver) elected() []string {
 }
 
 func (d driver) provisioner() corev1.Container {
-	return d.sidecar("csi-provisioner", ImageProvisioner, d.Spec.ControllerPlugin.Resources.Provisioner, append(d.elected(),
+	flags := append(d.elected(),
 		"--retry-interval-start=500ms", "--default-fstype=ext4", "--prevent-volume-mode-conversion=true",
-		fmt.Sprintf("--feature-gates=Topology=%t", d.domainLabels() != ""), when(d.kind != csiv1.NFSDriver, "--extra-create-metadata=true"))...)
+		fmt.Sprintf("--feature-gates=Topology=%t", d.domainLabels() != ""), when(d.kind != csiv1.NFSDriver, "--extra-create-metadata=true"))
+	return d.sidecar("csi-provisioner", ImageProvisioner, d.Spec.ControllerPlugin.Resources.Provisioner, flags...)
 }
 
 // resizer omits the feature gate RecoverVolumeExpansionFailure: it is on by default since
 // external-resizer 1.13, and 2.3 exits if it is set.
 func (d driver) resizer() corev1.Container {
-	return d.sidecar("csi-resizer", ImageResizer, d.Spec.ControllerPlugin.Resources.Resizer, append(d.elected(),
-		"--handle-volume-inuse-error=false")...)
+	flags := append(d.elected(), "--handle-volume-inuse-error=false")
+	return d.sidecar("csi-resizer", ImageResizer, d.Spec.ControllerPlugin.Resources.Resizer, flags...)
 }
 
 func (d driver) attacher() corev1.Container {
-	return d.sidecar("csi-attacher", ImageAttacher, d.Spec.ControllerPlugin.Resources.Attacher, append(d.elected(),
-		when(d.is(csiv1.RBDDriver, csiv1.NVMeoFDriver), "--default-fstype=ext4"))...)
+	flags := append(d.elected(), when(d.is(csiv1.RBDDriver, csiv1.NVMeoFDriver), "--default-fstype=ext4"))
+	return d.sidecar("csi-attacher", ImageAttacher, d.Spec.ControllerPlugin.Resources.Attacher, flags...)
 }
 
 func (d driver) snapshotter() corev1.Container {
-	return d.sidecar("csi-snapshotter", ImageSnapshotter, d.Spec.ControllerPlugin.Resources.Snapshotter, append(d.elected(),
+	flags := append(d.elected(),
 		when(d.kind != csiv1.NFSDriver, "--extra-create-metadata=true"),
-		when(d.Spec.SnapshotPolicy == csiv1.VolumeGroupSnapshotPolicy, "--feature-gates=CSIVolumeGroupSnapshot=true"))...)
+		when(d.Spec.SnapshotPolicy == csiv1.VolumeGroupSnapshotPolicy, "--feature-gates=CSIVolumeGroupSnapshot=true"))
+	return d.sidecar("csi-snapshotter", ImageSnapshotter, d.Spec.ControllerPlugin.Resources.Snapshotter, flags...)
 }
 
 // extSnapshotter serves the group snapshots of another API group, for
 // distributions that have one.
 func (d driver) extSnapshotter() corev1.Container {
-	c := d.sidecar("ex-csi-snapshotter", ImageExtSnapshotter, d.Spec.ControllerPlugin.Resources.Snapshotter, append(d.elected(),
-		"--extra-create-metadata=true", "--feature-gates=CSIVolumeGroupSnapshot=true")...)
-	c.SecurityContext = privileged()
-	return c
+	flags := append(d.elected(), "--extra-create-metadata=true", "--feature-gates=CSIVolumeGroupSnapshot=true")
+	container := d.sidecar("ex-csi-snapshotter", ImageExtSnapshotter, d.Spec.ControllerPlugin.Resources.Snapshotter, flags...)
+	container.SecurityContext = privileged()
+	return container
 }
 
 func (d driver) addonsPort() int32 {
@@ -278,17 +288,19 @@ func addonsEnv() []corev1.EnvVar {
 }
 
 func (d driver) controllerAddons() corev1.Container {
-	c := d.sidecar("csi-addons", ImageAddons, d.Spec.ControllerPlugin.Resources.Addons, append(d.election(),
+	flags := append(d.election(),
 		d.addonsVerbosity(), "--node-id=$(NODE_ID)", "--pod=$(POD_NAME)", "--pod-uid=$(POD_UID)", "--csi-addons-address="+addonsSocket,
 		fmt.Sprintf("--controller-port=%d", d.addonsPort()), "--namespace=$(POD_NAMESPACE)",
-		when(d.rotates(), "--log_file=csi-logs/csi-addons.log"))...)
-	c.Env = addonsEnv()
-	c.Ports = []corev1.ContainerPort{{ContainerPort: d.addonsPort(), Protocol: corev1.ProtocolTCP}}
-	c.SecurityContext = d.fileWriter()
+		when(d.rotates(), "--log_file=csi-logs/csi-addons.log"))
+
+	container := d.sidecar("csi-addons", ImageAddons, d.Spec.ControllerPlugin.Resources.Addons, flags...)
+	container.Env = addonsEnv()
+	container.Ports = []corev1.ContainerPort{{ContainerPort: d.addonsPort(), Protocol: corev1.ProtocolTCP}}
+	container.SecurityContext = d.fileWriter()
 	if d.rotates() {
-		c.VolumeMounts = append(c.VolumeMounts, mount("logs-dir", "/csi-logs"))
+		container.VolumeMounts = append(container.VolumeMounts, mount("logs-dir", "/csi-logs"))
 	}
-	return c
+	return container
 }
 
 func (d driver) omapGenerator() corev1.Container {

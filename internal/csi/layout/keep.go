@@ -34,7 +34,8 @@ func (c Change) Restarts() bool {
 	if strings.HasPrefix(c.Setting, "flag ") {
 		return c.From != "" && c.To != ""
 	}
-	if c.Container != "" && c.To == "" && c.Setting != "resources" {
+	removedFromContainer := c.Container != "" && c.To == ""
+	if removedFromContainer && c.Setting != "resources" {
 		return false
 	}
 	return slices.Contains([]string{"", "serviceAccountName", "priorityClassName", "tolerations", "nodeAffinity", "image", "resources"}, c.Setting)
@@ -138,6 +139,7 @@ func settingsOf(template corev1.PodTemplateSpec) map[setting]string {
 	pod := template.Spec
 	ofPod := fieldsOf(&pod, "containers", "initContainers", "volumes", "affinity", "serviceAccount", "dnsPolicy", "restartPolicy")
 	maps.Copy(ofPod, fieldsOf(orEmpty(pod.Affinity)))
+
 	for name, serverDefault := range map[string]string{"schedulerName": corev1.DefaultSchedulerName, "terminationGracePeriodSeconds": "30"} {
 		if ofPod[name] == serverDefault {
 			delete(ofPod, name)
@@ -162,25 +164,25 @@ func settingsOf(template corev1.PodTemplateSpec) map[setting]string {
 	return all
 }
 
-func containerSettings(c corev1.Container, volumes []corev1.Volume) map[string]string {
-	if c.Name == RotatorContainer { // each operator rotates in its own way
-		return map[string]string{"": "present", "image": c.Image, "resources": fieldsOf(&c)["resources"]}
+func containerSettings(container corev1.Container, volumes []corev1.Volume) map[string]string {
+	if container.Name == RotatorContainer { // each operator rotates in its own way
+		return map[string]string{"": "present", "image": container.Image, "resources": fieldsOf(&container)["resources"]}
 	}
 
-	all := fieldsOf(&c, "name", "args", "env", "volumeMounts", "ports", "securityContext", "terminationMessagePath", "terminationMessagePolicy")
+	all := fieldsOf(&container, "name", "args", "env", "volumeMounts", "ports", "securityContext", "terminationMessagePath", "terminationMessagePolicy")
 	all[""] = "present"
-	all["imagePullPolicy"] = string(cmp.Or(c.ImagePullPolicy, corev1.PullIfNotPresent))
-	if ptr.Deref(orEmpty(c.SecurityContext).Privileged, false) {
+	all["imagePullPolicy"] = string(cmp.Or(container.ImagePullPolicy, corev1.PullIfNotPresent))
+	if ptr.Deref(orEmpty(container.SecurityContext).Privileged, false) {
 		all["privileged"] = "true"
 	}
-	maps.Copy(all, flagSettings(c.Args))
+	maps.Copy(all, flagSettings(container.Args))
 
-	for _, e := range c.Env {
-		if e.ValueFrom == nil || e.ValueFrom.FieldRef == nil { // the pod's own fields only fill in flags
-			all["variable "+e.Name] = cmp.Or(e.Value, fieldsOf(&e)["valueFrom"])
+	for _, env := range container.Env {
+		if env.ValueFrom == nil || env.ValueFrom.FieldRef == nil { // the pod's own fields only fill in flags
+			all["variable "+env.Name] = cmp.Or(env.Value, fieldsOf(&env)["valueFrom"])
 		}
 	}
-	for _, m := range c.VolumeMounts {
+	for _, m := range container.VolumeMounts {
 		if i := slices.IndexFunc(volumes, func(v corev1.Volume) bool { return v.Name == m.Name }); i >= 0 {
 			all["mount "+path.Clean(m.MountPath)] = sourceOf(volumes[i])
 		}

@@ -125,6 +125,7 @@ func newDriver(in Input) (driver, error) {
 	if err != nil {
 		return driver{}, err
 	}
+
 	d := driver{Input: in, kind: kind}
 	for _, check := range []func() error{d.checkName, d.checkImages, d.checkRotation, d.checkElection, d.checkPaths} {
 		if err := check(); err != nil {
@@ -146,6 +147,7 @@ func (d driver) checkName() error {
 		longest = len("-nodeplugin-csi-addons")
 		why = " with deployCsiAddons"
 	}
+
 	if limit := maxLabel - longest; len(d.Name) > limit {
 		return fieldError("metadata.name", "%q has %d characters; it becomes part of pod labels, which leaves %d%s: use a shorter prefix",
 			d.Name, len(d.Name), limit, why)
@@ -166,10 +168,10 @@ func (d driver) checkImages() error {
 // checkElection refuses timings with which the sidecars would not start: they
 // insist on lease > renew deadline > 1.2 x retry period.
 func (d driver) checkElection() error {
-	e := d.Spec.LeaderElection
-	if e.LeaseDuration <= e.RenewDeadline || 5*e.RenewDeadline <= 6*e.RetryPeriod {
+	election := d.Spec.LeaderElection
+	if election.LeaseDuration <= election.RenewDeadline || 5*election.RenewDeadline <= 6*election.RetryPeriod {
 		return fieldError("spec.leaderElection", "leaseDuration (%d s) must be more than renewDeadline (%d s), and that more than 1.2 times retryPeriod (%d s)",
-			e.LeaseDuration, e.RenewDeadline, e.RetryPeriod)
+			election.LeaseDuration, election.RenewDeadline, election.RetryPeriod)
 	}
 	return nil
 }
@@ -202,6 +204,7 @@ func AccountCandidates(in Input, liveController, liveNode string) (controller, n
 		}
 		return list
 	}
+
 	return candidates(in.Spec.ControllerPlugin.ServiceAccountName, liveController, string(kind)+"-ctrlplugin-sa"),
 		candidates(in.Spec.NodePlugin.ServiceAccountName, liveNode, string(kind)+"-nodeplugin-sa")
 }
@@ -221,7 +224,7 @@ func (d driver) meta(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: name, Namespace: d.Namespace, OwnerReferences: []metav1.OwnerReference{d.Owner}}
 }
 
-// ownerRef is the value of OwnerRefAnnotation; the keys are capitalised, as
+// ownerRef is the value of OwnerRefAnnotation. The keys are capitalized, as
 // ceph-csi-operator writes them.
 type ownerRef struct {
 	Namespace string

@@ -33,110 +33,109 @@ var (
 //
 // Numeric 0 counts as unset.
 func Merge(driver csiv1.DriverSpec, defaults *csiv1.DriverSpec) csiv1.DriverSpec {
-	d := csiv1.DriverSpec{}
+	shared := csiv1.DriverSpec{}
 	if defaults != nil {
-		d = *defaults.DeepCopy()
+		shared = *defaults.DeepCopy()
 	}
-	s := *driver.DeepCopy()
-	m := csiv1.DriverSpec{
-		Log:                mergeLog(s.Log, d.Log),
-		ImageSet:           s.ImageSet,
-		ClusterName:        first(s.ClusterName, d.ClusterName),
-		GRpcTimeout:        nonZero(s.GRpcTimeout, d.GRpcTimeout, defaultGRPCTimeout),
-		SnapshotPolicy:     nonZero(s.SnapshotPolicy, d.SnapshotPolicy, csiv1.VolumeSnapshotPolicy),
-		GenerateOMapInfo:   first(s.GenerateOMapInfo, d.GenerateOMapInfo, ptr.To(false)),
-		EnableFencing:      first(s.EnableFencing, d.EnableFencing, ptr.To(false)),
-		FsGroupPolicy:      nonZero(s.FsGroupPolicy, d.FsGroupPolicy, storagev1.FileFSGroupPolicy),
-		Encryption:         first(s.Encryption, d.Encryption),
-		AttachRequired:     first(s.AttachRequired, d.AttachRequired, ptr.To(true)),
-		Liveness:           first(s.Liveness, d.Liveness),
-		LeaderElection:     mergeElection(s.LeaderElection, d.LeaderElection),
-		DeployCsiAddons:    first(s.DeployCsiAddons, d.DeployCsiAddons, ptr.To(false)),
-		CephFsClientType:   nonZero(s.CephFsClientType, d.CephFsClientType, csiv1.AutoDetectCephFsClient),
-		KernelMountOptions: nonNil(s.KernelMountOptions, d.KernelMountOptions),
-		FuseMountOptions:   nonNil(s.FuseMountOptions, d.FuseMountOptions),
-		NodePlugin:         mergeNode(s.NodePlugin, d.NodePlugin),
-		ControllerPlugin:   mergeController(s.ControllerPlugin, d.ControllerPlugin),
+	own := *driver.DeepCopy()
+	return csiv1.DriverSpec{
+		Log:                mergeLog(own.Log, shared.Log),
+		ImageSet:           own.ImageSet,
+		ClusterName:        first(own.ClusterName, shared.ClusterName),
+		GRpcTimeout:        nonZero(own.GRpcTimeout, shared.GRpcTimeout, defaultGRPCTimeout),
+		SnapshotPolicy:     nonZero(own.SnapshotPolicy, shared.SnapshotPolicy, csiv1.VolumeSnapshotPolicy),
+		GenerateOMapInfo:   first(own.GenerateOMapInfo, shared.GenerateOMapInfo, ptr.To(false)),
+		EnableFencing:      first(own.EnableFencing, shared.EnableFencing, ptr.To(false)),
+		FsGroupPolicy:      nonZero(own.FsGroupPolicy, shared.FsGroupPolicy, storagev1.FileFSGroupPolicy),
+		Encryption:         first(own.Encryption, shared.Encryption),
+		AttachRequired:     first(own.AttachRequired, shared.AttachRequired, ptr.To(true)),
+		Liveness:           first(own.Liveness, shared.Liveness),
+		LeaderElection:     mergeElection(own.LeaderElection, shared.LeaderElection),
+		DeployCsiAddons:    first(own.DeployCsiAddons, shared.DeployCsiAddons, ptr.To(false)),
+		CephFsClientType:   nonZero(own.CephFsClientType, shared.CephFsClientType, csiv1.AutoDetectCephFsClient),
+		KernelMountOptions: nonNil(own.KernelMountOptions, shared.KernelMountOptions),
+		FuseMountOptions:   nonNil(own.FuseMountOptions, shared.FuseMountOptions),
+		NodePlugin:         mergeNode(own.NodePlugin, shared.NodePlugin),
+		ControllerPlugin:   mergeController(own.ControllerPlugin, shared.ControllerPlugin),
 	}
-	return m
 }
 
 // mergeLog takes the section whole, since omitting rotation is the only way to turn it off.
-func mergeLog(s, d *csiv1.LogSpec) *csiv1.LogSpec {
-	m := orEmpty(first(s, d))
-	m.Verbosity = min(max(m.Verbosity, 0), 5)
-	if r := m.Rotation; r != nil {
-		r.MaxFiles = nonZero(r.MaxFiles, defaultMaxFiles)
-		r.LogHostPath = nonZero(r.LogHostPath, defaultLogHostPath)
+func mergeLog(own, shared *csiv1.LogSpec) *csiv1.LogSpec {
+	merged := orEmpty(first(own, shared))
+	merged.Verbosity = min(max(merged.Verbosity, 0), 5)
+	if rotation := merged.Rotation; rotation != nil {
+		rotation.MaxFiles = nonZero(rotation.MaxFiles, defaultMaxFiles)
+		rotation.LogHostPath = nonZero(rotation.LogHostPath, defaultLogHostPath)
 	}
-	return m
+	return merged
 }
 
-func mergeElection(s, d *csiv1.LeaderElectionSpec) *csiv1.LeaderElectionSpec {
-	s = orEmpty(s)
-	d = orEmpty(d)
-	if unset := (csiv1.LeaderElectionSpec{}); *s == unset && *d == unset {
+func mergeElection(own, shared *csiv1.LeaderElectionSpec) *csiv1.LeaderElectionSpec {
+	own = orEmpty(own)
+	shared = orEmpty(shared)
+	if unset := (csiv1.LeaderElectionSpec{}); *own == unset && *shared == unset {
 		return new(defaultElection)
 	}
 	return &csiv1.LeaderElectionSpec{
-		LeaseDuration: nonZero(s.LeaseDuration, d.LeaseDuration, formerElection.LeaseDuration),
-		RenewDeadline: nonZero(s.RenewDeadline, d.RenewDeadline, formerElection.RenewDeadline),
-		RetryPeriod:   nonZero(s.RetryPeriod, d.RetryPeriod, formerElection.RetryPeriod),
+		LeaseDuration: nonZero(own.LeaseDuration, shared.LeaseDuration, formerElection.LeaseDuration),
+		RenewDeadline: nonZero(own.RenewDeadline, shared.RenewDeadline, formerElection.RenewDeadline),
+		RetryPeriod:   nonZero(own.RetryPeriod, shared.RetryPeriod, formerElection.RetryPeriod),
 	}
 }
 
-func mergePod(s, d csiv1.PodCommonSpec) csiv1.PodCommonSpec {
+func mergePod(own, shared csiv1.PodCommonSpec) csiv1.PodCommonSpec {
 	return csiv1.PodCommonSpec{
-		ServiceAccountName: first(s.ServiceAccountName, d.ServiceAccountName),
-		PriorityClassName:  first(s.PriorityClassName, d.PriorityClassName),
-		Labels:             nonNil(s.Labels, d.Labels),
-		Annotations:        nonNil(s.Annotations, d.Annotations),
-		Affinity:           first(s.Affinity, d.Affinity),
-		Tolerations:        nonNilList(s.Tolerations, d.Tolerations),
-		Volumes:            nonNilList(s.Volumes, d.Volumes),
-		ImagePullPolicy:    nonZero(s.ImagePullPolicy, d.ImagePullPolicy, corev1.PullIfNotPresent),
-		ContainerExtraArgs: nonNil(s.ContainerExtraArgs, d.ContainerExtraArgs),
+		ServiceAccountName: first(own.ServiceAccountName, shared.ServiceAccountName),
+		PriorityClassName:  first(own.PriorityClassName, shared.PriorityClassName),
+		Labels:             nonNil(own.Labels, shared.Labels),
+		Annotations:        nonNil(own.Annotations, shared.Annotations),
+		Affinity:           first(own.Affinity, shared.Affinity),
+		Tolerations:        nonNilList(own.Tolerations, shared.Tolerations),
+		Volumes:            nonNilList(own.Volumes, shared.Volumes),
+		ImagePullPolicy:    nonZero(own.ImagePullPolicy, shared.ImagePullPolicy, corev1.PullIfNotPresent),
+		ContainerExtraArgs: nonNil(own.ContainerExtraArgs, shared.ContainerExtraArgs),
 	}
 }
 
-func mergeNode(s, d *csiv1.NodePluginSpec) *csiv1.NodePluginSpec {
-	s = orEmpty(s)
-	d = orEmpty(d)
+func mergeNode(own, shared *csiv1.NodePluginSpec) *csiv1.NodePluginSpec {
+	own = orEmpty(own)
+	shared = orEmpty(shared)
 	return &csiv1.NodePluginSpec{
-		PodCommonSpec:          mergePod(s.PodCommonSpec, d.PodCommonSpec),
-		UpdateStrategy:         first(s.UpdateStrategy, d.UpdateStrategy),
-		KubeletDirPath:         nonZero(s.KubeletDirPath, d.KubeletDirPath, defaultKubeletDir),
-		EnableSeLinuxHostMount: first(s.EnableSeLinuxHostMount, d.EnableSeLinuxHostMount, ptr.To(false)),
-		Topology:               first(s.Topology, d.Topology),
+		PodCommonSpec:          mergePod(own.PodCommonSpec, shared.PodCommonSpec),
+		UpdateStrategy:         first(own.UpdateStrategy, shared.UpdateStrategy),
+		KubeletDirPath:         nonZero(own.KubeletDirPath, shared.KubeletDirPath, defaultKubeletDir),
+		EnableSeLinuxHostMount: first(own.EnableSeLinuxHostMount, shared.EnableSeLinuxHostMount, ptr.To(false)),
+		Topology:               first(own.Topology, shared.Topology),
 		Resources: csiv1.NodePluginResourcesSpec{
-			Registrar:  first(s.Resources.Registrar, d.Resources.Registrar),
-			Liveness:   first(s.Resources.Liveness, d.Resources.Liveness),
-			Addons:     first(s.Resources.Addons, d.Resources.Addons),
-			LogRotator: first(s.Resources.LogRotator, d.Resources.LogRotator),
-			Plugin:     first(s.Resources.Plugin, d.Resources.Plugin),
+			Registrar:  first(own.Resources.Registrar, shared.Resources.Registrar),
+			Liveness:   first(own.Resources.Liveness, shared.Resources.Liveness),
+			Addons:     first(own.Resources.Addons, shared.Resources.Addons),
+			LogRotator: first(own.Resources.LogRotator, shared.Resources.LogRotator),
+			Plugin:     first(own.Resources.Plugin, shared.Resources.Plugin),
 		},
 	}
 }
 
-func mergeController(s, d *csiv1.ControllerPluginSpec) *csiv1.ControllerPluginSpec {
-	s = orEmpty(s)
-	d = orEmpty(d)
+func mergeController(own, shared *csiv1.ControllerPluginSpec) *csiv1.ControllerPluginSpec {
+	own = orEmpty(own)
+	shared = orEmpty(shared)
 	return &csiv1.ControllerPluginSpec{
-		PodCommonSpec:      mergePod(s.PodCommonSpec, d.PodCommonSpec),
-		DeploymentStrategy: first(s.DeploymentStrategy, d.DeploymentStrategy),
-		Replicas:           first(s.Replicas, d.Replicas),
-		Privileged:         first(s.Privileged, d.Privileged),
-		HostNetwork:        first(s.HostNetwork, d.HostNetwork, ptr.To(false)),
+		PodCommonSpec:      mergePod(own.PodCommonSpec, shared.PodCommonSpec),
+		DeploymentStrategy: first(own.DeploymentStrategy, shared.DeploymentStrategy),
+		Replicas:           first(own.Replicas, shared.Replicas),
+		Privileged:         first(own.Privileged, shared.Privileged),
+		HostNetwork:        first(own.HostNetwork, shared.HostNetwork, ptr.To(false)),
 		Resources: csiv1.ControllerPluginResourcesSpec{
-			Attacher:      first(s.Resources.Attacher, d.Resources.Attacher),
-			Snapshotter:   first(s.Resources.Snapshotter, d.Resources.Snapshotter),
-			Resizer:       first(s.Resources.Resizer, d.Resources.Resizer),
-			Provisioner:   first(s.Resources.Provisioner, d.Resources.Provisioner),
-			OMapGenerator: first(s.Resources.OMapGenerator, d.Resources.OMapGenerator),
-			Liveness:      first(s.Resources.Liveness, d.Resources.Liveness),
-			Addons:        first(s.Resources.Addons, d.Resources.Addons),
-			LogRotator:    first(s.Resources.LogRotator, d.Resources.LogRotator),
-			Plugin:        first(s.Resources.Plugin, d.Resources.Plugin),
+			Attacher:      first(own.Resources.Attacher, shared.Resources.Attacher),
+			Snapshotter:   first(own.Resources.Snapshotter, shared.Resources.Snapshotter),
+			Resizer:       first(own.Resources.Resizer, shared.Resources.Resizer),
+			Provisioner:   first(own.Resources.Provisioner, shared.Resources.Provisioner),
+			OMapGenerator: first(own.Resources.OMapGenerator, shared.Resources.OMapGenerator),
+			Liveness:      first(own.Resources.Liveness, shared.Resources.Liveness),
+			Addons:        first(own.Resources.Addons, shared.Resources.Addons),
+			LogRotator:    first(own.Resources.LogRotator, shared.Resources.LogRotator),
+			Plugin:        first(own.Resources.Plugin, shared.Resources.Plugin),
 		},
 	}
 }

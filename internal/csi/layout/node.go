@@ -42,34 +42,38 @@ func (d driver) updateStrategy() appsv1.DaemonSetUpdateStrategy {
 
 // daemonSet is the node plugin.
 func (d driver) daemonSet() *appsv1.DaemonSet {
-	n := d.Spec.NodePlugin
+	plugin := d.Spec.NodePlugin
 	name := d.nodeName()
 	volumes, mounts := d.nodeVolumes()
-	more := map[string]string{}
+
+	extraLabels := map[string]string{}
 	if d.liveness() {
-		more["contains"] = name + "-metrics"
-		more[names.CSIMetricsLabel] = d.Name
+		extraLabels["contains"] = name + "-metrics"
+		extraLabels[names.CSIMetricsLabel] = d.Name
 	}
+
 	containers := []corev1.Container{d.nodePlugin(mounts), d.registrar()}
 	if d.liveness() {
-		containers = append(containers, d.livenessContainer(n.ImagePullPolicy, n.ContainerExtraArgs, n.Resources.Liveness, privileged(), "plugin-dir"))
+		liveness := d.livenessContainer(plugin.ImagePullPolicy, plugin.ContainerExtraArgs, plugin.Resources.Liveness, privileged(), "plugin-dir")
+		containers = append(containers, liveness)
 	}
-	containers = append(containers, d.rotator(n.ImagePullPolicy, n.ContainerExtraArgs, n.Resources.LogRotator, privileged())...)
+	containers = append(containers, d.rotator(plugin.ImagePullPolicy, plugin.ContainerExtraArgs, plugin.Resources.LogRotator, privileged())...)
+
 	return &appsv1.DaemonSet{
 		ObjectMeta: d.meta(name),
 		Spec: appsv1.DaemonSetSpec{
 			Selector:       selector(name),
 			UpdateStrategy: d.updateStrategy(),
-			Template: corev1.PodTemplateSpec{ObjectMeta: podMeta(name, n.PodCommonSpec, more), Spec: corev1.PodSpec{
+			Template: corev1.PodTemplateSpec{ObjectMeta: podMeta(name, plugin.PodCommonSpec, extraLabels), Spec: corev1.PodSpec{
 				ServiceAccountName: d.nodeAccount(),
-				PriorityClassName:  ptr.Deref(n.PriorityClassName, ""),
+				PriorityClassName:  ptr.Deref(plugin.PriorityClassName, ""),
 				HostNetwork:        true,
 				// The rbd and nvme tools watch for processes of the host.
 				HostPID:        d.is(csiv1.RBDDriver, csiv1.NVMeoFDriver),
 				DNSPolicy:      corev1.DNSClusterFirstWithHostNet,
-				Affinity:       n.Affinity,
-				Tolerations:    n.Tolerations,
-				InitContainers: d.copyBin(n.ImagePullPolicy),
+				Affinity:       plugin.Affinity,
+				Tolerations:    plugin.Tolerations,
+				InitContainers: d.copyBin(plugin.ImagePullPolicy),
 				Containers:     containers,
 				Volumes:        volumes,
 			}},
@@ -87,15 +91,18 @@ func (d driver) nodeVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
 		hostPath("registration-dir", d.kubelet("/plugins_registry"), corev1.HostPathDirectory),
 		clusterConfigVolume(),
 	})
+
 	mounts := []corev1.VolumeMount{
 		mount("host-dev", "/dev"), mount("host-sys", "/sys"), mount("host-run-mount", "/run/mount"), readOnly("lib-modules", "/lib/modules"),
 		mount("keys-tmp-dir", "/tmp/csi/keys"), mount("plugin-dir", "/csi"), mount("ceph-csi-config", "/etc/ceph-csi-config"),
 		bidirectional("plugin-mount-dir", d.kubelet("/plugins")), bidirectional("pods-mount-dir", d.kubelet("/pods")),
 	}
+
 	if *d.Spec.NodePlugin.EnableSeLinuxHostMount {
 		volumes = append(volumes, hostPath("etc-selinux", "/etc/selinux", ""))
 		mounts = append(mounts, readOnly("etc-selinux", "/etc/selinux"))
 	}
+
 	kmsVolumes, kmsMounts := d.kms()
 	volumes = append(volumes, kmsVolumes...)
 	mounts = append(mounts, kmsMounts...)
@@ -115,9 +122,9 @@ func (d driver) nodeVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
 }
 
 func (d driver) nodePlugin(mounts []corev1.VolumeMount) corev1.Container {
-	n := d.Spec.NodePlugin
+	plugin := d.Spec.NodePlugin
 	name := d.pluginName()
-	list := []string{
+	flags := []string{
 		d.verbosity(), "--type=" + string(d.kind), "--nodeserver=true", "--nodeid=$(NODE_ID)", "--drivername=" + d.Name, d.fencing(),
 		"--endpoint=" + csiSocket, "--pidlimit=-1", when(d.kernelClient(), "--forcecephkernelclient=true"),
 		when(d.addons(), "--csi-addons-endpoint="+addonsSocket), when(d.is(csiv1.RBDDriver, csiv1.NVMeoFDriver), d.stagingPath()),
@@ -125,14 +132,15 @@ func (d driver) nodePlugin(mounts []corev1.VolumeMount) corev1.Container {
 	if d.kind == csiv1.CephFSDriver {
 		kernel := clusterconfig.MountOptions(d.Spec.KernelMountOptions)
 		fuse := clusterconfig.MountOptions(d.Spec.FuseMountOptions)
-		list = append(list, when(kernel != "", "--kernelmountoptions="+kernel), when(fuse != "", "--fusemountoptions="+fuse))
+		flags = append(flags, when(kernel != "", "--kernelmountoptions="+kernel), when(fuse != "", "--fusemountoptions="+fuse))
 	}
-	list = append(list, when(d.domainLabels() != "", "--domainlabels="+d.domainLabels()))
+	flags = append(flags, when(d.domainLabels() != "", "--domainlabels="+d.domainLabels()))
+
 	return corev1.Container{
-		Name: name, Image: d.Images[ImagePlugin], ImagePullPolicy: n.ImagePullPolicy,
-		Args:      args(name, n.ContainerExtraArgs, append(list, d.logFile(name)...)...),
+		Name: name, Image: d.Images[ImagePlugin], ImagePullPolicy: plugin.ImagePullPolicy,
+		Args:      args(name, plugin.ContainerExtraArgs, append(flags, d.logFile(name)...)...),
 		Env:       []corev1.EnvVar{fieldEnv("POD_IP", "status.podIP"), fieldEnv("NODE_ID", "spec.nodeName"), fieldEnv("POD_NAMESPACE", "metadata.namespace")},
-		Resources: resources(n.Resources.Plugin),
+		Resources: resources(plugin.Resources.Plugin),
 		SecurityContext: &corev1.SecurityContext{
 			Privileged: ptr.To(true), AllowPrivilegeEscalation: ptr.To(true),
 			Capabilities: &corev1.Capabilities{Add: []corev1.Capability{"SYS_ADMIN"}, Drop: []corev1.Capability{"ALL"}},
@@ -142,13 +150,13 @@ func (d driver) nodePlugin(mounts []corev1.VolumeMount) corev1.Container {
 }
 
 func (d driver) registrar() corev1.Container {
-	n := d.Spec.NodePlugin
+	plugin := d.Spec.NodePlugin
 	const name = "driver-registrar"
 	return corev1.Container{
-		Name: name, Image: d.Images[ImageRegistrar], ImagePullPolicy: n.ImagePullPolicy,
-		Args: args(name, n.ContainerExtraArgs, d.verbosity(),
+		Name: name, Image: d.Images[ImageRegistrar], ImagePullPolicy: plugin.ImagePullPolicy,
+		Args: args(name, plugin.ContainerExtraArgs, d.verbosity(),
 			"--kubelet-registration-path="+d.kubelet("/plugins/"+d.Name+"/csi.sock"), "--csi-address=/csi/csi.sock"),
-		Resources: resources(n.Resources.Registrar), SecurityContext: privileged(),
+		Resources: resources(plugin.Resources.Registrar), SecurityContext: privileged(),
 		VolumeMounts: []corev1.VolumeMount{mount("plugin-dir", "/csi"), mount("registration-dir", "/registration")},
 	}
 }
@@ -156,8 +164,9 @@ func (d driver) registrar() corev1.Container {
 // addonsDaemonSet runs the csi-addons sidecar on every node. It is apart from the
 // node plugin since it does not need the host's network.
 func (d driver) addonsDaemonSet() *appsv1.DaemonSet {
-	n := d.Spec.NodePlugin
+	plugin := d.Spec.NodePlugin
 	name := d.addonsName()
+
 	volumes := []corev1.Volume{hostPath("plugin-dir", d.kubelet("/plugins/"+d.Name), corev1.HostPathDirectoryOrCreate)}
 	mounts := []corev1.VolumeMount{mount("plugin-dir", "/csi")}
 	if d.VolumeCondition {
@@ -169,28 +178,31 @@ func (d driver) addonsDaemonSet() *appsv1.DaemonSet {
 		volumes = append(volumes, d.rotateVolumes(name)...)
 		mounts = append(mounts, mount("logs-dir", "/csi-logs"))
 	}
+
 	const container = "csi-addons"
 	sidecar := corev1.Container{
-		Name: container, Image: d.Images[ImageAddons], ImagePullPolicy: n.ImagePullPolicy,
-		Args: args(container, n.ContainerExtraArgs, "--node-id=$(NODE_ID)", d.addonsVerbosity(), "--csi-addons-address="+addonsSocket,
+		Name: container, Image: d.Images[ImageAddons], ImagePullPolicy: plugin.ImagePullPolicy,
+		Args: args(container, plugin.ContainerExtraArgs, "--node-id=$(NODE_ID)", d.addonsVerbosity(), "--csi-addons-address="+addonsSocket,
 			fmt.Sprintf("--controller-port=%d", addonsPortNode), "--pod=$(POD_NAME)", "--namespace=$(POD_NAMESPACE)", "--pod-uid=$(POD_UID)",
 			d.stagingPath(), when(d.rotates(), "--log_file=csi-logs/csi-addons.log"), when(d.VolumeCondition, "--enable-volume-condition=true")),
 		Env: addonsEnv(), Ports: []corev1.ContainerPort{{ContainerPort: addonsPortNode, Protocol: corev1.ProtocolTCP}},
-		Resources: resources(n.Resources.Addons), SecurityContext: privileged(), VolumeMounts: mounts,
+		Resources: resources(plugin.Resources.Addons), SecurityContext: privileged(), VolumeMounts: mounts,
 	}
+	rotator := d.rotator(plugin.ImagePullPolicy, plugin.ContainerExtraArgs, plugin.Resources.LogRotator, privileged())
+
 	return &appsv1.DaemonSet{
 		ObjectMeta: d.meta(name),
 		Spec: appsv1.DaemonSetSpec{
 			Selector:       selector(name),
 			UpdateStrategy: d.updateStrategy(),
-			Template: corev1.PodTemplateSpec{ObjectMeta: podMeta(name, n.PodCommonSpec, nil), Spec: corev1.PodSpec{
+			Template: corev1.PodTemplateSpec{ObjectMeta: podMeta(name, plugin.PodCommonSpec, nil), Spec: corev1.PodSpec{
 				ServiceAccountName: d.nodeAccount(),
-				PriorityClassName:  ptr.Deref(n.PriorityClassName, ""),
+				PriorityClassName:  ptr.Deref(plugin.PriorityClassName, ""),
 				DNSPolicy:          corev1.DNSClusterFirstWithHostNet,
-				Affinity:           n.Affinity,
-				Tolerations:        n.Tolerations,
-				InitContainers:     d.copyBin(n.ImagePullPolicy),
-				Containers:         append([]corev1.Container{sidecar}, d.rotator(n.ImagePullPolicy, n.ContainerExtraArgs, n.Resources.LogRotator, privileged())...),
+				Affinity:           plugin.Affinity,
+				Tolerations:        plugin.Tolerations,
+				InitContainers:     d.copyBin(plugin.ImagePullPolicy),
+				Containers:         append([]corev1.Container{sidecar}, rotator...),
 				Volumes:            volumes,
 			}},
 		},

@@ -41,26 +41,27 @@ func Build(in Input) (*Objects, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &Objects{CSIDriver: csiDriver, Deployment: d.deployment(), DaemonSet: d.daemonSet(), Warnings: d.warnings()}
+
+	objects := &Objects{CSIDriver: csiDriver, Deployment: d.deployment(), DaemonSet: d.daemonSet(), Warnings: d.warnings()}
 	if !*d.Spec.ControllerPlugin.HostNetwork {
-		o.ControllerPolicy = d.controllerPolicy()
+		objects.ControllerPolicy = d.controllerPolicy()
 	}
 	if d.liveness() {
-		o.Liveness = d.livenessService()
+		objects.Liveness = d.livenessService()
 	}
 
-	pods := []*corev1.PodSpec{&o.Deployment.Spec.Template.Spec, &o.DaemonSet.Spec.Template.Spec}
+	pods := []*corev1.PodSpec{&objects.Deployment.Spec.Template.Spec, &objects.DaemonSet.Spec.Template.Spec}
 	if d.addons() {
-		o.AddonsDaemonSet = d.addonsDaemonSet()
-		o.AddonsPolicy = d.addonsPolicy()
-		pods = append(pods, &o.AddonsDaemonSet.Spec.Template.Spec)
+		objects.AddonsDaemonSet = d.addonsDaemonSet()
+		objects.AddonsPolicy = d.addonsPolicy()
+		pods = append(pods, &objects.AddonsDaemonSet.Spec.Template.Spec)
 	}
 
 	for _, pod := range pods {
 		keepLastLogLines(pod)
 	}
-	o.Warnings = append(o.Warnings, d.dropRetiredFlags(pods...)...)
-	return o, nil
+	objects.Warnings = append(objects.Warnings, d.dropRetiredFlags(pods...)...)
+	return objects, nil
 }
 
 // keepLastLogLines makes the kubelet copy the end of a failed container's log into the pod's status. A driver says
@@ -77,6 +78,7 @@ func keepLastLogLines(pod *corev1.PodSpec) {
 func (o *Objects) Absent(in Input) []metav1.Object {
 	d := driver{Input: in}
 	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Name: name, Namespace: in.Namespace} }
+
 	var list []metav1.Object
 	if o.ControllerPolicy == nil {
 		list = append(list, &networkingv1.NetworkPolicy{ObjectMeta: named(d.controllerName())})

@@ -41,7 +41,7 @@ func (d driver) kernelClient() bool {
 
 // livenessContainer serves metrics on whether the driver answers.
 func (d driver) livenessContainer(
-	pull corev1.PullPolicy, extra map[string][]string, r *corev1.ResourceRequirements, s *corev1.SecurityContext, socketDir string,
+	pull corev1.PullPolicy, extra map[string][]string, requirements *corev1.ResourceRequirements, security *corev1.SecurityContext, socketDir string,
 ) corev1.Container {
 	const name = "liveness-prometheus"
 	return corev1.Container{
@@ -49,7 +49,7 @@ func (d driver) livenessContainer(
 		Args: args(name, extra, "--type=liveness", "--endpoint="+csiSocket,
 			"--metricsport="+strconv.Itoa(d.Spec.Liveness.MetricsPort), "--metricspath=/metrics", "--polltime=60s", "--timeout=3s"),
 		Env:       []corev1.EnvVar{fieldEnv("POD_IP", "status.podIP")},
-		Resources: resources(r), SecurityContext: s,
+		Resources: resources(requirements), SecurityContext: security,
 		VolumeMounts: []corev1.VolumeMount{mount(socketDir, "/csi")},
 	}
 }

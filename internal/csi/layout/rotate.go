@@ -13,13 +13,14 @@ func (d driver) checkRotation() error {
 	if !d.rotates() {
 		return nil
 	}
-	r := d.Spec.Log.Rotation
+
+	rotation := d.Spec.Log.Rotation
 	switch {
-	case r.MaxFiles < 0:
-		return fieldError("spec.log.rotation.maxFiles", "%d is negative", r.MaxFiles)
-	case r.MaxLogSize != nil && r.MaxLogSize.Sign() < 0:
-		return fieldError("spec.log.rotation.maxLogSize", "%s is negative", r.MaxLogSize)
-	case r.Periodicity == "" && (r.MaxLogSize == nil || r.MaxLogSize.IsZero()):
+	case rotation.MaxFiles < 0:
+		return fieldError("spec.log.rotation.maxFiles", "%d is negative", rotation.MaxFiles)
+	case rotation.MaxLogSize != nil && rotation.MaxLogSize.Sign() < 0:
+		return fieldError("spec.log.rotation.maxLogSize", "%s is negative", rotation.MaxLogSize)
+	case rotation.Periodicity == "" && (rotation.MaxLogSize == nil || rotation.MaxLogSize.IsZero()):
 		return fieldError("spec.log.rotation", "set maxLogSize, periodicity or both, else logs would never be rotated")
 	}
 	return nil
@@ -27,11 +28,11 @@ func (d driver) checkRotation() error {
 
 // rotateArgs configures the rotation. The container is privileged, so it reads no ConfigMap that others may edit.
 func (d driver) rotateArgs() []string {
-	r := d.Spec.Log.Rotation
-	size := orEmpty(r.MaxLogSize).Value()
+	rotation := d.Spec.Log.Rotation
+	size := orEmpty(rotation.MaxLogSize).Value()
 	return []string{
-		"rotate-csi-logs", fmt.Sprint("--max-files=", r.MaxFiles),
-		when(r.Periodicity != "", "--period="+string(r.Periodicity)), when(size > 0, fmt.Sprint("--max-bytes=", size)),
+		"rotate-csi-logs", fmt.Sprint("--max-files=", rotation.MaxFiles),
+		when(rotation.Periodicity != "", "--period="+string(rotation.Periodicity)), when(size > 0, fmt.Sprint("--max-bytes=", size)),
 	}
 }
 
@@ -45,7 +46,9 @@ func (d driver) logFile(container string) []string {
 
 // rotator is the container that rotates log files. It runs castellan-node, which copyBin copies in, and nothing from
 // the driver's image. It has that image only so that an update of the operator does not restart the driver.
-func (d driver) rotator(pull corev1.PullPolicy, extra map[string][]string, r *corev1.ResourceRequirements, s *corev1.SecurityContext) []corev1.Container {
+func (d driver) rotator(
+	pull corev1.PullPolicy, extra map[string][]string, requirements *corev1.ResourceRequirements, security *corev1.SecurityContext,
+) []corev1.Container {
 	if !d.rotates() || d.OperatorImage == "" {
 		return nil
 	}
@@ -53,7 +56,7 @@ func (d driver) rotator(pull corev1.PullPolicy, extra map[string][]string, r *co
 		Name: RotatorContainer, Image: d.Images[ImagePlugin], ImagePullPolicy: pull,
 		Command:   []string{binDir + "/castellan-node"},
 		Args:      args(RotatorContainer, extra, d.rotateArgs()...),
-		Resources: resources(r), SecurityContext: s,
+		Resources: resources(requirements), SecurityContext: security,
 		VolumeMounts: []corev1.VolumeMount{
 			mount("logs-dir", "/csi-logs"),
 			readOnly("castellan-bin", binDir),

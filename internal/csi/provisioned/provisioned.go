@@ -82,7 +82,8 @@ var primeName = regexp.MustCompile(`^(vs-)?prime-[0-9a-f-]{36}$`)
 
 // Claim returns the recorded PVC. A part that is not recorded, is invalid or is only a populator's, is "".
 func (v Volume) Claim() types.NamespacedName {
-	if claim := (types.NamespacedName{Namespace: v.Namespace, Name: v.PVC}); names.ValidKey(claim) && !primeName.MatchString(v.PVC) {
+	claim := types.NamespacedName{Namespace: v.Namespace, Name: v.PVC}
+	if names.ValidKey(claim) && !primeName.MatchString(v.PVC) {
 		return claim
 	}
 	if names.ValidKey(types.NamespacedName{Namespace: v.Namespace, Name: "any"}) {
@@ -103,38 +104,39 @@ type Query struct {
 	Skip []string
 	// Except has the UUIDs of the volumes that are not read.
 	Except []string
-	// IgnoreDeleted passes over the pools of a filesystem that does not exist. After a rebuild of the mons, they may hold volumes.
+	// IgnoreDeleted skips the pools of a filesystem that does not exist. After a rebuild of the mons, they may hold volumes.
 	IgnoreDeleted bool
 	// JournalNamespaces has the RADOS namespaces of the filesystems' journals, in addition to the default one.
 	JournalNamespaces []string
 }
 
 // List returns the volumes of all pools and filesystems, sorted by place and name. It fails if any read does.
-func List(ctx context.Context, c ceph.Commander, q Query) ([]Volume, error) {
-	l := lister{Query: q, ceph: c, objects: ceph.ObjectsOf(c), pools: map[int]string{}, except: sets.New(q.Except...)}
-	if l.objects == nil {
+func List(ctx context.Context, commander ceph.Commander, query Query) ([]Volume, error) {
+	volumes := lister{Query: query, ceph: commander, objects: ceph.ObjectsOf(commander), pools: map[int]string{}, except: sets.New(query.Except...)}
+	if volumes.objects == nil {
 		return nil, errors.New("this connection cannot read objects")
 	}
-	pools, err := pool.New(c).List(ctx)
+
+	pools, err := pool.New(commander).List(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, p := range pools {
-		l.pools[p.ID] = p.Name
+		volumes.pools[p.ID] = p.Name
 	}
 
 	// The filesystems come first, because they are the last to become available after an outage.
-	if err := l.addSubvolumes(ctx, pools); err != nil {
+	if err := volumes.addSubvolumes(ctx, pools); err != nil {
 		return nil, err
 	}
 	for _, p := range pools {
-		if p.Type == pool.TypeReplicated && p.HasApplication("rbd") && !slices.Contains(q.Skip, p.Name) {
-			if err := l.addImages(ctx, p); err != nil {
+		if p.Type == pool.TypeReplicated && p.HasApplication("rbd") && !slices.Contains(query.Skip, p.Name) {
+			if err := volumes.addImages(ctx, p); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return l.readAll(ctx)
+	return volumes.readAll(ctx)
 }
 
 type lister struct {
@@ -153,6 +155,7 @@ func (l *lister) add(name string, read func(context.Context) (*Volume, error)) {
 	if l.except.Has(UUIDOf(name)) {
 		return
 	}
+
 	l.reads = append(l.reads, func(ctx context.Context) (*Volume, error) {
 		v, err := read(ctx)
 		if err != nil && slices.ContainsFunc(l.Skip, func(skipped string) bool { return path.Base(skipped) == name }) {
@@ -198,6 +201,7 @@ func (l *lister) addImages(ctx context.Context, p pool.Detail) error {
 	if err != nil {
 		return err
 	}
+
 	for _, namespace := range append(namespaces, "") {
 		list, err := reader.List(ctx, images.Location{Pool: p.Name, Namespace: namespace})
 		if err != nil {
@@ -222,13 +226,13 @@ func (l *lister) readImage(ctx context.Context, poolID int, image images.Image) 
 		return nil, err
 	}
 
-	v := &Volume{
+	volume := &Volume{
 		Place: Place{Pool: image.Pool, RadosNamespace: image.Namespace}, Volume: entry, Name: image.Name, PlaceID: int64(poolID),
 		Size: details.Size, DataPool: details.DataPool, Content: details.Content,
 		Used: details.Used, Created: details.Created, Written: details.Written,
 	}
-	v.setOwner(details.Metadata)
-	return v, nil
+	volume.setOwner(details.Metadata)
+	return volume, nil
 }
 
 // setOwner takes the PVC from the metadata, unless that is of another volume: a clone inherits the metadata of its source.
@@ -253,13 +257,13 @@ func (l *lister) addSubvolumes(ctx context.Context, pools []pool.Detail) error {
 		}
 	}
 
-	for _, f := range all.Filesystems {
-		name := f.MDSMap.FSName
-		if slices.Contains(l.Skip, name) || f.MDSMap.NeverServed() {
+	for _, filesystem := range all.Filesystems {
+		name := filesystem.MDSMap.FSName
+		if slices.Contains(l.Skip, name) || filesystem.MDSMap.NeverServed() {
 			continue
 		}
 		// A request for such a filesystem would hang, and delay those for all others.
-		if !f.MDSMap.Serving() {
+		if !filesystem.MDSMap.Serving() {
 			return fmt.Errorf("filesystem %s has no active MDS", name)
 		}
 
@@ -267,47 +271,48 @@ func (l *lister) addSubvolumes(ctx context.Context, pools []pool.Detail) error {
 		if err != nil {
 			return err
 		}
-		for _, group := range groups {
-			g := fs.Group{FS: name, Name: group}
-			subvolumes, err := g.Subvolumes(ctx, l.ceph)
+		for _, groupName := range groups {
+			group := fs.Group{FS: name, Name: groupName}
+			subvolumes, err := group.Subvolumes(ctx, l.ceph)
 			if err != nil {
 				return err
 			}
 			for _, subvolume := range subvolumes {
-				l.add(subvolume, func(ctx context.Context) (*Volume, error) { return l.readSubvolume(ctx, f, g, subvolume) })
+				l.add(subvolume, func(ctx context.Context) (*Volume, error) { return l.readSubvolume(ctx, filesystem, group, subvolume) })
 			}
 		}
 	}
 	return nil
 }
 
-func (l *lister) readSubvolume(ctx context.Context, f fs.Filesystem, g fs.Group, name string) (*Volume, error) {
-	entry, found, err := l.findEntry(ctx, l.pools[f.MDSMap.MetadataPool], name)
+func (l *lister) readSubvolume(ctx context.Context, filesystem fs.Filesystem, group fs.Group, name string) (*Volume, error) {
+	entry, found, err := l.findEntry(ctx, l.pools[filesystem.MDSMap.MetadataPool], name)
 	if err != nil || !found {
 		return nil, err
 	}
 
 	// An unfinished clone holds no data of its own, and a deleted subvolume remains only for its snapshots.
-	info, err := g.Subvolume(ctx, l.ceph, name)
+	info, err := group.Subvolume(ctx, l.ceph, name)
 	if ceph.Again(err) || ceph.NotFound(err) {
 		return nil, nil
 	}
 	if err != nil || info.State != "complete" {
 		return nil, err
 	}
-	metadata, err := g.Metadata(ctx, l.ceph, name)
+
+	metadata, err := group.Metadata(ctx, l.ceph, name)
 	if err != nil {
 		return nil, err
 	}
 
-	v := &Volume{
-		Place: Place{Filesystem: g.FS, Group: g.Name}, Volume: entry, Name: name, PlaceID: int64(f.ID),
+	volume := &Volume{
+		Place: Place{Filesystem: group.FS, Group: group.Name}, Volume: entry, Name: name, PlaceID: int64(filesystem.ID),
 		Size: uint64(max(info.Quota, 0)), DataPool: info.DataPool, Path: info.Path, Used: info.Used,
 	}
-	v.Created, _ = time.Parse(time.DateTime, info.Created) // it stays unknown otherwise
-	v.Written, _ = time.Parse(time.DateTime, info.Changed)
-	v.setOwner(metadata)
-	return v, nil
+	volume.Created, _ = time.Parse(time.DateTime, info.Created) // it stays unknown otherwise
+	volume.Written, _ = time.Parse(time.DateTime, info.Changed)
+	volume.setOwner(metadata)
+	return volume, nil
 }
 
 func (l *lister) findEntry(ctx context.Context, metadataPool, subvolume string) (journal.Volume, bool, error) {
