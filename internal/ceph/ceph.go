@@ -74,14 +74,15 @@ func Cmd(prefix string, nameValue ...any) Command {
 	if len(nameValue)%2 != 0 {
 		panic("ceph.Cmd " + prefix + ": odd number of arguments")
 	}
-	c := Command{Prefix: prefix}
+
+	cmd := Command{Prefix: prefix}
 	if len(nameValue) > 0 {
-		c.Args = make(Args, len(nameValue)/2)
+		cmd.Args = make(Args, len(nameValue)/2)
 	}
 	for i := 0; i < len(nameValue); i += 2 {
-		c.Args[nameValue[i].(string)] = nameValue[i+1]
+		cmd.Args[nameValue[i].(string)] = nameValue[i+1]
 	}
-	return c
+	return cmd
 }
 
 // Query is Cmd for a command that changes nothing.
@@ -106,22 +107,24 @@ func (c Command) WithTimeout(d time.Duration) Command {
 // Wire is the JSON that goes to Ceph, with secrets in plaintext. It is for Commander
 // implementations only. Keys are sorted, so equal commands have equal bytes.
 func (c Command) Wire() ([]byte, error) {
-	m := make(map[string]any, len(c.Args)+2)
-	for k, v := range c.Args {
-		if s, ok := v.(Secret); ok {
-			v = s.Reveal()
+	fields := make(map[string]any, len(c.Args)+2)
+	for name, value := range c.Args {
+		if secret, ok := value.(Secret); ok {
+			value = secret.Reveal()
 		}
-		m[k] = v
+		fields[name] = value
 	}
-	m["prefix"] = c.Prefix
-	if _, ok := m["format"]; !ok && !c.Plain {
-		m["format"] = "json"
+
+	fields["prefix"] = c.Prefix
+	if _, ok := fields["format"]; !ok && !c.Plain {
+		fields["format"] = "json"
 	}
-	b, err := json.Marshal(m)
+
+	wire, err := json.Marshal(fields)
 	if err != nil {
 		return nil, fmt.Errorf("encoding command %q: %w", c.Prefix, err)
 	}
-	return b, nil
+	return wire, nil
 }
 
 // String is the command as a person would type it, without the input buffer
@@ -132,6 +135,7 @@ func (c Command) String() string {
 		names = append(names, k)
 	}
 	sort.Strings(names)
+
 	var b strings.Builder
 	b.WriteString(c.Prefix)
 	for _, k := range names {

@@ -17,6 +17,7 @@ func StandardJSON(out []byte) []byte {
 	var repaired bytes.Buffer
 	copied := 0
 	inString := false
+
 	// A reply that is nothing but such a word stays an error, because null would decode as empty.
 	for i := bytes.IndexAny(out, `{["`); i >= 0 && i < len(out); i++ {
 		switch c := out[i]; {
@@ -33,6 +34,7 @@ func StandardJSON(out []byte) []byte {
 			}
 		}
 	}
+
 	if copied == 0 {
 		return out
 	}

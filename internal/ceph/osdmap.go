@@ -100,6 +100,7 @@ type osdMapViews struct {
 	fetches int
 }
 
+// osdMapView is the latest reply to one query.
 type osdMapView struct {
 	// turn is held while the other fields are used, so that one fetch serves all who wait for it.
 	turn chan struct{}
@@ -170,73 +171,75 @@ const (
 )
 
 func readOSDMap[T any](ctx context.Context, c Commander, cmd Command, accepts tolerance) (value T, _ HeldReply, _ error) {
-	s := sharingOf(c)
-	if s == nil {
+	sharing := sharingOf(c)
+	if sharing == nil {
 		reply, err := c.Mon(ctx, cmd)
 		value, err := decoded[T](cmd.Prefix, reply, err)
 		return value, HeldReply{Out: reply.Out}, err
 	}
 
-	asked := s.Now()
-	before := s.osdMap.counts()
+	asked := sharing.Now()
+	before := sharing.osdMap.counts()
 	stat, err := MonJSON[struct{ Epoch int }](ctx, c, Query("osd stat"))
 	if err != nil {
 		return value, HeldReply{}, err
 	}
-	roundTrip := s.Now().Sub(asked)
+	roundTrip := sharing.Now().Sub(asked)
 
-	v := s.osdMap.view(cmd)
+	view := sharing.osdMap.view(cmd)
 	select {
-	case v.turn <- struct{}{}:
-		defer func() { <-v.turn }()
+	case view.turn <- struct{}{}:
+		defer func() { <-view.turn }()
 	case <-ctx.Done():
 		return value, HeldReply{}, &UnreachableError{Prefix: cmd.Prefix, Err: ctx.Err()}
 	}
 
-	fetchedMeanwhile := v.fetch > before.fetches
-	wentBack := stat.Epoch < v.epoch && !fetchedMeanwhile
+	// An epoch that has gone back means that the mons have a rebuilt store, unless the reply was fetched during the wait.
+	fetchedMeanwhile := view.fetch > before.fetches
+	wentBack := stat.Epoch < view.epoch && !fetchedMeanwhile
 	if wentBack {
-		v.out = nil
+		view.out = nil
 	}
-	trusted := v.out != nil && v.counts.outages >= before.outages
-	current := trusted && stat.Epoch <= v.epoch
+	trusted := view.out != nil && view.counts.outages >= before.outages
+	current := trusted && stat.Epoch <= view.epoch
 
-	if !current && !v.mayLag(accepts, s.Now(), before) {
-		if v.paused(s.Now()) && v.failure != nil {
-			return value, HeldReply{}, v.failure
+	if !current && !view.mayLag(accepts, sharing.Now(), before) {
+		if view.paused(sharing.Now()) && view.failure != nil {
+			return value, HeldReply{}, view.failure
 		}
 
 		// The mon finishes the work even if the caller gives up, so the reply is awaited for the next one.
-		started := s.Now()
-		reply, err := s.Mon(context.WithoutCancel(ctx), cmd.WithTimeout(fetchTimeout))
+		started := sharing.Now()
+		reply, err := sharing.Mon(context.WithoutCancel(ctx), cmd.WithTimeout(fetchTimeout))
 		value, err = decoded[T](cmd.Prefix, reply, err)
-		v.pause(s.Now(), s.Now().Sub(started)-roundTrip, err)
+		view.pause(sharing.Now(), sharing.Now().Sub(started)-roundTrip, err)
 		if err != nil {
 			return value, HeldReply{}, err
 		}
 
-		v.out = reply.Out
-		v.decoded = map[reflect.Type]any{reflect.TypeFor[T](): value}
-		v.epoch = stat.Epoch
-		v.currentAt = asked
-		v.counts = before
-		v.fetch = s.osdMap.count(&s.osdMap.fetches)
-		return value, HeldReply{Out: v.out}, nil
+		view.out = reply.Out
+		view.decoded = map[reflect.Type]any{reflect.TypeFor[T](): value}
+		view.epoch = stat.Epoch
+		view.currentAt = asked
+		view.counts = before
+		view.fetch = sharing.osdMap.count(&sharing.osdMap.fetches)
+		return value, HeldReply{Out: view.out}, nil
 	}
 
-	value, ok := v.decoded[reflect.TypeFor[T]()].(T)
+	value, ok := view.decoded[reflect.TypeFor[T]()].(T)
 	if !ok {
-		if value, err = Decode[T](cmd.Prefix, v.out); err != nil {
+		value, err = Decode[T](cmd.Prefix, view.out)
+		if err != nil {
 			return value, HeldReply{}, err
 		}
-		v.decoded[reflect.TypeFor[T]()] = value
+		view.decoded[reflect.TypeFor[T]()] = value
 	}
 
 	if !current {
-		return value, HeldReply{Out: v.out, Outdated: true, Age: s.Now().Sub(v.currentAt)}, nil
+		return value, HeldReply{Out: view.out, Outdated: true, Age: sharing.Now().Sub(view.currentAt)}, nil
 	}
-	v.currentAt = asked
-	return value, HeldReply{Out: v.out}, nil
+	view.currentAt = asked
+	return value, HeldReply{Out: view.out}, nil
 }
 
 func (v *osdMapView) paused(now time.Time) bool { return now.Before(v.pausedUntil) }
@@ -271,6 +274,7 @@ func (v *osdMapView) pause(now time.Time, cost time.Duration, err error) {
 		v.failures++
 		factor = min(factor, time.Duration(v.failures*v.failures))
 	}
+
 	v.pausedUntil = time.Time{}
 	if cost >= negligibleCost {
 		v.pausedUntil = now.Add(min(factor*cost, longestPause))

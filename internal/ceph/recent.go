@@ -59,31 +59,33 @@ func Unshared(ctx context.Context) context.Context {
 // The result is reused for RecentAge, or until the next change. Callers share its memory and must
 // not modify it. Errors are not shared.
 func Shared[T any](ctx context.Context, r Recent, name string, read func(context.Context, Commander) (T, error)) (T, error) {
-	s, ok := r.c.(*Sharing)
+	sharing, ok := r.c.(*Sharing)
 	if !ok || ctx.Value(unsharedKey{}) != nil {
 		return read(ctx, r.c)
 	}
+
 	key := sharedKey{name, reflect.TypeFor[T]()}
-	a, first := s.join(key)
+	entry, first := sharing.join(key)
 	if first {
-		defer s.complete(key, a)
-		value, err := read(ctx, s)
+		defer sharing.complete(key, entry)
+		value, err := read(ctx, sharing)
 		if err == nil {
-			a.value = &value
+			entry.value = &value
 		}
 		return value, err
 	}
+
 	select {
-	case <-a.done:
+	case <-entry.done:
 	case <-ctx.Done():
 		var zero T
 		return zero, &UnreachableError{Prefix: name, Err: ctx.Err()}
 	}
-	if value, ok := a.value.(*T); ok {
+	if value, ok := entry.value.(*T); ok {
 		return *value, nil
 	}
 	// The first caller's context may have ended, so retry with this one.
-	return read(ctx, s)
+	return read(ctx, sharing)
 }
 
 // Sharing is a Commander that caches values for Recent. Its Commander methods always query Ceph.
@@ -137,6 +139,7 @@ func (s *Sharing) do(ctx context.Context, to Target, cmd Command) (Reply, error)
 		s.invalidate()
 		defer s.invalidate()
 	}
+
 	reply, err := Do(ctx, s.c, to, cmd)
 	if !cmd.ReadOnly && changesOSDMap(cmd) {
 		s.osdMap.count(&s.osdMap.changes)
@@ -155,31 +158,34 @@ func (s *Sharing) invalidate() {
 }
 
 // join returns the entry of key. If it is new, the caller must read its value and call complete.
-func (s *Sharing) join(key sharedKey) (a *shared, first bool) {
+func (s *Sharing) join(key sharedKey) (entry *shared, first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now := s.Now()
 	if now.Sub(s.swept) > RecentAge {
 		s.swept = now
-		maps.DeleteFunc(s.answers, func(_ sharedKey, a *shared) bool { return a.expired(now) })
+		maps.DeleteFunc(s.answers, func(_ sharedKey, entry *shared) bool { return entry.expired(now) })
 	}
-	a = s.answers[key]
-	if a != nil && !a.expired(now) {
-		return a, false
+
+	entry = s.answers[key]
+	if entry != nil && !entry.expired(now) {
+		return entry, false
 	}
-	a = &shared{done: make(chan struct{})}
-	s.answers[key] = a
-	return a, true
+
+	entry = &shared{done: make(chan struct{})}
+	s.answers[key] = entry
+	return entry, true
 }
 
-func (s *Sharing) complete(key sharedKey, a *shared) {
+func (s *Sharing) complete(key sharedKey, entry *shared) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a.expires = s.Now().Add(RecentAge)
-	if a.value == nil && s.answers[key] == a {
+	entry.expires = s.Now().Add(RecentAge)
+	if entry.value == nil && s.answers[key] == entry {
 		delete(s.answers, key)
 	}
-	close(a.done)
+	close(entry.done)
 }
 
 // ObjectsOf returns the RADOS object client behind c, or nil if c has none.

@@ -38,6 +38,7 @@ func (c Caps) Args() []string {
 		types = append(types, t)
 	}
 	sort.Strings(types)
+
 	out := make([]string, 0, 2*len(c))
 	for _, t := range types {
 		out = append(out, t, c[t])

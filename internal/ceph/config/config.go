@@ -91,6 +91,7 @@ func (c Client) ExportKeys(ctx context.Context) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	values := map[string][]byte{}
 	for key, value := range dump {
 		if strings.HasPrefix(key, "config-history/") {
@@ -99,8 +100,9 @@ func (c Client) ExportKeys(ctx context.Context) (map[string][]byte, error) {
 		if strings.HasPrefix(value.Reveal(), binaryBlob) {
 			value, err = c.GetKey(ctx, key)
 			if ceph.NotFound(err) {
-				continue // removed since
-			} else if err != nil {
+				continue // the key was removed after the dump
+			}
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -17,27 +17,29 @@ import (
 const sessionTag = "castellan"
 
 func mount(cfg Config, name string, read func(ceph.Tree) error) error {
-	h, err := dialRados(cfg, withOpTimeout)
+	cluster, err := dialRados(cfg, withOpTimeout)
 	if err != nil {
 		return err
 	}
-	defer h.close()
-	if got, _ := h.fsid(); cfg.FSID != "" && got != cfg.FSID {
+	defer cluster.close()
+	if got, _ := cluster.fsid(); cfg.FSID != "" && got != cfg.FSID {
 		return fmt.Errorf("cluster %s answered instead of %s", got, cfg.FSID)
 	}
-	m, err := cephfs.CreateFromRados(h.(radosHandle).c)
+
+	filesystem, err := cephfs.CreateFromRados(cluster.(radosHandle).c)
 	if err != nil {
 		return fmt.Errorf("creating a libcephfs handle: %w", err)
 	}
-	defer func() { _ = m.Release() }()
-	if err := m.SelectFilesystem(name); err != nil {
+	defer func() { _ = filesystem.Release() }()
+
+	if err := filesystem.SelectFilesystem(name); err != nil {
 		return fmt.Errorf("selecting the filesystem: %w", err)
 	}
-	if err := m.Mount(); err != nil {
+	if err := filesystem.Mount(); err != nil {
 		return fmt.Errorf("mounting: %w", err)
 	}
-	defer func() { _ = m.Unmount() }()
-	return read(tree{m, name})
+	defer func() { _ = filesystem.Unmount() }()
+	return read(tree{filesystem, name})
 }
 
 type tree struct {
@@ -48,28 +50,30 @@ type tree struct {
 func (t tree) ReadDir(path string, limit int) ([]ceph.DirEntry, error) {
 	if parent, ok := strings.CutSuffix(path, "/"+ceph.SnapDir); ok {
 		// libcephfs 20.2.4 crashes on the snapshots of a directory that it knows only from a listing.
-		open, err := t.m.Open(parent+"/", syscall.O_RDONLY|syscall.O_DIRECTORY, 0)
+		parentDir, err := t.m.Open(parent+"/", syscall.O_RDONLY|syscall.O_DIRECTORY, 0)
 		if err != nil {
 			return nil, fmt.Errorf("opening %s: %w", parent, err)
 		}
-		defer func() { _ = open.Close() }()
+		defer func() { _ = parentDir.Close() }()
 	}
+
 	dir, err := t.m.OpenDir(path)
 	if err != nil {
 		return nil, fmt.Errorf("opening %s: %w", path, err)
 	}
 	defer func() { _ = dir.Close() }()
+
 	var entries []ceph.DirEntry
 	for len(entries) < limit {
-		e, err := dir.ReadDir()
+		entry, err := dir.ReadDir()
 		if err != nil {
 			return nil, fmt.Errorf("listing %s: %w", path, err)
 		}
-		if e == nil {
+		if entry == nil {
 			break
 		}
-		if e.Name() != "." && e.Name() != ".." {
-			entries = append(entries, ceph.DirEntry{Name: e.Name(), Dir: e.DType() == cephfs.DTypeDir})
+		if entry.Name() != "." && entry.Name() != ".." {
+			entries = append(entries, ceph.DirEntry{Name: entry.Name(), Dir: entry.DType() == cephfs.DTypeDir})
 		}
 	}
 	return entries, nil
@@ -80,6 +84,7 @@ func (t tree) LayoutPool(path string, dir bool) (string, error) {
 	if dir {
 		attr = "ceph.dir.layout.pool"
 	}
+
 	pool, err := t.m.LgetXattr(path, attr)
 	errno, _ := splitErrno(err)
 	hasNoLayout := errno == syscall.ENODATA
@@ -99,6 +104,7 @@ func (t tree) Clients() ([]ceph.MountedClient, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var clients []ceph.MountedClient
 	for _, s := range sessions {
 		if isUserMount(s) {

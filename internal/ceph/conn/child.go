@@ -66,7 +66,9 @@ func limitMemory() {
 	for range time.Tick(memoryPoll) {
 		var size, resident, shared int
 		statm, _ := os.ReadFile("/proc/self/statm")
-		if _, err := fmt.Sscan(string(statm), &size, &resident, &shared); err == nil && (resident-shared)*os.Getpagesize() > maxChildMemory {
+		_, err := fmt.Sscan(string(statm), &size, &resident, &shared)
+		private := (resident - shared) * os.Getpagesize()
+		if err == nil && private > maxChildMemory {
 			fail(fmt.Errorf("it needs more than %d MiB of memory", maxChildMemory>>20))
 		}
 	}
@@ -84,18 +86,20 @@ type child struct {
 
 // startChild starts a child, which is killed when ctx ends. The caller must call wait.
 func startChild(ctx context.Context, flag string) (*child, error) {
-	c := &child{cmd: exec.CommandContext(ctx, "/proc/self/exe", flag)} //nolint:gosec // flag is one of the constants above
-	c.cmd.Stderr = &c.stderr
-	in, inErr := c.cmd.StdinPipe()
-	out, outErr := c.cmd.StdoutPipe()
+	started := &child{cmd: exec.CommandContext(ctx, "/proc/self/exe", flag)} //nolint:gosec // flag is one of the constants above
+	started.cmd.Stderr = &started.stderr
+
+	in, inErr := started.cmd.StdinPipe()
+	out, outErr := started.cmd.StdoutPipe()
 	if err := cmp.Or(inErr, outErr); err != nil {
 		return nil, err
 	}
-	c.stdin = in
-	c.stdout.R = out
-	c.requests = gob.NewEncoder(in)
-	c.replies = gob.NewDecoder(&c.stdout)
-	return c, c.cmd.Start()
+
+	started.stdin = in
+	started.stdout.R = out
+	started.requests = gob.NewEncoder(in)
+	started.replies = gob.NewDecoder(&started.stdout)
+	return started, started.cmd.Start()
 }
 
 // receive reads the next message. After an error there are no more.

@@ -106,7 +106,7 @@ type handle interface {
 // dialer opens a handle. noOpTimeout makes librados ignore Config.OpTimeout, as mgr commands need.
 type dialer func(cfg Config, noOpTimeout bool) (handle, error)
 
-// withOpTimeout is the argument of a dialer for every handle but that of mgr commands.
+// withOpTimeout is the argument of a dialer for every handle except the one for mgr commands.
 const withOpTimeout = false
 
 // Pool keeps one connection per cluster. The zero value is not usable; see New.
@@ -141,22 +141,25 @@ func newPool(d dialer) *Pool {
 func (p *Pool) Cluster(name string, cfg Config) *Cluster {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c, ok := p.clusters[name]; ok {
-		if c.cfg.Equal(cfg) {
-			return c
+
+	if cluster, ok := p.clusters[name]; ok {
+		if cluster.cfg.Equal(cfg) {
+			return cluster
 		}
-		c.Close()
+		cluster.Close()
 	}
-	c := &Cluster{cfg: cfg, dial: p.dial, timeout: &p.timeout, mounting: make(chan struct{}, 2)}
+
+	cluster := &Cluster{cfg: cfg, dial: p.dial, timeout: &p.timeout, mounting: make(chan struct{}, 2)}
 	if cfg.Isolated {
-		c.dial = whenReachable(new(isolator).dial)
+		cluster.dial = whenReachable(new(isolator).dial)
 	}
-	c.shared = ceph.NewSharing(c)
+	cluster.shared = ceph.NewSharing(cluster)
 	if p.closed {
-		c.closed = true
+		cluster.closed = true
 	}
-	p.clusters[name] = c
-	return c
+
+	p.clusters[name] = cluster
+	return cluster
 }
 
 // SetTimeout sets the timeout of future commands that have none; 0 means ceph.DefaultTimeout.
@@ -253,6 +256,7 @@ var (
 func (l *link) enter() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.retired {
 		return errClosed
 	}
@@ -262,6 +266,7 @@ func (l *link) enter() error {
 	case l.inFlight >= maxInFlight:
 		return errFull
 	}
+
 	l.inFlight++
 	return nil
 }
@@ -354,36 +359,40 @@ func (c *Cluster) drop(l *link) {
 func (c *Cluster) dropHung(l *link) bool {
 	c.mu.Lock()
 	c.draining = slices.DeleteFunc(c.draining, func(l *link) bool { return !l.isDraining() })
-	room := len(c.draining) < maxDraining
-	if room {
+	hasRoom := len(c.draining) < maxDraining
+	if hasRoom {
 		c.draining = append(c.draining, l)
 	}
 	c.mu.Unlock()
-	if room {
+
+	if hasRoom {
 		c.drop(l)
 	}
-	return room
+	return hasRoom
 }
 
 // enter returns the slot's link and counts the caller as in flight.
-func (c *Cluster) enter(ctx context.Context, which int) (*link, error) {
+func (c *Cluster) enter(ctx context.Context, slotIndex int) (*link, error) {
 	for {
-		l, err := c.link(ctx, which)
+		current, err := c.link(ctx, slotIndex)
 		if err != nil {
 			return nil, err
 		}
-		err = l.enter()
+
+		err = current.enter()
 		if err == nil {
-			return l, nil
+			return current, nil
 		}
 		if errors.Is(err, errClosed) {
 			continue // the link was replaced just now
 		}
-		hungTooLong := errors.Is(err, errHang) && l.hung()
+
+		hungTooLong := errors.Is(err, errHang) && current.hung()
 		if !hungTooLong {
 			return nil, err
 		}
-		if dropped := c.dropHung(l); !dropped {
+		dropped := c.dropHung(current)
+		if !dropped {
 			return nil, err
 		}
 		// Try again with a new link.
@@ -391,89 +400,95 @@ func (c *Cluster) enter(ctx context.Context, which int) (*link, error) {
 }
 
 // link returns the slot's current link, connecting if necessary.
-func (c *Cluster) link(ctx context.Context, which int) (*link, error) {
+func (c *Cluster) link(ctx context.Context, slotIndex int) (*link, error) {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
 		return nil, errClosed
 	}
-	ln := &c.slots[which]
+	target := &c.slots[slotIndex]
 
 	// Only the mon handle logs in again. The others stay open, and so does the process of an isolated connection.
-	expires := which == monSlot && c.cfg.ReloginAfter > 0
-	if expires && ln.live != nil && time.Since(ln.live.opened) >= c.cfg.ReloginAfter {
-		ln.live.retire()
-		ln.live = nil
+	expires := slotIndex == monSlot && c.cfg.ReloginAfter > 0
+	if expires && target.live != nil && time.Since(target.live.opened) >= c.cfg.ReloginAfter {
+		target.live.retire()
+		target.live = nil
 	}
 
-	if ln.live != nil {
+	if target.live != nil {
 		defer c.mu.Unlock()
-		return ln.live, nil
+		return target.live, nil
 	}
-	a := ln.dialing
-	if a == nil {
-		a = &attempt{started: time.Now(), done: make(chan struct{})}
-		ln.dialing = a
-		go c.connect(a, which)
+
+	// All callers that arrive during an attempt wait for the same one.
+	pending := target.dialing
+	if pending == nil {
+		pending = &attempt{started: time.Now(), done: make(chan struct{})}
+		target.dialing = pending
+		go c.connect(pending, slotIndex)
 	}
+
 	var giveUp <-chan time.Time
 	if c.failures >= maxFailures {
-		giveUp = time.After(retryWait - time.Since(a.started))
+		giveUp = time.After(retryWait - time.Since(pending.started))
 	}
 	lastErr := c.lastErr
 	c.mu.Unlock()
+
 	select {
 	case <-giveUp:
 		return nil, lastErr
-	case <-a.done:
-		return a.link, a.err
+	case <-pending.done:
+		return pending.link, pending.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
 // open dials a handle for a slot, and verifies the cluster's fsid.
-func (c *Cluster) open(which int) (handle, error) {
-	noOpTimeout := which == mgrSlot
-	h, err := c.dial(c.cfg, noOpTimeout)
+func (c *Cluster) open(slotIndex int) (handle, error) {
+	noOpTimeout := slotIndex == mgrSlot
+	opened, err := c.dial(c.cfg, noOpTimeout)
 	if err != nil {
 		return nil, err
 	}
 	if c.cfg.FSID == "" {
-		return h, nil
+		return opened, nil
 	}
-	fsid, err := h.fsid()
+
+	fsid, err := opened.fsid()
 	if err != nil {
-		h.close()
+		opened.close()
 		return nil, err
 	}
 	if fsid != c.cfg.FSID {
-		h.close()
+		opened.close()
 		return nil, fmt.Errorf("%w: cluster %s answered instead of %s", ErrWrongCluster, fsid, c.cfg.FSID)
 	}
-	return h, nil
+	return opened, nil
 }
 
 // connect runs a connection attempt, and hands its result to the slot and to the attempt's waiters.
-func (c *Cluster) connect(a *attempt, which int) {
-	h, err := c.open(which)
+func (c *Cluster) connect(pending *attempt, slotIndex int) {
+	opened, err := c.open(slotIndex)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.slots[which].dialing = nil
+	c.slots[slotIndex].dialing = nil
 	switch {
 	case err != nil:
-		a.err = err
+		pending.err = err
 		c.lastErr = err
 		c.failures++
 	case c.closed:
-		a.err = errClosed
-		go h.close()
+		pending.err = errClosed
+		go opened.close()
 	default:
-		a.link = &link{h: h, opened: time.Now()}
-		c.slots[which].live = a.link
+		pending.link = &link{h: opened, opened: time.Now()}
+		c.slots[slotIndex].live = pending.link
 		c.failures = 0
 	}
-	close(a.done)
+	close(pending.done)
 }
 
 // Mon sends cmd to the mon quorum.
@@ -502,27 +517,30 @@ func (c *Cluster) send(ctx context.Context, to ceph.Target, cmd ceph.Command) (c
 	if err != nil {
 		return ceph.Reply{}, err
 	}
+
 	ctx, cancel := c.withDefaultTimeout(cmd).Bound(ctx)
 	defer cancel()
-	which := monSlot
+
+	slotIndex := monSlot
 	if to == ceph.ToMgr {
-		which = mgrSlot
+		slotIndex = mgrSlot
 	}
-	a, err := call(ctx, c, which, func(h handle) answer {
+	run := func(h handle) answer {
 		out, status, errno, err := h.command(to, wire, cmd.In)
 		return answer{ceph.Reply{Out: out, Status: status}, errno, err}
-	}, func(a answer) bool { return noAnswer(a.errno) })
+	}
+	result, err := call(ctx, c, slotIndex, run, func(a answer) bool { return noAnswer(a.errno) })
 	switch {
 	case err != nil:
 		return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: err}
-	case noAnswer(a.errno):
-		return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: cmp.Or[error](a.err, a.errno)}
-	case a.err != nil:
-		return ceph.Reply{}, fmt.Errorf("ceph %s: %w", cmd.Prefix, a.err)
-	case a.errno != 0:
-		return a.reply, &ceph.Error{Prefix: cmd.Prefix, Errno: a.errno, Status: a.reply.Status}
+	case noAnswer(result.errno):
+		return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: cmp.Or[error](result.err, result.errno)}
+	case result.err != nil:
+		return ceph.Reply{}, fmt.Errorf("ceph %s: %w", cmd.Prefix, result.err)
+	case result.errno != 0:
+		return result.reply, &ceph.Error{Prefix: cmd.Prefix, Errno: result.errno, Status: result.reply.Status}
 	}
-	return a.reply, nil
+	return result.reply, nil
 }
 
 // withDefaultTimeout applies the pool's timeout to a command that has none.
@@ -535,32 +553,34 @@ func (c *Cluster) withDefaultTimeout(cmd ceph.Command) ceph.Command {
 
 // call runs f on the slot's handle in a new goroutine and waits until it returns or ctx ends. The
 // link is dropped if dead returns true for the result.
-func call[T any](ctx context.Context, c *Cluster, which int, f func(handle) T, dead func(T) bool) (T, error) {
+func call[T any](ctx context.Context, cluster *Cluster, slotIndex int, f func(handle) T, dead func(T) bool) (T, error) {
 	var zero T
-	l, err := c.enter(ctx, which)
+	current, err := cluster.enter(ctx, slotIndex)
 	if err != nil {
 		return zero, err
 	}
+
 	done := make(chan T, 1)
-	var w waiter
+	var caller waiter
 	go func() {
-		v := f(l.h)
-		if dead(v) {
-			c.drop(l)
+		result := f(current.h)
+		if dead(result) {
+			cluster.drop(current)
 		}
-		done <- v
-		if w.finish() {
-			l.abandon(-1)
+		done <- result
+		if caller.finish() {
+			current.abandon(-1)
 		}
-		l.leave()
+		current.leave()
 	}()
+
 	select {
-	case v := <-done:
-		return v, nil
+	case result := <-done:
+		return result, nil
 	case <-ctx.Done():
 		// Objects hang per PG, so one inactive pool must not use up maxAbandoned for all others.
-		if which != objectSlot && w.leave() {
-			l.abandon(1)
+		if slotIndex != objectSlot && caller.leave() {
+			current.abandon(1)
 		}
 		return zero, ctx.Err()
 	}

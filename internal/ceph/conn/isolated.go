@@ -108,32 +108,37 @@ type process struct {
 }
 
 func startProcess() (*process, error) {
-	p := &process{}
-	p.alive, p.kill = context.WithCancelCause(context.Background())
+	proc := &process{}
+	proc.alive, proc.kill = context.WithCancelCause(context.Background())
+
 	var err error
-	if p.child, err = startChild(p.alive, isolatedFlag); err != nil {
-		p.kill(err)
+	proc.child, err = startChild(proc.alive, isolatedFlag)
+	if err != nil {
+		proc.kill(err)
 		return nil, fmt.Errorf("starting the process of the connection: %w", err)
 	}
-	go p.dispatch()
-	return p, nil
+
+	go proc.dispatch()
+	return proc, nil
 }
 
 // dispatch hands responses to their callers until the child ends.
 func (p *process) dispatch() {
 	for {
-		var r response
-		if err := p.child.receive(&r); err != nil {
+		var resp response
+		if err := p.child.receive(&resp); err != nil {
 			_ = p.child.cmd.Process.Kill()
-			if exit := p.child.wait(); exit != nil && errors.Is(err, io.EOF) {
+			exit := p.child.wait()
+			if exit != nil && errors.Is(err, io.EOF) {
 				err = exit
 			}
 			p.kill(err)
 			return
 		}
-		if caller, ok := p.calls.Load(r.ID); ok {
+
+		if caller, ok := p.calls.Load(resp.ID); ok {
 			select {
-			case caller.(chan response) <- r:
+			case caller.(chan response) <- resp:
 			default: // a call has one response at a time
 			}
 		}
@@ -142,30 +147,33 @@ func (p *process) dispatch() {
 
 // call sends a request and returns its response, which is ECONNRESET if the child ends. A child that
 // takes longer than limit is killed. resume answers callbacks.
-func (p *process) call(q request, limit time.Duration, resume func(response) request) (response, error) {
+func (p *process) call(req request, limit time.Duration, resume func(response) request) (response, error) {
 	id := p.lastID.Add(1)
 	responses := make(chan response, 1)
 	p.calls.Store(id, responses)
 	defer p.calls.Delete(id)
-	defer time.AfterFunc(limit, func() { p.kill(fmt.Errorf("it has not answered for %v", limit)) }).Stop()
+	watchdog := time.AfterFunc(limit, func() { p.kill(fmt.Errorf("it has not answered for %v", limit)) })
+	defer watchdog.Stop()
+
 	for {
-		q.ID = id
+		req.ID = id
 		p.sending.Lock()
-		_ = p.child.requests.Encode(q) // it fails only if the child ends
+		_ = p.child.requests.Encode(req) // it fails only if the child ends
 		p.sending.Unlock()
+
 		select {
 		case <-p.alive.Done():
 			return response{Errno: syscall.ECONNRESET}, fmt.Errorf("the process of the connection has ended: %w", context.Cause(p.alive))
-		case r := <-responses:
+		case resp := <-responses:
 			switch {
-			case r.KeyRejected:
-				return r, ErrKeyRejected
-			case r.Err != "":
-				return r, errors.New(r.Err)
-			case !r.Callback || resume == nil:
-				return r, nil
+			case resp.KeyRejected:
+				return resp, ErrKeyRejected
+			case resp.Err != "":
+				return resp, errors.New(resp.Err)
+			case !resp.Callback || resume == nil:
+				return resp, nil
 			}
-			q = resume(r)
+			req = resume(resp)
 		}
 	}
 }
@@ -173,11 +181,14 @@ func (p *process) call(q request, limit time.Duration, resume func(response) req
 func (i *isolator) acquire() (p *process, err error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	if i.current == nil || i.current.alive.Err() != nil {
-		if i.current, err = startProcess(); err != nil {
+		i.current, err = startProcess()
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	i.current.handles++
 	return i.current, nil
 }
@@ -193,21 +204,23 @@ func (i *isolator) release(p *process) {
 
 // dial is a dialer. The limits are twice those of librados, which normally ends a call first.
 func (i *isolator) dial(cfg Config, noOpTimeout bool) (handle, error) {
-	p, err := i.acquire()
+	proc, err := i.acquire()
 	if err != nil {
 		return nil, err
 	}
-	h := remoteHandle{owner: i, process: p, id: p.lastID.Add(1), limit: 2 * cmp.Or(cfg.OpTimeout, DefaultOpTimeout)}
+
+	remote := remoteHandle{owner: i, process: proc, id: proc.lastID.Add(1), limit: 2 * cmp.Or(cfg.OpTimeout, DefaultOpTimeout)}
 	if noOpTimeout {
-		h.limit = hungFor
+		remote.limit = hungFor
 	}
-	r, err := p.call(request{Handle: h.id, Kind: callOpen, Login: loginOf(cfg), Unbounded: noOpTimeout}, 2*cfg.connectTimeout(), nil)
+
+	resp, err := proc.call(request{Handle: remote.id, Kind: callOpen, Login: loginOf(cfg), Unbounded: noOpTimeout}, 2*cfg.connectTimeout(), nil)
 	if err != nil {
-		i.release(p)
+		i.release(proc)
 		return nil, err
 	}
-	h.cluster = r.Text
-	return h, nil
+	remote.cluster = resp.Text
+	return remote, nil
 }
 
 // remoteHandle is a handle in a child process.
@@ -234,24 +247,25 @@ const (
 )
 
 func (h remoteHandle) command(to ceph.Target, wire, in []byte) ([]byte, string, syscall.Errno, error) {
-	r, err := h.process.call(request{Handle: h.id, Kind: callCommand, To: to, Wire: wire, In: in}, h.limit, nil)
-	objects := bytes.Count(r.Data, []byte("{"))
-	commas := bytes.Count(r.Data, []byte(","))
+	resp, err := h.process.call(request{Handle: h.id, Kind: callCommand, To: to, Wire: wire, In: in}, h.limit, nil)
+
+	objects := bytes.Count(resp.Data, []byte("{"))
+	commas := bytes.Count(resp.Data, []byte(","))
 	if objects*membersPerObject+commas > maxValues {
 		return nil, "the reply has too many values", syscall.EMSGSIZE, nil
 	}
-	return r.Data, r.Text, r.Errno, err
+	return resp.Data, resp.Text, resp.Errno, err
 }
 
 func (h remoteHandle) object(op objectOp) (objectReply, error) {
-	q := request{Handle: h.id, Kind: callObject, Op: op.kind, At: op.at, Data: op.data, KV: op.kv, Key: op.key, Max: op.max}
-	r, err := h.process.call(q, h.limit, func(r response) request {
+	req := request{Handle: h.id, Kind: callObject, Op: op.kind, At: op.at, Data: op.data, KV: op.kv, Key: op.key, Max: op.max}
+	resp, err := h.process.call(req, h.limit, func(resp response) request {
 		if op.rewrite != nil {
-			return request{Kind: callResume, Data: op.rewrite(r.Data, r.KV)}
+			return request{Kind: callResume, Data: op.rewrite(resp.Data, resp.KV)}
 		}
-		return request{Kind: callResume, Skip: op.skip != nil && op.skip(r.Text)}
+		return request{Kind: callResume, Skip: op.skip != nil && op.skip(resp.Text)}
 	})
-	return objectReply{data: r.Data, kv: r.KV, list: r.List, errno: r.Errno}, err
+	return objectReply{data: resp.Data, kv: resp.KV, list: resp.List, errno: resp.Errno}, err
 }
 
 // server is the child's side of a process.
@@ -269,14 +283,14 @@ func serveIsolated(dial dialer) {
 	serve(func(in *gob.Decoder, out *gob.Encoder) error {
 		s := &server{dial: dial, out: out}
 		for {
-			var q request
-			if err := in.Decode(&q); err != nil {
+			var req request
+			if err := in.Decode(&req); err != nil {
 				return err
 			}
-			if call, ok := s.paused.LoadAndDelete(q.ID); ok {
-				call.(chan request) <- q
+			if call, ok := s.paused.LoadAndDelete(req.ID); ok {
+				call.(chan request) <- req
 			} else {
-				go s.answer(q)
+				go s.answer(req)
 			}
 		}
 	})
@@ -299,41 +313,43 @@ func (s *server) callback(id uint64, r response) request {
 	return <-result
 }
 
-func (s *server) answer(q request) {
-	var r response
+func (s *server) answer(req request) {
+	var resp response
 	var err error
-	stored, _ := s.handles.Load(q.Handle)
-	h, _ := stored.(handle) // nil for callOpen
-	switch q.Kind {
+	stored, _ := s.handles.Load(req.Handle)
+	target, _ := stored.(handle) // nil for callOpen
+
+	switch req.Kind {
 	case callOpen:
-		h, err = s.dial(q.Login.config(), q.Unbounded)
+		target, err = s.dial(req.Login.config(), req.Unbounded)
 		if err == nil {
-			s.handles.Store(q.Handle, h)
-			r.Text, _ = h.fsid() // an empty one matches no cluster
+			s.handles.Store(req.Handle, target)
+			resp.Text, _ = target.fsid() // an empty one matches no cluster
 		}
 	case callClose:
-		s.handles.Delete(q.Handle)
-		h.close()
+		s.handles.Delete(req.Handle)
+		target.close()
 	case callCommand:
-		r.Data, r.Text, r.Errno, err = h.command(q.To, q.Wire, q.In)
+		resp.Data, resp.Text, resp.Errno, err = target.command(req.To, req.Wire, req.In)
 	case callObject:
 		var reply objectReply
-		reply, err = h.object(objectOp{
-			kind: q.Op, at: q.At, data: q.Data, kv: q.KV, key: q.Key, max: q.Max,
-			skip: func(name string) bool { return s.callback(q.ID, response{Text: name}).Skip },
+		reply, err = target.object(objectOp{
+			kind: req.Op, at: req.At, data: req.Data, kv: req.KV, key: req.Key, max: req.Max,
+			skip: func(name string) bool { return s.callback(req.ID, response{Text: name}).Skip },
 			rewrite: func(data []byte, kv map[string][]byte) []byte {
-				return s.callback(q.ID, response{Data: data, KV: kv}).Data
+				return s.callback(req.ID, response{Data: data, KV: kv}).Data
 			},
 		})
-		r.Data = reply.data
-		r.KV = reply.kv
-		r.List = reply.list
-		r.Errno = reply.errno
+		resp.Data = reply.data
+		resp.KV = reply.kv
+		resp.List = reply.list
+		resp.Errno = reply.errno
 	case callResume: // goes to the paused call
 	}
+
 	if err != nil {
-		r.Err = err.Error()
-		r.KeyRejected = errors.Is(err, ErrKeyRejected)
+		resp.Err = err.Error()
+		resp.KeyRejected = errors.Is(err, ErrKeyRejected)
 	}
-	s.send(q.ID, r)
+	s.send(req.ID, resp)
 }

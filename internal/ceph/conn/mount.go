@@ -50,24 +50,26 @@ func serveMount(in *gob.Decoder, out *gob.Encoder) error {
 // serveTree answers requests until the input ends.
 func serveTree(t ceph.Tree, in *gob.Decoder, out *gob.Encoder) error {
 	for {
-		var q treeRequest
-		var r treeReply
-		err := in.Decode(&q)
+		var req treeRequest
+		var reply treeReply
+		err := in.Decode(&req)
 		if err != nil {
 			return err
 		}
-		switch q.Op {
+
+		switch req.Op {
 		case opReadDir:
-			r.Entries, err = t.ReadDir(q.Path, q.Limit)
+			reply.Entries, err = t.ReadDir(req.Path, req.Limit)
 		case opLayoutPool:
-			r.Pool, err = t.LayoutPool(q.Path, q.Dir)
+			reply.Pool, err = t.LayoutPool(req.Path, req.Dir)
 		case opClients:
-			r.Clients, err = t.Clients()
+			reply.Clients, err = t.Clients()
 		}
+
 		if err != nil {
-			r.Err = err.Error()
+			reply.Err = err.Error()
 		}
-		if err := out.Encode(r); err != nil {
+		if err := out.Encode(reply); err != nil {
 			return err
 		}
 	}
@@ -77,12 +79,14 @@ func serveTree(t ceph.Tree, in *gob.Decoder, out *gob.Encoder) error {
 func (c *Cluster) Mount(ctx context.Context, name string, read func(ceph.Tree) error) error {
 	ctx, cancel := context.WithTimeout(ctx, DefaultOpTimeout)
 	defer cancel()
+
 	select {
 	case c.mounting <- struct{}{}:
 		defer func() { <-c.mounting }()
 	case <-ctx.Done():
 		return &ceph.UnreachableError{Prefix: "mount " + name, Err: ctx.Err()}
 	}
+
 	child, err := startChild(ctx, mountFlag)
 	if err != nil {
 		return fmt.Errorf("mounting filesystem %s: %w", name, err)
@@ -91,6 +95,7 @@ func (c *Cluster) Mount(ctx context.Context, name string, read func(ceph.Tree) e
 	if err == nil {
 		err = read(remoteTree{child})
 	}
+
 	// If the child was killed or has failed, that explains more than err does.
 	exit := child.wait()
 	switch {

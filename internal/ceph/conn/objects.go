@@ -53,17 +53,19 @@ const maxOmap = 64 << 20
 // readOmap collects the pages of an omap. page returns the entries that follow a key.
 func readOmap(page func(after string) (map[string][]byte, error)) (map[string][]byte, error) {
 	const perEntry = 64 // what a map entry costs in memory
+
 	all := map[string][]byte{}
 	last := ""
 	size := 0
 	for {
-		kv, err := page(last)
+		entries, err := page(last)
 		before := len(all)
-		for key, value := range kv {
+		for key, value := range entries {
 			all[key] = value
 			last = max(last, key)
 			size = size + len(key) + len(value) + perEntry
 		}
+
 		if size > maxOmap {
 			return nil, fmt.Errorf("the omap has more than %d MiB", maxOmap>>20)
 		}
@@ -135,23 +137,26 @@ func (c *Cluster) do(ctx context.Context, op objectOp) (objectReply, error) {
 	prefix := fmt.Sprintf("rados %v %s/%s", op.kind, op.at.Pool, op.at.Name)
 	ctx, cancel := c.withDefaultTimeout(ceph.Command{}).Bound(ctx)
 	defer cancel()
+
 	type result struct {
 		objectReply
 		err error
 	}
-	r, err := call(ctx, c, objectSlot, func(h handle) result {
-		rep, err := h.object(op)
-		return result{rep, err}
-	}, func(r result) bool { return noAnswer(r.errno) })
+	run := func(h handle) result {
+		reply, err := h.object(op)
+		return result{reply, err}
+	}
+	outcome, err := call(ctx, c, objectSlot, run, func(r result) bool { return noAnswer(r.errno) })
+
 	switch {
 	case err != nil:
 		return objectReply{}, &ceph.UnreachableError{Prefix: prefix, Err: err}
-	case noAnswer(r.errno):
-		return objectReply{}, &ceph.UnreachableError{Prefix: prefix, Err: cmp.Or[error](r.err, r.errno)}
-	case r.err != nil:
-		return objectReply{}, fmt.Errorf("ceph %s: %w", prefix, r.err)
-	case r.errno != 0:
-		return objectReply{}, &ceph.Error{Prefix: prefix, Errno: r.errno}
+	case noAnswer(outcome.errno):
+		return objectReply{}, &ceph.UnreachableError{Prefix: prefix, Err: cmp.Or[error](outcome.err, outcome.errno)}
+	case outcome.err != nil:
+		return objectReply{}, fmt.Errorf("ceph %s: %w", prefix, outcome.err)
+	case outcome.errno != 0:
+		return objectReply{}, &ceph.Error{Prefix: prefix, Errno: outcome.errno}
 	}
-	return r.objectReply, nil
+	return outcome.objectReply, nil
 }

@@ -44,24 +44,26 @@ func dialRados(cfg Config, noOpTimeout bool) (handle, error) {
 }
 
 func connectRados(cfg Config, noOpTimeout bool, hunt, timeout time.Duration) (handle, error) {
-	c, err := rados.NewConnWithClusterAndUser("ceph", cfg.User)
+	cluster, err := rados.NewConnWithClusterAndUser("ceph", cfg.User)
 	if err != nil {
 		return nil, fmt.Errorf("creating a librados handle for %s: %w", cfg.User, err)
 	}
-	op := cfg.OpTimeout
-	if op <= 0 {
-		op = DefaultOpTimeout
+
+	opTimeout := cfg.OpTimeout
+	if opTimeout <= 0 {
+		opTimeout = DefaultOpTimeout
 	}
 	if noOpTimeout {
-		op = 0
+		opTimeout = 0
 	}
+
 	seconds := func(d float64) string { return strconv.Itoa(int(math.Ceil(d))) }
 	opts := [][2]string{
 		{"mon_host", cfg.MonHost},
 		{"client_mount_timeout", seconds(timeout.Seconds())},
 		{"mon_client_hunt_interval", fmt.Sprint(hunt.Seconds())},
-		{"rados_mon_op_timeout", seconds(op.Seconds())},
-		{"rados_osd_op_timeout", seconds(op.Seconds())},
+		{"rados_mon_op_timeout", seconds(opTimeout.Seconds())},
+		{"rados_osd_op_timeout", seconds(opTimeout.Seconds())},
 		// Ignore local configuration and keyrings.
 		{"keyring", "/dev/null"},
 		{"admin_socket", ""},
@@ -77,29 +79,32 @@ func connectRados(cfg Config, noOpTimeout bool, hunt, timeout time.Duration) (ha
 		// One messenger thread is enough for sequential commands.
 		{"ms_async_op_threads", "1"},
 	}
-	for k, v := range cfg.Options {
-		opts = append(opts, [2]string{k, v})
+	for name, value := range cfg.Options {
+		opts = append(opts, [2]string{name, value})
 	}
-	for _, o := range opts {
-		if err := c.SetConfigOption(o[0], o[1]); err != nil {
-			return nil, fmt.Errorf("setting option %s: %w", o[0], err)
+
+	for _, option := range opts {
+		if err := cluster.SetConfigOption(option[0], option[1]); err != nil {
+			return nil, fmt.Errorf("setting option %s: %w", option[0], err)
 		}
 	}
-	if err := c.SetConfigOption("key", cfg.Key.Reveal()); err != nil {
+	if err := cluster.SetConfigOption("key", cfg.Key.Reveal()); err != nil {
 		return nil, fmt.Errorf("setting the key of %s: %w", cfg.User, err)
 	}
+
 	// A handle that does not connect is freed by go-ceph's finalizer.
-	if err := c.Connect(); err != nil {
+	if err := cluster.Connect(); err != nil {
 		if errno, _ := splitErrno(err); errno == syscall.EACCES || errno == syscall.EPERM {
 			err = fmt.Errorf("%w: %w", ErrKeyRejected, err)
 		}
 		return nil, fmt.Errorf("connecting to %s as %s: %w", cfg.MonHost, cfg.User, err)
 	}
-	if err := c.SetConfigOption("client_mount_timeout", seconds(cfg.connectTimeout().Seconds())); err != nil { // for mounts
-		c.Shutdown()
+	// The timeout above was that of this attempt. A mount gets the whole connect timeout.
+	if err := cluster.SetConfigOption("client_mount_timeout", seconds(cfg.connectTimeout().Seconds())); err != nil {
+		cluster.Shutdown()
 		return nil, fmt.Errorf("setting option client_mount_timeout: %w", err)
 	}
-	return radosHandle{c}, nil
+	return radosHandle{cluster}, nil
 }
 
 func (h radosHandle) fsid() (string, error) { return h.c.GetFSID() }
@@ -112,6 +117,7 @@ func (h radosHandle) command(to ceph.Target, wire, in []byte) ([]byte, string, s
 		status string
 		err    error
 	)
+
 	kind, id, _ := strings.Cut(string(to), ".")
 	switch {
 	case to == ceph.ToMon:
@@ -129,6 +135,7 @@ func (h radosHandle) command(to ceph.Target, wire, in []byte) ([]byte, string, s
 	default:
 		return nil, "", 0, fmt.Errorf("librados cannot address %q", to)
 	}
+
 	errno, err := splitErrno(err)
 	return out, status, errno, err
 }
@@ -155,20 +162,21 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 	}
 	defer io.Destroy()
 	io.SetNamespace(op.at.Namespace)
-	var r objectReply
+
+	var reply objectReply
 	switch op.kind {
 	case objRead:
-		r, err = readObject(io, op.at.Name, op.max)
+		reply, err = readObject(io, op.at.Name, op.max)
 	case objStat:
-		r.data, err = modifiedOf(io, op.at.Name)
+		reply.data, err = modifiedOf(io, op.at.Name)
 	case objWrite:
 		err = writeObject(io, op.at.Name, op.data)
 	case objRemove:
 		err = io.Delete(op.at.Name)
 	case objOmap:
-		r.kv, err = omapOf(io, op.at.Name)
+		reply.kv, err = omapOf(io, op.at.Name)
 	case objList, objListNamespace:
-		r.list, err = listObjects(io, op)
+		reply.list, err = listObjects(io, op)
 	case objRemoveOmapKey:
 		err = removeOmapKey(io, op)
 	case objSetOmap:
@@ -178,7 +186,7 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 		errno, err := splitErrno(err)
 		return objectReply{errno: errno}, err
 	}
-	return r, nil
+	return reply, nil
 }
 
 // modifiedOf returns the time of an object's last write, in the format of time.Time.MarshalBinary.
@@ -202,6 +210,7 @@ func readObject(io *rados.IOContext, name string, limit int) (objectReply, error
 	if stat.Size == 0 {
 		return objectReply{data: []byte{}}, nil
 	}
+
 	buf := make([]byte, stat.Size)
 	n, err := io.Read(name, buf, 0)
 	if err != nil {
@@ -243,6 +252,7 @@ func removeOmapKey(io *rados.IOContext, op objectOp) error {
 	if n > maxRewriteSize {
 		return syscall.EFBIG
 	}
+
 	version, err := io.GetLastVersion()
 	if err != nil {
 		return err
@@ -252,6 +262,7 @@ func removeOmapKey(io *rados.IOContext, op objectOp) error {
 		return err
 	}
 	delete(omap, op.key)
+
 	write := rados.CreateWriteOp()
 	defer write.Release()
 	write.AssertVersion(version)
@@ -260,6 +271,7 @@ func removeOmapKey(io *rados.IOContext, op objectOp) error {
 	if len(data) > 0 {
 		write.WriteFull(data)
 	}
+
 	err = write.Operate(io, op.at.Name, rados.OperationNoFlag)
 	if failed, ok := errors.AsType[rados.OperationError](err); ok && failed.OpError != nil {
 		return failed.OpError
@@ -271,11 +283,13 @@ func listObjects(io *rados.IOContext, op objectOp) (list []ceph.Object, err erro
 	if op.kind == objList {
 		io.SetNamespace(rados.AllNamespaces)
 	}
+
 	iter, err := io.Iter()
 	if err != nil {
 		return nil, err
 	}
 	defer iter.Close()
+
 	for len(list) < op.max && iter.Next() {
 		if !op.skip(iter.Value()) {
 			list = append(list, ceph.Object{Pool: op.at.Pool, Namespace: iter.Namespace(), Name: iter.Value()})

@@ -51,34 +51,37 @@ func waitForMons(ctx context.Context, mons [][]monhost.Addr) error {
 	if len(mons) == 0 {
 		return nil
 	}
+
 	tick := time.NewTicker(probeInterval)
 	defer tick.Stop()
-	var since time.Time
-	var last error
+	var someOpenSince time.Time
+	var lastErr error
 	for {
 		open, err := probeAll(ctx, mons)
 		netErr, isNetErr := errors.AsType[net.Error](err)
 		timedOut := isNetErr && netErr.Timeout()
-		if last == nil || !timedOut {
-			last = err // a timeout, which may be that of ctx, does not replace an earlier error
+		if lastErr == nil || !timedOut {
+			lastErr = err // a timeout, which may be that of ctx, does not replace an earlier error
 		}
+
 		switch {
 		case open > len(mons)/2:
 			return nil
 		case open == 0:
-			since = time.Time{}
-		case since.IsZero():
-			since = time.Now()
-		case time.Since(since) > settleFor:
+			someOpenSince = time.Time{}
+		case someOpenSince.IsZero():
+			someOpenSince = time.Now()
+		case time.Since(someOpenSince) > settleFor:
 			return nil
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			if open > 0 {
 				return nil
 			}
-			return fmt.Errorf("no mon accepts connections: %w", last)
+			return fmt.Errorf("no mon accepts connections: %w", lastErr)
 		}
 	}
 }
@@ -87,15 +90,17 @@ func waitForMons(ctx context.Context, mons [][]monhost.Addr) error {
 func probeAll(ctx context.Context, mons [][]monhost.Addr) (open int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+
 	answers := make(chan error, len(mons))
 	for _, addrs := range mons {
 		go func() { answers <- probeMon(ctx, addrs) }()
 	}
+
 	for range mons {
-		if e := <-answers; e == nil {
+		if probeErr := <-answers; probeErr == nil {
 			open++
 		} else {
-			err = e
+			err = probeErr
 		}
 	}
 	return open, err

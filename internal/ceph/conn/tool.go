@@ -13,6 +13,7 @@ func (c *Cluster) Run(ctx context.Context, call tool.Call) (tool.Output, error) 
 	if !call.Stdin.IsZero() {
 		return tool.Output{}, errors.New("running " + call.Program + ": stdin is reserved for the key")
 	}
+
 	args := []string{"--conf=/dev/null", "--mon-host=" + c.cfg.MonHost, "--name=" + c.cfg.User, "--keyring=/dev/null", "--keyfile=-", "--err-to-stderr=false"}
 	// Otherwise whoever can set a Ceph option, as any S3 gateway can, would choose a program to run or a file
 	// to write in the operator's pod.
@@ -20,6 +21,7 @@ func (c *Cluster) Run(ctx context.Context, call tool.Call) (tool.Output, error) 
 	for name, value := range c.cfg.Options {
 		args = append(args, "--"+name+"="+value)
 	}
+
 	call.Args = append(args, call.Args...)
 	call.Stdin = c.cfg.Key
 	return tool.OS{}.Run(ctx, call)

@@ -37,14 +37,16 @@ func (c Client) AddRule(ctx context.Context, rule Rule) error {
 	if err != nil {
 		return fmt.Errorf("reading the version of the CRUSH map: %w", err)
 	}
-	m, err := parseBinaryMap(reply.Out)
+
+	current, err := parseBinaryMap(reply.Out)
 	if err != nil {
 		return err
 	}
-	if _, exists := m.ruleIDs[rule.Name]; exists {
+	if _, exists := current.ruleIDs[rule.Name]; exists {
 		return nil
 	}
-	edited, err := m.withRule(rule)
+
+	edited, err := current.withRule(rule)
 	if err != nil {
 		return err
 	}
@@ -97,27 +99,32 @@ type binaryMap struct {
 // parseBinaryMap reads the format of CrushWrapper::encode, which kernel clients also decode: a header, buckets,
 // rules, and the names of types, items and rules, followed by sections that do not refer to rules.
 func parseBinaryMap(raw []byte) (binaryMap, error) {
-	m := binaryMap{raw: raw}
-	d := &decoder{raw: raw}
-	if d.word() != mapMagic {
-		d.invalid = true
+	parsed := binaryMap{raw: raw}
+	dec := &decoder{raw: raw}
+
+	if dec.word() != mapMagic {
+		dec.invalid = true
 	}
-	maxBuckets := d.word()
-	m.maxRules = d.word()
-	d.word() // max_devices
-	for i := 0; i < maxBuckets && !d.invalid; i++ {
-		d.skipBucket()
+	maxBuckets := dec.word()
+	parsed.maxRules = dec.word()
+	dec.word() // max_devices
+
+	for i := 0; i < maxBuckets && !dec.invalid; i++ {
+		dec.skipBucket()
 	}
-	m.freeID, m.freeSlot = d.findFreeSlot(m.maxRules)
-	m.typeIDs = d.names()
-	m.itemIDs = d.names()
-	m.ruleNames.start = d.at
-	m.ruleIDs = d.names()
-	m.ruleNames.end = d.at
-	if d.invalid {
+
+	parsed.freeID, parsed.freeSlot = dec.findFreeSlot(parsed.maxRules)
+
+	parsed.typeIDs = dec.names()
+	parsed.itemIDs = dec.names()
+	parsed.ruleNames.start = dec.at
+	parsed.ruleIDs = dec.names()
+	parsed.ruleNames.end = dec.at
+
+	if dec.invalid {
 		return binaryMap{}, errors.New("the CRUSH map has an unknown format")
 	}
-	return m, nil
+	return parsed, nil
 }
 
 // withRule returns a copy of the encoded map with the rule in the free slot.
@@ -129,6 +136,7 @@ func (m binaryMap) withRule(rule Rule) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	beforeSlot := m.raw[:m.freeSlot.start]
 	betweenSlotAndNames := m.raw[m.freeSlot.end:m.ruleNames.start]
 	nameCount := words(len(m.ruleIDs) + 1)
@@ -145,18 +153,19 @@ func (m binaryMap) withRule(rule Rule) ([]byte, error) {
 func (m binaryMap) encodeRule(rule Rule, id int) ([]byte, error) {
 	const minSize, maxSize = 1, 100 // obsolete, but still encoded
 	encoded := append(words(slotUsed, len(rule.Steps)), byte(id), byte(rule.Type), minSize, maxSize)
-	for _, s := range rule.Steps {
-		opcode, knownOp := opcodes[s.Op]
-		arg1 := s.Num
+
+	for _, step := range rule.Steps {
+		opcode, knownOp := opcodes[step.Op]
+		arg1 := step.Num
 		arg2 := 0
 		knownName := true
-		if s.Op == "take" {
-			arg1, knownName = m.itemIDs[s.ItemName]
-		} else if s.Type != "" {
-			arg2, knownName = m.typeIDs[s.Type]
+		if step.Op == "take" {
+			arg1, knownName = m.itemIDs[step.ItemName]
+		} else if step.Type != "" {
+			arg2, knownName = m.typeIDs[step.Type]
 		}
 		if !knownOp || !knownName {
-			return nil, fmt.Errorf("step %s %s%s does not fit the CRUSH map", s.Op, s.ItemName, s.Type)
+			return nil, fmt.Errorf("step %s %s%s does not fit the CRUSH map", step.Op, step.ItemName, step.Type)
 		}
 		encoded = append(encoded, words(opcode, arg1, arg2)...)
 	}
@@ -195,9 +204,11 @@ func (d *decoder) skipBucket() {
 	if algorithm == none {
 		return
 	}
+
 	d.bytes(12) // id, type, algorithm, hash, weight
 	size := d.word()
 	d.bytes(4 * size)
+
 	switch algorithm {
 	case uniform:
 		d.bytes(4)
@@ -237,7 +248,8 @@ func (d *decoder) names() map[string]int {
 	n := d.word()
 	for i := 0; i < n && !d.invalid; i++ {
 		id := d.word()
-		ids[string(d.bytes(d.word()))] = id
+		name := d.bytes(d.word())
+		ids[string(name)] = id
 	}
 	d.invalid = d.invalid || len(ids) != n
 	return ids

@@ -128,8 +128,10 @@ func RemoveBucket(name string) ceph.Change {
 // SetDeviceClass sets the device class of OSDs, skipping those that do not exist. It is
 // idempotent. EBUSY: an OSD has a different class, which must be removed first.
 func SetDeviceClass(class string, ids ...int) ceph.Change {
-	return ceph.Change{What: fmt.Sprintf("setting the device class of OSDs %v to %s", ids, class), Command: ceph.Cmd("osd crush set-device-class",
-		"class", class, "ids", ceph.IDStrings(ids))}
+	return ceph.Change{
+		What:    fmt.Sprintf("setting the device class of OSDs %v to %s", ids, class),
+		Command: ceph.Cmd("osd crush set-device-class", "class", class, "ids", ceph.IDStrings(ids)),
+	}
 }
 
 // RemoveDeviceClass clears the device class of OSDs. It is idempotent.

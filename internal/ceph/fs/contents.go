@@ -44,33 +44,35 @@ func Inspect(ctx context.Context, f ceph.Filesystems, name string) (Contents, er
 }
 
 // addDir adds the root, the volumes directory or a group.
-func (c *Contents) addDir(t ceph.Tree, dir string) error {
-	entries, err := readSorted(t, dir)
+func (c *Contents) addDir(tree ceph.Tree, dir string) error {
+	entries, err := readSorted(tree, dir)
 	if err != nil {
 		return err
 	}
 	if dir == volumesDir && len(entries) == MaxEntries {
 		return ErrTooLarge // bookkeeping files may have displaced a group
 	}
-	for _, e := range entries {
-		switch p := path.Join(dir, e.Name); {
-		case dir == volumesDir && bookkeeping(e):
+
+	for _, entry := range entries {
+		entryPath := path.Join(dir, entry.Name)
+		switch {
+		case dir == volumesDir && bookkeeping(entry):
 			continue
-		case e.Dir && (p == volumesDir || dir == volumesDir):
-			err = c.addDir(t, p)
-		case e.Dir && dir != "/":
-			c.Subvolumes = append(c.Subvolumes, p)
+		case entry.Dir && (entryPath == volumesDir || dir == volumesDir):
+			err = c.addDir(tree, entryPath)
+		case entry.Dir && dir != "/":
+			c.Subvolumes = append(c.Subvolumes, entryPath)
 			if len(c.Subvolumes) <= snapshotSample {
-				err = c.addSnapshots(t, p)
+				err = c.addSnapshots(tree, entryPath)
 			}
 		default:
-			c.Files = append(c.Files, p)
+			c.Files = append(c.Files, entryPath)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return c.addSnapshots(t, dir)
+	return c.addSnapshots(tree, dir)
 }
 
 func (c *Contents) addSnapshots(t ceph.Tree, dir string) error {
@@ -102,25 +104,28 @@ func readSorted(t ceph.Tree, dir string) ([]ceph.DirEntry, error) {
 // does. It returns ErrTooLarge if the first MaxEntries entries do not decide that.
 func FindLayout(ctx context.Context, f ceph.Filesystems, name, pool string) (string, error) {
 	var found string
-	err := f.Mount(ctx, name, func(t ceph.Tree) error {
+	err := f.Mount(ctx, name, func(tree ceph.Tree) error {
 		queue := []ceph.DirEntry{{Name: "/", Dir: true}}
 		for i := 0; i < len(queue); i++ {
-			e := queue[i]
-			if layout, err := t.LayoutPool(e.Name, e.Dir); err != nil || layout == pool {
-				found = e.Name
+			entry := queue[i]
+			layout, err := tree.LayoutPool(entry.Name, entry.Dir)
+			if err != nil || layout == pool {
+				found = entry.Name
 				return err
 			}
-			if !e.Dir || len(queue) >= MaxEntries {
+
+			if !entry.Dir || len(queue) >= MaxEntries {
 				continue
 			}
-			children, err := readSorted(t, e.Name)
+			children, err := readSorted(tree, entry.Name)
 			if err != nil {
 				return err
 			}
 			for _, child := range children {
-				queue = append(queue, ceph.DirEntry{Name: path.Join(e.Name, child.Name), Dir: child.Dir})
+				queue = append(queue, ceph.DirEntry{Name: path.Join(entry.Name, child.Name), Dir: child.Dir})
 			}
 		}
+
 		if len(queue) >= MaxEntries {
 			return ErrTooLarge
 		}

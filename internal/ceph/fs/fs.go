@@ -243,7 +243,8 @@ func (m MDSMap) StandbyReplay() bool { return m.FlagsState["allow_standby_replay
 // NeverServed reports whether no rank has ever been active.
 func (m MDSMap) NeverServed() bool {
 	first, _ := m.Rank(0)
-	return len(m.Stopped)+len(m.Damaged) == 0 && (len(m.In) == 0 || (len(m.In) == 1 && first.State == "up:creating"))
+	oneRankCreating := len(m.In) == 1 && first.State == "up:creating"
+	return len(m.Stopped)+len(m.Damaged) == 0 && (len(m.In) == 0 || oneRankCreating)
 }
 
 // Rank returns the daemon that holds a rank.

@@ -45,9 +45,17 @@ type Token struct {
 
 // ParseToken decodes a bootstrap token, which is base64-encoded JSON. The error never quotes it.
 func ParseToken(text []byte) (t Token, err error) {
+	invalid := errors.New("not a CephFS bootstrap token")
 	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
-	if err != nil || json.Unmarshal(raw, &t) != nil || t.Key.IsZero() || slices.Contains([]string{t.FSID, t.Filesystem, t.User, t.Site, t.MonHost}, "") {
-		return Token{}, errors.New("not a CephFS bootstrap token")
+	if err != nil {
+		return Token{}, invalid
+	}
+	if err := json.Unmarshal(raw, &t); err != nil {
+		return Token{}, invalid
+	}
+
+	if t.Key.IsZero() || slices.Contains([]string{t.FSID, t.Filesystem, t.User, t.Site, t.MonHost}, "") {
+		return Token{}, invalid
 	}
 	return t, nil
 }
@@ -98,6 +106,7 @@ func StoredDirectories(ctx context.Context, objects ceph.Objects, metadataPool s
 	if err != nil && !ceph.NotFound(err) {
 		return nil, err
 	}
+
 	var dirs []string
 	for key := range omap {
 		if dir, ok := strings.CutPrefix(key, "dir_map_"); ok {

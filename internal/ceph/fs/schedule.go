@@ -99,6 +99,8 @@ func ParseRetention(text string) (Retention, error) {
 	for _, m := range retentionTerm.FindAllStringSubmatch(text, -1) {
 		r[m[2]], _ = strconv.Atoi(m[1])
 	}
+
+	// The lengths differ if the text has anything but terms, or a unit twice.
 	if text == "" || len(r.String()) != len(text) {
 		return nil, fmt.Errorf("%q is not a retention such as 24h or 24h4w; the units are n, m, h, d, w, M and y, each at most once", text)
 	}

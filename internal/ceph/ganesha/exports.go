@@ -113,24 +113,26 @@ func StoredExports(ctx context.Context, objects ceph.Objects) ([]Export, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	var exports []Export
 	for _, object := range all {
 		block, err := objects.ReadObject(ctx, object, maxObjectSize)
 		if err != nil {
 			return nil, err
 		}
-		e := Export{Cluster: Cluster(object.Namespace), Pseudo: object.Name}
-		e.ID, _ = strconv.Atoi(strings.TrimPrefix(object.Name, prefix))
+
+		export := Export{Cluster: Cluster(object.Namespace), Pseudo: object.Name}
+		export.ID, _ = strconv.Atoi(strings.TrimPrefix(object.Name, prefix))
 		if m := exportFS.FindSubmatch(block); m != nil {
-			e.FSAL.Filesystem = string(m[1])
+			export.FSAL.Filesystem = string(m[1])
 		}
 		if m := exportPath.FindSubmatch(block); m != nil {
-			e.Path = string(m[1])
+			export.Path = string(m[1])
 		}
 		if m := exportPseudo.FindSubmatch(block); m != nil {
-			e.Pseudo = string(m[1])
+			export.Pseudo = string(m[1])
 		}
-		exports = append(exports, e)
+		exports = append(exports, export)
 	}
 	slices.SortFunc(exports, func(a, b Export) int {
 		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Pseudo, b.Pseudo))

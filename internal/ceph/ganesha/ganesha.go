@@ -73,7 +73,8 @@ func (c Change) String() string { return c.What }
 
 // Do executes the change. Errors are those of ceph.Objects.
 func (c Change) Do(ctx context.Context, commander ceph.Commander) (err error) {
-	switch objects := ceph.ObjectsOf(commander); {
+	objects := ceph.ObjectsOf(commander)
+	switch {
 	case !c.Remove && c.Key == "":
 		return objects.WriteObject(ctx, c.Object, c.Data)
 	case !c.Remove:
@@ -83,6 +84,8 @@ func (c Change) Do(ctx context.Context, commander ceph.Commander) (err error) {
 	default:
 		err = objects.RemoveOmapKey(ctx, c.Object, c.Key, liftGrace)
 	}
+
+	// Removing what is absent counts as done.
 	if ceph.NotFound(err) {
 		return nil
 	}
@@ -117,13 +120,16 @@ func liftGrace(epochs []byte, members map[string][]byte) []byte {
 			return epochs
 		}
 	}
+
+	// The second epoch is the recovery epoch, and zero means that there is no grace period.
 	clear(epochs[min(8, len(epochs)):])
 	return epochs
 }
 
 // Members returns the flags in the grace database by node ID, or nil if there is no database.
 func (c Cluster) Members(ctx context.Context, objects ceph.Objects) (map[string][]byte, error) {
-	if epochs, err := c.Read(ctx, objects, grace); len(epochs) == 0 {
+	epochs, err := c.Read(ctx, objects, grace)
+	if len(epochs) == 0 {
 		return nil, err
 	}
 	return objects.Omap(ctx, c.Object(grace))

@@ -29,7 +29,7 @@ type rule struct {
 	stops bool
 	// everywhere means that it concerns all subjects of these kinds.
 	everywhere bool
-	// down is that of Check.
+	// down is the value of Check.Down.
 	down string
 	// remedy is empty for a code that is rare in small clusters.
 	remedy remedy
@@ -188,13 +188,14 @@ func ruleOf(code, message string) rule {
 		code = strings.Replace(code, "MDS_HEALTH_", "MDS_", 1)
 		code = strings.TrimSuffix(code, "_MANY")
 	}
-	r, known := rules[code]
+
+	meaning, known := rules[code]
 	switch {
 	case code == "OSDMAP_FLAGS" && strings.Contains(message, "pause"):
-		r.stops = true
-		return r
+		meaning.stops = true
+		return meaning
 	case known:
-		return r
+		return meaning
 	case strings.HasPrefix(code, "OSD_") && strings.HasSuffix(code, "_DOWN"):
 		return rule{concerns: clusterOnly, down: "osd", remedy: osdDown} // a CRUSH bucket; OSD_DOWN names its OSDs
 	}

@@ -52,25 +52,25 @@ func Reported(code, severity, message string) Check {
 }
 
 func interpret(code string, raised status.Check) Check {
-	r := ruleOf(code, raised.Summary.Message)
-	c := Check{Code: code, Message: raised.Summary.Message, Down: r.down, rule: r}
-	c.Muted = raised.Muted && !r.stops
-	c.Problem = r.stops || (raised.Severity == status.HealthErr && !c.Muted)
+	meaning := ruleOf(code, raised.Summary.Message)
+	check := Check{Code: code, Message: raised.Summary.Message, Down: meaning.down, rule: meaning}
+	check.Muted = raised.Muted && !meaning.stops
+	check.Problem = meaning.stops || (raised.Severity == status.HealthErr && !check.Muted)
 
-	for _, d := range raised.Detail {
-		c.Details = append(c.Details, strings.TrimSpace(d.Message))
+	for _, detail := range raised.Detail {
+		check.Details = append(check.Details, strings.TrimSpace(detail.Message))
 	}
-	lines := append([]string{raised.Summary.Message}, c.Details...)
-	c.Remedy = r.remedy.text(lines)
+	lines := append([]string{raised.Summary.Message}, check.Details...)
+	check.Remedy = meaning.remedy.text(lines)
 
-	c.partial = len(raised.Detail) >= shortestLimit
+	check.partial = len(raised.Detail) >= shortestLimit
 	for _, line := range lines {
-		c.named = append(c.named, namesIn(line)...)
+		check.named = append(check.named, namesIn(line)...)
 		if strings.Contains(line, "...") || strings.HasPrefix(line, "Truncated") {
-			c.partial = true
+			check.partial = true
 		}
 	}
-	return c
+	return check
 }
 
 // Names returns what the check names, once each and in the forms of Subject.Names.
@@ -120,17 +120,17 @@ func (s Subject) Has(name string) bool {
 }
 
 // About returns the checks that concern a subject. If Ceph does not say whether one does, it is a warning.
-func About(checks []Check, s Subject) (found []Check) {
-	for _, c := range checks {
+func About(checks []Check, subject Subject) (found []Check) {
+	for _, check := range checks {
 		switch {
-		case c.Muted || c.rule.concerns&s.Kind == 0:
+		case check.Muted || check.rule.concerns&subject.Kind == 0:
 			continue
-		case c.rule.everywhere || slices.ContainsFunc(c.named, s.Has):
-			found = append(found, c)
-		case len(c.named) == 0 || c.partial:
-			c.Problem = false
-			c.Message += " (in the cluster; Ceph does not list all that it affects)"
-			found = append(found, c)
+		case check.rule.everywhere || slices.ContainsFunc(check.named, subject.Has):
+			found = append(found, check)
+		case len(check.named) == 0 || check.partial:
+			check.Problem = false
+			check.Message += " (in the cluster; Ceph does not list all that it affects)"
+			found = append(found, check)
 		}
 	}
 	return found

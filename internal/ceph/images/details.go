@@ -59,33 +59,33 @@ func (r Reader) Details(ctx context.Context, image Image, pools map[int]string) 
 		return Details{}, false, nil
 	}
 
-	d := Details{Size: number(header["size"]), Metadata: map[string]string{}}
+	details := Details{Size: number(header["size"]), Metadata: map[string]string{}}
 	if utime := header["create_timestamp"]; len(utime) >= 4 { // its seconds come first
-		d.Created = time.Unix(int64(number(utime[:4])), 0).UTC()
+		details.Created = time.Unix(int64(number(utime[:4])), 0).UTC()
 	}
 	for key, value := range header {
 		if name, ok := strings.CutPrefix(key, "metadata_"); ok {
-			d.Metadata[name] = string(value)
+			details.Metadata[name] = string(value)
 		}
 	}
 
 	first := image.object(prefix + ".0000000000000000")
 	if id, ok := header["data_pool_id"]; ok {
-		d.DataPool = pools[int(number(id))]
-		first.Pool = d.DataPool
+		details.DataPool = pools[int(number(id))]
+		first.Pool = details.DataPool
 	}
 	data, err := r.objects.ReadObject(ctx, first, maxObject)
 	if err != nil && !ceph.NotFound(err) {
 		return Details{}, false, fmt.Errorf("reading the start of image %s: %w", image, err)
 	}
-	d.Content = contentOf(data)
+	details.Content = contentOf(data)
 
 	objectSize := uint64(1) << min(number(header["order"]), maxOrder)
-	d.Used, d.Written, err = r.sample(ctx, first, prefix, d.Size, objectSize)
+	details.Used, details.Written, err = r.sample(ctx, first, prefix, details.Size, objectSize)
 	if err != nil {
 		return Details{}, false, fmt.Errorf("reading the objects of image %s: %w", image, err)
 	}
-	return d, true, nil
+	return details, true, nil
 }
 
 // sampleSize is the number of objects in an image of 1 GiB.

@@ -83,16 +83,18 @@ func (r Reader) Groups(ctx context.Context, at Location) (map[string]string, err
 }
 
 func (r Reader) list(ctx context.Context, at Location, object string) (map[string]string, error) {
-	kv, err := r.objects.Omap(ctx, at.object(object))
+	omap, err := r.objects.Omap(ctx, at.object(object))
 	if err != nil {
 		return nil, fmt.Errorf("reading %s of pool %s: %w", object, at.Pool, err)
 	}
+
 	names := map[string]string{}
-	for key, value := range kv {
+	for key, value := range omap {
 		id, ok := strings.CutPrefix(key, keyID)
 		if !ok {
 			continue // reverse index and directory state
 		}
+
 		name, _, err := decodeString(value)
 		if err != nil {
 			return nil, fmt.Errorf("reading key %s of %s of pool %s: %w", key, object, at.Pool, err)
@@ -109,6 +111,7 @@ func (r Reader) Mirrored(ctx context.Context, at Location) (map[string]bool, err
 	if err != nil {
 		return nil, err
 	}
+
 	state := map[string]bool{}
 	for _, image := range m.Images {
 		state[image.ID] = image.Enabled

@@ -49,12 +49,13 @@ func (r Reader) optionalOmap(ctx context.Context, at Location, object string) (m
 
 // Namespaces lists the RBD namespaces of a replicated pool, sorted, without the default one.
 func (r Reader) Namespaces(ctx context.Context, pool string) ([]string, error) {
-	kv, err := r.optionalOmap(ctx, Location{Pool: pool}, "rbd_namespace")
+	omap, err := r.optionalOmap(ctx, Location{Pool: pool}, "rbd_namespace")
 	if err != nil {
 		return nil, err
 	}
+
 	var names []string
-	for key := range kv {
+	for key := range omap {
 		if name, ok := strings.CutPrefix(key, keyName); ok {
 			names = append(names, name)
 		}
@@ -73,10 +74,12 @@ func (r Reader) List(ctx context.Context, at Location) ([]Image, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var list []Image
 	for id, name := range names {
 		list = append(list, Image{Location: at, ID: id, Name: name})
 	}
+
 	for key, value := range trash {
 		id, ok := strings.CutPrefix(key, keyID)
 		if !ok {
@@ -90,6 +93,7 @@ func (r Reader) List(ctx context.Context, at Location) ([]Image, error) {
 		}
 		list = append(list, Image{Location: at, ID: id, Name: name, Trashed: true})
 	}
+
 	slices.SortFunc(list, func(a, b Image) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	return list, nil
 }
@@ -105,17 +109,19 @@ type Links struct {
 // has no links.
 func (r Reader) Links(ctx context.Context, image Image) (Links, error) {
 	links := Links{DataPool: -1, ParentPool: -1}
-	kv, err := r.optionalOmap(ctx, image.Location, "rbd_header."+image.ID)
+	header, err := r.optionalOmap(ctx, image.Location, "rbd_header."+image.ID)
 	if err != nil {
 		return links, err
 	}
-	if raw, ok := kv["data_pool_id"]; ok {
+
+	if raw, ok := header["data_pool_id"]; ok {
 		if len(raw) != poolIDSize {
 			return links, fmt.Errorf("reading the data pool of %s: %w", image, errFormat)
 		}
 		links.DataPool = int(binary.LittleEndian.Uint64(raw))
 	}
-	if raw, ok := kv["parent"]; ok {
+
+	if raw, ok := header["parent"]; ok {
 		links.ParentPool, links.ParentNamespace, links.ParentID, err = decodeParent(raw)
 		if err != nil {
 			return links, fmt.Errorf("reading the parent of %s: %w", image, err)
@@ -134,6 +140,7 @@ func decodeParent(raw []byte) (pool int, namespace, imageID string, err error) {
 	if oldestDecoder > 2 {
 		return -1, "", "", errFormat
 	}
+
 	pool = int(binary.LittleEndian.Uint64(raw[headerSize:]))
 	rest := raw[headerSize+poolIDSize:]
 	if version >= 2 {
@@ -154,6 +161,6 @@ func IsBookkeeping(object string) bool {
 		"rbd_mirror_leader", "rbd_mirror_snapshot_schedule", "rbd_trash_purge_schedule", MirroringRecord:
 		return true
 	}
-	return slices.ContainsFunc([]string{"rbd_mirror_instance.", "csi.volumes.", "csi.snaps.", "csi.groups."},
-		func(prefix string) bool { return strings.HasPrefix(object, prefix) })
+	prefixes := []string{"rbd_mirror_instance.", "csi.volumes.", "csi.snaps.", "csi.groups."}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(object, prefix) })
 }

@@ -30,15 +30,22 @@ func Busiest(ctx context.Context, c ceph.Commander) (map[string]Load, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, entry := range report.Stats {
 			for key, values := range entry {
-				v := map[string]float64{}
+				byColumn := map[string]float64{}
 				for i := range min(len(values), len(report.Columns)) {
-					v[report.Columns[i]] = values[i]
+					byColumn[report.Columns[i]] = values[i]
 				}
+
 				pool, image, _ := strings.Cut(key, "/")
 				loads[report.Pools[pool]+"/"+image] = Load{
-					v["read_ops"], v["write_ops"], v["read_bytes"], v["write_bytes"], v["read_latency"] / 1e9, v["write_latency"] / 1e9,
+					Reads:        byColumn["read_ops"],
+					Writes:       byColumn["write_ops"],
+					ReadBytes:    byColumn["read_bytes"],
+					WriteBytes:   byColumn["write_bytes"],
+					ReadLatency:  byColumn["read_latency"] / 1e9,
+					WriteLatency: byColumn["write_latency"] / 1e9,
 				}
 			}
 		}

@@ -84,37 +84,39 @@ const (
 
 // Mirroring reads a location's mirroring. It is disabled if the location does not exist.
 func (r Reader) Mirroring(ctx context.Context, at Location) (Mirroring, error) {
-	m := Mirroring{Mode: ModeDisabled, RemoteNamespace: at.Namespace}
-	kv, err := r.optionalOmap(ctx, at, mirroring)
+	result := Mirroring{Mode: ModeDisabled, RemoteNamespace: at.Namespace}
+	omap, err := r.optionalOmap(ctx, at, mirroring)
 	if err != nil {
-		return m, err
+		return result, err
 	}
+
 	reports := map[string]map[string]Report{}
 	// Images sort before their reports.
-	for _, key := range slices.Sorted(maps.Keys(kv)) {
-		d := &decoder{rest: kv[key]}
+	for _, key := range slices.Sorted(maps.Keys(omap)) {
+		dec := &decoder{rest: omap[key]}
 		_, subject, isReport := strings.Cut(key, "status_global_")
 		switch {
 		case key == "mirror_mode":
-			m.Mode = d.enum(ModeDisabled, ModeImage, ModePool, ModeInitOnly)
+			result.Mode = dec.enum(ModeDisabled, ModeImage, ModePool, ModeInitOnly)
 		case key == "remote_namespace":
-			m.RemoteNamespace = d.text()
+			result.RemoteNamespace = dec.text()
 		case strings.HasPrefix(key, "mirror_peer_"):
-			m.Peers = append(m.Peers, d.peer())
+			result.Peers = append(result.Peers, dec.peer())
 		case strings.HasPrefix(key, keyImage) && !strings.HasPrefix(key, "image_map_"):
-			image := d.image(strings.TrimPrefix(key, keyImage))
-			m.Images = append(m.Images, image)
+			image := dec.image(strings.TrimPrefix(key, keyImage))
+			result.Images = append(result.Images, image)
 			reports[image.GlobalID] = image.Reports
 		case isReport:
 			if id, site, _ := strings.Cut(subject, "_"); reports[id] != nil {
-				reports[id][site] = d.report()
+				reports[id][site] = dec.report()
 			}
 		}
-		if d.failed {
-			return m, fmt.Errorf("reading key %s of %s of %s: %w", key, mirroring, at, errFormat)
+
+		if dec.failed {
+			return result, fmt.Errorf("reading key %s of %s of %s: %w", key, mirroring, at, errFormat)
 		}
 	}
-	return m, nil
+	return result, nil
 }
 
 // Orphans returns the non-primary images of a location that its counterpart in peer
@@ -127,6 +129,7 @@ func (r Reader) Orphans(ctx context.Context, at Location, peer Reader) (orphans 
 	if len(own.Images) == 0 {
 		return nil, nil
 	}
+
 	other, err := peer.Mirroring(ctx, Location{Pool: at.Pool, Namespace: own.RemoteNamespace})
 	if err != nil {
 		return nil, err
@@ -135,10 +138,12 @@ func (r Reader) Orphans(ctx context.Context, at Location, peer Reader) (orphans 
 	for _, image := range other.Images {
 		atPeer[image.GlobalID] = true
 	}
+
 	names, err := r.Names(ctx, at)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, image := range own.Images {
 		if atPeer[image.GlobalID] {
 			continue
@@ -162,6 +167,7 @@ func (r Reader) NonPrimary(ctx context.Context, at Location, id string) (bool, e
 	if err != nil {
 		return false, err
 	}
+
 	features := (&decoder{rest: header["features"]}).number()
 	if features&featureNonPrimary != 0 {
 		return true, nil
@@ -169,6 +175,7 @@ func (r Reader) NonPrimary(ctx context.Context, at Location, id string) (bool, e
 	if features&featureJournaling == 0 {
 		return false, nil
 	}
+
 	journal, err := r.optionalOmap(ctx, at, "journal."+id)
 	if err != nil {
 		return false, err
@@ -179,11 +186,12 @@ func (r Reader) NonPrimary(ctx context.Context, at Location, id string) (bool, e
 			last = max(last, key)
 		}
 	}
-	d := &decoder{rest: journal[last]} // cls::journal::Tag
-	d.header()
-	d.take(8 + 8 + 4) // its ID, its class and the length of librbd::journal::TagData
-	owner := d.text()
-	return owner != "" || d.failed, nil
+
+	dec := &decoder{rest: journal[last]} // cls::journal::Tag
+	dec.header()
+	dec.take(8 + 8 + 4) // its ID, its class and the length of librbd::journal::TagData
+	owner := dec.text()
+	return owner != "" || dec.failed, nil
 }
 
 // decoder reads Ceph's encoding. After a failure it returns zero values.

@@ -45,6 +45,7 @@ func (r Reader) Usage(ctx context.Context, pool string, pools map[int]string) ([
 	if err != nil {
 		return nil, err
 	}
+
 	var all []Usage
 	for _, namespace := range append(namespaces, "") {
 		at := Location{pool, namespace}
@@ -63,40 +64,47 @@ func (r Reader) Usage(ctx context.Context, pool string, pools map[int]string) ([
 			}
 		}
 	}
+
+	// The headers are read in parallel. An image without a valid object map is left for the listing below.
 	var mu sync.Mutex
 	unmapped := map[string][]layout{} // by data pool
 	group, reading := errgroup.WithContext(ctx)
 	group.SetLimit(32)
 	for i := range all {
 		group.Go(func() error {
-			u := &all[i]
-			header, err := r.optionalOmap(reading, u.Location, "rbd_header."+u.ID)
+			usage := &all[i]
+			header, err := r.optionalOmap(reading, usage.Location, "rbd_header."+usage.ID)
 			if err != nil {
 				return err
 			}
+
 			prefix, _, _ := decodeString(header["object_prefix"])
 			if prefix == "" {
 				return nil // the image is being created or removed
 			}
-			u.Size = number(header["size"])
+
+			usage.Size = number(header["size"])
 			objectSize := uint64(1) << number(header["order"])
 			hasValidObjectMap := number(header["features"])&featureObjectMap != 0 && number(header["flags"])&objectMapInvalid == 0
 			if hasValidObjectMap {
-				return r.readObjectMap(reading, u, objectSize)
+				return r.readObjectMap(reading, usage, objectSize)
 			}
+
 			dataPool := pool
 			if id, ok := header["data_pool_id"]; ok {
 				dataPool = pools[int(number(id))]
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			unmapped[dataPool] = append(unmapped[dataPool], layout{u, prefix, objectSize})
+			unmapped[dataPool] = append(unmapped[dataPool], layout{usage, prefix, objectSize})
 			return nil
 		})
 	}
+
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, countTime)
 	defer cancel()
 	for dataPool, images := range unmapped {
@@ -116,16 +124,17 @@ func (u *Usage) allocate(objects, objectSize uint64) { u.Used = new(min(objects*
 
 // readObjectMap decodes a ceph::BitVector<2>: a header of 10 bytes, the number of objects in 8, then two bits for each,
 // from the high ones down, which are zero if it does not exist.
-func (r Reader) readObjectMap(ctx context.Context, u *Usage, objectSize uint64) error {
+func (r Reader) readObjectMap(ctx context.Context, usage *Usage, objectSize uint64) error {
 	const countOffset = 10
 	const start = countOffset + 8
-	raw, err := r.objects.ReadObject(ctx, u.object("rbd_object_map."+u.ID), maxObjectMap)
+	raw, err := r.objects.ReadObject(ctx, usage.object("rbd_object_map."+usage.ID), maxObjectMap)
 	if ceph.Unreachable(err) {
 		return err
 	}
 	if len(raw) < start || number(raw[countOffset:])/4 >= uint64(len(raw)-start) {
 		return nil // gone, too large or damaged
 	}
+
 	count := number(raw[countOffset:])
 	objects := 0
 	for i, b := range raw[start : start+(count+3)/4] {
@@ -134,7 +143,8 @@ func (r Reader) readObjectMap(ctx context.Context, u *Usage, objectSize uint64) 
 		}
 		objects += bits.OnesCount8((b | b>>1) & 0x55) // the pairs of bits that are not zero
 	}
-	u.allocate(uint64(objects), objectSize)
+
+	usage.allocate(uint64(objects), objectSize)
 	return nil
 }
 
@@ -144,6 +154,7 @@ func (r Reader) countObjects(ctx context.Context, pool string, images []layout) 
 	for _, l := range images {
 		counts[l.prefix] = 0
 	}
+
 	// The first object that is not skipped ends the listing.
 	rest, err := r.objects.ListObjects(ctx, pool, 1, func(name string) bool {
 		prefix := name[:max(strings.LastIndexByte(name, '.'), 0)]
@@ -155,6 +166,7 @@ func (r Reader) countObjects(ctx context.Context, pool string, images []layout) 
 	if err != nil || len(rest) > 0 {
 		return
 	}
+
 	for _, l := range images {
 		l.usage.allocate(counts[l.prefix], l.objectSize)
 	}

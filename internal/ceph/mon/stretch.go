@@ -15,6 +15,7 @@ type Location map[string]string
 // earlier releases.
 func (l *Location) UnmarshalJSON(b []byte) error {
 	*l = Location{}
+
 	var text string
 	if json.Unmarshal(b, &text) == nil {
 		for pair := range strings.SplitSeq(strings.Trim(text, "{}"), ",") {
@@ -24,9 +25,11 @@ func (l *Location) UnmarshalJSON(b []byte) error {
 		}
 		return nil
 	}
-	if json.Unmarshal(b, (*map[string]string)(l)) == nil { // as it is encoded in a backup
+	// A backup encodes the location as a plain map.
+	if json.Unmarshal(b, (*map[string]string)(l)) == nil {
 		return nil
 	}
+
 	var pairs []struct{ Key, Val string }
 	err := json.Unmarshal(b, &pairs)
 	for _, p := range pairs {

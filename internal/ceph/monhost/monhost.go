@@ -47,6 +47,7 @@ func Split(list string) []string {
 		}
 		from = to + 1
 	}
+
 	for i, c := range list {
 		switch {
 		case c == '[':
@@ -70,25 +71,28 @@ func Addrs(entry string) ([]Addr, error) {
 	if Vector(entry) {
 		words = strings.Split(entry[1:len(entry)-1], ",")
 	}
+
 	var addrs []Addr
 	for _, word := range words {
-		a := Addr{}
+		addr := Addr{}
 		text := strings.TrimSpace(word)
 		for _, proto := range []string{V1, V2} {
 			if rest, ok := strings.CutPrefix(text, proto+":"); ok {
-				a.Proto = proto
+				addr.Proto = proto
 				text = rest
 				break
 			}
 		}
+
 		var err error
-		if a.AddrPort, err = netip.ParseAddrPort(text); err != nil {
+		addr.AddrPort, err = netip.ParseAddrPort(text)
+		if err != nil {
 			return nil, fmt.Errorf("reading the mon's address %q: %w", entry, err)
 		}
-		if a.Port() == 0 {
+		if addr.Port() == 0 {
 			return nil, fmt.Errorf("reading the mon's address %q: it has no port", entry)
 		}
-		addrs = append(addrs, a)
+		addrs = append(addrs, addr)
 	}
 	return addrs, nil
 }

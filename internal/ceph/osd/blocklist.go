@@ -43,15 +43,17 @@ func decodeRanges(out []byte) ([]BlockedRange, error) {
 	if err := decoder.Decode(&entries); err != nil {
 		return nil, err
 	}
+
 	var ranges []BlockedRange
-	for _, e := range entries {
-		_, length, _ := strings.Cut(e.Range, "/")
+	for _, entry := range entries {
+		_, length, _ := strings.Cut(entry.Range, "/")
 		bits, err := strconv.Atoi(length)
-		prefix := netip.PrefixFrom(ceph.IPOf(e.Range), bits)
+		prefix := netip.PrefixFrom(ceph.IPOf(entry.Range), bits)
 		if err != nil || !prefix.IsValid() {
-			return nil, fmt.Errorf("%q is not a range", e.Range)
+			return nil, fmt.Errorf("%q is not a range", entry.Range)
 		}
-		until, err := time.Parse("2006-01-02T15:04:05.999999-0700", e.Until)
+
+		until, err := time.Parse("2006-01-02T15:04:05.999999-0700", entry.Until)
 		if err != nil {
 			return nil, err
 		}

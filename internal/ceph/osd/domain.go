@@ -14,23 +14,26 @@ func FailureDomain(pools []Pool, rules []crush.Rule, tree Tree) string {
 	for _, n := range tree.Nodes {
 		level[n.Type] = n.TypeID
 	}
-	best := ""
-	for _, p := range pools {
-		for _, r := range rules {
-			if r.ID != p.CrushRule {
+
+	smallest := ""
+	for _, pool := range pools {
+		for _, rule := range rules {
+			if rule.ID != pool.CrushRule {
 				continue
 			}
-			for _, t := range spreads(r, p.PeeringBuckets > 0) {
-				if id, ok := level[t]; ok && (best == "" || id < level[best]) {
-					best = t
+			for _, bucketType := range spreads(rule, pool.PeeringBuckets > 0) {
+				id, ok := level[bucketType]
+				if ok && (smallest == "" || id < level[smallest]) {
+					smallest = bucketType
 				}
 			}
 		}
 	}
-	if best == "" {
+
+	if smallest == "" {
 		return "host"
 	}
-	return best
+	return smallest
 }
 
 // spreads returns the bucket types across which a rule spreads replicas. A rule that chooses
@@ -55,17 +58,18 @@ func (t Tree) Buckets(bucketType string) map[string]string {
 	for _, n := range t.Nodes {
 		unvisited[n.ID] = n
 	}
+
 	out := map[string]string{}
 	for _, bucket := range t.Nodes {
 		if bucket.Type != bucketType {
 			continue
 		}
 		for queue := []int{bucket.ID}; len(queue) > 0; queue = queue[1:] {
-			n := unvisited[queue[0]]
+			node := unvisited[queue[0]]
 			delete(unvisited, queue[0])
-			queue = append(queue, n.Children...)
-			if n.Type == "osd" {
-				out[n.Name] = bucket.Name
+			queue = append(queue, node.Children...)
+			if node.Type == "osd" {
+				out[node.Name] = bucket.Name
 			}
 		}
 	}

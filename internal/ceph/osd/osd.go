@@ -109,23 +109,25 @@ func (c Client) OkToStop(ctx context.Context, max int, ids ...int) (StopAnswer, 
 	if max > len(ids) {
 		cmd.Args["max"] = max
 	}
-	r, err := c.c.Mgr(ctx, cmd)
-	var e *ceph.Error
-	if errors.As(err, &e) && e.Errno == syscall.EBUSY && len(r.Out) > 0 {
-		a, derr := ceph.Decode[StopAnswer](cmd.Prefix, r.Out)
-		if derr != nil {
-			return StopAnswer{}, derr
+
+	reply, err := c.c.Mgr(ctx, cmd)
+	var refusal *ceph.Error
+	if errors.As(err, &refusal) && refusal.Errno == syscall.EBUSY && len(reply.Out) > 0 {
+		answer, decodeErr := ceph.Decode[StopAnswer](cmd.Prefix, reply.Out)
+		if decodeErr != nil {
+			return StopAnswer{}, decodeErr
 		}
-		if a.OK {
+		if answer.OK {
 			// An error together with "ok" is contradictory, so do not trust the reply.
 			return StopAnswer{}, err
 		}
-		return a, nil
+		return answer, nil
 	}
+
 	if err != nil {
 		return StopAnswer{}, err
 	}
-	return ceph.Decode[StopAnswer](cmd.Prefix, r.Out)
+	return ceph.Decode[StopAnswer](cmd.Prefix, reply.Out)
 }
 
 // SafeToDestroy checks which of the OSDs can be destroyed without losing durability. Ceph exits 0
@@ -155,36 +157,37 @@ type Safety struct {
 // Safety reads the OSD map and then calls SafeToDestroy, as the final check before an OSD is
 // destroyed. EAGAIN is reported as not safe rather than as an error.
 func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
-	m, err := c.Dump(ctx)
+	osdMap, err := c.Dump(ctx)
 	if err != nil {
 		return Safety{}, err
 	}
-	o, ok := m.Find(id)
+	entry, ok := osdMap.Find(id)
 	if !ok {
 		return Safety{Why: fmt.Sprintf("osd.%d does not exist", id)}, nil
 	}
-	s := Safety{Exists: true, Destroyed: o.Destroyed(), Up: bool(o.Up)}
-	a, err := c.SafeToDestroy(ctx, id)
-	var e *ceph.Error
+
+	safety := Safety{Exists: true, Destroyed: entry.Destroyed(), Up: bool(entry.Up)}
+	answer, err := c.SafeToDestroy(ctx, id)
+	var refusal *ceph.Error
 	switch {
-	case errors.As(err, &e) && e.Errno == syscall.EAGAIN:
-		s.Why = e.Status
-		s.Unreported = true
+	case errors.As(err, &refusal) && refusal.Errno == syscall.EAGAIN:
+		safety.Why = refusal.Status
+		safety.Unreported = true
 	case err != nil:
 		return Safety{}, err
-	case a.IsSafe(id):
-		s.Safe = true
-	case slices.Contains(a.Active, id):
-		s.Why = "PGs are mapped to it"
-	case slices.Contains(a.StoredPGs, id):
-		s.Why = "it stores PG data and not all PGs are active+clean"
-	case slices.Contains(a.MissingStats, id):
-		s.Why = "it is down, and not all PGs are active+clean"
-		s.Unreported = true
+	case answer.IsSafe(id):
+		safety.Safe = true
+	case slices.Contains(answer.Active, id):
+		safety.Why = "PGs are mapped to it"
+	case slices.Contains(answer.StoredPGs, id):
+		safety.Why = "it stores PG data and not all PGs are active+clean"
+	case slices.Contains(answer.MissingStats, id):
+		safety.Why = "it is down, and not all PGs are active+clean"
+		safety.Unreported = true
 	default:
-		s.Why = "Ceph's answer does not mention it"
+		safety.Why = "Ceph's answer does not mention it"
 	}
-	return s, nil
+	return safety, nil
 }
 
 // Out marks an OSD out, so that its PGs move away. It is idempotent. A missing id is skipped by

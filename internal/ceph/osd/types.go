@@ -201,7 +201,7 @@ func (t Tree) parents() map[int]*Node {
 func location(parent map[int]*Node, id int) map[string]string {
 	loc := map[string]string{}
 	for p, ok := parent[id]; ok; p, ok = parent[p.ID] {
-		if _, observed := loc[p.Type]; observed {
+		if _, visited := loc[p.Type]; visited {
 			break // guard against cycles
 		}
 		loc[p.Type] = p.Name

@@ -134,15 +134,18 @@ func (s Stat) Except(good func(state string) bool) string {
 	if unreported != 0 {
 		bad = append(bad, "unknown")
 	}
+
 	slices.Sort(bad)
 	return strings.Join(slices.Compact(bad), ", ")
 }
 
 // LacksData reports whether objects are unfound, or PGs wait for an OSD that may have their latest writes.
 func (s Stat) LacksData() bool {
-	return s.UnfoundObjects > 0 || slices.ContainsFunc(s.ByState, func(c Count) bool {
-		return slices.ContainsFunc([]string{"down", "incomplete", "recovery_unfound", "backfill_unfound"}, func(word string) bool { return HasState(c.Name, word) })
-	})
+	flags := []string{"down", "incomplete", "recovery_unfound", "backfill_unfound"}
+	lacksData := func(count Count) bool {
+		return slices.ContainsFunc(flags, func(word string) bool { return HasState(count.Name, word) })
+	}
+	return s.UnfoundObjects > 0 || slices.ContainsFunc(s.ByState, lacksData)
 }
 
 // errNotReady: the mgr has just started and has not heard of all PGs.
@@ -151,17 +154,17 @@ var errNotReady = errors.New("the mgr has no PG statistics yet")
 // Stat reads the PG summary. If the mgr is not ready it returns a *ceph.DecodeError, never EAGAIN.
 func (c Client) Stat(ctx context.Context) (Stat, error) {
 	cmd := ceph.Query("pg stat")
-	r, err := ceph.MgrJSON[struct {
+	reply, err := ceph.MgrJSON[struct {
 		Ready   bool `json:"pg_ready"`
 		Summary Stat `json:"pg_summary"`
 	}](ctx, c.c, cmd)
 	if err != nil {
 		return Stat{}, err
 	}
-	if !r.Ready {
+	if !reply.Ready {
 		return Stat{}, &ceph.DecodeError{Prefix: cmd.Prefix, Err: errNotReady}
 	}
-	return r.Summary, nil
+	return reply.Summary, nil
 }
 
 // Dump reads the state and placement of every PG. If the mgr is not ready it returns a
@@ -218,7 +221,7 @@ func (c Client) Remapped(ctx context.Context) ([]PG, error) {
 }
 
 func (c Client) list(ctx context.Context, cmd ceph.Command) ([]PG, error) {
-	r, err := ceph.MgrJSON[struct {
+	reply, err := ceph.MgrJSON[struct {
 		Ready bool `json:"pg_ready"`
 		PGs   []PG `json:"pg_stats"`
 		Stuck []PG `json:"stuck_pg_stats"`
@@ -226,10 +229,10 @@ func (c Client) list(ctx context.Context, cmd ceph.Command) ([]PG, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.Ready {
+	if !reply.Ready {
 		return nil, &ceph.DecodeError{Prefix: cmd.Prefix, Err: errNotReady}
 	}
-	return append(r.PGs, r.Stuck...), nil
+	return append(reply.PGs, reply.Stuck...), nil
 }
 
 // OnOSD reads the PGs that have the OSD in their up or acting set. EAGAIN: it

@@ -49,13 +49,20 @@ func (m *Map) UnmarshalJSON(b []byte) error {
 		Stretch  osd.Stretch        `json:"stretch_mode"`
 		Release  string             `json:"require_osd_release"`
 	}
+
 	if err := json.Unmarshal(b, &dump); err != nil {
 		return err
 	}
 	if dump.Pools == nil {
 		return errors.New("the OSD map has no list of pools")
 	}
-	*m = Map{Pools: make(map[string]Detail, len(dump.Pools)), Profiles: dump.Profiles, RuleUsers: map[int]int{}, StretchMode: dump.Stretch, Release: dump.Release}
+	*m = Map{
+		Pools:       make(map[string]Detail, len(dump.Pools)),
+		Profiles:    dump.Profiles,
+		RuleUsers:   map[int]int{},
+		StretchMode: dump.Stretch,
+		Release:     dump.Release,
+	}
 	for _, p := range dump.Pools {
 		p.ID = p.Pool
 		m.Pools[p.Name] = p.Detail
@@ -108,17 +115,19 @@ func (d Detail) Setting(key string) (value, unset string) {
 	default:
 		return "", ""
 	}
-	switch v := d.Options[key].(type) {
+
+	// The remaining variables are in Options, which lacks those that are at their default.
+	switch option := d.Options[key].(type) {
 	case nil:
 		return unset, unset
 	case float64:
 		// The numbers of Checksummer::CSumType.
 		sums := []string{"unset", "none", "xxhash32", "xxhash64", "crc32c", "crc32c_16", "crc32c_8"}
-		if key == "csum_type" && v >= 0 && int(v) < len(sums) {
-			return sums[int(v)], unset
+		if key == "csum_type" && option >= 0 && int(option) < len(sums) {
+			return sums[int(option)], unset
 		}
-		return strconv.FormatFloat(v, 'f', -1, 64), unset
+		return strconv.FormatFloat(option, 'f', -1, 64), unset
 	default:
-		return fmt.Sprint(v), unset
+		return fmt.Sprint(option), unset
 	}
 }

@@ -91,22 +91,25 @@ func (t Token) User() string { return "client." + t.ClientID }
 // ParseToken parses base64-encoded JSON. Errors never include its content.
 func ParseToken(text []byte) (t Token, err error) {
 	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
-	switch {
-	case err != nil:
+	if err != nil {
 		return Token{}, errors.New("the token is not base64")
-	case json.Unmarshal(raw, &t) != nil:
+	}
+	if err := json.Unmarshal(raw, &t); err != nil {
 		return Token{}, errors.New("the token is not base64-encoded JSON; it may be encoded twice")
-	case t.FSID == "" || t.ClientID == "" || t.Key.IsZero() || t.MonHost == "":
+	}
+	if t.FSID == "" || t.ClientID == "" || t.Key.IsZero() || t.MonHost == "" {
 		return Token{}, errors.New("the token lacks one of fsid, client_id, key and mon_host")
 	}
+
 	t.ClientID = strings.TrimPrefix(t.ClientID, "client.")
 	return t, nil
 }
 
 // Encode is the inverse of ParseToken. It orders the fields as Ceph does.
 func (t Token) Encode() ceph.Secret {
-	return ceph.NewSecret(base64.StdEncoding.EncodeToString(fmt.Appendf(nil, `{"fsid":%s,"client_id":%s,"key":%s,"mon_host":%s,"namespace":%s}`,
-		quote(t.FSID), quote(t.ClientID), quote(t.Key.Reveal()), quote(t.MonHost), quote(t.Namespace))))
+	text := fmt.Appendf(nil, `{"fsid":%s,"client_id":%s,"key":%s,"mon_host":%s,"namespace":%s}`,
+		quote(t.FSID), quote(t.ClientID), quote(t.Key.Reveal()), quote(t.MonHost), quote(t.Namespace))
+	return ceph.NewSecret(base64.StdEncoding.EncodeToString(text))
 }
 
 func quote(s string) []byte {
@@ -131,8 +134,11 @@ func PeerCredentials(ctx context.Context, r ceph.Recent, poolID int, peer images
 
 // SetPeerCredentials stores the key and mons of a peer together. Daemons use them within 30 seconds.
 func SetPeerCredentials(poolID int, peer images.Peer, t Token) ceph.Change {
-	return ceph.Change{What: "updating the key and mons of peer " + peer.SiteName, Command: ceph.Cmd("config-key set", "key", credentialsKey(poolID, peer)).
-		WithIn(fmt.Appendf(nil, `{"key": %s, "mon_host": %s}`, quote(t.Key.Reveal()), quote(t.MonHost)))}
+	credentials := fmt.Appendf(nil, `{"key": %s, "mon_host": %s}`, quote(t.Key.Reveal()), quote(t.MonHost))
+	return ceph.Change{
+		What:    "updating the key and mons of peer " + peer.SiteName,
+		Command: ceph.Cmd("config-key set", "key", credentialsKey(poolID, peer)).WithIn(credentials),
+	}
 }
 
 // Site identifies a cluster to its peers.
@@ -146,21 +152,23 @@ type Site struct {
 // RecentSite reads the Site, which may be up to ceph.RecentAge old. The user of a token may do so.
 func RecentSite(ctx context.Context, r ceph.Recent) (Site, error) {
 	return ceph.Shared(ctx, r, "rbd site", func(ctx context.Context, c ceph.Commander) (Site, error) {
-		s, err := ceph.MonJSON[Site](ctx, c, ceph.Query("fsid"))
+		site, err := ceph.MonJSON[Site](ctx, c, ceph.Query("fsid"))
 		if err != nil {
-			return s, err
+			return site, err
 		}
+
 		name, err := config.New(c).GetKey(ctx, "rbd/mirror/site_name")
 		if err != nil && !ceph.NotFound(err) {
-			return s, err
+			return site, err
 		}
-		s.Name = cmp.Or(name.Reveal(), s.FSID)
-		s.Pools = map[string]int{}
+		site.Name = cmp.Or(name.Reveal(), site.FSID)
+
+		site.Pools = map[string]int{}
 		list, err := pool.New(c).List(ctx)
 		for _, p := range list {
-			s.Pools[p.Name] = p.ID
+			site.Pools[p.Name] = p.ID
 		}
-		return s, err
+		return site, err
 	})
 }
 
@@ -182,6 +190,7 @@ func MirrorServices(ctx context.Context, c ceph.Commander) (map[int]PoolService,
 	if err != nil {
 		return nil, err
 	}
+
 	services := map[int]PoolService{}
 	daemons := all["rbd-mirror"]
 	for _, id := range slices.Sorted(maps.Keys(daemons)) {
@@ -192,13 +201,14 @@ func MirrorServices(ctx context.Context, c ceph.Commander) (map[int]PoolService,
 		if err != nil {
 			return nil, err
 		}
-		for poolID, p := range pools {
-			s := services[poolID]
-			s.Leader = s.Leader || p.Leader
-			for _, key := range slices.Sorted(maps.Keys(p.Callouts)) {
-				s.Callouts = append(s.Callouts, p.Callouts[key])
+
+		for poolID, reported := range pools {
+			service := services[poolID]
+			service.Leader = service.Leader || reported.Leader
+			for _, key := range slices.Sorted(maps.Keys(reported.Callouts)) {
+				service.Callouts = append(service.Callouts, reported.Callouts[key])
 			}
-			services[poolID] = s
+			services[poolID] = service
 		}
 	}
 	return services, nil

@@ -37,11 +37,13 @@ func (c Client) call(ctx context.Context, at images.Location, call tool.Call) ([
 	if c.runner == nil {
 		return nil, errors.New("this connection cannot run rbd")
 	}
+
 	call.Program = "rbd"
 	call.Args = append(slices.Clone(call.Args), "--pool="+at.Pool)
 	if at.Namespace != "" {
 		call.Args = append(call.Args, "--namespace="+at.Namespace)
 	}
+
 	out, err := c.runner.Run(ctx, call)
 	return out.Stdout, err
 }
@@ -118,13 +120,14 @@ func (c Client) LockOwners(ctx context.Context, image images.Image) ([]Watcher, 
 	if err != nil {
 		return nil, ignore(err, syscall.ENOENT)
 	}
+
 	locks, err := ceph.Decode[[]struct{ ID, Locker, Address string }]("rbd lock list", out)
 	var owners []Watcher
 	for _, lock := range locks {
-		w := Watcher{Address: lock.Address}
+		owner := Watcher{Address: lock.Address}
 		// Locks with another ID were added with rbd lock add.
-		if _, err := fmt.Sscanf(lock.ID+" "+lock.Locker, "auto %d client.%d", &w.Cookie, &w.Client); err == nil {
-			owners = append(owners, w)
+		if _, err := fmt.Sscanf(lock.ID+" "+lock.Locker, "auto %d client.%d", &owner.Cookie, &owner.Client); err == nil {
+			owners = append(owners, owner)
 		}
 	}
 	return owners, err
@@ -136,6 +139,7 @@ func (c Client) Destroy(ctx context.Context, image images.Image) error {
 	if err := ignore(c.purgeSnapshots(ctx, image), syscall.ENOENT); err != nil {
 		return err
 	}
+
 	args := []string{"remove", "--no-progress", "--image=" + image.Name}
 	if image.Trashed {
 		args = []string{"trash", "remove", "--no-progress", "--force", "--image-id=" + image.ID}
@@ -154,6 +158,7 @@ func (c Client) purgeSnapshots(ctx context.Context, image images.Image) error {
 	if err != nil || len(snapshots) == 0 {
 		return err
 	}
+
 	for _, s := range snapshots {
 		if s.Protected != "true" {
 			continue
@@ -162,6 +167,7 @@ func (c Client) purgeSnapshots(ctx context.Context, image images.Image) error {
 			return err
 		}
 	}
+
 	_, err = c.run(ctx, image.Location, 0, "snap", "purge", id, "--no-progress")
 	return err
 }

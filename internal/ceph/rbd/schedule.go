@@ -77,20 +77,22 @@ func ShortestInterval(schedules map[Level][]Schedule, namespace, imageID string)
 // Schedules reads a pool's schedules from where the mgr stores them, so it needs no mgr.
 func Schedules(ctx context.Context, objects ceph.Objects, pool string) (map[Level][]Schedule, error) {
 	at := ceph.Object{Pool: pool, Name: "rbd_mirror_snapshot_schedule"}
-	kv, err := objects.Omap(ctx, at)
+	omap, err := objects.Omap(ctx, at)
 	if err != nil && !ceph.NotFound(err) {
 		return nil, err
 	}
+
 	all := map[Level][]Schedule{}
-	for key, value := range kv { // POOL-ID[/NAMESPACE[/IMAGE-ID]]
+	for key, value := range omap { // POOL-ID[/NAMESPACE[/IMAGE-ID]]
 		list, err := ceph.Decode[[]Schedule](at.Name, value)
 		if err != nil {
 			return nil, err
 		}
 		slices.SortFunc(list, func(a, b Schedule) int { return cmp.Or(a.Minutes()-b.Minutes(), cmp.Compare(a.StartTime, b.StartTime)) })
+
 		_, rest, nested := strings.Cut(key, "/")
 		namespace, image, _ := strings.Cut(rest, "/")
-		all[Level{!nested, namespace, image}] = list
+		all[Level{WholePool: !nested, Namespace: namespace, ImageID: image}] = list
 	}
 	return all, nil
 }

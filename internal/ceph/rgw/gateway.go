@@ -36,19 +36,23 @@ func (g Gateway) Period(ctx context.Context, realm string) (period Document, err
 // relay runs the command against c.Via. radosgw-admin takes the keys for a URL only as arguments,
 // where other processes could read them. So it talks to a loopback port with a one-time key, and the
 // operator signs its requests.
-func (c Command) relay(ctx context.Context, r tool.Runner) ([]byte, error) {
+func (c Command) relay(ctx context.Context, runner tool.Runner) ([]byte, error) {
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
+
 	via := c.Via
 	token := rand.Text()
 	failures := make(chan error, 1)
 	server := &http.Server{ReadTimeout: toolTimeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !strings.Contains(r.Header.Get("Authorization"), token) || (r.URL.Path != "/admin/realm" && r.URL.Path != "/admin/realm/period") {
+		authorized := strings.Contains(r.Header.Get("Authorization"), token)
+		allowedPath := r.URL.Path == "/admin/realm" || r.URL.Path == "/admin/realm/period"
+		if !authorized || !allowedPath {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
+
 		body, err := io.ReadAll(io.LimitReader(r.Body, maxRootObject))
 		if err == nil {
 			body, err = via(r.Context(), r.Method, r.URL.RequestURI(), body)
@@ -61,6 +65,7 @@ func (c Command) relay(ctx context.Context, r tool.Runner) ([]byte, error) {
 			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
+
 		// The tool takes a chunked reply for an empty one, and `realm pull` even succeeds then.
 		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 		_, _ = w.Write(body) // the tool reports a short reply
@@ -73,7 +78,7 @@ func (c Command) relay(ctx context.Context, r tool.Runner) ([]byte, error) {
 	c.Flags = slices.Concat(c.Flags, []string{
 		"--url=http://" + listener.Addr().String(), "--access-key=" + token, "--secret=unused", "--uid=" + token,
 	})
-	out, err := c.run(ctx, r, toolTimeout)
+	out, err := c.run(ctx, runner, toolTimeout)
 	select {
 	case err = <-failures: // it says more than the exit code
 	default:

@@ -47,7 +47,8 @@ func (l Location) Has(ctx context.Context, c ceph.Commander, name string) (bool,
 // Locations returns the sorted locations in a zone or a part of one.
 func Locations(d Document) (all []Location) {
 	for key := range d {
-		if text := d.Text(key); text != "" && (key == "domain_root" || strings.HasSuffix(key, "_pool")) {
+		isLocation := key == "domain_root" || strings.HasSuffix(key, "_pool")
+		if text := d.Text(key); text != "" && isLocation {
 			all = append(all, Location(text))
 		}
 		for _, part := range slices.Concat(d.List(key), []Document{d.Child(key)}) {
@@ -92,15 +93,16 @@ func (r Remove) String() string { return fmt.Sprintf("deleting %d RADOS objects"
 
 // Do deletes the objects that still exist, in no particular order.
 func (r Remove) Do(ctx context.Context, c ceph.Commander) error {
-	b, err := backend(c)
+	objects, err := backend(c)
 	if err != nil {
 		return err
 	}
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(4)
 	for _, o := range r {
 		group.Go(func() error {
-			if err := b.RemoveObject(ctx, o); !ceph.NotFound(err) {
+			if err := objects.RemoveObject(ctx, o); !ceph.NotFound(err) {
 				return err
 			}
 			return nil
@@ -124,16 +126,17 @@ type Root struct {
 }
 
 // ReadRoot inspects RootPool for the realm with the given ID, which may be empty.
-func ReadRoot(ctx context.Context, c ceph.Commander, realmID string) (root Root, err error) {
-	objects, err := Location(RootPool).List(ctx, c, math.MaxInt)
+func ReadRoot(ctx context.Context, commander ceph.Commander, realmID string) (root Root, err error) {
+	objects, err := Location(RootPool).List(ctx, commander, math.MaxInt)
 	if err != nil {
 		return root, err
 	}
-	for _, o := range objects {
-		kind, rest, _ := strings.Cut(o.Name, ".")
+
+	for _, object := range objects {
+		kind, rest, _ := strings.Cut(object.Name, ".")
 		switch {
 		case kind == "zone_info" && realmID != "":
-			data, err := ceph.ObjectsOf(c).ReadObject(ctx, o, maxRootObject)
+			data, err := ceph.ObjectsOf(commander).ReadObject(ctx, object, maxRootObject)
 			if err != nil {
 				return root, err
 			}
@@ -146,18 +149,20 @@ func ReadRoot(ctx context.Context, c ceph.Commander, realmID string) (root Root,
 		case realmID == "":
 			continue // an empty ID would match the objects of every realm
 		case strings.Contains(rest, realmID):
-			root.Pointers = append(root.Pointers, o)
-		case kind == "periods" || o.Name == "default.realm":
-			data, err := ceph.ObjectsOf(c).ReadObject(ctx, o, maxRootObject)
+			root.Pointers = append(root.Pointers, object)
+		case kind == "periods" || object.Name == "default.realm":
+			data, err := ceph.ObjectsOf(commander).ReadObject(ctx, object, maxRootObject)
 			if err != nil && !ceph.NotFound(err) {
 				return root, err
 			}
 			if !bytes.Contains(data, []byte(realmID)) {
 				continue
 			}
-			root.Periods = append(root.Periods, o)
+
+			root.Periods = append(root.Periods, object)
 			period, _, _ := strings.Cut(rest, ".")
-			if latest := (ceph.Object{Pool: RootPool, Name: "periods." + period + ".latest_epoch"}); slices.Contains(objects, latest) {
+			latest := ceph.Object{Pool: RootPool, Name: "periods." + period + ".latest_epoch"}
+			if slices.Contains(objects, latest) {
 				root.Pointers = append(root.Pointers, latest)
 			}
 		}
@@ -179,8 +184,9 @@ func UsedByOtherZones(ctx context.Context, c ceph.Commander, zoneID string, pool
 	zones, err := Location(RootPool).list(ctx, c, math.MaxInt, func(name string) bool {
 		return !strings.HasPrefix(name, "zone_info.") || name == "zone_info."+zoneID
 	})
-	for _, o := range zones {
-		data, err := ceph.ObjectsOf(c).ReadObject(ctx, o, maxRootObject)
+
+	for _, zone := range zones {
+		data, err := ceph.ObjectsOf(c).ReadObject(ctx, zone, maxRootObject)
 		if err != nil {
 			return nil, err
 		}

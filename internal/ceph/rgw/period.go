@@ -63,6 +63,7 @@ func (s State) Followers() (names []string) {
 	if id == "" || s.Committed().Text("master_zone") != id {
 		return nil
 	}
+
 	if !s.Secondary() {
 		zones = Zones(s.Period)
 	}
@@ -78,7 +79,8 @@ func (s State) Followers() (names []string) {
 func (s State) Promoted() Document {
 	group := s.Committed().Clone()
 	id := s.Zone.Text("id")
-	if zone := group.Find("zones", "id", id); group.Text("master_zone") != id {
+	zone := group.Find("zones", "id", id)
+	if group.Text("master_zone") != id {
 		group["master_zone"] = id
 		group["endpoints"] = zone["endpoints"]
 		zone["read_only"] = false
@@ -111,47 +113,56 @@ func (c Commit) String() string { return "committing a period of realm " + c.Sit
 
 // Run commits the change if Base is still current, and otherwise returns ErrStalePeriod or the
 // master's refusal. A realm has one staging period per cluster, so calls for it must not overlap.
-func (c Commit) Run(ctx context.Context, r tool.Runner) error {
+func (c Commit) Run(ctx context.Context, runner tool.Runner) error {
 	steps := []Command{c.Site.Set("zonegroup", c.Group)}
 	if len(c.Group.List("zones")) == 0 {
 		steps = append(steps, c.Site.Command("zonegroup delete"))
 	}
 	for _, step := range steps {
-		if err := step.do(ctx, r); err != nil {
+		if err := step.do(ctx, runner); err != nil {
 			return err
 		}
 	}
+
 	var staged Document
-	out, err := c.Site.Command("period update").run(ctx, r, changeTimeout)
-	if err = cmp.Or(err, decode(out, &staged)); err != nil {
+	out, err := c.Site.Command("period update").run(ctx, runner, changeTimeout)
+	err = cmp.Or(err, decode(out, &staged))
+	if err != nil {
 		return err
 	}
+
 	// From here on, Ceph makes the same check.
 	if staged.Text("predecessor_uuid") != c.Base.Text("id") || staged.Int("epoch") != c.Base.Int("epoch") {
 		return ErrStalePeriod
 	}
+
 	// The staging period also has the uncommitted changes of all other groups.
 	for _, zone := range Zones(c.Base) {
-		if kept, _ := FindZone(staged, "id", zone.Text("id")); kept == nil && zone.Text("name") != c.Site.Zone {
+		kept, _ := FindZone(staged, "id", zone.Text("id"))
+		if kept == nil && zone.Text("name") != c.Site.Zone {
 			return fmt.Errorf("an uncommitted change to another zone group would remove zone %s; commit or revert it with radosgw-admin", zone.Text("name"))
 		}
 	}
+
 	commit := Command{Site: c.Site, Verb: "period commit", Via: c.Master}
 	if c.Force {
 		commit.Flags = []string{"--yes-i-really-mean-it"}
 	}
-	return commit.do(ctx, r)
+	return commit.do(ctx, runner)
 }
 
 // Version returns a value that changes with any realm, zone group, zone or current period of the
 // cluster. Unlike Site.Read, it runs no subprocess. RootPool must exist.
 func Version(ctx context.Context, c ceph.Commander) (string, error) {
 	objects, err := Location(RootPool).list(ctx, c, math.MaxInt, func(name string) bool {
-		return strings.Contains(name, ":staging") || (strings.HasPrefix(name, "periods.") && !strings.HasSuffix(name, ".latest_epoch"))
+		isStaging := strings.Contains(name, ":staging")
+		isPeriodBody := strings.HasPrefix(name, "periods.") && !strings.HasSuffix(name, ".latest_epoch")
+		return isStaging || isPeriodBody
 	})
 	if err != nil {
 		return "", err
 	}
+
 	slices.SortFunc(objects, func(a, b ceph.Object) int { return cmp.Compare(a.Name, b.Name) })
 	hash := sha256.New()
 	for _, o := range objects {

@@ -116,7 +116,8 @@ func (c Command) withInput(d Document) Command {
 
 // String describes the command.
 func (c Command) String() string {
-	switch kind, _, _ := strings.Cut(c.Verb, " "); kind {
+	kind, _, _ := strings.Cut(c.Verb, " ")
+	switch kind {
 	case "realm", "period":
 		return fmt.Sprintf("running %q for realm %s", c.Verb, c.Site.Realm)
 	case "zonegroup":
@@ -145,6 +146,7 @@ func (c Command) run(ctx context.Context, r tool.Runner, timeout time.Duration) 
 	if c.Via != nil {
 		return c.relay(ctx, r)
 	}
+
 	args := slices.Concat(strings.Fields(c.Verb), c.Flags, c.Site.Flags())
 	out, err := r.Run(ctx, tool.Call{Program: "radosgw-admin", Args: args, Input: c.Input, Timeout: timeout})
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -160,6 +162,7 @@ func (c Command) read(ctx context.Context, r tool.Runner, v any, errno syscall.E
 	if errors.Is(err, errno) && strings.Contains(err.Error(), absent) {
 		return nil
 	}
+
 	if err == nil {
 		err = decode(out, v)
 	}
@@ -179,19 +182,21 @@ func (s Site) Get(ctx context.Context, r tool.Runner, kind string) (d Document, 
 }
 
 // Read reads a site's configuration. RootPool must exist, or the tool would create it.
-func (s Site) Read(ctx context.Context, r tool.Runner) (st State, err error) {
+func (s Site) Read(ctx context.Context, runner tool.Runner) (state State, err error) {
+	// get does nothing after the first error.
 	get := func(kind string, into *Document) {
 		if err == nil {
-			*into, err = s.Get(ctx, r, kind)
+			*into, err = s.Get(ctx, runner, kind)
 		}
 	}
-	get("realm", &st.Realm)
-	if st.Realm != nil {
-		get("period", &st.Period)
+
+	get("realm", &state.Realm)
+	if state.Realm != nil {
+		get("period", &state.Period)
 	}
-	get("zonegroup", &st.Group)
-	get("zone", &st.Zone)
-	return st, err
+	get("zonegroup", &state.Group)
+	get("zone", &state.Zone)
+	return state, err
 }
 
 // Committed returns the zone group as the gateways see it, or nil if the period lacks the zone.

@@ -14,6 +14,7 @@ func ServedSites(ctx context.Context, c ceph.Commander) (map[string]Site, error)
 			RGW struct{ Daemons map[string]json.RawMessage }
 		}
 	}](ctx, c, ceph.Query("service dump"))
+
 	sites := map[string]Site{}
 	for _, raw := range dump.Services.RGW.Daemons {
 		var daemon struct{ Metadata map[string]string }

@@ -72,23 +72,29 @@ func (s State) DataProgress(ctx context.Context, c ceph.Commander, local, source
 	})
 }
 
-func (s State) progress(ctx context.Context, local, source Gateway, log url.Values, retries func(context.Context, int) (int, error)) (p Progress, err error) {
+func (s State) progress(
+	ctx context.Context, local, source Gateway, log url.Values, retries func(context.Context, int) (int, error),
+) (result Progress, err error) {
 	var status syncStatus
 	log.Set("status", "")
 	if err := local.get(ctx, "/admin/log", log, &status); err != nil {
-		return p, err
+		return result, err
 	}
-	p.NotStarted = status.Info.Status == "init"
-	p.Initial = status.Info.Status != "sync" || len(status.Markers) == 0
+
+	result.NotStarted = status.Info.Status == "init"
+	result.Initial = status.Info.Status != "sync" || len(status.Markers) == 0
 	for _, shard := range status.Markers {
-		p.Initial = p.Initial || (shard.Val.State != 1 && shard.Val.Status != "incremental-sync")
+		result.Initial = result.Initial || (shard.Val.State != 1 && shard.Val.Status != "incremental-sync")
 	}
-	if p.Initial {
-		return p, nil
+	if result.Initial {
+		return result, nil
 	}
+
 	if at := status.Info.Period; at != "" && at != s.Period.Text("id") {
-		return p, fmt.Errorf("%w %s", ErrEarlierPeriod, at)
+		return result, fmt.Errorf("%w %s", ErrEarlierPeriod, at)
 	}
+
+	// A shard is behind if the source's log has an entry after the shard's marker.
 	var mu sync.Mutex
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(shardReaders)
@@ -100,25 +106,29 @@ func (s State) progress(ctx context.Context, local, source Gateway, log url.Valu
 					Data     time.Time `json:"log_timestamp"`
 				}
 			}
+
 			query := url.Values{"type": log["type"], "id": {strconv.Itoa(shard.Key)}, "marker": {shard.Val.Marker}, "max-entries": {"1"}, "extra-info": {"true"}}
 			if err := source.get(ctx, "/admin/log", query, &next); err != nil {
 				return err
 			}
 			failed, err := retries(ctx, shard.Key)
+
 			mu.Lock()
 			defer mu.Unlock()
-			p.Retrying += failed
+			result.Retrying += failed
 			if len(next.Entries) > 0 {
-				p.Behind++
-				if at := cmp.Or(next.Entries[0].Data, next.Entries[0].Metadata); p.Oldest.IsZero() || at.Before(p.Oldest) {
-					p.Oldest = at
+				result.Behind++
+				at := cmp.Or(next.Entries[0].Data, next.Entries[0].Metadata)
+				if result.Oldest.IsZero() || at.Before(result.Oldest) {
+					result.Oldest = at
 				}
 			}
 			return err
 		})
 	}
+
 	err = group.Wait()
-	return p, err
+	return result, err
 }
 
 // LogHead has the marker of the last entry of each shard of a log.
@@ -141,9 +151,13 @@ func (s Site) MetadataBehind(ctx context.Context, r tool.Runner, period Document
 	}
 	behind := len(head)
 	err := s.Command("metadata sync status").read(ctx, r, &out, 0, "")
-	if info := out.Status.Info; err != nil || info.Status != "sync" || info.Period != period.Text("id") {
+	if err != nil {
 		return behind, err
 	}
+	if info := out.Status.Info; info.Status != "sync" || info.Period != period.Text("id") {
+		return behind, nil
+	}
+
 	for _, shard := range out.Status.Markers {
 		if shard.Val.RealmEpoch != period.Int("realm_epoch") {
 			shard.Val.Marker = "" // it is left from the log of an earlier period

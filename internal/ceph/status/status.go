@@ -130,14 +130,14 @@ func (p PGMap) AllClean() bool {
 // are good. PGs that no OSD has reported yet are not good.
 func (p PGMap) Except(good func(state string) bool) (bad string, all bool) {
 	var parts []string
-	n := 0
+	reported := 0
 	for _, s := range p.ByState {
-		n += s.Count
+		reported += s.Count
 		if !good(s.State) {
 			parts = append(parts, fmt.Sprintf("%d %s", s.Count, s.State))
 		}
 	}
-	return strings.Join(parts, ", "), len(parts) == 0 && n == p.NumPGs
+	return strings.Join(parts, ", "), len(parts) == 0 && reported == p.NumPGs
 }
 
 // FSMap sums up the file systems.

@@ -117,9 +117,9 @@ type OS struct {
 }
 
 // Run runs a program to its end.
-func (o OS) Run(ctx context.Context, c Call) (Output, error) {
-	timeout := c.Timeout
-	limit := c.MaxOutput
+func (o OS) Run(ctx context.Context, call Call) (Output, error) {
+	timeout := call.Timeout
+	limit := call.MaxOutput
 	if timeout <= 0 {
 		timeout = DefaultTimeout
 	}
@@ -128,44 +128,48 @@ func (o OS) Run(ctx context.Context, c Call) (Output, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	name := filepath.Base(c.Program)
-	cmd := exec.CommandContext(ctx, c.Program, c.Args...) //nolint:gosec // running a named program with given arguments is what this package is for
-	cmd.Env = append(o.env(), c.Env...)
+
+	name := filepath.Base(call.Program)
+	cmd := exec.CommandContext(ctx, call.Program, call.Args...) //nolint:gosec // running a named program with given arguments is what this package is for
+	cmd.Env = append(o.env(), call.Env...)
 	cmd.WaitDelay = waitDelay
 	killChildren(cmd)
-	if !c.Stdin.IsZero() {
-		cmd.Stdin = strings.NewReader(c.Stdin.Reveal())
+	if !call.Stdin.IsZero() {
+		cmd.Stdin = strings.NewReader(call.Stdin.Reveal())
 	}
-	if !c.Input.IsZero() {
-		r, w, err := os.Pipe()
+
+	if !call.Input.IsZero() {
+		reader, writer, err := os.Pipe()
 		if err != nil {
 			return Output{}, fmt.Errorf("starting %s: %w", name, err)
 		}
-		defer func() { _ = r.Close() }() // ends the write if the program does not read it all
+		defer func() { _ = reader.Close() }() // ends the write if the program does not read it all
 		go func() {
-			_, _ = w.WriteString(c.Input.Reveal())
-			_ = w.Close()
+			_, _ = writer.WriteString(call.Input.Reveal())
+			_ = writer.Close()
 		}()
-		cmd.ExtraFiles = []*os.File{r}
+		cmd.ExtraFiles = []*os.File{reader}
 	}
-	out := &limited{max: limit, over: cancel}
-	errs := &limited{max: limit, over: cancel}
-	cmd.Stdout = out
-	cmd.Stderr = errs
+
+	stdout := &limited{max: limit, over: cancel}
+	stderr := &limited{max: limit, over: cancel}
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
 	err := cmd.Run()
-	res := Output{Stdout: out.b.Bytes(), Stderr: errs.b.Bytes()}
+	output := Output{Stdout: stdout.b.Bytes(), Stderr: stderr.b.Bytes()}
+
 	var exit *exec.ExitError
 	switch {
-	case out.full || errs.full:
-		return res, fmt.Errorf("%s: %w (over %d bytes)", name, ErrOutputTooLarge, limit)
+	case stdout.full || stderr.full:
+		return output, fmt.Errorf("%s: %w (over %d bytes)", name, ErrOutputTooLarge, limit)
 	case ctx.Err() != nil:
-		return res, fmt.Errorf("%s: %w", name, ctx.Err())
+		return output, fmt.Errorf("%s: %w", name, ctx.Err())
 	case errors.As(err, &exit):
-		return res, &ExitError{Program: name, Code: exit.ExitCode(), Stderr: tail(res.Stderr)}
+		return output, &ExitError{Program: name, Code: exit.ExitCode(), Stderr: tail(output.Stderr)}
 	case err != nil:
-		return res, fmt.Errorf("starting %s: %w", name, err)
+		return output, fmt.Errorf("starting %s: %w", name, err)
 	}
-	return res, nil
+	return output, nil
 }
 
 func (o OS) env() []string {
