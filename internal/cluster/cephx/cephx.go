@@ -33,14 +33,14 @@ func TypeOf(key ceph.Secret) cephv1.CephxKeyType {
 // Created returns the creation time that is encoded in a key, or the zero time.
 func Created(key ceph.Secret) time.Time {
 	const typeSize, secondsSize = 2, 4 // the first two fields of a key: see identity.NewKey
-	b, err := base64.StdEncoding.DecodeString(key.Reveal())
+	raw, err := base64.StdEncoding.DecodeString(key.Reveal())
 	if err != nil {
 		return time.Time{}
 	}
-	if len(b) < typeSize+secondsSize {
+	if len(raw) < typeSize+secondsSize {
 		return time.Time{}
 	}
-	return time.Unix(int64(binary.LittleEndian.Uint32(b[typeSize:])), 0)
+	return time.Unix(int64(binary.LittleEndian.Uint32(raw[typeSize:])), 0)
 }
 
 // FirstStatus returns current, or the status of generation 1 if key is the first to be reported.
@@ -62,8 +62,9 @@ func ClientRotationWanted(cl *cephv1.CephCluster, spec cephv1.CephxConfig, curre
 	if spec.RotationWanted(current) {
 		return true
 	}
-	t := TypeOf(key)
-	otherType := t != "" && spec.KeyType != "" && t != spec.KeyType
+
+	keyType := TypeOf(key)
+	otherType := keyType != "" && spec.KeyType != "" && keyType != spec.KeyType
 	return Enabled(spec) && Selectable(cl) && otherType
 }
 
@@ -81,15 +82,17 @@ func Selectable(cl *cephv1.CephCluster) bool {
 	if cl.Status.CephVersion == nil {
 		return false
 	}
-	if s := cl.Status.CephStatus; s != nil && s.Versions != nil {
-		for line := range s.Versions.Overall {
-			if v, err := release.Parse(line); err == nil && !v.Has(release.AES256K) {
+
+	if status := cl.Status.CephStatus; status != nil && status.Versions != nil {
+		for line := range status.Versions.Overall {
+			if running, err := release.Parse(line); err == nil && !running.Has(release.AES256K) {
 				return false
 			}
 		}
 	}
-	v, err := release.ParseLabel(cl.Status.CephVersion.Version)
-	return err == nil && v.Has(release.AES256K)
+
+	accepted, err := release.ParseLabel(cl.Status.CephVersion.Version)
+	return err == nil && accepted.Has(release.AES256K)
 }
 
 // Permitted reports whether allowedCiphers, if set, includes t.
@@ -104,12 +107,14 @@ func CSIKeyType(spec cephv1.ClusterCephxConfig, entities []auth.Entity) cephv1.C
 	if spec.CSI.KeyType != "" {
 		return spec.CSI.KeyType
 	}
+
 	inUse := map[cephv1.CephxKeyType]bool{}
 	for _, e := range entities {
 		if strings.HasPrefix(e.Name, "client.csi-rbd-") || strings.HasPrefix(e.Name, "client.csi-cephfs-") {
 			inUse[TypeOf(e.Key)] = true
 		}
 	}
+
 	onlyAES256KInUse := inUse[cephv1.CephxKeyTypeAES256K] && !inUse[cephv1.CephxKeyTypeAES]
 	if !Permitted(spec, cephv1.CephxKeyTypeAES) || onlyAES256KInUse {
 		return cephv1.CephxKeyTypeAES256K

@@ -40,22 +40,24 @@ type User struct {
 
 // Plan compares Ceph's users with the desired ones. Ceph generates the keys, so a Secret is built
 // only once its user exists.
-func Plan(c podspec.Cluster, have []auth.Entity, users []User) (apply []kit.Object, do []kit.Action) {
+func Plan(cluster podspec.Cluster, have []auth.Entity, users []User) (apply []kit.Object, do []kit.Action) {
 	byName := map[string]auth.Entity{}
 	for _, e := range have {
 		byName[e.Name] = e
 	}
-	for _, u := range users {
-		e, ok := byName[u.Entity]
+
+	for _, user := range users {
+		entity, exists := byName[user.Entity]
 		switch {
-		case !ok:
-			do = append(do, auth.Create(u.Entity, u.Caps, u.KeyType))
+		case !exists:
+			do = append(do, auth.Create(user.Entity, user.Caps, user.KeyType))
 			continue
-		case !maps.Equal(e.Caps, u.Caps):
-			do = append(do, auth.SetCaps(u.Entity, u.Caps))
+		case !maps.Equal(entity.Caps, user.Caps):
+			do = append(do, auth.SetCaps(user.Entity, user.Caps))
 		}
-		if u.Secret != "" {
-			apply = append(apply, Secret(c, u, e.Key))
+
+		if user.Secret != "" {
+			apply = append(apply, Secret(cluster, user, entity.Key))
 		}
 	}
 	return apply, do
@@ -81,7 +83,7 @@ func Opaque(c podspec.Cluster, name string, data map[string][]byte) *corev1.Secr
 	}
 }
 
-// keysOf are the keys of a keyring file with their entities, without caps and spaces.
+// keysOf returns the entities and keys of a keyring file, without caps and spaces.
 func keysOf(file string) string {
 	var keys []string
 	for line := range strings.Lines(file) {
@@ -100,14 +102,14 @@ func keysOf(file string) string {
 // Version returns a fingerprint of a Secret's keys that does not reveal them. Pods carry it as an
 // annotation, so they restart when a key changes but not when the Secret is relabelled or the
 // keyring is formatted differently, as by another operator.
-func Version(s *corev1.Secret) string {
-	h := sha256.New()
-	for _, k := range slices.Sorted(maps.Keys(s.Data)) {
-		v := string(s.Data[k])
-		if k == "keyring" {
-			v = keysOf(v)
+func Version(secret *corev1.Secret) string {
+	hash := sha256.New()
+	for _, key := range slices.Sorted(maps.Keys(secret.Data)) {
+		value := string(secret.Data[key])
+		if key == "keyring" {
+			value = keysOf(value)
 		}
-		_, _ = fmt.Fprintf(h, "%s\x00%d\x00%s", k, len(v), v)
+		_, _ = fmt.Fprintf(hash, "%s\x00%d\x00%s", key, len(value), value)
 	}
-	return hex.EncodeToString(h.Sum(nil)[:8])
+	return hex.EncodeToString(hash.Sum(nil)[:8])
 }

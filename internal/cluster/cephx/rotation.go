@@ -90,13 +90,15 @@ func (k Keys) Status(current cephv1.CephxStatus, cephVersion string, names ...st
 	if current.KeyGeneration == 0 {
 		generation = max(generation, k.First)
 	}
+
 	rotated := generation > current.KeyGeneration
-	for _, e := range k.Entities {
-		if slices.Contains(names, e.Name) {
-			key = e.Key
-			rotated = rotated && k.Rotation.doneFor(e)
+	for _, entity := range k.Entities {
+		if slices.Contains(names, entity.Name) {
+			key = entity.Key
+			rotated = rotated && k.Rotation.doneFor(entity)
 		}
 	}
+
 	if rotated && !key.IsZero() {
 		return cephv1.CephxStatus{KeyGeneration: generation, KeyCephVersion: cephVersion, KeyType: TypeOf(key)}
 	}

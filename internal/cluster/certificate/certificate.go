@@ -67,33 +67,34 @@ func (s Source) decisive() *x509.Certificate {
 // Plan returns a plan with names.ConditionCertificateExpiring, which is absent unless it applies. Its Next is the
 // time until the condition changes, or zero if it never does.
 func Plan(now time.Time, sources ...Source) kit.Plan {
-	var p kit.Plan
+	var plan kit.Plan
 	var problems, secrets []string
 	reason := ReasonExpiresSoon
-	for _, s := range sources {
-		c := s.decisive()
-		if c == nil {
+	for _, source := range sources {
+		cert := source.decisive()
+		if cert == nil {
 			continue
 		}
 
 		// Each requeue is a second late, because a certificate is still valid at NotAfter.
-		left := c.NotAfter.Sub(now)
-		warning := min(c.NotAfter.Sub(c.NotBefore)/warningDivisor, maxWarning)
+		left := cert.NotAfter.Sub(now)
+		warning := min(cert.NotAfter.Sub(cert.NotBefore)/warningDivisor, maxWarning)
 		verb := "expires"
 		switch {
 		case left < 0:
 			verb = "expired"
 			reason = ReasonExpired
 		case left <= warning:
-			p = kit.Join(p, kit.Plan{Next: left + time.Second})
+			plan = kit.Join(plan, kit.Plan{Next: left + time.Second})
 		default:
 			// A date that is centuries away would overflow the delay.
-			p = kit.Join(p, kit.Plan{Next: min(left-warning, maxWarning) + time.Second})
+			plan = kit.Join(plan, kit.Plan{Next: min(left-warning, maxWarning) + time.Second})
 			continue
 		}
 
-		problems = append(problems, fmt.Sprintf("%s: the certificate in Secret %s %s on %s", s.Field, s.Secret, verb, c.NotAfter.UTC().Format(time.RFC3339)))
-		secrets = append(secrets, s.Secret.String())
+		expiry := cert.NotAfter.UTC().Format(time.RFC3339)
+		problems = append(problems, fmt.Sprintf("%s: the certificate in Secret %s %s on %s", source.Field, source.Secret, verb, expiry))
+		secrets = append(secrets, source.Secret.String())
 	}
 
 	condition := kit.Condition{Type: names.ConditionCertificateExpiring}
@@ -103,6 +104,6 @@ func Plan(now time.Time, sources ...Source) kit.Plan {
 		condition.Message = strings.Join(problems, "; ")
 		condition.Hint = "apply a renewed certificate to Secret " + kit.Few(slices.Compact(secrets))
 	}
-	p.Conditions = []kit.Condition{condition}
-	return p
+	plan.Conditions = []kit.Condition{condition}
+	return plan
 }

@@ -66,14 +66,15 @@ func Paused(cl *cephv1.CephCluster) *kit.Wait {
 	if cl == nil || StateOf(cl).Phase == Running || cl.Spec.IsExternal() {
 		return nil
 	}
-	w := &kit.Wait{Reason: ReasonStopped, Message: "paused until CephCluster " + cl.Name + " has started", For: 15 * time.Second}
+
+	wait := &kit.Wait{Reason: ReasonStopped, Message: "paused until CephCluster " + cl.Name + " has started", For: 15 * time.Second}
 	if Requested(cl) {
-		w.Message = "paused because CephCluster " + cl.Name + " is stopped on request"
-		w.Hint = StartHint(cl)
-		w.Blocked = true
-		w.For = time.Minute
+		wait.Message = "paused because CephCluster " + cl.Name + " is stopped on request"
+		wait.Hint = StartHint(cl)
+		wait.Blocked = true
+		wait.For = time.Minute
 	}
-	return w
+	return wait
 }
 
 // StartHint says how to start a stopped cluster.

@@ -49,43 +49,47 @@ func ReadPlugins(ctx context.Context, live client.Reader, namespace string) (Plu
 	if err != nil || config == nil {
 		return Plugins{}, err
 	}
+
 	plugins := Plugins{config: config}
-	for _, t := range []csiv1.DriverType{csiv1.RBDDriver, csiv1.CephFSDriver, csiv1.NFSDriver} {
-		p, err := readPlugin(ctx, live, namespace, t)
+	for _, kind := range []csiv1.DriverType{csiv1.RBDDriver, csiv1.CephFSDriver, csiv1.NFSDriver} {
+		plugin, err := readPlugin(ctx, live, namespace, kind)
 		if err != nil {
-			return Plugins{}, fmt.Errorf("reading Rook's %s plugin: %w", t, err)
+			return Plugins{}, fmt.Errorf("reading Rook's %s plugin: %w", kind, err)
 		}
-		if p.Name != "" {
-			plugins.List = append(plugins.List, p)
+		if plugin.Name != "" {
+			plugins.List = append(plugins.List, plugin)
 		}
 	}
 	return plugins, nil
 }
 
 // readPlugin returns a plugin without a name if there is none.
-func readPlugin(ctx context.Context, live client.Reader, namespace string, t csiv1.DriverType) (Plugin, error) {
-	p := Plugin{Namespace: namespace, Type: t}
-	controller, err := kube.Lookup[appsv1.Deployment](ctx, live, kit.Key{Namespace: namespace, Name: controllerApp(t)})
+func readPlugin(ctx context.Context, live client.Reader, namespace string, kind csiv1.DriverType) (Plugin, error) {
+	plugin := Plugin{Namespace: namespace, Type: kind}
+
+	controller, err := kube.Lookup[appsv1.Deployment](ctx, live, kit.Key{Namespace: namespace, Name: controllerApp(kind)})
 	if err != nil {
-		return p, err
+		return plugin, err
 	}
-	if controller != nil && driverOf(controller.Spec.Template.Spec, t) != "" {
-		p.Controller = controller
-		p.Name = driverOf(controller.Spec.Template.Spec, t)
+	if controller != nil && driverOf(controller.Spec.Template.Spec, kind) != "" {
+		plugin.Controller = controller
+		plugin.Name = driverOf(controller.Spec.Template.Spec, kind)
 	}
-	node, err := kube.Lookup[appsv1.DaemonSet](ctx, live, kit.Key{Namespace: namespace, Name: nodeApp(t)})
+
+	node, err := kube.Lookup[appsv1.DaemonSet](ctx, live, kit.Key{Namespace: namespace, Name: nodeApp(kind)})
 	if err != nil {
-		return p, err
+		return plugin, err
 	}
-	if node != nil && driverOf(node.Spec.Template.Spec, t) != "" {
-		p.Node = node
-		p.Name = driverOf(node.Spec.Template.Spec, t)
+	if node != nil && driverOf(node.Spec.Template.Spec, kind) != "" {
+		plugin.Node = node
+		plugin.Name = driverOf(node.Spec.Template.Spec, kind)
 	}
-	if p.Name == "" {
-		return p, nil
+
+	if plugin.Name == "" {
+		return plugin, nil
 	}
-	p.CSIDriver, err = kube.Lookup[storagev1.CSIDriver](ctx, live, kit.Key{Name: p.Name})
-	return p, err
+	plugin.CSIDriver, err = kube.Lookup[storagev1.CSIDriver](ctx, live, kit.Key{Name: plugin.Name})
+	return plugin, err
 }
 
 // driverOf returns the driver name of one of Rook's pods, or "". The manifests of ceph-csi itself use the
@@ -148,10 +152,12 @@ func AlphaCRDs(ctx context.Context, live client.Reader) ([]client.Object, error)
 		crd := &unstructured.Unstructured{}
 		crd.SetAPIVersion("apiextensions.k8s.io/v1")
 		crd.SetKind("CustomResourceDefinition")
+
 		_, err := kube.Get(ctx, live, kit.Key{Name: plural + "." + csiv1.SchemeGroupVersion.Group}, crd)
 		if err != nil && !meta.IsNoMatchError(err) {
 			return nil, err
 		}
+
 		stored, _, _ := unstructured.NestedStringSlice(crd.Object, "status", "storedVersions")
 		if slices.Contains(stored, "v1alpha1") {
 			found = append(found, crd)

@@ -28,17 +28,19 @@ func (ps Plugins) Records(text string, ours []string) (string, error) {
 	if len(ps.List) == 0 {
 		return text, nil
 	}
+
 	file, err := clusterconfig.Parse(text)
 	if err != nil {
 		return "", err
 	}
-	rooks, err := clusterconfig.Parse(ps.config.Data[pluginConfigKey])
+	rookFile, err := clusterconfig.Parse(ps.config.Data[pluginConfigKey])
 	if err != nil {
 		return "", fmt.Errorf("in ConfigMap %s: %w", PluginConfigMap, err)
 	}
-	for _, id := range rooks.IDs() {
+
+	for _, id := range rookFile.IDs() {
 		if !slices.Contains(ours, id) {
-			file.SetRaw(rooks.Raw(id))
+			file.SetRaw(rookFile.Raw(id))
 		}
 	}
 	return file.String(), nil
@@ -51,14 +53,17 @@ func FollowMons(text string, ours []string, connections []csiv1.CephConnection) 
 	if err != nil {
 		return "", err
 	}
+
 	monitors := map[string][]string{}
 	for _, c := range connections {
 		monitors[c.Name] = c.Spec.Monitors
 	}
+
 	for _, id := range file.IDs() {
 		if slices.Contains(ours, id) {
 			continue
 		}
+
 		var record map[string]any
 		if err := json.Unmarshal(file.Raw(id), &record); err != nil {
 			return "", fmt.Errorf("reading the record of cluster %q: %w", id, err)
@@ -67,6 +72,7 @@ func FollowMons(text string, ours []string, connections []csiv1.CephConnection) 
 		if len(monitors[namespace]) == 0 {
 			continue
 		}
+
 		record["monitors"] = monitors[namespace]
 		raw, err := json.Marshal(record)
 		if err != nil {
@@ -83,6 +89,7 @@ func (ps Plugins) Publish(text string, imported bool) []kit.Action {
 	if len(ps.List) == 0 {
 		return nil
 	}
+
 	data := map[string]string{}
 	maps.Copy(data, ps.config.Data)
 	data[pluginConfigKey] = text
@@ -91,6 +98,7 @@ func (ps Plugins) Publish(text string, imported bool) []kit.Action {
 			data[p.Name] = takenOver
 		}
 	}
+
 	if maps.Equal(data, ps.config.Data) {
 		return nil
 	}
@@ -106,7 +114,9 @@ func (ps Plugins) imported(driver string) bool {
 func (ps Plugins) EditedRecord(namespace string) bool {
 	text, _ := ps.Records("", nil) // Blockers reports a file that cannot be read
 	file, _ := clusterconfig.Parse(text)
-	r, _, _ := file.Get(namespace)
+	record, _, _ := file.Get(namespace)
+
 	defaults := []string{"", "csi"}
-	return r.RBD.RadosNamespace != "" || !slices.Contains(defaults, r.CephFS.SubvolumeGroup) || !slices.Contains(defaults, r.CephFS.RadosNamespace)
+	defaultCephFS := slices.Contains(defaults, record.CephFS.SubvolumeGroup) && slices.Contains(defaults, record.CephFS.RadosNamespace)
+	return record.RBD.RadosNamespace != "" || !defaultCephFS
 }

@@ -41,6 +41,7 @@ func (ps Plugins) Successors(ctx context.Context, live client.Reader) ([]kit.Obj
 	if len(ps.List) == 0 {
 		return nil, nil
 	}
+
 	namespace := ps.config.Namespace
 	var chartImages, peers corev1.ConfigMap
 	if _, err := kube.Get(ctx, live, kit.Key{Namespace: namespace, Name: ChartImageSet}, &chartImages); err != nil {
@@ -49,6 +50,8 @@ func (ps Plugins) Successors(ctx context.Context, live client.Reader) ([]kit.Obj
 	if _, err := kube.Get(ctx, live, kit.Key{Namespace: namespace, Name: mappingConfigMap}, &peers); err != nil {
 		return nil, err
 	}
+
+	// The Drivers use the chart's image set only if it has the images that the plugins run.
 	var objects []kit.Object
 	imageSet := ChartImageSet
 	images := map[string]string{}
@@ -58,12 +61,14 @@ func (ps Plugins) Successors(ctx context.Context, live client.Reader) ([]kit.Obj
 		imageSet = keptImageSet
 		objects = append(objects, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: imageSet}, Data: images})
 	}
+
 	if mappings := convertMappings(peers.Data[mappingKey]); len(mappings) > 0 {
 		objects = append(objects, &csiv1.ClientProfileMapping{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: mappingConfigMap},
 			Spec:       csiv1.ClientProfileMappingSpec{Mappings: mappings},
 		})
 	}
+
 	for _, p := range ps.List {
 		driver, _ := p.Driver() // the Driver's status will report the same error, and the plugin keeps running
 		driver.Spec.ImageSet = &corev1.LocalObjectReference{Name: imageSet}
@@ -76,15 +81,16 @@ func (ps Plugins) Successors(ctx context.Context, live client.Reader) ([]kit.Obj
 func convertMappings(text string) []csiv1.MappingsSpec {
 	records, _ := clusterconfig.ParseMappings(text) // the plugins could not use it either
 	var mappings []csiv1.MappingsSpec
-	for _, r := range records {
+	for _, record := range records {
 		var pools []csiv1.BlockPoolIDPair
-		for _, pairs := range r.RBDPoolIDMapping {
+		for _, pairs := range record.RBDPoolIDMapping {
 			for _, remote := range slices.Sorted(maps.Keys(pairs)) {
 				pools = append(pools, csiv1.BlockPoolIDPair{pairs[remote], remote})
 			}
 		}
-		for _, remote := range slices.Sorted(maps.Keys(r.ClusterIDMapping)) {
-			mappings = append(mappings, csiv1.MappingsSpec{LocalClientProfile: r.ClusterIDMapping[remote], RemoteClientProfile: remote, BlockPoolIdMapping: pools})
+
+		for _, remote := range slices.Sorted(maps.Keys(record.ClusterIDMapping)) {
+			mappings = append(mappings, csiv1.MappingsSpec{LocalClientProfile: record.ClusterIDMapping[remote], RemoteClientProfile: remote, BlockPoolIdMapping: pools})
 		}
 	}
 	return mappings
@@ -136,21 +142,24 @@ func (p Plugin) WritesLogFiles() bool {
 // The settings come from the workloads: the operator's ConfigMap lacks the defaults of its release, and
 // the migration overwrites it.
 func (p Plugin) Driver() (*csiv1.Driver, error) {
-	d := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}, Spec: p.driverSpec()}
-	built, err := layout.Build(layout.Input{Name: p.Name, Namespace: p.Namespace, Spec: layout.Merge(d.Spec, nil), Images: layout.BuiltInImages()})
+	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}, Spec: p.driverSpec()}
+	built, err := layout.Build(layout.Input{Name: p.Name, Namespace: p.Namespace, Spec: layout.Merge(driver.Spec, nil), Images: layout.BuiltInImages()})
 	if err != nil {
-		return d, err
+		return driver, err
 	}
+
+	// What the fields above do not reproduce is added as volumes and extra arguments.
 	node := built.DaemonSet.Spec.Template.Spec
 	if built.AddonsDaemonSet != nil {
 		node.Containers = append(node.Containers, built.AddonsDaemonSet.Spec.Template.Spec.Containers...)
 	}
-	d.Spec.NodePlugin.Volumes = p.missingVolumes(p.nodePod().Spec, node)
-	d.Spec.NodePlugin.ContainerExtraArgs = missingArgs(p.nodePod().Spec, node)
+	driver.Spec.NodePlugin.Volumes = p.missingVolumes(p.nodePod().Spec, node)
+	driver.Spec.NodePlugin.ContainerExtraArgs = missingArgs(p.nodePod().Spec, node)
+
 	controller := built.Deployment.Spec.Template.Spec
-	d.Spec.ControllerPlugin.Volumes = p.missingVolumes(p.controllerPod().Spec, controller)
-	d.Spec.ControllerPlugin.ContainerExtraArgs = missingArgs(p.controllerPod().Spec, controller)
-	return d, nil
+	driver.Spec.ControllerPlugin.Volumes = p.missingVolumes(p.controllerPod().Spec, controller)
+	driver.Spec.ControllerPlugin.ContainerExtraArgs = missingArgs(p.controllerPod().Spec, controller)
+	return driver, nil
 }
 
 // driverContainer returns the name of ceph-csi's container, which is the same in node and controller pods.
@@ -161,6 +170,7 @@ func (p Plugin) driverSpec() csiv1.DriverSpec {
 	controller := p.controllerPod().Spec
 	plugin := containerOf(node, p.driverContainer())
 	provisioner := containerOf(controller, "csi-provisioner")
+
 	spec := csiv1.DriverSpec{
 		Log:              &csiv1.LogSpec{Verbosity: min(numberOf(plugin, "--v"), 5)},
 		ClusterName:      unlessEmpty(flagOf(containerOf(controller, p.driverContainer()), "--clustername")),
@@ -177,6 +187,7 @@ func (p Plugin) driverSpec() csiv1.DriverSpec {
 		NodePlugin:       p.nodeSpec(),
 		ControllerPlugin: p.controllerSpec(),
 	}
+
 	if flagOf(plugin, "--forcecephkernelclient") == "true" {
 		spec.CephFsClientType = csiv1.KernelCephFsClient
 	}
@@ -219,6 +230,7 @@ func (p Plugin) nodeSpec() *csiv1.NodePluginSpec {
 			Addons:    resourcesOf(pod, "csi-addons"),
 		},
 	}
+
 	if p.Node != nil {
 		spec.UpdateStrategy = &p.Node.Spec.UpdateStrategy
 	}
@@ -260,6 +272,7 @@ func (p Plugin) podSpec(pod corev1.PodTemplateSpec, role string) csiv1.PodCommon
 		Tolerations:        pod.Spec.Tolerations,
 		ImagePullPolicy:    containerOf(pod.Spec, p.driverContainer()).ImagePullPolicy,
 	}
+
 	delete(spec.Labels, "app")
 	delete(spec.Labels, "contains")
 	if a := pod.Spec.Affinity; a != nil && a.NodeAffinity.Size() > 0 {
@@ -273,6 +286,7 @@ func (p Plugin) missingVolumes(old, built corev1.PodSpec) []csiv1.VolumeSpec {
 	plugin := containerOf(old, p.driverContainer())
 	builtPlugin := containerOf(built, plugin.Name)
 	logDir := path.Dir(flagOf(plugin, "--log_file"))
+
 	var missing []csiv1.VolumeSpec
 	for i, mount := range plugin.VolumeMounts {
 		volume := volumeOf(old, mount.Name)
@@ -282,6 +296,7 @@ func (p Plugin) missingVolumes(old, built corev1.PodSpec) []csiv1.VolumeSpec {
 		if present || path.Clean(mount.MountPath) == logDir {
 			continue
 		}
+
 		// A Driver's volume has one mount, and replaces the built-in volume of the same name.
 		// Reuse that name to override a volume. Otherwise the name must be unique.
 		repeated := slices.ContainsFunc(missing, func(v csiv1.VolumeSpec) bool { return v.Volume.Name == volume.Name })
@@ -290,6 +305,7 @@ func (p Plugin) missingVolumes(old, built corev1.PodSpec) []csiv1.VolumeSpec {
 		} else if repeated || volumeOf(built, volume.Name).Name != "" {
 			volume.Name = fmt.Sprintf("%s-%d", volume.Name, i)
 		}
+
 		mount.Name = volume.Name
 		missing = append(missing, csiv1.VolumeSpec{Volume: volume, Mount: mount})
 	}

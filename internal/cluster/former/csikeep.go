@@ -65,7 +65,8 @@ func (r Running) Keep() Kept {
 		return kept // the Driver's status and the check report it
 	}
 
-	if kept.ImageSet = r.keptImages(pods); kept.ImageSet != nil {
+	kept.ImageSet = r.keptImages(pods)
+	if kept.ImageSet != nil {
 		r.Images = kept.ImageSet.Data
 		spec.ImageSet = &corev1.LocalObjectReference{Name: kept.ImageSet.Name}
 	}
@@ -74,10 +75,10 @@ func (r Running) Keep() Kept {
 	r.approach(spec, pods.observedSpec())
 	r.approach(spec, r.withFormerArgs(*spec))
 
-	for _, f := range specFields(reflect.TypeFor[csiv1.DriverSpec](), specField{}) {
-		if value := f.of(spec).Interface(); !equality.Semantic.DeepEqual(value, f.of(original).Interface()) {
+	for _, field := range specFields(reflect.TypeFor[csiv1.DriverSpec](), specField{}) {
+		if value := field.of(spec).Interface(); !equality.Semantic.DeepEqual(value, field.of(original).Interface()) {
 			text, _ := json.Marshal(value) // API types always encode
-			kept.Edits = append(kept.Edits, f.path+": "+string(text))
+			kept.Edits = append(kept.Edits, field.path+": "+string(text))
 		}
 	}
 	if len(kept.Edits) > 0 {
@@ -131,38 +132,42 @@ func (r Running) distance(spec csiv1.DriverSpec) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	n := layout.Distance(want.Deployment.Spec.Template, r.Controller.Spec.Template) + layout.Distance(want.DaemonSet.Spec.Template, r.Node.Spec.Template)
+	distance := layout.Distance(want.Deployment.Spec.Template, r.Controller.Spec.Template) +
+		layout.Distance(want.DaemonSet.Spec.Template, r.Node.Spec.Template)
 
 	recreates := func(d *appsv1.Deployment) bool { return d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType }
 	if recreates(want.Deployment) != recreates(r.Controller) {
-		n++
+		distance++
 	}
 	waits := func(d *appsv1.DaemonSet) bool {
 		return d.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType
 	}
 	if waits(want.DaemonSet) != waits(r.Node) {
-		n++
+		distance++
 	}
-	return n, nil
+	return distance, nil
 }
 
 // approach changes each field of spec if that reduces the distance. It first tries to unset the field, so that the
 // Driver gets as few values as possible, and then the field's value in observed.
 func (r Running) approach(spec *csiv1.DriverSpec, observed csiv1.DriverSpec) {
 	best, _ := r.distance(*spec) // Keep has built the original, and no step accepts an invalid spec
-	for _, f := range specFields(reflect.TypeFor[csiv1.DriverSpec](), specField{}) {
+	for _, field := range specFields(reflect.TypeFor[csiv1.DriverSpec](), specField{}) {
 		// The chart may replace the accounts, and Keep has decided on the images.
-		if strings.HasSuffix(f.path, ".serviceAccountName") || f.path == "imageSet" {
+		if strings.HasSuffix(field.path, ".serviceAccountName") || field.path == "imageSet" {
 			continue
 		}
-		for _, value := range alternatives(f.of(&observed)) {
-			if equality.Semantic.DeepEqual(value.Interface(), f.of(spec).Interface()) {
+
+		for _, value := range alternatives(field.of(&observed)) {
+			if equality.Semantic.DeepEqual(value.Interface(), field.of(spec).Interface()) {
 				continue
 			}
+
 			candidate := spec.DeepCopy()
-			f.of(candidate).Set(value)
-			if n, err := r.distance(*candidate); err == nil && n < best {
-				best = n
+			field.of(candidate).Set(value)
+			distance, err := r.distance(*candidate)
+			if err == nil && distance < best {
+				best = distance
 				*spec = *candidate
 			}
 		}
@@ -179,7 +184,8 @@ func alternatives(observed reflect.Value) []reflect.Value {
 			return append(list, reflect.New(observed.Type().Elem()))
 		}
 	}
-	if kind := observed.Kind(); (kind == reflect.Map || kind == reflect.Slice) && observed.Len() == 0 {
+	isCollection := observed.Kind() == reflect.Map || observed.Kind() == reflect.Slice
+	if isCollection && observed.Len() == 0 {
 		return list
 	}
 	return append(list, observed)
@@ -237,12 +243,14 @@ func (p Plugin) observedSpec() csiv1.DriverSpec {
 func (r Running) withFormerArgs(spec csiv1.DriverSpec) csiv1.DriverSpec {
 	merged := layout.Merge(spec, r.Defaults)
 	built, _ := r.build(spec) // approach leaves a valid spec
+
 	extraArgs := func(given map[string][]string, live, want corev1.PodSpec) map[string][]string {
 		all := missingArgs(live, want)
 		for name, args := range given {
-			c := containerOf(live, name)
-			ignored := func(arg string) bool { return c.Name != "" && !slices.Contains(c.Args, arg) }
-			if args = slices.DeleteFunc(args, ignored); len(args) > 0 {
+			container := containerOf(live, name)
+			ignored := func(arg string) bool { return container.Name != "" && !slices.Contains(container.Args, arg) }
+			args = slices.DeleteFunc(args, ignored)
+			if len(args) > 0 {
 				all[name] = append(args, all[name]...)
 			}
 		}

@@ -51,38 +51,45 @@ func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key, runni
 	if err != nil {
 		return nil, err
 	}
-	t := &Takeover{Imported: plugins.imported(driver.Name)}
+
+	takeover := &Takeover{Imported: plugins.imported(driver.Name)}
 	if i := slices.IndexFunc(plugins.List, func(p Plugin) bool { return p.Name == driver.Name }); i >= 0 {
-		if t.Objects, err = plugins.List[i].readObjects(ctx, live); err != nil {
+		plugin := plugins.List[i]
+		takeover.Objects, err = plugin.readObjects(ctx, live)
+		if err != nil {
 			return nil, err
 		}
-		if err := t.readPods(ctx, live, driver, plugins.List[i].Type); err != nil {
+		if err := takeover.readPods(ctx, live, driver, plugin.Type); err != nil {
 			return nil, err
 		}
-		t.HasNodePlugin = plugins.List[i].Node != nil
-		t.Blockers, err = plugins.Blockers(ctx, live, plugins.List[i])
-		return t, err
+		takeover.HasNodePlugin = plugin.Node != nil
+		takeover.Blockers, err = plugins.Blockers(ctx, live, plugin)
+		return takeover, err
 	}
-	if running || !t.Imported {
+
+	// The plugin's workloads are gone, but their pods may remain.
+	if running || !takeover.Imported {
 		return nil, nil
 	}
 	kind, err := layout.TypeOf(driver.Name)
 	if err != nil {
 		return nil, err
 	}
-	if err := t.readPods(ctx, live, driver, kind); err != nil {
+	if err := takeover.readPods(ctx, live, driver, kind); err != nil {
 		return nil, err
 	}
-	for _, pod := range slices.Concat(t.NodePods, t.ControllerPods) {
+
+	for _, pod := range slices.Concat(takeover.NodePods, takeover.ControllerPods) {
 		if len(pod.OwnerReferences) == 0 && pod.DeletionTimestamp == nil {
-			t.Blockers = append(t.Blockers, Blocker{&pod, "it has outlived its workload", "delete it once no FUSE or nbd volume is mounted on its node"})
+			takeover.Blockers = append(takeover.Blockers, Blocker{&pod, "it has outlived its workload", "delete it once no FUSE or nbd volume is mounted on its node"})
 		}
 	}
-	return t, nil
+	return takeover, nil
 }
 
 func (t *Takeover) readPods(ctx context.Context, live client.Reader, driver kit.Key, kind csiv1.DriverType) (err error) {
-	if t.NodePods, err = readPluginPods(ctx, live, driver, kind, nodeApp(kind)); err != nil {
+	t.NodePods, err = readPluginPods(ctx, live, driver, kind, nodeApp(kind))
+	if err != nil {
 		return err
 	}
 	t.ControllerPods, err = readPluginPods(ctx, live, driver, kind, controllerApp(kind))
@@ -132,6 +139,7 @@ func (ps Plugins) Blockers(ctx context.Context, live client.Reader, p Plugin) ([
 			all = append(all, Blocker{workload, "it has the label " + names.DoNotReconcileLabel, "remove the label"})
 		}
 	}
+
 	for _, find := range []func(context.Context, client.Reader) ([]Blocker, error){p.findHolders, p.findPodNetworks, p.findPolicies, p.findMounts} {
 		found, err := find(ctx, live)
 		if err != nil {
@@ -148,6 +156,7 @@ func (p Plugin) findHolders(ctx context.Context, live client.Reader) ([]Blocker,
 	if err != nil {
 		return nil, fmt.Errorf("looking for holder pods: %w", err)
 	}
+
 	var found []Blocker
 	for i := range list.Items {
 		if ds := &list.Items[i]; strings.HasPrefix(ds.Name, nodeApp(p.Type)+"-holder") {
@@ -164,6 +173,7 @@ func (p Plugin) findPodNetworks(ctx context.Context, live client.Reader) ([]Bloc
 	if err != nil {
 		return nil, err
 	}
+
 	var found []Blocker
 	for i := range pods {
 		if pod := &pods[i]; !pod.Spec.HostNetwork && pod.DeletionTimestamp == nil {
@@ -180,11 +190,13 @@ func (p Plugin) findPolicies(ctx context.Context, live client.Reader) ([]Blocker
 	if err != nil {
 		return nil, fmt.Errorf("listing NetworkPolicies: %w", err)
 	}
+
 	successor := p.Name + "-ctrlplugin"
 	var found []Blocker
 	for i := range list.Items {
 		policy := &list.Items[i]
-		switch spec := policy.Spec.String(); {
+		spec := policy.Spec.String()
+		switch {
 		case strings.Contains(spec, successor):
 			return nil, nil
 		case strings.Contains(spec, controllerApp(p.Type)):
@@ -216,10 +228,12 @@ func UserspaceMounts(ctx context.Context, live client.Reader, driver string) ([]
 	if len(volumes) == 0 {
 		return nil, nil
 	}
+
 	mounted, err := findMounted(ctx, live, driver, volumes)
 	if err != nil {
 		return nil, err
 	}
+
 	var found []Blocker
 	for _, name := range slices.Sorted(maps.Keys(volumes)) {
 		if mounted[name] {
@@ -248,6 +262,7 @@ func findMounted(ctx context.Context, live client.Reader, driver string, volumes
 	if err != nil {
 		return nil, err
 	}
+
 	mounted := map[string]bool{}
 	if registered != nil && ptr.Deref(registered.Spec.AttachRequired, true) {
 		err := kube.Each(ctx, live, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
@@ -255,8 +270,10 @@ func findMounted(ctx context.Context, live client.Reader, driver string, volumes
 		})
 		return mounted, err
 	}
+
 	for name, pv := range volumes {
-		if mounted[name], err = mayHavePod(ctx, live, pv); err != nil {
+		mounted[name], err = mayHavePod(ctx, live, pv)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -270,6 +287,7 @@ func mayHavePod(ctx context.Context, live client.Reader, pv *corev1.PersistentVo
 	if claim == nil || pv.Status.Phase == corev1.VolumeReleased {
 		return false, nil
 	}
+
 	used := false
 	err := kube.Each(ctx, live, &corev1.PodList{}, func(pod *corev1.Pod) {
 		for _, v := range pod.Spec.Volumes {

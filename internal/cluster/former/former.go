@@ -64,10 +64,12 @@ func (o Operator) Watches(namespaces []string) bool {
 	if len(namespaces) == 0 || slices.Contains(namespaces, own) {
 		return true
 	}
+
 	if o.Product == Rook {
 		only, _ := strconv.ParseBool(o.Env["ROOK_CURRENT_NAMESPACE_ONLY"])
 		return !only
 	}
+
 	watched := strings.Fields(strings.ReplaceAll(o.Env["WATCH_NAMESPACE"], ",", " "))
 	return sets.New(watched...).HasAny(namespaces...) // without any, it watches only its own
 }
@@ -75,24 +77,27 @@ func (o Operator) Watches(namespaces []string) bool {
 // HasRights reports whether the operator runs in one of the namespaces, where it could use any
 // ServiceAccount, or whether its own ServiceAccount may update the CephClusters or Drivers in one. An operator
 // whose permissions may not be checked is assumed to have them.
-func (o Operator) HasRights(ctx context.Context, c client.Writer, namespaces []string) (bool, error) {
+func (o Operator) HasRights(ctx context.Context, writer client.Writer, namespaces []string) (bool, error) {
 	own := o.Object.GetNamespace()
 	if slices.Contains(namespaces, own) {
 		return true, nil
 	}
+
 	group := cephv1.SchemeGroupVersion.Group
 	resource := "cephclusters"
 	if o.Product == CSI {
 		group = csiv1.SchemeGroupVersion.Group
 		resource = "drivers"
 	}
+
 	for _, namespace := range namespaces {
 		review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
 			User:               "system:serviceaccount:" + own + ":" + o.ServiceAccount,
 			Groups:             []string{"system:serviceaccounts", "system:serviceaccounts:" + own, "system:authenticated"},
 			ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: "update", Group: group, Resource: resource},
 		}}
-		err := c.Create(ctx, review)
+
+		err := writer.Create(ctx, review)
 		if apierrors.IsForbidden(err) {
 			return true, nil
 		}
@@ -108,29 +113,31 @@ func (o Operator) HasRights(ctx context.Context, c client.Writer, namespaces []s
 
 // Identify returns the former operator that a Deployment or pod runs, if any.
 func Identify(obj client.Object) (Operator, bool) {
-	o := Operator{Object: obj, Env: map[string]string{}}
+	operator := Operator{Object: obj, Env: map[string]string{}}
 	var pod corev1.PodSpec
 	switch obj := obj.(type) {
 	case *appsv1.Deployment:
 		pod = obj.Spec.Template.Spec
-		o.Running = ptr.Deref(obj.Spec.Replicas, 1)+obj.Status.Replicas+ptr.Deref(obj.Status.TerminatingReplicas, 0) > 0
+		operator.Running = ptr.Deref(obj.Spec.Replicas, 1)+obj.Status.Replicas+ptr.Deref(obj.Status.TerminatingReplicas, 0) > 0
 	case *corev1.Pod:
 		pod = obj.Spec
-		o.Running = obj.Status.Phase != corev1.PodSucceeded && obj.Status.Phase != corev1.PodFailed
+		operator.Running = obj.Status.Phase != corev1.PodSucceeded && obj.Status.Phase != corev1.PodFailed
 	}
-	o.ServiceAccount = cmp.Or(pod.ServiceAccountName, "default")
-	for _, c := range pod.Containers {
-		o.Product = productOf(c, obj.GetName())
-		if o.Product == "" {
+
+	operator.ServiceAccount = cmp.Or(pod.ServiceAccountName, "default")
+	for _, container := range pod.Containers {
+		operator.Product = productOf(container, obj.GetName())
+		if operator.Product == "" {
 			continue
 		}
-		o.Image = c.Image
-		for _, e := range c.Env {
-			if e.ValueFrom == nil {
-				o.Env[e.Name] = e.Value
+
+		operator.Image = container.Image
+		for _, env := range container.Env {
+			if env.ValueFrom == nil {
+				operator.Env[env.Name] = env.Value
 			}
 		}
-		return o, true
+		return operator, true
 	}
 	return Operator{}, false
 }
@@ -141,6 +148,7 @@ func productOf(c corev1.Container, objectName string) Product {
 	image := path.Base(c.Image)
 	isCastellan := strings.HasPrefix(argv, "castellan") || strings.HasPrefix(image, "castellan:") || strings.HasPrefix(image, "castellan@")
 	namedLikeCSI := slices.ContainsFunc(csiDeployments[:], func(name string) bool { return strings.HasPrefix(objectName, name) })
+
 	switch {
 	case isCastellan:
 		return ""
@@ -172,21 +180,24 @@ func FindIf(ctx context.Context, live client.Reader, home string, genuine func(O
 		if err != nil {
 			return nil, fmt.Errorf("looking for Deployment %s: %w", name, err)
 		}
+
 		for i := range list.Items {
-			o, ok := Identify(&list.Items[i])
+			operator, ok := Identify(&list.Items[i])
 			if !ok {
 				continue
 			}
-			accepted, err := genuine(o)
+			accepted, err := genuine(operator)
 			if err != nil {
 				return nil, err
 			}
 			if accepted {
-				found = append(found, o)
-				namespaces.Insert(o.Object.GetNamespace())
+				found = append(found, operator)
+				namespaces.Insert(operator.Object.GetNamespace())
 			}
 		}
 	}
+
+	// The pods are searched second, because the Deployments decide in which namespaces.
 	for _, namespace := range sets.List(namespaces) {
 		for _, labelled := range []client.ListOption{client.MatchingLabels{"app": RookDeployment}, client.HasLabels{"control-plane"}} {
 			list, err := kube.List(ctx, live, &corev1.PodList{}, labelled, client.InNamespace(namespace))
@@ -194,8 +205,8 @@ func FindIf(ctx context.Context, live client.Reader, home string, genuine func(O
 				return nil, fmt.Errorf("looking for operator pods in namespace %s: %w", namespace, err)
 			}
 			for i := range list.Items {
-				if o, ok := Identify(&list.Items[i]); ok {
-					found = append(found, o)
+				if operator, ok := Identify(&list.Items[i]); ok {
+					found = append(found, operator)
 				}
 			}
 		}

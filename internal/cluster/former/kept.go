@@ -14,21 +14,22 @@ import (
 )
 
 // MustReplace returns why a pod template of Rook cannot be kept, or "".
-func MustReplace(d *appsv1.Deployment) string {
-	pod := &d.Spec.Template.Spec
-	if HasMgrSidecar(d) {
+func MustReplace(deployment *appsv1.Deployment) string {
+	pod := &deployment.Spec.Template.Spec
+	if HasMgrSidecar(deployment) {
 		return "its sidecar needs Rook's RBAC; standbys restart first"
 	}
 	if hasContainer(pod.InitContainers, "encryption-kms-get-kek") {
 		return "it needs Rook's RBAC to fetch its key from the KMS, and could not start again"
 	}
-	for _, c := range slices.Concat(pod.InitContainers, pod.Containers) {
+
+	for _, container := range slices.Concat(pod.InitContainers, pod.Containers) {
 		seen := sets.New[string]()
-		for _, e := range c.Env {
-			if seen.Has(e.Name) {
-				return "it defines the variable " + e.Name + " twice, which server-side apply refuses"
+		for _, env := range container.Env {
+			if seen.Has(env.Name) {
+				return "it defines the variable " + env.Name + " twice, which server-side apply refuses"
 			}
-			seen.Insert(e.Name)
+			seen.Insert(env.Name)
 		}
 	}
 	return ""

@@ -89,6 +89,7 @@ func Unadoptable(ctx context.Context, live client.Reader, namespace string) (str
 	if err != nil {
 		return "", fmt.Errorf("listing the mons in namespace %s: %w", namespace, err)
 	}
+
 	refusal := ""
 	for i := range mons.Items {
 		mon := &mons.Items[i]

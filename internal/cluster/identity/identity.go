@@ -63,30 +63,32 @@ func (c Cipher) size() int {
 
 // NewKey generates a cephx key in Ceph's format: type, creation time, length and random bytes,
 // base64-encoded (40 or 60 characters).
-func NewKey(random io.Reader, c Cipher, now time.Time) (ceph.Secret, error) {
-	secret := make([]byte, c.size())
+func NewKey(random io.Reader, cipher Cipher, now time.Time) (ceph.Secret, error) {
+	secret := make([]byte, cipher.size())
 	if _, err := io.ReadFull(random, secret); err != nil {
 		return ceph.Secret{}, fmt.Errorf("creating a cephx key: %w", err)
 	}
-	b := binary.LittleEndian.AppendUint16(nil, uint16(c))
-	b = binary.LittleEndian.AppendUint32(b, uint32(now.Unix()))
-	b = binary.LittleEndian.AppendUint32(b, uint32(now.Nanosecond()))
-	b = binary.LittleEndian.AppendUint16(b, uint16(len(secret)))
-	return ceph.NewSecret(base64.StdEncoding.EncodeToString(append(b, secret...))), nil
+
+	header := binary.LittleEndian.AppendUint16(nil, uint16(cipher))
+	header = binary.LittleEndian.AppendUint32(header, uint32(now.Unix()))
+	header = binary.LittleEndian.AppendUint32(header, uint32(now.Nanosecond()))
+	header = binary.LittleEndian.AppendUint16(header, uint16(len(secret)))
+	return ceph.NewSecret(base64.StdEncoding.EncodeToString(append(header, secret...))), nil
 }
 
 // New generates an identity.
-func New(random io.Reader, c Cipher, now time.Time) (Identity, error) {
+func New(random io.Reader, cipher Cipher, now time.Time) (Identity, error) {
 	fsid, err := uuid.NewRandomFromReader(random)
 	if err != nil {
 		return Identity{}, fmt.Errorf("creating an fsid: %w", err)
 	}
 
 	id := Identity{FSID: fsid.String(), User: AdminUser}
-	if id.Mon, err = NewKey(random, c, now); err != nil {
+	id.Mon, err = NewKey(random, cipher, now)
+	if err != nil {
 		return Identity{}, err
 	}
-	id.Key, err = NewKey(random, c, now)
+	id.Key, err = NewKey(random, cipher, now)
 	return id, err
 }
 
@@ -107,6 +109,7 @@ func Parse(data map[string][]byte) (Identity, error) {
 		id.User = AdminUser
 		id.Key = ceph.NewSecret(get("admin-secret"))
 	}
+
 	var missing []string
 	lacks := map[string]bool{"fsid": id.FSID == "", "mon-secret": id.Mon.IsZero(), "ceph-username": id.User == "", "ceph-secret": id.Key.IsZero()}
 	for key, absent := range lacks {
@@ -158,6 +161,7 @@ func (t Evidence) CanBootstrap() (bool, string) {
 	if t.Ran != "" {
 		signs = append(signs, t.Ran)
 	}
+
 	if len(signs) == 0 {
 		return true, ""
 	}

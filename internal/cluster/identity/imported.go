@@ -57,10 +57,12 @@ func ParseImported(data, credentials map[string][]byte) (Identity, error) {
 	if user == "" {
 		return Identity{}, fmt.Errorf("there is no ceph-username in Secret %s, and no userID in Secret %s", Secret, OperatorCredentials)
 	}
+
 	// See NewKey for the format.
 	const header = 12
 	key := value(data, field)
-	if raw, err := base64.StdEncoding.DecodeString(key); err != nil || len(raw) < header+AES.size() {
+	raw, err := base64.StdEncoding.DecodeString(key)
+	if err != nil || len(raw) < header+AES.size() {
 		return Identity{}, fmt.Errorf("%s in Secret %s is not a cephx key", field, secret)
 	}
 	return Identity{FSID: fsid, User: "client." + strings.TrimPrefix(user, "client."), Key: ceph.NewSecret(key)}, nil

@@ -27,22 +27,22 @@ const DualStackWarning = "spec.network.dualStack: OSDs and MDS daemons announce 
 
 // Desired returns spec.network in canonical form.
 func Desired(cl *cephv1.CephCluster) *cephv1.NetworkSpec {
-	n := cl.Spec.Network.DeepCopy()
-	if n.IsHost() {
-		n.Provider = cephv1.NetworkProviderHost
+	spec := cl.Spec.Network.DeepCopy()
+	if spec.IsHost() {
+		spec.Provider = cephv1.NetworkProviderHost
 	}
-	n.HostNetwork = false
-	n.IPFamily = n.EffectiveIPFamily()
-	if !n.IsMultus() {
-		n.Selectors = nil
+	spec.HostNetwork = false
+	spec.IPFamily = spec.EffectiveIPFamily()
+	if !spec.IsMultus() {
+		spec.Selectors = nil
 	}
-	if r := n.AddressRanges; r != nil && len(r.Public)+len(r.Cluster) == 0 {
-		n.AddressRanges = nil
+	if given := spec.AddressRanges; given != nil && len(given.Public)+len(given.Cluster) == 0 {
+		spec.AddressRanges = nil
 	}
-	if !n.MultiClusterService.Enabled {
-		n.MultiClusterService.ClusterID = ""
+	if !spec.MultiClusterService.Enabled {
+		spec.MultiClusterService.ClusterID = ""
 	}
-	return n
+	return spec
 }
 
 // Accepted returns the settings in the status, or the defaults. Do not modify the result.
@@ -90,6 +90,7 @@ func Readdresses(from, to *cephv1.NetworkSpec) bool {
 	if !reflect.DeepEqual(addressing(from), addressing(to)) {
 		return true
 	}
+
 	mayLackRoutes := Dedicated(to) || to.IPFamily == cephv1.IPv6
 	return from.Provider != to.Provider && mayLackRoutes
 }
@@ -107,12 +108,13 @@ func AwaitFirst(cl *cephv1.CephCluster) *kit.Wait {
 	if !reported && !Pending(cl) {
 		return nil
 	}
-	w := &kit.Wait{Reason: "NetworkNotAccepted", Message: "spec.network is being checked", For: time.Second}
+
+	wait := &kit.Wait{Reason: "NetworkNotAccepted", Message: "spec.network is being checked", For: time.Second}
 	if reported {
-		w.Message = result.Text()
-		w.Hint = result.Hint
+		wait.Message = result.Text()
+		wait.Hint = result.Hint
 	}
-	return w
+	return wait
 }
 
 // Types returns Ceph's networks, the public one first.
@@ -136,15 +138,16 @@ func ranges(n *cephv1.NetworkSpec, t cephv1.CephNetworkType) (out []string) {
 
 // Links returns the pod settings for the public and the cluster network. It ignores what Validate
 // rejects.
-func Links(n *cephv1.NetworkSpec, namespace string) (public, cluster podspec.Link) {
-	attachments, _ := Attachments(n, namespace)
-	link := func(t cephv1.CephNetworkType) (l podspec.Link) {
-		if a, ok := attachments[t]; ok || n.IsHost() {
-			l.Attachment = a.element
-			l.Interface = a.Interface
-			l.Ranges = ranges(n, t)
+func Links(spec *cephv1.NetworkSpec, namespace string) (public, cluster podspec.Link) {
+	attachments, _ := Attachments(spec, namespace)
+	link := func(kind cephv1.CephNetworkType) (result podspec.Link) {
+		attachment, attached := attachments[kind]
+		if attached || spec.IsHost() {
+			result.Attachment = attachment.element
+			result.Interface = attachment.Interface
+			result.Ranges = ranges(spec, kind)
 		}
-		return l
+		return result
 	}
 	return link(cephv1.CephNetworkPublic), link(cephv1.CephNetworkCluster)
 }

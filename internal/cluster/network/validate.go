@@ -28,58 +28,62 @@ type Attachment struct {
 var interfaceName = regexp.MustCompile(`^[\w.-]{1,15}$`)
 
 // Attachments parses the selectors of a Multus cluster in namespace. An error is terminal.
-func Attachments(n *cephv1.NetworkSpec, namespace string) (map[cephv1.CephNetworkType]Attachment, error) {
+func Attachments(spec *cephv1.NetworkSpec, namespace string) (map[cephv1.CephNetworkType]Attachment, error) {
 	out := map[cephv1.CephNetworkType]Attachment{}
-	for _, t := range Types() {
-		selector := strings.TrimSpace(n.Selectors[t])
-		if !n.IsMultus() || selector == "" {
+	for _, kind := range Types() {
+		selector := strings.TrimSpace(spec.Selectors[kind])
+		if !spec.IsMultus() || selector == "" {
 			continue
 		}
-		a, err := parseSelector(selector, namespace, fmt.Sprintf("net%d", len(out)+1)) // Multus' own default
-		if err == nil && (a.Interface == "eth0" || a.Interface == out[cephv1.CephNetworkPublic].Interface) {
-			err = fmt.Errorf("interface %s is already in use", a.Interface)
+
+		attachment, err := parseSelector(selector, namespace, fmt.Sprintf("net%d", len(out)+1)) // Multus' own default
+		if err == nil && (attachment.Interface == "eth0" || attachment.Interface == out[cephv1.CephNetworkPublic].Interface) {
+			err = fmt.Errorf("interface %s is already in use", attachment.Interface)
 		}
 		if err != nil {
-			return out, kit.Terminal("spec.network.selectors."+string(t), "%q: %v", selector, err)
+			return out, kit.Terminal("spec.network.selectors."+string(kind), "%q: %v", selector, err)
 		}
-		out[t] = a
+		out[kind] = attachment
 	}
 	return out, nil
 }
 
 // parseSelector accepts [namespace/]name[@interface], a JSON object, or a JSON list of one object.
 func parseSelector(selector, namespace, device string) (Attachment, error) {
-	var a Attachment
+	var attachment Attachment
 	fields := map[string]any{}
 	invalid := errors.New("expected exactly one network, as [namespace/]name[@interface] or in JSON")
+
 	if strings.Contains(selector, "{") {
 		object := []byte(strings.TrimSuffix(strings.TrimPrefix(selector, "["), "]"))
-		if json.Unmarshal(object, &fields) != nil || json.Unmarshal(object, &a) != nil {
-			return a, invalid
+		if json.Unmarshal(object, &fields) != nil || json.Unmarshal(object, &attachment) != nil {
+			return attachment, invalid
 		}
 	} else {
-		a.Name, a.Interface, _ = strings.Cut(selector, "@")
-		if ns, name, ok := strings.Cut(a.Name, "/"); ok {
-			a.Namespace = ns
-			a.Name = name
+		attachment.Name, attachment.Interface, _ = strings.Cut(selector, "@")
+		if ns, name, ok := strings.Cut(attachment.Name, "/"); ok {
+			attachment.Namespace = ns
+			attachment.Name = name
 		}
 	}
-	a.Namespace = cmp.Or(a.Namespace, namespace)
-	a.Interface = cmp.Or(a.Interface, device)
-	validName := len(validation.IsDNS1123Subdomain(a.Name)) == 0
-	validNamespace := len(validation.IsDNS1123Label(a.Namespace)) == 0
-	if !validName || !validNamespace || !interfaceName.MatchString(a.Interface) {
-		return a, invalid
+
+	attachment.Namespace = cmp.Or(attachment.Namespace, namespace)
+	attachment.Interface = cmp.Or(attachment.Interface, device)
+	validName := len(validation.IsDNS1123Subdomain(attachment.Name)) == 0
+	validNamespace := len(validation.IsDNS1123Label(attachment.Namespace)) == 0
+	if !validName || !validNamespace || !interfaceName.MatchString(attachment.Interface) {
+		return attachment, invalid
 	}
 	if fields["ips"] != nil || fields["mac"] != nil {
-		return a, errors.New("all pods would get the same address; remove ips and mac")
+		return attachment, errors.New("all pods would get the same address; remove ips and mac")
 	}
-	fields["namespace"] = a.Namespace
-	fields["name"] = a.Name
-	fields["interface"] = a.Interface
+
+	fields["namespace"] = attachment.Namespace
+	fields["name"] = attachment.Name
+	fields["interface"] = attachment.Interface
 	element, err := json.Marshal(fields)
-	a.element = string(element)
-	return a, err
+	attachment.element = string(element)
+	return attachment, err
 }
 
 // Validate returns a terminal error for the first invalid field of spec.network. enforceHost is the
@@ -88,56 +92,63 @@ func Validate(cl *cephv1.CephCluster, mons endpoints.List, enforceHost bool) err
 	from := Accepted(cl)
 	to := Desired(cl)
 	for _, id := range mons.IDs() {
-		if addr := mons.Mons[id].Addr.Addr(); Readdresses(from, to) && addr.Is6() != (to.IPFamily == cephv1.IPv6) {
+		addr := mons.Mons[id].Addr.Addr()
+		if Readdresses(from, to) && addr.Is6() != (to.IPFamily == cephv1.IPv6) {
 			return kit.Terminal("spec.network.ipFamily", "it cannot be %s, because mon %s has the address %s; set it to the family of the mons", to.IPFamily, id, addr)
 		}
 	}
-	was := from.MultiClusterService
-	now := to.MultiClusterService
-	if was.Enabled && now.Enabled && was != now && len(mons.Mons) > 0 {
+
+	exportWas := from.MultiClusterService
+	exportNow := to.MultiClusterService
+	if exportWas.Enabled && exportNow.Enabled && exportWas != exportNow && len(mons.Mons) > 0 {
 		return kit.Terminal("spec.network.multiClusterService.clusterID", "it cannot change from %q while the Services are exported; disable the export first",
-			was.ClusterID)
+			exportWas.ClusterID)
 	}
+
 	return validateFields(cl, enforceHost)
 }
 
 func validateFields(cl *cephv1.CephCluster, enforceHost bool) error {
-	n := Desired(cl)
-	attachments, err := Attachments(n, cl.Namespace)
+	spec := Desired(cl)
+	attachments, err := Attachments(spec, cl.Namespace)
 	if err != nil {
 		return err
 	}
-	export := n.MultiClusterService
+
+	export := spec.MultiClusterService
 	switch {
-	case n.IsMultus() && len(attachments) == 0:
+	case spec.IsMultus() && len(attachments) == 0:
 		return kit.Terminal("spec.network.selectors", "provider multus needs the key public, cluster or both")
-	case n.IsMultus() && enforceHost:
+	case spec.IsMultus() && enforceHost:
 		return kit.Terminal("spec.network.provider", "multus cannot be combined with the operator setting ROOK_ENFORCE_HOST_NETWORK")
-	case export.Enabled && (n.Provider != cephv1.NetworkProviderDefault || enforceHost):
+	case export.Enabled && (spec.Provider != cephv1.NetworkProviderDefault || enforceHost):
 		return kit.Terminal("spec.network.multiClusterService",
 			"it needs the pod network; with host networking or multus, route the public network between the sites instead")
 	case export.Enabled && len(validation.IsDNS1123Subdomain(export.ClusterID)) > 0:
 		return kit.Terminal("spec.network.multiClusterService.clusterID", "%q is not a DNS name; use this Kubernetes cluster's name in the cluster set",
 			export.ClusterID)
 	}
-	for _, t := range Types() {
-		field := "spec.network.addressRanges." + string(t)
-		list := ranges(n, t)
-		if _, attached := attachments[t]; len(list) > 0 && !attached && !n.IsHost() {
-			return kit.Terminal(field, "it needs provider host, or provider multus with spec.network.selectors.%s", t)
+
+	for _, kind := range Types() {
+		field := "spec.network.addressRanges." + string(kind)
+		list := ranges(spec, kind)
+		_, attached := attachments[kind]
+		if len(list) > 0 && !attached && !spec.IsHost() {
+			return kit.Terminal(field, "it needs provider host, or provider multus with spec.network.selectors.%s", kind)
 		}
 		for _, cidr := range list {
 			if _, err := netip.ParsePrefix(cidr); err != nil {
 				return kit.Terminal(field, "%q is not a CIDR such as 192.168.0.0/24", cidr)
 			}
 		}
+
 		allowsFamily := func(ipv6 bool) bool {
 			return len(list) == 0 || slices.ContainsFunc(list, func(cidr string) bool { return strings.Contains(cidr, ":") == ipv6 })
 		}
-		if !allowsFamily(n.IPFamily == cephv1.IPv6) {
-			return kit.Terminal(field, "it has no %s range; check spec.network.ipFamily", n.IPFamily)
+		if !allowsFamily(spec.IPFamily == cephv1.IPv6) {
+			return kit.Terminal(field, "it has no %s range; check spec.network.ipFamily", spec.IPFamily)
 		}
-		if n.DualStack && n.IsHost() && !allowsFamily(n.IPFamily != cephv1.IPv6) {
+		if spec.DualStack && spec.IsHost() && !allowsFamily(spec.IPFamily != cephv1.IPv6) {
 			return kit.Terminal(field, "with spec.network.dualStack, OSDs exit unless it has an IPv4 and an IPv6 range; add the other one, or remove dualStack")
 		}
 	}

@@ -28,16 +28,16 @@ type Changes struct {
 // Plan returns the next changes to the flags.
 func Plan(flags []Flag) Changes {
 	var next Changes
-	for _, f := range flags {
+	for _, flag := range flags {
 		switch {
-		case f.Desired && !f.Set:
-			next.Record = append(next.Record, f.Who)
-			next.Set = append(next.Set, f.Who)
-		case f.Recorded && f.Set:
-			next.Record = append(next.Record, f.Who)
-			awaited := f.Down && !f.TimedOut
-			if !f.Desired && !awaited {
-				next.Unset = append(next.Unset, f.Who)
+		case flag.Desired && !flag.Set:
+			next.Record = append(next.Record, flag.Who)
+			next.Set = append(next.Set, flag.Who)
+		case flag.Recorded && flag.Set:
+			next.Record = append(next.Record, flag.Who)
+			awaited := flag.Down && !flag.TimedOut
+			if !flag.Desired && !awaited {
+				next.Unset = append(next.Unset, flag.Who)
 			}
 		}
 	}

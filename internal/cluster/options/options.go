@@ -101,6 +101,7 @@ func (s Set) Do(ctx context.Context, commander ceph.Commander) error {
 	if !s.Value.FromSecret {
 		return cephconfig.Set(s.Option.Who, s.Option.Name, s.Value.Text.Reveal(), false).Do(ctx, commander)
 	}
+
 	err := cephconfig.SetSecret(s.Option.Who, s.Option.Name, s.Value.Text).Do(ctx, commander)
 	if errno := ceph.Errno(err); errno != 0 {
 		return &ceph.Error{Prefix: "config set", Errno: errno}
@@ -123,6 +124,7 @@ func (s Set) refusal(err error) string {
 	} else if !strings.Contains(from, s.Option.Name) {
 		from += ": " + s.Option.String()
 	}
+
 	if s.Value.FromSecret {
 		return from + ": Ceph rejected the option or the value in the Secret"
 	}
@@ -164,57 +166,66 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 		inCeph[Option{o.Who(), o.Name}] = o.Value
 	}
 	want, record = yieldDefaults(want, inCeph, record)
-	c := Change{Record: Record{}}
-	for _, o := range slices.SortedFunc(maps.Keys(want), byName) {
-		v := want[o].Text.Reveal()
-		old, known := record[o.String()]
-		if want[o].Unresolved {
+
+	change := Change{Record: Record{}}
+	for _, option := range slices.SortedFunc(maps.Keys(want), byName) {
+		desired := want[option].Text.Reveal()
+		old, known := record[option.String()]
+
+		if want[option].Unresolved {
 			if known {
-				c.Record[o.String()] = old
+				change.Record[option.String()] = old
 			}
 			continue
 		}
-		current, present := inCeph[o]
-		e := Entry{Want: hash(v), Have: old.Have}
-		sameAsRecorded := known && old.Want == e.Want
+
+		current, present := inCeph[option]
+		entry := Entry{Want: hash(desired), Have: old.Have}
+		sameAsRecorded := known && old.Want == entry.Want
 		// Ceph may show the value that was set in a normalized form, and may omit an empty one.
 		normalized := sameAsRecorded && (old.Have == hash(current) || old.Have == isSet)
-		inEffect := present && (Equal(current, v) || normalized)
-		omitted := !present && v == "" && sameAsRecorded && old.Have != ""
+		inEffect := present && (Equal(current, desired) || normalized)
+		omitted := !present && desired == "" && sameAsRecorded && old.Have != ""
+
 		if inEffect {
-			e.Have = hash(current)
+			entry.Have = hash(current)
 		} else if !omitted {
-			e.Have = ""
-			c.Set = append(c.Set, Set{Option: o, Value: want[o]})
-			if present && want[o].Default {
-				e = old // until it is replaced, the spec's former value must be known as ours
+			entry.Have = ""
+			change.Set = append(change.Set, Set{Option: option, Value: want[option]})
+			if present && want[option].Default {
+				entry = old // until it is replaced, the spec's former value must be known as ours
 			}
-			retry := old == e
+			retry := old == entry
 			if present && !retry && !old.wrote(current) {
-				c.Events = append(c.Events, Replaced(o.String(), cmp.Or(want[o].From, "the spec")))
+				change.Events = append(change.Events, Replaced(option.String(), cmp.Or(want[option].From, "the spec")))
 			}
 		}
-		c.Record[o.String()] = e
+
+		change.Record[option.String()] = entry
 	}
-	for key, e := range record {
-		who, n, _ := strings.Cut(key, " ")
-		o := Option{who, n}
-		if _, still := want[o]; still {
+
+	// A recorded option that is no longer desired is removed, and stays in the record until Ceph no longer has it.
+	for key, entry := range record {
+		who, name, _ := strings.Cut(key, " ")
+		option := Option{who, name}
+		if _, stillDesired := want[option]; stillDesired {
 			continue
 		}
-		if _, present := inCeph[o]; present {
-			c.Remove = append(c.Remove, Remove{Option: o})
-			c.Record[key] = e
+		if _, present := inCeph[option]; present {
+			change.Remove = append(change.Remove, Remove{Option: option})
+			change.Record[key] = entry
 		}
 	}
-	if len(c.Set) > 0 {
-		c.After = maps.Clone(c.Record)
+
+	if len(change.Set) > 0 {
+		change.After = maps.Clone(change.Record)
 	}
-	for _, set := range c.Set {
-		c.After[set.Option.String()] = Entry{Want: hash(set.Value.Text.Reveal()), Have: isSet}
+	for _, set := range change.Set {
+		change.After[set.Option.String()] = Entry{Want: hash(set.Value.Text.Reveal()), Have: isSet}
 	}
-	slices.SortFunc(c.Remove, func(a, b Remove) int { return byName(a.Option, b.Option) })
-	return c
+
+	slices.SortFunc(change.Remove, func(a, b Remove) int { return byName(a.Option, b.Option) })
+	return change
 }
 
 // yieldDefaults returns want without the defaults that would replace or hide somebody else's value. It also returns
@@ -222,26 +233,28 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 func yieldDefaults(want map[Option]Value, inCeph map[Option]string, record Record) (map[Option]Value, Record) {
 	kept := maps.Clone(want)
 	record = maps.Clone(record)
-	for o, v := range want {
-		if !v.Default {
+	for option, wanted := range want {
+		if !wanted.Default {
 			continue
 		}
-		value := v.Text.Reveal()
-		old := record[o.String()]
-		current, present := inCeph[o]
+
+		value := wanted.Text.Reveal()
+		old := record[option.String()]
+		current, present := inCeph[option]
 		leftBySpec := !old.Wants(value) && old.wrote(current)
 		if present && !Equal(current, value) && !leftBySpec {
-			delete(kept, o)
-			delete(record, o.String())
+			delete(kept, option)
+			delete(record, option.String())
 		}
-		for _, wider := range o.wider() {
+
+		for _, wider := range option.wider() {
 			other, set := inCeph[wider]
 			if desired, inSpec := want[wider]; inSpec {
 				other = desired.Text.Reveal()
 				set = true
 			}
 			if set && !Equal(other, value) {
-				delete(kept, o)
+				delete(kept, option)
 			}
 		}
 	}
@@ -319,20 +332,22 @@ func (Apply) Kind() string { return "config" }
 // Do sends each command as a separate effect.
 func (s Apply) Do(ctx context.Context, commander ceph.Commander) error {
 	var refused []string
-	for _, x := range s.Set {
-		err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return x.Do(ctx, commander) })
+	for _, set := range s.Set {
+		err := kit.Step(ctx, "config", set.String(), func(ctx context.Context) error { return set.Do(ctx, commander) })
 		if isRefusal(err) {
-			refused = append(refused, x.refusal(err))
+			refused = append(refused, set.refusal(err))
 		} else if err != nil {
 			return err
 		}
 	}
-	for _, x := range s.Remove {
-		remove := cephconfig.Remove(x.Option.Who, x.Option.Name)
-		if err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return remove.Do(ctx, commander) }); err != nil {
+
+	for _, removal := range s.Remove {
+		remove := cephconfig.Remove(removal.Option.Who, removal.Option.Name)
+		if err := kit.Step(ctx, "config", removal.String(), func(ctx context.Context) error { return remove.Do(ctx, commander) }); err != nil {
 			return err
 		}
 	}
+
 	if len(refused) > 0 {
 		return kit.Waiting(kit.Wait{Reason: "CephRefusesSetting", Message: strings.Join(refused, "; "),
 			Hint: "correct or remove the option", Blocked: true, For: time.Minute})

@@ -39,15 +39,16 @@ func VersionsInUse(cl *cephv1.CephCluster) (versions []release.Version) {
 // ServedVersion returns the version whose commands the mons and mgrs know. It is the accepted one, which is given
 // as a label, unless one of them has yet to be upgraded to it.
 func ServedVersion(cl *cephv1.CephCluster, accepted string) release.Version {
-	v, _ := release.ParseLabel(accepted)
+	oldest, _ := release.ParseLabel(accepted)
 	if cl == nil || cl.Status.CephStatus == nil || cl.Status.CephStatus.Versions == nil {
-		return v
+		return oldest
 	}
+
 	running := cl.Status.CephStatus.Versions
-	for _, w := range release.RunningOf(map[string]map[string]int{"mon": running.Mon, "mgr": running.Mgr}).Versions() {
-		if !w.IsZero() && w.Compare(v) < 0 {
-			v = w
+	for _, version := range release.RunningOf(map[string]map[string]int{"mon": running.Mon, "mgr": running.Mgr}).Versions() {
+		if !version.IsZero() && version.Compare(oldest) < 0 {
+			oldest = version
 		}
 	}
-	return v
+	return oldest
 }

@@ -19,6 +19,7 @@ func CheckOverride(cm *corev1.ConfigMap) *kit.Wait {
 	if cm == nil {
 		return nil
 	}
+
 	text, isText := cm.Data[OverrideKey]
 	binary, isBinary := cm.BinaryData[OverrideKey]
 	err := cephconf.Check(text + string(binary))
@@ -28,6 +29,7 @@ func CheckOverride(cm *corev1.ConfigMap) *kit.Wait {
 	if err == nil {
 		return nil
 	}
+
 	return &kit.Wait{
 		Reason: "InvalidConfigOverride", Blocked: true, For: 15 * time.Second,
 		Message: "no daemon can start with ConfigMap " + cm.Name + ": " + err.Error(),

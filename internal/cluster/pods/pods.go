@@ -39,34 +39,56 @@ type Operator struct {
 
 // Cluster collects what the pods of a cluster share. version is the Ceph version
 // as a label, or "" while it is not known.
-func Cluster(cl *cephv1.CephCluster, op Operator, s settings.Settings, fsid, version string) podspec.Cluster {
+func Cluster(cl *cephv1.CephCluster, op Operator, set settings.Settings, fsid, version string) podspec.Cluster {
 	net := network.Effective(cl)
-	c := podspec.Cluster{
-		Namespace: cl.Namespace, Name: cl.Name, FSID: fsid, DataDir: cl.Spec.DataDirHostPath,
-		CephImage: cl.Spec.CephVersion.Image, PullPolicy: cl.Spec.CephVersion.ImagePullPolicy,
-		NodeImage: op.Image, OperatorImage: op.FullImage, OwnPullPolicy: op.PullPolicy,
-		CephVersion: version, OperatorVersion: op.Version, OperatorNamespace: op.Namespace,
-		HostNetwork: net.IsHost() || s.EnforceHostNetwork,
-		IPv6:        net.IPFamily == cephv1.IPv6, DualStack: net.DualStack,
-		Privileged: s.HostPathRequiresPrivileged, UnreachableSeconds: s.UnreachableSeconds, RevisionHistoryLimit: s.RevisionHistoryLimit,
-		Owner: Owner(cl), Metadata: cl.Spec.Annotations[cephv1.KeyClusterMetadata],
+	cluster := podspec.Cluster{
+		Namespace: cl.Namespace,
+		Name:      cl.Name,
+		FSID:      fsid,
+		DataDir:   cl.Spec.DataDirHostPath,
+		Owner:     Owner(cl),
+		Metadata:  cl.Spec.Annotations[cephv1.KeyClusterMetadata],
+
+		CephImage:   cl.Spec.CephVersion.Image,
+		PullPolicy:  cl.Spec.CephVersion.ImagePullPolicy,
+		CephVersion: version,
+
+		NodeImage:         op.Image,
+		OperatorImage:     op.FullImage,
+		OwnPullPolicy:     op.PullPolicy,
+		OperatorVersion:   op.Version,
+		OperatorNamespace: op.Namespace,
+
+		HostNetwork: net.IsHost() || set.EnforceHostNetwork,
+		IPv6:        net.IPFamily == cephv1.IPv6,
+		DualStack:   net.DualStack,
+
+		Privileged:           set.HostPathRequiresPrivileged,
+		UnreachableSeconds:   set.UnreachableSeconds,
+		RevisionHistoryLimit: set.RevisionHistoryLimit,
 	}
-	c.Network.Public, c.Network.Cluster = network.Links(net, cl.Namespace)
-	c.Network.Flags = !network.Inherited(cl)
-	c.Network.SelectPodIP = cl.Status.Network != nil && cl.Status.Network.SelectPodIP
-	if k := net.Connections; k != nil {
-		c.Connections = &podspec.Connections{Msgr2: k.RequireMsgr2, Encryption: on(k.Encryption), Compression: compressed(k.Compression)}
-	}
-	if l := cl.Spec.LogCollector; l.Enabled {
-		c.LogCollector = &podspec.LogCollector{Periodicity: l.EffectivePeriodicity(), Resources: cl.Spec.Resources[cephv1.ResourcesKeyLogCollector]}
-		if l.MaxLogSize != nil {
-			c.LogCollector.MaxSize = l.MaxLogSize.String()
+
+	cluster.Network.Public, cluster.Network.Cluster = network.Links(net, cl.Namespace)
+	cluster.Network.Flags = !network.Inherited(cl)
+	cluster.Network.SelectPodIP = cl.Status.Network != nil && cl.Status.Network.SelectPodIP
+	if connections := net.Connections; connections != nil {
+		cluster.Connections = &podspec.Connections{
+			Msgr2: connections.RequireMsgr2, Encryption: encrypted(connections.Encryption), Compression: compressed(connections.Compression),
 		}
 	}
-	return c
+
+	if collector := cl.Spec.LogCollector; collector.Enabled {
+		cluster.LogCollector = &podspec.LogCollector{
+			Periodicity: collector.EffectivePeriodicity(), Resources: cl.Spec.Resources[cephv1.ResourcesKeyLogCollector],
+		}
+		if collector.MaxLogSize != nil {
+			cluster.LogCollector.MaxSize = collector.MaxLogSize.String()
+		}
+	}
+	return cluster
 }
 
-func on(e *cephv1.EncryptionSpec) bool          { return e != nil && e.Enabled }
+func encrypted(e *cephv1.EncryptionSpec) bool   { return e != nil && e.Enabled }
 func compressed(c *cephv1.CompressionSpec) bool { return c != nil && c.Enabled }
 
 // Bootstrapped reports whether the cluster's Ceph version has been accepted. Other controllers
@@ -95,18 +117,19 @@ func helper(c corev1.Container, nodeImage string) bool {
 	return c.Image == nodeImage || (len(c.Command) > 0 && c.Command[0] == "castellan")
 }
 
-// Hash of a pod template. The operator's images and their pull policy are left out: a new
+// Hash returns the hash of a pod template. The operator's images and their pull policy are left out: a new
 // operator must not restart every daemon because its helper has a new name.
-func Hash(t corev1.PodTemplateSpec, nodeImage string) string {
-	t.Spec.InitContainers = slices.Clone(t.Spec.InitContainers)
-	t.Spec.Containers = slices.Clone(t.Spec.Containers)
+func Hash(template corev1.PodTemplateSpec, nodeImage string) string {
+	template.Spec.InitContainers = slices.Clone(template.Spec.InitContainers)
+	template.Spec.Containers = slices.Clone(template.Spec.Containers)
+
 	// Existing hashes were made with helpers that had the policy of the other containers.
 	var policy corev1.PullPolicy
-	all := slices.Concat(t.Spec.InitContainers, t.Spec.Containers)
+	all := slices.Concat(template.Spec.InitContainers, template.Spec.Containers)
 	if i := slices.IndexFunc(all, func(c corev1.Container) bool { return !helper(c, nodeImage) }); i >= 0 {
 		policy = all[i].ImagePullPolicy
 	}
-	for _, list := range [][]corev1.Container{t.Spec.InitContainers, t.Spec.Containers} {
+	for _, list := range [][]corev1.Container{template.Spec.InitContainers, template.Spec.Containers} {
 		for i := range list {
 			if helper(list[i], nodeImage) {
 				list[i].Image = ""
@@ -114,12 +137,13 @@ func Hash(t corev1.PodTemplateSpec, nodeImage string) string {
 			}
 		}
 	}
-	b, err := json.Marshal(t)
+
+	encoded, err := json.Marshal(template)
 	if err != nil {
 		// A PodTemplateSpec made of plain values always encodes.
 		panic("encoding a pod template: " + err.Error())
 	}
-	sum := sha256.Sum256(b)
+	sum := sha256.Sum256(encoded)
 	return hex.EncodeToString(sum[:8])
 }
 

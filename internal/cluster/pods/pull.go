@@ -40,14 +40,18 @@ func AddPullSecrets(op Operator, accounts client.Reader) func(context.Context, *
 			return nil
 		}
 		fields, _, err := unstructured.NestedMap(want.Object, path...)
-		var pod corev1.PodSpec
-		if err == nil {
-			err = runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &pod)
-		}
-		ours := func(c corev1.Container) bool { return helper(c, op.Image) }
-		if err != nil || !slices.ContainsFunc(slices.Concat(pod.InitContainers, pod.Containers), ours) {
+		if err != nil {
 			return err
 		}
+		var pod corev1.PodSpec
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &pod); err != nil {
+			return err
+		}
+		ours := func(c corev1.Container) bool { return helper(c, op.Image) }
+		if !slices.ContainsFunc(slices.Concat(pod.InitContainers, pod.Containers), ours) {
+			return nil
+		}
+
 		// Kubernetes ignores the ServiceAccount's secrets, such as that for Ceph's image, if a pod has any.
 		var account corev1.ServiceAccount
 		key := kit.Key{Namespace: want.GetNamespace(), Name: cmp.Or(pod.ServiceAccountName, "default")}
@@ -60,6 +64,7 @@ func AddPullSecrets(op Operator, accounts client.Reader) func(context.Context, *
 		if len(missing) == 0 {
 			return nil
 		}
+
 		var secrets []any
 		for _, s := range slices.Concat(account.ImagePullSecrets, missing) {
 			secrets = append(secrets, map[string]any{"name": s.Name})

@@ -41,15 +41,16 @@ func Of(spec *cephv1.ClusterSpec) *Layout {
 	if !spec.IsStretchCluster() {
 		return nil
 	}
+
 	label := spec.Mon.EffectiveFailureDomainLabel()
 	stretch := spec.Mon.StretchCluster
-	l := &Layout{Label: label, Type: path.Base(label), SubType: cmp.Or(stretch.SubFailureDomain, "host"), Arbiter: spec.Mon.ArbiterZone()}
-	for _, z := range stretch.Zones {
-		if !z.Arbiter {
-			l.Data = append(l.Data, z.Name)
+	layout := &Layout{Label: label, Type: path.Base(label), SubType: cmp.Or(stretch.SubFailureDomain, "host"), Arbiter: spec.Mon.ArbiterZone()}
+	for _, zone := range stretch.Zones {
+		if !zone.Arbiter {
+			layout.Data = append(layout.Data, zone.Name)
 		}
 	}
-	return l
+	return layout
 }
 
 // Bucket returns a zone's name in CRUSH locations.
@@ -70,18 +71,21 @@ func (l *Layout) Zone(bucket string) string {
 
 // Validate returns a terminal error if Ceph cannot run the stretch cluster in spec.
 func Validate(spec *cephv1.ClusterSpec) error {
-	l := Of(spec)
-	if l == nil {
+	layout := Of(spec)
+	if layout == nil {
 		return nil
 	}
+
 	distinct := map[string]bool{}
-	for _, zone := range l.All() {
+	for _, zone := range layout.All() {
 		distinct[Bucket(zone)] = true
 	}
+
 	// The CRUSH types that OSDs are placed by, smallest first.
 	types := []string{"osd", "host", "chassis", "rack", "row", "pdu", "pod", "room", "datacenter", "zone", "region"}
-	level := slices.Index(types, l.Type)
+	level := slices.Index(types, layout.Type)
 	count := spec.Mon.EffectiveCount()
+
 	switch {
 	case len(spec.Mon.StretchCluster.Zones) != 3 || len(distinct) != 3 || distinct[""]:
 		return kit.Terminal(Field+".zones",
@@ -90,9 +94,10 @@ func Validate(spec *cephv1.ClusterSpec) error {
 		return kit.Terminal("spec.mon.count", "a stretch cluster needs 5 mons, or 3 for testing")
 	case level <= slices.Index(types, "host"): // also a type that is not in the list
 		return kit.Terminal(Field+".failureDomainLabel",
-			"%q does not name a CRUSH type; use a label such as topology.kubernetes.io/zone or topology.rook.io/datacenter", l.Label)
-	case !slices.Contains(types[:level], l.SubType):
-		return kit.Terminal(Field+".subFailureDomain", "%q is not a CRUSH type below %s; use one of %s", l.SubType, l.Type, strings.Join(types[:level], ", "))
+			"%q does not name a CRUSH type; use a label such as topology.kubernetes.io/zone or topology.rook.io/datacenter", layout.Label)
+	case !slices.Contains(types[:level], layout.SubType):
+		return kit.Terminal(Field+".subFailureDomain", "%q is not a CRUSH type below %s; use one of %s",
+			layout.SubType, layout.Type, strings.Join(types[:level], ", "))
 	}
 	return nil
 }
@@ -107,11 +112,13 @@ func Require(pod *corev1.PodSpec, label string, zones ...string) {
 	if pod.Affinity.NodeAffinity == nil {
 		pod.Affinity.NodeAffinity = &corev1.NodeAffinity{}
 	}
-	na := pod.Affinity.NodeAffinity
-	if na.RequiredDuringSchedulingIgnoredDuringExecution == nil || len(na.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms) == 0 {
-		na.RequiredDuringSchedulingIgnoredDuringExecution = &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}}}
+
+	affinity := pod.Affinity.NodeAffinity
+	if affinity.RequiredDuringSchedulingIgnoredDuringExecution == nil || len(affinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms) == 0 {
+		affinity.RequiredDuringSchedulingIgnoredDuringExecution = &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}}}
 	}
-	terms := na.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
+
+	terms := affinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
 	for i := range terms {
 		terms[i].MatchExpressions = append(terms[i].MatchExpressions, req)
 	}
