@@ -29,6 +29,7 @@ func AdoptPatch(live client.Object, managers sets.Set[string]) (client.Patch, er
 	if _, ours := live.GetAnnotations()[names.AppliedHashAnnotation]; ours || managers.Len() == 0 {
 		return nil, nil
 	}
+
 	entries, err := adoptedEntries(live.DeepCopyObject().(client.Object), managers)
 	if err != nil {
 		return nil, fmt.Errorf("adopting the fields of %T %s: %w", live, live.GetName(), err)
@@ -36,6 +37,7 @@ func AdoptPatch(live client.Object, managers sets.Set[string]) (client.Patch, er
 	if len(entries) == 0 || reflect.DeepEqual(entries, live.GetManagedFields()) {
 		return nil, nil
 	}
+
 	// A stale resourceVersion gives a conflict, where a failed "test" would give an invalid request.
 	data, err := json.Marshal([]map[string]any{
 		{"op": "add", "path": "/metadata/managedFields", "value": entries},
@@ -49,6 +51,7 @@ func adoptedEntries(obj client.Object, managers sets.Set[string]) ([]metav1.Mana
 	if err := csaupgrade.UpgradeManagedFields(obj, managers, FieldOwner); err != nil {
 		return nil, err
 	}
+
 	switch obj.(type) {
 	case *appsv1.Deployment:
 		return withOwnTemplate(obj, appsv1.SchemeGroupVersion.WithKind("Deployment"))
@@ -70,6 +73,7 @@ func withOwnTemplate(workload client.Object, kind schema.GroupVersionKind) ([]me
 	if err != nil {
 		return nil, err
 	}
+
 	roots := fieldpath.NewSet()
 	for _, name := range []string{"template", "strategy", "updateStrategy"} {
 		roots.Insert(fieldpath.MakePathOrDie("spec", name))
@@ -82,6 +86,8 @@ func withOwnTemplate(workload client.Object, kind schema.GroupVersionKind) ([]me
 			Manager: FieldOwner, Operation: metav1.ManagedFieldsOperationApply, APIVersion: kind.GroupVersion().String(), FieldsType: "FieldsV1",
 		})
 	}
+
+	// Our entry gains those fields, and every other entry loses them.
 	for i, entry := range entries {
 		owned := fieldpath.NewSet()
 		if entry.FieldsV1 != nil {
@@ -89,11 +95,13 @@ func withOwnTemplate(workload client.Object, kind schema.GroupVersionKind) ([]me
 				return nil, err
 			}
 		}
+
 		if isOwnApply(entry) {
 			owned = owned.Union(taken)
 		} else {
 			owned = owned.RecursiveDifference(roots)
 		}
+
 		raw, err := owned.ToJSON()
 		if err != nil {
 			return nil, err

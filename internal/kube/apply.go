@@ -21,21 +21,23 @@ import (
 // the zero values of typed objects, and adds names.OwnedLabel and names.AppliedHashAnnotation. obj may be typed
 // or unstructured, and is not modified.
 func ToApply(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
-	u, err := toDesired(scheme, obj)
+	applied, err := toDesired(scheme, obj)
 	if err != nil {
 		return nil, err
 	}
-	hash, err := hashOf(u.Object)
+
+	hash, err := hashOf(applied.Object)
 	if err != nil {
-		return nil, fmt.Errorf("hashing %s %s: %w", u.GetKind(), u.GetName(), err)
+		return nil, fmt.Errorf("hashing %s %s: %w", applied.GetKind(), applied.GetName(), err)
 	}
-	annotations := maps.Clone(u.GetAnnotations())
+
+	annotations := maps.Clone(applied.GetAnnotations())
 	if annotations == nil {
 		annotations = map[string]string{}
 	}
 	annotations[names.AppliedHashAnnotation] = hash
-	u.SetAnnotations(annotations)
-	return u, nil
+	applied.SetAnnotations(annotations)
+	return applied, nil
 }
 
 // ToCreate returns obj as it is to be created once: like ToApply, but without the
@@ -50,23 +52,25 @@ func toDesired(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstruc
 	if err != nil {
 		return nil, fmt.Errorf("finding the kind of %T %s: %w", obj, obj.GetName(), err)
 	}
-	m, err := toMap(obj)
+	fields, err := toMap(obj)
 	if err != nil {
 		return nil, fmt.Errorf("converting %s %s: %w", gvk.Kind, obj.GetName(), err)
 	}
-	u := &unstructured.Unstructured{Object: m}
-	u.SetGroupVersionKind(gvk)
-	clean(u.Object)
+
+	desired := &unstructured.Unstructured{Object: fields}
+	desired.SetGroupVersionKind(gvk)
+	clean(desired.Object)
 	if gvk.Group == "" && gvk.Kind == "Secret" {
-		encodeStringData(u.Object)
+		encodeStringData(desired.Object)
 	}
-	labels := maps.Clone(u.GetLabels())
+
+	labels := maps.Clone(desired.GetLabels())
 	if labels == nil {
 		labels = map[string]string{}
 	}
 	labels[names.OwnedLabel] = "true"
-	u.SetLabels(labels)
-	return u, nil
+	desired.SetLabels(labels)
+	return desired, nil
 }
 
 // toMap returns a value as it is in JSON: quantities, durations and times in their
@@ -94,9 +98,9 @@ func throughJSON(v any) (map[string]any, error) {
 }
 
 // clean removes what must not be part of an apply configuration.
-func clean(m map[string]any) {
-	delete(m, "status")
-	if meta, ok := m["metadata"].(map[string]any); ok {
+func clean(obj map[string]any) {
+	delete(obj, "status")
+	if meta, ok := obj["metadata"].(map[string]any); ok {
 		for _, key := range []string{"resourceVersion", "uid", "generation", "creationTimestamp",
 			"deletionTimestamp", "deletionGracePeriodSeconds", "managedFields", "selfLink"} {
 			delete(meta, key)
@@ -105,7 +109,7 @@ func clean(m map[string]any) {
 			delete(annotations, names.AppliedHashAnnotation)
 		}
 	}
-	dropNoise(m)
+	dropNoise(obj)
 }
 
 // dropNoise removes nulls everywhere, and empty structs where a typed object has one
@@ -120,7 +124,8 @@ func dropNoise(v any) {
 				delete(v, key)
 				continue
 			}
-			if n, ok := number(val); ok && n == 0 && key == "targetPort" {
+			n, isNumber := number(val)
+			if isNumber && n == 0 && key == "targetPort" {
 				delete(v, key) // a Service's, which defaults to port
 				continue
 			}
@@ -141,16 +146,17 @@ func dropNoise(v any) {
 // encodeStringData moves a Secret's stringData into data. The API server would do
 // the same, but fields applied as stringData are owned as such, and a key removed
 // later would stay in data.
-func encodeStringData(m map[string]any) {
-	plain, ok := m["stringData"].(map[string]any)
+func encodeStringData(secret map[string]any) {
+	plain, ok := secret["stringData"].(map[string]any)
 	if !ok {
 		return
 	}
-	delete(m, "stringData")
-	data, ok := m["data"].(map[string]any)
+	delete(secret, "stringData")
+
+	data, ok := secret["data"].(map[string]any)
 	if !ok {
 		data = map[string]any{}
-		m["data"] = data
+		secret["data"] = data
 	}
 	for key, val := range plain {
 		if s, ok := val.(string); ok {
@@ -172,16 +178,20 @@ func hashOf(m map[string]any) (string, error) {
 // Changes returns a field of live that applying want (from ToApply) would change, or "" if
 // none. Extra fields in live are ignored unless the operator applied them earlier.
 func Changes(scheme *runtime.Scheme, live client.Object, want *unstructured.Unstructured) (string, error) {
-	if hash := want.GetAnnotations()[names.AppliedHashAnnotation]; hash != "" && hash != live.GetAnnotations()[names.AppliedHashAnnotation] {
+	hash := want.GetAnnotations()[names.AppliedHashAnnotation]
+	if hash != "" && hash != live.GetAnnotations()[names.AppliedHashAnnotation] {
 		return "metadata.annotations." + names.AppliedHashAnnotation, nil // which saves converting live
 	}
-	m, err := toMap(live)
+
+	fields, err := toMap(live)
 	if err != nil {
 		return "", fmt.Errorf("converting %T %s: %w", live, live.GetName(), err)
 	}
+
 	// A typed object read from the API server carries no kind.
-	m["kind"] = want.GetKind()
-	m["apiVersion"] = want.GetAPIVersion()
+	fields["kind"] = want.GetKind()
+	fields["apiVersion"] = want.GetAPIVersion()
+
 	// Secret data etc. are base64 strings on both sides here.
-	return difference("", m, want.Object), nil
+	return difference("", fields, want.Object), nil
 }

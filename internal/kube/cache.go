@@ -36,24 +36,25 @@ func OwnedSelector() labels.Selector {
 	return labels.SelectorFromSet(labels.Set{names.OwnedLabel: "true"})
 }
 
-// CacheOptions returns manager cache options that apply c's selectors, strip managedFields, and store
+// CacheOptions returns manager cache options that apply the config's selectors, strip managedFields, and store
 // the equal parts of similar objects once.
-func CacheOptions(c CacheConfig) cache.Options {
-	compactor := &compactor{strip: c.Strip}
+func CacheOptions(config CacheConfig) cache.Options {
+	compactor := &compactor{strip: config.Strip}
 	opts := cache.Options{DefaultTransform: compactor.transform, NewInformer: compactor.newInformer, ByObject: map[client.Object]cache.ByObject{}}
-	if len(c.Namespaces) > 0 {
+	if len(config.Namespaces) > 0 {
 		opts.DefaultNamespaces = map[string]cache.Config{}
-		for _, ns := range c.Namespaces {
+		for _, ns := range config.Namespaces {
 			opts.DefaultNamespaces[ns] = cache.Config{}
 		}
 	}
-	special := map[string]bool{}
-	for _, s := range c.Selected {
-		special[typeOf(s.Object)] = true
+
+	hasSelector := map[string]bool{}
+	for _, s := range config.Selected {
+		hasSelector[typeOf(s.Object)] = true
 		opts.ByObject[s.Object] = cache.ByObject{Label: s.Label, Field: s.Field}
 	}
-	for _, obj := range c.OwnedOnly {
-		if !special[typeOf(obj)] {
+	for _, obj := range config.OwnedOnly {
+		if !hasSelector[typeOf(obj)] {
 			opts.ByObject[obj] = cache.ByObject{Label: OwnedSelector()}
 		}
 	}

@@ -23,13 +23,14 @@ func difference(path string, live, want any) string {
 			}
 			return pathOrRoot(path)
 		}
+
 		for _, key := range slices.Sorted(maps.Keys(want)) {
 			val, ok := have[key]
 			if !ok && !isEmpty(want[key]) {
 				return join(path, key)
 			}
-			if d := difference(join(path, key), val, want[key]); d != "" {
-				return d
+			if found := difference(join(path, key), val, want[key]); found != "" {
+				return found
 			}
 		}
 		return ""
@@ -61,25 +62,26 @@ func listDifference(path string, live, want []any) string {
 			return pathOrRoot(path)
 		}
 		for i := range want {
-			if d := difference(path+"["+strconv.Itoa(i)+"]", live[i], want[i]); d != "" {
-				return d
+			if found := difference(path+"["+strconv.Itoa(i)+"]", live[i], want[i]); found != "" {
+				return found
 			}
 		}
 		return ""
 	}
+
 	have := map[string]any{}
-	for _, e := range live {
-		have[ElementKey(e, keys)] = e
+	for _, element := range live {
+		have[ElementKey(element, keys)] = element
 	}
-	for _, e := range want {
-		key := ElementKey(e, keys)
+	for _, element := range want {
+		key := ElementKey(element, keys)
 		val, ok := have[key]
 		at := path + "[" + strings.TrimSuffix(key, "/") + "]"
 		if !ok {
 			return at
 		}
-		if d := difference(at, val, e); d != "" {
-			return d
+		if found := difference(at, val, element); found != "" {
+			return found
 		}
 	}
 	return ""
@@ -129,14 +131,15 @@ func canMergeByKey(list []any, keys []string) bool {
 }
 
 // ElementKey returns the identity of a list's element under keys of MergeKeys.
-func ElementKey(e any, keys []string) string {
-	m, ok := e.(map[string]any)
+func ElementKey(element any, keys []string) string {
+	fields, ok := element.(map[string]any)
 	if !ok {
-		return fmt.Sprint(e)
+		return fmt.Sprint(element)
 	}
+
 	var b strings.Builder
 	for _, key := range keys {
-		val, ok := m[key]
+		val, ok := fields[key]
 		if !ok && key == "protocol" {
 			val = "TCP" // the default of the schema, which is part of the key
 		}
@@ -154,21 +157,22 @@ func equalScalar(path string, live, want any) bool {
 	if live == nil {
 		return isEmpty(want)
 	}
+
 	if a, ok := number(live); ok {
 		b, ok := number(want)
 		return ok && a == b
 	}
-	a, aok := live.(string)
-	b, bok := want.(string)
-	if !aok || !bok || !isQuantity(path) {
+	liveText, liveIsText := live.(string)
+	wantText, wantIsText := want.(string)
+	if !liveIsText || !wantIsText || !isQuantity(path) {
 		return false
 	}
-	x, err := resource.ParseQuantity(a)
+	liveQuantity, err := resource.ParseQuantity(liveText)
 	if err != nil {
 		return false
 	}
-	y, err := resource.ParseQuantity(b)
-	return err == nil && x.Cmp(y) == 0
+	wantQuantity, err := resource.ParseQuantity(wantText)
+	return err == nil && liveQuantity.Cmp(wantQuantity) == 0
 }
 
 func number(v any) (float64, bool) {

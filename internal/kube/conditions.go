@@ -12,7 +12,11 @@ func Conditions(obj client.Object) []metav1.Condition {
 	var view struct {
 		Status struct{ Conditions []metav1.Condition }
 	}
-	if data, err := json.Marshal(obj); err != nil || json.Unmarshal(data, &view) != nil {
+	data, err := json.Marshal(obj)
+	if err != nil {
+		return nil
+	}
+	if err := json.Unmarshal(data, &view); err != nil {
 		return nil
 	}
 	return view.Status.Conditions

@@ -32,22 +32,24 @@ func DiskWriters(jobs []batchv1.Job, pods []corev1.Pod) map[string]string {
 	writers := map[string]string{}
 	exists := map[types.UID]bool{}
 	for i := range jobs {
-		j := &jobs[i]
-		exists[j.UID] = true
-		host := j.Labels[names.WritesDisksLabel]
-		if _, _, ended := JobEnd(j); host != "" && !ended {
-			writers[host] = max(writers[host], "Job "+j.Name)
+		job := &jobs[i]
+		exists[job.UID] = true
+		host := job.Labels[names.WritesDisksLabel]
+		_, _, ended := JobEnd(job)
+		if host != "" && !ended {
+			writers[host] = max(writers[host], "Job "+job.Name)
 		}
 	}
+
 	for i := range pods {
-		p := &pods[i]
-		host := p.Labels[names.WritesDisksLabel]
-		if host == "" || PodEnded(p) {
+		pod := &pods[i]
+		host := pod.Labels[names.WritesDisksLabel]
+		if host == "" || PodEnded(pod) {
 			continue
 		}
-		owned := slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return exists[r.UID] })
-		if !owned || p.DeletionTimestamp != nil {
-			writers[host] = max(writers[host], "pod "+p.Name)
+		owned := slices.ContainsFunc(pod.OwnerReferences, func(r metav1.OwnerReference) bool { return exists[r.UID] })
+		if !owned || pod.DeletionTimestamp != nil {
+			writers[host] = max(writers[host], "pod "+pod.Name)
 		}
 	}
 	return writers

@@ -19,21 +19,24 @@ type oneListener struct {
 
 // AddEventHandlerWithOptions implements toolscache.SharedInformer. The options of the first handler apply to all.
 func (l *oneListener) AddEventHandlerWithOptions(
-	h toolscache.ResourceEventHandler, opts toolscache.HandlerOptions,
+	handler toolscache.ResourceEventHandler, opts toolscache.HandlerOptions,
 ) (_ toolscache.ResourceEventHandlerRegistration, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.registration == nil {
-		if l.registration, err = l.SharedIndexInformer.AddEventHandlerWithOptions(l, opts); err != nil {
+		l.registration, err = l.SharedIndexInformer.AddEventHandlerWithOptions(l, opts)
+		if err != nil {
 			return nil, err
 		}
 	} else {
-		// The store is ahead of the listener, so h may get an event twice, but misses none.
+		// The store is ahead of the listener, so the handler may get an event twice, but misses none.
 		for _, obj := range l.GetStore().List() {
-			h.OnAdd(obj, true)
+			handler.OnAdd(obj, true)
 		}
 	}
-	l.handlers = append(l.handlers, h)
+
+	l.handlers = append(l.handlers, handler)
 	return l.registration, nil
 }
 

@@ -18,15 +18,15 @@ import (
 // NewMapper returns a RESTMapper that asks the API server for a kind when it is first
 // needed, for all clients of a process.
 func NewMapper(cfg *rest.Config) (meta.RESTMapper, error) {
-	hc, err := rest.HTTPClientFor(cfg)
+	httpClient, err := rest.HTTPClientFor(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("creating the discovery client: %w", err)
 	}
-	m, err := apiutil.NewDynamicRESTMapper(cfg, hc)
+	mapper, err := apiutil.NewDynamicRESTMapper(cfg, httpClient)
 	if err != nil {
 		return nil, fmt.Errorf("creating the REST mapper: %w", err)
 	}
-	return NewCachingMapper(m), nil
+	return NewCachingMapper(mapper), nil
 }
 
 // NewCachingMapper memoizes m's mappings: caches look one up on every read, and m scans all kinds
@@ -45,17 +45,18 @@ type mappingKey struct {
 
 // RESTMapping implements meta.RESTMapper.
 func (r *cachingMapper) RESTMapping(gk schema.GroupKind, versions ...string) (*meta.RESTMapping, error) {
-	q := mappingKey{gk, strings.Join(versions, ",")}
-	if m, ok := r.known.Load(q); ok {
-		if found, ok := m.(*meta.RESTMapping); ok {
+	key := mappingKey{gk, strings.Join(versions, ",")}
+	if mapping, ok := r.known.Load(key); ok {
+		if found, ok := mapping.(*meta.RESTMapping); ok {
 			return found, nil
 		}
 	}
-	m, err := r.RESTMapper.RESTMapping(gk, versions...)
+
+	mapping, err := r.RESTMapper.RESTMapping(gk, versions...)
 	if err == nil {
-		r.known.Store(q, m)
+		r.known.Store(key, mapping)
 	}
-	return m, err
+	return mapping, err
 }
 
 // Served returns a function that asks API discovery, bypassing all caches, whether a kind exists.

@@ -31,6 +31,7 @@ func Each[T client.Object](ctx context.Context, live client.Reader, empty client
 		if pod, ok := item.(*corev1.Pod); ok && isFiltered(pod, opts) {
 			return nil
 		}
+
 		obj.SetManagedFields(nil)
 		visit(obj)
 		return nil
@@ -58,6 +59,7 @@ func eachPage(read pages, visit func(runtime.Object) error) (runtime.Object, err
 		if err := meta.EachListItemWithAlloc(page, visit); err != nil {
 			return nil, err
 		}
+
 		list, err := meta.ListAccessor(page)
 		if err != nil {
 			return nil, err
@@ -95,7 +97,7 @@ func (c *compactor) transform(in any) (any, error) {
 // 1.33 cannot. By default it would decode all objects before it compacts the first.
 func (c *compactor) newInformer(lw toolscache.ListerWatcher, obj runtime.Object, resync time.Duration, by toolscache.Indexers) toolscache.SharedIndexInformer {
 	source := toolscache.ToListerWatcherWithContext(lw)
-	return &oneListener{SharedIndexInformer: toolscache.NewSharedIndexInformer(&toolscache.ListWatch{
+	listWatch := &toolscache.ListWatch{
 		WatchFuncWithContext: source.WatchWithContext,
 		ListWithContextFunc: func(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
 			return c.collect(func(token string) (runtime.Object, error) {
@@ -103,7 +105,8 @@ func (c *compactor) newInformer(lw toolscache.ListerWatcher, obj runtime.Object,
 				return source.ListWithContext(ctx, metav1.ListOptions{Limit: pageSize, Continue: token})
 			})
 		},
-	}, obj, resync, by)}
+	}
+	return &oneListener{SharedIndexInformer: toolscache.NewSharedIndexInformer(listWatch, obj, resync, by)}
 }
 
 // Paged returns a reader of the API server that reads and compacts the shared lists of List one page at a time.
@@ -119,6 +122,7 @@ func (p paged) List(ctx context.Context, list client.ObjectList, opts ...client.
 	if callerPages || !isSharedList {
 		return p.Reader.List(ctx, list, opts...)
 	}
+
 	all, err := new(compactor).collect(pagesOf(ctx, p.Reader, list, opts))
 	if err != nil {
 		return err

@@ -28,6 +28,7 @@ func Get(ctx context.Context, r client.Reader, key types.NamespacedName, obj cli
 	if !isPathSegment(key.Name) || !isPathSegment(key.Namespace) {
 		return false, nil
 	}
+
 	err = r.Get(ctx, key, obj)
 	switch {
 	case err == nil:
@@ -70,6 +71,7 @@ func List[L client.ObjectList](ctx context.Context, r client.Reader, list L, opt
 		}
 		defer dropManagedFields(list) // as the cache and Paged do, so that tests see the same
 	}
+
 	if err := r.List(ctx, list, opts...); err != nil {
 		return list, fmt.Errorf("listing %T: %w", list, err)
 	}
@@ -96,7 +98,7 @@ func OnSharedList(ctx context.Context, notify func(client.ObjectList)) context.C
 // that is typed, of the type that the scheme knows for an unstructured one (so that
 // no second cache is filled), and otherwise unstructured.
 func NewLike(scheme *runtime.Scheme, obj client.Object) (client.Object, error) {
-	u, ok := obj.(*unstructured.Unstructured)
+	untyped, ok := obj.(*unstructured.Unstructured)
 	if !ok {
 		fresh, ok := reflect.New(reflect.TypeOf(obj).Elem()).Interface().(client.Object)
 		if !ok {
@@ -104,7 +106,8 @@ func NewLike(scheme *runtime.Scheme, obj client.Object) (client.Object, error) {
 		}
 		return fresh, nil
 	}
-	gvk := u.GroupVersionKind()
+
+	gvk := untyped.GroupVersionKind()
 	if scheme.Recognizes(gvk) {
 		fresh, err := scheme.New(gvk)
 		if err != nil {
@@ -114,6 +117,7 @@ func NewLike(scheme *runtime.Scheme, obj client.Object) (client.Object, error) {
 			return typed, nil
 		}
 	}
+
 	fresh := &unstructured.Unstructured{}
 	fresh.SetGroupVersionKind(gvk)
 	return fresh, nil
@@ -142,6 +146,7 @@ func NewList(scheme *runtime.Scheme, obj client.Object) (client.ObjectList, erro
 			return l, nil
 		}
 	}
+
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(gvk)
 	return list, nil

@@ -30,6 +30,7 @@ type siblings struct {
 func (c *compactor) compact(obj client.Object) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	// An informer passes an object twice. By the second time its managedFields are gone, and its parts are shared
 	// with other objects and must not be written.
 	firstTime := len(obj.GetManagedFields()) > 0
@@ -42,14 +43,15 @@ func (c *compactor) compact(obj client.Object) {
 	if !firstTime {
 		return
 	}
-	v := reflect.ValueOf(obj).Elem()
-	key := siblings{v.Type(), obj.GetLabels()["app"]}
+
+	value := reflect.ValueOf(obj).Elem()
+	key := siblings{value.Type(), obj.GetLabels()["app"]}
 	if like, ok := c.previous[key]; ok {
-		share(v, like)
+		share(value, like)
 	} else if c.previous == nil || len(c.previous) >= maxSiblings {
 		c.previous = map[siblings]reflect.Value{}
 	}
-	c.previous[key] = v
+	c.previous[key] = value
 }
 
 // share replaces each string, pointer, slice and map in v by its counterpart in like if the two are equal. It
@@ -58,6 +60,7 @@ func share(v, like reflect.Value) (equal bool) {
 	if !v.CanSet() { // an unexported field, as in a time or a quantity
 		return v.Comparable() && v.Equal(like)
 	}
+
 	switch v.Kind() {
 	case reflect.Struct:
 		equal = true
@@ -79,6 +82,7 @@ func share(v, like reflect.Value) (equal bool) {
 	default:
 		return v.Comparable() && v.Equal(like)
 	}
+
 	if equal {
 		v.Set(like)
 	}
@@ -93,6 +97,7 @@ func shareSlice(v, like reflect.Value) (equal bool) {
 	for i := range min(v.Len(), like.Len()) {
 		equal = share(v.Index(i), like.Index(i)) && equal
 	}
+
 	if !equal && v.Cap() > v.Len() { // decoding leaves up to half of a slice unused
 		exact := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		reflect.Copy(exact, v)
@@ -106,6 +111,7 @@ func shareMap(v, like reflect.Value) (equal bool) {
 	if !ok {
 		return reflect.DeepEqual(v.Interface(), like.Interface())
 	}
+
 	theirs, _ := reflect.TypeAssert[map[string]string](like)
 	equal = len(mine) == len(theirs) && v.IsNil() == like.IsNil()
 	for key, value := range theirs {

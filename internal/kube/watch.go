@@ -45,7 +45,8 @@ func ToOwner(gk schema.GroupKind) MapFunc {
 	return func(_ context.Context, _ client.Reader, obj client.Object) []types.NamespacedName {
 		var keys []types.NamespacedName
 		for _, ref := range obj.GetOwnerReferences() {
-			if gv, err := schema.ParseGroupVersion(ref.APIVersion); err == nil && gv.Group == gk.Group && ref.Kind == gk.Kind {
+			gv, err := schema.ParseGroupVersion(ref.APIVersion)
+			if err == nil && gv.Group == gk.Group && ref.Kind == gk.Kind {
 				keys = append(keys, types.NamespacedName{Namespace: obj.GetNamespace(), Name: ref.Name})
 			}
 		}
@@ -74,6 +75,7 @@ func KeysIn(ctx context.Context, cache client.Reader, list client.ObjectList, na
 		log.FromContext(ctx).Error(err, "listing for a watch", "list", fmt.Sprintf("%T", list))
 		return nil
 	}
+
 	var keys []types.NamespacedName
 	_ = meta.EachListItem(fresh, func(o runtime.Object) error {
 		if m, ok := o.(metav1.Object); ok {
@@ -130,14 +132,14 @@ func SpecChanged() predicate.Predicate {
 		if e.ObjectOld == nil || e.ObjectNew == nil {
 			return false
 		}
-		a := e.ObjectOld
-		b := e.ObjectNew
-		return a.GetUID() != b.GetUID() ||
-			a.GetGeneration() != b.GetGeneration() ||
-			a.GetDeletionTimestamp().IsZero() != b.GetDeletionTimestamp().IsZero() ||
-			!maps.Equal(a.GetLabels(), b.GetLabels()) ||
-			!maps.Equal(a.GetAnnotations(), b.GetAnnotations()) ||
-			!slices.Equal(a.GetFinalizers(), b.GetFinalizers())
+		before := e.ObjectOld
+		after := e.ObjectNew
+		return before.GetUID() != after.GetUID() ||
+			before.GetGeneration() != after.GetGeneration() ||
+			before.GetDeletionTimestamp().IsZero() != after.GetDeletionTimestamp().IsZero() ||
+			!maps.Equal(before.GetLabels(), after.GetLabels()) ||
+			!maps.Equal(before.GetAnnotations(), after.GetAnnotations()) ||
+			!slices.Equal(before.GetFinalizers(), after.GetFinalizers())
 	}}
 }
 

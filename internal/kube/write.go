@@ -33,6 +33,7 @@ func Apply(ctx context.Context, c client.Client, u *unstructured.Unstructured) e
 	if u.GetResourceVersion() == Absent || !scheme.Scheme.Recognizes(u.GroupVersionKind()) {
 		return ServerSideApply(ctx, c, u)
 	}
+
 	response, err := NewLike(c.Scheme(), u)
 	if err != nil {
 		return err
@@ -41,6 +42,7 @@ func Apply(ctx context.Context, c client.Client, u *unstructured.Unstructured) e
 	if err != nil {
 		return err
 	}
+
 	response.SetNamespace(u.GetNamespace())
 	response.SetName(u.GetName())
 	return c.Patch(ctx, response, client.RawPatch(types.ApplyPatchType, body), client.FieldOwner(FieldOwner), client.ForceOwnership)
@@ -79,10 +81,11 @@ func immutableFields(kind string) []string {
 // ImmutableField returns the field path if err rejects a change to an immutable field of kind. It
 // uses the error's reason and field, not its text.
 func ImmutableField(err error, kind string) (field string, ok bool) {
-	status := apierrors.APIStatus(nil)
+	var status apierrors.APIStatus
 	if !errors.As(err, &status) || status.Status().Reason != metav1.StatusReasonInvalid || status.Status().Details == nil {
 		return "", false
 	}
+
 	for _, cause := range status.Status().Details.Causes {
 		for _, path := range immutableFields(kind) {
 			if cause.Field == path || strings.HasPrefix(cause.Field, path+".") {

@@ -33,6 +33,7 @@ const cephImage = "spec.cephVersion.image"
 func fieldsOf(labels map[string]string) fields {
 	app := strings.TrimPrefix(labels["app"], "rook-ceph-")
 	daemon := names.DaemonOfApp(labels["app"])
+
 	switch {
 	case strings.Contains(app, ".csi.ceph.com-"):
 		plugin := "spec.nodePlugin"
@@ -47,13 +48,13 @@ func fieldsOf(labels map[string]string) fields {
 			image:     "spec.imageSet of the Driver or the operator chart's value csi",
 		}
 	case labels[names.DeviceSetLabel] != "":
-		f := fieldsOf(map[string]string{"app": labels["app"]})
+		result := fieldsOf(map[string]string{"app": labels["app"]})
 		of := " of the device set " + labels[names.DeviceSetLabel]
-		f.placement = "the placement and StorageClass" + of
+		result.placement = "the placement and StorageClass" + of
 		if app == "osd" {
-			f.resources = "the resources" + of
+			result.resources = "the resources" + of
 		}
-		return f
+		return result
 	case daemon.OwnerKind != "":
 		return childFields(daemon, labels)
 	case app == "ceph-cosi-driver":
@@ -102,28 +103,30 @@ func clusterFields(key, resourcesKey string) fields {
 }
 
 // childFields returns the fields of the child resource that runs a daemon.
-func childFields(d names.Daemon, labels map[string]string) fields {
-	of := " of the " + d.OwnerKind
-	if d.OwnerLabel != "" {
-		of = " of " + d.OwnerKind + " " + labels[d.OwnerLabel]
+func childFields(daemon names.Daemon, labels map[string]string) fields {
+	of := " of the " + daemon.OwnerKind
+	if daemon.OwnerLabel != "" {
+		of = " of " + daemon.OwnerKind + " " + labels[daemon.OwnerLabel]
 	}
-	f := fields{
-		placement: d.Spec + ".placement" + of,
-		resources: d.Spec + ".resources" + of,
-		metadata:  d.Spec + of,
+
+	result := fields{
+		placement: daemon.Spec + ".placement" + of,
+		resources: daemon.Spec + ".resources" + of,
+		metadata:  daemon.Spec + of,
 		probes:    "the daemon's log",
 		image:     cephImage,
 	}
-	if d.Spec == "spec" {
-		f.metadata = "the spec" + of
+
+	if daemon.Spec == "spec" {
+		result.metadata = "the spec" + of
 	}
-	if d.Probes != "" {
-		f.probes = d.Probes + of
+	if daemon.Probes != "" {
+		result.probes = daemon.Probes + of
 	}
-	if d.OwnImage {
-		f.image = d.Spec + ".image" + of
+	if daemon.OwnImage {
+		result.image = daemon.Spec + ".image" + of
 	}
-	return f
+	return result
 }
 
 // Diagnosis is why a pod does not run. The zero value means that nothing is known to be wrong.
@@ -149,59 +152,69 @@ func (d Diagnosis) String() string {
 func Pod(p *corev1.Pod) string { return Inspect(p).String() }
 
 // Inspect explains why a pod is unschedulable, evicted, or has a container that does not run.
-func Inspect(p *corev1.Pod) Diagnosis {
-	if p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded {
+func Inspect(pod *corev1.Pod) Diagnosis {
+	if pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodSucceeded {
 		return Diagnosis{}
 	}
-	for _, c := range p.Status.Conditions {
-		if c.Type != corev1.PodScheduled || c.Status != corev1.ConditionFalse || c.Reason != corev1.PodReasonUnschedulable {
-			continue
+	for _, c := range pod.Status.Conditions {
+		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonUnschedulable {
+			return explainUnschedulable(pod, c.Message)
 		}
-		cause, _, _ := strings.Cut(c.Message, " preemption:")
-		cause = strings.TrimSuffix(cause, " no new claims to deallocate,")
-		f := fieldsOf(p.Labels)
-		const uncordon = "uncordon the cordoned nodes when their maintenance is over"
-		remedy := "check the nodes and " + f.placement
-		switch {
-		case strings.Contains(cause, "Insufficient"):
-			remedy = "free capacity or lower the requests in " + f.resources
-		case strings.Contains(cause, "PersistentVolumeClaim"):
-			remedy = "check the volumeClaimTemplate and its StorageClass"
-		case strings.Contains(cause, "free ports") && p.Labels[names.MonCanaryLabel] != "": // the pod in the way is usually another mon
-			remedy = "add a node, lower spec.mon.count or change " + f.placement + ": each mon needs its own node with " + portsOf(p.Spec.Containers...) + " free"
-		case strings.Contains(cause, "free ports"):
-			remedy = "stop the pod that has " + portsOf(p.Spec.Containers...) + ", or " + portRemedy(p.Labels)
-		case strings.Contains(cause, "were unschedulable"):
-			remedy = uncordon
-		case p.Labels[names.MonCanaryLabel] != "": // its node affinity excludes the nodes of the other mons
-			remedy = "add a node, lower spec.mon.count or change " + f.placement + ": a new mon needs a node without one"
-		case strings.Contains(cause, "anti-affinity"):
-			remedy = "add a node, or check the daemon's count and " + f.placement
-		}
+	}
 
-		// A pod that is free to move may lack room or ports only because its usual node is cordoned.
-		pinned := p.Spec.NodeSelector[corev1.LabelHostname] != ""
-		nodesAreTaken := strings.Contains(cause, "Insufficient") || strings.Contains(cause, "free ports")
-		if nodesAreTaken && !pinned && strings.Contains(cause, "were unschedulable") {
-			remedy = uncordon + ", or " + remedy
-		}
-		return Diagnosis{Pod: p.Name, Problem: "is unschedulable: " + clean(cause), Remedy: remedy}
+	if pod.Status.Phase == corev1.PodFailed && pod.Status.Reason != "" {
+		problem := fmt.Sprintf("was stopped by node %s: %s: %s", pod.Spec.NodeName, pod.Status.Reason, clean(pod.Status.Message))
+		return Diagnosis{Pod: pod.Name, Problem: problem, Remedy: "check the node and " + fieldsOf(pod.Labels).resources}
 	}
-	if p.Status.Phase == corev1.PodFailed && p.Status.Reason != "" {
-		problem := fmt.Sprintf("was stopped by node %s: %s: %s", p.Spec.NodeName, p.Status.Reason, clean(p.Status.Message))
-		return Diagnosis{Pod: p.Name, Problem: problem, Remedy: "check the node and " + fieldsOf(p.Labels).resources}
-	}
-	for _, list := range [][]corev1.ContainerStatus{p.Status.InitContainerStatuses, mainFirst(p)} {
+
+	for _, list := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, mainFirst(pod)} {
 		for i := range list {
-			if d := inspectContainer(p, &list[i]); d.Problem != "" {
+			if d := inspectContainer(pod, &list[i]); d.Problem != "" {
 				return d
 			}
 		}
 	}
-	if LostSandbox(p) {
-		return Diagnosis{Pod: p.Name, Problem: "lost its sandbox while it started, probably because node " + p.Spec.NodeName + " restarted", Remedy: "delete the pod"}
+
+	if LostSandbox(pod) {
+		problem := "lost its sandbox while it started, probably because node " + pod.Spec.NodeName + " restarted"
+		return Diagnosis{Pod: pod.Name, Problem: problem, Remedy: "delete the pod"}
 	}
 	return Diagnosis{}
+}
+
+// explainUnschedulable explains the scheduler's message about a pod that fits no node.
+func explainUnschedulable(pod *corev1.Pod, message string) Diagnosis {
+	cause, _, _ := strings.Cut(message, " preemption:")
+	cause = strings.TrimSuffix(cause, " no new claims to deallocate,")
+	spec := fieldsOf(pod.Labels)
+
+	// The message has a reason for each group of nodes, so the order of the cases decides which one gets the remedy.
+	const uncordon = "uncordon the cordoned nodes when their maintenance is over"
+	remedy := "check the nodes and " + spec.placement
+	switch {
+	case strings.Contains(cause, "Insufficient"):
+		remedy = "free capacity or lower the requests in " + spec.resources
+	case strings.Contains(cause, "PersistentVolumeClaim"):
+		remedy = "check the volumeClaimTemplate and its StorageClass"
+	case strings.Contains(cause, "free ports") && pod.Labels[names.MonCanaryLabel] != "": // the pod in the way is usually another mon
+		remedy = "add a node, lower spec.mon.count or change " + spec.placement + ": each mon needs its own node with " + portsOf(pod.Spec.Containers...) + " free"
+	case strings.Contains(cause, "free ports"):
+		remedy = "stop the pod that has " + portsOf(pod.Spec.Containers...) + ", or " + portRemedy(pod.Labels)
+	case strings.Contains(cause, "were unschedulable"):
+		remedy = uncordon
+	case pod.Labels[names.MonCanaryLabel] != "": // its node affinity excludes the nodes of the other mons
+		remedy = "add a node, lower spec.mon.count or change " + spec.placement + ": a new mon needs a node without one"
+	case strings.Contains(cause, "anti-affinity"):
+		remedy = "add a node, or check the daemon's count and " + spec.placement
+	}
+
+	// A pod that is free to move may lack room or ports only because its usual node is cordoned.
+	pinned := pod.Spec.NodeSelector[corev1.LabelHostname] != ""
+	nodesAreTaken := strings.Contains(cause, "Insufficient") || strings.Contains(cause, "free ports")
+	if nodesAreTaken && !pinned && strings.Contains(cause, "were unschedulable") {
+		remedy = uncordon + ", or " + remedy
+	}
+	return Diagnosis{Pod: pod.Name, Problem: "is unschedulable: " + clean(cause), Remedy: remedy}
 }
 
 // mainFirst returns the statuses of a pod's containers, beginning with the first of its spec. The kubelet sorts them
@@ -240,11 +253,12 @@ func Misconfigured(p *corev1.Pod) bool {
 	unschedulable := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable
 	})
-	return unschedulable || slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), func(s corev1.ContainerStatus) bool {
+	misconfigured := func(s corev1.ContainerStatus) bool {
 		waiting := cmp.Or(s.State.Waiting, &corev1.ContainerStateWaiting{}).Reason
 		end := cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated, &corev1.ContainerStateTerminated{})
 		return !s.Ready && (strings.Contains(waiting, "Image") || waiting == "CreateContainerConfigError" || end.Reason == "OOMKilled")
-	})
+	}
+	return unschedulable || slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), misconfigured)
 }
 
 // Started reports whether any container of a pod has ever run. Without its network or a volume, none does.
@@ -275,23 +289,24 @@ func containerFields(p *corev1.Pod, container string) fields {
 }
 
 // inspectContainer explains why a container cannot start, or why it has ended.
-func inspectContainer(p *corev1.Pod, s *corev1.ContainerStatus) Diagnosis {
-	if s.Ready {
+func inspectContainer(pod *corev1.Pod, status *corev1.ContainerStatus) Diagnosis {
+	if status.Ready {
 		return Diagnosis{}
 	}
-	f := containerFields(p, s.Name)
-	waiting := cmp.Or(s.State.Waiting, &corev1.ContainerStateWaiting{})
+
+	spec := containerFields(pod, status.Name)
+	waiting := cmp.Or(status.State.Waiting, &corev1.ContainerStateWaiting{})
 	cannotStart := !slices.Contains([]string{"", "PodInitializing", "ContainerCreating", "CrashLoopBackOff"}, waiting.Reason)
 	if cannotStart {
-		return explainStartFailure(p, s.Name, waiting, f.image)
+		return explainStartFailure(pod, status.Name, waiting, spec.image)
 	}
 
-	end := cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated)
+	end := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
 	finished := end != nil && end.ExitCode == 0 && end.Reason != "OOMKilled" && waiting.Reason != "CrashLoopBackOff"
 	if finished {
 		return Diagnosis{}
 	}
-	return explainEnd(p, s.Name, end)
+	return explainEnd(pod, status.Name, end)
 }
 
 // LastRestart explains the latest end of a container of a pod that was then restarted, and returns when that was.
@@ -299,8 +314,9 @@ func inspectContainer(p *corev1.Pod, s *corev1.ContainerStatus) Diagnosis {
 func LastRestart(p *corev1.Pod) (latest Diagnosis, at time.Time) {
 	for _, s := range p.Status.ContainerStatuses {
 		end := s.LastTerminationState.Terminated
-		if d := explainEnd(p, s.Name, end); d.Problem != "" && end.FinishedAt.After(at) && !startedOverSince(p, end.FinishedAt.Time) {
-			latest = d
+		diagnosis := explainEnd(p, s.Name, end)
+		if diagnosis.Problem != "" && end.FinishedAt.After(at) && !startedOverSince(p, end.FinishedAt.Time) {
+			latest = diagnosis
 			at = end.FinishedAt.Time
 		}
 	}
@@ -319,62 +335,64 @@ func startedOverSince(p *corev1.Pod, at time.Time) bool {
 }
 
 // explainEnd explains why a container that should keep running has ended. end may be nil.
-func explainEnd(p *corev1.Pod, container string, end *corev1.ContainerStateTerminated) Diagnosis {
-	f := containerFields(p, container)
+func explainEnd(pod *corev1.Pod, container string, end *corev1.ContainerStateTerminated) Diagnosis {
+	spec := containerFields(pod, container)
 	switch {
 	case end == nil:
 		return Diagnosis{}
 	case end.Reason == "Unknown": // the node restarted
 		return Diagnosis{}
 	case end.Reason == "OOMKilled":
-		return Diagnosis{Pod: p.Name, Problem: "ran out of memory in container " + container, Remedy: "raise the memory in " + f.resources}
+		return Diagnosis{Pod: pod.Name, Problem: "ran out of memory in container " + container, Remedy: "raise the memory in " + spec.resources}
 	case end.ExitCode == 0, end.ExitCode == exitSIGKILL, end.ExitCode == exitSIGTERM:
 		return Diagnosis{
-			Pod:     p.Name,
+			Pod:     pod.Name,
 			Problem: fmt.Sprintf("stopped in container %s with exit code %d, probably because a probe failed or memory ran out", container, end.ExitCode),
-			Remedy:  "check " + f.probes + ", and " + f.resources,
+			Remedy:  "check " + spec.probes + ", and " + spec.resources,
 		}
 	}
-	if problem, remedy := explainKnownCrash(p, container, end); problem != "" {
-		return Diagnosis{Pod: p.Name, Problem: problem, Remedy: remedy, Crashed: container, Explained: true}
+
+	if problem, remedy := explainKnownCrash(pod, container, end); problem != "" {
+		return Diagnosis{Pod: pod.Name, Problem: problem, Remedy: remedy, Crashed: container, Explained: true}
 	}
-	problem, remedy := describeCrash(p, container, end, f.image)
-	return Diagnosis{Pod: p.Name, Problem: problem, Remedy: remedy, Crashed: container}
+	problem, remedy := describeCrash(pod, container, end, spec.image)
+	return Diagnosis{Pod: pod.Name, Problem: problem, Remedy: remedy, Crashed: container}
 }
 
 // explainStartFailure is for a container that the kubelet cannot create. image is the field that sets its image.
 func explainStartFailure(p *corev1.Pod, container string, waiting *corev1.ContainerStateWaiting, image string) Diagnosis {
-	d := Diagnosis{Pod: p.Name}
-	d.Problem = strings.TrimSuffix("cannot start container "+container+": "+waiting.Reason+": "+clean(waiting.Message), ": ")
+	diagnosis := Diagnosis{Pod: p.Name}
+	diagnosis.Problem = strings.TrimSuffix("cannot start container "+container+": "+waiting.Reason+": "+clean(waiting.Message), ": ")
 	if cause, remedy := Exit(p, container, waiting.Message); cause != "" {
-		d.Problem = "cannot start container " + container + ", because " + cause
-		d.Remedy = remedy
+		diagnosis.Problem = "cannot start container " + container + ", because " + cause
+		diagnosis.Remedy = remedy
 	} else if strings.Contains(waiting.Reason, "Image") {
-		d.Remedy = "check " + image + " and the ServiceAccount's imagePullSecrets"
+		diagnosis.Remedy = "check " + image + " and the ServiceAccount's imagePullSecrets"
 	}
-	return d
+	return diagnosis
 }
 
 // explainKnownCrash is for a container that has exited with an error of its own. It returns "" if the cause is unknown.
-func explainKnownCrash(p *corev1.Pod, container string, end *corev1.ContainerStateTerminated) (problem, remedy string) {
+func explainKnownCrash(pod *corev1.Pod, container string, end *corev1.ContainerStateTerminated) (problem, remedy string) {
 	if monmap.Corrupt(end.Message) {
 		return "cannot open the mon's store, which is corrupt",
-			"check the disk of node " + p.Spec.NodeName + "; if the other mons have quorum, the operator sets the store aside and rebuilds it"
+			"check the disk of node " + pod.Spec.NodeName + "; if the other mons have quorum, the operator sets the store aside and rebuilds it"
 	}
-	problem, remedy = BindFailure(p, container, end.Message)
+
+	problem, remedy = BindFailure(pod, container, end.Message)
 	if problem != "" {
 		return problem, remedy
 	}
 
 	// Some programs exit before they have written their log.
 	exitLine := fmt.Sprint("exit code ", end.ExitCode)
-	if cause, remedy := Exit(p, container, end.Message+"\n"+exitLine); cause != "" {
+	if cause, remedy := Exit(pod, container, end.Message+"\n"+exitLine); cause != "" {
 		return failedIn(container, end) + ", because " + strings.TrimSuffix(cause, ": "+exitLine), remedy
 	}
 
-	if container == "osd" && end.ExitCode == exitSIGABRT && memoryLimitTooLow(p) {
+	if container == "osd" && end.ExitCode == exitSIGABRT && memoryLimitTooLow(pod) {
 		return "cannot start, because Ceph aborts with a memory limit below " + leastOSDMemory,
-			"raise the memory limit in " + fieldsOf(p.Labels).resources + "; 4Gi is usual"
+			"raise the memory limit in " + fieldsOf(pod.Labels).resources + "; 4Gi is usual"
 	}
 	return "", ""
 }
@@ -384,14 +402,15 @@ func failedIn(container string, end *corev1.ContainerStateTerminated) string {
 }
 
 // describeCrash is for a crash whose cause is unknown. image is the field that sets the container's image.
-func describeCrash(p *corev1.Pod, container string, end *corev1.ContainerStateTerminated, image string) (problem, remedy string) {
+func describeCrash(pod *corev1.Pod, container string, end *corev1.ContainerStateTerminated, image string) (problem, remedy string) {
 	failed := failedIn(container, end)
 	problem = strings.TrimSuffix(failed+": "+errorLine(end.Message), ": ")
-	isDaemon := container == p.Labels["ceph_daemon_type"]
+
+	isDaemon := container == pod.Labels["ceph_daemon_type"]
 	signal := map[int32]string{exitSIGABRT: "an abort", exitSIGSEGV: "a segmentation fault"}[end.ExitCode]
 	switch {
 	case container == "activate":
-		remedy = expandForPod(p, container, "reattach the OSD's disk to node {node}; "+replaceDisk)
+		remedy = expandForPod(pod, container, "reattach the OSD's disk to node {node}; "+replaceDisk)
 	case isDaemon && signal != "":
 		if !errorWord.MatchString(end.Message) { // Ceph's dump of recent events has displaced the cause
 			problem = failed + ", " + signal
@@ -421,6 +440,7 @@ func Deployment(d *appsv1.Deployment, pods []corev1.Pod) string {
 			return Denied("the pod of Deployment "+d.Name, d.Spec.Template.Labels, c.Message)
 		}
 	}
+
 	if d.Spec.Selector == nil {
 		return ""
 	}
@@ -477,13 +497,14 @@ func Denied(subject string, podLabels map[string]string, refusal string) string 
 	if _, cause, ok := strings.Cut(refusal, "is forbidden: "); ok {
 		refusal = cause // without the generated pod name
 	}
-	f := fieldsOf(podLabels)
-	remedy := "check " + f.metadata
+
+	spec := fieldsOf(podLabels)
+	remedy := "check " + spec.metadata
 	switch {
 	case strings.Contains(refusal, "PodSecurity"):
 		remedy = "label the namespace pod-security.kubernetes.io/enforce=privileged"
 	case strings.Contains(refusal, "quota"), strings.Contains(refusal, "usage per"):
-		remedy = "check " + f.resources + " against the namespace's ResourceQuota and LimitRange"
+		remedy = "check " + spec.resources + " against the namespace's ResourceQuota and LimitRange"
 	case strings.Contains(refusal, "serviceaccount"):
 		remedy = "create the ServiceAccounts in this namespace: see " + names.DocsURL + "guides/operator.md#manage-other-namespaces"
 	}

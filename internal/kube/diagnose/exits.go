@@ -135,8 +135,8 @@ const (
 
 // Exit looks for a known reason in what a container of a pod has logged before it ended. It returns the cause, followed
 // by the line that shows it, and the remedy. Both are "" if there is none.
-func Exit(p *corev1.Pod, container, log string) (cause, remedy string) {
-	program := programOf(p, container)
+func Exit(pod *corev1.Pod, container, log string) (cause, remedy string) {
+	program := programOf(pod, container)
 	lines := strings.Split(log, "\n")
 	for _, row := range exits {
 		for _, line := range lines {
@@ -144,7 +144,8 @@ func Exit(p *corev1.Pod, container, log string) (cause, remedy string) {
 			if match == nil {
 				continue
 			}
-			remedy = expandForPod(p, container, row.remedy)
+
+			remedy = expandForPod(pod, container, row.remedy)
 			if i := row.pattern.SubexpIndex("module"); i > 0 {
 				remedy = strings.ReplaceAll(remedy, "{module}", nameOr(match[i], "MODULE"))
 			}
@@ -157,7 +158,8 @@ func Exit(p *corev1.Pod, container, log string) (cause, remedy string) {
 // programOf returns the word for a container in the patterns of exits.
 func programOf(p *corev1.Pod, container string) string {
 	hasPVC := slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil || v.Ephemeral != nil })
-	switch app := p.Labels["app"]; {
+	app := p.Labels["app"]
+	switch {
 	case container == "activate":
 		return container
 	case strings.Contains(app, ".csi.ceph.com-"):

@@ -73,20 +73,20 @@ type BadParameter struct {
 
 // Parameters returns the parameters of a StorageClass that are missing or invalid. It does not check what they refer to.
 func Parameters(driver csiv1.DriverType, all parameters) (bad []BadParameter) {
-	for _, p := range classParameters {
-		value, isSet := all[p.name]
+	for _, rule := range classParameters {
+		value, isSet := all[rule.name]
 		valid := value != ""
-		if p.valid != nil {
-			valid = p.valid(value, all)
+		if rule.valid != nil {
+			valid = rule.valid(value, all)
 		}
 
-		remedy := "set " + p.name + " to " + p.expected + ", {where}"
+		remedy := "set " + rule.name + " to " + rule.expected + ", {where}"
 		switch {
-		case !slices.Contains(p.drivers, driver):
-		case !isSet && p.required != nil && p.required(all):
-			bad = append(bad, BadParameter{p.name, "is missing", remedy})
+		case !slices.Contains(rule.drivers, driver): // the rule is for other drivers
+		case !isSet && rule.required != nil && rule.required(all):
+			bad = append(bad, BadParameter{rule.name, "is missing", remedy})
 		case isSet && !valid:
-			bad = append(bad, BadParameter{p.name, fmt.Sprintf("is %.80q, which the driver refuses", value), remedy})
+			bad = append(bad, BadParameter{rule.name, fmt.Sprintf("is %.80q, which the driver refuses", value), remedy})
 		}
 	}
 
@@ -155,6 +155,7 @@ func areFeatures(value string, all parameters) bool {
 		"layering": "", "exclusive-lock": "", "deep-flatten": "",
 		"object-map": "exclusive-lock", "fast-diff": "object-map", "journaling": "exclusive-lock",
 	}
+
 	features := strings.Split(value, ",")
 	for _, feature := range features {
 		other, known := needs[feature]

@@ -21,31 +21,34 @@ var (
 )
 
 // BindFailure explains a container that could not listen on its node's network, or returns "".
-func BindFailure(p *corev1.Pod, container, log string) (problem, remedy string) {
-	i := slices.IndexFunc(p.Spec.Containers, func(c corev1.Container) bool { return c.Name == container })
+func BindFailure(pod *corev1.Pod, container, log string) (problem, remedy string) {
+	i := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == container })
 	line := bindError.FindStringSubmatch(log)
 	if line == nil && ganeshaBindError.MatchString(log) {
 		line = []string{"", "already in use"}
 	}
-	if !p.Spec.HostNetwork || i < 0 || line == nil {
+	if !pod.Spec.HostNetwork || i < 0 || line == nil {
 		return "", ""
 	}
-	port := portsOf(p.Spec.Containers[i])
+
+	port := portsOf(pod.Spec.Containers[i])
 	address := socketAddress.FindStringSubmatch(line[0])
 	if address != nil {
 		port = "port " + address[2]
 	}
-	node := "node " + p.Spec.NodeName
-	if p.Status.HostIP != "" {
-		node += " at " + p.Status.HostIP
+	node := "node " + pod.Spec.NodeName
+	if pod.Status.HostIP != "" {
+		node += " at " + pod.Status.HostIP
 	}
-	switch reason := strings.ToLower(line[1]); {
+
+	reason := strings.ToLower(line[1])
+	switch {
 	case reason == "already in use":
-		return "cannot start: " + port + " is in use on " + node, "stop the program that listens there, or " + portRemedy(p.Labels)
+		return "cannot start: " + port + " is in use on " + node, "stop the program that listens there, or " + portRemedy(pod.Labels)
 	case address == nil:
 		return "", ""
 	case reason == "permission denied":
-		return "may not listen on " + port + " of " + node, portRemedy(p.Labels)
+		return "may not listen on " + port + " of " + node, portRemedy(pod.Labels)
 	}
 	return "cannot listen on " + address[0] + ", which is not an address of " + node, "give the node that address again"
 }
@@ -66,11 +69,12 @@ func portsOf(containers ...corev1.Container) string {
 
 // portRemedy says how to give a daemon another port, or else another node.
 func portRemedy(labels map[string]string) string {
-	return "change " + cmp.Or(map[names.DaemonType]string{
+	portFields := map[names.DaemonType]string{
 		names.Mgr:      "spec.dashboard.port or spec.monitoring.port",
 		names.Exporter: "spec.monitoring.exporter.port",
 		names.NFS:      "spec.server.port of the CephNFS",
 		names.RGW:      "spec.gateway.port or securePort of the CephObjectStore",
 		names.NVMeOF:   "spec.ports of the CephNVMeOFGateway",
-	}[names.DaemonOfApp(labels["app"]).Type], fieldsOf(labels).placement)
+	}
+	return "change " + cmp.Or(portFields[names.DaemonOfApp(labels["app"]).Type], fieldsOf(labels).placement)
 }

@@ -56,6 +56,7 @@ func (v Volume) Explain(message string) (cause, remedy string) {
 	if row == nil {
 		return "", ""
 	}
+
 	if v.External && row.externalRemedy != "" {
 		return v.Expand(row.cause), v.Expand(row.externalRemedy)
 	}

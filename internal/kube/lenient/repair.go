@@ -43,32 +43,37 @@ type object = map[string]any
 // It returns raw itself if no repair is needed, or if raw is not an object of one of the Decoder's kinds.
 func (d *Decoder) Repair(raw []byte) []byte {
 	var obj object
-	in := json.NewDecoder(bytes.NewReader(raw))
-	in.UseNumber()
-	if in.Decode(&obj) != nil {
+	decoder := json.NewDecoder(bytes.NewReader(raw))
+	decoder.UseNumber()
+	if err := decoder.Decode(&obj); err != nil {
 		return raw
 	}
+
 	apiVersion, _ := obj["apiVersion"].(string)
 	kind, _ := obj["kind"].(string)
 	metadata, _ := obj["metadata"].(object)
-	t := d.types[schema.FromAPIVersionAndKind(apiVersion, kind)]
-	if t == nil || metadata == nil {
+	goType := d.types[schema.FromAPIVersionAndKind(apiVersion, kind)]
+	if goType == nil || metadata == nil {
 		return raw
 	}
+
 	delete(obj, "metadata") // the API server has decoded it
-	var r repairer
-	r.repair(obj, t)
+	var repairs repairer
+	repairs.repair(obj, goType)
 	obj["metadata"] = metadata
-	problem := r.summary()
-	oversized := d.limited.Has(t) && len(raw) > MaxSize
-	if !oversized && problem == "" && !r.converted {
+
+	problem := repairs.summary()
+	oversized := d.limited.Has(goType) && len(raw) > MaxSize
+	if !oversized && problem == "" && !repairs.converted {
 		return raw
 	}
+
 	if oversized {
 		if sizeProblem := shrink(obj, metadata); sizeProblem != "" {
 			problem = sizeProblem
 		}
 	}
+
 	if problem != "" {
 		annotations, _ := metadata["annotations"].(object)
 		marked := object{}
@@ -94,6 +99,7 @@ func shrink(obj, metadata object) (problem string) {
 	if size <= MaxSize {
 		return ""
 	}
+
 	type field struct {
 		section, name string
 		size          int
@@ -108,7 +114,9 @@ func shrink(obj, metadata object) (problem string) {
 	slices.SortFunc(fields, func(a, b field) int {
 		return cmp.Or(b.size-a.size, strings.Compare(a.section, b.section), strings.Compare(a.name, b.name))
 	})
+
 	problem = fmt.Sprintf("%s.%s: must be smaller: the object has more than %d KiB", fields[0].section, fields[0].name, MaxSize>>10)
+
 	// Remove the largest fields first. The repairer has removed all unknown fields, so the small ones are too few
 	// to add up to keptSize: the loop ends before it reaches metadata.name or the end of the list.
 	for ; size > keptSize; fields = fields[1:] {
@@ -142,6 +150,7 @@ func (r *repairer) repair(value any, t reflect.Type) (keep bool) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
+
 	members, isObject := value.(object)
 	items, isList := value.([]any)
 	switch {
@@ -230,6 +239,7 @@ func (r *repairer) validateLeaf(value any, t reflect.Type) bool {
 	if !extreme && json.Unmarshal(raw, reflect.New(t).Interface()) == nil {
 		return true
 	}
+
 	var path strings.Builder
 	for _, step := range r.path {
 		if name, ok := step.(string); ok {
@@ -238,6 +248,7 @@ func (r *repairer) validateLeaf(value any, t reflect.Type) bool {
 			fmt.Fprintf(&path, "[%d]", step)
 		}
 	}
+
 	// The value is left out, since it may hold a password.
 	problem := strings.TrimPrefix(path.String(), ".") + ": must be " + expected(t)
 	if r.problem == "" || problem < r.problem {
@@ -258,6 +269,7 @@ func expected(t reflect.Type) string {
 	case reflect.TypeFor[intstr.IntOrString]():
 		return "a string or a 32-bit integer"
 	}
+
 	switch t.Kind() {
 	case reflect.Struct, reflect.Map:
 		return "an object"
@@ -280,6 +292,7 @@ func fieldsOf(t reflect.Type) map[string]reflect.Type {
 	if fields, ok := knownFields.Load(t); ok {
 		return fields.(map[string]reflect.Type)
 	}
+
 	fields := map[string]reflect.Type{}
 	inlined := map[string]reflect.Type{}
 	for f := range t.Fields() {
@@ -293,6 +306,8 @@ func fieldsOf(t reflect.Type) map[string]reflect.Type {
 			fields[cmp.Or(name, f.Name)] = f.Type
 		}
 	}
+
+	// A struct's own fields hide the embedded ones of the same name.
 	maps.Copy(inlined, fields)
 	knownFields.Store(t, inlined)
 	return inlined

@@ -33,16 +33,16 @@ type Decoder struct {
 // New returns a Decoder for the kinds that scheme has in groups. Objects of the limited kinds are
 // unreadable above MaxSize.
 func New(scheme *runtime.Scheme, groups []string, limited ...runtime.Object) *Decoder {
-	d := &Decoder{types: map[schema.GroupVersionKind]reflect.Type{}, groups: sets.New(groups...), limited: sets.New[reflect.Type]()}
+	decoder := &Decoder{types: map[schema.GroupVersionKind]reflect.Type{}, groups: sets.New(groups...), limited: sets.New[reflect.Type]()}
 	for gvk, t := range scheme.AllKnownTypes() {
-		if d.groups.Has(gvk.Group) {
-			d.types[gvk] = t
+		if decoder.groups.Has(gvk.Group) {
+			decoder.types[gvk] = t
 		}
 	}
 	for _, obj := range limited {
-		d.limited.Insert(reflect.TypeOf(obj).Elem())
+		decoder.limited.Insert(reflect.TypeOf(obj).Elem())
 	}
-	return d
+	return decoder
 }
 
 // Wrap is the argument of rest.Config.Wrap.
@@ -97,6 +97,7 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return resp, err
 	}
+
 	isJSON := strings.HasPrefix(resp.Header.Get("Content-Type"), runtime.ContentTypeJSON)
 	if resp.StatusCode >= http.StatusMultipleChoices || !isJSON {
 		return resp, nil
@@ -105,22 +106,25 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if match == nil || !t.decoder.groups.Has(match[1]) {
 		return resp, nil
 	}
+
 	isCollection := match[2] == ""
-	b := &body{Closer: resp.Body, repair: t.decoder.Repair, in: json.NewDecoder(resp.Body)}
+	repaired := &body{Closer: resp.Body, repair: t.decoder.Repair, in: json.NewDecoder(resp.Body)}
 	if req.Context().Value(asStoredKey{}) != nil {
-		b.repair = t.decoder.repairIfOversized
+		repaired.repair = t.decoder.repairIfOversized
 	} else if t.onlyAsStored {
 		return resp, nil
 	}
+
 	switch {
 	case req.URL.Query().Get("watch") == "true":
-		b.next = b.copyEvent
+		repaired.next = repaired.copyEvent
 	case req.Method == http.MethodGet && isCollection:
-		b.next = b.copyList
+		repaired.next = repaired.copyList
 	default:
-		b.next = b.copyValue
+		repaired.next = repaired.copyValue
 	}
-	resp.Body = b
+
+	resp.Body = repaired
 	resp.ContentLength = -1
 	resp.Header.Del("Content-Length")
 	return resp, nil
@@ -140,7 +144,8 @@ type body struct {
 // Read implements io.Reader.
 func (b *body) Read(p []byte) (int, error) {
 	if b.out.Len() == 0 && b.err == nil {
-		if b.err = b.next(); b.err != nil {
+		b.err = b.next()
+		if b.err != nil {
 			b.out.Reset()
 		}
 	}
@@ -193,6 +198,7 @@ func (b *body) copyMembers(opening, closing byte, member func() error) error {
 		b.out.WriteString("null")
 		return nil
 	}
+
 	b.out.WriteByte(opening)
 	for n := 0; err == nil && b.in.More(); n++ {
 		if n > 0 {
@@ -200,6 +206,7 @@ func (b *body) copyMembers(opening, closing byte, member func() error) error {
 		}
 		err = member()
 	}
+
 	if err == nil {
 		_, err = b.in.Token()
 	}
