@@ -70,19 +70,19 @@ func (*ignored) UnmarshalJSON([]byte) error { return nil }
 // AwaitOSDMap returns when the queries of the OSD map that are under way have ended, or ctx has. A mon answers nothing
 // else during a dump, so a command with a short timeout would take it for unreachable.
 func AwaitOSDMap(ctx context.Context, c Commander) {
-	s := sharingOf(c)
-	if s == nil {
+	sharing := sharingOf(c)
+	if sharing == nil {
 		return
 	}
 
-	s.osdMap.mu.Lock()
-	views := slices.Collect(maps.Values(s.osdMap.views))
-	s.osdMap.mu.Unlock()
+	sharing.osdMap.mu.Lock()
+	views := slices.Collect(maps.Values(sharing.osdMap.views))
+	sharing.osdMap.mu.Unlock()
 
-	for _, v := range views {
+	for _, view := range views {
 		select {
-		case v.turn <- struct{}{}:
-			<-v.turn
+		case view.turn <- struct{}{}:
+			<-view.turn
 		case <-ctx.Done():
 			return
 		}

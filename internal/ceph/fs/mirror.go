@@ -44,20 +44,20 @@ type Token struct {
 }
 
 // ParseToken decodes a bootstrap token, which is base64-encoded JSON. The error never quotes it.
-func ParseToken(text []byte) (t Token, err error) {
+func ParseToken(text []byte) (token Token, err error) {
 	invalid := errors.New("not a CephFS bootstrap token")
 	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
 	if err != nil {
 		return Token{}, invalid
 	}
-	if err := json.Unmarshal(raw, &t); err != nil {
+	if err := json.Unmarshal(raw, &token); err != nil {
 		return Token{}, invalid
 	}
 
-	if t.Key.IsZero() || slices.Contains([]string{t.FSID, t.Filesystem, t.User, t.Site, t.MonHost}, "") {
+	if token.Key.IsZero() || slices.Contains([]string{token.FSID, token.Filesystem, token.User, token.Site, token.MonHost}, "") {
 		return Token{}, invalid
 	}
-	return t, nil
+	return token, nil
 }
 
 // Peer returns the peer that importing the token adds.

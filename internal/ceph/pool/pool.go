@@ -94,17 +94,17 @@ type Spec struct {
 // Create creates a pool. It succeeds if the pool exists, even with different settings. ENOENT: no
 // such rule; EINVAL: no such profile; ERANGE: it would exceed mon_max_pg_per_osd; EPERM: size 1 is
 // not allowed.
-func Create(s Spec) ceph.Change {
-	cmd := ceph.Cmd("osd pool create", "pool", s.Name, "pool_type", s.Type, "erasure_code_profile", s.ECProfile, "rule", s.Rule, "size", s.Size,
-		"pg_num", s.PGNum, "pg_num_min", s.PGNumMin, "pg_num_max", s.PGNumMax, "autoscale_mode", s.AutoscaleMode)
+func Create(spec Spec) ceph.Change {
+	cmd := ceph.Cmd("osd pool create", "pool", spec.Name, "pool_type", spec.Type, "erasure_code_profile", spec.ECProfile, "rule", spec.Rule, "size", spec.Size,
+		"pg_num", spec.PGNum, "pg_num_min", spec.PGNumMin, "pg_num_max", spec.PGNumMax, "autoscale_mode", spec.AutoscaleMode)
 	maps.DeleteFunc(cmd.Args, func(_ string, value any) bool {
 		n, isNumber := value.(int)
 		return value == "" || (isNumber && n <= 0)
 	})
-	if strings.HasPrefix(s.Name, ".") { // Ceph reserves these names
+	if strings.HasPrefix(spec.Name, ".") { // Ceph reserves these names
 		cmd.Args["yes_i_really_mean_it"] = true
 	}
-	return ceph.Change{What: "creating pool " + s.Name, Command: cmd}
+	return ceph.Change{What: "creating pool " + spec.Name, Command: cmd}
 }
 
 // Set sets one property or quota, as named by Detail.Setting. ENOENT: no such pool or rule; EINVAL or

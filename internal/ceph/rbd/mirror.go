@@ -41,14 +41,14 @@ func (c Change) Do(ctx context.Context, commander ceph.Commander) error {
 // mirroring of all images, which deletes the peer's copies. EBUSY: there are peers, or images in mode
 // image. EINVAL: images are already mirrored to another remote namespace.
 func SetMirroring(at images.Location, mode, remoteNamespace string) Change {
-	c := Change{What: fmt.Sprintf("setting the mirroring mode of %s to %s", at, mode), At: at, Args: []string{"mirror", "pool", "enable", mode}}
+	change := Change{What: fmt.Sprintf("setting the mirroring mode of %s to %s", at, mode), At: at, Args: []string{"mirror", "pool", "enable", mode}}
 	switch {
 	case mode == images.ModeDisabled:
-		c.Args = []string{"mirror", "pool", "disable"}
+		change.Args = []string{"mirror", "pool", "disable"}
 	case remoteNamespace != at.Namespace: // the form with "=" rejects an empty value
-		c.Args = append(c.Args, "--remote-namespace", remoteNamespace)
+		change.Args = append(change.Args, "--remote-namespace", remoteNamespace)
 	}
-	return c
+	return change
 }
 
 func peerChange(what, pool string, args ...string) Change {
@@ -89,20 +89,20 @@ type Token struct {
 func (t Token) User() string { return "client." + t.ClientID }
 
 // ParseToken parses base64-encoded JSON. Errors never include its content.
-func ParseToken(text []byte) (t Token, err error) {
+func ParseToken(text []byte) (token Token, err error) {
 	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
 	if err != nil {
 		return Token{}, errors.New("the token is not base64")
 	}
-	if err := json.Unmarshal(raw, &t); err != nil {
+	if err := json.Unmarshal(raw, &token); err != nil {
 		return Token{}, errors.New("the token is not base64-encoded JSON; it may be encoded twice")
 	}
-	if t.FSID == "" || t.ClientID == "" || t.Key.IsZero() || t.MonHost == "" {
+	if token.FSID == "" || token.ClientID == "" || token.Key.IsZero() || token.MonHost == "" {
 		return Token{}, errors.New("the token lacks one of fsid, client_id, key and mon_host")
 	}
 
-	t.ClientID = strings.TrimPrefix(t.ClientID, "client.")
-	return t, nil
+	token.ClientID = strings.TrimPrefix(token.ClientID, "client.")
+	return token, nil
 }
 
 // Encode is the inverse of ParseToken. It orders the fields as Ceph does.
@@ -123,13 +123,13 @@ func credentialsKey(poolID int, peer images.Peer) string {
 
 // PeerCredentials returns the user, key and mons with which the daemons reach a peer. Key and mons are
 // empty unless the mons store them.
-func PeerCredentials(ctx context.Context, r ceph.Recent, poolID int, peer images.Peer) (t Token, err error) {
+func PeerCredentials(ctx context.Context, r ceph.Recent, poolID int, peer images.Peer) (token Token, err error) {
 	all, err := ceph.RecentMonJSON[map[string]ceph.Secret](ctx, r, ceph.Query("config-key dump", "key", "rbd/mirror/peer/"))
 	if stored := all[credentialsKey(poolID, peer)]; !stored.IsZero() {
-		t, err = ceph.Decode[Token]("config-key dump", []byte(stored.Reveal()))
+		token, err = ceph.Decode[Token]("config-key dump", []byte(stored.Reveal()))
 	}
-	t.ClientID = strings.TrimPrefix(peer.ClientName, "client.")
-	return t, err
+	token.ClientID = strings.TrimPrefix(peer.ClientName, "client.")
+	return token, err
 }
 
 // SetPeerCredentials stores the key and mons of a peer together. Daemons use them within 30 seconds.

@@ -64,13 +64,13 @@ func Plan(cluster podspec.Cluster, have []auth.Entity, users []User) (apply []ki
 }
 
 // Secret returns the Secret that holds a user's key.
-func Secret(c podspec.Cluster, u User, key ceph.Secret) *corev1.Secret {
-	data := map[string][]byte{"keyring": []byte(fmt.Sprintf("[%s]\n\tkey = %s\n", u.Entity, key.Reveal()))}
-	if u.KeyOnly {
-		id := strings.TrimPrefix(u.Entity, "client.")
+func Secret(cluster podspec.Cluster, user User, key ceph.Secret) *corev1.Secret {
+	data := map[string][]byte{"keyring": []byte(fmt.Sprintf("[%s]\n\tkey = %s\n", user.Entity, key.Reveal()))}
+	if user.KeyOnly {
+		id := strings.TrimPrefix(user.Entity, "client.")
 		data = map[string][]byte{"userID": []byte(id), "userKey": []byte(key.Reveal())}
 	}
-	return Opaque(c, u.Secret, data)
+	return Opaque(cluster, user.Secret, data)
 }
 
 // Opaque returns an operator-managed Secret with the given data.

@@ -99,17 +99,17 @@ func convertMappings(text string) []csiv1.MappingsSpec {
 // Images returns the plugins' images, by the keys of an image set. Rook gives all plugins the same.
 func (ps Plugins) Images() map[string]string {
 	images := map[string]string{}
-	for _, p := range ps.List {
+	for _, plugin := range ps.List {
 		keys := map[string]string{
-			nodeApp(p.Type):    layout.ImagePlugin,
-			"driver-registrar": layout.ImageRegistrar,
-			"csi-provisioner":  layout.ImageProvisioner,
-			"csi-attacher":     layout.ImageAttacher,
-			"csi-resizer":      layout.ImageResizer,
-			"csi-snapshotter":  layout.ImageSnapshotter,
-			"csi-addons":       layout.ImageAddons,
+			nodeApp(plugin.Type): layout.ImagePlugin,
+			"driver-registrar":   layout.ImageRegistrar,
+			"csi-provisioner":    layout.ImageProvisioner,
+			"csi-attacher":       layout.ImageAttacher,
+			"csi-resizer":        layout.ImageResizer,
+			"csi-snapshotter":    layout.ImageSnapshotter,
+			"csi-addons":         layout.ImageAddons,
 		}
-		for _, c := range slices.Concat(p.controllerPod().Spec.Containers, p.nodePod().Spec.Containers) {
+		for _, c := range slices.Concat(plugin.controllerPod().Spec.Containers, plugin.nodePod().Spec.Containers) {
 			if key := keys[c.Name]; key != "" {
 				images[key] = c.Image
 			}

@@ -128,19 +128,20 @@ func readPluginPods(ctx context.Context, live client.Reader, driver kit.Key, t c
 	return slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool { return driverOf(pod.Spec, t) != driver.Name }), nil
 }
 
-// Blockers returns the reasons not to replace the pods of p, one of the plugins. live must not be a cache.
-func (ps Plugins) Blockers(ctx context.Context, live client.Reader, p Plugin) ([]Blocker, error) {
+// Blockers returns the reasons not to replace the pods of one of the plugins. live must not be a cache.
+func (ps Plugins) Blockers(ctx context.Context, live client.Reader, plugin Plugin) ([]Blocker, error) {
 	var all []Blocker
 	if _, err := ps.Records("", nil); err != nil {
 		all = append(all, Blocker{ps.config, "its key " + pluginConfigKey + " is not a JSON list", "correct it"})
 	}
-	for _, workload := range p.workloads() {
+	for _, workload := range plugin.workloads() {
 		if kube.Skipped(workload) {
 			all = append(all, Blocker{workload, "it has the label " + names.DoNotReconcileLabel, "remove the label"})
 		}
 	}
 
-	for _, find := range []func(context.Context, client.Reader) ([]Blocker, error){p.findHolders, p.findPodNetworks, p.findPolicies, p.findMounts} {
+	finders := []func(context.Context, client.Reader) ([]Blocker, error){plugin.findHolders, plugin.findPodNetworks, plugin.findPolicies, plugin.findMounts}
+	for _, find := range finders {
 		found, err := find(ctx, live)
 		if err != nil {
 			return nil, err

@@ -143,9 +143,9 @@ func Identify(obj client.Object) (Operator, bool) {
 }
 
 // productOf returns the former operator that a container of the named Deployment or pod runs, or "".
-func productOf(c corev1.Container, objectName string) Product {
-	argv := strings.Join(slices.Concat(c.Command, c.Args), " ")
-	image := path.Base(c.Image)
+func productOf(container corev1.Container, objectName string) Product {
+	argv := strings.Join(slices.Concat(container.Command, container.Args), " ")
+	image := path.Base(container.Image)
 	isCastellan := strings.HasPrefix(argv, "castellan") || strings.HasPrefix(image, "castellan:") || strings.HasPrefix(image, "castellan@")
 	namedLikeCSI := slices.ContainsFunc(csiDeployments[:], func(name string) bool { return strings.HasPrefix(objectName, name) })
 
@@ -154,7 +154,7 @@ func productOf(c corev1.Container, objectName string) Product {
 		return ""
 	case strings.Contains(argv, "ceph operator"):
 		return Rook
-	case strings.Contains(c.Image, string(CSI)) || namedLikeCSI:
+	case strings.Contains(container.Image, string(CSI)) || namedLikeCSI:
 		return CSI
 	}
 	return ""

@@ -59,16 +59,16 @@ func (c *driverController) Observe(ctx context.Context, driver *csiv1.Driver) (d
 }
 
 // observeVolumes finds the volumes that a deletion or an edit of the Driver would make unusable.
-func (c *driverController) observeVolumes(ctx context.Context, d *csiv1.Driver, s *driverState) (err error) {
+func (c *driverController) observeVolumes(ctx context.Context, driver *csiv1.Driver, state *driverState) (err error) {
 	finder := volumeFinder{c.client, c.live}
-	hasName := s.csiDriver == nil || s.ownsCSIDriver(d) // a Driver that was refused its name serves no volume
-	dropsKMS := s.daemonSet != nil && layout.MountsKMS(s.daemonSet.Spec.Template.Spec) && s.layoutInput(d).Spec.Encryption == nil
+	hasName := state.csiDriver == nil || state.ownsCSIDriver(driver) // a Driver that was refused its name serves no volume
+	dropsKMS := state.daemonSet != nil && layout.MountsKMS(state.daemonSet.Spec.Template.Spec) && state.layoutInput(driver).Spec.Encryption == nil
 
 	switch {
-	case d.DeletionTimestamp != nil && hasName:
-		s.needing, err = finder.ofDriver(ctx, d, func(volumes.Volume) bool { return true })
-	case d.DeletionTimestamp == nil && dropsKMS:
-		s.needing, err = finder.ofDriver(ctx, d, func(v volumes.Volume) bool { return v.Attributes["encryptionKMSID"] != "" })
+	case driver.DeletionTimestamp != nil && hasName:
+		state.needing, err = finder.ofDriver(ctx, driver, func(volumes.Volume) bool { return true })
+	case driver.DeletionTimestamp == nil && dropsKMS:
+		state.needing, err = finder.ofDriver(ctx, driver, func(v volumes.Volume) bool { return v.Attributes["encryptionKMSID"] != "" })
 	}
 	return err
 }
@@ -179,14 +179,14 @@ func stopping(pod *corev1.Pod, now time.Time) bool {
 	return now.Before(pod.DeletionTimestamp.Add(10 * time.Second))
 }
 
-func (c *driverController) observeDefaults(ctx context.Context, _ *csiv1.Driver, s *driverState) error {
+func (c *driverController) observeDefaults(ctx context.Context, _ *csiv1.Driver, state *driverState) error {
 	config := &csiv1.OperatorConfig{}
 	found, err := kube.Get(ctx, c.client, c.opt.operatorConfig(), config)
 	if err != nil {
 		return err
 	}
 	if found {
-		s.defaults = config.Spec.DriverSpecDefaults
+		state.defaults = config.Spec.DriverSpecDefaults
 	}
 	return nil
 }
@@ -213,13 +213,13 @@ func (c *driverController) observeImages(ctx context.Context, driver *csiv1.Driv
 	return nil
 }
 
-func (c *driverController) observeNodes(ctx context.Context, _ *csiv1.Driver, s *driverState) error {
+func (c *driverController) observeNodes(ctx context.Context, _ *csiv1.Driver, state *driverState) error {
 	nodes := &metav1.PartialObjectMetadataList{}
 	nodes.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("NodeList"))
 	if err := c.client.List(ctx, nodes); err != nil {
 		return fmt.Errorf("counting nodes: %w", err)
 	}
-	s.nodeCount = len(nodes.Items)
+	state.nodeCount = len(nodes.Items)
 	return nil
 }
 

@@ -223,12 +223,12 @@ func (s driverState) ownsCSIDriver(d *csiv1.Driver) bool {
 
 // Teardown implements kit.Controller. It waits for the driver's volumes. All objects except the CSIDriver are then
 // garbage-collected.
-func (*driverController) Teardown(d *csiv1.Driver, s driverState) kit.Plan {
-	if wait := awaitDeletion(s.needing); wait != nil {
+func (*driverController) Teardown(driver *csiv1.Driver, state driverState) kit.Plan {
+	if wait := awaitDeletion(state.needing); wait != nil {
 		return kit.Plan{Wait: wait}
 	}
-	if len(s.disown) > 0 || !s.ownsCSIDriver(d) {
-		return kit.Plan{Do: s.disown}
+	if len(state.disown) > 0 || !state.ownsCSIDriver(driver) {
+		return kit.Plan{Do: state.disown}
 	}
-	return kit.Plan{Delete: []kit.Object{&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: d.Name, UID: s.csiDriver.UID}}}}
+	return kit.Plan{Delete: []kit.Object{&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: driver.Name, UID: state.csiDriver.UID}}}}
 }

@@ -152,23 +152,23 @@ func (writeMapping) Kind() string { return "write-mapping" }
 
 // Plan implements kit.Controller. A namespace that never had a mapping gets no
 // file; one that has none any more gets an empty list.
-func (*mappingWriter) Plan(cm *corev1.ConfigMap, s mappingState) kit.Plan {
-	if len(s.mappings) == 0 && !s.files.HasMapping {
+func (*mappingWriter) Plan(cm *corev1.ConfigMap, state mappingState) kit.Plan {
+	if len(state.mappings) == 0 && !state.files.HasMapping {
 		return kit.Plan{}
 	}
-	text, _, err := s.desired()
+	text, _, err := state.desired()
 	if err != nil {
 		return kit.Plan{Err: err}
 	}
 
-	var p kit.Plan
-	if len(s.kept) > 0 {
-		p.Next = volumePoll
+	var out kit.Plan
+	if len(state.kept) > 0 {
+		out.Next = volumePoll
 	}
-	if !s.files.HasMapping || s.files.Mapping != text {
-		p.Do = []kit.Action{writeMapping{Namespace: cm.Namespace, Version: s.files.Version, Text: text}}
+	if !state.files.HasMapping || state.files.Mapping != text {
+		out.Do = []kit.Action{writeMapping{Namespace: cm.Namespace, Version: state.files.Version, Text: text}}
 	}
-	return p
+	return out
 }
 
 // Teardown implements kit.Controller.
@@ -267,13 +267,13 @@ func consistent(name string, contradictions []clusterconfig.Contradiction) kit.C
 }
 
 // Teardown implements kit.Controller. It waits for the volumes that need a pair which no other mapping has.
-func (*mappingReporter) Teardown(obj *csiv1.ClientProfileMapping, s mappingState) kit.Plan {
+func (*mappingReporter) Teardown(obj *csiv1.ClientProfileMapping, state mappingState) kit.Plan {
 	// The operator writes its own mapping again, with the pairs of the pools that are still mirrored.
 	if isGenerated(obj) {
 		return kit.Plan{}
 	}
 
-	for _, pair := range s.kept {
+	for _, pair := range state.kept {
 		if slices.Contains(pairsOf(*obj), pair.Pair) {
 			return kit.Plan{Wait: pair.needing.Wait()}
 		}

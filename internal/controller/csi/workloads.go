@@ -53,14 +53,14 @@ func (c *driverController) observePrerequisites(ctx context.Context, driver *csi
 }
 
 // findAccount returns the first candidate that exists. If none does, it records the first as missing.
-func (c *driverController) findAccount(ctx context.Context, namespace string, candidates []string, s *driverState) (string, error) {
+func (c *driverController) findAccount(ctx context.Context, namespace string, candidates []string, state *driverState) (string, error) {
 	for _, name := range candidates {
 		found, err := kube.Get(ctx, c.live, types.NamespacedName{Namespace: namespace, Name: name}, &corev1.ServiceAccount{})
 		if err != nil || found {
 			return name, err
 		}
 	}
-	s.missingServiceAccounts = append(s.missingServiceAccounts, candidates[0])
+	state.missingServiceAccounts = append(state.missingServiceAccounts, candidates[0])
 	return candidates[0], nil
 }
 

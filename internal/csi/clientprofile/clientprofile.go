@@ -228,15 +228,15 @@ func (c Cluster) RadosNamespace(id, namespace, provisioner, node string) *csiv1.
 // SubVolumeGroup builds the profile of a subvolume group. id is its clusterID;
 // radosNamespace, where the driver keeps its journal, and provisioner may be empty.
 func (c Cluster) SubVolumeGroup(id, group, radosNamespace, provisioner string) *csiv1.ClientProfile {
-	p := c.profile(id)
-	p.Spec.CephFs = &csiv1.CephFsConfigSpec{
+	profile := c.profile(id)
+	profile.Spec.CephFs = &csiv1.CephFsConfigSpec{
 		SubVolumeGroup: group, KernelMountOptions: c.Kernel, FuseMountOptions: c.Fuse,
 		CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: c.secret(or(provisioner, SecretCephFSProvisioner))},
 	}
 	if radosNamespace != "" {
-		p.Spec.CephFs.RadosNamespace = ptr.To(radosNamespace)
+		profile.Spec.CephFs.RadosNamespace = ptr.To(radosNamespace)
 	}
-	return p
+	return profile
 }
 
 func or(a, b string) string {

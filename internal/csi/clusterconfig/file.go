@@ -175,14 +175,14 @@ func (f *File) Remove(id string) {
 	f.entries = slices.DeleteFunc(f.entries, func(e entry) bool { return e.id != "" && e.id == id })
 }
 
-// Holds reports whether Set(r) would leave the file unchanged.
-func (f File) Holds(r Record) bool {
-	i := f.index(r.ClusterID)
+// Holds reports whether Set(record) would leave the file unchanged.
+func (f File) Holds(record Record) bool {
+	i := f.index(record.ClusterID)
 	if i < 0 {
 		return false
 	}
 
-	raw, err := r.encode()
+	raw, err := record.encode()
 	if err != nil {
 		return false
 	}

@@ -129,14 +129,14 @@ func Build(profile *csiv1.ClientProfile, connection *csiv1.CephConnection, repli
 
 // BuildDestination creates the destination part of a record.
 func BuildDestination(replication *csiv1.ClientProfileReplication) *ReplicationDestination {
-	d := &ReplicationDestination{RemoteClusterID: replication.Spec.RemoteClientProfile}
+	destination := &ReplicationDestination{RemoteClusterID: replication.Spec.RemoteClientProfile}
 	if rbd := replication.Spec.RBD; rbd != nil && len(rbd.PoolMapping) > 0 {
-		d.RBD = &RBDDestination{RemotePoolMapping: make(map[string]RemotePool, len(rbd.PoolMapping))}
+		destination.RBD = &RBDDestination{RemotePoolMapping: make(map[string]RemotePool, len(rbd.PoolMapping))}
 		for _, p := range rbd.PoolMapping {
-			d.RBD.RemotePoolMapping[p.Name] = RemotePool{PoolID: p.RemoteID}
+			destination.RBD.RemotePoolMapping[p.Name] = RemotePool{PoolID: p.RemoteID}
 		}
 	}
-	return d
+	return destination
 }
 
 // MountOptions joins options for mount(8): sorted by name, "name=value", and just

@@ -195,21 +195,21 @@ func (l *lister) readAll(ctx context.Context) ([]Volume, error) {
 // String returns where the volume is stored.
 func (v Volume) String() string { return v.Place.String() + "/" + v.Name }
 
-func (l *lister) addImages(ctx context.Context, p pool.Detail) error {
+func (l *lister) addImages(ctx context.Context, detail pool.Detail) error {
 	reader := images.New(l.objects)
-	namespaces, err := reader.Namespaces(ctx, p.Name)
+	namespaces, err := reader.Namespaces(ctx, detail.Name)
 	if err != nil {
 		return err
 	}
 
 	for _, namespace := range append(namespaces, "") {
-		list, err := reader.List(ctx, images.Location{Pool: p.Name, Namespace: namespace})
+		list, err := reader.List(ctx, images.Location{Pool: detail.Name, Namespace: namespace})
 		if err != nil {
 			return err
 		}
 		for _, image := range list {
 			if !image.Trashed {
-				l.add(image.Name, func(ctx context.Context) (*Volume, error) { return l.readImage(ctx, p.ID, image) })
+				l.add(image.Name, func(ctx context.Context) (*Volume, error) { return l.readImage(ctx, detail.ID, image) })
 			}
 		}
 	}

@@ -176,16 +176,16 @@ func (c *Controller) Observe(ctx context.Context, replication *csiv1.ClientProfi
 
 // observePools asks the local cluster for its pools, if it is one of ours and a pool is
 // mapped.
-func (c *Controller) observePools(ctx context.Context, r *csiv1.ClientProfileReplication, s *State) error {
-	if c.pools == nil || s.Profile == nil || r.Spec.RBD == nil || len(r.Spec.RBD.PoolMapping) == 0 {
+func (c *Controller) observePools(ctx context.Context, replication *csiv1.ClientProfileReplication, state *State) error {
+	if c.pools == nil || state.Profile == nil || replication.Spec.RBD == nil || len(replication.Spec.RBD.PoolMapping) == 0 {
 		return nil
 	}
-	key := types.NamespacedName{Namespace: r.Namespace, Name: s.Profile.Spec.CephConnectionRef.Name}
+	key := types.NamespacedName{Namespace: replication.Namespace, Name: state.Profile.Spec.CephConnectionRef.Name}
 	connection, err := kube.Lookup[csiv1.CephConnection](ctx, c.client, key)
 	if err != nil || connection == nil {
 		return err
 	}
-	s.Pools, s.HasClusterAccess = c.pools.Pools(ctx, connection)
+	state.Pools, state.HasClusterAccess = c.pools.Pools(ctx, connection)
 	return nil
 }
 

@@ -196,15 +196,15 @@ func (s *Store) Files(ctx context.Context, namespace string) (Files, error) {
 
 // Read reads the files of a ConfigMap.
 func Read(cm *corev1.ConfigMap) (Files, error) {
-	f := Files{Exists: true, Version: cm.ResourceVersion, Text: cm.Data[clusterconfig.ConfigKey]}
-	f.Mapping, f.HasMapping = cm.Data[clusterconfig.MappingKey]
-	f.Config, f.Broken = clusterconfig.Parse(f.Text)
+	files := Files{Exists: true, Version: cm.ResourceVersion, Text: cm.Data[clusterconfig.ConfigKey]}
+	files.Mapping, files.HasMapping = cm.Data[clusterconfig.MappingKey]
+	files.Config, files.Broken = clusterconfig.Parse(files.Text)
 	if text, ok := cm.Annotations[names.ClientProfilesAnnotation]; ok {
-		if err := json.Unmarshal([]byte(text), &f.Ours); err != nil {
+		if err := json.Unmarshal([]byte(text), &files.Ours); err != nil {
 			return Files{}, fmt.Errorf("reading annotation %s of ConfigMap %s/%s: %w", names.ClientProfilesAnnotation, cm.Namespace, cm.Name, err)
 		}
 	}
-	return f, nil
+	return files, nil
 }
 
 // WriteConfig writes config.json on the condition that the ConfigMap still is the
