@@ -29,10 +29,10 @@ func Step(ctx context.Context, kind, what string, fn func(ctx context.Context) e
 // effect runs one mutation with numbering, fencing, hooks, logging and metrics.
 func (p *run) effect(ctx context.Context, kind, what string, fn func(ctx context.Context) error) error {
 	p.effects++
-	e := Effect{N: p.effects, Controller: p.opt.Name, Key: p.key, Kind: kind, What: what}
+	current := Effect{N: p.effects, Controller: p.opt.Name, Key: p.key, Kind: kind, What: what}
 
 	if p.dry != nil {
-		*p.dry = append(*p.dry, e)
+		*p.dry = append(*p.dry, current)
 		return nil
 	}
 
@@ -53,14 +53,14 @@ func (p *run) effect(ctx context.Context, kind, what string, fn func(ctx context
 
 	// Tests use the hook to crash before or after any effect, or to lose its reply.
 	if p.env.Hook != nil {
-		if err := p.env.Hook.Before(ctx, e); err != nil {
-			return &CrashError{Effect: e, Err: err}
+		if err := p.env.Hook.Before(ctx, current); err != nil {
+			return &CrashError{Effect: current, Err: err}
 		}
 	}
 
 	err := fn(ctx)
 	p.env.Metrics.effect(p.opt.Name, kind, err)
-	logger := log.FromContext(ctx).WithValues("effect", e.N, "kind", kind)
+	logger := log.FromContext(ctx).WithValues("effect", current.N, "kind", kind)
 	if err != nil {
 		logger.Info(what, "error", err.Error())
 	} else {
@@ -68,12 +68,12 @@ func (p *run) effect(ctx context.Context, kind, what string, fn func(ctx context
 	}
 
 	if p.env.Hook != nil {
-		hookErr := p.env.Hook.After(ctx, e, err)
+		hookErr := p.env.Hook.After(ctx, current, err)
 		if lost, ok := errors.AsType[*ReplyLostError](hookErr); ok {
 			return fmt.Errorf("%s: %w", what, lost)
 		}
 		if hookErr != nil {
-			return &CrashError{Effect: e, Err: hookErr}
+			return &CrashError{Effect: current, Err: hookErr}
 		}
 	}
 

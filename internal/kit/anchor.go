@@ -182,8 +182,10 @@ func (p *run) readCachedOwner(ctx context.Context, namespace string, kind schema
 	if !ok {
 		return nil, nil
 	}
+
 	want.SetNamespace(namespace)
 	want.SetName(ref.Name)
+
 	owner, err := p.read(ctx, p.env.Client, want)
 	if err != nil {
 		return nil, err
@@ -210,6 +212,7 @@ func (p *run) ensureAnchor(ctx context.Context, kind string, owner Object) (*met
 	if anchor != nil && isDeleting(anchor) {
 		return nil, nil
 	}
+
 	if anchor == nil {
 		if isDeleting(owner) {
 			return nil, nil
@@ -234,12 +237,13 @@ func (p *run) createAnchor(ctx context.Context, want, owner Object) (Object, err
 	if live == nil || live.GetUID() != owner.GetUID() || isDeleting(live) {
 		return nil, changedSinceRead(owner)
 	}
-	u, err := kube.ToCreate(p.env.Client.Scheme(), want)
+
+	anchor, err := kube.ToCreate(p.env.Client.Scheme(), want)
 	if err != nil {
 		return nil, err
 	}
-	return u, p.effect(ctx, "create", "creating "+Name(u), func(ctx context.Context) error {
-		return p.env.Client.Create(ctx, u, client.FieldOwner(kube.FieldOwner))
+	return anchor, p.effect(ctx, "create", "creating "+Name(anchor), func(ctx context.Context) error {
+		return p.env.Client.Create(ctx, anchor, client.FieldOwner(kube.FieldOwner))
 	})
 }
 
@@ -298,10 +302,12 @@ func (p *run) anchorExisting(ctx context.Context) error {
 	if len(p.opt.Anchors.Existing) == 0 {
 		return nil
 	}
+
 	own := anchorConfigMap(p.obj.GetNamespace(), KindOf(p.obj), p.obj.GetName())
 	if _, err := kube.Get(ctx, p.env.Client, client.ObjectKeyFromObject(own), own); err != nil {
 		return err
 	}
+
 	_, err := Memo(ctx, "anchors", own.UID, func() (done struct{}, _ error) {
 		for _, kind := range p.opt.Anchors.Existing {
 			if err := p.anchorExistingOfKind(ctx, kind); err != nil {
@@ -322,6 +328,7 @@ func (p *run) anchorExistingOfKind(ctx context.Context, kind Object) error {
 	if err != nil {
 		return err
 	}
+
 	for _, found := range candidates {
 		refs := found.OwnerReferences
 		owner, err := p.resolveOwner(ctx, p.obj.GetNamespace(), refs[mainOwnerIndex(refs)])
@@ -331,6 +338,7 @@ func (p *run) anchorExistingOfKind(ctx context.Context, kind Object) error {
 		if owner.anchor == nil || hasOwnerUID(refs, owner.anchor.UID) {
 			continue
 		}
+
 		obj := kind.DeepCopyObject().(Object)
 		obj.SetNamespace(p.obj.GetNamespace())
 		obj.SetName(found.Name)
@@ -349,6 +357,7 @@ func (p *run) listToAnchor(ctx context.Context, kind Object) ([]metav1.ObjectMet
 	if err != nil {
 		return nil, err
 	}
+
 	var found []metav1.ObjectMeta
 	err = kube.Each(ctx, p.env.Live, list, func(obj Object) {
 		if p.opt.Anchors.shouldAnchor(obj) {

@@ -65,16 +65,17 @@ func UndoDeletion(obj Object, kind schema.GroupVersionKind, hint string) string 
 }
 
 // mergeBlockers combines two waits that block a deletion. The first gives the reason.
-func mergeBlockers(a, b Wait) Wait {
+func mergeBlockers(merged, other Wait) Wait {
 	join := func(separator string, parts ...string) string {
 		return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
 	}
-	a.Message = join("; ", a.Message, strings.TrimPrefix(b.Message, blockersIntro))
-	if strings.HasPrefix(b.Hint, a.Hint) {
-		a.Hint = ""
+
+	merged.Message = join("; ", merged.Message, strings.TrimPrefix(other.Message, blockersIntro))
+	if strings.HasPrefix(other.Hint, merged.Hint) {
+		merged.Hint = ""
 	}
-	a.Hint = join("; ", a.Hint, b.Hint)
-	a.Also = join("; ", a.Also, b.Also)
-	a.For = sooner(a.For, b.For)
-	return a
+	merged.Hint = join("; ", merged.Hint, other.Hint)
+	merged.Also = join("; ", merged.Also, other.Also)
+	merged.For = sooner(merged.For, other.For)
+	return merged
 }

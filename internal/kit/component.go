@@ -9,18 +9,20 @@ import (
 )
 
 // setComponent stores the outcome in status.components, and reports whether its state or reason changed.
-func (p *run) setComponent(status map[string]any, e runResult) (transitioned bool) {
+func (p *run) setComponent(status map[string]any, result runResult) (transitioned bool) {
 	name := p.opt.Report.Component
-	if name == "" || e.outcome == again {
+	if name == "" || result.outcome == again {
 		return false
 	}
+
 	components, _ := status["components"].(map[string]any)
 	old, _ := components[name].(map[string]any)
-	if e.plan.NotApplicable {
+	if result.plan.NotApplicable {
 		delete(components, name)
 		return old != nil
 	}
-	next := outcomeComponent(e)
+
+	next := outcomeComponent(result)
 	next["observedGeneration"] = p.obj.GetGeneration()
 	transitioned = old["state"] != next["state"] || old["reason"] != next["reason"]
 
@@ -30,14 +32,16 @@ func (p *run) setComponent(status map[string]any, e runResult) (transitioned boo
 	if reflect.DeepEqual(before, next) {
 		return false
 	}
+
 	now := p.now.UTC().Format(time.RFC3339)
 	next["since"] = now
 	if since, ok := old["since"].(string); ok && !transitioned {
 		next["since"] = since
 	}
-	if e.outcome != done {
+	if result.outcome != done {
 		next["updated"] = now
 	}
+
 	if components == nil {
 		components = map[string]any{}
 		status["components"] = components
@@ -47,28 +51,29 @@ func (p *run) setComponent(status map[string]any, e runResult) (transitioned boo
 }
 
 // outcomeComponent returns the fields of a cephv1.ComponentStatus that describe an outcome, without the empty ones.
-func outcomeComponent(e runResult) map[string]any {
-	if e.outcome == done {
+func outcomeComponent(result runResult) map[string]any {
+	if result.outcome == done {
 		return map[string]any{"state": string(cephv1.ComponentReady)}
 	}
-	w := e.wait
-	text := cephv1.WithHint(w.Message, w.Hint)
-	if e.outcome != waiting {
-		ready, _ := outcomeConditions(e)
-		w = Wait{Reason: ready.Reason, Blocked: e.outcome == terminal}
+
+	wait := result.wait
+	text := cephv1.WithHint(wait.Message, wait.Hint)
+	if result.outcome != waiting {
+		ready, _ := outcomeConditions(result)
+		wait = Wait{Reason: ready.Reason, Blocked: result.outcome == terminal}
 		text = ready.Message
 	}
 
 	// Only the field for the hint has a remedy, whatever the others quote.
-	w.Message, w.Hint = cephv1.SplitHint(text)
-	w.Also = cephv1.WithHint(w.Also, "")
+	wait.Message, wait.Hint = cephv1.SplitHint(text)
+	wait.Also = cephv1.WithHint(wait.Also, "")
 
 	state := cephv1.ComponentWaiting
-	if w.Blocked {
+	if wait.Blocked {
 		state = cephv1.ComponentBlocked
 	}
 	fields := map[string]any{"state": string(state)}
-	for name, text := range map[string]string{"reason": w.Reason, "object": w.Object, "message": w.Message, "hint": w.Hint, "also": w.Also} {
+	for name, text := range map[string]string{"reason": wait.Reason, "object": wait.Object, "message": wait.Message, "hint": wait.Hint, "also": wait.Also} {
 		if text != "" {
 			fields[name] = Clip(text, maxMessage)
 		}

@@ -11,39 +11,42 @@ import (
 )
 
 // conditions returns the conditions to set: the outcome's, followed by the plan's.
-func (p *run) conditions(e runResult, old []any) []Condition {
+func (p *run) conditions(result runResult, old []any) []Condition {
 	var out []Condition
-	if !p.opt.Report.None && e.outcome != again {
-		out = p.readyAndProgressing(e, old)
+	if !p.opt.Report.None && result.outcome != again {
+		out = p.readyAndProgressing(result, old)
 	}
-	if !p.opt.Report.None && e.deletion != nil {
-		out = append(out, p.deletionCondition(e))
+	if !p.opt.Report.None && result.deletion != nil {
+		out = append(out, p.deletionCondition(result))
 	}
+
 	// The last of each type wins. Setting both would count as a transition in every reconcile.
-	for _, c := range e.plan.Conditions {
-		c.Message = c.Text()
-		if i := slices.IndexFunc(out, func(o Condition) bool { return o.Type == c.Type }); i >= 0 {
-			out[i] = c
+	for _, condition := range result.plan.Conditions {
+		condition.Message = condition.Text()
+		if i := slices.IndexFunc(out, func(o Condition) bool { return o.Type == condition.Type }); i >= 0 {
+			out[i] = condition
 		} else {
-			out = append(out, c)
+			out = append(out, condition)
 		}
 	}
 	return out
 }
 
 // readyAndProgressing returns the conditions that Options.Report names. old holds the conditions in the status.
-func (p *run) readyAndProgressing(e runResult, old []any) []Condition {
+func (p *run) readyAndProgressing(result runResult, old []any) []Condition {
 	var out []Condition
-	ready, progressing := outcomeConditions(e)
-	if e.plan.NotApplicable {
+	ready, progressing := outcomeConditions(result)
+	if result.plan.NotApplicable {
 		// An empty Status removes a condition.
 		ready = Condition{}
 		progressing = Condition{}
 	}
+
 	ready.Type = p.opt.Report.Ready
 	if ready.Type != "" {
 		out = append(out, ready)
 	}
+
 	_, oldReady := findCondition(old, ready.Type)
 	readyUnchanged := oldReady["message"] == ready.Message && oldReady["observedGeneration"] == p.obj.GetGeneration()
 	if ready.Type != "" && ready.Status != metav1.ConditionTrue {
@@ -56,6 +59,7 @@ func (p *run) readyAndProgressing(e runResult, old []any) []Condition {
 			progressing = Condition{Status: metav1.ConditionFalse, Reason: ReasonStalled, Message: StalledMessage(since, progressing.Message)}
 		}
 	}
+
 	progressing.Type = p.opt.Report.Progressing
 	if progressing.Type != "" {
 		out = append(out, progressing)
@@ -63,17 +67,17 @@ func (p *run) readyAndProgressing(e runResult, old []any) []Condition {
 	return out
 }
 
-// deletionCondition returns DeletionIsBlocked. e.deletion must be set.
-func (p *run) deletionCondition(e runResult) Condition {
-	c := e.deletion.condition()
-	waitsOrFailed := e.outcome != done && e.outcome != again
-	if p.opt.Report.Teardown && e.deletion.blocker == nil && waitsOrFailed {
-		ready, _ := outcomeConditions(e)
-		c.Status = metav1.ConditionTrue
-		c.Reason = ready.Reason
-		c.Message = ready.Message
+// deletionCondition returns DeletionIsBlocked. result.deletion must be set.
+func (p *run) deletionCondition(result runResult) Condition {
+	condition := result.deletion.condition()
+	waitsOrFailed := result.outcome != done && result.outcome != again
+	if p.opt.Report.Teardown && result.deletion.blocker == nil && waitsOrFailed {
+		ready, _ := outcomeConditions(result)
+		condition.Status = metav1.ConditionTrue
+		condition.Reason = ready.Reason
+		condition.Message = ready.Message
 	}
-	return c
+	return condition
 }
 
 // Stalled reports whether a wait or error whose message last changed at since has made no progress
@@ -86,42 +90,44 @@ func StalledMessage(since time.Time, message string) string {
 }
 
 // outcomeConditions implements the table documented on Report. The messages include their hints.
-func outcomeConditions(e runResult) (ready, progressing Condition) {
-	c := Condition{Reason: ReasonSucceeded, Message: "reconciled successfully"}
+func outcomeConditions(result runResult) (ready, progressing Condition) {
+	shared := Condition{Reason: ReasonSucceeded, Message: "reconciled successfully"}
 	ready.Status = metav1.ConditionTrue
 	progressing.Status = metav1.ConditionFalse
-	switch e.outcome {
+
+	switch result.outcome {
 	case waiting:
 		ready.Status = metav1.ConditionFalse
 		progressing.Status = metav1.ConditionTrue
-		if e.wait.Blocked {
+		if result.wait.Blocked {
 			progressing.Status = metav1.ConditionFalse
 		}
-		c.Reason = e.wait.Reason
-		c.Message = e.wait.text()
+		shared.Reason = result.wait.Reason
+		shared.Message = result.wait.text()
 	case terminal:
 		ready.Status = metav1.ConditionFalse
 		progressing.Status = metav1.ConditionFalse
-		c.Reason = ReasonInvalidSpec
-		c.Message = cephv1.WithHint(e.err.Error(), "")
-		if t, ok := AsTerminal(e.err); ok && t.Reason != "" {
-			c.Reason = t.Reason
+		shared.Reason = ReasonInvalidSpec
+		shared.Message = cephv1.WithHint(result.err.Error(), "")
+		if invalid, ok := AsTerminal(result.err); ok && invalid.Reason != "" {
+			shared.Reason = invalid.Reason
 		}
 	case failed:
 		ready.Status = metav1.ConditionFalse
 		progressing.Status = metav1.ConditionTrue
-		c.Reason = ReasonFailed
-		c.Message = cephv1.WithHint(e.err.Error(), "")
+		shared.Reason = ReasonFailed
+		shared.Message = cephv1.WithHint(result.err.Error(), "")
 	case panicked:
 		ready.Status = metav1.ConditionFalse
 		progressing.Status = metav1.ConditionTrue
-		c.Reason = ReasonPanic
-		c.Message = cephv1.WithHint(e.err.Error(), reportTheBug)
+		shared.Reason = ReasonPanic
+		shared.Message = cephv1.WithHint(result.err.Error(), reportTheBug)
 	}
-	ready.Reason = c.Reason
-	ready.Message = c.Message
-	progressing.Reason = c.Reason
-	progressing.Message = c.Message
+
+	ready.Reason = shared.Reason
+	ready.Message = shared.Message
+	progressing.Reason = shared.Reason
+	progressing.Message = shared.Message
 	return ready, progressing
 }
 
@@ -141,44 +147,49 @@ func clipFor(message, rest string) string {
 
 // setConditions merges this reconcile's conditions into status and reports whether any changed
 // status or reason. dropUnknownFields later drops fields that the kind lacks.
-func (p *run) setConditions(status map[string]any, e runResult) (transitioned bool) {
+func (p *run) setConditions(status map[string]any, result runResult) (transitioned bool) {
 	list, _ := status["conditions"].([]any)
 	now := p.now.UTC().Format(time.RFC3339)
-	for _, c := range p.conditions(e, list) {
-		i, old := findCondition(list, c.Type)
-		if c.Status == "" {
+	for _, condition := range p.conditions(result, list) {
+		i, old := findCondition(list, condition.Type)
+		if condition.Status == "" {
 			if old != nil {
 				list = append(list[:i:i], list[i+1:]...)
 				transitioned = true
 			}
 			continue
 		}
-		c.Message = Clip(c.Message, maxMessage)
-		if c.Reason == "" {
-			c.Reason = string("Is" + c.Status)
+
+		condition.Message = Clip(condition.Message, maxMessage)
+		if condition.Reason == "" {
+			condition.Reason = string("Is" + condition.Status)
 		}
-		next := map[string]any{"type": c.Type, "status": string(c.Status), "reason": c.Reason, "message": c.Message,
+		next := map[string]any{"type": condition.Type, "status": string(condition.Status), "reason": condition.Reason, "message": condition.Message,
 			"lastTransitionTime": now, "lastHeartbeatTime": now, "observedGeneration": p.obj.GetGeneration()}
+
 		if old == nil {
 			list = append(list, next)
 			transitioned = true
 			continue
 		}
+
+		// The transition time moves only with the status or the reason.
 		if old["status"] == next["status"] && old["reason"] == next["reason"] {
-			if t, ok := old["lastTransitionTime"].(string); ok && t != "" {
-				next["lastTransitionTime"] = t
+			if since, ok := old["lastTransitionTime"].(string); ok && since != "" {
+				next["lastTransitionTime"] = since
 			}
 			generation, hasGeneration := old["observedGeneration"]
 			sameGeneration := !hasGeneration || generation == next["observedGeneration"]
 			message, _ := old["message"].(string)
-			if message == c.Message && sameGeneration {
-				continue // as it was: a heartbeat alone is not worth a write
+			if message == condition.Message && sameGeneration {
+				continue // a heartbeat alone is not worth a write
 			}
 		} else {
 			transitioned = true
 		}
 		list[i] = next
 	}
+
 	if len(list) > 0 {
 		status["conditions"] = list
 	} else {

@@ -53,6 +53,7 @@ func (d Definition) Watches(scheme *runtime.Scheme) ([]Watch, error) {
 	var all []Watch
 	opt := d.Options
 	primary := d.ctl.New()
+
 	if d.ctl.Fetch == nil {
 		gvk, err := apiutil.GVKForObject(primary, scheme)
 		if err != nil {
@@ -62,11 +63,13 @@ func (d Definition) Watches(scheme *runtime.Scheme) ([]Watch, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		toOwner := kube.ToOwner(gvk.GroupKind())
 		toAnchor := toAnchored(gvk.Kind)
 		toPrimary := func(ctx context.Context, cache client.Reader, obj Object) []Key {
 			return slices.Concat(toOwner(ctx, cache, obj), toAnchor(ctx, cache, obj), unowned(ctx, cache, obj))
 		}
+
 		if opt.When == nil {
 			opt.When = kube.SpecChanged()
 		}
@@ -77,14 +80,15 @@ func (d Definition) Watches(scheme *runtime.Scheme) ([]Watch, error) {
 	} else if len(opt.Owns) > 0 {
 		return nil, errors.New("a keyed controller cannot have Owns, only Watches")
 	}
+
 	for _, dep := range opt.Dependents {
 		all = append(all, Watch{Object: dep.Object, Map: dep.Parents, When: kube.Gone(), Optional: true})
 	}
-	for _, w := range opt.Watches {
-		if w.When == nil {
-			w.When = predicate.Funcs{}
+	for _, watch := range opt.Watches {
+		if watch.When == nil {
+			watch.When = predicate.Funcs{}
 		}
-		all = append(all, w)
+		all = append(all, watch)
 	}
 	return all, nil
 }

@@ -26,6 +26,7 @@ func (p *run) createIfDisksIdle(ctx context.Context, namespace, host string, cre
 	case <-ctx.Done():
 		return fmt.Errorf("waiting to start a Job on node %s: %w", host, ctx.Err())
 	}
+
 	onHost := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{names.WritesDisksLabel: host}}
 	// List Jobs before pods, so that the pod of a Job that is deleted between the two lists is still found.
 	jobs, err := kube.List(ctx, p.env.Live, &batchv1.JobList{}, onHost...)
@@ -36,6 +37,7 @@ func (p *run) createIfDisksIdle(ctx context.Context, namespace, host string, cre
 	if err != nil {
 		return err
 	}
+
 	if other := kube.DiskWriters(jobs.Items, pods.Items)[host]; other != "" {
 		return Waiting(Wait{Reason: "NodeBusy", Message: other + " is using the disks of node " + host, Object: other, For: time.Second})
 	}

@@ -35,29 +35,31 @@ func (s *sentEvents) recordIfNew(key, text string) bool {
 
 // sendEvents emits the outcome if a condition transitioned (with Report.None, if the reason
 // changed), and the plan's events if the reconcile changed something.
-func (p *run) sendEvents(e runResult, transitioned bool) {
+func (p *run) sendEvents(result runResult, transitioned bool) {
 	if p.env.Recorder == nil || p.dry != nil {
 		return
 	}
-	if e.outcome != again {
-		ready, _ := outcomeConditions(e)
-		isNew := p.sent.recordIfNew(p.key.String(), string(e.outcome)+" "+ready.Reason)
+
+	if result.outcome != again {
+		ready, _ := outcomeConditions(result)
+		isNew := p.sent.recordIfNew(p.key.String(), string(result.outcome)+" "+ready.Reason)
 		// A first reconcile with nothing to do needs no event.
-		idle := e.outcome == done && p.effects == 0
+		idle := result.outcome == done && p.effects == 0
 		replacesCondition := p.opt.Report.None && isNew && !idle
 		if transitioned || replacesCondition {
-			hasFailed := e.outcome == terminal || e.outcome == failed || e.outcome == panicked
-			blocked := e.outcome == waiting && e.wait.Blocked
+			hasFailed := result.outcome == terminal || result.outcome == failed || result.outcome == panicked
+			blocked := result.outcome == waiting && result.wait.Blocked
 			p.send(Event{Warning: hasFailed || blocked, Reason: ready.Reason, Message: p.subject() + ready.Message})
 		}
 	}
-	if e.err != nil {
+
+	if result.err != nil {
 		return // the plan's events may describe effects that have not run
 	}
 	if !transitioned && p.effects == 0 {
 		return // nothing has changed
 	}
-	for _, ev := range e.plan.Events {
+	for _, ev := range result.plan.Events {
 		p.send(ev)
 	}
 }
@@ -70,19 +72,21 @@ func (p *run) subject() string {
 	return p.key.Name + ": "
 }
 
-func (p *run) send(ev Event) {
+func (p *run) send(event Event) {
 	if p.env.Recorder == nil {
 		return
 	}
-	on := p.obj
-	if ev.Object != nil {
-		on = ev.Object
+
+	regarding := p.obj
+	if event.Object != nil {
+		regarding = event.Object
 	}
-	kind := corev1.EventTypeNormal
-	if ev.Warning {
-		kind = corev1.EventTypeWarning
+	eventType := corev1.EventTypeNormal
+	if event.Warning {
+		eventType = corev1.EventTypeWarning
 	}
-	p.env.Recorder.Eventf(on, nil, kind, ev.Reason, "Reconcile", "%s", Clip(ev.Message, maxNote))
+
+	p.env.Recorder.Eventf(regarding, nil, eventType, event.Reason, "Reconcile", "%s", Clip(event.Message, maxNote))
 }
 
 // sendSkippedEvent emits one event for an object with the skip label, without modifying it.

@@ -151,21 +151,21 @@ func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, pla
 }
 
 // offerUndo begins the remedy of a blocked deletion with the way back, unless a cluster's teardown has begun.
-func (p *run) offerUndo(e runResult) runResult {
+func (p *run) offerUndo(result runResult) runResult {
 	kind, err := apiutil.GVKForObject(p.obj, p.env.Client.Scheme())
 	if err != nil || p.obj.GetAnnotations()[names.TeardownAnnotation] == string(p.obj.GetUID()) {
-		return e
+		return result
 	}
 
-	if e.outcome == waiting && e.wait.Blocked {
-		e.wait.Hint = UndoDeletion(p.obj, kind, e.wait.Hint)
+	if result.outcome == waiting && result.wait.Blocked {
+		result.wait.Hint = UndoDeletion(p.obj, kind, result.wait.Hint)
 	}
-	if e.deletion != nil && e.deletion.blocker != nil {
-		blocker := *e.deletion.blocker
+	if result.deletion != nil && result.deletion.blocker != nil {
+		blocker := *result.deletion.blocker
 		blocker.Hint = UndoDeletion(p.obj, kind, blocker.Hint)
-		e.deletion = &deletion{&blocker}
+		result.deletion = &deletion{&blocker}
 	}
-	return e
+	return result
 }
 
 // dependentsOf names the dependents of one kind. It reads live, because teardown is irreversible.

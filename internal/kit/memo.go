@@ -19,30 +19,33 @@ import (
 // Use it in Observe for work that is repeated per OSD or node. Errors are not remembered.
 func Memo[T any](ctx context.Context, name string, inputs any, compute func() (T, error)) (T, error) {
 	id := memoID{name, reflect.TypeFor[T]()}
-	if m, ok := ctx.Value(borrowedKey{}).(*memo); ok {
-		if e := m.peek(id); e.value != nil && reflect.DeepEqual(e.inputs, inputs) {
-			return *e.value.(*T), nil
+	if borrowed, ok := ctx.Value(borrowedKey{}).(*memo); ok {
+		if entry := borrowed.peek(id); entry.value != nil && reflect.DeepEqual(entry.inputs, inputs) {
+			return *entry.value.(*T), nil
 		}
 	}
-	m, ok := ctx.Value(memoKey{}).(*memo)
+
+	own, ok := ctx.Value(memoKey{}).(*memo)
 	if !ok {
 		return compute()
 	}
-	e := m.entries[id]
-	if e == nil || !reflect.DeepEqual(e.inputs, inputs) {
-		m.computed.Add(1)
+
+	entry := own.entries[id]
+	if entry == nil || !reflect.DeepEqual(entry.inputs, inputs) {
+		own.computed.Add(1)
 		value, err := compute()
 		if err != nil {
 			return value, err
 		}
-		e = &memoEntry{value: &value}
+		entry = &memoEntry{value: &value}
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.entries[id] = e
-	e.inputs = inputs
-	e.used = true
-	return *e.value.(*T), nil
+
+	own.mu.Lock()
+	defer own.mu.Unlock()
+	own.entries[id] = entry
+	entry.inputs = inputs
+	entry.used = true
+	return *entry.value.(*T), nil
 }
 
 // pollPeriod is the longest time for which Unwatched reuses a result.
@@ -113,25 +116,28 @@ type memoEntry struct {
 func (p *run) workWithMemo(ctx context.Context) runResult {
 	key := memoOwner{p.opt.Name, p.key}
 	stored, _ := p.env.Memos.all.Load(key)
-	m, ok := stored.(*memo)
-	if !ok || m.uid != p.obj.GetUID() {
-		m = &memo{uid: p.obj.GetUID(), entries: map[memoID]*memoEntry{}, computed: &p.env.Memos.computed}
+	own, ok := stored.(*memo)
+	if !ok || own.uid != p.obj.GetUID() {
+		own = &memo{uid: p.obj.GetUID(), entries: map[memoID]*memoEntry{}, computed: &p.env.Memos.computed}
 	}
-	m.generation = p.obj.GetGeneration()
-	result := p.work(context.WithValue(ctx, memoKey{}, m))
+	own.generation = p.obj.GetGeneration()
+
+	result := p.work(context.WithValue(ctx, memoKey{}, own))
 	if p.effects > 0 {
-		m.changes++
+		own.changes++
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for id, e := range m.entries {
-		if !e.used {
-			delete(m.entries, id)
+
+	own.mu.Lock()
+	defer own.mu.Unlock()
+	for id, entry := range own.entries {
+		if !entry.used {
+			delete(own.entries, id)
 		}
-		e.used = false
+		entry.used = false
 	}
-	if len(m.entries) > 0 {
-		p.env.Memos.all.Store(key, m)
+
+	if len(own.entries) > 0 {
+		p.env.Memos.all.Store(key, own)
 	} else {
 		p.env.Memos.all.Delete(key)
 	}

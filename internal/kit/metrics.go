@@ -21,28 +21,29 @@ type Metrics struct {
 
 // NewMetrics creates and registers the metrics, reusing collectors already in reg.
 func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
-	counter := func(m names.Metric) *prometheus.CounterVec {
-		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: m.Name, Help: m.Help}, m.Labels)
+	counter := func(all names.Metric) *prometheus.CounterVec {
+		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: all.Name, Help: all.Help}, all.Labels)
 	}
 	step := names.MetricStepDuration
 	buckets := []float64{.0005, .002, .01, .05, .2, 1, 5, 30, 120}
-	m := &Metrics{
+	all := &Metrics{
 		reconciles: counter(names.MetricReconciles),
 		step:       prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: step.Name, Help: step.Help, Buckets: buckets}, step.Labels),
 		effects:    counter(names.MetricEffects),
 		waits:      counter(names.MetricWaits),
 		waiting:    counter(names.MetricWaitSeconds),
 	}
+
 	var err error
-	m.reconciles, err = shared(reg, m.reconciles, err)
-	m.step, err = shared(reg, m.step, err)
-	m.effects, err = shared(reg, m.effects, err)
-	m.waits, err = shared(reg, m.waits, err)
-	m.waiting, err = shared(reg, m.waiting, err)
+	all.reconciles, err = shared(reg, all.reconciles, err)
+	all.step, err = shared(reg, all.step, err)
+	all.effects, err = shared(reg, all.effects, err)
+	all.waits, err = shared(reg, all.waits, err)
+	all.waiting, err = shared(reg, all.waiting, err)
 	if err != nil {
 		return nil, fmt.Errorf("registering metrics of the controllers: %w", err)
 	}
-	return m, nil
+	return all, nil
 }
 
 // shared registers c, or returns the collector already registered under its name.

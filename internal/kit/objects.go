@@ -34,12 +34,12 @@ func (p *run) read(ctx context.Context, from client.Reader, want Object) (Object
 
 // create creates an object unless it exists.
 func (p *run) create(ctx context.Context, want Object, beforeEffect precheck) error {
-	u, err := kube.ToCreate(p.env.Client.Scheme(), want)
+	desired, err := kube.ToCreate(p.env.Client.Scheme(), want)
 	if err != nil {
 		return err
 	}
 
-	live, err := p.read(ctx, kube.CacheFirst(p.env.Client, p.env.Live), u)
+	live, err := p.read(ctx, kube.CacheFirst(p.env.Client, p.env.Live), desired)
 	if err != nil {
 		return err
 	}
@@ -47,13 +47,13 @@ func (p *run) create(ctx context.Context, want Object, beforeEffect precheck) er
 		return nil
 	}
 
-	if host := u.GetLabels()[names.WritesDisksLabel]; host != "" && p.dry == nil {
-		return p.createIfDisksIdle(ctx, u.GetNamespace(), host, func() error { return p.createNow(ctx, want, u, beforeEffect) })
+	if host := desired.GetLabels()[names.WritesDisksLabel]; host != "" && p.dry == nil {
+		return p.createIfDisksIdle(ctx, desired.GetNamespace(), host, func() error { return p.createNow(ctx, want, desired, beforeEffect) })
 	}
-	return p.createNow(ctx, want, u, beforeEffect)
+	return p.createNow(ctx, want, desired, beforeEffect)
 }
 
-func (p *run) createNow(ctx context.Context, want Object, u *unstructured.Unstructured, beforeEffect precheck) error {
+func (p *run) createNow(ctx context.Context, want Object, desired *unstructured.Unstructured, beforeEffect precheck) error {
 	if err := p.runPrecheck(ctx, beforeEffect); err != nil {
 		return err
 	}
@@ -62,19 +62,19 @@ func (p *run) createNow(ctx context.Context, want Object, u *unstructured.Unstru
 	if err != nil {
 		return err
 	}
-	setOwners(u, owners)
+	setOwners(desired, owners)
 
-	if err := p.confirmNoMissedDeletion(ctx, u); err != nil {
+	if err := p.confirmNoMissedDeletion(ctx, desired); err != nil {
 		return err
 	}
-	if err := p.beforeWrite(ctx, u, nil); err != nil {
+	if err := p.beforeWrite(ctx, desired, nil); err != nil {
 		return err
 	}
 
-	return p.effect(ctx, "create", "creating "+Name(u), func(ctx context.Context) error {
-		err := p.env.Client.Create(ctx, u, client.FieldOwner(kube.FieldOwner))
-		if KindOf(u) == "Pod" && isDenied(err) {
-			denied := diagnose.Denied("pod "+u.GetName(), u.GetLabels(), err.Error())
+	return p.effect(ctx, "create", "creating "+Name(desired), func(ctx context.Context) error {
+		err := p.env.Client.Create(ctx, desired, client.FieldOwner(kube.FieldOwner))
+		if KindOf(desired) == "Pod" && isDenied(err) {
+			denied := diagnose.Denied("pod "+desired.GetName(), desired.GetLabels(), err.Error())
 			return Waiting(Wait{Reason: "PodDenied", Message: denied, Hint: cephv1.HintOf(denied), Blocked: true})
 		}
 		return err

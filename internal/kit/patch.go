@@ -55,25 +55,28 @@ func Write(ctx context.Context, patch Patch) error {
 }
 
 // patch sends a patch. If it changes the primary resource, the rest of the reconcile sees the result.
-func (p *run) patch(ctx context.Context, a Patch) error {
-	to := a.To.DeepCopyObject().(Object)
-	owner := client.FieldOwner(cmp.Or(a.FieldOwner, kube.FieldOwner))
-	if a.From == nil {
+func (p *run) patch(ctx context.Context, patch Patch) error {
+	to := patch.To.DeepCopyObject().(Object)
+	owner := client.FieldOwner(cmp.Or(patch.FieldOwner, kube.FieldOwner))
+	if patch.From == nil {
 		return p.env.Client.Create(ctx, to, owner)
 	}
+
 	var err error
-	if a.Status {
-		err = p.env.Client.Status().Patch(ctx, to, a.diff(), owner)
+	if patch.Status {
+		err = p.env.Client.Status().Patch(ctx, to, patch.diff(), owner)
 	} else {
-		err = p.env.Client.Patch(ctx, to, a.diff(), owner)
+		err = p.env.Client.Patch(ctx, to, patch.diff(), owner)
 	}
+
 	isPrimary := reflect.TypeOf(to) == reflect.TypeOf(p.obj) && client.ObjectKeyFromObject(to) == client.ObjectKeyFromObject(p.obj)
 	// With this precondition, the response differs from p.obj by nothing but the patch.
-	requiresObservedVersion := !a.Unconditional && a.From.GetResourceVersion() == p.obj.GetResourceVersion()
+	requiresObservedVersion := !patch.Unconditional && patch.From.GetResourceVersion() == p.obj.GetResourceVersion()
 	if err == nil && isPrimary && requiresObservedVersion {
 		p.obj = to
 	}
-	if a.IfExists {
+
+	if patch.IfExists {
 		return client.IgnoreNotFound(err)
 	}
 	return err

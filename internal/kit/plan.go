@@ -96,6 +96,7 @@ func (p Plan) String() string {
 	if p.Err != nil {
 		lines = append(lines, "error: "+p.Err.Error())
 	}
+
 	if len(lines) == 0 {
 		return "nothing to do"
 	}

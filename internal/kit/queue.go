@@ -42,23 +42,23 @@ type delay struct {
 var _ priorityqueue.PriorityQueue[reconcile.Request] = &fairQueue{}
 
 func newFairQueue(name string, backoff workqueue.TypedRateLimiter[reconcile.Request], perNamespace int, pollGap time.Duration) *fairQueue {
-	q := &fairQueue{TypedRateLimiter: backoff, turns: newTurns(perNamespace), delayed: map[reconcile.Request]*delay{}}
-	q.TypedInterface = workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[reconcile.Request]{Name: name, Queue: q.turns})
+	queue := &fairQueue{TypedRateLimiter: backoff, turns: newTurns(perNamespace), delayed: map[reconcile.Request]*delay{}}
+	queue.TypedInterface = workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[reconcile.Request]{Name: name, Queue: queue.turns})
 	if pollGap > 0 {
-		q.slowPolls = q.newPolls(pollGap)
-		q.driftChecks = q.newPolls(pollGap)
+		queue.slowPolls = queue.newPolls(pollGap)
+		queue.driftChecks = queue.newPolls(pollGap)
 	}
-	return q
+	return queue
 }
 
 // newPolls returns a queue whose requests move to q one at a time, with the namespaces taking turns.
 func (q *fairQueue) newPolls(gap time.Duration) workqueue.TypedInterface[reconcile.Request] {
-	t := newTurns(1)
-	polls := workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[reconcile.Request]{Queue: t})
+	storage := newTurns(1)
+	polls := workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[reconcile.Request]{Queue: storage})
 	go func() {
 		for req, shutdown := polls.Get(); !shutdown && !q.ShuttingDown(); req, shutdown = polls.Get() {
-			t.takeChanged(req)
-			t.release(req.Namespace)
+			storage.takeChanged(req)
+			storage.release(req.Namespace)
 			polls.Done(req)
 			q.add(req, false)
 			<-time.After(gap)
@@ -88,13 +88,14 @@ func (q *fairQueue) AddRateLimited(req reconcile.Request) {
 }
 
 // AddWithOpts implements priorityqueue.PriorityQueue. It knows two priorities: the default, and lower.
-func (q *fairQueue) AddWithOpts(o priorityqueue.AddOpts, reqs ...reconcile.Request) {
+func (q *fairQueue) AddWithOpts(opts priorityqueue.AddOpts, reqs ...reconcile.Request) {
 	for _, req := range reqs {
-		after := o.After
-		changed := ptr.Deref(o.Priority, 0) >= 0
-		if o.RateLimited {
+		after := opts.After
+		changed := ptr.Deref(opts.Priority, 0) >= 0
+		if opts.RateLimited {
 			after = q.When(req)
 		}
+
 		switch {
 		case after <= 0:
 			q.add(req, changed)
@@ -113,12 +114,13 @@ func (q *fairQueue) after(req reconcile.Request, after time.Duration, add func()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
-	if d := q.delayed[req]; d != nil {
-		if d.due.After(now) && d.due.Before(now.Add(after)) {
+	if pending := q.delayed[req]; pending != nil {
+		if pending.due.After(now) && pending.due.Before(now.Add(after)) {
 			return
 		}
-		d.timer.Stop()
+		pending.timer.Stop()
 	}
+
 	q.delayed[req] = &delay{time.AfterFunc(after, add), now.Add(after)}
 }
 
@@ -132,10 +134,11 @@ func (q *fairQueue) GetWithPriority() (req reconcile.Request, priority int, shut
 	if !q.turns.takeChanged(req) {
 		priority = handler.LowPriority
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if d := q.delayed[req]; d != nil {
-		d.timer.Stop()
+	if pending := q.delayed[req]; pending != nil {
+		pending.timer.Stop()
 		delete(q.delayed, req)
 	}
 	return req, priority, false
@@ -155,6 +158,7 @@ func (q *fairQueue) ShutDown() {
 		q.slowPolls.ShutDown()
 		q.driftChecks.ShutDown()
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, d := range q.delayed {
@@ -212,28 +216,29 @@ func (t *turns) takeChanged(req reconcile.Request) bool {
 func (t *turns) Push(req reconcile.Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	b := t.namespaces[req.Namespace]
-	if b == nil {
-		b = &backlog{}
-		t.namespaces[req.Namespace] = b
+	pending := t.namespaces[req.Namespace]
+	if pending == nil {
+		pending = &backlog{}
+		t.namespaces[req.Namespace] = pending
 	}
-	if q := t.requests[req]; q != nil && q.changed {
-		b.changed.PushBack(req)
+
+	if state := t.requests[req]; state != nil && state.changed {
+		pending.changed.PushBack(req)
 	} else {
-		t.requests[req] = &queued{element: b.unchanged.PushBack(req)}
+		t.requests[req] = &queued{element: pending.unchanged.PushBack(req)}
 	}
-	t.schedule(b)
+	t.schedule(pending)
 }
 
 // Touch implements workqueue.Queue. It is called when a waiting request is added again.
 func (t *turns) Touch(req reconcile.Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	q := t.requests[req]
-	b := t.namespaces[req.Namespace]
-	if q != nil && q.changed && q.element != nil {
-		b.changed.PushBack(b.unchanged.Remove(q.element))
-		q.element = nil
+	state := t.requests[req]
+	pending := t.namespaces[req.Namespace]
+	if state != nil && state.changed && state.element != nil {
+		pending.changed.PushBack(pending.unchanged.Remove(state.element))
+		state.element = nil
 	}
 }
 
@@ -248,16 +253,18 @@ func (t *turns) Len() int {
 func (t *turns) Pop() reconcile.Request {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	b := t.due[0]
+	pending := t.due[0]
 	t.due = slices.Delete(t.due, 0, 1)
-	b.isDue = false
-	from := &b.changed
+	pending.isDue = false
+
+	from := &pending.changed
 	if from.Len() == 0 {
-		from = &b.unchanged
+		from = &pending.unchanged
 	}
 	req := from.Remove(from.Front()).(reconcile.Request)
-	b.running++
-	t.schedule(b)
+
+	pending.running++
+	t.schedule(pending)
 	return req
 }
 

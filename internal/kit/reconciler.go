@@ -202,7 +202,8 @@ func (p *run) lacksOwnStatus() bool {
 		return false
 	}
 
-	if c, err := resourceversion.CompareResourceVersion(p.obj.GetResourceVersion(), written.(string)); err == nil && c < 0 {
+	order, err := resourceversion.CompareResourceVersion(p.obj.GetResourceVersion(), written.(string))
+	if err == nil && order < 0 {
 		return true
 	}
 	p.written.Delete(p.key)
@@ -490,18 +491,19 @@ func (p *run) finish(ctx context.Context, result runResult) (reconcile.Result, e
 	return p.next(result, pause, err)
 }
 
-// notConverging turns e into a NotConverging wait.
-func (p *run) notConverging(e runResult) runResult {
+// notConverging turns a result into a NotConverging wait.
+func (p *run) notConverging(result runResult) runResult {
 	msg := "not converging, every reconcile makes another change"
-	if e.err != nil {
-		msg += ": " + e.err.Error()
-	} else if n := len(e.plan.Do); n > 0 {
-		msg += ": " + e.plan.Do[n-1].String()
+	if result.err != nil {
+		msg += ": " + result.err.Error()
+	} else if n := len(result.plan.Do); n > 0 {
+		msg += ": " + result.plan.Do[n-1].String()
 	}
-	e.outcome = waiting
-	e.err = nil
-	e.wait = Wait{Reason: ReasonNotConverging, Message: msg, Hint: "check whether a webhook or another controller undoes the change"}
-	return e
+
+	result.outcome = waiting
+	result.err = nil
+	result.wait = Wait{Reason: ReasonNotConverging, Message: msg, Hint: "check whether a webhook or another controller undoes the change"}
+	return result
 }
 
 // next computes the requeue. pause is nonzero after a reconcile that made a change.
@@ -550,27 +552,29 @@ func (p *run) retry(err error) (reconcile.Result, error) {
 
 // log logs the outcome, at debug level unless it needs attention or changes what the object waits for. Events
 // expire within hours, so only the log can show later what the operator waited for.
-func (p *run) log(ctx context.Context, e runResult) {
-	l := log.FromContext(ctx)
-	switch e.outcome {
+func (p *run) log(ctx context.Context, result runResult) {
+	logger := log.FromContext(ctx)
+	switch result.outcome {
 	case terminal:
-		l.Info("invalid spec", "error", e.err.Error())
+		logger.Info("invalid spec", "error", result.err.Error())
 	case panicked:
-		if pe, ok := errors.AsType[*PanicError](e.err); ok {
-			l.Info("panic", "value", fmt.Sprint(pe.Value), "stack", pe.Stack)
+		if cause, ok := errors.AsType[*PanicError](result.err); ok {
+			logger.Info("panic", "value", fmt.Sprint(cause.Value), "stack", cause.Stack)
 		}
 	case waiting:
-		if previous, _ := p.loggedWaits.Swap(p.key, e.wait.Reason); previous == e.wait.Reason {
-			l = l.V(1)
+		previous, _ := p.loggedWaits.Swap(p.key, result.wait.Reason)
+		if previous == result.wait.Reason {
+			logger = logger.V(1)
 		}
-		l.Info("waiting", "reason", e.wait.Reason, "message", e.wait.text(), "blocked", e.wait.Blocked)
+		logger.Info("waiting", "reason", result.wait.Reason, "message", result.wait.text(), "blocked", result.wait.Blocked)
 	case done, gone:
-		if reason, waited := p.loggedWaits.LoadAndDelete(p.key); waited {
-			l.Info("no longer waiting", "reason", reason)
+		reason, waited := p.loggedWaits.LoadAndDelete(p.key)
+		if waited {
+			logger.Info("no longer waiting", "reason", reason)
 		}
 		fallthrough
 	default:
-		l.V(1).Info("reconciled", "outcome", string(e.outcome), "effects", p.effects)
+		logger.V(1).Info("reconciled", "outcome", string(result.outcome), "effects", p.effects)
 	}
 }
 

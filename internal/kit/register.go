@@ -54,46 +54,51 @@ func Register[T Object, S any](mgr ctrl.Manager, env Env, ctl Controller[T, S], 
 
 // register skips the watches of the dependents and optional kinds for which installed is false.
 func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed func(Object) bool) error {
-	r := newReconciler(ctl, env, opt)
-	opt = r.opt
+	reconciler := newReconciler(ctl, env, opt)
+	opt = reconciler.opt
 	if opt.Name == "" {
 		return fmt.Errorf("registering a controller of %T: it has no name", ctl.New())
 	}
-	b := ctrl.NewControllerManagedBy(mgr).Named(opt.Name).WithOptions(controller.Options{
+
+	build := ctrl.NewControllerManagedBy(mgr).Named(opt.Name).WithOptions(controller.Options{
 		MaxConcurrentReconciles: opt.Concurrency,
 		RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](backOffMin, backOffMax),
 		NewQueue: func(name string, backoff workqueue.TypedRateLimiter[reconcile.Request]) workqueue.TypedRateLimitingInterface[reconcile.Request] {
 			return newFairQueue(name, backoff, opt.PerNamespace, opt.PollGap)
 		},
 	})
+
 	if opt.IndexByName {
 		name := func(obj Object) []string { return []string{obj.GetName()} }
 		if err := mgr.GetFieldIndexer().IndexField(context.Background(), ctl.New(), metav1.ObjectNameField, name); err != nil {
 			return fmt.Errorf("registering %s: %w", opt.Name, err)
 		}
 	}
+
 	watches, err := Definition{Options: opt, ctl: ctl}.Watches(mgr.GetScheme())
 	if err != nil {
 		return fmt.Errorf("registering %s: %w", opt.Name, err)
 	}
-	for _, w := range watches {
-		if w.Optional && !installed(w.Object) {
+	for _, watch := range watches {
+		if watch.Optional && !installed(watch.Object) {
 			continue
 		}
-		opts := []builder.WatchesOption{builder.WithPredicates(surviving(w.When))}
-		if w.MetadataOnly {
+
+		opts := []builder.WatchesOption{builder.WithPredicates(surviving(watch.When))}
+		if watch.MetadataOnly {
 			opts = append(opts, builder.OnlyMetadata)
 		}
-		enqueue := mapped(env.Client, w.Map)
-		if KindOf(w.Object) == KindOf(ctl.New()) {
+		enqueue := mapped(env.Client, watch.Map)
+		if KindOf(watch.Object) == KindOf(ctl.New()) {
 			enqueue = pendingFirst{enqueue}
 		}
-		b = b.Watches(w.Object, enqueue, opts...)
+		build = build.Watches(watch.Object, enqueue, opts...)
 	}
 	for _, s := range opt.Sources {
-		b = b.WatchesRawSource(s)
+		build = build.WatchesRawSource(s)
 	}
-	if err := b.Complete(&paced{next: r, clock: r.env.Clock}); err != nil {
+
+	if err := build.Complete(&paced{next: reconciler, clock: reconciler.env.Clock}); err != nil {
 		return fmt.Errorf("registering %s: %w", opt.Name, err)
 	}
 	return nil

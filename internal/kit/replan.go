@@ -109,6 +109,7 @@ func essence(action Action) any {
 	for _, part := range parts(action) {
 		inside = append(inside, essence(part))
 	}
+
 	switch a := action.(type) {
 	case Confirmed:
 		return []any{a.Check, inside}

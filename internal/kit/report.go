@@ -46,27 +46,30 @@ const maxNote = 1024
 const statusWriteAttempts = 4
 
 // report writes the status if it changed, and reports whether a condition transitioned.
-func (p *run) report(ctx context.Context, e runResult) (transitioned bool, err error) {
+func (p *run) report(ctx context.Context, result runResult) (transitioned bool, err error) {
 	if err := p.lock.acquire(ctx); err != nil {
 		return false, fmt.Errorf("writing the status: waiting for other controllers that write it: %w", err)
 	}
 	var written Object
 	defer func() { p.lock.release(written) }()
+
 	base := newest(p.lock, p.obj)
 	for try := range statusWriteAttempts {
-		body, changed, err := p.statusPatch(base, e)
+		body, changed, err := p.statusPatch(base, result)
 		if err != nil {
 			return false, err
 		}
 		if body == nil {
 			return false, nil // the status is up to date
 		}
+
 		target := p.ctl.New()
 		target.SetNamespace(p.obj.GetNamespace())
 		target.SetName(p.obj.GetName())
 		err = p.effect(ctx, "status", "writing the status", func(ctx context.Context) error {
 			return p.env.Client.Status().Patch(ctx, target, client.RawPatch(types.MergePatchType, body), client.FieldOwner(kube.FieldOwner))
 		})
+
 		switch {
 		case err == nil:
 			if p.dry == nil {
@@ -79,6 +82,7 @@ func (p *run) report(ctx context.Context, e runResult) (transitioned bool, err e
 		case !apierrors.IsConflict(err) || try == statusWriteAttempts-1:
 			return false, err
 		}
+
 		// On conflict, reapply the changes to the latest version.
 		fresh := p.ctl.New()
 		found, err := kube.Get(kube.AcceptUnreadable(ctx), p.env.Live, client.ObjectKeyFromObject(p.obj), fresh)
@@ -96,28 +100,31 @@ func (p *run) report(ctx context.Context, e runResult) (transitioned bool, err e
 // statusPatch returns the merge patch from base's status to the desired status, or nil. The plan's
 // status is diffed against the observed object (p.obj), which preserves concurrent writes by other
 // controllers.
-func (p *run) statusPatch(base Object, e runResult) (body []byte, transitioned bool, err error) {
-	if p.statusIsCurrent(base, e) {
+func (p *run) statusPatch(base Object, result runResult) (body []byte, transitioned bool, err error) {
+	if p.statusIsCurrent(base, result) {
 		return nil, false, nil
 	}
+
 	was, err := statusOf(base)
 	if err != nil {
 		return nil, false, err
 	}
-	want, err := p.desiredStatus(was, e)
+	want, err := p.desiredStatus(was, result)
 	if err != nil {
 		return nil, false, err
 	}
-	transitioned = p.setOutcome(want, e)
+	transitioned = p.setOutcome(want, result)
 	if reflect.DeepEqual(was, want) {
 		return nil, false, nil
 	}
+
 	if err := p.dropUnknownFields(base, &want); err != nil {
 		return nil, false, err
 	}
 	if reflect.DeepEqual(was, want) {
 		return nil, false, nil
 	}
+
 	diff, err := mergePatch(was, want)
 	if err != nil {
 		return nil, false, err
@@ -131,19 +138,20 @@ func (p *run) statusPatch(base Object, e runResult) (body []byte, transitioned b
 
 // statusIsCurrent reports whether base certainly needs no patch. It spares most reconciles the
 // conversion of the whole status. After false, the full comparison decides.
-func (p *run) statusIsCurrent(base Object, e runResult) bool {
-	if p.planChangesStatus(e) {
+func (p *run) statusIsCurrent(base Object, result runResult) bool {
+	if p.planChangesStatus(result) {
 		return false
 	}
-	was, ok := reportedFields(base, p.conditions(e, nil))
+
+	was, ok := reportedFields(base, p.conditions(result, nil))
 	if !ok {
 		return false
 	}
-	want, err := p.desiredStatus(was, e)
+	want, err := p.desiredStatus(was, result)
 	if err != nil {
 		return false
 	}
-	p.setOutcome(want, e)
+	p.setOutcome(want, result)
 	return reflect.DeepEqual(was, want)
 }
 
@@ -158,12 +166,14 @@ func reportedFields(obj Object, reported []Condition) (map[string]any, bool) {
 	if conditions.Kind() != reflect.Slice {
 		return nil, false
 	}
+
 	part := reflect.New(status.Type()).Elem()
 	for _, name := range []string{"Phase", "ObservedGeneration", "Components"} {
 		if field := status.FieldByName(name); field.IsValid() {
 			part.FieldByName(name).Set(field)
 		}
 	}
+
 	kept := part.FieldByName("Conditions")
 	for i := range conditions.Len() {
 		kind := conditions.Index(i).FieldByName("Type").String()
@@ -171,62 +181,67 @@ func reportedFields(obj Object, reported []Condition) (map[string]any, bool) {
 			kept.Set(reflect.Append(kept, conditions.Index(i)))
 		}
 	}
+
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(part.Addr().Interface())
 	return fields, err == nil
 }
 
-func (p *run) planChangesStatus(e runResult) bool {
-	return e.plan.Status != nil && !isNil(e.plan.Status) && !sameStatus(p.obj, e.plan.Status)
+func (p *run) planChangesStatus(result runResult) bool {
+	return result.plan.Status != nil && !isNil(result.plan.Status) && !sameStatus(p.obj, result.plan.Status)
 }
 
 // desiredStatus applies the plan's changes to a copy of was, and sets phase and
 // observedGeneration.
-func (p *run) desiredStatus(was map[string]any, e runResult) (map[string]any, error) {
+func (p *run) desiredStatus(was map[string]any, result runResult) (map[string]any, error) {
 	want := runtime.DeepCopyJSON(was)
-	if p.planChangesStatus(e) {
+	if p.planChangesStatus(result) {
 		observed, err := statusOf(p.obj)
 		if err != nil {
 			return nil, err
 		}
-		planned, err := statusOf(e.plan.Status)
+		planned, err := statusOf(result.plan.Status)
 		if err != nil {
 			return nil, err
 		}
 		// Conditions are merged by type from Plan.Conditions.
 		delete(observed, "conditions")
 		delete(planned, "conditions")
-		if want, err = withChanges(was, observed, planned); err != nil {
+		want, err = withChanges(was, observed, planned)
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	if p.opt.Report.Shared {
 		return want, nil
 	}
-	if phase := p.phase(e); phase != "" {
+	if phase := p.phase(result); phase != "" {
 		want["phase"] = phase
 	}
+
 	onlyWhenComplete := p.opt.Phases != nil && p.opt.Phases.OnlyWhenComplete
-	reportsIncomplete := !onlyWhenComplete && e.outcome != again
-	if e.outcome == done || reportsIncomplete {
+	reportsIncomplete := !onlyWhenComplete && result.outcome != again
+	if result.outcome == done || reportsIncomplete {
 		want["observedGeneration"] = p.obj.GetGeneration()
 	}
 	return want, nil
 }
 
-func (p *run) phase(e runResult) string {
+func (p *run) phase(result runResult) string {
 	switch {
 	case p.opt.Phases == nil:
 		return ""
-	case e.plan.Phase != "":
-		return e.plan.Phase
+	case result.plan.Phase != "":
+		return result.plan.Phase
 	case !p.obj.GetDeletionTimestamp().IsZero():
 		return p.opt.Phases.Deleting
 	}
-	switch e.outcome {
+
+	switch result.outcome {
 	case done:
 		return p.opt.Phases.Ready
 	case waiting:
-		if e.wait.refused() {
+		if result.wait.refused() {
 			return p.opt.Phases.Failed
 		}
 		return p.opt.Phases.Waiting
@@ -238,9 +253,9 @@ func (p *run) phase(e runResult) string {
 
 // setOutcome merges the conditions and the component of this reconcile into status, and reports whether any of them
 // changed its state or reason.
-func (p *run) setOutcome(status map[string]any, e runResult) bool {
-	conditions := p.setConditions(status, e)
-	component := p.setComponent(status, e)
+func (p *run) setOutcome(status map[string]any, result runResult) bool {
+	conditions := p.setConditions(status, result)
+	component := p.setComponent(status, result)
 	return conditions || component
 }
 
@@ -272,6 +287,7 @@ func statusOf(obj Object) (map[string]any, error) {
 	case field.IsNil():
 		return map[string]any{}, nil
 	}
+
 	status, err := runtime.DefaultUnstructuredConverter.ToUnstructured(field.Interface())
 	if err != nil {
 		return nil, fmt.Errorf("converting the status of %s: %w", Name(obj), err)
@@ -313,6 +329,7 @@ func withChanges(base, from, to map[string]any) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	// Unlike encoding/json, this keeps integers as int64.
 	var changed map[string]any
 	err = utiljson.Unmarshal(doc, &changed)

@@ -23,20 +23,20 @@ type Request struct {
 
 type requestKey struct{}
 
-// WithRequest returns a context that carries p. kit calls it for every reconcile; tests that call
+// WithRequest returns a context that carries a request. kit calls it for every reconcile; tests that call
 // Observe directly must call it themselves.
-func WithRequest(ctx context.Context, p Request) context.Context {
-	return context.WithValue(ctx, requestKey{}, p)
+func WithRequest(ctx context.Context, request Request) context.Context {
+	return context.WithValue(ctx, requestKey{}, request)
 }
 
 // RequestOf returns the Request in ctx. It panics outside a reconcile, where there is no
 // meaningful time or key.
 func RequestOf(ctx context.Context) Request {
-	p, ok := ctx.Value(requestKey{}).(Request)
+	request, ok := ctx.Value(requestKey{}).(Request)
 	if !ok {
 		panic("kit.RequestOf: called outside a reconcile")
 	}
-	return p
+	return request
 }
 
 // Now returns the start time of the current reconcile.
@@ -45,15 +45,15 @@ func Now(ctx context.Context) time.Time { return RequestOf(ctx).Now }
 // DryRun stores in result what applying obj would produce, after defaulting and admission. It
 // changes nothing, so Observe may call it.
 func DryRun(ctx context.Context, obj, result Object) error {
-	c := client.NewDryRunClient(RequestOf(ctx).DryRunClient)
-	u, err := kube.ToApply(c.Scheme(), obj)
+	dryRun := client.NewDryRunClient(RequestOf(ctx).DryRunClient)
+	desired, err := kube.ToApply(dryRun.Scheme(), obj)
 	if err != nil {
 		return err
 	}
-	if err := kube.ServerSideApply(ctx, c, u); err != nil {
+	if err := kube.ServerSideApply(ctx, dryRun, desired); err != nil {
 		return fmt.Errorf("applying %s as a dry run: %w", Name(obj), err)
 	}
-	return runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, result)
+	return runtime.DefaultUnstructuredConverter.FromUnstructured(desired.Object, result)
 }
 
 // DryRunCreate returns the error with which the API server would refuse to create obj.

@@ -19,7 +19,7 @@ type untyped struct {
 
 // withoutTypes wraps ctl. The reconciler passes it only what New, Fetch and Observe returned.
 func withoutTypes[T Object, S any](ctl Controller[T, S]) untyped {
-	u := untyped{
+	wrapped := untyped{
 		typed: ctl,
 		New:   func() Object { return ctl.New() },
 		Observe: func(ctx context.Context, obj Object) (any, error) {
@@ -28,19 +28,20 @@ func withoutTypes[T Object, S any](ctl Controller[T, S]) untyped {
 		Plan:     func(obj Object, observed any) Plan { return ctl.Plan(obj.(T), observed.(S)) },
 		Teardown: func(obj Object, observed any) Plan { return ctl.Teardown(obj.(T), observed.(S)) },
 	}
+
 	if c, ok := ctl.(Doer[T]); ok {
-		u.Do = func(ctx context.Context, obj Object, a Action) error { return c.Do(ctx, obj.(T), a) }
+		wrapped.Do = func(ctx context.Context, obj Object, a Action) error { return c.Do(ctx, obj.(T), a) }
 	}
 	if c, ok := ctl.(Confirmer[T]); ok {
-		u.Confirm = func(ctx context.Context, obj Object, check Check) (*Wait, error) {
+		wrapped.Confirm = func(ctx context.Context, obj Object, check Check) (*Wait, error) {
 			return c.Confirm(ctx, obj.(T), check)
 		}
 	}
 	if c, ok := ctl.(Keyed[T]); ok {
-		u.Fetch = func(ctx context.Context, key Key) (Object, error) { return c.Fetch(ctx, key) }
+		wrapped.Fetch = func(ctx context.Context, key Key) (Object, error) { return c.Fetch(ctx, key) }
 	}
 	if c, ok := ctl.(DependentFinder[T]); ok {
-		u.FindDependents = func(ctx context.Context, obj Object) (Blockers, error) { return c.FindDependents(ctx, obj.(T)) }
+		wrapped.FindDependents = func(ctx context.Context, obj Object) (Blockers, error) { return c.FindDependents(ctx, obj.(T)) }
 	}
-	return u
+	return wrapped
 }

@@ -38,15 +38,16 @@ func (w *Writers) join(uid types.UID) *statusLock {
 	if w == nil {
 		return nil
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	o := w.open[uid]
-	if o == nil {
-		o = &statusLock{turn: make(chan struct{}, 1)}
-		w.open[uid] = o
+	lock := w.open[uid]
+	if lock == nil {
+		lock = &statusLock{turn: make(chan struct{}, 1)}
+		w.open[uid] = lock
 	}
-	o.reconciles++
-	return o
+	lock.reconciles++
+	return lock
 }
 
 // leave unregisters a reconcile.
@@ -54,11 +55,12 @@ func (w *Writers) leave(uid types.UID) {
 	if w == nil {
 		return
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	o := w.open[uid]
-	o.reconciles--
-	if o.reconciles == 0 {
+	lock := w.open[uid]
+	lock.reconciles--
+	if lock.reconciles == 0 {
 		delete(w.open, uid)
 	}
 }
@@ -88,15 +90,16 @@ func (o *statusLock) release(written Object) {
 }
 
 // newest returns the newer of obj and the last written object. The caller must hold the lock.
-func newest(o *statusLock, obj Object) Object {
-	if o == nil || o.latest == nil || o.latest.GetUID() != obj.GetUID() {
+func newest(lock *statusLock, obj Object) Object {
+	if lock == nil || lock.latest == nil || lock.latest.GetUID() != obj.GetUID() {
 		return obj
 	}
-	latest := o.latest
+	latest := lock.latest
 	if reflect.TypeOf(latest) != reflect.TypeOf(obj) {
 		return obj
 	}
-	if c, err := resourceversion.CompareResourceVersion(latest.GetResourceVersion(), obj.GetResourceVersion()); err != nil || c <= 0 {
+	order, err := resourceversion.CompareResourceVersion(latest.GetResourceVersion(), obj.GetResourceVersion())
+	if err != nil || order <= 0 {
 		return obj
 	}
 	return latest

@@ -98,58 +98,66 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 	if live.DeletionTimestamp != nil {
 		return Status{State: Terminating}
 	}
-	s, active, lostSandbox := summarize(live, pods)
+
+	status, active, lostSandbox := summarize(live, pods)
 	endedAt, succeeded, ended := kube.JobEnd(live)
-	if work := findOutlived(live, pods); !ended && work.sidecar != "" {
-		s.Sidecar = work.sidecar
-		s.Problem = cmp.Or(s.Problem, cephv1.WithHint("container "+s.Sidecar+" keeps Job "+name+" from ending", "exclude the pod from sidecar injection"))
+	work := findOutlived(live, pods)
+	if !ended && work.sidecar != "" {
+		status.Sidecar = work.sidecar
+		hint := "exclude the pod from sidecar injection"
+		status.Problem = cmp.Or(status.Problem, cephv1.WithHint("container "+status.Sidecar+" keeps Job "+name+" from ending", hint))
 		if !policy.AwaitPod {
 			endedAt = work.endedAt
 			succeeded = work.succeeded
 			ended = true
 		}
 	}
-	s.EndedAt = endedAt
+
+	status.EndedAt = endedAt
 	suspended := !ended && !active && ptr.Deref(live.Spec.Suspend, false)
 	if suspended {
-		s.Problem = cephv1.WithHint("Job "+name+" is suspended", "set its spec.suspend to false, and exclude it from any queueing system")
-		s.Stuck = true
+		status.Problem = cephv1.WithHint("Job "+name+" is suspended", "set its spec.suspend to false, and exclude it from any queueing system")
+		status.Stuck = true
 	}
 	if ended && policy.Retry > 0 {
-		s.RetryAt = endedAt.Add(policy.Retry)
+		status.RetryAt = endedAt.Add(policy.Retry)
 	}
+
 	podsDeniedOrFailed := !active && live.Status.Active+live.Status.Succeeded == 0
-	notWorking := s.Stuck || podsDeniedOrFailed
+	notWorking := status.Stuck || podsDeniedOrFailed
 	mayInterrupt := policy.Access != Writes
-	settingsMayFixProblem := policy.OtherSettings && s.Problem != ""
+	settingsMayFixProblem := policy.OtherSettings && status.Problem != ""
+
+	// The order matters. A result is of no use for another request, but it stays valid after a change of the settings.
 	switch {
 	case ended && policy.OtherRequest:
-		s.State = Outdated
+		status.State = Outdated
 	case succeeded && !policy.NoResult:
-		s.State = Succeeded
+		status.State = Succeeded
 	case ended && policy.OtherSettings:
-		s.State = Outdated
-	case ended && policy.Retry > 0 && !now.Before(s.RetryAt):
-		s.State = Due
+		status.State = Outdated
+	case ended && policy.Retry > 0 && !now.Before(status.RetryAt):
+		status.State = Due
 	case ended:
-		s.State = Failed
+		status.State = Failed
 	case suspended && pastDeadline(live, now):
-		s.State = Outdated
+		status.State = Outdated
 	case notWorking && (policy.OtherRequest || policy.OtherSettings || lostSandbox):
-		s.State = Outdated
+		status.State = Outdated
 	case mayInterrupt && (policy.OtherRequest || settingsMayFixProblem):
-		s.State = Outdated
+		status.State = Outdated
 	default:
-		s.State = Running
+		status.State = Running
 	}
-	if s.State == Due || s.State == Outdated {
-		s.Delete = Ref(live)
-		unfinished := !ended || s.Sidecar != ""
+
+	if status.State == Due || status.State == Outdated {
+		status.Delete = Ref(live)
+		unfinished := !ended || status.Sidecar != ""
 		if unfinished && policy.Access == Writes {
-			s.Delete.SetResourceVersion(live.ResourceVersion) // spares a Job whose pod has started since
+			status.Delete.SetResourceVersion(live.ResourceVersion) // spares a Job whose pod has started since
 		}
 	}
-	return s
+	return status
 }
 
 // pastDeadline is needed because Kubernetes does not apply the deadline to a suspended Job.
@@ -166,25 +174,27 @@ type outlived struct {
 }
 
 // findOutlived returns the zero value unless the Job has one active pod, in which only a sidecar still runs.
-func findOutlived(j *batchv1.Job, pods []corev1.Pod) outlived {
+func findOutlived(job *batchv1.Job, pods []corev1.Pod) outlived {
 	var active []*corev1.Pod
 	for i := range pods {
-		if p := &pods[i]; belongsTo(p, j) && !kube.PodEnded(p) {
+		if p := &pods[i]; belongsTo(p, job) && !kube.PodEnded(p) {
 			active = append(active, p)
 		}
 	}
 	if len(active) != 1 {
 		return outlived{}
 	}
+
 	var end *corev1.ContainerStateTerminated
 	var sidecar string
-	for _, c := range active[0].Status.ContainerStatuses {
-		if c.Name == ownContainer(j) {
-			end = c.State.Terminated
-		} else if c.State.Terminated == nil {
-			sidecar = c.Name
+	for _, container := range active[0].Status.ContainerStatuses {
+		if container.Name == ownContainer(job) {
+			end = container.State.Terminated
+		} else if container.State.Terminated == nil {
+			sidecar = container.Name
 		}
 	}
+
 	if end == nil {
 		return outlived{}
 	}
@@ -239,34 +249,37 @@ func Output(p *corev1.Pod) (message string) {
 }
 
 // summarize collects what a Job and its pods report. active is true if a pod has not ended.
-func summarize(j *batchv1.Job, pods []corev1.Pod) (s Status, active, lostSandbox bool) {
+func summarize(job *batchv1.Job, pods []corev1.Pod) (status Status, active, lostSandbox bool) {
 	var errorAt time.Time
 	running := false
 	for i := range pods {
-		p := &pods[i]
-		if !belongsTo(p, j) {
+		pod := &pods[i]
+		if !belongsTo(pod, job) {
 			continue
 		}
-		pending := p.Status.Phase == "" || p.Status.Phase == corev1.PodPending
-		active = active || !kube.PodEnded(p)
-		running = running || (!pending && !kube.PodEnded(p))
-		s.Stuck = s.Stuck || (pending && diagnose.Pod(p) != "")
-		lostSandbox = lostSandbox || diagnose.LostSandbox(p)
-		s.Output = cmp.Or(Output(p), s.Output)
+
+		pending := pod.Status.Phase == "" || pod.Status.Phase == corev1.PodPending
+		active = active || !kube.PodEnded(pod)
+		running = running || (!pending && !kube.PodEnded(pod))
+		status.Stuck = status.Stuck || (pending && diagnose.Pod(pod) != "")
+		lostSandbox = lostSandbox || diagnose.LostSandbox(pod)
+		status.Output = cmp.Or(Output(pod), status.Output)
+
 		// The last pod may have been killed by the deadline without a message.
-		if message := errorOf(p); message != "" && !p.CreationTimestamp.Time.Before(errorAt) {
-			s.Error = message
-			errorAt = p.CreationTimestamp.Time
+		if message := errorOf(pod); message != "" && !pod.CreationTimestamp.Time.Before(errorAt) {
+			status.Error = message
+			errorAt = pod.CreationTimestamp.Time
 		}
 	}
-	s.Problem = diagnose.Job(j, pods).String()
-	s.Stuck = s.Stuck && !running
-	for _, c := range j.Status.Conditions {
+
+	status.Problem = diagnose.Job(job, pods).String()
+	status.Stuck = status.Stuck && !running
+	for _, c := range job.Status.Conditions {
 		if c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue {
-			s.Failure = strings.TrimSpace(c.Reason + " " + c.Message)
+			status.Failure = strings.TrimSpace(c.Reason + " " + c.Message)
 		}
 	}
-	return s, active, lostSandbox
+	return status, active, lostSandbox
 }
 
 // errorOf returns the termination message of a pod's first failed container. It returns a diagnosis instead if

@@ -79,6 +79,7 @@ func (r InCeph[T]) RemoveAll(keys Keys) (do []kit.Action) {
 			found = append(found, key)
 		}
 	}
+
 	slices.Sort(found)
 	for _, key := range found {
 		do = append(do, config.RemoveKey(key))

@@ -81,6 +81,7 @@ func pack(data []byte) string {
 	if len(data) <= corev1.MaxSecretSize { // which is also the limit of a ConfigMap
 		return string(data)
 	}
+
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	_, _ = w.Write(data) // a Buffer does not fail
@@ -90,12 +91,18 @@ func pack(data []byte) string {
 
 // unpack returns text itself unless it is a whole packed record, so damage is found when that is decoded.
 func unpack(text string) []byte {
-	if packed, ok := strings.CutPrefix(text, packedPrefix); ok {
-		if r, err := gzip.NewReader(base64.NewDecoder(base64.StdEncoding, strings.NewReader(packed))); err == nil {
-			if data, err := io.ReadAll(io.LimitReader(r, maxUnpacked)); err == nil {
-				return data
-			}
-		}
+	packed, ok := strings.CutPrefix(text, packedPrefix)
+	if !ok {
+		return []byte(text)
 	}
-	return []byte(text)
+
+	reader, err := gzip.NewReader(base64.NewDecoder(base64.StdEncoding, strings.NewReader(packed)))
+	if err != nil {
+		return []byte(text)
+	}
+	data, err := io.ReadAll(io.LimitReader(reader, maxUnpacked))
+	if err != nil {
+		return []byte(text)
+	}
+	return data
 }

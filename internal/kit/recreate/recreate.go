@@ -48,15 +48,18 @@ func (o Objects) Next(ctx context.Context, objs ...kit.Object) (kit.Action, erro
 		return nil, fmt.Errorf("listing the copies of deleted objects: %w", err)
 	}
 	for i := range copies.Items {
-		if action, err := o.resume(ctx, client.ObjectKeyFromObject(&copies.Items[i])); action != nil || err != nil {
+		action, err := o.resume(ctx, client.ObjectKeyFromObject(&copies.Items[i]))
+		if action != nil || err != nil {
 			return action, err
 		}
 	}
+
 	for _, obj := range objs {
 		if !heldOnlyByOperator(obj) {
 			continue
 		}
-		if action, err := o.begin(ctx, obj); action != nil || err != nil {
+		action, err := o.begin(ctx, obj)
+		if action != nil || err != nil {
 			return action, err
 		}
 	}
@@ -80,6 +83,7 @@ func (o Objects) begin(ctx context.Context, obj kit.Object) (kit.Action, error) 
 	if live == nil || !heldOnlyByOperator(live) {
 		return nil, nil
 	}
+
 	data, err := live.MarshalJSON()
 	if err != nil {
 		return nil, err
@@ -88,11 +92,13 @@ func (o Objects) begin(ctx context.Context, obj kit.Object) (kit.Action, error) 
 		Namespace: o.Namespace, Name: "castellan-copy-" + string(live.GetUID()), Finalizers: []string{names.DisasterProtectionFinalizer},
 		Labels: map[string]string{names.OwnedLabel: "true", names.RecreatingLabel: o.Controller},
 	}}
+
 	// A terminating namespace, a quota or a policy would refuse the new object once the old one is gone. While the
 	// old one exists, a dry run that passes them all fails with AlreadyExists.
 	if !apierrors.IsAlreadyExists(kit.DryRunCreate(ctx, Successor(live))) {
 		return nil, nil
 	}
+
 	save := kit.Patch{What: "saving " + kit.Name(live), To: saved}
 	earlier, err := kube.Lookup[corev1.Secret](ctx, o.Live, client.ObjectKeyFromObject(saved))
 	if err != nil {
@@ -111,6 +117,7 @@ func (o Objects) begin(ctx context.Context, obj kit.Object) (kit.Action, error) 
 			s.Labels = saved.Labels
 		})
 	}
+
 	// This fails if the object has changed since it was saved.
 	release := kit.Edit("releasing "+kit.Name(live), live, func(u *unstructured.Unstructured) { u.SetFinalizers(nil) })
 	return kit.Sequence{What: "recreating " + kit.Name(live), Steps: []kit.Action{save, release, restore(live, saved)}}, nil
@@ -126,10 +133,12 @@ func (o Objects) resume(ctx context.Context, key kit.Key) (kit.Action, error) {
 	if !isCopy {
 		return nil, nil
 	}
+
 	was := &unstructured.Unstructured{}
 	if json.Unmarshal(saved.Data[copyDataKey], was) != nil || was.GetNamespace() != o.Namespace || !isSecretOrConfigMap(was) {
 		return nil, fmt.Errorf("%s does not hold a Secret or ConfigMap of its namespace; remove its label %s", kit.Name(saved), names.RecreatingLabel)
 	}
+
 	live, err := o.read(ctx, was.GetKind(), was.GetName())
 	if err != nil {
 		return nil, err
@@ -142,12 +151,15 @@ func (o Objects) resume(ctx context.Context, key kit.Key) (kit.Action, error) {
 	case reflect.DeepEqual(live.Object["data"], was.Object["data"]): // created again
 		return finish(was, saved), nil
 	}
+
+	// Someone else has created the object again with other data, so the copy is left to the user.
 	keep := kit.Edit("keeping "+kit.Name(saved), saved, func(s *corev1.Secret) {
 		s.Labels = nil
 		s.Finalizers = nil
 	})
-	return kit.WithEvent{Then: keep, Event: kit.Event{Warning: true, Reason: "CopyKept", Message: fmt.Sprintf(
-		"%s has other data than before its deletion. Secret %s has the previous version; delete it if you do not need it", kit.Name(was), saved.Name)}}, nil
+	message := fmt.Sprintf("%s has other data than before its deletion. Secret %s has the previous version; delete it if you do not need it",
+		kit.Name(was), saved.Name)
+	return kit.WithEvent{Then: keep, Event: kit.Event{Warning: true, Reason: "CopyKept", Message: message}}, nil
 }
 
 func isSecretOrConfigMap(u *unstructured.Unstructured) bool {
@@ -160,9 +172,11 @@ func (o Objects) read(ctx context.Context, kind, name string) (*unstructured.Uns
 	if kind == "ConfigMap" {
 		obj = &corev1.ConfigMap{}
 	}
-	if found, err := kube.Get(ctx, o.Live, kit.Key{Namespace: o.Namespace, Name: name}, obj); err != nil || !found {
+	found, err := kube.Get(ctx, o.Live, kit.Key{Namespace: o.Namespace, Name: name}, obj)
+	if err != nil || !found {
 		return nil, err
 	}
+
 	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(obj)
 	u := &unstructured.Unstructured{Object: content}
 	u.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(kind))
@@ -205,6 +219,7 @@ func finish(was *unstructured.Unstructured, saved *corev1.Secret) kit.Action {
 	release := kit.Edit("releasing "+kit.Name(saved), saved, func(s *corev1.Secret) { s.Finalizers = nil })
 	managers.Unconditional = true
 	release.Unconditional = true
+
 	remove := kit.Delete{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: saved.Namespace, Name: saved.Name, UID: saved.UID}}}
 	return kit.Sequence{What: "deleting " + kit.Name(saved), Steps: []kit.Action{managers, release, remove}}
 }
