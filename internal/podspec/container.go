@@ -6,9 +6,9 @@ import (
 )
 
 // Flags returns the command-line flags common to all daemons.
-func Flags(c Cluster, d Daemon) []string {
+func Flags(cluster Cluster, daemon Daemon) []string {
 	flags := []string{
-		"--fsid=" + c.FSID,
+		"--fsid=" + cluster.FSID,
 		"--keyring=/etc/ceph/keyring-store/keyring",
 		"--default-log-to-stderr=true",
 		"--default-err-to-stderr=true",
@@ -18,32 +18,32 @@ func Flags(c Cluster, d Daemon) []string {
 		"--default-mon-cluster-log-to-file=false",
 		"--mon-host=$(ROOK_CEPH_MON_HOST)",
 		"--mon-initial-members=$(ROOK_CEPH_MON_INITIAL_MEMBERS)",
-		"--id=" + d.ID,
+		"--id=" + daemon.ID,
 		"--setuser=ceph",
 		"--setgroup=ceph",
 	}
-	return append(flags, BindFlags(c)...)
+	return append(flags, BindFlags(cluster)...)
 }
 
 // BindFlags returns the flags that select the address families and connection modes.
-func BindFlags(c Cluster) []string {
-	flags := encryptionFlags(c)
+func BindFlags(cluster Cluster) []string {
+	flags := encryptionFlags(cluster)
 	switch {
-	case c.DualStack && c.Network.SelectPodIP && !c.IPv6:
+	case cluster.DualStack && cluster.Network.SelectPodIP && !cluster.IPv6:
 		// Peers use only a daemon's first address. By default that is the IPv6 one, even if it is "::".
 		return append(flags, "--ms-bind-ipv4=true", "--ms-bind-ipv6=true", "--ms-bind-prefer-ipv4=true")
-	case c.DualStack:
+	case cluster.DualStack:
 		return append(flags, "--ms-bind-ipv4=true", "--ms-bind-ipv6=true")
-	case c.IPv6:
+	case cluster.IPv6:
 		return append(flags, "--ms-bind-ipv4=false", "--ms-bind-ipv6=true")
 	}
 	return flags
 }
 
 // Env returns the environment common to all daemons.
-func Env(c Cluster) []corev1.EnvVar {
+func Env(cluster Cluster) []corev1.EnvVar {
 	env := []corev1.EnvVar{
-		{Name: "CONTAINER_IMAGE", Value: c.CephImage},
+		{Name: "CONTAINER_IMAGE", Value: cluster.CephImage},
 		FieldEnv("POD_NAME", "metadata.name"),
 		FieldEnv("POD_NAMESPACE", "metadata.namespace"),
 		FieldEnv("NODE_NAME", "spec.nodeName"),
@@ -53,10 +53,10 @@ func Env(c Cluster) []corev1.EnvVar {
 		resourceEnv("POD_CPU_REQUEST", "requests.cpu"),
 		{Name: "CEPH_USE_RANDOM_NONCE", Value: "true"},
 	}
-	if k := c.Connections; k != nil {
+	if modes := cluster.Connections; modes != nil {
 		env = append(env, corev1.EnvVar{
 			Name:  "ROOK_MSGR2",
-			Value: "msgr2_" + word(k.Msgr2) + "_encryption_" + word(k.Encryption) + "_compression_" + word(k.Compression),
+			Value: "msgr2_" + word(modes.Msgr2) + "_encryption_" + word(modes.Encryption) + "_compression_" + word(modes.Compression),
 		})
 	}
 	return append(env, MonEnv()...)

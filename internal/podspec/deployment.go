@@ -28,26 +28,31 @@ type User struct {
 // UserOf returns the spec's pod settings for a daemon type. Helper pods also tolerate the taints
 // of the daemons they serve, so that they run wherever those do.
 func UserOf(spec *cephv1.ClusterSpec, key cephv1.KeyType, resources string) User {
-	u := User{
-		Placement: spec.Placement.ForDaemon(key), Resources: spec.Resources[resources],
-		Labels: spec.Labels.ForDaemon(key), Annotations: spec.Annotations.ForDaemon(key), PriorityClass: spec.PriorityClassNames.ForDaemon(key),
+	user := User{
+		Placement:     spec.Placement.ForDaemon(key),
+		Resources:     spec.Resources[resources],
+		Labels:        spec.Labels.ForDaemon(key),
+		Annotations:   spec.Annotations.ForDaemon(key),
+		PriorityClass: spec.PriorityClassNames.ForDaemon(key),
 	}
+
 	mon := spec.Placement[cephv1.KeyMon]
 	osd := spec.Placement[cephv1.KeyOSD]
 	var inherited []corev1.Toleration
 	switch key {
 	case cephv1.KeyCmdReporter:
 		inherited = mon.Tolerations
-		u.Placement.NodeAffinity = cmp.Or(u.Placement.NodeAffinity, mon.NodeAffinity.DeepCopy())
+		user.Placement.NodeAffinity = cmp.Or(user.Placement.NodeAffinity, mon.NodeAffinity.DeepCopy())
 	case cephv1.KeyOSDPrepare:
 		inherited = osd.Tolerations
 	case cephv1.KeyCleanup, cephv1.KeyCrashCollector:
 		inherited = slices.Concat(mon.Tolerations, osd.Tolerations)
 	}
-	u.Placement.Tolerations = append(u.Placement.Tolerations, inherited...)
-	u.Startup = spec.HealthCheck.StartupProbe[key]
-	u.Liveness = spec.HealthCheck.LivenessProbe[key]
-	return u
+	user.Placement.Tolerations = append(user.Placement.Tolerations, inherited...)
+
+	user.Startup = spec.HealthCheck.StartupProbe[key]
+	user.Liveness = spec.HealthCheck.LivenessProbe[key]
+	return user
 }
 
 // UserOfChild is UserOf for the daemons of any other kind than CephCluster. As in Rook, they inherit
@@ -97,42 +102,47 @@ const KeyAnnotation = "cephx-key-identifier"
 
 // Deployment wraps a daemon's pod spec in a Deployment. User labels are added to the pods and the
 // Deployment, never to the selector.
-func Deployment(c Cluster, d Daemon, pod corev1.PodSpec, u User) *appsv1.Deployment {
+func Deployment(cluster Cluster, daemon Daemon, pod corev1.PodSpec, user User) *appsv1.Deployment {
 	pod.RestartPolicy = corev1.RestartPolicyAlways
-	pod.HostNetwork = pod.HostNetwork || c.HostNetwork
+	pod.HostNetwork = pod.HostNetwork || cluster.HostNetwork
+
 	// The kernel drops signals that PID 1 has no handler for, and Ceph daemons install handlers
 	// late in startup. As PID 1, a daemon stopped during startup would run until it is killed
 	// after the 30 s grace period.
 	pod.ShareProcessNamespace = ptr.To(true)
-	if d.Type == names.Mon || d.Type == names.OSD || d.Type == names.Exporter || d.Type == names.CrashCollector {
+
+	if daemon.Type == names.Mon || daemon.Type == names.OSD || daemon.Type == names.Exporter || daemon.Type == names.CrashCollector {
 		tolerateFence(&pod)
 	}
-	if c.LogCollector != nil {
-		addLogCollector(&pod, c, d)
+	if cluster.LogCollector != nil {
+		addLogCollector(&pod, cluster, daemon)
 	}
-	template := Template(Labels(c, d), pod, u)
-	own := maps.Clone(template.Annotations)
-	connect(c, d, &template)
-	if d.KeyringVersion != "" {
-		template.Annotations[KeyAnnotation] = d.KeyringVersion
+
+	template := Template(Labels(cluster, daemon), pod, user)
+	userAnnotations := maps.Clone(template.Annotations)
+	connect(cluster, daemon, &template)
+	if daemon.KeyringVersion != "" {
+		template.Annotations[KeyAnnotation] = daemon.KeyringVersion
 	}
+
 	labels := maps.Clone(template.Labels)
-	for k, v := range map[string]string{"rook-version": c.OperatorVersion, "ceph-version": c.CephVersion} {
+	for k, v := range map[string]string{"rook-version": cluster.OperatorVersion, "ceph-version": cluster.CephVersion} {
 		if v != "" {
 			labels[k] = v
 		}
 	}
+
 	return &appsv1.Deployment{
 		TypeMeta: metav1.TypeMeta{APIVersion: "apps/v1", Kind: "Deployment"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: d.Name, Namespace: c.Namespace, Labels: labels, Annotations: own,
-			OwnerReferences: owners(c),
+			Name: daemon.Name, Namespace: cluster.Namespace, Labels: labels, Annotations: userAnnotations,
+			OwnerReferences: owners(cluster),
 		},
 		Spec: appsv1.DeploymentSpec{
 			Replicas:             ptr.To[int32](1),
-			RevisionHistoryLimit: c.RevisionHistoryLimit,
+			RevisionHistoryLimit: cluster.RevisionHistoryLimit,
 			Strategy:             appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
-			Selector:             &metav1.LabelSelector{MatchLabels: Selector(c, d)},
+			Selector:             &metav1.LabelSelector{MatchLabels: Selector(cluster, daemon)},
 			Template:             template,
 		},
 	}

@@ -21,19 +21,22 @@ func (d Daemon) LogPath() string {
 // addLogCollector adds the sidecar that rotates the daemon's log file. It tells
 // the daemon to reopen the file through its admin socket, so it needs no view of
 // the daemon's processes.
-func addLogCollector(pod *corev1.PodSpec, c Cluster, d Daemon) {
-	args := []string{"rotate-logs", d.Type.Label(), d.ID, "--file", d.LogPath(), "--period", c.LogCollector.Periodicity}
+func addLogCollector(pod *corev1.PodSpec, cluster Cluster, daemon Daemon) {
+	args := []string{"rotate-logs", daemon.Type.Label(), daemon.ID, "--file", daemon.LogPath(), "--period", cluster.LogCollector.Periodicity}
 	// In bytes: castellan-node does not know Kubernetes' quantities.
-	if size, err := resource.ParseQuantity(c.LogCollector.MaxSize); err == nil && size.Value() > 0 {
+	size, err := resource.ParseQuantity(cluster.LogCollector.MaxSize)
+	if err == nil && size.Value() > 0 {
 		args = append(args, "--max-size", strconv.FormatInt(size.Value(), 10))
 	}
-	security := DaemonSecurityContext(c)
+
+	security := DaemonSecurityContext(cluster)
 	if security.Privileged == nil || !*security.Privileged {
 		security.ReadOnlyRootFilesystem = ptr.To(true)
 	}
+
 	pod.Containers = append(pod.Containers, corev1.Container{
-		Name: "log-collector", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{Bin}, Args: args,
-		Resources: c.LogCollector.Resources, SecurityContext: security,
+		Name: "log-collector", Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy, Command: []string{Bin}, Args: args,
+		Resources: cluster.LogCollector.Resources, SecurityContext: security,
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: VolumeBin, MountPath: "/castellan", ReadOnly: true},
 			{Name: VolumeLog, MountPath: logDir},

@@ -36,24 +36,25 @@ type Link struct {
 
 // AddressFlags returns the flags that select the addresses of a mgr, MDS or OSD. Mgrs stay on the pod
 // network under Multus, so that the operator can always manage the cluster.
-func AddressFlags(c Cluster, d Daemon) (flags []string) {
-	n := c.Network
-	osd := d.Type == names.OSD
-	if c.HostNetwork {
-		if n.Flags && n.Public.Attachment == "" && len(n.Public.Ranges) > 0 {
-			flags = append(flags, "--public-network="+strings.Join(n.Public.Ranges, ","))
+func AddressFlags(cluster Cluster, daemon Daemon) (flags []string) {
+	network := cluster.Network
+	isOSD := daemon.Type == names.OSD
+	if cluster.HostNetwork {
+		if network.Flags && network.Public.Attachment == "" && len(network.Public.Ranges) > 0 {
+			flags = append(flags, "--public-network="+strings.Join(network.Public.Ranges, ","))
 		}
-		if n.Flags && osd && n.Cluster.Attachment == "" && len(n.Cluster.Ranges) > 0 {
-			flags = append(flags, "--cluster-network="+strings.Join(n.Cluster.Ranges, ","))
+		if network.Flags && isOSD && network.Cluster.Attachment == "" && len(network.Cluster.Ranges) > 0 {
+			flags = append(flags, "--cluster-network="+strings.Join(network.Cluster.Ranges, ","))
 		}
 		return flags
 	}
+	attachedMDS := daemon.Type == names.MDS && network.Public.Attachment != ""
 	switch {
-	case c.DualStack && !n.SelectPodIP && (osd || (d.Type == names.MDS && n.Public.Attachment != "")):
-		return nil // as under Rook: the family of the mons, or Multus' ranges, may not be that of c.IPv6
-	case osd && n.Public.Attachment+n.Cluster.Attachment != "":
+	case cluster.DualStack && !network.SelectPodIP && (isOSD || attachedMDS):
+		return nil // as under Rook: the family of the mons, or Multus' ranges, may not be that of cluster.IPv6
+	case isOSD && network.Public.Attachment+network.Cluster.Attachment != "":
 		return []string{"--public-addr=" + netcheck.PublicIP, "--cluster-addr=" + netcheck.ClusterIP}
-	case d.Type == names.MDS && n.Public.Attachment != "":
+	case attachedMDS:
 		return []string{"--public-addr=" + netcheck.PublicIP}
 	}
 	return []string{"--public-addr=" + podIP}
@@ -76,52 +77,54 @@ func encryptionFlags(c Cluster) (flags []string) {
 
 // Attach connects a pod to the public network and, if osd is set, to the cluster network. It returns
 // the request that finds the pod's addresses on them.
-func Attach(c Cluster, t *corev1.PodTemplateSpec, osd bool) netcheck.Request {
+func Attach(cluster Cluster, template *corev1.PodTemplateSpec, osd bool) netcheck.Request {
 	var attachments []string
-	source := func(l Link) netcheck.Source {
-		if t.Spec.HostNetwork == (l.Attachment != "") {
+	source := func(link Link) netcheck.Source {
+		if template.Spec.HostNetwork == (link.Attachment != "") {
 			return netcheck.Source{} // the pod is not on the cluster's kind of network
 		}
-		if l.Attachment != "" {
-			attachments = append(attachments, l.Attachment)
+		if link.Attachment != "" {
+			attachments = append(attachments, link.Attachment)
 		}
-		return l.Source
+		return link.Source
 	}
-	req := netcheck.Request{IPv6: c.IPv6, Public: source(c.Network.Public)}
+
+	req := netcheck.Request{IPv6: cluster.IPv6, Public: source(cluster.Network.Public)}
 	if osd {
-		req.Cluster = source(c.Network.Cluster)
+		req.Cluster = source(cluster.Network.Cluster)
 	}
 	if len(attachments) > 0 {
-		t.Annotations[NetworksAnnotation] = "[" + strings.Join(attachments, ",") + "]"
+		template.Annotations[NetworksAnnotation] = "[" + strings.Join(attachments, ",") + "]"
 	}
 	return req
 }
 
 // NetworkCommand makes a container run `bin network verb`, followed by rest.
-func NetworkCommand(k *corev1.Container, bin, verb string, req netcheck.Request, rest ...string) {
+func NetworkCommand(container *corev1.Container, bin, verb string, req netcheck.Request, rest ...string) {
 	text, err := json.Marshal(req)
 	if err != nil {
 		panic("encoding a network request: " + err.Error()) // plain values always encode
 	}
-	k.Command = append([]string{bin, "network", verb, string(text), "--"}, rest...)
-	k.Env = append(k.Env, FieldEnv(netcheck.PodIPsEnv, "status.podIPs"))
+	container.Command = append([]string{bin, "network", verb, string(text), "--"}, rest...)
+	container.Env = append(container.Env, FieldEnv(netcheck.PodIPsEnv, "status.podIPs"))
 }
 
 // connect attaches a daemon's pod, and wraps the containers that need an address which the downward
 // API cannot provide.
-func connect(c Cluster, d Daemon, t *corev1.PodTemplateSpec) {
-	req := Attach(c, t, d.Type == names.OSD)
-	for i := range t.Spec.Containers {
-		k := &t.Spec.Containers[i]
-		if c.Network.SelectPodIP {
-			for j, arg := range k.Args {
-				k.Args[j] = strings.ReplaceAll(arg, podIP, netcheck.PodIP)
+func connect(cluster Cluster, daemon Daemon, template *corev1.PodTemplateSpec) {
+	req := Attach(cluster, template, daemon.Type == names.OSD)
+	for i := range template.Spec.Containers {
+		container := &template.Spec.Containers[i]
+		if cluster.Network.SelectPodIP {
+			for j, arg := range container.Args {
+				container.Args[j] = strings.ReplaceAll(arg, podIP, netcheck.PodIP)
 			}
 		}
-		if slices.ContainsFunc(k.Args, func(arg string) bool {
+		needsAddress := slices.ContainsFunc(container.Args, func(arg string) bool {
 			return strings.Contains(arg, netcheck.PodIP) || strings.Contains(arg, netcheck.PublicIP)
-		}) {
-			NetworkCommand(k, Bin, "exec", req, k.Command...)
+		})
+		if needsAddress {
+			NetworkCommand(container, Bin, "exec", req, container.Command...)
 		}
 	}
 }

@@ -11,23 +11,24 @@ import (
 )
 
 // Place applies a placement to a pod spec.
-func Place(pod *corev1.PodSpec, p cephv1.Placement) {
-	if p.NodeAffinity != nil || p.PodAffinity != nil || p.PodAntiAffinity != nil {
+func Place(pod *corev1.PodSpec, placement cephv1.Placement) {
+	if placement.NodeAffinity != nil || placement.PodAffinity != nil || placement.PodAntiAffinity != nil {
 		if pod.Affinity == nil {
 			pod.Affinity = &corev1.Affinity{}
 		}
-		if p.NodeAffinity != nil {
-			pod.Affinity.NodeAffinity = p.NodeAffinity.DeepCopy()
+		if placement.NodeAffinity != nil {
+			pod.Affinity.NodeAffinity = placement.NodeAffinity.DeepCopy()
 		}
-		if p.PodAffinity != nil {
-			pod.Affinity.PodAffinity = p.PodAffinity.DeepCopy()
+		if placement.PodAffinity != nil {
+			pod.Affinity.PodAffinity = placement.PodAffinity.DeepCopy()
 		}
-		if p.PodAntiAffinity != nil {
-			pod.Affinity.PodAntiAffinity = p.PodAntiAffinity.DeepCopy()
+		if placement.PodAntiAffinity != nil {
+			pod.Affinity.PodAntiAffinity = placement.PodAntiAffinity.DeepCopy()
 		}
 	}
-	pod.Tolerations = append(pod.Tolerations, p.Tolerations...)
-	pod.TopologySpreadConstraints = append(pod.TopologySpreadConstraints, p.TopologySpreadConstraints...)
+
+	pod.Tolerations = append(pod.Tolerations, placement.Tolerations...)
+	pod.TopologySpreadConstraints = append(pod.TopologySpreadConstraints, placement.TopologySpreadConstraints...)
 }
 
 // AddAntiAffinity adds required or preferred anti-affinity to pods with the given labels.
@@ -38,6 +39,7 @@ func AddAntiAffinity(pod *corev1.PodSpec, labels map[string]string, topologyKey 
 	if pod.Affinity.PodAntiAffinity == nil {
 		pod.Affinity.PodAntiAffinity = &corev1.PodAntiAffinity{}
 	}
+
 	anti := pod.Affinity.PodAntiAffinity
 	term := corev1.PodAffinityTerm{LabelSelector: &metav1.LabelSelector{MatchLabels: labels}, TopologyKey: topologyKey}
 	if required {
@@ -72,11 +74,13 @@ func tolerateFence(pod *corev1.PodSpec) {
 // node, unless the user's tolerations already cover that taint.
 func AddUnreachableToleration(pod *corev1.PodSpec, c Cluster) {
 	const key = "node.kubernetes.io/unreachable"
-	if slices.ContainsFunc(pod.Tolerations, func(t corev1.Toleration) bool {
+	covers := func(t corev1.Toleration) bool {
 		return (t.Key == key || t.Key == "") && (t.Effect == corev1.TaintEffectNoExecute || t.Effect == "")
-	}) {
+	}
+	if slices.ContainsFunc(pod.Tolerations, covers) {
 		return
 	}
+
 	pod.Tolerations = append(pod.Tolerations, corev1.Toleration{
 		Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: ptr.To(c.UnreachableSeconds),
 	})

@@ -129,22 +129,22 @@ func Selector(c Cluster, d Daemon) map[string]string {
 }
 
 // Labels of the daemon's pods.
-func Labels(c Cluster, d Daemon) map[string]string {
-	l := Selector(c, d)
-	maps.Copy(l, map[string]string{
-		"ceph_daemon_type":             d.Type.Label(),
-		"app.kubernetes.io/name":       "ceph-" + d.Type.Label(),
-		"app.kubernetes.io/instance":   d.ID,
-		"app.kubernetes.io/component":  cmp.Or(d.Type.Row().OwnerResource, "cephclusters") + ".ceph.rook.io",
-		"app.kubernetes.io/part-of":    cmp.Or(d.PartOf, c.Name),
+func Labels(cluster Cluster, daemon Daemon) map[string]string {
+	labels := Selector(cluster, daemon)
+	maps.Copy(labels, map[string]string{
+		"ceph_daemon_type":             daemon.Type.Label(),
+		"app.kubernetes.io/name":       "ceph-" + daemon.Type.Label(),
+		"app.kubernetes.io/instance":   daemon.ID,
+		"app.kubernetes.io/component":  cmp.Or(daemon.Type.Row().OwnerResource, "cephclusters") + ".ceph.rook.io",
+		"app.kubernetes.io/part-of":    cmp.Or(daemon.PartOf, cluster.Name),
 		"app.kubernetes.io/managed-by": "rook-ceph-operator",
 		"app.kubernetes.io/created-by": "rook-ceph-operator",
 	})
-	if c.OperatorNamespace != "" {
-		l[names.OperatorNamespaceLabel] = c.OperatorNamespace
+	if cluster.OperatorNamespace != "" {
+		labels[names.OperatorNamespaceLabel] = cluster.OperatorNamespace
 	}
-	addAbsent(l, d.Labels)
-	return l
+	addAbsent(labels, daemon.Labels)
+	return labels
 }
 
 // HostLabel converts a node name to a CRUSH bucket name by replacing dots with dashes.

@@ -21,6 +21,7 @@ func Probes(d Daemon, startup int32) (startupProbe, liveness *corev1.Probe) {
 		first = 4
 		every = 4
 	}
+
 	startupProbe = &corev1.Probe{ProbeHandler: check, InitialDelaySeconds: first, PeriodSeconds: every, TimeoutSeconds: 5, FailureThreshold: max(startup/every, 1)}
 	liveness = &corev1.Probe{ProbeHandler: check, PeriodSeconds: 10, TimeoutSeconds: 5, FailureThreshold: 3}
 	return startupProbe, liveness
@@ -41,16 +42,18 @@ func Override(probe *corev1.Probe, spec *cephv1.ProbeSpec) *corev1.Probe {
 	if spec.Probe == nil {
 		return probe
 	}
-	p := spec.Probe.DeepCopy()
-	p.ProbeHandler = probe.ProbeHandler
-	if p.FailureThreshold > 0 && p.PeriodSeconds == 0 {
-		p.PeriodSeconds = max(probe.PeriodSeconds, usualPeriod)
+
+	merged := spec.Probe.DeepCopy()
+	merged.ProbeHandler = probe.ProbeHandler
+	if merged.FailureThreshold > 0 && merged.PeriodSeconds == 0 {
+		merged.PeriodSeconds = max(probe.PeriodSeconds, usualPeriod)
 	}
-	p.InitialDelaySeconds = cmp.Or(p.InitialDelaySeconds, probe.InitialDelaySeconds)
-	p.TimeoutSeconds = cmp.Or(p.TimeoutSeconds, probe.TimeoutSeconds)
-	p.PeriodSeconds = cmp.Or(p.PeriodSeconds, probe.PeriodSeconds)
-	p.FailureThreshold = cmp.Or(p.FailureThreshold, probe.FailureThreshold)
-	p.SuccessThreshold = cmp.Or(p.SuccessThreshold, probe.SuccessThreshold)
-	p.TerminationGracePeriodSeconds = cmp.Or(p.TerminationGracePeriodSeconds, probe.TerminationGracePeriodSeconds)
-	return p
+
+	merged.InitialDelaySeconds = cmp.Or(merged.InitialDelaySeconds, probe.InitialDelaySeconds)
+	merged.TimeoutSeconds = cmp.Or(merged.TimeoutSeconds, probe.TimeoutSeconds)
+	merged.PeriodSeconds = cmp.Or(merged.PeriodSeconds, probe.PeriodSeconds)
+	merged.FailureThreshold = cmp.Or(merged.FailureThreshold, probe.FailureThreshold)
+	merged.SuccessThreshold = cmp.Or(merged.SuccessThreshold, probe.SuccessThreshold)
+	merged.TerminationGracePeriodSeconds = cmp.Or(merged.TerminationGracePeriodSeconds, probe.TerminationGracePeriodSeconds)
+	return merged
 }

@@ -14,12 +14,12 @@ func RestrictedSecurityContext(c Cluster) *corev1.SecurityContext {
 	if c.Privileged {
 		return &corev1.SecurityContext{Privileged: ptr.To(true)}
 	}
-	s := withCapabilities()
-	s.RunAsUser = ptr.To(nobody)
-	s.RunAsGroup = ptr.To(nobody)
-	s.RunAsNonRoot = ptr.To(true)
-	s.ReadOnlyRootFilesystem = ptr.To(true)
-	return s
+	security := withCapabilities()
+	security.RunAsUser = ptr.To(nobody)
+	security.RunAsGroup = ptr.To(nobody)
+	security.RunAsNonRoot = ptr.To(true)
+	security.ReadOnlyRootFilesystem = ptr.To(true)
+	return security
 }
 
 // DaemonSecurityContext runs a daemon as the ceph user if its UID is known. Otherwise the daemon
@@ -31,11 +31,11 @@ func DaemonSecurityContext(c Cluster) *corev1.SecurityContext {
 	if c.CephUID == 0 {
 		return ChownSecurityContext(c)
 	}
-	s := withCapabilities()
-	s.RunAsUser = ptr.To(c.CephUID)
-	s.RunAsGroup = ptr.To(c.CephUID)
-	s.RunAsNonRoot = ptr.To(true)
-	return s
+	security := withCapabilities()
+	security.RunAsUser = ptr.To(c.CephUID)
+	security.RunAsGroup = ptr.To(c.CephUID)
+	security.RunAsNonRoot = ptr.To(true)
+	return security
 }
 
 // ChownSecurityContext runs as root with only the capabilities needed to chown directories to the
@@ -44,10 +44,10 @@ func ChownSecurityContext(c Cluster) *corev1.SecurityContext {
 	if c.Privileged {
 		return &corev1.SecurityContext{Privileged: ptr.To(true)}
 	}
-	s := withCapabilities("CHOWN", "DAC_OVERRIDE", "FOWNER", "SETGID", "SETUID")
-	s.RunAsUser = ptr.To[int64](0)
-	s.RunAsGroup = ptr.To[int64](0)
-	return s
+	security := withCapabilities("CHOWN", "DAC_OVERRIDE", "FOWNER", "SETGID", "SETUID")
+	security.RunAsUser = ptr.To[int64](0)
+	security.RunAsGroup = ptr.To[int64](0)
+	return security
 }
 
 // withCapabilities returns a security context with exactly the given capabilities.

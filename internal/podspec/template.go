@@ -18,31 +18,36 @@ import (
 // Template completes a pod with the user's labels, annotations and priority class and with the
 // defaults of all pods. Every pod must come from it. Callers apply the placement (see Place) and
 // the main container's resources, because pods that are tied to a node take only part of them.
-func Template(labels map[string]string, pod corev1.PodSpec, u User) corev1.PodTemplateSpec {
+func Template(labels map[string]string, pod corev1.PodSpec, user User) corev1.PodTemplateSpec {
 	pod = *pod.DeepCopy()
 	pod.ServiceAccountName = cmp.Or(pod.ServiceAccountName, "rook-ceph-default")
-	pod.PriorityClassName = u.PriorityClass
+	pod.PriorityClassName = user.PriorityClass
 	if pod.HostNetwork {
 		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
 	}
+
 	// Pods that use the Kubernetes API must opt in to a token.
 	pod.AutomountServiceAccountToken = cmp.Or(pod.AutomountServiceAccountToken, ptr.To(false))
 	// Nothing reads the variables for Services, and they depend on when the pod started.
 	pod.EnableServiceLinks = ptr.To(false)
+
 	for i := range pod.InitContainers {
 		// A ResourceQuota and the Guaranteed QoS class need resources on every container. Init
 		// containers other than sidecars run alone, so this reserves nothing extra.
-		if r := &pod.InitContainers[i].Resources; len(r.Requests)+len(r.Limits) == 0 && pod.InitContainers[i].RestartPolicy == nil {
-			*r = *u.Resources.DeepCopy()
+		container := &pod.InitContainers[i]
+		hasResources := len(container.Resources.Requests)+len(container.Resources.Limits) > 0
+		if !hasResources && container.RestartPolicy == nil {
+			container.Resources = *user.Resources.DeepCopy()
 		}
-		complete(&pod.InitContainers[i])
+		complete(container)
 	}
 	for i := range pod.Containers {
 		complete(&pod.Containers[i])
 	}
+
 	meta := metav1.ObjectMeta{Labels: maps.Clone(labels), Annotations: map[string]string{}}
-	addAbsent(meta.Labels, u.Labels)
-	maps.Copy(meta.Annotations, u.Annotations)
+	addAbsent(meta.Labels, user.Labels)
+	maps.Copy(meta.Annotations, user.Annotations)
 	delete(meta.Annotations, KeyAnnotation)
 	return corev1.PodTemplateSpec{ObjectMeta: meta, Spec: pod}
 }

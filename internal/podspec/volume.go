@@ -12,35 +12,38 @@ import (
 func (c Cluster) GatewaySockets() string { return c.DataDir + "/" + c.Namespace + "/gateway-sockets" }
 
 // Volumes returns the volumes common to all daemons.
-func Volumes(c Cluster, d Daemon) []corev1.Volume {
+func Volumes(cluster Cluster, daemon Daemon) []corev1.Volume {
 	host := func(name, path string) corev1.Volume {
 		return corev1.Volume{
 			Name:         name,
 			VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}},
 		}
 	}
-	sockets := c.DataDir + "/exporter"
-	if d.Type == names.RGW {
-		sockets = c.GatewaySockets() + "/" + d.ID
+
+	sockets := cluster.DataDir + "/exporter"
+	if daemon.Type == names.RGW {
+		sockets = cluster.GatewaySockets() + "/" + daemon.ID
 	}
-	vols := []corev1.Volume{
+
+	volumes := []corev1.Volume{
 		ConfigVolume(),
 		{Name: VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		host(VolumeSockets, sockets),
-		host(VolumeLog, c.DataDir+"/"+c.Namespace+"/log"),
-		host(VolumeCrash, c.DataDir+"/"+c.Namespace+"/crash"),
+		host(VolumeLog, cluster.DataDir+"/"+cluster.Namespace+"/log"),
+		host(VolumeCrash, cluster.DataDir+"/"+cluster.Namespace+"/crash"),
 	}
-	if d.Keyring != "" {
-		vols = append(vols, KeyringVolume(d.Keyring))
+
+	if daemon.Keyring != "" {
+		volumes = append(volumes, KeyringVolume(daemon.Keyring))
 	}
-	if !d.Stateless {
+	if !daemon.Stateless {
 		data := corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
-		if d.Data != nil {
-			data = *d.Data
+		if daemon.Data != nil {
+			data = *daemon.Data
 		}
-		vols = append(vols, corev1.Volume{Name: VolumeData, VolumeSource: data})
+		volumes = append(volumes, corev1.Volume{Name: VolumeData, VolumeSource: data})
 	}
-	return vols
+	return volumes
 }
 
 // ConfigVolume is the user's ceph.conf.
@@ -63,7 +66,7 @@ func KeyringVolume(secret string) corev1.Volume {
 }
 
 // Mounts returns the volume mounts of a daemon's containers.
-func Mounts(d Daemon) []corev1.VolumeMount {
+func Mounts(daemon Daemon) []corev1.VolumeMount {
 	mounts := []corev1.VolumeMount{
 		{Name: VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 		{Name: VolumeBin, MountPath: "/castellan", ReadOnly: true},
@@ -71,11 +74,11 @@ func Mounts(d Daemon) []corev1.VolumeMount {
 		{Name: VolumeLog, MountPath: logDir},
 		{Name: VolumeCrash, MountPath: "/var/lib/ceph/crash"},
 	}
-	if d.Keyring != "" {
+	if daemon.Keyring != "" {
 		mounts = append(mounts, corev1.VolumeMount{Name: VolumeKeyring, MountPath: "/etc/ceph/keyring-store/", ReadOnly: true})
 	}
-	if !d.Stateless {
-		mounts = append(mounts, corev1.VolumeMount{Name: VolumeData, MountPath: d.DataDir(), SubPath: d.DataSubPath})
+	if !daemon.Stateless {
+		mounts = append(mounts, corev1.VolumeMount{Name: VolumeData, MountPath: daemon.DataDir(), SubPath: daemon.DataSubPath})
 	}
 	return mounts
 }
