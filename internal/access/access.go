@@ -44,12 +44,12 @@ type Dial func(name string, cfg conn.Config) ceph.Commander
 // all controllers except the lifecycle controller wait for.
 func When() predicate.Predicate {
 	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*cephv1.CephCluster)
-		b, okB := e.ObjectNew.(*cephv1.CephCluster)
-		if !okA || !okB {
+		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
+		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
+		if !okBefore || !okAfter {
 			return false
 		}
-		return !reflect.DeepEqual(a.Status.CephVersion, b.Status.CephVersion) || !reflect.DeepEqual(a.Status.Network, b.Status.Network)
+		return !reflect.DeepEqual(before.Status.CephVersion, after.Status.CephVersion) || !reflect.DeepEqual(before.Status.Network, after.Status.Network)
 	}})
 }
 
@@ -170,21 +170,24 @@ func (r Reader) IgnoringPause() Reader {
 }
 
 func (r Reader) open(ctx context.Context, from client.Reader, cl *cephv1.CephCluster) (Cluster, error) {
-	if w := cmp.Or(UnderRepair(cl), downtime.Paused(cl)); w != nil && !r.ignorePause {
-		return Cluster{}, kit.Waiting(*w)
+	if wait := cmp.Or(UnderRepair(cl), downtime.Paused(cl)); wait != nil && !r.ignorePause {
+		return Cluster{}, kit.Waiting(*wait)
 	}
-	c, err := r.read(ctx, from, cl.Namespace, cl)
+
+	cluster, err := r.read(ctx, from, cl.Namespace, cl)
 	if err != nil {
 		return Cluster{}, err
 	}
-	if c.Settings, err = r.Settings(ctx); err != nil {
+	cluster.Settings, err = r.Settings(ctx)
+	if err != nil {
 		return Cluster{}, err
 	}
+
 	accepted := ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{})
-	c.Object = cl
-	c.Pods = pods.Cluster(cl, r.Operator, c.Settings, c.Identity.FSID, accepted.Version)
-	c.Pods.CephImage = cmp.Or(accepted.Image, c.Pods.CephImage)
-	return c, nil
+	cluster.Object = cl
+	cluster.Pods = pods.Cluster(cl, r.Operator, cluster.Settings, cluster.Identity.FSID, accepted.Version)
+	cluster.Pods.CephImage = cmp.Or(accepted.Image, cluster.Pods.CephImage)
+	return cluster, nil
 }
 
 // Budget returns the disruption budget of a cluster for the current reconcile.
@@ -198,12 +201,14 @@ func Active(ctx context.Context, from client.Reader, namespace string) (*cephv1.
 	if err != nil {
 		return nil, err
 	}
+
 	var active *cephv1.CephCluster
 	for i := range list.Items {
 		if cl := &list.Items[i]; active == nil || Precedes(cl, active) {
 			active = cl
 		}
 	}
+
 	if active != nil {
 		if err := kube.CheckReadable(ctx, active); err != nil {
 			return nil, err
@@ -229,28 +234,29 @@ type Action interface {
 
 // Do implements kit.Doer for every Action.
 func (r Reader) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	a, ok := action.(Action)
+	cephAction, ok := action.(Action)
 	if !ok {
 		return fmt.Errorf("unknown action %T", action)
 	}
-	c, err := r.Read(ctx, cl.Namespace)
+
+	cluster, err := r.Read(ctx, cl.Namespace)
 	if err != nil {
 		return err
 	}
-	return a.Do(ctx, c.Ceph)
+	return cephAction.Do(ctx, cluster.Ceph)
 }
 
 // Ceph returns the Commander of the cluster in namespace. If the mons are unknown it returns an
 // error prefixed with doing.
 func (r Reader) Ceph(ctx context.Context, namespace, doing string) (ceph.Commander, error) {
-	c, err := r.Read(ctx, namespace)
+	cluster, err := r.Read(ctx, namespace)
 	if err != nil {
 		return nil, err
 	}
-	if !c.HasMons() {
+	if !cluster.HasMons() {
 		return nil, fmt.Errorf("%s: the cluster's mons are not known", doing)
 	}
-	return c.Ceph, nil
+	return cluster.Ceph, nil
 }
 
 // Read reads the identity and mon endpoints live, for Do and Confirm. It leaves Object, Pods and
@@ -261,59 +267,65 @@ func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
 
 // read is the only way to a Ceph connection. cl is nil if the caller does not have it.
 func (r Reader) read(ctx context.Context, from client.Reader, namespace string, cl *cephv1.CephCluster) (Cluster, error) {
-	c := Cluster{List: endpoints.Empty(), Ceph: ceph.Func(noMons)}
+	cluster := Cluster{List: endpoints.Empty(), Ceph: ceph.Func(noMons)}
 	secret, err := kube.Lookup[corev1.Secret](ctx, from, types.NamespacedName{Namespace: namespace, Name: identity.Secret})
 	if err != nil {
 		return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
 	}
+
 	found := secret != nil
 	externalBySpec := cl != nil && cl.Spec.IsExternal()
 	externalBySecret := found && identity.Imported(secret.Annotations, secret.Data)
 	if externalBySpec || externalBySecret {
 		return r.readProvider(ctx, from, namespace, cl, secret)
 	}
-	c.Bootstrapped = found
+
+	cluster.Bootstrapped = found
 	if found {
-		c.Sources = append(c.Sources, &corev1.Secret{ObjectMeta: secret.ObjectMeta})
+		cluster.Sources = append(cluster.Sources, &corev1.Secret{ObjectMeta: secret.ObjectMeta})
 		for _, owner := range secret.OwnerReferences {
 			if IsCluster(owner) {
-				c.Owners = append(c.Owners, owner.UID)
+				cluster.Owners = append(cluster.Owners, owner.UID)
 			}
 		}
-		c.Protected = slices.Contains(secret.Finalizers, names.DisasterProtectionFinalizer)
-		c.Deleted = !secret.DeletionTimestamp.IsZero()
-		c.BootstrappedFor = types.UID(secret.Annotations[names.BootstrappedForAnnotation])
-		c.Restore = identity.RestoreOf(secret.Annotations)
-		if c.Identity, err = identity.Parse(secret.Data); err != nil {
+		cluster.Protected = slices.Contains(secret.Finalizers, names.DisasterProtectionFinalizer)
+		cluster.Deleted = !secret.DeletionTimestamp.IsZero()
+		cluster.BootstrappedFor = types.UID(secret.Annotations[names.BootstrappedForAnnotation])
+		cluster.Restore = identity.RestoreOf(secret.Annotations)
+		cluster.Identity, err = identity.Parse(secret.Data)
+		if err != nil {
 			return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
 		}
 	}
-	var cm corev1.ConfigMap
-	found, err = kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: endpoints.ConfigMap}, &cm)
+
+	var configMap corev1.ConfigMap
+	found, err = kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: endpoints.ConfigMap}, &configMap)
 	if err != nil {
 		return Cluster{}, fmt.Errorf("reading the mon endpoints: %w", err)
 	}
-	c.HasEndpoints = found
+	cluster.HasEndpoints = found
 	if found {
-		if c.List, err = endpoints.Parse(cm.Data); err != nil {
+		cluster.List, err = endpoints.Parse(configMap.Data)
+		if err != nil {
 			return Cluster{}, fmt.Errorf("reading the mon endpoints from ConfigMap %s: %w", endpoints.ConfigMap, err)
 		}
-		c.Sources = append(c.Sources, &corev1.ConfigMap{ObjectMeta: cm.ObjectMeta})
-		c.CSI = cm.Data["csi-cluster-config-json"]
-		c.ListVersion = cm.ResourceVersion
-		c.store = cm.Annotations[names.MonStoreAnnotation]
+		cluster.Sources = append(cluster.Sources, &corev1.ConfigMap{ObjectMeta: configMap.ObjectMeta})
+		cluster.CSI = configMap.Data["csi-cluster-config-json"]
+		cluster.ListVersion = configMap.ResourceVersion
+		cluster.store = configMap.Annotations[names.MonStoreAnnotation]
 	}
-	r.connect(namespace, &c)
-	return c, nil
+
+	r.connect(namespace, &cluster)
+	return cluster, nil
 }
 
-// connect sets c.Ceph and c.Objects if the cluster has mons.
-func (r Reader) connect(namespace string, c *Cluster) {
-	if c.HasMons() {
-		c.Ceph = r.Dial(namespace, conn.Config{
-			FSID: c.Identity.FSID, MonHost: c.monHost(), User: c.Identity.User, Key: c.Identity.Key, Store: c.store,
-			Isolated: c.Import.Secret != nil,
+// connect sets the cluster's Ceph and Objects if it has mons.
+func (r Reader) connect(namespace string, cluster *Cluster) {
+	if cluster.HasMons() {
+		cluster.Ceph = r.Dial(namespace, conn.Config{
+			FSID: cluster.Identity.FSID, MonHost: cluster.monHost(), User: cluster.Identity.User, Key: cluster.Identity.Key, Store: cluster.store,
+			Isolated: cluster.Import.Secret != nil,
 		})
-		c.Objects = ceph.ObjectsOf(c.Ceph)
+		cluster.Objects = ceph.ObjectsOf(cluster.Ceph)
 	}
 }

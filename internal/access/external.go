@@ -68,9 +68,9 @@ func (r Reader) ChangingProviders() Reader {
 }
 
 // ManagedOnly makes a controller skip external CephClusters, and report no condition on them.
-func ManagedOnly(d kit.Definition) kit.Definition {
-	next := d.Options.Gate
-	d.Options.Gate = func(obj kit.Object) *kit.Plan {
+func ManagedOnly(def kit.Definition) kit.Definition {
+	next := def.Options.Gate
+	def.Options.Gate = func(obj kit.Object) *kit.Plan {
 		if cl, ok := obj.(*cephv1.CephCluster); ok && cl.Spec.IsExternal() {
 			return &kit.Plan{NotApplicable: true}
 		}
@@ -79,7 +79,7 @@ func ManagedOnly(d kit.Definition) kit.Definition {
 		}
 		return next(obj)
 	}
-	return d
+	return def
 }
 
 // External reports whether the CephCluster exists and is external.
@@ -110,52 +110,62 @@ type Import struct {
 }
 
 // readProvider is read for an external cluster. cl and secret may be nil.
-func (r Reader) readProvider(ctx context.Context, from client.Reader, namespace string, cl *cephv1.CephCluster, secret *corev1.Secret) (c Cluster, err error) {
+func (r Reader) readProvider(
+	ctx context.Context, from client.Reader, namespace string, cl *cephv1.CephCluster, secret *corev1.Secret,
+) (cluster Cluster, err error) {
 	specSaysManaged := cl != nil && !cl.Spec.IsExternal()
 	if r.providers == refuseProviders || specSaysManaged {
-		return c, kit.Waiting(kit.Wait{
+		return cluster, kit.Waiting(kit.Wait{
 			Reason: ReasonExternal, Blocked: true, For: time.Minute,
 			Message: "Secret " + identity.Secret + " describes an external cluster, which the operator does not manage",
 			Hint:    "set spec.external.enable in the CephCluster, or restore the Secret if an import has overwritten it",
 		})
 	}
-	c = Cluster{List: endpoints.Empty(), Ceph: ceph.Func(noMons), Import: Import{Secret: secret}}
-	if c.Import.Endpoints, err = kube.Lookup[corev1.ConfigMap](ctx, from, kit.Key{Namespace: namespace, Name: endpoints.ConfigMap}); err != nil {
+
+	cluster = Cluster{List: endpoints.Empty(), Ceph: ceph.Func(noMons), Import: Import{Secret: secret}}
+	cluster.Import.Endpoints, err = kube.Lookup[corev1.ConfigMap](ctx, from, kit.Key{Namespace: namespace, Name: endpoints.ConfigMap})
+	if err != nil {
 		return Cluster{}, err
 	}
+
 	var credentials corev1.Secret
 	if secret != nil && identity.NeedsCredentials(secret.Data) {
 		if _, err := kube.Get(ctx, from, kit.Key{Namespace: namespace, Name: identity.OperatorCredentials}, &credentials); err != nil {
 			return Cluster{}, err
 		}
 	}
+
 	followed, stored, err := ProviderRecord.Read(ctx, from, namespace)
 	if err != nil {
 		return Cluster{}, err
 	}
-	c.Import.Recorded = stored != nil
+	cluster.Import.Recorded = stored != nil
 
-	imported, problem := parseImport(c.Import, cl, credentials.Data)
+	imported, problem := parseImport(cluster.Import, cl, credentials.Data)
 	if problem != nil {
-		c.Import.Problem = problem
-		return c, nil
-	}
-	c.Bootstrapped = true
-	c.Identity = imported.identity
-	c.HasEndpoints = true
-	c.Import.Mons = imported.mons
-	c.List = imported.mons
-	if list, err := endpoints.ParseImported(followed.Pairs); err == nil && followed.FSID == c.Identity.FSID {
-		c.List = list
+		cluster.Import.Problem = problem
+		return cluster, nil
 	}
 
-	r.connect(namespace, &c)
-	mayChange := r.providers == changeProviders && c.Identity.User == identity.AdminUser
-	if !mayChange {
-		c.Ceph = queriesOnly(c.Ceph)
-		c.Objects = nil
+	cluster.Bootstrapped = true
+	cluster.Identity = imported.identity
+	cluster.HasEndpoints = true
+	cluster.Import.Mons = imported.mons
+	cluster.List = imported.mons
+
+	// The recorded mons take precedence over the imported ones, unless the record is of another cluster.
+	list, err := endpoints.ParseImported(followed.Pairs)
+	if err == nil && followed.FSID == cluster.Identity.FSID {
+		cluster.List = list
 	}
-	return c, nil
+
+	r.connect(namespace, &cluster)
+	mayChange := r.providers == changeProviders && cluster.Identity.User == identity.AdminUser
+	if !mayChange {
+		cluster.Ceph = queriesOnly(cluster.Ceph)
+		cluster.Objects = nil
+	}
+	return cluster, nil
 }
 
 // monHost returns the addresses to connect to. Those of an import are tried too, because the import is newer than
@@ -183,6 +193,7 @@ func parseImport(in Import, cl *cephv1.CephCluster, credentials map[string][]byt
 	problem := func(reason, format string, args ...any) *kit.Wait {
 		return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Hint: importHint, Blocked: true, For: time.Second}
 	}
+
 	secret := in.Secret
 	cm := in.Endpoints
 	if secret == nil {
@@ -191,6 +202,7 @@ func parseImport(in Import, cl *cephv1.CephCluster, credentials map[string][]byt
 	if cm == nil {
 		return parsedImport{}, problem(ReasonImportMissing, "ConfigMap %s does not exist", endpoints.ConfigMap)
 	}
+
 	id, err := identity.ParseImported(secret.Data, credentials)
 	if err != nil {
 		return parsedImport{}, problem(ReasonImportInvalid, "%v", err)
@@ -199,6 +211,7 @@ func parseImport(in Import, cl *cephv1.CephCluster, credentials map[string][]byt
 	if err != nil {
 		return parsedImport{}, problem(ReasonImportInvalid, "ConfigMap %s: %v", endpoints.ConfigMap, err)
 	}
+
 	hasConnected := cl != nil && !NeverRan(cl)
 	if hasConnected && cl.Status.CephStatus.FSID != id.FSID {
 		return parsedImport{}, problem(ReasonImportInvalid, "fsid in Secret %s is %s, but this CephCluster and its volumes belong to %s",
@@ -225,60 +238,62 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 	if err == nil {
 		return nil
 	}
-	w := &kit.Wait{Reason: ReasonImportInvalid, Hint: importHint, Blocked: true, For: ProviderRetry}
+
+	wait := &kit.Wait{Reason: ReasonImportInvalid, Hint: importHint, Blocked: true, For: ProviderRetry}
 	unreachable, isUnreachable := errors.AsType[*ceph.UnreachableError](err)
 	switch {
 	case ceph.Errno(err) == syscall.EACCES:
-		w.Reason = ReasonPermissions
-		w.Message = c.Identity.User + " lacks a capability: " + err.Error()
-		w.Hint = string(advice.Format("ask the provider's administrator to export again, or to check `ceph auth get %s`", c.Identity.User))
+		wait.Reason = ReasonPermissions
+		wait.Message = c.Identity.User + " lacks a capability: " + err.Error()
+		wait.Hint = string(advice.Format("ask the provider's administrator to export again, or to check `ceph auth get %s`", c.Identity.User))
 	case !isUnreachable:
-		w.Reason = kit.ReasonFailed
-		w.Message = err.Error()
-		w.Hint = ""
+		wait.Reason = kit.ReasonFailed
+		wait.Message = err.Error()
+		wait.Hint = ""
 	case errors.Is(unreachable.Err, conn.ErrKeyRejected):
 		secret := identity.Secret
 		if identity.NeedsCredentials(c.Import.Secret.Data) {
 			secret = identity.OperatorCredentials
 		}
-		w.Message = fmt.Sprintf("the mons reject the key of %s in Secret %s", c.Identity.User, secret)
+		wait.Message = fmt.Sprintf("the mons reject the key of %s in Secret %s", c.Identity.User, secret)
 	case errors.Is(unreachable.Err, conn.ErrWrongCluster):
-		w.Message = fmt.Sprintf("fsid in Secret %s: %v", identity.Secret, unreachable.Err)
+		wait.Message = fmt.Sprintf("fsid in Secret %s: %v", identity.Secret, unreachable.Err)
 	default:
 		// The cause alternates between timeouts and refused connections, which would rewrite the status.
-		w.Reason = ReasonNoProvider
-		w.Message = fmt.Sprintf("the mons in ConfigMap %s do not answer: %s", endpoints.ConfigMap, c.Import.Mons.Pairs())
+		wait.Reason = ReasonNoProvider
+		wait.Message = fmt.Sprintf("the mons in ConfigMap %s do not answer: %s", endpoints.ConfigMap, c.Import.Mons.Pairs())
 		if c.importDiffers() {
-			w.Message += "; nor do those that answered last: " + c.List.Pairs()
+			wait.Message += "; nor do those that answered last: " + c.List.Pairs()
 		}
-		w.Hint = "let the operator's pod reach these addresses, or ask the provider's administrator whether the mons have a quorum; if all have moved, import again"
+		wait.Hint = "let the operator's pod reach these addresses, or ask the provider's administrator whether the mons have a quorum; " +
+			"if all have moved, import again"
 	}
-	return w
+	return wait
 }
 
 // ProviderChangeBlocker returns why no resource may change the external cluster, or nil.
 func (c Cluster) ProviderChangeBlocker() *kit.Wait {
-	w := &kit.Wait{Message: "CephCluster " + c.Object.Name, Blocked: true, For: time.Minute}
+	wait := &kit.Wait{Message: "CephCluster " + c.Object.Name, Blocked: true, For: time.Minute}
 	starting := c.StartupWait()
 	switch {
 	case Stopping(c.Object):
-		w.Reason = ReasonDeleting
-		w.Message += " is being deleted"
+		wait.Reason = ReasonDeleting
+		wait.Message += " is being deleted"
 	case starting != nil:
 		return starting
 	case c.Identity.User != identity.AdminUser:
-		w.Reason = ReasonPermissions
-		w.Hint = "ask the provider's administrator to create this, and delete the resource; to change the provider from here, see " +
+		wait.Reason = ReasonPermissions
+		wait.Hint = "ask the provider's administrator to create this, and delete the resource; to change the provider from here, see " +
 			names.DocsURL + "guides/external-cluster.md#other-resources"
-		w.Message += " is external and connects as " + c.Identity.User + ", which may not change it"
+		wait.Message += " is external and connects as " + c.Identity.User + ", which may not change it"
 	case c.Object.Status.CephVersion.Image == "":
-		w.Reason = ReasonExternal
-		w.Hint = "see its spec.cephVersion.image and its condition CephImageAccepted"
-		w.Message += " is external and has no accepted Ceph image"
+		wait.Reason = ReasonExternal
+		wait.Hint = "see its spec.cephVersion.image and its condition CephImageAccepted"
+		wait.Message += " is external and has no accepted Ceph image"
 	default:
 		return nil
 	}
-	return w
+	return wait
 }
 
 // SecretNames returns the metadata of all Secrets in the cluster's namespace, which must not be

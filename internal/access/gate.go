@@ -90,20 +90,20 @@ func AwaitBootstrap(obj kit.Object) *kit.Plan {
 
 // unmanaged returns why the operator does not manage a cluster, or nil.
 func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
-	w := &kit.Wait{Reason: ReasonDeleting, Message: "CephCluster " + cl.Name, Blocked: true, For: time.Minute}
+	wait := &kit.Wait{Reason: ReasonDeleting, Message: "CephCluster " + cl.Name, Blocked: true, For: time.Minute}
 	switch {
 	case cl.Spec.External.Enable:
-		w.Reason = ReasonExternal
-		w.Message += " is external"
+		wait.Reason = ReasonExternal
+		wait.Message += " is external"
 	case Stopping(cl):
-		w.Message += " is being deleted"
+		wait.Message += " is being deleted"
 	case cl.Spec.CleanupPolicy.HasDataDirCleanPolicy():
-		w.Message += " is paused because spec.cleanupPolicy.confirmation is set"
-		w.Hint = "remove that field, unless the cluster is to be destroyed"
+		wait.Message += " is paused because spec.cleanupPolicy.confirmation is set"
+		wait.Hint = "remove that field, unless the cluster is to be destroyed"
 	default:
 		return nil
 	}
-	return w
+	return wait
 }
 
 // UnderRepair pauses a cluster whose mons are being recovered. Until that is done, Ceph may deny the
@@ -182,12 +182,14 @@ func (n NoHealthCodes) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait
 	if err != nil {
 		return nil, err
 	}
+
 	var raised []string
 	for _, code := range n {
 		if check, ok := health.Checks[code]; ok && !check.Muted {
 			raised = append(raised, code+" ("+check.Summary.Message+")")
 		}
 	}
+
 	if len(raised) == 0 {
 		return nil, nil
 	}
@@ -208,13 +210,14 @@ type Check interface {
 
 // Confirm implements kit.Confirmer for every Check.
 func (r Reader) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
-	k, ok := check.(Check)
+	cephCheck, ok := check.(Check)
 	if !ok {
 		return nil, fmt.Errorf("unknown check %T", check)
 	}
-	c, err := r.Read(ctx, cl.Namespace)
+
+	cluster, err := r.Read(ctx, cl.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	return k.Confirm(ctx, c.Ceph)
+	return cephCheck.Confirm(ctx, cluster.Ceph)
 }

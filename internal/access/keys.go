@@ -17,23 +17,27 @@ import (
 )
 
 // DaemonKeys replaces auth.Recent in controllers of daemons, which also need WatchKeys.
-func (r Reader) DaemonKeys(ctx context.Context, cl *cephv1.CephCluster, recent ceph.Recent) (k cephx.Keys, err error) {
+func (r Reader) DaemonKeys(ctx context.Context, cl *cephv1.CephCluster, recent ceph.Recent) (keys cephx.Keys, err error) {
 	if s := cl.Status.Cephx; s != nil && s.Mgr != nil {
-		k.First = s.Mgr.KeyGeneration
+		keys.First = s.Mgr.KeyGeneration
 	}
-	if k.Rotation, _, err = cephx.RotationRecord.Read(ctx, r.Cache, cl.Namespace); err != nil {
-		return k, err
+	keys.Rotation, _, err = cephx.RotationRecord.Read(ctx, r.Cache, cl.Namespace)
+	if err != nil {
+		return keys, err
 	}
-	if len(k.Rotation.Verified) == 0 {
-		k.Entities, err = auth.Recent(ctx, recent)
-		return k, err
+
+	// Only the export has the pending keys, which matter once one of them is verified.
+	if len(keys.Rotation.Verified) == 0 {
+		keys.Entities, err = auth.Recent(ctx, recent)
+		return keys, err
 	}
+
 	shared, err := auth.RecentExport(ctx, recent)
-	k.Entities = slices.Clone(shared)
+	keys.Entities = slices.Clone(shared)
 	for i, e := range shared {
-		k.Entities[i].Key = k.Rotation.Key(e)
+		keys.Entities[i].Key = keys.Rotation.Key(e)
 	}
-	return k, err
+	return keys, err
 }
 
 // WatchKeys reconciles the objects of list's kind when a key rotation advances.

@@ -127,27 +127,32 @@ func (w *Watcher) Reconcile(ctx context.Context, req reconcile.Request) (reconci
 		w.seen.Delete(req)
 		return reconcile.Result{}, nil
 	}
+
 	interval := min(max(w.clock.Since(cl.CreationTimestamp.Time)/100, shortestInterval), longestInterval)
 	cluster, err := w.reader.Open(ctx, cl)
 	if err != nil {
 		return reconcile.Result{RequeueAfter: interval}, nil
 	}
+
 	var now summary
 	asked := w.clock.Now()
-	if s, err := status.New(cluster.Ceph).Status(ctx); err == nil {
+	reply, err := status.New(cluster.Ceph).Status(ctx)
+	if err == nil {
 		now = summary{
-			inQuorum:     len(s.Quorum),
-			mgrAvailable: s.MgrMap.Available,
-			osds:         [3]int{s.OSDMap.NumOSDs, s.OSDMap.NumUp, s.OSDMap.NumIn},
-			health:       s.Health.Status,
+			inQuorum:     len(reply.Quorum),
+			mgrAvailable: reply.MgrMap.Available,
+			osds:         [3]int{reply.OSDMap.NumOSDs, reply.OSDMap.NumUp, reply.OSDMap.NumIn},
+			health:       reply.Health.Status,
 		}
 	}
+
 	stored, known := w.seen.Swap(req, now)
 	old, _ := stored.(summary)
 	// A slow cluster is asked less often. The first answer after an outage does not count: it includes the time to connect.
 	if old.answered() && now.answered() {
 		interval = max(interval, min(slowFactor*w.clock.Since(asked), slowInterval))
 	}
+
 	// The first answer is news only in a new cluster. Otherwise the operator has just started, and with it all controllers.
 	isNew := cl.Status.ObservedGeneration == 0
 	if now != old && (known || isNew) {

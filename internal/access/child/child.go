@@ -76,7 +76,7 @@ const (
 
 // Define returns the definition of a child controller. It adds the watches of the cluster to opt, and
 // defaults the name (the lowercase kind), finalizer, phases, conditions, adoption and concurrency.
-func Define[T kit.Object, S any](r access.Reader, ctl Controller[T, S], opt kit.Options) kit.Definition {
+func Define[T kit.Object, S any](reader access.Reader, ctl Controller[T, S], opt kit.Options) kit.Definition {
 	kind := strings.ToLower(kit.KindOf(ctl.New()))
 	opt.Name = cmp.Or(opt.Name, kind)
 	opt.Phases = cmp.Or(opt.Phases, kit.RookPhases(ctl.New()))
@@ -86,38 +86,42 @@ func Define[T kit.Object, S any](r access.Reader, ctl Controller[T, S], opt kit.
 		opt.Report.Teardown = true
 		opt.When = predicate.Or(cmp.Or(opt.When, kube.SpecChanged()), mirroringChanged())
 	}
+
 	opt.AdoptFrom = pods.FormerOperators().Union(opt.AdoptFrom)
 	opt.PerNamespace = cmp.Or(opt.PerNamespace, workers)
 	opt.Concurrency = cmp.Or(opt.Concurrency, 4*opt.PerNamespace)
+
 	children := toChildren(ctl.New())
 	opt.Watches = append(slices.Clone(opt.Watches),
 		kit.Watch{Object: &cephv1.CephCluster{}, Map: children, When: predicate.Or(access.When(), becameReady(), peerKeyRotated())},
 		kit.Watch{Object: &corev1.Secret{}, Map: kube.OnlyNamed(identity.Secret, children), When: kube.Changed()},
 		kit.Watch{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(endpoints.ConfigMap, children), When: kube.Changed()},
 	)
+
 	// These let the Reader open an external cluster, the provider. A ProfileOnly kind can only query that
 	// cluster. Other kinds can also change it, if its admin key was imported.
 	if _, ok := ctl.(ProfileOnly); ok {
-		r = r.ReadingProviders()
+		reader = reader.ReadingProviders()
 	} else {
-		r = r.ChangingProviders()
+		reader = reader.ChangingProviders()
 	}
-	return kit.Define(base[T, S]{reader: r, ctl: ctl, secondary: opt.Report.Shared}, opt)
+
+	return kit.Define(base[T, S]{reader: reader, ctl: ctl, secondary: opt.Report.Shared}, opt)
 }
 
 func peerKeyRotated() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*cephv1.CephCluster)
-		b, okB := e.ObjectNew.(*cephv1.CephCluster)
-		return okA && okB && access.PeerKeyStatus(a) != access.PeerKeyStatus(b)
+		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
+		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
+		return okBefore && okAfter && access.PeerKeyStatus(before) != access.PeerKeyStatus(after)
 	}}
 }
 
 func becameReady() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*cephv1.CephCluster)
-		b, okB := e.ObjectNew.(*cephv1.CephCluster)
-		return okA && okB && a.Status.Phase != cephv1.ConditionReady && b.Status.Phase == cephv1.ConditionReady
+		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
+		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
+		return okBefore && okAfter && before.Status.Phase != cephv1.ConditionReady && after.Status.Phase == cephv1.ConditionReady
 	}}
 }
 
@@ -138,51 +142,55 @@ type state[S any] struct {
 func (b base[T, S]) New() T { return b.ctl.New() }
 
 // Observe implements kit.Controller.
-func (b base[T, S]) Observe(ctx context.Context, obj T) (s state[S], err error) {
+func (b base[T, S]) Observe(ctx context.Context, obj T) (result state[S], err error) {
 	if hasRefusedName(obj) {
-		return s, nil
+		return result, nil
 	}
-	s.cluster, err = b.open(ctx, obj)
+
+	result.cluster, err = b.open(ctx, obj)
 	if err != nil {
-		return s, err
+		return result, err
 	}
-	if deleting(obj) && b.skipsTeardown(obj, s.cluster) {
-		return s, nil
+
+	if deleting(obj) && b.skipsTeardown(obj, result.cluster) {
+		return result, nil
 	}
-	if b.standalone(obj, s.cluster) {
-		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
-		return s, err
+	if b.standalone(obj, result.cluster) {
+		result.observed, err = b.ctl.Observe(ctx, obj, result.cluster)
+		return result, err
 	}
-	if err := awaitCluster(obj, s.cluster); err != nil {
-		return s, err
+
+	if err := awaitCluster(obj, result.cluster); err != nil {
+		return result, err
 	}
-	if err := probe(ctx, s.cluster); err != nil {
-		return s, awaitCeph(s.cluster, err)
+	if err := probe(ctx, result.cluster); err != nil {
+		return result, awaitCeph(result.cluster, err)
 	}
-	s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
-	return s, awaitCeph(s.cluster, err)
+
+	result.observed, err = b.ctl.Observe(ctx, obj, result.cluster)
+	return result, awaitCeph(result.cluster, err)
 }
 
 // hasRefusedName reports whether obj refers to its storage by a name that Ceph might take for other storage.
 func hasRefusedName(obj kit.Object) bool { return refusal.Names(obj) != nil }
 
 // skipsTeardown reports whether a deletion of obj goes ahead without the controller's Observe, Plan and Teardown.
-func (b base[T, S]) skipsTeardown(obj T, c access.Cluster) bool {
-	if b.standalone(obj, c) {
+func (b base[T, S]) skipsTeardown(obj T, cluster access.Cluster) bool {
+	if b.standalone(obj, cluster) {
 		return false
 	}
 	_, sparesProvider := b.ctl.(SparesProvider)
-	belongsToProvider := c.External() && !sparesProvider
-	return belongsToProvider || nothingToTearDown(c)
+	belongsToProvider := cluster.External() && !sparesProvider
+	return belongsToProvider || nothingToTearDown(cluster)
 }
 
 // standalone reports whether obj is reconciled without waiting for the cluster or probing Ceph.
-func (b base[T, S]) standalone(obj T, c access.Cluster) bool {
-	if _, ok := b.ctl.(ProfileOnly); ok && c.External() {
-		return deleting(obj) || c.StartupWait() == nil
+func (b base[T, S]) standalone(obj T, cluster access.Cluster) bool {
+	if _, ok := b.ctl.(ProfileOnly); ok && cluster.External() {
+		return deleting(obj) || cluster.StartupWait() == nil
 	}
-	s, ok := b.ctl.(Standalone[T])
-	return ok && s.Standalone(obj)
+	ctl, ok := b.ctl.(Standalone[T])
+	return ok && ctl.Standalone(obj)
 }
 
 // open reads live during a deletion, where a stale "no cluster" would drop the finalizer.
@@ -197,82 +205,88 @@ func deleting(obj kit.Object) bool { return !obj.GetDeletionTimestamp().IsZero()
 
 // awaitCluster returns a wait if obj cannot be reconciled in the cluster. Teardown continues in a cluster
 // that is being deleted, because that deletion waits for it.
-func awaitCluster(obj kit.Object, c access.Cluster) error {
-	w := c.Blocked()
-	if deleting(obj) && !nothingToTearDown(c) {
-		w = c.StartupWait()
+func awaitCluster(obj kit.Object, cluster access.Cluster) error {
+	wait := cluster.Blocked()
+	if deleting(obj) && !nothingToTearDown(cluster) {
+		wait = cluster.StartupWait()
 	}
-	if w != nil {
-		return kit.Waiting(*w)
+	if wait != nil {
+		return kit.Waiting(*wait)
 	}
 	return nil
 }
 
 // nothingToTearDown reports whether a deletion leaves Ceph alone: the cluster is absent, being
 // destroyed, has never run, or is external and is being deleted or may not be changed.
-func nothingToTearDown(c access.Cluster) bool {
-	cl := c.Object
+func nothingToTearDown(cluster access.Cluster) bool {
+	cl := cluster.Object
 	if cl == nil {
 		return true
 	}
-	if c.External() {
-		return deleting(cl) || c.ProviderChangeBlocker() != nil
+	if cluster.External() {
+		return deleting(cl) || cluster.ProviderChangeBlocker() != nil
 	}
+
 	neverRan := access.NeverRan(cl)
 	if deleting(cl) {
 		return neverRan || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()
 	}
-	return neverRan && !c.HasMons()
+	return neverRan && !cluster.HasMons()
 }
 
 // probe checks that the mons respond. A failure is shared like a value, so that a thousand objects
 // do not each wait for their own timeout.
-func probe(ctx context.Context, c access.Cluster) error {
-	type result struct{ err error }
+func probe(ctx context.Context, cluster access.Cluster) error {
 	timeout := probeTimeout
-	if c.External() {
+	if cluster.External() {
 		timeout = access.ProviderTimeout
 	}
-	r, err := ceph.Shared(ctx, c.Recent(), "fsid", func(ctx context.Context, c ceph.Commander) (result, error) {
+
+	// The error of the ping travels in the value, because ceph.Shared does not share errors.
+	type result struct{ err error }
+	outcome, err := ceph.Shared(ctx, cluster.Recent(), "fsid", func(ctx context.Context, c ceph.Commander) (result, error) {
 		err := status.New(ceph.WithTimeout(c, timeout)).Ping(ctx)
 		return result{err}, ctx.Err()
 	})
-	return cmp.Or(err, r.err)
+	return cmp.Or(err, outcome.err)
 }
 
 // awaitCeph turns a missing reply, or a provider's denial, into a wait.
-func awaitCeph(c access.Cluster, err error) error {
-	if c.External() && ceph.Errno(err) == syscall.EACCES {
-		return kit.Waiting(*c.ProviderFailed(err))
+func awaitCeph(cluster access.Cluster, err error) error {
+	if cluster.External() && ceph.Errno(err) == syscall.EACCES {
+		return kit.Waiting(*cluster.ProviderFailed(err))
 	}
 	if !ceph.Unreachable(err) {
 		return err
 	}
 	return kit.Waiting(kit.Wait{Reason: ReasonUnreachable, Message: "Ceph does not answer: " + err.Error(), For: 5 * time.Second,
-		Hint: "run kubectl castellan -n " + c.Pods.Namespace + " why cluster if this lasts"})
+		Hint: "run kubectl castellan -n " + cluster.Pods.Namespace + " why cluster if this lasts"})
 }
 
 // Plan implements kit.Controller.
-func (b base[T, S]) Plan(obj T, s state[S]) kit.Plan {
+func (b base[T, S]) Plan(obj T, current state[S]) kit.Plan {
 	if err := refusal.Names(obj); err != nil {
 		return kit.Plan{Err: Refuse(err)}
 	}
-	if deleting(obj) && b.skipsTeardown(obj, s.cluster) {
+	if deleting(obj) && b.skipsTeardown(obj, current.cluster) {
 		return kit.Plan{} // only a controller with PlanWhileBlocked plans during a deletion
 	}
-	p := b.ctl.Plan(obj, s.cluster, s.observed)
-	if _, ok := b.ctl.(ProfileOnly); ok && s.cluster.External() {
-		p.Next = access.ImportPoll
+
+	plan := b.ctl.Plan(obj, current.cluster, current.observed)
+	if _, ok := b.ctl.(ProfileOnly); ok && current.cluster.External() {
+		plan.Next = access.ImportPoll
 	}
-	reportsIgnored := slices.ContainsFunc(p.Conditions, func(c kit.Condition) bool { return c.Type == names.ConditionSettingsIgnored })
+
+	reportsIgnored := slices.ContainsFunc(plan.Conditions, func(c kit.Condition) bool { return c.Type == names.ConditionSettingsIgnored })
 	if !b.secondary && !reportsIgnored {
-		p.Conditions = append(p.Conditions, ignoredSettings(obj))
+		plan.Conditions = append(plan.Conditions, ignoredSettings(obj))
 	}
-	if !b.secondary && !deleting(obj) && p.Wait == nil {
-		p.Wait = awaitMirroring(obj)
+	if !b.secondary && !deleting(obj) && plan.Wait == nil {
+		plan.Wait = awaitMirroring(obj)
 	}
-	p.Next = cmp.Or(p.Next, resync)
-	return p
+
+	plan.Next = cmp.Or(plan.Next, resync)
+	return plan
 }
 
 // ignoredSettings returns the condition that lists the fields without effect, which is absent if there are none.
@@ -287,38 +301,39 @@ func ignoredSettings(obj kit.Object) kit.Condition {
 }
 
 // Teardown implements kit.Controller.
-func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
-	p := b.teardown(obj, s)
-	if !s.cluster.External() {
-		return p
+func (b base[T, S]) Teardown(obj T, current state[S]) kit.Plan {
+	plan := b.teardown(obj, current)
+	if !current.cluster.External() {
+		return plan
 	}
 
 	if storage := storageOf(obj); storage != "" {
-		p.FinalEvents = append(p.FinalEvents, KeptByProvider(storage))
-	} else if b.skipsTeardown(obj, s.cluster) {
-		p.FinalEvents = append(p.FinalEvents, KeptByProvider("any user of this resource"))
+		plan.FinalEvents = append(plan.FinalEvents, KeptByProvider(storage))
+	} else if b.skipsTeardown(obj, current.cluster) {
+		plan.FinalEvents = append(plan.FinalEvents, KeptByProvider("any user of this resource"))
 	}
-	return p
+	return plan
 }
 
 // teardown returns the controller's Teardown, or what replaces it.
-func (b base[T, S]) teardown(obj T, s state[S]) kit.Plan {
+func (b base[T, S]) teardown(obj T, current state[S]) kit.Plan {
 	if hasRefusedName(obj) {
 		return kit.Plan{} // whatever Ceph has under that name stays
 	}
-	if !b.skipsTeardown(obj, s.cluster) {
-		return b.ctl.Teardown(obj, s.cluster, s.observed)
+	if !b.skipsTeardown(obj, current.cluster) {
+		return b.ctl.Teardown(obj, current.cluster, current.observed)
 	}
-	var p kit.Plan
-	if r, ok := b.ctl.(Releaser[T]); ok {
-		p = r.Release(obj)
+
+	var plan kit.Plan
+	if releaser, ok := b.ctl.(Releaser[T]); ok {
+		plan = releaser.Release(obj)
 	}
-	if cl := s.cluster.Object; cl != nil && cl.Namespace == obj.GetNamespace() {
+	if cl := current.cluster.Object; cl != nil && cl.Namespace == obj.GetNamespace() {
 		// As the Heir, the CephCluster takes over what obj owns, so that obj's daemons run until the cluster is gone.
 		// Volumes may still block the deletion of the cluster, and need those daemons.
-		p.Heir = new(names.CoOwner(cl, cephv1.SchemeGroupVersion.WithKind("CephCluster")))
+		plan.Heir = new(names.CoOwner(cl, cephv1.SchemeGroupVersion.WithKind("CephCluster")))
 	}
-	return p
+	return plan
 }
 
 // Do implements kit.Doer.
@@ -327,20 +342,23 @@ func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
 	if err != nil {
 		return err
 	}
+
 	_, needsCeph := action.(access.Action)
-	if d, ok := b.ctl.(Doer[T]); ok && !needsCeph && b.standalone(obj, cluster) {
-		return d.Do(ctx, obj, cluster, action)
+	if doer, ok := b.ctl.(Doer[T]); ok && !needsCeph && b.standalone(obj, cluster) {
+		return doer.Do(ctx, obj, cluster, action)
 	}
+
 	if err := awaitCluster(obj, cluster); err != nil {
 		return err
 	}
+
 	// The action may change Ceph through RADOS or a tool, which the Commander does not see.
 	defer cluster.Recent().Invalidate()
-	if a, ok := action.(access.Action); ok {
-		return awaitCeph(cluster, a.Do(ctx, cluster.Ceph))
+	if cephAction, ok := action.(access.Action); ok {
+		return awaitCeph(cluster, cephAction.Do(ctx, cluster.Ceph))
 	}
-	if d, ok := b.ctl.(Doer[T]); ok {
-		return awaitCeph(cluster, d.Do(ctx, obj, cluster, action))
+	if doer, ok := b.ctl.(Doer[T]); ok {
+		return awaitCeph(cluster, doer.Do(ctx, obj, cluster, action))
 	}
 	return fmt.Errorf("unknown action %T", action)
 }
@@ -356,13 +374,14 @@ func (b base[T, S]) Confirm(ctx context.Context, obj T, check kit.Check) (*kit.W
 			return nil, err
 		}
 	}
-	var w *kit.Wait
-	if k, ok := check.(access.Check); ok {
-		w, err = k.Confirm(ctx, cluster.Ceph)
-	} else if c, ok := b.ctl.(Confirmer[T]); ok {
-		w, err = c.Confirm(ctx, obj, cluster, check)
+
+	var wait *kit.Wait
+	if cephCheck, ok := check.(access.Check); ok {
+		wait, err = cephCheck.Confirm(ctx, cluster.Ceph)
+	} else if confirmer, ok := b.ctl.(Confirmer[T]); ok {
+		wait, err = confirmer.Confirm(ctx, obj, cluster, check)
 	} else {
 		err = fmt.Errorf("unknown check %T", check)
 	}
-	return w, awaitCeph(cluster, err)
+	return wait, awaitCeph(cluster, err)
 }

@@ -87,6 +87,7 @@ func toChildren(kind kit.Object) kube.MapFunc {
 		if err != nil {
 			return nil // the cache has not synced; its initial list enqueues every object
 		}
+
 		var keys []kit.Key
 		for _, obj := range objs {
 			if ClusterNamespace(obj) == changed.GetNamespace() {

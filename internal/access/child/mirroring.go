@@ -46,6 +46,7 @@ func awaitMirroring(obj kit.Object) *kit.Wait {
 	if !enabled && condition == nil {
 		return nil
 	}
+
 	notYetObserved := condition == nil || condition.ObservedGeneration < obj.GetGeneration()
 	if notYetObserved {
 		return &kit.Wait{Reason: kit.ReasonInProgress, Message: "spec.mirroring is being applied", For: 5 * time.Second}

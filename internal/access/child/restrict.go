@@ -22,31 +22,32 @@ func CheckPods(s settings.Children, spec any) error {
 	return checkField(strings.Fields(strings.ReplaceAll(s.AllowedImages, ",", " ")), "spec", reflect.ValueOf(spec))
 }
 
-func checkField(allowed []string, path string, v reflect.Value) error {
+func checkField(allowed []string, path string, value reflect.Value) error {
 	const refused = "is refused by the operator setting CASTELLAN_RESTRICT_CHILD_PODS; remove it"
-	v = reflect.Indirect(v)
-	switch v.Kind() {
+	value = reflect.Indirect(value)
+	switch value.Kind() {
 	case reflect.String:
 		isImage := strings.HasSuffix(strings.ToLower(path), "image")
-		if isImage && v.String() != "" && !slices.Contains(allowed, v.String()) {
-			return kit.Terminal(path, "%q %s, or add it to CASTELLAN_ALLOWED_CHILD_IMAGES", v.String(), refused)
+		if isImage && value.String() != "" && !slices.Contains(allowed, value.String()) {
+			return kit.Terminal(path, "%q %s, or add it to CASTELLAN_ALLOWED_CHILD_IMAGES", value.String(), refused)
 		}
 	case reflect.Slice:
-		for i := range v.Len() {
-			if err := checkField(allowed, fmt.Sprintf("%s[%d]", path, i), v.Index(i)); err != nil {
+		for i := range value.Len() {
+			if err := checkField(allowed, fmt.Sprintf("%s[%d]", path, i), value.Index(i)); err != nil {
 				return err
 			}
 		}
 	case reflect.Struct:
-		switch v.Type() {
+		switch value.Type() {
 		case reflect.TypeFor[corev1.HostPathVolumeSource]():
 			return kit.Terminal(path, refused+" together with its mount, or use another kind of volume")
 		case reflect.TypeFor[corev1.ExecAction]():
 			return kit.Terminal(path, refused)
 		}
-		for i := range v.NumField() {
-			name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ",")
-			if err := checkField(allowed, strings.TrimSuffix(path+"."+name, "."), v.Field(i)); err != nil {
+
+		for i := range value.NumField() {
+			name, _, _ := strings.Cut(value.Type().Field(i).Tag.Get("json"), ",")
+			if err := checkField(allowed, strings.TrimSuffix(path+"."+name, "."), value.Field(i)); err != nil {
 				return err
 			}
 		}

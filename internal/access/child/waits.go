@@ -54,24 +54,25 @@ func Refuse(err error) error {
 }
 
 // RequireModules returns the plan that enables mgr modules. It has a wait until all are enabled.
-func RequireModules(cl *cephv1.CephCluster, have mgr.Modules, names ...string) (p kit.Plan) {
+func RequireModules(cl *cephv1.CephCluster, have mgr.Modules, names ...string) (plan kit.Plan) {
 	for _, name := range names {
 		if have.On(name) {
 			continue
 		}
+
 		disabledInSpec := slices.ContainsFunc(cl.Spec.Mgr.Modules, func(m cephv1.Module) bool { return m.Name == name && !m.Enabled })
 		canRun := slices.ContainsFunc(have.Disabled, func(m mgr.ModuleStatus) bool { return m.Name == name && m.CanRun })
 		switch {
 		case disabledInSpec:
-			p.Await(Blocked(ReasonModule, "mgr module "+name+" is disabled", "set enabled to true for it in spec.mgr.modules of the CephCluster"))
+			plan.Await(Blocked(ReasonModule, "mgr module "+name+" is disabled", "set enabled to true for it in spec.mgr.modules of the CephCluster"))
 		case !canRun:
-			p.Await(Blocked(ReasonModule, "no mgr can run module "+name, "set spec.cephVersion.image of the CephCluster to an image that has it"))
+			plan.Await(Blocked(ReasonModule, "no mgr can run module "+name, "set spec.cephVersion.image of the CephCluster to an image that has it"))
 		default:
-			p.Do = append(p.Do, mgr.EnableModule(name, false))
-			p.Await(&kit.Wait{Reason: ReasonModule, Message: "enabling mgr module " + name, For: time.Second})
+			plan.Do = append(plan.Do, mgr.EnableModule(name, false))
+			plan.Await(&kit.Wait{Reason: ReasonModule, Message: "enabling mgr module " + name, For: time.Second})
 		}
 	}
-	return p
+	return plan
 }
 
 // ModuleFailed returns the wait for a failed query of a mgr module. That is normal for some seconds
@@ -99,10 +100,11 @@ func (r Refusable) Do(ctx context.Context, c ceph.Commander) error {
 	if errno == 0 || !expected {
 		return err
 	}
+
 	if r.Hint == "" {
 		return nil
 	}
-	w := Blocked(ReasonRefused, r.What+": "+err.Error(), r.Hint)
-	w.Refused = true
-	return kit.Waiting(*w)
+	wait := Blocked(ReasonRefused, r.What+": "+err.Error(), r.Hint)
+	wait.Refused = true
+	return kit.Waiting(*wait)
 }
