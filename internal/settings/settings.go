@@ -121,7 +121,7 @@ var rookDefaults = map[string]string{
 
 // Parse reads the ConfigMap's data. Problems are sorted by key.
 func Parse(data map[string]string) (Settings, []Problem) {
-	s := Default()
+	result := Default()
 	var problems []Problem
 	for _, key := range slices.Sorted(maps.Keys(data)) {
 		value := strings.TrimSpace(data[key])
@@ -131,7 +131,8 @@ func Parse(data map[string]string) (Settings, []Problem) {
 			}
 			continue
 		}
-		set, known := s.setter(key)
+
+		set, known := result.setter(key)
 		if !known {
 			problems = append(problems, Problem{key, "this key is not known; the value is not used"})
 			continue
@@ -139,6 +140,7 @@ func Parse(data map[string]string) (Settings, []Problem) {
 		if value == "" {
 			continue
 		}
+
 		err := set(value)
 		if limit, ok := errors.AsType[aboveLimit](err); ok {
 			_ = set(strconv.FormatInt(int64(limit), 10)) // the limit is valid
@@ -147,7 +149,7 @@ func Parse(data map[string]string) (Settings, []Problem) {
 			problems = append(problems, Problem{key, err.Error() + "; the default is used"})
 		}
 	}
-	return s, problems
+	return result, problems
 }
 
 // Merge returns data, the ConfigMap's, completed with the settings among env, the operator's
