@@ -30,7 +30,8 @@ func (c Config) Provider() string { return cmp.Or(c.Details["KMS_PROVIDER"], Sec
 
 // String names the service and omits the credentials.
 func (c Config) String() string {
-	address, ok := map[string]string{Vault: "VAULT_ADDR", KMIP: "KMIP_ENDPOINT", Azure: "AZURE_VAULT_URL", IBM: "IBM_KP_SERVICE_INSTANCE_ID"}[c.Provider()]
+	addressKeys := map[string]string{Vault: "VAULT_ADDR", KMIP: "KMIP_ENDPOINT", Azure: "AZURE_VAULT_URL", IBM: "IBM_KP_SERVICE_INSTANCE_ID"}
+	address, ok := addressKeys[c.Provider()]
 	if !ok {
 		return "Kubernetes Secrets"
 	}
@@ -54,51 +55,70 @@ func Resolve(details map[string]string, tokenSecret string, secret func(name str
 	if len(details) == 0 {
 		return Config{}, nil
 	}
-	c := Config{Details: maps.Clone(details)}
-	for k, v := range c.Details {
-		c.Details[k] = strings.TrimSpace(v)
+
+	config := Config{Details: maps.Clone(details)}
+	for k, v := range config.Details {
+		config.Details[k] = strings.TrimSpace(v)
 	}
-	r := resolver{details: c.Details, secret: secret}
-	credential := func(key string) []byte { return r.read("tokenSecretName", tokenSecret, key) }
-	r.require("KMS_PROVIDER")
-	r.oneOf("KMS_PROVIDER", Vault, KMIP, Azure, IBM)
-	switch c.Provider() {
+
+	checker := resolver{details: config.Details, secret: secret}
+	credential := func(key string) []byte { return checker.read("tokenSecretName", tokenSecret, key) }
+	checker.require("KMS_PROVIDER")
+	checker.oneOf("KMS_PROVIDER", Vault, KMIP, Azure, IBM)
+
+	switch config.Provider() {
 	case Vault:
-		r.require("VAULT_ADDR")
-		r.url("VAULT_ADDR")
-		r.oneOf("VAULT_SECRET_ENGINE", "kv")
-		r.oneOf("VAULT_BACKEND", "v1", "v2")
-		r.oneOf("VAULT_AUTH_METHOD", "token", "kubernetes")
-		r.check("VAULT_CAPATH", "is not supported; use VAULT_CACERT", func(string) bool { return false })
-		r.check("VAULT_SKIP_VERIFY", "must be true or false", func(v string) bool { _, err := strconv.ParseBool(v); return err == nil })
-		if c.Details["VAULT_AUTH_METHOD"] == "kubernetes" && tokenSecret == "" {
-			r.require("VAULT_AUTH_KUBERNETES_ROLE")
+		checker.require("VAULT_ADDR")
+		checker.url("VAULT_ADDR")
+		checker.oneOf("VAULT_SECRET_ENGINE", "kv")
+		checker.oneOf("VAULT_BACKEND", "v1", "v2")
+		checker.oneOf("VAULT_AUTH_METHOD", "token", "kubernetes")
+		checker.check("VAULT_CAPATH", "is not supported; use VAULT_CACERT", func(string) bool { return false })
+		checker.check("VAULT_SKIP_VERIFY", "must be true or false", isBool)
+
+		if config.Details["VAULT_AUTH_METHOD"] == "kubernetes" && tokenSecret == "" {
+			checker.require("VAULT_AUTH_KUBERNETES_ROLE")
 		} else {
-			c.Token = strings.TrimSpace(string(credential("token")))
+			config.Token = strings.TrimSpace(string(credential("token")))
 		}
-		c.CA = r.named("VAULT_CACERT", "cert")
-		c.Cert = r.named("VAULT_CLIENT_CERT", "cert")
-		c.Key = r.named("VAULT_CLIENT_KEY", "key")
+		config.CA = checker.named("VAULT_CACERT", "cert")
+		config.Cert = checker.named("VAULT_CLIENT_CERT", "cert")
+		config.Key = checker.named("VAULT_CLIENT_KEY", "key")
 	case KMIP:
-		r.require("KMIP_ENDPOINT")
-		r.check("KMIP_ENDPOINT", "must be host:port", func(v string) bool { _, _, err := net.SplitHostPort(v); return err == nil })
+		checker.require("KMIP_ENDPOINT")
+		checker.check("KMIP_ENDPOINT", "must be host:port", isHostPort)
 		for _, key := range []string{"READ_TIMEOUT", "WRITE_TIMEOUT"} {
-			r.check(key, "must be 1 to 255 seconds", func(v string) bool { n, err := strconv.ParseUint(v, 10, 8); return err == nil && n > 0 })
+			checker.check(key, "must be 1 to 255 seconds", isTimeout)
 		}
-		c.CA = credential("CA_CERT")
-		c.Cert = credential("CLIENT_CERT")
-		c.Key = credential("CLIENT_KEY")
+		config.CA = credential("CA_CERT")
+		config.Cert = credential("CLIENT_CERT")
+		config.Key = credential("CLIENT_KEY")
 	case Azure:
-		r.require("AZURE_VAULT_URL", "AZURE_CLIENT_ID", "AZURE_TENANT_ID", "AZURE_CERT_SECRET_NAME")
-		r.url("AZURE_VAULT_URL")
-		c.Cert = r.named("AZURE_CERT_SECRET_NAME", "CLIENT_CERT")
+		checker.require("AZURE_VAULT_URL", "AZURE_CLIENT_ID", "AZURE_TENANT_ID", "AZURE_CERT_SECRET_NAME")
+		checker.url("AZURE_VAULT_URL")
+		config.Cert = checker.named("AZURE_CERT_SECRET_NAME", "CLIENT_CERT")
 	case IBM:
-		r.require("IBM_KP_SERVICE_INSTANCE_ID")
-		r.url("IBM_KP_BASE_URL")
-		r.url("IBM_KP_TOKEN_URL")
-		c.Token = strings.TrimSpace(string(credential("IBM_KP_SERVICE_API_KEY")))
+		checker.require("IBM_KP_SERVICE_INSTANCE_ID")
+		checker.url("IBM_KP_BASE_URL")
+		checker.url("IBM_KP_TOKEN_URL")
+		config.Token = strings.TrimSpace(string(credential("IBM_KP_SERVICE_API_KEY")))
 	}
-	return c, r.err
+	return config, checker.err
+}
+
+func isBool(value string) bool {
+	_, err := strconv.ParseBool(value)
+	return err == nil
+}
+
+func isHostPort(value string) bool {
+	_, _, err := net.SplitHostPort(value)
+	return err == nil
+}
+
+func isTimeout(value string) bool {
+	seconds, err := strconv.ParseUint(value, 10, 8)
+	return err == nil && seconds > 0
 }
 
 // resolver keeps the first error.
@@ -154,6 +174,7 @@ func (r *resolver) read(field, name, key string) []byte {
 	if r.secret == nil {
 		return nil
 	}
+
 	data, err := r.secret(name)
 	if err != nil {
 		r.fail(field, err.Error())

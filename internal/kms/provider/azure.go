@@ -24,18 +24,20 @@ type azure struct {
 	loginErr error
 }
 
-func dialAzure(c kms.Config, transport *http.Client) (kms.Store, error) {
-	certs, key, err := azidentity.ParseCertificates(c.Cert, nil)
+func dialAzure(config kms.Config, transport *http.Client) (kms.Store, error) {
+	certs, key, err := azidentity.ParseCertificates(config.Cert, nil)
 	if err != nil {
 		return nil, fmt.Errorf("loading CLIENT_CERT: %w", err)
 	}
+
 	options := azcore.ClientOptions{Transport: transport, Retry: policy.RetryOptions{MaxRetries: -1}}
-	credential, err := azidentity.NewClientCertificateCredential(c.Details["AZURE_TENANT_ID"], c.Details["AZURE_CLIENT_ID"], certs, key,
+	credential, err := azidentity.NewClientCertificateCredential(config.Details["AZURE_TENANT_ID"], config.Details["AZURE_CLIENT_ID"], certs, key,
 		&azidentity.ClientCertificateCredentialOptions{ClientOptions: options})
 	if err != nil {
 		return nil, err
 	}
-	client, err := azsecrets.NewClient(c.Details["AZURE_VAULT_URL"], credential, &azsecrets.ClientOptions{ClientOptions: options})
+
+	client, err := azsecrets.NewClient(config.Details["AZURE_VAULT_URL"], credential, &azsecrets.ClientOptions{ClientOptions: options})
 	if err != nil {
 		return nil, err
 	}
@@ -46,14 +48,15 @@ var entraCode = regexp.MustCompile(`AADSTS\d+[^."]*`)
 
 // shorten drops the response bodies, which have timestamps and trace IDs, from the library's errors.
 func (a *azure) shorten(err error) error {
-	if e, ok := errors.AsType[*azcore.ResponseError](err); ok {
-		if e.ErrorCode == "SecretNotFound" {
+	if response, ok := errors.AsType[*azcore.ResponseError](err); ok {
+		if response.ErrorCode == "SecretNotFound" {
 			return kms.ErrNotFound
 		}
-		return fmt.Errorf("HTTP %d: %s", e.StatusCode, e.ErrorCode)
+		return fmt.Errorf("HTTP %d: %s", response.StatusCode, response.ErrorCode)
 	}
-	if e, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok {
-		if code := entraCode.FindString(e.Error()); code != "" {
+
+	if login, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok {
+		if code := entraCode.FindString(login.Error()); code != "" {
 			err = errors.New("logging in: " + code)
 		}
 		a.loginErr = err
@@ -65,6 +68,7 @@ func (a *azure) Get(ctx context.Context, ref kms.Ref) (key, id string, err error
 	if a.loginErr != nil {
 		return "", "", a.loginErr
 	}
+
 	got, err := a.client.GetSecret(ctx, kms.Prefix+ref.Name, "", nil)
 	if err != nil {
 		return "", "", a.shorten(err)
@@ -72,6 +76,7 @@ func (a *azure) Get(ctx context.Context, ref kms.Ref) (key, id string, err error
 	if got.Value != nil {
 		key = *got.Value
 	}
+
 	// The provider azure-kv of libopenstorage/secrets reads plain text, but writes a JSON object.
 	var fields map[string]any
 	if json.Unmarshal([]byte(key), &fields) == nil {

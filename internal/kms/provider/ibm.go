@@ -37,20 +37,22 @@ type ibmKey struct {
 	Payload []byte `json:"payload"`
 }
 
-func dialIBM(ctx context.Context, c kms.Config, client *http.Client) (kms.Store, error) {
+func dialIBM(ctx context.Context, config kms.Config, client *http.Client) (kms.Store, error) {
 	login := clientcredentials.Config{
-		TokenURL: cmp.Or(c.Details["IBM_KP_TOKEN_URL"], "https://iam.cloud.ibm.com/identity/token"), AuthStyle: oauth2.AuthStyleInParams,
-		EndpointParams: url.Values{"grant_type": {"urn:ibm:params:oauth:grant-type:apikey"}, "apikey": {c.Token}},
+		TokenURL: cmp.Or(config.Details["IBM_KP_TOKEN_URL"], "https://iam.cloud.ibm.com/identity/token"), AuthStyle: oauth2.AuthStyleInParams,
+		EndpointParams: url.Values{"grant_type": {"urn:ibm:params:oauth:grant-type:apikey"}, "apikey": {config.Token}},
 	}
+
 	token, err := login.Token(context.WithValue(ctx, oauth2.HTTPClient, client))
-	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		err = fmt.Errorf("HTTP %d", e.Response.StatusCode)
+	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
+		err = fmt.Errorf("HTTP %d", refusal.Response.StatusCode)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("logging in with IBM_KP_SERVICE_API_KEY: %w", err)
 	}
-	base := strings.TrimSuffix(cmp.Or(c.Details["IBM_KP_BASE_URL"], "https://us-south.kms.cloud.ibm.com"), "/")
-	return &ibm{client, token, base + "/api/v2/keys", c.Details["IBM_KP_SERVICE_INSTANCE_ID"]}, nil
+
+	base := strings.TrimSuffix(cmp.Or(config.Details["IBM_KP_BASE_URL"], "https://us-south.kms.cloud.ibm.com"), "/")
+	return &ibm{client, token, base + "/api/v2/keys", config.Details["IBM_KP_SERVICE_INSTANCE_ID"]}, nil
 }
 
 func (k *ibm) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
@@ -61,11 +63,13 @@ func (k *ibm) call(ctx context.Context, method, path string, body []byte) ([]byt
 	k.token.SetAuthHeader(req)
 	req.Header.Set("Bluemix-Instance", k.instance)
 	req.Header.Set("Content-Type", ibmKeyType)
+
 	resp, err := k.client.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	switch {
 	case path != "" && (resp.StatusCode == http.StatusNotFound || resp.StatusCode == http.StatusGone):
 		return nil, kms.ErrNotFound
@@ -77,12 +81,14 @@ func (k *ibm) call(ctx context.Context, method, path string, body []byte) ([]byt
 
 func (k *ibm) find(ctx context.Context, alias string) (ibmKey, error) {
 	body, err := k.call(ctx, http.MethodGet, "/"+url.PathEscape(alias), nil)
+	if err != nil {
+		return ibmKey{}, err
+	}
+
 	var reply struct {
 		Resources []ibmKey `json:"resources"`
 	}
 	switch {
-	case err != nil:
-		return ibmKey{}, err
 	case json.Unmarshal(body, &reply) != nil || len(reply.Resources) != 1:
 		return ibmKey{}, errors.New("the reply is not a key")
 	case reply.Resources[0].State == ibmDestroyed:

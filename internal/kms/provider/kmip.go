@@ -22,16 +22,17 @@ type kmipStore struct {
 	certificate kms.Validity
 }
 
-func dialKMIP(ctx context.Context, c kms.Config) (kms.Store, error) {
-	config, certificate, err := tlsConfig(c, c.Details["TLS_SERVER_NAME"])
+func dialKMIP(ctx context.Context, settings kms.Config) (kms.Store, error) {
+	config, certificate, err := tlsConfig(settings, settings.Details["TLS_SERVER_NAME"])
 	if err != nil {
 		return nil, err
 	}
+
 	// A request is one write and one read, and the library has one deadline for both.
 	var limit time.Duration
 	for _, key := range []string{"WRITE_TIMEOUT", "READ_TIMEOUT"} {
-		d, _ := time.ParseDuration(c.Details[key] + "s")
-		limit += cmp.Or(d, timeout)
+		part, _ := time.ParseDuration(settings.Details[key] + "s")
+		limit += cmp.Or(part, timeout)
 	}
 	exchange := func(next kmipclient.Next, ctx context.Context, req *kmip.RequestMessage) (*kmip.ResponseMessage, error) {
 		ctx, cancel := context.WithTimeout(ctx, limit)
@@ -42,9 +43,10 @@ func dialKMIP(ctx context.Context, c kms.Config) (kms.Store, error) {
 		}
 		return resp, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	client, err := kmipclient.DialContext(ctx, c.Details["KMIP_ENDPOINT"],
+	client, err := kmipclient.DialContext(ctx, settings.Details["KMIP_ENDPOINT"],
 		kmipclient.WithTlsConfig(config), kmipclient.EnforceVersion(kmip.V1_4), kmipclient.WithMiddlewares(exchange))
 	if err != nil {
 		return nil, err
@@ -77,6 +79,7 @@ func (k *kmipStore) Get(ctx context.Context, ref kms.Ref) (key, id string, err e
 		}
 		ref.ID = ids[0]
 	}
+
 	got, err := k.client.Get(ref.ID).ExecContext(ctx)
 	if err != nil {
 		return "", "", err
@@ -85,6 +88,7 @@ func (k *kmipStore) Get(ctx context.Context, ref kms.Ref) (key, id string, err e
 	if !ok || symmetric.KeyBlock.KeyValue == nil {
 		return "", "", fmt.Errorf("object %s is not an exportable symmetric key", ref.ID)
 	}
+
 	material, err := symmetric.KeyBlock.GetBytes()
 	return passphrase(material), ref.ID, err
 }

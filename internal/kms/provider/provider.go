@@ -45,18 +45,19 @@ func httpClient(config *tls.Config) *http.Client {
 }
 
 // tlsConfig also returns the validity of the client certificate.
-func tlsConfig(c kms.Config, serverName string) (*tls.Config, kms.Validity, error) {
+func tlsConfig(settings kms.Config, serverName string) (*tls.Config, kms.Validity, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: serverName}
-	if c.CA != nil {
+	if settings.CA != nil {
 		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(c.CA) {
+		if !config.RootCAs.AppendCertsFromPEM(settings.CA) {
 			return nil, kms.Validity{}, errors.New("the CA certificate is not valid PEM")
 		}
 	}
-	if c.Cert == nil && c.Key == nil {
+
+	if settings.Cert == nil && settings.Key == nil {
 		return config, kms.Validity{}, nil
 	}
-	pair, err := tls.X509KeyPair(c.Cert, c.Key)
+	pair, err := tls.X509KeyPair(settings.Cert, settings.Key)
 	if err != nil {
 		return nil, kms.Validity{}, fmt.Errorf("loading the client certificate and key: %w", err)
 	}

@@ -26,15 +26,16 @@ type vault struct {
 	certificate  kms.Validity
 }
 
-func dialVault(ctx context.Context, c kms.Config, jwtFile string) (kms.Store, error) {
-	d := c.Details
-	config, certificate, err := tlsConfig(c, d["VAULT_TLS_SERVER_NAME"])
+func dialVault(ctx context.Context, settings kms.Config, jwtFile string) (kms.Store, error) {
+	details := settings.Details
+	config, certificate, err := tlsConfig(settings, details["VAULT_TLS_SERVER_NAME"])
 	if err != nil {
 		return nil, err
 	}
-	config.InsecureSkipVerify, _ = strconv.ParseBool(d["VAULT_SKIP_VERIFY"])
+	config.InsecureSkipVerify, _ = strconv.ParseBool(details["VAULT_SKIP_VERIFY"])
+
 	client, err := api.NewClient(&api.Config{
-		Address: d["VAULT_ADDR"], HttpClient: httpClient(config),
+		Address: details["VAULT_ADDR"], HttpClient: httpClient(config),
 		// A performance standby answers 412 until it has caught up with this session's writes.
 		ReadYourWrites: true, MaxRetries: 2,
 		CheckRetry: func(_ context.Context, resp *http.Response, _ error) (bool, error) {
@@ -44,42 +45,50 @@ func dialVault(ctx context.Context, c kms.Config, jwtFile string) (kms.Store, er
 	if err != nil {
 		return nil, err
 	}
+
 	// NewClient has taken a token and a namespace from the environment.
-	client.SetToken(c.Token)
-	client = client.WithNamespace(d["VAULT_NAMESPACE"])
-	v := &vault{client: client, mount: strings.Trim(cmp.Or(d["VAULT_BACKEND_PATH"], "secret"), "/"), v2: d["VAULT_BACKEND"] == "v2", certificate: certificate}
-	if c.Token == "" {
-		if err := v.login(ctx, d, jwtFile); err != nil {
-			return nil, fmt.Errorf("logging in with role %q: %w", d["VAULT_AUTH_KUBERNETES_ROLE"], vaultError(err))
+	client.SetToken(settings.Token)
+	client = client.WithNamespace(details["VAULT_NAMESPACE"])
+	session := &vault{
+		client:      client,
+		mount:       strings.Trim(cmp.Or(details["VAULT_BACKEND_PATH"], "secret"), "/"),
+		v2:          details["VAULT_BACKEND"] == "v2",
+		certificate: certificate,
+	}
+	if settings.Token == "" {
+		if err := session.login(ctx, details, jwtFile); err != nil {
+			return nil, fmt.Errorf("logging in with role %q: %w", details["VAULT_AUTH_KUBERNETES_ROLE"], vaultError(err))
 		}
 	}
 
 	// The transit engine is only for the gateways of object stores. The operator connects to it to try their token.
-	if d["VAULT_SECRET_ENGINE"] == "transit" {
-		if _, err := v.lookUpMount(ctx, "transit"); err != nil {
-			v.Close(ctx)
+	if details["VAULT_SECRET_ENGINE"] == "transit" {
+		if _, err := session.lookUpMount(ctx, "transit"); err != nil {
+			session.Close(ctx)
 			return nil, fmt.Errorf("looking up the transit engine: %w", vaultError(err))
 		}
-	} else if d["VAULT_BACKEND"] == "" {
-		if err := v.findMount(ctx); err != nil {
-			v.Close(ctx)
-			return nil, fmt.Errorf("looking up VAULT_BACKEND_PATH %q: %w", v.mount, vaultError(err))
+	} else if details["VAULT_BACKEND"] == "" {
+		if err := session.findMount(ctx); err != nil {
+			session.Close(ctx)
+			return nil, fmt.Errorf("looking up VAULT_BACKEND_PATH %q: %w", session.mount, vaultError(err))
 		}
 	}
-	return v, nil
+	return session, nil
 }
 
-func (v *vault) login(ctx context.Context, d map[string]string, jwtFile string) error {
+func (v *vault) login(ctx context.Context, details map[string]string, jwtFile string) error {
 	jwt, err := os.ReadFile(jwtFile) //nolint:gosec // the pod's ServiceAccount token
 	if err != nil {
 		return err
 	}
-	s, err := v.client.Logical().WriteWithContext(ctx, path.Join("auth", cmp.Or(d["VAULT_AUTH_MOUNT_PATH"], "kubernetes"), "login"),
-		map[string]any{"role": d["VAULT_AUTH_KUBERNETES_ROLE"], "jwt": string(jwt)})
-	if err != nil || s == nil || s.Auth == nil {
+
+	reply, err := v.client.Logical().WriteWithContext(ctx, path.Join("auth", cmp.Or(details["VAULT_AUTH_MOUNT_PATH"], "kubernetes"), "login"),
+		map[string]any{"role": details["VAULT_AUTH_KUBERNETES_ROLE"], "jwt": string(jwt)})
+	if err != nil || reply == nil || reply.Auth == nil {
 		return cmp.Or(err, errors.New("the reply has no token"))
 	}
-	v.client.SetToken(s.Auth.ClientToken)
+
+	v.client.SetToken(reply.Auth.ClientToken)
 	v.loggedIn = true
 	return nil
 }
@@ -95,14 +104,20 @@ func (v *vault) lookUpMount(ctx context.Context, mount string) (*api.Secret, err
 
 // findMount detects the KV version.
 func (v *vault) findMount(ctx context.Context) error {
-	s, err := v.lookUpMount(ctx, v.mount)
-	// A cubbyhole would accept keys, and lose them with the token.
-	if err != nil || (s.Data["type"] != "kv" && s.Data["type"] != "generic") {
-		return cmp.Or(err, errors.New("it is not in a KV secrets engine"))
+	engine, err := v.lookUpMount(ctx, v.mount)
+	if err != nil {
+		return err
 	}
-	options, _ := s.Data["options"].(map[string]any)
+
+	// A cubbyhole would accept keys, and lose them with the token.
+	if engine.Data["type"] != "kv" && engine.Data["type"] != "generic" {
+		return errors.New("it is not in a KV secrets engine")
+	}
+
+	options, _ := engine.Data["options"].(map[string]any)
 	v.v2 = options["version"] == "2"
-	mount, _ := s.Data["path"].(string)
+
+	mount, _ := engine.Data["path"].(string)
 	if dir, ok := strings.CutPrefix(v.mount, mount); ok && mount != "" {
 		v.mount = mount
 		v.dir = dir
@@ -112,14 +127,14 @@ func (v *vault) findMount(ctx context.Context) error {
 
 // vaultError shortens the library's multi-line errors.
 func vaultError(err error) error {
-	e, ok := errors.AsType[*api.ResponseError](err)
+	response, ok := errors.AsType[*api.ResponseError](err)
 	if !ok {
 		return err
 	}
-	if e.StatusCode == http.StatusForbidden {
+	if response.StatusCode == http.StatusForbidden {
 		return errors.New("permission denied: the token has expired, is invalid or lacks the policy")
 	}
-	return fmt.Errorf("HTTP %d: %.200s", e.StatusCode, strings.Join(strings.Fields(strings.Join(e.Errors, "; ")), " "))
+	return fmt.Errorf("HTTP %d: %.200s", response.StatusCode, strings.Join(strings.Fields(strings.Join(response.Errors, "; ")), " "))
 }
 
 // path returns the API path of a key.
@@ -132,11 +147,12 @@ func (v *vault) path(name string) string {
 }
 
 func (v *vault) Get(ctx context.Context, ref kms.Ref) (key, id string, err error) {
-	s, err := v.client.Logical().ReadWithContext(ctx, v.path(ref.Name))
-	if err != nil || s == nil {
+	secret, err := v.client.Logical().ReadWithContext(ctx, v.path(ref.Name))
+	if err != nil || secret == nil {
 		return "", "", cmp.Or(vaultError(err), kms.ErrNotFound)
 	}
-	data := s.Data
+
+	data := secret.Data
 	if v.v2 {
 		data, _ = data["data"].(map[string]any)
 	}
@@ -161,15 +177,21 @@ func (v *vault) Validity(ctx context.Context) kms.Validity {
 	if v.loggedIn {
 		return v.certificate
 	}
-	s, err := v.client.Auth().Token().LookupSelfWithContext(ctx)
-	if err != nil || s == nil {
+
+	token, err := v.client.Auth().Token().LookupSelfWithContext(ctx)
+	if err != nil || token == nil {
 		return v.certificate // a token without the default policy cannot look itself up
 	}
-	until, err := time.Parse(time.RFC3339, fmt.Sprint(s.Data["expire_time"]))
-	if err != nil || (!v.certificate.Until.IsZero() && v.certificate.Until.Before(until)) {
+	until, err := time.Parse(time.RFC3339, fmt.Sprint(token.Data["expire_time"]))
+	if err != nil {
 		return v.certificate
 	}
-	ttl, _ := time.ParseDuration(fmt.Sprint(s.Data["creation_ttl"]) + "s")
+	certificateEndsFirst := !v.certificate.Until.IsZero() && v.certificate.Until.Before(until)
+	if certificateEndsFirst {
+		return v.certificate
+	}
+
+	ttl, _ := time.ParseDuration(fmt.Sprint(token.Data["creation_ttl"]) + "s")
 	return kms.Validity{From: until.Add(-ttl), Until: until}
 }
 
