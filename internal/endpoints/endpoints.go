@@ -111,6 +111,7 @@ func Index(id string) (int, error) {
 	if id == "" || len(id) > 6 {
 		return 0, fmt.Errorf("mon id %q is invalid: expected a to z, then aa, ab and so on", id)
 	}
+
 	n := 0
 	for _, c := range id {
 		if c < 'a' || c > 'z' {
@@ -118,6 +119,7 @@ func Index(id string) (int, error) {
 		}
 		n = n*26 + int(c-'a') + 1
 	}
+
 	return n - 1, nil
 }
 
@@ -131,6 +133,7 @@ func (l List) Allocate(id string) (List, error) {
 	if i <= l.MaxID {
 		return List{}, fmt.Errorf("mon id %s cannot be reused: ids up to %s are already allocated", id, ID(l.MaxID))
 	}
+
 	l = l.clone()
 	l.MaxID = i
 	l.Placing = id
@@ -144,6 +147,7 @@ func (l List) RecordJoined(joined, gone []string) List {
 	l.Joined = slices.DeleteFunc(append(l.Joined, joined...), func(id string) bool { return slices.Contains(gone, id) })
 	slices.SortFunc(l.Joined, byAge)
 	l.Joined = slices.Compact(l.Joined)
+
 	if l.Joined == nil {
 		l.Joined = []string{}
 	}
@@ -166,14 +170,16 @@ func (l List) HasJoined(id string) bool { return slices.Contains(l.Joined, id) }
 // With returns the list with mon m, or an error when its address is taken.
 func (l List) With(m Mon) (List, error) {
 	for _, id := range l.IDs() {
-		if o := l.Mons[id]; id != m.ID && o.Addr == m.Addr {
+		if other := l.Mons[id]; id != m.ID && other.Addr == m.Addr {
 			return List{}, fmt.Errorf("mon %s cannot have address %s: mon %s has it", m.ID, m.Addr, id)
 		}
 	}
+
 	i, err := Index(m.ID)
 	if err != nil {
 		return List{}, err
 	}
+
 	l = l.clone()
 	l.Mons[m.ID] = m
 	l.MaxID = max(l.MaxID, i)
@@ -189,6 +195,7 @@ func (l List) Without(id string) (List, error) {
 	if _, ok := l.Mons[id]; ok && len(l.Mons) == 1 {
 		return List{}, fmt.Errorf("cannot remove mon %s: it is the last mon endpoint", id)
 	}
+
 	l = l.clone()
 	if p := l.Mons[id].Place; p != nil && p.Name != "" {
 		if l.Former == nil {
@@ -196,6 +203,7 @@ func (l List) Without(id string) (List, error) {
 		}
 		l.Former[id] = *p
 	}
+
 	delete(l.Mons, id)
 	return l, nil
 }
@@ -229,14 +237,14 @@ func (l List) clone() List {
 func (l List) MonHost() string {
 	var hosts []string
 	for _, id := range l.IDs() {
-		a := l.Mons[id].Addr
-		v2 := "v2:" + netip.AddrPortFrom(a.Addr(), PortV2).String()
-		if a.Port() == PortV2 {
+		addr := l.Mons[id].Addr
+		v2 := "v2:" + netip.AddrPortFrom(addr.Addr(), PortV2).String()
+		if addr.Port() == PortV2 {
 			hosts = append(hosts, "["+v2+"]")
-		} else if a.Port() != PortV1 && slices.Contains(l.External, id) {
-			hosts = append(hosts, a.String()) // Ceph tries both protocols
+		} else if addr.Port() != PortV1 && slices.Contains(l.External, id) {
+			hosts = append(hosts, addr.String()) // Ceph tries both protocols
 		} else {
-			hosts = append(hosts, "["+v2+",v1:"+netip.AddrPortFrom(a.Addr(), PortV1).String()+"]")
+			hosts = append(hosts, "["+v2+",v1:"+netip.AddrPortFrom(addr.Addr(), PortV1).String()+"]")
 		}
 	}
 	return strings.Join(hosts, ",")
@@ -251,23 +259,27 @@ func (l List) Data(csi string) (map[string]string, error) {
 	if len(l.Mons) == 0 {
 		return nil, fmt.Errorf("refusing to write empty mon endpoints")
 	}
+
 	nodes := map[string]*Place{}
-	var out []string
+	var outOfQuorum []string
 	for _, id := range l.IDs() {
 		m := l.Mons[id]
 		nodes[id] = m.Place
 		if m.OutOfQuorum {
-			out = append(out, id)
+			outOfQuorum = append(outOfQuorum, id)
 		}
 	}
+
 	mapping, err := json.Marshal(map[string]any{"node": nodes})
 	if err != nil {
 		return nil, fmt.Errorf("encoding the placements of the mons: %w", err)
 	}
+
 	data := map[string]string{
 		"data": l.Pairs(), "maxMonId": strconv.Itoa(l.MaxID), "mapping": string(mapping),
-		"outOfQuorum": strings.Join(out, ","), "externalMons": strings.Join(l.External, ","),
+		"outOfQuorum": strings.Join(outOfQuorum, ","), "externalMons": strings.Join(l.External, ","),
 	}
+
 	// An absent key means "not recorded", which differs from an empty list.
 	if l.Joined != nil {
 		data[JoinedKey] = strings.Join(l.Joined, ",")
@@ -291,40 +303,46 @@ func (l List) Data(csi string) (map[string]string, error) {
 	if csi != "" {
 		data["csi-cluster-config-json"] = csi
 	}
+
 	return data, nil
 }
 
 // Parse parses the ConfigMap's data. Any invalid value is an error that names the key, because a
 // partly parsed list could cause a new mon to be created.
 func Parse(data map[string]string) (List, error) {
-	l := Empty()
-	l.Joined = nil
-	if s, noted := data[JoinedKey]; noted {
-		var err error
-		if l.Joined, err = ParseJoined(s); err != nil {
+	list := Empty()
+	list.Joined = nil
+	if joined, recorded := data[JoinedKey]; recorded {
+		ids, err := ParseJoined(joined)
+		if err != nil {
 			return List{}, fmt.Errorf("%s: %w", JoinedKey, err)
 		}
+		list.Joined = ids
 	}
-	l.Placing = data[PlacingKey]
-	if l.Placing != "" {
-		if _, err := Index(l.Placing); err != nil {
+
+	list.Placing = data[PlacingKey]
+	if list.Placing != "" {
+		if _, err := Index(list.Placing); err != nil {
 			return List{}, fmt.Errorf("%s: %w", PlacingKey, err)
 		}
 	}
-	l.CephVersion = data[VersionKey]
-	l.FailedMove = data[FailedMoveKey]
+
+	list.CephVersion = data[VersionKey]
+	list.FailedMove = data[FailedMoveKey]
 	if s := data[FormerKey]; s != "" {
-		if err := json.Unmarshal([]byte(s), &l.Former); err != nil {
+		if err := json.Unmarshal([]byte(s), &list.Former); err != nil {
 			return List{}, fmt.Errorf("%s: %w", FormerKey, err)
 		}
 	}
+
 	if s := data["maxMonId"]; s != "" {
 		n, err := strconv.Atoi(s)
 		if err != nil {
 			return List{}, fmt.Errorf("maxMonId %q is not a number", s)
 		}
-		l.MaxID = n
+		list.MaxID = n
 	}
+
 	mapping := struct {
 		Node map[string]*Place `json:"node"`
 	}{}
@@ -333,30 +351,36 @@ func Parse(data map[string]string) (List, error) {
 			return List{}, fmt.Errorf("mapping: %w", err)
 		}
 	}
-	out := split(data["outOfQuorum"])
-	l.External = split(data["externalMons"])
+
+	outOfQuorum := split(data["outOfQuorum"])
+	list.External = split(data["externalMons"])
 	for _, pair := range split(data["data"]) {
 		id, addr, ok := strings.Cut(pair, "=")
 		if !ok {
 			return List{}, fmt.Errorf("data: %q is not of the form id=address:port", pair)
 		}
+
 		i, err := Index(id)
-		if err != nil && !slices.Contains(l.External, id) {
+		if err != nil && !slices.Contains(list.External, id) {
 			return List{}, fmt.Errorf("data: %w", err)
 		}
-		ap, err := netip.ParseAddrPort(addr)
+
+		addrPort, err := netip.ParseAddrPort(addr)
 		if err != nil {
 			return List{}, fmt.Errorf("data: address of mon %s: %w", id, err)
 		}
-		if _, twice := l.Mons[id]; twice {
+
+		if _, twice := list.Mons[id]; twice {
 			return List{}, fmt.Errorf("data: mon %s is listed twice", id)
 		}
-		l.Mons[id] = Mon{ID: id, Addr: ap, Place: mapping.Node[id], OutOfQuorum: slices.Contains(out, id)}
-		if !slices.Contains(l.External, id) {
-			l.MaxID = max(l.MaxID, i)
+
+		list.Mons[id] = Mon{ID: id, Addr: addrPort, Place: mapping.Node[id], OutOfQuorum: slices.Contains(outOfQuorum, id)}
+		if !slices.Contains(list.External, id) {
+			list.MaxID = max(list.MaxID, i)
 		}
 	}
-	return l, nil
+
+	return list, nil
 }
 
 // ParseJoined parses the value of JoinedKey. It is strict because a mon missing from the result is

@@ -20,6 +20,7 @@ func ParseImported(pairs string) (List, error) {
 	if len(pairs) > maxImported {
 		return List{}, fmt.Errorf("data: the list of mons has more than %d bytes", maxImported)
 	}
+
 	var names []string
 	for _, pair := range split(pairs) {
 		name, _, _ := strings.Cut(pair, "=")
@@ -28,6 +29,7 @@ func ParseImported(pairs string) (List, error) {
 	if len(names) == 0 {
 		return List{}, errors.New("data: no mon is listed")
 	}
+
 	return Parse(map[string]string{"data": pairs, "externalMons": strings.Join(names, ",")})
 }
 
@@ -57,11 +59,13 @@ func FromMonmap(monmap cephmon.Map, preferV2 bool) (l List, v2 bool, err error) 
 			}
 		}
 	}
+
 	chosen := pairs["v1"]
 	v2 = len(pairs["v2"]) > len(chosen) || (preferV2 && len(pairs["v2"]) > 0)
 	if v2 {
 		chosen = pairs["v2"]
 	}
+
 	l, err = ParseImported(strings.Join(chosen, ","))
 	return l, v2, err
 }
