@@ -51,6 +51,7 @@ func (g Gate) Message(t names.DaemonType, target Version) string {
 	if g.Open {
 		return ""
 	}
+
 	parts := make([]string, len(g.Blockers))
 	for i, b := range g.Blockers {
 		parts[i] = b.String()
@@ -70,6 +71,7 @@ func MayStart(t names.DaemonType, target Version, running Running) Gate {
 		if order(before) >= order(t) {
 			continue
 		}
+
 		if running.Count(before) == 0 && before != names.OSD {
 			blockers = append(blockers, Blocker{Type: before})
 		}
@@ -79,6 +81,7 @@ func MayStart(t names.DaemonType, target Version, running Running) Gate {
 			}
 		}
 	}
+
 	return Gate{Open: len(blockers) == 0, Blockers: blockers}
 }
 

@@ -19,15 +19,16 @@ func RunningOf(versions map[string]map[string]int) Running {
 		if t == "overall" || len(counts) == 0 {
 			continue
 		}
-		by := map[Version]int{}
+
+		byVersion := map[Version]int{}
 		for line, n := range counts {
 			v, err := Parse(line)
 			if err != nil {
 				v = Version{} // Ceph writes "unknown" for a daemon without metadata
 			}
-			by[v] += n
+			byVersion[v] += n
 		}
-		running[names.DaemonType(t)] = by
+		running[names.DaemonType(t)] = byVersion
 	}
 	return running
 }
@@ -47,17 +48,19 @@ func (r Running) Versions(types ...names.DaemonType) []Version {
 	if len(types) == 0 {
 		types = slices.Collect(maps.Keys(r))
 	}
-	var out []Version
+
+	var versions []Version
 	for _, t := range types {
 		for v, n := range r[t] {
-			if n > 0 && !slices.ContainsFunc(out, v.Same) {
+			if n > 0 && !slices.ContainsFunc(versions, v.Same) {
 				v.Commit = "" // several may have built it
-				out = append(out, v)
+				versions = append(versions, v)
 			}
 		}
 	}
-	slices.SortFunc(out, Version.Compare)
-	return out
+
+	slices.SortFunc(versions, Version.Compare)
+	return versions
 }
 
 // Oldest returns the oldest version that daemons of these types run, or the zero Version if there

@@ -50,20 +50,23 @@ func Supported(v Version, allowUnsupported bool) Verdict {
 	case v.Major > NewestMajor && !allowUnsupported:
 		return refuse("Ceph %s is not supported yet: use an image of Ceph %d, or set cephVersion.allowUnsupported to try it", v, NewestMajor)
 	}
-	var out Verdict
+
+	var verdict Verdict
 	if v.Major > NewestMajor {
-		out.warn("Ceph %s is not supported yet and runs because of cephVersion.allowUnsupported", v)
+		verdict.warn("Ceph %s is not supported yet and runs because of cephVersion.allowUnsupported", v)
 	}
 	if old := Outdated(v); old != "" {
-		out.warn("%s", old)
+		verdict.warn("%s", old)
 	}
+
 	switch v.Minor {
 	case 0:
-		out.warn("Ceph %s is a development build: data written by it may not be readable by a release", v)
+		verdict.warn("Ceph %s is a development build: data written by it may not be readable by a release", v)
 	case 1:
-		out.warn("Ceph %s is a release candidate: use a release of %d.2 in production", v, v.Major)
+		verdict.warn("Ceph %s is a release candidate: use a release of %d.2 in production", v, v.Major)
 	}
-	return out
+
+	return verdict
 }
 
 // Outdated returns a warning if the Ceph project has stopped maintaining v, and otherwise "".
@@ -84,13 +87,14 @@ func (v *Verdict) warn(format string, args ...any) {
 // A change that CanFollow rules out requires allowUnsupported. Other downgrades are allowed with a
 // warning. Ceph supports upgrades across at most two major releases.
 func Change(from, to Version, allowUnsupported bool) Verdict {
-	out := Supported(to, allowUnsupported)
-	if !out.OK() || from.IsZero() {
-		return out
+	verdict := Supported(to, allowUnsupported)
+	if !verdict.OK() || from.IsZero() {
+		return verdict
 	}
+
 	switch {
 	case !to.CanFollow(from) && allowUnsupported:
-		out.warn("Ceph is being changed from %s to %s because of cephVersion.allowUnsupported: daemons may not start", from, to)
+		verdict.warn("Ceph is being changed from %s to %s because of cephVersion.allowUnsupported: daemons may not start", from, to)
 	case to.Major < from.Major:
 		return refuse("Ceph cannot be downgraded from %s to %s: once every mon has run the newer release, the older one cannot open their stores; "+
 			"use an image of Ceph %[1]s or newer", from, to)
@@ -101,9 +105,9 @@ func Change(from, to Version, allowUnsupported bool) Verdict {
 		return refuse("Ceph cannot be upgraded from %s to %s at once: it supports %d majors in one step; use an image of Ceph %d first",
 			from, to, maxMajorsPerUpgrade, from.Major+maxMajorsPerUpgrade)
 	case to.Compare(from) < 0:
-		out.warn("Ceph is being downgraded from %s to %s: within a release that is seldom a problem, but Ceph does not test it", from, to)
+		verdict.warn("Ceph is being downgraded from %s to %s: within a release that is seldom a problem, but Ceph does not test it", from, to)
 	}
-	return out
+	return verdict
 }
 
 // CanFollow reports whether a mon of version v starts on a store after all mons have run earlier. The

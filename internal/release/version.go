@@ -94,6 +94,7 @@ func (v Version) String() string {
 	if v.IsZero() {
 		return "unknown"
 	}
+
 	s := fmt.Sprintf("%d.%d.%d", v.Major, v.Minor, v.Patch)
 	if v.Build > 0 {
 		s += "-" + strconv.Itoa(v.Build)
