@@ -61,6 +61,7 @@ func UnknownKey(key string, known []string) Problem {
 		p.Hint = fmt.Sprintf("did you mean %s?", near)
 		return p
 	}
+
 	sorted := slices.Clone(known)
 	slices.Sort(sorted)
 	p.Hint = "known keys are " + strings.Join(sorted, ", ")
@@ -72,6 +73,7 @@ func UnknownKey(key string, known []string) Problem {
 func nearest(key string, known []string) string {
 	plain := strings.NewReplacer("-", "", "_", "", " ", "")
 	fold := func(s string) string { return strings.ToLower(plain.Replace(s)) }
+
 	best := ""
 	bestDistance := 3
 	for _, k := range known {
@@ -90,6 +92,7 @@ func distance(a, b string) int {
 	for j := range row {
 		row[j] = j
 	}
+
 	for i := 1; i <= len(a); i++ {
 		diagonal := row[0]
 		row[0] = i
@@ -103,6 +106,7 @@ func distance(a, b string) int {
 			diagonal = above
 		}
 	}
+
 	return row[len(b)]
 }
 

@@ -69,38 +69,41 @@ func DefaultAllowed() []string {
 // ParseAllowed parses the comma-separated value of AllowSetting. An empty value yields the
 // default.
 func ParseAllowed(setting string) []string {
-	var out []string
+	var allowed []string
 	for key := range strings.SplitSeq(setting, ",") {
 		key = strings.TrimSpace(key)
 		if key != "" {
-			out = append(out, key)
+			allowed = append(allowed, key)
 		}
 	}
-	if len(out) == 0 {
+
+	if len(allowed) == 0 {
 		return DefaultAllowed()
 	}
-	return out
+	return allowed
 }
 
 // Parse reads the configuration, and returns the problems sorted by key. A key with a problem is
 // left unset; an empty value counts as unset.
 func Parse(config map[string]string, allowed []string) (Config, []validate.Problem) {
-	var c Config
+	var parsed Config
 	var problems []validate.Problem
 	for _, key := range validate.Keys(config) {
 		value := strings.TrimSpace(config[key])
 		if value == "" {
 			continue
 		}
+
 		if slices.Contains(Known(), key) && !slices.Contains(allowed, key) {
 			problems = append(problems, validate.Problem{Key: key, Problem: "is not allowed here",
 				Hint: "remove it, or ask the administrator to add it to " + AllowSetting + " (obcAllowAdditionalConfigFields in the chart rook-ceph)"})
 			continue
 		}
+
 		if key == BucketPolicy {
 			value = config[key] // the gateway stores the text as it is, with the line break of a YAML block
 		}
-		problem, hint, known := c.set(key, value)
+		problem, hint, known := parsed.set(key, value)
 		switch {
 		case !known:
 			problems = append(problems, validate.UnknownKey(key, Known()))
@@ -108,12 +111,14 @@ func Parse(config map[string]string, allowed []string) (Config, []validate.Probl
 			problems = append(problems, validate.Problem{Key: key, Problem: problem, Hint: hint})
 		}
 	}
-	return c, problems
+
+	return parsed, problems
 }
 
 func (c *Config) set(key, value string) (problem, hint string, known bool) {
 	const number = "use a whole number, for example 1000"
 	const size = "use a quantity, for example 10Gi"
+
 	switch key {
 	case MaxObjects:
 		c.MaxObjects, problem = quantity(value)
@@ -145,10 +150,12 @@ func quantity(value string) (*int64, string) {
 	if validate.ExtremeQuantity(value) {
 		return nil, fmt.Sprintf("%.40q is out of range", value)
 	}
+
 	q, err := resource.ParseQuantity(value)
 	if err != nil {
 		return nil, fmt.Sprintf("%q is not a number", value)
 	}
+
 	n, ok := validate.Whole(q)
 	switch {
 	case !ok:
@@ -165,49 +172,56 @@ func policy(value string) (string, string) {
 	if len(value) > maxPolicy {
 		return "", fmt.Sprintf("it has %d bytes, more than the %d that S3 allows", len(value), maxPolicy)
 	}
-	var p struct{ Statement json.RawMessage }
-	if problem := object(value, &p); problem != "" {
+
+	var document struct{ Statement json.RawMessage }
+	if problem := object(value, &document); problem != "" {
 		return "", problem
 	}
-	statements, problem := list(p.Statement, "Statement")
+
+	statements, problem := list(document.Statement, "Statement")
 	if problem != "" {
 		return "", problem
 	}
+
 	for i, raw := range statements {
-		var s struct{ Effect string }
-		if err := json.Unmarshal(raw, &s); err != nil {
+		var statement struct{ Effect string }
+		if err := json.Unmarshal(raw, &statement); err != nil {
 			return "", fmt.Sprintf("Statement %d is not an object", i+1)
 		}
-		if s.Effect != "Allow" && s.Effect != "Deny" {
-			return "", fmt.Sprintf("Statement %d has the Effect %q, which is neither Allow nor Deny", i+1, s.Effect)
+		if statement.Effect != "Allow" && statement.Effect != "Deny" {
+			return "", fmt.Sprintf("Statement %d has the Effect %q, which is neither Allow nor Deny", i+1, statement.Effect)
 		}
 	}
+
 	return value, ""
 }
 
 // lifecycle reads a lifecycle configuration: it must have rules, and each of them a status. RGW
 // validates the rest.
 func lifecycle(value string) (string, string) {
-	var l struct{ Rules json.RawMessage }
-	if problem := object(value, &l); problem != "" {
+	var document struct{ Rules json.RawMessage }
+	if problem := object(value, &document); problem != "" {
 		return "", problem
 	}
-	rules, problem := list(l.Rules, "Rules")
+
+	rules, problem := list(document.Rules, "Rules")
 	if problem != "" {
 		return "", problem
 	}
 	if len(rules) > maxLifecycleRules {
 		return "", fmt.Sprintf("it has %d rules, more than the %d that S3 allows", len(rules), maxLifecycleRules)
 	}
+
 	for i, raw := range rules {
-		var r struct{ Status string }
-		if err := json.Unmarshal(raw, &r); err != nil {
+		var rule struct{ Status string }
+		if err := json.Unmarshal(raw, &rule); err != nil {
 			return "", fmt.Sprintf("rule %d is not an object", i+1)
 		}
-		if r.Status != "Enabled" && r.Status != "Disabled" {
-			return "", fmt.Sprintf("rule %d has the Status %q, which is neither Enabled nor Disabled", i+1, r.Status)
+		if rule.Status != "Enabled" && rule.Status != "Disabled" {
+			return "", fmt.Sprintf("rule %d has the Status %q, which is neither Enabled nor Disabled", i+1, rule.Status)
 		}
 	}
+
 	return value, ""
 }
 
@@ -229,9 +243,11 @@ func list(raw json.RawMessage, name string) ([]json.RawMessage, string) {
 	if len(trimmed) == 0 || bytes.Equal(trimmed, []byte("null")) {
 		return nil, "it has no " + name
 	}
+
 	if trimmed[0] != '[' {
 		return []json.RawMessage{trimmed}, ""
 	}
+
 	var items []json.RawMessage
 	if err := json.Unmarshal(trimmed, &items); err != nil {
 		return nil, fmt.Sprintf("%s is not a list: %v", name, err)

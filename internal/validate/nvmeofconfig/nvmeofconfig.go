@@ -47,10 +47,11 @@ func (o Options) Set(section, key, value string) {
 // Parse returns the user's options together with those that the spec determines. custom is the file of
 // spec.configMapRef, which overrides spec.nvmeofConfig. Errors are of package refusal.
 func Parse(spec *cephv1.NVMeOFGatewaySpec, custom string) (Options, error) {
-	out := Options{}
+	options := Options{}
 	user := Options(spec.NVMeOFConfig)
 	field := "spec.nvmeofConfig"
 	refuse := func(format string, args ...any) error { return refusal.New("NVMeOFOption", field, format, args...) }
+
 	if spec.ConfigMapRef != "" {
 		user = Options{}
 		field = "spec.configMapRef"
@@ -60,18 +61,21 @@ func Parse(spec *cephv1.NVMeOFGatewaySpec, custom string) (Options, error) {
 		if err != nil {
 			return nil, refuse("ConfigMap %s is not an INI file: %q", spec.ConfigMapRef, err)
 		}
+
 		for _, section := range file.Sections() {
 			for _, key := range section.Keys() {
 				user.Set(section.Name(), key.Name(), strings.Join(strings.Fields(key.Value()), " "))
 			}
 		}
 	}
+
 	// These must agree with the registration in Ceph, the pod and the Service.
 	fixed := Options{
 		"gateway":   {"name": PlaceholderName, "group": spec.Group, "port": fmt.Sprint(spec.EffectivePorts().GatewayPort)},
 		"discovery": {"port": fmt.Sprint(spec.EffectivePorts().DiscoveryPort)},
 		"ceph":      {"pool": spec.EffectivePool(), "config_file": "/etc/ceph/ceph.conf"},
 	}
+
 	for _, from := range []Options{user, fixed} {
 		for _, section := range validate.Keys(from) {
 			for _, key := range validate.Keys(from[section]) {
@@ -87,9 +91,11 @@ func Parse(spec *cephv1.NVMeOFGatewaySpec, custom string) (Options, error) {
 				case section == "gateway-logs" && strings.EqualFold(key, "log_level") && !slices.Contains(strings.Fields(logLevels), strings.ToLower(value)):
 					return nil, refuse("%s.%s is %q; the levels are: %s", section, key, value, logLevels)
 				}
-				out.Set(section, key, from[section][key])
+
+				options.Set(section, key, from[section][key])
 			}
 		}
 	}
-	return out, nil
+
+	return options, nil
 }

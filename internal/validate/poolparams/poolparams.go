@@ -122,13 +122,14 @@ func Known() []string {
 func Check(parameters map[string]string) []validate.Problem {
 	var problems []validate.Problem
 	for _, key := range validate.Keys(parameters) {
-		p, known := parameterFor(key)
+		param, known := parameterFor(key)
 		if !known {
 			if key == "" || strings.ContainsFunc(key, notInKey) || key[0] == '-' {
 				problems = append(problems, validate.Problem{Key: key, Problem: "is not a valid parameter name",
 					Hint: "use a name that `ceph osd pool set` accepts, for example compression_mode"})
 				continue
 			}
+
 			problems = append(problems, validate.UnknownKey(key, Known()))
 			// Values of unknown keys must still be safe to use in a command.
 			if problem := control(parameters[key]); problem != "" {
@@ -136,10 +137,12 @@ func Check(parameters map[string]string) []validate.Problem {
 			}
 			continue
 		}
-		if problem, hint := p.check(parameters[key]); problem != "" {
+
+		if problem, hint := param.check(parameters[key]); problem != "" {
 			problems = append(problems, validate.Problem{Key: key, Problem: problem, Hint: hint})
 		}
 	}
+
 	return append(problems, checkCombinations(parameters)...)
 }
 
@@ -228,6 +231,7 @@ func parseBytes(value string) (resource.Quantity, error) {
 	if validate.ExtremeQuantity(value) {
 		return resource.Quantity{}, resource.ErrNumeric
 	}
+
 	value = strings.TrimSuffix(value, "B")
 	if strings.TrimRight(value, "kKMGTPE") != value {
 		value = strings.ToUpper(value) + "i"
@@ -238,11 +242,12 @@ func parseBytes(value string) (resource.Quantity, error) {
 // Canonical returns a value in the form that Ceph accepts and reports: flags as true or false,
 // sizes in bytes, numbers without exponent or trailing zeros. Other values are unchanged.
 func Canonical(key, value string) string {
-	p, known := parameterFor(key)
-	if problem, _ := p.check(value); !known || problem != "" {
+	param, known := parameterFor(key)
+	if problem, _ := param.check(value); !known || problem != "" {
 		return value
 	}
-	switch p.kind {
+
+	switch param.kind {
 	case flag:
 		return strconv.FormatBool(value == "true" || value == "1" || value == "yes" || value == "on")
 	case bytes:

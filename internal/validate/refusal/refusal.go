@@ -42,7 +42,8 @@ func New(rule, field, format string, args ...any) error {
 // DataDirectory checks spec.dataDirHostPath of a cluster that is not external.
 func DataDirectory(spec *cephv1.ClusterSpec) error {
 	const field = "spec.dataDirHostPath"
-	switch dir := spec.DataDirHostPath; {
+	dir := spec.DataDirHostPath
+	switch {
 	case dir == "":
 		return New("DataDirectory", field, "a host directory is required, for example /var/lib/rook")
 	case slices.Contains(strings.Split(dir, "/"), ".."):
@@ -59,6 +60,7 @@ func Pool(field string, spec *cephv1.PoolSpec) error {
 	if conflicts := poolparams.ConflictsWith(spec.Parameters, size); len(conflicts) > 0 {
 		return New("PoolSizeParameter", field+".parameters.size", "%s; %s", conflicts[0].Problem, conflicts[0].Hint)
 	}
+
 	if h := spec.Replicated.HybridStorage; h != nil && spec.IsReplicated() && h.PrimaryDeviceClass == h.SecondaryDeviceClass {
 		return New("HybridClasses", field+".replicated.hybridStorage",
 			"with one class for both, two replicas can land on the same OSD; use two classes, or deviceClass")
@@ -94,13 +96,14 @@ func RemoteNamespace(value string) error {
 // SameGroupSettings reports whether two resources for one subvolume group agree.
 func SameGroupSettings(a, b *cephv1.CephFilesystemSubVolumeGroup) bool {
 	settings := func(g *cephv1.CephFilesystemSubVolumeGroup) string {
-		p := g.Spec.Pinning
+		pinning := g.Spec.Pinning
 		quota := ptr.Deref(g.Spec.Quota, resource.Quantity{})
-		if p == (cephv1.CephFilesystemSubVolumeGroupSpecPinning{}) {
-			p.Distributed = new(1)
+		if pinning == (cephv1.CephFilesystemSubVolumeGroupSpecPinning{}) {
+			pinning.Distributed = new(1)
 		}
-		return fmt.Sprint(quota.Value(), ptr.Deref(p.Export, -2), ptr.Deref(p.Distributed, -1), ptr.Deref(p.Random, -1), g.Spec.DataPoolName)
+		return fmt.Sprint(quota.Value(), ptr.Deref(pinning.Export, -2), ptr.Deref(pinning.Distributed, -1), ptr.Deref(pinning.Random, -1), g.Spec.DataPoolName)
 	}
+
 	return settings(a) == settings(b)
 }
 
@@ -139,7 +142,9 @@ func Client(c *cephv1.CephClient, cluster *cephv1.ClusterSpec) error {
 	if c.Spec.Name != "" {
 		field = "spec.name"
 	}
-	switch user, isRook := strings.CutPrefix(c.SecretName(), "rook-"); {
+
+	user, isRook := strings.CutPrefix(c.SecretName(), "rook-")
+	switch {
 	case !clientName.MatchString(c.ClientName()):
 		return New("Name", field, "%q cannot be written to a keyring; use letters, digits, '.', '_' and '-', and do not start with '-'", c.ClientName())
 	case ReservedClient(c.ClientName(), cluster):
@@ -170,10 +175,12 @@ func NFS(n *cephv1.CephNFS) error {
 	if n.Spec.Security == nil || n.Spec.Security.Kerberos == nil {
 		return nil
 	}
-	switch k := n.Spec.Security.Kerberos; {
-	case !IsGaneshaText(k.PrincipalName):
+
+	kerberos := n.Spec.Security.Kerberos
+	switch {
+	case !IsGaneshaText(kerberos.PrincipalName):
 		return New("KerberosName", "spec.security.kerberos.principalName", GaneshaRule)
-	case !IsGaneshaText(k.DomainName):
+	case !IsGaneshaText(kerberos.DomainName):
 		return New("KerberosName", "spec.security.kerberos.domainName", GaneshaRule)
 	}
 	return nil

@@ -43,6 +43,7 @@ func safeRegex(pattern string) bool {
 	if err != nil || len(pattern) > maxPattern || !portable.MatchString(pattern) || strings.ContainsRune(pattern, 0) {
 		return false
 	}
+
 	program, err := syntax.Compile(parsed.Simplify())
 	return err == nil && len(program.Inst) <= maxProgram
 }

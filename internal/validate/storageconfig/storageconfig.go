@@ -80,14 +80,15 @@ func Known() []string {
 // Parse reads the settings, and returns the problems sorted by key. A setting with a problem is
 // left unset; an empty value counts as unset.
 func Parse(config map[string]string) (Settings, []validate.Problem) {
-	var s Settings
+	var settings Settings
 	var problems []validate.Problem
 	for _, key := range validate.Keys(config) {
 		value := strings.TrimSpace(config[key])
 		if value == "" {
 			continue
 		}
-		problem, hint, known := s.set(key, value)
+
+		problem, hint, known := settings.set(key, value)
 		switch {
 		case !known:
 			problems = append(problems, validate.UnknownKey(key, Known()))
@@ -95,7 +96,8 @@ func Parse(config map[string]string) (Settings, []validate.Problem) {
 			problems = append(problems, validate.Problem{Key: key, Problem: problem, Hint: hint})
 		}
 	}
-	return s, problems
+
+	return settings, problems
 }
 
 // Check returns the problems that Parse finds.
@@ -191,6 +193,7 @@ func device(value string) (string, string) {
 		}
 		path = rest
 	}
+
 	for part := range strings.SplitSeq(path, "/") {
 		switch {
 		case part == "":

@@ -28,11 +28,13 @@ func External(spec *cephv1.ClusterSpec) (paths []string) {
 			paths = append(paths, "spec."+path)
 		}
 	}
+
 	intervals(spec, func(invalid bool, path, _ string) {
 		if invalid {
 			paths = append(paths, path)
 		}
 	})
+
 	slices.Sort(paths)
 	return paths
 }

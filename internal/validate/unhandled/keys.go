@@ -24,6 +24,7 @@ func unknownKeys(spec *cephv1.ClusterSpec) []Field {
 	maps.DeleteFunc(resources, func(key string, _ corev1.ResourceRequirements) bool {
 		return strings.HasPrefix(key, cephv1.ResourcesKeyOSDPrefix)
 	})
+
 	out := slices.Concat(
 		keys("spec.placement", spec.Placement, podKeys+" arbiter"),
 		keys("spec.annotations", spec.Annotations, podKeys+" dashboard clusterMetadata"),
@@ -35,6 +36,7 @@ func unknownKeys(spec *cephv1.ClusterSpec) []Field {
 		keys("spec.healthCheck.startupProbe", spec.HealthCheck.StartupProbe, "mon mgr osd"),
 		keys("spec.network.selectors", spec.Network.Selectors, "public cluster"),
 	)
+
 	for _, code := range slices.Sorted(maps.Keys(spec.HealthCheck.MuteHealthWarning)) {
 		if !healthCode.MatchString(code) {
 			out = append(out, Field{

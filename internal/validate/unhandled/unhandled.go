@@ -65,39 +65,47 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 			out = append(out, Field{Path: path, Instead: instead, Bootstrapping: true})
 		}
 	}
+
 	mon := &spec.Mon
 	addBlocking(mon.FloatingMon != nil, "spec.mon.floatingMon",
 		"a floating mon needs DRBD and is not supported; run the third mon on another machine and list it in spec.mon.externalMonIDs")
 	if n := mon.EffectiveCount(); n%2 == 0 && len(mon.ExternalMonIDs) == 0 && mon.FloatingMon == nil && !spec.IsStretchCluster() {
 		add(true, "spec.mon.count", fmt.Sprintf("all %d mons run, but they survive no more failures than %d do; use %d", n, n-1, n+1))
 	}
+
 	_, isDuration := spec.HealthCheck.DaemonHealth.Monitor.EffectiveTimeout(0)
 	add(!isDuration, "spec.healthCheck.daemonHealth.mon.timeout",
 		"it is not a duration, so the default applies; use a value such as 600s, or 0 to disable failover")
 	for i, zone := range mon.Zones {
 		add(zone.Arbiter, fmt.Sprintf("spec.mon.zones[%d].arbiter", i), "it applies only in spec.mon.stretchCluster.zones")
 	}
+
 	intervals(spec, add)
 	deprecated(spec, add)
 	network(&spec.Network, add)
 	clusterProbes(spec, add)
 	add(spec.CrashCollector.DaysToRetain > MaxCrashDays, "spec.crashCollector.daysToRetain",
 		fmt.Sprintf("it is negative or above %d, so crash reports are kept forever; use a value such as 30, or remove it", MaxCrashDays))
+
 	modules(spec, add)
 	add(spec.Dashboard.Enabled && spec.Dashboard.SSLCertificateRef != "" && !spec.Dashboard.SSL, "spec.dashboard.sslCertificateRef",
 		"it has no effect unless spec.dashboard.ssl is true")
+
 	add(!spec.IsExternal() && len(spec.Monitoring.ExternalMgrEndpoints) > 0, "spec.monitoring.externalMgrEndpoints", "it applies only to external clusters")
 	add(!spec.IsExternal() && spec.Monitoring.ExternalMgrPrometheusPort != 0, "spec.monitoring.externalMgrPrometheusPort", "it applies only to external clusters")
 	add(msgr2Mode.MatchString(spec.CSI.CephFS.KernelMountOptions) && !spec.IsExternal() && !spec.Network.RequiresMsgr2(), "spec.csi.cephfs.kernelMountOptions",
 		"its ms_mode makes mounts fail while the mons are listed with their msgr1 port; set spec.network.connections.requireMsgr2")
+
 	storage(&spec.Storage, add)
 	if !slices.ContainsFunc(spec.Storage.StorageClassDeviceSets, func(s cephv1.StorageClassDeviceSet) bool { return s.Encrypted }) {
 		const onlySets = "it applies only to storageClassDeviceSets with encrypted: true; encrypted OSDs on host devices keep their keys in the mons"
 		add(spec.Security.KeyManagementService.IsEnabled(), "spec.security.kms", onlySets)
 		add(spec.Security.KeyRotation.Enabled, "spec.security.keyRotation", onlySets)
 	}
+
 	kms := &spec.Security.KeyManagementService
 	add(kms.TokenSecretName != "" && !kms.IsEnabled(), "spec.security.kms.tokenSecretName", "it has no effect without connectionDetails")
+
 	return append(out, unknownKeys(spec)...)
 }
 
@@ -158,6 +166,7 @@ func storage(s *cephv1.StorageScopeSpec, add adder) {
 	const noClaims = "the pods of OSDs have no resource claims; remove it"
 	config(s.Config, "spec.storage.config", add)
 	devices(s.Devices, "spec.storage.devices", add)
+
 	listed := map[string]bool{}
 	for i := range s.Nodes {
 		at := fmt.Sprintf("spec.storage.nodes[%d]", i)
@@ -169,6 +178,7 @@ func storage(s *cephv1.StorageScopeSpec, add adder) {
 		add(len(s.Nodes[i].VolumeClaimTemplates) > 0, at+".volumeClaimTemplates", "only the templates in storageClassDeviceSets create OSDs")
 	}
 	add(len(s.VolumeClaimTemplates) > 0, "spec.storage.volumeClaimTemplates", "only the templates in storageClassDeviceSets create OSDs")
+
 	forAll, _ := storageconfig.Parse(s.Config)
 	for i := range s.StorageClassDeviceSets {
 		add(forAll.EncryptedDevice && !s.StorageClassDeviceSets[i].Encrypted, "spec.storage.config["+storageconfig.EncryptedDevice+"]",
@@ -177,6 +187,7 @@ func storage(s *cephv1.StorageScopeSpec, add adder) {
 		add(len(s.StorageClassDeviceSets[i].Config) > 0, fmt.Sprintf("spec.storage.storageClassDeviceSets[%d].config", i),
 			"as in Rook, a set is configured by its other fields and the annotations of its data template")
 	}
+
 	storeType(s.Store.Type, "spec.storage.store.type", add)
 	add(s.Store.UpdateStore != "", "spec.storage.store.updateStore", "upstream Ceph has one store, so there is nothing to update")
 }
